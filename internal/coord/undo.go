@@ -20,6 +20,24 @@ type UndoSubject struct {
 	Group   string      `json:"group,omitempty"`
 	Broker  string      `json:"broker,omitempty"` // an id, or DefaultEntity
 	Entries []UndoEntry `json:"entries"`          // the oldest first
+	// Erasure stays as long as its topic, for replicas that return late. It needs VersionMerge.
+	Erasure *Erasure `json:"erasure,omitempty"`
+}
+
+// Erasure is the last purge of a topic's records that a person has asked for. It is immutable.
+type Erasure struct {
+	AtMs int64 `json:"at_ms"`
+	// Starts and Ends have the log start and end offsets by partition. An end is -1 until the leader has noted both.
+	Starts []int64 `json:"starts"`
+	Ends   []int64 `json:"ends"`
+}
+
+// Offsets returns those of a partition. e may be nil.
+func (e *Erasure) Offsets(partition int32) (start, end int64, isNoted bool) {
+	if e == nil || int(partition) >= min(len(e.Starts), len(e.Ends)) {
+		return 0, 0, e != nil // a later partition has nothing to erase
+	}
+	return e.Starts[partition], e.Ends[partition], e.Ends[partition] >= 0
 }
 
 // UndoKind is what a change has destroyed.

@@ -255,7 +255,7 @@ func TestCompactionWaitsForItsEntry(t *testing.T) {
 		"set cleanup.policy=compact of topic kept: the settings")
 	_, err := s.tools().PurgeUndo(t.Context(), klammapi.UndoRequest{ID: ids[0]})
 	s.check(err)
-	s.await("the compaction", func() bool { return len(s.committedRecords("purged")) == 2 })
+	s.await("the compaction", func() bool { return len(s.committedRecords("purged")) == 1 })
 	s.refusesUndo(ids[0], "was purged")
 	s.undo(ids[1])
 	if got := s.committedRecords("kept"); len(got) != 10 {
@@ -284,8 +284,7 @@ func TestAPurgeSaysWhatIsStillOnADisk(t *testing.T) {
 	s.stop(2)
 	r, err := s.tools().PurgeUndo(t.Context(), klammapi.UndoRequest{Topic: "t"})
 	s.check(err)
-	if len(r.Notes) != 2 || !strings.Contains(r.Notes[0], s.dirs(1, "t-0/*.log")[0]) ||
-		!strings.Contains(r.Notes[1], "broker 2") {
+	if len(r.Notes) != 2 || !strings.Contains(r.Notes[0], "broker 2") || !strings.Contains(r.Notes[1], "topic remains t") {
 		t.Errorf("the notes are %q", r.Notes)
 	}
 	s.deleteRecords("t", 3)

@@ -157,6 +157,7 @@ type Handlers struct {
 	controlLane *lanes
 	backupLanes *lanes
 	mergeLanes  *lanes
+	searchLanes *lanes
 	autoTopics  *topics.AutoCreation
 	settings    *settings.Manager
 	sessions    *replica.FetchSessionCache
@@ -197,6 +198,7 @@ func New(d Deps) *Handlers {
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
 		backupLanes: newLanes(d.Log, backupWorkers),
+		searchLanes: newLanes(d.Log, searchWorkers),
 		mergeLanes:  newLanes(d.Log, mergeWorkers),
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store, Before: d.Undo.BeforeSettings},
 		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer), lines: newRefusalLimiter()},
@@ -263,6 +265,7 @@ func (h *Handlers) Run(ctx context.Context) error {
 	all.Go(func() { h.deferral.run(ctx) })
 	all.Go(func() { h.controlLane.run(ctx, controlWorkers) })
 	all.Go(func() { h.backupLanes.run(ctx, backupWorkers) })
+	all.Go(func() { h.searchLanes.run(ctx, searchWorkers) })
 	all.Go(func() { h.mergeLanes.run(ctx, mergeWorkers) })
 	all.Go(func() { h.senders.Run(ctx) })
 	all.Wait()

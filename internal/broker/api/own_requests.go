@@ -45,6 +45,20 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 	r.Respond(&klammapi.Response{Status: int16(status), Body: json}, 0)
 }
 
+// searchWorkers limits the memory and the disk reads of searches.
+const searchWorkers = 1
+
+// handleSearch serves a request that may read a whole topic. It has no time limit, and ends with its connection.
+func (h *Handlers) handleSearch(conn context.Context, r *wire.Request) {
+	run := r.Work().Queue()
+	h.searchLanes.submit(r, func(ctx context.Context) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(conn, cancel)()
+		run(func() { h.handleOwn(ctx, r) })
+	})
+}
+
 // answerBroker serves a request of a backup or a merge. Both have their own workers, because they may wait for long.
 func answerBroker(ctx context.Context, r *wire.Request, resources OwnResources) {
 	req := r.Msg.(*klammapi.Request)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/objstore"
 	"klamm/internal/broker/bucket/round"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -176,3 +177,6 @@ func (s *Service) Prune(ctx context.Context, topics []string) error {
 	defer s.wake.Set()
 	return s.Refresh(ctx)
 }
+
+// Objects returns the bucket, for reading.
+func (s *Service) Objects() objstore.Store { return s.bucket }

@@ -139,6 +139,11 @@ func (o *object) add(log *commitlog.Log, r round.Range) (round.Copied, error) {
 				next, gaps = r.To, true
 				break
 			}
+			if b.BaseOffset < next {
+				gaps = o.addFrom(b, next) || gaps
+				next = b.NextOffset()
+				break // it may have overwritten the rest
+			}
 			gaps = gaps || b.BaseOffset > next || b.NumRecords != b.LastOffsetDelta+1
 			o.data, batches, next = o.data[:len(o.data)+b.Size()], rest, b.NextOffset()
 		}
@@ -146,6 +151,17 @@ func (o *object) add(log *commitlog.Log, r round.Range) (round.Copied, error) {
 	c := round.Copied{Extent: archive.NewExtent(o.key, o.data, position, from, next)}
 	c.Gaps, c.CompactedBelow = gaps, log.CompactedBelow()
 	return c, nil
+}
+
+// addFrom appends a batch without its deleted records below an offset. It reports whether others are missing.
+func (o *object) addFrom(b record.Batch, offset int64) (gaps bool) {
+	raw, err := commitlog.TrimBatch(b, offset)
+	if err != nil {
+		raw = b.Raw // it is too large to decompress, and the backup needs its other records
+	}
+	h, _ := record.ParseHeader(raw) // both are whole batches
+	o.data = append(o.data, raw...)
+	return int64(h.NumRecords) < b.NextOffset()-offset
 }
 
 // readBytes is small enough to check batches while they are in the processor's cache.

@@ -296,7 +296,9 @@ func (d *draft) givesUpParts(before *subject) bool {
 	})
 }
 
-// sweep removes the parts that no entry needs, and a subject without entries. A part is never older than its entry.
+func (s *subject) isEmpty() bool { return len(s.Entries) == 0 && s.Erasure == nil }
+
+// sweep removes the parts that no entry needs, and an empty subject. A part is never older than its entry.
 func (j *journal) sweep(ctx context.Context, s *subject) error {
 	parts, err := coord.List(ctx, j.store, s.path())
 	if err != nil {
@@ -314,7 +316,7 @@ func (j *journal) sweep(ctx context.Context, s *subject) error {
 		}
 	}
 	coord.WriteGroups(ctx, j.store, groups)
-	if len(s.Entries) == 0 {
+	if s.isEmpty() {
 		_, err = j.store.Multi(ctx, coord.CheckSame(s.path(), s.stat), coord.Delete(s.path(), s.stat.Version), newStamp())
 	}
 	return err

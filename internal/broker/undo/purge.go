@@ -4,18 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"path"
 	"slices"
-	"time"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
-	"klamm/internal/storage/logfile"
 )
 
 // Purge makes a change final, or all changes of a topic's records. For records, the client then calls Free at all
@@ -48,6 +43,17 @@ func (s *Service) Purge(ctx context.Context, c Caller, q klammapi.UndoRequest) (
 			r.Notes = append(r.Notes, "For this topic, the change "+d.ID+" of the brokers' defaults becomes final, too.")
 		}
 	}
+	var erased int // partitions
+	switch {
+	case e.of.TopicID == "":
+	case !s.hasErasures():
+		r.Notes = append(r.Notes, "A purge only rewrites and compacts segments once the cluster has the version of klamm "+
+			coord.ReleaseOf(coord.VersionMerge)+". See: klamm cluster version")
+	default:
+		if erased, err = s.partitionsOf(ctx, e.of.topicID()); err != nil {
+			return r, err
+		}
+	}
 	edit := func(d *draft) error {
 		if q.Topic != "" { // one such entry is enough
 			d.Entries = append(slices.DeleteFunc(d.Entries, coord.UndoEntry.HasEnded), e.UndoEntry)
@@ -69,6 +75,9 @@ func (s *Service) Purge(ctx context.Context, c Caller, q klammapi.UndoRequest) (
 			}
 		}
 		d.purge(at, s.now().UnixMilli())
+		if erased > 0 {
+			d.beginErasure(erased, s.now().UnixMilli())
+		}
 		return nil
 	}
 	if q.DryRun {
@@ -170,50 +179,4 @@ func (s *Service) mayPurge(ctx context.Context, v view, e entry) error {
 		}
 	}
 	return err
-}
-
-// freeTimeout limits the wait for the removal of files.
-const freeTimeout = 3 * time.Second
-
-// Free removes the records that this broker no longer keeps after a purge, and reports what remains.
-func (s *Service) Free(ctx context.Context, c Caller, q klammapi.UndoRequest) (left klammapi.UndoRemains, _ error) {
-	_, e, err := s.find(ctx, c, q.ID)
-	if err != nil || !e.Kind.OfRecords() {
-		return left, err
-	}
-	logs := s.logsOf(e)
-	if err := cmp.Or(s.authorize(c, e), s.reloadSettings(ctx, e.of)); err != nil {
-		return left, err
-	}
-	if err := s.o.Logs.Retainer().Free(ctx, logs); err != nil {
-		return left, err
-	}
-	for _, l := range logs {
-		tp := l.TopicPartition()
-		s.o.Replicas.StartMoved(tp)
-		if base := l.FirstStoredOffset(); base < l.LogStartOffset() && c(acl.Describe, acl.Topic, tp.Topic) {
-			file := path.Join(tp.String(), logfile.Name(base, logfile.LogSuffix))
-			if c(acl.Describe, acl.Cluster, acl.ClusterName) {
-				file = path.Join(l.Dir(), file)
-			}
-			left.Segments = append(left.Segments, file)
-		}
-	}
-	brokers, id := map[int32]bool{}, e.of.topicID()
-	for t := range s.o.Topics.Image().Topics() {
-		if e.of.Broker == "" && t.ID != id {
-			continue
-		}
-		for _, p := range t.Partitions {
-			for _, b := range p.Replicas {
-				brokers[int32(b)] = true
-			}
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, freeTimeout)
-	defer cancel()
-	for s.o.Logs.Retainer().IsFreeing() && wait.Sleep(ctx, 10*time.Millisecond) {
-	}
-	left.Brokers, left.Removing = slices.Sorted(maps.Keys(brokers)), s.o.Logs.Retainer().IsFreeing()
-	return left, nil
 }

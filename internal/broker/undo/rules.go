@@ -29,7 +29,7 @@ const (
 	// The limits for each kind of entry.
 	entriesMax = 10_000
 	bytesMax   = 32 << 20
-	// rememberedFor is how long an entry that has ended explains a refusal, and erases on brokers that were away.
+	// rememberedFor is how long an entry that has ended explains a refusal, and lets an emptied active segment go.
 	rememberedFor = 24 * time.Hour
 )
 

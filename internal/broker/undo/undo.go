@@ -62,6 +62,7 @@ type Service struct {
 	o          Options
 	journal    journal
 	committers *committers
+	startedMs  int64
 	// starts is held for reading from the note of a log's start until that has risen, and for writing while an undo
 	// lowers starts. Otherwise an entry could note a start that has fallen since.
 	starts sync.RWMutex
@@ -76,7 +77,7 @@ type Service struct {
 
 // New returns a Service, which becomes the Keeper of the logs.
 func New(o Options) *Service {
-	s := &Service{o: o, journal: journal{store: o.Store}, committers: newCommitters(),
+	s := &Service{o: o, journal: journal{store: o.Store}, committers: newCommitters(), startedMs: time.Now().UnixMilli(),
 		losses: map[commitlog.Loss]int64{}, protected: map[cluster.TopicID]bool{}}
 	o.Logs.Retainer().SetKeeper(s)
 	return s

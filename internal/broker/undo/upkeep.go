@@ -79,9 +79,9 @@ func (s *Service) upkeep(ctx context.Context) (view, error) {
 	if err != nil {
 		return v, err
 	}
-	err = errors.Join(s.storeLosses(ctx, v, losses), s.hideGivenUp(ctx, v), s.noteUnread(ctx, v))
+	err = errors.Join(s.storeLosses(ctx, v, losses), s.hideGivenUp(ctx, v), s.noteUnread(ctx, v), s.followErasures(ctx, v))
 	if s.o.IsController() {
-		err = errors.Join(err, s.endEntries(ctx, v))
+		err = errors.Join(err, s.endEntries(ctx, v), s.endErasures(ctx, v))
 	}
 	return v, err
 }
@@ -113,7 +113,7 @@ func (s *Service) endEntries(ctx context.Context, v view) (err error) {
 		switch {
 		case of.damage != nil:
 			err = cmp.Or(err, of.err())
-		case len(of.Entries) == 0:
+		case of.isEmpty():
 			err = cmp.Or(err, s.journal.sweep(ctx, of))
 		case edit(0, d) == nil && !slices.EqualFunc(d.Entries, of.Entries, sameState):
 			due = append(due, of)

@@ -139,6 +139,8 @@ type UndoRemains struct {
 	// Segments are the paths of the files that still have deleted records, beside others or for another entry.
 	Segments []string `json:"segments,omitempty"`
 	Removing bool     `json:"removing,omitempty"` // it has not removed all other files yet
+	// Erasing says why segments are not rewritten or compacted yet.
+	Erasing string `json:"erasing,omitempty"`
 	// Brokers have replicas of the topics.
 	Brokers []int32 `json:"brokers,omitempty"`
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -18,14 +17,54 @@ import (
 // cleaner compacts the logs of a broker, as far as retention.Judge allows (Kafka: LogCleaner).
 type cleaner struct{ m *Manager }
 
-// serve compacts logs until none is dirty enough, and then pauses.
+// erasurePause is the first pause after a new erasure, which usually waits for one fetch of the followers.
+const erasurePause = 20 * time.Millisecond
+
+// serve works until nothing is due, and then pauses.
 func (c cleaner) serve(ctx context.Context) {
-	if !c.m.o.CleanerEnable {
-		return
-	}
-	for wait.Sleep(ctx, c.m.o.CleanerBackoff()) {
-		for c.round(ctx) {
+	for pause := c.m.o.CleanerBackoff(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.m.retainer.erasures:
+			pause = erasurePause
+		case <-time.After(pause):
+			pause = max(2*pause, erasurePause)
 		}
+		if isErasing := c.work(ctx); !isErasing || pause > c.m.o.CleanerBackoff() {
+			pause = c.m.o.CleanerBackoff()
+		}
+	}
+}
+
+// work erases and compacts. It reports whether an erasure has to wait.
+func (c cleaner) work(ctx context.Context) (isErasing bool) {
+	isErasing = c.erase(ctx)
+	if !c.m.o.CleanerEnable {
+		return isErasing
+	}
+	c.rollOverdue() // not in the loop, which a producer of old timestamps would never let end
+	for c.round(ctx) {
+		isErasing = c.erase(ctx)
+	}
+	return isErasing
+}
+
+// rollOverdue ends the active segments whose records have waited for max.compaction.lag.ms. Otherwise only the next
+// record would.
+func (c cleaner) rollOverdue() {
+	nowMs := c.m.AgeMillis()
+	for _, l := range c.m.sortedLogs() {
+		cfg := l.Config()
+		dueMs := nowMs - cfg.MaxCompactionLag.Milliseconds()
+		if !cfg.Compact || dueMs <= 0 || l.uncleanable.Load() {
+			continue
+		}
+		err := rollIf(l, func(active *segment) bool {
+			firstMs := firstTimestampOf([]*segment{active})
+			return firstMs > 0 && firstMs < dueMs && l.admitRollLocked(active)
+		})
+		l.report(Compaction, l.ioError(err))
 	}
 }
 
@@ -94,6 +133,9 @@ func (c cleaner) clean(ctx context.Context, job cleanJob) bool {
 		l.uncleanable.Store(true) // until the next start, as in Kafka
 		return false
 	}
+	if err == nil && job.erasure != nil {
+		job.erasure.recompacted = true
+	}
 	if err == nil {
 		m.log.Info("compacted a log", "partition", l.tp.String(), "offset", l.cleaned.Load(), "from", before,
 			"to", l.Size(), "duration", time.Since(began))
@@ -117,13 +159,16 @@ type cleanJob struct {
 	truncations  int64 // of the log until then
 	dirty, upper int64
 	ratio        float64
-	overdue      bool // by max.compaction.lag.ms
+	overdue      bool     // by max.compaction.lag.ms
+	erasure      *erasure // nil unless one is pending
 	verdict      retention.Compaction
 }
 
-// isDue reports whether the share of dirty bytes exceeds the minimum, or records have waited too long.
+// isDue reports whether the share of dirty bytes exceeds the minimum, records have waited too long, or an erasure
+// asks for it.
 func (job cleanJob) isDue() bool {
-	return job.upper > job.dirty && (job.ratio > job.cfg.MinCleanableDirtyRatio || job.overdue)
+	return job.upper > job.dirty && (job.ratio > job.cfg.MinCleanableDirtyRatio || job.overdue) ||
+		job.erasure.asksFor(job)
 }
 
 // due returns the jobs that are due, the dirtiest first.
@@ -149,16 +194,22 @@ func (c cleaner) due(logs []*Log) (jobs []cleanJob) {
 func newCleanJob(l *Log, cfg *config.LogConfig, nowMs int64) (cleanJob, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	job := cleanJob{log: l, cfg: cfg, nowMs: nowMs, truncations: l.truncations.Load(), dirty: l.cleaned.Load()}
+	job := cleanJob{log: l, cfg: cfg, nowMs: nowMs, truncations: l.truncations.Load(), dirty: firstDirty(l)}
 	if l.usable() != nil {
 		return job, nil
 	}
-	if job.dirty < l.Floor() || job.dirty > l.active().base {
-		job.dirty = l.Floor()
-	}
+	job.erasure = pendingErasure(l)
 	job.upper = min(l.LastStableOffset(), l.active().base)
 	err := job.limit(cfg.MinCompactionLag.Milliseconds())
 	return job, err
+}
+
+// firstDirty returns the offset from which a log is not compacted yet.
+func firstDirty(l *Log) int64 {
+	if cleaned := l.cleaned.Load(); cleaned <= l.active().base {
+		return max(cleaned, l.Floor())
+	}
+	return l.Floor()
 }
 
 // limit leaves out the records that are younger than a lag, and measures the rest. The caller holds the log's mutex.
@@ -229,11 +280,7 @@ func (job cleanJob) run(ctx context.Context, dedupeBytes int64) error {
 	if err != nil {
 		return err
 	}
-	// Write a recovery point above the rewritten segments first. Otherwise recovery would treat their gaps as losses.
-	if err := l.flushTo(list[len(list)-1].base); err != nil {
-		return err
-	}
-	if err := l.m.checkpointRecoveryPoints(l.dir, l.m.logsIn(l.dir)); err != nil {
+	if err := flushSealed(l); err != nil {
 		return err
 	}
 	l.compacting.Store(max(l.compacting.Load(), dirty.end))
@@ -278,66 +325,10 @@ func groupSegments(list []*segment, end int64, cfg *config.LogConfig) [][]*segme
 	return groups
 }
 
-// swapIn replaces segments with their compacted output. After a crash at any step, loading finds either the sources or
-// the output, and finishes a ".swap". placed is true if the output has become part of the log, even if an error
-// followed. Its files must then stay.
-func swapIn(cleaned *segment, group []*segment, truncations int64) (placed bool, err error) {
-	l := cleaned.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	list := *l.segments.Load()
-	i := slices.Index(list, group[0])
-	if l.usable() != nil || l.truncations.Load() != truncations || i < 0 || len(list) < i+len(group) || !slices.Equal(list[i:i+len(group)], group) {
-		return false, errCleanAborted
-	}
-	if err := l.noteGap(); err != nil {
-		return false, err
-	}
-	if err := l.unlist(group, leaving); err != nil {
-		return false, err
-	}
-	if err := cleaned.rename(logfile.SwapSuffix); err != nil {
-		return false, err
-	}
-	if err := l.dir.fs.SyncDir(*l.name.Load()); err != nil {
-		return false, err
-	}
-	// Replace the list first. Readers that found the group closed without a replacement would skip the records that
-	// compaction has kept.
-	cleaned.synced.Store(true)
-	l.setSegments(slices.Replace(slices.Clone(list), i, i+len(group), cleaned))
-	if err := l.discardDurably(group); err != nil {
-		return true, err
-	}
-	if err := cleaned.rename(""); err != nil {
-		return true, err
-	}
-	l.namesDirty.Store(true)
-	l.listSegments()
-	gone := map[int64]bool{}
-	for _, s := range group[1:] {
-		gone[s.base] = true
-	}
-	return true, errors.Join(l.removeSnapshots(func(o int64) bool { return gone[o] }), l.dir.fs.SyncDir(*l.name.Load()))
-}
-
 // checkpointCleaned writes cleaner-offset-checkpoint.
 func (m *Manager) checkpointCleaned(d *logDir, logs []*Log) error {
 	return d.writeCheckpoint(logfile.CleanerOffsets, logs, func(l *Log) (int64, bool) {
 		cleaned := l.cleaned.Load()
 		return cleaned, cleaned > 0
 	})
-}
-
-// removeCleaned deletes the files of an unfinished output.
-func removeCleaned(s *segment) error {
-	s.drop()
-	var errs []error
-	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
-		errs = append(errs, removeIfThere(s.log.dir.fs.Remove(s.path(kind))))
-	}
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("remove unfinished compaction: %w", err)
-	}
-	return nil
 }

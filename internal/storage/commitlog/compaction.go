@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
@@ -140,45 +139,9 @@ type lastOfProducer struct {
 // rewrite compacts a group of segments into one and replaces them.
 func (c *compaction) rewrite(group []*segment, truncations int64) error {
 	c.last = lastOfProducers(c.log)
-	out := newSegment(c.log, group[0].base)
-	out.files.suffix = logfile.CleanedSuffix
+	out := newOutput(group[0])
 	c.txns.out = &out.aborted
-	err, placed := c.fill(out, group), false
-	if err == nil {
-		placed, err = swapIn(out, group, truncations)
-	}
-	if err != nil && !placed {
-		return errors.Join(err, removeCleaned(out))
-	}
-	return err
-}
-
-func (c *compaction) fill(out *segment, group []*segment) error {
-	if _, err := out.file(logfile.LogSuffix, true); err != nil {
-		return err
-	}
-	for _, s := range group {
-		err := s.scan(func(b record.Batch) error {
-			if err := c.pace(len(b.Raw)); err != nil {
-				return err
-			}
-			kept, err := c.filter(b)
-			if err != nil || len(kept) == 0 {
-				return err
-			}
-			if err := c.pace(len(kept)); err != nil {
-				return err
-			}
-			if !c.log.dir.volume.Admit(volume.Upkeep, len(kept)) {
-				return errNoRoomToClean
-			}
-			return out.append(kept, c.cfg.IndexIntervalBytes)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return errors.Join(out.seal(), out.sync(true))
+	return rewrite{group: group, out: out, filter: c.filter, pace: c.pace, truncations: truncations, leavesGaps: true}.run()
 }
 
 func lastOfProducers(l *Log) map[int64]lastOfProducer {

@@ -40,6 +40,9 @@ func (l *Log) CountRecords(ctx context.Context, from, to int64, batches int) (n 
 			h := &b.header
 			if inside := min(h.NextOffset(), to) - max(h.BaseOffset, from); inside > 0 && !h.IsControl() {
 				records, offsets := int64(h.NumRecords), h.NextOffset()-h.BaseOffset
+				if h.BaseOffset < l.LogStartOffset() && !l.Config().Compact {
+					records = offsets // also after an erasure, since groups may have missed them
+				}
 				n, exact = n+min(inside, records), exact && (inside == offsets || records == offsets)
 			}
 			from, batches = h.NextOffset(), batches-1

@@ -119,6 +119,12 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 				}
 			},
 			"purge": func(*rapid.T) { m.kept = m.start },
+			"erase": func(rt *rapid.T) {
+				eraseUpTo(b, l, m.start) // beyond what an undo still needs
+				if got := storedOffsets(rt, l); len(got) > 0 && got[0] < l.Floor() && m.hw == m.end {
+					rt.Fatalf("the floor is %d, and the segments have %v", l.Floor(), got)
+				}
+			},
 			"undo": func(rt *rapid.T) {
 				if err := errors.Join(l.Show(m.kept), b.SaveLogStarts([]*Log{l})); err != nil {
 					rt.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
+	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/integrity"
@@ -39,7 +40,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	})
 	m.files.max, m.files.open = o.MaxOpenFiles, map[*segmentFile]struct{}{}
 	m.untraced.start.Dirs, m.untraced.deleted = integrity.DirsNotCompared, map[replicaID]cluster.MissingRecords{}
-	m.retainer.m = m
+	m.retainer.m, m.retainer.erasures = m, wait.NewSignal()
 	m.queue.init()
 	m.removal.init()
 	for _, spec := range o.Dirs {

@@ -19,6 +19,7 @@ type Retainer struct {
 	sources []HoldSource
 	// compactionSources are not asked by the retention check.
 	compactionSources []HoldSource
+	erasures          wait.Signal // a log has a new Erasure
 }
 
 // Retainer returns the part of the manager that removes records.
@@ -152,7 +153,12 @@ func (e Expired) Hide() {
 
 // Free is Check after a purge. The files are removed without file.delete.delay.ms.
 func (r *Retainer) Free(ctx context.Context, logs []*Log) error {
-	err := r.Check(ctx, logs)
+	defer r.hurry(logs)
+	return r.Check(ctx, logs)
+}
+
+// hurry ends the delay of the logs' deleted segments.
+func (r *Retainer) hurry(logs []*Log) {
 	freed := make(map[*Log]bool, len(logs))
 	for _, l := range logs {
 		freed[l] = true
@@ -165,7 +171,6 @@ func (r *Retainer) Free(ctx context.Context, logs []*Log) error {
 			r.m.removal.hurryLocked(x)
 		}
 	}
-	return err
 }
 
 // IsFreeing reports whether files that Free has given up are still on a disk.

@@ -26,6 +26,7 @@ type retentionCheck struct {
 
 // retained is what the last checks of a log have left in it.
 type retained struct {
+	erasure    atomic.Pointer[erasure]
 	spare      atomic.Pointer[Spare]
 	block      atomic.Pointer[RetentionBlock]
 	tombstones atomic.Int64 // see Retainer.HeldTombstones

@@ -171,7 +171,7 @@ func TestReadersGetWholeTransactions(t *testing.T) {
 		b.cfg.Compact, b.cfg.Delete, b.cfg.MinCleanableDirtyRatio = true, false, 0.01
 		b.open()
 		l, m := b.log("t", 0), &txnModel{decided: map[int64]bool{}}
-		key := 0
+		key, erased := 0, int64(0)
 		write := func(batch txnModelBatch, data []byte, o AppendOptions) {
 			info, err := l.AppendAsLeader(data, o)
 			if err != nil || info.Duplicate || info.FirstOffset != m.end {
@@ -241,6 +241,14 @@ func TestReadersGetWholeTransactions(t *testing.T) {
 					}
 				}
 			},
+			"erase": func(rt *rapid.T) {
+				erased = rapid.Int64Range(erased, m.hw).Draw(rt, "erased")
+				for list := *l.segments.Load(); len(list) > 1 && list[0].base < erased && list[1].base <= m.hw; list = list[1:] {
+					if err := trimSegment(context.Background(), list[0], erased, l.truncations.Load()); err != nil {
+						rt.Fatal(err)
+					}
+				}
+			},
 			"checkpoint": func(rt *rapid.T) {
 				if err := b.CheckpointHighWatermarks(); err != nil {
 					rt.Fatal(err)
@@ -256,7 +264,7 @@ func TestReadersGetWholeTransactions(t *testing.T) {
 				if !isOne {
 					rt.Fatalf("last stable offset %d, want %d, high watermark %d\n%s", stable, m.stable(m.hw), m.hw, m)
 				}
-				from := rapid.Int64Range(0, m.hw).Draw(rt, "from")
+				from := rapid.Int64Range(erased, m.hw).Draw(rt, "from")
 				if d := cmp.Diff(m.committed(from, stable), readCommitted(rt, l, from, rapid.IntRange(1, 2000).Draw(rt, "piece"))); d != "" {
 					rt.Fatalf("read from %d (-want +got):\n%s\n%s", from, d, m)
 				}

@@ -38,6 +38,7 @@ var choices = []choice{
 	{name: "expire", operation: (*topic).expireAndCreate},
 	{name: "undo-truncation", operation: (*topic).truncateAndUndo},
 	{name: "purge-records", operation: (*topic).truncateAndPurge},
+	{name: "erase", operation: (*topic).erase, isExclusive: true}, // a prune takes the points of all topics
 	{name: "undo-setting", operation: (*topic).misconfigureAndUndo},
 	{name: "commit", operation: (*topic).commit},
 	{name: "undo-group", operation: (*topic).deleteGroupAndUndo},

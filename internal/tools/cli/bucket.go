@@ -34,7 +34,8 @@ func bucketCommands() []Command {
 			Changes: true, Run: adoptBucket},
 		{Path: "bucket prune", Args: "[TOPIC...]", Max: -1, Short: "Erase deleted topics and all earlier restore points",
 			Long: "The brokers write a new restore point, and delete all others. Topics in the arguments are copied again, " +
-				"which erases their deleted records, too. With log.trash.locked, the brokers refuse this.",
+				"without the records that their logs have deleted. It then says what remains of those. " +
+				"With log.trash.locked, the brokers refuse this.",
 			Example: "klamm bucket prune", Changes: true, Run: pruneBucket},
 	}
 }
@@ -184,5 +185,12 @@ func pruneBucket(in *input) (*result, error) {
 		return nil, err
 	}
 	r := said(b, "Removed all earlier restore points. If the bucket keeps versions of objects, delete those, too.")
-	return done(r, in.client.AwaitPruned(in.untimed))
+	if err := in.client.AwaitPruned(in.untimed); err != nil {
+		r.head = []string{"Began to remove all earlier restore points."}
+		return done(r, err)
+	}
+	for _, topic := range in.args {
+		r.tail = append(r.tail, in.leftOf(topic))
+	}
+	return r, nil
 }

@@ -57,6 +57,7 @@ func topicCommands() []Command {
 				f.String("before", "", "delete records older than this time or age (default: all records)")
 				purgeFlag(f)
 			}},
+		remainsCommand(),
 		exportCommand(),
 		importCommand(),
 		{Path: "topic protect", Args: "TOPIC", Min: 1, Max: 1, Short: "Protect a topic against deletion",

@@ -53,6 +53,9 @@ func deleteTopics(in *input) (*result, error) {
 	if len(r.tail) == 0 && err == nil {
 		r.tail = in.client.TopicInBucket(in, topics[0].Name, topics[0].ID)
 	}
+	if purge && err == nil {
+		r.tail = append(r.tail, filesGoSoon+ops.CheckErasure(gone[0]))
+	}
 	return r, err
 }
 

@@ -138,6 +138,8 @@ func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 	return r, nil
 }
 
+const filesGoSoon = "Running brokers remove the files in the background. "
+
 func purgeTopic(in *input) (*result, error) {
 	d, err := in.client.PurgeTopic(in, in.args[0], true)
 	if err != nil {
@@ -159,5 +161,6 @@ func purgeTopic(in *input) (*result, error) {
 		return nil, err
 	}
 	r.head = []string{fmt.Sprintf("Removed %s permanently. This frees %s.", d.Topic, d.Bytes)}
+	r.tail = append(r.tail, filesGoSoon+ops.CheckErasure(d.Topic))
 	return r, nil
 }

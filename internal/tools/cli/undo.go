@@ -26,10 +26,14 @@ func undoCommands() []Command {
 			Long: "It needs the ACLs of the change, and READ for records. Later changes of the topic's records are undone " +
 				"with it. A group must have no members. If the command is interrupted, repeat it.",
 			Changes: true, Complete: undoIDs, Run: applyUndo},
-		{Path: "undo purge", Args: "ID", Min: 1, Max: 1, Short: "Make a change final, and free its disk space",
-			Long: "Earlier changes of the topic's records become final with it. The brokers refuse this for a protected " +
-				"topic, and with log.trash.locked.",
-			Example: "klamm undo purge uq4mzk2x7a", Changes: true, Complete: undoIDs, Run: purgeUndo},
+		{Path: "undo purge", Args: "[ID]", Max: 1, Short: "Make a change final, and erase its records from the logs",
+			Long: "Earlier changes of the topic's records become final with it, and a compacted topic is compacted. The " +
+				"brokers refuse this for a protected topic, and with log.trash.locked. It exits with 0 once the change is " +
+				"final: klamm topic remains checks the erasure.",
+			Example: "klamm undo purge uq4mzk2x7a", Changes: true, Complete: undoIDs, Run: purgeUndo,
+			Flags: func(f *pflag.FlagSet) {
+				f.String("topic", "", "instead of an id: erase all deleted records and keys of this topic, and keep the others")
+			}},
 	}
 }
 
@@ -142,27 +146,39 @@ func applyEntry(in *input, id string) (*result, error) {
 const alsoFinal = "With it, an earlier change"
 
 func purgeUndo(in *input) (*result, error) {
-	id := in.args[0]
-	if ops.IsTopicID(id) {
+	id, topic := strings.Join(in.args, ""), in.str("topic")
+	switch {
+	case (len(in.args) == 0) == (topic == ""):
+		return nil, &ops.Error{Kind: ops.Usage, Text: "name either the id of a change or --topic",
+			Next: "See the ids: klamm undo list"}
+	case ops.IsTopicID(id):
 		return purgeTopic(in)
 	}
 	if in.dryRun || !in.yes {
-		r, err := in.client.PurgeUndo(in, klammapi.UndoRequest{ID: id, DryRun: true})
+		r, err := in.client.PurgeUndo(in, klammapi.UndoRequest{ID: id, Topic: topic, DryRun: true})
 		if err != nil {
 			return nil, err
 		}
-		lines := undoLines(r, fmt.Sprintf("Would make %q final, and give up %s.", r.What, r.Returns), alsoFinal)
-		out, err := in.preview(r, lines, func() error { return in.confirmName("This cannot be undone.", cmp.Or(r.Topic, id)) })
+		first := fmt.Sprintf("Would make %q final, and give up %s.", r.What, r.Returns)
+		if topic != "" {
+			first = "Would purge the deleted records of " + topic + "."
+		}
+		confirm := func() error { return in.confirmName("This cannot be undone.", cmp.Or(r.Topic, id)) }
+		out, err := in.preview(r, undoLines(r, first, alsoFinal), confirm)
 		if out != nil || err != nil {
 			return out, err
 		}
 	}
-	r, err := in.client.PurgeUndo(in, klammapi.UndoRequest{ID: id})
+	r, err := in.client.PurgeUndo(in, klammapi.UndoRequest{ID: id, Topic: topic})
 	if err != nil {
 		return nil, err
 	}
 	r.State = "purged"
-	return &result{data: r, head: undoLines(r, fmt.Sprintf("Made %q final.", r.What), alsoFinal)}, nil
+	first := fmt.Sprintf("Made %q final.", r.What)
+	if topic != "" {
+		first = "Purged the deleted records of " + topic + "."
+	}
+	return &result{data: r, head: undoLines(r, first, alsoFinal)}, nil
 }
 
 // purgeFlag defines the option of commands that hide records.

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/producer"
 )
 
@@ -223,7 +224,7 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 	defer stop()
 	adding, ctx := errgroup.WithContext(ctx)
 	adding.Go(func() error { return c.addWhenLed(ctx, client, r, leaderless) })
-	err = c.poll(ctx, client, r, until, yield)
+	err = c.poll(ctx, client, r, from, until, yield)
 	stop()
 	return cmp.Or(adding.Wait(), err)
 }
@@ -324,23 +325,27 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 }
 
 // poll reads until each partition has reached its offset in until. If r.Follow is set, it does not end.
-func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, until map[int32]int64, yield func(*Record) bool) error {
-	left := map[int32]int64{}
-	for p, end := range until {
-		left[p] = end
-	}
+func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, from, until map[int32]int64,
+	yield func(*Record) bool) error {
+	left, next, quiet := maps.Clone(until), maps.Clone(from), time.Duration(0)
 	endless := r.Follow && r.Last == 0
 	for endless || len(left) > 0 {
 		wait, cancel := ctx, context.CancelFunc(func() {})
 		if !endless {
-			wait, cancel = context.WithTimeout(ctx, silence)
+			wait, cancel = context.WithTimeout(ctx, quietStep)
 		}
 		fetches := client.PollFetches(wait)
 		silent := wait.Err() != nil
 		cancel()
 		if ctx.Err() == nil && silent && fetches.NumRecords() == 0 {
-			return silentPartition(r.Topic, left, until)
+			c.dropEmptyRests(ctx, r.Topic, next, left)
+			quiet += quietStep
+			if len(left) > 0 && quiet >= silence {
+				return silentPartition(r.Topic, left, until)
+			}
+			continue
 		}
+		quiet = 0
 		if ctx.Err() != nil {
 			if endless && errors.Is(ctx.Err(), context.Canceled) {
 				return nil
@@ -352,6 +357,7 @@ func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, until map
 		}
 		for it := fetches.RecordIter(); !it.Done(); {
 			rec := it.Next()
+			next[rec.Partition] = rec.Offset + 1
 			end, open := left[rec.Partition]
 			if !endless && (!open || rec.Offset >= end) {
 				delete(left, rec.Partition)
@@ -366,6 +372,26 @@ func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, until map
 		}
 	}
 	return nil
+}
+
+// quietStep is the time without records after which a read asks whether there are any.
+const quietStep = 500 * time.Millisecond
+
+// dropEmptyRests removes the partitions from ends that have no record from their next offset on. Compaction can leave
+// an empty batch at the end of a log, which the client library does not show.
+func (c *Client) dropEmptyRests(ctx context.Context, topic string, next, ends map[int32]int64) {
+	ctx, cancel := context.WithTimeout(ctx, quietStep)
+	defer cancel()
+	var rests []klammapi.OffsetRange
+	for p, end := range ends {
+		rests = append(rests, klammapi.OffsetRange{Topic: topic, Partition: p, From: next[p], To: end})
+	}
+	counts := c.countEach(ctx, rests)
+	for _, rest := range rests {
+		if counts.Sum(rest).Records == 0 {
+			delete(ends, rest.Partition)
+		}
+	}
 }
 
 // silentPartition returns the error for a read whose open partitions send no records.

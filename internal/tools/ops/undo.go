@@ -33,15 +33,20 @@ const undoStepTimeout = 10 * time.Second
 
 // askAllUndo sends a request to all brokers, and returns the responses and the errors by broker.
 func askAllUndo[T any](ctx context.Context, c *Client, path string, q klammapi.UndoRequest) (map[int32]T, map[int32]error) {
-	answers, errs := map[int32]T{}, map[int32]error{}
 	now, err := c.Cluster(ctx)
 	if err != nil {
 		return nil, map[int32]error{-1: err}
 	}
 	ctx, cancel := context.WithTimeout(ctx, undoStepTimeout)
 	defer cancel()
+	return answersOf[T](ctx, c, now.Brokers, *undoRequest(path, q))
+}
+
+// answersOf returns the responses and the errors by broker.
+func answersOf[T any](ctx context.Context, c *Client, brokers []int32, req klammapi.Request) (map[int32]T, map[int32]error) {
+	answers, errs := map[int32]T{}, map[int32]error{}
 	var mu sync.Mutex
-	c.askConcurrently(ctx, now.Brokers, *undoRequest(path, q), func(id int32, answer func(any) error) {
+	c.askConcurrently(ctx, brokers, req, func(id int32, answer func(any) error) {
 		var one T
 		err := answer(&one)
 		mu.Lock()
@@ -282,13 +287,12 @@ func (c *Client) PurgeUndo(ctx context.Context, q klammapi.UndoRequest) (r *Undo
 		return nil, InPart(cmp.Or(slices.Collect(maps.Values(errs))...),
 			"the change is final, but its files stay until the next retention check")
 	}
-	if r.Notes = append(r.Notes, describeRemains(remains)...); len(r.Notes) == 0 {
-		r.Notes = []string{"No log has a file with deleted records any more."}
+	r.Notes = slices.Concat(r.Notes, describeRemains(remains), c.recordsInBucket(ctx, r.Topic))
+	if r.Topic == "" {
+		r.Notes = append(r.Notes, "This removes whole segments. To erase the rest in a topic: "+klammapi.PurgeCommand("TOPIC"))
+	} else {
+		r.Notes = append(r.Notes, CheckErasure(r.Topic))
 	}
-	if r.Kind == "settings" {
-		r.Notes = append(r.Notes, "If the topic is compacted, older values of its keys go with the next compaction.")
-	}
-	r.Notes = append(r.Notes, c.recordsInBucket(ctx, r.Topic)...)
 	return r, nil
 }
 
@@ -297,10 +301,12 @@ func describeRemains(remains map[int32]klammapi.UndoRemains) (notes []string) {
 	for _, id := range slices.Sorted(maps.Keys(remains)) {
 		left := remains[id]
 		if len(left.Segments) > 0 {
-			notes = append(notes, fmt.Sprintf("Broker %d still has deleted records in %s, until the other records there go: %s.",
+			notes = append(notes, fmt.Sprintf("Broker %d still has deleted records in %s: %s.",
 				id, Plural(len(left.Segments), "segment"), klammapi.Some(left.Segments)))
 		}
-		if left.Removing {
+		if left.Erasing != "" {
+			notes = append(notes, fmt.Sprintf("Broker %d has not erased all records yet: %s.", id, left.Erasing))
+		} else if left.Removing {
 			notes = append(notes, fmt.Sprintf("Broker %d is still removing files.", id))
 		}
 		for _, b := range left.Brokers {
@@ -311,7 +317,7 @@ func describeRemains(remains map[int32]klammapi.UndoRemains) (notes []string) {
 	}
 	if len(away) > 0 {
 		notes = append(notes, "The records are still on the disks of "+away.Named()+
-			", which did not answer. They go at the first retention check there.")
+			", which did not answer. The purge goes on there later.")
 	}
 	return notes
 }
