@@ -98,8 +98,18 @@ func (s *search) expectKnownBrokers(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list the brokers: %w", err)
 	}
+	var reads coord.Reads
+	nodes := map[cluster.BrokerID]*coord.Found[coord.KlammBroker]{}
 	for _, name := range names {
 		if id, ok := coord.ParseBrokerName(name); ok {
+			nodes[id] = coord.Read(&reads, coord.KlammBrokerPath(id), coord.DecodeKlammBroker)
+		}
+	}
+	if err := reads.Do(ctx, s.Store); err != nil {
+		return fmt.Errorf("read the brokers: %w", err)
+	}
+	for id, node := range nodes {
+		if !node.Value.Forgotten { // also if the node is damaged
 			s.expect(id)
 		}
 	}

@@ -243,3 +243,12 @@ func TestErasureInAFailedLogDir(t *testing.T) {
 		w.finish()
 	})
 }
+
+func TestErasureDoesNotWaitForADecommissionedBroker(t *testing.T) {
+	simulate(t, keptForEver(), func(w *world) {
+		people := w.newTopic("people")
+		people.produce(20)
+		people.replaceBroker()
+		people.truncateAndErase()
+	})
+}
