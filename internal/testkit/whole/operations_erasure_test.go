@@ -56,6 +56,11 @@ func (t *topic) finishErasure(q klammapi.RemainsRequest, gone []*kgo.Record) {
 	forPerson := []klammapi.Place{klammapi.InSetAside, klammapi.InStray, klammapi.InTrash}
 	t.awaitRemains(q, append(forPerson, klammapi.InBackup)...)
 	t.w.prune(t.name)
+	if q.LastPurge && t.ledger.compacted {
+		// Producers go on deleting keys, and once a tombstone is gone nothing shows that it came after the purge. The
+		// search of the objects below allows no exception.
+		forPerson = append(forPerson, klammapi.InBackup)
+	}
 	named := t.awaitRemains(q, forPerson...)
 	for _, file := range t.filesWith(gone) {
 		isNamed := func(r klammapi.Remnant) bool { return strings.HasPrefix(file, fmt.Sprint(r.Broker, ":", r.Where)) }
