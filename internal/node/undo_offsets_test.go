@@ -28,6 +28,22 @@ func (s *site) wantCommitted(topic string, want int64) {
 	}
 }
 
+func TestOffsetsReturnThatExceedOneBatch(t *testing.T) {
+	s := newUndoSite(t, 1)
+	admin := s.admin()
+	const partitions = 300
+	s.create("a", slices.Repeat([][]int32{{1}}, partitions)...)
+	for p := range int32(partitions) {
+		offset := kadm.Offset{Topic: "a", Partition: p, LeaderEpoch: -1, Metadata: strings.Repeat("m", 4000)}
+		s.check(admin.CommitAllOffsets(t.Context(), "g", kadm.Offsets{"a": {p: offset}}))
+	}
+	s.wantOf("consumer-groups --delete --group g", "successful")
+	s.undo(s.awaitEntries("delete group g: 300 offsets")[0])
+	if got, err := admin.FetchOffsets(t.Context(), "g"); err != nil || len(got["a"]) != partitions {
+		t.Errorf("the group has %d offsets: %v", len(got["a"]), err)
+	}
+}
+
 func TestOffsetsReturn(t *testing.T) {
 	s := newUndoSite(t, 1)
 	admin := s.admin()

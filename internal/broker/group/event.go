@@ -100,6 +100,8 @@ type (
 		// Restored marks offsets of a restored topic. They are accepted whatever members the group has, and do not
 		// replace later commits. They get UNSTABLE_OFFSET_COMMIT while such a commit is undecided.
 		Restored bool
+		// InPieces lets the coordinator divide a commit that is too large for one batch. A part of it can then fail.
+		InPieces bool
 	}
 
 	// FetchOffsets reads committed offsets. Result: FetchOffsetsResult.

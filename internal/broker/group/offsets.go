@@ -256,6 +256,19 @@ func (c *Core) handleCommit(e Commit) {
 	})
 }
 
+// Fitting returns how many of the first offsets are sure to fit into a batch of a size, but at least one of them.
+func (e Commit) Fitting(batchBytes int) int {
+	const numbersAndNote = 128
+	room := batchBytes - batchOverhead
+	for i, o := range e.Offsets {
+		room -= len(e.Group) + len(o.Topic) + len(o.Metadata) + numbersAndNote + recordOverhead
+		if room < 0 {
+			return max(i, 1)
+		}
+	}
+	return len(e.Offsets)
+}
+
 // lastOfEach returns those of the indexes that have the last offset of their partition. Kafka writes only these.
 func lastOfEach(offsets []CommitOffset, indexes []int) []int {
 	if !mayRepeat(offsets) {

@@ -209,7 +209,8 @@ func (s *Service) applyOffsets(ctx context.Context, c Caller, e entry, dry bool,
 		return err
 	}
 	name := e.of.Group
-	commit, alter := group.Commit{Group: name, Generation: -1}, share.AlterOffsets{Asked: share.Asked{Group: name}}
+	commit := group.Commit{Group: name, Generation: -1, InPieces: true}
+	alter := share.AlterOffsets{Asked: share.Asked{Group: name}}
 	gone := map[string]bool{}
 	for _, x := range only(items, func(x coord.UndoItem) bool { return x.Commit != nil }) {
 		id := parseID(x.TopicID)

@@ -111,7 +111,7 @@ func (c *Coordinator) RestoreOffsets(partition int32, offsets []group.DroppedOff
 	var left, failed atomic.Int64
 	left.Store(int64(len(byGroup)))
 	for name, list := range byGroup {
-		s.ask("", group.Commit{Group: name, Generation: -1, Offsets: list, Restored: true}, func(v any) {
+		s.askInPieces("", group.Commit{Group: name, Generation: -1, Offsets: list, Restored: true}, func(v any) {
 			if slices.ContainsFunc(v.(group.CommitResult).Errs, func(code cluster.ErrorCode) bool { return code != cluster.None }) {
 				failed.Add(1)
 			}
@@ -143,6 +143,10 @@ func (c *Coordinator) Ask(client string, r group.Request, done func(any)) {
 	s, code := c.shards.FindServing(c.PartitionFor(r.GroupID()))
 	if code != cluster.None {
 		done(group.Refusal(r, code))
+		return
+	}
+	if commit, ok := r.(group.Commit); ok && commit.InPieces {
+		s.askInPieces(client, commit, done)
 		return
 	}
 	s.ask(client, r, done)

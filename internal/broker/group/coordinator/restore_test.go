@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +115,22 @@ func TestARestoredOffsetIgnoresTheLimitForMetadata(t *testing.T) {
 		b.dropped = make(chan []group.DroppedOffset, 1)
 		b.dropped <- []group.DroppedOffset{{Group: "g", CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: "t"},
 			Offset: 7, Metadata: "longer than the limit", ExpireTimestamp: -1}}}
+		b.restoreDropped()
+		b.wantCommitted("g", 7)
+	})
+}
+
+func TestRestoredOffsetsNeedNotFitIntoOneBatch(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.lead([]int32{1})
+		offsets := make([]group.DroppedOffset, 600)
+		for i := range offsets {
+			tp := cluster.TopicPartition{Topic: "t", Partition: int32(len(offsets) - 1 - i)}
+			offsets[i] = group.DroppedOffset{Group: "g", CommitOffset: group.CommitOffset{TopicPartition: tp, Offset: 7,
+				Metadata: strings.Repeat("m", 4000), ExpireTimestamp: -1}}
+		}
+		b.dropped = make(chan []group.DroppedOffset, 1)
+		b.dropped <- offsets
 		b.restoreDropped()
 		b.wantCommitted("g", 7)
 	})
