@@ -28,7 +28,7 @@ provide() { # VARIABLE COMMAND...: prints the variable with the folder that the 
   echo "export $1=$folder"
 }
 
-debian kcat:kcat ip:iproute2 npm:npm chromium:chromium
+debian kcat:kcat ip:iproute2 npm:npm chromium:chromium mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs
 
 venv=$cache/interop-venv
 if [ ! -f "$venv/ok-5" ]; then

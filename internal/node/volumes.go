@@ -56,7 +56,7 @@ func (b *base) openVolumes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		dir.SetGuard(v)
+		v.Guard(dir)
 		b.dirs[i].Volume = v
 	}
 	var lacks []error
@@ -99,7 +99,7 @@ func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 	}
 	enough := func() bool {
 		s := v.Refresh()
-		return s.Total <= 0 || s.Usable >= need
+		return s.Total <= 0 || s.Usable+s.Pending >= need
 	}
 	if enough() {
 		return nil
@@ -116,23 +116,30 @@ func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 			return err
 		}
 	}
-	if v.Ensure(need); enough() {
-		return nil
+	v.Ensure(need)
+	if !enough() {
+		b.removeDispensable(ctx, rescue)
 	}
-	spare, err := b.dispensable(ctx)
-	if err != nil {
-		b.log.Warn("removing no records from a full disk, because the coordination store cannot confirm it", "err", err)
-	} else {
-		b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.Terms)...)
-		maps.Copy(b.removedTrash, rescue.RemoveTrash(spare.IsDeleted))
+	if v.Refresh().Pending > 0 {
+		vfs.Settle(dirs[0].FS)
 	}
-	if enough() {
+	if v.AwaitFree(ctx, need) {
 		return nil
 	}
 	return fmt.Errorf("%w on the disk of %s: the start needs %d more bytes, and nothing else there may be removed. Grow "+
-		"the volume, or remove files of other programs. Or move a partition's whole directory to a new directory on "+
-		"another disk, and add that one to log.dirs. Do not delete files of klamm", errNoSpace,
+		"the volume, or remove snapshots or files of other programs. Or move a partition's whole directory to a new "+
+		"directory on another disk, and add that one to log.dirs. Do not delete files of klamm", errNoSpace,
 		strings.Join(v.Dirs(), ", "), need-v.Status().Usable)
+}
+
+func (b *base) removeDispensable(ctx context.Context, rescue *commitlog.Rescue) {
+	spare, err := b.dispensable(ctx)
+	if err != nil {
+		b.log.Warn("removing no records from a full disk, because the coordination store cannot confirm it", "err", err)
+		return
+	}
+	b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.Terms)...)
+	maps.Copy(b.removedTrash, rescue.RemoveTrash(spare.IsDeleted))
 }
 
 // dispensable asks the store which records may go. A single broker asks a copy of its etcd. If no place has room for

@@ -30,12 +30,15 @@ type single struct {
 	disk *testcluster.Disk
 }
 
-// onEachDisk runs a test on both kinds of file systems.
+type mounter = func(t testing.TB, path string, size int64) *testcluster.Disk
+
+// onEachDisk runs a test on the file systems that can be small.
 func onEachDisk(t *testing.T, test func(*single), settings ...string) {
+	onDisks(t, map[string]mounter{"ext4": testcluster.NewExt4, "tmpfs": testcluster.NewTmpfs}, test, settings...)
+}
+
+func onDisks(t *testing.T, kinds map[string]mounter, test func(*single), settings ...string) {
 	t.Parallel()
-	kinds := map[string]func(testing.TB, string, int64) *testcluster.Disk{
-		"ext4": testcluster.NewExt4, "tmpfs": testcluster.NewTmpfs,
-	}
 	for name, mount := range kinds {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -46,7 +49,7 @@ func onEachDisk(t *testing.T, test func(*single), settings ...string) {
 	}
 }
 
-func startSingle(t *testing.T, mount func(testing.TB, string, int64) *testcluster.Disk, settings ...string) *single {
+func startSingle(t *testing.T, mount mounter, settings ...string) *single {
 	s := &single{t: t, Broker: testcluster.NewBroker(t, "log.dirs=volume/log", "etcd.data.dir=volume/etcd",
 		"num.partitions=3", "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1")}
 	s.disk = mount(t, filepath.Join(s.Dir, "volume"), singleBytes)
@@ -293,7 +296,7 @@ func (s *single) awaitFinding(pattern string) {
 	s.t.Helper()
 	s.Await("the doctor reports "+pattern, func() (bool, string) {
 		out, err := s.try("doctor --pause 1ms --timeout 5s")
-		return err != nil && regexp.MustCompile(pattern).MatchString(out), out
+		return err != nil && regexp.MustCompile(pattern).MatchString(strings.Join(strings.Fields(out), " ")), out
 	})
 }
 

@@ -12,13 +12,19 @@ type Disks interface {
 	// OpenDir opens a directory, and creates it if it is missing.
 	OpenDir(path string) (Dir, error)
 	// Device identifies the volume of a directory.
-	Device(dir string) (uint64, error)
+	Device(dir string) (Device, error)
 	// Usage returns the size and the free space of a directory's volume.
 	Usage(dir string) (Usage, error)
 	// OpenReserve opens a file for writing, without a Guard. flag is 0 or os.O_CREATE.
 	OpenReserve(path string, flag int) (Reserve, error)
 	// Allocated returns the bytes of a file that take disk space, or 0 if there is no such file.
 	Allocated(path string) int64
+}
+
+// Device is a file system, or the part of it under one project quota.
+type Device struct {
+	Number  uint64
+	Project uint32
 }
 
 // Dir is a directory on a volume that can fill.
@@ -54,12 +60,12 @@ func (OSDisks) OpenDir(path string) (Dir, error) {
 }
 
 // Device implements Disks.
-func (OSDisks) Device(dir string) (uint64, error) {
+func (OSDisks) Device(dir string) (Device, error) {
 	info, err := os.Stat(dir)
 	if err != nil {
-		return 0, err
+		return Device{}, err
 	}
-	return uint64(info.Sys().(*syscall.Stat_t).Dev), nil
+	return Device{uint64(info.Sys().(*syscall.Stat_t).Dev), projectOf(dir)}, nil
 }
 
 // Usage implements Disks.
@@ -80,7 +86,7 @@ func (OSDisks) Allocated(path string) int64 {
 	if err != nil || !info.Mode().IsRegular() {
 		return 0
 	}
-	return min(info.Size(), info.Sys().(*syscall.Stat_t).Blocks*512)
+	return min(info.Size(), taken(info))
 }
 
 // Allocate implements Reserve.

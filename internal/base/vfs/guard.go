@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"path"
 	"syscall"
 )
 
@@ -11,6 +12,8 @@ type Guard interface {
 	Retry(n int, write func() error) error
 	// Wrote is called after each completed write of a file's content.
 	Wrote()
+	// Remove runs a removal of files, and returns its result. size returns the disk space that they take.
+	Remove(size func() int64, remove func() error) error
 }
 
 // SetGuard implements Dir.
@@ -28,6 +31,30 @@ func (o *OS) guarded(create func() error) error {
 		err = o.guard.Retry(0, create)
 	}
 	return o.full(err)
+}
+
+// removing runs an operation that removes a file or a tree.
+func (o *OS) removing(name string, remove func(string) error) error {
+	if o.guard == nil {
+		return o.full(remove(name))
+	}
+	return o.full(o.guard.Remove(func() int64 { return o.spaceOf(name) }, func() error { return remove(name) }))
+}
+
+// spaceOf returns the disk space of a file, or of the files in a tree, as far as it can read them.
+func (o *OS) spaceOf(name string) (bytes int64) {
+	info, err := o.root.Lstat(name)
+	switch {
+	case err != nil:
+		return 0
+	case !info.IsDir():
+		return taken(info)
+	}
+	entries, _ := o.ReadDir(name)
+	for _, e := range entries {
+		bytes += o.spaceOf(path.Join(name, e.Name()))
+	}
+	return bytes
 }
 
 // WriteAt implements File.

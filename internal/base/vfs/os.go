@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 )
 
@@ -20,6 +22,11 @@ type OS struct {
 	dir   *os.File        // the same directory,
 	conn  syscall.RawConn // for openBeneath
 	guard Guard           // may be nil
+
+	settling   sync.Mutex // guards unreported; held during Settle
+	unreported error
+
+	writers *writers // nil unless the file system speculates
 }
 
 // OpenOS opens an existing directory.
@@ -40,7 +47,11 @@ func OpenOS(dir string) (*OS, error) {
 	if err != nil {
 		return nil, errors.Join(err, d.Close(), root.Close())
 	}
-	return &OS{path: abs, root: root, dir: d, conn: conn}, nil
+	o := &OS{path: abs, root: root, dir: d, conn: conn}
+	if u, err := o.Usage(); err == nil && u.Speculates {
+		o.writers = &writers{dirs: map[string]map[string]*written{}}
+	}
+	return o, nil
 }
 
 // Path returns the absolute path of the directory.
@@ -73,7 +84,7 @@ func (o *OS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if err != nil {
 		return nil, o.full(err)
 	}
-	return osFile{f, o.guard}, nil
+	return osFile{f, o.guard, o.writers.opened(name, flag)}, nil
 }
 
 func (o *OS) openGuarded(name string, flag int, perm fs.FileMode) (f *os.File, err error) {
@@ -101,14 +112,18 @@ func (o *OS) MkdirAll(name string, perm fs.FileMode) error {
 }
 
 // Remove unlinks a file or an empty directory.
-func (o *OS) Remove(name string) error { return o.full(o.root.Remove(name)) }
+func (o *OS) Remove(name string) error { return o.removing(name, o.root.Remove) }
 
 // RemoveAll removes a tree.
-func (o *OS) RemoveAll(name string) error { return o.full(o.root.RemoveAll(name)) }
+func (o *OS) RemoveAll(name string) error { return o.removing(name, o.root.RemoveAll) }
 
 // Rename moves a file or directory.
 func (o *OS) Rename(oldName, newName string) error {
-	return o.guarded(func() error { return o.root.Rename(oldName, newName) })
+	err := o.guarded(func() error { return o.root.Rename(oldName, newName) })
+	if err == nil {
+		o.writers.renamed(oldName, newName)
+	}
+	return err
 }
 
 // Stat returns information about a file. It follows symbolic links within the tree.
@@ -142,6 +157,28 @@ func (o *OS) SyncDir(name string) error {
 
 // SyncAll syncs the whole volume.
 func (o *OS) SyncAll() error {
+	err := o.syncAll()
+	o.settling.Lock()
+	defer o.settling.Unlock()
+	err, o.unreported = cmp.Or(err, o.unreported), nil
+	return err
+}
+
+// Settle makes Usage show the writes and removals so far, where a sync does that. The system reports a failed write to
+// one sync only, so the next SyncAll returns that error.
+func Settle(fsys FS) {
+	o, ok := fsys.(*OS)
+	if !ok {
+		return
+	}
+	o.settling.Lock()
+	defer o.settling.Unlock()
+	if d, err := o.root.Open("."); err == nil {
+		o.unreported = cmp.Or(o.unreported, o.full(errors.Join(syncVolume(d), d.Close())))
+	}
+}
+
+func (o *OS) syncAll() error {
 	d, err := o.root.Open(".")
 	if err != nil {
 		return o.full(err)
@@ -196,7 +233,14 @@ func (o *OS) full(err error) error {
 // osFile adds Size and a Guard to *os.File.
 type osFile struct {
 	*os.File
-	guard Guard // may be nil
+	guard  Guard   // may be nil
+	handle *handle // likewise
+}
+
+// Close closes the file.
+func (f osFile) Close() error {
+	f.handle.close()
+	return f.File.Close()
 }
 
 // Size returns the size of the file.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -149,4 +150,32 @@ func Allocate(f *os.File, n int64) error {
 			return os.NewSyscallError("fallocate", err)
 		}
 	}
+}
+
+// setHabits sets the fields that follow from the type of the file system.
+func (u *Usage) setHabits(st *unix.Statfs_t) {
+	switch uint32(st.Type) {
+	case unix.EXT4_SUPER_MAGIC, unix.TMPFS_MAGIC:
+	case unix.XFS_SUPER_MAGIC:
+		u.Speculates = true
+	case unix.BTRFS_SUPER_MAGIC:
+		u.FreesLate, u.CountsLate = true, true
+	default:
+		u.FreesLate = true
+	}
+}
+
+// projectOf returns the id of a directory's project quota, or 0.
+func projectOf(dir string) uint32 {
+	const getAttributes = 0x801c581f // FS_IOC_FSGETXATTR
+	var attributes struct {
+		_       [3]uint32
+		project uint32
+		_       [3]uint32
+	}
+	if d, err := os.Open(dir); err == nil { // without projects, the call fails and leaves the 0
+		_, _, _ = unix.Syscall(unix.SYS_IOCTL, d.Fd(), getAttributes, uintptr(unsafe.Pointer(&attributes)))
+		_ = d.Close() // opened for reading
+	}
+	return attributes.project
 }

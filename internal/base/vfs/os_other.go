@@ -48,3 +48,8 @@ func blockSize(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
 
 // Allocate is Linux's.
 func Allocate(*os.File, int64) error { return errors.ErrUnsupported }
+
+func (u *Usage) setHabits(*unix.Statfs_t) { u.FreesLate = true }
+
+// projectOf is Linux's.
+func projectOf(string) uint32 { return 0 }

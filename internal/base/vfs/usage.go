@@ -14,7 +14,9 @@ func UsageOf(dir string) (Usage, error) {
 	if err := unix.Statfs(dir, &st); err != nil {
 		return Usage{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	return usageOf(&st), nil
+	u := usageOf(&st)
+	u.setHabits(&st)
+	return u, nil
 }
 
 func usageOf(st *unix.Statfs_t) Usage {

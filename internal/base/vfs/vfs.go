@@ -91,6 +91,12 @@ type Usage struct {
 	Reserved int64
 	// Inodes is the largest number of files; 0 if the volume has no such limit.
 	Inodes, FreeInodes int64
+	// FreesLate is set if the space of a removed file may show much later, or stay with a snapshot.
+	FreesLate bool
+	// CountsLate is set if writes only show after a sync of the volume, or its next commit.
+	CountsLate bool
+	// Speculates is set if Speculative can find space.
+	Speculates bool
 }
 
 // Capacity returns the space that is in use or usable.

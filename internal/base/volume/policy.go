@@ -35,6 +35,13 @@ type Settings struct {
 type Facts struct {
 	vfs.Usage // Total is not positive if the size is unknown
 	Contents
+	// Speculative is the part of Usable that df counts as used; see vfs.Speculative.
+	Speculative int64
+	// Pending is the space of removed files that does not show in Usable yet.
+	Pending int64
+	// Withheld is set if a purge has freed nothing, as under a snapshot, and no space has returned since.
+	Withheld bool
+
 	Reserve int64 // the present size of the reserve file
 	// Refused is set if a write has found no space, and the reserve is not complete again. df does not show quotas.
 	Refused bool
@@ -50,7 +57,14 @@ type Contents struct {
 // Available returns the bytes that the broker can still write.
 func (f Facts) Available() int64 { return f.Usable + f.Reserve }
 
-// Verdict is what follows from the facts.
+// reported returns the space as df shows it, for those that allocate instead of writing.
+func (f Facts) reported() vfs.Usage {
+	f.Usable -= f.Speculative
+	return f.Usage
+}
+
+// Verdict is what follows from the facts. Room and Full go by the space that is free now. Short, Shortfall and the
+// figures of the trash cost records, so for them the pending space is free already.
 type Verdict struct {
 	Floor int64
 	Room  [classes]int64 // the bytes that each class may write
@@ -82,6 +96,17 @@ func reserveSize(u vfs.Usage) int64 { return max(min(32*mib, u.Capacity()/8)&^(b
 
 // Judge is the policy for a volume's space.
 func Judge(f Facts, s Settings) Verdict {
+	now := judgeUsable(f, s)
+	f.Usable, f.Refused = f.Usable+f.Pending, f.Refused && f.Pending == 0
+	v := judgeUsable(f, s)
+	v.Room, v.Full, v.Crowded = now.Room, now.Full, now.Crowded
+	if f.Withheld {
+		v.TrashExcess = 0
+	}
+	return v
+}
+
+func judgeUsable(f Facts, s Settings) Verdict {
 	if f.Total <= 0 {
 		return Verdict{Room: [classes]int64{Unlimited, Unlimited, Unlimited, Unlimited}}
 	}
@@ -101,7 +126,9 @@ func Judge(f Facts, s Settings) Verdict {
 	}
 	v.Short = v.Full || free < near || fewInodes
 	v.Room[Internal] = max(f.Available()-reserve/3, 0)
-	v.Room[Upkeep] = max(f.Available()-reserve*2/3, 0)
+	if f.FreeInodes >= inodes/2 {
+		v.Room[Upkeep] = max(f.Available()-reserve*2/3, 0)
+	}
 	if !v.Full {
 		v.Room[Produce] = free - v.Floor
 	}
@@ -139,7 +166,7 @@ func TrashRoom(f Facts, s Settings) int64 {
 	for low < high {
 		n, after := high-(high-low)/2, f
 		after.Usable, after.Trash = f.Usable-n, f.Trash+n
-		if Judge(after, s).TrashExcess == 0 {
+		if judgeUsable(after, s).TrashExcess == 0 {
 			low = n
 		} else {
 			high = n - 1

@@ -86,9 +86,13 @@ func (r *reserve) release(n int64) bool {
 
 // Ensure frees as much of the reserve as is needed for n free bytes. It is for writers that cannot repeat a write.
 func (v *Volume) Ensure(n int64) {
-	if s := v.Refresh(); s.Total > 0 && s.Usable < n && v.reserve.release(n-s.Usable) {
-		v.Refresh()
+	u := v.Refresh().reported()
+	if u.Total <= 0 || u.Usable >= n {
+		return
 	}
+	size := func() int64 { return max(min(n-u.Usable, v.reserve.measure()-block), 0) }
+	_ = v.Remove(size, func() error { v.reserve.release(n - u.Usable); return nil })
+	v.Refresh()
 }
 
 // Retry implements vfs.Guard. The write gets space from the reserve. If that is used up, it waits like one on a disk

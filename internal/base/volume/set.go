@@ -63,28 +63,12 @@ func (s *Set) open(dir, reserveName string, settings func() Settings) (*Volume, 
 	return v, nil
 }
 
-// Same reports whether two real directories are on one file system, or will be when they are created.
-func Same(a, b string) bool { return nearestDevice(a) == nearestDevice(b) }
-
-func nearestDevice(dir string) uint64 {
-	device, err := vfs.OSDisks{}.Device(dir)
-	if parent := filepath.Dir(dir); err != nil && parent != dir {
-		return nearestDevice(parent)
-	}
-	return device
-}
-
-// Holds reports whether a directory is on a volume of a Set.
-func (v *Volume) Holds(dir string) bool {
-	device, err := v.reserve.disks.Device(dir)
-	return err == nil && device == v.device
-}
-
 func (s *Set) add(m *member) *Volume {
+	holders := slices.DeleteFunc(s.All(), func(v *Volume) bool { return !v.Holds(m.Name()) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, known := range s.members {
-		if known.device == m.device {
+		if slices.Contains(holders, known.Volume) {
 			known.dirs.Store(new(append(known.Dirs(), m.Name())))
 			return known.Volume
 		}

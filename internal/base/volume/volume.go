@@ -24,28 +24,36 @@ const (
 
 // Volume is the owner of one file system. It is safe for concurrent use.
 type Volume struct {
-	device   uint64
+	device   vfs.Device
 	usage    func() (vfs.Usage, error)
 	settings func() Settings
 	log      *slog.Logger
 	wake     wait.Signal // asks for a reading
 	reserve  reserve
 	pulse    pulse
+	settling settling
 
-	admitted atomic.Int64 // bytes since the start
-	reading  atomic.Pointer[reading]
-	contents atomic.Pointer[Contents]
-	dirs     atomic.Pointer[[]string]
+	admitted      atomic.Int64 // bytes since the start
+	expectedFiles atomic.Int64 // see ExpectFiles
+	reading       atomic.Pointer[reading]
+	contents      atomic.Pointer[Contents]
+	dirs          atomic.Pointer[[]string]
 
-	mu        sync.Mutex // held during a reading
-	trend     trend
-	trendFrom time.Time // zero without background work
+	mu          sync.Mutex // held during a reading
+	trend       trend
+	trendFrom   time.Time // zero without background work
+	guarded     []vfs.FS
+	speculation speculation
+	hadInodes   bool // a reading has shown a free inode
+
+	observing sync.Mutex // guards removals; held while the file system is asked, and taken after mu
+	removals  removals
 }
 
 // reading is the state of a volume when it had admitted some bytes.
 type reading struct {
 	Status
-	admitted int64
+	admitted, expectedFiles int64
 }
 
 // Status describes a volume.
@@ -124,26 +132,24 @@ func (v *Volume) FileMax() int64 {
 func (v *Volume) Refresh() Status {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	r, wasFull := &reading{admitted: v.admitted.Load()}, v.reading.Load().Full
-	r.Facts = Facts{Contents: *v.contents.Load(), Refused: v.reserve.refused.Load(), WasFull: wasFull}
-	before := v.reserve.size.Load()
-	var err error
-	if r.Usage, err = v.usage(); err != nil {
-		r.Usage = unknown // a write shows whether the volume has failed
-	}
-	r.Reserve = max(before, v.reserve.size.Load()) // bytes that move to or from the reserve must not seem to be gone
+	r, was := &reading{admitted: v.admitted.Load(), expectedFiles: v.expectedFiles.Load()}, v.Status()
+	r.Facts = v.measure()
 	r.Verdict = Judge(r.Facts, v.settings())
 	if r.Total > 0 && !v.trendFrom.IsZero() && time.Now().After(v.trendFrom) {
-		r.FullIn, r.Sustained = v.trend.add(time.Now(), r.Available(), r.Room[Produce])
+		r.FullIn, r.Sustained = v.trend.add(time.Now(), r.Available()-r.Speculative, r.Room[Produce])
 	}
 	v.reading.Store(r)
 	switch {
-	case r.Full && !wasFull:
+	case r.Full && !was.Full:
 		v.log.Error("a disk is full, so it takes no new records. Delete topics or records, shorten a retention, or add "+
 			"space; no restart is needed", "dir", v.Name(), "free_mb", r.Usable/mib, "floor_mb", r.Floor/mib,
 			"free_inodes", r.FreeInodes)
-	case wasFull && !r.Full:
+	case was.Full && !r.Full:
 		v.log.Info("a disk has space again, and takes new records", "dir", v.Name(), "free_mb", r.Usable/mib)
+	}
+	if r.Withheld && !was.Withheld {
+		v.log.Warn("a purge has freed no space, so the rest of the trash stays. Remove the disk's snapshots, or add space",
+			"dir", v.Name())
 	}
 	return r.Status
 }
@@ -154,7 +160,8 @@ func (v *Volume) watchSpace(ctx context.Context) {
 	v.trendFrom = time.Now().Add(trendStep) // the files of a start are no rate, also those of other brokers
 	v.mu.Unlock()
 	for {
-		v.reserve.complete(v.Refresh().Usage)
+		v.settle(Produce)
+		v.reserve.complete(v.Refresh().reported())
 		if !wait.Sleep(ctx, readPause) {
 			return
 		}

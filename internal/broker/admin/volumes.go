@@ -29,12 +29,12 @@ func (s *Server) describeVolume(v *volume.Volume, sees func(topic string) bool) 
 		Logs: klammapi.Bytes(now.Logs), Trash: klammapi.Bytes(now.Trash),
 		FullInSeconds: int64(math.Ceil(now.FullIn.Seconds())), Sustained: now.Sustained,
 		Largest:  s.largest(v, sees),
-		TrashMax: -1, TrashThreatened: volume.Threatens(now.Facts, v.Settings()),
+		TrashMax: -1, TrashThreatened: volume.Threatens(now.Facts, v.Settings()), PurgesFreeNothing: now.Withheld,
 	}
 	if !slices.Contains(s.Logs.Volumes(), v) {
 		return out
 	}
-	if out.CopyRoom = klammapi.Bytes(now.Room[volume.Copy]); now.Shortfall > now.Trash {
+	if out.CopyRoom = klammapi.Bytes(now.Room[volume.Copy]); now.Shortfall > now.Trash && !now.Withheld {
 		out.TrashMax = klammapi.Bytes(now.TrashSpared)
 	}
 	for _, tp := range s.Replicas.WaitingCopies(v) {

@@ -53,6 +53,9 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 	if err := s.bucket.Put(ctx, string(o.key), *buf); err != nil {
 		return nil, err
 	}
+	for _, v := range s.sharedVolumes() {
+		v.NoteCopy(int64(len(*buf)))
+	}
 	s.uploader.buffers.Put(buf)
 	return copied, nil
 }
@@ -72,16 +75,21 @@ func (s *Service) probe(ctx context.Context, key archive.Key) error {
 	return nil
 }
 
-// checkSpace keeps a directory from taking the space that the logs need.
-func (s *Service) checkSpace() error {
+// sharedVolumes returns the volumes of logs from which the backup takes its space.
+func (s *Service) sharedVolumes() []*volume.Volume {
 	l, err := objurl.Parse(s.url)
 	if err != nil || l.Dir == "" {
-		return err
+		return nil
 	}
-	for _, v := range s.Logs.Volumes() {
-		if v.Status().Room[volume.Copy] < round.UploadsPerBroker*archive.ObjectBytes && volume.Same(l.Dir, v.Name()) {
-			return fmt.Errorf("the directory %s is on the disk of the log dir %s, which is nearly full; move the backup "+
-				"to another disk", l.Dir, v.Name())
+	return slices.DeleteFunc(s.Logs.Volumes(), func(v *volume.Volume) bool { return !v.SharesSpaceWith(l.Dir) })
+}
+
+// checkSpace keeps a directory from taking the space that the logs need.
+func (s *Service) checkSpace() error {
+	for _, v := range s.sharedVolumes() {
+		if v.Status().Room[volume.Copy] < round.UploadsPerBroker*archive.ObjectBytes {
+			return fmt.Errorf("the backup's directory is on the disk of the log dir %s, which is nearly full; move the "+
+				"backup to another disk", v.Name())
 		}
 	}
 	return nil

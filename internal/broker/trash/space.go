@@ -51,7 +51,9 @@ func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, held []co
 		if volume.Judge(facts, v.Settings()).TrashExcess == 0 || t.o.Logs.HurryRemovals(v) {
 			continue
 		}
-		facts.Usage = v.Refresh().Usage // a removal may just have ended
+		contents := facts.Contents
+		facts = v.Refresh().Facts // a removal may just have ended
+		facts.Contents = contents
 		if chosen := retention.Choose(here, needOf(volume.Judge(facts, v.Settings()))); len(chosen) > 0 {
 			return all.GiveUp(ctx, chosen) // held is out of date now
 		}

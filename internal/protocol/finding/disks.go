@@ -44,6 +44,10 @@ func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 	if v.Logs+v.Trash < v.Total/100 { // also a volume with only etcd
 		freeSpace, next = "Remove files of other programs, or add space.", "Look for large files on that volume."
 	}
+	if v.PurgesFreeNothing {
+		freeSpace = "A purge has freed no space, so the trash stays. Remove snapshots of the volume, or add space."
+		next = "Look for snapshots of that volume. Without any, use `klamm trash purge`."
+	}
 	switch used := max(v.UsedPercent(), v.InodesPercent()); {
 	case v.State == klammapi.VolumeHangs, v.State == klammapi.VolumeUnsteady:
 		what := fmt.Sprintf("%s completes no write (%s).", disk, v.Use())

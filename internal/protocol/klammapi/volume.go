@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Volume is a file system with log dirs or the etcd data of a broker. Its sizes are those of df.
+// Volume is a file system with log dirs or the etcd data of a broker. Its sizes are those of df, with the
+// corrections of package volume.
 type Volume struct {
 	Broker     int32    `json:"broker"`
 	Dirs       []string `json:"dirs"`
@@ -29,6 +30,8 @@ type Volume struct {
 	// TrashMax is the size from which a topic that is deleted now would be purged at once; negative for no size.
 	TrashMax        Bytes `json:"trashMax"`
 	TrashThreatened bool  `json:"trashThreatened,omitempty"` // deleted topics are purged, or will soon be
+	// PurgesFreeNothing is set while the trash stays, because its last purge has freed no space.
+	PurgesFreeNothing bool `json:"purgesFreeNothing,omitempty"`
 }
 
 // The values of Volume.State.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
@@ -328,8 +329,21 @@ func (l *Log) materialize() error {
 		return err
 	}
 	l.onDisk.Store(true)
+	l.owedFiles.set(l.dir.volume, laterFiles)
 	l.m.later(l) // writes leader-epoch-checkpoint
 	return nil
+}
+
+// laterFiles follow the directory of a new log, at the latest with its first snapshot: the segment, its indexes, the
+// epochs and that snapshot.
+const laterFiles = 5
+
+// owedFiles is the number of files for which a volume keeps inodes free. Log.mu guards it.
+type owedFiles int64
+
+func (o *owedFiles) set(v *volume.Volume, n owedFiles) {
+	v.ExpectFiles(int64(n - *o))
+	*o = n
 }
 
 // noteGap creates logfile.HasGaps, whose name is on disk before that of any later segment. The caller holds mu.

@@ -137,6 +137,7 @@ func (l *Log) renameAwayLocked(hold bool) (onDisk bool, err error) {
 			return false, &StorageError{Dir: l.dir.path, Err: err}
 		}
 	}
+	l.owedFiles.set(l.dir.volume, 0)
 	l.dropEnd()
 	l.leaveCheckpoints()
 	for _, s := range *l.segments.Load() {

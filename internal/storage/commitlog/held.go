@@ -92,6 +92,7 @@ func (m *Manager) loadToRead(h HeldLog) (*Log, error) {
 func (l *Log) abandon() {
 	l.mu.Lock()
 	l.gone.Store(true)
+	l.owedFiles.set(l.dir.volume, 0)
 	l.dropEnd()
 	l.mu.Unlock()
 	l.release()

@@ -76,6 +76,8 @@ type Log struct {
 	// checkpointed tells whether the checkpoints of the dir have the log; see leaveCheckpoints.
 	checkpointed atomic.Int32
 
+	owedFiles owedFiles
+
 	onDisk atomic.Bool // the partition's directory exists; set while mu is held
 	saving sync.Mutex  // held while a checkpoint or an empty index file is written in the background; a leaf lock
 	// abortedCounts is the contents of logfile.TxnSummaries. Guarded by saving.

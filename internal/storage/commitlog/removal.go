@@ -124,6 +124,13 @@ func (r *removals) done(x *removal) {
 	delete(r.all, x)
 }
 
+// isPurge reports whether a removal is of a whole log or of hidden records, and not the routine of retention.
+func (r *removals) isPurge(x *removal) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return x.name != "" || x.purged
+}
+
 // retry schedules the next attempt of a failed removal.
 func (r *removals) retry(x *removal, err error) time.Duration {
 	r.mu.Lock()
@@ -206,6 +213,9 @@ func (m *Manager) remove(x *removal, p *pacer) {
 		for _, f := range x.files {
 			err = errors.Join(err, removeIfThere(p.remove(x.dir, x.log.path(f))))
 		}
+	}
+	if m.removal.isPurge(x) {
+		x.dir.volume.NotePurge()
 	}
 	m.reportRemoval(x, err)
 	if err == nil {

@@ -258,6 +258,7 @@ func (l *Log) complete(flushedAlone bool) error {
 		}
 	}
 	l.gone.Store(true)
+	l.owedFiles.set(l.dir.volume, 0)
 	return nil
 }
 

@@ -93,6 +93,7 @@ func decodeSnapshot(b []byte) ([]producerEntry, error) {
 
 // takeSnapshot writes the state as of mapEnd, without a sync. The caller holds l.mu.
 func (l *Log) takeSnapshot() error {
+	l.owedFiles.set(l.dir.volume, 0)
 	p := &l.producers
 	if p.mapEnd <= p.snapEnd && slices.Contains(p.snapshots, p.mapEnd) {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -20,13 +21,35 @@ type Disk struct {
 	mounted bool
 }
 
+// makeExt4 leaves no reserve for root.
+const makeExt4 = "mkfs.ext4 -q -b 4096 -m 0 -E lazy_journal_init=1"
+
 // NewExt4 mounts ext4 on a loop device at a new directory.
 func NewExt4(t testing.TB, path string, size int64) *Disk {
+	return newLoop(t, path, size, makeExt4, "loop,noinit_itable")
+}
+
+// NewExt4WithInodes is NewExt4 with room for about so many files.
+func NewExt4WithInodes(t testing.TB, path string, size int64, inodes int) *Disk {
+	return newLoop(t, path, size, fmt.Sprint(makeExt4, " -N ", inodes), "loop,noinit_itable")
+}
+
+// NewXFS is like NewExt4, for at least 300 MB.
+func NewXFS(t testing.TB, path string, size int64) *Disk {
+	return newLoop(t, path, size, "mkfs.xfs -q", "loop")
+}
+
+// NewBtrfs is like NewExt4.
+func NewBtrfs(t testing.TB, path string, size int64) *Disk {
+	return newLoop(t, path, size, "mkfs.btrfs -q", "loop")
+}
+
+func newLoop(t testing.TB, path string, size int64, mkfs, options string) *Disk {
 	t.Helper()
 	d, image := &Disk{Path: path, t: t}, path+".img"
 	must(t, errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size)))
-	d.run("mkfs.ext4", "-q", "-b", "4096", "-m", "0", "-E", "lazy_journal_init=1", image) // no reserve for root
-	d.mount("-o", "loop,noinit_itable", image)
+	d.run(append(strings.Fields(mkfs), image)...)
+	d.mount("-o", options, image)
 	must(t, os.Remove(image)) // the device keeps it
 	return d
 }
@@ -67,6 +90,9 @@ func (d *Disk) Usage() vfs.Usage {
 	return u
 }
 
+// Sync makes df show all writes and removals so far.
+func (d *Disk) Sync() { d.run("sync", "--file-system", d.Path) }
+
 // Fill takes all but some bytes, as another program would. With 0 it takes the last block.
 func (d *Disk) Fill(leave int64) {
 	d.t.Helper()
@@ -74,6 +100,13 @@ func (d *Disk) Fill(leave int64) {
 	must(d.t, err)
 	info, err := f.Stat()
 	must(d.t, err)
+	if leave > 0 && d.Usage().CountsLate { // df would not follow the steps below
+		d.Sync()
+		size := info.Size() + d.Usage().Usable - leave
+		must(d.t, errors.Join(vfs.Allocate(f, size), f.Truncate(size), f.Close()))
+		d.Sync()
+		return
+	}
 	for at, step := info.Size(), int64(16<<20); step >= 4096; {
 		if leave > 0 && d.Usage().Usable-step < leave {
 			step /= 4

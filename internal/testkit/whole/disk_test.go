@@ -45,6 +45,7 @@ type disk struct {
 	serial  uint64       // stands for the inodes, which differ in a copy
 	reserve atomic.Int64 // the size of klamm's reserve file, which needs no content
 	foreign atomic.Int64 // the bytes of other programs
+	unfreed atomic.Int64 // the bytes of removed files that still count
 	state   atomic.Int32
 }
 
@@ -63,7 +64,7 @@ func (d *disk) is(s diskState) bool { return d.state.Load() == int32(s) }
 
 func (d *disk) usage() vfs.Usage {
 	files := must(d.files.Usage())
-	used := files.Total - files.Usable + d.reserve.Load() + d.foreign.Load()
+	used := files.Total - files.Usable + d.reserve.Load() + d.foreign.Load() + d.unfreed.Load()
 	return vfs.Usage{Total: diskBytes, Usable: max(diskBytes-used, 0)}
 }
 
@@ -89,6 +90,7 @@ func (m *machine) syncDisks() {
 	for _, d := range m.allDisks() {
 		if d.is(diskWorks) {
 			_ = d.files.SyncAll() // memory does not fail
+			d.unfreed.Store(0)
 		}
 	}
 }
@@ -119,9 +121,11 @@ func (m mounts) at(path string) *mount {
 }
 
 func (m mounts) OpenDir(path string) (vfs.Dir, error) { return m.at(path), nil }
-func (m mounts) Device(dir string) (uint64, error)    { return m.at(dir).disk.serial, nil }
-func (m mounts) Usage(dir string) (vfs.Usage, error)  { return m.at(dir).Usage() }
-func (m mounts) Allocated(path string) int64          { return m.at(path).disk.reserve.Load() }
+func (m mounts) Device(dir string) (vfs.Device, error) {
+	return vfs.Device{Number: m.at(dir).disk.serial}, nil
+}
+func (m mounts) Usage(dir string) (vfs.Usage, error) { return m.at(dir).Usage() }
+func (m mounts) Allocated(path string) int64         { return m.at(path).disk.reserve.Load() }
 
 func (m mounts) OpenReserve(path string, _ int) (vfs.Reserve, error) {
 	dir := m.at(path)
@@ -137,10 +141,15 @@ type mount struct {
 	guard vfs.Guard // may be nil
 }
 
-func (m *mount) Path() string              { return m.path }
-func (m *mount) SetGuard(g vfs.Guard)      { m.guard = g }
-func (m *mount) Identity(string) string    { return fmt.Sprint(m.disk.serial) }
-func (m *mount) Usage() (vfs.Usage, error) { return m.disk.usage(), m.reach(vfs.OpUsage) }
+func (m *mount) Path() string           { return m.path }
+func (m *mount) SetGuard(g vfs.Guard)   { m.guard = g }
+func (m *mount) Identity(string) string { return fmt.Sprint(m.disk.serial) }
+
+func (m *mount) Usage() (vfs.Usage, error) {
+	u := m.disk.usage()
+	u.FreesLate = m.freesLate()
+	return u, m.reach(vfs.OpUsage)
+}
 
 // Lock only creates the file, because a machine has one live process, and the locks of a dead one are free.
 func (m *mount) Lock(name string) (io.Closer, error) {

@@ -83,6 +83,7 @@ var choices = []choice{
 		"leader.imbalance.check.interval.seconds=10")},
 	{name: "compact-internal", setting: ofBrokers("offsets.topic.segment.bytes=4096 transaction.state.log.segment.bytes=4096")},
 	{name: "compact", setting: func(p *plan) { p.topicSettings += " cleanup.policy=compact,delete" }},
+	{name: "late-space", setting: func(p *plan) { p.freesLate = true }},
 	{name: "store-slow", setting: func(p *plan) { p.hasSlowStore = true }},
 	{name: "store-flaky", setting: func(p *plan) { p.hasFlakyStore = true }},
 	{name: "one-broker", setting: func(p *plan) { p.brokers, p.brokerSettings = 1, p.brokerSettings+singleSettings }},
@@ -116,6 +117,7 @@ type plan struct {
 	brokerSettings, topicSettings string // KEY=VALUE, with spaces between
 	brokers, topics, members      int
 	hasSlowStore, hasFlakyStore   bool
+	freesLate                     bool
 	longestOutage                 time.Duration
 }
 
