@@ -328,11 +328,12 @@ func TestHiddenRecordsAndDeletedTopicsGiveWayInOneOrder(t *testing.T) {
 		}
 		s.run("topic create new")
 		list := s.run("undo list")
-		for ; strings.Contains(list, "first"); list = s.run("undo list") {
+		for ; !strings.Contains(list, "below offset"); list = s.run("undo list") {
 			flood(s.t, s.client(), "new", 2*mib, nil)
 		}
-		if !strings.Contains(list, "third") {
-			s.t.Fatalf("the newest change has gone with the oldest:\n%s", list)
+		if !strings.Contains(list, "do not return: first-") || !strings.Contains(list, "delete topic second") ||
+			strings.Contains(s.run("undo list -o json"), "third-") {
+			s.t.Fatalf("not only the oldest change has given way:\n%s", list)
 		}
 		if out := s.run("audit"); !strings.Contains(out, "because a disk is full") {
 			s.t.Errorf("the audit log does not say why:\n%s", out)

@@ -43,6 +43,9 @@ func (s *Service) Occupants(ctx context.Context, on *volume.Volume) (all trash.O
 	if !on.Status().Crowded {
 		return all, nil
 	}
+	if err := s.measure(ctx, on); err != nil {
+		return all, err
+	}
 	retainer := s.o.Logs.Retainer()
 	logs := slices.DeleteFunc(slices.Clone(s.o.Logs.Logs()), func(l *commitlog.Log) bool {
 		return l.Volume() != on || retainer.Spare(l).Bytes == 0
@@ -80,6 +83,21 @@ func (s *Service) Occupants(ctx context.Context, on *volume.Volume) (all trash.O
 		err = retainer.Free(ctx, released)
 	}
 	return all, err
+}
+
+// measure finds the records that changes have hidden since the last retention check, if a volume is above its limit.
+// Otherwise later deletions and protected topics would give way before them.
+func (s *Service) measure(ctx context.Context, on *volume.Volume) error {
+	if on.Hangs() || on.Refresh().Shortfall == 0 {
+		return nil
+	}
+	v, err := s.journal.read(ctx)
+	if err != nil || len(v.subjects) == 0 {
+		return err
+	}
+	return s.o.Logs.Retainer().Measure(ctx, slices.DeleteFunc(slices.Clone(s.o.Logs.Logs()), func(l *commitlog.Log) bool {
+		return l.Volume() != on || len(v.topic(l.TopicID()).entries) == 0
+	}))
 }
 
 // candidates returns the pieces that a log can give up. The one without an end is its compaction. isReleased is set if

@@ -202,7 +202,26 @@ func (r *Retainer) Explain(ctx context.Context, logs []*Log) ([]retention.Explan
 	return out, nil
 }
 
-// Spare returns what the last check of a log has only kept for an undo.
+// Measure brings the Spare of logs up to date. It hides and removes nothing.
+func (r *Retainer) Measure(ctx context.Context, logs []*Log) error {
+	checks, err := r.begin(ctx, logs)
+	if err != nil {
+		return err
+	}
+	for _, c := range checks {
+		err := cmp.Or(c.checkAges(), c.judge(func(n retention.Log, v retention.Verdict) error {
+			n.Segments = n.Segments[v.Segments:]
+			c.log.retained.spare.Store(spareOf(n, v))
+			return nil
+		}))
+		if err != nil {
+			c.log.report(retentionTask, err)
+		}
+	}
+	return nil
+}
+
+// Spare returns what a log only has for an undo, as of its last check or measurement.
 func (r *Retainer) Spare(l *Log) Spare { return *cmp.Or(l.retained.spare.Load(), &Spare{}) }
 
 // Block returns what the last check of a log has found, if that still applies.

@@ -127,3 +127,26 @@ func TestAShorterRetentionFreesAFollowersDiskAtOnce(t *testing.T) {
 		})
 	})
 }
+
+// No retention check has seen the hidden records yet.
+func TestRecordsThatWereJustHiddenGiveWayBeforeALaterDeletion(t *testing.T) {
+	p := with("strict-trash", "one-broker")
+	p.brokerSettings += " log.retention.check.interval.ms=3600000 cordoned.log.dirs=" + logDirs[1]
+	simulate(t, p, func(w *world) {
+		clicks, orders, began := w.newTopic("clicks"), w.newTopic("orders"), time.Now()
+		clicks.produce(1000)
+		orders.produce(100)
+		w.sleep(5 * time.Second)
+		clicks.truncateAll()
+		orders.delete()
+		free := w.fillUp(trashLimit-1000, w.broker(1))
+		w.sleep(5 * time.Second)
+		free()
+		if len(clicks.givenUp(began)) == 0 {
+			w.fail(leftBehind, "the hidden records have not given way")
+		}
+		w.lastFullDisk.set(began) // nothing excuses a purge of the topic
+		orders.restore()
+		orders.checkReplicas()
+	})
+}
