@@ -14,7 +14,7 @@ func (r *Retainer) relieve(ctx context.Context, v *volume.Volume) {
 	isElsewhere := func(l *Log) bool { return l.dir.volume != v || l.isUnavailable() }
 	logs := slices.DeleteFunc(slices.Clone(r.m.sortedLogs()), isElsewhere)
 	yielding, _ := r.check(ctx, logs) // it has noted the failure
-	if len(yielding) == 0 {
+	if len(yielding) == 0 || v.Status().Withheld {
 		return
 	}
 	r.m.reclaimIfShort(ctx, v)
@@ -39,7 +39,10 @@ func (r *Retainer) relieve(ctx context.Context, v *volume.Volume) {
 			r.gaveWay(Loss{Topic: c.log.tp.Topic})
 		}
 	}
-	r.m.reclaimIfShort(ctx, v)
+	if len(floors) > 0 {
+		r.m.reclaimIfShort(ctx, v)
+		v.NotePurge()
+	}
 }
 
 func (r *Retainer) gaveWay(loss Loss) {
