@@ -150,7 +150,7 @@ func (c *retentionCheck) run() (verdict retention.Verdict, err error) {
 			return err
 		}
 		verdict = v
-		if v.Start == n.End && v.Start > max(n.Start, v.Floor) { // roll, as the deletion of all segments would
+		if v.Rolls {
 			if _, err := l.rollLocked(n.End); err != nil {
 				return err
 			}

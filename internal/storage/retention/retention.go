@@ -42,6 +42,8 @@ type Verdict struct {
 	Segments int
 	// Start is the offset below which clients should see no records.
 	Start int64
+	// Rolls is set if the active segment has expired, and only stays for an undo. Its deletion would roll the log, too.
+	Rolls bool
 	// Spare is the floor if the holds that give way on a crowded volume were gone. SparesCompaction is set if the log
 	// would then be compacted.
 	Spare            int64
@@ -72,7 +74,9 @@ func Judge(l Log, holds []Hold) (v Verdict) {
 	v.Floor, v.Segments = l.floor(holds)
 	v.Spare, _ = l.floor(unstored)
 	v.Yield, _ = l.floor(firm)
-	v.Start = max(l.Start, l.baseOf(l.firstUnexpired(l.indexOf(l.Start), visible)))
+	firstVisible := l.firstUnexpired(l.indexOf(l.Start), visible)
+	v.Start = max(l.Start, l.baseOf(firstVisible))
+	v.Rolls = firstVisible == len(l.Segments) && v.Segments < len(l.Segments)
 
 	held := l.compaction(holds)
 	v.Compaction = l.compaction(firm)
