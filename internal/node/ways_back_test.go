@@ -108,10 +108,9 @@ func TestTheConsoleLeadsToTheWaysBack(t *testing.T) {
 	s.point()
 
 	v.post("/topics/t/delete", url.Values{"name": {"t"}})
-	tools := s.tools()
-	s.await("the deletion has completed", func() bool { // the response comes when clients no longer see the topic
-		pending, err := tools.Deletions(t.Context())
-		return err == nil && len(pending) == 0
+	// The response comes when clients no longer see the topic, and the console reuses its list of deletions for a moment.
+	s.await("the console has seen the end of the deletion", func() bool {
+		return !strings.Contains(v.get("/undo?name=t"), "from the pending deletions")
 	})
 	v.shows(v.get("/find?q=t"), `href="/undo?name=t"`)
 	ways = v.shows(v.follow(v.get("/topics/t"), "Bring it back"), "from the trash", "from the backup")

@@ -324,7 +324,7 @@ func TestConfigNotificationsThatAreNotForUs(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		synctest.Wait() // the broker has finished the reads of its start
 		calls := b.calls.Load()
-		for path, isError := range map[string]bool{"users/x/y": true, "users/u/clients/c/d": true, "clients/..": true, "ips/%zz": true, "client-metrics/x": false, "brokers/7": false, "topics": true, "topics/../x": true} {
+		for path, isError := range map[string]bool{"users/x/y": true, "users/u/clients/c/d": true, "clients/..": true, "ips/%zz": true, "client-metrics/x": false, "brokers/x": false, "topics": true, "topics/../x": true} {
 			if err := b.h.d.Settings.HandleChange(b.ctx, coord.EncodeConfigChange(path)); (err != nil) != isError {
 				t.Errorf("%s: %v", path, err)
 			}
