@@ -1,8 +1,12 @@
 package whole
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
+
+	"klamm/internal/tools/ops"
 )
 
 func TestAChangeStaysFinalWhenItsAuditEntryIsLost(t *testing.T) {
@@ -16,9 +20,13 @@ func TestAChangeStaysFinalWhenItsAuditEntryIsLost(t *testing.T) {
 		w.sleep(20 * time.Second)
 		w.lastFullDisk.set(time.Now())
 		w.restartWith(victim, disks{newDisk(), newDisk()})
-		if orders.undoRecords(began) {
-			w.fail(unreported, "no audit log has had the purge")
-		}
+		w.command("find the loss in an audit log", func(ctx context.Context, tools *ops.Client) error {
+			if !orders.gaveWay(ctx, tools, began) {
+				return errors.New("none has had it")
+			}
+			return nil
+		})
+		orders.undoRecords(began) // the ledger still has the records as deleted
 		orders.checkReplicas()
 	})
 }
