@@ -138,8 +138,12 @@ func OffsetWrites(id cluster.TopicID, partition int32, offsets []coord.TrashedOf
 // awaitRecords keeps offsets in memory while their topic may still get a record, which causes the next check.
 // Brokers can learn of a deletion while the controller is unable to write the record. It reports the other lists as
 // saved.
+//
+// A topic that is neither deleted nor recorded gets its offsets back. Its record is lost, as after a cluster restore,
+// and its groups would wait for ever.
 func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) error {
 	type nodes struct {
+		marker *coord.Found[struct{}]
 		topic  *coord.Found[coord.Topic]
 		record *coord.Found[coord.TrashedTopic]
 	}
@@ -148,12 +152,19 @@ func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) erro
 	for _, list := range unrecorded {
 		for _, o := range list.offsets {
 			if _, asked := found[o.TopicID]; !asked {
-				found[o.TopicID] = nodes{reads.Topic(o.Topic), reads.TrashedTopic(o.TopicID)} // the topic is removed after the record is written
+				// The marker and the topic are removed after the record is written.
+				found[o.TopicID] = nodes{reads.DeletionMarker(o.Topic), reads.Topic(o.Topic), reads.TrashedTopic(o.TopicID)}
 			}
 		}
 	}
 	err := reads.Do(ctx, t.o.Store)
+	isLive := func(o group.DroppedOffset) bool {
+		n := found[o.TopicID]
+		return err == nil && !n.marker.Exists() && !n.record.Exists() && n.topic.Err == nil && n.topic.Value.ID == o.TopicID
+	}
+	var waits error
 	for _, list := range unrecorded {
+		waits = cmp.Or(t.putBack(ctx, &list, isLive), waits)
 		list.offsets = slices.DeleteFunc(list.offsets, func(o group.DroppedOffset) bool {
 			n := found[o.TopicID]
 			isGone := !n.topic.Exists() || n.topic.Err == nil && n.topic.Value.ID != o.TopicID
@@ -165,7 +176,27 @@ func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) erro
 			list.saved()
 		}
 	}
-	return err
+	return cmp.Or(err, waits)
+}
+
+// putBack returns the selected offsets of a list to their groups, and takes them off the list.
+func (t *Trash) putBack(ctx context.Context, list *droppedList, selected func(group.DroppedOffset) bool) error {
+	offsets := slices.DeleteFunc(slices.Clone(list.offsets), func(o group.DroppedOffset) bool {
+		return !selected(o) || t.o.Topics.Image().TopicID(o.Topic) != o.TopicID
+	})
+	if len(offsets) == 0 || t.leaveToOthers(list.partition) {
+		return nil
+	}
+	stored, err := await(ctx, func(done func(bool)) { t.writeOffsets(list.partition, offsets, done) })
+	if !stored {
+		return cmp.Or(err, errOffsetsWait)
+	}
+	topics := map[cluster.TopicID]bool{}
+	for _, o := range offsets {
+		topics[o.TopicID] = true
+	}
+	list.offsets = slices.DeleteFunc(list.offsets, func(o group.DroppedOffset) bool { return topics[o.TopicID] })
+	return nil
 }
 
 // ownerOf returns the topic in the trash that an offset belongs to. The topic may be restored already.
