@@ -66,7 +66,7 @@ func (g *Group) Delete(t Token) {
 	}
 	c.appendTombstones(records, func(code cluster.ErrorCode) {
 		if code != cluster.None {
-			answer(AppendError(code))
+			answer(deletionAppendError(code))
 			return
 		}
 		c.whenStored(g.id, answer)
@@ -102,7 +102,7 @@ func (c *Core) handleDeleteOffsets(e DeleteOffsets) {
 	c.appendTombstones(records, func(code cluster.ErrorCode) {
 		r := DeleteOffsetsResult{Errs: errs}
 		if code != cluster.None {
-			r = DeleteOffsetsResult{Err: AppendError(code)}
+			r = DeleteOffsetsResult{Err: deletionAppendError(code)}
 		}
 		c.reply(e.Token, r)
 	})

@@ -139,6 +139,15 @@ func AppendError(code cluster.ErrorCode) cluster.ErrorCode {
 	return cluster.CoordinatorError(code)
 }
 
+// deletionAppendError returns the error code for a deletion after a failed append. After a timeout the tombstones may
+// still take effect. So the code must be a retriable one: any other counts as a refusal, and ends the undo entry.
+func deletionAppendError(code cluster.ErrorCode) cluster.ErrorCode {
+	if code == cluster.RequestTimedOut {
+		return cluster.CoordinatorNotAvailable
+	}
+	return AppendError(code)
+}
+
 // commitAppendError returns the error code for a commit after a failed append (Kafka:
 // GroupMetadataManager.storeOffsets).
 func commitAppendError(code cluster.ErrorCode) cluster.ErrorCode {

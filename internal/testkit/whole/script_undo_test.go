@@ -6,6 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/tools/ops"
 )
 
@@ -55,5 +59,23 @@ func TestHiddenRecordsMoveToAnotherLogDir(t *testing.T) {
 		orders.undoRecords(began)
 		orders.unhide(gone)
 		orders.check()
+	})
+}
+
+// The tombstones wait for a follower until the request times out, and take effect afterwards.
+func TestAGroupWhoseDeletionTimedOutComesBack(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders, offsets := w.newTopic("orders"), &topic{w: w, name: "__consumer_offsets"}
+		orders.commit()
+		offsets.moveTo(1, 2, 3)
+		offsets.elect()
+		began := time.Now()
+		time.AfterFunc(8*time.Second, w.net.Cut(w.broker(3).host(), w.broker(1).host()))
+		w.request("delete the group", func(ctx context.Context, client *kgo.Client) error {
+			_, err := kadm.NewClient(client).DeleteGroup(ctx, orders.parkedGroup())
+			return except(err, kerr.GroupIDNotFound)
+		})
+		w.undo("the deletion", began, func(e ops.UndoEntry) bool { return e.Kind == "offsets" })
+		orders.checkParkedOffset()
 	})
 }
