@@ -29,7 +29,8 @@ const (
 	VersionStored = 4
 	// VersionKafka4 has what Kafka 4 has added: stopped members, forwarding, dead letter topics, and more settings.
 	VersionKafka4 = 5
-	// VersionMerge has restores that merge an auto-created topic, and names reserved in the store.
+	// VersionMerge has restores that merge an auto-created topic, and names reserved in the store. It also has the
+	// floors of undo entries, and erasures.
 	VersionMerge = 6
 )
 

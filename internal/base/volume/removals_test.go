@@ -58,7 +58,7 @@ func TestOnlyAPurgeThatFreesNothingStopsTheNext(t *testing.T) {
 			}
 			v.Admit(Produce, c.written)
 			u.Usable += int64(c.freed - c.written)
-			time.Sleep(showsLate)
+			time.Sleep(showsLate) // simulated time
 			if s := v.Refresh(); s.Pending != 0 || s.Shortfall == 0 || (s.TrashExcess == 0) != c.stops {
 				t.Errorf("%s: %+v", name, s)
 			}

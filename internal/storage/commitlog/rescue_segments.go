@@ -69,7 +69,7 @@ func (r *Rescue) RemoveExpired(termsOf func(topic string) RescueTerms) (topics [
 	for _, i := range retention.Choose(candidates, retention.Need{Pressure: retention.Short, Bytes: math.MaxInt64}) {
 		l := owners[i]
 		for !l.done && len(l.Segments) > 0 && l.Segments[0].Base < candidates[i].End && !r.enough() {
-			goes, err := l.judgeOldest(l.holds)
+			goes, err := l.judgeOldest()
 			if goes {
 				topics = append(topics, l.topic)
 				r.log.Info("deleting an old segment, because the start needs its space", "partition", l.name,
@@ -99,7 +99,7 @@ func (d rescueDir) segments() (list []retention.Segment, _ error) {
 }
 
 // judgeOldest reads the oldest segment, and reports whether it may go.
-func (l *rescueLog) judgeOldest(holds []retention.Hold) (bool, error) {
+func (l *rescueLog) judgeOldest() (bool, error) {
 	s := &l.Segments[0]
 	end, newest, err := l.scan(s.Base, s.Bytes)
 	if err != nil {
@@ -113,7 +113,7 @@ func (l *rescueLog) judgeOldest(holds []retention.Hold) (bool, error) {
 		l.End = end
 	}
 	s.NewestMs, s.Unchecked = newest, newest < 0
-	return retention.Judge(l.Log, holds).Yield >= end, nil
+	return retention.Judge(l.Log, l.holds).Yield >= end, nil
 }
 
 func (l *rescueLog) removeOldest() error {

@@ -45,8 +45,8 @@ type Need struct {
 	Tiny int64
 }
 
-// Choose returns the indexes of the candidates that give way, in their order, and no more than a volume needs.
-// Protected topics are the last. Otherwise the earliest deletion is the first, and of that the oldest records.
+// Choose returns the indexes of the candidates to remove, in order. It stops when they add up to need.Bytes.
+// Protected topics come last. Otherwise it sorts by the time of the deletion, and then by the age of the records.
 func Choose(candidates []Candidate, need Need) []int {
 	var order []int
 	sizes := map[string]int64{}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"klamm/internal/protocol/klammapi"
@@ -24,20 +23,14 @@ func (c *Client) RetentionReasons(ctx context.Context, topic string, partitions 
 			}
 		}
 	}
-	var mu sync.Mutex
 	all := klammapi.RetentionReasons{}
 	req := klammapi.Request{Path: "/topics/" + topic + "/retention"}
-	c.askConcurrently(ctx, slices.Sorted(maps.Keys(brokers)), req, func(_ int32, answer func(any) error) {
-		var some klammapi.RetentionReasons
-		if answer(&some) != nil {
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
+	answers, _ := answersOf[klammapi.RetentionReasons](ctx, c, slices.Sorted(maps.Keys(brokers)), req)
+	for _, some := range answers {
 		for _, r := range some {
 			all.Add(r)
 		}
-	})
+	}
 	all.Sort()
 	return all
 }
