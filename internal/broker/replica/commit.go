@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/commitlog"
 )
 
 // CommitOutcome is the fate of a coordinator's records.
@@ -48,26 +49,30 @@ func (m *Manager) Commit(tp cluster.TopicPartition, records []byte, done func(Co
 // AwaitCommit calls done when the high watermark has reached the present end of a log that this broker leads, or when
 // the leadership has ended. A new leader needs it: it may have records that its successor would lack.
 func (m *Manager) AwaitCommit(tp cluster.TopicPartition, done func(CommitOutcome)) {
-	p, code := m.lookup(tp)
-	if code != cluster.None {
-		done(LeadershipEnded)
-		return
-	}
-	op := &commitOp{m: m, appended: appended{p: p}, done: func(o CommitOutcome, _ cluster.ErrorCode) { done(o) }}
-	p.mu.RLock()
-	isLeader := p.isLeaderLocked()
-	if isLeader {
-		op.end, op.ledSince = p.mu.log.LogEndOffset(), p.mu.ledSince
-	}
-	p.mu.RUnlock()
+	end, log := m.leaderEnd(tp)
+	op := &commitOp{m: m, appended: end, done: func(o CommitOutcome, _ cluster.ErrorCode) { done(o) }}
 	switch {
-	case !isLeader:
+	case log == nil:
 		done(LeadershipEnded)
 	case op.check(0):
 		op.complete(false)
 	default:
 		m.produces.add(op, 1, func(int) cluster.TopicPartition { return tp }, time.Now().Add(never))
 	}
+}
+
+// leaderEnd returns the present end of a partition with its log. The log is nil unless this broker is the leader.
+func (m *Manager) leaderEnd(tp cluster.TopicPartition) (appended, *commitlog.Log) {
+	p, code := m.lookup(tp)
+	if code != cluster.None {
+		return appended{}, nil
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if !p.isLeaderLocked() {
+		return appended{}, nil
+	}
+	return appended{p: p, end: p.mu.log.LogEndOffset(), ledSince: p.mu.ledSince}, p.mu.log
 }
 
 // commitOp waits for the high watermark to pass a coordinator's records.
