@@ -92,7 +92,15 @@ func (n *memNode) bytes() int64 {
 func (m *Mem) CrashClone(seed uint64) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c := crash{rng: rand.New(rand.NewPCG(seed, 0x6b6c616d6d)), done: map[*memNode]*memNode{}}
+	c := crash{choose: rand.New(rand.NewPCG(seed, 0x6b6c616d6d)).IntN, done: map[*memNode]*memNode{}}
+	return &Mem{path: m.path, root: c.node(m.root), locks: map[string]bool{}}
+}
+
+// SyncedClone is like CrashClone, but has nothing that was not synced.
+func (m *Mem) SyncedClone() *Mem {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := crash{choose: func(int) int { return 0 }, done: map[*memNode]*memNode{}}
 	return &Mem{path: m.path, root: c.node(m.root), locks: map[string]bool{}}
 }
 
@@ -121,8 +129,8 @@ func (n *memNode) clone(done map[*memNode]*memNode) *memNode {
 
 // crash clones a tree. A node with two names, because of an incomplete rename between directories, stays one node.
 type crash struct {
-	rng  *rand.Rand
-	done map[*memNode]*memNode
+	choose func(n int) int // one of n outcomes, of which 0 keeps the least
+	done   map[*memNode]*memNode
 }
 
 func (c *crash) node(n *memNode) *memNode {
@@ -137,7 +145,7 @@ func (c *crash) node(n *memNode) *memNode {
 		return out
 	}
 	kept := maps.Clone(n.durableEntries)
-	for _, ch := range n.changes[:c.rng.IntN(len(n.changes)+1)] {
+	for _, ch := range n.changes[:c.choose(len(n.changes)+1)] {
 		ch.applyTo(kept)
 	}
 	out.entries = make(map[string]*memNode, len(kept))
@@ -149,7 +157,7 @@ func (c *crash) node(n *memNode) *memNode {
 }
 
 func (c *crash) content(n *memNode) []byte {
-	switch c.rng.IntN(4) {
+	switch c.choose(4) {
 	case 0:
 		return slices.Clone(n.durable)
 	case 1:
@@ -157,11 +165,11 @@ func (c *crash) content(n *memNode) []byte {
 	}
 	out := slices.Clone(n.durable)
 	for _, e := range n.writes {
-		switch c.rng.IntN(4) {
+		switch c.choose(4) {
 		case 0: // lost
 		case 1: // torn at a random byte
 			if e.data != nil {
-				e.data = e.data[:c.rng.IntN(len(e.data)+1)]
+				e.data = e.data[:c.choose(len(e.data)+1)]
 			}
 			out = e.applyTo(out)
 		default:

@@ -37,7 +37,7 @@ func (l *Log) saveAbortedCounts(durably bool) error {
 	if err := l.dir.fs.Rename(name+".tmp", name); err != nil {
 		return err
 	}
-	l.namesDirty.Store(true)
+	l.names.change()
 	saved.summaries, saved.synced, saved.damaged = summaries, durably, false
 	return nil
 }

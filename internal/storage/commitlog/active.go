@@ -59,9 +59,10 @@ func (l *Log) hasWork() bool {
 	return l.usable() == nil && l.onDisk.Load() && (l.touched || l.awaitsFlush())
 }
 
-// awaitsFlush reports whether the log has records that flush.ms applies to.
+// awaitsFlush reports whether the log has records that flushIfDue applies to.
 func (l *Log) awaitsFlush() bool {
-	return l.cfg.Load().FlushMs != config.Forever && l.RecoveryPoint() < l.LogEndOffset()
+	cfg, end := l.cfg.Load(), l.LogEndOffset()
+	return cfg.FlushMs != config.Forever && l.RecoveryPoint() < end || l.hasFlushMessages(end, cfg)
 }
 
 // activate adds the log to activeLogs. The caller holds mu.
@@ -72,7 +73,7 @@ func (l *Log) activate() {
 	}
 }
 
-// setConfig replaces the configuration. A new flush.ms also applies to the records of an idle log.
+// setConfig replaces the configuration. New limits for flushes also apply to the records of an idle log.
 func (l *Log) setConfig(cfg *config.LogConfig) {
 	if l.cfg.Store(cfg); l.awaitsFlush() {
 		l.mu.Lock()

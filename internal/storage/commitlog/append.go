@@ -163,6 +163,9 @@ func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
 	}
 	if dup != nil {
 		out.FirstOffset, out.LastOffset, out.LogAppendTime, out.Duplicate = dup.firstOffset(), dup.lastOffset, dup.timestamp, true
+		if l.hasFlushMessages(first, cfg) { // the first attempt has ended before its flush
+			return out, l.ioError(l.flushTo(first))
+		}
 		return out, nil
 	}
 	if p := l.producers.prepared; o.KnownProducersOnly && len(p) > 0 && p[0].unknown { // the batches have one producer
@@ -296,7 +299,7 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp int64, cfg *config
 	p.mapEnd = next
 	l.updateUnstable()
 	l.setEnd(OffsetMetadata{Offset: next, SegmentBase: s.base, Position: s.size.Load()})
-	if cfg.FlushMessages > 0 && next-l.recovery.Load() >= cfg.FlushMessages {
+	if l.hasFlushMessages(next, cfg) {
 		return l.flushTo(next)
 	}
 	return nil
@@ -324,7 +327,7 @@ func (l *Log) materialize() error {
 	if err != nil {
 		return err
 	}
-	l.namesDirty.Store(true)
+	l.names.change()
 	if err := l.writePartitionMeta(); err != nil {
 		return err
 	}
@@ -355,7 +358,7 @@ func (l *Log) noteGap() error {
 		return err
 	}
 	l.hasGaps = true
-	l.namesDirty.Store(true)
+	l.names.change()
 	return nil
 }
 

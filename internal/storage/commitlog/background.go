@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/background"
-	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 )
@@ -47,7 +46,7 @@ func (m *Manager) dirFailed(d *logDir) {
 	m.queue.wake.Set()
 }
 
-// flushSoon schedules a flush of the log up to an offset, after a roll.
+// flushSoon schedules a flush of the log up to an offset.
 func (m *Manager) flushSoon(l *Log, offset int64) {
 	if l.future.Load() {
 		return // the log's Move flushes it
@@ -123,12 +122,14 @@ func (m *Manager) Run(ctx context.Context) error {
 	for _, v := range m.Volumes() {
 		g.Go(func() error { m.serveSpace(ctx, v); return nil })
 	}
-	periodic := func(interval time.Duration, logs func() []*Log, work func(*Log)) {
-		g.Go(func() error { m.every(ctx, interval, logs, work); return nil })
+	periodic := func(delay, interval time.Duration, logs func() []*Log, work func(*Log)) {
+		g.Go(func() error { every(ctx, delay, interval, logs, work); return nil })
 	}
 	g.Go(func() error { m.retainer.serve(ctx); return nil })
-	periodic(m.o.FlushInterval, m.active.list, func(l *Log) { l.report(timedFlushTask, l.maybeFlushByTime(clock.Millis())) })
-	periodic(m.o.ProducerIDCheckInterval, m.liveLogs, func(l *Log) { l.expireProducers(min(m.steady.Millis(), m.age.Millis()), m.producerExpiry()) })
+	periodic(0, m.o.FlushInterval, m.active.list, func(l *Log) { l.report(timedFlushTask, l.flushIfDue()) })
+	periodic(m.o.InitialTaskDelay, m.o.ProducerIDCheckInterval, m.liveLogs, func(l *Log) {
+		l.expireProducers(min(m.steady.Millis(), m.age.Millis()), m.producerExpiry())
+	})
 	g.Go(func() error {
 		m.checkpointEvery(ctx, recoveryTask, m.o.CheckpointInterval, m.checkpointRecoveryPoints)
 		return nil
@@ -140,9 +141,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// every calls work for each of the logs, first after the initial task delay and then at the interval.
-func (m *Manager) every(ctx context.Context, interval time.Duration, logs func() []*Log, work func(*Log)) {
-	for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = interval {
+// every calls work for each of the logs, first after a delay and then at the interval.
+func every(ctx context.Context, delay, interval time.Duration, logs func() []*Log, work func(*Log)) {
+	for delay = max(delay, time.Millisecond); wait.Sleep(ctx, delay); delay = interval {
 		for _, l := range logs() {
 			if ctx.Err() != nil {
 				return

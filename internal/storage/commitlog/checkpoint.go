@@ -125,7 +125,7 @@ func (m *Manager) checkpointLogStarts(d *logDir, logs []*Log) error {
 			return 0, false // the next start would take the lost records for deleted ones
 		}
 		start := l.LogStartOffset()
-		return start, start > (*l.segments.Load())[0].base || start > 0 && l.namesDirty.Load()
+		return start, start > (*l.segments.Load())[0].base || start > 0 && l.names.areUnsynced()
 	})
 }
 

@@ -437,7 +437,7 @@ func (ld *loader) reindex(s *segment) error {
 	if err := ld.finishIndexes(s); err != nil {
 		return err
 	}
-	ld.l.namesDirty.Store(true)
+	ld.l.names.change()
 	return errors.Join(s.seal(), s.sync(true))
 }
 
@@ -607,7 +607,7 @@ func (ld *loader) publish(end int64) {
 		l.recovery.Store(end)
 	} else {
 		l.recovery.Store(min(ld.at.recoveryPoint, end))
-		l.namesDirty.Store(true)
+		l.names.change()
 		l.touch(time.Now().UnixMilli())
 		l.epochs.synced = -1 // the file was read, but may not be durable
 	}

@@ -90,8 +90,7 @@ type Log struct {
 	// lostSegments is nil unless segments were missing when the log was loaded.
 	lostSegments atomic.Pointer[[]logfile.ListedSegment]
 
-	// namesDirty is set when file names appear or change. The flush that syncs the directory clears it.
-	namesDirty atomic.Bool
+	names      fileNames
 	metaSynced atomic.Bool // partition.metadata and the directory's own name are durable
 
 	marks struct {
@@ -375,7 +374,7 @@ func (l *Log) writePartitionMeta() error {
 	}
 	l.metaDone = true
 	l.metaSynced.Store(false)
-	l.namesDirty.Store(true)
+	l.names.change()
 	return nil
 }
 

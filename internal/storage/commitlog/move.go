@@ -310,7 +310,7 @@ func (mv *Move) settle() error {
 			return err
 		}
 	}
-	to.namesDirty.Store(true)
+	to.names.change()
 	if err := to.flushTo(to.LogEndOffset()); err != nil {
 		return err
 	}

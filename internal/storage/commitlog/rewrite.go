@@ -112,7 +112,7 @@ func (r rewrite) swapIn() (placed bool, err error) {
 	if err := cleaned.rename(""); err != nil {
 		return true, err
 	}
-	l.namesDirty.Store(true)
+	l.names.change()
 	l.listSegments()
 	gone := map[int64]bool{}
 	for _, s := range group[1:] {

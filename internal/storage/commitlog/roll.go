@@ -2,11 +2,9 @@ package commitlog
 
 import (
 	"errors"
-	"os"
 	"slices"
 	"time"
 
-	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/storage/logfile"
 )
@@ -26,6 +24,7 @@ func (l *Log) rollLocked(base int64) (*segment, error) {
 		if err := old.seal(); err != nil {
 			return nil, err
 		}
+		old.synced.Store(false) // see flushSegment
 		l.producers.mapEnd = base
 		if err := l.takeSnapshot(); err != nil {
 			return nil, err
@@ -37,7 +36,7 @@ func (l *Log) rollLocked(base int64) (*segment, error) {
 			return nil, err
 		}
 	}
-	l.namesDirty.Store(true)
+	l.names.change()
 	l.touch(time.Now().UnixMilli())
 	l.setSegments(append(slices.Clone(list), s))
 	if replaced { // not before: a log without any segment would begin at 0 after a power cut
@@ -49,107 +48,6 @@ func (l *Log) rollLocked(base int64) (*segment, error) {
 	l.setEnd(OffsetMetadata{Offset: end.Offset, SegmentBase: base})
 	l.m.flushSoon(l, base)
 	return s, nil
-}
-
-// Flush makes all appended records durable.
-func (l *Log) Flush() error {
-	if err := l.usable(); err != nil {
-		return err
-	}
-	return l.ioError(l.flushTo(l.LogEndOffset()))
-}
-
-// flushTo makes all records below an offset durable and raises the recovery point to it. It takes no lock that blocks
-// appends. The caller may hold mu.
-func (l *Log) flushTo(offset int64) error {
-	from := l.recovery.Load()
-	truncations := l.truncations.Load()
-	list := *l.segments.Load()
-	i := max(floorSegment(list, from), 0)
-	// If the records of a segment were durable before it was sealed, because of a flush or the last shutdown, its
-	// indexes may still not be.
-	for i > 0 && !list[i-1].synced.Load() {
-		i--
-	}
-	if offset <= from && (i == len(list)-1 || list[i].synced.Load()) {
-		return nil
-	}
-	for ; i < len(list) && list[i].base < offset; i++ {
-		if err := l.flushSegment(list[i], i < len(list)-1, from); err != nil {
-			return err
-		}
-	}
-	// The epochs must be durable before the recovery point passes their batches, and the file names before either.
-	if err := l.saveCheckpoints(true); err != nil {
-		return err
-	}
-	if err := l.syncNames(); err != nil {
-		return err
-	}
-	l.flushedMs.Store(clock.Millis())
-	l.marks.Lock()
-	if l.truncations.Load() == truncations {
-		l.recovery.Store(max(l.recovery.Load(), min(offset, l.marks.end.Offset)))
-	}
-	l.marks.Unlock()
-	l.listSegments()
-	return nil
-}
-
-func (l *Log) flushSegment(s *segment, sealed bool, from int64) error {
-	if s.synced.Load() || s.size.Load() == 0 {
-		return nil
-	}
-	if err := s.acquire(); err != nil {
-		return nil // deleted by retention or truncation: nothing to flush
-	}
-	defer s.release()
-	if err := s.sync(sealed); err != nil {
-		return err
-	}
-	if sealed {
-		s.synced.Store(true)
-	}
-	if s.base < from {
-		return nil
-	}
-	return l.syncFile(logfile.Name(s.base, logfile.SnapshotSuffix))
-}
-
-// syncFile syncs a file of the partition's directory if it exists.
-func (l *Log) syncFile(name string) error {
-	f, err := l.dir.fs.OpenFile(l.path(name), os.O_RDWR, 0)
-	if isNotExist(err) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	err = f.Sync()
-	_ = f.Close() // already synced, so an error of Close does not matter
-	return err
-}
-
-// syncNames makes the names of the partition's files durable. The first call also does so for the directory's own name
-// and partition.metadata.
-func (l *Log) syncNames() error {
-	if l.namesDirty.Swap(false) {
-		if err := l.dir.fs.SyncDir(*l.name.Load()); err != nil {
-			l.namesDirty.Store(true)
-			return err
-		}
-	}
-	if l.metaSynced.Load() {
-		return nil
-	}
-	if err := l.syncFile(logfile.PartitionMeta); err != nil {
-		return err
-	}
-	if err := l.dir.fs.SyncDir("."); err != nil {
-		return err
-	}
-	l.metaSynced.Store(true)
-	return nil
 }
 
 // saveCheckpoints writes outdated checkpoints in the partition's directory.
@@ -182,7 +80,7 @@ func (l *Log) saveEpochs(durably bool) error {
 	if err := l.dir.fs.Rename(name+".tmp", name); err != nil {
 		return err
 	}
-	l.namesDirty.Store(true)
+	l.names.change()
 	l.epochs.wrote(version, durably)
 	return nil
 }
@@ -204,7 +102,7 @@ func (l *Log) saveLater() error {
 	if !l.onDisk.Load() || l.gone.Load() || s.has(logfile.IndexSuffix) && s.has(logfile.TimeIndexSuffix) {
 		return nil
 	}
-	l.namesDirty.Store(true)
+	l.names.change()
 	return s.makeIndexes()
 }
 
@@ -223,7 +121,7 @@ func (l *Log) discard(list []*segment) error {
 		}
 		s.drop()
 	}
-	l.namesDirty.Store(true)
+	l.names.change()
 	return nil
 }
 
@@ -268,7 +166,7 @@ func (l *Log) writeRest() error {
 		if err := l.active().seal(); err != nil {
 			return err
 		}
-		l.namesDirty.Store(true)
+		l.names.change()
 		if len(l.producers.entries) > 0 || len(l.producers.snapshots) > 0 {
 			if err := l.takeSnapshot(); err != nil {
 				return err
@@ -308,14 +206,4 @@ func (l *Log) release() {
 	for _, s := range *l.segments.Load() {
 		s.drop()
 	}
-}
-
-// maybeFlushByTime flushes a log whose oldest unflushed record has waited for flush.ms. nowMs is the time of
-// clock.Millis.
-func (l *Log) maybeFlushByTime(nowMs int64) error {
-	cfg := l.cfg.Load()
-	if l.usable() != nil || time.Duration(nowMs-l.flushedMs.Load())*time.Millisecond < cfg.FlushMs {
-		return nil
-	}
-	return l.ioError(l.flushTo(l.LogEndOffset()))
 }

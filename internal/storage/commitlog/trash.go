@@ -335,5 +335,6 @@ func (m *Manager) giveName(l *Log) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.metaSynced.Store(false) // the next flush syncs the name
 	return l.rename(l.tp.String())
 }

@@ -175,7 +175,7 @@ func (l *Log) makeSegmentFile(s *segment) error {
 	if _, err := s.file(logfile.LogSuffix, true); err != nil {
 		return err
 	}
-	l.namesDirty.Store(true)
+	l.names.change()
 	return l.syncNames()
 }
 

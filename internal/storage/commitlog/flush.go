@@ -1,0 +1,139 @@
+package commitlog
+
+import (
+	"os"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/clock"
+	"klamm/internal/protocol/config"
+	"klamm/internal/storage/logfile"
+)
+
+// Flush makes all appended records durable.
+func (l *Log) Flush() error {
+	if err := l.usable(); err != nil {
+		return err
+	}
+	return l.ioError(l.flushTo(l.LogEndOffset()))
+}
+
+// FlushSoon does the same in the background. RecoveryPoint shows the result.
+func (l *Log) FlushSoon() { l.m.flushSoon(l, l.LogEndOffset()) }
+
+// hasFlushMessages reports whether flush.messages records before an offset are not durable.
+func (l *Log) hasFlushMessages(end int64, cfg *config.LogConfig) bool {
+	return cfg.FlushMessages > 0 && end-l.recovery.Load() >= cfg.FlushMessages
+}
+
+// flushIfDue applies flush.ms. It also applies flush.messages where no append has: after a kill, a failed flush or a
+// change of the setting.
+func (l *Log) flushIfDue() error {
+	cfg, end := l.cfg.Load(), l.LogEndOffset()
+	waited := time.Duration(clock.Millis()-l.flushedMs.Load()) * time.Millisecond
+	if l.usable() != nil || waited < cfg.FlushMs && !l.hasFlushMessages(end, cfg) {
+		return nil
+	}
+	return l.ioError(l.flushTo(end))
+}
+
+// flushTo makes all records below an offset durable and raises the recovery point to it. It takes no lock that blocks
+// appends. The caller may hold mu.
+func (l *Log) flushTo(offset int64) error {
+	from := l.recovery.Load()
+	truncations := l.truncations.Load()
+	list := *l.segments.Load()
+	i := max(floorSegment(list, from), 0)
+	// If the records of a segment were durable before it was sealed, because of a flush or the last shutdown, its
+	// indexes may still not be.
+	for i > 0 && !list[i-1].synced.Load() {
+		i--
+	}
+	if offset <= from && (i == len(list)-1 || list[i].synced.Load()) {
+		return nil
+	}
+	for ; i < len(list) && list[i].base < offset; i++ {
+		if err := l.flushSegment(list[i], i < len(list)-1, from); err != nil {
+			return err
+		}
+	}
+	// The epochs must be durable before the recovery point passes their batches, and the file names before either.
+	if err := l.saveCheckpoints(true); err != nil {
+		return err
+	}
+	if err := l.syncNames(); err != nil {
+		return err
+	}
+	l.flushedMs.Store(clock.Millis())
+	l.marks.Lock()
+	if l.truncations.Load() == truncations {
+		l.recovery.Store(max(l.recovery.Load(), min(offset, l.marks.end.Offset)))
+	}
+	l.marks.Unlock()
+	l.listSegments()
+	return nil
+}
+
+func (l *Log) flushSegment(s *segment, sealed bool, from int64) error {
+	// The flag of an active segment is from a flush that a truncation has overtaken.
+	if sealed && s.synced.Load() || s.size.Load() == 0 {
+		return nil
+	}
+	if err := s.acquire(); err != nil {
+		return nil // deleted by retention or truncation: nothing to flush
+	}
+	defer s.release()
+	if err := s.sync(sealed); err != nil {
+		return err
+	}
+	if sealed {
+		s.synced.Store(true)
+	}
+	if s.base < from {
+		return nil
+	}
+	return l.syncFile(logfile.Name(s.base, logfile.SnapshotSuffix))
+}
+
+// syncFile syncs a file of the partition's directory if it exists.
+func (l *Log) syncFile(name string) error {
+	f, err := l.dir.fs.OpenFile(l.path(name), os.O_RDWR, 0)
+	if isNotExist(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	err = f.Sync()
+	_ = f.Close() // already synced, so an error of Close does not matter
+	return err
+}
+
+// fileNames counts the changes of the names in a partition's directory, and how many of them are durable. With a flag,
+// a flush would take the unfinished sync of another one for its own.
+type fileNames struct{ changes, synced atomic.Int64 }
+
+func (n *fileNames) change()           { n.changes.Add(1) }
+func (n *fileNames) areUnsynced() bool { return n.synced.Load() < n.changes.Load() }
+
+// syncNames makes the names of the partition's files durable. The first call also does so for the directory's own name
+// and partition.metadata.
+func (l *Log) syncNames() error {
+	if changes := l.names.changes.Load(); changes > l.names.synced.Load() {
+		if err := l.dir.fs.SyncDir(*l.name.Load()); err != nil {
+			return err
+		}
+		l.names.synced.Store(changes) // a slower flush may lower it, which only costs another sync
+	}
+	if l.metaSynced.Load() {
+		return nil
+	}
+	if err := l.syncFile(logfile.PartitionMeta); err != nil {
+		return err
+	}
+	if err := l.dir.fs.SyncDir("."); err != nil {
+		return err
+	}
+	l.metaSynced.Store(true)
+	return nil
+}
