@@ -27,7 +27,7 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/wait"
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/node"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
@@ -83,7 +83,7 @@ func joinBroker5(ts *testscript.TestScript, dir string) (stop func()) {
 	settings, _, err := config.FromProperties(map[string]string{"broker.id": "5", "listeners": "PLAINTEXT://127.0.0.1:0", "web.listen": "",
 		"log.dirs": filepath.Join(dir, "broker-5")})
 	ts.Check(err)
-	settings.Etcd.Endpoints = []string{etcdstore.LocalEndpoint(ctx, filepath.Join(dir, "etcd"))}
+	settings.Etcd.Endpoints = []string{etcdmember.LocalEndpoint(ctx, filepath.Join(dir, "etcd"))}
 	ended := make(chan error, 1)
 	go func() {
 		ended <- node.Run(ctx, node.Options{Config: settings, LogLevels: loglevel.New(slog.DiscardHandler, slog.LevelError), Version: "test"})

@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"klamm/internal/base/loglevel"
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 )
@@ -49,7 +49,7 @@ func RunDev(ctx context.Context, o DevOptions) error {
 	if err != nil {
 		return err
 	}
-	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: filepath.Join(o.Dir, "etcd"), ForTools: true, Log: o.Log})
+	engine, err := etcdmember.Embedded(ctx, etcdmember.EmbeddedConfig{Dir: filepath.Join(o.Dir, "etcd"), ForTools: true, Log: o.Log})
 	if err != nil {
 		return fmt.Errorf("start embedded etcd: %w", err)
 	}
@@ -77,7 +77,7 @@ func RunDev(ctx context.Context, o DevOptions) error {
 type devRun struct {
 	o         DevOptions
 	log       *slog.Logger // writes every level that a broker's loggers may use
-	engine    *etcdstore.Engine
+	engine    *etcdmember.Engine
 	ready     sync.WaitGroup // brokers that do not serve yet
 	endpoints []Endpoint     // of brokers that serve
 	once      sync.Once

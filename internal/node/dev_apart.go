@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"klamm/internal/base/loglevel"
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/stores"
 )
 
@@ -17,11 +17,11 @@ import (
 // when RunDevBroker can reach it.
 func RunDevStore(ctx context.Context, dir string, log *slog.Logger, ready func()) error {
 	dir = filepath.Join(dir, "etcd")
-	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: dir, ForTools: true, Log: log})
+	engine, err := etcdmember.Embedded(ctx, etcdmember.EmbeddedConfig{Dir: dir, ForTools: true, Log: log})
 	if err != nil {
 		return fmt.Errorf("start embedded etcd: %w", err)
 	}
-	if etcdstore.LocalEndpoint(ctx, dir) == "" {
+	if etcdmember.LocalEndpoint(ctx, dir) == "" {
 		return errors.Join(fmt.Errorf("cannot open a socket in %s; set TMPDIR to a shorter path", dir), engine.Close())
 	}
 	ready()

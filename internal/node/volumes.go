@@ -15,7 +15,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/broker/lifecycle"
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
@@ -95,7 +95,7 @@ func (b *base) hasEtcdOn(v *volume.Volume) bool {
 func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 	need := int64(logsStartBytes)
 	if b.hasEtcdOn(v) {
-		need += etcdstore.StartBytes
+		need += etcdmember.StartBytes
 	}
 	enough := func() bool {
 		s := v.Refresh()
@@ -112,7 +112,7 @@ func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 	defer func() { err = errors.Join(err, rescue.Close()) }()
 	rescue.RemoveDeleted()
 	if b.hasEtcdOn(v) {
-		if err := etcdstore.ReleaseSpace(b.cfg.EtcdDataDir); err != nil {
+		if err := etcdmember.ReleaseSpace(b.cfg.EtcdDataDir); err != nil {
 			return err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/migrate/move"
 	"klamm/internal/coord/migrate/mover"
 	"klamm/internal/protocol/cluster"
@@ -151,7 +151,7 @@ func (s *Host) Open(ctx context.Context, p move.Place, isTarget bool) (*mover.Co
 }
 
 // SetAside implements mover.Host.
-func (s *Host) SetAside() error { return etcdstore.SetAside(s.from.Config.EtcdDataDir) }
+func (s *Host) SetAside() error { return etcdmember.SetAside(s.from.Config.EtcdDataDir) }
 
 // Save implements mover.Host.
 func (s *Host) Save(n move.Note) error { return writeNote(s.from.Dirs, n) }

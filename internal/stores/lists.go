@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 )
@@ -15,12 +15,12 @@ import (
 
 // isEntryOf reports whether an entry of etcd's list is a configured member. An entry has no name until its member has
 // started.
-func isEntryOf(entry etcdstore.MemberInfo, m config.EtcdMember) bool {
+func isEntryOf(entry etcdmember.MemberInfo, m config.EtcdMember) bool {
 	return entry.Name == strconv.Itoa(int(m.ID)) || entry.Name == "" && entry.Addr == m.Addr
 }
 
 // ownEntry returns the entry of a broker.
-func ownEntry(listed []etcdstore.MemberInfo, id cluster.BrokerID, inFile []config.EtcdMember) (etcdstore.MemberInfo, bool) {
+func ownEntry(listed []etcdmember.MemberInfo, id cluster.BrokerID, inFile []config.EtcdMember) (etcdmember.MemberInfo, bool) {
 	self, _ := config.Etcd{Cluster: inFile}.Member(id)
 	self.ID = id
 	for _, entry := range listed {
@@ -28,12 +28,12 @@ func ownEntry(listed []etcdstore.MemberInfo, id cluster.BrokerID, inFile []confi
 			return entry, true
 		}
 	}
-	return etcdstore.MemberInfo{}, false
+	return etcdmember.MemberInfo{}, false
 }
 
 // merged returns the known members that etcd still lists, and its other voters, ordered by broker. A known member keeps
 // its address unless only etcd's responds, because a broker may reach it under another name.
-func merged(known []config.EtcdMember, listed []etcdstore.MemberInfo, responds func(config.EtcdMember) bool) []config.EtcdMember {
+func merged(known []config.EtcdMember, listed []etcdmember.MemberInfo, responds func(config.EtcdMember) bool) []config.EtcdMember {
 	var present []config.EtcdMember
 	for _, entry := range listed {
 		m, err := config.ParseEtcdMember(entry.Name + "@" + entry.Addr)

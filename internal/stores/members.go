@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
@@ -25,17 +26,17 @@ func memberClients(e config.Etcd, log *slog.Logger) etcdstore.ClientConfig {
 }
 
 // OpenMembership connects to the members of etcd.cluster, to list and to change them.
-func OpenMembership(ctx context.Context, e config.Etcd, log *slog.Logger) (*etcdstore.Membership, error) {
-	return etcdstore.OpenMembership(ctx, memberClients(e, log))
+func OpenMembership(ctx context.Context, e config.Etcd, log *slog.Logger) (*etcdmember.Membership, error) {
+	return etcdmember.OpenMembership(ctx, memberClients(e, log))
 }
 
 // MemberOf converts a member of etcd.cluster to the store's type.
-func MemberOf(m config.EtcdMember) etcdstore.Peer {
-	return etcdstore.Peer{Broker: m.ID, Addr: m.Addr}
+func MemberOf(m config.EtcdMember) etcdmember.Peer {
+	return etcdmember.Peer{Broker: m.ID, Addr: m.Addr}
 }
 
 // DescribeMember converts a member to the form that people see.
-func DescribeMember(i etcdstore.MemberInfo) klammapi.EtcdMember {
+func DescribeMember(i etcdmember.MemberInfo) klammapi.EtcdMember {
 	m := klammapi.EtcdMember{Broker: cmp.Or(i.Name, "?"), Address: i.Addr, Role: "voter", State: "runs", Bytes: klammapi.Bytes(i.Bytes), Version: i.Version,
 		Term: i.Term, Index: i.Index}
 	switch {
@@ -87,14 +88,14 @@ func (r *Roster) Remove(ctx context.Context, broker string) error {
 	return err
 }
 
-func peersOf(e config.Etcd) (peers []etcdstore.Peer) {
+func peersOf(e config.Etcd) (peers []etcdmember.Peer) {
 	for _, m := range e.Cluster {
-		peers = append(peers, etcdstore.Peer{Broker: m.ID, Addr: m.Addr})
+		peers = append(peers, etcdmember.Peer{Broker: m.ID, Addr: m.Addr})
 	}
 	return peers
 }
 
 // AnyMemberRuns reports whether a member of etcd.cluster responds.
 func AnyMemberRuns(ctx context.Context, e config.Etcd) bool {
-	return etcdstore.AnyMemberRuns(ctx, peersOf(e), etcdTLS(e))
+	return etcdmember.AnyMemberRuns(ctx, peersOf(e), etcdTLS(e))
 }

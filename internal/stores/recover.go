@@ -11,16 +11,16 @@ import (
 	"time"
 
 	"klamm/internal/coord"
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 )
 
-// RecoverEtcd makes the etcd member of a broker the only member of its cluster; see etcdstore.Recover. It raises the
+// RecoverEtcd makes the etcd member of a broker the only member of its cluster; see etcdmember.Recover. It raises the
 // epochs, since the lost members may have had newer ones. It first copies the directory to saved. With dryRun it
 // recovers the copy and then removes it. It returns the nodes that the member contains.
-func RecoverEtcd(ctx context.Context, c *config.Broker, saved string, dryRun bool, log *slog.Logger) (r etcdstore.Recovered, nodes []coord.Node, err error) {
+func RecoverEtcd(ctx context.Context, c *config.Broker, saved string, dryRun bool, log *slog.Logger) (r etcdmember.Recovered, nodes []coord.Node, err error) {
 	self, ok := c.Etcd.Member(c.ID)
 	if !ok {
 		return r, nil, errors.New("the configuration has no etcd.cluster that names this broker")
@@ -34,14 +34,14 @@ func RecoverEtcd(ctx context.Context, c *config.Broker, saved string, dryRun boo
 		}
 	}
 	dir := c.EtcdDataDir
-	if err := etcdstore.CopyMember(dir, saved); err != nil {
+	if err := etcdmember.CopyMember(dir, saved); err != nil {
 		return r, nil, err
 	}
 	if dryRun {
 		dir = saved
 		defer func() { err = errors.Join(err, os.RemoveAll(saved)) }()
 	}
-	engine, r, err := etcdstore.Recover(ctx, etcdstore.RecoverConfig{Dir: dir, Self: MemberOf(self), Log: log})
+	engine, r, err := etcdmember.Recover(ctx, etcdmember.RecoverConfig{Dir: dir, Self: MemberOf(self), Log: log})
 	if err != nil {
 		return r, nil, err
 	}

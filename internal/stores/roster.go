@@ -11,7 +11,7 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
@@ -36,7 +36,7 @@ var (
 // safe for concurrent use.
 type Roster struct {
 	owner     Owner
-	first     *etcdstore.Engine   // the member with which the broker has started, or nil
+	first     *etcdmember.Engine  // the member with which the broker has started, or nil
 	redirect  func(urls []string) // gives the broker's store other endpoints
 	life      context.Context     // ends with the connection
 	work      sync.WaitGroup
@@ -45,13 +45,13 @@ type Roster struct {
 	mu struct {
 		sync.Mutex
 		etcd    config.Etcd
-		member  *etcdstore.Engine // first, or one that was started since
+		member  *etcdmember.Engine // first, or one that was started since
 		joining klammapi.Joining
 	}
 }
 
 // withRoster gives a connection to the members of etcd.cluster its roster.
-func (o Owner) withRoster(c *Connection, member *etcdstore.Engine, redirect func(urls []string)) *Connection {
+func (o Owner) withRoster(c *Connection, member *etcdmember.Engine, redirect func(urls []string)) *Connection {
 	life, end := context.WithCancel(context.Background())
 	r := &Roster{owner: o, first: member, redirect: redirect, life: life}
 	r.mu.etcd, r.mu.member = o.Config.Etcd, member
@@ -76,13 +76,13 @@ func (r *Roster) etcd() config.Etcd {
 }
 
 // member returns the member of this broker, or nil if it has none or that has ended.
-func (r *Roster) member() *etcdstore.Engine {
+func (r *Roster) member() *etcdmember.Engine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.memberLocked()
 }
 
-func (r *Roster) memberLocked() *etcdstore.Engine {
+func (r *Roster) memberLocked() *etcdmember.Engine {
 	if e := r.mu.member; e != nil && !e.HasLeft() {
 		return e
 	}
@@ -90,7 +90,7 @@ func (r *Roster) memberLocked() *etcdstore.Engine {
 }
 
 // replaceMember closes the former member, unless the broker's store belongs to it.
-func (r *Roster) replaceMember(e *etcdstore.Engine) error {
+func (r *Roster) replaceMember(e *etcdmember.Engine) error {
 	r.mu.Lock()
 	former := r.mu.member
 	r.mu.member = e
@@ -119,7 +119,7 @@ type follower struct {
 	*Roster
 	id               cluster.BrokerID
 	remember         func(members string) error // for the broker's next start
-	members          *etcdstore.Membership
+	members          *etcdmember.Membership
 	noted, confirmed []config.EtcdMember
 }
 
@@ -164,7 +164,7 @@ func (f *follower) look() (err error) {
 		f.owner.Failures.Note(startingMember, nil)
 	}
 	responds := func(m config.EtcdMember) bool {
-		return etcdstore.AnyMemberRuns(ctx, []etcdstore.Peer{MemberOf(m)}, etcdTLS(e))
+		return etcdmember.AnyMemberRuns(ctx, []etcdmember.Peer{MemberOf(m)}, etcdTLS(e))
 	}
 	present := inOrderOf(merged(e.Cluster, listed, responds), f.owner.inFile, e.Cluster)
 	if len(present) == 0 {
@@ -271,7 +271,7 @@ func (r *Roster) enlist(self config.EtcdMember, leaving cluster.BrokerID, mayAdd
 	defer func() { _ = m.Close() }() // the member does not depend on it
 	c := r.owner.memberConfig(self)
 	c.Replace = mayAdd
-	engine, err := etcdstore.Enlist(ctx, m, c, leaving)
+	engine, err := etcdmember.Enlist(ctx, m, c, leaving)
 	if err != nil {
 		return err
 	}

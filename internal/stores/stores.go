@@ -13,6 +13,7 @@ import (
 	"klamm/internal/base/background"
 	"klamm/internal/base/volume"
 	"klamm/internal/coord"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -39,13 +40,13 @@ type Connection struct {
 	// SteppedAside reports whether this broker's etcd member has stopped because of its full disk, and the broker uses
 	// the other members. It is nil for other engines.
 	SteppedAside func() bool
-	// Voters asks the members of etcd.cluster that vote whether they run. It may be nil, and only answers if one runs in
-	// this process.
+	// Voters asks the members of etcd.cluster that vote whether they run. It may be nil, and only answers if one runs
+	// in this process.
 	Voters func(context.Context) klammapi.Voters
 	// Crashed hastens the election of etcd's leader if it ran in a broker that has crashed. It may be nil.
 	Crashed func(context.Context, cluster.BrokerID)
 	// Database returns the state of the database of an engine in this process. It is nil for other engines.
-	Database func() etcdstore.Database
+	Database func() etcdmember.Database
 	// ZooKeeper counts connections and measures the latency of requests. It is nil for other engines.
 	ZooKeeper *ZooKeeperStats
 
@@ -55,7 +56,7 @@ type Connection struct {
 }
 
 // ErrInUse reports that another process uses the directory of the embedded etcd.
-var ErrInUse = etcdstore.ErrInUse
+var ErrInUse = etcdmember.ErrInUse
 
 // Owner is the broker for which a store is opened. A tool only has Config and Log.
 type Owner struct {
@@ -80,7 +81,7 @@ func (o Owner) openConfigured(ctx context.Context) (*Connection, error) {
 	if len(o.Config.Etcd.Cluster) > 0 {
 		return o.openInBrokers(ctx)
 	}
-	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: o.Config.EtcdDataDir, ForTools: true, Log: o.Log,
+	engine, err := etcdmember.Embedded(ctx, etcdmember.EmbeddedConfig{Dir: o.Config.EtcdDataDir, ForTools: true, Log: o.Log,
 		DefragmentUnused: o.Config.Etcd.DefragmentUnused, CompactEvery: o.Config.Etcd.CompactEvery, Failures: o.Failures,
 		Volumes: o.Volumes})
 	if err != nil {
@@ -117,7 +118,7 @@ func (o Owner) openClient(ctx context.Context) (*Connection, error) {
 func (o Owner) openInBrokers(ctx context.Context) (*Connection, error) {
 	self, isKnown := o.Config.Etcd.Member(o.Config.ID)
 	if !isKnown {
-		addr, err := etcdstore.ListedAddress(ctx, o.memberConfig(self))
+		addr, err := etcdmember.ListedAddress(ctx, o.memberConfig(self))
 		if err != nil {
 			return nil, err
 		}
@@ -128,14 +129,14 @@ func (o Owner) openInBrokers(ctx context.Context) (*Connection, error) {
 	}
 	c, err := o.openMember(ctx, self)
 	_, isInFile := config.Etcd{Cluster: o.inFile}.Member(self.ID)
-	if errors.Is(err, etcdstore.ErrRemoved) || errors.Is(err, etcdstore.ErrNotAdded) && !isInFile {
+	if errors.Is(err, etcdmember.ErrRemoved) || errors.Is(err, etcdmember.ErrNotAdded) && !isInFile {
 		o.Log.Warn("this broker has no etcd member any more, and uses those of the others", "reason", err)
 		return o.openClient(ctx)
 	}
 	return c, err
 }
 
-func ofEngine(e *etcdstore.Engine, name string) *Connection {
+func ofEngine(e *etcdmember.Engine, name string) *Connection {
 	return &Connection{Store: e.Store(), Name: name, Close: e.Close, Stopped: e.Stopped(), Reason: e.Err, Full: e.Full,
 		SteppedAside: e.SteppedAside, Database: e.Database, Voters: e.Voters, Crashed: e.Crashed}
 }
@@ -143,15 +144,15 @@ func ofEngine(e *etcdstore.Engine, name string) *Connection {
 func (o Owner) openMember(ctx context.Context, self config.EtcdMember) (*Connection, error) {
 	c := o.memberConfig(self)
 	switch {
-	case etcdstore.IsLone(c.Dir) && len(o.inFile) == 1: // a restored backup, whatever members the broker has noted
-		c.Peers = []etcdstore.Peer{c.Self}
+	case etcdmember.IsLone(c.Dir) && len(o.inFile) == 1: // a restored backup, whatever members the broker has noted
+		c.Peers = []etcdmember.Peer{c.Self}
 	case !slices.Contains(c.Peers, c.Self):
 		c.Peers = append(c.Peers, c.Self)
 	}
 	if len(c.Peers)%2 == 0 {
 		o.Log.Warn("etcd.cluster has an even number of members, which tolerates no more failures than one member fewer; use an odd number", "members", len(c.Peers))
 	}
-	engine, err := etcdstore.StartMember(ctx, c)
+	engine, err := etcdmember.StartMember(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -159,9 +160,9 @@ func (o Owner) openMember(ctx context.Context, self config.EtcdMember) (*Connect
 	return o.withRoster(ofEngine(engine, name), engine, engine.SetEndpoints), nil
 }
 
-func (o Owner) memberConfig(self config.EtcdMember) etcdstore.MemberConfig {
+func (o Owner) memberConfig(self config.EtcdMember) etcdmember.MemberConfig {
 	e := o.Config.Etcd
-	c := etcdstore.MemberConfig{
+	c := etcdmember.MemberConfig{
 		Dir: o.Config.EtcdDataDir, Self: MemberOf(self), Peers: peersOf(e), Listen: e.Listen, TLS: etcdTLS(e),
 		AllowedNames: e.AllowedNames, Former: o.Former, Replace: e.Replace, DefragmentUnused: e.DefragmentUnused,
 		CompactEvery: e.CompactEvery, Log: o.Log, Failures: o.Failures, Volumes: o.Volumes,

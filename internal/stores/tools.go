@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/config"
 )
@@ -22,7 +23,7 @@ func OpenState(ctx context.Context, c *config.Broker, wait time.Duration, log *s
 	elsewhere := Owner{Config: c, Log: log}.clientConfig()
 	ok := len(elsewhere.Endpoints) > 0
 	if !ok {
-		if socket := etcdstore.LocalEndpoint(ctx, c.EtcdDataDir); socket != "" {
+		if socket := etcdmember.LocalEndpoint(ctx, c.EtcdDataDir); socket != "" {
 			elsewhere, ok = etcdstore.ClientConfig{Endpoints: []string{socket}, Own: true, Log: log}, true
 		}
 	}
@@ -55,7 +56,7 @@ func HoldsEtcd(dir string) bool {
 // OpenEtcdDir runs the etcd in a directory in this process, for a tool. No broker may use the directory at the same
 // time.
 func OpenEtcdDir(ctx context.Context, dir string, log *slog.Logger) (*Connection, error) {
-	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: dir, Log: log})
+	engine, err := etcdmember.Embedded(ctx, etcdmember.EmbeddedConfig{Dir: dir, Log: log})
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +79,7 @@ func OpenEtcd(ctx context.Context, c *config.Broker, wait time.Duration, log *sl
 
 // OpenEtcdCopy copies the etcd of a single broker to another directory, and runs it there.
 func OpenEtcdCopy(ctx context.Context, from, to string, log *slog.Logger) (*Connection, error) {
-	if err := etcdstore.CopyMember(from, to); err != nil {
+	if err := etcdmember.CopyMember(from, to); err != nil {
 		return nil, err
 	}
 	return OpenEtcdDir(ctx, to, log)
@@ -86,7 +87,7 @@ func OpenEtcdCopy(ctx context.Context, from, to string, log *slog.Logger) (*Conn
 
 // DialLocal connects to the etcd that another process of this machine runs in a directory.
 func DialLocal(ctx context.Context, dir string, log *slog.Logger) (*Connection, error) {
-	socket := "unix://" + filepath.Join(dir, etcdstore.SocketName)
+	socket := "unix://" + filepath.Join(dir, etcdmember.SocketName)
 	c, _, err := dialEtcd(ctx, etcdstore.ClientConfig{Endpoints: []string{socket}, Own: true, Log: log})
 	return c, err
 }

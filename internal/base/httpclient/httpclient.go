@@ -19,7 +19,7 @@ func Direct(trust *tls.Config) *http.Transport {
 // Outside returns a transport to a server that a user has named, such as an identity provider or a schema registry. It
 // follows HTTP_PROXY, HTTPS_PROXY and NO_PROXY. trust is nil for the system's CAs.
 func Outside(trust *tls.Config) *http.Transport {
-	// http.ProxyFromEnvironment would return no proxy; see etcdstore.BypassProxies.
+	// http.ProxyFromEnvironment would return no proxy; see etcdmember.BypassProxies.
 	proxyOf := httpproxy.FromEnvironment().ProxyFunc()
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.Proxy = func(r *http.Request) (*url.URL, error) { return proxyOf(r.URL) }

@@ -10,7 +10,7 @@ import (
 
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire/wiretest"
 )
@@ -27,7 +27,7 @@ type benchCluster struct {
 // newBenchCluster starts the cluster until the end of the test.
 func newBenchCluster(b *testing.B) *benchCluster {
 	b.Helper()
-	engine, err := etcdstore.Embedded(b.Context(), etcdstore.EmbeddedConfig{Dir: b.TempDir(), Log: quiet()})
+	engine, err := etcdmember.Embedded(b.Context(), etcdmember.EmbeddedConfig{Dir: b.TempDir(), Log: quiet()})
 	if err != nil {
 		b.Fatal(err)
 	}

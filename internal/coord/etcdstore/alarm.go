@@ -16,12 +16,12 @@ import (
 // alarmEvery is the pause between two checks of whether an etcd outside this process is full.
 const alarmEvery = 5 * time.Second
 
-// probeKey is never written. It is in the range of keys that klamm's user may write.
-const probeKey = counterPrefix + "probe"
+// ProbeKey is never written. It is in the range of keys that klamm's user may write.
+const ProbeKey = counterPrefix + "probe"
 
 // alarmWatch follows the alarm NOSPACE of an etcd outside this process.
 type alarmWatch struct {
-	remote remote
+	remote Remote
 	log    *slog.Logger
 	raised atomic.Bool
 }
@@ -35,10 +35,10 @@ func (w *alarmWatch) run(ctx context.Context) {
 // look sends a write whose condition never holds. A full etcd rejects it before it checks the condition. The requests
 // for etcd's alarms and status would be more direct, but some versions answer them only for root.
 func (w *alarmWatch) look(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, remoteTryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RemoteTryTimeout)
 	defer cancel()
-	never := []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(probeKey), "<", 0)}
-	_, err := w.remote.Do(ctx, clientv3.OpTxn(never, []clientv3.Op{clientv3.OpPut(probeKey, "")}, nil))
+	never := []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(ProbeKey), "<", 0)}
+	_, err := w.remote.Do(ctx, clientv3.OpTxn(never, []clientv3.Op{clientv3.OpPut(ProbeKey, "")}, nil))
 	switch {
 	case err == nil && w.raised.Swap(false):
 		w.log.Info("etcd has space again, and the cluster metadata can change")
@@ -52,7 +52,7 @@ func (w *alarmWatch) look(ctx context.Context) {
 // WatchSpace checks every few seconds whether etcd is full, until the connection is closed. The returned function
 // reports the last result.
 func (d *Client) WatchSpace() (full func() bool) {
-	w := &alarmWatch{remote: remote{d.client}, log: d.options.log}
+	w := &alarmWatch{remote: d.client, log: d.options.Log}
 	d.store.running.Go(func() { w.run(d.store.ctx) })
 	return w.raised.Load
 }

@@ -1,16 +1,13 @@
 package etcdstore
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
-	"net/http/httptest"
-	"os"
-	"os/exec"
+	"net/url"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -28,6 +25,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"klamm/internal/coord"
+	"klamm/internal/coord/coordtest"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
 // dialAsUser starts an etcd that has a user with only the rights that klamm needs, and connects as that user.
@@ -124,12 +124,16 @@ func (f *forgetfulEtcd) Range(ctx context.Context, _ *pb.RangeRequest) (*pb.Rang
 
 func TestAUserLogsInAgainAfterARestartOfEtcd(t *testing.T) {
 	t.Parallel()
-	etcd, server, l := &forgetfulEtcd{}, grpc.NewServer(), bind(t, "127.0.0.1:0")
+	etcd, server := &forgetfulEtcd{}, grpc.NewServer()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
 	pb.RegisterAuthServer(server, etcd)
 	pb.RegisterKVServer(server, etcd)
 	go func() { _ = server.Serve(l) }()
 	defer server.Stop()
-	client, err := newClient(ClientConfig{Endpoints: []string{"http://" + l.Addr().String()}, User: "klamm", Password: "secret", Log: quiet()})
+	client, err := NewRemote(ClientConfig{Endpoints: []string{"http://" + l.Addr().String()}, User: "klamm", Password: "secret", Log: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +141,7 @@ func TestAUserLogsInAgainAfterARestartOfEtcd(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	for range 2 {
-		if _, err := client.Get(ctx, probeKey); err != nil {
+		if _, err := client.Get(ctx, ProbeKey); err != nil {
 			t.Errorf("after %d restarts: %v", etcd.starts.Load(), err)
 		}
 		etcd.starts.Add(1)
@@ -156,7 +160,7 @@ func TestAWrongPasswordEndsTheWaitForEtcd(t *testing.T) {
 func TestAFullExternalEtcdIsNoticedWithoutRightsOfRoot(t *testing.T) {
 	t.Parallel()
 	e, d := dialAsUser(t)
-	w := &alarmWatch{remote: remote{d.client}, log: quiet()}
+	w := &alarmWatch{remote: d.client, log: quiet()}
 	for _, action := range []pb.AlarmRequest_AlarmAction{pb.AlarmRequest_ACTIVATE, pb.AlarmRequest_DEACTIVATE} {
 		alarm := &pb.AlarmRequest{Action: action, MemberID: uint64(e.Server.MemberID()), Alarm: pb.AlarmType_NOSPACE}
 		if _, err := e.Server.Alarm(t.Context(), alarm); err != nil {
@@ -199,56 +203,145 @@ func TestAnEtcdThatIsDownIsTriedEverySecond(t *testing.T) {
 	})
 }
 
-// The variables are read when the process starts, so the test runs itself with them.
-func TestMembersAndClientsUseNoProxy(t *testing.T) {
-	const inner = "KLAMM_TEST_BEHIND_PROXY"
-	if os.Getenv(inner) != "" {
-		joinBehindProxy(t)
-		return
-	}
-	asked := make(chan string, 10_000)
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked <- r.Host
-		w.WriteHeader(http.StatusBadGateway)
-	}))
-	defer proxy.Close()
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=1m")
-	cmd.Env = append(os.Environ(), inner+"=1", "HTTP_PROXY="+proxy.URL, "HTTPS_PROXY="+proxy.URL, "NO_PROXY=", "no_proxy=")
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Parallel() // only now: while a process starts, it holds the ports and etcd's locks that other tests have closed
-	if err := cmd.Wait(); err != nil {
-		t.Errorf("%v\n%s", err, &out)
-	}
-	var got []string
-	for len(asked) > 0 {
-		got = append(got, <-asked)
-	}
-	if fmt.Sprint(got) != "[provider.invalid]" {
-		t.Errorf("the proxy was asked for %q", got)
-	}
+// startForeignEtcd runs an etcd as an operator starts it, with etcd's own limits, and returns its endpoint.
+func startForeignEtcd(t *testing.T, tls transport.TLSInfo) string {
+	t.Helper()
+	_, endpoint := startForeignServer(t, tls, func(*embed.Config) {})
+	return endpoint
 }
 
-func joinBehindProxy(t *testing.T) {
-	resp, err := http.Get("http://provider.invalid/")
+func startForeignServer(t *testing.T, tls transport.TLSInfo, change func(*embed.Config)) (*embed.Etcd, string) {
+	t.Helper()
+	c := embed.NewConfig()
+	c.Dir, c.LogLevel, c.LogOutputs = t.TempDir(), "fatal", []string{filepath.Join(t.TempDir(), "log")}
+	c.TickMs, c.ElectionMs = 20, 100
+	scheme := "http"
+	if !tls.Empty() {
+		scheme, c.ClientTLSInfo = "https", tls
+	}
+	address := func(scheme string) []url.URL { return []url.URL{{Scheme: scheme, Host: "127.0.0.1:0"}} }
+	c.ListenClientUrls, c.ListenPeerUrls = address(scheme), address("http")
+	c.AdvertiseClientUrls, c.AdvertisePeerUrls = address(scheme), address("http")
+	c.InitialCluster = c.Name + "=http://127.0.0.1:0"
+	change(c)
+	e, err := embed.StartEtcd(c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = resp.Body.Close()
-	g := newGroup(t, 2)
-	for i, p := range g.peers { // Go uses no proxy for loopback addresses, and for this name in lower case
-		g.peers[i].Addr = strings.Replace(p.Addr, "127.0.0.1", "LOCALHOST", 1)
-	}
-	both := g.peers
-	g.peers = both[:1]
-	g.start(0)
-	if err := g.membership().Add(t.Context(), both[1]); err != nil {
+	t.Cleanup(e.Close)
+	<-e.Server.ReadyNotify()
+	return e, scheme + "://" + e.Clients[0].Addr().String()
+}
+
+func TestAnExternalEtcdConforms(t *testing.T) {
+	t.Parallel()
+	endpoint := startForeignEtcd(t, transport.TLSInfo{})
+	d, err := Dial(t.Context(), ClientConfig{Endpoints: []string{endpoint}, Log: quiet()})
+	if err != nil {
 		t.Fatal(err)
 	}
-	g.peers = both
-	g.start(1)
-	g.awaitVoter(1)
+	defer func() { _ = d.Close() }()
+	coordtest.Run(t, func(t *testing.T) coordtest.Engine {
+		clear(t, d.client.Client)
+		return coordtest.Engine{
+			Small: true,
+			Connect: func() coord.Store {
+				s, err := d.Connect(context.Background())
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(func() { _ = s.Close() })
+				return patient(s)
+			},
+			Expire: func(s coord.Session) {
+				if _, err := d.client.Revoke(context.Background(), clientv3.LeaseID(s.ID())); err != nil {
+					t.Error(err)
+				}
+			},
+		}
+	})
+}
+
+// clear removes all nodes and sessions of earlier tests.
+func clear(t *testing.T, c *clientv3.Client) {
+	t.Helper()
+	if _, err := c.Delete(t.Context(), "\x00", clientv3.WithFromKey()); err != nil {
+		t.Fatal(err)
+	}
+	left, err := c.Leases(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range left.Leases {
+		_, _ = c.Revoke(t.Context(), l.ID) // it may have expired just now
+	}
+}
+
+// patient lets a new store wait for slow answers. In a test without faults, only the other tests can delay them.
+func patient(s *Store) *Store {
+	s.options.TryTimeout = time.Minute
+	return s
+}
+
+// authority issues certificates for 127.0.0.1.
+type authority struct{ *testcluster.CA }
+
+func newAuthority(t *testing.T) authority { return authority{testcluster.NewCA(t)} }
+
+// files returns a certificate that is valid for servers and clients.
+func (a authority) files(name string) TLS {
+	cert := a.Issue(name, testport.Host)
+	return TLS{CA: a.CertFile, Cert: cert.CertFile, Key: cert.KeyFile}
+}
+
+// An external etcd can be used over TLS with or without a client certificate, depending on its configuration.
+func TestAnExternalEtcdIsReachedOverTLS(t *testing.T) {
+	t.Parallel()
+	theirs := newAuthority(t)
+	server, client := theirs.files("etcd"), theirs.files("klamm")
+	strangers := newAuthority(t).files("stranger")
+	for _, tc := range []struct {
+		name   string
+		demand bool // the clients' certificates
+		tls    TLS
+		served bool
+	}{
+		{"its certificate is enough", false, TLS{CA: server.CA}, true},
+		{"the client's is demanded", true, client, true},
+		{"the client's is demanded and missing", true, TLS{CA: server.CA}, false},
+		{"the client's is a stranger's", true, TLS{CA: server.CA, Cert: strangers.Cert, Key: strangers.Key}, false},
+		{"etcd's is a stranger's", false, TLS{CA: strangers.CA}, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			info := server.Info()
+			if info.ClientCertAuth = tc.demand; !tc.demand {
+				info.TrustedCAFile = ""
+			}
+			endpoint := startForeignEtcd(t, info)
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			defer cancel()
+			if !tc.served {
+				ctx, cancel = context.WithTimeout(ctx, time.Second)
+				defer cancel()
+			}
+			d, err := Dial(ctx, ClientConfig{Endpoints: []string{endpoint}, TLS: tc.tls, Log: quiet()})
+			if !tc.served {
+				if err == nil {
+					_ = d.Close()
+					t.Error("the client was served")
+				}
+				return
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = d.Close() }()
+			if _, err := d.Store().Multi(ctx, coord.Create("/a", []byte("x"))); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := d.Store().Get(ctx, "/a"); err != nil || string(got.Data) != "x" {
+				t.Errorf("%q, %v", got.Data, err)
+			}
+		})
+	}
 }

@@ -17,10 +17,10 @@ import (
 
 // faultyBackend is a member whose responses and feed a test can suppress.
 type faultyBackend struct {
-	backend
+	Backend
 	swallow atomic.Bool  // requests are not run and not answered
 	mute    atomic.Bool  // requests are run and not answered
-	feeds   chan feed    // subscribe takes from here first
+	feeds   chan Feed    // Subscribe takes from here first
 	fails   atomic.Int32 // that many subscriptions are refused
 	elected atomic.Bool  // the next request meets a new leader
 }
@@ -34,11 +34,11 @@ func (b *faultyBackend) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResp
 		return clientv3.OpResponse{}, rpctypes.ErrLeaderChanged
 	}
 	if b.mute.Load() {
-		_, err := b.backend.Do(context.WithoutCancel(ctx), op) // it runs, however slow the machine is
+		_, err := b.Backend.Do(context.WithoutCancel(ctx), op) // it runs, however slow the machine is
 		<-ctx.Done()
 		return clientv3.OpResponse{}, errors.Join(err, ctx.Err())
 	}
-	return b.backend.Do(ctx, op)
+	return b.Backend.Do(ctx, op)
 }
 
 func (b *faultyBackend) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseKeepAliveResponse, error) {
@@ -46,10 +46,10 @@ func (b *faultyBackend) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) 
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	return b.backend.KeepAliveOnce(ctx, id)
+	return b.Backend.KeepAliveOnce(ctx, id)
 }
 
-func (b *faultyBackend) subscribe(ctx context.Context) (feed, error) {
+func (b *faultyBackend) Subscribe(ctx context.Context) (Feed, error) {
 	if b.fails.Add(-1) >= 0 {
 		return nil, errors.New("refused")
 	}
@@ -57,18 +57,18 @@ func (b *faultyBackend) subscribe(ctx context.Context) (feed, error) {
 	case f := <-b.feeds:
 		return f, nil
 	default:
-		return b.backend.subscribe(ctx)
+		return b.Backend.Subscribe(ctx)
 	}
 }
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 // newFaulty opens a store on a faulty backend of its own member.
-func newFaulty(t *testing.T, b *faultyBackend, tryTimeout time.Duration) (*Store, *Engine) {
+func newFaulty(t *testing.T, b *faultyBackend, tryTimeout time.Duration) (*Store, *bareEtcd) {
 	t.Helper()
-	e := startEmbedded(t, t.TempDir())
-	b.backend = member{e.client, e.server}
-	s, err := newStore(t.Context(), b, options{tryTimeout: tryTimeout, log: quiet()})
+	e := startBare(t)
+	b.Backend = e.backend()
+	s, err := New(t.Context(), b, Options{TryTimeout: tryTimeout, Log: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestAWriteWithoutAnswerHasAnUnknownOutcome(t *testing.T) {
 	b := &faultyBackend{}
 	s, e := newFaulty(t, b, 30*time.Millisecond)
 	ctx := t.Context()
-	slow, err := newStore(ctx, member{e.client, e.server}, options{tryTimeout: time.Minute, log: quiet()})
+	slow, err := New(ctx, e.backend(), Options{TryTimeout: time.Minute, Log: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +110,7 @@ func TestAWriteWithoutAnswerHasAnUnknownOutcome(t *testing.T) {
 	}
 	applied := func() string {
 		t.Helper()
-		reads, err := e.Store().GetMany(ctx, []string{"/a", "/b", "/t"})
+		reads, err := e.store.GetMany(ctx, []string{"/a", "/b", "/t"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -176,7 +176,7 @@ func TestErrorsOfEtcdAreDistinguished(t *testing.T) {
 // brokenFeed ends with a gap when the test closes a channel.
 type brokenFeed struct{ gap chan struct{} }
 
-func (f brokenFeed) next(ctx context.Context) ([]change, error) {
+func (f brokenFeed) Next(ctx context.Context) ([]Change, error) {
 	select {
 	case <-f.gap:
 		return nil, errGap
@@ -185,11 +185,11 @@ func (f brokenFeed) next(ctx context.Context) ([]change, error) {
 	}
 }
 
-func (f brokenFeed) close() {}
+func (f brokenFeed) Close() {}
 
 func TestAfterAGapAllWatchesFireAndContinue(t *testing.T) {
 	f := brokenFeed{make(chan struct{})}
-	b := &faultyBackend{feeds: make(chan feed, 1)}
+	b := &faultyBackend{feeds: make(chan Feed, 1)}
 	b.feeds <- f
 	s, _ := newFaulty(t, b, time.Second)
 	w := s.NewWatcher()
@@ -216,11 +216,11 @@ func TestAFeedThatLagsBehindACompactionReportsAGap(t *testing.T) {
 	b := &faultyBackend{}
 	s, e := newFaulty(t, b, time.Minute)
 	ctx := t.Context()
-	slow, err := b.backend.subscribe(ctx)
+	slow, err := b.Backend.Subscribe(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer slow.close()
+	defer slow.Close()
 	if _, err := s.Multi(ctx, coord.Create("/a", nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -238,7 +238,7 @@ func TestAFeedThatLagsBehindACompactionReportsAGap(t *testing.T) {
 		t.Fatal(err)
 	}
 	for seen := 0; ; seen++ {
-		_, err := slow.next(ctx)
+		_, err := slow.Next(ctx)
 		if errors.Is(err, errGap) {
 			return
 		}

@@ -43,6 +43,9 @@ func (r keyRange) option() clientv3.OpOption { return clientv3.WithRange(r.end) 
 // childRange returns the range of a node's direct children.
 func childRange(path string) keyRange { return depthRange(path, coord.Depth(path)+1) }
 
+// ChildPrefix returns the beginning of the keys of a node's direct children.
+func ChildPrefix(path string) string { return childRange(path).begin }
+
 // depthRange returns the range of the nodes below path at one depth.
 func depthRange(path string, depth int) keyRange {
 	if path == "/" {

@@ -9,9 +9,9 @@ import (
 
 func TestACheckTellsANodeFromItsSuccessor(t *testing.T) {
 	t.Parallel()
-	e, ctx := startEmbedded(t, t.TempDir()), t.Context()
+	e, ctx := startBare(t), t.Context()
 	defer e.Close()
-	s := e.Store()
+	s := e.store
 	first, errFirst := s.Multi(ctx, coord.Create("/a", nil))
 	_, errGone := s.Multi(ctx, coord.Delete("/a", 0))
 	second, err := s.Multi(ctx, coord.Create("/a", nil))

@@ -29,7 +29,7 @@ const (
 // The stream does not request fragments of large responses. etcd needs time for them that grows with the square of the
 // number of events. For the deletion of a large tree that is minutes, in which all watches of etcd stand still.
 type remoteFeed struct {
-	remote   remote
+	remote   Remote
 	stream   pb.Watch_WatchClient
 	life     context.Context    // ends with the stream
 	end      context.CancelFunc // ends life
@@ -37,9 +37,10 @@ type remoteFeed struct {
 	heard    atomic.Int64
 }
 
-func (r remote) subscribe(ctx context.Context) (feed, error) {
+// Subscribe implements Backend.
+func (r Remote) Subscribe(ctx context.Context) (Feed, error) {
 	f := &remoteFeed{remote: r}
-	ctx, cancel := context.WithTimeout(ctx, remoteTryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RemoteTryTimeout)
 	defer cancel()
 	for {
 		err := f.open(ctx)
@@ -130,7 +131,7 @@ func (f *remoteFeed) watchLife(life context.Context, end context.CancelFunc, str
 	}
 }
 
-func (f *remoteFeed) next(ctx context.Context) ([]change, error) {
+func (f *remoteFeed) Next(ctx context.Context) ([]Change, error) {
 	defer context.AfterFunc(ctx, func() { f.end() })()
 	for {
 		resp, err := f.stream.Recv()
@@ -149,7 +150,7 @@ func (f *remoteFeed) next(ctx context.Context) ([]change, error) {
 		if len(resp.Events) == 0 {
 			continue // a sign of life
 		}
-		changes := make([]change, len(resp.Events))
+		changes := make([]Change, len(resp.Events))
 		for i, e := range resp.Events {
 			changes[i] = changeOf(e)
 			f.revision = max(f.revision, e.Kv.ModRevision)
@@ -172,4 +173,4 @@ func (f *remoteFeed) reopen(ctx context.Context) error {
 	}
 }
 
-func (f *remoteFeed) close() { f.end() }
+func (f *remoteFeed) Close() { f.end() }

@@ -43,7 +43,7 @@ func (s *Store) OpenSession(ctx context.Context, ttl time.Duration) (coord.Sessi
 		return nil, err
 	}
 	if lease.TTL > seconds {
-		s.options.log.Warn("etcd has a longer minimum for sessions, so the cluster notices a dead broker later", "asked", time.Duration(seconds)*time.Second,
+		s.options.Log.Warn("etcd has a longer minimum for sessions, so the cluster notices a dead broker later", "asked", time.Duration(seconds)*time.Second,
 			"granted", time.Duration(lease.TTL)*time.Second)
 	}
 	// The engine may grant a longer ttl than requested. Done uses the shorter one.
@@ -76,10 +76,10 @@ func (s *Store) OpenSession(ctx context.Context, ttl time.Duration) (coord.Sessi
 const sessionTry = 500 * time.Millisecond
 
 func (s *Store) firstSessionTry() time.Duration {
-	if s.options.retryFor == 0 {
-		return s.options.tryTimeout // there is no second attempt
+	if s.options.RetryFor == 0 {
+		return s.options.TryTimeout // there is no second attempt
 	}
-	return min(sessionTry, s.options.tryTimeout)
+	return min(sessionTry, s.options.TryTimeout)
 }
 
 // ID implements coord.Session.
@@ -105,17 +105,20 @@ func (s *Store) EndSession(ctx context.Context, id int64, _ []byte) error {
 		if err == nil || errors.Is(err, rpctypes.ErrLeaseNotFound) {
 			return nil
 		}
-		if err = writeError(err); errors.Is(err, coord.ErrUnknownOutcome) && s.options.retryFor > 0 {
+		if err = writeError(err); errors.Is(err, coord.ErrUnknownOutcome) && s.options.RetryFor > 0 {
 			return fmt.Errorf("%w: %w", coord.ErrUnavailable, err) // ending a session twice does no harm
 		}
 		return err
 	})
 }
 
+// ElectionTimeout is that of the members in brokers. A round of an election takes up to twice as long.
+const ElectionTimeout = 500 * time.Millisecond
+
 // renewalInterval returns the time between renewals. This much of a lease may have passed when the etcd leader fails.
 // The rest should cover two rounds of an election, because the first can end in a split vote.
 func renewalInterval(ttl time.Duration) time.Duration {
-	const longestRound = 2 * groupElection
+	const longestRound = 2 * ElectionTimeout
 	if ttl <= 2*longestRound {
 		return ttl / 10
 	}
@@ -146,7 +149,7 @@ func (s *session) keepAlive(ctx context.Context, lastContact time.Time) {
 		sent := time.Now()
 		left := fence.Sub(sent)
 		if left <= 0 {
-			s.store.options.log.Warn("session ended: the coordination store did not answer in time", "session", s.ID())
+			s.store.options.Log.Warn("session ended: the coordination store did not answer in time", "session", s.ID())
 			return
 		}
 		try, cancel := context.WithTimeout(ctx, min(timeout, left))
@@ -155,12 +158,12 @@ func (s *session) keepAlive(ctx context.Context, lastContact time.Time) {
 		switch {
 		case err == nil && answer.TTL > 0:
 			if silent := time.Since(lastContact); silent > s.ttl/2 {
-				s.store.options.log.Warn("session renewed late, because this process or the coordination store was paused or overloaded", "session", s.ID(), "duration", silent)
+				s.store.options.Log.Warn("session renewed late, because this process or the coordination store was paused or overloaded", "session", s.ID(), "duration", silent)
 			}
 			lastContact = sent
 			heartbeat.Reset(interval - time.Since(sent))
 		case err == nil || errors.Is(err, rpctypes.ErrLeaseNotFound):
-			s.store.options.log.Warn("session expired", "session", s.ID())
+			s.store.options.Log.Warn("session expired", "session", s.ID())
 			return
 		default:
 			heartbeat.Reset(retryInterval - time.Since(sent))

@@ -18,9 +18,9 @@ import (
 
 const bubbleTTL = 5 * time.Second
 
-func (e *Engine) exists(t *testing.T, path string) bool {
+func (e *bareEtcd) exists(t *testing.T, path string) bool {
 	t.Helper()
-	_, err := e.Store().Get(t.Context(), path)
+	_, err := e.store.Get(t.Context(), path)
 	if err != nil && !errors.Is(err, coord.ErrNoNode) {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestASessionWithoutContactFencesItselfBeforeItsNodesGo(t *testing.T) {
 		s, e := newFaulty(t, b, time.Second)
 		sess := openEphemeral(t, s, "/e")
 		<-time.After(time.Minute)
-		w := e.Store().NewWatcher()
+		w := e.store.NewWatcher()
 		defer w.Close()
 		w.Add("/e", coord.WatchNode)
 		b.swallow.Store(true)
@@ -91,7 +91,7 @@ func TestASessionWithoutContactFencesItselfBeforeItsNodesGo(t *testing.T) {
 
 // renewals records the time at which the last answered renewal was sent. After lost is set, no renewal is answered.
 type renewals struct {
-	backend
+	Backend
 	lost atomic.Bool
 	sent time.Time
 }
@@ -102,7 +102,7 @@ func (r *renewals) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*cli
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	answer, err := r.backend.KeepAliveOnce(ctx, id)
+	answer, err := r.Backend.KeepAliveOnce(ctx, id)
 	if err == nil {
 		r.sent = sent
 	}
@@ -115,7 +115,7 @@ func TestASessionEndsOnTimeWheneverContactIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &faultyBackend{}
 		s, _ := newFaulty(t, b, time.Second)
-		r := &renewals{backend: b.backend}
+		r := &renewals{Backend: b.Backend}
 		s.backend = r
 		for phase := time.Duration(0); phase < bubbleTTL/5; phase += bubbleTTL / 50 {
 			r.lost.Store(false)
@@ -139,7 +139,7 @@ func TestASessionEndsIfItsProcessWasPausedForTooLong(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := &faultyBackend{}
 			s, _ := newFaulty(t, b, time.Second)
-			r := &stalling{backend: b.backend, stall: make(chan time.Duration, 1)}
+			r := &stalling{Backend: b.Backend, stall: make(chan time.Duration, 1)}
 			s.backend = r
 			sess, err := s.OpenSession(t.Context(), bubbleTTL)
 			if err != nil {
@@ -157,7 +157,7 @@ func TestASessionEndsIfItsProcessWasPausedForTooLong(t *testing.T) {
 
 // stalling pauses during one renewal, which fails, like a process that gets no processor time.
 type stalling struct {
-	backend
+	Backend
 	stall chan time.Duration
 	stood bool
 	after int // renewals that came afterwards
@@ -173,19 +173,19 @@ func (r *stalling) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*cli
 		r.stood = true
 		return nil, context.DeadlineExceeded
 	default:
-		return r.backend.KeepAliveOnce(ctx, id)
+		return r.Backend.KeepAliveOnce(ctx, id)
 	}
 }
 
 func TestSessionsOfAClosedStoreEndByTheirTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := startEmbedded(t, t.TempDir())
-		s, err := e.Connect(t.Context())
+		e := startBare(t)
+		s, err := e.connect(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		sess := openEphemeral(t, s, "/e")
-		w := e.Store().NewWatcher()
+		w := e.store.NewWatcher()
 		w.Add("/e", coord.WatchNode)
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
@@ -213,7 +213,7 @@ func TestAShortLossOfContactDoesNoHarmAndIsLogged(t *testing.T) {
 		b := &faultyBackend{}
 		s, e := newFaulty(t, b, time.Second)
 		told := &lines{want: "session renewed late", found: make(chan string, 10)}
-		s.options.log = told.logger()
+		s.options.Log = told.logger()
 		sess := openEphemeral(t, s, "/e")
 		for n := range 5 {
 			<-time.After(bubbleTTL)
@@ -233,7 +233,7 @@ func TestAShortLossOfContactDoesNoHarmAndIsLogged(t *testing.T) {
 
 // losing is a member that loses the first requests of each kind. It records how long they would have waited.
 type losing struct {
-	backend
+	Backend
 	lose          int
 	grants, ended []time.Duration
 }
@@ -248,14 +248,14 @@ func (l *losing) Grant(ctx context.Context, ttl int64) (*clientv3.LeaseGrantResp
 	if l.lost(ctx, &l.grants) {
 		return nil, context.DeadlineExceeded
 	}
-	return l.backend.Grant(ctx, ttl)
+	return l.Backend.Grant(ctx, ttl)
 }
 
 func (l *losing) Revoke(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseRevokeResponse, error) {
 	if l.lost(ctx, &l.ended) {
 		return nil, context.DeadlineExceeded
 	}
-	return l.backend.Revoke(ctx, id)
+	return l.Backend.Revoke(ctx, id)
 }
 
 func TestALostRequestForASessionIsRetriedSoon(t *testing.T) {
@@ -270,9 +270,9 @@ func TestALostRequestForASessionIsRetriedSoon(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				e := startEmbedded(t, t.TempDir())
-				b := &losing{backend: member{e.client, e.server}, lose: 3}
-				s, err := newStore(t.Context(), b, options{tryTimeout: 5 * sessionTry, retryFor: tc.retryFor, log: quiet()})
+				e := startBare(t)
+				b := &losing{Backend: e.backend(), lose: 3}
+				s, err := New(t.Context(), b, Options{TryTimeout: 5 * sessionTry, RetryFor: tc.retryFor, Log: quiet()})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -295,12 +295,12 @@ func TestALostRequestForASessionIsRetriedSoon(t *testing.T) {
 
 // rewound is an etcd that was restored to an earlier revision.
 type rewound struct {
-	backend
+	Backend
 	by atomic.Int64
 }
 
 func (r *rewound) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
-	resp, err := r.backend.Do(ctx, op)
+	resp, err := r.Backend.Do(ctx, op)
 	if get := resp.Get(); get != nil {
 		get.Header.Revision -= r.by.Load()
 	}
@@ -312,7 +312,7 @@ func (r *rewound) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, 
 func TestSessionsEndWhenEtcdIsRestoredToAnEarlierState(t *testing.T) {
 	b := &faultyBackend{}
 	s, _ := newFaulty(t, b, time.Second)
-	r := &rewound{backend: b.backend}
+	r := &rewound{Backend: b.Backend}
 	s.backend = r
 	sess, err := s.OpenSession(t.Context(), time.Minute)
 	if err != nil {

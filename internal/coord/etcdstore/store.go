@@ -1,5 +1,5 @@
 // Package etcdstore is the coordination engine on etcd. The etcd can be a member in this process or run elsewhere.
-// Store uses both through the small interface backend.
+// Store uses both through the small interface Backend. Package etcdmember runs the members of brokers.
 //
 // keys.go describes how the tree is stored in etcd's flat key space. The data version is etcd's key version minus one.
 // The creation id is the create revision. A session is a lease with a heartbeat, and ephemeral nodes belong to it. The
@@ -27,32 +27,32 @@ import (
 	"klamm/internal/coord"
 )
 
-// backend contains the functions of etcd that a Store needs. A clientv3 client implements all but subscribe. For a
+// Backend contains the functions of etcd that a Store needs. A clientv3 client implements all but Subscribe. For a
 // member in this process, the feed of changes is the member's own watch stream.
-type backend interface {
+type Backend interface {
 	Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error)
 	Grant(ctx context.Context, ttlSeconds int64) (*clientv3.LeaseGrantResponse, error)
 	KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseKeepAliveResponse, error)
 	Revoke(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseRevokeResponse, error)
-	// subscribe starts a feed of all changes after it has returned.
-	subscribe(ctx context.Context) (feed, error)
+	// Subscribe starts a feed of all changes after it has returned.
+	Subscribe(ctx context.Context) (Feed, error)
 }
 
-// options adapt a Store to its backend.
-type options struct {
-	// tryTimeout limits every request. A write without a response by then has an unknown outcome: etcd drops proposals
+// Options adapt a Store to its backend.
+type Options struct {
+	// TryTimeout limits every request. A write without a response by then has an unknown outcome: etcd drops proposals
 	// that were sent to a leader that stepped down.
-	tryTimeout time.Duration
-	// retryFor is the time for which reads and rejected writes are retried. Members reject everything while they elect
+	TryTimeout time.Duration
+	// RetryFor is the time for which reads and rejected writes are retried. Members reject everything while they elect
 	// a leader. With 0 there is only one attempt.
-	retryFor    time.Duration
+	RetryFor    time.Duration
 	opsMax      int // operations in a transaction of a Batch; 0 for chunkOpsMax
 	multiOpsMax int // operations in a Multi; 0 for coord.UsualMultiOps
 	readsMax    int // paths in a read transaction; 0 for readsMax
-	log         *slog.Logger
+	Log         *slog.Logger
 }
 
-func (o options) withDefaults() options {
+func (o Options) withDefaults() Options {
 	if o.opsMax == 0 {
 		o.opsMax = chunkOpsMax
 	}
@@ -81,8 +81,8 @@ const (
 
 // Store implements coord.Store.
 type Store struct {
-	backend backend
-	options options
+	backend Backend
+	options Options
 	ctx     context.Context // ends with Close; feed and heartbeats use it
 	stop    context.CancelFunc
 	running sync.WaitGroup // the goroutines of the feed and the sessions
@@ -99,11 +99,11 @@ type Store struct {
 
 var _ coord.Store = (*Store)(nil)
 
-// newStore connects to a backend and starts the feed of changes.
-func newStore(ctx context.Context, b backend, o options) (*Store, error) {
+// New connects to a backend and starts the feed of changes.
+func New(ctx context.Context, b Backend, o Options) (*Store, error) {
 	s := &Store{backend: b, options: o.withDefaults()}
 	s.ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
-	first, err := b.subscribe(ctx)
+	first, err := b.Subscribe(ctx)
 	if err != nil {
 		s.stop()
 		return nil, fmt.Errorf("watch etcd: %w", err)
@@ -131,7 +131,7 @@ func (s *Store) Close() error {
 // event could miss that change.
 func (s *Store) read(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
 	var resp clientv3.OpResponse
-	err := s.again(ctx, s.options.tryTimeout, func(try context.Context) error {
+	err := s.again(ctx, s.options.TryTimeout, func(try context.Context) error {
 		var err error
 		known := s.revision.Load()
 		resp, err = s.backend.Do(try, op)
@@ -175,7 +175,7 @@ func (s *Store) compareRevision(known, now int64) {
 	if !s.revision.CompareAndSwap(known, now) {
 		return // another read handles it
 	}
-	s.options.log.Error("etcd was restored to an earlier state while this process was running; ending its sessions", "revision_known", known, "revision", now)
+	s.options.Log.Error("etcd was restored to an earlier state while this process was running; ending its sessions", "revision_known", known, "revision", now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for sess := range s.mu.sessions {
@@ -185,7 +185,7 @@ func (s *Store) compareRevision(known, now int64) {
 
 // write runs a transaction.
 func (s *Store) write(ctx context.Context, op clientv3.Op) (*clientv3.TxnResponse, error) {
-	return s.writeWithin(ctx, s.options.tryTimeout, op)
+	return s.writeWithin(ctx, s.options.TryTimeout, op)
 }
 
 func (s *Store) writeWithin(ctx context.Context, timeout time.Duration, op clientv3.Op) (*clientv3.TxnResponse, error) {
@@ -204,16 +204,16 @@ func (s *Store) writeWithin(ctx context.Context, timeout time.Duration, op clien
 }
 
 // again calls do until it returns something other than ErrUnavailable, or until the time for retries is over. The first
-// attempt has the given timeout. Each further one has twice as long, up to tryTimeout. ErrFull is not retried, because
+// attempt has the given timeout. Each further one has twice as long, up to TryTimeout. ErrFull is not retried, because
 // it lasts until a person acts.
 func (s *Store) again(ctx context.Context, timeout time.Duration, do func(try context.Context) error) error {
 	var end time.Time
-	for ; ; timeout = max(timeout, min(2*timeout, s.options.tryTimeout)) {
+	for ; ; timeout = max(timeout, min(2*timeout, s.options.TryTimeout)) {
 		if err := s.usable(ctx); err != nil {
 			return err
 		}
-		if end.IsZero() && s.options.retryFor > 0 {
-			end = time.Now().Add(s.options.retryFor)
+		if end.IsZero() && s.options.RetryFor > 0 {
+			end = time.Now().Add(s.options.RetryFor)
 		}
 		try, cancel := context.WithTimeout(ctx, timeout)
 		err := do(try)
@@ -354,7 +354,7 @@ func (s *Store) DeleteTree(ctx context.Context, guard *coord.Guard, path string)
 	}
 	deletes = append(deletes, clientv3.OpDelete(nodeKey(path)),
 		clientv3.OpDelete(counterKey(path)), clientv3.OpDelete(counterKey(path)+"/", clientv3.WithPrefix()))
-	resp, err := s.writeWithin(ctx, treeTries*s.options.tryTimeout, clientv3.OpTxn(guardCompares(guard), deletes, nil))
+	resp, err := s.writeWithin(ctx, treeTries*s.options.TryTimeout, clientv3.OpTxn(guardCompares(guard), deletes, nil))
 	switch {
 	case err != nil:
 		return fmt.Errorf("delete tree %s: %w", path, err)

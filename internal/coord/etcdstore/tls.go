@@ -5,9 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"net/http"
 	"strings"
-	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"google.golang.org/grpc/credentials"
@@ -22,10 +20,12 @@ type TLS struct {
 	Key  string
 }
 
-func (t TLS) on() bool { return t != TLS{} }
+// IsOn reports whether any file is set.
+func (t TLS) IsOn() bool { return t != TLS{} }
 
-func (t TLS) info() transport.TLSInfo {
-	if !t.on() {
+// Info returns the files in the form of etcd.
+func (t TLS) Info() transport.TLSInfo {
+	if !t.IsOn() {
 		return transport.TLSInfo{}
 	}
 	return transport.TLSInfo{CertFile: t.Cert, KeyFile: t.Key, TrustedCAFile: t.CA, ClientCertAuth: t.Cert != ""}
@@ -33,14 +33,14 @@ func (t TLS) info() transport.TLSInfo {
 
 // URL returns the URL of a member's address in etcd.
 func (t TLS) URL(addr string) string {
-	if t.on() {
+	if t.IsOn() {
 		return "https://" + addr
 	}
 	return "http://" + addr
 }
 
-// addrOfURL returns the host:port in the URL of a member.
-func addrOfURL(url string) string {
+// AddrOfURL returns the host:port in the URL of a member.
+func AddrOfURL(url string) string {
 	_, addr, found := strings.Cut(url, "://")
 	if !found {
 		return url
@@ -48,39 +48,19 @@ func addrOfURL(url string) string {
 	return strings.TrimSuffix(addr, "/")
 }
 
-// server returns the configuration of the listener for members and clients; nil without TLS. It requires their
-// certificates, and passes them to verify.
-func (t TLS) server(verify func(tls.ConnectionState) error) (*tls.Config, error) {
-	if !t.on() {
-		return nil, nil
-	}
-	read := func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		c, err := t.info().ServerConfig()
-		if err != nil {
-			return nil, t.unreadable(err)
-		}
-		c.NextProtos = []string{"h2", "http/1.1"} // for clients and for members
-		c.VerifyConnection = verify
-		return c, nil
-	}
-	if _, err := read(nil); err != nil {
-		return nil, err
-	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: read}, nil
-}
-
-func (t TLS) unreadable(err error) error {
+// Unreadable adds the settings to an error of reading the files.
+func (t TLS) Unreadable(err error) error {
 	return fmt.Errorf("etcd.tls.ca=%s, etcd.tls.cert=%s, etcd.tls.key=%s: %w", t.CA, t.Cert, t.Key, err)
 }
 
-// client returns the configuration of connections to members; nil without TLS.
-func (t TLS) client() (*tls.Config, error) {
-	if !t.on() {
+// Client returns the configuration of connections to members; nil without TLS.
+func (t TLS) Client() (*tls.Config, error) {
+	if !t.IsOn() {
 		return nil, nil
 	}
-	c, err := t.info().ClientConfig()
+	c, err := t.Info().ClientConfig()
 	if err != nil {
-		return nil, t.unreadable(err)
+		return nil, t.Unreadable(err)
 	}
 	return c, nil
 }
@@ -93,7 +73,7 @@ type renewing struct {
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (r renewing) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	config, err := r.files.client()
+	config, err := r.files.Client()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -102,39 +82,3 @@ func (r renewing) ClientHandshake(ctx context.Context, authority string, raw net
 
 // Clone implements credentials.TransportCredentials.
 func (r renewing) Clone() credentials.TransportCredentials { return r }
-
-// peerTransport returns a transport to other members that secures each connection with the present content of the
-// files. A connection ends after silence without progress, unless that is 0.
-func (t TLS) peerTransport(dialTimeout, silence time.Duration) (*http.Transport, error) {
-	rt, err := transport.NewTimeoutTransport(t.info(), dialTimeout, silence, silence)
-	if err != nil {
-		return nil, t.unreadable(err)
-	}
-	if silence > 0 {
-		dial := rt.Dial //lint:ignore SA1019 etcd sets its timeouts only there, and net/http prefers DialContext
-		rt.DialContext = func(_ context.Context, network, addr string) (net.Conn, error) { return dial(network, addr) }
-	}
-	if !t.on() {
-		return rt, nil
-	}
-	rt.DialTLSContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		config, err := t.client()
-		if err != nil {
-			return nil, err
-		}
-		raw, err := rt.DialContext(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		config.ServerName = hostOf(addr)
-		secured := tls.Client(raw, config)
-		ctx, cancel := context.WithTimeout(ctx, rt.TLSHandshakeTimeout)
-		defer cancel()
-		if err := secured.HandshakeContext(ctx); err != nil {
-			_ = raw.Close() // the error of the handshake says more
-			return nil, err
-		}
-		return secured, nil
-	}
-	return rt, nil
-}

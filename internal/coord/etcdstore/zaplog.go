@@ -18,12 +18,10 @@ type zapLogger struct {
 	fields []zapcore.Field
 }
 
-func newZapLogger(log *slog.Logger) *zapLogger { return &zapLogger{log: log} }
-
-// logger returns a logger that panics on fatal messages instead of calling os.Exit. Embedded converts the panic to an
-// error.
-func (z *zapLogger) logger() *zap.Logger {
-	return zap.New(z, zap.WithFatalHook(zapcore.WriteThenPanic))
+// Logger returns a logger for etcd's clients and servers. It panics on fatal messages instead of calling os.Exit, so
+// that a start can convert them to errors.
+func Logger(log *slog.Logger) *zap.Logger {
+	return zap.New(&zapLogger{log: log}, zap.WithFatalHook(zapcore.WriteThenPanic))
 }
 
 // noise contains the beginnings of messages that etcd logs as warnings or errors although nothing is wrong.
@@ -45,22 +43,11 @@ var noise = []string{
 // starts of a single member.
 const campaignLater = " cannot campaign at term "
 
-// scanOfCompacted reports whether a message is raft's panic about an election at a bad moment. Before an election, raft
-// looks for changes of membership in the entries that it believes unapplied. etcd 3.7 compacts applied entries a moment
-// before it tells raft that they are applied.
-func scanOfCompacted(message string) bool {
+// IsScanOfCompacted reports whether a message is raft's panic about an election at a bad moment. Before an election,
+// raft looks for changes of membership in the entries that it believes unapplied. etcd 3.7 compacts applied entries a
+// moment before it tells raft that they are applied.
+func IsScanOfCompacted(message string) bool {
 	return strings.HasPrefix(message, "error scanning unapplied entries") && strings.HasSuffix(message, raft.ErrCompacted.Error())
-}
-
-// lonePanics lets the election of a single member continue after scanOfCompacted. That is safe, because its membership
-// never changes. electSelf starts elections during the replay of the log, which is that moment.
-type lonePanics struct{}
-
-// OnWrite implements zapcore.CheckWriteHook.
-func (lonePanics) OnWrite(e *zapcore.CheckedEntry, _ []zapcore.Field) {
-	if !scanOfCompacted(e.Message) {
-		panic(e.Message)
-	}
 }
 
 // harmless contains the ends of errors that are not logged.
@@ -89,7 +76,7 @@ func (z *zapLogger) Check(e zapcore.Entry, ce *zapcore.CheckedEntry) *zapcore.Ch
 
 // Write implements zapcore.Core.
 func (z *zapLogger) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	if slices.ContainsFunc(noise, func(n string) bool { return strings.HasPrefix(e.Message, n) }) || strings.Contains(e.Message, campaignLater) || scanOfCompacted(e.Message) {
+	if slices.ContainsFunc(noise, func(n string) bool { return strings.HasPrefix(e.Message, n) }) || strings.Contains(e.Message, campaignLater) || IsScanOfCompacted(e.Message) {
 		return nil
 	}
 	level := slog.LevelWarn

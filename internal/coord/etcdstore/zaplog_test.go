@@ -20,7 +20,7 @@ func TestOnlyProblemsOfEtcdAreLogged(t *testing.T) {
 		}
 		return a
 	}
-	log := newZapLogger(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{ReplaceAttr: plain}))).logger()
+	log := Logger(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{ReplaceAttr: plain})))
 	log.Info("elected leader")
 	log.Warn("bb48f50251b231e7 cannot campaign at term 1 since there are still pending configuration changes to apply")
 	log.Warn("prober detected unhealthy status")

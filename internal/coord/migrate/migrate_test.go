@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/coord"
-	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/memstore"
 
 	_ "klamm/internal/testkit/testdisk" // tests start brokers and logs, which sync to the disk
@@ -71,7 +71,7 @@ func TestATreeGoesToEtcdAndBack(t *testing.T) {
 		t.Errorf("%s, %d skipped", d, source.Skipped)
 	}
 	dir := filepath.Join(t.TempDir(), "etcd")
-	engine, err := etcdstore.Embedded(t.Context(), etcdstore.EmbeddedConfig{Dir: dir, Log: slog.New(slog.DiscardHandler)})
+	engine, err := etcdmember.Embedded(t.Context(), etcdmember.EmbeddedConfig{Dir: dir, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestATreeGoesToEtcdAndBack(t *testing.T) {
 	if err := engine.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if engine, err = etcdstore.Embedded(t.Context(), etcdstore.EmbeddedConfig{Dir: dir, Log: slog.New(slog.DiscardHandler)}); err != nil {
+	if engine, err = etcdmember.Embedded(t.Context(), etcdmember.EmbeddedConfig{Dir: dir, Log: slog.New(slog.DiscardHandler)}); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = engine.Close() }()

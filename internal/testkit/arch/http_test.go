@@ -13,7 +13,7 @@ import (
 func TestHTTPClientsComeFromOnePackage(t *testing.T) {
 	t.Parallel()
 	own := regexp.MustCompile(`http\.(DefaultClient|DefaultTransport|(Get|Head|Post|PostForm)\(|Transport\{|Client\{\s*\w*)`)
-	exempt := regexp.MustCompile(`_test\.go$|/testkit/|/httpclient/|/etcdstore/proxy\.go$`)
+	exempt := regexp.MustCompile(`_test\.go$|/testkit/|/httpclient/|/etcdmember/proxy\.go$`)
 	for _, top := range []string{"cmd", "internal"} {
 		err := filepath.WalkDir(filepath.Join(root, top), func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || filepath.Ext(path) != ".go" || exempt.MatchString(path) {

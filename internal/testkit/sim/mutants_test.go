@@ -39,6 +39,7 @@ var coreTests = map[string][]string{
 	"controller":            {"controller", "testkit/sim"},
 	"controller/storeops":   {"controller/storeops"},
 	"coord":                 {"coord", "testkit/sim", "node"},
+	"coord/etcdmember":      {"coord/etcdmember"},
 	"coord/etcdstore":       {"coord/etcdstore"},
 	"coord/migrate":         {"coord/migrate"},
 	"coord/zkstore":         {"coord/zkstore"},

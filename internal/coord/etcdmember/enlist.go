@@ -1,0 +1,105 @@
+package etcdmember
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"klamm/internal/base/tcpport"
+	"klamm/internal/protocol/cluster"
+)
+
+// withdrawTimeout limits the removal of a member that could not join.
+const withdrawTimeout = healthyAfter + groupTryTimeout
+
+// Enlist starts a member in a broker that has been a client of the running cluster. With c.Replace it adds it first. It
+// returns when the member has the state. The member becomes a voter a moment later. Enlist never creates a cluster, and
+// it continues an attempt that was interrupted. c.Peers is not used.
+//
+// If the member of the broker leaving does not answer, it is removed first, because etcd adds no member to a cluster
+// that would then lack a majority.
+func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.BrokerID) (_ *Engine, err error) {
+	if err := canServe(c.TLS, hostOf(c.Self.Addr)); err != nil {
+		return nil, err
+	}
+	members, err := m.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hadData, err := keepIfListed(c, members)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkDir(c.Dir); err != nil {
+		return nil, err
+	}
+	if c.Listener, err = tcpport.Listen(ctx, "tcp", cmp.Or(c.Listen, c.Self.Addr)); err != nil {
+		return nil, fmt.Errorf("%w; choose another address, or set etcd.listen if the address to bind differs", err)
+	}
+	c.Peers, c.Former = []Peer{c.Self}, true
+	for _, o := range members {
+		switch p := (Peer{cluster.BrokerID(brokerOf(o.Name)), o.Addr}); {
+		case o.Name == (Peer{Broker: leaving}).name() && o.Err != nil:
+			if _, err := m.Remove(ctx, o.Name); err != nil {
+				return nil, errors.Join(err, c.Listener.Close())
+			}
+		case o.Name != "" && p.Broker != c.Self.Broker:
+			c.Peers = append(c.Peers, p)
+		}
+	}
+	e, err := StartMember(ctx, c)
+	if err != nil && !hadData && c.Replace {
+		err = errors.Join(err, withdraw(context.WithoutCancel(ctx), m, c))
+	}
+	return e, err
+}
+
+// keepIfListed reports whether the directory has the data of a listed member. It sets that of a removed one aside.
+func keepIfListed(c MemberConfig, members []MemberInfo) (bool, error) {
+	d := &dataDir{path: c.Dir}
+	if !d.hasData() {
+		return false, nil
+	}
+	id, err := d.memberID()
+	i := slices.IndexFunc(members, func(o MemberInfo) bool { return o.ID == id })
+	switch {
+	case err != nil || IsLone(c.Dir) || i >= 0 && members[i].Name != "" && members[i].Name != c.Self.name():
+		return false, fmt.Errorf("etcd.data.dir=%s has the data of an earlier member; move it away", c.Dir)
+	case i >= 0:
+		return true, nil
+	}
+	c.Log.Warn("setting the data of a removed etcd member aside", "to", filepath.Join(c.Dir, leftName))
+	return false, SetAside(c.Dir)
+}
+
+// checkDir returns an error if a member cannot use a directory.
+func checkDir(path string) error {
+	dir, err := claimDir(path)
+	if err != nil {
+		return err
+	}
+	return dir.Close()
+}
+
+// withdraw undoes an attempt to join that began without data. Its learner would keep other members from joining.
+func withdraw(ctx context.Context, m *Membership, c MemberConfig) error {
+	ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
+	defer cancel()
+	members, err := m.List(ctx)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(members, func(o MemberInfo) bool { return o.Addr == c.Self.Addr }); i >= 0 {
+		if !members[i].Learner {
+			return nil // it has a vote, so the next attempt needs its data
+		}
+		if _, err := m.Remove(ctx, c.Self.Addr); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(filepath.Join(c.Dir, "member"))
+}

@@ -1,0 +1,101 @@
+package etcdmember
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+
+	"klamm/internal/coord/etcdstore"
+
+	"go.etcd.io/etcd/api/v3/version"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+)
+
+// links send requests to other members, even before this member is part of their cluster.
+type links struct {
+	tls    etcdstore.TLS
+	client *http.Client
+}
+
+// answerBytesMax limits the size of an answer of another member.
+const answerBytesMax = 1 << 20
+
+func newLinks(c MemberConfig) (*links, error) {
+	rt, err := peerTransport(c.TLS, peerProbeTimeout, 0)
+	if err != nil {
+		return nil, err
+	}
+	return &links{tls: c.TLS, client: &http.Client{Transport: rt, Timeout: peerProbeTimeout}}, nil
+}
+
+func (l *links) close() { l.client.CloseIdleConnections() }
+
+// members requests the list of all members from a member.
+func (l *links) members(ctx context.Context, p Peer) ([]*membership.Member, error) {
+	var out []*membership.Member
+	if err := l.get(ctx, p, "/members", &out); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// versionDecided reports whether one of the peers knows the etcd version of its cluster. A new cluster serves requests
+// before its leader has decided that version, and etcd refuses to join it until then.
+func (l *links) versionDecided(ctx context.Context, peers []Peer) bool {
+	return slices.ContainsFunc(peers, func(p Peer) bool {
+		var v version.Versions
+		return l.get(ctx, p, "/version", &v) == nil && v.Cluster != "not_decided"
+	})
+}
+
+// get decodes a member's JSON response into out.
+func (l *links) get(ctx context.Context, p Peer, path string, out any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, l.tls.URL(p.Addr)+path, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := l.client.Do(req)
+	if err != nil {
+		return etcdstore.DialReason(err)
+	}
+	defer func() { _ = resp.Body.Close() }() // read to its end below, or not needed
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("answered %s: no etcd member listens there", resp.Status)
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))
+	if err != nil {
+		return etcdstore.DialReason(err)
+	}
+	if err := json.Unmarshal(body, out); err != nil {
+		return errors.New("did not answer as an etcd member")
+	}
+	return nil
+}
+
+// ask sends the request to all peers at the same time. For each it sets either answers[i] or errs[i].
+func (l *links) ask(ctx context.Context, peers []Peer) (answers [][]*membership.Member, errs []error) {
+	answers, errs = make([][]*membership.Member, len(peers)), make([]error, len(peers))
+	var wg sync.WaitGroup
+	for i, p := range peers {
+		wg.Go(func() { answers[i], errs[i] = l.members(ctx, p) })
+	}
+	wg.Wait()
+	return answers, errs
+}
+
+// missing returns the members that do not answer, with the reason.
+func (l *links) missing(ctx context.Context, peers []Peer) []string {
+	_, errs := l.ask(ctx, peers)
+	var out []string
+	for i, err := range errs {
+		if err != nil {
+			out = append(out, fmt.Sprintf("%s (%v)", peers[i], err))
+		}
+	}
+	return out
+}

@@ -1,0 +1,367 @@
+package etcdmember
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/coord/etcdstore"
+)
+
+// Membership lists and changes the members of an etcd cluster. It uses the members' client addresses.
+type Membership struct {
+	client etcdstore.Remote
+	tls    etcdstore.TLS
+}
+
+// MemberInfo describes a member with its state.
+type MemberInfo struct {
+	ID      uint64
+	Name    string // the broker's id; "" until the member has started for the first time
+	Addr    string // host:port
+	Learner bool   // the member cannot vote until it has caught up
+	Leader  bool
+	Err     error // the reason if the member does not answer
+	Bytes   int64 // size of its database
+	Used    int64 // the part of Bytes that is in use; defragmenting frees the rest
+	// Full reports whether the member has no space for changes, on its disk or in its database. While any member is
+	// full, the cluster's state cannot change.
+	Full    bool
+	Version string
+	// Term and Index are those of Raft. The index is the last one that the member knows as committed.
+	Term, Index int64
+}
+
+// statusTimeout limits the wait for the status of a member.
+const statusTimeout = 2 * time.Second
+
+// OpenMembership connects to the members. They may be down.
+func OpenMembership(_ context.Context, c etcdstore.ClientConfig) (*Membership, error) {
+	client, err := etcdstore.NewRemote(c)
+	if err != nil {
+		return nil, err
+	}
+	return &Membership{client, c.TLS}, nil
+}
+
+// Close ends the connection.
+func (m *Membership) Close() error { return m.client.Close() }
+
+// listTries is the number of requests for the members. One may reach a member that was just removed and is stopping.
+const listTries = 3
+
+func (m *Membership) members(ctx context.Context) ([]*pb.Member, error) {
+	resp, err := m.client.MemberList(ctx)
+	for try := 1; err != nil && try < listTries && wait.Sleep(ctx, promoteEvery); try++ {
+		resp, err = m.client.MemberList(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("ask %s for the members: %w", strings.Join(m.client.Endpoints(), ", "), membershipError(err))
+	}
+	return resp.Members, nil
+}
+
+// Entries returns all members without asking them for their state.
+func (m *Membership) Entries(ctx context.Context) (entries []MemberInfo, _ error) {
+	members, err := m.members(ctx)
+	for _, member := range members {
+		entries = append(entries, entryOf(member))
+	}
+	return entries, err
+}
+
+func entryOf(m *pb.Member) MemberInfo {
+	entry := MemberInfo{ID: m.ID, Name: m.Name, Learner: m.IsLearner}
+	if len(m.PeerURLs) > 0 {
+		entry.Addr = etcdstore.AddrOfURL(m.PeerURLs[0])
+	}
+	return entry
+}
+
+// List returns all members with their state, sorted by broker id.
+func (m *Membership) List(ctx context.Context) ([]MemberInfo, error) {
+	members, err := m.members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	full, err := m.full(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]MemberInfo, len(members))
+	var all sync.WaitGroup
+	for i, member := range members {
+		out[i] = entryOf(member)
+		out[i].Full = full[member.ID]
+		all.Go(func() { m.ask(ctx, &out[i], len(member.ClientURLs) > 0) })
+	}
+	all.Wait()
+	slices.SortFunc(out, func(a, b MemberInfo) int {
+		return cmp.Or(cmp.Compare(brokerOf(a.Name), brokerOf(b.Name)), cmp.Compare(a.Addr, b.Addr))
+	})
+	return out, nil
+}
+
+// full returns the members with etcd's alarm NOSPACE.
+func (m *Membership) full(ctx context.Context) (map[uint64]bool, error) {
+	resp, err := m.client.AlarmList(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("ask %s for alarms: %w", strings.Join(m.client.Endpoints(), ", "), membershipError(err))
+	}
+	out := map[uint64]bool{}
+	for _, a := range resp.Alarms {
+		if a.Alarm == pb.AlarmType_NOSPACE {
+			out[a.MemberID] = true
+		}
+	}
+	return out, nil
+}
+
+// Defragment frees the unused space in the members' databases. It handles one member at a time, because a member does
+// nothing else meanwhile, and the leader last. Then it clears the alarms of members that do not answer or were removed,
+// since these write nothing. A member that still has too little space raises its alarm again.
+func (m *Membership) Defragment(ctx context.Context) error {
+	members, err := m.List(ctx)
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(members, func(a, b MemberInfo) int { return cmp.Compare(rank(a), rank(b)) })
+	full, err := m.full(ctx)
+	if err != nil {
+		return err
+	}
+	for _, i := range members {
+		if i.Err != nil {
+			continue
+		}
+		if _, err := m.client.Defragment(ctx, m.tls.URL(i.Addr)); err != nil {
+			return fmt.Errorf("defragment the member at %s: %w", i.Addr, err)
+		}
+		delete(full, i.ID) // the member clears its alarm itself
+	}
+	for id := range full {
+		if err := m.liftAlarm(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func rank(i MemberInfo) int {
+	if i.Leader {
+		return 1
+	}
+	return 0
+}
+
+// liftAlarm retries until a member answers. The first one that it asks may be the member that was just removed.
+func (m *Membership) liftAlarm(ctx context.Context, member uint64) error {
+	for end := time.Now().Add(healthyAfter); ; {
+		_, err := m.client.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: member, Alarm: pb.AlarmType_NOSPACE})
+		switch {
+		case err == nil:
+			return nil
+		case time.Now().After(end) || !wait.Sleep(ctx, promoteEvery):
+			return fmt.Errorf("clear the alarm of a member without space: %w", membershipError(err))
+		}
+	}
+}
+
+func brokerOf(name string) int {
+	n, err := strconv.Atoi(name)
+	if err != nil {
+		return 1 << 31
+	}
+	return n
+}
+
+func (m *Membership) ask(ctx context.Context, info *MemberInfo, started bool) {
+	if !started {
+		info.Err = errors.New("has not started yet")
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	s, err := m.client.Status(ctx, m.tls.URL(info.Addr))
+	if err != nil {
+		info.Err = errors.New("does not answer")
+		return
+	}
+	info.Leader, info.Bytes, info.Used, info.Version = s.Leader == info.ID, s.DbSize, s.DbSizeInUse, s.Version
+	info.Term, info.Index = int64(s.RaftTerm), int64(s.RaftIndex)
+	if s.Leader == 0 {
+		info.Err = errors.New("knows no leader")
+	}
+}
+
+// Add adds a member. It cannot vote until it has started and caught up. There can only be one such member at a time.
+func (m *Membership) Add(ctx context.Context, p Peer) error {
+	members, err := m.members(ctx)
+	if err != nil {
+		return err
+	}
+	url := m.tls.URL(p.Addr)
+	for _, o := range members {
+		switch {
+		case slices.Contains(o.PeerURLs, url):
+			return fmt.Errorf("a member with the address %s already exists", p.Addr)
+		case o.Name == p.name():
+			return fmt.Errorf("broker %d already has a member, at %s; remove it first", p.Broker, etcdstore.AddrOfURL(o.PeerURLs[0]))
+		}
+	}
+	err = acrossElections(ctx,
+		func(try context.Context) error { _, err := m.client.MemberAddAsLearner(try, []string{url}); return err },
+		func() bool { return m.isAdded(ctx, url) })
+	if err != nil {
+		return fmt.Errorf("add member %s: %w", p, membershipError(err))
+	}
+	return nil
+}
+
+// Remove removes a member permanently. who is its broker's id or its address. A running broker continues as a
+// client of the others.
+func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error) {
+	members, err := m.members(ctx)
+	if err != nil {
+		return MemberInfo{}, err
+	}
+	for _, o := range members {
+		addr := entryOf(o).Addr
+		if o.Name != who && addr != who {
+			continue
+		}
+		staying := otherVoters(members, o)
+		if len(staying) == 0 {
+			return MemberInfo{}, errors.New("it is the only member; without it the cluster metadata is lost")
+		}
+		full, err := m.full(ctx)
+		if err != nil {
+			return MemberInfo{}, err
+		}
+		if err := m.awaitClients(ctx, o, members); err != nil {
+			return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, err)
+		}
+		if urls := m.client.Endpoints(); len(urls) == 1 { // it may be the member that leaves
+			m.SetEndpoints(append(urls, staying[0].PeerURLs...))
+		}
+		m.moveLeaderFrom(ctx, o, members)
+		err = acrossElections(ctx,
+			func(try context.Context) error { _, err := m.client.MemberRemove(try, o.ID); return err },
+			func() bool { return m.isRemoved(ctx, o.ID) })
+		if err != nil {
+			return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, membershipError(err))
+		}
+		if full[o.ID] { // its alarm would block changes of the cluster's state forever
+			err = m.liftAlarm(ctx, o.ID)
+		}
+		return entryOf(o), err
+	}
+	return MemberInfo{}, fmt.Errorf("there is no member %s; `klamm cluster members list` shows them", who)
+}
+
+// moveLeaderFrom hands the leadership to another voter if the member has it. Otherwise the others would only notice its
+// end after a timeout, and lose the writes that they forward until then. After an error that is what happens.
+func (m *Membership) moveLeaderFrom(ctx context.Context, from *pb.Member, members []*pb.Member) {
+	leads := func(o *pb.Member) (leads, answers bool) {
+		info := entryOf(o)
+		m.ask(ctx, &info, len(o.ClientURLs) > 0 && info.Addr != "")
+		return info.Leader, info.Err == nil
+	}
+	if isLeader, _ := leads(from); !isLeader {
+		return
+	}
+	leader, err := m.client.Dial(m.tls.URL(etcdstore.AddrOfURL(from.PeerURLs[0])))
+	if err != nil {
+		return
+	}
+	defer func() { _ = leader.Close() }() // the request has ended
+	for _, o := range members {
+		if o.ID == from.ID || o.IsLearner {
+			continue
+		}
+		if _, answers := leads(o); answers {
+			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+			defer cancel()
+			_, _ = pb.NewMaintenanceClient(leader).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: o.ID})
+			return
+		}
+	}
+}
+
+// isAdded reports whether a member has the peer URL.
+func (m *Membership) isAdded(ctx context.Context, url string) bool {
+	members, err := m.members(ctx)
+	return err == nil && slices.ContainsFunc(members, func(o *pb.Member) bool { return slices.Contains(o.PeerURLs, url) })
+}
+
+// isRemoved reports whether a member has left the cluster.
+func (m *Membership) isRemoved(ctx context.Context, id uint64) bool {
+	members, err := m.members(ctx)
+	return err == nil && !slices.ContainsFunc(members, func(o *pb.Member) bool { return o.ID == id })
+}
+
+// healthyAfter is a little longer than etcd requires members to be connected before it changes the list of members.
+const healthyAfter = 6 * time.Second
+
+// changeTries is how often a change of the members is sent without an answer.
+const changeTries = 3
+
+// acrossElections repeats a request that etcd rejects for now, because its leader changes or its members were not
+// connected for long enough. It also repeats one without a response: Raft drops changes around an election, and etcd
+// does not notice. isDone decides after an error, because a change can succeed late, and a member that removes itself
+// can stop before it responds.
+func acrossElections(ctx context.Context, change func(context.Context) error, isDone func() bool) error {
+	for end, unanswered := time.Now().Add(healthyAfter), 0; ; {
+		deadline := time.Now().Add(groupTryTimeout)
+		try, cancel := context.WithDeadline(ctx, deadline)
+		err := change(try)
+		cancel()
+		again := isUnavailable(err) && time.Now().Before(end)
+		if time.Now().After(deadline) {
+			unanswered++
+			again, end = unanswered < changeTries, time.Now().Add(healthyAfter)
+		}
+		if err == nil || isDone() {
+			return nil
+		}
+		if !again || !wait.Sleep(ctx, promoteEvery) {
+			return err
+		}
+	}
+}
+
+// isUnavailable reports whether etcd or the connection to it has marked an error as transient.
+func isUnavailable(err error) bool {
+	if own, ok := errors.AsType[rpctypes.EtcdError](err); ok {
+		return own.Code() == codes.Unavailable
+	}
+	return status.Code(err) == codes.Unavailable
+}
+
+// membershipError converts an error of etcd into a message for operators.
+func membershipError(err error) error {
+	switch {
+	case errors.Is(err, rpctypes.ErrTooManyLearners):
+		return errors.New("another new member cannot vote yet: start its broker, or remove it")
+	case errors.Is(err, rpctypes.ErrUnhealthy):
+		return errors.New("too few of the remaining members are reachable, or they have been so for less than five seconds; check them and try again")
+	case errors.Is(err, rpctypes.ErrMemberNotEnoughStarted):
+		return errors.New("too few of the remaining members have started to form a quorum")
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, rpctypes.ErrNoLeader), errors.Is(err, rpctypes.ErrTimeout):
+		return fmt.Errorf("no quorum of the members answers: %w", err)
+	}
+	return err
+}

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package etcdstore
-
-import "time"
-
-// setUserTimeout does nothing on systems without this option. There connections end after TCP's own retries.
-func setUserTimeout(int, time.Duration) error { return nil }
