@@ -23,7 +23,7 @@ type appendRequest struct {
 }
 
 // appendPartition appends the next Bytes of the request's batches, if the partition is at the position After. Without
-// bytes it only asks for the position.
+// bytes it only asks for the position, which is then durable.
 type appendPartition struct {
 	Partition int32
 	After     position
@@ -48,8 +48,19 @@ func (s *Service) answerAppend(ctx context.Context, q appendRequest, batches []b
 				return nil, nil, fmt.Errorf("the restored topic refuses records: %w", err)
 			}
 		}
-		return positions, nil, nil
+		return positions, nil, s.syncPositions(ctx, q, positions)
 	}
+}
+
+// syncPositions makes the positions durable that a request asks for. The merge does not send their records again.
+func (s *Service) syncPositions(ctx context.Context, q appendRequest, positions map[int32]position) error {
+	var asked []cluster.TopicPartition
+	for _, p := range q.Partitions {
+		if p.Bytes == 0 && positions[p.Partition] != nowhere {
+			asked = append(asked, cluster.TopicPartition{Topic: q.Topic, Partition: p.Partition})
+		}
+	}
+	return s.o.Replicas.Sync(ctx, asked...)
 }
 
 // append returns the positions before the batches. So the request of a former controller appends nothing twice.
@@ -70,9 +81,6 @@ func (s *Service) append(q appendRequest, batches []byte, answered chan<- []repl
 		}
 		positions[p.Partition] = at
 		switch {
-		case p.Bytes == 0 && at != nowhere && log.HighWatermark() < log.LogEndOffset():
-			// The next leader may lack the last batch, and the merge would not send it again.
-			return nil, fmt.Errorf("the ISR of partition %d lacks its last records", p.Partition)
 		case p.Bytes == 0:
 		case at != p.After || p.Bytes < 0 || p.Bytes > len(batches):
 			return nil, fmt.Errorf("the batch does not continue partition %d", p.Partition)

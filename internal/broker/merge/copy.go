@@ -17,7 +17,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// copy appends the records of the stand-in that the restored topic lacks.
+// copy appends the records of the stand-in that the restored topic lacks, and makes them durable.
 func (j *job) copy(ctx context.Context, r coord.Reservation, partitions int) (result coord.Merged, _ error) {
 	standIn, err := j.findDeleted(ctx, r.Replaces)
 	if err != nil {
@@ -42,6 +42,13 @@ func (j *job) copy(ctx context.Context, r coord.Reservation, partitions int) (re
 		if err := j.copyPartition(ctx, standIn, n, to); err != nil {
 			return result, err
 		}
+	}
+	durable, err := j.send(ctx, r, all)
+	if err != nil {
+		return result, err
+	}
+	if !maps.Equal(durable, to.positions) {
+		return result, errors.New("the restored topic has lost some of the copied records, which are copied again")
 	}
 	return coord.Merged{Into: r.TopicID.String(), Records: to.records, Incomplete: standIn.Incomplete}, nil
 }

@@ -8,7 +8,8 @@
 // delete_records.go, epochs.go, log_dirs.go (clients' requests), purgatory.go (waiting requests), alter_partition.go
 // (ISR changes through the controller), isr_writer.go (ISR changes through the coordination store, for older
 // protocols), fetch_session.go (KIP-227, on the leader), fetcher*.go and follower_session.go (on the follower),
-// log_dir_moves.go (replicas that move to another log dir), room.go and withdrawal.go (full and hung disks), stats.go.
+// log_dir_moves.go (replicas that move to another log dir), room.go and withdrawal.go (full and hung disks), sync.go
+// (flushes before another copy is given up), stats.go.
 //
 // Locks, in the order in which they may be taken:
 //

@@ -95,6 +95,7 @@ type followed struct {
 	// leaderEnd, which is -1 until the leader has reported the end of its log.
 	doubted   bool
 	leaderEnd int64
+	isFlushed bool // see awaitsFlush
 }
 
 // asksFirst reports whether the fetcher has to ask for the end of a leader epoch before it fetches the partition.

@@ -93,6 +93,9 @@ func (f *fetcher) askFor(part *followed, now time.Time) (_ FetchPartition, pause
 	if part.asksFirst() || log == nil || f.throttled(part, now) {
 		return FetchPartition{}, max(f.m.cfg.ReplicaFetchBackoff, time.Nanosecond)
 	}
+	if part.awaitsFlush(log) {
+		return FetchPartition{}, flushPoll
+	}
 	asked := FetchPartition{
 		TP: part.tp, TopicID: part.topicID, CurrentLeaderEpoch: part.epoch, FetchOffset: part.offset,
 		LastFetchedEpoch: part.lastEpoch, LogStartOffset: log.LogStartOffset(),

@@ -64,7 +64,7 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 	}
 	p.mu.log = log
 	p.mu.controllerEpoch = t.controllerEpoch
-	p.mu.assignment = t.assignment
+	p.assignLocked(t.assignment)
 	// A partition in the state RECOVERING counts as recovered at once. The next AlterPartition request reports that.
 	p.mu.isr = isrState{committed: t.isr}
 	p.setFollowersLocked(without(t.assignment.Replicas, p.env.self))
@@ -98,7 +98,7 @@ func (p *Partition) makeFollower(t *transition, log *commitlog.Log) outcome {
 	p.stoppedIn = nil
 	p.mu.log = log
 	p.mu.controllerEpoch = t.controllerEpoch
-	p.mu.assignment = t.assignment
+	p.assignLocked(t.assignment)
 	p.mu.isr = isrState{}
 	p.mu.outOfSync = !contains(t.isr, p.env.self)
 	if p.behindSince.Store(0); p.mu.outOfSync {

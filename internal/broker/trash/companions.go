@@ -18,7 +18,8 @@ type Visit struct {
 	// save writes that state. If the check cannot read the records, it calls postpone instead.
 	save     func(context.Context, []coord.TrashNode) error
 	postpone func()
-	// restore gives restored topics their state back. Only a check of all topics calls it.
+	// restore gives restored topics their state back. Only a check of all topics calls it. It must sync a
+	// log before it removes the state from the store.
 	restore func(context.Context, []*restoredTopic) error
 }
 

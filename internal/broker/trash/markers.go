@@ -169,6 +169,10 @@ func (t *Trash) restoreMarkers(ctx context.Context, restored []*restoredTopic, l
 		for i, written := range t.writeMarker(ctx, m, led) {
 			done[led[i].Partition], failed[led[i]] = written, !written
 		}
+		written := slices.DeleteFunc(led, func(tp cluster.TopicPartition) bool { return failed[tp] })
+		if err := t.o.Replicas.Sync(ctx, written...); err != nil {
+			return errors.Join(append(errs, err)...)
+		}
 		errs = append(errs, t.removePartitions(ctx, m, done))
 	}
 	return errors.Join(errs...)

@@ -320,11 +320,26 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 	if !stored {
 		return cmp.Or(err, errOffsetsWait)
 	}
+	if err := t.syncGroups(ctx, partition); err != nil {
+		return err
+	}
 	_, err = t.o.Store.Multi(ctx, coord.Delete(path, coord.AnyVersion))
 	if err != nil && !errors.Is(err, coord.ErrNoNode) {
 		return errors.Join(errOffsetsWait, err)
 	}
 	t.checkAll() // the groups wait until a check has found no offsets
+	return nil
+}
+
+// syncGroups makes partitions of __consumer_offsets durable.
+func (t *Trash) syncGroups(ctx context.Context, partitions ...int32) error {
+	var tps []cluster.TopicPartition
+	for _, n := range partitions {
+		tps = append(tps, cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: n})
+	}
+	if err := t.o.Replicas.Sync(ctx, tps...); err != nil {
+		return fmt.Errorf("%w: %w", errOffsetsWait, err)
+	}
 	return nil
 }
 

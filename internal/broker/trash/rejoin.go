@@ -77,6 +77,9 @@ func (t *Trash) rejoinGroups(ctx context.Context, rejoin Rejoiner, topic *restor
 		}
 		failure = cmp.Or(failure, err)
 	}
+	if err := t.syncGroups(ctx, done...); err != nil {
+		return errors.Join(failure, err)
+	}
 	return errors.Join(failure, t.noteRejoined(ctx, node.Path, done))
 }
 

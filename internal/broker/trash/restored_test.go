@@ -1,6 +1,7 @@
 package trash
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/replica"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
@@ -31,7 +33,7 @@ func newRig(t *testing.T, isController bool) rig {
 		t.Fatal(err)
 	}
 	store, log := memstore.New().Client(), slog.New(slog.DiscardHandler)
-	r := rig{New(Options{Broker: 1, Store: store, Logs: logs, Topics: metadata.New(log), Settings: settings, IsController: func() bool { return isController }, Log: log}), t, store}
+	r := rig{New(Options{Broker: 1, Store: store, Logs: logs, Replicas: syncedReplicas{}, Topics: metadata.New(log), Settings: settings, IsController: func() bool { return isController }, Log: log}), t, store}
 	r.Register(r.Offsets(nil), r.Markers)
 	r.write(coord.TrashPath, nil)
 	return r
@@ -146,3 +148,8 @@ func TestTheRecordOfARestoredTopicStaysWhileTheTopicCannotBeRead(t *testing.T) {
 		}
 	})
 }
+
+// syncedReplicas has no logs, and so nothing to write.
+type syncedReplicas struct{ *replica.Manager }
+
+func (syncedReplicas) Sync(context.Context, ...cluster.TopicPartition) error { return nil }

@@ -37,12 +37,19 @@ const leadersEvery = 100 * time.Millisecond
 // checkPause combines deletions and restorations that happen together into one check.
 const checkPause = 20 * time.Millisecond
 
+// Replicas is the part of replica.Manager that a Trash uses.
+type Replicas interface {
+	Append(replica.AppendRequest, func([]replica.AppendResult))
+	LastEpochs(tp cluster.TopicPartition, producerID int64) (replica.MarkerEpochs, cluster.ErrorCode)
+	Sync(context.Context, ...cluster.TopicPartition) error
+}
+
 // Options configures a Trash. All fields are required.
 type Options struct {
 	Broker   cluster.BrokerID
 	Store    coord.Store
 	Logs     *commitlog.Manager
-	Replicas *replica.Manager
+	Replicas Replicas
 	Topics   *metadata.Cache
 	Settings *config.Dynamic
 	Log      *slog.Logger

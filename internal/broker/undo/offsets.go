@@ -11,6 +11,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/share"
+	"klamm/internal/broker/shard"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -254,7 +255,7 @@ func (s *Service) applyOffsets(ctx context.Context, c Caller, e entry, dry bool,
 	switch code := cmp.Or(codes...); code {
 	case cluster.None:
 		s.committers.forget(name)
-		return nil
+		return s.syncGroup(ctx, name)
 	case cluster.UnknownMemberID, cluster.NonEmptyGroup, cluster.RebalanceInProgress:
 		return refusal("group %s has members. Stop its consumers, and repeat the command", name)
 	case cluster.GroupIDNotFound:
@@ -262,4 +263,17 @@ func (s *Service) applyOffsets(ctx context.Context, c Caller, e entry, dry bool,
 	default:
 		return refusal("the coordinator of group %s answers %v. Repeat the command", name, code)
 	}
+}
+
+// syncGroup makes a group durable, because an applied entry cannot be applied again. The share coordinator does the
+// same for the start offsets that it is given.
+func (s *Service) syncGroup(ctx context.Context, name string) error {
+	tp := cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic}
+	if topic, exists := s.o.Topics.Image().Topic(tp.Topic); exists {
+		tp.Partition = shard.PartitionOf(name, len(topic.Partitions))
+	}
+	if err := s.o.Replicas.Sync(ctx, tp); err != nil {
+		return refusal("the offsets of group %s are back, but may not be on disk: %v. Repeat the command", name, err)
+	}
+	return nil
 }

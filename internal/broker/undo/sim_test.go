@@ -68,6 +68,8 @@ func (b *broker) Leads(cluster.TopicPartition) bool { return b.w.leader == b }
 
 func (b *broker) StartMoved(cluster.TopicPartition) {}
 
+func (*broker) Sync(context.Context, ...cluster.TopicPartition) error { return nil }
+
 func (b *broker) ISR(cluster.TopicPartition) (isr []cluster.BrokerID) {
 	for _, o := range b.w.brokers {
 		if o.inSync {

@@ -33,6 +33,7 @@ type Replicas interface {
 	Leads(cluster.TopicPartition) bool
 	ISR(cluster.TopicPartition) []cluster.BrokerID
 	StartMoved(cluster.TopicPartition)
+	Sync(context.Context, ...cluster.TopicPartition) error
 	CheckDeleteRecords(replica.DeleteRecordsPartition) (*commitlog.Log, int64, cluster.ErrorCode)
 }
 

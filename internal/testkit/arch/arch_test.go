@@ -141,7 +141,7 @@ var allowedImports = map[string][]string{
 	"broker/merge": {"base/background", "broker/metadata", "broker/replica", "broker/topics", "broker/trash", "coord",
 		"protocol/cluster", "protocol/klammapi", "protocol/record", "protocol/wire", "storage/commitlog"},
 	"broker/undo": {"storage/retention", "base/background", "base/chunk", "base/loglevel", "base/volume", "broker/group", "broker/group/share",
-		"broker/lag", "broker/metadata", "broker/replica", "broker/settings", "broker/trash", "coord", "protocol/cluster",
+		"broker/lag", "broker/metadata", "broker/replica", "broker/settings", "broker/shard", "broker/trash", "coord", "protocol/cluster",
 		"protocol/config", "protocol/klammapi", "security/acl", "security/authorizer", "storage/commitlog", "storage/logfile"},
 	"broker/trash":  {"storage/retention", "base/volume", "base/background", "base/cowmap", "base/chunk", "protocol/cluster", "storage/commitlog", "protocol/config", "coord", "broker/group", "protocol/klammapi", "broker/metadata", "protocol/record", "broker/replica"},
 	"web":           {"base/budget", "base/connlimit", "broker/admin", "coord", "protocol/klammapi", "protocol/wire", "security/acl", "tools/console", "tools/ops"},

@@ -82,7 +82,9 @@ func (d *disk) checkSpace(bytes int64) error {
 func (w *world) writeBack() {
 	for {
 		w.sleep(writeBackInterval)
-		w.eachBroker((*machine).syncDisks)
+		if !w.holdsWriteBack.Load() {
+			w.eachBroker((*machine).syncDisks)
+		}
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"regexp"
 	"slices"
-	"strings"
 )
 
 var strictFlag = flag.Bool("whole.strict", false, "let the known bugs fail the test")
@@ -16,7 +15,6 @@ const (
 	orphanedTransaction bug = "after a power cut of all brokers, a transaction hangs or its records become committed"
 	groupBeyondEnd      bug = "after a power cut of all brokers, a group skips later records"
 	silentLoss          bug = "after a power cut of all brokers, the doctor reports no loss"
-	unsyncedRestore     bug = "a power cut of all brokers after a restore loses old offsets or transaction markers"
 )
 
 // knownBugs must be empty for a release. A seed that meets one of them ends there, and does not fail. Each has a
@@ -32,10 +30,6 @@ var knownBugs = []struct {
 	}},
 	{groupBeyondEnd, []violationKind{skipped}, afterBlackout},
 	{silentLoss, []violationKind{unreported}, afterBlackout},
-	{unsyncedRestore, []violationKind{wrongOffset}, afterBlackout},
-	{unsyncedRestore, []violationKind{lost}, func(w *world) bool {
-		return afterBlackout(w) && strings.Contains(w.violation.text, "in transaction")
-	}},
 }
 
 var waitsForTransaction = regexp.MustCompile("leader refuses the marker|is still open in the auto-created topic")

@@ -90,7 +90,7 @@ func (t *topic) restoreWith(how ops.Restore) {
 		return
 	}
 	t.ledger.eachSince(deletedAt, func(e *entry) {
-		e.mayHaveMoved, e.confirmedAt = true, time.Now() // the copy is a new write, which is not synced yet
+		e.mayHaveMoved = true
 		if how.Swap || t.w.lastBlackout.after(deletedAt) {
 			e.become(doubtful)
 		}

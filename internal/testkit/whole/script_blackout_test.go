@@ -88,15 +88,14 @@ func TestTheDoctorReportsWhatABlackoutHasLost(t *testing.T) {
 }
 
 func TestRestoredOffsetsSurviveABlackout(t *testing.T) {
-	simulate(t, plan{shows: unsyncedRestore}, func(w *world) {
+	simulate(t, plan{}, func(w *world) {
 		orders := w.newTopic("orders")
 		orders.commit()
 		orders.delete()
-		w.sleep(unsyncedFor)
-		blackout := w.prepareBlackout("__consumer_offsets")
+		w.holdWriteBack()
 		orders.restore()
 		w.sleep(8 * time.Second)
-		w.cause("blackout", blackout)
+		w.cause("blackout", (*world).loseUnsynced)
 		orders.checkParkedOffset()
 	})
 }

@@ -34,10 +34,11 @@ type Options struct {
 // Coordinator keeps the state of the keys whose partition of __share_group_state this broker leads. It is safe for
 // concurrent use.
 type Coordinator struct {
-	o       Options
-	shards  *shard.Manager[*machine]
-	cuts    sync.WaitGroup
-	appends shard.AppendCounts
+	o         Options
+	shards    *shard.Manager[*machine]
+	running   context.Context // of Run
+	diskWaits sync.WaitGroup  // the goroutines that wait for the disk in place of a shard
+	appends   shard.AppendCounts
 
 	keys, writes, writeNanos atomic.Int64
 }
@@ -55,11 +56,12 @@ func New(o Options) *Coordinator {
 
 // Run runs the shards until the context ends. It then replies to all waiting requests. It must be called once.
 func (c *Coordinator) Run(ctx context.Context) error {
+	c.running = ctx
 	var purging sync.WaitGroup
 	purging.Go(func() { c.followPurges(ctx) })
 	err := c.shards.Run(ctx)
 	purging.Wait()
-	c.cuts.Wait()
+	c.diskWaits.Wait()
 	return err
 }
 

@@ -94,6 +94,9 @@ func (m *machine) do(r state.Request, done func(state.Result)) {
 	case r.Op == state.Initialize && !m.core.Has(r.Key) && !m.c.o.State.Admits("", budget.Offsets, false):
 		done(state.Refusal(cluster.PolicyViolation))
 	default:
+		if r.Op == state.Initialize && r.StartOffset != state.NoOffset { // it may come from an undo entry
+			done = m.afterSync(done)
+		}
 		m.held = append(m.held, answer{m.core.Do(m.timeOfDay(), r), done})
 		m.flushIfFull()
 	}
@@ -182,6 +185,24 @@ func (m *machine) settle(held []answer, outcome replica.CommitOutcome, code clus
 	}
 }
 
+// sync makes the log durable, and calls done on another goroutine.
+func (m *machine) sync(done func(error)) {
+	m.c.diskWaits.Go(func() { done(m.c.o.Replicas.Sync(m.c.running, m.TP())) })
+}
+
+// afterSync returns a function that passes a result on when the log is durable. It runs on any goroutine.
+func (m *machine) afterSync(done func(state.Result)) func(state.Result) {
+	return func(r state.Result) {
+		synced := func(err error) {
+			if err != nil {
+				r = state.Refusal(cluster.CoordinatorNotAvailable)
+			}
+			done(r)
+		}
+		m.PostAwaited(func() { m.sync(synced) }, func() { done(state.Refusal(cluster.NotCoordinator)) })
+	}
+}
+
 // Tick implements shard.Machine.
 func (m *machine) Tick() {
 	if m.serving && m.core.Surplus() > 0 {
@@ -189,7 +210,7 @@ func (m *machine) Tick() {
 	}
 }
 
-// cut writes a snapshot of each key, and deletes the log before them once they are replicated.
+// cut writes a snapshot of each key, and deletes the log before them once they are durable.
 func (m *machine) cut() {
 	log, _, code := m.c.o.Replicas.LeaderLog(m.TP())
 	if code != cluster.None || !m.flush() {
@@ -199,13 +220,13 @@ func (m *machine) cut() {
 	if !m.core.Checkpoint(m.timeOfDay(), m.flushIfFull) || !m.flush() {
 		return
 	}
-	m.c.o.Replicas.AwaitCommit(m.TP(), func(outcome replica.CommitOutcome) {
-		if outcome != replica.Committed {
-			return
+	m.sync(func(err error) {
+		if err != nil {
+			return // the next cut deletes these records, too
 		}
 		// The event is dropped if the term has ended since: the snapshots may then have been truncated.
 		m.Post(func() {
-			m.c.cuts.Go(func() { // it waits for the disk
+			m.c.diskWaits.Go(func() {
 				part := []replica.DeleteRecordsPartition{{TP: m.TP(), Offset: before}}
 				m.c.o.Replicas.DeleteRecords(0, true, part, func(results []replica.DeleteRecordsResult) {
 					var err error

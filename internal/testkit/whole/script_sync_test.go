@@ -1,0 +1,170 @@
+package whole
+
+import (
+	"cmp"
+	"context"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/tools/ops"
+)
+
+// holdWriteBack makes all writes so far durable. Later ones only become so if a broker syncs them.
+func (w *world) holdWriteBack() {
+	w.sleep(unsyncedFor)
+	w.holdsWriteBack.Store(true)
+}
+
+// loseUnsynced is a power cut of all machines that leaves nothing of what was not synced.
+func (w *world) loseUnsynced() {
+	before := map[*machine]disks{}
+	for _, m := range w.brokers() {
+		before[m] = m.allDisks()
+	}
+	w.blackOut(func() {
+		for _, m := range w.brokers() {
+			left := before[m]
+			for i, d := range left {
+				left[i] = d.withFiles(d.files.SyncedClone())
+			}
+			m.setDisks(left)
+		}
+	})
+}
+
+// Only the leader syncs. So the election must find its log, also if it has left the ISR since.
+func TestRestoredOffsetsSurviveAFailoverAndABlackout(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.commit()
+		orders.delete()
+		w.holdWriteBack()
+		orders.restore()
+		w.request("kill the coordinator", func(ctx context.Context, client *kgo.Client) error {
+			found := kadm.NewClient(client).FindGroupCoordinators(ctx, orders.parkedGroup())[orders.parkedGroup()]
+			if found.Err == nil {
+				w.broker(found.NodeID).kill()
+			}
+			return found.Err
+		})
+		orders.checkParkedOffset()
+		w.cause("blackout", (*world).loseUnsynced)
+		orders.checkParkedOffset()
+	})
+}
+
+func TestASavedMarkerSurvivesABlackout(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		shop := orders.transactionalProducer(w.ctx)
+		must(0, shop.begin(w.ctx))
+		orders.delete()
+		must(0, shop.end(w.ctx, kgo.TryCommit))
+		w.holdWriteBack()
+		orders.restore()
+		w.sleep(2 * time.Second)
+		w.cause("blackout", (*world).loseUnsynced)
+		orders.check()
+	})
+}
+
+func TestMergedRecordsSurviveABlackout(t *testing.T) {
+	p := with("auto-create")
+	p.topicSettings = oneSegment
+	simulate(t, p, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(10)
+		orders.delete()
+		orders.produce(10)
+		w.holdWriteBack()
+		orders.restore()
+		w.cause("blackout", (*world).loseUnsynced)
+		orders.check()
+	})
+}
+
+func TestTheUndoOfAGroupsDeletionSurvivesABlackout(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.commit()
+		w.deleteGroupAndUndoLater(orders.parkedGroup())
+		w.cause("blackout", (*world).loseUnsynced)
+		orders.checkParkedOffset()
+	})
+}
+
+func TestTheUndoOfAShareGroupsDeletionSurvivesABlackout(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		r := w.newTopic("orders").newReceipts(shareGroup)
+		r.readNewRecords()
+		w.deleteGroupAndUndoLater(r.group)
+		w.cause("blackout", (*world).loseUnsynced)
+		r.readNewRecords()
+	})
+}
+
+func (w *world) deleteGroupAndUndoLater(group string) {
+	began := time.Now()
+	w.request("delete "+group, func(ctx context.Context, client *kgo.Client) error {
+		resp, err := kadm.NewClient(client).DeleteGroup(ctx, group)
+		return cmp.Or(err, resp.Err)
+	})
+	w.holdWriteBack()
+	w.undo("the deletion of "+group, began, func(e ops.UndoEntry) bool { return e.Kind == "offsets" })
+}
+
+// The log start offset is durable at once, so the snapshots after it must be, too.
+func TestPrunedShareStateSurvivesABlackout(t *testing.T) {
+	const pruning = "share.coordinator.state.topic.prune.interval.ms=90000 log.retention.check.interval.ms=3600000"
+	simulate(t, plan{brokerSettings: pruning}, func(w *world) {
+		r := w.newTopic("orders").newReceipts(shareGroup)
+		r.readNewRecords()
+		w.holdWriteBack()
+		w.sleep(time.Minute)
+		w.cause("blackout", (*world).loseUnsynced)
+		r.readNewRecords()
+	})
+}
+
+func TestReassignedRecordsSurviveABlackout(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment + " min.insync.replicas=1"}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.moveTo(1)
+		orders.produce(100)
+		w.holdWriteBack()
+		orders.moveTo(2)
+		w.cause("blackout", (*world).loseUnsynced)
+		orders.check()
+	})
+}
+
+func TestOneSettingKeepsAllThatIsAcknowledged(t *testing.T) {
+	simulate(t, with("sync-each-batch", "compact-internal"), cutPowerAfterReceipts)
+}
+
+func TestOneSettingKeepsAllThatOneBrokerHasAcknowledged(t *testing.T) {
+	simulate(t, with("sync-each-batch", "one-broker"), cutPowerAfterReceipts)
+}
+
+// cutPowerAfterReceipts cuts the power of all machines at the moment when a group of each kind gets a response.
+func cutPowerAfterReceipts(w *world) {
+	w.holdsWriteBack.Store(true)
+	orders := w.newTopic("orders")
+	orders.startProducers()
+	all := []*receipts{orders.newReceipts(classicGroup), orders.newReceipts(consumerGroup),
+		orders.newReceipts(shareGroup), orders.newTransactionalReceipts()}
+	for _, r := range all {
+		orders.consumers = append(orders.consumers, w.launch(r.group, r.consume))
+	}
+	for _, r := range all {
+		for _, cut := range []func(*world){(*world).loseUnsynced, (*world).cutPowerOfAll} {
+			r.awaitNext()
+			w.cause("blackout", cut)
+			r.awaitNext()
+		}
+	}
+	w.finish()
+}
