@@ -106,7 +106,7 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 		}
 	}
 	if in.whole {
-		state.Partitions, state.AtRisk = s.counts(in.topic), s.topicsAtRisk(in.topic)
+		state.Partitions, state.AtRisk = s.counts(in.topic), s.topicsAtRisk(ctx, in.topic)
 	}
 	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
 	defer cancel()

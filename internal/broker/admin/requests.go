@@ -44,7 +44,7 @@ var requests = []row{
 	{kafka, "/recoveries", anyClient, (*Server).recoveries, "partitions that wait for a more complete replica"},
 
 	{web, "/findings", anyClient, (*Server).findings, "problems, with their effects and the next steps"},
-	{kafka, "/topics-at-risk", anyClient, (*Server).atRisk, "topics that would not survive the loss of one broker"},
+	{kafka, "/topics-at-risk", anyClient, (*Server).atRisk, "topics that would not survive the loss of one broker or rack"},
 	{kafka, "/held", anyClient, (*Server).held, "topics whose retention is paused"},
 	{kafka, "/noted-logs", describesCluster, (*Server).notedLogs, "logs that are lost, cut, kept or without an assignment"},
 

@@ -211,7 +211,7 @@ func (s *Service) place(ctx context.Context, plan *restorePlan, factor int,
 	var brokers []cluster.BrokerRack
 	for _, b := range s.Topics.Image().Brokers() {
 		if !slices.Contains(retired, b.ID) {
-			brokers = append(brokers, cluster.BrokerRack{ID: b.ID, Rack: cmp.Or(b.Rack, "none")})
+			brokers = append(brokers, cluster.BrokerRack{ID: b.ID, Rack: b.Rack})
 		}
 	}
 	if factor > len(brokers) {

@@ -38,13 +38,13 @@ func (b *members) isLive(id cluster.BrokerID) bool {
 	return slices.ContainsFunc(b.live, func(l cluster.BrokerRack) bool { return l.ID == id })
 }
 
-// assign is cluster.AssignReplicas without the retired brokers. Stopped ones get replicas if the live ones are too few.
+// assign is cluster.AssignWithStopped without the retired brokers.
 func (b *members) assign(partitions, factor int, at cluster.AssignmentStart) ([][]cluster.BrokerID, cluster.APIError) {
 	retired, err := b.retired()
 	isRetired := func(b cluster.BrokerRack) bool { return slices.Contains(retired, b.ID) }
 	open := slices.DeleteFunc(slices.Clone(b.live), isRetired)
 	var stopped []cluster.Broker
-	if err == nil && len(open) > 0 && factor > len(open) {
+	if err == nil && cluster.MayNeedStopped(open, factor) {
 		stopped, err = b.stopped()
 	}
 	if err != nil {

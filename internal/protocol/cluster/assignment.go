@@ -3,15 +3,17 @@ package cluster
 import (
 	"math/rand/v2"
 	"slices"
-	"strings"
 )
 
-// The functions in this file assign replicas to brokers (Kafka: AdminUtils.assignReplicasToBrokers). Their goals, in
-// Kafka's order:
+// The functions in this file assign replicas to brokers. Their goals are those of Kafka 4's StripedReplicaPlacer, from
+// the most important one:
 //
+//   - Spread the replicas of a partition evenly over the racks. Brokers without a rack count as one rack.
+//   - Prefer live brokers. A stopped one is never the preferred leader.
 //   - Spread the replicas evenly over the brokers.
-//   - For the partitions that one broker leads, spread the other replicas over the other brokers.
-//   - If all brokers have a rack, put the replicas of a partition into different racks as far as possible.
+//
+// Unlike there, each broker leads equally many partitions, and not each rack. Live brokers in a single rack get the
+// round robin of Kafka 3 (AdminUtils.assignReplicasToBrokers).
 
 // BrokerRack is a broker with its rack. Rack is empty if the broker has none.
 type BrokerRack struct {
@@ -31,68 +33,60 @@ type AssignmentStart struct {
 // RandomStart begins at a random broker.
 var RandomStart = AssignmentStart{Index: -1}
 
-// AssignReplicas returns one replica list for each new partition. If no broker has a rack, the result depends on the
-// order of the brokers. intn returns a random number in [0,n). If it is nil, math/rand is used.
-func AssignReplicas(brokers []BrokerRack, partitions, replicationFactor int, at AssignmentStart, intn func(n int) int) ([][]BrokerID, APIError) {
+// AssignReplicas returns one replica list for each new partition. In a single rack, the result depends on the order of
+// the brokers. intn returns a random number in [0,n). If it is nil, math/rand is used.
+func AssignReplicas(brokers []BrokerRack, partitions, factor int, at AssignmentStart,
+	intn func(n int) int) ([][]BrokerID, APIError) {
+	return AssignWithStopped(brokers, nil, partitions, factor, at, intn)
+}
+
+// AssignWithStopped is AssignReplicas for a cluster that also has stopped brokers.
+func AssignWithStopped(live, stopped []BrokerRack, partitions, factor int, at AssignmentStart,
+	intn func(n int) int) ([][]BrokerID, APIError) {
+	all := live
+	if MayNeedStopped(live, factor) {
+		all = slices.Concat(live, stopped)
+	}
 	switch {
 	case partitions <= 0:
 		return nil, Errorf(InvalidPartitions, "Number of partitions must be larger than 0.")
-	case replicationFactor <= 0:
+	case factor <= 0:
 		return nil, Errorf(InvalidReplicationFactor, "Replication factor must be larger than 0.")
-	case replicationFactor > len(brokers):
-		return nil, tooFewBrokers(replicationFactor, len(brokers))
+	case factor > len(all):
+		return nil, Errorf(InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.",
+			factor, len(all))
 	}
 	if intn == nil {
 		intn = rand.IntN
 	}
-	withRack := 0
-	for _, b := range brokers {
-		if b.Rack != "" {
-			withRack++
-		}
-	}
-	r := roundRobin{n: len(brokers), rf: replicationFactor, partitions: partitions, partition: max(0, at.Partition), start: at.Index, shift: at.Index}
+	r := roundRobin{n: len(live), rf: factor, partitions: partitions, partition: max(0, at.Partition), start: at.Index,
+		shift: at.Index}
 	if at.Index < 0 {
 		r.start, r.shift = intn(r.n), intn(r.n)
 	}
-	switch withRack {
-	case 0:
-		return r.assignRackUnaware(brokers), APIError{}
-	case len(brokers):
-		return r.assignRackAware(brokers), APIError{}
-	default:
-		// Kafka: AdminOperationException, which has no error code, so clients do not see its text.
-		return nil, APIError{Code: UnknownServerError}
+	if factor <= len(live) && len(racksOf(all)) == 1 {
+		return r.assignRackUnaware(live), APIError{}
 	}
+	return r.assignRackAware(live, all[len(live):], intn), APIError{}
 }
 
-func tooFewBrokers(factor, brokers int) APIError {
-	return Errorf(InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", factor, brokers)
+// MayNeedStopped reports whether stopped brokers can get replicas, because the live ones or their racks are too few.
+func MayNeedStopped(live []BrokerRack, factor int) bool {
+	racks := racksOf(live)
+	if slices.Equal(racks, []string{""}) {
+		return factor > len(live)
+	}
+	return len(live) > 0 && factor > len(racks)
 }
 
-// AssignWithStopped is AssignReplicas for the live brokers. If these are too few, stopped ones get the last replicas in
-// turn, first those in racks without a replica. As in Kafka 4, a stopped broker is never the preferred leader.
-func AssignWithStopped(live, stopped []BrokerRack, partitions, factor int, at AssignmentStart,
-	intn func(n int) int) ([][]BrokerID, APIError) {
-	if factor <= len(live) || len(live) == 0 || partitions <= 0 {
-		return AssignReplicas(live, partitions, factor, at, intn)
+// racksOf returns the distinct racks of brokers, sorted.
+func racksOf(brokers []BrokerRack) []string {
+	racks := make([]string, len(brokers))
+	for i, b := range brokers {
+		racks[i] = b.Rack
 	}
-	if all := len(live) + len(stopped); factor > all {
-		return nil, tooFewBrokers(factor, all)
-	}
-	lists, e := AssignReplicas(live, partitions, len(live), at, intn)
-	for p := range lists {
-		first := (at.Partition + p) % len(stopped)
-		used, left := slices.Clone(live), slices.Concat(stopped[first:], stopped[:first])
-		for len(used) < factor {
-			i := max(0, slices.IndexFunc(left, func(b BrokerRack) bool {
-				return !slices.ContainsFunc(used, func(u BrokerRack) bool { return u.Rack == b.Rack })
-			}))
-			lists[p], used = append(lists[p], left[i].ID), append(used, left[i])
-			left = slices.Delete(left, i, i+1)
-		}
-	}
-	return lists, e
+	slices.Sort(racks)
+	return slices.Compact(racks)
 }
 
 // roundRobin is the state of one assignment. shift grows by one each time the first replicas have used all brokers
@@ -135,44 +129,82 @@ func (r *roundRobin) assignRackUnaware(brokers []BrokerRack) [][]BrokerID {
 	return out
 }
 
-func (r *roundRobin) assignRackAware(brokers []BrokerRack) [][]BrokerID {
-	list := alternateRacks(brokers)
-	racks := map[string]bool{}
-	for _, b := range list {
-		racks[b.Rack] = true
+// assignRackAware takes the leaders from the round robin, and then gives each follower to the best candidate.
+func (r *roundRobin) assignRackAware(live, stopped []BrokerRack, intn func(n int) int) [][]BrokerID {
+	list := append(alternateRacks(live), stopped...)
+	r.start = slices.Index(list, live[r.start%r.n])
+	racks, all := racksOf(list), make([]candidate, len(list))
+	for i, b := range list {
+		all[i] = candidate{id: b.ID, rack: slices.Index(racks, b.Rack), isStopped: i >= len(live)}
 	}
-	out := make([][]BrokerID, 0, r.partitions)
-	for range r.partitions {
-		first := r.next()
-		replicas := []BrokerID{list[first].ID}
-		usedRacks := map[string]bool{list[first].Rack: true}
-		for k := 0; len(replicas) < r.rf; k++ {
-			b := list[r.follower(first, r.shift*len(racks), k)]
-			// Skip a rack that has a replica until every rack has one, and a broker that has a replica. As rf <= n, a
-			// full round always finds a broker.
-			if usedRacks[b.Rack] && len(usedRacks) < len(racks) || slices.Contains(replicas, b.ID) {
-				continue
-			}
-			replicas = append(replicas, b.ID)
-			usedRacks[b.Rack] = true
+	leaders := make([]*candidate, r.partitions)
+	for p := range leaders {
+		leaders[p] = &all[r.next()]
+		leaders[p].replicas++
+	}
+	out, inRack := make([][]BrokerID, r.partitions), make([]int, len(racks))
+	for p, leader := range leaders {
+		clear(inRack)
+		inRack[leader.rack]++
+		out[p] = append(make([]BrokerID, 0, r.rf), leader.id)
+		for len(out[p]) < r.rf {
+			c := bestCandidate(all, out[p], inRack, intn)
+			c.replicas++
+			inRack[c.rack]++
+			out[p] = append(out[p], c.id)
 		}
-		out = append(out, replicas)
 	}
 	return out
+}
+
+// candidate is a broker during one assignment.
+type candidate struct {
+	id        BrokerID
+	rack      int // an index
+	isStopped bool
+	replicas  int // so far
+}
+
+// compare orders candidates by the goals, the best first. inRack counts the replicas of the partition.
+func (c *candidate) compare(other *candidate, inRack []int) int {
+	switch {
+	case inRack[c.rack] != inRack[other.rack]:
+		return inRack[c.rack] - inRack[other.rack]
+	case c.isStopped == other.isStopped:
+		return c.replicas - other.replicas
+	case c.isStopped:
+		return 1
+	}
+	return -1
+}
+
+// bestCandidate returns the broker for a partition's next replica. It draws among equal ones, so that small topics
+// spread, too, and the partitions of a failed leader go to several brokers.
+func bestCandidate(all []candidate, taken []BrokerID, inRack []int, intn func(n int) int) (best *candidate) {
+	equal := 0
+	for i := range all {
+		switch c := &all[i]; {
+		case slices.Contains(taken, c.id):
+		case best == nil || c.compare(best, inRack) < 0:
+			best, equal = c, 1
+		case c.compare(best, inRack) == 0:
+			equal++
+			if intn(equal) == 0 {
+				best = c
+			}
+		}
+	}
+	return best
 }
 
 // alternateRacks orders the brokers so that neighbours are in different racks (Kafka: getRackAlternatedBrokerList). It
 // takes one broker from each rack in turn, with the racks sorted by name and the brokers of a rack by id.
 func alternateRacks(brokers []BrokerRack) []BrokerRack {
 	byRack := map[string][]BrokerRack{}
-	names := []string{}
+	names := racksOf(brokers)
 	for _, b := range brokers {
-		if byRack[b.Rack] == nil {
-			names = append(names, b.Rack)
-		}
 		byRack[b.Rack] = append(byRack[b.Rack], b)
 	}
-	slices.SortFunc(names, strings.Compare)
 	for _, list := range byRack {
 		slices.SortFunc(list, func(a, b BrokerRack) int { return int(a.ID) - int(b.ID) })
 	}

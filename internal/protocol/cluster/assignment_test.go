@@ -1,8 +1,9 @@
 package cluster
 
 import (
-	"fmt"
+	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -32,7 +33,7 @@ func TestAssignmentWithoutRacksFollowsKafkasExample(t *testing.T) {
 	}
 }
 
-func TestAssignmentWithRacksFollowsKafkasExample(t *testing.T) {
+func TestLeadersAlternateBetweenRacks(t *testing.T) {
 	// Kafka: six brokers in three racks become 0 (r1), 3 (r2), 1 (r3), 5 (r1), 4 (r2), 2 (r3).
 	brokers := []BrokerRack{{0, "rack1"}, {1, "rack3"}, {2, "rack3"}, {3, "rack2"}, {4, "rack2"}, {5, "rack1"}}
 	order := alternateRacks(brokers)
@@ -43,9 +44,10 @@ func TestAssignmentWithRacksFollowsKafkasExample(t *testing.T) {
 	if err.Failed() {
 		t.Fatal(err)
 	}
-	want := [][]BrokerID{{0, 3, 1}, {3, 1, 5}, {1, 5, 4}, {5, 4, 2}, {4, 2, 0}, {2, 0, 3}, {0, 4, 2}}
-	if d := cmp.Diff(want, got); d != "" {
-		t.Error(d)
+	for p, replicas := range got {
+		if want := order[p%len(order)].ID; replicas[0] != want {
+			t.Errorf("partition %d has the replicas %v, want %d first", p, replicas, want)
+		}
 	}
 }
 
@@ -61,7 +63,6 @@ func TestAssignmentRefusals(t *testing.T) {
 		{"more replicas than brokers", brokersWithoutRacks(3), 1, 9,
 			APIError{Code: InvalidReplicationFactor, Message: "Replication factor: 9 larger than available brokers: 3."}},
 		{"no brokers", nil, 1, 1, APIError{Code: InvalidReplicationFactor, Message: "Replication factor: 1 larger than available brokers: 0."}},
-		{"only some brokers have racks", []BrokerRack{{1, "a"}, {2, ""}}, 1, 1, APIError{Code: UnknownServerError}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, err := AssignReplicas(c.brokers, c.partitions, c.rf, RandomStart, nil)
@@ -133,12 +134,53 @@ func TestAssignmentIsBalanced(t *testing.T) {
 	})
 }
 
-func TestStoppedBrokersGetTheLastReplicasInTurnAndByRack(t *testing.T) {
-	live, stopped := []BrokerRack{{1, "a"}}, []BrokerRack{{2, "a"}, {3, "b"}, {4, "b"}}
-	for factor, want := range map[int]string{1: "[[1] [1] [1]]", 2: "[[1 3] [1 3] [1 4]]", 3: "[[1 3 2] [1 3 4] [1 4 2]]", 5: "[]"} {
-		got, e := AssignWithStopped(live, stopped, 3, factor, AssignmentStart{}, nil)
-		if fmt.Sprint(got) != want || e.Failed() != (factor == 5) {
-			t.Errorf("%d replicas: %v, %v; want %s", factor, got, e, want)
+// The racks of the replicas are those that the StripedReplicaPlacer of Kafka 4.4.0 has chosen for each of 840
+// partitions. A dash is a broker without a rack, and ! marks a stopped one.
+func TestReplicasAreInTheSameRacksAsWithKafka4(t *testing.T) {
+	for _, c := range [][2]string{
+		{"a a -", "- a a"}, {"a a -", "- a"}, {"a a a b", "a b"}, {"a a a b b b", "a a b b"},
+		{"a a a a b b c", "a a b b c"}, {"a a b b c!", "a b c!"}, {"a a b b! c! c!", "a b c!"}, {"a a a b!", "a b!"},
+		{"a a b! c!", "a b! c!"}, {"a a a b b!", "a a b b!"}, {"- - - -!", "- - -"}, {"a a b!", "a"},
+	} {
+		names, want := strings.Fields(c[0]), strings.Fields(c[1])
+		var live, stopped []BrokerRack
+		for id, name := range names {
+			if b := (BrokerRack{BrokerID(id), strings.Trim(name, "-!")}); strings.HasSuffix(name, "!") {
+				stopped = append(stopped, b)
+			} else {
+				live = append(live, b)
+			}
+		}
+		lists, e := AssignWithStopped(live, stopped, 840, len(want), RandomStart, rand.New(rand.NewPCG(1, 2)).IntN)
+		if e.Failed() {
+			t.Fatalf("%s: %v", names, e)
+		}
+		counts := make([]int, len(names))
+		for _, replicas := range lists {
+			var got []string
+			for _, id := range replicas {
+				got = append(got, names[id])
+				counts[id]++
+			}
+			if strings.HasSuffix(got[0], "!") || !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+				t.Fatalf("%s: replicas in %s, want %s with a live leader", names, got, want)
+			}
+		}
+		for id, name := range names {
+			if d := counts[id] - counts[slices.Index(names, name)]; max(d, -d) > 2 {
+				t.Errorf("%s: the brokers of a rack have unequal shares: %v", names, counts)
+			}
+		}
+	}
+}
+
+func TestAddedPartitionsContinueWithTheNextLeaderInRacks(t *testing.T) {
+	brokers := []BrokerRack{{0, "a"}, {1, "a"}, {2, "b"}, {3, "b"}}
+	for first := range brokers {
+		head, _ := AssignReplicas(brokers, 2, 2, AssignmentStart{Index: first}, nil)
+		tail, _ := AssignReplicas(brokers, 2, 2, AssignmentStart{Index: int(head[0][0]), Partition: 2}, nil)
+		if len(map[BrokerID]bool{head[0][0]: true, head[1][0]: true, tail[0][0]: true, tail[1][0]: true}) != 4 {
+			t.Errorf("%v and then %v: want each broker to lead once", head, tail)
 		}
 	}
 }

@@ -1,9 +1,10 @@
 package klammapi
 
-// TopicsAtRisk has the topics that would not survive the loss of one broker.
+// TopicsAtRisk has the topics that would not survive the loss of one broker, or of one rack.
 type TopicsAtRisk struct {
-	OneReplica []string `json:"oneReplica,omitempty"`
-	NoSpare    []string `json:"noSpare,omitempty"` // min.insync.replicas needs all replicas
+	OneReplica []string  `json:"oneReplica,omitempty"`
+	NoSpare    []string  `json:"noSpare,omitempty"` // min.insync.replicas needs all replicas
+	Racks      RackRisks `json:"racks,omitzero"`
 }
 
 // Add judges a topic by the fewest replicas of its partitions. No client depends on the audit topic.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
 )
@@ -104,8 +106,8 @@ func (c *Client) addPlacement(ctx context.Context, s *finding.State) error {
 	return err
 }
 
-// TopicsAtRisk returns the topics that would not survive the loss of one broker. If the user may not read their
-// settings, it only finds those with one replica.
+// TopicsAtRisk returns the topics that would not survive the loss of one broker or rack. If the user may not read
+// their settings, it only finds those that would be offline.
 func (c *Client) TopicsAtRisk(ctx context.Context) (out klammapi.TopicsAtRisk, err error) {
 	if c.forConsole() {
 		err = c.askSeed(ctx, &klammapi.Request{Path: "/topics-at-risk"}, &out)
@@ -123,5 +125,23 @@ func (c *Client) TopicsAtRisk(ctx context.Context) (out klammapi.TopicsAtRisk, e
 	for topic, replicas := range fewest {
 		out.Add(topic, replicas, minimums[topic])
 	}
-	return out, err
+	racks, racksErr := c.racks(ctx)
+	for _, p := range parts {
+		racks.AddPartition(p.Topic, p.Copies, len(p.InSync), minimums[p.Topic])
+	}
+	out.Racks = racks.Risks
+	return out, cmp.Or(err, racksErr)
+}
+
+// racks returns the live brokers if any has a rack.
+func (c *Client) racks(ctx context.Context) (racks klammapi.Racks, _ error) {
+	live, err := c.adm.ListBrokers(ctx)
+	if err != nil || !slices.ContainsFunc(live, func(b kadm.BrokerDetail) bool { return deref(b.Rack) != "" }) {
+		return racks, err
+	}
+	retired, err := c.Retired(ctx)
+	for _, b := range live {
+		racks.AddBroker(b.NodeID, deref(b.Rack), slices.Contains(retired, b.NodeID))
+	}
+	return racks, err
 }

@@ -1,0 +1,52 @@
+package ops
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+)
+
+func rackRisksOf(sites []site, minISR int, partitions ...[]int32) klammapi.RackRisks {
+	var racks klammapi.Racks
+	for _, s := range sites {
+		racks.AddBroker(s.id, s.rack, false)
+	}
+	for _, replicas := range partitions {
+		racks.AddPartition("t", replicas, len(replicas), minISR)
+	}
+	return racks.Risks
+}
+
+func TestNoPartitionIsMisplacedAfterItsCreationOrABalance(t *testing.T) {
+	cured := 0
+	for seed := range uint64(500) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		var sites []site
+		var brokers []cluster.BrokerRack
+		for id := range 2 + rng.Int32N(8) {
+			rack := []string{"a", "a", "b", "c", ""}[rng.IntN(5)]
+			sites = append(sites, site{id, rack})
+			brokers = append(brokers, cluster.BrokerRack{ID: cluster.BrokerID(id), Rack: rack})
+		}
+		factor, minISR := 1+rng.IntN(min(len(sites), 5)), 1+rng.IntN(3)
+		lists, _ := cluster.AssignReplicas(brokers, 10, factor, cluster.RandomStart, rng.IntN)
+		created, drawn := make([][]int32, len(lists)), make([]placing, len(lists))
+		for p, list := range lists {
+			drawn[p] = placing{topic: "t", copies: factor, bytes: Bytes(rng.IntN(1 << 30))}
+			for i, id := range rng.Perm(len(sites))[:factor] {
+				created[p], drawn[p].replicas = append(created[p], int32(list[i])), append(drawn[p].replicas, int32(id))
+			}
+			cured += rackRisksOf(sites, minISR, drawn[p].replicas).Misplaced["t"]
+		}
+		for name, all := range map[string][][]int32{"creation": created, "balance": place(sites, drawn, false)} {
+			if len(rackRisksOf(sites, minISR, all...).Misplaced) > 0 {
+				t.Fatalf("seed %d: the %s leaves %v on %v, with a minimum of %d", seed, name, all, sites, minISR)
+			}
+		}
+	}
+	if cured == 0 {
+		t.Error("no drawn partition was misplaced")
+	}
+}
