@@ -33,12 +33,15 @@ type Core struct {
 	entries      map[string]*entry
 	unchecked    map[string]int64 // by transactional id: the time of day before which its topics must have been created
 	loading      bool
-	isFull       bool // a new transactional id was refused, and none was accepted since
-	effects      []Effect
-	nextAppend   AppendID
-	appends      map[AppendID]func(cluster.ErrorCode)
-	size         int
-	room         func(continues bool) bool
+	// traced has the ids with a record since the last gap in the log, during a load. Compaction may have removed an abort.
+	traced     map[string]bool
+	inDoubt    bool // see Loaded
+	isFull     bool // a new transactional id was refused, and none was accepted since
+	effects    []Effect
+	nextAppend AppendID
+	appends    map[AppendID]func(cluster.ErrorCode)
+	size       int
+	room       func(continues bool) bool
 }
 
 // New returns a core that waits for its records: LoadRecord events, followed by Loaded.
@@ -70,7 +73,16 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 		c.stepLoading(ev)
 		return c.effects
 	}
+	if c.inDoubt && !c.passesDoubt(ev) {
+		return c.effects
+	}
 	switch e := ev.(type) {
+	case Reconcile:
+		c.reply(e.Token, ErrorResult{c.reconcile(e)})
+	case Reconciled:
+		c.resumeAll()
+	case Judge:
+		c.reply(e.Token, c.judge(e))
 	case InitProducer:
 		c.receive(e, e.Token, e.Conn)
 	case AddPartitions:
@@ -113,7 +125,7 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 		c.epoch = e.Epoch
 	case Unload:
 		c.unload()
-	case LoadRecord, Loaded:
+	case LoadRecord, LoadGap, Loaded:
 		panic(fmt.Sprintf("txn: %T after loading has ended", e))
 	}
 	return c.effects
@@ -124,8 +136,10 @@ func (c *Core) stepLoading(ev Event) {
 	switch e := ev.(type) {
 	case LoadRecord:
 		c.load(e)
+	case LoadGap:
+		c.traced = nil
 	case Loaded:
-		c.finishLoading(e.Epoch)
+		c.finishLoading(e)
 	case VersionChanged:
 		c.version = e.Version
 	case CollectStats:
@@ -150,6 +164,10 @@ func tokenOf(r Request) Token {
 	case List:
 		return r.Token
 	case CollectStats:
+		return r.Token
+	case Reconcile:
+		return r.Token
+	case Judge:
 		return r.Token
 	}
 	panic(fmt.Sprintf("txn: request %T", r))
@@ -190,6 +208,7 @@ func (c *Core) change(e *entry, next status) {
 	if e.state != next.state || !e.stored {
 		c.effects = append(c.effects, StateChange{ID: e.id, From: e.state, To: next.state, ProducerID: next.producerID, Epoch: next.epoch, Reason: reasonTexts[e.reason]})
 	}
+	e.outcomes = e.outcomes.after(&e.status, &next)
 	e.status, e.reason = next, noReason
 	c.recount(e)
 	delete(c.unchecked, e.id) // only an abort can precede the check
@@ -205,7 +224,7 @@ func (c *Core) unload() {
 	}
 	c.appends, c.entries, c.loading = map[AppendID]func(cluster.ErrorCode){}, map[string]*entry{}, true
 	clear(c.unchecked)
-	c.size = 0
+	c.size, c.inDoubt = 0, false
 }
 
 // fireTimer processes a timer. It does nothing if the timer is not needed any more.

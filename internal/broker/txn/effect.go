@@ -158,6 +158,13 @@ type (
 		State      State
 	}
 
+	// JudgeResult is the result of Judge.
+	JudgeResult struct {
+		Err      cluster.ErrorCode
+		Verdicts []Verdict // parallel to the transactions
+		Partial  bool      // a transactional id cannot be read, and may have one of the producer ids
+	}
+
 	// Stats is the result of CollectStats.
 	Stats struct {
 		IDs     map[State]int

@@ -63,6 +63,8 @@ func (c *Core) endV2(e *entry, w *waiter, r End) bool {
 	isRetry := e.isEndedBy(r.ProducerID, r.Epoch)
 	producerID, epoch := e.next()
 	switch {
+	case e.isRetired() && r.ProducerID == e.producerID && e.isLastEpoch(r.Epoch):
+		return c.endRetired(e, w, r)
 	case isRetry && (e.state == prepared(r.Commit) || e.state == completed(r.Commit)):
 		if epoch > lastOwnedEpoch {
 			c.answer(w, Refusal(r, cluster.InvalidProducerIDMapping)) // makes the client request a new id
@@ -153,7 +155,7 @@ func (c *Core) answerCommits(e *entry) {
 // Committing reports whether commit markers are being written, or may be without a further request. stuck is set if
 // that will take a while.
 func (c *Core) Committing() (busy, stuck bool) {
-	if c.loading {
+	if !c.IsServing() {
 		return true, true
 	}
 	commits := func(w *waiter) bool {

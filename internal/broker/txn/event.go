@@ -33,7 +33,7 @@ type Event interface{ event() }
 // Request is an event that gets exactly one Reply with its Token.
 type Request interface {
 	Event
-	// TransactionalID returns the id of the request. It is empty for List and CollectStats, which concern all ids.
+	// TransactionalID returns the id of the request. It is empty for those that concern all ids.
 	TransactionalID() string
 	// WithToken returns the request with its token set.
 	WithToken(Token) Request
@@ -110,6 +110,21 @@ type (
 
 	// CollectStats counts the contents of the core. Result: Stats.
 	CollectStats struct{ Token Token }
+
+	// Reconcile reports logs that may have lost their ends. Result: ErrorResult. The caller repeats it while the result
+	// is CONCURRENT_TRANSACTIONS.
+	Reconcile struct {
+		Token   Token
+		OwnLog  bool // the core's own log is one of them
+		Ends    map[cluster.TopicPartition]cluster.LostEnd
+		SinceMs int64 // transactions that began after this time of day have lost nothing
+	}
+
+	// Judge asks what leaders should do with their open transactions. Result: JudgeResult.
+	Judge struct {
+		Token        Token
+		Transactions []Open
+	}
 )
 
 // Events without a reply.
@@ -177,9 +192,19 @@ type (
 	// LoadRecord contains a record of the log. Loaded follows after the last one.
 	LoadRecord struct{ Key, Value []byte }
 
+	// LoadGap reports that the log lacks the offset before the next LoadRecord.
+	LoadGap struct{}
+
 	// Loaded ends the load when all loaded records are committed. A decision that the next coordinator might not find
 	// must have no effect. Epoch is the leader epoch of the core's term.
-	Loaded struct{ Epoch cluster.LeaderEpoch }
+	Loaded struct {
+		Epoch cluster.LeaderEpoch
+		// InDoubt is set if the log may have lost its end. The core then only takes Reconcile, until Reconciled.
+		InDoubt bool
+	}
+
+	// Reconciled ends the doubt of Loaded.
+	Reconciled struct{}
 
 	// Unload ends the term. All waiting requests get NOT_COORDINATOR.
 	Unload struct{}
@@ -192,6 +217,9 @@ func (End) event()             {}
 func (Describe) event()        {}
 func (List) event()            {}
 func (CollectStats) event()    {}
+func (Reconcile) event()       {}
+func (Judge) event()           {}
+func (Reconciled) event()      {}
 func (Appended) event()        {}
 func (ProducerIDTaken) event() {}
 func (MarkerDone) event()      {}
@@ -203,6 +231,7 @@ func (Expire) event()          {}
 func (VersionChanged) event()  {}
 func (Reelected) event()       {}
 func (LoadRecord) event()      {}
+func (LoadGap) event()         {}
 func (Loaded) event()          {}
 func (Unload) event()          {}
 
@@ -227,6 +256,12 @@ func (r List) TransactionalID() string { return "" }
 // TransactionalID implements Request.
 func (r CollectStats) TransactionalID() string { return "" }
 
+// TransactionalID implements Request.
+func (r Reconcile) TransactionalID() string { return "" }
+
+// TransactionalID implements Request.
+func (r Judge) TransactionalID() string { return "" }
+
 // WithToken implements Request.
 func (r InitProducer) WithToken(t Token) Request { r.Token = t; return r }
 
@@ -248,6 +283,12 @@ func (r List) WithToken(t Token) Request { r.Token = t; return r }
 // WithToken implements Request.
 func (r CollectStats) WithToken(t Token) Request { r.Token = t; return r }
 
+// WithToken implements Request.
+func (r Reconcile) WithToken(t Token) Request { r.Token = t; return r }
+
+// WithToken implements Request.
+func (r Judge) WithToken(t Token) Request { r.Token = t; return r }
+
 // Refusal returns the result that refuses a request with an error code. It has the type in the request's comment.
 func Refusal(r Request, code cluster.ErrorCode) any {
 	switch r := r.(type) {
@@ -259,6 +300,8 @@ func Refusal(r Request, code cluster.ErrorCode) any {
 		return Description{Err: code, ID: r.ID}
 	case List:
 		return ListResult{Err: code}
+	case Judge:
+		return JudgeResult{Err: code}
 	case CollectStats:
 		return Stats{}
 	}

@@ -71,7 +71,7 @@ func (c *Core) nextOwner(e *entry, r InitProducer) (status, cluster.ErrorCode) {
 		return fresh(e.epoch)
 	case r.ProducerID == e.producerID && r.Epoch == e.epoch:
 		next.epoch, next.lastEpoch = e.epoch+1, e.epoch
-	case e.lastEpoch != NoEpoch && r.Epoch == e.lastEpoch && (r.ProducerID == e.producerID || r.ProducerID == e.previousID && e.epoch == 0):
+	case e.isLastEpoch(r.Epoch) && (r.ProducerID == e.producerID || r.ProducerID == e.previousID && e.epoch == 0):
 		// The client lost the first response, or its transaction timed out. No other client has the present epoch.
 		if e.epoch > lastOwnedEpoch {
 			return fresh(r.Epoch)

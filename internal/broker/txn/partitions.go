@@ -28,7 +28,7 @@ func (e *entry) checkClient(producerID int64, epoch int16) cluster.ErrorCode {
 
 // timedOut reports whether the coordinator aborted the last transaction with this epoch. Its producer may continue.
 func (e *entry) timedOut(epoch int16) bool {
-	return e.lastEpoch != NoEpoch && epoch == e.lastEpoch && (e.state == PrepareAbort || e.state == CompleteAbort)
+	return e.isLastEpoch(epoch) && (e.state == PrepareAbort || e.state == CompleteAbort)
 }
 
 // offsetsPauseMs is the time between the end of a transaction with offsets and the offsets of the next one, beside
@@ -59,6 +59,9 @@ func (c *Core) addPartitions(e *entry, w *waiter, r AddPartitions) bool {
 		check, abortable = e.checkOwner, cluster.TransactionAbortable
 	}
 	if code := check(r.ProducerID, r.Epoch); code != cluster.None {
+		if code == cluster.ProducerFenced && e.isRetired() && e.isLastEpoch(r.Epoch) {
+			code = abortable
+		}
 		c.answer(w, ErrorResult{code})
 		return true
 	}

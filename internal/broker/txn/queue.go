@@ -22,6 +22,7 @@ const (
 type entry struct {
 	id string
 	status
+	outcomes   outcomes
 	stored     bool // the log has a record of it
 	flexible   bool // that record has version 1
 	unreadable bool // that record cannot be read, and the id is unavailable
@@ -56,13 +57,17 @@ const (
 	timedOut
 	topicMayBeNewer
 	topicReplaced
+	partitionLostEnd
+	coordinatorLostEnd
 )
 
 var reasonTexts = [...]string{
-	beganAgain:      "the producer began again",
-	timedOut:        "its time was over",
-	topicMayBeNewer: "one of its topics may have been deleted or created again since it began, and its record has no topic ids",
-	topicReplaced:   "one of its topics was deleted and created again",
+	beganAgain:         "the producer began again",
+	timedOut:           "its time was over",
+	topicMayBeNewer:    "one of its topics may have been deleted or created again since it began, and its record has no topic ids",
+	topicReplaced:      "one of its topics was deleted and created again",
+	partitionLostEnd:   "one of its partitions may have lost records",
+	coordinatorLostEnd: "its partition of __transaction_state may have lost records",
 }
 
 func newEntry(id string) *entry {

@@ -192,6 +192,9 @@ func parseValue(value []byte) (status, error) {
 
 // load applies one record of the log. Later records replace earlier ones.
 func (c *Core) load(r LoadRecord) {
+	if c.traced == nil {
+		c.traced = map[string]bool{}
+	}
 	id, err := parseKey(r.Key)
 	if err != nil {
 		if !errors.Is(err, errOtherKind) {
@@ -218,15 +221,27 @@ func (c *Core) load(r LoadRecord) {
 	// nobody could read the committed records after its first one.
 	e.updatedMs, e.startMs = min(e.updatedMs, int64(c.now)), min(e.startMs, int64(c.now))
 	e.flexible = len(r.Value) >= 2 && r.Value[1] > 0
-	c.entries[id] = e
+	e.outcomes = outcomesOf(&e.status)
+	if old := c.entries[id]; old != nil && !old.unreadable && c.traced[id] {
+		e.outcomes = old.outcomes.after(&old.status, &e.status)
+	}
+	c.entries[id], c.traced[id] = e, true
 }
 
-// finishLoading ends the load. It sends the markers of decided transactions again.
-func (c *Core) finishLoading(epoch cluster.LeaderEpoch) {
+// finishLoading ends the load.
+func (c *Core) finishLoading(l Loaded) {
 	for _, e := range c.entries {
 		c.recount(e)
 	}
-	c.loading, c.epoch = false, epoch
+	c.loading, c.epoch, c.inDoubt, c.traced = false, l.Epoch, l.InDoubt, nil
+	if !c.inDoubt {
+		c.resumeAll()
+	}
+}
+
+// resumeAll continues the loaded transactions. It sends the markers of decided ones again.
+func (c *Core) resumeAll() {
+	c.inDoubt = false
 	var open []*entry
 	for _, e := range c.entries {
 		if !e.unreadable && (e.state == Ongoing || e.isPrepared()) {

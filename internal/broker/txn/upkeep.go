@@ -52,6 +52,11 @@ func (c *Core) writeInBulk(selects func(*entry) bool, record func(*entry) Record
 			chosen = append(chosen, e)
 		}
 	}
+	c.writeAll(chosen, record, then)
+}
+
+// writeAll is writeInBulk for entries of the caller's choice.
+func (c *Core) writeAll(chosen []*entry, record func(*entry) Record, then func(*entry)) {
 	size := func(e *entry) int {
 		r := record(e)
 		return recordOverhead + len(r.Key) + len(r.Value)

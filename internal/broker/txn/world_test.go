@@ -179,7 +179,7 @@ func (t *term) mayCrash(when string) {
 func (w *world) finishLoad() {
 	if t := w.leader(); !t.loaded && w.hw >= t.loadEnd {
 		t.loaded = true
-		t.step(Loaded{cluster.LeaderEpoch(t.epoch)})
+		t.step(Loaded{Epoch: cluster.LeaderEpoch(t.epoch)})
 	}
 }
 

@@ -29,7 +29,7 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except State and SharedWithKafka are required.
+// Options configure a Coordinator. All fields except State, HasLostEnd and SharedWithKafka are required.
 type Options struct {
 	Log         *slog.Logger
 	Config      *config.Dynamic
@@ -47,6 +47,9 @@ type Options struct {
 	// complete. state and epoch identify the coordinator.
 	KeepMarker func(ctx context.Context, topic string, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition,
 		epoch cluster.LeaderEpoch) (bool, error)
+	// HasLostEnd reports whether a partition of __transaction_state still needs a txn.Reconcile for its own log. It must
+	// not block.
+	HasLostEnd func(partition int32) bool
 	// SharedWithKafka is passed to txn.Config.
 	SharedWithKafka bool
 }

@@ -20,13 +20,14 @@ import (
 // txn.Core. The shard's goroutine owns the fields.
 type ids struct {
 	*shard.Shard
-	c        *Coordinator
-	core     *txn.Core
-	epoch    cluster.LeaderEpoch
-	requests shard.Requests[txn.Token]
-	timers   *shard.Timers[txn.Timer]
-	reported int    // the size of the core
-	client   string // of the request in work; "" for other events
+	c          *Coordinator
+	core       *txn.Core
+	epoch      cluster.LeaderEpoch
+	requests   shard.Requests[txn.Token]
+	timers     *shard.Timers[txn.Timer]
+	nextLoaded int64  // the offset after the last record that was loaded
+	reported   int    // the size of the core
+	client     string // of the request in work; "" for other events
 
 	commitMarkers atomic.Int64 // counts those that were sent; any goroutine may read it
 }
@@ -60,7 +61,7 @@ func (s *ids) ask(client string, r txn.Request, done func(any)) {
 func (s *ids) post(ev txn.Event) { s.Post(func() { s.step(ev) }) }
 
 // Reset implements shard.Machine.
-func (s *ids) Reset() { s.core = s.core.Again() }
+func (s *ids) Reset() { s.core, s.nextLoaded = s.core.Again(), 0 }
 
 // Load implements shard.Machine. The core keeps no bytes of a record.
 func (s *ids) Load(b record.Batch, from int64) error {
@@ -68,8 +69,12 @@ func (s *ids) Load(b record.Batch, from int64) error {
 		return nil
 	}
 	return b.ForEach(0, func(r *record.Record) error {
+		if r.Offset > s.nextLoaded {
+			s.step(txn.LoadGap{})
+		}
 		if r.Offset >= from {
 			s.step(txn.LoadRecord{Key: r.Key, Value: r.Value})
+			s.nextLoaded = r.Offset + 1
 		}
 		return nil
 	})
@@ -83,13 +88,16 @@ func (s *ids) FinishLoad(context.Context, func(func()) error) error {
 			s.Abandon()
 			return
 		}
-		s.Post(func() { s.step(txn.Loaded{Epoch: s.epoch}) })
+		s.Post(func() { s.step(txn.Loaded{Epoch: s.epoch, InDoubt: s.hasLostEnd()}) })
 	})
 	return nil
 }
 
 // RunTimers implements shard.Machine.
 func (s *ids) RunTimers() time.Duration {
+	if s.followDoubt() {
+		return doubtPoll
+	}
 	return s.timers.Run(s.NowMs, func(t txn.Timer) { s.step(txn.TimerFired{Timer: t}) })
 }
 
