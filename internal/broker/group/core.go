@@ -148,6 +148,8 @@ func (c *Core) handle(ev Event) {
 		c.removeReplaced(e)
 	case Rejoin:
 		c.handleRejoin(e)
+	case Rewind:
+		c.handleRewind(e)
 	case OffsetsSaved:
 		c.handleSaved(e.TopicID)
 	case ExpireOffsets:

@@ -43,6 +43,9 @@ func (e Rejoin) Reason() string {
 	return "topic " + e.Topic.Name + " was restored in place of another one, so the members must join again"
 }
 
+// NeverCommitted is the commit time of a restored offset that stands for the log start offset.
+const NeverCommitted = 1
+
 // rejoiningMs is the time after a Rejoin in which FetchOffsets does not check the member. A removed member finds out
 // with its next heartbeat, and may fetch offsets before. Java's consumer would throw UNKNOWN_MEMBER_ID from poll. The
 // offsets do no harm, because the member cannot commit.

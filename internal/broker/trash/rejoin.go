@@ -115,7 +115,7 @@ func (t *Trash) startReaders(ctx context.Context, partition int32, e group.Rejoi
 		for n := range e.Topic.Partitions {
 			if !saved[name][n] { // with the earliest time, it gives way to the offset of a transaction that is still open
 				offsets = append(offsets, coord.TrashedOffset{Group: name, Partition: n, Offset: starts[n], LeaderEpoch: -1,
-					CommittedMs: 1, ExpiresMs: -1})
+					CommittedMs: group.NeverCommitted, ExpiresMs: -1})
 			}
 		}
 	}

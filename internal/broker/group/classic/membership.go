@@ -117,18 +117,29 @@ func (c *kind) dismiss(g *Group, m *member) {
 
 // Rejoin implements group.Membership.
 func (g *Group) Rejoin(e group.Rejoin, stored func(cluster.ErrorCode)) bool {
-	c := g.kind
-	removes := g.protocolType == group.ConsumerProtocol && len(g.members) > 0 && g.Reads(e.Topic.Name)
-	if removes {
-		for _, m := range g.inOrder() {
-			c.dismiss(g, m)
-		}
-		c.maybeRebalance(g, e.Reason())
-		c.completeJoin(g)
-		if c.find(g.id) == g { // completeJoin does not retry, and the next coordinator must not load the members
-			g.home.Write(groupRecord(g, nil, c.Shift()))
-		}
-	}
-	c.WhenStored(g.id, stored)
+	removes := g.Reads(e.Topic.Name) && g.dismissConsumers(e.Reason())
+	g.kind.WhenStored(g.id, stored)
 	return removes
+}
+
+// Rewind implements group.Membership.
+func (g *Group) Rewind(topics map[string]bool) bool {
+	return len(g.members) > 0 && group.ReadsAny(g, topics) && g.dismissConsumers(group.RewindReason)
+}
+
+// dismissConsumers removes all members if they are consumers, and reports whether there were any.
+func (g *Group) dismissConsumers(reason string) bool {
+	if g.protocolType != group.ConsumerProtocol || len(g.members) == 0 {
+		return false
+	}
+	c := g.kind
+	for _, m := range g.inOrder() {
+		c.dismiss(g, m)
+	}
+	c.maybeRebalance(g, reason)
+	c.completeJoin(g)
+	if c.find(g.id) == g { // completeJoin does not retry, and the next coordinator must not load the members
+		g.home.Write(groupRecord(g, nil, c.Shift()))
+	}
+	return true
 }

@@ -68,3 +68,12 @@ func (g *Group) Rejoin(e group.Rejoin, stored func(cluster.ErrorCode)) bool {
 	g.WhenStored(g.id, stored)
 	return removes
 }
+
+// Rewind implements group.Membership.
+func (g *Group) Rewind(topics map[string]bool) bool {
+	removes := len(g.members) > 0 && group.ReadsAny(g, topics)
+	if removes {
+		g.dismiss(group.RewindReason, g.sorted()...)
+	}
+	return removes
+}

@@ -24,7 +24,7 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except Memory, State, Restores and the functions are required.
+// Options configure a Coordinator. All fields except Memory, State, Restores, LostEnds and the functions are required.
 type Options struct {
 	Log        *slog.Logger
 	Config     *config.Dynamic
@@ -39,6 +39,7 @@ type Options struct {
 	// them.
 	KeepOffsets func(partition int32, offsets []group.DroppedOffset, saved func())
 	Restores    Restores
+	LostEnds    LostEnds
 	// SawNewGroup is called for each record of a consumer group or a share group that is loaded or written. It must not
 	// block.
 	SawNewGroup func()

@@ -75,6 +75,9 @@ func (s *groups) serve(r heldRequest) {
 	if _, isJoin := r.Request.(group.Join); isJoin {
 		s.core.SetSizeLimit(s.sizeLimit())
 	}
+	if c, _ := r.Request.(group.Commit); c.Restored {
+		r.Request = s.withinLogs(c)
+	}
 	s.client = r.client
 	s.step(r.WithToken(s.requests.Add(r.done)))
 	s.client = ""

@@ -65,13 +65,13 @@ func (s *groups) mustWait(r heldRequest) bool {
 			return false
 		}
 		q.Topic = topic
-		return s.c.o.Restores.AwaitsRestore(q)
+		return s.awaitsRewind(topic) || s.c.o.Restores.AwaitsRestore(q)
 	}
 	switch e := r.Request.(type) {
 	case group.FetchOffsets:
 		q.ReadsOffsets, q.IsSaving = true, s.core.IsSaving
 		if e.All {
-			return s.c.o.Restores.AwaitsRestore(q)
+			return s.awaitsRewind("") || s.c.o.Restores.AwaitsRestore(q)
 		}
 		return slices.ContainsFunc(e.Partitions, func(tp cluster.TopicPartition) bool { return awaits(tp.Topic) })
 	case group.Commit:

@@ -194,6 +194,18 @@ func (g *Group) Rejoin(e group.Rejoin, stored func(cluster.ErrorCode)) bool {
 	return false
 }
 
+// Rewind implements group.Membership. Leaders move the state of their partitions back themselves, by state.Horizon. But
+// state that a share coordinator has lost must be initialized again.
+func (g *Group) Rewind(topics map[string]bool) bool {
+	if topics[cluster.ShareStateTopic] {
+		for _, t := range g.topics {
+			t.confirmed = false
+		}
+		g.seenTopics = 0
+	}
+	return false
+}
+
 // deletingOf returns those of the topics whose state is partly deleted. That must be completed before they are used.
 func (g *Group) deletingOf(topics []group.Topic) (out []*topic) {
 	for _, of := range topics {
