@@ -179,8 +179,15 @@ groups:
         annotations:
           summary: "The clocks or defaults of the brokers do not agree: {{ $labels.code }}"
           description: Records are kept longer meanwhile, so disks may fill. klamm doctor names the brokers and the values.
+      - alert: KlammTransactionOpenTooLong
+        expr: max by (job, namespace, cluster) (klamm_findings{code="transaction-open-too-long"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A transaction has outlived the longest timeout
+          description: Consumers with read_committed get no later records. klamm doctor names the partition and the command.
       - alert: KlammFinding
-        expr: max by (job, namespace, cluster, code) (klamm_findings{severity="error"}) > 0
+        expr: max by (job, namespace, cluster, code) (klamm_findings{severity="error", code!="transaction-open-too-long"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

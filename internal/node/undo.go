@@ -14,7 +14,7 @@ func (b *service) newUndo() *undo.Service {
 		Log: b.log, Broker: b.cfg.ID, Store: b.clientStore, Config: b.dynamic, Settings: b.settings, Topics: b.cache,
 		Logs: b.logs, Replicas: b.replicas, Groups: b.lagReader(), ACLs: b.access.rules, Versions: b.version.Now,
 		Retention: func() time.Duration { return trash.Retention(b.cfg, b.dynamic.Broker()) }, Locked: b.cfg.TrashLocked,
-		IsController: b.driver.IsActive, Audit: b.audit.Note,
+		IsController: b.driver.IsActive, Audit: b.audit.Note, EndSince: b.losses.EndSince,
 	})
 	for _, topic := range b.rescuedTopics {
 		s.GaveWay(commitlog.Loss{Topic: topic})

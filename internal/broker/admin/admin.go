@@ -14,6 +14,7 @@ import (
 	"klamm/internal/broker/bucket"
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
+	"klamm/internal/broker/lostend"
 	"klamm/internal/broker/merge"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
@@ -41,6 +42,7 @@ type Options struct {
 	Replicas     *replica.Manager
 	Trash        *trash.Trash
 	Merges       *merge.Service
+	Losses       *lostend.Register
 	Undo         *undo.Service
 	Bucket       *bucket.Service // may be nil
 	Controller   *driver.Driver

@@ -22,6 +22,9 @@ type LogNotes struct {
 	Logs   *commitlog.Manager
 	Topics *metadata.Cache
 	Strays func() []replica.StrayReplica
+	// Transactions returns the oldest open one of each led partition, and TimeoutMax is transaction.max.timeout.ms.
+	Transactions func() []replica.OpenTransaction
+	TimeoutMax   time.Duration
 	// OlderStore returns the evidence that the coordination store was older than the logs, or "". topic is the one that
 	// the evidence names, if any.
 	OlderStore func() (evidence, topic string)
@@ -66,6 +69,7 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 			}
 		}
 	}
+	out.LateTransactions = n.lateTransactions(sees)
 	out.Tasks = failingTasks(n.Logs.Failures().Lasting(), sees)
 	evidence, topic := n.OlderStore()
 	if out.OlderStore = evidence; topic != "" && !sees(topic) {
@@ -99,6 +103,7 @@ func (s *Server) notedLogs(r *request) (any, error) { return s.noted(r.Sees, r.S
 func (s *Server) noted(sees, seesGroup func(string) bool) klammapi.NotedLogs {
 	out := s.Notes.Report(sees)
 	out.Comparison = s.Comparison()
+	s.noteLosses(&out, sees, seesGroup)
 	caller := func(_ acl.Operation, t acl.ResourceType, name string) bool {
 		return t == acl.Cluster || t == acl.Topic && sees(name) || t == acl.Group && seesGroup(name)
 	}

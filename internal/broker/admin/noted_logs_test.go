@@ -40,6 +40,10 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 		server: New(Options{Broker: Broker{ID: 2}, Topics: twoTopics(),
 			Comparison: func() klammapi.Comparison { return klammapi.Comparison{} },
 			Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
+				TimeoutMax: 15 * time.Minute,
+				Transactions: func() []replica.OpenTransaction {
+					return []replica.OpenTransaction{{TP: l.TopicPartition(), OpenTxn: commitlog.OpenTxn{Age: 17 * time.Minute}}}
+				},
 				Strays: func() []replica.StrayReplica {
 					return []replica.StrayReplica{{TP: l.TopicPartition(), Dir: "d"}, {TP: cluster.TopicPartition{Topic: "secret", Partition: 1}, Dir: "d"}}
 				}}}),
@@ -50,7 +54,7 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 	for _, c := range []struct {
 		topic, cluster bool
 		want           []string
-	}{{true, true, []string{"store-was-older", "kept-logs"}}, {true, false, nil}, {false, true, []string{"store-was-older"}}} {
+	}{{true, true, []string{"transaction-open-too-long", "store-was-older", "kept-logs"}}, {true, false, nil}, {false, true, []string{"store-was-older"}}} {
 		found := x.examine(t.Context(), scope{files: c.cluster, topic: func(string) bool { return c.topic }})
 		var codes []string
 		for _, f := range found {

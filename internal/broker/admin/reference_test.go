@@ -19,6 +19,7 @@ var responses = map[string]any{
 	"/broker":                  brokerView{},
 	"/version":                 klammapi.ClusterVersion{},
 	"/controller":              driver.Status{},
+	"/losses":                  []klammapi.Loss{},
 	"/findings":                []finding.Finding{},
 	"/topics":                  []topicView{},
 	"/topics/{topic}":          topicView{},

@@ -43,6 +43,8 @@ var requests = []row{
 	{kafka, "/controller/move", altersCluster, (*Server).moveController, "move the controller"},
 	{kafka, "/recoveries", anyClient, (*Server).recoveries, "partitions that wait for a more complete replica"},
 
+	{both, "/losses", anyClient, (*Server).losses, "partitions that may have lost their last records"},
+	{kafka, "/losses/dismiss", altersCluster, (*Server).dismissLosses, "dismiss the finding about lost records"},
 	{web, "/findings", anyClient, (*Server).findings, "problems, with their effects and the next steps"},
 	{kafka, "/topics-at-risk", anyClient, (*Server).atRisk, "topics that would not survive the loss of one broker or rack"},
 	{kafka, "/held", anyClient, (*Server).held, "topics whose retention is paused"},

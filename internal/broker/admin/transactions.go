@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"time"
 
 	"klamm/internal/broker/replica"
@@ -36,4 +37,18 @@ func transactionViews(open []replica.OpenTransaction, c klammapi.Call) []openTra
 		out = append(out, openTransactionView{t.TP.Topic, t.TP.Partition, t.TransactionalID, t.ProducerID, t.ProducerEpoch, t.FirstOffset, time.Now().Add(-t.Age)})
 	}
 	return out
+}
+
+// abortMargin is the time that a coordinator gets to abort a transaction after its timeout.
+const abortMargin = time.Minute
+
+// lateTransactions lists the partitions whose oldest transaction no timeout explains.
+func (n LogNotes) lateTransactions(sees func(string) bool) (late klammapi.NotedDirs) {
+	for _, t := range n.Transactions() {
+		if t.Age > n.TimeoutMax+abortMargin && sees(t.TP.Topic) {
+			late.Add(t.TP.String(), fmt.Sprintf("producer %d, from offset %d, open for %v", t.ProducerID, t.FirstOffset,
+				t.Age.Round(time.Second)))
+		}
+	}
+	return late
 }

@@ -106,6 +106,8 @@ type Deps struct {
 	Backup OwnResources
 	// Merge answers those below klammapi.MergePrefix.
 	Merge OwnResources
+	// Verdicts answers klammapi.VerdictsPath.
+	Verdicts OwnResources
 	// HasMerges is optional, see coord.Versions.HasMerges.
 	HasMerges func() bool
 	// Audit is optional. It is called with the changes of clients, also refused ones. It must not block.

@@ -59,7 +59,7 @@ func (h *Handlers) handleSearch(conn context.Context, r *wire.Request) {
 	})
 }
 
-// answerBroker serves a request of a backup or a merge. Both have their own workers, because they may wait for long.
+// answerBroker serves one of klamm's own requests between brokers. These have own workers, because they may wait long.
 func answerBroker(ctx context.Context, r *wire.Request, resources OwnResources) {
 	req := r.Msg.(*klammapi.Request)
 	status, body := resources(ctx, klammapi.Call{Path: req.Path, Body: req.Body})

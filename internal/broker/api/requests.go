@@ -175,6 +175,8 @@ func (h *Handlers) addOwn() {
 			h.backupLanes.submit(r, func(ctx context.Context) { answerBroker(ctx, r, h.d.Backup) })
 		case strings.HasPrefix(path, klammapi.MergePrefix) && r.Conn.FromBroker():
 			h.mergeLanes.submit(r, func(ctx context.Context) { answerBroker(ctx, r, h.d.Merge) })
+		case path == klammapi.VerdictsPath && r.Conn.FromBroker():
+			h.mergeLanes.submit(r, func(ctx context.Context) { answerBroker(ctx, r, h.d.Verdicts) })
 		case strings.HasPrefix(path, klammapi.RemainsPrefix):
 			h.handleSearch(ctx, r)
 		default:

@@ -42,7 +42,8 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 	if !isCoordinator {
 		markers = h.withoutFencing(r, resp, markers)
 	}
-	a := replica.AppendRequest{Acks: -1, Timeout: h.d.Config.Broker().RequestTimeout, Origin: record.Coordinator, InternalTopicsAllowed: true}
+	a := replica.AppendRequest{Acks: -1, Timeout: h.d.Config.Broker().RequestTimeout, Origin: record.Coordinator, InternalTopicsAllowed: true,
+		EndsHanging: !isCoordinator}
 	for i := range markers {
 		m := &markers[i]
 		a.Partitions = append(a.Partitions, replica.AppendPartition{TP: m.tp, TopicID: m.topicID, Records: m.Batch(), RaisesEpoch: m.raisesEpoch, Stamp: m.stamp})

@@ -17,7 +17,7 @@ import (
 // brokers' addresses, a rehearsal can neither find nor command a broker of the original.
 var notRebuilt = []string{coord.TrashPath, coord.UndoPath, coord.LeftoversPath, coord.KlammBrokersPath, coord.RetiredPath,
 	coord.ThrottlesPath, coord.SecretPath, coord.RestoredPath, coord.EnginePath, coord.DeleteTopicsPath,
-	coord.ReassignPartitionsPath, coord.PreferredElectionPath, coord.ReservationsPath, takeover.Path}
+	coord.ReassignPartitionsPath, coord.PreferredElectionPath, coord.ReservationsPath, coord.LossesPath, takeover.Path}
 
 // childOf returns the element of a path that follows a parent.
 func childOf(parent, path string) (name string, ok bool) {
@@ -83,6 +83,9 @@ func RebuiltState(t migrate.Tree, p *archive.Point, brokers []cluster.BrokerID) 
 			n.Stat.Version = 0 // generated broker ids begin again
 		}
 		out.Nodes, out.Bytes = append(out.Nodes, n), out.Bytes+int64(len(n.Data))
+	}
+	for _, n := range lossNodes(out, p, topics) {
+		out.Add(n)
 	}
 	return out, nil
 }

@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"klamm/internal/base/wait"
+	"klamm/internal/broker/txn"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 )
@@ -72,37 +70,14 @@ func (j *job) copyPartition(ctx context.Context, standIn deletedTopic, partition
 		j.records.Store(to.records)
 		q.Offset = resp.Next
 		if producer := resp.OpenProducer; producer != nil {
-			if q.Commits[*producer], err = j.awaitOutcome(ctx, standIn, *producer); err != nil {
+			open := txn.Open{ProducerID: *producer, Epoch: resp.OpenEpoch, Partition: txn.Partition{
+				TopicPartition: cluster.TopicPartition{Topic: j.name, Partition: partition}, TopicID: standIn.TopicID}}
+			if q.Commits[*producer], err = j.awaitOutcome(ctx, standIn, open); err != nil {
 				return err
 			}
 		}
 	}
 	return errors.New("this broker is no longer the controller")
-}
-
-// outcomePoll is the pause between two reads of a saved marker.
-const outcomePoll = 100 * time.Millisecond
-
-// awaitOutcome reports whether a transaction commits that was open when the stand-in was deleted. Its coordinator saves
-// the marker in the trash.
-func (j *job) awaitOutcome(ctx context.Context, standIn deletedTopic, producerID int64) (commits bool, _ error) {
-	isOpen := fmt.Errorf("a transaction of producer %d is still open in the auto-created topic; it ends at its timeout "+
-		"at the latest", producerID)
-	for {
-		var reads coord.Reads
-		marker := reads.TrashedMarker(standIn.TopicID, path.Base(coord.TrashedMarkerPath(standIn.TrashedTopic, producerID)))
-		r := reads.Reservation(j.name)
-		if err := reads.Do(ctx, j.o.Store); err != nil {
-			return false, err
-		}
-		if marker.Exists() {
-			return marker.Value.Commit, marker.Err
-		}
-		j.note(isOpen)
-		if !r.Value.Needs(standIn.TopicID) || !j.o.IsController() || !wait.Sleep(ctx, outcomePoll) {
-			return false, isOpen
-		}
-	}
 }
 
 // send passes batches, which may be empty, to the leaders. It returns the positions before them.

@@ -17,6 +17,7 @@ import (
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/topics"
 	"klamm/internal/broker/trash"
+	"klamm/internal/broker/txn"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -38,6 +39,7 @@ type Options struct {
 	CreateTopic    func(ctx context.Context, c *topics.Creation, validateOnly bool)
 	NextProducerID func(done func(id int64, code cluster.ErrorCode))
 	Audit          func(klammapi.Change)
+	Judge          func(context.Context, []txn.Open) ([]txn.Verdict, error) // see lostend.Reconciler
 }
 
 // Service runs the merges on the controller's broker, and serves their requests on all. It is safe for concurrent use.

@@ -43,6 +43,7 @@ type readResponse struct {
 	AtEnd bool
 	// OpenProducer is set if the batch at Next is of a transaction whose outcome is not known.
 	OpenProducer *int64
+	OpenEpoch    int16
 }
 
 func (s *Service) answerRead(_ context.Context, q readRequest, _ []byte) (resp readResponse, data []byte, _ error) {
@@ -63,7 +64,7 @@ func (s *Service) answerRead(_ context.Context, q readRequest, _ []byte) (resp r
 			isCommitted, isKnown = q.Commits[b.ProducerID]
 		}
 		if !isKnown {
-			resp.OpenProducer = &b.ProducerID
+			resp.OpenProducer, resp.OpenEpoch = &b.ProducerID, b.ProducerEpoch
 			break
 		}
 		if isCommitted && !b.IsControl() {

@@ -22,6 +22,8 @@ type AppendRequest struct {
 	InternalTopicsAllowed bool
 	// FromTrash is set for the saved markers of a restored topic. Options.AwaitsMarkers does not apply to them.
 	FromTrash bool
+	// EndsHanging is set for the markers of an operator or of this broker. They pass checkLostEnd.
+	EndsHanging bool
 	// Merged is set for the records of a stand-in. Options.AwaitsMerge does not apply to them, and their sequence numbers
 	// may have gaps. See also commitlog.AppendOptions.Accepted.
 	Merged bool
@@ -43,9 +45,10 @@ type AppendPartition struct {
 	Records []byte
 	// Guard is the result of GuardTxn if the records begin a transaction.
 	Guard commitlog.TxnGuard
-	// RaisesEpoch and Stamp are set for transaction markers; see commitlog.AppendOptions.
+	// RaisesEpoch, Stamp and OnlyTxnAt are set for transaction markers; see commitlog.AppendOptions.
 	RaisesEpoch bool
 	Stamp       cluster.MarkerStamp
+	OnlyTxnAt   *int64
 }
 
 // MarkerEpochs are the epochs in a transaction marker.
@@ -191,6 +194,11 @@ func (m *Manager) appendOne(req *AppendRequest, part *AppendPartition) (AppendRe
 			return appendFailed(cluster.NotEnoughReplicas, "The broker is checking for transactions that ended while this topic was deleted. Try again."), appended{}
 		}
 	}
+	if record.IsTransactional(part.Records) {
+		if refusal := m.checkLostEnd(p, req, part); refusal != nil {
+			return appendFailed(refusal.Code, refusal.Message), appended{}
+		}
+	}
 	info, note, code, err := p.appendAsLeader(req, part)
 	if code != cluster.None {
 		r := m.appendError(p, code, err)
@@ -273,7 +281,8 @@ func (m *Manager) KnowsProducer(tp cluster.TopicPartition, producerID int64) (kn
 // appendAsLeader appends records if this broker is the leader. With acks -1 it fails if too few replicas are in sync.
 func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
 	o := commitlog.AppendOptions{Origin: req.Origin, APIVersion: req.APIVersion, TopicID: part.TopicID, Guard: part.Guard,
-		RaisesEpoch: part.RaisesEpoch, Stamp: part.Stamp, KnownProducersOnly: req.AdmitProducer != nil, Pace: req.Pace}
+		RaisesEpoch: part.RaisesEpoch, Stamp: part.Stamp, OnlyTxnAt: part.OnlyTxnAt,
+		KnownProducersOnly: req.AdmitProducer != nil, Pace: req.Pace}
 	moves := p.logMoves.Load()
 	log, code := p.logToAppend(req.Acks)
 	if code != cluster.None {

@@ -212,13 +212,15 @@ func (p *Partition) commitISRLocked(change *isrChange, answer cluster.LeaderAndI
 		change.parked = true
 		return false
 	}
+	before := len(p.mu.isr.committed)
 	p.mu.isr = isrState{committed: answer.ISR}
 	p.mu.partitionEpoch = answer.PartitionEpoch
 	p.noteAbsentLocked()
-	if change.added == cluster.NoBroker {
-		p.env.counters.isrShrinks.Add(1)
-	} else {
+	switch {
+	case change.added != cluster.NoBroker:
 		p.env.counters.isrExpands.Add(1)
+	case len(answer.ISR) < before:
+		p.env.counters.isrShrinks.Add(1)
 	}
 	return p.advanceHighWatermarkLocked(time.Now())
 }

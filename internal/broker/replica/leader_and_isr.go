@@ -12,7 +12,7 @@ import (
 
 // HandleLeaderAndISR applies a LeaderAndIsr request, version 0 to 7 (Kafka: ReplicaManager.becomeLeaderOrFollower). The
 // caller has checked the ClusterAction permission. If it returns nil, the caller must close the connection without a
-// response; see admitLocked.
+// response. The request is then outdated (see admitLocked), or the controller must repeat it.
 func (m *Manager) HandleLeaderAndISR(req *kmsg.LeaderAndISRRequest, on ControlConn) *kmsg.LeaderAndISRResponse {
 	states := transitions(req)
 	compares := comparesLogs(req)
@@ -31,7 +31,12 @@ func (m *Manager) HandleLeaderAndISR(req *kmsg.LeaderAndISRRequest, on ControlCo
 		}
 		return leaderAndISRRefused(req, states, codes, code)
 	}
-	change := m.applyLeaderAndISRLocked(states, codes, req.IsKRaftController)
+	change, err := m.applyLeaderAndISRLocked(states, codes, req.IsKRaftController)
+	if err != nil {
+		m.control.Unlock()
+		m.log.Error("cannot store that partitions may have lost records, so the controller must repeat its request", "err", err)
+		return nil
+	}
 	m.checkpointing.Store(true)
 	m.control.Unlock()
 	for _, tp := range change.wake {
@@ -84,6 +89,8 @@ func newTransition(topic string, id cluster.TopicID, p *kmsg.LeaderAndISRRequest
 		assignment: cluster.ReplicaAssignment{Replicas: take(p.Replicas), Adding: take(p.AddingReplicas), Removing: take(p.RemovingReplicas)},
 		isNew:      p.IsNew,
 		chosen:     chosen(p),
+		recovering: cluster.LeaderRecoveryState(p.LeaderRecoveryState) == cluster.Recovering,
+		grounds:    groundsOf(p),
 	}
 }
 
@@ -107,7 +114,7 @@ type step struct {
 	lost     bool // the replica is not new, and its log is a new one; see replacement
 }
 
-func (m *Manager) applyLeaderAndISRLocked(states []transition, codes []cluster.ErrorCode, kraft bool) controlChange {
+func (m *Manager) applyLeaderAndISRLocked(states []transition, codes []cluster.ErrorCode, kraft bool) (controlChange, error) {
 	steps := make([]step, 0, len(states))
 	var refresh []*step // partitions whose fetchers need a new topic id
 	for i := range states {
@@ -126,19 +133,24 @@ func (m *Manager) applyLeaderAndISRLocked(states []transition, codes []cluster.E
 		}
 	}
 	m.fetchers.remove(stop)
-	now, image := time.Now(), m.metadata.Image()
+	image := m.metadata.Image()
 	parallel(len(steps), func(i int) {
 		s := &steps[i]
 		s.orphan = s.leader != m.cfg.ID && !image.HasBroker(s.leader)
-		m.takeStep(s, now)
+		m.openLog(s)
 	})
+	if err := m.enterLosses(steps); err != nil {
+		return controlChange{}, err
+	}
+	now := time.Now()
+	parallel(len(steps), func(i int) { m.takeStep(&steps[i], now) })
 	m.noteLogs(steps)
 	m.recordReplicas(steps)
 	change := m.finishStepsLocked(steps, codes)
 	for _, s := range refresh {
 		m.fetchers.setTopicID(s.tp, s.topicID)
 	}
-	return change
+	return change, nil
 }
 
 // decision is the result of the checks of epochs and topic ids for one partition of the request.
@@ -213,8 +225,8 @@ func (m *Manager) refreshUnlessLeader(s *step) decision {
 	return refreshTopicID
 }
 
-// takeStep opens the log and changes the partition. Several goroutines call it, for different partitions.
-func (m *Manager) takeStep(s *step, now time.Time) {
+// openLog opens the log of a step. Several goroutines call it, for different partitions.
+func (m *Manager) openLog(s *step) {
 	if s.err = m.takeUpKept(s); s.err != nil {
 		return
 	}
@@ -224,9 +236,14 @@ func (m *Manager) takeStep(s *step, now time.Time) {
 	if s.lost = s.lost && s.log.LogEndOffset() == 0; s.lost {
 		s.log.SetLost()
 	}
+	s.refused = s.mustRefuse(m.cfg.ID)
+}
+
+// takeStep changes the partition. Several goroutines call it, for different partitions.
+func (m *Manager) takeStep(s *step, now time.Time) {
 	switch {
-	case s.mustRefuse(m.cfg.ID):
-		s.refused = true
+	case s.err != nil:
+	case s.refused:
 		s.p.adoptLog(s.log)
 	case s.leader == m.cfg.ID:
 		if s.err = s.log.GiveUpLostSegments(); s.err == nil {
@@ -329,6 +346,9 @@ func (m *Manager) finishStepsLocked(steps []step, codes []cluster.ErrorCode) con
 			}
 		case s.leader == m.cfg.ID:
 			change.leaders++
+			if s.recovering {
+				s.p.reportRecovered()
+			}
 			change.wake = append(change.wake, s.tp) // waiting requests may name an older epoch
 			if (s.out.changed || s.out.newEpoch) && cluster.IsInternalTopic(s.tp.Topic) {
 				elected = append(elected, PartitionEpoch{s.tp, s.leaderEpoch})

@@ -21,6 +21,8 @@ type transition struct {
 	// chosen is set if the controller knows which records the leader's log may lack. comparesLogs is set if the
 	// controller looks for the most complete replica.
 	chosen, comparesLogs bool
+	recovering           bool // the leader recovery state of an unclean election
+	grounds              cluster.Election
 	// answer describes the log in the response. It may be nil.
 	answer *cluster.ReplicaLog
 }

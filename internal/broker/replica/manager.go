@@ -65,6 +65,8 @@ type Options struct {
 	AwaitsMarkers func(id cluster.TopicID, partition int32) bool
 	// AwaitsMerge reports whether a restored topic must refuse producers, see merge_gate.go. It may be nil.
 	AwaitsMerge func(topic string, id cluster.TopicID) bool
+	// LostEnds may be nil.
+	LostEnds LostEnds
 	// Undoes reports whether all brokers replicate hidden records. It may be nil, and must not block.
 	Undoes func() bool
 }
@@ -88,6 +90,7 @@ type Manager struct {
 
 	unannounced   unannounced
 	awaitsMarkers func(cluster.TopicID, int32) bool
+	lostEnds      LostEnds
 
 	timers   *timerQueue
 	produces *purgatory
@@ -155,7 +158,7 @@ func New(o Options) (*Manager, error) {
 		failures: o.Logs.Failures(),
 		throttle: o.FollowerThrottle,
 		cfg:      o.Config, versions: o.Versions, logs: o.Logs, metadata: o.Metadata, brokerEpoch: o.BrokerEpoch, registered: o.Registered, hooks: o.Hooks, awaitsMarkers: o.AwaitsMarkers, log: o.Log,
-		timers: newTimerQueue(), isr: newAlterPartitions(o),
+		timers: newTimerQueue(), isr: newAlterPartitions(o), lostEnds: o.LostEnds,
 	}
 	m.topics.topics = map[string]*topicStats{}
 	m.unannounced.topics, m.unannounced.names = map[string]*unannouncedTopic{}, map[cluster.TopicID]string{}

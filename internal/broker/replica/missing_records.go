@@ -27,6 +27,16 @@ func chosen(p *kmsg.LeaderAndISRRequestTopicPartition) bool {
 	return found
 }
 
+// groundsOf returns the value of ChosenLeaderTag. Releases before 0.5.0 send none.
+func groundsOf(p *kmsg.LeaderAndISRRequestTopicPartition) (grounds cluster.Election) {
+	p.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == cluster.ChosenLeaderTag && len(value) > 0 {
+			grounds = cluster.Election(value[0])
+		}
+	})
+	return grounds
+}
+
 // comparesLogs reports whether the controller that sent the request looks for the most complete replica.
 func comparesLogs(req *kmsg.LeaderAndISRRequest) bool {
 	found := false

@@ -97,5 +97,6 @@ func (m *Manager) adoptOrphansLocked() controlChange {
 		return controlChange{}
 	}
 	m.log.Info("the leaders of waiting partitions are alive, following them", "partitions", len(states))
-	return m.applyLeaderAndISRLocked(states, make([]cluster.ErrorCode, len(states)), false)
+	change, _ := m.applyLeaderAndISRLocked(states, make([]cluster.ErrorCode, len(states)), false) // only a leader can fail
+	return change
 }

@@ -110,7 +110,8 @@ type restoration struct {
 	forMerge bool
 	// inPieces leaves the state nodes to the controller.
 	inPieces bool
-	// followsOther is set if the last deleted topic with the new name is another one.
+	// followsOther is set if the last deleted topic with the new name is another one. It always is for a topic from the
+	// bucket, whose original may have had more records.
 	followsOther bool
 	// awaitsLeaders refuses an election without the report of the last leader, if that is live.
 	awaitsLeaders bool
@@ -291,7 +292,8 @@ func (v *creationValidator) findDeleted(name, wanted string) (*restoration, clus
 			"a disk was fuller than log.trash.disk.percent allows, or log.trash.retention.ms was 0 when it was deleted.", what)
 	}
 	last := all.latest[name]
-	return &restoration{topic: *t, followsOther: last != nil && last.TopicID != t.TopicID}, cluster.APIError{}
+	followsOther := t.Source != nil || last != nil && last.TopicID != t.TopicID
+	return &restoration{topic: *t, followsOther: followsOther}, cluster.APIError{}
 }
 
 // onlyKlamm reports whether all running brokers run klamm. The controller of a Kafka broker would initialise partitions

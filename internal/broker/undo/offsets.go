@@ -224,6 +224,9 @@ func (s *Service) applyOffsets(ctx context.Context, c Caller, e entry, dry bool,
 			return err
 		}
 		tp := cluster.TopicPartition{Topic: topic, Partition: x.Partition}
+		if end, lost := s.o.EndSince(id, x.Partition, e.AtMs); lost && x.Offset > end {
+			x.Offset, x.Commit.LeaderEpoch = end, -1 // other records have these offsets now
+		}
 		alter.Offsets = append(alter.Offsets, share.StartOffset{TopicPartition: tp, Offset: x.Offset})
 		commit.Offsets = append(commit.Offsets, group.CommitOffset{TopicPartition: tp, TopicID: id, Offset: x.Offset,
 			LeaderEpoch: x.Commit.LeaderEpoch, Metadata: x.Commit.Metadata, CommitTimestamp: -1, ExpireTimestamp: -1})

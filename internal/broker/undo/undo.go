@@ -54,6 +54,7 @@ type Options struct {
 	// Retention returns the time of the trash. Locked is log.trash.locked.
 	Retention    func() time.Duration
 	Locked       bool
+	EndSince     func(id cluster.TopicID, partition int32, ms int64) (end int64, lost bool) // see lostend.Register
 	IsController func() bool
 	Audit        func(klammapi.Change)
 }

@@ -2,6 +2,7 @@ package finding
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,7 +47,7 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 				"retention.bytes. Correct the producer first, because the next step refuses such records.",
 			Next: shell.Command("klamm topic alter", topic, "message.timestamp.after.max.ms=3600000")})
 	}
-	out = append(out, holdFindings(n)...)
+	out = slices.Concat(out, lossFindings(n), holdFindings(n))
 	for _, e := range n.Unread {
 		out = append(out, Finding{Code: "unread-records-hidden", Severity: Warning, Subject: "undo entry " + e.ID,
 			What:  fmt.Sprintf("A change by %s has hidden records that %s had not read: %s.", e.By, klammapi.Plural(len(e.Unread), "group"), e.What),

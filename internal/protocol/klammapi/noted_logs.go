@@ -15,6 +15,12 @@ type NotedLogs struct {
 	Endangered []UndoEntry `json:"endangered,omitempty"`
 	// Unread are the changes that have hidden records from groups. Only the controller's broker reports them.
 	Unread []UndoEntry `json:"unread,omitempty"`
+	// LostEnds are the partitions that may have lost their last records, and RestoredEnds those from the backup. Only the
+	// controller's broker reports them.
+	LostEnds     LossSummary `json:"lostEnds,omitzero"`
+	RestoredEnds LossSummary `json:"restoredEnds,omitzero"`
+	// LateTransactions are the partitions with a transaction that has outlived the longest timeout.
+	LateTransactions NotedDirs `json:"lateTransactions,omitzero"`
 	// OlderStore is the evidence that the coordination store was older than the logs; "" for none.
 	OlderStore string `json:"olderStore,omitempty"`
 	// OnlyCopy is set if some of the cut records belong to a partition without another replica.

@@ -41,6 +41,8 @@ type AppendOptions struct {
 	RaisesEpoch bool
 	// Stamp, if set, makes the log refuse a marker that arrives late.
 	Stamp cluster.MarkerStamp
+	// OnlyTxnAt, if set, makes the log refuse a marker unless it ends the transaction with this first offset.
+	OnlyTxnAt *int64
 	// KnownProducersOnly makes the log return ErrNewProducer instead of creating the state of a producer.
 	KnownProducersOnly bool
 	// Accepted is set for records that another topic has acknowledged. This topic's limits for sizes, keys and
@@ -235,6 +237,9 @@ func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup *batchMeta, err er
 		}
 		if err := l.producers.checkGuard(l.tp, &batch.BatchHeader, o.Guard); err != nil {
 			return nil, err
+		}
+		if o.OnlyTxnAt != nil && l.producers.prepare(batch.ProducerID).txnFirst != *o.OnlyTxnAt {
+			return nil, refuse(cluster.InvalidTxnState, "The transaction at offset %d of %s has ended", *o.OnlyTxnAt, l.tp)
 		}
 		if o.RaisesEpoch {
 			if err := l.producers.checkRaisedEpoch(l.tp, &batch.BatchHeader); err != nil {

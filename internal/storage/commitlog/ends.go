@@ -94,7 +94,7 @@ func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
 		if entry := entries[key]; entry != nil && !l.reaches(entry[endOffset], cluster.LeaderEpoch(entry[endEpoch])) {
 			d.m.log.Warn("a log lacks records that it had when the broker stopped; it leads again after catching up, or if no other replica has more",
 				"partition", l.tp.String(), "dir", d.path, "offset", l.LogEndOffset(), "before", entry[endOffset])
-			l.learn(isShort)
+			l.learn(endedAt(entry[endOffset]))
 		}
 		delete(entries, key)
 	}

@@ -217,6 +217,6 @@ func (ld *loader) checkEnd(end int64) {
 	l := ld.l
 	if known := max(ld.at.highWatermark, ld.at.recoveryPoint); known > end {
 		l.m.log.Warn("a log ends before its last checkpoint, records are missing", "partition", l.tp.String(), "offset", end, "checkpoint", known)
-		l.learn(isShort)
+		l.learn(endedAt(known))
 	}
 }

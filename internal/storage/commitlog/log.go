@@ -321,9 +321,22 @@ func (l *Log) OldestOpenTxn() (txn OpenTxn, ok bool) {
 	if len(l.producers.ongoing) == 0 {
 		return txn, false
 	}
-	first := l.producers.ongoing[0]
-	e := l.producers.entries[first.producerID]
-	return OpenTxn{e.txnID, e.id, e.epoch, first.first, time.Duration(clock.Millis()-e.txnSinceMs) * time.Millisecond}, true
+	return l.producers.describeTxn(l.producers.ongoing[0]), true
+}
+
+// OpenTxns returns all transactions without a marker, the oldest first.
+func (l *Log) OpenTxns() (all []OpenTxn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, t := range l.producers.ongoing {
+		all = append(all, l.producers.describeTxn(t))
+	}
+	return all
+}
+
+func (p *producerState) describeTxn(t openTxn) OpenTxn {
+	e := p.entries[t.producerID]
+	return OpenTxn{e.txnID, e.id, e.epoch, t.first, time.Duration(clock.Millis()-e.txnSinceMs) * time.Millisecond}
 }
 
 // HasOngoingTransaction reports whether a producer has an undecided transaction in this log.

@@ -178,6 +178,11 @@ func (p *producerState) check(tp cluster.TopicPartition, b record.Batch, origin 
 	if err := e.checkEpoch(tp, b.ProducerEpoch, b.BaseOffset, origin); err != nil {
 		return err
 	}
+	if e.txnFirst >= 0 && b.ProducerEpoch > e.epoch && b.IsTransactional() && origin != replication {
+		// One marker would end both transactions. Producers retry after this code, and an abort ends the old one.
+		return refuse(cluster.NotEnoughReplicas, "Producer %d has a transaction of its earlier epoch %d open in partition %s. Try again.",
+			e.id, e.epoch, tp)
+	}
 	if origin == record.Client {
 		if err := e.checkSequence(tp, &b.BatchHeader); err != nil {
 			return err

@@ -46,6 +46,10 @@ func (l *Log) learn(change func(*integrity.Facts)) {
 func isShort(f *integrity.Facts)   { f.Short = true }
 func isInDoubt(f *integrity.Facts) { f.Noted = max(f.Noted, cluster.EndMissing) }
 
+func endedAt(offset int64) func(*integrity.Facts) {
+	return func(f *integrity.Facts) { f.Short, f.FormerEnd = true, max(f.FormerEnd, offset) }
+}
+
 func (l *Log) facts() integrity.Facts {
 	f := l.foundFacts()
 	lost := l.lostVisibleEntries()
@@ -67,6 +71,17 @@ func (l *Log) Report() cluster.ReplicaLog {
 	v := integrity.Judge(f)
 	epoch, end := l.LastRecord()
 	return cluster.ReplicaLog{Missing: v.Missing, Epoch: epoch, End: end, CompleteTo: v.CompleteTo, MinISR: l.Config().MinInSyncReplicas}
+}
+
+// Loss returns why the partition may lose its last records if this log begins to lead, or "". See cluster.LostEnd.
+func (l *Log) Loss(election cluster.Election) (cause cluster.LossCause, formerEnd int64) {
+	f := l.facts()
+	if f.FormerEnd > l.LogEndOffset() {
+		formerEnd = f.FormerEnd
+	} else if f.Hole || l.HiddenGapEnd() > 0 {
+		f.Short = false // it is not the end that is missing
+	}
+	return integrity.Loss(f, election, l.Config().FlushMessages == 1), formerEnd
 }
 
 // SetLost records that the replica has lost all records that this broker acknowledged for it.

@@ -82,6 +82,8 @@ type Facts struct {
 	Noted cluster.MissingRecords
 	// Short is set if the log ends before its checkpoint or its entry in the table of ends, or has lost a segment.
 	Short bool
+	// FormerEnd is that checkpoint or entry, if Short is set because of it. It only tells people what is lost.
+	FormerEnd int64
 	// Hole is set while segments before the active one are lost.
 	Hole bool
 	// HasRecords is set if the log has records now.

@@ -18,7 +18,7 @@ const (
 var reached = cluster.StateEpochs{Leader: 7, Partition: 3}
 
 func everyCombination(t *testing.T) []Facts {
-	if reflect.TypeFor[Facts]().NumField() != 9 || reflect.TypeFor[Dir]().NumField() != 3 {
+	if reflect.TypeFor[Facts]().NumField() != 10 || reflect.TypeFor[Dir]().NumField() != 3 {
 		t.Fatal("a fact was added or removed: list it here")
 	}
 	out := []Facts{{Reached: reached}}
@@ -36,7 +36,7 @@ func everyCombination(t *testing.T) []Facts {
 	vary(int(DirsMissing)+1, func(f *Facts, v int) { f.Dirs = Dirs(v) })
 	vary(3, func(f *Facts, v int) { f.Noted = []cluster.MissingRecords{none, end, all}[v] })
 	vary(2, func(f *Facts, _ int) { f.Dir.OlderCopy = true })
-	vary(2, func(f *Facts, _ int) { f.Short = true })
+	vary(2, func(f *Facts, _ int) { f.Short, f.FormerEnd = true, 7 })
 	vary(2, func(f *Facts, _ int) { f.Hole = true })
 	vary(2, func(f *Facts, _ int) { f.HasRecords = true })
 	vary(2, func(f *Facts, _ int) { f.PartialRegister = true })

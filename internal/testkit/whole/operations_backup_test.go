@@ -129,7 +129,6 @@ func (w *world) rebuild() {
 		w.eachBroker((*machine).kill)
 		for _, t := range w.allTopics() {
 			t.producers.stop()
-			t.consumers.stop()
 			t.ledger.doubtSince(point)
 		}
 		w.eachBroker((*machine).replaceDisks)
@@ -148,7 +147,7 @@ func (w *world) rebuild() {
 			if !w.lastBlackout.after(began) {
 				t.checkTransactionsAreWhole(began)
 			}
-			t.startApplications()
+			t.startProducers()
 		}
 	})
 }

@@ -53,6 +53,7 @@ var choices = []choice{
 	{name: "decommission", operation: (*topic).replaceBroker, needsPeers: true},
 	{name: "download", operation: (*topic).purgeAndDownload},
 	{name: "download-copy", operation: (*topic).downloadCopy},
+	{name: "unclean-election", operation: func(t *topic) { t.w.electUncleanly() }, isExclusive: true, needsPeers: true},
 	{name: "rebuild", operation: func(t *topic) { t.w.rebuild() }, isExclusive: true},
 
 	{name: "restart", fault: (*world).restartOne},
@@ -83,6 +84,7 @@ var choices = []choice{
 		"leader.imbalance.check.interval.seconds=10")},
 	{name: "compact-internal", setting: ofBrokers("offsets.topic.segment.bytes=4096 transaction.state.log.segment.bytes=4096")},
 	{name: "compact", setting: func(p *plan) { p.topicSettings += " cleanup.policy=compact,delete" }},
+	{name: "old-transactions", setting: func(p *plan) { p.hasOldTransactions = true }},
 	{name: "late-space", setting: func(p *plan) { p.freesLate = true }},
 	{name: "store-slow", setting: func(p *plan) { p.hasSlowStore = true }},
 	{name: "store-flaky", setting: func(p *plan) { p.hasFlakyStore = true }},
@@ -117,6 +119,7 @@ type plan struct {
 	brokerSettings, topicSettings string // KEY=VALUE, with spaces between
 	brokers, topics, members      int
 	hasSlowStore, hasFlakyStore   bool
+	hasOldTransactions            bool
 	freesLate                     bool
 	longestOutage                 time.Duration
 }

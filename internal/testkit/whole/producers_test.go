@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"klamm/internal/base/wait"
 )
@@ -113,7 +114,11 @@ type transactionalProducer struct {
 }
 
 func (t *topic) transactionalProducer(ctx context.Context) *transactionalProducer {
-	client := t.producer(ctx, kgo.TransactionalID(t.name), kgo.TransactionTimeout(15*time.Second))
+	opts := []kgo.Opt{kgo.TransactionalID(t.name), kgo.TransactionTimeout(15 * time.Second)}
+	if t.hasOldTransactions {
+		opts = append(opts, kgo.MaxVersions(kversion.V3_7_0()))
+	}
+	client := t.producer(ctx, opts...)
 	return &transactionalProducer{t: t, client: client, id: t.ledger.newProducer()}
 }
 

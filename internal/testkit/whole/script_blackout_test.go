@@ -46,7 +46,7 @@ func (w *world) eachSegment(topic string, do func(key string, f vfs.File)) {
 const oneSegment = "segment.ms=86400000"
 
 func TestABlackoutCommitsNoOpenTransaction(t *testing.T) {
-	simulate(t, plan{shows: orphanedTransaction}, func(w *world) {
+	simulate(t, plan{}, func(w *world) {
 		orders := w.newTopic("orders")
 		shop := orders.transactionalProducer(w.ctx)
 		must(0, errors.Join(shop.begin(w.ctx), shop.end(w.ctx, kgo.TryCommit)))
@@ -60,7 +60,7 @@ func TestABlackoutCommitsNoOpenTransaction(t *testing.T) {
 }
 
 func TestAGroupSkipsNothingAfterABlackout(t *testing.T) {
-	simulate(t, plan{shows: groupBeyondEnd, topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
 		orders := w.newTopic("orders")
 		orders.startConsumers()
 		orders.produce(100)
@@ -76,7 +76,7 @@ func TestAGroupSkipsNothingAfterABlackout(t *testing.T) {
 }
 
 func TestTheDoctorReportsWhatABlackoutHasLost(t *testing.T) {
-	simulate(t, plan{shows: silentLoss, topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(100)
 		blackout := w.prepareBlackout("orders")

@@ -22,6 +22,8 @@ type topic struct {
 	w      *world
 	name   string
 	ledger *ledger
+	// hasOldTransactions makes its producers keep their epoch, like all clients before transaction.version 2.
+	hasOldTransactions bool
 
 	id                   cluster.TopicID
 	formerIDs            []cluster.TopicID
@@ -35,7 +37,7 @@ type topic struct {
 // newTopic creates a topic with two partitions. Its applications do not run yet.
 func (w *world) newTopic(name string) *topic {
 	t := &topic{w: w, name: name, ledger: &ledger{clock: w.clock}, parked: parkedOffset{offset: -1}}
-	t.ledger.compacted = w.plan.compacts()
+	t.ledger.compacted, t.hasOldTransactions = w.plan.compacts(), w.plan.hasOldTransactions
 	w.addTopic(t)
 	t.create()
 	t.configureShareGroup()

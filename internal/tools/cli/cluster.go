@@ -28,6 +28,7 @@ func clusterCommands() []Command {
 				f.Bool("preferred", false, "elect the first replica of each partition; this is the default")
 				f.Bool("unclean", false, "elect a replica outside the ISR if there is no other; loses records")
 			}},
+		lossesCommand(),
 	}
 }
 

@@ -111,6 +111,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'klamm_findings{cluster="a", code="broker-password-stale", severity="error"}', values: 1+0x30}
+      - {series: 'klamm_findings{cluster="a", code="transaction-open-too-long", severity="error"}', values: 1+0x30}
       - {series: 'klamm_findings{cluster="a", code="group-without-members", severity="warning"}', values: 1+0x30}
       - {series: 'klamm_findings{cluster="a", code="clocks-differ", severity="warning"}', values: 1+0x30}
       - {series: 'klamm_findings{cluster="a", code="defaults-differ", severity="warning"}', values: 1+0x30}
@@ -121,6 +122,7 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="KlammFinding", cluster="a", code="broker-password-stale"}', value: 1}
+          - {labels: '{alertname="KlammTransactionOpenTooLong", cluster="a"}', value: 1}
           - {labels: '{alertname="KlammBrokersDiffer", cluster="a", code="clocks-differ"}', value: 1}
           - {labels: '{alertname="KlammBrokersDiffer", cluster="a", code="defaults-differ"}', value: 1}
           - {labels: '{alertname="KlammWarning", cluster="a", code="group-without-members"}', value: 1}

@@ -1,0 +1,20 @@
+package admin
+
+import (
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+)
+
+func (s *Server) losses(r *request) (any, error) { return s.Losses.List(r.Sees, r.SeesGroup), nil }
+
+func (s *Server) dismissLosses(r *request) (any, error) { return struct{}{}, s.Losses.Dismiss(r) }
+
+// noteLosses adds the losses of the cluster to the notes of the controller's broker.
+func (s *Server) noteLosses(n *klammapi.NotedLogs, sees, seesGroup func(string) bool) {
+	if s.Topics.Image().Controller() != s.Broker.ID {
+		return
+	}
+	all := s.Losses.List(sees, seesGroup)
+	n.LostEnds = klammapi.SummaryOf(all, func(l klammapi.Loss) bool { return l.Cause != string(cluster.FromBackup) })
+	n.RestoredEnds = klammapi.SummaryOf(all, func(l klammapi.Loss) bool { return l.Cause == string(cluster.FromBackup) })
+}

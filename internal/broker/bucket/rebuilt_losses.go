@@ -1,0 +1,47 @@
+package bucket
+
+import (
+	"maps"
+	"slices"
+
+	"klamm/internal/coord"
+	"klamm/internal/coord/migrate"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/archive"
+)
+
+// lossNodes returns the nodes that enter all partitions of a point as logs that have lost their ends. So the groups of
+// the restored cluster lose their members, whose positions may be beyond the point. t is the rebuilt state.
+func lossNodes(t migrate.Tree, p *archive.Point, topics map[string]coord.Topic) (nodes []coord.Node) {
+	hasLosses := slices.ContainsFunc(t.Nodes, func(n coord.Node) bool {
+		if n.Path != coord.ClusterVersionPath {
+			return false
+		}
+		v, err := coord.DecodeClusterVersion(n.Data)
+		return err == nil && v.Version >= coord.VersionMerge
+	})
+	if !hasLosses {
+		return nil
+	}
+	var ends []cluster.LostEnd
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		for _, n := range slices.Sorted(maps.Keys(topics[name].Partitions)) {
+			tp, id := cluster.TopicPartition{Topic: name, Partition: n}, topics[name].ID
+			if saved, _ := p.Partition(tp, id); !cluster.IsInternalTopic(name) {
+				ends = append(ends, cluster.LostEnd{TopicPartition: tp, TopicID: id, Cause: cluster.FromBackup,
+					Epoch: closingEpoch(saved) + 1, End: saved.End})
+			}
+		}
+	}
+	loss := coord.Loss{AtMs: p.Key.Time().UnixMilli()}
+	if offsets, exists := topics[cluster.GroupOffsetsTopic]; exists {
+		loss.Pending = map[string][]int32{cluster.GroupOffsetsTopic: slices.Sorted(maps.Keys(offsets.Partitions))}
+	}
+	nodes = []coord.Node{{Path: coord.LossesPath}}
+	encoded := coord.EncodeLostEnds(ends)
+	for _, name := range slices.Sorted(maps.Keys(encoded)) {
+		nodes = append(nodes, coord.Node{Path: coord.LossPath(name), Data: coord.EncodeLoss(loss)},
+			coord.Node{Path: coord.LostEndsPath(name), Data: encoded[name]})
+	}
+	return nodes
+}

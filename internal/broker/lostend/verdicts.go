@@ -1,0 +1,152 @@
+package lostend
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+
+	"klamm/internal/broker/txn"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+)
+
+// A log has no transactional ids, so a leader asks all coordinators.
+
+// verdicts is the response of the coordinator of one partition of __transaction_state.
+type verdicts struct {
+	Partition int32
+	Epoch     cluster.LeaderEpoch
+	Partial   bool                // see txn.JudgeResult
+	Known     map[int]txn.Verdict // by the index of the transaction in the request
+}
+
+// Answer serves klammapi.VerdictsPath for another broker. It leaves out the coordinators that are not ready.
+func (r *Reconciler) Answer(_ context.Context, c klammapi.Call) (status int, body []byte) {
+	var request txn.Judge
+	if err := json.Unmarshal(c.Body, &request.Transactions); err != nil {
+		return http.StatusBadRequest, []byte(err.Error())
+	}
+	var all []verdicts
+	for n := range int32(len(r.coordinators())) {
+		log, epoch := r.Replicas.SettledLog(stateOf(n))
+		if log == nil {
+			continue
+		}
+		result := r.askTransactions(n, request).(txn.JudgeResult)
+		if result.Err != cluster.None {
+			continue
+		}
+		v := verdicts{n, epoch, result.Partial, map[int]txn.Verdict{}}
+		for i, verdict := range result.Verdicts {
+			if verdict != txn.UnknownProducer {
+				v.Known[i] = verdict
+			}
+		}
+		all = append(all, v)
+	}
+	body, _ = json.Marshal(all) // it has only values that JSON supports
+	return http.StatusOK, body
+}
+
+func stateOf(partition int32) cluster.TopicPartition {
+	return cluster.TopicPartition{Topic: cluster.TransactionStateTopic, Partition: partition}
+}
+
+// coordinators returns the leader of each partition of __transaction_state.
+func (r *Reconciler) coordinators() (leaders []cluster.BrokerID) {
+	if topic, exists := r.Topics.Image().Topic(cluster.TransactionStateTopic); exists {
+		for _, p := range topic.Partitions {
+			leaders = append(leaders, p.Leader)
+		}
+	}
+	return leaders
+}
+
+// Judge returns a verdict for each transaction, also with an error. The error says why some are txn.Undecided without
+// the word of their coordinator.
+func (r *Reconciler) Judge(ctx context.Context, open []txn.Open) ([]txn.Verdict, error) {
+	leaders := r.coordinators()
+	responses := r.askAll(ctx, leaders, open)
+	result, err := decide(len(open), len(leaders), responses)
+	if !slices.ContainsFunc(result, func(v txn.Verdict) bool { return v != txn.Undecided }) {
+		return result, err
+	}
+	// A coordinator that was replaced without its knowledge would deny the transactions that have begun since.
+	var reads coord.Reads
+	states := map[int32]*coord.Found[cluster.LeaderAndISR]{}
+	for _, v := range responses {
+		states[v.Partition] = reads.PartitionState(stateOf(v.Partition))
+	}
+	if err := reads.Do(ctx, r.Register.o.Store); err != nil {
+		return slices.Repeat([]txn.Verdict{txn.Undecided}, len(open)), fmt.Errorf("confirm the transaction coordinators: %w", err)
+	}
+	return decide(len(open), len(leaders), slices.DeleteFunc(responses, func(v verdicts) bool {
+		return states[v.Partition].Err != nil || states[v.Partition].Value.LeaderEpoch != v.Epoch
+	}))
+}
+
+// decide combines the responses for n transactions. A producer id only counts as unknown if all coordinators say so.
+func decide(n, coordinators int, responses []verdicts) (result []txn.Verdict, err error) {
+	known, heard := map[int]txn.Verdict{}, map[int32]bool{}
+	for _, v := range responses {
+		maps.Copy(known, v.Known)
+		heard[v.Partition] = !v.Partial
+	}
+	others := txn.MustAbort
+	for p := range int32(max(coordinators, 1)) {
+		if !heard[p] && len(known) < n {
+			others, err = txn.Undecided, fmt.Errorf("the transaction coordinator of %s is not available", stateOf(p))
+			break
+		}
+	}
+	for i := range n {
+		result = append(result, cmp.Or(known[i], others))
+	}
+	return result, err
+}
+
+func (r *Reconciler) askAll(ctx context.Context, leaders []cluster.BrokerID, open []txn.Open) []verdicts {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	body, _ := json.Marshal(open) // it has only values that JSON supports
+	brokers := slices.Compact(slices.Sorted(slices.Values(leaders)))
+	responses := make([][]verdicts, len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range brokers {
+		asking.Go(func() {
+			if err := r.ask(ctx, id, body, &responses[i]); err != nil {
+				r.log.Debug("cannot ask a broker about open transactions, retrying", "broker", id, "err", err)
+				responses[i] = nil
+			}
+		})
+	}
+	asking.Wait()
+	return slices.Concat(responses...)
+}
+
+func (r *Reconciler) ask(ctx context.Context, broker cluster.BrokerID, body []byte, into *[]verdicts) error {
+	if _, isKafka := r.Register.o.Versions().Kafka[broker]; isKafka {
+		return errors.New("it runs Kafka")
+	}
+	conn, err := r.peers.Get(ctx, broker)
+	if err != nil {
+		return err
+	}
+	resp, err := conn.Request(ctx, &klammapi.Request{Path: klammapi.VerdictsPath, Body: body})
+	if err != nil {
+		_ = conn.Close() // the next attempt needs a new one
+		return err
+	}
+	own := resp.(*klammapi.Response)
+	if own.Status != http.StatusOK {
+		return fmt.Errorf("unexpected response %.200q", own.Body)
+	}
+	return json.Unmarshal(own.Body, into)
+}

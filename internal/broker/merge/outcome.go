@@ -1,0 +1,68 @@
+package merge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/broker/txn"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+const (
+	// outcomePoll is the pause between two reads of a saved marker.
+	outcomePoll = 100 * time.Millisecond
+	// pollsPerVerdict is the number of these reads after which the coordinators are asked whether one will come.
+	pollsPerVerdict = 20
+)
+
+// awaitOutcome reports whether a transaction commits that was open when the stand-in was deleted. Its coordinator saves
+// the marker in the trash.
+func (j *job) awaitOutcome(ctx context.Context, standIn deletedTopic, open txn.Open) (commits bool, _ error) {
+	isOpen := fmt.Errorf("a transaction of producer %d is still open in the auto-created topic; it ends at its timeout "+
+		"at the latest", open.ProducerID)
+	node := coord.TrashedMarkerPath(standIn.TrashedTopic, open.ProducerID)
+	for polls := 1; ; polls++ {
+		var reads coord.Reads
+		marker, r := reads.TrashedMarker(standIn.TopicID, path.Base(node)), reads.Reservation(j.name)
+		if err := reads.Do(ctx, j.o.Store); err != nil {
+			return false, err
+		}
+		if marker.Exists() { // if the log has lost its end, the marker may be that of a later transaction
+			return marker.Value.Commit && cluster.MarkerCanEnd(marker.Value.Epoch, open.Epoch), marker.Err
+		}
+		if polls%pollsPerVerdict == 0 {
+			if err := j.abortOrphan(ctx, node, standIn, open); err != nil {
+				return false, err
+			}
+		}
+		j.note(isOpen)
+		if !r.Value.Needs(standIn.TopicID) || !j.o.IsController() || !wait.Sleep(ctx, outcomePoll) {
+			return false, isOpen
+		}
+	}
+}
+
+// abortOrphan saves an abort marker for a transaction that no coordinator will end, as after a power cut. A commit is
+// not possible, because the marker counts for all partitions, which may end in different transactions.
+func (j *job) abortOrphan(ctx context.Context, node string, standIn deletedTopic, open txn.Open) error {
+	if verdicts, _ := j.o.Judge(ctx, []txn.Open{open}); verdicts[0] == txn.Undecided { // so it is after an error
+		return nil
+	}
+	abort := coord.TrashedMarker{ProducerID: open.ProducerID, Epoch: open.Epoch, Partitions: slices.Sorted(maps.Keys(standIn.Holder))}
+	_, err := j.o.Store.Multi(ctx, coord.Create(node, coord.EncodeTrashedMarker(abort)))
+	if errors.Is(err, coord.ErrNodeExists) {
+		return nil // the coordinator has just ended it
+	}
+	if err == nil {
+		j.o.Log.Warn("aborted a transaction in the auto-created topic, because no coordinator has it any more",
+			"topic", j.name, "producer_id", open.ProducerID)
+	}
+	return err
+}

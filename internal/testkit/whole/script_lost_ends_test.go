@@ -1,0 +1,281 @@
+package whole
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+// inBothVersions runs a script with transaction.version 2, and with a client whose transactions share one epoch.
+func inBothVersions(t *testing.T, p plan, script func(*world, *topic)) {
+	p.topicSettings += " " + oneSegment
+	simulate(t, p, func(w *world) {
+		script(w, w.newTopic("orders"))
+		old := w.newTopic("invoices")
+		old.hasOldTransactions = true
+		script(w, old)
+		w.finish()
+	})
+}
+
+// run writes a whole transaction.
+func (p *transactionalProducer) run(commit kgo.TransactionEndTry) {
+	must(0, errors.Join(p.begin(p.t.w.ctx), p.end(p.t.w.ctx, commit)))
+}
+
+// mustSurvive takes back what the last loss allows for some records.
+func (t *topic) mustSurvive(records []*kgo.Record) {
+	t.ledger.change(func(e *entry) { e.become(kept) }, records...)
+}
+
+// The coordinator still has the commit's markers to write, and the partitions end in the transaction before it.
+func TestALostAbortMarkerIsNotReplacedByALaterCommit(t *testing.T) {
+	inBothVersions(t, plan{}, func(w *world, orders *topic) {
+		shop := orders.transactionalProducer(w.ctx)
+		must(0, shop.begin(w.ctx))
+		blackout := w.prepareBlackout(orders.name)
+		must(0, shop.end(w.ctx, kgo.TryAbort))
+		shop.run(kgo.TryCommit)
+		w.cause("blackout", blackout)
+		orders.check()
+	})
+}
+
+// The coordinator ends at a commit whose markers it would send again.
+func TestAnOldCommitDoesNotEndALaterTransaction(t *testing.T) {
+	inBothVersions(t, plan{}, func(w *world, orders *topic) {
+		shop := orders.transactionalProducer(w.ctx)
+		shop.run(kgo.TryCommit)
+		blackout := w.prepareBlackout(cluster.TransactionStateTopic)
+		must(0, shop.begin(w.ctx))
+		w.cause("blackout", blackout)
+		orders.check()
+	})
+}
+
+// The partitions have later epochs of the producer than the coordinator.
+func TestAProducerContinuesAfterItsCoordinatorHasLostEpochs(t *testing.T) {
+	inBothVersions(t, with("one-broker"), func(w *world, orders *topic) {
+		orders.transactionalProducer(w.ctx).run(kgo.TryCommit)
+		blackout := w.prepareBlackout(cluster.TransactionStateTopic)
+		for range 5 {
+			orders.transactionalProducer(w.ctx).run(kgo.TryCommit)
+		}
+		w.cause("blackout", blackout)
+		orders.transactionalProducer(w.ctx).run(kgo.TryCommit)
+	})
+}
+
+func TestABlackoutKeepsACommitWhoseMarkerItHasLost(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		shop := orders.transactionalProducer(w.ctx)
+		must(0, shop.begin(w.ctx))
+		written, blackout := shop.records, w.prepareBlackout("orders")
+		must(0, shop.end(w.ctx, kgo.TryCommit))
+		shop.run(kgo.TryAbort)
+		w.cause("blackout", blackout)
+		orders.mustSurvive(written)
+		w.finish()
+	})
+}
+
+// loseEndOf lets only one topic lose what a step writes, by an unclean election. The coordinators lose nothing.
+func (t *topic) loseEndOf(before, missed func()) {
+	w := t.w
+	t.alter("min.insync.replicas=1")
+	t.assign(map[int32][]int32{0: {2, 3}, 1: {2, 3}})
+	w.sleep(5 * time.Second)
+	before()
+	w.broker(3).shutDown()
+	missed()
+	w.broker(2).shutDown()
+	w.noteBlackout()
+	w.broker(3).start()
+	w.sleep(3 * time.Second)
+	w.command("elect uncleanly", func(ctx context.Context, tools *ops.Client) error {
+		offline, err := tools.ToElect(ctx, t.name, true)
+		if err == nil {
+			_, err = tools.Elect(ctx, offline, true)
+		}
+		return err
+	})
+}
+
+func TestAnUncleanElectionKeepsACommitWhoseMarkerItHasLost(t *testing.T) {
+	inBothVersions(t, plan{}, func(w *world, orders *topic) {
+		shop := orders.transactionalProducer(w.ctx)
+		orders.loseEndOf(func() { must(0, shop.begin(w.ctx)) }, func() {
+			must(0, shop.end(w.ctx, kgo.TryCommit))
+			w.sleep(3 * time.Second)
+		})
+		orders.mustSurvive(shop.records)
+		orders.check()
+		w.broker(2).start()
+		w.awaitRecovery()
+	})
+}
+
+func TestAnUncleanElectionCommitsNoAbortedRecord(t *testing.T) {
+	inBothVersions(t, plan{}, func(w *world, orders *topic) {
+		shop := orders.transactionalProducer(w.ctx)
+		before := func() { must(0, shop.begin(w.ctx)) }
+		orders.loseEndOf(before, func() {
+			must(0, errors.Join(shop.end(w.ctx, kgo.TryAbort), shop.begin(w.ctx)))
+			w.tasks.Go(func() { // its markers wait for the next leader
+				wait.Sleep(w.ctx, 2*time.Second)
+				_ = shop.end(w.ctx, kgo.TryCommit) // the ledger has the result
+			})
+		})
+		orders.check()
+		w.broker(2).start()
+		w.awaitRecovery()
+	})
+}
+
+func TestATransactionThatHasLostRecordsCannotCommit(t *testing.T) {
+	inBothVersions(t, plan{}, func(w *world, orders *topic) {
+		shop := orders.transactionalProducer(w.ctx)
+		orders.loseEndOf(func() { shop.run(kgo.TryCommit); orders.check() }, func() { must(0, shop.begin(w.ctx)) })
+		w.sleep(time.Second)
+		if shop.end(w.ctx, kgo.TryCommit) == nil {
+			w.fail(lost, "a transaction has committed without its records")
+		}
+		w.broker(2).start()
+		w.awaitRecovery()
+	})
+}
+
+func (w *world) losses() (all []klammapi.Loss) {
+	w.command("list the losses", func(ctx context.Context, tools *ops.Client) (err error) {
+		all, err = tools.Losses(ctx)
+		return err
+	})
+	return all
+}
+
+func TestAnUncleanElectionIsReconciledAndReportedOnce(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.startConsumers()
+		var end int64
+		orders.loseEndOf(func() {
+			orders.commit()
+			end = orders.parked.offset
+		}, func() {
+			orders.produce(50)
+			orders.commit()
+			orders.awaitGroups()
+		})
+		orders.produce(80)
+		orders.awaitGroups()
+		lostOffsets := orders.parked.offset - end
+		orders.parked = parkedOffset{end, time.Now()}
+		orders.checkParkedOffset()
+
+		orders.commit()
+		w.broker(3).shutDown()
+		w.broker(3).start()
+		orders.check()
+		orders.checkParkedOffset()
+		all := w.losses()
+		if len(all) != 2 || all[0].Offset != end || all[0].Offsets != lostOffsets || all[0].Cause != cluster.UncleanElection ||
+			!slices.Contains(all[0].Groups, orders.parkedGroup()) {
+			w.fail(unreported, "the losses are %+v, want %d offsets from %d on", all, lostOffsets, end)
+		}
+	})
+}
+
+func TestLoweredOffsetsSurviveASecondBlackout(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.commit()
+		end, blackout := orders.parked.offset, w.prepareBlackout("orders")
+		orders.produce(50)
+		orders.commit()
+		w.holdsWriteBack.Store(true)
+		w.cause("blackout", blackout)
+		orders.alter("flush.messages=1")
+		w.sleep(5 * time.Second)
+		orders.produce(80)
+		w.cause("blackout", (*world).loseUnsynced)
+		orders.parked = parkedOffset{end, time.Now()}
+		orders.checkParkedOffset()
+	})
+}
+
+func TestOffsetsInTheTrashAreLoweredToo(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(50)
+		orders.commit()
+		orders.delete()
+		w.sleep(2 * time.Second)
+		w.eachBroker((*machine).syncDisks)
+		tearLastBatch := func(_ string, f vfs.File) { must(0, f.Truncate(must(f.Size())-1)) }
+		w.blackOut(func() { w.eachSegment("orders", tearLastBatch) })
+		orders.restore()
+		orders.parked = parkedOffset{orders.parked.offset - 1, time.Now()}
+		orders.checkParkedOffset()
+	})
+}
+
+func TestOffsetsInAnUndoEntryAreLoweredToo(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.commit()
+		end, blackout, began := orders.parked.offset, w.prepareBlackout("orders"), time.Now()
+		orders.commit()
+		w.request("delete the group", func(ctx context.Context, client *kgo.Client) error {
+			_, err := kadm.NewClient(client).DeleteGroup(ctx, orders.parkedGroup())
+			return err
+		})
+		w.cause("blackout", blackout)
+		w.undo("its deletion", began, func(e ops.UndoEntry) bool { return e.Kind == "offsets" })
+		orders.parked = parkedOffset{end, time.Now()}
+		orders.checkParkedOffset()
+	})
+}
+
+func TestAMergeEndsIfTheCoordinatorHasLostATransactionOfTheStandIn(t *testing.T) {
+	simulate(t, with("one-broker", "auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(10)
+		orders.delete()
+		must(0, orders.transactionalProducer(w.ctx).begin(w.ctx)) // it holds the merge
+		w.together(orders.restore, func() {
+			w.sleep(3 * time.Second)
+			w.eachBroker((*machine).syncDisks)
+			w.cutPowerOfAll()
+		})
+		orders.check()
+	})
+}
+
+func TestADismissedLossStaysInTheList(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		w.newTopic("orders").produce(10)
+		w.cause("blackout", (*world).cutPowerOfAll)
+		w.cause("restart", (*world).restartOne)
+		if len(w.awaitSilentDoctor()) == 0 {
+			w.fail(unreported, "the finding has ended with a restart")
+		}
+		w.command("dismiss", func(ctx context.Context, tools *ops.Client) error { return tools.DismissLosses(ctx) })
+		isLoss := func(f finding.Finding) bool { return f.Code == "records-lost" }
+		if slices.ContainsFunc(w.awaitSilentDoctor(), isLoss) || !w.losses()[0].Dismissed {
+			w.fail(falseFinding, "the loss is not dismissed")
+		}
+	})
+}
