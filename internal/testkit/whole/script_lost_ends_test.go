@@ -191,7 +191,8 @@ func TestAnUncleanElectionIsReconciledAndReportedOnce(t *testing.T) {
 		orders.check()
 		orders.checkParkedOffset()
 		all := w.losses()
-		if len(all) != 2 || all[0].Offset != end || all[0].Offsets != lostOffsets || all[0].Cause != cluster.UncleanElection ||
+		if len(all) != 2 || all[0].Offset != end || all[0].Offsets != lostOffsets ||
+			all[0].Cause != string(cluster.UncleanElection) ||
 			!slices.Contains(all[0].Groups, orders.parkedGroup()) {
 			w.fail(unreported, "the losses are %+v, want %d offsets from %d on", all, lostOffsets, end)
 		}
