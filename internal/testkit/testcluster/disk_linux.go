@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"klamm/internal/base/vfs"
 )
 
@@ -19,6 +21,8 @@ type Disk struct {
 	t       testing.TB
 	frozen  bool
 	mounted bool
+	image   *os.File // of a loop device
+	options string   // with which it is mounted
 }
 
 // makeExt4 leaves no reserve for root.
@@ -36,7 +40,7 @@ func NewExt4WithInodes(t testing.TB, path string, size int64, inodes int) *Disk 
 
 // NewXFS is like NewExt4, for at least 300 MB.
 func NewXFS(t testing.TB, path string, size int64) *Disk {
-	return newLoop(t, path, size, "mkfs.xfs -q", "loop")
+	return newLoop(t, path, size, "mkfs.xfs -q", "loop,nouuid") // CutPower mounts a copy
 }
 
 // NewBtrfs is like NewExt4.
@@ -46,12 +50,45 @@ func NewBtrfs(t testing.TB, path string, size int64) *Disk {
 
 func newLoop(t testing.TB, path string, size int64, mkfs, options string) *Disk {
 	t.Helper()
-	d, image := &Disk{Path: path, t: t}, path+".img"
+	d, image := &Disk{Path: path, t: t, options: options}, path+".img"
 	must(t, errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size)))
 	d.run(append(strings.Fields(mkfs), image)...)
-	d.mount("-o", options, image)
-	must(t, os.Remove(image)) // the device keeps it
+	d.mountImage(image)
 	return d
+}
+
+func (d *Disk) mountImage(name string) {
+	image, err := os.Open(name)
+	must(d.t, err)
+	d.image = image
+	d.mount("-o", d.options, name)
+	must(d.t, os.Remove(name)) // the device keeps it
+}
+
+// CutPower leaves only what has reached the loop device. The processes that use the disk must be frozen, and kill must
+// end them. Unlike a real disk, the device neither loses nor reorders the writes that it has got.
+func (d *Disk) CutPower(kill func()) {
+	d.t.Helper()
+	next := d.Path + ".img"
+	Await(d.t, "the disk is copied between two writes", func() (bool, string) {
+		before, isIdle := d.requests()
+		d.run("cp", "--sparse=always", fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), d.image.Fd()), next)
+		after, _ := d.requests()
+		return isIdle && after == before, after
+	})
+	kill()
+	d.Unmount()
+	d.mountImage(next)
+}
+
+// requests returns the counters of the device, and reports whether no request is in flight.
+func (d *Disk) requests() (counters string, isIdle bool) {
+	const inFlight = 8
+	var s unix.Stat_t
+	must(d.t, unix.Stat(d.Path, &s))
+	text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(s.Dev), unix.Minor(s.Dev)))
+	must(d.t, err)
+	return string(text), strings.Fields(string(text))[inFlight] == "0"
 }
 
 // NewTmpfs mounts tmpfs at a new directory. It cannot be frozen.
@@ -80,6 +117,7 @@ func (d *Disk) Unmount() {
 	if d.Thaw(); d.mounted {
 		d.mounted = false
 		must(d.t, syscall.Unmount(d.Path, syscall.MNT_DETACH))
+		_ = d.image.Close() // only read from, and nil for tmpfs
 	}
 }
 
