@@ -17,7 +17,7 @@ import (
 // brokers' addresses, a rehearsal can neither find nor command a broker of the original.
 var notRebuilt = []string{coord.TrashPath, coord.UndoPath, coord.LeftoversPath, coord.KlammBrokersPath, coord.RetiredPath,
 	coord.ThrottlesPath, coord.SecretPath, coord.RestoredPath, coord.EnginePath, coord.DeleteTopicsPath,
-	coord.ReassignPartitionsPath, coord.PreferredElectionPath, coord.ReservationsPath, coord.LossesPath, takeover.Path}
+	coord.ReassignPartitionsPath, coord.PreferredElectionPath, coord.ReservationsPath, takeover.Path}
 
 // childOf returns the element of a path that follows a parent.
 func childOf(parent, path string) (name string, ok bool) {
