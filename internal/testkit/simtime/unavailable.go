@@ -12,3 +12,6 @@ func Run(t *testing.T, _ uint64, _ func(*testing.T)) {
 	t.Helper()
 	t.Skip("simulated time needs an overlay of Go's runtime: run this test with `make whole`")
 }
+
+// Enter does nothing.
+func Enter(string, System) {}

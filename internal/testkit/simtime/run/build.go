@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -62,7 +63,7 @@ func applyEdits(src string, edits []edit) (map[string]string, error) {
 
 // writeOverlay writes the changed files into dir, and returns the file for `go build -overlay`. That includes the
 // overlay in the file further, if one is given. The build cache goes by content, so dir may be a new one each time.
-func writeOverlay(tc toolchain, dir, further string) (string, error) {
+func writeOverlay(tc toolchain, dir, further string, withSystem bool) (string, error) {
 	var overlay struct{ Replace map[string]string }
 	if further != "" {
 		data, err := os.ReadFile(further)
@@ -77,6 +78,11 @@ func writeOverlay(tc toolchain, dir, further string) (string, error) {
 		overlay.Replace = map[string]string{}
 	}
 	src := filepath.Join(tc.GOROOT, "src")
+	edits, additions := edits, maps.Clone(additions)
+	if withSystem {
+		edits = slices.Concat(edits, systemEdits)
+		maps.Copy(additions, systemAdditions)
+	}
 	files, err := applyEdits(src, edits)
 	if err != nil {
 		return "", fmt.Errorf("the overlay of the runtime does not fit %s: %w: %s", tc.GOVERSION, err, howToAdapt)
@@ -106,7 +112,7 @@ func build(ctx context.Context, o *options, dir, binary string) error {
 	if err := tc.check(); err != nil {
 		return err
 	}
-	overlay, err := writeOverlay(tc, dir, o.overlay)
+	overlay, err := writeOverlay(tc, dir, o.overlay, o.pkg == membersPackage)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,10 @@ import (
 	"time"
 )
 
-const wholePackage = "./internal/testkit/whole"
+const (
+	wholePackage   = "./internal/testkit/whole"
+	membersPackage = "./internal/testkit/members"
+)
 
 type options struct {
 	time, timeout        time.Duration

@@ -81,7 +81,7 @@ func (r *runner) runOne(ctx context.Context, j job, round int) result {
 		res.files += fmt.Sprint(".", round+1)
 	}
 	args := j.args()
-	if r.pkg == wholePackage {
+	if r.pkg == wholePackage || r.pkg == membersPackage {
 		args = append(args, "-whole.log="+res.files+".log")
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
@@ -90,6 +90,7 @@ func (r *runner) runOne(ctx context.Context, j job, round int) result {
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // prints all stacks
 	cmd.WaitDelay = 10 * time.Second
 	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"))
+	cmd.Env = append(cmd.Env, "TMPDIR="+filepath.Dir(r.binary)) // so that a process that panics leaves no files
 	out, err := cmd.CombinedOutput()
 	res.output, res.err = string(out), err
 	res.summary = parseSummary(res.output)

@@ -1,0 +1,82 @@
+package members
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"klamm/internal/coord/etcdstore"
+)
+
+// A fault strikes a machine, and returns when it is over.
+type fault struct {
+	name       string
+	isElection bool // it strikes the leader, and commands must not notice it
+	run        func(*machine)
+}
+
+var faults = []fault{
+	{"election", true, func(m *machine) { m.cutOff(1200*time.Millisecond, m.w.machines...) }},
+	{"transfer", true, (*machine).transferLeadership},
+	{"restart", false, func(m *machine) { m.restart(m.stop, pause(10*time.Second)) }},
+	{"kill", false, func(m *machine) { m.restart(m.kill, pause(10*time.Second)) }},
+	{"cut", false, func(m *machine) { m.cutOff(aWhile(15*time.Second), m.w.machines...) }},
+	{"link", false, func(m *machine) { m.cutOff(aWhile(15*time.Second), oneOf(m.w.machines)) }},
+	{"full", false, func(m *machine) { m.fillDisk(aWhile(15 * time.Second)) }},
+	{"hang", false, func(m *machine) { m.hangDisk(aWhile(10 * time.Second)) }},
+}
+
+func (m *machine) cutOff(d time.Duration, from ...*machine) {
+	m.w.note("broker %v is cut off from %v for %v", m, from, d)
+	for _, other := range from {
+		if other != m {
+			defer m.w.net.Cut(m.host(), other.host())()
+			defer m.w.net.Cut(other.host(), m.host())()
+		}
+	}
+	time.Sleep(d)
+}
+
+func (m *machine) fillDisk(d time.Duration) {
+	m.w.note("the disk of broker %v is full for %v", m, d)
+	m.fillers++
+	time.Sleep(d)
+	m.fillers--
+	time.Sleep(3 * time.Second) // its member may be about to step aside
+	m.w.restartThoseAside()
+}
+
+func (m *machine) hangDisk(d time.Duration) {
+	m.w.note("the disk of broker %v hangs for %v", m, d)
+	m.hangsUntil = time.Now().Add(d)
+	time.Sleep(d)
+}
+
+// transferLeadership does nothing unless the machine has the leader.
+func (m *machine) transferLeadership() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	client, err := etcdstore.NewRemote(etcdstore.ClientConfig{Endpoints: []string{"http://" + m.entry().Addr}, Log: quiet})
+	m.w.must(err)
+	defer client.Close()
+	if list, err := client.MemberList(ctx); err == nil {
+		to := oneOf(list.Members)
+		_, err = client.MoveLeader(ctx, to.ID)
+		m.w.note("broker %v transfers the leadership to %s: %v", m, to.Name, err)
+	}
+}
+
+func (w *world) leader() (leader *machine) {
+	w.await("etcd has a leader", func() error {
+		listed, err := w.list()
+		for _, i := range listed {
+			if id, err := strconv.Atoi(i.Name); err == nil && i.Leader {
+				leader = w.broker(id)
+				return nil
+			}
+		}
+		return fmt.Errorf("etcd lists %v, %v", describe(listed), err)
+	})
+	return leader
+}
