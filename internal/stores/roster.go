@@ -57,6 +57,9 @@ func (o Owner) withRoster(c *Connection, member *etcdmember.Engine, redirect fun
 	r.mu.etcd, r.mu.member = o.Config.Etcd, member
 	closeStore := c.Close
 	c.Roster, c.Voters, c.Crashed = r, r.voters, r.crashed
+	isFull := c.Full
+	c.Full = func() bool { return isFull() || r.memberIs((*etcdmember.Engine).Full) }
+	c.SteppedAside = func() bool { return r.memberIs((*etcdmember.Engine).SteppedAside) }
 	c.Close = func() error {
 		end()
 		r.work.Wait()
@@ -99,6 +102,11 @@ func (r *Roster) replaceMember(e *etcdmember.Engine) error {
 		return nil
 	}
 	return former.Close()
+}
+
+func (r *Roster) memberIs(state func(*etcdmember.Engine) bool) bool {
+	e := r.member()
+	return e != nil && state(e)
 }
 
 func (r *Roster) voters(ctx context.Context) klammapi.Voters {

@@ -4,7 +4,6 @@ package stores
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdmember"
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -129,7 +129,7 @@ func (o Owner) openInBrokers(ctx context.Context) (*Connection, error) {
 	}
 	c, err := o.openMember(ctx, self)
 	_, isInFile := config.Etcd{Cluster: o.inFile}.Member(self.ID)
-	if errors.Is(err, etcdmember.ErrRemoved) || errors.Is(err, etcdmember.ErrNotAdded) && !isInFile {
+	if rules.BecomesClient(err, isInFile) {
 		o.Log.Warn("this broker has no etcd member any more, and uses those of the others", "reason", err)
 		return o.openClient(ctx)
 	}

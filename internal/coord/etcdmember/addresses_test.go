@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
-
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
@@ -40,22 +38,6 @@ func TestAllMembersMayChangeTheirAddressesAtOnce(t *testing.T) {
 		if _, err := g.members[2].store.Get(t.Context(), "/a"); err != nil {
 			t.Error(err)
 		}
-	}
-}
-
-func TestAnOutdatedConfigurationDoesNotLeadToAnotherMember(t *testing.T) {
-	listed := func() (members []*membership.Member) {
-		for name, addr := range map[string]string{"2": "new:1", "4": "old:1"} {
-			m := &membership.Member{}
-			m.Name, m.PeerURLs = name, []string{"http://" + addr}
-			members = append(members, m)
-		}
-		return members
-	}
-	a := &addresses{configured: []Peer{{2, "old:1"}}, listed: listed}
-	a.failed.Store("new:1", "new:1")
-	if got := a.of("new:1"); got != "new:1" {
-		t.Errorf("the messages for member 2 go to %s", got)
 	}
 }
 

@@ -3,8 +3,6 @@ package etcdmember
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"sync"
 	"sync/atomic"
 
@@ -134,25 +132,14 @@ func (e *Engine) stepAside(ctx context.Context) error {
 	return e.group.listener.close()
 }
 
-// othersWithSpace returns the other voters. All must answer and have enough space, and they must be a majority.
+// othersWithSpace returns the other members, if they can continue without this one.
 func (e *Engine) othersWithSpace(ctx context.Context) ([]Peer, error) {
-	peers := e.peersNow()
-	switch {
-	case len(peers) < 2 || e.server.IsLearner():
-		return nil, errors.New("the other members are no quorum")
-	case !e.group.aside.returned.Load():
+	if !e.group.aside.returned.Load() {
 		return nil, errors.New("the member has just started")
 	}
-	for _, p := range peers {
-		state, err := e.group.links.upkeep(ctx, p, http.MethodGet)
-		if err != nil {
-			return nil, fmt.Errorf("member %s does not answer: %w", p, err)
-		}
-		if !state.HasSpace {
-			return nil, fmt.Errorf("member %s has too little space, too", p)
-		}
-	}
-	return peers, nil
+	members := e.list()
+	peers := e.peers(members.Others(e.id())...)
+	return peers, members.MayStepAside(e.id(), e.reports(ctx, peers))
 }
 
 // takeTurn takes asideKey by way of the other members, unless another member of the cluster has it.
@@ -167,10 +154,8 @@ func (e *Engine) takeTurn(ctx context.Context, r etcdstore.Remote) error {
 	if len(now.Kvs) > 0 {
 		free, holder = clientv3.Compare(clientv3.ModRevision(asideKey), "=", now.Kvs[0].ModRevision), string(now.Kvs[0].Value)
 	}
-	for _, p := range e.peersNow() {
-		if p.name() == holder {
-			return fmt.Errorf("member %s has stepped aside already", p)
-		}
+	if err := e.list().MayTakeTurn(e.id(), holder); err != nil {
+		return err
 	}
 	took, err := r.Txn(ctx).If(free).Then(clientv3.OpPut(asideKey, e.group.config.Self.name())).Commit()
 	if err == nil && !took.Succeeded {

@@ -3,15 +3,14 @@ package etcdmember
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 )
@@ -45,9 +44,10 @@ func (m *Membership) do(ctx context.Context, op clientv3.Op) (resp clientv3.OpRe
 }
 
 // awaitClients returns an error if running brokers would lose the cluster with a member.
-func (m *Membership) awaitClients(ctx context.Context, leaving *pb.Member, members []*pb.Member) error {
-	for end := time.Now().Add(confirmWait); !leaving.IsLearner; {
-		dependent, err := m.dependents(ctx, leaving, members)
+func (m *Membership) awaitClients(ctx context.Context, leaving rules.Member, members rules.List) error {
+	for end := time.Now().Add(confirmWait); !leaving.Learner; {
+		running, err := m.brokers(ctx)
+		dependent := members.Dependents(leaving, running)
 		if err != nil || len(dependent) == 0 {
 			return err
 		}
@@ -60,9 +60,8 @@ func (m *Membership) awaitClients(ctx context.Context, leaving *pb.Member, membe
 	return nil
 }
 
-// dependents returns the running brokers that know no voter but the leaving one. Earlier releases confirm nothing.
-// They count if they have no member and a single voter remains, as after the handover of the only member.
-func (m *Membership) dependents(ctx context.Context, leaving *pb.Member, members []*pb.Member) (ids []string, _ error) {
+// brokers returns the running brokers, with the members that they have confirmed.
+func (m *Membership) brokers(ctx context.Context) (running []rules.Broker, _ error) {
 	registered := etcdstore.ChildPrefix(coord.BrokerIDsPath)
 	resp, err := m.do(ctx, clientv3.OpTxn(nil, []clientv3.Op{
 		clientv3.OpGet(registered, clientv3.WithPrefix(), clientv3.WithKeysOnly()),
@@ -75,21 +74,11 @@ func (m *Membership) dependents(ctx context.Context, leaving *pb.Member, members
 	for _, kv := range resp.Txn().Responses[1].GetResponseRange().Kvs {
 		knows[strings.TrimPrefix(string(kv.Key), knowsPrefix)] = strings.Split(string(kv.Value), ",")
 	}
-	staying := otherVoters(members, leaving)
 	for _, kv := range resp.Txn().Responses[0].GetResponseRange().Kvs {
 		id := strings.TrimPrefix(string(kv.Key), registered)
-		known, confirmed := knows[id]
-		knowsOther := slices.ContainsFunc(staying, func(o *pb.Member) bool { return slices.Contains(known, o.Name) })
-		hasMember := slices.ContainsFunc(members, func(o *pb.Member) bool { return o.Name == id })
-		if confirmed && !knowsOther || !confirmed && !hasMember && len(staying) == 1 {
-			ids = append(ids, id)
-		}
+		running = append(running, rules.Broker{Name: id, Knows: knows[id]})
 	}
-	return ids, nil
-}
-
-func otherVoters(members []*pb.Member, but *pb.Member) []*pb.Member {
-	return slices.DeleteFunc(slices.Clone(members), func(o *pb.Member) bool { return o == but || o.IsLearner })
+	return running, nil
 }
 
 // SetEndpoints replaces the addresses of the members to which requests go.

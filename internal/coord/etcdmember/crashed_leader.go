@@ -3,18 +3,14 @@ package etcdmember
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
-	"reflect"
 	"syscall"
 	"time"
-	"unsafe"
 
-	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -36,34 +32,36 @@ func (e *Engine) Crashed(ctx context.Context, broker cluster.BrokerID) {
 	if e.group == nil || e.group.aside.others.Load() != nil {
 		return
 	}
-	leader := e.server.Cluster().Member(e.server.Leader())
-	if leader == nil || leader.Name != (Peer{Broker: broker}).name() || len(leader.PeerURLs) == 0 || !refuses(ctx, etcdstore.AddrOfURL(leader.PeerURLs[0])) {
+	members := e.list()
+	leader, _ := members.ByID(e.server.Lead())
+	if leader.Name != (Peer{Broker: broker}).name() || !refuses(ctx, leader.Addr()) {
 		return
 	}
-	node, err := raftNode(e.server)
-	if err != nil {
-		e.log.Warn("cannot start the election of an etcd leader early", "err", err)
-		return
-	}
-	voters, before := 0, 0
-	for _, m := range e.server.Cluster().Members() {
-		if !m.IsLearner && m.ID != leader.ID {
-			voters++
-			if m.ID < e.server.MemberID() {
-				before++
-			}
-		}
-	}
+	before, voters := members.CampaignTurn(e.id(), leader.ID)
 	// The first member's turn begins when the others have had time to forget the leader. A second round helps if they
 	// were late.
 	first := campaignTurn/3 + time.Duration(before)*campaignTurn
-	replaceLeader(ctx, node, uint64(leader.ID), first, time.Duration(voters)*campaignTurn)
+	replaceLeader(ctx, e, leader.ID, first, time.Duration(voters)*campaignTurn)
 }
 
-// replaceLeader forgets a leader, and campaigns after each pause unless the term has changed.
-func replaceLeader(ctx context.Context, node raft.Node, leader uint64, pauses ...time.Duration) {
-	began := node.Status()
-	if began.Lead != leader || node.ForgetLeader(ctx) != nil {
+// voter is a member's part in elections.
+type voter interface {
+	// leadership returns the leader and the term that raft has last reported.
+	leadership() (leader, term uint64)
+	step(context.Context, raftpb.MessageType) error
+}
+
+func (e *Engine) leadership() (leader, term uint64) { return e.server.Lead(), e.storage.term.Load() }
+
+// step passes a message to raft, which only takes MsgHup from a sender inside the process.
+func (e *Engine) step(ctx context.Context, kind raftpb.MessageType) error {
+	return e.server.Process(ctx, &raftpb.Message{Type: &kind, From: new(raft.LocalApplyThread), To: new(e.id())})
+}
+
+// replaceLeader forgets a leader, and campaigns after each pause unless there is a leader or the term has changed.
+func replaceLeader(ctx context.Context, v voter, crashed uint64, pauses ...time.Duration) {
+	leader, began := v.leadership()
+	if leader != crashed || v.step(ctx, raftpb.MsgForgetLeader) != nil {
 		return
 	}
 	for _, pause := range pauses {
@@ -71,11 +69,14 @@ func replaceLeader(ctx context.Context, node raft.Node, leader uint64, pauses ..
 			if !wait.Sleep(ctx, leaderPoll) {
 				return
 			}
-			if now := node.Status(); now.Lead != raft.None || now.GetTerm() != began.GetTerm() {
+			if _, term := v.leadership(); term != began {
 				return
 			}
 		}
-		_ = node.Campaign(ctx) // after an error, the timeout starts the election
+		// Raft reports nothing during a write. So a leader that is still known does not end the attempts.
+		if leader, _ := v.leadership(); leader == raft.None {
+			_ = v.step(ctx, raftpb.MsgHup) // after an error, the timeout starts the election
+		}
 	}
 }
 
@@ -93,26 +94,4 @@ func refuses(ctx context.Context, addr string) bool {
 			return refused
 		}
 	}
-}
-
-// raftNode returns the server's raft node.
-func raftNode(s *etcdserver.EtcdServer) (raft.Node, error) {
-	node, err := raftField[raft.Node](s, "Node")
-	if err != nil {
-		return nil, err
-	}
-	return *node, nil
-}
-
-// raftField returns a part of the server's raft loop. etcd does not export it, so the field is found by its name. Tests
-// check that the names are still right.
-func raftField[T any](s *etcdserver.EtcdServer, name string) (*T, error) {
-	field := reflect.ValueOf(s).Elem().FieldByName("r")
-	if field.IsValid() && field.Kind() == reflect.Struct {
-		field = field.FieldByName(name)
-	}
-	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
-		return nil, fmt.Errorf("cannot find raft's field %s in this version of etcd", name)
-	}
-	return (*T)(unsafe.Pointer(field.UnsafeAddr())), nil // #nosec G103: a field of that type, see above
 }

@@ -10,15 +10,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-func nodeOfMember(t *testing.T, e *Engine) raft.Node {
-	t.Helper()
-	node, err := raftNode(e.server)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return node
-}
-
 func TestMembersReplaceALeaderWhoseBrokerHasCrashed(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3)
@@ -32,10 +23,9 @@ func TestMembersReplaceALeaderWhoseBrokerHasCrashed(t *testing.T) {
 		if e == nil {
 			continue
 		}
-		node := nodeOfMember(t, e)
 		all.Go(func() {
 			// On a busy machine, the check of the port can time out.
-			for node.Status().Lead == id {
+			for e.server.Lead() == id {
 				e.Crashed(t.Context(), g.peers[leader].Broker)
 			}
 		})
@@ -48,28 +38,23 @@ func TestMembersReplaceALeaderWhoseBrokerHasCrashed(t *testing.T) {
 
 // scriptedNode is a raft node without a clock.
 type scriptedNode struct {
-	raft.Node
 	lead, term uint64
 	leaderRuns bool // its heartbeat follows at once
 	wins       bool // a majority grants pre-votes
 	campaigns  int
 }
 
-func (n *scriptedNode) Status() (s raft.Status) {
-	s.Lead, s.HardState = n.lead, &raftpb.HardState{Term: new(n.term)}
-	return s
-}
+func (n *scriptedNode) leadership() (leader, term uint64) { return n.lead, n.term }
 
-func (n *scriptedNode) ForgetLeader(context.Context) error {
-	if !n.leaderRuns {
+func (n *scriptedNode) step(_ context.Context, kind raftpb.MessageType) error {
+	switch {
+	case kind == raftpb.MsgForgetLeader && !n.leaderRuns:
 		n.lead = raft.None
-	}
-	return nil
-}
-
-func (n *scriptedNode) Campaign(context.Context) error {
-	if n.campaigns++; n.wins {
-		n.term++
+	case kind == raftpb.MsgHup:
+		n.campaigns++
+		if n.wins {
+			n.term++
+		}
 	}
 	return nil
 }

@@ -142,11 +142,10 @@ func (e *Engine) awaitRead(ctx context.Context) {
 
 // takeDetour changes the route if the other members answer while this one still does not. Otherwise it returns nil.
 func (e *Engine) takeDetour(ctx context.Context, read <-chan struct{}) *etcdstore.Remote {
-	peers := e.peersNow()
-	if len(peers) < 2 { // they are no quorum
+	if !e.list().HasQuorumWithout(e.id()) {
 		return nil
 	}
-	client, err := etcdstore.NewRemote(e.clientOf(peers))
+	client, err := etcdstore.NewRemote(e.clientOf(e.peersNow()))
 	if err != nil {
 		return nil
 	}

@@ -53,24 +53,25 @@ type EmbeddedConfig struct {
 
 // Engine is an etcd member in this process.
 type Engine struct {
-	dir      *dataDir
-	log      *slog.Logger
-	failures *background.Failures
-	volumes  *volume.Set    // may be nil
-	volume   *volume.Volume // of dir; nil until the server is opened
-	server   *etcdserver.EtcdServer
-	storage  *provisioned
-	client   *clientv3.Client
-	backend  etcdstore.Backend
-	options  etcdstore.Options
-	store    *etcdstore.Store
-	group    *groupMember // the additional parts of a member in a cluster of several; nil for a single member
-	local    *localEntrance
-	space    *spaceWatch // nil until the member serves
-	upkeep   *upkeep
-	watch    sync.WaitGroup
-	leaving  sync.Once // its volume
-	unwatch  context.CancelFunc
+	dir       *dataDir
+	log       *slog.Logger
+	failures  *background.Failures
+	volumes   *volume.Set    // may be nil
+	volume    *volume.Volume // of dir; nil until the server is opened
+	server    *etcdserver.EtcdServer
+	internals internals
+	storage   *provisioned
+	client    *clientv3.Client
+	backend   etcdstore.Backend
+	options   etcdstore.Options
+	store     *etcdstore.Store
+	group     *groupMember // the additional parts of a member in a cluster of several; nil for a single member
+	local     *localEntrance
+	space     *spaceWatch // nil until the member serves
+	upkeep    *upkeep
+	watch     sync.WaitGroup
+	leaving   sync.Once // its volume
+	unwatch   context.CancelFunc
 }
 
 // The name and peer address of a single member only identify it in its own data. Nothing connects to the address.
@@ -176,10 +177,12 @@ func (e *Engine) openServer(c config.ServerConfig) (*etcdserver.EtcdServer, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := e.provide(s); err != nil {
+	e.internals, err = internalsOf(s)
+	if err != nil {
 		s.Cleanup()
 		return nil, err
 	}
+	e.provide(s, e.internals.storage)
 	return s, nil
 }
 

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"klamm/internal/base/tcpport"
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -26,7 +26,7 @@ func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.
 	if err := canServe(c.TLS, hostOf(c.Self.Addr)); err != nil {
 		return nil, err
 	}
-	members, err := m.List(ctx)
+	members, err := m.members(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -42,8 +42,8 @@ func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.
 	}
 	c.Peers, c.Former = []Peer{c.Self}, true
 	for _, o := range members {
-		switch p := (Peer{cluster.BrokerID(brokerOf(o.Name)), o.Addr}); {
-		case o.Name == (Peer{Broker: leaving}).name() && o.Err != nil:
+		switch p := (Peer{cluster.BrokerID(brokerOf(o.Name)), o.Addr()}); {
+		case o.Name == (Peer{Broker: leaving}).name() && m.ask(ctx, o).Err != nil:
 			if _, err := m.Remove(ctx, o.Name); err != nil {
 				return nil, errors.Join(err, c.Listener.Close())
 			}
@@ -59,17 +59,16 @@ func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.
 }
 
 // keepIfListed reports whether the directory has the data of a listed member. It sets that of a removed one aside.
-func keepIfListed(c MemberConfig, members []MemberInfo) (bool, error) {
+func keepIfListed(c MemberConfig, members rules.List) (bool, error) {
 	d := &dataDir{path: c.Dir}
 	if !d.hasData() {
 		return false, nil
 	}
 	id, err := d.memberID()
-	i := slices.IndexFunc(members, func(o MemberInfo) bool { return o.ID == id })
-	switch {
-	case err != nil || IsLone(c.Dir) || i >= 0 && members[i].Name != "" && members[i].Name != c.Self.name():
+	switch data := members.DataOf(c.Self.name(), id, IsLone(c.Dir)); {
+	case err != nil || data == rules.Foreign:
 		return false, fmt.Errorf("etcd.data.dir=%s has the data of an earlier member; move it away", c.Dir)
-	case i >= 0:
+	case data == rules.Own:
 		return true, nil
 	}
 	c.Log.Warn("setting the data of a removed etcd member aside", "to", filepath.Join(c.Dir, leftName))
@@ -85,21 +84,22 @@ func checkDir(path string) error {
 	return dir.Close()
 }
 
-// withdraw undoes an attempt to join that began without data. Its learner would keep other members from joining.
+// withdraw undoes an attempt to join that began without data.
 func withdraw(ctx context.Context, m *Membership, c MemberConfig) error {
 	ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
 	defer cancel()
-	members, err := m.List(ctx)
+	members, err := m.members(ctx)
 	if err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(members, func(o MemberInfo) bool { return o.Addr == c.Self.Addr }); i >= 0 {
-		if !members[i].Learner {
-			return nil // it has a vote, so the next attempt needs its data
-		}
+	removeEntry, removeData := members.Withdrawal(c.url())
+	if removeEntry {
 		if _, err := m.Remove(ctx, c.Self.Addr); err != nil {
 			return err
 		}
+	}
+	if !removeData {
+		return nil
 	}
 	return os.RemoveAll(filepath.Join(c.Dir, "member"))
 }

@@ -2,10 +2,7 @@ package etcdmember
 
 import (
 	"context"
-	"fmt"
-	"reflect"
 	"time"
-	"unsafe"
 
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/lease"
@@ -72,15 +69,9 @@ func confirmed(ctx context.Context, leads func() bool, confirm func(context.Cont
 }
 
 // checkExpiry installs a checkedLessor in a server that has not started, and returns the function to run beside it.
-// etcd has no setting for this, so checkExpiry finds the field by its name. A test checks that the name is still right.
-func checkExpiry(s *etcdserver.EtcdServer) (run func(context.Context), err error) {
-	field := reflect.ValueOf(s).Elem().FieldByName("lessor")
-	if !field.IsValid() || field.Type() != reflect.TypeFor[lease.Lessor]() {
-		return nil, fmt.Errorf("cannot find the lessor in this version of etcd: %v", field)
-	}
-	lessor := (*lease.Lessor)(unsafe.Pointer(field.UnsafeAddr())) // #nosec G103: a field of that type, see above
+func checkExpiry(s *etcdserver.EtcdServer, lessor *lease.Lessor) (run func(context.Context)) {
 	checked := &checkedLessor{Lessor: *lessor, expired: make(chan []*lease.Lease)}
 	*lessor = checked
 	leads := func() bool { return s.Leader() == s.MemberID() }
-	return func(ctx context.Context) { checked.run(ctx, leads, s.LinearizableReadNotify) }, nil
+	return func(ctx context.Context) { checked.run(ctx, leads, s.LinearizableReadNotify) }
 }

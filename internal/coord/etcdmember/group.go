@@ -20,6 +20,7 @@ import (
 	"klamm/internal/base/background"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 )
@@ -68,6 +69,8 @@ type MemberConfig struct {
 	// Volumes has the owners of the broker's volumes. It may be nil.
 	Volumes *volume.Set
 }
+
+func (c MemberConfig) url() string { return c.TLS.URL(c.Self.Addr) }
 
 // Timing of the members of a cluster. An election takes 0.5 to 1 s, and a session lasts at least 1 s.
 const (
@@ -187,13 +190,9 @@ func (e *Engine) runServer(ctx context.Context, c config.ServerConfig) (context.
 	if err != nil {
 		return nil, err
 	}
-	expire, err := checkExpiry(server)
-	if err != nil {
-		server.Cleanup()
-		return nil, err
-	}
-	e.group.addresses = &addresses{configured: e.group.config.Peers, listed: server.Cluster().Members}
-	if err := replaceTransports(server, e.group.config.TLS, e.group.addresses); err != nil {
+	expire := checkExpiry(server, e.internals.lessor)
+	e.group.addresses = newAddresses(e.group.config.Peers, server)
+	if err := replaceTransports(server, e.internals, e.group.config.TLS, e.group.addresses); err != nil {
 		server.Cleanup()
 		return nil, err
 	}
@@ -207,7 +206,7 @@ func (e *Engine) runServer(ctx context.Context, c config.ServerConfig) (context.
 
 func groupServerConfig(c MemberConfig, initial types.URLsMap, fresh bool, log *slog.Logger) config.ServerConfig {
 	s := serverConfig(c.Dir, log)
-	self, err := types.NewURLs([]string{c.TLS.URL(c.Self.Addr)})
+	self, err := types.NewURLs([]string{c.url()})
 	if err != nil {
 		panic(err) // the configuration has checked the addresses
 	}
@@ -241,32 +240,10 @@ func (e *Engine) awaitMajority(ctx context.Context) error {
 	}
 }
 
-// peersNow returns the other members in etcd's list.
-func (e *Engine) peersNow() []Peer {
-	var out []Peer
-	for _, m := range e.server.Cluster().Members() {
-		if m.ID == e.server.MemberID() || len(m.PeerURLs) == 0 {
-			continue
-		}
-		p := Peer{Broker: cluster.NoBroker, Addr: e.group.addresses.of(addrOf(m))}
-		if id, err := strconv.ParseInt(m.Name, 10, 32); err == nil {
-			p.Broker = cluster.BrokerID(id)
-		}
-		out = append(out, p)
-	}
-	return out
-}
-
-// Errors of StartMember for a member that the running cluster does not list.
-var (
-	ErrRemoved  = errors.New("it was removed from the etcd cluster")
-	ErrNotAdded = errors.New("the etcd cluster has no member")
-)
-
 // whyStopped returns the reason why a member stopped by itself.
 func (e *Engine) whyStopped() error {
 	if e.wasRemoved() {
-		return fmt.Errorf("%w. To add it again: %s", ErrRemoved, e.group.config.Self.addCommand())
+		return fmt.Errorf("%w. To add it again: %s", rules.ErrRemoved, e.group.config.Self.addCommand())
 	}
 	return errors.New("etcd stopped; the log above has the reason")
 }
@@ -275,7 +252,7 @@ func (e *Engine) whyStopped() error {
 // can stop before it has read of its removal. Then they know.
 func (e *Engine) wasRemoved() bool {
 	id := e.server.MemberID()
-	if known, ok := e.server.Cluster().(interface{ IsIDRemoved(types.ID) bool }); ok && known.IsIDRemoved(id) {
+	if e.server.IsIDRemoved(uint64(id)) {
 		return true
 	}
 	c := e.clientOf(e.peersNow())
@@ -332,19 +309,13 @@ func (e *Engine) handOver() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
-	var voters []types.ID
-	var peers []Peer
-	for _, m := range e.server.Cluster().Members() {
-		if m.ID != me && !m.IsLearner && len(m.PeerURLs) > 0 {
-			voters, peers = append(voters, m.ID), append(peers, Peer{cluster.NoBroker, etcdstore.AddrOfURL(m.PeerURLs[0])})
-		}
-	}
-	_, errs := e.group.links.ask(ctx, peers)
+	voters := e.list().Voters().Others(e.id())
+	_, errs := e.group.links.ask(ctx, e.peers(voters...))
 	for i, err := range errs {
 		if err != nil {
 			continue
 		}
-		if err := e.server.MoveLeader(ctx, uint64(me), uint64(voters[i])); err != nil {
+		if err := e.server.MoveLeader(ctx, uint64(me), voters[i].ID); err != nil {
 			e.log.Info("could not transfer the leadership of etcd; the other members elect a leader", "err", err)
 		}
 		return

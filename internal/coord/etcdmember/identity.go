@@ -93,10 +93,8 @@ func ListedAddress(ctx context.Context, c MemberConfig) (string, error) {
 	defer l.close()
 	for waited := time.Duration(0); ; waited += promoteEvery {
 		answers, errs := l.ask(ctx, c.Peers)
-		for _, m := range slices.Concat(answers...) {
-			if uint64(m.ID) == id {
-				return addrOf(m), nil
-			}
+		if m, ok := slices.Concat(answers...).ByID(id); ok {
+			return m.Addr(), nil
 		}
 		if slices.Contains(errs, nil) {
 			return "", nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
 
 	"go.etcd.io/etcd/api/v3/version"
@@ -36,12 +37,12 @@ func newLinks(c MemberConfig) (*links, error) {
 func (l *links) close() { l.client.CloseIdleConnections() }
 
 // members requests the list of all members from a member.
-func (l *links) members(ctx context.Context, p Peer) ([]*membership.Member, error) {
+func (l *links) members(ctx context.Context, p Peer) (rules.List, error) {
 	var out []*membership.Member
 	if err := l.get(ctx, p, "/members", &out); err != nil {
 		return nil, err
 	}
-	return out, nil
+	return listOfServer(out), nil
 }
 
 // versionDecided reports whether one of the peers knows the etcd version of its cluster. A new cluster serves requests
@@ -78,8 +79,8 @@ func (l *links) get(ctx context.Context, p Peer, path string, out any) error {
 }
 
 // ask sends the request to all peers at the same time. For each it sets either answers[i] or errs[i].
-func (l *links) ask(ctx context.Context, peers []Peer) (answers [][]*membership.Member, errs []error) {
-	answers, errs = make([][]*membership.Member, len(peers)), make([]error, len(peers))
+func (l *links) ask(ctx context.Context, peers []Peer) (answers []rules.List, errs []error) {
+	answers, errs = make([]rules.List, len(peers)), make([]error, len(peers))
 	var wg sync.WaitGroup
 	for i, p := range peers {
 		wg.Go(func() { answers[i], errs[i] = l.members(ctx, p) })

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
 )
 
@@ -63,7 +64,7 @@ func (m *Membership) Close() error { return m.client.Close() }
 // listTries is the number of requests for the members. One may reach a member that was just removed and is stopping.
 const listTries = 3
 
-func (m *Membership) members(ctx context.Context) ([]*pb.Member, error) {
+func (m *Membership) members(ctx context.Context) (rules.List, error) {
 	resp, err := m.client.MemberList(ctx)
 	for try := 1; err != nil && try < listTries && wait.Sleep(ctx, promoteEvery); try++ {
 		resp, err = m.client.MemberList(ctx)
@@ -71,7 +72,7 @@ func (m *Membership) members(ctx context.Context) ([]*pb.Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ask %s for the members: %w", strings.Join(m.client.Endpoints(), ", "), membershipError(err))
 	}
-	return resp.Members, nil
+	return listOfClient(resp.Members), nil
 }
 
 // Entries returns all members without asking them for their state.
@@ -83,12 +84,8 @@ func (m *Membership) Entries(ctx context.Context) (entries []MemberInfo, _ error
 	return entries, err
 }
 
-func entryOf(m *pb.Member) MemberInfo {
-	entry := MemberInfo{ID: m.ID, Name: m.Name, Learner: m.IsLearner}
-	if len(m.PeerURLs) > 0 {
-		entry.Addr = etcdstore.AddrOfURL(m.PeerURLs[0])
-	}
-	return entry
+func entryOf(m rules.Member) MemberInfo {
+	return MemberInfo{ID: m.ID, Name: m.Name, Addr: m.Addr(), Learner: m.Learner}
 }
 
 // List returns all members with their state, sorted by broker id.
@@ -104,9 +101,10 @@ func (m *Membership) List(ctx context.Context) ([]MemberInfo, error) {
 	out := make([]MemberInfo, len(members))
 	var all sync.WaitGroup
 	for i, member := range members {
-		out[i] = entryOf(member)
-		out[i].Full = full[member.ID]
-		all.Go(func() { m.ask(ctx, &out[i], len(member.ClientURLs) > 0) })
+		all.Go(func() {
+			out[i] = m.ask(ctx, member)
+			out[i].Full = full[member.ID]
+		})
 	}
 	all.Wait()
 	slices.SortFunc(out, func(a, b MemberInfo) int {
@@ -188,23 +186,26 @@ func brokerOf(name string) int {
 	return n
 }
 
-func (m *Membership) ask(ctx context.Context, info *MemberInfo, started bool) {
-	if !started {
+// ask returns a member with its state.
+func (m *Membership) ask(ctx context.Context, member rules.Member) MemberInfo {
+	info := entryOf(member)
+	if !member.HasRun {
 		info.Err = errors.New("has not started yet")
-		return
+		return info
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	s, err := m.client.Status(ctx, m.tls.URL(info.Addr))
 	if err != nil {
 		info.Err = errors.New("does not answer")
-		return
+		return info
 	}
 	info.Leader, info.Bytes, info.Used, info.Version = s.Leader == info.ID, s.DbSize, s.DbSizeInUse, s.Version
 	info.Term, info.Index = int64(s.RaftTerm), int64(s.RaftIndex)
 	if s.Leader == 0 {
 		info.Err = errors.New("knows no leader")
 	}
+	return info
 }
 
 // Add adds a member. It cannot vote until it has started and caught up. There can only be one such member at a time.
@@ -214,13 +215,8 @@ func (m *Membership) Add(ctx context.Context, p Peer) error {
 		return err
 	}
 	url := m.tls.URL(p.Addr)
-	for _, o := range members {
-		switch {
-		case slices.Contains(o.PeerURLs, url):
-			return fmt.Errorf("a member with the address %s already exists", p.Addr)
-		case o.Name == p.name():
-			return fmt.Errorf("broker %d already has a member, at %s; remove it first", p.Broker, etcdstore.AddrOfURL(o.PeerURLs[0]))
-		}
+	if err := members.MayAdd(p.name(), url); err != nil {
+		return err
 	}
 	err = acrossElections(ctx,
 		func(try context.Context) error { _, err := m.client.MemberAddAsLearner(try, []string{url}); return err },
@@ -238,61 +234,47 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 	if err != nil {
 		return MemberInfo{}, err
 	}
-	for _, o := range members {
-		addr := entryOf(o).Addr
-		if o.Name != who && addr != who {
-			continue
-		}
-		staying := otherVoters(members, o)
-		if len(staying) == 0 {
-			return MemberInfo{}, errors.New("it is the only member; without it the cluster metadata is lost")
-		}
-		full, err := m.full(ctx)
-		if err != nil {
-			return MemberInfo{}, err
-		}
-		if err := m.awaitClients(ctx, o, members); err != nil {
-			return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, err)
-		}
-		if urls := m.client.Endpoints(); len(urls) == 1 { // it may be the member that leaves
-			m.SetEndpoints(append(urls, staying[0].PeerURLs...))
-		}
-		m.moveLeaderFrom(ctx, o, members)
-		err = acrossElections(ctx,
-			func(try context.Context) error { _, err := m.client.MemberRemove(try, o.ID); return err },
-			func() bool { return m.isRemoved(ctx, o.ID) })
-		if err != nil {
-			return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, membershipError(err))
-		}
-		if full[o.ID] { // its alarm would block changes of the cluster's state forever
-			err = m.liftAlarm(ctx, o.ID)
-		}
-		return entryOf(o), err
+	o, err := members.Leaving(who)
+	if err != nil {
+		return MemberInfo{}, err
 	}
-	return MemberInfo{}, fmt.Errorf("there is no member %s; `klamm cluster members list` shows them", who)
+	staying := members.Voters().Others(o.ID)
+	full, err := m.full(ctx)
+	if err != nil {
+		return MemberInfo{}, err
+	}
+	if err := m.awaitClients(ctx, o, members); err != nil {
+		return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, err)
+	}
+	if urls := m.client.Endpoints(); len(urls) == 1 { // it may be the member that leaves
+		m.SetEndpoints(append(urls, staying[0].URL))
+	}
+	m.moveLeaderFrom(ctx, o, staying)
+	err = acrossElections(ctx,
+		func(try context.Context) error { _, err := m.client.MemberRemove(try, o.ID); return err },
+		func() bool { return m.isRemoved(ctx, o.ID) })
+	if err != nil {
+		return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, membershipError(err))
+	}
+	if full[o.ID] { // its alarm would block changes of the cluster's state forever
+		err = m.liftAlarm(ctx, o.ID)
+	}
+	return entryOf(o), err
 }
 
 // moveLeaderFrom hands the leadership to another voter if the member has it. Otherwise the others would only notice its
 // end after a timeout, and lose the writes that they forward until then. After an error that is what happens.
-func (m *Membership) moveLeaderFrom(ctx context.Context, from *pb.Member, members []*pb.Member) {
-	leads := func(o *pb.Member) (leads, answers bool) {
-		info := entryOf(o)
-		m.ask(ctx, &info, len(o.ClientURLs) > 0 && info.Addr != "")
-		return info.Leader, info.Err == nil
-	}
-	if isLeader, _ := leads(from); !isLeader {
+func (m *Membership) moveLeaderFrom(ctx context.Context, from rules.Member, staying rules.List) {
+	if !m.ask(ctx, from).Leader {
 		return
 	}
-	leader, err := m.client.Dial(m.tls.URL(etcdstore.AddrOfURL(from.PeerURLs[0])))
+	leader, err := m.client.Dial(m.tls.URL(from.Addr()))
 	if err != nil {
 		return
 	}
 	defer func() { _ = leader.Close() }() // the request has ended
-	for _, o := range members {
-		if o.ID == from.ID || o.IsLearner {
-			continue
-		}
-		if _, answers := leads(o); answers {
+	for _, o := range staying {
+		if m.ask(ctx, o).Err == nil {
 			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 			defer cancel()
 			_, _ = pb.NewMaintenanceClient(leader).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: o.ID})
@@ -304,13 +286,15 @@ func (m *Membership) moveLeaderFrom(ctx context.Context, from *pb.Member, member
 // isAdded reports whether a member has the peer URL.
 func (m *Membership) isAdded(ctx context.Context, url string) bool {
 	members, err := m.members(ctx)
-	return err == nil && slices.ContainsFunc(members, func(o *pb.Member) bool { return slices.Contains(o.PeerURLs, url) })
+	_, isListed := members.ByURL(url)
+	return err == nil && isListed
 }
 
 // isRemoved reports whether a member has left the cluster.
 func (m *Membership) isRemoved(ctx context.Context, id uint64) bool {
 	members, err := m.members(ctx)
-	return err == nil && !slices.ContainsFunc(members, func(o *pb.Member) bool { return o.ID == id })
+	_, isListed := members.ByID(id)
+	return err == nil && !isListed
 }
 
 // healthyAfter is a little longer than etcd requires members to be connected before it changes the list of members.
@@ -330,7 +314,7 @@ func acrossElections(ctx context.Context, change func(context.Context) error, is
 		err := change(try)
 		cancel()
 		again := isUnavailable(err) && time.Now().Before(end)
-		if time.Now().After(deadline) {
+		if !time.Now().Before(deadline) {
 			unanswered++
 			again, end = unanswered < changeTries, time.Now().Add(healthyAfter)
 		}

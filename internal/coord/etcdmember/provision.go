@@ -39,27 +39,26 @@ type provisioned struct {
 	storage.Storage
 	dir              string
 	volume           *volume.Volume
-	database         func() int64 // its size
-	covered          int          // the bytes of entries that the last provision still covers
-	saves, snapshots atomic.Int64 // rise at the start and at the end of each write
+	database         func() int64  // its size
+	covered          int           // the bytes of entries that the last provision still covers
+	saves, snapshots atomic.Int64  // rise at the start and at the end of each write
+	term             atomic.Uint64 // raft's; etcd only tells that of the last applied entry
 }
 
 // provide makes a server that has not started yet use provisioned.
-func (e *Engine) provide(s *etcdserver.EtcdServer) error {
-	field, err := raftField[storage.Storage](s, "storage")
-	if err != nil {
-		return err
-	}
+func (e *Engine) provide(s *etcdserver.EtcdServer, field *storage.Storage) {
 	size := func() int64 { return s.Backend().Size() }
 	e.storage = &provisioned{Storage: *field, dir: s.Cfg.DataDir, volume: e.volume, database: size}
 	*field = e.storage
-	return nil
 }
 
 // Save is only called by raft's goroutine.
 func (p *provisioned) Save(state *raftpb.HardState, entries []*raftpb.Entry) error {
 	p.saves.Add(1)
 	defer p.saves.Add(1)
+	if term := state.GetTerm(); term > 0 {
+		p.term.Store(term)
+	}
 	n := 0
 	for _, e := range entries {
 		n += max(len(e.Data), entryBytes)

@@ -7,9 +7,8 @@ import (
 	"net/http"
 	"slices"
 
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
-
-	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
 
 // A member without data may replace its former self (MemberConfig.Replace). It gets a new identity, so no vote of the
@@ -19,38 +18,19 @@ import (
 // emptyPath is answered with 204 by a member that has no data and waits for a cluster.
 const emptyPath = "/klamm/empty"
 
-// formerSelves returns the entries of this broker that a member without data cannot take.
-func (c MemberConfig) formerSelves(members []*membership.Member) []*membership.Member {
-	here := c.entryIn(members)
-	return slices.DeleteFunc(slices.Clone(members), func(m *membership.Member) bool {
-		if m == here {
-			return len(m.ClientURLs) == 0 // it has never run
-		}
-		return m.Name != c.Self.name()
-	})
-}
-
-// needsReplacing reports whether this member has to change the list of members before it can join.
-func (c MemberConfig) needsReplacing(members []*membership.Member) bool {
-	return c.entryIn(members) == nil || len(c.formerSelves(members)) > 0
-}
-
 // replaceSelf removes the former member of this broker and adds a new one. It may be repeated after any failure.
-func (e *Engine) replaceSelf(ctx context.Context, members []*membership.Member) (err error) {
+func (e *Engine) replaceSelf(ctx context.Context, members rules.List) (err error) {
 	c := e.group.config
-	client := etcdstore.ClientConfig{TLS: c.TLS, Own: true, Log: e.log}
-	for _, p := range c.others() {
-		client.Endpoints = append(client.Endpoints, c.TLS.URL(p.Addr))
-	}
-	m, err := OpenMembership(ctx, client)
+	m, err := OpenMembership(ctx, e.clientOf(c.others()))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
 	ctx, cancel := context.WithTimeout(ctx, 2*healthyAfter+groupTryTimeout)
 	defer cancel()
-	for _, former := range c.formerSelves(members) {
-		addr := etcdstore.AddrOfURL(former.PeerURLs[0])
+	remove, add := c.newcomer().Replacement(members)
+	for _, former := range remove {
+		addr := former.Addr()
 		if _, err := e.group.links.members(ctx, Peer{c.Self.Broker, addr}); err == nil {
 			return fmt.Errorf("its former member still runs at %s; two brokers may have the id %d", addr, c.Self.Broker)
 		}
@@ -59,7 +39,7 @@ func (e *Engine) replaceSelf(ctx context.Context, members []*membership.Member) 
 		}
 		e.log.Warn("removed the former etcd member of this broker, because its data is gone", "address", addr, "dir", c.Dir)
 	}
-	if c.entryIn(members) != nil && !slices.Contains(c.formerSelves(members), c.entryIn(members)) {
+	if !add {
 		return nil // it was added before
 	}
 	return m.Add(ctx, c.Self)

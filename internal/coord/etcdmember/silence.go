@@ -2,13 +2,10 @@ package etcdmember
 
 import (
 	"crypto/tls"
-	"fmt"
 	"net"
 	"net/http"
-	"reflect"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"klamm/internal/coord/etcdstore"
 
@@ -29,26 +26,11 @@ func init() {
 // replaceTransports gives a server that has not started klamm's transports to its peers, and opens existing streams
 // again. These transports read renewed TLS files, and close silent streams. etcd intends to do the latter. But in 3.7
 // transport.NewTimeoutTransport sets the timeouts in http.Transport.Dial, and net/http prefers DialContext, which is
-// also set. There is no setting, so the fields are found by their names. A test checks that the names are still right.
-func replaceTransports(s *etcdserver.EtcdServer, files etcdstore.TLS, peers *addresses) error {
-	t, err := raftTransport(s)
-	if err != nil {
-		return err
-	}
-	for _, r := range []struct {
-		owner   any
-		field   string
-		silence time.Duration
-	}{{t, "streamRt", peerSilence}, {t, "pipelineRt", 0}, {s, "peerRt", 0}} {
-		field := reflect.ValueOf(r.owner).Elem().FieldByName(r.field)
-		if !field.IsValid() || field.Type() != reflect.TypeFor[http.RoundTripper]() {
-			return fmt.Errorf("cannot find the transport %s in this version of etcd: %v", r.field, field)
-		}
-		theirs, ok := (*(*http.RoundTripper)(unsafe.Pointer(field.UnsafeAddr()))).(*http.Transport) // #nosec G103: a field of that type, see above
-		if !ok {
-			return fmt.Errorf("the transport %s has an unexpected type in this version of etcd: %v", r.field, field)
-		}
-		ours, err := peerTransport(files, t.DialTimeout, r.silence)
+// also set.
+func replaceTransports(s *etcdserver.EtcdServer, in internals, files etcdstore.TLS, peers *addresses) error {
+	t := in.peers
+	for theirs, silence := range map[*http.Transport]time.Duration{in.streams: peerSilence, in.pipelines: 0, in.forwards: 0} {
+		ours, err := peerTransport(files, t.DialTimeout, silence)
 		if err != nil {
 			return err
 		}
@@ -63,19 +45,6 @@ func replaceTransports(s *etcdserver.EtcdServer, files etcdstore.TLS, peers *add
 		}
 	}
 	return nil
-}
-
-// raftTransport returns the server's transport to its peers.
-func raftTransport(s *etcdserver.EtcdServer) (*rafthttp.Transport, error) {
-	field, err := raftField[rafthttp.Transporter](s, "transport")
-	if err != nil {
-		return nil, err
-	}
-	t, ok := (*field).(*rafthttp.Transport)
-	if !ok {
-		return nil, fmt.Errorf("unexpected transport in this version of etcd: %T", *field)
-	}
-	return t, nil
 }
 
 // closeIfUnacked closes an accepted connection if sent data is not acknowledged in time. The side that accepts a stream

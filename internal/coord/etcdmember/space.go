@@ -16,18 +16,17 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
+	"klamm/internal/coord/etcdmember/rules"
 )
 
 // etcd ends its process if it cannot write. If even the reserve of its volume is almost used up, a member rejects
 // changes until there is space again.
 const (
-	spaceMin     = 2 << 20
-	spaceEnough  = 3 << 20
 	spaceEvery   = 200 * time.Millisecond
 	spaceTimeout = 5 * time.Second
 	// reserveName is the reserve of a volume without a log dir.
 	reserveName = "klamm.reserve"
-	// StartBytes is the free space that a member needs to start: spaceEnough, and its first provision.
+	// StartBytes is the free space that a member needs to start: rules.SpaceEnough, and its first provision.
 	StartBytes = 7 << 20
 )
 
@@ -81,14 +80,10 @@ func (w *spaceWatch) run(ctx context.Context) {
 	}
 }
 
-// look compares the free space with the limits, and raises or clears the alarm.
-func (w *spaceWatch) look(ctx context.Context) error {
-	free := w.free()
+// measure returns the state of the disk and the database.
+func (w *spaceWatch) measure() rules.Space {
 	if w.aside {
-		if free >= spaceEnough && w.full.CompareAndSwap(true, false) {
-			w.log.Info("the disk of etcd.data.dir has enough free space again: restart the broker, so that its etcd member takes part again", "dir", w.dir, "free_mb", free>>20)
-		}
-		return nil
+		return rules.Space{Free: w.free(), IsFull: w.full.Load(), IsAside: true}
 	}
 	size := w.server.Backend().Size()
 	atLimit := size > w.quota-w.quota/20
@@ -100,14 +95,24 @@ func (w *spaceWatch) look(ctx context.Context) error {
 				"If the members do not free the unused space within minutes, run `klamm cluster members defragment`", "dir", w.dir, "size_mb", size>>20, "limit_mb", w.quota>>20)
 		}
 	}
-	switch {
-	case free < spaceMin && !w.full.Load():
+	return rules.Space{Free: w.free(), IsFull: w.full.Load(), AtQuota: atLimit}
+}
+
+// look compares the free space with the limits, and raises or clears the alarm.
+func (w *spaceWatch) look(ctx context.Context) error {
+	space := w.measure()
+	free := space.Free
+	switch space.Remedy() {
+	case rules.AskForRestart:
+		w.full.Store(false)
+		w.log.Info("the disk of etcd.data.dir has enough free space again: restart the broker, so that its etcd member takes part again", "dir", w.dir, "free_mb", free>>20)
+	case rules.GiveWay:
 		why := w.stepAside(ctx)
 		if why == nil {
 			w.aside = true
 			w.full.Store(true)
 			w.log.Error("the disk of etcd.data.dir is almost full, so this broker's etcd member has stopped. The broker uses the other members. "+
-				"Free some space and restart the broker: until then the cluster tolerates one failure less", "dir", w.dir, "free_mb", free>>20, "needed_mb", spaceEnough>>20)
+				"Free some space and restart the broker: until then the cluster tolerates one failure less", "dir", w.dir, "free_mb", free>>20, "needed_mb", rules.SpaceEnough>>20)
 			return nil
 		}
 		alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: uint64(w.server.MemberID()), Alarm: pb.AlarmType_NOSPACE}
@@ -116,8 +121,8 @@ func (w *spaceWatch) look(ctx context.Context) error {
 		}
 		w.full.Store(true)
 		w.log.Error("the disk of etcd.data.dir is almost full, so the cluster metadata cannot change. Clients can still produce and consume. "+
-			"Free some space; no restart is needed", "dir", w.dir, "free_mb", free>>20, "needed_mb", spaceEnough>>20, "no_other_way_because", why)
-	case free >= spaceEnough && !atLimit && w.full.Load():
+			"Free some space; no restart is needed", "dir", w.dir, "free_mb", free>>20, "needed_mb", rules.SpaceEnough>>20, "no_other_way_because", why)
+	case rules.ClearAlarm:
 		if _, err := w.client.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: uint64(w.server.MemberID()), Alarm: pb.AlarmType_NOSPACE}); err != nil {
 			return err
 		}

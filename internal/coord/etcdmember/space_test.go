@@ -14,6 +14,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/coord"
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
 )
 
@@ -39,18 +40,18 @@ func TestAMemberWithANearlyFullDiskRefusesChangesAndServesReads(t *testing.T) {
 		_, err := e.Store().Multi(t.Context(), coord.Create(path, nil))
 		return err
 	}
-	look(spaceMin)
+	look(rules.SpaceMin)
 	if err := write("/a"); err != nil {
 		t.Fatal(err)
 	}
-	look(spaceMin - 1)
+	look(rules.SpaceMin - 1)
 	if err := write("/b"); !errors.Is(err, coord.ErrUnavailable) {
 		t.Errorf("a change on a full disk: %v", err)
 	}
 	if _, err := e.Store().Get(t.Context(), "/a"); err != nil {
 		t.Errorf("a read on a full disk: %v", err)
 	}
-	look(spaceEnough)
+	look(rules.SpaceEnough)
 	if err := write("/b"); err != nil {
 		t.Errorf("a change when there is space again: %v", err)
 	}
@@ -163,7 +164,7 @@ func TestAMemberWithAFullDiskStepsAside(t *testing.T) {
 			refusal = e.stepAside(ctx)
 			return refusal
 		}
-		w.free = func() int64 { return spaceMin - 1 }
+		w.free = func() int64 { return rules.SpaceMin - 1 }
 		if err := w.look(t.Context()); err != nil {
 			t.Fatal(err)
 		}

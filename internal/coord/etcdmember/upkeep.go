@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
 )
 
@@ -51,14 +53,6 @@ var (
 	compactionTask      = background.Task{Name: "compaction of etcd", Effect: "Its database may reach the size limit."}
 	defragmentationTask = background.Task{Name: "defragmentation of etcd", Effect: "Its database keeps the unused space."}
 )
-
-// upkeepState is the answer of a member.
-type upkeepState struct {
-	Wants bool `json:"wants"` // to be defragmented
-	Busy  bool `json:"busy"`
-	// HasSpace reports whether the member has enough free disk space.
-	HasSpace bool `json:"hasSpace"`
-}
 
 func newUpkeep(e *Engine, unused int64, compactEvery time.Duration) *upkeep {
 	return &upkeep{e: e, log: e.log, unused: unused, free: e.available, wanted: wait.NewSignal(), silent: map[types.ID]time.Time{},
@@ -102,7 +96,7 @@ func (u *upkeep) wants() bool {
 		return false
 	}
 	s := u.e.volume.Status() // the copy cannot use the reserve, and producers may take all above the floor
-	return u.free()-s.Reserve-s.Floor >= used+spaceEnough
+	return u.free()-s.Reserve-s.Floor >= used+rules.SpaceEnough
 }
 
 func (u *upkeep) defragment() {
@@ -127,24 +121,15 @@ func (u *upkeep) conduct(ctx context.Context) {
 	if u.unused <= 0 || server.Leader() != server.MemberID() {
 		return
 	}
-	peers := u.e.peersNow()
-	wants := -1
-	for i, p := range peers {
-		state, err := u.e.group.links.upkeep(ctx, p, http.MethodGet)
-		if err != nil || state.Busy {
-			return // the cluster may need every other member
+	members, self := u.e.list(), u.e.id()
+	reports := u.e.reports(ctx, u.e.peers(members.Others(self)...))
+	switch next, ok := members.Defragments(self, u.wants(), reports); {
+	case !ok:
+	case next.ID != self:
+		if _, err := u.e.group.links.upkeep(ctx, u.e.peers(next)[0], http.MethodPost); err != nil {
+			u.log.Warn("cannot ask an etcd member to free the unused space in its database", "member", next.String(), "err", err)
 		}
-		if state.Wants && wants < 0 {
-			wants = i
-		}
-	}
-	switch {
-	case wants >= 0:
-		if _, err := u.e.group.links.upkeep(ctx, peers[wants], http.MethodPost); err != nil {
-			u.log.Warn("cannot ask an etcd member to free the unused space in its database", "member", peers[wants].String(), "err", err)
-		}
-	case !u.wants():
-	case len(peers) == 0:
+	case len(members) == 1:
 		u.defragment()
 	default:
 		u.e.handOver()
@@ -157,13 +142,34 @@ func (u *upkeep) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		u.wanted.Set()
 	}
 	w.Header().Set("Content-Type", "application/json")
-	hasSpace := u.free() >= spaceEnough && len(u.e.server.Alarms()) == 0
-	_ = json.NewEncoder(w).Encode(upkeepState{Wants: u.wants(), Busy: u.busy.Load(), HasSpace: hasSpace}) // the peer sees the error
+	hasSpace := u.free() >= rules.SpaceEnough && len(u.e.server.Alarms()) == 0
+	_ = json.NewEncoder(w).Encode(rules.Report{Wants: u.wants(), Busy: u.busy.Load(), HasSpace: hasSpace}) // the peer sees the error
+}
+
+// reports asks members about their disks, all at the same time.
+func (e *Engine) reports(ctx context.Context, peers []Peer) []rules.Report {
+	reports := make([]rules.Report, len(peers))
+	var all sync.WaitGroup
+	for i, p := range peers {
+		all.Go(func() {
+			r, err := e.group.links.upkeep(ctx, p, http.MethodGet)
+			r.Err = err
+			reports[i] = r
+		})
+	}
+	all.Wait()
+	return reports
+}
+
+// reaches reports whether another member is listed and answers.
+func (e *Engine) reaches(ctx context.Context, id uint64) bool {
+	m, isListed := e.list().ByID(id)
+	return isListed && len(e.group.links.missing(ctx, e.peers(m))) == 0
 }
 
 // upkeep sends a request to the upkeep of another member.
-func (l *links) upkeep(ctx context.Context, p Peer, method string) (upkeepState, error) {
-	var state upkeepState
+func (l *links) upkeep(ctx context.Context, p Peer, method string) (rules.Report, error) {
+	var state rules.Report
 	req, err := http.NewRequestWithContext(ctx, method, l.tls.URL(p.Addr)+upkeepPath, nil)
 	if err != nil {
 		return state, err
@@ -187,10 +193,6 @@ func (u *upkeep) liftAlarms(ctx context.Context, now time.Time) {
 		u.silent = map[types.ID]time.Time{}
 		return
 	}
-	peers, err := raftTransport(server)
-	if err != nil {
-		return // the member would not have started
-	}
 	for _, a := range alarms {
 		id := types.ID(a.MemberID)
 		if a.Alarm != pb.AlarmType_NOSPACE || id == server.MemberID() {
@@ -198,7 +200,7 @@ func (u *upkeep) liftAlarms(ctx context.Context, now time.Time) {
 		}
 		since, known := u.silent[id]
 		switch {
-		case !peers.ActiveSince(id).IsZero():
+		case u.e.reaches(ctx, a.MemberID):
 			delete(u.silent, id)
 		case !known:
 			u.silent[id] = now

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/testkit/testsize"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -96,7 +97,7 @@ func TestADatabaseIsDefragmentedOnlyIfThatIsWorthItAndTheDiskHasSpace(t *testing
 		unused int64
 		free   int64
 		want   bool
-	}{{0, space, false}, {1 << 30, space, false}, {1 << 20, spaceEnough, false}, {1 << 20, space, true}} {
+	}{{0, space, false}, {1 << 30, space, false}, {1 << 20, rules.SpaceEnough, false}, {1 << 20, space, true}} {
 		u := newUpkeep(e, tc.unused, 0)
 		u.free = func() int64 { return tc.free }
 		if u.wants() != tc.want {

@@ -43,3 +43,26 @@ func TestAMemberThatHasJoinedWithoutARestartReportsThatItStepsAside(t *testing.T
 		m.fillers--
 	})
 }
+
+func TestABrokerKeepsItsSessionWhileTheDiskOfItsMemberHangs(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
+		m := w.broker(int(w.leader().id)%3 + 1)
+		since := m.process.registered
+		m.hangDisk(10 * time.Second)
+		if p := m.process; p.registered != since || time.Since(p.wrote) > 2*time.Second {
+			w.fail("the broker has lost its session, or does not write: %v", p.problem)
+		}
+	})
+}
+
+// The controller may not reach such a broker either.
+func TestABrokerThatIsCutOffFromTheLeaderLosesItsSession(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
+		leader := w.leader()
+		m := w.broker(int(leader.id)%3 + 1)
+		m.cutOff(10*time.Second, leader)
+		if !m.process.registered.IsZero() {
+			w.fail("the broker has a session")
+		}
+	})
+}
