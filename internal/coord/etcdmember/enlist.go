@@ -21,7 +21,8 @@ const withdrawTimeout = healthyAfter + groupTryTimeout
 // it continues an attempt that was interrupted. c.Peers is not used.
 //
 // If the member of the broker leaving does not answer, it is removed first, because etcd adds no member to a cluster
-// that would then lack a majority.
+// that would then lack a majority. A successor that cannot join withdraws, so that another one can be chosen. With
+// NoBroker, the entry stays for the next attempt.
 func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.BrokerID) (_ *Engine, err error) {
 	if err := canServe(c.TLS, hostOf(c.Self.Addr)); err != nil {
 		return nil, err
@@ -52,7 +53,7 @@ func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.
 		}
 	}
 	e, err := StartMember(ctx, c)
-	if err != nil && !hadData && c.Replace {
+	if err != nil && !hadData && leaving != cluster.NoBroker {
 		err = errors.Join(err, withdraw(context.WithoutCancel(ctx), m, c))
 	}
 	return e, err

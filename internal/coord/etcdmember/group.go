@@ -10,12 +10,14 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/config"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
+	"go.uber.org/zap"
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/volume"
@@ -96,6 +98,7 @@ type groupMember struct {
 	listener  *memberListener
 	terms     *terms
 	aside     *aside
+	rejected  atomic.Bool // see noteRemoval
 	route     routes
 	stop      context.CancelFunc
 	run       sync.WaitGroup
@@ -186,6 +189,7 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 
 // runServer starts the server and its background work. The returned context ends with the member.
 func (e *Engine) runServer(ctx context.Context, c config.ServerConfig) (context.Context, error) {
+	c.Logger = c.Logger.WithOptions(zap.Hooks(e.group.noteRemoval))
 	server, err := e.openServer(c)
 	if err != nil {
 		return nil, err
@@ -246,27 +250,6 @@ func (e *Engine) whyStopped() error {
 		return fmt.Errorf("%w. To add it again: %s", rules.ErrRemoved, e.group.config.Self.addCommand())
 	}
 	return errors.New("etcd stopped; the log above has the reason")
-}
-
-// wasRemoved reports whether this member was removed from the cluster. The others reject its connections at once, so it
-// can stop before it has read of its removal. Then they know.
-func (e *Engine) wasRemoved() bool {
-	id := e.server.MemberID()
-	if e.server.IsIDRemoved(uint64(id)) {
-		return true
-	}
-	c := e.clientOf(e.peersNow())
-	if len(c.Endpoints) == 0 {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
-	defer cancel()
-	others, err := OpenMembership(ctx, c)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = others.Close() }() // only read
-	return others.isRemoved(ctx, uint64(id))
 }
 
 // Err returns the reason why the member stopped. Stopped must be closed.

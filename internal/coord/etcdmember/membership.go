@@ -249,9 +249,12 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 	if urls := m.client.Endpoints(); len(urls) == 1 { // it may be the member that leaves
 		m.SetEndpoints(append(urls, staying[0].URL))
 	}
-	m.moveLeaderFrom(ctx, o, staying)
 	err = acrossElections(ctx,
-		func(try context.Context) error { _, err := m.client.MemberRemove(try, o.ID); return err },
+		func(try context.Context) error {
+			m.moveLeaderFrom(ctx, o, staying) // it can be elected between two attempts
+			_, err := m.client.MemberRemove(try, o.ID)
+			return err
+		},
 		func() bool { return m.isRemoved(ctx, o.ID) })
 	if err != nil {
 		return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, membershipError(err))

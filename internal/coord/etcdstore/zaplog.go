@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/raft/v3"
@@ -93,6 +94,7 @@ func (z *zapLogger) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	}
 	// A starting member repeats this without a pause until it has applied the first entry of its log.
 	if strings.HasPrefix(e.Message, "failed to publish local member") && strings.HasSuffix(text, "too many requests") {
+		time.Sleep(100 * time.Microsecond) // or it takes a whole processor while the log waits for the disk
 		return nil
 	}
 	attrs := []slog.Attr{slog.String("message", e.Message)}

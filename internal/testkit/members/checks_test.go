@@ -64,3 +64,14 @@ func describe(listed []etcdmember.MemberInfo) (out []string) {
 	}
 	return out
 }
+
+// readsAtOnce fails if a broker has to wait for the timeout of an election.
+func (w *world) readsAtOnce(m *machine) {
+	began := time.Now()
+	_, err := m.process.host.Now().Store.Children(context.Background(), "/")
+	took := time.Since(began)
+	w.note("a read took %v", took)
+	if err != nil || took > 200*time.Millisecond {
+		w.fail("broker %v cannot read at once: %v", m, err)
+	}
+}

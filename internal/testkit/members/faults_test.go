@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
+	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
 )
 
@@ -16,14 +18,17 @@ type fault struct {
 	run        func(*machine)
 }
 
+var election = fault{"election", true, func(m *machine) { m.cutOff(1200*time.Millisecond, m.w.machines...) }}
+
 var faults = []fault{
-	{"election", true, func(m *machine) { m.cutOff(1200*time.Millisecond, m.w.machines...) }},
-	{"transfer", true, (*machine).transferLeadership},
+	election,
+	{"transfer", true, func(m *machine) { m.transferLeadership(oneOf(m.w.members())) }},
 	{"restart", false, func(m *machine) { m.restart(m.stop, pause(10*time.Second)) }},
 	{"kill", false, func(m *machine) { m.restart(m.kill, pause(10*time.Second)) }},
 	{"cut", false, func(m *machine) { m.cutOff(aWhile(15*time.Second), m.w.machines...) }},
 	{"link", false, func(m *machine) { m.cutOff(aWhile(15*time.Second), oneOf(m.w.machines)) }},
 	{"full", false, func(m *machine) { m.fillDisk(aWhile(15 * time.Second)) }},
+	{"burst", false, (*machine).writeMuch},
 	{"hang", false, func(m *machine) { m.hangDisk(aWhile(10 * time.Second)) }},
 }
 
@@ -54,16 +59,21 @@ func (m *machine) hangDisk(d time.Duration) {
 }
 
 // transferLeadership does nothing unless the machine has the leader.
-func (m *machine) transferLeadership() {
+func (m *machine) transferLeadership(to *machine) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	client, err := etcdstore.NewRemote(etcdstore.ClientConfig{Endpoints: []string{"http://" + m.entry().Addr}, Log: quiet})
 	m.w.must(err)
 	defer client.Close()
-	if list, err := client.MemberList(ctx); err == nil {
-		to := oneOf(list.Members)
-		_, err = client.MoveLeader(ctx, to.ID)
-		m.w.note("broker %v transfers the leadership to %s: %v", m, to.Name, err)
+	list, err := client.MemberList(ctx)
+	if err != nil {
+		return
+	}
+	for _, member := range list.Members {
+		if member.Name == to.String() {
+			_, err = client.MoveLeader(ctx, member.ID)
+			m.w.note("broker %v transfers the leadership to %v: %v", m, to, err)
+		}
 	}
 }
 
@@ -79,4 +89,24 @@ func (w *world) leader() (leader *machine) {
 		return fmt.Errorf("etcd lists %v, %v", describe(listed), err)
 	})
 	return leader
+}
+
+// writeMuch makes etcd shorten its log, so that members that are new or behind need a snapshot.
+func (m *machine) writeMuch() {
+	host := m.process.host
+	if host == nil {
+		return
+	}
+	m.w.note("broker %v writes much", m)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	var all sync.WaitGroup
+	for range 50 {
+		all.Go(func() {
+			for range 25 {
+				_, _ = host.Now().Store.Multi(ctx, coord.Set(coord.BrokerIDsPath, nil, coord.AnyVersion))
+			}
+		})
+	}
+	all.Wait()
 }

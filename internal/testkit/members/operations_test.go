@@ -20,6 +20,9 @@ import (
 
 // The operations follow the steps in docs/guide/cluster.md, and edit no file that these do not name.
 
+// withoutMember is a broker that is decommissioned after its member was removed.
+const withoutMember = 99
+
 type operation struct {
 	name             string
 	members, clients int // that it needs at least
@@ -28,7 +31,7 @@ type operation struct {
 
 var operations = []operation{
 	{"add", 1, 1, func(w *world) { w.add(oneOf(w.clients())) }},
-	{"join", 1, 1, func(w *world) { w.join(oneOf(w.clients()), cluster.NoBroker) }},
+	{"join", 1, 1, func(w *world) { w.join(oneOf(w.clients()), withoutMember) }},
 	{"remove", 2, 0, func(w *world) { w.remove(oneOf(w.members())) }},
 	{"remove-stopped", 3, 0, func(w *world) { w.removeStopped(oneOf(w.members())) }},
 	{"hand-over", 1, 1, func(w *world) { w.handOver(oneOf(w.members()), oneOf(w.clients())) }},

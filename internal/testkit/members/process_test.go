@@ -192,7 +192,7 @@ func (p *process) Listen(address string) (net.Listener, error) {
 // Sync implements simtime.System.
 func (p *process) Sync() {
 	if p.host == nil || !p.m.isMember { // it starts, or a member joins
-		p.m.w.takesStep()
+		p.m.w.takesStep(p.m)
 	}
 	time.Sleep(max(rand.N(2*time.Millisecond), time.Until(p.m.hangsUntil)))
 }

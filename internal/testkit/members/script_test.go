@@ -1,12 +1,12 @@
 package members
 
 import (
-	"context"
+	"os"
 	"sync"
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 // Without help, the others would wait for at least half a second.
@@ -14,17 +14,10 @@ func TestACrashedLeaderIsReplacedBeforeTheElectionTimeout(t *testing.T) {
 	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
 		for range 10 {
 			leader := w.leader()
-			store := w.broker(int(leader.id)%3 + 1).process.host.Now().Store
 			var restarted sync.WaitGroup
 			restarted.Go(func() { leader.restart(leader.kill, func() { time.Sleep(2 * time.Second) }) })
-			began := time.Now()
 			time.Sleep(time.Millisecond)
-			_, err := store.Children(context.Background(), "/")
-			took := time.Since(began)
-			w.note("a read took %v", took)
-			if err != nil || took > 200*time.Millisecond {
-				w.fail("a read took %v: %v", took, err)
-			}
+			w.readsAtOnce(w.next(leader))
 			restarted.Wait()
 			w.check()
 		}
@@ -34,7 +27,7 @@ func TestACrashedLeaderIsReplacedBeforeTheElectionTimeout(t *testing.T) {
 func TestAMemberThatHasJoinedWithoutARestartReportsThatItStepsAside(t *testing.T) {
 	simulate(t, setup{brokers: 4, members: 3}, func(w *world) {
 		m := w.broker(4)
-		w.join(m, cluster.NoBroker)
+		w.join(m, withoutMember)
 		m.fillers++
 		time.Sleep(3 * time.Second)
 		if s := m.process.host.Status(); !s.SteppedAside || !s.Full {
@@ -46,7 +39,7 @@ func TestAMemberThatHasJoinedWithoutARestartReportsThatItStepsAside(t *testing.T
 
 func TestABrokerKeepsItsSessionWhileTheDiskOfItsMemberHangs(t *testing.T) {
 	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
-		m := w.broker(int(w.leader().id)%3 + 1)
+		m := w.next(w.leader())
 		since := m.process.registered
 		m.hangDisk(10 * time.Second)
 		if p := m.process; p.registered != since || time.Since(p.wrote) > 2*time.Second {
@@ -59,10 +52,69 @@ func TestABrokerKeepsItsSessionWhileTheDiskOfItsMemberHangs(t *testing.T) {
 func TestABrokerThatIsCutOffFromTheLeaderLosesItsSession(t *testing.T) {
 	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
 		leader := w.leader()
-		m := w.broker(int(leader.id)%3 + 1)
+		m := w.next(leader)
 		m.cutOff(10*time.Second, leader)
 		if !m.process.registered.IsZero() {
 			w.fail("the broker has a session")
+		}
+	})
+}
+
+func TestAnAddedMemberStaysListedWhileItCannotStart(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 3, replaces: true}, func(w *world) {
+		m := w.broker(3)
+		w.remove(m)
+		w.check()
+		w.addEntry(m)
+		m.fillDisk(10 * time.Second)
+	})
+}
+
+// In a new cluster, etcd refuses the removal for five seconds.
+func TestAMemberThatIsElectedDuringItsRemovalHandsOver(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
+		leader := w.leader()
+		m := w.next(leader)
+		go func() {
+			time.Sleep(time.Second)
+			leader.transferLeadership(m)
+		}()
+		w.remove(m)
+		time.Sleep(20 * time.Millisecond)
+		w.readsAtOnce(leader)
+	})
+}
+
+func TestAnElectionAtAnyStepDoesNotEndARemoval(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
+		for step := range 30 {
+			m := oneOf(w.machines)
+			time.Sleep(5 * time.Second) // or the first steps would be refused attempts
+			w.round(operation{name: "remove", run: func(w *world) { w.remove(m) }}, func() int { return step }, election)
+			w.join(m, withoutMember)
+		}
+	})
+}
+
+func TestABrokerLearnsOfItsRemovalWithoutAQuorum(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
+		w.removeStopped(w.broker(1))
+		w.broker(2).cutOff(10*time.Second, w.machines...)
+	})
+}
+
+// The new member refuses the messages for the former one at its address. The sender must not take that for its removal.
+func TestAMemberThatHasMissedAReplacementKeepsRunning(t *testing.T) {
+	simulate(t, setup{brokers: 5, members: 5, replaces: true}, func(w *world) {
+		behind, replaced := w.broker(1), w.broker(2)
+		behind.restart(behind.stop, func() {
+			replaced.restart(replaced.kill, func() { w.must(os.RemoveAll(replaced.etcdDir())) })
+			time.Sleep(30 * time.Second)
+		})
+		behind.cutOff(10*time.Second, w.machines[2:]...)
+		w.check()
+		if s := behind.process.host.Status(); s.Place != klammapi.StoreHere {
+			w.fail("the broker reports %+v", s)
 		}
 	})
 }

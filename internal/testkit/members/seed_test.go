@@ -1,6 +1,7 @@
 package members
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -15,22 +16,24 @@ const rounds = 8
 // TestSeed changes the members at random, with faults between the steps of each change.
 func TestSeed(t *testing.T) {
 	r := rand.New(rand.NewPCG(*seedFlag, 0))
-	simulate(t, setup{brokers: 3 + r.IntN(3), members: 1 + 2*r.IntN(2), replaces: r.IntN(2) == 0}, func(w *world) {
+	s := setup{members: []int{1, 1, 3, 3, 5}[r.IntN(5)], replaces: r.IntN(2) == 0}
+	s.brokers = max(s.members, 3+r.IntN(3))
+	simulate(t, s, func(w *world) {
 		for range rounds {
 			possible := slices.DeleteFunc(slices.Clone(operations), func(o operation) bool {
 				return len(w.members()) < o.members || len(w.clients()) < o.clients
 			})
 			var drawn []fault
-			for range oneOf([]int{0, 1, 1, 1, 2, 3}) {
+			for range oneOf([]int{0, 1, 1, 2, 3, 4}) {
 				drawn = append(drawn, oneOf(faults))
 			}
-			w.round(oneOf(possible), drawn)
+			w.round(oneOf(possible), func() int { return rand.N(100) >> rand.N(3) }, drawn...)
 		}
 	})
 }
 
-// round runs an operation beside some faults, and checks the cluster afterwards.
-func (w *world) round(o operation, drawn []fault) {
+// round runs an operation beside faults that strike after some of its steps, and checks the cluster afterwards.
+func (w *world) round(o operation, steps func() int, drawn ...fault) {
 	leader, began := w.leader(), time.Now()
 	w.note("operation: %s; members %v, leader %v", o.name, w.members(), leader)
 	w.operations++
@@ -40,11 +43,11 @@ func (w *world) round(o operation, drawn []fault) {
 	for _, f := range drawn {
 		all.Go(func() {
 			simtime.Enter(f.name, terminal{w: w})
-			w.awaitSteps(rand.N(120) >> rand.N(3))
+			active := w.awaitSteps(steps())
 			if f.isElection {
 				f.run(leader)
 			} else {
-				f.run(oneOf(w.machines))
+				f.run(cmp.Or(oneOf([]*machine{active, active, leader, nil}), oneOf(w.machines)))
 			}
 		})
 	}

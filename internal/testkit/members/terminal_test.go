@@ -36,28 +36,30 @@ type steppingConn struct {
 }
 
 func (c steppingConn) Write(b []byte) (int, error) {
-	c.w.takesStep()
+	c.w.takesStep(nil)
 	return c.Conn.Write(b)
 }
 
 // takesStep is called when a tool sends something, or a starting member syncs a file. An operation has many such steps
 // within milliseconds, and a fault at a random time would hardly ever fall between two of them.
-func (w *world) takesStep() {
+func (w *world) takesStep(m *machine) {
 	select {
-	case w.steps <- struct{}{}:
+	case w.steps <- m:
 	default:
 	}
 }
 
-func (w *world) awaitSteps(n int) {
+// awaitSteps returns the machine that has taken the last of n steps, if any.
+func (w *world) awaitSteps(n int) (last *machine) {
 	idle := time.After(8 * time.Second)
 	for range n {
 		select {
-		case <-w.steps:
+		case last = <-w.steps:
 		case <-idle:
-			return
+			return nil
 		}
 	}
+	return last
 }
 
 var quiet = slog.New(slog.DiscardHandler)

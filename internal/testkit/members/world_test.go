@@ -38,7 +38,7 @@ type world struct {
 
 	net          *wiretest.Net
 	machines     []*machine
-	steps        chan struct{} // see takesStep
+	steps        chan *machine // see takesStep
 	acknowledged []string      // names of nodes
 	// isStrict is set while no fault but an election can occur. A command must then succeed at once.
 	isStrict                   bool
@@ -60,7 +60,7 @@ func simulate(t *testing.T, s setup, script func(*world)) {
 	}
 	defer log.Close()
 	simtime.Run(t, *seedFlag, func(t *testing.T) {
-		w := &world{t: t, began: time.Now(), log: log, net: wiretest.NewNet(), steps: make(chan struct{})}
+		w := &world{t: t, began: time.Now(), log: log, net: wiretest.NewNet(), steps: make(chan *machine)}
 		w.net.Delay = func() time.Duration { return rand.N(2 * time.Millisecond) }
 		simtime.Enter("operator", terminal{w: w, takesSteps: true})
 		w.note("setup: %+v", s)
@@ -132,6 +132,8 @@ func (w *world) await(what string, try func() error) {
 }
 
 func (w *world) broker(id int) *machine { return w.machines[id-1] }
+
+func (w *world) next(m *machine) *machine { return w.machines[int(m.id)%len(w.machines)] }
 
 func (w *world) members() []*machine {
 	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !m.isMember })
