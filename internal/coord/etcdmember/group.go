@@ -22,7 +22,6 @@ import (
 	"klamm/internal/base/background"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
-	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 )
@@ -236,6 +235,9 @@ func (e *Engine) awaitMajority(ctx context.Context) error {
 		case <-notice.C:
 			notice.Reset(quorumNoticeEvery)
 		}
+		if e.isUnlisted(ctx) {
+			return e.removedError()
+		}
 		if missing := e.group.links.missing(ctx, e.peersNow()); len(missing) > 0 {
 			e.log.Warn("waiting for a quorum of the etcd members", "missing", wait.Explain(ctx, strings.Join(missing, "; ")))
 		} else {
@@ -247,7 +249,7 @@ func (e *Engine) awaitMajority(ctx context.Context) error {
 // whyStopped returns the reason why a member stopped by itself.
 func (e *Engine) whyStopped() error {
 	if e.wasRemoved() {
-		return fmt.Errorf("%w. To add it again: %s", rules.ErrRemoved, e.group.config.Self.addCommand())
+		return e.removedError()
 	}
 	return errors.New("etcd stopped; the log above has the reason")
 }

@@ -1,7 +1,14 @@
 package etcdmember
 
 import (
+	"context"
+	"fmt"
+	"slices"
+
 	"go.uber.org/zap/zapcore"
+
+	"klamm/internal/coord/etcdmember/rules"
+	"klamm/internal/coord/etcdstore"
 )
 
 // The others reject the connections of a removed member at once, so it can stop before it has read of its removal.
@@ -20,3 +27,30 @@ func (g *groupMember) noteRemoval(e zapcore.Entry) error {
 // wasRemoved reports whether this member has stopped because it was removed. It asks nobody, because the others may
 // have no quorum. The data stays until a quorum confirms the removal; see keepIfListed.
 func (e *Engine) wasRemoved() bool { return e.group.rejected.Load() || e.server.IsIDRemoved(e.id()) }
+
+// isUnlisted reports whether a quorum of this member's cluster lacks it. It asks the configured members that are not in
+// its own list, because all in that list may have left as well, and then nobody rejects it.
+func (e *Engine) isUnlisted(ctx context.Context) bool {
+	known := e.peersNow()
+	newer := slices.DeleteFunc(e.group.config.others(), func(p Peer) bool { return slices.Contains(known, p) })
+	if len(newer) == 0 {
+		return false
+	}
+	client, err := etcdstore.NewRemote(e.clientOf(newer))
+	if err != nil {
+		return false
+	}
+	defer func() { _ = client.Close() }() // only read
+	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
+	defer cancel()
+	resp, err := client.MemberList(ctx)
+	if err != nil || resp.Header.GetClusterId() != uint64(e.server.Cluster().ID()) {
+		return false
+	}
+	_, isListed := listOfClient(resp.Members).ByID(e.id())
+	return !isListed
+}
+
+func (e *Engine) removedError() error {
+	return fmt.Errorf("%w. To add it again: %s", rules.ErrRemoved, e.group.config.Self.addCommand())
+}

@@ -118,3 +118,26 @@ func TestAMemberThatHasMissedAReplacementKeepsRunning(t *testing.T) {
 		}
 	})
 }
+
+// Its old data only names members that cannot tell it of its removal any more.
+func TestABrokerIsAddedAgainAfterAllItsFormerPeersHaveLeft(t *testing.T) {
+	simulate(t, setup{brokers: 4, members: 3}, func(w *world) {
+		m := w.broker(1)
+		w.removeStopped(m)
+		w.check()
+		w.handOver(w.broker(2), w.broker(4))
+		w.remove(w.broker(3))
+		m.restart(m.stop, func() { w.addEntry(m) }, m.updateFile)
+	})
+}
+
+func TestTheOnlyMemberOfANewClusterIsHandedOn(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 1}, func(w *world) {
+		w.isStrict = true
+		for _, m := range w.machines {
+			w.handOver(m, w.next(m))
+			w.restartAll()
+			w.check()
+		}
+	})
+}
