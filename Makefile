@@ -3,7 +3,7 @@ STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 .PHONY: build install dist image check docs vulncheck record-release bench
-.PHONY: release-check interop whole stress mutants soak sim sim-transactions disasters fuzz chaos attack authorization
+.PHONY: release-check interop whole members stress mutants soak sim sim-transactions disasters fuzz chaos attack authorization
 
 # Without this, go test tries only a sample of the seeds and cases (internal/testkit/testsize).
 export KLAMM_TESTS = full
@@ -57,9 +57,13 @@ vulncheck:
 # SCRIPTS. REPEAT runs each that often, and FLAGS go to the test.
 TIME = 5m
 given = $(if $(filter command line,$(origin $2)),$1 '$(value $2)')
+RUNS = $(or $(strip $(call given,-seeds,SEEDS) $(call given,-scripts,SCRIPTS)),-time $(TIME)) $(call given,-repeat,REPEAT)
 whole:
-	go run ./internal/testkit/simtime/run $(or $(strip $(call given,-seeds,SEEDS) $(call given,-scripts,SCRIPTS)),-time $(TIME)) \
-		$(call given,-repeat,REPEAT) -- $(FLAGS)
+	go run ./internal/testkit/simtime/run $(RUNS) -- $(FLAGS)
+
+# The same for changes of etcd's members, with a real etcd.
+members:
+	go run ./internal/testkit/simtime/run -package ./internal/testkit/members $(RUNS) -- $(FLAGS)
 
 # The control plane simulated for long: random schedules of SEEDS seeds from FIRST on, and every scenario with every crash,
 # every pair of crashes and every store fault. SCENARIOS=0 leaves the scenarios out (they take most of an hour). A failing seed
