@@ -69,6 +69,8 @@ type Config struct {
 
 	// MinInSyncReplicas is min.insync.replicas in the broker's file. Stored settings take precedence. Default 1.
 	MinInSyncReplicas int
+	// Eligibility returns the present facts about a topic, and must not block. Without it no replica becomes eligible.
+	Eligibility func(topic string) Eligibility
 	// ReplicaWaitMs is how long a partition waits for absent replicas if its in-sync replicas may lack records. Default
 	// 5000.
 	ReplicaWaitMs int64
@@ -101,6 +103,9 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.MinInSyncReplicas <= 0 {
 		cfg.MinInSyncReplicas = 1
+	}
+	if cfg.Eligibility == nil {
+		cfg.Eligibility = func(string) Eligibility { return Eligibility{} }
 	}
 	if cfg.StoreBatchMax <= 0 {
 		cfg.StoreBatchMax = 10_000

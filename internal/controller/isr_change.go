@@ -34,6 +34,8 @@ type AlterPartitionPartition struct {
 	BrokerEpochs   []cluster.BrokerEpoch
 	Recovery       cluster.LeaderRecoveryState
 	PartitionEpoch cluster.PartitionEpoch
+	// Eligible are the replicas without which the leader promises to commit nothing, see eligible_replicas.go.
+	Eligible []cluster.BrokerID
 }
 
 // AlterPartitionResult is the reply to AlterPartition. Topics is empty if Err is set.
@@ -73,6 +75,7 @@ func (r AlterPartition) detail() string {
 //	partition epoch or leader epoch greater than known        NOT_CONTROLLER
 //	leader epoch smaller                                      FENCED_LEADER_EPOCH
 //	leader, leader epoch, ISR and recovery equal,
+//	  no eligible replica is released,
 //	  partition epoch not greater than known                  success with the known state
 //	partition epoch smaller                                   INVALID_UPDATE_VERSION
 //	the leader resigns                                        NEW_LEADER_ELECTED, or OPERATION_NOT_ATTEMPTED
@@ -245,19 +248,21 @@ func (c *Core) alterPartitionTopic(t AlterPartitionTopic, version int16) (*topic
 // checkAlterPartition implements the table of handleAlterPartition. write reports whether the state must be written.
 func (c *Core) checkAlterPartition(p *partitionContext, req AlterPartitionPartition, ev AlterPartition) (_ cluster.LeaderAndISR, _ cluster.ErrorCode, write bool) {
 	known := *p.leadership
+	keepsISR := ev.Broker == known.Leader && slices.Equal(req.ISR, known.ISR)
+	releases := len(difference(known.Eligible, req.Eligible)) > 0
 	switch {
 	case req.PartitionEpoch > known.PartitionEpoch || req.LeaderEpoch > known.LeaderEpoch:
 		return cluster.LeaderAndISR{}, cluster.NotController, false
 	case req.LeaderEpoch < known.LeaderEpoch:
 		return cluster.LeaderAndISR{}, cluster.FencedLeaderEpoch, false
-	case ev.Broker == known.Leader && slices.Equal(req.ISR, known.ISR) && req.Recovery == known.Recovery:
+	case keepsISR && req.Recovery == known.Recovery && !releases:
 		return known, cluster.None, false
 	case req.PartitionEpoch < known.PartitionEpoch:
 		return cluster.LeaderAndISR{}, cluster.InvalidUpdateVersion, false
 	case req.Recovery == cluster.Recovering && len(req.ISR) > 1,
 		req.Recovery == cluster.Recovering && known.Recovery == cluster.Recovered:
 		return cluster.LeaderAndISR{}, cluster.InvalidRequest, false
-	case !c.eligible(req, ev.Broker):
+	case !(keepsISR && releases) && !c.membersAreLive(req, ev.Broker):
 		return cluster.LeaderAndISR{}, cluster.IneligibleReplica, false
 	case !p.assigns(req.ISR) || !slices.Contains(req.ISR, ev.Broker):
 		return cluster.LeaderAndISR{}, cluster.InvalidRequest, false
@@ -266,6 +271,7 @@ func (c *Core) checkAlterPartition(p *partitionContext, req AlterPartitionPartit
 	return cluster.LeaderAndISR{
 		Leader: ev.Broker, LeaderEpoch: known.LeaderEpoch, ISR: slices.Clone(req.ISR), Recovery: req.Recovery,
 		PartitionEpoch: req.PartitionEpoch, ControllerEpoch: c.ctx.epoch,
+		Eligible: req.Eligible,
 	}, cluster.None, true
 }
 
@@ -282,13 +288,13 @@ func (p *partitionContext) refusal(code cluster.ErrorCode, version int16) AlterP
 	return AlterPartitionPartitionResult{Partition: p.Partition, Err: code}
 }
 
-// eligible reports whether all members of a proposed ISR are live, in the registrations in which the leader found them
+// membersAreLive reports whether all members of a proposed ISR are live, in the registrations in which they were found
 // in sync. A member that has registered again may have lost its disk. The broker may also read an old copy of a refused
 // request from a broken connection. The copy must not succeed, because the leader would not know.
 //
 // The sender itself may be shutting down. Its leadership can only move when a follower has joined the ISR. (Kafka
 // refuses every change of such a leader, which then leads until its shutdown gives up.)
-func (c *Core) eligible(req AlterPartitionPartition, sender cluster.BrokerID) bool {
+func (c *Core) membersAreLive(req AlterPartitionPartition, sender cluster.BrokerID) bool {
 	for i, id := range req.ISR {
 		if id != sender && !c.ctx.isLive(id) {
 			return false
@@ -348,7 +354,7 @@ func (c *Core) handleISRChangeNotification(ISRChangeNotification) error {
 //
 // A leader repeats a request on a new connection when the old one breaks. If the controller refuses the new member of
 // the ISR, the leader acknowledges records without it. The first copy can still arrive after that, when the member is
-// eligible again. (Kafka applies it. Broker epochs do not prevent it, because Kafka's ZooKeeper brokers send none.)
+// live again. (Kafka applies it. Broker epochs do not prevent it, because Kafka's ZooKeeper brokers send none.)
 func (c *Core) isSuperseded(ev AlterPartition) bool {
 	newest := c.ctx.leaderConns[ev.Broker]
 	c.ctx.leaderConns[ev.Broker] = max(newest, ev.Conn)

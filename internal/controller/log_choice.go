@@ -11,6 +11,8 @@ type replicaView struct {
 	ID     cluster.BrokerID
 	InSync bool
 	Online bool
+	// Eligible is set if nothing was committed since the replica left the ISR.
+	Eligible bool
 	// Answered is set if the broker has answered since the partition lost its leader. Log is its report, nil from
 	// Kafka's brokers.
 	Answered bool
@@ -29,7 +31,8 @@ func (r replicaView) missing() cluster.MissingRecords {
 // logView is the input of chooseByLogs.
 type logView struct {
 	Replicas []replicaView // in the order of the assignment
-	// MinISR is min.insync.replicas, or 0 during a reassignment, which changes the replicas that have records.
+	// MinISR is min.insync.replicas, where eligible replicas are unknown. It is 0 during a reassignment, which changes
+	// the replicas that have records.
 	MinISR int
 	// Late is set after enough time for brokers to answer and for killed processes to restart.
 	Late bool
@@ -44,11 +47,15 @@ type waitReason string
 
 const (
 	waitsForAnswers waitReason = "brokers have not yet said what their logs hold"
+	waitsForRestart waitReason = "an eligible replica leads in a few seconds, unless an in-sync replica returns"
 	waitsForMembers waitReason = "an in-sync replica that is away may have records that the others lack"
 	waitsForOthers  waitReason = "a replica that is away may have more records than those that are here"
 	waitsForAll     waitReason = "the cluster metadata was restored to an earlier one, and a replica that is away may have records that the others lack"
 	waitsForConsent waitReason = "the last in-sync replica has lost its log or a part of it, and no other is known to have all its records"
 )
+
+// passes reports whether the wait ends by itself within seconds.
+func (r waitReason) passes() bool { return r == waitsForAnswers || r == waitsForRestart }
 
 // logChoice is a leader, or the reason to wait.
 type logChoice struct {
@@ -103,21 +110,23 @@ func chooseByLogs(v logView) logChoice {
 //	                                              have each acknowledged record by min.insync.replicas
 //	an in-sync replica is here and complete       it leads, and all complete ones are in the ISR
 //	a broker has not answered, and is not late    wait for the answer
+//	an eligible replica is here and complete      it leads when absent in-sync replicas are late, unless one that is
+//	                                              here has a longer log. Those may have records with acks=1
 //	an in-sync replica is absent                  wait for it; when it is late, continue if two of those here were
 //	                                              only not closed in order. One alone may have been rolled back
 //	in-sync replicas were not closed in order     the most complete of all leads: a controller may have removed others
 //	                                              from the ISR in favour of a registration whose process was dead
 //	an in-sync replica may lack only its last     wait for the replicas that left the ISR after the point up to
 //	  records                                     which a log here is complete, then the most complete of all leads
-//	enough complete replicas are here to have     the most complete of these leads
-//	  each acknowledged record, by
-//	  min.insync.replicas
+//	the replicas here that have lost nothing      the most complete of these leads
+//	  include an eligible one, or are enough to
+//	  have each record by min.insync.replicas
 //	otherwise                                     wait until somebody allows losing records
 //
 // If records may be lost, the most complete replica leads as soon as all brokers have answered.
 func chooseByLogEnds(v logView) logChoice {
 	var complete, silent, membersAway, othersAway []cluster.BrokerID
-	var here, members, unproven, sound []replicaView
+	var here, members, unproven, sound, eligible []replicaView
 	endMissing := false
 	for _, r := range v.Replicas {
 		away := !r.Online || !r.Answered && v.Late // a broker that is registered may not be reachable
@@ -139,6 +148,8 @@ func chooseByLogEnds(v logView) logChoice {
 				complete = append(complete, r.ID)
 			case r.InSync && r.missing() == cluster.EndUnproven:
 				unproven = append(unproven, r)
+			case r.Eligible && r.Log != nil && r.missing() == cluster.NothingMissing:
+				eligible = append(eligible, r)
 			}
 			if r.Log != nil && r.missing() <= cluster.EndUnproven {
 				sound = append(sound, r)
@@ -152,6 +163,10 @@ func chooseByLogEnds(v logView) logChoice {
 		return logChoice{Leader: complete[0], ISR: complete}
 	case len(silent) > 0:
 		return waitFor(waitsForAnswers, silent)
+	case len(eligible) > 0 && len(membersAway) > 0 && !v.Late && !v.Unclean:
+		return waitFor(waitsForRestart, membersAway)
+	case len(eligible) > 0:
+		return chooseEligible(mostComplete(eligible), members)
 	case v.Unclean && len(here) > 0:
 		best := mostComplete(here)
 		return choose(best, !best.InSync || len(membersAway) > 0 || best.missing() == cluster.AllMissing)
@@ -171,10 +186,21 @@ func chooseByLogEnds(v logView) logChoice {
 		return waitFor(waitsForOthers, ahead)
 	case endMissing:
 		return choose(mostComplete(here), false)
-	case quorum:
+	case quorum, slices.ContainsFunc(sound, func(r replicaView) bool { return r.Eligible }):
 		return choose(mostComplete(sound), false)
 	}
 	return waitFor(waitsForConsent, nil)
+}
+
+// chooseEligible elects a complete eligible replica, or a member of the ISR whose log continues its log. The former is
+// not marked as chosen, so it refuses if it has lost records since its report.
+func chooseEligible(r replicaView, members []replicaView) logChoice {
+	if len(members) > 0 {
+		if m := mostComplete(members); m.Log.End > r.Log.End && m.Log.Has(*r.Log) {
+			return choose(m, false)
+		}
+	}
+	return logChoice{Leader: r.ID, ISR: []cluster.BrokerID{r.ID}}
 }
 
 // isOvertaken reports whether one of the logs has every record that a replica acknowledged before it left the ISR.

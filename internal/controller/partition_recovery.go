@@ -17,7 +17,7 @@ import (
 // A replica that lacks records leaves the ISR while another member is in it, so that a later controller does not
 // consider it complete.
 
-// recovery is the search for the leader of a partition whose in-sync replicas may lack records.
+// recovery is the search for the leader of a partition whose in-sync replicas may lack records, or are all away.
 type recovery struct {
 	// lateAt is when the wait for answers and for killed processes ends, see logView.
 	lateAt Time
@@ -252,12 +252,16 @@ func (c *Core) askForLogs(ps []*partitionContext) {
 		return
 	}
 	b := c.newBatch()
+	b.addLogQuestions(ps)
+	b.send()
+}
+
+func (b *requestBatch) addLogQuestions(ps []*partitionContext) {
 	for _, p := range ps {
 		if p.recovery != nil && !p.recovery.unasked {
 			b.addLeaderAndISR(p, p.assignment.Replicas, false)
 		}
 	}
-	b.send()
 }
 
 // noteStarted records that in-sync replicas of partitions without a leader are back.
@@ -272,6 +276,9 @@ func (c *Core) noteStarted(rs []replicaRef) error {
 	return c.compareLogs(ps)
 }
 
+// maxWaitNotes limits the partitions whose wait one event logs. While a cluster starts, all of them may wait.
+const maxWaitNotes = 20
+
 // continueRecovery elects leaders if the reports allow it, and logs the reason why other partitions wait.
 func (c *Core) continueRecovery(ps []*partitionContext) error {
 	if len(ps) == 0 {
@@ -284,11 +291,18 @@ func (c *Core) continueRecovery(ps []*partitionContext) error {
 	if _, err := c.changePartitionStates(ps, OnlinePartition, OfflineStrategy); err != nil {
 		return err
 	}
+	var waiting []*partitionContext
 	for i, p := range ps {
-		if r := p.recovery; r != nil && r.outcome.Reason != before[i] && r.outcome.Reason != waitsForAnswers {
-			c.note(Warn, "partition has no leader: it waits for a more complete replica. An unclean leader election would lose records",
-				p.Topic, fmt.Sprintf("%s: %s", p, c.explainRecovery(p)))
+		if r := p.recovery; r != nil && r.outcome.Reason != before[i] && !r.outcome.Reason.passes() {
+			waiting = append(waiting, p)
 		}
+	}
+	for _, p := range waiting[:min(len(waiting), maxWaitNotes)] {
+		c.note(Warn, "partition has no leader: it waits for a more complete replica. An unclean leader election would lose records",
+			p.Topic, fmt.Sprintf("%s: %s", p, c.explainRecovery(p)))
+	}
+	if more := len(waiting) - maxWaitNotes; more > 0 {
+		c.note(Warn, "more partitions have no leader: see klamm partition list --offline", "", aboutPartitions(more))
 	}
 	return nil
 }
@@ -397,7 +411,8 @@ func (c *Core) decideByLogs(ps []*partitionContext, s ElectionStrategy) (able []
 		view := c.logView(p)
 		view.Unclean = rules[p.Topic].unclean || s == UncleanStrategy
 		view.Late = view.Late || s == UncleanStrategy
-		if !p.assignment.BeingReassigned() {
+		hasList := c.cfg.Eligibility(p.Topic).Enabled && !view.Restored // which also holds if the setting was raised
+		if !p.assignment.BeingReassigned() && !hasList {
 			view.MinISR = p.recovery.provenBy(c.leastMinISR(p, rules[p.Topic]))
 		}
 		choice := chooseByLogs(view)
@@ -418,8 +433,10 @@ func (c *Core) logView(p *partitionContext) logView {
 	if r := p.recovery; r != nil {
 		v.Late = r.lateAt <= c.now && !r.unasked
 	}
+	eligible := c.eligibleReplicas(p)
 	for _, id := range p.assignment.Replicas {
 		r := replicaView{ID: id, InSync: slices.Contains(p.leadership.ISR, id), Online: c.ctx.isReplicaOnline(p, id), Left: leftAt(p.leadership, id)}
+		r.Eligible = slices.Contains(eligible, id)
 		if known := p.replica(id); known != nil {
 			r.Answered, r.Log = known.answered, known.log
 		}
@@ -468,6 +485,9 @@ func (c *Core) WaitingPartitions() []WaitingPartition {
 func (c *Core) explainRecovery(p *partitionContext) string {
 	o := p.recovery.outcome
 	text := string(o.Reason)
+	if o.Reason == waitsForRestart {
+		return text
+	}
 	if len(o.For) > 0 {
 		text += ". Start " + brokerNames(o.For)
 	} else {
@@ -475,6 +495,9 @@ func (c *Core) explainRecovery(p *partitionContext) string {
 	}
 	var here []replicaView
 	for _, r := range c.logView(p).Replicas {
+		if r.Eligible && !r.Online && !slices.Contains(o.For, r.ID) {
+			text += fmt.Sprintf(". Or start broker %d, which is eligible: it had every committed record", r.ID)
+		}
 		if r.Online && r.Log != nil {
 			here = append(here, r)
 		}

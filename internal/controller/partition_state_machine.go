@@ -202,6 +202,11 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 			c.armPartitionRetry()
 			return n, nil
 		}
+		if s == OfflineStrategy {
+			if err := c.turnToEligible(b, remaining); err != nil {
+				return n, err
+			}
+		}
 		able, decided, err := c.decide(remaining, s)
 		if err != nil {
 			return n, err
@@ -215,9 +220,13 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 			return n, err
 		}
 		remaining = nil
+		var byEligible []*partitionContext
 		for i, p := range able {
 			switch r := results[i]; r.Status {
 			case ItemOK:
+				if !decided[i].Chosen && !slices.Contains(p.leadership.ISR, r.State.Leader) {
+					byEligible = append(byEligible, p)
+				}
 				p.leadership, p.returned, p.unproven, p.recovery, p.chosen = &r.State, nil, false, nil, 0
 				if decided[i].Chosen {
 					p.chosen = r.State.LeaderEpoch
@@ -238,6 +247,7 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 				c.retryIfTransient(r)
 			}
 		}
+		c.noteEligibleLeaders(byEligible)
 	}
 	return n, nil
 }
@@ -378,6 +388,10 @@ func (c *Core) uncleanAllowed(topics []string) (map[string]string, error) {
 func (c *Core) electedState(p *partitionContext, e elected) cluster.LeaderAndISR {
 	s := *p.leadership
 	s.Leader, s.ISR, s.LeaderEpoch, s.ControllerEpoch, s.Restored = e.Leader, e.ISR, s.LeaderEpoch+1, c.ctx.epoch, false
+	s.Eligible = nil // the others will truncate their logs to one that may lack records
+	if !e.Chosen {
+		s.Eligible = c.eligibleWith(p, e.ISR)
+	}
 	if e.Unclean && c.cfg.UseLeaderRecoveryState {
 		s.Recovery = cluster.Recovering
 	}
@@ -446,6 +460,9 @@ func (c *Core) startPartitions() error {
 		elected[p] = p.state == OnlinePartition
 	}
 	if _, err := c.dropReturned(); err != nil {
+		return err
+	}
+	if err := c.renewEligible(); err != nil {
 		return err
 	}
 	return c.announceReplicas(elected)

@@ -264,6 +264,7 @@ func (c *Core) stateWithout(r replicaRef) cluster.LeaderAndISR {
 	}
 	if len(s.ISR) > 1 && !c.keepsISR(r) {
 		s.ISR = without(s.ISR, r.id)
+		s.Eligible = c.eligibleWith(r.partitionContext, s.ISR)
 	}
 	s.LeaderEpoch++
 	s.ControllerEpoch = c.ctx.epoch

@@ -80,6 +80,7 @@ func (s *script) cluster(d *datadriven.TestData) {
 		s.w.Close()
 	}
 	o := sim.Options{Brokers: 3, Trace: s.trace, DeletionDisabled: d.HasArg("deletion-disabled"), AutoRebalance: d.HasArg("rebalance")}
+	o.NoEligible = true // the scripts show the steps that Kafka's controller has, too
 	if d.HasArg("brokers-n") {
 		d.ScanArgs(s.t, "brokers-n", &o.Brokers)
 	}

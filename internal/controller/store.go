@@ -182,6 +182,7 @@ func (c *Core) readTopics(names []string) ([]TopicRead, error) {
 // is a conflict. Results with ItemOK have the whole new state, those with ItemConflict the present one.
 func (c *Core) setStates(writes []PartitionStateWrite) ([]ItemResult, error) {
 	c.noteDepartures(writes)
+	c.limitEligible(writes)
 	out := make([]ItemResult, 0, len(writes))
 	err := chunks(c, writes, func(writes []PartitionStateWrite) error {
 		results, err := c.setStatesChunk(writes)

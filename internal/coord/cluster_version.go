@@ -30,7 +30,7 @@ const (
 	// VersionKafka4 has what Kafka 4 has added: stopped members, forwarding, dead letter topics, and more settings.
 	VersionKafka4 = 5
 	// VersionMerge has restores that merge an auto-created topic, and names reserved in the store. It also has the
-	// floors of undo entries, and erasures.
+	// floors of undo entries, erasures, and eligible replicas.
 	VersionMerge = 6
 )
 
@@ -187,6 +187,9 @@ func (v Versions) IsLikeKafka4() bool { return v.Usable() >= VersionKafka4 && le
 
 // HasMerges reports whether all brokers take part in a restore that replaces another topic.
 func (v Versions) HasMerges() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }
+
+// HasEligibleReplicas reports whether every leader and every controller knows cluster.LeaderAndISR.Eligible.
+func (v Versions) HasEligibleReplicas() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }
 
 // HasUndoFloors reports whether an undo entry can give up a part of its records.
 func (v Versions) HasUndoFloors() bool { return v.Usable() >= VersionMerge }

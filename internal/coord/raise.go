@@ -29,7 +29,7 @@ func aboveAll[T ~int32 | ~int64](n, known, rise T) T { return (max(n, known)/ris
 // those in the logs. The logs decide the leader, because the ISR may have changed after the backup.
 func PutBack(s cluster.LeaderAndISR, known InLogs) cluster.LeaderAndISR {
 	s.LeaderEpoch, s.Restored = aboveAll(s.LeaderEpoch, known.LeaderEpoch, epochRise), true
-	s.Left = nil // the replicas may have been in the ISR again
+	s.Left, s.Eligible = nil, nil // the replicas may have been in the ISR again
 	return s
 }
 

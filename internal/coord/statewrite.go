@@ -82,7 +82,7 @@ func lookUpStates(ctx context.Context, s Store, writes []StateWrite, out []State
 
 func sameState(a, b cluster.LeaderAndISR) bool {
 	return a.Leader == b.Leader && a.LeaderEpoch == b.LeaderEpoch && a.ControllerEpoch == b.ControllerEpoch && a.Recovery == b.Recovery &&
-		slices.Equal(a.ISR, b.ISR)
+		slices.Equal(a.ISR, b.ISR) && slices.Equal(a.Eligible, b.Eligible)
 }
 
 // NotifyISRChange notifies the controller of partitions whose states were written by their leader.

@@ -99,6 +99,9 @@ func EncodePartitionState(l cluster.LeaderAndISR) []byte {
 	if l.Restored { // an addition of klamm, which Kafka ignores
 		b = append(b, `,"klamm_restored":true`...)
 	}
+	if len(l.Eligible) > 0 {
+		b = appendInts(append(b, `,"klamm_eligible":`...), l.Eligible)
+	}
 	if len(l.Left) > 0 { // another one: [[broker, leader epoch, partition epoch], ...]
 		b = append(b, `,"klamm_left":`...)
 		before := byte('[')
@@ -118,6 +121,7 @@ type partitionStateJSON struct {
 	Recovery        cluster.LeaderRecoveryState `json:"leader_recovery_state"`
 	Restored        bool                        `json:"klamm_restored"`
 	Left            [][]int32                   `json:"klamm_left"`
+	Eligible        []cluster.BrokerID          `json:"klamm_eligible"`
 }
 
 // DecodePartitionState decodes a partition's leader and ISR. version is the data version of the node.
@@ -141,7 +145,7 @@ func DecodePartitionState(data []byte, version int32) (cluster.LeaderAndISR, err
 	}
 	return cluster.LeaderAndISR{
 		Leader: *j.Leader, LeaderEpoch: *j.LeaderEpoch, ISR: j.ISR, Recovery: j.Recovery, Restored: j.Restored, Left: left,
-		PartitionEpoch: cluster.PartitionEpoch(version), ControllerEpoch: *j.ControllerEpoch,
+		Eligible: j.Eligible, PartitionEpoch: cluster.PartitionEpoch(version), ControllerEpoch: *j.ControllerEpoch,
 	}, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/txn/version"
+	"klamm/internal/controller"
+	"klamm/internal/controller/driver"
 	"klamm/internal/protocol/kraft"
 	"klamm/internal/protocol/wire"
 )
@@ -71,4 +73,15 @@ func (b *coordinators) transactionVersion() version.State {
 		return b.txnVersion.Now()
 	}
 	return version.OfCluster(b.version.Now().Usable())
+}
+
+func (b *state) hasEligibleReplicas() bool {
+	return b.version.Now().HasEligibleReplicas() && driver.VersionsFor(b.cfg.InterBrokerProtocol).HasTags()
+}
+
+func (b *control) eligibility(topic string) controller.Eligibility {
+	return controller.Eligibility{
+		Enabled: b.hasEligibleReplicas(), MinISR: b.dynamic.LogConfig(topic).MinInSyncReplicas,
+		KafkaMayReturn: b.version.KafkaMayReturn(),
+	}
 }

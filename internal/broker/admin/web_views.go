@@ -51,6 +51,7 @@ type (
 		Replicas    []cluster.BrokerID  `json:"replicas"`
 		ISR         []cluster.BrokerID  `json:"isr"`
 		Offline     []cluster.BrokerID  `json:"offline,omitempty"`
+		Eligible    []cluster.BrokerID  `json:"eligible,omitempty"`
 	}
 )
 
@@ -79,7 +80,7 @@ func topicViewOf(t *metadata.Topic) topicView {
 		v.ID = t.ID.String()
 	}
 	for _, p := range t.Partitions {
-		v.Partitions = append(v.Partitions, partitionView{p.Index, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.OfflineReplicas})
+		v.Partitions = append(v.Partitions, partitionView{p.Index, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.OfflineReplicas, p.Eligible})
 	}
 	return v
 }

@@ -44,6 +44,7 @@ func alterPartitionAsked(req *kmsg.AlterPartitionRequest) controller.AlterPartit
 				BrokerEpochs:   epochs,
 				Recovery:       cluster.LeaderRecoveryState(p.LeaderRecoveryState),
 				PartitionEpoch: cluster.PartitionEpoch(p.PartitionEpoch),
+				Eligible:       wire.Eligible(&p.UnknownTags),
 			})
 		}
 		out.Topics = append(out.Topics, topic)
@@ -75,6 +76,7 @@ func alterPartitionResponse(req *kmsg.AlterPartitionRequest, result controller.A
 				out.LeaderID, out.LeaderEpoch = int32(p.State.Leader), int32(p.State.LeaderEpoch)
 				out.LeaderRecoveryState, out.PartitionEpoch = int8(p.State.Recovery), int32(p.State.PartitionEpoch)
 				out.ISR = wireIDs(p.State.ISR)
+				wire.SetEligible(&out.UnknownTags, p.State.Eligible)
 			}
 			topic.Partitions = append(topic.Partitions, out)
 		}

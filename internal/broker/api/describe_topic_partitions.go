@@ -14,7 +14,7 @@ import (
 
 // DescribeTopicPartitions, key 75, version 0 (KIP-966). It returns topics sorted by name, and a cursor for the next
 // request. The request and max.request.partition.size.limit limit the partitions of one answer. Kafka serves it only
-// with KRaft; its answer from ZooKeeper metadata is the same, but without eligible leader replicas (null).
+// with KRaft.
 func (h *Handlers) handleDescribeTopicPartitions(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DescribeTopicPartitionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
@@ -94,8 +94,8 @@ func (h *Handlers) describeTopic(r *wire.Request, im *metadata.Image, t *metadat
 			o.LeaderID = int32(cluster.NoBroker)
 		}
 		o.Replicas, o.ISR, o.OfflineReplicas = wireIDs(p.Replicas), wireIDs(p.ISR), wireIDs(p.OfflineReplicas)
-		// Only KRaft has eligible leader replicas. Java clients cannot read the null that the schema allows.
-		o.EligibleLeaderReplicas, o.LastKnownELR = []int32{}, []int32{}
+		// The last leader stays in the ISR, so it is never "last known". Java clients cannot read null.
+		o.EligibleLeaderReplicas, o.LastKnownELR = wireIDs(p.Eligible), []int32{}
 		out.Partitions = append(out.Partitions, o)
 	}
 	return out

@@ -34,6 +34,9 @@ func (k KafkaBeside) IsBefore(release string) bool {
 // MayReturn reports whether the operator can still start Kafka on these disks.
 func (k KafkaBeside) MayReturn() bool { return k.Shares || k.OnZooKeeper != nil && k.OnZooKeeper() }
 
+// KafkaMayReturn is KafkaBeside.MayReturn.
+func (c *ClusterVersion) KafkaMayReturn() bool { return c.kafka.MayReturn() }
+
 // SawNewGroup reports a record of a consumer group or a share group to RunNotes. It does not block.
 func (c *ClusterVersion) SawNewGroup() { c.sawNewGroup.Set() }
 

@@ -19,6 +19,7 @@ type Partition struct {
 	ISR             []cluster.BrokerID
 	Replicas        []cluster.BrokerID
 	OfflineReplicas []cluster.BrokerID // assigned replicas whose broker or log dir was offline
+	Eligible        []cluster.BrokerID // see cluster.LeaderAndISR
 }
 
 // Topic is a topic of an Image. It is immutable after its publication. So two images share a *Topic if and only if the

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 )
 
 // update builds the image after one UpdateMetadata request. It is used once, by one goroutine.
@@ -231,6 +232,7 @@ func partition(e *kmsg.UpdateMetadataRequestTopicPartition, ids *idArena) Partit
 		ISR:             ids.take(e.ISR),
 		Replicas:        ids.take(e.Replicas),
 		OfflineReplicas: ids.take(e.OfflineReplicas),
+		Eligible:        wire.Eligible(&e.UnknownTags),
 	}
 }
 

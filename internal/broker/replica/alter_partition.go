@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 )
 
 // controllerTimeoutDivisor is the divisor of replica.lag.time.max.ms that yields the timeout of the controller. It is a
@@ -50,6 +51,8 @@ type alterPartitions struct {
 		sync.Mutex
 		// waiting holds at most one item per partition: a change of a newer leadership replaces the older one.
 		waiting map[cluster.TopicPartition]*alterPartitionItem
+		// releasing has the partitions of releaseSoon.
+		releasing map[cluster.TopicPartition]*Partition
 	}
 }
 
@@ -71,6 +74,7 @@ func newAlterPartitions(o Options) *alterPartitions {
 		log: o.Log, wake: wait.NewSignal(),
 	}
 	a.mu.waiting = map[cluster.TopicPartition]*alterPartitionItem{}
+	a.mu.releasing = map[cluster.TopicPartition]*Partition{}
 	return a
 }
 
@@ -104,6 +108,7 @@ func (a *alterPartitions) run(ctx context.Context) {
 }
 
 func (a *alterPartitions) take() map[cluster.TopicPartition]*alterPartitionItem {
+	a.proposeReleases()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	batch := a.mu.waiting
@@ -231,7 +236,7 @@ func leaderAndISR(p *kmsg.AlterPartitionResponseTopicPartition, ce cluster.Contr
 	return cluster.LeaderAndISR{
 		Leader: cluster.BrokerID(p.LeaderID), LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch), ISR: brokerIDs(p.ISR),
 		Recovery: cluster.LeaderRecoveryState(p.LeaderRecoveryState), PartitionEpoch: cluster.PartitionEpoch(p.PartitionEpoch),
-		ControllerEpoch: ce,
+		ControllerEpoch: ce, Eligible: wire.Eligible(&p.UnknownTags),
 	}
 }
 
@@ -261,6 +266,7 @@ func alterPartition(item *alterPartitionItem, version int16) kmsg.AlterPartition
 	p := kmsg.NewAlterPartitionRequestTopicPartition()
 	p.Partition, p.LeaderEpoch = item.tp.Partition, int32(item.proposed.LeaderEpoch)
 	p.LeaderRecoveryState, p.PartitionEpoch = int8(item.proposed.Recovery), int32(item.proposed.PartitionEpoch)
+	wire.SetEligible(&p.UnknownTags, item.proposed.Eligible)
 	for i, id := range item.proposed.ISR {
 		if version < 3 {
 			p.NewISR = append(p.NewISR, int32(id))

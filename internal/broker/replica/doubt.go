@@ -16,7 +16,7 @@ import (
 // with acks 0 and 1 that are truncated later.
 //
 // A failure of the whole store stops no leader, because followers continue to fetch, which is proof enough. Nor does it
-// stop a leader that is alone in the ISR, since no other replica can be elected.
+// stop a leader that is alone in the ISR, since no other replica can be elected unless this one commits nothing.
 
 // doubtEvery is the interval between checks of the leaderships while there is no session.
 const doubtEvery = 250 * time.Millisecond

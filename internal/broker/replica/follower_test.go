@@ -327,7 +327,7 @@ func TestBrokersReportSilentLeadersToTheController(t *testing.T) {
 			req.Version, req.ControllerEpoch, req.BrokerEpoch = 7, 1000, -1
 			c.brokers[2].m.HandleUpdateMetadata(req, 0).UnknownTags.Each(func(tag uint32, value []byte) {
 				if tag == cluster.SilentLeadersTag {
-					silent = cluster.DecodeSilentLeaders(value)
+					silent = cluster.DecodeBrokerIDs(value)
 				}
 			})
 			return silent

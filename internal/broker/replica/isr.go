@@ -11,13 +11,14 @@ import (
 // change that waits for confirmation (Kafka: CommittedPartitionState, PendingExpandIsr, PendingShrinkIsr).
 type isrState struct {
 	committed []cluster.BrokerID
+	eligible  []cluster.BrokerID // see eligible.go
 	pending   *isrChange
 }
 
 // isrChange is an ISR that was proposed to the controller. Its address identifies the proposal: a response for a change
 // that is not the partition's pending one is outdated.
 type isrChange struct {
-	added    cluster.BrokerID // NoBroker for a shrink
+	added    cluster.BrokerID // NoBroker for a shrink, or a release of eligible replicas
 	proposed cluster.LeaderAndISR
 	epochs   []cluster.BrokerEpoch // parallel to proposed.ISR
 	// parked is set when nothing is in flight, because the controller refused the change with an error that normally
@@ -29,6 +30,11 @@ type isrChange struct {
 // removal is proposed, because it is always safe to count more replicas.
 func (s *isrState) inMaximal(id cluster.BrokerID) bool {
 	return contains(s.committed, id) || s.pending != nil && s.pending.added == id
+}
+
+// canLead reports whether a clean election may choose the broker.
+func (s *isrState) canLead(id cluster.BrokerID) bool {
+	return s.inMaximal(id) || contains(s.eligible, id)
 }
 
 // maximalSize is the number of members of the maximal ISR.
@@ -78,7 +84,7 @@ func (p *Partition) checkISR(now time.Time) {
 	if p.advanceHighWatermarkLocked(now) {
 		defer p.env.highWatermarkMoved(p.tp) // runs after the locks below are released
 	}
-	led := p.isLeaderLocked() && len(p.mu.assignment.Replicas) > 1
+	led := p.isLeaderLocked() && (len(p.mu.assignment.Replicas) > 1 || len(p.mu.isr.eligible) > 0)
 	act := led && (p.mu.isr.pending != nil && p.mu.isr.pending.parked || p.mu.isr.pending == nil && len(p.laggingLocked(now)) > 0)
 	p.mu.RUnlock()
 	if !act {
@@ -145,7 +151,7 @@ func (p *Partition) laggingLocked(now time.Time) []cluster.BrokerID {
 func (p *Partition) proposeLocked(isr []cluster.BrokerID, added cluster.BrokerID) *isrChange {
 	change := &isrChange{added: added, epochs: make([]cluster.BrokerEpoch, len(isr)), proposed: cluster.LeaderAndISR{
 		Leader: p.env.self, LeaderEpoch: p.mu.leaderEpoch, ISR: isr, Recovery: cluster.Recovered,
-		PartitionEpoch: p.mu.partitionEpoch, ControllerEpoch: p.mu.controllerEpoch,
+		Eligible: p.eligibleWithLocked(isr), PartitionEpoch: p.mu.partitionEpoch, ControllerEpoch: p.mu.controllerEpoch,
 	}}
 	p.followers.Lock()
 	for i, id := range isr {
@@ -178,13 +184,13 @@ func (p *Partition) submit(change *isrChange) {
 
 // isrAnswered applies the controller's response to a change.
 func (p *Partition) isrAnswered(change *isrChange, answer cluster.LeaderAndISR, code cluster.ErrorCode) {
-	var hwMoved, again bool
+	var wake, again bool
 	p.mu.Lock()
 	switch {
 	case p.mu.isr.pending != change:
 		// A LeaderAndIsr request has changed the leadership or the ISR, so the response is outdated.
 	case code == cluster.None:
-		hwMoved = p.commitISRLocked(change, answer)
+		wake = p.commitISRLocked(change, answer)
 	case change.resigns():
 		if change.parked = code == cluster.NewLeaderElected; !change.parked {
 			p.mu.isr.pending = nil // a late success does no harm, because every member of the ISR still counts
@@ -195,10 +201,10 @@ func (p *Partition) isrAnswered(change *isrChange, answer cluster.LeaderAndISR, 
 		// The refused follower does not hold back the high watermark any longer, unless it counts as caught up. Advance
 		// the watermark here: if the other followers have fetched everything, no further fetch would do it. (Kafka
 		// waits for the next append.)
-		hwMoved = p.mu.isr.pending == nil && p.advanceHighWatermarkLocked(time.Now())
+		wake = p.mu.isr.pending == nil && p.advanceHighWatermarkLocked(time.Now())
 	}
 	p.mu.Unlock()
-	if hwMoved {
+	if wake {
 		p.env.highWatermarkMoved(p.tp)
 	}
 	if again {
@@ -206,23 +212,25 @@ func (p *Partition) isrAnswered(change *isrChange, answer cluster.LeaderAndISR, 
 	}
 }
 
-func (p *Partition) commitISRLocked(change *isrChange, answer cluster.LeaderAndISR) (hwMoved bool) {
-	if answer.LeaderEpoch != p.mu.leaderEpoch || answer.PartitionEpoch < p.mu.partitionEpoch {
+// commitISRLocked adopts the stored state, and reports whether it has.
+func (p *Partition) commitISRLocked(change *isrChange, answer cluster.LeaderAndISR) bool {
+	releases := slices.Equal(change.proposed.ISR, p.mu.isr.committed)
+	unreleased := releases && len(answer.Eligible) > len(change.proposed.Eligible) // version 0 has no error for that
+	if answer.LeaderEpoch != p.mu.leaderEpoch || answer.PartitionEpoch < p.mu.partitionEpoch || unreleased {
 		p.env.counters.failedISRUpdates.Add(1)
 		change.parked = true
 		return false
 	}
-	before := len(p.mu.isr.committed)
-	p.mu.isr = isrState{committed: answer.ISR}
+	p.setISRLocked(answer.ISR, answer.Eligible)
 	p.mu.partitionEpoch = answer.PartitionEpoch
 	p.noteAbsentLocked()
-	switch {
-	case change.added != cluster.NoBroker:
+	if change.added != cluster.NoBroker {
 		p.env.counters.isrExpands.Add(1)
-	case len(answer.ISR) < before:
+	} else if !releases {
 		p.env.counters.isrShrinks.Add(1)
 	}
-	return p.advanceHighWatermarkLocked(time.Now())
+	p.advanceHighWatermarkLocked(time.Now())
+	return true
 }
 
 // isrRefusedLocked handles a refused change. It returns true if the caller should submit it again.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -86,6 +87,7 @@ func newTransition(topic string, id cluster.TopicID, p *kmsg.LeaderAndISRRequest
 		leader: cluster.BrokerID(p.Leader), leaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch),
 		partitionEpoch: cluster.PartitionEpoch(p.ZKVersion), controllerEpoch: cluster.ControllerEpoch(p.ControllerEpoch),
 		isr:        take(p.ISR),
+		eligible:   wire.Eligible(&p.UnknownTags),
 		assignment: cluster.ReplicaAssignment{Replicas: take(p.Replicas), Adding: take(p.AddingReplicas), Removing: take(p.RemovingReplicas)},
 		isNew:      p.IsNew,
 		chosen:     chosen(p),

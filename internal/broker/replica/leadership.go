@@ -15,7 +15,7 @@ type transition struct {
 	leaderEpoch     cluster.LeaderEpoch
 	partitionEpoch  cluster.PartitionEpoch
 	controllerEpoch cluster.ControllerEpoch
-	isr             []cluster.BrokerID
+	isr, eligible   []cluster.BrokerID
 	assignment      cluster.ReplicaAssignment
 	isNew           bool
 	// chosen is set if the controller knows which records the leader's log may lack. comparesLogs is set if the
@@ -68,7 +68,7 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 	p.mu.controllerEpoch = t.controllerEpoch
 	p.assignLocked(t.assignment)
 	// A partition in the state RECOVERING counts as recovered at once. The next AlterPartition request reports that.
-	p.mu.isr = isrState{committed: t.isr}
+	p.setISRLocked(t.isr, t.eligible)
 	p.setFollowersLocked(without(t.assignment.Replicas, p.env.self))
 	if newEpoch {
 		p.resetFollowersLocked(now, newLeader)

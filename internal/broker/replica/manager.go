@@ -69,6 +69,8 @@ type Options struct {
 	LostEnds LostEnds
 	// Undoes reports whether all brokers replicate hidden records. It may be nil, and must not block.
 	Undoes func() bool
+	// HasEligible reports whether all brokers know eligible replicas. It may be nil, and must not block.
+	HasEligible func() bool
 }
 
 // Manager manages all partitions of this broker. It is safe for concurrent use.
@@ -175,6 +177,7 @@ func New(o Options) (*Manager, error) {
 		rackAware:          o.Config.RackAwareReads(),
 		awaitsMerge:        o.AwaitsMerge,
 		undoes:             func() bool { return o.Undoes != nil && o.Undoes() },
+		hasEligible:        func() bool { return o.HasEligible != nil && o.HasEligible() },
 		highWatermarkMoved: m.wakeAll,
 	}
 	m.fetchers = newFetcherManager(m, o.Dial)

@@ -48,6 +48,8 @@ type Partition struct {
 	stoppedIn *cluster.BrokerEpoch
 	// doubtful is set if clients must look for another leader; see doubt.go.
 	doubtful atomic.Bool
+	// startAwaited is set if eligible replicas delay a change of the log start offset; see eligible.go.
+	startAwaited atomic.Bool
 	// followerFull is set if a member of the ISR may be full; see room.go. It changes while followers is held.
 	followerFull atomic.Bool
 	// behindSince is the time of the monotonic clock since which a follower has lacked records that its leader has
@@ -79,11 +81,13 @@ type environment struct {
 	changes  *Changes
 	throttle *quota.Replication // for leaders on this broker
 	// rackAware is set if consumers are sent to the replicas in their racks.
-	rackAware bool
-	undoes    func() bool // see Options.Undoes
+	rackAware   bool
+	undoes      func() bool // see Options.Undoes
+	hasEligible func() bool // see Options.HasEligible
 	// awaitsMerge is Options.AwaitsMerge.
 	awaitsMerge func(topic string, id cluster.TopicID) bool
-	// highWatermarkMoved is called without locks when a high watermark has advanced outside an append.
+	// highWatermarkMoved is called without locks when a high watermark has advanced outside an append, or when the
+	// ISR has changed.
 	highWatermarkMoved func(cluster.TopicPartition)
 }
 
@@ -203,8 +207,13 @@ func (p *Partition) minISRLocked() int {
 // advanceHighWatermarkLocked moves the high watermark to the smallest log end offset among the members of the maximal
 // ISR and the live followers that have caught up and are about to join. Without the latter, the only follower of a
 // leader that is alone in the ISR might never reach the watermark. The high watermark does not move while the ISR is
-// smaller than min.insync.replicas, and it never goes back. The caller holds mu at least for reading.
+// smaller than min.insync.replicas or replicas are eligible, and it never goes back. The caller holds mu at least for
+// reading.
 func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
+	if len(p.mu.isr.eligible) > 0 {
+		p.reviewEligibleLocked()
+		return false
+	}
 	if !p.isLeaderLocked() || len(p.mu.isr.committed) < p.minISRLocked() {
 		return false
 	}
@@ -226,8 +235,8 @@ func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
 	return advanced
 }
 
-// lowWatermarkLocked returns the smallest log start offset of this leader and its live followers, or -1 while one of
-// them has not reported its own.
+// lowWatermarkLocked returns the smallest log start offset of this leader and the followers that are live or can
+// lead, or -1 while one of them has not reported its own.
 func (p *Partition) lowWatermarkLocked() int64 {
 	low := p.mu.log.LogStartOffset()
 	image := p.env.metadata.Image()
@@ -237,7 +246,8 @@ func (p *Partition) lowWatermarkLocked() int64 {
 		f := &p.followers.list[i]
 		// A new replica that still copies hidden records shows none, and may take hours.
 		copiesHidden := f.startOffset > 0 && f.startOffset == f.endOffset && !p.mu.isr.inMaximal(f.id) && p.env.undoes()
-		if f.startOffset < low && image.HasBroker(f.id) && !copiesHidden {
+		canLead := p.mu.isr.canLead(f.id) && p.env.hasEligible() // a dead member may be about to become eligible
+		if f.startOffset < low && (canLead || image.HasBroker(f.id) && !copiesHidden) {
 			low = f.startOffset
 		}
 	}

@@ -42,7 +42,7 @@ func (m *Manager) HandleUpdateMetadata(req *kmsg.UpdateMetadataRequest, on Contr
 		m.goOnWithout(changed)
 	}
 	if silent := m.fetchers.silentLeaders(); len(silent) > 0 && resp.IsFlexible() {
-		resp.UnknownTags.Set(cluster.SilentLeadersTag, cluster.EncodeSilentLeaders(silent))
+		resp.UnknownTags.Set(cluster.SilentLeadersTag, cluster.EncodeBrokerIDs(silent))
 	}
 	return resp
 }

@@ -271,7 +271,7 @@ func (s *Service) Show(ctx context.Context, c Caller, q klammapi.UndoRequest) (p
 		r := klammapi.UndoReplica{Partition: tp.String(), Leads: s.o.Replicas.Leads(tp) && l.Show(target) == nil}
 		if r.Leads {
 			s.o.Replicas.StartMoved(tp)
-			for _, id := range s.o.Replicas.ISR(tp) {
+			for _, id := range s.o.Replicas.AwaitStart(tp) {
 				r.ISR = append(r.ISR, int32(id))
 			}
 		}

@@ -70,7 +70,7 @@ func (b *broker) StartMoved(cluster.TopicPartition) {}
 
 func (*broker) Sync(context.Context, ...cluster.TopicPartition) error { return nil }
 
-func (b *broker) ISR(cluster.TopicPartition) (isr []cluster.BrokerID) {
+func (b *broker) AwaitStart(cluster.TopicPartition) (isr []cluster.BrokerID) {
 	for _, o := range b.w.brokers {
 		if o.inSync {
 			isr = append(isr, o.id)

@@ -31,7 +31,7 @@ const storeTimeout = 3 * time.Second
 // Replicas is the part of replica.Manager that a Service uses.
 type Replicas interface {
 	Leads(cluster.TopicPartition) bool
-	ISR(cluster.TopicPartition) []cluster.BrokerID
+	AwaitStart(cluster.TopicPartition) []cluster.BrokerID
 	StartMoved(cluster.TopicPartition)
 	Sync(context.Context, ...cluster.TopicPartition) error
 	CheckDeleteRecords(replica.DeleteRecordsPartition) (*commitlog.Log, int64, cluster.ErrorCode)

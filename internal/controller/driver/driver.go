@@ -63,6 +63,8 @@ type Options struct {
 	Limits Limits
 	// FileMinISR is min.insync.replicas in the broker's file. Config may have a stored value that is removed later.
 	FileMinISR int
+	// Eligibility is controller.Config.Eligibility. It may be nil.
+	Eligibility func(topic string) controller.Eligibility
 	// TrashRetention is how long a deleted topic can be restored, see SetTrashRetention.
 	TrashRetention time.Duration
 	// Wall returns the time of day that deletions get, in milliseconds. It may be nil for that of the system.
@@ -105,6 +107,7 @@ type Driver struct {
 	cfg            *config.Broker
 	limits         Limits
 	fileMinISR     int
+	eligibility    func(topic string) controller.Eligibility // may be nil
 	versions       Versions
 	store          coord.Store
 	pieces         storeops.PieceSize
@@ -148,7 +151,7 @@ func New(o Options) (*Driver, error) {
 	}
 	d := &Driver{
 		cfg: cfg, limits: limits, versions: VersionsFor(cfg.InterBrokerProtocol), store: o.Store, reregister: o.Reregister, dial: o.Dial,
-		beforeElection: o.BeforeElection, fileMinISR: o.FileMinISR,
+		beforeElection: o.BeforeElection, fileMinISR: o.FileMinISR, eligibility: o.Eligibility,
 		log: o.Log, stateChange: newStateChangeLog(o.StateChange),
 		clock: clock.NewSteadyOf(o.Wall), queue: newEventQueue(limits.EventQueue), replies: newReplies(), status: newStatus(),
 	}
@@ -176,6 +179,7 @@ func (d *Driver) newCore() *controller.Core {
 		LeadersWriteISR:             d.versions.LeadersWriteISR,
 		NewTopicID:                  cluster.NewTopicID,
 		MinInSyncReplicas:           d.fileMinISR,
+		Eligibility:                 d.eligibility,
 		AutoLeaderRebalance:         d.cfg.AutoLeaderRebalanceEnable,
 		LeaderImbalanceCheckMs:      d.cfg.LeaderImbalanceCheckInterval.Milliseconds(),
 		LeaderImbalancePercentage:   d.cfg.LeaderImbalancePerBrokerPercentage,

@@ -41,7 +41,7 @@ func (r *updateMetadata) reply(resp kmsg.Response) controller.Event {
 	ev := controller.UpdateMetadataReply{Request: r.effect, Err: cluster.ErrorCode(answer.ErrorCode)}
 	answer.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == cluster.SilentLeadersTag {
-			ev.SilentLeaders = cluster.DecodeSilentLeaders(value)
+			ev.SilentLeaders = cluster.DecodeBrokerIDs(value)
 		}
 	})
 	return ev

@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 )
 
 // outgoing is a request in a broker's queue. The broker's sender builds it, so that the owner goroutine spends no time
@@ -113,6 +114,7 @@ func leaderAndISRState(topic string, p *controller.LeaderAndISRPartition, v Vers
 	s.AddingReplicas = ids.take(p.Assignment.Adding)
 	s.RemovingReplicas = ids.take(p.Assignment.Removing)
 	s.IsNew = p.IsNew
+	wire.SetEligible(&s.UnknownTags, p.State.Eligible)
 	if p.Chosen {
 		s.UnknownTags.Set(cluster.ChosenLeaderTag, nil)
 	}
@@ -153,6 +155,7 @@ func (m *metadataBody) fill(v Versions) {
 			s.Leader, s.LeaderEpoch = int32(p.State.Leader), int32(p.State.LeaderEpoch)
 			s.ISR, s.ZKVersion = ids.take(p.State.ISR), int32(p.State.PartitionEpoch)
 			s.Replicas, s.OfflineReplicas = ids.take(p.Replicas), ids.take(p.OfflineReplicas)
+			wire.SetEligible(&s.UnknownTags, p.State.Eligible)
 			states = append(states, s)
 		}
 		if v.UpdateMetadata < 5 {

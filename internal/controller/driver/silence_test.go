@@ -60,7 +60,7 @@ func TestABrokerBehindACutLinkIsReportedAndABusyOneIsNot(t *testing.T) {
 
 func TestTheCoreLearnsWhichLeadersABrokerCannotReach(t *testing.T) {
 	resp := kmsg.NewPtrUpdateMetadataResponse()
-	resp.UnknownTags.Set(cluster.SilentLeadersTag, cluster.EncodeSilentLeaders([]cluster.BrokerID{3, 70_000}))
+	resp.UnknownTags.Set(cluster.SilentLeadersTag, cluster.EncodeBrokerIDs([]cluster.BrokerID{3, 70_000}))
 	if ev := update(1).reply(resp).(controller.UpdateMetadataReply); !slices.Equal(ev.SilentLeaders, []cluster.BrokerID{3, 70_000}) {
 		t.Errorf("silent leaders %v", ev.SilentLeaders)
 	}

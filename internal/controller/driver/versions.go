@@ -24,3 +24,6 @@ func VersionsFor(p config.ProtocolVersion) Versions {
 		TopicIDs: p.TopicIDs(), LeaderRecoveryState: p.LeaderRecoveryState(), LeadersWriteISR: p.LeadersWriteISR(),
 	}
 }
+
+// HasTags reports whether LeaderAndIsr can carry klamm's additions.
+func (v Versions) HasTags() bool { return v.LeaderAndISR >= firstTaggedLeaderAndISR }

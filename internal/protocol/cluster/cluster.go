@@ -102,6 +102,9 @@ type LeaderAndISR struct {
 	// Left tells since when replicas have been out of the ISR, if that is known. The slice is immutable. Only klamm's
 	// controller keeps it up to date, so any other writer of a state must drop it.
 	Left []Departure
+	// Eligible are replicas outside the ISR that have acknowledged every committed record. The leader commits nothing
+	// while there are any. The slice is immutable.
+	Eligible []BrokerID
 	// PartitionEpoch is the data version of the state node when this value was read or written.
 	PartitionEpoch PartitionEpoch
 	// ControllerEpoch is the epoch of the controller that decided this value.
@@ -117,12 +120,15 @@ func (l LeaderAndISR) Clone() LeaderAndISR {
 // Equal compares all fields except Left, the ISR as an ordered list.
 func (l LeaderAndISR) Equal(o LeaderAndISR) bool {
 	return slices.Equal(l.ISR, o.ISR) && l.Leader == o.Leader && l.LeaderEpoch == o.LeaderEpoch && l.Recovery == o.Recovery && l.Restored == o.Restored &&
-		l.PartitionEpoch == o.PartitionEpoch && l.ControllerEpoch == o.ControllerEpoch
+		l.PartitionEpoch == o.PartitionEpoch && l.ControllerEpoch == o.ControllerEpoch && slices.Equal(l.Eligible, o.Eligible)
 }
 
 // String prints leader, epochs and ISR for logs and traces.
 func (l LeaderAndISR) String() string {
 	s := fmt.Sprintf("leader=%d le=%d isr=%v pe=%d ce=%d", l.Leader, l.LeaderEpoch, l.ISR, l.PartitionEpoch, l.ControllerEpoch)
+	if len(l.Eligible) > 0 {
+		s += fmt.Sprintf(" eligible=%v", l.Eligible)
+	}
 	if l.Recovery == Recovering {
 		s += " recovering"
 	}

@@ -54,7 +54,7 @@ func FuzzDecodeResponse(f *testing.F) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(body))
 		// These are the values of klamm's tags in responses.
 		cluster.DecodeReplicaLog(body)
-		cluster.DecodeSilentLeaders(body)
+		cluster.DecodeBrokerIDs(body)
 		resp := kmsg.ResponseForKey(key)
 		if resp == nil || version < 0 || version > resp.MaxVersion() {
 			return

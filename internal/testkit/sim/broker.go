@@ -22,6 +22,7 @@ type broker struct {
 	cache           map[cluster.TopicPartition]controller.UpdateMetadataPartition
 	cacheIDs        map[string]cluster.TopicID
 	live            map[cluster.BrokerID]bool
+	mayRelease      bool // see releaseEligible
 
 	// Disk.
 	logs    map[cluster.TopicPartition]diskLog
@@ -203,6 +204,7 @@ func (n *Node) leaderAndISR(tp cluster.TopicPartition, id cluster.TopicID, p con
 		}
 		h.outOfSync = !slices.Contains(p.State.ISR, n.id)
 		h.state, h.replicas, h.proposed = p.State.Clone(), p.Assignment.Replicas, nil
+		n.mayRelease = n.mayRelease || n.isBound(h)
 		n.noteLeadership(tp)
 		n.w.checks.leads(n, tp)
 	} else if !n.isKafka() {

@@ -48,7 +48,8 @@ type stray struct {
 func newChecks(w *World) *checks {
 	return &checks{w: w, incarnations: map[int64]*incarnation{}, byID: map[cluster.TopicID]*incarnation{},
 		touchedByHand: map[string]bool{}, uncleanTopics: map[string]bool{}, handedOut: map[int64]bool{}, lastID: -1, strays: map[stray]bool{}, restored: map[stray]bool{}, acked: map[stray][]cluster.LeaderEpoch{},
-		members: memberships{acked: map[stray][]cluster.LeaderEpoch{}, until: map[stray]cluster.LeaderEpoch{}, premature: map[election]string{}},
+		members: memberships{acked: map[stray][]cluster.LeaderEpoch{}, until: map[stray]cluster.LeaderEpoch{},
+			premature: map[election]string{}, unnoted: map[cluster.TopicPartition]bool{}},
 		writers: map[cluster.ControllerEpoch]*controller.Core{}}
 }
 
@@ -81,6 +82,7 @@ func (k *checks) state(tp cluster.TopicPartition, t *topicNode, old *cluster.Lea
 		k.electing(tp, t.id, waitedFor)
 	}
 	k.leader(tp, t, old, s)
+	k.staysEligible(tp, t, old, s)
 	k.counted(tp, old, s)
 	k.noteMembers(tp, t, old, s)
 }
@@ -122,6 +124,7 @@ func (w *World) Degraded() {
 	if len(w.protected)+len(w.cutLinks) > 0 || slices.ContainsFunc(w.sorted, func(n *Node) bool { return n.unreachable }) {
 		return
 	}
+	w.passRecoveryWait()
 	w.checks.noLeaderInFailedDir()
 	w.checks.noNeedlessWait()
 	w.CheckMetrics()

@@ -23,14 +23,17 @@ func (k *checks) isr(tp cluster.TopicPartition, t *topicNode, s cluster.LeaderAn
 	}
 }
 
-// leader checks a new leader that was not in the ISR. That takes an unclean election, with two exceptions. The leader
-// may have all acknowledged records while all in-sync replicas lack some. Or the ISR is unknown, because the store was
-// put back to an earlier state.
+// leader checks a new leader that was not in the ISR. That takes an unclean election, unless the leader has all
+// acknowledged records. Then it must be eligible, or all in-sync replicas must lack some, or the ISR must be unknown
+// because the store was put back to an earlier state.
 func (k *checks) leader(tp cluster.TopicPartition, t *topicNode, old *cluster.LeaderAndISR, s cluster.LeaderAndISR) {
 	if old == nil || s.Leader == cluster.NoBroker || slices.Contains(old.ISR, s.Leader) || k.touchedByHand[tp.Topic] {
 		return
 	}
 	n, alone := k.w.nodes[s.Leader], s.Recovery == cluster.Recovered && slices.Equal(s.ISR, []cluster.BrokerID{s.Leader})
+	if len(s.ISR) == 1 && s.Recovery == old.Recovery && k.mayLeadAsEligible(n, tp, t, *old) {
+		return
+	}
 	if alone && (k.mayReplaceISR(n, tp, t.id, old.ISR) || old.Restored && hasAll(n.logs[tp].records, k.acked[stray{tp: tp, id: t.id}])) {
 		return
 	}

@@ -15,6 +15,8 @@ import (
 type memberships struct {
 	acked map[stray][]cluster.LeaderEpoch // the records when the replica last acknowledged one as a member
 	until map[stray]cluster.LeaderEpoch   // the last leader epoch in which the store allows that it was a member
+	// unnoted has the partitions whose leader wrote the state last, without the moments at which replicas left.
+	unnoted map[cluster.TopicPartition]bool
 	// premature has elections that lose records unless their leader refuses.
 	premature map[election]string
 }
@@ -25,8 +27,10 @@ type election struct {
 }
 
 func (k *checks) noteMembers(tp cluster.TopicPartition, t *topicNode, old *cluster.LeaderAndISR, s cluster.LeaderAndISR) {
+	isUnknown := old == nil || old.Restored || k.members.unnoted[tp]
+	delete(k.members.unnoted, tp)
 	for _, n := range k.w.sorted {
-		if old == nil || old.Restored || slices.Contains(s.ISR, n.id) || !slices.Contains(t.partitions[tp.Partition].Replicas, n.id) {
+		if isUnknown || slices.Contains(s.ISR, n.id) || !slices.Contains(t.partitions[tp.Partition].Replicas, n.id) {
 			k.members.until[stray{n.id, tp, t.id}] = s.LeaderEpoch
 		}
 	}
@@ -78,6 +82,9 @@ func (k *checks) noNeedlessWait() {
 			}
 			if i := slices.IndexFunc(s.ISR, func(id cluster.BrokerID) bool { return k.isProvablyComplete(id, tp, t) }); i >= 0 {
 				k.w.failf("%s has no leader, although broker %d is provably complete: {%s}", tp, s.ISR[i], s)
+			}
+			if n := k.completeEligible(tp, t); n != nil {
+				k.w.failf("%s has no leader, although broker %d is eligible and complete: {%s}", tp, n.id, s)
 			}
 		}
 	}

@@ -270,10 +270,10 @@ func (w *World) WriteISR(tp cluster.TopicPartition, isr ...cluster.BrokerID) boo
 		return false
 	}
 	s = s.Clone()
-	s.ISR, s.Left = isr, nil
+	s.ISR, s.Left, s.Eligible = isr, nil, n.eligibleWith(n.hosted[tp], isr)
 	s.PartitionEpoch++
 	w.store.putState(tp, s)
-	n.hosted[tp].state = s.Clone()
+	n.hosted[tp].state, w.checks.members.unnoted[tp] = s.Clone(), true
 	w.tracef(n, "writes the ISR of %s itself: %v", tp, isr)
 	w.store.fire(controller.Watched{Kind: controller.WatchPartition, Topic: tp.Topic, Partition: tp.Partition})
 	n.untold = append(n.untold, tp)

@@ -44,7 +44,7 @@ func (w *World) propose(leader, to *Node, tp cluster.TopicPartition, isr []clust
 	if h.proposed == nil {
 		h.proposed = &proposal{req: controller.AlterPartitionPartition{
 			Partition: tp.Partition, LeaderEpoch: h.state.LeaderEpoch, ISR: isr, BrokerEpochs: w.epochsAsTold(leader, isr), Recovery: cluster.Recovered,
-			PartitionEpoch: h.state.PartitionEpoch,
+			PartitionEpoch: h.state.PartitionEpoch, Eligible: leader.eligibleWith(h, isr),
 		}}
 		if !slices.Contains(isr, leader.id) {
 			h.proposed.req.Recovery = cluster.Recovering // it resigns

@@ -28,7 +28,7 @@ func TestARecoveryUsesTheStoredMinISROfTheReplicas(t *testing.T) {
 		}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w, tp := New(Options{MinISR: c.file}), partition("a", 0)
+			w, tp := New(Options{MinISR: c.file, NoEligible: true}), partition("a", 0)
 			defer w.Close()
 			w.StartAll()
 			w.Settle()

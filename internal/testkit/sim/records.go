@@ -29,6 +29,10 @@ func (w *World) Produce(tp cluster.TopicPartition) bool {
 	if h.proposed != nil {
 		isr = append(isr, h.proposed.req.ISR...)
 	}
+	if leader.isBound(h) {
+		leader.mayRelease = true
+		return false
+	}
 	if len(h.state.ISR) < w.minISR(leader.id) {
 		return false
 	}

@@ -54,6 +54,7 @@ const (
 	withLag
 	withCuts
 	withTwoReplicas // and min.insync.replicas=1
+	withMinimums
 
 	onlyLosses lossMode = 0
 )
@@ -81,7 +82,7 @@ func playAllLosses(t *testing.T, mode lossMode) {
 }
 
 func playLosses(t *testing.T, seed uint64, mode lossMode, trace func(string)) *World {
-	w := New(Options{Seed: seed, MinISR: 2, Trace: trace})
+	w := New(Options{Seed: seed, MinISR: 2, NoEligible: seed%7 == 0 && mode&withMinimums == 0, OnZooKeeper: seed%5 == 0, Trace: trace})
 	defer w.Close()
 	victims := w.sorted
 	if mode&withTwoReplicas != 0 {
@@ -116,6 +117,9 @@ func playLosses(t *testing.T, seed uint64, mode lossMode, trace func(string)) *W
 		}
 		if mode&withLag != 0 {
 			w.lagSomewhere(tps)
+		}
+		if mode&withMinimums != 0 {
+			w.changeMinimum()
 		}
 		if mode&withCuts != 0 {
 			w.cutSomebodyOff()

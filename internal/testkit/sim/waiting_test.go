@@ -86,7 +86,7 @@ func TestAPartitionOnlyWaitsForReplicasThatMayHaveMore(t *testing.T) {
 
 // The controller took the value in its own file for that of every broker, and so the other replicas for complete.
 func TestARecoveryUsesTheMinISRThatBrokersReport(t *testing.T) {
-	w, tp := New(Options{MinISR: 2}), partition("a", 0)
+	w, tp := New(Options{MinISR: 2, NoEligible: true}), partition("a", 0)
 	defer w.Close()
 	w.nodes[2].disk.minISRInFile = 1
 	w.StartAll()

@@ -50,6 +50,10 @@ type Options struct {
 	NamedTopics bool
 	// MinISR is the broker default of min.insync.replicas.
 	MinISR int
+	// NoEligible is a cluster version without eligible replicas.
+	NoEligible bool
+	// OnZooKeeper is a store that Kafka's controllers may use.
+	OnZooKeeper bool
 	// Trace gets one line for each event, effect and change from outside.
 	Trace func(string)
 	// Filter can change the effects between the core and its driver. Tests inject faults with it.
@@ -169,7 +173,7 @@ func (w *World) coreConfig(id cluster.BrokerID) controller.Config {
 		LeadersWriteISR: w.nodes[id].writesISR, StoreBatchMax: w.opts.StoreBatchMax,
 		TrashRetentionMs: w.opts.TrashRetentionMs,
 		OfflineReplicas:  w.opts.OfflineReplicas, OfflineReplicaTimeoutMs: w.opts.OfflineReplicaTimeoutMs,
-		MinInSyncReplicas: w.opts.MinISR,
+		MinInSyncReplicas: w.opts.MinISR, Eligibility: w.nodes[id].eligibility,
 	}
 }
 
@@ -295,6 +299,9 @@ func (w *World) progressUpTo(limit int) []choice {
 		}
 		if n.busy() {
 			out = append(out, n.step, n.step)
+		}
+		if n.mayRelease && w.Active() != nil {
+			out = append(out, n.releaseEligible)
 		}
 		if n.hasLeftovers() {
 			out = append(out, n.removeLeftovers)

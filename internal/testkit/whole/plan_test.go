@@ -60,6 +60,7 @@ var choices = []choice{
 	{name: "kill", fault: (*world).killOne},
 	{name: "kill-during-start", fault: (*world).killDuringStart},
 	{name: "stop-several", fault: (*world).stopSeveral, needsPeers: true},
+	{name: "last-leader", fault: (*world).loseLastLeader, needsPeers: true},
 	{name: "kill-all", fault: (*world).killAll},
 	{name: "power-cut", fault: (*world).cutPowerOfOne, needsPeers: true},
 	{name: "blackout", fault: (*world).cutPowerOfAll},

@@ -200,7 +200,7 @@ func (v *view) leadership(t *topic) []finding.Finding {
 }
 
 func (v *view) leaderless(t *topic, none []*partition) finding.Finding {
-	var wanted []cluster.BrokerID
+	var wanted, eligible []cluster.BrokerID
 	restored := false
 	for _, p := range none {
 		if p.state.Restored && p.assignment != nil {
@@ -208,6 +208,7 @@ func (v *view) leaderless(t *topic, none []*partition) finding.Finding {
 			wanted = append(wanted, v.notLive(p.assignment.Replicas)...)
 		}
 		wanted = append(wanted, v.notLive(p.state.ISR)...)
+		eligible = append(eligible, v.notLive(p.state.Eligible)...)
 	}
 	slices.Sort(wanted)
 	wanted = slices.Compact(wanted)
@@ -216,6 +217,10 @@ func (v *view) leaderless(t *topic, none []*partition) finding.Finding {
 		What:     fmt.Sprintf("Topic %s: %s no leader.", t.name, partitionsText(none)+" "+either(len(none), "has", "have")),
 		Evidence: v.states(none),
 		Means:    "Clients cannot read or write there. Only a broker in the last ISR can lead without loss.",
+	}
+	if len(eligible) > 0 {
+		f.Means = "Clients cannot read or write there. A broker in the last ISR can lead without loss. So can an eligible replica, as on " +
+			ids(slices.Compact(slices.Sorted(slices.Values(eligible)))) + "."
 	}
 	if restored {
 		f.Means = "Clients cannot read or write there. The cluster metadata was restored to an earlier one, so nobody knows which replicas were in sync. " +

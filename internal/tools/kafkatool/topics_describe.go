@@ -18,7 +18,12 @@ type description struct {
 	configs       map[string][]kmsg.DescribeConfigsResponseResourceConfig
 	liveBrokers   map[int32]bool
 	reassignments map[cluster.TopicPartition]reassignment
+	// eligible is empty if the cluster does not tell.
+	eligible map[cluster.TopicPartition]eligibleReplicas
 }
+
+// eligibleReplicas are the two lists of KIP-966.
+type eligibleReplicas struct{ now, lastKnown []int32 }
 
 // reassignment is a partition that is moving to other replicas.
 type reassignment struct{ replicas, adding, removing []int32 }
@@ -39,6 +44,9 @@ func (t *topicsTool) describe() error {
 		return err
 	}
 	if d.reassignments, err = t.reassignmentsOf(d.topics); err != nil {
+		return err
+	}
+	if d.eligible, err = t.eligibleOf(names); err != nil {
 		return err
 	}
 	return d.print(t.stdout, t.arguments)
@@ -176,6 +184,39 @@ func (t *topicsTool) reassignmentsOf(topics []kmsg.MetadataResponseTopic) (map[c
 	return out, nil
 }
 
+// eligibleOf returns the eligible leader replicas. It returns none if the cluster does not support the request.
+func (t *topicsTool) eligibleOf(names []string) (map[cluster.TopicPartition]eligibleReplicas, error) {
+	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
+	}
+	out := map[cluster.TopicPartition]eligibleReplicas{}
+	for {
+		resp, err := ask[*kmsg.DescribeTopicPartitionsResponse](t, "describeTopicPartitions", req)
+		if err != nil && asFailure(err).class == kafkaError("UnsupportedVersionException") {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		known := len(out)
+		for _, m := range resp.Topics {
+			if m.Topic == nil {
+				continue
+			}
+			for _, p := range m.Partitions {
+				tp := cluster.TopicPartition{Topic: *m.Topic, Partition: p.Partition}
+				out[tp] = eligibleReplicas{p.EligibleLeaderReplicas, p.LastKnownELR}
+			}
+		}
+		next := resp.NextCursor
+		if next == nil || len(out) == known {
+			return out, nil
+		}
+		req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: next.Topic, Partition: next.Partition}
+	}
+}
+
 // print prints the description. Report options omit the lines of topics, and --topics-with-overrides those of
 // partitions.
 func (d *description) print(w io.Writer, o *arguments) error {
@@ -236,7 +277,11 @@ func (d *description) printPartition(b *strings.Builder, topic string, p kmsg.Me
 	if r, moving := d.reassignments[cluster.TopicPartition{Topic: topic, Partition: p.Partition}]; moving {
 		fmt.Fprintf(b, "\tAdding Replicas: %s\tRemoving Replicas: %s", join(r.adding, ","), join(r.removing, ","))
 	}
-	b.WriteString("\tElr: N/A\tLastKnownElr: N/A\n")
+	now, lastKnown := "N/A", "N/A"
+	if e, known := d.eligible[cluster.TopicPartition{Topic: topic, Partition: p.Partition}]; known {
+		now, lastKnown = join(e.now, ","), join(e.lastKnown, ",")
+	}
+	fmt.Fprintf(b, "\tElr: %s\tLastKnownElr: %s\n", now, lastKnown)
 }
 
 // replicationFactor returns the number of replicas, without those that a running reassignment adds. It ignores a

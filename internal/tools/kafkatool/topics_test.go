@@ -64,6 +64,7 @@ type fakeCluster struct {
 	code     cluster.ErrorCode // of every create, delete or partition request
 	message  *string
 	moving   *kmsg.ListPartitionReassignmentsResponse // nil: the request is not known
+	eligible [][]int32                                // by partition of the first topic; nil: the request is not known
 	requests []kmsg.Request                           // those that change something
 }
 
@@ -93,6 +94,8 @@ func (f *fakeCluster) Request(_ context.Context, req kmsg.Request) (kmsg.Respons
 			return nil, errors.New("broker is too old; the broker has already indicated it will not know how to handle the request")
 		}
 		return f.moving, nil
+	case *kmsg.DescribeTopicPartitionsRequest:
+		return f.describeOnePartition(req)
 	}
 	return f.change(req)
 }
@@ -557,5 +560,30 @@ func TestRefusedAuthenticationIsNotCalledATimeout(t *testing.T) {
 		if f.class != "org.apache.kafka.common.errors."+c.class || f.message != c.message {
 			t.Errorf("%s: %s: %s, want %s: %s", name, f.class, f.message, c.class, c.message)
 		}
+	}
+}
+
+func (f *fakeCluster) describeOnePartition(req *kmsg.DescribeTopicPartitionsRequest) (kmsg.Response, error) {
+	if f.eligible == nil {
+		return nil, errors.New("broker is too old; the broker has already indicated it will not know how to handle the request")
+	}
+	resp, name, at := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse), f.topics[0].Topic, int32(0)
+	if req.Cursor != nil {
+		at = req.Cursor.Partition
+	}
+	resp.Topics = []kmsg.DescribeTopicPartitionsResponseTopic{{Topic: name,
+		Partitions: []kmsg.DescribeTopicPartitionsResponseTopicPartition{{Partition: at, EligibleLeaderReplicas: f.eligible[at]}}}}
+	if int(at)+1 < len(f.eligible) {
+		resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: *name, Partition: at + 1}
+	}
+	return resp, nil
+}
+
+func TestDescribeShowsTheEligibleReplicasOfAllPages(t *testing.T) {
+	f := &fakeCluster{eligible: [][]int32{{}, {1, 2}}, topics: []kmsg.MetadataResponseTopic{
+		{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{Partition: 0}, {Partition: 1}}}}}
+	got := runOn(t, f, []string{"--bootstrap-server", "localhost:9092", "--describe"})
+	if !strings.Contains(got.stdout, "\tElr: \tLastKnownElr: \n") || !strings.HasSuffix(got.stdout, "\tElr: 1,2\tLastKnownElr: \n") {
+		t.Errorf("the tool prints %+v", got)
 	}
 }

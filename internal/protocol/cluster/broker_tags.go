@@ -7,8 +7,8 @@ import "encoding/binary"
 // depend on that link. Kafka's controllers ignore the tag.
 const SilentLeadersTag uint32 = 10_103
 
-// EncodeSilentLeaders returns the value of a SilentLeadersTag.
-func EncodeSilentLeaders(ids []BrokerID) []byte {
+// EncodeBrokerIDs returns the value of a tag that lists brokers.
+func EncodeBrokerIDs(ids []BrokerID) []byte {
 	var b []byte
 	for _, id := range ids {
 		b = binary.BigEndian.AppendUint32(b, uint32(id))
@@ -16,8 +16,8 @@ func EncodeSilentLeaders(ids []BrokerID) []byte {
 	return b
 }
 
-// DecodeSilentLeaders reads the value of a SilentLeadersTag. It ignores a remainder that is no id.
-func DecodeSilentLeaders(b []byte) []BrokerID {
+// DecodeBrokerIDs reads the value of such a tag. It ignores a remainder that is no id.
+func DecodeBrokerIDs(b []byte) []BrokerID {
 	var ids []BrokerID
 	for ; len(b) >= 4; b = b[4:] {
 		ids = append(ids, BrokerID(binary.BigEndian.Uint32(b)))

@@ -1,0 +1,100 @@
+package whole
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// In these scripts a replica outside the ISR has every acknowledged record.
+
+// awaitAlone waits until broker 1 is the whole ISR.
+func (t *topic) awaitAlone(eligible ...int32) {
+	t.w.awaitDescribed(stuck, "await an ISR of one", func(p describedPartition) bool {
+		return slices.Equal(p.ISR, []int32{1}) && slices.Equal(p.EligibleLeaderReplicas, eligible)
+	}, t.name)
+}
+
+func (t *topic) awaitSuccessorOf(id int32) {
+	isReplaced := func(p describedPartition) bool { return p.LeaderID >= 0 && p.LeaderID != id }
+	t.w.awaitDescribed(eligibleWaits, "await another leader", isReplaced, t.name)
+}
+
+// replaceLeaderByFollowers kills broker 1, and starts the two others.
+func (w *world) replaceLeaderByFollowers() {
+	w.broker(1).kill()
+	w.broker(2).start()
+	w.broker(3).start()
+}
+
+func TestTheFollowerThatStoppedLastReplacesALostLeader(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.commit()
+		w.broker(2).shutDown()
+		orders.produce(10)
+		orders.commit()
+		w.broker(3).shutDown()
+		w.replaceLeaderByFollowers()
+		orders.awaitSuccessorOf(1)
+		orders.check()
+		orders.checkParkedOffset()
+		w.broker(1).start()
+		w.awaitRecovery()
+		orders.checkReplicas()
+	})
+}
+
+// The follower leaves the ISR at once, and the silent leader stays registered until its session ends.
+func TestAFollowerThatDiesWithItsLeaderReplacesIt(t *testing.T) {
+	simulate(t, plan{topicSettings: "min.insync.replicas=1"}, func(w *world) {
+		orders, controller := w.newTopic("orders"), w.controller()
+		others := slices.DeleteFunc(w.shuffledBrokers(), func(m *machine) bool { return m == controller })
+		leader, follower := others[0], others[1]
+		orders.moveTo(leader.id)
+		orders.moveTo(leader.id, follower.id)
+		w.awaitRecovery()
+		orders.produce(10)
+		boot := leader.cutPower()
+		follower.kill()
+		follower.start()
+		orders.awaitSuccessorOf(leader.id)
+		orders.check()
+		boot()
+		w.awaitRecovery()
+		orders.checkReplicas()
+	})
+}
+
+// As a leader, the follower would lose the records, or take back the deletion or the undo.
+func TestAFollowerThatMissesAChangeIsNoLongerEligible(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		alone := func(change func()) {
+			w.broker(2).shutDown()
+			w.broker(3).shutDown()
+			orders.awaitAlone(3)
+			change()
+			w.replaceLeaderByFollowers()
+			orders.checkStaysOffline()
+			w.broker(1).start()
+			w.awaitRecovery()
+			orders.checkReplicas()
+		}
+		orders.produce(10)
+		began, read := time.Now(), orders.check().partitions
+		gone := []*kgo.Record{read[0][0], read[1][0]}
+		alone(func() { orders.truncateAt(map[int32]int64{0: gone[0].Offset + 1, 1: gone[1].Offset + 1}, gone) })
+		alone(func() {
+			orders.undoRecords(began)
+			orders.unhide(gone)
+		})
+		alone(func() {
+			orders.alter("min.insync.replicas=1")
+			orders.awaitWrites()
+			orders.alter("min.insync.replicas=2")
+		})
+	})
+}
