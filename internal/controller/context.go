@@ -270,13 +270,16 @@ func (x *controllerContext) removeTopic(t *topicContext) {
 	x.sortedTopics = nil
 }
 
-// forgetBrokerState removes the state that belongs to one registration of a broker: failed dirs, strays and failed
-// deletions.
+// forgetBrokerState removes the state that belongs to one registration of a broker: failed dirs, strays, failed
+// deletions, and what is known about its logs.
 func (x *controllerContext) forgetBrokerState(ids []cluster.BrokerID) {
 	for _, ref := range x.replicasOn(ids) {
 		r := ref.replica(ref.id)
 		r.offlineDir, r.stray, r.lastError = false, false, cluster.None
 		r.answered, r.log, r.complete = false, nil, false
+		if ref.leadership != nil && ref.leadership.Leader == ref.id {
+			ref.chosen = 0 // it may have lost more since
+		}
 	}
 }
 

@@ -105,3 +105,22 @@ func TestARecoveryUsesTheMinISRThatBrokersReport(t *testing.T) {
 	w.StartAll()
 	w.expectLeader(t, tp, cluster.NoBroker)
 }
+
+// The leadership could not be taken from the broker, so its next process was told that it had been chosen.
+func TestAChoiceDespiteLostRecordsEndsWithTheRegistration(t *testing.T) {
+	w, tp := onTwoBrokers(t)
+	w.ProposeISR(tp, 2)
+	w.CrashContainer(2)
+	w.ExpireDead()
+	w.Start(2)
+	w.SettleFor(settleMs)
+	w.CatchUp()
+	produce(t, w, tp, 4)
+	w.Protect(tp.Topic)
+	w.PowerCut(2)
+	w.ExpireDead()
+	w.Start(2)
+	w.SettleFor(1000)
+	clear(w.protected)
+	w.expectLeader(t, tp, 3)
+}
