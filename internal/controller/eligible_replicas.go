@@ -40,8 +40,8 @@ func (c *Core) eligibleReplicas(p *partitionContext) []cluster.BrokerID {
 	return filter(s.Eligible, p.isOriginal)
 }
 
-// isOriginal reports whether a replica is assigned, and not being added. An added one is announced as new, so its broker
-// would call an empty log complete.
+// isOriginal reports whether a replica is assigned, and not being added. An added one is announced as new, so its
+// broker would call an empty log complete.
 func (p *partitionContext) isOriginal(id cluster.BrokerID) bool {
 	return slices.Contains(p.assignment.Replicas, id) && !slices.Contains(p.assignment.Adding, id)
 }

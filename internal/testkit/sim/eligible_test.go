@@ -11,8 +11,8 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// The losses of TestNoAcknowledgedRecordIsLost happen while min.insync.replicas changes and differs between brokers, and
-// leaders write their ISRs themselves.
+// The losses of TestNoAcknowledgedRecordIsLost happen while min.insync.replicas changes and differs between brokers,
+// and leaders write their ISRs themselves.
 func TestNoAcknowledgedRecordIsLostWhileTheMinimumChanges(t *testing.T) {
 	t.Parallel()
 	playAllLosses(t, withMinimums|withMoves)
