@@ -2,9 +2,12 @@ package api
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
@@ -106,9 +109,11 @@ func stopDeletes(req *kmsg.StopReplicaRequest, t *kmsg.StopReplicaRequestTopic) 
 }
 
 // handleUpdateMetadata drops the settings of deleted topics without a replica here. With a replica they are needed
-// until StopReplica.
-func (h *Handlers) handleUpdateMetadata(_ context.Context, r *wire.Request) {
+// until StopReplica. It reads those of new topics without a replica here, because a controller on this broker needs
+// their min.insync.replicas.
+func (h *Handlers) handleUpdateMetadata(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.UpdateMetadataRequest)
+	before := h.d.Cache.Image()
 	resp := h.d.Replicas.HandleUpdateMetadata(req, connOf(r))
 	if resp == nil {
 		r.Close(superseded, nil)
@@ -140,4 +145,28 @@ func (h *Handlers) handleUpdateMetadata(_ context.Context, r *wire.Request) {
 			h.d.Settings.ForgetTopic(topic)
 		}
 	}
+	if unread := h.newForeignTopics(req, before); len(unread) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, foreignSettingsTimeout)
+		defer cancel()
+		_ = h.d.Settings.ReadTopics(ctx, unread) // it logs failures, and no record depends on these settings
+	}
+}
+
+// foreignSettingsTimeout limits the time for which a silent store keeps a worker from the controller's next request.
+const foreignSettingsTimeout = 2 * time.Second
+
+// newForeignTopics returns the topics that an image lacks, and of which this broker has no replica.
+func (h *Handlers) newForeignTopics(req *kmsg.UpdateMetadataRequest, known *metadata.Image) (names []string) {
+	self := int32(h.d.Config.Broker().ID)
+	isHere := func(p kmsg.UpdateMetadataRequestTopicPartition) bool { return slices.Contains(p.Replicas, self) }
+	isLive := func(p kmsg.UpdateMetadataRequestTopicPartition) bool {
+		return cluster.BrokerID(p.Leader) != cluster.LeaderDuringDelete
+	}
+	for _, t := range req.TopicStates {
+		_, isKnown := known.Topic(t.Topic)
+		if !isKnown && slices.ContainsFunc(t.PartitionStates, isLive) && !slices.ContainsFunc(t.PartitionStates, isHere) {
+			names = append(names, t.Topic)
+		}
+	}
+	return names
 }

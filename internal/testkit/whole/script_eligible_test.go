@@ -1,11 +1,14 @@
 package whole
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // In these scripts a replica outside the ISR has every acknowledged record.
@@ -96,5 +99,29 @@ func TestAFollowerThatMissesAChangeIsNoLongerEligible(t *testing.T) {
 			orders.awaitWrites()
 			orders.alter("min.insync.replicas=2")
 		})
+	})
+}
+
+// No notification tells a broker the settings of a new topic.
+func TestAControllerWithoutAReplicaKnowsTheMinimumOfATopic(t *testing.T) {
+	simulate(t, plan{brokerSettings: "min.insync.replicas=1"}, func(w *world) {
+		controller := w.controller()
+		others := slices.DeleteFunc(w.shuffledBrokers(), func(m *machine) bool { return m == controller })
+		w.request("create orders", func(ctx context.Context, client *kgo.Client) error {
+			req := kmsg.NewCreateTopicsRequest()
+			req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1,
+				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{others[0].id, others[1].id}}},
+				Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}}}}
+			resp, err := req.RequestWith(ctx, client)
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+		})
+		w.sleep(time.Second)
+		others[1].shutDown()
+		w.awaitDescribed(stuck, "see the eligible follower", func(p describedPartition) bool {
+			return slices.Equal(p.EligibleLeaderReplicas, []int32{others[1].id})
+		}, "orders")
 	})
 }
