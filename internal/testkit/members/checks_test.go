@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/coord/etcdmember"
+	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 )
 
@@ -74,4 +75,19 @@ func (w *world) readsAtOnce(m *machine) {
 	if err != nil || took > 200*time.Millisecond {
 		w.fail("broker %v cannot read at once: %v", m, err)
 	}
+}
+
+// checkNotes fails if a broker that has been running since the given time would not find the cluster after a kill.
+func (w *world) checkNotes(since time.Time) {
+	for _, m := range w.machines {
+		if p := m.process; !p.isKilled && p.hasSessionSince(since) && !w.findsMember(p.config) {
+			w.fail("broker %v would know no member at its next start", m)
+		}
+	}
+}
+
+func (w *world) findsMember(file *config.Broker) bool {
+	c, err := stores.AtItsStore(file)
+	w.must(err)
+	return slices.ContainsFunc(w.members(), func(m *machine) bool { return slices.Contains(c.Etcd.Cluster, m.entry()) })
 }

@@ -28,6 +28,7 @@ var faults = []fault{
 	{"cut", false, func(m *machine) { m.cutOff(aWhile(15*time.Second), m.w.machines...) }},
 	{"link", false, func(m *machine) { m.cutOff(aWhile(15*time.Second), oneOf(m.w.machines)) }},
 	{"full", false, func(m *machine) { m.fillDisk(aWhile(15 * time.Second)) }},
+	{"full-log-dir", false, func(m *machine) { m.fillLogDir(aWhile(30 * time.Second)) }},
 	{"burst", false, (*machine).writeMuch},
 	{"hang", false, func(m *machine) { m.hangDisk(aWhile(10 * time.Second)) }},
 }
@@ -50,6 +51,12 @@ func (m *machine) fillDisk(d time.Duration) {
 	m.fillers--
 	time.Sleep(3 * time.Second) // its member may be about to step aside
 	m.w.restartThoseAside()
+}
+
+func (m *machine) fillLogDir(d time.Duration) {
+	m.w.note("the log dir of broker %v is full for %v", m, d)
+	m.logFullUntil = time.Now().Add(d)
+	time.Sleep(d)
 }
 
 func (m *machine) hangDisk(d time.Duration) {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"klamm/internal/base/vfs"
@@ -27,10 +29,11 @@ type machine struct {
 	replaces bool                // etcd.member.replace
 	hasRun   bool                // with its present log dir
 
-	fillers    int // programs that keep the disk of etcd full
-	hangsUntil time.Time
-	power      sync.Mutex // held while the broker is down
-	process    *process   // the latest
+	fillers      int // programs that keep the disk of etcd full
+	logFullUntil time.Time
+	hangsUntil   time.Time
+	power        sync.Mutex // held while the broker is down
+	process      *process   // the latest
 }
 
 func (m *machine) String() string { return fmt.Sprint(m.id) }
@@ -107,4 +110,17 @@ func (d disk) Usage(string) (vfs.Usage, error) {
 		return vfs.Usage{Total: 1 << 36, Usable: 1 << 20}, nil
 	}
 	return vfs.Usage{Total: 1 << 36, Usable: 1 << 35}, nil
+}
+
+// logDir is the real log dir, which takes no file while it is full.
+type logDir struct {
+	vfs.FS
+	m *machine
+}
+
+func (d logDir) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if time.Now().Before(d.m.logFullUntil) {
+		return nil, syscall.ENOSPC
+	}
+	return d.FS.OpenFile(name, flag, perm)
 }

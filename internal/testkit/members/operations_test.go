@@ -12,7 +12,6 @@ import (
 
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/stores"
 	"klamm/internal/testkit/simtime"
@@ -87,6 +86,7 @@ func (w *world) join(m *machine, leaving cluster.BrokerID) {
 }
 
 func (w *world) remove(m *machine) {
+	defer w.checkNotes(time.Now())
 	w.command(fmt.Sprint("members remove ", m), "there is no member", func(ctx context.Context, ms *etcdmember.Membership) error {
 		_, err := ms.Remove(ctx, m.String())
 		return err
@@ -152,16 +152,12 @@ func (w *world) restartThoseAside() {
 	}
 }
 
-// guideAbsentBrokers updates the files of brokers that know no present member. Only one that has been without a session
-// since the given time may need that.
+// guideAbsentBrokers updates the files of brokers that know no present member. A broker may only need that if it has
+// been without a session since the given time, or if an edit of its file will replace its note.
 func (w *world) guideAbsentBrokers(since time.Time) {
 	for _, m := range w.machines {
-		if at := m.process.registered; !at.IsZero() && !at.After(since) {
-			continue
-		}
-		c, err := stores.AtItsStore(m.config())
-		w.must(err)
-		if !slices.ContainsFunc(c.Etcd.Cluster, func(e config.EtcdMember) bool { return slices.Contains(w.setting(), e) }) {
+		isEdited := !slices.Equal(m.file, m.process.config.Etcd.Cluster)
+		if (isEdited || !m.process.hasSessionSince(since)) && !w.findsMember(m.config()) {
 			w.note("broker %v has missed the change of the members", m)
 			m.restart(m.stop, m.updateFile)
 		}

@@ -74,7 +74,7 @@ func (p *process) serve(ctx context.Context) error {
 	m.w.must(err)
 	defer dir.Close()
 	volumes := volume.NewSet(disk{m: m}, func() volume.Settings { return volume.Settings{TrashPercent: 100} }, log)
-	host, err := stores.Start(ctx, stores.Options{Dirs: []commitlog.DirSpec{{Path: m.logDir(), FS: dir}},
+	host, err := stores.Start(ctx, stores.Options{Dirs: []commitlog.DirSpec{{Path: m.logDir(), FS: logDir{dir, m}}},
 		Owner: stores.Owner{Config: p.config, Log: log, Volumes: volumes, Former: m.hasRun}})
 	if err != nil {
 		return err
@@ -121,6 +121,10 @@ func (p *process) register(ctx context.Context, s coord.Store) error {
 	case <-ctx.Done():
 	}
 	return coord.ErrSessionExpired
+}
+
+func (p *process) hasSessionSince(t time.Time) bool {
+	return !p.registered.IsZero() && !p.registered.After(t)
 }
 
 func (p *process) write(ctx context.Context, s coord.Store) {

@@ -131,13 +131,9 @@ func TestABrokerIsAddedAgainAfterAllItsFormerPeersHaveLeft(t *testing.T) {
 	})
 }
 
-func TestTheOnlyMemberOfANewClusterIsHandedOn(t *testing.T) {
-	simulate(t, setup{brokers: 3, members: 1}, func(w *world) {
-		w.isStrict = true
-		for _, m := range w.machines {
-			w.handOver(m, w.next(m))
-			w.restartAll()
-			w.check()
-		}
+func TestTheOnlyMemberStaysUntilItsOwnBrokerHasNotedTheSuccessor(t *testing.T) {
+	simulate(t, setup{brokers: 2, members: 1}, func(w *world) {
+		go w.broker(1).fillLogDir(20 * time.Second)
+		w.handOver(w.broker(1), w.broker(2))
 	})
 }
