@@ -416,3 +416,17 @@ func TestAFetchSessionEndsWhenItsClientBecomesAFollowerOrAConsumer(t *testing.T)
 		}
 	}
 }
+
+func TestAFollowerBeginsANewSessionForATopicUnderAnotherName(t *testing.T) {
+	t.Parallel()
+	var s followerSession
+	for _, name := range []string{"orders", "restored"} {
+		req := kmsg.NewPtrFetchRequest()
+		req.Version = 17
+		s.fill(req, []FetchPartition{{TP: cluster.TopicPartition{Topic: name}, TopicID: cluster.TopicID{1}}})
+		if req.SessionEpoch != InitialFetchEpoch || len(req.Topics) != 1 || len(req.ForgottenTopics) > 0 {
+			t.Errorf("the request for %s is %+v", name, req)
+		}
+		s.answered(&kmsg.FetchResponse{SessionID: 7})
+	}
+}

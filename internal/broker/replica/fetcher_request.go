@@ -59,7 +59,8 @@ func (f *fetcher) continuesSessionLocked() bool {
 		return false
 	}
 	for tp := range f.mu.due {
-		if part := f.mu.parts[tp]; s.byID && part != nil && part.topicID.IsZero() {
+		part := f.mu.parts[tp]
+		if s.byID && part != nil && (part.topicID.IsZero() || s.hasOtherName(part.topicID, tp.Topic)) {
 			return false
 		}
 	}

@@ -24,11 +24,21 @@ type followerSession struct {
 // reset makes the next request a full one. That request names an open session, so that the leader closes it.
 func (s *followerSession) reset() { s.started = false }
 
+// hasOtherName reports whether a topic was restored under a new name during the session, which must then begin again.
+// The leader knows partitions by topic id, so it would forget the new ones with the old.
+func (s *followerSession) hasOtherName(id cluster.TopicID, name string) bool {
+	known, ok := s.names[id]
+	return ok && known != name && !id.IsZero()
+}
+
 // fill adds the wanted partitions to the request, either all of them or the differences.
 func (s *followerSession) fill(req *kmsg.FetchRequest, want []FetchPartition) {
 	byID := req.Version >= firstFetchVersionByID
 	for i := range want {
 		byID = byID && !want[i].TopicID.IsZero()
+		if s.hasOtherName(want[i].TopicID, want[i].TP.Topic) {
+			s.reset()
+		}
 	}
 	if !byID {
 		req.Version = min(req.Version, firstFetchVersionByID-1)
