@@ -23,6 +23,9 @@ func Enter(name string, s System) {
 	systems.Store(labels(), s)
 }
 
+// Only the overlay calls these.
+var _, _, _ = dial, listen, syncFile
+
 var errNoSystem = errors.New("this goroutine has not called simtime.Enter")
 
 //go:linkname dial
