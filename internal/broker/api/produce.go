@@ -80,7 +80,11 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 			if known {
 				records, code = h.checkProduced(r, im, tp, records, mayWrite)
 			}
+			if code == cluster.None && overtakes(r.Conn, req, produceSlot{ti, pi}, im, name) {
+				code = cluster.LeaderNotAvailable
+			}
 			if code != cluster.None {
+				noteRefusal(r.Conn, req, produceSlot{ti, pi}, code)
 				setProduceError(&out.Partitions[pi], code)
 				continue
 			}
@@ -115,6 +119,7 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		}
 	}
 	parts := a.Partitions
+	a.Refused = func(i int, code cluster.ErrorCode) { noteRefusal(r.Conn, req, where[i], code) }
 	h.d.Replicas.Append(a, func(results []replica.AppendResult) {
 		for i := range results {
 			res, p := &results[i], &resp.Topics[where[i].topic].Partitions[where[i].partition]

@@ -32,6 +32,8 @@ type AppendRequest struct {
 	// AdmitProducer, if set, is called before a log creates the state of a producer, without locks held.
 	// If it returns false, the partition gets POLICY_VIOLATION.
 	AdmitProducer func(*AppendPartition) bool
+	// Refused, if set, is called for each index of Partitions that is not appended, before done and on this goroutine.
+	Refused func(int, cluster.ErrorCode)
 	// Flush, if set, may be called after done and before Append returns. It sends the producer's response, and reports
 	// whether the goroutine is then free to send those of consumers. See deliver.
 	Flush      func() bool
@@ -136,6 +138,9 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 	for i := range req.Partitions {
 		var note appended
 		results[i], note = m.appendOne(&req, &req.Partitions[i])
+		if note.p == nil && req.Refused != nil {
+			req.Refused(i, results[i].Err)
+		}
 		if explained += len(results[i].RecordErrors); explained > explainedMax {
 			results[i].RecordErrors, results[i].ErrMessage = nil, ""
 		}
@@ -290,7 +295,7 @@ func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (i
 	}
 	if req.Merged {
 		o.Origin, o.Accepted = record.Coordinator, true
-	} else if req.Origin == record.Client && p.awaitsMerge(log, part.Records) {
+	} else if req.Origin == record.Client && p.awaitsMerge(log) {
 		return info, note, errAwaitsMerge.Code, errAwaitsMerge
 	}
 	if err := p.admit(log.Volume(), req.Origin, len(part.Records)); err != nil {

@@ -41,7 +41,6 @@ type Partition struct {
 		// send them to the next topic of the name, and a merge of the two would have them twice.
 		ackedAtClose int64
 	}
-	mergeGate mergeGate
 
 	// stoppedIn is the registration in which a StopReplica request has ended the fetcher; nil once it follows
 	// again. Guarded by Manager.control.

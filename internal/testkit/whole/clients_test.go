@@ -14,11 +14,13 @@ import (
 // clientHost runs the applications and the tools.
 const clientHost = "127.0.2.1"
 
-func (w *world) dialer() kgo.Opt {
+func (w *world) dialer() kgo.Opt { return w.dialerOf(clientHost) }
+
+func (w *world) dialerOf(host string) kgo.Opt {
 	return kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // as franz-go's own dialer
 		defer cancel()
-		return w.net.DialFrom(ctx, clientHost, address)
+		return w.net.DialFrom(ctx, host, address)
 	})
 }
 
