@@ -23,7 +23,9 @@ func (m *Manager) enterLosses(steps []step) error {
 	var ends []cluster.LostEnd
 	for i := range steps {
 		s := &steps[i]
-		if leader, _ := s.p.leadership(); s.err != nil || s.refused || s.leader != m.cfg.ID || leader == m.cfg.ID {
+		leader, epoch := s.p.leadership()
+		stays := leader == m.cfg.ID && s.leaderEpoch <= epoch+1 // after a longer gap, another broker may have led
+		if s.err != nil || s.refused || s.leader != m.cfg.ID || stays {
 			continue
 		}
 		if cause, formerEnd := s.log.Loss(s.election()); cause != "" {

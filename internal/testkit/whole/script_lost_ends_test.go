@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
@@ -196,6 +198,43 @@ func TestAnUncleanElectionIsReconciledAndReportedOnce(t *testing.T) {
 			!slices.Contains(all[0].Groups, orders.parkedGroup()) {
 			w.fail(unreported, "the losses are %+v, want %d offsets from %d on", all, lostOffsets, end)
 		}
+	})
+}
+
+// checkLateCommit lets a member commit by hand, without a leader epoch, what it has read before a loss.
+func (t *topic) checkLateCommit(prepareLoss func() (lose func())) {
+	w := t.w
+	t.commit()
+	end, lose := t.parked.offset, prepareLoss()
+	join := kmsg.ConsumerGroupHeartbeatRequest{Group: t.parkedGroup(), MemberID: "old", RebalanceTimeoutMillis: 60_000,
+		SubscribedTopicNames: []string{t.name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+	client := w.client()
+	defer client.Close()
+	member := must(join.RequestWith(w.ctx, client))
+	must(0, kerr.ErrorForCode(member.ErrorCode))
+	t.produce(50)
+	lose()
+	commit := kmsg.OffsetCommitRequest{Group: join.Group, MemberID: join.MemberID, Generation: member.MemberEpoch,
+		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: t.name, TopicID: t.id,
+			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: end + 10, LeaderEpoch: -1}}}}}
+	must(commit.RequestWith(w.ctx, client))
+	t.parked.writtenAt = time.Now()
+	t.checkParkedOffset()
+}
+
+func TestAMemberCannotCommitAPositionFromBeforeABlackout(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.checkLateCommit(func() func() {
+			blackout := w.prepareBlackout("orders")
+			return func() { w.cause("blackout", blackout) }
+		})
+	})
+}
+
+func TestAMemberCannotCommitAPositionFromBeforeARebuild(t *testing.T) {
+	simulate(t, plan{brokerSettings: "group.consumer.session.timeout.ms=60000"}, func(w *world) {
+		w.newTopic("orders").checkLateCommit(func() func() { return w.rebuild })
 	})
 }
 
