@@ -115,7 +115,8 @@ type partitionContext struct {
 	// recovery is set while the leader is chosen by the contents of the replicas' logs (partition_recovery.go).
 	recovery *recovery
 	// chosen is the leader epoch of a leader that was elected although its log may lack records; otherwise 0.
-	chosen cluster.LeaderEpoch
+	chosen  cluster.LeaderEpoch
+	grounds cluster.Election // of that choice
 	// electedAt is the leader epoch of the last election in this term. Reports about logs from before it are outdated.
 	electedAt cluster.LeaderEpoch
 	// stateWatched reports whether the state node is watched (leader_written_isr.go).

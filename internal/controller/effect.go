@@ -191,7 +191,8 @@ type LeaderAndISRPartition struct {
 	IsNew      bool
 	// Chosen tells the leader to lead although its log may lack records. No other broker has these records, or they
 	// were given up.
-	Chosen bool
+	Chosen  bool
+	Grounds cluster.Election // only with Chosen
 }
 
 // MetadataUpdate is the body of UpdateMetadata: the whole set of live brokers and a delta of partitions.

@@ -61,6 +61,8 @@ type elected struct {
 	Unclean bool
 	// Chosen is set if the leader's log may lack records, and no other replica has more or the records were given up.
 	Chosen bool
+	// Proven is set if other replicas show that it lacks no acknowledged record.
+	Proven bool
 }
 
 // electLeader applies a strategy. It returns false if no replica can lead. A = assignment, I = ISR, L = online, S =
@@ -153,4 +155,15 @@ func filter(ids []cluster.BrokerID, keep func(cluster.BrokerID) bool) []cluster.
 		}
 	}
 	return out
+}
+
+// grounds returns what a chosen leader is told about its election.
+func (e elected) grounds() cluster.Election {
+	switch {
+	case e.Proven:
+		return cluster.Proven
+	case e.Unclean:
+		return cluster.Unclean
+	}
+	return cluster.MostComplete
 }

@@ -203,6 +203,23 @@ func chooseEligible(r replicaView, members []replicaView) logChoice {
 	return logChoice{Leader: r.ID, ISR: []cluster.BrokerID{r.ID}}
 }
 
+// proves reports whether the log of a chosen leader has every acknowledged record, whatever its own verdict is. It does
+// if it has all records of replicas that have lost nothing, and one of these must have had them.
+func (v logView) proves(leader cluster.BrokerID) bool {
+	log := v.Replicas[slices.IndexFunc(v.Replicas, func(r replicaView) bool { return r.ID == leader })].Log
+	witnesses := 0
+	for _, r := range v.Replicas {
+		if log == nil || r.Log == nil || !r.Online || !r.Answered || r.missing() > cluster.EndUnproven || !log.Has(*r.Log) {
+			continue
+		}
+		if (r.InSync || r.Eligible) && !v.Restored {
+			return true
+		}
+		witnesses++
+	}
+	return witnesses > 0 && witnesses+max(v.MinISR, 1) > len(v.Replicas)
+}
+
 // isOvertaken reports whether one of the logs has every record that a replica acknowledged before it left the ISR.
 func (v logView) isOvertaken(id cluster.BrokerID, logs []replicaView) bool {
 	left := v.Replicas[slices.IndexFunc(v.Replicas, func(r replicaView) bool { return r.ID == id })].Left

@@ -423,7 +423,8 @@ func (c *Core) decideByLogs(ps []*partitionContext, s ElectionStrategy) (able []
 		}
 		recipients := filter(p.assignment.Replicas, func(id cluster.BrokerID) bool { return c.ctx.isReplicaOnline(p, id) })
 		able = append(able, p)
-		decided = append(decided, elected{Leader: choice.Leader, ISR: choice.ISR, Recipients: recipients, Unclean: choice.Unclean, Chosen: choice.Chosen})
+		decided = append(decided, elected{Leader: choice.Leader, ISR: choice.ISR, Recipients: recipients,
+			Unclean: choice.Unclean, Chosen: choice.Chosen, Proven: view.proves(choice.Leader)})
 	}
 	return able, decided, nil
 }

@@ -230,6 +230,7 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 				p.leadership, p.returned, p.unproven, p.recovery, p.chosen = &r.State, nil, false, nil, 0
 				if decided[i].Chosen {
 					p.chosen = r.State.LeaderEpoch
+					p.grounds = decided[i].grounds()
 				}
 				p.forgetLogReports()
 				if p.isReassigned() {

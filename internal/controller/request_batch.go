@@ -132,7 +132,8 @@ func (b *requestBatch) leaderAndISR(id cluster.BrokerID, entries map[*partitionC
 	for p := range groupByTopic(entries, &e.Topics, func(ref TopicRef) LeaderAndISRTopic { return LeaderAndISRTopic{TopicRef: ref} }) {
 		entry := entries[p]
 		t := &e.Topics[len(e.Topics)-1]
-		t.Partitions = append(t.Partitions, LeaderAndISRPartition{p.Partition, *entry.state, entry.assignment, entry.isNew, p.isChosen(entry.state)})
+		t.Partitions = append(t.Partitions, LeaderAndISRPartition{p.Partition, *entry.state, entry.assignment, entry.isNew,
+			p.isChosen(entry.state), p.grounds})
 		leads[entry.state.Leader] = true
 		if entry.state.Leader == id && b.c.ctx.unreachable[id] {
 			b.c.ctx.leadersUnconfirmed = true

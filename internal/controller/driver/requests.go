@@ -116,7 +116,7 @@ func leaderAndISRState(topic string, p *controller.LeaderAndISRPartition, v Vers
 	s.IsNew = p.IsNew
 	wire.SetEligible(&s.UnknownTags, p.State.Eligible)
 	if p.Chosen {
-		s.UnknownTags.Set(cluster.ChosenLeaderTag, nil)
+		s.UnknownTags.Set(cluster.ChosenLeaderTag, []byte{byte(p.Grounds)})
 	}
 	if v.LeaderRecoveryState {
 		s.LeaderRecoveryState = int8(p.State.Recovery)

@@ -90,7 +90,7 @@ const (
 	// ReplicaLogTag, in a partition of the response, carries a ReplicaLog.
 	ReplicaLogTag uint32 = 10_101
 	// ChosenLeaderTag, in a partition of the request, tells the leader to lead although its log may lack records. Its
-	// value is ignored.
+	// value is an Election.
 	ChosenLeaderTag uint32 = 10_102
 	// ReplicaProofTag, beside ReplicaLogTag, carries CompleteTo and MinISR. Earlier releases neither send nor read it.
 	ReplicaProofTag uint32 = 10_110

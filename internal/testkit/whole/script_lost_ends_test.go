@@ -304,6 +304,23 @@ func TestAMergeEndsIfTheCoordinatorHasLostATransactionOfTheStandIn(t *testing.T)
 	})
 }
 
+// The last in-sync replica is elected although it has lost power, because it has a record that was never committed.
+func TestAPowerCutIsNoLossIfAnEligibleReplicaProvesThat(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(10)
+		w.broker(2).shutDown()
+		w.broker(3).shutDown()
+		alone := orders.producer(w.ctx, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		must(0, alone.ProduceSync(w.ctx, orders.ledger.newRecord(0)).FirstErr())
+		w.broker(1).syncDisks()
+		w.broker(1).cutPower()()
+		w.broker(2).start()
+		w.broker(3).start()
+		w.finish()
+	})
+}
+
 func TestADismissedLossStaysInTheList(t *testing.T) {
 	simulate(t, with("one-broker"), func(w *world) {
 		w.newTopic("orders").produce(10)
