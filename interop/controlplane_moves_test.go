@@ -233,6 +233,7 @@ func electUnclean(c *plane) {
 	c.awaitPartition(controller, "risk", "one replica in sync", func(p kmsg.MetadataResponseTopicPartition) bool {
 		return p.Leader == id(target) && len(p.ISR) == 1
 	})
+	c.write("risk", 1, target) // so the other replica is not eligible
 	c.brokers[target].Kill()
 	c.start(other)
 	c.awaitPartition(controller, "risk", "no leader", func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == -1 })

@@ -64,9 +64,9 @@ func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) {
 	})
 }
 
-// The controller's own min.insync.replicas would prove that the two other replicas have all records.
+// Without eligible replicas, the controller's own min.insync.replicas would prove that the two others have all records.
 func TestRecordsThatOneBrokerWasAllowedToAcceptAloneAreNotGivenUp(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{brokerSettings: "klamm.cluster.version.max=5"}, func(w *world) {
 		orders, last := w.newTopic("orders"), w.broker(1)
 		orders.produce(100)
 		w.request("lower the minimum of broker 1", func(ctx context.Context, client *kgo.Client) error {
