@@ -45,8 +45,14 @@ func (t *topic) checkStaysOffline() {
 
 // It happens to each broker, so also to the last leader, which is the first replica of one partition and the last of
 // the other.
-func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) { loseEachDiskWhileStopped(t, "") }
+
+func TestAStoppedClusterWithoutEligibleReplicasSurvivesALostDisk(t *testing.T) {
+	loseEachDiskWhileStopped(t, "klamm.cluster.version.max=5")
+}
+
+func loseEachDiskWhileStopped(t *testing.T, brokerSettings string) {
+	simulate(t, plan{brokerSettings: brokerSettings, topicSettings: oneSegment}, func(w *world) {
 		orders := w.newTopic("orders")
 		orders.assign(map[int32][]int32{0: {1, 2, 3}, 1: {3, 2, 1}})
 		for _, stop := range []func(*machine){(*machine).kill, (*machine).shutDown} {
