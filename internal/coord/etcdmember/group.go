@@ -266,7 +266,7 @@ func (e *Engine) Err() error {
 func (e *Engine) becomeVoter(ctx context.Context) {
 	tick := time.NewTicker(promoteEvery)
 	defer tick.Stop()
-	for e.server.IsLearner() {
+	for e.isLearner() {
 		try, cancel := context.WithTimeout(ctx, groupTryTimeout)
 		_, err := e.client.MemberPromote(try, uint64(e.server.MemberID()))
 		cancel()

@@ -5,7 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.uber.org/zap/zapcore"
+	"google.golang.org/grpc"
 
 	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
@@ -53,4 +57,20 @@ func (e *Engine) isUnlisted(ctx context.Context) bool {
 
 func (e *Engine) removedError() error {
 	return fmt.Errorf("%w. To add it again: %s", rules.ErrRemoved, e.group.config.Self.addCommand())
+}
+
+// isLearner replaces etcd's IsLearner, which panics between the removal of this member and its stop.
+func (e *Engine) isLearner() bool {
+	own, _ := e.list().ByID(e.id())
+	return own.Learner
+}
+
+// refuseStatusIfRemoved keeps etcd from calling its IsLearner in that time.
+func refuseStatusIfRemoved(s *etcdserver.EtcdServer) grpc.UnaryServerInterceptor {
+	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+		if info.FullMethod == pb.Maintenance_Status_FullMethodName && !s.IsMemberExist(s.MemberID()) {
+			return nil, rpctypes.ErrGRPCMemberNotFound
+		}
+		return next(ctx, req)
+	}
 }

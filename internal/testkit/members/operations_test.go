@@ -132,6 +132,11 @@ func (w *world) readdress(m *machine) {
 			each.updateFile()
 		}
 	})
+	for _, client := range w.clients() {
+		if !w.findsMember(client.process.config) { // it has only known this one
+			client.restart(client.stop)
+		}
+	}
 }
 
 func (w *world) restartAll() {
