@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/raft/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -115,7 +116,10 @@ func (m *Membership) List(ctx context.Context) ([]MemberInfo, error) {
 
 // full returns the members with etcd's alarm NOSPACE.
 func (m *Membership) full(ctx context.Context) (map[uint64]bool, error) {
-	resp, err := m.client.AlarmList(ctx)
+	var resp *clientv3.AlarmResponse
+	err := acrossElections(ctx,
+		func(try context.Context) (err error) { resp, err = m.client.AlarmList(try); return err },
+		func() bool { return false })
 	if err != nil {
 		return nil, fmt.Errorf("ask %s for alarms: %w", strings.Join(m.client.Endpoints(), ", "), membershipError(err))
 	}
@@ -330,12 +334,14 @@ func acrossElections(ctx context.Context, change func(context.Context) error, is
 	}
 }
 
-// isUnavailable reports whether etcd or the connection to it has marked an error as transient.
+// isUnavailable reports whether etcd or the connection to it has marked an error as transient. Raft also drops
+// proposals while the leader hands over, for which etcd has no code.
 func isUnavailable(err error) bool {
 	if own, ok := errors.AsType[rpctypes.EtcdError](err); ok {
 		return own.Code() == codes.Unavailable
 	}
-	return status.Code(err) == codes.Unavailable
+	s := status.Convert(err)
+	return s.Code() == codes.Unavailable || s.Message() == raft.ErrProposalDropped.Error()
 }
 
 // membershipError converts an error of etcd into a message for operators.

@@ -8,6 +8,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/raft/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"klamm/internal/testkit/testport"
 )
@@ -115,5 +118,30 @@ func TestAnElectionDoesNotEndAChangeOfTheMembers(t *testing.T) {
 	members, err := m.Entries(ctx)
 	if len(members) != 2 || slices.ContainsFunc(members, func(o MemberInfo) bool { return o.Name == "1" }) {
 		t.Errorf("members %v, want 2 and 3: %v", members, err)
+	}
+}
+
+// transferring drops the first list of the alarms, as a leader does while it hands over.
+type transferring struct {
+	clientv3.Maintenance
+	hasDropped bool
+}
+
+func (m *transferring) AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error) {
+	if !m.hasDropped {
+		m.hasDropped = true
+		return nil, status.Error(codes.Unknown, raft.ErrProposalDropped.Error())
+	}
+	return m.Maintenance.AlarmList(ctx)
+}
+
+func TestARequestThatRaftDropsIsRepeated(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 1)
+	g.start(0)
+	m := g.membership()
+	m.client.Maintenance = &transferring{Maintenance: m.client.Maintenance}
+	if _, err := m.List(t.Context()); err != nil {
+		t.Error(err)
 	}
 }
