@@ -93,14 +93,9 @@ func (j *journal) violated(v violation) {
 func (w *world) report(t *testing.T) {
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	switch known := w.knownBug(); {
-	case known != "" && (w.plan.shows == known || w.plan.isRandom):
-		fmt.Printf("known bug: %s\n", known)
-	case w.violation != nil:
+	if w.violation != nil {
 		t.Errorf("seed %d: %s\ndrawn: %s\n%s", *seedFlag, w.violation.kind, strings.Join(w.plan.names, ","),
 			strings.Join(w.history[max(len(w.history)-historyLines, 0):], "\n"))
-	case w.plan.shows != "":
-		t.Errorf("the script no longer shows that %s; if that is fixed, remove it from knownBugs", w.plan.shows)
 	}
 	if *logFlag != "" && (t.Failed() || testing.Verbose()) {
 		if err := os.WriteFile(*logFlag, w.log.Bytes(), 0o600); err != nil {

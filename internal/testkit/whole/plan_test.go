@@ -114,8 +114,6 @@ func ofBrokers(settings string) func(*plan) {
 type plan struct {
 	names              []string // of its choices
 	operations, faults []choice
-	isRandom           bool
-	shows              bug // which a script must meet
 
 	brokerSettings, topicSettings string // KEY=VALUE, with spaces between
 	brokers, topics, members      int

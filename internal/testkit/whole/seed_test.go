@@ -20,7 +20,6 @@ func TestSeed(t *testing.T) {
 	if *withFlag != "" {
 		p = with(strings.Split(*withFlag, ",")...)
 	}
-	p.isRandom = true
 	simulate(t, p, func(w *world) {
 		w.note("drawn: %s", strings.Join(p.names, ","))
 		var end time.Time

@@ -14,7 +14,6 @@ type summary struct {
 	simulated          time.Duration
 	operations, faults int
 	trace              string
-	knownBug           string // that has ended the run, if any
 }
 
 var summaryLine = regexp.MustCompile(`whole: seed=\d+ simulated=(\S+) operations=(\d+) faults=(\d+) trace=([[:xdigit:]]+)`)
@@ -26,10 +25,7 @@ func parseSummary(output string) summary {
 		simulated, _ := time.ParseDuration(m[1])
 		operations, _ := strconv.Atoi(m[2])
 		faults, _ := strconv.Atoi(m[3])
-		s = summary{s.simulated + simulated, s.operations + operations, s.faults + faults, s.trace + m[4], ""}
-	}
-	if _, rest, found := strings.Cut(output, "known bug: "); found {
-		s.knownBug, _, _ = strings.Cut(rest, "\n")
+		s = summary{s.simulated + simulated, s.operations + operations, s.faults + faults, s.trace + m[4]}
 	}
 	return s
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -18,17 +17,15 @@ type report struct {
 	out   io.Writer
 	began time.Time
 
-	traces    map[job]string // of each job's first run
-	diverged  map[job]bool
-	knownBugs map[string]int // the number of seeds that each has ended
-	nscripts  int
-	total     summary
-	failed    []string
+	traces   map[job]string // of each job's first run
+	diverged map[job]bool
+	nscripts int
+	total    summary
+	failed   []string
 }
 
 func newReport(o *options, out io.Writer) *report {
-	return &report{options: o, out: out, began: time.Now(), traces: map[job]string{}, diverged: map[job]bool{},
-		knownBugs: map[string]int{}}
+	return &report{options: o, out: out, began: time.Now(), traces: map[job]string{}, diverged: map[job]bool{}}
 }
 
 func (r *report) add(res result) {
@@ -53,8 +50,6 @@ func (r *report) count(res result) {
 	r.traces[res.job] = res.trace
 	if res.script != "" {
 		r.nscripts++
-	} else if res.knownBug != "" {
-		r.knownBugs[res.knownBug]++
 	}
 	r.total.simulated += res.simulated
 	r.total.operations += res.operations
@@ -86,9 +81,6 @@ func (r *report) finish() error {
 	fmt.Fprintf(r.out, "whole: %d seeds and %d scripts in %v: %v simulated, %d operations, %d faults\n",
 		len(r.traces)-r.nscripts, r.nscripts, time.Since(r.began).Round(time.Second),
 		r.total.simulated.Round(time.Second), r.total.operations, r.total.faults)
-	for _, bug := range slices.Sorted(maps.Keys(r.knownBugs)) {
-		fmt.Fprintf(r.out, "whole: %d of them ended at a known bug: %s\n", r.knownBugs[bug], bug)
-	}
 	if len(r.failed) > 0 {
 		return fmt.Errorf("%d failed: %s", len(r.failed), strings.Join(r.failed, " "))
 	}
