@@ -235,7 +235,7 @@ func choose(r replicaView, unclean bool) logChoice {
 }
 
 // mostComplete returns the replica with the longest log. Among equal ones it prefers a member of the ISR, then a
-// member that still has records, which an undo may need, and then the first.
+// member that still has records, which an undo may need, then a complete one, and then the first.
 func mostComplete(rs []replicaView) replicaView {
 	best := rs[0]
 	for _, r := range rs[1:] {
@@ -246,6 +246,9 @@ func mostComplete(rs []replicaView) replicaView {
 		case r.Log.Has(*best.Log) && r.InSync && !best.InSync:
 			best = r
 		case r.Log.Has(*best.Log) && r.InSync && best.Log.Epoch == cluster.NoLeaderEpoch && r.Log.Epoch > best.Log.Epoch:
+			best = r
+		case r.Log.Has(*best.Log) && r.InSync && r.Log.Epoch == best.Log.Epoch && r.missing() == cluster.NothingMissing &&
+			best.missing() != cluster.NothingMissing:
 			best = r
 		}
 	}

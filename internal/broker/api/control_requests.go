@@ -30,7 +30,7 @@ func (h *Handlers) handleLeaderAndISR(ctx context.Context, r *wire.Request) {
 	}
 	resp := h.d.Replicas.HandleLeaderAndISR(req, connOf(r))
 	if resp == nil {
-		r.Close(superseded, nil)
+		r.Close(superseded+", or must repeat the request", nil)
 		return
 	}
 	r.Respond(resp, 0)

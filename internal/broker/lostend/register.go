@@ -133,7 +133,8 @@ func (r *Register) Enter(ends []cluster.LostEnd) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
-	err := r.enter(ctx, coord.Loss{AtMs: r.o.Clock.Stamp(), ReportOnly: len(versions.Kafka) > 0}, ends)
+	l := coord.Loss{AtMs: r.o.Clock.Stamp(), ReportOnly: len(versions.Kafka) > 0}
+	err := coord.Retry(ctx, func() error { return r.enter(ctx, l, ends) })
 	failedAt := time.Now()
 	r.o.Failures.NoteUntil(noteTask, err, func() bool { return time.Since(failedAt) > time.Minute }) // another broker leads
 	return err

@@ -81,6 +81,9 @@ func (d *logDir) judge(known Witness) error {
 	for _, l := range logs {
 		l.learn(func(f *integrity.Facts) { f.Dir = d.facts })
 	}
+	if err := d.noteShortening(known, logs); err != nil {
+		return d.ioError(err)
+	}
 	if err := d.judgeHeld(); err != nil {
 		return d.ioError(err)
 	}

@@ -27,11 +27,12 @@ type logDir struct {
 	// ahead is the error of SyncAhead, or nil.
 	ahead atomic.Pointer[error]
 
-	register register
-	ends     endTable
-	history  DirHistory    // written while the dir is opened
-	facts    integrity.Dir // written by JudgeStart, before the broker registers
-	led      leaderships
+	register   register
+	ends       endTable
+	history    DirHistory    // written while the dir is opened
+	facts      integrity.Dir // written by JudgeStart, before the broker registers
+	shortening shortening    // likewise
+	led        leaderships
 
 	// endsAtStop is the table of ends from the mark of a clean shutdown, until the dir is judged. Kafka writes none.
 	endsAtStop []int64

@@ -95,8 +95,9 @@ func (d *logDir) openRegister(isNew bool) error {
 	// Keep the previous boot until noteBoot. If this start is killed early, the next one still sees the evidence of a
 	// power cut.
 	r.start = logfile.RegisterStart{ID: hex.EncodeToString(id[:]), Before: witnessed, Boot: last.Boot, Whole: last.Whole || isNew && len(data) == 0}
+	unused := isNew || last.Boot == "" && d.boot() != "" && last.Whole && len(held) == 0 // its first start was interrupted
 	d.history = DirHistory{New: isNew, Start: r.start.ID, Before: last.ID, Witnessed: witnessed,
-		PowerCut: !isNew && (last.Boot == "" || last.Boot != d.boot())}
+		PowerCut: !unused && (last.Boot == "" || last.Boot != d.boot())}
 	return r.rewrite(d)
 }
 

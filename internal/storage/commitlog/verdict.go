@@ -73,17 +73,6 @@ func (l *Log) Report() cluster.ReplicaLog {
 	return cluster.ReplicaLog{Missing: v.Missing, Epoch: epoch, End: end, CompleteTo: v.CompleteTo, MinISR: l.Config().MinInSyncReplicas}
 }
 
-// Loss returns why the partition may lose its last records if this log begins to lead, or "". See cluster.LostEnd.
-func (l *Log) Loss(election cluster.Election) (cause cluster.LossCause, formerEnd int64) {
-	f := l.facts()
-	if f.FormerEnd > l.LogEndOffset() {
-		formerEnd = f.FormerEnd
-	} else if f.Hole || l.HiddenGapEnd() > 0 {
-		f.Short = false // it is not the end that is missing
-	}
-	return integrity.Loss(f, election, l.Config().FlushMessages == 1), formerEnd
-}
-
 // SetLost records that the replica has lost all records that this broker acknowledged for it.
 func (l *Log) SetLost() { l.learn(func(f *integrity.Facts) { f.Files = integrity.Removed }) }
 

@@ -1,0 +1,33 @@
+package commitlog
+
+import (
+	"testing"
+
+	"klamm/internal/protocol/cluster"
+)
+
+func TestOnlyADoubtFromALossStaysOneAcrossStarts(t *testing.T) {
+	b := newWitnessed(t)
+	b.written()
+	interruptTwoStarts := func(want cluster.LossCause) {
+		t.Helper()
+		for range 2 {
+			b.kill()
+			b.opts.Witness = b.known
+			b.start().known = b.opts.Witness // the store has not got the new name
+		}
+		b.kill()
+		b.start().expect(cluster.EndMissing)
+		l := b.log("t", 0)
+		if got, _ := l.Loss(cluster.MostComplete); got != want {
+			t.Errorf("the loss is %q, want %q", got, want)
+		}
+		if err := b.SetComplete([]*Log{l}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	interruptTwoStarts("")
+	b.opts.BootID = "two"
+	interruptTwoStarts(cluster.PowerCut)
+	interruptTwoStarts("")
+}
