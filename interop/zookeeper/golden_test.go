@@ -200,8 +200,10 @@ var goldenSteps = []goldenStep{
 func TestTreesOfBothKindsAreEqual(t *testing.T) {
 	clusters := map[kind]*cluster{}
 	for _, k := range []kind{kafka, klamm} {
-		// A klamm cluster would complete the deletion without the dead broker, and not wait for its session.
+		// A klamm cluster would complete the deletion without the dead broker, and not wait for its session. From
+		// version 6 on, it would also write the states once more for their eligible replicas.
 		c := newClusterOf(t, setup{brokers: []kind{k, k}, properties: "topic.deletion.offline.replicas=wait\nbroker.crash.detection.enable=false\n" +
+			"klamm.cluster.version.max=5\n" +
 			"authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS"})
 		c.start(0) // the first one is elected, in the first epoch
 		c.start(1)
