@@ -62,6 +62,9 @@ type DirHistory struct {
 	// PowerCut is set if the machine has stopped, or may have, before all data was on disk. Records that were not
 	// synced may be missing. It is also set for a copy of a dir that was in use.
 	PowerCut bool
+	// NoReboot is set if nothing points to another boot of the machine. A PowerCut then only means that the dir is a
+	// copy, that Kafka has used it, or that its first start was interrupted.
+	NoReboot bool
 	// Start is a random name of this start. Before is the name of the dir's previous start, or "" if unknown. If a
 	// witness has stored another name than Before for that start, the dir was replaced by an older copy.
 	Start, Before string
@@ -95,9 +98,10 @@ func (d *logDir) openRegister(isNew bool) error {
 	// Keep the previous boot until noteBoot. If this start is killed early, the next one still sees the evidence of a
 	// power cut.
 	r.start = logfile.RegisterStart{ID: hex.EncodeToString(id[:]), Before: witnessed, Boot: last.Boot, Whole: last.Whole || isNew && len(data) == 0}
-	unused := isNew || last.Boot == "" && d.boot() != "" && last.Whole && len(held) == 0 // its first start was interrupted
+	lastBoot, _, _ := strings.Cut(last.Boot, "/")
 	d.history = DirHistory{New: isNew, Start: r.start.ID, Before: last.ID, Witnessed: witnessed,
-		PowerCut: !unused && (last.Boot == "" || last.Boot != d.boot())}
+		NoReboot: d.m.o.BootID != "" && (lastBoot == d.m.o.BootID || lastBoot == "" && damaged == 0),
+		PowerCut: !isNew && (last.Boot == "" || last.Boot != d.boot())}
 	return r.rewrite(d)
 }
 

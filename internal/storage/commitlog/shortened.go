@@ -17,6 +17,7 @@ import (
 type shortening struct {
 	// interrupted is set if the dir only counts as an older copy because its last start ended before the registration.
 	interrupted bool
+	noReboot    bool // see DirHistory
 	noted       bool // logfile.Shortened exists
 }
 
@@ -24,6 +25,9 @@ type shortening struct {
 func (s shortening) evidence(f integrity.Facts) integrity.Facts {
 	if f.Dir.OlderCopy && s.interrupted {
 		f.Dir.OlderCopy, f.Dir.Ends = false, integrity.EndsLost
+	}
+	if f.Dir.Stop == integrity.PowerCut && s.noReboot {
+		f.Dir.Stop, f.Dir.Ends = integrity.Killed, integrity.EndsLost
 	}
 	if f.Noted == cluster.EndMissing && !s.noted {
 		f.Noted, f.Dir.Ends = cluster.NothingMissing, integrity.EndsLost
@@ -45,7 +49,7 @@ func (l *Log) Loss(election cluster.Election) (cause cluster.LossCause, formerEn
 // noteShortening creates or removes logfile.Shortened, before the verdicts of this start are stored.
 func (d *logDir) noteShortening(known Witness, logs []*Log) error {
 	s := &d.shortening
-	*s = shortening{interrupted: slices.Contains(known, d.history.Witnessed)}
+	*s = shortening{interrupted: slices.Contains(known, d.history.Witnessed), noReboot: d.history.NoReboot}
 	s.noted = integrity.Loss(s.evidence(integrity.Facts{Dir: d.facts}), cluster.FromISR, false) != "" ||
 		slices.ContainsFunc(logs, func(l *Log) bool { return l.foundFacts().FormerEnd > 0 })
 	_, err := d.fs.Stat(logfile.Shortened)

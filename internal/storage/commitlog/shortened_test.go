@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 func TestOnlyADoubtFromALossStaysOneAcrossStarts(t *testing.T) {
@@ -30,4 +31,17 @@ func TestOnlyADoubtFromALossStaysOneAcrossStarts(t *testing.T) {
 	b.opts.BootID = "two"
 	interruptTwoStarts(cluster.PowerCut)
 	interruptTwoStarts("")
+}
+
+// Kafka notes no boot, and is far more often killed before a migration than its machine loses power.
+func TestTheDirOfAKilledKafkaIsInDoubtButNoLoss(t *testing.T) {
+	b := newWitnessed(t)
+	b.written()
+	b.kill()
+	b.remove(func(name string) bool { return name == logfile.Replicas })
+	b.known = nil
+	b.start().expect(cluster.EndMissing)
+	if got, _ := b.log("t", 0).Loss(cluster.MostComplete); got != "" {
+		t.Errorf("the loss is %q", got)
+	}
 }
