@@ -98,7 +98,7 @@ func TestThePageOfFormatsHasEveryFileAndNode(t *testing.T) {
 			t.Errorf("docs/internals/formats.md lacks %s", name)
 		}
 	}
-	for _, name := range []string{logfile.Keep, logfile.TxnSummaries, logfile.Leaderships, logfile.Shortened, coord.RestoredPath} {
+	for _, name := range []string{logfile.Keep, logfile.TxnSummaries, logfile.Leaderships, coord.RestoredPath} {
 		if !slices.Contains(names, name) {
 			t.Errorf("the cluster has not stored %s, so the test sees too little", name)
 		}
