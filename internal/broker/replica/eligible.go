@@ -52,16 +52,7 @@ func (p *Partition) awaitStartLocked() {
 }
 
 // releaseEligible proposes the present ISR without eligible replicas, if that is still due.
-func (p *Partition) releaseEligible() {
-	p.mu.Lock()
-	if !p.mustReleaseLocked() {
-		p.mu.Unlock()
-		return
-	}
-	change := p.proposeLocked(p.mu.isr.committed, cluster.NoBroker)
-	p.mu.Unlock()
-	p.submit(change)
-}
+func (p *Partition) releaseEligible() { p.proposeSameISR(p.mustReleaseLocked) }
 
 // releaseSoon makes the run goroutine call releaseEligible, which needs the partition's lock for writing.
 func (a *alterPartitions) releaseSoon(p *Partition) {

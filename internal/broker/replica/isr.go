@@ -114,6 +114,19 @@ func (p *Partition) shrinkISR(now time.Time) {
 	}
 }
 
+// proposeSameISR proposes the present ISR, to update the rest of the partition's state. It does nothing if another
+// change is pending, or if isDueLocked returns false.
+func (p *Partition) proposeSameISR(isDueLocked func() bool) {
+	p.mu.Lock()
+	if p.mu.isr.pending != nil || !isDueLocked() {
+		p.mu.Unlock()
+		return
+	}
+	change := p.proposeLocked(p.mu.isr.committed, cluster.NoBroker)
+	p.mu.Unlock()
+	p.submit(change)
+}
+
 // proposeShrinkLocked proposes the ISR without lagging followers, or returns nil. The caller holds mu for writing.
 func (p *Partition) proposeShrinkLocked(now time.Time) *isrChange {
 	if p.mu.isr.pending != nil || !p.isLeaderLocked() {

@@ -61,16 +61,7 @@ func (s *step) election() cluster.Election {
 
 // reportRecovered ends the leader recovery state of an unclean election. Without a follower that joins the ISR it would
 // stay, and each later election of this broker would count as unclean, too.
-func (p *Partition) reportRecovered() {
-	p.mu.Lock()
-	if !p.isLeaderLocked() || p.mu.isr.pending != nil {
-		p.mu.Unlock()
-		return
-	}
-	change := p.proposeLocked(p.mu.isr.committed, cluster.NoBroker)
-	p.mu.Unlock()
-	p.submit(change)
-}
+func (p *Partition) reportRecovered() { p.proposeSameISR(p.isLeaderLocked) }
 
 // lostEndOf returns the offset before which the records of a log are older than its last loss, or 0.
 func (m *Manager) lostEndOf(log *commitlog.Log) int64 {
