@@ -10,7 +10,7 @@ func TestASteadyClockStartsAtTheTimeOfDayAndCountsDurations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now().UnixMilli()
 		s, nanos, millis := NewSteady(), Nanos(), Millis()
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // advances synctest's clock
 		if got, want := s.Millis(), began+time.Hour.Milliseconds(); got != want {
 			t.Errorf("after an hour it shows %d, want %d", got, want)
 		}
@@ -27,7 +27,7 @@ func TestASteadyClockStartsAtTheTimeOfDayAndCountsDurations(t *testing.T) {
 func TestTimesAreShownByTheWallClockOfNow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := Steady{base: time.Now().Add(time.Hour)}
-		time.Sleep(2 * time.Hour)
+		time.Sleep(2 * time.Hour) // advances synctest's clock
 		tenMinutesAgo := s.Millis() - (10 * time.Minute).Milliseconds()
 		if got, want := s.Wall(tenMinutesAgo), time.Now().Add(-10*time.Minute).UnixMilli(); got != want {
 			t.Errorf("ten minutes ago is shown as %v, want %v", time.UnixMilli(got), time.UnixMilli(want))
@@ -71,7 +71,7 @@ func TestASettledClockDoubtsTheTimeOfDayForAnHourAfterTheStart(t *testing.T) {
 		time.Sleep(10 * time.Hour) // the process was off, or the clock is wrong
 		s := NewSettled(last, func(time.Duration) { t.Error("it reports a step") })
 		for _, c := range []struct{ after, want time.Duration }{{0, 0}, {50 * time.Minute, 50 * time.Minute}, {20 * time.Minute, 11*time.Hour + 10*time.Minute}} {
-			time.Sleep(c.after)
+			time.Sleep(c.after) // advances synctest's clock
 			if got := time.Duration(s.Millis()-last.UnixMilli()) * time.Millisecond; got != c.want {
 				t.Errorf("it shows %v, want %v", got, c.want)
 			}

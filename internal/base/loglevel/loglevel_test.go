@@ -134,7 +134,7 @@ func TestLinesWithOneMessageDoNotFillTheLog(t *testing.T) {
 		if !strings.Contains(out.String(), "another") {
 			t.Error("another message is not written")
 		}
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // advances synctest's clock
 		if n := written(slog.LevelInfo); n != 10*linesPerSecond || !strings.Contains(out.String(), "suppressed=4000") {
 			t.Errorf("%d lines after ten seconds", n)
 		}

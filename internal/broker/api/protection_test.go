@@ -60,7 +60,7 @@ func TestASuspendedProtectionReturnsByItself(t *testing.T) {
 		}
 		time.Sleep(9 * time.Minute) // advances synctest's clock
 		same(t, "NONE", b.deletes(6, "t"))
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // advances synctest's clock
 		wantProtected(t, b.deletes(6, "u"), protection)
 	})
 }

@@ -112,7 +112,7 @@ func TestASessionThatDiedEndsInACluster(t *testing.T) {
 	w := other.NewWatcher()
 	defer w.Close()
 	w.Add("/e", coord.WatchNode)
-	_ = g.members[0].store.Close() // no more heartbeats, as of a process that died
+	_ = g.members[0].store.Close() // stops the heartbeats, as a crash would
 	for g.members[1].exists(t, "/e") {
 		if _, err := w.Next(t.Context()); err != nil {
 			t.Fatal(err)

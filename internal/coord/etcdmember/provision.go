@@ -42,7 +42,7 @@ type provisioned struct {
 	database         func() int64  // its size
 	covered          int           // the bytes of entries that the last provision still covers
 	saves, snapshots atomic.Int64  // rise at the start and at the end of each write
-	term             atomic.Uint64 // raft's; etcd only tells that of the last applied entry
+	term             atomic.Uint64 // the current raft term; etcd only reports the term of the last applied entry
 }
 
 // provide makes a server that has not started yet use provisioned.
