@@ -2,7 +2,6 @@ package objstore
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,18 +44,18 @@ func (k *staticKeys) Retrieve() (credentials.Value, error) {
 	name := cmp.Or(k.file, os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials"))
 	text, err := textfile.Read(name)
 	if err != nil {
-		return v, fmt.Errorf("there are no credentials: %w; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "+
+		return v, setupErrorf("there are no credentials: %w; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "+
 			"or bucket.credentials", err)
 	}
 	options := ini.LoadOptions{Insensitive: true, SkipUnrecognizableLines: true, SpaceBeforeInlineComment: true}
 	file, err := ini.LoadSources(options, []byte(text))
 	if err != nil {
-		return v, fmt.Errorf("the credentials file %s is not in the INI format of AWS", name)
+		return v, setupErrorf("the credentials file %s is not in the INI format of AWS", name)
 	}
 	profile := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
 	v, ok = keysOf(func(key string) string { return file.Section(profile).Key(key).Value() })
 	if !ok {
-		return v, fmt.Errorf("the credentials file %s lacks aws_access_key_id or aws_secret_access_key in the profile [%s]",
+		return v, setupErrorf("the credentials file %s lacks aws_access_key_id or aws_secret_access_key in the profile [%s]",
 			name, profile)
 	}
 	k.SetExpiration(time.Now().Add(rereadAfter), 0)

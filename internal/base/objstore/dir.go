@@ -30,7 +30,7 @@ func (d dir) do(ctx context.Context, key string, f func() error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%s: %w", key, ErrNotFound)
 			if _, gone := os.Stat(string(d)); gone != nil {
-				err = fmt.Errorf("the directory %s does not exist; create or mount it", string(d))
+				err = setupErrorf("the directory %s does not exist; create or mount it", string(d))
 			}
 		}
 		done <- err
@@ -95,39 +95,51 @@ func (d dir) Get(ctx context.Context, key string) ([]byte, error) {
 }
 
 func (d dir) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
-	return d.do(ctx, key, func() error {
+	own := make([]byte, len(dst)) // a read that hangs outlives the call
+	err := d.do(ctx, key, func() error {
 		f, err := os.Open(d.path(key))
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		if _, err = f.ReadAt(dst, position); err == io.EOF {
+		if _, err = f.ReadAt(own, position); err == io.EOF {
 			return fmt.Errorf("%s: %w", key, ErrShort)
 		}
 		return err
 	})
+	if err == nil {
+		copy(dst, own)
+	}
+	return err
 }
 
-func (d dir) entries(ctx context.Context, folder string) ([]fs.DirEntry, error) {
-	var entries []fs.DirEntry
-	err := d.do(ctx, folder, func() (err error) {
-		entries, err = os.ReadDir(d.path(folder))
+// files is like List, with the files that are being written.
+func (d dir) files(ctx context.Context, folder, after string) ([]Object, error) {
+	var files []Object
+	err := d.do(ctx, folder, func() error {
+		entries, err := os.ReadDir(d.path(folder))
+		for _, e := range entries {
+			key := folder + "/" + e.Name()
+			if e.IsDir() || key <= after {
+				continue
+			}
+			if info, err := os.Stat(d.path(key)); err == nil {
+				files = append(files, Object{Key: key, Size: info.Size()})
+			} else if !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
 		return err
 	})
 	if err != nil {
 		return nil, exceptNotFound(err)
 	}
-	return slices.DeleteFunc(entries, fs.DirEntry.IsDir), nil
+	return files, nil
 }
 
-func (d dir) List(ctx context.Context, folder, after string) (keys []string, _ error) {
-	entries, err := d.entries(ctx, folder)
-	for _, e := range entries {
-		if key := folder + "/" + e.Name(); key > after && !strings.HasSuffix(key, partSuffix) {
-			keys = append(keys, key)
-		}
-	}
-	return keys, err
+func (d dir) List(ctx context.Context, folder, after string) ([]Object, error) {
+	files, err := d.files(ctx, folder, after)
+	return slices.DeleteFunc(files, func(o Object) bool { return strings.HasSuffix(o.Key, partSuffix) }), err
 }
 
 func (d dir) Delete(ctx context.Context, key string) error {
@@ -147,9 +159,9 @@ func Sweep(ctx context.Context, s Store, folder string, isOver func(key string) 
 	if !ok {
 		return nil
 	}
-	entries, err := d.entries(ctx, folder)
+	entries, err := d.files(ctx, folder, "")
 	for _, e := range entries {
-		if key, isPart := strings.CutSuffix(folder+"/"+e.Name(), partSuffix); isPart && isOver(key) {
+		if key, isPart := strings.CutSuffix(e.Key, partSuffix); isPart && isOver(key) {
 			err = errors.Join(err, d.Delete(ctx, key+partSuffix))
 		}
 	}

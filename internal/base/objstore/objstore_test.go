@@ -44,7 +44,10 @@ func TestBothStoresBehaveAlike(t *testing.T) {
 		keys, listErr := s.List(ctx, "a", "a/1")
 		none, noneErr := s.List(ctx, "c", "")
 		must(t, errors.Join(err, listErr, noneErr))
-		if got := fmt.Sprintf("%s, %s, %v, %v", part, whole, keys, none); got != "a/2, in a/1, [a/2 a/3], []" {
+		for i := range keys {
+			keys[i].StorageClass = ""
+		}
+		if got := fmt.Sprintf("%s, %s, %v, %v", part, whole, keys, none); got != "a/2, in a/1, [{a/2 6 } {a/3 6 }], []" {
 			t.Errorf("%T: %s", s, got)
 		}
 		_, missing := s.Get(ctx, "a/4")
@@ -153,7 +156,7 @@ func TestSweepRemovesUnfinishedFiles(t *testing.T) {
 	must(t, Sweep(t.Context(), d, "a", func(key string) bool { return key != "a/3" }))
 	files, _ := fs.Glob(os.DirFS(string(d)), "a/*")
 	keys, err := d.List(t.Context(), "a", "")
-	if got := fmt.Sprint(files, keys, err); got != "[a/1 a/3.part] [a/1] <nil>" {
+	if got := fmt.Sprint(files, keys, err); got != "[a/1 a/3.part] [{a/1 0 }] <nil>" {
 		t.Error(got)
 	}
 }

@@ -58,15 +58,17 @@ func (s *s3) explain(verb, key string, err error) error {
 		return fmt.Errorf("%s: %w", key, ErrNotFound)
 	case r.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return fmt.Errorf("%s: %w", key, ErrShort)
+	case r.Code == "InvalidObjectState":
+		return fmt.Errorf("%s: %w", key, ErrArchived)
 	case r.Code == minio.NoSuchBucket:
-		return fmt.Errorf("the bucket %s does not exist at %s; create it, or correct the URL", s.bucket, server)
+		return setupErrorf("the bucket %s does not exist at %s; create it, or correct the URL", s.bucket, server)
 	case slices.Contains([]string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken"}, r.Code):
-		return fmt.Errorf("%s refuses the credentials (%s); check the access key and its secret", server, r.Code)
+		return setupErrorf("%s refuses the credentials (%s); check the access key and its secret", server, r.Code)
 	case slices.Contains([]string{"AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion"}, r.Code):
-		return fmt.Errorf("the bucket %s is in another region (%s); set region=%s in the URL", s.bucket, r.Code,
+		return setupErrorf("the bucket %s is in another region (%s); set region=%s in the URL", s.bucket, r.Code,
 			cmp.Or(r.Region, "NAME"))
 	case r.Code == minio.AccessDenied:
-		return fmt.Errorf("%s does not allow these credentials to %s %s in bucket %s (%s); check them and their policy",
+		return setupErrorf("%s does not allow these credentials to %s %s in bucket %s (%s); check them and their policy",
 			server, verb, key, s.bucket, r.Code)
 	}
 	return fmt.Errorf("cannot %s %s in bucket %s: %s responds with status %d (%s)", verb, key, s.bucket, server,
@@ -128,7 +130,7 @@ func (s *s3) ReadAt(ctx context.Context, key string, dst []byte, position int64)
 	})
 }
 
-func (s *s3) List(ctx context.Context, folder, after string) (keys []string, _ error) {
+func (s *s3) List(ctx context.Context, folder, after string) (objects []Object, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(Timeout, cancel) // a long list takes many requests
@@ -143,11 +145,11 @@ func (s *s3) List(ctx context.Context, folder, after string) (keys []string, _ e
 		}
 		silence.Reset(Timeout)
 		if key := strings.TrimPrefix(object.Key, s.prefix); key > after {
-			keys = append(keys, key)
+			objects = append(objects, Object{key, object.Size, object.StorageClass})
 		}
 	}
-	slices.Sort(keys)
-	return keys, s.explain("list", folder, ctx.Err()) // the library ends such a list without an error
+	slices.SortFunc(objects, func(a, b Object) int { return cmp.Compare(a.Key, b.Key) })
+	return objects, s.explain("list", folder, ctx.Err()) // the library ends such a list without an error
 }
 
 func (s *s3) Delete(ctx context.Context, key string) error {

@@ -80,9 +80,9 @@ func (k Key) IsWhole() bool { return strings.HasSuffix(string(k), ".whole") }
 // List returns klamm's keys in a folder from a number on, in order.
 func List(ctx context.Context, s objstore.Store, folder string, from int64) (keys []Key, _ error) {
 	all, err := s.List(ctx, folder, fmt.Sprintf("%s/%012d", folder, from))
-	for _, k := range all {
-		if Key(k).IsValid() {
-			keys = append(keys, Key(k))
+	for _, o := range all {
+		if Key(o.Key).IsValid() {
+			keys = append(keys, Key(o.Key))
 		}
 	}
 	return keys, err

@@ -77,10 +77,16 @@ func (c bucketClient) ReadAt(ctx context.Context, key string, dst []byte, positi
 	return err
 }
 
-func (c bucketClient) List(ctx context.Context, folder, after string) (keys []string, _ error) {
-	if err := c.call(ctx, func() { keys = slices.Sorted(maps.Keys(c.byKey)) }); err != nil {
+func (c bucketClient) List(ctx context.Context, folder, after string) (list []objstore.Object, _ error) {
+	err := c.call(ctx, func() {
+		for _, key := range slices.Sorted(maps.Keys(c.byKey)) {
+			if strings.HasPrefix(key, folder+"/") && key > after {
+				list = append(list, objstore.Object{Key: key, Size: int64(len(c.byKey[key]))})
+			}
+		}
+	})
+	if err != nil {
 		return nil, err
 	}
-	prefix := strings.TrimSuffix(folder, "/") + "/"
-	return slices.DeleteFunc(keys, func(key string) bool { return !strings.HasPrefix(key, prefix) || key <= after }), nil
+	return list, nil
 }

@@ -36,9 +36,13 @@ func (m memory) ReadAt(ctx context.Context, key string, dst []byte, position int
 	return err
 }
 
-func (m memory) List(_ context.Context, folder, after string) ([]string, error) {
-	keys := slices.Sorted(maps.Keys(m))
-	return slices.DeleteFunc(keys, func(k string) bool { return k <= after || !strings.HasPrefix(k, folder) }), nil
+func (m memory) List(_ context.Context, folder, after string) (list []objstore.Object, _ error) {
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		if strings.HasPrefix(key, folder) && key > after {
+			list = append(list, objstore.Object{Key: key, Size: int64(len(m[key]))})
+		}
+	}
+	return list, nil
 }
 
 // fault is what happens at an effect.
@@ -108,7 +112,7 @@ func (p *ports) ReadAt(ctx context.Context, key string, dst []byte, position int
 	return p.effect(func(fault) error { return p.memory.ReadAt(ctx, key, dst, position) })
 }
 
-func (p *ports) List(ctx context.Context, folder, after string) (keys []string, err error) {
+func (p *ports) List(ctx context.Context, folder, after string) (keys []objstore.Object, err error) {
 	err = p.effect(func(f fault) error {
 		keys, err = p.memory.List(ctx, folder, after)
 		if f == omission && len(keys) > 0 {
