@@ -27,7 +27,7 @@ func stateCommands() []cli.Command {
 	return []cli.Command{
 		stateRow((*stateCommand).backup, cli.Command{Path: "cluster backup", Args: "FILE", Short: "Write the cluster metadata to a file",
 			Long: `The metadata is topics, leaders, settings, users and ACLs, but no records. Brokers may
-run. The file has password hashes, so only its owner can read it. docs/guide/backup.md
+run. The file has password hashes, so only its owner can read it. docs/guide/restore.md
 has the steps.`, Example: "klamm cluster backup state.backup" + config}),
 		stateRow((*stateCommand).restore, cli.Command{Path: "cluster restore", Args: "FILE|URL", Short: "Restore a cluster from a bucket, or its metadata from a file",
 			Long: `All brokers must be stopped, and the store must be empty. With --dry-run it checks the
@@ -35,7 +35,7 @@ backup and the store, and writes nothing. To check only a file, also while broke
 use --dry-run without --config.
 
 With a URL as in bucket.url, the cluster gets its records and committed offsets, too, also on
-fewer brokers. It only reads the bucket until klamm bucket adopt. docs/guide/backup.md has
+fewer brokers. It only reads the bucket until klamm bucket adopt. docs/guide/restore.md has
 the steps.`, Example: "klamm cluster restore state.backup" + config}),
 		stateRow((*stateCommand).recover, cli.Command{Path: "cluster recover", Short: "Continue with one etcd member after the quorum is lost",
 			Long: `It makes the etcd member of this broker the only one, if the quorum of the members is
@@ -229,7 +229,7 @@ func (c *stateCommand) restoreState(ctx context.Context, b migrate.Backup) error
 	fmt.Fprintln(c.stdout, "The backup has the undo entries of its time. Later deletions of records, offsets and ACLs "+
 		"have none, so hidden records go at the next retention check.")
 	if len(c.config.Etcd.Cluster) > 1 {
-		fmt.Fprintln(c.stdout, "This is the first member of a new etcd cluster. Start this broker with only itself in etcd.cluster. Then add the others: docs/guide/backup.md")
+		fmt.Fprintln(c.stdout, "This is the first member of a new etcd cluster. Start this broker with only itself in etcd.cluster. Then add the others: docs/guide/restore.md")
 	} else {
 		fmt.Fprintln(c.stdout, "Start the brokers now.")
 	}
