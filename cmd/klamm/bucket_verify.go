@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/spf13/pflag"
-
-	"klamm/internal/base/objstore"
 	"klamm/internal/broker/bucket"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
@@ -15,19 +12,17 @@ import (
 )
 
 func verifyCommand() cli.Command {
-	var credentials string
+	var access bucketAccess
 	return cli.Command{Path: "bucket verify", Args: "URL", Min: 1, Max: 1, Offline: true,
 		Short: "Read a whole backup, and fail on any damage",
 		Long: `It needs no cluster and writes nothing. It downloads each object of each restore point once,
 and checks every batch of the newest ones.`,
 		Example: "klamm bucket verify file:///mnt/backup",
-		Flags: func(f *pflag.FlagSet) {
-			f.StringVar(&credentials, "credentials", "", "a credentials file, or instance, as in bucket.credentials")
-		},
+		Flags:   access.define,
 		Run: func(in *cli.Input) (*cli.Result, error) {
-			store, err := objstore.Open(in.Args()[0], credentials)
+			store, err := access.open(in.Args()[0])
 			if err != nil {
-				return nil, cli.Usage(err)
+				return nil, err
 			}
 			return verifyBucket(in, store)
 		}}
@@ -47,7 +42,7 @@ type verified struct {
 // damageShown limits the lines for people. -o json has all.
 const damageShown = 20
 
-func verifyBucket(in *cli.Input, store objstore.Store) (*cli.Result, error) {
+func verifyBucket(in *cli.Input, store *archive.Bucket) (*cli.Result, error) {
 	ctx, stop := stopOnSignal()
 	defer stop()
 	out, shown := in.Progress(), time.Now()

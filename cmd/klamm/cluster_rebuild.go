@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/base/objstore"
 	"klamm/internal/base/shell"
 	"klamm/internal/broker/bucket"
 	"klamm/internal/broker/bucket/round"
@@ -50,7 +49,7 @@ func (o *rebuildOptions) isSet() bool {
 // restoreFromBucket writes the state of a restore point. The brokers download the records when they start.
 func (c *stateCommand) restoreFromBucket(ctx context.Context) error {
 	o := &c.rebuild
-	source, err := objstore.Open(c.file, c.config.Bucket.Credentials)
+	source, err := archive.Open(c.file, c.config.Bucket.Credentials, c.config.Bucket.KeyFile)
 	if err != nil {
 		return cli.Usage(err)
 	}
@@ -114,7 +113,7 @@ func (c *stateCommand) checkNoMemberRuns(ctx context.Context) error {
 	return nil
 }
 
-func (c *stateCommand) choosePoint(ctx context.Context, source objstore.Store) (*archive.Point, error) {
+func (c *stateCommand) choosePoint(ctx context.Context, source *archive.Bucket) (*archive.Point, error) {
 	newest, key, err := archive.Newest(ctx, source, c.rebuild.at)
 	switch {
 	case err != nil:

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/base/objstore"
 	"klamm/internal/broker/bucket"
 	"klamm/internal/broker/bucket/round"
 	"klamm/internal/coord"
@@ -31,7 +30,7 @@ import (
 type bucketSite struct {
 	*site
 	s3    *tests3.Server
-	store objstore.Store
+	store *archive.Bucket
 }
 
 func newBucketSite(t *testing.T, ids ...int32) *bucketSite {
@@ -40,7 +39,7 @@ func newBucketSite(t *testing.T, ids ...int32) *bucketSite {
 		"bucket.interval.ms": "100", "offsets.topic.replication.factor": fmt.Sprint(len(ids)),
 		"transaction.state.log.replication.factor": fmt.Sprint(len(ids))})
 	var err error
-	s.store, err = objstore.Open(s.s3.URL, s.s3.Credentials)
+	s.store, err = archive.Open(s.s3.URL, s.s3.Credentials, "")
 	s.check(err)
 	s.start(ids...)
 	return s

@@ -111,14 +111,14 @@ func (l *transfers) checkPoints(c *cluster, store objstore.Store) (newest time.T
 	keys, err := archive.List(c.Context(), store, archive.Points, 0)
 	c.must(err)
 	keys = slices.DeleteFunc(keys, func(k archive.Key) bool { return !k.IsWhole() })
-	store = &cachedStore{Store: store}
+	cached := archive.Plain(&cachedStore{Store: store})
 	for _, key := range keys {
-		point, err := archive.Load(c.Context(), store, key)
+		point, err := archive.Load(c.Context(), cached, key)
 		c.must(err)
 		visible := map[string]map[int32]int64{}
 		for tp, saved := range point.All() {
 			if tp.Topic == transfersTopic {
-				c.must(saved.Read(c.Context(), store, tp, nil, noteCommitted(tp, visible)))
+				c.must(saved.Read(c.Context(), cached, tp, nil, noteCommitted(tp, visible)))
 			}
 		}
 		l.check(c, key.Time(), visible)

@@ -6,7 +6,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"klamm/internal/base/objstore"
 	"klamm/internal/base/volume"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -23,7 +22,7 @@ const logsAtOnce = 4
 // the same one without asking each other.
 type download struct {
 	Local
-	bucket      objstore.Store
+	bucket      *archive.Bucket
 	point       *archive.Point
 	class       volume.Class
 	skipDamaged bool

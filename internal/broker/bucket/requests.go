@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/base/objstore"
 	"klamm/internal/broker/bucket/round"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -179,4 +178,4 @@ func (s *Service) Prune(ctx context.Context, topics []string) error {
 }
 
 // Objects returns the bucket, for reading.
-func (s *Service) Objects() objstore.Store { return s.bucket }
+func (s *Service) Objects() *archive.Bucket { return s.bucket }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/base/objstore"
 	"klamm/internal/broker/bucket/round"
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate"
@@ -90,7 +89,7 @@ func (s *Service) readState(ctx context.Context) (round.State, error) {
 }
 
 // ReadState returns the cluster's state at a point.
-func ReadState(ctx context.Context, bucket objstore.Store, p *archive.Point) (migrate.Backup, error) {
+func ReadState(ctx context.Context, bucket *archive.Bucket, p *archive.Point) (migrate.Backup, error) {
 	if p.State == "" {
 		return migrate.Backup{}, fmt.Errorf("the point of %s only claims the bucket, and has nothing to restore",
 			p.Key.Time().Format(time.RFC3339))

@@ -23,7 +23,7 @@ const wholeBackup = "the backup"
 // backup is the bucket during a search.
 type backup struct {
 	*archive.Inventory
-	objects objstore.Store
+	objects *archive.Bucket
 	isLate  bool // so pending objects are not those of a round that is about to end
 }
 

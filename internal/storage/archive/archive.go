@@ -128,7 +128,7 @@ func unseal(key Key, object []byte) ([]byte, error) {
 var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
 // PutText stores the compressed output of write, as for states and points.
-func PutText(ctx context.Context, s objstore.Store, key Key, write func(io.Writer) error) error {
+func PutText(ctx context.Context, s *Bucket, key Key, write func(io.Writer) error) error {
 	object := bytes.NewBufferString(Header)
 	z := compressors.Get().(*gzip.Writer)
 	defer compressors.Put(z)
@@ -140,7 +140,7 @@ func PutText(ctx context.Context, s objstore.Store, key Key, write func(io.Write
 }
 
 // GetText returns the text that PutText has stored.
-func GetText(ctx context.Context, s objstore.Store, key Key) (io.Reader, error) {
+func GetText(ctx context.Context, s *Bucket, key Key) (io.Reader, error) {
 	object, err := s.Get(ctx, string(key))
 	if err != nil {
 		return nil, err

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/base/objstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 )
@@ -25,10 +24,10 @@ func must(t *testing.T, err error) {
 }
 
 // writeSample writes two points, each with one more record in partition t-0.
-func writeSample(t *testing.T) (dir string, s objstore.Store, last *Point) {
+func writeSample(t *testing.T) (dir string, s *Bucket, last *Point) {
 	t.Parallel()
 	dir = t.TempDir()
-	s, err := objstore.Open("file://"+dir, "")
+	s, err := Open("file://"+dir, "", "")
 	must(t, err)
 	state := NewKey(States, 1, 0)
 	must(t, PutText(t.Context(), s, state, func(io.Writer) error { return nil }))

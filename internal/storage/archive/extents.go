@@ -72,7 +72,7 @@ var buffers [32]sync.Pool
 
 // Read passes the batches of a partition to visit, in order, from the one with its start offset on. visit must not
 // retain them. If skip is not nil, it gets the errors of missing and damaged extents, and the read goes on.
-func (p Partition) Read(ctx context.Context, s objstore.Store, tp cluster.TopicPartition, skip func(error),
+func (p Partition) Read(ctx context.Context, s *Bucket, tp cluster.TopicPartition, skip func(error),
 	visit func([]byte) error) error {
 	class := func(e Extent) int { return bits.Len32(uint32(e.Size)) }
 	get := func(ctx context.Context, e Extent) (_ *[]byte, err error) {

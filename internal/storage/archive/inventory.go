@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/base/objstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 )
@@ -29,7 +28,7 @@ type Inventory struct {
 
 // TakeInventory reads all points, for the topic with an id and all that have had a name. If a point expires meanwhile,
 // the error is objstore.ErrNotFound.
-func TakeInventory(ctx context.Context, s objstore.Store, name string, id cluster.TopicID) (*Inventory, error) {
+func TakeInventory(ctx context.Context, s *Bucket, name string, id cluster.TopicID) (*Inventory, error) {
 	pieces, piecesErr := List(ctx, s, Pieces, 0)
 	tails, tailsErr := List(ctx, s, Tails, 0)
 	points, err := List(ctx, s, Points, 0)
@@ -92,7 +91,7 @@ type inventoryReader struct {
 	rounds   map[int64]bool // the numbers of the objects whose first point exists
 }
 
-func (r *inventoryReader) read(ctx context.Context, s objstore.Store, points []Key) error {
+func (r *inventoryReader) read(ctx context.Context, s *Bucket, points []Key) error {
 	r.extents, r.copiedMs, r.rounds, r.missed = map[Extent]partitionID{}, map[Key]int64{}, map[int64]bool{}, false
 	r.ends = map[int32]int64{}
 	ids, skipped := map[string]cluster.TopicID{}, map[cluster.TopicID]bool{}
@@ -130,13 +129,13 @@ func (r *inventoryReader) read(ctx context.Context, s objstore.Store, points []K
 }
 
 // ScanExtents calls visit for all batches of extents, which may overlap.
-func ScanExtents(ctx context.Context, s objstore.Store, tp cluster.TopicPartition, extents []Extent,
+func ScanExtents(ctx context.Context, s *Bucket, tp cluster.TopicPartition, extents []Extent,
 	visit func(record.Batch) error) error {
 	return Partition{Extents: extents}.Read(ctx, s, tp, nil, func(batches []byte) error { return EachBatch(batches, visit) })
 }
 
 // ScanObject calls visit for all batches of a piece or a tail.
-func ScanObject(ctx context.Context, s objstore.Store, key Key, visit func(record.Batch) error) error {
+func ScanObject(ctx context.Context, s *Bucket, key Key, visit func(record.Batch) error) error {
 	object, err := s.Get(ctx, string(key))
 	if err != nil {
 		return err

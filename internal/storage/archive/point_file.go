@@ -34,7 +34,7 @@ type change struct {
 }
 
 // Put stores a point. base is the last point of its chain, and is ignored if that is empty.
-func (p *Point) Put(ctx context.Context, s objstore.Store, base *Point) error {
+func (p *Point) Put(ctx context.Context, s *Bucket, base *Point) error {
 	if len(p.Chain) == 0 {
 		base = &Point{}
 	}
@@ -131,7 +131,7 @@ type pointFile struct {
 	rest *json.Decoder
 }
 
-func openPoint(ctx context.Context, s objstore.Store, key Key) (*pointFile, error) {
+func openPoint(ctx context.Context, s *Bucket, key Key) (*pointFile, error) {
 	text, err := GetText(ctx, s, key)
 	if err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func (f *pointFile) each(visit func(change) error) error {
 }
 
 // Load reads a point.
-func Load(ctx context.Context, s objstore.Store, key Key) (*Point, error) {
+func Load(ctx context.Context, s *Bucket, key Key) (*Point, error) {
 	last, err := openPoint(ctx, s, key)
 	if err != nil {
 		return nil, err
@@ -194,7 +194,7 @@ func (p Partition) isCovered() bool {
 }
 
 // Names returns the head of a point, and the objects that it names beyond those of its chain.
-func Names(ctx context.Context, s objstore.Store, key Key) (Head, iter.Seq[Key], error) {
+func Names(ctx context.Context, s *Bucket, key Key) (Head, iter.Seq[Key], error) {
 	f, err := openPoint(ctx, s, key)
 	if err != nil {
 		return Head{}, nil, err

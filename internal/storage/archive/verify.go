@@ -24,7 +24,7 @@ type Report struct {
 
 // Verify reads all points and, once, each object that they name. It checks each object's checksum, and each batch of
 // the newest point and of the newest whole one. The cluster may write meanwhile. The error is never about damage.
-func Verify(ctx context.Context, s objstore.Store, progress func(done, of int)) (Report, error) {
+func Verify(ctx context.Context, s *Bucket, progress func(done, of int)) (Report, error) {
 	keys, err := List(ctx, s, Points, 0)
 	if err != nil || len(keys) == 0 {
 		return Report{}, cmp.Or(err, ErrEmpty)
@@ -45,7 +45,7 @@ func Verify(ctx context.Context, s objstore.Store, progress func(done, of int)) 
 
 type verifier struct {
 	Report
-	store   objstore.Store
+	store   *Bucket
 	namedBy map[Key]Key // the newest point that names an object
 	extents map[Key]map[Extent]cluster.TopicPartition
 }

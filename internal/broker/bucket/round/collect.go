@@ -202,7 +202,7 @@ func (c *collection) deleteRest(ctx context.Context, points, objects []archive.K
 	err := c.all(slices.DeleteFunc(objects, func(key archive.Key) bool { return !c.isUnused(key) }), remove)
 	for _, folder := range append([]string{archive.Points}, dataFolders...) {
 		if err == nil {
-			err = objstore.Sweep(ctx, c.Bucket, folder, func(key string) bool { return c.isUnused(archive.Key(key)) })
+			err = objstore.Sweep(ctx, c.Bucket.Store, folder, func(key string) bool { return c.isUnused(archive.Key(key)) })
 		}
 	}
 	if err != nil || c.head.Floor == 0 {

@@ -13,7 +13,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"klamm/internal/base/objstore"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/archive"
@@ -31,7 +30,7 @@ type Cluster interface {
 // only waste work, so a replaced controller does no harm.
 type Writer struct {
 	ClusterID, URL string
-	Bucket         objstore.Store
+	Bucket         *archive.Bucket
 	Store          coord.Store
 	Cluster        Cluster
 	Now            func() time.Time

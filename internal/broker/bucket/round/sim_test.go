@@ -75,7 +75,7 @@ func (s *sim) horizon() time.Time { return s.now.Add(-s.history) }
 
 func (s *sim) newWriter() *Writer {
 	p := &ports{memory: s.bucket, sim: s}
-	return &Writer{ClusterID: "c", URL: "u", Bucket: p, Store: faultyStore{s.store, p}, Cluster: p, Serial: true,
+	return &Writer{ClusterID: "c", URL: "u", Bucket: archive.Plain(p), Store: faultyStore{s.store, p}, Cluster: p, Serial: true,
 		Now: func() time.Time { return s.now }, Horizon: s.horizon, Random: s.rand.Uint64}
 }
 
@@ -124,7 +124,7 @@ func (s *sim) verifyAfterCollection(w *Writer, p *archive.Point) {
 	_, err := w.Collect(s.t.Context(), p)
 	s.must(err)
 	s.checkPoints()
-	r, err := archive.Verify(s.t.Context(), s.bucket, func(int, int) {})
+	r, err := archive.Verify(s.t.Context(), archive.Plain(s.bucket), func(int, int) {})
 	if err != nil || len(r.Damage) > 0 || r.Points != 1 || r.Objects != len(s.bucket)-1 {
 		s.t.Fatalf("%s: the bucket has %d objects, and the report is %+v, %v", s.name, len(s.bucket), r, err)
 	}
@@ -149,7 +149,7 @@ func (s *sim) checkPoints() {
 }
 
 func (s *sim) checkPoint(key archive.Key) error {
-	p, err := archive.Load(s.t.Context(), s.bucket, key)
+	p, err := archive.Load(s.t.Context(), archive.Plain(s.bucket), key)
 	if err != nil || p.State == "" {
 		return err
 	}
@@ -181,7 +181,7 @@ func (s *sim) checkPoint(key archive.Key) error {
 }
 
 func (s *sim) read(tp cluster.TopicPartition, p archive.Partition) (got []entry, err error) {
-	err = p.Read(s.t.Context(), s.bucket, tp, nil, func(batches []byte) error {
+	err = p.Read(s.t.Context(), archive.Plain(s.bucket), tp, nil, func(batches []byte) error {
 		return archive.EachBatch(batches, func(b record.Batch) error {
 			return b.ForEach(0, func(r *record.Record) error {
 				got = append(got, entry{r.Offset, string(r.Key), string(r.Value)})

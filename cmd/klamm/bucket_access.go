@@ -1,0 +1,24 @@
+package main
+
+import (
+	"github.com/spf13/pflag"
+
+	"klamm/internal/storage/archive"
+	"klamm/internal/tools/cli"
+)
+
+// bucketAccess has the flags of a command that reads a backup without a cluster.
+type bucketAccess struct{ credentials, keyFile string }
+
+func (a *bucketAccess) define(f *pflag.FlagSet) {
+	f.StringVar(&a.credentials, "credentials", "", "a credentials file, or instance, as in bucket.credentials")
+	f.StringVar(&a.keyFile, "key-file", "", "the keys of an encrypted backup, as in bucket.key.file")
+}
+
+func (a *bucketAccess) open(url string) (*archive.Bucket, error) {
+	b, err := archive.Open(url, a.credentials, a.keyFile)
+	if err != nil {
+		return nil, cli.Usage(err)
+	}
+	return b, nil
+}
