@@ -29,6 +29,23 @@ type Head struct {
 	Chain []Key `json:"chain,omitempty"`
 	Whole Key   `json:"whole,omitempty"` // the newest whole point up to this one
 	Floor int64 `json:"floor,omitempty"` // points with lower numbers were pruned
+	// Kept has the points that stay beyond the history until somebody releases them, the oldest first.
+	Kept []Kept `json:"kept,omitempty"`
+}
+
+// Kept is the last point with records that logs have lost.
+type Kept struct {
+	Point  Key    `json:"point"`
+	Losses []Loss `json:"losses"`
+}
+
+// Loss is a range of offsets in which a copy has records that its log has lost.
+type Loss struct {
+	Topic     string `json:"topic"`
+	TopicID   string `json:"id"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from"`
+	To        int64  `json:"to"` // exclusive
 }
 
 // Topic is a topic in a point.
@@ -58,6 +75,10 @@ type Span struct {
 	Epoch cluster.LeaderEpoch `json:"epoch,omitempty"` // of the leader; no batch has a later one
 	// Behind is set if the copy does not belong to the point's cut, for example because there was no leader.
 	Behind bool `json:"behind,omitempty"`
+	// AsOfMs is only set with Behind. It is the time of the last cut whose end the copy reaches, or 0 if none is known.
+	AsOfMs int64 `json:"as_of,omitempty"`
+	// Compacted is the offset below which the leader had compacted its log. The copy may still have the removed records.
+	Compacted int64 `json:"compacted,omitempty"`
 }
 
 // Extent is a part of an object with the batches of a range of offsets.

@@ -153,5 +153,6 @@ func (t *task) result() archive.Partition {
 		}
 		p.Behind = true
 	}
+	p.Compacted = min(t.mark.CompactedBelow, p.End)
 	return p
 }
