@@ -36,9 +36,33 @@ func (k *staticKeys) RetrieveWithCredContext(*credentials.CredContext) (credenti
 }
 
 func (k *staticKeys) Retrieve() (credentials.Value, error) {
-	v, ok := keysOf(os.Getenv)
-	if ok && k.file == "" {
-		return v, nil
+	v, err := k.read()
+	if err == nil {
+		k.SetExpiration(time.Now().Add(rereadAfter), 0)
+	}
+	return v, err
+}
+
+// keysOfVariables prefers a file that NAME_FILE names to the variable NAME, because a file can change.
+func keysOfVariables() (v credentials.Value, ok bool, err error) {
+	v, ok = keysOf(func(name string) string {
+		file := variable(name + "_FILE")
+		if file == "" {
+			return os.Getenv(name)
+		}
+		text, readErr := textfile.Read(file)
+		if readErr != nil {
+			err = setupErrorf("cannot read the credentials of %s_FILE: %w", name, readErr)
+		}
+		return text
+	})
+	return v, ok, err
+}
+
+func (k *staticKeys) read() (credentials.Value, error) {
+	v, ok, err := keysOfVariables()
+	if k.file == "" && (ok || err != nil) {
+		return v, err
 	}
 	home, _ := os.UserHomeDir() // without one, the file is not found
 	name := cmp.Or(k.file, os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials"))
@@ -58,7 +82,6 @@ func (k *staticKeys) Retrieve() (credentials.Value, error) {
 		return v, setupErrorf("the credentials file %s lacks aws_access_key_id or aws_secret_access_key in the profile [%s]",
 			name, profile)
 	}
-	k.SetExpiration(time.Now().Add(rereadAfter), 0)
 	return v, nil
 }
 

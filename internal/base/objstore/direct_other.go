@@ -2,4 +2,4 @@
 
 package objstore
 
-func writeDirect(string, []byte) (n int) { return 0 }
+const direct = 0

@@ -39,7 +39,7 @@ func (o Object) NeedsThaw() bool {
 	return o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"
 }
 
-// Timeout limits a request, with its retries.
+// Timeout is a time in which a usual link transfers an object. The stores themselves only limit silence.
 const Timeout = 2 * time.Minute
 
 // The errors about one object. A missing bucket or directory is none of them.
@@ -52,6 +52,17 @@ var (
 // ErrSetup matches the errors that only a person can cure: wrong credentials or rights, a missing bucket or directory,
 // and an endpoint at which S3 has never responded. Errors that are neither this nor about one object may pass.
 var ErrSetup = errors.New("the bucket is not set up correctly")
+
+// ErrEmptyDir takes the place of ErrNotFound in a directory without any folder, which may be a bare mount point. Its
+// lists are empty, as those of a new backup.
+var ErrEmptyDir = errors.New("the directory is empty; mount its file system")
+
+func exceptNotFound(err error) error {
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}
 
 type setupError struct{ error }
 
@@ -67,7 +78,7 @@ func Open(rawURL, credentials string) (Store, error) {
 	case err != nil:
 		return nil, fmt.Errorf("the URL of the bucket is not valid: %w", err)
 	case l.Dir != "":
-		return dir(l.Dir), nil
+		return openDir(l.Dir), nil
 	}
 	return openS3(l, credentials)
 }

@@ -149,12 +149,12 @@ func TestAListThatBreaksOffIsAnError(t *testing.T) {
 
 func TestSweepRemovesUnfinishedFiles(t *testing.T) {
 	t.Parallel()
-	d := dir(t.TempDir())
+	d := openDir(t.TempDir())
 	for _, name := range []string{"a/1", "a/2.part", "a/3.part"} {
 		must(t, d.Put(t.Context(), name, nil))
 	}
 	must(t, Sweep(t.Context(), d, "a", func(key string) bool { return key != "a/3" }))
-	files, _ := fs.Glob(os.DirFS(string(d)), "a/*")
+	files, _ := fs.Glob(os.DirFS(d.root), "a/*")
 	keys, err := d.List(t.Context(), "a", "")
 	if got := fmt.Sprint(files, keys, err); got != "[a/1 a/3.part] [{a/1 0 }] <nil>" {
 		t.Error(got)
@@ -163,11 +163,36 @@ func TestSweepRemovesUnfinishedFiles(t *testing.T) {
 
 func TestLargeFilesAreWholeFromAnyBuffer(t *testing.T) {
 	t.Parallel()
-	d, buffer := dir(t.TempDir()), bytes.Repeat([]byte("1234567"), 400_000)
+	d, buffer := openDir(t.TempDir()), bytes.Repeat([]byte("1234567"), 400_000)
 	for _, data := range [][]byte{buffer, buffer[1:], buffer[:2<<20]} {
 		must(t, d.Put(t.Context(), "a/1", data))
 		if got, err := d.Get(t.Context(), "a/1"); err != nil || !bytes.Equal(got, data) {
 			t.Errorf("%d bytes of %d, %v", len(got), len(data), err)
+		}
+	}
+}
+
+func TestAnEmptyMountPointProvesNoLoss(t *testing.T) {
+	t.Parallel()
+	d := openDir(filepath.Dir(saved(t, "not mounted")))
+	_, err := d.Get(t.Context(), "a/1")
+	for _, err := range []error{err, d.ReadAt(t.Context(), "a/1", make([]byte, 1), 0), d.Delete(t.Context(), "a/1")} {
+		if !errors.Is(err, ErrEmptyDir) || isDefinite(err) {
+			t.Error(err)
+		}
+	}
+}
+
+func TestOnlyASharedDirectoryGivesRightsToItsGroup(t *testing.T) {
+	t.Parallel()
+	for mode, want := range map[fs.FileMode]string{0o775: "drwx------ -rw-------", fs.ModeSetgid | 0o775: "dgrwxrwx--- -rw-rw----"} {
+		d := openDir(t.TempDir())
+		must(t, errors.Join(os.Chmod(d.root, mode), d.Put(t.Context(), "a/1", nil)))
+		folder, folderErr := os.Stat(d.path("a"))
+		file, err := os.Stat(d.path("a/1"))
+		must(t, errors.Join(folderErr, err))
+		if got := fmt.Sprint(folder.Mode(), file.Mode()); got != want {
+			t.Errorf("in %v: got %s, want %s", mode, got, want)
 		}
 	}
 }

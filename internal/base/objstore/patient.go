@@ -83,8 +83,24 @@ func (p *patient) Get(ctx context.Context, key string) (data []byte, err error) 
 }
 
 func (p *patient) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
-	return p.repeat(ctx, func() error { return p.Store.ReadAt(ctx, key, dst, position) })
+	filled := 0
+	return p.repeat(ctx, func() error {
+		err := p.Store.ReadAt(ctx, key, dst[filled:], position+int64(filled))
+		if part, ok := err.(partialRead); ok {
+			filled += part.filled
+			return part.error
+		}
+		return err
+	})
 }
+
+// partialRead is the error of a read that has filled the beginning of its buffer.
+type partialRead struct {
+	error
+	filled int
+}
+
+func (e partialRead) Unwrap() error { return e.error }
 
 func (p *patient) List(ctx context.Context, folder, after string) (objects []Object, err error) {
 	err = p.repeat(ctx, func() error {

@@ -1,160 +1,170 @@
 package objstore
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
+	"net/url"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/minio/minio-go/v7"
-
-	"klamm/internal/base/httpclient"
-	"klamm/internal/base/objurl"
 )
 
-// s3 is a Store below a prefix of a bucket.
-type s3 struct {
-	client         *minio.Core
-	bucket, prefix string
-}
+// s3 is a Store below a prefix of a bucket. A proxy in front of the server can send any status and any page, so each
+// method checks that a response is S3's own.
+type s3 struct{ *client }
 
-// attempts is the number of tries of a request that fails for a passing reason.
-const attempts = 4
+const contentType = "application/octet-stream"
 
-func openS3(l objurl.Location, source string) (Store, error) {
-	transport := httpclient.Outside(nil)
-	transport.DisableCompression, transport.MaxIdleConnsPerHost, transport.ResponseHeaderTimeout = true, 32, 30*time.Second
-	host, secure := "s3.amazonaws.com", true
-	if l.Endpoint != nil {
-		host, secure = l.Endpoint.Host, l.Endpoint.Scheme == "https"
-	}
-	client, err := minio.NewCore(host, &minio.Options{Creds: newCredentials(source), Secure: secure, Transport: transport,
-		Region: cmp.Or(l.Region, os.Getenv("AWS_REGION")), MaxRetries: attempts})
-	if err != nil {
-		return nil, fmt.Errorf("the endpoint of the bucket is not valid: %w", err)
-	}
-	return &s3{client, l.Bucket, strings.TrimPrefix(l.Prefix+"/", "/")}, nil
-}
-
-// explain names the cause of an error. It leaves out the text of the server, which may repeat the access key.
-func (s *s3) explain(verb, key string, err error) error {
-	r, responded := errors.AsType[minio.ErrorResponse](err)
-	server := s.client.EndpointURL().Host
-	switch {
-	case err == nil:
-		return nil
-	case !responded || r.StatusCode == 0:
-		return fmt.Errorf("cannot %s %s in bucket %s: %w", verb, key, s.bucket, err)
-	case r.Code == minio.NoSuchKey:
-		return fmt.Errorf("%s: %w", key, ErrNotFound)
-	case r.StatusCode == http.StatusRequestedRangeNotSatisfiable:
-		return fmt.Errorf("%s: %w", key, ErrShort)
-	case r.Code == "InvalidObjectState":
-		return fmt.Errorf("%s: %w", key, ErrArchived)
-	case r.Code == minio.NoSuchBucket:
-		return setupErrorf("the bucket %s does not exist at %s; create it, or correct the URL", s.bucket, server)
-	case slices.Contains([]string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken"}, r.Code):
-		return setupErrorf("%s refuses the credentials (%s); check the access key and its secret", server, r.Code)
-	case slices.Contains([]string{"AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion"}, r.Code):
-		return setupErrorf("the bucket %s is in another region (%s); set region=%s in the URL", s.bucket, r.Code,
-			cmp.Or(r.Region, "NAME"))
-	case r.Code == minio.AccessDenied:
-		return setupErrorf("%s does not allow these credentials to %s %s in bucket %s (%s); check them and their policy",
-			server, verb, key, s.bucket, r.Code)
-	}
-	return fmt.Errorf("cannot %s %s in bucket %s: %s responds with status %d (%s)", verb, key, s.bucket, server,
-		r.StatusCode, r.Code)
-}
-
-func (s *s3) Put(ctx context.Context, key string, data []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
+func (s s3) Put(ctx context.Context, key string, data []byte) error {
 	sum := md5.Sum(data) // the one checksum that all servers verify; object lock requires it
-	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+key, bytes.NewReader(data), int64(len(data)),
-		base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
-	return s.explain("write", key, err)
+	header := http.Header{"Content-Type": {contentType}, "Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
+	if s.SSE != "" {
+		header.Set("X-Amz-Server-Side-Encryption", s.SSE)
+	}
+	if s.KMSKey != "" {
+		header.Set("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id", s.KMSKey)
+	}
+	q := request{method: http.MethodPut, key: key, header: header, body: data}
+	return s.explain("write", key, s.call(ctx, q, func(r *http.Response) error {
+		if r.Header.Get("Etag") != "" && r.ContentLength == 0 {
+			return nil
+		}
+		return s.confirm(ctx, r, object{key: key}, func(size int64) bool { return size == int64(len(data)) })
+	}))
 }
 
-// get reads a response into the buffer that alloc returns for its size. It repeats a response that breaks off, which
-// the library does not.
-func (s *s3) get(ctx context.Context, key string, o minio.GetObjectOptions, alloc func(size int64) ([]byte, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	for left := attempts - 1; ; left-- {
-		body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, o)
-		if err != nil {
-			return s.explain("read", key, err)
+func (s s3) Delete(ctx context.Context, key string) error {
+	err := s.call(ctx, request{method: http.MethodDelete, key: key}, func(r *http.Response) error {
+		if r.StatusCode != http.StatusNoContent {
+			return foreignResponse(r.StatusCode)
 		}
-		dst, err := alloc(info.Size)
-		if err != nil {
-			return errors.Join(fmt.Errorf("%s: %w", key, err), body.Close())
-		}
-		_, err = io.ReadFull(body, dst)
-		_ = body.Close() // it was only read
-		if err == nil || left == 0 {
-			return s.explain("read", key, err)
+		return nil
+	})
+	return exceptNotFound(s.explain("delete", key, err))
+}
+
+// object is what a request is about.
+type object struct {
+	key     string
+	version *version // nil for the present one
+}
+
+// confirm accepts a doubtful response only if a list has the object with a size that fits it.
+func (s s3) confirm(ctx context.Context, r *http.Response, o object, fits func(size int64) bool) error {
+	var p page
+	if o.version != nil {
+		p.Contents = []Object{o.version.Object}
+	} else {
+		query := url.Values{"list-type": {"2"}}
+		if err := s.send(ctx, s.listRequest(o.key, query), s.receivePage(&p)); err != nil {
+			return err
 		}
 	}
+	if !slices.ContainsFunc(p.Contents, func(listed Object) bool { return listed.Key == o.key && fits(listed.Size) }) {
+		return foreignResponse(r.StatusCode)
+	}
+	return nil
 }
 
-func (s *s3) Get(ctx context.Context, key string) (data []byte, err error) {
-	err = s.get(ctx, key, minio.GetObjectOptions{}, func(size int64) ([]byte, error) {
-		if size < 0 || size > 1<<31 {
-			return nil, fmt.Errorf("the server reports the size %d", size)
+func (s s3) Get(ctx context.Context, key string) ([]byte, error) { return s.get(ctx, object{key: key}) }
+
+func (s s3) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
+	return s.read(ctx, &download{object: object{key: key}, dst: dst, position: position})
+}
+
+func (s s3) get(ctx context.Context, o object) ([]byte, error) {
+	d := &download{object: o, wantsAll: true}
+	if err := s.read(ctx, d); err != nil {
+		return nil, err
+	}
+	return d.dst, nil
+}
+
+// download is the state of a read, which takes several requests if responses break off.
+type download struct {
+	object
+	wantsAll bool // dst is yet to be made, with the size of the object
+	dst      []byte
+	position int64 // of dst in the object
+	filled   int
+}
+
+func (d *download) next() int64 { return d.position + int64(d.filled) }
+func (d *download) end() int64  { return d.position + int64(len(d.dst)) }
+
+func (d *download) request() request {
+	q := request{method: http.MethodGet, key: d.key}
+	if d.version != nil {
+		q.query = url.Values{"versionId": {d.version.ID}}
+	}
+	if !d.wantsAll {
+		q.header = http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", d.next(), d.end()-1)}}
+	}
+	return q
+}
+
+func (s s3) read(ctx context.Context, d *download) error {
+	for d.wantsAll || d.filled < len(d.dst) {
+		before := d.filled
+		err := s.retry(ctx, func() error {
+			err := s.send(ctx, d.request(), func(r *http.Response) error { return s.receive(ctx, r, d) })
+			if d.filled > before { // the next request continues, with all its attempts
+				s.hasResponded.Store(true)
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			return partialRead{s.explain("read", d.key, err), d.filled}
 		}
-		data = make([]byte, size)
-		return data, nil
-	})
-	return data, err
+	}
+	return nil
 }
 
-func (s *s3) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
-	var o minio.GetObjectOptions
-	if err := o.SetRange(position, position+int64(len(dst))-1); err != nil {
+// sizeMax is far above the size of any object.
+const sizeMax = 1 << 31
+
+func (s s3) receive(ctx context.Context, r *http.Response, d *download) error {
+	if r.StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		return cmp.Or(s.confirm(ctx, r, d.object, func(size int64) bool { return size < d.end() }), ErrShort)
+	}
+	first, size, ok := rangeOf(r)
+	if !ok || first > d.next() || r.Header.Get("Last-Modified") == "" {
+		return foreignResponse(r.StatusCode)
+	}
+	// A tool that has copied the backup may have changed the types of its objects.
+	if size < d.end() || !strings.Contains(r.Header.Get("Content-Type"), "/octet-stream") {
+		if err := s.confirm(ctx, r, d.object, func(listed int64) bool { return listed == size }); err != nil {
+			return err
+		}
+	}
+	switch {
+	case size < d.end():
+		return ErrShort
+	case d.wantsAll && size > sizeMax:
+		return setupErrorf("it has %d bytes, so another program has overwritten it", size)
+	case d.wantsAll:
+		d.dst, d.wantsAll = make([]byte, size), false
+	}
+	if _, err := io.CopyN(io.Discard, r.Body, d.next()-first); err != nil { // a proxy may ignore the range
 		return err
 	}
-	return s.get(ctx, key, o, func(size int64) ([]byte, error) {
-		if size >= 0 && size < int64(len(dst)) {
-			return nil, ErrShort
-		}
-		return dst, nil
-	})
+	n, err := io.ReadFull(r.Body, d.dst[d.filled:])
+	d.filled += n
+	return err
 }
 
-func (s *s3) List(ctx context.Context, folder, after string) (objects []Object, _ error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	silence := time.AfterFunc(Timeout, cancel) // a long list takes many requests
-	defer silence.Stop()
-	o := minio.ListObjectsOptions{Prefix: s.prefix + folder + "/", Recursive: true}
-	if after != "" {
-		o.StartAfter = s.prefix + after
+// rangeOf returns the position of a response's body in its object, and the size of that.
+func rangeOf(r *http.Response) (first, size int64, ok bool) {
+	text := r.Header.Get("Content-Range")
+	if text == "" {
+		return 0, r.ContentLength, r.StatusCode == http.StatusOK && r.ContentLength >= 0
 	}
-	for object := range s.client.ListObjectsIter(ctx, s.bucket, o) {
-		if object.Err != nil {
-			return nil, s.explain("list", folder, object.Err)
-		}
-		silence.Reset(Timeout)
-		if key := strings.TrimPrefix(object.Key, s.prefix); key > after {
-			objects = append(objects, Object{key, object.Size, object.StorageClass})
-		}
-	}
-	slices.SortFunc(objects, func(a, b Object) int { return cmp.Compare(a.Key, b.Key) })
-	return objects, s.explain("list", folder, ctx.Err()) // the library ends such a list without an error
-}
-
-func (s *s3) Delete(ctx context.Context, key string) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	err := s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
-	return exceptNotFound(s.explain("delete", key, err))
+	var last int64
+	_, err := fmt.Sscanf(text, "bytes %d-%d/%d", &first, &last, &size)
+	return first, size, err == nil && 0 <= first && first < size
 }

@@ -50,7 +50,7 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 		}
 	}
 	*buf = archive.Seal(o.data)
-	if err := s.bucket.Put(ctx, string(o.key), *buf); err != nil {
+	if err := s.bucket.Put(objstore.WithLimit(ctx, &s.uploadLimit), string(o.key), *buf); err != nil {
 		return nil, err
 	}
 	for _, v := range s.sharedVolumes() {
@@ -65,7 +65,7 @@ func (s *Service) probe(ctx context.Context, key archive.Key) error {
 		return nil
 	}
 	switch err := archive.Exists(ctx, s.bucket, key); {
-	case errors.Is(err, objstore.ErrNotFound):
+	case errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrEmptyDir):
 		return fmt.Errorf("its %s lacks the controller's restore point; all brokers need the same bucket.url, and a "+
 			"directory must be on a file system that they share", s.url)
 	case err != nil && !archive.IsLost(err):

@@ -12,6 +12,7 @@ type Bucket struct {
 	URL         string        `key:"bucket.url" default:"" is:"high own" doc:"Where the cluster keeps a backup of its records, offsets and state: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or file:///DIRECTORY that all brokers share. Empty for no backup."`
 	Interval    time.Duration `key:"bucket.interval.ms" default:"60000" min:"100" is:"own" doc:"The time between two restore points."`
 	History     time.Duration `key:"bucket.history.ms" default:"172800000" min:"0" is:"long own" doc:"How long the bucket keeps restore points, and with them deleted topics and records. The newest whole point always stays."`
+	UploadRate  int64         `key:"bucket.upload.max.bytes.per.second" default:"0" min:"0" is:"own cluster-wide" doc:"Limit of each broker's uploads of records to the backup, after compression. 0 for no limit."`
 	Credentials string        `key:"bucket.credentials" default:"" is:"own" doc:"The path of a credentials file in the format of AWS, or instance for the role of the machine or pod. Empty for AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else ~/.aws/credentials."`
 	KeyFile     string        `key:"bucket.key.file" default:"" is:"own" doc:"The path of a file with the keys of the backup, one in each line. The first encrypts new objects. Empty for no encryption."`
 }
@@ -27,6 +28,10 @@ func (c *checker) checkBucket() {
 	if url := c.text("bucket.url"); url != "" {
 		if _, err := objurl.Parse(url); err != nil {
 			refuse("bucket.url", err.Error())
+		}
+		if objurl.IsPast(url) {
+			refuse("bucket.url", "a URL with versions-at can only be read; pass it to `klamm cluster restore`, and name "+
+				"a new prefix here")
 		}
 	}
 	if source := c.text("bucket.credentials"); source != "" && source != objurl.Instance && !filepath.IsAbs(source) {

@@ -59,6 +59,18 @@ func Start(t testing.TB) *Server {
 // Inject sets the fault of all later requests. nil ends it.
 func (s *Server) Inject(f Fault) { s.fault.Store(&f) }
 
+// Page responds as a web server does with a file, in the place of S3.
+func Page(status int, text string) Fault {
+	return func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
+		if text != "" {
+			w.Header().Set("Etag", `"1"`)
+			w.Header().Set("Last-Modified", "Thu, 17 Dec 2026 14:30:00 GMT")
+		}
+		w.WriteHeader(status)
+		fmt.Fprint(w, text)
+	}
+}
+
 // Refuse responds with an error that repeats the access key, as some servers do.
 func Refuse(status int, code string) Fault {
 	return func(w http.ResponseWriter, r *http.Request, _ http.Handler) {

@@ -40,7 +40,7 @@ func (w *Writer) checkOwner(ctx context.Context) (node coord.Bucket, isNew bool,
 	if last != "" {
 		err = archive.Exists(ctx, w.Bucket, last)
 	}
-	if errors.Is(err, objstore.ErrNotFound) {
+	if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrEmptyDir) {
 		last = ""
 	} else if err != nil && !archive.IsLost(err) {
 		return node, false, err
