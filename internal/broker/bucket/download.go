@@ -2,10 +2,12 @@ package bucket
 
 import (
 	"context"
-	"sync/atomic"
+	"errors"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"klamm/internal/base/objstore"
 	"klamm/internal/base/volume"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -15,8 +17,8 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
-// logsAtOnce is the number of logs that a download fills at a time.
-const logsAtOnce = 4
+// saveEvery limits the work that a kill or a power cut can undo.
+const saveEvery = 2 * time.Second
 
 // download makes held directories from the copies of partitions. A log depends only on the point, so all replicas get
 // the same one without asking each other.
@@ -29,8 +31,13 @@ type download struct {
 	*progress
 }
 
-// progress counts bytes.
-type progress struct{ done, total atomic.Int64 }
+// newDownload returns a download whose requests wait for the bucket as long as it takes.
+func (l Local) newDownload(ctx context.Context, b *archive.Bucket, point archive.Key, class volume.Class,
+	p *progress) (d *download, err error) {
+	d = &download{Local: l, bucket: b.Via(objstore.Patient(newSlowStart(b.Store), p.noteWait)), class: class, progress: p}
+	d.point, err = archive.Load(ctx, d.bucket, point)
+	return d, err
+}
 
 // replicaCopy is a replica with its copy in the bucket.
 type replicaCopy struct {
@@ -38,6 +45,20 @@ type replicaCopy struct {
 	id  cluster.TopicID
 	cfg *config.LogConfig
 	archive.Partition
+}
+
+func (d *download) staging(r replicaCopy) commitlog.Staging {
+	return commitlog.Staging{TopicPartition: r.tp, ID: r.id, Config: r.cfg, Source: string(d.point.Key), Start: r.Start,
+		Compacted: min(r.Compacted, r.End), Class: d.class}
+}
+
+// copyFrom returns the part of a copy from an offset on.
+func copyFrom(p archive.Partition, offset int64) archive.Partition {
+	p.Start = max(p.Start, offset)
+	for len(p.Extents) > 0 && p.Extents[0].To <= p.Start {
+		p.Extents = p.Extents[1:]
+	}
+	return p
 }
 
 // closingEpoch is the leader epoch of the batches that a download adds to a copy. The lost cluster has not reached it.
@@ -55,36 +76,42 @@ func (d *download) missing(replicas []replicaCopy) (rest []replicaCopy) {
 	for _, h := range d.Logs.Held() {
 		held[key{h.TopicID, h.Partition}] = true
 	}
+	var total, left int64
 	for _, r := range replicas {
+		total += archive.Bytes(r.Extents)
 		if !held[key{r.id, r.tp.Partition}] {
 			rest = append(rest, r)
+			left += archive.Bytes(copyFrom(r.Partition, d.Logs.Unfinished(d.staging(r)).End).Extents)
 		}
 	}
-	total := sizeOf(replicas)
-	d.total.Store(total)
-	d.done.Store(total - sizeOf(rest))
+	d.begin(total-left, total)
 	return rest
 }
 
-func sizeOf(replicas []replicaCopy) (sum int64) {
-	for _, r := range replicas {
-		sum += archive.Bytes(r.Extents)
-	}
-	return sum
-}
-
-// run downloads the result of missing.
+// run downloads the result of missing, if that fits on the disks. After an error, the unfinished logs stay for the next
+// run, or until Logs.RemoveUnfinished.
 func (d *download) run(ctx context.Context, replicas []replicaCopy) error {
-	g, groupCtx := errgroup.WithContext(ctx)
-	g.SetLimit(logsAtOnce)
-	for _, r := range replicas {
+	needs := make([]need, len(replicas))
+	for i, r := range replicas {
+		needs[i] = needOf(r.Partition).after(d.Logs.Unfinished(d.staging(r)))
+	}
+	plan, err := d.awaitLayout(ctx, d.class, needs)
+	if err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(plan.atOnce)
+	for _, i := range plan.order {
 		g.Go(func() error {
-			log, err := d.Logs.Stage(r.tp, r.id, r.cfg, r.Start, d.class)
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			log, err := d.Logs.Stage(ctx, d.staging(replicas[i]), plan.dirs[i])
 			if err != nil {
 				return err
 			}
-			if err = d.fill(groupCtx, log, r); err != nil {
-				log.Discard(ctx)
+			if err = d.fill(ctx, log, replicas[i]); err != nil {
+				log.Suspend(ctx)
 			}
 			return err
 		})
@@ -105,34 +132,69 @@ func (d *download) read(ctx context.Context, tp cluster.TopicPartition, p archiv
 	return p.Read(ctx, d.bucket, tp, skip, visit)
 }
 
+// fill completes a log. Each step finds nothing to do if an earlier attempt has done it.
 func (d *download) fill(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
-	offsets := newOffsets("")
-	err := d.read(ctx, r.tp, r.Partition, func(batches []byte) error {
-		d.done.Add(int64(len(batches)))
-		if r.tp.Topic == cluster.GroupOffsetsTopic {
-			if err := offsets.replay(batches); err != nil {
-				return err
-			}
-		}
-		return log.Append(batches)
-	})
-	if err != nil {
+	if err := d.appendCopy(ctx, log, r); err != nil {
 		return err
 	}
-	if err := log.SkipTo(r.End); err != nil {
+	if err := appendClosing(ctx, log, r, d.aborts(log.Producers())); err != nil {
+		return err
+	}
+	if err := log.Compact(ctx); err != nil {
+		return err
+	}
+	if r.tp.Topic == cluster.GroupOffsetsTopic {
+		if err := d.lowerOffsets(ctx, log, r); err != nil {
+			return err
+		}
+	}
+	return log.Hold()
+}
+
+func (d *download) appendCopy(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
+	rest, saved := copyFrom(r.Partition, log.End()), time.Now()
+	left := archive.Bytes(rest.Extents)
+	var writeErr error
+	err := d.read(ctx, r.tp, rest, func(batches []byte) error {
+		writeErr = log.Append(ctx, batches)
+		if writeErr == nil && time.Since(saved) >= saveEvery {
+			writeErr = log.Save()
+			saved = time.Now()
+		}
+		left -= int64(len(batches))
+		d.add(int64(len(batches)))
+		return writeErr
+	})
+	switch {
+	case writeErr != nil:
+		return writeErr
+	case err != nil:
+		return errors.Join(err, log.Save())
+	}
+	d.add(left) // deleted or damaged
+	return log.SkipTo(r.End)
+}
+
+func appendClosing(ctx context.Context, log *commitlog.Staged, r replicaCopy, batches [][]byte) error {
+	for _, batch := range batches {
+		record.Assign(batch, log.End(), int32(closingEpoch(r.Partition)), -1)
+		if err := log.Append(ctx, batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *download) lowerOffsets(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
+	offsets := newOffsets("")
+	if err := log.Scan(offsets.replay); err != nil {
 		return err
 	}
 	lowerings, err := offsets.lowerings(d.point)
 	if err != nil {
 		return err
 	}
-	for _, batch := range append(d.aborts(log.Producers()), lowerings...) {
-		record.Assign(batch, log.End(), int32(closingEpoch(r.Partition)), -1)
-		if err := log.Append(batch); err != nil {
-			return err
-		}
-	}
-	return log.Hold()
+	return appendClosing(ctx, log, r, lowerings)
 }
 
 // aborts returns the markers that end open transactions. No coordinator would, because none knows them.

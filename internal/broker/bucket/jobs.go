@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/objstore"
 	"klamm/internal/base/shell"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
@@ -26,6 +29,8 @@ import (
 type job struct {
 	topic coord.TrashedTopic
 	progress
+	skipsDamaged atomic.Bool // a repeated restore can set it
+	retry        wait.Signal
 
 	// These are guarded by jobs.mu.
 	started, downloaded bool
@@ -44,7 +49,7 @@ func (js *jobs) add(topic coord.TrashedTopic) *job {
 	js.mu.Lock()
 	defer js.mu.Unlock()
 	if js.all[topic.TopicID] == nil {
-		js.all[topic.TopicID] = &job{topic: topic}
+		js.all[topic.TopicID] = &job{topic: topic, retry: wait.NewSignal()}
 		js.added.Set()
 	}
 	return js.all[topic.TopicID]
@@ -67,8 +72,8 @@ func (js *jobs) describe(sees func(topic string) bool) (out []klammapi.BucketDow
 	js.mu.Lock()
 	defer js.mu.Unlock()
 	for id, j := range js.all {
-		d := klammapi.BucketDownload{Topic: j.topic.Topic, TopicID: id.String(), Done: klammapi.Bytes(j.done.Load()),
-			Total: klammapi.Bytes(j.total.Load()), Stopped: j.stopped}
+		d := j.describe()
+		d.Topic, d.TopicID, d.Stopped = j.topic.Topic, id.String(), j.stopped
 		if j.problem != nil {
 			d.Problem = j.problem.Error()
 		}
@@ -96,19 +101,19 @@ func (s *Service) runJobs(ctx context.Context) {
 	}
 }
 
-// The pauses between two looks at a job's topic in the trash, and between two attempts of its download.
 const (
-	jobPoll  = 250 * time.Millisecond
-	jobRetry = 5 * time.Second
+	jobPoll      = 250 * time.Millisecond // between two looks at a job's topic in the trash
+	jobRetry     = 5 * time.Second        // between two attempts of its download
+	stoppedRetry = time.Minute            // the same while it needs a person
 )
 
 func (s *Service) runJob(ctx context.Context, j *job, turn *wait.Turns) {
-	ctx, cancel := context.WithCancel(ctx)
+	jobCtx, cancel := context.WithCancel(ctx)
 	var working sync.WaitGroup
 	if s.isInTrash(ctx, j) {
 		working.Go(func() {
-			if s.downloadTopic(ctx, j, turn) {
-				s.finishJob(ctx, j)
+			if s.downloadTopic(jobCtx, j, turn) {
+				s.finishJob(jobCtx, j)
 			}
 		})
 	}
@@ -116,14 +121,32 @@ func (s *Service) runJob(ctx context.Context, j *job, turn *wait.Turns) {
 	}
 	cancel()
 	working.Wait()
+	if ctx.Err() == nil {
+		s.Logs.RemoveUnfinished(ctx, j.isOf)
+	}
 	s.jobs.locked(func() { delete(s.jobs.all, j.topic.TopicID) })
 	s.Trash.Downloaded() // it removes the directories of a cancelled job
 }
 
-// isInTrash is also true if that is unknown.
+func (j *job) isOf(id cluster.TopicID) bool { return id == j.topic.TopicID }
+
+// readJob returns nil if the trash has no topic with this id that waits for its download.
+func readJob(ctx context.Context, store coord.Store, id string) (*coord.TrashNode, error) {
+	found, err := coord.ReadTrashNodes(ctx, store, id)
+	if len(found) == 0 || found[0].RestoredAs != "" || found[0].Source == nil {
+		return nil, err
+	}
+	return &found[0], nil
+}
+
+// isInTrash is also true if that is unknown. It passes a change of the options on to the job.
 func (s *Service) isInTrash(ctx context.Context, j *job) bool {
-	found, err := coord.ReadTrashNodes(ctx, s.Store, j.topic.TopicID.String())
-	return err != nil || len(found) == 1 && found[0].RestoredAs == "" && found[0].Source != nil
+	node, err := readJob(ctx, s.Store, j.topic.TopicID.String())
+	if node != nil && node.Source.SkipDamaged && !j.skipsDamaged.Swap(true) {
+		s.noteProblem(j, nil, false)
+		j.retry.Set()
+	}
+	return err != nil || node != nil
 }
 
 func (s *Service) noteProblem(j *job, err error, stops bool) {
@@ -134,45 +157,53 @@ func (s *Service) noteProblem(j *job, err error, stops bool) {
 }
 
 func (s *Service) downloadTopic(ctx context.Context, j *job, turn *wait.Turns) (ok bool) {
-	if !turn.Take(ctx, "") {
-		return false
-	}
-	defer turn.Give()
-	for ; ctx.Err() == nil; wait.Sleep(ctx, jobRetry) {
+	t := j.topic
+	purge := shell.Command("klamm trash purge", t.TopicID.String())
+	for ctx.Err() == nil && turn.Take(ctx, "") {
 		err := s.tryDownload(ctx, j)
-		if archive.IsLost(err) || errors.Is(err, archive.ErrLater) || errors.Is(err, commitlog.ErrNoRoom) {
-			s.noteProblem(j, fmt.Errorf("%w. Cancel this restore with `%s`", err,
-				shell.Command("klamm trash purge", j.topic.TopicID.String())), true)
-			return false
-		}
-		s.noteProblem(j, err, false)
-		if err == nil {
+		turn.Give()
+		pause := stoppedRetry
+		switch {
+		case err == nil:
 			s.Trash.Downloaded()
 			return true
+		case errors.Is(err, archive.ErrLater), errors.Is(err, commitlog.ErrNoRoom):
+			s.Logs.RemoveUnfinished(ctx, j.isOf) // live topics need the space
+			s.noteProblem(j, fmt.Errorf("%w. Cancel this restore with `%s`", err, purge), true)
+			return false
+		case errors.Is(err, objstore.ErrArchived):
+			s.noteProblem(j, fmt.Errorf("%w. The restore then continues, or cancel it with `%s`", err, purge), true)
+		case archive.IsLost(err):
+			skip := shell.Command("klamm bucket restore", t.Source.Topic, shell.Option("--as", t.Topic), shell.Option("--skip-damaged"))
+			s.noteProblem(j, fmt.Errorf("%w. Put the object back, go on without its records with `%s`, or cancel this "+
+				"restore with `%s`", err, skip, purge), true)
+		default:
+			s.noteProblem(j, err, false)
+			pause = jobRetry
 		}
+		j.retry.Wait(ctx, pause)
 	}
 	return false
 }
 
 func (s *Service) tryDownload(ctx context.Context, j *job) error {
 	t := j.topic
-	point, err := s.writer.Load(ctx, archive.Key(t.Source.Point))
+	s.noteProblem(j, nil, false)
+	defer j.follow(ctx, s.Log.With("topic", t.Topic), func(string) {})()
+	d, err := s.newDownload(ctx, s.bucket, archive.Key(t.Source.Point), volume.Copy, &j.progress)
 	if err != nil {
 		return err
 	}
-	d := &download{s.Local, s.bucket, point, volume.Copy, t.Source.SkipDamaged, &j.progress}
+	d.skipDamaged = j.skipsDamaged.Load()
 	cfg := s.Config.Broker().LogConfig(t.Config)
 	var replicas []replicaCopy
-	for n, saved := range point.Topics[t.Source.Topic].Partitions {
+	for n, saved := range d.point.Topics[t.Source.Topic].Partitions {
 		if saved.End > 0 && slices.Contains(t.Partitions[int32(n)].Replicas, s.Broker) {
 			tp := cluster.TopicPartition{Topic: t.Topic, Partition: int32(n)}
 			replicas = append(replicas, replicaCopy{tp, t.TopicID, cfg, saved})
 		}
 	}
 	missing := d.missing(replicas)
-	if err := d.checkRoom(ctx, sizeOf(missing)); err != nil {
-		return err
-	}
 	if t.Partitions[0].Leader == s.Broker {
 		if err := d.saveOffsets(ctx, t); err != nil {
 			return err
@@ -182,27 +213,6 @@ func (s *Service) tryDownload(ctx context.Context, j *job) error {
 		return err
 	}
 	s.jobs.locked(func() { j.downloaded, j.logs = true, len(replicas) })
-	return nil
-}
-
-// checkRoom refuses a download that would push deleted topics and undo entries off the disk. It first gives recent
-// purges the time to free their space.
-func (d *download) checkRoom(ctx context.Context, size int64) error {
-	deadline := time.Now().Add(jobRetry)
-	for room := d.Logs.TrashRoom(); room < size; room = d.Logs.TrashRoom() {
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%w: they need %s, and the broker has room for %s. Free space or raise "+
-				"log.trash.disk.percent before the next restore", commitlog.ErrNoRoom, klammapi.Bytes(size), klammapi.Bytes(room))
-		}
-		for _, v := range d.Logs.Volumes() {
-			if d.Logs.HurryRemovals(v) {
-				deadline = time.Now().Add(jobRetry)
-			}
-		}
-		if !wait.Sleep(ctx, jobPoll) {
-			return ctx.Err()
-		}
-	}
 	return nil
 }
 
@@ -243,9 +253,21 @@ func (s *Service) finishJob(ctx context.Context, j *job) {
 				"brokers have it, run `%s`", shell.Command("klamm trash restore", id.String(), shell.Option("--swap"))), true)
 			return
 		case c.MayPass():
-			s.noteProblem(j, nil, false) // other brokers still download
+			s.noteProblem(j, s.checkBrokersRun(j.topic), false) // other brokers still download
 		default:
 			s.noteProblem(j, errors.New(cmp.Or(c.Err.Message, c.Err.Code.String())), false)
 		}
 	}
+}
+
+// checkBrokersRun names a broker that cannot report on its own download.
+func (s *Service) checkBrokersRun(t coord.TrashedTopic) error {
+	running := s.peers.Brokers()
+	for _, n := range slices.Sorted(maps.Keys(t.Partitions)) {
+		if absent := without(t.Partitions[n].Replicas, running); len(absent) > 0 {
+			return fmt.Errorf("broker %d has replicas of it, and is down or has a disk that hangs. To use other brokers, "+
+				"run `%s` and restore it again", absent[0], shell.Command("klamm trash purge", t.TopicID.String()))
+		}
+	}
+	return nil
 }

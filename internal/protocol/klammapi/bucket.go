@@ -1,6 +1,9 @@
 package klammapi
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // RoundPrefix begins the paths of the requests with which the controller's broker directs a backup. Only brokers may
 // send them.
@@ -44,8 +47,23 @@ type BucketDownload struct {
 	TopicID string `json:"topicId"`
 	Done    Bytes  `json:"done"`
 	Total   Bytes  `json:"total"`
+	Left    Age    `json:"leftMs,omitempty"` // at the rate so far; 0 if unknown
 	Problem string `json:"problem,omitempty"`
 	Stopped bool   `json:"stopped"` // the problem does not pass by itself
+}
+
+// Progress says how far the download is, and what it waits for.
+func (d BucketDownload) Progress() string {
+	text := fmt.Sprintf("%s of %s", d.Done, d.Total)
+	switch {
+	case d.Stopped:
+		return text + ". It has stopped: " + d.Problem
+	case d.Problem != "":
+		return text + ". It waits: " + d.Problem
+	case d.Left > 0:
+		return fmt.Sprintf("%s, about %s left", text, d.Left)
+	}
+	return text
 }
 
 // BucketRestore asks for a topic from the bucket.

@@ -79,6 +79,8 @@ type Span struct {
 	AsOfMs int64 `json:"as_of,omitempty"`
 	// Compacted is the offset below which the leader had compacted its log. The copy may still have the removed records.
 	Compacted int64 `json:"compacted,omitempty"`
+	// LogBytes is only set with Compacted. It is the size of the leader's log, which is what a restore needs on a disk.
+	LogBytes int64 `json:"log_bytes,omitempty"`
 }
 
 // Extent is a part of an object with the batches of a range of offsets.

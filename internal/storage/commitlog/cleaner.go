@@ -259,7 +259,7 @@ func newCleanerPace(ctx context.Context, l *Log) func(bytes int) error {
 		for ctx.Err() == nil && l.usable() == nil {
 			rate, now := l.m.o.CleanerRate(), time.Now()
 			owed, paidAt = max(0, owed-rate*now.Sub(paidAt).Seconds()), now
-			if isAhead := rate > 0 && owed > rate*step.Seconds(); !isAhead {
+			if isAhead := rate > 0 && !l.staged && owed > rate*step.Seconds(); !isAhead {
 				return nil
 			}
 			wait.Sleep(ctx, step)

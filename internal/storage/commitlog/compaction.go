@@ -193,7 +193,8 @@ func (c *compaction) filter(b record.Batch) ([]byte, error) {
 			return nil, err
 		}
 	}
-	needsHorizon := (tombstones || b.IsControl() && discardable) && !b.Attributes.HasDeleteHorizon()
+	// Nobody can read the tombstones of a staged log yet, so their time does not run.
+	needsHorizon := (tombstones || b.IsControl() && discardable) && !b.Attributes.HasDeleteHorizon() && !c.log.staged
 	switch {
 	case len(kept.records) == 0 && c.mustStay(&b):
 		return emptied(b), nil

@@ -52,6 +52,8 @@ type Manager struct {
 	files    openFiles
 	small    smallSegments
 	untraced untraced
+
+	unfinished unfinishedLogs
 }
 
 // Millis returns the time of the clock that measures the inactivity of producers.

@@ -269,7 +269,9 @@ func (m *Manager) partitionOf(d *logDir, e fs.DirEntry) (tp cluster.TopicPartiti
 		return tp, false, false
 	}
 	if strings.HasSuffix(name, logfile.DeleteDirSuffix) && logfile.IsSpecialDir(name, logfile.DeleteDirSuffix) {
-		m.removeLater(d, name)
+		if !m.unfinished.add(d, name) {
+			m.removeLater(d, name)
+		}
 		return tp, false, false
 	}
 	if tp, future = logfile.ParseFutureDir(name); future {

@@ -81,6 +81,12 @@ func (r *Rescue) warn(err error) {
 func (r *Rescue) RemoveDeleted() {
 	r.each(func(d rescueDir) {
 		if _, held := logfile.ParseTrashedDir(d.name); !held && logfile.IsSpecialDir(d.name, logfile.DeleteDirSuffix) {
+			if staged, is := logfile.ParseStagedDir(d.name); is { // no start may continue what is left of it
+				plain := logfile.SuffixedDirName(staged.TopicPartition, logfile.DeleteDirSuffix)
+				if d.FS.Rename(d.name, plain) == nil {
+					d.name = plain
+				}
+			}
 			r.warn(d.FS.RemoveAll(d.name))
 			return
 		}

@@ -23,7 +23,7 @@ type rewrite struct {
 // flushSealed writes a recovery point above all segments that can be rewritten. Otherwise recovery would treat their
 // gaps as losses.
 func flushSealed(l *Log) error {
-	if err := l.flushTo(l.active().base); err != nil {
+	if err := l.flushTo(l.active().base); err != nil || l.staged {
 		return err
 	}
 	return l.m.checkpointRecoveryPoints(l.dir, l.m.logsIn(l.dir))
@@ -41,7 +41,7 @@ func (r rewrite) run() error {
 		placed, err = r.swapIn()
 	}
 	if err != nil && !placed {
-		return errors.Join(err, removeCleaned(r.out))
+		return errors.Join(err, r.out.removeFiles())
 	}
 	return err
 }
@@ -121,15 +121,15 @@ func (r rewrite) swapIn() (placed bool, err error) {
 	return true, errors.Join(l.removeSnapshots(func(o int64) bool { return gone[o] }), l.dir.fs.SyncDir(*l.name.Load()))
 }
 
-// removeCleaned deletes the files of an unfinished output.
-func removeCleaned(s *segment) error {
+// removeFiles deletes the files of a segment that has no readers.
+func (s *segment) removeFiles() error {
 	s.drop()
 	var errs []error
 	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
 		errs = append(errs, removeIfThere(s.log.dir.fs.Remove(s.path(kind))))
 	}
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("remove unfinished compaction: %w", err)
+		return fmt.Errorf("remove an unused segment: %w", err)
 	}
 	return nil
 }

@@ -113,7 +113,13 @@ func (l *Log) discard(list []*segment) error {
 	}
 	delay := l.cfg.Load().FileDeleteDelay
 	for _, s := range list {
-		if l.onDisk.Load() {
+		switch {
+		case !l.onDisk.Load():
+		case l.staged: // it has no readers, and may need the space
+			if err := s.removeFiles(); err != nil {
+				return err
+			}
+		default:
 			if err := s.rename(logfile.DeletedSuffix); err != nil {
 				return err
 			}

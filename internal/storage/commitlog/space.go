@@ -83,15 +83,6 @@ func (m *Manager) Contents(v *volume.Volume) (c volume.Contents) {
 	return c
 }
 
-// TrashRoom returns the sum of volume.TrashRoom over the volumes.
-func (m *Manager) TrashRoom() (room int64) {
-	for _, v := range m.Volumes() {
-		v.SetContents(m.Contents(v))
-		room = min(room+volume.TrashRoom(v.Refresh().Facts, v.Settings()), volume.Unlimited)
-	}
-	return room
-}
-
 // TrashCrowds returns a channel that receives values while the trash has to give way on a volume.
 func (m *Manager) TrashCrowds() <-chan struct{} { return m.removal.crowds }
 

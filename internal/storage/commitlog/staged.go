@@ -3,10 +3,14 @@ package commitlog
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -14,62 +18,246 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// Staged is a log that is filled from a backup, and that nothing else knows. Its directory has the name of a deleted
-// one, so a crash leaves nothing behind. Hold makes it a held directory, which GetOrCreate takes like that of a
-// restored topic. Only one goroutine may use it.
-type Staged struct {
-	l     *Log
-	start int64
-	class volume.Class
+// StagedAtOnce is the number of Staged logs that a caller may fill at a time. They share the memory of one compaction.
+const StagedAtOnce = 4
+
+// Staging describes a log that is filled from a backup.
+type Staging struct {
+	cluster.TopicPartition
+	ID     cluster.TopicID
+	Config *config.LogConfig
+	// Source names the origin of the records. Only a log with the same one is continued.
+	Source string
+	Start  int64 // the log start offset
+	// Compacted is the offset below which the log is compacted, whatever its settings are.
+	Compacted int64
+	Class     volume.Class // of its writes
 }
 
-// Stage begins a log with a start offset, in the log dir with the most space. Its writes have a class.
-func (m *Manager) Stage(tp cluster.TopicPartition, id cluster.TopicID, cfg *config.LogConfig, start int64,
-	class volume.Class) (*Staged, error) {
-	var best *logDir
-	most := int64(-1)
+func (s Staging) sourceHash() int64 {
+	sum := sha256.Sum256([]byte(s.Source))
+	return int64(binary.BigEndian.Uint64(sum[:]) >> 1)
+}
+
+func (s Staging) dirName(saved OffsetMetadata) string {
+	return logfile.StagedDir{TopicPartition: s.TopicPartition, ID: s.ID, Source: s.sourceHash(), End: saved.Offset,
+		Segment: saved.SegmentBase, Position: saved.Position}.Name()
+}
+
+// Staged is a log that is filled from a backup, and that nothing else knows. Hold makes it a held directory, which
+// GetOrCreate takes like that of a restored topic. Otherwise its use ends with Suspend or Discard. Only one goroutine
+// may use it.
+type Staged struct {
+	l *Log
+	o Staging
+}
+
+// Space is the room for Staged logs on a volume.
+type Space struct {
+	Dirs []string // the log dirs on it
+	Room int64
+}
+
+// StagingSpace returns the volumes with log dirs that take new logs. Copies wait in the trash, so they only get the
+// room that they can have without pushing anything out of it.
+func (m *Manager) StagingSpace(class volume.Class) (all []Space) {
+	isOpen := func(d *logDir) bool { return d.online() && !m.IsCordoned(d.path) }
+	if !slices.ContainsFunc(m.dirs, isOpen) {
+		isOpen = (*logDir).online
+	}
+	for _, v := range m.Volumes() {
+		v.SetContents(m.Contents(v))
+		status := v.Refresh()
+		s := Space{Room: status.Room[class]}
+		if class == volume.Copy {
+			s.Room = volume.TrashRoom(status.Facts, v.Settings())
+		}
+		for _, d := range m.dirs {
+			if d.volume == v && isOpen(d) {
+				s.Dirs = append(s.Dirs, d.path)
+			}
+		}
+		if len(s.Dirs) > 0 {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// Stage continues an unfinished log from its last Save, or else begins one in a log dir.
+func (m *Manager) Stage(ctx context.Context, o Staging, dir string) (*Staged, error) {
+	if s := m.resume(ctx, o); s != nil {
+		return s, nil
+	}
 	for _, d := range m.dirs {
-		if !d.online() {
-			continue
-		}
-		room := d.volume.Refresh().Room[class]
-		if m.IsCordoned(d.path) {
-			room = 0
-		}
-		if room > most {
-			best, most = d, room
+		if d.path == dir && d.online() {
+			return m.newStaged(d, o.dirName(OffsetMetadata{}), o), nil
 		}
 	}
-	if best == nil {
-		return nil, errors.New("no log dir is online")
+	return nil, fmt.Errorf("the log dir %s is offline", dir)
+}
+
+func (m *Manager) newStaged(d *logDir, name string, o Staging) *Staged {
+	cfg := *o.Config
+	if status := d.volume.Status(); o.Compacted > 0 && status.Total > 0 {
+		// The copy of a segment must fit into the space that is left when appends are refused.
+		spare := status.Room[volume.Upkeep] - status.Room[volume.Produce]
+		cfg.SegmentBytes = int(min(int64(cfg.SegmentBytes), max(spare/4, stagedStep)))
 	}
-	l := newLog(m, best, tp, id, cfg)
-	l.name.Store(new(logfile.SuffixedDirName(tp, logfile.DeleteDirSuffix)))
+	l := newLog(m, d, o.TopicPartition, o.ID, &cfg)
+	l.name.Store(&name)
 	l.future.Store(true)
 	l.staged = true
-	return &Staged{l, start, class}, nil
+	return &Staged{l, o}
 }
 
 // ErrNoRoom is the error of a Staged log that does not fit on its disk.
 var ErrNoRoom = errors.New("the disk has no space for the records")
 
-// Append appends whole batches with their offsets and leader epochs.
-func (s *Staged) Append(batches []byte) error {
-	first, err := record.ParseHeader(batches)
-	if err != nil {
-		return err
-	}
-	if !s.l.dir.volume.Admit(s.class, len(batches)) {
-		return fmt.Errorf("log dir %s: %w", s.l.dir.path, ErrNoRoom)
-	}
-	if !s.l.onDisk.Load() {
-		if err := s.SkipTo(min(s.start, first.BaseOffset)); err != nil {
+func (s *Staged) noRoom() error { return fmt.Errorf("log dir %s: %w", s.l.dir.path, ErrNoRoom) }
+
+// stagedStep is the size of a write. A volume lets the last one cross its limit.
+const stagedStep = 1 << 20
+
+// Append appends whole batches with their offsets and leader epochs. If the disk is full, it compacts what it has.
+func (s *Staged) Append(ctx context.Context, batches []byte) error {
+	for len(batches) > 0 {
+		first, rest, err := record.NextBatch(batches)
+		if err != nil {
 			return err
 		}
+		for len(batches)-len(rest) < stagedStep {
+			b, after, err := record.NextBatch(rest)
+			if err != nil || s.isCompacted(b) != s.isCompacted(first) {
+				break
+			}
+			rest = after
+		}
+		if err := s.write(ctx, first, batches[:len(batches)-len(rest)]); err != nil {
+			return err
+		}
+		batches = rest
+	}
+	return nil
+}
+
+func (s *Staged) isCompacted(b record.Batch) bool { return b.NextOffset() <= s.o.Compacted }
+
+func (s *Staged) write(ctx context.Context, first record.Batch, batches []byte) error {
+	err := s.admit(ctx, len(batches))
+	switch {
+	case err != nil:
+	case !s.l.onDisk.Load():
+		err = s.SkipTo(min(s.o.Start, first.BaseOffset))
+	case !s.isCompacted(first):
+		err = s.sealCompacted()
+	}
+	if err != nil {
+		return err
 	}
 	_, err = s.l.AppendAsFollower(batches)
 	s.l.MaybeIncrementHighWatermark(s.End()) // otherwise the log remembers each transaction
 	return err
+}
+
+func (s *Staged) admit(ctx context.Context, bytes int) error {
+	v := s.l.dir.volume
+	if v.Admit(s.o.Class, bytes) {
+		return nil
+	}
+	if err := s.Compact(ctx); err != nil {
+		return err
+	}
+	if v.Refresh().Pending > 0 {
+		vfs.Settle(s.l.dir.fs)
+		v.Refresh()
+	}
+	if !v.Admit(s.o.Class, bytes) {
+		return s.noRoom()
+	}
+	return nil
+}
+
+// sealCompacted ends a segment with records to compact, because only whole segments are compacted.
+func (s *Staged) sealCompacted() (err error) {
+	s.l.mu.Lock()
+	defer s.l.mu.Unlock()
+	if s.End() <= s.o.Compacted {
+		_, err = s.l.rollLocked(s.End())
+	}
+	return err
+}
+
+// Compact compacts the log below Staging.Compacted, as far as no transaction is open. It removes no tombstone, and the
+// records that stay depend neither on the time nor on earlier calls.
+func (s *Staged) Compact(ctx context.Context) error {
+	l := s.l
+	if s.o.Compacted <= s.o.Start || !l.onDisk.Load() {
+		return nil
+	}
+	if err := cmp.Or(s.sealCompacted(), s.Save()); err != nil { // the saved position must not be rewritten
+		return err
+	}
+	l.MaybeIncrementHighWatermark(s.End())
+	upper, err := s.cleanableEnd()
+	if err != nil {
+		return err
+	}
+	for max(firstDirty(l), l.FirstStoredOffset()) < upper {
+		l.dir.volume.Refresh()
+		job := cleanJob{log: l, truncations: l.truncations.Load(), dirty: firstDirty(l), upper: upper}
+		switch err := job.run(ctx, l.m.o.CleanerDedupeBytes()/StagedAtOnce); {
+		case errors.Is(err, errNoRoomToClean):
+			return s.noRoom()
+		case err != nil:
+			return cmp.Or(ctx.Err(), err)
+		}
+	}
+	return nil
+}
+
+// cleanableEnd returns the base of the first segment that Compact must leave. After a gap, that is beyond Compacted.
+func (s *Staged) cleanableEnd() (int64, error) {
+	list := *s.l.segments.Load()
+	i, stable := max(floorSegment(list, s.o.Compacted), 0), max(floorSegment(list, s.l.LastStableOffset()), 0)
+	if stable <= i {
+		return list[stable].base, nil
+	}
+	if err := list[i].acquire(); err != nil {
+		return 0, err
+	}
+	defer list[i].release()
+	end := list[i].base
+	err := list[i].headers(0, list[i].size.Load(), func(first batchAt) bool {
+		if first.header.NextOffset() <= s.o.Compacted {
+			end = list[i+1].base
+		}
+		return false
+	})
+	return end, err
+}
+
+// Save makes the records durable, so that Stage continues after them.
+func (s *Staged) Save() error {
+	l := s.l
+	name := s.o.dirName(l.EndOffsetMetadata())
+	if !l.onDisk.Load() || name == *l.name.Load() {
+		return nil
+	}
+	if err := cmp.Or(l.Flush(), l.syncNames()); err != nil {
+		return err
+	}
+	return cmp.Or(l.rename(name), l.dir.fs.SyncDir("."))
+}
+
+// Scan passes each batch to visit.
+func (s *Staged) Scan(visit func(batch []byte) error) error {
+	for _, segment := range *s.l.segments.Load() {
+		if err := segment.scan(func(b record.Batch) error { return visit(b.Raw) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // SkipTo raises the log end offset without records.
@@ -102,7 +290,7 @@ func (s *Staged) Producers() []ProducerState { return s.l.ActiveProducers() }
 // Hold makes the log durable, and gives it the name of a held directory.
 func (s *Staged) Hold() error {
 	l := s.l
-	l.loadStart(max(s.start, l.FirstStoredOffset()))
+	l.loadStart(max(s.o.Start, l.FirstStoredOffset()))
 	l.MaybeIncrementHighWatermark(s.End())
 	if err := l.complete(true); err != nil {
 		return err
@@ -122,21 +310,17 @@ func (s *Staged) Hold() error {
 	return nil
 }
 
-// Discard removes the log after an error.
-func (s *Staged) Discard(ctx context.Context) {
+// Suspend closes the log. Its files stay for the next Stage, or until RemoveUnfinished.
+func (s *Staged) Suspend(ctx context.Context) {
 	l := s.l
 	l.abandon()
-	if removeTree(l.dir, *l.name.Load(), &pacer{ctx: ctx}) != nil {
-		l.m.removal.add(&removal{dir: l.dir, name: *l.name.Load(), since: time.Now(), due: time.Now()})
+	if !l.m.unfinished.add(l.dir, *l.name.Load()) { // Hold has failed at its last step
+		s.Discard(ctx)
 	}
 }
 
-// RemoveUnfinished frees the space of the Staged logs of an earlier process. It is for a broker that does not Run yet.
-func (m *Manager) RemoveUnfinished(ctx context.Context) {
-	for _, v := range m.Volumes() {
-		m.HurryRemovals(v)
-	}
-	for x, _ := m.removal.next(); x != nil && ctx.Err() == nil; x, _ = m.removal.next() {
-		m.remove(x, &pacer{ctx: ctx})
-	}
+// Discard removes the log.
+func (s *Staged) Discard(ctx context.Context) {
+	s.l.abandon()
+	s.l.m.removeNow(ctx, s.l.dir, *s.l.name.Load())
 }

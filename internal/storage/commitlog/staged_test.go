@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -11,70 +13,120 @@ import (
 	"klamm/internal/protocol/record"
 )
 
-// After a power cut at any write, the log is either absent or whole.
-func TestAStagedLogIsHeldInWholeOrNotAtAll(t *testing.T) {
-	t.Parallel()
-	cfg, tp, id := *config.Default().LogDefaults, cluster.TopicPartition{Topic: "t"}, cluster.TopicID{1}
-	cfg.SegmentBytes = 200
-	open := func(fsys vfs.FS) *Manager {
-		m, err := Open(t.Context(), Options{Dirs: []DirSpec{{Path: "d", FS: fsys}}, BrokerID: 1, ClusterID: "c",
-			HoldDeleted: true, Hides: true, LogConfig: func(string) *config.LogConfig { return &cfg }})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return m
-	}
-	fill := func(m *Manager) error {
-		s, err := m.Stage(tp, id, &cfg, 11, volume.Produce)
-		for _, base := range []int64{10, 12, 20, 1 << 33} {
-			b := record.NewBuilder(record.BuilderOptions{BaseOffset: base})
-			b.Append(0, nil, nil)
-			b.Append(0, nil, nil)
-			batch, _ := b.Build()
-			if err == nil {
-				err = s.Append(batch)
-			}
-		}
-		if err == nil {
-			err = s.SkipTo(1 << 34)
-		}
-		if err != nil {
-			return err
-		}
-		return s.Hold()
-	}
-	disk := vfs.NewMem()
-	var cuts []*vfs.Mem
-	cut := func() { cuts = append(cuts, disk.CrashClone(uint64(len(cuts)))) }
-	cutting := false
-	m := open(vfs.NewFault(disk, func(vfs.Op) error {
-		if cutting {
-			cut()
-		}
-		return nil
-	}))
-	cutting = true
-	if err := fill(m); err != nil {
+func openForStaging(t *testing.T, dir DirSpec, cfg *config.LogConfig) *Manager {
+	t.Helper()
+	dir.Path = "d"
+	m, err := Open(t.Context(), Options{Dirs: []DirSpec{dir}, BrokerID: 1, ClusterID: "c", HoldDeleted: true, Hides: true,
+		LogConfig: func(string) *config.LogConfig { return cfg }})
+	if err != nil {
 		t.Fatal(err)
 	}
-	cutting = false
-	cut()
-	managers := []*Manager{m}
-	for _, disk := range slices.Backward(cuts) {
-		managers = append(managers, open(disk))
+	return m
+}
+
+func keyedBatch(base int64, value []byte, keys ...string) []byte {
+	b := record.NewBuilder(record.BuilderOptions{BaseOffset: base})
+	for _, key := range keys {
+		b.Append(0, []byte(key), value)
 	}
-	for i, m := range managers {
-		m.RemoveUnfinished(t.Context())
-		if i > 1 && len(m.PendingDeletes())+len(m.Logs()) == 0 {
-			continue
-		}
-		l, err := m.GetOrCreate(tp, id, true)
+	batch, _ := b.Build()
+	return batch
+}
+
+// After a power cut at any write, the next attempt continues from the last Save, and ends with the same log.
+func TestAStagedLogContinuesAfterAPowerCut(t *testing.T) {
+	t.Parallel()
+	cfg := *config.Default().LogDefaults
+	cfg.SegmentBytes = 200
+	o := Staging{TopicPartition: cluster.TopicPartition{Topic: "t"}, ID: cluster.TopicID{1}, Config: &cfg, Source: "p",
+		Start: 11, Compacted: 30, Class: volume.Produce}
+	check := func(err error) {
+		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if l.LogStartOffset() != 11 || l.HighWatermark() != 1<<34 || l.Size() != 4*75 || !l.Complete() {
-			t.Fatalf("%d writes before the end: from %d to %d with %d bytes, %+v", i, l.LogStartOffset(), l.HighWatermark(),
-				l.Size(), l.Report())
+	}
+	fill := func(m *Manager, saved *int64) {
+		s, err := m.Stage(t.Context(), o, "d")
+		check(err)
+		if s.End() < *saved {
+			t.Fatalf("it continues at %d, and had saved %d", s.End(), *saved)
 		}
+		for _, base := range []int64{10, 12, 20, 22, 24, 40, 50, 60, 70, 1 << 33} {
+			if base >= s.End() {
+				check(s.Append(t.Context(), keyedBatch(base, []byte("v"), "same", fmt.Sprint(base))))
+			}
+			switch base {
+			case 24:
+				check(s.SkipTo(35))
+			case 22: // as on a full disk
+				check(s.Compact(t.Context()))
+			case 10, 40:
+				check(s.Save())
+				*saved = s.End()
+			}
+		}
+		check(errors.Join(s.SkipTo(1<<34), s.Compact(t.Context()), s.Hold()))
+	}
+	disk, cuts, saved, cutting := vfs.NewMem(), map[*vfs.Mem]int64{}, int64(0), false
+	first := openForStaging(t, DirSpec{FS: vfs.NewFault(disk, func(vfs.Op) error {
+		if cutting {
+			cuts[disk.CrashClone(uint64(len(cuts)))] = saved
+		}
+		return nil
+	})}, &cfg)
+	cutting = true
+	fill(first, &saved)
+	cutting = false
+	managers := []*Manager{first, openForStaging(t, DirSpec{FS: disk.CrashClone(0)}, &cfg)}
+	for disk, saved := range cuts {
+		m := openForStaging(t, DirSpec{FS: disk}, &cfg)
+		if len(m.Held()) == 0 {
+			fill(m, &saved)
+		}
+		managers = append(managers, m)
+	}
+	for _, m := range managers {
+		l, err := m.GetOrCreate(o.TopicPartition, o.ID, true)
+		check(err)
+		var got []int64
+		for _, s := range *l.segments.Load() {
+			check(s.scan(func(b record.Batch) error {
+				return b.ForEach(0, func(r *record.Record) error { got = append(got, r.Offset); return nil })
+			}))
+		}
+		want := []int64{11, 13, 21, 23, 24, 25, 40, 41, 50, 51, 60, 61, 70, 71, 1 << 33, 1<<33 + 1}
+		if l.LogStartOffset() != 11 || l.HighWatermark() != 1<<34 || !slices.Equal(got, want) || !l.Complete() ||
+			len(m.PendingDeletes())+len(m.unfinished.list()) > 0 {
+			t.Fatalf("from %d to %d with the offsets %v, %+v", l.LogStartOffset(), l.HighWatermark(), got, l.Report())
+		}
+	}
+}
+
+func TestAStagedLogIsCompactedWhenItsDiskIsFull(t *testing.T) {
+	t.Parallel()
+	const size, keys = 40 << 20, 100 // each key has 220 KiB, and is written twice
+	dir := DirSpec{FS: vfs.NewMem()}
+	dir.Volume = volume.New("d", func() (vfs.Usage, error) {
+		free := int64(size)
+		logs, err := dir.FS.ReadDir(".")
+		for _, l := range logs {
+			free -= (&logDir{fs: dir.FS}).bytesIn(l.Name())
+		}
+		return vfs.Usage{Total: size, Usable: free}, err
+	}, nil)
+	cfg := config.Default().LogDefaults
+	m := openForStaging(t, dir, cfg)
+	for compacted, want := range map[int64]error{0: ErrNoRoom, 2 * keys: nil} {
+		dir.Volume.Refresh()
+		s, err := m.Stage(t.Context(), Staging{TopicPartition: cluster.TopicPartition{Topic: "t"}, ID: cluster.TopicID{1},
+			Config: cfg, Compacted: compacted, Class: volume.Produce}, "d")
+		for i := int64(0); i < 2*keys && err == nil; i++ {
+			err = s.Append(t.Context(), keyedBatch(i, make([]byte, 220<<10), fmt.Sprint(i%keys)))
+		}
+		if !errors.Is(err, want) {
+			t.Errorf("compacted below %d: %v", compacted, err)
+		}
+		s.Discard(t.Context())
 	}
 }

@@ -164,21 +164,26 @@ func (m *Manager) HeldBytes(h HeldLog) int64 {
 	if known > 0 {
 		return known
 	}
-	entries, err := x.dir.fs.ReadDir(x.name)
-	if err != nil {
-		return 0
-	}
-	var n int64
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil {
-			n += info.Size()
-		}
-	}
+	n := x.dir.bytesIn(x.name)
 	m.removal.mu.Lock()
 	if x.held != nil {
 		x.held.bytes = n
 	}
 	m.removal.mu.Unlock()
+	return n
+}
+
+// bytesIn returns the size of the files in a directory, as far as it can be read.
+func (d *logDir) bytesIn(name string) (n int64) {
+	entries, err := d.fs.ReadDir(name)
+	if err != nil {
+		return 0
+	}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			n += info.Size()
+		}
+	}
 	return n
 }
 

@@ -32,6 +32,8 @@ const (
 	Session = ".klamm_session"
 	// Audit has the changes that the broker remembers, one JSON object a line.
 	Audit = ".klamm_audit"
+	// Restore names the restore point from which a broker fills its log dirs. It goes before the broker first serves.
+	Restore = ".klamm_restore"
 	// Probe is written to check a log dir, and then removed.
 	Probe = ".klamm_probe"
 	// Reserve holds disk space for the time when the volume is full. It has only zeros.

@@ -43,8 +43,13 @@ func (t TrashedDir) Name() string {
 		fields = append(fields, strconv.FormatInt(n, 36))
 	}
 	fields = append(fields, hex.EncodeToString(unique[:]))
-	tail := "-" + strconv.Itoa(int(t.Partition)) + "." + strings.Join(fields, "_") + DeleteDirSuffix
-	return WithDoubt(t.Topic[:min(len(t.Topic), MaxName-len(tail))]+tail, t.Missing)
+	return WithDoubt(deletedName(t.TopicPartition, fields), t.Missing)
+}
+
+// deletedName is the reverse of deletedFields.
+func deletedName(tp cluster.TopicPartition, fields []string) string {
+	tail := "-" + strconv.Itoa(int(tp.Partition)) + "." + strings.Join(fields, "_") + DeleteDirSuffix
+	return tp.Topic[:min(len(tp.Topic), MaxName-len(tail))] + tail
 }
 
 // WithDoubt returns the name of a directory in the trash with the mark of a doubt, if there is one. Its length stays.
@@ -72,29 +77,38 @@ func deletedFields(name string) (partition string, fields []string) {
 // ParseTrashedDir parses the name of a directory in the trash. ok is false for other deleted directories.
 func ParseTrashedDir(name string) (t TrashedDir, ok bool) {
 	tp, fields := deletedFields(name)
-	dash := strings.LastIndexByte(tp, '-')
-	if len(fields) != trashedFields || dash < 0 || len(fields[0]) != 2*len(t.ID) || fields[trashedFields-1] == "" {
+	if len(fields) != trashedFields || fields[trashedFields-1] == "" {
 		return t, false
 	}
-	partition, err := strconv.ParseInt(tp[dash+1:], 10, 32)
-	if err != nil || partition < 0 {
-		return t, false
-	}
-	if _, err := hex.Decode(t.ID[:], []byte(fields[0])); err != nil || t.ID.IsZero() {
-		return t, false
-	}
-	t.Topic, t.Partition = tp[:dash], int32(partition)
+	t.TopicPartition, t.ID, ok = parseReplica(tp, fields[0])
 	if random := fields[trashedFields-1]; strings.HasSuffix(random, endMissingMark) {
 		t.Missing = cluster.EndMissing
 	} else if strings.HasSuffix(random, allMissingMark) {
 		t.Missing = cluster.AllMissing
 	}
-	for i, to := range []*int64{&t.SinceMs, &t.Start, &t.HighWatermark, &t.RecoveryPoint, &t.Cleaned} {
-		if *to, err = strconv.ParseInt(fields[i+1], 36, 64); err != nil || *to < 0 {
-			return t, false
-		}
+	return t, ok && parseNumbers(fields[1:], &t.SinceMs, &t.Start, &t.HighWatermark, &t.RecoveryPoint, &t.Cleaned)
+}
+
+// parseReplica parses "<topic>-<partition>", and a topic id in hex digits.
+func parseReplica(name, hexID string) (tp cluster.TopicPartition, id cluster.TopicID, ok bool) {
+	dash := strings.LastIndexByte(name, '-')
+	partition, err := strconv.ParseInt(name[dash+1:], 10, 32)
+	if dash < 0 || err != nil || len(hexID) != 2*len(id) {
+		return tp, id, false
 	}
-	return t, true
+	_, err = hex.Decode(id[:], []byte(hexID))
+	return cluster.TopicPartition{Topic: name[:dash], Partition: int32(partition)}, id, err == nil && !id.IsZero()
+}
+
+func parseNumbers(fields []string, into ...*int64) (ok bool) {
+	for i, to := range into {
+		n, err := strconv.ParseInt(fields[i], 36, 64)
+		if err != nil || n < 0 {
+			return false
+		}
+		*to = n
+	}
+	return true
 }
 
 // CheckDirVersion returns a *VersionError if a path names a directory in the trash in a later version. It would be

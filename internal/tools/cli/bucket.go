@@ -94,14 +94,7 @@ func showBucket(in *input) (*result, error) {
 }
 
 func describeDownload(d klammapi.BucketDownload) string {
-	text := fmt.Sprintf("Restoring %s: %s of %s.", d.Topic, d.Done, d.Total)
-	switch {
-	case d.Stopped:
-		text += " It has stopped: " + d.Problem
-	case d.Problem != "":
-		text += " It waits: " + d.Problem
-	}
-	return text
+	return fmt.Sprintf("Restoring %s: %s.", d.Topic, d.Progress())
 }
 
 func restoreFromBucket(in *input) (_ *result, err error) {

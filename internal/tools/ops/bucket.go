@@ -44,7 +44,7 @@ func addDownload(sum *klammapi.BucketDownload, broker int32, of []klammapi.Bucke
 	} else if err != nil {
 		d.Problem = err.Error()
 	}
-	sum.Done, sum.Total = sum.Done+d.Done, sum.Total+d.Total
+	sum.Done, sum.Total, sum.Left = sum.Done+d.Done, sum.Total+d.Total, max(sum.Left, d.Left)
 	if d.Problem != "" && !sum.Stopped {
 		sum.Problem, sum.Stopped = fmt.Sprintf("broker %d: %s", broker, d.Problem), d.Stopped
 	}
