@@ -30,7 +30,7 @@ const (
 	// VersionKafka4 has what Kafka 4 has added: stopped members, forwarding, dead letter topics, and more settings.
 	VersionKafka4 = 5
 	// VersionMerge has restores that merge an auto-created topic, and names reserved in the store. It also has the
-	// floors of undo entries, erasures, and eligible replicas.
+	// floors of undo entries, erasures, eligible replicas, and compressed and encrypted backups.
 	VersionMerge = 6
 )
 
@@ -190,6 +190,9 @@ func (v Versions) HasMerges() bool { return v.Usable() >= VersionMerge && len(v.
 
 // HasEligibleReplicas reports whether every leader and every controller knows cluster.LeaderAndISR.Eligible.
 func (v Versions) HasEligibleReplicas() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }
+
+// HasBucketFrames reports whether all brokers read version 2 of the backup's objects.
+func (v Versions) HasBucketFrames() bool { return v.Usable() >= VersionMerge }
 
 // HasUndoFloors reports whether an undo entry can give up a part of its records.
 func (v Versions) HasUndoFloors() bool { return v.Usable() >= VersionMerge }

@@ -26,6 +26,8 @@ const (
 // Answer serves a request of the controller's broker. s may be nil.
 func (s *Service) Answer(ctx context.Context, c klammapi.Call) (status int, body []byte) {
 	switch path := strings.TrimPrefix(c.Path, klammapi.RoundPrefix); {
+	case s != nil && path == keysPath:
+		return klammapi.Answer(s.ownKeys(), nil)
 	case s == nil || s.cfg.URL == "":
 		return klammapi.Answer(nil, ErrOff)
 	case path == cutPath:
@@ -67,6 +69,7 @@ func (p *peers) Cut(ctx context.Context, id cluster.BrokerID, req round.CutReque
 }
 
 func (p *peers) Copy(ctx context.Context, id cluster.BrokerID, req round.CopyRequest) (copied []round.Copied, err error) {
+	req.Format = p.s.format.get()
 	err = p.ask(ctx, id, copyPath, copyTimeout, req, &copied)
 	return copied, err
 }
@@ -100,7 +103,7 @@ func (p *peers) ask(ctx context.Context, id cluster.BrokerID, path string, timeo
 	}
 	var refusal struct{ Error string }
 	err = json.Unmarshal(r.Body, &refusal)
-	return errors.Join(fmt.Errorf("broker %d: %s", id, refusal.Error), err)
+	return errors.Join(&klammapi.Refusal{Status: int(r.Status), Text: fmt.Sprintf("broker %d: %s", id, refusal.Error)}, err)
 }
 
 func (p *peers) idleTo(id cluster.BrokerID) *idleConns {

@@ -108,7 +108,7 @@ func (s *Service) Adopt(ctx context.Context) error {
 	var err error
 	if s.cfg.URL == "" {
 		err = coord.UpdateBucket(ctx, s.Store, func(b *coord.Bucket) error { b.Rebuild = nil; return nil })
-	} else {
+	} else if err = s.chooseFormat(ctx); err == nil {
 		err = s.writer.Adopt(ctx, s.checkAbandoned)
 	}
 	if err != nil {

@@ -57,6 +57,9 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 	if !s.IsSupported() {
 		return plan, refuse("the backup is not in use: %v", errUnsupported)
 	}
+	if err := s.checkKeysForRestore(ctx); err != nil {
+		return plan, err
+	}
 	point, name, err := s.findTopic(ctx, q)
 	if err != nil {
 		return plan, err

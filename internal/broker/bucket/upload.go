@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,8 +20,10 @@ import (
 // uploader has the state of a leader's uploads.
 type uploader struct {
 	probed  atomic.Value // the last round.CopyRequest.Probe that was found
-	buffers sync.Pool    // of *[]byte
+	buffers sync.Pool    // of *uploadBuffers
 }
+
+type uploadBuffers struct{ object, batches []byte }
 
 func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []round.Copied, _ error) {
 	if err := s.checkSpace(); err != nil {
@@ -31,16 +32,20 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 	if err := s.probe(ctx, req.Probe); err != nil {
 		return nil, err
 	}
-	buf, _ := s.uploader.buffers.Get().(*[]byte)
+	buf, _ := s.uploader.buffers.Get().(*uploadBuffers)
 	if buf == nil {
-		buf = new([]byte)
+		buf = new(uploadBuffers)
 	}
-	o := &object{key: req.Object, data: append((*buf)[:0], archive.Header...)}
+	builder, err := s.bucket.NewObject(req.Object, req.Format, buf.object)
+	if err != nil {
+		return nil, err
+	}
+	o := &object{Builder: builder, limit: archive.ObjectBytes, batches: buf.batches}
 	for _, r := range req.Ranges {
-		position := len(o.data)
 		c, err := s.addRange(o, r)
 		if err != nil {
-			c, o.data = round.Copied{Failed: err.Error()}, o.data[:position]
+			o.DropExtent()
+			c = round.Copied{Failed: err.Error()}
 		}
 		if err != nil || c.To > r.From {
 			copied = append(copied, c)
@@ -49,12 +54,12 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 			break
 		}
 	}
-	*buf = archive.Seal(o.data)
-	if err := s.bucket.Put(objstore.WithLimit(ctx, &s.uploadLimit), string(o.key), *buf); err != nil {
+	buf.object, buf.batches = o.Seal(), o.batches
+	if err := s.bucket.Put(objstore.WithLimit(ctx, &s.uploadLimit), string(req.Object), buf.object); err != nil {
 		return nil, err
 	}
 	for _, v := range s.sharedVolumes() {
-		v.NoteCopy(int64(len(*buf)))
+		v.NoteCopy(int64(len(buf.object)))
 	}
 	s.uploader.buffers.Put(buf)
 	return copied, nil
@@ -106,20 +111,24 @@ func (s *Service) addRange(o *object, r round.Range) (round.Copied, error) {
 	if now, epoch := s.Replicas.SettledLog(r.TopicPartition); now != log || epoch != r.Epoch {
 		return c, errLeadership // as a follower it may have truncated the log
 	}
+	if err == nil {
+		o.EndExtent()
+	}
 	return c, err
 }
 
 // object is an object that is being filled with batches.
 type object struct {
-	key    archive.Key
-	data   []byte
-	isFull bool
+	*archive.Builder
+	limit   int    // of its batches
+	batches []byte // the last read
+	isFull  bool
 }
 
 // add appends the batches of a range, as far as they fit. It checks each, so that damage on a disk does not replace a
 // sound copy.
 func (o *object) add(log *commitlog.Log, r round.Range) (round.Copied, error) {
-	position, from, gaps := len(o.data), min(max(r.From, log.Floor()), r.To), false
+	from, gaps := min(max(r.From, log.Floor()), r.To), false
 	next := from
 	for next < r.To && !o.isFull {
 		batches, err := o.read(log, next)
@@ -129,6 +138,7 @@ func (o *object) add(log *commitlog.Log, r round.Range) (round.Copied, error) {
 		if len(batches) == 0 && !o.isFull {
 			next, gaps = r.To, true
 		}
+		whole := batches[:0]
 		for first := next; len(batches) > 0 && next < r.To; {
 			b, rest, err := record.NextBatch(batches)
 			if errors.Is(err, record.ErrShort) && next > first {
@@ -148,15 +158,17 @@ func (o *object) add(log *commitlog.Log, r round.Range) (round.Copied, error) {
 				break
 			}
 			if b.BaseOffset < next {
+				o.Add(whole)
 				gaps = o.addFrom(b, next) || gaps
-				next = b.NextOffset()
-				break // it may have overwritten the rest
+				whole, batches, next = rest[:0], rest, b.NextOffset()
+				continue
 			}
 			gaps = gaps || b.BaseOffset > next || b.NumRecords != b.LastOffsetDelta+1
-			o.data, batches, next = o.data[:len(o.data)+b.Size()], rest, b.NextOffset()
+			whole, batches, next = whole[:len(whole)+b.Size()], rest, b.NextOffset()
 		}
+		o.Add(whole)
 	}
-	c := round.Copied{Extent: archive.NewExtent(o.key, o.data, position, from, next)}
+	c := round.Copied{Extent: o.Extent(from, next)}
 	c.Gaps, c.CompactedBelow = gaps, log.CompactedBelow()
 	return c, nil
 }
@@ -168,14 +180,14 @@ func (o *object) addFrom(b record.Batch, offset int64) (gaps bool) {
 		raw = b.Raw // it is too large to decompress, and the backup needs its other records
 	}
 	h, _ := record.ParseHeader(raw) // both are whole batches
-	o.data = append(o.data, raw...)
+	o.Add(raw)
 	return int64(h.NumRecords) < b.NextOffset()-offset
 }
 
-// readBytes is small enough to check batches while they are in the processor's cache.
+// readBytes is small enough to check and compress batches while they are in the processor's cache.
 const readBytes = 512 << 10
 
-// read reads batches into the space after the object's end. The last one may be cut off.
+// read returns the next batches, unless the object is full. The last one may be cut off.
 func (o *object) read(log *commitlog.Log, offset int64) ([]byte, error) {
 	r, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: readBytes, Isolation: commitlog.HighWatermark,
 		MinOneMessage: true, Hidden: true})
@@ -183,16 +195,12 @@ func (o *object) read(log *commitlog.Log, offset int64) ([]byte, error) {
 		return nil, err
 	}
 	defer r.Records.Release()
-	size := len(o.data) + r.Records.Len() + crc32.Size
-	if size > archive.ObjectBytes && len(o.data) > len(archive.Header) {
+	size := r.Records.Len()
+	if !o.Fits(size, o.limit) {
 		o.isFull = true
 		return nil, nil
 	}
-	if size > readBytes { // an idle broker needs no large buffer
-		size = max(size, archive.ObjectBytes)
-	}
-	o.data = slices.Grow(o.data, size-len(o.data))
-	batches := o.data[len(o.data):][:r.Records.Len()]
-	_, err = r.Records.ReadInto(batches)
-	return batches, err
+	o.batches = slices.Grow(o.batches[:0], size)[:size]
+	_, err = r.Records.ReadInto(o.batches)
+	return o.batches, err
 }

@@ -42,17 +42,25 @@ func newLog(t *testing.T, disk vfs.FS, sizes ...int) (_ *commitlog.Log, batches 
 	return log, batches
 }
 
+func newObject(t *testing.T) *object {
+	b, err := archive.Plain(nil).NewObject("", archive.Format{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &object{Builder: b, limit: archive.ObjectBytes}
+}
+
 func TestObjectsEndAtBatches(t *testing.T) {
 	log, want := newLog(t, vfs.NewMem(), readBytes/2, readBytes, 1, archive.ObjectBytes+1, 1, -1, 1)
 	var got []byte
 	var extents []string
 	for from := int64(0); from < 7; {
-		o := &object{data: []byte(archive.Header)}
+		o := newObject(t)
 		c, err := o.add(log, round.Range{From: from, To: 7})
 		if err != nil || c.To <= from {
 			t.Fatalf("from %d: %+v, %v", from, c, err)
 		}
-		got, from = append(got, o.data[c.Position:][:c.Size]...), c.To
+		got, from = append(got, o.Seal()[c.Position:][:c.Size]...), c.To
 		extents = append(extents, fmt.Sprint(c.To, c.Gaps))
 	}
 	if !bytes.Equal(got, want) || fmt.Sprint(extents) != "[3 false 4 false 7 true]" {
@@ -67,7 +75,7 @@ func TestADamagedBatchIsNotUploaded(t *testing.T) {
 	if err := vfs.WriteFile(disk, "t-0/"+logfile.Name(0, logfile.LogSuffix), batches); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := new(object).add(log, round.Range{To: 2}); !strings.Contains(fmt.Sprint(err), "offset 1 is damaged") {
+	if _, err := newObject(t).add(log, round.Range{To: 2}); !strings.Contains(fmt.Sprint(err), "offset 1 is damaged") {
 		t.Error(err)
 	}
 }

@@ -4,19 +4,12 @@
 package archive
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
-
-	"github.com/klauspost/compress/gzip"
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/base/objstore"
@@ -88,12 +81,6 @@ func List(ctx context.Context, s objstore.Store, folder string, from int64) (key
 	return keys, err
 }
 
-// Each object begins with Header, which has the version of the format, and ends with the CRC-32C of all other bytes.
-const (
-	Header       = headerPrefix + "1\n"
-	headerPrefix = "klamm bucket "
-)
-
 // Errors about the content of an object.
 var (
 	ErrDamaged = errors.New("the object is damaged")
@@ -103,57 +90,6 @@ var (
 // IsLost reports whether an error proves that an object is missing or damaged. Other errors may pass.
 func IsLost(err error) bool {
 	return errors.Is(err, ErrDamaged) || errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrShort)
-}
-
-func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
-
-// Seal completes an object that begins with Header.
-func Seal(object []byte) []byte { return binary.BigEndian.AppendUint32(object, checksum(object)) }
-
-// unseal checks an object and returns its content.
-func unseal(key Key, object []byte) ([]byte, error) {
-	var version int
-	_, _ = fmt.Fscanf(bytes.NewReader(object), headerPrefix+"%d\n", &version) // 0 counts as damage
-	end := len(object) - crc32.Size
-	switch {
-	case version > 1:
-		return nil, fmt.Errorf("%s: %w: its format has version %d, and this release reads version 1; use that release",
-			key, ErrLater, version)
-	case version < 1 || end < len(Header) || checksum(object[:end]) != binary.BigEndian.Uint32(object[end:]):
-		return nil, fmt.Errorf("%s: %w: its checksum does not match", key, ErrDamaged)
-	}
-	return object[len(Header):end], nil
-}
-
-var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
-
-// PutText stores the compressed output of write, as for states and points.
-func PutText(ctx context.Context, s *Bucket, key Key, write func(io.Writer) error) error {
-	object := bytes.NewBufferString(Header)
-	z := compressors.Get().(*gzip.Writer)
-	defer compressors.Put(z)
-	z.Reset(object)
-	if err := errors.Join(write(z), z.Close()); err != nil {
-		return err
-	}
-	return s.Put(ctx, string(key), Seal(object.Bytes()))
-}
-
-// GetText returns the text that PutText has stored.
-func GetText(ctx context.Context, s *Bucket, key Key) (io.Reader, error) {
-	object, err := s.Get(ctx, string(key))
-	if err != nil {
-		return nil, err
-	}
-	content, err := unseal(key, object)
-	if err != nil {
-		return nil, err
-	}
-	z, err := gzip.NewReader(bytes.NewReader(content))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w: %w", key, ErrDamaged, err)
-	}
-	return z, nil
 }
 
 // Exists returns nil if an object exists. Unlike a list, its ErrNotFound is certain.

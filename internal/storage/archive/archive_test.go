@@ -26,9 +26,16 @@ func must(t *testing.T, err error) {
 // writeSample writes two points, each with one more record in partition t-0.
 func writeSample(t *testing.T) (dir string, s *Bucket, last *Point) {
 	t.Parallel()
+	return writeSampleIn(t, false, "")
+}
+
+func writeSampleIn(t *testing.T, framed bool, keyFile string) (dir string, s *Bucket, last *Point) {
 	dir = t.TempDir()
-	s, err := Open("file://"+dir, "", "")
+	s, err := Open("file://"+dir, "", keyFile)
 	must(t, err)
+	if !framed {
+		s.Format = func() Format { return Format{} }
+	}
 	state := NewKey(States, 1, 0)
 	must(t, PutText(t.Context(), s, state, func(io.Writer) error { return nil }))
 	var extents []Extent
@@ -37,9 +44,7 @@ func writeSample(t *testing.T) (dir string, s *Bucket, last *Point) {
 		b.Append(0, nil, []byte("value"))
 		batch, err := b.Build()
 		must(t, err)
-		key, object := NewKey(Tails, n+1, 0), append([]byte(Header), batch...)
-		extents = append(extents, NewExtent(key, object, len(Header), n, n+1))
-		must(t, s.Put(t.Context(), string(key), Seal(object)))
+		extents = append(extents, putExtent(t, s, NewKey(Tails, n+1, 0), n, batch))
 		p := &Point{Key: NewPointKey(n+1, 0, time.Unix(60*n, 0), true), Gone: map[string]Gone{},
 			Topics: map[string]Topic{"t": {cluster.TopicID{1}, []Partition{{Span{End: n + 1}, extents}}}}}
 		p.State, p.Whole = state, p.Key
@@ -71,7 +76,14 @@ func TestTheTextOfAPoint(t *testing.T) {
 }
 
 func TestVerifyFindsEveryChangedByteAndMissingObject(t *testing.T) {
-	dir, s, last := writeSample(t)
+	t.Run("version 1", func(t *testing.T) { testVerify(t, false, "") })
+	t.Run("version 2", func(t *testing.T) { testVerify(t, true, "") })
+	t.Run("encrypted", func(t *testing.T) { testVerify(t, true, keyFile(t, firstKey)) })
+}
+
+func testVerify(t *testing.T, framed bool, keyFile string) {
+	t.Parallel()
+	dir, s, last := writeSampleIn(t, framed, keyFile)
 	faults := func() string {
 		r, err := Verify(t.Context(), s, func(int, int) {})
 		if errors.Is(err, ErrLater) {

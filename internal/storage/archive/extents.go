@@ -1,9 +1,12 @@
 package archive
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/bits"
+	"slices"
 	"sync"
 
 	"klamm/internal/base/objstore"
@@ -25,21 +28,49 @@ func (e Extent) lost(tp cluster.TopicPartition, err error) error {
 	return fmt.Errorf("partition %s, offsets %d to %d: %w", tp, e.From, e.To-1, err)
 }
 
-func (e Extent) checkSum(batches []byte) error {
-	if checksum(batches) != e.CRC {
-		return fmt.Errorf("%s: %w: the checksum of the batches does not match", e.Object, ErrDamaged)
+func (e Extent) isFramed() bool { return e.Stored > 0 }
+
+// StoredSize returns the size of the extent in its object.
+func (e Extent) StoredSize() int32 { return cmp.Or(e.Stored, e.Size) }
+
+// End returns the position after the extent. An object that is shorter is damaged.
+func (e Extent) End() int64 { return int64(e.Position) + int64(e.StoredSize()) }
+
+// unpack checks the stored bytes of the extent, and returns its batches. Those of frames are appended to dst, and
+// encrypted frames are overwritten.
+func (e Extent) unpack(dst []byte, keys *Keyring, stored []byte) ([]byte, error) {
+	aead, err := keys.cipher(e.Object, e.Key)
+	switch {
+	case err != nil:
+		return nil, err
+	case checksum(stored) != e.CRC:
+		return nil, damaged(e.Object, errors.New("the checksum of the batches does not match"))
+	case !e.isFramed():
+		return stored, nil
 	}
-	return nil
+	dst, err = appendContent(dst, aead, stored, int(e.Position), int(e.Size))
+	if err == nil && len(dst) < int(e.Size) {
+		err = errors.New("its frames lack batches")
+	}
+	if err != nil {
+		return nil, damaged(e.Object, err)
+	}
+	return dst, nil
 }
 
 // check verifies each batch of the extent in its object.
-func (e Extent) check(object []byte) error {
-	if int(e.Position)+int(e.Size) > len(object) {
+func (e Extent) check(keys *Keyring, object []byte) error {
+	if e.Position < 0 || e.StoredSize() < 0 || e.End() > int64(len(object)) {
 		return fmt.Errorf("%s: %w", e.Object, objstore.ErrShort)
 	}
-	batches := object[e.Position:][:e.Size]
+	buf := newBuffer(max(e.Size, 0))
+	defer releaseBuffer(buf)
+	batches, err := e.unpack((*buf)[:0], keys, slices.Clone(object[e.Position:e.End()]))
+	if err != nil {
+		return err
+	}
 	next := e.From
-	err := EachBatch(batches, func(b record.Batch) error {
+	err = EachBatch(batches, func(b record.Batch) error {
 		if b.NextOffset() <= next || b.NextOffset() > e.To {
 			return fmt.Errorf("a batch has the offset %d", b.BaseOffset)
 		}
@@ -47,9 +78,9 @@ func (e Extent) check(object []byte) error {
 		return b.Validate()
 	})
 	if err != nil {
-		return fmt.Errorf("%s: %w: %w", e.Object, ErrDamaged, err)
+		return damaged(e.Object, err)
 	}
-	return e.checkSum(batches)
+	return nil
 }
 
 // EachBatch calls visit for whole batches.
@@ -70,22 +101,49 @@ func EachBatch(batches []byte, visit func(record.Batch) error) error {
 // buffers has a pool for each power of two.
 var buffers [32]sync.Pool
 
+func newBuffer(size int32) *[]byte {
+	class := bits.Len32(uint32(size))
+	buf, _ := buffers[class].Get().(*[]byte)
+	if buf == nil {
+		buf = new(make([]byte, 1<<class))
+	}
+	*buf = (*buf)[:size]
+	return buf
+}
+
+func releaseBuffer(buf *[]byte) { buffers[bits.Len(uint(len(*buf)))].Put(buf) }
+
+// read returns the batches of the extent in a buffer from the pool.
+func (e Extent) read(ctx context.Context, s objstore.Store, keys *Keyring) (*[]byte, error) {
+	stored := newBuffer(e.StoredSize())
+	if e.Size > 0 {
+		if err := s.ReadAt(ctx, string(e.Object), *stored, int64(e.Position)); err != nil {
+			return nil, err
+		}
+	}
+	buf := stored
+	if e.isFramed() {
+		buf = newBuffer(e.Size)
+		defer releaseBuffer(stored)
+	}
+	batches, err := e.unpack((*buf)[:0], keys, *stored)
+	if err != nil {
+		return nil, err
+	}
+	copy(*buf, batches) // it moves nothing unless zstd has chosen another buffer
+	return buf, nil
+}
+
 // Read passes the batches of a partition to visit, in order, from the one with its start offset on. visit must not
 // retain them. If skip is not nil, it gets the errors of missing and damaged extents, and the read goes on.
 func (p Partition) Read(ctx context.Context, s *Bucket, tp cluster.TopicPartition, skip func(error),
 	visit func([]byte) error) error {
-	class := func(e Extent) int { return bits.Len32(uint32(e.Size)) }
-	get := func(ctx context.Context, e Extent) (_ *[]byte, err error) {
-		buf, _ := buffers[class(e)].Get().(*[]byte)
-		if buf == nil {
-			buf = new(make([]byte, 1<<class(e)))
-		}
-		if e.Size > 0 {
-			err = s.ReadAt(ctx, string(e.Object), (*buf)[:e.Size], int64(e.Position))
-		}
-		if err == nil {
-			err = e.checkSum((*buf)[:e.Size])
-		}
+	keys, err := s.Keys()
+	if err != nil {
+		return err
+	}
+	get := func(ctx context.Context, e Extent) (*[]byte, error) {
+		buf, err := e.read(ctx, s, keys)
 		if IsLost(err) && skip != nil {
 			skip(e.lost(tp, err))
 			return nil, nil
@@ -99,11 +157,11 @@ func (p Partition) Read(ctx context.Context, s *Bucket, tp cluster.TopicPartitio
 		if buf == nil {
 			return nil
 		}
-		defer buffers[class(e)].Put(buf)
-		for batches := (*buf)[:e.Size]; len(batches) > 0; {
+		defer releaseBuffer(buf)
+		for batches := *buf; len(batches) > 0; {
 			b, rest, err := record.NextBatch(batches)
 			if err != nil {
-				return e.lost(tp, fmt.Errorf("%s: %w: %w", e.Object, ErrDamaged, err))
+				return e.lost(tp, damaged(e.Object, err))
 			}
 			if b.NextOffset() > p.Start {
 				return visit(batches)

@@ -136,11 +136,7 @@ func ScanExtents(ctx context.Context, s *Bucket, tp cluster.TopicPartition, exte
 
 // ScanObject calls visit for all batches of a piece or a tail.
 func ScanObject(ctx context.Context, s *Bucket, key Key, visit func(record.Batch) error) error {
-	object, err := s.Get(ctx, string(key))
-	if err != nil {
-		return err
-	}
-	batches, err := unseal(key, object)
+	batches, err := s.content(ctx, key)
 	if err != nil {
 		return err
 	}

@@ -87,17 +87,20 @@ type Span struct {
 type Extent struct {
 	Object   Key    `json:"object"`
 	Position int32  `json:"position"`
-	Size     int32  `json:"size"`
+	Size     int32  `json:"size"` // of the batches, as in a log
 	From     int64  `json:"from"`
 	To       int64  `json:"to"`  // exclusive
 	CRC      uint32 `json:"crc"` // that of a batch does not cover its offset and leader epoch
+
+	Stored int32 `json:"stored,omitempty"` // the size of its frames; 0 in an object of version 1
+	Key    KeyID `json:"key,omitzero"`
 
 	Epoch    cluster.LeaderEpoch `json:"epoch"` // of the last offset
 	CopiedMs int64               `json:"copied"`
 	Gaps     bool                `json:"gaps,omitempty"` // compaction had removed records
 }
 
-// Bytes returns the size of extents.
+// Bytes returns the size that the batches of extents have in a log.
 func Bytes(extents []Extent) (sum int64) {
 	for _, e := range extents {
 		sum += int64(e.Size)

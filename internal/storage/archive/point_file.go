@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -38,7 +37,7 @@ func (p *Point) Put(ctx context.Context, s *Bucket, base *Point) error {
 	if len(p.Chain) == 0 {
 		base = &Point{}
 	}
-	return PutText(ctx, s, p.Key, func(w io.Writer) error {
+	return putText(ctx, s, p.Key, s.formatOf(p), func(w io.Writer) error {
 		enc := json.NewEncoder(w)
 		err := enc.Encode(p.Head)
 		p.diff(base, func(c change) {
@@ -159,7 +158,7 @@ func (f *pointFile) each(visit func(change) error) error {
 	}
 }
 
-// Load reads a point.
+// Load reads a point. It returns ErrKey if the key of any extent is missing, so that no work begins that cannot end.
 func Load(ctx context.Context, s *Bucket, key Key) (*Point, error) {
 	last, err := openPoint(ctx, s, key)
 	if err != nil {
@@ -170,6 +169,9 @@ func Load(ctx context.Context, s *Bucket, key Key) (*Point, error) {
 	err = inOrder(ctx, p.Chain, func(Key) int { return 0 }, open, func(_ Key, f *pointFile) error { return f.each(p.apply) })
 	if err == nil {
 		err = last.each(p.apply)
+	}
+	if err == nil {
+		err = s.checkKeys(p)
 	}
 	if err != nil {
 		return nil, err
@@ -185,7 +187,7 @@ func Load(ctx context.Context, s *Bucket, key Key) (*Point, error) {
 func (p Partition) isCovered() bool {
 	next := p.Start
 	for i, e := range p.Extents {
-		if e.From > next || i > 0 && e.From < next || e.To <= next || e.Size < 0 || e.Position < 0 {
+		if e.From > next || i > 0 && e.From < next || e.To <= next || min(e.Size, e.Stored, e.Position) < 0 {
 			return false
 		}
 		next = e.To
@@ -193,23 +195,26 @@ func (p Partition) isCovered() bool {
 	return next == p.End && p.Start >= 0
 }
 
-// Names returns the head of a point, and the objects that it names beyond those of its chain.
-func Names(ctx context.Context, s *Bucket, key Key) (Head, iter.Seq[Key], error) {
+// Names returns the head of a point, and the objects that it names beyond those of its chain. Each has its last
+// extent, which is zero for the state.
+func Names(ctx context.Context, s *Bucket, key Key) (Head, map[Key]Extent, error) {
 	f, err := openPoint(ctx, s, key)
 	if err != nil {
 		return Head{}, nil, err
 	}
-	names := map[Key]bool{f.State: true}
+	names := map[Key]Extent{f.State: {}}
 	delete(names, "")
 	err = f.each(func(c change) error {
 		if c.Copy != nil {
 			for _, e := range c.Copy.Extents {
-				names[e.Object] = true
+				if e.End() >= names[e.Object].End() {
+					names[e.Object] = e
+				}
 			}
 		}
 		return nil
 	})
-	return f.Head, maps.Keys(names), err
+	return f.Head, names, err
 }
 
 // ErrEmpty reports a bucket without points.

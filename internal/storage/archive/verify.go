@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"iter"
 	"maps"
 	"slices"
 
@@ -43,6 +42,25 @@ func Verify(ctx context.Context, s *Bucket, progress func(done, of int)) (Report
 	return v.Report, err
 }
 
+// IsUnusable reports whether an error proves that no restore can read an object, unless a person helps.
+func IsUnusable(err error) bool { return IsLost(err) || errors.Is(err, objstore.ErrArchived) }
+
+// VerifyObject reads an object, and checks it as a whole. It also checks each batch of an extent, unless that is zero.
+func VerifyObject(ctx context.Context, s *Bucket, key Key, e Extent) error {
+	keys, err := s.Keys()
+	if err != nil {
+		return err
+	}
+	object, err := s.Get(ctx, string(key))
+	if err == nil && e.Object != "" {
+		err = e.check(keys, object)
+	}
+	if err == nil {
+		_, err = keys.Content(key, object)
+	}
+	return err
+}
+
 type verifier struct {
 	Report
 	store   *Bucket
@@ -52,7 +70,7 @@ type verifier struct {
 
 // note records damage to a point, unless the point has expired meanwhile. It returns other errors.
 func (v *verifier) note(ctx context.Context, point Key, err error) error {
-	if !IsLost(err) {
+	if !IsUnusable(err) {
 		return err
 	}
 	if !errors.Is(err, objstore.ErrNotFound) || !errors.Is(Exists(ctx, v.store, point), objstore.ErrNotFound) {
@@ -66,7 +84,7 @@ func (v *verifier) note(ctx context.Context, point Key, err error) error {
 func (v *verifier) readPoints(ctx context.Context, keys []Key) (whole Key, err error) {
 	type read struct {
 		Head
-		names iter.Seq[Key]
+		names map[Key]Extent
 		err   error
 	}
 	get := func(ctx context.Context, key Key) (r read, _ error) {
@@ -123,18 +141,22 @@ func (v *verifier) readObjects(ctx context.Context, progress func(done, of int))
 		size   int
 		faults []error
 	}
+	ring, err := v.store.Keys()
+	if err != nil {
+		return err
+	}
 	check := func(ctx context.Context, key Key) (checked, error) {
 		object, err := v.store.Get(ctx, string(key))
 		c := checked{size: len(object)}
 		for e, tp := range v.extents[key] {
-			if fault := cmp.Or(err, e.check(object)); fault != nil {
+			if fault := cmp.Or(err, e.check(ring, object)); fault != nil {
 				c.faults = append(c.faults, e.lost(tp, fault))
 			}
 		}
-		if err == nil {
-			_, err = unseal(key, object)
+		if err == nil && len(c.faults) == 0 {
+			_, err = ring.Content(key, object)
 		}
-		if err != nil && (len(c.faults) == 0 || !IsLost(err)) {
+		if err != nil && len(c.faults) == 0 {
 			c.faults = []error{err}
 		}
 		return c, nil

@@ -133,7 +133,7 @@ var allowedImports = map[string][]string{
 	"base/objurl":         {},
 	"base/objstore":       {"base/httpclient", "base/objurl", "base/textfile"},
 	"testkit/tests3":      {},
-	"storage/archive":     {"base/objstore", "protocol/cluster", "protocol/record"},
+	"storage/archive":     {"base/objstore", "base/textfile", "protocol/cluster", "protocol/record"},
 	"broker/bucket/round": {"base/chunk", "base/objstore", "coord", "protocol/cluster", "storage/archive", "storage/logfile"},
 	"broker/remains": {"base/objstore", "broker/bucket", "broker/metadata", "coord", "protocol/cluster", "protocol/klammapi",
 		"protocol/record", "storage/archive", "storage/commitlog", "storage/logfile"},

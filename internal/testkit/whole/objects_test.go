@@ -1,9 +1,13 @@
 package whole
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +16,7 @@ import (
 	"time"
 
 	"klamm/internal/base/objstore"
+	"klamm/internal/storage/archive"
 )
 
 const bucketURL = "s3://simulated/backup?endpoint=http://127.0.3.1"
@@ -89,4 +94,23 @@ func (c bucketClient) List(ctx context.Context, folder, after string) (list []ob
 		return nil, err
 	}
 	return list, nil
+}
+
+// keys returns those of the brokers.
+func (w *world) keys() *archive.Keyring { return must(archive.ReadKeyring(w.keyFile)) }
+
+// encryptBackup gives the brokers a key file. It must be called before they start.
+func (w *world) encryptBackup(dir string) {
+	w.keyFile = filepath.Join(dir, "keys")
+	w.plan.brokerSettings += " bucket.key.file=" + w.keyFile
+	w.setKeys(newKey())
+}
+
+func newKey() string { return fmt.Sprintf("%064x", rand.Uint64()) }
+
+func (w *world) setKeys(keys ...string) {
+	next := w.keyFile + ".new"
+	if err := cmp.Or(os.WriteFile(next, []byte(strings.Join(keys, "\n")), 0o600), os.Rename(next, w.keyFile)); err != nil {
+		panic(err)
+	}
 }

@@ -154,7 +154,7 @@ func (w *world) rebuild() {
 
 // restoreMetadata takes the steps of `klamm cluster restore URL`.
 func (w *world) restoreMetadata(ctx context.Context) error {
-	source := archive.Plain(bucketClient{w.bucket, new(atomic.Bool)})
+	source := w.keys().Open(bucketClient{w.bucket, new(atomic.Bool)})
 	_, key, err := archive.Newest(ctx, source, time.Time{})
 	if err != nil {
 		return err

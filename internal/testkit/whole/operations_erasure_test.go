@@ -122,7 +122,11 @@ func (t *topic) filesWith(records []*kgo.Record) (found []string) {
 	t.w.bucket.mu.Lock()
 	defer t.w.bucket.mu.Unlock()
 	for key, data := range t.w.bucket.byKey {
-		if hasRecord(data[len(archive.Header):], records) {
+		content, err := t.w.keys().Content(archive.Key(key), slices.Clone(data))
+		if err != nil {
+			t.w.fail(leftBehind, "cannot search the bucket: %v", err)
+		}
+		if hasRecord(content, records) {
 			found = append(found, key)
 		}
 	}

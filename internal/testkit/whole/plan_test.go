@@ -86,6 +86,7 @@ var choices = []choice{
 	{name: "compact-internal", setting: ofBrokers("offsets.topic.segment.bytes=4096 transaction.state.log.segment.bytes=4096")},
 	{name: "compact", setting: func(p *plan) { p.topicSettings += " cleanup.policy=compact,delete" }},
 	{name: "old-transactions", setting: func(p *plan) { p.hasOldTransactions = true }},
+	{name: "encrypted", setting: func(p *plan) { p.isEncrypted = true }},
 	{name: "late-space", setting: func(p *plan) { p.freesLate = true }},
 	{name: "store-slow", setting: func(p *plan) { p.hasSlowStore = true }},
 	{name: "store-flaky", setting: func(p *plan) { p.hasFlakyStore = true }},
@@ -119,7 +120,7 @@ type plan struct {
 	brokers, topics, members      int
 	hasSlowStore, hasFlakyStore   bool
 	hasOldTransactions            bool
-	freesLate                     bool
+	freesLate, isEncrypted        bool
 	longestOutage                 time.Duration
 }
 

@@ -18,6 +18,7 @@ import (
 // CopyRequest asks a leader to upload batches as one object.
 type CopyRequest struct {
 	Object archive.Key
+	Format archive.Format // the Cluster sets it
 	// Probe is an object that the leader must find. Otherwise its bucket is not the controller's.
 	Probe  archive.Key
 	Ranges []Range

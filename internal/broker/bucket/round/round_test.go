@@ -89,8 +89,8 @@ func TestAnEmptiedBucketIsNotFilledUnasked(t *testing.T) {
 
 func TestALaterFormatStopsTheWriter(t *testing.T) {
 	s, _, p := newCalm(t)
-	copy(s.bucket[string(p.Key)], "klamm bucket 2\n")
-	s.refuses(s.newWriter(), p, "version 2")
+	copy(s.bucket[string(p.Key)], "klamm bucket 3\n")
+	s.refuses(s.newWriter(), p, "version 3")
 }
 
 func TestLostObjectsAreCopiedAgain(t *testing.T) {

@@ -1,0 +1,145 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/archive"
+)
+
+// The controller's broker chooses the format and the key of all objects. Brokers read their key file at each use, so a
+// new key needs no restart, and a file that was lost or overwritten is noticed before the day of a restore.
+
+// formatChoice is the state of chooseFormat.
+type formatChoice struct {
+	chosen atomic.Value // an archive.Format
+
+	mu      sync.Mutex
+	checked []archive.KeyID // the keys that are known to suit the backup
+}
+
+func (c *formatChoice) get() archive.Format {
+	f, _ := c.chosen.Load().(archive.Format)
+	return f
+}
+
+// open returns the backup at a URL, with this broker's credentials and keys.
+func (s *Service) open(url string) (*archive.Bucket, error) {
+	if _, err := s.readKeys(); err != nil {
+		return nil, fmt.Errorf("bucket.key.file: %w", err)
+	}
+	store, err := s.OpenBucket(url, s.cfg.Credentials)
+	return &archive.Bucket{Store: store, Keys: s.readKeys, Format: s.format.get}, err
+}
+
+func (s *Service) readKeys() (*archive.Keyring, error) { return archive.ReadKeyring(s.cfg.KeyFile) }
+
+// chooseFormat must succeed before the writer writes anything.
+func (s *Service) chooseFormat(ctx context.Context) error {
+	s.format.mu.Lock()
+	defer s.format.mu.Unlock()
+	keys, err := s.readKeys()
+	if err != nil {
+		return err
+	}
+	f := archive.Format{Framed: s.Versions().HasBucketFrames(), Key: keys.IDs[0]}
+	if f.Key != archive.Unencrypted && !f.Framed {
+		return fmt.Errorf("bucket.key.file needs version %d of the cluster, and nothing is written in clear until then; "+
+			"see `klamm cluster version`", coord.VersionMerge)
+	}
+	if !slices.Equal(keys.IDs, s.format.checked) {
+		if err := s.checkKeys(ctx, f); err != nil {
+			return err
+		}
+	}
+	s.format.checked = keys.IDs
+	s.format.chosen.Store(f)
+	return nil
+}
+
+// checkKeys requires that this broker can read the backup. The backup only gets its first key, or another one, if all
+// running brokers agree. Otherwise one broker with a wrong file could write objects that nobody else can read.
+func (s *Service) checkKeys(ctx context.Context, f archive.Format) error {
+	node, err := coord.ReadBucket(ctx, s.Store)
+	if err != nil {
+		return err
+	}
+	if head := archive.Key(node.Point); head != "" {
+		used, err := archive.KeyOf(ctx, s.bucket, head)
+		if err == nil && (s.format.checked != nil || used != f.Key) { // the writer may have the point in memory
+			_, err = archive.Load(ctx, s.bucket, head)
+		}
+		if err == nil && used == f.Key || err != nil && !archive.IsLost(err) {
+			return err
+		}
+	}
+	return cmp.Or(s.compareKeys(ctx, areSameKeys))
+}
+
+// The request for a broker's brokerKeys.
+const keysPath, keysTimeout = "keys", 5 * time.Second
+
+type brokerKeys struct {
+	IDs   []archive.KeyID
+	Error string `json:",omitempty"`
+}
+
+func (s *Service) ownKeys() brokerKeys {
+	keys, err := s.readKeys()
+	if err != nil {
+		return brokerKeys{Error: err.Error()}
+	}
+	return brokerKeys{IDs: keys.IDs}
+}
+
+func hasKeys(have, want []archive.KeyID) bool {
+	return !slices.ContainsFunc(want, func(id archive.KeyID) bool { return !slices.Contains(have, id) })
+}
+
+func areSameKeys(a, b []archive.KeyID) bool { return len(a) == len(b) && a[0] == b[0] && hasKeys(a, b) }
+
+// compareKeys names a running broker whose keys do not suit those of this one, and one that has not said which it has.
+func (s *Service) compareKeys(ctx context.Context, suit func(theirs, own []archive.KeyID) bool) (differs, silent error) {
+	own, err := s.readKeys()
+	if err != nil {
+		return err, nil
+	}
+	others := slices.DeleteFunc(s.peers.Brokers(), func(id cluster.BrokerID) bool { return id == s.Broker })
+	keys, errs := make([]brokerKeys, len(others)), make([]error, len(others))
+	var asking sync.WaitGroup
+	for i, id := range others {
+		asking.Go(func() { errs[i] = s.peers.ask(ctx, id, keysPath, keysTimeout, struct{}{}, &keys[i]) })
+	}
+	asking.Wait()
+	for i, id := range others {
+		switch {
+		case klammapi.StatusOf(errs[i]) == http.StatusNotFound: // it has no bucket.url yet, or an earlier release
+		case errs[i] != nil:
+			silent = errors.New("cannot compare the keys of the brokers: " + errs[i].Error())
+		case keys[i].Error != "":
+			differs = fmt.Errorf("broker %d: %s", id, keys[i].Error)
+		case !suit(keys[i].IDs, own.IDs):
+			differs = fmt.Errorf("%w: broker %d has the keys %v, and broker %d has %v; give all brokers the same "+
+				"bucket.key.file", archive.ErrKey, id, keys[i].IDs, s.Broker, own.IDs)
+		}
+	}
+	return differs, silent
+}
+
+// checkKeysForRestore refuses a restore in which a broker could not decrypt its replicas.
+func (s *Service) checkKeysForRestore(ctx context.Context) error {
+	if differs, _ := s.compareKeys(ctx, hasKeys); differs != nil {
+		return refuse("%v", differs)
+	}
+	return nil
+}
