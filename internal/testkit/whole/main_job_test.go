@@ -18,6 +18,7 @@ func TestADeletedTopicComesBackWhileItsApplicationsRun(t *testing.T) {
 		orders.produce(50)
 		orders.commit()
 		orders.delete()
+		orders.awaitUnlisted()
 		orders.produce(80) // to the stand-in
 		orders.restore()
 		orders.checkReplicas()

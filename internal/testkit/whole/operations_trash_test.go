@@ -37,6 +37,23 @@ func (t *topic) delete() {
 	})
 }
 
+// awaitUnlisted waits until no broker lists the deleted topic. As in Kafka, the response to a deletion only speaks for
+// one broker. A new franz-go producer could get the old topic id from another one, and would never give it up.
+func (t *topic) awaitUnlisted() {
+	t.w.request("all brokers know of the deletion of "+t.name, func(ctx context.Context, client *kgo.Client) error {
+		for _, broker := range client.SeedBrokers() {
+			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(resp.Topics, func(l kmsg.MetadataResponseTopic) bool { return l.TopicID == t.id }) {
+				return errors.New("a broker still lists it")
+			}
+		}
+		return nil
+	})
+}
+
 func (t *topic) isInTrash(ctx context.Context, tools *ops.Client) (bool, error) {
 	all, err := tools.DeletedTopics(ctx)
 	return slices.ContainsFunc(all, func(d ops.DeletedTopic) bool { return d.TopicID == t.id.String() }), err

@@ -78,6 +78,7 @@ func TestMergedRecordsSurviveABlackout(t *testing.T) {
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		orders.delete()
+		orders.awaitUnlisted()
 		orders.produce(10)
 		w.holdWriteBack()
 		orders.restore()
