@@ -37,7 +37,7 @@ type rebuildOptions struct {
 func (o *rebuildOptions) define(f *pflag.FlagSet) {
 	cli.PointFlags(f)
 	f.Int32SliceVar(&o.brokers, "brokers", nil, "the ids of the new brokers; without it, they follow from --config")
-	f.BoolVar(&o.partial, "partial", false, "also use a restore point that lacks the newest records of some partitions")
+	f.BoolVar(&o.partial, "partial", false, cli.PartialUsage)
 	f.BoolVar(&o.StateOnly, "state-only", false, "restore no records, because the brokers still have their log dirs")
 	f.BoolVar(&o.ifEmpty, "if-empty", false, "succeed without a change if a broker has used these log dirs")
 }
@@ -114,32 +114,20 @@ func (c *stateCommand) checkNoMemberRuns(ctx context.Context) error {
 }
 
 func (c *stateCommand) choosePoint(ctx context.Context, source *archive.Bucket) (*archive.Point, error) {
-	newest, key, err := archive.Newest(ctx, source, c.rebuild.at)
-	switch {
-	case err != nil:
-		return nil, err
-	case c.rebuild.partial:
-		key = newest
-	case key == "":
-		return nil, fmt.Errorf("there is no whole restore point; --partial uses the one of %s, in which partitions are "+
-			"behind", cli.PointTime(newest.Time()))
-	case key != newest:
-		fmt.Fprintf(c.stdout, "A later point, of %s, is partial. --partial uses it.\n", cli.PointTime(newest.Time()))
-	}
-	p, err := archive.Load(ctx, source, key)
-	if archive.IsLost(err) {
-		return nil, fmt.Errorf("%w; choose an earlier restore point with --at", err)
-	}
+	p, err := bucket.NewestPoint(ctx, source, c.rebuild.at)
 	if err != nil {
 		return nil, err
 	}
-	c.outcome.Point = key.Time()
+	c.outcome.Point = p.Key.Time()
 	fmt.Fprintln(c.stdout, "The", describePoint(p))
-	if t := p.Totals(); t.Behind > 0 {
-		fmt.Fprintf(c.stdout, "It lags for %s, such as %s. They lack records, and transactions may be torn.\n",
-			klammapi.Plural(t.Behind, "partition"), t.FirstBehind)
+	if c.rebuild.StateOnly {
+		return p, nil
 	}
-	return p, nil
+	notes, err := bucket.Choice{At: c.rebuild.at, Partial: c.rebuild.partial}.Check(ctx, source, p, "")
+	for _, note := range notes {
+		fmt.Fprintln(c.stdout, note)
+	}
+	return p, err
 }
 
 // newBrokers returns the brokers that get the replicas. A configuration names at most its own broker and the members

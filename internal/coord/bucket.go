@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // BucketPath holds a Bucket. It is written from VersionKafka4 on.
@@ -17,15 +18,19 @@ type Bucket struct {
 	Tried []string `json:"tried,omitempty"`
 
 	// These describe Point, so that every broker can report on the backup.
-	Whole       string `json:"whole,omitempty"`
-	Bytes       int64  `json:"bytes"`
-	Partitions  int    `json:"partitions"`
-	Behind      int    `json:"behind,omitempty"`
-	FirstBehind string `json:"first_behind,omitempty"`
+	Whole       string      `json:"whole,omitempty"`
+	Bytes       int64       `json:"bytes"`
+	Partitions  int         `json:"partitions"`
+	Behind      int         `json:"behind,omitempty"`
+	FirstBehind string      `json:"first_behind,omitempty"`
+	Kept        []KeptPoint `json:"kept,omitempty"`
+	Unpruned    Unpruned    `json:"unpruned,omitzero"`
 
 	// Rebuild is set in a cluster that was restored from Point, until it adopts the bucket.
 	Rebuild *Rebuild `json:"rebuild,omitempty"`
 	Prune   *Prune   `json:"prune,omitempty"`
+	// PruneCancelled tells a command that waits for the last prune that it has not succeeded.
+	PruneCancelled bool `json:"prune_cancelled,omitempty"`
 }
 
 // Rebuild has the options of `klamm cluster restore URL` that brokers need.
@@ -38,6 +43,38 @@ type Rebuild struct {
 type Prune struct {
 	After  int64    `json:"after"`            // the number of the newest point at the time of the request
 	Topics []string `json:"topics,omitempty"` // to copy again
+	All    bool     `json:"all,omitempty"`    // all topics
+	AtMs   int64    `json:"at,omitempty"`     // identifies the request
+	Final  bool     `json:"final,omitempty"`  // that point is written, so the prune cannot be cancelled
+}
+
+// Unpruned is what the last prune has not uploaded again.
+type Unpruned struct {
+	Partitions int    `json:"partitions"`
+	First      string `json:"first"`
+	Bytes      int64  `json:"bytes"`
+}
+
+// KeptPoint is a point that stays, because it has records that some partitions have lost.
+type KeptPoint struct {
+	Point      string     `json:"point"`
+	Partitions int        `json:"partitions"`
+	Losses     []KeptLoss `json:"losses"`             // the first few
+	Released   bool       `json:"released,omitempty"` // it expires like any other, and the next round forgets it
+}
+
+// KeptLoss has the offsets that a partition has lost, without To.
+type KeptLoss struct {
+	Topic     string `json:"topic"`
+	TopicID   string `json:"id"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from"`
+	To        int64  `json:"to"`
+}
+
+// IsReleased reports whether somebody has released a kept point.
+func (b Bucket) IsReleased(point string) bool {
+	return slices.ContainsFunc(b.Kept, func(k KeptPoint) bool { return k.Point == point && k.Released })
 }
 
 // BucketSource is the place of a topic that brokers download into the trash.

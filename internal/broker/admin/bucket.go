@@ -60,5 +60,13 @@ func restoreFromBucket(b *bucket.Service, r *request, q klammapi.BucketRestore) 
 func adoptBucket(b *bucket.Service, r *request, _ struct{}) (any, error) { return done{}, b.Adopt(r) }
 
 func pruneBucket(b *bucket.Service, r *request, q klammapi.BucketPrune) (any, error) {
-	return done{}, b.Prune(r, q.Topics)
+	return done{}, b.Prune(r, q)
+}
+
+func cancelPrune(b *bucket.Service, r *request, _ struct{}) (any, error) {
+	return done{}, b.CancelPrune(r)
+}
+
+func releasePoints(b *bucket.Service, r *request, q klammapi.BucketRelease) (any, error) {
+	return done{}, b.Release(r, q)
 }

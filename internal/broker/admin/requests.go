@@ -92,6 +92,8 @@ var requests = []row{
 	{kafka, "/bucket/restore/{topic}", altersCluster, bucketHandler(restoreFromBucket), "restore topic {topic} from the bucket"},
 	{kafka, "/bucket/adopt", altersCluster, bucketHandler(adoptBucket), "adopt the bucket"},
 	{kafka, "/bucket/prune", altersCluster, bucketHandler(pruneBucket), "remove all earlier restore points"},
+	{kafka, "/bucket/cancel-prune", altersCluster, bucketHandler(cancelPrune), "cancel the removal of restore points"},
+	{kafka, "/bucket/release", altersCluster, bucketHandler(releasePoints), "release restore points with lost records"},
 
 	{kafka, "/identity", anyClient, (*Server).identity, "the principal and the host of the client"},
 	{kafka, "/connections", describesCluster, (*Server).clients, "open connections by client"},

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"klamm/internal/broker/bucket/round"
 	"klamm/internal/broker/txn/coordinator"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/retention"
 )
 
 // cut is this broker's part of the cut that is being taken.
@@ -16,6 +20,38 @@ type cut struct {
 	next  round.CutRequest
 	pause *coordinator.Pause
 	marks []round.Mark
+
+	needs atomic.Pointer[needs] // of the last complete cut
+}
+
+// needs has the log start offsets of a cut. Kafka Streams deletes records as soon as it has processed them, but the
+// point has the group's earlier offset, and must have them.
+type needs struct {
+	starts map[cluster.TopicPartition]int64
+	until  time.Time
+}
+
+func needsOf(marks []round.Mark, until time.Time) *needs {
+	n := &needs{make(map[cluster.TopicPartition]int64, len(marks)), until}
+	for _, m := range marks {
+		n.starts[m.TopicPartition] = m.Start
+	}
+	return n
+}
+
+// holds keeps deleted records for the round that may still upload them. It is a commitlog.HoldSource.
+func (c *cut) holds(context.Context, []*commitlog.Log) func(*commitlog.Log) []retention.Hold {
+	n := c.needs.Load()
+	if n == nil || time.Now().After(n.until) {
+		n = &needs{}
+	}
+	return func(l *commitlog.Log) []retention.Hold {
+		start, isMarked := n.starts[l.TopicPartition()]
+		if !isMarked || start >= l.LogStartOffset() {
+			return nil
+		}
+		return []retention.Hold{{Reason: retention.BackupRunning, From: start}}
+	}
 }
 
 func (s *Service) takeStep(ctx context.Context, req round.CutRequest) (marks []round.Mark, _ error) {
@@ -33,6 +69,7 @@ func (s *Service) takeStep(ctx context.Context, req round.CutRequest) (marks []r
 	case req.Step < round.ResumeCommits:
 		c.marks = s.appendMarks(c.marks, req.Step)
 	default:
+		c.needs.Store(needsOf(c.marks, time.Now().Add(s.writer.Duration())))
 		id := s.Topics.Image().TopicID(cluster.TransactionStateTopic).String()
 		for n, epoch := range c.pause.End() {
 			tp := cluster.TopicPartition{Topic: cluster.TransactionStateTopic, Partition: n}
@@ -45,6 +82,12 @@ func (s *Service) takeStep(ctx context.Context, req round.CutRequest) (marks []r
 }
 
 func (s *Service) appendMarks(marks []round.Mark, step round.Step) []round.Mark {
+	holes := map[cluster.TopicPartition]*commitlog.SetAside{}
+	for _, note := range s.Logs.SetAside() {
+		if note.Lost() {
+			holes[note.TopicPartition()] = note
+		}
+	}
 	for _, replica := range s.Logs.Logs() {
 		tp := replica.TopicPartition()
 		if round.StepOf(tp.Topic) != step {
@@ -60,6 +103,9 @@ func (s *Service) appendMarks(marks []round.Mark, step round.Step) []round.Mark 
 			Base: log.FirstStoredOffset(), Bytes: log.Size(), Epochs: log.Epochs(), CompactedBelow: log.CompactedBelow()}
 		if cfg := log.Config(); cfg.Compact {
 			m.MaxCompactionLag, m.DeleteRetention = cfg.MaxCompactionLag, cfg.DeleteRetention
+		}
+		if note := holes[tp]; note != nil {
+			m.Hole, m.HoleMs = note.Offset, note.Since.UnixMilli()
 		}
 		marks = append(marks, m)
 	}

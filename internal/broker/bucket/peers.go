@@ -10,18 +10,17 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/base/objstore"
 	"klamm/internal/broker/bucket/round"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 
-// The requests of a round, below klammapi.RoundPrefix, and their timeouts.
-const (
-	cutPath, cutTimeout   = "cut", 10 * time.Second
-	copyPath, copyTimeout = "copy", objstore.Timeout + 10*time.Second
-)
+// The requests of a round, below klammapi.RoundPrefix.
+const cutPath, copyPath = "cut", "copy"
+
+// responseTimeout is the time that a broker gets for a response, beside that for an upload.
+const responseTimeout = 10 * time.Second
 
 // Answer serves a request of the controller's broker. s may be nil.
 func (s *Service) Answer(ctx context.Context, c klammapi.Call) (status int, body []byte) {
@@ -64,13 +63,13 @@ func (p *peers) Brokers() (ids []cluster.BrokerID) {
 }
 
 func (p *peers) Cut(ctx context.Context, id cluster.BrokerID, req round.CutRequest) (marks []round.Mark, err error) {
-	err = p.ask(ctx, id, cutPath, cutTimeout, req, &marks)
+	err = p.ask(ctx, id, cutPath, responseTimeout, req, &marks)
 	return marks, err
 }
 
 func (p *peers) Copy(ctx context.Context, id cluster.BrokerID, req round.CopyRequest) (copied []round.Copied, err error) {
 	req.Format = p.s.format.get()
-	err = p.ask(ctx, id, copyPath, copyTimeout, req, &copied)
+	err = p.ask(ctx, id, copyPath, req.Timeout+responseTimeout, req, &copied)
 	return copied, err
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/broker/bucket/round"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -51,8 +50,11 @@ func (s *Service) Status(sees func(topic string) bool) *klammapi.Bucket {
 	if n.Behind > 0 {
 		b.Partial = archive.Key(n.Point).Time()
 	}
-	if dash := strings.LastIndexByte(n.FirstBehind, '-'); dash > 0 && sees(n.FirstBehind[:dash]) {
-		b.FirstBehind = n.FirstBehind
+	b.FirstBehind, b.Kept = ifSeen(n.FirstBehind, sees), describeKept(n, sees)
+	b.Unpruned = klammapi.BucketUnpruned{Partitions: n.Unpruned.Partitions, First: ifSeen(n.Unpruned.First, sees),
+		Bytes: klammapi.Bytes(n.Unpruned.Bytes), Cancelled: n.PruneCancelled}
+	if b.Pruning && !n.Prune.Final && len(b.Kept) > 0 {
+		b.PruneError = klammapi.PruneWaitsForRelease
 	}
 	if roundErr != nil {
 		b.Error = roundErr.Error()
@@ -144,37 +146,12 @@ func (s *Service) checkAbandoned(other archive.Key) error {
 	return nil
 }
 
-// Prune begins to remove all earlier points, and with them deleted topics. It copies some topics again.
-func (s *Service) Prune(ctx context.Context, topics []string) error {
-	if s.Config.Broker().TrashLocked {
-		return &klammapi.Refusal{Status: http.StatusForbidden,
-			Text: "log.trash.locked forbids the removal of restore points; they expire after bucket.history.ms"}
+// ifSeen returns the name of a partition, or "" if the client may not describe its topic.
+func ifSeen(partition string, sees func(topic string) bool) string {
+	if dash := strings.LastIndexByte(partition, '-'); dash > 0 && sees(partition[:dash]) {
+		return partition
 	}
-	for _, topic := range topics {
-		if _, exists := s.Topics.Image().Topic(topic); !exists {
-			return notFound("there is no topic %s to copy again; deleted topics are erased without their names", topic)
-		}
-	}
-	err := coord.UpdateBucket(ctx, s.Store, func(b *coord.Bucket) error {
-		switch {
-		case b.Rebuild != nil:
-			return refuse("%v", round.ErrRebuilt)
-		case b.Prune != nil:
-			return refuse("the bucket is being pruned already; see `klamm bucket status`")
-		case b.Whole == "" || s.Status(func(string) bool { return false }).IsLate():
-			return refuse("the backup cannot write a whole restore point now; see `klamm bucket status`")
-		}
-		b.Prune = &coord.Prune{After: archive.Key(b.Point).Number(), Topics: topics}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	s.mu.Lock()
-	s.collectErr = nil
-	s.mu.Unlock()
-	defer s.wake.Set()
-	return s.Refresh(ctx)
+	return ""
 }
 
 // Objects returns the bucket, for reading.

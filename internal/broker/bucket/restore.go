@@ -85,7 +85,11 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 	if err != nil {
 		return plan, err
 	}
-	plan.Notes = notesOn(point, name, settings)
+	flaws, err := Choice{q.At, q.Partial}.Check(ctx, s.bucket, point, name)
+	if err != nil {
+		return plan, err
+	}
+	plan.Notes = append(flaws, notesOn(point, name, settings)...)
 	maps.Copy(settings, q.Settings)
 	first := assignment.Partitions[0]
 	replicas, err := s.place(ctx, &plan, len(first.Replicas)-len(first.Removing), q.Settings)
@@ -110,9 +114,6 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 }
 
 func notesOn(p *archive.Point, name string, settings map[string]string) (notes []string) {
-	if !isConsistent(p, name) {
-		notes = append(notes, "Only a partial restore point has it. It may lack records, and transactions may be torn.")
-	}
 	if isSkipped(name, settings) {
 		notes = append(notes, "It had bucket.copy=false, so the bucket has none of its records.")
 	} else if t := p.Topics[name]; t.Bytes() == 0 && slices.ContainsFunc(t.Partitions, hadRecords) {
@@ -127,66 +128,6 @@ func notesOn(p *archive.Point, name string, settings map[string]string) (notes [
 }
 
 func hadRecords(p archive.Partition) bool { return p.End > 0 }
-
-// isConsistent reports whether a point is as good as a whole one for a topic.
-func isConsistent(p *archive.Point, topic string) bool {
-	return p.State != "" && !p.Topics[topic].IsBehind() && !p.Topics[cluster.TransactionStateTopic].IsBehind() &&
-		!p.Topics[cluster.GroupOffsetsTopic].IsBehind()
-}
-
-// findTopic returns the newest point that has a topic, and the topic's name in it.
-func (s *Service) findTopic(ctx context.Context, q klammapi.BucketRestore) (p *archive.Point, name string, err error) {
-	if q.At.IsZero() {
-		p, err = s.head(ctx)
-	} else {
-		p, err = s.pointAt(ctx, q.At)
-	}
-	if err != nil {
-		return nil, "", err
-	}
-	name, found := p.Find(q.Topic)
-	if id, gone := p.FindGone(q.Topic); !found && id != "" {
-		p, err = s.writer.Load(ctx, gone.Last)
-		if err != nil {
-			return nil, "", err
-		}
-		name, found = p.Find(id)
-	}
-	if !found {
-		return nil, "", notFound("no restore point up to %s has the topic %s; the bucket keeps deleted topics for %s",
-			p.Key.Time().Format(time.RFC3339), q.Topic, klammapi.Duration(s.history()))
-	}
-	if isConsistent(p, name) || p.Whole == "" {
-		return p, name, nil
-	}
-	return s.lastConsistent(ctx, p, name)
-}
-
-func (s *Service) pointAt(ctx context.Context, at time.Time) (*archive.Point, error) {
-	key, _, err := archive.Newest(ctx, s.bucket, at)
-	if err != nil {
-		return nil, err
-	}
-	p, err := s.writer.Load(ctx, key)
-	if err == nil && p.ClusterID != s.ClusterID {
-		err = refuse("the URL has the backup of another cluster, with the id %s", p.ClusterID)
-	}
-	return p, err
-}
-
-// lastConsistent looks for a better point than a partial one. The one before is enough if the deletion was the cause.
-func (s *Service) lastConsistent(ctx context.Context, p *archive.Point, name string) (*archive.Point, string, error) {
-	for _, key := range slices.Concat(p.Before[:min(len(p.Before), 1)], []archive.Key{p.Whole}) {
-		earlier, err := archive.Load(ctx, s.bucket, key)
-		if archive.IsLost(err) {
-			continue
-		}
-		if err != nil || earlier.Topics[name].ID == p.Topics[name].ID && isConsistent(earlier, name) {
-			return earlier, name, err
-		}
-	}
-	return p, name, nil
-}
 
 // place checks that the topic can be created, and assigns its replicas to running brokers.
 func (s *Service) place(ctx context.Context, plan *restorePlan, factor int,

@@ -1,17 +1,20 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"klamm/internal/base/objstore"
 	"klamm/internal/base/objurl"
 	"klamm/internal/base/volume"
 	"klamm/internal/broker/bucket/round"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
@@ -26,6 +29,8 @@ type uploader struct {
 type uploadBuffers struct{ object, batches []byte }
 
 func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []round.Copied, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(req.Timeout, 2*time.Minute)) // as long as release 0.4.0 waits
+	defer cancel()
 	if err := s.checkSpace(); err != nil {
 		return nil, err
 	}
@@ -40,7 +45,7 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 	if err != nil {
 		return nil, err
 	}
-	o := &object{Builder: builder, limit: archive.ObjectBytes, batches: buf.batches}
+	o := &object{Builder: builder, limit: cmp.Or(req.MaxBytes, archive.ObjectBytes), batches: buf.batches}
 	for _, r := range req.Ranges {
 		c, err := s.addRange(o, r)
 		if err != nil {
@@ -129,7 +134,7 @@ type object struct {
 // sound copy.
 func (o *object) add(log *commitlog.Log, r round.Range) (round.Copied, error) {
 	from, gaps := min(max(r.From, log.Floor()), r.To), false
-	next := from
+	next, markers := from, false
 	for next < r.To && !o.isFull {
 		batches, err := o.read(log, next)
 		if err != nil {
@@ -163,14 +168,32 @@ func (o *object) add(log *commitlog.Log, r round.Range) (round.Copied, error) {
 				whole, batches, next = rest[:0], rest, b.NextOffset()
 				continue
 			}
+			markers = markers || b.IsControl()
 			gaps = gaps || b.BaseOffset > next || b.NumRecords != b.LastOffsetDelta+1
 			whole, batches, next = whole[:len(whole)+b.Size()], rest, b.NextOffset()
 		}
 		o.Add(whole)
 	}
 	c := round.Copied{Extent: o.Extent(from, next)}
-	c.Gaps, c.CompactedBelow = gaps, log.CompactedBelow()
+	c.Gaps, c.NoMarkers, c.CompactedBelow = gaps, !markers, log.CompactedBelow()
+	if gaps {
+		c.Tombstones = tombstonesFrom(log, from, r.Epoch)
+	}
 	return c, nil
+}
+
+// tombstonesFrom must be called after the batches were read. Only those of the leader's own epoch are certainly not
+// from another replica, which may have compacted them.
+func tombstonesFrom(log *commitlog.Log, offset int64, epoch cluster.LeaderEpoch) round.Tombstones {
+	removedBelow, knownFrom := log.RemovedTombstones()
+	_, epochStart := log.OffsetForLeaderEpoch(epoch - 1)
+	switch {
+	case removedBelow > offset:
+		return round.SomeRemoved
+	case offset >= max(knownFrom, epochStart):
+		return round.AllKept
+	}
+	return ""
 }
 
 // addFrom appends a batch without its deleted records below an offset. It reports whether others are missing.

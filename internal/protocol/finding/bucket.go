@@ -18,9 +18,14 @@ func (s State) Bucket() (found *klammapi.Bucket) {
 
 // BucketFindings returns the problems of a backup, which may be nil.
 func BucketFindings(b *klammapi.Bucket) []Finding {
-	switch {
-	case b == nil:
+	if b == nil {
 		return nil
+	}
+	return append(keptFindings(b.Kept), lateFindings(b)...)
+}
+
+func lateFindings(b *klammapi.Bucket) []Finding {
+	switch {
 	case b.ReadOnly:
 		return []Finding{{Code: "backup-not-adopted", Severity: Warning, Subject: "cluster",
 			What:  "This cluster was restored from a bucket, and only reads it.",

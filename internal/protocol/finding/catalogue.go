@@ -82,6 +82,8 @@ func catalogue() []kind {
 			"a change that [can be undone](../guide/undo.md) has hidden records beyond the committed offsets of a group"},
 		{"backup-late", from{brokers: {Warning}},
 			"the newest whole restore point of [the backup](../guide/backup.md) is older than three intervals, or the first one fails"},
+		{"records-only-in-backup", from{brokers: {Warning}},
+			"logs have lost records, and [a restore point with them](../guide/recovery.md#the-backup-has-the-lost-records) stays until you release it"},
 		{"backup-not-adopted", from{brokers: {Warning}}, "a cluster that was restored from a bucket has no backup and no retention yet"},
 		{"task-failing", from{brokers: {Warning}},
 			"a [background task](../guide/monitoring.md#background-tasks), such as compaction or retention, has given up or keeps failing"},

@@ -31,6 +31,9 @@ type Bucket struct {
 	Pruning    bool   `json:"pruning"`
 	PruneError string `json:"pruneError,omitempty"`
 
+	Unpruned BucketUnpruned `json:"unpruned,omitzero"`
+	Kept     []BucketKept   `json:"kept,omitempty"`
+
 	Downloads []BucketDownload `json:"downloads,omitempty"`
 }
 
@@ -73,6 +76,7 @@ type BucketRestore struct {
 	As          string            `json:"as,omitempty"`
 	Settings    map[string]string `json:"settings,omitempty"`
 	SkipDamaged bool              `json:"skipDamaged,omitempty"`
+	Partial     bool              `json:"partial,omitempty"` // transactions may be torn
 }
 
 // BucketTopic is the response to a BucketRestore.
@@ -97,7 +101,19 @@ type BucketCopy struct {
 // BucketPrune asks for the removal of all earlier restore points.
 type BucketPrune struct {
 	Topics []string `json:"topics,omitempty"` // to copy again
+	All    bool     `json:"all,omitempty"`    // all topics
 }
+
+// BucketUnpruned is what the running or the last prune has not copied again.
+type BucketUnpruned struct {
+	Partitions int    `json:"partitions"`
+	First      string `json:"first,omitempty"`
+	Bytes      Bytes  `json:"bytes"`
+	Cancelled  bool   `json:"cancelled,omitempty"`
+}
+
+// PointTime formats the time of a restore point so that --at selects that point.
+func PointTime(t time.Time) string { return t.Local().Format("2006-01-02T15:04:05.000Z07:00") }
 
 // BucketDeleted lists the topics that the backup has and the cluster lacks.
 type BucketDeleted struct {

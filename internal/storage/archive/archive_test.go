@@ -46,7 +46,7 @@ func writeSampleIn(t *testing.T, framed bool, keyFile string) (dir string, s *Bu
 		must(t, err)
 		extents = append(extents, putExtent(t, s, NewKey(Tails, n+1, 0), n, batch))
 		p := &Point{Key: NewPointKey(n+1, 0, time.Unix(60*n, 0), true), Gone: map[string]Gone{},
-			Topics: map[string]Topic{"t": {cluster.TopicID{1}, []Partition{{Span{End: n + 1}, extents}}}}}
+			Topics: map[string]Topic{"t": {cluster.TopicID{1}, []Partition{{Span: Span{End: n + 1}, Extents: extents}}}}}
 		p.State, p.Whole = state, p.Key
 		if last != nil {
 			p.Chain = []Key{last.Key}

@@ -111,7 +111,7 @@ func (r *inventoryReader) read(ctx context.Context, s *Bucket, points []Key) err
 			r.ends[int32(c.Partition)] = c.Copy.End
 		}
 		skipped[id] = !r.wanted[id]
-		for _, e := range c.Copy.Extents {
+		for _, e := range c.Copy.AllExtents() {
 			r.copiedMs[e.Object] = e.CopiedMs
 			if r.wanted[id] && e.Size > 0 {
 				r.extents[e] = partitionID{id, int32(c.Partition)}

@@ -29,8 +29,23 @@ type Head struct {
 	Chain []Key `json:"chain,omitempty"`
 	Whole Key   `json:"whole,omitempty"` // the newest whole point up to this one
 	Floor int64 `json:"floor,omitempty"` // points with lower numbers were pruned
-	// Kept has the points that stay beyond the history until somebody releases them, the oldest first.
-	Kept []Kept `json:"kept,omitempty"`
+	// Kept has the points that stay beyond the history until somebody releases them.
+	Kept    []Kept  `json:"kept,omitempty"`
+	Pruning Pruning `json:"pruning,omitzero"`
+}
+
+// Pruning is the progress of the last prune.
+type Pruning struct {
+	RequestMs int64 `json:"request"`
+	From      int64 `json:"from"` // the number of the first objects whose batches were read after the request
+	Unpruned
+}
+
+// Unpruned describes the copies that still name earlier objects.
+type Unpruned struct {
+	Partitions int    `json:"partitions,omitempty"`
+	First      string `json:"first,omitempty"`
+	Bytes      int64  `json:"bytes,omitempty"`
 }
 
 // Kept is the last point with records that logs have lost.
@@ -66,7 +81,37 @@ type Partition struct {
 	Span
 	// Extents cover the offsets from Start to End, in order and without overlaps. The first may begin earlier.
 	Extents []Extent `json:"extents,omitempty"`
+	Recopy  Recopy   `json:"recopy,omitzero"`
 }
+
+// Recopy is an unfinished upload that will replace extents of a copy. A restore does not need it.
+type Recopy struct {
+	Cause RecopyCause `json:"cause,omitempty"`
+	// Epoch and Compacted are those of the leader when it began.
+	Epoch     cluster.LeaderEpoch `json:"epoch,omitempty"`
+	Compacted int64               `json:"compacted,omitempty"`
+	Extents   []Extent            `json:"extents,omitempty"`
+}
+
+// RecopyCause is why all extents are replaced. It is empty if each round can see which ones must be.
+type RecopyCause string
+
+// The causes.
+const (
+	// Outdated is for a copy with many records that compaction has removed.
+	Outdated RecopyCause = "outdated"
+	// MissesTombstones is for a copy that cannot be continued, because the log may have lost tombstones for it.
+	MissesTombstones RecopyCause = "tombstones"
+)
+
+func (p Partition) equal(o Partition) bool {
+	a, b := p.Recopy, o.Recopy
+	return p.Span == o.Span && slices.Equal(p.Extents, o.Extents) &&
+		a.Cause == b.Cause && a.Epoch == b.Epoch && a.Compacted == b.Compacted && slices.Equal(a.Extents, b.Extents)
+}
+
+// AllExtents also returns those of the recopy.
+func (p Partition) AllExtents() []Extent { return append(slices.Clip(p.Extents), p.Recopy.Extents...) }
 
 // Span is a Partition without its batches.
 type Span struct {
@@ -81,6 +126,8 @@ type Span struct {
 	Compacted int64 `json:"compacted,omitempty"`
 	// LogBytes is only set with Compacted. It is the size of the leader's log, which is what a restore needs on a disk.
 	LogBytes int64 `json:"log_bytes,omitempty"`
+	// HoleMs identifies the last loss of segments that a leader has reported, so that only one point is kept for it.
+	HoleMs int64 `json:"hole,omitempty"`
 }
 
 // Extent is a part of an object with the batches of a range of offsets.
@@ -98,6 +145,10 @@ type Extent struct {
 	Epoch    cluster.LeaderEpoch `json:"epoch"` // of the last offset
 	CopiedMs int64               `json:"copied"`
 	Gaps     bool                `json:"gaps,omitempty"` // compaction had removed records
+	// SinceMs is a time before the commit of all its records. Only compacted logs need it.
+	SinceMs int64 `json:"since,omitempty"`
+	// NoMarkers is set if it is known to have no transaction marker.
+	NoMarkers bool `json:"no_markers,omitempty"`
 }
 
 // Bytes returns the size that the batches of extents have in a log.
@@ -176,6 +227,23 @@ func (p *Point) Find(topic string) (name string, ok bool) {
 		}
 	}
 	return "", false
+}
+
+// TopicNames returns the names of the topics by id.
+func (p *Point) TopicNames() map[cluster.TopicID]string {
+	names := make(map[cluster.TopicID]string, len(p.Topics))
+	for name, t := range p.Topics {
+		names[t.ID] = name
+	}
+	return names
+}
+
+// CutMs returns the time up to which the copies that are not behind have all records, or 0 if that is unknown.
+func (p *Point) CutMs() int64 {
+	if p.State == "" { // a claim has the copies of an earlier point
+		return max(p.Whole.Time().UnixMilli(), 0)
+	}
+	return p.Key.Time().UnixMilli()
 }
 
 // FindGone returns the last deleted topic with this name or id. Its id is empty if there is none.

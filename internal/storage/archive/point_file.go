@@ -24,9 +24,10 @@ type change struct {
 	ID         string `json:"id,omitempty"`
 	Partitions int    `json:"partitions,omitempty"`
 
-	Partition int        `json:"partition,omitempty"`
-	Keep      [2]int     `json:"keep,omitzero"` // the range of the former extents that precedes those of Copy
-	Copy      *Partition `json:"copy,omitempty"`
+	Partition  int        `json:"partition,omitempty"`
+	Keep       [2]int     `json:"keep,omitzero"` // the range of the former extents that precedes those of Copy
+	KeepRecopy [2]int     `json:"keep_recopy,omitzero"`
+	Copy       *Partition `json:"copy,omitempty"`
 
 	GoneID string `json:"gone_id,omitempty"`
 	Gone   Gone   `json:"gone,omitzero"`
@@ -63,10 +64,11 @@ func (p *Point) diff(base *Point, emit func(change)) {
 		}
 		for n, partition := range now.Partitions {
 			old, _ := base.Partition(cluster.TopicPartition{Topic: name, Partition: int32(n)}, now.ID)
-			if partition.Span != old.Span || !slices.Equal(partition.Extents, old.Extents) {
-				from, kept := commonRun(old.Extents, partition.Extents)
-				added := &Partition{partition.Span, partition.Extents[kept:]}
-				emit(change{Topic: name, Partition: n, Keep: [2]int{from, from + kept}, Copy: added})
+			if !partition.equal(old) {
+				c := change{Topic: name, Partition: n, Copy: &partition}
+				c.Keep, c.Copy.Extents = diffExtents(old.Extents, partition.Extents)
+				c.KeepRecopy, c.Copy.Recopy.Extents = diffExtents(old.Recopy.Extents, partition.Recopy.Extents)
+				emit(c)
 			}
 		}
 	}
@@ -77,15 +79,27 @@ func (p *Point) diff(base *Point, emit func(change)) {
 	}
 }
 
-// commonRun returns the place and the length of the run of old extents with which the new ones begin.
-func commonRun(old, now []Extent) (from, n int) {
+// diffExtents returns the range of old extents with which the new ones begin, and the rest of those.
+func diffExtents(old, now []Extent) (keep [2]int, added []Extent) {
+	from, n := 0, 0
 	if len(now) > 0 {
 		from = max(slices.Index(old, now[0]), 0)
 	}
 	for from+n < len(old) && n < len(now) && old[from+n] == now[n] {
 		n++
 	}
-	return from, n
+	return [2]int{from, from + n}, now[n:]
+}
+
+// prependKept is the inverse of diffExtents. It reports whether the range is valid.
+func prependKept(added *[]Extent, old []Extent, keep [2]int) bool {
+	if keep[0] < 0 || keep[0] > keep[1] || keep[1] > len(old) {
+		return false
+	}
+	if keep[0] < keep[1] {
+		*added = append(old[keep[0]:keep[1]], *added...)
+	}
+	return true
 }
 
 // partitionsMax is far above the partitions of any topic.
@@ -103,11 +117,12 @@ func (p *Point) apply(c change) error {
 		if c.Partition < 0 || c.Partition >= len(t.Partitions) {
 			return fmt.Errorf("topic %q has no partition %d", c.Topic, c.Partition)
 		}
-		old := t.Partitions[c.Partition].Extents
-		if c.Keep[0] < 0 || c.Keep[0] > c.Keep[1] || c.Keep[1] > len(old) {
+		old, now := t.Partitions[c.Partition], *c.Copy
+		if !prependKept(&now.Extents, old.Extents, c.Keep) ||
+			!prependKept(&now.Recopy.Extents, old.Recopy.Extents, c.KeepRecopy) {
 			return fmt.Errorf("partition %d of topic %q does not continue the point before", c.Partition, c.Topic)
 		}
-		t.Partitions[c.Partition] = Partition{c.Copy.Span, append(old[c.Keep[0]:c.Keep[1]], c.Copy.Extents...)}
+		t.Partitions[c.Partition] = now
 	case c.Partitions == 0:
 		delete(p.Topics, c.Topic)
 	default:
@@ -206,7 +221,7 @@ func Names(ctx context.Context, s *Bucket, key Key) (Head, map[Key]Extent, error
 	delete(names, "")
 	err = f.each(func(c change) error {
 		if c.Copy != nil {
-			for _, e := range c.Copy.Extents {
+			for _, e := range c.Copy.AllExtents() {
 				if e.End() >= names[e.Object].End() {
 					names[e.Object] = e
 				}

@@ -220,8 +220,10 @@ func (c *compaction) letsGo(b *record.Batch) bool {
 	}
 	if !c.removesTombstones {
 		c.heldTombstones++
+		return false
 	}
-	return c.removesTombstones
+	c.log.tombstones.noteRemoval(b.NextOffset())
+	return true
 }
 
 func (c *compaction) mustStay(b *record.Batch) bool {

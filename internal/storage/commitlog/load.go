@@ -623,4 +623,5 @@ func (ld *loader) publish(end int64) {
 	}
 	l.flushedMs.Store(clock.Millis())
 	l.cleaned.Store(min(ld.at.cleaned, end))
+	l.tombstones.knownFrom.Store(l.active().base)
 }

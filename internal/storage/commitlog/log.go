@@ -62,7 +62,8 @@ type Log struct {
 	flushedMs   atomic.Int64
 	cleaned     atomic.Int64 // all records below are compacted
 	compacting  atomic.Int64 // see CompactedBelow
-	uncleanable atomic.Bool  // compaction failed
+	tombstones  tombstoneHistory
+	uncleanable atomic.Bool // compaction failed
 	retained    retained
 	unacked     atomic.Pointer[Unacked] // see NoteUnacked
 	// found has the facts that cast doubt on the log (verdict.go), or is nil. The value is immutable.

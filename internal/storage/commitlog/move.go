@@ -282,6 +282,7 @@ func (l *Log) takeOver(from *Log, compacted int64) {
 	p.ongoing, p.unreplicated = slices.Clone(from.producers.ongoing), slices.Clone(from.producers.unreplicated)
 	p.mapEnd, p.snapEnd = l.LogEndOffset(), -1
 	l.cleaned.Store(min(compacted, from.cleaned.Load()))
+	l.tombstones.knownFrom.Store(l.LogEndOffset())
 	l.setHighWatermarkLocked(from.HighWatermark())
 }
 

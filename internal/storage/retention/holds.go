@@ -16,6 +16,7 @@ const (
 	UndoUnwritable   Reason = "undo-unwritable"
 	UndoUnreadable   Reason = "undo-unreadable"
 	BackupNotAdopted Reason = "backup-not-adopted"
+	BackupRunning    Reason = "backup-running"
 	StartUnconfirmed Reason = "start-unconfirmed"
 	UnknownLog       Reason = "unknown-log"
 	LostSegments     Reason = "lost-segments"
@@ -59,7 +60,9 @@ type rule struct {
 	givesWay Pressure
 	// conceals is set if clients do not see the expired records that the hold keeps.
 	conceals bool
-	why      string
+	// endsAtPurge is set if the hold does not apply to a log that erases its hidden records.
+	endsAtPurge bool
+	why         string
 }
 
 // rules is the table of holds. Nothing else keeps records from retention or compaction.
@@ -74,6 +77,8 @@ var rules = []rule{
 		why: "the undo entries cannot be read"},
 	{reason: BackupNotAdopted, keeps: expired, givesWay: Short,
 		why: "the restored cluster has not adopted its backup"},
+	{reason: BackupRunning, keeps: hidden, givesWay: Short, endsAtPurge: true,
+		why: "the restore point that is being written needs them"},
 	{reason: StartUnconfirmed, keeps: hidden, givesWay: never,
 		why: "the follower has not heard from a leader, and may have missed an undo"},
 	{reason: UnknownLog, keeps: all, givesWay: never,

@@ -95,7 +95,7 @@ func (l Log) floor(holds []Hold) (floor int64, segments int) {
 	floor = l.Start
 	isFrozen := false
 	for _, h := range holds {
-		if h.keeps(hidden) {
+		if h.keeps(hidden) && !(l.Erases && h.Reason.rule().endsAtPurge) {
 			floor = min(floor, h.From)
 		}
 		isFrozen = isFrozen || h.Reason.rule().keeps == all && !h.Reason.GivesWay(l.Pressure)

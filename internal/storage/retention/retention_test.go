@@ -33,6 +33,7 @@ var examples = []struct {
 	{Hold{Reason: UndoUnwritable, From: 10, Retention: keeping(-1)}, 10, 60, 10, 60, true, true},
 	{Hold{Reason: UndoUnreadable}, 0, 20, 0, 60, true, true},
 	{Hold{Reason: BackupNotAdopted}, 20, 20, 20, 60, true, true},
+	{Hold{Reason: BackupRunning}, 60, 60, 60, 60, true, true},
 	{Hold{Reason: StartUnconfirmed}, 60, 60, 60, 60, true, true}, // an undo would not bring expired records back
 	{Hold{Reason: UnknownLog}, 0, 20, 0, 0, false, false},
 	{Hold{Reason: LostSegments}, 0, 20, 0, 0, false, false},

@@ -98,9 +98,10 @@ func (w *world) emptyTrash() {
 // awaitSilentDoctor waits until the doctor has no warning but those that the faults justify, and returns these.
 func (w *world) awaitSilentDoctor() (findings []finding.Finding) {
 	isJustified := map[string]bool{
-		"records-lost":      w.lastBlackout.isSet(),
-		"records-set-aside": w.mayCutRecords.Load(),
-		"kept-logs":         w.mayKeepLogs.Load(),
+		"records-lost":           w.lastBlackout.isSet(),
+		"records-only-in-backup": w.lastBlackout.isSet(),
+		"records-set-aside":      w.mayCutRecords.Load(),
+		"kept-logs":              w.mayKeepLogs.Load(),
 	}
 	w.await(falseFinding, "the doctor", w.withTools(func(ctx context.Context, tools *ops.Client) error {
 		state, err := tools.Examine(ctx)

@@ -33,6 +33,7 @@ func (w *world) awaitPoint() time.Time {
 // download restores a topic from the bucket under this name. It returns false if a full disk has ended that.
 func (t *topic) download(source cluster.TopicID) (ok bool) {
 	began, request := time.Now(), klammapi.BucketRestore{Topic: source.String(), As: t.name}
+	request.At = began.AddDate(100, 0, 0) // the newest point, even if an earlier one has lost records
 	t.trashedAt.Store(&began)
 	var plan *klammapi.BucketTopic
 	t.w.calmly(func() { // replicas only go to running brokers, and the promises need three

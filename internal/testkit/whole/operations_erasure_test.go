@@ -90,11 +90,26 @@ func (t *topic) awaitRemains(q klammapi.RemainsRequest, allowed ...klammapi.Plac
 
 func (w *world) prune(topics ...string) {
 	w.command("prune the bucket", func(ctx context.Context, tools *ops.Client) error {
-		if err := tools.PruneBucket(ctx, topics); err != nil {
+		if err := w.releasePoints(ctx, tools); err != nil {
+			return err
+		}
+		if err := tools.PruneBucket(ctx, klammapi.BucketPrune{Topics: topics}); err != nil {
 			return err
 		}
 		return tools.AwaitPruned(ctx)
 	})
+}
+
+// releasePoints gives up the records that only the backup has.
+func (w *world) releasePoints(ctx context.Context, tools *ops.Client) error {
+	status, err := tools.Bucket(ctx)
+	if err != nil || len(status.Kept) == 0 {
+		return err
+	}
+	if !w.lastBlackout.isSet() {
+		w.fail(falseFinding, "the backup keeps %v without a loss", status.Kept)
+	}
+	return tools.ReleasePoints(ctx, status.Kept)
 }
 
 // filesWith searches the topic's directories and the whole bucket. It returns "BROKER:PATH" and the keys of objects.

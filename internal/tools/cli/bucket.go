@@ -27,18 +27,19 @@ func bucketCommands() []Command {
 			Flags: func(f *pflag.FlagSet) {
 				PointFlags(f)
 				f.String("as", "", "restore it with another name")
+				f.Bool("partial", false, PartialUsage)
 				f.Bool("wait", false, "show the progress until the topic exists")
 			}},
 		{Path: "bucket adopt", Short: "Make a restored cluster the writer of its bucket", Example: "klamm bucket adopt",
 			Long:    "Until then the cluster only reads the bucket, and its retention is paused. Do not run it in a rehearsal.",
 			Changes: true, Run: adoptBucket},
-		{Path: "bucket prune", Args: "[TOPIC...]", Max: -1, Short: "Erase deleted topics and all earlier restore points",
-			Long: "The brokers write a new restore point, and delete all others. Topics in the arguments are copied again, " +
-				"without the records that their logs have deleted. It then says what remains of those. " +
-				"With log.trash.locked, the brokers refuse this.",
-			Example: "klamm bucket prune", Changes: true, Run: pruneBucket},
+		pruneCommand(),
+		releaseCommand(),
 	}
 }
+
+// PartialUsage describes the option --partial.
+const PartialUsage = "accept that transactions may be torn, because the backup of some partitions is behind"
 
 // PointFlags defines the options of the commands that restore from a bucket.
 func PointFlags(f *pflag.FlagSet) {
@@ -55,7 +56,7 @@ func (in *input) Point() (at time.Time, skipDamaged bool, err error) {
 }
 
 // PointTime formats the time of a restore point so that --at selects that point.
-func PointTime(t time.Time) string { return t.Local().Format("2006-01-02T15:04:05.000Z07:00") }
+func PointTime(t time.Time) string { return klammapi.PointTime(t) }
 
 func showBucket(in *input) (*result, error) {
 	b, err := in.client.Bucket(in)
@@ -79,13 +80,13 @@ func showBucket(in *input) (*result, error) {
 		add("The last round has failed: %s.", b.Error)
 	}
 	if b.Pruning {
-		add("Earlier restore points are being removed: %s.", cmp.Or(b.PruneError, "that begins after the next whole point"))
+		add("%s", describePrune(b))
 	}
 	for _, d := range b.Downloads {
 		add("%s", describeDownload(d))
 	}
 	for _, f := range finding.BucketFindings(b) {
-		if b.IsLate() {
+		if f.Code == "backup-late" {
 			return r, &ops.Error{Kind: ops.Failed, Text: "the backup is late", Next: f.What + " " + f.Ends}
 		}
 		add("%s %s %s Run: %s", f.What, f.Means, f.Ends, f.Next)
@@ -98,7 +99,7 @@ func describeDownload(d klammapi.BucketDownload) string {
 }
 
 func restoreFromBucket(in *input) (_ *result, err error) {
-	q := klammapi.BucketRestore{Topic: in.args[0], As: in.str("as")}
+	q := klammapi.BucketRestore{Topic: in.args[0], As: in.str("as"), Partial: in.on("partial")}
 	if q.At, q.SkipDamaged, err = in.Point(); err != nil {
 		return nil, err
 	}
@@ -160,30 +161,4 @@ func adoptBucket(in *input) (*result, error) {
 		return said(b, "Retention runs again. The brokers have no bucket.url, so this cluster has no backup."), nil
 	}
 	return done(said(now, "This cluster now writes its backup to %s. See it: klamm bucket status", b.URL), err)
-}
-
-func pruneBucket(in *input) (*result, error) {
-	b, err := in.client.Bucket(in)
-	if err != nil {
-		return nil, err
-	}
-	if in.dryRun {
-		return said(b, "Would remove all earlier restore points from %s. Nothing has changed.", b.URL), nil
-	}
-	const loss = "Afterwards the bucket can restore no earlier time and no deleted topic, also none that is in the trash."
-	if err := in.confirmName(loss, "prune"); err != nil {
-		return nil, err
-	}
-	if err := in.client.PruneBucket(in, in.args); err != nil {
-		return nil, err
-	}
-	r := said(b, "Removed all earlier restore points. If the bucket keeps versions of objects, delete those, too.")
-	if err := in.client.AwaitPruned(in.untimed); err != nil {
-		r.head = []string{"Began to remove all earlier restore points."}
-		return done(r, err)
-	}
-	for _, topic := range in.args {
-		r.tail = append(r.tail, in.leftOf(topic))
-	}
-	return r, nil
 }

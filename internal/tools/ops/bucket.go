@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -128,8 +129,22 @@ func (c *Client) AdoptBucket(ctx context.Context) error {
 }
 
 // PruneBucket begins to remove all earlier restore points, after some topics are copied again.
-func (c *Client) PruneBucket(ctx context.Context, topics []string) error {
-	return c.askBucket(ctx, "/bucket/prune", klammapi.BucketPrune{Topics: topics}, &struct{}{})
+func (c *Client) PruneBucket(ctx context.Context, q klammapi.BucketPrune) error {
+	return c.askBucket(ctx, "/bucket/prune", q, &struct{}{})
+}
+
+// CancelPrune ends a prune that is still uploading.
+func (c *Client) CancelPrune(ctx context.Context) error {
+	return c.askBucket(ctx, "/bucket/cancel-prune", struct{}{}, &struct{}{})
+}
+
+// ReleasePoints lets kept restore points expire.
+func (c *Client) ReleasePoints(ctx context.Context, kept []klammapi.BucketKept) error {
+	var q klammapi.BucketRelease
+	for _, k := range kept {
+		q.Points = append(q.Points, k.Point)
+	}
+	return c.askBucket(ctx, "/bucket/release", q, &struct{}{})
 }
 
 // AwaitPruned waits until the objects are deleted.
@@ -143,8 +158,23 @@ func (c *Client) AwaitPruned(ctx context.Context) error {
 			return true, &Error{Kind: Partial, Text: "the bucket is not pruned yet: " + cause,
 				Next: "The controller keeps trying. See: klamm bucket status"}
 		}
-		return !b.Pruning, nil
+		if b.Pruning {
+			return false, nil
+		}
+		return true, unprunedError(b.Unpruned)
 	})
+}
+
+func unprunedError(left klammapi.BucketUnpruned) error {
+	switch {
+	case left.Cancelled:
+		return &Error{Kind: Failed, Text: "somebody has cancelled the prune", Next: "See who: klamm audit"}
+	case left.Partitions > 0:
+		return &Error{Kind: Partial, Next: "Prune again when they have leaders: klamm partition list --offline",
+			Text: fmt.Sprintf("the earlier restore points are gone, but not the old objects of %s without a leader, such as %s",
+				Plural(left.Partitions, "partition"), cmp.Or(left.First, "one that ACLs hide"))}
+	}
+	return nil
 }
 
 // leftInBucket returns a sentence about the copy of a topic, or "" if there is none.

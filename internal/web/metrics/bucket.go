@@ -12,6 +12,7 @@ func Bucket(status func() *klammapi.Bucket) Source {
 		e.gauge("klamm_bucket_point_age_seconds", "age of the newest whole restore point, or of the broker if there is none",
 			float64(b.Age)/1000)
 		e.gauge("klamm_bucket_interval_seconds", "bucket.interval.ms", float64(b.IntervalMs)/1000)
+		e.gauge("klamm_bucket_kept_points", "restore points that stay because logs have lost records", float64(len(b.Kept)))
 		e.gauge("klamm_bucket_partitions_behind", "partitions that are behind in the newest restore point", float64(b.Behind))
 		e.gauge("klamm_bucket_bytes", "bytes of the batches in the newest restore point", float64(b.Bytes))
 	}

@@ -126,9 +126,12 @@ func (c *collection) readPoints(ctx context.Context, listed []archive.Key) error
 		if c.isInHistory(key) || key > c.head.Key {
 			next = append(next, key)
 		}
-		if key.IsWhole() {
+		if key.IsWhole() && key.Number() >= c.head.Floor {
 			whole = key
 		}
+	}
+	for _, kept := range c.head.Kept {
+		next = append(next, kept.Point)
 	}
 	for next = append(next, whole); len(next) > 0; {
 		slices.Sort(next)
@@ -172,7 +175,7 @@ func (c *collection) checkListed(ctx context.Context, h archive.Head) (isPending
 		if err := archive.Exists(ctx, c.Bucket, key); !errors.Is(err, objstore.ErrNotFound) {
 			return false, cmp.Or(err, incompleteList(key))
 		}
-		isPending = isPending || c.isInHistory(key) || key.IsWhole() && key > c.head.Whole
+		isPending = isPending || c.isInHistory(key) || key.IsWhole() && key > c.head.Whole && key.Number() >= c.head.Floor
 	}
 	return isPending, nil
 }

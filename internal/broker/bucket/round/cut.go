@@ -61,6 +61,26 @@ type Mark struct {
 	// These are 0 unless the log is compacted.
 	CompactedBelow                    int64         `json:",omitempty"`
 	MaxCompactionLag, DeleteRetention time.Duration `json:",omitempty"`
+
+	// HoleMs is when the leader last gave up lost segments, and Hole their first offset.
+	HoleMs, Hole int64 `json:",omitempty"`
+}
+
+func (m *Mark) isCompacted() bool { return m.MaxCompactionLag > 0 || m.CompactedBelow > 0 }
+
+// bytesFrom estimates the size of the batches from an offset on.
+func (m *Mark) bytesFrom(offset int64) int64 {
+	return int64(float64(m.Bytes) * float64(m.End-offset) / float64(max(m.End-m.Base, 1)))
+}
+
+// endOfEpoch returns the offset at which the log continues with a later leader epoch, or its end.
+func (m *Mark) endOfEpoch(epoch cluster.LeaderEpoch) int64 {
+	for _, e := range m.Epochs {
+		if e.Epoch > epoch {
+			return e.Start
+		}
+	}
+	return m.End
 }
 
 func (m *Mark) epochAt(offset int64) cluster.LeaderEpoch {

@@ -105,7 +105,7 @@ func (w *Writer) loadBase(ctx context.Context, node coord.Bucket) (*archive.Poin
 	key := archive.Key(node.Point)
 	base, err := w.Load(ctx, key)
 	if archive.IsLost(err) {
-		return &archive.Point{Key: key}, nil
+		return &archive.Point{Key: key, Head: archive.Head{Kept: keptInNode(node)}}, nil
 	}
 	return base, err
 }
@@ -129,7 +129,7 @@ func (w *Writer) begin(ctx context.Context) (coord.Bucket, *archive.Point, error
 type commitment struct {
 	base    *archive.Point
 	began   time.Time
-	prunes  bool
+	prune   *pruning    // the one that the point ends
 	follows archive.Key // the newest point of the former owner
 }
 
@@ -156,14 +156,15 @@ func (w *Writer) commit(ctx context.Context, p *archive.Point, c commitment) err
 		return err
 	}
 	p.ClusterID = w.ClusterID
+	if c.prune != nil {
+		p.Floor, p.Whole, p.Chain, p.Gone = p.Key.Number(), "", nil, nil
+	}
 	if p.Key.IsWhole() {
 		p.Whole = p.Key
-		if c.prunes {
-			p.Floor, p.Chain, p.Gone = p.Key.Number(), nil, nil
-		}
 	}
 	for _, key := range c.base.Before {
-		if key.IsWhole() && key > p.Whole { // if it exists it is the newest whole point, which no list must hide
+		// If it exists it is the newest whole point, which no list must hide.
+		if key.IsWhole() && key > p.Whole && key.Number() >= p.Floor {
 			p.Before = append(p.Before, key)
 		}
 	}
@@ -174,7 +175,14 @@ func (w *Writer) commit(ctx context.Context, p *archive.Point, c commitment) err
 		if n := len(node.Tried); n == 0 || node.Tried[n-1] != string(p.Key) {
 			return errOvertaken
 		}
-		*node = Describe(p, w.URL, node.Prune)
+		if c.prune != nil {
+			if err := confirmPrune(node, c.prune); err != nil {
+				return err
+			}
+		}
+		next := Describe(p, w.URL, node.Prune)
+		next.Kept, next.PruneCancelled = describeKept(p.Kept, *node), node.PruneCancelled
+		*node = next
 		return nil
 	})
 	if err == nil {
@@ -187,7 +195,7 @@ func (w *Writer) commit(ctx context.Context, p *archive.Point, c commitment) err
 func Describe(p *archive.Point, url string, prune *coord.Prune) coord.Bucket {
 	t := p.Totals()
 	node := coord.Bucket{URL: url, Point: string(p.Key), Whole: string(p.Whole), Bytes: t.Bytes, Partitions: t.Partitions,
-		Behind: t.Behind, Prune: prune}
+		Behind: t.Behind, Prune: prune, Kept: describeKept(p.Kept, coord.Bucket{}), Unpruned: coord.Unpruned(p.Pruning.Unpruned)}
 	if t.Behind > 0 {
 		node.FirstBehind = t.FirstBehind.String()
 	}
@@ -220,6 +228,14 @@ func (w *Writer) Adopt(ctx context.Context, allow func(other archive.Key) error)
 	if err := allow(other); err != nil {
 		return err
 	}
-	claim := &archive.Point{Head: archive.Head{Whole: base.Whole, Floor: base.Floor}, Topics: base.Topics, Gone: base.Gone}
+	head := archive.Head{Whole: base.Whole, Floor: base.Floor}
+	if newest != "" { // the former owner may have kept or released points since the base
+		last, _, err := archive.Names(ctx, w.Bucket, newest)
+		if err != nil {
+			return err
+		}
+		head.Kept = slices.DeleteFunc(last.Kept, func(k archive.Kept) bool { return k.Point == base.Key })
+	}
+	claim := &archive.Point{Head: head, Topics: base.Topics, Gone: base.Gone}
 	return w.commit(ctx, claim, commitment{base: base, began: w.Now(), follows: newest})
 }

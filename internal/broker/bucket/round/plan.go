@@ -3,12 +3,14 @@ package round
 import (
 	"hash/crc32"
 	"slices"
+	"sort"
 	"time"
 
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/archive"
 )
 
-// This file decides what a round uploads for one partition. It has no IO.
+// This file decides how a round appends the new batches of one partition to its copy. It has no IO.
 //
 // A few new batches go into a tail, which partitions share, because requests cost money. A partition's tails are
 // copied again into a piece of its own when they are large, many or old. So a restore needs few requests, and no object
@@ -17,142 +19,148 @@ const (
 	pieceBytes = 2 << 20
 	tailsMin   = 32 // each partition has its own limit, below twice this, so that their pieces spread over the rounds
 	tailAge    = 6 * time.Hour
-	// compactedSlack is the size by which a copy may exceed twice its compacted log.
-	compactedSlack = 1 << 20
 )
 
-// wishes are the reasons to copy records again that the mark does not show.
-type wishes struct {
-	now   time.Time
-	tails bool // replace the tails
-	all   bool // replace everything
-	lost  map[archive.Key]bool
+// conditions are what a round knows beside the marks.
+type conditions struct {
+	began   time.Time // the time of the cut
+	history time.Duration
+	lost    map[archive.Key]bool
+	prune   *pruning // may be nil
+	// savesRecopies is false while an earlier release may become the controller, which would delete their objects.
+	savesRecopies bool
 }
 
-// task brings the copy of a partition up to its mark.
-type task struct {
+func (c *conditions) isLost(e archive.Extent) bool { return c.lost[e.Object] }
+
+// update takes the copy of a partition through a round. It first appends the new batches, and then
+// continues a recopy, if one is needed.
+type update struct {
+	*conditions
 	mark *Mark
-	old  archive.Partition // the valid part of the last copy, which stays if the task fails
-	// kept is the beginning of old, which added continues up to next.
-	kept, added []archive.Extent
-	start, next int64
-	shared      bool // it goes into a tail
-
-	failed bool
-	// overtaken is set if compaction may have removed records for the sake of others that are beyond the cut.
-	overtaken bool
+	// copy can be restored at each step. Until result, its AsOfMs is also set if it is not behind.
+	copy      archive.Partition
+	wasBehind bool
+	// isOvertaken is set if the log has removed records of the cut before they were uploaded.
+	isOvertaken bool
 }
 
-// validPart returns the part of a copy that is still in the leader's log. After an unclean election, the log has other
-// leader epochs from some offset on.
-func validPart(p archive.Partition, m *Mark, lost map[archive.Key]bool) archive.Partition {
-	extents := p.Extents
-	for len(extents) > 0 && extents[0].To <= m.Start {
-		extents = extents[1:]
+func newUpdate(last archive.Partition, m *Mark, c *conditions) *update {
+	u := &update{conditions: c, mark: m, wasBehind: last.Behind}
+	u.setExtents(validPart(last.Extents, m))
+	if u.copy.End >= last.End {
+		u.copy.AsOfMs, u.copy.Recopy = last.AsOfMs, last.Recopy
 	}
-	if i := slices.IndexFunc(extents, func(e archive.Extent) bool { return lost[e.Object] }); i >= 0 {
-		extents = extents[:i]
+	u.copy.HoleMs = max(last.HoleMs, m.HoleMs)
+	return u
+}
+
+func (u *update) setExtents(extents []archive.Extent) {
+	u.copy.Extents, u.copy.Start, u.copy.End = extents, u.mark.Start, u.mark.Start
+	if len(extents) > 0 {
+		u.copy.Start, u.copy.End = max(u.mark.Start, extents[0].From), extents[len(extents)-1].To
 	}
+}
+
+// validPart returns the extents that are still in the leader's log. After an unclean election, the log has other leader
+// epochs from some offset on.
+func validPart(extents []archive.Extent, m *Mark) []archive.Extent {
+	extents = extents[countBelow(extents, m.Start):]
 	for i, e := range slices.Backward(extents) {
 		if e.To <= m.End && e.Epoch == m.epochAt(e.To-1) {
-			span := archive.Span{Start: max(m.Start, extents[0].From), End: e.To}
-			return archive.Partition{Span: span, Extents: extents[:i+1]}
+			return extents[:i+1]
 		}
 	}
-	return archive.Partition{Span: archive.Span{Start: m.Start, End: m.Start}}
+	return nil
 }
 
-// isOutdated reports whether a copy lacks records that an undo has brought back, or has too many that compaction has
-// removed.
-func isOutdated(p archive.Partition, m *Mark, now time.Time) bool {
-	bytes := archive.Bytes(p.Extents)
-	if p.Start > m.Start || bytes > 2*m.Bytes+compactedSlack {
-		return true
+// countBelow returns the number of extents that end at or before an offset.
+func countBelow(extents []archive.Extent, offset int64) int {
+	return sort.Search(len(extents), func(i int) bool { return extents[i].To > offset })
+}
+
+// countPieces returns the number of extents before the tails.
+func countPieces(extents []archive.Extent) int {
+	n := len(extents)
+	for n > 0 && extents[n-1].Object.In(archive.Tails) {
+		n--
 	}
-	return m.MaxCompactionLag > 0 && bytes+m.bytesFrom(p.End) > m.Bytes &&
-		isOlder(p.Extents, now, max(m.MaxCompactionLag, tailAge))
+	return n
 }
 
 func isOlder(extents []archive.Extent, now time.Time, age time.Duration) bool {
 	return len(extents) > 0 && extents[0].CopiedMs <= now.Add(-age).UnixMilli()
 }
 
-// bytesFrom estimates the size of the batches from an offset on.
-func (m *Mark) bytesFrom(offset int64) int64 {
-	return int64(float64(m.Bytes) * float64(m.End-offset) / float64(max(m.End-m.Base, 1)))
+func tailsMax(tp cluster.TopicPartition) int {
+	return tailsMin + int(crc32.ChecksumIEEE([]byte(tp.String()))%tailsMin)
 }
 
-func plan(last archive.Partition, m *Mark, w wishes) task {
-	t := task{mark: m, old: validPart(last, m, w.lost), start: m.Start, next: m.Start}
-	if w.all || isOutdated(t.old, m, w.now) {
-		t.shared = m.bytesFrom(m.Start) < pieceBytes
-		return t
+// planAppend returns the task for the new batches, or nil if the copy cannot be continued.
+func (u *update) planAppend() *task {
+	if u.copy.Recopy.Cause == archive.MissesTombstones {
+		return nil
 	}
-	extents := t.old.Extents
-	n := len(extents)
-	for n > 0 && extents[n-1].Object.In(archive.Tails) {
-		n--
+	m, extents := u.mark, u.copy.Extents
+	n := countPieces(extents)
+	tails := extents[n:]
+	bytes := archive.Bytes(tails) + m.bytesFrom(u.copy.End)
+	shared := bytes < pieceBytes && len(tails) < tailsMax(m.TopicPartition) && !isOlder(tails, u.began, tailAge)
+	if shared {
+		n = len(extents)
 	}
-	tails, most := extents[n:], tailsMin+int(crc32.ChecksumIEEE([]byte(m.TopicPartition.String()))%tailsMin)
-	bytes := archive.Bytes(tails) + m.bytesFrom(t.old.End)
-	switch {
-	case bytes >= pieceBytes || len(tails) >= most || isOlder(tails, w.now, tailAge):
-		// Small pieces join when they are of a similar size, so a slow partition has only a few.
-		for n > 0 && bytes < pieceBytes && !extents[n-1].Gaps && int64(extents[n-1].Size) < min(2*bytes, pieceBytes) {
-			n--
-			bytes += int64(extents[n].Size)
+	// Small pieces join when they are of a similar size, so a slow partition has only a few.
+	for !shared && n > 0 && bytes < pieceBytes {
+		size := int64(extents[n-1].Size)
+		if size >= min(2*bytes, pieceBytes) || extents[n-1].Gaps || n > 1 && extents[n-1].From < m.CompactedBelow {
+			break
 		}
-	case w.tails:
-		t.shared = true
-	default:
-		t.shared, n = true, len(extents)
+		n, bytes = n-1, bytes+size
 	}
+	t := u.newTask(n, m.End)
+	t.shared, t.mustReach, t.isUrgent = shared, u.copy.End, !u.wasBehind
+	return t
+}
+
+// newTask returns a task that continues the first n extents of the copy.
+func (u *update) newTask(n int, end int64) *task {
+	t := &task{mark: u.mark, beganMs: u.began.UnixMilli(), kept: u.copy.Extents[:n:n], next: u.copy.Start, end: end,
+		sinceMs: u.copy.AsOfMs, compactedBelow: u.mark.CompactedBelow}
 	if n > 0 {
-		t.kept, t.next = extents[:n], extents[n-1].To
+		t.next = t.kept[n-1].To
+	}
+	if n < len(u.copy.Extents) {
+		t.sinceMs = u.copy.Extents[n].SinceMs
 	}
 	return t
 }
 
-// take applies the response for the task's range.
-func (t *task) take(c Copied, began, now time.Time) {
-	// Like a consumer, a copy can miss a tombstone if it takes longer than delete.retention.ms.
-	isTooSlow := c.Gaps && c.CompactedBelow != t.mark.CompactedBelow && now.Sub(began) >= t.mark.DeleteRetention
-	if c.Failed != "" || c.To <= t.next || isTooSlow {
-		t.failed = true
-		return
+func (u *update) finishAppend(t *task) {
+	if t.next >= t.mustReach && len(t.added) > 0 {
+		u.setExtents(append(t.kept, t.added...))
+		u.isOvertaken = t.isOvertaken
 	}
-	if c.From > t.next { // retention was faster
-		t.kept, t.added, t.start = nil, nil, c.From
+	if t.state == missesTombstones {
+		u.copy.Recopy = archive.Recopy{Cause: archive.MissesTombstones}
 	}
-	if c.To > c.From {
-		c.Epoch, c.CopiedMs = t.mark.epochAt(c.To-1), now.UnixMilli()
-		t.added = append(t.added, c.Extent)
-	}
-	t.next, t.overtaken = c.To, t.overtaken || c.Gaps && c.CompactedBelow > t.mark.Stable
 }
 
-func (t *task) hasGaps() bool {
-	return slices.ContainsFunc(t.added, func(e archive.Extent) bool { return e.Gaps })
-}
-
-// mustRestart reports whether compaction may have removed a tombstone or a marker that the kept batches need.
-func (t *task) mustRestart() bool { return len(t.kept) > 0 && t.hasGaps() }
-
-func (t *task) hasEnded() bool { return t.failed || t.next >= t.mark.End || t.mustRestart() }
-
-// canContinue reports whether the next round can go on from here.
-func (t *task) canContinue() bool { return t.next > t.old.End && !t.hasGaps() }
-
-// result returns the copy after the task.
-func (t *task) result() archive.Partition {
-	p := archive.Partition{Span: archive.Span{Start: t.start, End: t.next, Behind: t.overtaken}}
-	p.Extents = append(slices.Clip(t.kept), t.added...)
-	if t.next < t.mark.End || t.mustRestart() {
-		if !t.canContinue() {
-			p = t.old
-		}
-		p.Behind = true
+// result returns the copy for the point.
+func (u *update) result() archive.Partition {
+	p, m := u.copy, u.mark
+	p.Behind = p.End < m.End || p.Start > m.Start || u.isOvertaken || slices.ContainsFunc(p.Extents, u.isLost)
+	switch {
+	case !p.Behind:
+		p.AsOfMs = 0
+	case p.End == m.End:
+		p.AsOfMs = u.began.UnixMilli()
 	}
-	p.Compacted = min(t.mark.CompactedBelow, p.End)
+	if !u.savesRecopies {
+		p.Recopy = archive.Recopy{}
+	}
+	p.Compacted = min(m.CompactedBelow, p.End)
+	if p.Compacted > 0 {
+		p.LogBytes = m.Bytes
+	}
 	return p
 }

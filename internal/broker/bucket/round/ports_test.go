@@ -137,6 +137,10 @@ func (p *ports) Cut(_ context.Context, broker cluster.BrokerID, req CutRequest) 
 
 func (p *ports) Copy(ctx context.Context, _ cluster.BrokerID, req CopyRequest) ([]Copied, error) {
 	object, copied := p.fill(req, p.room)
+	for _, c := range copied {
+		p.uploaded += c.To - c.From
+		p.now = p.now.Add(time.Duration(c.To-c.From) * p.recordTime)
+	}
 	return copied, p.Put(ctx, string(req.Object), object)
 }
 

@@ -36,13 +36,17 @@ type Writer struct {
 	Now            func() time.Time
 	Random         func() uint64
 	// Horizon returns the time before which points expire.
-	Horizon func() time.Time
+	Horizon  func() time.Time
+	Interval time.Duration // bucket.interval.ms
+	// SavesRecopies reports whether the cluster's version allows archive.Recopy in a point.
+	SavesRecopies func() bool
 	// Serial makes one effect follow the other, so that a simulation can be replayed.
 	Serial bool
 
-	mu   sync.Mutex
-	head *archive.Point       // a cache of the last confirmed point
-	lost map[archive.Key]bool // objects of it that the last collection has missed; replaced, never changed
+	mu      sync.Mutex
+	head    *archive.Point       // a cache of the last confirmed point
+	lost    map[archive.Key]bool // objects of it that the last collection has missed; replaced, never changed
+	windows map[cluster.BrokerID]window
 }
 
 // each calls f for 0 to n-1, at most limit at a time.
@@ -65,7 +69,7 @@ const (
 	chainAge = time.Hour
 )
 
-// Round writes a point. It can return both a partial point and an error that explains it.
+// Round writes a point. It can also return an error that explains why that is partial, or does not end a prune.
 func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 	node, base, err := w.begin(ctx)
 	if err != nil {
@@ -78,84 +82,43 @@ func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 	w.mu.Lock()
 	lost := w.lost
 	w.mu.Unlock()
-	prune := node.Prune
-	if prune != nil && base.Floor > prune.After {
-		prune = nil // only the collection is left
-	}
+	prune := newPruning(node, base)
 	p := &archive.Point{Head: base.Head}
-	if c.Sum != base.StateSum || lost[base.State] {
+	if c.Sum != base.StateSum || lost[base.State] || prune.precedes(base.State) {
 		p.State, p.StateSum = archive.NewKey(archive.States, base.Key.Number()+1, w.Random()), c.Sum
 		if err := archive.PutText(ctx, w.Bucket, p.State, c.Write); err != nil {
 			return nil, err
 		}
 	}
-	topics, uploadErr := w.copyTopics(ctx, c, base, prune, lost)
-	p.Topics, p.Chain = topics, append(slices.Clip(base.Chain), base.Key)
+	copies := &copying{Writer: w, cut: c, base: base, conditions: conditions{began: c.began,
+		history: w.Now().Sub(w.Horizon()), lost: lost, prune: prune, savesRecopies: w.SavesRecopies()}}
+	if err := copies.plan(ctx); err != nil {
+		return nil, err
+	}
+	uploadErr := copies.upload(ctx)
+	p.Topics, p.Chain = copies.topics, append(slices.Clip(base.Chain), base.Key)
+	p.Kept = append(Unreleased(base.Kept, node), copies.kept()...)
 	p.Gone = goneSince(base, p, w.Horizon())
 	oldest, isLost := p.Chain[0].Time(), func(k archive.Key) bool { return lost[k] }
 	if base.State == "" || len(p.Chain) >= chainMax || c.began.Sub(oldest) >= chainAge || oldest.Before(w.Horizon()) ||
 		slices.ContainsFunc(p.Chain, isLost) {
 		p.Chain = nil
 	}
-	if err := w.commit(ctx, p, commitment{base: base, began: c.began, prunes: prune != nil}); err != nil {
+	how := commitment{base: base, began: c.began}
+	if prune != nil {
+		copies.countUnpruned()
+		p.Pruning = prune.Pruning
+		if prune.endsWith(p, base) {
+			how.prune = prune
+		}
+	}
+	if err := w.commit(ctx, p, how); err != nil {
 		return nil, err
 	}
-	if p.Key.IsWhole() {
+	if p.Key.IsWhole() && (prune == nil || how.prune != nil) {
 		return p, nil
 	}
 	return p, cmp.Or(uploadErr, c.err)
-}
-
-// copyTopics has the leaders upload their batches up to the marks.
-func (w *Writer) copyTopics(ctx context.Context, c *cut, base *archive.Point, prune *coord.Prune,
-	lost map[archive.Key]bool) (_ map[string]archive.Topic, uploadErr error) {
-	topics := make(map[string]archive.Topic, len(c.Topics))
-	tasks := map[cluster.BrokerID][]*task{}
-	for _, t := range c.Topics {
-		wish := wishes{now: c.began, lost: lost, tails: prune != nil}
-		wish.all = prune != nil && slices.Contains(prune.Topics, t.Name)
-		copies := make([]archive.Partition, len(t.Leaders))
-		for n, leader := range t.Leaders {
-			last, _ := base.Partition(cluster.TopicPartition{Topic: t.Name, Partition: int32(n)}, t.ID)
-			switch m, p := c.mark(&t, n), &copies[n]; {
-			case t.Name == cluster.TransactionStateTopic: // a restore aborts open transactions, and needs none of it
-				p.Behind = m == nil
-			case t.Skipped && m == nil:
-				p.Start, p.End = last.End, last.End
-			case t.Skipped:
-				p.Start, p.End = m.End, m.End
-			case m == nil:
-				*p = last
-				p.Behind = true
-			default:
-				tasks[leader.Broker] = append(tasks[leader.Broker], new(plan(last, m, wish)))
-			}
-			copies[n].Epoch = max(leader.Epoch, last.Epoch)
-		}
-		topics[t.Name] = archive.Topic{ID: t.ID, Partitions: copies}
-	}
-
-	uploads := &copier{Writer: w, base: base.Key, began: c.began, skipped: map[cluster.BrokerID]bool{}}
-	uploads.run(ctx, tasks)
-	again := map[cluster.BrokerID][]*task{}
-	for broker, list := range tasks {
-		for _, t := range list {
-			if t.mustRestart() {
-				*t = plan(t.old, t.mark, wishes{all: true})
-				again[broker] = append(again[broker], t)
-			}
-		}
-	}
-	uploads.run(ctx, again)
-	for _, list := range tasks {
-		for _, t := range list {
-			p := &topics[t.mark.Topic].Partitions[t.mark.Partition]
-			result := t.result()
-			result.Epoch = p.Epoch
-			*p = result
-		}
-	}
-	return topics, uploads.err
 }
 
 // goneSince returns Point.Gone for the successor of base.

@@ -175,7 +175,7 @@ func TestALongFirstCopyKeepsItsProgress(t *testing.T) {
 		s.log("table").add("key", "value")
 	}
 	s.room, s.puts = 10, 0
-	s.faultAt = func(int) fault { s.now = s.now.Add(20 * time.Second); return none }
+	s.recordTime = time.Second / 2
 	for rounds := 1; ; rounds, w = rounds+1, s.newWriter() {
 		p, err := w.Round(t.Context())
 		s.must(err)

@@ -1,6 +1,7 @@
 package round
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -30,15 +31,19 @@ type sim struct {
 	history time.Duration
 	room    int64 // offsets in an object
 
-	busy    bool // the world goes on between effects
-	effects int
-	faultAt func(effect int) fault
-	late    []func() error
+	recordTime time.Duration // of the upload of one offset
+	prunes     bool
+	isOld      bool // the cluster has the version of release 0.4.0
+	busy       bool // the world goes on between effects
+	effects    int
+	faultAt    func(effect int) fault
+	late       []func() error
 
 	before, after  map[time.Time]map[cluster.TopicID][]modelLog // the logs around each cut
 	seen           map[archive.Key]bool
 	floor          int64 // points below it may have been pruned
 	puts, putBytes int
+	uploaded       int64 // offsets
 }
 
 func newSim(t *testing.T, seed uint64) *sim {
@@ -76,7 +81,8 @@ func (s *sim) horizon() time.Time { return s.now.Add(-s.history) }
 func (s *sim) newWriter() *Writer {
 	p := &ports{memory: s.bucket, sim: s}
 	return &Writer{ClusterID: "c", URL: "u", Bucket: archive.Plain(p), Store: faultyStore{s.store, p}, Cluster: p, Serial: true,
-		Now: func() time.Time { return s.now }, Horizon: s.horizon, Random: s.rand.Uint64}
+		Now: func() time.Time { return s.now }, Horizon: s.horizon, Random: s.rand.Uint64,
+		Interval: time.Minute, SavesRecopies: func() bool { return !s.isOld }}
 }
 
 // cycle runs a round and a collection, whatever their errors.
@@ -86,12 +92,43 @@ func (s *sim) cycle(w *Writer) {
 	}
 }
 
-// whole writes a point that must be whole.
-func (s *sim) whole(w *Writer) *archive.Point {
+func (s *sim) node() coord.Bucket {
+	node, err := coord.ReadBucket(s.t.Context(), s.store)
+	s.must(err)
+	return node
+}
+
+func (s *sim) change(f func(*coord.Bucket)) {
+	s.must(coord.UpdateBucket(s.t.Context(), s.store, func(b *coord.Bucket) error { f(b); return nil }))
+}
+
+func (s *sim) release() {
+	s.change(func(b *coord.Bucket) {
+		for i := range b.Kept {
+			b.Kept[i].Released = true
+		}
+	})
+}
+
+func (s *sim) prune(topics ...string) {
+	s.change(func(b *coord.Bucket) {
+		b.Prune = cmp.Or(b.Prune, &coord.Prune{After: archive.Key(b.Point).Number(), Topics: topics, AtMs: s.now.UnixMilli()})
+	})
+}
+
+// round writes a point a minute later, which may be partial.
+func (s *sim) round(w *Writer) *archive.Point {
 	s.t.Helper()
 	s.now = s.now.Add(time.Minute)
 	p, err := w.Round(s.t.Context())
 	s.must(err)
+	return p
+}
+
+// whole writes a point that must be whole.
+func (s *sim) whole(w *Writer) *archive.Point {
+	s.t.Helper()
+	p := s.round(w)
 	if !p.Key.IsWhole() {
 		s.t.Fatalf("%s: %s is behind", s.name, p.Totals().FirstBehind)
 	}
@@ -104,6 +141,10 @@ func (s *sim) run(cycles int) {
 	for range cycles {
 		late := s.late
 		s.late = nil
+		if s.prunes && s.rand.IntN(4) == 0 {
+			s.release()
+			s.prune("events", "table")
+		}
 		s.cycle(w)
 		for _, write := range late {
 			s.must(write())
@@ -115,6 +156,9 @@ func (s *sim) run(cycles int) {
 		s.now = s.now.Add(time.Minute)
 	}
 	s.busy, s.faultAt = false, func(int) fault { return none }
+	s.recordTime = 0
+	s.round(w) // it finds the last losses, and a recopy that has become too old
+	s.release()
 	s.now = s.now.Add(chainAge)
 	s.verifyAfterCollection(w, s.whole(w))
 }
@@ -137,9 +181,18 @@ func (s *sim) checkPoints() {
 	for _, key := range listed {
 		s.seen[key] = true
 	}
+	node := s.node()
+	if head, _, err := archive.Names(s.t.Context(), archive.Plain(s.bucket), archive.Key(node.Point)); err == nil {
+		s.floor = head.Floor
+	}
+	for _, k := range node.Kept {
+		if !k.Released {
+			s.must(s.checkPoint(archive.Key(k.Point)))
+		}
+	}
 	hasWhole := false
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(s.seen))) {
-		if key.IsWhole() && !hasWhole || !key.Time().Before(s.horizon()) && key.Number() >= s.floor {
+		if (key.IsWhole() && !hasWhole || !key.Time().Before(s.horizon())) && key.Number() >= s.floor {
 			if err := s.checkPoint(key); err != nil {
 				s.t.Fatalf("%s: %s: %v", s.name, key, err)
 			}
@@ -241,6 +294,13 @@ func TestRandomFaults(t *testing.T) {
 	t.Parallel()
 	for seed := range *seedsFlag {
 		s := newSim(t, seed)
+		s.isOld, s.prunes = seed%5 == 4, seed%4 >= 2
+		if seed%2 == 1 { // uploads take several rounds
+			s.room, s.recordTime = 3, 2*time.Second
+		}
+		if seed%3 > 0 {
+			s.deleteRetention = 6 * time.Minute
+		}
 		s.faultAt = func(int) fault {
 			if s.rand.IntN(25) > 0 {
 				return none

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -28,6 +29,7 @@ type modelLog struct {
 	epochs           []logfile.EpochStart
 	floor, start     int64
 	expires          map[int64]time.Time // of tombstones
+	tombstonesBelow  int64               // of the removed ones
 	compacted        int64
 	uncleanElections int
 	startMoves       int
@@ -43,10 +45,7 @@ func (l *modelLog) elect(broker cluster.BrokerID) {
 	l.epochs = append(l.epochs, logfile.EpochStart{Epoch: l.Epoch, Start: l.end()})
 }
 
-// deleteRetention ends within a round, since each effect takes a millisecond.
-const deleteRetention = 15 * time.Millisecond
-
-func (l *modelLog) compact(now time.Time) {
+func (l *modelLog) compact(now time.Time, deleteRetention time.Duration) {
 	if l.compacted == l.end() {
 		return
 	}
@@ -55,7 +54,11 @@ func (l *modelLog) compact(now time.Time) {
 		if e.value == "" && e.offset >= l.compacted {
 			l.expires[e.offset] = now.Add(deleteRetention)
 		}
-		l.removed[e.offset], seen[e.key] = seen[e.key] || e.value == "" && now.After(l.expires[e.offset]), true
+		isExpired := !seen[e.key] && e.value == "" && now.After(l.expires[e.offset])
+		if isExpired {
+			l.tombstonesBelow = max(l.tombstonesBelow, e.offset+1)
+		}
+		l.removed[e.offset], seen[e.key] = seen[e.key] || isExpired, true
 	}
 	l.compacted = l.end()
 }
@@ -72,6 +75,9 @@ type world struct {
 	topics map[string]*modelTopic
 	serial int
 
+	deleteRetention time.Duration
+	recordBytes     int64 // the size that a mark claims for a record
+
 	txn      int
 	unmarked []*modelLog // of the transaction that is being committed
 	paused   bool
@@ -87,6 +93,8 @@ func newWorld(seed uint64) *world {
 		w.create(name, 1)
 	}
 	w.create("accounts", 2)
+	w.deleteRetention = 15 * time.Millisecond // it ends within a round, since each effect takes a millisecond
+	w.recordBytes = pieceBytes / 8
 	return w
 }
 
@@ -119,7 +127,7 @@ func (w *world) step() {
 	case n < 87:
 		w.paused = false // its second is over
 	case n < 91:
-		w.log("table").compact(w.now)
+		w.log("table").compact(w.now, w.deleteRetention)
 	case n < 94: // DeleteRecords, or its undo
 		events.start = events.floor + w.rand.Int64N(events.end()-events.floor+1)
 		events.startMoves++
@@ -151,9 +159,6 @@ func (w *world) stepTransaction() {
 	}
 }
 
-// recordBytes is the size that a mark claims for a record, so that a few make a piece.
-const recordBytes = pieceBytes / 8
-
 func (w *world) cut(broker cluster.BrokerID, req CutRequest) ([]Mark, error) {
 	coordinator := w.log(cluster.TransactionStateTopic)
 	if req.Step == PauseCommits {
@@ -172,9 +177,12 @@ func (w *world) cut(broker cluster.BrokerID, req CutRequest) ([]Mark, error) {
 		for n, l := range t.logs {
 			if l.Broker == broker && StepOf(name) == req.Step && (l != coordinator || w.quietIn == l.Epoch) {
 				id := Leadership{cluster.TopicPartition{Topic: name, Partition: int32(n)}, t.id.String(), l.Epoch}
-				w.marks[broker] = append(w.marks[broker], Mark{Leadership: id, Start: l.start, Stable: l.end(), End: l.end(),
-					Base: l.start, Bytes: (l.end() - l.start) * recordBytes, Epochs: l.epochs, CompactedBelow: l.compacted,
-					DeleteRetention: deleteRetention})
+				m := Mark{Leadership: id, Start: l.start, Stable: l.end(), End: l.end(), Base: l.start,
+					Bytes: (l.end() - l.start) * w.recordBytes, Epochs: l.epochs, CompactedBelow: l.compacted}
+				if name == "table" {
+					m.MaxCompactionLag, m.DeleteRetention = math.MaxInt64, w.deleteRetention
+				}
+				w.marks[broker] = append(w.marks[broker], m)
 			}
 		}
 	}
@@ -209,6 +217,9 @@ func (w *world) fill(req CopyRequest, room int64) (object []byte, copied []Copie
 		}
 		c := Copied{Extent: archive.NewExtent(req.Object, object, position, from, to), CompactedBelow: l.compacted}
 		c.Gaps = gaps
+		if from >= l.epochs[len(l.epochs)-1].Start {
+			c.Tombstones = map[bool]Tombstones{true: SomeRemoved, false: AllKept}[l.tombstonesBelow > from]
+		}
 		copied, room = append(copied, c), room-(to-from)
 	}
 	return archive.Seal(object), copied

@@ -1,0 +1,223 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/archive"
+)
+
+// This file chooses the point of a restore. That is the newest one, in which each partition has its newest copy. If it
+// lacks records that another point has, or may tear a transaction, the user must choose.
+
+// Choice is what a user has said about the point of a restore.
+type Choice struct {
+	At      time.Time // zero for the newest point
+	Partial bool      // accepts the flaws of a partial point
+}
+
+// NewestPoint returns the newest point up to a time that can be restored. The zero time is no limit.
+func NewestPoint(ctx context.Context, b *archive.Bucket, at time.Time) (*archive.Point, error) {
+	key, _, err := archive.Newest(ctx, b, at)
+	if err != nil {
+		return nil, err
+	}
+	p, err := archive.Load(ctx, b, key)
+	if archive.IsLost(err) {
+		return nil, fmt.Errorf("%w; choose an earlier restore point with --at", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return skipClaims(ctx, b, p)
+}
+
+// skipClaims returns the point from which a claim has its copies.
+func skipClaims(ctx context.Context, b *archive.Bucket, p *archive.Point) (_ *archive.Point, err error) {
+	for err == nil && p.State == "" {
+		if len(p.Topics) == 0 || len(p.Before) == 0 {
+			return nil, notFound("the backup has begun at %s, and has no restore point since; see `klamm bucket status`, "+
+				"or choose an earlier one with --at", klammapi.PointTime(p.Key.Time()))
+		}
+		p, err = archive.Load(ctx, b, p.Before[0])
+	}
+	return p, err
+}
+
+// Check returns sentences about what a restore of a topic from a point lacks, or of all topics if it is empty. It
+// refuses a restore that needs another choice.
+func (c Choice) Check(ctx context.Context, b *archive.Bucket, p *archive.Point, topic string) (notes []string, _ error) {
+	if err := c.checkKept(p, topic); err != nil || p.Key.IsWhole() {
+		return nil, err
+	}
+	whole, err := lastWhole(ctx, b, p)
+	if err != nil {
+		return nil, err
+	}
+	flaws := p.Flaws(whole, func(name string) bool { return topic == "" || name == topic })
+	if len(flaws.Behind) > 0 {
+		describe := func(l archive.Lag) string { return describeLag(l, p) }
+		notes = append(notes, fmt.Sprintf("The backup is behind for %s: %s.",
+			klammapi.Plural(len(flaws.Behind), "partition"), listFirst(flaws.Behind, describe)))
+	}
+	if topic != "" && p.Topics[cluster.GroupOffsetsTopic].IsBehind() {
+		notes = append(notes, "The backup of committed offsets is behind, so some groups may read records again.")
+	}
+	if len(flaws.Shorter) > 0 {
+		notes = append(notes, fmt.Sprintf("An earlier restore point has more records of %s.",
+			listFirst(flaws.Shorter, cluster.TopicPartition.String)))
+	}
+	if len(flaws.Torn) > 0 {
+		notes = append(notes, fmt.Sprintf("The last transactions of %s may be torn: other partitions may lack their part.",
+			listFirst(flaws.Torn, cluster.TopicPartition.String)))
+	}
+	if c.Partial || len(flaws.Shorter)+len(flaws.Torn) == 0 {
+		return notes, nil
+	}
+	other := ""
+	if whole.Key != "" && (topic == "" || whole.Topics[topic].ID == p.Topics[topic].ID) {
+		other = ". Or take the last whole restore point, without any later record: --at " + klammapi.PointTime(whole.Key.Time())
+	}
+	return nil, refuse("the restore point of %s is partial. %s Accept that with --partial%s",
+		klammapi.PointTime(p.Key.Time()), strings.Join(notes, " "), other)
+}
+
+// checkKept refuses to restore a loss unasked.
+func (c Choice) checkKept(p *archive.Point, topic string) error {
+	if !c.At.IsZero() {
+		return nil
+	}
+	isOther := func(l archive.Loss) bool { return topic != "" && l.TopicID != p.Topics[topic].ID.String() }
+	var options []string
+	for _, kept := range p.Kept {
+		if losses := slices.DeleteFunc(slices.Clone(kept.Losses), isOther); len(losses) > 0 {
+			describe := func(l archive.Loss) string { return klammapi.BucketLoss(l).String() }
+			options = append(options, fmt.Sprintf("--at %s has %s.", klammapi.PointTime(kept.Point.Time()),
+				listFirst(losses, describe)))
+		}
+	}
+	if len(options) == 0 {
+		return nil
+	}
+	return refuse("the newest restore point lacks records that the cluster has lost, so choose one. %s --at %s has the "+
+		"records that were written since", strings.Join(options, " "), klammapi.PointTime(p.Key.Time()))
+}
+
+// lastWhole returns the newest whole point before a partial one, or an empty point if none can be read.
+func lastWhole(ctx context.Context, b *archive.Bucket, p *archive.Point) (whole *archive.Point, err error) {
+	key := p.Whole
+	if key == "" { // the backup may have begun again
+		_, key, err = archive.Newest(ctx, b, p.Key.Time())
+	}
+	if err == nil && key != "" {
+		whole, err = archive.Load(ctx, b, key)
+	}
+	if err != nil && !archive.IsLost(err) {
+		return nil, err
+	}
+	return cmp.Or(whole, &archive.Point{}), nil
+}
+
+func describeLag(l archive.Lag, p *archive.Point) string {
+	switch l.AsOfMs {
+	case 0:
+		return fmt.Sprintf("%s ends at offset %d", l.TopicPartition, l.End)
+	case p.CutMs():
+		return fmt.Sprintf("%s lacks some earlier records", l.TopicPartition)
+	}
+	return fmt.Sprintf("%s is as of %s and ends at offset %d", l.TopicPartition,
+		klammapi.PointTime(time.UnixMilli(l.AsOfMs)), l.End)
+}
+
+func listFirst[T any](items []T, describe func(T) string) string {
+	const most = 20
+	var texts []string
+	for _, item := range items[:min(len(items), most)] {
+		texts = append(texts, describe(item))
+	}
+	if len(items) > most {
+		texts = append(texts, fmt.Sprintf("and %d more", len(items)-most))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// findTopic returns the newest point that has a topic, and the topic's name in it.
+func (s *Service) findTopic(ctx context.Context, q klammapi.BucketRestore) (*archive.Point, string, error) {
+	p, err := s.pointAt(ctx, q.At)
+	if err != nil {
+		return nil, "", err
+	}
+	name, found := p.Find(q.Topic)
+	if id, gone := p.FindGone(q.Topic); !found && id != "" {
+		p, err = s.writer.Load(ctx, gone.Last)
+		if err != nil {
+			return nil, "", err
+		}
+		name, found = p.Find(id)
+	}
+	if !found {
+		return nil, "", notFound("no restore point up to %s has the topic %s; the bucket keeps deleted topics for %s",
+			p.Key.Time().Format(time.RFC3339), q.Topic, klammapi.Duration(s.history()))
+	}
+	if _, exists := s.Topics.Image().TopicName(p.Topics[name].ID); !exists {
+		p, err = s.beforeDeletion(ctx, p, name)
+	}
+	return p, name, err
+}
+
+func (s *Service) pointAt(ctx context.Context, at time.Time) (*archive.Point, error) {
+	if at.IsZero() {
+		head, err := s.head(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return skipClaims(ctx, s.bucket, head)
+	}
+	p, err := NewestPoint(ctx, s.bucket, at)
+	if err == nil && p.ClusterID != s.ClusterID {
+		err = refuse("the URL has the backup of another cluster, with the id %s", p.ClusterID)
+	}
+	return p, err
+}
+
+// beforeDeletion returns the last point in whose round a topic took part, if a later one has the same copies. That is so
+// during a deletion, which removes the committed offsets before the topic.
+func (s *Service) beforeDeletion(ctx context.Context, p *archive.Point, name string) (*archive.Point, error) {
+	topic, asOfMs := p.Topics[name], int64(0)
+	for _, copied := range topic.Partitions {
+		if !copied.Behind {
+			return p, nil
+		}
+		asOfMs = max(asOfMs, copied.AsOfMs)
+	}
+	keys, err := archive.List(ctx, s.bucket, archive.Points, p.Whole.Number())
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(keys, func(k archive.Key) bool { return k.Time().UnixMilli() == asOfMs })
+	if asOfMs == 0 { // as in release 0.4.0
+		i = slices.Index(keys, p.Key) - 1
+	}
+	if i < 0 {
+		return p, nil
+	}
+	earlier, err := archive.Load(ctx, s.bucket, keys[i])
+	if archive.IsLost(err) {
+		return p, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	isSame := func(a, b archive.Partition) bool { return a.Start == b.Start && a.End == b.End }
+	was := earlier.Topics[name]
+	if earlier.State == "" || was.ID != topic.ID || !slices.EqualFunc(was.Partitions, topic.Partitions, isSame) {
+		return p, nil
+	}
+	return earlier, nil
+}

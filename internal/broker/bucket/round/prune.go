@@ -1,0 +1,71 @@
+package round
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/archive"
+)
+
+// pruning is a prune whose batches are being uploaded again. The earlier points stay until that is done.
+type pruning struct {
+	request coord.Prune
+	archive.Pruning
+	isUploading bool // a partition with a leader has extents left
+}
+
+// newPruning returns nil if no prune needs a round.
+func newPruning(node coord.Bucket, base *archive.Point) *pruning {
+	if node.Prune == nil || base.Floor > node.Prune.After {
+		return nil
+	}
+	p := &pruning{request: *node.Prune, Pruning: archive.Pruning{RequestMs: node.Prune.AtMs, From: base.Key.Number() + 1}}
+	if base.Pruning.RequestMs == p.RequestMs && base.Pruning.From > node.Prune.After {
+		p.From = base.Pruning.From
+	}
+	return p
+}
+
+// precedes reports whether an object is from before the request. p may be nil.
+func (p *pruning) precedes(object archive.Key) bool { return p != nil && object.Number() < p.From }
+
+// erases reports whether an extent must be replaced. Any tail may have records of a deleted topic. p may be nil.
+func (p *pruning) erases(topic string, e archive.Extent) bool {
+	return p.precedes(e.Object) && (p.request.All || e.Object.In(archive.Tails) || slices.Contains(p.request.Topics, topic))
+}
+
+// count notes what is left to do for the copy of a partition.
+func (p *pruning) count(tp cluster.TopicPartition, copied archive.Partition, hasLeader bool) {
+	left := slices.DeleteFunc(slices.Clone(copied.Extents), func(e archive.Extent) bool { return !p.erases(tp.Topic, e) })
+	if len(left) == 0 {
+		return
+	}
+	p.Partitions, p.First = p.Partitions+1, cmp.Or(p.First, tp.String())
+	p.Bytes += max(archive.Bytes(left)-archive.Bytes(copied.Recopy.Extents), 0)
+	p.isUploading = p.isUploading || hasLeader
+}
+
+// wholePatience is the time for which a prune waits for a whole point. It outlasts an election, but a partition that
+// stays offline must not prevent the erasure of others.
+const wholePatience = 30 * time.Second
+
+// endsWith reports whether all points before one can go.
+func (p *pruning) endsWith(point, base *archive.Point) bool {
+	if p.isUploading || len(point.Kept) > 0 {
+		return false
+	}
+	return point.Totals().Behind == 0 || base.Key.Time().Sub(base.Whole.Time()) > wholePatience
+}
+
+// confirmPrune notes in the node that a point ends a prune, unless that was cancelled meanwhile.
+func confirmPrune(node *coord.Bucket, p *pruning) error {
+	if node.Prune == nil || node.Prune.AtMs != p.RequestMs {
+		return errors.New("the prune was cancelled during the round")
+	}
+	node.Prune.Final = true
+	return nil
+}

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+func pruneCommand() Command {
+	return Command{Path: "bucket prune", Args: "[TOPIC...]", Max: -1, Short: "Erase deleted topics and all earlier restore points",
+		Long: "The brokers write a new restore point, and delete all others. Topics in the arguments are first copied " +
+			"again, without the records that their logs have deleted. It then says what remains of those. " +
+			"With log.trash.locked, the brokers refuse this.",
+		Example: "klamm bucket prune", Changes: true, Run: pruneBucket,
+		Flags: func(f *pflag.FlagSet) {
+			f.Bool("all", false, "copy all topics again, as after a change of the key")
+			f.Bool("cancel", false, "end a prune that is still uploading, and keep the restore points")
+		}}
+}
+
+func pruneBucket(in *input) (*result, error) {
+	if len(in.args) > 0 && in.on("all") || in.on("cancel") && (len(in.args) > 0 || in.on("all")) {
+		return nil, usageNext("Choose one of them.", "topics, --all and --cancel exclude each other")
+	}
+	b, err := in.client.Bucket(in)
+	switch {
+	case err != nil:
+		return nil, err
+	case in.on("cancel"):
+		return cancelPrune(in, b)
+	case in.dryRun:
+		return said(b, "Would remove all earlier restore points from %s. Nothing has changed.", b.URL), nil
+	}
+	const loss = "Afterwards the bucket can restore no earlier time and no deleted topic, also none that is in the trash."
+	if err := in.confirmName(loss, "prune"); err != nil {
+		return nil, err
+	}
+	if err := in.client.PruneBucket(in, klammapi.BucketPrune{Topics: in.args, All: in.on("all")}); err != nil {
+		return nil, err
+	}
+	r := said(b, "Removed all earlier restore points. If the bucket keeps versions of objects, delete those, too.")
+	if err := in.client.AwaitPruned(in.untimed); err != nil {
+		r.head = []string{"Began to remove all earlier restore points."}
+		return done(r, err)
+	}
+	for _, topic := range in.args {
+		r.tail = append(r.tail, in.leftOf(topic))
+	}
+	return r, nil
+}
+
+func cancelPrune(in *input, b *klammapi.Bucket) (*result, error) {
+	switch {
+	case !b.Pruning:
+		return said(b, "No prune is running."), nil
+	case in.dryRun:
+		return said(b, "Would cancel the prune. Nothing has changed."), nil
+	}
+	return done(said(b, "Cancelled the prune."), in.client.CancelPrune(in))
+}
+
+func describePrune(b *klammapi.Bucket) string {
+	switch {
+	case b.PruneError != "":
+		return "Earlier restore points are being removed: " + b.PruneError + "."
+	case b.Unpruned.Bytes > 0:
+		return fmt.Sprintf("A prune has up to %s left to upload. To cancel it: klamm bucket prune --cancel", b.Unpruned.Bytes)
+	}
+	return "Earlier restore points are being removed."
+}
+
+func releaseCommand() Command {
+	return Command{Path: "bucket release", Short: "Let the restore points expire that are kept for lost records",
+		Long:    "If a log loses records that the backup has, the last restore point with them stays until this command.",
+		Example: "klamm bucket release --dry-run", Changes: true, Run: releasePoints}
+}
+
+func releasePoints(in *input) (*result, error) {
+	b, err := in.client.Bucket(in)
+	if err != nil {
+		return nil, err
+	}
+	if len(b.Kept) == 0 {
+		return said(b, "The backup keeps no restore point for lost records."), nil
+	}
+	for _, kept := range b.Kept {
+		in.note("The restore point of %s has the only copy of records of %s:", PointTime(kept.Point),
+			ops.Plural(kept.Partitions, "partition"))
+		for _, loss := range kept.Losses {
+			in.note("  %s", loss)
+		}
+	}
+	points := ops.Plural(len(b.Kept), "restore point")
+	if in.dryRun {
+		return said(b, "Would release %s. Nothing has changed.", points), nil
+	}
+	if err := in.confirmLoss("Let these records expire with bucket.history.ms, which may be at once?", "release"); err != nil {
+		return nil, err
+	}
+	return done(said(b, "Released %s.", points), in.client.ReleasePoints(in, b.Kept))
+}
