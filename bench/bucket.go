@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 
 // backupSuite measures the backup to a directory. Kafka has none.
 var backupSuite = suite{name: "backup", layout: layout{brokers: 1, settings: deleteAtOnce}, systems: []system{klamm},
-	rounds: 3, fresh: true, loads: []load{{name: "bulk", turn: backUpBulk},
+	rounds: 3, fresh: true, loads: []load{{name: "bulk", turn: backUpBulk}, {name: "steady", turn: backUpSteady},
 		{name: "1k", turn: backUpPartitions(1000)}, {name: "10k", turn: backUpPartitions(10_000)}}}
 
 const pointInterval = 2 * time.Second
@@ -27,9 +28,10 @@ const pointInterval = 2 * time.Second
 func (c *cluster) bucket() string { return filepath.Join(c.dir, "bucket") }
 
 // startBackup restarts the broker with a bucket.
-func (c *cluster) startBackup(ctx context.Context) error {
+func (c *cluster) startBackup(ctx context.Context, settings ...string) error {
 	b := c.brokers[0]
 	config := append(c.configOf(b), "bucket.url=file://"+c.bucket(), fmt.Sprint("bucket.interval.ms=", pointInterval.Milliseconds()))
+	config = append(config, settings...)
 	if err := errors.Join(os.Mkdir(c.bucket(), 0o700), b.Terminate(ctx), writeLines(b.config(), config...)); err != nil {
 		return err
 	}
@@ -44,7 +46,7 @@ func (c *cluster) resume(ctx context.Context) error {
 	return c.writeAll(ctx, c.brokers, allOf([]string{"first"}, 1), -1)
 }
 
-// awaitPoint waits for a restore point that begins after the call. It returns the bytes in the bucket.
+// awaitPoint waits for a restore point that begins after the call. It returns the size of its batches.
 func (c *cluster) awaitPoint(ctx context.Context) (int64, error) {
 	tools, err := ops.Open(ctx, []string{c.seed(direct)})
 	if err != nil {
@@ -100,9 +102,64 @@ func backUpBulk(ctx context.Context, c *cluster) error {
 	if err := evict(filepath.Join(c.bucket(), "pieces", "*")); err != nil {
 		return err
 	}
+	stored, err := c.bucketBytes("pieces")
+	if err != nil {
+		return err
+	}
 	began := time.Now()
 	_, err = output(ctx, "sh", "-c", `cat "$0"/pieces/* >"$1" && sync "$1"`, c.bucket(), filepath.Join(c.dir, "copy"))
-	c.add("cat and sync of the same objects", "MB/s", float64(size)/1e6/time.Since(began).Seconds())
+	c.add("cat and sync of the same objects", "MB/s", float64(stored)/1e6/time.Since(began).Seconds())
+	return err
+}
+
+// bucketBytes returns the size of the objects in the folders that match a pattern.
+func (c *cluster) bucketBytes(folders string) (sum int64, _ error) {
+	files, err := filepath.Glob(filepath.Join(c.bucket(), folders, "*"))
+	for _, file := range files {
+		if info, err := os.Stat(file); err == nil { // the broker may just have renamed it
+			sum += info.Size()
+		}
+	}
+	return sum, err
+}
+
+// backUpSteady measures an encrypted backup of JSON without a codec. It has few partitions, so that each fills a piece
+// within pointInterval, as a hundred do within the default interval.
+func backUpSteady(ctx context.Context, c *cluster) error {
+	const bytesPerSecond, step, length = 10_000_000, 100 * time.Millisecond, 30 * time.Second
+	var before time.Duration
+	steady := func(topic string) error {
+		a := c.app(direct, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+		defer a.Close()
+		err := c.createWritten(ctx, topicSpec{partitions: 4}, topic)
+		before = c.cpu()
+		for began, at := time.Now(), step; at <= length && err == nil; at += step {
+			values := eventsOf(uint64(at), bytesPerSecond/kib/int(time.Second/step), kib) // repeated ones would shrink more
+			err = a.produce(ctx, topic, values, len(values))
+			wait.Sleep(ctx, at-time.Since(began))
+		}
+		return err
+	}
+	if err := steady(wideTopic); err != nil {
+		return err
+	}
+	without, keys := c.cpu()-before, filepath.Join(c.dir, "backup.key")
+	if err := errors.Join(writeLines(keys, strings.Repeat("5a", 32)), c.startBackup(ctx, "bucket.key.file="+keys)); err != nil {
+		return err
+	}
+	if _, err := c.awaitPoint(ctx); err != nil {
+		return err
+	}
+	if err := steady(storedTopic); err != nil {
+		return err
+	}
+	size, err := c.awaitPoint(ctx)
+	if err != nil {
+		return err
+	}
+	c.add("added CPU at a steady 10 MB/s, with encryption", "% of a core", 100*share(c.cpu()-before-without, length))
+	stored, err := c.bucketBytes("*")
+	c.add("size of JSON without a codec in the bucket", "%", 100*float64(stored)/float64(size))
 	return err
 }
 

@@ -120,8 +120,10 @@ var (
 )
 
 // events returns orders in JSON, which zstd compresses three to five times.
-func events(size int) [][]byte {
-	random, values := rand.New(rand.NewPCG(1, 1)), make([][]byte, 4096)
+func events(size int) [][]byte { return eventsOf(1, 4096, size) }
+
+func eventsOf(seed uint64, n, size int) [][]byte {
+	random, values := rand.New(rand.NewPCG(seed, 1)), make([][]byte, n)
 	states := []string{"reserved", "paid", "packed", "shipped", "returned"}
 	for i := range values {
 		v := fmt.Appendf(nil, `{"order":"%016x","customer":"c-%06d","time":%d,"items":[`,
