@@ -1,8 +1,13 @@
 package main
 
 import (
+	"fmt"
+	"io"
+	"time"
+
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/objstore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/tools/cli"
 )
@@ -21,4 +26,15 @@ func (a *bucketAccess) open(url string) (*archive.Bucket, error) {
 		return nil, cli.Usage(err)
 	}
 	return b, nil
+}
+
+// attended returns a bucket that waits out errors, and says so.
+func attended(b *archive.Bucket, out io.Writer) *archive.Bucket {
+	var said time.Time
+	return b.Via(objstore.Attended(b.Store, func(cause error) {
+		if cause != nil && time.Since(said) >= 10*time.Second {
+			said = time.Now()
+			fmt.Fprintf(out, "Waiting for the bucket: %v\n", cause)
+		}
+	}))
 }

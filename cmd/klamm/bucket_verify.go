@@ -24,7 +24,7 @@ and checks every batch of the newest ones.`,
 			if err != nil {
 				return nil, err
 			}
-			return verifyBucket(in, store)
+			return verifyBucket(in, attended(store, in.Stderr))
 		}}
 }
 

@@ -44,11 +44,18 @@ func TestTheNewBrokersFollowFromTheConfiguration(t *testing.T) {
 func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 	t.Parallel()
 	dir, bucket := t.TempDir(), t.TempDir()
-	url := "file://" + bucket
+	url, keys := "file://"+bucket, filepath.Join(dir, "keys")
+	useKey := func(digit string) {
+		if err := os.WriteFile(keys, []byte(strings.Repeat(digit, 64)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	useKey("1")
+	verify := "bucket verify " + url + " --key-file " + keys
 	configure := func(logs, etcd string) string {
 		file := filepath.Join(dir, logs+"-"+etcd)
 		text := fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:0\nweb.listen=\nlog.dirs=%s/log-%s\netcd.data.dir=%[1]s/etcd-%[3]s\n"+
-			"bucket.url=%s\nbucket.interval.ms=100\n", dir, logs, etcd, url)
+			"bucket.url=%s\nbucket.interval.ms=100\nbucket.key.file=%s\n", dir, logs, etcd, url, keys)
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -74,13 +81,17 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 	})
 	says(0, "3 records", produce)
 	stop()
-	says(0, "No damage", "bucket verify "+url)
+	says(0, "No damage", verify)
+	says(1, "--key-file", "bucket verify "+url)
 
 	restore := fmt.Sprint("cluster restore ", url, " --at ", status.Point.UnixMilli(), " --config ")
 	says(1, "--state-only", restore+configure("old", "new"))
 	says(0, "Nothing has changed", restore+configure("old", "old")+" --if-empty")
 	says(1, "is not empty", restore+configure("new", "old"))
 	says(1, "its oldest is", restore+configure("new", "new")+" --at 1h")
+	useKey("2")
+	says(1, "wrong or missing key", restore+configure("new", "new")+" --skip-damaged")
+	useKey("1")
 	says(0, "Dry run", restore+configure("new", "new")+" --dry-run")
 	says(0, "bucket adopt", restore+configure("new", "new"))
 	cfg, _, err := config.Load(configure("old", "new"), nil, nil)
@@ -105,7 +116,7 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 	if err := os.Truncate(tails[0], 20); err != nil {
 		t.Fatal(err)
 	}
-	says(1, "partition t-0, offsets 0 to", "bucket verify "+url)
+	says(1, "partition t-0, offsets 0 to", verify)
 }
 
 func TestARehearsalDoesNotJoinARunningEtcd(t *testing.T) {

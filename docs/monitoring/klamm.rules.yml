@@ -172,6 +172,12 @@ groups:
         annotations:
           summary: "The newest whole restore point is {{ $value | humanizeDuration }} old"
           description: Later records have no backup. klamm bucket status names the cause.
+      - alert: KlammBackupDamaged
+        expr: max by (job, namespace, cluster) (klamm_bucket_damaged_objects) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Restore points need objects that cannot be read
+          description: A restore of these points would fail. klamm bucket status says whether the newest one is broken.
       - alert: KlammBrokersDiffer
         expr: max by (job, namespace, cluster, code) (klamm_findings{code=~"defaults-.*|clocks?-.*"}) > 0
         for: 15m
@@ -197,7 +203,7 @@ groups:
       - alert: KlammWarning
         expr: >-
           max by (job, namespace, cluster, code) (klamm_findings{severity="warning", code!~"defaults-.*|clocks?-.*",
-          code!~"broker-down|replicas-behind|disk-nearly-full|deletion-waits|task-failing|certificate-expires|backup-late"}) > 0
+          code!~"broker-down|replicas-behind|disk-nearly-full|deletion-waits|task-failing|certificate-expires|backup-(late|damaged)"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

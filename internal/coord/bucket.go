@@ -16,6 +16,9 @@ type Bucket struct {
 	Point string `json:"point"` // the newest one that is confirmed
 	// Tried has the later points whose writes have begun. Any other later point is from another cluster.
 	Tried []string `json:"tried,omitempty"`
+	// Fence rises before uploads without a point are deleted. A round that began earlier must not name them.
+	Fence int64       `json:"fence,omitempty"`
+	Check BucketCheck `json:"check,omitzero"`
 
 	// These describe Point, so that every broker can report on the backup.
 	Whole       string      `json:"whole,omitempty"`

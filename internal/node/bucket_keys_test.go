@@ -111,6 +111,7 @@ func TestOneBrokerWithAnotherKeyIsNamed(t *testing.T) {
 	s.point()
 	s.useKeys("second", newBucketKey)
 	s.start(2)
+	s.awaitFinding("backup-keys-differ", true)
 	s.klamm("bucket restore t --as back --yes", 1, "broker 2 has the keys")
 	s.create("other", []int32{2})
 	s.awaitRoundError("broker 2: wrong or missing key")
@@ -157,4 +158,31 @@ func TestVersion2OfObjectsWaitsForTheCluster(t *testing.T) {
 	s.wantContinued(p)
 	s.klamm("bucket restore t --as back --wait --yes", 0, "Restored")
 	s.wantEnds("back", 6)
+}
+
+// These are the steps of docs/guide/backup-encryption.md.
+func TestABackupIsEncryptedLaterAndChangesItsKey(t *testing.T) {
+	s := newBucketSite(t, 1)
+	s.create("t", []int32{1})
+	want := s.writeTransactions("t")
+	p := s.point()
+	s.stop(1)
+	s.useKeys("keys", oldBucketKey)
+	s.start(1)
+	s.awaitRoundError(`add the line "unencrypted"`)
+	for _, lines := range [][]string{{oldBucketKey, "unencrypted"}, {newBucketKey, oldBucketKey}} {
+		s.useKeys("keys", lines...)
+		s.awaitStatus("the new key", func(b *klammapi.Bucket) bool { return b.KeyID == s.store.Format().Key.String() })
+		s.wantContinued(p)
+		s.klamm("bucket prune --all --yes", 0, "Removed all")
+		s.useKeys("keys", lines[0])
+		for _, key := range s.allObjects() {
+			s.check(archive.VerifyObject(t.Context(), s.store, key, archive.Extent{}))
+		}
+		p = s.point()
+	}
+	r := s.rebuilt(p, coord.Rebuild{}, 1)
+	r.start(1)
+	r.wantRecords("t", want...)
+	r.wantCommitted("t", 5)
 }

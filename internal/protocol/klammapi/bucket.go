@@ -31,6 +31,8 @@ type Bucket struct {
 	Pruning    bool   `json:"pruning"`
 	PruneError string `json:"pruneError,omitempty"`
 
+	BucketHealth
+
 	Unpruned BucketUnpruned `json:"unpruned,omitzero"`
 	Kept     []BucketKept   `json:"kept,omitempty"`
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +23,9 @@ const (
 	Pieces = "pieces" // batches of one partition
 	Tails  = "tails"  // batches of several partitions
 )
+
+// Folders has the points last. So a list in this order has each point that is older than a listed object.
+var Folders = []string{States, Pieces, Tails, Points}
 
 // Key names an object: FOLDER/NUMBER-RANDOM, and for a point points/NUMBER-RANDOM-TIME.whole or .partial. The number
 // is that of the first point that can name the object.
@@ -60,6 +64,9 @@ func (k Key) Number() int64 {
 	return n
 }
 
+// Random returns the random part of a key that is not a point's.
+func (k Key) Random() string { return string(k[strings.IndexByte(string(k), '-')+1:]) }
+
 // Time returns when a point began, or zero for the empty key.
 func (k Key) Time() time.Time {
 	text := string(k[strings.LastIndexByte(string(k), '-')+1:])
@@ -72,13 +79,34 @@ func (k Key) IsWhole() bool { return strings.HasSuffix(string(k), ".whole") }
 
 // List returns klamm's keys in a folder from a number on, in order.
 func List(ctx context.Context, s objstore.Store, folder string, from int64) (keys []Key, _ error) {
-	all, err := s.List(ctx, folder, fmt.Sprintf("%s/%012d", folder, from))
-	for _, o := range all {
-		if Key(o.Key).IsValid() {
-			keys = append(keys, Key(o.Key))
-		}
+	objects, err := listFolder(ctx, s, folder, from)
+	for _, o := range objects {
+		keys = append(keys, Key(o.Key))
 	}
 	return keys, err
+}
+
+func listFolder(ctx context.Context, s objstore.Store, folder string, from int64) ([]objstore.Object, error) {
+	all, err := s.List(ctx, folder, fmt.Sprintf("%s/%012d", folder, from))
+	return slices.DeleteFunc(all, func(o objstore.Object) bool { return !Key(o.Key).IsValid() }), err
+}
+
+// Listing has klamm's objects in a bucket.
+type Listing map[Key]objstore.Object
+
+// ListAll lists all folders from a number on.
+func ListAll(ctx context.Context, s objstore.Store, from int64) (Listing, error) {
+	all := Listing{}
+	for _, folder := range Folders {
+		objects, err := listFolder(ctx, s, folder, from)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range objects {
+			all[Key(o.Key)] = o
+		}
+	}
+	return all, nil
 }
 
 // Errors about the content of an object.
@@ -94,5 +122,5 @@ func IsLost(err error) bool {
 
 // Exists returns nil if an object exists. Unlike a list, its ErrNotFound is certain.
 func Exists(ctx context.Context, s objstore.Store, key Key) error {
-	return s.ReadAt(ctx, string(key), make([]byte, len(Header)), 0)
+	return s.ReadAt(ctx, string(key), make([]byte, len(plainHeader)), 0)
 }

@@ -49,7 +49,7 @@ func (b *Bucket) checkKeys(p *Point) error {
 		return err
 	}
 	for _, partition := range p.All() {
-		for _, e := range partition.Extents {
+		for _, e := range partition.AllExtents() {
 			if err := keys.Check(e.Object, e.Key); err != nil {
 				return err
 			}

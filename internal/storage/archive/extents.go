@@ -17,12 +17,6 @@ import (
 // ObjectBytes is the size at which an object with batches is full. Only a larger batch exceeds it.
 const ObjectBytes = 8 << 20
 
-// NewExtent describes the batches at the end of an object from a position on.
-func NewExtent(key Key, object []byte, position int, from, to int64) Extent {
-	return Extent{Object: key, Position: int32(position), Size: int32(len(object) - position), From: from, To: to,
-		CRC: checksum(object[position:])}
-}
-
 // lost names the records that an error of the extent's object concerns.
 func (e Extent) lost(tp cluster.TopicPartition, err error) error {
 	return fmt.Errorf("partition %s, offsets %d to %d: %w", tp, e.From, e.To-1, err)

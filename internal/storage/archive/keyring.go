@@ -26,6 +26,7 @@ var Unencrypted KeyID
 
 const unencryptedLine = "unencrypted"
 
+// String returns the id as messages show it.
 func (id KeyID) String() string {
 	if id == Unencrypted {
 		return unencryptedLine
@@ -108,7 +109,7 @@ func decodeSecret(text string) []byte {
 }
 
 func derive(secret []byte, purpose string) []byte {
-	derived, err := hkdf.Key(sha256.New, secret, nil, "klamm bucket "+purpose, secretBytes)
+	derived, err := hkdf.Key(sha256.New, secret, nil, headerPrefix+purpose, secretBytes)
 	if err != nil {
 		panic("archive: " + err.Error()) // the sizes are constant
 	}

@@ -22,7 +22,7 @@ import (
 // version 2, the id of its key follows the line.
 const (
 	headerPrefix      = "klamm bucket "
-	Header            = headerPrefix + "1\n"
+	plainHeader       = headerPrefix + "1\n"
 	framedHeader      = headerPrefix + "2\n"
 	framedHeaderBytes = len(framedHeader) + len(KeyID{})
 )
@@ -34,9 +34,6 @@ type Format struct {
 }
 
 func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
-
-// Seal completes an object.
-func Seal(object []byte) []byte { return binary.BigEndian.AppendUint32(object, checksum(object)) }
 
 // grow makes room for n more bytes. It doubles the size, so that only a busy broker has large buffers.
 func grow(object []byte, n int) []byte {
@@ -71,7 +68,7 @@ func (b *Bucket) NewObject(key Key, f Format, buf []byte) (*Builder, error) {
 			"the same bucket.key.file", ErrKey, keys.file)
 	}
 	f.Framed = f.Framed || f.Key != Unencrypted
-	o := &Builder{key: key, format: f, data: append(buf[:0], Header...)}
+	o := &Builder{key: key, format: f, data: append(buf[:0], plainHeader...)}
 	if f.Framed {
 		o.data = append(append(buf[:0], framedHeader...), f.Key[:]...)
 	}
@@ -82,7 +79,7 @@ func (b *Bucket) NewObject(key Key, f Format, buf []byte) (*Builder, error) {
 	return o, nil
 }
 
-// Fits reports whether n more bytes of batches stay within a limit, both in a log and in the object. The first always do.
+// Fits reports whether n more bytes of batches stay within a limit, in a log and in the object. The first always do.
 func (o *Builder) Fits(n, limit int) bool {
 	batches := o.ended + o.size
 	return batches == 0 || max(batches, len(o.data))+n+frameOverheadMax+crc32.Size < limit
@@ -127,9 +124,10 @@ func (o *Builder) add(content []byte, compress bool) (hasShrunk bool) {
 
 // Extent describes the open extent, which has a range of offsets.
 func (o *Builder) Extent(from, to int64) Extent {
-	e := NewExtent(o.key, o.data, o.position, from, to)
+	stored := o.data[o.position:]
+	e := Extent{Object: o.key, Position: int32(o.position), Size: int32(o.size), From: from, To: to, CRC: checksum(stored)}
 	if o.format.Framed {
-		e.Size, e.Stored, e.Key = int32(o.size), e.Size, o.format.Key
+		e.Stored, e.Key = int32(len(stored)), o.format.Key
 	}
 	return e
 }
@@ -144,7 +142,7 @@ func (o *Builder) EndExtent() {
 func (o *Builder) DropExtent() { o.data, o.size, o.unpacked = o.data[:o.position], 0, 0 }
 
 // Seal returns the finished object.
-func (o *Builder) Seal() []byte { return Seal(o.data) }
+func (o *Builder) Seal() []byte { return binary.BigEndian.AppendUint32(o.data, checksum(o.data)) }
 
 func damaged(key Key, cause error) error { return fmt.Errorf("%s: %w: %w", key, ErrDamaged, cause) }
 
@@ -152,7 +150,7 @@ func damaged(key Key, cause error) error { return fmt.Errorf("%s: %w: %w", key, 
 func (r *Keyring) Content(key Key, object []byte) ([]byte, error) {
 	var version int
 	_, _ = fmt.Fscanf(bytes.NewReader(object), headerPrefix+"%d\n", &version) // 0 counts as damage
-	start, end := len(Header), len(object)-crc32.Size
+	start, end := len(plainHeader), len(object)-crc32.Size
 	if version == 2 {
 		start = framedHeaderBytes
 	}

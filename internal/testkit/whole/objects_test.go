@@ -23,13 +23,22 @@ const bucketURL = "s3://simulated/backup?endpoint=http://127.0.3.1"
 
 // objects is the bucket.
 type objects struct {
-	down atomic.Bool
+	down, full, locked atomic.Bool
 
 	mu    sync.Mutex
 	byKey map[string][]byte
+	quota int // it refuses writes beyond this size; 0 for no limit
 }
 
 func newObjects() *objects { return &objects{byKey: map[string][]byte{}} }
+
+// size needs o.mu.
+func (o *objects) size() (sum int) {
+	for _, data := range o.byKey {
+		sum += len(data)
+	}
+	return sum
+}
 
 // bucketClient is the objstore.Store of a process.
 type bucketClient struct {
@@ -57,10 +66,21 @@ func (c bucketClient) travel(ctx context.Context) error {
 }
 
 func (c bucketClient) Put(ctx context.Context, key string, data []byte) error {
-	return c.call(ctx, func() { c.byKey[key] = append([]byte{}, data...) })
+	var refusal error
+	err := c.call(ctx, func() {
+		if c.full.Load() || c.quota > 0 && c.size()+len(data) > c.quota {
+			refusal = syscall.EDQUOT
+		} else {
+			c.byKey[key] = append([]byte{}, data...)
+		}
+	})
+	return cmp.Or(err, refusal)
 }
 
 func (c bucketClient) Delete(ctx context.Context, key string) error {
+	if c.locked.Load() {
+		return cmp.Or[error](c.travel(ctx), syscall.EPERM)
+	}
 	return c.call(ctx, func() { delete(c.byKey, key) })
 }
 

@@ -54,6 +54,7 @@ var choices = []choice{
 	{name: "download", operation: (*topic).purgeAndDownload},
 	{name: "download-copy", operation: (*topic).downloadCopy},
 	{name: "unclean-election", operation: func(t *topic) { t.w.electUncleanly() }, isExclusive: true, needsPeers: true},
+	{name: "bucket-damage", operation: (*topic).damageBackup, isExclusive: true},
 	{name: "rebuild", operation: func(t *topic) { t.w.rebuild() }, isExclusive: true},
 
 	{name: "restart", fault: (*world).restartOne},
@@ -77,6 +78,8 @@ var choices = []choice{
 	{name: "store-down", fault: (*world).stopStore},
 	{name: "store-lossy", fault: (*world).loseStoreResponses},
 	{name: "bucket-down", fault: (*world).stopBucket},
+	{name: "bucket-full", fault: (*world).fillBucket},
+	{name: "bucket-locked", fault: (*world).lockBucket},
 
 	{name: "auto-create", setting: ofBrokers("auto.create.topics.enable=true")},
 	{name: "sync-each-batch", setting: ofBrokers("log.flush.interval.messages=1")},

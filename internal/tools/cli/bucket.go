@@ -16,7 +16,8 @@ import (
 func bucketCommands() []Command {
 	return []Command{
 		{Path: "bucket status", Short: "Show the age of the newest restore point, and what delays the next one",
-			Long:    "It exits with 1 if three restore points are missing. docs/guide/backup.md describes the backup.",
+			Long: "It exits with 1 if three restore points are missing, or if a check finds damage or cannot run. " +
+				"docs/guide/backup.md describes the backup.",
 			Example: "klamm bucket status", Run: showBucket},
 		{Path: "bucket restore", Args: "TOPIC|ID [KEY=VALUE...]", Min: 1, Max: -1,
 			Short: "Bring a topic back from the backup, also after a purge",
@@ -72,6 +73,7 @@ func showBucket(in *input) (*result, error) {
 		add("The newest whole restore point is of %s, %s ago.", PointTime(b.Point), b.Age)
 	}
 	add("The copy has %s in %s.", b.Bytes, ops.Plural(b.Partitions, "partition"))
+	r.head = append(r.head, describeHealth(b)...)
 	if b.Behind > 0 {
 		add("The point of %s is partial. It lags for %s, such as %s. A partition needs a leader, and a first copy "+
 			"takes time.", PointTime(b.Partial), ops.Plural(b.Behind, "partition"), cmp.Or(b.FirstBehind, "one that ACLs hide"))
@@ -90,6 +92,9 @@ func showBucket(in *input) (*result, error) {
 			return r, &ops.Error{Kind: ops.Failed, Text: "the backup is late", Next: f.What + " " + f.Ends}
 		}
 		add("%s %s %s Run: %s", f.What, f.Means, f.Ends, f.Next)
+	}
+	if b.IsInDoubt() {
+		return r, &ops.Error{Kind: ops.Failed, Text: "a restore from the backup may fail", Next: "See what to do: klamm doctor"}
 	}
 	return r, nil
 }

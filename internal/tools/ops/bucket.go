@@ -149,9 +149,10 @@ func (c *Client) ReleasePoints(ctx context.Context, kept []klammapi.BucketKept) 
 
 // AwaitPruned waits until the objects are deleted.
 func (c *Client) AwaitPruned(ctx context.Context) error {
+	began := time.Now()
 	return c.pollBucket(ctx, func(_ context.Context, b *klammapi.Bucket) (bool, error) {
 		cause := b.PruneError
-		if cause == "" && b.IsLate() {
+		if cause == "" && b.IsLate() && time.Since(began) > bucketWait { // the prune may cure a full bucket
 			cause = b.Error
 		}
 		if b.Pruning && cause != "" {

@@ -15,5 +15,7 @@ func Bucket(status func() *klammapi.Bucket) Source {
 		e.gauge("klamm_bucket_kept_points", "restore points that stay because logs have lost records", float64(len(b.Kept)))
 		e.gauge("klamm_bucket_partitions_behind", "partitions that are behind in the newest restore point", float64(b.Behind))
 		e.gauge("klamm_bucket_bytes", "bytes of the batches in the newest restore point", float64(b.Bytes))
+		e.gauge("klamm_bucket_stored_bytes", "bytes of all objects of the backup, with its history", float64(b.Stored))
+		e.gauge("klamm_bucket_damaged_objects", "objects that restore points need, and that cannot be read", float64(b.Damaged))
 	}
 }

@@ -158,6 +158,18 @@ tests:
               summary: /data at 1 is 96% full
               description: "Delete topics or records, shorten a retention, or add space. The largest topics: orders (90B) "
 
+  - name: a damaged backup has one alert
+    interval: 1m
+    input_series:
+      - {series: 'klamm_bucket_damaged_objects{cluster="a", instance="1"}', values: 2+0x30}
+      - {series: 'klamm_findings{cluster="a", instance="1", severity="warning", code="backup-damaged"}', values: 1+0x30}
+      - {series: 'klamm_bucket_damaged_objects{cluster="b", instance="1"}', values: 0+0x30}
+    promql_expr_test:
+      - eval_time: 30m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="KlammBackupDamaged", cluster="a"}', value: 1}
+
   - name: a late backup has one alert, and a broker with old knowledge none
     interval: 1m
     input_series:

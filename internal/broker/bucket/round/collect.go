@@ -19,53 +19,58 @@ import (
 // requestsAtOnce limits the requests of a collection.
 const requestsAtOnce = 8
 
-var dataFolders = []string{archive.States, archive.Pieces, archive.Tails}
-
 // collection finds the objects that no point needs. All later points continue head, and name only its objects and
 // those with higher numbers. So rounds can go on meanwhile, and no clock decides whether an upload is still in use.
 type collection struct {
 	*Writer
 	head    *archive.Point
 	horizon time.Time
-	listed  map[archive.Key]bool
+	floor   int64 // points with lower numbers are not in the history
+	listed  archive.Listing
 
 	mu     sync.Mutex
-	needed map[archive.Key]bool
-	lost   map[archive.Key]bool
+	needed map[archive.Key]archive.Extent // with the last extent of each piece and tail
+	faults map[archive.Key]error          // of needed objects
 	// pending has the numbers of the objects of points whose writes may still arrive.
 	pending map[int64]bool
+	deleted map[archive.Key]bool
+	refused map[archive.Key]error
 }
 
-// Collect deletes expired points, and the objects that no other point names. It deletes nothing unless it has read all
-// points that stay. It also looks for missing objects, which the next round replaces, and returns their number.
+// newCollection lists the bucket.
+func (w *Writer) newCollection(ctx context.Context, head *archive.Point) (_ *collection, err error) {
+	c := &collection{Writer: w, head: head, horizon: w.Horizon(), floor: head.Floor,
+		needed: map[archive.Key]archive.Extent{}, faults: map[archive.Key]error{}, pending: map[int64]bool{},
+		deleted: map[archive.Key]bool{}, refused: map[archive.Key]error{}}
+	c.listed, err = archive.ListAll(ctx, w.Bucket, 0)
+	return c, err
+}
+
+// Collect checks the objects of the points that stay, and returns the number of those that the next round must replace.
+// It then deletes expired points, and the objects that no other point names. It deletes nothing unless it has read all
+// points that stay, and it writes nothing to the bucket. Its findings go to coord.Bucket.Check.
 //
-// head must be the result of a round.
-func (w *Writer) Collect(ctx context.Context, head *archive.Point) (missing int, _ error) {
-	c := &collection{Writer: w, head: head, horizon: w.Horizon(), listed: map[archive.Key]bool{},
-		needed: map[archive.Key]bool{}, lost: map[archive.Key]bool{}, pending: map[int64]bool{}}
-	var objects []archive.Key
-	for _, folder := range dataFolders {
-		keys, err := archive.List(ctx, w.Bucket, folder, 0)
-		if err != nil {
-			return 0, err
-		}
-		objects = append(objects, keys...)
+// head must be a confirmed point. The error has a CheckError if the state of the backup is unknown.
+func (w *Writer) Collect(ctx context.Context, head *archive.Point) (lost int, _ error) {
+	c, err := w.newCollection(ctx, head)
+	if err == nil {
+		err = c.readPoints(ctx)
 	}
-	points, err := archive.List(ctx, w.Bucket, archive.Points, 0)
 	if err != nil {
-		return 0, err
+		return 0, CheckError{err}
 	}
-	for _, key := range slices.Concat(objects, points) {
-		c.listed[key] = true
+	unread := c.checkAllRead()
+	lost, checkErr := c.check(ctx)
+	if checkErr != nil {
+		checkErr = CheckError{checkErr}
 	}
-	err = cmp.Or(c.findLost(ctx), c.readPoints(ctx, points))
-	w.mu.Lock()
-	w.lost = c.lost
-	w.mu.Unlock()
-	if err != nil {
-		return len(c.lost), fmt.Errorf("nothing was deleted: %w", err)
+	if unread != nil {
+		return lost, cmp.Or(checkErr, unread)
 	}
-	return len(c.lost), c.deleteRest(ctx, points, objects)
+	if err := c.deleteRest(ctx, c.isUnused); err != nil {
+		return lost, cmp.Or(checkErr, err)
+	}
+	return lost, cmp.Or(checkErr, c.noteDeletions(ctx))
 }
 
 // all calls f for each key until a call fails. It returns the first error.
@@ -83,76 +88,83 @@ func (c *collection) all(keys []archive.Key, f func(archive.Key) error) error {
 	return first
 }
 
-func (c *collection) markLost(key archive.Key, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if archive.IsLost(err) {
-		c.lost[key] = true
-	}
+func has[V any](m map[archive.Key]V, key archive.Key) bool {
+	_, ok := m[key]
+	return ok
 }
 
-func (c *collection) findLost(ctx context.Context) error {
-	named := map[archive.Key]bool{c.head.State: true}
-	for _, link := range c.head.Chain {
-		named[link] = true
-	}
-	for _, p := range c.head.All() {
-		for _, e := range p.Extents {
-			named[e.Object] = true
-		}
-	}
-	maps.DeleteFunc(named, func(key archive.Key, _ bool) bool { return c.listed[key] })
-	return c.all(slices.Sorted(maps.Keys(named)), func(key archive.Key) error {
-		err := archive.Exists(ctx, c.Bucket, key)
-		c.markLost(key, err)
-		if archive.IsLost(err) {
-			return nil
-		}
-		return err
-	})
+// keysOf returns some keys of a map, in order.
+func keysOf[V any](m map[archive.Key]V, wanted func(archive.Key) bool) []archive.Key {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m)), func(key archive.Key) bool { return !wanted(key) })
 }
+
+// newestError returns that of the object with the highest number, or nil.
+func newestError(errs map[archive.Key]error) error {
+	if len(errs) == 0 {
+		return nil
+	}
+	byNumber := func(a, b archive.Key) int { return cmp.Compare(a.Number(), b.Number()) }
+	return errs[slices.MaxFunc(slices.Sorted(maps.Keys(errs)), byNumber)]
+}
+
+func isPoint(key archive.Key) bool { return key.In(archive.Points) }
 
 func (c *collection) isInHistory(point archive.Key) bool {
-	return point.Number() >= c.head.Floor && !point.Time().Before(c.horizon)
+	return point.Number() >= c.floor && !point.Time().Before(c.horizon)
 }
 
-// readPoints finds the points that stay, and their objects.
-func (c *collection) readPoints(ctx context.Context, listed []archive.Key) error {
-	if !c.listed[c.head.Key] {
-		return incompleteList(c.head.Key)
-	}
-	next, whole := []archive.Key{c.head.Key, c.head.Whole}, archive.Key("")
-	for _, key := range listed {
-		if c.isInHistory(key) || key > c.head.Key {
-			next = append(next, key)
+// staying returns the points that stay for their own sake.
+func (c *collection) staying() []archive.Key {
+	keys, whole := []archive.Key{c.head.Key, c.head.Whole}, archive.Key("")
+	for _, key := range keysOf(c.listed, isPoint) {
+		precedesClaim := c.head.State == "" && slices.Contains(c.head.Before, key) // a claim restores nothing
+		if c.isInHistory(key) || key > c.head.Key || precedesClaim {
+			keys = append(keys, key)
 		}
 		if key.IsWhole() && key.Number() >= c.head.Floor {
 			whole = key
 		}
 	}
 	for _, kept := range c.head.Kept {
-		next = append(next, kept.Point)
+		keys = append(keys, kept.Point)
 	}
-	for next = append(next, whole); len(next) > 0; {
+	keys = slices.Compact(slices.Sorted(slices.Values(append(keys, whole))))
+	return slices.DeleteFunc(keys, func(key archive.Key) bool { return key == "" })
+}
+
+// readPoints finds the points that stay, and their objects.
+func (c *collection) readPoints(ctx context.Context) error {
+	if !has(c.listed, c.head.Key) {
+		return incompleteList(c.head.Key)
+	}
+	return c.keep(ctx, c.staying()...)
+}
+
+// keep marks points as needed, with all that a restore of them reads. It notes those that are damaged, and goes on.
+func (c *collection) keep(ctx context.Context, next ...archive.Key) error {
+	for len(next) > 0 {
 		slices.Sort(next)
-		keys := slices.DeleteFunc(slices.Compact(next), func(key archive.Key) bool { return key == "" || c.needed[key] })
-		slices.Reverse(keys) // damage to the newest points matters most
+		keys := slices.DeleteFunc(slices.Compact(next), func(key archive.Key) bool { return has(c.needed, key) })
+		for _, key := range keys {
+			c.needed[key] = archive.Extent{}
+		}
 		next = nil
 		err := c.all(keys, func(key archive.Key) error {
 			head, names, err := archive.Names(ctx, c.Bucket, key)
 			if err != nil {
-				c.markLost(key, err)
-				return err
+				return c.noteFault(key, err)
 			}
 			isPending, err := c.checkListed(ctx, head)
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if isPending && c.listed[head.Before[0]] { // that point would have the same base
+			if isPending && has(c.listed, head.Before[0]) { // that point would have the same base
 				c.pending[head.Before[0].Number()+1], next = true, append(next, head.Before[0])
 			}
-			c.needed[key], next = true, append(next, head.Chain...)
-			for name := range names {
-				c.needed[name] = true
+			next = append(next, head.Chain...)
+			for name, e := range names {
+				if e.End() >= c.needed[name].End() {
+					c.needed[name] = e
+				}
 			}
 			return err
 		})
@@ -163,13 +175,21 @@ func (c *collection) readPoints(ctx context.Context, listed []archive.Key) error
 	return nil
 }
 
+// checkAllRead returns an error if readPoints has met a damaged point, whose objects are unknown.
+func (c *collection) checkAllRead() error {
+	if err := newestError(c.faults); err != nil {
+		return fmt.Errorf("nothing was deleted: %w", err)
+	}
+	return nil
+}
+
 // checkListed proves that the list has the predecessors of a point. isPending reports one that may still arrive.
 func (c *collection) checkListed(ctx context.Context, h archive.Head) (isPending bool, _ error) {
 	if h.ClusterID != c.ClusterID {
 		return false, fmt.Errorf("the URL also has restore points of the cluster with the id %s", h.ClusterID)
 	}
 	for _, key := range h.Before {
-		if c.listed[key] || key == "" {
+		if has(c.listed, key) || key == "" {
 			continue
 		}
 		if err := archive.Exists(ctx, c.Bucket, key); !errors.Is(err, objstore.ErrNotFound) {
@@ -185,46 +205,16 @@ func incompleteList(key archive.Key) error {
 }
 
 func (c *collection) isUnused(key archive.Key) bool {
-	return key.IsValid() && !c.needed[key] && key.Number() <= c.head.Key.Number() && !c.pending[key.Number()]
+	return key.IsValid() && !has(c.needed, key) && key.Number() <= c.head.Key.Number() && !c.pending[key.Number()]
 }
 
-// deleteRest goes from later points to earlier ones and then to objects, so that every point that is left can be read.
-func (c *collection) deleteRest(ctx context.Context, points, objects []archive.Key) error {
-	if err := c.awaitOwner(ctx); err != nil {
-		return err
-	}
-	remove := func(key archive.Key) error { return c.Bucket.Delete(ctx, string(key)) }
-	for _, key := range slices.Backward(points) {
-		if c.needed[key] {
-			continue
+// update changes the node, unless that is about another bucket by now.
+func (w *Writer) update(ctx context.Context, change func(*coord.Bucket)) error {
+	return coord.UpdateBucket(ctx, w.Store, func(node *coord.Bucket) error {
+		if node.URL != w.URL {
+			return errOvertaken
 		}
-		if err := remove(key); err != nil {
-			return err
-		}
-	}
-	err := c.all(slices.DeleteFunc(objects, func(key archive.Key) bool { return !c.isUnused(key) }), remove)
-	for _, folder := range append([]string{archive.Points}, dataFolders...) {
-		if err == nil {
-			err = objstore.Sweep(ctx, c.Bucket.Store, folder, func(key string) bool { return c.isUnused(archive.Key(key)) })
-		}
-	}
-	if err != nil || c.head.Floor == 0 {
-		return err
-	}
-	return coord.UpdateBucket(ctx, c.Store, func(node *coord.Bucket) error {
-		if node.Prune != nil && c.head.Floor > node.Prune.After {
-			node.Prune = nil
-		}
+		change(node)
 		return nil
 	})
-}
-
-// awaitOwner is checkOwner beside a round, which may write a point during the check.
-func (c *collection) awaitOwner(ctx context.Context) error {
-	for {
-		_, _, err := c.checkOwner(ctx)
-		if !errors.Is(err, errOvertaken) {
-			return err
-		}
-	}
 }

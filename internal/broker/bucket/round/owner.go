@@ -131,6 +131,11 @@ type commitment struct {
 	began   time.Time
 	prune   *pruning    // the one that the point ends
 	follows archive.Key // the newest point of the former owner
+	fence   *int64      // that of the node before the uploads; nil without any
+}
+
+func (c commitment) isFenced(node *coord.Bucket) bool {
+	return c.fence != nil && *c.fence != node.Fence
 }
 
 // commit gives a point its key, writes it, and makes it the base of the next one.
@@ -139,6 +144,9 @@ func (w *Writer) commit(ctx context.Context, p *archive.Point, c commitment) err
 	err := coord.UpdateBucket(ctx, w.Store, func(node *coord.Bucket) error {
 		if archive.Key(node.Point) != c.base.Key {
 			return errOvertaken
+		}
+		if c.isFenced(node) {
+			return errFenced
 		}
 		p.Before = []archive.Key{c.base.Key}
 		for _, tried := range node.Tried {
@@ -175,6 +183,9 @@ func (w *Writer) commit(ctx context.Context, p *archive.Point, c commitment) err
 		if n := len(node.Tried); n == 0 || node.Tried[n-1] != string(p.Key) {
 			return errOvertaken
 		}
+		if c.isFenced(node) {
+			return errFenced
+		}
 		if c.prune != nil {
 			if err := confirmPrune(node, c.prune); err != nil {
 				return err
@@ -182,6 +193,13 @@ func (w *Writer) commit(ctx context.Context, p *archive.Point, c commitment) err
 		}
 		next := Describe(p, w.URL, node.Prune)
 		next.Kept, next.PruneCancelled = describeKept(p.Kept, *node), node.PruneCancelled
+		next.Fence = node.Fence
+		if node.URL == w.URL {
+			next.Check = node.Check
+		}
+		if p.State == "" { // the bucket may have been emptied
+			next.Check.Size = coord.BucketSize{}
+		}
 		*node = next
 		return nil
 	})

@@ -30,8 +30,8 @@ func (m memory) Get(_ context.Context, key string) ([]byte, error) {
 
 func (m memory) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
 	data, err := m.Get(ctx, key)
-	if err == nil {
-		copy(dst, data[position:])
+	if err == nil && copy(dst, data[min(int(position), len(data)):]) < len(dst) {
+		err = fmt.Errorf("%s: %w", key, objstore.ErrShort)
 	}
 	return err
 }

@@ -45,7 +45,7 @@ type Writer struct {
 
 	mu      sync.Mutex
 	head    *archive.Point       // a cache of the last confirmed point
-	lost    map[archive.Key]bool // objects of it that the last collection has missed; replaced, never changed
+	lost    map[archive.Key]bool // objects that the last collection could not read; replaced, never changed
 	windows map[cluster.BrokerID]window
 }
 
@@ -104,7 +104,7 @@ func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 		slices.ContainsFunc(p.Chain, isLost) {
 		p.Chain = nil
 	}
-	how := commitment{base: base, began: c.began}
+	how := commitment{base: base, began: c.began, fence: &node.Fence}
 	if prune != nil {
 		copies.countUnpruned()
 		p.Pruning = prune.Pruning

@@ -192,7 +192,8 @@ func (w *world) cut(broker cluster.BrokerID, req CutRequest) ([]Mark, error) {
 
 // fill returns an object of at most room offsets.
 func (w *world) fill(req CopyRequest, room int64) (object []byte, copied []Copied) {
-	object = []byte(archive.Header)
+	// Version 1 has the values in clear, so tests can search for them. Without a key file there is no error.
+	o, _ := archive.Plain(nil).NewObject(req.Object, archive.Format{}, nil)
 	for _, r := range req.Ranges {
 		if room == 0 {
 			break
@@ -202,7 +203,7 @@ func (w *world) fill(req CopyRequest, room int64) (object []byte, copied []Copie
 			copied = append(copied, Copied{Failed: "its leadership has changed"})
 			continue
 		}
-		l, position, gaps := t.logs[r.Partition], len(object), false
+		l, gaps := t.logs[r.Partition], false
 		from := min(max(r.From, l.floor), r.To)
 		to := min(r.To, from+room)
 		for _, e := range l.all[from:to] {
@@ -213,16 +214,17 @@ func (w *world) fill(req CopyRequest, room int64) (object []byte, copied []Copie
 			b := record.NewBuilder(record.BuilderOptions{BaseOffset: e.offset})
 			b.Append(0, []byte(e.key), []byte(e.value))
 			batch, _ := b.Build() // without compression it cannot fail
-			object = append(object, batch...)
+			o.Add(batch)
 		}
-		c := Copied{Extent: archive.NewExtent(req.Object, object, position, from, to), CompactedBelow: l.compacted}
+		c := Copied{Extent: o.Extent(from, to), CompactedBelow: l.compacted}
+		o.EndExtent()
 		c.Gaps = gaps
 		if from >= l.epochs[len(l.epochs)-1].Start {
 			c.Tombstones = map[bool]Tombstones{true: SomeRemoved, false: AllKept}[l.tombstonesBelow > from]
 		}
 		copied, room = append(copied, c), room-(to-from)
 	}
-	return archive.Seal(object), copied
+	return o.Seal(), copied
 }
 
 func (w *world) state() (s State) {

@@ -1,0 +1,35 @@
+package coord
+
+// BucketCheck is what the last collection has found in the bucket. The next controller continues from it.
+type BucketCheck struct {
+	AtMs int64 `json:"at,omitempty"`
+	// Sampled is the last object that was read back in turn.
+	Sampled string       `json:"sampled,omitempty"`
+	Damage  BucketDamage `json:"damage,omitzero"`
+	Refused BucketLocks  `json:"refused,omitzero"`
+	Size    BucketSize   `json:"size,omitzero"`
+}
+
+// BucketDamage describes the objects that restore points need, and that cannot be read.
+type BucketDamage struct {
+	Objects  int    `json:"objects"`
+	InNewest int    `json:"in_newest,omitempty"` // those that the newest point needs
+	Example  string `json:"example"`
+	// Unsound has those whose damage no list shows, the one that was read last at the end.
+	Unsound []string `json:"unsound,omitempty"`
+}
+
+// BucketLocks describes the expired objects that the bucket has refused to delete.
+type BucketLocks struct {
+	Example string `json:"example"`
+	SinceMs int64  `json:"since"` // no deletion has succeeded after this time
+}
+
+// BucketSize is the size of all objects of the backup.
+type BucketSize struct {
+	AtMs  int64 `json:"at"`
+	Bytes int64 `json:"bytes"`
+	// Settled is the size of the objects up to a number. Only a collection changes it, so they need no new list.
+	Settled   int64 `json:"settled"`
+	SettledTo int64 `json:"settled_to"`
+}

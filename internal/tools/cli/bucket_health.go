@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"fmt"
+
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
+)
+
+// describeHealth returns the lines of bucket status about the cluster's checks.
+func describeHealth(b *klammapi.Bucket) (lines []string) {
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	if !b.Measured.IsZero() {
+		add("With its history, the backup took %s in the bucket at %s.", b.Stored, PointTime(b.Measured))
+	}
+	if b.KeyID != "" {
+		add("New objects are encrypted with the key %s.", b.KeyID)
+	}
+	if !b.Checked.IsZero() && !b.IsInDoubt() {
+		add("The check of %s has found no damage.", PointTime(b.Checked))
+	}
+	if b.Refusal != "" {
+		add("Some expired objects stay until the bucket allows their deletion: %s.", b.Refusal)
+	}
+	for _, f := range finding.BucketHealthFindings(b) {
+		add("%s %s %s", f.What, f.Means, f.Ends)
+	}
+	return lines
+}
