@@ -70,3 +70,19 @@ func cancelPrune(b *bucket.Service, r *request, _ struct{}) (any, error) {
 func releasePoints(b *bucket.Service, r *request, q klammapi.BucketRelease) (any, error) {
 	return done{}, b.Release(r, q)
 }
+
+func planFill(b *bucket.Service, r *request, q klammapi.BucketFill) (any, error) {
+	return b.PlanFill(r, q, r.Sees)
+}
+
+func beginFill(b *bucket.Service, _ *request, q klammapi.BucketFill) (any, error) {
+	return done{}, b.Fill(q)
+}
+
+// runningFill needs the permission of the change, because an error may name any topic.
+func runningFill(b *bucket.Service, r *request, _ struct{}) (any, error) {
+	if !r.Alters() {
+		return nil, forbidden("this needs an ACL that allows ALTER on the cluster")
+	}
+	return b.Filling(), nil
+}

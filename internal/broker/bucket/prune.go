@@ -18,9 +18,8 @@ func (s *Service) Prune(ctx context.Context, q klammapi.BucketPrune) error {
 		return &klammapi.Refusal{Status: http.StatusForbidden,
 			Text: "log.trash.locked forbids the removal of restore points; they expire after bucket.history.ms"}
 	}
-	if q.All && !s.writer.SavesRecopies() {
-		return refuse("--all waits until every broker runs klamm %s or later; see `klamm cluster version`",
-			coord.ReleaseOf(coord.VersionMerge))
+	if err := s.checkVersion("--all"); err != nil && q.All {
+		return err
 	}
 	for _, topic := range q.Topics {
 		if _, exists := s.Topics.Image().Topic(topic); !exists {

@@ -147,6 +147,15 @@ func (s *Service) checkAbandoned(other archive.Key) error {
 	return nil
 }
 
+// checkVersion refuses what a broker of release 0.4.0 could spoil.
+func (s *Service) checkVersion(what string) error {
+	if s.Versions().Usable() < coord.VersionMerge {
+		return refuse("%s needs klamm %s or later on every broker; see `klamm cluster version`", what,
+			coord.ReleaseOf(coord.VersionMerge))
+	}
+	return nil
+}
+
 // ifSeen returns the name of a partition, or "" if the client may not describe its topic.
 func ifSeen(partition string, sees func(topic string) bool) string {
 	if dash := strings.LastIndexByte(partition, '-'); dash > 0 && sees(partition[:dash]) {

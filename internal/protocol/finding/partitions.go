@@ -48,5 +48,11 @@ func (s State) leaderlessFinding(partitions int) Finding {
 	if len(s.Recoveries) > 0 {
 		f.Means, f.Ends = s.Recoveries[0].String(), "It ends by itself when these brokers return. The command for the election is klamm partition elect --unclean."
 	}
+	if s.Bucket().HasPoint() {
+		f.Means = "No broker that is here is known to have all records. klamm partition list --offline has the reasons."
+		f.Ends = "It ends by itself when a complete replica returns. If those are lost, take the records from the backup. " +
+			"An unclean election alone would continue without them."
+		f.Next = "klamm bucket fill --dry-run"
+	}
 	return f
 }

@@ -33,3 +33,27 @@ type BucketRelease struct {
 // PruneWaitsForRelease is why a prune neither begins nor ends beside a kept point.
 const PruneWaitsForRelease = "a restore point has the only copy of records that the cluster has lost; " +
 	"restore them as `klamm bucket status` says, and then run `klamm bucket release`"
+
+// BucketFill asks for the records of partitions without a leader.
+type BucketFill struct {
+	Topic       string `json:"topic,omitempty"` // empty for all
+	SkipDamaged bool   `json:"skipDamaged,omitempty"`
+}
+
+// OfflineReplica compares a replica of a partition without a leader with its copy in the backup.
+type OfflineReplica struct {
+	Topic     string    `json:"topic"`
+	Partition int32     `json:"partition"`
+	LogEnd    int64     `json:"logEnd"`
+	CopyStart int64     `json:"copyStart"`
+	CopyEnd   int64     `json:"copyEnd"`
+	AsOf      time.Time `json:"asOf,omitzero"` // the copy has all records up to then
+	Bytes     Bytes     `json:"bytes"`         // to download
+	Done      bool      `json:"done"`          // it needs nothing from the backup
+}
+
+// FillAdvice goes before any advice to elect uncleanly, if the cluster has a backup.
+const FillAdvice = "If the complete replicas are lost, take the records from the backup: klamm bucket fill"
+
+// HasPoint reports whether there is a backup with a restore point. b may be nil.
+func (b *Bucket) HasPoint() bool { return b != nil && !(b.Point.IsZero() && b.Partial.IsZero()) }

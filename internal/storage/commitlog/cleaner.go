@@ -271,6 +271,8 @@ func newCleanerPace(ctx context.Context, l *Log) func(bytes int) error {
 // run compacts all segments below the job's upper limit.
 func (job cleanJob) run(ctx context.Context, dedupeBytes int64) error {
 	l := job.log
+	l.rewriting.Lock()
+	defer l.rewriting.Unlock()
 	pace := newCleanerPace(ctx, l)
 	list := *l.segments.Load()
 	if l.truncations.Load() != job.truncations {

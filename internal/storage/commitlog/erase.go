@@ -115,6 +115,8 @@ func (e *erasure) report(err error) {
 // trim removes the records below the floor from the first segment.
 func (e *erasure) trim(ctx context.Context) error {
 	l := e.log
+	l.rewriting.Lock()
+	defer l.rewriting.Unlock()
 	below, first := min(e.Start, l.Floor()), (*l.segments.Load())[0]
 	if first.base >= below || e.trimmed >= below {
 		e.trimmed = max(e.trimmed, below)

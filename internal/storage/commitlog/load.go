@@ -125,6 +125,8 @@ func (ld *loader) list() error {
 			ld.l.movedHere = true
 		case logfile.HasGaps:
 			ld.l.hasGaps = true
+		case logfile.Filled:
+			ld.l.filled.Store(true)
 		case logfile.Keep:
 			ld.l.kept.Store(true)
 		}

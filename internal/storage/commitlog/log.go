@@ -63,6 +63,8 @@ type Log struct {
 	cleaned     atomic.Int64 // all records below are compacted
 	compacting  atomic.Int64 // see CompactedBelow
 	tombstones  tombstoneHistory
+	rewriting   sync.Mutex  // held by the cleaner or a Filling while it rewrites segments; taken before mu
+	filled      atomic.Bool // see Filling
 	uncleanable atomic.Bool // compaction failed
 	retained    retained
 	unacked     atomic.Pointer[Unacked] // see NoteUnacked

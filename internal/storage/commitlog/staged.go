@@ -191,18 +191,26 @@ func (s *Staged) sealCompacted() (err error) {
 // Compact compacts the log below Staging.Compacted, as far as no transaction is open. It removes no tombstone, and the
 // records that stay depend neither on the time nor on earlier calls.
 func (s *Staged) Compact(ctx context.Context) error {
-	l := s.l
-	if s.o.Compacted <= s.o.Start || !l.onDisk.Load() {
-		return nil
-	}
-	if err := cmp.Or(s.sealCompacted(), s.Save()); err != nil { // the saved position must not be rewritten
-		return err
-	}
-	l.MaybeIncrementHighWatermark(s.End())
-	upper, err := s.cleanableEnd()
+	upper, err := s.prepareCompaction()
 	if err != nil {
 		return err
 	}
+	return s.compactBelow(ctx, upper)
+}
+
+func (s *Staged) prepareCompaction() (upper int64, _ error) {
+	if s.o.Compacted <= s.o.Start || !s.l.onDisk.Load() {
+		return 0, nil
+	}
+	if err := cmp.Or(s.sealCompacted(), s.Save()); err != nil { // the saved position must not be rewritten
+		return 0, err
+	}
+	s.l.MaybeIncrementHighWatermark(s.End())
+	return s.cleanableEnd()
+}
+
+func (s *Staged) compactBelow(ctx context.Context, upper int64) error {
+	l := s.l
 	for max(firstDirty(l), l.FirstStoredOffset()) < upper {
 		l.dir.volume.Refresh()
 		job := cleanJob{log: l, truncations: l.truncations.Load(), dirty: firstDirty(l), upper: upper}
@@ -244,7 +252,7 @@ func (s *Staged) Save() error {
 	if !l.onDisk.Load() || name == *l.name.Load() {
 		return nil
 	}
-	if err := cmp.Or(l.Flush(), l.syncNames()); err != nil {
+	if err := cmp.Or(l.Flush(), l.syncNames()); err != nil || !l.staged { // that of a Filling keeps its name
 		return err
 	}
 	return cmp.Or(l.rename(name), l.dir.fs.SyncDir("."))

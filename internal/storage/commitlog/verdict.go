@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 
@@ -16,6 +17,7 @@ import (
 //	one of its files has failed                 its last records may be missing  breakDown
 //	it is in two log dirs                       the same                         keepBoth
 //	it replaces the log of another topic        its files are lost               SetLost
+//	it gets records from the backup             the same                         Fill
 //	it moves to another log dir                 the copy takes the facts         takeOver
 //	its topic is deleted                        the doubt goes into the trash    heldDirName, noteDeleted
 
@@ -55,6 +57,9 @@ func (l *Log) facts() integrity.Facts {
 	lost := l.lostVisibleEntries()
 	f.Hole = len(lost) > 0 && lost[0].Base < l.active().base // otherwise only the end is missing
 	f.HasRecords = l.LogEndOffset() > l.intactFloor()
+	if l.IsFilled() {
+		f.Files, f.HasRecords = integrity.Removed, false
+	}
 	return f
 }
 
@@ -79,10 +84,12 @@ func (l *Log) SetLost() { l.learn(func(f *integrity.Facts) { f.Files = integrity
 // SetComplete durably records that replicas have every record that this broker acknowledged for them, or that the
 // missing ones are given up.
 func (m *Manager) SetComplete(logs []*Log) error {
+	var err error
 	for _, l := range logs {
 		l.found.Store(nil)
+		err = cmp.Or(err, l.unmarkFilled())
 	}
-	return m.RecordReplicas(logs)
+	return cmp.Or(err, m.RecordReplicas(logs))
 }
 
 // LastRecord returns the leader epoch of the last record and the log end offset. The epoch is NoLeaderEpoch if there is

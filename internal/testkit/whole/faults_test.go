@@ -149,11 +149,7 @@ func (w *world) noteBlackout() {
 	now := time.Now()
 	w.lastBlackout.set(now)
 	for _, t := range w.allTopics() {
-		t.ledger.eachSince(now.Add(-unsyncedFor), func(e *entry) {
-			if e.fate != doubtful {
-				e.become(unsynced)
-			}
-		})
+		t.ledger.mayLoseSince(now.Add(-unsyncedFor))
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

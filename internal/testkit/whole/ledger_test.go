@@ -168,6 +168,15 @@ func (l *ledger) eachSince(t time.Time, do func(*entry)) {
 
 func (l *ledger) doubtSince(t time.Time) { l.eachSince(t, func(e *entry) { e.become(doubtful) }) }
 
+// mayLoseSince allows the loss of the records since a time, if the doctor reports it.
+func (l *ledger) mayLoseSince(t time.Time) {
+	l.eachSince(t, func(e *entry) {
+		if e.fate != doubtful {
+			e.become(unsynced)
+		}
+	})
+}
+
 // acknowledge notes the response to a record, or the commit of a transaction.
 func (l *ledger) acknowledge(records ...*kgo.Record) {
 	for _, r := range records {

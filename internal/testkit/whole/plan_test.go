@@ -55,6 +55,7 @@ var choices = []choice{
 	{name: "download-copy", operation: (*topic).downloadCopy},
 	{name: "unclean-election", operation: func(t *topic) { t.w.electUncleanly() }, isExclusive: true, needsPeers: true},
 	{name: "bucket-damage", operation: (*topic).damageBackup, isExclusive: true},
+	{name: "fill", operation: func(t *topic) { t.w.loseDisksAndFill() }, isExclusive: true},
 	{name: "rebuild", operation: func(t *topic) { t.w.rebuild() }, isExclusive: true},
 
 	{name: "restart", fault: (*world).restartOne},

@@ -34,10 +34,13 @@ func bucketCommands() []Command {
 		{Path: "bucket adopt", Short: "Make a restored cluster the writer of its bucket", Example: "klamm bucket adopt",
 			Long:    "Until then the cluster only reads the bucket, and its retention is paused. Do not run it in a rehearsal.",
 			Changes: true, Run: adoptBucket},
+		fillCommand(),
 		pruneCommand(),
 		releaseCommand(),
 	}
 }
+
+const skipDamagedUsage = "go on without the records of missing or damaged objects"
 
 // PartialUsage describes the option --partial.
 const PartialUsage = "accept that transactions may be torn, because the backup of some partitions is behind"
@@ -45,7 +48,7 @@ const PartialUsage = "accept that transactions may be torn, because the backup o
 // PointFlags defines the options of the commands that restore from a bucket.
 func PointFlags(f *pflag.FlagSet) {
 	f.String("at", "", "use the newest restore point up to this time, such as 13:00, 2h or 2026-12-17T14:30")
-	f.Bool("skip-damaged", false, "go on without the records of missing or damaged objects")
+	f.Bool("skip-damaged", false, skipDamagedUsage)
 }
 
 // Point returns the values of PointFlags. at is zero for the newest point.
@@ -136,14 +139,19 @@ func restoreCopy(in *input, q klammapi.BucketRestore, wait bool) (*result, error
 	if !wait {
 		return said(t, "Restoring %s. Progress: klamm bucket status --watch", what), nil
 	}
+	err = in.client.AwaitBucketRestore(in.untimed, t, in.showProgress(describeDownload))
+	return done(said(t, "Restored %s. See it: %s", what, shell.Command("klamm topic describe", t.Name)), err)
+}
+
+// showProgress returns a function that describes a download from time to time.
+func (in *input) showProgress(describe func(klammapi.BucketDownload) string) func(klammapi.BucketDownload) {
 	shown := in.Now()
-	err = in.client.AwaitBucketRestore(in.untimed, t, func(d klammapi.BucketDownload) {
+	return func(d klammapi.BucketDownload) {
 		if in.Now().Sub(shown) >= 5*time.Second {
 			shown = in.Now()
-			in.note("%s", describeDownload(d))
+			in.note("%s", describe(d))
 		}
-	})
-	return done(said(t, "Restored %s. See it: %s", what, shell.Command("klamm topic describe", t.Name)), err)
+	}
 }
 
 func adoptBucket(in *input) (*result, error) {

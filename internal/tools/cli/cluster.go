@@ -63,6 +63,7 @@ const recoveriesNoted = 10
 
 // noteRecoveries explains why partitions of a topic, or of all, wait for a more complete replica.
 func (in *input) noteRecoveries(topic string) {
+	in.noteBackup()
 	all := slices.DeleteFunc(in.client.Recoveries(in), func(r ops.Recovery) bool { return topic != "" && r.Topic != topic })
 	for _, r := range all[:min(len(all), recoveriesNoted)] {
 		in.note("%s", r)

@@ -55,11 +55,15 @@ func addDownload(sum *klammapi.BucketDownload, broker int32, of []klammapi.Bucke
 const bucketWait = 30 * time.Second
 
 func (c *Client) askBucket(ctx context.Context, path string, q, into any) error {
+	return c.askBucketOn(ctx, -1, path, q, into)
+}
+
+func (c *Client) askBucketOn(ctx context.Context, broker int32, path string, q, into any) error {
 	body, err := json.Marshal(q)
 	if err != nil {
 		return err
 	}
-	return c.ownRequest(ctx, -1, &klammapi.Request{Path: path, Body: body, WaitMs: int32(bucketWait.Milliseconds())}, into)
+	return c.ownRequest(ctx, broker, &klammapi.Request{Path: path, Body: body, WaitMs: int32(bucketWait.Milliseconds())}, into)
 }
 
 // PlanBucketRestore describes the restoration of a topic from the bucket.
@@ -76,8 +80,12 @@ func (c *Client) BeginBucketRestore(ctx context.Context, q klammapi.BucketRestor
 
 const bucketPoll = 200 * time.Millisecond
 
+const brokersGoOn = "the brokers go on, and klamm bucket status shows how far they are"
+
 // pollBucket calls check until it is done. It bears errors of the cluster for a minute, as in an election.
-func (c *Client) pollBucket(ctx context.Context, check func(context.Context, *klammapi.Bucket) (done bool, _ error)) error {
+// afterwards says what happens if it gives up.
+func (c *Client) pollBucket(ctx context.Context, afterwards string,
+	check func(context.Context, *klammapi.Bucket) (done bool, _ error)) error {
 	for heard := time.Now(); ; wait.Sleep(ctx, bucketPoll) {
 		step, cancel := context.WithTimeout(ctx, bucketWait)
 		b, err := c.Bucket(step)
@@ -92,7 +100,7 @@ func (c *Client) pollBucket(ctx context.Context, check func(context.Context, *kl
 		case err == nil:
 			heard = time.Now()
 		case ctx.Err() != nil || time.Since(heard) > time.Minute:
-			return InPart(err, "the brokers go on, and klamm bucket status shows how far they are")
+			return InPart(err, afterwards)
 		}
 	}
 }
@@ -101,7 +109,7 @@ func (c *Client) pollBucket(ctx context.Context, check func(context.Context, *kl
 func (c *Client) AwaitBucketRestore(ctx context.Context, t *klammapi.BucketTopic, show func(klammapi.BucketDownload)) error {
 	const announcedWithin = 10 * time.Second
 	seen := time.Now()
-	return c.pollBucket(ctx, func(ctx context.Context, b *klammapi.Bucket) (bool, error) {
+	return c.pollBucket(ctx, brokersGoOn, func(ctx context.Context, b *klammapi.Bucket) (bool, error) {
 		i := slices.IndexFunc(b.Downloads, func(d klammapi.BucketDownload) bool { return d.TopicID == t.TopicID })
 		if i >= 0 && b.Downloads[i].Stopped {
 			return true, &Error{Kind: Failed, Text: fmt.Sprintf("cannot restore %s: %s", t.Name, b.Downloads[i].Problem)}
@@ -150,7 +158,7 @@ func (c *Client) ReleasePoints(ctx context.Context, kept []klammapi.BucketKept) 
 // AwaitPruned waits until the objects are deleted.
 func (c *Client) AwaitPruned(ctx context.Context) error {
 	began := time.Now()
-	return c.pollBucket(ctx, func(_ context.Context, b *klammapi.Bucket) (bool, error) {
+	return c.pollBucket(ctx, brokersGoOn, func(_ context.Context, b *klammapi.Bucket) (bool, error) {
 		cause := b.PruneError
 		if cause == "" && b.IsLate() && time.Since(began) > bucketWait { // the prune may cure a full bucket
 			cause = b.Error

@@ -1,0 +1,73 @@
+package whole
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+// loseDisksAndFill gives all brokers empty disks while the applications run. The coordination store stays.
+func (w *world) loseDisksAndFill() {
+	w.calmly(func() {
+		point := w.awaitPoint()
+		w.sleep(aWhile(10 * time.Second))
+		w.loseDisksSince(point, w.brokers()...)
+		w.eachBroker((*machine).start)
+		w.awaitOffline()
+		w.together(w.fill, func() {
+			w.sleep(aWhile(2 * time.Second))
+			interrupted := oneOf(w.brokers())
+			interrupted.kill()
+			interrupted.start()
+		})
+		w.awaitRecovery()
+		w.lastDamage.set(time.Now())
+		for _, t := range w.allTopics() {
+			t.checkReplicas()
+			t.checkParkedOffset()
+		}
+		w.await(stuck, "the end of the doubts about new replicas", func(context.Context) error {
+			if slices.ContainsFunc(w.brokers(), (*machine).missesLogDir) {
+				return errors.New("a broker misses a log dir")
+			}
+			return nil
+		})
+	})
+}
+
+// loseDisksSince kills brokers and takes their disks. Only the records after a restore point may be lost.
+func (w *world) loseDisksSince(point time.Time, brokers ...*machine) {
+	for _, m := range brokers {
+		m.kill()
+	}
+	for _, m := range brokers {
+		m.replaceDisks()
+	}
+	w.lastBlackout.set(time.Now())
+	for _, t := range w.allTopics() {
+		t.ledger.mayLoseSince(point)
+	}
+}
+
+// awaitOffline waits until the brokers have refused to lead with empty logs.
+func (w *world) awaitOffline() {
+	w.sleep(30 * time.Second)
+	w.awaitFinding("no-leader")
+}
+
+// fill takes the steps of `klamm bucket fill` until each partition has a leader.
+func (w *world) fill() {
+	w.command("fill the partitions from the bucket", func(ctx context.Context, tools *ops.Client) error {
+		plan, err := tools.PlanFill(ctx, klammapi.BucketFill{})
+		if err != nil || len(plan) == 0 {
+			return err
+		}
+		err = tools.Fill(ctx, klammapi.BucketFill{}, plan, func(klammapi.BucketDownload) {})
+		return cmp.Or(err, errors.New("partitions were offline"))
+	})
+}

@@ -1,0 +1,153 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// Fillable is a partition without a leader, beside its copy in the backup.
+type Fillable struct {
+	Name      string    `json:"-" col:"PARTITION,name"`
+	Topic     string    `json:"topic"`
+	Partition int32     `json:"partition"`
+	Brokers   Brokers   `json:"brokers" col:"RUNNING"` // with a replica that can be elected
+	Away      Brokers   `json:"away" col:"AWAY"`
+	LogEnd    int64     `json:"logEnd" col:"LOG END"` // of the longest running replica
+	CopyStart int64     `json:"copyStart"`
+	CopyEnd   int64     `json:"copyEnd"`
+	Copy      string    `json:"-" col:"BACKUP"`
+	AsOf      time.Time `json:"asOf,omitzero"`
+	Bytes     Bytes     `json:"bytes" col:"DOWNLOAD"`
+
+	lacking Brokers
+}
+
+// PlanFill compares the partitions without a leader with the backup.
+func (c *Client) PlanFill(ctx context.Context, q klammapi.BucketFill) ([]Fillable, error) {
+	offline, err := c.ToElect(ctx, q.Topic, true)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all, byName, hosts := make([]Fillable, len(offline)), map[string]*Fillable{}, map[int32]bool{}
+	for i, p := range offline {
+		all[i] = Fillable{Name: fmt.Sprint(p.Topic, "-", p.Partition), Topic: p.Topic, Partition: p.Partition,
+			Away: slices.Clone(p.Copies)}
+		byName[all[i].Name] = &all[i]
+		for _, id := range p.Copies {
+			hosts[id] = true
+		}
+	}
+	for _, id := range cluster.Brokers {
+		if !hosts[id] {
+			continue
+		}
+		var replicas []klammapi.OfflineReplica
+		if err := c.askBucketOn(ctx, id, "/bucket/offline", q, &replicas); err != nil {
+			return nil, err
+		}
+		for _, r := range replicas {
+			if f := byName[fmt.Sprint(r.Topic, "-", r.Partition)]; f != nil {
+				f.add(id, r)
+			}
+		}
+	}
+	return all, nil
+}
+
+func (f *Fillable) add(broker int32, r klammapi.OfflineReplica) {
+	f.Brokers, f.Away = append(f.Brokers, broker), slices.DeleteFunc(f.Away, func(id int32) bool { return id == broker })
+	f.LogEnd, f.Bytes = max(f.LogEnd, r.LogEnd), f.Bytes+r.Bytes
+	f.CopyStart, f.CopyEnd, f.AsOf, f.Copy = r.CopyStart, r.CopyEnd, r.AsOf, "no records"
+	if r.CopyEnd > r.CopyStart {
+		f.Copy = fmt.Sprintf("offsets %d to %d", r.CopyStart, r.CopyEnd-1)
+		if !r.AsOf.IsZero() {
+			f.Copy += ", as of " + r.AsOf.Local().Format(time.DateTime)
+		}
+	}
+	if !r.Done {
+		f.lacking = append(f.lacking, broker)
+	}
+}
+
+// Fill has the running replicas of a plan's partitions download what they lack, and then elects leaders. It calls show
+// with the progress.
+func (c *Client) Fill(ctx context.Context, q klammapi.BucketFill, plan []Fillable, show func(klammapi.BucketDownload)) error {
+	f := &filling{Client: c, q: q, planned: map[string]bool{}, show: show}
+	for _, p := range plan {
+		f.planned[p.Name] = len(p.Brokers) > 0
+	}
+	return c.pollBucket(ctx, "the downloads go on, and the same command finishes the fill",
+		func(ctx context.Context, _ *klammapi.Bucket) (bool, error) {
+			if len(f.downloading) > 0 {
+				return f.follow(ctx)
+			}
+			return f.advance(ctx)
+		})
+}
+
+type filling struct {
+	*Client
+	q           klammapi.BucketFill
+	planned     map[string]bool // the user has agreed to no other election
+	show        func(klammapi.BucketDownload)
+	downloading Brokers
+}
+
+// advance compares again, because a broker may have restarted or returned. It elects if no replica lacks anything.
+func (f *filling) advance(ctx context.Context) (done bool, _ error) {
+	plan, err := f.PlanFill(ctx, f.q)
+	if err != nil {
+		return false, err
+	}
+	var offline []PartitionState
+	var lacking Brokers
+	for _, p := range slices.DeleteFunc(plan, func(p Fillable) bool { return !f.planned[p.Name] }) {
+		if len(p.Brokers) == 0 {
+			return false, fmt.Errorf("no broker with a replica of %s is running", p.Name)
+		}
+		offline, lacking = append(offline, PartitionState{Topic: p.Topic, Partition: p.Partition}), append(lacking, p.lacking...)
+	}
+	if len(lacking) == 0 {
+		_, err := f.Elect(ctx, offline, true)
+		return true, err
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(lacking))) {
+		if err := f.askBucketOn(ctx, id, "/bucket/fill", f.q, &struct{}{}); err != nil {
+			return IsRefusal(err), err
+		}
+		f.downloading = append(f.downloading, id)
+	}
+	return false, nil
+}
+
+// follow shows the download that will take longest.
+func (f *filling) follow(ctx context.Context) (failed bool, _ error) {
+	var longest *klammapi.BucketDownload
+	for _, id := range f.downloading {
+		var d *klammapi.BucketDownload
+		switch err := f.askBucketOn(ctx, id, "/bucket/filling", struct{}{}, &d); {
+		case err != nil:
+			return false, err
+		case d == nil:
+		case d.Stopped:
+			return true, &Error{Kind: Failed, Text: fmt.Sprintf("broker %d cannot fill its replicas: %s", id, d.Problem),
+				Next: "No leader was elected. The same command continues."}
+		case longest == nil || d.Total-d.Done > longest.Total-longest.Done:
+			longest = d
+		}
+	}
+	if longest == nil {
+		f.downloading = nil
+	} else {
+		f.show(*longest)
+	}
+	return false, nil
+}
