@@ -99,19 +99,22 @@ func TestNewRecordsHaveABackupWhileThoseOfAnUndoAreUploaded(t *testing.T) {
 }
 
 func TestAnOfflinePartitionDoesNotPreventAPrune(t *testing.T) {
-	s, w, _ := newCalm(t)
-	s.log("table").addMany(20, "private")
+	s, w, _ := newCalm(t) // "events" shares its tails with "brief"
+	s.log("table").addMany(20, "value")
 	s.whole(w)
 	s.log("events").elect(cluster.NoBroker)
-	s.create("table", 1)
-	s.prune("events")
+	s.log("table").elect(cluster.NoBroker)
+	s.create("brief", 1)
+	s.prune("table")
 	s.round(w)
 	p := s.round(w)
 	_, err := w.Collect(t.Context(), p)
 	s.must(err)
-	if node := s.node(); node.Prune != nil || node.Unpruned.First != "events-0" || s.has("private") || !s.has("kept") {
-		t.Errorf("the node is %+v, and the records are there: %v", node, s.has("private"))
+	if node := s.node(); node.Prune != nil || node.Unpruned.First != "table-0" || s.has("secret") {
+		t.Errorf("the node is %+v, and the records are there: %v", node, s.has("secret"))
 	}
+	s.log("events").elect(0)
+	s.must(s.checkPoint(s.round(w).Key))
 }
 
 func TestUploadsOfACompactedLogFollowItsNewRecords(t *testing.T) {

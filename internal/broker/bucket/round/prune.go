@@ -15,7 +15,7 @@ import (
 type pruning struct {
 	request coord.Prune
 	archive.Pruning
-	isUploading bool // a partition with a leader has extents left
+	isUploading bool // the next round can replace more
 }
 
 // newPruning returns nil if no prune needs a round.
@@ -35,7 +35,11 @@ func (p *pruning) precedes(object archive.Key) bool { return p != nil && object.
 
 // erases reports whether an extent must be replaced. Any tail may have records of a deleted topic. p may be nil.
 func (p *pruning) erases(topic string, e archive.Extent) bool {
-	return p.precedes(e.Object) && (p.request.All || e.Object.In(archive.Tails) || slices.Contains(p.request.Topics, topic))
+	return p.precedes(e.Object) && (e.Object.In(archive.Tails) || p.names(topic))
+}
+
+func (p *pruning) names(topic string) bool {
+	return p.request.All || slices.Contains(p.request.Topics, topic)
 }
 
 // count notes what is left to do for the copy of a partition.

@@ -106,6 +106,7 @@ func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 	}
 	how := commitment{base: base, began: c.began, fence: &node.Fence}
 	if prune != nil {
+		uploadErr = cmp.Or(uploadErr, copies.repackOffline(ctx))
 		copies.countUnpruned()
 		p.Pruning = prune.Pruning
 		if prune.endsWith(p, base) {
