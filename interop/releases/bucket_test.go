@@ -40,7 +40,7 @@ func TestABackupInVersion1ContinuesWithoutANewUpload(t *testing.T) {
 		if saved == nil {
 			b.mustRun("topic create orders -p 1")
 		}
-		client, _ := b.client()
+		client, _ := b.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 		b.must(client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 10_000)}).FirstErr())
 		now := b.savedOrders()
 		isSame := func(a, b archive.Extent) bool { return a.Object == b.Object }
