@@ -39,7 +39,8 @@ podLabels: {a: b}
 nodeSelector: {a: b}
 tolerations: [{key: a, operator: Exists}]
 priorityClassName: high
-bucket: {url: "s3://backups/prod?region=a", secret: keys, historyMs: 604800000, restoreAt: "2026-12-17T14:30:00Z"}
+serviceAccount: {name: own, annotations: {eks.amazonaws.com/role-arn: role}}
+bucket: {url: "s3://backups/prod?region=a", secret: keys, keySecret: key, historyMs: 604800000, restoreAt: "2026-12-17T14:30:00Z"}
 enabled: true
 podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
 console: {enabled: false}
@@ -101,6 +102,8 @@ func TestTheChartRefusesWrongValuesWithTheReason(t *testing.T) {
 		"external: {type: NodePort}":     "withoutLogin",
 		"external: {type: LoadBalancer}": "external.host",
 
+		"bucket: {restoreFrom: 's3://b?versions-at=x'}":              "needs bucket.restoreAt",
+		"serviceAccount: {create: false, annotations: {a: b}}":       "create=true",
 		"config: {log.flush.interval.messages: 9223372036854775807}": "into quotes",
 		"monitor: {enabled: true}\nnetworkPolicy: {enabled: true}":   "networkPolicy.web",
 	} {
@@ -140,6 +143,25 @@ func TestTheChartSecuresTheConsoleOrTurnsItOff(t *testing.T) {
 		got := regexp.MustCompile(`web\.(console|tls)\S*`).FindAllString(k.mustHelm(values, "template"), -1)
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s: got %q, want %q", values, got, want)
+		}
+	}
+}
+
+func TestTheChartGivesBrokersAndTheirRestoreAccessToTheBucket(t *testing.T) {
+	t.Parallel()
+	k := &kubernetes{t: t, dir: t.TempDir()}
+	for values, counts := range map[string]map[string]int{
+		others: {"mountPath: /etc/klamm/bucket-access": 2, "mountPath: /etc/klamm/bucket-key": 2, "AWS_ACCESS_KEY_ID_FILE": 2,
+			"bucket.key.file=/etc/klamm/bucket-key/keys": 1, "role-arn": 1, `serviceAccountName: "own"`: 1},
+		"serviceAccount: {create: false, name: x}\nrackLabel: a":                             {"kind: ServiceAccount\n": 0, `ServiceAccount, name: "x"`: 1},
+		"serviceAccount: null\nbucket: null":                                                 {"kind: ServiceAccount\n": 1}, // the values of 0.3.0
+		"bucket: {url: 's3://b/new', restoreFrom: 's3://b/old?versions-at=x', restoreAt: x}": {`restore, "s3://b/old`: 1},
+	} {
+		out := k.mustHelm(values, "template")
+		for text, want := range counts {
+			if got := strings.Count(out, text); got != want {
+				t.Errorf("%s: %q occurs %d times, want %d", values, text, got, want)
+			}
 		}
 	}
 }

@@ -22,10 +22,18 @@ bucket:
   url: "" # such as s3://backups/prod?region=eu-central-1; empty for no backup
   intervalMs: 60000
   historyMs: 172800000
-  secret: "" # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
-  instanceCredentials: false # true uses the role of the pod or the node instead
+  secret: "" # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; running brokers follow a change
+  instanceCredentials: false # true uses the role of the pod or the node instead; see serviceAccount
+  keySecret: "" # with the file of bucket.key.file under the name "keys"; encrypts the backup
   # A past time such as 2026-12-17T14:30:00Z: brokers with empty volumes restore the cluster as it was then. Remove it afterwards.
   restoreAt: ""
+  restoreFrom: "" # a URL with versions-at, which restoreAt then reads in the place of url
+
+# The account of the brokers' pods.
+serviceAccount:
+  create: true # false uses an existing one
+  name: "" # empty for the name of the StatefulSet
+  annotations: {} # such as eks.amazonaws.com/role-arn
 
 # The limits for clients follow from the limit of the memory.
 resources:

@@ -8,10 +8,13 @@ metadata:
   labels: {{ merge (dict) $selector.matchLabels $v.podLabels | toJson }}
   annotations:
     klamm/settings: {{ print (include "klamm.settings" .) (ternary $v.external.firstNodePort "" $hasNodePorts) | sha256sum | quote }}
+    {{- with ($v.serviceAccount).annotations }}
+    klamm/account: {{ toJson . | sha256sum | quote }} # only a new pod gets a new role
+    {{- end }}
     {{- with $v.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   {{- include "klamm.pod" . | nindent 2 }}
-  serviceAccountName: {{ $name }}
+  serviceAccountName: {{ include "klamm.account" . }}
   terminationGracePeriodSeconds: {{ add $v.stopWaitSeconds 60 }} # a broker stops within 45 s
   {{- $apart := dict "labelSelector" $selector "topologyKey" "kubernetes.io/hostname" }}
   {{- if eq $v.antiAffinity "required" }}
@@ -44,7 +47,7 @@ spec:
   {{- with ($v.bucket).restoreAt }}
     - name: restore
       {{- include "klamm.container" $ | nindent 6 }}
-      args: [cluster, restore, {{ required "bucket.restoreAt needs bucket.url" ($v.bucket).url | quote }}, --if-empty, --at, {{ quote . }},
+      args: [cluster, restore, {{ required "bucket.restoreAt needs bucket.url" (or $v.bucket.restoreFrom $v.bucket.url) | quote }}, --if-empty, --at, {{ quote . }},
         --config, /etc/klamm/config/klamm/server.properties, --brokers, {{ until (int $v.replicas) | join "," | quote }}]
       {{- include "klamm.brokerInputs" $ | nindent 6 }}
   {{- end }}
@@ -83,6 +86,12 @@ spec:
     {{- with $v.tls.secret }}
     - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}}
     {{- end }}
+    {{- with ($v.bucket).secret }}
+    - {name: bucket-access, secret: {secretName: {{ quote . }}, defaultMode: 288}}
+    {{- end }}
+    {{- with ($v.bucket).keySecret }}
+    - {name: bucket-key, secret: {secretName: {{ quote . }}, defaultMode: 288}}
+    {{- end }}
     {{- with $v.sasl.usersSecret }}
     - {name: users, secret: {secretName: {{ quote . }}, defaultMode: 288}}
     {{- end }}
@@ -109,6 +118,9 @@ env:
   - {name: KAFKA_ADVERTISED_LISTENERS, value: {{ include "klamm.advertised" . | quote }}}
   {{- include "klamm.toolEnv" . | nindent 2 }}
   {{- with ($v.bucket).secret }}
+  - {name: AWS_ACCESS_KEY_ID_FILE, value: /etc/klamm/bucket-access/AWS_ACCESS_KEY_ID}
+  - {name: AWS_SECRET_ACCESS_KEY_FILE, value: /etc/klamm/bucket-access/AWS_SECRET_ACCESS_KEY}
+  # An image of 0.4.0 does not read the files.
   - {name: AWS_ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_ACCESS_KEY_ID}}}
   - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_SECRET_ACCESS_KEY}}}
   {{- end }}
@@ -120,6 +132,12 @@ volumeMounts:
   {{- include "klamm.toolMounts" . | nindent 2 }}
   {{- if $v.tls.secret }}
   - {name: tls, mountPath: /etc/klamm/tls, readOnly: true}
+  {{- end }}
+  {{- if ($v.bucket).secret }}
+  - {name: bucket-access, mountPath: /etc/klamm/bucket-access, readOnly: true}
+  {{- end }}
+  {{- if ($v.bucket).keySecret }}
+  - {name: bucket-key, mountPath: /etc/klamm/bucket-key, readOnly: true}
   {{- end }}
   {{- if $v.sasl.usersSecret }}
   - {name: users, mountPath: /etc/klamm/users, readOnly: true}

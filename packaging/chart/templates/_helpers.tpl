@@ -3,6 +3,10 @@
 {{- contains "klamm" .Release.Name | ternary .Release.Name (printf "%s-klamm" .Release.Name) | trunc 50 | trimSuffix "-" -}}
 {{- end -}}
 
+{{- define "klamm.account" -}}
+{{ (.Values.serviceAccount).name | default (include "klamm.name" .) | quote }}
+{{- end -}}
+
 {{/* The host of a broker is the name of its pod in this domain. */}}
 {{- define "klamm.domain" -}}
 {{ include "klamm.name" . }}-brokers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

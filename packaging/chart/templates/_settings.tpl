@@ -37,6 +37,7 @@
 {{- end }}
 {{- if ($v.bucket).instanceCredentials }}{{ $_ := set $own "bucket.credentials" "instance" }}{{ end }}
 {{- end }}
+{{- if ($v.bucket).keySecret }}{{ $_ := set $own "bucket.key.file" "/etc/klamm/bucket-key/keys" }}{{ end }}
 {{- if not (include "klamm.console" .) }}{{ $_ := set $own "web.console" "off" }}{{ end }}
 {{- if $v.rackLabel }}{{ $_ := set $own "broker.rack" "${directory:/etc/klamm/rack:rack}" }}{{ end }}
 

@@ -1,9 +1,16 @@
 {{- $name := include "klamm.name" . }}
+{{- if dig "create" true (.Values.serviceAccount | default dict) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ $name }}
+  name: {{ include "klamm.account" . }}
   labels: {{- include "klamm.labels" . | nindent 4 }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+{{- else if .Values.serviceAccount.annotations }}
+{{- fail "serviceAccount.annotations needs serviceAccount.create=true; annotate an existing account yourself" }}
+{{- end }}
 {{- if .Values.rackLabel }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -21,5 +28,5 @@ metadata:
   labels: {{- include "klamm.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}.{{ .Release.Namespace }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "klamm.account" . }}, namespace: {{ quote .Release.Namespace }}}
 {{- end }}

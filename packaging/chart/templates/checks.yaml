@@ -19,3 +19,6 @@
 {{- if and (ne $v.external.type "none") (not (or $v.sasl.enabled (eq $v.tls.clientAuth "required") $v.external.withoutLogin)) }}
 {{- fail "everybody who reaches the external addresses could read and delete all topics: set sasl.enabled=true or tls.clientAuth=required, or accept it with external.withoutLogin=true" }}
 {{- end }}
+{{- if and ($v.bucket).restoreFrom (not ($v.bucket).restoreAt) }}
+{{- fail "bucket.restoreFrom needs bucket.restoreAt, or the brokers would start an empty cluster" }}
+{{- end }}
