@@ -73,6 +73,14 @@ if [ ! -f "$seaweedfs/ok-1" ]; then
 fi
 echo "export INTEROP_SEAWEEDFS=$seaweedfs/bin"
 
+minio=$cache/interop-minio
+if [ ! -f "$minio/ok-1" ]; then
+  rm -rf "$minio"
+  micromamba create -y -q -p "$minio" --override-channels -c conda-forge minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41 >&2
+  touch "$minio/ok-1"
+fi
+echo "export INTEROP_MINIO=$minio/bin"
+
 prometheus=$cache/interop-prometheus
 if [ ! -f "$prometheus/ok-1" ]; then
   mkdir -p "$prometheus"

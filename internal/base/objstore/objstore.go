@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"klamm/internal/base/objurl"
 )
@@ -38,9 +37,6 @@ type Object struct {
 func (o Object) NeedsThaw() bool {
 	return o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"
 }
-
-// Timeout is a time in which a usual link transfers an object. The stores themselves only limit silence.
-const Timeout = 2 * time.Minute
 
 // The errors about one object. A missing bucket or directory is none of them.
 var (

@@ -106,9 +106,3 @@ func ParseEndpoint(text string) (*url.URL, error) {
 	}
 	return e, nil
 }
-
-// IsPast reports whether text is a URL with versions-at.
-func IsPast(text string) bool {
-	l, err := Parse(text)
-	return err == nil && !l.VersionsAt.IsZero()
-}

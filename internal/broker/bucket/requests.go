@@ -1,12 +1,14 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
+	"klamm/internal/base/objurl"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -104,7 +106,7 @@ func (s *Service) Adopt(ctx context.Context) error {
 		return err
 	}
 	if s.known().Rebuild != nil {
-		if err := s.checkRebuilt(); err != nil {
+		if err := cmp.Or(s.checkNewPrefix(), s.checkRebuilt()); err != nil {
 			return err
 		}
 	}
@@ -133,6 +135,17 @@ func (s *Service) checkRebuilt() error {
 					p.Index, p.Replicas)
 			}
 		}
+	}
+	return nil
+}
+
+// checkNewPrefix keeps a cluster that was restored from old versions from continuing the objects that replaced them.
+func (s *Service) checkNewPrefix() error {
+	from, _ := objurl.Parse(s.known().URL) // both are valid or empty
+	to, _ := objurl.Parse(s.cfg.URL)
+	if !from.VersionsAt.IsZero() && from.Bucket == to.Bucket && from.Prefix == to.Prefix {
+		return refuse("the cluster was restored from old versions, so the present objects at bucket.url may be damaged " +
+			"or forged; give bucket.url a new prefix on all brokers, and restart them")
 	}
 	return nil
 }

@@ -26,10 +26,9 @@ func (c *checker) checkBucket() {
 		c.faults = append(c.faults, Fault{key, "[hidden]", true, c.sources[key], reason})
 	}
 	if url := c.text("bucket.url"); url != "" {
-		if _, err := objurl.Parse(url); err != nil {
+		if l, err := objurl.Parse(url); err != nil {
 			refuse("bucket.url", err.Error())
-		}
-		if objurl.IsPast(url) {
+		} else if !l.VersionsAt.IsZero() {
 			refuse("bucket.url", "a URL with versions-at can only be read; pass it to `klamm cluster restore`, and name "+
 				"a new prefix here")
 		}
