@@ -251,6 +251,7 @@ func TestAClusterLosesAllDisksUnderTransactionalLoad(t *testing.T) {
 	c.createTopic(transfersTopic)
 	c.awaitPoint() // a new SeaweedFS delays its first writes
 	c.refuses("bucket restore shop.orders --as shop.x --yes -b "+c.Addrs()[0]+" --command-config "+c.ClientConfig(app), "cluster")
+	c.refuses("bucket list -b "+c.Addrs()[0]+" --command-config "+c.ClientConfig(app), "cluster")
 
 	ledger, writers := &transfers{all: map[string]transfer{}}, sync.WaitGroup{}
 	ctx, stop := context.WithCancel(t.Context())

@@ -44,6 +44,14 @@ func recordsInBucket(b *bucket.Service, r *request, q klammapi.BucketStarts) (an
 	return b.DeletedRecords(r, q)
 }
 
+// listBucket reads all restore points, so it is only for those who may restore one.
+func listBucket(b *bucket.Service, r *request, q klammapi.BucketQuery) (any, error) {
+	if !r.Alters() {
+		return nil, forbidden("this needs an ACL that allows ALTER on the cluster")
+	}
+	return bucket.List(r, b.Objects(), q, r.Sees)
+}
+
 // planBucketRestore needs the permission of the change, but leaves no line in the audit log.
 func planBucketRestore(b *bucket.Service, r *request, q klammapi.BucketRestore) (any, error) {
 	if !r.Alters() {

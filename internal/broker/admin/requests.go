@@ -88,6 +88,7 @@ var requests = []row{
 	{kafka, "/bucket/topics/{topic}", anyClient, bucketHandler(bucketCopy), "how long the bucket has a topic"},
 	{kafka, "/bucket/deleted-topics", anyClient, (*Server).deletedInBucket, "deleted topics that the bucket has"},
 	{kafka, "/bucket/deleted-records", describesCluster, bucketHandler(recordsInBucket), "a point with deleted records"},
+	{kafka, "/bucket/list", describesCluster, bucketHandler(listBucket), "the topics and restore points of the backup"},
 	{kafka, "/bucket/plan", describesCluster, bucketHandler(planBucketRestore), "a topic that the bucket can restore"},
 	{kafka, "/bucket/restore/{topic}", altersCluster, bucketHandler(restoreFromBucket), "restore topic {topic} from the bucket"},
 	{kafka, "/bucket/offline", describesCluster, bucketHandler(planFill), "replicas without a leader, beside their backup"},

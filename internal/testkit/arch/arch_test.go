@@ -95,7 +95,7 @@ var allowedImports = map[string][]string{
 	"tools/ops":                  {"protocol/internaltopic", "base/httpclient", "tools/groups", "base/textfile", "protocol/finding", "base/budget", "protocol/cluster", "protocol/klammapi", "tools/producer", "tools/recordfile", "protocol/record", "security/acl", "base/spelling"},
 	"tools/schemas":              {},
 	"tools/console":              {"base/httpclient", "protocol/config", "protocol/finding", "base/budget", "base/connlimit", "protocol/klammapi", "tools/ops", "tools/recordfile", "tools/schemas"},
-	"tools/cli":                  {"protocol/finding", "base/textfile", "tools/clientprops", "protocol/config", "protocol/klammapi", "tools/ops", "tools/provision", "security/certs", "tools/schemas", "base/spelling", "tools/recordfile", "protocol/record"},
+	"tools/cli":                  {"base/objurl", "protocol/finding", "base/textfile", "tools/clientprops", "protocol/config", "protocol/klammapi", "tools/ops", "tools/provision", "security/certs", "tools/schemas", "base/spelling", "tools/recordfile", "protocol/record"},
 	"tools/kafkatool":            {"protocol/klammapi", "base/re2", "base/httpclient", "tools/groups", "base/textfile", "tools/clientprops", "protocol/cluster", "protocol/config", "tools/ops", "tools/producer", "protocol/record", "security/acl", "storage/logfile", "base/javatime"},
 	"tools/producer":             {},
 	"tools/recordfile":           {"base/textfile", "protocol/record"},

@@ -66,6 +66,17 @@ func (c *Client) askBucketOn(ctx context.Context, broker int32, path string, q, 
 	return c.ownRequest(ctx, broker, &klammapi.Request{Path: path, Body: body, WaitMs: int32(bucketWait.Milliseconds())}, into)
 }
 
+// ListBucket returns the topics of the backup, or the restore points of one.
+func (c *Client) ListBucket(ctx context.Context, q klammapi.BucketQuery) (*klammapi.BucketList, error) {
+	const waitMs = 600_000 // the broker reads every restore point
+	body, err := json.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	list := new(klammapi.BucketList)
+	return list, c.ownRequest(ctx, -1, &klammapi.Request{Path: "/bucket/list", Body: body, WaitMs: waitMs}, list)
+}
+
 // PlanBucketRestore describes the restoration of a topic from the bucket.
 func (c *Client) PlanBucketRestore(ctx context.Context, q klammapi.BucketRestore) (*klammapi.BucketTopic, error) {
 	plan := new(klammapi.BucketTopic)
