@@ -18,7 +18,10 @@ const initLong = `It writes a folder for each broker, admin.properties for you, 
 cluster has TLS, SCRAM, ACLs that deny by default, and three replicas.
 
 To add a broker, run it again with one more host. It never changes a server.properties,
-and only replaces keys with --renew. See docs/guide/cluster.md and rotation.md.`
+and only replaces keys with --renew. See docs/guide/cluster.md and rotation.md.
+
+To restore a lost cluster on other machines, name them with --replace. They keep the
+brokers' ids and settings, the CA and the admin. See docs/guide/restore.md.`
 
 func initCommand() Command {
 	var o provision.Options
@@ -30,6 +33,7 @@ func initCommand() Command {
 		Example: "klamm cluster init prod --hosts kafka1,kafka2,kafka3\nklamm cluster init prod --renew",
 		Flags: func(f *pflag.FlagSet) {
 			f.StringSliceVar(&o.Hosts, "hosts", nil, "names or addresses at which clients and brokers reach the machines")
+			f.StringSliceVar(&o.Replace, "replace", nil, "new machines for former ones, as in kafka1=new1,kafka2=new2")
 			f.BoolVar(&o.Renew, "renew", false, "replace the keys and certificates of all brokers")
 			f.BoolVar(&o.NewCA, "new-ca", false, "begin to replace the cluster's own CA")
 			f.IntVar(&days, "days", 730, "life of new certificates")
@@ -73,6 +77,12 @@ func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) 
 		return lines
 	}
 	first, admin := plan.Brokers[i], filepath.Join(o.Dir, provision.AdminFile)
+	if len(o.Replace) > 0 {
+		return append(lines, "Copy each new folder to its host, and delete those of the former hosts.",
+			"If the cluster is lost, restore it before any broker starts:",
+			"  "+shell.Command("klamm cluster restore", "URL", shell.Option("--config", filepath.Join(first.Folder, "server.properties"))),
+			fmt.Sprintf("Clients keep their passwords and the CA, and need the new addresses, which are in %s.", admin))
+	}
 	lines = append(lines, "Copy each new folder to its host, and start the broker:",
 		"  "+shell.Command("klamm serve", filepath.Join(first.Folder, "server.properties")),
 		"With the package, put the files into /etc/klamm instead, and run as root:",

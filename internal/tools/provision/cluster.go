@@ -44,11 +44,12 @@ var ownFiles = []string{AdminFile, stateFile, caFile, keyFile, formerFile, compa
 
 // Options describe a cluster, or a change of it.
 type Options struct {
-	Dir   string
-	Hosts []string      // none for those that have a folder
-	Life  time.Duration // of new certificates
-	Renew bool          // replace the keys and certificates of all brokers
-	NewCA bool          // begin to replace the cluster's own CA
+	Dir     string
+	Hosts   []string      // none for those that have a folder
+	Replace []string      // pairs of the form FORMER=NEW
+	Life    time.Duration // of new certificates
+	Renew   bool          // replace the keys and certificates of all brokers
+	NewCA   bool          // begin to replace the cluster's own CA
 
 	CA    string // file with a company's CAs
 	CAKey string // file with the key of one of them
@@ -88,6 +89,8 @@ type Plan struct {
 
 	o           Options
 	state       state
+	before      state             // as it was read
+	replaced    map[string]string // the former hosts, by the new ones
 	token       string
 	inheritance inheritance
 	authorities
@@ -102,6 +105,12 @@ func NewPlan(o Options) (*Plan, error) {
 	p := &Plan{o: o}
 	if err := p.readState(len(hosts)); err != nil {
 		return nil, err
+	}
+	p.before = p.state
+	if len(o.Replace) > 0 {
+		if hosts, err = p.replace(); err != nil {
+			return nil, err
+		}
 	}
 	if hosts, err = p.admit(hosts); err != nil {
 		return nil, err
@@ -139,7 +148,7 @@ func (p *Plan) add(name string, data []byte, mode fs.FileMode) {
 func (p *Plan) readState(hosts int) error {
 	text, err := textfile.Read(p.path(stateFile))
 	if p.IsNew = errors.Is(err, fs.ErrNotExist); p.IsNew {
-		if p.o.Renew || p.o.NewCA {
+		if p.o.Renew || p.o.NewCA || len(p.o.Replace) > 0 {
 			return fmt.Errorf("%s has no %s: name the folder that klamm cluster init has written", p.o.Dir, stateFile)
 		}
 		dir, err := filepath.Abs(p.o.Dir)
@@ -161,11 +170,15 @@ func (p *Plan) readState(hosts int) error {
 	return nil
 }
 
+// present returns the hosts that have a folder.
+func (p *Plan) present() []string {
+	return slices.DeleteFunc(slices.Clone(p.state.Hosts), func(host string) bool { return !exists(p.path(folderOf(host))) })
+}
+
 // admit gives new hosts their ids, and returns the hosts by id. A list without a known host is a mistake in a name, or
 // meant for another cluster.
 func (p *Plan) admit(hosts []string) ([]string, error) {
-	s := &p.state
-	present := slices.DeleteFunc(slices.Clone(s.Hosts), func(host string) bool { return !exists(p.path(folderOf(host))) })
+	s, present := &p.state, p.present()
 	if len(hosts) == 0 {
 		hosts = present
 	}
@@ -175,7 +188,8 @@ func (p *Plan) admit(hosts []string) ([]string, error) {
 	isNamed := func(host string) bool { return slices.Contains(hosts, host) }
 	if len(slices.DeleteFunc(slices.Clone(present), isNamed)) > 0 || !p.IsNew && !slices.ContainsFunc(s.Hosts, isNamed) {
 		return nil, fmt.Errorf("%s belongs to the cluster of %s. To add a broker, name all hosts that have a folder, too. "+
-			"For another cluster, use an empty folder", p.o.Dir, strings.Join(s.Hosts, ","))
+			"To restore it on other hosts, use --replace OLD=NEW,OLD=NEW. For another cluster, use an empty folder",
+			p.o.Dir, strings.Join(s.Hosts, ","))
 	}
 	for _, host := range hosts {
 		if s.id(host) > 0 {
@@ -228,8 +242,12 @@ func (p *Plan) addBroker(host string) error {
 	p.add(filepath.Join(folder, "initial-users.properties"), []byte("admin="+p.state.Admin+"\n"), secret)
 	b := Broker{p.state.id(host), host, p.path(folder), "unchanged", expires.UTC().Format(time.DateOnly)}
 	if settings := filepath.Join(folder, settingsFile); !exists(p.path(settings)) {
+		edits, err := p.inheritanceFor(host)
+		if err != nil {
+			return err
+		}
 		b.State = "new"
-		p.add(settings, p.inheritance.applyTo(p.state.serverProperties(host)), secret) // the operator may add passwords
+		p.add(settings, edits.applyTo(p.state.serverProperties(host)), secret) // the operator may add passwords
 	} else if len(p.Files) > before {
 		b.State = "changed"
 	}
@@ -248,7 +266,7 @@ func (p *Plan) addWarnings() {
 		p.warn("a single host has no replicas, and cannot survive its loss. Use three hosts for production")
 	case len(p.Brokers) == 2:
 		p.warn("two hosts cannot survive the loss of one, because etcd needs a quorum. Use three hosts for production")
-	case p.state.Founders < 3 && grows:
+	case p.state.Founders < 3 && grows && len(p.replaced) == 0:
 		p.warn("the cluster began with fewer than three hosts, so it still has one etcd member and its first replication " +
 			"factors. If it has not run yet, use an empty folder. Otherwise see docs/guide/cluster.md#grow-from-one-member-to-three")
 	}

@@ -24,19 +24,33 @@ type hostSettings struct {
 	now, first map[string]string
 }
 
+func (p *Plan) readSettings(host string) (hostSettings, error) {
+	now, _, err := config.ReadProperties(p.path(folderOf(host), settingsFile))
+	if err != nil {
+		return hostSettings{}, err
+	}
+	first, _ := config.ParseProperties(string(p.before.serverProperties(host))) // the template is valid
+	return hostSettings{host, now, first}, nil
+}
+
+// edited may return a key twice.
+func (h hostSettings) edited() []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(h.now)), maps.Keys(h.first))
+	return slices.DeleteFunc(keys, func(key string) bool { return !differs(h.now, h.first, key) })
+}
+
 // readInheritance reads the files of the hosts, if one of them has none yet.
 func (p *Plan) readInheritance(hosts []string) error {
 	var all []hostSettings
 	var unreadable error
 	grows := false
 	for _, host := range hosts {
-		now, _, err := config.ReadProperties(p.path(folderOf(host), settingsFile))
+		h, err := p.readSettings(host)
 		if errors.Is(err, fs.ErrNotExist) {
-			grows = true
+			grows = grows || p.replaced[host] == ""
 			continue
 		}
-		first, _ := config.ParseProperties(string(p.state.serverProperties(host))) // the template is valid
-		all, unreadable = append(all, hostSettings{host, now, first}), errors.Join(unreadable, err)
+		all, unreadable = append(all, h), errors.Join(unreadable, err)
 	}
 	switch {
 	case !grows || p.IsNew:
@@ -69,10 +83,8 @@ func (p *Plan) inherit(in inheritance) {
 func inheritanceOf(all []hostSettings) inheritance {
 	edited := map[string]bool{}
 	for _, h := range all {
-		for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(h.now)), maps.Keys(h.first)) {
-			if differs(h.now, h.first, key) {
-				edited[key] = true
-			}
+		for _, key := range h.edited() {
+			edited[key] = true
 		}
 	}
 	in := inheritance{shared: map[string]*string{}}

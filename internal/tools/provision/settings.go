@@ -72,7 +72,7 @@ func (p *Plan) updateAdmin(hosts []string) error {
 		return nil // it is kept in a safer place
 	}
 	const bootstrap = "bootstrap.servers="
-	known := addresses(p.state.Hosts, "9092")
+	known := addresses(slices.Concat(p.before.Hosts, p.state.Hosts), "9092")
 	isEdited := func(addr string) bool { return !slices.Contains(known, addr) }
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
