@@ -9,7 +9,7 @@ import (
 )
 
 // LossesPath has a child for each Loss. Each write below it also sets this node, so that one watch is enough. It needs
-// VersionMerge.
+// VersionMerge, except in a cluster that is restored from a bucket.
 const LossesPath = KlammPath + "/losses"
 
 // lostEndsMax keeps a node well below the limit of ZooKeeper.

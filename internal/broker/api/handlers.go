@@ -108,6 +108,8 @@ type Deps struct {
 	Merge OwnResources
 	// Verdicts answers klammapi.VerdictsPath.
 	Verdicts OwnResources
+	// Restores is optional.
+	Restores Restores
 	// HasMerges is optional, see coord.Versions.HasMerges.
 	HasMerges func() bool
 	// Audit is optional. It is called with the changes of clients, also refused ones. It must not block.

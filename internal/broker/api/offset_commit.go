@@ -60,6 +60,9 @@ func (h *Handlers) handleOffsetCommit(ctx context.Context, r *wire.Request) {
 	c.commit(ctx, func(res group.CommitResult) {
 		for i, code := range res.Errs {
 			*c.codes[i] = int16(code)
+			if code == cluster.IllegalGeneration && c.Offsets[i].DoubtedBeyond != nil {
+				c.explainRefusal(c.Offsets[i])
+			}
 		}
 		r.Respond(resp, 0)
 	})
@@ -110,6 +113,7 @@ func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code
 	if o.TopicID.IsZero() {
 		o.TopicID = c.h.d.Cache.Image().TopicID(o.Topic)
 	}
+	o.DoubtedBeyond = c.doubtedBeyond(&o)
 	c.Offsets, c.codes = append(c.Offsets, o), append(c.codes, code)
 }
 

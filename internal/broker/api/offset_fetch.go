@@ -151,6 +151,7 @@ func (h *Handlers) askedOffsets(r *wire.Request, g *groupFetch, requireStable bo
 		e.Partitions = once(e.Partitions)
 	}
 	notePositionsFetched(r.Conn, &e)
+	h.noteFetchedSinceRestore(r.Conn, &e)
 	return e
 }
 

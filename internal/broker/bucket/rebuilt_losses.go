@@ -5,24 +5,15 @@ import (
 	"slices"
 
 	"klamm/internal/coord"
-	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/archive"
 )
 
 // lossNodes returns the nodes that enter all partitions of a point as logs that have lost their ends. So the groups of
-// the restored cluster lose their members, whose positions may be beyond the point. t is the rebuilt state.
-func lossNodes(t migrate.Tree, p *archive.Point, topics map[string]coord.Topic) (nodes []coord.Node) {
-	hasLosses := slices.ContainsFunc(t.Nodes, func(n coord.Node) bool {
-		if n.Path != coord.ClusterVersionPath {
-			return false
-		}
-		v, err := coord.DecodeClusterVersion(n.Data)
-		return err == nil && v.Version >= coord.VersionMerge
-	})
-	if !hasLosses {
-		return nil
-	}
+// the restored cluster lose their members, whose positions may be beyond the point.
+//
+// It does not wait for the cluster's version, which rises too late for the first commit. klamm 0.4.0 ignores the nodes.
+func lossNodes(p *archive.Point, topics map[string]coord.Topic) (nodes []coord.Node) {
 	var ends []cluster.LostEnd
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		for _, n := range slices.Sorted(maps.Keys(topics[name].Partitions)) {

@@ -248,6 +248,9 @@ type CommitOffset struct {
 	// means none.
 	CommitTimestamp int64
 	ExpireTimestamp int64
+	// DoubtedBeyond is set if the offset may be a position in records that a restore has lost. It is then refused,
+	// unless the group has already passed that end.
+	DoubtedBeyond *cluster.LostEnd
 }
 
 func (Join) event()              {}

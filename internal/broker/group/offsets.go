@@ -210,6 +210,10 @@ func (c *Core) handleCommit(e Commit) {
 			errs[i] = cluster.UnstableOffsetCommit // it is only needed if that commit fails
 			continue
 		}
+		if o.DoubtedBeyond != nil && g.offsets[o.TopicPartition].offset <= o.DoubtedBeyond.End {
+			errs[i] = cluster.IllegalGeneration
+			continue
+		}
 		if !e.Restored && javaLength(o.Metadata) > c.cfg.OffsetMetadataMax { // a restored one was accepted before
 			errs[i] = cluster.OffsetMetadataTooLarge
 			continue

@@ -13,6 +13,8 @@ import (
 // reportedFor is the time for which a loss is a finding.
 const reportedFor = 7 * 24 * time.Hour
 
+func (r *Register) isReported(l *loss) bool { return !l.Dismissed && r.age(l) < reportedFor }
+
 // List returns the partitions of the losses, the most serious first. It leaves out the topics and groups that do not
 // pass the filters. A partition whose log is whole is listed if it has lost a transaction with its coordinator.
 func (r *Register) List(sees, seesGroup func(string) bool) []klammapi.Loss {
@@ -20,7 +22,7 @@ func (r *Register) List(sees, seesGroup func(string) bool) []klammapi.Loss {
 	for _, l := range r.view.Load().losses {
 		for _, row := range l.rows(seesGroup) {
 			if sees(row.Topic) {
-				row.At, row.Dismissed = time.UnixMilli(l.AtMs).UTC(), l.Dismissed || r.age(l) >= reportedFor
+				row.At, row.Dismissed = time.UnixMilli(l.AtMs).UTC(), !r.isReported(l)
 				row.Reconciled = !l.ReportOnly
 				row.Internal = cluster.IsInternalTopic(row.Topic) || row.Topic == klammapi.AuditTopic
 				all = append(all, row)

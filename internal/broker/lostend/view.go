@@ -50,6 +50,7 @@ type view struct {
 	// ofTransactions is the latest loss in __transaction_state, after which any partition may have a transaction that no
 	// coordinator ends. It may be nil.
 	ofTransactions *loss
+	hasRestores    bool // a partition has come back from the backup
 }
 
 func newView(losses []*loss) *view {
@@ -69,6 +70,7 @@ func (v *view) add(l *loss) {
 	for i, e := range l.ends {
 		key := keyOf(e.TopicPartition, e.TopicID)
 		v.ends[key], l.topics[e.Topic] = append(v.ends[key], end{&l.ends[i], l}), true
+		v.hasRestores = v.hasRestores || e.Cause == cluster.FromBackup
 		if e.Topic == cluster.TransactionStateTopic {
 			v.ofTransactions = l
 			v.inDoubt[e.Partition] = v.inDoubt[e.Partition] || l.awaits(e.TopicPartition)
@@ -108,6 +110,19 @@ func lowestEnds(losses []*loss) map[cluster.TopicPartition]cluster.LostEnd {
 func (r *Register) Latest(tp cluster.TopicPartition, id cluster.TopicID) *cluster.LostEnd {
 	e, _ := r.view.Load().latest(tp, id)
 	return e.LostEnd
+}
+
+// HasRestores reports whether Restored may find anything.
+func (r *Register) HasRestores() bool { return r.view.Load().hasRestores }
+
+// Restored returns the end at which a partition has come back from the backup, as long as that is a finding, or nil.
+func (r *Register) Restored(tp cluster.TopicPartition, id cluster.TopicID) *cluster.LostEnd {
+	for _, e := range slices.Backward(r.view.Load().ends[keyOf(tp, id)]) {
+		if e.Cause == cluster.FromBackup && r.isReported(e.loss) {
+			return e.LostEnd
+		}
+	}
+	return nil
 }
 
 // InDoubt reports whether a partition of __transaction_state has lost its end, and has not been reconciled.
