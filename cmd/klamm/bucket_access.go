@@ -3,6 +3,9 @@ package main
 import (
 	"fmt"
 	"io"
+	"net/url"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -20,8 +23,8 @@ func (a *bucketAccess) define(f *pflag.FlagSet) {
 	f.StringVar(&a.keyFile, "key-file", "", "the keys of an encrypted backup, as in bucket.key.file")
 }
 
-func (a *bucketAccess) open(url string) (*archive.Bucket, error) {
-	b, err := archive.Open(url, a.credentials, a.keyFile)
+func (a *bucketAccess) open(place string) (*archive.Bucket, error) {
+	b, err := archive.Open(dirAsURL(place), a.credentials, a.keyFile)
 	if err != nil {
 		return nil, cli.Usage(err)
 	}
@@ -37,4 +40,14 @@ func attended(b *archive.Bucket, out io.Writer) *archive.Bucket {
 			fmt.Fprintf(out, "Waiting for the bucket: %v\n", cause)
 		}
 	}))
+}
+
+// dirAsURL returns the URL of a directory, and any other argument unchanged.
+func dirAsURL(arg string) string {
+	info, statErr := os.Stat(arg)
+	dir, err := filepath.Abs(arg)
+	if statErr != nil || err != nil || !info.IsDir() {
+		return arg
+	}
+	return (&url.URL{Scheme: "file", Path: dir}).String()
 }

@@ -8,18 +8,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/base/vfs"
 	"klamm/internal/broker/bucket"
-	"klamm/internal/broker/bucket/round"
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/coord/migrate/takeover"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/stores"
@@ -31,6 +31,7 @@ type rebuildOptions struct {
 	coord.Rebuild
 	at               time.Time
 	brokers          []int32
+	accept           []string
 	partial, ifEmpty bool
 }
 
@@ -38,12 +39,13 @@ func (o *rebuildOptions) define(f *pflag.FlagSet) {
 	cli.PointFlags(f)
 	f.Int32SliceVar(&o.brokers, "brokers", nil, "the ids of the new brokers; without it, they follow from --config")
 	f.BoolVar(&o.partial, "partial", false, cli.PartialUsage)
+	f.StringSliceVar(&o.accept, "accept", nil, "settings of --config that may keep less than those of the lost brokers")
 	f.BoolVar(&o.StateOnly, "state-only", false, "restore no records, because the brokers still have their log dirs")
 	f.BoolVar(&o.ifEmpty, "if-empty", false, "succeed without a change if a broker has used these log dirs")
 }
 
 func (o *rebuildOptions) isSet() bool {
-	return o.Rebuild != coord.Rebuild{} || !o.at.IsZero() || len(o.brokers) > 0 || o.partial || o.ifEmpty
+	return o.Rebuild != coord.Rebuild{} || !o.at.IsZero() || len(o.brokers)+len(o.accept) > 0 || o.partial || o.ifEmpty
 }
 
 // restoreFromBucket writes the state of a restore point. The brokers download the records when they start.
@@ -53,7 +55,11 @@ func (c *stateCommand) restoreFromBucket(ctx context.Context) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	switch used := c.usedLogDir(); {
+	r := bucket.Rebuilding{Rebuild: o.Rebuild, URL: c.file, Bucket: attended(source, c.stdout),
+		Config: c.config, Disks: vfs.OSDisks{}, Brokers: c.newBrokers, Accept: o.accept}
+	switch attempt, used := c.earlierAttempt(); {
+	case attempt != nil && !o.StateOnly:
+		return c.continueAttempt(ctx, r, *attempt)
 	case used != "" && o.ifEmpty:
 		fmt.Fprintf(c.stdout, "A broker has used %s. Nothing has changed.\n", used)
 		return nil
@@ -64,22 +70,19 @@ func (c *stateCommand) restoreFromBucket(ctx context.Context) error {
 	if err := c.checkNoMemberRuns(ctx); err != nil {
 		return err
 	}
-	point, err := c.choosePoint(ctx, source)
+	if r.Point, err = c.choosePoint(ctx, r.Bucket); err != nil {
+		return err
+	}
+	plan, err := r.Plan(ctx)
 	if err != nil {
 		return err
 	}
-	b, err := bucket.ReadState(ctx, source, point)
-	if err != nil {
-		return err
-	}
-	c.describe(b.Tree)
-	node := round.Describe(point, c.file, nil)
-	node.Rebuild = &o.Rebuild
-	b.Tree.Add(coord.Node{Path: coord.BucketPath, Data: coord.EncodeBucket(node)})
+	c.describe(plan.Saved)
+	c.say(plan.Notes)
 	if o.StateOnly {
-		err = c.restoreState(ctx, b)
+		err = c.restoreState(ctx, plan.State)
 	} else {
-		err = c.restoreCluster(ctx, b, point)
+		err = c.restoreCluster(ctx, plan)
 	}
 	if err == nil && !c.dryRun {
 		fmt.Fprintln(c.stdout, "The cluster only reads the bucket, and its retention is paused. Unless this is a "+
@@ -88,13 +91,15 @@ func (c *stateCommand) restoreFromBucket(ctx context.Context) error {
 	return err
 }
 
-func (c *stateCommand) usedLogDir() string {
-	for _, dir := range c.config.LogDirs {
-		if _, err := os.Stat(filepath.Join(dir, logfile.Meta)); err == nil {
-			return dir
-		}
+func (c *stateCommand) say(notes []string) {
+	for _, note := range notes {
+		fmt.Fprintln(c.stdout, note)
 	}
-	return ""
+}
+
+// hasOwnStore reports whether the broker is alone with its etcd.
+func (c *stateCommand) hasOwnStore() bool {
+	return c.config.ZooKeeper.Connect == "" && len(c.config.Etcd.Endpoints)+len(c.config.Etcd.Cluster) == 0
 }
 
 // checkNoMemberRuns keeps a rehearsal with the original's configuration from joining the original's etcd. Pods start
@@ -124,9 +129,7 @@ func (c *stateCommand) choosePoint(ctx context.Context, source *archive.Bucket) 
 		return p, nil
 	}
 	notes, err := bucket.Choice{At: c.rebuild.at, Partial: c.rebuild.partial}.Check(ctx, source, p, "")
-	for _, note := range notes {
-		fmt.Fprintln(c.stdout, note)
-	}
+	c.say(notes)
 	return p, err
 }
 
@@ -146,7 +149,7 @@ func (c *stateCommand) newBrokers(former []cluster.BrokerID) (ids []cluster.Brok
 		}
 	case len(ids) == 2 || slices.ContainsFunc(ids, isNew):
 		// Use the etcd members: a larger cluster would have three, and a new id means that the brokers have changed.
-	case len(former) == 0 || len(ids) == 0 && cfg.ZooKeeper.Connect == "" && len(cfg.Etcd.Endpoints) == 0:
+	case len(former) == 0 || c.hasOwnStore():
 		ids = []cluster.BrokerID{cfg.ID}
 	default:
 		ids = former
@@ -158,34 +161,20 @@ func (c *stateCommand) newBrokers(former []cluster.BrokerID) (ids []cluster.Brok
 		}
 	}
 	if ids[0] < 0 || cfg.ID >= 0 && !slices.Contains(ids, cfg.ID) {
-		return nil, fmt.Errorf("the replicas would go to the brokers %v, and the configuration has broker.id=%d; "+
-			"name all new brokers with --brokers", ids, cfg.ID)
+		return nil, cli.Usage(fmt.Errorf("the replicas would go to the brokers %v, and the configuration has broker.id=%d; "+
+			"name all new brokers with --brokers", ids, cfg.ID))
 	}
 	return ids, nil
 }
 
-func (c *stateCommand) restoreCluster(ctx context.Context, b migrate.Backup, point *archive.Point) error {
-	former := bucket.BrokersOf(b.Tree)
-	brokers, err := c.newBrokers(former)
-	if err != nil {
-		return cli.Usage(err)
-	}
-	for _, id := range brokers {
+func (c *stateCommand) restoreCluster(ctx context.Context, plan bucket.RebuildPlan) (err error) {
+	for _, id := range plan.Brokers {
 		c.outcome.Brokers = append(c.outcome.Brokers, int32(id))
 	}
-	if b.Tree, err = b.Restorable(); err != nil {
-		return err
-	}
-	if b.Tree, err = bucket.RebuiltState(b.Tree, point, brokers); err != nil {
-		return err
-	}
-	fmt.Fprintf(c.stdout, "The replicas go to %s; --brokers names others. The cluster had %s.\n", c.outcome.Brokers.Named(),
-		klammapi.Plural(len(former), "broker"))
-	fmt.Fprintln(c.stdout, "The trash, the undo entries and the dynamic settings of single brokers are not restored.")
-	if len(c.config.Etcd.Cluster) > 0 && len(brokers) > 1 {
-		err = c.leaveForFirstStart(b)
+	if len(c.config.Etcd.Cluster) > 0 && len(plan.Brokers) > 1 {
+		err = c.leaveForFirstStart(plan.State)
 	} else {
-		err = c.writeState(ctx, func(migrate.Tree) (migrate.Tree, error) { return b.Tree, nil })
+		err = c.writeState(ctx, func(migrate.Tree) (migrate.Tree, error) { return plan.State.Tree, nil })
 	}
 	if err == nil && !c.dryRun {
 		fmt.Fprintln(c.stdout, "Start the brokers with empty log dirs. Each downloads its replicas before it serves.")
@@ -214,6 +203,9 @@ func (c *stateCommand) leaveForFirstStart(b migrate.Backup) error {
 		shell.Option("--brokers", c.outcome.Brokers.String())}
 	if c.rebuild.partial {
 		args = append(args, shell.Option("--partial"))
+	}
+	if len(c.rebuild.accept) > 0 {
+		args = append(args, shell.Option("--accept", strings.Join(c.rebuild.accept, ",")))
 	}
 	if c.rebuild.SkipDamaged {
 		args = append(args, shell.Option("--skip-damaged"))

@@ -41,6 +41,13 @@ func TestTheNewBrokersFollowFromTheConfiguration(t *testing.T) {
 	}
 }
 
+func wantOutput(t *testing.T, code int, want, line string) {
+	t.Helper()
+	if out := command(t, code, strings.Fields(line)...); !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
+		t.Fatalf("klamm %s: want %q in\n%s", line, want, out)
+	}
+}
+
 func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 	t.Parallel()
 	dir, bucket := t.TempDir(), t.TempDir()
@@ -61,17 +68,11 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 		}
 		return file
 	}
-	says := func(code int, want, line string) {
-		t.Helper()
-		if out := command(t, code, strings.Fields(line)...); !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
-			t.Fatalf("klamm %s: want %q in\n%s", line, want, out)
-		}
-	}
-	says(1, "no backup of klamm", "bucket verify "+url)
+	wantOutput(t, 1, "no backup of klamm", "bucket verify "+url)
 	addr, stop := startBroker(t, configure("old", "old"))
-	says(0, "Created", "topic create t -b "+addr)
+	wantOutput(t, 0, "Created", "topic create t -b "+addr)
 	produce := "kafka-producer-perf-test --topic t --num-records 3 --throughput -1 --record-size 9 --bootstrap-server " + addr
-	says(0, "3 records", produce)
+	wantOutput(t, 0, "3 records", produce)
 	var status struct{ Point time.Time }
 	written := time.Now()
 	testcluster.Await(t, "there is a later point", func() (bool, string) {
@@ -79,30 +80,30 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 		run([]string{"bucket", "status", "-o", "json", "-b", addr}, &out, &out)
 		return json.Unmarshal(out.Bytes(), &status) == nil && status.Point.After(written), out.String()
 	})
-	says(0, "3 records", produce)
-	says(0, "t current 1", "bucket list -b "+addr)
-	says(0, `"ends": [ 3 ]`, "bucket list t -o json -b "+addr)
-	says(3, "no restore point has the topic", "bucket list other -b "+addr)
+	wantOutput(t, 0, "3 records", produce)
+	wantOutput(t, 0, "t current 1", "bucket list -b "+addr)
+	wantOutput(t, 0, `"ends": [ 3 ]`, "bucket list t -o json -b "+addr)
+	wantOutput(t, 3, "no restore point has the topic", "bucket list other -b "+addr)
 	stop()
-	says(0, "No damage", verify)
-	says(1, "--key-file", "bucket verify "+url)
+	wantOutput(t, 0, "No damage", verify)
+	wantOutput(t, 1, "--key-file", "bucket verify "+url)
 	list := strings.Replace(verify, "verify", "list", 1)
-	says(0, "POINT START END", list+" t")
-	says(0, "0 0 3 this point", fmt.Sprint(list, " t --at ", status.Point.UnixMilli()))
-	says(3, "no restore point has the topic", list+" other")
-	says(2, "need a topic", list+" --all")
-	says(1, "--key-file", "bucket list "+url)
+	wantOutput(t, 0, "POINT START END", list+" t")
+	wantOutput(t, 0, "0 0 3 this point", fmt.Sprint(list, " t --at ", status.Point.UnixMilli()))
+	wantOutput(t, 3, "no restore point has the topic", list+" other")
+	wantOutput(t, 2, "need a topic", list+" --all")
+	wantOutput(t, 1, "--key-file", "bucket list "+url)
 
 	restore := fmt.Sprint("cluster restore ", url, " --at ", status.Point.UnixMilli(), " --config ")
-	says(1, "--state-only", restore+configure("old", "new"))
-	says(0, "Nothing has changed", restore+configure("old", "old")+" --if-empty")
-	says(1, "is not empty", restore+configure("new", "old"))
-	says(1, "its oldest is", restore+configure("new", "new")+" --at 1h")
+	wantOutput(t, 1, "--state-only", restore+configure("old", "new"))
+	wantOutput(t, 0, "Nothing has changed", restore+configure("old", "old")+" --if-empty")
+	wantOutput(t, 1, "is not empty", restore+configure("new", "old"))
+	wantOutput(t, 1, "its oldest is", restore+configure("new", "new")+" --at 1h")
 	useKey("2")
-	says(1, "wrong or missing key", restore+configure("new", "new")+" --skip-damaged")
+	wantOutput(t, 1, "wrong or missing key", restore+configure("new", "new")+" --skip-damaged")
 	useKey("1")
-	says(0, "Dry run", restore+configure("new", "new")+" --dry-run")
-	says(0, "bucket adopt", restore+configure("new", "new"))
+	wantOutput(t, 0, "Dry run", restore+configure("new", "new")+" --dry-run")
+	wantOutput(t, 0, "bucket adopt", restore+configure("new", "new"))
 	cfg, _, err := config.Load(configure("old", "new"), nil, nil)
 	if err == nil {
 		err = node.Run(t.Context(), node.Options{Config: cfg, Log: slog.New(slog.DiscardHandler)})
@@ -110,7 +111,7 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "not from this restore point") {
 		t.Fatalf("a start with the old logs: %v", err)
 	}
-	says(0, "bucket adopt", restore+configure("old", "state")+" --state-only")
+	wantOutput(t, 0, "bucket adopt", restore+configure("old", "state")+" --state-only")
 	for file, end := range map[string]string{configure("new", "new"): "t:0:3", configure("old", "state"): "t:0:6"} {
 		addr, stop = startBroker(t, file)
 		testcluster.Await(t, "the log ends at "+end, func() (bool, string) {
@@ -125,7 +126,7 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 	if err := os.Truncate(tails[0], 20); err != nil {
 		t.Fatal(err)
 	}
-	says(1, "partition t-0, offsets 0 to", verify)
+	wantOutput(t, 1, "partition t-0, offsets 0 to", verify)
 }
 
 func TestARehearsalDoesNotJoinARunningEtcd(t *testing.T) {

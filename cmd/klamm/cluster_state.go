@@ -34,9 +34,10 @@ has the steps.`, Example: "klamm cluster backup state.backup" + config}),
 backup and the store, and writes nothing. To check only a file, also while brokers run,
 use --dry-run without --config.
 
-With a URL as in bucket.url, the cluster gets its records and committed offsets, too, also on
-fewer brokers. It only reads the bucket until klamm bucket adopt. docs/guide/restore.md has
-the steps.`, Example: "klamm cluster restore state.backup" + config}),
+With a URL as in bucket.url, or the directory of a backup, the cluster gets its records and
+committed offsets, too, also on fewer brokers. The command first checks the objects, the free
+space and the brokers' defaults. The cluster only reads the bucket until klamm bucket adopt.
+docs/guide/restore.md has the steps.`, Example: "klamm cluster restore state.backup" + config}),
 		stateRow((*stateCommand).recover, cli.Command{Path: "cluster recover", Short: "Continue with one etcd member after the quorum is lost",
 			Long: `It makes the etcd member of this broker the only one, if the quorum of the members is
 lost permanently. The broker must be stopped. With --dry-run it works on a copy, and
@@ -75,6 +76,9 @@ func stateRow(do func(*stateCommand, context.Context) error, row cli.Command, ov
 	row.Run = func(in *cli.Input) (_ *cli.Result, err error) {
 		if row.Args != "" {
 			c.file = in.Args()[0]
+		}
+		if row.Path == "cluster restore" {
+			c.file = dirAsURL(c.file)
 		}
 		checksOnlyFile := row.Path == "cluster restore" && c.dryRun && file == "" && !objurl.IsURL(c.file)
 		if !checksOnlyFile {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/vfs"
 	"klamm/internal/broker/bucket"
 	"klamm/internal/broker/bucket/round"
 	"klamm/internal/coord"
@@ -79,20 +80,19 @@ func (s *bucketSite) load(at time.Time) *archive.Point {
 	return p
 }
 
+func (s *bucketSite) rebuilding(p *archive.Point, options coord.Rebuild, brokers ...cluster.BrokerID) bucket.Rebuilding {
+	return bucket.Rebuilding{Rebuild: options, URL: s.s3.URL, Bucket: s.store, Point: p,
+		Config: configure(s, s.TempDir(), s.settings), Disks: vfs.OSDisks{},
+		Brokers: func([]cluster.BrokerID) ([]cluster.BrokerID, error) { return brokers, nil }}
+}
+
 // rebuilt returns another cluster with the state of a point. Its brokers do not run yet.
 func (s *bucketSite) rebuilt(p *archive.Point, options coord.Rebuild, brokers ...cluster.BrokerID) *bucketSite {
 	s.Helper()
-	b, err := bucket.ReadState(s.Context(), s.store, p)
-	s.check(err)
-	node := round.Describe(p, s.s3.URL, nil)
-	node.Rebuild = &options
-	b.Tree.Add(coord.Node{Path: coord.BucketPath, Data: coord.EncodeBucket(node)})
-	state, err := b.Restorable()
-	s.check(err)
-	state, err = bucket.RebuiltState(state, p, brokers)
+	plan, err := s.rebuilding(p, options, brokers...).Plan(s.Context())
 	s.check(err)
 	other := &site{T: s.T, settings: s.settings, dir: s.TempDir(), engine: memstore.New(), brokers: map[int32]*running{}}
-	_, err = migrate.Copy(s.Context(), state, other.engine.Client(), nil)
+	_, err = migrate.Copy(s.Context(), plan.State.Tree, other.engine.Client(), nil)
 	s.check(err)
 	return &bucketSite{other, s.s3, s.store}
 }
@@ -132,7 +132,7 @@ func TestAClusterIsRebuiltOnFewerBrokers(t *testing.T) {
 	s.deleteRecords("emptied", 3)
 	s.set("skipped", "bucket.copy=false")
 	s.delete("trashed")
-	// A copy from before the compaction would rightly keep the old values, and the rebuilt log would have no gaps.
+	// The copy begins after the compaction, so that it has gaps.
 	s.writeOld("table", "--config cleanup.policy=compact --config bucket.copy=false", 2)
 	s.await("the compaction", func() bool { return len(s.committedRecords("table")) == 3 })
 	s.set("table", "bucket.copy=true")
@@ -272,7 +272,8 @@ func TestDamageIsNamedAndCanBeSkipped(t *testing.T) {
 	s.klamm("bucket restore t --as broken --wait --yes", 1, "offsets 0 to")
 	s.klamm("trash purge broken --yes", 0, "Removed")
 	s.awaitStatus("the job ends", func(b *klammapi.Bucket) bool { return len(b.Downloads) == 0 })
-	s.klamm("bucket restore t --as rest --skip-damaged --wait --yes", 0, "Restored")
+	s.klamm("bucket restore t --as rest --wait --yes", 1, "bucket restore t --as rest --skip-damaged")
+	s.klamm("bucket restore t --as rest --skip-damaged --wait --yes", 0, "continues the restore")
 	s.wantRecords("rest", "3end")
 	if left := s.dirs(1, "broken*"); len(left) > 0 {
 		t.Errorf("%v is left", left)

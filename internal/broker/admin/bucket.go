@@ -26,6 +26,7 @@ func bucketStatus(b *bucket.Service, r *request, _ struct{}) (any, error) {
 	if err := b.Refresh(r); err != nil {
 		return nil, err
 	}
+	b.RefreshJobs(r)
 	return b.Status(r.Sees), nil
 }
 

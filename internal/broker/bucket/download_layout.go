@@ -31,6 +31,9 @@ const (
 )
 
 func needOf(p archive.Partition) (n need) {
+	if p.End == 0 {
+		return n // it gets no directory
+	}
 	copied := archive.Bytes(p.Extents)
 	n.Bytes = copied
 	if p.Compacted > p.Start {
@@ -47,6 +50,13 @@ func (n need) after(u commitlog.Unfinished) need {
 	return n
 }
 
+func totalOf(needs []need) (sum int64) {
+	for _, n := range needs {
+		sum += n.Bytes
+	}
+	return sum
+}
+
 // layout has the result for needs, by their indexes.
 type layout struct {
 	dirs  []string
@@ -58,9 +68,9 @@ type layout struct {
 // layOut spreads logs evenly over volumes. If they do not fit so, it fills one volume after the other.
 func layOut(needs []need, spaces []commitlog.Space) (layout, error) {
 	l := layout{dirs: make([]string, len(needs)), order: make([]int, len(needs))}
-	var total, largest int64
+	var largest int64
 	for i, n := range needs {
-		l.order[i], total, largest = i, total+n.Bytes, max(largest, n.Bytes)
+		l.order[i], largest = i, max(largest, n.Bytes)
 	}
 	slices.SortStableFunc(l.order, func(a, b int) int {
 		return cmp.Or(cmp.Compare(needs[b].dir, needs[a].dir), cmp.Compare(needs[b].Bytes, needs[a].Bytes))
@@ -73,7 +83,7 @@ func layOut(needs []need, spaces []commitlog.Space) (layout, error) {
 		rooms = append(rooms, fmt.Sprintf("%s in %s", klammapi.Bytes(s.Room), strings.Join(s.Dirs, " with ")))
 	}
 	return l, fmt.Errorf("%w: they need %s, the largest partition %s, and there is room for %s", commitlog.ErrNoRoom,
-		klammapi.Bytes(total), klammapi.Bytes(largest), cmp.Or(strings.Join(rooms, " and "), "nothing"))
+		klammapi.Bytes(totalOf(needs)), klammapi.Bytes(largest), cmp.Or(strings.Join(rooms, " and "), "nothing"))
 }
 
 // fit gives each log the volume whose remaining room it prefers, and there the emptiest log dir.

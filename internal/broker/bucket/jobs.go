@@ -85,6 +85,17 @@ func (js *jobs) describe(sees func(topic string) bool) (out []klammapi.BucketDow
 	return out
 }
 
+// describeJobs also names a disk that hangs, which a job cannot do while it waits for a write.
+func (s *Service) describeJobs(sees func(topic string) bool) []klammapi.BucketDownload {
+	all := s.jobs.describe(sees)
+	for i := range all {
+		if err := s.checkDisks(); err != nil && all[i].Problem == "" {
+			all[i].Problem = err.Error()
+		}
+	}
+	return all
+}
+
 func (s *Service) runJobs(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -160,13 +171,16 @@ func (s *Service) downloadTopic(ctx context.Context, j *job, turn *wait.Turns) (
 	t := j.topic
 	purge := shell.Command("klamm trash purge", t.TopicID.String())
 	for ctx.Err() == nil && turn.Take(ctx, "") {
-		err := s.tryDownload(ctx, j)
+		skipDamaged := j.skipsDamaged.Load()
+		err := s.tryDownload(ctx, j, skipDamaged)
 		turn.Give()
 		pause := stoppedRetry
 		switch {
 		case err == nil:
 			s.Trash.Downloaded()
 			return true
+		case skipDamaged != j.skipsDamaged.Load():
+			continue
 		case errors.Is(err, archive.ErrLater), errors.Is(err, commitlog.ErrNoRoom):
 			s.Logs.RemoveUnfinished(ctx, j.isOf) // live topics need the space
 			s.noteProblem(j, fmt.Errorf("%w. Cancel this restore with `%s`", err, purge), true)
@@ -186,7 +200,7 @@ func (s *Service) downloadTopic(ctx context.Context, j *job, turn *wait.Turns) (
 	return false
 }
 
-func (s *Service) tryDownload(ctx context.Context, j *job) error {
+func (s *Service) tryDownload(ctx context.Context, j *job, skipDamaged bool) error {
 	t := j.topic
 	s.noteProblem(j, nil, false)
 	defer j.follow(ctx, s.Log.With("topic", t.Topic), func(string) {})()
@@ -194,7 +208,7 @@ func (s *Service) tryDownload(ctx context.Context, j *job) error {
 	if err != nil {
 		return err
 	}
-	d.skipDamaged = j.skipsDamaged.Load()
+	d.skipDamaged = skipDamaged
 	cfg := s.Config.Broker().LogConfig(t.Config)
 	var replicas []replicaCopy
 	for n, saved := range d.point.Topics[t.Source.Topic].Partitions {

@@ -27,6 +27,8 @@ func (s *Service) Answer(ctx context.Context, c klammapi.Call) (status int, body
 	switch path := strings.TrimPrefix(c.Path, klammapi.RoundPrefix); {
 	case s != nil && path == keysPath:
 		return klammapi.Answer(s.ownKeys(), nil)
+	case s != nil && path == roomPath:
+		return answer(ctx, c.Body, s.answerRoom)
 	case s == nil || s.cfg.URL == "":
 		return klammapi.Answer(nil, ErrOff)
 	case path == cutPath:

@@ -38,14 +38,14 @@ func isRebuilt(path string, p *archive.Point) bool {
 	return !slices.ContainsFunc(notRebuilt, func(root string) bool { return strings.HasPrefix(path+"/", root+"/") })
 }
 
-// BrokersOf returns the brokers that have replicas in a state, in order.
-func BrokersOf(t migrate.Tree) []cluster.BrokerID {
+// brokersOf returns the brokers that have replicas in a state, in order.
+func brokersOf(t migrate.Tree) []cluster.BrokerID {
 	ids := map[cluster.BrokerID]bool{}
 	for _, n := range t.Nodes {
 		if _, isTopic := coord.ParseTopicPath(n.Path); !isTopic {
 			continue
 		}
-		topic, _ := coord.DecodeTopic(n.Data) // RebuiltState reports it
+		topic, _ := coord.DecodeTopic(n.Data) // rebuiltState reports it
 		for _, a := range topic.Partitions {
 			for _, id := range without(a.Replicas, a.Removing) {
 				ids[id] = true
@@ -55,10 +55,10 @@ func BrokersOf(t migrate.Tree) []cluster.BrokerID {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// RebuiltState adapts the restorable state of a point to empty disks on some brokers. Each replica will have the same
+// rebuiltState adapts the restorable state of a point to empty disks on some brokers. Each replica will have the same
 // log, so all are in the ISR, and the first that has finished its download can lead.
-func RebuiltState(t migrate.Tree, p *archive.Point, brokers []cluster.BrokerID) (migrate.Tree, error) {
-	out, place := migrate.Tree{}, newPlacement(BrokersOf(t), brokers)
+func rebuiltState(t migrate.Tree, p *archive.Point, brokers []cluster.BrokerID) (migrate.Tree, error) {
+	out, place := migrate.Tree{}, newPlacement(brokersOf(t), brokers)
 	topics := map[string]coord.Topic{}
 	for _, n := range t.Nodes { // parents come first
 		if !isRebuilt(n.Path, p) {

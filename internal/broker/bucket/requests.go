@@ -43,7 +43,8 @@ func (s *Service) Status(sees func(topic string) bool) *klammapi.Bucket {
 	}
 	b := &klammapi.Bucket{URL: s.url, IntervalMs: s.cfg.Interval.Milliseconds(), HistoryMs: s.history().Milliseconds(),
 		Point: archive.Key(n.Whole).Time(), Bytes: klammapi.Bytes(n.Bytes), Partitions: n.Partitions, Behind: n.Behind,
-		ReadOnly: n.Rebuild != nil, Pruning: n.Prune != nil, Downloads: s.jobs.describe(sees)}
+		ReadOnly: n.Rebuild != nil, Pruning: n.Prune != nil, Downloads: s.describeJobs(sees)}
+	b.Skipped, b.SkippedProtected = s.skippedTopics(sees)
 	s.describeHealth(b, n.Check)
 	since := b.Point
 	if since.IsZero() {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/objstore"
 	"klamm/internal/base/shell"
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
@@ -24,7 +25,8 @@ const jobLife = 7 * 24 * time.Hour
 // restorePlan is a topic from the bucket with its place in the cluster.
 type restorePlan struct {
 	klammapi.BucketTopic
-	record coord.TrashedTopic
+	record  coord.TrashedTopic
+	running *coord.TrashNode // replaces record if the plan continues a restore
 }
 
 // PlanRestore checks a restoration and describes it.
@@ -36,6 +38,10 @@ func (s *Service) PlanRestore(ctx context.Context, q klammapi.BucketRestore) (kl
 // Restore begins to bring a topic back. It gets a new id, because the original may still exist.
 func (s *Service) Restore(ctx context.Context, q klammapi.BucketRestore, by string) (klammapi.BucketTopic, error) {
 	p, err := s.planRestore(ctx, q)
+	if err == nil && p.running != nil {
+		p.TopicID = p.running.TopicID.String()
+		return p.BucketTopic, s.skipDamaged(ctx, p.running)
+	}
 	if err == nil {
 		err = coord.EnsurePath(ctx, s.Store, coord.TrashPath, nil)
 	}
@@ -60,19 +66,21 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 	if err := s.checkKeysForRestore(ctx); err != nil {
 		return plan, err
 	}
+	if again, err := s.planAgain(ctx, q); err != nil || again.running != nil {
+		return again, err
+	}
 	point, name, err := s.findTopic(ctx, q)
 	if err != nil {
 		return plan, err
 	}
 	source := point.Topics[name]
-	plan.BucketTopic = klammapi.BucketTopic{Name: cmp.Or(q.As, name), Source: name, SourceID: source.ID.String(),
-		Point: point.Key.Time(), Partitions: len(source.Partitions), Bytes: klammapi.Bytes(source.Bytes())}
+	plan.BucketTopic = describeTopic(point, name, q.As)
 	for _, topic := range []string{name, plan.Name} {
 		if e := internaltopic.Check(topic, internaltopic.Download{}); e.Failed() {
 			return plan, refuse("%s", e.Message)
 		}
 	}
-	state, err := ReadState(ctx, s.bucket, point)
+	state, err := ReadState(ctx, s.attended(), point)
 	if err != nil {
 		return plan, err
 	}
@@ -91,11 +99,20 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 	}
 	plan.Notes = append(flaws, notesOn(point, name, settings)...)
 	maps.Copy(settings, q.Settings)
+	plan.Notes = append(plan.Notes, saved.keepDefaults(s.Config.Broker(), settings)...)
 	first := assignment.Partitions[0]
 	replicas, err := s.place(ctx, &plan, len(first.Replicas)-len(first.Removing), q.Settings)
 	if err != nil {
 		return plan, err
 	}
+	lost, err := s.checkObjectsOf(ctx, point, name, q.SkipDamaged)
+	if err == nil {
+		err = s.checkRoom(ctx, source, replicas)
+	}
+	if err != nil {
+		return plan, err
+	}
+	plan.Notes = append(plan.Notes, lost...)
 	if plan.Name == name {
 		plan.Notes = append(plan.Notes, "It gets a new topic id. Restart clients that then report UNKNOWN_TOPIC_ID.")
 	}
@@ -111,6 +128,23 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 			Leader: replicas[n][0], LeaderEpoch: closingEpoch(p), Restored: true}
 	}
 	return plan, nil
+}
+
+func describeTopic(p *archive.Point, name, as string) klammapi.BucketTopic {
+	t := p.Topics[name]
+	return klammapi.BucketTopic{Name: cmp.Or(as, name), Source: name, SourceID: t.ID.String(), Point: p.Key.Time(),
+		Partitions: len(t.Partitions), Bytes: klammapi.Bytes(t.Bytes())}
+}
+
+// attended returns the bucket for a request that waits out errors until its timeout.
+func (s *Service) attended() *archive.Bucket {
+	return s.bucket.Via(objstore.Attended(s.bucket.Store, nil))
+}
+
+// checkObjectsOf checks the objects of a topic, and those with its committed offsets.
+func (s *Service) checkObjectsOf(ctx context.Context, p *archive.Point, name string, skipDamaged bool) ([]string, error) {
+	isRead := func(topic string) bool { return topic == name || topic == cluster.GroupOffsetsTopic }
+	return checkObjects(ctx, s.attended(), p, isRead, skipDamaged)
 }
 
 func notesOn(p *archive.Point, name string, settings map[string]string) (notes []string) {
@@ -148,16 +182,11 @@ func (s *Service) place(ctx context.Context, plan *restorePlan, factor int,
 	case c.Err.Failed():
 		return nil, refuse("%s cannot be created: %s", plan.Name, cmp.Or(c.Err.Message, c.Err.Code.String()))
 	}
-	retired, err := coord.ReadRetired(ctx, s.Store)
+	brokers, notes, err := s.healthyBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var brokers []cluster.BrokerRack
-	for _, b := range s.Topics.Image().Brokers() {
-		if !slices.Contains(retired, b.ID) {
-			brokers = append(brokers, cluster.BrokerRack{ID: b.ID, Rack: b.Rack})
-		}
-	}
+	plan.Notes = append(plan.Notes, notes...)
 	if factor > len(brokers) {
 		plan.Notes = append(plan.Notes, fmt.Sprintf("Its replication factor falls from %d to %d, the number of running "+
 			"brokers.", factor, len(brokers)))

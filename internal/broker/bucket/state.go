@@ -57,6 +57,7 @@ func (s *Service) readState(ctx context.Context) (round.State, error) {
 	}
 	b.Tree.Nodes = slices.DeleteFunc(b.Tree.Nodes, func(n coord.Node) bool { return n.Path == coord.BucketPath })
 	state, all, image := round.State{Sum: b.Tree.Checksum(), Write: b.Write}, nodesOf(b.Tree), s.Topics.Image()
+	notCopied := skipped{}
 	for _, n := range b.Tree.Nodes {
 		name, isTopic := coord.ParseTopicPath(n.Path)
 		if !isTopic {
@@ -76,6 +77,9 @@ func (s *Service) readState(ctx context.Context) (round.State, error) {
 		}
 		settings, _ := all.settings(name, topic.ID) // in doubt it is copied
 		t := round.Topic{Name: name, ID: topic.ID, Skipped: isSkipped(name, settings)}
+		if t.Skipped {
+			notCopied[name] = s.Config.Broker().Protection(name, settings, time.Now()) != ""
+		}
 		for p := range int32(len(topic.Partitions)) {
 			l, err := coord.DecodePartitionState(all[coord.PartitionStatePath(cluster.TopicPartition{Topic: name, Partition: p})], 0)
 			if err != nil || isMarked {
@@ -85,6 +89,7 @@ func (s *Service) readState(ctx context.Context) (round.State, error) {
 		}
 		state.Topics = append(state.Topics, t)
 	}
+	s.skipped.Store(&notCopied)
 	return state, nil
 }
 

@@ -2,7 +2,9 @@ package finding
 
 import (
 	"fmt"
+	"slices"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -21,7 +23,7 @@ func BucketFindings(b *klammapi.Bucket) []Finding {
 	if b == nil {
 		return nil
 	}
-	return append(keptFindings(b.Kept), lateFindings(b)...)
+	return slices.Concat(keptFindings(b.Kept), skippedFindings(b.SkippedProtected), lateFindings(b))
 }
 
 func lateFindings(b *klammapi.Bucket) []Finding {
@@ -48,4 +50,14 @@ func lateFindings(b *klammapi.Bucket) []Finding {
 		f.Ends = "A long upload ends by itself. Otherwise check that the controller's broker has bucket.url, too."
 	}
 	return []Finding{f}
+}
+
+func skippedFindings(protected []string) (out []Finding) {
+	for _, topic := range protected {
+		out = append(out, Finding{Code: "backup-skips-topic", Severity: Warning, Subject: "topic " + topic,
+			What:  "The topic " + topic + " is protected against deletion, but has bucket.copy=false.",
+			Means: "A restore brings it back without records.", Ends: "Copy it, or end its protection.",
+			Next: shell.Command("klamm topic set", topic, "bucket.copy=true")})
+	}
+	return out
 }

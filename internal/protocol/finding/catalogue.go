@@ -90,6 +90,7 @@ func catalogue() []kind {
 		{"backup-keys-differ", from{brokers: {Warning}}, "brokers have different [keys for the backup](../guide/backup-encryption.md)"},
 		{"backup-on-log-disk", from{brokers: {Warning}}, "the backup's directory is on the disk of a log dir of the controller's broker"},
 		{"backup-not-adopted", from{brokers: {Warning}}, "a cluster that was restored from a bucket has no backup and no retention yet"},
+		{"backup-skips-topic", from{brokers: {Warning}}, "a protected topic has `bucket.copy=false`, so the backup lacks its records"},
 		{"task-failing", from{brokers: {Warning}},
 			"a [background task](../guide/monitoring.md#background-tasks), such as compaction or retention, has given up or keeps failing"},
 		{"stray-replicas", from{brokers: {Info}, treeAndBrokers: {Warning}},

@@ -36,6 +36,10 @@ type Bucket struct {
 	Unpruned BucketUnpruned `json:"unpruned,omitzero"`
 	Kept     []BucketKept   `json:"kept,omitempty"`
 
+	// Skipped has the topics with bucket.copy=false, and SkippedProtected those of them that cannot be deleted.
+	Skipped          []string `json:"skipped,omitempty"`
+	SkippedProtected []string `json:"skippedProtected,omitempty"`
+
 	Downloads []BucketDownload `json:"downloads,omitempty"`
 }
 

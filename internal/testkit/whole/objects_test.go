@@ -24,6 +24,7 @@ const bucketURL = "s3://simulated/backup?endpoint=http://127.0.3.1"
 // objects is the bucket.
 type objects struct {
 	down, full, locked atomic.Bool
+	readsUntilDown     atomic.Int64 // counts the reads of extents, if it is positive
 
 	mu    sync.Mutex
 	byKey map[string][]byte
@@ -96,6 +97,9 @@ func (c bucketClient) Get(ctx context.Context, key string) (data []byte, _ error
 
 func (c bucketClient) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
 	data, err := c.Get(ctx, key)
+	if err == nil && c.readsUntilDown.Add(-1) == 0 {
+		c.down.Store(true)
+	}
 	if err == nil && copy(dst, data[min(int(position), len(data)):]) < len(dst) {
 		err = fmt.Errorf("%s: %w", key, objstore.ErrShort)
 	}

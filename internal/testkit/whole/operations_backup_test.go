@@ -3,13 +3,14 @@ package whole
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/objstore"
 	"klamm/internal/broker/bucket"
-	"klamm/internal/broker/bucket/round"
-	"klamm/internal/coord"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -135,11 +136,7 @@ func (w *world) rebuild() {
 		w.eachBroker((*machine).replaceDisks)
 		w.store = newStore()
 		w.await(stuck, "restore the cluster", w.restoreMetadata)
-		w.eachBroker((*machine).start)
-		w.sleep(aWhile(4 * time.Second))
-		interrupted := oneOf(w.brokers())
-		interrupted.kill()
-		interrupted.start()
+		w.startDownloads()
 		w.awaitRecovery()
 		w.command("adopt the bucket", func(ctx context.Context, tools *ops.Client) error { return tools.AdoptBucket(ctx) })
 		for _, t := range w.allTopics() {
@@ -153,35 +150,28 @@ func (w *world) rebuild() {
 	})
 }
 
-// restoreMetadata takes the steps of `klamm cluster restore URL`.
+// restoreMetadata is `klamm cluster restore URL`.
 func (w *world) restoreMetadata(ctx context.Context) error {
 	source := w.keys().Open(bucketClient{w.bucket, new(atomic.Bool)})
-	_, key, err := archive.Newest(ctx, source, time.Time{})
+	source = source.Via(objstore.Attended(source.Store, nil))
+	_, key, err := archive.Newest(ctx, source, time.Time{}) // the ledgers expect a whole point
 	if err != nil {
 		return err
 	}
-	point, err := archive.Load(ctx, source, key)
-	if err != nil {
+	m := oneOf(w.brokers())
+	r := bucket.Rebuilding{URL: bucketURL, Bucket: source, Config: m.config(), Disks: mounts{&process{m: m, disks: m.disks}},
+		Accept: slices.Collect(maps.Keys(m.config().Shared())), // all brokers keep their files, which may differ
+		Brokers: func([]cluster.BrokerID) (ids []cluster.BrokerID, _ error) {
+			w.eachBroker(func(m *machine) { ids = append(ids, cluster.BrokerID(m.id)) })
+			return ids, nil
+		}}
+	if r.Point, err = bucket.NewestPoint(ctx, source, key.Time()); err != nil {
 		return err
 	}
-	backup, err := bucket.ReadState(ctx, source, point)
-	if err != nil {
-		return err
+	plan, err := r.Plan(ctx)
+	if err == nil {
+		_, err = migrate.Copy(ctx, plan.State.Tree, w.store.connect(func() {}), nil)
 	}
-	about := round.Describe(point, bucketURL, nil)
-	about.Rebuild = &coord.Rebuild{}
-	backup.Tree.Add(coord.Node{Path: coord.BucketPath, Data: coord.EncodeBucket(about)})
-	tree, err := backup.Restorable()
-	if err != nil {
-		return err
-	}
-	var brokers []cluster.BrokerID
-	w.eachBroker(func(m *machine) { brokers = append(brokers, cluster.BrokerID(m.id)) })
-	tree, err = bucket.RebuiltState(tree, point, brokers)
-	if err != nil {
-		return err
-	}
-	_, err = migrate.Copy(ctx, tree, w.store.connect(func() {}), nil)
 	return err
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -86,6 +87,9 @@ func showBucket(in *input) (*result, error) {
 	}
 	if b.Pruning {
 		add("%s", describePrune(b))
+	}
+	if len(b.Skipped) > 0 {
+		add("These topics have bucket.copy=false, so their records are not copied: %s.", strings.Join(b.Skipped, ", "))
 	}
 	for _, d := range b.Downloads {
 		add("%s", describeDownload(d))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -76,8 +77,27 @@ func (w *Writer) checkRelated(ctx context.Context, node coord.Bucket, point arch
 	if err != nil || head.ClusterID == w.ClusterID && node.Point != "" {
 		return err
 	}
+	if head.ClusterID == w.ClusterID {
+		return w.checkSharesTopic(ctx, point)
+	}
 	return fmt.Errorf("the URL has the backup of another cluster, with the id %s; give this one its own prefix in "+
 		"bucket.url, or bring that cluster back with `klamm cluster restore URL`", head.ClusterID)
+}
+
+// checkSharesTopic tells metadata from before the first point from that of a new cluster with a configured id.
+func (w *Writer) checkSharesTopic(ctx context.Context, point archive.Key) error {
+	p, err := w.Load(ctx, point)
+	if err != nil {
+		return err
+	}
+	own, err := coord.ReadTopics(ctx, w.Store, slices.Collect(maps.Keys(p.Topics)))
+	for name, t := range p.Topics {
+		if err != nil || own[name].ID == t.ID {
+			return err
+		}
+	}
+	return errors.New("the URL has the backup of another cluster with the same id, and this one has none of its topics; " +
+		"give this one its own prefix in bucket.url, or bring that cluster back with `klamm cluster restore URL`")
 }
 
 // Load returns a point, from memory if it is the newest one.
@@ -232,7 +252,7 @@ func (w *Writer) Adopt(ctx context.Context, allow func(other archive.Key) error)
 	if err == nil {
 		err = w.checkRelated(ctx, node, newest)
 	}
-	if err == nil {
+	if err == nil && node.Point != "" {
 		w.Forget()
 		base, err = w.loadBase(ctx, node)
 	}

@@ -1,0 +1,109 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"klamm/internal/base/volume"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/archive"
+	"klamm/internal/storage/commitlog"
+)
+
+// This file asks the brokers whether they can take the replicas of a topic, before its restore begins.
+
+// roomPath is below klammapi.RoundPrefix. The request has needs, and the response is a problem or "".
+const roomPath = "room"
+
+func (s *Service) answerRoom(ctx context.Context, needs []need) (problem string, _ error) {
+	if err := s.checkDisks(); err != nil {
+		return err.Error(), nil
+	}
+	_, err := s.awaitLayout(ctx, volume.Copy, needs)
+	if errors.Is(err, commitlog.ErrNoRoom) {
+		return err.Error(), nil
+	}
+	return "", err
+}
+
+func (s *Service) checkDisks() error {
+	for _, v := range s.Logs.Volumes() {
+		if v.Hangs() {
+			return fmt.Errorf("the disk of %s hangs", v.Name())
+		}
+	}
+	return nil
+}
+
+// askForRoom returns the problems of brokers. One that refuses the question, as klamm 0.4.0 does, checks its room when
+// it begins to download.
+func (s *Service) askForRoom(ctx context.Context, needs map[cluster.BrokerID][]need) map[cluster.BrokerID]string {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	problems := map[cluster.BrokerID]string{}
+	for id, own := range needs {
+		asking.Go(func() {
+			problem, began := "", time.Now()
+			err := s.peers.ask(ctx, id, roomPath, responseTimeout, own, &problem)
+			if err != nil && len(own) == 0 && time.Since(began) >= responseTimeout { // with needs, it may wait for a purge
+				problem = "it does not respond"
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if problem != "" {
+				problems[id] = problem
+			}
+		})
+	}
+	asking.Wait()
+	return problems
+}
+
+// healthyBrokers returns the brokers that can get replicas, and notes about the running ones that cannot.
+func (s *Service) healthyBrokers(ctx context.Context) (brokers []cluster.BrokerRack, notes []string, _ error) {
+	retired, err := coord.ReadRetired(ctx, s.Store)
+	if err != nil {
+		return nil, nil, err
+	}
+	running, needs := s.Topics.Image().Brokers(), map[cluster.BrokerID][]need{}
+	for _, b := range running {
+		needs[b.ID] = nil
+	}
+	problems := s.askForRoom(ctx, needs)
+	for _, b := range running {
+		switch {
+		case slices.Contains(retired, b.ID):
+		case problems[b.ID] != "":
+			notes = append(notes, fmt.Sprintf("Broker %d gets no replica, because %s.", b.ID, problems[b.ID]))
+		default:
+			brokers = append(brokers, cluster.BrokerRack{ID: b.ID, Rack: b.Rack})
+		}
+	}
+	if len(brokers) == 0 {
+		return nil, nil, refuse("no broker can take replicas; see `klamm doctor`. %s", strings.Join(notes, " "))
+	}
+	return brokers, notes, nil
+}
+
+// checkRoom refuses replicas that do not fit on their brokers.
+func (s *Service) checkRoom(ctx context.Context, t archive.Topic, replicas [][]cluster.BrokerID) error {
+	needs := map[cluster.BrokerID][]need{}
+	for n, saved := range t.Partitions {
+		for _, id := range replicas[n] {
+			needs[id] = append(needs[id], needOf(saved))
+		}
+	}
+	problems := s.askForRoom(ctx, needs)
+	if len(problems) == 0 {
+		return nil
+	}
+	first := slices.Min(slices.Collect(maps.Keys(problems)))
+	return refuse("broker %d: %s", first, problems[first])
+}

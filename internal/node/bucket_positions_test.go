@@ -1,0 +1,97 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/coord"
+)
+
+// joinGroups returns the commits of a static and a dynamic member of each protocol, and of a consumer without membership.
+func (s *bucketSite) joinGroups(topic string) []kmsg.OffsetCommitRequest {
+	commits := []kmsg.OffsetCommitRequest{{Group: "assigning", Generation: -1}}
+	cl, ctx := s.first().client(s), s.Context()
+	for i, instance := range []*string{nil, new("static")} {
+		heartbeat := kmsg.ConsumerGroupHeartbeatRequest{Group: fmt.Sprint("consumer", i), MemberID: "old", InstanceID: instance,
+			RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{topic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+		member, err := heartbeat.RequestWith(ctx, cl)
+		s.check(err)
+		s.check(kerr.ErrorForCode(member.ErrorCode))
+		classic := kmsg.OffsetCommitRequest{Group: fmt.Sprint("classic", i), InstanceID: instance}
+		options := []kgo.Opt{kgo.ConsumerGroup(classic.Group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit()}
+		if instance != nil {
+			options = append(options, kgo.InstanceID(*instance))
+		}
+		consumer := s.first().client(s, options...)
+		s.check(consumer.PollFetches(ctx).Err())
+		classic.MemberID, classic.Generation = consumer.GroupMetadata()
+		commits = append(commits, classic,
+			kmsg.OffsetCommitRequest{Group: heartbeat.Group, MemberID: "old", InstanceID: instance, Generation: member.MemberEpoch})
+	}
+	return commits
+}
+
+func TestNoPositionOfALostClusterCanBeCommitted(t *testing.T) {
+	for _, version := range []int{coord.VersionKafka4, coord.KlammVersion} {
+		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { testLostPositions(t, version) })
+	}
+}
+
+func testLostPositions(t *testing.T, version int) {
+	s := newBucketSite(t)
+	maps.Copy(s.settings, map[string]string{"klamm.cluster.version.max": fmt.Sprint(version), "offsets.topic.replication.factor": "1",
+		"transaction.state.log.replication.factor": "1"})
+	s.start(1)
+	s.create("t", []int32{1})
+	commits := s.joinGroups("t")
+	producer, epoch, err := s.first().client(t, kgo.TransactionalID("x")).ProducerID(t.Context())
+	s.check(err)
+	p := s.point()
+	id := p.Topics["t"].ID
+	commit := func(cl *kgo.Client, q kmsg.OffsetCommitRequest, offset int64) error {
+		q.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", TopicID: id,
+			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
+		resp, err := q.RequestWith(t.Context(), cl)
+		s.check(err)
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	}
+	s.produce("t", 0)
+	for _, q := range commits {
+		s.check(commit(s.first().client(t), q, 6))
+	}
+
+	r := s.rebuilt(p, coord.Rebuild{}, 1)
+	r.start(1)
+	r.produce("t", 0)
+	old := r.first().client(t)
+	for _, q := range commits {
+		if err := commit(old, q, 6); !errors.Is(err, kerr.IllegalGeneration) && !errors.Is(err, kerr.UnknownMemberID) &&
+			!errors.Is(err, kerr.GroupIDNotFound) {
+			t.Errorf("group %s: %v", q.Group, err)
+		}
+	}
+	inTransaction := kmsg.TxnOffsetCommitRequest{TransactionalID: "x", ProducerID: producer, ProducerEpoch: epoch,
+		Group: "assigning", Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", TopicID: id,
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 6, LeaderEpoch: -1}}}}}
+	resp, err := inTransaction.RequestWith(t.Context(), old)
+	if err != nil || resp.Topics[0].Partitions[0].ErrorCode != kerr.InvalidProducerIDMapping.Code {
+		t.Errorf("in a transaction: %+v, %v", resp, err)
+	}
+
+	// Positions within the point, restarted consumers and operators pass.
+	r.check(commit(old, commits[0], 3))
+	restarted := r.first().client(t)
+	_, err = kadm.NewClient(restarted).FetchOffsets(t.Context(), "assigning")
+	r.check(errors.Join(err, commit(restarted, commits[0], 4)))
+	r.check(commit(r.first().client(t), commits[0], 5)) // it has connected again
+	r.wantOf("consumer-groups --reset-offsets --group reset --topic t --to-latest --execute", "6")
+	r.klamm("partition losses --dismiss", 0, "")
+	r.check(commit(old, kmsg.OffsetCommitRequest{Group: "seeking", Generation: -1}, 6))
+}

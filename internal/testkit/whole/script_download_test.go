@@ -1,0 +1,87 @@
+package whole
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/logfile"
+	"klamm/internal/tools/ops"
+)
+
+// The bucket fails twice, because a download saves its progress with the first batches after a pause.
+func TestADownloadContinuesAfterAPowerCut(t *testing.T) {
+	simulate(t, plan{brokers: 1, brokerSettings: singleSettings}, func(w *world) {
+		orders, m := w.newTopic("orders"), w.broker(1)
+		for range 25 {
+			orders.produce(6)
+			w.awaitPoint()
+		}
+		m.kill()
+		m.replaceDisks()
+		w.store = newStore()
+		w.await(stuck, "restore the cluster", w.restoreMetadata)
+		m.start()
+		for range 2 {
+			w.bucket.readsUntilDown.Store(12)
+			w.bucket.down.Store(false)
+			w.sleep(time.Minute)
+		}
+		boot, saved := m.cutPower(), int64(0)
+		for _, d := range m.allDisks() {
+			for _, e := range must(d.files.ReadDir(".")) {
+				staged, _ := logfile.ParseStagedDir(e.Name())
+				saved += staged.End
+			}
+		}
+		if saved == 0 {
+			w.fail(stuck, "the power cut has left nothing of the download")
+		}
+		w.bucket.down.Store(false)
+		boot()
+		w.awaitRecovery()
+		w.command("adopt the bucket", func(ctx context.Context, tools *ops.Client) error { return tools.AdoptBucket(ctx) })
+		orders.checkReplicas()
+	})
+}
+
+func TestARestoreAvoidsAHungDiskAndRefusesAFullOne(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		w.newTopic("orders").produce(6)
+		w.awaitPoint()
+		disks, request := w.broker(3).allDisks(), klammapi.BucketRestore{Topic: "orders", As: "copy", Partial: true}
+		for _, d := range disks {
+			d.fill(diskBytes / 20)
+		}
+		w.command("plan the restore", func(ctx context.Context, tools *ops.Client) error {
+			_, err := tools.PlanBucketRestore(ctx, request)
+			if !strings.Contains(fmt.Sprint(err), "broker 3: the disk has no space") {
+				return errors.Join(errors.New("it does not name the full disk"), err)
+			}
+			return nil
+		})
+		for _, d := range disks {
+			d.foreign.Store(0)
+		}
+		disks[0].set(diskHangsWrites)
+		defer disks[0].set(diskWorks)
+		w.sleep(2 * time.Minute)
+		w.command("restore the topic", func(ctx context.Context, tools *ops.Client) error {
+			plan, err := tools.PlanBucketRestore(ctx, request)
+			if err != nil {
+				return err
+			}
+			if !strings.Contains(fmt.Sprint(plan.Notes), "Broker 3 gets no replica") {
+				return fmt.Errorf("the notes are %q", plan.Notes)
+			}
+			if err := tools.BeginBucketRestore(ctx, request, plan); err != nil {
+				return err
+			}
+			return tools.AwaitBucketRestore(ctx, plan, func(klammapi.BucketDownload) {})
+		})
+	})
+}
