@@ -185,7 +185,8 @@ func TestAnEmptyMountPointProvesNoLoss(t *testing.T) {
 
 func TestOnlyASharedDirectoryGivesRightsToItsGroup(t *testing.T) {
 	t.Parallel()
-	for mode, want := range map[fs.FileMode]string{0o775: "drwx------ -rw-------", fs.ModeSetgid | 0o775: "dgrwxrwx--- -rw-rw----"} {
+	for mode, want := range map[fs.FileMode]string{0o775: "drwx------ -rw-------",
+		fs.ModeSetgid | 0o775: "dgrwxrwx--- -rw-rw----"} {
 		d := openDir(t.TempDir())
 		must(t, errors.Join(os.Chmod(d.root, mode), d.Put(t.Context(), "a/1", nil)))
 		folder, folderErr := os.Stat(d.path("a"))

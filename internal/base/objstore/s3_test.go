@@ -238,7 +238,8 @@ func TestTheRegionIsFound(t *testing.T) {
 		s := open(t, strings.Replace(server.URL, "region=eu-1&", "", 1), server.Credentials)
 		must(t, s.Put(t.Context(), "a/2", []byte("x")))
 	}
-	if err := open(t, server.URL, server.Credentials).Delete(t.Context(), "a/2"); !strings.Contains(fmt.Sprint(err), "set region=far") {
+	err := open(t, server.URL, server.Credentials).Delete(t.Context(), "a/2")
+	if !strings.Contains(fmt.Sprint(err), "set region=far") {
 		t.Error(err)
 	}
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // List describes a backup, without the topics that sees refuses. It reads every restore point, and needs no cluster.
-func List(ctx context.Context, b *archive.Bucket, q klammapi.BucketQuery, sees func(string) bool) (*klammapi.BucketList, error) {
+func List(ctx context.Context, b *archive.Bucket, q klammapi.BucketQuery,
+	sees func(string) bool) (*klammapi.BucketList, error) {
 	l := &listing{sees: sees, topics: map[namedID]*klammapi.BucketListed{}, timeline: timeline{BucketQuery: q, stride: 1}}
 	unreadable, err := archive.Walk(ctx, b, l.add)
 	if errors.Is(err, archive.ErrEmpty) {

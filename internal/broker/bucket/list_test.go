@@ -112,8 +112,9 @@ func TestAListFollowsANameThroughDeletionForksAndDamage(t *testing.T) {
 	s.add(t, 2, 0, 4)
 	const first, second = "2 unreadable; t 0-2 deleted=true", "; t 3-5 deleted=false"
 	for q, want := range map[klammapi.BucketQuery]string{
-		{}:                                   first + second,
-		{Topic: "t", Offsets: true}:          first + second + "\n0-2 [5] {5 0 true}\n3-3 [1] {0 0 false}\n4-4 [2] {0 1 false}\n5-5 [1] {0 0 false}",
+		{}: first + second,
+		{Topic: "t", Offsets: true}: first + second +
+			"\n0-2 [5] {5 0 true}\n3-3 [1] {0 0 false}\n4-4 [2] {0 1 false}\n5-5 [1] {0 0 false}",
 		{Topic: "t", At: minute(1)}:          first + second + "\n0-1 [] {0 0 false}",
 		{Topic: "t", At: minute(4)}:          first + second + "\n4-4 [] {0 1 false}",
 		{Topic: cluster.TopicID{1}.String()}: first + "\n0-2 [] {5 0 true}",
@@ -135,7 +136,8 @@ func TestAListHasKeptPointsAndPartitionsThatAreBehind(t *testing.T) {
 	topic.Partitions[0].Behind, topic.Partitions[0].AsOfMs = true, 7
 	s.last.Kept = []archive.Kept{{Point: base.Key, Losses: []archive.Loss{{TopicID: topic.ID.String()}}}}
 	putErr := s.last.Put(t.Context(), archive.Plain(s), base)
-	l, err := List(t.Context(), archive.Plain(s), klammapi.BucketQuery{Topic: "t", Offsets: true}, func(string) bool { return true })
+	l, err := List(t.Context(), archive.Plain(s), klammapi.BucketQuery{Topic: "t", Offsets: true},
+		func(string) bool { return true })
 	if err := errors.Join(putErr, err); err != nil {
 		t.Fatal(err)
 	}
