@@ -13,9 +13,10 @@ func TestTheBrokersPageShowsTheBackupAndCertificatesOrThatTheyAreUnknown(t *test
 
 	day := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	p.Backup = &klammapi.Bucket{URL: "s3://backups/shop", Point: day, Age: 5000, Error: "access denied"}
+	p.Backup.BucketHealth = klammapi.BucketHealth{Stored: 7, Measured: day, Damage: "is missing", CheckError: "no list"}
 	p.Brokers[0].Certificates = []klammapi.Certificate{
 		{Use: "listener SSL", Role: klammapi.CertificateOwn, Subject: "CN=kafka1", NotAfter: day, Expired: true},
 	}
 	wantText(t, rendered(t, "brokers", p, true),
-		"s3://backups/shop", "s old", "access denied", "CN=kafka1", "expired", "2026-03-01")
+		"s3://backups/shop", "s old", "access denied", "7 B", "is missing", "no list", "CN=kafka1", "expired", "2026-03-01")
 }
