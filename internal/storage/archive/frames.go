@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -34,6 +35,18 @@ var compressors = sync.Pool{New: func() any {
 	return &compressor{Encoder: e}
 }}
 
+// compressing leaves half of the processors to clients, since the uploads of a round all begin at once.
+var compressing = make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))
+
+// compressed returns a compressor from the pool, with its output for the content.
+func compressed(content []byte) *compressor {
+	compressing <- struct{}{}
+	defer func() { <-compressing }()
+	c := compressors.Get().(*compressor)
+	c.output = c.EncodeAll(content, c.output[:0])
+	return c
+}
+
 // decompressors never exceed the capacity of their output.
 var decompressors = sync.Pool{New: func() any {
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))
@@ -52,9 +65,8 @@ func frameContext(position int, header []byte) []byte {
 func appendFrame(object []byte, aead cipher.AEAD, content []byte, compress bool) (_ []byte, hasShrunk bool) {
 	body, position := content, len(object)
 	if compress {
-		c := compressors.Get().(*compressor)
+		c := compressed(content)
 		defer compressors.Put(c)
-		c.output = c.EncodeAll(content, c.output[:0])
 		if len(c.output) < len(content)-len(content)/16 {
 			body, hasShrunk = c.output, true
 		}
