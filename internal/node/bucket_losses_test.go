@@ -141,7 +141,7 @@ func TestAnUncleanElectionDoesNotEmptyTheBackup(t *testing.T) {
 		}
 	}
 	s.awaitFinding("records-only-in-backup", true)
-	s.klamm("bucket status", 0, "bucket restore t --at "+at)
+	s.klamm("bucket status", 0, "bucket restore t retention.ms=forever --at "+at)
 	s.klamm("bucket prune --yes", 1, "bucket release")
 	s.klamm("bucket restore t --as back --yes", 1, "--at "+at+" has offsets 0 to 3 of t-0")
 	s.klamm("bucket restore t --as back --yes --wait --at "+at, 0, "Restored")

@@ -25,12 +25,25 @@ func checkObjects(ctx context.Context, b *archive.Bucket, p *archive.Point, sele
 	skipDamaged bool) (notes []string, _ error) {
 	var extents []placedExtent
 	for tp, saved := range p.All() {
-		for _, e := range copyFrom(saved, 0).Extents {
-			if selected(tp.Topic) && e.Size > 0 {
-				extents = append(extents, placedExtent{tp, e})
-			}
+		if selected(tp.Topic) {
+			extents = appendExtents(extents, tp, saved)
 		}
 	}
+	return checkExtents(ctx, b, extents, skipDamaged, "Put the objects back, choose another point with --at")
+}
+
+func appendExtents(extents []placedExtent, tp cluster.TopicPartition, p archive.Partition) []placedExtent {
+	for _, e := range p.Extents {
+		if e.Size > 0 {
+			extents = append(extents, placedExtent{tp, e})
+		}
+	}
+	return extents
+}
+
+// checkExtents is checkObjects for single extents. remedies go before --skip-damaged in its refusal.
+func checkExtents(ctx context.Context, b *archive.Bucket, extents []placedExtent, skipDamaged bool,
+	remedies string) (notes []string, _ error) {
 	doubted, err := unlisted(ctx, b, extents)
 	if err != nil {
 		return nil, err
@@ -44,8 +57,8 @@ func checkObjects(ctx context.Context, b *archive.Bucket, p *archive.Point, sele
 	case skipDamaged:
 		return []string{"These records are left out, as --skip-damaged allows: " + listFirst(lost, error.Error) + "."}, nil
 	}
-	return nil, refuse("the backup lacks records of this restore point: %s. Put the objects back, choose another point "+
-		"with --at, or go on without these records with --skip-damaged", listFirst(lost, error.Error))
+	return nil, refuse("the backup lacks records of this restore point: %s. %s, or go on without these records with "+
+		"--skip-damaged", listFirst(lost, error.Error), remedies)
 }
 
 // unlisted returns the extents that the list of objects does not show as readable.

@@ -177,9 +177,9 @@ func (s *Service) pointAt(ctx context.Context, at time.Time) (*archive.Point, er
 		if err != nil {
 			return nil, err
 		}
-		return skipClaims(ctx, s.bucket, head)
+		return skipClaims(ctx, s.attended(), head)
 	}
-	p, err := NewestPoint(ctx, s.bucket, at)
+	p, err := NewestPoint(ctx, s.attended(), at)
 	if err == nil && p.ClusterID != s.ClusterID {
 		err = refuse("the URL has the backup of another cluster, with the id %s", p.ClusterID)
 	}
@@ -196,7 +196,7 @@ func (s *Service) beforeDeletion(ctx context.Context, p *archive.Point, name str
 		}
 		asOfMs = max(asOfMs, copied.AsOfMs)
 	}
-	keys, err := archive.List(ctx, s.bucket, archive.Points, p.Whole.Number())
+	keys, err := archive.List(ctx, s.attended(), archive.Points, p.Whole.Number())
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +207,7 @@ func (s *Service) beforeDeletion(ctx context.Context, p *archive.Point, name str
 	if i < 0 {
 		return p, nil
 	}
-	earlier, err := archive.Load(ctx, s.bucket, keys[i])
+	earlier, err := archive.Load(ctx, s.attended(), keys[i])
 	if archive.IsLost(err) {
 		return p, nil
 	}

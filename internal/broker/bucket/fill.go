@@ -66,26 +66,31 @@ func (r offlineReplica) missing() (_ archive.Partition, anew bool) {
 	return rest, false
 }
 
-// offlineReplicas returns those of a topic, or of all if it is empty.
-func (s *Service) offlineReplicas(p *archive.Point, topic string) (all []offlineReplica, _ error) {
+// offlineReplicas returns those of a topic, or of all if it is empty, without their copies. The error names a partition
+// whose state is changing. After a restart, the metadata has a leader until that has refused to lead with a lost log.
+func (s *Service) offlineReplicas(topic string) (all []offlineReplica, changing error) {
 	for t := range s.Topics.Image().Topics() {
 		for _, partition := range t.Partitions {
 			isOffline := partition.Leader == cluster.NoBroker && slices.Contains(partition.Replicas, s.Broker)
-			if !isOffline || topic != "" && t.Name != topic {
+			if !isOffline && partition.Leader != s.Broker || topic != "" && t.Name != topic {
 				continue
 			}
 			tp := cluster.TopicPartition{Topic: t.Name, Partition: partition.Index}
-			local, isKnown := s.Replicas.Leaderless(tp)
-			if !isKnown {
-				return nil, fmt.Errorf("broker %d is still learning the state of %s; try again", s.Broker, tp)
-			}
-			if local != nil && local.Log.TopicID() == t.ID {
-				saved, _ := p.Partition(tp, t.ID)
-				all = append(all, offlineReplica{local, replicaCopy{tp, t.ID, local.Log.Config(), saved}})
+			switch local, isKnown := s.Replicas.Leaderless(tp); {
+			case isOffline && !isKnown, !isOffline && local != nil:
+				changing = fmt.Errorf("the leader of %s is changing; try again", tp)
+			case local != nil && local.Log.TopicID() == t.ID:
+				all = append(all, offlineReplica{local, replicaCopy{tp: tp, id: t.ID, cfg: local.Log.Config()}})
 			}
 		}
 	}
-	return all, nil
+	return all, changing
+}
+
+func addCopies(replicas []offlineReplica, p *archive.Point) {
+	for i, r := range replicas {
+		replicas[i].saved.Partition, _ = p.Partition(r.saved.tp, r.saved.id)
+	}
 }
 
 // isDone reports whether a replica needs nothing from the backup. After a restart, the last steps are repeated.
@@ -103,12 +108,16 @@ func (s *Service) PlanFill(ctx context.Context, q klammapi.BucketFill, sees func
 	if err := s.checkVersion("a fill"); err != nil {
 		return nil, err
 	}
+	replicas, err := s.offlineReplicas(q.Topic)
+	if err != nil || len(replicas) == 0 {
+		return nil, err
+	}
 	head, err := s.head(ctx)
 	if err != nil {
 		return nil, err
 	}
-	replicas, err := s.offlineReplicas(head, q.Topic)
-	out := []klammapi.OfflineReplica{}
+	addCopies(replicas, head)
+	var out []klammapi.OfflineReplica
 	for _, r := range replicas {
 		tp, asOfMs := r.saved.tp, r.saved.AsOfMs
 		described := klammapi.OfflineReplica{Topic: tp.Topic, Partition: tp.Partition, LogEnd: r.Log.LogEndOffset(),
@@ -127,7 +136,7 @@ func (s *Service) PlanFill(ctx context.Context, q klammapi.BucketFill, sees func
 			out = append(out, described)
 		}
 	}
-	return out, err
+	return out, nil
 }
 
 // Fill begins a fill, unless one is running.
@@ -188,10 +197,8 @@ func (s *Service) fill(ctx context.Context, q klammapi.BucketFill) error {
 		return err
 	}
 	d.skipDamaged = q.SkipDamaged
-	replicas, err := s.offlineReplicas(d.point, q.Topic)
-	if err != nil {
-		return err
-	}
+	replicas, _ := s.offlineReplicas(q.Topic) // the command compares again before it elects
+	addCopies(replicas, d.point)
 	replicas = slices.DeleteFunc(replicas, s.filler.isDone)
 	if err := d.checkFill(ctx, replicas); err != nil {
 		return err
@@ -222,10 +229,12 @@ func (f *filler) noteFinished(r offlineReplica) {
 
 // checkFill compares the objects and the free space before any log is changed, and sets the progress.
 func (d *download) checkFill(ctx context.Context, replicas []offlineReplica) error {
+	var extents []placedExtent
 	needs, total := map[*volume.Volume]int64{}, int64(0)
 	for _, r := range replicas {
 		missing, _ := r.missing()
 		needs[r.Log.Volume()] += needOf(missing).Bytes
+		extents = appendExtents(extents, r.saved.tp, missing)
 		total += archive.Bytes(missing.Extents)
 	}
 	for v, bytes := range needs {
@@ -235,7 +244,8 @@ func (d *download) checkFill(ctx context.Context, replicas []offlineReplica) err
 		}
 	}
 	d.begin(0, total)
-	return nil
+	_, err := checkExtents(ctx, d.bucket, extents, d.skipDamaged, "Put the objects back")
+	return err
 }
 
 func (d *download) fillReplica(ctx context.Context, r offlineReplica) error {

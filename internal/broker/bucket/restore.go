@@ -93,7 +93,7 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 	if err != nil {
 		return plan, err
 	}
-	flaws, err := Choice{q.At, q.Partial}.Check(ctx, s.bucket, point, name)
+	flaws, err := Choice{q.At, q.Partial}.Check(ctx, s.attended(), point, name)
 	if err != nil {
 		return plan, err
 	}

@@ -25,7 +25,8 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 			f.Evidence = append(f.Evidence, Evidence{Where: "restore point of " + at, Value: l.String()})
 			if f.Next == "" && !cluster.IsInternalTopic(l.Topic) {
 				example = ", such as " + l.String()
-				f.Next = shell.Command("klamm bucket restore", l.Topic, shell.Option("--at", at), shell.Option("--as", l.Topic+"-lost"))
+				f.Next = shell.Command("klamm bucket restore", l.Topic, "retention.ms=forever", shell.Option("--at", at),
+					shell.Option("--as", l.Topic+"-lost"))
 			}
 		}
 	}

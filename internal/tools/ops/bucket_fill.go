@@ -36,27 +36,23 @@ func (c *Client) PlanFill(ctx context.Context, q klammapi.BucketFill) ([]Fillabl
 	if err != nil {
 		return nil, err
 	}
-	all, byName, hosts := make([]Fillable, len(offline)), map[string]*Fillable{}, map[int32]bool{}
+	all, byName := make([]Fillable, len(offline)), map[string]*Fillable{}
 	for i, p := range offline {
 		all[i] = Fillable{Name: fmt.Sprint(p.Topic, "-", p.Partition), Topic: p.Topic, Partition: p.Partition,
 			Away: slices.Clone(p.Copies)}
 		byName[all[i].Name] = &all[i]
-		for _, id := range p.Copies {
-			hosts[id] = true
-		}
 	}
 	for _, id := range cluster.Brokers {
-		if !hosts[id] {
-			continue
-		}
 		var replicas []klammapi.OfflineReplica
 		if err := c.askBucketOn(ctx, id, "/bucket/offline", q, &replicas); err != nil {
 			return nil, err
 		}
 		for _, r := range replicas {
-			if f := byName[fmt.Sprint(r.Topic, "-", r.Partition)]; f != nil {
-				f.add(id, r)
+			name := fmt.Sprint(r.Topic, "-", r.Partition)
+			if byName[name] == nil {
+				return nil, &Error{Kind: Failed, Text: "the leader of " + name + " is changing", Next: "Try again."}
 			}
+			byName[name].add(id, r)
 		}
 	}
 	return all, nil
@@ -101,7 +97,8 @@ type filling struct {
 	downloading Brokers
 }
 
-// advance compares again, because a broker may have restarted or returned. It elects if no replica lacks anything.
+// advance compares again, because a broker may have restarted or returned. It elects if no replica lacks anything, and
+// is done when the leaders have taken over.
 func (f *filling) advance(ctx context.Context) (done bool, _ error) {
 	plan, err := f.PlanFill(ctx, f.q)
 	if err != nil {
@@ -117,7 +114,7 @@ func (f *filling) advance(ctx context.Context) (done bool, _ error) {
 	}
 	if len(lacking) == 0 {
 		_, err := f.Elect(ctx, offline, true)
-		return true, err
+		return len(offline) == 0, err
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(lacking))) {
 		if err := f.askBucketOn(ctx, id, "/bucket/fill", f.q, &struct{}{}); err != nil {

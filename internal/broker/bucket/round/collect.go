@@ -25,7 +25,8 @@ type collection struct {
 	*Writer
 	head    *archive.Point
 	horizon time.Time
-	floor   int64 // points with lower numbers are not in the history
+	floor   int64          // points with lower numbers are not in the history
+	kept    []archive.Kept // without the released ones, which a full bucket cannot remove from head
 	listed  archive.Listing
 
 	mu     sync.Mutex
@@ -42,6 +43,11 @@ func (w *Writer) newCollection(ctx context.Context, head *archive.Point) (_ *col
 	c := &collection{Writer: w, head: head, horizon: w.Horizon(), floor: head.Floor,
 		needed: map[archive.Key]archive.Extent{}, faults: map[archive.Key]error{}, pending: map[int64]bool{},
 		deleted: map[archive.Key]bool{}, refused: map[archive.Key]error{}}
+	node, err := coord.ReadBucket(ctx, w.Store)
+	if err != nil {
+		return nil, err
+	}
+	c.kept = Unreleased(head.Kept, node)
 	c.listed, err = archive.ListAll(ctx, w.Bucket, 0)
 	return c, err
 }
@@ -125,7 +131,7 @@ func (c *collection) staying() []archive.Key {
 			whole = key
 		}
 	}
-	for _, kept := range c.head.Kept {
+	for _, kept := range c.kept {
 		keys = append(keys, kept.Point)
 	}
 	keys = slices.Compact(slices.Sorted(slices.Values(append(keys, whole))))

@@ -177,6 +177,11 @@ func TestThePointBeforeALossStaysUntilItIsReleased(t *testing.T) {
 		s.must(s.checkPoint(before.Key))
 	}
 	s.release()
+	head, err := w.Load(t.Context(), archive.Key(s.node().Point))
+	s.must(err)
+	if _, err := w.Collect(t.Context(), head); err != nil || s.bucket[string(before.Key)] != nil {
+		t.Errorf("without a new point, as in a full bucket, the released one stays: %v", err)
+	}
 	s.verifyAfterCollection(w, s.whole(w))
 }
 
