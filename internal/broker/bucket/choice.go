@@ -186,8 +186,8 @@ func (s *Service) pointAt(ctx context.Context, at time.Time) (*archive.Point, er
 	return p, err
 }
 
-// beforeDeletion returns the last point in whose round a topic took part, if a later one has the same copies. That is so
-// during a deletion, which removes the committed offsets before the topic.
+// beforeDeletion returns the last point in whose round a topic took part, if a later one has the same copies. That is
+// so during a deletion, which removes the committed offsets before the topic.
 func (s *Service) beforeDeletion(ctx context.Context, p *archive.Point, name string) (*archive.Point, error) {
 	topic, asOfMs := p.Topics[name], int64(0)
 	for _, copied := range topic.Partitions {

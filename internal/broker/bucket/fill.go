@@ -49,9 +49,9 @@ func (r offlineReplica) lacksRecords() bool {
 	return !log.Has(copied) || r.Log.HasLostSegments() && copied.Has(log)
 }
 
-// missing returns the part of the copy to download. anew is set if that replaces the records of the log: the copy may
-// lack their tombstones.
-func (r offlineReplica) missing() (_ archive.Partition, anew bool) {
+// missing returns the part of the copy to download. restarts is set if that replaces the records of the log: the copy
+// may lack their tombstones.
+func (r offlineReplica) missing() (_ archive.Partition, restarts bool) {
 	all := copyFrom(r.saved.Partition, r.Log.LogStartOffset())
 	rest := all
 	for _, e := range slices.Backward(all.Extents) {
@@ -252,10 +252,10 @@ func (d *download) fillReplica(ctx context.Context, r offlineReplica) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	missing, anew := r.missing()
+	missing, restarts := r.missing()
 	staging := d.staging(r.saved)
 	staging.Start = min(max(staging.Start, r.Log.LogStartOffset()), r.saved.End)
-	log, err := r.Log.Fill(staging, anew, r.Guard)
+	log, err := r.Log.Fill(staging, restarts, r.Guard)
 	if err != nil {
 		return err
 	}

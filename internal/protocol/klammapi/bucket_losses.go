@@ -21,6 +21,7 @@ type BucketLoss struct {
 	To        int64  `json:"to"`
 }
 
+// String describes the range for people.
 func (l BucketLoss) String() string {
 	return fmt.Sprintf("offsets %d to %d of %s-%d", l.From, l.To-1, l.Topic, l.Partition)
 }

@@ -37,13 +37,13 @@ func (l *Log) EpochAt(offset int64) cluster.LeaderEpoch {
 
 const replacedByBackup = "the replica was filled from the backup"
 
-// Fill begins a Filling. With anew, the log first sets all its records aside.
-func (l *Log) Fill(o Staging, anew bool, guard func(step func() error) error) (*Filling, error) {
+// Fill begins a Filling. With restarts, the log first sets all its records aside.
+func (l *Log) Fill(o Staging, restarts bool, guard func(step func() error) error) (*Filling, error) {
 	return &Filling{staged: Staged{l, o}, guard: guard}, guard(func() error {
 		if err := l.markFilled(); err != nil {
 			return err
 		}
-		if err := l.TruncateAtLostSegment(); err != nil || !anew {
+		if err := l.TruncateAtLostSegment(); err != nil || !restarts {
 			return err
 		}
 		return l.TruncateForNewCopy(replacedByBackup, true)

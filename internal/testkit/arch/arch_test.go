@@ -48,7 +48,7 @@ var allowedImports = map[string][]string{
 	"base/connlimit":             {},
 	"protocol/klammapi":          {},
 	"protocol/internaltopic":     {"protocol/cluster"},
-	"protocol/finding":           {"protocol/internaltopic", "protocol/klammapi"},
+	"protocol/finding":           {"protocol/cluster", "protocol/internaltopic", "protocol/klammapi"},
 	"protocol/wire":              {"base/budget", "base/loglevel", "protocol/cluster", "base/connlimit", "protocol/klammapi"},
 	"protocol/record/recordtest": {"protocol/record"},
 	"protocol/wire/wiretest":     {},

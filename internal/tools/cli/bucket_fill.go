@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -70,7 +69,7 @@ type fillSummary struct {
 
 func summarizeFill(plan []ops.Fillable) (s fillSummary) {
 	for _, p := range plan {
-		if !cluster.IsInternalTopic(p.Topic) || p.CopyEnd > 0 {
+		if !p.IsUnused() {
 			s.shown = append(s.shown, p)
 		}
 		if len(p.Brokers) == 0 {

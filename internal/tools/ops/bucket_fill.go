@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -26,13 +27,16 @@ type Fillable struct {
 	lacking Brokers
 }
 
+// IsUnused reports an internal partition that has never had a record, as far as the backup knows.
+func (f Fillable) IsUnused() bool { return cluster.IsInternalTopic(f.Topic) && f.CopyEnd == 0 }
+
 // PlanFill compares the partitions without a leader with the backup.
 func (c *Client) PlanFill(ctx context.Context, q klammapi.BucketFill) ([]Fillable, error) {
 	offline, err := c.ToElect(ctx, q.Topic, true)
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := c.Cluster(ctx)
+	running, err := c.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +46,7 @@ func (c *Client) PlanFill(ctx context.Context, q klammapi.BucketFill) ([]Fillabl
 			Away: slices.Clone(p.Copies)}
 		byName[all[i].Name] = &all[i]
 	}
-	for _, id := range cluster.Brokers {
+	for _, id := range running.Brokers {
 		var replicas []klammapi.OfflineReplica
 		if err := c.askBucketOn(ctx, id, "/bucket/offline", q, &replicas); err != nil {
 			return nil, err

@@ -71,9 +71,10 @@ func (t *task) take(c Copied, now time.Time) {
 //   - The records are younger than that time.
 //   - The task has read this leader's log from its start, like a consumer, within that time or without a compaction.
 //
-// Only half of the time counts, because the clocks of the brokers may differ.
+// Only half of the time counts, because the clocks of the brokers may differ. A time in the future proves nothing.
 func (t *task) mayMissTombstones(c Copied, now time.Time) bool {
-	isRecent := func(ms int64) bool { return ms > 0 && now.Sub(time.UnixMilli(ms)) < t.mark.DeleteRetention/2 }
+	earliestMs := now.Add(-t.mark.DeleteRetention / 2).UnixMilli()
+	isRecent := func(ms int64) bool { return ms > max(earliestMs, 0) && ms <= now.UnixMilli() }
 	switch {
 	case !c.Gaps, c.Tombstones == AllKept, c.Tombstones != SomeRemoved && isRecent(t.sinceMs):
 		return false
