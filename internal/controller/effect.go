@@ -418,6 +418,9 @@ type Transition struct {
 	Err string
 }
 
+// HasFailed is false for an election that only waits for the reports of its replicas, as all do after a restore.
+func (t *Transition) HasFailed() bool { return t.Err != "" && t.Err != string(waitsForAnswers) }
+
 func (Elected) effect()            {}
 func (ActiveController) effect()   {}
 func (Resigned) effect()           {}

@@ -99,7 +99,10 @@ func TestCompactedValuesStayGoneAfterARestore(t *testing.T) {
 	r.start(1, 2)
 	r.wantRecords("table", "77", "88", "9end")
 	logs := map[int32]string{}
-	for id := range r.brokers {
+	for id, broker := range r.brokers {
+		if strings.Contains(broker.log.String(), "have not yet said") {
+			t.Errorf("broker %d warns of ordinary elections", id)
+		}
 		for _, file := range r.dirs(id, "table-0/*.log*") {
 			data, err := os.ReadFile(file)
 			r.check(err)

@@ -62,7 +62,7 @@ func (l *stateChangeLog) add(epoch cluster.ControllerEpoch, records []controller
 func failedOnes(records []controller.Transition) []controller.Transition {
 	var out []controller.Transition
 	for i := range records {
-		if records[i].Err != "" {
+		if records[i].HasFailed() {
 			out = append(out, records[i])
 		}
 	}
@@ -102,7 +102,7 @@ func (l *stateChangeLog) write() {
 
 func (l *stateChangeLog) writeOne(c *stateChanges, t *controller.Transition) {
 	level := slog.LevelDebug
-	if t.Err != "" {
+	if t.HasFailed() {
 		level = slog.LevelWarn
 	}
 	r := slog.NewRecord(c.at, level, "state change", 0)
