@@ -39,7 +39,7 @@ const replacedByBackup = "the replica was filled from the backup"
 
 // Fill begins a Filling. With restarts, the log first sets all its records aside.
 func (l *Log) Fill(o Staging, restarts bool, guard func(step func() error) error) (*Filling, error) {
-	return &Filling{staged: Staged{l, o}, guard: guard}, guard(func() error {
+	return &Filling{staged: Staged{l: l, o: o}, guard: guard}, guard(func() error {
 		if err := l.markFilled(); err != nil {
 			return err
 		}

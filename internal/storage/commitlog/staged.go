@@ -48,8 +48,9 @@ func (s Staging) dirName(saved OffsetMetadata) string {
 // GetOrCreate takes like that of a restored topic. Otherwise its use ends with Suspend or Discard. Only one goroutine
 // may use it.
 type Staged struct {
-	l *Log
-	o Staging
+	l     *Log
+	o     Staging
+	dirty int64 // the bytes below Compacted since the last compaction
 }
 
 // Space is the room for Staged logs on a volume.
@@ -58,8 +59,16 @@ type Space struct {
 	Room int64
 }
 
-// StagingSpace returns the volumes with log dirs that take new logs. Copies wait in the trash, so they only get the
-// room that they can have without pushing anything out of it.
+// stagingRoom gives copies only the room that they can have without pushing anything out of the trash.
+func stagingRoom(v *volume.Volume, class volume.Class) int64 {
+	status := v.Refresh()
+	if class == volume.Copy {
+		return volume.TrashRoom(status.Facts, v.Settings())
+	}
+	return status.Room[class]
+}
+
+// StagingSpace returns the volumes with log dirs that take new logs.
 func (m *Manager) StagingSpace(class volume.Class) (all []Space) {
 	isOpen := func(d *logDir) bool { return d.online() && !m.IsCordoned(d.path) }
 	if !slices.ContainsFunc(m.dirs, isOpen) {
@@ -67,11 +76,7 @@ func (m *Manager) StagingSpace(class volume.Class) (all []Space) {
 	}
 	for _, v := range m.Volumes() {
 		v.SetContents(m.Contents(v))
-		status := v.Refresh()
-		s := Space{Room: status.Room[class]}
-		if class == volume.Copy {
-			s.Room = volume.TrashRoom(status.Facts, v.Settings())
-		}
+		s := Space{Room: stagingRoom(v, class)}
 		for _, d := range m.dirs {
 			if d.volume == v && isOpen(d) {
 				s.Dirs = append(s.Dirs, d.path)
@@ -108,7 +113,7 @@ func (m *Manager) newStaged(d *logDir, name string, o Staging) *Staged {
 	l.name.Store(&name)
 	l.future.Store(true)
 	l.staged = true
-	return &Staged{l, o}
+	return &Staged{l: l, o: o}
 }
 
 // ErrNoRoom is the error of a Staged log that does not fit on its disk.
@@ -119,7 +124,7 @@ func (s *Staged) noRoom() error { return fmt.Errorf("log dir %s: %w", s.l.dir.pa
 // stagedStep is the size of a write. A volume lets the last one cross its limit.
 const stagedStep = 1 << 20
 
-// Append appends whole batches with their offsets and leader epochs. If the disk is full, it compacts what it has.
+// Append appends whole batches with their offsets and leader epochs. If space runs out, it compacts what it has.
 func (s *Staged) Append(ctx context.Context, batches []byte) error {
 	for len(batches) > 0 {
 		first, rest, err := record.NextBatch(batches)
@@ -155,6 +160,9 @@ func (s *Staged) write(ctx context.Context, first record.Batch, batches []byte) 
 	if err != nil {
 		return err
 	}
+	if s.isCompacted(first) {
+		s.dirty += int64(len(batches))
+	}
 	_, err = s.l.AppendAsFollower(batches)
 	s.l.MaybeIncrementHighWatermark(s.End()) // otherwise the log remembers each transaction
 	return err
@@ -162,7 +170,7 @@ func (s *Staged) write(ctx context.Context, first record.Batch, batches []byte) 
 
 func (s *Staged) admit(ctx context.Context, bytes int) error {
 	v := s.l.dir.volume
-	if v.Admit(s.o.Class, bytes) {
+	if !s.isCompactionDue() && v.Admit(s.o.Class, bytes) {
 		return nil
 	}
 	if err := s.Compact(ctx); err != nil {
@@ -178,6 +186,13 @@ func (s *Staged) admit(ctx context.Context, bytes int) error {
 	return nil
 }
 
+// isCompactionDue keeps outdated records from filling the disk, which would stop producers or purge the trash. Each
+// compaction reads the whole log, so that must have grown since the last one.
+func (s *Staged) isCompactionDue() bool {
+	return s.dirty > max(s.l.Size()/16, stagedStep) &&
+		stagingRoom(s.l.dir.volume, s.o.Class) < 2*int64(s.l.Config().SegmentBytes+stagedStep)
+}
+
 // sealCompacted ends a segment with records to compact, because only whole segments are compacted.
 func (s *Staged) sealCompacted() (err error) {
 	s.l.mu.Lock()
@@ -191,6 +206,7 @@ func (s *Staged) sealCompacted() (err error) {
 // Compact compacts the log below Staging.Compacted, as far as no transaction is open. It removes no tombstone, and the
 // records that stay depend neither on the time nor on earlier calls.
 func (s *Staged) Compact(ctx context.Context) error {
+	s.dirty = 0
 	upper, err := s.prepareCompaction()
 	if err != nil {
 		return err

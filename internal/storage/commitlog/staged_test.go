@@ -103,7 +103,7 @@ func TestAStagedLogContinuesAfterAPowerCut(t *testing.T) {
 	}
 }
 
-func TestAStagedLogIsCompactedWhenItsDiskIsFull(t *testing.T) {
+func TestAStagedLogIsCompactedBeforeItsDiskIsFull(t *testing.T) {
 	t.Parallel()
 	const size, keys = 40 << 20, 100 // each key has 220 KiB, and is written twice
 	dir := DirSpec{FS: vfs.NewMem()}
@@ -123,6 +123,9 @@ func TestAStagedLogIsCompactedWhenItsDiskIsFull(t *testing.T) {
 			Config: cfg, Compacted: compacted, Class: volume.Produce}, "d")
 		for i := int64(0); i < 2*keys && err == nil; i++ {
 			err = s.Append(t.Context(), keyedBatch(i, make([]byte, 220<<10), fmt.Sprint(i%keys)))
+			if dir.Volume.Refresh().Full && want == nil {
+				t.Fatal("outdated records have filled the disk")
+			}
 		}
 		if !errors.Is(err, want) {
 			t.Errorf("compacted below %d: %v", compacted, err)
