@@ -64,8 +64,8 @@ func (n nodes) checkDefaults(cfg *config.Broker, accepted []string) (notes []str
 		}
 	}
 	if len(lines) > 0 {
-		return nil, refuse("with this configuration, the brokers would delete what the lost cluster has kept. Consent "+
-			"with --accept %s, or add this to the files of all brokers:%s", strings.Join(keys, ","), strings.Join(lines, ""))
+		return nil, refuse("with this configuration, the brokers would delete what the lost cluster has kept. Add this "+
+			"to the files of all brokers:%s\nOr consent with --accept %s", strings.Join(lines, ""), strings.Join(keys, ","))
 	}
 	return notes, nil
 }
