@@ -218,10 +218,9 @@ func TestARestoreThatDoesNotFitLeavesTheTrashAlone(t *testing.T) {
 	s.disk.Fill(60 * mib) // the copy fits on the disk, but not below log.trash.disk.percent
 
 	const restore = "bucket restore big --as copy --wait --yes"
-	if out, err := s.try(restore); err == nil || !strings.Contains(out, "has room for") {
+	if out, err := s.try(restore); err == nil || !strings.Contains(out, "there is room for") {
 		t.Fatalf("klamm %s: %v\n%s", restore, err, out)
 	}
-	s.run("trash purge copy --yes")
 	s.run("topic delete big --purge --yes")
 	s.run("bucket restore big --wait --yes")
 	s.run("trash restore keep")

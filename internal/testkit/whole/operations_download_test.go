@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// startDownloads starts the brokers of a restored cluster. The bucket fails in the middle of their downloads, and one of
-// them is interrupted.
+// startDownloads starts the brokers of a restored cluster. The bucket fails in the middle of their downloads, and
+// one of them is interrupted.
 func (w *world) startDownloads() {
 	w.bucket.readsUntilDown.Store(1 + rand.Int64N(60))
 	w.eachBroker((*machine).start)

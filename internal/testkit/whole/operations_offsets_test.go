@@ -28,6 +28,10 @@ func (t *topic) commit() {
 	t.parked = parkedOffset{records[len(records)-1].Offset + 1, time.Now()}
 	t.w.once(func() {
 		t.w.request(fmt.Sprint("commit ", t.parked.offset, " for ", t.parkedGroup()), func(ctx context.Context, client *kgo.Client) error {
+			// A consumer does that at its start. After a restore, its position would otherwise count as a former one.
+			if _, err := kadm.NewClient(client).FetchOffsets(ctx, t.parkedGroup()); err != nil {
+				return err
+			}
 			var offsets kadm.Offsets
 			offsets.AddOffset(t.name, 0, t.parked.offset, -1)
 			return kadm.NewClient(client).CommitAllOffsets(ctx, t.parkedGroup(), offsets)
