@@ -14,7 +14,7 @@ import (
 	"klamm/internal/coord"
 )
 
-// joinGroups returns the commits of a static and a dynamic member of each protocol, and of a consumer without membership.
+// joinGroups returns the commits of a static and a dynamic member of each protocol, and of a non-member.
 func (s *bucketSite) joinGroups(topic string) []kmsg.OffsetCommitRequest {
 	commits := []kmsg.OffsetCommitRequest{{Group: "assigning", Generation: -1}}
 	cl, ctx := s.first().client(s), s.Context()

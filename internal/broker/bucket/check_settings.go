@@ -17,7 +17,7 @@ import (
 
 // This file compares the settings in a point's state with those that a restore would get.
 
-// brokerSettings returns the dynamic settings of a broker, or of coord.DefaultEntity. Brokers ignore a damaged node, too.
+// brokerSettings returns the dynamic settings of a broker, or of coord.DefaultEntity. A damaged node has none.
 func (n nodes) brokerSettings(entity string) map[string]string {
 	settings, _ := coord.DecodeConfig(n[coord.ConfigEntityPath(coord.BrokerConfigs, entity)])
 	return settings
@@ -102,8 +102,8 @@ func (n nodes) notesOnUsers(cfg *config.Broker) (notes []string) {
 	initial, _, _ := config.ReadProperties(cfg.InitialUsers) // a cluster with users does not need the file
 	for _, name := range slices.Sorted(maps.Keys(initial)) {
 		if users[coord.SanitizeName(name)][scram.SHA512.Name] != initial[name] {
-			notes = append(notes, fmt.Sprintf("Users and passwords come from the backup, so the password that klamm cluster "+
-				"init has made for %s will not work. Put that of the lost cluster into admin.properties, or set a new one: "+
+			notes = append(notes, fmt.Sprintf("Users and passwords come from the backup, so the initial password "+
+				"for %s will not work. Put that of the lost cluster into admin.properties, or set a new one: "+
 				"docs/guide/restore.md#on-other-hosts", name))
 		}
 	}

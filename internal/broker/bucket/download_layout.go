@@ -113,7 +113,7 @@ func (l *layout) fit(needs []need, spaces []commitlog.Space, prefers func(a, b i
 	return true
 }
 
-// awaitLayout places logs on this broker. Before it refuses copies, it gives recent purges the time to free their space.
+// awaitLayout places logs on this broker. Before it refuses copies, it lets recent purges free their space.
 func (l Local) awaitLayout(ctx context.Context, class volume.Class, needs []need) (layout, error) {
 	for deadline := time.Now().Add(jobRetry); ; {
 		plan, err := layOut(needs, l.Logs.StagingSpace(class))

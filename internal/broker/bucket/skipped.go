@@ -8,7 +8,7 @@ import (
 // skipped has the topics with bucket.copy=false. The value is true for one that is protected against deletion.
 type skipped map[string]bool
 
-// skippedTopics returns those of the last round, and the protected ones of them. Only the controller's broker knows them.
+// skippedTopics returns those of the last round, and the protected ones. Only the controller's broker knows them.
 func (s *Service) skippedTopics(sees func(topic string) bool) (all, protected []string) {
 	last := s.skipped.Load()
 	if last == nil || !s.IsController() {
