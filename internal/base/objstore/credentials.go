@@ -2,6 +2,7 @@ package objstore
 
 import (
 	"cmp"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,9 +15,12 @@ import (
 	"klamm/internal/base/textfile"
 )
 
-func newCredentials(source string) *credentials.Credentials {
+func newCredentials(source string, base http.RoundTripper) *credentials.Credentials {
 	if source == objurl.Instance {
-		return credentials.NewIAM("")
+		// Without a client of its own, the platform's responses would be judged as those of S3.
+		noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+		platform := &http.Client{Transport: base, Timeout: s3Silence, CheckRedirect: noRedirect}
+		return credentials.New(&credentials.IAM{Client: platform})
 	}
 	return credentials.New(&staticKeys{file: source})
 }

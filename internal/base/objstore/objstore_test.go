@@ -73,6 +73,7 @@ func TestErrorsNameTheCauseAndNoKey(t *testing.T) {
 		"lacks aws_access_key_id":         open(t, server.URL, saved(t, tests3.Secret+"\n")),
 		"not in the INI format":           open(t, server.URL, saved(t, "["+tests3.Secret+"\n")),
 		"the bucket other does not exist": open(t, strings.Replace(server.URL, "backups", "other", 1), server.Credentials),
+		"correct the bucket's name":       open(t, strings.Replace(server.URL, "backups", "b", 1), server.Credentials),
 		"create or mount it":              open(t, "file://"+t.TempDir()+"/none", ""),
 	} {
 		_, getErr := s.Get(ctx, "a/1")

@@ -1,6 +1,7 @@
 package objstore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/md5"
@@ -8,41 +9,49 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
-// s3 is a Store below a prefix of a bucket. A proxy in front of the server can send any status and any page, so each
-// method checks that a response is S3's own.
+// s3 is a Store below a prefix of a bucket. A proxy in front of the server can send any status and any page, so a
+// list must confirm what the transport cannot judge.
 type s3 struct{ *client }
 
 const contentType = "application/octet-stream"
 
 func (s s3) Put(ctx context.Context, key string, data []byte) error {
 	sum := md5.Sum(data) // the one checksum that all servers verify; object lock requires it
-	header := http.Header{"Content-Type": {contentType}, "Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
+	o := minio.PutObjectOptions{ContentType: contentType, DisableContentSha256: true}
 	if s.SSE != "" {
-		header.Set("X-Amz-Server-Side-Encryption", s.SSE)
+		o.ServerSideEncryption = encryption{s.SSE, s.KMSKey}
 	}
-	if s.KMSKey != "" {
-		header.Set("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id", s.KMSKey)
-	}
-	q := request{method: http.MethodPut, key: key, header: header, body: data}
-	return s.explain("write", key, s.call(ctx, q, func(r *http.Response) error {
-		if r.Header.Get("Etag") != "" && r.ContentLength == 0 {
-			return nil
+	return s.explain("write", key, s.call(ctx, func(ctx context.Context) error {
+		info, err := s.core.PutObject(ctx, s.Bucket, s.prefix+key, bytes.NewReader(data), int64(len(data)),
+			base64.StdEncoding.EncodeToString(sum[:]), "", o)
+		if err != nil || info.ETag != "" {
+			return err
 		}
-		return s.confirm(ctx, r, object{key: key}, func(size int64) bool { return size == int64(len(data)) })
+		return s.confirm(ctx, http.StatusOK, object{key: key}, func(size int64) bool { return size == int64(len(data)) })
 	}))
 }
 
+// encryption is an encrypt.ServerSide. Those of the library lack aws:kms:dsse.
+type encryption struct{ method, key string }
+
+func (e encryption) Type() encrypt.Type { return encrypt.Type(e.method) }
+
+func (e encryption) Marshal(h http.Header) {
+	h.Set(encrypt.SseGenericHeader, e.method)
+	if e.key != "" {
+		h.Set(encrypt.SseKmsKeyID, e.key)
+	}
+}
+
 func (s s3) Delete(ctx context.Context, key string) error {
-	err := s.call(ctx, request{method: http.MethodDelete, key: key}, func(r *http.Response) error {
-		if r.StatusCode != http.StatusNoContent {
-			return foreignResponse(r.StatusCode)
-		}
-		return nil
+	err := s.call(ctx, func(ctx context.Context) error {
+		return s.core.RemoveObject(ctx, s.Bucket, s.prefix+key, minio.RemoveObjectOptions{})
 	})
 	return exceptNotFound(s.explain("delete", key, err))
 }
@@ -54,20 +63,19 @@ type object struct {
 }
 
 // confirm accepts a doubtful response only if a list has the object with a size that fits it.
-func (s s3) confirm(ctx context.Context, r *http.Response, o object, fits func(size int64) bool) error {
-	var p page
-	if o.version != nil {
-		p.Contents = []Object{o.version.Object}
-	} else {
-		query := url.Values{"list-type": {"2"}}
-		if err := s.send(ctx, s.listRequest(o.key, query), s.receivePage(&p)); err != nil {
-			return err
-		}
+func (s s3) confirm(ctx context.Context, status int, o object, fits func(size int64) bool) (err error) {
+	ok := o.version != nil && fits(o.version.Size)
+	if o.version == nil {
+		err = s.try(ctx, func(ctx context.Context) error {
+			return s.each(ctx, minio.ListObjectsOptions{Prefix: o.key}, func(listed Object, _ minio.ObjectInfo) {
+				ok = ok || listed.Key == o.key && fits(listed.Size)
+			})
+		})
 	}
-	if !slices.ContainsFunc(p.Contents, func(listed Object) bool { return listed.Key == o.key && fits(listed.Size) }) {
-		return foreignResponse(r.StatusCode)
+	if err == nil && !ok {
+		return foreignResponse(status)
 	}
-	return nil
+	return err
 }
 
 func (s s3) Get(ctx context.Context, key string) ([]byte, error) { return s.get(ctx, object{key: key}) }
@@ -96,22 +104,25 @@ type download struct {
 func (d *download) next() int64 { return d.position + int64(d.filled) }
 func (d *download) end() int64  { return d.position + int64(len(d.dst)) }
 
-func (d *download) request() request {
-	q := request{method: http.MethodGet, key: d.key}
+func (d *download) options() (o minio.GetObjectOptions) {
 	if d.version != nil {
-		q.query = url.Values{"versionId": {d.version.ID}}
+		o.VersionID = d.version.id
 	}
 	if !d.wantsAll {
-		q.header = http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", d.next(), d.end()-1)}}
+		o.Set("Range", fmt.Sprintf("bytes=%d-%d", d.next(), d.end()-1))
 	}
-	return q
+	return o
 }
 
 func (s s3) read(ctx context.Context, d *download) error {
 	for d.wantsAll || d.filled < len(d.dst) {
 		before := d.filled
-		err := s.retry(ctx, func() error {
-			err := s.send(ctx, d.request(), func(r *http.Response) error { return s.receive(ctx, r, d) })
+		err := retry(ctx, func() error {
+			const beyond = http.StatusRequestedRangeNotSatisfiable
+			err := s.try(ctx, func(ctx context.Context) error { return s.receive(ctx, d) })
+			if err == foreignResponse(beyond) {
+				return cmp.Or(s.confirm(ctx, beyond, d.object, func(size int64) bool { return size < d.end() }), ErrShort)
+			}
 			if d.filled > before { // the next request continues, with all its attempts
 				s.hasResponded.Store(true)
 				return nil
@@ -128,17 +139,23 @@ func (s s3) read(ctx context.Context, d *download) error {
 // sizeMax is far above the size of any object.
 const sizeMax = 1 << 31
 
-func (s s3) receive(ctx context.Context, r *http.Response, d *download) error {
-	if r.StatusCode == http.StatusRequestedRangeNotSatisfiable {
-		return cmp.Or(s.confirm(ctx, r, d.object, func(size int64) bool { return size < d.end() }), ErrShort)
+func (s s3) receive(ctx context.Context, d *download) error {
+	body, info, header, err := s.core.GetObject(ctx, s.Bucket, s.prefix+d.key, d.options())
+	if err != nil {
+		return err
 	}
-	first, size, ok := rangeOf(r)
-	if !ok || first > d.next() || r.Header.Get("Last-Modified") == "" {
-		return foreignResponse(r.StatusCode)
+	defer body.Close()
+	status, first, size := http.StatusOK, int64(0), info.Size // first is the position of the body in the object
+	if text := header.Get("Content-Range"); text != "" {
+		status = http.StatusPartialContent
+		_, err = fmt.Sscanf(text, "bytes %d-%d/%d", &first, new(int64), &size)
+	}
+	if err != nil || first < 0 || first > min(size, d.next()) {
+		return foreignResponse(status)
 	}
 	// A tool that has copied the backup may have changed the types of its objects.
-	if size < d.end() || !strings.Contains(r.Header.Get("Content-Type"), "/octet-stream") {
-		if err := s.confirm(ctx, r, d.object, func(listed int64) bool { return listed == size }); err != nil {
+	if size < d.end() || !strings.Contains(header.Get("Content-Type"), "/octet-stream") {
+		if err := s.confirm(ctx, status, d.object, func(listed int64) bool { return listed == size }); err != nil {
 			return err
 		}
 	}
@@ -150,21 +167,10 @@ func (s s3) receive(ctx context.Context, r *http.Response, d *download) error {
 	case d.wantsAll:
 		d.dst, d.wantsAll = make([]byte, size), false
 	}
-	if _, err := io.CopyN(io.Discard, r.Body, d.next()-first); err != nil { // a proxy may ignore the range
+	if _, err := io.CopyN(io.Discard, body, d.next()-first); err != nil { // a proxy may ignore the range
 		return err
 	}
-	n, err := io.ReadFull(r.Body, d.dst[d.filled:])
+	n, err := io.ReadFull(body, d.dst[d.filled:])
 	d.filled += n
 	return err
-}
-
-// rangeOf returns the position of a response's body in its object, and the size of that.
-func rangeOf(r *http.Response) (first, size int64, ok bool) {
-	text := r.Header.Get("Content-Range")
-	if text == "" {
-		return 0, r.ContentLength, r.StatusCode == http.StatusOK && r.ContentLength >= 0
-	}
-	var last int64
-	_, err := fmt.Sscanf(text, "bytes %d-%d/%d", &first, &last, &size)
-	return first, size, err == nil && 0 <= first && first < size
 }

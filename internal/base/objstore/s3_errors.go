@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"klamm/internal/base/lazy"
 )
@@ -44,14 +45,11 @@ type refusal struct {
 
 func readRefusal(r *http.Response, keys credentials.Value) error {
 	e := &refusal{status: r.StatusCode}
-	if err := decodeXML(r, e); err != nil || e.Code == "" {
+	if err := peekXML(r, e); err != nil || e.Code == "" {
 		return cmp.Or(err, error(foreignResponse(r.StatusCode)))
 	}
 	e.Message = printable(e.Message, keys)
 	e.Region = cmp.Or(strings.TrimSpace(e.Region), r.Header.Get("X-Amz-Bucket-Region"))
-	if e.Code == "NotImplemented" && r.Header.Get("Server") == "AmazonSnowball" {
-		e.Region = "snowball"
-	}
 	return e
 }
 
@@ -100,7 +98,7 @@ func (c *client) explain(verb, key string, err error) error {
 	if err == nil {
 		return nil
 	}
-	server := c.hostIn(c.region())
+	server := c.Endpoint.Host
 	what := fmt.Sprintf("%s %s in bucket %s", verb, key, c.Bucket)
 	r, isRefusal := errors.AsType[*refusal](err)
 	switch {
@@ -131,6 +129,8 @@ func (c *client) explainFailure(err error) error {
 		return setupErrorf("%w; AWS_CA_BUNDLE cannot be used: %v", err, c.trustErr)
 	case c.hasResponded.Load() || isBusy(int(status)) || errors.Is(err, ErrSetup) || errors.Is(err, context.Canceled):
 		return err
+	case s3utils.CheckValidBucketName(c.Bucket) != nil:
+		return setupErrorf("%w; correct the bucket's name in the URL", err)
 	case lacksKeys:
 		return setupErrorf("%w; check that the platform gives this machine or pod a role", err)
 	case isUntrusted:

@@ -3,98 +3,70 @@ package objstore
 import (
 	"cmp"
 	"context"
-	"encoding/xml"
-	"net/http"
-	"net/url"
+	"errors"
 	"slices"
 	"strings"
+
+	"github.com/minio/minio-go/v7"
 )
 
-// page is a response to ListObjectsV2 or ListObjectVersions.
-type page struct {
-	XMLName      xml.Name
-	EncodingType string
-	IsTruncated  bool
-
-	Contents              []Object
-	NextContinuationToken string
-
-	Others              []version `xml:",any"` // has the versions and delete markers, in their common order
-	NextKeyMarker       string
-	NextVersionIDMarker string `xml:"NextVersionIdMarker"`
-}
+var (
+	// The library would repeat start-after beside the continuation token, and some servers refuse the pair. Its call
+	// for a single page takes no context. So the transport stops it there, and List begins a new list.
+	errSecondPage  = setupErrorf("a list with start-after has a second page")
+	errEndlessList = setupErrorf("the server does not say how its list continues")
+)
 
 func (s s3) List(ctx context.Context, folder, after string) (objects []Object, _ error) {
-	query := url.Values{"list-type": {"2"}}
-	if after != "" {
-		query.Set("start-after", s.prefix+after)
-	}
-	err := s.eachPage(ctx, folder, query, func(p *page) {
-		objects = append(objects, p.Contents...)
-		if p.NextContinuationToken != "" {
-			query.Del("start-after") // some servers refuse the pair
-			query.Set("continuation-token", p.NextContinuationToken)
+	for from := after; ; {
+		part, err := s.listFrom(ctx, folder, from)
+		objects = append(objects, part...)
+		switch {
+		case err == nil:
+			return sortedAfter(objects, after), nil
+		case !errors.Is(err, errSecondPage):
+			return nil, s.explain("list", folder, err)
+		case len(part) > 0 && part[0].Key > from && slices.IsSortedFunc(part, byKey):
+			from = part[len(part)-1].Key
+		default: // only tokens lead past a page that is empty or out of order
+			objects, from = nil, ""
 		}
-	})
-	if err != nil {
-		return nil, s.explain("list", folder, err)
 	}
-	return sortedAfter(objects, after), nil
 }
+
+// listFrom returns the first page along with errSecondPage.
+func (s s3) listFrom(ctx context.Context, folder, after string) (objects []Object, err error) {
+	o := minio.ListObjectsOptions{Prefix: folder + "/"}
+	if after != "" {
+		o.StartAfter = s.prefix + after
+	}
+	err = s.call(ctx, func(ctx context.Context) error {
+		objects = nil
+		return s.each(ctx, o, func(listed Object, _ minio.ObjectInfo) { objects = append(objects, listed) })
+	})
+	return objects, err
+}
+
+func byKey(a, b Object) int { return cmp.Compare(a.Key, b.Key) }
 
 func sortedAfter(objects []Object, after string) []Object {
 	objects = slices.DeleteFunc(objects, func(o Object) bool { return o.Key <= after })
-	slices.SortFunc(objects, func(a, b Object) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(objects, byKey)
 	return objects
 }
 
-// eachPage passes the pages of a list to visit, which changes query to ask for the next.
-func (s s3) eachPage(ctx context.Context, folder string, query url.Values, visit func(*page)) error {
-	for {
-		var p page
-		if err := s.call(ctx, s.listRequest(folder+"/", query), s.receivePage(&p)); err != nil {
-			return err
-		}
-		asked := query.Encode()
-		visit(&p)
+// each visits the entries of a list. Their keys and o.Prefix are as the Store has them.
+func (s s3) each(ctx context.Context, o minio.ListObjectsOptions, visit func(Object, minio.ObjectInfo)) error {
+	o.Prefix, o.Recursive = s.prefix+o.Prefix, true
+	for info := range s.core.ListObjectsIter(ctx, s.Bucket, o) {
 		switch {
-		case !p.IsTruncated:
-			return nil
-		case query.Encode() == asked:
-			return setupErrorf("the server does not say how its list continues")
+		case minio.ToErrorResponse(info.Err).Code == minio.NotImplemented: // the library's word for a missing token
+			return errEndlessList
+		case info.Err != nil:
+			return info.Err
 		}
+		s.hasResponded.Store(true)
+		visit(Object{strings.TrimPrefix(info.Key, s.prefix), info.Size, info.StorageClass}, info)
 	}
-}
-
-func (s s3) listRequest(prefix string, query url.Values) request {
-	query.Set("prefix", s.prefix+prefix)
-	query.Set("encoding-type", "url")
-	return request{method: http.MethodGet, query: query}
-}
-
-// receivePage returns a function that reads a page, with keys as the Store has them.
-func (s s3) receivePage(p *page) func(*http.Response) error {
-	return func(r *http.Response) error {
-		*p = page{}
-		if err := decodeXML(r, p); err != nil {
-			return err
-		}
-		if !strings.HasPrefix(p.XMLName.Local, "List") || p.XMLName.Local == "ListAllMyBucketsResult" {
-			return foreignResponse(r.StatusCode)
-		}
-		for i, o := range p.Contents {
-			p.Contents[i].Key = strings.TrimPrefix(p.unescape(o.Key), s.prefix)
-		}
-		for i, v := range p.Others {
-			p.Others[i].Key = strings.TrimPrefix(p.unescape(v.Key), s.prefix)
-		}
-		return nil
-	}
-}
-
-func (p *page) unescape(key string) string {
-	if plain, err := url.QueryUnescape(key); err == nil && p.EncodingType == "url" {
-		return plain
-	}
-	return key
+	return ctx.Err() // the library ends such a list without an error
 }

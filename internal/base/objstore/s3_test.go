@@ -2,12 +2,14 @@ package objstore
 
 import (
 	"cmp"
+	"context"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"log"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -115,7 +117,7 @@ func TestOddResponsesStillGiveTheRightBytes(t *testing.T) {
 	}
 }
 
-func TestOnlyTheFirstPageHasStartAfter(t *testing.T) {
+func TestNoPageHasBothStartAfterAndAToken(t *testing.T) {
 	t.Parallel()
 	server, s := filled(t)
 	must(t, errors.Join(s.Put(t.Context(), "a/2", nil), s.Put(t.Context(), "a/3", nil)))
@@ -128,6 +130,46 @@ func TestOnlyTheFirstPageHasStartAfter(t *testing.T) {
 	})
 	if objects, err := s.List(t.Context(), "a", "a/1"); err != nil || len(objects) != 2 {
 		t.Error(objects, err)
+	}
+}
+
+func TestAListIsWholeAfterAnOddPage(t *testing.T) {
+	t.Parallel()
+	server, s := filled(t)
+	for n := 2; n <= 5; n++ {
+		must(t, s.Put(t.Context(), fmt.Sprint("a/", n), nil))
+	}
+	for _, keys := range []string{"", "1", "54"} { // empty, before the start, and out of order
+		page := "<List><IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>"
+		for _, key := range keys {
+			page += fmt.Sprintf("<Contents><Key>prod/a/%c</Key></Contents>", key)
+		}
+		server.Inject(func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+			server.Inject(nil)
+			tests3.Page(200, page+"</List>")(w, r, s3)
+		})
+		if objects, err := s.List(t.Context(), "a", "a/1"); err != nil || len(objects) != 4 {
+			t.Errorf("after a page with %q: %v, %v", keys, objects, err)
+		}
+	}
+}
+
+func TestAnUnfinishedListIsAnError(t *testing.T) {
+	t.Parallel()
+	server, present := filled(t)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	past := open(t, server.URL+"&versions-at=2020-01-01T05:00:00Z", server.Credentials)
+	for _, c := range []struct {
+		Store
+		next string
+	}{{present, ""}, {present, "<NextContinuationToken>same</NextContinuationToken>"}, {past, ""}} {
+		server.Inject(tests3.Page(200, "<List><IsTruncated>true</IsTruncated>"+c.next+"</List>"))
+		_, err := c.List(t.Context(), "a", "")
+		_, endedErr := c.List(ended, "a", "")
+		if !errors.Is(err, errEndlessList) || !errors.Is(endedErr, context.Canceled) {
+			t.Errorf("%T with %q: %v; %v", c.Store, c.next, err, endedErr)
+		}
 	}
 }
 
@@ -194,26 +236,46 @@ func withoutVariables(t *testing.T) {
 	}
 }
 
-// It sends no request.
+// urlRecorder takes the place of the network.
+type urlRecorder struct{ url string }
+
+func (r *urlRecorder) RoundTrip(q *http.Request) (*http.Response, error) {
+	if q.URL.Query().Has("location") {
+		w := httptest.NewRecorder()
+		fmt.Fprint(w, "<LocationConstraint>EU</LocationConstraint>")
+		return w.Result(), nil
+	}
+	r.url = q.URL.String()
+	return nil, ErrSetup
+}
+
+// It opens no connection.
 func TestTheURLsOfRequests(t *testing.T) {
 	for _, c := range []struct{ url, variables, want string }{
-		{"b/p?region=eu-west-1", "", "https://b.s3.dualstack.eu-west-1.amazonaws.com/p/a/1"},
+		{"bkt/p?region=eu-west-1", "", "https://bkt.s3.dualstack.eu-west-1.amazonaws.com/p/a/1"},
 		{"b.c", "AWS_REGION=cn-north-1", "https://s3.dualstack.cn-north-1.amazonaws.com.cn/b.c/a/1"},
-		{"b?endpoint=https://s3.eu-west-1.amazonaws.com", "", "https://b.s3.eu-west-1.amazonaws.com/a/1"},
-		{"b?endpoint=https://s3.eu-west-1.amazonaws.com&addressing=path", "", "https://s3.eu-west-1.amazonaws.com/b/a/1"},
-		{"b?endpoint=https://s3.amazonaws.com&region=eu-west-1", "", "https://b.s3.dualstack.eu-west-1.amazonaws.com/a/1"},
-		{"b?endpoint=https://h.test:443&addressing=virtual", "AWS_ENDPOINT_URL=http://x.test", "https://b.h.test/a/1"},
-		{"b/x y+z", "AWS_ENDPOINT_URL=http://h.test:9000/", "http://h.test:9000/b/x%20y%2Bz/a/1"},
-		{"b", "AWS_ENDPOINT_URL=http://x.test AWS_ENDPOINT_URL_S3=http://h.test", "http://h.test/b/a/1"},
-		{"b", "AWS_ENDPOINT_URL=http://x.test AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true", "https://b.s3.amazonaws.com/a/1"},
+		{"bkt?endpoint=https://s3.eu-west-1.amazonaws.com", "", "https://bkt.s3.eu-west-1.amazonaws.com/a/1"},
+		{"bkt?endpoint=https://s3.eu-west-1.amazonaws.com&addressing=path", "", "https://s3.eu-west-1.amazonaws.com/bkt/a/1"},
+		{"bkt?endpoint=https://s3.amazonaws.com&region=eu-west-1", "", "https://bkt.s3.dualstack.eu-west-1.amazonaws.com/a/1"},
+		{"bkt?endpoint=https://h.test:443&addressing=virtual", "AWS_ENDPOINT_URL=http://x.test", "https://bkt.h.test/a/1"},
+		{"bkt/x y+z", "AWS_ENDPOINT_URL=http://h.test:9000/", "http://h.test:9000/bkt/x%20y%2Bz/a/1"},
+		{"bkt", "AWS_ENDPOINT_URL=http://x.test AWS_ENDPOINT_URL_S3=http://h.test", "http://h.test/bkt/a/1"},
+		{"bkt", "AWS_ENDPOINT_URL=http://x.test AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true",
+			"https://bkt.s3.dualstack.eu-west-1.amazonaws.com/a/1"},
+		{"bkt?endpoint=https://s3.dualstack.eu-west-1.amazonaws.com", "",
+			"https://bkt.s3.dualstack.eu-west-1.amazonaws.com/a/1"},
 	} {
 		withoutVariables(t)
 		for pair := range strings.FieldsSeq(c.variables) {
 			name, value, _ := strings.Cut(pair, "=")
 			t.Setenv(name, value)
 		}
-		s := open(t, "s3://"+c.url, "").(s3)
-		if got := s.urlOf(s.region(), request{key: "a/1"}).String(); got != c.want {
+		s, recorder := open(t, "s3://"+c.url, saved(t, tests3.Keys)).(s3), new(urlRecorder)
+		noDial := func(context.Context, string, string) (net.Conn, error) { return nil, ErrSetup }
+		s.transport.base = &http.Transport{DialContext: noDial}
+		s.transport.base.RegisterProtocol(s.Endpoint.Scheme, recorder)
+		_, _ = s.Get(t.Context(), "a/1")
+		if got := recorder.url; got != c.want {
 			t.Errorf("%s with %s: got %s, want %s", c.url, c.variables, got, c.want)
 		}
 	}
@@ -258,7 +320,7 @@ func TestAPrivateCAAndServerSideEncryption(t *testing.T) {
 	ca := saved(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
 	for file, want := range map[string]string{ca: "<nil>", "": "its CA in AWS_CA_BUNDLE", saved(t, "x"): "has no certificate"} {
 		t.Setenv("AWS_CA_BUNDLE", file)
-		s := open(t, "s3://b?region=r&kms-key=alias/k&endpoint="+server.URL, saved(t, tests3.Keys))
+		s := open(t, "s3://bkt?region=r&kms-key=alias/k&endpoint="+server.URL, saved(t, tests3.Keys))
 		if err := s.Put(t.Context(), "a/1", nil); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

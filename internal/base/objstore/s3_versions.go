@@ -2,13 +2,13 @@ package objstore
 
 import (
 	"context"
-	"encoding/xml"
 	"fmt"
 	"maps"
-	"net/url"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/minio/minio-go/v7"
 )
 
 // past is a versioned bucket as it was at a time, whatever was deleted or overwritten since. It cannot be written.
@@ -26,13 +26,11 @@ type pastFolder struct {
 
 // version is a version of an object, or a delete marker.
 type version struct {
-	XMLName xml.Name
 	Object
-	ID           string `xml:"VersionId"`
-	LastModified time.Time
+	id             string
+	written        time.Time
+	isDeleteMarker bool
 }
-
-func (v version) isDeleteMarker() bool { return v.XMLName.Local == "DeleteMarker" }
 
 // versions returns the objects that a folder had, by key.
 func (p *past) versions(ctx context.Context, folder string) (_ map[string]version, err error) {
@@ -58,26 +56,19 @@ func (p *past) listVersions(ctx context.Context, folder string) (map[string]vers
 	if p.s3.VersionsAt.After(time.Now()) {
 		return nil, setupErrorf("versions-at is in the future; choose a time before the backup was damaged")
 	}
-	found, query := map[string]version{}, url.Values{"versions": {""}}
-	err := p.s3.eachPage(ctx, folder, query, func(page *page) {
-		for _, v := range page.Others {
+	found, o := map[string]version{}, minio.ListObjectsOptions{Prefix: folder + "/", WithVersions: true}
+	err := p.s3.call(ctx, func(ctx context.Context) error {
+		return p.s3.each(ctx, o, func(listed Object, v minio.ObjectInfo) {
 			// Times may have whole seconds. Among equal ones the first is the newest.
-			if v.Key != "" && !v.LastModified.After(p.s3.VersionsAt) && v.LastModified.After(found[v.Key].LastModified) {
-				found[v.Key] = v
+			if !v.LastModified.After(p.s3.VersionsAt) && v.LastModified.After(found[listed.Key].written) {
+				found[listed.Key] = version{listed, v.VersionID, v.LastModified, v.IsDeleteMarker}
 			}
-		}
-		if page.NextKeyMarker != "" {
-			query.Set("key-marker", page.unescape(page.NextKeyMarker))
-			query.Del("version-id-marker")
-		}
-		if page.NextVersionIDMarker != "" {
-			query.Set("version-id-marker", page.NextVersionIDMarker)
-		}
+		})
 	})
 	if err != nil {
 		return nil, p.s3.explain("list the versions of", folder, err)
 	}
-	maps.DeleteFunc(found, func(_ string, v version) bool { return v.isDeleteMarker() })
+	maps.DeleteFunc(found, func(_ string, v version) bool { return v.isDeleteMarker })
 	return found, nil
 }
 

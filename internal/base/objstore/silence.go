@@ -53,20 +53,21 @@ func (b watchedBody) Read(p []byte) (int, error) {
 
 // upload is the body of a request.
 type upload struct {
+	io.ReadCloser
 	watchdog
-	ctx  context.Context
-	data []byte
-	sent int
+	ctx        context.Context
+	size, sent int
 }
 
 func (u *upload) Read(p []byte) (int, error) {
-	if u.sent == len(u.data) {
+	if u.sent == u.size {
 		return 0, io.EOF
 	}
-	n, err := u.nextWrite(u.ctx, u.sent, min(len(p), len(u.data)-u.sent))
+	n, err := u.nextWrite(u.ctx, u.sent, min(len(p), u.size-u.sent))
 	if err != nil {
 		return 0, err
 	}
-	u.sent += copy(p[:n], u.data[u.sent:])
-	return n, nil
+	n, err = u.ReadCloser.Read(p[:n])
+	u.sent += n
+	return n, err
 }

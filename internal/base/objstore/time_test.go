@@ -34,8 +34,8 @@ func (p pipes) Accept() (net.Conn, error) {
 }
 
 func served(t *testing.T, handle http.HandlerFunc) Store {
-	s, listener := open(t, "s3://b?region=r&endpoint=http://127.0.0.1", saved(t, tests3.Keys)).(s3), make(pipes)
-	s.http.Transport.(*http.Transport).DialContext = func(context.Context, string, string) (net.Conn, error) {
+	s, listener := open(t, "s3://bkt?region=r&endpoint=http://127.0.0.1", saved(t, tests3.Keys)).(s3), make(pipes)
+	s.transport.base.DialContext = func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		listener <- far
 		return near, nil
@@ -178,6 +178,43 @@ func TestALimitedUploadIsSmoothAndFollowsAChange(t *testing.T) {
 		must(t, s.Put(WithLimit(t.Context(), &Limit{Rate: rate.Load}), "a/1", large))
 		if took := time.Since(began); took > 6*time.Second {
 			t.Error(took)
+		}
+	})
+}
+
+func TestALongListRepeatsOnlyTheFailedPage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pages = 20
+		var requests atomic.Int32
+		s := served(t, func(w http.ResponseWriter, r *http.Request) {
+			if requests.Add(1)%2 == 1 {
+				tests3.Page(404, "not found")(w, r, nil)
+				return
+			}
+			next := r.URL.Query().Get("continuation-token") + "x"
+			fmt.Fprintf(w, "<ListBucketResult><Contents><Key>a/%s</Key></Contents><IsTruncated>%v</IsTruncated>"+
+				"<NextContinuationToken>%[1]s</NextContinuationToken></ListBucketResult>", next, len(next) < pages)
+		})
+		objects, err := s.List(t.Context(), "a", "")
+		if err != nil || len(objects) != pages || requests.Load() != 2*pages {
+			t.Errorf("%d objects in %d requests: %v", len(objects), requests.Load(), err)
+		}
+	})
+}
+
+func TestSilenceEndsABody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := served(t, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Length", "9")
+			w.Header().Set("Content-Type", contentType)
+			w.Header().Set("Last-Modified", time.Now().Format(http.TimeFormat))
+			w.(http.Flusher).Flush()
+			<-t.Context().Done()
+		}), time.Now()
+		_, listErr := s.List(t.Context(), "a", "")
+		_, getErr := s.Get(t.Context(), "a/1")
+		if !errors.Is(listErr, errSilent) || !errors.Is(getErr, errSilent) || time.Since(began) > 125*time.Second {
+			t.Errorf("after %v: %v; %v", time.Since(began), listErr, getErr)
 		}
 	})
 }
