@@ -149,7 +149,7 @@ func (c *copier) request(ctx context.Context, tasks []*task) ([]Copied, error) {
 		folder = archive.Tails
 	}
 	req := CopyRequest{Object: archive.NewKey(folder, c.base.Number()+1, c.Random()), Probe: c.base,
-		MaxBytes: int(size) / size.uploads(), Timeout: c.pace.timeout}
+		MaxBytes: int(size) / size.uploads(), Timeout: c.pace.timeoutFor(size)}
 	for _, t := range tasks {
 		req.Ranges = append(req.Ranges, Range{t.mark.Leadership, t.next, t.end})
 	}

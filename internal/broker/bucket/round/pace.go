@@ -35,6 +35,14 @@ func paceOf(interval time.Duration) pace {
 	return pace{round: round, upload: max(round/4, 5*time.Second), timeout: max(2*round, 30*time.Second)}
 }
 
+// timeoutFor is longer if the objects cannot shrink any more. The link is then slow, but it has not failed.
+func (p pace) timeoutFor(size window) time.Duration {
+	if size == windowMin {
+		return max(p.timeout, 2*time.Minute)
+	}
+	return p.timeout
+}
+
 // after returns the window for a broker that has needed some time for each of several objects of a size.
 func (p pace) after(uploads int, bytes int64, took time.Duration) window {
 	fits := float64(uploads) * float64(bytes) * float64(p.upload) / float64(max(took, 1))
