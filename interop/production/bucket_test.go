@@ -191,6 +191,16 @@ func (c *cluster) readTransfers() map[string]map[int32]int64 {
 	return visible
 }
 
+// backUpToS3 starts a server, and gives the brokers its URL behind TLS.
+func (c *cluster) backUpToS3() (direct, proxied string) {
+	direct, proxied = c.startS3()
+	for _, m := range c.Machines {
+		m.Set("bucket.url="+proxied, "bucket.interval.ms=200")
+		m.Env = append(m.Env, "AWS_ACCESS_KEY_ID="+accessKey, "AWS_SECRET_ACCESS_KEY="+secretKey, "SSL_CERT_FILE="+c.CA.CertFile)
+	}
+	return direct, proxied
+}
+
 func (c *cluster) awaitPoint() {
 	c.Helper()
 	awaitPoint(c, c.try)
@@ -235,12 +245,8 @@ func TestAClusterLosesAllDisksUnderTransactionalLoad(t *testing.T) {
 	}
 	t.Log("seed", seed)
 	random, c := rand.New(rand.NewPCG(seed, 0)), newCluster(t, fewPartitions...)
-	direct, proxied := c.startS3()
+	direct, proxied := c.backUpToS3()
 	keys := c.operator.Write("keys", "[default]", "aws_access_key_id="+accessKey, "aws_secret_access_key="+secretKey)
-	for _, m := range c.Machines {
-		m.Set("bucket.url="+proxied, "bucket.interval.ms=200")
-		m.Env = append(m.Env, "AWS_ACCESS_KEY_ID="+accessKey, "AWS_SECRET_ACCESS_KEY="+secretKey, "SSL_CERT_FILE="+c.CA.CertFile)
-	}
 	c.start()
 	f := c.newFeed("shop.orders", []*writer{c.franzWriter()})
 	f.write(20)

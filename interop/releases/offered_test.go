@@ -41,6 +41,7 @@ var (
 		"cluster version", "cluster health", "cluster balance --dry-run", "broker can-stop 1", "engine status",
 		"partition list", "txn show payer", "group show shipping", "group show workers", "config show group/workers",
 		"undo list", "bucket status", "bucket restore orders --as back --dry-run", "bucket prune --dry-run",
+		"bucket list", "bucket list orders",
 		"topic export orders offered.jsonl", "topic import orders offered.jsonl --dry-run"}
 
 	// listedCommand matches a command in the lists of the help, and usedCommand one in the lines of usage.
