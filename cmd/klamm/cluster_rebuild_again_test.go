@@ -19,6 +19,11 @@ import (
 
 func TestARestoreThatNeverServedIsRepeatedWithItsDownloads(t *testing.T) {
 	t.Parallel()
+	t.Run("with its store", func(t *testing.T) { testRepeatedRestore(t, false) })
+	t.Run("with an empty store", func(t *testing.T) { testRepeatedRestore(t, true) })
+}
+
+func testRepeatedRestore(t *testing.T, emptiesStore bool) {
 	dir, backup := t.TempDir(), t.TempDir()
 	check := func(err error) {
 		t.Helper()
@@ -56,7 +61,10 @@ func TestARestoreThatNeverServedIsRepeatedWithItsDownloads(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "--skip-damaged") {
 		t.Fatal(err)
 	}
-	damage(0)
+	damage(0) // the broker must have kept its record
+	if emptiesStore {
+		check(os.RemoveAll(dir + "/etcd"))
+	}
 	wantOutput(t, 1, "For another one", fmt.Sprint(restore, " --at ", points[0].Key.Time().UnixMilli()))
 	wantOutput(t, 0, "That restore continues", restore+" --skip-damaged")
 	addr, stop = startBroker(t, file)
