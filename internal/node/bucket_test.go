@@ -402,3 +402,19 @@ func TestThePrintedTimeOfAPointSelectsIt(t *testing.T) {
 	s.point()
 	s.klamm("bucket restore t --as copy --dry-run --at "+printed, 0, "restore point of "+printed)
 }
+
+func TestCompressionCanBeTurnedOff(t *testing.T) {
+	s := newBucketSite(t, 1)
+	s.settings["bucket.compression.enable"] = "false"
+	s.start(2)
+	s.create("t", []int32{1}, []int32{2})
+	client := s.first().client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for n := range int32(2) {
+		s.check(client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: n, Value: make([]byte, 10_000)}).FirstErr())
+	}
+	for n, copied := range s.point().Topics["t"].Partitions {
+		if e := copied.Extents[len(copied.Extents)-1]; (e.StoredSize() < e.Size) != (n == 0) {
+			t.Errorf("partition %d has %+v", n, e)
+		}
+	}
+}

@@ -45,6 +45,7 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 	if err != nil {
 		return nil, err
 	}
+	builder.Uncompressed = !s.cfg.Compresses
 	o := &object{Builder: builder, limit: cmp.Or(req.MaxBytes, archive.ObjectBytes), batches: buf.batches}
 	for _, r := range req.Ranges {
 		c, err := s.addRange(o, r)

@@ -13,6 +13,7 @@ type Bucket struct {
 	Interval    time.Duration `key:"bucket.interval.ms" default:"60000" min:"100" is:"own" doc:"The time between two restore points."`
 	History     time.Duration `key:"bucket.history.ms" default:"172800000" min:"0" is:"long own" doc:"How long the bucket keeps restore points, and with them deleted topics and records. The newest whole point always stays."`
 	UploadRate  int64         `key:"bucket.upload.max.bytes.per.second" default:"0" min:"0" is:"own cluster-wide" doc:"Limit of each broker's uploads of records to the backup, after compression. 0 for no limit."`
+	Compresses  bool          `key:"bucket.compression.enable" default:"true" is:"own" doc:"Whether this broker compresses the batches without a codec that it uploads."`
 	Credentials string        `key:"bucket.credentials" default:"" is:"own" doc:"The path of a credentials file in the format of AWS, or instance for the role of the machine or pod. Empty for AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else ~/.aws/credentials."`
 	KeyFile     string        `key:"bucket.key.file" default:"" is:"own" doc:"The path of a file with the keys of the backup, one in each line. The first encrypts new objects. Empty for no encryption."`
 }

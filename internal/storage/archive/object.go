@@ -46,6 +46,8 @@ func grow(object []byte, n int) []byte {
 
 // Builder fills an object with extents.
 type Builder struct {
+	Uncompressed bool // turns compression off
+
 	key    Key
 	format Format
 	aead   cipher.AEAD
@@ -93,7 +95,7 @@ func (o *Builder) Add(batches []byte) {
 	case o.unpacked > 0:
 		o.unpacked--
 		o.add(batches, false)
-	case !mayShrink(batches):
+	case o.Uncompressed || !mayShrink(batches):
 		o.add(batches, false)
 	case !o.add(batches, true) && len(batches) >= 16<<10: // a few bytes say little about the next ones
 		o.unpacked = pause
