@@ -87,6 +87,24 @@ type BucketSource struct {
 	SkipDamaged bool   `json:"skip_damaged,omitempty"`
 }
 
+// ReadBucketSources returns those of the topics that wait for their downloads.
+func ReadBucketSources(ctx context.Context, s Store) (sources []BucketSource, _ error) {
+	ids, err := s.Children(ctx, TrashPath)
+	if errors.Is(err, ErrNoNode) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list %s: %w", TrashPath, err)
+	}
+	topics, err := ReadTrashNodes(ctx, s, ids...)
+	for _, t := range topics {
+		if t.Source != nil && t.RestoredAs == "" {
+			sources = append(sources, *t.Source)
+		}
+	}
+	return sources, err
+}
+
 type bucketJSON struct {
 	Version int `json:"version"`
 	Bucket

@@ -7,10 +7,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/testkit/tests3"
+	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
 )
 
@@ -49,7 +51,8 @@ func TestUndoFindsTheLastRestorePointWithPurgedRecords(t *testing.T) {
 	s.klamm("topic truncate t --purge --yes", 0, "")
 	s.point()
 	s.point()
-	s.klamm("bucket restore t --as u --dry-run", 0, "Its records were deleted before this restore point")
+	s.klamm("bucket restore t --as u --dry-run", 1, "is the last with records")
+	s.klamm("bucket restore t --as u --dry-run --at "+cli.PointTime(time.Now()), 0, "Its records were deleted before this restore point")
 	_, errs := s.first().piped(t, "", "undo t --yes", 1)
 	options := regexp.MustCompile(`bucket restore (.*)`).FindStringSubmatch(errs)
 	if options == nil {

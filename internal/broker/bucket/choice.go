@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
@@ -82,7 +84,7 @@ func (c Choice) Check(ctx context.Context, b *archive.Bucket, p *archive.Point, 
 	}
 	other := ""
 	if whole.Key != "" && (topic == "" || whole.Topics[topic].ID == p.Topics[topic].ID) {
-		other = ". Or take the last whole restore point, without any later record: --at " + klammapi.PointTime(whole.Key.Time())
+		other = ". Or --at " + klammapi.PointTime(whole.Key.Time()) + " takes the last whole one, without any later record"
 	}
 	return nil, refuse("the restore point of %s is partial. %s Accept that with --partial%s",
 		klammapi.PointTime(p.Key.Time()), strings.Join(notes, " "), other)
@@ -107,6 +109,47 @@ func (c Choice) checkKept(p *archive.Point, topic string) error {
 	}
 	return refuse("the newest restore point lacks records that the cluster has lost, so choose one. %s --at %s has the "+
 		"records that were written since", strings.Join(options, " "), klammapi.PointTime(p.Key.Time()))
+}
+
+// checkChoice is Choice.Check for a topic. A refusal names the command, because `klamm undo` and the console lack its
+// options.
+func (s *Service) checkChoice(ctx context.Context, q klammapi.BucketRestore, p *archive.Point, name string) ([]string, error) {
+	choice := Choice{q.At, q.Partial}
+	notes, err := choice.Check(ctx, s.attended(), p, name)
+	if err == nil {
+		err = s.checkNotEmptied(ctx, choice, p, name)
+	}
+	if klammapi.StatusOf(err) == http.StatusUnprocessableEntity {
+		err = refuse("%v. Add your choice to `%s`", err, shell.Command("klamm bucket restore", q.Topic))
+	}
+	return notes, err
+}
+
+// checkNotEmptied refuses to restore a topic without any record unasked, if an earlier point has some.
+func (s *Service) checkNotEmptied(ctx context.Context, c Choice, p *archive.Point, name string) error {
+	t := p.Topics[name]
+	if !c.At.IsZero() || t.Bytes() > 0 || !slices.ContainsFunc(t.Partitions, hadRecords) {
+		return nil
+	}
+	keys, err := archive.List(ctx, s.attended(), archive.Points, 0)
+	if err != nil {
+		return err
+	}
+	q := klammapi.BucketStarts{Topic: name, Starts: map[int32]int64{}}
+	for n, copied := range t.Partitions {
+		q.Starts[int32(n)] = copied.Start
+	}
+	earlier, _ := slices.BinarySearch(keys, p.Key)
+	found, err := s.lastWithRecords(ctx, keys[:earlier], t.ID, q)
+	switch {
+	case found != nil:
+		return refuse("the newest restore point of %s has none of its records, so choose one. --at %s is the last with "+
+			"records, and --at %s restores it empty", name, klammapi.PointTime(found.Point),
+			klammapi.PointTime(p.Key.Time()))
+	case archive.IsLost(err): // the oldest points may just be expiring
+		return nil
+	}
+	return err
 }
 
 // lastWhole returns the newest whole point before a partial one, or an empty point if none can be read.

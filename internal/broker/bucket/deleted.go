@@ -58,8 +58,12 @@ func (s *Service) DeletedRecords(ctx context.Context, q klammapi.BucketStarts) (
 	if err != nil {
 		return nil, err
 	}
-	id := s.Topics.Image().TopicID(q.Topic)
-	var last *klammapi.BucketFound
+	return s.lastWithRecords(ctx, keys, s.Topics.Image().TopicID(q.Topic), q)
+}
+
+// lastWithRecords is DeletedRecords for some points, and for the topic with an id.
+func (s *Service) lastWithRecords(ctx context.Context, keys []archive.Key, id cluster.TopicID,
+	q klammapi.BucketStarts) (last *klammapi.BucketFound, err error) {
 	// Two days have thousands of points. Log start offsets rise, so a binary search reads only a dozen.
 	_ = sort.Search(len(keys), func(i int) bool {
 		p, loadErr := s.writer.Load(ctx, keys[i])

@@ -59,9 +59,6 @@ func (s *Service) CancelPrune(ctx context.Context) error {
 
 // Release lets kept points expire like any other.
 func (s *Service) Release(ctx context.Context, q klammapi.BucketRelease) error {
-	if running := s.jobs.describe(func(string) bool { return true }); len(running) > 0 {
-		return refuse("a topic is being restored, and may need such a restore point; see `klamm bucket status`")
-	}
 	return s.changeNode(ctx, func(b *coord.Bucket) error {
 		for i, kept := range b.Kept {
 			b.Kept[i].Released = kept.Released || slices.ContainsFunc(q.Points, archive.Key(kept.Point).Time().Equal)

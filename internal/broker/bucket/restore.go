@@ -93,7 +93,7 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 	if err != nil {
 		return plan, err
 	}
-	flaws, err := Choice{q.At, q.Partial}.Check(ctx, s.attended(), point, name)
+	flaws, err := s.checkChoice(ctx, q, point, name)
 	if err != nil {
 		return plan, err
 	}

@@ -25,9 +25,10 @@ type collection struct {
 	*Writer
 	head    *archive.Point
 	horizon time.Time
-	floor   int64          // points with lower numbers are not in the history
-	kept    []archive.Kept // without the released ones, which a full bucket cannot remove from head
-	listed  archive.Listing
+	floor   int64 // points with lower numbers are not in the history
+	// pinned has the points that stay beyond the history.
+	pinned []archive.Key
+	listed archive.Listing
 
 	mu     sync.Mutex
 	needed map[archive.Key]archive.Extent // with the last extent of each piece and tail
@@ -43,13 +44,29 @@ func (w *Writer) newCollection(ctx context.Context, head *archive.Point) (_ *col
 	c := &collection{Writer: w, head: head, horizon: w.Horizon(), floor: head.Floor,
 		needed: map[archive.Key]archive.Extent{}, faults: map[archive.Key]error{}, pending: map[int64]bool{},
 		deleted: map[archive.Key]bool{}, refused: map[archive.Key]error{}}
-	node, err := coord.ReadBucket(ctx, w.Store)
+	c.listed, err = archive.ListAll(ctx, w.Bucket, 0)
 	if err != nil {
 		return nil, err
 	}
-	c.kept = Unreleased(head.Kept, node)
-	c.listed, err = archive.ListAll(ctx, w.Bucket, 0)
-	return c, err
+	return c, c.findPinned(ctx)
+}
+
+// findPinned finds the points that have lost records, and those from which a topic is being restored.
+func (c *collection) findPinned(ctx context.Context) error {
+	node, err := coord.ReadBucket(ctx, c.Store)
+	if err != nil {
+		return err
+	}
+	for _, kept := range Unreleased(c.head.Kept, node) { // in a full bucket, head still names the released ones
+		c.pinned = append(c.pinned, kept.Point)
+	}
+	sources, err := coord.ReadBucketSources(ctx, c.Store)
+	for _, source := range sources {
+		if key := archive.Key(source.Point); has(c.listed, key) && key.Number() >= c.head.Floor {
+			c.pinned = append(c.pinned, key)
+		}
+	}
+	return err
 }
 
 // Collect checks the objects of the points that stay, and returns the number of those that the next round must replace.
@@ -131,9 +148,7 @@ func (c *collection) staying() []archive.Key {
 			whole = key
 		}
 	}
-	for _, kept := range c.kept {
-		keys = append(keys, kept.Point)
-	}
+	keys = append(keys, c.pinned...)
 	keys = slices.Compact(slices.Sorted(slices.Values(append(keys, whole))))
 	return slices.DeleteFunc(keys, func(key archive.Key) bool { return key == "" })
 }

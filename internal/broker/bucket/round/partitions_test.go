@@ -1,6 +1,7 @@
 package round
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -197,6 +198,22 @@ func TestATopicFromTheTrashContinuesItsCopy(t *testing.T) {
 	if s.uploaded != 0 || len(p.Kept) != 1 || p.Kept[0].Point != last.Key {
 		t.Errorf("%d offsets were uploaded, and it keeps %+v", s.uploaded, p.Kept)
 	}
+}
+
+func TestAPointDoesNotExpireWhileATopicIsRestoredFromIt(t *testing.T) {
+	s, w, last := newCalm(t)
+	s.create("brief", 1)
+	job := coord.TrashedTopic{Topic: "back", TopicID: cluster.TopicID{9}, Marker: 1,
+		Partitions: map[int32]cluster.DeletedPartition{0: {Replicas: []cluster.BrokerID{0}}},
+		Source:     &coord.BucketSource{Point: string(last.Key), Topic: "brief"}}
+	path := coord.TrashedTopicPath(job.TopicID)
+	_, err := s.store.Multi(t.Context(), coord.Create(coord.TrashPath, nil), coord.Create(path, coord.EncodeTrashedTopic(job)))
+	s.must(err)
+	s.now = s.now.Add(2 * s.history)
+	_, err = w.Collect(t.Context(), s.whole(w))
+	s.must(cmp.Or(err, s.checkPoint(last.Key)))
+	s.prune()
+	s.verifyAfterCollection(w, s.whole(w))
 }
 
 func TestTheWindowFollowsTheLink(t *testing.T) {
