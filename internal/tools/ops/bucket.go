@@ -111,7 +111,7 @@ func (c *Client) pollBucket(ctx context.Context, afterwards string,
 		case err == nil:
 			heard = time.Now()
 		case ctx.Err() != nil || time.Since(heard) > time.Minute:
-			return InPart(err, afterwards)
+			return InPart(err, "%s", afterwards)
 		}
 	}
 }
