@@ -60,9 +60,9 @@ type rule struct {
 	givesWay Pressure
 	// conceals is set if clients do not see the expired records that the hold keeps.
 	conceals bool
-	// endsAtPurge is set if the hold does not apply to a log that erases its hidden records.
-	endsAtPurge bool
-	why         string
+	// isWeak is set if the hold ends with a purge, and on a crowded volume, which would take deleted topics instead.
+	isWeak bool
+	why    string
 }
 
 // rules is the table of holds. Nothing else keeps records from retention or compaction.
@@ -77,7 +77,7 @@ var rules = []rule{
 		why: "the undo entries cannot be read"},
 	{reason: BackupNotAdopted, keeps: expired, givesWay: Short,
 		why: "the restored cluster has not adopted its backup"},
-	{reason: BackupRunning, keeps: hidden, givesWay: Short, endsAtPurge: true,
+	{reason: BackupRunning, keeps: hidden, givesWay: Short, isWeak: true,
 		why: "the restore point that is being written needs them"},
 	{reason: StartUnconfirmed, keeps: hidden, givesWay: never,
 		why: "the follower has not heard from a leader, and may have missed an undo"},

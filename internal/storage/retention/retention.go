@@ -95,7 +95,8 @@ func (l Log) floor(holds []Hold) (floor int64, segments int) {
 	floor = l.Start
 	isFrozen := false
 	for _, h := range holds {
-		if h.keeps(hidden) && !(l.Erases && h.Reason.rule().endsAtPurge) {
+		hasEnded := h.Reason.rule().isWeak && (l.Erases || l.Pressure >= Crowded)
+		if h.keeps(hidden) && !hasEnded {
 			floor = min(floor, h.From)
 		}
 		isFrozen = isFrozen || h.Reason.rule().keeps == all && !h.Reason.GivesWay(l.Pressure)
