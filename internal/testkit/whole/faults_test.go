@@ -174,9 +174,12 @@ func (w *world) trashLacksReplica() bool {
 
 // missesLogDir reports whether the broker still counts each replica that it does not know as lost. That lasts for about
 // a minute after a lost disk.
-func (m *machine) missesLogDir() bool {
+func (m *machine) missesLogDir() bool { return m.knownLogDirs() > len(logDirs) }
+
+// knownLogDirs counts those in the store. It is 0 until the broker first registers.
+func (m *machine) knownLogDirs() int {
 	known, _ := coord.ReadKlammBroker(m.w.ctx, m.w.store.engine.Client(), cluster.BrokerID(m.id)) // fails only at the end
-	return len(known.LogDirs) > len(logDirs)
+	return len(known.LogDirs)
 }
 
 // restartWith kills a broker, and gives it other disks, unless another broker has not recovered from that yet.

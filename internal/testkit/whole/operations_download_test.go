@@ -19,7 +19,7 @@ func (w *world) startDownloads() {
 		m.kill()
 		m.start()
 	default:
-		if !m.process.Load().ready.Load() { // otherwise it may be the only one with new records
+		if m.knownLogDirs() == 0 { // otherwise it may be the only one with new records
 			m.cutPower()()
 		}
 	}
