@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"time"
 
 	"klamm/internal/broker/bucket/round"
 	"klamm/internal/coord"
@@ -37,7 +36,8 @@ func (s *Service) Prune(ctx context.Context, q klammapi.BucketPrune) error {
 		case slices.ContainsFunc(b.Kept, func(k coord.KeptPoint) bool { return !k.Released }):
 			return refuse("%s", klammapi.PruneWaitsForRelease)
 		}
-		b.Prune = &coord.Prune{After: archive.Key(b.Point).Number(), Topics: q.Topics, All: q.All, AtMs: time.Now().UnixMilli()}
+		b.Prune = &coord.Prune{After: archive.Key(b.Point).Number(), Topics: q.Topics, All: q.All,
+			AtMs: s.Logs.Clock().Now().UnixMilli()}
 		b.Unpruned, b.PruneCancelled = coord.Unpruned{}, false
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -61,7 +61,7 @@ func TakeInventory(ctx context.Context, s *Bucket, name string, id cluster.Topic
 		})
 		copiedMs, isNamed := r.copiedMs[key]
 		switch {
-		case isNamed && (key.In(Pieces) || r.rounds[key.Number()]):
+		case isNamed && (key.In(Pieces) || r.rounds[key.Number()] || r.isOfPrune(key)):
 		case key.Number() > in.Newest.Number():
 			in.Pending = append(in.Pending, key)
 		case hasBase:
@@ -84,6 +84,7 @@ type inventoryReader struct {
 	wanted      map[cluster.TopicID]bool
 	missed      bool // a topic had another name first, so its earlier extents were skipped
 	hadNamesake bool
+	pruned      Head // of the point that has ended a prune, if the tails of that prune lack the topic
 
 	extents  map[Extent]partitionID
 	ends     map[int32]int64
@@ -124,8 +125,21 @@ func (r *inventoryReader) read(ctx context.Context, s *Bucket, points []Key) err
 		if len(f.Before) > 0 {
 			r.rounds[f.Before[0].Number()+1] = true
 		}
-		return f.each(visit)
+		if err := f.each(visit); err != nil {
+			return err
+		}
+		_, hasName := ids[r.name]
+		lacksTopic := slices.Contains(f.Pruning.Topics, r.name) || !hasName && len(r.ends) == 0
+		if f.key.Number() == f.Floor && lacksTopic && !f.Pruning.Deletions {
+			r.pruned = f.Head
+		}
+		return nil
 	})
+}
+
+func (r *inventoryReader) isOfPrune(object Key) bool {
+	from := r.pruned.Pruning.From
+	return from > 0 && object.Number() >= from && object.Number() <= r.pruned.Floor
 }
 
 // ScanExtents calls visit for all batches of extents, which may overlap.

@@ -36,8 +36,11 @@ type Head struct {
 
 // Pruning is the progress of the last prune.
 type Pruning struct {
-	RequestMs int64 `json:"request"`
-	From      int64 `json:"from"` // the number of the first objects whose batches were read after the request
+	RequestMs int64    `json:"request"`
+	From      int64    `json:"from"`             // the number of the first objects whose batches were read after the request
+	Topics    []string `json:"topics,omitempty"` // no tail of the prune has their records
+	// Deletions is set if a topic was deleted after that, so that later tails may have its records.
+	Deletions bool `json:"deletions,omitempty"`
 	Unpruned
 }
 

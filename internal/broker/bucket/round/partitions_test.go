@@ -64,6 +64,33 @@ func TestALongPruneUploadsEachRecordOnceBesideWholePoints(t *testing.T) {
 	}
 }
 
+func TestTheTailsOfALongPruneAreCleanUnlessATopicWasDeletedMeanwhile(t *testing.T) {
+	for _, deletes := range []bool{false, true} {
+		t.Run(fmt.Sprint(deletes), func(t *testing.T) {
+			s, w := newSlow(t)
+			s.prune("events", "accounts")
+			s.log("accounts").add("plain", "few")
+			s.busyRound()
+			if deletes {
+				s.create("table", 1)
+			}
+			for s.node().Prune != nil {
+				s.busyRound()
+			}
+			for name, isSuspect := range map[string]bool{"events": deletes, "purged": deletes, "brief": true} {
+				in, err := archive.TakeInventory(t.Context(), w.Bucket, name, cmp.Or(s.topics[name], &modelTopic{}).id)
+				s.must(err)
+				if (len(in.Unaccounted) > 0) != isSuspect {
+					t.Errorf("%s may be in %v", name, in.Unaccounted)
+				}
+			}
+			if e := s.whole(w).Topics["accounts"].Partitions[0].Extents[0]; e.Object.In(archive.Tails) {
+				t.Errorf("a pruned topic is in %s", e.Object)
+			}
+		})
+	}
+}
+
 func TestACancelledPruneEndsItsUploadsAndKeepsThePoints(t *testing.T) {
 	s, _ := newSlow(t)
 	s.prune("events")

@@ -105,7 +105,8 @@ func (u *update) planAppend() *task {
 	n := countPieces(extents)
 	tails := extents[n:]
 	bytes := archive.Bytes(tails) + m.bytesFrom(u.copy.End)
-	shared := bytes < pieceBytes && len(tails) < tailsMax(m.TopicPartition) && !isOlder(tails, u.began, tailAge)
+	shared := bytes < pieceBytes && len(tails) < tailsMax(m.TopicPartition) && !isOlder(tails, u.began, tailAge) &&
+		u.prune.allowsTails(m.Topic)
 	if shared {
 		n = len(extents)
 	}

@@ -23,9 +23,10 @@ func newPruning(node coord.Bucket, base *archive.Point) *pruning {
 	if node.Prune == nil || base.Floor > node.Prune.After {
 		return nil
 	}
-	p := &pruning{request: *node.Prune, Pruning: archive.Pruning{RequestMs: node.Prune.AtMs, From: base.Key.Number() + 1}}
+	p := &pruning{request: *node.Prune, Pruning: archive.Pruning{RequestMs: node.Prune.AtMs,
+		From: base.Key.Number() + 1, Topics: node.Prune.Topics}}
 	if base.Pruning.RequestMs == p.RequestMs && base.Pruning.From > node.Prune.After {
-		p.From = base.Pruning.From
+		p.From, p.Deletions = base.Pruning.From, base.Pruning.Deletions
 	}
 	return p
 }
@@ -51,6 +52,19 @@ func (p *pruning) count(tp cluster.TopicPartition, copied archive.Partition, has
 	p.Partitions, p.First = p.Partitions+1, cmp.Or(p.First, tp.String())
 	p.Bytes += max(archive.Bytes(left)-archive.Bytes(copied.Recopy.Extents), 0)
 	p.isUploading = p.isUploading || hasLeader
+}
+
+// allowsTails is false for the topics that the request lists. The points that explain the tails go with the prune, and
+// `klamm topic remains` could not tell the records of these topics from others. p may be nil.
+func (p *pruning) allowsTails(topic string) bool {
+	return p == nil || !slices.Contains(p.Topics, topic)
+}
+
+// noteDeletions also counts a topic that has returned from the trash with another name.
+func (p *pruning) noteDeletions(point, base *archive.Point) {
+	for name, t := range base.Topics {
+		p.Deletions = p.Deletions || point.Topics[name].ID != t.ID && !p.precedes(base.Key)
+	}
 }
 
 // wholePatience is the time for which a prune waits for a whole point. It outlasts an election, but a partition that

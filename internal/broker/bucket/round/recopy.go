@@ -88,7 +88,7 @@ func (u *update) planRecopy() *task {
 	if i := countBelow(extents, t.next-1); t.next > t.end && i < len(extents) {
 		t.end = extents[i].To // less has to be replaced now, but only whole extents can be
 	}
-	t.shared = len(t.added) == 0 && to >= countPieces(extents) && t.bytesLeft() < pieceBytes
+	t.shared = len(t.added) == 0 && to >= countPieces(extents) && t.bytesLeft() < pieceBytes && u.prune.allowsTails(m.Topic)
 	if t.shared || !u.savesRecopies {
 		t.mustReach = t.end
 	}

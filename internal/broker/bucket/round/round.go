@@ -108,6 +108,7 @@ func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 	if prune != nil {
 		uploadErr = cmp.Or(uploadErr, copies.repackOffline(ctx))
 		copies.countUnpruned()
+		prune.noteDeletions(p, base)
 		p.Pruning = prune.Pruning
 		if prune.endsWith(p, base) {
 			how.prune = prune
