@@ -38,7 +38,7 @@ func (o Object) NeedsThaw() bool {
 	return o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"
 }
 
-// The errors about one object. A missing bucket or directory is none of them.
+// Errors for a single object. They are not returned if the bucket or directory itself is missing.
 var (
 	ErrNotFound = errors.New("the object is missing")
 	ErrShort    = errors.New("the object is too short")

@@ -54,7 +54,7 @@ type slow struct {
 }
 
 func (s slow) Read(p []byte) (int, error) {
-	time.Sleep(s.pause)
+	time.Sleep(s.pause) // simulated time
 	return s.Reader.Read(p)
 }
 
@@ -105,7 +105,7 @@ func TestOnlySilenceEndsACallOfADirectory(t *testing.T) {
 		began := time.Now()
 		err := openDir(t.TempDir()).do(t.Context(), func(_ context.Context, w watchdog) error {
 			for range 10 {
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // simulated time
 				w.progress()
 			}
 			<-t.Context().Done()
@@ -124,7 +124,7 @@ func TestATenthOfFailingRequestsCostsLittleTime(t *testing.T) {
 			func(http.ResponseWriter, *http.Request, http.Handler) { panic(http.ErrAbortHandler) }}
 		var requests atomic.Uint64
 		s, began := served(t, func(w http.ResponseWriter, r *http.Request) {
-			time.Sleep(latency)
+			time.Sleep(latency) // simulated time
 			if n := rand.New(rand.NewPCG(requests.Add(1), 1)).IntN(10 * len(faults)); n < len(faults) {
 				faults[n](w, r, nil)
 			} else {
