@@ -19,11 +19,8 @@ func (s *bucketSite) joinGroups(topic string) []kmsg.OffsetCommitRequest {
 	commits := []kmsg.OffsetCommitRequest{{Group: "assigning", Generation: -1}}
 	cl, ctx := s.first().client(s), s.Context()
 	for i, instance := range []*string{nil, new("static")} {
-		heartbeat := kmsg.ConsumerGroupHeartbeatRequest{Group: fmt.Sprint("consumer", i), MemberID: "old", InstanceID: instance,
-			RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{topic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
-		member, err := heartbeat.RequestWith(ctx, cl)
-		s.check(err)
-		s.check(kerr.ErrorForCode(member.ErrorCode))
+		member := kmsg.OffsetCommitRequest{Group: fmt.Sprint("consumer", i), MemberID: "old", InstanceID: instance}
+		member.Generation = s.joinByHeartbeat(cl, member.Group, member.MemberID, instance, topic)
 		classic := kmsg.OffsetCommitRequest{Group: fmt.Sprint("classic", i), InstanceID: instance}
 		options := []kgo.Opt{kgo.ConsumerGroup(classic.Group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit()}
 		if instance != nil {
@@ -32,8 +29,7 @@ func (s *bucketSite) joinGroups(topic string) []kmsg.OffsetCommitRequest {
 		consumer := s.first().client(s, options...)
 		s.check(consumer.PollFetches(ctx).Err())
 		classic.MemberID, classic.Generation = consumer.GroupMetadata()
-		commits = append(commits, classic,
-			kmsg.OffsetCommitRequest{Group: heartbeat.Group, MemberID: "old", InstanceID: instance, Generation: member.MemberEpoch})
+		commits = append(commits, classic, member)
 	}
 	return commits
 }

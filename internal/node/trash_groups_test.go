@@ -115,12 +115,23 @@ var joins = map[string]func(*accident, *kgo.Client) (string, int32){
 		return joined.MemberID, joined.Generation
 	},
 	"consumer": func(a *accident, cl *kgo.Client) (string, int32) {
-		join := kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", RebalanceTimeoutMillis: 600_000,
-			SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
-		joined, err := join.RequestWith(a.Context(), cl)
-		a.check(err)
-		return "m", joined.MemberEpoch
+		return "m", a.joinByHeartbeat(cl, "g", "m", nil, "t")
 	},
+}
+
+// joinByHeartbeat adds a member to a group of the consumer protocol, and returns its epoch. franz-go waits for a
+// loading coordinator in all requests but heartbeats, so another one comes first.
+func (s *site) joinByHeartbeat(cl *kgo.Client, group, member string, instance *string, topic string) int32 {
+	s.Helper()
+	_, err := kadm.NewClient(cl).FetchOffsets(s.Context(), group)
+	s.check(err)
+	join := kmsg.ConsumerGroupHeartbeatRequest{Group: group, MemberID: member, InstanceID: instance,
+		RebalanceTimeoutMillis: 600_000, SubscribedTopicNames: []string{topic},
+		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+	joined, err := join.RequestWith(s.Context(), cl)
+	s.check(err)
+	s.check(kerr.ErrorForCode(joined.ErrorCode))
+	return joined.MemberEpoch
 }
 
 func TestNoMemberCommitsItsPositionInTheReplacedTopic(t *testing.T) {
