@@ -134,3 +134,43 @@ func TestTheWaitForAnOfflineReplicaStartsAgainWhenItWasBackMeanwhile(t *testing.
 		t.Errorf("its broker is back, and it counts as offline since %d", since)
 	}
 }
+
+func TestAStoppingBrokerServesEachBatchUntilItsTurn(t *testing.T) {
+	r := newRig(t, 1, 2)
+	r.c.cfg.StoreBatchMax = 2
+	for i, leader := range ids(2, 2, 2, 1, 1, 1) {
+		p := r.topic(fmt.Sprint("t", i), ids(1, 2), &cluster.LeaderAndISR{Leader: leader, ISR: ids(1, 2)})
+		p.state = OnlinePartition
+		p.setReplicaState(1, OnlineReplica, 0)
+		p.setReplicaState(2, OnlineReplica, 0)
+	}
+	r.c.unanswered = &Answer{}
+	request := ControlledShutdown{Broker: 2, BrokerEpoch: cluster.NoBrokerEpoch}
+	if err := r.do(func() error { return r.c.handleControlledShutdown(request) }); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, e := range r.effects {
+		switch e := e.(type) {
+		case Store:
+			if set, ok := e.Op.(SetPartitionStates); ok {
+				got = append(got, fmt.Sprint("write ", len(set.States)))
+			}
+		case SendLeaderAndISR:
+			if e.Target.Broker == 1 {
+				got = append(got, fmt.Sprint("tell ", len(e.Topics)))
+			}
+		case SendStopReplica:
+			got = append(got, fmt.Sprint("stop ", len(e.Topics)))
+		case Answer:
+			got = append(got, "answer")
+		}
+	}
+	want := []string{
+		"write 2", "tell 2", "write 1", "tell 1", // its leaderships
+		"write 2", "tell 2", "stop 2", "stop 1", "answer", "write 1", "tell 1", "stop 1",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,6 +1,10 @@
 package controller
 
-import "klamm/internal/protocol/cluster"
+import (
+	"slices"
+
+	"klamm/internal/protocol/cluster"
+)
 
 // ControlledShutdown is the request of a stopping broker to move its leaderships to others. Reply:
 // ControlledShutdownResult.
@@ -19,6 +23,11 @@ func (ControlledShutdown) request()     {}
 func (ControlledShutdownResult) reply() {}
 
 func (r ControlledShutdown) detail() string { return aboutBroker(r.Broker) }
+
+// handoverBatch is the number of partitions that a controlled shutdown changes at a time. A partition takes no writes
+// with acks=all from the moment that one of its brokers applies the change until all have. So the pause is that of one
+// batch, and the stopping broker serves the other partitions meanwhile. (Kafka changes all at once.)
+const handoverBatch = 1000
 
 // handleControlledShutdown moves leaderships away from a stopping broker, and removes its followers from their ISRs
 // (Kafka: ControlledShutdown). The reply lists the partitions with more than one replica that the broker still leads.
@@ -55,8 +64,16 @@ func (c *Core) handleControlledShutdown(ev ControlledShutdown) error {
 			followed = append(followed, r)
 		}
 	}
-	if _, err := c.changePartitionStates(led, OnlinePartition, ControlledShutdownStrategy); err != nil {
-		return err
+	size := min(handoverBatch, c.cfg.StoreBatchMax)
+	for batch := range slices.Chunk(led, size) {
+		if _, err := c.changePartitionStates(batch, OnlinePartition, ControlledShutdownStrategy); err != nil {
+			return err
+		}
+	}
+	for ; len(followed) > size; followed = followed[size:] {
+		if err := c.changeReplicaStates(followed[:size], OfflineReplica); err != nil {
+			return err
+		}
 	}
 	stop := c.newBatch()
 	for _, r := range followed {
@@ -69,9 +86,8 @@ func (c *Core) handleControlledShutdown(ev ControlledShutdown) error {
 			remaining = append(remaining, p.TopicPartition)
 		}
 	}
-	// Another broker gets its answer now. It need not wait for the ISRs of partitions that it follows, which are
-	// usually more than those that it leads (Kafka answers after the ISRs have shrunk). The controller's own broker
-	// waits, because requests to other brokers would be lost if it stopped now.
+	// Another broker gets its answer now, because it has stopped fetching the last batch (Kafka answers after the ISRs
+	// have shrunk). The controller's own broker waits, because requests to other brokers would be lost if it stopped now.
 	if ev.Broker != c.cfg.Broker {
 		c.reply(ControlledShutdownResult{Remaining: remaining})
 	}

@@ -1,14 +1,17 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -27,7 +30,7 @@ const loneFetches = 3
 type ControlledShutdown struct {
 	Config       *config.Broker
 	Registration *Registration
-	Controller   *ControllerChannel
+	Controller   kmsg.Requestor
 	Cluster      *metadata.Cache
 	// LastFetch returns the time of the last fetch from a follower.
 	LastFetch func() time.Time
@@ -46,10 +49,10 @@ func (s ControlledShutdown) Run(ctx context.Context) {
 	began := time.Now()
 	tries, last := movingTime(s.Config, s.Longest)
 	end := began.Add(tries)
-	ctx, cancel := context.WithDeadline(ctx, began.Add(last))
+	ctx, cancel := context.WithTimeout(ctx, s.Longest)
 	defer cancel()
 	for pause := controlledShutdownPause; ; pause = min(2*pause, s.Config.ControlledShutdownRetryBackoff) {
-		remaining, err := s.ask(ctx)
+		remaining, err := s.ask(ctx, last-time.Since(began))
 		if err == nil && remaining == 0 {
 			s.Log.Info("leaderships moved to other brokers", "duration", time.Since(began))
 			return
@@ -98,12 +101,40 @@ func later(a, b time.Time) time.Time {
 }
 
 // ask returns the number of partitions with other replicas that this broker still leads.
-func (s ControlledShutdown) ask(ctx context.Context) (int, error) {
-	// A controller that does not answer may be frozen. The short timeout leaves time to ask its successor.
-	ctx, cancel := context.WithTimeout(ctx, min(s.Config.ControllerSocketTimeout, s.Config.ControlledShutdownRetryBackoff))
-	defer cancel()
+//
+// A controller that does not answer may be frozen, so a short timeout leaves time to ask its successor. In a large
+// cluster it may also be at work. The timeout begins again while it takes this broker out of ISRs.
+func (s ControlledShutdown) ask(ctx context.Context, left time.Duration) (int, error) {
+	timeout := min(s.Config.ControllerSocketTimeout, s.Config.ControlledShutdownRetryBackoff, left)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	before := s.Cluster.Image()
+	go func() {
+		for wait.Sleep(ctx, timeout) {
+			now := s.Cluster.Image()
+			if s.inSync(now) >= s.inSync(before) {
+				cancel(context.DeadlineExceeded)
+			}
+			before = now
+		}
+	}()
 	led, err := askForShutdown(ctx, s.Controller, s.Config, s.Registration.Epoch())
-	return len(led), err
+	if err != nil {
+		return 0, cmp.Or(context.Cause(ctx), err)
+	}
+	return len(led), nil
+}
+
+// inSync returns the number of partitions with this broker in their ISR.
+func (s ControlledShutdown) inSync(image *metadata.Image) (n int) {
+	for t := range image.Topics() {
+		for _, p := range t.Partitions {
+			if slices.Contains(p.ISR, s.Config.ID) {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // askForShutdown sends one request, and returns the partitions with other replicas that the broker still leads.

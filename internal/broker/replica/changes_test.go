@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -168,4 +169,20 @@ func TestASessionKnowsWhichPartitionsToReadNext(t *testing.T) {
 		next("after a while", 1, 2, 3, 0)
 		next("nothing is new")
 	})
+}
+
+// Otherwise the fetcher would not learn its lag, and visit an idle partition before each request.
+func TestAFollowerGetsTheHighWatermarkOnceInEachLeaderEpoch(t *testing.T) {
+	cache := NewFetchSessionCache(1, time.Minute)
+	req := FetchSessionRequest{Version: 12, Follower: true}
+	var told []int
+	for _, epoch := range []cluster.LeaderEpoch{0, 0, 1, 1} {
+		req.Partitions = []FetchPartition{{TP: tpT, CurrentLeaderEpoch: epoch}}
+		answer := cache.Begin(req).Finish([]FetchResult{{PreferredReadReplica: cluster.NoBroker}})
+		req.SessionID, req.Epoch = answer.SessionID, req.Epoch+1
+		told = append(told, len(answer.Include))
+	}
+	if want := []int{1, 0, 1, 0}; !slices.Equal(told, want) {
+		t.Errorf("the responses have %v partitions, want %v", told, want)
+	}
 }

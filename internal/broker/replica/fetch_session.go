@@ -185,6 +185,9 @@ func (s *fetchSession) updateLocked(req *FetchSessionRequest) {
 			if part.TP.Topic == "" {
 				part.TP.Topic = p.TP.Topic
 			}
+			if s.follower && part.CurrentLeaderEpoch != p.CurrentLeaderEpoch {
+				p.highWatermark = -1 // its fetcher has begun again, and visits the partition until it knows its lag
+			}
 			p.FetchPartition = part
 			s.noteLocked(p)
 			continue
