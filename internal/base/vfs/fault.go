@@ -28,9 +28,11 @@ const (
 	OpSync
 	OpTruncate
 	OpSize
+	OpWriteBack
 )
 
-var opNames = [...]string{"open", "create", "mkdir", "remove", "rename", "stat", "readdir", "syncdir", "syncall", "lock", "usage", "read", "write", "sync", "truncate", "size"}
+var opNames = [...]string{"open", "create", "mkdir", "remove", "rename", "stat", "readdir", "syncdir", "syncall", "lock", "usage", "read", "write", "sync", "truncate", "size",
+	"writeback"}
 
 // String returns the operation's name in lower case.
 func (k OpKind) String() string { return opNames[k] }
@@ -41,7 +43,7 @@ type Op struct {
 	Name    string
 	NewName string // of a rename
 	Offset  int64  // of a read, write or truncation
-	Bytes   int    // of a read or write
+	Bytes   int    // of a read, write or write-back
 }
 
 // Injector is called before every operation. If it returns an error, the operation does not run and returns that error.
@@ -203,6 +205,12 @@ func (f *faultFile) WriteAt(b []byte, off int64) (int, error) {
 
 func (f *faultFile) Sync() error {
 	return f.fs.do(Op{Kind: OpSync, Name: f.name}, f.inner.Sync)
+}
+
+func (f *faultFile) writeBack(size int64) {
+	if f.fs.check(Op{Kind: OpWriteBack, Name: f.name, Bytes: int(size)}) == nil {
+		WriteBack(f.inner, size)
+	}
 }
 
 func (f *faultFile) Truncate(size int64) error {

@@ -107,9 +107,9 @@ func unlock(f *os.File) {
 }
 
 // writeBack begins the writing of dirty pages. It does not use the file system's journal, so it does not delay writers
-// of other files.
-func (f osFile) writeBack() {
-	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // the next sync returns its errors
+// of other files. It must not wait for the pages, because that would take their errors from the next sync.
+func (f osFile) writeBack(size int64) {
+	_ = unix.SyncFileRange(int(f.Fd()), 0, size, unix.SYNC_FILE_RANGE_WRITE) // the next sync returns its errors
 }
 
 func (f osFile) syncData() error {
@@ -178,4 +178,17 @@ func projectOf(dir string) uint32 {
 		_ = d.Close() // opened for reading
 	}
 	return attributes.project
+}
+
+// isLastUser reports whether a file has no name, and is not open anywhere else. Linux grants a write lease only then.
+func isLastUser(f *os.File) bool {
+	var st unix.Stat_t
+	if unix.Fstat(int(f.Fd()), &st) != nil || st.Nlink > 0 {
+		return false
+	}
+	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
 }

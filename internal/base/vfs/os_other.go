@@ -39,7 +39,7 @@ func unlock(f *os.File) {
 }
 
 // writeBack is Linux's.
-func (osFile) writeBack() {}
+func (osFile) writeBack(int64) {}
 
 // syncVolume is Linux's; sync(2) may return before the disk has it.
 func syncVolume(*os.File) error { return errors.ErrUnsupported }
@@ -53,3 +53,6 @@ func (u *Usage) setHabits(*unix.Statfs_t) { u.FreesLate = true }
 
 // projectOf is Linux's.
 func projectOf(string) uint32 { return 0 }
+
+// isLastUser is Linux's.
+func isLastUser(*os.File) bool { return false }

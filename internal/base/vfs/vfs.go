@@ -57,11 +57,14 @@ type File interface {
 	Size() (int64, error)
 }
 
-// WriteBack asks the system to begin to write a file's content to the disk, if the system has such a call. A later Sync
-// or SyncAll is then faster. WriteBack itself makes nothing durable, and returns no error.
-func WriteBack(f File) {
-	if w, ok := f.(interface{ writeBack() }); ok {
-		w.writeBack()
+// WholeFile is a size for WriteBack.
+const WholeFile = 0
+
+// WriteBack asks the system to begin to write a file's first bytes to the disk, if the system has such a call. A later
+// Sync or SyncAll is then faster. WriteBack itself makes nothing durable, and returns no error.
+func WriteBack(f File, size int64) {
+	if w, ok := f.(interface{ writeBack(int64) }); ok {
+		w.writeBack(size)
 	}
 }
 

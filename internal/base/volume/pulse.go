@@ -46,7 +46,19 @@ func (v *Volume) probe() {
 	for v.reserve.waiting.Load() > 0 {
 		time.Sleep(spacePoll)
 	}
-	if f, err := v.reserve.open(os.O_CREATE); err == nil {
+	v.syncBlock(os.O_CREATE)
+}
+
+// FlushCache makes the disk empty its own cache, if the volume has a reserve file. It ignores errors.
+func (v *Volume) FlushCache() {
+	if v.reserve.size.Load() > 0 {
+		v.syncBlock(0)
+	}
+}
+
+// syncBlock writes and syncs the first block of the reserve file.
+func (v *Volume) syncBlock(flag int) {
+	if f, err := v.reserve.open(flag); err == nil {
 		_, err = f.WriteAt(make([]byte, block), 0)
 		_ = errors.Join(err, vfs.SyncData(f), f.Close())
 	}

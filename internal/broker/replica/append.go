@@ -106,12 +106,13 @@ type LeaderIDAndEpoch struct {
 
 // appended describes an append to one partition, for the steps that follow it.
 type appended struct {
-	p        *Partition
-	base     int64               // offset of the first record
-	end      int64               // offset after the last record; 0 if nothing was appended
-	ledSince cluster.LeaderEpoch // the first epoch of the leadership that appended
-	hwMoved  bool
-	acksLeft bool
+	p         *Partition
+	base      int64               // offset of the first record
+	end       int64               // offset after the last record; 0 if nothing was appended
+	ledSince  cluster.LeaderEpoch // the first epoch of the leadership that appended
+	hwMoved   bool
+	acksLeft  bool
+	unflushed bool // the records had to wait for a flush
 }
 
 // explainedMax is the number of refused records of a request that the results describe. A request can have thousands of
@@ -144,8 +145,8 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 		if explained += len(results[i].RecordErrors); explained > explainedMax {
 			results[i].RecordErrors, results[i].ErrMessage = nil, ""
 		}
-		if req.Acks == -1 && note.p != nil {
-			if code, reached := note.p.acked(note.end, note.ledSince); !reached {
+		if req.Acks == -1 && note.p != nil || req.Acks == 1 && note.unflushed {
+			if code, reached := note.p.acked(req.Acks, note.end, note.ledSince); !reached {
 				note.acksLeft = true
 				waiting++
 			} else if code != cluster.None {
@@ -336,15 +337,17 @@ func (p *Partition) appendChecked(log *commitlog.Log, moves uint32, checked *com
 	if err != nil {
 		return info, note, commitlog.Code(err), err
 	}
-	note = appended{p: p, base: info.FirstOffset, end: info.LastOffset + 1, ledSince: p.mu.ledSince, hwMoved: p.advanceHighWatermarkLocked(time.Now())}
+	note = appended{p: p, base: info.FirstOffset, end: info.LastOffset + 1, ledSince: p.mu.ledSince}
+	note.unflushed = log.AwaitsFlush(note.end)
+	note.hwMoved = p.advanceHighWatermarkLocked(time.Now())
 	return info, note, cluster.None, nil
 }
 
 // acked reports whether all in-sync replicas have the records before the offset, and returns the error code for a
 // request with acks -1. Enough replicas must be in sync now, too, because the ISR may have shrunk since the append. If
 // this broker lost the leadership and won it again in the meantime, the log may hold other records at these offsets.
-// (Kafka only checks the present leader.)
-func (p *Partition) acked(end int64, ledSince cluster.LeaderEpoch) (code cluster.ErrorCode, reached bool) {
+// (Kafka only checks the present leader.) With acks 1, only this replica counts.
+func (p *Partition) acked(acks int16, end int64, ledSince cluster.LeaderEpoch) (code cluster.ErrorCode, reached bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	switch {
@@ -352,6 +355,8 @@ func (p *Partition) acked(end int64, ledSince cluster.LeaderEpoch) (code cluster
 		return cluster.None, true
 	case !p.servesClientsLocked(), p.mu.ledSince != ledSince:
 		return cluster.NotLeaderOrFollower, true
+	case acks == 1:
+		return cluster.None, !p.mu.log.AwaitsFlush(end)
 	case p.mu.log.HighWatermark() < end:
 		return cluster.None, false
 	case p.mu.isr.maximalSize() < p.minISRLocked():
@@ -361,8 +366,9 @@ func (p *Partition) acked(end int64, ledSince cluster.LeaderEpoch) (code cluster
 	}
 }
 
-// produceOp is a produce request with acks -1 that waits for followers (Kafka: DelayedProduce).
+// produceOp is a produce request that waits for followers or for a flush (Kafka: DelayedProduce).
 type produceOp struct {
+	acks    int16
 	m       *Manager
 	results []AppendResult
 	open    []openAck
@@ -370,7 +376,7 @@ type produceOp struct {
 	done    func([]AppendResult)
 }
 
-// openAck is a partition whose records followers have not fetched yet.
+// openAck is a partition whose records cannot be acknowledged yet.
 type openAck struct {
 	appended
 	at      int // index in the results
@@ -378,13 +384,17 @@ type openAck struct {
 }
 
 func (m *Manager) waitForAcks(req *AppendRequest, results []AppendResult, notes []appended, waiting int, done func([]AppendResult)) {
-	op := &produceOp{m: m, results: results, open: make([]openAck, 0, waiting), left: waiting, done: done}
+	op := &produceOp{m: m, acks: req.Acks, results: results, open: make([]openAck, 0, waiting), left: waiting, done: done}
+	timeout := req.Timeout
 	for i, note := range notes {
 		if note.acksLeft {
 			op.open = append(op.open, openAck{appended: note, at: i})
 		}
+		if note.unflushed { // Kafka's timeout does not include the flush, so a client may send 0
+			timeout = max(timeout, flushTimeout)
+		}
 	}
-	m.produces.add(op, waiting, func(i int) cluster.TopicPartition { return op.open[i].p.tp }, time.Now().Add(req.Timeout))
+	m.produces.add(op, waiting, func(i int) cluster.TopicPartition { return op.open[i].p.tp }, time.Now().Add(timeout))
 }
 
 func (op *produceOp) check(i int) bool {
@@ -405,7 +415,7 @@ func (op *produceOp) checkOne(ack *openAck) {
 	// Look the partition up in the map, which determines the error for clients of a stopped partition.
 	_, code := op.m.lookup(ack.p.tp)
 	if code != cluster.KafkaStorageError && !op.m.hasWithdrawnFrom(ack.p.tp) { // a bad disk can hold the partition's lock
-		own, reached := ack.p.acked(ack.end, ack.ledSince)
+		own, reached := ack.p.acked(op.acks, ack.end, ack.ledSince)
 		if !reached {
 			return // if the partition has left the map, it is closed next
 		}

@@ -58,8 +58,9 @@ type fetcher struct {
 	session followerSession
 	conn    Conn
 	size    fetchSize
-	proven  []*followed // doubted partitions that the present response has completed
-	losses  int         // consecutive failures of the connection
+	proven  []*followed      // doubted partitions that the present response has completed
+	grown   []*commitlog.Log // those with records from the present response
+	losses  int              // consecutive failures of the connection
 
 	mu struct {
 		sync.Mutex
@@ -234,7 +235,7 @@ func (f *fetcher) round(ctx context.Context) error {
 	// A leader that is stopping responds without waiting, and so does one that refuses the session. Pause in both
 	// cases.
 	if early := time.Duration(req.MaxWaitMillis)*time.Millisecond - time.Since(began); early > 0 && !hasNews(reply, isFull) {
-		f.delayAll(min(firstBackoff, early))
+		wait.Sleep(ctx, min(firstBackoff, early))
 	}
 	return nil
 }
@@ -389,6 +390,8 @@ func (f *fetcher) process(ctx context.Context, resp *kmsg.FetchResponse) {
 			}
 		}
 	}
+	commitlog.FlushDue(ctx, f.grown) // otherwise the next request would have to leave them out
+	f.grown = slices.Delete(f.grown, 0, len(f.grown))
 	f.saveStarts(moved)
 	if len(f.proven) > 0 {
 		f.completeProven()
@@ -475,6 +478,9 @@ func (f *fetcher) take(part *followed, asked *FetchPartition, got *kmsg.FetchRes
 	}
 	f.report(part, nil)
 	f.m.fetches.wake(asked.TP)
+	if log := part.p.Log(); log != nil && info.LastOffset >= 0 {
+		f.grown = append(f.grown, log)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	part.fenced, part.refusals, part.lastBytes = false, 0, len(got.RecordBatches)

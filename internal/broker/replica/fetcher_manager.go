@@ -19,6 +19,9 @@ type fetcherKey struct {
 	leader  cluster.BrokerID
 	id      int
 	express bool
+	// adding is set for the fetchers of replicas that a reassignment adds. Their responses are large and come from the
+	// leader's disk. In a shared fetch, each record with acks=all would wait for that.
+	adding bool
 }
 
 // fetcherManager owns the fetchers (Kafka: ReplicaFetcherManager). run starts their goroutines and waits for them.
@@ -86,7 +89,7 @@ func (fm *fetcherManager) add(starts []followStart) {
 	byKey := map[fetcherKey][]*followed{}
 	for _, s := range starts {
 		if part := fm.followed(s); part != nil {
-			key := fetcherKey{leader: s.leader, id: fetcherID(s.tp, fm.mu.n)}
+			key := fetcherKey{leader: s.leader, id: fetcherID(s.tp, fm.mu.n), adding: !s.inSync && s.p.isAdded()}
 			if main := fm.mu.fetchers[key]; main != nil && main.polling.Load() {
 				key.express = true
 			}
@@ -203,7 +206,7 @@ func (fm *fetcherManager) resize(n int) {
 	moving := map[fetcherKey][]*followed{}
 	for key, f := range fm.mu.fetchers {
 		for _, part := range f.takeAll() {
-			to := fetcherKey{leader: key.leader, id: fetcherID(part.tp, n)}
+			to := fetcherKey{leader: key.leader, id: fetcherID(part.tp, n), adding: key.adding}
 			moving[to] = append(moving[to], part)
 		}
 		f.nudge()

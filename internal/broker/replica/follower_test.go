@@ -348,3 +348,35 @@ func TestBrokersReportSilentLeadersToTheController(t *testing.T) {
 		c.mu.Unlock()
 	})
 }
+
+func TestAStoppingBrokerOnlyFollowsAsAMemberOfTheISR(t *testing.T) {
+	withBroker(t, brokerOptions{}, func(t *testing.T, b *testBroker) {
+		b.alive(1, 2)
+		b.BeginHandover()
+		for want, isr := range [][]int32{{2}, {1, 2}} {
+			b.lead(leadState{topic: "t", partition: int32(want), leader: 2, isr: isr, replicas: []int32{1, 2}, isNew: true})
+			synctest.Wait()
+			if got := b.Metrics().Fetchers; got != want {
+				t.Errorf("with the ISR %v it has %d fetchers, want %d", isr, got, want)
+			}
+		}
+	})
+}
+
+func TestAnAddedReplicaHasItsOwnFetcherUntilItsReassignmentEnds(t *testing.T) {
+	withBroker(t, brokerOptions{}, func(t *testing.T, b *testBroker) {
+		b.alive(1, 2)
+		b.lead(leadState{topic: "t", leader: 2, isr: []int32{1, 2}, isNew: true})
+		moved := leadState{topic: "moved", leader: 2, isr: []int32{2}, replicas: []int32{1, 2}, isNew: true}
+		adding := leaderAndISRRequest(7, moved)
+		adding.TopicStates[0].PartitionStates[0].AddingReplicas = []int32{1}
+		b.HandleLeaderAndISR(adding)
+		pass(time.Minute)
+		during := b.Metrics().Fetchers
+		b.lead(leadState{topic: "moved", leader: 2, le: 1, isr: []int32{1, 2}})
+		pass(time.Minute)
+		if after := b.Metrics().Fetchers; during != 2 || after != 1 {
+			t.Errorf("%d fetchers during the reassignment and %d after it, want 2 and 1", during, after)
+		}
+	})
+}

@@ -42,7 +42,8 @@ type testBroker struct {
 type faultSwitch struct {
 	mu     sync.Mutex
 	on     bool
-	before func(vfs.Op) // called before each operation, unless nil
+	result func(vfs.Op) error // of each operation while the switch is off, unless nil
+	before func(vfs.Op)       // called before each operation, unless nil
 }
 
 var errDisk = errors.New("disk is gone")
@@ -64,6 +65,9 @@ func (f *faultSwitch) inject(op vfs.Op) error {
 	defer f.mu.Unlock()
 	if f.on {
 		return errDisk
+	}
+	if f.result != nil {
+		return f.result(op)
 	}
 	return nil
 }

@@ -48,6 +48,10 @@ func (m *Manager) HandleLeaderAndISR(req *kmsg.LeaderAndISRRequest, on ControlCo
 	return leaderAndISRResponse(req, states, codes, cluster.None)
 }
 
+// BeginHandover announces a controlled shutdown. The broker then does not begin to follow partitions whose ISR it has
+// left. Their leaders would take it for a follower that is about to join, and wait for it after its end.
+func (m *Manager) BeginHandover() { m.handsOver.Store(true) }
+
 // transitions lists the partitions of the request, in order.
 func transitions(req *kmsg.LeaderAndISRRequest) []transition {
 	if req.Version < 2 {
@@ -355,6 +359,7 @@ func (m *Manager) finishStepsLocked(steps []step, codes []cluster.ErrorCode) con
 			if (s.out.changed || s.out.newEpoch) && cluster.IsInternalTopic(s.tp.Topic) {
 				elected = append(elected, PartitionEpoch{s.tp, s.leaderEpoch})
 			}
+		case m.handsOver.Load() && !contains(s.isr, m.cfg.ID):
 		case s.out.changed:
 			change.followers++
 			follow = append(follow, followStart{tp: s.tp, leader: s.leader, epoch: s.leaderEpoch, id: s.topicID, p: s.p, inSync: contains(s.isr, m.cfg.ID)})

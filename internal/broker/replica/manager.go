@@ -127,6 +127,7 @@ type Manager struct {
 	// someIncomplete is set if a replica here lacks records, or did so earlier.
 	someIncomplete atomic.Bool
 	leaving        atomic.Bool // fetches return at once instead of waiting
+	handsOver      atomic.Bool // see BeginHandover
 	// withdrawn is set while a disk hangs. It has the partitions with other replicas that this broker still leads.
 	withdrawn atomic.Pointer[map[cluster.TopicPartition]bool]
 
@@ -180,6 +181,7 @@ func New(o Options) (*Manager, error) {
 		hasEligible:        func() bool { return o.HasEligible != nil && o.HasEligible() },
 		highWatermarkMoved: m.wakeAll,
 	}
+	o.Logs.OnFlush(m.afterFlush)
 	m.fetchers = newFetcherManager(m, o.Dial)
 	m.moves = newLogDirMoves(m, cmp.Or(o.Config.NumReplicaAlterLogDirsThreads, len(o.Logs.Dirs())), o.LogDirMoveRate)
 	return m, nil

@@ -206,8 +206,8 @@ func (p *Partition) minISRLocked() int {
 // advanceHighWatermarkLocked moves the high watermark to the smallest log end offset among the members of the maximal
 // ISR and the live followers that have caught up and are about to join. Without the latter, the only follower of a
 // leader that is alone in the ISR might never reach the watermark. The high watermark does not move while the ISR is
-// smaller than min.insync.replicas or replicas are eligible, and it never goes back. The caller holds mu at least for
-// reading.
+// smaller than min.insync.replicas or replicas are eligible, and it never goes back. It waits for the flush that
+// flush.messages requires. The caller holds mu at least for reading.
 func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
 	if len(p.mu.isr.eligible) > 0 {
 		p.reviewEligibleLocked()
@@ -229,6 +229,9 @@ func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
 			}
 		}
 		p.followers.Unlock()
+	}
+	if p.mu.log.AwaitsFlush(hw) {
+		hw = min(hw, p.mu.log.RecoveryPoint())
 	}
 	_, advanced := p.mu.log.MaybeIncrementHighWatermark(hw)
 	return advanced

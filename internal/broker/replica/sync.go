@@ -58,15 +58,37 @@ func (m *Manager) syncOne(ctx context.Context, tp cluster.TopicPartition) error 
 	return notLeader
 }
 
+// flushTimeout is the least time that a produce request waits for the flush that flush.messages requires.
+const flushTimeout = 10 * time.Second
+
+// afterFlush commits the records that have waited for a flush, and wakes their producers.
+func (m *Manager) afterFlush(tp cluster.TopicPartition) {
+	p, state := m.Partition(tp)
+	if state != HostedOnline {
+		return // its requests were woken when it left
+	}
+	p.mu.RLock()
+	hwMoved := p.advanceHighWatermarkLocked(time.Now())
+	p.mu.RUnlock()
+	if hwMoved {
+		m.wakeAll(tp)
+	} else {
+		m.produces.wake(tp)
+	}
+}
+
 // A reassignment ends with the deletion of replicas that have had their records on disk for long. So an added replica
 // flushes its copy before it joins the ISR, and all that stay flush the rest when others are removed.
 
 // flushPoll is the pause of a partition whose fetcher waits for a flush.
 const flushPoll = 10 * time.Millisecond
 
-// awaitsFlush reports whether the next fetch must wait, because it could bring an added replica into the ISR. The flush
-// runs in the background, so the fetcher's other partitions go on.
+// awaitsFlush reports whether the next fetch must wait, because it would confirm records against flush.messages, or
+// could bring an added replica into the ISR. The flush runs in the background, so the fetcher's other partitions go on.
 func (part *followed) awaitsFlush(log *commitlog.Log) bool {
+	if log.AwaitsFlush(min(part.offset, log.LogEndOffset())) {
+		return true
+	}
 	if part.isFlushed || part.lag > 0 {
 		return false
 	}

@@ -56,11 +56,11 @@ func (a *activeLogs) list() []*Log {
 
 // hasWork reports whether the log belongs in activeLogs. The caller holds mu.
 func (l *Log) hasWork() bool {
-	return l.usable() == nil && l.onDisk.Load() && (l.touched || l.awaitsFlush())
+	return l.usable() == nil && l.onDisk.Load() && (l.touched || l.hasFlushPending())
 }
 
-// awaitsFlush reports whether the log has records that flushIfDue applies to.
-func (l *Log) awaitsFlush() bool {
+// hasFlushPending reports whether the log has records that flushIfDue applies to.
+func (l *Log) hasFlushPending() bool {
 	cfg, end := l.cfg.Load(), l.LogEndOffset()
 	return cfg.FlushMs != config.Forever && l.RecoveryPoint() < end || l.hasFlushMessages(end, cfg)
 }
@@ -75,7 +75,7 @@ func (l *Log) activate() {
 
 // setConfig replaces the configuration. New limits for flushes also apply to the records of an idle log.
 func (l *Log) setConfig(cfg *config.LogConfig) {
-	if l.cfg.Store(cfg); l.awaitsFlush() {
+	if l.cfg.Store(cfg); l.hasFlushPending() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.activate()

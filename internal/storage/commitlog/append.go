@@ -137,7 +137,7 @@ func withoutLimits(cfg config.LogConfig) *config.LogConfig {
 
 // AppendChecked sets the offsets, the leader epoch and, if the topic requires it, the append time of a batch, and
 // writes the batch with a single write. It does not retain the batch. It returns an *Error or a *StorageError if it
-// refuses the batch; see Code.
+// refuses the batch; see Code. The caller must ask AwaitsFlush before it confirms the batch, also a duplicate.
 func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
 	if !o.TopicID.IsZero() && o.TopicID != l.TopicID() && !l.TopicID().IsZero() {
 		return AppendInfo{}, refuse(cluster.UnknownTopicOrPartition, "Partition %s belongs to topic id %s, not %s", l.TopicPartition(), l.TopicID(), o.TopicID)
@@ -165,9 +165,6 @@ func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
 	}
 	if dup != nil {
 		out.FirstOffset, out.LastOffset, out.LogAppendTime, out.Duplicate = dup.firstOffset(), dup.lastOffset, dup.timestamp, true
-		if l.hasFlushMessages(first, cfg) { // the first attempt has ended before its flush
-			return out, l.ioError(l.flushTo(first))
-		}
 		return out, nil
 	}
 	if p := l.producers.prepared; o.KnownProducersOnly && len(p) > 0 && p[0].unknown { // the batches have one producer
@@ -304,9 +301,6 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp int64, cfg *config
 	p.mapEnd = next
 	l.updateUnstable()
 	l.setEnd(OffsetMetadata{Offset: next, SegmentBase: s.base, Position: s.size.Load()})
-	if l.hasFlushMessages(next, cfg) {
-		return l.flushTo(next)
-	}
 	return nil
 }
 

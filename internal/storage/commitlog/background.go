@@ -27,32 +27,20 @@ type workQueue struct {
 	mu       sync.Mutex // guards the fields below
 	failed   []*logDir
 	broken   []*Log
-	flush    map[*Log]int64 // maps a log to the offset up to which to flush it
 	late     map[*Log]struct{}
 	repair   []*segment  // with wrong indexes
-	wake     wait.Signal // failed, broken, flush or repair has grown
+	wake     wait.Signal // failed, broken or repair has grown
 	lateWake wait.Signal
 }
 
 func (q *workQueue) init() {
-	q.flush, q.late = map[*Log]int64{}, map[*Log]struct{}{}
+	q.late = map[*Log]struct{}{}
 	q.wake, q.lateWake = wait.NewSignal(), wait.NewSignal()
 }
 
 func (m *Manager) dirFailed(d *logDir) {
 	m.queue.mu.Lock()
 	m.queue.failed = append(m.queue.failed, d)
-	m.queue.mu.Unlock()
-	m.queue.wake.Set()
-}
-
-// flushSoon schedules a flush of the log up to an offset.
-func (m *Manager) flushSoon(l *Log, offset int64) {
-	if l.future.Load() {
-		return // the log's Move flushes it
-	}
-	m.queue.mu.Lock()
-	m.queue.flush[l] = max(m.queue.flush[l], offset)
 	m.queue.mu.Unlock()
 	m.queue.wake.Set()
 }
@@ -85,12 +73,12 @@ func (q *workQueue) takeRepairs() []*segment {
 	return repair
 }
 
-func (q *workQueue) take() (failed []*logDir, broken []*Log, flush map[*Log]int64) {
+func (q *workQueue) take() (failed []*logDir, broken []*Log) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	failed, broken, flush = q.failed, q.broken, q.flush
-	q.failed, q.broken, q.flush = nil, nil, map[*Log]int64{}
-	return failed, broken, flush
+	failed, broken = q.failed, q.broken
+	q.failed, q.broken = nil, nil
+	return failed, broken
 }
 
 func (q *workQueue) takeLate() map[*Log]struct{} {
@@ -101,7 +89,7 @@ func (q *workQueue) takeLate() map[*Log]struct{} {
 	return late
 }
 
-// Run does the background work until ctx ends: flushes after rolls and by time, retention, checkpoints, removal of
+// Run does the background work until ctx ends: write-back, flushes, retention, checkpoints, removal of
 // deleted directories and segments, compaction, and the handling of failed dirs. An error of a single log fails the log
 // or its dir, but does not end Run.
 func (m *Manager) Run(ctx context.Context) error {
@@ -119,6 +107,12 @@ func (m *Manager) Run(ctx context.Context) error {
 	g.Go(func() error { m.serveAside(ctx); return nil })
 	g.Go(func() error { m.serveSmallSegments(ctx); return nil })
 	g.Go(func() error { m.files.serveIdle(ctx); return nil })
+	for _, d := range m.dirs {
+		g.Go(func() error { d.serveWriteBack(ctx); return nil })
+		for range flushesAtOnce {
+			g.Go(func() error { d.flushes.serve(ctx); return nil })
+		}
+	}
 	for _, v := range m.Volumes() {
 		g.Go(func() error { m.serveSpace(ctx, v); return nil })
 	}
@@ -169,16 +163,11 @@ func (m *Manager) serveQueue(ctx context.Context) {
 			return
 		case <-m.queue.wake:
 		}
-		failed, broken, flush := m.queue.take()
+		failed, broken := m.queue.take()
 		for _, d := range failed {
 			m.leaveDir(d)
 		}
 		m.leaveLogs(broken)
-		for l, offset := range flush {
-			if l.usable() == nil {
-				l.report(flushTask, l.ioError(l.flushTo(offset)))
-			}
-		}
 		for _, s := range m.queue.takeRepairs() {
 			s.log.reportFinal(indexTask, s.log.ioError(s.log.repair(s)))
 		}

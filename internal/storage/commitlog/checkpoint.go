@@ -85,6 +85,9 @@ func (d *logDir) noteMovedMarks() {
 	}
 }
 
+// isWritten reports whether a log of the dir has changed in the last seconds. Background work is only paced then.
+func (d *logDir) isWritten() bool { return d.marksMoved.Load() }
+
 func (m *Manager) checkpointHighWatermarks(d *logDir, logs []*Log) error {
 	return d.writeCheckpoint(logfile.HighWatermarks, logs, func(l *Log) (int64, bool) { return l.HighWatermark(), true })
 }

@@ -31,7 +31,8 @@
 // # Locks, outermost first
 //
 // Manager.mu guards maps and queues. It is not held during IO, nor while another lock is taken. Log.mu orders the
-// appends, rolls, truncations and deletion of one log, and is held during their file writes. Log.saving, segment.files,
+// appends, rolls, truncations and deletion of one log, and is held during their file writes. Retention and compaction
+// give it up for their syncs and unlinks, and keep Log.reshaping, which is taken before it. Log.saving, segment.files,
 // index.mu and Log.marks are leaves.
 package commitlog
 

@@ -26,8 +26,8 @@ func TestMarkersAreNoRecordsEvenAfterTheirRemoval(t *testing.T) {
 	}
 	removeAll := func() {
 		l.MaybeIncrementHighWatermark(l.LogEndOffset())
-		l.mu.Lock()
-		defer l.mu.Unlock()
+		l.lockSegments()
+		defer l.unlockSegments()
 		check(l.deleteOldest(l.Segments()))
 	}
 	mustAppend(t, l, batchOf(5, 1, 1, transactional(1, 0, 0)))

@@ -108,8 +108,8 @@ func (m *Manager) settleDeletes(d *logDir) error {
 // running. gone lets flushes and reads ignore that the files have disappeared (in Kafka they failed the log dir:
 // KAFKA-15391). If hold is set, the new name allows the log to be restored (trash.go).
 func (l *Log) renameAway(hold bool) (onDisk bool, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	return l.renameAwayLocked(hold)
 }
 

@@ -164,8 +164,8 @@ func (e *erasure) asksFor(job cleanJob) bool {
 
 // rollIf rolls a log whose active segment has batches and meets a condition, which is called with the log's mutex.
 func rollIf(l *Log, due func(active *segment) bool) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if l.usable() != nil || l.Kept() || l.HasLostSegments() || l.active().size.Load() == 0 || !due(l.active()) {
 		return nil
 	}

@@ -18,30 +18,35 @@ func (l *Log) Flush() error {
 	return l.ioError(l.flushTo(l.LogEndOffset()))
 }
 
-// FlushSoon does the same in the background. RecoveryPoint shows the result.
-func (l *Log) FlushSoon() { l.m.flushSoon(l, l.LogEndOffset()) }
-
 // hasFlushMessages reports whether flush.messages records before an offset are not durable.
 func (l *Log) hasFlushMessages(end int64, cfg *config.LogConfig) bool {
 	return cfg.FlushMessages > 0 && end-l.recovery.Load() >= cfg.FlushMessages
 }
 
-// flushIfDue applies flush.ms. It also applies flush.messages where no append has: after a kill, a failed flush or a
+// flushIfDue applies flush.ms. It also applies flush.messages to records for which nobody waits, as after a kill or a
 // change of the setting.
 func (l *Log) flushIfDue() error {
-	cfg, end := l.cfg.Load(), l.LogEndOffset()
+	end := l.LogEndOffset()
 	waited := time.Duration(clock.Millis()-l.flushedMs.Load()) * time.Millisecond
-	if l.usable() != nil || waited < cfg.FlushMs && !l.hasFlushMessages(end, cfg) {
+	if l.usable() != nil || l.AwaitsFlush(end) || waited < l.cfg.Load().FlushMs {
 		return nil
 	}
 	return l.ioError(l.flushTo(end))
 }
 
-// flushTo makes all records below an offset durable and raises the recovery point to it. It takes no lock that blocks
-// appends. The caller may hold mu.
+// flushTo makes the present records below an offset durable, and raises the recovery point above them. Appends go on
+// while it waits for the disk.
 func (l *Log) flushTo(offset int64) error {
+	// The offset may be from before a truncation. Records that take its place during the flush are not durable.
+	l.mu.Lock()
+	offset, truncations := min(offset, l.LogEndOffset()), l.truncations.Load()
+	l.mu.Unlock()
+	return l.flushAsOf(offset, truncations)
+}
+
+// flushAsOf does the work of flushTo, with arguments that were read under mu. The caller may still hold mu.
+func (l *Log) flushAsOf(offset, truncations int64) error {
 	from := l.recovery.Load()
-	truncations := l.truncations.Load()
 	list := *l.segments.Load()
 	i := max(floorSegment(list, from), 0)
 	// If the records of a segment were durable before it was sealed, because of a flush or the last shutdown, its
@@ -67,7 +72,7 @@ func (l *Log) flushTo(offset int64) error {
 	l.flushedMs.Store(clock.Millis())
 	l.marks.Lock()
 	if l.truncations.Load() == truncations {
-		l.recovery.Store(max(l.recovery.Load(), min(offset, l.marks.end.Offset)))
+		l.recovery.Store(max(l.recovery.Load(), offset))
 	}
 	l.marks.Unlock()
 	l.listSegments()
@@ -80,7 +85,7 @@ func (l *Log) flushSegment(s *segment, sealed bool, from int64) error {
 		return nil
 	}
 	if err := s.acquire(); err != nil {
-		return nil // deleted by retention or truncation: nothing to flush
+		return l.usable() // a segment that retention or a truncation has deleted needs no flush
 	}
 	defer s.release()
 	if err := s.sync(sealed); err != nil {

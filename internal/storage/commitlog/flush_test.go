@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"path"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -37,28 +36,7 @@ func TestFlushMessagesAppliesToTheRecordsOfAnEarlierProcess(t *testing.T) {
 	})
 }
 
-func TestARepeatedBatchIsFlushedBeforeItIsAcknowledged(t *testing.T) {
-	var fails atomic.Bool
-	b := newBroker(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-		if op.Kind == vfs.OpSyncDir && fails.Load() {
-			return syscall.EMFILE
-		}
-		return nil
-	}))
-	b.cfg.FlushMessages = 1
-	l := b.open().log("t", 0)
-	fails.Store(true)
-	if _, err := l.AppendAsLeader(batchOf(3, 10, nowMs, idempotent(5, 0, 0)), AppendOptions{}); err == nil {
-		t.Fatal("the append has succeeded without its flush")
-	}
-	fails.Store(false)
-	info := mustAppend(t, l, batchOf(3, 10, nowMs, idempotent(5, 0, 0)))
-	if !info.Duplicate || l.RecoveryPoint() != 3 {
-		t.Errorf("duplicate: %v, recovery point: %d; want true and 3", info.Duplicate, l.RecoveryPoint())
-	}
-}
-
-// After a roll, the flush in the background runs beside that of the append.
+// A flush in the background can run beside that of another caller.
 func TestAFlushDoesNotRelyOnOneThatStillRuns(t *testing.T) {
 	var meanwhile func()
 	syncs := 0
@@ -116,5 +94,39 @@ func TestASegmentThatIsTruncatedDuringItsFlushIsFlushedAgain(t *testing.T) {
 	syncs = 0
 	if err := l.Flush(); err != nil || syncs == 0 {
 		t.Errorf("Flush returns %v after %d syncs of the segment", err, syncs)
+	}
+}
+
+// A former leader can have ordered the flush of records that it then has to replace.
+func TestAFlushFromBeforeATruncationCoversNoLaterRecord(t *testing.T) {
+	var meanwhile func()
+	b := newBroker(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
+		if f := meanwhile; f != nil && op.Kind == vfs.OpSyncDir { // the segment is synced
+			meanwhile = nil
+			f()
+		}
+		return nil
+	}))
+	l := b.open().log("t", 0)
+	for range 3 {
+		mustAppend(t, l, batchOf(1, 10, nowMs))
+	}
+	if _, err := l.TruncateTo(1); err != nil {
+		t.Fatal(err)
+	}
+	meanwhile = func() { mustAppend(t, l, batchOf(2, 10, nowMs)) }
+	if err := l.flushTo(3); err != nil || l.LogEndOffset() != 3 || l.RecoveryPoint() != 1 {
+		t.Errorf("%d of %d records count as durable, want 1 of 3; error: %v", l.RecoveryPoint(), l.LogEndOffset(), err)
+	}
+}
+
+func TestAFlushFailsIfItsLogDirHasClosedTheSegments(t *testing.T) {
+	b := newBroker(t)
+	b.opts.Log = quiet
+	l := b.open().writtenTopic("t")
+	_ = l.dir.fail(syscall.EIO)
+	b.leaveDir(l.dir)
+	if err := l.flushTo(3); err == nil || l.RecoveryPoint() != 0 {
+		t.Errorf("%d records count as durable; error: %v", l.RecoveryPoint(), err)
 	}
 }

@@ -54,8 +54,8 @@ func (l *Log) SizeBelow(offset int64) int64 {
 
 // Show lowers the start to an offset, or to the floor. The caller saves it with SaveLogStarts.
 func (l *Log) Show(offset int64) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments() // retention must not act on a verdict from before the undo
+	defer l.unlockSegments()
 	if err := l.usable(); err != nil {
 		return err
 	}

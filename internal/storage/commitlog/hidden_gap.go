@@ -62,8 +62,8 @@ func (l *Log) GiveUpHiddenGap() error {
 	if l.HiddenGapEnd() == 0 {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if err := l.usable(); err != nil {
 		return err
 	}
@@ -83,7 +83,8 @@ func (l *Log) giveUpHiddenGapLocked() error {
 	if first == l.LogEndOffset() {
 		err = l.restartLocked(first) // also forgets transactions, whose markers may have been in the gap
 	} else {
-		err = l.dropOldest(n)
+		removeFiles := l.dropOldest(n)
+		err = removeFiles()
 	}
 	if err != nil {
 		return err

@@ -14,8 +14,8 @@ import (
 // Keep marks a log durably so that its records are never removed. Retention and compaction skip it, and its deletion
 // renames the directory to a name that ends in "-stray". A log without records gets no mark.
 func (l *Log) Keep() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if l.kept.Load() || !l.onDisk.Load() || l.LogEndOffset() == 0 {
 		return nil
 	}
@@ -31,8 +31,8 @@ func (l *Log) Keep() error {
 
 // Release removes the mark of Keep.
 func (l *Log) Release() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if !l.kept.Load() {
 		return nil
 	}

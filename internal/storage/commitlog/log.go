@@ -63,7 +63,8 @@ type Log struct {
 	cleaned     atomic.Int64 // all records below are compacted
 	compacting  atomic.Int64 // see CompactedBelow
 	tombstones  tombstoneHistory
-	rewriting   sync.Mutex  // held by the cleaner or a Filling while it rewrites segments; taken before mu
+	rewriting   sync.Mutex  // held by the cleaner or a Filling while it rewrites segments; taken first
+	reshaping   sync.Mutex  // see lockSegments; taken before mu
 	filled      atomic.Bool // see Filling
 	uncleanable atomic.Bool // compaction failed
 	retained    retained
@@ -143,6 +144,26 @@ func (l *Log) newSegment(base int64) *segment {
 }
 
 func (l *Log) setSegments(list []*segment) { l.segments.Store(&list) }
+
+// lockSegments takes mu for work that removes, shortens or replaces segments, renames the directory, or must not see
+// such work half done. Its holder may call besideAppends.
+func (l *Log) lockSegments() {
+	l.reshaping.Lock()
+	l.mu.Lock()
+}
+
+func (l *Log) unlockSegments() {
+	l.mu.Unlock()
+	l.reshaping.Unlock()
+}
+
+// besideAppends gives mu up during work that waits for the disk. The caller has called lockSegments, so the log keeps
+// its sealed segments and its name. It may grow and roll.
+func (l *Log) besideAppends(work func() error) error {
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	return work()
+}
 
 // active returns the segment that appends use.
 func (l *Log) active() *segment {

@@ -27,6 +27,9 @@ type logDir struct {
 	// ahead is the error of SyncAhead, or nil.
 	ahead atomic.Pointer[error]
 
+	flushes *flushQueue
+	grown   chan *segment // for serveWriteBack
+
 	register   register
 	ends       endTable
 	history    DirHistory    // written while the dir is opened

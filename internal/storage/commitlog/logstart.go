@@ -37,7 +37,8 @@ func (l *Log) raiseStart(offset int64, reason string) {
 	l.m.log.Debug("log start offset moved", "partition", l.tp.String(), "offset", offset, "reason", reason)
 }
 
-// deleteOldest deletes n segments. If the active segment is among them, it rolls the log first.
+// deleteOldest deletes n segments. If the active segment is among them, it rolls the log first. The caller has called
+// lockSegments, and the log may grow during the call.
 func (l *Log) deleteOldest(n int) error {
 	if n == 0 {
 		return nil
@@ -48,19 +49,25 @@ func (l *Log) deleteOldest(n int) error {
 		}
 	}
 	list := *l.segments.Load()
-	l.noteRemovedMarkers(list[:n], list[n].base)
-	return l.dropOldest(n)
+	_ = l.besideAppends(func() error { // old segments are rarely in the page cache
+		l.noteRemovedMarkers(list[:n], list[n].base)
+		return nil
+	})
+	return l.besideAppends(l.dropOldest(n))
 }
 
-// dropOldest removes n segments, but not the active one.
-func (l *Log) dropOldest(n int) error {
+// dropOldest takes n segments out of the log, but not the active one. The result removes their files, and needs no mu.
+func (l *Log) dropOldest(n int) (removeFiles func() error) {
 	list := *l.segments.Load()
 	first := list[n].base
 	l.raiseStart(first, "retention")
 	l.raiseFloor(first)
 	l.setSegments(slices.Clone(list[n:]))
-	if err := l.discard(list[:n]); err != nil {
-		return err
+	snapshots := l.forgetSnapshots(func(o int64) bool { return o < first })
+	return func() error {
+		if err := l.discard(list[:n]); err != nil {
+			return err
+		}
+		return l.unlinkSnapshots(snapshots)
 	}
-	return l.removeSnapshots(func(o int64) bool { return o < first })
 }

@@ -236,8 +236,8 @@ func (l *Log) resolveLostSegments(resolve func(lost []logfile.ListedSegment) err
 	if !l.HasLostSegments() {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if err := l.usable(); err != nil || !l.HasLostSegments() {
 		return err
 	}

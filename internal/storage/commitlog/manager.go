@@ -38,6 +38,8 @@ type Manager struct {
 	preferred map[cluster.TopicPartition]string // desired dirs of logs that do not exist yet
 	loaded    []*Log                            // filled by Open, emptied by placeLoaded
 
+	onFlush atomic.Pointer[func(cluster.TopicPartition)]
+
 	closed atomic.Bool
 	named  atomic.Bool    // a controller has named replicas of this broker
 	ahead  sync.WaitGroup // the syncs that SyncAhead has started

@@ -330,6 +330,7 @@ func TestDeletingUnderLoadFailsNoDir(t *testing.T) {
 						enough <- struct{}{}
 					}
 					_, err := l.AppendAsLeader(batchOf(4, 1000, nowMs), AppendOptions{})
+					FlushDue(t.Context(), []*Log{l})
 					if Code(err) == cluster.UnknownTopicOrPartition {
 						return
 					}

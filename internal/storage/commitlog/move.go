@@ -57,8 +57,8 @@ func (mv *Move) Behind() int64 { return max(mv.from.LogEndOffset()-mv.to.LogEndO
 
 // takeCut returns and resets the lowest truncation. It waits for a running truncation.
 func (l *Log) takeCut() int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	l.marks.Lock()
 	defer l.marks.Unlock()
 	cut := l.marks.cut
@@ -126,8 +126,8 @@ func (l *Log) dropBelow(floor int64) error {
 	if err := l.MaybeIncrementLogStartOffset(floor, "the log that is moved starts there"); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if err := l.usable(); err != nil {
 		return err
 	}
@@ -225,10 +225,10 @@ func (mv *Move) Finish() error {
 // one to keep.
 func (mv *Move) swap() error {
 	from, to, m := mv.from, mv.to, mv.from.m
-	from.mu.Lock()
-	defer from.mu.Unlock()
-	to.mu.Lock()
-	defer to.mu.Unlock()
+	from.lockSegments()
+	defer from.unlockSegments()
+	to.lockSegments()
+	defer to.unlockSegments()
 	if err := errors.Join(from.usable(), to.usable()); err != nil {
 		return err
 	}
@@ -312,7 +312,7 @@ func (mv *Move) settle() error {
 		}
 	}
 	to.names.change()
-	if err := to.flushTo(to.LogEndOffset()); err != nil {
+	if err := to.flushAsOf(to.LogEndOffset(), to.truncations.Load()); err != nil {
 		return err
 	}
 	if err := errors.Join(to.saveCheckpoints(true), to.syncNames()); err != nil {

@@ -44,7 +44,8 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	m.queue.init()
 	m.removal.init()
 	for _, spec := range o.Dirs {
-		d := &logDir{m: m, path: spec.Path, fs: spec.FS, volume: spec.Volume}
+		d := &logDir{m: m, path: spec.Path, fs: spec.FS, volume: spec.Volume,
+			flushes: newFlushQueue(), grown: make(chan *segment, writeBackBacklog)}
 		if d.fs != nil && d.volume == nil {
 			d.volume = volume.New(d.path, d.fs.Usage, nil)
 			d.volume.Refresh()

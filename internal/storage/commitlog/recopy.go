@@ -4,8 +4,8 @@ package commitlog
 // no longer Complete. With setAside, the records stay on the disk for a while if there is space, because the leader may
 // have lost some of them.
 func (l *Log) TruncateForNewCopy(why string, setAside bool) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if err := l.usable(); err != nil {
 		return err
 	}

@@ -170,16 +170,16 @@ func TestFlushedRecordsSurviveAPowerCut(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			b := newBroker(t)
-			b.cfg.SegmentBytes, b.cfg.IndexIntervalBytes, b.cfg.FlushMessages = 3000, 100, 1
+			b.cfg.SegmentBytes, b.cfg.IndexIntervalBytes = 3000, 100
 			b.open()
 			l := b.log("t", 0)
 			var acked int64
 			for i := range 20 + int(seed) {
-				if i == 10 {
-					b.cfg.FlushMessages = 1 << 40 // from here on nothing is promised
-				}
 				info := mustAppend(t, l, batchOf(2, 100, nowMs, idempotent(5, 0, int32(2*i))))
-				if i < 10 {
+				if i < 10 { // after that nothing is promised
+					if err := l.Flush(); err != nil {
+						t.Fatal(err)
+					}
 					acked = info.LastOffset + 1
 				}
 			}

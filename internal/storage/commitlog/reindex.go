@@ -8,8 +8,8 @@ import (
 
 // repair rebuilds the indexes of a segment from its batches.
 func (l *Log) repair(s *segment) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	return l.repairLocked(s)
 }
 

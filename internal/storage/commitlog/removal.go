@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"klamm/internal/base/clock"
+	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
@@ -65,6 +66,8 @@ const (
 	// After removalPace files there is a pause of removalPause, so that clients can use the disk.
 	removalPace  = 128
 	removalPause = 5 * time.Millisecond
+	// removalShare is the share of the time in which a large file is freed while clients write.
+	removalShare = 0.25
 )
 
 func (r *removals) init() {
@@ -267,5 +270,14 @@ func (p *pacer) remove(d *logDir, name string) error {
 	if p.n++; p.n%removalPace == 0 && !wait.Sleep(p.ctx, removalPause) {
 		return &fs.PathError{Op: "remove", Path: name, Err: os.ErrDeadlineExceeded}
 	}
-	return d.fs.Remove(name)
+	// A file system that frees late does this work in the background itself.
+	isPaced := func() bool {
+		s := d.volume.Status()
+		return !needsRemovals(s) && !s.FreesLate
+	}
+	if !isPaced() {
+		return d.fs.Remove(name)
+	}
+	pace := wait.NewPace(removalShare)
+	return vfs.RemoveInSteps(d.fs, name, func() bool { return isPaced() && (!d.isWritten() || pace.Pause(p.ctx)) })
 }

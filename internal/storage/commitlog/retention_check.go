@@ -114,8 +114,8 @@ func firstTimestampOf(list []*segment) int64 {
 
 // judge calls act with the verdict under the log's mutex, unless the log has changed since the check began.
 func (c *retentionCheck) judge(act func(retention.Log, retention.Verdict) error) error {
-	c.log.mu.Lock()
-	defer c.log.mu.Unlock()
+	c.log.lockSegments()
+	defer c.log.unlockSegments()
 	if !c.isValid() {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (c *retentionCheck) run() (verdict retention.Verdict, err error) {
 		}
 		verdict = v
 		if v.Rolls {
-			if _, err := l.rollLocked(n.End); err != nil {
+			if _, err := l.rollLocked(l.LogEndOffset()); err != nil { // n.End is from before the deletion
 				return err
 			}
 		}

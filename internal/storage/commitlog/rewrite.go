@@ -80,8 +80,8 @@ func (r rewrite) fill() error {
 // followed. Its files must then stay.
 func (r rewrite) swapIn() (placed bool, err error) {
 	l, cleaned, group := r.out.log, r.out, r.group
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	list := *l.segments.Load()
 	i := slices.Index(list, group[0])
 	if l.usable() != nil || l.truncations.Load() != r.truncations || i < 0 ||
@@ -93,32 +93,41 @@ func (r rewrite) swapIn() (placed bool, err error) {
 			return false, err
 		}
 	}
-	if err := l.unlist(group, leaving); err != nil {
-		return false, err
-	}
-	if err := cleaned.rename(logfile.SwapSuffix); err != nil {
-		return false, err
-	}
-	if err := l.dir.fs.SyncDir(*l.name.Load()); err != nil {
+	if err := l.besideAppends(r.commit); err != nil {
 		return false, err
 	}
 	// Replace the list first. Readers that found the group closed without a replacement would skip the records that
 	// compaction has kept.
 	cleaned.synced.Store(true)
-	l.setSegments(slices.Replace(slices.Clone(list), i, i+len(group), cleaned))
-	if err := l.discardDurably(group); err != nil {
+	l.setSegments(slices.Replace(slices.Clone(*l.segments.Load()), i, i+len(group), cleaned))
+	if err := l.besideAppends(func() error { return l.discardDurably(group) }); err != nil {
 		return true, err
 	}
 	if err := cleaned.rename(""); err != nil {
 		return true, err
 	}
 	l.names.change()
-	l.listSegments()
 	gone := map[int64]bool{}
 	for _, s := range group[1:] {
 		gone[s.base] = true
 	}
-	return true, errors.Join(l.removeSnapshots(func(o int64) bool { return gone[o] }), l.dir.fs.SyncDir(*l.name.Load()))
+	snapshots := l.forgetSnapshots(func(o int64) bool { return gone[o] })
+	return true, l.besideAppends(func() error {
+		l.listSegments()
+		return errors.Join(l.unlinkSnapshots(snapshots), l.dir.fs.SyncDir(*l.name.Load()))
+	})
+}
+
+// commit gives the output the name with which a start prefers it to its sources.
+func (r rewrite) commit() error {
+	l := r.out.log
+	if err := l.unlist(r.group, leaving); err != nil {
+		return err
+	}
+	if err := r.out.rename(logfile.SwapSuffix); err != nil {
+		return err
+	}
+	return l.dir.fs.SyncDir(*l.name.Load())
 }
 
 // removeFiles deletes the files of a segment that has no readers.

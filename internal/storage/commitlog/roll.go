@@ -46,7 +46,7 @@ func (l *Log) rollLocked(base int64) (*segment, error) {
 	}
 	end := l.EndOffsetMetadata()
 	l.setEnd(OffsetMetadata{Offset: end.Offset, SegmentBase: base})
-	l.m.flushSoon(l, base)
+	l.orderFlush(base)
 	return s, nil
 }
 
@@ -146,8 +146,8 @@ func (l *Log) discardDurably(list []*segment) error {
 // has nothing to do for a log without changes since the start or since it was settled. flushedAlone is set if
 // flushRest follows. The checkpoints are then written durably at once, because it would write them again.
 func (l *Log) complete(flushedAlone bool) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if l.gone.Load() {
 		return nil
 	}

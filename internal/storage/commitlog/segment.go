@@ -165,6 +165,15 @@ func (s *segment) file(suffix string, create bool) (vfs.File, error) {
 	return h, nil
 }
 
+// heldFile returns the system's file for an existing one. The caller has acquired the segment, which keeps it open.
+func (s *segment) heldFile(suffix string) (vfs.File, error) {
+	f, err := s.file(suffix, false)
+	if err != nil {
+		return nil, err
+	}
+	return f.(*segmentFile).held()
+}
+
 // briefly calls use with one of the segment's files. It closes the file afterwards, unless it was open before. Indexes
 // are written this way, because a broker with many partitions must not keep a descriptor for every index.
 func (s *segment) briefly(suffix string, create bool, use func(vfs.File) error) error {
@@ -253,6 +262,7 @@ func (s *segment) append(b []byte, indexInterval int) error {
 		b = b[h.Size():]
 	}
 	s.size.Store(at + size)
+	s.noteGrowth(at, at+size)
 	return nil
 }
 
@@ -483,7 +493,7 @@ func (s *segment) sync(indexes bool) error {
 		if !indexes {
 			break
 		}
-		if err := s.briefly(kind, false, vfs.File.Sync); err != nil && !isNotExist(err) {
+		if err := s.syncIndex(kind); err != nil && !isNotExist(err) {
 			return err
 		}
 	}
@@ -497,4 +507,15 @@ func (s *segment) sync(indexes bool) error {
 	}
 	s.noTxnIndex.Store(true)
 	return nil
+}
+
+// syncIndex uses a descriptor of its own, so that readers of the segment do not wait for the disk.
+func (s *segment) syncIndex(suffix string) error {
+	s.files.Lock()
+	f, err := s.log.dir.fs.OpenFile(s.path(suffix), os.O_RDWR, 0)
+	s.files.Unlock()
+	if err != nil {
+		return err
+	}
+	return errors.Join(vfs.SyncData(f), f.Close())
 }

@@ -92,7 +92,7 @@ func (l *Log) writeBack(names []string) error {
 		if err != nil {
 			return err
 		}
-		vfs.WriteBack(f)
+		vfs.WriteBack(f, vfs.WholeFile)
 		_ = f.Close() // opened for reading
 	}
 	return nil

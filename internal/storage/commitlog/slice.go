@@ -59,14 +59,9 @@ func (s *FileSlice) File() (file syscall.Conn, position int64, ok bool) {
 	if s.length == 0 {
 		return nil, 0, false
 	}
-	f, err := s.seg.file(logfile.LogSuffix, false)
+	f, err := s.seg.heldFile(logfile.LogSuffix)
 	if err != nil {
 		return nil, 0, false
-	}
-	if h, managed := f.(*segmentFile); managed {
-		if f, err = h.held(); err != nil {
-			return nil, 0, false
-		}
 	}
 	file, ok = f.(syscall.Conn)
 	return file, s.position, ok

@@ -110,16 +110,25 @@ func (l *Log) takeSnapshot() error {
 
 // removeSnapshots deletes the snapshot files whose offset matches.
 func (l *Log) removeSnapshots(match func(offset int64) bool) error {
-	var errs []error
-	kept := l.producers.snapshots[:0]
+	return l.unlinkSnapshots(l.forgetSnapshots(match))
+}
+
+// forgetSnapshots removes the snapshots whose offset matches from the list, and returns them. The caller holds mu.
+func (l *Log) forgetSnapshots(match func(offset int64) bool) (offsets []int64) {
 	for _, offset := range l.producers.snapshots {
-		if !match(offset) {
-			kept = append(kept, offset)
-			continue
+		if match(offset) {
+			offsets = append(offsets, offset)
 		}
+	}
+	l.producers.snapshots = slices.DeleteFunc(l.producers.snapshots, match)
+	return offsets
+}
+
+func (l *Log) unlinkSnapshots(offsets []int64) error {
+	var errs []error
+	for _, offset := range offsets {
 		errs = append(errs, removeIfThere(l.dir.fs.Remove(l.path(logfile.Name(offset, logfile.SnapshotSuffix)))))
 	}
-	l.producers.snapshots = kept
 	return errors.Join(errs...)
 }
 

@@ -106,10 +106,13 @@ func (m *Manager) relieve(ctx context.Context, v *volume.Volume) {
 	if s.Short && m.named.Load() { // before that, logs that the store does not know may lack the mark of Keep
 		m.retainer.relieve(ctx, v)
 	}
-	if s.Shortfall > 0 || s.Room[volume.Copy] == 0 {
+	if needsRemovals(s) {
 		m.HurryRemovals(v)
 	}
 }
+
+// needsRemovals reports whether writes or the trash depend on the space of deleted files.
+func needsRemovals(s volume.Status) bool { return s.Shortfall > 0 || s.Room[volume.Copy] == 0 }
 
 // HurryRemovals ends the delay of the deleted files on a volume. It reports whether there are whole directories or
 // purged records among them. Removals that have failed keep their pauses, and do not count.

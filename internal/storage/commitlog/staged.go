@@ -195,8 +195,8 @@ func (s *Staged) isCompactionDue() bool {
 
 // sealCompacted ends a segment with records to compact, because only whole segments are compacted.
 func (s *Staged) sealCompacted() (err error) {
-	s.l.mu.Lock()
-	defer s.l.mu.Unlock()
+	s.l.lockSegments()
+	defer s.l.unlockSegments()
 	if s.End() <= s.o.Compacted {
 		_, err = s.l.rollLocked(s.End())
 	}
@@ -287,8 +287,8 @@ func (s *Staged) Scan(visit func(batch []byte) error) error {
 // SkipTo raises the log end offset without records.
 func (s *Staged) SkipTo(offset int64) error {
 	l := s.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if offset <= s.End() {
 		return nil
 	}

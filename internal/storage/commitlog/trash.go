@@ -338,8 +338,8 @@ func (m *Manager) giveName(l *Log) error {
 			return err
 		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	l.metaSynced.Store(false) // the next flush syncs the name
 	return l.rename(l.tp.String())
 }

@@ -16,8 +16,8 @@ func (l *Log) TruncateTo(offset int64) (bool, error) {
 	if offset < 0 {
 		return false, refuse(cluster.InvalidRequest, "cannot truncate partition %s to a negative offset (%d)", l.tp, offset)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if err := l.usable(); err != nil {
 		return false, err
 	}
@@ -101,8 +101,8 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	if offset < 0 {
 		return refuse(cluster.InvalidRequest, "cannot start partition %s at a negative offset (%d)", l.tp, offset)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockSegments()
+	defer l.unlockSegments()
 	if err := l.usable(); err != nil {
 		return err
 	}

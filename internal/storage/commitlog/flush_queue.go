@@ -1,0 +1,158 @@
+package commitlog
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/cluster"
+)
+
+// An append never syncs. Whoever would confirm its records asks AwaitsFlush, and waits without a lock. So all appends
+// that arrive during a log's flush share the next one. Many logs are flushed at once, and share the commit of the file
+// system's journal and the flush of the disk's cache.
+//
+// One syncfs for all would also wait for the topics that need no sync, and before Linux 5.8 it reports no errors.
+
+const (
+	// flushesAtOnce is the number of logs that a log dir flushes at a time. Each takes a thread while it waits.
+	flushesAtOnce = 32
+	// flushRetry is the pause after a failure that leaves the log online, such as too many open files.
+	flushRetry = 100 * time.Millisecond
+)
+
+// AwaitsFlush reports whether flush.messages forbids confirming the records below an offset yet: to a producer, by the
+// high watermark or to a leader. It then orders a flush, whose end OnFlush reports.
+func (l *Log) AwaitsFlush(end int64) bool {
+	if !l.hasFlushMessages(end, l.cfg.Load()) {
+		return false
+	}
+	l.orderFlush(end)
+	return true
+}
+
+// FlushDue flushes the logs for whose ends AwaitsFlush is true, all at once. It returns after one attempt for each, or
+// when ctx ends.
+func FlushDue(ctx context.Context, logs []*Log) {
+	var orders []*flushOrder
+	for _, l := range logs {
+		if end := l.LogEndOffset(); l.hasFlushMessages(end, l.cfg.Load()) {
+			orders = append(orders, l.orderFlush(end))
+		}
+	}
+	for _, o := range orders {
+		if o == nil {
+			continue
+		}
+		select {
+		case <-o.done:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// FlushSoon is like Flush in the background. RecoveryPoint shows the result.
+func (l *Log) FlushSoon() { l.orderFlush(l.LogEndOffset()) }
+
+// OnFlush sets a function that Run calls without locks after each ordered flush, also after one that has failed.
+func (m *Manager) OnFlush(f func(cluster.TopicPartition)) { m.onFlush.Store(&f) }
+
+// orderFlush schedules a flush up to an offset. It returns nil if there will be none.
+func (l *Log) orderFlush(offset int64) *flushOrder {
+	if l.future.Load() || l.usable() != nil { // a Move flushes its copy itself
+		return nil
+	}
+	return l.dir.flushes.add(l, offset)
+}
+
+// flushOrder is the next flush of a log.
+type flushOrder struct {
+	log    *Log
+	offset int64
+	done   chan struct{}
+}
+
+// flushQueue has the flushes of a log dir. Those of one log run one after the other, because the system reports a
+// failed write to only one of two syncs.
+type flushQueue struct {
+	wake wait.Signal
+
+	mu      sync.Mutex           // guards the fields below, and the offsets of waiting orders; a leaf lock
+	waiting map[*Log]*flushOrder // not begun
+	running map[*Log]bool
+	ready   []*flushOrder // those of waiting whose logs are not running, the oldest first
+}
+
+func newFlushQueue() *flushQueue {
+	return &flushQueue{wake: wait.NewSignal(), waiting: map[*Log]*flushOrder{}, running: map[*Log]bool{}}
+}
+
+func (q *flushQueue) add(l *Log, offset int64) *flushOrder {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if o := q.waiting[l]; o != nil {
+		o.offset = max(o.offset, offset)
+		return o
+	}
+	o := &flushOrder{log: l, offset: offset, done: make(chan struct{})}
+	q.waiting[l] = o
+	if !q.running[l] {
+		q.ready = append(q.ready, o)
+		q.wake.Set()
+	}
+	return o
+}
+
+// next ends the caller's last order, if it had one, and returns another one or nil.
+func (q *flushQueue) next(last *flushOrder) *flushOrder {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if last != nil {
+		close(last.done)
+		delete(q.running, last.log)
+		if o := q.waiting[last.log]; o != nil {
+			q.ready = append(q.ready, o)
+		}
+	}
+	if len(q.ready) == 0 {
+		return nil
+	}
+	o := q.ready[0]
+	q.ready[0], q.ready = nil, q.ready[1:]
+	delete(q.waiting, o.log)
+	q.running[o.log] = true
+	if len(q.ready) > 0 {
+		q.wake.Set() // for another goroutine
+	}
+	return o
+}
+
+// serve runs one flush after the other until ctx ends.
+func (q *flushQueue) serve(ctx context.Context) {
+	var o *flushOrder
+	for ctx.Err() == nil {
+		if o = q.next(o); o != nil {
+			o.run(ctx)
+			continue
+		}
+		select {
+		case <-q.wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (o *flushOrder) run(ctx context.Context) {
+	l := o.log
+	if l.usable() == nil {
+		err := l.ioError(l.flushTo(o.offset))
+		l.report(flushTask, err)
+		if err != nil && l.usable() == nil {
+			wait.Sleep(ctx, flushRetry)
+		}
+	}
+	if notify := l.m.onFlush.Load(); notify != nil {
+		(*notify)(l.tp)
+	}
+}

@@ -1,0 +1,103 @@
+package commitlog
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"klamm/internal/base/vfs"
+)
+
+func TestSegmentsAreWrittenBackInWholeSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sizes []int
+		b := newBroker(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
+			if op.Kind == vfs.OpWriteBack {
+				sizes = append(sizes, op.Bytes)
+			}
+			return nil
+		}))
+		l := b.open().run().log("t", 0)
+		for l.Size() < 2*writeBackStep {
+			mustAppend(t, l, batchOf(1, writeBackStep/7, nowMs))
+			synctest.Wait()
+		}
+		if want := []int{writeBackStep, 2 * writeBackStep}; !slices.Equal(sizes, want) || l.RecoveryPoint() != 0 {
+			t.Errorf("wrote back up to %v, want %v; %d records count as durable", sizes, want, l.RecoveryPoint())
+		}
+	})
+}
+
+// Each sync and unlink of the work is interrupted by a record that begins a new segment.
+func TestAppendsDoNotWaitForTheSyncsAndUnlinksOfOtherWork(t *testing.T) {
+	for name, work := range map[string]func(*testing.T, *broker, *Log) error{
+		"a flush": func(t *testing.T, _ *broker, l *Log) error {
+			fillTable(t, l, 50)
+			return l.Flush()
+		},
+		"retention": func(t *testing.T, b *broker, l *Log) error {
+			b.cfg.Delete, b.cfg.RetentionBytes = true, l.Size()/2
+			return b.Retainer().Check(t.Context(), []*Log{l})
+		},
+		"compaction": func(t *testing.T, b *broker, _ *Log) error {
+			cleanOnce(t, b)
+			return nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var meanwhile func(vfs.Op)
+			b := compactedBroker(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
+				if meanwhile != nil && (op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir || op.Kind == vfs.OpRemove) {
+					meanwhile(op)
+				}
+				return nil
+			})).open()
+			l := b.log("t", 0)
+			fillTable(t, l, 200)
+			if err := l.Flush(); err != nil {
+				t.Fatal(err)
+			}
+			appended, value := map[string]string{}, strings.Repeat("v", b.cfg.SegmentBytes/2)
+			meanwhile = func(op vfs.Op) {
+				if !l.isUnlocked() {
+					t.Errorf("clients wait for the %s of %s", op.Kind, op.Name)
+					return
+				}
+				key := fmt.Sprint("meanwhile", len(appended))
+				mustAppend(t, l, keyed(nowMs, []string{key, value}))
+				appended[key] = value
+			}
+			if err := work(t, b, l); err != nil || len(appended) == 0 {
+				t.Fatalf("%d interruptions; error: %v", len(appended), err)
+			}
+			meanwhile = nil
+			for _, when := range []string{"at once", "after a restart"} {
+				got := table(t, b.log("t", 0))
+				maps.DeleteFunc(got, func(key, _ string) bool { return appended[key] == "" })
+				if !maps.Equal(got, appended) {
+					t.Errorf("%s the log has %d of %d records", when, len(got), len(appended))
+				}
+				b.kill().open()
+			}
+		})
+	}
+}
+
+// isUnlocked reports whether the locks of appends and reads are free.
+func (l *Log) isUnlocked() bool {
+	locks := []*sync.Mutex{&l.mu}
+	for _, s := range *l.segments.Load() {
+		locks = append(locks, &s.files.Mutex)
+	}
+	for _, lock := range locks {
+		if !lock.TryLock() {
+			return false
+		}
+		lock.Unlock()
+	}
+	return true
+}

@@ -1,0 +1,65 @@
+package commitlog
+
+import (
+	"context"
+	"time"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/storage/logfile"
+)
+
+// Linux leaves written pages in memory for half a minute, or until a sync. It then fills the disk's queue with all of
+// them, and each append that needs a block of metadata waits behind those. So segments are written back as they grow.
+// That makes nothing durable.
+
+const (
+	// writeBackStep is the amount of a segment that is written back at once.
+	writeBackStep = 1 << 20
+	// writeBackBacklog limits the segments that wait. If one is left out, its next step makes up for that.
+	writeBackBacklog = 256
+	// The cache of a virtual disk can hold seconds of writes, and the disk may serve no read while a sync empties it. So
+	// that is done after cacheSteps, but no more often than a spinning disk can afford.
+	cacheSteps, cacheInterval = 8, 200 * time.Millisecond
+)
+
+// noteGrowth schedules a write-back if the segment has completed a step.
+func (s *segment) noteGrowth(from, to int64) {
+	if from/writeBackStep == to/writeBackStep {
+		return
+	}
+	select {
+	case s.log.dir.grown <- s:
+	default:
+	}
+}
+
+// serveWriteBack runs until ctx ends. It has its own goroutine, because it waits while the disk's queue is full.
+func (d *logDir) serveWriteBack(ctx context.Context) {
+	steps, emptied := 0, time.Now()
+	for {
+		select {
+		case s := <-d.grown:
+			s.writeBack()
+		case <-ctx.Done():
+			return
+		}
+		steps++
+		if steps >= cacheSteps && time.Since(emptied) >= cacheInterval {
+			d.volume.FlushCache()
+			steps, emptied = 0, time.Now()
+		}
+	}
+}
+
+// writeBack leaves out the incomplete step: on some disks, an append to a page waits while that is being written. It
+// ignores errors, since the next append or sync gets them.
+func (s *segment) writeBack() {
+	size := s.size.Load() / writeBackStep * writeBackStep
+	if size == 0 || s.acquire() != nil {
+		return
+	}
+	defer s.release()
+	if f, err := s.heldFile(logfile.LogSuffix); err == nil {
+		vfs.WriteBack(f, size)
+	}
+}
