@@ -253,14 +253,14 @@ func (job *cleanJob) limit(lagMs int64) error {
 // newCleanerPace returns a function that the cleaner calls with the bytes that it reads and writes. It waits as long as
 // log.cleaner.io.max.bytes.per.second requires, and returns errCleanAborted if the compaction must end.
 //
-// With fewer than four cores, it also leaves up to half of its core to clients while they write, unless the volume
+// With fewer than four cores, it also leaves up to half of its core to clients while they write, unless a volume
 // needs space.
 func newCleanerPace(ctx context.Context, l *Log) func(bytes int) error {
 	const step = 100 * time.Millisecond // after it, a wait notices a new rate or a deleted log
 	owed, paidAt := 0.0, time.Now()
 	pace := wait.NewPace(max(float64(runtime.GOMAXPROCS(0))/4, 0.5))
 	return func(bytes int) error {
-		if l.dir.isWritten() && !l.staged && !needsRemovals(l.dir.volume.Status()) {
+		if l.dir.isWritten() && !l.staged && !l.m.needsSpace() {
 			pace.Pause(ctx)
 		}
 		owed += float64(bytes)

@@ -68,6 +68,8 @@ const (
 	removalPause = 5 * time.Millisecond
 	// removalShare is the share of the time in which a large file is freed while clients write.
 	removalShare = 0.25
+	// removalLagMax is the delay of an expired segment from which it is freed without pauses.
+	removalLagMax = time.Minute
 )
 
 func (r *removals) init() {
@@ -209,6 +211,7 @@ func (m *Manager) remove(x *removal, p *pacer) {
 		m.removal.done(x) // the next start finds it again
 		return
 	}
+	p.isBehind = x.name == "" && time.Since(x.due) > removalLagMax
 	var err error
 	if x.name != "" {
 		err = removeTree(x.dir, x.name, p)
@@ -262,22 +265,20 @@ func removeTree(d *logDir, name string, p *pacer) error {
 
 // pacer limits the rate of removals.
 type pacer struct {
-	ctx context.Context
-	n   int
+	ctx      context.Context
+	n        int
+	isBehind bool // segments expire faster than they are removed with pauses
 }
 
 func (p *pacer) remove(d *logDir, name string) error {
 	if p.n++; p.n%removalPace == 0 && !wait.Sleep(p.ctx, removalPause) {
 		return &fs.PathError{Op: "remove", Path: name, Err: os.ErrDeadlineExceeded}
 	}
-	// A file system that frees late does this work in the background itself.
-	isPaced := func() bool {
-		s := d.volume.Status()
-		return !needsRemovals(s) && !s.FreesLate
-	}
-	if !isPaced() {
+	if d.volume.Status().FreesLate { // the file system does this work in the background itself
 		return d.fs.Remove(name)
 	}
 	pace := wait.NewPace(removalShare)
-	return vfs.RemoveInSteps(d.fs, name, func() bool { return isPaced() && (!d.isWritten() || pace.Pause(p.ctx)) })
+	return vfs.RemoveInSteps(d.fs, name, func() bool {
+		return !d.m.needsSpace() && (p.isBehind || !d.isWritten() || pace.Pause(p.ctx))
+	})
 }

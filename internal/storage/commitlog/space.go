@@ -114,6 +114,11 @@ func (m *Manager) relieve(ctx context.Context, v *volume.Volume) {
 // needsRemovals reports whether writes or the trash depend on the space of deleted files.
 func needsRemovals(s volume.Status) bool { return s.Shortfall > 0 || s.Room[volume.Copy] == 0 }
 
+// needsSpace reports whether any volume needsRemovals. All share one cleaner and one queue of removals.
+func (m *Manager) needsSpace() bool {
+	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return d.online() && needsRemovals(d.volume.Status()) })
+}
+
 // HurryRemovals ends the delay of the deleted files on a volume. It reports whether there are whole directories or
 // purged records among them. Removals that have failed keep their pauses, and do not count.
 func (m *Manager) HurryRemovals(v *volume.Volume) (dirs bool) {

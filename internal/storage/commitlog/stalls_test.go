@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,8 +9,10 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 )
 
 func TestSegmentsAreWrittenBackInWholeSteps(t *testing.T) {
@@ -100,4 +103,42 @@ func (l *Log) isUnlocked() bool {
 		lock.Unlock()
 	}
 	return true
+}
+
+// cachingDisk has a reserve file, and counts the attempts to sync it.
+type cachingDisk struct {
+	vfs.Disks
+	syncs *int
+}
+
+func (cachingDisk) Device(string) (vfs.Device, error) { return vfs.Device{}, nil }
+func (cachingDisk) Usage(string) (vfs.Usage, error)   { return vfs.Usage{}, nil }
+func (cachingDisk) Allocated(string) int64            { return 1 << 20 }
+
+func (d cachingDisk) OpenReserve(string, int) (vfs.Reserve, error) {
+	*d.syncs++
+	return nil, errors.ErrUnsupported
+}
+
+func TestTheCacheOfTheDiskIsEmptiedBySizeAndTime(t *testing.T) {
+	for pause, want := range map[time.Duration]int{0: 0, cacheInterval / 16: 2, cacheInterval: 4} {
+		synctest.Test(t, func(t *testing.T) {
+			syncs := 0
+			volumes := volume.NewSet(cachingDisk{syncs: &syncs}, nil, quiet)
+			v, err := volumes.AddLogDir("/data", "reserve")
+			if err != nil {
+				t.Fatal(err)
+			}
+			d := &logDir{volume: v, grown: make(chan *segment)}
+			go d.serveWriteBack(t.Context())
+			for range 4 * cacheSteps {
+				advance(pause)
+				d.grown <- &segment{}
+				synctest.Wait()
+			}
+			if syncs != want {
+				t.Errorf("with a step each %v, the cache is emptied %d times, want %d", pause, syncs, want)
+			}
+		})
+	}
 }
