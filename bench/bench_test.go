@@ -4,6 +4,8 @@ package main
 
 import (
 	"bytes"
+	"encoding/xml"
+	"fmt"
 	"runtime"
 	"slices"
 	"strings"
@@ -53,12 +55,35 @@ func TestATableHasMediansSpreadsAndRatios(t *testing.T) {
 	}
 }
 
+func TestAPlotHasALineForEachTurnOnALogarithmicScale(t *testing.T) {
+	ours, theirs := newResults("klamm"), newResults("kafka")
+	ours.courses = []course{{"a & b", []float64{0, 10}}}
+	theirs.courses = []course{{"a & b", []float64{100}}, {"a & b", []float64{1, 1e6}}}
+	var svg struct {
+		Lines []struct {
+			Points string `xml:"points,attr"`
+		} `xml:"polyline"`
+	}
+	if err := xml.Unmarshal(plot([]*results{ours, theirs}), &svg); err != nil {
+		t.Fatal(err)
+	}
+	// The panel reaches from 1 ms at 184 to 10 s at 64. Values beyond that are at its edges.
+	got, want := fmt.Sprint(svg.Lines), "[{465,124 } {465,184 860,64 } {465,184 860,154 }]"
+	if got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestThePageHasEveryTableAndWhatFollowsFromThem(t *testing.T) {
 	t.Chdir("..")
 	page := readText(pagePath)
 	for _, s := range suites {
 		from, to, err := part(page, s.name)
-		if !s.offPage && !strings.Contains(page[from:to], " to ") {
+		want := " to "
+		if s.rounds == 1 { // it has a ratio, but no spread
+			want = "**"
+		}
+		if !s.offPage && !strings.Contains(page[from:to], want) {
 			t.Errorf("the table of %s is missing: %v", s.name, err)
 		}
 	}

@@ -20,8 +20,8 @@ import (
 
 // backupSuite measures the backup to a directory. Kafka has none.
 var backupSuite = suite{name: "backup", layout: layout{brokers: 1, settings: deleteAtOnce}, systems: []system{klamm},
-	rounds: 3, fresh: true, loads: []load{{name: "bulk", turn: backUpBulk}, {name: "steady", turn: backUpSteady},
-		{name: "1k", turn: backUpPartitions(1000)}, {name: "10k", turn: backUpPartitions(10_000)}}}
+	rounds: 2, fresh: true, loads: []load{{name: "bulk", turn: backUpBulk}, {name: "steady", turn: backUpSteady},
+		{name: "10k", turn: backUpPartitions(10_000)}}}
 
 const pointInterval = 2 * time.Second
 

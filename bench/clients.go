@@ -82,6 +82,7 @@ type app struct {
 	*kgo.Client
 	moved        atomic.Int64 // bytes in both directions
 	acknowledged atomic.Int64 // records
+	consumed     atomic.Int64 // records
 }
 
 const kib, batchBytes = 1024, 64 << 10
@@ -168,6 +169,7 @@ func (a *app) consume(ctx context.Context, n int) error {
 			return err
 		}
 		n -= fetches.NumRecords()
+		a.consumed.Add(int64(fetches.NumRecords()))
 	}
 	return nil
 }

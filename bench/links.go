@@ -12,18 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// In linkSuite, the follower of broker 1 is 2 ms away, and that of broker 2 is 20 ms away.
+// In linkSuite, broker 2 is 20 ms away from its follower.
 var linkSuite = suite{name: "links", layout: layout{brokers: 2, roundTrips: []int{2, 20}, settings: deleteAtOnce}, rounds: 3,
 	systems: []system{klamm, kafka4, klammTuned, kafkaTuned, limit},
 	setUp: func(ctx context.Context, c *cluster) error {
 		return c.fill(ctx, storedTopic, unreplicated, kibEvents(), storedRecords)
 	},
 	loads: []load{
-		consuming{what: "a consumer 2 ms away", route: route{roundTrip: 2}, rate: true}.load("consume-2"),
 		consuming{what: "a consumer 20 ms away", route: route{roundTrip: 20}, rate: true}.load("consume-20"),
-		producing{what: "a producer 2 ms away", route: route{roundTrip: 2}, rate: true}.load("produce-2"),
 		producing{what: "a producer 20 ms away", route: route{roundTrip: 20}, rate: true}.load("produce-20"),
-		following("follow-2", 1, 2),
 		following("follow-20", 2, 1),
 	}}
 

@@ -23,8 +23,8 @@ import (
 )
 
 // suites are in the order of the page.
-var suites = []suite{recordSuite, secureSuite, linkSuite, startSuite, controlSuite, sizeSuite, largeSuite, backupSuite,
-	perfTestSuite, zooKeeperSuite, coordinatorSuite}
+var suites = []suite{recordSuite, lastingSuite, replicatedSuite, secureSuite, linkSuite, startSuite, controlSuite,
+	sizeSuite, handoverSuite, largeSuite, backupSuite, perfTestSuite, zooKeeperSuite, coordinatorSuite}
 
 type options struct {
 	suites, only   string
@@ -51,7 +51,7 @@ func parseOptions() (o options) {
 	flag.StringVar(&o.dir, "dir", "/var/tmp", "the `directory` for data, which must be on a disk")
 	flag.BoolVar(&o.page, "page", false, "write the tables to "+pagePath)
 	flag.BoolVar(&o.keepData, "keep", false, "keep the data and the logs")
-	flag.BoolVar(&o.verbose, "v", false, "print each turn of a warm-up")
+	flag.BoolVar(&o.verbose, "v", false, "print each turn of a warm-up, and each second of a lasting load")
 	flag.Parse()
 	return o
 }
@@ -83,7 +83,8 @@ func main() {
 
 func (o options) chosenSuites() []suite {
 	return slices.DeleteFunc(slices.Clone(suites), func(s suite) bool {
-		return !listed(o.suites, s.name) && (o.suites != "" || s.offPage) || len(o.systemsOf(s)) == 0 ||
+		return !listed(o.suites, s.name) && (o.suites != "" || s.offPage || s.onRequest) ||
+			len(o.systemsOf(s)) == 0 ||
 			!slices.ContainsFunc(s.loads, func(l load) bool { return o.loads.MatchString(l.name) })
 	})
 }
@@ -119,20 +120,18 @@ func measure(ctx context.Context, o options) error {
 		return err
 	}
 	defer link.Kill()
-	began, tables := time.Now(), map[string]string{}
+	began := time.Now()
 	var failed error
 	for _, s := range o.chosenSuites() {
 		watch := watchMachine(ctx, link.Pid())
 		if err := watch.verdict(); err != nil && o.page {
-			return fmt.Errorf("%w; the page is not written", err)
+			return fmt.Errorf("%w; the tables from %s on are not written", err, s.name)
 		}
 		results, err := s.run(ctx, o)
 		fmt.Printf("\n%s, after %v\n\n%s\n", s.name, time.Since(began).Round(time.Second), table(results))
 		if err != nil {
 			fmt.Println(s.name, "has failed:", err)
 			failed = errors.Join(failed, fmt.Errorf("suite %s: %w", s.name, err))
-		} else if !s.offPage {
-			tables[s.name] = table(results)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -140,15 +139,15 @@ func measure(ctx context.Context, o options) error {
 		watch.end()
 		busy := watch.verdict()
 		if busy != nil && o.page {
-			return fmt.Errorf("%w; the page is not written", busy)
+			return fmt.Errorf("%w; the tables from %s on are not written", busy, s.name)
 		}
 		if busy != nil {
 			fmt.Printf("Do not trust these figures: %v.\n", busy)
 		}
+		if o.page && !s.offPage && err == nil {
+			parts := map[string]string{s.name: table(results), "machine": describeMachine(o.bin)}
+			failed = errors.Join(failed, writePage(parts), writePlot(s.name, results))
+		}
 	}
-	if !o.page {
-		return failed
-	}
-	tables["machine"] = describeMachine(o.bin)
-	return errors.Join(failed, writePage(tables))
+	return failed
 }

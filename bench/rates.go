@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,7 +19,7 @@ import (
 // steady produces messages of 100 bytes at a fixed rate and without linger, while a consumer reads them.
 func steady(what string, r route, topic string, perSecond int) work {
 	return func(ctx context.Context, c *cluster) error {
-		u, latencies, err := c.stream(ctx, r, topic, perSecond)
+		u, latencies, err := c.stream(ctx, flow{route: r, topic: topic, values: smallEvents(), perSecond: perSecond})
 		if err != nil {
 			return err
 		}
@@ -32,42 +31,7 @@ func steady(what string, r route, topic string, perSecond int) work {
 
 func (c *cluster) addLatency(what string, latencies []float64) {
 	c.add(what+": p50", "ms", median(latencies))
-	c.add(what+": p99", "ms", p99(latencies))
-}
-
-// stream returns the milliseconds until each acknowledgement. They count from the time at which the message was due,
-// so that a stall of the broker counts for all messages that it delays.
-func (c *cluster) stream(ctx context.Context, r route, topic string, perSecond int) (usage, []float64, error) {
-	ends, err := kadm.NewClient(c.admin()).ListEndOffsets(ctx, topic)
-	if err := errors.Join(err, ends.Error()); err != nil {
-		return usage{}, nil, err
-	}
-	producer, consumer := c.app(r, kgo.ProducerLinger(0)), c.app(r, kgo.ConsumePartitions(ends.KOffsets()))
-	defer producer.Close()
-	defer consumer.Close()
-	const first = 30 // they connect both clients to all leaders
-	if err := errors.Join(producer.produce(ctx, topic, smallEvents(), first), consumer.consume(ctx, first)); err != nil {
-		return usage{}, nil, err
-	}
-	latencies := make([]float64, int(float64(perSecond)*turnTime.Seconds()))
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var consumed errgroup.Group
-	consumed.Go(func() error { return consumer.consume(ctx, len(latencies)) })
-	stop, began := c.meter(producer.acknowledged.Load), time.Now()
-	for i := range latencies {
-		due := began.Add(time.Duration(i) * time.Second / time.Duration(perSecond))
-		time.Sleep(time.Until(due))
-		producer.Produce(ctx, event(topic, smallEvents(), i), func(_ *kgo.Record, err error) {
-			if err != nil {
-				fail(err)
-			}
-			latencies[i] = ms(time.Since(due))
-			producer.acknowledged.Add(1)
-		})
-	}
-	err = errors.Join(producer.Flush(ctx), consumed.Wait(), context.Cause(ctx))
-	return stop(), latencies, err
+	c.add(what+": p99", "ms", percentile(latencies, 99))
 }
 
 // besideDiskReads measures a producer while another client reads old records from the disk. That client has a fixed
@@ -89,7 +53,7 @@ func besideDiskReads(ctx context.Context, c *cluster) error {
 			time.Sleep(time.Until(began.Add(time.Duration(reader.moved.Load()) * time.Second / bytesPerSecond)))
 		}
 	})
-	_, latencies, err := c.stream(ctx, direct, steadyTopic, 1000)
+	_, latencies, err := c.stream(ctx, flow{topic: steadyTopic, values: smallEvents(), perSecond: 1000})
 	stop()
 	if readErr := read.Wait(); !errors.Is(readErr, context.Canceled) || err != nil {
 		return errors.Join(err, readErr)

@@ -7,19 +7,20 @@ import (
 	"errors"
 	"math"
 	"path/filepath"
-	"time"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // The topics that loads share.
 const (
-	storedTopic     = appPrefix + "stored" // has storedRecords
-	smallTopic      = appPrefix + "small"  // has a quarter of them, in batches of smallFetch
-	steadyTopic     = appPrefix + "steady"
-	flushedTopic    = appPrefix + "flushed"
-	wideTopic       = appPrefix + "wide"
-	transactedTopic = appPrefix + "transacted"
+	storedTopic      = appPrefix + "stored" // has storedRecords
+	smallTopic       = appPrefix + "small"  // has a quarter of them, in batches of smallFetch
+	steadyTopic      = appPrefix + "steady"
+	flushedTopic     = appPrefix + "flushed"
+	wideFlushedTopic = appPrefix + "wide-flushed"
+	wideTopic        = appPrefix + "wide"
+	transactedTopic  = appPrefix + "transacted"
 
 	partitions, storedRecords = 6, 750_000
 	usualFetch, smallFetch    = partitions << 20, 16 << 10
@@ -31,43 +32,39 @@ var recordSuite = suite{name: "records", layout: layout{brokers: 1, tls: true, s
 		producing{what: "produce 1 KiB", rate: true}.load("produce"),
 		producing{what: "produce 100 B", small: true}.load("produce-small"),
 		producing{what: "produce 1 KiB with lz4", codec: kgo.Lz4Compression()}.load("produce-lz4"),
-		producing{what: "produce 1 KiB with zstd", codec: kgo.ZstdCompression()}.load("produce-zstd"),
 		producing{what: "produce 1 KiB over TLS", route: secured, rate: true}.load("produce-tls"),
 		consuming{what: "consume", rate: true}.load("consume"),
 		consuming{what: "consume in fetches of 16 KiB", small: true}.load("consume-small"),
 		consuming{what: "consume over TLS", route: secured, rate: true}.load("consume-tls"),
 		consuming{what: "consume from disk", cold: true, rate: true}.load("consume-cold"),
-		{name: "steady-20000", turn: steady("20,000 messages a second", direct, steadyTopic, 20_000)},
 		{name: "steady-5000", turn: steady("5,000 messages a second", direct, steadyTopic, 5000)},
 		{name: "steady-fsync", turn: steady("5,000 messages a second with fsync", direct, flushedTopic, 5000)},
+		{name: "steady-fsync-wide", turn: steady("fsync in 100 partitions", direct, wideFlushedTopic, 5000)},
 		{name: "steady-beside-disk", turn: besideDiskReads},
 		{name: "commit", turn: commits},
 		{name: "transactions", turn: transactions(direct)},
 		{name: "memory", turn: memoryAfterLoads, cold: true},
 	}}
 
-var secureSuite = suite{name: "secure", systems: []system{klamm, kafka4}, rounds: 5, setUp: setUpRecords,
-	warmUp: 4 * time.Minute, // the compilers of three JVMs share the cores
-	// Kafka's receive buffers hold about one packet of loopback, so its replication would stall as on no real network.
-	layout: layout{brokers: 3, tls: true, acls: true, settings: append(
-		[]string{"socket.receive.buffer.bytes=-1", "replica.socket.receive.buffer.bytes=-1"}, deleteAtOnce...)},
+// largeBuffers is for replication, which would stall as on no real network: Kafka's receive buffers hold about one
+// packet of loopback.
+var largeBuffers = []string{"socket.receive.buffer.bytes=-1", "replica.socket.receive.buffer.bytes=-1"}
+
+var secureSuite = suite{name: "secure", systems: []system{klamm, kafka4}, rounds: 5, warmUp: warmUpOfThree,
+	layout: layout{brokers: 3, tls: true, acls: true, settings: slices.Concat(largeBuffers, deleteAtOnce)},
+	setUp:  func(ctx context.Context, c *cluster) error { return c.addUser(ctx) },
 	loads: []load{
 		producing{what: "produce 1 KiB", route: secured, rate: true}.load("produce"),
-		consuming{what: "consume", route: secured, rate: true}.load("consume"),
-		// At a higher rate, three brokers fill two cores, and the CPU per message says nothing.
-		{name: "steady", turn: steady("500 messages a second", secured, steadyTopic, 500)},
 		{name: "memory", turn: memoryAfterLoads, cold: true},
 	}}
 
 func setUpRecords(ctx context.Context, c *cluster) error {
-	err := errors.Join(c.addUser(ctx),
+	return errors.Join(c.addUser(ctx),
 		c.createWritten(ctx, topicSpec{partitions: 3}, steadyTopic, transactedTopic),
-		c.fill(ctx, storedTopic, topicSpec{partitions: partitions}, kibEvents(), storedRecords))
-	if len(c.brokers) > 1 {
-		return err
-	}
-	return errors.Join(err, c.create(ctx, topicSpec{partitions: 100}, wideTopic),
+		c.fill(ctx, storedTopic, topicSpec{partitions: partitions}, kibEvents(), storedRecords),
+		c.create(ctx, topicSpec{partitions: 100}, wideTopic),
 		c.createWritten(ctx, topicSpec{partitions: 1, setting: "flush.messages=1"}, flushedTopic),
+		c.createWritten(ctx, topicSpec{partitions: 100, setting: "flush.messages=1"}, wideFlushedTopic),
 		c.fill(ctx, smallTopic, topicSpec{partitions: 1}, kibEvents(), storedRecords/4, kgo.ProducerBatchMaxBytes(smallFetch)))
 }
 

@@ -6,22 +6,14 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-
-	"klamm/internal/base/wait"
 )
 
-// The suites of this file show how costs grow with a cluster. They leave Kafka out: it maps two files for each
-// partition, and Linux allows 65,530 maps by default.
-
-var sizeSuite = suite{name: "size", layout: layout{brokers: 1, acls: true}, systems: []system{klamm}, rounds: 3, fresh: true,
+// sizeSuite shows how costs grow with a cluster. It leaves Kafka out; see kafkaPartitions.
+var sizeSuite = suite{name: "size", layout: layout{brokers: 1, acls: true}, systems: []system{klamm}, rounds: 2, fresh: true,
 	loads: []load{{name: "10k", turn: lifeOfPartitions(10_000)}, {name: "100k", turn: lifeOfPartitions(100_000)}}}
-
-var largeSuite = suite{name: "large", layout: layout{brokers: 3}, systems: []system{klamm}, rounds: 3, fresh: true,
-	loads: []load{{name: "large", turn: largeCluster}}}
 
 const topicPartitions, topicsPerRequest = 100, 20
 
@@ -98,21 +90,4 @@ func (c *cluster) cpuOfChange(ctx context.Context, acls int) (time.Duration, err
 		return err
 	})
 	return cpu / changes, err
-}
-
-// largeCluster watches only some topics, because asking for all would take longer than their elections.
-func largeCluster(ctx context.Context, c *cluster) error {
-	written, err := c.createMany(ctx, numbered("many", 100_000/topicPartitions))
-	if err != nil {
-		return err
-	}
-	var watched []string
-	for some := range slices.Chunk(written, 10) {
-		watched = append(watched, some[len(some)-1])
-	}
-	wait.Sleep(ctx, 15*time.Second) // a broker that becomes idle returns its free memory
-	c.add("idle: CPU of all three", "% of a core", c.idleCPU(ctx, 30*time.Second))
-	c.add("idle: RSS of all three", "MiB", c.rss())
-	_, err = c.endBroker(ctx, "SIGTERM to a broker", syscall.SIGTERM, watched)
-	return err
 }

@@ -16,15 +16,16 @@ import (
 
 // A suite is one table: loads that share a cluster of each system.
 type suite struct {
-	name    string
-	layout  layout
-	systems []system
-	rounds  int
-	offPage bool          // it only runs if it is named
-	fresh   bool          // each turn has a new cluster
-	warmUp  time.Duration // the most for each load; 0 for warmUpMax
-	setUp   work
-	loads   []load
+	name      string
+	layout    layout
+	systems   []system
+	rounds    int
+	offPage   bool          // it only runs if it is named, and has no table on the page
+	onRequest bool          // it only runs if it is named
+	fresh     bool          // each turn has a new cluster
+	warmUp    time.Duration // the most for each load; 0 for warmUpMax
+	setUp     work
+	loads     []load
 }
 
 // work does something with a cluster.
@@ -35,13 +36,15 @@ type load struct {
 	name  string
 	turn  work
 	limit work // the turn of the machine's limit; nil for none
-	cold  bool // it has no warm-up, because it restarts brokers or Kafka has no such feature
+	short work // replaces the turn in the warm-up; nil if the turn is short enough
+	cold  bool // it has no warm-up, because it restarts brokers, has that of an earlier load, or Kafka lacks it
 }
 
 const (
-	turnTime    = time.Second // of loads that can go on for ever
-	turnTimeout = 5 * time.Minute
-	warmUpMax   = 90 * time.Second
+	turnTime      = time.Second // of loads that can go on for ever
+	turnTimeout   = 15 * time.Minute
+	warmUpMax     = 90 * time.Second
+	warmUpOfThree = 3 * time.Minute // the compilers of three JVMs share the cores
 )
 
 // run returns the results so far, also after an error.
@@ -104,7 +107,11 @@ func (s suite) measure(ctx context.Context, l load, clusters []*cluster) error {
 		if l.cold || s.fresh {
 			break
 		}
-		if err := warmUp(c, cmp.Or(s.warmUp, warmUpMax), take); err != nil {
+		practise := take
+		if l.short != nil {
+			practise = func(c *cluster) error { return c.do(ctx, l.short) }
+		}
+		if err := warmUp(c, cmp.Or(s.warmUp, warmUpMax), practise); err != nil {
 			return err
 		}
 	}

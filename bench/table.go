@@ -25,6 +25,7 @@ type results struct {
 	figures []figure // in the order of their first values
 	values  map[figure][]float64
 	warming []figure // the system was not warm for them in time
+	courses []course
 }
 
 func newResults(heading string) *results {
@@ -45,7 +46,10 @@ func (r *results) cell(f figure) string {
 	if len(v) == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%s (%s to %s)", number(median(v)), number(slices.Min(v)), number(slices.Max(v)))
+	text := number(median(v))
+	if len(v) > 1 {
+		text += fmt.Sprintf(" (%s to %s)", number(slices.Min(v)), number(slices.Max(v)))
+	}
 	if slices.Contains(r.warming, f) {
 		text += " †"
 	}
@@ -83,7 +87,9 @@ func median(values []float64) float64 {
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
-func p99(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)*99/100] }
+func percentile(values []float64, p float64) float64 {
+	return slices.Sorted(slices.Values(values))[int(float64(len(values))*p/100)]
+}
 
 func number(v float64) string {
 	switch {

@@ -19,7 +19,7 @@ import (
 type topicSpec struct {
 	partitions int
 	replicas   []int32 // nil for all brokers, which lead the partitions in turn
-	setting    string  // KEY=VALUE, or ""
+	setting    string  // KEY=VALUE, with spaces between several
 }
 
 // create creates topics with one request.
@@ -34,8 +34,9 @@ func (c *cluster) create(ctx context.Context, spec topicSpec, names ...string) e
 			}
 			t.ReplicaAssignment = append(t.ReplicaAssignment, a)
 		}
-		if key, value, ok := strings.Cut(spec.setting, "="); ok {
-			t.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: key, Value: &value}}
+		for setting := range strings.FieldsSeq(spec.setting) {
+			key, value, _ := strings.Cut(setting, "=")
+			t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 		}
 		req.Topics = append(req.Topics, t)
 	}
@@ -65,10 +66,15 @@ func (c *cluster) withTopic(ctx context.Context, spec topicSpec, use func(topic 
 	if err := c.createWritten(ctx, spec, topic); err != nil {
 		return err
 	}
-	if err := errors.Join(use(topic), deleteTopics(ctx, c.admin(), topic)); err != nil {
+	return errors.Join(use(topic), c.purge(ctx, topic))
+}
+
+// purge deletes a topic, and waits until its files are removed.
+func (c *cluster) purge(ctx context.Context, topic string) error {
+	if err := deleteTopics(ctx, c.admin(), topic); err != nil {
 		return err
 	}
-	return await(ctx, 10*time.Millisecond, func() (bool, error) { return len(c.replicaDirs(topic)) == 0, nil })
+	return await(ctx, 100*time.Millisecond, func() (bool, error) { return len(c.replicaDirs(topic)) == 0, nil })
 }
 
 // replicaDirs returns the directories of all brokers whose names begin with a prefix.

@@ -1,0 +1,82 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A flow is a producer with a fixed rate and without linger, and its consumer.
+type flow struct {
+	route     route
+	topic     string
+	values    [][]byte
+	perSecond int
+	length    time.Duration // 0 for turnTime
+	// beside may be nil. It begins with the flow, which lasts at least until it ends.
+	beside func(context.Context) error
+}
+
+// send calls one for each record when it is due, and returns their number.
+func (f flow) send(ctx context.Context, one func(i int, due time.Time)) (n int, _ error) {
+	ended := make(chan error, 1)
+	if f.beside == nil {
+		ended <- nil
+	} else {
+		go func() { ended <- f.beside(ctx) }()
+	}
+	least := int(float64(f.perSecond) * cmp.Or(f.length, turnTime).Seconds())
+	for began := time.Now(); ctx.Err() == nil && (n < least || len(ended) == 0); n++ {
+		due := began.Add(time.Duration(n) * time.Second / time.Duration(f.perSecond))
+		time.Sleep(time.Until(due))
+		one(n, due)
+	}
+	return n, cmp.Or(<-ended, context.Cause(ctx))
+}
+
+// stream returns the milliseconds until each acknowledgement. They count from the time at which the record was due,
+// so that a stall of the broker counts for all records that it delays.
+func (c *cluster) stream(ctx context.Context, f flow) (usage, []float64, error) {
+	ends, err := kadm.NewClient(c.admin()).ListEndOffsets(ctx, f.topic)
+	if err := errors.Join(err, ends.Error()); err != nil {
+		return usage{}, nil, err
+	}
+	producer, consumer := c.app(f.route, kgo.ProducerLinger(0)), c.app(f.route, kgo.ConsumePartitions(ends.KOffsets()))
+	defer producer.Close()
+	defer consumer.Close()
+	const first = 30 // they connect both clients to all leaders
+	if err := errors.Join(producer.produce(ctx, f.topic, f.values, first), consumer.consume(ctx, first)); err != nil {
+		return usage{}, nil, err
+	}
+	var latencies []float64 // franz-go calls one promise at a time
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	go func() { fail(consumer.consume(ctx, math.MaxInt)) }()
+	stop := c.meter(producer.acknowledged.Load)
+	n, err := f.send(ctx, func(i int, due time.Time) {
+		producer.Produce(ctx, event(f.topic, f.values, i), func(_ *kgo.Record, err error) {
+			if err != nil {
+				fail(err)
+				return
+			}
+			if i >= len(latencies) {
+				latencies = append(latencies, make([]float64, f.perSecond+i-len(latencies))...)
+			}
+			latencies[i] = ms(time.Since(due))
+			producer.acknowledged.Add(1)
+		})
+	})
+	isConsumed := func() (bool, error) { return consumer.consumed.Load() >= int64(first+n), nil }
+	err = cmp.Or(err, producer.Flush(ctx), await(ctx, time.Millisecond, isConsumed))
+	if err := cmp.Or(context.Cause(ctx), err); err != nil {
+		return usage{}, nil, err
+	}
+	return stop(), latencies[:n], nil
+}
