@@ -169,3 +169,27 @@ func cutPowerAfterReceipts(w *world) {
 	}
 	w.finish()
 }
+
+// A sync takes about as long as a response, so an early acknowledgement only shows if the sync is late.
+func TestNothingIsAcknowledgedWhileSyncsHang(t *testing.T) {
+	simulate(t, with("sync-each-batch"), cutPowerWhileSyncsHang)
+}
+
+func TestOneBrokerAcknowledgesNothingWhileSyncsHang(t *testing.T) {
+	simulate(t, with("sync-each-batch", "one-broker"), cutPowerWhileSyncsHang)
+}
+
+func cutPowerWhileSyncsHang(w *world) {
+	w.newTopic("orders").startProducers()
+	for range 3 {
+		w.sleep(10 * time.Second)
+		for _, m := range w.brokers() {
+			for _, d := range m.allDisks() {
+				d.set(diskHangsSyncs)
+			}
+		}
+		w.sleep(4 * time.Second)
+		w.cause("blackout", (*world).loseUnsynced)
+	}
+	w.finish()
+}
