@@ -2,12 +2,12 @@ package vfs
 
 import "os"
 
-// removalStep is the amount that RemoveInSteps frees at once. A cut within a huge page would zero the rest of that page,
-// which a socket may still send.
+// removalStep is the amount that RemoveInSteps frees at once. A cut within a huge page would zero the rest of that
+// page, which a socket may still send.
 const removalStep = 4 << 20
 
-// RemoveInSteps is like FS.Remove, but frees a large file piece by piece. One unlink of a gigabyte can occupy a core and
-// the disk for a second. pause is called before each step. If it returns false, the rest is freed at once.
+// RemoveInSteps is like FS.Remove, but frees a large file piece by piece. One unlink of a gigabyte can occupy a core
+// and the disk for a second. pause is called before each step. If it returns false, the rest is freed at once.
 //
 // The name goes first, so no crash leaves a part of the file. A file that is open or has another name stays whole.
 func RemoveInSteps(fsys FS, name string, pause func() bool) error {
