@@ -306,10 +306,24 @@ func (job cleanJob) run(ctx context.Context, dedupeBytes int64) error {
 		}
 		l.m.reclaimIfShort(ctx, l.dir.volume)
 	}
-	l.cleaned.Store(dirty.end)
+	if !job.markCleaned(dirty.end) {
+		return errCleanAborted
+	}
 	l.retained.tombstones.Store(c.heldTombstones)
 	l.reportFinal(largeBatchTask, c.skipped)
 	return nil
+}
+
+// markCleaned raises the cleaner's offset. It reports false if a truncation may have replaced the compacted records.
+func (job cleanJob) markCleaned(end int64) bool {
+	l := job.log
+	l.marks.Lock()
+	defer l.marks.Unlock()
+	if l.truncations.Load() != job.truncations {
+		return false
+	}
+	l.cleaned.Store(end)
+	return true
 }
 
 // groupSegments joins neighbouring segments below an offset that fit into a single one (Kafka:

@@ -435,3 +435,20 @@ func TestTheCleanerKeepsToItsRate(t *testing.T) {
 		}
 	})
 }
+
+func TestRecordsAfterATruncationAreStillDirtyAfterAKill(t *testing.T) {
+	b := compactedBroker(t, vfs.NewMem()).open()
+	l := b.log("t", 0)
+	fillTable(t, l, 100)
+	_, job := b.dirtiest()
+	if !(cleaner{b.Manager}).clean(t.Context(), job) || firstDirty(l) == 0 {
+		t.Fatal("the log was not compacted")
+	}
+	if _, err := l.TruncateTo(0); err != nil {
+		t.Fatal(err)
+	}
+	fillTable(t, l, 200)
+	if got := firstDirty(b.kill().open().log("t", 0)); got != 0 {
+		t.Errorf("the new records below offset %d count as compacted", got)
+	}
+}

@@ -71,16 +71,24 @@ func (l *Log) truncateLocked(n int, offset int64) error {
 
 // lowerRecoveryPoint durably lowers the recovery point before a truncation. Otherwise, after a crash, records that were
 // appended later would count as durable. A running flush does not raise it again.
+//
+// The same holds for the cleaner's offset. If later records counted as compacted, the cleaner would remove their
+// tombstones, but not the values that those have deleted.
 func (l *Log) lowerRecoveryPoint(offset int64) error {
 	l.marks.Lock()
 	l.truncations.Add(1)
 	l.compacting.Store(min(l.compacting.Load(), offset))
-	lower := l.recovery.Load() > offset
+	wasFlushed, wasCleaned := l.recovery.Load() > offset, l.cleaned.Load() > offset
 	l.recovery.Store(min(l.recovery.Load(), offset))
 	l.cleaned.Store(min(l.cleaned.Load(), offset))
 	l.marks.cut = min(l.marks.cut, offset)
 	l.marks.Unlock()
-	if !lower || !l.onDisk.Load() {
+	if wasCleaned {
+		if err := l.m.checkpointCleaned(l.dir, l.m.logsIn(l.dir)); err != nil {
+			return err
+		}
+	}
+	if !wasFlushed || !l.onDisk.Load() {
 		return nil
 	}
 	return l.m.checkpointRecoveryPoints(l.dir, l.m.logsIn(l.dir))
