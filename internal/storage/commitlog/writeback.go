@@ -18,7 +18,7 @@ const (
 	// writeBackBacklog limits the segments that wait. If one is left out, its next step makes up for that.
 	writeBackBacklog = 256
 	// The cache of a virtual disk can hold seconds of writes, and the disk may serve no read while a sync empties it. So
-	// that is done after cacheSteps, but no more often than a spinning disk can afford.
+	// the cache is flushed every cacheSteps steps. cacheInterval limits the rate, because a flush is slow on an HDD.
 	cacheSteps, cacheInterval = 8, 200 * time.Millisecond
 )
 
