@@ -234,11 +234,15 @@ func report(env Env, root *cobra.Command, err error, code int) {
 	if !errors.As(err, &e) {
 		e = &ops.Error{Text: strings.TrimSuffix(err.Error(), ".")}
 	}
+	next := e.Next
+	if e.Needs != nil {
+		next = env.aimedForAdministrator(next) // a command that begins with an option is not aimed again
+	}
 	if output, _ := root.PersistentFlags().GetString("output"); output == "json" {
-		writeJSON(env.Stderr, map[string]any{"error": e.Text, "next": env.aimed(e.Next), "exitCode": code}, false)
+		writeJSON(env.Stderr, map[string]any{"error": e.Text, "next": env.aimed(next), "exitCode": code}, false)
 		return
 	}
-	env.note("%s", strings.Replace(strings.TrimSpace("klamm: "+e.Text+". "+e.Next), ". \n", ".\n", 1))
+	env.note("%s", strings.Replace(strings.TrimSpace("klamm: "+e.Text+". "+next), ". \n", ".\n", 1))
 }
 
 const rootLong = `klamm is a Kafka broker, its controller and its tools in one binary.

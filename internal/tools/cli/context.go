@@ -46,6 +46,8 @@ type clusterEntry struct {
 
 	name    string         // of the context; "" for none
 	unknown map[string]any // as in contexts
+	// credentialsFor has the listed brokers of the context, if the credentials are its own.
+	credentialsFor []string
 }
 
 func (e Env) contextsFile() string { return filepath.Join(e.ConfigDir, "contexts.yaml") }
@@ -140,7 +142,8 @@ func (e Env) writeContexts(c contexts) error {
 }
 
 // cluster returns the brokers and the client properties. Flags have priority over the environment, and the environment
-// over bootstrap.servers of --command-config, and that over the current context.
+// over bootstrap.servers of --command-config, and that over the current context. An address of the current context
+// keeps that context.
 func (in *input) cluster() (clusterEntry, error) {
 	all, err := in.readContexts()
 	if err != nil {
@@ -159,6 +162,9 @@ func (in *input) cluster() (clusterEntry, error) {
 			name, brokers = "", own
 		}
 	}
+	if name == "" && in.commandConfig == "" && all.Contexts[all.Current].lists(brokers) {
+		name = all.Current
+	}
 	if name != "" {
 		entry, ok := all.Contexts[name]
 		if !ok && strings.Contains(name, "=") { // rpk's -c
@@ -170,6 +176,9 @@ func (in *input) cluster() (clusterEntry, error) {
 		}
 		at = entry
 		at.name = name
+		if in.commandConfig == "" && at.CommandConfig != "" {
+			at.credentialsFor = at.listedBrokers()
+		}
 	}
 	if brokers+at.Brokers+in.commandConfig == "" && in.OwnBroker != nil {
 		brokers = in.OwnBroker()
@@ -218,11 +227,18 @@ func (in *input) connect() (*ops.Client, error) {
 			return nil, err
 		}
 	}
-	security, err := clientprops.OptionsWithPassword(at.CommandConfig, in.secret)
+	if err := in.checkBrokersOfContext(at); err != nil {
+		return nil, err
+	}
+	return in.open(brokerList(at.Brokers), at.CommandConfig)
+}
+
+func (in *input) open(brokers []string, commandConfig string) (*ops.Client, error) {
+	security, err := clientprops.OptionsWithPassword(commandConfig, in.secret)
 	if err != nil {
 		return nil, err
 	}
-	client, err := ops.Open(in, brokerList(at.Brokers), security...)
+	client, err := ops.Open(in, brokers, security...)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,11 @@ func aimHints(root *cobra.Command, text string) string {
 	if !strings.Contains(text, "klamm ") {
 		return text
 	}
-	var options string
+	return withOptions(root, givenOptions(root), text)
+}
+
+// givenOptions returns the options by which this run has named its cluster, with a space after each.
+func givenOptions(root *cobra.Command) (options string) {
 	for _, name := range []string{"context", "brokers", "command-config"} {
 		if o := root.PersistentFlags().Lookup(name); o.Value.String() != "" {
 			spelling := "--" + name
@@ -31,6 +35,11 @@ func aimHints(root *cobra.Command, text string) string {
 			options += spelling + " " + shell.Word(o.Value.String()) + " "
 		}
 	}
+	return options
+}
+
+// withOptions inserts options into those commands in a text that act on a cluster.
+func withOptions(root *cobra.Command, options, text string) string {
 	aim := func(found string) string {
 		words := hint().FindStringSubmatch(found)
 		cmd, rest, err := root.Find(strings.Fields(words[1] + words[2]))
@@ -70,4 +79,18 @@ func (e Env) aimed(text string) string {
 		return text
 	}
 	return aimHints(e.root, text)
+}
+
+// aimedForAdministrator is aimed for the commands that grant what this run was denied. They name the cluster by an
+// address, because this run's context and client properties have the credentials that were refused.
+func (e Env) aimedForAdministrator(text string) string {
+	option := func(name string) string { return e.root.PersistentFlags().Lookup(name).Value.String() }
+	in := input{Env: e}
+	in.contextName, in.brokers, in.commandConfig = option("context"), option("brokers"), option("command-config")
+	at, _ := in.cluster() // the command has connected with it
+	brokers := brokerList(at.Brokers)
+	if at.CommandConfig == "" || givenOptions(e.root) == "" || len(brokers) == 0 {
+		return e.aimed(text)
+	}
+	return withOptions(e.root, "-b "+shell.Word(brokers[0])+" ", text)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strconv"
 	"time"
@@ -43,6 +44,14 @@ func (c *Client) askCluster(ctx context.Context) (*Cluster, error) {
 	}
 	slices.Sort(out.Brokers)
 	return out, nil
+}
+
+// Addresses returns what the running brokers advertise, as HOST:PORT.
+func (c *Cluster) Addresses() (addresses []string) {
+	for _, b := range c.hosts {
+		addresses = append(addresses, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)))
+	}
+	return addresses
 }
 
 // readinessTimeout limits the question why a broker sends no metadata. The time of the command may be over by then.
