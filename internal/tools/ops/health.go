@@ -88,6 +88,17 @@ type Health struct {
 	Findings []finding.Finding `json:"findings"`
 }
 
+// unhealthy has the findings that stop a rolling restart: a part of the cluster is missing or takes no writes, or a
+// restarted broker could not rejoin. All others are left to the doctor. The restart may be their cure, as for a backup
+// that only some brokers have.
+var unhealthy = []string{
+	"store-without-majority", "store-unreachable", "store-at-risk", "store-member-down", "store-full",
+	"no-controller", "broker-down", "broker-silent", "broker-not-ready", "broker-cut-off",
+	"no-leader", "replicas-behind", "one-copy-left",
+	"log-dir-failed", "disk-full", "disk-hangs",
+	"certificate-expired", "broker-password-stale",
+}
+
 // Health reports whether every broker and every etcd member is there, and every copy is in sync.
 func (c *Client) Health(ctx context.Context) (*Health, error) {
 	s, err := c.examineWithVoters(ctx)
@@ -96,10 +107,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	}
 	h := &Health{Brokers: answering(s.Brokers), Findings: []finding.Finding{}}
 	for _, f := range s.Findings() {
-		// Waiting does not end these, and a restart does not make them worse.
-		lasting := []string{"disk-nearly-full", "store-unprotected", "too-few-brokers", "certificate-expires",
-			"security-check-missing"}
-		if !slices.Contains(lasting, f.Code) {
+		if slices.Contains(unhealthy, f.Code) {
 			h.Findings = append(h.Findings, f)
 		}
 	}

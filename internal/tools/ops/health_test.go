@@ -2,6 +2,7 @@ package ops
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"klamm/internal/protocol/finding"
@@ -52,6 +53,14 @@ func TestABrokerCanStopIfEtcdKeepsItsMajority(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestTheFindingsOfHealthExist(t *testing.T) {
+	for _, code := range unhealthy {
+		if !strings.Contains(finding.Reference(), "| `"+code+"` |") {
+			t.Errorf("there is no finding %s", code)
 		}
 	}
 }
