@@ -50,6 +50,9 @@ func (h *Handlers) auditChange(r *wire.Request, item auditing.Item) {
 		if c.UndoID = item.Outcome.ID; c.UndoID != "" && (c.Undo == "" || c.Shows == klammapi.ShowsSettings) {
 			c.Undo = undo.Command(c.UndoID)
 		}
+		if id := h.audit.Cache.Image().TopicID(c.Topic); !id.IsZero() {
+			c.TopicID = id.String()
+		}
 	case cluster.TopicAuthorizationFailed, cluster.GroupAuthorizationFailed, cluster.ClusterAuthorizationFailed,
 		cluster.DelegationTokenAuthorizationFailed, cluster.TransactionalIDAuthorizationFailed:
 		c.Refused, c.Undo = "the ACLs do not allow it", ""

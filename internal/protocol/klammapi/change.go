@@ -20,6 +20,8 @@ type Change struct {
 	What string `json:"what" col:"WHAT"`
 	// Topic is the changed topic; empty if something else was changed.
 	Topic string `json:"topic,omitempty"`
+	// TopicID is the id that the topic had after the change; empty if it is unknown.
+	TopicID string `json:"topicId,omitempty"`
 	// Undo is the command that reverses the change; empty if there is none.
 	Undo string `json:"undo,omitempty" col:"UNDO,wide,command,piped=BACK"`
 	// UndoID is the id of the change in `klamm undo list`, if it has an entry.

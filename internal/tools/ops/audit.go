@@ -37,6 +37,26 @@ func (c *Client) AuditStored(ctx context.Context) bool {
 	return c.controllerSettings(ctx, key)[key] == "true"
 }
 
+var (
+	changesOwnerOfName = lazy.Regexp(`^(create|delete|restore) topic `)
+	undoesByID         = lazy.Regexp(`^klamm (undo apply|trash restore) `)
+)
+
+// dropOutdatedUndos removes the undo commands whose name may now stand for another topic. The undo of an auto-creation
+// would otherwise delete the restored topic. The newest change must be first.
+func dropOutdatedUndos(changes []klammapi.Change) {
+	owners := map[string]string{} // the ids after the last creation, deletion or restore of each name; "" if unknown
+	for i, c := range changes {
+		owner, hasChanged := owners[c.Topic]
+		switch {
+		case !hasChanged && c.Topic != "" && c.Refused == "" && changesOwnerOfName().MatchString(c.What):
+			owners[c.Topic] = c.TopicID
+		case hasChanged && (owner == "" || owner != c.TopicID) && !undoesByID().MatchString(c.Undo):
+			changes[i].Undo = ""
+		}
+	}
+}
+
 var changesThrottle = lazy.Regexp(`^(set|remove) (leader|follower)\.replication\.throttled\.`)
 
 // FoldThrottles replaces each run of changes to replication throttles by one change. One reassignment sets and removes

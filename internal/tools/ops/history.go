@@ -95,6 +95,7 @@ func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]k
 		}
 	}
 	slices.SortStableFunc(out, func(a, b klammapi.Change) int { return b.At.Compare(a.At) })
+	dropOutdatedUndos(out)
 	out = slices.DeleteFunc(out, func(c klammapi.Change) bool { return !q.Matches(&c) })
 	return out[:min(len(out), q.Last)], nil
 }
