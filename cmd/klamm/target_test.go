@@ -30,6 +30,8 @@ func TestAChangeNamesItsCluster(t *testing.T) {
 		{line: "topic create d -o json", begins: "{"},
 		{line: "topic list", begins: "TOPIC"},
 		{line: "produce a x", begins: inProd},
+		{line: "topic consume a -n 2", begins: "These are the newest records.", has: "--num 2"},
+		{line: "topic consume a -n 2", piped: true, begins: "x\n"},
 		{line: "topic delete a", begins: inProd, has: "\n[prod] Delete it?"},
 		{line: "topic delete b", vars: both, begins: atOther, has: "\n[" + other + "] Delete it?"},
 		{line: "topic delete c --yes -c prod", vars: both, begins: inProd, has: "Deleted c."},

@@ -35,8 +35,7 @@ var nounHelp = map[string]string{
 
 // messageCommands are also below the noun topic, where rpk has them.
 func messageCommands() []Command {
-	produce, consume := produceCommand(), consumeCommand()
-	return []Command{produce, consume, produce.below("topic"), consume.below("topic")}
+	return []Command{produceCommand(), consumeCommand(), produceCommand().below("topic"), rpkConsumeCommand()}
 }
 
 // setupCommands are about the program itself.

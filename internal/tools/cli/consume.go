@@ -91,6 +91,18 @@ func selection(in *input) (read ops.Read, err error) {
 	return read, err
 }
 
+// rpkConsumeCommand is consume where rpk has it. There -n stands for the first records, and here for the last.
+func rpkConsumeCommand() Command {
+	c := consumeCommand().below("topic")
+	c.Run = func(in *input) (*result, error) {
+		if n := in.num("last"); n > 0 && in.Terminal {
+			in.note("These are the newest records. For the oldest, as with rpk's -n, write --num %d.", n)
+		}
+		return consume(in)
+	}
+	return c
+}
+
 func consume(in *input) (*result, error) {
 	if len(in.given("group", "group-type")) > 0 {
 		return nil, consumeInGroup(in)
