@@ -247,6 +247,7 @@ func (p *Plan) addBroker(host string) error {
 			return err
 		}
 		b.State = "new"
+		p.inheritFiles(host, edits)
 		p.add(settings, edits.applyTo(p.state.serverProperties(host)), secret) // the operator may add passwords
 	} else if len(p.Files) > before {
 		b.State = "changed"

@@ -15,6 +15,7 @@ import (
 // cluster's retention and its backup.
 type inheritance struct {
 	shared map[string]*string // nil for a setting that all have removed
+	from   []string           // the hosts whose files were read
 	left   []string           // edited settings that differ, or describe one machine
 }
 
@@ -71,23 +72,17 @@ func (p *Plan) inherit(in inheritance) {
 		p.warn("a new host does not get the settings that differ between the others, or describe one machine: %s. "+
 			"Set them in its %s before it starts", strings.Join(in.left, ", "), settingsFile)
 	}
-	withFiles := slices.DeleteFunc(slices.Clone(p.Inherited), func(key string) bool {
-		value := in.shared[key]
-		return value == nil || !strings.Contains(*value, "${") && !strings.HasPrefix(*value, "/") && !strings.HasPrefix(*value, "file:")
-	})
-	if len(withFiles) > 0 {
-		p.warn("a new host also needs the files, folders or variables that these settings name: %s", strings.Join(withFiles, ", "))
-	}
 }
 
 func inheritanceOf(all []hostSettings) inheritance {
+	in := inheritance{shared: map[string]*string{}}
 	edited := map[string]bool{}
 	for _, h := range all {
+		in.from = append(in.from, h.host)
 		for _, key := range h.edited() {
 			edited[key] = true
 		}
 	}
-	in := inheritance{shared: map[string]*string{}}
 	for _, key := range slices.Sorted(maps.Keys(edited)) {
 		isOwn := func(h hostSettings) bool { return differs(h.now, all[0].now, key) || h.describesMachine(key) }
 		switch value, isSet := all[0].now[key]; {

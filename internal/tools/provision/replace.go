@@ -60,7 +60,7 @@ func (p *Plan) inheritanceFor(host string) (inheritance, error) {
 		p.warn("%s has no %s here, so %s lacks any settings that you have added", former, settingsFile, host)
 		return inheritance{}, nil
 	}
-	in := inheritance{shared: map[string]*string{}}
+	in := inheritance{shared: map[string]*string{}, from: []string{former}}
 	for _, key := range h.edited() {
 		in.shared[key] = nil
 		if value, isSet := h.now[key]; isSet {
