@@ -182,6 +182,8 @@ func (c *stateCommand) restoreCluster(ctx context.Context, plan bucket.RebuildPl
 	return err
 }
 
+const packageConfig = "/etc/klamm/server.properties"
+
 // leaveForFirstStart puts the state into a log dir, because the members of a new etcd only work together.
 func (c *stateCommand) leaveForFirstStart(b migrate.Backup) error {
 	if stores.HoldsEtcd(c.config.EtcdDataDir) && !c.rebuild.ifEmpty {
@@ -199,8 +201,12 @@ func (c *stateCommand) leaveForFirstStart(b migrate.Backup) error {
 	if err := writeNew(name, b.Write); err != nil {
 		return err
 	}
-	args := []any{c.file, shell.Option("--config", "FILE"), shell.Option("--at", c.outcome.Point.Format(time.RFC3339Nano)),
-		shell.Option("--brokers", c.outcome.Brokers.String())}
+	configOfOthers := "FILE"
+	if c.configFile == packageConfig { // any other path may be that of this broker alone
+		configOfOthers = packageConfig
+	}
+	args := []any{c.file, shell.Option("--config", configOfOthers),
+		shell.Option("--at", c.outcome.Point.Format(time.RFC3339Nano)), shell.Option("--brokers", c.outcome.Brokers.String())}
 	if c.rebuild.partial {
 		args = append(args, shell.Option("--partial"))
 	}

@@ -120,20 +120,22 @@ type stateOutcome struct {
 }
 
 type stateCommand struct {
-	file    string
-	config  *config.Broker // nil if the command only checks a backup file
-	dryRun  bool
-	left    bool
-	rebuild rebuildOptions
-	stdout  io.Writer
-	log     *slog.Logger
-	outcome stateOutcome
+	file       string
+	config     *config.Broker // nil if the command only checks a backup file
+	configFile string
+	dryRun     bool
+	left       bool
+	rebuild    rebuildOptions
+	stdout     io.Writer
+	log        *slog.Logger
+	outcome    stateOutcome
 }
 
 func (c *stateCommand) loadConfig(file string, overrides []string) (err error) {
 	if file == "" {
 		return cli.Usage(errors.New("name a broker's server.properties with --config"))
 	}
+	c.configFile = file
 	if c.config, _, err = config.Load(file, overrides, os.Environ()); err != nil {
 		return cli.Usage(err)
 	}
