@@ -40,6 +40,9 @@ func (s *nameServer) set(name string, ip netip.Addr, ttl time.Duration) {
 	s.hosts[name] = hostRecord{cached: s.hosts[name].address(), actual: ip, cachedUntil: time.Now().Add(ttl)}
 }
 
+// Publish gives the host a name in the name server of MainProduction.
+func (h *Host) Publish(name string) { names.set(name, h.IP, 0) }
+
 // serve responds until the connection is closed.
 func (s *nameServer) serve(conn net.PacketConn) {
 	packet := make([]byte, 1500)

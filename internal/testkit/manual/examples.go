@@ -1,0 +1,78 @@
+package manual
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// Example is a command of a page, with the lines of output that the page shows.
+type Example struct {
+	Command string
+	Shown   []string
+}
+
+// Examples returns the commands between a heading of a page and the next one. A block of the language sh is one
+// command. In one of the language console, a command begins with "$ ", and continues after a backslash.
+func Examples(t testing.TB, page, heading string) (examples []Example) {
+	t.Helper()
+	var section, language string
+	var inBlock bool
+	for line := range strings.SplitSeq(Read(t, page), "\n") {
+		last := &Example{}
+		if len(examples) > 0 {
+			last = &examples[len(examples)-1]
+		}
+		switch name, isFence := strings.CutPrefix(strings.TrimSpace(line), "```"); {
+		case isFence:
+			language, inBlock = name, !inBlock
+			if section == heading && language == "sh" {
+				examples = append(examples, Example{})
+			}
+		case !inBlock && strings.HasPrefix(line, "#"):
+			section = strings.TrimLeft(line, "# ")
+		case section != heading || language != "sh" && language != "console":
+		case language == "sh" || strings.HasSuffix(last.Command, `\`):
+			last.Command = strings.TrimPrefix(last.Command+"\n"+line, "\n")
+		case strings.HasPrefix(line, "$ "):
+			examples = append(examples, Example{Command: line[2:]})
+		default:
+			last.Shown = append(last.Shown, line)
+		}
+	}
+	if examples == nil {
+		t.Fatalf("docs/%s has no commands under %q", page, heading)
+	}
+	return examples
+}
+
+// Missing returns the first shown line that some output lacks, or "". The lines must come in their order, but the page
+// may fold them and leave others out. Figures, times and ids may differ.
+func (e Example) Missing(output string) string {
+	rest := withoutFigures(output)
+	for _, line := range e.Shown {
+		for part := range strings.SplitSeq(line, "...") {
+			_, after, found := strings.Cut(rest, withoutFigures(part))
+			if !found {
+				return line
+			}
+			rest = after
+		}
+	}
+	return ""
+}
+
+const (
+	id     = `[\w-]{22}`
+	number = `\d[\d,.:TZ-]*( (ms|s|min|h|days?|[kMG]?B|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b)?`
+)
+
+var (
+	figures = regexp.MustCompile(`(` + id + `|\b` + number + `)( ` + number + `)*`)
+	plural  = regexp.MustCompile(`(# \w+)s\b`)
+)
+
+func withoutFigures(text string) string {
+	text = figures.ReplaceAllString(strings.Join(strings.Fields(text), " "), "#")
+	return plural.ReplaceAllString(text, "$1")
+}
