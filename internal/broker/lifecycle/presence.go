@@ -53,6 +53,8 @@ type Presence struct {
 	stopping atomic.Bool
 	obstacle atomic.Pointer[error]       // the last result of Diagnose; nil for none
 	missing  atomic.Pointer[[]liveTopic] // existing topics that may be missing from the metadata; nil when the metadata is complete
+
+	wasTogether atomic.Bool // see brokersNeeded
 }
 
 // NewPresence returns a Presence with a closed gate.
@@ -123,12 +125,20 @@ func (p *Presence) awaitAnnouncedIn(ctx context.Context, session coord.Session) 
 	}
 }
 
+// brokersNeeded returns Together during the start. A broker that goes down later does not make the others unready.
+func (p *Presence) brokersNeeded() int {
+	if p.wasTogether.Load() {
+		return 0
+	}
+	return p.o.Together
+}
+
 // AwaitAnnounced waits until a controller has sent this broker, since its latest registration, metadata of all live
 // brokers and of all existing topics. Then it opens the gate. It returns early with the error from failed, if there
 // is one.
 func (p *Presence) AwaitAnnounced(ctx context.Context, failed <-chan error) error {
 	knowsItself := func(im *metadata.Image) bool {
-		return im.IsFor(p.o.Registration.Epoch()) && im.Controller() != cluster.NoBroker && im.HasBroker(p.o.Broker.ID) && len(im.Brokers()) >= p.o.Together
+		return im.IsFor(p.o.Registration.Epoch()) && im.Controller() != cluster.NoBroker && im.HasBroker(p.o.Broker.ID) && len(im.Brokers()) >= p.brokersNeeded()
 	}
 	defer p.diagnose(ctx)()
 	for known := false; !known; {
@@ -141,6 +151,7 @@ func (p *Presence) AwaitAnnounced(ctx context.Context, failed <-chan error) erro
 			p.o.Broker.Log.Warn("clients have to wait: "+reason, "next", next)
 		}
 	}
+	p.wasTogether.Store(true)
 	topics, err := p.liveTopics(ctx)
 	if err != nil {
 		return err
@@ -262,7 +273,7 @@ func (p *Presence) Problem() (reason, next string) {
 		}
 		return fmt.Sprintf("the controller, broker %d, has not announced this broker", active),
 			fmt.Sprintf("check that broker %d reaches this one at its advertised address %s; the log of broker %d shows the reason", active, p.o.Address, active)
-	case len(im.Brokers()) < p.o.Together:
+	case len(im.Brokers()) < p.brokersNeeded():
 		return fmt.Sprintf("%d of %d brokers have started", len(im.Brokers()), p.o.Together), "wait for the others, or look at their output"
 	case len(missing) > 0:
 		return fmt.Sprintf("the controller, broker %d, has not announced %d topics yet", active, len(missing)),
