@@ -41,6 +41,7 @@ var requests = []row{
 
 	{both, "/controller", anyClient, (*Server).controllerStatus, "the controller: epoch, queue, last events"},
 	{kafka, "/controller/move", altersCluster, (*Server).moveController, "move the controller"},
+	{kafka, klammapi.TransitionsPath, anyClient, (*Server).transitions, "state changes of partitions and replicas"},
 	{kafka, "/recoveries", anyClient, (*Server).recoveries, "partitions that wait for a more complete replica"},
 
 	{both, "/losses", anyClient, (*Server).losses, "partitions that may have lost their last records"},

@@ -14,6 +14,7 @@ import (
 func (d *Driver) carryOut(effects []controller.Effect) *controller.Store {
 	for _, e := range effects {
 		d.own.outcome.note(e, d.view.Load().controller)
+		d.own.transitions.note(e)
 		switch e := e.(type) {
 		case controller.Store:
 			return &e

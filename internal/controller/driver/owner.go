@@ -41,6 +41,8 @@ type owner struct {
 	owes      bool   // /controller of an abandoned core may still exist
 	reason    string // if set, the core is abandoned after its effects, for this reason
 	outcome   outcome
+
+	transitions transitionHistory
 }
 
 // runOwner feeds the core until Shutdown has been handled, and then cleans up.
@@ -150,6 +152,8 @@ func (d *Driver) handle(it *item) {
 	began := time.Now()
 	d.status.begin(it.event, began.Sub(it.enqueued))
 	d.own.outcome = outcome{}
+	d.own.transitions.setEvent(it.event)
+	defer d.own.transitions.setEvent(nil) // a reply refers to its whole request
 	operations := 0
 	defer func() {
 		if p := recover(); p != nil {
@@ -275,6 +279,7 @@ func (d *Driver) endTerm() {
 		}
 	}
 	d.watches.removeTerm()
+	d.own.transitions.clear()
 	d.own.body = nil
 	active := d.view.Load().controller
 	if active == d.cfg.ID {

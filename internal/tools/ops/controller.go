@@ -2,10 +2,13 @@ package ops
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"klamm/internal/base/wait"
 	"time"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/klammapi"
 )
 
 // ControllerReport is the state of the controller.
@@ -62,4 +65,14 @@ func (c *Client) MoveController(ctx context.Context) (before, after int32, err e
 			return status.Controller, -1, &Error{Kind: TimedOut, Text: fmt.Sprintf("no controller was elected within %v", electionWait), Next: "Run klamm doctor for the reason.", Cause: errors.Join(err, ctx.Err())}
 		}
 	}
+}
+
+// Transitions asks the controller what it has lately done with partitions and replicas.
+func (c *Client) Transitions(ctx context.Context, q klammapi.TransitionsQuery) (*klammapi.Transitions, error) {
+	body, err := json.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	var t klammapi.Transitions
+	return &t, c.ownRequest(ctx, -1, &klammapi.Request{Path: klammapi.TransitionsPath, Body: body}, &t)
 }
