@@ -20,6 +20,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/tcpport"
 	"klamm/internal/node"
+	"klamm/internal/protocol/devcontrol"
 	"klamm/internal/tools/cli"
 )
 
@@ -28,7 +29,9 @@ func devCommand() cli.Command {
 	return cli.Command{Path: "dev", Args: "[-- COMMAND [ARGUMENTS]]", Max: -1, Short: "Run a whole cluster in one process, for development and CI",
 		Long: `When all brokers are ready, klamm prints a line "bootstrap.servers=...". Then it runs
 COMMAND, if there is one, with that value in BOOTSTRAP. When the command ends, the
-cluster stops, and klamm returns the command's exit code.`,
+cluster stops, and klamm returns the command's exit code.
+
+To test a failover, run klamm dev stop, kill or start in another terminal, or in COMMAND.`,
 		Example: "klamm dev\nklamm dev --port 0 -- make test", Offline: true, MayBeZero: []string{"dir"}, Flags: o.define, Run: o.run}
 }
 
@@ -55,7 +58,7 @@ func (o *devOptions) define(f *pflag.FlagSet) {
 		}
 		return nil
 	})
-	f.Func("web", "HTTP listener of the first broker (default 127.0.0.1:8080, or a free port if that is taken; \"\" turns it off)", func(v string) error {
+	f.Func("web", "HTTP listener with the console (default 127.0.0.1:8080, or a free port if that is taken; \"\" turns it off)", func(v string) error {
 		o.web, o.webGiven = v, true
 		return nil
 	})
@@ -74,7 +77,7 @@ func (o *devOptions) run(in *cli.Input) (*cli.Result, error) {
 	var words []string
 	switch words, o.command = in.Words(); {
 	case len(words) > 0:
-		return nil, cli.Usage(fmt.Errorf("%q: write a command after --", words[0]))
+		return nil, cli.Usage(fmt.Errorf("%q is not stop, kill or start; write a command after --", words[0]))
 	case o.command != nil && len(o.command) == 0:
 		return nil, cli.Usage(errors.New("the command after -- is missing"))
 	}
@@ -97,6 +100,7 @@ func runDev(o devOptions, run func(context.Context, node.DevOptions) error, show
 		if o.Dir, err = os.MkdirTemp("", "klamm-dev-"); err != nil {
 			return 0, err
 		}
+		o.SharedDir = o.Dir // so that a killed broker leaves nothing behind
 		place = "in a temporary directory, removed at the end"
 		defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
 	}
@@ -124,6 +128,11 @@ func runDev(o devOptions, run func(context.Context, node.DevOptions) error, show
 	case err := <-ran:
 		return 0, devHint(err)
 	case c := <-ready:
+		if stopControl, err := devcontrol.Serve(ctx, c.Control); err != nil {
+			o.Log.Warn("klamm dev stop, kill and start cannot reach this cluster", "err", err)
+		} else {
+			defer stopControl()
+		}
 		if o.command == nil {
 			var text strings.Builder
 			printDev(&text, c, o, place, time.Since(began))
@@ -152,7 +161,7 @@ func (o devOptions) webAddress() string {
 // devHint adds a hint to the most common error.
 func devHint(err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("%w (for `klamm dev`: choose other ports with --port, or --port 0 for free ones)", err)
+		return fmt.Errorf("%w. Choose other ports with --port, or --port 0 for free ones", err)
 	}
 	return err
 }
@@ -169,6 +178,7 @@ func printDev(w io.Writer, c node.DevCluster, o devOptions, place string, took t
 		fmt.Fprintf(w, "  web   %s\n", c.Web)
 	}
 	fmt.Fprintf(w, "  try   %s\n", shell.Command("klamm topic create orders", shell.Option("-b", c.Bootstrap[0])))
+	fmt.Fprintf(w, "        %s\n", shell.Command("klamm dev kill", strconv.Itoa(o.Brokers), shell.Option("-b", c.Bootstrap[0])))
 	fmt.Fprintf(w, "  stop  Ctrl-C\n")
 }
 

@@ -11,7 +11,12 @@ import (
 	"time"
 
 	"klamm/internal/node"
+	"klamm/internal/protocol/devcontrol"
 )
+
+type noBrokers struct{ devcontrol.Cluster }
+
+func (noBrokers) Brokers() []devcontrol.Broker { return nil }
 
 // When a broker fails, the command that runs with the cluster is stopped, and the failure is reported.
 func TestTheCommandOfADevClusterEndsWithTheCluster(t *testing.T) {
@@ -23,7 +28,7 @@ func TestTheCommandOfADevClusterEndsWithTheCluster(t *testing.T) {
 	}
 	o := devOptions{DevOptions: node.DevOptions{Dir: dir}, command: []string{"sh", "-c", `echo begun > "$0"; exec sleep 1000`, begun}}
 	run := func(_ context.Context, o node.DevOptions) error {
-		o.Ready(node.DevCluster{Bootstrap: []string{"127.0.0.1:9092"}})
+		o.Ready(node.DevCluster{Bootstrap: []string{"127.0.0.1:9092"}, Control: noBrokers{}})
 		_, err := os.ReadFile(begun) // waits for the command
 		return errors.Join(failure, err)
 	}

@@ -78,6 +78,8 @@ func (b *state) consoleURL() string {
 		return ""
 	case site.URL != "":
 		return strings.TrimSuffix(site.URL, "/")
+	case b.opts.dev != nil && b.opts.dev.web != nil:
+		return b.opts.dev.consoleURL(site.CertFile != "")
 	case site.CertFile != "" && !b.webListener.Addr().(*net.TCPAddr).IP.IsLoopback():
 		return "https://" + b.webAdvertised()
 	}
@@ -104,6 +106,10 @@ func (b *entrance) webAdvertised() string {
 
 // startWeb serves the web address, if there is one.
 func (b *service) startWeb() error {
+	dev := b.opts.dev
+	if dev != nil {
+		dev.service = b
+	}
 	if b.webListener == nil {
 		return nil
 	}
@@ -123,6 +129,9 @@ func (b *service) startWeb() error {
 		b.parts.start("console", server.Console.Run)
 	}
 	b.parts.start("web", server.Run)
+	if dev != nil && dev.web != nil {
+		b.parts.start("web address of the dev cluster", dev.web.Add(server))
+	}
 	return nil
 }
 

@@ -112,7 +112,7 @@ func (r DeletionReason) Sentences() (waits, ends string) {
 
 // String returns the reason on one line.
 func (r DeletionReason) String() string {
-	text := r.WaitsFor
+	text := Obstacle(r.WaitsFor)
 	if r.Broker != nil {
 		text = fmt.Sprintf("broker %d: %s", *r.Broker, text)
 	}
@@ -122,10 +122,18 @@ func (r DeletionReason) String() string {
 	return text
 }
 
+// Obstacle returns DeletionReason.WaitsFor for people. Programs depend on the value in JSON.
+func Obstacle(waitsFor string) string {
+	if waitsFor == "broker is offline" {
+		return "broker is down"
+	}
+	return waitsFor
+}
+
 // obstacles has the reasons of the controller in words, and the events that end the wait.
 var obstacles = map[string]struct{ is, ends string }{
 	"waiting for the broker's answer":                           {"it has not answered yet", "when the broker answers or restarts"},
-	"broker is offline":                                         {"it is away", "when the broker is back"},
+	"broker is offline":                                         {"it is down", "when the broker is back"},
 	"broker is shutting down":                                   {"it is shutting down", "when the broker is back"},
 	"log dir is offline":                                        {"one of its log dirs has failed", "when the broker has restarted with this log dir repaired or removed"},
 	"the broker could not delete the replica":                   {"it could not remove its replicas", "with the next attempt, or when the broker restarts"},

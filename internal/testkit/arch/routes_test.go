@@ -17,6 +17,27 @@ func TestTheRoutesThroughTheCodeExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	checkNamesInFiles(t, "docs/internals/routes.md", string(page))
+}
+
+func TestTheCounterpartsOfKafkasDeletionExist(t *testing.T) {
+	const path = "docs/guide/stuck-deletion.md"
+	page, err := os.ReadFile(filepath.Join(root, path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "| Kafka | klamm |")
+	var ours strings.Builder
+	for row := range strings.Lines(table) {
+		_, cell, _ := strings.Cut(row, " | ")
+		ours.WriteString(cell)
+	}
+	checkNamesInFiles(t, path, ours.String())
+}
+
+// checkNamesInFiles checks that each name in the text of a page is declared in the file of the link before it.
+func checkNamesInFiles(t *testing.T, page, text string) {
+	t.Helper()
 	declared := map[string]map[string]bool{} // names by file
 	for _, files := range packages(t) {
 		for path, f := range files {
@@ -24,18 +45,18 @@ func TestTheRoutesThroughTheCodeExist(t *testing.T) {
 		}
 	}
 	file, names := "", 0
-	for _, m := range linkOrName.FindAllStringSubmatch(string(page), -1) {
+	for _, m := range linkOrName.FindAllStringSubmatch(text, -1) {
 		if m[1] != "" {
-			file = filepath.Join(root, "docs", "internals", filepath.FromSlash(m[1]))
+			file = filepath.Join(root, filepath.Dir(page), filepath.FromSlash(m[1]))
 			continue
 		}
 		names++
 		if !declared[file][m[2]] {
-			t.Errorf("docs/internals/routes.md names %s, which is not declared in %s", m[2], file)
+			t.Errorf("%s names %s, which is not declared in %s", page, m[2], file)
 		}
 	}
 	if names == 0 {
-		t.Error("docs/internals/routes.md names no functions")
+		t.Errorf("%s names no functions", page)
 	}
 }
 

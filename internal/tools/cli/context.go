@@ -230,7 +230,7 @@ func (in *input) connect() (*ops.Client, error) {
 	if err := in.checkBrokersOfContext(at); err != nil {
 		return nil, err
 	}
-	return in.open(brokerList(at.Brokers), at.CommandConfig)
+	return in.open(withDevBrokers(in, brokerList(at.Brokers)), at.CommandConfig)
 }
 
 func (in *input) open(brokers []string, commandConfig string) (*ops.Client, error) {

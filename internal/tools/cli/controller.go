@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"time"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -17,10 +19,11 @@ func controllerCommands() []Command {
 			}
 			rows := []eventRow{}
 			for _, e := range c.Events {
-				rows = append(rows, eventRow{e.At.Local().Format("15:04:05.000"), e.Name, e.Detail, short(e.Waited), short(e.Worked)})
+				rows = append(rows, eventRow{eventTime(e.At), e.Name, e.Detail, short(e.Waited), short(e.Worked)})
 			}
 			return &result{data: c.Events, rows: rows}, nil
 		}},
+		transitionsCommand(),
 		{Path: "controller move", Short: "Elect a new controller", Changes: true, Example: "klamm controller move",
 			Long: "The present controller resigns, and all brokers take part in the election. Clients are not affected.", Run: moveController},
 	}
@@ -60,14 +63,36 @@ func showController(in *input) (*result, error) {
 	for _, p := range c.Problems {
 		r.head = append(r.head, "  problem  "+p)
 	}
+	if in.ForPeople() {
+		r.head = append(r.head, in.pendingDeletions()...)
+	}
 	return r, nil
+}
+
+// deletionsWait limits the question for deletions. A controller that is stuck in an event does not answer it.
+const deletionsWait = 3 * time.Second
+
+// pendingDeletions describes the deletions that have not ended. They wait outside of the event queue.
+func (in *input) pendingDeletions() []string {
+	ctx, cancel := context.WithTimeout(in, deletionsWait)
+	defer cancel()
+	switch all, err := in.client.Deletions(ctx); {
+	case err != nil:
+		return []string{"It has not reported its deletions. Try: klamm deletion list"}
+	case len(all) == 1:
+		return []string{fmt.Sprintf("The deletion of %s is %s. See: %s", all[0].Topic, all[0].Phase,
+			shell.Command("klamm deletion why", all[0].Topic))}
+	case len(all) > 1:
+		return []string{fmt.Sprintf("%d deletions run or wait. See: klamm deletion list", len(all))}
+	}
+	return nil
 }
 
 func waiting(events int) string {
 	if events == 0 {
-		return "Nothing waits"
+		return "Its event queue is empty"
 	}
-	return "Waiting: " + ops.Plural(events, "event")
+	return "Its event queue has " + ops.Plural(events, "event")
 }
 
 func moveController(in *input) (*result, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -19,7 +20,7 @@ func deletionCommands() []Command {
 			Single: true, Untimed: true, ByWeb: true, Run: watchDeletions},
 		{Path: "deletion why", Args: "TOPIC", Min: 1, Max: 1, Short: "Show why the deletion of a topic waits, for each broker", Example: "klamm deletion why orders",
 			Long: "With -o wide it lists each replica.", Complete: deletingNames, ByWeb: true, Run: whyDeletion},
-		{Path: "deletion finish", Args: "TOPIC", Min: 1, Max: 1, Short: "End a deletion without a broker that is away, or whose log dir has failed",
+		{Path: "deletion finish", Args: "TOPIC", Min: 1, Max: 1, Short: "End a deletion without a broker that is down, or whose log dir has failed",
 			Long: "The name of the topic is free afterwards. The broker's replicas stay on its disk.", Example: "klamm deletion finish orders --without 5",
 			Changes: true, Complete: deletingNames, Run: finishDeletion,
 			Flags: func(f *pflag.FlagSet) { f.String("without", "", "the broker not to wait for (required)") }},
@@ -61,9 +62,10 @@ type progressRow struct {
 	Broker   int32  `col:"BROKER"`
 	Gone     string `col:"DELETED"`
 	For      string `col:"FOR"`
-	Attempts int    `col:"ATTEMPTS,drop=1"`
+	Attempts int    `col:"ATTEMPTS,drop=2"`
 	Error    string `col:"LAST ERROR,drop=3"`
 	State    string `col:"STATE"`
+	Replicas string `col:"REPLICA STATE,drop=1"`
 }
 
 func (in *input) age(since time.Time) string { return ops.Duration(max(0, in.Now().Sub(since))) }
@@ -71,8 +73,8 @@ func (in *input) age(since time.Time) string { return ops.Duration(max(0, in.Now
 func ofAll(n, all int) string { return fmt.Sprintf("%d of %d", n, all) }
 
 func (in *input) progress(topic string, b ops.BrokerDeletion) progressRow {
-	state := cmp.Or(b.WaitsFor, "done")
-	return progressRow{topic, b.Broker, ofAll(b.Gone, b.All), in.age(b.Since), b.Attempts, b.LastError, state}
+	state := cmp.Or(klammapi.Obstacle(b.WaitsFor), "done")
+	return progressRow{topic, b.Broker, ofAll(b.Gone, b.All), in.age(b.Since), b.Attempts, b.LastError, state, b.State}
 }
 
 func listDeletions(in *input) (*result, error) {
@@ -128,7 +130,15 @@ func whyDeletion(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return in.explain(d), nil
+	r := in.explain(d)
+	if in.client == nil || d.EndedAt != nil || !in.ForPeople() {
+		return r, nil
+	}
+	if _, err := in.client.DeletionToCancel(in, d.TopicID); err == nil {
+		r.tail = append(r.tail, "To cancel it and restore the topic: "+klammapi.UndoCommand(d.Topic))
+	}
+	r.tail = append(r.tail, "Its steps so far: "+shell.Command("klamm controller transitions", d.Topic))
+	return r, nil
 }
 
 func finishDeletion(in *input) (*result, error) {
@@ -188,7 +198,7 @@ func (in *input) explain(d *ops.Deletion) *result {
 		for _, x := range d.Replicas {
 			row := replicaRow{x.Partition, x.Broker, x.State, in.age(x.Since), x.Attempts, x.LastError, ""}
 			if x.WaitsFor != nil {
-				row.Waits = x.WaitsFor.WaitsFor
+				row.Waits = klammapi.Obstacle(x.WaitsFor.WaitsFor)
 			}
 			rows = append(rows, row)
 		}

@@ -33,7 +33,7 @@ func TestDeletionsReportWhyTheyWait(t *testing.T) {
 		show   func(*input) *result
 		want   []string
 	}{
-		"list":  {"table", 0, func(in *input) *result { return in.deletions([]ops.Deletion{d}, left) }, []string{"orders  blocked  5 min  1 of 2", "broker 3: broker is offline (topic.deletion.offline.replicas=wait)", "broker 2 and its log dirs are back, it removes 2 replicas of old"}},
+		"list":  {"table", 0, func(in *input) *result { return in.deletions([]ops.Deletion{d}, left) }, []string{"orders  blocked  5 min  1 of 2", "broker 3: broker is down (topic.deletion.offline.replicas=wait)", "broker 2 and its log dirs are back, it removes 2 replicas of old"}},
 		"watch": {"table", time.Second, func(in *input) *result { return in.deletions([]ops.Deletion{d}, left) }, []string{"KAFKA_STORAGE_ERROR", "0 of 1"}},
 		"idle":  {"table", 0, func(in *input) *result { return in.deletions(nil, nil) }, []string{"No topic is being deleted.\n"}},
 		"why":   {"table", 0, func(in *input) *result { return in.explain(&d) }, []string{"orders: blocked for 5 min, 1 of 2 replicas are deleted.", "ends with  start of the broker", "1       1 of 1", "3       0 of 1"}},

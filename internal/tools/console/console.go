@@ -275,6 +275,7 @@ type frame struct {
 	Typed       url.Values  // to fill a form again
 	Begun       bool        // an early version was sent
 	Silent      ops.Brokers // the page lacks their answers
+	Dev         devBrokers
 
 	// These fields are for the early versions of a late page.
 	Awaits string          // names the brokers that have not answered; "" in the complete page
@@ -427,6 +428,7 @@ func (s *Server) newFrame(v view, asked request) *frame {
 // parts. The caller must release the frame.
 func (s *Server) fill(ctx context.Context, v view, asked request, f *frame) {
 	defer s.sessions.weigh(asked.session)
+	f.Dev = devBrokersOf(ctx)
 	busy := s.pages.run(ctx, asked.visitor, func() {
 		ctx, f.lists = asked.session.client.Hold(ctx)
 		s.fillNow(ctx, v, asked, f)

@@ -38,6 +38,7 @@ var views = map[string]view{
 	applyUndoPath:            {"preview", "deletions", whole(previewUndo)},
 	purgeUndoPath:            {"preview", "deletions", whole(previewPurgeUndo)},
 	"/controller":            {"controller", "controller", controllerPage},
+	transitionsPath:          {"transitions", "controller", whole(transitionsPage)},
 	"/moves":                 {"moves", "moves", moves},
 	"/moves/plan":            {"plan", "moves", whole(planMoves)},
 	balancePath:              {"balance", "brokers", whole(previewBalance)},
@@ -138,15 +139,6 @@ type brokerProgress struct {
 
 // All is the number of replicas.
 func (b brokerProgress) All() int { return b.Gone + b.Left }
-
-// Cells returns a value for each replica: true if it is deleted.
-func (b brokerProgress) Cells() []bool {
-	cells := make([]bool, min(b.Gone+b.Left, 48))
-	for i := range cells {
-		cells[i] = i*(b.Gone+b.Left) < b.Gone*len(cells)
-	}
-	return cells
-}
 
 const (
 	refusedShown   = 5

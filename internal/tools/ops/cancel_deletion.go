@@ -61,10 +61,10 @@ func (c *Client) DeletionToCancel(ctx context.Context, topicID string) (*Deletio
 // CancelWarnings describes the effects of cancelling a deletion.
 func CancelWarnings(d *Deletion) (out []string) {
 	for _, id := range d.Absent() {
-		out = append(out, fmt.Sprintf("Broker %d is absent. If it runs klamm, it catches up when it returns. If it runs "+
+		out = append(out, fmt.Sprintf("Broker %d is down. If it runs klamm, it catches up when it returns. If it runs "+
 			"Kafka, remove its replicas of %s by hand before it starts.", id, d.Topic))
 	}
-	return append(out, "If only an absent broker may have the records of a partition, the topic stays in the trash. "+
+	return append(out, "If only a broker that is down may have the records of a partition, the topic stays in the trash. "+
 		"Restore it when the broker is back.")
 }
 

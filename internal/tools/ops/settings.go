@@ -213,10 +213,23 @@ func (c *Client) altered(resp kadm.AlterConfigsResponses, err error, thing strin
 	}
 	for _, r := range resp {
 		if r.Err != nil {
-			return refused("change the settings of", thing, r.Err, r.ErrMessage)
+			return withRestartHint(refused("change the settings of", thing, r.Err, r.ErrMessage), r.ErrMessage)
 		}
 	}
 	return nil
+}
+
+// withRestartHint explains a broker's refusal of read-only settings, whose message is Kafka's.
+func withRestartHint(err error, message string) error {
+	_, keys, readOnly := strings.Cut(message, "Cannot update these configs dynamically: ")
+	e, ok := err.(*Error)
+	if !ok || !readOnly {
+		return err
+	}
+	keys = strings.Trim(keys[strings.IndexByte(keys, '(')+1:], "[])")
+	e.Text = "brokers only read " + keys + " when they start"
+	e.Next = "Change the properties file of each broker and restart it, or pass --override KEY=VALUE to klamm serve or klamm dev."
+	return e
 }
 
 // plan compares the requested with the present settings. The last entry of a key in before counts.
