@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/ownership"
 	"klamm/internal/base/shell"
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/bucket"
@@ -195,6 +196,7 @@ func (c *stateCommand) leaveForFirstStart(b migrate.Backup) error {
 		return nil
 	}
 	b.From = takeover.FromBucket + b.Tree.Checksum()
+	ownership.Borrow(filepath.Dir(name))
 	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o750), os.RemoveAll(name)); err != nil {
 		return err
 	}

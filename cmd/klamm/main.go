@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/base/ownership"
 	"klamm/internal/node"
 	"klamm/internal/node/image"
 	"klamm/internal/tools/cli"
@@ -24,7 +26,16 @@ func main() {
 	if name := filepath.Base(os.Args[0]); kafkatool.Known(name) {
 		args = append([]string{name}, args...) // called through a link with that name
 	}
-	os.Exit(run(args, os.Stdout, os.Stderr))
+	exit(run(args, os.Stdout, os.Stderr))
+}
+
+// exit ends the process. Under sudo, it first gives the new files to the broker's user.
+func exit(code int) {
+	if err := ownership.Return(); err != nil {
+		fmt.Fprintln(os.Stderr, "klamm:", err)
+		code = max(code, 1)
+	}
+	os.Exit(code)
 }
 
 // observe is set by tests; see cli.Env.

@@ -21,7 +21,7 @@ func stopOnSignal() (context.Context, func()) {
 		defer close(done)
 		for s := range signals {
 			if ctx.Err() != nil && s != syscall.SIGHUP {
-				os.Exit(130)
+				exit(130)
 			}
 			cancel()
 		}

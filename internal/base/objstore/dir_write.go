@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"klamm/internal/base/ownership"
 )
 
 // partSuffix marks a file that is being written.
@@ -50,7 +52,7 @@ func (d *dir) makeFolder(name string) (fs.FileMode, error) {
 		return 0, err
 	}
 	overrideUmask(name, mode)
-	return mode, syncDir(d.root)
+	return mode, errors.Join(ownership.Inherit(name), syncDir(d.root))
 }
 
 func overrideUmask(name string, mode fs.FileMode) {
@@ -66,7 +68,7 @@ func writeFile(ctx context.Context, w watchdog, name string, mode fs.FileMode, d
 	}
 	overrideUmask(name, mode)
 	_, err = writeFrom(ctx, w, f, data, writeDirect(ctx, w, name, data))
-	return errors.Join(err, f.Sync(), f.Close())
+	return errors.Join(err, ownership.Inherit(name), f.Sync(), f.Close())
 }
 
 const (

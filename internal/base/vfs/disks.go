@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"klamm/internal/base/ownership"
 )
 
 // Disks are the volumes of a machine, which are named by the paths on them. A path holds nothing open, so a failed disk
@@ -46,6 +48,7 @@ type OSDisks struct{}
 
 // OpenDir implements Disks. Only this user can access a new directory. Missing parents get the usual permissions.
 func (OSDisks) OpenDir(path string) (Dir, error) {
+	ownership.Borrow(path)
 	if err := os.MkdirAll(filepath.Dir(filepath.Clean(path)), 0o755); err != nil {
 		return nil, err
 	}

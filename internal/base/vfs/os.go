@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"klamm/internal/base/ownership"
 )
 
 // OS is a directory of the operating system. Names cannot refer to files outside it, neither by ".." nor by a symbolic
@@ -35,6 +37,7 @@ func OpenOS(dir string) (*OS, error) {
 	if err != nil {
 		return nil, fmt.Errorf("resolve %s: %w", dir, err)
 	}
+	ownership.Borrow(abs)
 	root, err := os.OpenRoot(abs)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"klamm/internal/base/ownership"
 	"klamm/internal/base/vfs"
 )
 
@@ -38,6 +39,7 @@ type dataDir struct {
 // claimDir locks the directory. It returns an error if another process uses it, or if it contains other data than a
 // klamm member's.
 func claimDir(dir string) (*dataDir, error) {
+	ownership.Borrow(dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("coordination data dir: %w", err)
 	}
@@ -181,6 +183,7 @@ func CopyMember(from, to string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
+	ownership.Borrow(to)
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		return err
 	}

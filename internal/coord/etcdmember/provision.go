@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"klamm/internal/base/ownership"
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
@@ -154,6 +155,7 @@ func newestLogFile(dir string) (name string) {
 
 // ReleaseSpace removes the files that only hold space from the directory of a member that is not running.
 func ReleaseSpace(dir string) error {
+	ownership.Borrow(dir)
 	lock, err := lockDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"klamm/internal/base/ownership"
 )
 
 // The modes of files.
@@ -42,7 +44,8 @@ func replace(path string, f File) error {
 	}
 	defer func() { _ = os.Remove(part.Name()) }() // it only remains after an error
 	_, err = part.Write(f.Data)
-	if err := errors.Join(err, part.Chmod(f.Mode), part.Sync(), part.Close()); err != nil {
+	err = errors.Join(err, part.Chmod(f.Mode), ownership.Inherit(part.Name()), part.Sync(), part.Close())
+	if err != nil {
 		return err
 	}
 	return os.Rename(part.Name(), path)

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 
+	"klamm/internal/base/ownership"
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
@@ -96,6 +97,7 @@ func (n *Node) open(d *dir, path string, create bool) error {
 			d.FS, n.dirs = absent{vfs.NewMem(), path}, append(n.dirs, d)
 			return nil
 		}
+		ownership.Borrow(path)
 		if err := os.MkdirAll(path, vfs.DirPerm); err != nil {
 			return err
 		}
