@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/loglevel"
+	"klamm/internal/base/ownership"
 	"klamm/internal/base/startup"
 	"klamm/internal/node"
 	"klamm/internal/node/image"
@@ -119,7 +121,10 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 	if o.launcher {
 		defer image.Forward(cfg, log)()
 	}
+	unit := newUnit(systemdNotifier(log))
+	defer unit.ended()
 	ready := func(at node.Endpoint) {
+		unit.serving()
 		status.Ready(cfg, at)
 		if o.launcher {
 			image.Announce(in.Stdout, cfg)
@@ -128,14 +133,35 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 		time.AfterFunc(time.Second, startup.End)              // the first clients need not wait for a collection
 		_ = in.Print(cli.Data(running{at.Bootstrap, at.Web})) // the broker also serves without a reader of its output
 	}
-	err = node.Run(ctx, node.Options{Config: cfg, LogLevels: levels, Banner: in.Progress(), Version: version(), Pprof: o.pprof, Seed: launch.Seed, Ready: ready})
+	options := node.Options{Config: cfg, LogLevels: levels, Banner: in.Progress(), Version: version(), Pprof: o.pprof,
+		Seed: launch.Seed, Starting: unit.starting, Ready: ready}
+	if isJournal(in.Stdout) {
+		options.Banner, options.Unattended = &journalWriter{to: options.Banner, level: slog.LevelInfo}, true
+	}
+	err = node.Run(ctx, options)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return nil, nil
 	case errors.Is(err, stores.ErrInUse), errors.Is(err, syscall.EADDRINUSE):
 		return nil, &ops.Error{Text: err.Error(), Next: secondBroker, Cause: err}
+	case errors.Is(err, fs.ErrPermission):
+		var advice string
+		for _, dir := range dataDirs(cfg) {
+			if line := ownership.Advice(dir); line != "" {
+				advice += "\n" + line
+			}
+		}
+		return nil, &ops.Error{Text: err.Error(), Next: advice, Cause: err}
 	}
 	return nil, err
+}
+
+// dataDirs returns the log dirs, and etcd.data.dir unless the store is outside the brokers.
+func dataDirs(c *config.Broker) []string {
+	if c.ZooKeeper.Connect != "" || len(c.Etcd.Endpoints) > 0 {
+		return c.LogDirs
+	}
+	return append(slices.Clone(c.LogDirs), c.EtcdDataDir)
 }
 
 func (o *serveOptions) load(ctx context.Context, file string) (l image.Launch, err error) {
@@ -187,9 +213,17 @@ func parseLevel(l *slog.Level, text string) error {
 
 // newLoggers returns the loggers. Their levels can be changed while the broker runs.
 func newLoggers(w io.Writer, o serveOptions) *loglevel.Levels {
+	if !isJournal(w) {
+		return loglevel.New(o.logHandler(w), o.logLevel)
+	}
+	journal := &journalWriter{to: w}
+	return loglevel.New(journalHandler{o.logHandler(journal), journal}, o.logLevel)
+}
+
+func (o *serveOptions) logHandler(w io.Writer) slog.Handler {
 	everything := &slog.HandlerOptions{Level: loglevel.Trace}
 	if o.logFormat == "json" {
-		return loglevel.New(slog.NewJSONHandler(w, everything), o.logLevel)
+		return slog.NewJSONHandler(w, everything)
 	}
-	return loglevel.New(slog.NewTextHandler(w, everything), o.logLevel)
+	return slog.NewTextHandler(w, everything)
 }

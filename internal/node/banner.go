@@ -9,7 +9,7 @@ import (
 	"klamm/internal/base/shell"
 )
 
-// printBanner prints the addresses and directories of the broker for a person at a terminal.
+// printBanner prints the addresses and directories of the broker.
 func (b *state) printBanner(w io.Writer) {
 	if w == nil {
 		return
@@ -35,6 +35,9 @@ func (b *state) printBanner(w io.Writer) {
 		{"web", web},
 	} {
 		fmt.Fprintf(w, "  %-13s %s\n", row[0], row[1])
+	}
+	if b.opts.Unattended {
+		return
 	}
 	at := shell.Option("-b", b.endpoint().Bootstrap) // the current context may be another cluster
 	fmt.Fprintf(w, "  %-13s %s\n  %-13s Ctrl-C\n", "try", shell.Command("klamm topic create orders", at), "stop")

@@ -68,7 +68,12 @@ func (b *storage) whyUnannounced(ctx context.Context) error {
 // explainingWait returns a context whose waits add their reasons to the present step of the start, see nowDoing.
 func (b *base) explainingWait(ctx context.Context) context.Context {
 	step := b.doing.Load()
-	return wait.WithListener(ctx, func(reason string) { step.reason.Store(&reason) })
+	return wait.WithListener(ctx, func(reason string) {
+		step.reason.Store(&reason)
+		if b.opts.Starting != nil && b.doing.Load() == step {
+			b.opts.Starting(step.Problem+": "+reason, true)
+		}
+	})
 }
 
 // startStep is what a broker does before it has all its parts.

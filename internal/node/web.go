@@ -42,6 +42,9 @@ func (b *entrance) bindWeb(ctx context.Context) error {
 // nowDoing sets the reason that probes get until the broker has all its parts, and the next step for a person.
 func (b *base) nowDoing(what, next string) {
 	b.doing.Store(&startStep{Health: admin.Health{Problem: "the broker " + what, Next: next}})
+	if b.opts.Starting != nil {
+		b.opts.Starting("the broker "+what, false)
+	}
 }
 
 // waitsForStore is nowDoing for the connection to the coordination store.
