@@ -3,6 +3,8 @@ package node
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -39,10 +41,10 @@ func TestDownloadsAreImportedExactlyOrRefused(t *testing.T) {
 		r.piped(t, "", "topic create -p 2 "+topic+" retention.ms=-1", 0)
 		r.piped(t, file, "topic import "+topic+" -", 0)
 	}
-	const file = `{"partition":0,"offset":0,"timestamp":1001,"key":"","value":{"base64":"AAAAAAFU"}}
+	const file = `{"partition":0,"offset":0,"timestamp":1001,"key":"","value":{"base64":"AAAAAAFU"},"incomplete":null}
 {"partition":0,"offset":1,"timestamp":3000,"key":{"base64":"/w=="},"value":null}
 {"partition":1,"offset":0,"timestamp":2000,"key":null,"value":"{ \"a\": \"(hidden)\" }"}
-{"partition":1,"offset":1,"timestamp":-1,"key":"k","value":"","headers":[{"key":"h","value":null},{"key":"h","value":""}]}
+{"partition":1,"offset":1,"timestamp":-1,"key":"k","value":"","headers":[{"key":"h","value":null},{"key":"h","value":""}],"incomplete":false}
 `
 	fill("t", file)
 	for i, query := range []string{"as=text", "as=hex&from=oldest"} {
@@ -102,5 +104,44 @@ func TestAnExportHasTheCommittedRecordsOfItsStart(t *testing.T) {
 	r.piped(t, "", "topic truncate t --yes", 0)
 	if err := late.Run(ctx, collect); !strings.Contains(fmt.Sprint(err), "deleted during the export") {
 		t.Errorf("after a truncation: %v", err)
+	}
+}
+
+func TestAPartOfAnExportIsOnlyImportedOnPurpose(t *testing.T) {
+	t.Parallel()
+	r := start(t, configure(t, t.TempDir(), nil))
+	for _, topic := range []string{"t -p 2", "copy -p 2", "wide -p 12"} {
+		r.piped(t, "", "topic create "+topic, 0)
+	}
+	for _, key := range strings.Fields("a b c d") {
+		r.piped(t, "", "produce t v --key "+key, 0)
+	}
+	whole, _ := r.piped(t, "", "topic export t -", 0)
+	empty, _ := r.piped(t, "", "topic export copy -", 0)
+	failed, _ := r.piped(t, "", "topic export nosuch -", 3)
+	unreachable, _ := r.piped(t, "", "topic export t - --command-config nosuch", 1)
+	head, cut := whole[:strings.IndexByte(whole, '\n')+1], filepath.Join(t.TempDir(), "cut")
+	if err := os.WriteFile(cut, []byte(head), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		input, args string
+		code        int
+		says        string
+	}{
+		{whole, "copy -", 0, "Imported 4"},
+		{whole, "wide - --dry-run", 0, "from 2 partitions, but wide has 12"},
+		{empty, "copy -", 0, "Imported 0"},
+		{"", "copy -", 1, "is empty"},
+		{failed, "copy -", 1, "the export has failed"},
+		{unreachable, "copy -", 1, "the export has failed"},
+		{head, "copy -", 7, "missing. Wrote 1 record"},
+		{"", "copy " + cut, 1, "missing. Wrote 0 records"},
+		{"", "copy --partial " + cut, 0, "Imported 1"},
+	} {
+		out, notes := r.piped(t, c.input, "topic import "+c.args, c.code)
+		if !strings.Contains(out+notes, c.says) || strings.Contains(notes, "warning") != strings.HasPrefix(c.args, "wide") {
+			t.Errorf("%q into %s: %s%s", c.input, c.args, out, notes)
+		}
 	}
 }

@@ -77,6 +77,9 @@ func Decode(name string, data []byte) (string, error) {
 	for line := range strings.Lines(text) {
 		n++
 		if strings.Contains(line, "\x00") {
+			if err := CheckKind(name, data); err != nil {
+				return "", err
+			}
 			return "", Errorf(name, n, "there is a zero byte, so this is not text, or it mixes UTF-16 with another encoding; save it as UTF-8")
 		}
 		// Files that were joined have a mark at the start of each part.

@@ -22,6 +22,8 @@ type Command struct {
 	Flags    func(*pflag.FlagSet)
 	Complete completer // of the arguments
 	Run      func(*Input) (*Result, error)
+	// Unreachable runs instead of Run if the connection fails. It may be nil.
+	Unreachable func(*Input)
 
 	Changes bool // the command changes something, so it takes --dry-run and --yes
 	Single  bool // the command does more than show a result, so it takes no --watch

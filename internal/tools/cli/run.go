@@ -30,6 +30,9 @@ func (in *input) execute(c Command) error {
 	if !c.Local {
 		client, disconnect, err := in.Connect()
 		if err != nil {
+			if c.Unreachable != nil {
+				c.Unreachable(in)
+			}
 			return err
 		}
 		defer disconnect()

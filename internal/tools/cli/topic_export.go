@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io"
+	"os"
 
 	"github.com/spf13/pflag"
 
@@ -15,7 +16,7 @@ func exportCommand() Command {
 		Long: "It saves the committed records that the topic has at the start, byte for byte. " +
 			"The FILE - is the standard output.",
 		Example:  "klamm topic export orders orders.jsonl --force",
-		Complete: topicNames, Single: true, Untimed: true, Run: exportTopic,
+		Complete: topicNames, Single: true, Untimed: true, Run: exportTopic, Unreachable: abortExport,
 		Flags: func(f *pflag.FlagSet) { f.Bool("force", false, "replace the file if it exists") }}
 }
 
@@ -36,6 +37,7 @@ func exportTopic(in *input) (*result, error) {
 	}
 	export, err := in.client.Export(in, topic, in.timeout)
 	if err != nil {
+		abortExport(in)
 		return nil, err
 	}
 	if len(export.Held) > 0 {
@@ -45,6 +47,9 @@ func exportTopic(in *input) (*result, error) {
 	out := transferred{Topic: topic, File: path, Partitions: export.Partitions()}
 	write := func(w io.Writer) (err error) {
 		out.Records, err = writeExport(in, export, recordfile.NewWriter(w))
+		if err == nil && out.Records == 0 && !isRegular(w) {
+			_, err = io.WriteString(w, " ") // an export that never ran leaves an empty pipe, so an import refuses that
+		}
 		return err
 	}
 	if path == "-" {
@@ -63,6 +68,23 @@ func exportTopic(in *input) (*result, error) {
 	return said(out, "Exported %s from %s of %s to %s.", records, partitions, topic, path), nil
 }
 
+// abortExport tells the reader of the standard output that the export has failed before its first record.
+func abortExport(in *input) {
+	if in.args[1] == "-" && !in.Terminal {
+		_ = recordfile.NewWriter(in.Stdout).Abort() // the first error is the cause
+	}
+}
+
+// isRegular reports whether a reader or writer is a file on a disk, and not a pipe.
+func isRegular(stream any) bool {
+	f, ok := stream.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode().IsRegular()
+}
+
 func writeExport(in *input, export *ops.Export, w *recordfile.Writer) (records int, err error) {
 	progress := newRecordProgress(in.Env)
 	defer progress.clear()
@@ -76,7 +98,7 @@ func writeExport(in *input, export *ops.Export, w *recordfile.Writer) (records i
 		return w.Write(r)
 	})
 	if err == nil {
-		return records, w.Flush()
+		return records, w.Finish()
 	}
 	_ = w.Abort() // the first error is the cause
 	if in.Err() != nil {

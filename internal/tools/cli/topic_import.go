@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"strings"
 
@@ -20,11 +21,12 @@ func importCommand() Command {
 	return Command{Path: "topic import", Args: "TOPIC FILE", Min: 2, Max: 2,
 		Short: "Append the records of an export, or of a download of the console, to a topic",
 		Long: "Records keep their partition, order and timestamp, and get new offsets. The topic must exist. " +
-			"The FILE - is the standard input. --dry-run checks all lines.",
+			"The FILE - is the standard input. --dry-run checks all lines. A cut or failed export is refused.",
 		Example:  "klamm topic import orders orders.jsonl",
 		Complete: topicNames, Changes: true, Untimed: true, MayBeZero: []string{"skip"}, Run: importTopic,
 		Flags: func(f *pflag.FlagSet) {
 			f.Int("skip", 0, "leave out the first `N` records, to continue an import that has stopped")
+			f.Bool("partial", false, "accept a part of an export, such as the lines from head or grep")
 			f.StringP("compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 		}}
 }
@@ -35,12 +37,14 @@ type importer struct {
 	topic, name string // name stands for the file in messages
 	to          *ops.Import
 	from        *recordfile.Reader
-	skip, read  int // records
+	keys        *ops.KeyPlacement
+	source      io.Reader // below the buffers of from
+	skip, read  int       // records
 }
 
 func importTopic(in *input) (*result, error) {
 	path := in.args[1]
-	im := &importer{input: in, topic: in.args[0], name: "the input", skip: in.num("skip")}
+	im := &importer{input: in, topic: in.args[0], name: "the input", source: in.Stdin, skip: in.num("skip")}
 	codec, known := record.ParseCodec(in.str("compression"))
 	switch {
 	case path == "":
@@ -50,17 +54,17 @@ func importTopic(in *input) (*result, error) {
 	case im.skip < 0:
 		return nil, usage("--skip %d: want a number from 0", im.skip)
 	}
-	source := in.reader
+	buffered := in.reader
 	if path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
 			return nil, fileError("read", path, err)
 		}
 		defer f.Close()
-		im.name, source = path, newLines(in, f)
+		im.name, im.source, buffered = path, f, newLines(in, f)
 	}
-	im.from = recordfile.NewReader(im.name, source)
-	im.from.Trust = in.yes
+	im.from = recordfile.NewReader(im.name, buffered)
+	im.from.Trust, im.from.Partial = in.yes, in.on("partial")
 	defer im.from.Close()
 
 	var err error
@@ -85,10 +89,45 @@ func importTopic(in *input) (*result, error) {
 	return said(out, "Imported %s into %s, with new offsets.", ops.Plural(out.Records, "record"), im.topic), nil
 }
 
+// checkWhole refuses a cut file before any record is written. A pipe can only be judged at its end.
+func (im *importer) checkWhole() error {
+	if im.from.Partial || !isRegular(im.source) {
+		return nil
+	}
+	f := im.source.(*os.File)
+	start, err := f.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return err
+	}
+	return recordfile.CheckWhole(im.name, newLines(im, io.NewSectionReader(f, start, math.MaxInt64-start)))
+}
+
+// checkEmpty judges an input without a byte. The export of an empty topic leaves such a file, but no such pipe.
+func (im *importer) checkEmpty() error {
+	switch {
+	case !im.from.IsEmpty() || im.from.Partial:
+	case isRegular(im.source):
+		im.note("klamm: %s is empty. If the exported topic had records, export it again.", im.name)
+	default:
+		return &ops.Error{Text: im.name + " is empty, so the command that writes it may have failed",
+			Next: "If that is as expected, add --partial."}
+	}
+	return nil
+}
+
 func (im *importer) run() error {
+	if err := im.checkWhole(); err != nil {
+		return err
+	}
+	im.keys = ops.NewKeyPlacement(im.to.Partitions())
 	err := im.addAll()
 	if flushErr := im.to.Flush(im); flushErr != nil { // its records come before the line of err
 		err = flushErr
+	}
+	if err == nil && im.keys.Differs() {
+		im.note("klamm: warning: the records are from %s, but %s has %d, so producers will send the same keys to other "+
+			"partitions. Keys then lose their order, and compaction keeps their old values. Import into a topic with as "+
+			"many partitions as the exported one.", ops.Plural(im.keys.Used, "partition"), im.topic, im.to.Partitions())
 	}
 	if im.to.Restamped {
 		im.note("klamm: the records have new timestamps, because %s has message.timestamp.type=LogAppendTime.", im.topic)
@@ -104,12 +143,13 @@ func (im *importer) addAll() error {
 	for im.Err() == nil {
 		r, err := im.from.Read()
 		if err == io.EOF {
-			return nil
+			return im.checkEmpty()
 		}
 		if err != nil {
 			return err
 		}
 		im.read++
+		im.keys.Add(r)
 		progress.show("Read", im.read, 0, 0)
 		switch {
 		case im.read <= im.skip:
@@ -154,6 +194,8 @@ func (im *importer) stopped(err error) error {
 		e.Kind, e.Text, e.Next = own.Kind, own.Text, own.Next
 	case errors.Is(err, recordfile.ErrUnmarked):
 		e.Next = "Download it again, or add --yes if the topic has neither."
+	case errors.Is(err, recordfile.ErrIncomplete):
+		e.Next = "Export or copy it again. To import a part on purpose, add --partial."
 	}
 	if im.to.Line > 0 {
 		e.Text = textfile.Errorf(im.name, im.to.Line, "%s", e.Text).Error()
@@ -171,6 +213,12 @@ func (im *importer) stopped(err error) error {
 	}
 	if im.yes {
 		args = append(args, shell.Option("--yes"))
+	}
+	if im.from.Partial {
+		args = append(args, shell.Option("--partial"))
+	}
+	if errors.Is(err, recordfile.ErrIncomplete) {
+		e.Next += " If the exported topic has changed since, --skip would miss records: start over in an empty topic."
 	}
 	e.Kind = ops.Partial
 	e.Next = strings.TrimSpace(e.Next + "\nContinue with: " + shell.Command("klamm topic import", args...))

@@ -74,6 +74,10 @@ func (im *Import) Add(ctx context.Context, r *recordfile.Record) error {
 		}
 	}
 	im.batch, im.bytes = append(im.batch, r), im.bytes+size
+	if size > im.batchBytes { // so that it is not in memory beside the next one
+		recordfile.FreeCopies(size)
+		return im.Flush(ctx)
+	}
 	return nil
 }
 
@@ -164,6 +168,7 @@ func (im *Import) request(batch []*recordfile.Record) (*kmsg.ProduceRequest, err
 		b.Append(r.Timestamp, r.Key, r.Value, r.Headers...)
 	}
 	raw, err := b.Build()
+	recordfile.FreeCopies(len(raw))
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks = -1
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic.Topic, TopicID: topic.ID,

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,47 +20,66 @@ import (
 
 // line has the fields of an export and of a download.
 type line struct {
-	Version    int             `json:"version"`
-	Incomplete bool            `json:"incomplete"`
-	Partition  *int32          `json:"partition"`
-	Offset     *int64          `json:"offset"`
-	Timestamp  *int64          `json:"timestamp"`
-	Time       *string         `json:"time"`
-	Key        json.RawMessage `json:"key"`
-	Value      json.RawMessage `json:"value"`
-	Headers    []header        `json:"headers"`
-	Form       Form            `json:"form"`
+	Version    int      `json:"version"`
+	Incomplete mark     `json:"incomplete"`
+	Partition  *int32   `json:"partition"`
+	Offset     *int64   `json:"offset"`
+	Timestamp  *int64   `json:"timestamp"`
+	Time       *string  `json:"time"`
+	Key        rawJSON  `json:"key"`
+	Value      rawJSON  `json:"value"`
+	Headers    []header `json:"headers"`
+	Form       Form     `json:"form"`
 }
 
-type header struct{ Key, Value json.RawMessage }
+// rawJSON is json.RawMessage without its copy. It stays valid because no decoder here reads a second value.
+type rawJSON []byte
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *rawJSON) UnmarshalJSON(text []byte) error {
+	*r = text
+	return nil
+}
+
+type header struct{ Key, Value rawJSON }
 
 func (l *line) isDownload() bool { return l.Time != nil && l.Offset != nil }
 
 // parseLine refuses unknown fields, because a misspelt name would lose a part of the record.
 func parseLine(text []byte) (*line, error) {
 	if !utf8.Valid(text) {
-		return nil, errors.New("it is not UTF-8; save the file as UTF-8")
+		return nil, cmp.Or(checkForeign(text), errors.New("it is not UTF-8; save the file as UTF-8"))
+	}
+	if hasTooManyHeaders(text) {
+		return nil, fmt.Errorf("it has more than %d headers", maxHeaders)
 	}
 	l, dec := new(line), json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
 	err := dec.Decode(l)
+	FreeCopies(len(text))
 	switch {
 	case l.Version > version: // the decoder goes on after unknown fields and types
 		return nil, fmt.Errorf("it has version %d of the format, and this release reads version %d; use a later release",
 			l.Version, version)
 	case err != nil || dec.InputOffset() < int64(len(text)):
 		return nil, explain(text, err)
-	case l.Incomplete:
-		return nil, errors.New("the export has failed here, so records are missing; export the topic again")
 	}
 	return l, nil
 }
 
+func hasTooManyHeaders(text []byte) bool {
+	if bytes.Count(text, []byte(",")) < maxHeaders {
+		return false
+	}
+	var l struct{ Headers []struct{} }
+	_ = json.Unmarshal(text, &l) // parseLine reports the faults
+	return len(l.Headers) > maxHeaders
+}
+
 // explain returns the cause for a line that the decoder has refused with err, or has not read to its end.
 func explain(text []byte, err error) error {
-	var consumed struct{ Topic, Time string }
-	if json.Unmarshal(text, &consumed) == nil && consumed.Topic != "" && consumed.Time != "" {
-		return errors.New("it is from klamm consume, whose JSON does not keep the bytes; use klamm topic export")
+	if err := checkForeign(text); err != nil {
+		return err
 	}
 	if e, ok := errors.AsType[*textfile.Error](textfile.JSON("", string(text), new(line))); ok {
 		return fmt.Errorf("%w; each line must be one whole record", e.Err)
@@ -85,6 +105,7 @@ func (l *line) record() (*Record, error) {
 	if l.Offset != nil {
 		r.Offset = *l.Offset
 	}
+	r.Headers = slices.Grow(r.Headers, len(l.Headers))
 	for _, h := range l.Headers {
 		key, keyErr := decodeBytes("the key of a header", h.Key)
 		value, valueErr := decodeBytes("the value of a header", h.Value)
@@ -115,23 +136,32 @@ func (l *line) timestamp() (int64, error) {
 	return t.UnixMilli(), nil
 }
 
+// textBytes takes a JSON string without a copy in between.
+type textBytes []byte
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (t *textBytes) UnmarshalText(text []byte) error {
+	*t = append([]byte{}, text...)
+	return nil
+}
+
 // decodeBytes returns nil for null and for an absent field. what names the field in errors.
-func decodeBytes(what string, raw json.RawMessage) ([]byte, error) {
+func decodeBytes(what string, raw rawJSON) ([]byte, error) {
 	if raw == nil || string(raw) == "null" {
 		return nil, nil
 	}
-	var text string
+	var text textBytes
 	if raw[0] == '"' && json.Unmarshal(raw, &text) == nil {
-		if strings.Contains(text, "\uFFFD") && hasLoneSurrogate(raw) {
+		if bytes.ContainsRune(text, utf8.RuneError) && hasLoneSurrogate(raw) {
 			return nil, fmt.Errorf(`%s has half of a surrogate pair; write bytes as {"base64":"..."}`, what)
 		}
-		return []byte(text), nil
+		return text, nil
 	}
-	var object map[string]*string
+	var object map[string]*textBytes
 	if json.Unmarshal(raw, &object) != nil || len(object) != 1 || object["base64"] == nil {
 		return nil, fmt.Errorf(`%s must be text in quotes, null or {"base64":"..."}`, what)
 	}
-	b, err := base64.StdEncoding.DecodeString(*object["base64"])
+	b, err := base64.StdEncoding.AppendDecode([]byte{}, *object["base64"])
 	if err != nil {
 		return nil, fmt.Errorf("%s has %w", what, err)
 	}

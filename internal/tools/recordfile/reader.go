@@ -3,9 +3,11 @@ package recordfile
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"klamm/internal/base/textfile"
 )
@@ -14,15 +16,17 @@ import (
 type Reader struct {
 	// Trust accepts JSON in a download that does not say whether the console has decoded it.
 	Trust bool
+	// Partial accepts an export that is cut or has failed.
+	Partial bool
 	// Sorting gets the number of records so far while the first Read passes through a download. It may be nil.
 	Sorting func(records int)
 
 	name     string
 	in       *bufio.Reader
 	maxLine  int
-	buf      []byte
 	number   int // of the last line
 	begun    bool
+	inExport bool   // between the first and the last line of an export
 	download *spool // nil unless the input is a download
 }
 
@@ -42,6 +46,11 @@ func (r *Reader) Read() (*Record, error) {
 		return nil, err
 	}
 	rec, isDownload, err := r.parse(text)
+	for err == errNoRecord {
+		if text, err = r.nextLine(); err == nil {
+			rec, isDownload, err = r.parse(text)
+		}
+	}
 	switch {
 	case err != nil || !isDownload:
 		r.begun = true
@@ -66,11 +75,20 @@ func (r *Reader) fault(err error) error {
 	return &textfile.Error{Name: r.name, Line: r.number, Err: err}
 }
 
+var errNoRecord = errors.New("the line of a failed export has no record")
+
 func (r *Reader) parse(text []byte) (rec *Record, isDownload bool, err error) {
 	l, err := parseLine(text)
-	if err == nil {
-		rec, err = l.record()
+	if err != nil {
+		return nil, false, r.fault(err)
 	}
+	if err := r.follow(l.Incomplete); err != nil {
+		return nil, false, err
+	}
+	if l.Incomplete == markFailed {
+		return nil, false, errNoRecord
+	}
+	rec, err = l.record()
 	if err == nil {
 		err = r.checkForm(l, rec)
 	}
@@ -83,24 +101,31 @@ func (r *Reader) parse(text []byte) (rec *Record, isDownload bool, err error) {
 
 // nextLine returns the next line that is not blank. It is valid until the next call.
 func (r *Reader) nextLine() ([]byte, error) {
+	if r.number == 0 {
+		if _, err := r.in.Peek(1); err != nil {
+			return nil, err
+		}
+		start, _ := r.in.Peek(r.in.Buffered()) // cannot fail
+		if err := checkStart(r.name, start); err != nil {
+			return nil, err
+		}
+	}
 	for {
 		r.number++
-		r.buf = r.buf[:0]
-		err := bufio.ErrBufferFull
-		for err == bufio.ErrBufferFull && len(r.buf) <= r.maxLine+len(textfile.BOM+"\r") {
-			var part []byte
-			part, err = r.in.ReadSlice('\n')
-			r.buf = append(r.buf, part...)
-		}
-		text := bytes.TrimSpace(bytes.TrimLeft(r.buf, textfile.BOM)) // joined files have a mark in each part
-		switch encoding := textfile.Encoding(r.buf); {
+		raw, err := r.readLine()
+		text := bytes.TrimSpace(bytes.TrimLeft(raw, textfile.BOM)) // joined files have a mark in each part
+		switch encoding := textfile.Encoding(raw); {
 		case encoding != "":
 			return nil, r.fault(fmt.Errorf("it is %s; save the file as UTF-8", encoding))
-		case bytes.HasPrefix(r.buf, []byte("\x1f\x8b")):
-			return nil, r.fault(errors.New("it is compressed; unpack it with gunzip"))
-		case err == bufio.ErrBufferFull || len(text) > r.maxLine:
-			return nil, r.fault(fmt.Errorf("it is longer than the limit of %d MiB", r.maxLine>>20))
-		case err != nil && (err != io.EOF || len(text) == 0):
+		case err == bufio.ErrBufferFull || len(text) > r.maxLine+markBytes:
+			tooLong := fmt.Errorf("it is longer than the limit of %d MiB", r.maxLine>>20)
+			if bytes.HasPrefix(text, []byte("[")) {
+				tooLong = checkForeign(text)
+			}
+			return nil, r.fault(tooLong)
+		case err == io.EOF && (len(text) == 0 || r.inExport && !json.Valid(text)):
+			return nil, r.atEnd()
+		case err != nil && err != io.EOF:
 			return nil, err
 		case bytes.Contains(text, []byte("}\r{")):
 			return nil, r.fault(errors.New("it ends with CR alone; save the file with LF or CRLF"))
@@ -109,3 +134,23 @@ func (r *Reader) nextLine() ([]byte, error) {
 		}
 	}
 }
+
+// readLine returns the next line with its ending, or its beginning and bufio.ErrBufferFull if it is too long.
+func (r *Reader) readLine() ([]byte, error) {
+	var parts [][]byte // a growing slice would leave four times its size as garbage
+	part, err := r.in.ReadSlice('\n')
+	for err == bufio.ErrBufferFull && len(parts)*r.in.Size() <= r.maxLine {
+		parts = append(parts, bytes.Clone(part))
+		part, err = r.in.ReadSlice('\n')
+	}
+	if parts == nil {
+		return part, err
+	}
+	FreeCopies(len(parts) * r.in.Size()) // of the last record
+	line := slices.Concat(append(parts, part)...)
+	FreeCopies(len(line))
+	return line, err
+}
+
+// IsEmpty reports whether no byte has been read.
+func (r *Reader) IsEmpty() bool { return r.number == 0 }

@@ -2,11 +2,17 @@
 // console. docs/internals/formats.md describes the format.
 package recordfile
 
-import "klamm/internal/protocol/record"
+import (
+	"runtime/debug"
+
+	"klamm/internal/protocol/record"
+)
 
 const (
-	// MaxLine is the limit for the bytes of a line, without its ending.
+	// MaxLine is the limit for the bytes of a line, without its ending and its mark.
 	MaxLine = 64 << 20
+	// maxHeaders is the limit for the headers of a record, which need far more memory than their text.
+	maxHeaders = 1_000_000
 	// version is that of a line without one.
 	version = 1
 )
@@ -31,3 +37,13 @@ const (
 	Masked  Form = "masked"  // by web.mask
 	Lossy   Form = "lossy"   // the name of a header is not UTF-8
 )
+
+// FreeCopies collects the garbage after a step has copied a record of a size, if that is large. Decoding, building a
+// batch and sending each make copies, and the collector's own pace lets them pile up to nine times the record.
+func FreeCopies(size int) {
+	if size > longLine {
+		debug.FreeOSMemory()
+	}
+}
+
+const longLine = 8 << 20

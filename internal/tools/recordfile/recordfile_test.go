@@ -2,6 +2,8 @@ package recordfile
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -48,7 +50,7 @@ func TestRecordsAreReadBackExactly(t *testing.T) {
 			}
 			want = append(want, r)
 		}
-		if err := w.Flush(); err != nil {
+		if err := w.Finish(); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := readText(file.String()); err != nil || !reflect.DeepEqual(got, want) {
@@ -79,7 +81,6 @@ func TestAFaultyLineIsNamedWithItsCause(t *testing.T) {
 		{good + "\r" + good, "CR alone"},
 		{"[" + good + "]", "one whole record"},
 		{"\xff\xfe{\x00", "UTF-16"},
-		{"\x1f\x8b\x08", "gunzip"},
 		{`{"partition":0,"value":"` + "\xe4\"}", "not UTF-8"},
 		{`{"partition":"a","new":1,"version":2}`, "version 2"},
 		{`{"value":""}`, `needs "partition"`},
@@ -107,7 +108,7 @@ func TestAFaultyLineIsNamedWithItsCause(t *testing.T) {
 func TestWriterAndReaderHaveTheSameLimit(t *testing.T) {
 	const line = `{"partition":0,"offset":0,"timestamp":0,"key":null,"value":null}`
 	for limit, fits := range map[int]bool{len(line): true, len(line) - 1: false} {
-		w, r := NewWriter(io.Discard), NewReader("f", strings.NewReader(line+"\r\n"))
+		w, r := NewWriter(io.Discard), NewReader("f", strings.NewReader(line[:len(line)-1]+`,"incomplete":false}`+"\r\n"))
 		w.maxLine, r.maxLine = limit, limit
 		_, readErr := readAll(r)
 		if writeErr := w.Write(&Record{}); (writeErr == nil) != fits || (readErr == nil) != fits {
@@ -140,5 +141,95 @@ func TestADownloadIsReadByPartitionAndOffset(t *testing.T) {
 	}
 	if got, err := readText(file + file); got != nil || !strings.Contains(fmt.Sprint(err), "line 7: offset 9") {
 		t.Errorf("two joined downloads: %v, %v", got, err)
+	}
+}
+
+func exported(t *testing.T, records int, end func(*Writer) error) string {
+	var file strings.Builder
+	w := NewWriter(&file)
+	for range records {
+		if err := w.Write(&Record{Value: []byte("incomplete")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := end(w); err != nil {
+		t.Fatal(err)
+	}
+	return file.String()
+}
+
+func TestAnExportThatIsCutAtAnyByteIsRefused(t *testing.T) {
+	for records := 1; records <= 3; records++ {
+		file := exported(t, records, (*Writer).Finish)
+		for n := 1; n <= len(file); n++ {
+			_, err := readText(file[:n])
+			if isWhole := n >= len(file)-1; (err == nil) != isWhole {
+				t.Errorf("%q: %v", file[:n], err)
+			}
+			early := CheckWhole("f", strings.NewReader(file[:n]))
+			if n >= strings.IndexByte(file, '\n') && fmt.Sprint(early) != fmt.Sprint(err) {
+				t.Errorf("%q: the check says %v, and the reader %v", file[:n], early, err)
+			}
+		}
+	}
+}
+
+func TestPartsOfExportsAreReadOnRequest(t *testing.T) {
+	whole, failed := exported(t, 3, (*Writer).Finish), exported(t, 1, (*Writer).Abort)
+	head := whole[:strings.IndexByte(whole, '\n')+1]
+	for file, records := range map[string]int{head: 1, head + whole: 4, whole + head: 4, failed + whole: 4} {
+		if _, err := readText(file); !errors.Is(err, ErrIncomplete) {
+			t.Errorf("%s: %v", file, err)
+		}
+		r := NewReader("f", strings.NewReader(file))
+		r.Partial = true
+		if got, err := readAll(r); err != nil || len(got) != records {
+			t.Errorf("%s: %d records, %v", file, len(got), err)
+		}
+	}
+	if got, err := readText(whole + good + "\n" + whole); err != nil || len(got) != 7 {
+		t.Errorf("joined files: %d records, %v", len(got), err)
+	}
+}
+
+func TestEachLineIsARecordWithTheFieldsOfTheFirstRelease(t *testing.T) {
+	for text := range strings.Lines(exported(t, 3, (*Writer).Finish)) {
+		var l struct {
+			Partition, Offset, Timestamp int
+			Key, Value                   *string
+			Incomplete                   bool
+		}
+		dec := json.NewDecoder(strings.NewReader(text))
+		dec.DisallowUnknownFields()
+		if err := dec.Decode(&l); err != nil || l.Incomplete || l.Value == nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestARefusalSaysWhatTheFileIs(t *testing.T) {
+	b := record.NewBuilder(record.BuilderOptions{})
+	b.Append(1, nil, []byte("a"))
+	segment, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind, file := range map[string]string{
+		"gunzip":          "\x1f\x8b\x08",
+		"zstd":            "\x28\xb5\x2f\xfd\x04",
+		"xz":              "\xfd7zXZ\x00\x00",
+		"zip archive":     "PK\x03\x04\n",
+		"log segment":     string(segment),
+		"JSON array":      "[\n" + good + "\n]",
+		"indented":        "{\n  \"partition\": 0\n}",
+		"CSV":             "key,value\n",
+		"kcat":            `{"topic":"t","partition":0,"tstype":"create","ts":1,"headers":["a","b"],"payload":""}`,
+		"rpk":             `{"topic":"t","value":"a","timestamp":1,"partition":0,"offset":0}`,
+		"klamm produce":   `{"order":1}`,
+		"1000000 headers": `{"headers":[` + strings.Repeat("{},", maxHeaders) + `{}]}`,
+	} {
+		if _, err := readText(file); !strings.Contains(fmt.Sprint(err), kind) {
+			t.Errorf("%s: %v", kind, err)
+		}
 	}
 }

@@ -10,12 +10,13 @@ import (
 	"unicode/utf8"
 )
 
-// Writer writes records. The caller ends with Flush or Abort.
+// Writer writes records. The caller ends with Finish or Abort.
 type Writer struct {
 	out     *bufio.Writer
 	line    bytes.Buffer
 	enc     *json.Encoder // writes to line
 	maxLine int
+	records int // the line of the last one lacks its end, which may get a mark
 }
 
 // NewWriter returns a Writer that writes to out.
@@ -42,6 +43,10 @@ type writtenHeader struct {
 
 // Write writes the line of a record. It refuses one that a Reader would refuse for its length.
 func (w *Writer) Write(r *Record) error {
+	if len(r.Headers) > maxHeaders {
+		return fmt.Errorf("the record at offset %d of partition %d has more than %d headers; read it with klamm consume",
+			r.Offset, r.Partition, maxHeaders)
+	}
 	l := writtenLine{r.Partition, r.Offset, r.Timestamp, encodeBytes(r.Key), encodeBytes(r.Value), nil}
 	for _, h := range r.Headers {
 		l.Headers = append(l.Headers, writtenHeader{encodeBytes([]byte(h.Key)), encodeBytes(h.Value)})
@@ -54,17 +59,37 @@ func (w *Writer) Write(r *Record) error {
 		return fmt.Errorf("the record at offset %d of partition %d is too large for a line of %d MiB; "+
 			"read it with klamm consume", r.Offset, r.Partition, w.maxLine>>20)
 	}
-	_, err := w.out.Write(w.line.Bytes())
+	w.endLine("")
+	w.records++
+	_, err := w.out.Write(bytes.TrimSuffix(w.line.Bytes(), []byte("}\n")))
 	return err
 }
 
-// Flush writes the buffered lines.
-func (w *Writer) Flush() error { return w.out.Flush() }
+// endLine ends the line of the last record, if there is one. The next write reports an error.
+func (w *Writer) endLine(m mark) {
+	if w.records == 0 {
+		return
+	}
+	if w.records == 1 && m == "" {
+		m = markFirst
+	}
+	if m != "" {
+		_, _ = w.out.WriteString("," + markKey + ":" + string(m))
+	}
+	_, _ = w.out.WriteString("}\n")
+}
+
+// Finish marks the export as whole, and writes the buffered lines.
+func (w *Writer) Finish() error {
+	w.endLine(markLast)
+	return w.out.Flush()
+}
 
 // Abort ends with a line that a Reader refuses, because lines in a pipe cannot be taken back.
 func (w *Writer) Abort() error {
-	_, _ = w.out.WriteString(`{"incomplete":true}` + "\n") // Flush reports the error
-	return w.Flush()
+	w.endLine("")
+	_, _ = w.out.WriteString("{" + markKey + ":" + string(markFailed) + "}\n") // Flush reports the error
+	return w.out.Flush()
 }
 
 func encodeBytes(b []byte) any {
