@@ -7,11 +7,11 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/textfile"
 	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
@@ -126,12 +126,15 @@ func (o *clusterOptions) etcd() (config.Etcd, error) {
 		return c.Etcd, nil
 	}
 	e := o.tls
-	for i, addr := range strings.Split(o.endpoints, ",") {
-		m, err := config.ParseEtcdMember(fmt.Sprintf("%d@%s", i, strings.TrimSpace(addr)))
+	for i, addr := range textfile.List(o.endpoints) {
+		m, err := config.ParseEtcdMember(fmt.Sprintf("%d@%s", i, addr))
 		if err != nil {
 			return config.Etcd{}, fmt.Errorf("--endpoints: %q is not host:port", addr)
 		}
 		e.Cluster = append(e.Cluster, m)
+	}
+	if len(e.Cluster) == 0 {
+		return config.Etcd{}, fmt.Errorf("--endpoints: %q is not host:port", o.endpoints)
 	}
 	return e, nil
 }

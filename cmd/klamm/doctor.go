@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/textfile"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/finding"
 	"klamm/internal/stores"
@@ -203,9 +204,11 @@ func brokersToAsk(bootstrap, commandConfig string) (func(context.Context) (*doct
 	connect := func(addr string) (*kgo.Client, error) {
 		return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.ClientID("klamm-doctor"), kgo.RequestRetries(1), kgo.DisableClientMetrics()}, opts...)...)
 	}
-	servers := strings.Split(bootstrap, ",")
+	servers := textfile.List(bootstrap)
+	if len(servers) == 0 {
+		return nil, fmt.Errorf("--bootstrap-server %q has no address", bootstrap)
+	}
 	for i := range servers {
-		servers[i] = strings.TrimSpace(servers[i])
 		client, err := connect(servers[i])
 		if err != nil {
 			return nil, fmt.Errorf("--bootstrap-server %s: %w", bootstrap, err)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/textfile"
 	"klamm/internal/coord"
 )
 
@@ -103,11 +104,7 @@ func ParseConnect(s string) (hosts []string, chroot string, err error) {
 			return nil, "", fmt.Errorf("chroot %q is not a path", chroot)
 		}
 	}
-	for _, server := range strings.Split(servers, ",") {
-		server = strings.TrimSpace(server)
-		if server == "" {
-			continue
-		}
+	for _, server := range textfile.List(servers) {
 		host, port, err := net.SplitHostPort(server)
 		if err != nil {
 			host, port = strings.Trim(server, "[]"), defaultPort

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/httpclient"
+	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
 	"klamm/internal/tools/clientprops"
 )
@@ -94,9 +95,9 @@ func awaitBrokers(ctx context.Context, list, file, count, seconds string) error 
 	if err := cmp.Or(errCount, err); err != nil {
 		return err
 	}
-	seeds := strings.Split(list, ",")
+	seeds := textfile.List(list)
 	for i, seed := range seeds {
-		seeds[i] = strings.TrimSpace(seed[strings.LastIndexByte(seed, '/')+1:]) // without the name of a listener
+		seeds[i] = seed[strings.LastIndexByte(seed, '/')+1:] // without the name of a listener
 	}
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.RequestRetries(0))...)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/spelling"
+	"klamm/internal/base/textfile"
 )
 
 // ClientWarnings returns the reasons to doubt that a client's properties have the effect that was meant. Other programs
@@ -54,7 +55,7 @@ var librdkafkaKeys = map[string]string{
 // BootstrapServers returns bootstrap.servers of a client's properties as host:port,host:port, or "".
 func BootstrapServers(props map[string]string) string {
 	resolved, _ := resolveProperties(props) // ParseClient reports the faults
-	servers := splitEntries(resolved["bootstrap.servers"])
+	servers := textfile.List(resolved["bootstrap.servers"])
 	for i, s := range servers {
 		if _, address, ok := strings.Cut(s, "://"); ok { // Java ignores the name of a listener
 			servers[i] = address

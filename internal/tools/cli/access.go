@@ -101,10 +101,14 @@ func ruleArguments(in *input, deny bool) ([]ops.Rule, error) {
 	default:
 		base.Name, base.Prefix = namePattern(in.args[3])
 	}
+	operations, err := items("operations", in.args[1])
+	if err != nil {
+		return nil, err
+	}
 	var rules []ops.Rule
-	for _, op := range strings.Split(in.args[1], ",") {
+	for _, op := range operations {
 		r := base
-		r.Operation = strings.TrimSpace(op)
+		r.Operation = op
 		rules = append(rules, r)
 	}
 	if in.flags.Lookup("group") != nil {

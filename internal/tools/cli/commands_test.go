@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"klamm/internal/base/shell"
 )
 
@@ -140,5 +142,21 @@ func TestAVersionWithoutACommitSaysHowToRecordIt(t *testing.T) {
 		if out.String() != "klamm "+version+"\n" || strings.Contains(errs.String(), "make build") != advises {
 			t.Errorf("%q, %q", &out, &errs)
 		}
+	}
+}
+
+func TestEveryListOptionTakesAllLines(t *testing.T) {
+	for _, c := range commands() {
+		c.build(Env{}, new(globals)).Flags().VisitAll(func(o *pflag.Flag) {
+			if !strings.HasSuffix(o.Value.Type(), "Slice") || o.Hidden {
+				return
+			}
+			if err := o.Value.Set("1\r\n2\r\n3"); err != nil || o.Value.String() != "[1,2,3]" {
+				t.Errorf("%s --%s: %s, %v", c.Path, o.Name, o.Value, err)
+			}
+		})
+	}
+	if got := strings.Join(brokerList("a\nSSL://b:1 c"), ","); got != "a:9092,b:1,c:9092" {
+		t.Errorf("brokers: %s", got)
 	}
 }

@@ -265,9 +265,9 @@ const silentBroker = 3 * time.Second
 // brokerList splits host:port,host:port. The default port is Kafka's.
 func brokerList(text string) []string {
 	var out []string
-	for _, part := range strings.Split(text, ",") {
-		if part = strings.TrimSpace(part); part == "" {
-			continue
+	for _, part := range textfile.List(text) {
+		if _, address, found := strings.Cut(part, "://"); found { // as in advertised.listeners
+			part = address
 		}
 		if !strings.Contains(part, ":") {
 			part += ":9092"

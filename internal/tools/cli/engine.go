@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
@@ -130,6 +131,8 @@ func (in *input) moveRequest() (klammapi.EngineMove, error) {
 	for flag, key := range map[string]string{"members": "etcd.cluster", "endpoints": "etcd.endpoints", "zookeeper": "zookeeper.connect"} {
 		if value := in.str(flag); value != "" && !strings.HasPrefix(key, m.To) {
 			return m, usageNext("Leave one of them out.", "--%s does not go with --to %s", flag, m.To)
+		} else if value != "" && m.To == "etcd" {
+			m.Settings[key] = strings.Join(textfile.List(value), ",")
 		} else if value != "" {
 			m.Settings[key] = value
 		}
@@ -137,7 +140,7 @@ func (in *input) moveRequest() (klammapi.EngineMove, error) {
 	if len(m.Settings) > 1 {
 		return m, usageNext("Choose one of them.", "--members and --endpoints name different stores")
 	}
-	for member := range strings.FieldsFuncSeq(in.str("members"), func(r rune) bool { return r == ',' || r == ' ' }) {
+	for _, member := range textfile.List(in.str("members")) {
 		if _, err := config.ParseEtcdMember(member); err != nil {
 			return m, usageNext("For example: --members 1@kafka1:2380,2@kafka2:2380,3@kafka3:2380", "--members: %v", err)
 		}

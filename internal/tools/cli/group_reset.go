@@ -81,7 +81,11 @@ func resetScope(in *input) (map[string][]int32, error) {
 		topics, numbers, hasNumbers := strings.Cut(text, ":")
 		partitions := slices.Clone(usual)
 		if hasNumbers {
-			for number := range strings.SplitSeq(numbers, ",") {
+			listed, err := items("partitions", numbers)
+			if err != nil {
+				return nil, err
+			}
+			for _, number := range listed {
 				p, err := textfile.Int(number, 32)
 				if err != nil {
 					return nil, usageNext("For example: --topic orders:0,3", "--topic %q: %q is not a partition", text, number)
@@ -89,7 +93,11 @@ func resetScope(in *input) (map[string][]int32, error) {
 				partitions = append(partitions, int32(p))
 			}
 		}
-		for topic := range strings.SplitSeq(topics, ",") {
+		names, err := items("topics", topics)
+		if err != nil {
+			return nil, err
+		}
+		for _, topic := range names {
 			scope[topic] = append(scope[topic], partitions...)
 		}
 	}

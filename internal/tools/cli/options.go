@@ -48,15 +48,43 @@ func optionError(command string, f *pflag.FlagSet, err error) error {
 	return usageNext(next, "%v", err)
 }
 
+// list is an option with several items. pflag would read it as CSV, and drop all lines but the first.
+type list struct{ pflag.Value }
+
+func readAsList(o *pflag.Flag) {
+	if strings.HasSuffix(o.Value.Type(), "Slice") {
+		o.Value = list{o.Value}
+		if o.DefValue == "[]" { // pflag's help knows this default only by the type of the value
+			o.DefValue = ""
+		}
+	}
+}
+
+// Set implements pflag.Value.
+func (l list) Set(text string) error {
+	if err := textfile.CheckList(text); err != nil {
+		return err
+	}
+	return l.Value.Set(strings.Join(textfile.List(text), ","))
+}
+
+// items returns the items of a list that is not a whole option, and needs at least one. what names it in errors.
+func items(what, text string) ([]string, error) {
+	if text == "" {
+		return nil, usage("the list of %s is empty", what)
+	}
+	if err := textfile.CheckList(text); err != nil {
+		return nil, usage("the %s %q: %v", what, text, err)
+	}
+	return textfile.List(text), nil
+}
+
 // decimal is an option with numbers. pflag would take 010 for an octal number, and refuse white space around it.
 type decimal struct{ pflag.Value }
 
 func readAsDecimal(o *pflag.Flag) {
 	if strings.HasPrefix(o.Value.Type(), "int") {
 		o.Value = decimal{o.Value}
-		if o.DefValue == "[]" { // pflag's help knows this default only by the type of the value
-			o.DefValue = ""
-		}
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
 	"klamm/internal/tools/clientprops"
 )
@@ -82,11 +83,7 @@ func backoff(attempt int) time.Duration {
 // seedBrokers parses a list of host:port.
 func seedBrokers(text string) ([]string, error) {
 	var seeds []string
-	for _, part := range strings.Split(text, ",") {
-		part = strings.TrimSpace(part)
-		if part == "" {
-			continue
-		}
+	for _, part := range textfile.List(text) {
 		if _, addr, found := strings.Cut(part, "://"); found { // Kafka's clients ignore the name of a listener
 			part = addr
 		}

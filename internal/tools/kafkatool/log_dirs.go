@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/base/textfile"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -35,7 +37,7 @@ type (
 )
 
 func describeLogDirs(c *call) error {
-	list := func(option string) []string { return strings.Fields(strings.ReplaceAll(c.value(option), ",", " ")) }
+	list := func(option string) []string { return textfile.List(c.value(option)) }
 	brokers, err := c.adm.ListBrokers(c)
 	if err != nil {
 		return err

@@ -11,13 +11,13 @@ import (
 	"klamm/internal/base/textfile"
 )
 
-// includeList compiles a list of expressions for whole names of topics, separated by commas or bars (Kafka:
+// includeList compiles a list of expressions for whole names of topics, separated by commas, bars or lines (Kafka:
 // TopicFilter.IncludeList).
 func includeList(list string) (*regexp.Regexp, error) {
 	text := strings.Trim(strings.ReplaceAll(strings.TrimSpace(list), " ", ""), `"'`)
 	// No topic has a comma in its name, but a count such as {1,3} needs it.
 	text = listComma().ReplaceAllStringFunc(text, func(match string) string {
-		if match == "," {
+		if match[0] != '{' {
 			return "|"
 		}
 		return match
@@ -32,7 +32,7 @@ func includeList(list string) (*regexp.Regexp, error) {
 }
 
 var (
-	listComma  = lazy.Regexp(`\{\d+,\d*\}|,`)
+	listComma  = lazy.Regexp(`\{\d+,\d*\}|,?[\r\n]+|,`)
 	lookaround = lazy.Regexp(`\(\?<?[=!]`)
 )
 
@@ -75,9 +75,17 @@ func join(ids []int32, separator string) string {
 	return strings.Join(parts, separator)
 }
 
-// numbers parses a list of ids, separated by commas.
-func numbers(list string) (ids []int32, _ error) {
-	for _, text := range split(list, ",") {
+// numbers parses a list of ids.
+func numbers(list string) ([]int32, error) {
+	items := textfile.List(list)
+	if list == "" || textfile.CheckList(list) != nil {
+		items = split(list, ",") // for the message of Kafka's tool
+	}
+	return parseIDs(items)
+}
+
+func parseIDs(items []string) (ids []int32, _ error) {
+	for _, text := range items {
 		id, err := textfile.Int(text, 32)
 		if err != nil {
 			return nil, &failure{class: "java.lang.NumberFormatException", message: fmt.Sprintf("For input string: %q", text)}

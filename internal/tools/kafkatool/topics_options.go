@@ -165,7 +165,7 @@ func (t *topicsTool) assignment() ([][]int32, error) {
 	}
 	var out [][]int32
 	for i, list := range split(t.value("replica-assignment"), ",") {
-		replicas, err := numbers(strings.ReplaceAll(list, ":", ","))
+		replicas, err := parseIDs(split(list, ":"))
 		if err != nil {
 			return nil, err
 		}
