@@ -7,6 +7,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -22,6 +23,8 @@ const (
 	authorityLife = 20 * 365 * 24 * time.Hour
 	// clockSkew is the difference between the clocks of two machines that a new certificate allows.
 	clockSkew = time.Hour
+	// leastRSABits is the limit of OpenSSL's security level 2, the default of common distributions.
+	leastRSABits = 2048
 )
 
 // Identity is a private key with its certificate, which may be followed by those of its CAs.
@@ -30,11 +33,11 @@ type Identity struct {
 	Chain []*x509.Certificate
 }
 
-// ReadIdentity reads PEM files that together have a key and its certificates, in any order.
+// ReadIdentity reads files in PEM or DER that together have a key and its certificates, in any order.
 func ReadIdentity(files ...string) (*Identity, error) {
 	var text []byte
 	for _, file := range files {
-		blocks, err := ReadPEM(file)
+		blocks, err := readAsPEM(file)
 		if err != nil {
 			return nil, err
 		}
@@ -83,8 +86,9 @@ func NewCA(commonName string) (*Identity, error) {
 // Request describes the certificate of a server.
 type Request struct {
 	CommonName string
-	Host       string // a name or an address
-	Client     bool   // it is valid for a client, too
+	Host       string   // a name or an address
+	Aliases    []string // further ones
+	Client     bool     // it is valid for a client, too
 	Life       time.Duration
 }
 
@@ -97,10 +101,12 @@ func (id *Identity) Issue(r Request) (*Identity, error) {
 	if r.Client {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
 	}
-	if ip := net.ParseIP(r.Host); ip != nil {
-		template.IPAddresses = []net.IP{ip}
-	} else {
-		template.DNSNames = []string{r.Host}
+	for _, name := range append([]string{r.Host}, r.Aliases...) {
+		if ip := net.ParseIP(name); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, name)
+		}
 	}
 	return sign(id, r.Life, template)
 }
@@ -118,7 +124,6 @@ func sign(ca *Identity, life time.Duration, template *x509.Certificate) (*Identi
 		return nil, err
 	}
 	cert, err := x509.ParseCertificate(der)
-	isRoot := func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
 	return &Identity{key, append([]*x509.Certificate{cert}, slices.DeleteFunc(slices.Clone(ca.Chain), isRoot)...)}, err
 }
 
@@ -129,10 +134,59 @@ func (id *Identity) IsFrom(cas []*x509.Certificate) bool {
 	})
 }
 
-// Verify returns the reason why a browser that trusts some CAs would refuse the certificate for a host.
+// Verify returns the reason why one of Kafka's clients or a browser that trusts some CAs would refuse the certificate
+// for a host.
 func (id *Identity) Verify(host string, cas []*x509.Certificate) error {
-	_, err := id.Chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: poolOf(cas), Intermediates: poolOf(id.Chain[1:])})
+	leaf, path := id.Chain[0], id.path(cas)
+	top := path[len(path)-1]
+	_, err := leaf.Verify(x509.VerifyOptions{DNSName: host, Roots: poolOf(cas), Intermediates: poolOf(id.Chain[1:])})
+	if _, isUnknown := errors.AsType[x509.UnknownAuthorityError](err); isUnknown {
+		return fmt.Errorf("%w: the chain ends at the CA %q, which is missing or not trusted", err, top.Issuer)
+	}
+	if err != nil {
+		return err
+	}
+	if leaf.KeyUsage != 0 && leaf.KeyUsage&x509.KeyUsageDigitalSignature == 0 {
+		return errors.New("its key usage lacks digitalSignature, which TLS 1.3 needs")
+	}
+	for _, c := range path {
+		if key, ok := c.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < leastRSABits {
+			return fmt.Errorf("%q has an RSA key of %d bits, and OpenSSL needs %d", c.Subject, key.N.BitLen(), leastRSABits)
+		}
+	}
+	// Go and Java stop at any trusted certificate. OpenSSL goes on to a root, and judges all CAs on the way.
+	roots := slices.DeleteFunc(slices.Clone(cas), func(c *x509.Certificate) bool { return !isRoot(c) })
+	others := poolOf(slices.Concat(id.Chain[1:], cas))
+	_, err = leaf.Verify(x509.VerifyOptions{DNSName: host, Roots: poolOf(roots), Intermediates: others})
+	if err != nil && !slices.ContainsFunc(roots, top.Equal) {
+		return fmt.Errorf("%w: the CA %q is missing", ErrNoRoot, top.Issuer)
+	}
 	return err
+}
+
+// ErrNoRoot is the fault of a chain that ends at a trusted CA which is not self-signed.
+var ErrNoRoot = errors.New("librdkafka and other clients with OpenSSL need the chain up to the root CA")
+
+func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
+
+// path returns the certificate and its issuers, as far as they are known. Like clients, it prefers the trusted ones.
+func (id *Identity) path(cas []*x509.Certificate) (path []*x509.Certificate) {
+	for c := id.Chain[0]; c != nil && !slices.ContainsFunc(path, c.Equal); {
+		path = append(path, c)
+		c = cmp.Or(issuerOf(c, cas), issuerOf(c, id.Chain))
+	}
+	return path
+}
+
+// Complete adds the intermediate CAs that the chain lacks, for clients that only know the root.
+func (id *Identity) Complete(cas []*x509.Certificate) {
+	last := &Identity{Chain: id.Chain[len(id.Chain)-1:]}
+	id.Chain = append(id.Chain, slices.DeleteFunc(last.path(cas)[1:], isRoot)...)
+}
+
+// FirstToExpire returns the certificate, or one of its CAs if that expires earlier.
+func (id *Identity) FirstToExpire(cas []*x509.Certificate) *x509.Certificate {
+	return slices.MinFunc(id.path(cas), func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
 // PEM returns the key and the chain as one file, so that a renewal cannot replace only one of them.

@@ -76,23 +76,6 @@ func parsePEMStore(data []byte) (*store, error) {
 	return s, err
 }
 
-// ReadPEM returns the blocks of a file, in the strict form that Go's libraries need.
-func ReadPEM(path string) ([]byte, error) {
-	text, err := textfile.Read(path)
-	if err != nil {
-		return nil, err
-	}
-	blocks, err := parsePEM([]byte(text))
-	if err != nil {
-		return nil, &textfile.Error{Name: path, Err: err}
-	}
-	var out []byte
-	for _, b := range blocks {
-		out = append(out, pem.EncodeToMemory(&b)...)
-	}
-	return out, nil
-}
-
 // CheckPlainPEM returns an error if a library would overlook a block of the file, as etcd does after a byte order mark.
 // The library reports a file that cannot be read.
 func CheckPlainPEM(path string) error {

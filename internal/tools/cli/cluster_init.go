@@ -18,7 +18,8 @@ const initLong = `It writes a folder for each broker, admin.properties for you, 
 cluster has TLS, SCRAM, ACLs that deny by default, and three replicas.
 
 To add a broker, run it again with one more host. It never changes a server.properties,
-and only replaces keys with --renew. See docs/guide/cluster.md and rotation.md.
+and only replaces keys with --renew. See docs/guide/cluster.md, certificates.md
+and rotation.md.
 
 To restore a lost cluster on other machines, name them with --replace. They keep the
 brokers' ids and settings, the CA and the admin. See docs/guide/restore.md.`
@@ -33,11 +34,13 @@ func initCommand() Command {
 		Example: "klamm cluster init prod --hosts kafka1,kafka2,kafka3\nklamm cluster init prod --renew",
 		Flags: func(f *pflag.FlagSet) {
 			f.StringSliceVar(&o.Hosts, "hosts", nil, "names or addresses at which clients and brokers reach the machines")
+			f.StringSliceVar(&o.BootstrapNames, "bootstrap-name", nil,
+				"names for all brokers' certificates, such as that of a load balancer; later runs keep them, and none removes them")
 			f.StringSliceVar(&o.Replace, "replace", nil, "new machines for former ones, as in kafka1=new1,kafka2=new2")
 			f.BoolVar(&o.Renew, "renew", false, "replace the keys and certificates of all brokers")
 			f.BoolVar(&o.NewCA, "new-ca", false, "begin to replace the cluster's own CA")
 			f.IntVar(&days, "days", 730, "life of new certificates")
-			f.StringVar(&o.CA, "ca", "", "file with your company's CA, for the certificates that clients see")
+			f.StringVar(&o.CA, "ca", "", "file with your company's CA up to its root, for the certificates that clients see")
 			f.StringVar(&o.CAKey, "ca-key", "", "file with the key of --ca; it is not copied")
 			f.StringVar(&o.Certs, "certs", "", "folder with HOST.pem and HOST.key from --ca, instead of --ca-key")
 			f.BoolVar(&dryRun, "dry-run", false, "show what would change, and change nothing")
@@ -94,5 +97,6 @@ func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) 
 		"  "+shell.Command("klamm context add", plan.Name(), shell.Option("--command-config", admin)),
 		fmt.Sprintf("The console is at https://%s. The user admin has its password in %s.",
 			net.JoinHostPort(first.Host, "8080"), admin),
+		"If your browser does not know the certificate, see docs/guide/certificates.md#browsers.",
 		fmt.Sprintf("Keep %s private, and keep a copy: new brokers and renewals need its ca.key.", o.Dir))
 }

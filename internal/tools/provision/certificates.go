@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
 )
 
@@ -30,14 +28,11 @@ type authorities struct {
 	peerIssuer         *certs.Identity
 	serverIssuer       *certs.Identity // nil without the key of a company's CA
 	peerCAs, serverCAs []*x509.Certificate
+	keepsCompanyCA     bool // this run does not change it
 }
 
-func readCAs(path string) ([]*x509.Certificate, error) {
-	cas, err := certs.Trusted(&config.TLS{TrustStore: config.Store{Location: path}}, func(string) {})
-	if err != nil {
-		return nil, fmt.Errorf("read the CAs%s", strings.TrimPrefix(err.Error(), "ssl.truststore.location"))
-	}
-	return cas, nil
+func (p *Plan) readCAs(path string) ([]*x509.Certificate, error) {
+	return certs.ReadCAs(path, func(text string) { p.warn("%s", text) })
 }
 
 func (p *Plan) addAuthorities(hosts []string) (err error) {
@@ -55,10 +50,12 @@ func (p *Plan) addAuthorities(hosts []string) (err error) {
 		p.serverIssuer, p.serverCAs = p.peerIssuer, p.peerCAs
 		return nil
 	}
-	if p.serverCAs, err = readCAs(company); err != nil {
+	if p.serverCAs, err = p.readCAs(company); err != nil {
 		return err
 	}
+	planned := len(p.Files)
 	p.add(companyFile, certs.EncodePEM(p.serverCAs), public)
+	p.keepsCompanyCA = len(p.Files) == planned
 	if p.o.CAKey != "" {
 		p.serverIssuer, err = certs.ReadIdentity(p.o.CAKey, company)
 	}
@@ -72,10 +69,10 @@ func (p *Plan) addOwnCA(hosts []string) (err error) {
 		return errors.New("brokers must trust a new CA before it issues certificates: use --new-ca, copy the folders, " +
 			"and then use --renew")
 	case p.o.NewCA: // the former key may be lost
-		former, err = readCAs(p.path(folderOf(hosts[0]), peerCAFile))
+		former, err = p.readCAs(p.path(folderOf(hosts[0]), peerCAFile))
 		p.add(formerFile, certs.EncodePEM(former), public)
 	case exists(p.path(formerFile)):
-		former, err = readCAs(p.path(formerFile))
+		former, err = p.readCAs(p.path(formerFile))
 	}
 	if err != nil {
 		return err
@@ -128,30 +125,106 @@ func (p *Plan) addCertificate(
 			return time.Time{}, fmt.Errorf("clients would no longer trust %s: keep its CA in the file of --ca until it is renewed",
 				p.path(name))
 		}
-		return kept.Chain[0].NotAfter, nil
+		switch err := p.verify(kept, host, file, cas); {
+		case errors.Is(err, certs.ErrNoRoot):
+			return time.Time{}, err
+		case err != nil:
+			p.warn("clients may refuse %s: %v; --renew replaces it", p.path(name), err)
+		}
+		return kept.FirstToExpire(cas).NotAfter, nil
 	}
 	id, err := issue()
 	if err == nil {
-		err = id.Verify(host, cas)
+		id.Complete(cas)
+		err = p.verify(id, host, file, cas)
 	}
 	if err != nil {
 		return time.Time{}, fmt.Errorf("the certificate for %s: %w", host, err)
 	}
 	p.add(name, id.PEM(), secret)
-	return id.Chain[0].NotAfter, nil
+	leaf, first := id.Chain[0], id.FirstToExpire(cas)
+	if first != leaf {
+		p.warn("the CA %q expires on %s, and its certificates with it", first.Subject, first.NotAfter.Format(time.DateOnly))
+	}
+	if file == serverFile && leaf.NotAfter.Sub(leaf.NotBefore) > appleLife {
+		p.warn("macOS and iOS refuse a server certificate that lasts over 825 days, also from a private CA. " +
+			"For browsers and clients there, use at most 824 days")
+	}
+	return first.NotAfter, nil
+}
+
+// appleLife is the longest life of a server certificate on Apple's systems.
+const appleLife = 825 * 24 * time.Hour
+
+// verify judges a certificate as its clients will, under each name that they use.
+func (p *Plan) verify(id *certs.Identity, host, file string, cas []*x509.Certificate) error {
+	names := []string{host}
+	if file == serverFile {
+		names = append(names, p.state.BootstrapNames...)
+	}
+	for _, name := range names {
+		err := id.Verify(name, cas)
+		if errors.Is(err, certs.ErrNoRoot) {
+			err = fmt.Errorf("%w. Append it to the file of --ca", err)
+			if p.keepsCompanyCA { // the cluster runs like this, and its renewal must not fail
+				p.warn("%v", err)
+				continue
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setBootstrapNames replaces the remembered names with those of the options, if there are any.
+func (p *Plan) setBootstrapNames() error {
+	if len(p.o.BootstrapNames) == 0 {
+		return nil
+	}
+	var names []string
+	for _, text := range p.o.BootstrapNames {
+		name, err := parseHost(text)
+		if err != nil {
+			return fmt.Errorf("--bootstrap-name: %w", err)
+		}
+		if name != "none" {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	p.state.BootstrapNames = slices.Compact(names)
+	if !p.IsNew && !p.o.Renew && !slices.Equal(p.state.BootstrapNames, p.before.BootstrapNames) {
+		return errors.New("another --bootstrap-name needs new certificates for all brokers: add --renew")
+	}
+	return nil
 }
 
 func (p *Plan) newServer(host string) (*certs.Identity, error) {
 	const commonNameMax = 64 // RFC 5280
 	if p.serverIssuer != nil {
 		name := host[:min(len(host), commonNameMax)]
-		return p.serverIssuer.Issue(certs.Request{CommonName: name, Host: host, Life: p.o.Life})
+		return p.serverIssuer.Issue(certs.Request{CommonName: name, Host: host, Aliases: p.state.BootstrapNames, Life: p.o.Life})
 	}
 	if p.o.Certs == "" {
 		return nil, errors.New("it comes from your company's CA: add --certs DIR or --ca-key FILE")
 	}
 	base := filepath.Join(p.o.Certs, folderOf(host))
-	files := slices.DeleteFunc([]string{base + ".pem", base + ".crt", base + ".key"}, func(f string) bool { return !exists(f) })
+	find := func(suffixes ...string) (files []string) {
+		for _, suffix := range suffixes {
+			if exists(base + suffix) {
+				files = append(files, base+suffix)
+			}
+		}
+		return files
+	}
+	files := find(".pem", ".crt")
+	if len(files) == 0 { // ReadIdentity reads these, or says how to convert them
+		files = find(".cer", ".der", ".p7b", ".p12", ".pfx", ".jks")
+		files = files[:min(len(files), 1)]
+	}
+	files = append(files, find(".key")...)
 	if len(files) == 0 {
 		return nil, fmt.Errorf("%[1]s.pem and %[1]s.key do not exist", base)
 	}

@@ -50,6 +50,8 @@ type Options struct {
 	Life    time.Duration // of new certificates
 	Renew   bool          // replace the keys and certificates of all brokers
 	NewCA   bool          // begin to replace the cluster's own CA
+	// BootstrapNames lead to any broker, so all server certificates have them. Without any, the former ones stay.
+	BootstrapNames []string
 
 	CA    string // file with a company's CAs
 	CAKey string // file with the key of one of them
@@ -64,7 +66,8 @@ type state struct {
 	Founders int      `json:"founders"` // the number of hosts in the first run
 	Admin    string   `json:"admin"`    // the SCRAM credential of the first password
 	// NoAutoCreation is not set in the clusters of releases before 0.5.0. Their new hosts must be like the others.
-	NoAutoCreation bool `json:"no_auto_creation,omitempty"`
+	NoAutoCreation bool     `json:"no_auto_creation,omitempty"`
+	BootstrapNames []string `json:"bootstrap_names,omitempty"`
 }
 
 func (s *state) id(host string) int { return slices.Index(s.Hosts, host) + 1 }
@@ -107,6 +110,9 @@ func NewPlan(o Options) (*Plan, error) {
 		return nil, err
 	}
 	p.before = p.state
+	if err := p.setBootstrapNames(); err != nil {
+		return nil, err
+	}
 	if len(o.Replace) > 0 {
 		if hosts, err = p.replace(); err != nil {
 			return nil, err
@@ -257,7 +263,9 @@ func (p *Plan) addBroker(host string) error {
 }
 
 func (p *Plan) warn(format string, args ...any) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Warnings, text) {
+		p.Warnings = append(p.Warnings, text)
+	}
 }
 
 func (p *Plan) addWarnings() {

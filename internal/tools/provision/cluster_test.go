@@ -167,7 +167,7 @@ func TestACompanyIssuesOnlyTheCertificatesForClients(t *testing.T) {
 		server, err := certs.ReadIdentity(p.path(host, serverFile))
 		must(t, err)
 		must(t, server.Verify(host, roots))
-		peers, err := readCAs(p.path(host, peerCAFile))
+		peers, err := p.readCAs(p.path(host, peerCAFile))
 		if err != nil || server.IsFrom(peers) {
 			t.Errorf("brokers trust the company's CA: %v", err)
 		}
