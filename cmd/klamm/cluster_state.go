@@ -179,6 +179,7 @@ func (c *stateCommand) backup(ctx context.Context) (err error) {
 	if err := writeNew(c.file, b.Write); err != nil {
 		return err
 	}
+	fmt.Fprintln(c.stdout, "The file has no records and no committed offsets. For those, see: klamm backup")
 	fmt.Fprintf(c.stdout, "Written to %s. Check it at any time: %s\n", c.file,
 		shell.Command("klamm cluster restore", c.file, shell.Option("--dry-run")))
 	return nil

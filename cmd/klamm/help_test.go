@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -44,4 +45,42 @@ func TestGeneratedCommands(t *testing.T) {
 		all[i].Long = strings.TrimSuffix(all[i].Long, ownKeys()) // they have a page of their own
 	}
 	manual.Check(t, "reference/commands.md", cli.Reference(all...))
+}
+
+func TestTheHelpFitsOneScreenAndLeadsToEveryCommand(t *testing.T) {
+	help, all := command(t, 0, "--help"), command(t, 0, "help", "all")
+	if strings.Count(help, "\n") > 23 || cli.FoldHelp(help, 80) != help {
+		t.Errorf("it does not fit 80 by 24:\n%s", help)
+	}
+	named := []string{"bucket", "links", "man", "version"} // under another name, or only in the long list
+	for _, m := range regexp.MustCompile(`(?m)^  (.+?)  `).FindAllStringSubmatch(help, -1) {
+		named = append(named, strings.Split(m[1], ", ")...)
+	}
+	for _, name := range named {
+		if command(t, 0, name, "--help") == help {
+			t.Errorf("%s is no command", name)
+		}
+	}
+	for _, e := range cli.Examples(commands()...) {
+		if !slices.Contains(named, e.Args[0]) || !strings.Contains(all, "\n  "+e.Args[0]+" ") {
+			t.Errorf("the help lacks %s", e.Args[0])
+		}
+	}
+}
+
+func TestWordsWithoutACommandLeadSomewhere(t *testing.T) {
+	for line, want := range map[string]string{
+		"backup":                         "klamm cluster restore URL",
+		"backup status --help":           "newest restore point",
+		"help kafka":                     "kafka-topics.sh",
+		"kafka-streams-groups.sh --list": "klamm has no streams groups",
+		"connect-standalone --help":      "Kafka's own distribution",
+		"topic craete t --partitions 3":  "Did you mean klamm topic create?",
+	} {
+		var out strings.Builder
+		run(strings.Fields(line), &out, &out)
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%s: %s", line, &out)
+		}
+	}
 }

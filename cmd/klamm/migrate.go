@@ -21,13 +21,15 @@ import (
 func migrateCommand() cli.Command {
 	var o migrateOptions
 	return cli.Command{Path: "migrate", Args: "zookeeper-to-etcd|etcd-to-zookeeper", Min: 1, Max: 1,
-		Short: "Copy the metadata of a stopped cluster between ZooKeeper and etcd",
-		Long: `It compares both sides. docs/guide/leave-zookeeper.md describes all steps of a migration.
+		Short: "Migrate a stopped cluster from or to KRaft, or between ZooKeeper and etcd",
+		Long: `Between ZooKeeper and etcd, it copies the metadata and compares both sides.
+docs/guide/leave-zookeeper.md describes all steps of a migration.
 
 All brokers must be stopped: the command fails while a broker is registered or is the
 controller. The target must be empty, or have a part of the same metadata, as after an
 interrupted copy, which then continues. Without --fence, the source is not changed.
 A cluster that runs can move without a stop: klamm engine move.
+To use a fenced store again: klamm cluster unfence.
 
 Exit codes: 0 done and equal, 1 failure or a difference, 2 usage.`,
 		Example: "klamm migrate zookeeper-to-etcd --zookeeper zk1:2181/kafka --etcd-data-dir /var/lib/klamm/etcd",

@@ -60,6 +60,9 @@ func (b *broker) offered() []string {
 	var visit func(command string)
 	visit = func(command string) {
 		help, err := b.klamm(strings.Fields(command + " --help")...).CombinedOutput()
+		if command == "" && strings.Contains(string(help), "klamm help all") {
+			help, err = b.klamm("help", "all").CombinedOutput()
+		}
 		if lines["command "+command] || command != "" && err != nil && !strings.HasSuffix(command, ".sh") {
 			return
 		}

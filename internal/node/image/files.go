@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"klamm/internal/tools/kafkatool"
 )
 
 const (
@@ -76,12 +78,10 @@ var links = map[string]string{
 	"/opt/bitnami/kafka/bin": toolsDir, "/kafka/bin": toolsDir,
 }
 
-// javaPrograms are Kafka's scripts without a counterpart. Each says so.
-var javaPrograms = strings.Fields(`connect-distributed connect-mirror-maker connect-standalone kafka-e2e-latency kafka-jmx
-	kafka-metadata-shell kafka-replica-verification kafka-run-class kafka-server-stop kafka-share-consumer-perf-test
-	kafka-streams-application-reset kafka-streams-groups kafka-verifiable-consumer kafka-verifiable-producer zookeeper-shell`)
-
-const withoutJava = `echo "${0##*/}: klamm's image does not have this program. Run it in one of Kafka's images." >&2; exit 1`
+// withoutJava returns the script for one of Kafka's that has no counterpart.
+func withoutJava(name string) string {
+	return `echo "${0##*/}: klamm's image does not have this program. ` + kafkatool.InsteadOf(name) + `" >&2; exit 1`
+}
 
 // exampleSettings are those of the example file in Apache's image, which commands edit and pass to kafka-server-start.
 const exampleSettings = `process.roles=broker,controller
@@ -114,8 +114,10 @@ func WriteFiles(root string, tools []string) error {
 	for name, lines := range scripts {
 		w.script(name, lines)
 	}
-	for _, name := range javaPrograms {
-		w.script(toolsDir+"/"+name+".sh", withoutJava)
+	for _, name := range kafkatool.Missing() {
+		if file := toolsDir + "/" + name + ".sh"; scripts[file] == "" {
+			w.script(file, withoutJava(name))
+		}
 	}
 	for _, tool := range tools {
 		w.link(toolsDir+"/"+tool, program)

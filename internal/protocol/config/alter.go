@@ -95,7 +95,8 @@ func (d *Dynamic) validateTopic(set map[string]string) *Error {
 		return refuse(cluster.InvalidConfig, "conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}
 	if values["remote.storage.enable"] == true {
-		return refuse(cluster.InvalidConfig, "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
+		return refuse(cluster.InvalidConfig, "%s, so remote.storage.enable must be false. "+
+			"For a backup in S3, see bucket.url.", noRemoteStorage)
 	}
 	return nil
 }

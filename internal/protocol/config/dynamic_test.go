@@ -188,7 +188,7 @@ func TestTopicSettingsAreRefusedWithKafkasText(t *testing.T) {
 		{"bad value", map[string]*string{"retention.ms": ptr("abc")}, "Invalid value abc for configuration retention.ms: Not a number of type LONG"},
 		{"null", map[string]*string{"retention.ms": nil}, "Null value not supported for topic configs: retention.ms"},
 		{"lags crossed", map[string]*string{"min.compaction.lag.ms": ptr("5"), "max.compaction.lag.ms": ptr("4")}, "conflict topic config setting min.compaction.lag.ms (5) > max.compaction.lag.ms (4)"},
-		{"tiered", map[string]*string{"remote.storage.enable": ptr("true")}, "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."},
+		{"tiered", map[string]*string{"remote.storage.enable": ptr("true")}, "klamm has no tiered storage, so remote.storage.enable must be false. For a backup in S3, see bucket.url."},
 	} {
 		_, err := d.ValidateTopic(c.set)
 		got := ""

@@ -8,9 +8,9 @@ import (
 
 func auditCommands() []Command {
 	return []Command{
-		{Path: "audit", Short: "Show the audit log: changes, their users, and the commands that undo them", Example: "klamm audit -o wide",
+		{Path: "audit", Short: "Show the audit log: who changed what, and when", Example: "klamm audit -o wide",
 			Long: "The list has the changes of all clients, also refused ones. Each broker remembers its last 1000. With audit.topic.enable=true, all brokers\n" +
-				"also write them to the topic __klamm_audit, which keeps them for 90 days.",
+				"also write them to the topic __klamm_audit, which keeps them for 90 days. -o wide adds the commands that undo them.",
 			Run: func(in *input) (*result, error) {
 				changes, err := in.client.Changes(in, in.num("last"))
 				if err == nil && len(changes) == 0 {

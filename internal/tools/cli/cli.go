@@ -22,6 +22,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
+	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
 )
 
@@ -133,6 +134,9 @@ func (e exit) Error() string { return fmt.Sprint("exit code ", int(e)) }
 // Main runs a command and returns its exit code. more are the rows that need packages above this one.
 func Main(ctx context.Context, args []string, env Env, version string, more ...Command) int {
 	root := tree(env, version, more)
+	if len(args) > 0 && kafkatool.InsteadOf(args[0]) != "" {
+		args = args[:1] // also --help gets the next step
+	}
 	root.SetArgs(listPlural(root, joinDurations(root, args)))
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
@@ -245,7 +249,7 @@ func report(env Env, root *cobra.Command, err error, code int) {
 	env.note("%s", strings.Replace(strings.TrimSpace("klamm: "+e.Text+". "+next), ". \n", ".\n", 1))
 }
 
-const rootLong = `klamm is a Kafka broker, its controller and its tools in one binary.
+const rootLong = `klamm is a Kafka-compatible broker, its controller and its tools in one binary.
 
   klamm serve                        run a broker on 127.0.0.1:9092
   klamm topic create orders          create a topic
@@ -255,12 +259,13 @@ const rootLong = `klamm is a Kafka broker, its controller and its tools in one b
 // tree builds the parser from the table.
 func tree(env Env, version string, more []Command) *cobra.Command {
 	var g globals
-	root := &cobra.Command{Use: "klamm", Short: "A Kafka broker, its controller and its tools", Long: rootLong, Version: version,
+	root := &cobra.Command{Use: "klamm", Short: "A Kafka-compatible broker, its controller and its tools", Long: rootLong, Version: version,
 		SilenceErrors: true, SilenceUsage: true, DisableAutoGenTag: true, Args: cobra.ArbitraryArgs}
 	env.root = root
 	root.SetIn(env.Stdin)
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
+	shortenHelpOf(root)
 	foldHelpOf(root, env.Width)
 	root.SetVersionTemplate("klamm {{.Version}}\n")
 	root.CompletionOptions.HiddenDefaultCmd = false
@@ -273,6 +278,9 @@ func tree(env Env, version string, more []Command) *cobra.Command {
 		return errors.Join(cmd.Help(), exit(exitCodes[ops.Usage]))
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if words := cmd.Flags().Args(); len(words) > 0 && cmd.HasSubCommands() && cmd.Example == "" {
+			return unknownVerb(cmd.CommandPath())(cmd, words) // the option belongs to a command that does not exist
+		}
 		return optionError(cmd.CommandPath(), cmd.Flags(), err)
 	})
 	root.SetGlobalNormalizationFunc(ownOptionName)
@@ -291,6 +299,7 @@ func tree(env Env, version string, more []Command) *cobra.Command {
 	for _, c := range append(commands(), more...) {
 		place(root, nouns, c.Path, c.build(env, &g))
 	}
+	addHelpTopics(root, env.Width)
 	root.InitDefaultCompletionCmd()
 	if shells, _, err := root.Find([]string{"completion"}); err == nil {
 		shells.Args, shells.RunE = cobra.ArbitraryArgs, unknownVerb("klamm completion")
@@ -309,7 +318,7 @@ func place(root *cobra.Command, nouns map[string]*cobra.Command, path string, cm
 	}
 	if nouns[noun] == nil {
 		nouns[noun] = &cobra.Command{Use: noun, GroupID: ownGroup, Short: nounHelp[noun], Aliases: nounAliases[noun], Args: cobra.ArbitraryArgs,
-			RunE: unknownVerb("klamm " + noun)}
+			Long: nounLong[noun], RunE: unknownVerb("klamm " + noun)}
 		root.AddCommand(nouns[noun])
 	}
 	nouns[noun].AddCommand(cmd)
@@ -321,17 +330,14 @@ const (
 	kafkaGroup = "kafka"
 )
 
-// kraftTools are the tools of Kafka that have no use without KRaft.
-var kraftTools = []string{"kafka-storage", "kafka-metadata-shell"}
-
 // unknownVerb shows the help for a noun without a verb. For an unknown verb, it suggests the nearest one.
 func unknownVerb(name string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		if slices.Contains(kraftTools, strings.TrimSuffix(args[0], ".sh")) {
-			return usageNext("klamm serve prepares its directories by itself.", "%s is a tool for KRaft, which klamm does not use", args[0])
+		if next := kafkatool.InsteadOf(args[0]); next != "" {
+			return usageNext(next, "klamm does not have Kafka's %s", args[0])
 		}
 		var verbs []string
 		for _, sub := range cmd.Commands() {

@@ -33,6 +33,19 @@ var nounHelp = map[string]string{
 	"context":    "Name clusters, and choose one",
 }
 
+// nounLong is the help of the nouns that need more than their line of nounHelp.
+var nounLong = map[string]string{
+	"bucket": `Check the continuous backup, and restore topics from it.
+
+With the setting bucket.url, the brokers copy records, offsets and metadata to S3
+or a directory all the time. docs/guide/backup.md shows how to turn that on.
+klamm backup and klamm bucket are the same command. Related ones:
+
+  klamm cluster restore URL      restore a whole cluster from the backup
+  klamm cluster backup FILE      save only the metadata, without records
+  klamm topic export TOPIC FILE  save the records of one topic`,
+}
+
 // messageCommands are also below the noun topic, where rpk has them.
 func messageCommands() []Command {
 	return []Command{produceCommand(), consumeCommand(), produceCommand().below("topic"), rpkConsumeCommand()}

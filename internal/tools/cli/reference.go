@@ -31,7 +31,7 @@ func Reference(more ...Command) string {
 // listed returns the commands below one, without the hidden ones and the parser's help for each shell.
 func listed(parent *cobra.Command) []*cobra.Command {
 	return slices.DeleteFunc(slices.Clone(parent.Commands()), func(cmd *cobra.Command) bool {
-		return cmd.Hidden || parent.Name() == "completion"
+		return cmd.Hidden || cmd.Name() == "help" || parent.Name() == "completion"
 	})
 }
 
@@ -41,6 +41,9 @@ func writeCommand(b *strings.Builder, level string, cmd *cobra.Command) {
 	fmt.Fprintf(b, "\n%s %s\n\n", level, cmd.CommandPath())
 	if cmd.Example == "" { // a noun
 		fmt.Fprintf(b, "%s.\n", markdown.Replace(cmd.Short))
+		if len(cmd.Aliases) > 0 {
+			fmt.Fprintf(b, "Also `%s`.\n", strings.Join(cmd.Aliases, "`, `"))
+		}
 		return
 	}
 	fmt.Fprintf(b, "`%s %s`", cmd.Parent().CommandPath(), cmd.Use)

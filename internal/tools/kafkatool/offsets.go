@@ -22,7 +22,7 @@ var getOffsetsTool = tool{name: "kafka-get-offsets.sh", does: "print the offsets
 	bootstrapOption, configOption, {name: "broker-list", arg: "host:port", help: "The old name of --bootstrap-server."},
 	{name: "exclude-internal-topics", help: "Leave internal topics out."},
 	{name: "partitions", arg: "ids", help: "Partitions, separated by commas."},
-	{name: "time", arg: "timestamp", help: "Milliseconds, or latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5)."},
+	{name: "time", arg: "timestamp", help: "Milliseconds, or latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5), earliest-pending-upload (-6)."},
 	{name: "topic", arg: "expression", help: "Topics, as a list of expressions."},
 	{name: "topic-partitions", arg: "topic:p1-p2,...", help: "Topics with partitions."},
 }}
@@ -33,7 +33,8 @@ const (
 	earliestOffset = -2
 )
 
-var offsetNames = map[string]int64{"latest": latestOffset, "earliest": earliestOffset, "max-timestamp": -3, "earliest-local": -4, "latest-tiered": -5}
+var offsetNames = map[string]int64{"latest": latestOffset, "earliest": earliestOffset, "max-timestamp": -3, "earliest-local": -4,
+	"latest-tiered": -5, "earliest-pending-upload": -6}
 
 func checkGetOffsetsOptions(a *arguments) error {
 	if a.has("topic-partitions") && a.count("topic", "partitions") > 0 {
