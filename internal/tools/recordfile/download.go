@@ -85,6 +85,7 @@ func (r *Reader) readSpool() (*Record, error) {
 		return nil, err
 	}
 	r.number = number
+	FreeCopies(len(text)) // of the last record
 	rec, _, err := r.parse(text)
 	return rec, err
 }

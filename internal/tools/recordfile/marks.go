@@ -62,11 +62,14 @@ func (r *Reader) atEnd() error {
 // faults to that.
 func CheckWhole(name string, in io.Reader) error {
 	r := NewReader(name, in)
+	defer r.Close()
 	for {
 		text, err := r.nextLine()
 		if err == nil && bytes.Contains(text, []byte(markKey)) {
 			var l struct{ Incomplete mark }
-			_ = json.Unmarshal(text, &l) // a cut line has no mark
+			if json.Unmarshal(text, &l) != nil {
+				return nil // the import stops at this line
+			}
 			err = r.follow(l.Incomplete)
 		}
 		if errors.Is(err, ErrIncomplete) {

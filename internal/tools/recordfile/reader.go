@@ -28,6 +28,8 @@ type Reader struct {
 	begun    bool
 	inExport bool   // between the first and the last line of an export
 	download *spool // nil unless the input is a download
+
+	formerLimit int64 // see limitHeap
 }
 
 // NewReader returns a Reader, which the caller must close. The name is for errors.
@@ -66,6 +68,7 @@ func (r *Reader) Read() (*Record, error) {
 
 // Close frees the temporary file of a download.
 func (r *Reader) Close() {
+	r.restoreHeapLimit()
 	if r.download != nil {
 		r.download.close()
 	}
@@ -149,6 +152,7 @@ func (r *Reader) readLine() ([]byte, error) {
 	FreeCopies(len(parts) * r.in.Size()) // of the last record
 	line := slices.Concat(append(parts, part)...)
 	FreeCopies(len(line))
+	r.limitHeap(len(line))
 	return line, err
 }
 

@@ -3,8 +3,6 @@
 package recordfile
 
 import (
-	"runtime/debug"
-
 	"klamm/internal/protocol/record"
 )
 
@@ -37,13 +35,3 @@ const (
 	Masked  Form = "masked"  // by web.mask
 	Lossy   Form = "lossy"   // the name of a header is not UTF-8
 )
-
-// FreeCopies collects the garbage after a step has copied a record of a size, if that is large. Decoding, building a
-// batch and sending each make copies, and the collector's own pace lets them pile up to nine times the record.
-func FreeCopies(size int) {
-	if size > longLine {
-		debug.FreeOSMemory()
-	}
-}
-
-const longLine = 8 << 20
