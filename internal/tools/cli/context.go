@@ -266,9 +266,6 @@ const silentBroker = 3 * time.Second
 func brokerList(text string) []string {
 	var out []string
 	for _, part := range textfile.List(text) {
-		if _, address, found := strings.Cut(part, "://"); found { // as in advertised.listeners
-			part = address
-		}
 		if !strings.Contains(part, ":") {
 			part += ":9092"
 		}
