@@ -63,8 +63,7 @@ func (c Command) build(env Env, g *globals) *cobra.Command {
 	}
 	if c.Flags != nil {
 		c.Flags(cmd.Flags())
-		cmd.Flags().VisitAll(readAsDecimal)
-		cmd.Flags().VisitAll(readAsList)
+		cmd.Flags().VisitAll(readAsTyped)
 	}
 	if c.Offline {
 		c.Local, c.Untimed = true, true

@@ -49,11 +49,17 @@ func optionError(command string, f *pflag.FlagSet, err error) error {
 }
 
 // list is an option with several items. pflag would read it as CSV, and drop all lines but the first.
-type list struct{ pflag.Value }
+type list struct {
+	pflag.Value
+	pflag.SliceValue
+}
 
-func readAsList(o *pflag.Flag) {
+// readAsTyped makes an option read numbers and lists as people type and paste them.
+func readAsTyped(o *pflag.Flag) {
+	slice, _ := o.Value.(pflag.SliceValue)
+	readAsDecimal(o)
 	if strings.HasSuffix(o.Value.Type(), "Slice") {
-		o.Value = list{o.Value}
+		o.Value = list{o.Value, slice}
 		if o.DefValue == "[]" { // pflag's help knows this default only by the type of the value
 			o.DefValue = ""
 		}
