@@ -81,7 +81,7 @@ func TestUndoCancelsADeletionThatWaits(t *testing.T) {
 		return err == nil && d.Gone() == 1
 	})
 	s.klamm("consume t", 3, "Bring it back")
-	s.klamm("undo t --dry-run", 0, "Broker 2 is absent")
+	s.klamm("undo t --dry-run", 0, "Broker 2 is down")
 	s.klamm("undo t --yes", 0, "Restored t")
 	s.start(2)
 	s.wantEnds("t", 3)

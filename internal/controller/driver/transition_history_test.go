@@ -2,8 +2,11 @@ package driver
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -56,4 +59,28 @@ func BenchmarkHistoryOf100000Partitions(b *testing.B) {
 	for b.Loop() {
 		noteEvent(new(transitionHistory), effects)
 	}
+}
+
+func TestTheHistoryOutlivesATopicAndEndsWithItsTerm(t *testing.T) {
+	bubble(t, func(t *testing.T, c *testCluster) {
+		b := c.start(1)
+		defer b.stop()
+		c.createTopic("t", on1)
+		synctest.Wait()
+		c.deleteTopic("t")
+		synctest.Wait()
+		first, err := b.History(t.Context(), "t")
+		if err != nil || len(first.Records) == 0 || len(first.Counts) != 0 {
+			t.Fatalf("after the deletion: %+v, %v", first, err)
+		}
+		advance(time.Second)
+		if _, err := b.Driver.store.Multi(t.Context(), coord.Delete(coord.ControllerPath, coord.AnyVersion)); err != nil {
+			t.Fatal(err)
+		}
+		advance(time.Minute)
+		next, err := b.History(t.Context(), "t")
+		if err != nil || len(next.Records) != 0 || next.Epoch <= first.Epoch || !next.Since.After(first.Since) {
+			t.Errorf("in the next term: %+v, %v", next, err)
+		}
+	})
 }
