@@ -41,6 +41,11 @@ func TestTheGuidesOnKlammDevShowItsOutput(t *testing.T) {
 			cmd := exec.Command("klamm", args...)
 			cmd.Env = env
 			out, err := cmd.CombinedOutput()       // the guide also shows refusals
+			if c.Shown[0] == "..." { // the last response, which completes a deletion, can be of any broker
+				lines := strings.Split(stableLines(string(out)), "\n")
+				isMissing := func(line string) bool { return !slices.Contains(lines, stableLines(line)) }
+				return !slices.ContainsFunc(c.Shown[1:], isMissing), string(out)
+			}
 			if args[1] == "delete" && err == nil { // it only warns if the controller answers within a second
 				want, _, _ = strings.Cut(want, "\nklamm: ")
 			}
