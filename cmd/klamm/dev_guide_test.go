@@ -40,8 +40,8 @@ func TestTheGuidesOnKlammDevShowItsOutput(t *testing.T) {
 		matches := func() (bool, string) {
 			cmd := exec.Command("klamm", args...)
 			cmd.Env = env
-			out, err := cmd.CombinedOutput()       // the guide also shows refusals
-			if c.Shown[0] == "..." { // the last response, which completes a deletion, can be of any broker
+			out, err := cmd.CombinedOutput() // the guide also shows refusals
+			if c.Shown[0] == "..." {         // the last response, which completes a deletion, can be of any broker
 				lines := strings.Split(stableLines(string(out)), "\n")
 				isMissing := func(line string) bool { return !slices.Contains(lines, stableLines(line)) }
 				return !slices.ContainsFunc(c.Shown[1:], isMissing), string(out)

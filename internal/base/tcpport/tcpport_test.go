@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-
-	"klamm/internal/testkit/testport"
 )
 
 // With SO_REUSEPORT, Linux also lets two programs bind one port.
@@ -17,7 +15,12 @@ func TestAPortThatAnotherProgramHasIsRefused(t *testing.T) {
 		reuse := func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) }
 		return errors.Join(c.Control(reuse), err)
 	}}
-	addr := testport.Address(t)
+	reserved, err := Reserve()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reserved.Release()
+	addr := reserved.Addr
 	other, err := listenIfSilent(t.Context(), sharing, "tcp", addr)
 	if err != nil {
 		t.Fatal(err)
