@@ -144,7 +144,7 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 	v.sees("a deletion that waits", watch, "", says{
 		"/":                             {"The deletion of old waits.", fmt.Sprintf("Broker %d does not answer.", frozen+1), "orders", fmt.Sprintf("The traffic lacks broker %d", frozen+1)},
 		"/deletions":                    {waits, "0 of 2", "klamm deletion why old"},
-		"/topics/orders?tab=partitions": {"4 partitions", "Log end offset"},
+		"/topics/orders?tab=partitions": {"Partitions 4", "Log end offset"},
 	})
 	c.thaw(frozen)
 
@@ -156,8 +156,8 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 
 	c.kill(controller)
 	v.sees("a killed broker", watch, "", says{
-		"/":                                   {fmt.Sprintf("Broker %d is away.", controller+1), "became the controller", "orders"},
-		fmt.Sprint("/brokers/", controller+1): {"away", "What waits for it"},
+		"/":                                   {fmt.Sprintf("Broker %d is down.", controller+1), "became the controller", "orders"},
+		fmt.Sprint("/brokers/", controller+1): {"down", "Its last address was", "Start it", "What waits for it"},
 	})
 }
 
@@ -178,7 +178,7 @@ func TestTheConsoleWhileItWaitsForABroker(t *testing.T) {
 		"/brokers":                        {waits, "is the controller", "up"},
 		fmt.Sprint("/brokers/", frozen+1): {waits, "replicas", "Log dirs"},
 		"/topics":                         {waits, "1 topic", "orders"},
-		"/topics/orders":                  {waits, "6 partitions, replication factor 3"},
+		"/topics/orders":                  {waits, "Partitions 6 Replication factor 3"},
 		"/topics/orders?tab=partitions":   {waits, "Log end offset"},
 		"/groups":                         {waits, "Highest lag"},
 		"/deletions":                      {waits, "Nothing is being deleted.", "% full"},

@@ -4,6 +4,7 @@ package interop
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -27,9 +28,12 @@ func TestTheConsoleInABrowser(t *testing.T) {
 		command(t, testcluster.Binary(), "kafka-console-consumer.sh", "--bootstrap-server", b.Addr, "--topic", "orders", "--group", group, "--from-beginning", "--max-messages", "50").ok(t)
 	}
 	command(t, testcluster.Binary(), "-b", b.Addr, "topic", "delete", "sessions", "--yes").ok(t)
-	r := command(t, "node", filepath.Join("testdata", "console.mjs"), testcluster.Installed(t, "INTEROP_NODE_MODULES"), b.Web, os.Getenv("KLAMM_CONSOLE_PICTURES"), hostile)
-	if out := r.ok(t); !strings.HasSuffix(out, "all well\n") {
-		t.Errorf("stdout: %s\nstderr: %s", out, r.stderr)
+	// The script has hundreds of steps, each with its own timeout. One for all would depend on the machine's load.
+	script := exec.CommandContext(t.Context(), "node", filepath.Join("testdata", "console.mjs"),
+		testcluster.Installed(t, "INTEROP_NODE_MODULES"), b.Web, os.Getenv("KLAMM_CONSOLE_PICTURES"), hostile)
+	script.Env = testcluster.Env()
+	if out, err := script.CombinedOutput(); err != nil || !strings.Contains(string(out), "all well\n") {
+		t.Errorf("%v: %s", err, out)
 	}
 	t.Run("on a phone", consoleOnAPhone)
 }

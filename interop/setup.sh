@@ -40,11 +40,11 @@ fi
 echo "export INTEROP_PYTHON=$venv/bin/python"
 
 npm=$cache/interop-npm
-if [ ! -f "$npm/ok-2" ]; then
+if [ ! -f "$npm/ok-3" ]; then
   mkdir -p "$npm"
   echo '{"name":"interop","version":"1.0.0","private":true}' >"$npm/package.json"
-  (cd "$npm" && npm install --silent --no-audit --no-fund --save-exact kafkajs@2.2.4 @platformatic/kafka@1.35.0 playwright-core@1.66.1) >&2
-  touch "$npm/ok-2"
+  (cd "$npm" && npm install --silent --no-audit --no-fund --save-exact kafkajs@2.2.4 @platformatic/kafka@1.35.0 playwright-core@1.66.1 axe-core@4.14.1) >&2
+  touch "$npm/ok-3"
 fi
 echo "export INTEROP_NODE_MODULES=$npm"
 

@@ -90,6 +90,18 @@ func TestAnExportHasTheCommittedRecordsOfItsStart(t *testing.T) {
 		t.Errorf("exported %s%s", file, notes)
 	}
 
+	for query, want := range map[string][3]int{"": {4, 2, 1}, "from=oldest": {4, 2, 1}, "offset=6": {1, 0, 1}, "committed=1": {1}} {
+		_, page := r.get(t, "/topics/t?"+query)
+		count := func(text string) int { return strings.Count(page, text) }
+		if got := [3]int{count(`<tr id="r`), count(">aborted</span> aborted"), count(">pending</span> open")}; got != want {
+			t.Errorf("%q: the console has %v records, aborted and pending ones; want %v", query, got, want)
+		}
+	}
+	_, download := r.get(t, "/topics/t/download")
+	if _, message := r.piped(t, download, "topic import t -", 1); !strings.Contains(message, "was aborted") {
+		t.Errorf("the import of aborted records: %s", message)
+	}
+
 	client, err := ops.Open(ctx, []string{r.addr})
 	must(err)
 	defer client.Close()

@@ -109,6 +109,13 @@ func (s *Server) routes() http.Handler {
 		if !s.o.Console.Open {
 			pages = forClientsOf(s.listener, s.o.Console.Listeners, pages)
 		}
+		mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
+			if strings.Contains(r.Header.Get("Accept"), "text/html") && !strings.HasPrefix(r.URL.Path, apiRoot) {
+				pages.ServeHTTP(w, r)
+			} else {
+				http.NotFound(w, r)
+			}
+		})
 		streams := newStreams().limited(pages)
 		for _, pattern := range s.Console.Patterns() {
 			if console.IsStream(pattern) {

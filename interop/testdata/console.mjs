@@ -1,18 +1,30 @@
 // Opens every page of the console in Chromium, at the widths of a phone, a tablet and a desktop, in light and dark colours.
-// Reports errors in the browser's console, requests to other hosts, and pages that scroll sideways. With a folder as third
+// Reports errors in the browser's console, requests to other hosts, pages that scroll sideways, and serious findings
+// of axe-core. With a folder as third
 // argument it saves screenshots there. The fourth argument is a group with a hostile name.
 import { createRequire } from 'node:module';
 
 const [modules, web, pictures, hostile] = process.argv.slice(2);
 const { chromium } = createRequire(modules + '/')('playwright-core');
+const axeSource = createRequire(modules + '/')('axe-core').source;
 const pages = ['/', '/brokers', '/brokers/1', '/topics', '/topics/new', '/topics/orders', '/topics/orders?tab=partitions', '/topics/orders?tab=settings', '/topics/orders?tab=groups',
   '/topics/orders?tab=access', '/topics/orders?tab=timeline', '/topics/orders/delete', '/groups', '/groups/billing', '/groups/billing/seek?to=now', '/deletions', '/undo?name=orders', '/controller', '/moves', '/moves/plan',
   '/access', '/access?who=checkout&may=write&kind=topic&name=orders', '/deletions?protect=pay*', '/topics/orders?partition=1&from=oldest', '/audit', '/more',
-  '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1', '/selected/delete?topic=orders&topic=email-outbox', '/transactions', '/moves/elect', '/moves/balance', '/brokers/1/remove', '/topics/nothing-of-this-name'];
+  '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1', '/selected/delete?topic=orders&topic=email-outbox', '/transactions', '/moves/elect', '/moves/balance', '/brokers/1/remove', '/topics/nothing-of-this-name',
+  '/nothing-of-this-name', '/docs', '/docs/guide/export.md', '/topics/orders/truncate?before=all'];
+// axe-core is slow, so it checks only these pages a second time, in the dark on a phone.
+const colourful = ['/', '/topics/orders', '/groups/billing', '/deletions', '/controller', '/audit'];
 const problems = [];
+
+// seriousFindings runs in the page.
+async function seriousFindings() {
+  const { violations } = await window.axe.run({ resultTypes: ['violations'], preload: false });
+  return violations.filter(v => ['serious', 'critical'].includes(v.impact)).map(v => `${v.id} at ${v.nodes[0].html}`);
+}
+
 const browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox', '--disable-gpu', '--disable-background-networking'] });
 try {
-  const page = await browser.newPage({ reducedMotion: 'reduce' });
+  const page = await browser.newPage({ reducedMotion: 'reduce', timezoneId: 'America/New_York' });
   let at = '';
   page.on('pageerror', e => problems.push(`${at}: ${e.message}`));
   page.on('console', m => { if (m.type() === 'error' && !at.includes('nothing-of-this-name')) problems.push(`${at}: ${m.text()}`); });
@@ -22,12 +34,17 @@ try {
     at = path;
     await page.goto(web + path, { waitUntil: 'load' });
     if (await page.locator('.early').count() || !(await page.title()).endsWith('- klamm')) problems.push(`${at}: keeps its placeholder, or has no title`);
+    await page.evaluate(axeSource);
+    await page.evaluate(() => document.querySelector('details')?.setAttribute('open', ''));
     for (const colorScheme of ['dark', 'light']) {
       await page.emulateMedia({ colorScheme });
       for (const width of [1440, 768, 390]) {
         await page.setViewportSize({ width, height: 900 });
         const wide = await page.evaluate(() => document.documentElement.scrollWidth);
         if (wide > width) problems.push(`${at}: ${wide} pixels wide on a screen of ${width}, ${colorScheme}`);
+        if (colorScheme === 'light' ? width === 1440 : width === 390 && colourful.includes(path)) {
+          problems.push(...(await page.evaluate(seriousFindings)).map(finding => `${at}, ${colorScheme}: ${finding}`));
+        }
         if (pictures) await page.screenshot({ path: `${pictures}/${path.replace(/\W+/g, '-')}${colorScheme}-${width}.png`, fullPage: true });
       }
     }
@@ -119,12 +136,27 @@ try {
   await page.waitForLoadState();
   await page.keyboard.press('?');
   await page.locator('#keys[open]').waitFor();
+  // Delete records, and bring them back.
+  await page.goto(web + '/topics/orders');
+  await type('[name=before]', 'all');
+  await page.locator('h1', { hasText: 'Delete 101 records' }).waitFor();
+  await type('[name=confirm]', 'orders');
+  await page.locator('.empty', { hasText: 'All its records were deleted' }).waitFor();
+  await press('[role=status] a', 'Undo');
+  await press('button.main-act', 'Undo');
+  await said('101 records');
+  // The clock is in UTC, although the browser is in New York.
+  await page.clock.setFixedTime('2026-12-17T14:30:00Z');
+  await page.goto(web + '/');
+  await page.locator('.live time', { hasText: '14:30:00 UTC' }).waitFor();
   // Only controls that the keyboard reaches can do something.
   for (const path of pages) {
     await page.goto(web + (at = path));
     const unreachable = await page.locator('.btn:not(a[href], button), main :is(a, button, input, select)[tabindex="-1"]:not(svg *)').count();
     if (unreachable) problems.push(`${at}: the keyboard does not reach ${unreachable} controls`);
   }
+} catch (e) {
+  problems.push(e.stack);
 } finally {
   await browser.close();
 }

@@ -22,6 +22,7 @@ var requests = []row{
 	{kafka, "/trends", anyClient, (*Server).groupTrends, "the last hour of the groups that are coordinated here"},
 	{kafka, "/deliveries", anyClient, (*Server).deliveries, "a share group's records in flight and redeliveries"},
 
+	{kafka, "/brokers/{broker}/address", anyClient, (*Server).lastAddress, "the address of a broker at its last start"},
 	{kafka, "/retired", anyClient, (*Server).retired, "the brokers that get no new replicas"},
 	{kafka, "/hidden-replicas", describesCluster, (*Server).hiddenReplicas, "the numbers of replicas that ACLs hide"},
 	{kafka, "/brokers/{broker}/retire", altersCluster, (*Server).retire, "begin to decommission broker {broker}"},

@@ -28,6 +28,7 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 	}
 	status, json := h.d.Own(ctx, klammapi.Call{
 		Path: req.Path, Body: req.Body, Principal: r.Conn.Principal(), Client: r.Conn.RemoteHost(), ClientID: r.ClientID,
+		Listener:        r.Conn.Listener(),
 		SeesCluster:     h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName),
 		SeesChange:      func(c *klammapi.Change) bool { return h.seesChange(r, c) },
 		Sees:            func(topic string) bool { return h.allowedQuietly(r, acl.Describe, acl.Topic, topic) },

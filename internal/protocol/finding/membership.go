@@ -28,7 +28,7 @@ func (s State) membershipFindings() []Finding {
 	if s.StoreLost() {
 		return append([]Finding{withMemberErrors(s.lostStoreFinding(), s.Voters())}, s.silentFindings()...)
 	}
-	return slices.Concat(s.controllerFindings(), s.standingFindings(), s.silentFindings(), voterFindings(s.Voters()))
+	return slices.Concat(s.controllerFindings(), s.standingFindings(), s.silentFindings())
 }
 
 const withoutStore = "No leader can be elected, topics and settings cannot change, and writes that need a broker that is down fail. " +
@@ -108,8 +108,9 @@ func (s State) silentFindings() (out []Finding) {
 	return out
 }
 
-func voterFindings(v klammapi.Voters) []Finding {
-	if len(v.Missing) == 0 {
+func (s State) voterFindings() []Finding {
+	v := s.Voters()
+	if len(v.Missing) == 0 || s.StoreLost() {
 		return nil
 	}
 	f := Finding{Code: "store-member-down", Severity: Warning, Subject: "cluster",

@@ -21,14 +21,14 @@ func (s State) partitionFindings() []Finding {
 	for _, id := range slices.Sorted(maps.Keys(s.Partitions.Brokers)) {
 		missing, subject := s.Partitions.Brokers[id].Behind, fmt.Sprintf("broker %d", id)
 		away := slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.ID == id && b.Away() })
-		if away && missing == 0 && s.Partitions.Leaderless == 0 { // the partitions were counted at another moment
+		if away { // it stays in the ISR of a partition without a leader
 			missing = s.Partitions.Brokers[id].Copies
 		}
 		switch {
 		case missing == 0:
 		case away:
-			out = append(out, Finding{Code: "broker-down", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d is away.", id),
-				Means: "It has replicas of " + klammapi.Plural(missing, "partition") + "." + others, Ends: "It ends by itself when the broker returns and its replicas have caught up.", Next: fmt.Sprintf("klamm broker describe %d", id)})
+			out = append(out, Finding{Code: "broker-down", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d is down.", id),
+				Means: "It has replicas of " + klammapi.Plural(missing, "partition") + "." + others, Ends: "Start it. Its replicas then catch up by themselves.", Next: fmt.Sprintf("klamm broker describe %d", id)})
 		default:
 			out = append(out, Finding{Code: "replicas-behind", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d is not in the ISR of %s.", id, klammapi.Plural(missing, "partition")),
 				Means: "These partitions are under-replicated.", Ends: "It normally ends by itself. If it does not, the broker's disk or network is too slow.", Next: "klamm partition list --under-replicated"})

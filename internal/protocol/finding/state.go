@@ -39,7 +39,7 @@ func (s State) Findings() []Finding {
 
 // FindingsWithInfo is like Findings, but also returns those that need no action.
 func (s State) FindingsWithInfo() []Finding {
-	out := slices.Concat(s.securityFindings(), s.membershipFindings(), s.partitionFindings(),
+	out := slices.Concat(s.securityFindings(), s.membershipFindings(), s.partitionFindings(), s.voterFindings(),
 		s.diskFindings(), s.storeFindings(), s.engineFindings(), s.trashFindings(), s.limitFindings(), heldFindings(s.Held),
 		s.internalTopicFindings(), s.standInFindings(), BucketFindings(s.Bucket()), BucketHealthFindings(s.Bucket()))
 	if s.LeftThrottle > 0 {

@@ -31,7 +31,7 @@ func TestFindingsNameProblemsThatNeedAPerson(t *testing.T) {
 	}{
 		"nothing": {brokers: []klammapi.Broker{up(1), up(2)}, parts: []partition{whole}},
 		"a broker is away": {brokers: []klammapi.Broker{up(1), {ID: 2, Address: klammapi.AwayAddress, Bytes: -1, Free: -1}},
-			parts: []partition{{Leader: 1, Copies: []int32{1, 2, 3}, InSync: []int32{1, 3}}}, want: []string{"Broker 2 is away."}},
+			parts: []partition{{Leader: 1, Copies: []int32{1, 2, 3}, InSync: []int32{1, 3}}}, want: []string{"Broker 2 is down."}},
 		"a follower is slow": {brokers: []klammapi.Broker{up(1), up(2)}, parts: []partition{{Leader: 1, Copies: []int32{1, 2, 3}, InSync: []int32{1, 3}}},
 			want: []string{"Broker 2 is not in the ISR of 1 partition."}},
 		"no leader comes first": {brokers: []klammapi.Broker{up(1)}, parts: []partition{{Leader: -1, Copies: []int32{1}, InSync: []int32{1}}},

@@ -12,21 +12,22 @@ const AwayAddress = "away"
 
 // Broker is one line of a list of brokers.
 type Broker struct {
-	ID         int32     `json:"id" col:"BROKER,name"`
-	Controller bool      `json:"controller" col:"CONTROLLER"`
-	Address    string    `json:"address" col:"ADDRESS"`
-	Runs       string    `json:"runs,omitempty" col:"RELEASE,drop=4,piped=RUNS"` // "klamm 1.0" or "Kafka"; "" if it is not known
-	Rack       string    `json:"rack,omitempty" col:"RACK,drop=1"`
-	Leads      int       `json:"leads" col:"LEADERS,piped=LEADS"`
-	Copies     int       `json:"copies" col:"REPLICAS,piped=COPIES"`
-	Bytes      Bytes     `json:"bytes" col:"SIZE"`
-	Free       Bytes     `json:"free" col:"FREE,drop=2"`
-	Total      Bytes     `json:"total" col:"DISKS,wide"`
-	In         Rate      `json:"inPerSecond,omitempty" col:"IN,drop=3"`
-	Out        Rate      `json:"outPerSecond,omitempty" col:"OUT,drop=3"`
-	Started    time.Time `json:"started,omitzero"`
-	Dirs       string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
-	Silent     bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer
+	ID          int32     `json:"id" col:"BROKER,name"`
+	Controller  bool      `json:"controller" col:"CONTROLLER"`
+	Address     string    `json:"address" col:"ADDRESS"`
+	LastAddress string    `json:"lastAddress,omitempty"`                          // of a broker that is down; "" if it is not known
+	Runs        string    `json:"runs,omitempty" col:"RELEASE,drop=4,piped=RUNS"` // "klamm 1.0" or "Kafka"; "" if it is not known
+	Rack        string    `json:"rack,omitempty" col:"RACK,drop=1"`
+	Leads       int       `json:"leads" col:"LEADERS,piped=LEADS"`
+	Copies      int       `json:"copies" col:"REPLICAS,piped=COPIES"`
+	Bytes       Bytes     `json:"bytes" col:"SIZE"`
+	Free        Bytes     `json:"free" col:"FREE,drop=2"`
+	Total       Bytes     `json:"total" col:"DISKS,wide"`
+	In          Rate      `json:"inPerSecond,omitempty" col:"IN,drop=3"`
+	Out         Rate      `json:"outPerSecond,omitempty" col:"OUT,drop=3"`
+	Started     time.Time `json:"started,omitzero"`
+	Dirs        string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
+	Silent      bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes    `json:"throttle,omitempty"`
 	Limits   []Limit  `json:"limits,omitempty"`  // that are near or reached

@@ -4,8 +4,9 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // Call is one of klamm's own requests in a broker, with its client and the client's rights.
 type Call struct {
-	Path string
-	Body []byte // JSON; empty for requests without arguments
+	Listener string // at which the request has arrived
+	Path     string
+	Body     []byte // JSON; empty for requests without arguments
 	// Sees and Deletes report whether the client may DESCRIBE or DELETE a topic.
 	Sees, Deletes   func(topic string) bool
 	SeesGroup       func(group string) bool // reports whether it may DESCRIBE a group

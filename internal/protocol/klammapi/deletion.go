@@ -105,7 +105,7 @@ func (r DeletionReason) Sentences() (waits, ends string) {
 		return "It waits: " + waits + ".", "It continues by itself " + ends + "."
 	}
 	if r.RetryAt != nil && strings.Contains(r.LiftedBy, "topic.deletion.offline.replica.timeout.ms") {
-		ends += fmt.Sprintf(", and at %s without it", r.RetryAt.Local().Format("15:04:05 MST"))
+		ends += fmt.Sprintf(", and at %s without it", r.RetryAt.UTC().Format("15:04:05 MST"))
 	}
 	return fmt.Sprintf("It waits for broker %d: %s.", *r.Broker, waits), "It continues by itself " + ends + "."
 }

@@ -14,7 +14,13 @@ func brokerCommands() []Command {
 	return []Command{
 		{Path: "broker list", Short: "List brokers with the partitions that they lead and the free space on their disks", Example: "klamm broker list", Run: func(in *input) (*result, error) {
 			brokers, err := in.client.BrokerList(in)
-			return done(&result{data: brokers}, err)
+			rows := slices.Clone(brokers)
+			for i, b := range rows {
+				if b.Away() {
+					rows[i].Address = down
+				}
+			}
+			return done(&result{data: brokers, rows: rows}, err)
 		}},
 		{Path: "broker describe", Args: "BROKER", Min: 1, Max: 1, Short: "Show one broker: its release, its directories, and the partitions that are not in sync", Example: "klamm broker describe 2", Complete: brokerIDs, Run: showBroker},
 		{Path: "broker log-level", Args: "BROKER [LOGGER [LEVEL]]", Min: 1, Max: 3, Short: "Show or change the log levels of a broker, until it stops", Example: "klamm broker log-level 2 kafka.controller DEBUG",
@@ -26,6 +32,9 @@ also in the trash.`,
 			Example: "klamm broker forget 5", Changes: true, Complete: brokerIDs, Run: forgetBroker},
 	}
 }
+
+// down stands for the address of a broker that is down. JSON keeps klammapi.AwayAddress.
+const down = "down"
 
 func brokerIDs(in *input) []string {
 	if in.client == nil || len(in.args) > 0 {
@@ -46,7 +55,12 @@ func showBroker(in *input) (*result, error) {
 	}
 	r := &result{data: b, rows: b.LogDirs}
 	if b.Away() {
-		r.head = []string{fmt.Sprintf("Broker %d is away. It has replicas of %s.", id, ops.Plural(b.Copies, "partition")),
+		head := fmt.Sprintf("Broker %d is down. It has replicas of %s.", id, ops.Plural(b.Copies, "partition"))
+		if b.LastAddress != "" {
+			head += " Its last address was " + b.LastAddress + "."
+		}
+		r.head = []string{head,
+			"Start it, and its replicas catch up by themselves. With the package, run on its host: systemctl start klamm",
 			fmt.Sprintf("To move them to other brokers and hand over its etcd member, if it has one: klamm broker decommission %d --wait", id),
 			fmt.Sprintf("If it will not return, also for partitions that only it has: klamm broker forget %d", id)}
 		return r, nil

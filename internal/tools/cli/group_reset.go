@@ -203,7 +203,7 @@ func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
 			return to, nil
 		}
 	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n < leastMillis {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n < ops.LeastMillis {
 		to.Offset = &n
 		return to, nil
 	}

@@ -125,7 +125,7 @@ func recordWriter(in *input, w io.Writer) (func(*ops.Record), error) {
 		}, nil
 	}
 	return func(r *ops.Record) {
-		line := fmt.Sprintf("%s  %d %s  ", r.Timestamp.Local().Format("15:04:05.000"), r.Partition, ops.Count(r.Offset))
+		line := fmt.Sprintf("%s  %d %s  ", r.Timestamp.Local().Format("15:04:05.000 MST"), r.Partition, ops.Count(r.Offset))
 		if len(r.Key) > 0 {
 			line += onTerminal(r.Key) + "  "
 		}

@@ -14,7 +14,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -120,10 +119,13 @@ func (in *input) say(lines []string) {
 	}
 }
 
-// table returns rows as a table for this run. Programs get the headings that they were written against.
+// table returns rows as a table for this run. Programs get the headings and times that they were written against.
 func (in *input) table(rows any) table {
 	t := tableOf(rows, in.output == "wide")
 	for i, c := range t.columns {
+		if in.Terminal && c.zoned != nil {
+			t.columns[i].cells = c.zoned
+		}
 		if !in.Terminal && c.piped != "" {
 			t.columns[i].head = c.piped
 		}
@@ -159,6 +161,7 @@ const (
 
 // column is a column of a table.
 type column struct {
+	zoned   []string // the cells for a terminal, if they are times
 	head    string
 	piped   string // the heading outside a terminal, if it differs
 	cells   []string
@@ -226,12 +229,23 @@ func tableOf(rows any, wide bool) table {
 			text := cell(v.Index(i).FieldByIndex(f.Index))
 			filled = filled || text != "-"
 			c.cells = append(c.cells, text)
+			if at, isTime := timeOf(v.Index(i).FieldByIndex(f.Index)); isTime {
+				c.zoned = append(c.zoned, at)
+			}
 		}
 		if filled || tag.drop == 0 {
 			t.columns = append(t.columns, c)
 		}
 	}
 	return t
+}
+
+// timeOf returns a field that is a time with its zone.
+func timeOf(v reflect.Value) (text string, isTime bool) {
+	if v.Type() != reflect.TypeFor[time.Time]() {
+		return "", false
+	}
+	return v.Interface().(time.Time).Local().Format(zonedDate), true
 }
 
 // cell returns a value as text, without control characters.
@@ -357,7 +371,7 @@ func (t *table) write(w io.Writer, width int) {
 func (t *table) writeRow(w io.Writer, cells []string, widths []int, colour bool) {
 	var line strings.Builder
 	for i, c := range cells {
-		if colour && (t.columns[i].bad && c != "-" || c == klammapi.AwayAddress) {
+		if colour && (t.columns[i].bad && c != "-" || c == down && t.columns[i].head == "ADDRESS") {
 			line.WriteString(amber + c + plain)
 		} else {
 			line.WriteString(c)

@@ -343,34 +343,16 @@ func changed(in *input, changes []ops.Change, noun, thing string, hides bool) *r
 
 func truncateTopic(in *input) (*result, error) {
 	name := in.args[0]
-	t, err := in.client.Topic(in, name)
+	var when time.Time
+	var err error
+	if age := in.str("before"); age != "" {
+		if when, err = parseTime(age, in.Now()); err != nil {
+			return nil, err
+		}
+	}
+	before, ranges, err := in.client.PlanTruncation(in, name, when)
 	if err != nil {
 		return nil, err
-	}
-	before := map[int32]int64{}
-	if age := in.str("before"); age != "" {
-		when, err := parseTime(age, in.Now())
-		if err != nil {
-			return nil, err
-		}
-		if before, err = in.client.OffsetsAt(in, name, when); err != nil {
-			return nil, err
-		}
-	} else {
-		for _, p := range t.Partitions {
-			before[p.Partition] = int64(p.Next)
-		}
-	}
-	var ranges []klammapi.OffsetRange
-	for _, p := range t.Partitions {
-		at, answered := before[p.Partition]
-		if !answered || at < 0 || p.First < 0 {
-			return nil, &ops.Error{Text: fmt.Sprintf("nothing was deleted, because no leader reports the offsets of partition %d of %s", p.Partition, name),
-				Next: "Try again when it has a leader, or choose the other partitions with klamm kafka-delete-records."}
-		}
-		if at > int64(p.First) {
-			ranges = append(ranges, klammapi.OffsetRange{Topic: name, Partition: p.Partition, From: int64(p.First), To: at})
-		}
 	}
 	outlook, err := in.outlook(name)
 	if err != nil {
@@ -425,7 +407,7 @@ func protectTopic(in *input) (*result, error) {
 	case err != nil:
 		return nil, err
 	case p.Until != nil && !in.dryRun:
-		return said(p, "%s is protected until %s: nobody can delete it.%s", p.Topic, p.Until.Local().Format("2006-01-02 15:04"), undo), nil
+		return said(p, "%s is protected until %s: nobody can delete it.%s", p.Topic, p.Until.Local().Format(zonedDate), undo), nil
 	case in.dryRun:
 		return said(p, "Would protect %s. Nothing has changed.", p.Topic), nil
 	}
@@ -444,7 +426,7 @@ func unprotectTopic(in *input) (*result, error) {
 	case in.dryRun:
 		return said(p, "Would end the protection of %s. Nothing has changed.", p.Topic), nil
 	case p.Until != nil:
-		return said(p, "%s can be deleted for %s, until %s. Then it is protected again.", p.Topic, ops.Duration(pause), p.Until.Format("15:04:05")), nil
+		return said(p, "%s can be deleted for %s, until %s. Then it is protected again.", p.Topic, ops.Duration(pause), p.Until.Local().Format(zonedClock)), nil
 	}
 	return said(p, "%s is no longer protected. Undo: %s", p.Topic, shell.Command("klamm topic protect", p.Topic)), nil
 }

@@ -26,7 +26,7 @@ func (e Env) Watch(ctx context.Context, every time.Duration, output string, show
 		case err != nil:
 			e.note("klamm: %v. Trying again.", err)
 		case e.Terminal:
-			fmt.Fprintf(e.Stdout, "\x1b[H\x1b[2J%s  every %v, Ctrl-C ends\n\n%s", e.Now().Format(time.TimeOnly), every, text)
+			fmt.Fprintf(e.Stdout, "\x1b[H\x1b[2J%s  every %v, Ctrl-C ends\n\n%s", e.Now().Format(zonedClock), every, text)
 		case text != last || output == "json":
 			fmt.Fprint(e.Stdout, text)
 		}

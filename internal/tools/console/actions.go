@@ -38,6 +38,7 @@ var actions = map[string]action{
 	"/topics/{topic}/protect":   protect,
 	"/topics/{topic}/unprotect": unprotect,
 	"/topics/{topic}/produce":   produce,
+	truncatePath:                truncate,
 	recordPath:                  enterRecord,
 	"/groups/{group}/seek":      seek,
 	"/moves/plan":               enterPlan,
@@ -237,7 +238,7 @@ func unprotect(r *request, _ url.Values) (string, string, error) {
 		return "", "", err
 	}
 	r.undo = removalOf(name, "deletion.protection.suspended.until")
-	return fmt.Sprintf("%s can be deleted until %s. Then it is protected again.", name, p.Until.Local().Format("15:04:05")), topicAddress(name), nil
+	return fmt.Sprintf("%s can be deleted until %s. Then it is protected again.", name, p.Until.UTC().Format("15:04:05 MST")), topicAddress(name), nil
 }
 
 func restoreTopic(r *request, form url.Values) (string, string, error) {

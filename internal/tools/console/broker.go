@@ -74,6 +74,7 @@ func broker(r *request) builder {
 	if err := errors.Join(err, waitingErr); err != nil {
 		return built(nil, err)
 	}
+	addresses := r.beginLastAddresses(one.known)
 	answers := optional(r, "answers", func() (p brokerPage) {
 		if len(one.known) > 0 && !one.known[0].Away() {
 			p.Broker = one.wait()[0]
@@ -92,7 +93,7 @@ func broker(r *request) builder {
 		if len(one.known) > 0 {
 			p.brokerCard = one.cards(t.value(), nil)[0]
 		}
-		p.Runs = cmp.Or(runs, p.Runs)
+		p.Runs, p.LastAddress = cmp.Or(runs, p.Runs), addresses.value()[id]
 		p.Behind, p.Waits = waiting.Behind.Count, waitsFor(id, waiting, r.deletions.value(), left) // only klamm's controllers know the deletions
 		return p, nil
 	}

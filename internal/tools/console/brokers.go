@@ -83,11 +83,28 @@ func (p brokersPage) AllReported() bool {
 	return !slices.ContainsFunc(p.Brokers, func(b brokerCard) bool { return b.Started.IsZero() })
 }
 
+// beginLastAddresses asks for the addresses of the brokers that are down.
+func (r *request) beginLastAddresses(known []ops.Broker) *part[map[int32]string] {
+	return optional(r, "addresses", func() map[int32]string {
+		addresses := map[int32]string{}
+		for _, b := range known {
+			if b.Away() {
+				addresses[b.ID] = r.client.LastAddress(r.part, b.ID)
+			}
+		}
+		return addresses
+	})
+}
+
 func brokers(r *request) builder {
 	t, deleted, rules := r.beginTraffic(), r.beginTrash(), r.beginTrashRules()
 	all, err := r.beginBrokers()
+	addresses := r.beginLastAddresses(all.known)
 	return func() (any, error) {
 		p := brokersPage{Brokers: all.cards(t.value(), deleted.value()), Rules: rules.value()}
+		for i, b := range p.Brokers {
+			p.Brokers[i].LastAddress = addresses.value()[b.ID]
+		}
 		p.Backup = finding.State{Brokers: all.list()}.Bucket()
 		if counts, err := r.counts.get(); err == nil {
 			p.Partitions = counts

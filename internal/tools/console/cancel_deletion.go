@@ -32,7 +32,7 @@ func cancelDeletion(r *request, _ url.Values) (string, string, error) {
 	said, next, err := r.restore(ops.Restore{Topic: d.TopicID}, d.Topic)
 	if err != nil { // the first step was done, so "Not done" would be wrong
 		r.undo.Failed = true
-		return fmt.Sprintf("The deletion of %s no longer waits for absent brokers, but the topic was not restored. %s", d.Topic, sentence(err)), "/deletions", nil
+		return fmt.Sprintf("The deletion of %s no longer waits for brokers that are down, but the topic was not restored. %s", d.Topic, sentence(err)), "/deletions", nil
 	}
 	return said, next, nil
 }

@@ -192,6 +192,8 @@ func (s *Server) routes() {
 	for path, p := range views {
 		handle("GET "+path, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.page(w, r, p) }))
 	}
+	// It is not among the patterns, because only browsers should get a page for a wrong address.
+	s.mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) { s.page(w, r, view{"manual", "", whole(noPage)}) })
 	for path, act := range actions {
 		handle("POST "+path, s.site.sameSite(s.changing(act)))
 	}
@@ -375,7 +377,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	} else if form := se.draftedForm(r.URL.Query().Get("draft")); form != nil {
 		f.Typed, f.Live = form, ""
 	}
-	if p, ok := f.Page.(topicPage); ok && p.isStill() {
+	if p, ok := f.Page.(topicPage); ok && p.isStill() || v.template == "manual" {
 		f.Live = ""
 	}
 	if v.template == "trash" || v.template == "backup" || v.template == "undo" { // they read logs or the bucket

@@ -41,6 +41,9 @@ type headerLine struct {
 func lineOf(rec *shownRecord) recordLine {
 	line := recordLine{Partition: rec.Partition, Offset: rec.Offset, Time: rec.Timestamp.UTC(), Key: textOrBase64(rec.Key), Value: textOrBase64(rec.Value)}
 	line.Form = rec.form
+	if line.Form == recordfile.Stored && ops.VisibilityOf(&rec.Record) == ops.Aborted {
+		line.Form = recordfile.Aborted
+	}
 	for _, h := range rec.Headers {
 		if !utf8.ValidString(h.Key) {
 			line.Form = recordfile.Lossy
@@ -91,7 +94,7 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (
 	if err != nil {
 		return false, err
 	}
-	keep, err := filterOf(choice.Filter)
+	keep, err := choice.condition()
 	if err != nil {
 		return false, err
 	}

@@ -28,7 +28,7 @@ var functions = template.FuncMap{
 	},
 	"kinds":    func() []string { return []string{"topic", "group", "transactional-id", "cluster"} },
 	"quotaBar": func(part float64) template.HTML { return bar(min(part, 1), 1.0) },
-	"engine":   engine, "seek": klammapi.SeekCommand, "renamed": renamed, "command": shell.Command,
+	"engine":   engine, "seek": seekCommand, "renamed": renamed, "command": shell.Command,
 	"who": who, "actor": actor, "told": told,
 	"writer":      ops.WriterName,
 	"rowsShown":   func(all int) int { return min(all, rowsShown) },
@@ -41,8 +41,7 @@ var functions = template.FuncMap{
 	"count":  func(n any) string { return ops.Count(number(n)).String() },
 	"plural": func(n any, noun string) string { return ops.Plural(int(number(n)), noun) },
 	"rate":   klammapi.Decimal, "join": func(s []string) string { return strings.Join(s, ", ") },
-	"clock": func(t time.Time) string { return t.Local().Format("15:04:05") }, "millis": func(t time.Time) string { return t.Local().Format("15:04:05.000") },
-	"when":  when,
+	"clock": clock, "millis": millis, "when": when, "manual": linkManual,
 	"ago":   func(now, t time.Time) string { return ops.Duration(max(now.Sub(t), 0).Truncate(time.Second)) },
 	"until": func(now, t time.Time) string { return ops.Duration(max(t.Sub(now), 0).Truncate(time.Minute)) },
 	"span":  func(d time.Duration) string { return ops.Duration(d) },
@@ -113,15 +112,6 @@ func engine(text string) string {
 	return short
 }
 
-// when returns the time of an event, without the date if it is today.
-func when(now, t time.Time) string {
-	t, now = t.Local(), now.Local()
-	if t.YearDay() == now.YearDay() && t.Year() == now.Year() {
-		return t.Format("15:04:05")
-	}
-	return t.Format("2 Jan 15:04")
-}
-
 // figure returns an amount with its unit in small letters.
 func figure(text string) template.HTML {
 	n, unit, _ := strings.Cut(text, " ")
@@ -139,6 +129,7 @@ var icons = map[string]string{
 	"moves":      `<path d="M2 5.5h10M9.5 3 12 5.5 9.5 8M14 10.5H4M6.5 8 4 10.5 6.5 13"/>`,
 	"access":     `<circle cx="5.5" cy="8" r="3"/><path d="M8.5 8H14v2.5M11.5 8v2"/>`,
 	"audit":      `<path d="M4 1.8h6l2.5 2.5v9.9H4zM6.5 7h4M6.5 10h4"/>`,
+	"manual":     `<path d="M8 4C6.5 2.8 4 2.8 2 3v9.5c2-.2 4.5-.2 6 1 1.5-1.2 4-1.2 6-1V3c-2-.2-4.5-.2-6 1v9.5"/>`,
 	"more":       `<path d="M2.5 4.5h11M2.5 8h11M2.5 11.5h11"/>`,
 	"lock":       `<rect x="3.5" y="7" width="9" height="6.5" rx="1.5"/><path d="M5.5 7V5a2.5 2.5 0 0 1 5 0v2"/>`,
 	"search":     `<circle cx="7" cy="7" r="4.5"/><path d="m10.5 10.5 3.5 3.5"/>`,
@@ -227,7 +218,7 @@ func frameOf(drawing string, top float64, since time.Time, unit, label, now stri
 	return template.HTML(fmt.Sprintf(`<figure class="hour" data-v="%s"><span class="scale">%s</span><svg viewBox="0 0 %d %d" preserveAspectRatio="none" role="img" aria-label="%s, now %s"><path class="gridline" d="M0 0H%d M0 %d H%d M0 %d H%d"/>%s</svg>`+
 		`<figcaption><span>%s</span><span>%s</span><span>now</span></figcaption></figure>`,
 		esc(data.String()), esc(unitOf(top, unit)), chartWidth, chartHeight, esc(label), esc(now), chartWidth, chartHeight/2, chartWidth, chartHeight, chartWidth, drawing,
-		since.Local().Format("15:04"), half.Local().Format("15:04")))
+		since.UTC().Format("15:04 MST"), half.UTC().Format("15:04")))
 }
 
 const noChart = template.HTML(`<p class="dim chart-empty">The chart begins now.</p>`)

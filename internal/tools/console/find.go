@@ -66,7 +66,11 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	found := ranked(append(all, lost...), asked)
 	for _, h := range found[:min(len(found), hitsShown)] {
-		fmt.Fprintf(w, `<li><a href="%s">%s<small>%s</small></a></li>`, template.HTMLEscapeString(h.address), template.HTMLEscapeString(h.name), h.kind)
+		fmt.Fprintf(w, `<li><a href="%s">%s<small>%s</small></a>`, template.HTMLEscapeString(h.address), template.HTMLEscapeString(h.name), h.kind)
+		if strings.HasPrefix(h.kind, "docs/") {
+			fmt.Fprintf(w, `<a class="link" href="/%s">Read</a>`, h.kind)
+		}
+		fmt.Fprint(w, "</li>")
 	}
 	if len(found) == 0 && len(unasked) > 0 {
 		fmt.Fprintf(w, `<li class="empty">Nothing matches so far. %s</li>`, template.HTMLEscapeString(unasked[0].String()))

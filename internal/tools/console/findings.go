@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,10 +17,29 @@ type Finding struct {
 	finding.Finding
 	Link, Act string
 	Since     time.Time // zero if it is not known
+	Effects   []Finding // of a broker that is down
 }
 
 // Bad reports whether data cannot be read or written. Other findings are less urgent.
-func (f Finding) Bad() bool { return f.Severity == finding.Error }
+func (f Finding) Bad() bool {
+	return f.Severity == finding.Error || slices.ContainsFunc(f.Effects, Finding.Bad)
+}
+
+// withEffects puts the broker that is down first, and the findings that follow from it below it.
+func withEffects(all, effects []Finding) []Finding {
+	at := slices.IndexFunc(all, func(f Finding) bool { return f.Code == "broker-down" })
+	if at < 0 || len(effects) == 0 {
+		return all
+	}
+	cause := all[at]
+	cause.Effects = effects
+	all = slices.Delete(all, at, at+1)
+	at = 0
+	for at < len(all) && all[at].Bad() && !cause.Bad() { // worse problems stay above it
+		at++
+	}
+	return slices.Insert(all, at, cause)
+}
 
 // findingsOfAKind limits the findings with the same code on the overview. A client can cause one for each of its
 // groups, and these must not hide the others.
@@ -66,6 +86,7 @@ func nameOffline(all []Finding, offline ops.TopicSelection) {
 		names = append(names, t.Name)
 	}
 	for i, f := range all {
+		nameOffline(f.Effects, offline)
 		if f.Code != "no-leader" || len(names) == 0 {
 			continue
 		}

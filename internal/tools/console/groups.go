@@ -219,11 +219,19 @@ func seekTo(text string) (ops.SeekTo, error) {
 		}
 		return to, nil
 	}
-	if t, err := time.ParseInLocation("2006-01-02T15:04", text, time.Local); err == nil {
-		return ops.SeekTo{Time: t}, nil
-	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return ops.SeekTo{By: n}, nil
 	}
+	if t, err := ops.ParseTime(text, time.Now().UTC()); err == nil {
+		return ops.SeekTo{Time: t}, nil
+	}
 	return ops.SeekTo{}, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a valid position", text), Next: "Choose earliest, latest, a time, or a number of records."}
+}
+
+// seekCommand returns the command for a position. A time gets its zone, because the command would take it as local.
+func seekCommand(group, position string) string {
+	if to, _ := seekTo(position); !to.Time.IsZero() {
+		position = to.Time.UTC().Format(time.RFC3339Nano)
+	}
+	return klammapi.SeekCommand(group, position)
 }

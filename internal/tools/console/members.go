@@ -78,7 +78,7 @@ func drawTerms(all []term, broker int32) template.HTML {
 			if t.Epoch > 0 {
 				epoch = fmt.Sprintf("epoch %d, ", t.Epoch)
 			}
-			fmt.Fprintf(&parts, `<rect x="%.2f" width="%.2f" height="10"><title>%sfrom %s for %s</title></rect>`, x, width, epoch, t.From.Local().Format("2 Jan 15:04:05"), ops.Duration(t.To.Sub(t.From).Truncate(time.Second)))
+			fmt.Fprintf(&parts, `<rect x="%.2f" width="%.2f" height="10"><title>%sfrom %s for %s</title></rect>`, x, width, epoch, t.From.UTC().Format("2 Jan 15:04:05 MST"), ops.Duration(t.To.Sub(t.From).Truncate(time.Second)))
 		}
 	}
 	return template.HTML(`<svg class="bar-line track" viewBox="0 0 100 10" preserveAspectRatio="none" role="img" aria-label="time as controller"><rect class="rest" width="100" height="10"/>` + parts.String() + `</svg>`)

@@ -23,15 +23,17 @@ const (
 
 // recordChoice is the choice of records on the page of a topic, as in its address.
 type recordChoice struct {
-	Filter string
-	From   string // newest, oldest, or a time
-	Offset string // the first one in each partition; "" for none
-	Part   string // the partition; "" for all
-	As     string // "text" or "hex" shows all values so; "" guesses
+	Filter    string
+	From      string // newest, oldest, or a time
+	Offset    string // the first one in each partition; "" for none
+	Part      string // the partition; "" for all
+	As        string // "text" or "hex" shows all values so; "" guesses
+	Committed string // not "" for only the records that consumers with read_committed get
 }
 
 func recordChoiceOf(q url.Values) recordChoice {
 	c := recordChoice{Filter: q.Get("filter"), From: cmp.Or(cmp.Or(q["from"]...), "newest"), Offset: strings.TrimSpace(q.Get("offset")), Part: q.Get("partition"), As: q.Get("as")}
+	c.Committed = q.Get("committed")
 	if c.Offset != "" && c.From == "newest" {
 		c.From = "oldest"
 	}
@@ -39,8 +41,21 @@ func recordChoiceOf(q url.Values) recordChoice {
 }
 
 func (c recordChoice) parameters() map[string]string {
-	return map[string]string{"filter": c.Filter, "from": c.From, "offset": c.Offset, "partition": c.Part, "as": c.As}
+	return map[string]string{"filter": c.Filter, "from": c.From, "offset": c.Offset, "partition": c.Part, "as": c.As,
+		"committed": c.Committed}
 }
+
+// condition returns the test for the chosen records.
+func (c recordChoice) condition() (func(*ops.Record) bool, error) {
+	matches, err := filterOf(c.Filter)
+	if err != nil || c.Committed == "" {
+		return matches, err
+	}
+	return func(rec *ops.Record) bool { return ops.VisibilityOf(rec) == ops.Visible && matches(rec) }, nil
+}
+
+// IsSearch reports whether a page may have to pass over many records.
+func (c recordChoice) IsSearch() bool { return c.Filter != "" || c.Committed != "" }
 
 // scan returns the scan for the chosen records, without a meter.
 func (c recordChoice) scan(topic string) (*ops.Scan, error) {
@@ -60,7 +75,7 @@ func (c recordChoice) scan(topic string) (*ops.Scan, error) {
 		s.Read.Offset = int64(offset)
 	}
 	if c.From != "newest" && c.From != "oldest" {
-		at, err := time.ParseInLocation(timeForm, c.From, time.Local)
+		at, err := time.Parse(timeForm, c.From)
 		if err != nil {
 			return nil, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a time", c.From), Next: "Write a time such as 2026-12-17T14:30."}
 		}
@@ -85,6 +100,9 @@ func (c recordChoice) command(s *ops.Scan) string {
 	}
 	if s.Read.Partition >= 0 {
 		args = append(args, shell.Option("--partition", s.Read.Partition))
+	}
+	if c.Committed != "" {
+		args = append(args, shell.Option("--read-committed"))
 	}
 	return shell.Command("klamm consume", args...)
 }
@@ -135,7 +153,7 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 	if scan.At, err = parsePlaces(r.query("at"), len(p.Partitions)); err != nil {
 		return err
 	}
-	keep, err := filterOf(p.Filter)
+	keep, err := p.condition()
 	if err != nil {
 		return err
 	}
@@ -146,7 +164,7 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 	hidden, meter := r.hiddenFields(r, r.session, topic), r.client.Meter()
 	defer meter.Close()
 	p.Hidden, scan.Read.Meter, scan.Read.Outline = hidden != nil, meter, p.TopicReport
-	if p.Filter != "" {
+	if p.IsSearch() {
 		scan.Expected = stepRecords
 	}
 	began, before, room := time.Now(), p.Checked, openedTogether
@@ -162,7 +180,7 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 			p.Messages, p.Found = append(p.Messages, m), p.Found+1
 		}
 		took := time.Since(began)
-		stepEnds := p.Filter != "" && (took >= filterTime || took >= stepTime && p.Checked-before >= stepRecords)
+		stepEnds := p.IsSearch() && (took >= filterTime || took >= stepTime && p.Checked-before >= stepRecords)
 		return len(p.Messages) < messagesShown && !stepEnds && meter.Err() == nil
 	})
 	if err = cmp.Or(err, meter.Err()); err != nil {
@@ -205,4 +223,4 @@ func (p topicPage) Download() string {
 }
 
 // isStill reports whether a page must not be updated. That would repeat a search, or move the rows of a later page.
-func (p topicPage) isStill() bool { return p.Tab == "messages" && (p.Filter != "" || p.Continued) }
+func (p topicPage) isStill() bool { return p.Tab == "messages" && (p.IsSearch() || p.Continued) }

@@ -85,9 +85,10 @@ func (p overviewPage) BusiestRows() int { return 1 + min(p.Partitions.Topics, bu
 
 // judge adds the findings and the first sentences.
 func (p *overviewPage) judge(r *request, state finding.State) {
-	all := state.Findings()
-	p.Findings = linked(firstOfEachKind(all))
-	p.MoreFindings = len(all) - len(p.Findings)
+	all, effects := state.SplitEffects(state.Findings())
+	shownEffects := linked(firstOfEachKind(effects))
+	p.Findings = withEffects(linked(firstOfEachKind(all)), shownEffects)
+	p.MoreFindings = len(all) - len(p.Findings) + len(effects) - len(shownEffects)
 	addTimes(p.Findings, p.Traffic.members, state, r.o.Now())
 	p.Headline, p.Lead = headline(all), "Every partition has a leader, and all replicas are in sync."
 	if p.Partitions.All == 0 && r.session.user != "" {

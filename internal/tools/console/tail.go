@@ -23,12 +23,13 @@ const (
 
 // tail collects the new records of a topic for one browser.
 type tail struct {
-	meter *ops.Meter
-	mu    sync.Mutex
-	limit int
-	as    string // see recordChoice.As
-	seen  int    // records since the last take
-	kept  []*shownRecord
+	committed bool // see ops.Read
+	meter     *ops.Meter
+	mu        sync.Mutex
+	limit     int
+	as        string // see recordChoice.As
+	seen      int    // records since the last take
+	kept      []*shownRecord
 }
 
 // add keeps the newest records, so a topic that is written fast needs little memory.
@@ -81,6 +82,7 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.tails.Add(-1)
 	t := &tail{meter: se.client.Meter(), limit: tailShown, as: r.URL.Query().Get("as")}
+	t.committed = r.URL.Query().Get("committed") != ""
 	defer t.meter.Close()
 	if r.URL.Query().Get("filter") != "" {
 		t.limit = tailMatches
@@ -120,7 +122,8 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail, keep func(*ops.Record) bool) error {
 	hidden := s.hiddenFields(ctx, se, topic)
 	var refused error
-	err := se.client.Consume(ctx, ops.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Meter: t.meter}, func(rec *ops.Record) bool {
+	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Committed: t.committed, Meter: t.meter}
+	err := se.client.Consume(ctx, read, func(rec *ops.Record) bool {
 		shown := s.decode(ctx, t.meter, rec, hidden, t.as)
 		defer t.meter.Release(shown.memory)
 		if refused = t.meter.Err(); refused == nil && keep(&shown.Record) {

@@ -53,6 +53,7 @@ type message struct {
 	Bytes      ops.Bytes
 	Headers    []string
 	Tombstone  bool
+	Visibility ops.Visibility
 	Producer   string // id and epoch of an idempotent producer; "" for others
 	Batch      string
 	Schema     string
@@ -165,6 +166,7 @@ func (p *topicPage) fillTab(r *request, name string) (err error) {
 	case "timeline":
 		p.Command = "klamm audit"
 		p.Changes, err = r.changesOf(name)
+		p.Changes = slices.DeleteFunc(p.Changes, ops.ChangesThrottle)
 	}
 	return err
 }
@@ -257,7 +259,7 @@ func isText(b []byte) bool {
 // messageOf returns a record with at most so many letters of its value. For as, see recordChoice.As.
 func messageOf(rec *shownRecord, opened int, as string) message {
 	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: ops.Count(rec.Offset), Key: exactText(rec.Key), Value: cut(string(rec.Value), valueShown),
-		Bytes: rec.size, Schema: rec.schema, Tombstone: rec.Value == nil}
+		Bytes: rec.size, Schema: rec.schema, Tombstone: rec.Value == nil, Visibility: ops.VisibilityOf(&rec.Record)}
 	switch {
 	case as == "hex", as == "" && !isText(rec.Value):
 		m.Value = fmt.Sprintf("% x", rec.Value[:min(len(rec.Value), valueShown/3)])
@@ -311,7 +313,7 @@ func readBy(readers []ops.Reader, m message) string {
 
 // Tail returns the address of the new records that pass the filter.
 func (p topicPage) Tail() string {
-	return "/topics/" + p.Name + "/tail?" + queryOf(map[string]string{"filter": p.Filter, "as": p.As})
+	return "/topics/" + p.Name + "/tail?" + queryOf(map[string]string{"filter": p.Filter, "as": p.As, "committed": p.Committed})
 }
 
 // timeForm is the form of times in addresses and in inputs.
@@ -330,7 +332,7 @@ func drawRecords(p topicPage) template.HTML {
 	width := float64(chartWidth) / float64(len(t.Records))
 	var bars, values strings.Builder
 	for i, n := range t.Records {
-		at := t.From.Add(time.Duration(i) * t.Step).Local()
+		at := t.From.Add(time.Duration(i) * t.Step).UTC()
 		class, height := "c1 soft", float64(n)/most*chartHeight
 		if i == len(t.Records)-1 {
 			class = "now"
@@ -338,7 +340,7 @@ func drawRecords(p topicPage) template.HTML {
 		if n > 0 {
 			height = max(height, 1)
 		}
-		text := at.Format("2 Jan 15:04") + ": " + ops.Plural(int(n), "record")
+		text := at.Format("2 Jan 15:04 MST") + ": " + ops.Plural(int(n), "record")
 		fmt.Fprintf(&bars, `<a href="%s" tabindex="-1" aria-label="%s"><rect class="pick" x="%.1f" width="%.1f" height="%d"/><rect class="%s" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></a>`,
 			template.HTMLEscapeString(p.Address(at.Format(timeForm))), text, float64(i)*width, width, chartHeight, class, float64(i)*width, chartHeight-height, width*.82, height)
 		if i > 0 {
@@ -352,7 +354,7 @@ func drawRecords(p topicPage) template.HTML {
 		form = "2 Jan"
 	}
 	return template.HTML(fmt.Sprintf(`<figure class="hour records" data-v="%s"><span class="scale">%s</span><svg viewBox="0 0 %d %d" preserveAspectRatio="none" role="group" aria-label="Records by time"><path class="gridline" d="M0 0H%d M0 %d H%d"/>%s</svg><figcaption><span>%s</span><span>%s</span><span>now</span></figcaption></figure>`,
-		values.String(), ops.Count(most), chartWidth, chartHeight, chartWidth, chartHeight, chartWidth, bars.String(), t.From.Local().Format(form), middle.Local().Format(form)))
+		values.String(), ops.Count(most), chartWidth, chartHeight, chartWidth, chartHeight, chartWidth, bars.String(), t.From.UTC().Format(form+" MST"), middle.UTC().Format(form)))
 }
 
 // cut returns valid text of at most n characters.

@@ -60,6 +60,9 @@ var views = map[string]view{
 	deleteUserPath:           {"preview", "access", whole(previewDeleteUser)},
 	passwordPath:             {"preview", "access", whole(previewPassword)},
 	deleteGroupPath:          {"preview", "groups", whole(previewDeleteGroup)},
+	truncatePath:             {"preview", "topics", whole(previewTruncate)},
+	"/docs":                  {"manual", "manual", whole(manualIndex)},
+	"/docs/{part}/{page}":    {"manual", "manual", whole(manualPage)},
 	growPath:                 {"preview", "topics", whole(previewGrow)},
 	"/more":                  {"more", "more", withoutData},
 }
@@ -314,7 +317,7 @@ func progressOf(d ops.Deletion, now time.Time) deletionRow {
 			row.Brokers[i].Gone++
 		} else {
 			row.Brokers[i].Left++
-			row.Brokers[i].Waits = replica.WaitsFor.WaitsFor
+			row.Brokers[i].Waits = klammapi.Obstacle(replica.WaitsFor.WaitsFor)
 		}
 	}
 	slices.SortFunc(row.Brokers, func(a, b brokerProgress) int { return cmp.Compare(a.Broker, b.Broker) })
@@ -409,7 +412,18 @@ func audit(r *request) builder {
 	shown, _ := strconv.Atoi(r.query("last")) // the default for any other text
 	shown = min(max(shown, firstChanges), mostChanges)
 	stored := optional(r, "stored", func() bool { return r.client.AuditStored(r) })
-	changes := r.beginChanges(r, klammapi.ChangeQuery{Last: shown + 1, Refused: refused != "", Text: filter})
+	changes := begin(r, "changes", func() ([]klammapi.Change, error) {
+		q := klammapi.ChangeQuery{Last: shown + 1, Refused: refused != "", Text: filter}
+		all, err := r.client.SelectChanges(r, q)
+		if filter != "" {
+			return all, err
+		}
+		if len(all) == q.Last && len(ops.FoldThrottles(all)) < q.Last { // throttles have taken the places of others
+			q.Last = mostChanges + 1
+			all, err = r.client.SelectChanges(r, q)
+		}
+		return ops.FoldThrottles(all), err
+	})
 	return func() (any, error) {
 		all := changes.value()
 		p := auditPage{Filter: filter, Refused: refused != "", Stored: stored.value(), Changes: all[:min(len(all), shown)]}

@@ -59,13 +59,18 @@ func dropOutdatedUndos(changes []klammapi.Change) {
 
 var changesThrottle = lazy.Regexp(`^(set|remove) (leader|follower)\.replication\.throttled\.`)
 
+// ChangesThrottle reports whether a change has set or removed a replication throttle.
+func ChangesThrottle(c klammapi.Change) bool {
+	return c.Refused == "" && changesThrottle().MatchString(c.What)
+}
+
 // FoldThrottles replaces each run of changes to replication throttles by one change. One reassignment sets and removes
 // two settings of each topic and broker, which would hide all other changes.
 func FoldThrottles(changes []klammapi.Change) (out []klammapi.Change) {
 	run := 0
 	for _, c := range changes {
 		switch {
-		case c.Refused != "" || !changesThrottle().MatchString(c.What):
+		case !ChangesThrottle(c):
 			out, run = append(out, c), 0
 		case run == 0 || out[len(out)-1].By != c.By:
 			out, run = append(out, c), 1

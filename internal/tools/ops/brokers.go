@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,11 +45,23 @@ func (c *Client) BrokerReport(ctx context.Context, id int32) (*BrokerReport, err
 		}
 	}
 	if r.Away() {
+		r.LastAddress = c.LastAddress(ctx, id)
 		return r, nil
 	}
 	r.Runs = c.Runs(ctx, id)
 	r.LogDirs, err = c.LogDirs(ctx, id)
 	return r, err
+}
+
+// lastAddressTimeout is short, because the coordination store may be down with the broker.
+const lastAddressTimeout = 2 * time.Second
+
+// LastAddress returns the address of a broker at its last start, or "" if that is not known.
+func (c *Client) LastAddress(ctx context.Context, id int32) (address string) {
+	ctx, cancel := context.WithTimeout(ctx, lastAddressTimeout)
+	defer cancel()
+	_ = c.Ask(ctx, fmt.Sprintf("/brokers/%d/address", id), &address) // Kafka and earlier releases do not know it
+	return address
 }
 
 func noBroker(id int32, all []Broker) error {

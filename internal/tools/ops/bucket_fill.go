@@ -16,7 +16,7 @@ type Fillable struct {
 	Topic     string    `json:"topic"`
 	Partition int32     `json:"partition"`
 	Brokers   Brokers   `json:"brokers" col:"RUNNING"` // with a replica that can be elected
-	Away      Brokers   `json:"away" col:"AWAY"`
+	Away      Brokers   `json:"away" col:"DOWN"`
 	LogEnd    int64     `json:"logEnd" col:"LOG END"` // of the longest running replica
 	CopyStart int64     `json:"copyStart"`
 	CopyEnd   int64     `json:"copyEnd"`
@@ -69,7 +69,7 @@ func (f *Fillable) add(broker int32, r klammapi.OfflineReplica) {
 	if r.CopyEnd > r.CopyStart {
 		f.Copy = fmt.Sprintf("offsets %d to %d", r.CopyStart, r.CopyEnd-1)
 		if !r.AsOf.IsZero() {
-			f.Copy += ", as of " + r.AsOf.Local().Format(time.DateTime)
+			f.Copy += ", as of " + r.AsOf.Local().Format(time.DateTime+" MST")
 		}
 	}
 	if !r.Done {

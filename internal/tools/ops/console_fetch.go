@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/protocol/record"
 )
 
 // The console does not use a consumer of the client library. That decodes all batches of all responses at once, before
@@ -29,6 +30,8 @@ const (
 	// fetchPause is the time between two requests if there are few new records. Requests do not wait in the broker,
 	// because the pages of a session share their connections.
 	fetchPause = 200 * time.Millisecond
+
+	readCommitted = 1 // the isolation level
 )
 
 // errStopped ends a read whose caller wants no further records.
@@ -44,12 +47,15 @@ type consoleFetch struct {
 	since time.Time       // for startByTime
 	bytes int             // the limit of a response
 	yield func(*Record) bool
+	// committed leaves out aborted records, and waits at an open transaction.
+	committed bool
 
 	// The outcome of the present round of requests.
 	answered   int // partitions without an error
 	advanced   bool
 	hasMore    bool // a response was large
 	outOfRange bool
+	held       map[int32]int64 // the next offsets of the partitions that have reached an open transaction
 }
 
 // fetch is like read, for the console. yield may lower an offset in until to end the read of that partition.
@@ -60,6 +66,7 @@ func (c *Client) fetch(ctx context.Context, r Read, topic kadm.TopicDetail, from
 	}
 	defer r.Meter.Release(held)
 	f := &consoleFetch{c: c, meter: r.Meter, topic: topic, from: maps.Clone(from), until: until, since: r.Since, yield: yield}
+	f.committed, f.held = r.Committed, map[int32]int64{}
 	f.bytes = r.Meter.share(min(cmp.Or(r.fetchBytes, consoleFetchBytes), consoleFetchBytes), fetchShare)
 	if r.Follow && r.Last == 0 {
 		f.until = nil
@@ -98,11 +105,20 @@ func (f *consoleFetch) run(ctx context.Context) error {
 	return nil
 }
 
-// round sends one request to each leader.
+// round sends one request to each leader. Only a read_committed one gets the aborted transactions, but that ends at an
+// open transaction, so a second one fetches the records from there on.
 func (f *consoleFetch) round(ctx context.Context) error {
 	f.answered, f.advanced, f.hasMore, f.outOfRange = 0, false, false, false
 	asked := len(f.from)
+	clear(f.held)
 	for leader, req := range fetchesByLeader(f.topic, f.from, int32(f.bytes)) {
+		req.IsolationLevel = readCommitted
+		if err := f.ask(ctx, leader, req); err != nil {
+			return err
+		}
+	}
+	asked += len(f.held)
+	for leader, req := range fetchesByLeader(f.topic, f.held, int32(f.bytes)) {
 		if err := f.ask(ctx, leader, req); err != nil {
 			return err
 		}
@@ -173,14 +189,14 @@ func (f *consoleFetch) ask(ctx context.Context, leader int32, req *kmsg.FetchReq
 	defer f.meter.Release(size)
 	f.hasMore = f.hasMore || size > int(req.MaxBytes)/2
 	for _, p := range partitions {
-		if err := f.readPartition(ctx, p); err != nil {
+		if err := f.readPartition(ctx, p, req.IsolationLevel == readCommitted); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (f *consoleFetch) readPartition(ctx context.Context, p kmsg.FetchResponseTopicPartition) error {
+func (f *consoleFetch) readPartition(ctx context.Context, p kmsg.FetchResponseTopicPartition, isStable bool) error {
 	switch err := kerr.ErrorForCode(p.ErrorCode); {
 	case err == nil:
 		f.answered++
@@ -189,13 +205,25 @@ func (f *consoleFetch) readPartition(ctx context.Context, p kmsg.FetchResponseTo
 	case !kerr.IsRetriable(err):
 		return unreadable(f.topic.Topic, p.Partition, err)
 	}
+	aborts := newAborts(p.AbortedTransactions)
 	for batch, rest := cutBatch(p.RecordBatches); batch != nil; batch, rest = cutBatch(rest) {
 		if _, isOpen := f.from[p.Partition]; !isOpen {
 			break
 		}
-		if err := f.readBatch(ctx, p.Partition, batch); err != nil {
+		visibility := Visible
+		switch b, _, err := record.NextBatch(batch); { // old messages have no transactions
+		case !isStable:
+			visibility = Pending
+		case err == nil && !aborts.isCommitted(b):
+			visibility = Aborted
+		}
+		if err := f.readBatch(ctx, p.Partition, batch, visibility); err != nil {
 			return err
 		}
+	}
+	next, isOpen := f.from[p.Partition]
+	if isOpen && isStable && !f.committed && p.ErrorCode == 0 && p.LastStableOffset <= next && next < p.HighWatermark {
+		f.held[p.Partition] = next
 	}
 	return nil
 }
@@ -210,15 +238,16 @@ func cutBatch(b []byte) (batch, rest []byte) {
 	return b[:end], b[end:]
 }
 
-func (f *consoleFetch) readBatch(ctx context.Context, partition int32, batch []byte) error {
+func (f *consoleFetch) readBatch(ctx context.Context, partition int32, batch []byte, visibility Visibility) error {
 	d := &batchDecoder{ctx: ctx, meter: f.meter}
 	defer d.release()
 	records, next, err := d.decode(f.topic.Topic, partition, f.from[partition], batch)
 	if err != nil {
 		return err
 	}
+	visibility.mark(records)
 	for _, rec := range records {
-		if f.isPast(partition, rec.Offset) {
+		if f.isPast(partition, rec.Offset) || f.committed && visibility != Visible {
 			break
 		}
 		if !f.yield(rec) {

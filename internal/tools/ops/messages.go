@@ -165,7 +165,7 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 	}
 	r.Since = cmp.Or(r.Since, began) // for startByTime
 	read := c.read
-	if c.forConsole() && !r.Committed { // batches of aborted transactions can only be recognized in a whole response
+	if c.forConsole() {
 		if r.Meter == nil {
 			r.Meter = c.Meter()
 			defer r.Meter.Close()

@@ -35,6 +35,9 @@ func (r *Reader) checkForm(l *line, rec *Record) error {
 			"or use klamm topic export")
 	case Masked:
 		return errors.New("the console has masked this record by web.mask; use klamm topic export")
+	case Aborted:
+		return errors.New(`the transaction of this record was aborted; download with "Committed only", ` +
+			"or use klamm topic export")
 	case Lossy:
 		return errors.New("the console has replaced bytes in the key of a header; use klamm topic export")
 	}

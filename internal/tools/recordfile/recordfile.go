@@ -33,5 +33,6 @@ const (
 	Stored  Form = "stored"
 	Decoded Form = "decoded" // with a schema
 	Masked  Form = "masked"  // by web.mask
+	Aborted Form = "aborted" // unchanged, but its transaction was aborted
 	Lossy   Form = "lossy"   // the name of a header is not UTF-8
 )

@@ -70,7 +70,7 @@ if (live && main && main.dataset.live) {
   let stream;
   const arrived = () => {
     seen = Date.now();
-    $('time', live).textContent = new Date().toLocaleTimeString([], { hour12: false });
+    $('time', live).textContent = new Date().toISOString().slice(11, 19) + ' UTC';
     state();
   };
   const open = () => {
