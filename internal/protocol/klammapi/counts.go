@@ -3,6 +3,7 @@ package klammapi
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // PartitionCounts has the numbers of partitions, and each broker's share of them. Pages for large clusters need these
@@ -89,5 +90,6 @@ type Recovery struct {
 
 // String returns the reason as a sentence.
 func (r Recovery) String() string {
-	return fmt.Sprintf("%s-%d waits: %s.", r.Topic, r.Partition, r.Reason)
+	reason := strings.ReplaceAll(r.Reason, "that is away", "on a broker that is down") // JSON keeps the released words
+	return fmt.Sprintf("%s-%d waits: %s.", r.Topic, r.Partition, reason)
 }

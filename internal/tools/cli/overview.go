@@ -9,7 +9,7 @@ import (
 
 // overview is the help of klamm itself. It fits a terminal of 80 by 24, with the prompt below it.
 const overview = `klamm is a Kafka-compatible broker, its controller and its tools in one binary.
-
+Usage: klamm COMMAND [-b BROKERS | -c CONTEXT] [-o wide|json|yaml|name]
 Run:
   serve, dev                Run a broker, or a whole cluster for development
   context, open             Choose a cluster, open its console

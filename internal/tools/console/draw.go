@@ -41,7 +41,7 @@ var functions = template.FuncMap{
 	"count":  func(n any) string { return ops.Count(number(n)).String() },
 	"plural": func(n any, noun string) string { return ops.Plural(int(number(n)), noun) },
 	"rate":   klammapi.Decimal, "join": func(s []string) string { return strings.Join(s, ", ") },
-	"clock": clock, "millis": millis, "when": when, "manual": linkManual,
+	"clock": clock, "millis": millis, "when": when, "manual": linkManual, "endingIn": endingIn,
 	"ago":   func(now, t time.Time) string { return ops.Duration(max(now.Sub(t), 0).Truncate(time.Second)) },
 	"until": func(now, t time.Time) string { return ops.Duration(max(t.Sub(now), 0).Truncate(time.Minute)) },
 	"span":  func(d time.Duration) string { return ops.Duration(d) },
@@ -222,6 +222,15 @@ func frameOf(drawing string, top float64, since time.Time, unit, label, now stri
 }
 
 const noChart = template.HTML(`<p class="dim chart-empty">The chart begins now.</p>`)
+
+// endingIn replaces the last sample with the present value, if that is known. The sample can be 20 seconds older than
+// the figure above its chart.
+func endingIn(samples []float64, now any) []float64 {
+	if len(samples) == 0 || number(now) < 0 {
+		return samples
+	}
+	return append(slices.Clone(samples[:len(samples)-1]), number(now))
+}
 
 // chart draws one series of values with a filled area.
 func chart(values []float64, since time.Time, color, unit, label string) template.HTML {

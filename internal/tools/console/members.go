@@ -134,7 +134,7 @@ func toldMember(m klammapi.MemberChange) string {
 		}
 		return fmt.Sprintf("Broker %d became the controller.", m.Broker)
 	case klammapi.Left:
-		return fmt.Sprintf("Broker %d left.", m.Broker) + leaders
+		return fmt.Sprintf("Broker %d went down.", m.Broker) + leaders
 	case klammapi.Restarted:
 		return fmt.Sprintf("Broker %d restarted.", m.Broker) + leaders
 	}

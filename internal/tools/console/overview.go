@@ -68,9 +68,7 @@ func overview(r *request) builder {
 		for i, t := range p.Busiest {
 			p.Busiest[i].Behind = behind.value()[t.Name]
 		}
-		if n := len(p.Traffic.Behind); n > 0 { // the last sample can be 20 seconds older than the number above the chart
-			p.Traffic.Behind = append(p.Traffic.Behind[:n-1:n-1], float64(counts.NotInSync))
-		}
+		p.Traffic.Behind = endingIn(p.Traffic.Behind, counts.NotInSync)
 		p.Happened = happenings(ops.FoldThrottles(changes.value()), p.Traffic.members, changesShown)
 		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
 			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value(),
