@@ -17,9 +17,10 @@ import (
 
 var manualPath = lazy.Regexp(`\bdocs/(guide|reference|internals)/[a-z0-9-]+\.md(#[a-z0-9-]+)?`)
 
-// linkManual escapes a text, and turns the pages of the manual that it names into links.
-func linkManual(text string) template.HTML {
-	return template.HTML(manualPath().ReplaceAllString(template.HTMLEscapeString(text), `<a class="link" href="/$0">$0</a>`))
+// linkManual prints a value as a template does, and turns the pages of the manual that it names into links.
+func linkManual(v any) template.HTML {
+	text := template.HTMLEscapeString(fmt.Sprint(v))
+	return template.HTML(manualPath().ReplaceAllString(text, `<a class="link" href="/$0">$0</a>`))
 }
 
 // manualText is a page of the manual.

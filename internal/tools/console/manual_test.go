@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"cmp"
 	"io/fs"
 	"path"
@@ -34,7 +35,7 @@ func TestEveryLinkOfTheManualLeadsToItsHeading(t *testing.T) {
 
 func TestOnlyThePagesOfTheManualBecomeMarkup(t *testing.T) {
 	const want = `&lt;b&gt; in <a class="link" href="/docs/guide/s3.md#cost">docs/guide/s3.md#cost</a>.`
-	if got := linkManual("<b> in docs/guide/s3.md#cost."); got != want {
+	if got := linkManual(bytes.NewBufferString("<b> in docs/guide/s3.md#cost.")); got != want {
 		t.Errorf("got %s", got)
 	}
 }

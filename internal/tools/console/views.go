@@ -317,7 +317,7 @@ func progressOf(d ops.Deletion, now time.Time) deletionRow {
 			row.Brokers[i].Gone++
 		} else {
 			row.Brokers[i].Left++
-			row.Brokers[i].Waits = klammapi.Obstacle(replica.WaitsFor.WaitsFor)
+			row.Brokers[i].Waits = replica.WaitsFor.WaitsFor
 		}
 	}
 	slices.SortFunc(row.Brokers, func(a, b brokerProgress) int { return cmp.Compare(a.Broker, b.Broker) })
