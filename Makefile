@@ -3,7 +3,7 @@ STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 .PHONY: build install dist image check docs vulncheck record-release bench
-.PHONY: release-check interop whole members stress mutants soak sim sim-transactions disasters fuzz chaos attack authorization
+.PHONY: release-check platforms interop whole members stress mutants soak sim sim-transactions disasters fuzz chaos attack authorization
 
 # Without this, go test tries only a sample of the seeds and cases (internal/testkit/testsize).
 export KLAMM_TESTS = full
@@ -32,6 +32,10 @@ image:
 # All tests, or the named SUITES. SUITES=list lists them. Some need root.
 release-check:
 	@bash .ci/release-check $(SUITES)
+
+# The package, the image and the chart in a virtual machine, and the arm64 binary; or the named PARTS. It needs root.
+platforms:
+	bash interop/platforms/run.sh $(PARTS)
 
 # The tests of PACKAGES that match RUN, COUNT times, beside a busy loop on each core. TAGS=interop is for those in interop/.
 PACKAGES = ./...
