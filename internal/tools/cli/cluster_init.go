@@ -82,8 +82,8 @@ func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) 
 	first, admin := plan.Brokers[i], filepath.Join(o.Dir, provision.AdminFile)
 	if len(o.Replace) > 0 {
 		return append(lines, "Copy each new folder to its host, and delete those of the former hosts.",
-			"If the cluster is lost, restore it before any broker starts:",
-			"  "+shell.Command("klamm cluster restore", "URL", shell.Option("--config", filepath.Join(first.Folder, "server.properties"))),
+			"If the cluster is lost, restore it on a new host, with its file, before any broker starts:",
+			"  "+shell.Command("klamm cluster restore", "URL", shell.Option("--config", "/etc/klamm/server.properties")),
 			fmt.Sprintf("Clients keep their passwords and the CA, and need the new addresses, which are in %s.", admin))
 	}
 	lines = append(lines, "Copy each new folder to its host, and start the broker:",

@@ -94,6 +94,7 @@ type Plan struct {
 	state       state
 	before      state             // as it was read
 	replaced    map[string]string // the former hosts, by the new ones
+	hosts       []string          // that get a folder
 	token       string
 	inheritance inheritance
 	authorities
@@ -121,6 +122,7 @@ func NewPlan(o Options) (*Plan, error) {
 	if hosts, err = p.admit(hosts); err != nil {
 		return nil, err
 	}
+	p.hosts = hosts
 	if err := p.readInheritance(hosts); err != nil {
 		return nil, err
 	}
@@ -254,7 +256,9 @@ func (p *Plan) addBroker(host string) error {
 		}
 		b.State = "new"
 		p.inheritFiles(host, edits)
-		p.add(settings, edits.applyTo(p.state.serverProperties(host)), secret) // the operator may add passwords
+		text := edits.applyTo(p.state.serverProperties(host))
+		p.warnOfFormerMembers(host, text)
+		p.add(settings, text, secret) // the operator may add passwords
 	} else if len(p.Files) > before {
 		b.State = "changed"
 	}
@@ -277,6 +281,6 @@ func (p *Plan) addWarnings() {
 		p.warn("two hosts cannot survive the loss of one, because etcd needs a quorum. Use three hosts for production")
 	case p.state.Founders < 3 && grows && len(p.replaced) == 0:
 		p.warn("the cluster began with fewer than three hosts, so it still has one etcd member and its first replication " +
-			"factors. If it has not run yet, use an empty folder. Otherwise see docs/guide/cluster.md#grow-from-one-member-to-three")
+			"factors. If it has not run yet, use an empty folder. Otherwise see docs/guide/etcd.md#grow-from-one-member-to-three")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/protocol/config"
 )
 
 // replace gives new hosts the ids of former ones, as Options.Replace asks. It returns all hosts that get a folder.
@@ -80,4 +81,17 @@ func (p *Plan) withNewAddresses(value string) string {
 		}
 		return addr
 	})
+}
+
+// warnOfFormerMembers checks the file of a new host for etcd members whose hosts have left the folder. A restored
+// cluster would count them for its quorum, and so tolerate no failure, or not start at all.
+func (p *Plan) warnOfFormerMembers(host string, file []byte) {
+	settings, _ := config.ParseProperties(string(file)) // applyTo has written it
+	for _, addr := range hostAndPort().FindAllString(settings["etcd.cluster"], -1) {
+		member, _, _ := net.SplitHostPort(addr)
+		if p.state.id(member) > 0 && !slices.Contains(p.hosts, member) {
+			p.warn("etcd.cluster of %s names %s, which has no folder. If that broker was decommissioned, name its "+
+				"successor instead, in each %s", host, member, settingsFile)
+		}
+	}
 }

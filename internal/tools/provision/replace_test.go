@@ -2,6 +2,7 @@ package provision
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -45,5 +46,15 @@ func TestOtherHostsKeepTheIDsTheSettingsAndTheAdmin(t *testing.T) {
 	}
 	if again := run(t, replacing("c=z,a=x,b=y")); len(again.Files) > 0 {
 		t.Errorf("a repeat changes %s", again.Files[0].Name)
+	}
+}
+
+func TestAHostForARestoreIsWarnedOfADecommissionedMember(t *testing.T) {
+	dir := t.TempDir()
+	run(t, options(dir, "a,b,c,d"))
+	must(t, os.RemoveAll(filepath.Join(dir, "a")))
+	p := run(t, Options{Dir: dir, Life: options(dir, "a").Life, Replace: []string{"b=x", "c=y", "d=z"}})
+	if len(p.Warnings) != 3 || !strings.HasPrefix(p.Warnings[0], "etcd.cluster of x names a, which has no folder") {
+		t.Errorf("the warnings are %q", p.Warnings)
 	}
 }
