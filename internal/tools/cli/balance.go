@@ -147,7 +147,7 @@ func (in *input) followMoves(b *ops.Balance, again string) (ended bool, err erro
 		in.restartTimeout()
 		if time.Since(shown) >= progressEvery {
 			shown = time.Now()
-			fmt.Fprintln(in.Progress(), in.progressOfMoves(moving)+awaited(moving))
+			fmt.Fprintln(in.Progress(), in.progressOfMoves(moving))
 		}
 	}
 	if in.untimed.Err() != nil {

@@ -76,11 +76,23 @@ func brokerCanStop(in *input) (*result, error) {
 // checkPause is the time between two questions of --wait.
 const checkPause = 500 * time.Millisecond
 
+// notePause is the time after which a person learns what --wait is waiting for, which may never end by itself.
+const notePause = 15 * time.Second
+
+// firstObstacle returns the first reason of an answer, which follows its summary.
+func firstObstacle(r *result, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	return strings.TrimSpace(r.head[min(1, len(r.head)-1)])
+}
+
 // check prints the answer to a question, and ends with exit code 1 if it is no. With --wait it asks until the answer is
 // yes. It also waits for a broker that does not listen yet, as after its restart.
 func (in *input) check(no string, ask func() (r *result, yes bool, err error)) (*result, error) {
 	var last *result
 	var failed error
+	nextNote := in.Now().Add(notePause)
 	for {
 		r, yes, err := (*result)(nil), false, error(nil)
 		if in.client == nil {
@@ -105,6 +117,10 @@ func (in *input) check(no string, ask func() (r *result, yes bool, err error)) (
 		case !in.on("wait") && in.Err() == nil:
 			return nil, cmp.Or(err, in.Print(r), error(exit(1)))
 		case wait.Sleep(in, checkPause):
+			if in.Terminal && in.Now().After(nextNote) {
+				in.note("Still waiting: %s", firstObstacle(r, err))
+				nextNote = in.Now().Add(notePause)
+			}
 			continue
 		case in.untimed.Err() != nil:
 			return nil, exit(1)

@@ -86,7 +86,7 @@ func reassignmentStatus(in *input) (*result, error) {
 		r.head = []string{"No reassignment runs."}
 		return r, nil
 	}
-	r.head = []string{in.progressOfMoves(moving) + awaited(moving)}
+	r.head = []string{in.progressOfMoves(moving)}
 	return r, nil
 }
 
@@ -95,11 +95,7 @@ func (in *input) progressOfMoves(moving []ops.Reassignment) string {
 	for _, m := range moving {
 		left, all = left+max(m.Left, 0), all+max(m.Bytes, 0)
 	}
-	line := in.pace.line(len(moving), left, all, in.Now())
-	if i := slices.IndexFunc(moving, func(m ops.Reassignment) bool { return m.Waits != "" }); i >= 0 {
-		line += ", waiting for " + moving[i].Waits
-	}
-	return line
+	return in.pace.line(len(moving), left, all, in.Now()) + awaited(moving)
 }
 
 // pace measures the speed of the moves between repetitions of --watch.
