@@ -56,6 +56,8 @@ func produce(in *input) (*result, error) {
 		return previewProduce(in, headers)
 	}
 	p, err := in.client.Producer(in, in.args[0], int32(in.num("partition")), kgo.ProducerBatchCompression(codec()),
+		kgo.UnknownTopicRetries(-1),                             // a deleted topic may be restored within the timeout
+		kgo.AllowIdempotentProduceCancellation(),                // or a request without a response is repeated for ever
 		kgo.RecordDeliveryTimeout(max(in.timeout, time.Second))) // the client accepts no shorter one
 	if err != nil {
 		return nil, err
