@@ -104,7 +104,7 @@ func (n nodes) notesOnUsers(cfg *config.Broker) (notes []string) {
 		if users[coord.SanitizeName(name)][scram.SHA512.Name] != initial[name] {
 			notes = append(notes, fmt.Sprintf("Users and passwords come from the backup, so the initial password "+
 				"for %s will not work. Put that of the lost cluster into admin.properties, or set a new one: "+
-				"docs/guide/restore.md#on-other-hosts", name))
+				"docs/guide/restore.md#prepare-the-hosts", name))
 		}
 	}
 	return notes

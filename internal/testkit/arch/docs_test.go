@@ -169,6 +169,8 @@ func TestWhatOperatorsSearchForIsAHeading(t *testing.T) {
 	for term, page := range map[string]string{
 		"ACL": "security", "consumer lag": "groups", "ISR": "concepts", "mTLS": "security", "exactly-once": "transactions",
 		"decommission": "cluster", "rolling upgrade": "upgrade", "disaster recovery": "backup",
+		"JBOD": "disks", "troubleshooting": "recovery", "rebalance": "reassignment", "rack": "reassignment", "quorum": "etcd",
+		"capacity planning": "sizing", "GDPR": "erasure", "stuck deletion": "stuck-deletion", "rolling restart": "cluster",
 	} {
 		if !regexp.MustCompile(`(?mi)^#+ .*\b` + term).MatchString(pages["docs/guide/"+page+".md"]) {
 			t.Errorf("docs/guide/%s.md has no heading with %q", page, term)

@@ -47,10 +47,15 @@ func Examples(t testing.TB, page, heading string) (examples []Example) {
 }
 
 // Missing returns the first shown line that some output lacks, or "". The lines must come in their order, but the page
-// may fold them and leave others out. Figures, times and ids may differ.
+// may fold them and leave others out. Figures, times, ids and the rows of tables may differ.
 func (e Example) Missing(output string) string {
 	rest := withoutFigures(output)
+	inTable := false
 	for _, line := range e.Shown {
+		if inTable && strings.Contains(line, "  ") {
+			continue
+		}
+		inTable = tableHeading.MatchString(line)
 		for part := range strings.SplitSeq(line, "...") {
 			_, after, found := strings.Cut(rest, withoutFigures(part))
 			if !found {
@@ -68,8 +73,9 @@ const (
 )
 
 var (
-	figures = regexp.MustCompile(`(` + id + `|\b` + number + `)( ` + number + `)*`)
-	plural  = regexp.MustCompile(`(# \w+)s\b`)
+	tableHeading = regexp.MustCompile(`^[A-Z]+  [A-Z -]+$`)
+	figures      = regexp.MustCompile(`(` + id + `|\b` + number + `)( ` + number + `)*`)
+	plural       = regexp.MustCompile(`(# \w+)s\b`)
 )
 
 func withoutFigures(text string) string {

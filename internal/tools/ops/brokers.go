@@ -265,7 +265,7 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	if f.Plan, err = c.planMoves(ctx, m, Target{Without: []int32{id}, Least: true}); err != nil {
 		var e *Error
 		if errors.As(err, &e) && e.Kind == Failed && e.Next == "" {
-			e.Next = fmt.Sprintf(`If its machine is lost, start broker %d on another one: see "Replace a lost machine" in docs/guide/cluster.md.`, id)
+			e.Next = fmt.Sprintf(`If its machine is lost, start broker %d on another one: see "Replace a lost machine" in docs/guide/etcd.md.`, id)
 		}
 		return nil, err
 	}
