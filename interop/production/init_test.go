@@ -6,32 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"klamm/internal/testkit/testcluster"
 )
-
-// commandsOf returns the commands in a section of a guide.
-func (c *cluster) commandsOf(guide, heading string) (lines []string) {
-	c.Helper()
-	text, err := os.ReadFile("../../docs/guide/" + guide)
-	c.must(err)
-	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(strings.ReplaceAll(section, "\\\n", ""), "\n## ")
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(section, -1) {
-		lines = append(lines, strings.Split(block[1], "\n")...)
-	}
-	if lines == nil {
-		c.Fatalf("%s has no commands under %q", guide, heading)
-	}
-	return lines
-}
 
 // shell runs a line in the operator's directory.
 func (c *cluster) shell(line string) string {
@@ -83,7 +65,6 @@ func TestASecureClusterOnOneMachine(t *testing.T) {
 	c := &cluster{T: t, operator: testcluster.NewNode(t, "operator")}
 	c.operator.Env = []string{"XDG_CONFIG_HOME=" + c.operator.Dir}
 	hosts := []string{"127.0.60.1", "127.0.60.2", "127.0.60.3"}
-	onLoopback := strings.NewReplacer("kafka", "127.0.60.", ".example.net", "").Replace
 	serve := func(host string) {
 		testcluster.NewNode(t, host).Exec(testcluster.Binary(), "serve", c.operator.Dir+"/prod/"+host+"/server.properties")
 	}
@@ -92,21 +73,14 @@ func TestASecureClusterOnOneMachine(t *testing.T) {
 			c.await(fmt.Sprintf("%s -b %s --command-config %s.properties", line, host, user), want)
 		}
 	}
-	for _, line := range c.commandsOf("cluster.md", "A secure cluster") {
-		if strings.Contains(line, "ssh") { // packaging/test.sh has that step
-			for _, host := range hosts {
-				serve(host)
-			}
-			awaitAll("broker list -o name", "prod/admin", "1\n2\n3\n")
-			continue
-		}
-		if strings.Contains(line, "klamm produce") {
-			awaitAll("topic list", "shop/java", "orders")
-		}
-		c.shell(onLoopback(line))
+	c.run("cluster init prod --hosts " + strings.Join(hosts, ","))
+	for _, host := range hosts {
+		serve(host)
 	}
+	awaitAll("broker list -o name", "prod/admin", "1\n2\n3\n")
 	c.run("context add prod --command-config prod/admin.properties")
-	c.refuses("consume orders --command-config shop/java.properties", "permission")
+	c.run("topic create orders")
+	c.run("produce orders hello")
 
 	// Clients get two CAs, and need both: the fourth broker has a certificate of the new one.
 	c.run("cluster init prod --new-ca")
@@ -139,5 +113,4 @@ func TestASecureClusterOnOneMachine(t *testing.T) {
 	c.run("topic create strict min.insync.replicas=3")
 	c.awaitFinding("a single replica: scratch.", "needs all replicas: strict.")
 	c.awaitPage(query+"klamm_findings", "topics-at-risk")
-	c.shell("cd prod/127.0.60.1; " + onLoopback(strings.Join(c.commandsOf("rotation.md", "Other secrets"), "\n")))
 }

@@ -16,6 +16,7 @@ import (
 
 	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
+	"klamm/internal/testkit/manual"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/provision"
 )
@@ -69,20 +70,12 @@ func (c *cluster) deploy() {
 	}
 }
 
-// follow runs a section of the guide. deployed runs after each deployment.
-func (c *cluster) follow(heading string, deployed func()) {
+// renew issues certificates of the company's CA, and waits until the cluster has recovered with them.
+func (c *cluster) renew() {
 	c.Helper()
-	for _, line := range c.commandsOf("rotation.md", heading) {
-		switch line {
-		case "deploy":
-			c.deploy()
-			deployed()
-		case "klamm doctor":
-			c.await("doctor --pause 100ms", "Nothing found")
-		default:
-			c.shell(strings.ReplaceAll(line, "--renew", "--renew --ca-key "+c.CA.KeyFile))
-		}
-	}
+	c.run("cluster init prod --renew --ca-key " + c.CA.KeyFile)
+	c.deploy()
+	c.await("doctor --pause 100ms", "Nothing found")
 }
 
 // renewFor issues certificates with a life for which the command has no option. They began an hour ago.
@@ -103,7 +96,7 @@ func (c *cluster) restartInPlace(m *testcluster.Machine) {
 	m.AwaitInSync()
 }
 
-func TestCertificatesAndTheirCAAreReplacedUnderLoad(t *testing.T) {
+func TestExpiringCertificatesOfACompanyAreRenewedUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := startInitialized(t)
 	f := c.newFeed("shop.orders", []*writer{c.franzWriter()})
@@ -112,9 +105,8 @@ func TestCertificatesAndTheirCAAreReplacedUnderLoad(t *testing.T) {
 	c.copyToBrokers("*.pem")
 	c.awaitFinding("certificate-expires [broker 3]", "for etcd expires", "for web expires", "for listener CLIENT expires")
 	c.await("cluster health", "")
-	c.follow("Renew the certificates", func() {})
-	c.shell("rm prod/ca.key")
-	c.follow("Replace the CA", func() { c.restartInPlace(c.Machines[2]) })
+	c.renew()
+	c.restartInPlace(c.Machines[2])
 	stop()
 	f.verify()
 
@@ -149,7 +141,7 @@ func TestAClusterRecoversFromExpiredCertificates(t *testing.T) {
 	c.copyToBrokers("server.pem")
 	c.awaitDoctorAt(others[0], "renew the certificate")
 
-	c.follow("Renew the certificates", func() {})
+	c.renew()
 	f.writers[0] = c.franzWriter()
 	f.write(2)
 	f.verify()
@@ -197,15 +189,15 @@ func TestTheBrokersPasswordIsReplacedUnderLoad(t *testing.T) {
 	c.shell("echo old | klamm user create broker")
 	c.refuses("user password broker", "would lock out")
 
-	steps := c.commandsOf("rotation.md", "The brokers' password")
-	c.shell("echo new | " + steps[0])
+	steps := manual.Examples(t, "guide/rotation.md", "The brokers' password")
+	c.shell("echo new | " + steps[0].Command)
 	for _, m := range c.Machines {
 		c.refuses("user delete broker --yes", "would lock out")
 		m.Set(brokerLogin("broker2", "new"))
 		c.restartInPlace(m)
 		c.refuses("user delete broker2 --yes", "would lock out")
 	}
-	c.shell(steps[1])
+	c.shell(steps[1].Command)
 	c.restartInPlace(c.Machines[0])
 	stop()
 	f.verify()

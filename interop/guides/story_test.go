@@ -1,0 +1,224 @@
+//go:build interop
+
+// Package guides runs the code blocks of docs/guide in the order in which a team would meet them, on one cluster.
+package guides
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/manual"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/tests3"
+)
+
+func TestMain(m *testing.M) { testcluster.MainProduction(m) }
+
+// story is the life of a cluster. What a guide asks for in words, such as a new machine, is done here.
+type story struct {
+	*operator
+	apps *applications
+}
+
+func TestTheGuidesInARow(t *testing.T) {
+	s := story{operator: newOperator(newSite(t))}
+	s.apps = &applications{t: t, dir: s.laptop.Dir, read: map[string]bool{}}
+	for _, chapter := range []func(){
+		s.setUp, s.keepRecordsLonger, s.turnOnTheBackup, s.doEverydayWork, s.surviveACrash, s.addABroker,
+		s.deleteAndUndo, s.renewCertificates, s.replaceTheCA, s.resetTheAdmin, s.decommission, s.loseAllHosts,
+	} {
+		chapter()
+		s.takeSteps(s.later)
+		s.later = nil
+		s.apps.awaitProgress()
+		s.runExample(manual.Example{Command: "klamm doctor", Shown: []string{"Nothing found"}})
+	}
+
+	s.apps.stop()
+	records, err := s.try(`klamm consume orders --format '%p/%o %s\n'`)
+	must(t, err)
+	s.apps.wantAllIn(records)
+	s.wantInvoices()
+}
+
+func (s *story) setUp() {
+	s.install("kafka1", "kafka2", "kafka3")
+	s.follow("cluster.md", "A secure cluster")
+	s.follow("cluster.md", "The first application")
+
+	// The refusal has a command for the administrator, who is the current context.
+	refusal, err := s.try("klamm consume orders --command-config shop/java.properties")
+	if err == nil || len(nextSteps(refusal)) != 1 {
+		s.t.Fatalf("a producer must be told how it may consume: %v\n%s", err, refusal)
+	}
+	s.run(nextSteps(refusal)[0])
+	s.apps.start(kgo.NewOffset().AtStart())
+}
+
+const invoices = 400
+
+// keepRecordsLonger also writes records that any broker with the default retention would delete.
+func (s *story) keepRecordsLonger() {
+	s.follow("cluster.md", "Change a setting")
+	s.rollingRestart()
+	s.run("klamm topic create invoices --partitions 4")
+	client := s.apps.client("prod/admin.properties")
+	defer client.Close()
+	var records []*kgo.Record
+	for n := range invoices {
+		records = append(records, &kgo.Record{Topic: "invoices", Key: fmt.Append(nil, n), Value: []byte("invoice"),
+			Timestamp: time.Now().AddDate(0, 0, -20)})
+	}
+	must(s.t, client.ProduceSync(s.t.Context(), records...).FirstErr())
+}
+
+func (s *story) wantInvoices() {
+	if got := strings.TrimSpace(s.run("klamm consume invoices | wc -l")); got != fmt.Sprint(invoices) {
+		s.t.Errorf("%s of %d old records are left", got, invoices)
+	}
+	if !strings.Contains(s.run("klamm topic describe invoices"), "30 days") {
+		s.t.Error("the cluster has lost its retention")
+	}
+}
+
+// rollingRestart counts the rounds, because the loop also ends without an error if it breaks off.
+func (s *story) rollingRestart() {
+	out := s.follow("cluster.md", "Rolling restart")
+	if n := strings.Count(out, "The cluster is healthy"); n != len(s.hosts) {
+		s.t.Fatalf("the loop has restarted %d of %d brokers", n, len(s.hosts))
+	}
+}
+
+func (s *story) turnOnTheBackup() {
+	s.laptop.Write("bucket.credentials", tests3.Keys)
+	s.follow("backup.md", "Turn it on")
+	s.rollingRestart()
+	s.follow("backup.md", "See that it works")
+}
+
+// doEverydayWork runs the first examples of the guides that no other chapter has.
+func (s *story) doEverydayWork() {
+	for _, section := range [][2]string{
+		{"concepts.md", "Concepts"}, {"tools.md", "The command line"}, {"sizing.md", "Sizing and capacity planning"},
+		{"topics.md", "Deleting and restoring topics"}, {"groups.md", "Consumer lag"}, {"monitoring.md", "klamm doctor"},
+		{"security.md", "Access for an application"}, {"quotas.md", "Client quotas"}, {"limits.md", "Limits for clients"},
+		{"integrations.md", "Topics and ACLs from git"}, {"disks.md", "Disks"}, {"etcd.md", "etcd and its quorum"},
+		{"s3.md", "S3 and directories"}, {"backup-encryption.md", "Encrypt the backup"},
+		{"restore.md", "Restore from a backup"},
+	} {
+		s.follow(section[0], section[1])
+	}
+
+	client := s.apps.client("prod/admin.properties", kgo.TransactionalID("billing-7"))
+	defer client.Close()
+	must(s.t, client.BeginTransaction())
+	must(s.t, client.ProduceSync(s.t.Context(), &kgo.Record{Topic: "payments"}).FirstErr())
+	s.follow("transactions.md", "Transactions and exactly-once semantics")
+	must(s.t, client.EndTransaction(s.t.Context(), kgo.TryCommit))
+}
+
+func (s *story) surviveACrash() {
+	h := s.hosts["kafka3"+domain]
+	h.Kill()
+	s.apps.awaitProgress()
+	s.follow("recovery.md", "Troubleshooting and recovery")
+	s.start(h)
+}
+
+func (s *story) addABroker() {
+	s.install("kafka4")
+	s.follow("cluster.md", "Add a broker")
+	s.follow("reassignment.md", "Rebalance partitions and racks")
+}
+
+func (s *story) deleteAndUndo() { s.follow("undo.md", "Undo") }
+
+func (s *story) renewCertificates() {
+	s.follow("rotation.md", "Renew the certificates")
+	s.wantCertificatesOfFolder()
+}
+
+// wantCertificatesOfFolder checks that each broker presents the newest certificate.
+func (s *story) wantCertificatesOfFolder() {
+	for name := range s.hosts {
+		s.run(fmt.Sprintf("diff <(openssl x509 -in prod/%s/server.pem) "+
+			"<(openssl s_client -connect %[1]s:9092 </dev/null 2>/dev/null | openssl x509)", name))
+	}
+}
+
+func (s *story) replaceTheCA() {
+	s.run("rm prod/ca.key")
+	s.follow("rotation.md", "Replace the CA")
+	s.run("ssh kafka3" + domain + " sudo systemctl restart klamm") // new connections must work half way, too
+	s.run("klamm cluster health --wait --timeout 2m")
+	s.restartApplicationsWith("ssl.truststore.certificates")
+	s.follow("rotation.md", "Switch to the new CA")
+	s.wantCertificatesOfFolder()
+	s.rollingRestart()
+}
+
+// restartApplicationsWith gives the applications a line of the admin's file. From now on, a group that lost its offsets
+// would skip records.
+func (s *story) restartApplicationsWith(key string) {
+	s.apps.stop()
+	s.run(fmt.Sprintf("sed -i '/^%s=/d' {shop,billing}/java.properties\n"+
+		"grep '^%[1]s=' prod/admin.properties | tee -a {shop,billing}/java.properties >/dev/null", key))
+	s.apps.start(kgo.NewOffset().AtEnd())
+}
+
+var generatedPassword = regexp.MustCompile(`\b[a-z2-7]{26}\b`)
+
+// resetTheAdmin leaves a password that only the backup can bring to other hosts.
+func (s *story) resetTheAdmin() {
+	password := generatedPassword.FindString(s.follow("rotation.md", "A lost password of admin"))
+	s.run(`sed -i 's/password="[^"]*"/password="` + password + `"/' prod/admin.properties`)
+}
+
+// decommission removes a broker that has an etcd member, and is the first address of every client.
+func (s *story) decommission() {
+	s.follow("cluster.md", "Decommission a broker")
+	s.lose("kafka1")
+	s.rollingRestart()
+}
+
+var restoreForOthers = regexp.MustCompile(`klamm cluster restore .* --at (\S+) .*`)
+
+func (s *story) loseAllHosts() {
+	s.awaitRestorePoint()
+	s.apps.awaitProgress()
+	s.lose("kafka2", "kafka3", "kafka4")
+	s.apps.stop()
+	s.install("new2", "new3", "new4")
+	s.follow("restore.md", "Prepare the hosts")
+	printed := restoreForOthers.FindStringSubmatch(s.follow("restore.md", "Restore the metadata"))
+	if printed == nil {
+		s.t.Fatal("the restore has printed no command for the other hosts")
+	}
+	for _, name := range []string{"new3", "new4"} {
+		s.run(fmt.Sprintf("ssh %s %q", name+domain, "sudo "+printed[0]))
+	}
+	s.follow("restore.md", "Start the brokers")
+
+	point, err := time.Parse(time.RFC3339Nano, printed[1])
+	must(s.t, err)
+	s.apps.forgetSince(point)
+	s.restartApplicationsWith("bootstrap.servers")
+	s.run("klamm partition losses --dismiss")
+}
+
+// awaitRestorePoint waits until the backup has all chapters so far.
+func (s *story) awaitRestorePoint() {
+	now := time.Now()
+	testcluster.Await(s.t, "the backup has a new restore point", func() (bool, string) {
+		out, _ := s.try("klamm bucket status -o json")
+		var status klammapi.Bucket
+		return json.Unmarshal([]byte(out), &status) == nil && status.Point.After(now), out
+	})
+}
