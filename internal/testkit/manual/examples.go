@@ -57,7 +57,7 @@ func (e Example) Missing(output string) string {
 		}
 		inTable = tableHeading.MatchString(line)
 		for part := range strings.SplitSeq(line, "...") {
-			_, after, found := strings.Cut(rest, withoutFigures(part))
+			_, after, found := strings.Cut(rest, strings.Trim(withoutFigures(part), "#")) // a fold may split figures
 			if !found {
 				return line
 			}
@@ -75,10 +75,10 @@ const (
 var (
 	tableHeading = regexp.MustCompile(`^[A-Z]+  [A-Z -]+$`)
 	figures      = regexp.MustCompile(`(` + id + `|\b` + number + `)( ` + number + `)*`)
-	plural       = regexp.MustCompile(`(# \w+)s\b`)
+	plural       = regexp.MustCompile(`s\b`)
 )
 
 func withoutFigures(text string) string {
 	text = figures.ReplaceAllString(strings.Join(strings.Fields(text), " "), "#")
-	return plural.ReplaceAllString(text, "$1")
+	return plural.ReplaceAllString(text, "")
 }
