@@ -41,7 +41,8 @@ type testCluster struct {
 	truth      map[cluster.TopicPartition]*partitionTruth
 	ids        map[string]cluster.TopicID
 	ce         int32
-	loseAlters int // AlterPartition answers to lose after they were applied
+	handshake  atomic.Int64 // the duration of each dial
+	loseAlters int          // AlterPartition answers to lose after they were applied
 }
 
 type partitionTruth struct {
@@ -405,6 +406,7 @@ type memConn struct {
 }
 
 func (c *testCluster) dial(from, to cluster.BrokerID) (Conn, error) {
+	time.Sleep(time.Duration(c.handshake.Load()))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b := c.brokers[to]

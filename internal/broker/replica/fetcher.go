@@ -209,11 +209,17 @@ func (f *fetcher) round(ctx context.Context) error {
 		return nil
 	}
 	f.unanswered.CompareAndSwap(0, clock.Nanos())
-	if err := f.connect(ctx); err != nil {
-		return err
-	}
-	if !next.isAll && !f.session.started {
-		return nil // the session has ended with its connection, so the request needs all partitions
+	if !f.isConnected() {
+		if err := f.connect(ctx); err != nil {
+			return err
+		}
+		// A new connection has no session. And during its handshake, another fetcher may have taken partitions over and
+		// advanced them. The leader would take their old offsets for lost records, and remove this broker from the ISRs.
+		next = f.ready(time.Now())
+		if len(next.want) == 0 {
+			f.unanswered.Store(0)
+			return nil
+		}
 	}
 	f.polling.Store(true)
 	defer f.polling.Store(false)
@@ -257,8 +263,10 @@ func hasNews(resp *kmsg.FetchResponse, isFull bool) bool {
 	return false
 }
 
+func (f *fetcher) isConnected() bool { return f.conn != nil && !dead(f.conn) }
+
 func (f *fetcher) connect(ctx context.Context) error {
-	if f.conn != nil && !dead(f.conn) {
+	if f.isConnected() {
 		return nil
 	}
 	f.disconnect() // the leader may have restarted while there was nothing to fetch

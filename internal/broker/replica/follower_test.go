@@ -100,6 +100,24 @@ func TestNewPartitionsDoNotWaitForAFetchersPoll(t *testing.T) {
 	})
 }
 
+// The main fetcher adopts the partition while the express fetcher still connects.
+func TestASlowHandshakeDoesNotCostAFollowerItsPlaceInTheISR(t *testing.T) {
+	withCluster(t, 2, nil, func(t *testing.T, c *testCluster) {
+		c.create(tpT, 1, 2)
+		pass(10*time.Second + 100*time.Millisecond) // the follower is in the middle of a poll
+		c.handshake.Store(int64(time.Second))
+		c.create(testTP(1), 1, 2)
+		written := c.produce(testTP(1), -1, "a")
+		pass(5 * time.Second)
+		if r, done := written.result(); !done || r.Err != cluster.None {
+			t.Errorf("the record has the result %+v", r)
+		}
+		if n := c.brokers[1].m.Metrics().ISRShrinks; n > 0 {
+			t.Errorf("the ISR has shrunk %d times", n)
+		}
+	})
+}
+
 func TestAFollowerThatLearnsOfItsLeaderFirstWaitsOnlyShortly(t *testing.T) {
 	withCluster(t, 2, nil, func(t *testing.T, c *testCluster) {
 		c.create(tpT, 1, 2)
