@@ -123,7 +123,7 @@ func startKlamm(t *testing.T, env []string, args ...string) (readUntil func(text
 
 // varying matches what differs between two runs.
 var varying = regexp.MustCompile(strings.Join([]string{
-	`^klamm \d.*: `, `127\.0\.0\.1:\d+`, `\d\d:\d\d:\d\d\.\d+`, `[\d.]+ ?(µs|ms|s|min)\b( \d+ s\b)?`,
+	`^klamm \d.*: `, `127\.0\.0\.1:\d+`, `\d\d:\d\d:\d\d\.\d+ \S+`, `[\d.]+ ?(µs|ms|s|min)\b( \d+ s\b)?`,
 	`Broker \d is the controller, epoch \d+`, `last event \(\w+\)`, `(; )?broker [12]: (waiting for|the broker has not)[^;.]*(; )?`,
 }, "|"))
 

@@ -113,4 +113,4 @@ func (in *input) transitionsResult(t *klammapi.Transitions, notes []string) *res
 	return Text(t, strings.Join(lines, "\n")+"\n", names...)
 }
 
-func eventTime(t time.Time) string { return t.Local().Format("15:04:05.000") }
+func eventTime(t time.Time) string { return t.Local().Format("15:04:05.000 MST") }
