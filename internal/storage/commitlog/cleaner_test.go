@@ -15,6 +15,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 func keyed(ts int64, kv []string, o ...func(*record.BuilderOptions)) []byte {
@@ -451,4 +452,35 @@ func TestRecordsAfterATruncationAreStillDirtyAfterAKill(t *testing.T) {
 	if got := firstDirty(b.kill().open().log("t", 0)); got != 0 {
 		t.Errorf("the new records below offset %d count as compacted", got)
 	}
+}
+
+func TestRecordsThatReplaceLostOnesAreNeitherCompactedNorDurableAfterAKill(t *testing.T) {
+	b := (&witnessed{broker: compactedBroker(t, vfs.NewMem())}).start()
+	l := b.log("t", 0)
+	fillTable(t, l, 100)
+	_, job := b.dirtiest()
+	if !(cleaner{b.Manager}).clean(t.Context(), job) || firstDirty(l) == 0 {
+		t.Fatal("the log was not compacted")
+	}
+	segments := *l.segments.Load()
+	b.close()
+	for _, s := range segments {
+		if err := b.dirs[0].Remove(s.path(logfile.LogSuffix)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l = b.start().returned("t", 0)
+	if err := l.TruncateAtLostSegment(); err != nil {
+		t.Fatal(err)
+	}
+	fillTable(t, l, 200)
+	b.kill()
+	l = b.start().returned("t", 0)
+	if got := firstDirty(l); got != 0 {
+		t.Errorf("the new records below offset %d count as compacted", got)
+	}
+	if got := l.RecoveryPoint(); got != 0 {
+		t.Errorf("the new records below offset %d count as durable", got)
+	}
+	b.expect(cluster.EndMissing)
 }

@@ -87,7 +87,21 @@ func (d *logDir) judge(known Witness) error {
 	if err := d.judgeHeld(); err != nil {
 		return d.ioError(err)
 	}
-	return d.noteVerdicts(slices.DeleteFunc(logs, func(l *Log) bool { return l.future.Load() })) // the register lists no copies
+	logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.future.Load() }) // the register lists no copies
+	if err := d.noteVerdicts(logs); err != nil {
+		return err
+	}
+	return d.checkpointShortenedLogs()
+}
+
+// checkpointShortenedLogs stores the offsets that loading has lowered, for the reasons of Log.lowerCheckpoints. The
+// verdicts must be durable before, because the former recovery point is evidence of the loss.
+func (d *logDir) checkpointShortenedLogs() error {
+	if !d.checkpointsAhead.Load() {
+		return nil
+	}
+	logs := d.m.logsIn(d)
+	return errors.Join(d.m.checkpointCleaned(d, logs), d.m.checkpointRecoveryPoints(d, logs))
 }
 
 func (h DirHistory) stop() integrity.Stop {

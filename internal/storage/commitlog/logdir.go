@@ -62,6 +62,8 @@ type logDir struct {
 	outdated outdatedEntries
 	// marksMoved is set if a high watermark may have changed since the last periodic checkpoint.
 	marksMoved atomic.Bool
+	// checkpointsAhead is set if the start has found a log that ends before its recovery point or the cleaner's offset.
+	checkpointsAhead atomic.Bool
 }
 
 func (d *logDir) online() bool { return d.failure.Load() == nil }

@@ -144,7 +144,7 @@ func (l *Log) TruncateAtLostSegment() error {
 		}
 		offset, list := lost[0].Base, *l.segments.Load()
 		keep := floorSegment(list, offset-1) + 1
-		if err := l.lowerRecoveryPoint(offset); err != nil {
+		if err := l.lowerCheckpoints(offset); err != nil {
 			return err
 		}
 		if l.hasSpaceForCopy(list[keep:], lost) {

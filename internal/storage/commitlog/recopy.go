@@ -14,7 +14,7 @@ func (l *Log) TruncateForNewCopy(why string, setAside bool) error {
 		return err
 	}
 	floor, list := l.Floor(), *l.segments.Load()
-	if err := l.lowerRecoveryPoint(list[0].base); err != nil {
+	if err := l.lowerCheckpoints(list[0].base); err != nil {
 		return l.ioError(err)
 	}
 	if setAside && l.hasSpaceForCopy(list, nil) {

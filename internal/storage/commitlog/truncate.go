@@ -36,7 +36,7 @@ func (l *Log) TruncateTo(offset int64) (bool, error) {
 func (l *Log) truncateLocked(n int, offset int64) error {
 	list := *l.segments.Load()
 	last := list[n-1]
-	if err := l.lowerRecoveryPoint(offset); err != nil {
+	if err := l.lowerCheckpoints(offset); err != nil {
 		return err
 	}
 	if err := l.lowerStart(offset); err != nil {
@@ -69,12 +69,12 @@ func (l *Log) truncateLocked(n int, offset int64) error {
 	return nil
 }
 
-// lowerRecoveryPoint durably lowers the recovery point before a truncation. Otherwise, after a crash, records that were
+// lowerCheckpoints durably lowers the recovery point before a truncation. Otherwise, after a crash, records that were
 // appended later would count as durable. A running flush does not raise it again.
 //
 // The same holds for the cleaner's offset. If later records counted as compacted, the cleaner would remove their
 // tombstones, but not the values that those have deleted.
-func (l *Log) lowerRecoveryPoint(offset int64) error {
+func (l *Log) lowerCheckpoints(offset int64) error {
 	l.marks.Lock()
 	l.truncations.Add(1)
 	l.compacting.Store(min(l.compacting.Load(), offset))
@@ -122,7 +122,7 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 // offset before the old segments are removed, and the new segment's name has it afterwards.
 func (l *Log) restartLocked(offset int64) error {
 	old := *l.segments.Load()
-	if err := l.lowerRecoveryPoint(offset); err != nil {
+	if err := l.lowerCheckpoints(offset); err != nil {
 		return err
 	}
 	if err := l.announceStart(offset); err != nil {
