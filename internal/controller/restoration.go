@@ -55,11 +55,29 @@ func RestorePartition(p cluster.DeletedPartition, held func(cluster.BrokerID) cl
 	}
 	leader := view.Replicas[slices.IndexFunc(view.Replicas, func(v replicaView) bool { return v.ID == choice.Leader })]
 	r.State = cluster.LeaderAndISR{Leader: choice.Leader, LeaderEpoch: restoredEpoch(p, reports), ISR: choice.ISR}
-	if choice.Chosen && (leader.missing() > cluster.EndMissing || leader.Log.End == 0) {
+	if equal := completeCopies(leader, view); p.Restored && len(equal) > 0 {
+		r.State.ISR = append([]cluster.BrokerID{leader.ID}, equal...)
+	} else if choice.Chosen && (leader.missing() > cluster.EndMissing || leader.Log.End == 0) {
 		r.State.Recovery = cluster.Recovering // otherwise the broker would refuse to lead
 	}
 	r.Incomplete = choice.Chosen && !isProven(p, leader, reports) && (choice.Unclean || mayHaveLost(p, leader, reports))
 	return r
+}
+
+// completeCopies returns the other members of the ISR that have the same complete log as the leader, as all have after
+// a download. Each could lead in its place. Outside the ISR, they could neither replace it if it failed before their
+// first fetch, nor prove that its power cut has lost nothing.
+func completeCopies(leader replicaView, v logView) (ids []cluster.BrokerID) {
+	isComplete := func(r replicaView) bool { return r.InSync && r.Answered && r.missing() == cluster.NothingMissing }
+	if !isComplete(leader) {
+		return nil
+	}
+	for _, r := range v.Replicas {
+		if r.ID != leader.ID && isComplete(r) && r.Log.Epoch == leader.Log.Epoch && r.Log.End == leader.Log.End {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
 }
 
 // judgeReports returns the reports by broker. A log lacks records if it ends before the high watermark of another one,

@@ -44,6 +44,11 @@ func TestTheLogsInTheTrashElectTheLeaderOfARestoredPartition(t *testing.T) {
 		"all are away":                               {held: [3]held{down(none), down(none), down(none)}, want: "silent [] away [2 1]"},
 		"a power cut has shortened the members":      {held: [3]held{log(4, cluster.EndMissing), log(3, cluster.EndMissing), has(5)}, want: "[1 2 3] 3 [3] 1007 incomplete"},
 		"the store was put back":                     {held: [3]held{has(9), lost, later}, restored: true, want: "[1 2 3] 3 [3] 1009"},
+		"equal logs stay in the ISR":                 {held: [3]held{has(9), has(9), has(9)}, restored: true, want: "[1 2 3] 2 [2 1] 1007"},
+		"so do empty ones":                           {held: [3]held{none, none, none}, restored: true, want: "[1 2 3] 2 [2 1] 1007"},
+		"a shorter one does not":                     {held: [3]held{has(8), has(9), none}, restored: true, want: "[1 2 3] 2 [2] 1007"},
+		"nor one of an earlier epoch":                {held: [3]held{has(12), later, none}, restored: true, want: "[1 2 3] 2 [2] 1009"},
+		"nor one in doubt":                           {held: [3]held{has(9), log(9, cluster.EndMissing), none}, restored: true, want: "[1 2 3] 1 [1] 1007"},
 		"reports in a backup prove nothing":          {held: [3]held{has(9), has(9), down(none)}, restored: true, want: "silent [] away [3]"},
 		"two of three have every record":             {held: [3]held{has(9), away, later}, restored: true, minISR: 2, want: "[1 2 3] 3 [3] 1009"},
 	} {

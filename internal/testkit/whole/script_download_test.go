@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/tools/ops"
@@ -84,4 +86,38 @@ func TestARestoreAvoidsAHungDiskAndRefusesAFullOne(t *testing.T) {
 			return tools.AwaitBucketRestore(ctx, plan, func(klammapi.BucketDownload) {})
 		})
 	})
+}
+
+// The leader loses power before any follower has fetched from it.
+func TestAPowerCutAtTheEndOfADownloadIsNoLoss(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		for _, records := range []int{20, 0} {
+			orders := w.newTopic(fmt.Sprint("orders", records))
+			orders.produce(records)
+			w.awaitPoint()
+			orders.delete()
+			orders.purge()
+			var boot func()
+			w.together(func() { orders.download(orders.id) }, func() { boot = orders.awaitRestoredLeader().cutPower() })
+			orders.produce(10) // another replica has to lead
+			boot()
+			w.awaitRecovery()
+			if losses := w.losses(); len(losses) > 0 {
+				w.fail(falseFinding, "the losses are %+v", losses)
+			}
+		}
+		w.finish()
+	})
+}
+
+// awaitRestoredLeader returns the leader of partition 0 as soon as the store has the restored topic.
+func (t *topic) awaitRestoredLeader() *machine {
+	store := t.w.store.engine.Client()
+	for ; ; t.w.sleep(100 * time.Microsecond) {
+		var reads coord.Reads
+		state := reads.PartitionState(cluster.TopicPartition{Topic: t.name})
+		if reads.Do(t.w.ctx, store) == nil && state.Err == nil && state.Value.LeaderEpoch >= cluster.RestorationRise {
+			return t.w.broker(int32(state.Value.Leader))
+		}
+	}
 }
