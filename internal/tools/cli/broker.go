@@ -16,7 +16,7 @@ func brokerCommands() []Command {
 			brokers, err := in.client.BrokerList(in)
 			rows := slices.Clone(brokers)
 			for i, b := range rows {
-				if b.Away() {
+				if b.Away() && in.Terminal {
 					rows[i].Address = down
 				}
 			}
@@ -33,7 +33,7 @@ also in the trash.`,
 	}
 }
 
-// down stands for the address of a broker that is down. JSON keeps klammapi.AwayAddress.
+// down stands for the address of a broker that is down. JSON and pipes keep klammapi.AwayAddress.
 const down = "down"
 
 func brokerIDs(in *input) []string {
