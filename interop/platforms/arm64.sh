@@ -23,9 +23,9 @@ stop_broker() {
 
 step "the README's example on arm64"
 start_broker
-timeout 10m bash -e -c "$example"
+timeout 10m bash -e -c "$example" 2>&1 | tee output
 records=$(bin/klamm consume orders --from-beginning)
-[ -n "$records" ] || fail "the restored topic is empty"
+grep -qF "Wrote $(wc -l <<<"$records") records" output || fail "the topic differs from what was written: $records"
 
 step "its records outlast a restart"
 stop_broker
