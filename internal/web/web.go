@@ -96,6 +96,7 @@ func (s *Server) routes() http.Handler {
 		mux.HandleFunc("GET "+apiRoot+route.Path, limited(s.json(route)))
 	}
 	mux.HandleFunc("GET /api/v1/{$}", s.serveIndex)
+	var all http.Handler = mux
 	if s.Console == nil {
 		mux.HandleFunc("GET /{$}", s.serveIndex)
 	} else {
@@ -109,13 +110,7 @@ func (s *Server) routes() http.Handler {
 		if !s.o.Console.Open {
 			pages = forClientsOf(s.listener, s.o.Console.Listeners, pages)
 		}
-		mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
-			if strings.Contains(r.Header.Get("Accept"), "text/html") && !strings.HasPrefix(r.URL.Path, apiRoot) {
-				pages.ServeHTTP(w, r)
-			} else {
-				http.NotFound(w, r)
-			}
-		})
+		all = withNotFoundPage(mux, pages)
 		streams := newStreams().limited(pages)
 		for _, pattern := range s.Console.Patterns() {
 			if console.IsStream(pattern) {
@@ -131,15 +126,28 @@ func (s *Server) routes() http.Handler {
 		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 		mux.HandleFunc("GET /debug/pprof/trace", untimed(pprof.Trace))
 	}
-	var all http.Handler = mux
 	if s.Console != nil && s.Console.Path() != "" {
-		all = withoutPath(s.Console.Path(), mux)
+		all = withoutPath(s.Console.Path(), mux, all)
 	}
 	return s.withProbes(s.access.forHosts(all))
 }
 
+// withNotFoundPage lets the console tell a browser that an address is wrong. A pattern for all paths would hide from
+// withoutPath which ones exist.
+func withNotFoundPage(mux *http.ServeMux, pages http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, pattern := mux.Handler(r)
+		isBrowser := r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
+		if pattern == "" && isBrowser && !strings.HasPrefix(r.URL.Path, apiRoot) {
+			pages.ServeHTTP(w, r)
+			return
+		}
+		mux.ServeHTTP(w, r)
+	})
+}
+
 // withoutPath removes the path of web.url from requests. A proxy may have done that already, and probes do not have it.
-func withoutPath(path string, mux *http.ServeMux) http.Handler {
+func withoutPath(path string, mux *http.ServeMux, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if rest, ok := strings.CutPrefix(r.URL.EscapedPath(), path); ok && (rest == "" || rest[0] == '/') {
 			inner, at := *r, *r.URL
@@ -148,7 +156,7 @@ func withoutPath(path string, mux *http.ServeMux) http.Handler {
 				r = &inner
 			}
 		}
-		mux.ServeHTTP(rw, r)
+		next.ServeHTTP(rw, r)
 	})
 }
 
