@@ -28,7 +28,7 @@ var latePages = map[string]latePage{
 	"/brokers/2":                    {[]string{"Leads 1 partition", "Log dirs"}, []string{">up<", "It leads no partition", "All settings have", "has not reported"}},
 	"/topics":                       {[]string{"2 topics", ">orders</a>"}, []string{`<td class="n">-</td>`}},
 	"/topics?sort=size":             {[]string{"2 topics"}, []string{"No topics", ">orders</a>"}},
-	"/topics/orders":                {[]string{"2 partitions, replication factor 1"}, []string{"No group has read", "No records", "Keeps"}},
+	"/topics/orders":                {[]string{"Partitions</dt><dd>2<", "factor</dt><dd>1<"}, []string{"no group", "No records", "7 days"}},
 	"/topics/orders?tab=partitions": {[]string{"leads partition 1"}, []string{`<td class="n">-</td>`}},
 	"/topics/orders?tab=groups":     {[]string{"<h1>orders"}, []string{"No group has read"}},
 	"/groups":                       {[]string{"<h1>Consumer groups"}, []string{"No groups", "0 groups"}},

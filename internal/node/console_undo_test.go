@@ -19,8 +19,7 @@ func (s *signedIn) shows(page string, texts ...string) string {
 	s.t.Helper()
 	for _, text := range texts {
 		if !strings.Contains(page, text) {
-			_, rest, _ := strings.Cut(page, `class="live"`)
-			s.t.Fatalf("the page lacks %q: %s", text, rest)
+			s.t.Fatalf("the page lacks %q: %s", text, page[max(0, strings.Index(page, "<main")):])
 		}
 	}
 	return page
