@@ -22,7 +22,7 @@ func TestProduceGivesUpOnARequestWithoutAResponse(t *testing.T) {
 			kill -STOP "$1"
 			echo second
 		} | "$0" produce orders --timeout 10s`, testcluster.Binary(), strconv.Itoa(b.Pid()))
-	if code := shell.AwaitExit(); code == 0 || !shell.Log.Contains("first") || !shell.Log.Contains("could not write") {
+	if code := shell.AwaitExit(); code == 0 || !shell.Log.Contains("no broker accepted a record for topic orders in time") {
 		t.Errorf("exit code %d:\n%s", code, shell.Log.Latest())
 	}
 }
