@@ -484,3 +484,41 @@ func TestRecordsThatReplaceLostOnesAreNeitherCompactedNorDurableAfterAKill(t *te
 	}
 	b.expect(cluster.EndMissing)
 }
+
+// The name of a directory in the trash has the offsets from before the damage, and a power cut can undo a rename.
+func TestRecordsThatReplaceThoseLostInTheTrashAreNeitherCompactedNorDurableAfterAPowerCut(t *testing.T) {
+	for seed := range uint64(20) {
+		b := &witnessed{broker: compactedBroker(t, vfs.NewMem())}
+		b.opts.HoldDeleted = true
+		l := b.start().log("t", 0)
+		fillTable(t, l, 100)
+		_, job := b.dirtiest()
+		if !(cleaner{b.Manager}).clean(t.Context(), job) || firstDirty(l) == 0 {
+			t.Fatal("the log was not compacted")
+		}
+		segments := *l.segments.Load()
+		b.deleteTopicOf(tp("t", 0))
+		b.close()
+		for _, s := range segments {
+			if err := b.dirs[0].Remove(s.path(logfile.LogSuffix)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l = b.start().returned("t", 0)
+		if err := l.TruncateAtLostSegment(); err != nil {
+			t.Fatal(err)
+		}
+		fillTable(t, l, 200)
+		b.powerCut(seed)
+		l = b.start().returned("t", 0)
+		if got := firstDirty(l); got != 0 {
+			t.Errorf("seed %d: the new records below offset %d count as compacted", seed, got)
+		}
+		if got := l.RecoveryPoint(); got != 0 {
+			t.Errorf("seed %d: the new records below offset %d count as durable", seed, got)
+		}
+		if l.Complete() {
+			t.Errorf("seed %d: the log counts as complete", seed)
+		}
+	}
+}

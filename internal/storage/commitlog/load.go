@@ -27,6 +27,11 @@ type loadState struct {
 	cleaned       int64 // from the cleaner's checkpoint
 }
 
+// isAheadOf reports whether the loaded log ends before the recovery point or the cleaner's offset.
+func (at loadState) isAheadOf(l *Log) bool {
+	return max(at.recoveryPoint, at.cleaned) > l.LogEndOffset()
+}
+
 // loader reads one partition's directory (Kafka: LogLoader). No other goroutine uses the log before it is loaded.
 type loader struct {
 	l     *Log

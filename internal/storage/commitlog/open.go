@@ -330,7 +330,7 @@ func (m *Manager) loadLog(l *Log, at loadState) error {
 		l.breakOff(at, err)
 		m.log.Error("cannot load a partition, it is offline on this broker. Repair its directory, or remove it to copy the partition from another replica, and restart the broker",
 			"partition", l.tp.String(), "dir", l.dir.path, "errno", errno(err), "err", err)
-	} else if max(at.recoveryPoint, at.cleaned) > l.LogEndOffset() {
+	} else if at.isAheadOf(l) {
 		l.dir.checkpointsAhead.Store(true)
 	}
 	m.mu.Lock()

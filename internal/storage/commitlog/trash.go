@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -313,7 +314,7 @@ func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 		m.mu.Lock()
 		m.addLocked(l)
 		m.mu.Unlock()
-		if err = m.giveName(l); err != nil {
+		if err = m.giveName(l, x.held.at); err != nil {
 			m.forget(l)
 		}
 	}
@@ -327,7 +328,11 @@ func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 
 // giveName renames a held directory to the partition's name. It makes the start offset and a doubt durable before, so
 // that deleted records do not return after a crash, and the log does not pass for a complete one.
-func (m *Manager) giveName(l *Log) error {
+//
+// A power cut can bring the former name back, and with it the offsets in at. That is harmless unless the log has lost
+// its end in the trash: they would then cover the records that replace it (see Log.lowerCheckpoints). So only the
+// rename of such a log is synced at once.
+func (m *Manager) giveName(l *Log, at loadState) error {
 	if !l.Complete() {
 		if err := l.dir.enter([]*Log{l}); err != nil {
 			return err
@@ -341,5 +346,15 @@ func (m *Manager) giveName(l *Log) error {
 	l.lockSegments()
 	defer l.unlockSegments()
 	l.metaSynced.Store(false) // the next flush syncs the name
-	return l.rename(l.tp.String())
+	former := *l.name.Load()
+	if err := l.rename(l.tp.String()); err != nil {
+		return err
+	}
+	if !at.isAheadOf(l) {
+		return nil
+	}
+	if err := l.dir.fs.SyncDir("."); err != nil {
+		return errors.Join(err, l.rename(former))
+	}
+	return nil
 }
