@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,6 +33,9 @@ func (h *Handlers) aclRefusal(r *wire.Request, op acl.Operation) cluster.APIErro
 // describedRuleBytes is the memory for one rule while the answer is built, without its texts.
 const describedRuleBytes = 200
 
+// aclCatchUpTimeout limits how long DescribeAcls waits for the store. It then lists the ACLs that this broker applies.
+const aclCatchUpTimeout = time.Second
+
 // DescribeAcls, key 29, versions 0-3. It needs DESCRIBE on the cluster. Without an authorizer the answer is
 // SECURITY_DISABLED. A filter with an unknown element is INVALID_REQUEST.
 //
@@ -39,7 +43,7 @@ const describedRuleBytes = 200
 //	v1  pattern types (KIP-290)
 //	v2  flexible
 //	v3  resource type USER
-func (h *Handlers) handleDescribeACLs(_ context.Context, r *wire.Request) {
+func (h *Handlers) handleDescribeACLs(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DescribeACLsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 	f := acl.Filter{Type: acl.ResourceType(req.ResourceType), Name: req.ResourceName, Kind: acl.PatternType(req.ResourcePatternType),
@@ -54,6 +58,11 @@ func (h *Handlers) handleDescribeACLs(_ context.Context, r *wire.Request) {
 	if resp.ErrorCode, resp.ErrorMessage = int16(e.Code), nullable(e.Message); e.Failed() {
 		r.Respond(resp, 0)
 		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, aclCatchUpTimeout)
+	defer cancel()
+	if err := h.d.Authorizer.CatchUp(ctx, f); err != nil {
+		h.d.Log.Debug("cannot read changes of ACLs in the coordination store, listing the known ACLs", "err", err)
 	}
 	if rules, text := h.d.Authorizer.Measure(f); !r.Work().Await(rules*describedRuleBytes + text) {
 		return
@@ -161,17 +170,26 @@ func (h *Handlers) handleDeleteACLs(ctx context.Context, r *wire.Request) {
 			filters, of = append(filters, f), append(of, i)
 		}
 	}
-	if len(filters) > 0 {
-		for i, deleted := range h.d.Authorizer.Delete(ctx, filters, h.d.Undo.BeforeACLs) {
-			for _, d := range deleted {
-				out := kmsg.NewDeleteACLsResponseResultMatchingACL()
-				e := h.aclStoreError(d.Err)
-				out.ErrorCode, out.ErrorMessage = int16(e.Code), nullable(e.Message)
-				out.ResourceType, out.ResourceName, out.ResourcePatternType = kmsg.ACLResourceType(d.Type), d.Name, kmsg.ACLResourcePatternType(d.Kind)
-				out.Principal, out.Host, out.Operation = d.Principal, d.Host, kmsg.ACLOperation(d.Operation)
-				out.PermissionType = kmsg.ACLPermissionType(d.Permission)
-				resp.Results[of[i]].MatchingACLs = append(resp.Results[of[i]].MatchingACLs, out)
-			}
+	if len(filters) == 0 {
+		r.Respond(resp, 0)
+		return
+	}
+	if e := h.aclStoreError(h.d.Authorizer.CatchUp(ctx, filters...)); e.Failed() {
+		for _, i := range of {
+			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = int16(e.Code), nullable(e.Message)
+		}
+		r.Respond(resp, 0)
+		return
+	}
+	for i, deleted := range h.d.Authorizer.Delete(ctx, filters, h.d.Undo.BeforeACLs) {
+		for _, d := range deleted {
+			out := kmsg.NewDeleteACLsResponseResultMatchingACL()
+			e := h.aclStoreError(d.Err)
+			out.ErrorCode, out.ErrorMessage = int16(e.Code), nullable(e.Message)
+			out.ResourceType, out.ResourceName, out.ResourcePatternType = kmsg.ACLResourceType(d.Type), d.Name, kmsg.ACLResourcePatternType(d.Kind)
+			out.Principal, out.Host, out.Operation = d.Principal, d.Host, kmsg.ACLOperation(d.Operation)
+			out.PermissionType = kmsg.ACLPermissionType(d.Permission)
+			resp.Results[of[i]].MatchingACLs = append(resp.Results[of[i]].MatchingACLs, out)
 		}
 	}
 	r.Respond(resp, 0)

@@ -32,6 +32,14 @@ func (f *Filter) Fault() string {
 	return ""
 }
 
+// SinglePattern returns the only pattern that the filter can match. ok is false if it can match several.
+func (f *Filter) SinglePattern() (p Pattern, ok bool) {
+	if f.Name == nil || f.Type == AnyResource || f.Kind != Literal && f.Kind != Prefixed {
+		return Pattern{}, false
+	}
+	return Pattern{f.Type, *f.Name, f.Kind}, true
+}
+
 // Matches reports whether the filter selects a rule.
 func (f *Filter) Matches(b Binding) bool {
 	return f.matchesPattern(b.Pattern) && f.matchesEntry(b.Entry)

@@ -360,8 +360,7 @@ func (r *Rules) Measure(f Filter) (rules, text int) {
 // needs no search.
 func (r *Rules) matching(f *Filter) iter.Seq2[Pattern, *patternRules] {
 	return func(yield func(Pattern, *patternRules) bool) {
-		if f.Name != nil && f.Type != AnyResource && (f.Kind == Literal || f.Kind == Prefixed) {
-			p := Pattern{f.Type, *f.Name, f.Kind}
+		if p, single := f.SinglePattern(); single {
 			if rules := r.of(p); rules != nil {
 				yield(p, rules)
 			}

@@ -8,7 +8,6 @@ package authorizer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -43,12 +42,16 @@ type Authorizer struct {
 	// refreshing is a lock that is held while nodes are read and applied, so that older content never replaces newer
 	// content. It is a channel because it is held during IO.
 	refreshing chan struct{}
+	// caughtUp has the paths of the notifications that CatchUp has applied. It is empty while a call uses them.
+	caughtUp chan map[string]bool
 }
 
 // New returns an authorizer without rules. Load reads them.
 func New(o Options) *Authorizer {
 	a := &Authorizer{store: o.Store, log: o.Log, failures: o.Failures, brokers: o.Brokers,
-		superUsers: map[string]bool{}, openElse: o.AllowEveryoneIfNoACL, refreshing: make(chan struct{}, 1)}
+		superUsers: map[string]bool{}, openElse: o.AllowEveryoneIfNoACL, refreshing: make(chan struct{}, 1),
+		caughtUp: make(chan map[string]bool, 1)}
+	a.caughtUp <- nil
 	for _, u := range o.SuperUsers {
 		a.superUsers[u] = true
 	}
@@ -93,37 +96,22 @@ func (a *Authorizer) Run(ctx context.Context) error {
 	retrying.Go(func() { a.retryUnknown(ctx) })
 	defer retrying.Wait()
 	defer cancel()
-	roots := map[string]func([]byte) (coord.ACLChange, error){
-		coord.ACLChangesPath: coord.DecodeACLChange, coord.ACLExtendedChangesPath: coord.DecodeExtendedACLChange,
-	}
-	ended := make(chan error, len(roots))
-	for root, decode := range roots {
-		c := &notify.Consumer{Root: root, Log: a.log, Failures: a.failures, OnStart: a.Load,
+	ended := make(chan error, len(notificationRoots))
+	for _, root := range notificationRoots {
+		c := &notify.Consumer{Root: root.path, Log: a.log, Failures: a.failures, OnStart: a.Load,
 			Handle: func(ctx context.Context, data []byte) error {
-				change, err := decode(data)
+				p, err := root.changedPattern(data)
 				if err != nil {
 					return err
 				}
-				return a.follow(ctx, change)
+				return errors.Join(a.refresh(ctx, []acl.Pattern{p})) // repeated after an error
 			}}
 		go func() { ended <- c.Run(ctx, a.store) }()
 	}
 	var errs []error
-	for range roots {
+	for range notificationRoots {
 		errs = append(errs, <-ended)
 		cancel() // when one ends the other ends, too
 	}
 	return errors.Join(errs...)
-}
-
-func (a *Authorizer) follow(ctx context.Context, change coord.ACLChange) error {
-	t, err := acl.ParseResourceType(change.ResourceType)
-	if err != nil {
-		return fmt.Errorf("acl change: %w", err)
-	}
-	kind, err := acl.ParsePatternType(change.PatternType)
-	if err != nil {
-		return fmt.Errorf("acl change: %w", err)
-	}
-	return errors.Join(a.refresh(ctx, []acl.Pattern{{Type: t, Name: change.Name, Kind: kind}})) // repeated after an error
 }

@@ -204,3 +204,31 @@ func announcement(p acl.Pattern) coord.Op {
 	}
 	return coord.CreateSequential(coord.ACLExtendedChangePrefix, coord.EncodeExtendedACLChange(c))
 }
+
+// notificationRoot is a parent node of notifications, with their format.
+type notificationRoot struct {
+	path   string
+	decode func([]byte) (coord.ACLChange, error)
+}
+
+var notificationRoots = []notificationRoot{
+	{coord.ACLChangesPath, coord.DecodeACLChange},
+	{coord.ACLExtendedChangesPath, coord.DecodeExtendedACLChange},
+}
+
+// changedPattern returns the pattern that a notification names.
+func (r notificationRoot) changedPattern(data []byte) (acl.Pattern, error) {
+	change, err := r.decode(data)
+	if err != nil {
+		return acl.Pattern{}, err
+	}
+	t, err := acl.ParseResourceType(change.ResourceType)
+	if err != nil {
+		return acl.Pattern{}, fmt.Errorf("acl change: %w", err)
+	}
+	kind, err := acl.ParsePatternType(change.PatternType)
+	if err != nil {
+		return acl.Pattern{}, fmt.Errorf("acl change: %w", err)
+	}
+	return acl.Pattern{Type: t, Name: change.Name, Kind: kind}, nil
+}
