@@ -200,9 +200,10 @@ func TestTheTimeOfAFollowersQuestionsIsNotCharged(t *testing.T) {
 		if d := b.doOn(inter, 5, offsets).(*kmsg.ListOffsetsResponse).ThrottleMillis; d != 0 {
 			t.Errorf("ListOffsets is throttled %d ms", d)
 		}
-		offsets.ReplicaID = -1
-		if d := b.doOn(inter, 5, offsets).(*kmsg.ListOffsetsResponse).ThrottleMillis; d == 0 {
-			t.Error("a client's ListOffsets is not throttled")
+		for _, offsets.ReplicaID = range []int32{-1, 99} { // a client, and one with an invented id
+			if d := b.doOn(inter, 5, offsets).(*kmsg.ListOffsetsResponse).ThrottleMillis; d == 0 {
+				t.Errorf("ListOffsets with the replica id %d is not throttled", offsets.ReplicaID)
+			}
 		}
 	})
 }

@@ -81,7 +81,7 @@ type mutant struct {
 // hunk is one piece of a unified diff. Its text must be in the file exactly once. Line numbers are ignored.
 type hunk struct{ from, to string }
 
-// TestEveryMutantApplies checks that the patches match the source, and that a test has found each.
+// TestEveryMutantApplies checks that the patches match the source, and that an existing test has found each.
 func TestEveryMutantApplies(t *testing.T) {
 	all := readMutants(t)
 	if len(all) < 30 {
@@ -92,7 +92,39 @@ func TestEveryMutantApplies(t *testing.T) {
 		if m.killedBy == "" && m.wholeKillers == nil {
 			t.Errorf("%s.patch names no test that kills it; run make mutants MUTANTS=%[1]s", m.name)
 		}
+		if pkg, test, ok := parseKiller(m.killedBy); ok && !strings.Contains(testSource(t, pkg), "func "+test+"(") {
+			t.Errorf("%s.patch: %s has no %s; run make mutants MUTANTS=%[1]s", m.name, pkg, test)
+		}
 	}
+}
+
+var killerName = regexp.MustCompile(`^([\w/]+)\.(\w+)`)
+
+// parseKiller returns the package of internal and the test function in the text of a killedBy line.
+func parseKiller(text string) (pkg, test string, ok bool) {
+	parts := killerName.FindStringSubmatch(text)
+	if parts == nil {
+		return "", "", false
+	}
+	return parts[1], parts[2], true
+}
+
+// testSource returns the text of all test files in a package of internal.
+func testSource(t *testing.T, pkg string) string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join("..", "..", pkg, "*_test.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var source strings.Builder
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source.Write(text)
+	}
+	return source.String()
 }
 
 // TestEveryMutantOfTheCoreIsKilled builds a core with one fault at a time and runs its tests.
@@ -120,9 +152,8 @@ func TestEveryMutantOfTheCoreIsKilled(t *testing.T) {
 // killer returns the first test that fails with the mutant. It begins with the test that failed the last time.
 func (m mutant) killer(t *testing.T, last string) string {
 	overlay := m.overlay(t)
-	if pkg, test, ok := strings.Cut(last, ".Test"); ok {
-		test, _, _ = strings.Cut(test, "/")
-		if killer := m.failure(t, pkg, "-run", "^Test"+test+"$", "-overlay", overlay); killer != "" {
+	if pkg, test, ok := parseKiller(last); ok {
+		if killer := m.failure(t, pkg, "-run", "^"+test+"$", "-overlay", overlay); killer != "" {
 			return killer
 		}
 	}

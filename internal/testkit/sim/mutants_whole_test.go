@@ -37,22 +37,11 @@ func parseWholeKiller(t *testing.T, name, line string) wholeKiller {
 
 // TestEveryMutantNamesWhatWholeClustersHave notices a renamed script, choice or violation without a build.
 func TestEveryMutantNamesWhatWholeClustersHave(t *testing.T) {
-	paths, err := filepath.Glob(filepath.Join("..", "whole", "*_test.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var source strings.Builder
-	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		source.Write(text)
-	}
+	source := testSource(t, "testkit/whole")
 	for _, m := range readMutants(t) {
 		for _, k := range m.wholeKillers {
 			for _, text := range k.declarations() {
-				if !strings.Contains(source.String(), text) {
+				if !strings.Contains(source, text) {
 					t.Errorf("%s.patch: testkit/whole has no %s", m.name, text)
 				}
 			}

@@ -47,11 +47,13 @@ func TestAListWithTooManyNamesFails(t *testing.T) {
 
 // The list and its answers once took their shares of the whole budget, and waited for memory that sessions had.
 func TestTheListOfGroupsFitsBesideSessions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, _, _ := countedClient(t)
-		c.memory.Sessions().Add(c.memory.Max() / 4)
-		listLargeGroups(t, c)
-	})
+	for _, percent := range []int64{25, 70} { // they have more than their share after the budget was lowered
+		synctest.Test(t, func(t *testing.T) {
+			c, _, _ := countedClient(t)
+			c.memory.Sessions().Add(c.memory.Max() * percent / 100)
+			listLargeGroups(t, c)
+		})
+	}
 }
 
 func listLargeGroups(t *testing.T, c *Client) {
