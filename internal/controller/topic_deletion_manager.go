@@ -36,8 +36,6 @@ type topicDeletion struct {
 	markerCzxid int64
 	trash       *TopicTrash // see Marker
 	queuedAt    Time
-	// begun is set if an earlier controller began the deletion.
-	begun bool
 	// recorded is set once this controller has recorded the topic in the trash.
 	recorded bool
 	// started is set once the partitions are NonExistentPartition. It is never reset.
@@ -142,7 +140,7 @@ func (m topicDeletionManager) queue(markers []Marker) error {
 	var topics []*topicContext
 	for _, k := range markers {
 		t := x.topics[k.Topic]
-		d := &topicDeletion{name: k.Topic, topic: t, markerCzxid: k.Czxid, trash: k.Trash, queuedAt: m.c.now, begun: x.inFailover && m.hasBegun(t, k)}
+		d := &topicDeletion{name: k.Topic, topic: t, markerCzxid: k.Czxid, trash: k.Trash, queuedAt: m.c.now}
 		x.deletions[k.Topic] = d
 		if t != nil {
 			t.deletion = d

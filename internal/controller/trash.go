@@ -55,8 +55,7 @@ func (m topicDeletionManager) recordDeleted(ds []*topicDeletion) ([]*topicDeleti
 	var fresh []*topicDeletion
 	var ps []*partitionContext
 	for _, d := range ds {
-		// If an earlier controller began the deletion, the record exists, or the topic should not be kept.
-		if !d.recorded && !d.started && (!d.begun || d.topic.isPutBack()) && !d.topic.ID.IsZero() && m.trashRetention(d) > 0 {
+		if !d.recorded && !d.started && !d.topic.ID.IsZero() && m.trashRetention(d) > 0 {
 			fresh, ps = append(fresh, d), append(ps, d.topic.partitions...)
 		}
 	}
@@ -83,12 +82,6 @@ func (m topicDeletionManager) recordDeleted(ds []*topicDeletion) ([]*topicDeleti
 		return err
 	})
 	return withoutThose(ds, failed), err
-}
-
-// isPutBack reports whether the topic's states were rewritten because the store was put back to an earlier state. Such
-// a write looks like the beginning of a deletion.
-func (t *topicContext) isPutBack() bool {
-	return slices.ContainsFunc(t.partitions, func(p *partitionContext) bool { return p.leadership != nil && p.leadership.Restored })
 }
 
 // trashRetention returns how long a topic can be restored. It ignores a setting that an earlier topic of the name left

@@ -86,8 +86,10 @@ func (r *Reads) Do(ctx context.Context, s Store) error {
 func (r *Reads) Topic(name string) *Found[Topic] { return Read(r, TopicPath(name), DecodeTopic) }
 
 // DeletionMarker adds the node that marks a topic for deletion.
-func (r *Reads) DeletionMarker(topic string) *Found[struct{}] {
-	return r.Presence(DeleteTopicPath(topic))
+func (r *Reads) DeletionMarker(topic string) *Found[DeletionMarker] {
+	return Read(r, DeleteTopicPath(topic), func(data []byte) (DeletionMarker, error) {
+		return DecodeDeletionMarker(data), nil
+	})
 }
 
 // Presence adds a node whose data does not matter.

@@ -240,10 +240,16 @@ func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err err
 				continue
 			}
 		}
+		var note []Op
 		if err == nil {
-			_, err = s.Multi(ctx, append(ops, Delete(path, t.Version))...)
+			note, err = notePurge(ctx, s, t.TrashedTopic)
+		}
+		if err == nil {
+			_, err = s.Multi(ctx, append(slices.Concat(note, ops), Delete(path, t.Version))...)
 		}
 		switch {
+		case note != nil && errors.Is(err, ErrNoNode):
+			continue // the deletion may have just ended
 		case errors.Is(err, ErrNotEmpty), errors.Is(err, ErrUnknownOutcome):
 			mayBeDone = errors.Is(err, ErrUnknownOutcome)
 			continue // a broker has just written a report, or the response was lost

@@ -66,7 +66,7 @@ func (d *Dispensable) Confirm(ctx context.Context, s coord.Store) error {
 	var reads coord.Reads
 	all := reads.Config(coord.BrokerConfigs, coord.DefaultEntity)
 	own := reads.Config(coord.BrokerConfigs, strconv.Itoa(int(d.file.ID)))
-	topics, markers := map[string]*coord.Found[map[string]string]{}, map[string]*coord.Found[struct{}]{}
+	topics, markers := map[string]*coord.Found[map[string]string]{}, map[string]*coord.Found[coord.DeletionMarker]{}
 	settings := map[string]*coord.Found[coord.TopicSettings]{}
 	for _, name := range d.live {
 		settings[name] = reads.TopicSettings(name)

@@ -184,7 +184,8 @@ func (w *StoreWitness) withoutDeleted(ctx context.Context, logs []newerLog) ([]n
 		return nil, nil
 	}
 	var reads coord.Reads
-	markers, topics, first := make([]*coord.Found[struct{}], len(logs)), make([]*coord.Found[coord.Topic], len(logs)), make([]*coord.Found[coord.FirstStates], len(logs))
+	markers := make([]*coord.Found[coord.DeletionMarker], len(logs))
+	topics, first := make([]*coord.Found[coord.Topic], len(logs)), make([]*coord.Found[coord.FirstStates], len(logs))
 	for i, l := range logs {
 		markers[i] = reads.DeletionMarker(l.log.TopicPartition().Topic) // removed after the topic, so it is read first
 	}

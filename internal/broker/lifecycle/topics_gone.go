@@ -33,7 +33,7 @@ type Topics struct {
 func (t *Topics) Gone(ctx context.Context, topics map[string]cluster.TopicCommits) (gone []string, err error) {
 	var reads coord.Reads
 	names := slices.Sorted(maps.Keys(topics))
-	nodes, markers := make([]*coord.Found[coord.Topic], len(names)), make([]*coord.Found[struct{}], len(names))
+	nodes, markers := make([]*coord.Found[coord.Topic], len(names)), make([]*coord.Found[coord.DeletionMarker], len(names))
 	for i, name := range names {
 		nodes[i], markers[i] = reads.Topic(name), reads.DeletionMarker(name)
 	}

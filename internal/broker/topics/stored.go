@@ -43,7 +43,7 @@ func Read(ctx context.Context, store coord.Store, names []string) (map[string]*S
 func readInto(ctx context.Context, store coord.Store, names []string, found map[string]*Stored) error {
 	type nodes struct {
 		topic  *coord.Found[coord.Topic]
-		marker *coord.Found[struct{}]
+		marker *coord.Found[coord.DeletionMarker]
 	}
 	of := map[string]nodes{}
 	var reads coord.Reads

@@ -66,7 +66,7 @@ func (t *Trash) fates(ctx context.Context, held []commitlog.HeldLog, topics []co
 		return nil, err
 	}
 	var reads coord.Reads
-	nodes, markers := map[string]*coord.Found[coord.Topic]{}, map[string]*coord.Found[struct{}]{}
+	nodes, markers := map[string]*coord.Found[coord.Topic]{}, map[string]*coord.Found[coord.DeletionMarker]{}
 	for _, name := range names {
 		if nodes[name] == nil {
 			nodes[name], markers[name] = reads.Topic(name), reads.DeletionMarker(name)

@@ -143,7 +143,7 @@ func OffsetWrites(id cluster.TopicID, partition int32, offsets []coord.TrashedOf
 // and its groups would wait for ever.
 func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) error {
 	type nodes struct {
-		marker *coord.Found[struct{}]
+		marker *coord.Found[coord.DeletionMarker]
 		topic  *coord.Found[coord.Topic]
 		record *coord.Found[coord.TrashedTopic]
 	}

@@ -131,7 +131,8 @@ func (o *storeOp) readMarkers(ctx context.Context) (controller.StoreValue, error
 		return nil, err
 	}
 	var reads coord.Reads
-	markers, settings := make([]*coord.Found[struct{}], len(names)), make([]*coord.Found[coord.TopicSettings], len(names))
+	markers := make([]*coord.Found[coord.DeletionMarker], len(names))
+	settings := make([]*coord.Found[coord.TopicSettings], len(names))
 	for i, name := range names {
 		markers[i] = reads.DeletionMarker(name)
 	}
@@ -149,7 +150,7 @@ func (o *storeOp) readMarkers(ctx context.Context) (controller.StoreValue, error
 		}
 		if ok {
 			out.Markers = append(out.Markers, controller.Marker{Topic: names[i], Czxid: m.Stat.Czxid, Trash: topicTrash(settings[i])})
-			o.Marked(names[i], m.Stat.Ctime)
+			o.Marked(names[i], m.Value.Created(m.Stat))
 		}
 	}
 	return out, nil

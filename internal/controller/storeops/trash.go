@@ -10,17 +10,20 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// recordDeletedTopics records topics with their settings before their deletion.
+// recordDeletedTopics records topics with their settings before their deletion. It skips those that an earlier
+// controller has recorded, also if they were purged since.
 func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.DeletedTopic) (controller.StoreValue, error) {
 	type nodes struct {
 		record *coord.Found[coord.TrashedTopic]
+		marker *coord.Found[coord.DeletionMarker] // read after the record, so that no purge is missed
 		kafkas *coord.Found[map[string]string]
 		own    *coord.Found[coord.TopicSettings]
 	}
 	var reads coord.Reads
 	found := make([]nodes, len(topics))
 	for i, t := range topics {
-		found[i] = nodes{reads.TrashedTopic(t.ID), reads.Config(coord.TopicConfigs, t.Name), reads.TopicSettings(t.Name)}
+		found[i] = nodes{reads.TrashedTopic(t.ID), reads.DeletionMarker(t.Name),
+			reads.Config(coord.TopicConfigs, t.Name), reads.TopicSettings(t.Name)}
 	}
 	if err := reads.Do(ctx, o.Store); err != nil {
 		return nil, fmt.Errorf("read the settings of topics to delete: %w", err)
@@ -31,6 +34,11 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 	cached := false // brokers may have an earlier record in their coord.TrashCache
 	for i, t := range topics {
 		there := found[i].record
+		cached = cached || there.Err == nil && there.Value.RestoredAs == ""
+		if there.Err == nil && there.Value.Marker == t.Marker || found[i].marker.Value.Purged == t.ID {
+			items[i].Status = controller.ItemOK
+			continue
+		}
 		record := o.trashedTopic(t)
 		record.AutoCreated = found[i].own.Value.IsAutoCreated(t.ID)
 		var err error
@@ -41,11 +49,6 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 		path, data := coord.TrashedTopicPath(t.ID), coord.EncodeTrashedTopic(record)
 		op := coord.Create(path, data)
 		if there.WasRead() {
-			cached = cached || there.Err == nil && there.Value.RestoredAs == ""
-			if there.Err == nil && there.Value.Marker == t.Marker {
-				items[i].Status = controller.ItemOK
-				continue
-			}
 			op = coord.Set(path, data, there.Stat.Version)
 		}
 		ops, at = append(ops, op), append(at, i)

@@ -25,6 +25,7 @@ var procedureTests = map[string]func(*testing.T, *fixture){
 	"a leader writes partition states and announces them":      leaderWritesStates,
 	"hundreds of groups are written in one call":               manyGroups,
 	"a deleted topic with hundreds of nodes is purged":         largePurge,
+	"a purge is noted in the marker of a waiting deletion":     purgeDuringDeletion,
 }
 
 func manyGroups(t *testing.T, f *fixture) {
@@ -55,6 +56,36 @@ func largePurge(t *testing.T, f *fixture) {
 		t.Errorf("purged %v, error %v", purged, err)
 	}
 	f.wantAbsent(path)
+}
+
+func purgeDuringDeletion(t *testing.T, f *fixture) {
+	path := coord.DeleteTopicPath("orders")
+	f.create(coord.ParentPath(coord.TrashPath), coord.TrashPath, coord.ClusterVersionPath)
+	f.create(coord.ParentPath(coord.DeleteTopicsPath), coord.DeleteTopicsPath)
+	f.batch(nil, coord.Op{Kind: coord.OpCreate, Path: path, Timed: true})
+	created := f.get(path).Stat
+	purge := func(version int32, marker int64) cluster.TopicID {
+		data := coord.EncodeClusterVersion(coord.ClusterVersion{Version: version})
+		f.batch(nil, coord.Set(coord.ClusterVersionPath, data, coord.AnyVersion))
+		topic := coord.TrashedTopic{Topic: "orders", TopicID: cluster.NewTopicID(), Marker: marker}
+		f.create(coord.TrashedTopicPath(topic.TopicID))
+		for _, want := range []bool{true, false} {
+			if purged, err := coord.PurgeTrash(f.ctx, f.s, coord.TrashNode{TrashedTopic: topic}); purged != want || err != nil {
+				t.Fatalf("purged %v, error %v, want %v", purged, err, want)
+			}
+		}
+		return topic.TopicID
+	}
+	purge(coord.VersionMerge-1, created.Czxid)
+	purge(coord.VersionMerge, created.Czxid-1) // an earlier topic of the name
+	f.wantData(path, "")
+
+	id := purge(coord.VersionMerge, created.Czxid)
+	node := f.get(path)
+	marker := coord.DecodeDeletionMarker(node.Data)
+	if marker.Purged != id || marker.Created(node.Stat).UnixMilli() != created.Ctime.UnixMilli() {
+		t.Errorf("the marker has %s, want the id %s and the time %v", node.Data, id, created.Ctime)
+	}
 }
 
 func ensurePaths(t *testing.T, f *fixture) {

@@ -123,7 +123,7 @@ func (p *Plan) markerWrites(has contents) []coord.Op {
 		marker, exists := has[d.marker.Path]
 		isNewer := func(path string) bool { return has[path].Stat.Mzxid >= marker.Stat.Czxid }
 		if exists && has[coord.TopicPath(d.topic())].Stat.Czxid <= marker.Stat.Czxid && !slices.ContainsFunc(d.older, isNewer) {
-			right = append(right, marker)
+			right = append(right, d.marker) // a purge may have changed its data
 			continue
 		}
 		create := coord.Create(d.marker.Path, orNil(d.marker.Data))

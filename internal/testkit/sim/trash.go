@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -175,7 +176,10 @@ func (n *Node) trashFormerNames(of func(cluster.TopicID) bool) {
 func (w *World) Purge(id cluster.TopicID) {
 	w.tracef(nil, "topic %s is purged", w.store.trash[id].Name)
 	w.trash.purged[id] = true
-	w.store.remove(coord.TrashedTopicPath(id))
+	ctx := context.Background()
+	for _, t := range decoded(coord.ReadTrashNodes(ctx, w.store.tree, id.String())) {
+		decoded(coord.PurgeTrash(ctx, w.store.tree, t))
+	}
 }
 
 // ForgetInTrash notes in all deleted topics that a broker will not return.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testsize"
 )
@@ -323,6 +324,49 @@ func TestATopicThatHadNoLeaderBeforeItsDeletionCanBeRestored(t *testing.T) {
 	w.Settle()
 	if !w.RestoreTopic(id, "a") {
 		t.Fatal("the topic cannot be restored")
+	}
+	for _, f := range finish(w) {
+		t.Error(f)
+	}
+}
+
+func TestATopicThatHadNoLeaderIsNotDeletedWhileDeletionIsDisabled(t *testing.T) {
+	w, id := withADeletionAtTheChangeOfControllers(Options{DeletionDisabled: true})
+	defer w.Close()
+	w.ExpireDead()
+	w.Settle()
+	if w.TopicID("a") != id || len(w.store.markers) > 0 {
+		t.Errorf("topic a has the id %v, and the markers are %v", w.TopicID("a"), w.store.markers)
+	}
+}
+
+// The former controller's last write looked like the first of a deletion, so the topic was deleted without a record.
+func TestATopicThatLosesItsLeaderAfterItWasMarkedCanBeRestored(t *testing.T) {
+	w, id := withADeletionAtTheChangeOfControllers(Options{})
+	defer w.Close()
+	w.store.putState(partition("a", 0), w.store.topics["a"].states[0])
+	w.ExpireDead()
+	w.Settle()
+	if !w.RestoreTopic(id, "a") {
+		t.Fatalf("the topic cannot be restored: %v", w.Failures())
+	}
+	for _, f := range finish(w) {
+		t.Error(f)
+	}
+}
+
+func TestATopicThatIsPurgedWhileItsDeletionWaitsStaysPurgedAfterAFailover(t *testing.T) {
+	w := deletingWithout4(Options{Brokers: 4, OfflineReplicas: controller.OfflineReplicasWait, TrashRetentionMs: 3_600_000})
+	defer w.Close()
+	w.store.put(coord.ClusterVersionPath, coord.EncodeClusterVersion(coord.ClusterVersion{Version: coord.KlammVersion}))
+	w.SettleFor(1000)
+	w.Purge(w.TopicID("a"))
+	w.Purge(w.TopicID("b")) // its deletion has changed no partition state
+	w.Kill(w.Active().id)
+	w.ExpireDead()
+	w.SettleFor(1000)
+	if w.Active() == nil || len(w.store.markers) != 2 || len(w.store.trash) > 0 {
+		t.Errorf("the markers are %v, and the trash has %v", w.store.markers, w.store.trash)
 	}
 	for _, f := range finish(w) {
 		t.Error(f)

@@ -89,7 +89,11 @@ func newView(s *Snapshot) *view {
 		v.readTopic(name)
 	}
 	for _, name := range v.names[coord.DeleteTopicsPath] {
-		v.topic(name).marker = v.node(coord.DeleteTopicPath(name))
+		marker := v.node(coord.DeleteTopicPath(name))
+		if marker != nil {
+			marker.Stat.Ctime = coord.DecodeDeletionMarker(marker.Data).Created(marker.Stat)
+		}
+		v.topic(name).marker = marker
 	}
 	for _, name := range v.names[coord.ConfigTypePath(coord.TopicConfigs)] {
 		v.topic(name).config = v.node(coord.ConfigEntityPath(coord.TopicConfigs, name))
