@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"klamm/internal/base/objstore"
@@ -67,9 +68,15 @@ type ports struct {
 	*sim
 	crashed bool
 	began   time.Time // of its cut
+
+	// Consecutive calls of ReadAt are in flight in any order, too. So they are one effect, and share its fault.
+	reads   sync.Mutex
+	reading bool
+	readErr error
 }
 
 func (p *ports) effect(do func(fault) error) error {
+	p.reading = false
 	if p.crashed {
 		return errFault
 	}
@@ -109,7 +116,16 @@ func (p *ports) Delete(ctx context.Context, key string) error {
 }
 
 func (p *ports) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
-	return p.effect(func(fault) error { return p.memory.ReadAt(ctx, key, dst, position) })
+	p.reads.Lock()
+	defer p.reads.Unlock()
+	if !p.reading {
+		p.readErr = p.effect(func(fault) error { return nil })
+		p.reading = true
+	}
+	if p.readErr != nil {
+		return p.readErr
+	}
+	return p.memory.ReadAt(ctx, key, dst, position)
 }
 
 func (p *ports) List(ctx context.Context, folder, after string) (keys []objstore.Object, err error) {
