@@ -50,6 +50,7 @@ type Core struct {
 	senders senders
 	// rejoiningUntil is the time until which members that a Rejoin has removed may not know that yet.
 	rejoiningUntil Time
+	outdatedUntil  map[string]Time // by topic; see outdatePositions
 
 	size    Size
 	touched []*Group // in this step
@@ -62,7 +63,8 @@ func New(cfg Config, kinds ...NewKind) *Core {
 	c := &Core{cfg: cfg, newKinds: kinds, topics: noTopics{}, groups: map[string]*Group{}, loading: true,
 		appends: map[AppendID]func(cluster.ErrorCode){}, journals: map[string]*journal{},
 		staged: map[int64]map[string]struct{}{}, orphans: map[int64][]orphan{}, owed: map[string]owed{},
-		unsaved: map[cluster.TopicID]int{}, found: map[cluster.TopicID][]DroppedOffset{}}
+		unsaved: map[cluster.TopicID]int{}, found: map[cluster.TopicID][]DroppedOffset{},
+		outdatedUntil: map[string]Time{}}
 	for _, newKind := range kinds {
 		c.kinds = append(c.kinds, newKind(Host{c}))
 	}
@@ -121,6 +123,10 @@ func (c *Core) offer(ev Event) bool {
 }
 
 func (c *Core) handle(ev Event) {
+	if e, ok := ev.(Join); ok && c.keepsOutdatedPositions(&e) {
+		c.reply(e.Token, Refusal(e, cluster.IllegalGeneration))
+		return
+	}
 	if r, ok := ev.(Request); ok {
 		defer func() { c.touch(c.groups[r.GroupID()]) }() // it may be new
 		if c.touch(c.groups[r.GroupID()]); c.offer(r) {

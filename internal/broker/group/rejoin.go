@@ -57,6 +57,7 @@ func (c *Core) handleRejoin(e Rejoin) {
 		c.reply(e.Token, e.Refusal(cluster.CoordinatorLoadInProgress)) // the caller reads the saved offsets next
 		return
 	}
+	c.outdatePositions(map[string]bool{e.Topic.Name: true})
 	var result RejoinResult
 	waiting := 1
 	done := func(code cluster.ErrorCode) {

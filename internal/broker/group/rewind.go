@@ -67,6 +67,7 @@ func (c *Core) handleRewind(e Rewind) {
 		}
 	}
 	c.touchAll()
+	c.outdatePositions(topics)
 	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]
 		for _, tp := range slices.SortedFunc(maps.Keys(g.offsets), cluster.TopicPartition.Compare) {

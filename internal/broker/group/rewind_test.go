@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/protocol/cluster"
 )
 
@@ -28,5 +30,37 @@ func TestARewindWaitsForATransactionWithAnOffsetBeyondTheEnd(t *testing.T) {
 	got, now := stored(rewind).(RewindResult), c.groups["ahead"].offsets[tp]
 	if !slices.Equal(got.Lowered, []LoweredOffset{{"ahead", tp, 150, 100}}) || now.offset != 100 || now.leaderEpoch != -1 {
 		t.Errorf("after it: %+v, and the offset is %+v", got, now)
+	}
+}
+
+func TestANewMemberCannotBringPartitionsAlongForAMinute(t *testing.T) {
+	for _, event := range []Event{
+		Rewind{Ends: map[cluster.TopicPartition]cluster.LostEnd{{Topic: "t"}: {}}},
+		Rejoin{Topic: Topic{Name: "t", ID: cluster.TopicID{1}}},
+	} {
+		c := New(Config{})
+		c.Step(0, Loaded{})
+		c.Step(0, event)
+		for _, test := range []struct {
+			at            Time
+			member, topic string
+			owned         []int32
+			refused       bool
+		}{
+			{1, "", "t", []int32{0}, true},
+			{1, "", "t", nil, false},
+			{1, "", "other", []int32{0}, false},
+			{1, "known", "t", []int32{0}, false},
+			{rejoiningMs, "", "t", []int32{0}, false},
+		} {
+			subscription := kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"t"},
+				OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: test.topic, Partitions: test.owned}}}
+			join := Join{Group: "g", MemberID: test.member, ProtocolType: ConsumerProtocol,
+				Protocols: []Protocol{{Metadata: subscription.AppendTo(nil)}}}
+			code := c.Step(test.at, join)[0].(Reply).Value.(JoinResult).Err
+			if (code == cluster.IllegalGeneration) != test.refused {
+				t.Errorf("after a %T, %+v gets %v", event, test, code)
+			}
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -43,6 +44,11 @@ func (w *world) awaitDescribed(kind violationKind, what string, holds func(descr
 
 // loseLastLeader stops the brokers one by one. The last one only returns when eligible replicas have replaced it.
 func (w *world) loseLastLeader() {
+	// A restarted follower can stay in the ISR, but only trusts its log after a fetch, which waits in an idle partition.
+	// If it is killed before, it is eligible, and must still not lead.
+	if w.lastStart.after(time.Now().Add(-10 * time.Second)) {
+		w.sleep(time.Second)
+	}
 	all := w.shuffledBrokers()
 	last := all[0]
 	var starts []func()

@@ -98,7 +98,7 @@ func (w *world) emptyTrash() {
 // awaitSilentDoctor waits until the doctor has no warning but those that the faults justify, and returns these.
 func (w *world) awaitSilentDoctor() (findings []finding.Finding) {
 	isJustified := map[string]bool{
-		"records-lost":           w.lastBlackout.isSet(),
+		"records-lost":           w.lastBlackout.isSet() || w.mayLackProof.Load(),
 		"records-only-in-backup": w.lastBlackout.isSet(),
 		"records-set-aside":      w.mayCutRecords.Load(),
 		"kept-logs":              w.mayKeepLogs.Load(),

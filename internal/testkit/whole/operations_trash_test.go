@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -183,4 +185,19 @@ func (t *topic) expireAndCreate() {
 		})
 		t.createAgain()
 	})
+}
+
+// noteLoneReplica is called at a power cut. The trash has no eligible replicas. So if the broker was a partition's whole
+// ISR at the deletion, nothing proves that the others have all records, and the doctor says so. None may be missing.
+func (m *machine) noteLoneReplica() {
+	store := m.w.store.engine.Client()
+	ids, _ := coord.List(m.w.ctx, store, coord.TrashPath) // these fail only at the end
+	deleted, _ := coord.ReadTrashNodes(m.w.ctx, store, ids...)
+	for _, t := range deleted {
+		for _, p := range t.Partitions {
+			if t.RestoredAs == "" && slices.Equal(p.ISR, []cluster.BrokerID{cluster.BrokerID(m.id)}) {
+				m.w.mayLackProof.Store(true)
+			}
+		}
+	}
 }

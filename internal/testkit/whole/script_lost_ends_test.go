@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -232,6 +233,38 @@ func TestAMemberCannotCommitAPositionFromBeforeABlackout(t *testing.T) {
 	})
 }
 
+// franz-go kept its partitions if the response to a JoinGroup told it of its removal, and committed former positions.
+func TestACooperativeMemberThatRejoinsAfterABlackoutLosesItsPartitions(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		blackout := w.prepareBlackout("orders")
+		orders.produce(50)
+		var assigned, lost atomic.Int32
+		count := func(n *atomic.Int32) func(context.Context, *kgo.Client, map[string][]int32) {
+			return func(context.Context, *kgo.Client, map[string][]int32) { n.Add(1) }
+		}
+		// Its heartbeats are so rare that none tells it first.
+		member := w.client(kgo.ConsumerGroup("late"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
+			kgo.SessionTimeout(5*time.Minute), kgo.HeartbeatInterval(4*time.Minute),
+			kgo.OnPartitionsAssigned(count(&assigned)), kgo.OnPartitionsLost(count(&lost)))
+		defer member.Close()
+		must(0, member.PollFetches(w.ctx).Err())
+		w.sleep(2 * time.Second)
+		w.cause("blackout", blackout)
+		w.sleep(2 * time.Second)
+		member.ForceRebalance()
+		w.await(stuck, "the member joins again", func(context.Context) error {
+			if assigned.Load() < 2 {
+				return errors.New("it has no new assignment")
+			}
+			return nil
+		})
+		if lost.Load() == 0 {
+			w.fail(wrongOffset, "the member has kept its positions")
+		}
+	})
+}
+
 func TestAMemberCannotCommitAPositionFromBeforeARebuild(t *testing.T) {
 	simulate(t, plan{brokerSettings: "group.consumer.session.timeout.ms=60000"}, func(w *world) {
 		w.newTopic("orders").checkLateCommit(func() func() { return w.rebuild })
@@ -317,6 +350,22 @@ func TestAPowerCutIsNoLossIfAnEligibleReplicaProvesThat(t *testing.T) {
 		w.broker(1).cutPower()()
 		w.broker(2).start()
 		w.broker(3).start()
+		w.finish()
+	})
+}
+
+func TestATopicThatWasDeletedWithOneReplicaInSyncSurvivesItsPowerCut(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(50)
+		w.broker(2).shutDown()
+		w.broker(3).shutDown()
+		orders.delete()
+		w.broker(2).start()
+		w.broker(3).start()
+		w.awaitRecovery()
+		w.broker(1).cutPower()()
+		orders.restore()
 		w.finish()
 	})
 }
