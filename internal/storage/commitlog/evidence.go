@@ -94,14 +94,15 @@ func (d *logDir) judge(known Witness) error {
 	return d.checkpointShortenedLogs()
 }
 
-// checkpointShortenedLogs stores the offsets that loading has lowered, for the reasons of Log.lowerCheckpoints. The
-// verdicts must be durable before, because the former recovery point is evidence of the loss.
+// checkpointShortenedLogs stores the offsets that loading has lowered, for the reasons of Log.lowerCheckpoints and
+// Log.TruncateTo. The verdicts must be durable before, because the former offsets are evidence of the loss.
 func (d *logDir) checkpointShortenedLogs() error {
 	if !d.checkpointsAhead.Load() {
 		return nil
 	}
 	logs := d.m.logsIn(d)
-	return errors.Join(d.m.checkpointCleaned(d, logs), d.m.checkpointRecoveryPoints(d, logs))
+	return errors.Join(d.m.checkpointCleaned(d, logs), d.m.checkpointRecoveryPoints(d, logs),
+		d.m.checkpointHighWatermarks(d, logs))
 }
 
 func (h DirHistory) stop() integrity.Stop {

@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // A log that was not closed counts as complete if there is no evidence against it. One that ends before its checkpoint
@@ -92,4 +93,47 @@ func TestAStartReportsLogsThatMayLackRecords(t *testing.T) {
 		b, _ := written(t)
 		expect(t, missing(t, b.kill().open(), Witness{"a later start"}), cluster.EndMissing)
 	})
+}
+
+// The checkpoint of the high watermark is evidence of a loss. It must not outlast the doubt that it has caused.
+func TestALogThatHasCaughtUpAfterALossIsCompleteAfterAKill(t *testing.T) {
+	losses := map[string]func(*witnessed, *Log) *Log{
+		"a power cut": func(b *witnessed, l *Log) *Log {
+			path := l.active().path(logfile.LogSuffix)
+			b.kill()
+			if err := vfs.WriteFileAtomic(b.dirs[0], path, nil); err != nil {
+				b.t.Fatal(err)
+			}
+			b.start().expect(cluster.EndMissing)
+			return b.returned("t", 0)
+		},
+		"a truncation": func(b *witnessed, l *Log) *Log {
+			if _, err := l.TruncateTo(0); err != nil {
+				b.t.Fatal(err)
+			}
+			return l
+		},
+	}
+	for name, lose := range losses {
+		t.Run(name, func(t *testing.T) {
+			b := newWitnessed(t, vfs.NewMem())
+			b.opts.Shared = new(vfs.MemShared)
+			b.close()
+			l := b.start().written()
+			l.MaybeIncrementHighWatermark(l.LogEndOffset())
+			if err := b.CheckpointHighWatermarks(); err != nil {
+				t.Fatal(err)
+			}
+			l = lose(b, l)
+			mustAppend(t, l, batchOf(5, 10, nowMs))
+			if err := b.SetComplete([]*Log{l}); err != nil {
+				t.Fatal(err)
+			}
+			b.kill()
+			b.start().expect(cluster.NothingMissing)
+			if got := b.returned("t", 0).HighWatermark(); got != 0 {
+				t.Errorf("the new records below offset %d count as committed", got)
+			}
+		})
+	}
 }

@@ -27,9 +27,9 @@ type loadState struct {
 	cleaned       int64 // from the cleaner's checkpoint
 }
 
-// isAheadOf reports whether the loaded log ends before the recovery point or the cleaner's offset.
+// isAheadOf reports whether the loaded log ends before one of its checkpoints.
 func (at loadState) isAheadOf(l *Log) bool {
-	return max(at.recoveryPoint, at.cleaned) > l.LogEndOffset()
+	return max(at.recoveryPoint, at.highWatermark, at.cleaned) > l.LogEndOffset()
 }
 
 // loader reads one partition's directory (Kafka: LogLoader). No other goroutine uses the log before it is loaded.

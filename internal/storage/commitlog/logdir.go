@@ -62,7 +62,7 @@ type logDir struct {
 	outdated outdatedEntries
 	// marksMoved is set if a high watermark may have changed since the last periodic checkpoint.
 	marksMoved atomic.Bool
-	// checkpointsAhead is set if the start has found a log that ends before its recovery point or the cleaner's offset.
+	// checkpointsAhead is set if the start has found a log that ends before one of its checkpoints.
 	checkpointsAhead atomic.Bool
 }
 

@@ -12,6 +12,9 @@ import (
 
 // TruncateTo removes every record at or after an offset. It reports whether there was any (Kafka:
 // UnifiedLog.truncateTo).
+//
+// If the leader has lost committed records, the high watermark falls, and its checkpoint is written at once. A start
+// would take the former one for evidence of a loss, or the records that were appended since for committed.
 func (l *Log) TruncateTo(offset int64) (bool, error) {
 	if offset < 0 {
 		return false, refuse(cluster.InvalidRequest, "cannot truncate partition %s to a negative offset (%d)", l.tp, offset)
@@ -25,11 +28,17 @@ func (l *Log) TruncateTo(offset int64) (bool, error) {
 		l.epochs.dropUnused(end)
 		return false, nil
 	}
-	keep := floorSegment(*l.segments.Load(), offset) + 1
-	if keep == 0 {
-		return true, l.ioError(l.restartLocked(offset))
+	wasCommitted := l.HighWatermark() > offset
+	var err error
+	if keep := floorSegment(*l.segments.Load(), offset) + 1; keep == 0 {
+		err = l.restartLocked(offset)
+	} else {
+		err = l.truncateLocked(keep, offset)
 	}
-	return true, l.ioError(l.truncateLocked(keep, offset))
+	if err == nil && wasCommitted {
+		err = l.m.checkpointHighWatermarks(l.dir, l.m.logsIn(l.dir))
+	}
+	return true, l.ioError(err)
 }
 
 // truncateLocked keeps the first n segments, and of these the records before an offset.
