@@ -35,6 +35,7 @@ func (w *world) awaitPoint() time.Time {
 func (t *topic) download(source cluster.TopicID) (ok bool) {
 	began, request := time.Now(), klammapi.BucketRestore{Topic: source.String(), As: t.name}
 	request.At = began.AddDate(100, 0, 0) // the newest point, even if an earlier one has lost records
+	request.Partial = true                // no later point has a purged topic, and the ledger only relies on a whole one
 	t.trashedAt.Store(&began)
 	var plan *klammapi.BucketTopic
 	t.w.calmly(func() { // replicas only go to running brokers, and the promises need three

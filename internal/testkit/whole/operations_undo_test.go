@@ -35,6 +35,9 @@ func (t *topic) truncateAt(starts map[int32]int64, gone []*kgo.Record) {
 	t.ledger.change(func(e *entry) { e.fate, e.wasHidden = deleted, true }, gone...)
 	if t.w.lastBlackout.after(began) { // other records may have got the offsets
 		t.ledger.doubtSince(began)
+		t.ledger.eachSince(began, func(e *entry) {
+			e.wasHidden = e.wasHidden || e.at == nowhere || e.mayHaveMoved || e.at.offset < starts[e.at.partition]
+		})
 	}
 }
 
