@@ -71,6 +71,7 @@ func newMixedTrio(t *testing.T) (*trio, mixedFaults) {
 		"inter.broker.protocol.version=3.9", "auto.create.topics.enable=false", "log.cleaner.dedupe.buffer.size=8388608",
 		"leader.imbalance.check.interval.seconds=5", "leader.imbalance.per.broker.percentage=0", // all lead again after a fault
 	}, chaosProperties...)...)
+	c.isMixed = true
 	c.timeouts = []kgo.Opt{kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.ProduceRequestTimeout(5 * time.Second)}
 	store, err := zkstore.Open(t.Context(), zkstore.Options{Connect: z.Addr, SessionTimeout: c.session, ConnectionTimeout: time.Minute})
 	if err != nil {

@@ -72,7 +72,7 @@ func (c *trio) startForeignProducers() []*foreignProducers {
 	librdkafka := startProducers(c.t, "librdkafka", testcluster.Installed(c.t, "INTEROP_PYTHON"), filepath.Join("testdata", "restarts_confluent.py"), all, "librdkafka", pause)
 	// librdkafka sends messages again with a new epoch if a new leader first refuses to lead and then misses sequence
 	// numbers (its issue 4953). Kafka's brokers do this while they become leaders.
-	librdkafka.repeats = slices.ContainsFunc(c.brokers, func(b *broker) bool { return b.Program.IsKafka() })
+	librdkafka.repeats = c.isMixed
 	return []*foreignProducers{librdkafka,
 		startProducers(c.t, "java", "java", "-Xmx256M", "-cp", classes+":"+jars+"/*", "Restarts", all, "java", pause),
 	}

@@ -22,6 +22,7 @@ type trio struct {
 	members []string // addresses of their etcd members
 	// zooKeeper is the address of the server with their state; "" if they use etcd members.
 	zooKeeper string
+	isMixed   bool          // Kafka's brokers take part at some time
 	loadEvery time.Duration // of startLoad; 0 for the constant
 	// timeouts has options for all clients, if the timeouts in options are too short.
 	timeouts []kgo.Opt
