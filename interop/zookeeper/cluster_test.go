@@ -146,6 +146,9 @@ func (c *cluster) write(name, text string) string {
 
 // configure resets the settings, which suit both kinds of broker. state has the keys with the place of the
 // cluster's state; the default is the test's ZooKeeper.
+//
+// The cleaner's buffer is small. On a busy machine, the default of 128 MiB stops a starting Kafka for so long that its
+// session expires. And a change of the cleaner's settings allocates a second one, which exceeds the heap.
 func (b *broker) configure(state ...string) {
 	b.c.Helper()
 	if len(state) == 0 {
@@ -159,6 +162,7 @@ offsets.topic.replication.factor=%d
 offsets.topic.num.partitions=3
 group.initial.rebalance.delay.ms=0
 controlled.shutdown.retry.backoff.ms=500
+log.cleaner.dedupe.buffer.size=8388608
 replica.lag.time.max.ms=%d
 %s
 %s

@@ -118,9 +118,6 @@ func TestConfigsAndQuotasOfEitherKindHoldOnTheOther(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, kafka, klamm)
 	keys, tools := c.listenersWithKeys(), c.toolbox()
-	for _, b := range c.brokers { // each change restarts Kafka's cleaner, and two default buffers exceed the test's heap
-		b.Set("log.cleaner.dedupe.buffer.size=8388608\n")
-	}
 	c.start(0, 1)
 	c.step("one broker of each kind")
 	replicas := kmsg.NewPtrCreateTopicsRequest()

@@ -74,8 +74,6 @@ func TestNodesBelongToTheirCreatorAsWithKafka(t *testing.T) {
 				s := way.setup(t, dir)
 				s.brokers = []kind{k}
 				s.properties += "\nzookeeper.set.acl=true\nauthorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS\ndelegation.token.secret.key=shared\n"
-				// Kafka allocates this buffer again when fillSecured changes its cleaner, and two of 128 MiB may not fit.
-				s.properties += "log.cleaner.dedupe.buffer.size=2097152\n"
 				c := newClusterOf(t, s)
 				c.start(0)
 				c.fillSecured()
