@@ -11,8 +11,8 @@ import (
 // removal from the response to a JoinGroup. franz-go then joins as a new member, and keeps its partitions, positions
 // and fetched records. Its next commit would skip the new records at these offsets.
 //
-// Such a join has no member id, and yet lists owned partitions. It gets ILLEGAL_GENERATION, after which the client gives
-// them up. Kafka accepts it, so the rule only holds for rejoiningMs, and no client can be locked out for longer.
+// Such a join has no member id, and yet lists owned partitions. It gets ILLEGAL_GENERATION, after which the client
+// gives them up. Kafka accepts it, so the rule only holds for rejoiningMs, and no client can be locked out for longer.
 
 // outdatePositions begins that time for some topics. It does not depend on the members, which a lost end of
 // __consumer_offsets may have taken.

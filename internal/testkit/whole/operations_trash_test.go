@@ -187,8 +187,9 @@ func (t *topic) expireAndCreate() {
 	})
 }
 
-// noteLoneReplica is called at a power cut. The trash has no eligible replicas. So if the broker was a partition's whole
-// ISR at the deletion, nothing proves that the others have all records, and the doctor says so. None may be missing.
+// noteLoneReplica is called at a power cut. The trash has no eligible replicas. So if the broker was a partition's
+// whole ISR at the deletion, nothing proves that the others have all records, and the doctor says so. None may be
+// missing.
 func (m *machine) noteLoneReplica() {
 	store := m.w.store.engine.Client()
 	ids, _ := coord.List(m.w.ctx, store, coord.TrashPath) // these fail only at the end
