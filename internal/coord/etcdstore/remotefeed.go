@@ -57,6 +57,10 @@ func (r Remote) Subscribe(ctx context.Context) (Feed, error) {
 // behind. Or the token has expired.
 var errStrange = errors.New("etcd does not know the login")
 
+// errSilent reports that a member has not answered a new watch. It may be busy or frozen, and the next attempt may
+// reach another one.
+var errSilent = fmt.Errorf("no member has answered within %v; check that they run and can be reached", remoteDialTimeout)
+
 // watchRefused returns the error for a watch that a member has refused.
 func watchRefused(reason string) error {
 	for _, passing := range []error{rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision} {
@@ -74,11 +78,14 @@ func (f *remoteFeed) open(ctx context.Context) error {
 	defer late.Stop()
 	defer context.AfterFunc(ctx, f.end)()
 	err := f.create()
-	if err != nil {
-		f.end()
-		return clientv3.ContextError(ctx, err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	f.end()
+	if isLate := !late.Stop(); isLate && !errors.Is(err, errGap) {
+		return errSilent
+	}
+	return clientv3.ContextError(ctx, err)
 }
 
 func (f *remoteFeed) create() (err error) {

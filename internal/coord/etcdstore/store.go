@@ -103,7 +103,11 @@ var _ coord.Store = (*Store)(nil)
 func New(ctx context.Context, b Backend, o Options) (*Store, error) {
 	s := &Store{backend: b, options: o.withDefaults()}
 	s.ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+	began := time.Now()
 	first, err := b.Subscribe(ctx)
+	for errors.Is(err, errSilent) && time.Since(began) < s.options.RetryFor {
+		first, err = b.Subscribe(ctx)
+	}
 	if err != nil {
 		s.stop()
 		return nil, fmt.Errorf("watch etcd: %w", err)
