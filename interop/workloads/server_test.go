@@ -39,6 +39,7 @@ func startServer(t *testing.T, kafka bool, memory int, w workload) *server {
 	}
 	if kafka {
 		b.Program, b.JVM = testcluster.Kafka3, []string{fmt.Sprintf("-Xmx%dm", memory*3/4)}
+		b.Set(w.forKafka...)
 		b.Set("zookeeper.connect=" + testcluster.StartZooKeeper(t).Addr)
 	}
 	s.start()

@@ -28,11 +28,15 @@ type workload struct {
 	run      func(*server)
 	settings []string
 	tls      bool
+	// forKafka has the settings without which Kafka itself may not bear the workload.
+	forKafka []string
 }
 
 var (
 	largeRecords = []string{"message.max.bytes=104857600", "socket.request.max.bytes=110000000"}
 	withRules    = []string{"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS"}
+	// By default, Kafka queues 500 requests of any size. On a busy machine, these exceed its heap.
+	boundedQueue = []string{"queued.max.request.bytes=104857600"}
 )
 
 var workloads = []workload{
@@ -41,7 +45,7 @@ var workloads = []workload{
 	{name: "throw-away-groups", run: throwAwayGroups},
 	{name: "consumers-beside-loaded-offsets", run: loadedOffsets},
 	{name: "groups-that-are-deleted", run: deletedGroups},
-	{name: "producers-after-a-pause", run: producersAtOnce},
+	{name: "producers-after-a-pause", run: producersAtOnce, forKafka: boundedQueue},
 	{name: "large-records-at-once", run: largeRecordsAtOnce, settings: largeRecords},
 	{name: "one-huge-record", run: hugeRecord, settings: largeRecords},
 	{name: "large-fetches-with-tls", run: largeFetches, tls: true},
