@@ -39,8 +39,8 @@ type Request struct {
 	ClientID      string // empty if the client sent null
 	Conn          *Conn
 	// Msg has its version set. Its strings are copies. The Records of a Produce request alias a pooled frame and are
-	// valid until Respond or Close. The byte slices of all other requests may be kept. The values of UnknownTags must not
-	// be read, except in the requests of withReadTags.
+	// valid until Respond or Close. The byte slices of all other requests may be kept. So may the values of
+	// UnknownTags, which must not be read in a Produce or Fetch request.
 	Msg      kmsg.Request
 	Received time.Time // when the frame had arrived completely
 	Size     int       // size of the frame in bytes, without its length field
@@ -236,8 +236,9 @@ func (r *Request) finish(a answer) {
 
 // newRequest decodes the message of a frame and takes ownership of its buffer, unless it returns an error.
 func newRequest(h header, body []byte, msg kmsg.Request, frame *buffer) (*Request, error) {
-	if msg.Key() != keyProduce && hasByteFields[msg.Key()] {
-		// Coordinators keep member metadata and similar data indefinitely, so it needs memory of its own.
+	if key := msg.Key(); key != keyProduce && key != keyFetch {
+		// In kmsg, byte slices and the values of tags alias the body. Handlers read them after the frame has returned
+		// to its pool, and coordinators keep some indefinitely. Only the two most frequent requests save this copy.
 		body = append([]byte(nil), body...)
 	}
 	if err := DecodeRequestBody(msg, body); err != nil {
@@ -251,36 +252,4 @@ func newRequest(h header, body []byte, msg kmsg.Request, frame *buffer) (*Reques
 		frame.release()
 	}
 	return r, nil
-}
-
-// withReadTags are the requests whose handlers read the values of klamm's own tags.
-var withReadTags = []kmsg.Key{kmsg.AddPartitionsToTxn, kmsg.WriteTxnMarkers, kmsg.WriteShareGroupState}
-
-// hasByteFields reports whether a request contains byte slices, which alias the decoded bytes in kmsg.
-var hasByteFields = func() (has [KeyCount]bool) {
-	for key := range has {
-		if req := kmsg.RequestForKey(int16(key)); req != nil {
-			has[key] = holdsBytes(reflect.TypeOf(req).Elem())
-		}
-	}
-	for _, key := range withReadTags {
-		has[key] = true
-	}
-	return has
-}()
-
-func holdsBytes(t reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Slice:
-		return t.Elem().Kind() == reflect.Uint8 || holdsBytes(t.Elem())
-	case reflect.Pointer:
-		return holdsBytes(t.Elem())
-	case reflect.Struct:
-		for i := range t.NumField() {
-			if t.Field(i).Type != reflect.TypeFor[kmsg.Tags]() && holdsBytes(t.Field(i).Type) {
-				return true
-			}
-		}
-	}
-	return false
 }
