@@ -1,6 +1,8 @@
 package ops
 
 import (
+	"context"
+	"net"
 	"testing"
 
 	"klamm/internal/protocol/klammapi"
@@ -28,5 +30,18 @@ func TestNoUndoHitsALaterTopicOfTheSameName(t *testing.T) {
 		if stays := changes[i].Undo != ""; stays != h.stays {
 			t.Errorf("%q has the undo %q", h.what, changes[i].Undo)
 		}
+	}
+}
+
+func TestTheAuditLogWaitsForItsOnlyBroker(t *testing.T) {
+	c, err := Open(t.Context(), []string{startController(t, func(net.Conn) {})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*historyTimeout)
+	defer cancel()
+	if changes, err := c.Changes(ctx, 10); !TimedOut.Is(err) {
+		t.Errorf("no broker has answered, and the audit log has %v: %v", changes, err)
 	}
 }

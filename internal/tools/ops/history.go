@@ -76,7 +76,13 @@ func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]k
 		return nil, err
 	}
 	out, answered, mu := []klammapi.Change{}, 0, sync.Mutex{}
-	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: q.Path()}, func(_ int32, answer func(any) error) {
+	// A late broker is left out, but its time only begins with the first result of another. Otherwise a slow cluster
+	// would seem to have no changes.
+	asking, cancel := context.WithCancel(ctx)
+	defer cancel()
+	limitWait := sync.OnceFunc(func() { time.AfterFunc(historyTimeout, cancel) })
+	c.askConcurrently(asking, cluster.Brokers, klammapi.Request{Path: q.Path()}, func(_ int32, answer func(any) error) {
+		defer limitWait()
 		var some []klammapi.Change
 		if answer(&some) == nil {
 			mu.Lock()
@@ -85,6 +91,9 @@ func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]k
 			mu.Unlock()
 		}
 	})
+	if answered == 0 && ctx.Err() != nil {
+		return nil, c.noAnswer("the cluster", ctx.Err())
+	}
 	stored, topicErr := c.storedChanges(ctx, n)
 	if answered == 0 && topicErr != nil {
 		return nil, &Error{Kind: Failed, Text: "no broker has a list of changes", Next: "Brokers of Apache Kafka keep none. The user also needs the permission to describe the cluster."}
