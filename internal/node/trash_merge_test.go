@@ -45,6 +45,8 @@ func newAccident(t *testing.T, ids ...int32) *accident {
 		"transaction.state.log.replication.factor": replicas, "transaction.state.log.min.isr": "1",
 		"transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.replication.factor": replicas,
 		"share.coordinator.state.topic.min.isr": "1", "share.coordinator.state.topic.num.partitions": "1"}
+	// A restarted broker has a new port, and a client would look for its coordinator at the former one.
+	a.settings["auto.leader.rebalance.enable"] = "false"
 	a.start(ids...)
 	made, err := a.admin().CreateTopic(t.Context(), 3, -1, map[string]*string{"max.message.bytes": new("5000")}, "t")
 	a.check(err)
