@@ -28,7 +28,7 @@ type workload struct {
 	run      func(*server)
 	settings []string
 	tls      bool
-	// forKafka has the settings without which Kafka itself may not bear the workload.
+	// forKafka has settings that only Kafka needs for the workload.
 	forKafka []string
 }
 
