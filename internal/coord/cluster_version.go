@@ -32,6 +32,8 @@ const (
 	// VersionMerge has restores that merge an auto-created topic, and names reserved in the store. It also has the
 	// floors of undo entries, erasures, eligible replicas, and compressed and encrypted backups.
 	VersionMerge = 6
+	// VersionResets has groups that give up a topic before a restore replaces it, and merges partition for partition.
+	VersionResets = 7
 )
 
 // ReleaseOf returns the number of the first release that supports a version.
@@ -47,6 +49,8 @@ func ReleaseOf(version int32) string {
 		return "0.4.0"
 	case version == VersionMerge:
 		return "0.5.0"
+	case version == VersionResets:
+		return "0.6.0"
 	}
 	return "a later release"
 }
