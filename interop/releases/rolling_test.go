@@ -25,7 +25,10 @@ import (
 var sources = map[string]struct {
 	commit  string
 	version int
-}{"0.1.0": {"25d9a0a", 1}, "0.2.0": {"306c88c8", 3}, "0.3.0": {"c12f2550", 4}, "0.4.0": {"f64d8b20", 5}}
+}{
+	"0.1.0": {"25d9a0a", 1}, "0.2.0": {"306c88c8", 3}, "0.3.0": {"c12f2550", 4}, "0.4.0": {"f64d8b20", 5},
+	"0.5.0": {"da4020bd", 6},
+}
 
 func build(t *testing.T, commit string) string {
 	dir := t.TempDir()

@@ -20,6 +20,8 @@ func hasWaysBack(release string) bool { return hasNewGroups(release) && release 
 const (
 	bucketDir  = "bucket"
 	exportFile = "orders.jsonl"
+
+	endlessHistory = "bucket.history.ms=3153600000000"
 )
 
 func (b *broker) bucketURL() string { return "file://" + filepath.Join(b.Dir, bucketDir) }
@@ -27,7 +29,7 @@ func (b *broker) bucketURL() string { return "file://" + filepath.Join(b.Dir, bu
 // useBucket turns the backup on. Its restore points do not expire.
 func (b *broker) useBucket() {
 	b.must(os.MkdirAll(filepath.Join(b.Dir, bucketDir), 0o755))
-	b.Set("bucket.url="+b.bucketURL(), "bucket.interval.ms=1000", "bucket.history.ms=3153600000000")
+	b.Set("bucket.url="+b.bucketURL(), "bucket.interval.ms=1000", endlessHistory)
 }
 
 // awaitPoint waits for a restore point that has all changes so far.
@@ -126,6 +128,8 @@ func TestTheBucketOfEachReleaseOpensWhole(t *testing.T) {
 		t.Run(release+" restores the cluster", func(t *testing.T) {
 			b := onDataOf(t, release)
 			b.must(os.RemoveAll(filepath.Join(b.Dir, "data")))
+			b.Set(endlessHistory) // a restore refuses to keep less than the lost cluster
+			b.Config()
 			b.mustRun("bucket verify " + b.bucketURL())
 			b.mustRun("cluster restore " + b.bucketURL() + " --config server.properties")
 			b.Start()
