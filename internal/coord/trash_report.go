@@ -24,6 +24,8 @@ type TrashReport struct {
 	Partitions map[int32]int64
 	// Logs describes the logs of these partitions, and of others that may lack records. Earlier releases omit it.
 	Logs map[int32]cluster.ReplicaLog
+	// Starts are the log start offsets above 0. Releases before 0.6.0 omit them.
+	Starts map[int32]int64
 	// Lost are the partitions whose records the broker had at an earlier report, for example before somebody replaced a
 	// disk. They are ascending.
 	Lost  []int32
@@ -40,6 +42,7 @@ type trashReportJSON struct {
 	Partitions   map[int32]int64 `json:"partitions"`
 	// Logs has the leader epoch, the end offset and the missing records.
 	Logs      map[int32][3]int64 `json:"logs,omitempty"`
+	Starts    map[int32]int64    `json:"starts,omitempty"`
 	Lost      []int32            `json:"lost,omitempty"`
 	Bytes     int64              `json:"bytes"`
 	Forgotten bool               `json:"forgotten,omitempty"`
@@ -51,7 +54,7 @@ const plainReportMax = 900_000
 // EncodeTrashReport returns the data of a broker's report.
 func EncodeTrashReport(r TrashReport) []byte {
 	j := trashReportJSON{Version: 1, Marker: looseInt(r.Marker), Registration: looseInt(r.Registration), Whole: r.Whole, Partitions: r.Partitions,
-		Logs: map[int32][3]int64{}, Lost: r.Lost, Bytes: r.Bytes, Forgotten: r.Forgotten}
+		Logs: map[int32][3]int64{}, Starts: r.Starts, Lost: r.Lost, Bytes: r.Bytes, Forgotten: r.Forgotten}
 	for n, l := range r.Logs {
 		j.Logs[n] = [3]int64{int64(l.Epoch), l.End, int64(l.Missing)}
 	}
@@ -69,7 +72,7 @@ func DecodeTrashReport(data []byte) (TrashReport, error) {
 		return TrashReport{}, err
 	}
 	r := TrashReport{Marker: int64(j.Marker), Registration: cluster.BrokerEpoch(j.Registration), Whole: j.Whole, Partitions: j.Partitions,
-		Lost: j.Lost, Bytes: j.Bytes, Forgotten: j.Forgotten}
+		Starts: j.Starts, Lost: j.Lost, Bytes: j.Bytes, Forgotten: j.Forgotten}
 	slices.Sort(r.Lost)
 	if len(j.Logs) > 0 {
 		r.Logs = make(map[int32]cluster.ReplicaLog, len(j.Logs))

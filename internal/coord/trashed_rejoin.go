@@ -7,9 +7,9 @@ import (
 )
 
 // Rejoin is a child of a restored topic's node in the trash, if another topic has had the name meanwhile. Consumers may
-// have positions in that topic, so the members of their groups must join again.
+// have positions in that topic, so these must be reset.
 type Rejoin struct {
-	// Partitions are those of __consumer_offsets whose groups have yet to do so.
+	// Partitions are those of __consumer_offsets whose coordinators have yet to do that.
 	Partitions []int32
 	// StandIn is the topic whose records are appended to the restored one, or zero.
 	StandIn cluster.TopicID

@@ -175,6 +175,8 @@ type Handlers struct {
 	audit       *auditing.Broker
 	controlLog  *loglevel.Limiter[string] // of refused requests in the controller's name
 
+	producerFetches producerFetches
+
 	rejections                 *rejections
 	convertedUp, convertedDown atomic.Int64 // messages
 

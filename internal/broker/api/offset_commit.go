@@ -34,6 +34,7 @@ func (h *Handlers) handleOffsetCommit(ctx context.Context, r *wire.Request) {
 	}
 	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation,
 		BeforeEpochs: req.Version < 9, ReportsUnknownGroup: req.Version >= 9 && !h.d.LikeKafka39}, h: h, r: r}
+	c.Client, c.ByOperator = senderOf(r), req.Generation < 0 && isOperator(r)
 	c.checkGroup()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -106,14 +107,14 @@ func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code
 		*code = int16(refused)
 		return
 	}
-	if c.Generation < 0 && isStalePosition(c.r.Conn, c.h.d.Cache.Image(), &o) {
-		*code = int16(cluster.IllegalGeneration)
-		return
-	}
 	if o.TopicID.IsZero() {
 		o.TopicID = c.h.d.Cache.Image().TopicID(o.Topic)
 	}
-	o.DoubtedBeyond = c.doubtedBeyond(&o)
+	if c.Generation < 0 && !c.checkPosition(&o) {
+		*code = int16(cluster.IllegalGeneration)
+		c.explainRefusal(o)
+		return
+	}
 	c.Offsets, c.codes = append(c.Offsets, o), append(c.codes, code)
 }
 

@@ -133,7 +133,7 @@ func (g *groupFetch) addIDs(im *metadata.Image, resp *kmsg.OffsetFetchResponseGr
 // askedOffsets returns the request to the group coordinator, for the topics that the client may DESCRIBE.
 func (h *Handlers) askedOffsets(r *wire.Request, g *groupFetch, requireStable bool) group.Request {
 	e := group.FetchOffsets{Group: g.group.Group, All: g.group.Topics == nil, RequireStable: requireStable,
-		MemberID: text(g.group.MemberID), MemberEpoch: g.group.MemberEpoch}
+		MemberID: text(g.group.MemberID), MemberEpoch: g.group.MemberEpoch, Client: senderOf(r)}
 	asked := 0
 	for _, t := range g.group.Topics {
 		asked += len(t.Partitions)
@@ -150,8 +150,7 @@ func (h *Handlers) askedOffsets(r *wire.Request, g *groupFetch, requireStable bo
 	if len(e.Partitions) > 1 {
 		e.Partitions = once(e.Partitions)
 	}
-	notePositionsFetched(r.Conn, &e)
-	h.noteFetchedSinceRestore(r.Conn, &e)
+	h.notePositionsFetched(r.Conn, &e)
 	return e
 }
 

@@ -110,9 +110,10 @@ func (o *offsets) each(p *archive.Point, visit func(c commit, lowered bool)) {
 			continue
 		}
 		isAhead := c.value.Offset > saved.End
-		if isAhead || c.value.Version < 3 {
-			c.value.Offset, c.value.LeaderEpoch = min(c.value.Offset, saved.End), -1
+		if c.value.Version < 3 {
+			c.value.LeaderEpoch = -1
 		}
+		c.value.Offset, c.value.LeaderEpoch = cluster.WithinLog(c.value.Offset, c.value.LeaderEpoch, saved.End)
 		visit(c, isAhead)
 	}
 }

@@ -48,9 +48,12 @@ type Core struct {
 	unusedBytes int
 
 	senders senders
-	// rejoiningUntil is the time until which members that a Rejoin has removed may not know that yet.
-	rejoiningUntil Time
-	outdatedUntil  map[string]Time // by topic; see outdatePositions
+
+	// The resets of positions; see revocation.go.
+	lastReset   ResetNumber
+	resets      map[string]*groupResets   // by group id
+	common      map[string][]*commonReset // by topic
+	commonUntil Time                      // when the last of these ends
 
 	size    Size
 	touched []*Group // in this step
@@ -64,7 +67,7 @@ func New(cfg Config, kinds ...NewKind) *Core {
 		appends: map[AppendID]func(cluster.ErrorCode){}, journals: map[string]*journal{},
 		staged: map[int64]map[string]struct{}{}, orphans: map[int64][]orphan{}, owed: map[string]owed{},
 		unsaved: map[cluster.TopicID]int{}, found: map[cluster.TopicID][]DroppedOffset{},
-		outdatedUntil: map[string]Time{}}
+		lastReset: unfinishedAtLoad, resets: map[string]*groupResets{}, common: map[string][]*commonReset{}}
 	for _, newKind := range kinds {
 		c.kinds = append(c.kinds, newKind(Host{c}))
 	}
@@ -105,6 +108,9 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 		c.stepLoading(ev)
 	} else {
 		c.handle(ev)
+		for _, g := range c.touched {
+			c.review(g.id)
+		}
 	}
 	for i := 0; i < len(c.afterStep); i++ { // they can add more
 		c.afterStep[i]()
@@ -123,10 +129,6 @@ func (c *Core) offer(ev Event) bool {
 }
 
 func (c *Core) handle(ev Event) {
-	if e, ok := ev.(Join); ok && c.keepsOutdatedPositions(&e) {
-		c.reply(e.Token, Refusal(e, cluster.IllegalGeneration))
-		return
-	}
 	if r, ok := ev.(Request); ok {
 		defer func() { c.touch(c.groups[r.GroupID()]) }() // it may be new
 		if c.touch(c.groups[r.GroupID()]); c.offer(r) {
@@ -152,14 +154,17 @@ func (c *Core) handle(ev Event) {
 		c.removePartitions(e)
 	case TopicsReplaced:
 		c.removeReplaced(e)
-	case Rejoin:
-		c.handleRejoin(e)
-	case Rewind:
-		c.handleRewind(e)
+	case ResetPositions:
+		c.handleReset(e)
+	case Withhold:
+		c.reply(e.Token, c.withhold(e.Topic))
+	case DescribeReset:
+		c.reply(e.Token, c.describeReset(e.Group))
 	case OffsetsSaved:
 		c.handleSaved(e.TopicID)
 	case ExpireOffsets:
 		c.expireOffsets(e.Behind)
+		c.reviewAll()
 	case TimerFired:
 		c.handleTimer(e.Timer)
 	case Appended:
@@ -242,6 +247,8 @@ func (c *Core) unload() {
 	clear(c.owed)
 	clear(c.unsaved)
 	clear(c.found)
+	clear(c.resets)
+	clear(c.common)
 }
 
 func (c *Core) handleTimer(t Timer) {

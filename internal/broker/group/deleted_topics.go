@@ -59,6 +59,7 @@ func (c *Core) removePartitions(e PartitionsDeleted) {
 	for _, k := range c.kinds {
 		k.Handle(e)
 	}
+	c.keepStarts(e)
 	c.removeOffsets(e.TopicIDs, func(g *Group) []cluster.TopicPartition {
 		if len(e.Successors) == 0 {
 			return e.Partitions
@@ -68,6 +69,33 @@ func (c *Core) removePartitions(e PartitionsDeleted) {
 			return has && g.newest(tp).topicID == next
 		})
 	})
+}
+
+// keepStarts saves the log start offset for the deleted partitions that a group reads without an offset. Its members
+// lose their positions with the topic, and with auto.offset.reset=latest they would skip the first records after a
+// restore. The real positions are not known, and no later offset is safe. A group that never commits gets none, because
+// it would begin there at each restart.
+func (c *Core) keepStarts(e PartitionsDeleted) {
+	var records []Record
+	var starts []DroppedOffset
+	for _, name := range sortedKeys(c.groups) {
+		g := c.groups[name]
+		if s := g.Status(); s.Members == 0 || s.Epoch == 0 || s.ProtocolType != ConsumerProtocol || !g.hasOffsets() {
+			continue
+		}
+		for _, tp := range e.Partitions {
+			start := offset{topicID: e.TopicIDs[tp.Topic], leaderEpoch: -1, committed: NeverCommitted - c.shift, expires: -1}
+			if _, has := g.offsets[tp]; has || start.topicID.IsZero() || !g.members.Reads(tp.Topic) {
+				continue
+			}
+			starts = append(starts, c.dropped(name, tp, start))
+			if !g.undecided(tp) { // a tombstone would remove that commit from the log
+				records = append(records, droppingTombstone(name, tp, start.topicID, offsetRecord(name, tp, start.shifted(c.shift)).Value))
+			}
+		}
+	}
+	c.appendAll(records)
+	c.dropOffsets(starts)
 }
 
 // removeReplaced removes the offsets of topics that were deleted and created again. Groups would skip the records of

@@ -54,9 +54,9 @@ type DroppedOffset struct {
 
 func (OffsetsDropped) effect() {}
 
-// Record has a key and a value. A nil value is a tombstone. The runtime stores a note with the record, and returns it
-// in LoadRecord.
-type Record struct{ Key, Value, Note []byte }
+// Record has a key and a value. A nil value is a tombstone. The runtime stores Note and Resets in a header each, unless
+// they are nil, and returns them in LoadRecord. notes.go and reset_records.go describe them.
+type Record struct{ Key, Value, Note, Resets []byte }
 
 // TimerKind is the purpose of a timer.
 type TimerKind uint8

@@ -102,6 +102,12 @@ type (
 		Restored bool
 		// InPieces lets the coordinator divide a commit that is too large for one batch. A part of it can then fail.
 		InPieces bool
+		// Live marks a reset by an operator that the group's members must follow. It has no membership. Where that cannot
+		// work, its offsets get INCONSISTENT_GROUP_PROTOCOL.
+		Live bool
+		// ByOperator marks a commit without membership that is known to be an offset reset, and no consumer's position.
+		ByOperator bool
+		Client     Client
 	}
 
 	// FetchOffsets reads committed offsets. Result: FetchOffsetsResult.
@@ -117,6 +123,7 @@ type (
 		// RequireStable returns UNSTABLE_OFFSET_COMMIT for partitions with undecided commits: offsets of an open
 		// transaction (KIP-447), or an append in progress.
 		RequireStable bool
+		Client        Client
 	}
 
 	// Describe reads a group. Result: Description.
@@ -188,6 +195,7 @@ type (
 	LoadRecord struct {
 		Key, Value []byte
 		Note       []byte    // see Record
+		Resets     []byte    // see Record
 		Txn        *Producer // for a record of a transactional batch, which becomes valid with TxnEnded
 	}
 

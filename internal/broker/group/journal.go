@@ -96,7 +96,7 @@ func (j *journal) nextBatch(room int) int {
 		if i > 0 && r.step != j.queue[i-1].step {
 			whole = i
 		}
-		if room -= len(r.Key) + len(r.Value) + recordOverhead; room < 0 {
+		if room -= len(r.Key) + len(r.Value) + len(r.Resets) + recordOverhead; room < 0 {
 			return cmp.Or(whole, i, 1)
 		}
 	}

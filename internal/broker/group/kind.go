@@ -39,12 +39,9 @@ type Membership interface {
 	CheckCommit(*Commit) cluster.ErrorCode
 	// CheckFetch decides whether the sender may read the offsets.
 	CheckFetch(*FetchOffsets) cluster.ErrorCode
-	// Rejoin makes sure that the group skips no record of the restored topic, and reports whether it has removed
-	// members. It calls stored once, when that is durable.
-	Rejoin(e Rejoin, stored func(cluster.ErrorCode)) (removed bool)
-	// Rewind drops what the members know about topics whose logs have lost their ends, and reports whether it has removed
-	// them.
-	Rewind(topics map[string]bool) (removed bool)
+	// Reset does what a ResetPositions needs besides the work of a Revoker. It calls stored once, when all that it has
+	// not passed to Group.Write is durable.
+	Reset(r Reset, stored func(cluster.ErrorCode))
 	// Loaded is called once after a load, to start the timers.
 	Loaded()
 	// Timer processes a timer of the group. It may be late, repeated, or one of an earlier membership.

@@ -44,7 +44,7 @@ func TestACoreIsUnloadedWhileAReceiptIsWritten(t *testing.T) {
 
 func loadEvents(a Append) (out []Event) {
 	for _, r := range a.Records {
-		out = append(out, LoadRecord{r.Key, r.Value, r.Note, a.Txn})
+		out = append(out, LoadRecord{r.Key, r.Value, r.Note, nil, a.Txn})
 	}
 	return out
 }

@@ -214,6 +214,10 @@ func (c *Core) handleCommit(e Commit) {
 			errs[i] = cluster.IllegalGeneration
 			continue
 		}
+		if isOutdated, code := g.checkPosition(&e, &e.Offsets[i]); isOutdated {
+			errs[i] = code
+			continue
+		}
 		if !e.Restored && javaLength(o.Metadata) > c.cfg.OffsetMetadataMax { // a restored one was accepted before
 			errs[i] = cluster.OffsetMetadataTooLarge
 			continue
@@ -242,6 +246,10 @@ func (c *Core) handleCommit(e Commit) {
 		return
 	}
 	g.last.isNoSign = e.Generation >= 0 || e.Restored
+	resetsMembers := e.Live && g.revoker() != nil
+	if resetsMembers {
+		g.resetLive(e.Offsets, written)
+	}
 	c.appendTxn(e.Txn, records, func(code cluster.ErrorCode) {
 		c.touch(g)
 		for _, i := range accepted {
@@ -255,7 +263,11 @@ func (c *Core) handleCommit(e Commit) {
 			}
 			c.settle(g, e.Offsets[i].TopicPartition, values[n], e.Txn, code)
 		}
-		c.reply(e.Token, result)
+		if resetsMembers && code == cluster.None {
+			Host{c}.Answer(e, result) // when the reset is stored, too
+		} else {
+			c.reply(e.Token, result)
+		}
 		g.MaybeForget()
 	})
 }
@@ -361,6 +373,10 @@ func (c *Core) toStore(o CommitOffset, order AppendID) offset {
 // mayCommit checks whether the sender of a commit may change the offsets (Kafka: validateOffsetCommit).
 func (g *Group) mayCommit(e *Commit) cluster.ErrorCode {
 	switch {
+	case e.Live && g.revoker() != nil:
+		return cluster.None
+	case e.Live && g.Status().Members > 0:
+		return cluster.InconsistentGroupProtocol
 	case g.members != nil:
 		return g.members.CheckCommit(e)
 	case e.Generation < 0: // the sender is an operator, or a consumer that assigns its partitions itself
@@ -376,6 +392,20 @@ func (c *Core) stage(g *Group, producer *Producer, tp cluster.TopicPartition, v 
 		c.staged[producer.ID] = map[string]struct{}{}
 	}
 	c.staged[producer.ID][g.id] = struct{}{}
+}
+
+// IsAppending reports whether an offset of a producer may be on its way to the log, which could refuse it.
+func (c *Core) IsAppending(producer int64) bool {
+	for id := range c.staged[producer] {
+		if g := c.groups[id]; g != nil {
+			for _, all := range g.txn[producer] {
+				if slices.ContainsFunc(all, func(v staged) bool { return c.appends[v.order] != nil }) {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // endTxn makes the offsets of a transaction valid, or removes them (Kafka: handleTxnCompletion).
@@ -412,7 +442,7 @@ func (c *Core) endTxn(e TxnEnded) {
 
 func (c *Core) fetchOffsets(e FetchOffsets) FetchOffsetsResult {
 	g := c.groups[e.Group]
-	if m := g.Members(); m != nil && c.now >= c.rejoiningUntil {
+	if m := g.Members(); m != nil {
 		if code := m.CheckFetch(&e); code != cluster.None {
 			return FetchOffsetsResult{Err: code}
 		}
@@ -437,6 +467,7 @@ func (c *Core) fetchOffsets(e FetchOffsets) FetchOffsetsResult {
 		}
 		r.Offsets = append(r.Offsets, f)
 	}
+	c.noteFetched(&e, r.Offsets)
 	return r
 }
 

@@ -33,7 +33,7 @@ func offsetRecord(group string, tp cluster.TopicPartition, o offset) Record {
 	b := appendOffsetKey(make([]byte, 0, len(group)+len(tp.Topic)+len(o.metadata)+numbersAndNote), group, tp)
 	key := len(b)
 	b = v.AppendTo(b)
-	return Record{b[:key:key], b[key:len(b):len(b)], appendOffsetNote(b[len(b):], o)}
+	return Record{Key: b[:key:key], Value: b[key:len(b):len(b)], Note: appendOffsetNote(b[len(b):], o)}
 }
 
 func offsetTombstone(group string, tp cluster.TopicPartition) Record {
@@ -59,6 +59,10 @@ func (c *Core) load(r LoadRecord) {
 func (c *Core) loadOffset(r LoadRecord) {
 	k := kmsg.NewOffsetCommitKey()
 	if err := k.ReadFrom(r.Key); err != nil {
+		return
+	}
+	if r.Resets != nil {
+		c.loadResets(k.Group, k.Topic, r.Resets)
 		return
 	}
 	tp := cluster.TopicPartition{Topic: k.Topic, Partition: k.Partition}
@@ -120,6 +124,7 @@ func (c *Core) finishLoading() {
 		}
 		g.MaybeForget()
 	}
+	c.continueResets()
 	c.dropFound()
 	for _, e := range c.deleted {
 		c.removePartitions(e)

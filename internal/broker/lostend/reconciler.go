@@ -137,24 +137,22 @@ func (r *Reconciler) reconcile(ctx context.Context, p *part, ends map[cluster.To
 	if log, _ := r.Replicas.SettledLog(p.tp); log == nil {
 		return fmt.Errorf("%s waits for its followers", p.tp)
 	}
-	var code cluster.ErrorCode
-	if p.tp.Topic == cluster.GroupOffsetsTopic {
-		result := await(func(done func(group.RewindResult)) { r.Groups.Rewind(p.tp.Partition, group.Rewind{Ends: ends}, done) })
-		code, p.lowered = result.Err, result.Lowered
-	} else {
-		_, ownLog := ends[p.tp]
-		request := txn.Reconcile{OwnLog: ownLog, Ends: ends, SinceMs: p.losses[len(p.losses)-1].AtMs}
-		code = r.askTransactions(p.tp.Partition, request).(txn.ErrorResult).Err
-	}
-	for _, o := range p.lowered {
-		r.log.Warn("lowered a committed offset, because the log has lost its end", "group", o.Group, "topic", o.Topic,
-			"partition", o.Partition, "from", o.From, "to", o.To)
-	}
-	if code != cluster.None {
-		return fmt.Errorf("the coordinator of %s responds with %v", p.tp, code)
-	}
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
+	if p.tp.Topic == cluster.GroupOffsetsTopic {
+		result, err := r.Groups.ResetPositions(ctx, p.tp.Partition, group.ResetPositions{Ends: ends})
+		p.lowered = result.Lowered
+		for _, o := range p.lowered {
+			r.log.Warn("lowered a committed offset, because the log has lost its end", "group", o.Group, "topic", o.Topic,
+				"partition", o.Partition, "from", o.From, "to", o.To)
+		}
+		return err
+	}
+	_, ownLog := ends[p.tp]
+	request := txn.Reconcile{OwnLog: ownLog, Ends: ends, SinceMs: p.losses[len(p.losses)-1].AtMs}
+	if code := r.askTransactions(p.tp.Partition, request).(txn.ErrorResult).Err; code != cluster.None {
+		return fmt.Errorf("the coordinator of %s responds with %v", p.tp, code)
+	}
 	return r.Replicas.Sync(ctx, p.tp)
 }
 

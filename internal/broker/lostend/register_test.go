@@ -35,8 +35,8 @@ func TestALossLastsUntilItIsReconciledAndOld(t *testing.T) {
 			t.Helper()
 			check(errors.Join(r.read(ctx), r.expire(ctx), r.read(ctx)))
 			got := r.List(all, all)
-			if len(got) != listed || listed > 0 && got[0].Dismissed == reported || r.AwaitsRewind(0, "orders") != pending {
-				t.Fatalf("%s: %d are listed, such as %+v; pending: %v", when, len(got), got[:min(len(got), 1)], r.AwaitsRewind(0, "orders"))
+			if len(got) != listed || listed > 0 && got[0].Dismissed == reported || r.AwaitsReset(0, "orders") != pending {
+				t.Fatalf("%s: %d are listed, such as %+v; pending: %v", when, len(got), got[:min(len(got), 1)], r.AwaitsReset(0, "orders"))
 			}
 		}
 		check(r.Enter(ends))
@@ -44,7 +44,7 @@ func TestALossLastsUntilItIsReconciledAndOld(t *testing.T) {
 		version = coord.VersionMerge
 		check(errors.Join(r.Enter(ends), r.Enter(ends)))
 		want("after a repeated entry", len(ends), true, true)
-		if r.AwaitsRewind(0, "invoices") || len(r.List(func(string) bool { return false }, all)) > 0 {
+		if r.AwaitsReset(0, "invoices") || len(r.List(func(string) bool { return false }, all)) > 0 {
 			t.Error("the loss concerns another topic, or a user sees it without the ACL")
 		}
 		time.Sleep(keptFor + time.Hour) // advances synctest's clock

@@ -128,8 +128,8 @@ func (r *Register) Restored(tp cluster.TopicPartition, id cluster.TopicID) *clus
 // InDoubt reports whether a partition of __transaction_state has lost its end, and has not been reconciled.
 func (r *Register) InDoubt(partition int32) bool { return r.view.Load().inDoubt[partition] }
 
-// AwaitsRewind implements coordinator.LostEnds.
-func (r *Register) AwaitsRewind(partition int32, topic string) bool {
+// AwaitsReset implements coordinator.LostEnds.
+func (r *Register) AwaitsReset(partition int32, topic string) bool {
 	pending := r.view.Load().pending[cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: partition}]
 	return slices.ContainsFunc(pending, func(l *loss) bool { return topic == "" || l.topics[topic] })
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -311,6 +312,9 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 		}
 		return fmt.Errorf("read %s: %w", path, err)
 	}
+	if err := t.raiseToLogStarts(ctx, topic, kept); err != nil {
+		return err
+	}
 	offsets := make([]group.DroppedOffset, len(kept))
 	for i, o := range kept {
 		offsets[i] = group.DroppedOffset{Group: o.Group, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: topic.name, Partition: o.Partition},
@@ -320,8 +324,8 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 	if !stored {
 		return cmp.Or(err, errOffsetsWait)
 	}
-	if err := t.syncGroups(ctx, partition); err != nil {
-		return err
+	if err := t.o.Replicas.Sync(ctx, cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: partition}); err != nil {
+		return fmt.Errorf("%w: %w", errOffsetsWait, err)
 	}
 	_, err = t.o.Store.Multi(ctx, coord.Delete(path, coord.AnyVersion))
 	if err != nil && !errors.Is(err, coord.ErrNoNode) {
@@ -331,14 +335,31 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 	return nil
 }
 
-// syncGroups makes partitions of __consumer_offsets durable.
-func (t *Trash) syncGroups(ctx context.Context, partitions ...int32) error {
-	var tps []cluster.TopicPartition
-	for _, n := range partitions {
-		tps = append(tps, cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: n})
+// raiseToLogStarts gives a value to the offsets that stand for a log start offset, which their coordinator did not
+// know. A consumer would follow auto.offset.reset from any lower one.
+func (t *Trash) raiseToLogStarts(ctx context.Context, topic *restoredTopic, offsets []coord.TrashedOffset) error {
+	isStart := func(o coord.TrashedOffset) bool { return o.CommittedMs == group.NeverCommitted }
+	if !slices.ContainsFunc(offsets, isStart) {
+		return nil
 	}
-	if err := t.o.Replicas.Sync(ctx, tps...); err != nil {
-		return fmt.Errorf("%w: %w", errOffsetsWait, err)
+	// If a partition has both, its committed offset must be the last in the batch.
+	slices.SortStableFunc(offsets, func(a, b coord.TrashedOffset) int { return cmp.Compare(a.CommittedMs, b.CommittedMs) })
+	var reads coord.Reads
+	var reports []*coord.Found[coord.TrashReport]
+	for _, name := range topic.children {
+		if broker, err := strconv.ParseInt(name, 10, 32); err == nil {
+			reports = append(reports, reads.TrashReport(topic.id, cluster.BrokerID(broker)))
+		}
+	}
+	if err := reads.Do(ctx, t.o.Store); err != nil {
+		return fmt.Errorf("read the log start offsets: %w", err)
+	}
+	for _, r := range reports {
+		for i, o := range offsets {
+			if isStart(o) && r.Value.Marker == topic.marker {
+				offsets[i].Offset = max(o.Offset, r.Value.Starts[o.Partition])
+			}
+		}
 	}
 	return nil
 }

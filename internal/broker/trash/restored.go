@@ -15,6 +15,7 @@ import (
 type restoredTopic struct {
 	id       cluster.TopicID
 	name     string        // empty if the record of the topic cannot be read
+	marker   int64         // of its last deletion
 	children []string      // of its record, sorted
 	markers  []savedMarker // empty if err is set, because markers must be written in order
 	err      error         // some markers cannot be read
@@ -33,7 +34,7 @@ func (t *Trash) readRestored(ctx context.Context, topics []coord.TrashNode, dama
 	var restored []*restoredTopic
 	for _, topic := range topics {
 		if topic.RestoredAs != "" {
-			restored = append(restored, &restoredTopic{id: topic.TopicID, name: topic.RestoredAs})
+			restored = append(restored, &restoredTopic{id: topic.TopicID, name: topic.RestoredAs, marker: topic.Marker})
 		}
 	}
 	for _, node := range damaged {

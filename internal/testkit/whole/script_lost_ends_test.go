@@ -241,12 +241,12 @@ func TestACooperativeMemberThatRejoinsAfterABlackoutLosesItsPartitions(t *testin
 		orders.produce(50)
 		var assigned, lost atomic.Int32
 		count := func(n *atomic.Int32) func(context.Context, *kgo.Client, map[string][]int32) {
-			return func(context.Context, *kgo.Client, map[string][]int32) { n.Add(1) }
+			return func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) { n.Add(int32(len(partitions))) }
 		}
 		// Its heartbeats are so rare that none tells it first.
 		member := w.client(kgo.ConsumerGroup("late"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
 			kgo.SessionTimeout(5*time.Minute), kgo.HeartbeatInterval(4*time.Minute),
-			kgo.OnPartitionsAssigned(count(&assigned)), kgo.OnPartitionsLost(count(&lost)))
+			kgo.OnPartitionsAssigned(count(&assigned)), kgo.OnPartitionsLost(count(&lost)), kgo.OnPartitionsRevoked(count(&lost)))
 		defer member.Close()
 		must(0, member.PollFetches(w.ctx).Err())
 		w.sleep(2 * time.Second)

@@ -15,6 +15,7 @@ type Member struct {
 	SessionTimeoutMs, RebalanceTimeoutMs int64
 	Protocols                            []group.Protocol
 	Assignment                           []byte // empty if it has none
+	Proof                                group.ResetNumber
 }
 
 // Snapshot returns the members, in the order of joining.
@@ -22,7 +23,7 @@ func (g *Group) Snapshot() Snapshot {
 	s := Snapshot{Generation: g.generation, Protocol: g.protocol}
 	for _, m := range g.inOrder() {
 		s.Members = append(s.Members, Member{m.id, m.instance, m.clientID, m.clientHost, m.sessionTimeoutMs,
-			m.rebalanceTimeoutMs, m.protocols, m.assignment})
+			m.rebalanceTimeoutMs, m.protocols, m.assignment, m.resets.Proof})
 	}
 	return s
 }
@@ -35,15 +36,14 @@ func TakeOver(h group.Host, cfg Config, home *group.Group, s Snapshot, reason st
 	g.generation, g.protocolType, g.protocol = s.Generation, group.ConsumerProtocol, s.Protocol
 	for _, m := range s.Members {
 		g.add(&member{id: m.ID, instance: m.Instance, clientID: m.ClientID, clientHost: m.ClientHost, protocols: m.Protocols,
-			sessionTimeoutMs: m.SessionTimeoutMs, rebalanceTimeoutMs: m.RebalanceTimeoutMs, assignment: m.Assignment})
+			sessionTimeoutMs: m.SessionTimeoutMs, rebalanceTimeoutMs: m.RebalanceTimeoutMs, assignment: m.Assignment,
+			resets: Progress{Proof: m.Proof}})
 		g.assignedBytes += len(m.Assignment)
 	}
 	g.subscribe(g.subscribedTopics())
-	// Some partitions have no member now. A record without a leader makes the next coordinator rebalance, too.
-	leader := g.leader
-	g.leader = ""
+	g.provisional = true // some partitions have no member now
 	r := groupRecord(g, g.assignments(), h.Shift())
-	if g.leader = leader; len(r.Key)+len(r.Value) > h.RecordBytesMax() {
+	if len(r.Key)+len(r.Value) > h.RecordBytesMax() {
 		return false
 	}
 	home.SetMembers(g)

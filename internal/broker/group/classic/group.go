@@ -41,8 +41,11 @@ type Group struct {
 	syncDeadline group.Time
 	storing      bool // the leader's assignment is being written
 
-	// unassigned is set for a loaded group that has not rebalanced since it became classic; see TakeOver.
-	unassigned bool
+	// provisional is set if the assignments lack partitions, so that another rebalance must follow: in a reset of
+	// positions, and after TakeOver. The group's record then has no leader, which tells the next coordinator.
+	provisional bool
+	// assignedAfter is the latest reset of positions that the assignments respect.
+	assignedAfter group.ResetNumber
 
 	// subscribed contains the topics of the generation's members. It is nil if they are unknown.
 	subscribed map[string]bool
@@ -66,6 +69,7 @@ type member struct {
 	place                *list.Element // in Group.order
 	join                 *group.Join
 	sync                 *group.Sync
+	resets               Progress
 }
 
 func newGroup(id string, now group.Time) *Group {
@@ -89,6 +93,9 @@ func (g *Group) add(m *member) {
 }
 
 func (g *Group) remove(m *member) {
+	if g.CanRevoke() {
+		g.home.NoteGone(m.reader())
+	}
 	delete(g.members, m.id)
 	g.order.Remove(m.place)
 	g.count(m, -1)

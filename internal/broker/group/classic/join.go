@@ -129,6 +129,7 @@ func (c *kind) joinKnown(g *Group, e group.Join) {
 		c.Reply(e.Token, joinError(code, e.MemberID))
 		return
 	}
+	m.resets.Joined(g.home, e.Protocols)
 	switch {
 	case g.state == group.PreparingRebalance,
 		g.state == group.CompletingRebalance && !m.sameProtocols(e.Protocols),
@@ -181,6 +182,7 @@ func (g *Group) joinMembers() (ms []group.JoinMember) {
 func (c *kind) addMember(g *Group, e group.Join, id string) {
 	m := &member{id: id, instance: e.InstanceID, clientID: e.ClientID, clientHost: e.ClientHost, sessionTimeoutMs: e.SessionTimeoutMs,
 		rebalanceTimeoutMs: e.RebalanceTimeoutMs, protocols: e.Protocols, isNew: true, join: &e}
+	m.resets.Proof = g.home.FirstProof(m.reader().WaitingMember)
 	if g.state == group.PreparingRebalance && g.generation == 0 {
 		g.newMemberAdded = true
 	}
@@ -340,7 +342,7 @@ const rejoinWaitMinMs = 1000
 // completeJoin starts the next generation with the members that have joined (Kafka: onCompleteJoin).
 func (c *kind) completeJoin(g *Group) {
 	for _, m := range g.inOrder() {
-		if m.join == nil && m.instance == "" {
+		if m.join == nil && (m.instance == "" || g.owes(m)) { // a static member must not hold up a reset for ever
 			g.remove(m)
 		}
 	}
@@ -354,7 +356,7 @@ func (c *kind) completeJoin(g *Group) {
 	g.joinDeadline = 0
 	g.generation++
 	if len(g.members) == 0 {
-		g.protocol, g.leader = "", ""
+		g.protocol, g.leader, g.provisional = "", "", false
 		g.subscribe(map[string]bool{})
 		c.transition(g, group.Empty, "")
 		// A failure is harmless: the next load restores the previous generation, and its members time out.

@@ -68,6 +68,8 @@ func (c *kind) heartbeat(e group.Heartbeat) cluster.ErrorCode {
 		return code
 	}
 	c.keepAlive(g, m, m.sessionTimeoutMs)
+	m.resets.Heartbeat()
+	c.maybeReturnPartitions(g)
 	if g.state == group.PreparingRebalance {
 		return cluster.RebalanceInProgress
 	}
@@ -113,33 +115,4 @@ func (c *kind) dismiss(g *Group, m *member) {
 	c.answerJoin(g, m, joinError(cluster.UnknownMemberID, ""))
 	c.answerSync(m, group.SyncResult{Err: cluster.UnknownMemberID})
 	g.remove(m)
-}
-
-// Rejoin implements group.Membership.
-func (g *Group) Rejoin(e group.Rejoin, stored func(cluster.ErrorCode)) bool {
-	removes := g.Reads(e.Topic.Name) && g.dismissConsumers(e.Reason())
-	g.kind.WhenStored(g.id, stored)
-	return removes
-}
-
-// Rewind implements group.Membership.
-func (g *Group) Rewind(topics map[string]bool) bool {
-	return len(g.members) > 0 && group.ReadsAny(g, topics) && g.dismissConsumers(group.RewindReason)
-}
-
-// dismissConsumers removes all members if they are consumers, and reports whether there were any.
-func (g *Group) dismissConsumers(reason string) bool {
-	if g.protocolType != group.ConsumerProtocol || len(g.members) == 0 {
-		return false
-	}
-	c := g.kind
-	for _, m := range g.inOrder() {
-		c.dismiss(g, m)
-	}
-	c.maybeRebalance(g, reason)
-	c.completeJoin(g)
-	if c.find(g.id) == g { // completeJoin does not retry, and the next coordinator must not load the members
-		g.home.Write(groupRecord(g, nil, c.Shift()))
-	}
-	return true
 }

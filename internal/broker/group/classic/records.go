@@ -35,7 +35,7 @@ func groupRecord(g *Group, assignments map[string][]byte, shift group.Time) grou
 	if g.protocol != "" {
 		v.Protocol = &g.protocol
 	}
-	if g.leader != "" {
+	if g.leader != "" && !g.provisional {
 		v.Leader = &g.leader
 	}
 	for _, m := range g.inOrder() {
@@ -92,7 +92,7 @@ func (g *Group) restore(v *kmsg.GroupMetadataValue, shift group.Time) {
 		g.leader = *v.Leader
 	}
 	if len(g.members) > 0 {
-		g.state, g.unassigned = group.Stable, v.Leader == nil
+		g.state, g.provisional = group.Stable, v.Leader == nil
 	}
 	g.stateSince = -1
 	if v.Version >= 2 {
@@ -105,13 +105,16 @@ func (g *Group) restore(v *kmsg.GroupMetadataValue, shift group.Time) {
 func (g *Group) Loaded() {
 	for _, m := range g.inOrder() {
 		g.kind.keepAlive(g, m, m.sessionTimeoutMs)
+		if !g.provisional {
+			m.resets.Proof = group.ProofAtLoad
+		}
 	}
 	if len(g.members) > g.kind.cfg.MaxSize {
 		// The limit was lowered: all members rejoin, and the last ones are refused.
 		g.kind.maybeRebalance(g, "the loaded group is above group.max.size")
 	}
-	if g.unassigned {
-		g.kind.maybeRebalance(g, "the loaded group has no assignment of a leader")
+	if g.provisional {
+		g.kind.maybeRebalance(g, "the loaded group has no complete assignment of a leader")
 	}
 }
 

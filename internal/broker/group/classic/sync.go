@@ -38,7 +38,7 @@ func (c *kind) handleSync(e group.Sync) {
 	delete(g.pendingSync, m.id)
 	if g.state == group.Stable {
 		c.keepAlive(g, m, m.sessionTimeoutMs)
-		c.Reply(e.Token, g.synced(m))
+		c.Reply(e.Token, g.sync(m))
 		return
 	}
 	c.answerSync(m, group.SyncResult{Err: cluster.RebalanceInProgress}) // an older sync of the same member
@@ -62,7 +62,9 @@ func (g *Group) inGeneration(memberID, instanceID string, generation int32) (*me
 	return m, cluster.None
 }
 
-func (g *Group) synced(m *member) group.SyncResult {
+// sync returns the assignment that a member is about to get.
+func (g *Group) sync(m *member) group.SyncResult {
+	m.resets.Synced(g.assignedAfter)
 	return group.SyncResult{ProtocolType: g.protocolType, ProtocolName: g.protocol, Assignment: m.assignment}
 }
 
@@ -89,7 +91,7 @@ func (c *kind) storeAssignment(g *Group, e group.Sync) {
 		return
 	}
 	generation := g.generation
-	g.storing = true
+	g.storing, g.provisional, g.assignedAfter = true, g.withhold(given), c.LatestReset()
 	g.home.Append([]group.Record{groupRecord(g, given, c.Shift())}, func(code cluster.ErrorCode) {
 		if g.state != group.CompletingRebalance || g.generation != generation {
 			return // another rebalance has started and replied to the waiting syncs
@@ -105,7 +107,7 @@ func (c *kind) storeAssignment(g *Group, e group.Sync) {
 		for _, m := range g.inOrder() {
 			m.assignment = given[m.id]
 			if m.sync != nil {
-				c.answerSync(m, g.synced(m))
+				c.answerSync(m, g.sync(m))
 				c.keepAlive(g, m, m.sessionTimeoutMs)
 			}
 		}

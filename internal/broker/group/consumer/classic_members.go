@@ -105,6 +105,10 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 		return fail(code, e.MemberID)
 	}
 	m, reason := g.admit(&a)
+	if a.before == nil {
+		m.resets.Proof = g.home.FirstProof(m.reader().WaitingMember)
+	}
+	m.resets.Joined(g.home, e.Protocols)
 	reason = g.advance(reason, true) // it would have to join again for a later assignment
 	m.namesFirst = false
 	g.reconcile(m, owned)
@@ -142,6 +146,9 @@ func (g *Group) classicSync(e *group.Sync) group.SyncResult {
 	if g.keepAlive(m); m.state != unrevoked {
 		m.dueAt = 0
 	}
+	if !g.holdsWithheld(m, m.resets.Proof) {
+		m.resets.Synced(g.LatestReset())
+	}
 	return group.SyncResult{ProtocolType: group.ConsumerProtocol, ProtocolName: m.protocols[0].Name, Assignment: g.classicAssignment(m)}
 }
 
@@ -163,7 +170,8 @@ func (g *Group) classicHeartbeat(e *group.Heartbeat) cluster.ErrorCode {
 	if g.keepAlive(m); g.Stalled(g.id) == cluster.None {
 		g.report(g.advance("", false))
 	}
-	if !g.mustJoin(m) {
+	m.resets.Heartbeat()
+	if !g.mustJoin(m) && !g.mustJoinForReset(m) {
 		return cluster.None
 	}
 	if m.dueAt == 0 {
@@ -179,7 +187,7 @@ func (g *Group) mustJoin(m *member) bool {
 		return g.isBehind(m)
 	}
 	_, _, add := differences(m.assigned, g.wanted(m))
-	return !slices.ContainsFunc(add, func(p assign.Partition) bool { return !g.isFree(p, m) })
+	return !slices.ContainsFunc(add, func(p assign.Partition) bool { return !g.isFree(p, m) || g.isWithheld(p, m.resets.Proof) })
 }
 
 // classicLeave also serves operators, who can remove members of both protocols.

@@ -49,6 +49,7 @@ func (k *kind) upgraded(home *group.Group) (*Group, *cluster.APIError) {
 		members[i] = &member{id: c.ID, progress: progress{epoch: g.epoch, previousEpoch: g.epoch}, profile: classicProfile(profile{
 			instance: c.Instance, clientID: c.ClientID, clientHost: c.ClientHost, rebalanceTimeoutMs: int32(c.RebalanceTimeoutMs),
 			sessionTimeoutMs: int32(c.SessionTimeoutMs), protocols: c.Protocols}, &s)}
+		members[i].resets.Proof = c.Proof
 		for _, t := range a.Topics {
 			take(members[i], k.appendNamed(nil, t.Topic, t.Partitions))
 		}
@@ -102,7 +103,7 @@ func (g *Group) downgrade(reason string) bool {
 	for _, m := range members {
 		to.Members = append(to.Members, classic.Member{ID: m.id, Instance: m.instance, ClientID: m.clientID, ClientHost: m.clientHost,
 			SessionTimeoutMs: int64(m.sessionTimeoutMs), RebalanceTimeoutMs: int64(m.rebalanceTimeoutMs),
-			Protocols: m.protocols, Assignment: g.classicAssignment(m)})
+			Protocols: m.protocols, Assignment: g.classicAssignment(m), Proof: m.resets.Proof})
 	}
 	return classic.TakeOver(g.Host, g.cfg.Classic, g.home, to, "only classic members are left: "+reason)
 }

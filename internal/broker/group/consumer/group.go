@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
+	"klamm/internal/broker/group/classic"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -50,6 +51,7 @@ type member struct {
 	settledAt   int32                   // the group epoch at which it had all of its target, and nothing else
 	deadline    group.Time              // end of its session
 	dueAt       group.Time              // when it must have revoked, or have joined or synced again; 0 if it owes nothing
+	resets      classic.Progress        // members of the consumer protocol only have its Proof
 }
 
 // profile is what a member has told about itself.
@@ -135,6 +137,7 @@ func (g *Group) add(m *member) {
 
 // remove takes a member out of the group, and writes its tombstones.
 func (g *Group) remove(m *member) {
+	g.home.NoteGone(m.reader())
 	g.home.Write(g.memberTombstones(m.id)...)
 	delete(g.members, m.id)
 	g.countProfile(m, -1)

@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
+	"klamm/internal/broker/group/classic"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -57,6 +58,9 @@ func (k *kind) stay(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 		g.begin()
 	}
 	m, reason := g.admit(&a)
+	if a.joins { // the protocol makes it drop all partitions first
+		m.resets = classic.Progress{Proof: g.LatestReset()}
+	}
 	reason = g.advance(reason, isNew)
 	// A member that has missed an answer first gets that again. One more step could leave it two epochs behind.
 	missed := !a.joins && e.Epoch != m.epoch

@@ -28,6 +28,7 @@ func (k *kind) leave(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 	case m.epoch != PauseEpoch:
 		g.setProgress(m, m.paused(PauseEpoch))
 		m.dueAt = 0
+		g.prove(m)
 		g.keepAlive(m)
 		g.report("")
 	}

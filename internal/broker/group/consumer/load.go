@@ -179,6 +179,9 @@ func (g *Group) Loaded() {
 		if m.epoch > g.assignmentEpoch { // a record is missing; the next assignment must be later than all
 			g.epoch = max(g.epoch, m.epoch+1)
 		}
+		if !m.isClassic() || m.state != unreleased { // otherwise it may be a new member that owes its proof
+			m.resets.Proof = group.ProofAtLoad
+		}
 		g.add(m)
 		p, _ := g.patternFor(m.regex)
 		var matched []string

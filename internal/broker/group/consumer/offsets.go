@@ -58,22 +58,3 @@ func (g *Group) heldSince(m *member, tp cluster.TopicPartition, epoch int32) boo
 	}
 	return found && h.since <= epoch
 }
-
-// Rejoin implements group.Membership. The assignment names topics by id, but clients keep their positions by name.
-func (g *Group) Rejoin(e group.Rejoin, stored func(cluster.ErrorCode)) bool {
-	removes := len(g.members) > 0 && g.Reads(e.Topic.Name)
-	if removes {
-		g.dismiss(e.Reason(), g.sorted()...)
-	}
-	g.WhenStored(g.id, stored)
-	return removes
-}
-
-// Rewind implements group.Membership.
-func (g *Group) Rewind(topics map[string]bool) bool {
-	removes := len(g.members) > 0 && group.ReadsAny(g, topics)
-	if removes {
-		g.dismiss(group.RewindReason, g.sorted()...)
-	}
-	return removes
-}

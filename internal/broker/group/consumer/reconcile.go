@@ -101,10 +101,13 @@ func (p *profile) hasName(topic string) bool {
 // reconcile takes a member one step towards its target (Kafka: CurrentAssignmentBuilder). owned is the sorted list of
 // its request, or nil. It reports whether the assigned partitions have changed.
 func (g *Group) reconcile(m *member, owned []assign.Partition) bool {
-	if m.settledAt == g.epoch && !g.isBehind(m) || ownsAny(owned, m.revoking) {
+	g.prove(m)
+	isSettled := m.settledAt == g.epoch && !g.isBehind(m) && !g.home.Owes(m.resets.Proof)
+	if isSettled || ownsAny(owned, m.revoking) {
 		return false
 	}
-	keep, revoke, add := differences(m.assigned, g.wanted(m))
+	wanted, isAll := g.available(m, g.wanted(m))
+	keep, revoke, add := differences(m.assigned, wanted)
 	if ownsAny(owned, revoke) {
 		g.setProgress(m, progress{m.epoch, m.previousEpoch, unrevoked, keep, revoke})
 		g.setDue(m)
@@ -113,6 +116,9 @@ func (g *Group) reconcile(m *member, owned []assign.Partition) bool {
 	next := progress{epoch: g.assignmentEpoch, previousEpoch: m.previousEpoch, assigned: keep}
 	if next.epoch != m.epoch {
 		next.previousEpoch = m.epoch
+	}
+	if !isAll {
+		next.state = unreleased
 	}
 	for _, p := range add {
 		if g.isFree(p, m) && (!m.namesFirst || m.hasName(g.topicIDs[p.Topic].Name)) {

@@ -100,7 +100,7 @@ func (r *rig) load(records []group.Record) {
 		return r.kind
 	}, classic.New(r.cfg.Classic))
 	for _, record := range records { // without topics, like a broker that leads before it knows them
-		r.core.Step(r.now, group.LoadRecord{Key: record.Key, Value: record.Value, Note: record.Note})
+		r.core.Step(r.now, group.LoadRecord{Key: record.Key, Value: record.Value, Note: record.Note, Resets: record.Resets})
 	}
 	r.carryOut(r.core.Step(r.now, group.Loaded{}))
 }

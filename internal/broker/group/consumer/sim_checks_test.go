@@ -23,10 +23,12 @@ type checks struct {
 	stored  map[string]bool            // epochs and assignments of members, as the replicated log has had them
 	latest  map[assign.Partition]int   // the highest ticket with which a commit was accepted
 	floors  map[assign.Partition]int64 // the highest offset whose commit was acknowledged
+	origins map[assign.Partition]int   // the latest live reset that has succeeded
 }
 
 func newChecks(seen *counts) checks {
-	return checks{seen: seen, stored: map[string]bool{}, latest: map[assign.Partition]int{}, floors: map[assign.Partition]int64{}}
+	return checks{seen: seen, stored: map[string]bool{}, latest: map[assign.Partition]int{}, floors: map[assign.Partition]int64{},
+		origins: map[assign.Partition]int{}}
 }
 
 // No partition is in the hands of two members that may both commit for it.
@@ -126,22 +128,32 @@ func (w *world) nextOffset() int64 {
 	return w.offset
 }
 
-// No commit is taken from a member after one of the partition's next reader.
-func (w *world) commit(e group.Commit, p assign.Partition, ticket int) {
-	refused := false
+// No commit is taken from a member after one of the partition's next reader. The result is false if it does not count.
+func (w *world) commit(e group.Commit, p assign.Partition, ticket int) bool {
+	var atOnce []cluster.ErrorCode // the result, if it comes without an append
+	appended := false
 	w.ask(e, func(v any) {
-		if refused = v.(group.CommitResult).Errs[0] != cluster.None; !refused {
+		if errs := v.(group.CommitResult).Errs; !appended {
+			atOnce = errs
+		} else if errs[0] == cluster.None {
 			w.floors[p] = max(w.floors[p], e.Offsets[0].Offset)
 		}
 	})
-	if refused { // at once, without an append
+	switch appended = atOnce == nil; {
+	case appended:
+	case atOnce[0] == cluster.None:
+		w.seen.discardedCommits++
+		return false
+	default:
 		w.seen.fencedCommits++
-		return
+		return false
 	}
 	if w.seen.commits++; ticket < w.latest[p] {
 		w.t.Fatalf("%s at epoch %d commits for %v after its next reader", e.MemberID, e.Generation, p)
 	}
 	w.latest[p] = ticket
+	w.checkOrigin(p, e.Offsets[0].Metadata)
+	return true
 }
 
 // No acknowledged offset is lost while its topic exists.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,13 +18,15 @@ import (
 type client struct {
 	w                      *world
 	id, instance, assignor string
+	name                   string // its client id
 	names                  []string
 	regex                  string
 	restricted             bool // it may not describe hiddenTopic
 	epoch                  int32
 	// owned has the partitions that it reads. Their tickets grow with each partition that any client takes.
 	owned       map[assign.Partition]int
-	busy        bool // it waits for an answer
+	origins     map[assign.Partition]int // of its positions
+	busy        bool                     // it waits for an answer
 	stopped     bool
 	frozenUntil group.Time
 
@@ -33,14 +36,17 @@ type client struct {
 
 	// The classic protocol.
 	classic, cooperative bool
-	mustJoin, mustSync   bool
-	assignments          []group.Assignment // of the leader
-	led                  *view              // the topics for which it has assigned
+	// keepsPositions is set if only an assignment without a partition drops its position, as with kafka-python.
+	keepsPositions     bool
+	mustJoin, mustSync bool
+	assignments        []group.Assignment // of the leader
+	led                *view              // the topics for which it has assigned
 }
 
 func (w *world) newClient(place int) *client {
 	c := &client{w: w, owned: map[assign.Partition]int{}, full: true, mustJoin: true, restricted: w.rnd.IntN(3) == 0,
 		classic: w.mixed && w.rnd.IntN(4) > 0, cooperative: w.rnd.IntN(2) == 0}
+	c.name, c.origins, c.keepsPositions = w.newID(), map[assign.Partition]int{}, c.classic && w.rnd.IntN(2) == 0
 	if place%3 == 2 {
 		c.instance = fmt.Sprint("i", place)
 	}
@@ -85,6 +91,9 @@ func (c *client) take(partitions []assign.Partition) bool {
 			c.owned[p] = c.w.newTicket(c, p)
 		}
 	}
+	if !c.keepsPositions {
+		c.dropPositions()
+	}
 	return revoked
 }
 
@@ -105,6 +114,7 @@ func (c *client) poll() {
 		c.take(c.next)
 		c.next, c.ack = nil, true
 	}
+	c.fetchPositions()
 	switch {
 	case c.busy:
 	case !c.classic:
@@ -120,7 +130,7 @@ func (c *client) poll() {
 
 func (c *client) request(epoch int32) Heartbeat {
 	restricted := c.restricted
-	e := Heartbeat{Group: simGroup, MemberID: c.id, Epoch: epoch, RebalanceTimeoutMs: -1,
+	e := Heartbeat{Group: simGroup, MemberID: c.id, Epoch: epoch, RebalanceTimeoutMs: -1, ClientID: c.name, ClientHost: "/host",
 		MayDescribe: func(topic string) bool { return !restricted || topic != hiddenTopic }}
 	if c.instance != "" {
 		e.InstanceID = &c.instance
@@ -207,6 +217,7 @@ func (c *client) join() {
 	}
 	c.mustJoin = false
 	c.send(group.Join{Group: simGroup, MemberID: c.id, InstanceID: c.instance, NewMemberID: c.w.newID(), RequireKnownMember: c.instance == "",
+		ClientID: c.name, ClientHost: "/host",
 		SessionTimeoutMs: sessionMs, RebalanceTimeoutMs: rebalanceMs, ProtocolType: "consumer", SupportsSkippingAssignment: true,
 		Protocols: []group.Protocol{{Name: "mine", Metadata: s.AppendTo(nil)}}}, func(v any) {
 		r, answered := v.(group.JoinResult)
@@ -271,6 +282,7 @@ func (c *client) sync() {
 			partitions = c.w.kind.appendNamed(partitions, t.Topic, t.Partitions)
 		}
 		c.mustJoin = c.take(partitions) || c.mustJoin
+		c.dropPositions()
 	})
 }
 
@@ -286,7 +298,7 @@ func (c *client) classicHeartbeat() {
 func (c *client) commitFor(p assign.Partition, offset int64) (group.Commit, bool) {
 	t, exists := c.w.view.ByID(p.Topic)
 	o := group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: t.Name, Partition: p.Index}, TopicID: t.ID, Offset: offset,
-		CommitTimestamp: -1, ExpireTimestamp: -1}
+		Metadata: strconv.Itoa(c.origins[p]), CommitTimestamp: -1, ExpireTimestamp: -1}
 	return group.Commit{Group: simGroup, MemberID: c.id, InstanceID: c.instance, Generation: c.epoch, Offsets: []group.CommitOffset{o}},
 		exists && c.epoch > 0
 }
@@ -295,7 +307,8 @@ func (c *client) commitFor(p assign.Partition, offset int64) (group.Commit, bool
 func (c *client) commit() {
 	if all := c.sorted(); len(all) > 0 {
 		p := all[c.w.rnd.IntN(len(all))]
-		if e, ok := c.commitFor(p, c.w.nextOffset()); ok {
+		_, hasPosition := c.origins[p]
+		if e, ok := c.commitFor(p, c.w.nextOffset()); ok && hasPosition {
 			c.w.commit(e, p, c.owned[p])
 		}
 	}

@@ -16,7 +16,8 @@ var seedsFlag = flag.Int("consumer.seeds", 0, "the number of seeds of the simula
 
 // TestSimulatedGroupsKeepThePromises runs a group with clients of both protocols, a log, topics and a clock. One seed
 // orders everything. Requests and answers are lost, late and repeated, appends fail, the coordinator moves with or
-// without the end of its log, the log is compacted, and topics and clients come and go. sim_checks_test.go has the
+// without the end of its log, the log is compacted, offsets are reset, and topics and clients come and go.
+// sim_checks_test.go has the
 // promises.
 func TestSimulatedGroupsKeepThePromises(t *testing.T) {
 	seeds := *seedsFlag
@@ -34,13 +35,17 @@ func TestSimulatedGroupsKeepThePromises(t *testing.T) {
 			w.calmDown()
 		})
 	}
-	if t.Logf("%+v", seen); seen.commits > 1000 && min(seen.upgrades, seen.downgrades, seen.comparedLoads, seen.fencedCommits) == 0 {
+	if t.Logf("%+v", seen); seen.commits > 1000 && min(seen.upgrades, seen.downgrades, seen.comparedLoads,
+		seen.fencedCommits, seen.resets, seen.withholds, seen.discardedCommits) == 0 {
 		t.Error("the schedules miss a case")
 	}
 }
 
 // counts has the numbers of the events that the schedules have caused.
-type counts struct{ commits, fencedCommits, upgrades, downgrades, comparedLoads int }
+type counts struct {
+	commits, fencedCommits, upgrades, downgrades, comparedLoads int
+	resets, withholds, discardedCommits                         int
+}
 
 const simGroup = "g"
 
@@ -63,7 +68,9 @@ type world struct {
 	mixed   bool // some clients are classic
 	clients []*client
 	ids     int
-	network []func() // delivers a request or an answer
+	// withheld is the topic whose restore waits for the members, or "".
+	withheld string
+	network  []func() // delivers a request or an answer
 
 	log       []group.Record
 	watermark int              // records that every later coordinator has
@@ -104,13 +111,14 @@ func (w *world) act() {
 		w.clients[i].commit()
 	case n < 97:
 		w.advance(group.Time(w.rnd.IntN(400)))
+		w.withhold(w.withheld)
 	default:
 		w.rarely(i)
 	}
 }
 
 func (w *world) rarely(i int) {
-	switch c := w.clients[i]; w.rnd.IntN(12) {
+	switch c := w.clients[i]; w.rnd.IntN(14) {
 	case 0, 1:
 		w.moveCoordinator()
 	case 2, 3, 4:
@@ -128,6 +136,10 @@ func (w *world) rarely(i int) {
 		w.advance(group.Time(w.rnd.IntN(sessionMs)))
 	case 11:
 		w.ask(group.Leave{Group: simGroup, Members: []group.MemberIdentity{{MemberID: c.id}}}, func(any) {}) // by an operator
+	case 12:
+		w.resetLive(simTopics[w.rnd.IntN(len(simTopics))])
+	case 13:
+		w.withhold(simTopics[w.rnd.IntN(len(simTopics))])
 	}
 }
 
@@ -224,6 +236,7 @@ func (w *world) moveCoordinator() {
 }
 
 // compact removes any of the records that a later one replaces, and tombstones that have nothing left to remove.
+// Those of resets stay, because a reset is much shorter than delete.retention.ms.
 func (w *world) compact(log []group.Record) (kept []group.Record) {
 	last, keptOne := map[string]int{}, map[string]bool{}
 	for i, r := range log {
@@ -232,7 +245,7 @@ func (w *world) compact(log []group.Record) (kept []group.Record) {
 	thoroughness := w.rnd.IntN(11)
 	for i, r := range log {
 		key := string(r.Key)
-		if (last[key] > i || r.Value == nil) && (r.Value != nil || !keptOne[key]) && w.rnd.IntN(10) < thoroughness {
+		if (last[key] > i || r.Value == nil && r.Resets == nil) && (r.Value != nil || !keptOne[key]) && w.rnd.IntN(10) < thoroughness {
 			continue
 		}
 		kept, keptOne[key] = append(kept, r), true
@@ -249,6 +262,7 @@ func (w *world) calmDown() {
 	}
 	w.beat(2*sessionMs/intervalMs + 15)
 	w.checkSettled()
+	w.checkResetsFollowed()
 	w.changeTopic(simTopics[w.rnd.IntN(len(simTopics))])
 	w.beat(12)
 	w.checkSettled()

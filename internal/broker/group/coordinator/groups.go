@@ -150,6 +150,13 @@ func (s *groups) step(ev group.Event) {
 			s.keepOffsets(e)
 		case group.StateChange:
 			s.note(e)
+		case group.LeftWithoutProof:
+			s.Log().Warn("a member has left its group before it followed a reset of its positions; if its application is "+
+				"blocked, restart it", "group", e.Group, "member", e.MemberID, "client", e.ClientID, "host", e.ClientHost)
+		case group.CommitDiscarded:
+			s.Log().Warn("discarding commits without membership for up to a minute, because they may be positions in a lost "+
+				"log end. Restart the consumer if it assigns its partitions itself", "group", e.Group,
+				"partition", e.TopicPartition.String(), "offset", e.Offset, "client", e.Client.ID, "host", e.Client.Host)
 		case classic.MemberTooLarge:
 			s.noteTooLarge(e)
 		case share.InitializeState, share.DeleteState, share.DescribeState:
@@ -211,8 +218,11 @@ func (s *groups) append(a group.Append) {
 	})
 }
 
-// noteHeader is the key of the header with the note of a record.
-const noteHeader = "klamm"
+// The keys of the headers with the Note and the Resets of a record. Earlier releases only read the first.
+const (
+	noteHeader   = "klamm"
+	resetsHeader = "klamm.resets"
+)
 
 func (s *groups) batch(a group.Append, withNotes bool) ([]byte, error) {
 	o := record.BuilderOptions{Compression: record.Compression{Codec: s.codec}}
@@ -222,15 +232,18 @@ func (s *groups) batch(a group.Append, withNotes bool) ([]byte, error) {
 	b, size := record.NewBuilder(o), 0
 	for _, r := range a.Records {
 		const numbers = 16
-		size += len(r.Key) + len(r.Value) + len(noteHeader) + len(r.Note) + numbers
+		size += len(r.Key) + len(r.Value) + len(noteHeader) + len(r.Note) + len(r.Resets) + numbers
 	}
 	b.Grow(size)
 	now := s.NowMs()
 	for _, r := range a.Records {
 		s.c.noteKey(r.Key)
-		if withNotes && r.Note != nil {
+		switch {
+		case withNotes && r.Note != nil:
 			b.Append(now, r.Key, r.Value, record.Header{Key: noteHeader, Value: r.Note})
-		} else {
+		case withNotes && r.Resets != nil:
+			b.Append(now, r.Key, r.Value, record.Header{Key: resetsHeader, Value: r.Resets})
+		default:
 			b.Append(now, r.Key, r.Value)
 		}
 	}

@@ -192,22 +192,25 @@ func appendEvents(events []group.Event, b record.Batch, from int64) ([]group.Eve
 	}
 	err := b.ForEach(0, func(r *record.Record) error {
 		if r.Offset >= from {
-			events = append(events, group.LoadRecord{Key: clone(r.Key), Value: clone(r.Value), Note: noteOf(r), Txn: producer})
+			events = append(events, loadRecord(r, producer))
 		}
 		return nil
 	})
 	return events, err
 }
 
-// noteOf returns a copy of a record's note, or nil.
-func noteOf(r *record.Record) []byte {
+func loadRecord(r *record.Record, producer *group.Producer) group.LoadRecord {
+	e := group.LoadRecord{Key: clone(r.Key), Value: clone(r.Value), Txn: producer}
 	headers, _ := r.Headers() // the record is valid without them
 	for _, h := range headers {
-		if h.Key == noteHeader {
-			return clone(h.Value)
+		switch h.Key {
+		case noteHeader:
+			e.Note = clone(h.Value)
+		case resetsHeader:
+			e.Resets = clone(h.Value)
 		}
 	}
-	return nil
+	return e
 }
 
 // clone copies bytes. It returns nil for nil, which is null, and a non-nil slice for empty bytes.

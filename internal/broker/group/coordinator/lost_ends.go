@@ -9,28 +9,14 @@ import (
 
 // LostEnds knows the partitions that have lost their ends. Its methods must not block.
 type LostEnds interface {
-	// AwaitsRewind reports whether the groups of a partition of __consumer_offsets still need a Rewind for a topic, or
-	// for any topic if that is "". Their requests wait like those for a restored topic.
-	AwaitsRewind(partition int32, topic string) bool
+	// AwaitsReset reports whether the groups of a partition of __consumer_offsets still need a ResetPositions for a
+	// topic, or for any topic if that is "". Their requests wait like those for a restored topic.
+	AwaitsReset(partition int32, topic string) bool
 	// EndSince returns the lowest end at which a partition has continued since a time of day, if it has lost its end.
 	EndSince(id cluster.TopicID, partition int32, ms int64) (end int64, lost bool)
 }
 
-// Rewind passes a group.Rewind to the groups of a partition of __consumer_offsets. done is called on any goroutine.
-func (c *Coordinator) Rewind(partition int32, e group.Rewind, done func(group.RewindResult)) {
-	s, code := c.shards.FindServing(partition)
-	if code != cluster.None {
-		done(group.RewindResult{Err: code})
-		return
-	}
-	s.ask("", e, func(v any) { done(v.(group.RewindResult)) })
-}
-
-func (s *groups) awaitsRewind(topic string) bool {
-	return s.c.o.LostEnds != nil && s.c.o.LostEnds.AwaitsRewind(s.TP().Partition, topic)
-}
-
-// withinLogs lowers restored offsets that have missed a Rewind in the trash.
+// withinLogs lowers restored offsets that have missed a ResetPositions in the trash.
 func (s *groups) withinLogs(c group.Commit) group.Commit {
 	if s.c.o.LostEnds == nil {
 		return c
@@ -39,8 +25,8 @@ func (s *groups) withinLogs(c group.Commit) group.Commit {
 	for i := range c.Offsets {
 		o := &c.Offsets[i]
 		end, lost := s.c.o.LostEnds.EndSince(o.TopicID, o.Partition, o.CommitTimestamp)
-		if lost && o.Offset > end && o.CommitTimestamp != group.NeverCommitted {
-			o.Offset, o.LeaderEpoch = end, -1
+		if lost && o.CommitTimestamp != group.NeverCommitted {
+			o.Offset, o.LeaderEpoch = cluster.WithinLog(o.Offset, o.LeaderEpoch, end)
 		}
 	}
 	return c

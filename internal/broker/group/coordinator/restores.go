@@ -65,13 +65,13 @@ func (s *groups) mustWait(r heldRequest) bool {
 			return false
 		}
 		q.Topic = topic
-		return s.awaitsRewind(topic) || s.c.o.Restores.AwaitsRestore(q)
+		return s.awaitsReset(q)
 	}
 	switch e := r.Request.(type) {
 	case group.FetchOffsets:
 		q.ReadsOffsets, q.IsSaving = true, s.core.IsSaving
 		if e.All {
-			return s.awaitsRewind("") || s.c.o.Restores.AwaitsRestore(q)
+			return s.awaitsReset(q)
 		}
 		return slices.ContainsFunc(e.Partitions, func(tp cluster.TopicPartition) bool { return awaits(tp.Topic) })
 	case group.Commit:
@@ -81,6 +81,11 @@ func (s *groups) mustWait(r heldRequest) bool {
 		return s.c.o.Restores.AwaitsRestore(q)
 	}
 	return false
+}
+
+// awaitsReset reports whether a restore or a lost log end has yet to change the offsets that a request needs.
+func (s *groups) awaitsReset(q group.RestoreQuery) bool {
+	return s.c.o.LostEnds != nil && s.c.o.LostEnds.AwaitsReset(q.Partition, q.Topic) || s.c.o.Restores.AwaitsRestore(q)
 }
 
 // releaseHeld serves the held requests that need not wait any longer.
@@ -106,14 +111,4 @@ func (s *groups) commitsToDeletedTopic(r heldRequest) bool {
 	commit, _ := r.Request.(group.Commit)
 	im := s.c.o.Cache.Image()
 	return slices.ContainsFunc(commit.Offsets, func(o group.CommitOffset) bool { return im.TopicID(o.Topic) != o.TopicID })
-}
-
-// Rejoin passes a group.Rejoin to the groups of a partition of __consumer_offsets. done is called on any goroutine.
-func (c *Coordinator) Rejoin(partition int32, e group.Rejoin, done func(group.RejoinResult)) {
-	s, code := c.shards.FindServing(partition)
-	if code != cluster.None {
-		done(group.RejoinResult{Err: code})
-		return
-	}
-	s.ask("", e, func(v any) { done(v.(group.RejoinResult)) })
 }

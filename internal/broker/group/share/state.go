@@ -168,18 +168,27 @@ func (g *Group) meet(topics []group.Topic) {
 	g.write(g.stateRecord())
 }
 
-// Rejoin implements group.Membership. Members have no positions, and the state of a topic stays while it is in the
-// trash. But a group that only knows the stand-in would begin the restored topic by share.auto.offset.reset, after the
-// records that it has yet to read. It begins at the first record instead.
-func (g *Group) Rejoin(e group.Rejoin, stored func(cluster.ErrorCode)) bool {
-	restored := []group.Topic{e.Topic}
-	if g.topics[e.StandIn] == nil || g.topics[e.Topic.ID] != nil || !g.stateFits(g.id, g, restored) {
-		stored(cluster.None)
-		return false
+// Reset implements group.Membership. Members have no positions, and leaders move the state of a partition back
+// themselves if its log has lost its end, by state.Horizon. Two cases need the group:
+//
+//   - State that a share coordinator has lost must be initialized again.
+//   - A group that only knows the stand-in would begin the restored topic by share.auto.offset.reset, after the records
+//     that it has yet to read. It begins at the first record instead.
+func (g *Group) Reset(e group.Reset, stored func(cluster.ErrorCode)) {
+	if slices.Contains(e.Topics, cluster.ShareStateTopic) {
+		for _, t := range g.topics {
+			t.confirmed = false
+		}
+		g.seenTopics = 0
 	}
-	starts := make([]state.Start, e.Topic.Partitions)
+	restored := []group.Topic{e.Restored}
+	if g.topics[e.StandIn] == nil || g.topics[e.Restored.ID] != nil || !g.stateFits(g.id, g, restored) {
+		stored(cluster.None)
+		return
+	}
+	starts := make([]state.Start, e.Restored.Partitions)
 	for n := range starts {
-		starts[n].Partition = state.Partition{TopicID: e.Topic.ID, Partition: int32(n)}
+		starts[n].Partition = state.Partition{TopicID: e.Restored.ID, Partition: int32(n)}
 	}
 	g.initializeState(starts, func(errs []cluster.ErrorCode) {
 		for _, code := range errs {
@@ -191,19 +200,6 @@ func (g *Group) Rejoin(e group.Rejoin, stored func(cluster.ErrorCode)) bool {
 		g.meet(restored)
 		g.WhenStored(g.id, stored)
 	})
-	return false
-}
-
-// Rewind implements group.Membership. Leaders move the state of their partitions back themselves, by state.Horizon. But
-// state that a share coordinator has lost must be initialized again.
-func (g *Group) Rewind(topics map[string]bool) bool {
-	if topics[cluster.ShareStateTopic] {
-		for _, t := range g.topics {
-			t.confirmed = false
-		}
-		g.seenTopics = 0
-	}
-	return false
 }
 
 // deletingOf returns those of the topics whose state is partly deleted. That must be completed before they are used.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"klamm/internal/broker/group"
@@ -15,20 +16,20 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// If another topic has had the name of a restored one, each coordinator removes the members that read it (see
-// group.Rejoin), and then its partitions from the topic's coord.Rejoin. Until then its groups can neither commit nor
-// fetch offsets of the topic, and the saved ones stay in the store.
+// If another topic has had the name of a restored one, each coordinator resets the positions of its groups, and then
+// removes its partitions from the topic's coord.Rejoin. Until then its groups can neither commit nor fetch offsets of
+// the topic, and the saved ones stay in the store.
 
-// Rejoiner passes a group.Rejoin to the groups of a partition of __consumer_offsets.
-type Rejoiner func(partition int32, e group.Rejoin, done func(group.RejoinResult))
+// Resetter is coordinator.Coordinator.ResetPositions.
+type Resetter func(ctx context.Context, partition int32, e group.ResetPositions) (group.ResetResult, error)
 
-// Rejoins returns the Companion for the members of groups.
-func (t *Trash) Rejoins(rejoin Rejoiner) Companion {
+// Resets returns the Companion for the positions of consumers.
+func (t *Trash) Resets(reset Resetter) Companion {
 	restore := func(ctx context.Context, restored []*restoredTopic) (errs error) {
 		for _, topic := range restored {
 			for _, node := range topic.rejoins {
-				if err := t.rejoinGroups(ctx, rejoin, topic, node); err != nil {
-					errs = errors.Join(errs, fmt.Errorf("make the groups of topic %s join again: %w", topic.name, err))
+				if err := t.resetGroups(ctx, reset, topic, node); err != nil {
+					errs = errors.Join(errs, fmt.Errorf("reset the positions of the groups of topic %s: %w", topic.name, err))
 				}
 			}
 		}
@@ -43,8 +44,8 @@ func (topic *restoredTopic) awaitsRejoin(partition int32) bool {
 	})
 }
 
-// rejoinGroups does this broker's part of a coord.Rejoin.
-func (t *Trash) rejoinGroups(ctx context.Context, rejoin Rejoiner, topic *restoredTopic,
+// resetGroups does this broker's part of a coord.Rejoin.
+func (t *Trash) resetGroups(ctx context.Context, reset Resetter, topic *restoredTopic,
 	node *coord.Found[coord.Rejoin]) error {
 	if node.Err != nil {
 		return fmt.Errorf("read %s: %w", node.Path, node.Err)
@@ -60,25 +61,27 @@ func (t *Trash) rejoinGroups(ctx context.Context, rejoin Rejoiner, topic *restor
 	if !t.awaitAnnounced(ctx, topic) {
 		return errOffsetsWait // members that joined now could get the other topic again
 	}
-	e := group.Rejoin{StandIn: node.Value.StandIn,
-		Topic: group.Topic{Name: topic.name, ID: topic.id, Partitions: int32(len(stored.Partitions))}}
+	e := group.ResetPositions{StandIn: node.Value.StandIn,
+		Restored: group.Topic{Name: topic.name, ID: topic.id, Partitions: int32(len(stored.Partitions))}}
+	results, errs := make([]group.ResetResult, len(mine)), make([]error, len(mine))
+	var running sync.WaitGroup
+	for i, partition := range mine {
+		running.Go(func() { results[i], errs[i] = reset(ctx, partition, e) })
+	}
+	running.Wait()
 	var done []int32
 	var failure error
-	for _, partition := range mine {
-		result, err := await(ctx, func(done func(group.RejoinResult)) { rejoin(partition, e, done) })
-		if err == nil && result.Err != cluster.None {
-			err = errOffsetsWait
-		}
-		if err == nil && !e.StandIn.IsZero() {
-			err = t.startReaders(ctx, partition, e, node.Value.Starts, result.Groups)
+	for i, partition := range mine {
+		err := errs[i]
+		if err != nil {
+			err = fmt.Errorf("%w: %w", errOffsetsWait, err)
+		} else if !e.StandIn.IsZero() {
+			err = t.startReaders(ctx, partition, e, node.Value.Starts, results[i].Running)
 		}
 		if err == nil {
 			done = append(done, partition)
 		}
 		failure = cmp.Or(failure, err)
-	}
-	if err := t.syncGroups(ctx, done...); err != nil {
-		return errors.Join(failure, err)
 	}
 	return errors.Join(failure, t.noteRejoined(ctx, node.Path, done))
 }
@@ -95,13 +98,13 @@ func (t *Trash) awaitAnnounced(ctx context.Context, topic *restoredTopic) bool {
 // startReaders saves the log start offset for each partition in which a group that reads the topic has no offset. With
 // auto.offset.reset=latest, it would skip the appended records there. These are the groups with offsets in the
 // stand-in, and the running ones with offsets in the restored topic. A group that never commits gets none.
-func (t *Trash) startReaders(ctx context.Context, partition int32, e group.Rejoin, starts map[int32]int64,
+func (t *Trash) startReaders(ctx context.Context, partition int32, e group.ResetPositions, starts map[int32]int64,
 	running []string) error {
 	readers, err := t.savedPartitions(ctx, e.StandIn, partition)
 	if err != nil || len(readers)+len(running) == 0 {
 		return err
 	}
-	saved, err := t.savedPartitions(ctx, e.Topic.ID, partition)
+	saved, err := t.savedPartitions(ctx, e.Restored.ID, partition)
 	if err != nil {
 		return err
 	}
@@ -112,14 +115,14 @@ func (t *Trash) startReaders(ctx context.Context, partition int32, e group.Rejoi
 	}
 	var offsets []coord.TrashedOffset
 	for _, name := range slices.Sorted(maps.Keys(readers)) {
-		for n := range e.Topic.Partitions {
+		for n := range e.Restored.Partitions {
 			if !saved[name][n] { // with the earliest time, it gives way to the offset of a transaction that is still open
 				offsets = append(offsets, coord.TrashedOffset{Group: name, Partition: n, Offset: starts[n], LeaderEpoch: -1,
 					CommittedMs: group.NeverCommitted, ExpiresMs: -1})
 			}
 		}
 	}
-	for _, op := range OffsetWrites(e.Topic.ID, partition, offsets) {
+	for _, op := range OffsetWrites(e.Restored.ID, partition, offsets) {
 		if _, err := t.o.Store.Multi(ctx, op); err != nil {
 			return err
 		}
@@ -141,7 +144,7 @@ func (t *Trash) savedPartitions(ctx context.Context, id cluster.TopicID, partiti
 }
 
 // noteRejoined removes partitions from a coord.Rejoin, and the node with the last one. It retries after a conflict with
-// another broker, because the next check would remove the members again.
+// another broker, because the next check would reset the positions again.
 func (t *Trash) noteRejoined(ctx context.Context, path string, done []int32) error {
 	for len(done) > 0 {
 		var reads coord.Reads

@@ -1,0 +1,90 @@
+package consumer
+
+import (
+	"iter"
+	"slices"
+
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/assign"
+	"klamm/internal/protocol/cluster"
+)
+
+// In a reset of positions, the targets stay. A member gives up the partitions as if another one were to get them, and
+// then waits for them as if that one still held them. Its proof is a further heartbeat, so the response that takes them
+// away is never the one that returns them. A classic member has the proof of classic.Progress.
+
+// CanRevoke implements group.Revoker.
+func (g *Group) CanRevoke() bool { return true }
+
+// Revoke implements group.Revoker. Members that have none of the partitions owe nothing, and the others learn of the
+// reset with their next heartbeats.
+func (g *Group) Revoke(string) {
+	for _, m := range g.sorted() {
+		g.prove(m)
+	}
+}
+
+// Readers implements group.Revoker.
+func (g *Group) Readers() iter.Seq[group.Reader] {
+	return func(yield func(group.Reader) bool) {
+		for _, m := range g.members {
+			if !yield(m.reader()) {
+				return
+			}
+		}
+	}
+}
+
+func (m *member) reader() group.Reader {
+	who := group.WaitingMember{MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
+	return group.Reader{WaitingMember: who, Proof: m.resets.Proof, Applied: m.resets.Applied()}
+}
+
+// Proof implements group.Revoker.
+func (g *Group) Proof(id string) group.ResetNumber {
+	if m := g.members[id]; m != nil {
+		return m.resets.Proof
+	}
+	return 0
+}
+
+// Reset implements group.Membership. Revoke does all that is needed.
+func (g *Group) Reset(_ group.Reset, stored func(cluster.ErrorCode)) { stored(cluster.None) }
+
+// prove raises the proof of a member of the consumer protocol if it has no position that a reset has outdated.
+func (g *Group) prove(m *member) {
+	if m.isClassic() || m.resets.Proof == g.LatestReset() {
+		return
+	}
+	if m.epoch == PauseEpoch || !g.home.MayWithhold() || len(m.revoking) == 0 && !g.holdsWithheld(m, m.resets.Proof) {
+		m.resets.Proof = g.LatestReset()
+	}
+}
+
+// holdsWithheld reports whether a partition is assigned to a member that it must not have with a proof.
+func (g *Group) holdsWithheld(m *member, proof group.ResetNumber) bool {
+	return g.home.MayWithhold() && slices.ContainsFunc(m.assigned, func(h held) bool {
+		// Clients keep positions by name. A topic that the group no longer knows may have had that of a reset.
+		return g.topicIDs[h.Topic] == nil || g.isWithheld(h.Partition, proof)
+	})
+}
+
+// isWithheld reports whether a member with a proof must not have a partition of a topic that the group subscribes to.
+func (g *Group) isWithheld(p assign.Partition, proof group.ResetNumber) bool {
+	return g.home.MayWithhold() && g.home.Withholds(proof, cluster.TopicPartition{Topic: g.topicIDs[p.Topic].Name, Partition: p.Index})
+}
+
+// available returns those of the wanted partitions that no reset keeps from a member, and whether these are all.
+func (g *Group) available(m *member, wanted []assign.Partition) (_ []assign.Partition, isAll bool) {
+	n := len(wanted)
+	wanted = slices.DeleteFunc(wanted, func(p assign.Partition) bool { return g.isWithheld(p, m.resets.Proof) })
+	return wanted, len(wanted) == n
+}
+
+// mustJoinForReset reports whether a classic member has partitions to give up, or a proof to confirm.
+func (g *Group) mustJoinForReset(m *member) bool {
+	if !g.home.Owes(m.resets.Proof) {
+		return false
+	}
+	return g.home.Owes(m.resets.Applied()) || !g.home.HasWithheldTopic()
+}
