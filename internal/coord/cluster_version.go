@@ -192,6 +192,10 @@ func (v Versions) IsLikeKafka4() bool { return v.Usable() >= VersionKafka4 && le
 // HasMerges reports whether all brokers take part in a restore that replaces another topic.
 func (v Versions) HasMerges() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }
 
+// HasWholeMerges reports whether all brokers copy whole batches in a merge, and know where a number of partitions came
+// from.
+func (v Versions) HasWholeMerges() bool { return v.Usable() >= VersionResets && len(v.Kafka) == 0 }
+
 // HasEligibleReplicas reports whether every leader and every controller knows cluster.LeaderAndISR.Eligible.
 func (v Versions) HasEligibleReplicas() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }
 

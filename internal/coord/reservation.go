@@ -27,8 +27,8 @@ type Reservation struct {
 	Merge *Merge
 }
 
-// Merge is the state of a restore that appends the records of a stand-in: a topic that clients have auto-created in
-// place of the deleted one.
+// Merge is the state of a restore that appends the records of a stand-in: the topic that was created in place of the
+// deleted one.
 type Merge struct {
 	Settings map[string]string `json:"settings,omitempty"` // replace those that the topic had
 	Plan     *MergePlan        `json:"plan,omitempty"`     // nil until the stand-in is in the trash
@@ -38,7 +38,7 @@ type Merge struct {
 type MergePlan struct {
 	// ProducerID is that of the appended batches.
 	ProducerID int64 `json:"producer_id"`
-	// Partitioner names the function that places keyed records. If it is empty, records keep their partitions.
+	// Partitioner is only set by release 0.5.0, which then moves keyed records to other partitions.
 	Partitioner string `json:"partitioner,omitempty"`
 	// Starts are the log start offsets of the restored topic. Those that are 0 are left out.
 	Starts map[int32]int64 `json:"starts,omitempty"`

@@ -15,11 +15,26 @@ type TopicSettings struct {
 	Config  map[string]string
 	// AutoCreated is set if nobody has created the topic on purpose. It needs VersionMerge.
 	AutoCreated bool
+	// DefaultPartitions is the number of partitions that the topic has got from num.partitions, or InheritedPartitions.
+	// It is 0 if its creator chose one, and for all topics from before VersionResets.
+	DefaultPartitions int
+}
+
+// InheritedPartitions marks an auto-created topic that has got its number of partitions from a deleted one.
+const InheritedPartitions = -1
+
+// Origin returns the facts about the creation of the topic with the given id, without its settings.
+func (s TopicSettings) Origin(id cluster.TopicID) TopicSettings {
+	if id.IsZero() || s.TopicID != id {
+		return TopicSettings{TopicID: id}
+	}
+	s.Config = nil
+	return s
 }
 
 // IsAutoCreated reports whether the topic with the given id was auto-created.
 func (s TopicSettings) IsAutoCreated(id cluster.TopicID) bool {
-	return s.AutoCreated && !id.IsZero() && s.TopicID == id
+	return s.Origin(id).AutoCreated
 }
 
 // TopicSettingsPath returns the path of a topic's TopicSettings.
@@ -48,6 +63,9 @@ func EncodeTopicSettings(s TopicSettings) []byte {
 	if s.AutoCreated {
 		b = append(b, `,"auto_created":true`...)
 	}
+	if s.DefaultPartitions != 0 {
+		b = appendInt(append(b, `,"default_partitions":`...), s.DefaultPartitions)
+	}
 	b = append(b, `,"config":{`...)
 	for _, k := range sortedKeys(s.Config) {
 		b = appendString(appendKey(b, k), s.Config[k])
@@ -58,10 +76,11 @@ func EncodeTopicSettings(s TopicSettings) []byte {
 // DecodeTopicSettings decodes the node.
 func DecodeTopicSettings(data []byte) (TopicSettings, error) {
 	var j struct {
-		Version     int32             `json:"version"`
-		TopicID     string            `json:"topic_id"`
-		Config      map[string]string `json:"config"`
-		AutoCreated bool              `json:"auto_created"`
+		Version           int32             `json:"version"`
+		TopicID           string            `json:"topic_id"`
+		Config            map[string]string `json:"config"`
+		AutoCreated       bool              `json:"auto_created"`
+		DefaultPartitions int               `json:"default_partitions"`
 	}
 	if err := decodeJSON("topic settings", data, &j); err != nil {
 		return TopicSettings{}, err
@@ -70,5 +89,5 @@ func DecodeTopicSettings(data []byte) (TopicSettings, error) {
 	if err != nil || j.Version != 1 {
 		return TopicSettings{}, fmt.Errorf("decode topic settings: want version 1 and a topic_id in %q", data)
 	}
-	return TopicSettings{TopicID: id, Config: j.Config, AutoCreated: j.AutoCreated}, nil
+	return TopicSettings{TopicID: id, Config: j.Config, AutoCreated: j.AutoCreated, DefaultPartitions: j.DefaultPartitions}, nil
 }

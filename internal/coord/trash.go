@@ -41,10 +41,47 @@ type TrashedTopic struct {
 	Partitions map[int32]cluster.DeletedPartition
 	// Source is set if the topic was not deleted, but comes from the bucket. Brokers report once they have downloaded it.
 	Source *BucketSource
-	// AutoCreated is that of the topic's TopicSettings.
-	AutoCreated bool
-	// Merged is set if the topic was a stand-in, and its records were appended to the restored topic.
+	// AutoCreated and DefaultPartitions are those of the topic's TopicSettings.
+	AutoCreated       bool
+	DefaultPartitions int
+	// Displaced is set if nobody has deleted the topic, but it had to leave its name to a restored one.
+	Displaced bool
+	// Merged is set if a merge has appended the topic's records to the restored topic.
 	Merged *Merged
+}
+
+// HasChosenPartitions reports whether somebody has chosen the number of partitions, at the creation or by adding some.
+// numPartitions is the present default. Earlier releases did not note where the number came from. It then counts as
+// chosen, which keeps keys in their partitions, unless the topic was auto-created and has no more than the default.
+func (t TrashedTopic) HasChosenPartitions(numPartitions int) bool {
+	if t.AutoCreated && t.DefaultPartitions == 0 {
+		return len(t.Partitions) > numPartitions
+	}
+	return len(t.Partitions) != t.DefaultPartitions
+}
+
+// SparedTopics returns the topics in the trash that must not give way to a full disk: those that a swap or a merge
+// is about to use, and those with records that nobody has deleted.
+func SparedTopics(topics []TrashNode, reserved map[string]Reservation) map[cluster.TopicID]bool {
+	spared := map[cluster.TopicID]bool{}
+	for _, r := range reserved {
+		spared[r.TopicID], spared[r.Replaces] = true, true
+	}
+	returned := map[string]int64{} // the times at which restored topics had been deleted, by their present names
+	for _, t := range topics {
+		if t.RestoredAs != "" {
+			returned[t.RestoredAs] = t.DeletedMs
+		}
+	}
+	for _, t := range topics {
+		// A controller of 0.5.0 does not mark the stand-in that a swap displaces.
+		deletedMs, isBack := returned[t.Topic]
+		wasStandIn := t.AutoCreated && isBack && deletedMs <= t.DeletedMs
+		if (t.Displaced || wasStandIn) && t.Merged == nil && t.RestoredAs == "" {
+			spared[t.TopicID] = true
+		}
+	}
+	return spared
 }
 
 type trashedTopicJSON struct {
@@ -61,8 +98,10 @@ type trashedTopicJSON struct {
 	Partitions map[int32]trashedStateJSON `json:"partitions"`
 	Source     *BucketSource              `json:"source,omitempty"`
 
-	AutoCreated bool    `json:"auto_created,omitempty"`
-	Merged      *Merged `json:"merged,omitempty"`
+	AutoCreated       bool    `json:"auto_created,omitempty"`
+	DefaultPartitions int     `json:"default_partitions,omitempty"`
+	Displaced         bool    `json:"displaced,omitempty"`
+	Merged            *Merged `json:"merged,omitempty"`
 }
 
 type trashedStateJSON struct {
@@ -79,7 +118,7 @@ type trashedStateJSON struct {
 func EncodeTrashedTopic(t TrashedTopic) []byte {
 	j := trashedTopicJSON{Version: 1, Topic: t.Topic, TopicID: t.TopicID.String(), DeletedBy: t.DeletedBy, Deleted: looseInt(t.DeletedMs),
 		Until: looseInt(t.UntilMs), Marker: looseInt(t.Marker), RestoredAs: t.RestoredAs, Purging: t.Purging, Config: t.Config, Partitions: map[int32]trashedStateJSON{},
-		Source: t.Source, AutoCreated: t.AutoCreated, Merged: t.Merged}
+		Source: t.Source, AutoCreated: t.AutoCreated, DefaultPartitions: t.DefaultPartitions, Displaced: t.Displaced, Merged: t.Merged}
 	for n, p := range t.Partitions {
 		j.Partitions[n] = trashedStateJSON(p)
 	}
@@ -98,7 +137,7 @@ func DecodeTrashedTopic(data []byte) (TrashedTopic, error) {
 	}
 	t := TrashedTopic{Topic: j.Topic, TopicID: id, DeletedBy: j.DeletedBy, DeletedMs: int64(j.Deleted), UntilMs: int64(j.Until), Marker: int64(j.Marker),
 		RestoredAs: j.RestoredAs, Purging: j.Purging, Config: j.Config, Partitions: map[int32]cluster.DeletedPartition{}, Source: j.Source,
-		AutoCreated: j.AutoCreated, Merged: j.Merged}
+		AutoCreated: j.AutoCreated, DefaultPartitions: j.DefaultPartitions, Displaced: j.Displaced, Merged: j.Merged}
 	for n, p := range j.Partitions {
 		t.Partitions[n] = cluster.DeletedPartition(p)
 	}

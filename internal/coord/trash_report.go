@@ -30,6 +30,8 @@ type TrashReport struct {
 	// disk. They are ascending.
 	Lost  []int32
 	Bytes int64 // size of all data that the broker has of the topic
+	// OldestMs is the earliest timestamp at the beginning of a log. It is 0 if that is not known for each log.
+	OldestMs int64
 	// Forgotten is set if an operator has said that the broker will not return. The broker's next report ends that.
 	Forgotten bool
 }
@@ -45,6 +47,7 @@ type trashReportJSON struct {
 	Starts    map[int32]int64    `json:"starts,omitempty"`
 	Lost      []int32            `json:"lost,omitempty"`
 	Bytes     int64              `json:"bytes"`
+	Oldest    int64              `json:"oldest,omitempty"`
 	Forgotten bool               `json:"forgotten,omitempty"`
 }
 
@@ -54,7 +57,7 @@ const plainReportMax = 900_000
 // EncodeTrashReport returns the data of a broker's report.
 func EncodeTrashReport(r TrashReport) []byte {
 	j := trashReportJSON{Version: 1, Marker: looseInt(r.Marker), Registration: looseInt(r.Registration), Whole: r.Whole, Partitions: r.Partitions,
-		Logs: map[int32][3]int64{}, Starts: r.Starts, Lost: r.Lost, Bytes: r.Bytes, Forgotten: r.Forgotten}
+		Logs: map[int32][3]int64{}, Starts: r.Starts, Lost: r.Lost, Bytes: r.Bytes, Oldest: r.OldestMs, Forgotten: r.Forgotten}
 	for n, l := range r.Logs {
 		j.Logs[n] = [3]int64{int64(l.Epoch), l.End, int64(l.Missing)}
 	}
@@ -72,7 +75,7 @@ func DecodeTrashReport(data []byte) (TrashReport, error) {
 		return TrashReport{}, err
 	}
 	r := TrashReport{Marker: int64(j.Marker), Registration: cluster.BrokerEpoch(j.Registration), Whole: j.Whole, Partitions: j.Partitions,
-		Starts: j.Starts, Lost: j.Lost, Bytes: j.Bytes, Forgotten: j.Forgotten}
+		Starts: j.Starts, Lost: j.Lost, Bytes: j.Bytes, OldestMs: j.Oldest, Forgotten: j.Forgotten}
 	slices.Sort(r.Lost)
 	if len(j.Logs) > 0 {
 		r.Logs = make(map[int32]cluster.ReplicaLog, len(j.Logs))

@@ -1,14 +1,24 @@
 package node
 
-import "klamm/internal/broker/merge"
+import (
+	"klamm/internal/broker/merge"
+	"klamm/internal/broker/topics"
+)
 
-// newMerges creates the part that restores topics in place of auto-created ones.
+// newMerges creates the part that restores topics in place of newer ones.
 func (b *service) newMerges() *merge.Service {
 	return merge.New(merge.Options{
 		Log: b.log, Store: b.clientStore, Logs: b.logs, Replicas: b.replicas, Topics: b.cache, Trash: b.trash, Dial: b.dialBroker,
 		IsController: b.driver.IsActive, CreateTopic: b.later.createTopic, NextProducerID: b.producerIDs.Next, Audit: b.audit.Note,
-		Judge: b.lostEnds.Judge,
+		Judge: b.lostEnds.Judge, CopiesWhole: b.hasWholeMerges, BootID: b.opts.Machine.BootID,
 	})
 }
+
+func (b *service) merging() topics.Merging {
+	return topics.Merging{Merges: b.hasMerges, WholeMerges: b.hasWholeMerges, ChosenPartitions: b.trash.ChosenPartitions,
+		CheckCopy: b.merges.CheckCopy}
+}
+
+func (b *state) hasWholeMerges() bool { return b.version.Now().HasWholeMerges() }
 
 func (b *state) hasMerges() bool { return b.version.Now().HasMerges() }

@@ -27,6 +27,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
+	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
 )
 
@@ -178,7 +179,7 @@ func TestARestoreAppendsTheRecordsOfTheAutoCreatedTopic(t *testing.T) {
 
 	preview, err := a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, true)
 	a.check(err)
-	for _, want := range []string{"52 records", "sarama", "twice"} {
+	for _, want := range []string{"52 records", "Producers wait about 1 s", "twice"} {
 		if text := strings.Join(preview.Warnings(), " "); !strings.Contains(text, want) {
 			t.Errorf("the preview lacks %q: %s", want, text)
 		}
@@ -199,16 +200,212 @@ func TestARestoreAppendsTheRecordsOfTheAutoCreatedTopic(t *testing.T) {
 	}
 }
 
-func TestATopicThatWasCreatedOnPurposeIsNotMerged(t *testing.T) {
+func TestATopicThatWasCreatedOnPurposeIsOnlyMergedOnRequest(t *testing.T) {
 	a := newAccident(t, 1)
 	a.delete("t")
-	a.create("t", []int32{1})
-	_, err := a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, false)
+	_, err := a.admin().CreateTopic(t.Context(), 3, 1, map[string]*string{"deletion.protection": new("true")}, "t")
+	a.check(err)
+	a.write(a.producer(), 40)
+	_, err = a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, false)
 	direct := createWith(t, a.admin(), "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
 	if !errors.Is(err, kerr.TopicAlreadyExists) || !errors.Is(direct, kerr.TopicAlreadyExists) {
 		t.Errorf("the command gets %v, and another client %v", err, direct)
 	}
 	a.awaitFinding("auto-created-after-deletion", false)
+	_, err = a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t", Merge: true}, false)
+	if !errors.Is(err, kerr.PolicyViolation) || !strings.Contains(err.Error(), "unprotect") {
+		t.Fatalf("the merge of a protected topic: %v", err)
+	}
+	_, err = a.tools().ChangeTopicSettings(t.Context(), "t", nil, []string{"deletion.protection"}, false)
+	a.check(err)
+	_, err = a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, false)
+	if err == nil || !strings.Contains(err.Error(), "--merge") {
+		t.Fatalf("the refusal does not lead to the merge: %v", err)
+	}
+
+	var preview string
+	restored := a.bringBack(ops.Restore{Merge: true, Confirm: func(r *ops.Restored) error {
+		preview = strings.Join(r.Warnings(), " ")
+		return nil
+	}})
+	if restored.Merge.Result.Records != 40 || !strings.Contains(preview, "deletes that topic") ||
+		!strings.Contains(preview, "max.message.bytes=5000 instead of") {
+		t.Errorf("%+v after the preview %s", restored.Merge.Result, preview)
+	}
+	a.wantWhole()
+}
+
+func TestATopicWithOtherPartitionsOrOlderRecordsIsNotMerged(t *testing.T) {
+	a := newAccident(t, 1)
+	refuses := func(reason string) {
+		t.Helper()
+		_, err := a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t", Merge: true}, false)
+		if !errors.Is(err, kerr.TopicAlreadyExists) || !strings.Contains(err.Error(), reason) {
+			t.Errorf("want %q: %v", reason, err)
+		}
+	}
+	a.delete("t")
+	a.create("t", []int32{1})
+	refuses("1 instead of 3")
+	_, err := a.admin().UpdatePartitions(t.Context(), 3, "t")
+	a.check(err)
+	a.bringBack(ops.Restore{Swap: true})
+	refuses("restored itself")
+}
+
+// autoCreate asks a broker for a topic until it exists, and returns its number of partitions.
+func (s *site) autoCreate(broker int32, name string) (partitions int) {
+	s.Helper()
+	seed := s.brokers[broker].client(s).SeedBrokers()[0]
+	s.await(name+" is auto-created", func() bool {
+		req := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
+		resp, err := req.RequestWith(s.Context(), seed)
+		s.check(err)
+		partitions = len(resp.Topics[0].Partitions)
+		return partitions > 0
+	})
+	return partitions
+}
+
+func TestAnAutoCreatedTopicInheritsAChosenNumberOfPartitions(t *testing.T) {
+	a := newAccident(t, 1, 2)
+	admin := a.admin()
+	_, err := admin.CreateTopics(t.Context(), -1, -1, nil, "default", "grown")
+	a.check(err)
+	a.autoCreate(1, "auto")
+	_, err = admin.UpdatePartitions(t.Context(), 2, "grown")
+	a.check(err)
+	a.settings["num.partitions"] = "4"
+	a.stop(1, 2)
+	a.start(1, 2)
+	recreate := func(name string, want int) {
+		t.Helper()
+		a.delete(name)
+		if got := a.autoCreate(1, name); got != want {
+			t.Errorf("%s has %d partitions, want %d", name, got, want)
+		}
+	}
+	recreate("default", 4)
+	recreate("auto", 4)
+	recreate("grown", 2)
+	recreate("t", 3)
+	a.purge("t")
+	recreate("t", 3) // from the stand-in
+	a.purge("t")
+	a.delete("t")
+	a.purge("t")
+	if got := a.autoCreate(2, "t"); got != 4 {
+		t.Errorf("after a purge, t has %d partitions", got)
+	}
+}
+
+func TestATopicInheritsItsPartitionsRightAfterTheDeletion(t *testing.T) {
+	s := newSite(t, 1, 2)
+	admin, other := s.admin(), s.brokers[2].client(t).SeedBrokers()[0]
+	for i := range 10 {
+		name := fmt.Sprint("t", i)
+		made, err := admin.CreateTopic(t.Context(), 3, 1, nil, name)
+		s.check(err)
+		ask := func() kmsg.MetadataResponseTopic {
+			req := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
+			resp, err := req.RequestWith(t.Context(), other)
+			s.check(err)
+			return resp.Topics[0]
+		}
+		deleteTopicNamed(t, admin, name)
+		found := ask()
+		for began := time.Now(); (found.TopicID == made.ID || found.ErrorCode != 0) && time.Since(began) < testcluster.Patience; {
+			found = ask() // without a pause, to be quicker than the check of the trash
+		}
+		if found.TopicID == made.ID || len(found.Partitions) != 3 {
+			t.Fatalf("%s has %d partitions, and error %d", name, len(found.Partitions), found.ErrorCode)
+		}
+	}
+}
+
+// command runs klamm. With an answer, it does so on a terminal.
+func (s *site) command(line, answer string) (code int, output string) {
+	var out syncBuffer
+	env := cli.Env{Stdin: strings.NewReader(answer + "\n"), Stdout: &out, Stderr: &out, Interactive: answer != "", Now: time.Now,
+		Getenv: func(string) string { return "" }}
+	return cli.Main(s.Context(), strings.Fields(line+" -b "+s.first().addr), env, "test"), out.String()
+}
+
+func TestPeopleAreAskedBeforeATopicLosesItsNameAndScriptsStayAsTheyWere(t *testing.T) {
+	a := newAccident(t, 1)
+	replace := func() {
+		a.delete("t")
+		_, err := a.admin().CreateTopic(t.Context(), 3, 1, nil, "t")
+		a.check(err)
+	}
+	want := func(line, answer string, code int, text string) {
+		t.Helper()
+		if got, out := a.command(line, answer); got != code || !strings.Contains(out, text) {
+			t.Fatalf("%s with the answer %q exits with %d, want %d and %q:\n%s", line, answer, got, code, text, out)
+		}
+	}
+	replace()
+	a.write(a.producer(), 10)
+	want("undo t --yes", "", 1, "--merge")
+	want("trash restore t --yes", "y", 1, "--merge")
+	want("trash restore t --swap", "n", 1, "10 records")
+	want("undo t", "n", 1, "deletes that topic")
+	want("undo t", "y", 0, "Appended 10 records")
+	replace()
+	a.write(a.producer(), 5)
+	want("trash restore t --merge --yes", "", 0, "Appended 5 records")
+	replace()
+	a.check(a.producer().ProduceSync(t.Context(), kgo.StringRecord("left")).FirstErr())
+	want("trash restore t --swap", "", 0, "--as t-newer")
+	a.wantWhole()
+}
+
+// A stand-in of release 0.5.0 has num.partitions, and its merge may have moved some records to other partitions.
+func TestAMergeThatAnEarlierReleaseHasLeftLosesNoRecord(t *testing.T) {
+	a := newAccident(t, 1)
+	a.delete("t")
+	a.autoCreate(1, "t")
+	_, err := a.admin().UpdatePartitions(t.Context(), 5, "t")
+	a.check(err)
+	producer := a.first().client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic("t"))
+	want := map[string]bool{}
+	for i := range int32(20) {
+		a.check(producer.ProduceSync(t.Context(), &kgo.Record{Partition: i % 5, Value: fmt.Append(nil, "new", i)}).FirstErr())
+		want[fmt.Sprint(i%5%3, " new", i)] = true
+	}
+	const formerProducer = 1 << 40
+	store := a.engine.Client()
+	allow := a.failStores(func(c memstore.Call) bool {
+		return writes(coord.OpSet, coord.ReservationPath("t"))(c) || writes(coord.OpDelete, coord.ReservationPath("t"))(c)
+	})
+	a.beginMerge()
+	a.awaitWaiting("coordination store")
+	r, err := coord.ReadReservation(t.Context(), store, "t")
+	a.check(err)
+	r.Value.Merge.Plan = &coord.MergePlan{ProducerID: formerProducer}
+	_, err = store.Multi(t.Context(), coord.Set(r.Path, coord.EncodeReservation(r.Value), coord.AnyVersion))
+	a.check(err)
+	a.await("all records are copied", func() bool {
+		var running klammapi.RunningMerge
+		return a.tools().Ask(t.Context(), "/trash/merge/t", &running) == nil && running.Records == 20 && running.Waits != ""
+	})
+	// With a partitioner in the plan, these positions do not prove that a partition has all earlier records.
+	r.Value.Merge.Plan.Partitioner = "Java"
+	_, err = store.Multi(t.Context(), coord.Set(r.Path, coord.EncodeReservation(r.Value), coord.AnyVersion))
+	a.check(err)
+	allow()
+	a.bringBack(ops.Restore{})
+
+	got := map[string]int{}
+	for _, line := range readValues(t, a.first(), "t", 30+2*len(want)) {
+		partition, _, _ := strings.Cut(line, "-")
+		got[partition+" "+strings.Fields(line)[1]]++
+	}
+	for value := range want {
+		if got[value] != 2 {
+			t.Errorf("%s is there %d times, want once from each plan", value, got[value])
+		}
+	}
 }
 
 // People delete the auto-created topic to free the name, and clients create the next one.
@@ -297,7 +494,9 @@ func TestASwapEndsAMergeThatWaits(t *testing.T) {
 	restored := a.bringBack(ops.Restore{Swap: true})
 	a.wantWhole()
 	a.restore(ops.Restore{Topic: restored.Swapped[0], As: "newer"})
-	a.wantEnds("newer", 1)
+	if got := readValues(t, a.first(), "newer", 1); !strings.HasSuffix(got[0], " open") {
+		t.Errorf("the stand-in has %q", got)
+	}
 }
 
 func TestASwapDeletesOneTopicWhileAllBrokersAreAskedToCreateIt(t *testing.T) {

@@ -2,16 +2,19 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -96,9 +99,69 @@ func TestNoRestorationIsPromisedOnAFullDisk(t *testing.T) {
 	if _, page, _ := get(t, r.web+"/topics/t/delete"); !strings.Contains(page, warning) || !strings.Contains(page, "Type its name") {
 		t.Errorf("the preview does not warn: %s", mainPart(page))
 	}
-	if _, err := c.RestoreTopic(t.Context(), ops.Restore{Topic: "t", Swap: true}, false); err == nil || !strings.Contains(err.Error(), warning) {
-		t.Errorf("a swap that loses the present topic: %v", err)
+}
+
+func (s *site) setBrokers(key, value string) {
+	s.Helper()
+	_, err := s.tools().ChangeBrokerSettings(s.Context(), -1, map[string]string{key: value}, nil, false)
+	s.check(err)
+}
+
+// The floor is above the size of any disk, so the disk is full.
+func TestAFullDiskRefusesAMergeAndSparesTheRecordsThatASwapLeaves(t *testing.T) {
+	a := newAccident(t, 1)
+	a.create("other", []int32{1})
+	large := func(topic string) {
+		r := &kgo.Record{Topic: topic, Value: make([]byte, 900_000)}
+		a.check(a.producer().ProduceSync(t.Context(), r).FirstErr())
 	}
+	large("other")
+	a.delete("t")
+	large("t")
+	a.setBrokers("log.disk.floor.bytes", "1000000000000000")
+	a.awaitFinding("disk-full", true)
+
+	err := createWith(t, a.admin(), "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
+	_, explained := a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, true)
+	if !errors.Is(err, kerr.PolicyViolation) || explained == nil || !strings.Contains(explained.Error(), "do not fit") {
+		t.Fatalf("a merge on a full disk: %v; its preview: %v", err, explained)
+	}
+	asked := false
+	swapped := a.bringBack(ops.Restore{Swap: true, ConfirmSwap: func(*ops.Restored) error { asked = true; return nil }})
+	if !asked {
+		t.Error("the swap has not asked")
+	}
+	a.delete("other") // it is younger than the stand-in, which would give way first
+	awaitAudited(t, a.tools(), "broker 1: remove deleted topic other for good, because a disk is full")
+	a.restore(ops.Restore{Topic: swapped.Swapped[0], As: "newer"})
+	ends, err := a.admin().ListEndOffsets(t.Context(), "newer")
+	if err != nil || ends["newer"][0].Offset+ends["newer"][1].Offset+ends["newer"][2].Offset != 1 {
+		t.Errorf("the stand-in ends at %v, %v", ends, err)
+	}
+}
+
+func TestAFullDiskSparesTheRecordsThatAStoppedMergeLeaves(t *testing.T) {
+	a := newAccident(t, 1)
+	a.create("other", []int32{1})
+	a.check(a.producer().ProduceSync(t.Context(), &kgo.Record{Topic: "other", Value: make([]byte, 900_000)}).FirstErr())
+	a.delete("t")
+	a.begin("hangs", &kgo.Record{Value: make([]byte, 900_000)})
+	a.beginMerge()
+	a.awaitWaiting("still open")
+	a.setBrokers("log.disk.floor.bytes", "1000000000000000")
+	swapped := a.bringBack(ops.Restore{Swap: true})
+	a.delete("other")
+	awaitAudited(t, a.tools(), "broker 1: remove deleted topic other for good, because a disk is full")
+	a.restore(ops.Restore{Topic: swapped.Swapped[0], As: "newer"})
+}
+
+func TestTheTrashKnowsTheAgeOfItsRecords(t *testing.T) {
+	began := time.Now().Truncate(time.Millisecond)
+	c, _ := deletedWithRecords(t, map[string]string{"log.trash.disk.percent": "100"})
+	testcluster.Await(t, "the broker reports the age", func() (bool, string) {
+		deleted, err := c.DeletedTopics(t.Context())
+		return err == nil && !deleted[0].OldestAt.Before(began) && !deleted[0].OldestAt.After(time.Now()), fmt.Sprint(deleted, err)
+	})
 }
 
 func TestADeletedTopicIsPurgedByRequest(t *testing.T) {

@@ -139,7 +139,7 @@ func (b *base) removeDispensable(ctx context.Context, rescue *commitlog.Rescue) 
 		return
 	}
 	b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.Terms)...)
-	maps.Copy(b.removedTrash, rescue.RemoveTrash(spare.IsDeleted))
+	maps.Copy(b.removedTrash, rescue.RemoveTrash(spare.MayRemove))
 }
 
 // dispensable asks the store which records may go. A single broker asks a copy of its etcd. If no place has room for

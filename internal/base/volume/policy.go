@@ -162,10 +162,20 @@ func Threatens(f Facts, s Settings) bool {
 
 // TrashRoom returns the bytes that can be copied into the trash before any of the trash has to give way.
 func TrashRoom(f Facts, s Settings) int64 {
+	return roomBesideTrash(f, s, func(after *Facts, n int64) { after.Trash += n })
+}
+
+// LogRoom returns the bytes that can be copied into logs before any of the trash has to give way.
+func LogRoom(f Facts, s Settings) int64 {
+	return roomBesideTrash(f, s, func(after *Facts, n int64) { after.Logs += n })
+}
+
+func roomBesideTrash(f Facts, s Settings, add func(after *Facts, n int64)) int64 {
 	low, high := int64(0), Judge(f, s).Room[Copy]
 	for low < high {
 		n, after := high-(high-low)/2, f
-		after.Usable, after.Trash = f.Usable-n, f.Trash+n
+		after.Usable -= n
+		add(&after, n)
 		if judgeUsable(after, s).TrashExcess == 0 {
 			low = n
 		} else {

@@ -84,6 +84,9 @@ var unknown = vfs.Usage{Total: -1, Usable: -1}
 // Name returns the first of the broker's directories on the volume.
 func (v *Volume) Name() string { return (*v.dirs.Load())[0] }
 
+// Device identifies the volume on its machine.
+func (v *Volume) Device() vfs.Device { return v.device }
+
 // Dirs returns the broker's directories on the volume.
 func (v *Volume) Dirs() []string { return slices.Clone(*v.dirs.Load()) }
 

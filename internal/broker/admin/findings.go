@@ -121,7 +121,8 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 		state.LeftThrottle = s.leftThrottle(ctx, slices.Clone(state.Brokers))
 	}
 	// The trash is only read if it can cause a finding.
-	if finding.TrashThreatened(state.Rules, own) || in.whole && s.Trash.HasNamesake() {
+	isBeyond := slices.ContainsFunc(state.Groups, func(g klammapi.Group) bool { return g.Beyond > 0 })
+	if finding.TrashThreatened(state.Rules, own) || (in.whole || isBeyond) && s.Trash.HasNamesake() {
 		state.Trash, _ = s.inTrash(ctx, in.topic)
 	}
 	for i := range state.Trash {

@@ -32,7 +32,7 @@ func (s *Server) stopMerge(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	noted := r.change("finish the restore of topic "+name+" without the records of the auto-created one", name)
+	noted := r.change("finish the restore of topic "+name+" without the records of the newer one", name)
 	err = forbidden("the ACLs do not allow you to delete topic " + name)
 	if r.Deletes(name) {
 		err = s.Merges.Stop(r, name)
@@ -44,7 +44,7 @@ func (s *Server) stopMerge(r *request) (any, error) {
 	return done{}, err
 }
 
-// keyPlacement needs the permission of a merge, because it loads logs.
+// keyPlacement serves the tools of release 0.5.0, which ask before each merge.
 func (s *Server) keyPlacement(r *request) (any, error) {
 	found, err := coord.ReadTrashNodes(r, s.Store, r.args["id"])
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *Server) keyPlacement(r *request) (any, error) {
 	if len(found) == 0 || !r.Deletes(found[0].Topic) {
 		return nil, &klammapi.Refusal{Status: http.StatusNotFound, Text: "no topic that you may delete has this id in the trash"}
 	}
-	return s.Merges.Preview(r, found[0].TopicID)
+	return klammapi.KeyPlacement{}, nil
 }
 
 // addStandIns fills in the auto-created topics that have the names of deleted ones.

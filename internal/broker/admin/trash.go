@@ -56,6 +56,7 @@ func (s *Server) deletedTopic(t coord.TrashNode, of reports) klammapi.DeletedTop
 	out := klammapi.DeletedTopic{Topic: t.Topic, TopicID: t.TopicID.String(), Partitions: len(t.Partitions), DeletedBy: t.DeletedBy,
 		DeletedAt: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC(), On: map[int32]klammapi.Bytes{}, Absent: map[int32][]int32{}}
 	out.AutoCreated, out.Merged = t.AutoCreated, (*klammapi.Merged)(t.Merged)
+	out.Displaced, out.OldestAt = t.Displaced, oldestIn(of)
 	image := s.Topics.Image()
 	_, out.NameTaken = image.Topic(t.Topic)
 	for _, id := range t.Brokers() {
@@ -69,6 +70,21 @@ func (s *Server) deletedTopic(t coord.TrashNode, of reports) klammapi.DeletedTop
 		}
 	}
 	return out
+}
+
+// oldestIn returns the zero time unless each broker with records has reported their age.
+func oldestIn(of reports) (oldest time.Time) {
+	for _, r := range of {
+		at := time.UnixMilli(r.OldestMs).UTC()
+		switch {
+		case len(r.Partitions) == 0:
+		case r.OldestMs == 0:
+			return time.Time{}
+		case oldest.IsZero() || at.Before(oldest):
+			oldest = at
+		}
+	}
+	return oldest
 }
 
 // lostWithout returns the partitions of a deleted topic that may lack records if a broker is forgotten.

@@ -110,8 +110,7 @@ type Deps struct {
 	Verdicts OwnResources
 	// Restores is optional.
 	Restores Restores
-	// HasMerges is optional, see coord.Versions.HasMerges.
-	HasMerges func() bool
+	Merging  topics.Merging
 	// Audit is optional. It is called with the changes of clients, also refused ones. It must not block.
 	Audit func(klammapi.Change)
 	// Undo keeps what requests destroy. It may be nil.
@@ -146,7 +145,7 @@ type FinalizedFeatures interface {
 const (
 	adminWorkers   = 8 // for requests that use the store; more would not make the store faster
 	controlWorkers = 2 // for the controller's requests; at a failover the old and the new controller have a connection each
-	mergeWorkers   = 4
+	mergeWorkers   = 8
 	backupWorkers  = 6 // for the uploads of a round, and the cut of the next controller
 	storeTimeout   = 30 * time.Second
 )
@@ -200,7 +199,7 @@ func New(d Deps) *Handlers {
 	h := &Handlers{
 		rejections: newRejections(), d: d,
 		topics: topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller,
-			Limit: d.Partitions, LikeKafka4: d.LikeKafka4, Merges: d.HasMerges, IgnoresCase: d.IgnoresCase}),
+			Limit: d.Partitions, LikeKafka4: d.LikeKafka4, Merging: d.Merging, IgnoresCase: d.IgnoresCase}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
 		backupLanes: newLanes(d.Log, backupWorkers),

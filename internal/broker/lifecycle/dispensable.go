@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -76,6 +77,9 @@ func (d *Dispensable) Confirm(ctx context.Context, s coord.Store) error {
 		return err
 	}
 	maps.DeleteFunc(d.live, func(_ cluster.TopicID, name string) bool { return markers[name].Exists() })
+	if err := d.readSpared(ctx, s); err != nil {
+		return err
+	}
 	now := config.NewDynamic(d.file)
 	unusable := len(now.ApplyClusterDefault(all.Value))+len(now.ApplyBroker(own.Value)) > 0
 	now.HoldDefaults(unusable || all.Exists() && all.Err != nil || own.Exists() && own.Err != nil)
@@ -103,8 +107,21 @@ func applyPeers(ctx context.Context, s coord.Store, to *config.Dynamic) error {
 	return err
 }
 
-// IsDeleted reports whether a topic whose directories are in the trash has not been restored.
-func (d *Dispensable) IsDeleted(id cluster.TopicID) bool { return d.live[id] == "" }
+// readSpared replaces the spared topics of the last run.
+func (d *Dispensable) readSpared(ctx context.Context, s coord.Store) error {
+	topics, _, err := new(coord.TrashCache).Read(ctx, s)
+	if err != nil {
+		return err
+	}
+	reserved, err := coord.ReadReservations(ctx, s)
+	d.known.Spared = idTexts(coord.SparedTopics(topics, reserved))
+	return err
+}
+
+// MayRemove reports whether the directories of a topic in the trash may go. It is neither restored nor spared.
+func (d *Dispensable) MayRemove(id cluster.TopicID) bool {
+	return d.live[id] == "" && !slices.Contains(d.known.Spared, id.String())
+}
 
 // Terms returns what is known about a topic. Without Confirm, only the broker's file can protect it.
 func (d *Dispensable) Terms(topic string) commitlog.RescueTerms {

@@ -51,7 +51,7 @@ func TestAStartOnlyRemovesWhatAllSourcesCanSpare(t *testing.T) {
 			t.Errorf("the records of %s expire after %v", topic, got.RetentionMs)
 		}
 	}
-	if d.IsDeleted(id) || !d.IsDeleted(cluster.TopicID{99}) {
+	if d.MayRemove(id) || !d.MayRemove(cluster.TopicID{99}) {
 		t.Error("restored and deleted topics are mixed up")
 	}
 }
@@ -72,4 +72,23 @@ func TestAStartKeepsWhatOtherBrokersKeep(t *testing.T) {
 	}
 	want(err, 9000)
 	want(d.Confirm(t.Context(), store), 5000)
+}
+
+func TestAStartSparesRecordsThatNobodyHasDeleted(t *testing.T) {
+	noted, displaced, merging := cluster.TopicID{1}, cluster.TopicID{2}, cluster.TopicID{3}
+	file, _, err := config.FromProperties(map[string]string{"broker.id": "1"})
+	files, store := Files{Dirs: []commitlog.DirSpec{{FS: vfs.NewMem()}}, ClusterID: "c"}, memstore.New().Client()
+	err = errors.Join(err, vfs.WriteFile(files.First(), retentionFile, fmt.Appendf(nil, `{"cluster_id":"c","spared":["%s"]}`, noted)),
+		coord.EnsurePath(t.Context(), store, coord.ClusterIDPath, coord.EncodeClusterID("c")),
+		coord.EnsurePath(t.Context(), store, coord.TrashedTopicPath(displaced),
+			coord.EncodeTrashedTopic(coord.TrashedTopic{Topic: "t", TopicID: displaced, Displaced: true})),
+		coord.EnsurePath(t.Context(), store, coord.ReservationPath("u"),
+			coord.EncodeReservation(coord.Reservation{TopicID: cluster.TopicID{4}, Replaces: merging, Merge: &coord.Merge{}})))
+	d := NewDispensable(file, files)
+	if err != nil || d.MayRemove(noted) {
+		t.Errorf("without the store, a topic may go that the last run has spared: %v", err)
+	}
+	if err := d.Confirm(t.Context(), store); err != nil || d.MayRemove(displaced) || d.MayRemove(merging) || !d.MayRemove(noted) {
+		t.Errorf("with the store, spared are %v: %v", d.known.Spared, err)
+	}
 }

@@ -5,11 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
+	"klamm/internal/base/wait"
 	"klamm/internal/broker/settings"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/logfile"
 )
@@ -27,11 +30,32 @@ type RetentionWitness struct {
 	files    Files
 	settings *settings.Follower
 	written  []byte
+	spared   atomic.Pointer[[]string]
+	changed  wait.Signal
 }
 
 // NewRetentionWitness returns the witness of a broker that has read all settings.
 func NewRetentionWitness(b Broker, files Files, s *settings.Follower) *RetentionWitness {
-	return &RetentionWitness{b: b, files: files, settings: s}
+	w := &RetentionWitness{b: b, files: files, settings: s, changed: wait.NewSignal()}
+	known, _ := files.lastRetention()
+	w.spared.Store(&known.Spared)
+	return w
+}
+
+// NoteSpared remembers coord.SparedTopics, for a start on a full disk that cannot ask the store.
+func (w *RetentionWitness) NoteSpared(topics map[cluster.TopicID]bool) {
+	ids := idTexts(topics)
+	if !slices.Equal(*w.spared.Swap(&ids), ids) {
+		w.changed.Set()
+	}
+}
+
+func idTexts(topics map[cluster.TopicID]bool) (ids []string) {
+	for id := range topics {
+		ids = append(ids, id.String())
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 type retentionJSON struct {
@@ -42,6 +66,8 @@ type retentionJSON struct {
 	Peers     config.Peers        `json:"peers,omitempty"`
 	// ClockAhead is how far the clock may have been ahead of those of Peers.
 	ClockAhead time.Duration `json:"clock_ahead_ns,omitempty"`
+	// Spared has the ids of the topics in the trash that must not give way to a full disk.
+	Spared []string `json:"spared,omitempty"`
 }
 
 // ClockDoubt returns how far the clock was ahead of the other brokers in the last run, or clock.Unknown.
@@ -100,6 +126,7 @@ func (w *RetentionWitness) Run(ctx context.Context, clockAhead func() time.Durat
 			w.note(clockAhead())
 			return nil
 		case <-tick.C:
+		case <-w.changed:
 		}
 	}
 }
@@ -107,7 +134,7 @@ func (w *RetentionWitness) Run(ctx context.Context, clockAhead func() time.Durat
 func (w *RetentionWitness) note(clockAhead time.Duration) {
 	inForce, doubted := w.settings.Retentions()
 	data, err := json.Marshal(retentionJSON{w.files.ClusterID, inForce, doubted, w.settings.DefaultRetention(),
-		w.settings.PeersInForce(), clockAhead})
+		w.settings.PeersInForce(), clockAhead, *w.spared.Load()})
 	if err != nil || bytes.Equal(data, w.written) {
 		return
 	}

@@ -84,6 +84,8 @@ func (s *Service) append(q appendRequest, batches []byte, answered chan<- []repl
 		case p.Bytes == 0:
 		case at != p.After || p.Bytes < 0 || p.Bytes > len(batches):
 			return nil, fmt.Errorf("the batch does not continue partition %d", p.Partition)
+		case log.Volume().Status().Short: // others have taken space since CheckCopy
+			return nil, errors.New("its disk is almost full, and keeps the rest for other topics; free some space there")
 		default:
 			req.Partitions = append(req.Partitions, replica.AppendPartition{TP: tp, TopicID: q.TopicID, Records: batches[:p.Bytes]})
 			batches = batches[p.Bytes:]

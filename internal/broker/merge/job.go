@@ -37,7 +37,7 @@ type job struct {
 
 func (j *job) task() background.Task {
 	return background.Task{Name: "restore", Object: "topic " + j.name, Topic: j.name,
-		Effect: "Producers cannot write to the topic. To finish without the records of the auto-created topic, which then " +
+		Effect: "Producers cannot write to the topic. To finish without the records of the newer topic, which then " +
 			"stay in the trash, run: " + shell.Command("klamm trash restore", j.name, shell.Option("--swap"))}
 }
 
@@ -92,12 +92,14 @@ func (j *job) step(ctx context.Context) (done bool, _ error) {
 	case merge == nil:
 		return true, j.write(ctx, r, release)
 	case present.Marked:
-		return false, fmt.Errorf("the deletion of the auto-created topic has not ended; see `%s`",
+		return false, fmt.Errorf("the deletion of the newer topic has not ended; see `%s`",
 			shell.Command("klamm deletion why", j.name))
 	case id == r.Value.Replaces:
 		return j.giveUp(ctx, r)
 	case merge.Plan == nil:
 		return false, j.plan(ctx, r)
+	case merge.Plan.Partitioner != "":
+		return false, j.startOver(ctx, r)
 	case id != r.Value.TopicID:
 		return false, j.restore(ctx, r.Value)
 	}
@@ -113,7 +115,7 @@ func (j *job) step(ctx context.Context) (done bool, _ error) {
 func (j *job) giveUp(ctx context.Context, r reservation) (done bool, _ error) {
 	err := j.write(ctx, r, coord.Check(coord.TopicPath(j.name), coord.AnyVersion), coord.Delete(r.Path, r.Stat.Version))
 	if err == nil {
-		j.o.Log.Warn("did not restore a topic, because the deletion of the auto-created one was cancelled; both are unchanged",
+		j.o.Log.Warn("did not restore a topic, because the deletion of the newer one was cancelled; both are unchanged",
 			"topic", j.name)
 	}
 	return true, err
@@ -137,12 +139,12 @@ func (j *job) finish(ctx context.Context, r reservation, result coord.Merged) er
 	if err := j.write(ctx, r, append(ops, coord.Delete(r.Path, r.Stat.Version))...); err != nil {
 		return err
 	}
-	what := fmt.Sprintf("append %d records of the auto-created topic to the restored topic %s", result.Records, j.name)
+	what := fmt.Sprintf("append %d records of the newer topic to the restored topic %s", result.Records, j.name)
 	level := slog.LevelInfo
 	if len(result.Incomplete) > 0 {
 		what, level = what+"; others may have been lost with a disk or a broker", slog.LevelWarn
 	}
-	j.o.Log.Log(ctx, level, "restored a topic, and appended the records of the auto-created one", "topic", j.name,
+	j.o.Log.Log(ctx, level, "restored a topic, and appended the records of the newer one", "topic", j.name,
 		"records", result.Records, "incomplete_partitions", len(result.Incomplete))
 	j.o.Audit(klammapi.Change{At: time.Now(), By: "the controller", Topic: j.name, What: what})
 	return nil

@@ -1,5 +1,5 @@
-// Package merge restores a deleted topic in place of its stand-in: the topic that clients have auto-created under its
-// name. The restored topic gets the records of the stand-in before it accepts new ones.
+// Package merge restores a deleted topic in place of its stand-in: the topic that was created under its name
+// meanwhile. The restored topic gets the records of the stand-in before it accepts new ones.
 //
 // A merge begins with the write that reserves the name and deletes the stand-in (topics/replacement.go). The
 // controller's broker then plans it, restores the topic, copies the records, and ends the reservation. Each step begins
@@ -34,8 +34,10 @@ type Options struct {
 	Topics   *metadata.Cache
 	Trash    *trash.Trash
 	Dial     func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
+	BootID   string // of the machine; may be empty
 
 	IsController   func() bool
+	CopiesWhole    func() bool // see coord.Versions.HasWholeMerges
 	CreateTopic    func(ctx context.Context, c *topics.Creation, validateOnly bool)
 	NextProducerID func(done func(id int64, code cluster.ErrorCode))
 	Audit          func(klammapi.Change)
@@ -148,6 +150,7 @@ func (s *Service) renewStandIn(ctx context.Context, id cluster.TopicID, result *
 		return nil, err
 	}
 	t := found[0]
-	t.Merged, t.UntilMs = result, max(t.UntilMs, clock.Add(s.o.Logs.Clock().Stamp(), t.UntilMs-t.DeletedMs))
+	t.Merged, t.Displaced = result, result == nil
+	t.UntilMs = max(t.UntilMs, clock.Add(s.o.Logs.Clock().Stamp(), t.UntilMs-t.DeletedMs))
 	return []coord.Op{coord.Set(coord.TrashedTopicPath(id), coord.EncodeTrashedTopic(t.TrashedTopic), t.Version)}, nil
 }

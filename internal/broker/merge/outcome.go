@@ -25,7 +25,7 @@ const (
 // awaitOutcome reports whether a transaction commits that was open when the stand-in was deleted. Its coordinator saves
 // the marker in the trash.
 func (j *job) awaitOutcome(ctx context.Context, standIn deletedTopic, open txn.Open) (commits bool, _ error) {
-	isOpen := fmt.Errorf("a transaction of producer %d is still open in the auto-created topic; it ends at its timeout "+
+	isOpen := fmt.Errorf("a transaction of producer %d is still open in the newer topic; it ends at its timeout "+
 		"at the latest", open.ProducerID)
 	node := coord.TrashedMarkerPath(standIn.TrashedTopic, open.ProducerID)
 	for polls := 1; ; polls++ {
@@ -61,7 +61,7 @@ func (j *job) abortOrphan(ctx context.Context, node string, standIn deletedTopic
 		return nil // the coordinator has just ended it
 	}
 	if err == nil {
-		j.o.Log.Warn("aborted a transaction in the auto-created topic, because no coordinator has it any more",
+		j.o.Log.Warn("aborted a transaction in the newer topic, because no coordinator has it any more",
 			"topic", j.name, "producer_id", open.ProducerID)
 	}
 	return err

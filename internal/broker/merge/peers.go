@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -20,6 +21,7 @@ import (
 
 // The requests of a merge, below klammapi.MergePrefix. Each body is a line of JSON, followed by record batches.
 const (
+	spacePath  = "space"
 	surveyPath = "survey"
 	readPath   = "read"
 	appendPath = "append"
@@ -28,9 +30,13 @@ const (
 // requestTimeout is long because a request may have to load a log.
 const requestTimeout = 2 * time.Minute
 
+var errOlderRelease = errors.New("it runs an earlier release")
+
 // Answer serves a request of the controller's broker.
 func (s *Service) Answer(ctx context.Context, c klammapi.Call) (status int, body []byte) {
 	switch strings.TrimPrefix(c.Path, klammapi.MergePrefix) {
+	case spacePath:
+		return answer(ctx, c.Body, s.answerSpace)
 	case surveyPath:
 		return answer(ctx, c.Body, s.answerSurvey)
 	case readPath:
@@ -96,6 +102,9 @@ func (p peers) ask(ctx context.Context, broker cluster.BrokerID, path string, he
 		return nil, fmt.Errorf("broker %d has not responded: %w", broker, err)
 	}
 	r := resp.(*klammapi.Response)
+	if r.Status == http.StatusNotFound {
+		return nil, fmt.Errorf("broker %d: %w", broker, errOlderRelease)
+	}
 	if r.Status != http.StatusOK {
 		return nil, fmt.Errorf("broker %d: %s", broker, r.Body)
 	}

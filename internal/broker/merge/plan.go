@@ -9,37 +9,41 @@ import (
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
-
-// sampledPartitions is the number of partitions whose newest keys are compared with the partitioners. Each one costs
-// the load of a log, while producers wait.
-const sampledPartitions = 4
-
-// Preview tells where a merge would place keyed records in a deleted topic.
-func (s *Service) Preview(ctx context.Context, id cluster.TopicID) (klammapi.KeyPlacement, error) {
-	peers := s.newPeers()
-	defer peers.Close()
-	found, err := s.survey(ctx, peers, id, sampledPartitions)
-	return found.Votes.placement(), err
-}
 
 // plan stores the decisions of a merge. Both topics are in the trash.
 func (j *job) plan(ctx context.Context, r reservation) error {
-	standIn, err := j.survey(ctx, j.peers, r.Value.Replaces, 0)
+	standIn, err := j.survey(ctx, r.Value.Replaces)
 	if err != nil {
 		return err
 	}
-	topic, err := j.survey(ctx, j.peers, r.Value.TopicID, sampledPartitions)
+	topic, err := j.survey(ctx, r.Value.TopicID)
 	if err != nil {
 		return err
 	}
-	plan := &coord.MergePlan{Partitioner: topic.Votes.placement().Partitioner, Starts: topic.Starts,
-		Unacked: standIn.Unacked, Retried: topic.UnackedBatches}
+	return j.storePlan(ctx, r, coord.MergePlan{Starts: topic.Starts, Unacked: standIn.Unacked, Retried: topic.UnackedBatches})
+}
+
+// startOver takes over a merge for which release 0.5.0 has planned to move keyed records to other partitions. The
+// positions then do not tell which records a partition lacks. Under a new producer id all are copied, so those that
+// 0.5.0 has copied are there twice.
+func (j *job) startOver(ctx context.Context, r reservation) error {
+	plan := *r.Value.Merge.Plan
+	plan.Partitioner = ""
+	err := j.storePlan(ctx, r, plan)
+	if err == nil {
+		j.o.Log.Warn("copying the newer records of a restored topic from their beginning, because an earlier release has "+
+			"begun that in another way; some may be there twice", "topic", j.name)
+	}
+	return err
+}
+
+// storePlan stores a plan with a new producer id.
+func (j *job) storePlan(ctx context.Context, r reservation, plan coord.MergePlan) (err error) {
 	if plan.ProducerID, err = j.newProducerID(ctx); err != nil {
 		return err
 	}
-	r.Value.Merge.Plan = plan
+	r.Value.Merge.Plan = &plan
 	return j.write(ctx, r, coord.Set(r.Path, coord.EncodeReservation(r.Value), r.Stat.Version))
 }
 
@@ -79,10 +83,10 @@ func (s *Service) findDeleted(ctx context.Context, id cluster.TopicID) (t delete
 	return deletedTopic{found[0], holders}, errorOf(e)
 }
 
-// survey asks the brokers about a deleted topic, with the keys of some partitions.
-func (s *Service) survey(ctx context.Context, peers peers, id cluster.TopicID, samples int) (survey, error) {
+// survey asks the brokers about a deleted topic.
+func (j *job) survey(ctx context.Context, id cluster.TopicID) (survey, error) {
 	all := newSurvey()
-	topic, err := s.findDeleted(ctx, id)
+	topic, err := j.findDeleted(ctx, id)
 	if err != nil {
 		return all, err
 	}
@@ -90,19 +94,15 @@ func (s *Service) survey(ctx context.Context, peers peers, id cluster.TopicID, s
 	for _, n := range slices.Sorted(maps.Keys(topic.Holder)) {
 		broker := topic.Holder[n].Broker
 		if requests[broker] == nil {
-			requests[broker] = &surveyRequest{TopicID: id, Partitions: len(topic.Partitions),
-				LeaderEpochs: map[int32]cluster.LeaderEpoch{}}
+			requests[broker] = &surveyRequest{TopicID: id, LeaderEpochs: map[int32]cluster.LeaderEpoch{}}
 		}
 		requests[broker].LeaderEpochs[n] = topic.Partitions[n].LeaderEpoch
 	}
 	for _, broker := range slices.Sorted(maps.Keys(requests)) {
-		requests[broker].Samples = samples
 		var some survey
-		if _, err := peers.ask(ctx, broker, surveyPath, requests[broker], nil, &some); err != nil {
+		if _, err := j.peers.ask(ctx, broker, surveyPath, requests[broker], nil, &some); err != nil {
 			return all, err
 		}
-		samples -= some.Samples
-		all.Votes.add(some.Votes)
 		maps.Copy(all.Starts, some.Starts)
 		maps.Copy(all.Unacked, some.Unacked)
 		maps.Copy(all.UnackedBatches, some.UnackedBatches)

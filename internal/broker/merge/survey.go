@@ -4,20 +4,13 @@ import (
 	"context"
 
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
 )
-
-// sampledRecords is the number of a partition's newest records whose keys are compared with the partitioners. Older
-// ones may be from a time with fewer partitions.
-const sampledRecords = 1000
 
 // surveyRequest asks a broker about its replicas of a deleted topic.
 type surveyRequest struct {
 	TopicID      cluster.TopicID
-	Partitions   int                           // of the whole topic
 	LeaderEpochs map[int32]cluster.LeaderEpoch // the last ones of the partitions to describe
-	Samples      int                           // the most partitions whose keys are compared
 }
 
 // survey has the facts for a coord.MergePlan, by partition.
@@ -25,8 +18,6 @@ type survey struct {
 	Starts         map[int32]int64
 	Unacked        map[int32]int64
 	UnackedBatches map[int32][]string // their fingerprints
-	Samples        int
-	Votes          votes
 }
 
 func newSurvey() survey {
@@ -46,10 +37,14 @@ func (s *Service) answerSurvey(_ context.Context, q surveyRequest, _ []byte) (su
 		}
 		// Ignore a report from a stale leader epoch: a later leader may have acknowledged more records.
 		if h.Unacked != nil && h.Unacked.LeaderEpoch >= epoch {
+			batches, err := retriableFrom(s.o.Logs, h, h.Unacked.From)
+			if err != nil {
+				return found, nil, err
+			}
 			found.Unacked[h.Partition] = h.Unacked.From
-		}
-		if err := found.examine(s.o.Logs, h, q); err != nil {
-			return found, nil, err
+			if len(batches) > 0 {
+				found.UnackedBatches[h.Partition] = batches
+			}
 		}
 	}
 	if len(q.LeaderEpochs) > 0 {
@@ -58,51 +53,22 @@ func (s *Service) answerSurvey(_ context.Context, q surveyRequest, _ []byte) (su
 	return found, nil, nil
 }
 
-// examine adds the facts for which a log must be loaded.
-func (s *survey) examine(logs *commitlog.Manager, h commitlog.HeldLog, q surveyRequest) error {
-	from, hasUnacked := s.Unacked[h.Partition]
-	if !hasUnacked && s.Samples >= q.Samples {
-		return nil
-	}
+// retriableFrom returns the fingerprints of the batches from an offset on that their producers may send again.
+func retriableFrom(logs *commitlog.Manager, h commitlog.HeldLog, offset int64) (fingerprints []string, _ error) {
 	r, err := logs.ReadHeld(h)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer r.Close()
-	if hasUnacked {
-		err = scan(r, from, func(b *record.Batch) error {
-			if isRetriable(b) {
-				s.UnackedBatches[h.Partition] = append(s.UnackedBatches[h.Partition], fingerprint(b))
-			}
-			return nil
-		})
-	}
-	if err != nil || s.Samples >= q.Samples || r.Start() == r.End() {
-		return err
-	}
-	s.Samples++
-	return scan(r, r.End()-sampledRecords, func(b *record.Batch) error {
-		return b.ForEach(0, func(rec *record.Record) error {
-			s.Votes.count(rec.Key, int(h.Partition), q.Partitions)
-			return nil
-		})
-	})
-}
-
-// scan visits the batches from an offset to the end, without the markers.
-func scan(r *commitlog.HeldReader, offset int64, visit func(*record.Batch) error) error {
 	for {
 		batches, err := r.Batches(offset, readBytes)
 		if len(batches) == 0 {
-			return err
+			return fingerprints, err
 		}
 		for _, b := range batches {
 			offset = b.NextOffset()
-			if b.IsControl() {
-				continue
-			}
-			if err := visit(&b); err != nil {
-				return err
+			if isRetriable(&b) {
+				fingerprints = append(fingerprints, fingerprint(&b))
 			}
 		}
 	}

@@ -116,8 +116,9 @@ func (a *AutoCreation) begin(names []string, codes map[string]cluster.ErrorCode)
 			codes[name] = cluster.UnknownTopicOrPartition
 		default:
 			a.inFlight[name] = true
-			topic := a.newTopic(name)
-			items = append(items, &Creation{NewTopic: topic, autoCreated: !topic.Essential && a.topics.merges()})
+			c := &Creation{NewTopic: a.newTopic(name)}
+			c.inherits, c.origin.AutoCreated = !c.Essential, !c.Essential && a.topics.merges()
+			items = append(items, c)
 		}
 	}
 	return items
@@ -213,6 +214,5 @@ func (a *AutoCreation) newTopic(name string) NewTopic {
 	if cluster.IsInternalTopic(name) {
 		return a.topics.withLayout(NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1, Essential: true})
 	}
-	b := a.topics.Config.Broker()
-	return NewTopic{Name: name, Partitions: int32(b.NumPartitions), ReplicationFactor: b.DefaultReplicationFactor}
+	return NewTopic{Name: name, Partitions: -1, ReplicationFactor: a.topics.Config.Broker().DefaultReplicationFactor}
 }

@@ -45,10 +45,11 @@ type Creation struct {
 	Own      map[string]string            // the topic's own settings
 	Note     string                       // names the partitions that a restoration returns incomplete
 
-	autoCreated bool // see coord.TopicSettings
-	marked      bool // Err reports that the name is marked for deletion
-	charged     bool // an earlier attempt has called chargeAssignment
-	decided     bool // Err is final, see CreateRequest
+	origin   coord.TopicSettings // AutoCreated and DefaultPartitions
+	inherits bool                // see inheritPartitions
+	marked   bool                // Err reports that the name is marked for deletion
+	charged  bool                // an earlier attempt has called chargeAssignment
+	decided  bool                // Err is final, see CreateRequest
 }
 
 // Create validates the topics in Kafka's order and writes those that pass. Items that already have an error are
@@ -67,6 +68,9 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 	var existing map[string][]string
 	if err == nil {
 		existing, err = m.collisionCandidates(ctx, names)
+	}
+	if err == nil {
+		err = m.inheritPartitions(ctx, items, found)
 	}
 	if err != nil {
 		m.Log.Error("cannot create topics: the coordination store did not return the existing ones", "err", err)
@@ -156,7 +160,10 @@ func (c *Creation) writesWith(assignments map[int32]cluster.ReplicaAssignment, o
 	if old.config.WasRead() { // an earlier topic of this name left it
 		settings = coord.Set(path, data, coord.AnyVersion)
 	}
-	ownSettings := coord.TopicSettings{TopicID: c.ID, Config: own, AutoCreated: c.autoCreated && !c.ID.IsZero()}
+	ownSettings := coord.TopicSettings{TopicID: c.ID, Config: own}
+	if !c.ID.IsZero() {
+		ownSettings.AutoCreated, ownSettings.DefaultPartitions = c.origin.AutoCreated, c.origin.DefaultPartitions
+	}
 	topic := coord.Topic{ID: c.ID, Partitions: assignments}
 	ops := []coord.Op{settings, coord.Create(coord.TopicPath(c.Name), coord.EncodeTopic(topic))}
 	return append(ops, settingsWrites(c.Name, ownSettings, old.own)...)

@@ -85,6 +85,7 @@ func (v *creationValidator) assign(c *Creation) cluster.APIError {
 	partitions, rf := int(c.Partitions), int(c.ReplicationFactor)
 	if partitions == -1 {
 		partitions = defaults.NumPartitions
+		v.manager.noteDefault(c, partitions)
 	}
 	if rf == -1 {
 		rf = int(defaults.DefaultReplicationFactor)

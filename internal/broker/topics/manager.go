@@ -28,10 +28,19 @@ type Options struct {
 	Limit      PartitionLimit // optional
 	// LikeKafka4 is optional, see coord.Versions.IsLikeKafka4.
 	LikeKafka4 func() bool
-	// Merges is optional, see coord.Versions.HasMerges.
-	Merges func() bool
+	Merging
 	// IgnoresCase is set if two topics whose names differ only in case would share their directories.
 	IgnoresCase bool
+}
+
+// Merging has the parts for topics that take the names of deleted ones. All are optional.
+type Merging struct {
+	// Merges and WholeMerges are coord.Versions.HasMerges and HasWholeMerges.
+	Merges, WholeMerges func() bool
+	// ChosenPartitions returns the numbers of partitions that somebody had chosen for topics in the trash, by name.
+	ChosenPartitions func(ctx context.Context, names []string) (map[string]int, error)
+	// CheckCopy returns an error unless the replicas of a merge can take its records.
+	CheckCopy func(context.Context, Copy) cluster.APIError
 }
 
 // Controller is the part of this broker's controller module that a Manager needs. Its methods are safe for concurrent

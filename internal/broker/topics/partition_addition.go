@@ -122,7 +122,7 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers *members, most int, roo
 		return coord.Topic{}, cluster.Errorf(cluster.UnknownTopicOrPartition, "The topic '%s' does not exist.", p.Topic)
 	case t.Marked:
 		return coord.Topic{}, QueuedForDeletion
-	case t.reservation.Value.Needs(t.Topic.ID): // each attempt of the merge must place a key in the same partition
+	case t.reservation.Value.Needs(t.Topic.ID): // each attempt of the merge must append to the same partitions
 		return coord.Topic{}, beingMerged(cluster.PolicyViolation, p.Topic)
 	}
 	for _, assignment := range t.Topic.Partitions {

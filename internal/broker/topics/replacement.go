@@ -92,29 +92,60 @@ func (m *Manager) beginSwap(ctx context.Context, c *Creation, present *Stored) c
 	return cluster.APIError{}
 }
 
-// checkMerge checks that the topic with a name can be merged into a restored one. Its protection does not count,
-// because it loses no record.
+// Copy is the work of a merge.
+type Copy struct {
+	Name     string
+	From, To coord.Topic
+}
+
+func (t *Stored) isAutoCreated() bool { return t.own.Value.IsAutoCreated(t.Topic.ID) }
+
+// checkMerge checks that the client may merge the topic with a name into a restored one.
 func (m *Manager) checkMerge(c *Creation, present *Stored) cluster.APIError {
+	version, isReady := int32(coord.VersionMerge), m.merges()
+	if !present.isAutoCreated() {
+		version, isReady = coord.VersionResets, m.wholeMerges()
+	}
 	switch {
-	case !present.own.Value.IsAutoCreated(present.Topic.ID):
+	case !present.isAutoCreated() && !c.names(present), cluster.IsInternalTopic(c.Name):
 		return topicExists(c.Name)
 	case !c.Rights.Delete(c.Name):
-		return cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore topic '%s' in place of the auto-created one, you "+
+		return cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore topic '%s' in place of the present one, you "+
 			"need the right to delete it.", c.Name)
-	case !m.merges():
-		return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' was auto-created. To keep its records, all brokers must run "+
-			"klamm %s or later.", c.Name, coord.ReleaseOf(coord.VersionMerge))
+	case !isReady:
+		return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' was created again. To append its records, the cluster "+
+			"needs version %d, with klamm %s or later on all brokers.", c.Name, version, coord.ReleaseOf(version))
 	case !m.Config.Broker().DeleteTopicEnable:
-		return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' was auto-created, and cannot be replaced while "+
+		return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' was created again, and cannot be replaced while "+
 			"delete.topic.enable is false. Set it to true for the restore.", c.Name)
 	case len(present.Topic.Partitions) > math.MaxInt16: // see merge.position
-		return cluster.Errorf(cluster.PolicyViolation, "The auto-created topic '%s' has more than %d partitions. Restore the "+
+		return cluster.Errorf(cluster.PolicyViolation, "The present topic '%s' has more than %d partitions. Restore the "+
 			"deleted one under another name.", c.Name, math.MaxInt16)
 	}
 	return cluster.APIError{}
 }
 
-func (m *Manager) merges() bool { return m.Merges != nil && m.Merges() }
+// checkSuccessor has the further rules for the merge of a topic that was created on purpose. The protection of an
+// auto-created one does not count, because a pattern may have given it, and the merge loses no record.
+func (m *Manager) checkSuccessor(ctx context.Context, name string, deleted coord.TrashNode, present *Stored) cluster.APIError {
+	if now, before := len(present.Topic.Partitions), len(deleted.Partitions); now != before {
+		return cluster.Errorf(cluster.TopicAlreadyExists, "Topic '%s' already exists. Its records cannot be appended, "+
+			"because its number of partitions is %d instead of %d.", name, now, before)
+	}
+	var reads coord.Reads
+	restored := reads.TrashedTopic(present.Topic.ID)
+	if err := reads.Do(ctx, m.Store); err != nil {
+		return coord.APIError(err)
+	}
+	if restored.Exists() { // as after a swap, or from the backup
+		return cluster.Errorf(cluster.TopicAlreadyExists, "Topic '%s' already exists. Its records cannot be appended, "+
+			"because it was restored itself, so they may be older or the same.", name)
+	}
+	return m.protected(name, present)
+}
+
+func (m *Manager) merges() bool      { return m.Merges != nil && m.Merges() }
+func (m *Manager) wholeMerges() bool { return m.WholeMerges != nil && m.WholeMerges() }
 
 // beginMerge returns the writes that reserve a name and delete its stand-in.
 func (m *Manager) beginMerge(ctx context.Context, c *Creation, topic coord.TrashNode, standIn *Stored) []coord.Op {
@@ -129,12 +160,14 @@ func (m *Manager) beginMerge(ctx context.Context, c *Creation, topic coord.Trash
 	}
 	// The stand-in must reach the trash, whatever the brokers' setting is when the controller deletes it.
 	own := map[string]string{}
-	maps.Copy(own, standIn.own.Value.Config)
+	maps.Copy(own, standIn.own.Value.For(standIn.Topic.ID))
 	if cmp.Or(own[trashRetentionKey], "0") == "0" {
 		retention := cmp.Or(m.Config.Broker().TrashRetention, standInRetention)
 		own[trashRetentionKey] = strconv.FormatInt(retention.Milliseconds(), 10)
 	}
-	ops = append(ops, coord.CheckSame(standIn.own.Path, standIn.own.Stat))
+	if standIn.own.WasRead() { // otherwise the next write creates the node, and fails if it exists
+		ops = append(ops, coord.CheckSame(standIn.own.Path, standIn.own.Stat))
+	}
 	ops = append(ops, OwnSettingsWrites(c.Name, standIn.Topic.ID, own, standIn.own)...)
 	m.Controller.DeletionAskedBy(c.Name, c.Rights.Principal)
 	return append(ops,

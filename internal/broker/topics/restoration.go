@@ -26,7 +26,8 @@ import (
 //
 // With trash.restore.swap=true, a request that only validates is checked as if the name were free. The value "begin"
 // also reserves the name for the restoration. With trash.restore.merge=true, the topic takes the place of an
-// auto-created one, and gets its records. See replacement.go.
+// auto-created one, and gets its records. To do that with a topic that was created on purpose, the value must be its
+// id. See replacement.go.
 const (
 	restoreKey    = "trash.restore"
 	restoreLatest = "latest"
@@ -70,7 +71,15 @@ func (c *Creation) has(key, value string) bool {
 
 // merges reports whether the client asks for a merge with the topic that has the name. present may be nil.
 func (c *Creation) merges(present *Stored) bool {
-	return c.has(mergeKey, "true") && !c.swaps() && present != nil && present.Exists && !present.Marked
+	if c.swaps() || present == nil || !present.Exists || present.Marked {
+		return false
+	}
+	return c.has(mergeKey, "true") || c.names(present)
+}
+
+// names reports whether the client has named the topic to merge by its id.
+func (c *Creation) names(present *Stored) bool {
+	return !present.Topic.ID.IsZero() && c.has(mergeKey, present.Topic.ID.String())
 }
 
 // otherSettings returns the settings that are not about the restoration itself.
@@ -158,6 +167,11 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if c.Err = m.checkUnreserved(ctx, c, r.topic, present); c.Err.Failed() {
 		return nil
 	}
+	if c.merges(present) && !present.isAutoCreated() {
+		if c.Err = m.checkSuccessor(ctx, c.Name, r.topic, present); c.Err.Failed() {
+			return nil
+		}
+	}
 	if c.Err = v.checkRestoredSize(c, len(r.topic.Partitions)); c.Err.Failed() {
 		return nil
 	}
@@ -186,15 +200,19 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if c.has(swapKey, swapBegins) {
 		c.Err = m.beginSwap(ctx, c, present)
 	}
+	if c.merges(present) && m.CheckCopy != nil {
+		c.Err = m.CheckCopy(ctx, Copy{Name: c.Name, From: present.Topic, To: coord.Topic{ID: c.ID, Partitions: r.assignments}})
+	}
 	switch {
-	case v.validateOnly:
+	case v.validateOnly, c.Err.Failed():
 		return nil
 	case c.merges(present):
 		return m.beginMerge(ctx, c, r.topic, present)
 	case len(r.incomplete) > 0:
 		m.Log.Warn("restoring a deleted topic from the best replicas that are left; some partitions may lack records", "topic", c.Name, "partitions", len(r.incomplete), "first", r.incomplete[0])
 	}
-	c.autoCreated = r.topic.AutoCreated && r.topic.Topic == c.Name && r.topic.Merged == nil
+	c.origin.AutoCreated = r.topic.AutoCreated && r.topic.Topic == c.Name && r.topic.Merged == nil
+	c.origin.DefaultPartitions = r.topic.DefaultPartitions
 	return append(r.writes(c, present), m.replacementWrites(v, r, present)...)
 }
 

@@ -78,14 +78,16 @@ func (t *Stored) Settings() (map[string]string, error) {
 }
 
 // OwnSettingsWrites returns the writes that replace the settings which only klamm knows. old is their node as it was
-// read. A topic without such settings has no such node, unless it was auto-created.
+// read. A topic without such settings has no such node, unless it has got the default number of partitions.
 func OwnSettingsWrites(topic string, id cluster.TopicID, own map[string]string, old *coord.Found[coord.TopicSettings]) []coord.Op {
-	return settingsWrites(topic, coord.TopicSettings{TopicID: id, Config: own, AutoCreated: old.Value.IsAutoCreated(id)}, old)
+	settings := old.Value.Origin(id)
+	settings.Config = own
+	return settingsWrites(topic, settings, old)
 }
 
 func settingsWrites(topic string, s coord.TopicSettings, old *coord.Found[coord.TopicSettings]) []coord.Op {
 	path, data := coord.TopicSettingsPath(topic), coord.EncodeTopicSettings(s)
-	isEmpty := len(s.Config) == 0 && !s.AutoCreated
+	isEmpty := len(s.Config) == 0 && !s.AutoCreated && s.DefaultPartitions == 0
 	var write coord.Op
 	switch {
 	case isEmpty && !old.WasRead(), old.Err == nil && bytes.Equal(data, old.Data):

@@ -93,6 +93,7 @@ func (t *Trash) readSome(ctx context.Context, ids []cluster.TopicID) (c someTopi
 // lookAtSome does the work of look for some topics.
 func (t *Trash) lookAtSome(ctx context.Context, c someTopics, companions visits) error {
 	t.view.publishSome(c)
+	t.chosen.update(c.ids, c.records)
 	sizes := make(map[cluster.TopicID]int, len(c.records))
 	for _, topic := range c.records {
 		sizes[topic.TopicID] = sizeOf(topic)

@@ -94,6 +94,7 @@ func (t *Trash) describe(topic coord.TrashNode, held []commitlog.HeldLog, now re
 			r.Starts[h.Partition] = h.Start
 		}
 	}
+	r.OldestMs = t.o.Logs.OldestHeld(held)
 	for n, p := range topic.Partitions {
 		if _, has := r.Logs[n]; has || !r.Whole || !slices.Contains(p.Replicas, t.o.Broker) {
 			continue

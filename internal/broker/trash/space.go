@@ -3,6 +3,7 @@ package trash
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,7 +29,9 @@ type Tenant func(context.Context, *volume.Volume) (Occupants, error)
 func (t *Trash) Share(with Tenant) { t.tenants = append(t.tenants, with) }
 
 // giveWay purges the occupants whose space a volume needs. It waits until their space is free before it purges more.
-func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, held []commitlog.HeldLog) error {
+func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, spared map[cluster.TopicID]bool,
+	held []commitlog.HeldLog) error {
+	topics = slices.DeleteFunc(slices.Clone(topics), func(topic coord.TrashNode) bool { return spared[topic.TopicID] })
 	if err := t.purgeRemoved(ctx, topics); err != nil {
 		return err
 	}
@@ -61,6 +64,41 @@ func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, held []co
 	return nil
 }
 
+// noteSpared returns the topics that never give way. It also notes for RoomForMerge whose records a full disk cannot
+// take: those of these topics, and of merged ones.
+func (t *Trash) noteSpared(topics []coord.TrashNode, reserved map[string]coord.Reservation) map[cluster.TopicID]bool {
+	spared := coord.SparedTopics(topics, reserved)
+	if t.o.OnSpared != nil {
+		t.o.OnSpared(spared)
+	}
+	harmless := maps.Clone(spared)
+	for _, topic := range topics {
+		if topic.Merged != nil {
+			harmless[topic.TopicID] = true
+		}
+	}
+	t.harmless.Store(&harmless)
+	return spared
+}
+
+// RoomForMerge returns the bytes that a merge may append to a restored topic on a volume. They leave other topics their
+// room for new records, and cost no records that an undo could bring back.
+func (t *Trash) RoomForMerge(v *volume.Volume, restored cluster.TopicID) int64 {
+	ids := []cluster.TopicID{restored}
+	if harmless := t.harmless.Load(); harmless != nil {
+		ids = slices.AppendSeq(ids, maps.Keys(*harmless))
+	}
+	slices.SortFunc(ids, func(a, b cluster.TopicID) int { return slices.Compare(a[:], b[:]) })
+	var safe int64
+	for _, bytes := range t.bytesOn(v, t.o.Logs.Held(slices.Compact(ids)...)) {
+		safe += bytes
+	}
+	facts := v.Refresh().Facts
+	facts.Contents = t.o.Logs.Contents(v)
+	facts.Logs, facts.Trash = facts.Logs+safe, max(facts.Trash-safe, 0)
+	return volume.LogRoom(facts, v.Settings())
+}
+
 // needOf returns what a volume needs from its occupants.
 func needOf(v volume.Verdict) retention.Need {
 	return retention.Need{Pressure: commitlog.PressureOf(v), Bytes: v.TrashExcess, Tiny: v.TrashSpared / 16}
@@ -82,7 +120,7 @@ func (t *Trash) warnAhead(v *volume.Volume, facts volume.Facts, here []retention
 // purgeRemoved purges the topics whose files the start has removed. They must not be restored without their records.
 func (t *Trash) purgeRemoved(ctx context.Context, topics []coord.TrashNode) error {
 	for _, topic := range topics {
-		if dir, removed := t.o.RemovedAtStart[topic.TopicID]; removed && topic.RestoredAs == "" {
+		if dir, removed := t.o.RemovedAtStart[topic.TopicID]; removed && !isRestored(topic) {
 			if err := t.purgeForSpace(ctx, topic, dir); err != nil {
 				return err
 			}
@@ -114,15 +152,19 @@ func (t *Trash) bytesOn(v *volume.Volume, held []commitlog.HeldLog) map[cluster.
 	return bytes
 }
 
-// occupants returns those with bytes on a volume. It skips topics that a restore needs.
+// occupants returns those with bytes on a volume.
 func (t *Trash) occupants(ctx context.Context, v *volume.Volume, topics []coord.TrashNode,
 	bytes map[cluster.TopicID]int64) (all Occupants, _ error) {
 	topics = slices.DeleteFunc(slices.Clone(topics), func(topic coord.TrashNode) bool {
-		return topic.RestoredAs != "" || bytes[topic.TopicID] == 0 || t.Reservations()[topic.Topic].Needs(topic.TopicID)
+		return isRestored(topic) || bytes[topic.TopicID] == 0
 	})
 	for _, topic := range topics {
+		rank := retention.Rank{SinceMs: topic.DeletedMs}
+		if topic.Merged != nil { // it goes first, because the restored topic has its records
+			rank.SinceMs = 0
+		}
 		all.Candidates = append(all.Candidates, retention.Candidate{Reason: retention.Trash, Topic: topic.Topic,
-			Rank: retention.Rank{SinceMs: topic.DeletedMs}, Bytes: bytes[topic.TopicID]})
+			Rank: rank, Bytes: bytes[topic.TopicID]})
 	}
 	all.GiveUp = func(ctx context.Context, chosen []int) error {
 		for _, i := range chosen {

@@ -44,7 +44,7 @@ type Replicas interface {
 	Sync(context.Context, ...cluster.TopicPartition) error
 }
 
-// Options configures a Trash. All fields are required.
+// Options configures a Trash. Fields are required unless their comment says otherwise.
 type Options struct {
 	Broker   cluster.BrokerID
 	Store    coord.Store
@@ -61,6 +61,8 @@ type Options struct {
 	Audit func(klammapi.Change)
 	// RemovedAtStart has the deleted topics whose files the start has removed from a full disk, with a log dir.
 	RemovedAtStart map[cluster.TopicID]string
+	// OnSpared, if set, gets the coord.SparedTopics of each check of all topics.
+	OnSpared func(map[cluster.TopicID]bool)
 }
 
 // Trash manages the data of deleted topics on this broker. The data stays as long as the coordination store has a
@@ -79,8 +81,10 @@ type Trash struct {
 	sizes        map[cluster.TopicID]int // the share of each recorded topic in partitions
 	checksAll    atomic.Bool             // the next check must be one of all topics
 	empty        emptyTopics
+	chosen       chosenIndex
 	warned       map[*volume.Volume]bool // those with a warning that deleted topics will soon be removed
 
+	harmless   atomic.Pointer[map[cluster.TopicID]bool]      // see noteSpared
 	partitions atomic.Int64                                  // see Partitions
 	awaiting   atomic.Pointer[cowmap.Map[partitionID, bool]] // see AwaitsMarkers
 	unwritten  bool                                          // the last check found saved markers of restored topics
@@ -228,6 +232,8 @@ func (t *Trash) look(ctx context.Context) error {
 		return err
 	}
 	t.publish(began, topics, restored, reserved)
+	t.chosen.replace(began, topics)
+	spared := t.noteSpared(topics, reserved)
 	recorded, partitions := map[cluster.TopicID]bool{}, 0
 	t.sizes = make(map[cluster.TopicID]int, len(topics))
 	for _, topic := range topics {
@@ -250,7 +256,7 @@ func (t *Trash) look(ctx context.Context) error {
 		}
 	}
 	return errors.Join(err, companions.save(ctx, topics), t.report(ctx, topics, here, store.registration),
-		companions.restore(ctx, restored), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
+		companions.restore(ctx, restored), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, spared, held))
 }
 
 // purge removes the records of topics whose retention has ended, and of restored topics that were deleted again. Only

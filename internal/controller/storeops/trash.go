@@ -18,12 +18,13 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 		marker *coord.Found[coord.DeletionMarker] // read after the record, so that no purge is missed
 		kafkas *coord.Found[map[string]string]
 		own    *coord.Found[coord.TopicSettings]
+		name   *coord.Found[coord.Reservation]
 	}
 	var reads coord.Reads
 	found := make([]nodes, len(topics))
 	for i, t := range topics {
 		found[i] = nodes{reads.TrashedTopic(t.ID), reads.DeletionMarker(t.Name),
-			reads.Config(coord.TopicConfigs, t.Name), reads.TopicSettings(t.Name)}
+			reads.Config(coord.TopicConfigs, t.Name), reads.TopicSettings(t.Name), reads.Reservation(t.Name)}
 	}
 	if err := reads.Do(ctx, o.Store); err != nil {
 		return nil, fmt.Errorf("read the settings of topics to delete: %w", err)
@@ -40,7 +41,9 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 			continue
 		}
 		record := o.trashedTopic(t)
-		record.AutoCreated = found[i].own.Value.IsAutoCreated(t.ID)
+		origin := found[i].own.Value.Origin(t.ID)
+		record.AutoCreated, record.DefaultPartitions = origin.AutoCreated, origin.DefaultPartitions
+		record.Displaced = found[i].name.Value.Replaces == t.ID
 		var err error
 		if record.Config, err = coord.SettingsOf(t.ID, found[i].kafkas, found[i].own); err != nil {
 			items[i] = controller.ItemResult{Status: controller.ItemFailed, Err: err.Error()}

@@ -97,11 +97,14 @@ func (s State) trashFindings() []Finding {
 			continue
 		}
 		used := b.FullestDisk()
-		here := slices.DeleteFunc(slices.Clone(s.Trash), func(d klammapi.DeletedTopic) bool { return d.On[b.ID] <= 0 })
+		here := slices.DeleteFunc(slices.Clone(s.Trash), func(d klammapi.DeletedTopic) bool { return d.On[b.ID] <= 0 || d.Displaced })
 		if len(here) == 0 {
 			continue
 		}
 		first := slices.MinFunc(here, func(a, b klammapi.DeletedTopic) int { return a.DeletedAt.Compare(b.DeletedAt) })
+		if at := slices.IndexFunc(here, func(d klammapi.DeletedTopic) bool { return d.Merged != nil }); at >= 0 {
+			first = here[at]
+		}
 		out = append(out, Finding{Code: "trash-gives-way", Severity: Warning, Subject: fmt.Sprintf("broker %d", b.ID),
 			What:  fmt.Sprintf("A disk of broker %d is %.0f %% full, and will soon need the space of deleted topics.", b.ID, used),
 			Means: fmt.Sprintf("%s is removed first, and cannot be restored after that. Other topics are not affected.", first.Topic),

@@ -12,7 +12,7 @@ const manyBehind = 10_000
 
 func (s State) groupFindings() (out []Finding) {
 	for _, g := range s.Groups {
-		out = append(out, rangeFindings(g)...)
+		out = append(out, s.rangeFindings(g)...)
 		if !g.IsRunning() && g.Behind > manyBehind {
 			out = append(out, Finding{Code: "group-without-members", Severity: Warning, Subject: "group " + g.Name, What: fmt.Sprintf("Group %s has no members.", g.Name),
 				Means: fmt.Sprintf("%s records wait in %s.", g.Behind, g.SomeTopics()), Ends: "It ends when the group's consumers run again, or the group is deleted.",
@@ -32,7 +32,7 @@ func (s State) groupFindings() (out []Finding) {
 }
 
 // rangeFindings reports the offsets of a group that their logs do not have.
-func rangeFindings(g klammapi.Group) (out []Finding) {
+func (s State) rangeFindings(g klammapi.Group) (out []Finding) {
 	if g.Beyond > 0 {
 		f := Finding{Code: "group-beyond-end", Severity: Warning, Subject: "group " + g.Name,
 			What:  fmt.Sprintf("Group %s is %s beyond the end of its partitions.", g.Name, klammapi.Plural(int(g.Beyond), "offset")),
@@ -42,6 +42,7 @@ func rangeFindings(g klammapi.Group) (out []Finding) {
 			f.Means = "A log has lost its end, or an offset was set too high."
 			f.Ends = "After a loss, the group continues with the first new record at its next fetch. Otherwise reset its offsets."
 		}
+		s.blameDeletion(&f, g)
 		out = append(out, f)
 	}
 	if g.Missed > 0 {

@@ -2,8 +2,10 @@ package finding
 
 import (
 	"fmt"
+	"slices"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/protocol/klammapi"
 )
 
 // standInFindings reports auto-created topics in place of deleted ones that have records, once for each name.
@@ -24,4 +26,20 @@ func (s State) standInFindings() (out []Finding) {
 			Next: shell.Command("klamm undo", d.Topic)})
 	}
 	return out
+}
+
+// blameDeletion adds the likely cause to the finding of a group that is beyond the end, if one of its topics has taken
+// the name of a deleted one. Its consumers have then kept their positions in that.
+func (s State) blameDeletion(f *Finding, g klammapi.Group) {
+	at := slices.IndexFunc(s.Trash, func(d klammapi.DeletedTopic) bool {
+		return d.NameTaken && d.Merged == nil && !d.Displaced && slices.Contains(g.Topics, d.Topic)
+	})
+	if at < 0 {
+		return
+	}
+	topic := s.Trash[at].Topic
+	f.Means = fmt.Sprintf("Topic %s was deleted and created again, and the group may still have its offsets in the deleted "+
+		"one, which is in the trash. The consumers can skip as many new records.", topic)
+	f.Ends = "Restore the deleted topic. If the deletion was intended, reset the offsets before the log has grown that far."
+	f.Next = shell.Command("klamm undo", topic)
 }

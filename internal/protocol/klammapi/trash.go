@@ -22,7 +22,11 @@ type DeletedTopic struct {
 	AutoCreated bool `json:"autoCreated,omitempty"`
 	// StandInID is set if clients have auto-created the topic that has the name now. A restore keeps its records.
 	StandInID string `json:"standInId,omitempty"`
-	// Merged is set if this topic was such a stand-in. The restored one has its records.
+	// Displaced is set if nobody has deleted this topic, but a restore has taken its name. No full disk purges it.
+	Displaced bool `json:"displaced,omitempty"`
+	// OldestAt is the time of its oldest records, if the brokers know it.
+	OldestAt time.Time `json:"oldestAt,omitzero"`
+	// Merged is set if a restore has appended the records of this topic to the restored one.
 	Merged *Merged `json:"merged,omitempty"`
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"slices"
 	"time"
 
@@ -45,8 +44,8 @@ type AppendOptions struct {
 	OnlyTxnAt *int64
 	// KnownProducersOnly makes the log return ErrNewProducer instead of creating the state of a producer.
 	KnownProducersOnly bool
-	// Accepted is set for records that another topic has acknowledged. This topic's limits for sizes, keys and
-	// timestamps do not apply to them.
+	// Accepted is set for batches that another topic has acknowledged. There may be several. This topic's compression
+	// and its limits for sizes, keys and timestamps do not apply to them.
 	Accepted bool
 	// Pace is called while a large batch is checked; see record.ProduceOptions.
 	Pace func()
@@ -104,9 +103,12 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 // batch; see Code. The result stays valid if the log moves to another dir.
 func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
 	cfg, now := l.cfg.Load(), time.Now().UnixMilli()
-	own := cfg
 	if o.Accepted {
-		cfg = withoutLimits(*cfg)
+		info, err := record.ValidateAccepted(b, cfg.MessageTimestampType, now)
+		if err != nil {
+			return Checked{}, refuse(record.Code(err), "%s in topic partition %s", err, l.tp)
+		}
+		return Checked{b, info, cfg, now}, nil
 	}
 	opts := record.ProduceOptions{
 		TopicPartition: l.tp, Origin: o.Origin, APIVersion: o.APIVersion, MaxMessageBytes: cfg.MaxMessageBytes, Compacted: cfg.Compact,
@@ -124,15 +126,7 @@ func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
 		return Checked{}, refuse(cluster.RecordListTooLarge, "Message batch size is %d bytes in append to partition %s, which exceeds the maximum configured segment size of %d.",
 			len(b), l.tp, cfg.SegmentBytes)
 	}
-	return Checked{b, info, own, now}, nil
-}
-
-// withoutLimits returns the settings with which Check refuses no valid batch.
-func withoutLimits(cfg config.LogConfig) *config.LogConfig {
-	cfg.MaxMessageBytes, cfg.SegmentBytes, cfg.MaxDecompressedMessageBytes = math.MaxInt32, math.MaxInt32, 0
-	cfg.TimestampBeforeMaxMs, cfg.TimestampAfterMaxMs = math.MaxInt64, math.MaxInt64
-	cfg.Compact = false
-	return &cfg
+	return Checked{b, info, cfg, now}, nil
 }
 
 // AppendChecked sets the offsets, the leader epoch and, if the topic requires it, the append time of a batch, and

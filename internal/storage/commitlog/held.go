@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"fmt"
+	"os"
 	"path"
 
 	"klamm/internal/protocol/cluster"
@@ -69,6 +70,46 @@ func (m *Manager) Examine(h HeldLog) (cluster.ReplicaLog, error) {
 	held.report = &report
 	m.removal.mu.Unlock()
 	return report, nil
+}
+
+// OldestHeld returns the earliest timestamp of the first batches in held directories, without loading their logs. No
+// retention by time removes a record before that timestamp has expired. It returns 0 if one is not known.
+func (m *Manager) OldestHeld(held []HeldLog) (oldestMs int64) {
+	for _, h := range held {
+		ms, hasRecords := h.of.dir.firstTimestampIn(h.of.name)
+		switch {
+		case !hasRecords:
+		case ms <= 0:
+			return 0
+		case oldestMs == 0 || ms < oldestMs:
+			oldestMs = ms
+		}
+	}
+	return oldestMs
+}
+
+// firstTimestampIn returns the timestamp of the first batch in a directory, or 0 if it cannot be read.
+func (d *logDir) firstTimestampIn(name string) (ms int64, hasRecords bool) {
+	entries, err := d.fs.ReadDir(name)
+	if err != nil {
+		return 0, true
+	}
+	for _, e := range entries { // their names sort by offset
+		if _, suffix, ok := logfile.ParseName(e.Name()); !ok || suffix != logfile.LogSuffix {
+			continue
+		}
+		f, err := d.fs.OpenFile(path.Join(name, e.Name()), os.O_RDONLY, 0)
+		if err != nil {
+			return 0, true
+		}
+		size, err := f.Size()
+		first, _ := logfile.Segment{File: f, Size: size}.Summary(0) // zero after an error
+		_ = f.Close()                                               // it was only read
+		if err != nil || size > 0 {
+			return first.MaxTimestamp, true
+		}
+	}
+	return 0, false
 }
 
 // loadToRead loads the log in a directory that stays held. The caller holds loading, and must abandon the log.

@@ -145,7 +145,7 @@ var allowedImports = map[string][]string{
 		"storage/archive", "storage/commitlog"},
 	"broker/lostend": {"base/background", "broker/group", "broker/group/coordinator", "broker/metadata", "broker/replica",
 		"broker/txn", "broker/txn/coordinator", "coord", "protocol/cluster", "protocol/klammapi", "protocol/wire"},
-	"broker/merge": {"broker/txn", "base/background", "broker/metadata", "broker/replica", "broker/topics", "broker/trash", "coord",
+	"broker/merge": {"base/volume", "broker/txn", "base/background", "broker/metadata", "broker/replica", "broker/topics", "broker/trash", "coord",
 		"protocol/cluster", "protocol/klammapi", "protocol/record", "protocol/wire", "storage/commitlog"},
 	"broker/undo": {"storage/retention", "base/background", "base/chunk", "base/loglevel", "base/volume", "broker/group", "broker/group/share",
 		"broker/lag", "broker/metadata", "broker/replica", "broker/settings", "broker/shard", "broker/trash", "coord", "protocol/cluster",

@@ -17,12 +17,14 @@ func trashCommands() []Command {
 		{Path: "trash restore", Args: "TOPIC|ID [KEY=VALUE...]", Min: 1, Max: -1, Short: "Restore a deleted topic with its records and settings",
 			Long: "A name selects the last topic with this name. Applications can keep running, and groups continue at their old offsets. " +
 				"If clients have auto-created the name meanwhile, their records are appended after a question. " +
+				"On a terminal, this is also offered for a topic that was created on purpose with as many partitions. " +
 				"Settings replace those that the topic had. Records age in the trash, so a longer retention.ms keeps the oldest ones.",
 			Example: "klamm trash restore orders",
 			Changes: true, Complete: deletedNames, Run: restoreTopic,
 			Flags: func(f *pflag.FlagSet) {
 				f.String("as", "", "restore it with another name")
 				f.Bool("swap", false, "delete the topic that has the name now; that one can be restored, too")
+				f.Bool("merge", false, "delete the topic that has the name now and append its records, also if it was created on purpose")
 			}},
 		{Path: "trash purge", Args: "TOPIC|ID", Min: 1, Max: 1, Short: "Remove a deleted topic permanently, before its time is over", Example: "klamm trash purge orders",
 			Long: "This frees its disk space. Afterwards the topic cannot be restored. With log.trash.locked, the brokers refuse this.", Changes: true,
@@ -40,6 +42,9 @@ func listDeleted(in *input) (*result, error) {
 		if d.Merged != nil {
 			r.tail = append(r.tail, fmt.Sprintf("The records of %s were appended to the restored %s.", d.TopicID, d.Topic))
 		}
+		if d.Displaced && d.Bytes > 0 {
+			r.tail = append(r.tail, fmt.Sprintf("Nobody has deleted %s, but a restore has taken its name. A full disk does not purge it.", d.TopicID))
+		}
 	}
 	if len(topics) > 0 {
 		return r, nil
@@ -56,7 +61,11 @@ func restoreTopic(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	restore := ops.Restore{Topic: in.args[0], As: in.str("as"), Swap: in.on("swap"), Settings: settings}
+	restore := ops.Restore{Topic: in.args[0], As: in.str("as"), Swap: in.on("swap"), Merge: in.on("merge"), Settings: settings}
+	if restore.Merge && (restore.Swap || restore.As != "") {
+		return nil, usageNext("Choose one of them.", "--merge does not go with --swap or --as")
+	}
+	restore.Merge = restore.Merge || in.offersMerge()
 	less, err := in.client.KeepsLess(in, restore)
 	if err != nil {
 		return nil, withSettingHint(err, settings)
@@ -72,8 +81,13 @@ func restoreTopic(in *input) (*result, error) {
 	return restoreDeleted(in, restore)
 }
 
+// offersMerge reports whether a person will be asked before a merge. Scripts must not delete a topic that somebody has
+// created, unless they say so.
+func (in *input) offersMerge() bool { return in.Interactive && !in.yes }
+
 // offerRestore is restoreDeleted with a preview and a question in any case.
 func offerRestore(in *input, restore ops.Restore) (*result, error) {
+	restore.Merge = in.offersMerge()
 	if in.dryRun || in.yes {
 		return restoreDeleted(in, restore)
 	}
@@ -114,6 +128,9 @@ func restoreNotes(t *ops.Restored, dry bool) []string {
 func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 	progress, copied := newRecordProgress(in.Env), int64(0)
 	restore.Confirm = in.confirmRestore
+	if in.Interactive { // scripts swap without --yes
+		restore.ConfirmSwap = in.confirmRestore
+	}
 	restore.Progress = func(m klammapi.RunningMerge) {
 		if m.Records > copied { // only a merge that stands still times out
 			copied = m.Records

@@ -101,7 +101,7 @@ func (in *input) preview(r *ops.UndoResult, lines []string, confirm func() error
 func applyUndo(in *input) (*result, error) {
 	id := in.args[0]
 	if ops.IsTopicID(id) {
-		return restoreDeleted(in, ops.Restore{Topic: id})
+		return restoreDeleted(in, ops.Restore{Topic: id, Merge: in.offersMerge()})
 	}
 	r, err := applyEntry(in, id)
 	if ops.NotFound.Is(err) && slices.Contains(undoableNames(in), id) {

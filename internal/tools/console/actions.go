@@ -249,7 +249,7 @@ func restoreTopic(r *request, form url.Values) (string, string, error) {
 	if d.NameTaken && !form.Has("as") && !form.Has("swap") { // the button of a note, which has no preview
 		return "", "/trash/" + d.TopicID, nil
 	}
-	restore := ops.Restore{Topic: d.TopicID, Swap: form.Get("swap") != ""}
+	restore := ops.Restore{Topic: d.TopicID, Swap: form.Get("swap") != "", Merge: form.Get("merge") != ""}
 	if as := strings.TrimSpace(form.Get("as")); !restore.Swap && as != d.Topic { // the browser sends the field with both buttons
 		restore.As = as
 	}

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"klamm/internal/tools/ops"
 )
 
@@ -14,6 +12,7 @@ type trashPage struct {
 	ops.DeletedTopic
 	Notes     []string
 	NeedsName bool // the topic that has its name hinders the restore
+	Merges    bool // that topic was created on purpose, and can be merged
 }
 
 func trash(r *request) (any, error) {
@@ -21,14 +20,17 @@ func trash(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := r.client.RestoreTopic(r, ops.Restore{Topic: d.TopicID}, true)
+	t, err := r.client.RestoreTopic(r, ops.Restore{Topic: d.TopicID, Merge: true}, true)
 	p := trashPage{DeletedTopic: d, NeedsName: err != nil && d.NameTaken}
-	switch {
-	case err == nil:
-		p.Notes = restoreNotes(t, "right after the restore")
-	case !p.NeedsName || !errors.Is(err, kerr.TopicAlreadyExists): // the form explains that
+	if err != nil {
+		var e *ops.Error
+		if p.NeedsName && errors.As(err, &e) {
+			e.Next = "" // the form has the other ways
+		}
 		p.Notes = []string{sentence(err)}
+		return p, nil
 	}
+	p.Notes, p.Merges = restoreNotes(t, "right after the restore"), t.Merge != nil && t.Merge.OnPurpose
 	return p, nil
 }
 

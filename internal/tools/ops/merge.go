@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,47 +18,76 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-// mergeKey lets a restore take the place of an auto-created topic, whose records the brokers then append.
+// mergeKey lets a restore take the place of another topic, whose records the brokers then append. Its value is "true"
+// for an auto-created topic, and the id of one that was created on purpose.
 const mergeKey = "trash.restore.merge"
 
 // mergePoll is the pause between two questions about a running merge.
 const mergePoll = 100 * time.Millisecond
 
-// Merge describes the part of a restore that keeps the records of an auto-created topic.
+// Merge describes the part of a restore that keeps the records of the topic that had the name.
 type Merge struct {
-	StandInID string                 `json:"standInId"`
-	Keys      *klammapi.KeyPlacement `json:"keys,omitempty"`   // nil if the merge had begun before
-	Result    *klammapi.Merged       `json:"result,omitempty"` // nil in a preview
+	StandInID string `json:"standInId"`
+	// OnPurpose is set if somebody had created that topic.
+	OnPurpose bool `json:"onPurpose,omitempty"`
+	// Partitions and Bytes are those of that topic before the merge. They are 0 if they are not known.
+	Partitions int                    `json:"partitions,omitempty"`
+	Bytes      Bytes                  `json:"bytes,omitempty"`
+	Keys       *klammapi.KeyPlacement `json:"keys,omitempty"`   // nil if the merge had begun before
+	Result     *klammapi.Merged       `json:"result,omitempty"` // nil in a preview
+
+	settings []string // the changes for a topic that was created on purpose
 }
 
 // restoreOrMerge restores a deleted topic under its own name, which clients may auto-create at any moment.
 func (c *Client) restoreOrMerge(ctx context.Context, r Restore, request NewTopic, d *DeletedTopic, dry bool) (*Restored, error) {
-	if d.StandInID == "" {
-		t, err := c.restore(ctx, request, dry)
-		if !errors.Is(err, kerr.TopicAlreadyExists) {
-			return t, err
-		}
-		deleted, _ := c.DeletedTopics(ctx)
-		if d = findDeleted(deleted, d.TopicID); d == nil || d.StandInID == "" {
-			return nil, err
-		}
+	if d.StandInID != "" {
+		return c.merge(ctx, r, request, d, &Merge{StandInID: d.StandInID}, dry)
 	}
-	return c.merge(ctx, r, request, d, dry)
+	t, taken := c.restore(ctx, request, dry)
+	if !errors.Is(taken, kerr.TopicAlreadyExists) {
+		return t, taken
+	}
+	deleted, _ := c.DeletedTopics(ctx)
+	if d = findDeleted(deleted, d.TopicID); d == nil {
+		return nil, taken
+	}
+	if d.StandInID != "" {
+		return c.merge(ctx, r, request, d, &Merge{StandInID: d.StandInID}, dry)
+	}
+	if !r.Merge || !d.NameTaken {
+		return nil, taken
+	}
+	id, err := c.TopicID(ctx, d.Topic)
+	if err != nil || id == d.TopicID {
+		return nil, taken
+	}
+	return c.merge(ctx, r, request, d, &Merge{StandInID: id, OnPurpose: true}, dry)
 }
 
 // merge restores a deleted topic in place of its stand-in.
-func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *DeletedTopic, dry bool) (*Restored, error) {
+func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *DeletedTopic, m *Merge, dry bool) (*Restored, error) {
+	request.Settings = maps.Clone(request.Settings)
 	request.Settings[mergeKey] = "true"
+	if m.OnPurpose {
+		request.Settings[mergeKey] = m.StandInID
+	}
 	t, err := c.restore(ctx, request, true)
+	var refused *Error
+	if errors.Is(err, kerr.PolicyViolation) && errors.As(err, &refused) {
+		refused.Next = waysWithoutMerge(r.Topic, d.Topic)
+	}
 	if err != nil {
 		return nil, err
 	}
-	t.ID, t.Partitions, t.Merge = d.TopicID, d.Partitions, &Merge{StandInID: d.StandInID}
-	if t.Replaced, err = c.countReplaced(ctx, d.Topic); err != nil {
+	use, err := c.useOfReplaced(ctx, d.Topic)
+	if err != nil {
 		return nil, err
 	}
-	if err := c.Ask(ctx, "/trash/keys/"+d.TopicID, &t.Merge.Keys); err != nil {
-		return nil, err
+	m.Partitions, m.Bytes, m.Keys = len(use.Partitions), max(use.Bytes, 0), &klammapi.KeyPlacement{}
+	t.ID, t.Partitions, t.Replaced, t.Merge = d.TopicID, d.Partitions, &use.Stored, m
+	if m.OnPurpose {
+		m.settings = c.settingChanges(ctx, t)
 	}
 	if dry {
 		return t, nil
@@ -76,9 +108,31 @@ func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *Dele
 	return t, nil
 }
 
-// countReplaced counts the records of the topic that has a name. Each of its partitions must have a leader, because a
-// restore that had to wait for one would leave producers without any topic.
-func (c *Client) countReplaced(ctx context.Context, name string) (*klammapi.RecordCount, error) {
+// waysWithoutMerge returns the next step for a deleted topic whose name is taken. which is its id or its name.
+func waysWithoutMerge(which, name string) string {
+	return fmt.Sprintf("Restore the deleted one under another name: %s. Or swap the two: %s",
+		shell.Command("klamm trash restore", which, shell.Option("--as", name+"-restored")),
+		shell.Command("klamm trash restore", which, shell.Option("--swap")))
+}
+
+// settingChanges returns the settings in which a topic that is about to be restored differs from the one that has its
+// name. It returns none if the user may not see them.
+func (c *Client) settingChanges(ctx context.Context, t *Restored) (changes []string) {
+	present, _ := c.adm.DescribeTopicConfigs(ctx, t.Name)
+	for _, topic := range present {
+		for _, now := range topic.Configs {
+			if then, known := t.settings[now.Key]; known && then.MaybeValue() != now.MaybeValue() {
+				changes = append(changes, fmt.Sprintf("%s=%s instead of %s", now.Key, then.MaybeValue(), now.MaybeValue()))
+			}
+		}
+	}
+	slices.Sort(changes)
+	return changes
+}
+
+// useOfReplaced describes the topic that has a name. Each of its partitions must have a leader, because a restore that
+// had to wait for one would leave producers without any topic.
+func (c *Client) useOfReplaced(ctx context.Context, name string) (*TopicUse, error) {
 	use, err := c.TopicUse(ctx, name)
 	if err != nil {
 		return nil, err
@@ -87,7 +141,7 @@ func (c *Client) countReplaced(ctx context.Context, name string) (*klammapi.Reco
 		return nil, &Error{Kind: Failed, Text: "cannot count the records of the topic that has the name " + name + " now",
 			Next: "Each of its partitions needs a leader. See why one has none: klamm doctor"}
 	}
-	return &use.Stored, nil
+	return use, nil
 }
 
 func notMerged(t *Restored) error {
@@ -130,7 +184,7 @@ func (c *Client) awaitMerge(ctx context.Context, t *Restored, progress func(klam
 func (c *Client) addMergeResult(ctx context.Context, t *Restored) error {
 	deleted, err := c.DeletedTopics(ctx)
 	if standIn := findDeleted(deleted, t.Merge.StandInID); standIn != nil {
-		t.Merge.Result = standIn.Merged
+		t.Merge.Result, t.Merge.OnPurpose = standIn.Merged, !standIn.AutoCreated
 	}
 	return err
 }
@@ -147,10 +201,8 @@ func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []DeletedTo
 	case err != nil:
 		return nil, err
 	case running != nil && r.Swap:
-		t.ID, t.Swapped = running.TopicID, []string{running.StandInID}
-		if !dry {
-			err = c.stopMerge(ctx, t, r.Settings)
-		}
+		t.ID, t.Swapped, t.stopsMerge = running.TopicID, []string{running.StandInID}, true
+		err = c.stopMerge(ctx, t, r, dry)
 	case running != nil:
 		t.ID, t.Merge = running.TopicID, &Merge{StandInID: running.StandInID}
 		if !dry {
@@ -160,7 +212,7 @@ func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []DeletedTo
 			err = notMerged(t)
 		}
 	case d.Merged != nil && (!r.Swap || r.Topic != d.TopicID): // a swap by name has come too late to stop it
-		t.ID, t.Merge = d.Merged.Into, &Merge{StandInID: d.TopicID, Result: d.Merged}
+		t.ID, t.Merge = d.Merged.Into, &Merge{StandInID: d.TopicID, OnPurpose: !d.AutoCreated, Result: d.Merged}
 	default:
 		return nil, nil
 	}
@@ -176,55 +228,85 @@ func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []DeletedTo
 }
 
 // stopMerge ends a running merge as a swap.
-func (c *Client) stopMerge(ctx context.Context, t *Restored, settings map[string]string) error {
+func (c *Client) stopMerge(ctx context.Context, t *Restored, r Restore, dry bool) error {
+	if !c.sparesDisplaced(ctx) {
+		if full := c.Restorable(ctx, []string{t.Name}).Full; len(full) > 0 {
+			return &Error{Kind: Failed, Text: "a full disk of " + full.Named() + " could purge the newer records of " + t.Name + " after a swap",
+				Next: "Free some space there. The restore then continues."}
+		}
+	}
+	if dry {
+		return nil
+	}
+	if r.ConfirmSwap != nil {
+		if err := r.ConfirmSwap(t); err != nil {
+			return err
+		}
+	}
 	if err := c.change(ctx, "/trash/stop-merge/"+t.Name, nil); err != nil {
 		return err
 	}
 	deleted, err := c.DeletedTopics(ctx)
 	if findDeleted(deleted, t.ID) != nil {
-		_, err = c.restore(ctx, restoreRequest(t.Name, t.ID, settings), false)
+		_, err = c.restore(ctx, restoreRequest(t.Name, t.ID, r.Settings), false)
 	}
 	return err
 }
 
 // mergeNotes returns the sentences about a merge.
 func (t *Restored) mergeNotes() (notes []string) {
-	switch result := t.Merge.Result; {
-	case result != nil:
-		notes = append(notes, fmt.Sprintf("Appended %s of the topic that clients had auto-created meanwhile.",
-			Plural(int(result.Records), "record")))
-		if len(result.Incomplete) > 0 {
-			notes = append(notes, "That topic had lost a disk or a broker. "+cluster.IncompleteNote(result.Incomplete)+".")
+	m := t.Merge
+	switch {
+	case m.Result != nil:
+		whose := "clients had auto-created"
+		if m.OnPurpose {
+			whose = "had the name"
+		}
+		notes = append(notes, fmt.Sprintf("Appended %s of the topic that %s meanwhile.", Plural(int(m.Result.Records), "record"), whose))
+		if len(m.Result.Incomplete) > 0 {
+			notes = append(notes, "That topic had lost a disk or a broker. "+cluster.IncompleteNote(m.Result.Incomplete)+".")
 		}
 	case t.Replaced == nil:
 		return []string{"Its restore has begun already, and the brokers continue it."}
+	case m.OnPurpose:
+		notes = append(notes, fmt.Sprintf("Somebody has created %s again, and it has %s. The restore deletes that topic, and "+
+			"appends its records, except aborted ones.", t.Name, t.Replaced), waitNote(m.Bytes))
 	default:
 		notes = append(notes, fmt.Sprintf("Clients have auto-created %s again, and written %s to it. The restore appends them, "+
-			"except aborted ones. Producers wait meanwhile.", t.Name, t.Replaced))
+			"except aborted ones.", t.Name, t.Replaced), waitNote(m.Bytes))
 	}
-	if t.Merge.Keys != nil && t.Partitions > 1 {
-		notes = append(notes, keyNote(*t.Merge.Keys))
+	if len(m.settings) > 0 {
+		notes = append(notes, "The settings of the deleted topic apply to all records: "+strings.Join(m.settings, ", ")+".")
+	}
+	if m.Partitions > 0 && m.Partitions != t.Partitions && t.Partitions > 1 {
+		notes = append(notes, fmt.Sprintf("Warning: the newer topic has %s instead of %d. Its records are not sorted by key, so "+
+			"a key may be in two partitions. Restart producers that use keys.", Plural(m.Partitions, "partition"), t.Partitions))
 	}
 	if t.isCompacted {
 		notes = append(notes, "The topic is compacted, so newer records without a key only stay until the next compaction.")
 	}
-	return append(notes, "Groups continue where they were at the deletion, so they may read the newer records twice.", restartNote)
+	notes = append(notes, "Groups continue where they were at the deletion, so they may read the newer records twice.")
+	if m.OnPurpose {
+		notes = append(notes, "Groups that have only read the newer topic begin at the oldest record.")
+	}
+	return append(notes, restartNote)
 }
 
 const restartNote = "Restart consumers that assign their partitions themselves, and clients that report UNKNOWN_TOPIC_ID."
 
-func keyNote(p klammapi.KeyPlacement) string {
-	const unplaced = " The newer records keep their partition numbers, so those with keys may be in the wrong partitions."
-	placed := "Keyed records go to their partitions by " + p.Partitioner + "'s partitioner"
-	switch {
-	case p.Sampled == 0:
-		return "The last old records have no keys, so their partitioner is not known." + unplaced
-	case p.Partitioner == "":
-		return "Warning: no partitioner of Java, librdkafka or sarama explains the old records." + unplaced
-	case p.Explained < p.Sampled:
-		return fmt.Sprintf("%s. Warning: it only explains %d of the last %d old records.", placed, p.Explained, p.Sampled)
-	case p.Ambiguous:
-		return placed + ". Warning: the old records have so few keys that another one explains them, too."
+// mergeRate is the number of bytes that a merge copies in a second on a small machine.
+const mergeRate = 200e6
+
+// waitNote says how long producers wait for a copy. bytes is 0 if the size is not known.
+func waitNote(bytes Bytes) string {
+	const impatient = " Those that give up sooner fail their records, as sarama and kafka-python 2.0 do by default."
+	if bytes == 0 {
+		return "Producers wait meanwhile, about 5 s for each GB." + impatient
 	}
-	return placed + "."
+	wait := (time.Second + time.Duration(float64(bytes)/mergeRate*float64(time.Second))).Round(time.Second)
+	note := fmt.Sprintf("Producers wait about %s while %s are copied, and longer on slow disks or networks.", Duration(wait), bytes)
+	if wait >= 2*time.Minute {
+		return note + " Java's producers fail their records after 2 minutes by default, and others sooner."
+	}
+	return note + impatient
 }

@@ -7,17 +7,23 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-func TestThePreviewOfAMergeWarnsUnlessOnePartitionerExplainsAllKeys(t *testing.T) {
-	for want, keys := range map[string]klammapi.KeyPlacement{
-		"by Java's partitioner. Groups":   {Partitioner: "Java", Sampled: 50, Explained: 50},
-		"only explains 48 of the last 50": {Partitioner: "Java", Sampled: 50, Explained: 48},
-		"another one explains them, too":  {Partitioner: "Java", Sampled: 1, Explained: 1, Ambiguous: true},
-		"Warning: no partitioner":         {Sampled: 50},
-		"their partitioner is not known":  {},
+func TestThePreviewOfAMergeTellsTheWaitAndWhereKeysMayBeSplit(t *testing.T) {
+	const split = "a key may be in two partitions"
+	for _, c := range []struct {
+		merge  Merge
+		want   string
+		splits bool
+	}{
+		{Merge{Partitions: 6, Bytes: 2e9}, "wait about 11 s", false},
+		{Merge{Partitions: 6, Bytes: 30e9}, "Java's producers fail", false},
+		{Merge{Partitions: 6}, "for each GB", false},
+		{Merge{Partitions: 1, Bytes: 1}, "sarama", true},
+		{Merge{Partitions: 12, Bytes: 1}, "12 partitions instead of 6", true},
 	} {
-		preview := Restored{Topic: Topic{Partitions: 2}, Replaced: &klammapi.RecordCount{}, Merge: &Merge{Keys: &keys}}
-		if text := strings.Join(preview.Warnings(), " "); !strings.Contains(text, want) {
-			t.Errorf("%+v: %s", keys, text)
+		preview := Restored{Topic: Topic{Partitions: 6}, Replaced: &klammapi.RecordCount{}, Merge: &c.merge}
+		text := strings.Join(preview.Warnings(), " ")
+		if !strings.Contains(text, c.want) || strings.Contains(text, split) != c.splits {
+			t.Errorf("%+v: %s", c.merge, text)
 		}
 	}
 }

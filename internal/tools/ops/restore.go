@@ -25,11 +25,16 @@ type Restore struct {
 	As    string // new name; "" for the old one
 	// Swap deletes the topic that has the name now. It can be restored, too.
 	Swap bool
+	// Merge also appends the records of a topic that was created on purpose, and deletes it. An auto-created one is
+	// always merged.
+	Merge bool
 	// Settings replace those that the topic had.
 	Settings map[string]string
 	// Confirm gets the preview of a merge before it begins, and Progress its state while it runs. Both may be nil.
 	Confirm  func(*Restored) error
 	Progress func(klammapi.RunningMerge)
+	// ConfirmSwap, if set, gets the preview of a swap that takes records out of use.
+	ConfirmSwap func(*Restored) error
 }
 
 // Restored is a restored topic.
@@ -43,11 +48,13 @@ type Restored struct {
 	Swapped []string `json:"swapped,omitempty"`
 	// Replaced counts the records of the topic that had the name, before a swap or a merge. It is nil if that has failed.
 	Replaced *klammapi.RecordCount `json:"replaced,omitempty"`
-	// Merge is set if clients had auto-created the name.
+	// Merge is set if the records of that topic are appended.
 	Merge *Merge `json:"merge,omitempty"`
 
 	retention   time.Duration // after which records are removed; negative for never, or if it is not known
+	settings    map[string]kadm.Config
 	isCompacted bool
+	stopsMerge  bool
 	isSwap      bool
 	isStandIn   bool // the topic was auto-created itself, in place of one that is still in the trash
 }
@@ -63,6 +70,14 @@ func (t *Restored) Warnings() (out []string) {
 			records = t.Replaced.String()
 		}
 		out = append(out, "The swap puts the other topic into the trash with "+records+". They expire there.", restartNote)
+	}
+	if t.stopsMerge {
+		out = append(out, "The swap stops the running restore. The newer records that it has not appended yet stay in the "+
+			"trash, and expire there.")
+	}
+	if len(t.Swapped) == 1 && (t.Replaced == nil || t.Replaced.Records > 0) {
+		out = append(out, "To keep them, restore that topic under another name: "+
+			shell.Command("klamm trash restore", t.Swapped[0], shell.Option("--as", t.Name+"-newer")))
 	}
 	if t.Merge != nil {
 		out = append(out, t.mergeNotes()...)
@@ -80,11 +95,13 @@ func (l TrashLoss) Note() string { return cluster.IncompleteNote(l.Lost) }
 // expiryNoticed is the time in the trash from which the loss of the oldest records is worth a warning.
 const expiryNoticed = time.Minute
 
-// expiry returns the warning for a topic with this retention. The age of its records is not known. But the topic held
-// the records of one retention at most, so the time in the trash limits the loss.
+// expiry returns the warning for a topic with this retention. The topic held the records of one retention at most, so
+// the time in the trash limits the loss.
 func expiry(d *DeletedTopic, retention time.Duration, now time.Time) string {
 	switch away := now.Sub(d.DeletedAt); {
 	case retention < 0 || d.Bytes == 0 && len(d.On) > 0: // without reports the size is not known
+		return ""
+	case !d.OldestAt.IsZero() && now.Sub(d.OldestAt) < retention:
 		return ""
 	case away >= retention:
 		return fmt.Sprintf("All its records are older than its retention.ms of %s. The brokers remove them at their next check.", Duration(retention))
@@ -135,7 +152,7 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 			Next: "See why: " + shell.Command("klamm deletion why", d.Topic), Cause: err}
 	}
 	if r.Swap && errors.Is(err, kerr.TopicAlreadyExists) {
-		t, err = c.swap(ctx, request, dry)
+		t, err = c.swap(ctx, r, request, dry)
 	}
 	if err == nil && d != nil {
 		t.Expiry = expiry(d, t.retention, time.Now())
@@ -153,11 +170,25 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 		return nil, e
 	}
 	if !r.Swap && errors.As(err, &e) && errors.Is(err, kerr.TopicAlreadyExists) {
-		e.Next = fmt.Sprintf("Restore the deleted one under another name: %s. Or swap the two: %s",
-			shell.Command("klamm trash restore", r.Topic, shell.Option("--as", name+"-restored")),
-			shell.Command("klamm trash restore", r.Topic, shell.Option("--swap")))
+		e.Next = waysWithoutMerge(r.Topic, name)
+		if d != nil && d.Topic == name && !r.Merge && c.canMerge(ctx, request) {
+			e.Next += ". Or delete the present one, and append its records to the restored one: " +
+				shell.Command("klamm trash restore", r.Topic, shell.Option("--merge"))
+		}
 	}
 	return t, err
+}
+
+// canMerge reports whether the brokers would merge the topic that has the name of a restore.
+func (c *Client) canMerge(ctx context.Context, request NewTopic) bool {
+	id, err := c.TopicID(ctx, request.Name)
+	if err != nil {
+		return false
+	}
+	request.Settings = maps.Clone(request.Settings)
+	request.Settings[mergeKey] = id
+	_, _, err = c.createTopic(ctx, request, true)
+	return err == nil
 }
 
 // restoreRequest returns the creation that restores a topic. which is its id, or "latest".
@@ -205,7 +236,8 @@ func (c *Client) restore(ctx context.Context, request NewTopic, dry bool) (*Rest
 		if err == nil {
 			policy := answer.Configs["cleanup.policy"]
 			return &Restored{Topic: *t, Incomplete: cluster.ParseIncompleteNote(answer.ErrMessage, t.Partitions),
-				retention: retentionOf(answer.Configs), isCompacted: strings.Contains(policy.MaybeValue(), "compact")}, nil
+				settings: answer.Configs, retention: retentionOf(answer.Configs),
+				isCompacted: strings.Contains(policy.MaybeValue(), "compact")}, nil
 		}
 		if !errors.Is(err, kerr.ReplicaNotAvailable) || try == reportTries || !wait.Sleep(ctx, reportPause) {
 			return nil, err
@@ -215,11 +247,15 @@ func (c *Client) restore(ctx context.Context, request NewTopic, dry bool) (*Rest
 
 // swap deletes the topic with a name and restores another one under that name. First it checks that both can be
 // restored.
-func (c *Client) swap(ctx context.Context, request NewTopic, dry bool) (*Restored, error) {
+func (c *Client) swap(ctx context.Context, r Restore, request NewTopic, dry bool) (*Restored, error) {
 	name := request.Name
-	if r := c.Restorable(ctx, []string{name}); r.For == 0 || r.AtRisk() {
+	present := c.Restorable(ctx, []string{name})
+	if len(present.Full) > 0 && c.sparesDisplaced(ctx) {
+		present.Full = nil
+	}
+	if present.For == 0 || present.AtRisk() {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the topic that has the name %s now could not be restored after the swap", name),
-			Next: r.Text("it") + " Restore the deleted one with another name by --as."}
+			Next: present.Text("it") + " Restore the deleted one with another name by --as."}
 	}
 	trial := NewTopic{Name: name, Settings: maps.Clone(request.Settings)}
 	trial.Settings[swapKey] = "true"
@@ -227,14 +263,33 @@ func (c *Client) swap(ctx context.Context, request NewTopic, dry bool) (*Restore
 	if err != nil {
 		return nil, err
 	}
-	replaced, _ := c.countReplaced(ctx, name) // a topic without a leader can be swapped, too
-	if !dry {
-		if t, err = c.deleteAndRestore(ctx, request, trial); err != nil {
+	var replaced *klammapi.RecordCount
+	if use, err := c.useOfReplaced(ctx, name); err == nil { // a topic without a leader can be swapped, too
+		replaced = &use.Stored
+	}
+	t.Replaced, t.isSwap = replaced, true
+	if dry {
+		return t, nil
+	}
+	if r.ConfirmSwap != nil && (replaced == nil || replaced.Records > 0) {
+		if err := r.ConfirmSwap(t); err != nil {
 			return nil, err
 		}
 	}
+	if t, err = c.deleteAndRestore(ctx, request, trial); err != nil {
+		return nil, err
+	}
 	t.Replaced, t.isSwap = replaced, true
 	return t, nil
+}
+
+// sparingVersion is coord.VersionResets, which tools cannot import.
+const sparingVersion = 7
+
+// sparesDisplaced reports whether all brokers keep a topic on a full disk that a swap has put into the trash.
+func (c *Client) sparesDisplaced(ctx context.Context) bool {
+	v, err := c.ClusterVersion(ctx)
+	return err == nil && v.Version >= sparingVersion
 }
 
 // deleteAndRestore carries out a swap whose trial has succeeded.

@@ -454,7 +454,11 @@ func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 			Next: "See why: " + shell.Command("klamm deletion why", t.Name), Cause: errors.Join(r.Err, ErrBeingDeleted)}
 	}
 	if errors.Is(r.Err, kerr.TopicAlreadyExists) {
-		return nil, nil, &Error{Kind: Failed, Text: fmt.Sprintf("topic %s exists already", t.Name),
+		text := fmt.Sprintf("topic %s exists already", t.Name)
+		if _, reason, hasMore := strings.Cut(r.ErrMessage, " already exists. "); hasMore { // why a merge is refused
+			text += ". " + strings.TrimSuffix(reason, ".")
+		}
+		return nil, nil, &Error{Kind: Failed, Text: text,
 			Next: "See it: " + shell.Command("klamm topic describe", t.Name), Cause: r.Err}
 	}
 	if r.Err != nil {

@@ -25,3 +25,13 @@ func TestARestorationWarnsOfRecordsThatExpiredInTheTrash(t *testing.T) {
 		}
 	}
 }
+
+func TestARestorationDoesNotWarnOfRecordsThatAreYoungerThanTheRetention(t *testing.T) {
+	now := time.Now()
+	for age, warns := range map[time.Duration]bool{10 * time.Minute: false, 73 * time.Hour: true} {
+		d := DeletedTopic{DeletedAt: now.Add(-5 * time.Minute), OldestAt: now.Add(-age), Bytes: 1}
+		if got := expiry(&d, 72*time.Hour, now); (got != "") != warns {
+			t.Errorf("records of %s: %q", age, got)
+		}
+	}
+}
