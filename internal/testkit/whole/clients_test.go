@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/tools/ops"
@@ -34,8 +35,12 @@ func (w *world) bootstrap() (addresses []string) {
 
 // client returns a client that the caller must close.
 func (w *world) client(opts ...kgo.Opt) *kgo.Client {
-	return must(kgo.NewClient(append([]kgo.Opt{w.dialer(), kgo.SeedBrokers(w.bootstrap()...), kgo.WithContext(w.ctx),
-		kgo.DisableClientMetrics(), kgo.MetadataMinAge(500 * time.Millisecond)}, opts...)...))
+	return must(kgo.NewClient(append(w.clientOptions(), opts...)...))
+}
+
+func (w *world) clientOptions() []kgo.Opt {
+	return []kgo.Opt{w.dialer(), kgo.SeedBrokers(w.bootstrap()...), kgo.WithContext(w.ctx), kgo.DisableClientMetrics(),
+		kgo.MetadataMinAge(500 * time.Millisecond)}
 }
 
 // withTools gives each attempt of a step new connections, as each run of a klamm command has.
@@ -79,4 +84,12 @@ func except(err, harmless error) error {
 		return nil
 	}
 	return err
+}
+
+// ifRetriable returns nil for an error code that is a final response.
+func ifRetriable(err error) error {
+	if kerr.IsRetriable(err) {
+		return err
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,20 +13,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/coord"
 )
 
-// groupType is the protocol of a group. Each topic has a group of each type.
+// groupType is the kind of application of a group. Each topic has the first three, and others by the plan.
 type groupType int
 
 const (
 	classicGroup groupType = iota
 	consumerGroup
 	shareGroup
+	latestGroup    // see latestPromise
+	processorGroup // see process
 	groupTypes
 )
 
 func (t *topic) group(g groupType) string {
-	return t.name + "-" + [...]string{"classic", "consumer", "share"}[g]
+	return t.name + "-" + [...]string{"classic", "consumer", "share", "latest", "processor"}[g]
+}
+
+func (t *topic) groups() []groupType {
+	return append([]groupType{classicGroup, consumerGroup, shareGroup}, t.w.plan.moreGroups...)
 }
 
 func (t *topic) startApplications() {
@@ -34,10 +42,24 @@ func (t *topic) startApplications() {
 }
 
 func (t *topic) startConsumers() {
-	for g := range groupTypes {
-		for range cmp.Or(t.w.plan.members, 1) {
-			t.consumers = append(t.consumers, t.w.launch(t.group(g), func(ctx context.Context) error { return t.consume(ctx, g) }))
+	for _, g := range t.groups() {
+		t.startGroup(g)
+	}
+}
+
+func (t *topic) startGroup(g groupType) {
+	members := cmp.Or(t.w.plan.members, 1)
+	program := func(ctx context.Context) error { return t.consume(ctx, g, 10*time.Second+rand.N(time.Minute)) }
+	switch g {
+	case processorGroup:
+		if t.outputs == nil {
+			t.outputs = t.w.newTopic("outputs-of-" + t.name)
+			t.outputs.isOutput = true
 		}
+		members, program = 1, t.process // it has one transactional id
+	}
+	for range members {
+		t.consumers = append(t.consumers, t.w.launch(t.group(g), program))
 	}
 }
 
@@ -52,48 +74,94 @@ func (t *topic) withoutConsumers(step func()) {
 	}
 }
 
-// consume is a member that is restarted now and then, so that it depends on the committed offsets. It commits without
+// consume is a member that ends after a time, so that the next depends on the committed offsets. It commits without
 // leader epochs, as applications do that commit by hand.
-func (t *topic) consume(ctx context.Context, g groupType) error {
+func (t *topic) consume(ctx context.Context, g groupType, lifetime time.Duration) error {
 	opts := []kgo.Opt{kgo.ShareGroup(t.group(g))}
 	if g != shareGroup {
 		opts = []kgo.Opt{kgo.ConsumerGroup(t.group(g)), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableAutoCommit(),
 			kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(12 * time.Second), kgo.RebalanceTimeout(20 * time.Second),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())}
 	}
-	if g == consumerGroup {
+	if g == consumerGroup || g == latestGroup {
 		opts = append(opts, kgo.ServerSideBalancer())
+	}
+	if g == latestGroup {
+		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), t.onOffsetsOfTrash(func() { t.latest.lapse(0) }))
 	}
 	client := t.w.client(append(opts, kgo.ConsumeTopics(t.name), kgo.MetadataMaxAge(30*time.Second))...)
 	defer client.CloseAllowingRebalance()
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second+rand.N(time.Minute))
+	ctx, cancel := context.WithTimeout(ctx, lifetime)
 	defer cancel()
 	for wait.Sleep(ctx, rand.N(3*time.Second)) {
 		fetches := client.PollFetches(ctx)
 		records := fetches.Records()
-		var read []string
 		for _, r := range records {
-			if broken := t.ledger.deliver(g, r); broken != nil {
-				t.w.fail(broken.kind, "group %s: %s", t.group(g), broken.text)
-			}
-			read = append(read, fmt.Sprintf("%d:%v", numberOf(r), position{r.Partition, r.Offset}))
+			t.deliver(g, r)
 			r.LeaderEpoch = -1
 		}
 		err := fetches.Err()
 		if g != shareGroup && len(records) > 0 { // the next poll of a share group acknowledges its records
 			err = client.CommitRecords(ctx, records...)
 		}
+		if g == latestGroup && err == nil {
+			t.noteLatestCommit(records)
+		}
 		client.AllowRebalance()
-		t.w.detail("%s has read %v: %v", t.group(g), read, err)
+		t.w.detail("%s has read %v: %v", t.group(g), describeRead(records), err)
 	}
 	return nil
+}
+
+// onOffsetsOfTrash calls do if a member fetches its offsets while the topic is in the trash and has no stand-in. Its
+// leader still has the partitions in its metadata then. The member gets no offset, and follows auto.offset.reset when
+// the topic returns.
+func (t *topic) onOffsetsOfTrash(do func()) kgo.Opt {
+	return kgo.OnOffsetsFetched(func(ctx context.Context, _ *kgo.Client, resp *kmsg.OffsetFetchResponse) error {
+		lacksOffset := func(p kmsg.OffsetFetchResponseTopicPartition) bool { return p.Offset < 0 }
+		if t.trashedAt.Load() == nil || len(resp.Topics) == 0 || !slices.ContainsFunc(resp.Topics[0].Partitions, lacksOffset) {
+			return nil
+		}
+		present, _ := coord.ReadTopic(ctx, t.w.store.engine.Client(), t.name) // fails only at the end
+		if present.ID.IsZero() || !t.w.plan.autoCreates() {
+			do()
+		}
+		return nil
+	})
+}
+
+// deliver notes that a group has got a record.
+func (t *topic) deliver(g groupType, r *kgo.Record) {
+	if broken := t.ledger.deliver(g, r); broken != nil {
+		t.w.fail(broken.kind, "group %s: %s", t.group(g), broken.text)
+	}
+}
+
+func describeRead(records []*kgo.Record) (read []string) {
+	for _, r := range records {
+		read = append(read, fmt.Sprintf("%d:%v", numberOf(r), position{r.Partition, r.Offset}))
+	}
+	return read
 }
 
 // awaitGroups waits until each group has got all records so far.
 func (t *topic) awaitGroups() {
 	now := time.Now()
-	for g := range groupTypes {
-		t.w.await(skipped, "group "+t.group(g), func(context.Context) error { return t.ledger.unread(g, now) })
+	for _, g := range t.groups() {
+		t.awaitGroup(g, now)
+	}
+}
+
+// awaitGroup waits until a group has got the records from before a time.
+func (t *topic) awaitGroup(g groupType, before time.Time) {
+	t.w.await(skipped, "group "+t.group(g), func(context.Context) error {
+		if g == latestGroup {
+			return t.ledger.unreadOf(g, before, t.latest.covers)
+		}
+		return t.ledger.unread(g, before)
+	})
+	if g == processorGroup {
+		t.awaitOutputs(before)
 	}
 }
 

@@ -178,6 +178,9 @@ func (m *mount) before(op vfs.Op) error {
 	case err == nil && op.Kind == vfs.OpWrite:
 		m.guard.Wrote()
 	}
+	if err == nil && op.Kind == vfs.OpWrite {
+		m.p.m.noteMergedRecords(op)
+	}
 	return err
 }
 

@@ -18,12 +18,36 @@ const unsyncedFor = 35 * time.Second
 
 // cause runs a fault, and waits until the cluster has recovered. The promises are for one fault at a time.
 func (w *world) cause(name string, fault func(*world)) {
-	w.calmly(func() {
-		w.note("fault: %s", name)
+	w.calmly(func() { w.hit(name, fault) })
+}
+
+// hit does the same for a caller that holds calm.
+func (w *world) hit(name string, fault func(*world)) {
+	w.note("fault: %s", name)
+	w.faults.Add(1)
+	w.mayHitAgain = w.plan.hasSecondFaults && rand.N(2) == 0
+	fault(w)
+	w.recoverFromFault()
+}
+
+// recoverFromFault waits for the recovery from a fault. With second-faults, a fault that loses no record may hit
+// it, or one of the given ones.
+func (w *world) recoverFromFault(more ...func(*world)) {
+	if w.mayHitAgain {
+		w.mayHitAgain = false
+		w.sleep(aWhile(16 * time.Second))
+		w.target = w.awaitSteps(rand.N(6))
+		w.note("  a second fault")
 		w.faults.Add(1)
-		fault(w)
-		w.awaitRecovery()
-	})
+		w.reach(secondFault)
+		harmless := []func(*world){(*world).killOne, (*world).killOne, (*world).killAll}
+		isStarting := func(m *machine) bool { return !m.process.Load().ready.Load() }
+		if !slices.ContainsFunc(w.brokers(), isStarting) { // a start that loses the store ends the process
+			harmless = append(harmless, (*world).stopStore)
+		}
+		oneOf(append(more, oneOf(harmless)))(w)
+	}
+	w.awaitRecovery()
 }
 
 // outage is the time of a fault. The longest outlast each timeout of the brokers.
@@ -119,7 +143,7 @@ func (w *world) damage(m *machine, hit func() (start func())) {
 	}
 	w.outage()
 	w.inTurn(starts)
-	w.awaitRecovery()
+	w.recoverFromFault()
 	w.lastDamage.set(time.Now())
 }
 
@@ -141,7 +165,8 @@ func (w *world) blackOut(meanwhile func()) {
 	meanwhile()
 	w.outage()
 	w.inTurn(boots)
-	w.awaitRecovery()
+	w.recoverFromFault((*world).cutPowerOfAll, (*world).cutPowerOfAll)
+	w.lapseLatest()
 	w.lastDamage.set(time.Now())
 }
 
@@ -161,6 +186,13 @@ func (w *world) mayHaveLost(written time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.ContainsFunc(w.blackouts, func(at time.Time) bool { return at.After(written) && at.Sub(written) < unsyncedFor })
+}
+
+// lostBetween reports whether all machines have lost records between two times.
+func (w *world) lostBetween(from, to time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.blackouts, func(at time.Time) bool { return at.After(from) && at.Before(to) })
 }
 
 // trashLacksReplica reports whether a topic was in the trash when a broker lost records. Nothing replicates it there,
@@ -280,6 +312,17 @@ func (w *world) cutLink() {
 	}
 	w.outage()
 }
+
+// slowDownLink delays the packets from one broker to the others for good, so that its followers lag in each fault.
+func (w *world) slowDownLink() {
+	m, delay := oneOf(w.brokers()), 100*time.Millisecond+rand.N(slowLinkMax-100*time.Millisecond)
+	w.note("  the packets of broker %d to the others take %v", m.id, delay)
+	for _, peer := range m.peers() {
+		w.net.Slow(m.host(), peer, delay)
+	}
+}
+
+const slowLinkMax = 500 * time.Millisecond
 
 // loseResponses lets the clients' requests reach a broker, and ends their connections before the responses arrive.
 func (w *world) loseResponses() {

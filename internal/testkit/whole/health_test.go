@@ -55,6 +55,9 @@ func (w *world) finish() {
 	w.awaitRecovery()
 	var checks []func()
 	for _, t := range w.allTopics() {
+		if t.isOutput {
+			continue // the checks of its inputs read it
+		}
 		checks = append(checks, func() {
 			t.checkReplicas()
 			t.producers.stop()
@@ -63,6 +66,7 @@ func (w *world) finish() {
 			if len(t.consumers) > 0 {
 				t.awaitGroups()
 			}
+			t.countLostLeaderAcks()
 		})
 	}
 	w.together(checks...)

@@ -31,6 +31,7 @@ const (
 	revived       violationKind = "a deleted record is back"
 	revivedKey    violationKind = "a key is back after its tombstone"
 	skipped       violationKind = "a group has skipped a record"
+	repeated      violationKind = "a group gets a record again that it had committed"
 	wrongOffset   violationKind = "a group has another offset than it has committed"
 	unreadable    violationKind = "a replica cannot be read from its start to its end"
 	diverged      violationKind = "in-sync replicas give different answers"
@@ -59,9 +60,10 @@ type journal struct {
 	log       bytes.Buffer // the history, with the brokers' logs and the errors of clients
 	history   []string     // the operations and the faults
 	violation *violation   // the first
+	reached   map[rarePath]int
 }
 
-func newJournal() *journal { return &journal{began: time.Now()} }
+func newJournal() *journal { return &journal{began: time.Now(), reached: map[rarePath]int{}} }
 
 // clock formats a time as in the log.
 func (j *journal) clock(t time.Time) string { return fmt.Sprintf("%.6f", t.Sub(j.began).Seconds()) }
@@ -89,7 +91,7 @@ func (j *journal) violated(v violation) {
 	j.violation = cmp.Or(j.violation, &v)
 }
 
-// report fails the test after a violation, and prints the line that the runner of seeds reads.
+// report fails the test after a violation, and prints the lines that the runner of seeds reads.
 func (w *world) report(t *testing.T) {
 	w.lock.Lock()
 	defer w.lock.Unlock()
@@ -102,6 +104,7 @@ func (w *world) report(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	w.printPaths()
 	fmt.Printf("whole: seed=%d simulated=%.0fs operations=%d faults=%d trace=%.8x\n", *seedFlag,
 		time.Since(w.began).Seconds(), w.operations.Load(), w.faults.Load(), sha256.Sum256(w.log.Bytes()))
 }

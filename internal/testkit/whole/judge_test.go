@@ -44,7 +44,11 @@ func (l *ledger) see(r *kgo.Record) *violation {
 func (l *ledger) deliver(group groupType, r *kgo.Record) *violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.entries[numberOf(r)].readBy[group] = true
+	e := l.entries[numberOf(r)]
+	if e.committedBy[group] {
+		return l.violation(repeated, e, "was read at %v", position{r.Partition, r.Offset})
+	}
+	e.readBy[group] = true
 	return l.see(r)
 }
 
@@ -88,6 +92,7 @@ func (l *ledger) judgePartition(records []*kgo.Record, found map[int]position) *
 		first, isTwice := found[e.number]
 		found[e.number] = at
 		switch {
+		case e.mayBeTwice:
 		case isTwice:
 			return l.violation(doubled, e, "is at %v and at %v", first, at)
 		case e.fate == deleted:
@@ -104,11 +109,20 @@ func (l *ledger) judgePartition(records []*kgo.Record, found map[int]position) *
 	return nil
 }
 
+// isOwed reports whether a record was confirmed before a time, and groups must get it. It needs mu.
+func (l *ledger) isOwed(e *entry, before time.Time) bool {
+	return e.fate == kept && e.confirmedBefore(before) && !e.wasHidden && !l.mayBeCompacted(e)
+}
+
 // unread returns an error if a group has not got a record that was confirmed before a time.
-func (l *ledger) unread(group groupType, before time.Time) (err error) {
+func (l *ledger) unread(group groupType, before time.Time) error {
+	return l.unreadOf(group, before, func(*entry) bool { return true })
+}
+
+// unreadOf does the same for some records.
+func (l *ledger) unreadOf(group groupType, before time.Time, counts func(*entry) bool) (err error) {
 	l.each(func(e *entry) {
-		isDue := e.fate == kept && e.confirmedBefore(before) && !e.wasHidden && !l.mayBeCompacted(e)
-		if err == nil && isDue && !e.readBy[group] {
+		if err == nil && l.isOwed(e, before) && counts(e) && !e.readBy[group] {
 			err = fmt.Errorf("it lacks %s", l.describe(e))
 		}
 	})

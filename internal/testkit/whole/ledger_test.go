@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -55,7 +56,15 @@ type entry struct {
 	fateAt       time.Time
 	mayHaveMoved bool // it may have been written to a stand-in, and then has another position
 	wasHidden    bool // groups may have gone past it
+	wasInDoubt   bool // it has had another fate than kept
+	mayBeTwice   bool // its producer may have sent it to two topics of the name
 	readBy       [groupTypes]bool
+	committedBy  [groupTypes]bool // only set by scripts in which it must not come again
+
+	isSentByName   bool // its producer goes on with the next topic of the name
+	isLeaderAck    bool // its acknowledgement does not confirm it
+	input          *int // the number of the record whose output it is
+	mayLoseOffsets bool // the processor may be moved back before its input
 }
 
 func (e *entry) confirmedBefore(t time.Time) bool {
@@ -72,6 +81,7 @@ func (e *entry) confirm() {
 func (e *entry) become(f fate) {
 	if e.fate != deleted {
 		e.fate, e.fateAt = f, time.Now()
+		e.wasInDoubt = e.wasInDoubt || f != kept
 	}
 }
 
@@ -83,6 +93,8 @@ type ledger struct {
 	entries   []*entry // by number
 	producers int
 	compacted bool // records with a successor may be gone, and tombstones
+	// wasResized is set when the name gets another number of partitions on purpose, which moves keys.
+	wasResized atomic.Bool
 }
 
 func (l *ledger) describe(e *entry) string {
@@ -189,6 +201,7 @@ func (l *ledger) acknowledge(records ...*kgo.Record) {
 
 func (l *ledger) clone() *ledger {
 	c := &ledger{clock: l.clock, compacted: l.compacted, producers: l.newProducer()}
+	c.wasResized.Store(l.wasResized.Load())
 	l.each(func(e *entry) { c.entries = append(c.entries, new(*e)) })
 	return c
 }

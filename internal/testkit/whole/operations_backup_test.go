@@ -103,6 +103,8 @@ func (t *topic) purgeAndDownload() {
 		t.awaitWrites()
 		t.trashedAt.Store(nil)
 		t.ledger.doubtSince(point)
+		t.mayProcessAgain(point)
+		t.latest.lapse(0)
 	})
 }
 
@@ -146,8 +148,11 @@ func (w *world) rebuild() {
 			if !w.lastBlackout.after(began) {
 				t.checkTransactionsAreWhole(began)
 			}
-			t.startProducers()
+			if !t.isOutput {
+				t.startProducers()
+			}
 		}
+		w.lapseLatest()
 	})
 }
 

@@ -26,6 +26,7 @@ func (w *world) loseDisksAndFill() {
 			interrupted.start()
 		})
 		w.awaitRecovery()
+		w.lapseLatest()
 		w.lastDamage.set(time.Now())
 		for _, t := range w.allTopics() {
 			t.checkReplicas()

@@ -24,12 +24,14 @@ func (t *topic) parkedGroup() string { return t.name + "-parked" }
 
 // commit moves the parked group to the end.
 func (t *topic) commit() {
+	t.lastCommit.began = time.Now()
+	defer func() { t.lastCommit.ended = time.Now() }()
 	records := t.check().partitions[0]
 	t.parked = parkedOffset{records[len(records)-1].Offset + 1, time.Now()}
 	t.w.once(func() {
 		t.w.request(fmt.Sprint("commit ", t.parked.offset, " for ", t.parkedGroup()), func(ctx context.Context, client *kgo.Client) error {
 			// A consumer does that at its start. After a restore, its position would otherwise count as a former one.
-			if _, err := kadm.NewClient(client).FetchOffsets(ctx, t.parkedGroup()); err != nil {
+			if _, err := committedOffset(ctx, client, t.parkedGroup(), t.name, 0); err != nil {
 				return err
 			}
 			var offsets kadm.Offsets
@@ -41,23 +43,45 @@ func (t *topic) commit() {
 
 // checkParkedOffset accepts errors, but no wrong offset, not even for a moment.
 func (t *topic) checkParkedOffset() {
-	var got int64
-	t.w.request("fetch the offset of "+t.parkedGroup(), func(ctx context.Context, client *kgo.Client) error {
-		req := kmsg.OffsetFetchRequest{Group: t.parkedGroup(),
-			Topics: []kmsg.OffsetFetchRequestTopic{{Topic: t.name, Partitions: []int32{0}}}}
-		resp, err := req.RequestWith(ctx, client)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if err != nil {
-			return err
-		}
-		got = resp.Topics[0].Partitions[0].Offset
-		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-	})
+	got := t.offsetOf(t.parkedGroup())
 	if got != t.parked.offset && !t.w.mayHaveLost(t.parked.writtenAt) {
 		t.w.fail(wrongOffset, "%s has offset %d, want %d", t.parkedGroup(), got, t.parked.offset)
 	}
+	// A loss may lower the offset, but must leave it before all later records.
+	if t.parked.offset < 0 || t.w.lostBetween(t.lastCommit.began, t.lastCommit.ended) {
+		return
+	}
+	t.ledger.each(func(e *entry) {
+		// A restore has not yet noted which records it has moved.
+		mayBeInStandIn := t.w.plan.autoCreates() && t.trashedAt.Load() != nil || e.mayHaveMoved
+		isLater := e.sentAt.After(t.lastCommit.ended) && e.outcome == confirmed && e.fate == kept && !mayBeInStandIn
+		if isLater && e.at.partition == 0 && e.at.offset < got {
+			t.w.fail(skipped, "%s has offset %d, beyond the later %s", t.parkedGroup(), got, t.ledger.describe(e))
+		}
+	})
+}
+
+// offsetOf returns a group's offset in partition 0.
+func (t *topic) offsetOf(group string) (offset int64) {
+	t.w.request("fetch the offset of "+group, func(ctx context.Context, client *kgo.Client) (err error) {
+		offset, err = committedOffset(ctx, client, group, t.name, 0)
+		return err
+	})
+	return offset
+}
+
+// committedOffset returns -1 if the group has none.
+func committedOffset(ctx context.Context, client *kgo.Client, group, topic string, p int32) (int64, error) {
+	req := kmsg.OffsetFetchRequest{Group: group, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{p}}}}
+	resp, err := req.RequestWith(ctx, client)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return 0, err
+	}
+	got := resp.Topics[0].Partitions[0]
+	return got.Offset, kerr.ErrorForCode(got.ErrorCode)
 }
 
 func (t *topic) deleteGroupAndUndo() {

@@ -77,6 +77,7 @@ func (t *topic) moveToLogDir() {
 }
 
 func (t *topic) grow() {
+	t.ledger.wasResized.Store(true)
 	t.partitions = min(t.partitions+1, partitionsMax)
 	t.w.once(func() {
 		t.w.command(fmt.Sprint("grow ", t.name, " to ", t.partitions), func(ctx context.Context, tools *ops.Client) error {

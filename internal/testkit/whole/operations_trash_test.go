@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -67,6 +68,7 @@ func (t *topic) restore() { t.restoreWith(ops.Restore{}) }
 func (t *topic) restoreWith(how ops.Restore) {
 	deletedAt, isFinal := *t.trashedAt.Load(), false
 	how.Topic = t.id.String()
+	defer t.watchMerge()()
 	t.w.once(func() {
 		t.w.command("restore "+t.name, func(ctx context.Context, tools *ops.Client) error {
 			inTrash, err := t.isInTrash(ctx, tools)
@@ -108,8 +110,12 @@ func (t *topic) restoreWith(how ops.Restore) {
 	if !t.w.plan.autoCreates() {
 		return
 	}
+	t.lastRestore.set(time.Now())
+	t.mayProcessAgain(deletedAt)
+	t.latest.lapse(0)
 	t.ledger.eachSince(deletedAt, func(e *entry) {
 		e.mayHaveMoved = true
+		e.mayBeTwice = e.mayBeTwice || e.isSentByName && t.w.lastUnrest.after(deletedAt)
 		if how.Swap || t.w.lastBlackout.after(deletedAt) {
 			e.become(doubtful)
 		}
@@ -128,6 +134,7 @@ func (t *topic) startOver() {
 // createAgain gives the name of a topic that is gone for good to a new one.
 func (t *topic) createAgain() {
 	deletedAt := *t.trashedAt.Load()
+	t.ledger.wasResized.Store(true)
 	t.create()
 	t.awaitWrites()
 	t.ledger.each(func(e *entry) {
@@ -138,6 +145,7 @@ func (t *topic) createAgain() {
 		}
 	})
 	t.parked = parkedOffset{offset: -1}
+	t.latest.lapse(0)
 }
 
 func (t *topic) purge() {
@@ -153,6 +161,11 @@ func (t *topic) purge() {
 func (t *topic) deleteAndRestore() {
 	t.delete()
 	t.w.sleep(aWhile(40 * time.Second))
+	if t.w.plan.autoCreates() && len(t.w.plan.faults) > 0 && rand.N(2) == 0 {
+		c := oneOf(t.w.plan.faults)
+		t.interruptMerge(c.name, c.fault)
+		return
+	}
 	t.restore()
 }
 

@@ -38,5 +38,6 @@ func (w *world) loseAllBut(behind *machine, missed func()) {
 	})
 	w.inTurn(starts)
 	w.awaitRecovery()
+	w.lapseLatest()
 	w.lastDamage.set(time.Now())
 }

@@ -33,6 +33,7 @@ func (t *topic) truncateAt(starts map[int32]int64, gone []*kgo.Record) {
 		})
 	})
 	t.ledger.change(func(e *entry) { e.fate, e.wasHidden = deleted, true }, gone...)
+	t.latest.lapse(0)
 	if t.w.lastBlackout.after(began) { // other records may have got the offsets
 		t.ledger.doubtSince(began)
 		t.ledger.eachSince(began, func(e *entry) {
@@ -158,6 +159,7 @@ func (t *topic) misconfigureAndUndo() {
 	t.alter(oneOf(mistakes))
 	if t.meanwhile() && t.undoRecords(began) {
 		t.ledger.each(func(e *entry) { e.wasHidden = true })
+		t.latest.lapse(0)
 		t.doubtGivenUp(began)
 	} else {
 		t.purgeAndCreate()

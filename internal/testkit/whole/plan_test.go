@@ -98,6 +98,12 @@ var choices = []choice{
 	{name: "four-brokers", setting: func(p *plan) { p.brokers = 4 }, needsPeers: true},
 	{name: "two-topics", setting: func(p *plan) { p.topics = 2 }},
 	{name: "two-members", setting: func(p *plan) { p.members = 2 }},
+	{name: "processor", setting: ofGroup(processorGroup)},
+	{name: "latest", setting: ofGroup(latestGroup)},
+	{name: "acks-1", setting: func(p *plan) { p.hasLeaderAcks = true }},
+	{name: "bursts", setting: func(p *plan) { p.hasBursts = true }},
+	{name: "slow-link", setting: func(p *plan) { p.hasSlowLink = true }, needsPeers: true},
+	{name: "second-faults", setting: func(p *plan) { p.hasSecondFaults = true }},
 	{name: "long-outages", setting: func(p *plan) { p.longestOutage = time.Minute }},
 }
 
@@ -115,6 +121,10 @@ func ofBrokers(settings string) func(*plan) {
 	return func(p *plan) { p.brokerSettings += " " + settings }
 }
 
+func ofGroup(g groupType) func(*plan) {
+	return func(p *plan) { p.moreGroups = append(p.moreGroups, g) }
+}
+
 // plan describes a run. The zero value is three brokers with the base settings.
 type plan struct {
 	names              []string // of its choices
@@ -126,6 +136,11 @@ type plan struct {
 	hasOldTransactions            bool
 	freesLate, isEncrypted        bool
 	longestOutage                 time.Duration
+
+	moreGroups             []groupType
+	hasLeaderAcks          bool
+	hasBursts, hasSlowLink bool
+	hasSecondFaults        bool
 }
 
 // with returns the plan that has the named choices.

@@ -51,6 +51,9 @@ func (t *topic) startProducers() {
 		t.w.launch("producer of "+t.name, t.produceIdempotently),
 		t.w.launch("transactional producer of "+t.name, t.produceTransactions),
 	}
+	if t.w.plan.hasLeaderAcks {
+		t.producers = append(t.producers, t.w.launch("producer of "+t.name+" with acks=1", t.produceWithLeaderAck))
+	}
 }
 
 // producer returns a client that ends with ctx. It places records by their keys.
@@ -66,9 +69,14 @@ func (t *topic) producer(ctx context.Context, opts ...kgo.Opt) *kgo.Client {
 func (t *topic) produceIdempotently(ctx context.Context) error {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	client, id := t.producer(ctx), t.ledger.newProducer()
+	var opts []kgo.Opt
+	if t.w.plan.hasBursts { // so that a burst has many batches
+		opts = []kgo.Opt{kgo.ProducerBatchMaxBytes(1024), kgo.ProducerLinger(0)}
+	}
+	client, id := t.producer(ctx, opts...), t.ledger.newProducer()
 	changeable := make(chan *kgo.Record, 8)
-	for wait.Sleep(ctx, aWhile(3*time.Second)) {
+	pause := t.pauses()
+	for wait.Sleep(ctx, pause()) {
 		var r *kgo.Record
 		isNewKey := len(changeable) == 0 || rand.N(3) > 0
 		if isNewKey {
@@ -81,13 +89,36 @@ func (t *topic) produceIdempotently(ctx context.Context) error {
 				giveUp(err)
 				return
 			}
-			t.ledger.acknowledge(r)
+			t.acknowledge(r)
 			if isNewKey && len(changeable) < cap(changeable) { // promises run one at a time
 				changeable <- r
 			}
 		})
 	}
 	return context.Cause(ctx)
+}
+
+// acknowledge notes the response to a record of an idempotent producer.
+func (t *topic) acknowledge(r *kgo.Record) {
+	t.ledger.acknowledge(r)
+	if t.lastTruncation.after(r.Timestamp) {
+		t.w.reach(retryAfterCut)
+	}
+}
+
+// pauses returns a function that gives the time until a producer's next record.
+func (t *topic) pauses() func() time.Duration {
+	inBurst := 0
+	return func() time.Duration {
+		if inBurst > 0 {
+			inBurst--
+			return rand.N(20 * time.Millisecond)
+		}
+		if t.w.plan.hasBursts && rand.N(10) == 0 {
+			inBurst = 40
+		}
+		return aWhile(3 * time.Second)
+	}
 }
 
 func (t *topic) produceTransactions(ctx context.Context) error {

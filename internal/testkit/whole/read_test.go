@@ -159,13 +159,20 @@ func (t *topic) readReplica(ctx context.Context, broker *kgo.Broker, start int64
 	return slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Offset > mark.Offset }), nil
 }
 
-// fetch sends one request with read_committed. It also returns the next offset.
+// fetch waits a second for records of the topic.
 func (t *topic) fetch(ctx context.Context, broker *kgo.Broker, p int32, offset int64) (kgo.FetchPartition, int64, error) {
+	return fetch(ctx, broker, kmsg.FetchRequestTopic{Topic: t.name, TopicID: t.id}, p, offset, time.Second)
+}
+
+// fetch sends one request with read_committed. It also returns the next offset.
+func fetch(ctx context.Context, broker *kgo.Broker, from kmsg.FetchRequestTopic, p int32, offset int64,
+	maxWait time.Duration) (kgo.FetchPartition, int64, error) {
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p, offset, 1<<20
 	req := kmsg.NewPtrFetchRequest()
-	req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = 1, 1, 1000
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = 1, 1, int32(maxWait.Milliseconds())
+	from.Partitions = []kmsg.FetchRequestTopicPartition{partition}
+	req.Topics = []kmsg.FetchRequestTopic{from}
 	resp, err := req.RequestWith(ctx, broker)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -173,7 +180,7 @@ func (t *topic) fetch(ctx context.Context, broker *kgo.Broker, p int32, offset i
 	if err != nil {
 		return kgo.FetchPartition{}, offset, err
 	}
-	options := kgo.ProcessFetchPartitionOpts{Topic: t.name, Partition: p, Offset: offset, IsolationLevel: kgo.ReadCommitted()}
+	options := kgo.ProcessFetchPartitionOpts{Topic: from.Topic, Partition: p, Offset: offset, IsolationLevel: kgo.ReadCommitted()}
 	got, next := kgo.ProcessFetchPartition(options, &resp.Topics[0].Partitions[0], decompressor, nil)
 	return got, next, got.Err
 }

@@ -211,14 +211,26 @@ func (t *topic) checkLateCommit(prepareLoss func() (lose func())) {
 		SubscribedTopicNames: []string{t.name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
 	client := w.client()
 	defer client.Close()
-	member := must(join.RequestWith(w.ctx, client))
-	must(0, kerr.ErrorForCode(member.ErrorCode))
+	var member *kmsg.ConsumerGroupHeartbeatResponse
+	w.await(stuck, "join "+join.Group, func(ctx context.Context) (err error) {
+		member, err = join.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(member.ErrorCode)
+	})
 	t.produce(50)
 	lose()
 	commit := kmsg.OffsetCommitRequest{Group: join.Group, MemberID: join.MemberID, Generation: member.MemberEpoch,
 		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: t.name, TopicID: t.id,
 			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: end + 10, LeaderEpoch: -1}}}}}
-	must(commit.RequestWith(w.ctx, client))
+	w.await(stuck, "the coordinator decides about the commit", func(ctx context.Context) error {
+		resp, err := commit.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		return ifRetriable(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+	})
 	t.parked.writtenAt = time.Now()
 	t.checkParkedOffset()
 }
@@ -248,7 +260,7 @@ func TestACooperativeMemberThatRejoinsAfterABlackoutLosesItsPartitions(t *testin
 			kgo.SessionTimeout(5*time.Minute), kgo.HeartbeatInterval(4*time.Minute),
 			kgo.OnPartitionsAssigned(count(&assigned)), kgo.OnPartitionsLost(count(&lost)), kgo.OnPartitionsRevoked(count(&lost)))
 		defer member.Close()
-		must(0, member.PollFetches(w.ctx).Err())
+		w.await(stuck, "the member reads", func(ctx context.Context) error { return member.PollFetches(ctx).Err() })
 		w.sleep(2 * time.Second)
 		w.cause("blackout", blackout)
 		w.sleep(2 * time.Second)

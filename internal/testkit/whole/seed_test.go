@@ -39,9 +39,11 @@ func TestSeed(t *testing.T) {
 func (w *world) causeFaults(end time.Time) {
 	for len(w.plan.faults) > 0 && time.Now().Before(end) {
 		w.sleep(aWhile(10 * time.Second))
-		w.target = w.awaitSteps(rand.N(6))
-		c := oneOf(w.plan.faults)
-		w.cause(c.name, c.fault)
+		target, c := w.awaitSteps(rand.N(6)), oneOf(w.plan.faults)
+		w.calmly(func() {
+			w.target = target
+			w.hit(c.name, c.fault)
+		})
 	}
 }
 

@@ -30,14 +30,24 @@ type topic struct {
 	partitions           int32
 	producers, consumers applications
 	parked               parkedOffset
+	lastCommit           struct{ began, ended time.Time } // of the parked group, with the read before it
 	// trashedAt is the time of the deletion while the topic is in the trash, and otherwise nil.
 	trashedAt atomic.Pointer[time.Time]
+
+	outputs        *topic // of the processor, if there is one
+	isOutput       bool
+	latest         latestPromise
+	merge          atomic.Pointer[watchedMerge] // nil unless a restore is running
+	mergeAppends   chan *machine                // see interruptMerge
+	lastRestore    moment                       // in place of a stand-in
+	lastTruncation moment                       // by a follower
 }
 
 // newTopic creates a topic with two partitions. Its applications do not run yet.
 func (w *world) newTopic(name string) *topic {
 	t := &topic{w: w, name: name, ledger: &ledger{clock: w.clock}, parked: parkedOffset{offset: -1}}
 	t.ledger.compacted, t.hasOldTransactions = w.plan.compacts(), w.plan.hasOldTransactions
+	t.mergeAppends = make(chan *machine)
 	w.addTopic(t)
 	t.create()
 	t.configureShareGroup()

@@ -25,7 +25,19 @@ func (n *Net) changeCuts(l link, by int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.cuts[l] += by
-	apply := func(s *stream) { s.cut = n.mu.cuts[l] > 0 }
+	n.changeStreams(l, func(s *stream) { s.cut = n.mu.cuts[l] > 0 })
+}
+
+// Slow adds a time to the Delay of all later packets from one host to another.
+func (n *Net) Slow(from, to string, by time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mu.slow[link{from, to}] = by
+	n.changeStreams(link{from, to}, func(s *stream) { s.slow = by })
+}
+
+// changeStreams changes the streams of a link. It needs mu.
+func (n *Net) changeStreams(l link, apply func(*stream)) {
 	for _, c := range n.mu.conns {
 		switch l { // the other end may be closed
 		case link{c.remote.host, c.local.host}:

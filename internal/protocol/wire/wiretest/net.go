@@ -32,6 +32,7 @@ type Net struct {
 		listeners map[addr]*listener
 		conns     []*conn // the open ends
 		cuts      map[link]int
+		slow      map[link]time.Duration
 		nextPort  int
 	}
 }
@@ -40,6 +41,7 @@ type Net struct {
 func NewNet() *Net {
 	n := &Net{}
 	n.mu.listeners, n.mu.cuts = map[addr]*listener{}, map[link]int{}
+	n.mu.slow = map[link]time.Duration{}
 	return n
 }
 
@@ -155,9 +157,10 @@ func (l *listener) Close() error {
 // Addr returns the address of the listener.
 func (l *listener) Addr() net.Addr { return l.addr.ofSocket() }
 
-// pipe returns the two ends of a connection.
+// pipe returns the two ends of a connection. It needs mu.
 func (n *Net) pipe(client, server addr) (*conn, *conn) {
-	up, down := &stream{delay: n.Delay}, &stream{delay: n.Delay}
+	up := &stream{delay: n.Delay, slow: n.mu.slow[link{client.host, server.host}]}
+	down := &stream{delay: n.Delay, slow: n.mu.slow[link{server.host, client.host}]}
 	return &conn{net: n, in: down, out: up, local: client, remote: server},
 		&conn{net: n, in: up, out: down, local: server, remote: client}
 }
@@ -208,6 +211,7 @@ type stream struct {
 	buf           []byte
 	packets       []packet // the end of buf
 	cut           bool
+	slow          time.Duration // added to each delay
 	writerGone    bool
 	readerGone    bool
 	readDeadline  time.Time
@@ -294,7 +298,7 @@ func (s *stream) write(p []byte) (n int, err error) {
 				wrote = min(room, len(p)-n)
 				s.buf = append(s.buf, p[n:n+wrote]...)
 				if s.delay != nil {
-					s.packets = append(s.packets, packet{wrote, time.Now().Add(s.delay())})
+					s.packets = append(s.packets, packet{wrote, time.Now().Add(s.delay() + s.slow)})
 				}
 			default:
 				return false, s.writeDeadline

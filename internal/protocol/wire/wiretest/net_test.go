@@ -97,3 +97,25 @@ func TestAddressesAreRealEnough(t *testing.T) {
 		}
 	})
 }
+
+func TestASlowLinkDelaysOneDirectionOfOldAndNewConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := NewNet()
+		n.Delay = func() time.Duration { return time.Millisecond }
+		oldClient, oldServer := connect(t, n)
+		n.Slow("192.0.2.1", "10.0.0.1", time.Second)
+		newClient, newServer := connect(t, n)
+		wantDelay := func(from, to net.Conn, want time.Duration) {
+			t.Helper()
+			began := time.Now()
+			_, writeErr := from.Write([]byte("x"))
+			_, readErr := to.Read(make([]byte, 1))
+			if err := errors.Join(writeErr, readErr); err != nil || time.Since(began) != want {
+				t.Errorf("a packet takes %v, want %v: %v", time.Since(began), want, err)
+			}
+		}
+		wantDelay(oldClient, oldServer, time.Second+time.Millisecond)
+		wantDelay(newClient, newServer, time.Second+time.Millisecond)
+		wantDelay(newServer, newClient, time.Millisecond)
+	})
+}

@@ -21,11 +21,13 @@ type report struct {
 	diverged map[job]bool
 	nscripts int
 	total    summary
+	paths    pathCounts
 	failed   []string
 }
 
 func newReport(o *options, out io.Writer) *report {
-	return &report{options: o, out: out, began: time.Now(), traces: map[job]string{}, diverged: map[job]bool{}}
+	return &report{options: o, out: out, began: time.Now(), traces: map[job]string{}, diverged: map[job]bool{},
+		paths: pathCounts{}}
 }
 
 func (r *report) add(res result) {
@@ -41,7 +43,7 @@ func (r *report) add(res result) {
 	case res.err != nil && !slices.Contains(r.failed, res.String()):
 		r.fail(res)
 	case res.err == nil && slices.Contains(r.testArgs, "-test.v"):
-		fmt.Fprint(r.out, res.output)
+		fmt.Fprint(r.out, withoutPaths(res.output))
 		r.nameLog(res)
 	}
 }
@@ -54,13 +56,14 @@ func (r *report) count(res result) {
 	r.total.simulated += res.simulated
 	r.total.operations += res.operations
 	r.total.faults += res.faults
+	r.paths.add(res)
 }
 
 func (r *report) fail(res result) {
 	if !slices.Contains(r.failed, res.String()) {
 		r.failed = append(r.failed, res.String())
 	}
-	fmt.Fprintf(r.out, "FAIL %v: %v\n%s\n", res.job, res.err, shorten(res.output))
+	fmt.Fprintf(r.out, "FAIL %v: %v\n%s\n", res.job, res.err, shorten(withoutPaths(res.output)))
 	if err := os.WriteFile(res.files+".out", []byte(res.output), 0o600); err != nil {
 		fmt.Fprintf(r.out, "  output: not kept: %v\n", err)
 	} else {
@@ -76,13 +79,20 @@ func (r *report) nameLog(res result) {
 	}
 }
 
-// finish prints the totals, and returns an error that names the failed jobs.
+// finish prints the totals, and returns an error that names the failed jobs. CI's set, which is all scripts and at
+// least fixedSeeds seeds, must also reach each rare path.
 func (r *report) finish() error {
+	r.paths.print(r.out)
 	fmt.Fprintf(r.out, "whole: %d seeds and %d scripts in %v: %v simulated, %d operations, %d faults\n",
 		len(r.traces)-r.nscripts, r.nscripts, time.Since(r.began).Round(time.Second),
 		r.total.simulated.Round(time.Second), r.total.operations, r.total.faults)
 	if len(r.failed) > 0 {
 		return fmt.Errorf("%d failed: %s", len(r.failed), strings.Join(r.failed, " "))
+	}
+	hasFixedSet := r.scripts == "." && len(r.traces)-r.nscripts >= fixedSeeds
+	if unreached := r.paths.unreached(); hasFixedSet && len(unreached) > 0 {
+		return fmt.Errorf("no run has reached these rare paths; write a script for each, or correct its message in "+
+			"paths_test.go: %s", strings.Join(unreached, "; "))
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -84,6 +85,27 @@ func TestTheReportNamesFailuresAndDifferentTraces(t *testing.T) {
 	}
 	requireAll(t, out.String(), "seed-2: it does not replay", "exit status 1\nhistory", "make whole SEEDS=3 FLAGS='-a -b'",
 		"3 seeds", (3*time.Minute).String()+" simulated, 30 operations, 6 faults")
+}
+
+func TestOnlyTheFixedSetMustReachEachRarePath(t *testing.T) {
+	for _, tc := range []struct {
+		scripts string
+		seeds   uint64
+		fails   bool
+	}{{".", fixedSeeds, true}, {".", fixedSeeds - 1, false}, {"Merge", fixedSeeds, false}} {
+		var out strings.Builder
+		r := newReport(&options{scripts: tc.scripts}, &out)
+		r.add(result{job: job{script: "TestMerge"}, output: "whole: reached=2 a cut\nwhole: reached=3 a cut\n"})
+		for seed := range tc.seeds {
+			r.add(result{job: job{seed: seed}, output: fmt.Sprintf("whole: reached=%d a cut\nwhole: reached=0 a loss\n", seed/18)})
+		}
+		err := r.finish()
+		if (err != nil) != tc.fails || err != nil && !strings.HasSuffix(err.Error(), ": a loss") {
+			t.Errorf("%+v: got %v", tc, err)
+		}
+		seeds := tc.seeds - 18
+		requireAll(t, out.String(), fmt.Sprintf("%5d  %5d        1  a cut\n    0      0        0  a loss\n", 5+seeds, seeds))
+	}
 }
 
 func requireAll(t *testing.T, text string, parts ...string) {

@@ -1,0 +1,73 @@
+package whole
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// rarePath is a situation that few runs reach. A check finds nothing there if no run does, so the runner counts them.
+type rarePath string
+
+// The test sees these itself.
+const (
+	mergeAppends      rarePath = "a merge appends records"
+	mergeIsResumed    rarePath = "a merge loses its controller after an append"
+	retryAfterCut     rarePath = "a record is acknowledged although a replica has truncated its topic meanwhile"
+	offsetsAreAborted rarePath = "a transaction with offsets is aborted"
+	secondFault       rarePath = "a fault hits the recovery from another one"
+	leaderAckIsLost   rarePath = "a record with acks=1 is lost"
+)
+
+var observedPaths = []rarePath{mergeAppends, mergeIsResumed, retryAfterCut, offsetsAreAborted, secondFault,
+	leaderAckIsLost}
+
+// loggedPaths are those that a broker reports, each with the beginning of its log message.
+var loggedPaths = []struct {
+	path    rarePath
+	message string
+}{
+	{"a merge aborts a transaction that no coordinator has", "aborted a transaction in the auto-created topic"},
+	{"a follower truncates below its high watermark", "truncating a log below its high watermark"},
+	{"a follower continues at its leader's start or end", "continuing at another offset"},
+	{"a follower copies a compacted log again", "copying a compacted log again"},
+	{"a replica refuses to lead", "refused to lead partitions"},
+	{"a committed offset is lowered to a lost end", "lowered a committed offset"},
+	{"a leader ends a transaction that a loss has left open", "ended a transaction that was left open"},
+	{"a log has lost its end at a start", "a log lacks records that it had"},
+	{"a returning broker removes a deleted topic", "removed replicas of a topic that was deleted while"},
+	{"the trash gives way to a full disk", "removed a deleted topic to free disk space"},
+	{"an undo entry gives way in part", "an undo will not bring back the oldest records"},
+	{"a hung disk gives up its leaderships", "gave up the leaderships that other brokers can take"},
+}
+
+func (j *journal) reach(p rarePath) {
+	j.detail("rare path: %s", p)
+	j.lock.Lock()
+	defer j.lock.Unlock()
+	j.reached[p]++
+}
+
+// reachLogged counts the path that a line of a broker reports, if any.
+func (j *journal) reachLogged(line []byte) {
+	for _, logged := range loggedPaths {
+		if hasMessage(line, logged.message) {
+			j.reach(logged.path)
+		}
+	}
+}
+
+func hasMessage(line []byte, beginning string) bool {
+	_, message, _ := bytes.Cut(line, []byte(` msg="`))
+	return bytes.HasPrefix(message, []byte(beginning))
+}
+
+// printPaths prints a line for the runner about each path, also about those that were not reached. It needs lock.
+func (j *journal) printPaths() {
+	printCount := func(p rarePath) { fmt.Printf("whole: reached=%d %s\n", j.reached[p], p) }
+	for _, p := range observedPaths {
+		printCount(p)
+	}
+	for _, logged := range loggedPaths {
+		printCount(logged.path)
+	}
+}
