@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"klamm/internal/tools/ops"
 )
@@ -93,3 +94,6 @@ func ifRetriable(err error) error {
 	}
 	return nil
 }
+
+// withoutTopicIDs limits a client to the versions of requests that only have the names of topics.
+func withoutTopicIDs() kgo.Opt { return kgo.MaxVersions(kversion.V2_7_0()) }

@@ -24,12 +24,13 @@ const (
 	consumerGroup
 	shareGroup
 	latestGroup    // see latestPromise
+	keepingGroup   // see member
 	processorGroup // see process
 	groupTypes
 )
 
 func (t *topic) group(g groupType) string {
-	return t.name + "-" + [...]string{"classic", "consumer", "share", "latest", "processor"}[g]
+	return t.name + "-" + [...]string{"classic", "consumer", "share", "latest", "keeping", "processor"}[g]
 }
 
 func (t *topic) groups() []groupType {
@@ -51,6 +52,8 @@ func (t *topic) startGroup(g groupType) {
 	members := cmp.Or(t.w.plan.members, 1)
 	program := func(ctx context.Context) error { return t.consume(ctx, g, 10*time.Second+rand.N(time.Minute)) }
 	switch g {
+	case keepingGroup:
+		program = t.consumeAsOtherClients
 	case processorGroup:
 		if t.outputs == nil {
 			t.outputs = t.w.newTopic("outputs-of-" + t.name)
@@ -123,7 +126,7 @@ func (t *topic) onOffsetsOfTrash(do func()) kgo.Opt {
 			return nil
 		}
 		present, _ := coord.ReadTopic(ctx, t.w.store.engine.Client(), t.name) // fails only at the end
-		if present.ID.IsZero() || !t.w.plan.autoCreates() {
+		if present.ID.IsZero() || !t.mayHaveStandIn() {
 			do()
 		}
 		return nil

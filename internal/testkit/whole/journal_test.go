@@ -32,6 +32,7 @@ const (
 	revivedKey    violationKind = "a key is back after its tombstone"
 	skipped       violationKind = "a group has skipped a record"
 	repeated      violationKind = "a group gets a record again that it had committed"
+	splitKey      violationKind = "a key is in two partitions"
 	wrongOffset   violationKind = "a group has another offset than it has committed"
 	unreadable    violationKind = "a replica cannot be read from its start to its end"
 	diverged      violationKind = "in-sync replicas give different answers"

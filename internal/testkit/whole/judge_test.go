@@ -66,11 +66,13 @@ func (l *ledger) judge(v view) *violation {
 	for _, e := range l.entries {
 		at, isThere := found[e.number]
 		next := l.entries[e.successor]
-		_, hasNext := found[e.successor]
+		nextAt, hasNext := found[e.successor]
 		switch {
 		case !isThere && isDue(e) && !l.mayBeCompacted(e):
 			return l.violation(lost, e, "is missing")
 		case !isThere:
+		case e.successor != 0 && hasNext && nextAt.partition != at.partition && !l.wasResized.Load():
+			return l.violation(splitKey, e, "is at %v, and the next record of its key at %v", at, nextAt)
 		case l.compacted && next.isTombstone && !hasNext && isDue(next) && !next.mayHaveMoved &&
 			next.at.partition == at.partition:
 			return l.violation(revivedKey, e, "is at %v without its tombstone, %s", at, l.describe(next))

@@ -51,6 +51,9 @@ func (m *machine) noteMergedRecords(write vfs.Op) {
 		}
 		if !merge.hasAppended.Swap(true) {
 			m.w.reach(mergeAppends)
+			if !m.w.plan.autoCreates() {
+				m.w.reach(createdTopicIsMerged)
+			}
 		}
 		select {
 		case t.mergeAppends <- m:

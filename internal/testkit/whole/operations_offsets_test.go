@@ -53,7 +53,7 @@ func (t *topic) checkParkedOffset() {
 	}
 	t.ledger.each(func(e *entry) {
 		// A restore has not yet noted which records it has moved.
-		mayBeInStandIn := t.w.plan.autoCreates() && t.trashedAt.Load() != nil || e.mayHaveMoved
+		mayBeInStandIn := t.mayHaveStandIn() && t.trashedAt.Load() != nil || e.mayHaveMoved
 		isLater := e.sentAt.After(t.lastCommit.ended) && e.outcome == confirmed && e.fate == kept && !mayBeInStandIn
 		if isLater && e.at.partition == 0 && e.at.offset < got {
 			t.w.fail(skipped, "%s has offset %d, beyond the later %s", t.parkedGroup(), got, t.ledger.describe(e))

@@ -63,7 +63,7 @@ func (t *topic) isInTrash(ctx context.Context, tools *ops.Client) (bool, error) 
 }
 
 // restore brings the deleted topic back, with the records of its stand-in if there is one.
-func (t *topic) restore() { t.restoreWith(ops.Restore{}) }
+func (t *topic) restore() { t.restoreWith(ops.Restore{Merge: t.isRecreated.Load()}) }
 
 func (t *topic) restoreWith(how ops.Restore) {
 	deletedAt, isFinal := *t.trashedAt.Load(), false
@@ -107,7 +107,7 @@ func (t *topic) restoreWith(how ops.Restore) {
 	if t.w.lastDamage.after(deletedAt) && slices.ContainsFunc(t.states(), lacksReplica) {
 		t.reassign() // no broker was running that could replace a forgotten one
 	}
-	if !t.w.plan.autoCreates() {
+	if !t.mayHaveStandIn() {
 		return
 	}
 	t.lastRestore.set(time.Now())
@@ -161,13 +161,45 @@ func (t *topic) purge() {
 func (t *topic) deleteAndRestore() {
 	t.delete()
 	t.w.sleep(aWhile(40 * time.Second))
-	if t.w.plan.autoCreates() && len(t.w.plan.faults) > 0 && rand.N(2) == 0 {
+	t.restoreOrInterrupt()
+}
+
+// restoreOrInterrupt gives half of the merges one of the plan's faults.
+func (t *topic) restoreOrInterrupt() {
+	if t.mayHaveStandIn() && len(t.w.plan.faults) > 0 && rand.N(2) == 0 {
 		c := oneOf(t.w.plan.faults)
 		t.interruptMerge(c.name, c.fault)
 		return
 	}
 	t.restore()
 }
+
+// deleteCreateAndMerge creates the stand-in on purpose, as a deployment tool would.
+func (t *topic) deleteCreateAndMerge() {
+	t.delete()
+	t.isRecreated.Store(true)
+	defer t.isRecreated.Store(false)
+	t.createStandIn()
+	t.w.sleep(aWhile(40 * time.Second))
+	t.restoreOrInterrupt()
+}
+
+// createStandIn ends when another topic has the name. Producers may be quicker.
+func (t *topic) createStandIn() {
+	wanted := ops.NewTopic{Name: t.name, Partitions: int(t.partitions), Copies: t.w.plan.replicationFactor()}
+	t.w.once(func() {
+		t.w.command("create another "+t.name, func(ctx context.Context, tools *ops.Client) error {
+			_, refusal := tools.CreateTopic(ctx, wanted, false)
+			id, err := tools.TopicID(ctx, t.name)
+			if err != nil || id == t.id.String() {
+				return errors.Join(errors.New("no other topic has the name"), refusal, err)
+			}
+			return nil
+		})
+	})
+}
+
+func (t *topic) mayHaveStandIn() bool { return t.w.plan.autoCreates() || t.isRecreated.Load() }
 
 // deleteAndSwap leaves the records of a stand-in in the trash.
 func (t *topic) deleteAndSwap() {

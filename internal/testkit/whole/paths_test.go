@@ -10,23 +10,30 @@ type rarePath string
 
 // The test sees these itself.
 const (
-	mergeAppends      rarePath = "a merge appends records"
-	mergeIsResumed    rarePath = "a merge loses its controller after an append"
-	retryAfterCut     rarePath = "a record is acknowledged although a replica has truncated its topic meanwhile"
-	offsetsAreAborted rarePath = "a transaction with offsets is aborted"
-	secondFault       rarePath = "a fault hits the recovery from another one"
-	leaderAckIsLost   rarePath = "a record with acks=1 is lost"
+	mergeAppends         rarePath = "a merge appends records"
+	mergeIsResumed       rarePath = "a merge loses its controller after an append"
+	createdTopicIsMerged rarePath = "a merge appends records of a topic that was created on purpose"
+	retryAfterCut        rarePath = "a record is acknowledged although a replica has truncated its topic meanwhile"
+	offsetsAreAborted    rarePath = "a transaction with offsets is aborted"
+	secondFault          rarePath = "a fault hits the recovery from another one"
+	leaderAckIsLost      rarePath = "a record with acks=1 is lost"
+	staleProducerSends   rarePath = "a producer writes with the metadata of a replaced topic"
+	positionIsKept       rarePath = "a new member keeps a position"
+	commitAfterRemoval   rarePath = "a removed member commits without a generation"
+	assignmentIsUnused   rarePath = "a member discards an assignment"
 )
 
-var observedPaths = []rarePath{mergeAppends, mergeIsResumed, retryAfterCut, offsetsAreAborted, secondFault,
-	leaderAckIsLost}
+var observedPaths = []rarePath{mergeAppends, mergeIsResumed, createdTopicIsMerged, retryAfterCut, offsetsAreAborted,
+	secondFault, leaderAckIsLost, staleProducerSends, positionIsKept, commitAfterRemoval, assignmentIsUnused}
 
 // loggedPaths are those that a broker reports, each with the beginning of its log message.
 var loggedPaths = []struct {
 	path    rarePath
 	message string
 }{
-	{"a merge aborts a transaction that no coordinator has", "aborted a transaction in the auto-created topic"},
+	{"a merge aborts a transaction that no coordinator has", "aborted a transaction in the newer topic"},
+	{"a member leaves before it has followed a reset", "a member has left its group before it followed a reset"},
+	{"a commit without membership is discarded", "discarding commits without membership"},
 	{"a follower truncates below its high watermark", "truncating a log below its high watermark"},
 	{"a follower continues at its leader's start or end", "continuing at another offset"},
 	{"a follower copies a compacted log again", "copying a compacted log again"},
@@ -45,6 +52,12 @@ func (j *journal) reach(p rarePath) {
 	j.lock.Lock()
 	defer j.lock.Unlock()
 	j.reached[p]++
+}
+
+func (j *journal) timesReached(p rarePath) int {
+	j.lock.Lock()
+	defer j.lock.Unlock()
+	return j.reached[p]
 }
 
 // reachLogged counts the path that a line of a broker reports, if any.

@@ -34,6 +34,7 @@ const (
 var choices = []choice{
 	{name: "restore", operation: (*topic).deleteAndRestore},
 	{name: "swap", operation: (*topic).deleteAndSwap},
+	{name: "merge-created", operation: (*topic).deleteCreateAndMerge},
 	{name: "purge", operation: (*topic).purgeAndCreate},
 	{name: "expire", operation: (*topic).expireAndCreate},
 	{name: "undo-truncation", operation: (*topic).truncateAndUndo},
@@ -100,6 +101,8 @@ var choices = []choice{
 	{name: "two-members", setting: func(p *plan) { p.members = 2 }},
 	{name: "processor", setting: ofGroup(processorGroup)},
 	{name: "latest", setting: ofGroup(latestGroup)},
+	{name: "kept-positions", setting: ofGroup(keepingGroup)},
+	{name: "lasting-producer", setting: func(p *plan) { p.hasLastingProducer = true }},
 	{name: "acks-1", setting: func(p *plan) { p.hasLeaderAcks = true }},
 	{name: "bursts", setting: func(p *plan) { p.hasBursts = true }},
 	{name: "slow-link", setting: func(p *plan) { p.hasSlowLink = true }, needsPeers: true},
@@ -137,10 +140,10 @@ type plan struct {
 	freesLate, isEncrypted        bool
 	longestOutage                 time.Duration
 
-	moreGroups             []groupType
-	hasLeaderAcks          bool
-	hasBursts, hasSlowLink bool
-	hasSecondFaults        bool
+	moreGroups                        []groupType
+	hasLastingProducer, hasLeaderAcks bool
+	hasBursts, hasSlowLink            bool
+	hasSecondFaults                   bool
 }
 
 // with returns the plan that has the named choices.
@@ -167,7 +170,7 @@ func with(names ...string) plan {
 func draw(seed uint64) (names []string) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	operations, faults := 1+rng.IntN(3), 1<<rng.IntN(4)
-	undo := []string{"restore", "restore", "undo-truncation", "undo-setting"}[rng.IntN(4)]
+	undo := []string{"restore", "restore", "merge-created", "undo-truncation", "undo-setting"}[rng.IntN(5)]
 	isSingle := rng.IntN(6) == 0
 	for _, i := range rng.Perm(len(choices)) {
 		switch c := choices[i]; {

@@ -54,6 +54,9 @@ func (t *topic) startProducers() {
 	if t.w.plan.hasLeaderAcks {
 		t.producers = append(t.producers, t.w.launch("producer of "+t.name+" with acks=1", t.produceWithLeaderAck))
 	}
+	if t.w.plan.hasLastingProducer {
+		t.producers = append(t.producers, t.w.launch("lasting producer of "+t.name, t.newLastingProducer().run))
+	}
 }
 
 // producer returns a client that ends with ctx. It places records by their keys.

@@ -48,7 +48,7 @@ func (t *topic) checkViews(withFollowers bool) view {
 func (t *topic) awaitWrites() {
 	t.w.await(stuck, "write to "+t.name, func(ctx context.Context) error {
 		_, err := t.writeMarks(ctx, t.markWriter(ctx))
-		if err != nil && t.w.plan.autoCreates() {
+		if err != nil && t.mayHaveStandIn() {
 			t.w.attempt("ask whether a merge waits", t.checkNoMergeWaits)
 		}
 		return err

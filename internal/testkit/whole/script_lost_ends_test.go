@@ -359,9 +359,11 @@ func TestAPowerCutIsNoLossIfAnEligibleReplicaProvesThat(t *testing.T) {
 		alone := orders.producer(w.ctx, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
 		must(0, alone.ProduceSync(w.ctx, orders.ledger.newRecord(0)).FirstErr())
 		w.broker(1).syncDisks()
-		w.broker(1).cutPower()()
+		boot := w.broker(1).cutPower()
 		w.broker(2).start()
 		w.broker(3).start()
+		w.sleep(2 * time.Second) // an election does not wait for the proof, so the eligible replica must register first
+		boot()
 		w.finish()
 	})
 }

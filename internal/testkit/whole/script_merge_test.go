@@ -1,6 +1,12 @@
 package whole
 
-import "testing"
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 // deleteForStandIn deletes the topic, and lets a producer write records to a stand-in.
 func (t *topic) deleteForStandIn(records int) {
@@ -25,5 +31,45 @@ func TestAMergeThatIsInterruptedAfterAnAppendHasEachRecordOnce(t *testing.T) {
 			orders.interruptMerge("after an append", fault)
 			orders.checkReplicas()
 		}
+	})
+}
+
+// The producer has its metadata from the stand-in, and deletes keys before and after the merge.
+func TestAProducerThatOutlivesAMergeKeepsEachKeyInItsPartition(t *testing.T) {
+	simulate(t, with("auto-create"), func(w *world) {
+		users := w.newTopic("users")
+		old := users.produce(40)
+		users.deleteForStandIn(1)
+		p := users.newLastingProducer()
+		client, id := p.connect(w.ctx)
+		w.await(stuck, "describe the stand-in", func(ctx context.Context) error { return p.refresh(ctx, client) })
+		deleteKeys := func(records []*kgo.Record) {
+			for _, r := range records {
+				if err := p.send(w.ctx, client, users.ledger.newSuccessor(id, r, true)); err != nil {
+					w.fail(stuck, "the producer gets %v", err)
+				}
+			}
+		}
+		deleteKeys(old[:20])
+		users.restore()
+		deleteKeys(old[20:])
+		users.check()
+	})
+}
+
+func TestATopicThatWasCreatedOnPurposeIsMergedWhileItsApplicationsRun(t *testing.T) {
+	simulate(t, with("kept-positions", "lasting-producer"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.startApplications()
+		orders.produce(20)
+		orders.commit()
+		orders.delete()
+		orders.isRecreated.Store(true)
+		orders.createStandIn()
+		orders.awaitUnlisted()
+		orders.produce(20)
+		w.sleep(10 * time.Second)
+		orders.restore()
+		w.finish()
 	})
 }

@@ -33,6 +33,8 @@ type topic struct {
 	lastCommit           struct{ began, ended time.Time } // of the parked group, with the read before it
 	// trashedAt is the time of the deletion while the topic is in the trash, and otherwise nil.
 	trashedAt atomic.Pointer[time.Time]
+	// isRecreated is set while the test may have created a stand-in.
+	isRecreated atomic.Bool
 
 	outputs        *topic // of the processor, if there is one
 	isOutput       bool
