@@ -10,13 +10,13 @@ func (b *service) newMerges() *merge.Service {
 	return merge.New(merge.Options{
 		Log: b.log, Store: b.clientStore, Logs: b.logs, Replicas: b.replicas, Topics: b.cache, Trash: b.trash, Dial: b.dialBroker,
 		IsController: b.driver.IsActive, CreateTopic: b.later.createTopic, NextProducerID: b.producerIDs.Next, Audit: b.audit.Note,
-		Judge: b.lostEnds.Judge, CopiesWhole: b.hasWholeMerges, BootID: b.opts.Machine.BootID,
+		Judge: b.lostEnds.Judge, CopiesWhole: b.hasWholeMerges, BootID: b.opts.Machine.BootID, Withhold: b.groups.Withhold,
 	})
 }
 
 func (b *service) merging() topics.Merging {
 	return topics.Merging{Merges: b.hasMerges, WholeMerges: b.hasWholeMerges, ChosenPartitions: b.trash.ChosenPartitions,
-		CheckCopy: b.merges.CheckCopy}
+		CheckCopy: b.merges.CheckCopy, Withhold: b.merges.Withhold}
 }
 
 func (b *state) hasWholeMerges() bool { return b.version.Now().HasWholeMerges() }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -134,24 +133,44 @@ func (s *site) joinByHeartbeat(cl *kgo.Client, group, member string, instance *s
 	return joined.MemberEpoch
 }
 
-func TestNoMemberCommitsItsPositionInTheReplacedTopic(t *testing.T) {
+func TestARestoreWaitsUntilNoMemberHasTheReplacedTopic(t *testing.T) {
 	t.Parallel()
 	for protocol, join := range joins {
-		for _, swap := range []bool{false, true} {
-			t.Run(fmt.Sprint(protocol, " swap ", swap), func(t *testing.T) {
+		for _, key := range []string{"trash.restore.merge", "trash.restore.swap"} {
+			t.Run(protocol+" "+key, func(t *testing.T) {
 				a := newAccident(t, 1)
-				cl := a.consumer()
-				member, generation := join(a, cl)
-				a.check(a.commit(cl, member, generation, 4))
+				cl, adm := a.consumer(), a.admin()
+				a.check(a.commit(cl, "", -1, 4))
 				a.delete("t")
 				a.write(a.producer(), 10)
+				member, generation := join(a, cl)
+				adm.SetTimeoutMillis(300)
+				create, value := adm.CreateTopics, "true"
+				if key == "trash.restore.swap" {
+					create, value = adm.ValidateCreateTopics, "begin"
+				}
+				created, err := create(t.Context(), -1, -1, map[string]*string{"trash.restore": new("latest"), key: &value}, "t")
+				a.check(err)
+				if got := created["t"]; !strings.HasPrefix(got.ErrMessage, `The restore waits for members of group "g" `) {
+					t.Fatalf("the restore gets %v: %s", got.Err, got.ErrMessage)
+				}
+				a.write(a.producer(), 10) // producers do not wait, and the member's commits count
 				a.check(a.commit(cl, member, generation, 8))
-				a.bringBack(ops.Restore{Swap: swap})
+				a.wantOffsets(cl, 8, -1, -1)
+
+				leave := kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: member}}}
+				_, err = leave.RequestWith(t.Context(), cl)
+				a.check(err)
+				a.bringBack(ops.Restore{Swap: key == "trash.restore.swap"})
 				for _, when := range []string{"at once", "after a restart"} {
-					if err := a.commit(a.consumer(), member, generation, 9); err != nil {
+					if err := a.commit(a.consumer(), member, generation, 9); !errors.Is(err, kerr.UnknownMemberID) {
 						t.Errorf("%s the commit gets %v", when, err)
 					}
-					a.wantOffsets(a.consumer(), 4, 0, 0)
+					if key == "trash.restore.swap" {
+						a.wantOffsets(a.consumer(), 4, -1, -1)
+					} else {
+						a.wantOffsets(a.consumer(), 4, 0, 0)
+					}
 					a.stop(1)
 					a.start(1)
 				}
@@ -200,7 +219,7 @@ func TestShareGroupsSkipNoRecordOfAMerge(t *testing.T) {
 		return cl.PollFetches(ctx).Records()
 	}
 	// Both groups have share.auto.offset.reset=latest.
-	start := func(group string, partitions int) {
+	start := func(group string) {
 		producer, seen := a.producer(), map[int32]bool{}
 		a.write(producer, 1)
 		member := join(group)
@@ -210,12 +229,12 @@ func TestShareGroupsSkipNoRecordOfAMerge(t *testing.T) {
 			for _, r := range poll(member) {
 				seen[r.Partition] = true
 			}
-			return len(seen) == partitions
+			return len(seen) == 3
 		})
 	}
-	start("earlier", 3)
+	start("earlier")
 	a.delete("t")
-	start("later", 1)
+	start("later")
 	a.write(a.producer(), 20)
 	a.bringBack(ops.Restore{})
 	for _, group := range []string{"earlier", "later"} {

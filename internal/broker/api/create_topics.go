@@ -51,7 +51,8 @@ func (h *Handlers) handleCreateTopics(ctx context.Context, r *wire.Request) {
 		return func(topic string) bool { return h.allowed(r, op, acl.Topic, topic) }
 	}
 	rights := topics.Rights{Read: may(acl.Read), Write: may(acl.Write), Delete: may(acl.Delete), AlterConfigs: may(acl.AlterConfigs),
-		Principal: r.Conn.Principal()}
+		Principal:     r.Conn.Principal(),
+		DescribeGroup: func(group string) bool { return h.allowedQuietly(r, acl.Describe, acl.Group, group) }}
 	c := &createTopics{mutations: h.mutationQuota(r, 6)}
 	c.Timeout, c.ValidateOnly, c.Began, c.Charge = requestTimeout(req.TimeoutMillis), req.ValidateOnly, time.Now(), charging(c.mutations)
 	for _, t := range req.Topics {

@@ -40,6 +40,7 @@ type Options struct {
 	CopiesWhole    func() bool // see coord.Versions.HasWholeMerges
 	CreateTopic    func(ctx context.Context, c *topics.Creation, validateOnly bool)
 	NextProducerID func(done func(id int64, code cluster.ErrorCode))
+	Withhold       func(topic string) (groups []string, _ error) // see coordinator.Coordinator
 	Audit          func(klammapi.Change)
 	Judge          func(context.Context, []txn.Open) ([]txn.Verdict, error) // see lostend.Reconciler
 }

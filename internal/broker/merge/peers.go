@@ -21,10 +21,11 @@ import (
 
 // The requests of a merge, below klammapi.MergePrefix. Each body is a line of JSON, followed by record batches.
 const (
-	spacePath  = "space"
-	surveyPath = "survey"
-	readPath   = "read"
-	appendPath = "append"
+	spacePath    = "space"
+	surveyPath   = "survey"
+	readPath     = "read"
+	appendPath   = "append"
+	withholdPath = "withhold" // also for a swap
 )
 
 // requestTimeout is long because a request may have to load a log.
@@ -43,6 +44,8 @@ func (s *Service) Answer(ctx context.Context, c klammapi.Call) (status int, body
 		return answer(ctx, c.Body, s.answerRead)
 	case appendPath:
 		return answer(ctx, c.Body, s.answerAppend)
+	case withholdPath:
+		return answer(ctx, c.Body, s.answerWithhold)
 	}
 	return http.StatusNotFound, []byte("it does not know the request " + c.Path)
 }

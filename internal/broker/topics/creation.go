@@ -48,8 +48,10 @@ type Creation struct {
 	origin   coord.TopicSettings // AutoCreated and DefaultPartitions
 	inherits bool                // see inheritPartitions
 	marked   bool                // Err reports that the name is marked for deletion
-	charged  bool                // an earlier attempt has called chargeAssignment
-	decided  bool                // Err is final, see CreateRequest
+	// awaitsGroups is set if Err reports that members of groups have yet to give up the topic that is replaced.
+	awaitsGroups bool
+	charged      bool // an earlier attempt has called chargeAssignment
+	decided      bool // Err is final, see CreateRequest
 }
 
 // Create validates the topics in Kafka's order and writes those that pass. Items that already have an error are
@@ -247,19 +249,25 @@ type CreateRequest struct {
 }
 
 // TryCreate creates the topics of a request. Topics whose name is marked for deletion stay open if the deletion may end
-// soon. TryCreate returns the pause before the next call, or 0 if the request is done.
+// soon, and so do restorations that wait for groups. TryCreate returns the pause before the next call, or 0 if the
+// request is done.
 func (m *Manager) TryCreate(ctx context.Context, r *CreateRequest) (pause time.Duration) {
 	open := slices.DeleteFunc(slices.Clone(r.Items), func(c *Creation) bool { return c.decided })
 	m.Create(ctx, open, r.ValidateOnly, r.Charge)
 	waited, pause := time.Since(r.Began), DeletionPoll
-	again := ctx.Err() == nil && !r.ValidateOnly && waited < r.Timeout
+	hasTime := ctx.Err() == nil && waited < r.Timeout
+	again := hasTime && !r.ValidateOnly
 	if again && waited >= DeletionGrace {
 		again, pause = m.deletionsGoOn(ctx, open), DeletionSlowPoll
 	}
+	if slices.ContainsFunc(open, func(c *Creation) bool { return c.awaitsGroups }) {
+		pause = revocationPoll
+	}
 	done := true
 	for _, c := range open {
-		if c.decided = !again || !c.marked; !c.decided {
-			c.Err, c.marked, done = cluster.APIError{}, false, false
+		c.decided = !(again && c.marked || hasTime && c.awaitsGroups)
+		if !c.decided {
+			c.Err, c.marked, c.awaitsGroups, done = cluster.APIError{}, false, false, false
 		}
 	}
 	if done {

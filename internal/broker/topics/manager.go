@@ -41,6 +41,8 @@ type Merging struct {
 	ChosenPartitions func(ctx context.Context, names []string) (map[string]int, error)
 	// CheckCopy returns an error unless the replicas of a merge can take its records.
 	CheckCopy func(context.Context, Copy) cluster.APIError
+	// Withhold makes all groups give up a topic, and returns those that have not done so yet.
+	Withhold func(ctx context.Context, topic string) (groups []string, _ error)
 }
 
 // Controller is the part of this broker's controller module that a Manager needs. Its methods are safe for concurrent

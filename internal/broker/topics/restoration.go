@@ -39,6 +39,7 @@ const (
 // Rights report whether a client may do an operation on a topic.
 type Rights struct {
 	Read, Write, Delete, AlterConfigs func(topic string) bool
+	DescribeGroup                     func(group string) bool
 
 	Principal string
 }
@@ -50,7 +51,7 @@ func Restoration(name string, id cluster.TopicID) *Creation {
 }
 
 // MayPass reports whether Err may pass by itself.
-func (c *Creation) MayPass() bool { return c.marked }
+func (c *Creation) MayPass() bool { return c.marked || c.awaitsGroups }
 
 // restores returns the value of trash.restore, if the client set it.
 func (c *Creation) restores() (value string, wanted bool) {
@@ -197,11 +198,14 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	for n, a := range r.assignments {
 		c.Replicas[n] = a.Replicas[:len(a.Replicas)-len(a.Removing)] // the target is first
 	}
-	if c.has(swapKey, swapBegins) {
-		c.Err = m.beginSwap(ctx, c, present)
-	}
 	if c.merges(present) && m.CheckCopy != nil {
 		c.Err = m.CheckCopy(ctx, Copy{Name: c.Name, From: present.Topic, To: coord.Topic{ID: c.ID, Partitions: r.assignments}})
+	}
+	if !c.Err.Failed() && c.beginsReplacement(r, present, v.validateOnly) {
+		c.Err = m.awaitRevocation(ctx, c)
+	}
+	if !c.Err.Failed() && c.has(swapKey, swapBegins) {
+		c.Err = m.beginSwap(ctx, c, present)
 	}
 	switch {
 	case v.validateOnly, c.Err.Failed():

@@ -88,6 +88,10 @@ const (
 	noteMax = 30_000
 )
 
+// AwaitsMembersNote begins the message of a restoration that has timed out while it waited for members of groups. That
+// wait has an end, so a client may repeat the request for as long as it gets the message.
+const AwaitsMembersNote = "The restore waits for members of "
+
 // IncompleteNote returns the message of a successful restoration for its ascending incomplete partitions, or "".
 func IncompleteNote(partitions []int32) string {
 	if len(partitions) == 0 {

@@ -138,6 +138,16 @@ func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 			progress.show("Appended", int(copied), 0, 0)
 		}
 	}
+	var shown string
+	restore.Waits = func(reason string) {
+		if !in.flags.Changed("timeout") { // the wait ends by itself
+			in.restartTimeout()
+		}
+		if reason != shown {
+			shown = reason
+			in.note("%s", reason)
+		}
+	}
 	t, err := in.client.RestoreTopic(in, restore, in.dryRun)
 	progress.clear()
 	if err != nil {

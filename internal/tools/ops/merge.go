@@ -99,6 +99,9 @@ func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *Dele
 		}
 	}
 	_, refusal := c.restore(ctx, request, false) // after a timeout or a lost response, it may still have begun
+	if errors.As(refusal, new(*membersError)) {
+		return nil, refusal
+	}
 	if err := c.awaitMerge(ctx, t, r.Progress); err != nil {
 		return nil, err
 	}

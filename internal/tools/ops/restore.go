@@ -35,6 +35,8 @@ type Restore struct {
 	Progress func(klammapi.RunningMerge)
 	// ConfirmSwap, if set, gets the preview of a swap that takes records out of use.
 	ConfirmSwap func(*Restored) error
+	// Waits, if set, gets the reason now and then while members of groups are slow to give up the replaced topic.
+	Waits func(reason string)
 }
 
 // Restored is a restored topic.
@@ -141,6 +143,7 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 		return nil, noDeleted(r.Topic)
 	}
 	request := restoreRequest(name, which, r.Settings)
+	request.waits = r.Waits
 	var t *Restored
 	if d != nil && d.Topic == name && !r.Swap {
 		t, err = c.restoreOrMerge(ctx, r, request, d, dry)
@@ -232,7 +235,7 @@ const (
 
 func (c *Client) restore(ctx context.Context, request NewTopic, dry bool) (*Restored, error) {
 	for try := 1; ; try++ {
-		t, answer, err := c.createTopic(ctx, request, dry)
+		t, answer, err := c.createAfterMembers(ctx, request, dry)
 		if err == nil {
 			policy := answer.Configs["cleanup.policy"]
 			return &Restored{Topic: *t, Incomplete: cluster.ParseIncompleteNote(answer.ErrMessage, t.Partitions),
@@ -257,7 +260,7 @@ func (c *Client) swap(ctx context.Context, r Restore, request NewTopic, dry bool
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the topic that has the name %s now could not be restored after the swap", name),
 			Next: present.Text("it") + " Restore the deleted one with another name by --as."}
 	}
-	trial := NewTopic{Name: name, Settings: maps.Clone(request.Settings)}
+	trial := NewTopic{Name: name, Settings: maps.Clone(request.Settings), waits: request.waits}
 	trial.Settings[swapKey] = "true"
 	t, err := c.restore(ctx, trial, true)
 	if err != nil {

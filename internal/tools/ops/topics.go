@@ -419,6 +419,8 @@ type NewTopic struct {
 	Partitions int
 	Copies     int
 	Settings   map[string]string
+
+	waits func(reason string) // see Restore.Waits
 }
 
 // ErrBeingDeleted is a cause of a failed creation: the name belongs to a topic whose deletion has not ended.
@@ -448,6 +450,9 @@ func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 		return nil, nil, c.failed("create the topic", err)
 	}
 	r := resp[t.Name]
+	if reason := awaitedMembers(r.ErrMessage); reason != nil {
+		return nil, nil, reason
+	}
 	// Brokers have the same code for both, also those of Kafka.
 	if errors.Is(r.Err, kerr.TopicAlreadyExists) && strings.HasSuffix(r.ErrMessage, "is marked for deletion.") {
 		return nil, nil, &Error{Kind: Failed, Text: fmt.Sprintf("topic %s is still being deleted", t.Name),

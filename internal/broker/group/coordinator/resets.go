@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/shard"
@@ -28,19 +27,17 @@ func (c *Coordinator) ResetPositions(ctx context.Context, partition int32, e gro
 	return result, c.o.Replicas.Sync(ctx, tp)
 }
 
-// Withhold passes a group.Withhold to all groups that this broker coordinates. done is called on any goroutine. If the
-// result has an error, some groups could not be asked.
-func (c *Coordinator) Withhold(topic string, done func(group.WithholdResult)) {
+// Withhold passes a group.Withhold to all groups that this broker coordinates, and returns those whose members may
+// still have a partition of the topic.
+func (c *Coordinator) Withhold(topic string) (holding []string, _ error) {
+	results := make(chan []group.WithholdResult, 1)
 	ask := func(s *groups, answered func(any)) { s.ask("", group.Withhold{Topic: topic}, answered) }
-	shard.Gather(c.shards.Machines(), ask, func(parts []group.WithholdResult) {
-		var all group.WithholdResult
-		for _, part := range parts {
-			all.Holding = append(all.Holding, part.Holding...)
-			if part.Err != cluster.None {
-				all.Err = part.Err
-			}
+	shard.Gather(c.shards.Machines(), ask, func(parts []group.WithholdResult) { results <- parts })
+	for _, part := range <-results {
+		if part.Err != cluster.None {
+			return nil, fmt.Errorf("a group coordinator responds with %v", part.Err)
 		}
-		slices.Sort(all.Holding)
-		done(all)
-	})
+		holding = append(holding, part.Holding...)
+	}
+	return holding, nil
 }
