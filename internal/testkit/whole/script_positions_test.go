@@ -126,6 +126,23 @@ func TestAConsumerWithoutMembershipCannotCommitAPositionInALostEnd(t *testing.T)
 	})
 }
 
+// The member's position in the stand-in is a valid one in the restored topic.
+func TestAMergeDeliversNoRecordAgainThatWasCommittedBeforeTheDeletion(t *testing.T) {
+	simulate(t, with("auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		old := orders.produce(200)
+		orders.startMember(aiokafka)
+		orders.awaitCommits()
+		orders.ledger.change(func(e *entry) { e.committedBy[keepingGroup] = true }, old...)
+		for range 3 { // a heartbeat may come first
+			orders.deleteForStandIn(20)
+			orders.awaitCommits()
+			orders.restore()
+			orders.awaitCommits()
+		}
+	})
+}
+
 func TestARunningGroupWithLatestSkipsNothingWhereItHadNoCommit(t *testing.T) {
 	simulate(t, plan{}, func(w *world) {
 		orders := w.newTopic("orders")
