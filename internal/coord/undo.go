@@ -81,6 +81,9 @@ type UndoEntry struct {
 	Topic   string    `json:"topic,omitempty"` // the name at that time
 	Share   bool      `json:"share,omitempty"` // the group is a share group
 	Whole   bool      `json:"whole,omitempty"` // the group itself was deleted
+	// Live is set if a reset has reached the members of its group, as its undo will. If an earlier release drops it,
+	// the undo needs a group without members.
+	Live bool `json:"live,omitempty"`
 	// Routine is set if a reset has turned out to be the first commits of consumers. Lists leave it out.
 	Routine bool `json:"routine,omitempty"`
 	// Before and After have the stored values of the settings that an undo puts back; null for none. The undo then

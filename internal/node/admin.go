@@ -66,6 +66,7 @@ func (b *service) adminOptions() admin.Options {
 		NewGroups:   b.newGroups,
 		Held:        b.heldTopics,
 		Connections: func() []*wire.Conn { return b.server.Connections() },
+		AskGroup:    b.groups.Ask,
 		Deliveries:  b.shares.Deliveries,
 		Writers:     func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
 		Limits:      func() []klammapi.Limit { return b.limits.now() },

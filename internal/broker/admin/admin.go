@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/audit"
 	"klamm/internal/broker/bucket"
+	"klamm/internal/broker/group"
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/lostend"
@@ -63,6 +64,7 @@ type Options struct {
 	Connections func() []*wire.Conn
 	Writers     func(topic string) []klammapi.Writer
 	Deliveries  func(group, topic string) []klammapi.PartitionDeliveries
+	AskGroup    func(client string, r group.Request, done func(any))
 	Limits      func() []klammapi.Limit
 
 	Coordinators   map[string]Coordinator // by their topics

@@ -21,6 +21,7 @@ var requests = []row{
 	{kafka, "/history", anyClient, (*Server).history, "the traffic of the last hour"},
 	{kafka, "/trends", anyClient, (*Server).groupTrends, "the last hour of the groups that are coordinated here"},
 	{kafka, "/deliveries", anyClient, (*Server).deliveries, "a share group's records in flight and redeliveries"},
+	{kafka, klammapi.ResetPath, anyClient, (*Server).resetProgress, "the members that a reset of offsets waits for"},
 
 	{kafka, "/brokers/{broker}/address", anyClient, (*Server).lastAddress, "the address of a broker at its last start"},
 	{kafka, "/retired", anyClient, (*Server).retired, "the brokers that get no new replicas"},

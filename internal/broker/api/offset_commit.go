@@ -10,13 +10,15 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
 )
 
 // OffsetCommit, key 8, versions 1-10. It needs READ on the group and on each topic. Version 0, which stores offsets in
 // ZooKeeper, is not served; Kafka 4 has dropped it, too. A partition that is not in this broker's metadata is
-// UNKNOWN_TOPIC_OR_PARTITION; the group coordinator handles the others.
+// UNKNOWN_TOPIC_OR_PARTITION; the group coordinator handles the others. With klammapi.LiveResetMember, it resets the
+// offsets of a group that has members.
 //
 //	v1     the time of the commit, per partition
 //	v2-v4  how long to keep the offsets; -1 for the broker's retention
@@ -35,6 +37,9 @@ func (h *Handlers) handleOffsetCommit(ctx context.Context, r *wire.Request) {
 	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation,
 		BeforeEpochs: req.Version < 9, ReportsUnknownGroup: req.Version >= 9 && !h.d.LikeKafka39}, h: h, r: r}
 	c.Client, c.ByOperator = senderOf(r), req.Generation < 0 && isOperator(r)
+	if req.Generation < 0 && req.MemberID == klammapi.LiveResetMember {
+		c.MemberID, c.Live, c.ByOperator = "", true, true
+	}
 	c.checkGroup()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {

@@ -50,7 +50,7 @@ func (c *offsetCommit) commit(ctx context.Context, done func(group.CommitResult)
 		askGroup(h.d.Groups, r.Conn.Client(), c.Commit, done)
 		return
 	}
-	if software, _ := r.Conn.ClientSoftware(); software == klammapi.Software {
+	if software, _ := r.Conn.ClientSoftware(); software == klammapi.Software || c.Live {
 		changeGroup(ctx, h, r, c.Commit, done)
 		return
 	}

@@ -5,6 +5,8 @@ type lastCommit struct {
 	at Time
 	// isNoSign is set for the commit of a member, and for restored offsets. The log does not have that.
 	isNoSign bool
+	// isOfConsumer is set if it is neither that nor an operator's reset. The log does not have that either.
+	isOfConsumer bool
 }
 
 // sinceOwnCommit returns the time since a group without members has committed. It returns 0 if the group has members,

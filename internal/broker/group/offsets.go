@@ -246,6 +246,7 @@ func (c *Core) handleCommit(e Commit) {
 		return
 	}
 	g.last.isNoSign = e.Generation >= 0 || e.Restored
+	g.last.isOfConsumer = !g.last.isNoSign && !e.ByOperator
 	resetsMembers := e.Live && g.revoker() != nil
 	if resetsMembers {
 		g.resetLive(e.Offsets, written)

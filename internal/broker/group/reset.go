@@ -279,6 +279,8 @@ type ResetStatus struct {
 	Unfetched []cluster.TopicPartition
 	// Removed are the members that left or were removed before they gave up the partitions of the latest reset.
 	Removed []WaitingMember
+	// SinceConsumerCommit is the age of the last commit if a consumer without membership has sent it, and 0 otherwise.
+	SinceConsumerCommit Time
 }
 
 // WaitingMember is a member that owes a revocation.
@@ -298,6 +300,9 @@ func (DescribeReset) Refusal(code cluster.ErrorCode) any { return ResetStatus{Er
 
 func (c *Core) describeReset(id string) (s ResetStatus) {
 	all, g := c.resets[id], c.groups[id]
+	if g != nil && g.last.isOfConsumer {
+		s.SinceConsumerCommit = g.sinceOwnCommit(c.now, g.Status().Members)
+	}
 	if all == nil {
 		return s
 	}

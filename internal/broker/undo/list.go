@@ -164,7 +164,7 @@ func (s *Service) Unread(c Caller) (out []klammapi.UndoEntry) {
 // describe counts the records of the partitions that this broker leads, and the bytes of all its replicas.
 func (s *Service) describe(c Caller, e entry) klammapi.UndoEntry {
 	out := klammapi.UndoEntry{ID: e.ID, At: time.UnixMilli(e.AtMs), By: e.By, Client: e.Client, Kind: string(e.Kind),
-		What: e.What, Group: e.of.Group, Until: time.UnixMilli(e.UntilMs), State: string(e.State)}
+		What: e.What, Group: e.of.Group, Until: time.UnixMilli(e.UntilMs), State: string(e.State), Live: e.Live}
 	out.Topic, _ = s.topicOf(e)
 	out.Unread = slices.DeleteFunc(slices.Clone(e.Unread), func(g string) bool { return !c(acl.Describe, acl.Group, g) })
 	out.Lost = s.givenUp(c, e)

@@ -147,6 +147,9 @@ func (s *Service) offsetsChange(ctx context.Context, r group.Request, isShare bo
 		entry: s.newEntry(ctx, kind, what+name, s.o.Retention())}
 	c.entry.Share = isShare
 	_, c.entry.Whole = r.(group.DeleteGroup)
+	if commit, ok := r.(group.Commit); ok {
+		c.entry.Live = commit.Live
+	}
 	return c
 }
 
@@ -210,7 +213,7 @@ func (s *Service) applyOffsets(ctx context.Context, c Caller, e entry, dry bool,
 		return err
 	}
 	name := e.of.Group
-	commit := group.Commit{Group: name, Generation: -1, InPieces: true}
+	commit := group.Commit{Group: name, Generation: -1, InPieces: true, ByOperator: true, Live: e.Live}
 	alter := share.AlterOffsets{Asked: share.Asked{Group: name}}
 	gone := map[string]bool{}
 	for _, x := range only(items, func(x coord.UndoItem) bool { return x.Commit != nil }) {
@@ -259,7 +262,7 @@ func (s *Service) applyOffsets(ctx context.Context, c Caller, e entry, dry bool,
 	case cluster.None:
 		s.committers.forget(name)
 		return s.syncGroup(ctx, name)
-	case cluster.UnknownMemberID, cluster.NonEmptyGroup, cluster.RebalanceInProgress:
+	case cluster.UnknownMemberID, cluster.NonEmptyGroup, cluster.RebalanceInProgress, cluster.InconsistentGroupProtocol:
 		return refusal("group %s has members. Stop its consumers, and repeat the command", name)
 	case cluster.GroupIDNotFound:
 		return refusal("a group of another type has the name %s now. Delete it, and repeat the command", name)

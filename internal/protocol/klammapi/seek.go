@@ -21,6 +21,14 @@ func (o Offsets) Add(topic string, partition int32, offset int64) {
 	o[topic][partition] = offset
 }
 
+// Len returns the number of partitions.
+func (o Offsets) Len() (n int) {
+	for _, partitions := range o {
+		n += len(partitions)
+	}
+	return n
+}
+
 // String returns the offsets as JSON, which `klamm group seek --to` accepts.
 func (o Offsets) String() string {
 	text, _ := json.Marshal(o) // strings and numbers have no errors

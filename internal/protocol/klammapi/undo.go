@@ -17,6 +17,8 @@ type UndoEntry struct {
 	What  string `json:"what" col:"CHANGE"`
 	Topic string `json:"topic,omitempty"`
 	Group string `json:"group,omitempty"`
+	// Live is set for a live reset, whose undo works while the group has members.
+	Live bool `json:"live,omitempty"`
 	// Count is the number of hidden records, or of the offsets, ACLs or partitions that return. Returns says it in words.
 	Count   int64     `json:"count"`
 	Returns string    `json:"returns" col:"RETURNS"`

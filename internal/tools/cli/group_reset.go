@@ -15,11 +15,15 @@ import (
 
 	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
-const resetLong = `The group must have no members. The command shows the new offsets and asks. Afterwards it prints the
-command that restores the former ones.
+const resetLong = `The command shows the new offsets and asks. Afterwards it prints the command that restores the former
+ones.
+
+The group must have no members, unless --live is given. They then give up the partitions and continue at the new
+offsets, and the command waits for that. A shift counts from the committed offsets that the command shows.
 
 --to takes earliest, latest, a time (14:30, yesterday, 2h), an offset, +N or -N records from the present one,
 group:OTHER for the offsets of another group, or a file of --save.`
@@ -28,7 +32,7 @@ func resetCommand() Command {
 	return Command{Path: "group reset-offsets", Args: "GROUP", Min: 1, Max: 1, Long: resetLong,
 		Short: "Reset the offsets of a group, so that it reads records again or skips them",
 		Example: "klamm group reset-offsets billing --to-earliest\n" +
-			"klamm group reset-offsets billing --topic orders:0 --shift-by 1\n" +
+			"klamm group reset-offsets billing --topic orders:0 --shift-by 1 --live\n" +
 			"klamm group reset-offsets billing --to 13:00 --save before.json",
 		Changes: true, Complete: groupNames, Run: seekGroup, MayBeZero: []string{"shift-by"},
 		Flags: func(f *pflag.FlagSet) {
@@ -46,6 +50,7 @@ func resetCommand() Command {
 			f.Bool("execute", false, "the same as --yes")
 			f.String("save", "", "write the present offsets to this file first; --to FILE restores them")
 			f.Bool("wait", false, "wait until the group has no members")
+			f.Bool("live", false, "reset the group while its members run")
 		}}
 }
 
@@ -109,13 +114,24 @@ type seekRow struct {
 	Effect string `json:"effect" col:"EFFECT,piped=THAT"`
 }
 
+func seekRows(steps []ops.SeekStep) []seekRow {
+	rows := make([]seekRow, len(steps))
+	for i, s := range steps {
+		rows[i] = seekRow{s, s.Effect()}
+	}
+	return rows
+}
+
 func seekGroup(in *input) (*result, error) {
 	to, targetErr := resetTarget(in)
 	scope, scopeErr := resetScope(in)
 	if err := cmp.Or(targetErr, scopeErr); err != nil {
 		return nil, err
 	}
-	to.Partitions = scope
+	if in.on("live") && in.on("wait") {
+		return nil, usageNext("Choose one of them.", "--live resets a group with members, and --wait waits until it has none")
+	}
+	to.Partitions, to.Live = scope, in.on("live")
 	group, topics := in.args[0], slices.Sorted(maps.Keys(scope))
 	in.yes = in.yes || in.on("execute")
 	if in.on("wait") && !in.dryRun { // before the plan, because members still commit
@@ -127,17 +143,16 @@ func seekGroup(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := make([]seekRow, len(steps))
-	for i, s := range steps {
-		rows[i] = seekRow{s, s.Effect()}
+	if to.Live || !in.dryRun { // a preview is useful before the members are stopped
+		if err := in.client.CheckSeek(in, group, to.Live); err != nil {
+			return nil, err
+		}
 	}
-	r := &result{data: rows}
 	if in.dryRun {
-		r.tail = []string{"Nothing has changed."}
-		return r, nil
+		return &result{data: seekRows(steps), tail: []string{"Nothing has changed."}}, nil
 	}
 	if in.Interactive && !in.yes {
-		t := in.table(rows)
+		t := in.table(seekRows(steps))
 		t.write(in.Stderr, in.Width)
 	}
 	if err := in.confirm("Reset the offsets?"); err != nil {
@@ -148,16 +163,68 @@ func seekGroup(in *input) (*result, error) {
 			return nil, err
 		}
 	}
-	if err := in.client.Seek(in, group, steps); err != nil {
+	isRunning := false
+	if to.Live {
+		isRunning, err = in.client.SeekLive(in, group, steps)
+	} else {
+		err = in.client.Seek(in, group, steps)
+	}
+	switch {
+	case err != nil:
 		return nil, err
+	case isRunning:
+		return in.finishLiveReset(group, steps)
 	}
-	r.tail = []string{fmt.Sprintf("Reset the offsets of %s in %s.", group, ops.Plural(len(steps), "partition"))}
-	back := in.str("save")
-	if back == "" {
-		back = ops.OffsetsBefore(steps).String()
+	back := cmp.Or(in.str("save"), ops.OffsetsBefore(steps).String())
+	return &result{data: seekRows(steps), tail: []string{
+		fmt.Sprintf("Reset the offsets of %s in %s.", group, ops.Plural(len(steps), "partition")),
+		"Undo: " + ops.SeekCommand(group, back),
+	}}, nil
+}
+
+// finishLiveReset waits for the members. Its result has the way back even if they do not follow.
+func (in *input) finishLiveReset(group string, steps []ops.SeekStep) (*result, error) {
+	before, after := ops.LiveOffsets(steps)
+	r := &result{data: seekRows(steps)}
+	if len(after) == 0 {
+		r.tail = []string{"Nothing has changed."}
+		return r, nil
 	}
-	r.tail = append(r.tail, "Undo: "+ops.SeekCommand(group, back))
-	return r, nil
+	notes, err := in.awaitReset(group)
+	first := fmt.Sprintf("Reset the offsets of %s in %s.", group, ops.Plural(after.Len(), "partition"))
+	r.tail = append([]string{first}, notes...)
+	if len(before) > 0 {
+		r.tail = append(r.tail, "Undo: "+klammapi.LiveSeekCommand(group, before.String()))
+	}
+	return done(r, err)
+}
+
+// resetQuiet is the time for which a live reset waits before it names the members. Most follow within a heartbeat.
+const resetQuiet = 10 * time.Second
+
+// awaitReset waits until the members have followed a live reset, and returns sentences about them. It only has a time
+// limit if --timeout is given.
+func (in *input) awaitReset(group string) ([]string, error) {
+	ctx := in.untimed
+	if in.flags.Changed("timeout") {
+		ctx = in.Context
+	}
+	var shown string
+	var shownAt time.Time
+	progress, err := in.client.AwaitReset(ctx, group, func(p ops.ResetProgress) {
+		switch {
+		case shownAt.IsZero():
+			in.note("Waiting for the members of %s to follow. Ctrl-C ends the wait, but not the reset.", group)
+			shownAt = time.Now()
+		case p.WaitsFor() != shown && time.Since(shownAt) >= resetQuiet:
+			shown, shownAt = p.WaitsFor(), time.Now()
+			in.note("Waiting for %s.", shown)
+		}
+	})
+	if err != nil || len(progress.Removed) > 0 {
+		return progress.Notes(), err
+	}
+	return []string{"Its members continue at the new offsets."}, nil
 }
 
 // awaitNoMembers waits until a group has no members. It only has a time limit if --timeout is given.

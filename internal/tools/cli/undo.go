@@ -135,12 +135,17 @@ func applyEntry(in *input, id string) (*result, error) {
 	if r.State == "applied" {
 		first = id + " was undone already."
 	}
-	out := &result{data: r, head: undoLines(r, first, also)}
+	out, isLive := &result{data: r, head: undoLines(r, first, also)}, r.Live && r.State != "applied"
 	if r.State = "applied"; len(r.Seeks) > 0 {
-		out.tail = append([]string{"Groups may have skipped these records. To read them, stop the consumers and run:"},
-			r.Seeks...)
+		out.tail = append([]string{"Groups may have skipped these records. To read them, run this, with --live " +
+			"if the consumers are running:"}, r.Seeks...)
 	}
-	return out, nil
+	if !isLive {
+		return out, nil
+	}
+	notes, err := in.awaitReset(r.Group)
+	out.tail = append(out.tail, notes...)
+	return done(out, err)
 }
 
 const alsoFinal = "With it, an earlier change"

@@ -298,12 +298,27 @@ func seek(r *request, form url.Values) (string, string, error) {
 	if err != nil {
 		return "", "", err
 	}
+	to.Live = form.Has("live")
 	steps, err := r.client.PlanSeek(r, name, nil, to)
 	if err != nil {
 		return "", "", err
 	}
-	if err := r.client.Seek(r, name, steps); err != nil {
+	isRunning := false
+	if to.Live {
+		isRunning, err = r.client.SeekLive(r, name, steps)
+	} else {
+		err = r.client.Seek(r, name, steps)
+	}
+	if err != nil {
 		return "", "", err
+	}
+	if isRunning { // the group's page shows the members that have yet to follow
+		before, after := ops.LiveOffsets(steps)
+		if len(before) > 0 {
+			r.undo = note{Undo: groupAddress(name) + "/seek", Fields: map[string]string{"to": before.String(), "live": "1"}}
+		}
+		said := fmt.Sprintf("Reset the offsets of %s in %s.", name, ops.Plural(after.Len(), "partition"))
+		return said + " Its members follow within seconds.", groupAddress(name), nil
 	}
 	r.undo = note{Undo: groupAddress(name) + "/seek", Fields: map[string]string{"to": ops.OffsetsBefore(steps).String()}}
 	return fmt.Sprintf("Reset the offsets of %s in %s.", name, ops.Plural(len(steps), "partition")), groupAddress(name), nil

@@ -28,7 +28,7 @@ var functions = template.FuncMap{
 	},
 	"kinds":    func() []string { return []string{"topic", "group", "transactional-id", "cluster"} },
 	"quotaBar": func(part float64) template.HTML { return bar(min(part, 1), 1.0) },
-	"engine":   engine, "seek": seekCommand, "renamed": renamed, "command": shell.Command,
+	"engine":   engine, "renamed": renamed, "command": shell.Command,
 	"who": who, "actor": actor, "told": told,
 	"writer":      ops.WriterName,
 	"rowsShown":   func(all int) int { return min(all, rowsShown) },

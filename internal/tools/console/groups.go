@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"html/template"
 	"slices"
@@ -180,6 +181,10 @@ type seekPage struct {
 	Steps     []ops.SeekStep
 	Members   int
 	Skipped   ops.Count
+	Command   string
+
+	// For a group with members, NotLive is the reason why it cannot be reset now. Otherwise the form posts LiveTo.
+	NotLive, LiveTo string
 }
 
 func seekPreview(r *request) (any, error) {
@@ -192,8 +197,21 @@ func seekPreview(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	p := seekPage{Group: name, To: text, Members: g.Members, Command: renamed(klammapi.SeekCommand(name, withZone(text)))}
+	if g.Members > 0 {
+		var refusal *ops.Error
+		if errors.As(r.client.CheckSeek(r, name, true), &refusal) {
+			p.NotLive = sentence(errors.New(refusal.Text)) // its next step is about options
+		} else {
+			to.Live, p.LiveTo, p.Command = true, text, klammapi.LiveSeekCommand(name, withZone(text))
+		}
+	}
 	steps, err := r.client.PlanSeek(r, name, nil, to)
-	p := seekPage{Group: name, To: text, Steps: steps, Members: g.Members}
+	p.Steps = steps
+	if to.Live && to.IsRelative() { // members commit meanwhile, and the person confirms the offsets on the page
+		_, after := ops.LiveOffsets(steps)
+		p.LiveTo = after.String()
+	}
 	for _, s := range steps {
 		if s.Was >= 0 {
 			p.Skipped += max(s.Next-s.Was, 0)
@@ -228,10 +246,10 @@ func seekTo(text string) (ops.SeekTo, error) {
 	return ops.SeekTo{}, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a valid position", text), Next: "Choose earliest, latest, a time, or a number of records."}
 }
 
-// seekCommand returns the command for a position. A time gets its zone, because the command would take it as local.
-func seekCommand(group, position string) string {
+// withZone returns a position for a command, which would take a time without a zone as local.
+func withZone(position string) string {
 	if to, _ := seekTo(position); !to.Time.IsZero() {
-		position = to.Time.UTC().Format(time.RFC3339Nano)
+		return to.Time.UTC().Format(time.RFC3339Nano)
 	}
-	return klammapi.SeekCommand(group, position)
+	return position
 }

@@ -54,6 +54,8 @@ type Member struct {
 	Host       string
 	Topics     []string // that it has subscribed to by name
 	Assigned   []Partitions
+	// HasUserData is set if the assignor of a classic group has sent the member more than its partitions.
+	HasUserData bool
 	// The following fields are only set in groups of the type Consumer.
 	Epoch     int32
 	Target    []Partitions
@@ -110,7 +112,7 @@ func ofClassic(d kmsg.DescribeGroupsResponseGroup) Group {
 			_, _ = wanted.ReadFrom(m.ProtocolMetadata), assigned.ReadFrom(m.MemberAssignment) // both are empty during a rebalance
 		}
 		g.Members = append(g.Members, Member{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost,
-			Topics: wanted.Topics, Assigned: assigned.Topics})
+			Topics: wanted.Topics, Assigned: assigned.Topics, HasUserData: len(assigned.UserData) > 0})
 	}
 	return g
 }
@@ -222,7 +224,7 @@ func ofDescribed(d kadm.DescribedGroup) Group {
 			member.Topics = wanted.Topics
 		}
 		if assigned, ok := m.Assigned.AsConsumer(); ok {
-			member.Assigned = assigned.Topics
+			member.Assigned, member.HasUserData = assigned.Topics, len(assigned.UserData) > 0
 		}
 		g.Members = append(g.Members, member)
 	}

@@ -61,6 +61,7 @@ type GroupReport struct {
 	klammapi.OutOfRange
 
 	// Only DescribeGroup sets the following fields.
+	Reset         *ResetProgress       `json:"reset,omitempty"`         // while members have yet to follow one
 	Deliveries    *klammapi.Deliveries `json:"deliveries,omitempty"`    // the totals of a share group
 	Settings      []Setting            `json:"settings,omitempty"`      // those that apply to its type
 	SettingsError string               `json:"settingsError,omitempty"` // why they are unknown
@@ -185,15 +186,20 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 	return r, nil
 }
 
-// DescribeGroup is Group with the group's settings, and the deliveries of a share group.
+// DescribeGroup is Group with the group's settings, a running reset, and the deliveries of a share group.
 func (c *Client) DescribeGroup(ctx context.Context, name string) (*GroupReport, error) {
 	g, err := c.Group(ctx, name)
-	if err != nil || g.Kind() == "" { // the members of a classic group bring their own settings
-		return g, err
+	if err != nil {
+		return nil, err
 	}
 	isShare := g.Type == string(groups.Share)
 	if isShare {
 		c.addDeliveries(ctx, g)
+	} else if g.Members > 0 {
+		c.addReset(ctx, g)
+	}
+	if g.Kind() == "" { // the members of a classic group bring their own settings
+		return g, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
@@ -222,6 +228,8 @@ func (g *GroupReport) Furthest() (most GroupOffset) {
 // Why returns the likely reason why the group is behind or out of range, or "" if there is no sign of one.
 func (g *GroupReport) Why() string {
 	switch most := g.Furthest(); {
+	case g.Reset != nil:
+		return "A reset of its offsets waits for " + g.Reset.WaitsFor() + "."
 	case g.Beyond > 0:
 		return "An offset is after the end of its partition, which has lost records or was created again."
 	case g.Missed > 0:
@@ -299,6 +307,10 @@ type SeekTo struct {
 	Offsets        klammapi.Offsets // of each partition, as OffsetsBefore returns them; others stay
 	Group          string           // the committed offsets of this group, if set
 
+	// Live is set for a plan for SeekLive. If the group has members, no partition loses its offset, and By leaves out
+	// those without one, in which their position is not known.
+	Live bool
+
 	// Partitions is empty, or has each topic with those of its partitions that change. None stands for all.
 	Partitions map[string][]int32
 }
@@ -310,8 +322,8 @@ type SeekStep struct {
 	Was       Count  `json:"was" col:"CURRENT-OFFSET,piped=NEXT"`
 	Next      Count  `json:"next" col:"NEW-OFFSET,piped=WOULD BE"`
 
-	// unnamed is set if SeekTo.Offsets lacks the partition. A share group would forget its acknowledgements there, even
-	// with the same offset.
+	// unnamed is set if the seek leaves the partition out. Even the same offset would make a share group forget its
+	// acknowledgements there, and members go back to it.
 	unnamed bool
 }
 
@@ -393,8 +405,9 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 			if lag, ok := l.lag.Lookup(topic, p); ok && lag.Commit.At >= 0 {
 				s.Was = Count(lag.Commit.At)
 			}
+			isRunning := to.Live && len(l.Members) > 0
 			switch at, named := to.Offsets[topic][p]; {
-			case to.Offsets != nil && !named:
+			case to.Offsets != nil && !named, isRunning && (at == klammapi.NoOffset || to.IsRelative() && s.Was < 0):
 				s.Next, s.unnamed = s.Was, true
 			case at == klammapi.NoOffset:
 				s.Next = klammapi.NoOffset
@@ -408,6 +421,11 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return steps, nil
+}
+
+// IsRelative reports whether the position depends on the group's present offsets.
+func (to SeekTo) IsRelative() bool {
+	return !to.Oldest && !to.Newest && to.Time.IsZero() && to.Offset == nil && to.Offsets == nil && to.Group == ""
 }
 
 // isCoveredBy reports whether only named partitions change, and an incomplete list has them all.
@@ -470,13 +488,9 @@ func (to SeekTo) target(s SeekStep, start, end int64, after kadm.ListedOffsets) 
 
 // Seek commits the offsets of a plan. It returns an error while the group has members.
 func (c *Client) Seek(ctx context.Context, group string, steps []SeekStep) error {
-	described, err := c.describeGroup(ctx, group)
+	described, err := c.checkSeek(ctx, group, false)
 	if err != nil {
-		return c.failed("look up the group", err)
-	}
-	if n := len(described.Members); n > 0 {
-		return &Error{Kind: TimedOut, Text: fmt.Sprintf("group %s has %s; its offsets can only be changed while it has none", group, Plural(n, "member")),
-			Next: "Stop them and run this again, or add --wait."}
+		return err
 	}
 	steps = slices.DeleteFunc(slices.Clone(steps), func(s SeekStep) bool { return s.unnamed })
 	if described.Type == groups.Share {

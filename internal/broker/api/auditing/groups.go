@@ -43,11 +43,13 @@ func GroupsDeleted(*Broker, *wire.Request) func(wire.Response) []Item {
 	}
 }
 
-// OffsetsMoved reports offsets that klamm's own tools set for a group. It ignores the frequent commits of consumers,
-// which use the same request.
+// OffsetsMoved reports offsets that klamm's own tools set for a group, and all live resets. It ignores the frequent
+// commits of consumers, which use the same request.
 func OffsetsMoved(b *Broker, r *wire.Request) func(wire.Response) []Item {
 	req := r.Msg.(*kmsg.OffsetCommitRequest)
-	if software, _ := r.Conn.ClientSoftware(); software != klammapi.Software || req.Generation >= 0 {
+	software, _ := r.Conn.ClientSoftware()
+	isLive := req.MemberID == klammapi.LiveResetMember
+	if req.Generation >= 0 || software != klammapi.Software && !isLive {
 		return nil
 	}
 	before := b.committedBefore(r, req)
@@ -60,6 +62,9 @@ func OffsetsMoved(b *Broker, r *wire.Request) func(wire.Response) []Item {
 			reported[t.Topic] = true // its undo has the offsets of all its entries
 			item := Item{What: fmt.Sprintf("reset the offsets of group %s in topic %s", req.Group, t.Topic), Topic: t.Topic, Code: t.Partitions[0].ErrorCode,
 				Shows: klammapi.ShowsOffsets, Group: req.Group, Target: &undo.Target{Group: req.Group}}
+			if isLive {
+				item.What += ", live"
+			}
 			if was != nil {
 				offsets := klammapi.Offsets{t.Topic: (*was)[t.Topic]}
 				item.Undo = klammapi.SeekCommand(req.Group, offsets.String())

@@ -1,0 +1,55 @@
+package admin
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"klamm/internal/broker/group"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+)
+
+// resetProgress reports on a group that is coordinated here. Like DescribeGroups, it needs DESCRIBE on the group.
+func (s *Server) resetProgress(r *request) (any, error) {
+	var q klammapi.ResetQuery
+	if err := json.Unmarshal(r.Body, &q); err != nil {
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want an object with the field group"}
+	}
+	if !r.SeesGroup(q.Group) {
+		return nil, forbidden("the ACLs do not allow you to describe the group")
+	}
+	answer := make(chan any, 1)
+	s.AskGroup("", group.DescribeReset{Group: q.Group}, func(result any) { answer <- result })
+	var status group.ResetStatus
+	select {
+	case result := <-answer:
+		status = result.(group.ResetStatus)
+	case <-r.Done():
+		return nil, r.Err()
+	}
+	if status.Err != cluster.None {
+		text := fmt.Sprintf("the coordinator of group %s answers %v. Repeat the command", q.Group, status.Err)
+		return nil, &klammapi.Refusal{Status: http.StatusConflict, Text: text}
+	}
+	out := klammapi.ResetProgress{Waiting: resetMembers(status.Waiting), Removed: resetMembers(status.Removed)}
+	if age := klammapi.Age(status.SinceConsumerCommit); int64(age) <= klammapi.RunningFor.Milliseconds() {
+		out.ConsumerCommitted = age
+	}
+	for _, tp := range status.Unfetched {
+		if r.Sees(tp.Topic) {
+			out.Unfetched = append(out.Unfetched, tp.String())
+		}
+	}
+	return out, nil
+}
+
+func resetMembers(members []group.WaitingMember) (out []klammapi.ResetMember) {
+	for _, m := range members {
+		name, host := cmp.Or(m.InstanceID, m.ClientID), strings.TrimPrefix(m.ClientHost, "/")
+		out = append(out, klammapi.ResetMember{ID: m.MemberID, Name: name, Host: host})
+	}
+	return out
+}
