@@ -118,7 +118,7 @@ func (l *ledger) isOwed(e *entry, before time.Time) bool {
 
 // unread returns an error if a group has not got a record that was confirmed before a time.
 func (l *ledger) unread(group groupType, before time.Time) error {
-	return l.unreadOf(group, before, func(*entry) bool { return true })
+	return l.unreadOf(group, before, func(e *entry) bool { return !e.mayBePassedBy[group] })
 }
 
 // unreadOf does the same for some records.

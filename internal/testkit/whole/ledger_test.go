@@ -49,21 +49,23 @@ type entry struct {
 	isTombstone bool
 	successor   int // the number of the next record with its key, or 0
 
-	outcome      outcome
-	confirmedAt  time.Time
-	at           position // by its acknowledgement
-	fate         fate
-	fateAt       time.Time
-	mayHaveMoved bool // it may have been written to a stand-in, and then has another position
-	wasHidden    bool // groups may have gone past it
-	wasInDoubt   bool // it has had another fate than kept
-	mayBeTwice   bool // its producer may have sent it to two topics of the name
-	readBy       [groupTypes]bool
-	committedBy  [groupTypes]bool // only set by scripts in which it must not come again
+	outcome       outcome
+	confirmedAt   time.Time
+	at            position // by its acknowledgement
+	fate          fate
+	fateAt        time.Time
+	mayHaveMoved  bool // it may have been written to a stand-in, and then has another position
+	wasHidden     bool // groups may have gone past it
+	wasInDoubt    bool // it has had another fate than kept
+	mayBeTwice    bool // its producer may have sent it to two topics of the name
+	readBy        [groupTypes]bool
+	mayBePassedBy [groupTypes]bool // an operator has reset the group to a later record
+	committedBy   [groupTypes]bool // only set by scripts in which it must not come again
 
 	isSentByName   bool // its producer goes on with the next topic of the name
 	isLeaderAck    bool // its acknowledgement does not confirm it
 	input          *int // the number of the record whose output it is
+	isReprocessed  bool // a reset has asked the processor to read it again
 	mayLoseOffsets bool // the processor may be moved back before its input
 }
 

@@ -15,6 +15,7 @@ const (
 	createdTopicIsMerged rarePath = "a merge appends records of a topic that was created on purpose"
 	retryAfterCut        rarePath = "a record is acknowledged although a replica has truncated its topic meanwhile"
 	offsetsAreAborted    rarePath = "a transaction with offsets is aborted"
+	runningGroupIsReset  rarePath = "an operator resets a running group"
 	secondFault          rarePath = "a fault hits the recovery from another one"
 	leaderAckIsLost      rarePath = "a record with acks=1 is lost"
 	staleProducerSends   rarePath = "a producer writes with the metadata of a replaced topic"
@@ -24,7 +25,8 @@ const (
 )
 
 var observedPaths = []rarePath{mergeAppends, mergeIsResumed, createdTopicIsMerged, retryAfterCut, offsetsAreAborted,
-	secondFault, leaderAckIsLost, staleProducerSends, positionIsKept, commitAfterRemoval, assignmentIsUnused}
+	runningGroupIsReset, secondFault, leaderAckIsLost,
+	staleProducerSends, positionIsKept, commitAfterRemoval, assignmentIsUnused}
 
 // loggedPaths are those that a broker reports, each with the beginning of its log message.
 var loggedPaths = []struct {

@@ -44,6 +44,7 @@ var choices = []choice{
 	{name: "commit", operation: (*topic).commit},
 	{name: "undo-group", operation: (*topic).deleteGroupAndUndo},
 	{name: "undo-reset", operation: (*topic).resetGroupAndUndo},
+	{name: "live-reset", operation: (*topic).resetRunningGroup},
 	{name: "reassign", operation: (*topic).reassign, needsPeers: true},
 	{name: "cancel-reassignment", operation: (*topic).reassignAndCancel, needsPeers: true},
 	{name: "elect", operation: (*topic).elect, needsPeers: true},
@@ -171,10 +172,11 @@ func draw(seed uint64) (names []string) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	operations, faults := 1+rng.IntN(3), 1<<rng.IntN(4)
 	undo := []string{"restore", "restore", "merge-created", "undo-truncation", "undo-setting"}[rng.IntN(5)]
+	resetsLive := rng.IntN(4) == 0
 	isSingle := rng.IntN(6) == 0
 	for _, i := range rng.Perm(len(choices)) {
 		switch c := choices[i]; {
-		case c.name == undo, c.name == "one-broker" && isSingle:
+		case c.name == undo, c.name == "one-broker" && isSingle, c.name == "live-reset" && resetsLive:
 		case c.name == "one-broker", c.needsPeers && isSingle:
 			continue
 		case c.operation != nil && operations > 0:

@@ -144,11 +144,11 @@ func (t *topic) checkOutputs(before time.Time) (missing error) {
 		}
 	})
 	t.ledger.each(func(e *entry) {
-		mayRepeat := e.wasHidden || e.wasInDoubt || e.mayHaveMoved
+		mayRepeat := e.wasHidden || e.wasInDoubt || e.mayHaveMoved || e.isReprocessed
 		if len(certain[e.number]) > 1 && !mayRepeat {
 			t.w.fail(processedTwice, "%s has the outputs %v", t.ledger.describe(e), certain[e.number])
 		}
-		if missing == nil && t.ledger.isOwed(e, before) && !mayHaveOutput[e.number] {
+		if missing == nil && t.ledger.isOwed(e, before) && !e.mayBePassedBy[processorGroup] && !mayHaveOutput[e.number] {
 			missing = errors.New(t.ledger.describe(e) + " has no output")
 		}
 	})
