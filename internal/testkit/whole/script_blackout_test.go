@@ -75,6 +75,20 @@ func TestAGroupSkipsNothingAfterABlackout(t *testing.T) {
 	})
 }
 
+func TestAGroupSkipsNothingIfAFaultHitsTheRecoveryFromABlackout(t *testing.T) {
+	simulate(t, with("one-broker", "kept-positions"), func(w *world) {
+		w.newTopic("orders").startApplications()
+		for range 2 {
+			w.sleep(10 * time.Second)
+			w.cause("blackout", func(w *world) {
+				w.mayHitAgain = true
+				w.cutPowerOfAll()
+			})
+		}
+		w.finish()
+	})
+}
+
 func TestTheDoctorReportsWhatABlackoutHasLost(t *testing.T) {
 	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
 		orders := w.newTopic("orders")
