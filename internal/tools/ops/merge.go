@@ -125,7 +125,8 @@ func (c *Client) settingChanges(ctx context.Context, t *Restored) (changes []str
 	for _, topic := range present {
 		for _, now := range topic.Configs {
 			if then, known := t.settings[now.Key]; known && then.MaybeValue() != now.MaybeValue() {
-				changes = append(changes, fmt.Sprintf("%s=%s instead of %s", now.Key, then.MaybeValue(), now.MaybeValue()))
+				changes = append(changes, fmt.Sprintf("%s is %s instead of %s", now.Key,
+					Readable(now.Key, then.MaybeValue()), Readable(now.Key, now.MaybeValue())))
 			}
 		}
 	}
@@ -199,6 +200,10 @@ func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []DeletedTo
 		return nil, nil
 	}
 	running, err := c.runningMerge(ctx, d.Topic)
+	if err == nil && running == nil && d.NameTaken && d.Merged == nil { // a merge may have ended since the list
+		deleted, err = c.DeletedTopics(ctx)
+		d = cmp.Or(findDeleted(deleted, d.TopicID), d)
+	}
 	t := &Restored{Topic: Topic{Name: d.Topic}}
 	switch {
 	case err != nil:
@@ -279,7 +284,7 @@ func (t *Restored) mergeNotes() (notes []string) {
 			"except aborted ones.", t.Name, t.Replaced), waitNote(m.Bytes))
 	}
 	if len(m.settings) > 0 {
-		notes = append(notes, "The settings of the deleted topic apply to all records: "+strings.Join(m.settings, ", ")+".")
+		notes = append(notes, "The settings of the deleted topic apply to all records: "+strings.Join(m.settings, "; ")+".")
 	}
 	if m.Partitions > 0 && m.Partitions != t.Partitions && t.Partitions > 1 {
 		notes = append(notes, fmt.Sprintf("Warning: the newer topic has %s instead of %d. Its records are not sorted by key, so "+

@@ -175,7 +175,8 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 	if !r.Swap && errors.As(err, &e) && errors.Is(err, kerr.TopicAlreadyExists) {
 		e.Next = waysWithoutMerge(r.Topic, name)
 		if d != nil && d.Topic == name && !r.Merge && c.canMerge(ctx, request) {
-			e.Next += ". Or delete the present one, and append its records to the restored one: " +
+			e.Next = "Restore the deleted one with --as under another name, or with --swap in its place. Or keep the " +
+				"records of both, which deletes the present one: " +
 				shell.Command("klamm trash restore", r.Topic, shell.Option("--merge"))
 		}
 	}
