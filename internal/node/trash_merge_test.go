@@ -229,7 +229,7 @@ func TestATopicThatWasCreatedOnPurposeIsOnlyMergedOnRequest(t *testing.T) {
 		return nil
 	}})
 	if restored.Merge.Result.Records != 40 || !strings.Contains(preview, "deletes that topic") ||
-		!strings.Contains(preview, "max.message.bytes=5000 instead of") {
+		!strings.Contains(preview, "max.message.bytes is "+ops.Readable("max.message.bytes", "5000")+" instead of") {
 		t.Errorf("%+v after the preview %s", restored.Merge.Result, preview)
 	}
 	a.wantWhole()
@@ -251,6 +251,21 @@ func TestATopicWithOtherPartitionsOrOlderRecordsIsNotMerged(t *testing.T) {
 	a.check(err)
 	a.bringBack(ops.Restore{Swap: true})
 	refuses("restored itself")
+}
+
+// The controller, the leader and the holder of the stand-in are three brokers, and the copy takes several steps.
+func TestALeaderReadsAStandInFromAnotherBroker(t *testing.T) {
+	s := newSite(t, 1, 2, 3)
+	s.create("t", []int32{2})
+	s.delete("t")
+	s.create("t", []int32{3})
+	producer := s.first().client(t, kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 6 {
+		s.check(producer.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 900_000))).FirstErr())
+	}
+	_, err := s.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t", Merge: true}, false)
+	s.check(err)
+	s.wantEnds("t", 12) // create has written three records to each topic
 }
 
 // autoCreate asks a broker for a topic until it exists, and returns its number of partitions.

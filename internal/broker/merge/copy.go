@@ -44,8 +44,10 @@ func (j *job) copy(ctx context.Context, r coord.Reservation, partitions int) (re
 			c := copier{job: j, peers: j.newPeers(), reservation: r, standIn: standIn}
 			defer c.peers.Close()
 			for n := next.Add(1) - 1; int(n) < partitions; n = next.Add(1) - 1 {
-				if err := c.fill(running, n, &positions[n], sources[n]); err != nil {
-					return err
+				for _, from := range sources[n] {
+					if err := c.copyPartition(running, from, n, &positions[n]); err != nil {
+						return err
+					}
 				}
 			}
 			return nil
@@ -72,55 +74,54 @@ type copier struct {
 	standIn     deletedTopic
 }
 
-// fill appends partitions of the stand-in to one of the restored topic, and advances its position.
-func (c *copier) fill(ctx context.Context, partition int32, at *position, sources []int32) error {
-	send := func(after position, batches []byte) error {
-		leader, err := c.leaderOf(partition)
-		if err != nil {
-			return err
-		}
-		q := c.appendRequest(c.reservation, appendPartition{partition, after, len(batches)})
-		if _, err := c.peers.ask(ctx, leader, appendPath, q, batches, new(map[int32]position)); err != nil {
-			return err
-		}
-		c.note(nil)
-		return nil
+// copyPartition appends a partition of the stand-in to one of the restored topic, and advances the position of that.
+func (c *copier) copyPartition(ctx context.Context, from, to int32, at *position) error {
+	standIn, holder, plan := c.standIn, c.standIn.Holder[from], c.reservation.Merge.Plan
+	q := stepRequest{Topic: c.name, TopicID: c.reservation.TopicID, Partition: to, After: *at,
+		Read: readRequest{Source: source{standIn.TopicID, standIn.Marker, from}, End: holder.End, Commits: map[int64]bool{}},
+		Plan: coord.MergePlan{ProducerID: plan.ProducerID, Retried: map[int32][]string{from: plan.Retried[from]}}}
+	if offset, known := plan.Unacked[from]; known {
+		q.Plan.Unacked = map[int32]int64{from: offset}
 	}
-	to := &batcher{plan: c.reservation.Merge.Plan, whole: c.o.CopiesWhole(), send: send, sent: *at, at: *at}
-	for _, n := range sources {
-		if err := c.copyPartition(ctx, n, to); err != nil {
-			return err
-		}
+	var err error
+	if q.Leader, err = c.leaderOf(to); err != nil {
+		return err
 	}
-	*at = to.sent
-	return nil
-}
-
-func (c *copier) copyPartition(ctx context.Context, partition int32, to *batcher) error {
-	to.begin(partition)
-	standIn, holder := c.standIn, c.standIn.Holder[partition]
-	q := readRequest{Source: source{standIn.TopicID, standIn.Marker, partition}, End: holder.End, Commits: map[int64]bool{}}
+	q.Holder, q.Whole = holder.Broker, c.o.CopiesWhole()
+	if slices.Contains(holder.Equals, q.Leader) {
+		q.Holder = q.Leader
+	}
 	for c.o.IsController() {
-		var resp readResponse
-		batches, err := c.peers.ask(ctx, holder.Broker, readPath, q, nil, &resp)
+		resp, err := c.step(ctx, q)
 		if err != nil || resp.AtEnd {
 			return err
 		}
-		before := to.records
-		if err := to.add(batches, resp.Start); err != nil {
-			return err
+		if resp.At != *at {
+			c.note(nil)
 		}
-		c.records.Add(to.records - before)
-		q.Offset = resp.Next
+		c.records.Add(resp.Records)
+		*at, q.After, q.Read.Offset, q.Plan.Retried[from] = resp.At, resp.At, resp.Next, resp.Retried
 		if producer := resp.OpenProducer; producer != nil {
 			open := txn.Open{ProducerID: *producer, Epoch: resp.OpenEpoch, Partition: txn.Partition{
-				TopicPartition: cluster.TopicPartition{Topic: c.name, Partition: partition}, TopicID: standIn.TopicID}}
-			if q.Commits[*producer], err = c.awaitOutcome(ctx, standIn, open); err != nil {
+				TopicPartition: cluster.TopicPartition{Topic: c.name, Partition: from}, TopicID: standIn.TopicID}}
+			if q.Read.Commits[*producer], err = c.awaitOutcome(ctx, standIn, open); err != nil {
 				return err
 			}
 		}
 	}
 	return errors.New("this broker is no longer the controller")
+}
+
+func (c *copier) step(ctx context.Context, q stepRequest) (resp stepResponse, err error) {
+	if !q.Whole {
+		return c.takeStep(ctx, c.peers, q)
+	}
+	if err := c.steps.Acquire(ctx, 1); err != nil {
+		return resp, err
+	}
+	defer c.steps.Release(1)
+	_, err = c.peers.ask(ctx, q.Leader, stepPath, q, nil, &resp)
+	return resp, err
 }
 
 func (j *job) leaderOf(partition int32) (cluster.BrokerID, error) {
@@ -130,10 +131,6 @@ func (j *job) leaderOf(partition int32) (cluster.BrokerID, error) {
 		return cluster.NoBroker, fmt.Errorf("partition %d of the restored topic has no leader", partition)
 	}
 	return p.Leader, nil
-}
-
-func (j *job) appendRequest(r coord.Reservation, partitions ...appendPartition) appendRequest {
-	return appendRequest{Topic: j.name, TopicID: r.TopicID, ProducerID: r.Merge.Plan.ProducerID, Partitions: partitions}
 }
 
 // positions asks the leaders how far each partition of the restored topic has come. They make that durable.
@@ -151,7 +148,8 @@ func (j *job) positions(ctx context.Context, r coord.Reservation, partitions int
 	for leader, led := range byLeader {
 		requests.Go(func() error {
 			var some map[int32]position
-			_, err := j.peers.ask(ctx, leader, appendPath, j.appendRequest(r, led...), nil, &some)
+			q := appendRequest{Topic: j.name, TopicID: r.TopicID, ProducerID: r.Merge.Plan.ProducerID, Partitions: led}
+			_, err := j.peers.ask(ctx, leader, appendPath, q, nil, &some)
 			for _, p := range led {
 				positions[p.Partition] = some[p.Partition]
 			}

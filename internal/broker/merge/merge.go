@@ -10,7 +10,10 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"klamm/internal/base/clock"
 	"klamm/internal/broker/metadata"
@@ -27,6 +30,7 @@ import (
 
 // Options configures a Service. All fields are required.
 type Options struct {
+	Broker   cluster.BrokerID
 	Log      *slog.Logger
 	Store    coord.Store
 	Logs     *commitlog.Manager
@@ -49,6 +53,10 @@ type Options struct {
 type Service struct {
 	o       Options
 	readers readers
+	holders peers // for the reads of the steps that this broker takes as a leader
+	stopped atomic.Bool
+	// steps limits those of all merges. A step occupies a worker of its leader, and must find another one for its read.
+	steps *semaphore.Weighted
 	// appending is held from the check of a partition's position until its append.
 	appending sync.Mutex
 
@@ -58,7 +66,10 @@ type Service struct {
 
 // New returns a Service.
 func New(o Options) *Service {
-	return &Service{o: o, readers: readers{logs: o.Logs, open: map[source]*reader{}}, jobs: map[string]*job{}}
+	s := &Service{o: o, readers: readers{logs: o.Logs, open: map[source]*reader{}}, jobs: map[string]*job{},
+		steps: semaphore.NewWeighted(copiers)}
+	s.holders = s.newPeers()
+	return s
 }
 
 // Run starts a job for each reserved name while this broker is the controller, until ctx ends.
@@ -74,6 +85,8 @@ func (s *Service) Run(ctx context.Context) error {
 		s.o.Trash.HasReservations().Wait(ctx, time.Second)
 	}
 	running.Wait()
+	s.stopped.Store(true)
+	s.holders.Close()
 	s.readers.close()
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 const (
 	spacePath    = "space"
 	surveyPath   = "survey"
+	stepPath     = "step"
 	readPath     = "read"
 	appendPath   = "append"
 	withholdPath = "withhold" // also for a swap
@@ -40,6 +41,8 @@ func (s *Service) Answer(ctx context.Context, c klammapi.Call) (status int, body
 		return answer(ctx, c.Body, s.answerSpace)
 	case surveyPath:
 		return answer(ctx, c.Body, s.answerSurvey)
+	case stepPath:
+		return answer(ctx, c.Body, s.answerStep)
 	case readPath:
 		return answer(ctx, c.Body, s.answerRead)
 	case appendPath:
@@ -79,7 +82,14 @@ type peers struct {
 	topics *metadata.Cache
 }
 
-func (s *Service) newPeers() peers { return peers{wire.NewPool(s.o.Dial), s.o.Topics} }
+func (s *Service) newPeers() peers { return peers{wire.NewPool(s.dial), s.o.Topics} }
+
+func (s *Service) dial(ctx context.Context, broker cluster.BrokerID) (*wire.ClientConn, error) {
+	if s.stopped.Load() { // nobody would close the connection
+		return nil, errStopping
+	}
+	return s.o.Dial(ctx, broker)
+}
 
 // ask sends a request, and returns the batches of the response. It ends when the broker leaves the cluster, because a
 // lost host closes no connection.

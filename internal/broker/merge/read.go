@@ -13,12 +13,15 @@ import (
 )
 
 const (
-	readBytes = 4 << 20
+	readBytes = 2<<20 - 4<<10 // with its headers, a response fits into a pooled buffer
 	// readerIdle is the time for which a log stays loaded between two requests.
 	readerIdle = 30 * time.Second
 )
 
-var errNotHeld = errors.New("it no longer has its replica of the deleted topic")
+var (
+	errNotHeld  = errors.New("it no longer has its replica of the deleted topic")
+	errStopping = errors.New("it is stopping")
+)
 
 // source is a partition of a stand-in.
 type source struct {
@@ -46,7 +49,12 @@ type readResponse struct {
 	OpenEpoch    int16
 }
 
-func (s *Service) answerRead(_ context.Context, q readRequest, _ []byte) (resp readResponse, data []byte, _ error) {
+func (s *Service) answerRead(_ context.Context, q readRequest, _ []byte) (readResponse, []byte, error) {
+	return s.read(q, make([]byte, readBytes))
+}
+
+// read returns about as many bytes as buf has, and in its memory unless a single batch is larger.
+func (s *Service) read(q readRequest, buf []byte) (resp readResponse, data []byte, _ error) {
 	s.readers.Lock()
 	defer s.readers.Unlock()
 	r, err := s.readers.getLocked(q.Source)
@@ -56,8 +64,9 @@ func (s *Service) answerRead(_ context.Context, q readRequest, _ []byte) (resp r
 	if r.End() < q.End {
 		return resp, nil, fmt.Errorf("its replica of the deleted topic ends at offset %d instead of %d", r.End(), q.End)
 	}
-	batches, err := r.Batches(q.Offset, readBytes)
+	batches, err := r.Batches(q.Offset, buf)
 	resp = readResponse{Start: r.Start(), Next: q.Offset, AtEnd: len(batches) == 0}
+	data = buf[:0] // a batch only moves over those before it
 	for _, b := range batches {
 		isCommitted, isKnown := !r.IsAborted(&b), true
 		if r.IsOpen(&b) {
@@ -93,7 +102,7 @@ type reader struct {
 
 func (rs *readers) getLocked(of source) (*reader, error) {
 	if rs.open == nil {
-		return nil, errors.New("it is stopping")
+		return nil, errStopping
 	}
 	if rs.open[of] == nil {
 		held := rs.logs.Held(of.TopicID)

@@ -60,8 +60,9 @@ func retriableFrom(logs *commitlog.Manager, h commitlog.HeldLog, offset int64) (
 		return nil, err
 	}
 	defer r.Close()
+	buf := make([]byte, 64<<10) // there are few of them
 	for {
-		batches, err := r.Batches(offset, readBytes)
+		batches, err := r.Batches(offset, buf)
 		if len(batches) == 0 {
 			return fingerprints, err
 		}

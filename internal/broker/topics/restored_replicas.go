@@ -44,6 +44,18 @@ const leaderGrace = 30 * time.Second
 type Holder struct {
 	Broker cluster.BrokerID
 	End    int64
+	// Equals has the live brokers whose replicas are known to have the same records, including Broker.
+	Equals []cluster.BrokerID
+}
+
+// equalReplicas returns the live brokers that have reported the same log of a partition as one of them.
+func equalReplicas(holders map[cluster.BrokerID]holder, replicas []cluster.BrokerID, n int32, to holder) []cluster.BrokerID {
+	want := to.replica(n).Log
+	return slices.DeleteFunc(slices.Clone(replicas), func(id cluster.BrokerID) bool {
+		r := holders[id].replica(n)
+		return !r.Live || r.Log == nil || r.Log.Epoch == cluster.NoLeaderEpoch || r.Log.Epoch != want.Epoch ||
+			r.Log.End != want.End || r.Log.Missing != want.Missing || holders[id].report.Starts[n] != to.report.Starts[n]
+	})
 }
 
 // FindHolders returns the replicas that would lead if a deleted topic were restored. Right after the deletion, a
@@ -133,7 +145,7 @@ func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.
 			r.states[n] = s.State
 			leader := holders[s.State.Leader].replica(n).Log
 			if leader != nil && leader.End > 0 {
-				r.holder[n] = Holder{s.State.Leader, leader.End}
+				r.holder[n] = Holder{s.State.Leader, leader.End, equalReplicas(holders, p.Replicas, n, holders[s.State.Leader])}
 			}
 		}
 		r.assignments[n] = s.Assignment(p, twice[first:][:len(open)], retired)

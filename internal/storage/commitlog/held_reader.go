@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"klamm/internal/protocol/cluster"
@@ -57,14 +58,15 @@ func (r *HeldReader) Start() int64 { return r.l.LogStartOffset() }
 // End returns the log end offset.
 func (r *HeldReader) End() int64 { return r.l.LogEndOffset() }
 
-// Batches returns the batch that contains an offset, and following ones up to a size. It returns none at the end.
-func (r *HeldReader) Batches(offset int64, maxBytes int) (batches []record.Batch, _ error) {
-	res, err := r.l.Read(min(max(offset, r.Start()), r.End()), ReadOptions{MaxBytes: maxBytes, MinOneMessage: true})
+// Batches returns the batch that contains an offset, and the following ones that fit into buf. They use its memory,
+// unless the first is larger. It returns none at the end.
+func (r *HeldReader) Batches(offset int64, buf []byte) (batches []record.Batch, _ error) {
+	res, err := r.l.Read(min(max(offset, r.Start()), r.End()), ReadOptions{MaxBytes: len(buf), MinOneMessage: true})
 	if err != nil {
 		return nil, err
 	}
 	defer res.Records.Release()
-	data := make([]byte, res.Records.Len())
+	data := slices.Grow(buf[:0], res.Records.Len())[:res.Records.Len()]
 	if _, err := res.Records.ReadInto(data); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,73 @@
+package merge
+
+import (
+	"context"
+	"sync"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+// A stepRequest asks for the copy of the next batches from a partition of the stand-in. It has all the state of that
+// copy, so any broker can take the step. That is the leader, unless it may run release 0.5.0. So the records cross the
+// network at most once on their way to it.
+type stepRequest struct {
+	Holder cluster.BrokerID
+	Read   readRequest
+	// Plan only has the entries of this partition. Retried lacks the batches that earlier steps have left out.
+	Plan  coord.MergePlan
+	Whole bool // see batcher
+
+	Leader    cluster.BrokerID
+	Topic     string
+	TopicID   cluster.TopicID
+	Partition int32
+	After     position
+}
+
+type stepResponse struct {
+	readResponse
+	At      position
+	Records int64
+	Retried []string
+}
+
+// stepBuffers are reused, because new memory would cost more time than all other work of a step.
+type stepBuffers struct{ read, ready []byte }
+
+var freeBuffers = sync.Pool{New: func() any { return &stepBuffers{read: make([]byte, readBytes)} }}
+
+func (s *Service) answerStep(ctx context.Context, q stepRequest, _ []byte) (stepResponse, []byte, error) {
+	resp, err := s.takeStep(ctx, s.holders, q)
+	return resp, nil, err
+}
+
+func (s *Service) takeStep(ctx context.Context, peers peers, q stepRequest) (resp stepResponse, err error) {
+	buffers := freeBuffers.Get().(*stepBuffers)
+	defer freeBuffers.Put(buffers)
+	var batches []byte
+	if q.Holder == s.o.Broker {
+		resp.readResponse, batches, err = s.read(q.Read, buffers.read)
+	} else {
+		batches, err = peers.ask(ctx, q.Holder, readPath, q.Read, nil, &resp.readResponse)
+	}
+	if err != nil {
+		return resp, err
+	}
+	send := func(after position, batches []byte) (err error) {
+		a := appendRequest{Topic: q.Topic, TopicID: q.TopicID, ProducerID: q.Plan.ProducerID,
+			Partitions: []appendPartition{{q.Partition, after, len(batches)}}}
+		if q.Leader == s.o.Broker {
+			_, _, err = s.answerAppend(ctx, a, batches)
+		} else {
+			_, err = peers.ask(ctx, q.Leader, appendPath, a, batches, new(map[int32]position))
+		}
+		return err
+	}
+	to := &batcher{plan: &q.Plan, whole: q.Whole, send: send, sent: q.After, at: q.After, ready: buffers.ready[:0]}
+	to.begin(q.Read.Source.Partition)
+	err = to.add(batches, resp.Start)
+	buffers.ready = to.ready
+	resp.At, resp.Records, resp.Retried = to.sent, to.records, to.retried
+	return resp, err
+}
