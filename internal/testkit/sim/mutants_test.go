@@ -30,6 +30,7 @@ var coreTests = map[string][]string{
 	"broker/group/consumer":  {"broker/group/consumer"},
 	"broker/group/share":     {"broker/group/share"},
 	"broker/lifecycle":       {"broker/lifecycle"},
+	"broker/merge":           {"broker/merge"},
 	"broker/replica":         {"broker/replica"},
 	"broker/settings":        {"broker/settings"},
 	"broker/share":           {"broker/share"},
