@@ -32,7 +32,8 @@ const (
 	// VersionMerge has restores that merge an auto-created topic, and names reserved in the store. It also has the
 	// floors of undo entries, erasures, eligible replicas, and compressed and encrypted backups.
 	VersionMerge = 6
-	// VersionResets has groups that give up a topic before a restore replaces it, and merges partition for partition.
+	// VersionResets has resets of running groups, merges of whole batches, and merges of topics that were created on
+	// purpose.
 	VersionResets = 7
 )
 
@@ -195,6 +196,10 @@ func (v Versions) HasMerges() bool { return v.Usable() >= VersionMerge && len(v.
 // HasWholeMerges reports whether all brokers copy whole batches in a merge, and know where a number of partitions came
 // from.
 func (v Versions) HasWholeMerges() bool { return v.Usable() >= VersionResets && len(v.Kafka) == 0 }
+
+// HasLiveResets reports whether every broker that could become a group's coordinator would finish a reset of its
+// positions. One of Kafka would leave its members without their partitions.
+func (v Versions) HasLiveResets() bool { return v.Usable() >= VersionResets && len(v.Kafka) == 0 }
 
 // HasEligibleReplicas reports whether every leader and every controller knows cluster.LeaderAndISR.Eligible.
 func (v Versions) HasEligibleReplicas() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }

@@ -227,3 +227,12 @@ func TestALiveResetNeedsTheRightsOfAResetAndIsAudited(t *testing.T) {
 	s.run("group reset-offsets t --to 1 --live --yes", 4)
 	s.run("undo t --yes", 4)
 }
+
+func TestALiveResetWaitsForTheVersionOfTheCluster(t *testing.T) {
+	t.Parallel()
+	r := start(t, configure(t, t.TempDir(), map[string]string{"klamm.cluster.version.max": "6"}))
+	r.fillTopic(t, "t", []string{"a", "b", "c", "d", "e"})
+	s := liveSite{r, t}
+	s.member(5)
+	s.run("group reset-offsets t --topic t --to 2 --live --yes", 1, "needs klamm 0.6.0 or later on all brokers, and version 7")
+}

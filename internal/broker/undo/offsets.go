@@ -227,8 +227,8 @@ func (s *Service) applyOffsets(ctx context.Context, c Caller, e entry, dry bool,
 			return err
 		}
 		tp := cluster.TopicPartition{Topic: topic, Partition: x.Partition}
-		if end, lost := s.o.EndSince(id, x.Partition, e.AtMs); lost && x.Offset > end {
-			x.Offset, x.Commit.LeaderEpoch = end, -1 // other records have these offsets now
+		if end, lost := s.o.EndSince(id, x.Partition, e.AtMs); lost {
+			x.Offset, x.Commit.LeaderEpoch = cluster.WithinLog(x.Offset, x.Commit.LeaderEpoch, end)
 		}
 		alter.Offsets = append(alter.Offsets, share.StartOffset{TopicPartition: tp, Offset: x.Offset})
 		commit.Offsets = append(commit.Offsets, group.CommitOffset{TopicPartition: tp, TopicID: id, Offset: x.Offset,

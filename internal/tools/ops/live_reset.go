@@ -84,7 +84,7 @@ func (c *Client) checkSeek(ctx context.Context, group string, live bool) (groups
 	case lacksLiveResets(err) && len(g.Members) == 0:
 		return g, nil
 	case lacksLiveResets(err):
-		return g, olderCoordinator(g)
+		return g, olderCluster(g)
 	case progress.ConsumerCommitted > 0:
 		reason := fmt.Sprintf("a consumer that assigns its partitions itself committed %s ago, and would overwrite the "+
 			"new offsets", progress.ConsumerCommitted)
@@ -95,9 +95,9 @@ func (c *Client) checkSeek(ctx context.Context, group string, live bool) (groups
 
 func lacksLiveResets(err error) bool { return NotFound.Is(err) || isNotKlamm(err) }
 
-func olderCoordinator(g groups.Group) error {
-	reason := fmt.Sprintf("its coordinator, broker %d, runs Apache Kafka or a klamm before 0.6.0", g.Coordinator.NodeID)
-	return notLive(g.Name, reason, stopMembers)
+func olderCluster(g groups.Group) error {
+	return notLive(g.Name, "that needs klamm 0.6.0 or later on all brokers, and version 7 of the cluster",
+		"See the versions: klamm cluster version. Or stop its members, and reset it without --live.")
 }
 
 // SeekLive is like Seek, but also accepts a group with members, and reports whether it has any. They follow within some
@@ -161,7 +161,7 @@ func liveCommitError(g groups.Group, resp *kmsg.OffsetCommitResponse) error {
 	}
 	switch {
 	case errors.Is(first, kerr.UnknownMemberID):
-		return olderCoordinator(g)
+		return olderCluster(g)
 	case errors.Is(first, kerr.InconsistentGroupProtocol): // a group that rebalances does not show its assignor
 		return notLive(g.Name, "its members are those of Kafka Streams, or no consumers", stopMembers)
 	}

@@ -43,6 +43,8 @@ type Options struct {
 	// SawNewGroup is called for each record of a consumer group or a share group that is loaded or written. It must not
 	// block.
 	SawNewGroup func()
+	// HasLiveResets is coord.Versions.HasLiveResets. Without them, a live commit is an ordinary one.
+	HasLiveResets func() bool
 }
 
 // Coordinator coordinates the groups whose partition of __consumer_offsets this broker leads. It is safe for concurrent
@@ -146,7 +148,12 @@ func (c *Coordinator) Ask(client string, r group.Request, done func(any)) {
 		done(group.Refusal(r, code))
 		return
 	}
-	if commit, ok := r.(group.Commit); ok && commit.InPieces {
+	commit, _ := r.(group.Commit)
+	if commit.Live && c.o.HasLiveResets != nil && !c.o.HasLiveResets() {
+		commit.Live = false
+		r = commit
+	}
+	if commit.InPieces {
 		s.askInPieces(client, commit, done)
 		return
 	}
