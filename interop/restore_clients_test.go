@@ -3,14 +3,11 @@
 package interop
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"os/exec"
-	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,50 +21,48 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-// counters collects the lines of clients: "wrote TOPIC N", "read TOPIC N" and "fatal REASON".
+// counters has the last numbers that clients have written and read.
 type counters struct {
+	applications []*application
+
 	mu    sync.Mutex
-	last  map[string]int // by the first two words
+	last  map[string]int // by verb and topic
 	fatal []string
 }
 
 func (c *counters) note(line string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if strings.HasPrefix(line, "fatal ") {
+	if verb, topic, n, ok := parseProgress(line); ok {
+		c.last[verb+" "+topic] = n
+	} else if strings.HasPrefix(line, "fatal ") || strings.HasPrefix(line, "error ") && !isMissingTopic.MatchString(line) {
 		c.fatal = append(c.fatal, line)
-	} else if words := strings.Fields(line); len(words) == 3 {
-		c.last[words[0]+" "+words[1]], _ = strconv.Atoi(words[2])
 	}
 }
 
 func (c *counters) now() (map[string]int, []string) {
+	for _, a := range c.applications {
+		for _, line := range a.news() {
+			c.note(line)
+		}
+		if !a.Running() {
+			c.note("fatal " + a.Name + " has ended")
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.last), c.fatal
 }
 
-// follow runs a client program until the test ends.
-func (c *counters) follow(t *testing.T, program string, args ...string) {
-	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Stderr = t.Output()
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // it is killed
-	go func() {
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			c.note(lines.Text())
-		}
-	}()
+// run starts a producer for each topic, and a member that reads both.
+func (c *counters) run(t *testing.T, l library, b *broker, plain, transactional string) {
+	c.applications = append(c.applications, startApplication(t, l, b, "idempotent", plain, plain),
+		startApplication(t, l, b, "transactional", transactional, transactional),
+		startApplication(t, l, b, "committed", plain, plain, transactional))
 }
 
-// runFranz does the same as the programs in testdata. franz-go keeps the id of a topic, and asks applications to purge
-// a topic that was created again.
+// runFranz does the same as run. franz-go keeps the id of a topic, and asks applications to purge a topic that was
+// created again.
 func (c *counters) runFranz(t *testing.T, b *broker, plain, transactional string) {
 	ctx := t.Context()
 	open := func(opts ...kgo.Opt) *kgo.Client {
@@ -141,8 +136,8 @@ func TestClientsLiveThroughASwapAndARestoration(t *testing.T) {
 	made, err := adm.CreateTopics(ctx, 1, 1, nil, topics...)
 	check(errors.Join(err, made.Error()))
 	c := &counters{last: map[string]int{}}
-	c.follow(t, "java", "-XX:TieredStopAtLevel=1", "-cp", testcluster.Installed(t, "KAFKA_JARS_3_9_1")+"/*", filepath.Join("testdata", "Swap.java"), b.Addr, topics[0], topics[1])
-	c.follow(t, testcluster.Installed(t, "INTEROP_PYTHON"), filepath.Join("testdata", "swap_confluent.py"), b.Addr, topics[2], topics[3])
+	c.run(t, javaLibrary(t, "KAFKA_JARS_3_9_1", "Application"), b, topics[0], topics[1])
+	c.run(t, pythonLibrary(t, "confluent"), b, topics[2], topics[3])
 	c.runFranz(t, b, topics[4], topics[5])
 	awaitProgress := func(after string, verbs ...string) {
 		t.Helper()
@@ -183,6 +178,37 @@ func TestClientsLiveThroughASwapAndARestoration(t *testing.T) {
 		restoreAtOnce(ctx, t, adm, topic)
 	}
 	awaitProgress("the restoration", "wrote", "read")
+}
+
+// The connection of a producer never fetches offsets. Its commits were refused for as long as it lasted.
+func TestAProducerThatCommitsWithoutMembershipContinuesAfterAMerge(t *testing.T) {
+	t.Parallel()
+	b := startGroupBroker(t, "log.trash.disk.percent=100", "offsets.topic.num.partitions=1",
+		"transaction.state.log.num.partitions=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1")
+	s := &shop{t: t, broker: b}
+	s.klamm("topic", "create", shopTopic, "--partitions", "1")
+	job := startApplication(t, pythonLibrary(t, "confluent"), b, "batches", "job", shopTopic)
+	var got []int
+	writeAndAwait := func(n int) {
+		s.connect()
+		s.write(n, 0)
+		job.Await("the job has committed the last record", func() (bool, string) {
+			for _, line := range job.news() {
+				if _, _, number, ok := parseProgress(line); ok {
+					got = append(got, number)
+				}
+			}
+			return slices.Contains(got, s.next-1), job.Log.Tail(1)
+		})
+	}
+	writeAndAwait(3)
+	s.klamm("topic", "delete", shopTopic, "--yes")
+	writeAndAwait(2)
+	s.klamm("undo", shopTopic, "--yes")
+	writeAndAwait(1)
+	if want := []int{0, 1, 2, 3, 4, 3, 4, 5}; !slices.Equal(got, want) {
+		t.Errorf("the job has got %v, want %v", got, want)
+	}
 }
 
 // restoreAtOnce deletes a topic and restores it. The beginning of a swap keeps its producers from creating it again.

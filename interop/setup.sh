@@ -50,11 +50,20 @@ echo "export INTEROP_NODE_MODULES=$npm"
 
 provide KAFKA_JARS_3_9_1 jars 3.9.1
 provide KAFKA_JARS_4_4_0 jars 4.4.0
+provide KAFKA_STREAMS_JARS fetch kafka-streams-4.4.0 "$(dep org.apache.kafka kafka-streams 4.4.0)"
 
 [ "${1:-}" != clients ] || exit 0
 
 debian jq:jq /usr/sbin/krb5kdc:krb5-kdc /usr/sbin/kadmin.local:krb5-admin-server kinit:krb5-user \
   '/usr/lib/*/sasl2/libgssapiv2.so:libsasl2-modules-gssapi-mit'
+
+# After a change of the leader epoch, 3.0.0 can validate its position again and again instead of fetching.
+python=$cache/interop-kafka-python
+if [ ! -f "$python/ok-1" ]; then
+  "$venv/bin/pip" install -q --disable-pip-version-check --upgrade --target "$python" kafka-python==3.0.13 >&2
+  touch "$python/ok-1"
+fi
+echo "export INTEROP_KAFKA_PYTHON=$python"
 
 kubernetes=$cache/interop-kubernetes
 if [ ! -f "$kubernetes/ok-1" ]; then

@@ -37,10 +37,6 @@ const baseSettings = `log.dirs=volume/log etcd.data.dir=volume/etcd auto.create.
 	group.consumer.min.session.timeout.ms=10000 group.consumer.session.timeout.ms=10000
 	group.share.min.session.timeout.ms=10000 group.share.session.timeout.ms=10000`
 
-// asAfterABoot runs its arguments with an empty /dev/shm and a new boot id.
-const asAfterABoot = `cat /proc/sys/kernel/random/uuid >boot_id && mount --bind boot_id /proc/sys/kernel/random/boot_id &&
-	mount -t tmpfs shm /dev/shm && exec "$@"`
-
 type cluster struct {
 	*testing.T
 	machines []machine
@@ -64,7 +60,7 @@ func onEachFileSystem(t *testing.T, brokers int, settings string, test func(*clu
 			for i := range brokers {
 				b := testcluster.NewBroker(t, slices.Concat(shared, strings.Fields(settings))...)
 				b.Set(fmt.Sprint("broker.id=", i+1))
-				b.Enter = []string{"unshare", "--mount", "sh", "-c", asAfterABoot, "sh"}
+				b.Enter = testcluster.AfterABoot()
 				c.machines = append(c.machines, machine{b, mount(t, filepath.Join(b.Dir, "volume"), 1<<30)})
 			}
 			c.boot(c.machines...)

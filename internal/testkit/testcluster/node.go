@@ -37,6 +37,14 @@ func NewNode(t testing.TB, name string) *Node {
 	return n
 }
 
+// AfterABoot returns a value of Node.Enter with which each process gets a new boot id and an empty /dev/shm. It needs
+// Linux and root.
+func AfterABoot() []string {
+	const script = `cat /proc/sys/kernel/random/uuid >boot_id && mount --bind boot_id /proc/sys/kernel/random/boot_id &&
+		mount -t tmpfs shm /dev/shm && exec "$@"`
+	return []string{"unshare", "--mount", "sh", "-c", script, "sh"}
+}
+
 func (n *Node) close() {
 	if n.Process == nil {
 		return
