@@ -130,6 +130,9 @@ func TestALiveResetLeavesOutPartitionsWithUnknownPositions(t *testing.T) {
 func TestALiveResetNamesAMemberThatDoesNotFollow(t *testing.T) {
 	s := newLiveSite(t)
 	cl, id := s.silentMember("consumer", "range", nil)
+	s.client(t, kgo.ConsumerGroup("t"), kgo.ConsumeTopics("t"), kgo.Balancers(kgo.RangeBalancer()),
+		kgo.HeartbeatInterval(50*time.Millisecond))
+	s.awaitCommand(t, "group describe t", "2 members") // the second one only waits for the first
 	const waits = "waits for blocked (127.0.0.1) to give up its partitions"
 	s.run("group reset-offsets t --to 4 --live --yes --timeout 3s", 7, waits, `--live --to '{"t":{"0":2}}'`)
 	s.run("group describe t", 0, waits)

@@ -272,7 +272,8 @@ type DescribeReset struct {
 // ResetStatus is the result of DescribeReset. The resets have ended if Waiting and Unfetched are empty.
 type ResetStatus struct {
 	Err cluster.ErrorCode
-	// Waiting are the members that have not given up the partitions yet.
+	// Waiting are the members that have not given up the partitions yet. It leaves out those that only wait for the
+	// others to join.
 	Waiting []WaitingMember
 	// Unfetched are the partitions whose new offset no member has fetched yet. An application that stores its offsets
 	// elsewhere never does. They are listed until a minute after the last member has given them up.
@@ -306,10 +307,18 @@ func (c *Core) describeReset(id string) (s ResetStatus) {
 	if all == nil {
 		return s
 	}
+	var delayed []WaitingMember // by the others
 	for m := range g.readers() {
-		if m.Proof < all.latest {
+		switch {
+		case m.Proof >= all.latest:
+		case m.IsJoining:
+			delayed = append(delayed, m.WaitingMember)
+		default:
 			s.Waiting = append(s.Waiting, m.WaitingMember)
 		}
+	}
+	if len(s.Waiting) == 0 {
+		s.Waiting = delayed
 	}
 	slices.SortFunc(s.Waiting, func(a, b WaitingMember) int { return cmp.Compare(a.MemberID, b.MemberID) })
 	for _, m := range all.absent {

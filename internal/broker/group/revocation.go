@@ -63,6 +63,8 @@ type Reader struct {
 	Proof ResetNumber
 	// Applied is above Proof while the member seems to have followed later resets, but has yet to confirm that.
 	Applied ResetNumber
+	// IsJoining is set while it waits for the other members in a rebalance.
+	IsJoining bool
 }
 
 // scope is the number and the partitions of a reset in one topic.

@@ -86,7 +86,7 @@ func (g *Group) Readers() iter.Seq[group.Reader] {
 
 func (m *member) reader() group.Reader {
 	who := group.WaitingMember{MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
-	return group.Reader{WaitingMember: who, Proof: m.resets.Proof, Applied: m.resets.Applied()}
+	return group.Reader{WaitingMember: who, Proof: m.resets.Proof, Applied: m.resets.Applied(), IsJoining: m.join != nil}
 }
 
 // Proof implements group.Revoker.
