@@ -249,3 +249,25 @@ func TestShareGroupsSkipNoRecordOfAMerge(t *testing.T) {
 		})
 	}
 }
+
+// franz-go gave up its partitions after UNKNOWN_TOPIC_ID, and read nothing until the next rebalance.
+func TestAnOffsetFetchWithTheIDOfTheReplacedTopicGetsTheRestoredOffsets(t *testing.T) {
+	a := newAccident(t, 1)
+	cl := a.consumer()
+	a.check(kadm.NewClient(cl).CommitAllOffsets(t.Context(), "g", kadm.Offsets{"t": {0: {Topic: "t", At: 4, LeaderEpoch: -1}}}))
+	a.delete("t")
+	a.write(a.producer(), 5)
+	standIn, err := a.admin().ListTopics(t.Context(), "t")
+	a.check(err)
+	a.bringBack(ops.Restore{Swap: true})
+	a.wantOffsets(cl, 4, -1, -1)
+
+	asked := kmsg.OffsetFetchRequestGroupTopic{TopicID: standIn["t"].ID, Partitions: []int32{0}}
+	req := kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{
+		{Group: "g", MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{asked}}}}
+	resp, err := req.RequestWith(t.Context(), a.first().client(t).Broker(1))
+	a.check(err)
+	if got := resp.Groups[0].Topics[0]; got.TopicID != asked.TopicID || got.Partitions[0].Offset != 4 {
+		t.Errorf("the response has %+v", got)
+	}
+}

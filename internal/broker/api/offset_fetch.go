@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -94,13 +95,27 @@ type groupFetch struct {
 	topics map[string]bool
 	// unknown has the response for the topic ids that do not exist.
 	unknown []kmsg.OffsetFetchResponseGroupTopic
+	// replaced has the ids by which the request has named restored topics, if these are not their own.
+	replaced map[string]cluster.TopicID
 }
 
 // resolveIDs gives the topics of the request their names, and takes out those that do not exist.
+//
+// The id of a topic that a restore has replaced stands for the restored one. A member of franz-go has no partitions
+// during the restore, and so no reason to refresh its metadata. After UNKNOWN_TOPIC_ID it would never read them again.
 func (g *groupFetch) resolveIDs(im *metadata.Image) {
 	known := g.group.Topics[:0] // stays nil if the request is for all topics
 	for _, t := range g.group.Topics {
-		if name, ok := im.TopicName(t.TopicID); ok {
+		name, ok := im.TopicName(t.TopicID)
+		if !ok {
+			if name, ok = im.RestoredInPlaceOf(t.TopicID); ok {
+				if g.replaced == nil {
+					g.replaced = map[string]cluster.TopicID{}
+				}
+				g.replaced[name] = t.TopicID
+			}
+		}
+		if ok {
 			t.Topic = name
 			known = append(known, t)
 			continue
@@ -123,7 +138,7 @@ func (g *groupFetch) addIDs(im *metadata.Image, resp *kmsg.OffsetFetchResponseGr
 	known := resp.Topics[:0]
 	for _, t := range resp.Topics {
 		if id := im.TopicID(t.Topic); !id.IsZero() {
-			t.TopicID = id
+			t.TopicID = cmp.Or(g.replaced[t.Topic], id)
 			known = append(known, t)
 		}
 	}

@@ -69,6 +69,8 @@ type Image struct {
 	partitions      int
 	topics          cowmap.Map[string, *Topic]
 	ids             cowmap.Map[cluster.TopicID, string]
+	former          cowmap.Map[cluster.TopicID, string] // the names of the topics that were deleted last
+	formerOrder     []cluster.TopicID
 	names           *lazyList[string] // shared by images with the same names
 	sorted          *lazyList[*Topic]
 }
@@ -209,6 +211,14 @@ func (im *Image) Partition(tp cluster.TopicPartition) (*Partition, bool) {
 		return nil, false
 	}
 	return t.Partition(tp.Partition)
+}
+
+// RestoredInPlaceOf returns the name of a deleted topic, if a restored one has that name now. It only knows the
+// deletions that this broker has seen.
+func (im *Image) RestoredInPlaceOf(id cluster.TopicID) (name string, ok bool) {
+	name, _ = im.former.Get(id)
+	t, exists := im.Topic(name)
+	return name, exists && t.MayBeRestored()
 }
 
 // MayBeRestored is false for a topic that has never returned from the trash.

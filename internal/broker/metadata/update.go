@@ -19,6 +19,7 @@ type update struct {
 func newUpdate(prev *Image) *update {
 	next := *prev
 	next.topics, next.ids, next.sorted = prev.topics.Next(), prev.ids.Next(), new(lazyList[*Topic])
+	next.former = prev.former.Next()
 	next.generation++
 	return &update{next: &next}
 }
@@ -175,11 +176,25 @@ func (u *update) setID(name string, old *Topic, id cluster.TopicID) {
 	if old != nil {
 		if owner, _ := u.next.ids.Get(old.ID); owner == name {
 			u.next.ids.Delete(old.ID)
+			u.noteFormer(old.ID, name)
 		}
 	}
 	if !id.IsZero() {
 		u.next.ids.Set(id, name)
 	}
+}
+
+// formerMax limits the deleted topics whose names an image remembers.
+const formerMax = 10_000
+
+func (u *update) noteFormer(id cluster.TopicID, name string) {
+	im := u.next
+	if len(im.formerOrder) == formerMax {
+		im.former.Delete(im.formerOrder[0])
+		im.formerOrder = im.formerOrder[1:]
+	}
+	im.former.Set(id, name)
+	im.formerOrder = append(im.formerOrder, id) // only the latest image is ever updated
 }
 
 // mergePartitions returns the topic's partitions after the request. It does not change had.
