@@ -68,9 +68,12 @@ func testLostPositions(t *testing.T, version int) {
 	r.produce("t", 0)
 	old := r.first().client(t)
 	for _, q := range commits {
-		if err := commit(old, q, 6); !errors.Is(err, kerr.IllegalGeneration) && !errors.Is(err, kerr.UnknownMemberID) &&
-			!errors.Is(err, kerr.GroupIDNotFound) {
-			t.Errorf("group %s: %v", q.Group, err)
+		// The commit of a member is discarded, unless the restore point lacks the member.
+		refusal := commit(old, q, 6)
+		offsets, err := kadm.NewClient(r.first().client(t)).FetchOffsets(t.Context(), q.Group)
+		r.check(err)
+		if len(offsets) > 0 || q.Generation < 0 && !errors.Is(refusal, kerr.IllegalGeneration) {
+			t.Errorf("group %s: the commit gets %v, and leaves the offsets %v", q.Group, refusal, offsets)
 		}
 	}
 	inTransaction := kmsg.TxnOffsetCommitRequest{TransactionalID: "x", ProducerID: producer, ProducerEpoch: epoch,

@@ -50,10 +50,11 @@ type Core struct {
 	senders senders
 
 	// The resets of positions; see revocation.go.
-	lastReset   ResetNumber
-	resets      map[string]*groupResets   // by group id
-	common      map[string][]*commonReset // by topic
-	commonUntil Time                      // when the last of these ends
+	lastReset    ResetNumber
+	resets       map[string]*groupResets   // by group id
+	common       map[string][]*commonReset // by topic
+	commonUntil  Time                      // when the last of these ends
+	senderStates map[sender]senderState    // until then
 
 	size    Size
 	touched []*Group // in this step

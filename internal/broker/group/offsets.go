@@ -448,6 +448,9 @@ func (c *Core) fetchOffsets(e FetchOffsets) FetchOffsetsResult {
 			return FetchOffsetsResult{Err: code}
 		}
 	}
+	if g.mustWaitForTopic(&e) {
+		return FetchOffsetsResult{Err: cluster.CoordinatorLoadInProgress}
+	}
 	parts := e.Partitions
 	if e.All {
 		parts = nil

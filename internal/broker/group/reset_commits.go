@@ -23,8 +23,14 @@ type sender struct {
 	Client
 }
 
-// sendersOfResetMax limits commonReset.senders. Further clients count as if they had fetched their offsets.
-const sendersOfResetMax = 10_000
+// senderState is what a sender has done during the common resets.
+type senderState struct {
+	fetchedAfter ResetNumber // the latest reset when it last fetched offsets
+	isLogged     bool        // one of its commits was discarded
+}
+
+// senderStatesMax limits Core.senderStates. Further clients count as if they had fetched their offsets.
+const senderStatesMax = 10_000
 
 // CommitDiscarded reports the first commit of a client without membership that a reset has discarded. It requires no
 // action.
@@ -74,40 +80,40 @@ func (g *Group) isFromAbsentMember(e *Commit, o *CommitOffset) bool {
 // told from consumers that assign their partitions themselves, whose positions are as doubtful.
 func (g *Group) mayBeInLostEnd(e *Commit, o *CommitOffset) bool {
 	c, from := g.c, sender{g.id, e.Client}
-	for _, r := range c.common[o.Topic] {
+	state := c.senderStates[from]
+	isDoubtful := func(r *commonReset) bool {
 		lost, isLost := r.ends[o.Partition]
-		hasFetched, isKnown := r.senders[from]
-		if !isLost || c.now >= r.until || !lost.MayHaveHad(o.TopicID, o.Offset, o.LeaderEpoch) || hasFetched {
-			continue
-		}
-		if !isKnown {
-			if !r.noteSender(from, false) {
-				continue
-			}
-			c.effects = append(c.effects, CommitDiscarded{Group: g.id, Client: e.Client, TopicPartition: o.TopicPartition, Offset: o.Offset})
-		}
-		return true
+		return isLost && c.now < r.until && state.fetchedAfter < r.number && lost.MayHaveHad(o.TopicID, o.Offset, o.LeaderEpoch)
 	}
-	return false
+	if !slices.ContainsFunc(c.common[o.Topic], isDoubtful) || !c.noteSender(from, senderState{state.fetchedAfter, true}) {
+		return false
+	}
+	if !state.isLogged {
+		c.effects = append(c.effects, CommitDiscarded{Group: g.id, Client: e.Client, TopicPartition: o.TopicPartition, Offset: o.Offset})
+	}
+	return true
 }
 
 // noteSender reports whether there is room for the client.
-func (r *commonReset) noteSender(s sender, hasFetched bool) bool {
-	if _, isKnown := r.senders[s]; !isKnown && len(r.senders) >= sendersOfResetMax {
+func (c *Core) noteSender(s sender, state senderState) bool {
+	if _, isKnown := c.senderStates[s]; !isKnown && len(c.senderStates) >= senderStatesMax {
 		return false
 	}
-	if r.senders == nil {
-		r.senders = map[sender]bool{}
+	if c.senderStates == nil {
+		c.senderStates = map[sender]senderState{}
 	}
-	r.senders[s] = hasFetched
+	c.senderStates[s] = state
 	return true
 }
 
 // noteFetched lets the commits count again that a client makes for these offsets. Only its own fetch does that: tools
 // that watch consumer lag fetch offsets, too.
 func (c *Core) noteFetched(e *FetchOffsets, offsets []FetchedOffset) {
+	if c.now < c.commonUntil {
+		c.noteSender(sender{e.Group, e.Client}, senderState{fetchedAfter: c.lastReset})
+	}
 	all := c.resets[e.Group]
-	if all == nil && c.now >= c.commonUntil {
+	if all == nil {
 		return
 	}
 	var proof ResetNumber
@@ -121,14 +127,6 @@ func (c *Core) noteFetched(e *FetchOffsets, offsets []FetchedOffset) {
 		if o.Err != cluster.None {
 			continue
 		}
-		for _, r := range c.common[o.Topic] {
-			if r.ends != nil {
-				r.noteSender(sender{e.Group, e.Client}, true)
-			}
-		}
-		if all == nil {
-			continue
-		}
 		for _, r := range all.byTopic[o.Topic] {
 			concernsReset = true
 			if proof >= r.number && r.awaitsFetch(o.Partition, c.now) {
@@ -136,11 +134,8 @@ func (c *Core) noteFetched(e *FetchOffsets, offsets []FetchedOffset) {
 			}
 		}
 	}
-	if !concernsReset {
-		return
-	}
 	for i := range all.absent {
-		if m := &all.absent[i]; m.client() == e.Client {
+		if m := &all.absent[i]; concernsReset && m.client() == e.Client {
 			m.hasFetched = true
 		}
 	}

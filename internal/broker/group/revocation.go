@@ -90,9 +90,6 @@ type commonReset struct {
 	until     Time
 	withholds bool                      // it is a Withhold: even members with proof get no partitions
 	ends      map[int32]cluster.LostEnd // by partition, if the logs have lost them
-	// senders has the clients without membership that have fetched offsets of the topic since (true), or whose commit
-	// was discarded (false).
-	senders map[sender]bool
 }
 
 // reset is the reset of one group in one topic.
@@ -102,6 +99,9 @@ type reset struct {
 	until Time
 	// keepsCommits is set for a Withhold, after which the positions are still valid.
 	keepsCommits bool
+	// missedAt is when a member asked for offsets in the topic while that did not exist. It is 0 once the topic exists,
+	// and for all other resets.
+	missedAt Time
 	// fetched has the partitions whose offsets a member with proof has fetched. It is nil if that is not tracked,
 	// because members may have fetched them unseen.
 	fetched map[int32]bool
@@ -176,7 +176,7 @@ func (g *Group) Withholds(proof ResetNumber, tp cluster.TopicPartition) bool {
 		}
 	}
 	isOwed := func(r *reset) bool { return proof < r.number && r.covers(tp.Partition) }
-	return withholds || slices.ContainsFunc(g.resetsIn(tp.Topic), isOwed)
+	return withholds || slices.ContainsFunc(g.resetsIn(tp.Topic), isOwed) || g.AwaitsTopic(tp.Topic)
 }
 
 // Owes reports whether a member with a proof has yet to follow a reset of the group.
@@ -319,11 +319,15 @@ func (c *Core) review(id string) {
 			if r.until == 0 && isFollowed(r) {
 				r.until, changed = c.now+returnMs, true
 			}
+			if r.missedAt != 0 && (!c.isMissing(topic) || c.groups[id].revoker() == nil) {
+				r.missedAt = 0
+			}
 		}
 		if changed {
 			c.storeResets(id, topic)
 		}
-		left := slices.DeleteFunc(all.byTopic[topic], func(r *reset) bool { return isFollowed(r) && c.now >= r.until+kept })
+		hasEnded := func(r *reset) bool { return isFollowed(r) && r.missedAt == 0 && c.now >= r.until+kept }
+		left := slices.DeleteFunc(all.byTopic[topic], hasEnded)
 		for _, r := range left {
 			all.latest = max(all.latest, r.number)
 		}
@@ -340,6 +344,9 @@ func (c *Core) review(id string) {
 func (c *Core) reviewAll() {
 	for _, id := range sortedKeys(c.resets) {
 		c.review(id)
+	}
+	if c.now >= c.commonUntil {
+		c.senderStates = nil
 	}
 	maps.DeleteFunc(c.common, func(_ string, resets []*commonReset) bool {
 		return !slices.ContainsFunc(resets, func(r *commonReset) bool { return c.now < r.until })

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/coord"
 )
 
 // groupType is the kind of application of a group. Each topic has the first three, and others by the plan.
@@ -90,7 +88,7 @@ func (t *topic) consume(ctx context.Context, g groupType, lifetime time.Duration
 		opts = append(opts, kgo.ServerSideBalancer())
 	}
 	if g == latestGroup {
-		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), t.onOffsetsOfTrash(func() { t.latest.lapse(0) }))
+		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	}
 	client := t.w.client(append(opts, kgo.ConsumeTopics(t.name), kgo.MetadataMaxAge(30*time.Second))...)
 	defer client.CloseAllowingRebalance()
@@ -114,23 +112,6 @@ func (t *topic) consume(ctx context.Context, g groupType, lifetime time.Duration
 		t.w.detail("%s has read %v: %v", t.group(g), describeRead(records), err)
 	}
 	return nil
-}
-
-// onOffsetsOfTrash calls do if a member fetches its offsets while the topic is in the trash and has no stand-in. Its
-// leader still has the partitions in its metadata then. The member gets no offset, and follows auto.offset.reset when
-// the topic returns.
-func (t *topic) onOffsetsOfTrash(do func()) kgo.Opt {
-	return kgo.OnOffsetsFetched(func(ctx context.Context, _ *kgo.Client, resp *kmsg.OffsetFetchResponse) error {
-		lacksOffset := func(p kmsg.OffsetFetchResponseTopicPartition) bool { return p.Offset < 0 }
-		if t.trashedAt.Load() == nil || len(resp.Topics) == 0 || !slices.ContainsFunc(resp.Topics[0].Partitions, lacksOffset) {
-			return nil
-		}
-		present, _ := coord.ReadTopic(ctx, t.w.store.engine.Client(), t.name) // fails only at the end
-		if present.ID.IsZero() || !t.mayHaveStandIn() {
-			do()
-		}
-		return nil
-	})
 }
 
 // deliver notes that a group has got a record.

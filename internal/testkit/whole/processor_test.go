@@ -29,7 +29,7 @@ func (t *topic) process(ctx context.Context) error {
 		kgo.DefaultProduceTopic(t.outputs.name), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.TransactionTimeout(10*time.Second),
 		kgo.SessionTimeout(12*time.Second), kgo.RebalanceTimeout(20*time.Second), kgo.MetadataMaxAge(30*time.Second),
-		kgo.StopProducerOnDataLossDetected(), t.onOffsetsOfTrash(func() { t.mayProcessAgain(time.Time{}) }))
+		kgo.StopProducerOnDataLossDetected())
 	if t.hasOldTransactions {
 		opts = append(opts, kgo.MaxVersions(kversion.V3_7_0()))
 	}

@@ -44,6 +44,7 @@ type Group struct {
 	// provisional is set if the assignments lack partitions, so that another rebalance must follow: in a reset of
 	// positions, and after TakeOver. The group's record then has no leader, which tells the next coordinator.
 	provisional bool
+	lacking     []string // the topics of which a reset has removed partitions from the assignments
 	// assignedAfter is the latest reset of positions that the assignments respect.
 	assignedAfter group.ResetNumber
 

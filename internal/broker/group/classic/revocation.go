@@ -120,14 +120,24 @@ func (g *Group) owes(m *member) bool { return g.CanRevoke() && g.home.Owes(m.res
 // withhold removes the partitions from the leader's assignments that members must not have. It reports whether another
 // rebalance must follow.
 func (g *Group) withhold(assignments map[string][]byte) (isProvisional bool) {
+	g.lacking = nil
 	if !g.home.MayWithhold() || !g.CanRevoke() {
 		return false
 	}
-	members := g.inOrder()
+	members, lacking := g.inOrder(), map[string]bool{}
 	for _, m := range members {
-		isWithheld := func(tp cluster.TopicPartition) bool { return g.home.Withholds(m.resets.Proof, tp) }
+		isWithheld := func(tp cluster.TopicPartition) bool {
+			withholds := g.home.Withholds(m.resets.Proof, tp)
+			lacking[tp.Topic] = lacking[tp.Topic] || withholds
+			return withholds
+		}
 		if rest, changed := without(assignments[m.id], isWithheld); changed {
 			assignments[m.id], isProvisional = rest, true
+		}
+	}
+	for topic, isLacking := range lacking {
+		if isLacking {
+			g.lacking = append(g.lacking, topic)
 		}
 	}
 	return isProvisional || slices.ContainsFunc(members, g.owes)
@@ -170,10 +180,16 @@ func (c *kind) maybeReturnPartitions(g *Group) {
 	if !g.provisional || g.state != group.Stable || g.home.HasWithheldTopic() {
 		return
 	}
+	mustConfirm := false
 	for _, m := range g.members {
 		if g.home.Owes(m.resets.Applied()) {
 			return
 		}
+		mustConfirm = mustConfirm || g.owes(m)
+	}
+	isAvailable := func(topic string) bool { return !g.home.AwaitsTopic(topic) }
+	if !mustConfirm && len(g.lacking) > 0 && !slices.ContainsFunc(g.lacking, isAvailable) {
+		return
 	}
 	c.maybeRebalance(g, "the members have given up their positions, and get their partitions back")
 }

@@ -23,11 +23,19 @@ type running struct {
 	generation             int32
 }
 
-type twoPartitions struct{ group.Topics }
+// twoPartitions is a view with topic t, unless that is deleted.
+type twoPartitions struct {
+	group.Topics
+	isDeleted bool
+}
 
 var topicT = group.Topic{Name: "t", ID: cluster.TopicID{1}, Partitions: 2}
 
-func (twoPartitions) ByName(name string) (group.Topic, bool) { return topicT, name == "t" }
+func (v twoPartitions) ByName(name string) (group.Topic, bool) {
+	return topicT, name == "t" && !v.isDeleted
+}
+
+func (twoPartitions) Names() []string { return nil }
 
 const resetRebalanceMs = 300_000
 
@@ -266,6 +274,12 @@ func TestCommitsWithoutMembershipAfterALostEnd(t *testing.T) {
 	r.want(byOperator, cluster.None, 102)
 	r.fetch(other.Client, 0)
 	r.want(other, cluster.None, 103)
+	ofNewGroup := group.Commit{Group: "new", Generation: -1, Client: application, Offsets: offsets(0, 150)}
+	r.ask(group.FetchOffsets{Group: "new", Client: application, All: true})
+	r.ask(ofNewGroup)
+	if got := r.ask(group.FetchOffsets{Group: "new", All: true}).(group.FetchOffsetsResult); len(got.Offsets) != 1 {
+		t.Errorf("after a fetch that has found no offsets, a commit leaves %+v", got)
+	}
 	r.want(commit(150), cluster.None, 103)
 	r.now += 60_000
 	r.want(commit(150), cluster.None, 150)
@@ -363,4 +377,29 @@ func TestAReaderWithoutAnOffsetGetsTheLogStartAtADeletion(t *testing.T) {
 	if got, want := dropped(next.Step(0, group.Loaded{})), []string{"t-0@150 false", "t-1@0 true"}; !slices.Equal(got, want) {
 		t.Errorf("the saved offsets are %q, want %q", got, want)
 	}
+}
+
+func TestAMemberGivesUpADeletedTopicBeforeItHasAPositionThere(t *testing.T) {
+	r := newRunning(t, "", "cooperative-sticky")
+	r.core.SetTopics(twoPartitions{isDeleted: true})
+	r.fetch(group.Client{ID: "lag exporter", Host: "h"}, 1)
+	r.wantHeartbeat(cluster.None)
+	r.now++
+	fetch := group.FetchOffsets{Group: "g", Client: application, Partitions: []cluster.TopicPartition{{Topic: "t"}}}
+	if got := r.ask(fetch).(group.FetchOffsetsResult); got.Err != cluster.CoordinatorLoadInProgress {
+		t.Fatalf("the member gets %+v", got)
+	}
+	r.wantHeartbeat(cluster.RebalanceInProgress)
+	r.wantAssigned()
+	r.wantHeartbeat(cluster.RebalanceInProgress)
+	r.wantAssigned()
+	for range 3 { // it does not rebalance again and again
+		r.now += 60_000
+		r.fetch(application, 1)
+		r.wantHeartbeat(cluster.None)
+	}
+	r.core.SetTopics(twoPartitions{})
+	r.wantHeartbeat(cluster.RebalanceInProgress)
+	r.wantAssigned(0, 1)
+	r.wantHeartbeat(cluster.None)
 }
