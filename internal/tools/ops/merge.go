@@ -303,13 +303,13 @@ func (t *Restored) mergeNotes() (notes []string) {
 const restartNote = "Restart consumers that assign their partitions themselves, and clients that report UNKNOWN_TOPIC_ID."
 
 // mergeRate is the number of bytes that a merge copies in a second on a small machine.
-const mergeRate = 200e6
+const mergeRate = 100e6
 
 // waitNote says how long producers wait for a copy. bytes is 0 if the size is not known.
 func waitNote(bytes Bytes) string {
 	const impatient = " Those that give up sooner fail their records, as sarama and kafka-python 2.0 do by default."
 	if bytes == 0 {
-		return "Producers wait meanwhile, about 5 s for each GB." + impatient
+		return "Producers wait meanwhile, about 10 s for each GB." + impatient
 	}
 	wait := (time.Second + time.Duration(float64(bytes)/mergeRate*float64(time.Second))).Round(time.Second)
 	note := fmt.Sprintf("Producers wait about %s while %s are copied, and longer on slow disks or networks.", Duration(wait), bytes)

@@ -14,7 +14,7 @@ func TestThePreviewOfAMergeTellsTheWaitAndWhereKeysMayBeSplit(t *testing.T) {
 		want   string
 		splits bool
 	}{
-		{Merge{Partitions: 6, Bytes: 2e9}, "wait about 11 s", false},
+		{Merge{Partitions: 6, Bytes: 2e9}, "wait about 21 s", false},
 		{Merge{Partitions: 6, Bytes: 30e9}, "Java's producers fail", false},
 		{Merge{Partitions: 6}, "for each GB", false},
 		{Merge{Partitions: 1, Bytes: 1}, "sarama", true},
