@@ -90,7 +90,8 @@ func (c *Core) keepStarts(e PartitionsDeleted) {
 			}
 			starts = append(starts, c.dropped(name, tp, start))
 			if !g.undecided(tp) { // a tombstone would remove that commit from the log
-				records = append(records, droppingTombstone(name, tp, start.topicID, offsetRecord(name, tp, start.shifted(c.shift)).Value))
+				value := offsetRecord(name, tp, start.shifted(c.shift)).Value
+				records = append(records, droppingTombstone(name, tp, start.topicID, value))
 			}
 		}
 	}

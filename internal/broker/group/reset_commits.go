@@ -89,7 +89,8 @@ func (g *Group) mayBeInLostEnd(e *Commit, o *CommitOffset) bool {
 		return false
 	}
 	if !state.isLogged {
-		c.effects = append(c.effects, CommitDiscarded{Group: g.id, Client: e.Client, TopicPartition: o.TopicPartition, Offset: o.Offset})
+		discarded := CommitDiscarded{Group: g.id, Client: e.Client, TopicPartition: o.TopicPartition, Offset: o.Offset}
+		c.effects = append(c.effects, discarded)
 	}
 	return true
 }

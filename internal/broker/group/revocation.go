@@ -203,7 +203,10 @@ func (g *Group) NoteGone(m Reader) {
 	if all == nil || m.Proof >= all.latest {
 		return
 	}
-	all.absent = append(all.absent[max(len(all.absent)+1-absentMax, 0):], absentMember{WaitingMember: m.WaitingMember, number: all.latest})
+	if len(all.absent) == absentMax {
+		all.absent = all.absent[1:]
+	}
+	all.absent = append(all.absent, absentMember{WaitingMember: m.WaitingMember, number: all.latest})
 	g.c.effects = append(g.c.effects, LeftWithoutProof{Group: g.id, WaitingMember: m.WaitingMember})
 }
 
@@ -331,7 +334,8 @@ func (c *Core) review(id string) {
 		for _, r := range left {
 			all.latest = max(all.latest, r.number)
 		}
-		if all.byTopic[topic] = left; len(left) == 0 {
+		all.byTopic[topic] = left
+		if len(left) == 0 {
 			delete(all.byTopic, topic)
 		}
 	}

@@ -74,8 +74,8 @@ func (t *Trash) report(ctx context.Context, topics []coord.TrashNode, here commi
 
 // describe returns the report about a topic.
 func (t *Trash) describe(topic coord.TrashNode, held []commitlog.HeldLog, now reported) coord.TrashReport {
-	r := coord.TrashReport{Marker: now.marker, Registration: now.registration, Whole: now.whole, Partitions: map[int32]int64{}, Logs: map[int32]cluster.ReplicaLog{},
-		Starts: map[int32]int64{}}
+	r := coord.TrashReport{Marker: now.marker, Registration: now.registration, Whole: now.whole,
+		Partitions: map[int32]int64{}, Logs: map[int32]cluster.ReplicaLog{}, Starts: map[int32]int64{}}
 	for _, h := range held {
 		r.Bytes += t.o.Logs.HeldBytes(h)
 		if _, later := r.Logs[h.Partition]; later {

@@ -32,7 +32,8 @@ func (c *Client) createAfterMembers(ctx context.Context, request NewTopic, dry b
 	var last *membersError
 	for {
 		t, answer, err := c.createTopic(ctx, request, dry)
-		switch waits := errors.As(err, &last); {
+		waits := errors.As(err, &last)
+		switch {
 		case err != nil && last != nil && ctx.Err() != nil:
 			return nil, nil, &Error{Kind: TimedOut, Text: "the restore of " + request.Name + " has timed out", Cause: last,
 				Next: last.reason + " Repeat the command then, or stop that application."}

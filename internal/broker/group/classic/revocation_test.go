@@ -144,7 +144,8 @@ func (r *running) want(e group.Commit, code cluster.ErrorCode, stored int64) {
 
 func (r *running) wantCommit(partition int32, offset int64, code cluster.ErrorCode, stored int64) {
 	r.Helper()
-	r.want(group.Commit{MemberID: r.id, Generation: r.generation, Client: application, Offsets: offsets(partition, offset)}, code, stored)
+	e := group.Commit{MemberID: r.id, Generation: r.generation, Client: application, Offsets: offsets(partition, offset)}
+	r.want(e, code, stored)
 }
 
 func (r *running) resetLive(offset int64) {

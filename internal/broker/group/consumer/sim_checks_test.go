@@ -139,7 +139,8 @@ func (w *world) commit(e group.Commit, p assign.Partition, ticket int) bool {
 			w.floors[p] = max(w.floors[p], e.Offsets[0].Offset)
 		}
 	})
-	switch appended = atOnce == nil; {
+	appended = atOnce == nil
+	switch {
 	case appended:
 	case atOnce[0] == cluster.None:
 		w.seen.discardedCommits++
