@@ -47,6 +47,9 @@ type clientKind struct {
 	ignoresStandIn bool     // it keeps the id or the positions of a deleted topic, and so may not read the next one
 	// restartsAfterMerge is set if it ignores partitions whose topic id its cached metadata lacks.
 	restartsAfterMerge bool
+	// deliversBuffer is set if it prefetches without a limit, and delivers those records also after a revocation. So
+	// only a reset backwards can show that it follows.
+	deliversBuffer bool
 	// isStreams is set if its members keep their partitions until they are removed. So it refuses a live reset, and after
 	// a merge it reads from its positions in the stand-in for a moment.
 	isStreams bool
@@ -69,7 +72,7 @@ func clientKinds(t *testing.T) []clientKind {
 		{name: "platformatic", library: nodeLibrary(t, "@platformatic/kafka"), protocols: all[:1],
 			endsIn: accidents, ignoresStandIn: true},
 		{name: "platformatic", library: nodeLibrary(t, "@platformatic/kafka"), protocols: all[2:],
-			endsIn: accidents, ignoresStandIn: true, restartsAfterMerge: true},
+			endsIn: accidents, ignoresStandIn: true, restartsAfterMerge: true, deliversBuffer: true},
 		{name: "streams", library: javaLibrary(t, "KAFKA_STREAMS_JARS", "StreamsApplication"), protocols: all[1:2],
 			endsIn: []string{stepDeletion, stepStandIn}, isStreams: true},
 	}
@@ -309,7 +312,7 @@ func (g *runningGroup) faults(step string, want expectation, end int) (faults []
 	if len(repeated) > 0 && !(g.isStreams && step == stepStandIn) {
 		faults = append(faults, fmt.Sprintf("has got %d old records again, from number %d to %d", len(repeated), repeated[0], slices.Max(repeated)))
 	}
-	if slices.ContainsFunc(want.unread, func(n int) bool { return g.read[n] > 0 }) {
+	if !g.deliversBuffer && slices.ContainsFunc(want.unread, func(n int) bool { return g.read[n] > 0 }) {
 		faults = append(faults, "has read the backlog to its end")
 	}
 	if slices.Contains(g.endsIn, step) {
