@@ -70,7 +70,7 @@ func clientKinds(t *testing.T) []clientKind {
 		{name: "kafka-go", library: program(inGo, "kafka-go"), protocols: all[:1], ignoresStandIn: true},
 		{name: "kafkajs", library: nodeLibrary(t, "kafkajs"), protocols: all[:1]},
 		{name: "platformatic", library: nodeLibrary(t, "@platformatic/kafka"), protocols: all[:1],
-			endsIn: accidents, ignoresStandIn: true},
+			endsIn: accidents, ignoresStandIn: true, deliversBuffer: true},
 		{name: "platformatic", library: nodeLibrary(t, "@platformatic/kafka"), protocols: all[2:],
 			endsIn: accidents, ignoresStandIn: true, restartsAfterMerge: true, deliversBuffer: true},
 		{name: "streams", library: javaLibrary(t, "KAFKA_STREAMS_JARS", "StreamsApplication"), protocols: all[1:2],
