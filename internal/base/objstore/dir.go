@@ -150,7 +150,7 @@ func (d *dir) files(ctx context.Context, folder string, wants func(key string) b
 				err = exceptNotFound(d.find(key, func(name string) error {
 					info, err := os.Stat(name)
 					if err == nil {
-						files = append(files, Object{Key: key, Size: info.Size()})
+						files = append(files, Object{Key: key, Size: info.Size(), Written: info.ModTime()})
 					}
 					return cmp.Or(err, ctx.Err())
 				}))

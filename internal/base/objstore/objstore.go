@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"klamm/internal/base/objurl"
 )
@@ -28,7 +29,8 @@ type Store interface {
 type Object struct {
 	Key          string
 	Size         int64
-	StorageClass string // empty in a directory, and at some servers
+	StorageClass string    // empty in a directory, and at some servers
+	Written      time.Time // by the server's clock, which may have whole seconds
 }
 
 // NeedsThaw reports whether objects of this class can only be read after a request to restore them. A list does not

@@ -44,10 +44,12 @@ func TestBothStoresBehaveAlike(t *testing.T) {
 		keys, listErr := s.List(ctx, "a", "a/1")
 		none, noneErr := s.List(ctx, "c", "")
 		must(t, errors.Join(err, listErr, noneErr))
-		for i := range keys {
-			keys[i].StorageClass = ""
+		for _, o := range keys {
+			if o.Written.IsZero() {
+				t.Errorf("%T: %s has no time", s, o.Key)
+			}
 		}
-		if got := fmt.Sprintf("%s, %s, %v, %v", part, whole, keys, none); got != "a/2, in a/1, [{a/2 6 } {a/3 6 }], []" {
+		if got := fmt.Sprintf("%s, %s, %v, %v", part, whole, sizes(keys), none); got != "a/2, in a/1, [a/2:6 a/3:6], []" {
 			t.Errorf("%T: %s", s, got)
 		}
 		_, missing := s.Get(ctx, "a/4")
@@ -157,7 +159,7 @@ func TestSweepRemovesUnfinishedFiles(t *testing.T) {
 	must(t, Sweep(t.Context(), d, "a", func(key string) bool { return key != "a/3" }))
 	files, _ := fs.Glob(os.DirFS(d.root), "a/*")
 	keys, err := d.List(t.Context(), "a", "")
-	if got := fmt.Sprint(files, keys, err); got != "[a/1 a/3.part] [{a/1 0 }] <nil>" {
+	if got := fmt.Sprintln(files, sizes(keys), err); got != "[a/1 a/3.part] [a/1:0] <nil>\n" {
 		t.Error(got)
 	}
 }
@@ -197,4 +199,13 @@ func TestOnlyASharedDirectoryGivesRightsToItsGroup(t *testing.T) {
 			t.Errorf("in %v: got %s, want %s", mode, got, want)
 		}
 	}
+}
+
+// sizes returns the keys and sizes in a list.
+func sizes(objects []Object) string {
+	var all []string
+	for _, o := range objects {
+		all = append(all, fmt.Sprint(o.Key, ":", o.Size))
+	}
+	return fmt.Sprint(all)
 }

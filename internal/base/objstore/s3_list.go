@@ -66,7 +66,7 @@ func (s s3) each(ctx context.Context, o minio.ListObjectsOptions, visit func(Obj
 			return info.Err
 		}
 		s.hasResponded.Store(true)
-		visit(Object{strings.TrimPrefix(info.Key, s.prefix), info.Size, info.StorageClass}, info)
+		visit(Object{strings.TrimPrefix(info.Key, s.prefix), info.Size, info.StorageClass, info.LastModified}, info)
 	}
 	return ctx.Err() // the library ends such a list without an error
 }

@@ -343,9 +343,11 @@ func TestAKeyInAFileIsRotated(t *testing.T) {
 func TestThePastHasTheVersionsOfItsTime(t *testing.T) {
 	t.Parallel()
 	entry := func(kind, key string, hour int) string {
-		return fmt.Sprintf("<%s><Key>prod/a/%s</Key><VersionId>v%d</VersionId><Size>%[3]d</Size>"+
+		return fmt.Sprintf("<%s><Key>prod/a/%s</Key><VersionId>v%d</VersionId><Size>%[3]d</Size><Type>Normal</Type>"+
 			"<LastModified>2020-01-01T0%[3]d:00:00Z</LastModified></%[1]s>", kind, key, hour)
 	}
+	// Ceph sends the first of these, and Google the second.
+	others := "<Tenant>a&amp;b</Tenant><Marker/><Other>" + entry("Version", "nested", 1) + "</Other>"
 	pages := map[string]string{
 		"": entry("DeleteMarker", "deleted", 6) + entry("Version", "deleted", 1) + entry("DeleteMarker", "expired", 2) +
 			"<IsTruncated>true</IsTruncated><NextKeyMarker>k</NextKeyMarker><NextVersionIdMarker>v</NextVersionIdMarker>",
@@ -355,17 +357,31 @@ func TestThePastHasTheVersionsOfItsTime(t *testing.T) {
 	server := tests3.Start(t)
 	server.Inject(func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 		q := r.URL.Query()
-		list := "<ListVersionsResult>" + pages[q.Get("key-marker")+q.Get("version-id-marker")] + "</ListVersionsResult>"
+		list := `<?xml version="1.0"?><ListVersionsResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">` + others +
+			pages[q.Get("key-marker")+q.Get("version-id-marker")] + others + "</ListVersionsResult>"
 		tests3.Page(200, cmp.Or(q.Get("versionId"), list))(w, r, s3)
 	})
 	s := open(t, server.URL+"&versions-at=2020-01-01T05:00:00Z", server.Credentials)
 	objects, listErr := s.List(t.Context(), "a", "")
 	data, err := s.Get(t.Context(), "a/replaced")
 	must(t, errors.Join(listErr, err))
-	if got := fmt.Sprint(objects, string(data)); got != "[{a/deleted 1 } {a/replaced 2 }]v2" {
+	if got := sizes(objects) + string(data); got != "[a/deleted:1 a/replaced:2]v2" {
 		t.Error(got)
 	}
 	if _, err := s.Get(t.Context(), "a/forged"); !errors.Is(err, ErrNotFound) || s.Delete(t.Context(), "a/deleted") == nil {
 		t.Error(err)
+	}
+}
+
+func TestAListWithoutVersionsIsNotAnEmptyPast(t *testing.T) {
+	t.Parallel()
+	server := tests3.Start(t)
+	s := open(t, server.URL+"&versions-at=2020-01-01T05:00:00Z", server.Credentials)
+	for _, kind := range []string{"Contents", "Version"} {
+		server.Inject(tests3.Page(200, fmt.Sprintf("<ListBucketResult><Marker/><%s><Key>prod/a/1</Key>"+
+			"<Generation>7</Generation></%[1]s></ListBucketResult>", kind)))
+		if objects, err := s.List(t.Context(), "a", ""); !errors.Is(err, errNoVersions) {
+			t.Errorf("with %s: %v, %v", kind, objects, err)
+		}
 	}
 }

@@ -130,6 +130,9 @@ func judge(q *http.Request, r *http.Response, keys credentials.Value) error {
 		name := root.XMLName.Local
 		isList := strings.HasPrefix(name, "List") && name != "ListAllMyBucketsResult"
 		ok = ok && !strings.EqualFold(name, "html") && (isList || !query.Has("prefix"))
+		if ok && query.Has("versions") {
+			return dropUnknownElements(r)
+		}
 	case q.Method == http.MethodGet:
 		isPart := r.StatusCode == http.StatusPartialContent && r.Header.Get("Content-Range") != ""
 		ok = (ok || isPart) && r.Header.Get("Last-Modified") != ""

@@ -1,9 +1,13 @@
 package objstore
 
 import (
+	"bytes"
 	"context"
+	"encoding/xml"
 	"fmt"
+	"io"
 	"maps"
+	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -28,7 +32,6 @@ type pastFolder struct {
 type version struct {
 	Object
 	id             string
-	written        time.Time
 	isDeleteMarker bool
 }
 
@@ -60,8 +63,8 @@ func (p *past) listVersions(ctx context.Context, folder string) (map[string]vers
 	err := p.s3.call(ctx, func(ctx context.Context) error {
 		return p.s3.each(ctx, o, func(listed Object, v minio.ObjectInfo) {
 			// Times may have whole seconds. Among equal ones the first is the newest.
-			if !v.LastModified.After(p.s3.VersionsAt) && v.LastModified.After(found[listed.Key].written) {
-				found[listed.Key] = version{listed, v.VersionID, v.LastModified, v.IsDeleteMarker}
+			if !v.LastModified.After(p.s3.VersionsAt) && v.LastModified.After(found[listed.Key].Written) {
+				found[listed.Key] = version{listed, v.VersionID, v.IsDeleteMarker}
 			}
 		})
 	})
@@ -70,6 +73,38 @@ func (p *past) listVersions(ctx context.Context, folder string) (map[string]vers
 	}
 	maps.DeleteFunc(found, func(_ string, v version) bool { return v.isDeleteMarker })
 	return found, nil
+}
+
+var errNoVersions = setupErrorf("the server does not list versions as S3 does, so versions-at cannot be used; copy " +
+	"the old versions to a new prefix with the provider's tools")
+
+// dropUnknownElements reduces a list of versions to what the library needs, since it fails at any element that it does
+// not know. Entries of another form are an error: without them the backup would seem empty.
+func dropUnknownElements(r *http.Response) error {
+	var list struct {
+		Elements []struct {
+			XMLName   xml.Name
+			VersionID *string `xml:"VersionId"`
+			Content   []byte  `xml:",innerxml"`
+		} `xml:",any"`
+	}
+	if err := peekXML(r, &list); err != nil {
+		return err
+	}
+	body := bytes.NewBufferString("<ListVersionsResult>")
+	for _, e := range list.Elements {
+		name := e.XMLName.Local
+		if name == "Contents" || name == "Version" && e.VersionID == nil {
+			return errNoVersions
+		}
+		switch name {
+		case "Version", "DeleteMarker", "EncodingType", "IsTruncated", "NextKeyMarker", "NextVersionIdMarker":
+			fmt.Fprintf(body, "<%s>%s</%[1]s>", name, e.Content)
+		}
+	}
+	body.WriteString("</ListVersionsResult>")
+	r.Body, r.ContentLength = io.NopCloser(body), int64(body.Len())
+	return nil
 }
 
 func (p *past) find(ctx context.Context, key string) (object, error) {
