@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/objstore"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -79,7 +80,9 @@ func (s *Service) checkKeys(ctx context.Context, f archive.Format) error {
 		if err == nil && (s.format.checked != nil || used != f.Key) { // the writer may have the point in memory
 			_, err = archive.Load(ctx, s.bucket, head)
 		}
-		if err == nil && used == f.Key || err != nil && !archive.IsLost(err) {
+		// An empty directory has no key to compare. The writer tells a new one from one that is not mounted.
+		isGone := archive.IsLost(err) || errors.Is(err, objstore.ErrEmptyDir)
+		if err == nil && used == f.Key || err != nil && !isGone {
 			return err
 		}
 	}
