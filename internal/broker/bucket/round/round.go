@@ -43,6 +43,8 @@ type Writer struct {
 	// Serial makes one effect follow the other, so that a simulation can be replayed.
 	Serial bool
 
+	checks *checkMemory // only collections use it
+
 	mu      sync.Mutex
 	head    *archive.Point       // a cache of the last confirmed point
 	lost    map[archive.Key]bool // objects that the last collection could not read; replaced, never changed

@@ -89,7 +89,7 @@ func TestAnEmptiedBucketIsNotFilledUnasked(t *testing.T) {
 
 func TestALaterFormatStopsTheWriter(t *testing.T) {
 	s, _, p := newCalm(t)
-	copy(s.bucket[string(p.Key)], "klamm bucket 3\n")
+	s.bucket[string(p.Key)] = []byte("klamm bucket 3\n\xc4\x26\xaf\x92") // with its checksum
 	s.refuses(s.newWriter(), p, "version 3")
 }
 
