@@ -62,7 +62,7 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 		p.mu.epochStart = start
 	}
 	if newLeader {
-		p.mu.ledSince = t.leaderEpoch
+		p.mu.ledSince, p.mu.electedAt = t.leaderEpoch, now
 	}
 	p.mu.log = log
 	p.mu.controllerEpoch = t.controllerEpoch

@@ -32,6 +32,7 @@ type Partition struct {
 		controllerEpoch cluster.ControllerEpoch // of the controller that elected the leader
 		epochStart      int64                   // log end offset at which this leadership began; -1 on followers
 		ledSince        cluster.LeaderEpoch     // first epoch of this broker's uninterrupted leadership; undefined on followers
+		electedAt       time.Time               // when that leadership began
 		assignment      cluster.ReplicaAssignment
 		isr             isrState
 		outOfSync       bool // this broker was not in the ISR when it began to follow the leader
