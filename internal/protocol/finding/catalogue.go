@@ -59,6 +59,8 @@ func catalogue() []kind {
 		{"no-controller", from{brokers: {Error}, tree: {Error}}, "no broker is the controller"},
 		{"no-leader", from{brokers: {Error}, tree: {Error}}, "partitions that cannot be read or written, and the brokers that they wait for"},
 		{"log-dir-failed", from{brokers: {Error}, treeAndBrokers: {Error}}, "a log dir of a broker has failed"},
+		{"replica-failed", from{brokers: {Error}},
+			"replicas are offline because [their files have errors](../guide/recovery.md#a-disk-has-errors), while their log dirs work"},
 		{"records-lost", from{brokers: {Warning, Error}, logDirs: {Error}},
 			"partitions that lead without [some segments](failures.md#a-segment-is-missing) or without " +
 				"[their last records](../guide/recovery.md#the-last-records-are-lost), for 7 days. It is a warning if nothing proves a loss"},

@@ -7,6 +7,8 @@ type NotedLogs struct {
 	Cut    NotedDirs `json:"cut"`   // records that recovery cut off logs
 	Kept   NotedDirs `json:"kept"`  // logs that the coordination store did not know
 	Stray  NotedDirs `json:"stray"` // other logs without an assignment
+	// Failed are the replicas that are offline because of their own files, with the errors.
+	Failed NotedDirs `json:"failed,omitzero"`
 	// Blocked are the partitions whose retention waits for a timestamp in the future.
 	Blocked NotedDirs `json:"blocked,omitzero"`
 	// Tombstones are the partitions that keep theirs for a replica outside the ISR.
