@@ -86,9 +86,6 @@ func testVerify(t *testing.T, framed bool, keyFile string) {
 	dir, s, last := writeSampleIn(t, framed, keyFile)
 	faults := func() string {
 		r, err := Verify(t.Context(), s, func(int, int) {})
-		if errors.Is(err, ErrLater) {
-			return err.Error()
-		}
 		must(t, err)
 		return strings.Join(r.Damage, "\n")
 	}

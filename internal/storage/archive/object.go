@@ -18,8 +18,9 @@ import (
 	"klamm/internal/protocol/record"
 )
 
-// Each object begins with a line that has the version of its format, and ends with the CRC-32C of all other bytes. In
-// version 2, the id of its key follows the line.
+// Each object begins with a line that has the version of its format, and ends with the CRC-32C of all other bytes. Later
+// versions must keep both, because only the checksum tells them from damage. In version 2, the id of its key follows
+// the line.
 const (
 	headerPrefix      = "klamm bucket "
 	plainHeader       = headerPrefix + "1\n"
@@ -157,11 +158,11 @@ func (r *Keyring) Content(key Key, object []byte) ([]byte, error) {
 		start = framedHeaderBytes
 	}
 	switch {
+	case version < 1 || end < start || checksum(object[:end]) != binary.BigEndian.Uint32(object[end:]):
+		return nil, damaged(key, errors.New("its checksum does not match"))
 	case version > 2:
 		return nil, fmt.Errorf("%s: %w: its format has version %d, and this release reads up to 2; use that release",
 			key, ErrLater, version)
-	case version < 1 || end < start || checksum(object[:end]) != binary.BigEndian.Uint32(object[end:]):
-		return nil, damaged(key, errors.New("its checksum does not match"))
 	}
 	aead, err := r.cipher(key, keyIn(object))
 	if err != nil {

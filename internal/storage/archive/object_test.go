@@ -187,3 +187,15 @@ func TestKeyFilesAsPeopleSaveThem(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAWholeObjectIsOfALaterRelease(t *testing.T) {
+	object := (&Builder{data: []byte(framedHeader + "some content")}).Seal()
+	object[len(headerPrefix)] ^= 1
+	if _, err := noKeys().Content("k", object); !errors.Is(err, ErrDamaged) {
+		t.Errorf("with a flipped bit: %v", err)
+	}
+	object = (&Builder{data: object}).Seal()
+	if _, err := noKeys().Content("k", object); !errors.Is(err, ErrLater) {
+		t.Errorf("with a checksum that matches: %v", err)
+	}
+}

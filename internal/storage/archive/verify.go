@@ -48,6 +48,9 @@ func IsUnusable(err error) bool { return IsLost(err) || errors.Is(err, objstore.
 // VerifyObject reads an object, and checks it as a whole. It also checks each batch of an extent, unless that is zero.
 func VerifyObject(ctx context.Context, s *Bucket, key Key, e Extent) error {
 	keys, err := s.Keys()
+	if err == nil && e.Object != "" {
+		err = keys.Check(key, e.Key) // saves a download that proves nothing
+	}
 	if err != nil {
 		return err
 	}
