@@ -137,6 +137,10 @@ func (c *collector) collect(ctx context.Context, pruneIsStuck bool) {
 	}
 	c.report(checkErr, err)
 
+	if checkErr == nil && c.writer.IsCheckingAll() {
+		c.collectAt, c.retry = time.Now(), 0
+		return
+	}
 	longest := max(min(c.history()/8, collectEveryMax), c.cfg.Interval)
 	if checkErr == nil && err == nil && lost == 0 && !pruneIsStuck {
 		c.collectAt, c.retry = time.Now().Add(longest), 0
@@ -182,6 +186,9 @@ func (s *Service) describeHealth(b *klammapi.Bucket, c coord.BucketCheck) {
 	s.mu.Unlock()
 	b.BucketHealth = klammapi.BucketHealth{Stored: klammapi.Bytes(c.Size.Bytes), Damaged: c.Damage.Objects,
 		DamagedInNewest: c.Damage.InNewest, Damage: c.Damage.Example, Refusal: c.Refused.Example, LogDir: h.logDir}
+	if full := c.Damage.Full; full != nil {
+		b.CheckingAll, b.Unread = true, full.Unread
+	}
 	if c.AtMs > 0 {
 		b.Checked = time.UnixMilli(c.AtMs)
 	}

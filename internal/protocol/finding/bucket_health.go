@@ -42,7 +42,15 @@ func bucketDamage(b *klammapi.Bucket) Finding {
 		Means: "Earlier restore points are broken. The newest one does not need these objects.",
 		Ends: "It ends when the broken points expire or are pruned, or the objects are back. No lifecycle rule may " +
 			"expire or archive current objects."}
-	if b.DamagedInNewest > 0 {
+	switch {
+	case b.CheckingAll:
+		f.Severity = Error
+		f.What = fmt.Sprintf("The check has found damage in at least %s of the backup, such as %s.",
+			klammapi.Plural(b.Damaged, "object"), b.Damage)
+		f.Means = "Any restore point may be broken, also the newest one. The brokers upload the records of damaged " +
+			"objects again, as far as their logs have them."
+		f.Ends = fmt.Sprintf("The controller reads all objects to find the extent, and has %d left.", b.Unread)
+	case b.DamagedInNewest > 0:
 		f.Severity = Error
 		f.Means = "The newest restore point is broken. The brokers upload the records again, as far as their logs have them."
 	}

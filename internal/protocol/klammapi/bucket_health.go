@@ -13,6 +13,10 @@ type BucketHealth struct {
 	DamagedInNewest int    `json:"damagedInNewest"`
 	Damage          string `json:"damage,omitempty"`
 	Refusal         string `json:"refusal,omitempty"` // of the deletion of an expired object
+	// CheckingAll is set while a check that has found damage reads all objects, of which Unread are left. Meanwhile the
+	// newest point counts as damaged, so Damaged and DamagedInNewest are at least 1.
+	CheckingAll bool `json:"checkingAll,omitempty"`
+	Unread      int  `json:"unread,omitempty"`
 
 	// Only the controller's broker knows these.
 	CheckError string `json:"checkError,omitempty"`

@@ -2,6 +2,7 @@ package whole
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/archive"
 	"klamm/internal/tools/ops"
 )
 
@@ -26,8 +28,10 @@ func (w *world) exceedQuota() {
 }
 
 // newBulkyTopic returns a topic that takes most of the bucket.
-func (w *world) newBulkyTopic() *topic {
-	t := w.newTopic("bulk")
+func (w *world) newBulkyTopic() *topic { return w.newBulkyTopicNamed("bulk") }
+
+func (w *world) newBulkyTopicNamed(name string) *topic {
+	t := w.newTopic(name)
 	w.command("fill "+t.name, func(ctx context.Context, _ *ops.Client) error {
 		client := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		defer client.Close()
@@ -99,6 +103,38 @@ func TestDamageToTheBucketOutlivesTheController(t *testing.T) {
 		w.sleep(20 * time.Minute)
 		w.awaitBackup("its expiry", func(b *klammapi.Bucket) bool { return !b.IsInDoubt() })
 	})
+}
+
+// Each piece is larger than a sample.
+func TestTheCheckVouchesForNothingUntilItKnowsAllDamage(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		for i := range 6 {
+			w.newBulkyTopicNamed(fmt.Sprint("bulk", i))
+		}
+		spoiled := w.spoilPieces()
+		w.awaitBackup("the first damage", func(b *klammapi.Bucket) bool { return b.Damaged > 0 })
+		w.killAll()
+		w.awaitRecovery()
+		w.awaitBackup("the repair", func(b *klammapi.Bucket) bool {
+			if b.DamagedInNewest == 0 && b.Damaged != spoiled {
+				w.fail(unreported, "the newest point counts as sound with %d of %d damaged objects known", b.Damaged, spoiled)
+			}
+			return b.DamagedInNewest == 0
+		})
+	})
+}
+
+// spoilPieces changes a byte in each piece, and returns their number.
+func (w *world) spoilPieces() (n int) {
+	w.bucket.mu.Lock()
+	defer w.bucket.mu.Unlock()
+	for key, data := range w.bucket.byKey {
+		if archive.Key(key).In(archive.Pieces) {
+			data[len(data)/2]++
+			n++
+		}
+	}
+	return n
 }
 
 func TestRemainsAreFoundInAnEncryptedBucket(t *testing.T) {

@@ -3,7 +3,7 @@ package round
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -19,17 +19,10 @@ type CheckError struct{ error }
 // Unwrap returns the reason.
 func (e CheckError) Unwrap() error { return e.error }
 
-// The limits of a sample. Downloads cost money, so it is small within an hour of the last one.
-const (
-	sampleBytes, smallSampleBytes = 64 << 20, 512 << 10
-	sampleObjects                 = 64
-	// Of the objects that samples have found damaged, the node has unsoundMax, and each check reads some again.
-	unsoundMax, unsoundRereads = 100, 2
-)
-
 // check looks for needed objects that a restore could not read. It has the next round replace those of head, and
 // returns their number.
 func (c *collection) check(ctx context.Context) (lost int, _ error) {
+	c.needHead()
 	node, err := coord.ReadBucket(ctx, c.Store)
 	if err == nil {
 		err = c.checkList(ctx)
@@ -37,9 +30,16 @@ func (c *collection) check(ctx context.Context) (lost int, _ error) {
 	if err != nil {
 		return 0, err
 	}
-	result := node.Check
-	err = cmp.Or(c.checkKeys(), c.readUnsound(ctx, &result.Damage), c.readSample(ctx, &result))
-	if err == nil {
+	last, result := node.Check, node.Check
+	if c.checks == nil || c.checks.id != last.Checker {
+		c.checks = inheritChecks(max(c.Now().UnixMicro(), last.Checker+1), last, c.listed)
+	}
+	turnBytes := int64(sampleBytes)
+	if last.AtMs > c.Now().Add(-time.Hour).UnixMilli() {
+		turnBytes = smallSampleBytes
+	}
+	err = cmp.Or(c.checkKeys(), c.checkContent(ctx, &result.Sampled, turnBytes))
+	if err == nil && c.checks.full == nil {
 		result.AtMs = c.Now().UnixMilli()
 	}
 	c.markLost(slices.Collect(maps.Keys(c.faults)))
@@ -48,13 +48,44 @@ func (c *collection) check(ctx context.Context) (lost int, _ error) {
 			lost++
 		}
 	}
-	unsound := result.Damage.Unsound
-	result.Damage, result.Size = coord.BucketDamage{}, c.size()
-	if len(c.faults) > 0 {
-		result.Damage = coord.BucketDamage{Objects: len(c.faults), InNewest: lost, Example: newestError(c.faults).Error(),
-			Unsound: unsound[max(len(unsound)-unsoundMax, 0):]}
+	result.Damage, result.Size = c.describeDamage(lost, last.Damage), c.size()
+	c.checks.saveTo(&result)
+	return lost, cmp.Or(err, coord.UpdateBucket(ctx, c.Store, func(node *coord.Bucket) error {
+		switch {
+		case node.URL != c.URL:
+			return errOvertaken
+		case node.Check.Checker != last.Checker: // it may know of more damage
+			return errors.New("another controller has checked the backup meanwhile")
+		}
+		node.Check = result
+		return nil
+	}))
+}
+
+// needHead adds the objects that a damaged link in the chain of head has hidden. The next point names them again.
+func (c *collection) needHead() {
+	if c.head.State != "" {
+		c.needed[c.head.State] = archive.Extent{}
 	}
-	return lost, cmp.Or(err, c.update(ctx, func(node *coord.Bucket) { node.Check = result }))
+	for _, partition := range c.head.All() {
+		for _, e := range partition.AllExtents() {
+			if e.End() > c.needed[e.Object].End() {
+				c.needed[e.Object] = e
+			}
+		}
+	}
+}
+
+// describeDamage sums up c.faults. During a full check the newest point counts as damaged, even if all known damage is
+// repaired or has expired. The numbers say so, because earlier releases and the programs of users only read those.
+func (c *collection) describeDamage(inNewest int, last coord.BucketDamage) (d coord.BucketDamage) {
+	if len(c.faults) > 0 {
+		d = coord.BucketDamage{Objects: len(c.faults), InNewest: inNewest, Example: newestError(c.faults).Error()}
+	}
+	if c.checks.full != nil {
+		d.Objects, d.InNewest, d.Example = max(d.Objects, 1), max(d.InNewest, 1), cmp.Or(d.Example, last.Example)
+	}
+	return d
 }
 
 // markLost sets the objects that rounds must replace.
@@ -96,11 +127,11 @@ func (c *collection) noteFault(key archive.Key, err error) error {
 
 // checkList compares the list with the points. Only a read proves what the list suggests.
 func (c *collection) checkList(ctx context.Context) error {
-	isSuspect := func(key archive.Key) bool {
+	mayBeUnreadable := func(key archive.Key) bool {
 		o, isListed := c.listed[key]
 		return !isPoint(key) && (!isListed || o.Size <= c.needed[key].End() || o.NeedsThaw())
 	}
-	return c.all(keysOf(c.needed, isSuspect), func(key archive.Key) error {
+	return c.all(keysOf(c.needed, mayBeUnreadable), func(key archive.Key) error {
 		// The object's checksum follows its last extent.
 		return c.noteFault(key, c.Bucket.ReadAt(ctx, string(key), make([]byte, 1), c.needed[key].End()))
 	})
@@ -115,67 +146,6 @@ func (c *collection) checkKeys() error {
 		}
 	}
 	return err
-}
-
-// readBack verifies an object, and adds it to d.Unsound if it is damaged.
-func (c *collection) readBack(ctx context.Context, key archive.Key, d *coord.BucketDamage) error {
-	err := c.noteFault(key, archive.VerifyObject(ctx, c.Bucket, key, c.needed[key]))
-	if has(c.faults, key) {
-		d.Unsound = append(d.Unsound, string(key))
-	}
-	return err
-}
-
-// readUnsound carries the damage of earlier samples over. It reads a few of the objects again, since somebody may have
-// put them back.
-func (c *collection) readUnsound(ctx context.Context, d *coord.BucketDamage) (first error) {
-	hasReadAll := len(keysOf(c.faults, isPoint)) == 0
-	known := slices.DeleteFunc(d.Unsound, func(name string) bool {
-		key := archive.Key(name)
-		return has(c.faults, key) || hasReadAll && !has(c.needed, key)
-	})
-	n := min(len(known), unsoundRereads)
-	d.Unsound = known[n:]
-	for _, name := range known[:n] {
-		if err := c.readBack(ctx, archive.Key(name), d); err != nil {
-			d.Unsound, first = append(d.Unsound, name), cmp.Or(first, err)
-		}
-	}
-	for _, name := range d.Unsound {
-		if key := archive.Key(name); !has(c.faults, key) {
-			c.faults[key] = fmt.Errorf("%s: %w", key, archive.ErrDamaged)
-		}
-	}
-	return first
-}
-
-// readSample reads the newest state, without which nothing can be restored, and the next objects in turn. Their order
-// is that of the random parts of their keys, since new objects would keep a turn in any other from ending.
-func (c *collection) readSample(ctx context.Context, result *coord.BucketCheck) error {
-	if state := c.head.State; state != "" && !has(c.faults, state) {
-		if err := c.readBack(ctx, state, &result.Damage); err != nil {
-			return err
-		}
-	}
-	keys := keysOf(c.needed, func(key archive.Key) bool { return !isPoint(key) && !has(c.faults, key) })
-	inTurn := func(a, b archive.Key) int { return cmp.Or(cmp.Compare(a.Random(), b.Random()), cmp.Compare(a, b)) }
-	slices.SortFunc(keys, inTurn)
-	next, found := slices.BinarySearchFunc(keys, archive.Key(result.Sampled), inTurn)
-	if found {
-		next++
-	}
-	budget := int64(sampleBytes)
-	if result.AtMs > c.Now().Add(-time.Hour).UnixMilli() {
-		budget = smallSampleBytes
-	}
-	for i := 0; i < min(len(keys), sampleObjects) && budget > 0; i++ {
-		key := keys[(next+i)%len(keys)]
-		if err := c.readBack(ctx, key, &result.Damage); err != nil {
-			return err
-		}
-		result.Sampled, budget = string(key), budget-c.listed[key].Size
-	}
-	return nil
 }
 
 // size returns that of the objects that are left.

@@ -78,7 +78,19 @@ func (s *sim) savedNode() coord.Bucket {
 	return node
 }
 
+// checked collects until the extent of any damage is known.
 func (s *sim) checked(w *Writer, p *archive.Point) coord.BucketCheck {
+	s.t.Helper()
+	for range 100 {
+		if c := s.checkedOnce(w, p); c.Damage.Full == nil {
+			return c
+		}
+	}
+	s.t.Fatal("the check does not end")
+	return coord.BucketCheck{}
+}
+
+func (s *sim) checkedOnce(w *Writer, p *archive.Point) coord.BucketCheck {
 	s.t.Helper()
 	_, err := w.Collect(s.t.Context(), p)
 	s.must(err)
@@ -119,36 +131,6 @@ func TestDamageIsRepairedAndReportedUntilItsPointsExpire(t *testing.T) {
 				t.Fatalf("after the history: %+v", d)
 			}
 		})
-	}
-}
-
-func TestSamplesReachEachObjectAcrossRestarts(t *testing.T) {
-	s, w, _ := newCalm(t)
-	s.room = 1
-	for range 5 * sampleObjects / 2 {
-		s.log("events").add("event", "kept")
-	}
-	p := s.whole(w)
-	sound := memory{}
-	for i, e := range p.Topics["events"].Partitions[0].Extents {
-		if key := string(e.Object); i%10 == 0 {
-			sound[key] = slices.Clone(s.bucket[key])
-			s.bucket[key][30]++
-		}
-	}
-	var found []int
-	for range 4 {
-		found = append(found, s.checked(s.newWriter(), p).Damage.Objects)
-	}
-	if found[0] == len(sound) || found[2] != len(sound) || found[3] != len(sound) {
-		t.Fatalf("the checks find %v of %d", found, len(sound))
-	}
-	maps.Copy(s.bucket, sound)
-	for range len(sound) / unsoundRereads {
-		s.checked(w, p)
-	}
-	if d := s.checked(w, p).Damage; d.Objects > 0 {
-		t.Errorf("after the objects were put back: %+v", d)
 	}
 }
 
