@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"syscall"
 	"time"
 
@@ -153,9 +154,9 @@ func (w *connWriter) flushHead(f *fetchFrame) bool {
 	return ok
 }
 
-// sendRecords lets the kernel send the records of one partition, and releases their source. sent is false if nothing
-// was sent. The caller must then use readRecords, which also reports errors of the file. ok is false if the connection
-// must be closed.
+// sendRecords lets the kernel send the records of one partition. If all are sent, it releases their source. Otherwise
+// the caller must use readRecords for the rest: the error of sendfile does not tell the file's failure from the
+// socket's, and only a read reports it to the source. ok is false if the connection must be closed.
 func (w *connWriter) sendRecords(f *fetchFrame, cut *recordCut) (sent, ok bool) {
 	if w.socket == nil || w.sealed != nil {
 		return false, true
@@ -169,21 +170,16 @@ func (w *connWriter) sendRecords(f *fetchFrame, cut *recordCut) (sent, ok bool) 
 	}
 	w.arm(time.Now())
 	n, err := sendFile(w.socket, file, position+int64(cut.sent), cut.n-cut.sent, true)
-	if n == 0 {
-		return false, true
-	}
 	w.c.srv.stats.BytesOut.Add(int64(n))
 	w.c.touch(time.Now())
+	cut.sent += n
+	if cut.sent < cut.n {
+		w.noteTimeout(err)
+		return false, !errors.Is(err, os.ErrDeadlineExceeded) // a write would extend the deadline
+	}
 	cut.src.Release()
 	cut.src = nil
-	if n += cut.sent; n == cut.n {
-		return true, true
-	}
-	w.noteTimeout(err)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		w.c.logShort(n, cut.n, err)
-	}
-	return true, false
+	return true, true
 }
 
 // readRecords reads and sends the records of one partition in pieces, and releases their source. So a response of any

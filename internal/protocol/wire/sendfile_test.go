@@ -130,6 +130,23 @@ func TestAFileThatEndsEarlyClosesTheConnection(t *testing.T) {
 	}
 }
 
+// Only a read tells the source of its file's error. Here the file ends early, and the read succeeds.
+func TestRecordsAreReadFromWhereTheKernelStops(t *testing.T) {
+	for _, size := range []int{fetchNowBytes / 2, 3 << 20} { // sent by the reader, and by the writer
+		f, data := segmentFile(t, size)
+		if err := os.Truncate(f.Name(), int64(size/2)); err != nil {
+			t.Fatal(err)
+		}
+		p := NewFetchPartition(0)
+		p.Records = segmentSource{&trackedSource{data: data}, f, 0, false}
+		resp := &FetchResponse{Topics: []FetchTopic{{Topic: "t", Partitions: []FetchPartition{p}}}}
+		addr, _ := serveTCP(t, fetchTable(), func(_ context.Context, r *Request) { r.Respond(resp, 0) })
+		if frame, err := fetchOnce(t, addr); err != nil || !bytes.Contains(frame, data) {
+			t.Errorf("%d of %d bytes have arrived: %v", len(frame), size, err)
+		}
+	}
+}
+
 // vanishingSource has a file only for the first call. The rest of its records must then be copied.
 type vanishingSource struct{ segmentSource }
 
