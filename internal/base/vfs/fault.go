@@ -29,10 +29,12 @@ const (
 	OpTruncate
 	OpSize
 	OpWriteBack
+	OpAwaitWriteBack
+	OpReadDisk
 )
 
 var opNames = [...]string{"open", "create", "mkdir", "remove", "rename", "stat", "readdir", "syncdir", "syncall", "lock", "usage", "read", "write", "sync", "truncate", "size",
-	"writeback"}
+	"writeback", "awaitwriteback", "readdisk"}
 
 // String returns the operation's name in lower case.
 func (k OpKind) String() string { return opNames[k] }
@@ -211,6 +213,17 @@ func (f *faultFile) writeBack(size int64) {
 	if f.fs.check(Op{Kind: OpWriteBack, Name: f.name, Bytes: int(size)}) == nil {
 		WriteBack(f.inner, size)
 	}
+}
+
+func (f *faultFile) awaitWriteBack() error {
+	return f.fs.do(Op{Kind: OpAwaitWriteBack, Name: f.name}, func() error { return AwaitWriteBack(f.inner) })
+}
+
+func (f *faultFile) readDisk(b []byte, off int64) (int, error) {
+	if err := f.fs.check(Op{Kind: OpReadDisk, Name: f.name, Offset: off, Bytes: len(b)}); err != nil {
+		return 0, err
+	}
+	return readDisk(f.inner, b, off)
 }
 
 func (f *faultFile) Truncate(size int64) error {

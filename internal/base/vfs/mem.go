@@ -21,10 +21,13 @@ import (
 // One mutex guards the whole tree with its files. No call blocks while it holds the mutex.
 type Mem struct {
 	path string
-	// mu guards the tree below root, every node in it and locks.
+	// mu guards the tree below root, every node in it and the other fields.
 	mu    sync.Mutex
 	root  *memNode
 	locks map[string]bool
+
+	refuses    bool // see RefuseWriteBack
+	unreported bool // a write-back has failed since the last SyncAll
 }
 
 // memNode is a file or a directory. Guarded by Mem.mu.
@@ -35,6 +38,11 @@ type memNode struct {
 	data    []byte    // of a file: the content that readers see
 	durable []byte    // of a file: content at its last sync
 	writes  []memEdit // of a file: edits since then, in order
+
+	passed     int  // of a file: the number of those edits that were written back
+	lostWrites bool // data has bytes that the disk has refused
+	failed     memErrors
+	handles    int // the number of open ones
 
 	entries        map[string]*memNode // of a directory
 	durableEntries map[string]*memNode
@@ -161,7 +169,7 @@ func (c *crash) content(n *memNode) []byte {
 	case 0:
 		return slices.Clone(n.durable)
 	case 1:
-		return slices.Clone(n.data)
+		return slices.Clone(n.stored())
 	}
 	out := slices.Clone(n.durable)
 	for _, e := range n.writes {
@@ -272,7 +280,8 @@ func (m *Mem) OpenFile(name string, flag int, _ fs.FileMode) (File, error) {
 	case flag&os.O_TRUNC != 0:
 		n.edit(memEdit{off: 0})
 	}
-	return &memFile{fs: m, name: name, node: n}, nil
+	n.handles++
+	return &memFile{fs: m, name: name, node: n, knownErrors: n.failed.known()}, nil
 }
 
 // Mkdir creates a directory.
@@ -430,15 +439,12 @@ func (m *Mem) SyncDir(name string) error {
 func (m *Mem) SyncAll() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.root.syncAll()
-	return nil
-}
-
-func (n *memNode) syncAll() {
-	n.sync()
-	for _, c := range n.entries {
-		c.syncAll()
+	m.root.walk(m.syncLocked)
+	if m.unreported {
+		m.unreported = false
+		return m.fail("syncfs", ".", syscall.EIO)
 	}
+	return nil
 }
 
 // sync makes one node durable.
@@ -449,7 +455,7 @@ func (n *memNode) sync() {
 	for _, ch := range n.changes {
 		ch.applyTo(n.durableEntries)
 	}
-	n.writes, n.changes = nil, nil
+	n.writes, n.changes, n.passed = nil, nil, 0
 }
 
 // Lock takes a lock that only this Mem knows.

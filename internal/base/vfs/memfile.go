@@ -14,6 +14,8 @@ type memFile struct {
 	name   string
 	node   *memNode
 	closed atomic.Bool
+
+	knownErrors int // of the node; guarded by Mem.mu
 }
 
 func (n *memNode) edit(e memEdit) {
@@ -66,8 +68,8 @@ func (f *memFile) Sync() error {
 	if err := f.check("sync"); err != nil {
 		return err
 	}
-	f.node.sync()
-	return nil
+	f.fs.syncLocked(f.node)
+	return f.takeErrorLocked("sync")
 }
 
 func (f *memFile) Truncate(size int64) error {
@@ -93,6 +95,9 @@ func (f *memFile) Close() error {
 	if f.closed.Swap(true) {
 		return f.fs.fail("close", f.name, fs.ErrClosed)
 	}
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	f.node.handles--
 	return nil
 }
 

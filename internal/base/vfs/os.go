@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -25,8 +24,7 @@ type OS struct {
 	conn  syscall.RawConn // for openBeneath
 	guard Guard           // may be nil
 
-	settling   sync.Mutex // guards unreported; held during Settle
-	unreported error
+	syncing sync.Mutex // held during SyncAll
 
 	writers *writers // nil unless the file system speculates
 }
@@ -158,35 +156,24 @@ func (o *OS) SyncDir(name string) error {
 	return o.full(errors.Join(d.Sync(), d.Close()))
 }
 
-// SyncAll syncs the whole volume.
+// SyncAll syncs the whole volume. It uses the descriptor that has been open since OpenOS, because a new one misses the
+// errors that another program has seen.
 func (o *OS) SyncAll() error {
-	err := o.syncAll()
-	o.settling.Lock()
-	defer o.settling.Unlock()
-	err, o.unreported = cmp.Or(err, o.unreported), nil
-	return err
+	o.syncing.Lock()
+	defer o.syncing.Unlock()
+	return o.full(syncVolume(o.dir))
 }
 
-// Settle makes Usage show the writes and removals so far, where a sync does that. The system reports a failed write to
-// one sync only, so the next SyncAll returns that error.
+// Settle makes Usage show the writes and removals so far, where a sync does that. It has a descriptor of its own, and
+// so leaves the errors to SyncAll.
 func Settle(fsys FS) {
 	o, ok := fsys.(*OS)
 	if !ok {
 		return
 	}
-	o.settling.Lock()
-	defer o.settling.Unlock()
 	if d, err := o.root.Open("."); err == nil {
-		o.unreported = cmp.Or(o.unreported, o.full(errors.Join(syncVolume(d), d.Close())))
+		_ = errors.Join(syncVolume(d), d.Close())
 	}
-}
-
-func (o *OS) syncAll() error {
-	d, err := o.root.Open(".")
-	if err != nil {
-		return o.full(err)
-	}
-	return o.full(errors.Join(syncVolume(d), d.Close()))
 }
 
 // Lock takes an exclusive lock, which also excludes Kafka's brokers.

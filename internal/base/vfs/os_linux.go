@@ -112,32 +112,6 @@ func (f osFile) writeBack(size int64) {
 	_ = unix.SyncFileRange(int(f.Fd()), 0, size, unix.SYNC_FILE_RANGE_WRITE) // the next sync returns its errors
 }
 
-func (f osFile) syncData() error {
-	conn, err := f.SyscallConn()
-	if err != nil {
-		return err
-	}
-	if closed := conn.Control(func(fd uintptr) {
-		for err = unix.EINTR; err == unix.EINTR; {
-			err = unix.Fdatasync(int(fd))
-		}
-	}); closed != nil {
-		err = os.ErrClosed
-	}
-	if err != nil {
-		return &os.PathError{Op: "sync", Path: f.Name(), Err: err}
-	}
-	return nil
-}
-
-// syncVolume makes all data on d's file system durable.
-func syncVolume(d *os.File) error {
-	if err := unix.Syncfs(int(d.Fd())); err != nil {
-		return &os.PathError{Op: "syncfs", Path: d.Name(), Err: err}
-	}
-	return nil
-}
-
 // blockSize returns the unit of a volume's numbers of blocks. Bsize is only the best size of a write: the shared
 // folders of Docker Desktop report 1 MiB.
 func blockSize(st *unix.Statfs_t) int64 { return int64(cmp.Or(st.Frsize, st.Bsize)) }

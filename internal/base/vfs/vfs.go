@@ -36,8 +36,9 @@ type FS interface {
 	ReadDir(name string) ([]fs.DirEntry, error)
 	// SyncDir makes the creates, removes and renames done inside a directory durable.
 	SyncDir(name string) error
-	// SyncAll makes all files and names on the tree's volume durable. This is cheaper than many Syncs. It returns
-	// errors.ErrUnsupported if the system has no such call.
+	// SyncAll makes all files and names on the tree's volume durable. This is cheaper than many Syncs. It fails if
+	// a write-back has failed since the last call, or since the tree was opened. It returns errors.ErrUnsupported if the
+	// system would not report that. Each file then needs its own Sync.
 	SyncAll() error
 	// Lock creates a file and takes an exclusive lock on it. It returns a *LockedError if the lock is taken.
 	Lock(name string) (io.Closer, error)
