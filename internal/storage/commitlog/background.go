@@ -109,6 +109,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	g.Go(func() error { m.files.serveIdle(ctx); return nil })
 	for _, d := range m.dirs {
 		g.Go(func() error { d.serveWriteBack(ctx); return nil })
+		g.Go(func() error { d.watchWrites(ctx); return nil })
 		for range flushesAtOnce {
 			g.Go(func() error { d.flushes.serve(ctx); return nil })
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"syscall"
 
 	"klamm/internal/base/vfs"
@@ -59,6 +60,7 @@ func (l *Log) breakDown(err error) *StorageError {
 		return l.broken.Load()
 	}
 	l.brokeInUse.Store(true)
+	l.dir.noteStorageError()
 	l.learn(isInDoubt)
 	l.m.queue.mu.Lock()
 	l.m.queue.broken = append(l.m.queue.broken, l)
@@ -87,13 +89,27 @@ func (m *Manager) leaveLogs(broken []*Log) {
 	}
 }
 
-// Broken lists the partitions that are offline because of their own files, while their log dirs work.
-func (m *Manager) Broken() []cluster.TopicPartition {
-	var out []cluster.TopicPartition
-	for _, l := range m.knownLogs() {
-		if l.broken.Load() != nil {
-			out = append(out, l.tp)
+// BrokenLog is a replica that is offline because of its own files, while its log dir works.
+type BrokenLog struct {
+	cluster.TopicPartition
+	Path string // of its directory
+	Err  error
+}
+
+// BrokenLogs lists those replicas, sorted by partition.
+func (m *Manager) BrokenLogs() (out []BrokenLog) {
+	for _, l := range m.sortedLogs() {
+		if e := l.broken.Load(); e != nil && !l.hasEnded() {
+			out = append(out, BrokenLog{l.tp, path.Join(l.dir.path, *l.name.Load()), e.Err})
 		}
+	}
+	return out
+}
+
+// Broken lists their partitions.
+func (m *Manager) Broken() (out []cluster.TopicPartition) {
+	for _, b := range m.BrokenLogs() {
+		out = append(out, b.TopicPartition)
 	}
 	return out
 }

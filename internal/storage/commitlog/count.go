@@ -66,10 +66,10 @@ func (s *segment) headersFrom(offset int64, fn func(batchAt) bool) error {
 	}
 	defer s.release()
 	first, found, err := s.find(max(offset, s.base), size)
-	if err != nil || !found {
-		return err
+	if err == nil && found {
+		err = s.headers(first.position, size, fn)
 	}
-	return s.headers(first.position, size, fn)
+	return s.log.ioError(err)
 }
 
 // removedMarkersFrom returns the offset from which the log had only markers, up to the base of its first segment.

@@ -311,6 +311,38 @@ func TestDisasterFailureOfEveryFileOperation(t *testing.T) {
 	}
 }
 
+// The disk refuses one write-back. The broker is killed at once, or goes on until it sees the error. After its restart
+// and a flush, all acknowledged records must outlast a power cut.
+func TestDisasterLostWriteBackAtEveryFileOperation(t *testing.T) {
+	t.Parallel()
+	for _, isKilled := range []bool{true, false} {
+		for at, failed := uint64(1), true; failed; at += testsize.Pick[uint64](7, 1) {
+			failed = false
+			var h *history
+			var disks []*vfs.Mem
+			h, disks = newHistory(t, func(n uint64, _ vfs.Op) error {
+				if n == at {
+					failed = true
+					loseWriteBack(disks...)
+				}
+				if failed && isKilled {
+					return syscall.ENXIO
+				}
+				return nil
+			})
+			_ = h.live() // may fail; only acknowledged records count
+			h.b.kill()
+			when := fmt.Sprintf("lost write-back before operation %d, killed at once: %v", at, isKilled)
+			next := newBroker(t, disks[0], disks[1])
+			next.opts.Log, next.cfg = quiet, h.b.cfg
+			if err := next.open().Close(t.Context()); err != nil {
+				t.Fatalf("%s: %v", when, err)
+			}
+			h.check(t, when, h.acked, disks[0].SyncedClone(), disks[1].SyncedClone())
+		}
+	}
+}
+
 func TestDisasterDerivedFilesMissingOrDamaged(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		h, disks := newHistory(t, func(uint64, vfs.Op) error { return nil })

@@ -18,15 +18,19 @@ import (
 
 // An entry of a table of ends has these numbers. The first entry of a table names the start instead of a partition.
 const (
-	endKey    = iota // hash of the partition's name; 0 in a free entry
-	endOffset        // the log end offset
-	endEpoch         // leader epoch of the last record, or NoLeaderEpoch
-	endWords  = 4    // divides the size of a page
+	endKey     = iota // hash of the partition's name; 0 in a free entry
+	endOffset         // the log end offset
+	endEpoch          // leader epoch of the last record, or NoLeaderEpoch
+	endWritten        // a writtenMark
+	endWords   = 4    // divides the size of a page
 )
 
 // endRegister is the size of the register in the first entry, or 0. A replica that was created or deleted after a
 // snapshot may leave no other sign of a rollback.
 const endRegister = 1
+
+// endFailed is 1 in the first entry after a storage error, which the disk itself may be unable to store.
+const endFailed = 2
 
 type endEntry [endWords]atomic.Int64
 
@@ -77,17 +81,26 @@ func (d *logDir) checkEnds(logs []*Log) integrity.Ends {
 	return integrity.EndsLost
 }
 
-// compareEnds notes which logs end before their entries in a table. It returns false if the table is not that of the
-// previous start, or if the dir does not know all replicas that it had then.
-func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
+// formerEntries returns the entries of a table by their keys. ok is false if it is not that of the previous start.
+func (d *logDir) formerEntries(table []int64) (entries map[int64][]int64, ok bool) {
 	if len(table) < endWords || len(table)%endWords != 0 || table[endKey] != endKeyOf(d.history.Before) {
-		return false
+		return nil, false
 	}
-	entries := map[int64][]int64{}
+	entries = map[int64][]int64{}
 	for entry := range slices.Chunk(table[endWords:], endWords) {
 		if entry[endKey] != 0 {
 			entries[entry[endKey]] = entry
 		}
+	}
+	return entries, true
+}
+
+// compareEnds notes which logs end before their entries in a table. It returns false if the table is not that of the
+// previous start, or if the dir does not know all replicas that it had then.
+func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
+	entries, ok := d.formerEntries(table)
+	if !ok {
+		return false
 	}
 	for _, l := range slices.Concat(logs, d.unplaced) {
 		key := endKeyOf(l.tp)
@@ -151,6 +164,15 @@ func (d *logDir) noteRegisterSize(size int64) {
 	}
 }
 
+// noteStorageError makes the next start distrust all that was not synced.
+func (d *logDir) noteStorageError() {
+	d.ends.mu.Lock()
+	defer d.ends.mu.Unlock()
+	if d.ends.header != nil {
+		d.ends.header[endFailed].Store(1)
+	}
+}
+
 // takeEndLocked returns a free entry, or nil if there is no memory.
 func (d *logDir) takeEndLocked() *endEntry {
 	t := &d.ends
@@ -196,6 +218,7 @@ func (l *Log) noteEnd(end int64) {
 		return
 	}
 	epoch, _ := l.epochs.forOffset(end - 1)
+	l.endEntry[endWritten].Store(int64(l.writtenMark()))
 	l.endEntry[endOffset].Store(end)
 	l.endEntry[endEpoch].Store(int64(epoch))
 }
@@ -211,6 +234,7 @@ func (l *Log) takeEndEntry() bool {
 		return false
 	}
 	l.endEntry[endOffset].Store(0)
+	l.endEntry[endWritten].Store(0)
 	l.endEntry[endKey].Store(endKeyOf(l.tp))
 	return true
 }

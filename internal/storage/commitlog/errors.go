@@ -42,6 +42,9 @@ var errIndexMissing = errors.New("the index is missing")
 // errLogGone is returned by operations on a log that was deleted or closed.
 var errLogGone = &Error{Code: cluster.UnknownTopicOrPartition, Message: "the log was deleted or closed"}
 
+// errSegmentRemoved marks the error of a read or sync whose segment was removed meanwhile. The disk is not at fault.
+var errSegmentRemoved = errors.New("the segment was removed")
+
 // Code returns the protocol code of any error of this package. It returns None for nil, and UnknownServerError for
 // errors of other packages.
 func Code(err error) cluster.ErrorCode {

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"os"
 	"sync/atomic"
 	"time"
@@ -88,7 +89,11 @@ func (l *Log) flushSegment(s *segment, sealed bool, from int64) error {
 		return l.usable() // a segment that retention or a truncation has deleted needs no flush
 	}
 	defer s.release()
-	if err := s.sync(sealed); err != nil {
+	err := s.sync(sealed)
+	if errors.Is(err, errSegmentRemoved) {
+		return l.usable()
+	}
+	if err != nil {
 		return err
 	}
 	if sealed {

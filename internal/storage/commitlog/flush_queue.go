@@ -73,8 +73,8 @@ type flushOrder struct {
 	done   chan struct{}
 }
 
-// flushQueue has the flushes of a log dir. Those of one log run one after the other, because the system reports a
-// failed write to only one of two syncs.
+// flushQueue has the flushes of a log dir. Those of one log run one after the other, so that no goroutine waits
+// for the sync of another.
 type flushQueue struct {
 	wake wait.Signal
 

@@ -83,6 +83,10 @@ func TestASegmentThatIsTruncatedDuringItsFlushIsFlushedAgain(t *testing.T) {
 		mustAppend(t, l, batchOf(1, 500, nowMs))
 	}
 	meanwhile = func() {
+		// The truncation would come right after the sync, where there is no file operation to wait for.
+		syncing := &(*l.segments.Load())[0].written.mu
+		syncing.Unlock()
+		defer syncing.Lock()
 		if _, err := l.TruncateTo(1); err != nil {
 			t.Error(err)
 		}

@@ -25,6 +25,7 @@ type loadState struct {
 	start         int64 // from the checkpoint; 0 if it has no entry
 	highWatermark int64
 	cleaned       int64 // from the cleaner's checkpoint
+	cache         cacheState
 }
 
 // isAheadOf reports whether the loaded log ends before one of its checkpoints.
@@ -44,6 +45,7 @@ type loader struct {
 	staleIndexes  []*segment          // segments with an unusable index that recovery does not rebuild
 	staleAborted  []*segment          // the same for the transaction index
 	beforeGaps    []beforeGap         // recovered segments that may have lost their last batches
+	rewritten     int                 // the number of files that the disk had lost writes to
 	// skipped stands for the records between the end and the start of a log. It is nil if there are none.
 	skipped *logfile.ListedSegment
 }
@@ -65,6 +67,9 @@ func (l *Log) load(at loadState) error {
 		return err
 	}
 	if err := ld.finishSwaps(); err != nil {
+		return err
+	}
+	if err := ld.rewriteLost(); err != nil {
 		return err
 	}
 	if err := ld.readPartitionMeta(); err != nil {
@@ -307,6 +312,7 @@ func (ld *loader) openSegments() error {
 		case logfile.LogSuffix:
 			s := l.newSegment(offset)
 			s.size.Store(ld.files[name])
+			s.written.size.Store(ld.files[name]) // see rewriteLost
 			list = append(list, s)
 		}
 	}

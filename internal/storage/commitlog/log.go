@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -77,6 +78,7 @@ type Log struct {
 	brokeInUse atomic.Bool  // the log was loaded before
 	emptied    atomic.Int64 // the log start while the log is being emptied, otherwise noOffset
 	kept       atomic.Bool  // see Keep
+	hasGrown   atomic.Bool  // see grownLogs
 	// checkpointed tells whether the checkpoints of the dir have the log; see leaveCheckpoints.
 	checkpointed atomic.Int32
 
@@ -450,6 +452,9 @@ func (l *Log) ioError(err error) error {
 	}
 	if e := l.broken.Load(); e != nil {
 		return e
+	}
+	if errors.Is(err, errSegmentRemoved) {
+		return &StorageError{Dir: l.dir.path, Err: err} // a retry succeeds
 	}
 	if !outOfFiles(err) && l.dir.outlives(err) {
 		return l.breakDown(err)

@@ -27,8 +27,9 @@ type logDir struct {
 	// ahead is the error of SyncAhead, or nil.
 	ahead atomic.Pointer[error]
 
-	flushes *flushQueue
-	grown   chan *segment // for serveWriteBack
+	flushes   *flushQueue
+	grown     chan *segment // for serveWriteBack
+	grownLogs grownLogs     // for watchWrites
 
 	register   register
 	ends       endTable
@@ -64,6 +65,8 @@ type logDir struct {
 	marksMoved atomic.Bool
 	// checkpointsAhead is set if the start has found a log that ends before one of its checkpoints.
 	checkpointsAhead atomic.Bool
+	// hadErrors is set if recovery has found signs of a storage error.
+	hadErrors atomic.Bool
 }
 
 func (d *logDir) online() bool { return d.failure.Load() == nil }
@@ -82,6 +85,7 @@ func (d *logDir) fail(err error) *StorageError {
 	if !d.failure.CompareAndSwap(nil, e) {
 		return e
 	}
+	d.noteStorageError()
 	d.m.dirFailed(d)
 	return e
 }

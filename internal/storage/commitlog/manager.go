@@ -407,6 +407,7 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 	}
 	m.ahead.Wait()
 	if err := flushCompleted(ctx, d, sound); err != nil {
+		d.noteStorageError()
 		return err
 	}
 	for _, l := range sound {

@@ -204,6 +204,7 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 		at := loadState{clean: clean, recoveryPoint: points[tp], pointKnown: pointKnown, start: starts[tp], highWatermark: marks[tp], cleaned: cleaned[tp]}
 		logs = append(logs, unloadedLog{tp: tp, name: e.Name(), future: future, at: at})
 	}
+	d.examineCache(logs)
 	err = m.loadLogs(ctx, d, logs)
 	if err == nil {
 		err = d.miss(found, points, marks, pointKnown || marksKnown)
@@ -218,6 +219,9 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 	}
 	if err != nil {
 		return m.orOffline(d, err)
+	}
+	if d.hadErrors.Load() {
+		d.rewriteLostInTrash()
 	}
 	m.log.Info("loaded log dir", "dir", d.path, "logs", len(logs), "clean", clean, "duration", time.Since(began))
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
+	"klamm/internal/storage/logfile"
 )
 
 // openFiles limits the number of open segment files. If there are too many, it closes those that have been unused for
@@ -150,7 +151,10 @@ func (h *segmentFile) suspend() bool {
 	if h.f == nil {
 		return false
 	}
-	_ = h.f.Close() // the kernel has the written data, and the next sync reports errors
+	if w := &h.seg.written; h.suffix == logfile.LogSuffix {
+		w.unwatched.Store(w.issued.Load())
+	}
+	_ = h.f.Close() // checkUnwatched finds a write that fails
 	h.f = nil
 	h.seg.log.m.files.remove(h)
 	return true
@@ -174,7 +178,7 @@ func (h *segmentFile) resumeLocked() error {
 	}
 	f, err := h.seg.log.dir.fs.OpenFile(h.seg.path(h.suffix), os.O_RDWR, 0)
 	if err != nil {
-		return err
+		return h.seg.openErrorLocked(err)
 	}
 	h.f = f
 	h.seg.log.m.files.add(h)
@@ -185,6 +189,10 @@ func (h *segmentFile) resumeLocked() error {
 // is known to be open.
 func (h *segmentFile) begin() (vfs.File, error) {
 	h.used.Store(h.seg.log.m.files.clock.Load())
+	return h.open()
+}
+
+func (h *segmentFile) open() (vfs.File, error) {
 	for {
 		h.mu.RLock()
 		if h.f != nil {
@@ -230,6 +238,16 @@ func (h *segmentFile) Sync() error {
 	}
 	defer h.end()
 	return vfs.SyncData(f)
+}
+
+// awaitWriteBack is vfs.AwaitWriteBack. It does not count as a use of the file.
+func (h *segmentFile) awaitWriteBack() error {
+	f, err := h.open()
+	if err != nil {
+		return err
+	}
+	defer h.end()
+	return vfs.AwaitWriteBack(f)
 }
 
 // Truncate changes the size of the file.

@@ -71,6 +71,8 @@ type DirHistory struct {
 	// Witnessed is the same as Before, unless that start ended before the witness had its name. It is then the earlier
 	// start of this dir that the witness has.
 	Witnessed string
+
+	rebooted bool // the dir was last used in another boot of the machine
 }
 
 // openRegister reads the dir's register and starts a new one with its entries. isNew is set if the dir has no
@@ -100,6 +102,7 @@ func (d *logDir) openRegister(isNew bool) error {
 	r.start = logfile.RegisterStart{ID: hex.EncodeToString(id[:]), Before: witnessed, Boot: last.Boot, Whole: last.Whole || isNew && len(data) == 0}
 	lastBoot, _, _ := strings.Cut(last.Boot, "/")
 	d.history = DirHistory{New: isNew, Start: r.start.ID, Before: last.ID, Witnessed: witnessed,
+		rebooted: d.m.o.BootID != "" && lastBoot != "" && lastBoot != d.m.o.BootID,
 		NoReboot: d.m.o.BootID != "" && (lastBoot == d.m.o.BootID || lastBoot == "" && damaged == 0),
 		PowerCut: !isNew && (last.Boot == "" || last.Boot != d.boot())}
 	return r.rewrite(d)

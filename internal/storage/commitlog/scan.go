@@ -43,7 +43,7 @@ func (s *segment) headers(from, upTo int64, fn func(batchAt) bool) error {
 				return err
 			}
 			if n < record.HeaderSize {
-				return nil // truncated in the meantime
+				return s.checkSize(f)
 			}
 		}
 		h, err := record.ParseHeader(chunk[pos-start : n])

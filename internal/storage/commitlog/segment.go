@@ -32,6 +32,7 @@ type segment struct {
 	opened    int64 // the same by clock.Nanos
 	jitterMs  int64
 
+	written writtenBytes
 	offsets index
 	times   index
 	last    lastAppend
@@ -157,12 +158,20 @@ func (s *segment) file(suffix string, create bool) (vfs.File, error) {
 	}
 	f, err := s.log.dir.fs.OpenFile(s.path(suffix), flag, vfs.FilePerm)
 	if err != nil {
-		return nil, err
+		return nil, s.openErrorLocked(err)
 	}
 	h := &segmentFile{seg: s, suffix: suffix, f: f}
 	s.files.open[slot], s.files.made[slot] = h, true
 	s.log.m.files.add(h)
 	return h, nil
+}
+
+// openErrorLocked marks the error for a file that was removed on purpose, before a reader of the segment opened it.
+func (s *segment) openErrorLocked(err error) error {
+	if isNotExist(err) && (s.files.dropped || s.files.suffix == logfile.DeletedSuffix) {
+		return fmt.Errorf("%w: %w", errSegmentRemoved, err)
+	}
+	return err
 }
 
 // heldFile returns the system's file for an existing one. The caller has acquired the segment, which keeps it open.
@@ -241,6 +250,7 @@ func (s *segment) append(b []byte, indexInterval int) error {
 		return err
 	}
 	at, size := s.size.Load(), int64(len(b))
+	s.written.issued.Store(at + size)
 	if n, err := f.WriteAt(b, at); err != nil {
 		return err
 	} else if n < len(b) {
@@ -263,6 +273,7 @@ func (s *segment) append(b []byte, indexInterval int) error {
 	}
 	s.size.Store(at + size)
 	s.noteGrowth(at, at+size)
+	s.log.dir.grownLogs.add(s.log)
 	return nil
 }
 
@@ -445,18 +456,20 @@ func (s *segment) truncateTo(offset int64) error {
 
 // truncateFile durably shortens the .log file.
 func (s *segment) truncateFile(size int64) error {
-	f, err := s.file(logfile.LogSuffix, true)
-	if err != nil {
+	if _, err := s.file(logfile.LogSuffix, true); err != nil {
 		return err
 	}
-	s.size.Store(size)
-	if err := f.Truncate(size); err != nil {
-		return err
-	}
-	// The truncation must be durable before other data is written there. Otherwise, after a power cut, the block at the
-	// cut may still hold old batches while the next blocks have new ones, all of them valid. (Kafka does not sync
-	// here.)
-	return f.Sync()
+	return s.askDisk(func(f *segmentFile) error {
+		s.size.Store(size)
+		s.written.truncate(size)
+		if err := f.Truncate(size); err != nil {
+			return err
+		}
+		// The truncation must be durable before other data is written there. Otherwise, after a power cut, the block at
+		// the cut may still hold old batches while the next blocks have new ones, all of them valid. (Kafka does not
+		// sync here.)
+		return f.Sync()
+	})
 }
 
 // reloadMaxTimestamp determines the largest timestamp after a truncation. If its batch was removed, it reads the
@@ -482,15 +495,18 @@ func (s *segment) reloadMaxTimestamp() error {
 
 // sync makes the segment's data durable, and its indexes if indexes is set. The caller has acquired the segment.
 func (s *segment) sync(indexes bool) error {
-	f, err := s.file(logfile.LogSuffix, false)
-	if err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
+	return s.askDisk(func(f *segmentFile) error {
+		if err := f.Sync(); err != nil {
+			return err
+		}
+		return s.syncIndexes(indexes)
+	})
+}
+
+// syncIndexes syncs the transaction index, and the other two if all is set.
+func (s *segment) syncIndexes(all bool) error {
 	for _, kind := range []string{logfile.IndexSuffix, logfile.TimeIndexSuffix} {
-		if !indexes {
+		if !all {
 			break
 		}
 		if err := s.syncIndex(kind); err != nil && !isNotExist(err) {

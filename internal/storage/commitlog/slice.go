@@ -47,7 +47,10 @@ func (s *FileSlice) ReadAt(dst []byte, off int64) (int, error) {
 		return n, nil
 	case n == len(dst):
 		return n, io.EOF
-	case err == nil || err == io.EOF: // only a truncation of this log can shorten the file below a published size
+	case err == nil || err == io.EOF:
+		if err := s.seg.checkSize(f); err != nil {
+			return n, s.seg.log.ioError(err)
+		}
 		return n, fmt.Errorf("read %s at %d: %w", s.seg.log.tp, s.position+off, io.ErrUnexpectedEOF)
 	}
 	return n, s.seg.log.ioError(err)

@@ -29,6 +29,7 @@ type heldName struct {
 
 	report  *cluster.ReplicaLog // nil until the log's end is known, see Examine
 	unacked *Unacked            // see NoteUnacked
+	written writtenMark         // of the log when this process deleted or last loaded it
 	taken   bool                // the directory has left the queue
 	loading *sync.Mutex         // held while the log is loaded
 }
@@ -301,7 +302,17 @@ func (m *Manager) openHeld(x *removal, held *heldName, tp cluster.TopicPartition
 	l := newLog(m, x.dir, tp, held.id, m.o.LogConfig(tp.Topic))
 	l.name.Store(&x.name)
 	l.learn(func(f *integrity.Facts) { *f = held.facts })
-	return l, l.load(held.at)
+	at := held.at
+	m.removal.mu.Lock()
+	at.cache = cacheState{written: held.written, onlyRecords: held.written != 0}
+	m.removal.mu.Unlock()
+	if err := l.load(at); err != nil {
+		return l, err
+	}
+	m.removal.mu.Lock()
+	held.written = l.writtenMark()
+	m.removal.mu.Unlock()
+	return l, nil
 }
 
 // loadHeld makes a held directory the log of a partition.
