@@ -22,6 +22,7 @@ type Disk struct {
 	frozen  bool
 	mounted bool
 	image   *os.File // of a loop device
+	pool    *Disk    // of a thin volume
 	options string   // with which it is mounted
 }
 
