@@ -45,6 +45,12 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 			out.OnlyCopy = out.OnlyCopy || exists && len(p.Replicas) == 1
 		}
 	}
+	for _, b := range n.Logs.BrokenLogs() {
+		if sees(b.Topic) {
+			first, _, _ := strings.Cut(b.Err.Error(), "\n")
+			out.Failed.Add(b.Path, first)
+		}
+	}
 	kept := map[string]bool{}
 	for _, k := range n.Logs.Kept() {
 		if kept[k.Path] = true; sees(k.Topic) {

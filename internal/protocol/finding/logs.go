@@ -35,6 +35,14 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 			Means: "No complete replica could lead, so consumers skip their records. Check the disk. If you have a backup of the files, stop the broker and put them back.",
 			Ends:  "It ends after 7 days, or five minutes after you remove the directory of the note.", Next: "cat " + n.Lost.First[0].Where + "/about.txt"})
 	}
+	if len(n.Failed.First) > 0 {
+		out = append(out, Finding{Code: "replica-failed", Severity: Error, Subject: subject, Evidence: n.Failed.First,
+			What:  fmt.Sprintf("Broker %d cannot use the files of %s.", n.Broker, klammapi.Plural(n.Failed.Count, "replica")),
+			Means: "Such a replica is offline, and so is its partition unless another replica can lead.",
+			Ends: "It does not end by itself. Check the disk and the kernel's log, and restart the broker. " +
+				"If the error returns, replicate the partition afresh as docs/guide/recovery.md describes.",
+			Next: "klamm partition list --offline"})
+	}
 	if len(n.Blocked.First) > 0 {
 		first := n.Blocked.First[0].Where
 		topic := first[:max(0, strings.LastIndexByte(first, '-'))]
