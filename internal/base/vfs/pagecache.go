@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path"
 	"unsafe"
 )
 
@@ -25,7 +24,7 @@ func AwaitWriteBack(f File) error {
 const (
 	// diskAlignment is a multiple of the usual block sizes. Reads that bypass the cache are aligned to it.
 	diskAlignment = 4096
-	// compareChunk is the number of bytes that are compared or copied at once.
+	// compareChunk is the number of bytes that are compared at once.
 	compareChunk = 1 << 20
 )
 
@@ -69,15 +68,8 @@ func RewriteIfLost(fsys FS, name string, from int64) (rewritten bool, err error)
 		_ = AwaitWriteBack(f) // an error is from the past, and reads show what it has left
 		return false, nil
 	}
-	tmp := name + ".tmp"
-	if err := copyDurably(fsys, tmp, io.NewSectionReader(f, 0, size)); err != nil {
-		_ = fsys.Remove(tmp) // the next attempt replaces it otherwise
-		return false, err
-	}
-	if err := fsys.Rename(tmp, name); err != nil {
-		return false, err
-	}
-	return true, fsys.SyncDir(path.Dir(name))
+	err = replaceFile(fsys, name, io.NewSectionReader(f, 0, size))
+	return err == nil, err
 }
 
 // isOnDisk reports whether the disk has the same bytes as the cache. It lacks those that it cannot read.
@@ -107,15 +99,4 @@ func alignedBuffer(n int) []byte {
 	b := make([]byte, n+diskAlignment)
 	skip := -uintptr(unsafe.Pointer(&b[0])) % diskAlignment
 	return b[skip:][:n]
-}
-
-func copyDurably(fsys FS, name string, from io.Reader) error {
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, FilePerm)
-	if err != nil {
-		return err
-	}
-	if _, err = io.CopyBuffer(io.NewOffsetWriter(f, 0), from, make([]byte, compareChunk)); err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
 }

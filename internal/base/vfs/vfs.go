@@ -9,6 +9,7 @@
 package vfs
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -184,12 +185,37 @@ func writeFile(fsys FS, name string, data []byte, sync bool) error {
 // WriteFileAtomic replaces a file durably: <name>.tmp, fsync, rename, fsync of the parent. A crash leaves the old or
 // the new content.
 func WriteFileAtomic(fsys FS, name string, data []byte) error {
+	return replaceFile(fsys, name, bytes.NewReader(data))
+}
+
+func replaceFile(fsys FS, name string, content io.Reader) error {
 	tmp := name + ".tmp"
-	if err := WriteFileSync(fsys, tmp, data); err != nil {
+	f, err := createAnew(fsys, tmp)
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(io.NewOffsetWriter(f, 0), content); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		_ = fsys.Remove(tmp) // it may be large; otherwise the next attempt removes it
 		return err
 	}
 	if err := fsys.Rename(tmp, name); err != nil {
 		return err
 	}
 	return fsys.SyncDir(path.Dir(name))
+}
+
+// createAnew does not reuse a file of that name, whose sync could report the error of an earlier write.
+func createAnew(fsys FS, name string) (File, error) {
+	const flag = os.O_RDWR | os.O_CREATE | os.O_EXCL
+	f, err := fsys.OpenFile(name, flag, FilePerm)
+	if !errors.Is(err, fs.ErrExist) {
+		return f, err
+	}
+	if err := fsys.Remove(name); err != nil {
+		return nil, err
+	}
+	return fsys.OpenFile(name, flag, FilePerm)
 }
