@@ -91,7 +91,7 @@ func (w *world) writeBack() {
 func (m *machine) syncDisks() {
 	for _, d := range m.allDisks() {
 		if d.is(diskWorks) {
-			_ = d.files.SyncAll() // memory does not fail
+			d.files.SyncUnseen()
 			d.unfreed.Store(0)
 		}
 	}
@@ -187,7 +187,7 @@ func (m *mount) before(op vfs.Op) error {
 // reach takes the time of an operation, and returns an error if it does not get to the disk.
 func (m *mount) reach(kind vfs.OpKind) error {
 	switch kind {
-	case vfs.OpSync, vfs.OpSyncDir, vfs.OpSyncAll:
+	case vfs.OpSync, vfs.OpSyncDir, vfs.OpSyncAll, vfs.OpAwaitWriteBack, vfs.OpReadDisk:
 		lag(4 * time.Millisecond)
 		m.hangWhile(diskHangsSyncs)
 		m.hangWhile(diskHangsWrites)

@@ -231,11 +231,15 @@ func (w *world) loseDisk() {
 	m, i := w.anyDisk()
 	others := m.allDisks()
 	others[i] = newDisk()
-	isMoving := func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-future") }
-	if slices.ContainsFunc(must(others[1-i].files.ReadDir(".")), isMoving) {
+	if others[1-i].hasMovingCopy() {
 		w.mayKeepLogs.Store(true) // the partial copy may be all that is left
 	}
 	w.restartWith(m, others)
+}
+
+func (d *disk) hasMovingCopy() bool {
+	isMoving := func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-future") }
+	return slices.ContainsFunc(must(d.files.ReadDir(".")), isMoving)
 }
 
 // rollBackDisks starts a broker with a snapshot or an older copy of its log dirs. If only one of them went back, a
@@ -262,6 +266,32 @@ func (w *world) failDisk() {
 	oneOf([]func(){m.kill, m.shutDown})()
 	m.allDisks()[i].set(diskWorks)
 	m.start()
+}
+
+// loseWriteBack lets a disk refuse the pages that the kernel writes back, as a full thin volume does. The broker is
+// restarted before or after it has seen the error, and the pages leave the cache before or after that restart.
+func (w *world) loseWriteBack() {
+	m, i := w.anyDisk()
+	files := m.allDisks()[i].files
+	w.damage(m, func() func() {
+		files.RefuseWriteBack(true)
+		if rand.N(2) == 0 {
+			w.outage()
+		}
+		files.SyncUnseen()
+		oneOf([]func(){m.kill, m.shutDown})()
+		files.RefuseWriteBack(false)
+		w.mayLoseWrites(m.allDisks())
+		if m.allDisks()[i].hasMovingCopy() {
+			w.mayKeepLogs.Store(true) // a deletion of the replica cannot reach its copy in a failed log dir
+		}
+		if rand.N(3) == 0 {
+			w.note("  the lost pages leave the cache")
+			files.DropCaches()
+		}
+		return m.start
+	})
+	files.DropCaches()
 }
 
 func (w *world) hangDisk() {

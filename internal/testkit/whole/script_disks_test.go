@@ -111,6 +111,27 @@ func TestOtherBrokersTakeOverFromAHungDisk(t *testing.T) {
 	})
 }
 
+func TestASingleBrokerKeepsRecordsWhoseWriteBackHasFailed(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		w.holdsWriteBack.Store(true)
+		orders, m := w.newTopic("orders"), w.brokers()[0]
+		orders.produce(100)
+		m.kill()
+		for _, d := range m.allDisks() {
+			d.files.RefuseWriteBack(true)
+			d.files.SyncUnseen()
+			d.files.RefuseWriteBack(false)
+		}
+		m.start()
+		w.awaitRecovery()
+		for _, d := range m.allDisks() {
+			d.files.DropCaches()
+		}
+		orders.produce(100)
+		w.finish()
+	})
+}
+
 func TestTheTrashGivesWayOnlyAboveItsLimit(t *testing.T) {
 	simulate(t, with("strict-trash"), func(w *world) {
 		orders, began := w.newTopic("orders"), time.Now()
