@@ -61,6 +61,7 @@ type Engine struct {
 	server    *etcdserver.EtcdServer
 	internals internals
 	storage   *provisioned
+	database  *databaseFile
 	client    *clientv3.Client
 	backend   etcdstore.Backend
 	options   etcdstore.Options

@@ -48,8 +48,8 @@ type provisioned struct {
 
 // provide makes a server that has not started yet use provisioned.
 func (e *Engine) provide(s *etcdserver.EtcdServer, field *storage.Storage) {
-	size := func() int64 { return s.Backend().Size() }
-	e.storage = &provisioned{Storage: *field, dir: s.Cfg.DataDir, volume: e.volume, database: size}
+	e.database = &databaseFile{server: s}
+	e.storage = &provisioned{Storage: *field, dir: s.Cfg.DataDir, volume: e.volume, database: e.database.size}
 	*field = e.storage
 }
 

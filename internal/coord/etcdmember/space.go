@@ -33,20 +33,22 @@ const (
 // spaceWatch keeps a member from filling its disk. It raises etcd's alarm NOSPACE, which rejects everything that makes
 // the database grow.
 type spaceWatch struct {
-	log    *slog.Logger
-	dir    string
-	server *etcdserver.EtcdServer
-	client *clientv3.Client
-	free   func() int64
-	quota  int64       // of the database, in bytes
-	full   atomic.Bool // this watch or etcd has raised the alarm for this member, or the member has stepped aside
+	log      *slog.Logger
+	dir      string
+	server   *etcdserver.EtcdServer
+	database *databaseFile
+	client   *clientv3.Client
+	free     func() int64
+	quota    int64       // of the database, in bytes
+	full     atomic.Bool // this watch or etcd has raised the alarm for this member, or the member has stepped aside
 	// stepAside stops the member if the others can continue without it. aside is set afterwards.
 	stepAside func(context.Context) error
 	aside     bool
 }
 
 func newSpaceWatch(e *Engine) *spaceWatch {
-	return &spaceWatch{log: e.log, dir: e.dir.path, server: e.server, client: e.client, free: e.available, quota: databaseQuota, stepAside: e.stepAside}
+	return &spaceWatch{log: e.log, dir: e.dir.path, server: e.server, database: e.database, client: e.client,
+		free: e.available, quota: databaseQuota, stepAside: e.stepAside}
 }
 
 // useVolume finds the owner of the member's volume. Without a set, the member is alone on it.
@@ -85,7 +87,7 @@ func (w *spaceWatch) measure() rules.Space {
 	if w.aside {
 		return rules.Space{Free: w.free(), IsFull: w.full.Load(), IsAside: true}
 	}
-	size := w.server.Backend().Size()
+	size := w.database.size()
 	atLimit := size > w.quota-w.quota/20
 	// etcd itself raises the alarm if the database reaches its limit, and an operator may clear it.
 	if raised := w.raised(); raised != w.full.Load() {

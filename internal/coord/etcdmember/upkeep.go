@@ -90,7 +90,7 @@ func (u *upkeep) run(ctx context.Context) {
 
 // wants reports whether defragmenting this member's database saves enough, and whether the disk has space for the copy.
 func (u *upkeep) wants() bool {
-	size, used := u.e.server.Backend().Size(), u.e.server.Backend().SizeInUse()
+	size, used := u.e.database.size(), u.e.database.used()
 	saved := size - used
 	if u.unused <= 0 || saved < u.unused || saved < size/2 && size < databaseQuota/10*9 {
 		return false
@@ -104,15 +104,15 @@ func (u *upkeep) defragment() {
 	if !u.wants() {
 		return
 	}
-	start, before := time.Now(), u.e.server.Backend().Size()
-	err := u.e.server.Backend().Defrag()
+	start, before := time.Now(), u.e.database.size()
+	err := u.e.database.defragment()
 	u.e.failures.Note(defragmentationTask, err)
 	if err != nil {
 		u.log.Warn("cannot free the unused space in the etcd database, retrying later", "err", err)
 		return
 	}
 	u.done.Add(1)
-	u.log.Info("freed the unused space in the etcd database", "before_mb", before>>20, "after_mb", u.e.server.Backend().Size()>>20, "ms", time.Since(start).Milliseconds())
+	u.log.Info("freed the unused space in the etcd database", "before_mb", before>>20, "after_mb", u.e.database.size()>>20, "ms", time.Since(start).Milliseconds())
 }
 
 // conduct lets one member defragment its database, if this member is the leader.
@@ -226,6 +226,5 @@ type Database struct {
 
 // Database returns the state of the member's database.
 func (e *Engine) Database() Database {
-	b := e.server.Backend()
-	return Database{Bytes: b.Size(), Used: b.SizeInUse(), Defragmentations: e.upkeep.done.Load()}
+	return Database{Bytes: e.database.size(), Used: e.database.used(), Defragmentations: e.upkeep.done.Load()}
 }

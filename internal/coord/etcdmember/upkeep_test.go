@@ -4,7 +4,10 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -107,5 +110,32 @@ func TestADatabaseIsDefragmentedOnlyIfThatIsWorthItAndTheDiskHasSpace(t *testing
 		if u.conduct(t.Context()); u.done.Load() > 0 != tc.want {
 			t.Errorf("from %d unused bytes, with %d free: %d defragmentations", tc.unused, tc.free, u.done.Load())
 		}
+	}
+}
+
+func TestADefragmentationHoldsEtcdsLockAndDelaysNoReport(t *testing.T) {
+	e := startEmbedded(t, t.TempDir()) // not in parallel, since the test looks at all goroutines
+	defer func() { _ = e.Close() }()
+	leaveUnused(t, e)
+	u := newUpkeep(e, 1<<20, 0)
+	u.free = func() int64 { return 1 << 40 }
+	for !u.wants() {
+		e.server.Backend().ForceCommit()
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	tx := e.server.Backend().BatchTx()
+	tx.LockOutsideApply() // the defragmentation stops here
+	defer tx.Unlock()
+	running.Go(u.defragment)
+	stacks := ""
+	for buf := make([]byte, 1<<20); !strings.Contains(stacks, "backend).Defrag("); runtime.Gosched() {
+		stacks = string(buf[:runtime.Stack(buf, true)])
+	}
+	if !strings.Contains(stacks, "EtcdServer).Defragment(") {
+		t.Error("a snapshot from the leader could replace the database meanwhile")
+	}
+	if e.Database().Bytes == 0 || e.storage.database() == 0 || !u.wants() {
+		t.Error("the size is unknown meanwhile")
 	}
 }
