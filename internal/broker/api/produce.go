@@ -80,16 +80,15 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 			if known {
 				records, code = h.checkProduced(r, im, tp, records, mayWrite)
 			}
-			if code == cluster.None && overtakes(r.Conn, req, produceSlot{ti, pi}, im, name) {
-				code = cluster.LeaderNotAvailable
-			}
+			slot := slotOf(req, ti, pi)
+			order := takeOrder(r.Conn, slot)
 			if code != cluster.None {
-				noteRefusal(r.Conn, req, produceSlot{ti, pi}, code)
+				noteRefusal(r.Conn, slot)
 				setProduceError(&out.Partitions[pi], code)
 				continue
 			}
-			a.Partitions = append(a.Partitions, replica.AppendPartition{TP: tp, Records: records})
-			where = append(where, produceSlot{ti, pi})
+			a.Partitions = append(a.Partitions, replica.AppendPartition{TP: tp, Records: records, Order: order})
+			where = append(where, slot)
 		}
 	}
 	if hasTransaction && (req.TransactionID == nil || !h.allowed(r, acl.Write, acl.TransactionalID, *req.TransactionID)) {
@@ -108,6 +107,7 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		confirmed := 0
 		for i, code := range codes {
 			if code != cluster.None {
+				noteRefusal(r.Conn, where[i])
 				setProduceError(&resp.Topics[where[i].topic].Partitions[where[i].partition], code)
 				continue
 			}
@@ -119,12 +119,15 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		}
 	}
 	parts := a.Partitions
-	a.Refused = func(i int, code cluster.ErrorCode) { noteRefusal(r.Conn, req, where[i], code) }
+	a.Refused = func(i int) { noteRefusal(r.Conn, where[i]) }
 	h.d.Replicas.Append(a, func(results []replica.AppendResult) {
 		for i := range results {
 			res, p := &results[i], &resp.Topics[where[i].topic].Partitions[where[i].partition]
 			if parts[i].Guard != (commitlog.TxnGuard{}) { // the transaction ended while its coordinator was asked
 				res.Err = produceCodes.unverified(res.Err, req.Version)
+			}
+			if res.Err != cluster.None && res.BaseOffset >= 0 { // it was appended, but may not stay in the log
+				noteRefusal(r.Conn, where[i])
 			}
 			fillProduced(p, res)
 			if res.Err == cluster.NotLeaderOrFollower && req.Version >= 10 {
@@ -145,8 +148,6 @@ func (h *Handlers) mayChangeInternalTopics(r *wire.Request) bool {
 }
 
 const adminClientID = "__admin_client"
-
-type produceSlot struct{ topic, partition int }
 
 // checkProduced makes Kafka's checks before the append, and returns the records to append (Kafka: handleProduceRequest,
 // ProduceRequest.validateRecords).

@@ -3,31 +3,27 @@ package api
 import (
 	"hash/maphash"
 	"math"
+	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/broker/metadata"
-	"klamm/internal/protocol/cluster"
+	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 )
 
-// An idempotent producer has up to five batches in flight. If the first is refused, a log normally refuses the others
-// for their sequence numbers. But a producer's first batch after a restore may have any number. It would overtake the
-// refused one, and the producer would then write all of them again in a new epoch.
-//
-// So a restored topic refuses a batch that follows a refused one on its connection. Any other batch ends that, because
-// a producer that has got the responses begins again with its oldest one.
+// This file finds the replica.BatchOrder of each batch, from the refusals on its connection. Every error counts, since
+// clients differ in what they retry: Java splits a batch that is too large, and keeps its sequence numbers.
 
-// refusalsMax limits the batches that a connection remembers.
+// refusalsMax limits the streams that a connection remembers.
 const refusalsMax = 10_000
 
-// refusals has, for each stream of a connection whose last batch was refused, the sequence number after that batch.
-// Only the connection's reader uses it.
-type refusals map[batchStream]int32
-
-type refusalsKey struct{}
+// produceSlot is the place of a batch in a request and its response, and among the batches of its producer.
+type produceSlot struct {
+	topic, partition int
+	stream           batchStream
+	sequence         int32 // of the first record; negative if the order does not matter
+}
 
 // batchStream is the batches of a producer for a partition.
 type batchStream struct {
@@ -39,42 +35,79 @@ type batchStream struct {
 
 var streamSeed = maphash.MakeSeed()
 
-// streamOf returns the stream and the header of a batch, if its producer is idempotent.
-func streamOf(req *kmsg.ProduceRequest, at produceSlot) (_ batchStream, _ record.BatchHeader, ok bool) {
-	t := &req.Topics[at.topic]
-	p := &t.Partitions[at.partition]
+func slotOf(req *kmsg.ProduceRequest, topic, partition int) produceSlot {
+	t := &req.Topics[topic]
+	p := &t.Partitions[partition]
 	h, err := record.ParseHeader(p.Records)
-	topic := maphash.String(streamSeed, t.Topic) ^ maphash.Comparable(streamSeed, t.TopicID)
-	return batchStream{topic, h.ProducerID, p.Partition, h.ProducerEpoch}, h, err == nil && h.HasProducerID()
+	if err != nil || !h.HasProducerID() || req.Acks == 0 { // nobody repeats a batch without a response
+		return produceSlot{topic: topic, partition: partition, sequence: record.NoSequence}
+	}
+	hash := maphash.String(streamSeed, t.Topic) ^ maphash.Comparable(streamSeed, t.TopicID)
+	return produceSlot{topic, partition, batchStream{hash, h.ProducerID, p.Partition, h.ProducerEpoch}, h.BaseSequence}
 }
 
-// noteRefusal remembers a batch that was not appended, if its producer will repeat it.
-func noteRefusal(conn *wire.Conn, req *kmsg.ProduceRequest, at produceSlot, code cluster.ErrorCode) {
-	stream, h, ok := streamOf(req, at)
-	if !ok || !kerr.IsRetriable(kerr.ErrorForCode(int16(code))) {
+// follows reports whether the batch is later than a sequence number. Those continue at 0 after 2^31-1.
+func (s produceSlot) follows(sequence int32) bool {
+	ahead := (s.sequence - sequence) & math.MaxInt32
+	return ahead != 0 && ahead < 1<<30
+}
+
+// refusals belongs to a connection, from its first refused batch on.
+type refusals struct {
+	mu    sync.Mutex
+	first map[batchStream]int32 // the first sequence number that was refused since the stream's last batch has arrived
+}
+
+type refusalsKey struct{}
+
+// takeOrder is called when a batch arrives. It forgets the last refusal of its stream.
+func takeOrder(conn *wire.Conn, s produceSlot) replica.BatchOrder {
+	if s.sequence < 0 {
+		return replica.Oldest
+	}
+	refused, wasRefused := takeRefusal(conn, s.stream)
+	switch {
+	case wasRefused && s.follows(refused):
+		return replica.AfterRefused
+	case wasRefused || s.sequence == 0:
+		return replica.Oldest
+	}
+	return replica.AfterUnknown
+}
+
+func takeRefusal(conn *wire.Conn, stream batchStream) (sequence int32, ok bool) {
+	v, ok := conn.Values.Load(refusalsKey{})
+	if !ok {
+		return 0, false
+	}
+	r := v.(*refusals)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sequence, ok = r.first[stream]
+	delete(r.first, stream)
+	return sequence, ok
+}
+
+// noteRefusal is called as soon as a batch has an error, on any goroutine.
+func noteRefusal(conn *wire.Conn, s produceSlot) {
+	if s.sequence < 0 {
 		return
 	}
-	v, _ := conn.Values.LoadOrStore(refusalsKey{}, refusals{})
-	all := v.(refusals)
-	if len(all) >= refusalsMax {
-		clear(all) // most are of streams that have moved to other leaders
+	v, ok := conn.Values.Load(refusalsKey{})
+	if !ok {
+		v, _ = conn.Values.LoadOrStore(refusalsKey{}, &refusals{first: map[batchStream]int32{}})
 	}
-	all[stream] = (h.LastSequence() + 1) & math.MaxInt32
-}
-
-// overtakes reports whether a batch for a topic must be refused, because the one before it was.
-func overtakes(conn *wire.Conn, req *kmsg.ProduceRequest, at produceSlot, im *metadata.Image, topic string) bool {
-	v, _ := conn.Values.Load(refusalsKey{})
-	all, _ := v.(refusals)
-	if len(all) == 0 {
-		return false
+	r := v.(*refusals)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	first, ok := r.first[s.stream]
+	if !ok && len(r.first) >= refusalsMax {
+		for stream := range r.first { // any one: most have moved to other leaders, or have a new epoch
+			delete(r.first, stream)
+			break
+		}
 	}
-	stream, h, ok := streamOf(req, at)
-	next, wasRefused := all[stream]
-	delete(all, stream)
-	if !ok || !wasRefused || h.BaseSequence != next {
-		return false
+	if !ok || !s.follows(first) {
+		r.first[s.stream] = s.sequence
 	}
-	t, isAnnounced := im.Topic(topic)
-	return !isAnnounced || t.MayBeRestored()
 }

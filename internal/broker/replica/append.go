@@ -33,7 +33,7 @@ type AppendRequest struct {
 	// If it returns false, the partition gets POLICY_VIOLATION.
 	AdmitProducer func(*AppendPartition) bool
 	// Refused, if set, is called for each index of Partitions that is not appended, before done and on this goroutine.
-	Refused func(int, cluster.ErrorCode)
+	Refused func(int)
 	// Flush, if set, may be called after done and before Append returns. It sends the producer's response, and reports
 	// whether the goroutine is then free to send those of consumers. See deliver.
 	Flush      func() bool
@@ -45,6 +45,7 @@ type AppendPartition struct {
 	TP      cluster.TopicPartition
 	TopicID cluster.TopicID // may be zero; see commitlog.AppendOptions
 	Records []byte
+	Order   BatchOrder
 	// Guard is the result of GuardTxn if the records begin a transaction.
 	Guard commitlog.TxnGuard
 	// RaisesEpoch, Stamp and OnlyTxnAt are set for transaction markers; see commitlog.AppendOptions.
@@ -140,7 +141,7 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 		var note appended
 		results[i], note = m.appendOne(&req, &req.Partitions[i])
 		if note.p == nil && req.Refused != nil {
-			req.Refused(i, results[i].Err)
+			req.Refused(i)
 		}
 		if explained += len(results[i].RecordErrors); explained > explainedMax {
 			results[i].RecordErrors, results[i].ErrMessage = nil, ""
@@ -271,7 +272,7 @@ func (p *Partition) refusesAppendLocked(acks int16) cluster.ErrorCode {
 	return cluster.None
 }
 
-// errNoRoom is not an error that producers retry: their next batch could be admitted first, and change the order.
+// errNoRoom is not an error that producers retry.
 var errNoRoom = &commitlog.Error{Code: cluster.PolicyViolation, Message: "The broker has no room for another producer: klamm.state.memory.max is reached."}
 
 // KnowsProducer reports whether the log of a partition has the state of a producer.
@@ -308,7 +309,7 @@ func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (i
 	if err != nil {
 		return info, note, commitlog.Code(err), err
 	}
-	info, note, code, err = p.appendChecked(log, moves, &checked, req.Acks, &o)
+	info, note, code, err = p.appendChecked(part, log, moves, &checked, req.Acks, &o)
 	if !errors.Is(err, commitlog.ErrNewProducer) {
 		return info, note, code, err
 	}
@@ -316,11 +317,12 @@ func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (i
 		return info, note, errNoRoom.Code, errNoRoom
 	}
 	o.KnownProducersOnly = false
-	return p.appendChecked(log, moves, &checked, req.Acks, &o)
+	return p.appendChecked(part, log, moves, &checked, req.Acks, &o)
 }
 
 // appendChecked appends a batch that the log has checked. moves is the value of logMoves before the check.
-func (p *Partition) appendChecked(log *commitlog.Log, moves uint32, checked *commitlog.Checked, acks int16, o *commitlog.AppendOptions) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
+func (p *Partition) appendChecked(part *AppendPartition, log *commitlog.Log, moves uint32, checked *commitlog.Checked,
+	acks int16, o *commitlog.AppendOptions) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if code := p.refusesAppendLocked(acks); code != cluster.None {
@@ -331,6 +333,9 @@ func (p *Partition) appendChecked(log *commitlog.Log, moves uint32, checked *com
 	}
 	if p.mu.log != log { // the replica was deleted and created again during the check
 		return info, note, cluster.NotLeaderOrFollower, nil
+	}
+	if p.mayOvertakeLocked(part) {
+		return info, note, errOvertakes.Code, errOvertakes
 	}
 	o.LeaderEpoch = p.mu.leaderEpoch
 	info, err = log.AppendChecked(checked, *o)

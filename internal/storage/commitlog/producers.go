@@ -212,6 +212,15 @@ func (e *preparedProducer) checkEpoch(tp cluster.TopicPartition, epoch int16, of
 	return refuse(cluster.InvalidProducerEpoch, "Epoch of producer %d at offset %d in %s is %d, which is smaller than the last seen epoch %d", e.id, offset, tp, epoch, e.epoch)
 }
 
+// ChecksSequence reports whether the log knows the sequence number of a producer's next batch in a leader epoch.
+// Otherwise it accepts any.
+func (l *Log) ChecksSequence(producerID int64, now cluster.LeaderEpoch) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.producers.entries[producerID]
+	return e != nil && e.epoch != record.NoProducerEpoch && !l.isRestoredSince(e, now)
+}
+
 func (e *preparedProducer) checkSequence(tp cluster.TopicPartition, h *record.BatchHeader) error {
 	first := h.BaseSequence
 	if e.resumed {

@@ -25,12 +25,16 @@ func (l *Log) allowJump(producerID int64, now cluster.LeaderEpoch) {
 		return
 	}
 	e := l.producers.prepare(producerID)
+	e.resumed = l.isRestoredSince(&e.producerEntry, now)
+}
+
+// isRestoredSince reports whether a restore may have followed the producer's last batch, or else its last marker.
+func (l *Log) isRestoredSince(e *producerEntry, now cluster.LeaderEpoch) bool {
 	if e.n > 0 {
-		e.resumed = maybeRestored(e.batches[e.n-1].leaderEpoch, now)
-		return
+		return maybeRestored(e.batches[e.n-1].leaderEpoch, now)
 	}
 	then, known := l.epochs.forOffset(max(e.markerOffset, l.Floor()))
-	e.resumed = known && maybeRestored(then, now)
+	return known && maybeRestored(then, now)
 }
 
 // duplicate returns the earlier append of a batch, if there was one. Across a restore, only equal records prove that.
