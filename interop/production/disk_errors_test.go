@@ -175,3 +175,15 @@ func TestABadBlockInAFetchTakesItsReplicaOffline(t *testing.T) {
 		client.Close()
 	}
 }
+
+func TestMetadataOutlastsAFailedSyncAndARestart(t *testing.T) {
+	s := startThin(t, "xfs", 1, "log.dirs=log", "etcd.data.dir=volume/etcd")
+	s.Log.ExpectedPanic = "failed to save Raft hard state and entries"
+	s.disk.ExhaustPool()
+	if out, err := s.try("topic create large -p 3000"); err == nil { // its entry takes several blocks
+		t.Fatalf("the volume has taken the writes: %s", out)
+	}
+	s.Kill()
+	s.disk.GrowPool()
+	s.wantAllAfterRestart()
+}

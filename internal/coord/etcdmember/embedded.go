@@ -171,6 +171,9 @@ func (e *Engine) openServer(c config.ServerConfig) (*etcdserver.EtcdServer, erro
 	if err := e.makeRoom(); err != nil {
 		return nil, err
 	}
+	if err := rewriteLostEntries(c.DataDir); err != nil {
+		return nil, err
+	}
 	if err := e.checkDatabase(filepath.Join(c.DataDir, "member", "snap", "db")); err != nil {
 		return nil, err
 	}

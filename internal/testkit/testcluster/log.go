@@ -13,6 +13,9 @@ import (
 
 // Log is the output of all processes that a node has had. It is safe for concurrent use.
 type Log struct {
+	// ExpectedPanic is the message of a panic that does not fail the test, or "".
+	ExpectedPanic string
+
 	path string
 
 	mu     sync.Mutex
@@ -94,6 +97,9 @@ func (l *Log) Said(since time.Time, words ...string) (first time.Time) {
 func (l *Log) crash() string {
 	lines := l.Lines()
 	for i, line := range lines {
+		if l.ExpectedPanic != "" && line == "panic: "+l.ExpectedPanic {
+			continue
+		}
 		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
 			return strings.Join(lines[i:min(i+30, len(lines))], "\n")
 		}
