@@ -18,9 +18,9 @@ import (
 	"klamm/internal/protocol/record"
 )
 
-// Each object begins with a line that has the version of its format, and ends with the CRC-32C of all other bytes. Later
-// versions must keep both, because only the checksum tells them from damage. In version 2, the id of its key follows
-// the line.
+// Each object begins with a line that has the version of its format, and ends with the CRC-32C of all other bytes.
+// Later versions must keep both, because only the checksum tells them from damage. In version 2, the id of its key
+// follows the line.
 const (
 	headerPrefix      = "klamm bucket "
 	plainHeader       = headerPrefix + "1\n"
