@@ -57,7 +57,7 @@ func (c *stateCommand) restoreFromBucket(ctx context.Context) error {
 		return cli.Usage(err)
 	}
 	r := bucket.Rebuilding{Rebuild: o.Rebuild, URL: c.file, Bucket: attended(source, c.stdout),
-		Config: c.config, Disks: vfs.OSDisks{}, Brokers: c.newBrokers, Accept: o.accept}
+		Config: c.config, Disks: vfs.OSDisks{}, Brokers: c.newBrokers, Accept: o.accept, IsChosen: !o.at.IsZero()}
 	switch attempt, used := c.earlierAttempt(); {
 	case attempt != nil && !o.StateOnly:
 		return c.continueAttempt(ctx, r, *attempt)
@@ -173,7 +173,7 @@ func (c *stateCommand) restoreCluster(ctx context.Context, plan bucket.RebuildPl
 		c.outcome.Brokers = append(c.outcome.Brokers, int32(id))
 	}
 	if len(c.config.Etcd.Cluster) > 0 && len(plan.Brokers) > 1 {
-		err = c.leaveForFirstStart(plan.State)
+		err = c.leaveForFirstStart(plan.State, plan.Sum)
 	} else {
 		err = c.writeState(ctx, func(migrate.Tree) (migrate.Tree, error) { return plan.State.Tree, nil })
 	}
@@ -186,7 +186,7 @@ func (c *stateCommand) restoreCluster(ctx context.Context, plan bucket.RebuildPl
 const packageConfig = "/etc/klamm/server.properties"
 
 // leaveForFirstStart puts the state into a log dir, because the members of a new etcd only work together.
-func (c *stateCommand) leaveForFirstStart(b migrate.Backup) error {
+func (c *stateCommand) leaveForFirstStart(b migrate.Backup, sum string) error {
 	if stores.HoldsEtcd(c.config.EtcdDataDir) && !c.rebuild.ifEmpty {
 		return fmt.Errorf("etcd.data.dir=%s is not empty; move it away first", c.config.EtcdDataDir)
 	}
@@ -195,7 +195,7 @@ func (c *stateCommand) leaveForFirstStart(b migrate.Backup) error {
 		fmt.Fprintf(c.stdout, "Dry run: the metadata would be written to %s.\n", name)
 		return nil
 	}
-	b.From = takeover.FromBucket + b.Tree.Checksum()
+	b.From = takeover.FromBucket + sum
 	ownership.Borrow(filepath.Dir(name))
 	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o750), os.RemoveAll(name)); err != nil {
 		return err

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"klamm/internal/protocol/cluster"
 )
 
 // BucketPath holds a Bucket. It is written from VersionKafka4 on.
@@ -40,6 +42,8 @@ type Bucket struct {
 type Rebuild struct {
 	StateOnly   bool `json:"state_only,omitempty"`
 	SkipDamaged bool `json:"skip_damaged,omitempty"`
+	// Earlier is set if --at has passed over later points, so that the adoption does not keep their records.
+	Earlier bool `json:"earlier,omitempty"`
 }
 
 // Prune asks for a point that shares no object with deleted topics, and for the removal of all earlier points.
@@ -73,6 +77,8 @@ type KeptLoss struct {
 	Partition int32  `json:"partition"`
 	From      int64  `json:"from"`
 	To        int64  `json:"to"`
+
+	Doubt cluster.LossDoubt `json:"doubt,omitempty"`
 }
 
 // IsReleased reports whether somebody has released a kept point.

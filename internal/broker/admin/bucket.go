@@ -66,6 +66,14 @@ func restoreFromBucket(b *bucket.Service, r *request, q klammapi.BucketRestore) 
 	return b.Restore(r, q, r.Principal)
 }
 
+// planAdoption needs the permission of the change, because it reads records from the bucket.
+func planAdoption(b *bucket.Service, r *request, _ struct{}) (any, error) {
+	if !r.Alters() {
+		return nil, forbidden("this needs an ACL that allows ALTER on the cluster")
+	}
+	return b.PlanAdoption(r, r.Sees)
+}
+
 func adoptBucket(b *bucket.Service, r *request, _ struct{}) (any, error) { return done{}, b.Adopt(r) }
 
 func pruneBucket(b *bucket.Service, r *request, q klammapi.BucketPrune) (any, error) {

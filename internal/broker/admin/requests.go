@@ -97,6 +97,7 @@ var requests = []row{
 	{kafka, "/bucket/offline", describesCluster, bucketHandler(planFill), "replicas without a leader, beside their backup"},
 	{kafka, "/bucket/fill", altersCluster, bucketHandler(beginFill), "fill replicas without a leader from the bucket"},
 	{kafka, "/bucket/filling", describesCluster, bucketHandler(runningFill), "the progress of a fill on this broker"},
+	{kafka, "/bucket/adoption", describesCluster, bucketHandler(planAdoption), "the records that only the bucket has"},
 	{kafka, "/bucket/adopt", altersCluster, bucketHandler(adoptBucket), "adopt the bucket"},
 	{kafka, "/bucket/prune", altersCluster, bucketHandler(pruneBucket), "remove all earlier restore points"},
 	{kafka, "/bucket/cancel-prune", altersCluster, bucketHandler(cancelPrune), "cancel the removal of restore points"},

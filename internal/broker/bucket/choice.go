@@ -40,16 +40,18 @@ func NewestPoint(ctx context.Context, b *archive.Bucket, at time.Time) (*archive
 	return skipClaims(ctx, b, p)
 }
 
-// skipClaims returns the point from which a claim has its copies.
+// skipClaims returns the point from which a claim has its copies, with the points that the claim keeps.
 func skipClaims(ctx context.Context, b *archive.Bucket, p *archive.Point) (_ *archive.Point, err error) {
-	for err == nil && p.State == "" {
+	for kept := p.Kept; p.State == ""; p.Kept = kept {
 		if len(p.Topics) == 0 || len(p.Before) == 0 {
 			return nil, notFound("the backup has begun at %s, and has no restore point since; see `klamm bucket status`, "+
 				"or choose an earlier one with --at", klammapi.PointTime(p.Key.Time()))
 		}
-		p, err = archive.Load(ctx, b, p.Before[0])
+		if p, err = archive.Load(ctx, b, p.Before[0]); err != nil {
+			return nil, err
+		}
 	}
-	return p, err
+	return p, nil
 }
 
 // Check returns sentences about what a restore of a topic from a point lacks, or of all topics if it is empty. It
@@ -95,11 +97,13 @@ func (c Choice) checkKept(p *archive.Point, topic string) error {
 	if !c.At.IsZero() {
 		return nil
 	}
-	isOther := func(l archive.Loss) bool { return topic != "" && l.TopicID != p.Topics[topic].ID.String() }
+	isOther := func(l archive.Loss) bool {
+		return l.Doubt == cluster.UnreadablePoint || topic != "" && l.TopicID != p.Topics[topic].ID.String()
+	}
 	var options []string
 	for _, kept := range p.Kept {
 		if losses := slices.DeleteFunc(slices.Clone(kept.Losses), isOther); len(losses) > 0 {
-			describe := func(l archive.Loss) string { return klammapi.BucketLoss(l).String() }
+			describe := func(l archive.Loss) string { return describeLoss(l).String() }
 			options = append(options, fmt.Sprintf("--at %s has %s.", klammapi.PointTime(kept.Point.Time()),
 				listFirst(losses, describe)))
 		}
@@ -197,7 +201,7 @@ func (s *Service) findTopic(ctx context.Context, q klammapi.BucketRestore) (*arc
 		return nil, "", err
 	}
 	name, found := p.Find(q.Topic)
-	if id, gone := p.FindGone(q.Topic); !found && id != "" {
+	if id, gone := findAbsent(p, q.Topic); !found && id != "" {
 		p, err = s.writer.Load(ctx, gone.Last)
 		if err != nil {
 			return nil, "", err
@@ -212,6 +216,19 @@ func (s *Service) findTopic(ctx context.Context, q klammapi.BucketRestore) (*arc
 		p, err = s.beforeDeletion(ctx, p, name)
 	}
 	return p, name, err
+}
+
+// findAbsent is like Point.FindGone, and also finds a topic that the cluster has lost.
+func findAbsent(p *archive.Point, topic string) (id string, last archive.Gone) {
+	id, last = p.FindGone(topic)
+	for _, kept := range p.Kept {
+		for _, l := range kept.Losses {
+			if (l.Topic == topic || l.TopicID == topic) && kept.Point > last.Last && l.Doubt != cluster.UnreadablePoint {
+				id, last = l.TopicID, archive.Gone{Name: l.Topic, Last: kept.Point}
+			}
+		}
+	}
+	return id, last
 }
 
 func (s *Service) pointAt(ctx context.Context, at time.Time) (*archive.Point, error) {

@@ -96,6 +96,11 @@ func (s *Service) appendMarks(marks []round.Mark, step round.Step) []round.Mark 
 		log, epoch := s.Replicas.SettledLog(tp)
 		// A log that has lost segments must not replace the copy that has them.
 		if log == nil || log.HasLostSegments() || s.Trash.AwaitsMarkers(log.TopicID(), tp.Partition) {
+			if note := holes[tp]; note != nil { // the present leader may have copied the log with the hole
+				id := round.Leadership{TopicPartition: tp, TopicID: replica.TopicID().String(), Epoch: cluster.NoLeaderEpoch}
+				marks = append(marks, round.Mark{Leadership: id, Start: replica.LogStartOffset(), Hole: note.Offset,
+					HoleMs: note.Since.UnixMilli()})
+			}
 			continue
 		}
 		m := round.Mark{Leadership: round.Leadership{TopicPartition: tp, TopicID: log.TopicID().String(), Epoch: epoch},

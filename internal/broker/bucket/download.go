@@ -34,9 +34,14 @@ type download struct {
 // newDownload returns a download whose requests wait for the bucket as long as it takes.
 func (l Local) newDownload(ctx context.Context, b *archive.Bucket, point archive.Key, class volume.Class,
 	p *progress) (d *download, err error) {
-	d = &download{Local: l, bucket: b.Via(objstore.Patient(newSlowStart(b.Store), p.noteWait)), class: class, progress: p}
+	d = l.downloadFrom(b, class, p)
 	d.point, err = archive.Load(ctx, d.bucket, point)
 	return d, err
+}
+
+// downloadFrom leaves the point to the caller.
+func (l Local) downloadFrom(b *archive.Bucket, class volume.Class, p *progress) *download {
+	return &download{Local: l, bucket: b.Via(objstore.Patient(newSlowStart(b.Store), p.noteWait)), class: class, progress: p}
 }
 
 // replicaCopy is a replica with its copy in the bucket.

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +12,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/volume"
+	"klamm/internal/broker/bucket/round"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/record"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
 )
@@ -30,40 +33,7 @@ type filler struct {
 	isRunning bool
 	progress  *progress
 	err       error
-	finished  map[*commitlog.Log]int64 // with the end offset of the copy
-}
-
-// offlineReplica is a replica without a leader, with its copy in the newest point.
-type offlineReplica struct {
-	*replica.Leaderless
-	saved replicaCopy
-}
-
-// lacksRecords reports whether the copy is more complete than the log.
-func (r offlineReplica) lacksRecords() bool {
-	log, extents := r.Log.Report(), r.saved.Extents
-	if len(extents) == 0 { // as with bucket.copy=false, where the replica's records are better than a later offset
-		return log.Epoch == cluster.NoLeaderEpoch && log.End < r.saved.End
-	}
-	copied := cluster.ReplicaLog{Epoch: extents[len(extents)-1].Epoch, End: r.saved.End}
-	return !log.Has(copied) || r.Log.HasLostSegments() && copied.Has(log)
-}
-
-// missing returns the part of the copy to download. restarts is set if that replaces the records of the log: the copy
-// may lack their tombstones.
-func (r offlineReplica) missing() (_ archive.Partition, restarts bool) {
-	all := copyFrom(r.saved.Partition, r.Log.LogStartOffset())
-	rest := all
-	for _, e := range slices.Backward(all.Extents) {
-		if r.Log.EpochAt(e.To-1) == e.Epoch {
-			rest = copyFrom(all, e.To)
-			break
-		}
-	}
-	if r.Log.Size() > 0 && slices.ContainsFunc(rest.Extents, func(e archive.Extent) bool { return e.Gaps }) {
-		return all, true
-	}
-	return rest, false
+	finished  map[*commitlog.Log]fillState
 }
 
 // offlineReplicas returns those of a topic, or of all if it is empty, without their copies. The error names a partition
@@ -80,27 +50,49 @@ func (s *Service) offlineReplicas(topic string) (all []offlineReplica, changing 
 			case isOffline && !isKnown, !isOffline && local != nil:
 				changing = fmt.Errorf("the leader of %s is changing; try again", tp)
 			case local != nil && local.Log.TopicID() == t.ID:
-				all = append(all, offlineReplica{local, replicaCopy{tp: tp, id: t.ID, cfg: local.Log.Config()}})
+				saved := replicaCopy{tp: tp, id: t.ID, cfg: local.Log.Config()}
+				all = append(all, offlineReplica{Leaderless: local, saved: saved})
 			}
 		}
 	}
 	return all, changing
 }
 
-func addCopies(replicas []offlineReplica, p *archive.Point) {
-	for i, r := range replicas {
-		replicas[i].saved.Partition, _ = p.Partition(r.saved.tp, r.saved.id)
+// addCopies compares replicas with the newest point that can be read, and returns that. The controller's broker does
+// not take it from memory, so that all replicas get the same.
+func (s *Service) addCopies(ctx context.Context, b *archive.Bucket, replicas []offlineReplica) (*archive.Point, error) {
+	if err := s.Refresh(ctx); err != nil {
+		return nil, err
 	}
+	key := archive.Key(s.known().Point)
+	if key == "" {
+		return nil, errNoPoint
+	}
+	p, err := round.LoadCopies(ctx, b, key)
+	if err != nil {
+		return nil, err
+	}
+	if p.IsStandIn() && len(p.Topics) == 0 {
+		p.Unread = key // the whole bucket may be missing
+	}
+	names := p.TopicNames()
+	for i, r := range replicas {
+		tp := cluster.TopicPartition{Topic: cmp.Or(names[r.saved.id], r.saved.tp.Topic), Partition: r.saved.tp.Partition}
+		if err := replicas[i].compare(p.Copy(tp, r.saved.id)); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
 }
 
 // isDone reports whether a replica needs nothing from the backup. After a restart, the last steps are repeated.
 func (f *filler) isDone(r offlineReplica) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !r.Log.IsFilled() || r.Log.LogEndOffset() != r.saved.End {
-		return !r.lacksRecords()
+	if f.finished[r.Log] == r.state() {
+		return true
 	}
-	return f.finished[r.Log] == r.saved.End
+	return !r.lacksRecords && !(r.Log.IsFilled() && r.Log.LogEndOffset() == r.copied.End)
 }
 
 // PlanFill compares this broker's replicas of partitions without a leader with the backup.
@@ -112,19 +104,14 @@ func (s *Service) PlanFill(ctx context.Context, q klammapi.BucketFill, sees func
 	if err != nil || len(replicas) == 0 {
 		return nil, err
 	}
-	head, err := s.head(ctx)
-	if err != nil {
+	if _, err := s.addCopies(ctx, s.bucket, replicas); err != nil {
 		return nil, err
 	}
-	addCopies(replicas, head)
 	var out []klammapi.OfflineReplica
 	for _, r := range replicas {
 		tp, asOfMs := r.saved.tp, r.saved.AsOfMs
 		described := klammapi.OfflineReplica{Topic: tp.Topic, Partition: tp.Partition, LogEnd: r.Log.LogEndOffset(),
-			CopyStart: r.saved.Start, CopyEnd: r.saved.End, Done: s.filler.isDone(r)}
-		if !r.saved.Behind {
-			asOfMs = head.CutMs()
-		}
+			CopyStart: r.copied.Start, CopyEnd: r.copied.End, Done: s.filler.isDone(r), Unread: r.copied.Unread.Time()}
 		if asOfMs > 0 {
 			described.AsOf = time.UnixMilli(asOfMs)
 		}
@@ -188,17 +175,13 @@ func (s *Service) runFills(ctx context.Context) {
 	}
 }
 
-func (s *Service) fill(ctx context.Context, q klammapi.BucketFill) error {
-	if err := s.Refresh(ctx); err != nil {
-		return err
-	}
-	d, err := s.newDownload(ctx, s.bucket, archive.Key(s.known().Point), volume.Produce, s.filler.progress)
-	if err != nil {
-		return err
-	}
+func (s *Service) fill(ctx context.Context, q klammapi.BucketFill) (err error) {
+	d := s.downloadFrom(s.bucket, volume.Produce, s.filler.progress)
 	d.skipDamaged = q.SkipDamaged
 	replicas, _ := s.offlineReplicas(q.Topic) // the command compares again before it elects
-	addCopies(replicas, d.point)
+	if d.point, err = s.addCopies(ctx, d.bucket, replicas); err != nil {
+		return err
+	}
 	replicas = slices.DeleteFunc(replicas, s.filler.isDone)
 	if err := d.checkFill(ctx, replicas); err != nil {
 		return err
@@ -224,7 +207,7 @@ func (s *Service) fill(ctx context.Context, q klammapi.BucketFill) error {
 func (f *filler) noteFinished(r offlineReplica) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.finished[r.Log] = r.saved.End
+	f.finished[r.Log] = r.state()
 }
 
 // checkFill compares the objects and the free space before any log is changed, and sets the progress.
@@ -233,7 +216,7 @@ func (d *download) checkFill(ctx context.Context, replicas []offlineReplica) err
 	needs, total := map[*volume.Volume]int64{}, int64(0)
 	for _, r := range replicas {
 		missing, _ := r.missing()
-		needs[r.Log.Volume()] += needOf(missing).Bytes
+		needs[r.Log.Volume()] += max(needOf(missing).Bytes-r.Log.BytesAfterLoss(), 0)
 		extents = appendExtents(extents, r.saved.tp, missing)
 		total += archive.Bytes(missing.Extents)
 	}
@@ -252,10 +235,13 @@ func (d *download) fillReplica(ctx context.Context, r offlineReplica) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if err := d.spareOwnRecords(ctx, &r); err != nil || !r.lacksRecords && r.rest != nil {
+		return err
+	}
 	missing, restarts := r.missing()
 	staging := d.staging(r.saved)
-	staging.Start = min(max(staging.Start, r.Log.LogStartOffset()), r.saved.End)
-	log, err := r.Log.Fill(staging, restarts, r.Guard)
+	staging.Start = min(max(staging.Start, r.Log.DeletedBelow()), r.saved.End)
+	log, err := r.Log.Fill(staging, restarts, r.rest, r.Guard)
 	if err != nil {
 		return err
 	}
@@ -267,4 +253,22 @@ func (d *download) fillReplica(ctx context.Context, r offlineReplica) error {
 		return err
 	}
 	return log.Finish(ctx, r.saved.End)
+}
+
+// spareOwnRecords reads the part of a copy that is to replace the records after a hole, before the log gives them up.
+// With skipDamaged, the log keeps its own from the first damaged object on.
+func (d *download) spareOwnRecords(ctx context.Context, r *offlineReplica) error {
+	if r.rest == nil || r.rest.IsSaved() {
+		return nil
+	}
+	missing, _ := r.missing()
+	sound := missing.Start
+	err := missing.Read(ctx, d.bucket, r.saved.tp, nil, func(batches []byte) error {
+		return archive.EachBatch(batches, func(b record.Batch) error { sound = b.NextOffset(); return nil })
+	})
+	if archive.IsLost(err) && d.skipDamaged {
+		r.closeHolesBelow(sound)
+		return nil
+	}
+	return err
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // The requests of a round, below klammapi.RoundPrefix.
-const cutPath, copyPath = "cut", "copy"
+const cutPath, copyPath, batchPath = "cut", "copy", "batch"
 
 // responseTimeout is the time that a broker gets for a response, beside that for an upload.
 const responseTimeout = 10 * time.Second
@@ -35,6 +35,8 @@ func (s *Service) Answer(ctx context.Context, c klammapi.Call) (status int, body
 		return answer(ctx, c.Body, s.takeStep)
 	case path == copyPath:
 		return answer(ctx, c.Body, s.upload)
+	case path == batchPath:
+		return answer(ctx, c.Body, s.hasBatch)
 	}
 	return klammapi.Answer(nil, notFound("this broker has no resource %q", c.Path))
 }
@@ -73,6 +75,11 @@ func (p *peers) Copy(ctx context.Context, id cluster.BrokerID, req round.CopyReq
 	req.Format = p.s.format.get()
 	err = p.ask(ctx, id, copyPath, req.Timeout+responseTimeout, req, &copied)
 	return copied, err
+}
+
+func (p *peers) HasBatch(ctx context.Context, id cluster.BrokerID, q round.BatchQuery) (has bool, err error) {
+	err = p.ask(ctx, id, batchPath, responseTimeout, q, &has)
+	return has, err
 }
 
 func (p *peers) State(ctx context.Context) (round.State, error) { return p.s.readState(ctx) }

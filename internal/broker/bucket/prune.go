@@ -81,7 +81,7 @@ func describeKept(node coord.Bucket, sees func(topic string) bool) (out []klamma
 		kept := klammapi.BucketKept{Point: archive.Key(noted.Point).Time(), Partitions: noted.Partitions}
 		for _, l := range noted.Losses {
 			if sees(l.Topic) {
-				kept.Losses = append(kept.Losses, klammapi.BucketLoss(l))
+				kept.Losses = append(kept.Losses, describeLoss(archive.Loss(l)))
 			}
 		}
 		if !noted.Released {
@@ -89,4 +89,9 @@ func describeKept(node coord.Bucket, sees func(topic string) bool) (out []klamma
 		}
 	}
 	return out
+}
+
+func describeLoss(l archive.Loss) klammapi.BucketLoss {
+	return klammapi.BucketLoss{Topic: l.Topic, TopicID: l.TopicID, Partition: l.Partition, From: l.From, To: l.To,
+		Doubt: klammapi.LossDoubt(l.Doubt)}
 }

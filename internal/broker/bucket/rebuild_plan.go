@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
@@ -28,6 +29,8 @@ type Rebuilding struct {
 	URL    string
 	Bucket *archive.Bucket
 	Point  *archive.Point
+	// IsChosen is set if --at has selected the point.
+	IsChosen bool
 	// Config and Disks are those of the broker on which the command runs. Disks is nil if they have downloads already.
 	Config *config.Broker
 	Disks  vfs.Disks
@@ -43,19 +46,38 @@ type RebuildPlan struct {
 	State   migrate.Backup
 	Brokers []cluster.BrokerID
 	Notes   []string
+	// Sum names the state. It is the same on all hosts, although the first may have had no need for --at.
+	Sum string
 }
 
 // Plan compares the point with the bucket, and with the broker's disks and settings. It writes nothing. The error has
 // all refusals.
-func (r Rebuilding) Plan(ctx context.Context) (plan RebuildPlan, err error) {
+func (r Rebuilding) Plan(ctx context.Context) (RebuildPlan, error) {
+	plan, err := r.plan(ctx)
+	plan.Sum = plan.State.Tree.Checksum()
+	if err != nil || !r.IsChosen {
+		return plan, err
+	}
+	newest, _, err := archive.Newest(ctx, r.Bucket, time.Time{})
+	r.Earlier = newest != r.Point.Key
+	all := plan.State.Tree.Nodes
+	all[slices.IndexFunc(all, func(n coord.Node) bool { return n.Path == coord.BucketPath })] = r.node()
+	return plan, err
+}
+
+func (r Rebuilding) node() coord.Node {
+	node := round.Describe(r.Point, r.URL, nil)
+	node.Rebuild = &r.Rebuild
+	return coord.Node{Path: coord.BucketPath, Data: coord.EncodeBucket(node)}
+}
+
+func (r Rebuilding) plan(ctx context.Context) (plan RebuildPlan, err error) {
 	if plan.State, err = ReadState(ctx, r.Bucket, r.Point); err != nil {
 		return plan, err
 	}
 	plan.Saved = plan.State.Tree
-	node := round.Describe(r.Point, r.URL, nil)
-	node.Rebuild = &r.Rebuild
 	plan.State.Tree.Nodes = slices.Clone(plan.Saved.Nodes)
-	plan.State.Tree.Add(coord.Node{Path: coord.BucketPath, Data: coord.EncodeBucket(node)})
+	plan.State.Tree.Add(r.node())
 	if r.StateOnly {
 		return plan, nil
 	}

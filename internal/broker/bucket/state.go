@@ -41,6 +41,24 @@ func (n nodes) settings(topic string, id cluster.TopicID) (map[string]string, er
 	return all, err
 }
 
+// lostEpochs returns round.Topic.LostIn for each topic.
+func (n nodes) lostEpochs() map[cluster.TopicID]map[int32]cluster.LeaderEpoch {
+	topics := map[cluster.TopicID]map[int32]cluster.LeaderEpoch{}
+	for path, data := range n {
+		if name, ok := childOf(coord.LossesPath, path); !ok || path != coord.LostEndsPath(name) {
+			continue
+		}
+		ends, _ := coord.DecodeLostEnds(data) // a malformed node must not stop the backup
+		for _, e := range ends {
+			if topics[e.TopicID] == nil {
+				topics[e.TopicID] = map[int32]cluster.LeaderEpoch{}
+			}
+			topics[e.TopicID][e.Partition] = max(topics[e.TopicID][e.Partition], e.Epoch)
+		}
+	}
+	return topics
+}
+
 func isSkipped(topic string, settings map[string]string) bool {
 	return strings.EqualFold(strings.TrimSpace(settings[config.BucketCopyKey]), "false") && !cluster.IsInternalTopic(topic)
 }
@@ -57,7 +75,7 @@ func (s *Service) readState(ctx context.Context) (round.State, error) {
 	}
 	b.Tree.Nodes = slices.DeleteFunc(b.Tree.Nodes, func(n coord.Node) bool { return n.Path == coord.BucketPath })
 	state, all, image := round.State{Sum: b.Tree.Checksum(), Write: b.Write}, nodesOf(b.Tree), s.Topics.Image()
-	notCopied := skipped{}
+	notCopied, lostIn := skipped{}, all.lostEpochs()
 	for _, n := range b.Tree.Nodes {
 		name, isTopic := coord.ParseTopicPath(n.Path)
 		if !isTopic {
@@ -76,7 +94,7 @@ func (s *Service) readState(ctx context.Context) (round.State, error) {
 			return state, fmt.Errorf("topic %s has no id; set inter.broker.protocol.version to 2.8 or later", name)
 		}
 		settings, _ := all.settings(name, topic.ID) // in doubt it is copied
-		t := round.Topic{Name: name, ID: topic.ID, Skipped: isSkipped(name, settings)}
+		t := round.Topic{Name: name, ID: topic.ID, Skipped: isSkipped(name, settings), LostIn: lostIn[topic.ID]}
 		if t.Skipped {
 			notCopied[name] = s.Config.Broker().Protection(name, settings, time.Now()) != ""
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/objstore"
 	"klamm/internal/base/objurl"
 	"klamm/internal/base/volume"
@@ -117,10 +118,34 @@ func (s *Service) addRange(o *object, r round.Range) (round.Copied, error) {
 	if now, epoch := s.Replicas.SettledLog(r.TopicPartition); now != log || epoch != r.Epoch {
 		return c, errLeadership // as a follower it may have truncated the log
 	}
+	if damage, ok := errors.AsType[damagedBatch](err); ok {
+		s.reportDamage(log, damage)
+	}
 	if err == nil {
 		o.EndExtent()
 	}
 	return c, err
+}
+
+type damagedBatch struct {
+	offset int64
+	cause  error
+}
+
+func (d damagedBatch) Error() string {
+	return fmt.Sprintf("the batch at offset %d is damaged on the disk: %v", d.offset, d.cause)
+}
+
+var readTask = background.Task{Name: "check of records before their upload",
+	Effect: "Consumers cannot read that batch from this replica. If the backup has it already, it keeps the sound copy."}
+
+// reportDamage is needed because the point may be whole all the same.
+func (s *Service) reportDamage(log *commitlog.Log, damage damagedBatch) {
+	tp := log.TopicPartition()
+	s.Logs.Failures().NoteFinal(readTask.Of(tp.String(), tp.Topic), damage, func() bool {
+		now, _ := s.Logs.Get(tp)
+		return now != log || log.LogStartOffset() > damage.offset
+	})
 }
 
 // object is an object that is being filled with batches.
@@ -157,7 +182,7 @@ func (o *object) add(log *commitlog.Log, r round.Range) (round.Copied, error) {
 				err = fmt.Errorf("it has the offset %d", b.BaseOffset)
 			}
 			if err != nil {
-				return round.Copied{}, fmt.Errorf("the batch at offset %d is damaged on the disk: %w", next, err)
+				return round.Copied{}, damagedBatch{next, err}
 			}
 			if b.NextOffset() > r.To {
 				next, gaps = r.To, true

@@ -3,6 +3,7 @@ package finding
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/cluster"
@@ -17,13 +18,15 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 	f := Finding{Code: "records-only-in-backup", Severity: Warning, Subject: "cluster",
 		Means: fmt.Sprintf("The bucket keeps %s for them, with all topics of that time.", klammapi.Plural(len(kept), "restore point")),
 		Ends:  "When you have restored the records, or do not need them, end that with klamm bucket release."}
-	partitions, example := 0, ""
+	partitions, example, hasUnread := 0, "", false
 	for _, k := range kept {
-		partitions += k.Partitions
+		partitions, hasUnread = partitions+k.Partitions, hasUnread || k.Partitions == 0
 		at := klammapi.PointTime(k.Point)
 		for _, l := range k.Losses {
 			f.Evidence = append(f.Evidence, Evidence{Where: "restore point of " + at, Value: l.String()})
-			if f.Next == "" && !cluster.IsInternalTopic(l.Topic) {
+			if l.Doubt == klammapi.UnreadablePoint {
+				hasUnread = true
+			} else if f.Next == "" && !cluster.IsInternalTopic(l.Topic) {
 				example = ", such as " + l.String()
 				f.Next = shell.Command("klamm bucket restore", l.Topic, "retention.ms=forever", shell.Option("--at", at),
 					shell.Option("--as", l.Topic+"-lost"))
@@ -31,6 +34,13 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 		}
 	}
 	f.What = fmt.Sprintf("The cluster has lost records of %s that the backup has%s.", klammapi.Plural(partitions, "partition"), example)
+	if !slices.ContainsFunc(kept, klammapi.BucketKept.IsCertain) {
+		f.What = fmt.Sprintf("The cluster may have lost records that the backup has%s.", example)
+	}
+	if hasUnread {
+		f.Means += " One of these points could not be read. A restore from it needs the missing or damaged file in " +
+			"points/ back, and until then nothing expires."
+	}
 	f.Next = cmp.Or(f.Next, "klamm bucket release --dry-run")
 	return []Finding{f}
 }

@@ -166,6 +166,23 @@ func (p Partition) Read(ctx context.Context, s *Bucket, tp cluster.TopicPartitio
 	})
 }
 
+// BatchSum identifies a batch.
+type BatchSum struct {
+	Offset int64 // the last one
+	CRC    uint32
+}
+
+// BatchSums reads the extent.
+func (e Extent) BatchSums(ctx context.Context, s *Bucket, tp cluster.TopicPartition) (sums []BatchSum, err error) {
+	err = Partition{Extents: []Extent{e}}.Read(ctx, s, tp, nil, func(batches []byte) error {
+		return EachBatch(batches, func(b record.Batch) error {
+			sums = append(sums, BatchSum{b.LastOffset(), b.CRC})
+			return nil
+		})
+	})
+	return sums, err
+}
+
 // The limits of the requests that one reader has in flight.
 const (
 	aheadRequests = 8

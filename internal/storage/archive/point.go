@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -15,6 +16,19 @@ type Point struct {
 	Topics map[string]Topic
 	// Gone has the topics that only earlier points have, by id.
 	Gone map[string]Gone
+	// Fallback is only set in the stand-in for a lost point, which is never stored. It is the point whose copies it has.
+	Fallback Key
+}
+
+// IsStandIn reports whether the point takes the place of a lost one.
+func (p *Point) IsStandIn() bool { return p.State == "" && len(p.Before) == 0 }
+
+// Restorable returns the point from which a restore gets the copies of this one. It is empty for a claim.
+func (p *Point) Restorable() Key {
+	if p.State == "" {
+		return p.Fallback
+	}
+	return p.Key
 }
 
 // Head is the part of a point that does not grow with the cluster.
@@ -32,6 +46,8 @@ type Head struct {
 	// Kept has the points that stay beyond the history until somebody releases them.
 	Kept    []Kept  `json:"kept,omitempty"`
 	Pruning Pruning `json:"pruning,omitzero"`
+	// Unread is Span.Unread for all partitions, also for those that the point lacks. It is only set without State.
+	Unread Key `json:"unread,omitempty"`
 }
 
 // Pruning is the progress of the last prune.
@@ -57,13 +73,16 @@ type Kept struct {
 	Losses []Loss `json:"losses"`
 }
 
-// Loss is a range of offsets in which a copy has records that its log has lost.
+// Loss is a range of offsets in which a copy has records that its log has lost. It is empty for a lost topic without
+// records, and in a point that cannot be read.
 type Loss struct {
 	Topic     string `json:"topic"`
 	TopicID   string `json:"id"`
 	Partition int32  `json:"partition"`
 	From      int64  `json:"from"`
 	To        int64  `json:"to"` // exclusive
+
+	Doubt cluster.LossDoubt `json:"doubt,omitempty"`
 }
 
 // Topic is a topic in a point.
@@ -131,6 +150,8 @@ type Span struct {
 	LogBytes int64 `json:"log_bytes,omitempty"`
 	// HoleMs identifies the last loss of segments that a leader has reported, so that only one point is kept for it.
 	HoleMs int64 `json:"hole,omitempty"`
+	// Unread is a point that cannot be read, and may have later records. It is set until the partition has a leader.
+	Unread Key `json:"unread,omitempty"`
 }
 
 // Extent is a part of an object with the batches of a range of offsets.
@@ -182,6 +203,18 @@ func (p *Point) Partition(tp cluster.TopicPartition, id cluster.TopicID) (_ Part
 		return Partition{}, false
 	}
 	return t.Partitions[tp.Partition], true
+}
+
+// Copy is like Partition, and adds what the point knows about all its copies: AsOfMs and Unread.
+func (p *Point) Copy(tp cluster.TopicPartition, id cluster.TopicID) Partition {
+	c, exists := p.Partition(tp, id)
+	if exists && !c.Behind {
+		c.AsOfMs = p.CutMs()
+	}
+	if tp.Topic != cluster.TransactionStateTopic { // no point has its records
+		c.Unread = cmp.Or(c.Unread, p.Unread)
+	}
+	return c
 }
 
 // All returns the partitions in order.
@@ -243,10 +276,7 @@ func (p *Point) TopicNames() map[cluster.TopicID]string {
 
 // CutMs returns the time up to which the copies that are not behind have all records, or 0 if that is unknown.
 func (p *Point) CutMs() int64 {
-	if p.State == "" { // a claim has the copies of an earlier point
-		return max(p.Whole.Time().UnixMilli(), 0)
-	}
-	return p.Key.Time().UnixMilli()
+	return max(cmp.Or(p.Restorable(), p.Whole).Time().UnixMilli(), 0) // a claim has the copies of an earlier point
 }
 
 // FindGone returns the last deleted topic with this name or id. Its id is empty if there is none.

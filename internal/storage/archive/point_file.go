@@ -180,7 +180,13 @@ func Load(ctx context.Context, s *Bucket, key Key) (*Point, error) {
 		return nil, err
 	}
 	p := &Point{Key: key, Head: last.Head, Topics: map[string]Topic{}, Gone: map[string]Gone{}}
-	open := func(ctx context.Context, link Key) (*pointFile, error) { return openPoint(ctx, s, link) }
+	open := func(ctx context.Context, link Key) (*pointFile, error) {
+		f, err := openPoint(ctx, s, link)
+		if err != nil {
+			return nil, linkError{err, link}
+		}
+		return f, nil
+	}
 	err = inOrder(ctx, p.Chain, func(Key) int { return 0 }, open, func(_ Key, f *pointFile) error { return f.each(p.apply) })
 	if err == nil {
 		err = last.each(p.apply)

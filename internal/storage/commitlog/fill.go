@@ -20,15 +20,23 @@ type Filling struct {
 	guard func(step func() error) error
 	// isJoined is set once the log is known to be a beginning of the backup.
 	isJoined bool
+	rest     *Rest // nil if the log ends with the backup
 }
 
 // IsFilled reports whether a Filling has begun since the log was last complete.
 func (l *Log) IsFilled() bool { return l.filled.Load() }
 
+// IntactEnd returns the offset of the first lost segment, or else the log end offset.
+func (l *Log) IntactEnd() int64 {
+	if lost := l.lostEntries(); len(lost) > 0 {
+		return min(lost[0].Base, l.LogEndOffset())
+	}
+	return l.LogEndOffset()
+}
+
 // EpochAt returns the leader epoch of an offset, or NoLeaderEpoch if the log does not have it.
 func (l *Log) EpochAt(offset int64) cluster.LeaderEpoch {
-	lost := l.lostEntries()
-	if offset < l.Floor() || offset >= l.LogEndOffset() || len(lost) > 0 && offset >= lost[0].Base {
+	if offset < l.Floor() || offset >= l.IntactEnd() {
 		return cluster.NoLeaderEpoch
 	}
 	epoch, _ := l.epochs.forOffset(offset)
@@ -37,10 +45,14 @@ func (l *Log) EpochAt(offset int64) cluster.LeaderEpoch {
 
 const replacedByBackup = "the replica was filled from the backup"
 
-// Fill begins a Filling. With restarts, the log first sets all its records aside.
-func (l *Log) Fill(o Staging, restarts bool, guard func(step func() error) error) (*Filling, error) {
-	return &Filling{staged: Staged{l: l, o: o}, guard: guard}, guard(func() error {
+// Fill begins a Filling. With restarts, the log first sets all its records aside. rest is nil, or has the records that
+// are to follow those of the backup.
+func (l *Log) Fill(o Staging, restarts bool, rest *Rest, guard func(step func() error) error) (*Filling, error) {
+	return &Filling{staged: Staged{l: l, o: o}, guard: guard, rest: rest}, guard(func() error {
 		if err := l.markFilled(); err != nil {
+			return err
+		}
+		if err := l.saveRest(rest); err != nil {
 			return err
 		}
 		if err := l.TruncateAtLostSegment(); err != nil || !restarts {
@@ -106,12 +118,15 @@ func (f *Filling) join(offset int64) error {
 	return l.TruncateFullyAndStartAt(min(offset, start))
 }
 
-// Finish gives the log the start and the end of the backup, compacts it as far as the lost log was, and flushes it.
+// Finish gives the log the start and the end of the backup, and compacts it as far as the lost log was. It then
+// appends the rest, and flushes the log.
 func (f *Filling) Finish(ctx context.Context, end int64) error {
 	s, upper := &f.staged, int64(0)
 	err := f.guard(func() (err error) {
 		if !f.isJoined && s.End() < end {
 			err = f.join(end)
+		} else if f.rest != nil {
+			_, err = s.l.TruncateTo(end)
 		}
 		if err == nil {
 			err = s.SkipTo(end)
@@ -126,5 +141,9 @@ func (f *Filling) Finish(ctx context.Context, end int64) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(s.compactBelow(ctx, upper), s.Save(), s.l.m.checkpointLogStarts(s.l.dir, s.l.m.logsIn(s.l.dir)))
+	err = cmp.Or(s.compactBelow(ctx, upper), s.Save(), s.l.m.checkpointLogStarts(s.l.dir, s.l.m.logsIn(s.l.dir)))
+	if err != nil || f.rest == nil {
+		return err
+	}
+	return f.guard(func() error { return f.appendRest(ctx) })
 }

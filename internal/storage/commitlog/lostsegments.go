@@ -27,6 +27,40 @@ func (l *Log) lostEntries() []logfile.ListedSegment {
 	return nil
 }
 
+// Holes returns the offsets of the lost segments that other segments follow, without the hidden ones. A segment that is
+// too short still has the first of its offsets.
+func (l *Log) Holes() (holes []cluster.OffsetRange) {
+	list := *l.segments.Load()
+	for _, e := range l.lostVisibleEntries() {
+		if next := floorSegment(list, e.Base) + 1; next < len(list) {
+			holes = append(holes, cluster.OffsetRange{From: e.Base, To: list[next].base})
+		}
+	}
+	return holes
+}
+
+// DeletedBelow returns the log start offset that the log would have with its lost segments.
+func (l *Log) DeletedBelow() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	start := l.LogStartOffset()
+	if lost := l.lostVisibleEntries(); len(lost) > 0 && start == l.FirstStoredOffset() {
+		return min(start, max(lost[0].Base, l.savedStart))
+	}
+	return start
+}
+
+// BytesAfterLoss returns the size of the segments that TruncateAtLostSegment frees if space is short.
+func (l *Log) BytesAfterLoss() (sum int64) {
+	lost := l.lostEntries()
+	for _, s := range *l.segments.Load() {
+		if len(lost) > 0 && s.base >= lost[0].Base {
+			sum += s.size.Load()
+		}
+	}
+	return sum
+}
+
 // foundSegmentList keeps the newest of the directory's segment lists, and removes the other one.
 func (ld *loader) foundSegmentList(name string) error {
 	l := ld.l

@@ -65,7 +65,8 @@ const (
 	// Keep is an empty file in a log that the coordination store does not know, although the log is newer than the
 	// store's data. No other replica may have its records.
 	Keep = "keep"
-	// Filled is an empty file in a log that has got records from the backup, and has neither led nor caught up since.
+	// Filled is a file in a log that has got records from the backup, and has neither led nor caught up since. It is
+	// empty, or has the batches that are to follow those records.
 	Filled = "filled"
 	// HasGaps is an empty file in a log that has gaps, because compaction has removed batches or because the log was
 	// copied from such a log. Recovery then does not treat a gap as a loss.

@@ -32,9 +32,7 @@ func bucketCommands() []Command {
 				f.Bool("partial", false, PartialUsage)
 				f.Bool("wait", false, "show the progress until the topic exists")
 			}},
-		{Path: "bucket adopt", Short: "Make a restored cluster the writer of its bucket", Example: "klamm bucket adopt",
-			Long:    "Until then the cluster only reads the bucket, and its retention is paused. Do not run it in a rehearsal.",
-			Changes: true, Run: adoptBucket},
+		adoptCommand(),
 		fillCommand(),
 		pruneCommand(),
 		releaseCommand(),
@@ -156,26 +154,4 @@ func (in *input) showProgress(describe func(klammapi.BucketDownload) string) fun
 			in.note("%s", describe(d))
 		}
 	}
-}
-
-func adoptBucket(in *input) (*result, error) {
-	b, err := in.client.Bucket(in)
-	if err != nil {
-		return nil, err
-	}
-	if in.dryRun {
-		return said(b, "Would make this cluster the writer of %s. Nothing has changed.", b.URL), nil
-	}
-	question := "No other cluster can then write to " + b.URL + ", and retention deletes expired records. Adopt it?"
-	if err := in.confirm(question); err != nil {
-		return nil, err
-	}
-	if err := in.client.AdoptBucket(in); err != nil {
-		return nil, err
-	}
-	now, err := in.client.Bucket(in)
-	if ops.NotFound.Is(err) {
-		return said(b, "Retention runs again. The brokers have no bucket.url, so this cluster has no backup."), nil
-	}
-	return done(said(now, "This cluster now writes its backup to %s. See it: klamm bucket status", b.URL), err)
 }

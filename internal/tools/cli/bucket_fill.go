@@ -39,6 +39,10 @@ func fillFromBucket(in *input) (*result, error) {
 	if len(sum.away) > 0 {
 		in.note("Later records may be on %s. If those replicas can return, wait for them instead.", sum.away.Named())
 	}
+	if i := slices.IndexFunc(plan, func(p ops.Fillable) bool { return !p.Unread.IsZero() }); i >= 0 {
+		in.note("The restore point of %s cannot be read, and may have later records. If you can put the missing or "+
+			"damaged file in points/ back, do that first. See: klamm doctor", PointTime(plan[i].Unread))
+	}
 	partitions := ops.Plural(sum.partitions, "partition")
 	if in.dryRun {
 		return &result{data: plan, rows: sum.shown, tail: []string{fmt.Sprintf("Would download %s, and elect leaders for %s. "+

@@ -87,11 +87,7 @@ func releasePoints(in *input) (*result, error) {
 		return said(b, "The backup keeps no restore point for lost records."), nil
 	}
 	for _, kept := range b.Kept {
-		in.note("The restore point of %s has the only copy of records of %s:", PointTime(kept.Point),
-			ops.Plural(kept.Partitions, "partition"))
-		for _, loss := range kept.Losses {
-			in.note("  %s", loss)
-		}
+		in.noteKept(kept)
 	}
 	points := ops.Plural(len(b.Kept), "restore point")
 	if in.dryRun {

@@ -142,6 +142,15 @@ func (c *Client) AwaitBucketRestore(ctx context.Context, t *klammapi.BucketTopic
 	})
 }
 
+// PlanAdoption returns the records that only the bucket has. A broker before release 0.6.0 names none.
+func (c *Client) PlanAdoption(ctx context.Context) (plan klammapi.BucketAdoption, err error) {
+	err = c.askBucket(ctx, "/bucket/adoption", struct{}{}, &plan)
+	if NotFound.Is(err) {
+		return plan, nil
+	}
+	return plan, err
+}
+
 // AdoptBucket makes the cluster the writer of its bucket.
 func (c *Client) AdoptBucket(ctx context.Context) error {
 	return c.askBucket(ctx, "/bucket/adopt", struct{}{}, &struct{}{})

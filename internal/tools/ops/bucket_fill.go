@@ -23,12 +23,29 @@ type Fillable struct {
 	Copy      string    `json:"-" col:"BACKUP"`
 	AsOf      time.Time `json:"asOf,omitzero"`
 	Bytes     Bytes     `json:"bytes" col:"DOWNLOAD"`
+	// Unread is a restore point that cannot be read, and may have later records.
+	Unread time.Time `json:"unread,omitzero"`
 
 	lacking Brokers
 }
 
 // IsUnused reports an internal partition that has never had a record, as far as the backup knows.
 func (f Fillable) IsUnused() bool { return cluster.IsInternalTopic(f.Topic) && f.CopyEnd == 0 }
+
+// IsUnknown reports a partition whose records, if it had any, are all in a restore point that cannot be read.
+func (f Fillable) IsUnknown() bool { return !f.Unread.IsZero() && f.CopyEnd == 0 && !f.IsUnused() }
+
+// checkKnown refuses to take an unknown copy for an empty one.
+func checkKnown(plan []Fillable) error {
+	i := slices.IndexFunc(plan, Fillable.IsUnknown)
+	if i < 0 {
+		return nil
+	}
+	return &Error{Kind: Failed,
+		Text: fmt.Sprintf("the backup of %s is unknown: the restore point of %s cannot be read, and no earlier one has "+
+			"records of it", plan[i].Name, klammapi.PointTime(plan[i].Unread)),
+		Next: "Put the missing or damaged file in points/ back, or go on without those records with --skip-damaged."}
+}
 
 // PlanFill compares the partitions without a leader with the backup.
 func (c *Client) PlanFill(ctx context.Context, q klammapi.BucketFill) ([]Fillable, error) {
@@ -72,6 +89,10 @@ func (f *Fillable) add(broker int32, r klammapi.OfflineReplica) {
 			f.Copy += ", as of " + r.AsOf.Local().Format(time.DateTime+" MST")
 		}
 	}
+	f.Unread = r.Unread
+	if f.IsUnknown() {
+		f.Copy = "unknown"
+	}
 	if !r.Done {
 		f.lacking = append(f.lacking, broker)
 	}
@@ -80,6 +101,9 @@ func (f *Fillable) add(broker int32, r klammapi.OfflineReplica) {
 // Fill has the running replicas of a plan's partitions download what they lack, and then elects leaders. It calls show
 // with the progress.
 func (c *Client) Fill(ctx context.Context, q klammapi.BucketFill, plan []Fillable, show func(klammapi.BucketDownload)) error {
+	if err := checkKnown(plan); err != nil && !q.SkipDamaged {
+		return err
+	}
 	f := &filling{Client: c, q: q, planned: map[string]bool{}, show: show}
 	for _, p := range plan {
 		f.planned[p.Name] = len(p.Brokers) > 0

@@ -57,9 +57,7 @@ func (c *collection) findPinned(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, kept := range Unreleased(c.head.Kept, node) { // in a full bucket, head still names the released ones
-		c.pinned = append(c.pinned, kept.Point)
-	}
+	c.pinned = spared(c.head, node)
 	sources, err := coord.ReadBucketSources(ctx, c.Store)
 	for _, source := range sources {
 		if key := archive.Key(source.Point); has(c.listed, key) && key.Number() >= c.head.Floor {

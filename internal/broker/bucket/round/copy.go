@@ -77,8 +77,9 @@ type copier struct {
 func (c *copier) run(ctx context.Context, updates []*update) error {
 	began := c.Now()
 	c.runTasks(ctx, updates, (*update).planAppend, (*update).finishAppend, c.pace.round)
-	left := max(c.pace.round-c.Now().Sub(began), c.pace.round/4)
-	c.runTasks(ctx, updates, (*update).planRecopy, (*update).finishRecopy, left)
+	left := func() time.Duration { return max(c.pace.round-c.Now().Sub(began), c.pace.round/4) }
+	c.runTasks(ctx, updates, (*update).planRest, (*update).finishAppend, left())
+	c.runTasks(ctx, updates, (*update).planRecopy, (*update).finishRecopy, left())
 	return c.err
 }
 

@@ -3,7 +3,6 @@ package round
 import (
 	"context"
 	"io"
-	"slices"
 	"time"
 
 	"klamm/internal/protocol/cluster"
@@ -63,7 +62,10 @@ type Mark struct {
 	MaxCompactionLag, DeleteRetention time.Duration `json:",omitempty"`
 
 	// HoleMs is when the leader last gave up lost segments, and Hole their first offset.
+	// A former leader reports only these, in a mark with cluster.NoLeaderEpoch.
 	HoleMs, Hole int64 `json:",omitempty"`
+
+	lostIn cluster.LeaderEpoch // from Topic.LostIn
 }
 
 func (m *Mark) isCompacted() bool { return m.MaxCompactionLag > 0 || m.CompactedBelow > 0 }
@@ -71,25 +73,6 @@ func (m *Mark) isCompacted() bool { return m.MaxCompactionLag > 0 || m.Compacted
 // bytesFrom estimates the size of the batches from an offset on.
 func (m *Mark) bytesFrom(offset int64) int64 {
 	return int64(float64(m.Bytes) * float64(m.End-offset) / float64(max(m.End-m.Base, 1)))
-}
-
-// endOfEpoch returns the offset at which the log continues with a later leader epoch, or its end.
-func (m *Mark) endOfEpoch(epoch cluster.LeaderEpoch) int64 {
-	for _, e := range m.Epochs {
-		if e.Epoch > epoch {
-			return e.Start
-		}
-	}
-	return m.End
-}
-
-func (m *Mark) epochAt(offset int64) cluster.LeaderEpoch {
-	for _, e := range slices.Backward(m.Epochs) {
-		if e.Start <= offset {
-			return e.Epoch
-		}
-	}
-	return cluster.NoLeaderEpoch
 }
 
 // State is the content of the coordination store.
@@ -106,6 +89,8 @@ type Topic struct {
 	Leaders []Leader // by partition
 	// Skipped is set if only the offsets are saved.
 	Skipped bool
+	// LostIn has the last leader epoch that each partition began with a log that may have lost its end.
+	LostIn map[int32]cluster.LeaderEpoch
 }
 
 // Leader is the leader of a partition, or cluster.NoBroker.
@@ -155,5 +140,30 @@ func (w *Writer) takeCut(ctx context.Context) (*cut, error) {
 	}
 	var err error
 	c.State, err = w.Cluster.State(ctx)
+	c.addLosses()
 	return c, err
+}
+
+// addLosses gives the leaders' marks what the state and former leaders know.
+func (c *cut) addLosses() {
+	holes := map[Leadership]Mark{}
+	for _, marks := range c.marks {
+		for id, m := range marks {
+			if id.Epoch == cluster.NoLeaderEpoch && m.HoleMs > holes[id].HoleMs {
+				holes[id] = *m
+			}
+		}
+	}
+	for _, t := range c.Topics {
+		for n := range t.Leaders {
+			m := c.mark(&t, n)
+			if m == nil {
+				continue
+			}
+			m.lostIn = t.LostIn[m.Partition]
+			if h := holes[Leadership{m.TopicPartition, m.TopicID, cluster.NoLeaderEpoch}]; h.HoleMs > m.HoleMs {
+				m.HoleMs, m.Hole = h.HoleMs, h.Hole
+			}
+		}
+	}
 }

@@ -36,7 +36,7 @@ func (w *Writer) MakeRoom(ctx context.Context, head *archive.Point) error {
 		return err
 	case node.Prune == nil:
 		return errNoPrune
-	case len(Unreleased(head.Kept, node)) > 0:
+	case len(spared(head, node)) > 0:
 		return errors.New("the prune waits for `klamm bucket release`")
 	}
 	prune := *node.Prune

@@ -1,6 +1,8 @@
 package round
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"klamm/internal/coord"
@@ -11,28 +13,54 @@ import (
 // A copy follows its log, also after the log has lost records. Otherwise new records would have no backup. But the last
 // point with the lost ones is kept until somebody releases it.
 
-// findLoss returns the offsets at which a copy has records that its log has lost.
-func findLoss(p archive.Partition, m *Mark) (_ archive.Loss, found bool) {
-	loss := archive.Loss{Topic: m.Topic, TopicID: m.TopicID, Partition: m.Partition, From: p.End, To: p.End}
-	if len(p.Extents) == 0 {
-		return loss, false
+// losses has lost records by the last point that has them.
+type losses map[archive.Key][]archive.Loss
+
+func newLoss(tp cluster.TopicPartition, topicID string) archive.Loss {
+	return archive.Loss{Topic: tp.Topic, TopicID: topicID, Partition: tp.Partition}
+}
+
+// add notes the lost records of a comparison, if there are any.
+func (all losses) add(point archive.Key, l archive.Loss, c Comparison) {
+	if !c.Lost.IsEmpty() {
+		l.From, l.To = c.Lost.From, c.Lost.To
+		all[point] = append(all[point], l)
 	}
-	for _, e := range slices.Backward(p.Extents[countBelow(p.Extents, m.Start):]) {
-		// A replica that has copied a compacted log may not know where a leader epoch began.
-		epoch := m.epochAt(e.To - 1)
-		if e.To <= m.End && (epoch == e.Epoch || epoch < e.Epoch && m.isCompacted()) {
-			break
-		}
-		loss.From = e.From
-		if end := m.endOfEpoch(e.Epoch); end > e.From && end < e.To {
-			loss.From = end
-		}
+}
+
+// addUnread notes the unknown records after a copy, if there may be any.
+func (all losses) addUnread(p archive.Partition, l archive.Loss) {
+	if p.Unread != "" {
+		l.From, l.To, l.Doubt = p.End, p.End, cluster.UnreadablePoint
+		all[p.Unread] = append(all[p.Unread], l)
 	}
-	if m.HoleMs > p.HoleMs {
-		loss.From = min(loss.From, m.Hole)
+}
+
+// addTo returns a list of kept points with these losses. Each point and each of its losses is there once.
+func (all losses) addTo(kept []archive.Kept) (out []archive.Kept) {
+	merged := losses{}
+	maps.Copy(merged, all)
+	for _, k := range kept {
+		merged[k.Point] = slices.Concat(merged[k.Point], k.Losses)
 	}
-	loss.From = max(loss.From, p.Start)
-	return loss, loss.From < loss.To
+	for _, key := range slices.Sorted(maps.Keys(merged)) {
+		sortLosses(merged[key])
+		out = append(out, archive.Kept{Point: key, Losses: slices.Compact(merged[key])})
+	}
+	return out
+}
+
+// spared returns the points that neither expiry nor a prune may delete: those with lost records, and those that cannot
+// be compared with a log yet.
+func spared(p *archive.Point, node coord.Bucket) []archive.Key {
+	keys := map[archive.Key]bool{p.Unread: true}
+	for _, kept := range Unreleased(p.Kept, node) { // in a full bucket, the point still names the released ones
+		keys[kept.Point] = true
+	}
+	for _, partition := range p.All() {
+		keys[partition.Unread] = true
+	}
+	return keysOf(keys, isPoint)
 }
 
 // Unreleased returns the kept points that nobody has released.
@@ -55,25 +83,33 @@ func describeKept(kept []archive.Kept, node coord.Bucket) (out []coord.KeptPoint
 	return out
 }
 
-// keptInNode replaces the list of a point that cannot be read.
-func keptInNode(node coord.Bucket) (out []archive.Kept) {
+// keptInNode returns the list of the newest point, which may be lost. known is that of any point, and has more losses.
+func keptInNode(node coord.Bucket, known []archive.Kept) (out []archive.Kept) {
 	for _, noted := range node.Kept {
 		k := archive.Kept{Point: archive.Key(noted.Point)}
 		for _, l := range noted.Losses {
 			k.Losses = append(k.Losses, archive.Loss(l))
+		}
+		if i := slices.IndexFunc(known, func(o archive.Kept) bool { return o.Point == k.Point }); i >= 0 {
+			k = known[i]
 		}
 		out = append(out, k)
 	}
 	return out
 }
 
-// sortLosses puts those of internal topics last, because users look for their own.
+// sortLosses puts empty ones and those of internal topics last, because users look for their own records.
 func sortLosses(losses []archive.Loss) {
 	rank := func(l archive.Loss) int {
-		if cluster.IsInternalTopic(l.Topic) {
+		switch {
+		case cluster.IsInternalTopic(l.Topic):
+			return 2
+		case l.From == l.To:
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(losses, func(a, b archive.Loss) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(losses, func(a, b archive.Loss) int {
+		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
 }

@@ -21,12 +21,8 @@ var ErrRebuilt = errors.New("this cluster was restored from the bucket, and only
 
 var errOvertaken = errors.New("another controller has written a restore point meanwhile")
 
-const (
-	// triedMax limits the node while each write of a point fails.
-	triedMax = 100
-	// adoptionRise puts the points of a new owner after those that the former one is about to write.
-	adoptionRise = 1000
-)
+// triedMax limits the node while each write of a point fails.
+const triedMax = 100
 
 // checkOwner returns an error if the cluster must neither write nor delete. isNew reports a bucket that it may claim.
 func (w *Writer) checkOwner(ctx context.Context) (node coord.Bucket, isNew bool, err error) {
@@ -55,7 +51,7 @@ func (w *Writer) checkOwner(ctx context.Context) (node coord.Bucket, isNew bool,
 	switch {
 	case last == "" && node.Point != "" && node.URL == w.URL && !hasLater:
 		return node, false, fmt.Errorf("the bucket has lost the newest restore point, %s; mount or repair it, "+
-			"or start a new copy with `klamm bucket adopt`", node.Point)
+			"or continue without it with `klamm bucket adopt`", node.Point)
 	case len(keys) == 0:
 		return node, last == "", nil
 	}
@@ -63,17 +59,25 @@ func (w *Writer) checkOwner(ctx context.Context) (node coord.Bucket, isNew bool,
 		return node, false, errors.Join(errOvertaken, err)
 	}
 	other := keys[len(keys)-1]
-	if err := w.checkRelated(ctx, node, other); err != nil {
+	if err := w.checkRelated(ctx, node, keys); err != nil {
 		return node, false, err
 	}
 	return node, false, fmt.Errorf("the bucket has a restore point of %s that this cluster does not know: a restored "+
 		"cluster has taken over, or the coordination store was set back. If this is the cluster in use, run "+
-		"`klamm bucket adopt`", other.Time().Format(time.RFC3339))
+		"`klamm bucket adopt`, which names and keeps the records that only the bucket has", other.Time().Format(time.RFC3339))
 }
 
-// checkRelated returns an error unless a point is from the past of this cluster, or from a copy of it.
-func (w *Writer) checkRelated(ctx context.Context, node coord.Bucket, point archive.Key) error {
+// checkRelated returns an error unless the last readable one of some points is from the past of this cluster, or from
+// a copy of it.
+func (w *Writer) checkRelated(ctx context.Context, node coord.Bucket, points []archive.Key) error {
+	point := points[len(points)-1]
 	head, _, err := archive.Names(ctx, w.Bucket, point)
+	switch {
+	case archive.IsLost(err) && len(points) > 1:
+		return w.checkRelated(ctx, node, points[:len(points)-1])
+	case archive.IsLost(err) && point == archive.Key(node.Point):
+		return nil
+	}
 	if err != nil || head.ClusterID == w.ClusterID && node.Point != "" {
 		return err
 	}
@@ -86,7 +90,7 @@ func (w *Writer) checkRelated(ctx context.Context, node coord.Bucket, point arch
 
 // checkSharesTopic tells metadata from before the first point from that of a new cluster with a configured id.
 func (w *Writer) checkSharesTopic(ctx context.Context, point archive.Key) error {
-	p, err := w.Load(ctx, point)
+	p, err := LoadCopies(ctx, w.Bucket, point)
 	if err != nil {
 		return err
 	}
@@ -100,36 +104,6 @@ func (w *Writer) checkSharesTopic(ctx context.Context, point archive.Key) error 
 		"give this one its own prefix in bucket.url, or bring that cluster back with `klamm cluster restore URL`")
 }
 
-// Load returns a point, from memory if it is the newest one.
-func (w *Writer) Load(ctx context.Context, key archive.Key) (*archive.Point, error) {
-	w.mu.Lock()
-	head := w.head
-	w.mu.Unlock()
-	if head != nil && head.Key == key {
-		return head, nil
-	}
-	return archive.Load(ctx, w.Bucket, key)
-}
-
-// Forget frees the memory of a broker that is no longer the controller.
-func (w *Writer) Forget() { w.remember(nil) }
-
-func (w *Writer) remember(head *archive.Point) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.head = head
-}
-
-// loadBase returns the point that the next one continues. If it is lost, everything is copied again.
-func (w *Writer) loadBase(ctx context.Context, node coord.Bucket) (*archive.Point, error) {
-	key := archive.Key(node.Point)
-	base, err := w.Load(ctx, key)
-	if archive.IsLost(err) {
-		return &archive.Point{Key: key, Head: archive.Head{Kept: keptInNode(node)}}, nil
-	}
-	return base, err
-}
-
 // begin returns the base of a round. It claims a new bucket first, so that no other cluster begins to fill it.
 func (w *Writer) begin(ctx context.Context) (coord.Bucket, *archive.Point, error) {
 	node, isNew, err := w.checkOwner(ctx)
@@ -141,7 +115,6 @@ func (w *Writer) begin(ctx context.Context) (coord.Bucket, *archive.Point, error
 		return node, claim, w.commit(ctx, claim, commitment{base: &archive.Point{Key: archive.Key(node.Point)}, began: w.Now()})
 	}
 	base, err := w.loadBase(ctx, node)
-	w.remember(base)
 	return node, base, err
 }
 
@@ -174,7 +147,7 @@ func (w *Writer) commit(ctx context.Context, p *archive.Point, c commitment) err
 		}
 		number := slices.Max(p.Before).Number() + 1
 		if c.follows != "" {
-			p.Before, number = append(p.Before, c.follows), max(number, c.follows.Number()+adoptionRise)
+			p.Before, number = append(p.Before, c.follows), max(number, c.follows.Number()+archive.AdoptionRise)
 		}
 		p.Key = archive.NewPointKey(number, w.Random(), c.began, p.State != "" && totals.Behind == 0)
 		node.Tried = append(node.Tried[max(len(node.Tried)-triedMax, 0):], string(p.Key))
@@ -238,42 +211,4 @@ func Describe(p *archive.Point, url string, prune *coord.Prune) coord.Bucket {
 		node.FirstBehind = t.FirstBehind.String()
 	}
 	return node
-}
-
-// Adopt makes the cluster the owner of the bucket. The former owner stops at its next round. allow gets the newest
-// point of that one, or the empty key, and can refuse.
-func (w *Writer) Adopt(ctx context.Context, allow func(other archive.Key) error) error {
-	node, err := coord.ReadBucket(ctx, w.Store)
-	if err != nil {
-		return err
-	}
-	newest, _, err := archive.Newest(ctx, w.Bucket, time.Time{})
-	base := &archive.Point{Key: archive.Key(node.Point)}
-	if err == nil {
-		err = w.checkRelated(ctx, node, newest)
-	}
-	if err == nil && node.Point != "" {
-		w.Forget()
-		base, err = w.loadBase(ctx, node)
-	}
-	if err != nil && !errors.Is(err, archive.ErrEmpty) {
-		return err
-	}
-	other := newest
-	if newest == base.Key || newest.Number() < base.Key.Number() || slices.Contains(node.Tried, string(newest)) {
-		other = ""
-	}
-	if err := allow(other); err != nil {
-		return err
-	}
-	head := archive.Head{Whole: base.Whole, Floor: base.Floor}
-	if newest != "" { // the former owner may have kept or released points since the base
-		last, _, err := archive.Names(ctx, w.Bucket, newest)
-		if err != nil {
-			return err
-		}
-		head.Kept = slices.DeleteFunc(last.Kept, func(k archive.Kept) bool { return k.Point == base.Key })
-	}
-	claim := &archive.Point{Head: head, Topics: base.Topics, Gone: base.Gone}
-	return w.commit(ctx, claim, commitment{base: base, began: w.Now(), follows: newest})
 }

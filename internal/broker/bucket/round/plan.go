@@ -43,11 +43,13 @@ type update struct {
 	wasBehind bool
 	// isOvertaken is set if the log has removed records of the cut before they were uploaded.
 	isOvertaken bool
+	// cannotReread is set if the leader has failed to upload batches again that the copy has.
+	cannotReread bool
 }
 
-func newUpdate(last archive.Partition, m *Mark, c *conditions) *update {
+func newUpdate(last archive.Partition, shared []archive.Extent, m *Mark, c *conditions) *update {
 	u := &update{conditions: c, mark: m, wasBehind: last.Behind}
-	u.setExtents(validPart(last.Extents, m))
+	u.setExtents(shared)
 	if u.copy.End >= last.End {
 		u.copy.AsOfMs, u.copy.Recopy = last.AsOfMs, last.Recopy
 	}
@@ -60,18 +62,6 @@ func (u *update) setExtents(extents []archive.Extent) {
 	if len(extents) > 0 {
 		u.copy.Start, u.copy.End = max(u.mark.Start, extents[0].From), extents[len(extents)-1].To
 	}
-}
-
-// validPart returns the extents that are still in the leader's log. After an unclean election, the log has other leader
-// epochs from some offset on.
-func validPart(extents []archive.Extent, m *Mark) []archive.Extent {
-	extents = extents[countBelow(extents, m.Start):]
-	for i, e := range slices.Backward(extents) {
-		if e.To <= m.End && e.Epoch == m.epochAt(e.To-1) {
-			return extents[:i+1]
-		}
-	}
-	return nil
 }
 
 // countBelow returns the number of extents that end at or before an offset.
@@ -123,6 +113,15 @@ func (u *update) planAppend() *task {
 	return t
 }
 
+// planRest returns the task for the new batches alone, if the earlier ones could not join them. They may be damaged on
+// the leader's disk, so that the copy has the only sound ones.
+func (u *update) planRest() *task {
+	if !u.cannotReread {
+		return nil
+	}
+	return u.newTask(len(u.copy.Extents), u.mark.End)
+}
+
 // newTask returns a task that continues the first n extents of the copy.
 func (u *update) newTask(n int, end int64) *task {
 	t := &task{mark: u.mark, beganMs: u.began.UnixMilli(), kept: u.copy.Extents[:n:n], next: u.copy.Start, end: end,
@@ -137,6 +136,7 @@ func (u *update) newTask(n int, end int64) *task {
 }
 
 func (u *update) finishAppend(t *task) {
+	u.cannotReread = u.cannotReread || t.state == failed && t.next < t.mustReach
 	if t.next >= t.mustReach && len(t.added) > 0 {
 		u.setExtents(append(t.kept, t.added...))
 		u.isOvertaken = t.isOvertaken

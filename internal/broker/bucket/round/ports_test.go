@@ -13,6 +13,7 @@ import (
 	"klamm/internal/base/objstore"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
 )
 
 // memory is a bucket without faults.
@@ -158,6 +159,16 @@ func (p *ports) Copy(ctx context.Context, _ cluster.BrokerID, req CopyRequest) (
 		p.now = p.now.Add(time.Duration(c.To-c.From) * p.recordTime)
 	}
 	return copied, p.Put(ctx, string(req.Object), object)
+}
+
+func (p *ports) HasBatch(_ context.Context, _ cluster.BrokerID, q BatchQuery) (has bool, err error) {
+	err = p.effect(func(fault) error {
+		l := p.topics[q.Topic].logs[q.Partition]
+		h, err := record.ParseHeader(l.all[q.Offset].batch())
+		has = !l.removed[q.Offset] && h.CRC == q.CRC
+		return err
+	})
+	return has, err
 }
 
 func (p *ports) State(context.Context) (s State, err error) {

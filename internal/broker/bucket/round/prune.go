@@ -71,9 +71,12 @@ func (p *pruning) noteDeletions(point, base *archive.Point) {
 // stays offline must not prevent the erasure of others.
 const wholePatience = 30 * time.Second
 
+var errPruneWaits = errors.New("the prune waits for the partitions without a leader, because a restore point that " +
+	"cannot be read may have the only copy of their last records")
+
 // endsWith reports whether all points before one can go.
 func (p *pruning) endsWith(point, base *archive.Point) bool {
-	if p.isUploading || len(point.Kept) > 0 {
+	if p.isUploading || len(spared(point, coord.Bucket{})) > 0 {
 		return false
 	}
 	return point.Totals().Behind == 0 || base.Key.Time().Sub(base.Whole.Time()) > wholePatience

@@ -54,7 +54,7 @@ func (u *update) toReplace(r archive.Recopy) (from, to int) {
 // savedRecopy returns the recopy of earlier rounds, without the extents that cannot be continued.
 func (u *update) savedRecopy() archive.Recopy {
 	r, m := u.copy.Recopy, u.mark
-	r.Extents = validPart(r.Extents, m)
+	r.Extents = Compare(archive.Partition{Extents: r.Extents}, m.logSince(u.copy)).Shared
 	if slices.ContainsFunc(r.Extents, u.mustGo) || m.isCompacted() && r.Epoch != m.Epoch {
 		r.Extents = nil
 	}

@@ -3,13 +3,14 @@ package round
 import (
 	"context"
 	"slices"
+	"time"
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/archive"
 )
 
 // A partition without a leader cannot upload its tails again, and they may share objects with a deleted topic. So for a
-// prune, the writer itself moves them into a piece.
+// prune, the writer itself moves them into a piece. It does the same with tails that a leader cannot read again.
 
 // repackOffline does that for a part of a round. It leaves out the topics of the prune: only their logs know which
 // records are deleted.
@@ -38,10 +39,26 @@ func (c *copying) repackOffline(ctx context.Context) error {
 	return nil
 }
 
-// repack replaces the extents of a copy from an index on by one piece, as far as they fit.
+// repackUnread moves the tails that leaders have failed to upload again, also those that a piece follows by now. The
+// copy is sound without that, so after an error the next round just tries again.
+func (c *copying) repackUnread(ctx context.Context, updates []*update, deadline time.Time) {
+	isTail := func(e archive.Extent) bool { return e.Object.In(archive.Tails) }
+	for _, u := range updates {
+		extents := u.copy.Extents
+		from := slices.IndexFunc(extents, isTail)
+		isDue := from >= 0 && (u.cannotReread || from < countPieces(extents))
+		isPruned := c.prune != nil && c.prune.names(u.mark.Topic)
+		if isDue && !isPruned && c.Now().Before(deadline) {
+			_ = c.repack(ctx, u.mark.TopicPartition, &u.copy, from)
+		}
+	}
+}
+
+// repack replaces the tails of a copy from an index on by one piece, as far as they fit.
 func (c *copying) repack(ctx context.Context, tp cluster.TopicPartition, p *archive.Partition, from int) error {
 	to := from + 1
-	for to < len(p.Extents) && archive.Bytes(p.Extents[from:to+1]) <= archive.ObjectBytes {
+	for to < len(p.Extents) && p.Extents[to].Object.In(archive.Tails) &&
+		archive.Bytes(p.Extents[from:to+1]) <= archive.ObjectBytes {
 		to++
 	}
 	tails, key := p.Extents[from:to], archive.NewKey(archive.Pieces, c.base.Key.Number()+1, c.Random())

@@ -23,6 +23,7 @@ type Cluster interface {
 	Brokers() []cluster.BrokerID
 	Cut(context.Context, cluster.BrokerID, CutRequest) ([]Mark, error)
 	Copy(context.Context, cluster.BrokerID, CopyRequest) ([]Copied, error)
+	HasBatch(context.Context, cluster.BrokerID, BatchQuery) (bool, error)
 	State(context.Context) (State, error)
 }
 
@@ -94,16 +95,16 @@ func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 	}
 	copies := &copying{Writer: w, cut: c, base: base, conditions: conditions{began: c.began,
 		history: w.Now().Sub(w.Horizon()), lost: lost, prune: prune, savesRecopies: w.SavesRecopies()}}
-	if err := copies.plan(ctx); err != nil {
+	if err := copies.plan(ctx, node.Tried); err != nil {
 		return nil, err
 	}
 	uploadErr := copies.upload(ctx)
 	p.Topics, p.Chain = copies.topics, append(slices.Clip(base.Chain), base.Key)
-	p.Kept = append(Unreleased(base.Kept, node), copies.kept()...)
+	p.Kept, p.Unread = copies.losses.addTo(Unreleased(slices.Concat(base.Kept, copies.unconfirmed.Kept), node)), ""
 	p.Gone = goneSince(base, p, w.Horizon())
 	oldest, isLost := p.Chain[0].Time(), func(k archive.Key) bool { return lost[k] }
 	if base.State == "" || len(p.Chain) >= chainMax || c.began.Sub(oldest) >= chainAge || oldest.Before(w.Horizon()) ||
-		slices.ContainsFunc(p.Chain, isLost) {
+		slices.ContainsFunc(p.Chain, isLost) || copies.hasNewOffline {
 		p.Chain = nil
 	}
 	how := commitment{base: base, began: c.began, fence: &node.Fence}
@@ -114,6 +115,8 @@ func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 		p.Pruning = prune.Pruning
 		if prune.endsWith(p, base) {
 			how.prune = prune
+		} else if len(spared(p, node)) > len(p.Kept) {
+			uploadErr = cmp.Or(uploadErr, errPruneWaits)
 		}
 	}
 	if err := w.commit(ctx, p, how); err != nil {
@@ -129,10 +132,7 @@ func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 func goneSince(base, p *archive.Point, horizon time.Time) map[string]archive.Gone {
 	gone := map[string]archive.Gone{}
 	maps.Copy(gone, base.Gone)
-	last := base.Key
-	if base.State == "" {
-		last = base.Whole
-	}
+	last := cmp.Or(base.Restorable(), base.Whole)
 	for name, t := range base.Topics {
 		if p.Topics[name].ID != t.ID {
 			gone[t.ID.String()] = archive.Gone{Name: name, Last: last, Empty: t.Bytes() == 0}

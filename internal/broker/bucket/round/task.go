@@ -54,7 +54,7 @@ func (t *task) take(c Copied, now time.Time) {
 		t.state = missesTombstones
 		return
 	}
-	c.Epoch, c.CopiedMs = t.mark.epochAt(c.To-1), t.beganMs
+	c.Epoch, c.CopiedMs = Log{Epochs: t.mark.Epochs}.epochAt(c.To-1), t.beganMs
 	if t.mark.isCompacted() {
 		c.SinceMs = t.sinceMs
 	}

@@ -19,17 +19,53 @@ type copying struct {
 
 	names  map[cluster.TopicID]string // in base
 	former *archive.Point             // the last one that lastPointOf has read
+	later  map[archive.Key]laterPoint
+	// unconfirmed is the last point since base that is in the bucket, or an empty one.
+	unconfirmed laterPoint
 
 	topics  map[string]archive.Topic
 	updates map[cluster.BrokerID][]*update
-	losses  map[archive.Key][]archive.Loss // by the last point with their records
+	losses  losses
+	// hasNewOffline is set if a partition with records has lost its leader. Its copy may be all that is left, so the
+	// point gets no chain, which one lost object would break.
+	hasNewOffline bool
 }
 
-// plan gives each partition its last copy, and an update if it has a leader.
-func (c *copying) plan(ctx context.Context) error {
+// laterPoint may have more records than the copies of the base. It is empty if it cannot be read.
+type laterPoint struct {
+	archive.Point
+	names map[cluster.TopicID]string
+}
+
+func (c *copying) loadLater(ctx context.Context, key archive.Key) (laterPoint, error) {
+	if known, ok := c.later[key]; ok || key == "" {
+		return known, nil
+	}
+	switch p, err := archive.Load(ctx, c.Bucket, key); {
+	case archive.IsUnreadable(err) || err == nil && p.State == "":
+		c.later[key] = laterPoint{}
+	case err != nil:
+		return laterPoint{}, err
+	default:
+		c.later[key] = laterPoint{*p, p.TopicNames()}
+	}
+	return c.later[key], nil
+}
+
+func (p laterPoint) copyOf(t *Topic, n int) archive.Partition {
+	return p.Copy(cluster.TopicPartition{Topic: p.names[t.ID], Partition: int32(n)}, t.ID)
+}
+
+// plan gives each partition its last copy, and an update if it has a leader. tried has the points since the base.
+func (c *copying) plan(ctx context.Context, tried []string) (err error) {
 	c.topics = make(map[string]archive.Topic, len(c.cut.Topics))
-	c.updates, c.losses = map[cluster.BrokerID][]*update{}, map[archive.Key][]archive.Loss{}
+	c.updates, c.losses, c.later = map[cluster.BrokerID][]*update{}, losses{}, map[archive.Key]laterPoint{}
 	c.names = c.base.TopicNames()
+	for i := len(tried) - 1; i >= 0 && c.unconfirmed.Key == ""; i-- { // each has looked at the one before
+		if c.unconfirmed, err = c.loadLater(ctx, archive.Key(tried[i])); err != nil {
+			return err
+		}
+	}
 	for _, t := range c.cut.Topics {
 		source, name, err := c.lastPointOf(ctx, &t)
 		if err != nil {
@@ -37,11 +73,15 @@ func (c *copying) plan(ctx context.Context) error {
 		}
 		copies := make([]archive.Partition, len(t.Leaders))
 		for n, leader := range t.Leaders {
-			last, exists := source.Partition(cluster.TopicPartition{Topic: name, Partition: int32(n)}, t.ID)
-			if exists && !last.Behind {
-				last.AsOfMs = source.CutMs()
+			last, in := source.Copy(cluster.TopicPartition{Topic: name, Partition: int32(n)}, t.ID), source.Restorable()
+			unread, err := c.loadLater(ctx, last.Unread)
+			if err != nil {
+				return err
 			}
-			copies[n] = c.planPartition(&t, n, last, source)
+			if unread.Key != "" { // somebody has put it back
+				last, in = unread.copyOf(&t, n), unread.Key
+			}
+			copies[n] = c.planPartition(&t, n, last, in)
 			copies[n].Epoch = max(leader.Epoch, last.Epoch)
 		}
 		c.topics[t.Name] = archive.Topic{ID: t.ID, Partitions: copies}
@@ -65,8 +105,9 @@ func (c *copying) lastPointOf(ctx context.Context, t *Topic) (_ *archive.Point, 
 	return c.former, gone.Name, err
 }
 
-func (c *copying) planPartition(t *Topic, n int, last archive.Partition, source *archive.Point) archive.Partition {
-	m := c.cut.mark(t, n)
+// planPartition takes the last copy of a partition, and the point from which that can be restored.
+func (c *copying) planPartition(t *Topic, n int, last archive.Partition, in archive.Key) archive.Partition {
+	m, next := c.cut.mark(t, n), c.unconfirmed.copyOf(t, n)
 	switch {
 	case t.Name == cluster.TransactionStateTopic && m != nil: // a restore aborts open transactions, and needs none of it
 		return archive.Partition{}
@@ -75,16 +116,23 @@ func (c *copying) planPartition(t *Topic, n int, last archive.Partition, source 
 	case t.Skipped:
 		return archive.Partition{Span: archive.Span{Start: m.End, End: m.End}}
 	case m == nil:
+		c.hasNewOffline = c.hasNewOffline || !last.Behind && len(last.Extents) > 0
+		if next.End > last.End && c.prune == nil { // a prune may delete the uploads of failed rounds
+			last = next
+		}
 		return c.leftBehind(last)
 	}
-	if loss, found := findLoss(last, m); found {
-		if source.State == "" {
-			return c.leftBehind(last) // a claim cannot be restored, so the point of this round is the one to keep
-		}
-		c.losses[source.Key] = append(c.losses[source.Key], loss)
+	loss, compared := newLoss(m.TopicPartition, m.TopicID), Compare(last, m.logSince(last))
+	c.losses.add(c.unconfirmed.Key, loss, Compare(next, m.logSince(next)))
+	if !compared.Lost.IsEmpty() && in == "" {
+		return c.leftBehind(last) // a claim cannot be restored, so the point of this round is the one to keep
+	}
+	c.losses.add(in, loss, compared)
+	if m.mayHaveLostSince(last) {
+		c.losses.addUnread(last, loss)
 	}
 	leader := t.Leaders[n].Broker
-	c.updates[leader] = append(c.updates[leader], newUpdate(last, m, &c.conditions))
+	c.updates[leader] = append(c.updates[leader], newUpdate(last, compared.Shared, m, &c.conditions))
 	return last
 }
 
@@ -105,7 +153,9 @@ func (c *copying) upload(ctx context.Context) error {
 		uploads := &copier{Writer: c.Writer, pace: paceOf(c.Interval), broker: brokers[i], base: c.base.Key}
 		errs[i] = uploads.run(ctx, c.updates[brokers[i]])
 	})
+	deadline := c.Now().Add(paceOf(c.Interval).round / 4)
 	for _, broker := range brokers {
+		c.repackUnread(ctx, c.updates[broker], deadline)
 		for _, u := range c.updates[broker] {
 			p, result := &c.topics[u.mark.Topic].Partitions[u.mark.Partition], u.result()
 			result.Epoch = p.Epoch
@@ -113,15 +163,6 @@ func (c *copying) upload(ctx context.Context) error {
 		}
 	}
 	return cmp.Or(errs...)
-}
-
-// kept returns the points to keep for the losses that the round has found.
-func (c *copying) kept() (out []archive.Kept) {
-	for _, key := range slices.Sorted(maps.Keys(c.losses)) {
-		sortLosses(c.losses[key])
-		out = append(out, archive.Kept{Point: key, Losses: c.losses[key]})
-	}
-	return out
 }
 
 // countUnpruned notes what the prune still has to replace.

@@ -21,6 +21,13 @@ type entry struct {
 	key, value string
 }
 
+func (e entry) batch() []byte {
+	b := record.NewBuilder(record.BuilderOptions{BaseOffset: e.offset})
+	b.Append(0, []byte(e.key), []byte(e.value))
+	batch, _ := b.Build() // without compression it cannot fail
+	return batch
+}
+
 // modelLog is a partition. all has every record at its offset, also those that compaction has removed.
 type modelLog struct {
 	Leader
@@ -33,6 +40,8 @@ type modelLog struct {
 	compacted        int64
 	uncleanElections int
 	startMoves       int
+	lostIn           cluster.LeaderEpoch
+	damaged          []int64 // on the disk
 }
 
 func (l *modelLog) end() int64 { return int64(len(l.all)) }
@@ -206,15 +215,16 @@ func (w *world) fill(req CopyRequest, room int64) (object []byte, copied []Copie
 		l, gaps := t.logs[r.Partition], false
 		from := min(max(r.From, l.floor), r.To)
 		to := min(r.To, from+room)
+		if slices.ContainsFunc(l.damaged, func(offset int64) bool { return offset >= from && offset < to }) {
+			copied = append(copied, Copied{Failed: "a batch is damaged"})
+			continue
+		}
 		for _, e := range l.all[from:to] {
 			if l.removed[e.offset] {
 				gaps = true
 				continue
 			}
-			b := record.NewBuilder(record.BuilderOptions{BaseOffset: e.offset})
-			b.Append(0, []byte(e.key), []byte(e.value))
-			batch, _ := b.Build() // without compression it cannot fail
-			o.Add(batch)
+			o.Add(e.batch())
 		}
 		c := Copied{Extent: o.Extent(from, to), CompactedBelow: l.compacted}
 		o.EndExtent()
@@ -229,9 +239,9 @@ func (w *world) fill(req CopyRequest, room int64) (object []byte, copied []Copie
 
 func (w *world) state() (s State) {
 	for _, name := range slices.Sorted(maps.Keys(w.topics)) {
-		t := Topic{Name: name, ID: w.topics[name].id}
-		for _, l := range w.topics[name].logs {
-			t.Leaders = append(t.Leaders, l.Leader)
+		t := Topic{Name: name, ID: w.topics[name].id, LostIn: map[int32]cluster.LeaderEpoch{}}
+		for n, l := range w.topics[name].logs {
+			t.Leaders, t.LostIn[int32(n)] = append(t.Leaders, l.Leader), l.lostIn
 		}
 		s.Topics = append(s.Topics, t)
 	}
