@@ -29,9 +29,14 @@ type objects struct {
 	mu    sync.Mutex
 	byKey map[string][]byte
 	quota int // it refuses writes beyond this size; 0 for no limit
+
+	history backupHistory
 }
 
-func newObjects() *objects { return &objects{byKey: map[string][]byte{}} }
+func newObjects() *objects {
+	return &objects{byKey: map[string][]byte{},
+		history: backupHistory{written: map[string][]byte{}, spoiled: map[string]bool{}}}
+}
 
 // size needs o.mu.
 func (o *objects) size() (sum int) {
@@ -72,7 +77,7 @@ func (c bucketClient) Put(ctx context.Context, key string, data []byte) error {
 		if c.full.Load() || c.quota > 0 && c.size()+len(data) > c.quota {
 			refusal = syscall.EDQUOT
 		} else {
-			c.byKey[key] = append([]byte{}, data...)
+			c.byKey[key], c.history.written[key] = append([]byte{}, data...), slices.Clone(data)
 		}
 	})
 	return cmp.Or(err, refusal)

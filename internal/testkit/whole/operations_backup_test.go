@@ -141,7 +141,7 @@ func (w *world) rebuild() {
 		w.await(stuck, "restore the cluster", w.restoreMetadata)
 		w.startDownloads()
 		w.awaitRecovery()
-		w.command("adopt the bucket", func(ctx context.Context, tools *ops.Client) error { return tools.AdoptBucket(ctx) })
+		w.adopt()
 		for _, t := range w.allTopics() {
 			t.checkReplicas()
 			t.checkParkedOffset()
@@ -173,6 +173,12 @@ func (w *world) restoreMetadata(ctx context.Context) error {
 		}}
 	if r.Point, err = bucket.NewestPoint(ctx, source, key.Time()); err != nil {
 		return err
+	}
+	r.IsChosen = true
+	for _, later := range w.bucket.past().points() {
+		if later > key {
+			w.bucket.noteRelease(klammapi.BucketKept{Point: later.Time()})
+		}
 	}
 	plan, err := r.Plan(ctx)
 	if err == nil {

@@ -109,6 +109,7 @@ func (w *world) releasePoints(ctx context.Context, tools *ops.Client) error {
 	if !w.lastBlackout.isSet() {
 		w.fail(falseFinding, "the backup keeps %v without a loss", status.Kept)
 	}
+	w.bucket.noteRelease(status.Kept...)
 	return tools.ReleasePoints(ctx, status.Kept)
 }
 

@@ -19,25 +19,33 @@ func (w *world) loseDisksAndFill() {
 		w.loseDisksSince(point, w.brokers()...)
 		w.eachBroker((*machine).start)
 		w.awaitOffline()
-		w.together(w.fill, func() {
-			w.sleep(aWhile(2 * time.Second))
-			interrupted := oneOf(w.brokers())
-			interrupted.kill()
-			interrupted.start()
-		})
-		w.awaitRecovery()
-		w.lapseLatest()
-		w.lastDamage.set(time.Now())
-		for _, t := range w.allTopics() {
-			t.checkReplicas()
-			t.checkParkedOffset()
+		w.fillWithInterruption()
+		w.recoverFromFill()
+	})
+}
+
+func (w *world) fillWithInterruption() {
+	w.together(w.fill, func() {
+		w.sleep(aWhile(2 * time.Second))
+		interrupted := oneOf(w.brokers())
+		interrupted.kill()
+		interrupted.start()
+	})
+}
+
+func (w *world) recoverFromFill() {
+	w.awaitRecovery()
+	w.lapseLatest()
+	w.lastDamage.set(time.Now())
+	for _, t := range w.allTopics() {
+		t.checkReplicas()
+		t.checkParkedOffset()
+	}
+	w.await(stuck, "the end of the doubts about new replicas", func(context.Context) error {
+		if slices.ContainsFunc(w.brokers(), (*machine).missesLogDir) {
+			return errors.New("a broker misses a log dir")
 		}
-		w.await(stuck, "the end of the doubts about new replicas", func(context.Context) error {
-			if slices.ContainsFunc(w.brokers(), (*machine).missesLogDir) {
-				return errors.New("a broker misses a log dir")
-			}
-			return nil
-		})
+		return nil
 	})
 }
 
@@ -62,13 +70,15 @@ func (w *world) awaitOffline() {
 }
 
 // fill takes the steps of `klamm bucket fill` until each partition has a leader.
-func (w *world) fill() {
+func (w *world) fill() { w.fillWith(klammapi.BucketFill{}) }
+
+func (w *world) fillWith(q klammapi.BucketFill) {
 	w.command("fill the partitions from the bucket", func(ctx context.Context, tools *ops.Client) error {
-		plan, err := tools.PlanFill(ctx, klammapi.BucketFill{})
+		plan, err := tools.PlanFill(ctx, q)
 		if err != nil || len(plan) == 0 {
 			return err
 		}
-		err = tools.Fill(ctx, klammapi.BucketFill{}, plan, func(klammapi.BucketDownload) {})
+		err = tools.Fill(ctx, q, plan, func(klammapi.BucketDownload) {})
 		return cmp.Or(err, errors.New("partitions were offline"))
 	})
 }

@@ -22,10 +22,13 @@ const (
 	positionIsKept       rarePath = "a new member keeps a position"
 	commitAfterRemoval   rarePath = "a removed member commits without a generation"
 	assignmentIsUnused   rarePath = "a member discards an assignment"
+	snapshotAdopts       rarePath = "a cluster adopts its bucket after a return to a snapshot"
+	fillFallsBack        rarePath = "a fill meets a point that cannot be read"
+	fillMeetsHole        rarePath = "a fill meets a missing segment"
 )
 
 var observedPaths = []rarePath{mergeAppends, mergeIsResumed, createdTopicIsMerged, retryAfterCut, offsetsAreAborted,
-	runningGroupIsReset, secondFault, leaderAckIsLost,
+	runningGroupIsReset, secondFault, leaderAckIsLost, snapshotAdopts, fillFallsBack, fillMeetsHole,
 	staleProducerSends, positionIsKept, commitAfterRemoval, assignmentIsUnused}
 
 // loggedPaths are those that a broker reports, each with the beginning of its log message.

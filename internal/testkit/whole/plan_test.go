@@ -58,6 +58,9 @@ var choices = []choice{
 	{name: "unclean-election", operation: func(t *topic) { t.w.electUncleanly() }, isExclusive: true, needsPeers: true},
 	{name: "bucket-damage", operation: (*topic).damageBackup, isExclusive: true},
 	{name: "fill", operation: func(t *topic) { t.w.loseDisksAndFill() }, isExclusive: true},
+	{name: "fill-holes", operation: (*topic).loseSegmentsAndFill, isExclusive: true, needsPeers: true},
+	{name: "spoiled-points", operation: (*topic).spoilPoints, isExclusive: true},
+	{name: "snapshot", operation: (*topic).returnToSnapshot, isExclusive: true},
 	{name: "rebuild", operation: func(t *topic) { t.w.rebuild() }, isExclusive: true},
 
 	{name: "restart", fault: (*world).restartOne},

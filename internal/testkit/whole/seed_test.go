@@ -32,6 +32,7 @@ func TestSeed(t *testing.T) {
 		}
 		end = time.Now().Add(*timeFlag)
 		w.together(actors...)
+		w.checkBackup()
 		w.finish()
 	})
 }
