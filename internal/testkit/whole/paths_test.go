@@ -46,6 +46,7 @@ var loggedPaths = []struct {
 	{"a committed offset is lowered to a lost end", "lowered a committed offset"},
 	{"a leader ends a transaction that a loss has left open", "ended a transaction that was left open"},
 	{"a log has lost its end at a start", "a log lacks records that it had"},
+	{"a start writes again what a disk has lost", "the disk had lost writes to a partition"},
 	{"a returning broker removes a deleted topic", "removed replicas of a topic that was deleted while"},
 	{"the trash gives way to a full disk", "removed a deleted topic to free disk space"},
 	{"an undo entry gives way in part", "an undo will not bring back the oldest records"},

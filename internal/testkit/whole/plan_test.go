@@ -74,6 +74,7 @@ var choices = []choice{
 	{name: "lost-disk", fault: (*world).loseDisk, needsPeers: true},
 	{name: "older-disks", fault: (*world).rollBackDisks, needsPeers: true},
 	{name: "failed-disk", fault: (*world).failDisk},
+	{name: "lost-write-back", fault: (*world).loseWriteBack, needsPeers: true},
 	{name: "hung-disk", fault: (*world).hangDisk},
 	{name: "full-disks", fault: (*world).fillDisks},
 	{name: "isolation", fault: (*world).isolate, needsPeers: true},
