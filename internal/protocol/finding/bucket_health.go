@@ -49,7 +49,10 @@ func bucketDamage(b *klammapi.Bucket) Finding {
 			klammapi.Plural(b.Damaged, "object"), b.Damage)
 		f.Means = "Any restore point may be broken, also the newest one. The brokers upload the records of damaged " +
 			"objects again, as far as their logs have them."
-		f.Ends = fmt.Sprintf("The controller reads all objects to find the extent, and has %d left.", b.Unread)
+		f.Ends = "The controller checks all objects to find the extent."
+		if b.Unread > 0 {
+			f.Ends += fmt.Sprintf(" It has %d left to read.", b.Unread)
+		}
 	case b.DamagedInNewest > 0:
 		f.Severity = Error
 		f.Means = "The newest restore point is broken. The brokers upload the records again, as far as their logs have them."
