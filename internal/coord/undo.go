@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 )
 
@@ -28,8 +29,20 @@ type UndoSubject struct {
 type Erasure struct {
 	AtMs int64 `json:"at_ms"`
 	// Starts and Ends have the log start and end offsets by partition. An end is -1 until the leader has noted both.
+	// Until then, the start and the epoch are those of the purge before.
 	Starts []int64 `json:"starts"`
 	Ends   []int64 `json:"ends"`
+	// Epochs has the leader epoch in which each start was noted, or -1. Release 0.5.0 ignores and drops it.
+	Epochs []cluster.LeaderEpoch `json:"epochs,omitempty"`
+}
+
+// Purge returns the records of a partition that no replica may serve. A start without its epoch names none, because
+// newer records may have got the offsets below it. e may be nil.
+func (e *Erasure) Purge(partition int32) cluster.Purge {
+	if e == nil || int(partition) >= min(len(e.Starts), len(e.Epochs)) || e.Epochs[partition] < 0 {
+		return cluster.Purge{}
+	}
+	return cluster.Purge{Start: e.Starts[partition], Epoch: e.Epochs[partition]}
 }
 
 // Offsets returns those of a partition. e may be nil.

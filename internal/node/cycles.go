@@ -9,6 +9,7 @@ import (
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/topics"
+	"klamm/internal/broker/undo"
 	"klamm/internal/controller/driver"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -26,6 +27,7 @@ type cycles struct {
 	driver    *driver.Driver
 	presence  *lifecycle.Presence
 	audit     *audit.Audit
+	undo      *undo.Service
 	server    *wire.Server
 	handlers  *api.Handlers
 
@@ -37,6 +39,11 @@ type cycles struct {
 func (c *cycles) logDirFailed(dir string, err error) { c.replicas.OnLogDirFailure(dir, err) }
 
 func (c *cycles) logFailed(tp cluster.TopicPartition, err error) { c.replicas.OnLogFailure(tp, err) }
+
+// Replicas and undo: the undo moves the starts of leaders, and a replica asks for its purges before it leads.
+func (c *cycles) purges(reread bool) (func(cluster.TopicID, int32) cluster.Purge, error) {
+	return c.undo.Purges(reread)
+}
 
 // Share groups and handlers: the handlers pass requests on, and create the topic of the state at its first use.
 func (c *cycles) createShareState(ctx context.Context) { c.handlers.CreateShareState(ctx) }

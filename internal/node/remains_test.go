@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/coord"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/tools/ops"
@@ -52,6 +53,22 @@ func TestRemainsAreFoundInFilesThatNoLogUses(t *testing.T) {
 			}
 		}
 		s.check(os.Remove(file))
+	}
+}
+
+// Under 0.5.0 a leader could take back a purge, whose erasure has no leader epochs.
+func TestRemainsAreFoundInALogThatHasMissedThePurge(t *testing.T) {
+	s := newUndoSite(t, 1)
+	s.create("t", []int32{1})
+	topic, err := coord.ReadTopic(t.Context(), s.engine.Client(), "t")
+	s.check(err)
+	purged := coord.UndoSubject{TopicID: topic.ID.String(), Erasure: &coord.Erasure{Starts: []int64{2}, Ends: []int64{2}}}
+	path := coord.UndoPath + "/topic-" + purged.TopicID
+	s.check(coord.CreateRecursive(t.Context(), s.engine.Client(), path, coord.EncodeUndoSubject(purged)))
+	left, err := s.tools().Remains(t.Context(), "t", klammapi.RemainsRequest{})
+	s.check(err)
+	if len(left.Places) != 1 || !strings.Contains(left.Places[0].Next, "can read t-0 below offset 2") {
+		t.Errorf("the places are %v, want the log", left.Places)
 	}
 }
 

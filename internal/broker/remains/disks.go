@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 
@@ -135,6 +136,9 @@ func (s *search) nextStep(place klammapi.Place, d commitlog.StoredDir) string {
 		return "The deleted topic can be restored. Purge it: " + shell.Command("klamm trash purge", d.ID.String())
 	}
 	switch reason := s.Logs.Retainer().Erasing(d.Log); {
+	case s.Leads(d.Log.TopicPartition()) && d.Log.LogStartOffset() < s.purgedBelow(d.Log):
+		return fmt.Sprintf("Consumers can read %s below offset %d, up to which it was purged. Look at these records, "+
+			"and delete them again. See: klamm topic truncate --help", d.Log.TopicPartition(), s.purgedBelow(d.Log))
 	case reason != "":
 		return "The last purge is not finished: " + reason + ". You may also repeat it: " + s.purgeCommand()
 	case s.Key == nil:

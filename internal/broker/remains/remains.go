@@ -158,17 +158,16 @@ func (s *search) searchPartition(ctx context.Context, tp cluster.TopicPartition)
 	}
 }
 
-// deletedIn returns what this broker's replica says is deleted. Without one, that is everything.
+// deletedIn returns what is deleted by the last purge or in this broker's replica. Without one, that is everything.
 func (s *search) deletedIn(ctx context.Context, tp cluster.TopicPartition) (f *filter, err error) {
 	l, ok := s.Logs.Get(tp)
 	if !ok || !s.isReplica(l) {
 		return s.everything(), nil
 	}
-	r := klammapi.SearchedReplica{Leads: s.Leads(tp), Start: l.LogStartOffset(), End: l.LogEndOffset()}
-	if s.LastPurge {
-		if start, end, isNoted := s.Erasure.Offsets(tp.Partition); isNoted {
-			r.Start, r.End = start, min(r.End, end)
-		}
+	purged := s.purgedBelow(l)
+	r := klammapi.SearchedReplica{Leads: s.Leads(tp), Start: max(l.LogStartOffset(), purged), End: l.LogEndOffset()}
+	if _, end, isNoted := s.Erasure.Offsets(tp.Partition); isNoted && s.LastPurge {
+		r.Start, r.End = purged, min(r.End, end)
 	}
 	f = &filter{below: r.Start}
 	switch {
@@ -180,6 +179,16 @@ func (s *search) deletedIn(ctx context.Context, tp cluster.TopicPartition) (f *f
 	}
 	s.out.Replicas[tp.Partition] = r
 	return f, err
+}
+
+// purgedBelow returns the start that the last purge asks of a log, which may have missed it.
+func (s *search) purgedBelow(l *commitlog.Log) int64 {
+	partition := l.TopicPartition().Partition
+	if p := s.Erasure.Purge(partition); p.Start > 0 {
+		return l.PurgedBelow(p)
+	}
+	start, _, _ := s.Erasure.Offsets(partition) // without an epoch, newer records at these offsets count, too
+	return start
 }
 
 func (s *search) isReplica(l *commitlog.Log) bool {

@@ -27,7 +27,7 @@ func (p *Partition) readElsewhereLocked(req *FetchRequest, offset int64, log *co
 			return cluster.NoBroker, cluster.None
 		}
 		return p.closestReplicaLocked(req, offset, log, now), cluster.None
-	case !p.lagging() && log.LogStartOffset() <= offset && offset <= log.LogEndOffset():
+	case !p.lagging() && followerServes(log, offset):
 		return cluster.NoBroker, cluster.None
 	case req.Rack == "" || p.mu.leader == cluster.NoBroker:
 		// No leader sent this consumer here: its metadata is old.
@@ -35,6 +35,16 @@ func (p *Partition) readElsewhereLocked(req *FetchRequest, offset int64, log *co
 	default:
 		return p.mu.leader, cluster.None
 	}
+}
+
+// followerServes reports whether a follower's log can answer a consumer's fetch. Without its leader's start it returns
+// no records, because they may be deleted ones.
+func followerServes(log *commitlog.Log, offset int64) bool {
+	first := log.HighWatermark()
+	if log.HasLeadersStart() {
+		first = log.LogStartOffset()
+	}
+	return first <= offset && offset <= log.LogEndOffset()
 }
 
 // closestReplicaLocked returns the follower in the consumer's rack that the consumer should read from, or NoBroker if

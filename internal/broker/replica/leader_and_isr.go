@@ -35,7 +35,7 @@ func (m *Manager) HandleLeaderAndISR(req *kmsg.LeaderAndISRRequest, on ControlCo
 	change, err := m.applyLeaderAndISRLocked(states, codes, req.IsKRaftController)
 	if err != nil {
 		m.control.Unlock()
-		m.log.Error("cannot store that partitions may have lost records, so the controller must repeat its request", "err", err)
+		m.log.Error("cannot begin to lead without the coordination store, so the controller must repeat its request", "err", err)
 		return nil
 	}
 	m.checkpointing.Store(true)
@@ -120,6 +120,11 @@ type step struct {
 	lost     bool // the replica is not new, and its log is a new one; see replacement
 }
 
+// leads reports whether this broker leads after the step, once its log is open.
+func (s *step) leads(self cluster.BrokerID) bool {
+	return s.err == nil && !s.refused && s.leader == self
+}
+
 func (m *Manager) applyLeaderAndISRLocked(states []transition, codes []cluster.ErrorCode, kraft bool) (controlChange, error) {
 	steps := make([]step, 0, len(states))
 	var refresh []*step // partitions whose fetchers need a new topic id
@@ -145,6 +150,9 @@ func (m *Manager) applyLeaderAndISRLocked(states []transition, codes []cluster.E
 		s.orphan = s.leader != m.cfg.ID && !image.HasBroker(s.leader)
 		m.openLog(s)
 	})
+	if err := m.findPurges(steps); err != nil {
+		return controlChange{}, err
+	}
 	if err := m.enterLosses(steps); err != nil {
 		return controlChange{}, err
 	}

@@ -23,6 +23,7 @@ type transition struct {
 	chosen, comparesLogs bool
 	recovering           bool // the leader recovery state of an unclean election
 	grounds              cluster.Election
+	purge                cluster.Purge // see findPurges
 	// answer describes the log in the response. It may be nil.
 	answer *cluster.ReplicaLog
 }
@@ -52,6 +53,11 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 		return outcome{}, nil
 	}
 	newLeader, newEpoch := !p.isLeaderLocked(), t.leaderEpoch > p.mu.leaderEpoch
+	if newLeader {
+		if err := log.StartAfter(t.purge); err != nil {
+			return outcome{}, err
+		}
+	}
 	if newEpoch {
 		// Followers may hold records of later epochs than any in this log. They find the point of truncation by asking
 		// for an epoch below this one. So record the start of this epoch even if it has no records.

@@ -25,19 +25,19 @@ func (m *Manager) enterLosses(steps []step) error {
 		s := &steps[i]
 		leader, epoch := s.p.leadership()
 		stays := leader == m.cfg.ID && s.leaderEpoch <= epoch+1 // after a longer gap, another broker may have led
-		if s.err != nil || s.refused || s.leader != m.cfg.ID || stays {
+		if !s.leads(m.cfg.ID) || stays {
 			continue
 		}
 		if cause, formerEnd := s.log.Loss(s.election()); cause != "" {
 			ends = append(ends, cluster.LostEnd{TopicPartition: s.tp, TopicID: s.log.TopicID(), Cause: cause,
-				Epoch: s.leaderEpoch, End: s.log.LogEndOffset(), FormerEnd: formerEnd})
+				Epoch: s.leaderEpoch, End: max(s.log.LogEndOffset(), s.log.PurgedBelow(s.purge)), FormerEnd: formerEnd})
 		}
 	}
 	if len(ends) == 0 || m.lostEnds == nil {
 		return nil
 	}
 	if err := m.lostEnds.Enter(ends); err != nil {
-		return err
+		return fmt.Errorf("store that partitions may have lost records: %w", err)
 	}
 	m.log.Warn("leading partitions that may have lost their last records; run klamm doctor", "partitions", len(ends),
 		"first", ends[0].TopicPartition.String(), "cause", ends[0].Cause)

@@ -65,8 +65,9 @@ type Options struct {
 	AwaitsMarkers func(id cluster.TopicID, partition int32) bool
 	// AwaitsMerge reports whether a restored topic must refuse producers, see merge_gate.go. It may be nil.
 	AwaitsMerge func(topic string, id cluster.TopicID) bool
-	// LostEnds may be nil.
+	// LostEnds and Purges may be nil.
 	LostEnds LostEnds
+	Purges   Purges
 	// Undoes reports whether all brokers replicate hidden records. It may be nil, and must not block.
 	Undoes func() bool
 	// HasEligible reports whether all brokers know eligible replicas. It may be nil, and must not block.
@@ -93,6 +94,7 @@ type Manager struct {
 	unannounced   unannounced
 	awaitsMarkers func(cluster.TopicID, int32) bool
 	lostEnds      LostEnds
+	purges        Purges
 
 	timers   *timerQueue
 	produces *purgatory
@@ -161,7 +163,7 @@ func New(o Options) (*Manager, error) {
 		failures: o.Logs.Failures(),
 		throttle: o.FollowerThrottle,
 		cfg:      o.Config, versions: o.Versions, logs: o.Logs, metadata: o.Metadata, brokerEpoch: o.BrokerEpoch, registered: o.Registered, hooks: o.Hooks, awaitsMarkers: o.AwaitsMarkers, log: o.Log,
-		timers: newTimerQueue(), isr: newAlterPartitions(o), lostEnds: o.LostEnds,
+		timers: newTimerQueue(), isr: newAlterPartitions(o), lostEnds: o.LostEnds, purges: o.Purges,
 	}
 	m.topics.topics = map[string]*topicStats{}
 	m.unannounced.topics, m.unannounced.names = map[string]*unannouncedTopic{}, map[cluster.TopicID]string{}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -24,27 +25,44 @@ func (s *Service) Erasure(ctx context.Context, id cluster.TopicID) (*coord.Erasu
 
 func (s *Service) hasErasures() bool { return s.o.Versions().Usable() >= coord.VersionMerge }
 
-// beginErasure asks the leaders of a topic to note their offsets.
-func (d *draft) beginErasure(partitions int, nowMs int64) {
-	next := &coord.Erasure{AtMs: nowMs, Starts: make([]int64, partitions), Ends: slices.Repeat([]int64{-1}, partitions)}
-	if d.Erasure != nil {
-		next.AtMs = max(nowMs, d.Erasure.AtMs+1)
+// purgesTimeout limits the read for which an election waits. After a start it may have to load all entries.
+const purgesTimeout = 10 * time.Second
+
+// Purges implements replica.Purges.
+func (s *Service) Purges(reread bool) (_ func(cluster.TopicID, int32) cluster.Purge, err error) {
+	v := s.journal.known()
+	if reread {
+		ctx, cancel := context.WithTimeout(context.Background(), purgesTimeout)
+		defer cancel()
+		v, err = s.journal.read(ctx)
 	}
-	d.Erasure = next
+	return v.purgeOf, err
 }
 
-// noteErasure stores the offsets of a partition, unless another leader has. It leaves out what later changes hide.
-func (d *draft) noteErasure(p partition, start, end int64, later []entry) {
-	if _, _, isNoted := d.Erasure.Offsets(p.index); isNoted || d.Erasure == nil {
-		return
+func (v view) purgeOf(id cluster.TopicID, partition int32) cluster.Purge {
+	if of := v.subjects[topicSubject(id).name]; of != nil {
+		return of.Erasure.Purge(partition)
 	}
-	for _, e := range later {
-		if from, hides := e.start(p); hides {
-			start = min(start, from)
-		}
+	return cluster.Purge{}
+}
+
+// copyErasure returns a copy for a number of partitions. e may be nil.
+func copyErasure(e *coord.Erasure, partitions int) *coord.Erasure {
+	c := &coord.Erasure{Starts: make([]int64, partitions), Ends: make([]int64, partitions),
+		Epochs: slices.Repeat([]cluster.LeaderEpoch{cluster.NoLeaderEpoch}, partitions)}
+	if e != nil {
+		c.AtMs = e.AtMs
+		copy(c.Starts, e.Starts)
+		copy(c.Ends, e.Ends)
+		copy(c.Epochs, e.Epochs)
 	}
-	d.Erasure = &coord.Erasure{AtMs: d.Erasure.AtMs, Starts: slices.Clone(d.Erasure.Starts), Ends: slices.Clone(d.Erasure.Ends)}
-	d.Erasure.Starts[p.index], d.Erasure.Ends[p.index] = start, end
+	return c
+}
+
+// beginErasure asks the leaders of a topic to note their offsets. The purge before stays in force until they have.
+func (d *draft) beginErasure(partitions int, nowMs int64) {
+	d.Erasure = copyErasure(d.Erasure, partitions)
+	d.Erasure.AtMs, d.Erasure.Ends = max(nowMs, d.Erasure.AtMs+1), slices.Repeat([]int64{-1}, partitions)
 }
 
 // partitionsOf returns the number of partitions of a topic, which may be in the trash. It is 0 if the topic is gone.
@@ -64,44 +82,44 @@ func (s *Service) partitionsOf(ctx context.Context, id cluster.TopicID) (int, er
 // followErasures passes all erasures on to this broker's logs.
 func (s *Service) followErasures(ctx context.Context, v view) (err error) {
 	for _, of := range v.subjects {
-		err = cmp.Or(err, s.followErasure(ctx, v, of))
+		err = cmp.Or(err, s.followErasure(ctx, of))
 	}
 	return err
 }
 
 // followErasure passes the noted offsets of a topic on to its logs. As a leader it notes the missing ones.
-func (s *Service) followErasure(ctx context.Context, v view, of *subject) error {
-	e, retainer := of.Erasure, s.o.Logs.Retainer()
+func (s *Service) followErasure(ctx context.Context, of *subject) (err error) {
+	e := of.Erasure
 	if e == nil {
 		return nil
 	}
-	var led []*commitlog.Log
+	var unnoted []*commitlog.Log
 	for index := range int32(len(e.Ends)) {
-		start, end, isNoted := e.Offsets(index)
-		switch l := s.logOf(partition{of.topicID(), index}); {
-		case l == nil:
-		case isNoted:
-			retainer.Erase(l, commitlog.Erasure{AtMs: e.AtMs, Start: start, End: end, Recompacts: e.AtMs >= s.startedMs})
-		case s.o.Replicas.Leads(l.TopicPartition()):
-			led = append(led, l)
+		l := s.logOf(partition{of.topicID(), index})
+		if l == nil {
+			continue
+		}
+		if s.o.Replicas.Leads(l.TopicPartition()) {
+			err = cmp.Or(err, s.hidePurged(l, e.Purge(index)))
+			if awaitsNote(e, index, l.LogStartOffset()) {
+				unnoted = append(unnoted, l)
+			}
+		}
+		if start, end, isNoted := e.Offsets(index); isNoted {
+			s.o.Logs.Retainer().Erase(l, commitlog.Erasure{AtMs: e.AtMs, Start: start, End: end, Recompacts: e.AtMs >= s.startedMs})
 		}
 	}
-	if len(led) == 0 {
+	return cmp.Or(err, s.noteErasure(ctx, of, unnoted))
+}
+
+// hidePurged raises the start of a leader that was elected while its predecessor noted a purge.
+func (s *Service) hidePurged(l *commitlog.Log, p cluster.Purge) error {
+	start := min(l.PurgedBelow(p), l.HighWatermark())
+	if start <= l.LogStartOffset() {
 		return nil
 	}
-	if err := retainer.Free(ctx, led); err != nil { // a shorter retention may not have raised the starts yet
-		return err
-	}
-	later := v.topic(of.topicID()).entries
-	return s.journal.updateOne(ctx, of, func(d *draft) error {
-		if d.Erasure == nil || d.Erasure.AtMs != e.AtMs {
-			return nil // the next purge may have ended more entries
-		}
-		for _, l := range led {
-			d.noteErasure(partitionOf(l), l.LogStartOffset(), l.LogEndOffset(), later)
-		}
-		return nil
-	})
+	defer s.o.Replicas.StartMoved(l.TopicPartition())
+	return l.MaybeIncrementLogStartOffset(start, "purge")
 }
 
 // endErasures removes those of topics that are gone for good.

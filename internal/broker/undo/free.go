@@ -40,7 +40,7 @@ func (s *Service) Free(ctx context.Context, c Caller, q klammapi.UndoRequest) (l
 		v, err := s.journal.read(ctx)
 		of := cmp.Or(v.subjects[e.of.name], e.of)
 		if err == nil {
-			err = s.followErasure(ctx, v, of)
+			err = s.followErasure(ctx, of)
 		}
 		left = s.leftIn(c, logs, of.Erasure)
 		if err != nil || !left.Removing || time.Now().After(deadline) || !wait.Sleep(ctx, pause) {

@@ -84,6 +84,9 @@ func (l *Log) CopyStart(offset int64, mayFall bool) (err error) {
 	return err
 }
 
+// HasLeadersStart reports whether CopyStart was called since the log was loaded, and since the last DoubtStart.
+func (l *Log) HasLeadersStart() bool { return l.hidden.copied.Load() }
+
 // DoubtStart keeps a follower's hidden records until the next CopyStart, because it no longer hears from its leader.
 func (l *Log) DoubtStart() { l.hidden.copied.Store(false) }
 

@@ -1,0 +1,27 @@
+package commitlog
+
+import "klamm/internal/protocol/cluster"
+
+// PurgedBelow returns the offset below which a purge concerns this log. It may be beyond the log's end.
+func (l *Log) PurgedBelow(p cluster.Purge) int64 {
+	if latest, _ := l.epochs.latest(); latest.Epoch <= p.Epoch {
+		return p.Start
+	}
+	_, younger := l.epochs.endOffset(p.Epoch, l.LogEndOffset())
+	return min(p.Start, younger)
+}
+
+// StartAfter raises the start of a log that is about to lead, if it has missed a purge. A log that ends among the
+// purged records continues after them, so that no new record gets their offsets.
+func (l *Log) StartAfter(p cluster.Purge) error {
+	start := l.PurgedBelow(p)
+	if start <= l.LogStartOffset() {
+		return nil
+	}
+	l.m.log.Info("raising the start of a log that has missed a purge", "partition", l.tp.String(), "offset", start)
+	if start > l.LogEndOffset() {
+		return l.TruncateFullyAndStartAt(start)
+	}
+	l.MaybeIncrementHighWatermark(start) // only committed records can be deleted
+	return l.MaybeIncrementLogStartOffset(start, "purge")
+}
