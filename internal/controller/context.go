@@ -19,6 +19,8 @@ type controllerContext struct {
 	brokers map[cluster.BrokerID]cluster.Broker
 	// shuttingDown are the brokers that asked for a controlled shutdown.
 	shuttingDown map[cluster.BrokerID]bool
+	// crashed are the absent brokers that this controller has seen go without a controlled shutdown.
+	crashed map[cluster.BrokerID]bool
 	// leaderConns has the newest connection on which each broker has sent an AlterPartition.
 	leaderConns map[cluster.BrokerID]uint64
 	// klamm are the brokers, registered or not, that are known to run klamm.
@@ -157,6 +159,7 @@ func newContext(epoch cluster.ControllerEpoch, zkVersion int32) *controllerConte
 		epoch: epoch, zkVersion: zkVersion, inFailover: true,
 		brokers:      map[cluster.BrokerID]cluster.Broker{},
 		shuttingDown: map[cluster.BrokerID]bool{},
+		crashed:      map[cluster.BrokerID]bool{},
 		leaderConns:  map[cluster.BrokerID]uint64{},
 		klamm:        map[cluster.BrokerID]bool{},
 		bouncing:     map[cluster.BrokerID]bool{},
@@ -181,10 +184,12 @@ func (x *controllerContext) brokerIDs() []cluster.BrokerID {
 
 func (x *controllerContext) addBroker(b cluster.Broker) {
 	x.brokers[b.ID] = b
+	delete(x.crashed, b.ID)
 	x.sortedBrokerIDs = nil
 }
 
 func (x *controllerContext) removeBroker(id cluster.BrokerID) {
+	x.crashed[id] = !x.shuttingDown[id]
 	delete(x.brokers, id)
 	delete(x.shuttingDown, id)
 	delete(x.silent, id)

@@ -13,6 +13,9 @@ type replicaView struct {
 	Online bool
 	// Eligible is set if nothing was committed since the replica left the ISR.
 	Eligible bool
+	// Stopped is set if the broker has shut down cleanly, or may have. The last broker of a cluster has no controller
+	// and no quorum left, so it can tell nobody that it stops, nor how long its log is.
+	Stopped bool
 	// Answered is set if the broker has answered since the partition lost its leader. Log is its report, nil from
 	// Kafka's brokers.
 	Answered bool
@@ -36,6 +39,8 @@ type logView struct {
 	MinISR int
 	// Late is set after enough time for brokers to answer and for killed processes to restart.
 	Late bool
+	// AwaitsStopped is set while there is time left for stopped brokers to start.
+	AwaitsStopped bool
 	// Unclean allows losing records.
 	Unclean bool
 	// Restored is set if the coordination store was put back to an earlier state, so that the ISR is unknown.
@@ -47,7 +52,7 @@ type waitReason string
 
 const (
 	waitsForAnswers waitReason = "brokers have not yet said what their logs hold"
-	waitsForRestart waitReason = "an eligible replica leads in a few seconds, unless an in-sync replica returns"
+	waitsForRestart waitReason = "an eligible replica leads within half a minute, unless an in-sync replica returns"
 	waitsForMembers waitReason = "an in-sync replica that is away may have records that the others lack"
 	waitsForOthers  waitReason = "a replica that is away may have more records than those that are here"
 	waitsForAll     waitReason = "the cluster metadata was restored to an earlier one, and a replica that is away may have records that the others lack"
@@ -111,7 +116,8 @@ func chooseByLogs(v logView) logChoice {
 //	an in-sync replica is here and complete       it leads, and all complete ones are in the ISR
 //	a broker has not answered, and is not late    wait for the answer
 //	an eligible replica is here and complete      it leads when absent in-sync replicas are late, unless one that is
-//	                                              here has a longer log. Those may have records with acks=1
+//	                                              here has a longer log. Those may have records with acks=1. One that has
+//	                                              stopped cleanly gets more time
 //	an in-sync replica is absent                  wait for it; when it is late, continue if two of those here were
 //	                                              only not closed in order. One alone may have been rolled back
 //	in-sync replicas were not closed in order     the most complete of all leads: a controller may have removed others
@@ -127,12 +133,13 @@ func chooseByLogs(v logView) logChoice {
 func chooseByLogEnds(v logView) logChoice {
 	var complete, silent, membersAway, othersAway []cluster.BrokerID
 	var here, members, unproven, sound, eligible []replicaView
-	endMissing := false
+	endMissing, mayReturn := false, false
 	for _, r := range v.Replicas {
 		away := !r.Online || !r.Answered && v.Late // a broker that is registered may not be reachable
 		switch {
 		case away && r.InSync:
 			membersAway = append(membersAway, r.ID)
+			mayReturn = mayReturn || !v.Late || r.Stopped && v.AwaitsStopped
 		case away:
 			othersAway = append(othersAway, r.ID)
 		case !r.Answered:
@@ -163,7 +170,7 @@ func chooseByLogEnds(v logView) logChoice {
 		return logChoice{Leader: complete[0], ISR: complete}
 	case len(silent) > 0:
 		return waitFor(waitsForAnswers, silent)
-	case len(eligible) > 0 && len(membersAway) > 0 && !v.Late && !v.Unclean:
+	case len(eligible) > 0 && mayReturn && !v.Unclean:
 		return waitFor(waitsForRestart, membersAway)
 	case len(eligible) > 0:
 		return chooseEligible(mostComplete(eligible), members)

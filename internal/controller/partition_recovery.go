@@ -29,6 +29,18 @@ type recovery struct {
 	unasked bool
 }
 
+// stoppedWaitMs is the further time for which an eligible replica waits for a last leader that has stopped cleanly. The
+// machines of a cluster do not start in the same second.
+const stoppedWaitMs = 25_000
+
+// stoppedLateAt returns when that wait ends.
+func (p *partitionContext) stoppedLateAt() Time {
+	if len(p.leadership.Eligible) == 0 || cluster.IsInternalTopic(p.Topic) { // coordinators never use acks=1
+		return p.recovery.lateAt
+	}
+	return p.recovery.lateAt + stoppedWaitMs
+}
+
 // provenBy returns the min.insync.replicas that the partition's records were acknowledged with, as far as it is known.
 // now is the present value, or 0 if it cannot be read. If somebody raises it while the partition waits for its leader,
 // that says nothing about the records that exist.
@@ -328,8 +340,10 @@ func (c *Core) recoverLate() error {
 	for p := range c.ctx.partitions() {
 		switch {
 		case p.recovery == nil || p.queued() || p.state != OfflinePartition:
-		case p.recovery.lateAt <= c.now:
+		case p.stoppedLateAt() <= c.now:
 			ps = append(ps, p)
+		case p.recovery.lateAt <= c.now:
+			ps, next = append(ps, p), earlier(next, p.stoppedLateAt())
 		default:
 			next = earlier(next, p.recovery.lateAt)
 		}
@@ -433,11 +447,13 @@ func (c *Core) logView(p *partitionContext) logView {
 	v := logView{Restored: p.leadership.Restored}
 	if r := p.recovery; r != nil {
 		v.Late = r.lateAt <= c.now && !r.unasked
+		v.AwaitsStopped = c.now < p.stoppedLateAt()
 	}
 	eligible := c.eligibleReplicas(p)
 	for _, id := range p.assignment.Replicas {
 		r := replicaView{ID: id, InSync: slices.Contains(p.leadership.ISR, id), Online: c.ctx.isReplicaOnline(p, id), Left: leftAt(p.leadership, id)}
 		r.Eligible = slices.Contains(eligible, id)
+		r.Stopped = !c.ctx.isLive(id) && !c.ctx.crashed[id]
 		if known := p.replica(id); known != nil {
 			r.Answered, r.Log = known.answered, known.log
 		}
