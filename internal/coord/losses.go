@@ -25,7 +25,8 @@ func LostEndsPath(name string) string { return LossPath(name) + "/partitions" }
 type Loss struct {
 	Version int   `json:"version"`
 	AtMs    int64 `json:"at"`
-	// ReportOnly is set if Kafka's brokers were in the cluster, whose coordinators would not take part.
+	// ReportOnly is set if Kafka's brokers were in the cluster, whose coordinators would not take part. It is
+	// also set for cluster.LeaderChange, which needs VersionResets.
 	ReportOnly bool `json:"report_only,omitempty"`
 	// Pending has the partitions of the coordinators' topics that have not done their part.
 	Pending map[string][]int32 `json:"pending,omitempty"`

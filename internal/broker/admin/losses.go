@@ -15,6 +15,8 @@ func (s *Server) noteLosses(n *klammapi.NotedLogs, sees, seesGroup func(string) 
 		return
 	}
 	all := s.Losses.List(sees, seesGroup)
-	n.LostEnds = klammapi.SummaryOf(all, func(l klammapi.Loss) bool { return l.Cause != string(cluster.FromBackup) })
-	n.RestoredEnds = klammapi.SummaryOf(all, func(l klammapi.Loss) bool { return l.Cause == string(cluster.FromBackup) })
+	isRestored := func(l klammapi.Loss) bool { return l.Cause == string(cluster.FromBackup) }
+	isUnreplicated := func(l klammapi.Loss) bool { return l.Cause == string(cluster.LeaderChange) }
+	n.LostEnds = klammapi.SummaryOf(all, func(l klammapi.Loss) bool { return !isRestored(l) && !isUnreplicated(l) })
+	n.RestoredEnds, n.Unreplicated = klammapi.SummaryOf(all, isRestored), klammapi.SummaryOf(all, isUnreplicated)
 }

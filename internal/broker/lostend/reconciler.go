@@ -62,9 +62,10 @@ var coordinatorTask = background.Task{Name: "reconciliation of coordinators with
 // Run works until ctx ends.
 func (r *Reconciler) Run(ctx context.Context) error {
 	defer r.peers.Close()
-	var sweeper sync.WaitGroup
-	defer sweeper.Wait()
-	sweeper.Go(func() { r.runSweeps(ctx) })
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { r.runSweeps(ctx) })
+	tasks.Go(func() { r.reportCuts(ctx) })
 	for pause := busyPause; ctx.Err() == nil; {
 		err := errors.Join(r.reconcileCoordinators(ctx), r.Register.expire(ctx))
 		r.failures.Note(coordinatorTask, err)

@@ -337,7 +337,7 @@ func (p *Partition) appendChecked(part *AppendPartition, log *commitlog.Log, mov
 	if p.mayOvertakeLocked(part) {
 		return info, note, errOvertakes.Code, errOvertakes
 	}
-	o.LeaderEpoch = p.mu.leaderEpoch
+	o.LeaderEpoch, o.LeaderAcks = p.mu.leaderEpoch, acks == 1
 	info, err = log.AppendChecked(checked, *o)
 	if err != nil {
 		return info, note, commitlog.Code(err), err

@@ -95,6 +95,7 @@ type Manager struct {
 	awaitsMarkers func(cluster.TopicID, int32) bool
 	lostEnds      LostEnds
 	purges        Purges
+	removedCuts   removedCuts
 
 	timers   *timerQueue
 	produces *purgatory

@@ -143,6 +143,7 @@ func (m *Manager) stopLocked(stops []stop, codes []cluster.ErrorCode) []bool {
 		failed = m.logs.DeleteForTopic(ofTopics)
 	}
 	if len(moved) > 0 {
+		m.noteRemoval(moved)
 		maps.Copy(failed, m.logs.Delete(moved))
 	}
 	var resigned []PartitionEpoch

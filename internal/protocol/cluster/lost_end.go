@@ -9,6 +9,8 @@ const (
 	ShortLog        LossCause = "short log" // it was cut at damage, its files are gone, or its log dir is an older copy
 	UncleanElection LossCause = "unclean election"
 	FromBackup      LossCause = "restore from the backup"
+	// LeaderChange is found by a replica whose acknowledged records a new leader lacks, as with acks=1.
+	LeaderChange LossCause = "leader change"
 )
 
 // LostEnd says that a partition continues with a log that may lack its last acknowledged records.

@@ -63,7 +63,8 @@ func catalogue() []kind {
 			"replicas are offline because [their files have errors](../guide/recovery.md#a-disk-has-errors), while their log dirs work"},
 		{"records-lost", from{brokers: {Warning, Error}, logDirs: {Error}},
 			"partitions that lead without [some segments](failures.md#a-segment-is-missing) or without " +
-				"[their last records](../guide/recovery.md#the-last-records-are-lost), for 7 days. It is a warning if nothing proves a loss"},
+				"[their last records](../guide/recovery.md#the-last-records-are-lost), for 7 days. It is a warning if nothing proves a loss, " +
+				"and for [records with `acks=1`](../guide/recovery.md#records-with-acks1-are-lost)"},
 		{"records-after-point", from{brokers: {Info}}, "the offsets at which the partitions of a restored cluster continue"},
 		{"transaction-open-too-long", from{brokers: {Error}},
 			"a transaction has been [open](../guide/transactions.md#open-and-hanging-transactions) for a minute longer than `transaction.max.timeout.ms`"},
@@ -100,7 +101,8 @@ func catalogue() []kind {
 		{"kept-logs", from{brokers: {Warning}, logDirs: {Warning}},
 			"logs that a broker keeps, because [the store was older](../guide/recovery.md) and did not know them"},
 		{"records-set-aside", from{brokers: {Info, Warning}, logDirs: {Warning}},
-			"records that recovery cut off a log and keeps for 7 days. `klamm log dump DIRECTORY` shows them. Brokers report them as information if their partitions have other replicas"},
+			"records that a broker has cut off a log and keeps for 7 days. `klamm log dump DIRECTORY` shows them. " +
+				"Brokers report them as information if their partitions have other replicas"},
 		{"too-few-brokers", from{brokers: {Error}},
 			"clients wait for groups or transactions, whose internal topic cannot be created: its replication factor is above the number of running brokers"},
 		{"internal-topic-retention", from{brokers: {Error}},

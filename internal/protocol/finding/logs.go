@@ -87,10 +87,11 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 	}
 	if len(n.Cut.First) > 0 {
 		f := Finding{Code: "records-set-aside", Severity: Info, Subject: subject, Evidence: n.Cut.First,
-			What:  fmt.Sprintf("Broker %d keeps %s of records that recovery cut off its logs.", n.Broker, klammapi.Plural(n.Cut.Count, "set")),
-			Means: "After a crash or damage, a log ends at its first invalid batch. The broker copies later records again if another replica has them.",
-			Ends:  "It ends after 7 days, when the broker removes them.",
-			Next:  shell.Command("klamm log dump", n.Cut.First[0].Where)}
+			What: fmt.Sprintf("Broker %d keeps %s of records that recovery cut off its logs.", n.Broker, klammapi.Plural(n.Cut.Count, "set")),
+			Means: "After a crash or damage, a log ends at its first invalid batch. The broker copies later records again if another replica has them. " +
+				"A follower also cuts off records that its new leader lacks. The file about.txt in each directory has the reason.",
+			Ends: "It ends after 7 days, when the broker removes them.",
+			Next: shell.Command("klamm log dump", n.Cut.First[0].Where)}
 		if n.OnlyCopy {
 			f.Severity, f.Means = Warning, "Some of their partitions have no other replica, so consumers do not get these records. Produce them again, or copy them to a safe place."
 		}

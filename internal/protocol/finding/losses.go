@@ -3,18 +3,29 @@ package finding
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 )
 
 const lossEnds = "It ends after 7 days, or with: klamm partition losses --dismiss"
 
+// tornTransactions says which transactions a loss may have left incomplete. Each log reaches its disk by itself: a busy
+// one within moments, and a quiet one when Linux writes it back.
+func tornTransactions(causes []string) string {
+	if slices.Contains(causes, string(cluster.PowerCut)) {
+		return "Any transaction of about the last 35 seconds before the power cut can be incomplete, even a committed one."
+	}
+	return "Any transaction from the time of the lost records can be incomplete, even a committed one."
+}
+
 func lossFindings(n klammapi.NotedLogs) (out []Finding) {
 	if s := n.LostEnds; s.Count > 0 {
 		f := Finding{Code: "records-lost", Severity: Warning, Subject: "cluster", Evidence: s.First,
 			What: fmt.Sprintf("The last records of %s may be lost", klammapi.Plural(s.Count, "partition")),
-			Means: "Produce them again if you can. New records have their offsets. Groups and transactions need no repair, " +
+			Means: "Produce the lost records again if you can. New records have their offsets. Groups need no repair, " +
 				"but an application that stores its own offsets must go back.",
 			Ends: lossEnds, Next: "klamm partition losses"}
 		if s.Certain > 0 {
@@ -28,7 +39,19 @@ func lossFindings(n klammapi.NotedLogs) (out []Finding) {
 			f.Means = "New records have their offsets. Beside Kafka's brokers, you must reset the groups that were further, " +
 				"and end hanging transactions: klamm txn hanging --older 1m"
 		}
+		f.Means = tornTransactions(s.Causes) + " " + f.Means
 		out = append(out, f)
+	}
+	if s := n.Unreplicated; s.Count > 0 {
+		lack := "lack"
+		if s.Certain < s.Count {
+			lack = "may lack"
+		}
+		out = append(out, Finding{Code: "records-lost", Severity: Warning, Subject: "cluster", Evidence: s.First,
+			What: fmt.Sprintf("New leaders of %s %s acknowledged records.", klammapi.Plural(s.Count, "partition"), lack),
+			Means: "With acks=1, a change of the leader loses what was not replicated yet. Use acks=all to prevent that. " +
+				"The finding records-set-aside shows which of the records the former leaders still have.",
+			Ends: lossEnds, Next: "klamm partition losses"})
 	}
 	if s := n.RestoredEnds; s.Count > 0 {
 		out = append(out, Finding{Code: "records-after-point", Severity: Info, Subject: "cluster", Evidence: s.First,

@@ -28,7 +28,7 @@ type Loss struct {
 	Offsets int64                `json:"lostOffsets"`
 	Groups  []string             `json:"groups,omitempty"` // that were moved back to Offset
 	Aborted []AbortedTransaction `json:"aborted,omitempty"`
-	// Reconciled is not set beside Kafka's brokers, where groups and transactions stay as they are.
+	// Reconciled is not set beside Kafka's brokers or for a leader change. Groups and transactions stay as they are.
 	Reconciled bool `json:"reconciled"`
 	Dismissed  bool `json:"dismissed"` // by an operator, or by its age
 }

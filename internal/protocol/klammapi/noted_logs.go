@@ -21,6 +21,8 @@ type NotedLogs struct {
 	// controller's broker reports them.
 	LostEnds     LossSummary `json:"lostEnds,omitzero"`
 	RestoredEnds LossSummary `json:"restoredEnds,omitzero"`
+	// Unreplicated are the partitions that have lost records in a change of their leader, from the same broker.
+	Unreplicated LossSummary `json:"unreplicated,omitzero"`
 	// LateTransactions are the partitions with a transaction that has outlived the longest timeout.
 	LateTransactions NotedDirs `json:"lateTransactions,omitzero"`
 	// OlderStore is the evidence that the coordination store was older than the logs; "" for none.

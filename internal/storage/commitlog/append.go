@@ -47,6 +47,8 @@ type AppendOptions struct {
 	// Accepted is set for batches that another topic has acknowledged. There may be several. This topic's compression
 	// and its limits for sizes, keys and timestamps do not apply to them.
 	Accepted bool
+	// LeaderAcks is set if the producer's response does not wait for followers (acks=1).
+	LeaderAcks bool
 	// Pace is called while a large batch is checked; see record.ProduceOptions.
 	Pace func()
 }
@@ -167,6 +169,9 @@ func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
 	l.noteEpoch(o.LeaderEpoch, first)
 	if err := l.writeLocked(b, first, next, info.MaxTimestamp, cfg); err != nil {
 		return AppendInfo{}, l.ioError(err)
+	}
+	if o.LeaderAcks {
+		l.noteLeaderAck(o.LeaderEpoch, next)
 	}
 	return out, nil
 }

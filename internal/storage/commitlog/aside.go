@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -19,10 +20,10 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// Recovery keeps the records that it cuts off a log. It creates a directory in the partition's directory, named after
-// logfile.CutPrefix and the time. That holds the bytes as segment files, and logfile.About. Kafka ignores such
-// directories. They are deleted with the partition, or earlier when one of the limits below is reached, the oldest
-// first.
+// Recovery keeps the records that it cuts off a log, and a truncation keeps acknowledged ones. They create a directory
+// in the partition's directory, named after logfile.CutPrefix and the time. That holds the bytes as segment files, and
+// logfile.About. Kafka ignores such directories. They are deleted with the partition, or earlier when one of the
+// limits below is reached, the oldest first.
 //
 // A leader that gives up lost segments creates such a directory with logfile.LostPrefix. It only holds logfile.About.
 const (
@@ -42,6 +43,8 @@ type SetAside struct {
 	Offset  int64 // offset of the first record, or where it would be
 	Records int   // in batches with readable headers
 	Bytes   int64
+
+	acknowledged logfile.Acknowledged
 }
 
 // Path returns the directory that holds the records.
@@ -61,34 +64,48 @@ type cutOff struct {
 	from   int64      // position in tail where the cut is
 	size   int64      // size of tail's file
 	rest   []*segment // later segments
+
+	acknowledged logfile.Acknowledged // if that is known
 }
 
 // setAside copies the cut part of a segment, and moves the segments after it. It does not change the log in memory.
 func (l *Log) setAside(c cutOff) error {
-	a, err := l.newAside(logfile.CutPrefix, c.offset)
+	a, err := l.prepareAside(c)
 	if err != nil {
 		return err
 	}
+	return a.take(c)
+}
+
+// prepareAside does the part of setAside that leaves the log's files alone. So it can be repeated after an error.
+func (l *Log) prepareAside(c cutOff) (*SetAside, error) {
+	a, err := l.newAside(logfile.CutPrefix, c.offset)
+	if err != nil {
+		return nil, err
+	}
+	a.acknowledged = c.acknowledged
 	if c.tail != nil {
-		if err := a.copyTail(c); err != nil {
-			return err
-		}
+		err = a.copyTail(c)
 	}
-	for _, s := range slices.Backward(c.rest) { // in reverse, so that a crash in between leaves no hole
-		if err := a.take(s); err != nil {
-			return err
-		}
+	for _, s := range c.rest {
+		err = cmp.Or(err, a.count(s))
 	}
-	if a.Bytes == 0 { // empty segments, or the zeros of a preallocated file
-		return errors.Join(removeTree(l.dir, l.path(a.name), &pacer{ctx: context.Background()}), l.dir.fs.SyncDir(*l.name.Load()))
+	if err == nil && !a.isEmpty() {
+		err = a.finish(logfile.AboutCut(c.why, a.Offset, a.Records, a.Bytes) + a.acknowledged.About())
 	}
-	if err := a.finish(logfile.AboutCut(c.why, a.Offset, a.Records, a.Bytes)); err != nil {
-		return err
+	if err != nil {
+		_ = a.remove() // the next start finds what is left
+		return nil, err
 	}
-	l.m.log.Warn("recovery truncated a log and kept the records that it cut off", "partition", l.tp.String(), "reason", c.why, "offset", a.Offset, "records", a.Records,
-		"bytes", a.Bytes, "dir", a.Path(), "until", a.Since.Add(AsideAge).UTC().Format(time.RFC3339),
-		"command", shell.Command("klamm log dump", a.Path()))
-	return nil
+	return a, nil
+}
+
+// isEmpty reports whether there were only empty segments, or the zeros of a preallocated file.
+func (a *SetAside) isEmpty() bool { return a.Bytes == 0 && a.acknowledged.End == 0 }
+
+func (a *SetAside) remove() error {
+	l := a.log
+	return errors.Join(removeTree(l.dir, l.path(a.name), &pacer{ctx: context.Background()}), l.dir.fs.SyncDir(*l.name.Load()))
 }
 
 // newAside creates an empty directory for the records from an offset on.
@@ -143,24 +160,43 @@ func (a *SetAside) copyTail(c cutOff) error {
 	return fsys.Remove(name)
 }
 
-// take moves a segment's files into the directory.
-func (a *SetAside) take(s *segment) error {
-	if size := s.size.Load(); size > 0 {
-		f, err := s.file(logfile.LogSuffix, false)
-		if err != nil {
-			return err
-		}
-		a.Bytes += size
-		a.Records += countRecords(f, size)
+// count adds the size of a segment.
+func (a *SetAside) count(s *segment) error {
+	size := s.size.Load()
+	if size == 0 {
+		return nil
 	}
-	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
-		name := logfile.Name(s.base, kind)
-		if err := removeIfThere(a.log.dir.fs.Rename(a.log.path(name), a.log.path(path.Join(a.name, name)))); err != nil {
-			return err
-		}
+	f, err := s.file(logfile.LogSuffix, false)
+	if err != nil {
+		return err
 	}
-	s.drop()
+	a.Bytes += size
+	a.Records += countRecords(f, size)
 	return nil
+}
+
+// take durably moves the files of the whole segments into the directory.
+func (a *SetAside) take(c cutOff) error {
+	l := a.log
+	for _, s := range slices.Backward(c.rest) { // in reverse, so that a crash in between leaves no hole
+		for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
+			name := logfile.Name(s.base, kind)
+			if err := removeIfThere(l.dir.fs.Rename(l.path(name), l.path(path.Join(a.name, name)))); err != nil {
+				return err
+			}
+		}
+		s.drop()
+	}
+	if a.isEmpty() {
+		return a.remove()
+	}
+	l.m.log.Warn("recovery truncated a log and kept the records that it cut off", "partition", l.tp.String(),
+		"reason", c.why, "offset", a.Offset, "records", a.Records, "bytes", a.Bytes, "dir", a.Path(),
+		"until", a.Since.Add(AsideAge).UTC().Format(time.RFC3339), "command", shell.Command("klamm log dump", a.Path()))
+	if len(c.rest) == 0 {
+		return nil
+	}
+	return errors.Join(l.dir.fs.SyncDir(l.path(a.name)), l.dir.fs.SyncDir(*l.name.Load()))
 }
 
 // countRecords adds up the counts in the batches' headers, up to the first unreadable one.
@@ -196,7 +232,7 @@ func (ld *loader) foundAside(e fs.DirEntry) error {
 	if err != nil && !isNotExist(err) {
 		return err
 	}
-	a.Offset, a.Records, a.Bytes = logfile.ParseAbout(about)
+	a.Offset, a.Records, a.Bytes, a.acknowledged = logfile.ParseAbout(about)
 	ld.l.dir.keepAside(a)
 	return nil
 }
@@ -216,7 +252,7 @@ func (m *Manager) SetAside() []*SetAside {
 		out = append(out, slices.DeleteFunc(slices.Clone(d.aside.list), func(a *SetAside) bool { return a.log.gone.Load() })...)
 		d.aside.Unlock()
 	}
-	slices.SortFunc(out, func(a, b *SetAside) int { return a.Since.Compare(b.Since) })
+	slices.SortStableFunc(out, func(a, b *SetAside) int { return a.Since.Compare(b.Since) })
 	return out
 }
 

@@ -20,7 +20,7 @@ import (
 const (
 	endKey     = iota // hash of the partition's name; 0 in a free entry
 	endOffset         // the log end offset
-	endEpoch          // leader epoch of the last record, or NoLeaderEpoch
+	endEpoch          // leader epoch of the last record, or NoLeaderEpoch; see leaderAcks.withEpoch
 	endWritten        // a writtenMark
 	endWords   = 4    // divides the size of a page
 )
@@ -58,7 +58,7 @@ func (d *logDir) tableOfEnds(logs []*Log) []int64 {
 	table[endKey] = endKeyOf(d.history.Start)
 	for _, l := range logs {
 		if epoch, end := l.LastRecord(); end > 0 && !l.future.Load() {
-			entry := [endWords]int64{endKey: endKeyOf(l.tp), endOffset: end, endEpoch: int64(epoch)}
+			entry := [endWords]int64{endKey: endKeyOf(l.tp), endOffset: end, endEpoch: l.getLeaderAcks().withEpoch(epoch, end)}
 			table = append(table, entry[:]...)
 		}
 	}
@@ -104,7 +104,11 @@ func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
 	}
 	for _, l := range slices.Concat(logs, d.unplaced) {
 		key := endKeyOf(l.tp)
-		if entry := entries[key]; entry != nil && !l.reaches(entry[endOffset], cluster.LeaderEpoch(entry[endEpoch])) {
+		entry := entries[key]
+		if entry != nil {
+			l.setLeaderAcks(leaderAcksIn(entry[endEpoch], entry[endOffset]))
+		}
+		if entry != nil && !l.reaches(entry[endOffset], cluster.LeaderEpoch(entry[endEpoch])) {
 			d.m.log.Warn("a log lacks records that it had when the broker stopped; it leads again after catching up, or if no other replica has more",
 				"partition", l.tp.String(), "dir", d.path, "offset", l.LogEndOffset(), "before", entry[endOffset])
 			l.learn(endedAt(entry[endOffset]))
@@ -214,13 +218,14 @@ func (d *logDir) removeEnds() {
 // noteEnd stores the log's end in its dir's table. The caller holds mu. A kill between a truncation and this call only
 // makes the replica catch up before it leads.
 func (l *Log) noteEnd(end int64) {
+	l.leaderAcks.end = min(l.leaderAcks.end, end)
 	if l.endEntry == nil && (end == 0 || l.staged || !l.takeEndEntry()) {
 		return
 	}
 	epoch, _ := l.epochs.forOffset(end - 1)
 	l.endEntry[endWritten].Store(int64(l.writtenMark()))
 	l.endEntry[endOffset].Store(end)
-	l.endEntry[endEpoch].Store(int64(epoch))
+	l.endEntry[endEpoch].Store(l.leaderAcks.withEpoch(epoch, end))
 }
 
 func (l *Log) takeEndEntry() bool {

@@ -53,6 +53,8 @@ type Log struct {
 	unstable atomic.Int64 // first unstable offset; -1 if there is none
 	epochs   epochCache
 	endEntry *endEntry // see noteEnd; guarded by mu
+	// leaderAcks tells a truncation which records it must keep. Guarded by mu.
+	leaderAcks leaderAcks
 	// gone is set, while mu is held, when the log is deleted or closed. All later operations return errLogGone.
 	gone atomic.Bool
 	// future is true for the copy of a log that moves to this dir. Only the Move writes and flushes it.

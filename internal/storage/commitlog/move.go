@@ -269,6 +269,8 @@ func (l *Log) takeOver(from *Log, compacted int64) {
 	l.start.Store(max(l.floor.Load(), from.start.Load()))
 	l.hidden.copied.Store(from.hidden.copied.Load())
 	l.epochs.copyOf(&from.epochs)
+	l.leaderAcks = from.leaderAcks
+	l.noteEnd(l.LogEndOffset())
 	p := &l.producers
 	p.entries = make(map[int64]*producerEntry, len(from.producers.entries))
 	for id, e := range from.producers.entries {

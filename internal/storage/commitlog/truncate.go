@@ -11,7 +11,7 @@ import (
 )
 
 // TruncateTo removes every record at or after an offset. It reports whether there was any (Kafka:
-// UnifiedLog.truncateTo).
+// UnifiedLog.truncateTo). Acknowledged records are set aside.
 //
 // If the leader has lost committed records, the high watermark falls, and its checkpoint is written at once. A start
 // would take the former one for evidence of a loss, or the records that were appended since for committed.
@@ -27,6 +27,9 @@ func (l *Log) TruncateTo(offset int64) (bool, error) {
 	if end := l.LogEndOffset(); offset >= end {
 		l.epochs.dropUnused(end)
 		return false, nil
+	}
+	if err := l.keepAcknowledged(offset); err != nil {
+		return false, l.ioError(err)
 	}
 	wasCommitted := l.HighWatermark() > offset
 	var err error

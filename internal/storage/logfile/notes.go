@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"klamm/internal/protocol/cluster"
 )
 
 // A partition's directory may have directories that describe records outside of the log. Each is named after a prefix
@@ -13,7 +15,7 @@ const (
 	CutPrefix = "cut-"
 	// LostPrefix is for segments that a leader has given up.
 	LostPrefix = "lost-"
-	// About has lines "key: value" for people. No decision depends on it.
+	// About has lines "key: value" for people and reports. No decision depends on it.
 	About = "about.txt"
 )
 
@@ -34,18 +36,33 @@ func AboutCut(why string, offset int64, records int, size int64) string {
 	return fmt.Sprintf("why: %s\noffset: %d\nrecords: %d\nbytes: %d\n", why, offset, records, size)
 }
 
+// Acknowledged says how far producers had a response for records that were cut off. It is zero if that is unknown.
+type Acknowledged struct {
+	End   int64
+	Epoch cluster.LeaderEpoch // of the last one
+}
+
+// About returns the lines that follow those of AboutCut.
+func (a Acknowledged) About() string {
+	if a.End == 0 {
+		return ""
+	}
+	return fmt.Sprintf("acknowledged below: %d\nleader epoch: %d\n", a.End, a.Epoch)
+}
+
 // AboutLost returns the text of About for lost segments between two offsets.
 func AboutLost(segments int, offset, nextIntact int64) string {
 	return fmt.Sprintf("segments: %d\noffset: %d\nnext intact offset: %d\n", segments, offset, nextIntact)
 }
 
 // ParseAbout returns the numbers in About. Missing or damaged ones are 0.
-func ParseAbout(data []byte) (offset int64, records int, size int64) {
-	targets := map[string]any{"offset": &offset, "records": &records, "bytes": &size}
+func ParseAbout(data []byte) (offset int64, records int, size int64, a Acknowledged) {
+	targets := map[string]any{"offset": &offset, "records": &records, "bytes": &size,
+		"acknowledged below": &a.End, "leader epoch": &a.Epoch}
 	for line := range strings.Lines(string(data)) {
 		if key, value, _ := strings.Cut(strings.TrimSpace(line), ": "); targets[key] != nil {
 			_, _ = fmt.Sscan(value, targets[key]) // only for display
 		}
 	}
-	return offset, records, size
+	return offset, records, size, a
 }

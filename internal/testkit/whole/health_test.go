@@ -66,7 +66,7 @@ func (w *world) finish() {
 			if len(t.consumers) > 0 {
 				t.awaitGroups()
 			}
-			t.countLostLeaderAcks()
+			t.checkLostLeaderAcks()
 		})
 	}
 	w.together(checks...)
@@ -114,7 +114,7 @@ func (w *world) awaitSilentDoctor() (findings []finding.Finding) {
 		}
 		findings = state.Findings()
 		for _, f := range findings {
-			if !isJustified[f.Code] {
+			if !isJustified[f.Code] && !w.explainsByLeaderAcks(f) {
 				return fmt.Errorf("%s of %s: %s %v", f.Code, f.Subject, f.What, f.Evidence)
 			}
 		}

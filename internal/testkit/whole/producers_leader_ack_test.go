@@ -2,11 +2,17 @@ package whole
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
 )
 
 // replicationTime is enough for followers to fetch a record while nothing disturbs them, also over a slow link.
@@ -42,18 +48,55 @@ func (t *topic) leaderAckProducer(ctx context.Context, opts ...kgo.Opt) *kgo.Cli
 }
 
 func (t *topic) sendWithLeaderAck(ctx context.Context, client *kgo.Client, r *kgo.Record) error {
+	t.ledger.change(func(e *entry) { e.isLeaderAck = true }, r)
 	if err := client.ProduceSync(ctx, r).FirstErr(); err != nil {
 		return err
 	}
-	t.ledger.change(func(e *entry) { e.at, e.isLeaderAck = position{r.Partition, r.Offset}, true }, r)
+	t.ledger.change(func(e *entry) { e.at = position{r.Partition, r.Offset} }, r)
 	return nil
 }
 
-// countLostLeaderAcks must follow a check of all records.
-func (t *topic) countLostLeaderAcks() {
+// checkLostLeaderAcks checks that each loss is reported, unless the evidence may have gone with a disk.
+// It must follow a check of all records.
+func (t *topic) checkLostLeaderAcks() {
+	var lost []position
 	t.ledger.each(func(e *entry) {
-		if e.isLeaderAck && e.outcome != confirmed && e.fate == kept {
-			t.w.reach(leaderAckIsLost)
+		if !e.isLeaderAck || e.at == nowhere || e.outcome == confirmed || e.fate != kept {
+			return
+		}
+		t.w.reach(leaderAckIsLost)
+		if !t.w.lastDamage.after(e.sentAt) && !e.mayHaveMoved && !e.wasHidden {
+			lost = append(lost, e.at)
 		}
 	})
+	for _, at := range lost {
+		t.w.await(unreported, "list the losses", t.w.withTools(func(ctx context.Context, tools *ops.Client) error {
+			hasIt := func(l klammapi.Loss) bool {
+				isWithin := l.Offset <= at.offset && (at.offset < l.Offset+l.Offsets || !l.IsCertain())
+				return l.Topic == t.name && l.Partition == at.partition && isWithin
+			}
+			all, err := tools.Losses(ctx)
+			if err != nil || slices.ContainsFunc(all, hasIt) {
+				return err
+			}
+			state, err := tools.Examine(ctx) // a log that was in the trash does not know its acks
+			if err == nil && !strings.Contains(fmt.Sprint(state.FindingsWithInfo()), fmt.Sprint(t.name, "-", at.partition, "/cut-")) {
+				return fmt.Errorf("%v of %s is not set aside, and not among %v", at, t.name, all)
+			}
+			return err
+		}))
+	}
+}
+
+// explainsByLeaderAcks reports whether a finding is about records with acks=1, and there were such records. If it
+// claims a loss, one of them must never have been seen.
+func (w *world) explainsByLeaderAcks(f finding.Finding) (may bool) {
+	if !strings.Contains(f.Means, "With acks=1") {
+		return false
+	}
+	isDoubt := strings.Contains(f.What, "may lack")
+	for _, t := range w.allTopics() {
+		t.ledger.each(func(e *entry) { may = may || e.isLeaderAck && (isDoubt || e.outcome != confirmed) })
+	}
+	return may
 }

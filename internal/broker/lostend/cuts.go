@@ -1,0 +1,74 @@
+package lostend
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"klamm/internal/base/background"
+	"klamm/internal/base/wait"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+// A new leader cannot know of records that only its predecessor had. That replica sets them aside when it follows, and
+// its broker enters the loss afterwards. The directory is the evidence until then, so replication never waits for the
+// store. The loss needs no reconciliation, because consumers and transactions only rely on committed records.
+
+// cutsEvery combines the partitions of a failover into one loss.
+const cutsEvery = time.Second
+
+var cutTask = background.Task{Name: "entry of truncated records",
+	Effect: "klamm partition losses lacks acknowledged records that this broker has set aside."}
+
+// reportCuts runs until ctx ends.
+func (r *Reconciler) reportCuts(ctx context.Context) {
+	var entered []cluster.LostEnd
+	for wait.Sleep(ctx, cutsEvery) {
+		cuts := r.Replicas.Cuts()
+		if slices.Equal(cuts, entered) || r.Register.o.Versions().Usable() < coord.VersionResets {
+			continue
+		}
+		err := r.Register.enterCuts(ctx, cuts)
+		r.failures.Note(cutTask, err)
+		if err == nil {
+			entered = cuts
+		}
+	}
+}
+
+// enterCuts stores those of the cuts that no loss reports yet.
+func (r *Register) enterCuts(ctx context.Context, cuts []cluster.LostEnd) error {
+	if len(cuts) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	if err := r.read(ctx); err != nil {
+		return err
+	}
+	cuts = r.view.Load().unreported(cuts)
+	if len(cuts) == 0 {
+		return nil
+	}
+	return r.enter(ctx, coord.Loss{AtMs: r.o.Clock.Stamp(), ReportOnly: true}, cuts)
+}
+
+// unreported returns the cuts that were not entered before, and that do not follow from the loss of a later leader.
+func (v *view) unreported(cuts []cluster.LostEnd) []cluster.LostEnd {
+	known := map[partitionKey][]cluster.LostEnd{}
+	for _, l := range v.losses {
+		for _, e := range l.ends {
+			key := keyOf(e.TopicPartition, e.TopicID)
+			known[key] = append(known[key], e)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(cuts), func(cut cluster.LostEnd) bool {
+		return slices.ContainsFunc(known[keyOf(cut.TopicPartition, cut.TopicID)], func(e cluster.LostEnd) bool {
+			if e.Cause == cluster.LeaderChange {
+				return e.Epoch == cut.Epoch && e.End == cut.End
+			}
+			return e.Epoch >= cut.Epoch && e.End <= cut.End
+		})
+	})
+}

@@ -1,0 +1,154 @@
+package commitlog
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"syscall"
+
+	"klamm/internal/base/volume"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
+)
+
+// A follower truncates the records that its leader lacks. Usually their producers have had no response, and send them
+// again. But a producer forgets those below the high watermark, and those that this replica has confirmed alone as the
+// leader, with acks=1. So a truncation sets such records aside, and the broker reports them.
+
+// leaderAcks says how far a log has records that it has accepted with acks=1. The table of ends carries that through a
+// restart. Without the table, any record from before the start may be one.
+type leaderAcks struct {
+	end     int64
+	isBound bool // end is only an upper bound
+}
+
+// withEpoch returns the word endEpoch of a log in the table of ends. Its upper half has the distance d between the two
+// ends: d+1, or -d-1 for a bound. Earlier releases only read the lower half, and leave 0 or -1 in the upper one.
+func (a leaderAcks) withEpoch(epoch cluster.LeaderEpoch, logEnd int64) int64 {
+	upper := min(logEnd-a.end+1, math.MaxInt32)
+	if a.isBound {
+		upper = -upper
+	}
+	return upper<<32 | int64(uint32(epoch))
+}
+
+// leaderAcksIn is the reverse of withEpoch.
+func leaderAcksIn(word, logEnd int64) leaderAcks {
+	upper := word >> 32
+	return leaderAcks{end: logEnd - max(upper, -upper, 1) + 1, isBound: upper <= 0}
+}
+
+// setLeaderAcks is for a log that was loaded, and may have lost its end.
+func (l *Log) setLeaderAcks(a leaderAcks) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.leaderAcks = leaderAcks{min(a.end, l.LogEndOffset()), a.isBound}
+}
+
+func (l *Log) getLeaderAcks() leaderAcks {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.leaderAcks
+}
+
+// noteLeaderAck follows an append with acks=1. The caller holds mu.
+func (l *Log) noteLeaderAck(epoch cluster.LeaderEpoch, end int64) {
+	l.leaderAcks = leaderAcks{end: end}
+	if l.endEntry != nil {
+		l.endEntry[endEpoch].Store(l.leaderAcks.withEpoch(epoch, end))
+	}
+}
+
+// keepAcknowledged sets the records from an offset on aside if some may have been acknowledged. Without space it only
+// describes them. The caller has called lockSegments, and truncates the log next.
+func (l *Log) keepAcknowledged(offset int64) error {
+	offset = max(offset, l.Floor()) // earlier ones were deleted on purpose
+	if max(l.leaderAcks.end, l.HighWatermark()) <= offset || l.future.Load() {
+		return nil
+	}
+	c, hasPlainBatch, err := l.cutAt(offset)
+	if err != nil {
+		return err
+	}
+	acknowledged := l.HighWatermark()
+	if !l.leaderAcks.isBound {
+		acknowledged = max(acknowledged, l.leaderAcks.end)
+	}
+	switch {
+	case acknowledged > offset:
+		epoch, _ := l.epochs.forOffset(acknowledged - 1)
+		c.why = "the new leader lacks these acknowledged records"
+		c.acknowledged = logfile.Acknowledged{End: acknowledged, Epoch: epoch}
+	case hasPlainBatch && !cluster.IsInternalTopic(l.tp.Topic): // coordinators wait for all replicas
+		c.why = "the new leader lacks these records, which may have been acknowledged with acks=1"
+	default:
+		return nil
+	}
+	if c.size-c.from+sizeOf(c.rest) > l.dir.volume.Refresh().Room[volume.Produce]/2 {
+		c.why += "; the volume had no space to keep them"
+		c.tail, c.rest = nil, nil
+	}
+	if err := l.lowerCheckpoints(offset); err != nil {
+		return err
+	}
+	a, err := l.prepareAside(c)
+	if errors.Is(err, syscall.ENOSPC) { // the truncation frees space, and must not fail for the lack of it
+		l.m.log.Error("truncating records that may have been acknowledged, without space for a copy or a note",
+			"partition", l.tp.String(), "offset", offset, "end", l.LogEndOffset(), "dir", l.dir.path)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := l.unlist(c.rest, notListed); err != nil { // or a crash would make them lost segments
+		return err
+	}
+	list := *l.segments.Load()
+	l.setSegments(slices.Clone(list[:len(list)-len(c.rest)]))
+	return a.take(c)
+}
+
+// AcknowledgedCuts describes the sets of records that are known to have been acknowledged, the oldest first.
+func (m *Manager) AcknowledgedCuts() (cuts []cluster.LostEnd) {
+	for _, a := range m.SetAside() {
+		if a.acknowledged.End > 0 {
+			cuts = append(cuts, cluster.LostEnd{TopicPartition: a.log.tp, TopicID: a.log.TopicID(),
+				Cause: cluster.LeaderChange, Epoch: a.acknowledged.Epoch + 1, End: a.Offset, FormerEnd: a.acknowledged.End})
+		}
+	}
+	return cuts
+}
+
+// UnreplicatedAcks describes the records above the high watermark, if the log has accepted one of them with acks=1.
+// Other replicas may have them or not.
+func (l *Log) UnreplicatedAcks() (_ cluster.LostEnd, has bool) {
+	acks, hw := l.getLeaderAcks(), l.HighWatermark()
+	epoch, _ := l.epochs.forOffset(acks.end - 1)
+	return cluster.LostEnd{TopicPartition: l.tp, TopicID: l.TopicID(), Cause: cluster.LeaderChange, Epoch: epoch + 1,
+		End: hw}, !acks.isBound && acks.end > hw
+}
+
+// cutAt returns the part of the log from an offset on. hasPlainBatch is set if that has a batch without a producer id.
+// Only those can have acks=1, because idempotent producers need acks=all.
+func (l *Log) cutAt(offset int64) (c cutOff, hasPlainBatch bool, _ error) {
+	list := *l.segments.Load()
+	i := max(floorSegment(list, offset), 0)
+	c = cutOff{offset: offset, rest: list[i+1:]}
+	for _, s := range list[i:] {
+		size := s.size.Load()
+		first, found, err := s.find(max(offset, s.base), size)
+		if err == nil && found {
+			err = s.headers(first.position, size, func(b batchAt) bool {
+				hasPlainBatch = !b.header.HasProducerID()
+				return !hasPlainBatch
+			})
+		}
+		if found && s == list[i] {
+			c.tail, c.from, c.size = s, first.position, size
+		}
+		if err != nil || hasPlainBatch {
+			return c, hasPlainBatch, err
+		}
+	}
+	return c, false, nil
+}
