@@ -18,6 +18,7 @@ import (
 //	v1  the epoch that the end offset belongs to
 //	v2  current leader epoch
 //	v3  replica id: a follower's time is not limited
+//	v4  tagged fields: a follower learns from which offset no tombstone is removed
 func (h *Handlers) handleOffsetForLeaderEpoch(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
@@ -50,6 +51,9 @@ func (h *Handlers) handleOffsetForLeaderEpoch(_ context.Context, r *wire.Request
 			o := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			o.Partition, o.ErrorCode = p.Partition, int16(res.Err)
 			o.LeaderEpoch, o.EndOffset = int32(res.LeaderEpoch), res.EndOffset
+			if req.ReplicaID >= 0 && res.Err == cluster.None {
+				wire.SetTombstonesFrom(&o.UnknownTags, res.TombstonesFrom)
+			}
 			out.Partitions = append(out.Partitions, o)
 		}
 		resp.Topics = append(resp.Topics, out)

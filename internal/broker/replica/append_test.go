@@ -284,7 +284,7 @@ func TestRecordsOfALostLeadershipAreNotAcknowledged(t *testing.T) {
 				}
 				theirs := testBatch("theirs")
 				record.Assign(theirs, 0, 1, -1)
-				_, err := p.appendAsFollower(&FetchPartition{CurrentLeaderEpoch: 1}, &kmsg.FetchResponseTopicPartition{RecordBatches: theirs})
+				_, err := p.appendAsFollower(&FetchPartition{CurrentLeaderEpoch: 1}, &kmsg.FetchResponseTopicPartition{RecordBatches: theirs}, false)
 				if err != nil {
 					t.Error(err)
 				}

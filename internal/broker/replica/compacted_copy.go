@@ -1,10 +1,15 @@
 package replica
 
 import (
+	"context"
 	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -14,13 +19,14 @@ import (
 //
 // It does not protect a log that has gone back, as after a power cut or with an older disk, nor one that a reassignment
 // adds: a tombstone may have gone before anybody had to wait for them. If such a follower finds that the leader has
-// compacted records which it has not copied, it copies the whole log again. It need not if all its records come from
-// this leader, since a log loses a value before its tombstone.
+// compacted records which it has not copied, it copies the whole log again. It need not if the leader knows that no
+// tombstone and no marker was among them. Nor need it if all its records come from this leader, since a log loses a
+// value before its tombstone.
 
 // origin is where the records in a follower's log come from.
 type origin struct {
 	state  originState
-	leader cluster.BrokerID // with copying
+	leader cluster.BrokerID // with copying; NoBroker if there were several
 }
 
 type originState uint8
@@ -45,6 +51,9 @@ func (p *Partition) checkOriginLocked(batches []byte) error {
 		p.origin = origin{copying, p.mu.leader}
 	}
 	isProtected := p.origin.leader == p.mu.leader
+	if !isProtected {
+		p.origin.leader = cluster.NoBroker // also if the first leader returns
+	}
 	if p.origin.state == loaded {
 		isProtected = log.Missing() <= cluster.EndUnproven && !contains(p.mu.assignment.Adding, p.env.self)
 	}
@@ -52,6 +61,29 @@ func (p *Partition) checkOriginLocked(batches []byte) error {
 		return nil
 	}
 	return errMissedCompaction
+}
+
+// appendFetched appends the records of a response. If they may lack tombstones, it asks the leader. That response is
+// younger than the records, so it knows of each compaction that has changed them.
+func (f *fetcher) appendFetched(ctx context.Context, part *followed, asked *FetchPartition,
+	got *kmsg.FetchResponseTopicPartition) (commitlog.AppendInfo, error) {
+	info, err := part.p.appendAsFollower(asked, got, false)
+	if !errors.Is(err, errMissedCompaction) {
+		return info, err
+	}
+	code, hasTombstones := cluster.UnknownServerError, false
+	err = f.askEpochEnds(ctx, []*followed{part}, []cluster.LeaderEpoch{part.epoch},
+		func(_ *followed, p *kmsg.OffsetForLeaderEpochResponseTopicPartition) {
+			from, isKnown := wire.TombstonesFrom(&p.UnknownTags)
+			code, hasTombstones = cluster.ErrorCode(p.ErrorCode), isKnown && from <= asked.FetchOffset
+		})
+	if err != nil {
+		return info, fmt.Errorf("ask the leader what it has compacted: %w", err)
+	}
+	if code != cluster.None {
+		return info, fmt.Errorf("ask the leader what it has compacted: %v", code)
+	}
+	return part.p.appendAsFollower(asked, got, hasTombstones)
 }
 
 func mayBeCompacted(log *commitlog.Log) bool {
@@ -65,7 +97,7 @@ func skipsOffsets(batches []byte, next int64) bool {
 		if err != nil || h.Size() > len(batches) { // the append reports damage
 			return false
 		}
-		if h.BaseOffset > next || h.NumRecords != h.LastOffsetDelta+1 {
+		if h.SkipsOffsets(next) {
 			return true
 		}
 		batches, next = batches[h.Size():], h.NextOffset()

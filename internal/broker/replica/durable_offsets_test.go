@@ -128,7 +128,7 @@ func TestAFollowerIsNotCompleteBeforeItHasReachedTheEndOfItsLeader(t *testing.T)
 	p, _ := b.Partition(tpT)
 	f := newFetcher(b.Manager, fetcherKey{leader: 2}, nil)
 	part := &followed{tp: tpT, p: p, doubted: true, leaderEnd: 1}
-	f.take(part, &FetchPartition{TP: tpT}, &kmsg.FetchResponseTopicPartition{})
+	f.take(t.Context(), part, &FetchPartition{TP: tpT}, &kmsg.FetchResponseTopicPartition{})
 	if part.lag != 0 || len(f.proven) > 0 {
 		t.Error("an empty log counts as complete")
 	}

@@ -17,6 +17,8 @@ type EpochEndOffset struct {
 	Err         cluster.ErrorCode
 	LeaderEpoch cluster.LeaderEpoch
 	EndOffset   int64
+	// TombstonesFrom is the offset from which the log has all tombstones and transaction markers.
+	TombstonesFrom int64
 }
 
 // OffsetForLeaderEpoch returns the ends of leader epochs for partitions that this broker leads, one result per query,
@@ -34,6 +36,8 @@ func (m *Manager) OffsetForLeaderEpoch(queries []EpochQuery) []EpochEndOffset {
 		log, code := p.logForReadLocked(q.CurrentLeaderEpoch, true, false)
 		if out[i].Err = code; code == cluster.None {
 			out[i].LeaderEpoch, out[i].EndOffset = log.OffsetForLeaderEpoch(q.LeaderEpoch)
+			removedBelow, knownFrom := log.RemovedTombstones()
+			out[i].TombstonesFrom = max(removedBelow, knownFrom)
 		}
 		p.mu.RUnlock()
 	}

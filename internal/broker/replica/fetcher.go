@@ -447,7 +447,7 @@ func (f *fetcher) processPartition(ctx context.Context, asked *FetchPartition, g
 			f.truncate(part, EpochEndOffset{LeaderEpoch: cluster.LeaderEpoch(got.DivergingEpoch.Epoch), EndOffset: got.DivergingEpoch.EndOffset})
 			return
 		}
-		f.take(part, asked, got)
+		f.take(ctx, part, asked, got)
 	case cluster.OffsetOutOfRange:
 		f.m.log.Warn("the leader does not have the next offset of this replica, looking for an offset where both can continue", "topic", asked.TP.Topic, "partition", asked.TP.Partition, "leader", f.key.leader, "offset", asked.FetchOffset)
 		f.restart(ctx, part)
@@ -462,12 +462,12 @@ func (f *fetcher) processPartition(ctx context.Context, asked *FetchPartition, g
 }
 
 // take appends fetched records and adopts the leader's high watermark and log start offset.
-func (f *fetcher) take(part *followed, asked *FetchPartition, got *kmsg.FetchResponseTopicPartition) {
+func (f *fetcher) take(ctx context.Context, part *followed, asked *FetchPartition, got *kmsg.FetchResponseTopicPartition) {
 	if len(got.RecordBatches) > 0 && !part.p.admitFetched(asked, got) {
 		got.RecordBatches = nil
 		f.delay(part, f.m.cfg.ReplicaFetchBackoff, false)
 	}
-	info, err := part.p.appendAsFollower(asked, got)
+	info, err := f.appendFetched(ctx, part, asked, got)
 	switch {
 	case errors.Is(err, errNotFollowing):
 		return // a request of the controller is removing the partition from this fetcher

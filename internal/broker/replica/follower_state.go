@@ -195,8 +195,10 @@ func (p *Partition) Followers() []FollowerLag {
 
 // appendAsFollower appends fetched records if the partition still follows in the leader epoch of the request. It adopts
 // the leader's high watermark and log start offset. It returns errMovedOn if the log does not end where the fetch
-// began, because another fetcher had the partition in the meantime.
-func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchResponseTopicPartition) (info commitlog.AppendInfo, err error) {
+// began, because another fetcher had the partition in the meantime. hasTombstones is set if the leader has confirmed
+// that the records lack none.
+func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchResponseTopicPartition,
+	hasTombstones bool) (info commitlog.AppendInfo, err error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log := p.mu.log
@@ -210,7 +212,7 @@ func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchRespo
 		return info, errMovedOn // also without records: they would leave a hole behind a truncated log
 	}
 	if len(got.RecordBatches) > 0 {
-		if err := p.checkOriginLocked(got.RecordBatches); err != nil {
+		if err := p.checkOriginLocked(got.RecordBatches); err != nil && !hasTombstones {
 			return info, err
 		}
 		if info, err = p.appendFetchedLocked(got.RecordBatches); err != nil {

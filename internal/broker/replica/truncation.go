@@ -124,7 +124,10 @@ func (f *fetcher) truncateDue(ctx context.Context) error {
 	if len(ask) == 0 {
 		return nil
 	}
-	return f.askEpochEnds(ctx, ask, epochs)
+	if err := f.connect(ctx); err != nil {
+		return err
+	}
+	return f.askEpochEnds(ctx, ask, epochs, f.epochEnd)
 }
 
 func (f *fetcher) asking(now time.Time) []*followed {
@@ -134,10 +137,8 @@ func (f *fetcher) asking(now time.Time) []*followed {
 	return inTurn(slices.DeleteFunc(due, func(part *followed) bool { return !part.asksFirst() || part.notBefore.After(now) }))
 }
 
-func (f *fetcher) askEpochEnds(ctx context.Context, ask []*followed, epochs []cluster.LeaderEpoch) error {
-	if err := f.connect(ctx); err != nil {
-		return err
-	}
+func (f *fetcher) askEpochEnds(ctx context.Context, ask []*followed, epochs []cluster.LeaderEpoch,
+	answered func(*followed, *kmsg.OffsetForLeaderEpochResponseTopicPartition)) error {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.Version, req.ReplicaID = f.m.versions.OffsetForLeaderEpoch, int32(f.m.cfg.ID)
 	byTP := map[cluster.TopicPartition]*followed{}
@@ -163,7 +164,7 @@ func (f *fetcher) askEpochEnds(ctx context.Context, ask []*followed, epochs []cl
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if part := byTP[cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}]; part != nil {
-				f.epochEnd(part, &p)
+				answered(part, &p)
 			}
 		}
 	}

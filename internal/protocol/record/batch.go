@@ -134,6 +134,11 @@ func (h *BatchHeader) Size() int { return LogOverhead + int(h.Length) }
 // LastOffset returns the offset of the last record. Compaction may have removed that record.
 func (h *BatchHeader) LastOffset() int64 { return h.BaseOffset + int64(h.LastOffsetDelta) }
 
+// SkipsOffsets reports whether an offset from next up to the batch's last one has no record, as after a compaction.
+func (h *BatchHeader) SkipsOffsets(next int64) bool {
+	return h.BaseOffset > next || h.NumRecords != h.LastOffsetDelta+1
+}
+
 // NextOffset returns the offset after the batch.
 func (h *BatchHeader) NextOffset() int64 { return h.LastOffset() + 1 }
 

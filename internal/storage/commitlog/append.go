@@ -456,6 +456,9 @@ func (l *Log) appendRun(b []byte, cfg *config.LogConfig) (int, error) {
 			first = batch.BaseOffset
 		}
 		gap = gap || batch.BaseOffset > end
+		if batch.SkipsOffsets(end) {
+			l.tombstones.noteUnknown(batch.NextOffset())
+		}
 		end = batch.NextOffset()
 		l.noteEpoch(cluster.LeaderEpoch(batch.PartitionLeaderEpoch), batch.BaseOffset)
 		if batch.HasProducerID() {

@@ -637,5 +637,5 @@ func (ld *loader) publish(end int64) {
 	}
 	l.flushedMs.Store(clock.Millis())
 	l.cleaned.Store(min(ld.at.cleaned, end))
-	l.tombstones.knownFrom.Store(l.active().base)
+	l.tombstones.knownFrom.Store(end)
 }

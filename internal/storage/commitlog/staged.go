@@ -297,6 +297,7 @@ func (s *Staged) SkipTo(offset int64) error {
 			return err
 		}
 	}
+	l.tombstones.noteUnknown(offset)
 	active, err := l.rollLocked(offset)
 	if err != nil {
 		return err
