@@ -388,7 +388,7 @@ func (f *fetcher) process(ctx context.Context, resp *kmsg.FetchResponse) {
 			}
 			got := &t.Partitions[j]
 			// A log that begins again at its first batch saves that offset, and then returns to its former start.
-			beginsAgain := part.FetchOffset == part.LogStartOffset && beginsBelow(got.RecordBatches, part.FetchOffset)
+			beginsAgain := beginsBelow(got.RecordBatches, part.FetchOffset)
 			f.processPartition(ctx, &part, got)
 			if got.LogStartOffset == part.LogStartOffset && !beginsAgain {
 				continue

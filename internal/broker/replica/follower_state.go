@@ -215,7 +215,7 @@ func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchRespo
 		if err := p.checkOriginLocked(got.RecordBatches); err != nil && !hasTombstones {
 			return info, err
 		}
-		if info, err = p.appendFetchedLocked(got.RecordBatches); err != nil {
+		if info, err = p.appendFetchedLocked(got.RecordBatches, got.LogStartOffset); err != nil {
 			return info, err
 		}
 	}
@@ -230,12 +230,13 @@ func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchRespo
 	return info, log.CopyStart(got.LogStartOffset, got.LogStartOffset < log.LogStartOffset() && p.env.undoes())
 }
 
-// appendFetchedLocked appends fetched records. If the leader's log starts inside a batch, an empty log whose start is
-// inside that batch moves its start to the first offset of the batch.
-func (p *Partition) appendFetchedLocked(records []byte) (commitlog.AppendInfo, error) {
+// appendFetchedLocked appends fetched records. The leader's log can start inside a batch. A log that ends there begins
+// again with that batch: it is empty, or it has diverged among records that the leader has deleted.
+func (p *Partition) appendFetchedLocked(records []byte, leaderStart int64) (commitlog.AppendInfo, error) {
 	log := p.mu.log
-	if h, err := record.ParseHeader(records); err == nil && h.BaseOffset < log.LogEndOffset() &&
-		log.LogEndOffset() == log.Floor() && h.LastOffset() >= log.LogEndOffset() {
+	end := log.LogEndOffset()
+	h, err := record.ParseHeader(records)
+	if err == nil && h.BaseOffset < end && end <= h.LastOffset() && end <= max(log.Floor(), leaderStart) {
 		if err := log.TruncateFullyAndStartAt(h.BaseOffset); err != nil {
 			return commitlog.AppendInfo{}, err
 		}

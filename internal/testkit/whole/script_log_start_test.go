@@ -24,3 +24,21 @@ func TestANewReplicaKeepsAStartInsideABatchThroughAKill(t *testing.T) {
 		orders.check()
 	})
 }
+
+// The leader's epochs begin at its start, so the former leader only truncates down to there.
+func TestADivergedReplicaFollowsALeaderThatStartsInsideABatch(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		alone := orders.writeToLastLeader()
+		w.replaceLeaderByFollowers()
+		orders.awaitSuccessorOf(1)
+		orders.produce(100)
+		first := alone[0]
+		orders.truncateAt(map[int32]int64{first.Partition: first.Offset + 2},
+			orders.check().partitions[first.Partition][:first.Offset+2])
+		orders.purgeRecords()
+		w.broker(1).start()
+		w.awaitRecovery()
+		orders.checkReplicas()
+	})
+}
