@@ -114,6 +114,23 @@ func TestARestorationThatFailsLeavesNoEnd(t *testing.T) {
 	}
 }
 
+// After a kill, its end would be compared with the log of the next topic of that name.
+func TestALogThatIsReadInTheTrashHasNoEnd(t *testing.T) {
+	b := holding(t, vfs.NewMem())
+	b.o.Shared = &vfs.MemShared{}
+	b.Manager.dirs[0].startEnds()
+	mustAppend(t, b.log("t", 0), batchOf(3, 10, nowMs))
+	b.deleteTopicOf(tp("t", 0))
+	l, err := b.loadToRead(b.Held()[0])
+	if err != nil || l.endEntry != nil {
+		t.Fatalf("the log has an entry in the table, or cannot be loaded: %v", err)
+	}
+	l.abandon()
+	if l, err = b.again("t", 0); err != nil || l.endEntry == nil || l.endEntry[endOffset].Load() != 3 {
+		t.Errorf("the restored log lacks its entry: %v", err)
+	}
+}
+
 func TestARollbackAfterAKillIsNoticed(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(endsBroker)

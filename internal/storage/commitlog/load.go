@@ -629,7 +629,6 @@ func (ld *loader) publish(end int64) {
 	l.epochs.truncateFromStart(l.floor.Load())
 	l.marks.end = OffsetMetadata{Offset: end, SegmentBase: active.base, Position: active.size.Load()}
 	l.leaderAcks = leaderAcks{end: end, isBound: true}
-	l.noteEnd(end) // of a log that is restored while the broker runs
 	l.marks.hw = OffsetMetadata{Position: -1}
 	l.setHighWatermarkLocked(ld.at.highWatermark) // also makes the recovered transactions below it stable
 	for _, s := range (*l.segments.Load())[:l.Segments()-1] {

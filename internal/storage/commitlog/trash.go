@@ -333,6 +333,9 @@ func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 		l.abandon()
 		return err
 	}
+	l.mu.Lock()
+	l.noteEnd(l.LogEndOffset()) // only now: the table has names, and the trash may share this one with another topic
+	l.mu.Unlock()
 	m.active.adopt(l)
 	return nil
 }
