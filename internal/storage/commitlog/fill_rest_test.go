@@ -41,7 +41,7 @@ func TestTheRecordsAfterTheBackupOutlastAPowerCutDuringAFill(t *testing.T) {
 		beginFill(t, l, l.RestFrom(copied))
 		l = b.powerCut(uint64(from)).open().returned("t", 0)
 		rest, err := l.SavedRest()
-		if r := l.Report(); err != nil || r.Missing < cluster.AllMissing {
+		if r := l.Report(); err != nil || r.End != end || r.Missing < cluster.AllMissing {
 			t.Fatalf("it reports %v: %v", r, err)
 		}
 		f := beginFill(t, l, rest)

@@ -74,7 +74,7 @@ func (l *Log) Report() cluster.ReplicaLog {
 	f := l.facts()
 	f.Reached = l.reached()
 	v := integrity.Judge(f)
-	epoch, end := l.LastRecord()
+	epoch, end := l.LastRecordWithRest()
 	return cluster.ReplicaLog{Missing: v.Missing, Epoch: epoch, End: end, CompleteTo: v.CompleteTo, MinISR: l.Config().MinInSyncReplicas}
 }
 
