@@ -75,6 +75,8 @@ func (l *Log) keepAcknowledged(offset int64) error {
 		acknowledged = max(acknowledged, l.leaderAcks.end)
 	}
 	switch {
+	case l.IsFilled(): // the backup may have them, and the election after a fill reports what is lost
+		c.why = replacedByBackup
 	case acknowledged > offset:
 		epoch, _ := l.epochs.forOffset(acknowledged - 1)
 		c.why = "the new leader lacks these acknowledged records"

@@ -135,6 +135,11 @@ func (a *SetAside) copyTail(c cutOff) error {
 	if err != nil {
 		return err
 	}
+	return a.copyFrom(in, c)
+}
+
+// copyFrom is copyTail for any file with batches.
+func (a *SetAside) copyFrom(in vfs.File, c cutOff) error {
 	fsys, name := a.log.dir.fs, a.log.path(path.Join(a.name, logfile.Name(c.offset, logfile.LogSuffix)))
 	out, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, vfs.FilePerm)
 	if err != nil {

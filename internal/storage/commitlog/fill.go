@@ -77,6 +77,10 @@ func (l *Log) markFilled() error {
 }
 
 func (l *Log) unmarkFilled() error {
+	if err := l.setRestAside(); err != nil {
+		l.m.log.Error("cannot set aside the records that an unfinished fill has taken out of a log",
+			"partition", l.tp.String(), "dir", l.dir.path, "err", err)
+	}
 	if !l.filled.Swap(false) {
 		return nil
 	}

@@ -44,6 +44,16 @@ func (l *Log) RestFrom(offset int64) *Rest {
 
 // SavedRest returns the Rest of an interrupted Filling, or nil if the log reaches as far without one.
 func (l *Log) SavedRest() (*Rest, error) {
+	r, err := l.readRest()
+	epoch, end := l.LastRecord()
+	if r == nil || (cluster.ReplicaLog{Epoch: epoch, End: end}).Has(cluster.ReplicaLog{Epoch: r.Epoch, End: r.End}) {
+		return nil, err
+	}
+	return r, nil
+}
+
+// readRest returns the Rest in the file, or nil.
+func (l *Log) readRest() (*Rest, error) {
 	if !l.IsFilled() {
 		return nil, nil
 	}
@@ -58,10 +68,6 @@ func (l *Log) SavedRest() (*Rest, error) {
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("read %s/%s: %w", l.dir.path, l.path(logfile.Filled), err)
-	}
-	epoch, end := l.LastRecord()
-	if (cluster.ReplicaLog{Epoch: epoch, End: end}).Has(cluster.ReplicaLog{Epoch: r.Epoch, End: r.End}) {
-		return nil, nil
 	}
 	r.position = text.InputOffset()
 	return r, nil
@@ -162,6 +168,31 @@ func (f *Filling) appendRest(ctx context.Context) error {
 		return err
 	}
 	return l.replaceFilled(func(io.Writer) error { return nil })
+}
+
+// setRestAside keeps the saved records of a Filling that an election has ended. No other replica may have them.
+func (l *Log) setRestAside() error {
+	r, err := l.readRest()
+	if r == nil || r.From >= r.End {
+		return err
+	}
+	file, err := l.dir.fs.OpenFile(l.path(logfile.Filled), os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // opened for reading
+	size, err := file.Size()
+	if err != nil {
+		return err
+	}
+	a, err := l.newAside(logfile.CutPrefix, r.From)
+	if err != nil {
+		return err
+	}
+	if err := a.copyFrom(file, cutOff{offset: r.From, from: r.position, size: size}); err != nil {
+		return err
+	}
+	return a.finish(logfile.AboutCut("a fill from the backup has not finished", a.Offset, a.Records, a.Bytes))
 }
 
 // leaveHole continues the log at an offset. The records before it count as a lost segment again, so that a follower

@@ -71,3 +71,31 @@ func TestThePartOfAHoleThatTheBackupLacksStaysLost(t *testing.T) {
 		t.Errorf("records %v, holes %v", got, l.Holes())
 	}
 }
+
+func TestAnElectionDuringAFillSetsTheRecordsAfterTheBackupAside(t *testing.T) {
+	b, bases := segmented(t)
+	removeSegment(t, b, bases[1])
+	l := b.open().returned("t", 0)
+	rest := l.RestFrom(bases[3])
+	beginFill(t, l, rest)
+	if err := b.SetComplete([]*Log{l}); err != nil {
+		t.Fatal(err)
+	}
+	isRest := func(a *SetAside) bool { return a.Offset == rest.From && int64(a.Records) == rest.End-rest.From }
+	if !slices.ContainsFunc(b.SetAside(), isRest) {
+		t.Errorf("the records from %d to %d are not set aside", rest.From, rest.End)
+	}
+}
+
+// The backup may have the same records, and the election after a fill reports what is lost.
+func TestAFillReportsNoLossForWhatItTruncates(t *testing.T) {
+	b, bases := segmented(t)
+	l := b.open().returned("t", 0)
+	l.MaybeIncrementHighWatermark(l.LogEndOffset())
+	if err := beginFill(t, l, nil).join(bases[1]); err != nil {
+		t.Fatal(err)
+	}
+	if len(b.SetAside()) != 1 || len(b.AcknowledgedCuts()) > 0 {
+		t.Errorf("%d sets are kept, with the losses %v", len(b.SetAside()), b.AcknowledgedCuts())
+	}
+}
