@@ -33,7 +33,7 @@ const (
 	// floors of undo entries, erasures, eligible replicas, and compressed and encrypted backups.
 	VersionMerge = 6
 	// VersionResets has resets of running groups, merges of whole batches, and merges of topics that were created on
-	// purpose.
+	// purpose. It also has losses by a leader change, and fills that keep the records after a hole.
 	VersionResets = 7
 )
 

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/broker/bucket/round"
 	"klamm/internal/broker/replica"
+	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
@@ -39,6 +40,7 @@ type filler struct {
 // offlineReplicas returns those of a topic, or of all if it is empty, without their copies. The error names a partition
 // whose state is changing. After a restart, the metadata has a leader until that has refused to lead with a lost log.
 func (s *Service) offlineReplicas(topic string) (all []offlineReplica, changing error) {
+	savesRest := s.Versions().Usable() >= coord.VersionResets
 	for t := range s.Topics.Image().Topics() {
 		for _, partition := range t.Partitions {
 			isOffline := partition.Leader == cluster.NoBroker && slices.Contains(partition.Replicas, s.Broker)
@@ -51,7 +53,7 @@ func (s *Service) offlineReplicas(topic string) (all []offlineReplica, changing 
 				changing = fmt.Errorf("the leader of %s is changing; try again", tp)
 			case local != nil && local.Log.TopicID() == t.ID:
 				saved := replicaCopy{tp: tp, id: t.ID, cfg: local.Log.Config()}
-				all = append(all, offlineReplica{Leaderless: local, saved: saved})
+				all = append(all, offlineReplica{Leaderless: local, saved: saved, savesRest: savesRest})
 			}
 		}
 	}

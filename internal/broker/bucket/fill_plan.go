@@ -14,6 +14,8 @@ import (
 type offlineReplica struct {
 	*replica.Leaderless
 	copied archive.Span // of the whole copy
+	// savesRest is set from coord.VersionResets on. An earlier release would drop the rest of an unfinished fill.
+	savesRest bool
 
 	// If it lacks records, the log becomes saved, followed by rest unless that is nil.
 	lacksRecords bool
@@ -58,7 +60,7 @@ func (r *offlineReplica) closeHolesBelow(offset int64) {
 	c := round.Compare(r.saved.Partition, round.Log{Start: r.Log.LogStartOffset(), End: r.Log.LogEndOffset(),
 		Epochs: r.Log.Epochs(), Holes: r.Log.Holes()})
 	end := min(offset, c.SharedEnd)
-	r.lacksRecords = max(c.Lost.From, r.Log.DeletedBelow()) < end
+	r.lacksRecords = max(c.Lost.From, r.Log.DeletedBelow()) < end && (r.savesRest || end >= r.Log.LogEndOffset())
 	r.rest, r.saved.Partition = r.Log.RestFrom(end), copyBelow(r.saved.Partition, end)
 }
 

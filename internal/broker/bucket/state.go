@@ -50,6 +50,9 @@ func (n nodes) lostEpochs() map[cluster.TopicID]map[int32]cluster.LeaderEpoch {
 		}
 		ends, _ := coord.DecodeLostEnds(data) // a malformed node must not stop the backup
 		for _, e := range ends {
+			if e.Cause == cluster.LeaderChange { // no point has records that were not replicated
+				continue
+			}
 			if topics[e.TopicID] == nil {
 				topics[e.TopicID] = map[int32]cluster.LeaderEpoch{}
 			}
