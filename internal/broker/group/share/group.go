@@ -29,6 +29,7 @@ type Group struct {
 	lastTopic  int  // see topic.order
 	job        *job
 	reading    map[group.Token]DescribeOffsets // wait for the share coordinators
+	resetting  func(cluster.ErrorCode)         // answers a Reset that waits for them
 	retryAt    group.Time                      // of a failed initialization
 	bytes      int
 	closed     bool
@@ -158,6 +159,10 @@ func (g *Group) Close(code cluster.ErrorCode) {
 	}
 	for _, token := range slices.Sorted(maps.Keys(g.reading)) {
 		g.refuse(g.reading[token], cluster.NotCoordinator) // also if the group was deleted: the client asks again
+	}
+	if stored := g.resetting; stored != nil {
+		g.resetting = nil
+		stored(cluster.NotCoordinator)
 	}
 	if j := g.job; j != nil {
 		if g.job = nil; j.request != nil {

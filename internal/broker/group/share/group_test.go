@@ -208,3 +208,14 @@ func TestDamagedRecordsAreSkipped(t *testing.T) {
 	_, k, _ := w.loaded(log)
 	w.want("state", stored(k), stored(w.kind))
 }
+
+func TestACoordinatorThatEndsAnswersAResetThatWaitsForTheShareCoordinators(t *testing.T) {
+	w := newWorld(t)
+	standIn := w.newTopic("t", 1)
+	do[HeartbeatResult](w, beat("a", 0, "t"))
+	var result group.ResetResult
+	w.ask(group.ResetPositions{Restored: w.newTopic("t", 2), StandIn: standIn.ID}, func(v any) { result = v.(group.ResetResult) })
+	w.storeAll()
+	w.load()
+	w.want("the reset", result.Err, cluster.NotCoordinator)
+}

@@ -186,11 +186,17 @@ func (g *Group) Reset(e group.Reset, stored func(cluster.ErrorCode)) {
 		stored(cluster.None)
 		return
 	}
+	if g.resetting != nil {
+		stored(cluster.CoordinatorLoadInProgress) // the caller asks again
+		return
+	}
+	g.resetting = stored
 	starts := make([]state.Start, e.Restored.Partitions)
 	for n := range starts {
 		starts[n].Partition = state.Partition{TopicID: e.Restored.ID, Partition: int32(n)}
 	}
 	g.initializeState(starts, func(errs []cluster.ErrorCode) {
+		g.resetting = nil
 		for _, code := range errs {
 			if code != cluster.None && code != cluster.FencedStateEpoch { // the latter has state
 				stored(code)
