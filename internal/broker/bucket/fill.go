@@ -40,6 +40,9 @@ type filler struct {
 // offlineReplicas returns those of a topic, or of all if it is empty, without their copies. The error names a partition
 // whose state is changing. After a restart, the metadata has a leader until that has refused to lead with a lost log.
 func (s *Service) offlineReplicas(topic string) (all []offlineReplica, changing error) {
+	if !s.Topics.Image().HasBroker(s.Broker) {
+		return nil, errors.New("the broker does not know its replicas yet; try again")
+	}
 	savesRest := s.Versions().Usable() >= coord.VersionResets
 	for t := range s.Topics.Image().Topics() {
 		for _, partition := range t.Partitions {

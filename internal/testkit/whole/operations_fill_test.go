@@ -25,9 +25,9 @@ func (w *world) loseDisksAndFill() {
 }
 
 func (w *world) fillWithInterruption() {
-	w.together(w.fill, func() {
+	interrupted := oneOf(w.brokers())
+	w.together(func() { w.fillBeside(interrupted.id, klammapi.BucketFill{}) }, func() {
 		w.sleep(aWhile(2 * time.Second))
-		interrupted := oneOf(w.brokers())
 		interrupted.kill()
 		interrupted.start()
 	})
@@ -72,11 +72,18 @@ func (w *world) awaitOffline() {
 // fill takes the steps of `klamm bucket fill` until each partition has a leader.
 func (w *world) fill() { w.fillWith(klammapi.BucketFill{}) }
 
-func (w *world) fillWith(q klammapi.BucketFill) {
+func (w *world) fillWith(q klammapi.BucketFill) { w.fillBeside(-1, q) }
+
+func (w *world) fillBeside(restarting int32, q klammapi.BucketFill) {
 	w.command("fill the partitions from the bucket", func(ctx context.Context, tools *ops.Client) error {
 		plan, err := tools.PlanFill(ctx, q)
 		if err != nil || len(plan) == 0 {
 			return err
+		}
+		for _, p := range plan {
+			if slices.Contains(p.Away, restarting) {
+				return errors.New("the plan leaves out a broker that restarts")
+			}
 		}
 		err = tools.Fill(ctx, q, plan, func(klammapi.BucketDownload) {})
 		return cmp.Or(err, errors.New("partitions were offline"))

@@ -1,10 +1,14 @@
 package whole
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
 )
 
 func TestAClusterWithoutItsDisksIsFilledWhileItsApplicationsRun(t *testing.T) {
@@ -76,5 +80,32 @@ func TestTheBackupOfACompactedTopicMissesNoTombstoneInAnOutage(t *testing.T) {
 		orders.checkTombstonesGo()
 		w.bucket.down.Store(false)
 		orders.downloadCopy()
+	})
+}
+
+// The replica may have later records, or return just in time to lead with a hole.
+func TestAFillWaitsForAReplicaOfItsPlanThatRestarts(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(50)
+		w.loseDisksSince(w.awaitPoint(), w.brokers()...)
+		w.eachBroker((*machine).start)
+		w.awaitOffline()
+		var agreed []ops.Fillable
+		w.command("plan", func(ctx context.Context, tools *ops.Client) (err error) {
+			agreed, err = tools.PlanFill(ctx, klammapi.BucketFill{})
+			return err
+		})
+		w.broker(3).shutDown()
+		w.together(func() {
+			w.command("fill", func(ctx context.Context, tools *ops.Client) error {
+				return tools.Fill(ctx, klammapi.BucketFill{}, agreed, func(klammapi.BucketDownload) {})
+			})
+		}, func() {
+			orders.checkStaysOffline()
+			w.broker(3).start()
+		})
+		w.awaitRecovery()
+		orders.checkReplicas()
 	})
 }

@@ -104,9 +104,9 @@ func (c *Client) Fill(ctx context.Context, q klammapi.BucketFill, plan []Fillabl
 	if err := checkKnown(plan); err != nil && !q.SkipDamaged {
 		return err
 	}
-	f := &filling{Client: c, q: q, planned: map[string]bool{}, show: show}
+	f := &filling{Client: c, q: q, planned: map[string]Brokers{}, show: show}
 	for _, p := range plan {
-		f.planned[p.Name] = len(p.Brokers) > 0
+		f.planned[p.Name] = p.Brokers
 	}
 	return c.pollBucket(ctx, "the downloads go on, and the same command finishes the fill",
 		func(ctx context.Context, _ *klammapi.Bucket) (bool, error) {
@@ -120,7 +120,7 @@ func (c *Client) Fill(ctx context.Context, q klammapi.BucketFill, plan []Fillabl
 type filling struct {
 	*Client
 	q           klammapi.BucketFill
-	planned     map[string]bool // the user has agreed to no other election
+	planned     map[string]Brokers // the user has agreed to no other election, and to none without these replicas
 	show        func(klammapi.BucketDownload)
 	downloading Brokers
 }
@@ -134,9 +134,11 @@ func (f *filling) advance(ctx context.Context) (done bool, _ error) {
 	}
 	var offline []PartitionState
 	var lacking Brokers
-	for _, p := range slices.DeleteFunc(plan, func(p Fillable) bool { return !f.planned[p.Name] }) {
-		if len(p.Brokers) == 0 {
-			return false, fmt.Errorf("no broker with a replica of %s is running", p.Name)
+	for _, p := range slices.DeleteFunc(plan, func(p Fillable) bool { return len(f.planned[p.Name]) == 0 }) {
+		for _, id := range f.planned[p.Name] {
+			if !slices.Contains(p.Brokers, id) {
+				return false, fmt.Errorf("the replica of %s on broker %d has gone offline", p.Name, id)
+			}
 		}
 		offline, lacking = append(offline, PartitionState{Topic: p.Topic, Partition: p.Partition}), append(lacking, p.lacking...)
 	}
