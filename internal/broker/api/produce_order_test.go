@@ -40,7 +40,7 @@ func (b *testBroker) sendCorrupt(sequence int32) {
 func (b *testBroker) leadForLong() {
 	b.lead("t", 1)
 	b.produce(9, "t", -1, batch(b.t, record.BuilderOptions{}, "old"))
-	time.Sleep(time.Minute)
+	time.Sleep(time.Minute) // advances synctest's clock
 }
 
 func TestNoBatchOvertakesARefusedOne(t *testing.T) {

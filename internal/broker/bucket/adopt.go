@@ -20,6 +20,9 @@ func (s *Service) PlanAdoption(ctx context.Context, sees func(topic string) bool
 	if s.cfg.URL == "" {
 		return plan, nil
 	}
+	if err := cmp.Or(s.Refresh(ctx), s.checkNewPrefix()); err != nil {
+		return plan, err
+	}
 	a, err := s.writer.PlanAdoption(ctx)
 	if err != nil {
 		return plan, err
@@ -103,7 +106,7 @@ func (s *Service) checkRebuilt() error {
 func (s *Service) checkNewPrefix() error {
 	from, _ := objurl.Parse(s.known().URL) // both are valid or empty
 	to, _ := objurl.Parse(s.cfg.URL)
-	if !from.VersionsAt.IsZero() && from.Bucket == to.Bucket && from.Prefix == to.Prefix {
+	if s.known().Rebuild != nil && !from.VersionsAt.IsZero() && from.Bucket == to.Bucket && from.Prefix == to.Prefix {
 		return refuse("the cluster was restored from old versions, so the present objects at bucket.url may be damaged " +
 			"or forged; give bucket.url a new prefix on all brokers, and restart them")
 	}

@@ -84,7 +84,8 @@ func (w *Writer) succeed(ctx context.Context, a *Adoption) error {
 	if len(theirs.Topics) > 0 || !theirs.IsStandIn() {
 		a.claim.Kept = slices.DeleteFunc(theirs.Kept, func(k archive.Kept) bool { return k.Point == a.base.Key })
 	}
-	a.claim.Unread = ""                                                              // their point is later than a lost base
+	a.claim.Unread = "" // their point is later than a lost base
+
 	for theirs.Restorable() == "" && len(theirs.Topics) > 0 && !theirs.IsStandIn() { // a claim
 		if theirs, err = LoadCopies(ctx, w.Bucket, theirs.Before[0]); err != nil {
 			return err
