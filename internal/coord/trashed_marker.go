@@ -13,13 +13,21 @@ type TrashedMarker struct {
 	Epoch      int16   `json:"epoch"`
 	Commit     bool    `json:"commit"`
 	Partitions []int32 `json:"partitions"` // that do not have the marker yet
+	// RaisesEpoch is set with transaction.version 2, where Epoch is already that of the producer's next transaction.
+	// Releases before 0.6.0 ignore it.
+	RaisesEpoch bool `json:"raises_epoch,omitempty"`
 }
 
 const trashedMarkerPrefix = "marker-"
 
-// TrashedMarkerPath returns the path of a producer's TrashedMarker. The names of earlier deletions sort first.
+// TrashedMarkerPath returns the path of a producer's first TrashedMarker. Those of earlier deletions sort first.
 func TrashedMarkerPath(t TrashedTopic, producerID int64) string {
 	return fmt.Sprintf("%s/%s%019d-%d", TrashedTopicPath(t.TopicID), trashedMarkerPrefix, t.Marker, producerID)
+}
+
+// LaterMarkerPath returns the path of a further TrashedMarker of a producer. It sorts after those of earlier epochs.
+func LaterMarkerPath(t TrashedTopic, producerID int64, epoch int16) string {
+	return fmt.Sprintf("%s.%05d", TrashedMarkerPath(t, producerID), epoch)
 }
 
 // IsTrashedMarker reports whether a child of a deleted topic's node is a TrashedMarker.

@@ -10,6 +10,8 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
 )
 
 // The transaction wrote nothing to the new topic, so no leader had a reason to stop it.
@@ -46,4 +48,35 @@ func TestATransactionEndsInADeletedTopicAfterItsCoordinatorHasLostAFollower(t *t
 		children, err := coord.List(t.Context(), a.engine.Client(), coord.TrashedTopicPath(a.id))
 		return err == nil && slices.ContainsFunc(children, coord.IsTrashedMarker)
 	})
+}
+
+// A leader that learns late of a deletion takes the records of a transaction, after the coordinator has saved the commit
+// of the one before.
+func TestASavedCommitDoesNotEndTheNextTransaction(t *testing.T) {
+	a := newAccident(t, 1)
+	store := a.engine.Client()
+	abortAfterSavedCommit := func(id string, deleteTopic func()) {
+		producer := a.begin(id, kgo.StringRecord("aborted"))
+		producerID, epoch, err := producer.ProducerID(t.Context())
+		a.check(err)
+		topic, err := coord.ReadTopic(t.Context(), store, "t")
+		a.check(err)
+		deleteTopic()
+		trashed, err := coord.ReadTrashNodes(t.Context(), store, topic.ID.String())
+		a.check(err)
+		earlier := coord.TrashedMarker{ProducerID: producerID, Epoch: epoch, Commit: true, RaisesEpoch: true,
+			Partitions: []int32{0, 1, 2}}
+		path := coord.TrashedMarkerPath(trashed[0].TrashedTopic, producerID)
+		a.check(coord.EnsurePath(t.Context(), store, path, coord.EncodeTrashedMarker(earlier)))
+		a.check(producer.EndTransaction(t.Context(), kgo.TryAbort))
+	}
+	abortAfterSavedCommit("in the topic", func() { a.delete("t") })
+	a.write(a.producer(), 10)
+	allowRestore := a.failStores(writes(coord.OpCreate, coord.TopicPath("t")))
+	abortAfterSavedCommit("in the stand-in", func() {
+		a.beginMerge()
+		a.awaitWaiting("coordination store")
+	})
+	a.bringBack(ops.Restore{Progress: func(klammapi.RunningMerge) { allowRestore() }})
+	a.wantWhole()
 }

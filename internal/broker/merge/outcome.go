@@ -34,6 +34,11 @@ func (j *job) awaitOutcome(ctx context.Context, standIn deletedTopic, open txn.O
 		if err := reads.Do(ctx, j.o.Store); err != nil {
 			return false, err
 		}
+		later := coord.LaterMarkerPath(standIn.TrashedTopic, open.ProducerID, open.Epoch+1)
+		if marker.Value.RaisesEpoch && marker.Value.Epoch <= open.Epoch && node != later { // it has ended an earlier one
+			node = later
+			continue
+		}
 		if marker.Exists() { // if the log has lost its end, the marker may be that of a later transaction
 			return marker.Value.Commit && cluster.MarkerCanEnd(marker.Value.Epoch, open.Epoch), marker.Err
 		}

@@ -67,12 +67,28 @@ func (t *Trash) KeepMarker(ctx context.Context, name string, id cluster.TopicID,
 	case topic.Value.RestoredAs != "", coordinator.Err != nil, coordinator.Value.LeaderEpoch > epoch:
 		return false, nil
 	}
-	// Only the first outcome of a producer counts, because its later transactions have no records in the topic.
-	_, err = t.o.Store.Multi(ctx, coord.Check(topic.Path, topic.Stat.Version), coord.Create(coord.TrashedMarkerPath(topic.Value, m.ProducerID), coord.EncodeTrashedMarker(m)))
-	if err != nil && !errors.Is(err, coord.ErrNodeExists) {
+	if err := t.saveMarker(ctx, topic, m); err != nil {
 		return false, fmt.Errorf("save a transaction marker for the deleted topic %s: %w", topic.Value.Topic, err)
 	}
 	return true, nil
+}
+
+// saveMarker stores the outcome of a transaction once. A leader that has not learned of the deletion yet can take records
+// of the producer's next transaction, too. With transaction.version 2 that has its own epoch, and so its own marker.
+// Before that nothing tells the two apart, and the first outcome counts.
+func (t *Trash) saveMarker(ctx context.Context, topic *coord.Found[coord.TrashedTopic], m coord.TrashedMarker) error {
+	create := func(node string) error {
+		_, err := t.o.Store.Multi(ctx, coord.Check(topic.Path, topic.Stat.Version), coord.Create(node, coord.EncodeTrashedMarker(m)))
+		return err
+	}
+	err := create(coord.TrashedMarkerPath(topic.Value, m.ProducerID))
+	if errors.Is(err, coord.ErrNodeExists) && m.RaisesEpoch { // a repeat of the first marker does no harm
+		err = create(coord.LaterMarkerPath(topic.Value, m.ProducerID, m.Epoch))
+	}
+	if errors.Is(err, coord.ErrNodeExists) {
+		return nil
+	}
+	return err
 }
 
 // isRecordDue reports whether the controller may still write the record of a topic that brokers take for deleted. A new
@@ -188,7 +204,8 @@ func (t *Trash) writeMarker(ctx context.Context, m savedMarker, partitions []clu
 		}
 		last, _ := t.o.Replicas.LastEpochs(tp, marker.ProducerID) // the append reports errors
 		marker.CoordinatorEpoch = last.Coordinator
-		req.Partitions = append(req.Partitions, replica.AppendPartition{TP: tp, TopicID: m.topic, Records: marker.Batch()})
+		req.Partitions = append(req.Partitions, replica.AppendPartition{TP: tp, TopicID: m.topic, Records: marker.Batch(),
+			RaisesEpoch: m.Value.RaisesEpoch})
 	}
 	written, answered := make([]bool, len(partitions)), make(chan []replica.AppendResult, 1)
 	t.o.Replicas.Append(req, func(results []replica.AppendResult) { answered <- results })
@@ -196,7 +213,7 @@ func (t *Trash) writeMarker(ctx context.Context, m savedMarker, partitions []clu
 	case <-ctx.Done():
 	case results := <-answered:
 		for i, r := range results {
-			written[i] = r.Err == cluster.None || r.Err == cluster.InvalidProducerEpoch // it has a later marker
+			written[i] = r.Err == cluster.None || r.Err == cluster.InvalidProducerEpoch // it has a later marker or transaction
 		}
 	}
 	return written

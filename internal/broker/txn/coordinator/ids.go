@@ -225,7 +225,7 @@ func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster
 	if a.ReplicasLeft, err = s.c.o.Topics.HasReplicas(ctx, topic, id); err != nil {
 		return a, err
 	}
-	kept := coord.TrashedMarker{ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: m.Commit}
+	kept := coord.TrashedMarker{ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: m.Commit, RaisesEpoch: m.Version >= 2}
 	for _, tp := range partitions {
 		kept.Partitions = append(kept.Partitions, tp.Partition)
 	}
