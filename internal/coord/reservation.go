@@ -47,6 +47,8 @@ type MergePlan struct {
 	// Retried has, by partition, the fingerprints of such batches in the restored topic. Their producers may have sent
 	// them to the stand-in again.
 	Retried map[int32][]string `json:"retried,omitempty"`
+	// RetriedFrom has the offsets of these batches. Release 0.5.0 neither sets nor reads it.
+	RetriedFrom map[int32]int64 `json:"retried_from,omitempty"`
 }
 
 // Merged is the result of a merge. It is stored with the stand-in, which stays in the trash.

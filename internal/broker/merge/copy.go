@@ -83,6 +83,9 @@ func (c *copier) copyPartition(ctx context.Context, from, to int32, at *position
 	if offset, known := plan.Unacked[from]; known {
 		q.Plan.Unacked = map[int32]int64{from: offset}
 	}
+	if offset, known := plan.RetriedFrom[from]; known && len(plan.Retried[from]) > 0 {
+		q.Plan.RetriedFrom = map[int32]int64{from: offset}
+	}
 	var err error
 	if q.Leader, err = c.leaderOf(to); err != nil {
 		return err
@@ -100,6 +103,7 @@ func (c *copier) copyPartition(ctx context.Context, from, to int32, at *position
 			c.note(nil)
 		}
 		c.records.Add(resp.Records)
+		q.Plan.RetriedFrom = nil // one check is enough
 		*at, q.After, q.Read.Offset, q.Plan.Retried[from] = resp.At, resp.At, resp.Next, resp.Retried
 		if producer := resp.OpenProducer; producer != nil {
 			open := txn.Open{ProducerID: *producer, Epoch: resp.OpenEpoch, Partition: txn.Partition{

@@ -21,7 +21,8 @@ func (j *job) plan(ctx context.Context, r reservation) error {
 	if err != nil {
 		return err
 	}
-	return j.storePlan(ctx, r, coord.MergePlan{Starts: topic.Starts, Unacked: standIn.Unacked, Retried: topic.UnackedBatches})
+	return j.storePlan(ctx, r, coord.MergePlan{Starts: topic.Starts, Unacked: standIn.Unacked,
+		Retried: topic.UnackedBatches, RetriedFrom: topic.Unacked})
 }
 
 // startOver takes over a merge for which release 0.5.0 has planned to move keyed records to other partitions. The

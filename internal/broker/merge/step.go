@@ -38,6 +38,9 @@ type stepBuffers struct{ read, ready []byte }
 var freeBuffers = sync.Pool{New: func() any { return &stepBuffers{read: make([]byte, readBytes)} }}
 
 func (s *Service) answerStep(ctx context.Context, q stepRequest, _ []byte) (stepResponse, []byte, error) {
+	if err := s.confirmRetried(q); err != nil {
+		return stepResponse{}, nil, err
+	}
 	resp, err := s.takeStep(ctx, s.holders, q)
 	return resp, nil, err
 }
