@@ -127,7 +127,8 @@ func (w *world) checkBackup(lostTopics ...*topic) {
 			e := l.entries[r.number]
 			mayBeAborted := e.transaction != nil && (e.outcome != confirmed || e.wasInDoubt)
 			isDeleted := r.offset < starts[t.name][r.partition].Offset || e.fate == deleted
-			if !logs[r] && !spared[r] && !isDeleted && !l.mayBeCompacted(e) && !(l.compacted && mayBeAborted) {
+			mayBeCompacted := l.mayBeCompacted(e) || l.compacted && (mayBeAborted || e.mayBeTwice) // by its own repeat
+			if !logs[r] && !spared[r] && !isDeleted && !mayBeCompacted {
 				w.fail(givenUp, "%s: %s was at %v, and the backup keeps %v", t.name, l.describe(e), r.position, kept)
 			}
 		}
