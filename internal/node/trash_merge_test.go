@@ -125,11 +125,11 @@ func (a *accident) awaitWaiting(reason string) {
 }
 
 // wantWhole writes to all partitions, and compares all records up to these with read_uncommitted.
-func (a *accident) wantWhole() {
+func (a *accident) wantWhole(opts ...kgo.Opt) {
 	a.Helper()
 	a.write(a.producer(), 20)
 	got := map[int32][]string{}
-	for _, line := range readValues(a.T, a.first(), "t", a.next) {
+	for _, line := range readValues(a.T, a.first(), "t", a.next, opts...) {
 		var partition, offset int32
 		var value string
 		_, err := fmt.Sscanf(line, "%d-%d %s", &partition, &offset, &value)

@@ -39,11 +39,11 @@ func deleteTopicNamed(t *testing.T, adm *kadm.Client, name string) {
 }
 
 // readValues reads n records from the topic's start.
-func readValues(t *testing.T, r *running, topic string, n int) (out []string) {
+func readValues(t *testing.T, r *running, topic string, n int, opts ...kgo.Opt) (out []string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	cl := r.client(t, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	cl := r.client(t, append(opts, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	for len(out) < n {
 		f := cl.PollFetches(ctx)
 		if err := f.Err0(); err != nil {

@@ -78,5 +78,5 @@ func TestASavedCommitDoesNotEndTheNextTransaction(t *testing.T) {
 		a.awaitWaiting("coordination store")
 	})
 	a.bringBack(ops.Restore{Progress: func(klammapi.RunningMerge) { allowRestore() }})
-	a.wantWhole()
+	a.wantWhole(kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 }
