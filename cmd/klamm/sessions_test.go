@@ -8,7 +8,9 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
@@ -50,6 +52,7 @@ func useCluster(e *testscript.Env, cluster node.DevCluster) {
 	e.Setenv("KLAMM_BROKERS", cluster.BootstrapServers())
 	e.Setenv("ONE_BROKER", cluster.Bootstrap[0])
 	e.Setenv("PRINCIPAL", "User:ANONYMOUS")
+	e.Setenv("EPOCH", strconv.FormatInt(time.Now().Unix(), 10))
 	e.Setenv("WEB", cluster.Web[len("http://"):])
 	e.Setenv("XDG_CONFIG_HOME", filepath.Join(e.WorkDir, "config"))
 }

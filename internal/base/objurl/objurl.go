@@ -90,6 +90,9 @@ func (l *Location) setParameters(text string) error {
 		if err != nil || l.VersionsAt.IsZero() {
 			return errors.New("versions-at must be a time with seconds and a zone, such as 2026-12-17T14:30:00Z")
 		}
+		if time.Until(l.VersionsAt) > 48*time.Hour {
+			return errors.New("versions-at is in the future, and would select the present objects; check its date")
+		}
 	}
 	l.Endpoint, err = ParseEndpoint(endpoint)
 	return err

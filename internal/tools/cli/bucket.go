@@ -53,7 +53,7 @@ func PointFlags(f *pflag.FlagSet) {
 // Point returns the values of PointFlags. at is zero for the newest point.
 func (in *input) Point() (at time.Time, skipDamaged bool, err error) {
 	if text := in.str("at"); text != "" {
-		at, err = parseTime(text, in.Now())
+		at, err = parsePast(text, in.Now())
 	}
 	return at, in.on("skip-damaged"), err
 }

@@ -50,7 +50,7 @@ func listBucket(in *input, listURL BucketLister) (_ *result, err error) {
 	case q.Topic == "" && (at != "" || q.All):
 		return nil, usage("--at and --all need a topic")
 	case at != "":
-		if q.At, err = parseTime(at, in.Now()); err != nil {
+		if q.At, err = parsePast(at, in.Now()); err != nil {
 			return nil, err
 		}
 	}

@@ -149,6 +149,7 @@ func consume(in *input) (*result, error) {
 			Next: "See the leaders: " + shell.Command("klamm partition list", read.Topic)}
 	}
 	if err == nil && in.Terminal && shown == 0 {
+		in.noteTime(read.Since)
 		if looked > 0 {
 			in.note("No record of %s matches, of %s.", in.args[0], ops.Plural(looked, "record"))
 		} else {

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -142,6 +143,10 @@ func seekGroup(in *input) (*result, error) {
 	steps, err := in.client.PlanSeek(in, group, topics, to)
 	if err != nil {
 		return nil, err
+	}
+	in.noteTime(to.Time)
+	if note := ops.LimitedNote(steps); note != "" {
+		in.note("%s", note)
 	}
 	if to.Live || !in.dryRun { // a preview is useful before the members are stopped
 		if err := in.client.CheckSeek(in, group, to.Live); err != nil {
@@ -284,6 +289,9 @@ func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
 		return ops.SeekTo{Oldest: text == "start", Newest: text == "end"}, nil
 	}
 	when, err := parseTime(text, now)
+	if errors.Is(err, ops.ErrImplausible) {
+		return to, err
+	}
 	if err != nil {
 		return to, usageNext("Write earliest, latest, 14:30, 2h, an offset, +N, -N, group:OTHER or a file of --save.", "%q is not a time, an offset or a file", text)
 	}

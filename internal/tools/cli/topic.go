@@ -354,6 +354,7 @@ func truncateTopic(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	in.noteTime(when)
 	outlook, err := in.outlook(name)
 	if err != nil {
 		return nil, err

@@ -33,6 +33,9 @@ func (r *request) planBackup(form url.Values) (q klammapi.BucketRestore, t *klam
 			return q, nil, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not the time of a restore point", at),
 				Next: "Choose one in Deletions & undo."}
 		}
+		if err := ops.CheckPast(q.At, r.o.Now()); err != nil {
+			return q, nil, err
+		}
 	}
 	t, err = r.client.PlanBucketRestore(r, q)
 	return q, t, err

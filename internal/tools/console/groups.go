@@ -182,6 +182,7 @@ type seekPage struct {
 	Members   int
 	Skipped   ops.Count
 	Command   string
+	Note      string // how To was understood
 
 	// For a group with members, NotLive is the reason why it cannot be reset now. Otherwise the form posts LiveTo.
 	NotLive, LiveTo string
@@ -207,7 +208,10 @@ func seekPreview(r *request) (any, error) {
 		}
 	}
 	steps, err := r.client.PlanSeek(r, name, nil, to)
-	p.Steps = steps
+	p.Steps, p.Note = steps, ops.LimitedNote(steps)
+	if !to.Time.IsZero() {
+		p.Note = "The time is " + ops.ZonedTime(to.Time.UTC()) + "."
+	}
 	if to.Live && to.IsRelative() { // members commit meanwhile, and the person confirms the offsets on the page
 		_, after := ops.LiveOffsets(steps)
 		p.LiveTo = after.String()
@@ -240,8 +244,9 @@ func seekTo(text string) (ops.SeekTo, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return ops.SeekTo{By: n}, nil
 	}
-	if t, err := ops.ParseTime(text, time.Now().UTC()); err == nil {
-		return ops.SeekTo{Time: t}, nil
+	t, err := ops.ParseTime(text, time.Now().UTC())
+	if err == nil || errors.Is(err, ops.ErrImplausible) {
+		return ops.SeekTo{Time: t}, err
 	}
 	return ops.SeekTo{}, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a valid position", text), Next: "Choose earliest, latest, a time, or a number of records."}
 }

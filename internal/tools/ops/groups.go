@@ -325,6 +325,8 @@ type SeekStep struct {
 	// unnamed is set if the seek leaves the partition out. Even the same offset would make a share group forget its
 	// acknowledgements there, and members go back to it.
 	unnamed bool
+	// isLimited is set if the log does not have the offset that the seek names.
+	isLimited bool
 }
 
 // Effect returns the effect on consumers.
@@ -346,6 +348,9 @@ func (s SeekStep) Effect() string {
 
 // PlanSeek returns the changes of a seek, for the given topics, or for all topics in which the group has offsets.
 func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to SeekTo) ([]SeekStep, error) {
+	if err := CheckPast(to.Time, time.Now()); err != nil {
+		return nil, err
+	}
 	if to.Group != "" {
 		offsets, err := c.committed(ctx, to.Group)
 		if err != nil {
@@ -377,6 +382,11 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 	ends, err := c.adm.ListEndOffsets(ctx, topics...)
 	if err != nil && !to.isCoveredBy(ends) {
 		return nil, c.failed("list offsets", err)
+	}
+	longest := int64(0)
+	ends.Each(func(end kadm.ListedOffset) { longest = max(longest, end.Offset) })
+	if err := to.checkOffset(longest, time.Now()); err != nil {
+		return nil, err
 	}
 	var after kadm.ListedOffsets
 	if !to.Time.IsZero() {
@@ -412,7 +422,9 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 			case at == klammapi.NoOffset:
 				s.Next = klammapi.NoOffset
 			default:
-				s.Next = Count(min(max(to.target(s, start.Offset, end.Offset, after), start.Offset), end.Offset))
+				target := to.target(s, start.Offset, end.Offset, after)
+				s.Next = Count(min(max(target, start.Offset), end.Offset))
+				s.isLimited = int64(s.Next) != target && to.Time.IsZero()
 			}
 			steps = append(steps, s)
 		}

@@ -287,6 +287,7 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 		}
 	}
 	from, until = map[int32]int64{}, map[int32]int64{}
+	longest := int64(-1)
 	for p := range detail.Partitions {
 		if r.Partition >= 0 && p != r.Partition {
 			continue
@@ -305,6 +306,7 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 		if err := cmp.Or(start.Err, end.Err, then.Err); err != nil {
 			return nil, nil, unreadable(r.Topic, p, err)
 		}
+		longest = max(longest, end.Offset)
 		first := max(start.Offset, min(r.Offset, end.Offset))
 		switch o, ok := after.Lookup(r.Topic, p); {
 		case r.New:
@@ -321,7 +323,10 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 			from[p], until[p] = first, end.Offset
 		}
 	}
-	return from, until, nil
+	if longest < 0 {
+		return from, until, nil
+	}
+	return from, until, checkNoTime(r.Offset, longest, time.Now())
 }
 
 // poll reads until each partition has reached its offset in until. If r.Follow is set, it does not end.

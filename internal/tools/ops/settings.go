@@ -333,6 +333,9 @@ func ParseBytes(text string) (int64, error) {
 // It removes the white space that brokers ignore, so that previews judge the value that they will use.
 func Raw(key, value string) (string, error) {
 	value = strings.TrimFunc(value, func(r rune) bool { return r <= ' ' }) // as Java's String.trim
+	if key == endsKey || key == suspendedKey {                             // the wrong unit would end a protection
+		return value, checkUnit(value, time.Now())
+	}
 	if _, err := strconv.ParseInt(value, 10, 64); err == nil {
 		return value, nil
 	}

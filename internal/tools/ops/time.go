@@ -12,13 +12,28 @@ const LeastMillis = 1e12
 
 // ParseTime parses 14:30, yesterday, "2026-12-17 14:30", 2h (ago), or milliseconds since 1970. A zone may follow, as
 // in "14:30 UTC", and is otherwise that of now. Times before 1970 become 1970, because negative timestamps have other
-// meanings for brokers.
+// meanings for brokers, and no record is older.
 func ParseTime(text string, now time.Time) (time.Time, error) {
+	if err := checkUnit(strings.TrimSpace(text), now); err != nil {
+		return time.Time{}, err
+	}
 	t, err := parseAnyTime(text, now)
-	if first := time.UnixMilli(0); err == nil && t.Before(first) {
+	_, isAge := parseAge(text)
+	switch first := time.UnixMilli(0); {
+	case err != nil:
+		return t, err
+	case t.Year() > lastYear || t.Year() < firstYear && !isAge:
+		return time.Time{}, implausible("Write a date, or milliseconds since 1970.", "%q is in the year %d", text, t.Year())
+	case t.Before(first):
 		return first, nil
 	}
-	return t, err
+	return t, nil
+}
+
+// parseAge parses 2h, -2h or "2 hours ago".
+func parseAge(text string) (time.Duration, bool) {
+	age, err := ParseDuration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago"))
+	return age, err == nil
 }
 
 // zoneNamed returns UTC, an offset, or the summer or winter time of now. It returns nil for other abbreviations, which
@@ -43,6 +58,20 @@ func zoneNamed(word string, now time.Time) *time.Location {
 	return nil
 }
 
+// parseDate parses a date, which a time of day and its offset may follow. A space can stand for the T.
+func parseDate(text string, zone *time.Location) (time.Time, bool) {
+	text = strings.Replace(text, " ", "T", 1)
+	for _, clock := range []string{"T15:04:05", "T15:04"} {
+		for _, offset := range []string{"", "Z07:00", "Z0700", "Z07"} {
+			if t, err := time.ParseInLocation(time.DateOnly+clock+offset, text, zone); err == nil {
+				return t, true
+			}
+		}
+	}
+	t, err := time.ParseInLocation(time.DateOnly, text, zone)
+	return t, err == nil
+}
+
 func parseAnyTime(typed string, now time.Time) (time.Time, error) {
 	words, latest := strings.Fields(typed), now
 	if last := len(words) - 1; last > 0 {
@@ -64,7 +93,7 @@ func parseAnyTime(typed string, now time.Time) (time.Time, error) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= LeastMillis {
 		return time.UnixMilli(ms), nil
 	}
-	if age, err := ParseDuration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago")); err == nil {
+	if age, ok := parseAge(text); ok {
 		return now.Add(-age), nil
 	}
 	for _, layout := range []string{"15:04", "15:04:05"} {
@@ -76,11 +105,8 @@ func parseAnyTime(typed string, now time.Time) (time.Time, error) {
 			return at, nil
 		}
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07",
-		"2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return t, nil
-		}
+	if t, ok := parseDate(text, now.Location()); ok {
+		return t, nil
 	}
 	for _, year := range []int{now.Year(), now.Year() - 1} {
 		t, err := time.ParseInLocation("2006 2 Jan 15:04:05", fmt.Sprint(year, " ", text), now.Location())

@@ -13,6 +13,9 @@ import (
 func (c *Client) PlanTruncation(
 	ctx context.Context, name string, when time.Time,
 ) (before map[int32]int64, ranges []klammapi.OffsetRange, err error) {
+	if err := CheckPast(when, time.Now()); err != nil {
+		return nil, nil, err
+	}
 	t, err := c.Topic(ctx, name)
 	if err != nil {
 		return nil, nil, err

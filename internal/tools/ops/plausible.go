@@ -1,0 +1,101 @@
+package ops
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+)
+
+// A broker takes a time after its last record, or an offset after its last one, for the end of the log. So a value in
+// the wrong unit would delete or skip everything. This file finds the values that nobody can have meant.
+
+// ErrImplausible is the cause of an error about a value that has the right form.
+var ErrImplausible = errors.New("implausible value")
+
+const (
+	// aheadMax leaves room for tomorrow's date in any zone, which people write for "up to now".
+	aheadMax = 48 * time.Hour
+	// firstYear and lastYear limit the times that can be read. Records can have timestamps in the future.
+	firstYear, lastYear = 1900, 9999
+	// nearYears is the distance from now within which a number looks like a time.
+	nearYears = 10
+)
+
+func implausible(next, format string, args ...any) error {
+	return &Error{Kind: Usage, Text: fmt.Sprintf(format, args...), Next: next, Cause: ErrImplausible}
+}
+
+// ZonedTime formats a time in its zone, so that ParseTime reads it again.
+func ZonedTime(t time.Time) string { return t.Format("2006-01-02 15:04:05.999 MST") }
+
+// epochUnits are those in which programs count from 1970.
+var epochUnits = []struct {
+	name string
+	unit time.Duration
+}{{"seconds", time.Second}, {"milliseconds", time.Millisecond}, {"microseconds", time.Microsecond},
+	{"nanoseconds", time.Nanosecond}}
+
+// likelyTime returns the time near now that a number is in some unit. unit is empty if there is none.
+func likelyTime(n float64, now time.Time) (t time.Time, unit string) {
+	for _, u := range epochUnits {
+		seconds := n * u.unit.Seconds()
+		if math.Abs(seconds-float64(now.Unix())) < nearYears*365*24*60*60 {
+			return time.UnixMilli(int64(math.Round(seconds * 1000))).In(now.Location()), u.name
+		}
+	}
+	return time.Time{}, ""
+}
+
+// checkUnit refuses a number that is meant as milliseconds since 1970, but looks like a time in another unit.
+func checkUnit(text string, now time.Time) error {
+	n, _ := strconv.ParseFloat(text, 64) // 0 is no such time
+	t, unit := likelyTime(n, now)
+	if unit == "" || unit == "milliseconds" {
+		return nil
+	}
+	return implausible(fmt.Sprintf("For %s, write %d.", ZonedTime(t), t.UnixMilli()),
+		"%s looks like %s since 1970, but times are in milliseconds", text, unit)
+}
+
+// CheckPast refuses a time far in the future, for a change that would take it for now.
+func CheckPast(t, now time.Time) error {
+	if t.Before(now.Add(aheadMax)) {
+		return nil
+	}
+	return implausible("Check the date, or write now.", "%s is in the future", ZonedTime(t))
+}
+
+// checkNoTime refuses an offset or a number of records that is beyond the end of a log and looks like a time.
+func checkNoTime(n, end int64, now time.Time) error {
+	t, unit := likelyTime(float64(n), now)
+	if n/2 <= end || unit == "" { // a long log can have offsets of that size
+		return nil
+	}
+	return implausible(fmt.Sprintf("For that time, write %s.", t.UTC().Format(time.RFC3339Nano)),
+		"%d is far beyond the log end offset %d, and looks like %s since 1970", n, end, unit)
+}
+
+// checkOffset applies checkNoTime to the offset or the shift of a seek.
+func (to SeekTo) checkOffset(end int64, now time.Time) error {
+	if to.Offset != nil {
+		return checkNoTime(*to.Offset, end, now)
+	}
+	return checkNoTime(to.By, end, now)
+}
+
+// LimitedNote returns a sentence about the partitions whose logs do not have the offset that a seek names, or "".
+func LimitedNote(steps []SeekStep) string {
+	limited := 0
+	for _, s := range steps {
+		if s.isLimited {
+			limited++
+		}
+	}
+	if limited == 0 {
+		return ""
+	}
+	return fmt.Sprintf("In %s the offset is outside the log, so the group gets its start or its end.",
+		Plural(limited, "partition"))
+}
