@@ -33,7 +33,8 @@ const (
 	// floors of undo entries, erasures, eligible replicas, and compressed and encrypted backups.
 	VersionMerge = 6
 	// VersionResets has resets of running groups, merges of whole batches, and merges of topics that were created on
-	// purpose. It also has losses by a leader change, and fills that keep the records after a hole.
+	// purpose. It also has losses by a leader change, fills that keep the records after a hole, and undeclared settings
+	// of topics.
 	VersionResets = 7
 )
 
@@ -235,14 +236,22 @@ type VersionGate struct {
 
 // Require is Versions.Require. If the versions cannot be read, it returns that error.
 func (g *VersionGate) Require(ctx context.Context, version int32, feature string) cluster.APIError {
+	if _, err := g.Usable(ctx); err != nil {
+		return APIError(err)
+	}
+	return g.versions.Require(version, feature)
+}
+
+// Usable is Versions.Usable.
+func (g *VersionGate) Usable(ctx context.Context) (int32, error) {
 	if g.versions == nil {
 		v, err := ReadVersions(ctx, g.Store)
 		if err != nil {
-			return APIError(err)
+			return 0, err
 		}
 		g.versions = &v
 	}
-	return g.versions.Require(version, feature)
+	return g.versions.Usable(), nil
 }
 
 // Below returns the brokers that do not support a version, in order.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/broker/settings"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/wire"
 )
@@ -17,7 +16,8 @@ func (h *Handlers) handleAlterConfigs(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.AlterConfigsRequest)
 	items := make([]*configResource, len(req.Resources))
 	for i, res := range req.Resources {
-		items[i] = &configResource{kind: res.ResourceType, name: res.ResourceName, Alteration: settings.Alteration{Replace: true}}
+		items[i] = &configResource{kind: res.ResourceType, name: res.ResourceName}
+		items[i].Replace = true
 		for _, c := range res.Configs {
 			items[i].Changes = append(items[i].Changes, config.Change{Name: c.Name, Op: config.Set, Value: c.Value})
 		}

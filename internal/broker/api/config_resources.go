@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/api/auditing"
 	"klamm/internal/broker/settings"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -59,7 +60,7 @@ func (h *Handlers) alterConfigs(ctx context.Context, r *wire.Request, items []*c
 		case kmsg.ConfigResourceTypeBroker:
 			c.Entity = settings.Broker(c.name)
 		case kmsg.ConfigResourceTypeTopic:
-			c.Entity = settings.Topic(c.name)
+			c.Entity, c.Author = settings.Topic(c.name), auditing.AuthorOf(r)
 		}
 		stored = append(stored, &c.Alteration)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/quota"
+	"klamm/internal/broker/api/auditing"
 	"klamm/internal/broker/topics"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -56,7 +57,7 @@ func (h *Handlers) handleCreateTopics(ctx context.Context, r *wire.Request) {
 	c := &createTopics{mutations: h.mutationQuota(r, 6)}
 	c.Timeout, c.ValidateOnly, c.Began, c.Charge = requestTimeout(req.TimeoutMillis), req.ValidateOnly, time.Now(), charging(c.mutations)
 	for _, t := range req.Topics {
-		item := &topics.Creation{NewTopic: newTopicAsked(&t), Rights: rights}
+		item := &topics.Creation{NewTopic: newTopicAsked(&t), Rights: rights, Author: auditing.AuthorOf(r)}
 		switch {
 		case t.Topic == clusterMetadataTopic:
 			item.Err = cluster.Errorf(cluster.InvalidRequest, "Creation of internal topic %s is prohibited.", clusterMetadataTopic)
@@ -171,7 +172,7 @@ func (h *Handlers) createTopicsResponse(r *wire.Request, request *createTopics) 
 			t.NumPartitions, t.ReplicationFactor, t.ConfigErrorCode = -1, -1, int16(configError)
 			t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		} else if req.Version >= 5 {
-			t.Configs = createdConfigs(h.d.Config.DescribeTopicWith(c.Name, c.Own, nil))
+			t.Configs = createdConfigs(shownTo(r, h.d.Config.DescribeTopicWith(c.Name, c.Own, nil), c.Own))
 			if code := take(r, len(t.Configs)*createdConfigBytes, cluster.RequestTimedOut); code != cluster.None {
 				t.ConfigErrorCode, t.Configs = int16(code), []kmsg.CreateTopicsResponseTopicConfig{}
 			}

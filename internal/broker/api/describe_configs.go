@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/api/auditing"
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -53,7 +54,7 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 			e = denied
 		case res.ResourceType == kmsg.ConfigResourceTypeTopic:
 			if e = coord.APIError(err); err == nil {
-				entries, e = h.describeTopicConfigs(&res, found[res.ResourceName])
+				entries, e = h.describeTopicConfigs(r, &res, found[res.ResourceName])
 			}
 		case res.ResourceType == kmsg.ConfigResourceTypeBroker:
 			entries, e = h.describeBrokerConfigs(&res)
@@ -119,7 +120,8 @@ func (h *Handlers) configsDenied(r *wire.Request, op acl.Operation, kind kmsg.Co
 	return cluster.APIError{}
 }
 
-func (h *Handlers) describeTopicConfigs(res *kmsg.DescribeConfigsRequestResource, t *topics.Stored) ([]config.Entry, cluster.APIError) {
+func (h *Handlers) describeTopicConfigs(r *wire.Request, res *kmsg.DescribeConfigsRequestResource,
+	t *topics.Stored) ([]config.Entry, cluster.APIError) {
 	if err := cluster.ValidateTopicName(res.ResourceName); err != nil {
 		return nil, cluster.Errorf(cluster.InvalidTopicException, "Topic name is invalid: %v", err)
 	}
@@ -138,7 +140,15 @@ func (h *Handlers) describeTopicConfigs(res *kmsg.DescribeConfigsRequestResource
 			return e.IsDefault() && (config.IsOwnTopicKey(e.Name) || config.IsTopicKeyOfKafka4(e.Name))
 		})
 	}
-	return entries, cluster.APIError{}
+	return shownTo(r, entries, settings), cluster.APIError{}
+}
+
+// shownTo returns the description of a topic with the sources that a client gets; see config.AsDeclared.
+func shownTo(r *wire.Request, entries []config.Entry, settings map[string]string) []config.Entry {
+	if auditing.AuthorOf(r) == config.ByKafkaClient {
+		config.AsDeclared(entries, settings)
+	}
+	return entries
 }
 
 func (h *Handlers) describeGroupConfigs(res *kmsg.DescribeConfigsRequestResource, stored map[string]map[string]string) ([]config.Entry, cluster.APIError) {

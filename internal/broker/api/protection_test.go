@@ -79,7 +79,7 @@ func TestPatternsOfAllBrokersProtectTopicsAtOnce(t *testing.T) {
 		}
 		same(t, "NONE", b.deletes(6, "other"))
 		described := b.describe(4, topicResource, "audit", protection).Configs[0]
-		if *described.Value != "true" || described.Source != kmsg.ConfigSourceDynamicDefaultBrokerConfig {
+		if *described.Value != "true" || described.ConfigSynonyms[0].Source != kmsg.ConfigSourceDynamicDefaultBrokerConfig {
 			t.Errorf("described as %+v", described)
 		}
 		// The topic's own setting has priority, as for every other setting.

@@ -18,8 +18,7 @@ import (
 // Alteration is a change of the settings of one topic, one broker or all brokers, and the outcome.
 type Alteration struct {
 	Entity
-	Changes []config.Change
-	Replace bool // Changes is the whole new set
+	config.Edit
 
 	Err cluster.APIError
 }
@@ -77,6 +76,9 @@ func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly b
 			}
 			var settings map[string]string
 			settings, a.Err = m.altered(a, nodes[i])
+			if !a.Err.Failed() && a.Kind == coord.TopicConfigs {
+				settings, a.Err = topics.Declare(ctx, &gate, m.Config.Broker(), a.Name, nodes[i].settings, settings, a.Edit)
+			}
 			if !a.Err.Failed() && slices.ContainsFunc(slices.Collect(maps.Values(settings)), config.IsUnencrypted) {
 				a.Err = gate.Require(ctx, coord.VersionKafka4, "A password without password.encoder.secret")
 			}
@@ -208,7 +210,7 @@ func (m *Manager) altered(a *Alteration, n *configNode) (map[string]string, clus
 	}
 	switch {
 	case err == nil && isTopic:
-		config.DropPassedProtectionEnd(settings, a.Changes, time.Now())
+		config.DropPassedProtectionEnd(settings, a.Effective(n.settings), time.Now())
 		return settings, internaltopic.Check(a.Name, internaltopic.Settings{Before: n.settings, After: settings})
 	case err == nil:
 		return settings, cluster.APIError{}
@@ -230,7 +232,7 @@ func (m *Manager) alteredTopic(a *Alteration, n *configNode) (map[string]string,
 	if a.Replace {
 		return m.Config.ValidateTopic(withOwnSettings(wholeSet(a.Changes), n.settings))
 	}
-	settings, err := m.Config.AlterTopic(n.settings, a.Changes)
+	settings, err := m.Config.AlterTopic(n.settings, a.Effective(n.settings))
 	if err != nil {
 		return nil, err
 	}

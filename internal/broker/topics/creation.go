@@ -36,6 +36,7 @@ type Creation struct {
 	NewTopic
 	// Rights are those of the client. Only a restoration needs them.
 	Rights Rights
+	Author config.Author // of Settings
 	// ForMerge marks the restoration that a merge makes itself. The rights were checked when the merge began.
 	ForMerge bool
 
@@ -103,6 +104,10 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 				if !c.Err.Failed() {
 					c.Err = RequireSetting(ctx, &gate, key)
 				}
+			}
+			if !c.Err.Failed() {
+				edit := config.Edit{Author: c.Author, Changes: asChanges(c.Settings)}
+				c.Own, c.Err = Declare(ctx, &gate, m.Config.Broker(), c.Name, nil, c.Own, edit)
 			}
 		}
 		if !c.Err.Failed() {

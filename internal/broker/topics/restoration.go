@@ -179,6 +179,10 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if c.Own, c.Err = m.restoredSettings(r.topic.Config, c.otherSettings()); c.Err.Failed() {
 		return nil
 	}
+	gate, edit := &coord.VersionGate{Store: m.Store}, config.Edit{Author: c.Author, Changes: asChanges(c.otherSettings())}
+	if c.Own, c.Err = Declare(ctx, gate, m.Config.Broker(), c.Name, r.topic.Config, c.Own, edit); c.Err.Failed() {
+		return nil
+	}
 	if c.Err = internaltopic.Check(c.Name, internaltopic.Settings{Before: r.topic.Config, After: c.Own}); c.Err.Failed() {
 		return nil
 	}

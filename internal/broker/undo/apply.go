@@ -100,7 +100,7 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 		return s.keepsLess(entity, settings, than)
 	}
 	after := restored(stored.Value, entries, keepsLess)
-	back := &settings.Alteration{Entity: entity, Changes: differences(stored.Value, after)}
+	back := &settings.Alteration{Entity: entity, Edit: config.Edit{Changes: differences(stored.Value, after)}}
 	for _, change := range back.Changes {
 		r.Effects = append(r.Effects, describe(change))
 	}

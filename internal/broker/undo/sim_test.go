@@ -242,7 +242,7 @@ func anybody(acl.Operation, acl.ResourceType, string) bool { return true }
 
 // set changes a setting, or with "" removes it.
 func (b *broker) set(key, value string) {
-	a := &settings.Alteration{Entity: settings.Topic("t"), Changes: []config.Change{{Name: key, Value: &value}}}
+	a := &settings.Alteration{Entity: settings.Topic("t"), Edit: config.Edit{Changes: []config.Change{{Name: key, Value: &value}}}}
 	if strings.HasPrefix(key, "log.") {
 		a.Entity = settings.Broker("")
 	}

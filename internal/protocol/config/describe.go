@@ -59,7 +59,7 @@ func (d *Dynamic) DescribeTopicWith(topic string, overrides map[string]string, k
 	values := effectiveTopic(s.effective.defaultsOf(topic), overrides)
 	var out []Entry
 	for _, def := range topicDefinitions {
-		if _, set := overrides[def.Name]; !wanted(keys, def.Name) || def.Internal && !set {
+		if _, set := overrides[def.Name]; !wanted(keys, def.Name) || def.Internal && !set || def.Name == DeclaredKey {
 			continue
 		}
 		value := render(values[def.Name])

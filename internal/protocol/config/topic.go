@@ -35,6 +35,7 @@ var topicDefinitions = byName(append([]*Definition{
 	onBroker("log.trash.retention.ms", own(def("trash.retention.ms", Long, "86400000", High, atLeast(0), "How long the topic or its records can be restored after their deletion. The data stays on disk for that time; 0 removes it at once."))),
 	own(def(BucketCopyKey, Boolean, "true", Medium, nil, "Whether the backup at bucket.url has the records of the topic. With false, the topic is restored empty, at its end offsets.")),
 	own(def(DeletionProtectionKey, Boolean, "false", High, nil, "Whether the topic is protected: nobody can delete it, not even a super user, while this is true. That is the default of internal topics.")),
+	own(internal(def(DeclaredKey, List, "", Low, nil, "Those of klamm's own settings that other tools manage."))),
 	own(internal(def(ProtectionEndsKey, Long, "0", Medium, atLeast(0), "Time in milliseconds since 1970 at which deletion.protection ends; 0: never."))),
 	own(internal(def(ProtectionSuspendedKey, Long, "0", Medium, atLeast(0), "Time in milliseconds since 1970 up to which the topic can be deleted although it is protected."))),
 	onBroker("log.local.retention.bytes", def("local.retention.bytes", Long, "-2", Medium, atLeast(-2), "Local size limit of a topic with remote storage; -2 takes retention.bytes.")),
@@ -50,8 +51,10 @@ var topicDefinitions = byName(append([]*Definition{
 
 var topicIndex = indexByName(topicDefinitions)
 
-// TopicKeys returns the topic keys sorted by name. The caller must not change them.
-func TopicKeys() []*Definition { return topicDefinitions }
+// TopicKeys returns the topic keys that clients can set, sorted by name. The caller must not change them.
+func TopicKeys() []*Definition {
+	return slices.DeleteFunc(slices.Clone(topicDefinitions), func(d *Definition) bool { return d.Name == DeclaredKey })
+}
 
 // LookupTopic finds a topic key.
 func LookupTopic(name string) (*Definition, bool) {

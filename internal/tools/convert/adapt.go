@@ -81,6 +81,8 @@ func (d *decision) adaptSettingToKafka(owner kraft.Resource, key string, values 
 			values[successor] = cmp.Or(values[successor], values[key])
 		}
 		delete(values, key)
+	case key == config.DeclaredKey: // nobody has set it, so it needs no note
+		kraft.Unset(d.Image.Configs, owner, key)
 	case isOwn, name == "message.format.version", name == "message.downconversion.enable":
 		kraft.Unset(d.Image.Configs, owner, key)
 		d.notes.add(unknownToKafka, "%s of %s", key, describe(owner))

@@ -22,6 +22,14 @@ type configChange struct {
 	op    kmsg.IncrementalAlterConfigOp
 }
 
+// AuthorOf returns the kind of client that has sent a request.
+func AuthorOf(r *wire.Request) config.Author {
+	if IsFromTool(r) {
+		return config.ByKlammTool
+	}
+	return config.ByKafkaClient
+}
+
 // ConfigsAltered describes the configs that a request has altered.
 func ConfigsAltered(b *Broker, r *wire.Request) func(wire.Response) []Item {
 	req := r.Msg.(*kmsg.IncrementalAlterConfigsRequest)
@@ -39,6 +47,9 @@ func ConfigsAltered(b *Broker, r *wire.Request) func(wire.Response) []Item {
 		var changes []configChange
 		for _, c := range res.Configs {
 			if c.Op == kmsg.IncrementalAlterConfigOpDelete {
+				if !IsFromTool(r) && config.IsUndeclared(former[resourceKey(res.ResourceType, res.ResourceName)], c.Name) {
+					continue // the setting stays
+				}
 				c.Value = nil
 			}
 			changes = append(changes, configChange{c.Name, c.Value, c.Op})
