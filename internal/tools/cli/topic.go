@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
@@ -32,16 +31,7 @@ func topicCommands() []Command {
 			}},
 		{Path: "topic describe", Args: "TOPIC", Min: 1, Max: 1, Short: "Show one topic: its partitions, settings and consumers",
 			Example: "klamm topic describe orders", Complete: topicNames, Run: showTopic},
-		{Path: "topic create", Args: "TOPIC [KEY=VALUE...]", Min: 1, Max: -1, Short: "Create a topic, optionally with settings",
-			Example: "klamm topic create orders --partitions 12 --config retention.ms=7d", Changes: true, Run: createTopic,
-			Flags: func(f *pflag.FlagSet) {
-				f.IntP("partitions", "p", 0, "number of partitions (default: num.partitions of the brokers)")
-				f.IntP("replication-factor", "r", 0, "replicas of each partition (default: default.replication.factor)")
-				alias(f, "replication-factor", "replicas", "copies")
-				f.StringArray("config", nil, "a setting as `KEY=VALUE`; repeatable")
-				alias(f, "config", "topic-config")
-				f.Bool("if-not-exists", false, "succeed without a change if the topic exists")
-			}},
+		createCommand(),
 		alterCommand(),
 		{Path: "topic unset", Args: "TOPIC KEY...", Min: 2, Max: -1, Short: "Remove settings of a topic, so that the brokers' settings apply",
 			Example: "klamm topic unset orders retention.ms", Changes: true, Complete: topicThenKeys,
@@ -237,37 +227,6 @@ func rawSettings(args []string) (map[string]string, error) {
 		}
 	}
 	return settings, nil
-}
-
-func createTopic(in *input) (*result, error) {
-	settings, err := rawSettings(slices.Concat(in.args[1:], in.list("config")))
-	if err != nil {
-		return nil, err
-	}
-	t, err := in.client.CreateTopic(in, ops.NewTopic{Name: in.args[0], Partitions: in.num("partitions"), Copies: in.num("replication-factor"), Settings: settings}, in.dryRun)
-	if errors.Is(err, kerr.TopicAlreadyExists) && !errors.Is(err, ops.ErrBeingDeleted) && in.on("if-not-exists") {
-		return existingTopic(in), nil
-	}
-	if err != nil {
-		return nil, withSettingHint(err, settings)
-	}
-	shape := ""
-	if t.Partitions > 0 {
-		shape = ": " + shapeOf(t.Partitions, t.Copies)
-	}
-	if in.dryRun {
-		return said(t, "Would create %s%s. Nothing has changed.", t.Name, shape), nil
-	}
-	return said(t, "Created %s%s. Write to it: %s", t.Name, shape, shell.Command("klamm produce", t.Name)), nil
-}
-
-// existingTopic describes a topic that a creation has met, as far as the user may see it.
-func existingTopic(in *input) *result {
-	t, shape := ops.Topic{Name: in.args[0], Partitions: -1, Copies: -1, Bytes: -1}, ""
-	if found, _ := in.client.Topics(in, ops.TopicFilter{Pattern: t.Name, Internal: true}); len(found) == 1 {
-		t, shape = found[0], ": "+shapeOf(found[0].Partitions, found[0].Copies)
-	}
-	return said(t, "%s exists already%s. Nothing has changed.", t.Name, shape)
 }
 
 func shapeOf(partitions, replicas int) string {
