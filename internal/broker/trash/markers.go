@@ -73,9 +73,9 @@ func (t *Trash) KeepMarker(ctx context.Context, name string, id cluster.TopicID,
 	return true, nil
 }
 
-// saveMarker stores the outcome of a transaction once. A leader that has not learned of the deletion yet can take records
-// of the producer's next transaction, too. With transaction.version 2 that has its own epoch, and so its own marker.
-// Before that nothing tells the two apart, and the first outcome counts.
+// saveMarker stores the outcome of a transaction once. A leader that has not learned of the deletion yet can take
+// records of the producer's next transaction, too. With transaction.version 2 that has its own epoch, and so its own
+// marker. Before that nothing tells the two apart, and the first outcome counts.
 func (t *Trash) saveMarker(ctx context.Context, topic *coord.Found[coord.TrashedTopic], m coord.TrashedMarker) error {
 	create := func(node string) error {
 		_, err := t.o.Store.Multi(ctx, coord.Check(topic.Path, topic.Stat.Version), coord.Create(node, coord.EncodeTrashedMarker(m)))
