@@ -124,10 +124,17 @@ func (s *Service) List(ctx context.Context, c Caller, q klammapi.UndoRequest) (k
 		}
 		entries, list.KeptMs = found[0].entries(), s.keptFor(q.Topic, own[q.Topic]).Milliseconds()
 	}
+	entries = slices.DeleteFunc(slices.Clone(entries), func(e entry) bool {
+		return !e.IsPending() || e.Routine || checkLasts(e.UndoEntry, s.now()) != nil || !s.sees(c, e)
+	})
+	concerns, err := s.concernsOf(ctx, entries, q.Concerning)
+	if err != nil {
+		return list, err
+	}
 	for _, e := range slices.Backward(entries) {
-		if e.IsPending() && !e.Routine && checkLasts(e.UndoEntry, s.now()) == nil && s.sees(c, e) {
-			list.Entries = append(list.Entries, s.describe(c, e))
-		}
+		described := s.describe(c, e)
+		described.Concerns = concerns[e.ID]
+		list.Entries = append(list.Entries, described)
 	}
 	slices.SortStableFunc(list.Entries, func(a, b klammapi.UndoEntry) int { return b.At.Compare(a.At) })
 	return list, nil

@@ -30,9 +30,21 @@ type UndoEntry struct {
 	Unread []string `json:"unread,omitempty"`
 	// CrowdedOn has the brokers whose disks need the space of the hidden records, or will soon.
 	CrowdedOn []int32 `json:"crowdedOn,omitempty"`
+	// Concerns is set if an entry of ACLs or of the brokers' defaults has the name in UndoRequest.Concerning.
+	Concerns UndoConcern `json:"concerns,omitempty"`
 	// Lost names the hidden records that full disks have removed.
 	Lost []string `json:"lost,omitempty"`
 }
+
+// UndoConcern is the role of a name in an entry that belongs to no topic or group.
+type UndoConcern string
+
+// The roles.
+const (
+	ConcernsPrincipal UndoConcern = "principal"
+	ConcernsResource  UndoConcern = "resource"
+	ConcernsSetting   UndoConcern = "setting" // its key, or the brokers that have it
+)
 
 // LossNote returns a sentence about Lost, which must not be empty.
 func (e UndoEntry) LossNote() string {
@@ -62,6 +74,8 @@ type UndoRequest struct {
 	ID     string `json:"id,omitempty"`
 	Topic  string `json:"topic,omitempty"` // instead of ID, for a list or a purge of all its entries
 	DryRun bool   `json:"dryRun,omitempty"`
+	// Concerning is a principal, a resource or a setting, for UndoEntry.Concerns in a list.
+	Concerning string `json:"concerning,omitempty"`
 }
 
 // UndoList is one broker's list of entries, the newest first. Records and bytes are those of that broker.

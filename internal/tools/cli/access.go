@@ -165,6 +165,7 @@ func removeRules(in *input) (*result, error) {
 	if in.dryRun {
 		remove = in.client.CountRules
 	}
+	outlook := in.client.Outlook(in, "")
 	n, err := remove(in, rules)
 	if err != nil {
 		return nil, err
@@ -176,7 +177,7 @@ func removeRules(in *input) (*result, error) {
 	if in.dryRun {
 		return said(rules, "Would remove %s. Nothing has changed.", ops.Plural(n, "ACL")), nil
 	}
-	return said(n, "Removed %s.", ops.Plural(n, "ACL")), nil
+	return in.withUndo(said(n, "Removed %s.", ops.Plural(n, "ACL")), in.client.EntrySince(in, outlook, "acls", "")), nil
 }
 
 func checkRule(in *input) (*result, error) {

@@ -35,7 +35,6 @@ type Command struct {
 	// that name a cluster, and handle signals themselves.
 	Offline bool
 
-	IsNoun    bool     // without arguments it prints its help, as nouns do that only have verbs
 	Hidden    bool     // an old spelling that the help does not list
 	MayBeZero []string // options that take "" or 0, which other commands refuse
 	UsageCode int      // the exit code for wrong usage, if it is not 2
@@ -88,9 +87,6 @@ func (c Command) build(env Env, g *globals) *cobra.Command {
 	}
 	complete := c.firstAsOption(cmd.Flags())
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 && c.IsNoun && !g.yes {
-			return pflag.ErrHelp
-		}
 		return cmp.Or(c.checkArgs(complete(args)), checkValues(cmd.CommandPath(), cmd.Flags(), c.MayBeZero))
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {

@@ -14,7 +14,7 @@ func commands() []Command {
 var nounHelp = map[string]string{
 	"topic":      "Create, show, change and delete topics",
 	"trash":      "List and restore deleted topics",
-	"undo":       "Bring back a deleted topic, its records, or a group's offsets",
+	"undo":       "Bring back a deleted topic, its records, a group's offsets, or ACLs",
 	"bucket":     "Check the continuous backup, and restore topics from it",
 	"deletion":   "Show deletions of topics that run or wait, and the reasons",
 	"group":      "Show consumer groups and their lag, and reset their offsets",

@@ -15,10 +15,12 @@ import (
 
 func undoCommands() []Command {
 	return []Command{
-		{Path: "undo", Args: "NAME", Min: 1, Max: 1, Short: nounHelp["undo"], Example: "klamm undo orders",
+		{Path: "undo", Args: "[NAME]", Max: 1, Short: nounHelp["undo"], Example: "klamm undo orders",
 			Long: "It looks for a topic or a group in the pending deletions, the trash, the undo entries and the backup. " +
-				"It lists the ways back, and offers to undo the latest change. Put -- before a name such as list.",
-			Changes: true, IsNoun: true, Complete: undoableNames, Run: undoName},
+				"It also finds deleted ACLs by their principal or resource, and a change of the brokers' defaults by its key. " +
+				"It lists the ways back, and offers the first. Without a name it lists the latest changes. " +
+				"Put -- before a name such as list.",
+			Changes: true, Complete: undoableNames, Run: undoName},
 		{Path: "undo list", Short: "List the changes that can be undone, the newest first", Example: "klamm undo list",
 			Long: "These are deleted topics, records, groups, offsets and ACLs, offset resets, and shorter retentions or other " +
 				"cleanup policies, from any client. They stay for log.trash.retention.ms.", Run: listUndoable},

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,8 +11,11 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-// undoName shows the ways back of a topic or a group, and takes the best one.
+// undoName shows the ways back of a name, and takes the best one.
 func undoName(in *input) (*result, error) {
+	if len(in.args) == 0 {
+		return listLatest(in)
+	}
 	back := in.client.WaysBack(in.Context, in.args[0])
 	in.restartTimeout() // a source that hangs must not use up the time for the others
 	in.noteWays(back)
@@ -24,6 +28,10 @@ func undoName(in *input) (*result, error) {
 		return nil, usageNext("Leave out --yes, or take the latest change back with: "+best.Command,
 			"both a topic and a group named %q have changes to undo", back.Name)
 	}
+	if in.yes && best.Concerns == klammapi.ConcernsResource { // a script that repeats a restore must grant nothing
+		return nil, usageNext("Leave out --yes, or bring them back with: "+best.Command,
+			"the only change of %q to undo is a deletion of ACLs", back.Name)
+	}
 	r, err := in.take(best)
 	if r == nil {
 		return nil, err
@@ -33,7 +41,29 @@ func undoName(in *input) (*result, error) {
 	if !in.dryRun && best.Topic != "" && slices.ContainsFunc(back.Ways[1:], hidesMore) {
 		r.tail = append(r.tail, "An earlier change can be undone, too: "+klammapi.UndoCommand(best.Topic))
 	}
+	if i := slices.IndexFunc(back.Ways[1:], func(w ops.Way) bool { return w.Kind == "acls" }); i >= 0 && !in.dryRun {
+		r.tail = append(r.tail, "A deletion of ACLs can be undone, too: "+back.Ways[1+i].Command)
+	}
 	return r, err
+}
+
+// latestShown limits the changes that klamm undo lists without a name.
+const latestShown = 10
+
+func listLatest(in *input) (*result, error) {
+	if in.yes {
+		return nil, usageNext("For example: klamm undo orders --yes", "--yes needs the name of what to undo")
+	}
+	r, err := listUndoable(in)
+	if err != nil {
+		return nil, err
+	}
+	entries := r.data.([]ops.UndoEntry)
+	if more := len(entries) - latestShown; more > 0 {
+		r.rows, r.tail = entries[:latestShown], append(r.tail, fmt.Sprintf("And %d more: klamm undo list", more))
+	}
+	r.tail = append(r.tail, "Undo a change with klamm undo NAME, which also looks in the backup. See: klamm undo --help")
+	return r, nil
 }
 
 // undone is the data of klamm undo NAME. Result is that of the first way's command.

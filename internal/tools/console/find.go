@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"html/template"
@@ -79,14 +80,19 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// wayHits returns the topics and groups with a way back whose names contain a text in lower case.
+// wayHits returns the topics and groups with a way back whose names contain a text in lower case, and the changes of
+// ACLs and defaults whose descriptions do.
 func wayHits(ctx context.Context, c *ops.Client, asked string) (hits []hit, _ []ops.Unasked) {
 	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
-	found := c.FindWays(ctx, func(w ops.Way) bool { return strings.Contains(strings.ToLower(w.Name()), asked) })
+	found := c.FindWays(ctx, func(w ops.Way) bool { return strings.Contains(strings.ToLower(cmp.Or(w.Name(), w.What)), asked) })
 	seen := map[string]bool{}
 	for _, w := range found.Ways {
 		kind := "undo a change"
+		if w.Name() == "" {
+			hits = append(hits, hit{w.What, kind, entryAddress(w.ID, "apply")})
+			continue
+		}
 		if w.Kind == "topic" {
 			kind = "deleted topic"
 		}

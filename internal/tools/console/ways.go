@@ -67,7 +67,7 @@ type waysPage struct {
 func waysBack(r *request) (any, error) {
 	name := r.query("name")
 	if name == "" {
-		return nil, &ops.Error{Kind: ops.Usage, Text: "this page needs the name of a topic or a group",
+		return nil, &ops.Error{Kind: ops.Usage, Text: "this page needs the name of a topic, a group or a principal",
 			Next: "Deletions & undo lists all changes that can be undone."}
 	}
 	b := r.client.WaysBack(r, name)

@@ -54,13 +54,18 @@ func (c *Client) DeletedInBucket(ctx context.Context) (deleted klammapi.BucketDe
 
 // FindWays returns the ways that pass a test. It asks only the controller, so it does not count what would return.
 func (c *Client) FindWays(ctx context.Context, keep func(Way) bool) *WaysBack {
+	return c.findWays(ctx, klammapi.UndoRequest{}, keep)
+}
+
+func (c *Client) findWays(ctx context.Context, q klammapi.UndoRequest, keep func(Way) bool) *WaysBack {
 	var s WaySources
 	var errs [4]error
 	var all sync.WaitGroup
 	all.Go(func() { s.Deletions, errs[0] = c.Deletions(ctx) })
 	all.Go(func() { s.Trash, errs[1] = c.DeletedTopics(ctx) })
 	all.Go(func() {
-		if err := c.Ask(ctx, "/undo", &s.Undo); !NotFound.Is(err) { // a release before 0.4.0 has no entries
+		err := c.ownRequest(ctx, -1, undoRequest("/undo", q), &s.Undo)
+		if !NotFound.Is(err) { // a release before 0.4.0 has no entries
 			errs[2] = err
 		}
 	})
@@ -76,9 +81,14 @@ func (c *Client) FindWays(ctx context.Context, keep func(Way) bool) *WaysBack {
 }
 
 // WaysBack looks for a topic, a group or an id in the pending deletions, the trash, the undo entries and the backup.
+// After their ways come those of ACLs and of the brokers' defaults that have the name: if a topic was deleted with its
+// ACLs, it is the topic that people ask for.
 func (c *Client) WaysBack(ctx context.Context, name string) *WaysBack {
-	b := c.FindWays(ctx, func(w Way) bool { return name != "" && (w.Name() == name || w.ID == name) })
+	b := c.findWays(ctx, klammapi.UndoRequest{Concerning: name}, func(w Way) bool {
+		return name != "" && (w.Name() == name || w.ID == name)
+	})
 	b.Name = name
+	b.Ways = append(b.Ways, slices.DeleteFunc(b.sources.Ways(), func(w Way) bool { return w.Concerns == "" })...)
 	c.countReturns(ctx, b.Ways)
 	if !slices.ContainsFunc(b.Ways, func(w Way) bool { return w.OfRecords() && w.Count > 0 }) {
 		c.addOlderRecords(ctx, b)
@@ -111,7 +121,7 @@ const pointSearchTimeout = 8 * time.Second
 // addOlderRecords adds the ways to the records before a topic's log start offsets. They come last, because ordinary
 // retention may have deleted those records.
 func (c *Client) addOlderRecords(ctx context.Context, b *WaysBack) {
-	ofDefaults := slices.DeleteFunc(b.sources.Ways(), func(w Way) bool { return !w.OfRecords() || w.Topic != "" })
+	ofDefaults := slices.DeleteFunc(b.sources.Ways(), func(w Way) bool { return !w.OfRecords() || w.Topic != "" || w.Concerns != "" })
 	hasBackup := !b.sources.Backup.Point.IsZero()
 	if len(ofDefaults) == 0 && !hasBackup {
 		return
@@ -175,7 +185,7 @@ func (b *WaysBack) Best() (Way, error) {
 	case w.From == FromBackup && w.NameTaken:
 		return w, &Error{Kind: Failed, Text: "topic " + w.Topic + " exists, so its backup needs another name",
 			Next: "Restore it with: " + w.Command}
-	case w.Name() == "" && w.ID != b.Name:
+	case w.Name() == "" && w.ID != b.Name && w.Concerns == "":
 		return w, &Error{Kind: Failed, Text: "this change of the brokers' defaults concerns other topics, too",
 			Next: "Undo it for all: " + w.Command}
 	default:
