@@ -50,8 +50,8 @@ func TestATransactionEndsInADeletedTopicAfterItsCoordinatorHasLostAFollower(t *t
 	})
 }
 
-// A leader that learns late of a deletion takes the records of a transaction, after the coordinator has saved the commit
-// of the one before.
+// A leader that learns late of a deletion takes the records of a transaction, after the coordinator has saved the
+// commit of the one before.
 func TestASavedCommitDoesNotEndTheNextTransaction(t *testing.T) {
 	a := newAccident(t, 1)
 	store := a.engine.Client()
