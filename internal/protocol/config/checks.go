@@ -17,6 +17,8 @@ type checker struct {
 	used    map[string]bool // keys that were looked up for a listener and have an effect
 	faults  []Fault
 	doubts  []Warning
+
+	missingChecks map[string]string // see Broker.MissingChecks
 }
 
 func (c *checker) fault(key, format string, args ...any) {

@@ -36,6 +36,12 @@ func ClientWarnings(props map[string]string) []string {
 			out = append(out, fmt.Sprintf("unknown key %s is ignored; did you mean %s?", key, near))
 		}
 	}
+	if m, err := ParseLoginModule(props[jaasKey]); err == nil && m.Class == loginModules[oauthBearer] {
+		isOther := func(name string) bool { return !strings.HasPrefix(name, strimziPrefix) }
+		if names := slices.DeleteFunc(slices.Sorted(maps.Keys(m.Options)), isOther); len(names) > 0 {
+			out = append(out, fmt.Sprintf("klamm ignores these options of %s: %s", jaasKey, describeOptions(names)))
+		}
+	}
 	if _, set := props["security.protocol"]; !set && out == nil {
 		for _, key := range []string{jaasKey, "sasl.mechanism", "ssl.truststore.location", "ssl.truststore.certificates", "ssl.keystore.location", "ssl.keystore.key"} {
 			if props[key] != "" {

@@ -214,6 +214,7 @@ func (t *translation) bitnamiLogins(listeners []Endpoint) {
 // because bitnamiLogins has its entries.
 func (t *translation) systemProperties(env []string) systemProperties {
 	p := systemPropertiesOf(env)
+	p.addStrimziVariables(env)
 	if file := p[jaasFileProperty]; t.isBitnami && strings.HasPrefix(file, "/opt/bitnami/kafka/conf") &&
 		path.Base(file) == "kafka_jaas.conf" && !t.machine.exists(file) {
 		delete(p, jaasFileProperty)

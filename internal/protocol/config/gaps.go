@@ -30,7 +30,6 @@ var gaps = []gap{
 		"*.policy.class.name client.quota.callback.class group.share.assignors " + jwtValidatorKey},
 	{"klamm has no two-phase commit", false, "transaction.two.phase.commit.enable"},
 	{"brokers get their tokens with client credentials or from a file", false, "sasl.oauthbearer.assertion.*"},
-	{"the expected audience and issuer are checked if they are set", false, "sasl.oauthbearer.allow.unverified.*"},
 	{"klamm does not check whether ZooKeeper's certificate is revoked", false,
 		"zookeeper.ssl.crl.enable zookeeper.ssl.ocsp.enable"},
 	{"klamm chooses it by itself", true, "*.threads *.linger.ms *.purge.interval.requests queued.max.* " +
@@ -65,7 +64,8 @@ func matchesAny(patterns, key string) bool {
 
 // IsReadAtStart reports whether klamm reads a key of Kafka 4 that has no Definition.
 func IsReadAtStart(key string) bool {
-	return key == "config.providers" || slices.ContainsFunc(tokenLoginKeys, func(k string) bool {
+	keys := append([]string{anyAudienceKey, anyIssuerKey}, tokenLoginKeys...)
+	return key == "config.providers" || slices.ContainsFunc(keys, func(k string) bool {
 		return strings.HasPrefix(k, "sasl.oauthbearer.") && strings.HasSuffix(key, k)
 	})
 }
@@ -85,23 +85,4 @@ func checkUndefined(key string) *Error {
 		return refuse(cluster.InvalidConfig, "Unknown broker config name: %s%s", key, hint(key))
 	}
 	return nil
-}
-
-// MissingChecks returns the settings of the file that ask for a security check which klamm does not make, with the
-// reason for each.
-func (b *Broker) MissingChecks() map[string]string {
-	missing := map[string]string{}
-	for key, value := range b.explicit {
-		switch value = strings.TrimSpace(value); {
-		case key == "zookeeper.ssl.crl.enable" || key == "zookeeper.ssl.ocsp.enable":
-			if b.values[key] == true && b.ZooKeeper.Connect != "" {
-				missing[key] = gapOf(key).reason
-			}
-		case strings.HasSuffix(key, jwtValidatorKey):
-			if value != "" && !strings.HasPrefix(value, "org.apache.kafka.common.security.oauthbearer.") {
-				missing[key] = gapOf(jwtValidatorKey).reason
-			}
-		}
-	}
-	return missing
 }

@@ -196,6 +196,11 @@ func (s settings) addSystemProperties(p systemProperties) []Fault {
 	for key, v := range p.settings(has) {
 		s[key] = setting{v, source}
 	}
+	for name, v := range p {
+		if isCheckProperty(name) {
+			s[name] = setting{v, "environment"}
+		}
+	}
 	lookups := map[string]func(JAASFile) string{}
 	for _, l := range s.listeners() {
 		for _, m := range s.mechanisms(l) {

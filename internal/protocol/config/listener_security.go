@@ -136,6 +136,7 @@ func (c *checker) checkListenerSecurity(b *Broker) {
 	if class := c.text("principal.builder.class"); class != "" && class != brokerIndex["principal.builder.class"].Default {
 		c.fault("principal.builder.class", "names a Java class that decides who clients are; klamm cannot load it and does not start without it: remove the key")
 	}
+	c.findMissingChecks(b)
 }
 
 // listenerKeys looks keys up as one listener, and one mechanism of it, has them.
@@ -236,7 +237,11 @@ func (c *checker) mechanism(s *SASL, k listenerKeys, m string) {
 	for _, class := range []string{"sasl.server.callback.handler.class", "sasl.login.class", "sasl.login.callback.handler.class"} {
 		own := append(slices.Clone(ownHandlers[class]), oauthValidators...)
 		if name, text := k.find(class); text != "" && !(m == oauthBearer && slices.Contains(own, strings.TrimSpace(text))) {
-			c.fault(name, "names a Java class that decides who may authenticate; klamm loads none: remove the key")
+			next := "remove the key"
+			if m == oauthBearer && class == "sasl.server.callback.handler.class" {
+				next = fmt.Sprintf("replace the key by %s, %s and %s", jwksKey, issuerKey, audienceKey)
+			}
+			c.fault(name, "names a Java class that decides who may authenticate; klamm loads none: %s", next)
 		}
 	}
 	name, text := k.find("sasl.jaas.config")

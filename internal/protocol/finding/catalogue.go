@@ -46,7 +46,7 @@ func catalogue() []kind {
 		{"store-member-down", from{brokers: {Warning}}, "members of `etcd.cluster` are missing, but a further one may fail"},
 		{"certificate-expired", from{brokers: {Error}}, "a certificate of a broker, or its CA, [has expired](../guide/rotation.md)"},
 		{"security-check-missing", from{brokers: {Error}},
-			"a broker's file asks for a security check that [klamm does not make](settings.md#settings-that-do-less-than-in-kafka)"},
+			"a broker [lacks a security check](security.md#missing-checks) that Kafka would make with its settings"},
 		{"certificate-expires", from{brokers: {Warning}},
 			"a certificate [must be renewed](../guide/rotation.md): it is in its last 30 days, and in its last quarter"},
 		{"broker-password-stale", from{brokers: {Error}}, "a broker authenticates to the others with a password that has been changed"},

@@ -27,10 +27,10 @@ func (s State) securityFindings() (out []Finding) {
 		for _, key := range slices.Sorted(maps.Keys(b.MissingChecks)) {
 			out = append(out, Finding{
 				Code: "security-check-missing", Severity: Error, Subject: fmt.Sprint("broker ", b.ID),
-				What:  fmt.Sprintf("Broker %d sets %s, but %s.", b.ID, key, b.MissingChecks[key]),
-				Means: "The broker accepts certificates or tokens that this check would refuse.",
+				What:  fmt.Sprintf("Broker %d lacks a security check. %s: %s.", b.ID, key, b.MissingChecks[key]),
+				Means: "The broker may accept certificates or tokens that this check would refuse.",
 				Ends:  "It does not end by itself.",
-				Next:  "Get that protection in another way, remove the setting from the broker's file, and restart it.",
+				Next:  "Correct the broker's file, and restart it. See \"Missing checks\" in docs/reference/security.md.",
 			})
 		}
 		if b.StaleLogin != "" {

@@ -126,7 +126,7 @@ type Security struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// StaleLogin is the SCRAM user with which the broker logs in to others, if the cluster has another password for it.
 	StaleLogin string `json:"staleLogin,omitempty"`
-	// MissingChecks are the settings that ask for a security check which klamm does not make, each with the reason.
+	// MissingChecks are the security checks that the broker does not make: the setting to change, and the reason.
 	MissingChecks map[string]string `json:"missingChecks,omitempty"`
 }
 
