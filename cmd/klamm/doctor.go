@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/hostport"
 	"klamm/internal/base/textfile"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/finding"
@@ -209,6 +210,7 @@ func brokersToAsk(bootstrap, commandConfig string) (func(context.Context) (*doct
 		return nil, fmt.Errorf("--bootstrap-server %q has no address", bootstrap)
 	}
 	for i := range servers {
+		servers[i] = hostport.Server(servers[i])
 		client, err := connect(servers[i])
 		if err != nil {
 			return nil, fmt.Errorf("--bootstrap-server %s: %w", bootstrap, err)

@@ -61,7 +61,7 @@ func (b *service) followConfigs() {
 			b.driver.SetTrashRetention(trash.Retention(b.cfg, now))
 		}
 		if slices.ContainsFunc(changed, func(key string) bool { return strings.Contains(key, "max.connections") }) {
-			b.server.SetLimits(limits(now))
+			b.server.SetLimits(withResolvedOverrides(limits(now), b.log))
 		}
 	})
 	b.dynamic.OnTopic(func(topic string, now *config.LogConfig) {

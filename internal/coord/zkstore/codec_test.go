@@ -16,6 +16,7 @@ func TestConnectStringsAreRead(t *testing.T) {
 		"a:2181":                   "a:2181 ",
 		"a, b:2182 ,[::1]:3/kafka": "a:2181 b:2182 [::1]:3 /kafka",
 		"a:1/x/y/":                 "a:1 /x/y",
+		"fd00::7:2182,fd00::1:7/k": "[fd00::7]:2182 [fd00::1:7]:2181 /k",
 		"a:1/":                     "a:1 ",
 		"":                         "error",
 		"/chroot":                  "error",

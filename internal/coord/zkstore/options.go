@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/hostport"
 	"klamm/internal/base/textfile"
 	"klamm/internal/coord"
 )
@@ -105,7 +106,7 @@ func ParseConnect(s string) (hosts []string, chroot string, err error) {
 		}
 	}
 	for _, server := range textfile.List(servers) {
-		host, port, err := net.SplitHostPort(server)
+		host, port, err := net.SplitHostPort(withBrackets(server))
 		if err != nil {
 			host, port = strings.Trim(server, "[]"), defaultPort
 		}
@@ -118,4 +119,15 @@ func ParseConnect(s string) (hosts []string, chroot string, err error) {
 		return nil, "", errors.New("no server is configured; want host:port[,host:port...][/chroot]")
 	}
 	return hosts, chroot, nil
+}
+
+// withBrackets puts brackets around an IPv6 address that a port follows. ZooKeeper's client takes the text after the
+// last colon for the port. But the port is optional here, so fd00::1:7 stays an address: ZooKeeper is hardly ever on a
+// privileged port.
+func withBrackets(server string) string {
+	port, _ := strconv.ParseUint(server[strings.LastIndexByte(server, ':')+1:], 10, 16) // 0 for other text
+	if hostport.IsIPv6(server) && port < 1024 {
+		return server
+	}
+	return hostport.Bracket(server)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/hostport"
 	"klamm/internal/base/httpclient"
 	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
@@ -97,7 +98,7 @@ func awaitBrokers(ctx context.Context, list, file, count, seconds string) error 
 	}
 	seeds := textfile.List(list)
 	for i, seed := range seeds {
-		seeds[i] = seed[strings.LastIndexByte(seed, '/')+1:] // without the name of a listener
+		seeds[i] = hostport.Server(seed)
 	}
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.RequestRetries(0))...)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"klamm/internal/base/hostport"
 	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 )
@@ -267,6 +268,7 @@ func init() {
 // fill sets the typed fields from the parsed values. The checker has set the others, such as listeners and log dirs.
 func (b *Broker) fill() {
 	fill(b, brokerFields, b.values)
+	b.WebListen, b.Etcd.Listen = hostport.Bracket(b.WebListen), hostport.Bracket(b.Etcd.Listen)
 	b.fillZooKeeper()
 	b.fillGroups()
 	if older, ok := b.values["delegation.token.master.key"].(string); ok && b.Tokens.Secret == "" {

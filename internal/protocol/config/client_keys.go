@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/base/hostport"
 	"klamm/internal/base/spelling"
 	"klamm/internal/base/textfile"
 )
@@ -63,9 +64,7 @@ func BootstrapServers(props map[string]string) string {
 	resolved, _ := resolveProperties(props) // ParseClient reports the faults
 	servers := textfile.List(resolved["bootstrap.servers"])
 	for i, s := range servers {
-		if _, address, ok := strings.Cut(s, "://"); ok { // Java ignores the name of a listener
-			servers[i] = address
-		}
+		servers[i] = hostport.Server(s)
 	}
 	return strings.Join(servers, ",")
 }

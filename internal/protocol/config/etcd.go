@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/hostport"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -66,12 +67,12 @@ func ParseEtcdMember(text string) (EtcdMember, error) {
 	if err := checkAddress(addr, 1); err != nil {
 		return EtcdMember{}, fmt.Errorf("%q: %w", text, err)
 	}
-	return EtcdMember{cluster.BrokerID(n), addr}, nil
+	return EtcdMember{cluster.BrokerID(n), hostport.Bracket(addr)}, nil
 }
 
 // checkAddress checks that an address is host:port, with a port of at least the given number.
 func checkAddress(addr string, portMin uint64) error {
-	host, port, err := net.SplitHostPort(addr)
+	host, port, err := net.SplitHostPort(hostport.Bracket(addr))
 	if err != nil || host == "" && portMin > 0 {
 		return fmt.Errorf("%q is not host:port", addr)
 	}
@@ -97,7 +98,7 @@ func ParseEtcdEndpoint(text string, tls bool) (string, error) {
 	if err := checkAddress(strings.TrimSuffix(addr, "/"), 1); err != nil {
 		return "", err
 	}
-	u := url.URL{Scheme: scheme, Host: strings.TrimSuffix(addr, "/")}
+	u := url.URL{Scheme: scheme, Host: hostport.Bracket(strings.TrimSuffix(addr, "/"))}
 	return u.String(), nil
 }
 

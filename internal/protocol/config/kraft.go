@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"klamm/internal/base/hostport"
 )
 
 // machine has the facts about this machine that a translation depends on.
@@ -208,7 +210,7 @@ func (t *translation) voters(own controllerListener, id string, isController boo
 	key, list := votersKey, splitEntries(t.text(votersKey))
 	if servers := splitEntries(t.text(bootstrapKey)); len(list) == 0 && len(servers) > 0 {
 		key = bootstrapKey
-		host, port, _ := net.SplitHostPort(servers[0])
+		host, port, _ := net.SplitHostPort(hostport.Bracket(servers[0]))
 		isOwn := port == fmt.Sprint(own.Port) && (isLoopback(host) || host == t.machine.name || slices.Contains(own.hosts, host))
 		if len(servers) > 1 || !isController || !isOwn {
 			t.fault(key, "has no ids, and the members of etcd need them: set %s to id@host:port of each controller, on all brokers", votersKey)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"klamm/internal/base/hostport"
 	"klamm/internal/base/lazy"
 )
 
@@ -24,9 +25,10 @@ func (l Endpoint) Address() string { return net.JoinHostPort(l.Host, strconv.Ito
 // String returns Kafka's spelling.
 func (l Endpoint) String() string { return l.Name + "://" + l.Address() }
 
-var endpointForm = lazy.Regexp(`^([^:/,\s]+)://(?:\[([0-9a-fA-F:.%]+)\]|([0-9a-zA-Z\-%._]*)):(\d+)$`)
+// endpointForm is as in Kafka (SocketServerConfigs): the port follows the last colon, and brackets are optional.
+var endpointForm = lazy.Regexp(`^([^:/,\s]+)://(?:\[([0-9a-zA-Z\-%._:]+)\]|([0-9a-zA-Z\-%._:]*)):(\d+)$`)
 
-const endpointAllowed = "NAME://host:port, where host may be empty or an IPv6 address in brackets, separated by commas"
+const endpointAllowed = "NAME://host:port, where host may be empty or an IPv6 address, separated by commas"
 
 // splitEntries is splitList without empty entries, which scripts leave when they join lists.
 func splitEntries(text string) []string {
@@ -38,7 +40,8 @@ func parseEndpoints(text string) ([]Endpoint, error) {
 	var out []Endpoint
 	for _, part := range splitEntries(text) {
 		m := endpointForm().FindStringSubmatch(part)
-		if m == nil {
+		// Kafka would advertise a host such as "kafka:9092", which no client can reach.
+		if m == nil || strings.Contains(m[3], ":") && !hostport.IsIPv6(m[3]) {
 			return nil, fmt.Errorf("%q is not of the form %s", part, endpointAllowed)
 		}
 		port, err := strconv.Atoi(m[4])
@@ -146,7 +149,7 @@ func (c *checker) checkClashes(listeners []Endpoint) {
 			}
 		}
 	}
-	host, port, err := net.SplitHostPort(c.text("web.listen"))
+	host, port, err := net.SplitHostPort(hostport.Bracket(c.text("web.listen")))
 	if c.text("web.listen") == "" {
 		return
 	}

@@ -166,7 +166,7 @@ func TestListenersAreJudgedTogether(t *testing.T) {
 		{"ports of the system's choice", map[string]string{"listeners": "A://127.0.0.1:0,B://127.0.0.1:0", "listener.security.protocol.map": "A:PLAINTEXT,B:PLAINTEXT", "inter.broker.listener.name": "A"}, ""},
 		{"none", map[string]string{"listeners": ""}, "at least one listener"},
 		{"no scheme", map[string]string{"listeners": "localhost:9092"}, `"localhost:9092" is not of the form NAME://host:port`},
-		{"bare IPv6", map[string]string{"listeners": "PLAINTEXT://::1:9092"}, "IPv6 address in brackets"},
+		{"IPv6 without a port", map[string]string{"listeners": "PLAINTEXT://fd00::7"}, "NAME://host:port"},
 		{"port too large", map[string]string{"listeners": "PLAINTEXT://:99999"}, "no port between 0 and 65535"},
 		{"name without protocol", map[string]string{"listeners": "X://:9092"}, "add X:PLAINTEXT to listener.security.protocol.map"},
 		{"unknown protocol", map[string]string{"listener.security.protocol.map": "A:TLS"}, "names no security protocol"},

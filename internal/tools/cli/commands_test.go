@@ -156,7 +156,7 @@ func TestEveryListOptionTakesAllLines(t *testing.T) {
 			}
 		})
 	}
-	if got := strings.Join(brokerList("a\nb:1 c"), ","); got != "a:9092,b:1,c:9092" {
+	if got := strings.Join(brokerList("a\nb:1 SSL://::1:2 [::1]"), ","); got != "a:9092,b:1,[::1]:2,[::1]:9092" {
 		t.Errorf("brokers: %s", got)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 	"sigs.k8s.io/yaml"
 
+	"klamm/internal/base/hostport"
 	"klamm/internal/base/lazy"
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
@@ -266,7 +267,7 @@ const silentBroker = 3 * time.Second
 func brokerList(text string) []string {
 	var out []string
 	for _, part := range textfile.List(text) {
-		if !strings.Contains(part, ":") {
+		if part = hostport.Server(part); !strings.Contains(part, ":") || strings.HasSuffix(part, "]") {
 			part += ":9092"
 		}
 		out = append(out, part)

@@ -10,7 +10,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/hostport"
 	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
 	"klamm/internal/tools/clientprops"
@@ -84,9 +84,7 @@ func backoff(attempt int) time.Duration {
 func seedBrokers(text string) ([]string, error) {
 	var seeds []string
 	for _, part := range textfile.List(text) {
-		if _, addr, found := strings.Cut(part, "://"); found { // Kafka's clients ignore the name of a listener
-			part = addr
-		}
+		part = hostport.Server(part)
 		_, port, err := net.SplitHostPort(part)
 		if _, perr := strconv.ParseUint(port, 10, 16); err != nil || perr != nil {
 			return nil, says("Invalid url in bootstrap.servers: %s", part)
