@@ -2,24 +2,21 @@ package oauth
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/rsa"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/url"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/httpclient"
-	"klamm/internal/base/wait"
-
-	"github.com/go-jose/go-jose/v4"
-
 	"klamm/internal/base/textfile"
+	"klamm/internal/base/wait"
 )
 
 const (
@@ -35,10 +32,11 @@ type keySet struct {
 	o      *Options
 	log    *slog.Logger
 	client *http.Client
+	logged map[string]bool // notes about keys; owned by the running attempt to read them
 
 	mu struct {
 		sync.Mutex
-		keys     []jose.JSONWebKey
+		keys     []key
 		read     time.Time     // of the last attempt
 		fetching chan struct{} // closed when the running attempt has ended; nil for none
 	}
@@ -76,11 +74,11 @@ func (s *keySet) run(ctx context.Context) {
 	}
 }
 
-// find returns the keys with an id, or all keys for a token that names none. If the id is unknown it reads the keys
-// again first.
-func (s *keySet) find(ctx context.Context, id string) []jose.JSONWebKey {
+// find returns the keys with an id, or all keys for a token that names none. If none of them is usable, it reads the
+// keys again first.
+func (s *keySet) find(ctx context.Context, id string) []key {
 	found, isOld := s.known(id)
-	if len(found) > 0 || !isOld {
+	if slices.ContainsFunc(found, key.isUsable) || !isOld {
 		return found
 	}
 	if err := s.refresh(ctx); err != nil {
@@ -92,11 +90,11 @@ func (s *keySet) find(ctx context.Context, id string) []jose.JSONWebKey {
 
 // known returns the keys with an id. isOld reports whether the last attempt to read keys was long enough ago for
 // another one.
-func (s *keySet) known(id string) (found []jose.JSONWebKey, isOld bool) {
+func (s *keySet) known(id string) (found []key, isOld bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, k := range s.mu.keys {
-		if id == "" || k.KeyID == id {
+		if id == "" || k.id == id {
 			found = append(found, k)
 		}
 	}
@@ -119,6 +117,12 @@ func (s *keySet) refresh(ctx context.Context) error {
 	s.mu.fetching = done
 	s.mu.Unlock()
 	keys, err := s.read(ctx)
+	if err == nil {
+		s.logChanges(keys)
+	}
+	if err == nil && !slices.ContainsFunc(keys, key.isUsable) {
+		err = noUsableKey(keys)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.read, s.mu.fetching = time.Now(), nil
@@ -129,7 +133,37 @@ func (s *keySet) refresh(ctx context.Context) error {
 	return err
 }
 
-func (s *keySet) read(ctx context.Context) ([]jose.JSONWebKey, error) {
+// logChanges logs the keys that are skipped or weak, unless it did so for the last key set.
+func (s *keySet) logChanges(keys []key) {
+	logged := map[string]bool{}
+	for _, k := range keys {
+		level, message, reason := slog.LevelWarn, "skipping a key of the JWKS, so its tokens are refused", k.skipped
+		switch public, isRSA := k.public.(*rsa.PublicKey); {
+		case isRSA && public.N.BitLen() < rsaBitsMinKafka:
+			message = "using a weak key of the JWKS, which Kafka refuses. Replace it at the provider"
+			reason = fmt.Errorf("it has only %d bits", public.N.BitLen())
+		case reason == nil:
+			continue
+		case errors.Is(reason, errNotForSignatures):
+			level = slog.LevelInfo
+		}
+		note := k.id + ": " + reason.Error()
+		if !s.logged[note] && !logged[note] {
+			s.log.Log(context.Background(), level, message, "url", s.o.JWKS, "kid", k.id, "reason", reason)
+		}
+		logged[note] = true
+	}
+	s.logged = logged
+}
+
+func noUsableKey(keys []key) error {
+	if len(keys) == 0 {
+		return errors.New("the key set has no public key for signatures")
+	}
+	return fmt.Errorf("the key set has no public key for signatures: key %q is skipped, because %w", keys[0].id, keys[0].skipped)
+}
+
+func (s *keySet) read(ctx context.Context) ([]key, error) {
 	from, err := url.Parse(s.o.JWKS)
 	if err != nil {
 		return nil, err
@@ -161,29 +195,4 @@ func (s *keySet) read(ctx context.Context) ([]jose.JSONWebKey, error) {
 		return nil, fmt.Errorf("the answer has more than %d bytes", keysBytesMax)
 	}
 	return parseKeys(text)
-}
-
-// parseKeys returns the public keys for signatures. It leaves out keys of other kinds: a shared secret would let its
-// holders sign, and a provider may have kinds that this version does not know.
-func parseKeys(text []byte) ([]jose.JSONWebKey, error) {
-	var set struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	if err := textfile.JSON("", strings.TrimPrefix(string(text), textfile.BOM), &set); err != nil {
-		return nil, fmt.Errorf("parse the key set: %w", err)
-	}
-	var out []jose.JSONWebKey
-	for _, raw := range set.Keys {
-		var k jose.JSONWebKey
-		if err := k.UnmarshalJSON(raw); err != nil || !k.Valid() || k.Use == "enc" {
-			continue
-		}
-		if k = k.Public(); k.Valid() { // the public part of a shared secret is empty
-			out = append(out, k)
-		}
-	}
-	if len(out) == 0 {
-		return nil, errors.New("the key set has no public key for signatures")
-	}
-	return out, nil
 }

@@ -69,6 +69,10 @@ func (v *Validator) Validate(ctx context.Context, text string) (Token, error) {
 	if len(text) > tokenBytesMax {
 		return Token{}, fmt.Errorf("the token has %d bytes, more than %d", len(text), tokenBytesMax)
 	}
+	text = strings.TrimRight(text, "=") // the padding of the signature
+	if strings.Contains(text, "=") {
+		return Token{}, errors.New("the token's header or claims have the padding of base64, which RFC 7515 forbids")
+	}
 	parsed, err := jwt.ParseSigned(text, algorithms)
 	if err != nil {
 		return Token{}, fmt.Errorf("parse the token: %w", err)
@@ -84,12 +88,16 @@ func (v *Validator) Validate(ctx context.Context, text string) (Token, error) {
 // verify decodes the claims if one of the provider's keys fits the signature.
 func (v *Validator) verify(ctx context.Context, token *jwt.JSONWebToken, dest ...any) error {
 	id := token.Headers[0].KeyID
-	err := fmt.Errorf("the token is signed with the key %q, which %s does not have", id, v.o.JWKS)
-	for _, k := range v.keys.find(ctx, id) {
-		if k.Algorithm != "" && k.Algorithm != token.Headers[0].Algorithm {
+	err := fmt.Errorf("the token is signed with the key %.200q, which was not among those last read from %s", id, v.o.JWKS)
+	keys := v.keys.find(ctx, id)
+	if len(keys) > 0 && !slices.ContainsFunc(keys, key.isUsable) {
+		return fmt.Errorf("the token is signed with the key %q of %s, which is skipped because %w", id, v.o.JWKS, keys[0].skipped)
+	}
+	for _, k := range keys {
+		if !k.isUsable() {
 			continue
 		}
-		if err = token.Claims(k.Key, dest...); err == nil {
+		if err = token.Claims(k.public, dest...); err == nil {
 			return nil
 		}
 	}
@@ -101,6 +109,11 @@ func (v *Validator) check(c *jwt.Claims, all map[string]any, now time.Time) (Tok
 	if c.Expiry == nil || c.IssuedAt == nil {
 		return Token{}, errors.New("the token needs the claims exp and iat")
 	}
+	if *c.Expiry < *c.IssuedAt {
+		return Token{}, errors.New("the token expires before it was issued")
+	}
+	// iat may be ahead, as in Kafka, because the provider's clock may be. Only nbf says when a token becomes valid.
+	c.IssuedAt = nil
 	if err := c.ValidateWithLeeway(jwt.Expected{Issuer: v.o.Issuer, AnyAudience: v.o.Audiences, Time: now}, v.o.ClockSkew); err != nil {
 		return Token{}, err
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -111,7 +112,7 @@ func TestOnlyTokensOfTheProviderAreValid(t *testing.T) {
 	for fact, token := range map[string]string{
 		"expired":                          p.token(good(map[string]any{"exp": past(time.Minute)})),
 		"not yet valid":                    p.token(good(map[string]any{"nbf": past(-time.Minute)})),
-		"issued in the future":             p.token(good(map[string]any{"iat": past(-time.Minute)})),
+		"issued after its end":             p.token(good(map[string]any{"iat": past(-2 * time.Hour)})),
 		"of another issuer":                p.token(good(map[string]any{"iss": "https://other"})),
 		"without an issuer":                p.token(good(map[string]any{"iss": nil})),
 		"for another audience":             p.token(good(map[string]any{"aud": "web"})),
@@ -133,8 +134,11 @@ func TestOnlyTokensOfTheProviderAreValid(t *testing.T) {
 			t.Errorf("a token %s is valid for %q", fact, got.Subject)
 		}
 	}
-	if _, err := v.Validate(t.Context(), p.token(good(map[string]any{"exp": past(20 * time.Second)}))); err != nil {
+	if _, err := v.Validate(t.Context(), p.token(good(map[string]any{"iat": past(time.Hour), "exp": past(20 * time.Second)}))); err != nil {
 		t.Errorf("the difference of clocks is not allowed for: %v", err)
+	}
+	if _, err := v.Validate(t.Context(), p.token(good(map[string]any{"iat": past(-2 * time.Minute)}))+"=="); err != nil {
+		t.Errorf("a padded token from a provider whose clock is ahead: %v", err)
 	}
 }
 
@@ -226,8 +230,12 @@ func FuzzKeySet(f *testing.F) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(text))
 		keys, _ := parseKeys(text)
 		for _, k := range keys {
-			if !k.IsPublic() {
-				t.Errorf("a key is not public: %T", k.Key)
+			switch k.public.(type) {
+			case *rsa.PublicKey, *ecdsa.PublicKey, ed25519.PublicKey:
+			default:
+				if k.isUsable() {
+					t.Errorf("a key is not public: %T", k.public)
+				}
 			}
 		}
 	})
