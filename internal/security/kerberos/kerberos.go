@@ -9,11 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"klamm/internal/base/lazy"
 )
 
 // clockSkew is the largest difference between the clocks of a client and this broker. Kerberos has the same default.
@@ -23,7 +25,7 @@ const clockSkew = 5 * time.Minute
 type Options struct {
 	// Keytab is the file with the keys of Principal. Each login reads it, so that new keys are used at once.
 	Keytab string
-	// Principal is the service that clients get tickets for: service/host@REALM.
+	// Principal is the service that clients get tickets for: service/host@REALM. The realm is optional.
 	Principal string
 	// Rules are those of sasl.kerberos.principal.to.local.rules.
 	Rules []string
@@ -42,10 +44,10 @@ type Acceptor struct {
 // New checks the options. It returns an error if the keytab has no keys of the principal.
 func New(o Options) (*Acceptor, error) {
 	service, realm := types.ParseSPNString(o.Principal)
-	if realm == "" || len(service.NameString) != 2 || service.NameString[0] == "" || service.NameString[1] == "" {
+	if len(service.NameString) != 2 || service.NameString[0] == "" || service.NameString[1] == "" {
 		return nil, fmt.Errorf("principal %q does not have the form service/host@REALM", o.Principal)
 	}
-	a := &Acceptor{keytab: o.Keytab, service: service, realm: realm, principal: o.Principal}
+	a := &Acceptor{keytab: o.Keytab, service: service, realm: realm}
 	for _, text := range o.Rules {
 		r, err := parseRule(text)
 		if err != nil {
@@ -57,16 +59,28 @@ func New(o Options) (*Acceptor, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Java completes a principal with the default realm of krb5.conf. A broker needs no such file, so the keytab decides.
+	realms := map[string]bool{}
 	for _, e := range keys.Entries {
-		if e.Principal.Realm == realm && strings.Join(e.Principal.Components, "/") == service.PrincipalNameString() {
-			return a, nil
+		if slices.Equal(e.Principal.Components, service.NameString) && (realm == "" || e.Principal.Realm == realm) {
+			a.realm, realms[e.Principal.Realm] = e.Principal.Realm, true
 		}
 	}
-	return nil, fmt.Errorf("keytab %s has no keys of %s", o.Keytab, o.Principal)
+	switch {
+	case len(realms) == 0:
+		return nil, fmt.Errorf("keytab %s has no keys of %s", o.Keytab, o.Principal)
+	case len(realms) > 1:
+		return nil, fmt.Errorf("keytab %s has keys of %s in several realms: add @REALM to the principal", o.Keytab, o.Principal)
+	}
+	a.principal = service.PrincipalNameString() + "@" + a.realm
+	return a, nil
 }
 
+// keytabPrefix is the type of a keytab in front of its path, as MIT's tools print it. Java drops it.
+var keytabPrefix = lazy.Regexp(`(?i)^(file|any|srvtab):`)
+
 func readKeytab(file string) (*keytab.Keytab, error) {
-	text, err := os.ReadFile(file)
+	text, err := os.ReadFile(keytabPrefix().ReplaceAllString(file, ""))
 	if err != nil {
 		return nil, fmt.Errorf("read the keytab: %w", err)
 	}

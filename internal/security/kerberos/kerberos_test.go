@@ -172,6 +172,16 @@ func TestAClientLogsInWithATicket(t *testing.T) {
 	}
 }
 
+func TestTheRealmAndTheKeytabAreReadAsInJava(t *testing.T) {
+	a, err := New(Options{Keytab: "FILE:" + acceptor(t).keytab, Principal: service, Rules: []string{"DEFAULT"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if user, err := newClient().login(t, a); user != "alice" || err != nil {
+		t.Errorf("user %q, %v", user, err)
+	}
+}
+
 func TestTicketsWithAddressesOrAnotherKeyVersionAreAccepted(t *testing.T) {
 	c, key := newClient(), keysOf(t, service, "secret").Entries[0].Key
 	c.change = func(ticket *messages.Ticket) {
