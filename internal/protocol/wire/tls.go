@@ -25,6 +25,9 @@ func (c *Conn) handshakeTLS() error {
 			return err // probably a check whether the port is open
 		}
 		c.srv.stats.AuthenticationFailed.Add(1)
+		if c.listener.TLSExplain != nil {
+			err = c.listener.TLSExplain(err)
+		}
 		return &violation{reason: "TLS handshake failed", err: err, key: -1}
 	}
 	if c.listener.TLSPrincipal == nil || c.listener.SASL != nil {

@@ -172,7 +172,7 @@ func look(cfg *config.TLS, others ...string) []fileState {
 func (s *Source) warn(message string) { s.log.Warn(message, "listener", s.name) }
 
 func read(cfg *config.TLS, warn func(string)) (*material, error) {
-	keys, err := readKeys(cfg)
+	keys, err := readKeys(cfg, warn)
 	if err != nil {
 		return nil, err
 	}

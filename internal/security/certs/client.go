@@ -24,7 +24,7 @@ func Client(cfg *config.TLS) (*tls.Config, error) {
 		return nil, err
 	}
 	if cfg.KeyStore.Location != "" || cfg.Key != "" {
-		if c.Certificates, err = readKeys(cfg); err != nil {
+		if c.Certificates, err = readKeys(cfg, ignore); err != nil {
 			return nil, err
 		}
 	}

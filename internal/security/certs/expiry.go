@@ -28,7 +28,7 @@ func Inspect(cfg *config.TLS, keyFile string) ([]klammapi.Certificate, error) {
 		keys = make([]tls.Certificate, 1)
 		keys[0], err = tls.LoadX509KeyPair(cfg.KeyStore.Location, keyFile)
 	case cfg.KeyStore.Location != "" || cfg.Key != "":
-		keys, err = readKeys(cfg)
+		keys, err = readKeys(cfg, func(string) {})
 	}
 	if err != nil {
 		return nil, err

@@ -43,7 +43,7 @@ func FuzzStores(f *testing.F) {
 			t.Fatal(err)
 		}
 		store := config.Store{Location: path, Password: password}
-		_, _ = readKeys(&config.TLS{KeyStore: store, KeyPassword: password})
+		_, _ = readKeys(&config.TLS{KeyStore: store, KeyPassword: password}, func(string) {})
 		_, _ = Trusted(&config.TLS{TrustStore: store}, func(string) {})
 		_, _ = readRevoked(path)
 	})

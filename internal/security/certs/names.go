@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 )
 
 // ForHost returns a copy of a client's configuration for a connection to a host. If the configuration checks names, the
@@ -34,7 +35,11 @@ func chainsOf(sent []*x509.Certificate, trusted *x509.CertPool) ([][]*x509.Certi
 	if len(sent) == 0 {
 		return nil, errNoCertificate
 	}
-	return sent[0].Verify(x509.VerifyOptions{Roots: trusted, Intermediates: poolOf(sent[1:])})
+	chains, err := sent[0].Verify(x509.VerifyOptions{Roots: trusted, Intermediates: poolOf(sent[1:])})
+	if err != nil {
+		return nil, explain(err, sent)
+	}
+	return chains, nil
 }
 
 func poolOf(certs []*x509.Certificate) *x509.CertPool {
@@ -56,15 +61,33 @@ func verifyServer(sent []*x509.Certificate, trusted *x509.CertPool, host string)
 // matchHost checks the name of the first certificate. The others are its CAs.
 func matchHost(chain []*x509.Certificate, host string) error {
 	leaf := chain[0]
-	if len(leaf.DNSNames) > 0 || net.ParseIP(host) != nil {
-		return leaf.VerifyHostname(host)
+	err := leaf.VerifyHostname(host)
+	if err == nil || net.ParseIP(host) != nil {
+		return err
 	}
-	// Go applies the name constraints of a CA only to alternative names, so a common name would escape them.
+	names := leaf.DNSNames
+	if len(names) == 0 {
+		names = []string{leaf.Subject.CommonName}
+		err = (&x509.Certificate{DNSNames: names}).VerifyHostname(host)
+	}
+	if err != nil && !slices.ContainsFunc(names, func(name string) bool { return matchesInLabel(name, host) }) {
+		return err
+	}
+	// Go applies the name constraints of a CA only to the names that it accepts itself, so these would escape them.
 	for _, ca := range chain[1:] {
 		if len(ca.PermittedDNSDomains)+len(ca.ExcludedDNSDomains) > 0 {
 			return fmt.Errorf("the certificate needs %s as a subject alternative name, because its CA has name constraints", host)
 		}
 	}
-	named := &x509.Certificate{DNSNames: []string{leaf.Subject.CommonName}}
-	return named.VerifyHostname(host)
+	return nil
+}
+
+// matchesInLabel reports whether a host matches a name with a wildcard in a part of its first label, such as
+// kafka-*.example.org. Java and OpenSSL accept those, and Go does not.
+func matchesInLabel(name, host string) bool {
+	pattern, domain, _ := strings.Cut(strings.ToLower(name), ".")
+	label, hostDomain, _ := strings.Cut(strings.ToLower(strings.TrimSuffix(host, ".")), ".")
+	prefix, suffix, isWildcard := strings.Cut(pattern, "*")
+	rest, hasPrefix := strings.CutPrefix(label, prefix)
+	return isWildcard && domain != "" && domain == hostDomain && label != "" && hasPrefix && strings.HasSuffix(rest, suffix)
 }

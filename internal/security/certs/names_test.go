@@ -48,18 +48,21 @@ func TestTheCommonNameCountsWithoutADNSName(t *testing.T) {
 		host     string
 		accepted bool
 	}{
-		"a common name":            {ca.Issue("k1"), "k1", true},
-		"in another case":          {ca.Issue("K1.test"), "k1.test", true},
-		"a wildcard":               {ca.Issue("*.kafka.test"), "k1.kafka.test", true},
-		"beside an address":        {ca.Issue("k1", "10.0.0.1"), "k1", true},
-		"an alternative address":   {ca.Issue("k1", "10.0.0.1"), "10.0.0.1", true},
-		"another address":          {ca.Issue("k1", "10.0.0.1"), "10.0.0.2", false},
-		"another name":             {ca.Issue("k2"), "k1", false},
-		"beside a DNS name":        {ca.Issue("k1", "k2"), "k1", false},
-		"an address as the name":   {ca.Issue("10.0.0.1"), "10.0.0.1", false},
-		"no name at all":           {ca.Issue(""), "", false},
-		"an unknown CA":            {testcluster.NewCA(t).Issue("k1"), "k1", false},
-		"outside the CA's domains": {limited.Issue("k1.test"), "k1.test", false},
+		"a common name":             {ca.Issue("k1"), "k1", true},
+		"in another case":           {ca.Issue("K1.test"), "k1.test", true},
+		"a wildcard":                {ca.Issue("*.kafka.test"), "k1.kafka.test", true},
+		"a wildcard in a label":     {ca.Issue("k1", "kafka-*.test"), "Kafka-1.test", true},
+		"another prefix":            {ca.Issue("k1", "kafka-*.test"), "zk-1.test", false},
+		"a wildcard for two labels": {ca.Issue("k1", "kafka-*.test"), "kafka-1.a.test", false},
+		"beside an address":         {ca.Issue("k1", "10.0.0.1"), "k1", true},
+		"an alternative address":    {ca.Issue("k1", "10.0.0.1"), "10.0.0.1", true},
+		"another address":           {ca.Issue("k1", "10.0.0.1"), "10.0.0.2", false},
+		"another name":              {ca.Issue("k2"), "k1", false},
+		"beside a DNS name":         {ca.Issue("k1", "k2"), "k1", false},
+		"an address as the name":    {ca.Issue("10.0.0.1"), "10.0.0.1", false},
+		"no name at all":            {ca.Issue(""), "", false},
+		"an unknown CA":             {testcluster.NewCA(t).Issue("k1"), "k1", false},
+		"outside the CA's domains":  {limited.Issue("k1.test"), "k1.test", false},
 	} {
 		if err := connectTo(t, c.server, ForHost(client, c.host)); (err == nil) != c.accepted {
 			t.Errorf("%s: %v, want accepted: %t", name, err, c.accepted)

@@ -46,25 +46,11 @@ func (m *material) check(chain []*x509.Certificate, host string, interBroker boo
 	return err
 }
 
-var refusedSignatures = []x509.SignatureAlgorithm{
-	x509.MD5WithRSA, x509.SHA1WithRSA, x509.ECDSAWithSHA1, x509.DSAWithSHA1, x509.DSAWithSHA256,
-}
-
 func checkChain(chain []*x509.Certificate, now time.Time) error {
 	if leaf := chain[0]; now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
 		return fmt.Errorf("%s is only valid from %v to %v", leaf.Subject, leaf.NotBefore, leaf.NotAfter)
 	}
-	for _, c := range chain {
-		switch {
-		case slices.Equal(c.RawSubject, c.RawIssuer): // nobody checks the signature of a root
-		case slices.Contains(refusedSignatures, c.SignatureAlgorithm):
-			return fmt.Errorf("%s is signed with %v, which is not supported", c.Subject, c.SignatureAlgorithm)
-		case c.SignatureAlgorithm == x509.UnknownSignatureAlgorithm:
-			return fmt.Errorf("%s has a signature that is not supported, such as RSA-PSS with a salt of another length "+
-				"than its hash", c.Subject)
-		}
-	}
-	return nil
+	return checkSignatures(chain)
 }
 
 // Visitor returns the configuration with which the console connects to this listener of any broker. It shows no

@@ -100,7 +100,7 @@ func TestAStoreWithOpenLengthsIsRead(t *testing.T) {
 	}
 	cfg.KeyStore.Location = ca.write("ber", open(tagSequence, pfx.at(0).raw, open(tagSequence, pfx.at(1, 0).raw, open(0xa0, open(0x24, pieces...))), pfx.at(2).raw))
 	var keys []tls.Certificate
-	if keys, err = readKeys(cfg); err != nil || len(keys[0].Certificate) != 2 {
+	if keys, err = readKeys(cfg, func(text string) { t.Error(text) }); err != nil || len(keys[0].Certificate) != 2 {
 		t.Error(keys, err)
 	}
 }

@@ -79,8 +79,9 @@ func passwordError(key, password string) error {
 	return fmt.Errorf("%s is wrong, or the file is damaged", key)
 }
 
-// readKeys reads the private keys with their chains. Those with expired certificates come last.
-func readKeys(cfg *config.TLS) ([]tls.Certificate, error) {
+// readKeys reads the private keys with their chains. Those with expired certificates come last. It passes the reason
+// for each key that it leaves out to warn.
+func readKeys(cfg *config.TLS, warn func(string)) ([]tls.Certificate, error) {
 	var s *store
 	var err error
 	name := "ssl.keystore.location " + cfg.KeyStore.Location
@@ -103,10 +104,12 @@ func readKeys(cfg *config.TLS) ([]tls.Certificate, error) {
 	}
 	var valid, expired []tls.Certificate
 	var failure error
-	for _, entry := range s.keys {
+	var skipped []string
+	for i, entry := range s.keys {
 		switch c, err := entry.open(cfg); {
 		case err != nil:
 			failure = cmp.Or(failure, err)
+			skipped = append(skipped, fmt.Sprintf("%s: key number %d is not used: %v", name, i+1, err))
 		case time.Now().After(c.Leaf.NotAfter):
 			expired = append(expired, c)
 		default:
@@ -115,6 +118,9 @@ func readKeys(cfg *config.TLS) ([]tls.Certificate, error) {
 	}
 	if valid == nil && (expired == nil || failure != nil) {
 		return nil, fmt.Errorf("%s: %w", name, cmp.Or(failure, errors.New("there is no private key in it")))
+	}
+	for _, reason := range skipped {
+		warn(reason)
 	}
 	return append(valid, expired...), nil
 }
