@@ -33,8 +33,8 @@ const (
 	// floors of undo entries, erasures, eligible replicas, and compressed and encrypted backups.
 	VersionMerge = 6
 	// VersionResets has resets of running groups, merges of whole batches, and merges of topics that were created on
-	// purpose. It also has losses by a leader change, fills that keep the records after a hole, and undeclared settings
-	// of topics.
+	// purpose. It also has losses by a leader change, fills that keep the records after a hole, undeclared settings of
+	// topics, and ACLs for names with a slash.
 	VersionResets = 7
 )
 

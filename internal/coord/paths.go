@@ -100,15 +100,6 @@ func ConfigEntityPath(entityType, entity string) string {
 	return ConfigTypePath(entityType) + "/" + entity
 }
 
-// ACLResourcePath returns the path of the ACLs of a resource. Literal patterns are below ACLPath. Each other pattern
-// type has its own root, in lower case, below ACLExtendedPath.
-func ACLResourcePath(patternType, resourceType, name string) string {
-	if strings.EqualFold(patternType, "literal") {
-		return ACLPath + "/" + resourceType + "/" + name
-	}
-	return ACLExtendedPath + "/" + strings.ToLower(patternType) + "/" + resourceType + "/" + name
-}
-
 // DelegationTokenPath returns the path of a delegation token.
 func DelegationTokenPath(tokenID string) string { return DelegationTokensPath + "/" + tokenID }
 

@@ -139,6 +139,9 @@ func (h *Handlers) aclStoreError(err error) cluster.APIError {
 	if errors.Is(err, authorizer.ErrLockout) {
 		return cluster.Errorf(cluster.PolicyViolation, "%v", err)
 	}
+	if errors.Is(err, authorizer.ErrName) {
+		return cluster.Errorf(cluster.InvalidRequest, "%v", err)
+	}
 	if err != nil {
 		h.d.Log.Error("cannot change ACLs in the coordination store", "err", err)
 	}

@@ -155,6 +155,7 @@ func catalogue() []kind {
 		{"deletion-waits", from{brokers: {Warning}}, "the deletion of a topic waits, with the reason. Needs a klamm broker as controller"},
 		{"deletion-stuck", from{tree: {Error}}, "the deletion of a topic waits; [the reasons](#why-a-deletion-is-stuck)"},
 		{"deletion-running", from{tree: {Info}}, "a deletion younger than a minute (`--deletion-grace`) that nothing blocks"},
+		{"acls-ignored", from{tree: {Error}}, "brokers of Kafka ignore [ACLs](security.md#acls) for names with a slash or for ranges of addresses"},
 		{"orphan-marker", from{tree: {Warning}}, "a deletion marker without a topic. Repairable"},
 		{"half-removed-topic", from{tree: {Warning}}, "a deletion marker without a topic, but with configs. Repairable"},
 		{"config-without-topic", from{tree: {Warning}}, "configs of a topic that does not exist. Repairable"},

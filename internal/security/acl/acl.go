@@ -195,8 +195,6 @@ func (b *Binding) Fault() string {
 		return "The only valid name for the CLUSTER resource is " + ClusterName
 	case b.Name == "":
 		return "Invalid empty resource name"
-	case strings.Contains(b.Name, "/") && b.Name != Wildcard:
-		return fmt.Sprintf("resource name %q must not have a slash: its ACLs would be kept at a path of that name, and Kafka in ZooKeeper mode refuses it too. Use a prefixed ACL for the part before the slash", b.Name)
 	case b.Host == "":
 		return "host must be an address, a range of addresses such as 10.0.0.0/8, or *"
 	}

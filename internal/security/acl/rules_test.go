@@ -232,7 +232,6 @@ func TestRulesThatCannotBeCreated(t *testing.T) {
 		"any permission":        func(b *Binding) { b.Permission = AnyPermission },
 		"another cluster":       func(b *Binding) { b.Type = Cluster },
 		"no name":               func(b *Binding) { b.Name = "" },
-		"a path":                func(b *Binding) { b.Name = "a/b" },
 		"no host":               func(b *Binding) { b.Host = "" },
 		"too long a prefix":     func(b *Binding) { b.Host = "10.0.0.0/33" },
 		"a name with a slash":   func(b *Binding) { b.Host = "example.org/8" },

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"klamm/internal/coord"
 	"klamm/internal/security/acl"
@@ -25,8 +26,9 @@ func (a *Authorizer) Create(ctx context.Context, rules []acl.Binding) []error {
 		}
 		of[b.Pattern] = append(of[b.Pattern], i)
 	}
+	versions := sync.OnceValues(func() (coord.Versions, error) { return coord.ReadVersions(ctx, a.store) })
 	for _, p := range patterns {
-		err := a.change(ctx, p, func(now []acl.Entry) []acl.Entry {
+		add := func(now []acl.Entry) []acl.Entry {
 			next := slices.Clone(now)
 			for _, i := range of[p] {
 				if !slices.Contains(next, rules[i].Entry) {
@@ -34,7 +36,11 @@ func (a *Authorizer) Create(ctx context.Context, rules []acl.Binding) []error {
 				}
 			}
 			return next
-		})
+		}
+		err := checkName(p.Name, versions)
+		if err == nil {
+			err = a.change(ctx, p, add)
+		}
 		for _, i := range of[p] {
 			errs[i] = err
 		}
@@ -109,7 +115,7 @@ func (a *Authorizer) change(ctx context.Context, p acl.Pattern, alter func([]acl
 		}
 		_, err = a.store.Multi(ctx, write(p, next, version), announcement(p))
 		if errors.Is(err, coord.ErrNoNode) && version == absent {
-			// The node of the type was removed. Kafka creates missing parents, too.
+			// The node of the type was removed, or is the first of an escaped name. Kafka creates missing parents, too.
 			if err = coord.EnsurePath(ctx, a.store, coord.ParentPath(path(p)), nil); err == nil {
 				err = a.EnsureRoots(ctx)
 			}

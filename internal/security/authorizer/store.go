@@ -1,9 +1,11 @@
 package authorizer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,51 +54,64 @@ func (a *Authorizer) Load(ctx context.Context) error {
 	for _, p := range patterns {
 		known[p] = true
 	}
-	add := func(kind acl.PatternType, root string) error {
-		types, err := a.children(ctx, root)
-		if err != nil {
-			return err
-		}
-		for _, typeName := range types {
-			t, err := acl.ParseResourceType(typeName)
-			if err != nil {
-				a.log.Warn("ignoring ACLs with an unknown resource type", "path", root+"/"+typeName)
-				continue
-			}
-			names, err := a.children(ctx, root+"/"+typeName)
-			if err != nil {
-				return err
-			}
-			for _, name := range names {
-				if p := (acl.Pattern{Type: t, Name: name, Kind: kind}); !known[p] {
-					patterns = append(patterns, p)
-				}
-			}
-		}
-		return nil
-	}
-	if err := add(acl.Literal, coord.ACLPath); err != nil {
-		return err
-	}
 	kinds, err := a.children(ctx, coord.ACLExtendedPath)
 	if err != nil {
 		return err
 	}
-	for _, name := range kinds {
-		kind, err := acl.ParsePatternType(name)
-		if err != nil || kind == acl.Literal {
-			a.log.Warn("ignoring ACLs with an unknown pattern type", "path", coord.ACLExtendedPath+"/"+name)
-			continue
-		}
-		if err := add(kind, coord.ACLExtendedPath+"/"+name); err != nil {
+	roots := []string{coord.ACLPath}
+	for _, kind := range kinds {
+		roots = append(roots, coord.ACLExtendedPath+"/"+kind)
+	}
+	for _, root := range roots {
+		stored, err := a.patternsBelow(ctx, root)
+		if err != nil {
 			return err
 		}
+		patterns = append(patterns, slices.DeleteFunc(stored, func(p acl.Pattern) bool { return known[p] })...)
 	}
 	refused, err := a.refresh(ctx, patterns)
 	if refused != nil {
 		a.log.Error("no permission to read ACLs in the coordination store, using the last known ones", "err", refused)
 	}
 	return err
+}
+
+// patternsBelow lists the patterns below the root of one pattern type.
+func (a *Authorizer) patternsBelow(ctx context.Context, root string) (patterns []acl.Pattern, _ error) {
+	types, err := a.children(ctx, root)
+	if err != nil {
+		return nil, err
+	}
+	for _, typeName := range types {
+		parent := root + "/" + typeName
+		names, err := a.children(ctx, parent)
+		if err != nil {
+			return nil, err
+		}
+		var ignored error
+		for _, name := range names {
+			if p, err := patternAt(parent + "/" + name); err != nil {
+				ignored = err
+			} else {
+				patterns = append(patterns, p)
+			}
+		}
+		if ignored != nil {
+			a.log.Warn("ignoring ACLs of an unknown kind", "path", parent, "err", ignored)
+		}
+	}
+	return patterns, nil
+}
+
+// patternAt returns the pattern of a node at the depth of ACLs.
+func patternAt(path string) (acl.Pattern, error) {
+	n, err := coord.ParseACLResourcePath(path)
+	if err != nil {
+		return acl.Pattern{}, err
+	}
+	t, errType := acl.ParseResourceType(n.ResourceType)
+	kind, errKind := acl.ParsePatternType(n.PatternType)
+	return acl.Pattern{Type: t, Name: n.Name, Kind: kind}, cmp.Or(errType, errKind)
 }
 
 func (a *Authorizer) children(ctx context.Context, path string) ([]string, error) {

@@ -3,6 +3,8 @@ package convert
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -161,15 +163,15 @@ func TestDecisions(t *testing.T) {
 			c.setting(kraft.BrokerResource, "1", "listener.name.a.ssl.key.password", "p")
 			c.reports[0].HasSecret = true
 		}, "refused|password.encoder.secret"},
-		{"a rule that denies a slash", FromKRaft, func(c *stopped) {
-			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, Permission: 2}
+		{"a rule that denies what klamm cannot keep", FromKRaft, func(c *stopped) {
+			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "a/8", Operation: 3, Permission: 2}
 		}, "refused|a/b"},
 		{"an ACL without which all may read", FromKRaft, func(c *stopped) {
-			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, Permission: 3}
+			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "a/8", Operation: 3, Permission: 3}
 			c.reports[1].AllowsEveryone = true
 		}, "refused|open to all|a/b"},
 		{"what klamm lacks", FromKRaft, func(c *stopped) {
-			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, Permission: 3}
+			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "a/8", Operation: 3, Permission: 3}
 			c.setting(kraft.GroupResource, "g", "streams.num.standby.replicas", "1")
 			c.setting(kraft.GroupResource, "g", "share.isolation.level", "read_committed")
 			c.setting(kraft.MetricsResource, "m", "interval.ms", "1000")
@@ -223,6 +225,28 @@ func TestAnImageSurvivesTheTree(t *testing.T) {
 	}
 	if diff := cmp.Diff(c.Image, plan.Image, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(kraft.Image{}, "Features", "Topics")); diff != "" || len(plan.Notes) > 0 {
 		t.Error(diff, plan.Notes)
+	}
+}
+
+func TestACLsForNamesWithASlashMigrateInBothDirections(t *testing.T) {
+	for _, direction := range []Direction{ToKRaft, FromKRaft} {
+		c := newStopped(direction)
+		for i, name := range []string{"a/b", "a%2Fb", "/"} {
+			c.ACLs[kraft.UUID{byte(i + 1)}] = kraft.ACL{ResourceType: 3, Name: name, PatternType: int8(3 + i/2),
+				Principal: "User:a", Host: "*", Operation: 3, Permission: 2}
+		}
+		plan, err := c.decide()
+		if err != nil {
+			t.Fatal(err)
+		}
+		byName := cmpopts.SortSlices(func(a, b kraft.ACL) bool { return a.Name < b.Name })
+		if diff := cmp.Diff(slices.Collect(maps.Values(c.ACLs)), slices.Collect(maps.Values(plan.Image.ACLs)), byName); diff != "" {
+			t.Error(direction, diff)
+		}
+		nodes, err := plan.Tree(encoded, 1000)
+		if err != nil || !slices.ContainsFunc(nodes, func(n coord.Node) bool { return n.Path == coord.ClusterVersionPath }) {
+			t.Errorf("earlier releases would use the tree, and ignore its ACLs: %v", err)
+		}
 	}
 }
 

@@ -62,11 +62,11 @@ func (r *treeReader) read(n coord.Node) (err error) {
 	if path := below(n.Path, coord.ConfigPath); len(path) >= 2 && !strings.HasPrefix(n.Path, coord.ConfigChangesPath) {
 		return r.settings(path, n.Data)
 	}
-	if path := below(n.Path, coord.ACLPath); len(path) == 2 {
-		return r.rules(acl.Literal.String(), path[0], path[1], n.Data)
-	}
-	if path := below(n.Path, coord.ACLExtendedPath); len(path) == 3 {
-		return r.rules(path[0], path[1], path[2], n.Data)
+	switch of, err := coord.ParseACLResourcePath(n.Path); {
+	case err != nil:
+		return err
+	case of != nil:
+		return r.rules(of.PatternType, of.ResourceType, of.Name, n.Data)
 	}
 	switch n.Path {
 	case coord.ClusterIDPath:

@@ -80,6 +80,7 @@ func (v *view) examine() []finding.Finding {
 	out = append(out, v.requests()...)
 	out = append(out, v.notifications()...)
 	out = append(out, v.ownNodes()...)
+	out = append(out, v.ignoredACLs()...)
 	if v.answers != nil {
 		out = append(out, v.compare()...)
 	}
