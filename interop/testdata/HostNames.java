@@ -1,18 +1,19 @@
 import java.io.FileInputStream;
-import java.security.cert.CertificateException;
+import java.lang.reflect.InvocationTargetException;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
-import sun.security.util.HostnameChecker;
 
 /** HostNames HOST FILE... prints for each certificate of a private CA whether Java's TLS accepts it for the host. */
 public class HostNames {
     public static void main(String[] args) throws Exception {
+        var type = Class.forName("sun.security.util.HostnameChecker");
+        var checker = type.getMethod("getInstance", byte.class).invoke(null, type.getField("TYPE_TLS").get(null));
+        var match = type.getMethod("match", String.class, X509Certificate.class, boolean.class);
         for (int i = 1; i < args.length; i++) {
-            var certificate = (X509Certificate) CertificateFactory.getInstance("X.509").generateCertificate(new FileInputStream(args[i]));
-            try {
-                HostnameChecker.getInstance(HostnameChecker.TYPE_TLS).match(args[0], certificate, false);
+            try (var file = new FileInputStream(args[i])) {
+                match.invoke(checker, args[0], CertificateFactory.getInstance("X.509").generateCertificate(file), false);
                 System.out.println(true);
-            } catch (CertificateException e) {
+            } catch (InvocationTargetException e) {
                 System.out.println(false);
             }
         }
