@@ -47,7 +47,7 @@ func TestListsDoNotTakeABrokerDown(t *testing.T) {
 		states["long names of groups"] = func(x *target, _ *kadm.Client) { x.commitInGroups(500, 1, strings.Repeat(`"<`, 16_000), "") }
 		states["many groups with long names"] = func(x *target, _ *kadm.Client) { x.commitInGroups(13_000, 1, strings.Repeat("n", 980), "") }
 		states["invented assignments"] = func(x *target, _ *kadm.Client) { x.assignInventedTopics(50, 80_000) }
-		states["many topics"] = func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, 1000, 1, false) }
+		states["many topics"] = func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, 1000, 1) }
 		states["many deleted topics"] = func(x *target, _ *kadm.Client) { x.fillTrash(25_000) }
 	}
 	for name, create := range states {

@@ -28,9 +28,9 @@ func TestLastingStateIsLimited(t *testing.T) {
 		limits = nil
 	}
 	for name, attack := range map[string]func(*target, *kadm.Client){
-		"large topics":   func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, 1, x.partitionsMax()/10, false) },
-		"small topics":   func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, x.partitionsMax()/10, 1, false) },
-		"deleted topics": func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, 1, x.partitionsMax()/4, true) },
+		"large topics":   func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, 1, x.partitionsMax()/10) },
+		"small topics":   func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, x.partitionsMax()/10, 1) },
+		"deleted topics": (*target).overflowTrash,
 		"settings":       (*target).rewriteLargeSettings,
 		"offsets":        (*target).commitUntilRefused,
 		"segments":       (*target).startSegments,
@@ -70,7 +70,7 @@ func (x *target) wantReached(setting string) {
 }
 
 // createUntilRefused creates topics with the longest names in rounds.
-func (x *target) createUntilRefused(adm *kadm.Client, topics, partitions int, thenDelete bool) {
+func (x *target) createUntilRefused(adm *kadm.Client, topics, partitions int) {
 	adm.SetTimeoutMillis(60_000)
 	for round := range 100 {
 		names := make([]string, topics)
@@ -82,14 +82,26 @@ func (x *target) createUntilRefused(adm *kadm.Client, topics, partitions int, th
 			x.wantReached("klamm.partitions.max")
 			return
 		}
-		if err == nil && thenDelete {
-			_, err = adm.DeleteTopic(x.t.Context(), names[0])
-		}
 		if err != nil {
 			x.t.Fatal(err)
 		}
 	}
 	x.t.Error("no creation was refused")
+}
+
+// overflowTrash deletes twice the partitions that the trash can hold, so that the oldest give way.
+func (x *target) overflowTrash(adm *kadm.Client) {
+	adm.SetTimeoutMillis(60_000)
+	for round := range 32 {
+		name := fmt.Sprintf("mallory-%0240d", round)
+		_, err := adm.CreateTopic(x.t.Context(), int32(x.partitionsMax()/4), 1, nil, name)
+		if err == nil {
+			_, err = adm.DeleteTopic(x.t.Context(), name)
+		}
+		if err != nil {
+			x.t.Fatal(err)
+		}
+	}
 }
 
 // rewriteLargeSettings writes a long list again and again, in the long form until the broker delays the client.

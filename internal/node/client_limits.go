@@ -131,7 +131,7 @@ func (c *clientLimits) now() []klammapi.Limit {
 	}, klammapi.Limit{
 		Name: "klamm.partitions.max", Used: int64(partitions.Used), Max: int64(partitions.Max), Reached: partitions.Reached,
 		Effect: "new topics and partitions are refused",
-		Remedy: "Delete topics and purge the trash, or give the brokers more memory, or raise klamm.partitions.max.",
+		Remedy: "Delete topics, or give the brokers more memory, or raise klamm.partitions.max.",
 	}, klammapi.Limit{
 		Name: "klamm.small.segments.max", Used: int64(segments.Count), Max: int64(segments.Max), Reached: segments.Reached,
 		Effect: "logs start new segments later than their settings say",

@@ -103,9 +103,45 @@ func (b *testBroker) trashed(partitions int32) func(name string) kmsg.CreateTopi
 func TestTheTrashTakesRoomAndRestorationsHaveMore(t *testing.T) {
 	inBubble(t, eightPartitions, func(b *testBroker) {
 		first, second := b.trashed(4), b.trashed(4)
-		b.h.topics.Limit.Trashed = func() int { return 8 }
+		trash := &fakeTrash{staying: 2}
+		b.h.topics.Limit.Trash = trash
 		b.wantCreations(createRequest(1000, newTopic("a", 7, 1), newTopic("b", 6, 1)), cluster.PolicyViolation, cluster.None)
 		b.wantCreations(createRequest(1000, first("c"), second("d")), cluster.None, cluster.PolicyViolation)
+		same(t, []string{"b within 8"}, trash.gaveWayTo)
+	})
+}
+
+type fakeTrash struct {
+	staying   int
+	gaveWayTo []string
+}
+
+func (f *fakeTrash) StayingPartitions() int { return f.staying }
+
+func (f *fakeTrash) MakeRoom(topic string, limit int) {
+	f.gaveWayTo = append(f.gaveWayTo, fmt.Sprint(topic, " within ", limit))
+}
+
+func TestTheTrashOnlyGivesWayToPartitionsThatExist(t *testing.T) {
+	inBubble(t, eightPartitions, func(b *testBroker) {
+		trash := &fakeTrash{}
+		b.h.topics.Limit.Trash = trash
+		b.wantCreations(validating(createRequest(1000, newTopic("validated", 8, 1))), cluster.None)
+		b.wantCreations(createRequest(1000, newTopic("large", 9, 1), newTopic("replicated", 8, 9)),
+			cluster.PolicyViolation, cluster.InvalidReplicationFactor)
+		b.store.SetHook(func(c memstore.Call) memstore.Fault {
+			if len(c.Ops) > 0 {
+				return memstore.Fault{Err: coord.ErrUnavailable}
+			}
+			return memstore.Fault{}
+		})
+		b.wantCreations(createRequest(0, newTopic("failed", 8, 1)), cluster.UnknownServerError)
+		b.store.SetHook(nil)
+
+		b.wantCreations(createRequest(1000, newTopic("a", 1, 1)), cluster.None)
+		b.do(3, partitionsRequest(1000, morePartitions("a", 8)))
+		synctest.Wait()
+		same(t, []string{"a within 8", "a within 8"}, trash.gaveWayTo)
 	})
 }
 

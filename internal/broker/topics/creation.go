@@ -187,7 +187,7 @@ func (m *Manager) settleCreations(ctx context.Context, items []*Creation, groups
 	var unknown []string
 	for i, c := range items {
 		err := groups[i].Err
-		m.releaseAfterWrite(c.Name, len(c.Replicas), len(c.Replicas), err)
+		m.releaseAfterWrite(c.Name, len(c.Replicas), len(c.Replicas), c.priority(), err)
 		if err == nil {
 			continue
 		}

@@ -86,13 +86,13 @@ func (m *Manager) writeAdditions(ctx context.Context, items []*Addition, ops []c
 	results, err := m.Store.Batch(ctx, nil, ops)
 	if err != nil {
 		for _, p := range items {
-			m.releaseAfterWrite(p.Topic, p.added, p.total, err)
+			m.releaseAfterWrite(p.Topic, p.added, p.total, ordinary, err)
 		}
 		m.failAdditions(items, "cannot write new partitions to the coordination store", err)
 		return nil
 	}
 	for i, p := range items {
-		m.releaseAfterWrite(p.Topic, p.added, p.total, results[i].Err)
+		m.releaseAfterWrite(p.Topic, p.added, p.total, ordinary, results[i].Err)
 		switch err := results[i].Err; {
 		case err == nil:
 		case coord.IsConflict(err) && try < coord.ConflictTriesMax:

@@ -3,6 +3,7 @@ package topics
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"sync"
 	"time"
@@ -13,9 +14,6 @@ import (
 )
 
 const (
-	// trashedPerPartition is the number of partitions in the trash that count as one. They have no replicas, but every
-	// broker keeps their assignments.
-	trashedPerPartition = 4
 	// restorationShare is the divisor of the limit that yields the additional room for restorations. So a deletion can be
 	// undone after other topics have taken its room.
 	restorationShare = 4
@@ -28,8 +26,16 @@ const (
 // PartitionLimit configures klamm.partitions.max. A request of a hundred bytes can create partitions that take
 // gigabytes on every broker, also after a restart. Kafka has no such limit; KIP-578 proposed one.
 type PartitionLimit struct {
-	Default int        // applies if the setting is 0; 0 for no limit
-	Trashed func() int // returns the number of partitions in the trash; nil for none
+	Default int   // applies if the setting is 0; 0 for no limit
+	Trash   Trash // nil for none
+}
+
+// Trash has the deleted topics, which take a part of the limit. Most give it up to new partitions, and do not count.
+type Trash interface {
+	// StayingPartitions returns the part that the others take.
+	StayingPartitions() int
+	// MakeRoom reports that the metadata has new partitions of a topic. It must not block.
+	MakeRoom(topic string, limit int)
 }
 
 // PartitionUsage is the state of klamm.partitions.max.
@@ -57,15 +63,19 @@ func (m *Manager) PartitionUsage() PartitionUsage {
 func (m *Manager) usageLocked() PartitionUsage {
 	return PartitionUsage{
 		Used: m.Cache.Image().PartitionCount() + m.reserved.partitions + m.trashedShare(),
-		Max:  cmp.Or(m.Config.Broker().PartitionsMax, m.Limit.Default, math.MaxInt32),
+		Max:  m.partitionsMax(),
 	}
 }
 
+func (m *Manager) partitionsMax() int {
+	return cmp.Or(m.Config.Broker().PartitionsMax, m.Limit.Default, math.MaxInt32)
+}
+
 func (m *Manager) trashedShare() int {
-	if m.Limit.Trashed == nil {
+	if m.Limit.Trash == nil {
 		return 0
 	}
-	return m.Limit.Trashed() / trashedPerPartition
+	return m.Limit.Trash.StayingPartitions()
 }
 
 // admission decides whether the partitions of one request may be written.
@@ -152,7 +162,7 @@ func (a *admission) checkLocked(partitions int, p priority) cluster.APIError {
 func noRoom(wanted, room, limit, trashed int) cluster.APIError {
 	next := "Delete topics"
 	if trashed > 0 {
-		next = "Delete topics, purge the trash"
+		next = fmt.Sprintf("Topics that stay in the trash count as %d. Delete topics", trashed)
 	}
 	return cluster.Errorf(cluster.PolicyViolation, "The cluster has room for %d more partitions, not %d: klamm.partitions.max is %d. %s, or raise this setting of the brokers.",
 		max(room, 0), wanted, limit, next)
@@ -165,8 +175,9 @@ func (m *Manager) release(partitions int) {
 }
 
 // releaseAfterWrite ends the reservation of added partitions when the metadata has the topic with total partitions, or
-// at once if their write has failed.
-func (m *Manager) releaseAfterWrite(topic string, added, total int, err error) {
+// at once if their write has failed. Only ordinary partitions take the room of deleted topics: the others may exceed
+// the limit, and a restore must not purge the topics that are to be restored next.
+func (m *Manager) releaseAfterWrite(topic string, added, total int, p priority, err error) {
 	if err != nil && !errors.Is(err, coord.ErrUnknownOutcome) {
 		m.release(added)
 		return
@@ -175,5 +186,10 @@ func (m *Manager) releaseAfterWrite(topic string, added, total int, err error) {
 		t, ok := im.Topic(topic)
 		return ok && len(t.Partitions) >= total
 	}
-	m.Cache.Await([]string{topic}, time.Now().Add(announceTimeout), isAnnounced, func(bool) { m.release(added) })
+	m.Cache.Await([]string{topic}, time.Now().Add(announceTimeout), isAnnounced, func(exists bool) {
+		m.release(added)
+		if exists && p == ordinary && m.Limit.Trash != nil {
+			m.Limit.Trash.MakeRoom(topic, m.partitionsMax())
+		}
+	})
 }

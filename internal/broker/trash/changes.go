@@ -94,20 +94,20 @@ func (t *Trash) readSome(ctx context.Context, ids []cluster.TopicID) (c someTopi
 func (t *Trash) lookAtSome(ctx context.Context, c someTopics, companions visits) error {
 	t.view.publishSome(c)
 	t.chosen.update(c.ids, c.records)
-	sizes := make(map[cluster.TopicID]int, len(c.records))
+	sizes := make(map[cluster.TopicID]share, len(c.records))
 	for _, topic := range c.records {
-		sizes[topic.TopicID] = sizeOf(topic)
+		sizes[topic.TopicID] = t.shareOf(topic)
 	}
 	for _, id := range c.ids {
-		t.partitions.Add(int64(sizes[id] - t.sizes[id]))
-		if t.sizes[id] = sizes[id]; sizes[id] == 0 {
+		t.room.replace(t.sizes[id], sizes[id])
+		if t.sizes[id] = sizes[id]; sizes[id].all == 0 {
 			delete(t.sizes, id)
 			delete(t.reported, id)
 		}
 	}
 	here, awaiting := t.o.Logs.Inventory(c.ids...), t.awaiting.Load().Next()
 	for _, h := range slices.Concat(c.held, here.Held) {
-		if sizes[h.TopicID] > 0 {
+		if sizes[h.TopicID].all > 0 {
 			awaiting.Set(partitionID{h.TopicID, h.Partition}, true)
 		}
 	}

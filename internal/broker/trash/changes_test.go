@@ -30,14 +30,14 @@ func TestADeletionAndItsPurgeCostTheSameBesideALargeTrash(t *testing.T) {
 				d.deleteReplica()
 				settle()
 				d.wantRecordsReported()
-				if !r.AwaitsMarkers(d.topic.TopicID, 0) || r.Partitions() != others+2 || len(r.o.Logs.Held()) != 1 {
-					t.Fatalf("after a deletion: %d partitions in the trash, held %v", r.Partitions(), r.o.Logs.Held())
+				if !r.AwaitsMarkers(d.topic.TopicID, 0) || r.room.used.all != others+2 || len(r.o.Logs.Held()) != 1 {
+					t.Fatalf("after a deletion: %d partitions in the trash, held %v", r.room.used.all, r.o.Logs.Held())
 				}
 				_, err := coord.PurgeTrash(t.Context(), r.store, coord.TrashNode{TrashedTopic: d.topic, Version: coord.AnyVersion})
 				d.check(err)
 				settle()
-				if r.Partitions() != others || len(r.o.Logs.Held()) != 0 {
-					t.Fatalf("after a purge: %d partitions in the trash, held %v", r.Partitions(), r.o.Logs.Held())
+				if r.room.used.all != others || len(r.o.Logs.Held()) != 0 {
+					t.Fatalf("after a purge: %d partitions in the trash, held %v", r.room.used.all, r.o.Logs.Held())
 				}
 			}
 		})

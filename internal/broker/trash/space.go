@@ -159,12 +159,7 @@ func (t *Trash) occupants(ctx context.Context, v *volume.Volume, topics []coord.
 		return isRestored(topic) || bytes[topic.TopicID] == 0
 	})
 	for _, topic := range topics {
-		rank := retention.Rank{SinceMs: topic.DeletedMs}
-		if topic.Merged != nil { // it goes first, because the restored topic has its records
-			rank.SinceMs = 0
-		}
-		all.Candidates = append(all.Candidates, retention.Candidate{Reason: retention.Trash, Topic: topic.Topic,
-			Rank: rank, Bytes: bytes[topic.TopicID]})
+		all.Candidates = append(all.Candidates, candidateOf(topic, bytes[topic.TopicID]))
 	}
 	all.GiveUp = func(ctx context.Context, chosen []int) error {
 		for _, i := range chosen {
@@ -182,6 +177,15 @@ func (t *Trash) occupants(ctx context.Context, v *volume.Volume, topics []coord.
 		all = all.and(more)
 	}
 	return all, nil
+}
+
+// candidateOf returns a deleted topic whose purge frees some room.
+func candidateOf(topic coord.TrashNode, size int64) retention.Candidate {
+	rank := retention.Rank{SinceMs: topic.DeletedMs}
+	if topic.Merged != nil { // it goes first, because the restored topic has its records
+		rank.SinceMs = 0
+	}
+	return retention.Candidate{Reason: retention.Trash, Topic: topic.Topic, Rank: rank, Bytes: size}
 }
 
 // and joins the occupants of two owners.

@@ -1,5 +1,5 @@
 // Package trash keeps the data of deleted topics on this broker, so that they can be restored. It removes the data when
-// the retention of a topic ends, on request, and when a disk is too full.
+// the retention of a topic ends, on request, and when a disk or klamm.partitions.max needs its room.
 package trash
 
 import (
@@ -57,7 +57,7 @@ type Options struct {
 	IsController func() bool
 	// Locked reports log.trash.locked: nobody can remove deleted topics early.
 	Locked bool
-	// Audit records that a deleted topic was removed from a full disk.
+	// Audit records that a deleted topic was removed to make room.
 	Audit func(klammapi.Change)
 	// RemovedAtStart has the deleted topics whose files the start has removed from a full disk, with a log dir.
 	RemovedAtStart map[cluster.TopicID]string
@@ -78,14 +78,15 @@ type Trash struct {
 	cache        coord.TrashCache
 	reported     map[cluster.TopicID]reported
 	vouched      vouched
-	sizes        map[cluster.TopicID]int // the share of each recorded topic in partitions
-	checksAll    atomic.Bool             // the next check must be one of all topics
+	sizes        map[cluster.TopicID]share // of each recorded topic
+	spared       map[cluster.TopicID]bool  // the coord.SparedTopics of the last check of all topics
+	room         partitionRoom
+	checksAll    atomic.Bool // the next check must be one of all topics
 	empty        emptyTopics
 	chosen       chosenIndex
 	warned       map[*volume.Volume]bool // those with a warning that deleted topics will soon be removed
 
 	harmless   atomic.Pointer[map[cluster.TopicID]bool]      // see noteSpared
-	partitions atomic.Int64                                  // see Partitions
 	awaiting   atomic.Pointer[cowmap.Map[partitionID, bool]] // see AwaitsMarkers
 	unwritten  bool                                          // the last check found saved markers of restored topics
 	unreadable map[cluster.TopicID]bool                      // restored topics whose markers the last check could not read
@@ -101,12 +102,6 @@ func New(o Options) *Trash {
 	return &Trash{o: o, dropped: droppedOffsets{wake: wait.NewSignal()}, reported: map[cluster.TopicID]reported{},
 		warned: map[*volume.Volume]bool{}, hasReservations: wait.NewSignal(), damagedOffsets: map[string]bool{}}
 }
-
-// Partitions returns the number of partitions that the deleted topics of the cluster had at the last check. It counts
-// one more for each topic, because its nodes in the store take memory, too.
-func (t *Trash) Partitions() int { return int(t.partitions.Load()) }
-
-func sizeOf(topic coord.TrashNode) int { return 1 + len(topic.Partitions) }
 
 // Retention returns log.trash.retention.ms. With log.trash.locked it is never shorter than in the broker's file.
 func Retention(file, now *config.Broker) time.Duration {
@@ -233,14 +228,15 @@ func (t *Trash) look(ctx context.Context) error {
 	}
 	t.publish(began, topics, restored, reserved)
 	t.chosen.replace(began, topics)
-	spared := t.noteSpared(topics, reserved)
-	recorded, partitions := map[cluster.TopicID]bool{}, 0
-	t.sizes = make(map[cluster.TopicID]int, len(topics))
+	t.spared = t.noteSpared(topics, reserved)
+	recorded, used := map[cluster.TopicID]bool{}, share{}
+	t.sizes = make(map[cluster.TopicID]share, len(topics))
 	for _, topic := range topics {
-		recorded[topic.TopicID], t.sizes[topic.TopicID] = true, sizeOf(topic)
-		partitions += sizeOf(topic)
+		s := t.shareOf(topic)
+		recorded[topic.TopicID], t.sizes[topic.TopicID] = true, s
+		used = share{used.all + s.all, used.staying + s.staying}
 	}
-	t.partitions.Store(int64(partitions))
+	t.room.set(used)
 	isRecorded := func(h commitlog.HeldLog) bool {
 		return recorded[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID))
 	}
@@ -256,7 +252,8 @@ func (t *Trash) look(ctx context.Context) error {
 		}
 	}
 	return errors.Join(err, companions.save(ctx, topics), t.report(ctx, topics, here, store.registration),
-		companions.restore(ctx, restored), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, spared, held))
+		companions.restore(ctx, restored), t.purge(ctx, topics), t.purgeEmpty(ctx, topics),
+		t.giveWay(ctx, topics, t.spared, held), t.yieldRoom(ctx, topics))
 }
 
 // purge removes the records of topics whose retention has ended, and of restored topics that were deleted again. Only
