@@ -82,3 +82,23 @@ func TestASettledClockDoubtsTheTimeOfDayForAnHourAfterTheStart(t *testing.T) {
 		}
 	})
 }
+
+func TestTheSleepOfAMachineIsNoStepOfItsClock(t *testing.T) {
+	var steps []time.Duration
+	s := NewSettled(time.Time{}, func(step time.Duration) { steps = append(steps, step) })
+	start, slept := s.base, time.Duration(0)
+	s.sleep, s.slept = func() time.Duration { return slept }, 0
+	show := func(wrong time.Duration) time.Duration {
+		return time.Duration(s.at(start, start.Add(slept+wrong).UnixMilli())-start.UnixMilli()) * time.Millisecond
+	}
+	for _, sleep := range []time.Duration{30 * time.Second, 8 * time.Hour} {
+		slept += sleep
+		if got := show(0); got != slept || steps != nil {
+			t.Errorf("after a sleep of %v it shows %v, and has reported the steps %v", slept, got, steps)
+		}
+	}
+	slept += time.Hour
+	if got := show(2 * time.Hour); got != slept || len(steps) != 1 || steps[0] != 2*time.Hour {
+		t.Errorf("after a sleep of %v and a step it shows %v, and has reported the steps %v", slept, got, steps)
+	}
+}

@@ -30,6 +30,9 @@ type Settled struct {
 	wall int64
 	gap  time.Duration // between the last run and this one, while it does not count
 
+	sleep func() time.Duration // see sleepTime
+	slept time.Duration        // its last result, which wall includes
+
 	jump     time.Duration // the last large step in either direction, unless it was taken back or counts
 	jumpedAt time.Time
 }
@@ -43,7 +46,7 @@ func NewSettled(last time.Time, onStep func(step time.Duration)) *Settled {
 
 func newSettled(local Local, last time.Time, onStep func(step time.Duration)) *Settled {
 	now := time.Now()
-	s := &Settled{onStep: onStep, local: local, base: now, wall: local.wallAt(now)}
+	s := &Settled{onStep: onStep, local: local, base: now, wall: local.wallAt(now), sleep: sleepTime, slept: sleepTime()}
 	if !last.IsZero() && s.wall-last.UnixMilli() > settledSlack.Milliseconds() {
 		s.wall, s.gap = last.UnixMilli(), time.UnixMilli(s.wall).Sub(last)
 	}
@@ -60,7 +63,7 @@ func (s *Settled) Millis() int64 {
 func (s *Settled) at(now time.Time, wall int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	expected := s.wall + now.Sub(s.base).Milliseconds()
+	expected := s.expectedLocked(now, wall)
 	step := time.Duration(wall-expected) * time.Millisecond
 	switch {
 	case step < -settledSlack:
@@ -83,6 +86,22 @@ func (s *Settled) at(now time.Time, wall int64) int64 {
 	}
 	s.base, s.wall, s.gap = now, wall, 0
 	return wall
+}
+
+// expectedLocked returns what the wall clock shows unless it was set. The monotonic clock stands still while a laptop
+// sleeps, so it asks the system for that time if the wall clock is ahead.
+func (s *Settled) expectedLocked(now time.Time, wall int64) int64 {
+	expected := s.wall + now.Sub(s.base).Milliseconds()
+	if wall-expected < time.Second.Milliseconds() {
+		return expected
+	}
+	slept := (s.sleep() - s.slept).Truncate(time.Second) // two readings differ a little without any sleep
+	if slept <= 0 {
+		return expected
+	}
+	s.slept += slept
+	s.wall += slept.Milliseconds()
+	return expected + slept.Milliseconds()
 }
 
 // accept takes the wall clock for right.

@@ -1,0 +1,6 @@
+package clock
+
+import "golang.org/x/sys/unix"
+
+// Go's monotonic clock follows clockAwake.
+const clockAwake, clockWithSleep = unix.CLOCK_UPTIME_RAW, unix.CLOCK_MONOTONIC_RAW
