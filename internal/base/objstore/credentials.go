@@ -20,9 +20,41 @@ func newCredentials(source string, base http.RoundTripper) *credentials.Credenti
 		// Without a client of its own, the platform's responses would be judged as those of S3.
 		noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 		platform := &http.Client{Transport: base, Timeout: s3Silence, CheckRedirect: noRedirect}
-		return credentials.New(&credentials.IAM{Client: platform})
+		return credentials.New(&roleKeys{platform: &credentials.IAM{Client: platform}})
 	}
 	return credentials.New(&staticKeys{file: source})
+}
+
+// roleKeys gets the keys of a role from the platform. The library renews them after 80 % of their life, and would fail
+// each request if that fails, although they are still valid.
+type roleKeys struct {
+	platform credentials.Provider
+	last     credentials.Value
+	retryAt  time.Time // after a failed renewal
+}
+
+// renewalPause keeps requests from waiting, one after the other, for a platform that does not respond.
+const renewalPause = time.Minute
+
+func (k *roleKeys) Retrieve() (credentials.Value, error) { return k.RetrieveWithCredContext(nil) }
+
+func (k *roleKeys) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
+	v, err := k.platform.RetrieveWithCredContext(c)
+	switch {
+	case err == nil:
+		k.last, k.retryAt = v, time.Time{}
+	case k.areValid():
+		k.retryAt = time.Now().Add(renewalPause)
+		return k.last, nil
+	}
+	return v, err
+}
+
+func (k *roleKeys) areValid() bool { return time.Now().Before(k.last.Expiration) }
+
+func (k *roleKeys) IsExpired() bool {
+	isPaused := time.Now().Before(k.retryAt) && k.areValid()
+	return k.platform.IsExpired() && !isPaused
 }
 
 // staticKeys reads keys from variables or a file. The providers of the library read a file only once, quote its lines
