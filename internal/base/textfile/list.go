@@ -10,8 +10,8 @@ import (
 )
 
 // List returns all items of a list of hosts, topics or numbers, as people paste it. Commas, semicolons and white space
-// separate them. It drops the brackets and quotes of JSON, and the dashes and comments of YAML. It does not suit names
-// that may have such characters, as those of groups, users and files do.
+// separate them. It drops the brackets and quotes of JSON, and the dashes, comments and document markers of YAML. It
+// does not suit names that may have such characters, as those of groups, users and files do.
 func List(text string) []string {
 	return strings.FieldsFunc(strings.Join(listLines(text), ","), isSeparator)
 }
@@ -42,6 +42,9 @@ func isSeparator(r rune) bool {
 // listLines returns the lines that have items.
 func listLines(text string) []string {
 	text = strings.TrimSpace(strings.NewReplacer(BOM, "", "\r", "\n").Replace(text))
+	if marker, rest, ok := strings.Cut(text, "\n"); ok && strings.TrimSpace(marker) == "---" {
+		text = strings.TrimSpace(rest) // it may be followed by a list in brackets
+	}
 	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
 		first, _, _ := strings.Cut(text[1:], "]")
 		if ip, _ := netip.ParseAddr(first); !ip.Is6() {
@@ -54,9 +57,14 @@ func listLines(text string) []string {
 		if at := slices.IndexFunc(words, func(w string) bool { return w[0] == '#' }); at >= 0 {
 			words = words[:at]
 		}
-		if len(words) > 0 {
+		if len(words) > 0 && !isMarker(words, text) {
 			lines = append(lines, strings.Join(words, " "))
 		}
 	}
 	return lines
+}
+
+// isMarker reports whether a line begins or ends a document of YAML. By itself, it may be the name of a topic.
+func isMarker(words []string, text string) bool {
+	return len(words) == 1 && (words[0] == "---" || words[0] == "...") && strings.Contains(text, "\n")
 }
