@@ -234,14 +234,24 @@ func (t *topicsTool) delete() error {
 		return err
 	}
 	for _, r := range resp.Topics {
-		if code := cluster.ErrorCode(r.ErrorCode); code != cluster.None {
+		switch code := cluster.ErrorCode(r.ErrorCode); {
+		case code == cluster.PolicyViolation && r.Topic != nil && t.onlyMatchesInternal(*r.Topic):
+			fmt.Fprintf(t.stderr, "The internal topic %s stays, because it is protected.\n", *r.Topic)
+			names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == *r.Topic })
+		case code != cluster.None:
 			return refused(code, r.ErrorMessage)
 		}
 	}
-	if asked {
+	if asked && len(names) > 0 {
 		fmt.Fprintf(t.stderr, "Deleted %s.\n", strings.Join(names[:min(namesShown, len(names))], ", ")+more(len(names)-namesShown))
 	}
 	return nil
+}
+
+// onlyMatchesInternal reports whether a topic is an internal one that --topic does not name. Scripts reset a cluster
+// with '.*', and mean the users' topics.
+func (t *topicsTool) onlyMatchesInternal(topic string) bool {
+	return slices.Contains(internalTopics, topic) && !strings.Contains(t.value("topic"), topic)
 }
 
 // more returns the text for the names that a list omits.

@@ -59,13 +59,14 @@ func recording(t *testing.T, desc string) recorded {
 
 // fakeCluster answers with the data of a test.
 type fakeCluster struct {
-	topics   []kmsg.MetadataResponseTopic
-	configs  map[string][]kmsg.DescribeConfigsResponseResourceConfig
-	code     cluster.ErrorCode // of every create, delete or partition request
-	message  *string
-	moving   *kmsg.ListPartitionReassignmentsResponse // nil: the request is not known
-	eligible [][]int32                                // by partition of the first topic; nil: the request is not known
-	requests []kmsg.Request                           // those that change something
+	topics    []kmsg.MetadataResponseTopic
+	configs   map[string][]kmsg.DescribeConfigsResponseResourceConfig
+	code      cluster.ErrorCode // of every create, delete or partition request
+	message   *string
+	protected []string                                 // each delete request is refused for them
+	moving    *kmsg.ListPartitionReassignmentsResponse // nil: the request is not known
+	eligible  [][]int32                                // by partition of the first topic; nil: the request is not known
+	requests  []kmsg.Request                           // those that change something
 }
 
 func (f *fakeCluster) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
@@ -112,6 +113,9 @@ func (f *fakeCluster) change(req kmsg.Request) (kmsg.Response, error) {
 		return resp, nil
 	case *kmsg.DeleteTopicsResponse:
 		resp.Topics = []kmsg.DeleteTopicsResponseTopic{{ErrorCode: int16(f.code), ErrorMessage: f.message}}
+		for _, name := range f.protected {
+			resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: &name, ErrorCode: int16(cluster.PolicyViolation)})
+		}
 		return resp, nil
 	}
 	return nil, errors.New("request not known")
@@ -424,6 +428,24 @@ func TestADeletionNamesEveryMatchInOneRequest(t *testing.T) {
 	got := runOn(t, f, strings.Fields("--bootstrap-server a:1 --delete --topic c1"))
 	if got.stdout != "Error while executing topic command : Topic deletion is disabled.\n" || !strings.Contains(got.stderr, "ERROR org.apache.kafka.common.errors.TopicDeletionDisabledException: Topic deletion is disabled.") {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestAProtectedInternalTopicOnlyFailsADeletionThatNamesIt(t *testing.T) {
+	for _, c := range []struct {
+		topic, protected string
+		exit             int
+	}{
+		{".*", "__consumer_offsets", 0},
+		{"c1,__consumer_offsets", "__consumer_offsets", 1},
+		{".*", "c1", 1},
+	} {
+		f := clusterOf(t, recording(t, "describe all").Stdout)
+		f.protected = []string{c.protected}
+		got := runOn(t, f, []string{"--bootstrap-server", "a:1", "--delete", "--topic", c.topic})
+		if got.exit != c.exit || strings.Contains(got.stderr, c.protected+" stays") != (c.exit == 0) {
+			t.Errorf("%+v: %+v", c, got)
+		}
 	}
 }
 
