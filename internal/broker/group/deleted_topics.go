@@ -120,7 +120,8 @@ func (e TopicsReplaced) outdates(topic string, o offset) bool {
 }
 
 // removeOffsets removes the selected offsets of each group and writes their tombstones. topicIDs are for offsets
-// without one.
+// without one. A group that is left with nothing stays until the next round of expiry, as in Kafka 4, because scripts
+// delete groups after their topics.
 func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(*Group) []cluster.TopicPartition) {
 	var records []Record
 	var dropped []DroppedOffset
@@ -141,7 +142,6 @@ func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(
 			g.forget(tp, c.nextAppend)
 			records = append(records, droppingTombstone(name, tp, o.topicID, value))
 		}
-		records = append(records, c.maybeEnd(g)...)
 	}
 	c.appendAll(records)
 	c.dropOffsets(dropped)
