@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
@@ -155,5 +156,40 @@ func TestAPartOfAnExportIsOnlyImportedOnPurpose(t *testing.T) {
 		if !strings.Contains(out+notes, c.says) || strings.Contains(notes, "warning") != strings.HasPrefix(c.args, "wide") {
 			t.Errorf("%q into %s: %s%s", c.input, c.args, out, notes)
 		}
+	}
+}
+
+func TestConsumeAndExportReadABatchAbove100MiB(t *testing.T) {
+	const records, size = 3, 35 << 20
+	r := start(t, configure(t, t.TempDir(), map[string]string{"message.max.bytes": "200000000", "socket.request.max.bytes": "200000000"}))
+	producer := r.client(t, kgo.ProducerBatchMaxBytes(150<<20), kgo.BrokerMaxWriteBytes(200<<20), kgo.ManualFlushing(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if _, err := kadm.NewClient(producer).CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	first := kgo.AbortingFirstErrPromise(producer)
+	for range records {
+		producer.Produce(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, size)}, first.Promise())
+	}
+	client, err := ops.Open(t.Context(), []string{r.addr})
+	if err := errors.Join(err, producer.Flush(t.Context()), first.Err()); err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+
+	consumed, exported := 0, 0
+	err = client.Consume(t.Context(), ops.Read{Topic: "t", Partition: -1, Offset: -1}, func(r *ops.Record) bool {
+		consumed += len(r.Value)
+		return true
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	export, err := client.Export(t.Context(), "t", testcluster.Patience)
+	if err == nil {
+		err = export.Run(t.Context(), func(r *recordfile.Record) error { exported += len(r.Value); return nil })
+	}
+	if err != nil || consumed != records*size || exported != records*size {
+		t.Errorf("%d bytes are consumed and %d exported: %v", consumed, exported, err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -81,6 +82,16 @@ func (e *Export) Progress() (passed, all int64) { return e.passed, e.all }
 
 // Run calls write for each record, by partition and offset. The record is only valid during the call.
 func (e *Export) Run(ctx context.Context, write func(*recordfile.Record) error) error {
+	before := e.leaders.c
+	reader, err := newClient(before.brokers, append(slices.Clone(before.opts), readsLargeBatches))
+	if err != nil {
+		return err
+	}
+	e.leaders.c = reader
+	defer func() {
+		e.leaders.c = before
+		reader.Close()
+	}()
 	for p := range int32(len(e.from)) {
 		for e.from[p] < e.until[p] {
 			var fetched *kmsg.FetchResponseTopicPartition

@@ -45,7 +45,7 @@ func (c *Client) ConsumeInGroup(ctx context.Context, r GroupRead, use func([]*Re
 	}
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	client, err := kgo.NewClient(slices.Concat(c.opts, r.options(kind), []kgo.Opt{kgo.WithContext(life)})...)
+	client, err := kgo.NewClient(slices.Concat(c.opts, r.options(kind), []kgo.Opt{kgo.WithContext(life), readsLargeBatches})...)
 	if err != nil {
 		return err
 	}

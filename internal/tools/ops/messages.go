@@ -199,6 +199,10 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 	return read(ctx, r, until, nil, yield)
 }
 
+// readsLargeBatches lifts the library's limit of 100 MiB for a response. Only clients for records get it, because
+// that limit also recognizes a port that speaks TLS.
+var readsLargeBatches = kgo.BrokerMaxReadBytes(producer.MaxBytes)
+
 // read is poll with a new consumer, which begins at the given offsets.
 func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, yield func(*Record) bool) error {
 	at := map[int32]kgo.Offset{}
@@ -211,7 +215,7 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 		}
 	}
 	opts := append(slices.Clone(c.opts), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}),
-		kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepControlRecords())
+		kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepControlRecords(), readsLargeBatches)
 	if r.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
