@@ -14,7 +14,7 @@ func TestAClusterGetsItsRacksOneBrokerAtATime(t *testing.T) {
 	s.wantOf("topics --create --topic spread --partitions 6 --replication-factor 2", "Created")
 	s.create("close", []int32{2, 3})
 	s.awaitFinding("rack-at-risk", true)
-	s.wantFindingsAbout("rack-at-risk", "1 partition of close would not survive the loss of one rack.")
+	s.wantFindingsAbout("rack-at-risk", "1 partition of close would not stay fully available without one rack.")
 	tools := s.tools()
 	s.await("the broker finds the same", func() bool {
 		var risks klammapi.TopicsAtRisk

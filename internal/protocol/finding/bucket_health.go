@@ -39,7 +39,7 @@ func BucketHealthFindings(b *klammapi.Bucket) (out []Finding) {
 func bucketDamage(b *klammapi.Bucket) Finding {
 	f := Finding{Code: "backup-damaged", Severity: Warning, Subject: "cluster", Next: verifyCommand(b),
 		What:  fmt.Sprintf("%s of the backup cannot be read, such as %s.", klammapi.Plural(b.Damaged, "object"), b.Damage),
-		Means: "Earlier restore points are broken. The newest one does not need these objects.",
+		Means: "Some earlier restore points are broken. The newest one does not need these objects.",
 		Ends: "It ends when the broken points expire or are pruned, or the objects are back. No lifecycle rule may " +
 			"expire or archive current objects."}
 	switch {

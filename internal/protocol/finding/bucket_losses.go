@@ -18,12 +18,15 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 	f := Finding{Code: "records-only-in-backup", Severity: Warning, Subject: "cluster",
 		Means: fmt.Sprintf("The bucket keeps %s for them, with all topics of that time.", klammapi.Plural(len(kept), "restore point")),
 		Ends:  "When you have restored the records, or do not need them, end that with klamm bucket release."}
-	partitions, example, hasUnread := 0, "", false
+	partitions, example, hasUnread, upTo := 0, "", false, ""
 	for _, k := range kept {
 		partitions, hasUnread = partitions+k.Partitions, hasUnread || k.Partitions == 0
 		at := klammapi.PointTime(k.Point)
 		for _, l := range k.Losses {
 			f.Evidence = append(f.Evidence, Evidence{Where: "restore point of " + at, Value: l.String()})
+			if l.Doubt != "" {
+				upTo = "up to "
+			}
 			if l.Doubt == klammapi.UnreadablePoint {
 				hasUnread = true
 			} else if f.Next == "" && !cluster.IsInternalTopic(l.Topic) {
@@ -33,7 +36,8 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 			}
 		}
 	}
-	f.What = fmt.Sprintf("The cluster has lost records of %s that the backup has%s.", klammapi.Plural(partitions, "partition"), example)
+	f.What = fmt.Sprintf("The cluster has lost records of %s that the backup has%s.",
+		upTo+klammapi.Plural(partitions, "partition"), example)
 	if !slices.ContainsFunc(kept, klammapi.BucketKept.IsCertain) {
 		f.What = fmt.Sprintf("The cluster may have lost records that the backup has%s.", example)
 	}

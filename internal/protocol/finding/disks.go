@@ -17,7 +17,7 @@ func (s State) diskFindings() []Finding {
 		subject := fmt.Sprintf("broker %d", b.ID)
 		if b.Dirs != "" {
 			out = append(out, Finding{Code: "log-dir-failed", Severity: Error, Subject: subject, What: fmt.Sprintf("Broker %d has a failed log dir: %s.", b.ID, b.Dirs),
-				Means: "Other brokers lead its partitions. Partitions without another replica are offline.", Ends: "It does not end by itself. Repair the disk and restart the broker.", Next: "klamm broker list"})
+				Means: "The replicas in it are offline, and so are their partitions unless another replica can lead.", Ends: "It does not end by itself. Repair the disk and restart the broker.", Next: "klamm broker list"})
 		}
 		for _, v := range b.Volumes {
 			out = append(out, volumeFindings(v, subject)...)
@@ -66,7 +66,7 @@ func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 	case used > 100*DiskFull, used > 50 && v.Sustained && v.FullInSeconds > 0 && v.FullIn() < fillsSoon:
 		out = append(out, Finding{Code: "disk-nearly-full", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("%s is %s.", disk, v.Use()),
-			Means: fmt.Sprintf("With %s free, it takes no new records. %s", v.Floor, v.Content()),
+			Means: fmt.Sprintf("It will take no new records when only %s is free. %s", v.Floor, v.Content()),
 			Ends:  freeSpace, Next: next})
 	}
 	if len(v.Waiting) > 0 {
@@ -106,8 +106,8 @@ func (s State) trashFindings() []Finding {
 			first = here[at]
 		}
 		out = append(out, Finding{Code: "trash-gives-way", Severity: Warning, Subject: fmt.Sprintf("broker %d", b.ID),
-			What:  fmt.Sprintf("A disk of broker %d is %.0f %% full, and will soon need the space of deleted topics.", b.ID, used),
-			Means: fmt.Sprintf("%s is removed first, and cannot be restored after that. Other topics are not affected.", first.Topic),
+			What:  fmt.Sprintf("A disk of broker %d is %.0f %% full, and may soon need the space of deleted topics.", b.ID, used),
+			Means: fmt.Sprintf("The oldest, such as %s, are then purged, and cannot be restored after that.", first.Topic),
 			Ends:  "It ends when the disks have more free space.", Next: "klamm trash list"})
 	}
 	return out

@@ -25,9 +25,12 @@ func limitFinding(broker int32, l klammapi.Limit) Finding {
 		Means: "At the limit, " + l.Effect + ".", Next: l.Remedy}
 	if l.Reached {
 		f.Code, f.Means = "limit-reached", "Now "+l.Effect+"."
+		if l.Used < l.Max { // a single large request can be the reason
+			f.Means = "A recent request did not fit. At the limit, " + l.Effect + "."
+		}
 	}
 	if l.Kind != "" {
-		f.What += " Most of it is for " + l.Kind + "."
+		f.What += " The largest part is for " + l.Kind + "."
 	}
 	if l.Client != "" {
 		f.What += " The largest client is " + l.Client + "."

@@ -49,8 +49,8 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 		out = append(out, Finding{Code: "retention-blocked", Severity: Warning, Subject: subject, Evidence: n.Blocked.First,
 			What: fmt.Sprintf("On broker %d, a timestamp in the future blocks the retention of %s, such as %s.",
 				n.Broker, klammapi.Plural(n.Blocked.Count, "partition"), first),
-			Means: "No later record expires before that time, so the disk may become full. " +
-				"A producer has a wrong clock, or sends microseconds.",
+			Means: "No later record expires by age before that time, so the disk may become full. " +
+				"The usual cause is a producer that has a wrong clock, or sends microseconds.",
 			Ends: "When the records before that offset may go, delete them with kafka-delete-records.sh, or set " +
 				"retention.bytes. Correct the producer first, because the next step refuses such records.",
 			Next: shell.Command("klamm topic alter", topic, "message.timestamp.after.max.ms=3600000")})
@@ -67,7 +67,7 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 	if n.OlderStore != "" {
 		out = append(out, Finding{Code: "store-was-older", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("The coordination store was older than the logs of broker %d: %s.", n.Broker, n.OlderStore),
-			Means: "A backup was restored, or the configuration names a former store. Later topics and settings are missing, but no log was deleted. If this is the wrong store, stop all brokers and correct their configuration.",
+			Means: "A backup was restored, or the configuration names a former store. Any later topics and settings are missing, but no log was deleted. If this is the wrong store, stop all brokers and correct their configuration.",
 			Ends:  "The broker has raised the leader epochs, and reports this for a day or until its restart. See docs/guide/recovery.md.",
 			Next:  "klamm topic list"})
 	}
@@ -81,7 +81,7 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 	if len(n.Kept.First) > 0 {
 		out = append(out, Finding{Code: "kept-logs", Severity: Warning, Subject: subject, Evidence: n.Kept.First,
 			What:  fmt.Sprintf("Broker %d keeps %s outside of the cluster's partitions.", n.Broker, klammapi.Plural(n.Kept.Count, "log")),
-			Means: "The coordination store was older than the disks, or a log was lost during a reassignment. No other replica may have these records.",
+			Means: "The coordination store was older than the disks, or a log was lost during a reassignment. They may have records that no other replica has.",
 			Ends:  "It ends when you use the logs again as docs/guide/recovery.md describes, or stop the broker and remove them.",
 			Next:  shell.Command("klamm log dump", n.Kept.First[0].Where)})
 	}

@@ -56,7 +56,7 @@ func lossFindings(n klammapi.NotedLogs) (out []Finding) {
 	if s := n.RestoredEnds; s.Count > 0 {
 		out = append(out, Finding{Code: "records-after-point", Severity: Info, Subject: "cluster", Evidence: s.First,
 			What:  fmt.Sprintf("The backup has restored %s up to a restore point.", klammapi.Plural(s.Count, "partition")),
-			Means: "Later records are lost, and new ones have their offsets. An application that stores its own offsets must go back.",
+			Means: "Any later records are lost, and new ones have their offsets. An application that stores its own offsets must go back.",
 			Ends:  lossEnds, Next: "klamm partition losses"})
 	}
 	if late := n.LateTransactions; late.Count > 0 {

@@ -30,7 +30,7 @@ func dependOnOneRack(byTopic map[string]int) string {
 	for _, n := range byTopic {
 		partitions += n
 	}
-	return fmt.Sprintf("%s of %s would not survive the loss of one rack.", klammapi.Plural(partitions, "partition"),
+	return fmt.Sprintf("%s of %s would not stay fully available without one rack.", klammapi.Plural(partitions, "partition"),
 		klammapi.Some(slices.Sorted(maps.Keys(byTopic))))
 }
 

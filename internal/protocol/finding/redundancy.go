@@ -15,7 +15,7 @@ func (s State) redundancyFindings() (out []Finding) {
 			return
 		}
 		f := Finding{Code: "topics-at-risk", Severity: Warning, Subject: subject, Means: effect, Next: next}
-		f.What = fmt.Sprintf("%s would not survive the loss of one broker, because of %s: %s.",
+		f.What = fmt.Sprintf("%s would not stay fully available without one broker, because of %s: %s.",
 			klammapi.Plural(len(topics), "topic"), cause, klammapi.Some(slices.Sorted(slices.Values(topics))))
 		if len(s.Brokers) < 3 {
 			f.Severity = Info
@@ -26,6 +26,6 @@ func (s State) redundancyFindings() (out []Finding) {
 	add(s.AtRisk.OneReplica, "replication factor", "a single replica",
 		"A partition is offline while its broker is down, and is lost with its disk.", plan)
 	add(s.AtRisk.NoSpare, "min.insync.replicas", "a min.insync.replicas that needs all replicas",
-		"Producers with acks=all fail during each restart.", "Lower min.insync.replicas, or add replicas: "+plan)
+		"Producers with acks=all are refused while one of the replicas is down, as in a restart.", "Lower min.insync.replicas, or add replicas: "+plan)
 	return out
 }

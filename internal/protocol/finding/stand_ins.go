@@ -19,7 +19,7 @@ func (s State) standInFindings() (out []Finding) {
 		reported[d.Topic] = true
 		out = append(out, Finding{Code: "auto-created-after-deletion", Severity: Warning, Subject: "topic " + d.Topic,
 			What: fmt.Sprintf("A client has auto-created %s in place of a deleted topic.", d.Topic),
-			Means: "Applications still use the name. The new topic lacks the partitions, settings and records of the deleted " +
+			Means: "Applications may still use the name. The new topic lacks the settings and records of the deleted " +
 				"one. A restore keeps the records of both.",
 			Ends: "It ends when the deleted topic is restored or leaves the trash. If the deletion was intended: " +
 				shell.Command("klamm trash purge", d.TopicID),

@@ -45,7 +45,7 @@ func TestFindingsNameProblemsThatNeedAPerson(t *testing.T) {
 			want: []string{"The consumer lag of group g is 3 min, and growing."}},
 		"the trash is about to give way": {brokers: []klammapi.Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100}},
 			trash: []klammapi.DeletedTopic{{Topic: "new", DeletedAt: time.Unix(9, 0), On: map[int32]klammapi.Bytes{1: 5}}, {Topic: "old", DeletedAt: time.Unix(5, 0), On: map[int32]klammapi.Bytes{1: 5}}},
-			want:  []string{"A disk of broker 1 is 82 % full, and will soon need the space of deleted topics."}},
+			want:  []string{"A disk of broker 1 is 82 % full, and may soon need the space of deleted topics."}},
 		"a throttle without moves": {brokers: []klammapi.Broker{up(1)}, throttle: 20e6, want: []string{"A throttle of 20 MB/s is left from reassignments that have ended."}},
 		"settings in doubt": {brokers: []klammapi.Broker{up(1)}, held: klammapi.HeldTopics{Unknown: []string{"a"}, Earlier: []string{"b", "c"}},
 			want: []string{"The settings of 1 topic cannot be read.", "The coordination store has an earlier retention of 2 topics than before."}},

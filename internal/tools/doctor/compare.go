@@ -129,7 +129,7 @@ func (v *view) cutOff(b BrokerAnswer) finding.Finding {
 		What: fmt.Sprintf("Broker %d answers clients and is not registered.", b.ID),
 		Evidence: append(v.seeAll(coord.BrokerPath(b.ID), coord.ControllerPath),
 			finding.Evidence{Where: brokerName(b.ID) + " at " + b.Addr, Value: fmt.Sprintf("reports controller %d, and itself as the leader of %s", b.Controller, count(led, "partition"))}),
-		Means: "Its session with the store has expired, and it has not noticed, or cannot reach the store to register again. The other brokers treat it as dead, but it continues with its old state. Records that it accepts as a former leader with acks=0 or 1 are lost when it returns.",
+		Means: "Its session with the store has expired, and it has not noticed, or cannot reach the store to register again. The other brokers treat it as dead, but it continues with its old state. Records that it accepts as a former leader with acks=0 or 1 can be lost when it returns.",
 		Next:  fmt.Sprintf("Check the server.log of broker %d, and its connection to ZooKeeper (zookeeper.connect, the network). It registers by itself when it reaches ZooKeeper. If that takes longer, stop it, so that clients use other brokers.", b.ID),
 	}
 	if b.Controller == b.ID {
@@ -212,16 +212,16 @@ func (v *view) topicDifferences(t *topic, ids, differ []finding.Evidence, unhear
 			Code: "topic-id-differs", Severity: finding.Error, Subject: "topic " + t.name,
 			What:     fmt.Sprintf("Topic %s: brokers have another topic id than the store.", t.name),
 			Evidence: append([]finding.Evidence{{Where: t.node.Path, Value: "topic id " + t.id.String()}}, ids...),
-			Means:    "The topic was removed and created again by hand. Brokers still serve the old one and refuse the new one (INCONSISTENT_TOPIC_ID), and Kafka's controller ignores this.",
+			Means:    "The usual cause is that the topic was removed and created again by hand. Brokers still serve the old one and refuse the new one (INCONSISTENT_TOPIC_ID), and Kafka's controller ignores this.",
 			Next:     "If you need the data of the old topic, save it. Restart the broker that is the controller, then delete the topic with kafka-topics: that removes both.",
 		})
 	}
 	if len(unheard) > 0 {
 		out = append(out, finding.Finding{
 			Code: "leadership-not-announced", Severity: finding.Error, Subject: "topic " + t.name,
-			What:     fmt.Sprintf("Topic %s: %s a leader in the store, but no broker knows it.", t.name, partitionsText(unheard)+" "+either(len(unheard), "has", "have")),
+			What:     fmt.Sprintf("Topic %s: %s a leader in the store, but no answering broker reports it.", t.name, partitionsText(unheard)+" "+either(len(unheard), "has", "have")),
 			Evidence: v.states(unheard),
-			Means:    "The controller does not know the leadership: the state existed when it created the partition, or its answer was lost. It treats the partition as new for its whole term.",
+			Means:    "This user may lack the permission to describe the topic. Otherwise the controller probably does not know the leadership: the state existed when it created the partition, or its answer was lost. It treats the partition as new for its whole term.",
 			Next:     change,
 		})
 	}
@@ -268,7 +268,7 @@ func (v *view) logDirs(b BrokerAnswer) []finding.Finding {
 			What:     fmt.Sprintf("Broker %d does not report its log dirs.", b.ID),
 			Evidence: []finding.Evidence{{Where: brokerName(b.ID), Value: b.DirsErr}},
 			Means:    "This needs DESCRIBE on the cluster. Without it, failed dirs and stray replicas cannot be found.",
-			Next:     "Give the user of this examination that permission.",
+			Next:     "If the error is a refusal, give the user of this examination that permission.",
 		})
 	}
 	var bytes int64

@@ -83,7 +83,7 @@ func (v *view) registeredController(n coord.ControllerNode, node, epoch *coord.N
 				{Where: coord.ControllerPath, Value: fmt.Sprintf("owner %#x", node.Stat.EphemeralOwner)},
 				{Where: coord.BrokerPath(n.BrokerID), Value: fmt.Sprintf("owner %#x", registration.Stat.EphemeralOwner)},
 			},
-			Means: "One of them was left by an earlier process of the broker, or two processes use the same id. No broker acts as controller until the old session expires.",
+			Means: "One of them was left by an earlier process of the broker, or two processes use the same id. The cluster may lack a working controller until the old session expires.",
 			Next:  fmt.Sprintf("Wait for one session timeout and check again. If it remains, make sure that only one process runs as broker %d.", n.BrokerID),
 		})
 	}
@@ -165,16 +165,16 @@ func (v *view) controllerMoves(before *view) []finding.Finding {
 	took := v.taken.Sub(before.taken)
 	f := finding.Finding{
 		Code: "controller-flapping", Severity: finding.Error, Subject: "controller",
-		What: fmt.Sprintf("%s in %v: no controller remains.", count(int(is-was), "election"), took.Round(100*time.Millisecond)),
+		What: fmt.Sprintf("%s in %v: no controller has lasted.", count(int(is-was), "election"), took.Round(100*time.Millisecond)),
 		Evidence: []finding.Evidence{
 			{Where: coord.ControllerEpochPath, Value: fmt.Sprintf("%d, then %d", was, is)},
 			before.see(coord.ControllerPath), v.see(coord.ControllerPath),
 		},
-		Means: "Each new controller fails at the start of its term and resigns, and so does the next one. So no leader is elected, and no topic is created or deleted.",
+		Means: "Unless brokers were just stopped, each new controller fails at the start of its term and resigns. Then no leader is elected, and no topic is created or deleted.",
 		Next:  "See the other findings here: the known cause is an election request for partitions that never had a leader (election-crash-loop). Otherwise controller.log has the exception.",
 	}
 	if per := took / time.Duration(max(1, is-was)); per >= failingTerm {
-		f.Means = "These terms were too long for a failure at their start, so the sessions of the controllers expired. Their processes were blocked for longer than zookeeper.session.timeout.ms (garbage collection, a machine that swaps or is paused), or they could not reach ZooKeeper. Or something removes /controller. Each new controller starts all work again."
+		f.Means = "These terms were too long for a failure at their start. Unless brokers were just restarted, the sessions of the controllers expired. Their processes were blocked for longer than zookeeper.session.timeout.ms (garbage collection, a machine that swaps or is paused), or they could not reach ZooKeeper. Or something removes /controller. Each new controller starts all work again."
 		f.Next = "Look for \"Session expired\" in server.log of these brokers, and see their GC logs and ZooKeeper's log of that time. Remove the cause of the pauses, or set zookeeper.session.timeout.ms above them."
 	}
 	switch {

@@ -134,7 +134,7 @@ func (v *view) invisibleObstacle(t *topic, hosts []cluster.BrokerID) obstacle {
 	case begun > 0:
 		return v.unremoved(t, hosts, change)
 	}
-	return obstacle{what: "it has not begun, although all brokers are registered and no partition is being moved: the controller ignores the name, because an earlier topic of that name was deleted while a broker died, or the controller is blocked", next: change}
+	return obstacle{what: "it has not begun, although all brokers are registered and no partition is being moved: probably the controller ignores the name, because an earlier topic of that name was deleted while a broker died, or the controller is blocked", next: change}
 }
 
 // unremoved returns the likely reason for a deletion that has begun and has no visible obstacle.
@@ -144,13 +144,13 @@ func (v *view) unremoved(t *topic, hosts []cluster.BrokerID, change string) obst
 	there, _ := v.answers.withReplicas(hosts, t.name)
 	switch {
 	case slices.ContainsFunc(hosts, func(id cluster.BrokerID) bool { b := v.answers.of(id); return b == nil || b.DirsErr != "" }):
-		o.what += "some replica could not be deleted, because of a failed log dir or an error of a broker"
+		o.what += "probably some replica could not be deleted, because of a failed log dir or an error of a broker"
 		o.next = "kafka-log-dirs shows failed log dirs, server.log the error." + retry
 	case there == nil:
 		o.what += "no broker has a replica of it: the controller has not noticed this"
 		o.next = change
 	default:
-		o.what += fmt.Sprintf("no log dir has failed, but %s still %s replicas: deleting them has failed", ids(there), either(len(there), "has", "have"))
+		o.what += fmt.Sprintf("no log dir has failed, but %s still %s replicas: deleting them has failed, or is slow", ids(there), either(len(there), "has", "have"))
 		o.next = fmt.Sprintf("server.log of %s has the error.", ids(there)) + retry
 	}
 	return o
@@ -168,7 +168,7 @@ func (v *view) orphanMarker(t *topic) []finding.Finding {
 	if t.config != nil {
 		f.Code, f.What = "half-removed-topic", fmt.Sprintf("Topic %s is only partly removed: its node is gone, but its configs and its marker remain.", t.name)
 		f.Evidence = append(f.Evidence, v.see(t.config.Path))
-		f.Means += " A new topic of that name would get the old configs."
+		f.Means += " A new topic of that name may get the old configs."
 		f.Next = "Run `klamm doctor repair`, or restart the broker that is the controller: the next controller removes both."
 		f.Repair = append(f.Repair, v.remove(t.config.Path, coord.TopicPath(t.name)))
 	}
@@ -185,7 +185,7 @@ func (v *view) orphanConfig(t *topic) []finding.Finding {
 		Code: "config-without-topic", Severity: finding.Warning, Subject: "topic " + t.name,
 		What:     fmt.Sprintf("There are configs for topic %s, which does not exist.", t.name),
 		Evidence: v.seeAll(t.config.Path, coord.TopicPath(t.name)),
-		Means:    "A new topic of that name would get them if it is created without configs. They remain if a topic's nodes were removed by hand, or if its creation was interrupted.",
+		Means:    "A new topic of that name may get them if it is created without configs. They remain if a topic's nodes were removed by hand, or if its creation was interrupted.",
 		Next:     "If they are not needed, remove them with `klamm doctor repair`.",
 		Repair:   []finding.Repair{v.remove(t.config.Path, coord.TopicPath(t.name))},
 	}}

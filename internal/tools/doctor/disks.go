@@ -120,7 +120,7 @@ func (v *view) directories(d *LogDir) []finding.Finding {
 		seen := finding.Evidence{Where: d.Path + "/" + e.Name, Value: fmt.Sprintf("%d bytes", e.Bytes)}
 		t := v.topics[tp.Topic]
 		switch {
-		case !ok:
+		case !ok, isRestorable(e.Name):
 		case kind == logfile.DeleteDirSuffix:
 			deleted, deletedBytes = append(deleted, seen), deletedBytes+e.Bytes
 			old = max(old, v.taken.Sub(e.Changed))
@@ -188,6 +188,14 @@ func (v *view) directories(d *LogDir) []finding.Finding {
 	return out
 }
 
+// isRestorable reports whether a directory is in the trash, or is an unfinished download. Both end in -delete, but
+// stay on purpose.
+func isRestorable(name string) bool {
+	_, isTrashed := logfile.ParseTrashedDir(name)
+	_, isStaged := logfile.ParseStagedDir(name)
+	return isTrashed || isStaged
+}
+
 func (v *view) deletedDirectories(d *LogDir, seen []finding.Evidence, bytes int64, old time.Duration) finding.Finding {
 	f := finding.Finding{
 		Code: "deleted-directories", Severity: finding.Info, Subject: d.Path,
@@ -198,8 +206,8 @@ func (v *view) deletedDirectories(d *LogDir, seen []finding.Evidence, bytes int6
 	}
 	if old > removalGrace {
 		f.Severity = finding.Warning
-		f.What = fmt.Sprintf("Log dir %s of broker %d has %s that should have been removed, the oldest %v ago, %d bytes.", d.Path, d.Broker, either(len(seen), "a directory", strconv.Itoa(len(seen))+" directories"), old.Round(time.Minute), bytes)
-		f.Means = "Their replicas were deleted. A broker that is down removes them after its start; After an error, Kafka's brokers only retry at their next start."
+		f.What = fmt.Sprintf("Log dir %s of broker %d has %s to remove, the oldest for %v, %d bytes.", d.Path, d.Broker, either(len(seen), "a directory", strconv.Itoa(len(seen))+" directories"), old.Round(time.Minute), bytes)
+		f.Means = "That is far longer than the default of log.segment.delete.delay.ms. A broker that is down removes them after its start. After an error, Kafka's brokers only retry at their next start."
 		f.Next = fmt.Sprintf("Make sure that broker %d runs, and check its log for a failed removal. Correct the cause (permissions, a mount) and restart it. You can also remove these directories by hand, because they are no longer used.", d.Broker)
 	}
 	return f
