@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/base/memory"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/api"
 	"klamm/internal/protocol/config"
@@ -19,7 +20,7 @@ import (
 )
 
 const (
-	// The default parts of the process's memory. The heap may have heapPercent, and also holds logs and metadata.
+	// The default parts of the process's memory. The heap may have 80 %, and also holds logs and metadata.
 	requestsPercent = 25
 	statePercent    = 40
 	clientMemoryMin = 64 << 20
@@ -64,7 +65,7 @@ func memoryLimitsOf(c *config.Broker, process int64) memoryLimits {
 // limitMemory applies the settings for the memory of clients, now and after each change.
 func (b *state) limitMemory() {
 	apply := func(c *config.Broker) {
-		m := memoryLimitsOf(c, ownMemory())
+		m := memoryLimitsOf(c, memory.Own())
 		b.memory.SetMax(m.requests, m.oneRequest)
 		b.stateMemory.SetMax(m.state)
 		warnOfLargeRecords(b.log, c, m)
@@ -83,7 +84,7 @@ func (b *state) limitMemory() {
 func warnOfLargeRecords(log *slog.Logger, c *config.Broker, m memoryLimits) {
 	if need := wire.FrameMemory(min(c.LogDefaults.MaxMessageBytes, c.SocketRequestMaxBytes)); need > m.oneRequest {
 		log.Warn("the memory cannot hold a record of message.max.bytes, so producers of such records get MESSAGE_TOO_LARGE. Give the process more memory",
-			"needed", klammapi.Bytes(2*need).String(), "has", klammapi.Bytes(ownMemory()).String())
+			"needed", klammapi.Bytes(2*need).String(), "has", klammapi.Bytes(memory.Own()).String())
 	}
 }
 
@@ -93,7 +94,7 @@ func maxConnections(c *config.Broker) int {
 	if _, set := c.Explicit()["max.connections"]; set {
 		return c.MaxConnections
 	}
-	most := memoryLimitsOf(c, ownMemory()).connections
+	most := memoryLimitsOf(c, memory.Own()).connections
 	if files := openFilesLimit(); files > 0 {
 		most = min(most, max(files/2, 1))
 	}
@@ -101,7 +102,7 @@ func maxConnections(c *config.Broker) int {
 }
 
 // maxPartitions returns the default of klamm.partitions.max.
-func maxPartitions() int { return int(min(ownMemory()/partitionMemory, math.MaxInt32)) }
+func maxPartitions() int { return int(min(memory.Own()/partitionMemory, math.MaxInt32)) }
 
 // clientLimits watches the limits on clients.
 type clientLimits struct {

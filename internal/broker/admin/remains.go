@@ -24,5 +24,5 @@ func (s *Server) remains(r *request) (_ any, err error) {
 	}
 	return remains.Search(r, remains.Broker{ID: s.Broker.ID, IsController: image.Controller() == s.Broker.ID,
 		Store: s.Store, Image: image, Logs: s.Logs, Leads: s.Replicas.Leads, Bucket: s.Bucket,
-		KeyMemory: s.Config.Broker().LogCleanerDedupeBufferSize}, q)
+		KeyMemory: s.Config.Broker().CleanerKeyBytes()}, q)
 }

@@ -122,7 +122,7 @@ func (f *fetcher) request(next *nextFetch) *kmsg.FetchRequest {
 	if f.key.express {
 		wait = min(wait, expressWait)
 	}
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), int32(f.m.cfg.ReplicaFetchMinBytes), int32(f.m.cfg.ReplicaFetchResponseMaxBytes)
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), int32(f.m.cfg.ReplicaFetchMinBytes), int32(f.m.cfg.ReplicaFetchBytes())
 	if next.isAll {
 		f.session.fill(req, next.want)
 	} else {

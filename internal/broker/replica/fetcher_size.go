@@ -32,7 +32,7 @@ func firstFetchSize(cfg *config.Broker) fetchSize {
 	if _, isSet := cfg.Explicit()["replica.fetch.max.bytes"]; isSet {
 		return fetchSize{n, n, n}
 	}
-	return fetchSize{n, n, max(n, cfg.ReplicaFetchResponseMaxBytes/5*4)} // the rest is for other partitions
+	return fetchSize{n, n, max(n, cfg.ReplicaFetchBytes()/5*4)} // the rest is for other partitions
 }
 
 // adaptSize takes the time of a fetch into account.

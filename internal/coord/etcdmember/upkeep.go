@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"klamm/internal/base/background"
+	"klamm/internal/base/memory"
 	"klamm/internal/base/wait"
 	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
@@ -56,7 +57,7 @@ var (
 
 func newUpkeep(e *Engine, unused int64, compactEvery time.Duration) *upkeep {
 	return &upkeep{e: e, log: e.log, unused: unused, free: e.available, wanted: wait.NewSignal(), silent: map[types.ID]time.Time{},
-		history: history{growthMax: historyBytes, every: cmp.Or(compactEvery, 5*time.Minute)}}
+		history: history{growthMax: memory.Fit[int64](historyBytes), every: cmp.Or(compactEvery, 5*time.Minute)}}
 }
 
 func (u *upkeep) run(ctx context.Context) {

@@ -102,7 +102,7 @@ type Broker struct {
 	ReplicaLagTimeMax                      time.Duration `key:"replica.lag.time.max.ms" default:"30000" is:"long high" doc:"How long a follower may lag before the leader removes it from the ISR."`
 	ReplicaFetchMinBytes                   int           `key:"replica.fetch.min.bytes" default:"1" is:"high" doc:"Minimum bytes in the response to a follower's fetch; the leader waits for them up to replica.fetch.wait.max.ms."`
 	ReplicaFetchMaxBytes                   int           `key:"replica.fetch.max.bytes" default:"1048576" min:"0" doc:"Maximum bytes per partition in a follower's fetch. Unless this is set, it grows on a long link."`
-	ReplicaFetchResponseMaxBytes           int           `key:"replica.fetch.response.max.bytes" default:"10485760" min:"0" doc:"Maximum bytes in a follower's fetch."`
+	ReplicaFetchResponseMaxBytes           int           `key:"replica.fetch.response.max.bytes" default:"10485760" min:"0" doc:"Maximum bytes in a follower's fetch. The default is less with under 1 GiB of memory."`
 	ReplicaFetchWaitMax                    time.Duration `key:"replica.fetch.wait.max.ms" default:"500" is:"high" doc:"Maximum wait of a follower's fetch for data."`
 	ReplicaFetchBackoff                    time.Duration `key:"replica.fetch.backoff.ms" default:"1000" min:"0" doc:"Pause of a fetcher after an error."`
 	ReplicaSocketTimeout                   time.Duration `key:"replica.socket.timeout.ms" default:"30000" is:"high" doc:"Timeout of a follower's requests."`
@@ -124,7 +124,7 @@ type Broker struct {
 	LogCleanerBackoff                     time.Duration `key:"log.cleaner.backoff.ms" default:"15000" min:"0" is:"long cluster-wide" doc:"Pause of the log cleaner when there is nothing to compact."`
 	LogCleanerIOMaxBytesPerSecond         float64       `key:"log.cleaner.io.max.bytes.per.second" default:"1.7976931348623157E308" is:"cluster-wide" doc:"Limit of the log cleaner's reading and writing together."`
 	CordonedLogDirs                       []string      `key:"cordoned.log.dirs" default:"" is:"per-broker kafka4" doc:"Log dirs that get no new replicas while another one is online. At least one must be left."`
-	LogCleanerDedupeBufferSize            int64         `key:"log.cleaner.dedupe.buffer.size" default:"134217728" is:"cluster-wide" doc:"Memory of the log cleaner for the keys of a log, in bytes."`
+	LogCleanerDedupeBufferSize            int64         `key:"log.cleaner.dedupe.buffer.size" default:"134217728" is:"cluster-wide" doc:"Memory of the log cleaner for the keys of a log, in bytes. The default is less with under 1 GiB of memory."`
 	LogDefaults                           *LogConfig    // of topics without settings of their own
 
 	// Offsets and groups.
@@ -136,7 +136,7 @@ type Broker struct {
 	OffsetsRetentionCheckInterval time.Duration `key:"offsets.retention.check.interval.ms" default:"600000" min:"1" is:"long high" doc:"How often expired offsets are removed."`
 	OffsetMetadataMaxBytes        int           `key:"offset.metadata.max.bytes" default:"4096" is:"high" doc:"Maximum size of the metadata of a committed offset."`
 	OffsetCommitTimeout           time.Duration `key:"offsets.commit.timeout.ms" default:"5000" min:"1" is:"high" doc:"Maximum wait for the replication of an offset commit."`
-	OffsetsLoadBufferSize         int           `key:"offsets.load.buffer.size" default:"5242880" min:"1" is:"high" doc:"Bytes read at a time when a group coordinator loads offsets."`
+	OffsetsLoadBufferSize         int           `key:"offsets.load.buffer.size" default:"5242880" min:"1" is:"high" doc:"Bytes read at a time when a group coordinator loads offsets. The default is less with under 1 GiB of memory."`
 	GroupMinSessionTimeout        time.Duration `key:"group.min.session.timeout.ms" default:"6000" doc:"Minimum session timeout of members of classic groups."`
 	GroupMaxSessionTimeout        time.Duration `key:"group.max.session.timeout.ms" default:"1800000" doc:"Maximum session timeout of members of classic groups."`
 	GroupInitialRebalanceDelay    time.Duration `key:"group.initial.rebalance.delay.ms" default:"3000" doc:"Wait for more members before the first rebalance of a new group."`
@@ -150,7 +150,7 @@ type Broker struct {
 	TransactionStateLogReplicationFactor int16         `key:"transaction.state.log.replication.factor" default:"3" min:"1" is:"short high" doc:"Replicas of the transaction topic."`
 	TransactionStateLogMinISR            int           `key:"transaction.state.log.min.isr" default:"2" min:"1" is:"high" doc:"min.insync.replicas of the transaction topic."`
 	TransactionStateLogSegmentBytes      int           `key:"transaction.state.log.segment.bytes" default:"104857600" min:"1" is:"high" doc:"Segment size of the transaction topic. Small segments load faster."`
-	TransactionStateLogLoadBufferSize    int           `key:"transaction.state.log.load.buffer.size" default:"5242880" min:"1" is:"high" doc:"Bytes read at a time when a transaction coordinator loads its state."`
+	TransactionStateLogLoadBufferSize    int           `key:"transaction.state.log.load.buffer.size" default:"5242880" min:"1" is:"high" doc:"Bytes read at a time when a transaction coordinator loads its state. The default is less with under 1 GiB of memory."`
 	TransactionMaxTimeout                time.Duration `key:"transaction.max.timeout.ms" default:"900000" min:"1" is:"high" doc:"Maximum transaction timeout of producers."`
 	TransactionalIDExpiration            time.Duration `key:"transactional.id.expiration.ms" default:"604800000" min:"1" is:"high" doc:"How long the state of an unused transactional id is kept."`
 	TransactionalIDsMax                  int           `key:"klamm.transactional.ids.max" default:"0" min:"0" is:"own" doc:"Maximum number of transactional ids in one partition of __transaction_state; 0 for no limit."`

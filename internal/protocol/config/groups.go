@@ -54,7 +54,7 @@ type ShareState struct {
 	ReplicationFactor int16         `key:"share.coordinator.state.topic.replication.factor" default:"3" min:"1" is:"short high kafka4" doc:"Replicas of the topic for the state of share groups, at most as many as there are brokers."`
 	MinISR            int           `key:"share.coordinator.state.topic.min.isr" default:"2" min:"1" is:"short high kafka4" doc:"min.insync.replicas of the topic for the state of share groups."`
 	SegmentBytes      int           `key:"share.coordinator.state.topic.segment.bytes" default:"104857600" min:"1" is:"high kafka4" doc:"Segment size of the topic for the state of share groups."`
-	LoadBufferSize    int           `key:"share.coordinator.load.buffer.size" default:"5242880" min:"1" is:"high kafka4" doc:"Bytes read at a time when a share coordinator loads its state."`
+	LoadBufferSize    int           `key:"share.coordinator.load.buffer.size" default:"5242880" min:"1" is:"high kafka4" doc:"Bytes read at a time when a share coordinator loads its state. The default is less with under 1 GiB of memory."`
 	WriteTimeout      time.Duration `key:"share.coordinator.write.timeout.ms" default:"5000" min:"1" is:"high kafka4" doc:"Maximum wait for the replication of a share group's state."`
 	PruneInterval     time.Duration `key:"share.coordinator.state.topic.prune.interval.ms" default:"300000" min:"1" is:"low kafka4 internal" doc:"How often outdated state of share groups is removed."`
 }

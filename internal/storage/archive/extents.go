@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"klamm/internal/base/memory"
 	"klamm/internal/base/objstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
@@ -183,7 +184,7 @@ func (e Extent) BatchSums(ctx context.Context, s *Bucket, tp cluster.TopicPartit
 	return sums, err
 }
 
-// The limits of the requests that one reader has in flight.
+// The limits of the requests that one reader has in flight. It has at least one.
 const (
 	aheadRequests = 8
 	aheadBytes    = 3 * ObjectBytes
@@ -204,7 +205,7 @@ func inOrder[T, R any](ctx context.Context, items []T, size func(T) int, get fun
 	bytes := 0
 	for i, item := range items {
 		for _, next := range items[i+len(queue):] {
-			if len(queue) == aheadRequests || len(queue) > 0 && bytes+size(next) > aheadBytes {
+			if len(queue) == aheadRequests || len(queue) > 0 && bytes+size(next) > memory.Fit(aheadBytes) {
 				break
 			}
 			done := make(chan result, 1)

@@ -165,7 +165,8 @@ func (v *verifier) readObjects(ctx context.Context, progress func(done, of int))
 		return c, nil
 	}
 	keys := slices.Sorted(maps.Keys(v.namedBy))
-	return inOrder(ctx, keys, func(Key) int { return 0 }, check, func(key Key, c checked) error {
+	size := func(Key) int { return aheadBytes / aheadRequests } // it is unknown, so only a lack of memory limits the requests
+	return inOrder(ctx, keys, size, check, func(key Key, c checked) error {
 		v.Objects, v.Bytes = v.Objects+1, v.Bytes+int64(c.size)
 		progress(v.Objects, len(keys))
 		for _, fault := range c.faults {

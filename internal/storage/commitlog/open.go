@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/clock"
+	"klamm/internal/base/memory"
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
@@ -235,12 +236,15 @@ type unloadedLog struct {
 	at     loadState
 }
 
+// logLoadsMax limits the buffers of a recovery, because a small container may see all processors of a large machine.
+const logLoadsMax = 64
+
 // loadLogs loads logs of a dir, several at a time. Each goroutine loads many of them, because a new one for each log
 // would have to grow its stack first.
 func (m *Manager) loadLogs(ctx context.Context, d *logDir, logs []unloadedLog) error {
 	g, ctx := errgroup.WithContext(ctx)
 	var taken atomic.Int64
-	for range max(m.o.RecoveryThreads, runtime.GOMAXPROCS(0)) {
+	for range max(m.o.RecoveryThreads, min(runtime.GOMAXPROCS(0), memory.Fit(logLoadsMax))) {
 		g.Go(func() error {
 			for {
 				i := int(taken.Add(1)) - 1

@@ -7,6 +7,7 @@ import (
 	"sort"
 	"time"
 
+	"klamm/internal/base/memory"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/archive"
 )
@@ -67,7 +68,7 @@ func (w *Writer) findOnlyIn(ctx context.Context, theirs, own *archive.Point, c *
 	ctx, cancel := context.WithTimeout(ctx, verifyTime)
 	defer cancel()
 	logs := make([]Log, len(rivals))
-	w.each(len(rivals), verifiesAtOnce, func(i int) { logs[i], rivals[i].loss.Doubt = w.verify(ctx, rivals[i]) })
+	w.each(len(rivals), memory.Fit(verifiesAtOnce), func(i int) { logs[i], rivals[i].loss.Doubt = w.verify(ctx, rivals[i]) })
 	for i, r := range rivals {
 		found.add(key, r.loss, Compare(r.Partition, logs[i]))
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/memory"
 	"klamm/internal/base/objstore"
 	"klamm/internal/coord"
 	"klamm/internal/storage/archive"
@@ -110,7 +111,7 @@ func (c *collection) unread() []archive.Key {
 func (c *collection) readUnread(ctx context.Context, deadline time.Time) error {
 	keys := c.unread()
 	errs := make([]error, len(keys))
-	c.each(len(keys), downloadsAtOnce, func(i int) {
+	c.each(len(keys), memory.Fit(downloadsAtOnce), func(i int) {
 		if ctx.Err() == nil && c.Now().Before(deadline) {
 			errs[i] = c.readBack(ctx, keys[i])
 		}

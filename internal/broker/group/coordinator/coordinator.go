@@ -60,7 +60,7 @@ func New(o Options) *Coordinator {
 	c := &Coordinator{o: o}
 	c.shards = shard.New(shard.Options{
 		Log: o.Log, Topic: cluster.GroupOffsetsTopic, Replicas: o.Replicas, Clock: o.Replicas.Clock,
-		LoadBufferSize: func() int { return o.Config.Broker().OffsetsLoadBufferSize },
+		LoadBufferSize: func() int { return o.Config.Broker().OffsetsLoadBytes() },
 		TickInterval:   func() time.Duration { return o.Config.Broker().OffsetsRetentionCheckInterval },
 	}, c.newGroups)
 	o.Replicas.Subscribe(replica.Subscriber{PartitionsRemoved: c.partitionsRemoved})

@@ -48,7 +48,7 @@ func New(o Options) *Coordinator {
 	c := &Coordinator{o: o}
 	c.shards = shard.New(shard.Options{
 		Log: o.Log, Topic: cluster.ShareStateTopic, Replicas: o.Replicas, Clock: o.Replicas.Clock,
-		LoadBufferSize: func() int { return o.Config.Broker().ShareState.LoadBufferSize },
+		LoadBufferSize: func() int { return o.Config.Broker().ShareStateLoadBytes() },
 		TickInterval:   func() time.Duration { return o.Config.Broker().ShareState.PruneInterval },
 	}, func(s *shard.Shard) *machine { return &machine{Shard: s, c: c, core: state.New()} })
 	return c

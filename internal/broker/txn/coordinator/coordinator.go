@@ -90,7 +90,7 @@ func New(o Options) *Coordinator {
 	c.markers = newMarkerSender(c)
 	c.shards = shard.New(shard.Options{
 		Log: o.Log, Topic: cluster.TransactionStateTopic, Replicas: o.Replicas, Clock: o.Replicas.Clock,
-		LoadBufferSize: func() int { return o.Config.Broker().TransactionStateLogLoadBufferSize },
+		LoadBufferSize: func() int { return o.Config.Broker().TransactionsLoadBytes() },
 		TickInterval:   func() time.Duration { return o.Config.Broker().TransactionRemoveExpiredInterval },
 	}, c.newIDs)
 	return c

@@ -1,4 +1,5 @@
-package node
+// Package memory knows how much memory the process may use, and fits the sizes of background work to it.
+package memory
 
 import (
 	"math"
@@ -15,19 +16,21 @@ import (
 // which are mapped files.
 const heapPercent = 80
 
-// ownMemory returns processMemory as it was before limitHeap.
-var ownMemory = sync.OnceValue(func() int64 { return processMemory(debug.SetMemoryLimit(-1), os.ReadFile) })
+// Own returns the bytes that this process may use: the smallest of the machine's memory, its cgroup limits and
+// GOMEMLIMIT. If none is known, it returns 4 GiB.
+func Own() int64 { return own() }
 
-// limitHeap makes the collector run more often near the limit of the process. Go does not read the memory limit of a
+// own keeps the value from before LimitHeap.
+var own = sync.OnceValue(func() int64 { return processMemory(debug.SetMemoryLimit(-1), os.ReadFile) })
+
+// LimitHeap makes the collector run more often near the limit of the process. Go does not read the memory limit of a
 // container, and lets the heap grow to twice its live data. Only Linux reports the limit.
-func limitHeap() {
+func LimitHeap() {
 	if runtime.GOOS == "linux" {
-		debug.SetMemoryLimit(ownMemory() / 100 * heapPercent)
+		debug.SetMemoryLimit(Own() / 100 * heapPercent)
 	}
 }
 
-// processMemory returns the memory that this process may use: the smallest of the machine's memory, its cgroup limits
-// and GOMEMLIMIT. If none is known, it returns 4 GiB.
 func processMemory(goLimit int64, read func(string) ([]byte, error)) int64 {
 	least := goLimit
 	consider := func(n int64, err error) {
