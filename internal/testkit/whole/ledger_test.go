@@ -54,7 +54,7 @@ type entry struct {
 	at            position // by its acknowledgement
 	fate          fate
 	fateAt        time.Time
-	mayHaveMoved  bool // it may have been written to a stand-in, and then has another position
+	mayHaveMoved  bool // a stand-in or an uncleanly elected replica may have it at another position
 	wasHidden     bool // groups may have gone past it
 	wasInDoubt    bool // it has had another fate than kept
 	mayBeTwice    bool // its producer may have sent it to two topics of the name

@@ -22,8 +22,14 @@ func (w *world) electUncleanly() {
 // loseAllBut stops a broker during a step, and then elects it for all partitions while the others are down.
 func (w *world) loseAllBut(behind *machine, missed func()) {
 	behind.kill()
+	goneAt := time.Now()
 	missed()
 	starts := w.killAllBut(behind)
+	for _, t := range w.allTopics() {
+		t.ledger.each(func(e *entry) { // as a leader it may have appended a batch that its successor got again
+			e.mayHaveMoved = e.mayHaveMoved || !e.sentAt.After(goneAt) && !e.confirmedBefore(goneAt)
+		})
+	}
 	w.noteBlackout() // the same records may be lost
 	behind.start()
 	w.command("elect uncleanly", func(ctx context.Context, tools *ops.Client) error {
