@@ -18,7 +18,7 @@ type largeBackup struct {
 	*sim
 	head      *archive.Point
 	objects   []archive.Key // with records of head, by offset
-	sound     memory        // the former content of spoiled objects
+	sound     soundBucket   // the former content of spoiled objects
 	written   map[archive.Key]time.Time
 	downloads int
 	readTime  time.Duration // of a download
@@ -26,7 +26,7 @@ type largeBackup struct {
 
 func newLargeBackup(t *testing.T, objects int) *largeBackup {
 	s, w, _ := newCalm(t)
-	b := &largeBackup{sim: s, sound: memory{}, written: map[archive.Key]time.Time{}}
+	b := &largeBackup{sim: s, sound: soundBucket{}, written: map[archive.Key]time.Time{}}
 	s.room = 1
 	for range 10 {
 		for range objects / 10 {

@@ -16,21 +16,21 @@ import (
 	"klamm/internal/protocol/record"
 )
 
-// memory is a bucket without faults.
-type memory map[string][]byte
+// soundBucket is a bucket without faults.
+type soundBucket map[string][]byte
 
-func (m memory) Put(_ context.Context, key string, data []byte) error { m[key] = data; return nil }
+func (m soundBucket) Put(_ context.Context, key string, data []byte) error { m[key] = data; return nil }
 
-func (m memory) Delete(_ context.Context, key string) error { delete(m, key); return nil }
+func (m soundBucket) Delete(_ context.Context, key string) error { delete(m, key); return nil }
 
-func (m memory) Get(_ context.Context, key string) ([]byte, error) {
+func (m soundBucket) Get(_ context.Context, key string) ([]byte, error) {
 	if m[key] == nil {
 		return nil, fmt.Errorf("%s: %w", key, objstore.ErrNotFound)
 	}
 	return m[key], nil
 }
 
-func (m memory) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
+func (m soundBucket) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
 	data, err := m.Get(ctx, key)
 	if err == nil && copy(dst, data[min(int(position), len(data)):]) < len(dst) {
 		err = fmt.Errorf("%s: %w", key, objstore.ErrShort)
@@ -38,7 +38,7 @@ func (m memory) ReadAt(ctx context.Context, key string, dst []byte, position int
 	return err
 }
 
-func (m memory) List(_ context.Context, folder, after string) (list []objstore.Object, _ error) {
+func (m soundBucket) List(_ context.Context, folder, after string) (list []objstore.Object, _ error) {
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		if strings.HasPrefix(key, folder) && key > after {
 			list = append(list, objstore.Object{Key: key, Size: int64(len(m[key]))})
@@ -65,7 +65,7 @@ var errFault = errors.New("an injected fault")
 
 // ports are those of one writer. Get is no effect, because a writer has several in flight in any order.
 type ports struct {
-	memory
+	soundBucket
 	*sim
 	crashed bool
 	began   time.Time // of its cut
@@ -109,11 +109,11 @@ func (p *ports) write(do func() error) error {
 func (p *ports) Put(ctx context.Context, key string, data []byte) error {
 	p.puts++
 	p.putBytes += len(data)
-	return p.write(func() error { return p.memory.Put(ctx, key, data) })
+	return p.write(func() error { return p.soundBucket.Put(ctx, key, data) })
 }
 
 func (p *ports) Delete(ctx context.Context, key string) error {
-	return p.write(func() error { return p.memory.Delete(ctx, key) })
+	return p.write(func() error { return p.soundBucket.Delete(ctx, key) })
 }
 
 func (p *ports) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
@@ -126,12 +126,12 @@ func (p *ports) ReadAt(ctx context.Context, key string, dst []byte, position int
 	if p.readErr != nil {
 		return p.readErr
 	}
-	return p.memory.ReadAt(ctx, key, dst, position)
+	return p.soundBucket.ReadAt(ctx, key, dst, position)
 }
 
 func (p *ports) List(ctx context.Context, folder, after string) (keys []objstore.Object, err error) {
 	err = p.effect(func(f fault) error {
-		keys, err = p.memory.List(ctx, folder, after)
+		keys, err = p.soundBucket.List(ctx, folder, after)
 		if f == omission && len(keys) > 0 {
 			from := p.rand.IntN(len(keys))
 			keys = slices.Delete(keys, from, from+1+p.rand.IntN(len(keys)-from))

@@ -26,7 +26,7 @@ type sim struct {
 	*world
 	t       *testing.T
 	name    string
-	bucket  memory
+	bucket  soundBucket
 	store   coord.Store
 	history time.Duration
 	room    int64 // offsets in an object
@@ -47,7 +47,7 @@ type sim struct {
 }
 
 func newSim(t *testing.T, seed uint64) *sim {
-	s := &sim{world: newWorld(seed), t: t, name: fmt.Sprint("seed ", seed), bucket: memory{}, history: 90 * time.Second,
+	s := &sim{world: newWorld(seed), t: t, name: fmt.Sprint("seed ", seed), bucket: soundBucket{}, history: 90 * time.Second,
 		room: 10, busy: true, faultAt: func(int) fault { return none }, seen: map[archive.Key]bool{},
 		before: map[time.Time]map[cluster.TopicID][]modelLog{}, after: map[time.Time]map[cluster.TopicID][]modelLog{}}
 	s.store = s.newStore()
@@ -79,7 +79,7 @@ func (s *sim) nextFault() fault {
 func (s *sim) horizon() time.Time { return s.now.Add(-s.history) }
 
 func (s *sim) newWriter() *Writer {
-	p := &ports{memory: s.bucket, sim: s}
+	p := &ports{soundBucket: s.bucket, sim: s}
 	return &Writer{ClusterID: "c", URL: "u", Bucket: archive.Plain(p), Store: faultyStore{s.store, p}, Cluster: p, Serial: true,
 		Now: func() time.Time { return s.now }, Horizon: s.horizon, Random: s.rand.Uint64,
 		Interval: time.Minute, SavesRecopies: func() bool { return !s.isOld }}
