@@ -22,6 +22,8 @@ func (b *state) loadConfigs(ctx context.Context) error {
 	b.quotas.follow(b.dynamic, b.cfg.ID)
 	b.dynamic.OnBroker(func(_ []string, now *config.Broker) { b.access.followCertificates(now) })
 	b.dynamic.CheckBroker(b.access.checkCertificates)
+	b.dynamic.OnBroker(func(_ []string, now *config.Broker) { b.access.followStoredSASL(now) })
+	b.dynamic.CheckBroker(b.access.checkStoredSASL)
 	b.settings = settings.NewFollower(settings.FollowerOptions{Log: b.log, BrokerID: b.cfg.ID, Store: b.store, Config: b.dynamic,
 		Quotas: b.quotas.clients, Connections: b.quotas.connections, Users: b.access.users})
 	if err := b.settings.LoadAll(ctx); err != nil {

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -26,6 +27,21 @@ const (
 // MissingChecks returns the security checks that Kafka would make with these settings, and klamm does not. The key is
 // the setting to change. The value says what is not checked and what to do, and has no secrets.
 func (b *Broker) MissingChecks() map[string]string { return maps.Clone(b.missingChecks) }
+
+// IgnoredSASL returns the sorted keys of the dynamic settings that would change how the listeners authenticate clients.
+// b is the configuration of the start, and effective has the dynamic settings, too.
+func (b *Broker) IgnoredSASL(effective *Broker) []string {
+	differs := func(l Endpoint) bool {
+		return !reflect.DeepEqual(b.Security[l.Name].SASL, effective.Security[l.Name].SASL)
+	}
+	if !slices.ContainsFunc(b.Listeners, differs) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(effective.explicit)), func(key string) bool {
+		isSASL := matchesAny("sasl.* listener.name.*.sasl.* *connections.max.reauth.ms", key)
+		return !isSASL || effective.explicit[key] == b.explicit[key]
+	})
+}
 
 // missing records a missing check. Several listeners can share a key.
 func (c *checker) missing(key, format string, args ...any) {
