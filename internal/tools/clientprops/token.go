@@ -1,6 +1,7 @@
 package clientprops
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -178,11 +179,13 @@ func (s *tokenSource) request(ctx context.Context) (string, time.Duration, error
 	}
 	var answer struct {
 		AccessToken string `json:"access_token"`
+		IDToken     string `json:"id_token"`
 		ExpiresIn   any    `json:"expires_in"` // a number, which Entra ID puts in quotes
 		Error       string `json:"error"`
 		Description string `json:"error_description"`
 	}
 	parsed := json.Unmarshal(body, &answer)
+	answer.AccessToken = cmp.Or(answer.AccessToken, answer.IDToken) // as in Kafka
 	switch {
 	case resp.StatusCode != http.StatusOK:
 		reason := "status " + resp.Status

@@ -71,6 +71,16 @@ func TestTokensOfAProvider(t *testing.T) {
 	}
 }
 
+func TestAnIDTokenIsUsedIfTheProviderHasNoOther(t *testing.T) {
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"id_token":"token"}`)
+	}))
+	defer provider.Close()
+	if token, err := source(t, config.TokenLogin{URL: provider.URL}).token(t.Context()); token != "token" || err != nil {
+		t.Errorf("token %q, %v", token, err)
+	}
+}
+
 // fadingProvider returns tokens for an hour, unless it is silent.
 type fadingProvider struct {
 	silent bool
