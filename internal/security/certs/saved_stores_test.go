@@ -1,18 +1,22 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"log/slog"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/pavlo-v-chernykh/keystore-go/v4"
 	"golang.org/x/text/encoding/unicode"
 	"software.sslmate.com/src/go-pkcs12"
 
 	"klamm/internal/protocol/config"
+	"klamm/internal/testkit/testcluster"
 )
 
 // The tests in interop/config compare many more stores, from keytool and OpenSSL, with Kafka.
@@ -102,6 +106,25 @@ func TestAStoreWithOpenLengthsIsRead(t *testing.T) {
 	var keys []tls.Certificate
 	if keys, err = readKeys(cfg, func(text string) { t.Error(text) }); err != nil || len(keys[0].Certificate) != 2 {
 		t.Error(keys, err)
+	}
+}
+
+func TestAKeyThatIsLeftOutIsNamed(t *testing.T) {
+	ca, store := newAuthority(t), keystore.New()
+	pair := testcluster.NewCA(t).Issue("broker").Pair
+	der, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	entry := keystore.PrivateKeyEntry{PrivateKey: der, CertificateChain: []keystore.Certificate{{Type: "X509", Content: pair.Certificate[0]}}}
+	var file bytes.Buffer
+	err = errors.Join(err, store.SetPrivateKeyEntry("a", entry, []byte("secret")),
+		store.SetPrivateKeyEntry("b", entry, []byte("another")), store.Store(&file, []byte("secret")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var warnings []string
+	cfg := &config.TLS{KeyStore: config.Store{Location: ca.write("two.jks", file.Bytes()), Password: "secret"}}
+	keys, err := readKeys(cfg, func(text string) { warnings = append(warnings, text) })
+	if len(keys) != 1 || len(warnings) != 1 || !strings.Contains(warnings[0], "is not used: the private key: it is encrypted") {
+		t.Errorf("%d keys, %v, and the warnings %q", len(keys), err, warnings)
 	}
 }
 
