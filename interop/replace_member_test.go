@@ -23,7 +23,7 @@ func TestADeadMemberIsReplaced(t *testing.T) {
 	refused := newBroker(t, c.properties(2, testport.Address(t))...) // the member's address, but empty directories
 	c.members[2] = testport.Address(t)
 	c.brokers[2] = newBroker(t, c.properties(2, testport.Address(t))...)
-	if err := refused.tryStart(); err == nil || !refused.Log.Contains("members remove 3") {
+	if err := refused.tryStart(); err == nil || !refused.Log.Contains("etcd.member.replace=true") {
 		t.Errorf("a broker whose member's data is gone: %v\n%s", err, refused.Log.Tail(5))
 	}
 	c.brokers[0].members("remove", "3").ok(t)

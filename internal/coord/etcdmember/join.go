@@ -11,7 +11,6 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
-	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 	"klamm/internal/coord/etcdmember/rules"
 )
@@ -120,13 +119,19 @@ func (c MemberConfig) newcomer() rules.Newcomer {
 
 // refusal explains a step that ends the start.
 func (c MemberConfig) refusal(step rules.Step, members rules.List) error {
-	switch step {
-	case rules.RefuseUnlisted:
-		return fmt.Errorf("%w at %s, it has %s. Add it first: %s", rules.ErrNotAdded, c.Self.Addr, members, c.Self.addCommand())
-	case rules.RefuseLostVotes:
-		return fmt.Errorf("broker %d was a member of the etcd cluster before, but its directory %s is empty. If the data "+
-			"is lost, start with etcd.member.replace=true. Or: klamm cluster members remove %d, then %s, then start again",
-			c.Self.Broker, c.Dir, c.Self.Broker, c.Self.addCommand())
+	// The setting is the one step that works whatever the list has. `klamm cluster members` would need the broker's file,
+	// and refuses to add a broker that has a member.
+	const withSetting = "add etcd.member.replace=true to the settings of this broker, and start it again"
+	switch former, isListed := members.ByName(c.Self.name()); {
+	case step == rules.RefuseUnlisted && isListed:
+		return fmt.Errorf("%w at %s, and that of broker %d is at %s. If that machine is lost, %s. If it is not, this "+
+			"broker needs another broker.id", rules.ErrNotAdded, c.Self.Addr, c.Self.Broker, former.Addr(), withSetting)
+	case step == rules.RefuseUnlisted:
+		return fmt.Errorf("%w at %s, it has %s. To make %s a member, %s", rules.ErrNotAdded, c.Self.Addr, members, c.Self,
+			withSetting)
+	case step == rules.RefuseLostVotes:
+		return fmt.Errorf("broker %d was a member of the etcd cluster before, but its directory %s is empty. If its disk "+
+			"is not mounted, mount it. If the data is lost, %s", c.Self.Broker, c.Dir, withSetting)
 	}
 	return errors.New("log.dirs belong to a cluster, but the etcd data that describes it is gone; put etcd.data.dir " +
 		"back, or start with empty log.dirs")
@@ -169,5 +174,3 @@ func urlsMap(c MemberConfig, peers []Peer) (types.URLsMap, error) {
 	}
 	return m, nil
 }
-
-func (p Peer) addCommand() string { return shell.Command("klamm cluster members add", p) }

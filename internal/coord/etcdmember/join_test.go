@@ -69,12 +69,12 @@ func TestAMemberWhoseDataIsLostIsRefusedUntilItIsAddedAgain(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(g.dir, "3")); err != nil {
 		t.Fatal(err)
 	}
-	g.wantStartError(2, nil, "was a member of the etcd cluster before", "etcd.member.replace=true", "members remove 3", "members add "+g.peers[2].String())
+	g.wantStartError(2, nil, "was a member of the etcd cluster before", "etcd.member.replace=true")
 	m := g.membership()
 	if _, err := m.Remove(t.Context(), "3"); err != nil {
 		t.Fatal(err)
 	}
-	g.wantStartError(2, nil, "no member at "+g.peers[2].Addr, "members add "+g.peers[2].String(), g.peers[0].String())
+	g.wantStartError(2, nil, "no member at "+g.peers[2].Addr, "etcd.member.replace=true", g.peers[0].String())
 	if err := m.Add(t.Context(), g.peers[2]); err != nil {
 		t.Fatal(err)
 	}

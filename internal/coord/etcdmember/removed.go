@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
 )
@@ -56,7 +57,8 @@ func (e *Engine) isUnlisted(ctx context.Context) bool {
 }
 
 func (e *Engine) removedError() error {
-	return fmt.Errorf("%w. To add it again: %s", rules.ErrRemoved, e.group.config.Self.addCommand())
+	return fmt.Errorf("%w. To add it again: %s", rules.ErrRemoved,
+		shell.Command("klamm cluster members add", e.group.config.Self, shell.Option("--config", "server.properties")))
 }
 
 // isLearner replaces etcd's IsLearner, which panics between the removal of this member and its stop.

@@ -97,3 +97,16 @@ func TestOneMemberOfThreeIsNoMajorityForAReplacement(t *testing.T) {
 		t.Errorf("the members are %v", all.Members())
 	}
 }
+
+func TestTheAdviceOfAMemberOnANewMachineLetsItStart(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3)
+	g.start(0, 1, 2)
+	g.loseVolume(2)
+	former := g.peers[2].Addr
+	g.peers[2].Addr = testport.Address(t)
+	g.wantStartError(2, nil, "that of broker 3 is at "+former, "etcd.member.replace=true")
+	g.replace = true
+	g.start(2)
+	g.awaitVoter(2)
+}
