@@ -17,12 +17,13 @@ import (
 const initLong = `It writes a folder for each broker, admin.properties for you, and prometheus.yml. The
 cluster has TLS, SCRAM, ACLs that deny by default, and three replicas.
 
-To add a broker, run it again with one more host. It never changes a server.properties,
+To add a broker, run it again with one more host. It keeps your edits of server.properties,
 and only replaces keys with --renew. See docs/guide/cluster.md, certificates.md
 and rotation.md.
 
-To restore a lost cluster on other machines, name them with --replace. They keep the
-brokers' ids and settings, the CA and the admin. See docs/guide/restore.md.`
+To replace lost machines, name them with --replace, also if a name stays. The new ones keep
+the brokers' ids and settings, the CA and the admin, and all files get the new addresses in
+etcd.cluster. If all machines are lost, see docs/guide/restore.md.`
 
 func initCommand() Command {
 	var o provision.Options
@@ -60,7 +61,7 @@ func initCommand() Command {
 			for _, warning := range plan.Warnings {
 				in.note("klamm: warning: %s.", warning)
 			}
-			if dryRun || len(plan.Files) == 0 {
+			if dryRun || len(plan.Files) == 0 && plan.Loss == provision.NoLoss {
 				return &result{data: plan.Brokers, tail: []string{"Nothing has changed."}}, nil
 			}
 			return done(&result{data: plan.Brokers, tail: stepsAfterInit(o, plan)}, provision.Write(o.Dir, plan.Files))
@@ -69,6 +70,9 @@ func initCommand() Command {
 }
 
 func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) {
+	if plan.Loss != provision.NoLoss {
+		return stepsAfterReplacement(o.Dir, plan)
+	}
 	if slices.ContainsFunc(plan.Brokers, func(b provision.Broker) bool { return b.State == "changed" }) {
 		lines = append(lines, "Copy the changed folders to their brokers. New certificates need no restart.")
 	}
@@ -80,12 +84,6 @@ func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) 
 		return lines
 	}
 	first, admin := plan.Brokers[i], filepath.Join(o.Dir, provision.AdminFile)
-	if len(o.Replace) > 0 {
-		return append(lines, "Copy each new folder to its host, and delete those of the former hosts.",
-			"If the cluster is lost, restore it on a new host, with its file, before any broker starts:",
-			"  "+shell.Command("klamm cluster restore", "URL", shell.Option("--config", "/etc/klamm/server.properties")),
-			fmt.Sprintf("Clients keep their passwords and the CA, and need the new addresses, which are in %s.", admin))
-	}
 	lines = append(lines, "Copy each new folder to its host, and start the broker:",
 		"  "+shell.Command("klamm serve", filepath.Join(first.Folder, "server.properties")),
 		"With the package, put the files into /etc/klamm instead, and run as root:",
@@ -99,4 +97,43 @@ func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) 
 			net.JoinHostPort(first.Host, "8080"), admin),
 		"If your browser does not know the certificate, see docs/guide/certificates.md#browsers.",
 		fmt.Sprintf("Keep %s private, and keep a copy: new brokers and renewals need its ca.key.", o.Dir))
+}
+
+// stepsAfterReplacement depends on the etcd members that are left, because a new broker needs their quorum.
+func stepsAfterReplacement(dir string, plan *provision.Plan) (lines []string) {
+	admin := filepath.Join(dir, provision.AdminFile)
+	var former []any
+	var first provision.Broker
+	for _, b := range slices.Backward(plan.Brokers) {
+		if host := plan.Replaced()[b.Host]; host != "" {
+			first = b
+			if host != b.Host {
+				former = slices.Insert(former, 0, any(plan.Folder(host)))
+			}
+		}
+	}
+	if len(former) > 0 {
+		lines = append(lines, "Delete the folders of the former hosts:", "  "+shell.Command("rm -r", former...))
+	}
+	lines = append(lines, "Copy each folder to its host. With the package, the files belong in /etc/klamm, and to the user klamm.")
+	switch plan.Loss {
+	case provision.MinorityLost:
+		lines = append(lines,
+			"Start each new broker with empty directories. It replicates its partitions, and the others need no restart:",
+			"  "+shell.Command("klamm serve", filepath.Join(first.Folder, "server.properties")),
+			"With the package, run as root instead: systemctl enable --now klamm",
+			"Then wait until it is in sync:",
+			"  "+shell.Command("klamm cluster health --wait --timeout 24h", shell.Option("--command-config", admin)))
+	case provision.QuorumLost:
+		lines = append(lines, "Without the former hosts, etcd has no quorum, and new brokers cannot join it. Recover it "+
+			"first, as in docs/guide/recovery.md#the-etcd-quorum-is-lost-for-good. Then start them one by one.")
+	case provision.MetadataLost:
+		lines = append(lines, "No etcd member is left. Restore the cluster on a new host, with its file, before any broker starts:",
+			"  "+shell.Command("klamm cluster restore", "URL", shell.Option("--config", "/etc/klamm/server.properties")))
+	}
+	if len(former) > 0 {
+		lines = append(lines, fmt.Sprintf("Give Prometheus the new targets in %s.", filepath.Join(dir, provision.PrometheusFile)),
+			fmt.Sprintf("Clients keep their passwords and the CA, and need the new addresses, which are in %s.", admin))
+	}
+	return lines
 }

@@ -34,13 +34,13 @@ const (
 	formerFile     = "former-ca.pem"
 	companyFile    = "company-ca.pem"
 	tokenFile      = "metrics.token"
-	prometheusFile = "prometheus.yml"
+	PrometheusFile = "prometheus.yml"
 )
 
 // settingsFile is in the folder of each host.
 const settingsFile = "server.properties"
 
-var ownFiles = []string{AdminFile, stateFile, caFile, keyFile, formerFile, companyFile, tokenFile, prometheusFile}
+var ownFiles = []string{AdminFile, stateFile, caFile, keyFile, formerFile, companyFile, tokenFile, PrometheusFile}
 
 // Options describe a cluster, or a change of it.
 type Options struct {
@@ -89,6 +89,7 @@ type Plan struct {
 	IsNew    bool
 	// Inherited are the edited settings that new hosts take from the others.
 	Inherited []string
+	Loss      Loss
 
 	o           Options
 	state       state
@@ -144,6 +145,9 @@ func NewPlan(o Options) (*Plan, error) {
 // Name returns the name that the directory had at first.
 func (p *Plan) Name() string { return p.state.Name }
 
+// Folder returns the path of a host's folder.
+func (p *Plan) Folder(host string) string { return p.path(folderOf(host)) }
+
 func (p *Plan) path(names ...string) string { return filepath.Join(p.o.Dir, filepath.Join(names...)) }
 
 // add plans a file unless it has this content.
@@ -196,7 +200,7 @@ func (p *Plan) admit(hosts []string) ([]string, error) {
 	isNamed := func(host string) bool { return slices.Contains(hosts, host) }
 	if len(slices.DeleteFunc(slices.Clone(present), isNamed)) > 0 || !p.IsNew && !slices.ContainsFunc(s.Hosts, isNamed) {
 		return nil, fmt.Errorf("%s belongs to the cluster of %s. To add a broker, name all hosts that have a folder, too. "+
-			"To restore it on other hosts, use --replace OLD=NEW,OLD=NEW. For another cluster, use an empty folder",
+			"To replace lost machines, use --replace OLD=NEW. For another cluster, use an empty folder",
 			p.o.Dir, strings.Join(s.Hosts, ","))
 	}
 	for _, host := range hosts {
@@ -234,7 +238,7 @@ func (p *Plan) addShared(hosts []string) error {
 	p.add(stateFile, append(state, '\n'), secret)
 	p.add(tokenFile, []byte(p.token), secret)
 	p.add(caFile, certs.EncodePEM(p.serverCAs), public)
-	p.add(prometheusFile, prometheusJob(p.state.Name, hosts), public)
+	p.add(PrometheusFile, prometheusJob(p.state.Name, hosts), public)
 	return err
 }
 
@@ -249,14 +253,18 @@ func (p *Plan) addBroker(host string) error {
 	p.add(filepath.Join(folder, tokenFile), []byte(p.token), secret)
 	p.add(filepath.Join(folder, "initial-users.properties"), []byte("admin="+p.state.Admin+"\n"), secret)
 	b := Broker{p.state.id(host), host, p.path(folder), "unchanged", expires.UTC().Format(time.DateOnly)}
-	if settings := filepath.Join(folder, settingsFile); !exists(p.path(settings)) {
+	settings := filepath.Join(folder, settingsFile)
+	if file, err := os.ReadFile(p.path(settings)); err == nil {
+		p.add(settings, p.afterReplacement(host, file), secret)
+	}
+	if !exists(p.path(settings)) {
 		edits, err := p.inheritanceFor(host)
 		if err != nil {
 			return err
 		}
 		b.State = "new"
 		p.inheritFiles(host, edits)
-		text := edits.applyTo(p.state.serverProperties(host))
+		text := p.afterReplacement(host, edits.applyTo(p.state.serverProperties(host)))
 		p.warnOfFormerMembers(host, text)
 		p.add(settings, text, secret) // the operator may add passwords
 	} else if len(p.Files) > before {

@@ -54,7 +54,7 @@ func TestAFolderWorksAtAnotherPlaceAndKeepsItsSecrets(t *testing.T) {
 	for _, f := range p.Files {
 		info, err := os.Stat(filepath.Join(dir, f.Name))
 		must(t, err)
-		isPublic := strings.HasSuffix(f.Name, caFile) || f.Name == prometheusFile
+		isPublic := strings.HasSuffix(f.Name, caFile) || f.Name == PrometheusFile
 		if !isPublic && info.Mode() != 0o600 || isPublic && bytes.Contains(f.Data, []byte("PRIVATE")) {
 			t.Errorf("%s has mode %v", f.Name, info.Mode())
 		}
@@ -91,7 +91,7 @@ func TestAFurtherHostChangesNoOtherFolderAndGetsANewID(t *testing.T) {
 	must(t, os.WriteFile(dir+"/b/server.properties", []byte("edited"), 0o600))
 	p := run(t, options(dir, "e,c,b,a"))
 	for _, f := range p.Files {
-		if filepath.Dir(f.Name) != "e" && !slices.Contains([]string{AdminFile, stateFile, prometheusFile}, f.Name) {
+		if filepath.Dir(f.Name) != "e" && !slices.Contains([]string{AdminFile, stateFile, PrometheusFile}, f.Name) {
 			t.Errorf("%s is replaced", f.Name)
 		}
 	}

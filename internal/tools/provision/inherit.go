@@ -86,6 +86,7 @@ func inheritanceOf(all []hostSettings) inheritance {
 	for _, key := range slices.Sorted(maps.Keys(edited)) {
 		isOwn := func(h hostSettings) bool { return differs(h.now, all[0].now, key) || h.describesMachine(key) }
 		switch value, isSet := all[0].now[key]; {
+		case key == rejoinKey && slices.ContainsFunc(all, isOwn): // of a replaced host, and a new one does not need it
 		case slices.ContainsFunc(all, isOwn):
 			in.left = append(in.left, key)
 		case isSet:

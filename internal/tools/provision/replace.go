@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/base/textfile"
 	"klamm/internal/protocol/config"
 )
 
@@ -33,6 +34,8 @@ func (p *Plan) replace() (hosts []string, _ error) {
 		case p.before.id(from) == 0 && p.before.id(to) > 0: // the command is repeated
 		case p.before.id(from) == 0 || s.id(from) == 0:
 			return nil, fmt.Errorf("%s is named twice, or is none of the hosts %s", from, strings.Join(p.before.Hosts, ","))
+		case from == to: // a new machine with the former name keeps the folder
+			p.replaced[to] = from
 		case p.before.id(to) > 0:
 			return nil, fmt.Errorf("%s is the host of broker %d already", to, p.before.id(to))
 		default:
@@ -43,12 +46,89 @@ func (p *Plan) replace() (hosts []string, _ error) {
 		}
 		hosts = append(slices.DeleteFunc(hosts, func(h string) bool { return h == from || h == to }), to)
 	}
-	if n := len(p.replaced); n > 0 && n < len(hosts) {
-		p.warn("the other hosts keep their %s. If its etcd.cluster names a replaced host, change that; while the cluster "+
-			"runs, see klamm cluster members --help", settingsFile)
-	}
+	p.Loss = p.lossOf(hosts)
 	return hosts, nil
 }
+
+// Replaced returns the former hosts, by the new ones.
+func (p *Plan) Replaced() map[string]string { return p.replaced }
+
+// Loss says what a cluster has lost with the hosts that are replaced. It decides how the new ones get the metadata.
+type Loss int
+
+// The kinds of Loss.
+const (
+	NoLoss       Loss = iota
+	MinorityLost      // the other etcd members have a quorum, and the new ones join them
+	QuorumLost        // a member is left, and must be recovered
+	MetadataLost      // no member is left, so the cluster must be restored
+)
+
+// lossOf counts the etcd members among the hosts that stay. Their files know the members better than the state, which
+// does not follow a decommission.
+func (p *Plan) lossOf(hosts []string) Loss {
+	if len(p.replaced) == 0 {
+		return NoLoss
+	}
+	staying := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return p.replaced[host] != "" })
+	if len(staying) == 0 {
+		return MetadataLost
+	}
+	h, err := p.readSettings(staying[0])
+	if err != nil { // it is reported with the other faults of the files
+		h.now, _ = config.ParseProperties(string(p.before.serverProperties(staying[0])))
+	}
+	members, left := textfile.List(h.now[membersKey]), 0
+	for _, text := range members {
+		m, err := config.ParseEtcdMember(text)
+		if err == nil && slices.ContainsFunc(staying, func(host string) bool { return p.state.id(host) == int(m.ID) }) {
+			left++
+		}
+	}
+	switch {
+	case len(members) == 0 || left > len(members)/2: // without members, the store is outside the brokers
+		return MinorityLost
+	case left > 0:
+		return QuorumLost
+	}
+	return MetadataLost
+}
+
+const (
+	membersKey = "etcd.cluster"
+	rejoinKey  = "etcd.member.replace"
+	rejoinLine = "\n# This machine replaces a lost one. While its directories are empty, it takes the place of that etcd member.\n" +
+		rejoinKey + "=true\n"
+)
+
+// afterReplacement returns the file of a host as the replacement needs it. Only two things change. etcd.cluster gets
+// the new addresses, because the file of a later host is made from this one, and must name a member that runs. And a
+// new machine may take the place of its etcd member, without which its broker refuses to start.
+func (p *Plan) afterReplacement(host string, file []byte) []byte {
+	text, err := textfile.Decode(settingsFile, file)
+	before, faulty := config.ParseProperties(text)
+	if err != nil || faulty != nil || p.Loss == NoLoss {
+		return file
+	}
+	edited := text
+	for _, member := range textfile.List(before[membersKey]) {
+		edited = strings.ReplaceAll(edited, member, p.withNewAddresses(member))
+	}
+	if p.replaced[host] != "" && p.Loss != MetadataLost && before[membersKey] != "" &&
+		!strings.EqualFold(strings.TrimSpace(before[rejoinKey]), "true") {
+		edited = strings.TrimRight(rejoinSetting().ReplaceAllString(edited, ""), "\n") + "\n" + rejoinLine
+	}
+	after, _ := config.ParseProperties(edited) // only plain text was added
+	if members := after[membersKey]; members != p.withNewAddresses(members) {
+		p.warn("%s of %s names a former host in a form that klamm cannot edit: change it", membersKey, host)
+	}
+	if edited == text {
+		return file
+	}
+	return []byte(edited)
+}
+
+var rejoinSetting = lazy.Regexp(`(?m)^[ \t]*etcd\.member\.replace\b.*\n?`)
 
 // inheritanceFor returns the edited settings that a new host gets. One that replaces another gets all of that one's.
 func (p *Plan) inheritanceFor(host string) (inheritance, error) {
@@ -76,7 +156,7 @@ var hostAndPort = lazy.Regexp(`(\[[0-9a-fA-F:]+\]|[\w.-]+):\d+`)
 func (p *Plan) withNewAddresses(value string) string {
 	return hostAndPort().ReplaceAllStringFunc(value, func(addr string) string {
 		host, port, _ := net.SplitHostPort(addr) // an invalid one has no id
-		if id := p.before.id(strings.ToLower(host)); id > 0 {
+		if id := p.before.id(strings.ToLower(host)); id > 0 && p.state.Hosts[id-1] != p.before.Hosts[id-1] {
 			return net.JoinHostPort(p.state.Hosts[id-1], port)
 		}
 		return addr
@@ -87,7 +167,7 @@ func (p *Plan) withNewAddresses(value string) string {
 // cluster would count them for its quorum, and so tolerate no failure, or not start at all.
 func (p *Plan) warnOfFormerMembers(host string, file []byte) {
 	settings, _ := config.ParseProperties(string(file)) // applyTo has written it
-	for _, addr := range hostAndPort().FindAllString(settings["etcd.cluster"], -1) {
+	for _, addr := range hostAndPort().FindAllString(settings[membersKey], -1) {
 		member, _, _ := net.SplitHostPort(addr)
 		if p.state.id(member) > 0 && !slices.Contains(p.hosts, member) {
 			p.warn("etcd.cluster of %s names %s, which has no folder. If that broker was decommissioned, name its "+
