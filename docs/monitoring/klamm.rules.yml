@@ -20,41 +20,43 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No broker is the controller
-          description: Topics cannot be created or deleted, and partitions of a broker that fails get no new leader. klamm doctor shows the reason.
+          description: Topics cannot be created or deleted, and partitions of a broker that fails get no new leader. `klamm doctor` shows the reason.
       - alert: KlammPartitionsOffline
         expr: max by (job, namespace, cluster) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions cannot be read or written"
-          description: No broker that is here is known to have all records. klamm partition list --offline names them.
+          description: No broker that is here is known to have all records. `klamm partition list --offline` names them.
       - alert: KlammBelowMinISR
         expr: sum by (job, namespace, cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions refuse producers with acks=all"
-          description: Their ISR is smaller than min.insync.replicas. klamm partition list --under-replicated names them.
+          description: Their ISR is smaller than min.insync.replicas. `klamm partition list --under-replicated` names them.
       - alert: KlammCopiesBehind
         expr: sum by (job, namespace, cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions are under-replicated"
-          description: A broker is away or too slow. klamm doctor names it.
+          description: A broker is away or too slow. `klamm doctor` names it.
       - alert: KlammBrokerDown
         expr: klamm:up == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: If it will not return, klamm broker forget moves its partitions to the others.
+          description: >-
+            `klamm doctor` names the broker, and leads to the steps that start, replace or remove it. If it finds
+            nothing, check the target in Prometheus's job.
       - alert: KlammLogDirFailed
         expr: kafka_log_logmanager_offlinelogdirectorycount > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has a failed log dir"
-          description: Repair the disk and restart the broker. klamm log dirs names the directory.
+          description: Repair the disk and restart the broker. `klamm log dirs` names the directory.
       - alert: KlammDiskNearlyFull
         expr: 1 - klamm_volume_free_bytes / klamm_volume_size_bytes > 0.85 or 1 - klamm_volume_free_inodes / klamm_volume_inodes > 0.85
         for: 5m
@@ -104,14 +106,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} deletions of topics wait"
-          description: klamm deletion list shows the reasons.
+          description: "`klamm deletion list` shows the reasons."
       - alert: KlammTaskFailing
         expr: sum by (job, namespace, cluster, task) (klamm_tasks_failing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A background task fails: {{ $labels.task }}"
-          description: klamm doctor names the partition and the error.
+          description: "`klamm doctor` names the partition and the error."
       - alert: KlammBatchesRejected
         expr: sum by (job, namespace, cluster, reason) (increase(klamm_rejected_batches_total{reason=~"CORRUPT_MESSAGE|INVALID_RECORD|INVALID_TIMESTAMP|MESSAGE_TOO_LARGE|UNSUPPORTED_COMPRESSION_TYPE"}[10m])) > 0
         labels: {severity: warning}
@@ -141,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The lag of group {{ $labels.consumergroup }} on {{ $labels.topic }} keeps growing"
-          description: Its consumers are down, stuck or too slow. klamm group describe has the partitions and the members.
+          description: Its consumers are down, stuck or too slow. `klamm group describe GROUP` has the partitions and the members.
       # Offsets and logs come from different scrapes, so each comparison takes an older value on one side.
       - alert: KlammOffsetOutOfRange
         expr: >-
@@ -155,7 +157,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.consumergroup }} misses records of {{ $labels.topic }}"
-          description: Its committed offset is before the start of a log, or beyond the end. klamm doctor says which.
+          description: Its committed offset is before the start of a log, or beyond the end. `klamm doctor` says which.
       - alert: KlammConsumerLagHidden
         expr: sum by (job, namespace, cluster) (klamm_metrics_lag_denied) > 0
         for: 15m
@@ -171,34 +173,34 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The newest whole restore point is {{ $value | humanizeDuration }} old"
-          description: Later records have no backup. klamm bucket status names the cause.
+          description: Later records have no backup. `klamm bucket status` names the cause.
       - alert: KlammBackupDamaged
         expr: max by (job, namespace, cluster) (klamm_bucket_damaged_objects) > 0
         labels: {severity: warning}
         annotations:
           summary: Restore points need objects that cannot be read
-          description: A restore of these points would fail. klamm bucket status says whether the newest one is broken.
+          description: A restore of these points would fail. `klamm bucket status` says whether the newest one is broken.
       - alert: KlammBrokersDiffer
         expr: max by (job, namespace, cluster, code) (klamm_findings{code=~"defaults-.*|clocks?-.*"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The clocks or defaults of the brokers do not agree: {{ $labels.code }}"
-          description: Records are kept longer meanwhile, so disks may fill. klamm doctor names the brokers and the values.
+          description: Records are kept longer meanwhile, so disks may fill. `klamm doctor` names the brokers and the values.
       - alert: KlammTransactionOpenTooLong
         expr: max by (job, namespace, cluster) (klamm_findings{code="transaction-open-too-long"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: A transaction has outlived the longest timeout
-          description: Consumers with read_committed get no later records. klamm doctor names the partition and the command.
+          description: Consumers with read_committed get no later records. `klamm doctor` names the partition and the command.
       - alert: KlammFinding
         expr: max by (job, namespace, cluster, code) (klamm_findings{severity="error", code!="transaction-open-too-long"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "klamm doctor finds {{ $labels.code }}"
-          description: klamm doctor shows the effects and the next step.
+          description: "`klamm doctor` shows the effects and the next step."
       # All warnings but those with an alert above.
       - alert: KlammWarning
         expr: >-
@@ -208,4 +210,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "klamm doctor finds {{ $labels.code }}"
-          description: klamm doctor shows the effects and the next step.
+          description: "`klamm doctor` shows the effects and the next step."

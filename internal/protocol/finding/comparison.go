@@ -58,8 +58,8 @@ func whileDown(down klammapi.Brokers) string {
 	if len(down) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Brokers that are down (%s) count as they were last seen. Give up one that never returns "+
-		"with `klamm broker forget`.", down)
+	return fmt.Sprintf("Brokers that are down (%s) count as they were last seen. For one that never returns, "+
+		"`klamm broker describe %d` has the steps.", down, down[0])
 }
 
 // clockFindings compares the clocks with the one that agrees with most others.
@@ -119,7 +119,7 @@ func ownClockFindings(id int32, c klammapi.Comparison) (out []Finding) {
 			What:  fmt.Sprintf("Broker %d cannot compare its clock with that of %s.", id, c.Awaited.Named()),
 			Means: "Its deletions by age wait.",
 			Ends:  "It ends when they respond, or an hour after its start if another broker has responded.",
-			Next:  "start " + c.Awaited.Named() + ", or give up one that never returns with klamm broker forget"})
+			Next:  fmt.Sprintf("start %s. If one never returns: klamm broker describe %d", c.Awaited.Named(), c.Awaited[0])})
 	}
 	return out
 }

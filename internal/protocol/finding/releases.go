@@ -32,7 +32,7 @@ func (s State) releaseFindings() (out []Finding) {
 		out = append(out, Finding{Code: "mixed-releases", Severity: Info, Subject: "cluster",
 			What:  fmt.Sprintf("The cluster's version waits for %s, last seen with an older release than %s.", away.Named(), release),
 			Means: "The features and formats of the newer release are not used yet.",
-			Ends:  "It ends when each has started with the newer release, or is given up.", Next: fmt.Sprintf("klamm broker forget %d", away[0])})
+			Ends:  "It ends when each has started with the newer release, or is given up.", Next: fmt.Sprintf("klamm broker describe %d", away[0])})
 	}
 	return out
 }

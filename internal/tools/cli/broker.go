@@ -59,10 +59,7 @@ func showBroker(in *input) (*result, error) {
 		if b.LastAddress != "" {
 			head += " Its last address was " + b.LastAddress + "."
 		}
-		r.head = []string{head,
-			"Start it, and its replicas catch up by themselves. With the package, run on its host: systemctl start klamm",
-			fmt.Sprintf("To move them to other brokers and hand over its etcd member, if it has one: klamm broker decommission %d --wait", id),
-			fmt.Sprintf("If it will not return, also for partitions that only it has: klamm broker forget %d", id)}
+		r.head = append([]string{head}, stepsForDownBroker(id, in.client.Remedies(in, b))...)
 		return r, nil
 	}
 	head := fmt.Sprintf("Broker %d at %s", id, b.Address)
@@ -80,6 +77,40 @@ func showBroker(in *input) (*result, error) {
 		r.head = append(r.head, fmt.Sprintf("  is being decommissioned and gets no new replicas; to continue: klamm broker decommission %d --wait", id))
 	}
 	return r, nil
+}
+
+// stepsForDownBroker offers only the commands that the cluster accepts in its present state.
+func stepsForDownBroker(id int32, r ops.Remedies) []string {
+	lines := []string{"Start it, and its replicas catch up by themselves. With the package, run on its host: systemctl start klamm"}
+	if r.LacksQuorum {
+		return append(lines, "It can only be replaced or removed when the coordination store has a quorum again. "+
+			"For the next steps: klamm doctor")
+	}
+	if r.OnlyInSync > 0 {
+		lines = append(lines, fmt.Sprintf("It is the only in-sync replica of %s, so keep its disks if you can: see "+
+			"docs/guide/recovery.md#a-partition-has-no-leader.", ops.Plural(r.OnlyInSync, "partition")))
+	}
+	switch {
+	case r.InitHost != "":
+		lines = append(lines, "If its machine or its disk is lost, replace it. DIR is the cluster's folder, and NEW may be the same name:",
+			"  "+shell.Command("klamm cluster init DIR", shell.Option("--replace", r.InitHost+"=NEW")))
+	case r.HasMember:
+		lines = append(lines, fmt.Sprintf("If its machine or its disk is lost, start a broker with broker.id=%d, empty "+
+			"directories, its own address in etcd.cluster, and etcd.member.replace=true: see docs/guide/etcd.md#replace-a-lost-machine.", id))
+	default:
+		lines = append(lines, fmt.Sprintf("If its machine or its disk is lost, start a broker with broker.id=%d and empty log dirs.", id))
+	}
+	if r.CanDecommission {
+		effect := "To do without it, and move its replicas to the other brokers"
+		if r.HasMember {
+			effect = "To do without it, and hand over its replicas and its etcd member"
+		}
+		lines = append(lines, fmt.Sprintf("%s: klamm broker decommission %d --wait", effect, id))
+	}
+	if r.CanForget {
+		lines = append(lines, fmt.Sprintf("If it will not return, give it up, with the records that only it has: klamm broker forget %d", id))
+	}
+	return lines
 }
 
 func logLevel(in *input) (*result, error) {

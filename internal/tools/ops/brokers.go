@@ -3,7 +3,6 @@ package ops
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -22,6 +21,9 @@ type BrokerReport struct {
 	Broker
 	Behind  int      `json:"notInSync"` // copies on this broker that are not in sync
 	LogDirs []LogDir `json:"logDirs"`
+
+	all        []Broker // of the cluster
+	onlyInSync int      // see Remedies
 }
 
 // BrokerReport reports on one broker.
@@ -31,10 +33,15 @@ func (c *Client) BrokerReport(ctx context.Context, id int32) (*BrokerReport, err
 		return nil, err
 	}
 	at := slices.IndexFunc(all, func(b Broker) bool { return b.ID == id })
-	if at < 0 {
+	r := &BrokerReport{LogDirs: []LogDir{}, all: all}
+	switch {
+	case at >= 0:
+		r.Broker = all[at]
+	case c.isAwaited(ctx, id):
+		r.Broker = Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1, Total: -1}
+	default:
 		return nil, noBroker(id, all)
 	}
-	r := &BrokerReport{Broker: all[at], LogDirs: []LogDir{}}
 	parts, err := c.Partitions(ctx, "")
 	if err != nil {
 		return nil, err
@@ -42,6 +49,9 @@ func (c *Client) BrokerReport(ctx context.Context, id int32) (*BrokerReport, err
 	for _, p := range parts {
 		if slices.Contains(p.Copies, id) && !slices.Contains(p.InSync, id) {
 			r.Behind++
+		}
+		if len(p.InSync) == 1 && p.InSync[0] == id {
+			r.onlyInSync++
 		}
 	}
 	if r.Away() {
@@ -263,11 +273,7 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	})
 	slices.Sort(f.Lost)
 	if f.Plan, err = c.planMoves(ctx, m, Target{Without: []int32{id}, Least: true}); err != nil {
-		var e *Error
-		if errors.As(err, &e) && e.Kind == Failed && e.Next == "" {
-			e.Next = fmt.Sprintf(`If its machine is lost, start broker %d on another one: see "Replace a lost machine" in docs/guide/etcd.md.`, id)
-		}
-		return nil, err
+		return nil, orReplace(err, id)
 	}
 	for _, move := range f.Plan.Partitions {
 		f.Bytes += move.Bytes

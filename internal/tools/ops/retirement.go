@@ -80,11 +80,15 @@ func (c *Client) PlanRetirement(ctx context.Context, id int32, o RetirementOptio
 	if r.HasMember = hasMember; !r.HasBegun && !hasMember && !slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id }) {
 		return nil, noBroker(id, brokers)
 	}
+	isDown := slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id && b.Away() })
 	staying := slices.DeleteFunc(brokers, func(b Broker) bool { return b.ID == id || b.Away() || slices.Contains(retired, b.ID) })
 	if len(staying) == 0 {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no broker would be left without broker %d", id)}
 	}
 	b, err := c.planBalance(ctx, Target{Without: []int32{id}, Least: true})
+	if err != nil && isDown {
+		return nil, orReplace(err, id)
+	}
 	if err != nil {
 		return nil, err
 	}
