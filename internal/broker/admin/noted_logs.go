@@ -108,7 +108,7 @@ func (s *Server) notedLogs(r *request) (any, error) { return s.noted(r.Sees, r.S
 // noted is for clients that may describe the cluster.
 func (s *Server) noted(sees, seesGroup func(string) bool) klammapi.NotedLogs {
 	out := s.Notes.Report(sees)
-	out.Comparison = s.Comparison()
+	out.Comparison, out.Settings = s.Comparison(), s.Config.Report()
 	s.noteLosses(&out, sees, seesGroup)
 	caller := func(_ acl.Operation, t acl.ResourceType, name string) bool {
 		return t == acl.Cluster || t == acl.Topic && sees(name) || t == acl.Group && seesGroup(name)

@@ -176,6 +176,7 @@ type Broker struct {
 	defaultsHeld  bool                  // see Dynamic.HoldDefaults
 	values        map[string]any        // parsed value of every key that is not null
 	topic         map[string]any        // parsed broker-wide value of every topic key
+	origin        *origin               // nil unless Load has made it
 	kept          keptByAll             // see Dynamic.ApplyPeers
 }
 

@@ -169,7 +169,12 @@ func (s *brokerState) describe(name string, layers []Synonym) Entry {
 	if len(layers) > 0 {
 		e.Source = layers[0].Source
 	}
-	if v, ok := s.effective.Get(name); ok && !e.Sensitive {
+	// A dynamic synonym removes a key from the effective settings. Kafka then shows the default as the file's value.
+	from := s.effective
+	if e.Source == StaticBroker && from.explicit[name] == "" {
+		from = s.static
+	}
+	if v, ok := from.Get(name); ok && !e.Sensitive {
 		e.Value = &v
 	}
 	return e

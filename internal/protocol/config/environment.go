@@ -58,7 +58,7 @@ func (t *translation) addEnvironment(env []string) {
 			isKRaftKey(key) || gapOf(key) != nil || IsReadAtStart(key)):
 			t.settings[key] = setting{value, "environment " + name}
 		default:
-			t.doubts = append(t.doubts, Warning{key, fmt.Sprintf("environment variable %s is ignored: there is no key %s%s", name, key, hint(key))})
+			t.doubts = append(t.doubts, Warning{key, ignoredVariable + fmt.Sprintf("%s is ignored: there is no key %s%s", name, key, hint(key))})
 		}
 	}
 	// Bitnami's entries are id@host:port:directory.
@@ -69,6 +69,9 @@ func (t *translation) addEnvironment(env []string) {
 		t.fill(votersKey, strings.Join(list, ","), "KAFKA_INITIAL_CONTROLLERS")
 	}
 }
+
+// ignoredVariable begins the warning about a variable that is no setting, before its name.
+const ignoredVariable = "environment variable "
 
 func keyOfVariable(name string) string {
 	return strings.ToLower(strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(name))

@@ -132,6 +132,7 @@ func load(path string, overrides, env []string, on machine) (*Broker, []Warning,
 	} else {
 		t.doubts = append(doubts, openSecret(path, t.settings)...)
 	}
+	inFile := maps.Clone(t.settings)
 	t.addEnvironment(env)
 	var faults []Fault
 	for _, o := range overrides {
@@ -142,6 +143,7 @@ func load(path string, overrides, env []string, on machine) (*Broker, []Warning,
 		}
 		t.settings[key] = setting{strings.TrimSpace(value), "--override"}
 	}
+	from := newOrigin(path, inFile, t.settings)
 	unresolved, secrets := t.resolve()
 	clusterID := t.clusterID()
 	if t.kraft(); t.faults != nil { // other faults would only follow from these
@@ -160,7 +162,8 @@ func load(path string, overrides, env []string, on machine) (*Broker, []Warning,
 	if len(faults) > 0 {
 		return nil, warnings, &Faults{faults}
 	}
-	b.Translated, b.Etcd.Rejoin, b.ScramUsers = t.notes, t.rejoins, t.scramUsers
+	from.noteUnknown(warnings)
+	b.Translated, b.Etcd.Rejoin, b.ScramUsers, b.origin = t.notes, t.rejoins, t.scramUsers, from
 	return b, warnings, nil
 }
 
@@ -279,12 +282,16 @@ func (c *checker) warnings(listIdle bool) []Warning {
 
 // hint suggests a known key that differs little from an unknown one.
 func hint(key string) string {
+	if near := nearestKey(key); near != "" {
+		return "; did you mean " + near + "?"
+	}
+	return ""
+}
+
+func nearestKey(key string) string {
 	names := make([]string, len(brokerDefinitions))
 	for i, d := range brokerDefinitions {
 		names[i] = d.Name
 	}
-	if near := spelling.Nearest(strings.ToLower(key), names); near != "" {
-		return "; did you mean " + near + "?"
-	}
-	return ""
+	return spelling.Nearest(strings.ToLower(key), names)
 }

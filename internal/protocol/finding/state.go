@@ -61,7 +61,7 @@ func (s State) FindingsWithInfo() []Finding {
 		}
 	}
 	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.wayBackFindings(), s.placementFindings(),
-		s.redundancyFindings(), s.rackFindings(), s.groupFindings(), s.comparisonFindings())
+		s.redundancyFindings(), s.rackFindings(), s.groupFindings(), s.comparisonFindings(), s.settingFindings())
 	for _, n := range s.Noted {
 		out = slices.Concat(out, notedFindings(n), taskFindings(n))
 	}

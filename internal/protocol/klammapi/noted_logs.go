@@ -33,6 +33,8 @@ type NotedLogs struct {
 	Tasks []FailingTask `json:"tasks,omitempty"`
 	// Comparison has the clocks and defaults that differ between brokers.
 	Comparison Comparison `json:"comparison,omitzero"`
+	// Settings has those of the broker that do not count as they were written.
+	Settings SettingsReport `json:"settings,omitzero"`
 }
 
 // FailingTask is a kind of background task, with the partitions or directories for which it fails and their errors.

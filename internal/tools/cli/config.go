@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
@@ -52,16 +53,41 @@ func showConfig(in *input) (*result, error) {
 		return in.on("changed") && s.Source == "default" || len(in.args) > 1 && s.Key != in.args[1]
 	})
 	if len(in.args) > 1 && len(shown) == 0 {
-		return nil, noSetting(in.args[1], all)
+		return nil, noSetting(t, in.args[1], all)
 	}
+	notes := overrideNotes(shown, all, len(in.args) > 1)
 	r := &result{data: shown}
 	if len(shown) == 0 {
 		r.head = []string{"All settings have their default values."}
 	}
+	if in.Terminal {
+		r.tail = notes
+		return r, nil
+	}
+	for _, line := range notes { // a program that reads the table gets no other lines
+		in.note("%s", line)
+	}
 	return r, nil
 }
 
-func noSetting(key string, all []ops.Setting) error {
+// overrideNotes names the settings that count instead of shown ones. Defaults only get a note with ofDefaults.
+func overrideNotes(shown, all []ops.Setting, ofDefaults bool) (notes []string) {
+	for _, s := range shown {
+		at := slices.IndexFunc(all, func(by ops.Setting) bool { return by.Key == s.OverriddenBy })
+		if at >= 0 && (ofDefaults || s.Source != "default") {
+			by := all[at]
+			notes = append(notes, fmt.Sprintf("%s has no effect: %s counts, which is %s (source: %s).", s.Key, by.Key,
+				ops.Readable(by.Key, by.Value), by.Source))
+		}
+	}
+	return notes
+}
+
+func noSetting(t ops.Configurable, key string, all []ops.Setting) error {
+	if _, exists := config.LookupBroker(key); exists && t == (ops.Configurable{Broker: -1}) {
+		return &ops.Error{Kind: ops.NotFound, Text: key + " is not set for all brokers, so each has its own value",
+			Next: "See it: " + shell.Command("klamm config describe broker/ID", key)}
+	}
 	var keys []string
 	for _, s := range all {
 		keys = append(keys, s.Key)

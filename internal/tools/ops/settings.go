@@ -14,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
+	"klamm/internal/protocol/config"
 )
 
 // Setting is a setting of a topic or of a broker, with its value in effect.
@@ -24,6 +26,8 @@ type Setting struct {
 	Meaning string `json:"-" col:"READABLE,drop=2,piped=THAT IS"` // the value in readable form; "" if it is the same
 	Source  Source `json:"source" col:"SOURCE,piped=FROM"`
 	Before  string `json:"before,omitempty" col:"OVERRIDES,drop=1,piped=ELSE"` // the value that would apply without this one
+	// OverriddenBy is the broker's setting that counts instead, such as log.retention.ms for log.retention.hours.
+	OverriddenBy string `json:"overriddenBy,omitempty"`
 
 	below string // that value in Kafka's units, if it has the same key
 }
@@ -97,6 +101,10 @@ func (c *Client) settings(resp kadm.ResourceConfigs, err error, name, thing stri
 		if s.Sensitive {
 			set.Value = HiddenValue
 		}
+		_, _, hasFinerKey := config.InMilliseconds(s.Key, "")
+		if hasFinerKey && set.Source == "file" && len(s.Synonyms) > 0 && s.Synonyms[0].Key == s.Key {
+			set.Value = strings.TrimSpace(deref(s.Synonyms[0].Value)) // Kafka reports the default if it is overridden
+		}
 		if len(s.Synonyms) > 1 && s.Synonyms[1].Value != nil {
 			next := s.Synonyms[1]
 			if set.Before = Readable(next.Key, *next.Value); next.Key == s.Key {
@@ -109,7 +117,23 @@ func (c *Client) settings(resp kadm.ResourceConfigs, err error, name, thing stri
 		out = append(out, set)
 	}
 	slices.SortFunc(out, func(a, b Setting) int { return strings.Compare(a.Key, b.Key) })
+	markOverridden(out, r.Configs)
 	return out, nil
+}
+
+// markOverridden names the key that counts for each one in hours or minutes. It is the first synonym of the key in
+// milliseconds.
+func markOverridden(settings []Setting, configs []kadm.Config) {
+	for i, s := range settings {
+		msKey, _, ok := config.InMilliseconds(s.Key, "")
+		if !ok {
+			continue
+		}
+		at := slices.IndexFunc(configs, func(c kadm.Config) bool { return c.Key == msKey })
+		if at >= 0 && len(configs[at].Synonyms) > 0 && s.Value != "" && configs[at].Synonyms[0].Key != s.Key {
+			settings[i].OverriddenBy = configs[at].Synonyms[0].Key
+		}
+	}
 }
 
 // Change is one changed setting.
@@ -163,7 +187,28 @@ func (c *Client) ChangeBrokerSettings(ctx context.Context, broker int32, set map
 		ids = []int32{broker}
 	}
 	resp, err := apply(ctx, alter, ids...)
-	return changes, c.altered(resp, err, "the brokers")
+	return changes, inMilliseconds(c.altered(resp, err, "the brokers"), Configurable{Broker: broker}, changes)
+}
+
+// inMilliseconds adds a command without a restart to the refusal of keys in hours or minutes.
+func inMilliseconds(err error, t Configurable, changes []Change) error {
+	e, ok := err.(*Error)
+	if !ok || e.Next != restartHint {
+		return err
+	}
+	args := []any{t}
+	for _, c := range changes {
+		key, value, isCoarse := config.InMilliseconds(c.Key, c.Value)
+		if c.Value == "" || !isCoarse && strings.Contains(e.Text, " "+c.Key) {
+			return err
+		}
+		if !isCoarse {
+			value = c.Value
+		}
+		args = append(args, key+"="+Typed(key, value))
+	}
+	e.Next = "This has the same effect without a restart: " + shell.Command("klamm config set", args...)
+	return e
 }
 
 // typoEdits is the most edits by which a misspelt key differs from the right one.
@@ -228,9 +273,11 @@ func withRestartHint(err error, message string) error {
 	}
 	keys = strings.Trim(keys[strings.IndexByte(keys, '(')+1:], "[])")
 	e.Text = "brokers only read " + keys + " when they start"
-	e.Next = "Change the properties file of each broker and restart it, or pass --override KEY=VALUE to klamm serve or klamm dev."
+	e.Next = restartHint
 	return e
 }
+
+const restartHint = "Change the properties file of each broker and restart it, or pass --override KEY=VALUE to klamm serve or klamm dev."
 
 // plan compares the requested with the present settings. The last entry of a key in before counts.
 func plan(before []Setting, set map[string]string, unset []string) ([]Change, []kadm.AlterConfig, error) {
