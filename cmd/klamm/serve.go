@@ -30,7 +30,7 @@ import (
 func serveCommand() cli.Command {
 	var o serveOptions
 	return cli.Command{Path: "serve", Args: "[server.properties]", Max: -1, Short: "Run a broker; takes a Kafka broker's own server.properties",
-		Long: serveLong + ownKeys(), Example: "klamm serve\nklamm serve server.properties --override broker.id=2",
+		Long: serveLong + ownKeys(), Example: "klamm serve\nklamm serve server.properties --override broker.id=2\nklamm serve --check server.properties",
 		Offline: true, Flags: o.define, Run: o.run}
 }
 
@@ -42,6 +42,9 @@ listeners=PLAINTEXT://127.0.0.1:9092, log.dirs=./klamm-data/log.
 
 Environment: KAFKA_LOG_RETENTION_MS sets log.retention.ms, and so on, as in
 Kafka's container image. It has priority over the file.
+
+--check opens no log dir and no port, so it can run beside the broker. Its exit
+code is 1 if the settings would prevent a start, and 0 for mere warnings.
 
 `
 
@@ -77,6 +80,7 @@ type serveOptions struct {
 	logFormat string
 	logLevel  slog.Level
 	pprof     bool
+	check     bool
 	launcher  bool // of the container image
 }
 
@@ -92,6 +96,9 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 		return nil, cli.Usage(fmt.Errorf("%q: there can be only one configuration file, and %q was already given", words[1], words[0]))
 	} else if len(words) == 1 {
 		file = words[0]
+	}
+	if o.check {
+		return o.checkSettings(in, file)
 	}
 	surviveClosedOutput()
 	levels := newLoggers(in.Stderr, *o)
@@ -195,6 +202,7 @@ func (o *serveOptions) define(f *pflag.FlagSet) {
 		return nil
 	})
 	f.Func("log-level", "debug, info (default), warn or error", func(v string) error { return parseLevel(&o.logLevel, v) })
+	f.BoolVar(&o.check, "check", false, "only check the settings, and the certificates and keys that they name")
 	f.BoolVar(&o.pprof, "pprof", false, "serve Go profiles at /debug/pprof/ of the HTTP listener")
 	f.FuncP("port", "p", "", func(v string) error {
 		return fmt.Errorf("there is no such option; use --override listeners=PLAINTEXT://127.0.0.1:%s", v)

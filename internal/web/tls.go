@@ -35,6 +35,11 @@ func openCertificate(certFile, keyFile string, log *slog.Logger) (*certificate, 
 	return c, c.load()
 }
 
+// CheckCertificate returns the error that Open would have for the files of a certificate.
+func CheckCertificate(certFile, keyFile string) error {
+	return (&certificate{certFile: certFile, keyFile: keyFile}).load()
+}
+
 func (c *certificate) load() error {
 	c.read = time.Now()
 	pair, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)

@@ -17,9 +17,9 @@ import (
 const initLong = `It writes a folder for each broker, admin.properties for you, and prometheus.yml. The
 cluster has TLS, SCRAM, ACLs that deny by default, and three replicas.
 
-To add a broker, run it again with one more host. It keeps your edits of server.properties,
-and only replaces keys with --renew. See docs/guide/cluster.md, certificates.md
-and rotation.md.
+To add a broker, run it again with one more host. It checks and keeps your edits of
+server.properties, and only replaces keys with --renew. See docs/guide/cluster.md,
+certificates.md and rotation.md.
 
 To replace lost machines, name them with --replace, also if a name stays. The new ones keep
 the brokers' ids and settings, the CA and the admin, and all files get the new addresses in
@@ -102,18 +102,10 @@ func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) 
 // stepsAfterReplacement depends on the etcd members that are left, because a new broker needs their quorum.
 func stepsAfterReplacement(dir string, plan *provision.Plan) (lines []string) {
 	admin := filepath.Join(dir, provision.AdminFile)
-	var former []any
-	var first provision.Broker
-	for _, b := range slices.Backward(plan.Brokers) {
-		if host := plan.Replaced()[b.Host]; host != "" {
-			first = b
-			if host != b.Host {
-				former = slices.Insert(former, 0, any(plan.Folder(host)))
-			}
-		}
-	}
-	if len(former) > 0 {
-		lines = append(lines, "Delete the folders of the former hosts:", "  "+shell.Command("rm -r", former...))
+	replaced := plan.Replaced()
+	first := plan.Brokers[slices.IndexFunc(plan.Brokers, func(b provision.Broker) bool { return replaced[b.Host] != "" })]
+	if former := plan.FormerFolders(); len(former) > 0 {
+		lines = append(lines, "Delete the folders of the former hosts:", "  "+shell.Command("rm -r", former))
 	}
 	lines = append(lines, "Copy each folder to its host. With the package, the files belong in /etc/klamm, and to the user klamm.")
 	switch plan.Loss {
@@ -131,7 +123,7 @@ func stepsAfterReplacement(dir string, plan *provision.Plan) (lines []string) {
 		lines = append(lines, "No etcd member is left. Restore the cluster on a new host, with its file, before any broker starts:",
 			"  "+shell.Command("klamm cluster restore", "URL", shell.Option("--config", "/etc/klamm/server.properties")))
 	}
-	if len(former) > 0 {
+	if slices.ContainsFunc(plan.Brokers, func(b provision.Broker) bool { return replaced[b.Host] != "" && replaced[b.Host] != b.Host }) {
 		lines = append(lines, fmt.Sprintf("Give Prometheus the new targets in %s.", filepath.Join(dir, provision.PrometheusFile)),
 			fmt.Sprintf("Clients keep their passwords and the CA, and need the new addresses, which are in %s.", admin))
 	}

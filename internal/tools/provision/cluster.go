@@ -124,6 +124,9 @@ func NewPlan(o Options) (*Plan, error) {
 		return nil, err
 	}
 	p.hosts = hosts
+	if err := p.checkSettings(hosts); err != nil {
+		return nil, err
+	}
 	if err := p.readInheritance(hosts); err != nil {
 		return nil, err
 	}
@@ -144,9 +147,6 @@ func NewPlan(o Options) (*Plan, error) {
 
 // Name returns the name that the directory had at first.
 func (p *Plan) Name() string { return p.state.Name }
-
-// Folder returns the path of a host's folder.
-func (p *Plan) Folder(host string) string { return p.path(folderOf(host)) }
 
 func (p *Plan) path(names ...string) string { return filepath.Join(p.o.Dir, filepath.Join(names...)) }
 

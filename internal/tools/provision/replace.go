@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -52,6 +53,18 @@ func (p *Plan) replace() (hosts []string, _ error) {
 
 // Replaced returns the former hosts, by the new ones.
 func (p *Plan) Replaced() map[string]string { return p.replaced }
+
+// FormerFolders returns the folders of replaced hosts that are no longer needed. One in which a broker has run is left
+// out, because it has records.
+func (p *Plan) FormerFolders() (folders []string) {
+	for host, former := range p.replaced {
+		if folder := p.path(folderOf(former)); host != former && exists(folder) && !exists(filepath.Join(folder, "data")) {
+			folders = append(folders, folder)
+		}
+	}
+	slices.Sort(folders)
+	return folders
+}
 
 // Loss says what a cluster has lost with the hosts that are replaced. It decides how the new ones get the metadata.
 type Loss int

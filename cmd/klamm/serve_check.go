@@ -1,0 +1,96 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"klamm/internal/base/shell"
+	"klamm/internal/node"
+	"klamm/internal/protocol/config"
+	"klamm/internal/tools/cli"
+	"klamm/internal/tools/ops"
+)
+
+// checked is the result of `serve --check` for settings with which a broker starts.
+type checked struct {
+	File string `json:"file,omitempty"`
+	// MissingChecks are the settings that lack a security check, each with the reason.
+	MissingChecks map[string]string `json:"missingChecks"`
+	Warnings      []string          `json:"warnings"`
+}
+
+// checkSettings judges a file with the overrides and this process's environment, and starts nothing.
+func (o *serveOptions) checkSettings(in *cli.Input, file string) (*cli.Result, error) {
+	if o.launcher { // it links files and tries ports
+		return nil, cli.Usage(errors.New("the scripts of the image have no --check: run klamm serve --check"))
+	}
+	name := cmp.Or(file, "the configuration")
+	cfg, warnings, err := config.Load(file, o.overrides, os.Environ())
+	c := checked{File: file, Warnings: []string{}}
+	for _, w := range warnings {
+		c.Warnings = append(c.Warnings, w.String())
+	}
+	if err == nil {
+		err = node.Check(cfg, slog.New(warningCollector{to: &c.Warnings}))
+	}
+	if err != nil {
+		fmt.Fprint(in.Progress(), c.lines())
+		return nil, &ops.Error{Text: fmt.Sprintf("a broker would not start with %s: %s", name, strings.TrimSuffix(err.Error(), ".")),
+			Cause: err}
+	}
+	for _, s := range config.NewDynamic(cfg).Report().Overridden {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("%s has no effect, because %s has precedence", s.PlacedSetting, s.By))
+	}
+	if fault := cfg.Etcd.Unprotected; fault != "" { // only the cluster's metadata tells who has created it
+		c.Warnings = append(c.Warnings, "unless an early release has created the cluster, the broker will not start: "+fault)
+	}
+	c.MissingChecks = cfg.MissingChecks()
+	verdict := fmt.Sprintf("The settings in %s are valid", name)
+	if n := len(c.Warnings) + len(c.MissingChecks); n > 0 {
+		verdict += ", with " + ops.Plural(n, "remark")
+	}
+	return cli.Text(c, c.lines()+verdict+".\n"), nil
+}
+
+func (c checked) lines() string {
+	var b strings.Builder
+	for _, key := range slices.Sorted(maps.Keys(c.MissingChecks)) {
+		fmt.Fprintf(&b, "error: a security check is missing: %s: %s\n", key, c.MissingChecks[key])
+	}
+	for _, w := range c.Warnings {
+		fmt.Fprintf(&b, "warning: %s\n", w)
+	}
+	return shell.CleanLines(b.String())
+}
+
+// warningCollector is a slog.Handler that keeps warnings and errors as sentences.
+type warningCollector struct {
+	to    *[]string
+	attrs []slog.Attr
+}
+
+func (warningCollector) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
+
+func (h warningCollector) WithGroup(string) slog.Handler { return h }
+
+func (h warningCollector) WithAttrs(more []slog.Attr) slog.Handler {
+	return warningCollector{h.to, slices.Concat(h.attrs, more)}
+}
+
+func (h warningCollector) Handle(_ context.Context, r slog.Record) error {
+	r = r.Clone()
+	r.AddAttrs(h.attrs...)
+	parts := []string{r.Message}
+	for a := range r.Attrs {
+		parts = append(parts, a.String())
+	}
+	*h.to = append(*h.to, strings.Join(parts, "; "))
+	return nil
+}
