@@ -92,6 +92,17 @@ func (o *operator) run(command string) string {
 	return o.runExample(manual.Example{Command: command})
 }
 
+// wantFailure is try for a command that must fail, and name the cause.
+func (o *operator) wantFailure(command, cause string) string {
+	o.t.Helper()
+	out, err := o.try(command)
+	if err == nil || !strings.Contains(out, cause) {
+		o.t.Fatalf("$ %s\n%s\nThe command must fail (%v), and name %s.", command, out, err, cause)
+	}
+	o.t.Logf("\n$ %s\n%s", command, out)
+	return out
+}
+
 // watched has the commands that a reader repeats until they show what the guide does. All others must work at once.
 var watched = []string{"klamm doctor", "klamm bucket status"}
 

@@ -27,12 +27,18 @@ type story struct {
 	apps *applications
 }
 
-func TestTheGuidesInARow(t *testing.T) {
-	s := story{operator: newOperator(newSite(t))}
+func newStory(t *testing.T) *story {
+	s := &story{operator: newOperator(newSite(t))}
 	s.apps = &applications{t: t, dir: s.laptop.Dir, read: map[string]bool{}}
+	return s
+}
+
+func TestTheGuidesInARow(t *testing.T) {
+	s := newStory(t)
 	for _, chapter := range []func(){
-		s.setUp, s.keepRecordsLonger, s.turnOnTheBackup, s.doEverydayWork, s.surviveACrash, s.addABroker,
-		s.deleteAndUndo, s.renewCertificates, s.replaceTheCA, s.resetTheAdmin, s.decommission, s.loseAllHosts,
+		s.setUp, s.keepRecordsLonger, s.turnOnTheBackup, s.doEverydayWork, s.surviveACrash, s.loseADisk,
+		s.addABroker, s.deleteAndUndo, s.renewCertificates, s.replaceTheCA, s.resetTheAdmin, s.decommission,
+		s.loseAllHosts,
 	} {
 		chapter()
 		s.takeSteps(s.later)
@@ -40,12 +46,15 @@ func TestTheGuidesInARow(t *testing.T) {
 		s.apps.awaitProgress()
 		s.runExample(manual.Example{Command: "klamm doctor", Shown: []string{"Nothing found"}})
 	}
+	s.wantAllOrders()
+	s.wantInvoices()
+}
 
+func (s *story) wantAllOrders() {
 	s.apps.stop()
 	records, err := s.try(`klamm consume orders --format '%p/%o %s\n'`)
-	must(t, err)
+	must(s.t, err)
 	s.apps.wantAllIn(records)
-	s.wantInvoices()
 }
 
 func (s *story) setUp() {
@@ -67,7 +76,10 @@ const invoices = 400
 // keepRecordsLonger also writes records that any broker with the default retention would delete.
 func (s *story) keepRecordsLonger() {
 	s.follow("cluster.md", "Change a setting")
+	s.follow("cluster.md", "Which value counts")
+	s.runExample(manual.Example{Command: "klamm doctor", Shown: []string{"setting-not-applied [brokers 1,2,3]"}})
 	s.rollingRestart()
+	s.stopAtAFaultyFile()
 	s.run("klamm topic create invoices --partitions 4")
 	client := s.apps.client("prod/admin.properties")
 	defer client.Close()
@@ -88,7 +100,19 @@ func (s *story) wantInvoices() {
 	}
 }
 
-// rollingRestart counts the rounds, because the loop also ends without an error if it breaks off.
+// stopAtAFaultyFile breaks the file of the broker that would restart last.
+func (s *story) stopAtAFaultyFile() {
+	s.run("echo num.partitions=six >> prod/kafka3" + domain + "/server.properties")
+	s.wantFailure("klamm cluster init prod", "num.partitions")
+	s.run("deploy")
+	s.wantFailure("klamm doctor", "setting-invalid [broker 3]")
+	if out := s.wantFailure("rolling_restart", "num.partitions"); strings.Contains(out, "can stop") {
+		s.t.Fatalf("a broker has stopped before all files were checked:\n%s", out)
+	}
+	s.run("sed -i /=six/d prod/*/server.properties && deploy")
+}
+
+// rollingRestart counts the rounds, because the loop also ends without an error if it has no brokers.
 func (s *story) rollingRestart() {
 	out := s.follow("cluster.md", "Rolling restart")
 	if n := strings.Count(out, "The cluster is healthy"); n != len(s.hosts) {
@@ -129,6 +153,7 @@ func (s *story) surviveACrash() {
 	h.Kill()
 	s.apps.awaitProgress()
 	s.follow("recovery.md", "Troubleshooting and recovery")
+	s.takeAdviceOfAllAlerts()
 	s.start(h)
 }
 
