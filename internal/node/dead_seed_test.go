@@ -26,3 +26,19 @@ func TestToolsWaitOnlyOnceForANamedBrokerThatIsSilent(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The client begins with any of the named brokers, so most of them are silent here.
+func TestANamedBrokerThatIsLostDoesNotMakeTheOthersSilent(t *testing.T) {
+	t.Parallel()
+	r := start(t, configure(t, t.TempDir(), nil))
+	for range 5 {
+		c, err := ops.Open(t.Context(), []string{r.addr, listenSilently(t).Addr().String(), listenSilently(t).Addr().String()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if brokers, err := c.BrokerList(t.Context()); err != nil || len(brokers) != 1 || brokers[0].Silent {
+			t.Fatalf("%+v, %v", brokers, err)
+		}
+	}
+}

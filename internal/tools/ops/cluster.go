@@ -93,7 +93,9 @@ func (c *Client) askSeeds(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg
 		cancel()
 		if err == nil {
 			c.lastSeed.Store(int32(at))
-			return resp.(*kmsg.MetadataResponse), nil
+			m := resp.(*kmsg.MetadataResponse)
+			c.silent.doubtAbsent(c.brokers, m.Brokers)
+			return m, nil
 		}
 		last = err
 	}

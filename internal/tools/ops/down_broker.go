@@ -18,7 +18,7 @@ import (
 type Remedies struct {
 	// LacksQuorum is set if the coordination store is lost. Nothing else works before it is back.
 	LacksQuorum bool
-	HasMember   bool // of etcd
+	HasMember   bool // of etcd; false also if that is not known
 	// InitHost is its host in the folder of `klamm cluster init`; "" if the cluster is not known to have such a folder.
 	InitHost string
 	// OnlyInSync is the number of partitions whose ISR has no other broker.

@@ -53,6 +53,7 @@ type silentBrokers struct {
 	mu       sync.Mutex
 	probes   map[string]*probe // by address
 	answered map[string]bool   // addresses that have answered since their last probe began
+	doubted  map[string]bool   // see doubtAbsent
 }
 
 // probe is a request that any running broker answers at once.
@@ -73,7 +74,7 @@ func newSilentBrokers(opts []kgo.Opt) (*silentBrokers, error) {
 	}
 	defer plain.Close()
 	return &silentBrokers{opts: slices.Clone(opts), next: plain.OptValue(kgo.Dialer).(dialFunc),
-		probes: map[string]*probe{}, answered: map[string]bool{}}, nil
+		probes: map[string]*probe{}, answered: map[string]bool{}, doubted: map[string]bool{}}, nil
 }
 
 // dial connects to a broker, unless its probe has had no answer for silentAfter.
@@ -120,14 +121,36 @@ func addressOf(b kgo.BrokerMetadata) string {
 	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 }
 
-// suspect starts a probe of a broker, unless one runs.
+// doubtAbsent keeps kgo away from the named brokers that are not in the cluster, until they answer a probe. They may be
+// other names of running brokers, or lost machines. Before its first request to a broker, kgo asks any named one for the
+// addresses. A lost one would use up the time of that request, and so make each running broker look silent.
+func (s *silentBrokers) doubtAbsent(named []string, live []kmsg.MetadataResponseBroker) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, addr := range named {
+		isLive := slices.ContainsFunc(live, func(b kmsg.MetadataResponseBroker) bool {
+			return addressOf(kgo.BrokerMetadata{Host: b.Host, Port: b.Port}) == addr
+		})
+		if len(named) > 1 && !isLive && !s.answered[addr] && !s.doubted[addr] {
+			s.doubted[addr] = true
+			s.startProbe(addr, time.Now().Add(-silentAfter))
+		}
+	}
+}
+
+// suspect starts a probe of a broker.
 func (s *silentBrokers) suspect(addr string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.startProbe(addr, time.Now())
+}
+
+// startProbe does nothing if the broker has a probe. The caller holds the lock.
+func (s *silentBrokers) startProbe(addr string, began time.Time) {
 	if s.probes[addr] != nil {
 		return
 	}
-	p := &probe{began: time.Now(), ended: make(chan struct{})}
+	p := &probe{began: began, ended: make(chan struct{})}
 	s.probes[addr] = p
 	delete(s.answered, addr)
 	go func() {
