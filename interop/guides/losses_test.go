@@ -30,10 +30,7 @@ func TestALostMachineIsReplacedFromTheAlertOn(t *testing.T) {
 		t.Fatalf("the alert must have one first step, and has %q", advice)
 	}
 	const describe = "klamm broker describe 3"
-	testcluster.Await(t, "the alert leads to "+describe, func() (bool, string) {
-		out, _ := s.try(advice[0])
-		return slices.Contains(nextSteps(out), describe), out
-	})
+	s.awaitStep(advice[0], describe)
 	offered := nextSteps(s.run(describe))
 	if len(offered) != 1 {
 		t.Fatalf("three brokers can only replace one, but the offers are %q", offered)
@@ -63,8 +60,17 @@ func TestALostMachineIsReplacedFromTheAlertOn(t *testing.T) {
 	})
 
 	s.lose("kafka1") // the new broker has all records, and votes
+	s.awaitStep("klamm doctor", "klamm broker describe 1")
 	s.apps.awaitProgress()
 	s.wantAllOrders()
+}
+
+// awaitStep repeats a command until it offers another one.
+func (s *story) awaitStep(command, step string) {
+	testcluster.Await(s.t, command+" leads to "+step, func() (bool, string) {
+		out, _ := s.try(command)
+		return slices.Contains(nextSteps(out), step), out
+	})
 }
 
 var quotedCommand = regexp.MustCompile("`(klamm [^`]+)`")

@@ -53,7 +53,9 @@ func TestTheGuidesInARow(t *testing.T) {
 func (s *story) wantAllOrders() {
 	s.apps.stop()
 	records, err := s.try(`klamm consume orders --format '%p/%o %s\n'`)
-	must(s.t, err)
+	if err != nil {
+		s.t.Fatalf("%v, and the output ends with\n%s", err, records[max(len(records)-1000, 0):])
+	}
 	s.apps.wantAllIn(records)
 }
 

@@ -103,7 +103,8 @@ func TestBrokersAreDescribedLayerByLayer(t *testing.T) {
 	d.ApplyBroker(map[string]string{"log.retention.ms": "7200000", "num.io.threads": "6"})
 	for _, c := range []struct{ key, want string }{
 		{"log.retention.ms", "log.retention.ms=7200000 sensitive=false synonyms={DYNAMIC_BROKER_CONFIG:log.retention.ms=7200000, STATIC_BROKER_CONFIG:log.retention.hours=24, DEFAULT_CONFIG:log.retention.hours=168}"},
-		{"log.retention.hours", "log.retention.hours=168 sensitive=false synonyms={STATIC_BROKER_CONFIG:log.retention.hours=24, DEFAULT_CONFIG:log.retention.hours=168}"},
+		// Kafka has 168 here, although it names the file as the source.
+		{"log.retention.hours", "log.retention.hours=24 sensitive=false synonyms={STATIC_BROKER_CONFIG:log.retention.hours=24, DEFAULT_CONFIG:log.retention.hours=168}"},
 		{"log.retention.minutes", "log.retention.minutes=null sensitive=false synonyms={}"},
 		{"num.io.threads", "num.io.threads=6 sensitive=false synonyms={DYNAMIC_BROKER_CONFIG:num.io.threads=6, DYNAMIC_DEFAULT_BROKER_CONFIG:num.io.threads=5, STATIC_BROKER_CONFIG:num.io.threads=4, DEFAULT_CONFIG:num.io.threads=8}"},
 		{"delegation.token.secret.key", "delegation.token.secret.key=null sensitive=true synonyms={STATIC_BROKER_CONFIG:delegation.token.secret.key=null}"},

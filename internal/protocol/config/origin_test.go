@@ -104,18 +104,6 @@ func TestAFileThatHasOnlyServedTheStartIsNoProblem(t *testing.T) {
 	}
 }
 
-func TestAnOverriddenKeyIsDescribedWithTheValueOfTheFile(t *testing.T) {
-	b, _, err := Load(write(t, "log.retention.hours=720"), nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := NewDynamic(b)
-	d.ApplyClusterDefault(map[string]string{"log.retention.ms": "5"})
-	if e := d.DescribeBroker([]string{"log.retention.hours"})[0]; *e.Value != "720" || e.Source != StaticBroker {
-		t.Errorf("it is %s from source %d", *e.Value, e.Source)
-	}
-}
-
 func TestAFileForAnotherMachineIsOnlyRefusedForCertainFaults(t *testing.T) {
 	for text, want := range map[string]string{
 		"num.partitions=six":                      `[] 1 fault in the configuration:` + "\n" + `  num.partitions = "six"`,

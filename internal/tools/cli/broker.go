@@ -98,7 +98,8 @@ func stepsForDownBroker(id int32, r ops.Remedies) []string {
 		lines = append(lines, fmt.Sprintf("If its machine or its disk is lost, start a broker with broker.id=%d, empty "+
 			"directories, its own address in etcd.cluster, and etcd.member.replace=true: see docs/guide/etcd.md#replace-a-lost-machine.", id))
 	default:
-		lines = append(lines, fmt.Sprintf("If its machine or its disk is lost, start a broker with broker.id=%d and empty log dirs.", id))
+		lines = append(lines, fmt.Sprintf("If its machine or its disk is lost, start a broker with broker.id=%d and empty "+
+			"log dirs, as in docs/guide/cluster.md#replace-a-lost-machine.", id))
 	}
 	if r.CanDecommission {
 		effect := "To do without it, and move its replicas to the other brokers"

@@ -124,7 +124,9 @@ func stepsAfterReplacement(dir string, plan *provision.Plan) (lines []string) {
 			"  "+shell.Command("klamm cluster restore", "URL", shell.Option("--config", "/etc/klamm/server.properties")))
 	}
 	if slices.ContainsFunc(plan.Brokers, func(b provision.Broker) bool { return replaced[b.Host] != "" && replaced[b.Host] != b.Host }) {
-		lines = append(lines, fmt.Sprintf("Give Prometheus the new targets in %s.", filepath.Join(dir, provision.PrometheusFile)),
+		lines = append(lines, "When the cluster runs, give your context the new addresses:",
+			"  "+shell.Command("klamm context add", plan.Name(), shell.Option("--command-config", admin)),
+			fmt.Sprintf("Give Prometheus the new targets in %s.", filepath.Join(dir, provision.PrometheusFile)),
 			fmt.Sprintf("Clients keep their passwords and the CA, and need the new addresses, which are in %s.", admin))
 	}
 	return lines
