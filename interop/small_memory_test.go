@@ -5,7 +5,6 @@ package interop
 import (
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,9 +15,10 @@ import (
 	"klamm/internal/testkit/testcluster"
 )
 
-// A broker with 256 MiB does its background work within them. The peaks include the mapped pages of the binary.
+// A broker with 256 MiB does its background work in three quarters of them, which leaves room for the requests of
+// clients. The peaks include the mapped pages of the binary.
 func TestASmallBrokerStaysWithinItsMemory(t *testing.T) {
-	const memoryMiB, keys, events = 256, 3_500_000, 400_000
+	const memoryMiB, backgroundMiB, keys, events = 256, 192, 3_500_000, 400_000
 	t.Setenv("GOMEMLIMIT", fmt.Sprint(memoryMiB, "MiB"))
 	b := startBroker(t, "bucket.url=file://"+t.TempDir(), "bucket.interval.ms=2000", "log.cleaner.backoff.ms=200",
 		"log.initial.task.delay.ms=1", "log.trash.disk.percent=100", "offsets.topic.replication.factor=1")
@@ -52,11 +52,11 @@ func TestASmallBrokerStaysWithinItsMemory(t *testing.T) {
 			t.Fatalf("not in time: %s\n%s", what, b.Log.Tail(20))
 		}
 	}
-	measure := func(work string) {
+	measure := func(work string, mostMiB int) {
 		t.Helper()
 		peak := x.peakMiB()
-		if t.Logf("%s: %d MiB", work, peak); peak > memoryMiB {
-			t.Errorf("%s exceeds the broker's %d MiB", work, memoryMiB)
+		if t.Logf("%s: %d MiB", work, peak); peak > mostMiB {
+			t.Errorf("%s takes more than %d MiB", work, mostMiB)
 		}
 	}
 	random := rand.New(rand.NewPCG(1, 2))
@@ -78,23 +78,22 @@ func TestASmallBrokerStaysWithinItsMemory(t *testing.T) {
 	await("the backup", func() bool {
 		return x.metric("klamm_bucket_bytes") > 0 && x.metric("klamm_bucket_point_age_seconds")+1 < time.Since(written).Seconds()
 	})
-	measure("the backup")
+	measure("the backup", backgroundMiB)
 
 	run("topic alter users cleanup.policy=compact min.cleanable.dirty.ratio=0.01 --purge --yes")
-	compacted := regexp.MustCompile(`compacted a log.*users-0.*offset=3\d{6}\b`)
-	await("the compaction", func() bool { return compacted.MatchString(b.Log.Tail(100)) })
-	measure("the compaction")
+	await("the compaction", func() bool { return b.Log.Contains("compacted a log") }) // its first pass fills the buffer
+	measure("the compaction", backgroundMiB)
 
 	run("bucket restore events --as restored --wait --yes")
-	measure("the restore")
+	measure("the restore", backgroundMiB)
 
 	run("topic delete events --yes")
 	cl.PurgeTopicsFromClient("events")
 	produce(events/4, event)
 	run("trash restore events --merge --yes")
-	measure("the merge")
+	measure("the merge", memoryMiB) // with the producer, and the garbage of the restore
 
 	b.Kill()
 	b.Start()
-	measure("the recovery")
+	measure("the recovery", backgroundMiB)
 }

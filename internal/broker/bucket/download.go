@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"klamm/internal/base/memory"
 	"klamm/internal/base/objstore"
 	"klamm/internal/base/volume"
 	"klamm/internal/coord"
@@ -19,6 +20,10 @@ import (
 
 // saveEvery limits the work that a kill or a power cut can undo.
 const saveEvery = 2 * time.Second
+
+// partitionsAtOnce returns the number of partitions that a download reads at a time. Each holds at least one object,
+// both as it is stored and as batches.
+func partitionsAtOnce() int { return min(memory.Fit(2*commitlog.StagedAtOnce), commitlog.StagedAtOnce) }
 
 // download makes held directories from the copies of partitions. A log depends only on the point, so all replicas get
 // the same one without asking each other.
@@ -105,7 +110,7 @@ func (d *download) run(ctx context.Context, replicas []replicaCopy) error {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(plan.atOnce)
+	g.SetLimit(min(plan.atOnce, partitionsAtOnce()))
 	for _, i := range plan.order {
 		g.Go(func() error {
 			if err := ctx.Err(); err != nil {

@@ -192,7 +192,7 @@ func (s *Service) fill(ctx context.Context, q klammapi.BucketFill) (err error) {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(commitlog.StagedAtOnce)
+	g.SetLimit(partitionsAtOnce())
 	for _, r := range replicas {
 		g.Go(func() error {
 			switch err := d.fillReplica(ctx, r); {

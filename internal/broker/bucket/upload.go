@@ -47,7 +47,8 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 		return nil, err
 	}
 	builder.Uncompressed = !s.cfg.Compresses
-	o := &object{Builder: builder, limit: cmp.Or(req.MaxBytes, archive.ObjectBytes), batches: buf.batches}
+	limit := min(cmp.Or(req.MaxBytes, archive.ObjectBytes), archive.UploadBytes())
+	o := &object{Builder: builder, limit: limit, batches: buf.batches}
 	for _, r := range req.Ranges {
 		c, err := s.addRange(o, r)
 		if err != nil {

@@ -18,6 +18,10 @@ import (
 // ObjectBytes is the size at which an object with batches is full. Only a larger batch exceeds it.
 const ObjectBytes = 8 << 20
 
+// UploadBytes is ObjectBytes for the uploads of this process. It only shrinks in a very small one, because each object
+// costs a request.
+func UploadBytes() int { return min(memory.Fit(2*ObjectBytes), ObjectBytes) }
+
 // lost names the records that an error of the extent's object concerns.
 func (e Extent) lost(tp cluster.TopicPartition, err error) error {
 	return fmt.Errorf("partition %s, offsets %d to %d: %w", tp, e.From, e.To-1, err)

@@ -42,7 +42,7 @@ func grow(object []byte, n int) []byte {
 	if size <= cap(object) {
 		return object
 	}
-	return append(make([]byte, 0, max(size, min(2*size, ObjectBytes))), object...)
+	return append(make([]byte, 0, max(size, min(2*size, UploadBytes()))), object...)
 }
 
 // Builder fills an object with extents.

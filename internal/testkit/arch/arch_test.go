@@ -141,7 +141,7 @@ var allowedImports = map[string][]string{
 	"broker/bucket/round": {"base/memory", "base/chunk", "base/objstore", "coord", "protocol/cluster", "storage/archive", "storage/logfile"},
 	"broker/remains": {"base/objstore", "broker/bucket", "broker/metadata", "coord", "protocol/cluster", "protocol/klammapi",
 		"protocol/record", "storage/archive", "storage/commitlog", "storage/logfile"},
-	"broker/bucket": {"security/scram", "base/vfs", "storage/logfile", "storage/retention", "protocol/internaltopic", "base/background", "base/objstore", "base/objurl", "base/volume", "broker/bucket/round",
+	"broker/bucket": {"base/memory", "security/scram", "base/vfs", "storage/logfile", "storage/retention", "protocol/internaltopic", "base/background", "base/objstore", "base/objurl", "base/volume", "broker/bucket/round",
 		"broker/metadata", "broker/replica", "broker/topics", "broker/trash", "broker/txn/coordinator", "coord", "coord/migrate",
 		"coord/migrate/takeover", "protocol/cluster", "protocol/config", "protocol/klammapi", "protocol/record", "protocol/wire",
 		"storage/archive", "storage/commitlog"},
