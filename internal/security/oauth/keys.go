@@ -160,7 +160,8 @@ func noUsableKey(keys []key) error {
 	if len(keys) == 0 {
 		return errors.New("the key set has no public key for signatures")
 	}
-	return fmt.Errorf("the key set has no public key for signatures: key %q is skipped, because %w", keys[0].id, keys[0].skipped)
+	return fmt.Errorf("the key set has no public key for signatures: key %q is skipped, because %w",
+		keys[0].id, keys[0].skipped)
 }
 
 func (s *keySet) read(ctx context.Context) ([]key, error) {

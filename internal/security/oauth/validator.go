@@ -91,7 +91,8 @@ func (v *Validator) verify(ctx context.Context, token *jwt.JSONWebToken, dest ..
 	err := fmt.Errorf("the token is signed with the key %.200q, which was not among those last read from %s", id, v.o.JWKS)
 	keys := v.keys.find(ctx, id)
 	if len(keys) > 0 && !slices.ContainsFunc(keys, key.isUsable) {
-		return fmt.Errorf("the token is signed with the key %q of %s, which is skipped because %w", id, v.o.JWKS, keys[0].skipped)
+		return fmt.Errorf("the token is signed with the key %q of %s, which is skipped because %w",
+			id, v.o.JWKS, keys[0].skipped)
 	}
 	for _, k := range keys {
 		if !k.isUsable() {

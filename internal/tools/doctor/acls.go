@@ -27,7 +27,8 @@ func (v *view) ignoredACLs() []finding.Finding {
 			continue
 		}
 		entries, _ := coord.DecodeACLs(n.Data) // readOthers reports the error
-		if coord.IsEscapedACLName(of.Name) || slices.ContainsFunc(entries, func(e coord.ACLEntry) bool { return acl.IsRange(e.Host) }) {
+		hasRange := slices.ContainsFunc(entries, func(e coord.ACLEntry) bool { return acl.IsRange(e.Host) })
+		if hasRange || coord.IsEscapedACLName(of.Name) {
 			paths = append(paths, path)
 		}
 	}
