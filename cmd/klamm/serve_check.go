@@ -70,13 +70,13 @@ func (c checked) lines() string {
 	return shell.CleanLines(b.String())
 }
 
-// warningCollector is a slog.Handler that keeps warnings and errors as sentences.
+// warningCollector is a slog.Handler that keeps warnings as sentences. The logged errors are the missing checks.
 type warningCollector struct {
 	to    *[]string
 	attrs []slog.Attr
 }
 
-func (warningCollector) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
+func (warningCollector) Enabled(_ context.Context, l slog.Level) bool { return l == slog.LevelWarn }
 
 func (h warningCollector) WithGroup(string) slog.Handler { return h }
 

@@ -37,7 +37,7 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 	check(err)
 	check(l.Keep())
 	x := &examiner{status: func(func(string) bool) klammapi.BrokerStatus { return klammapi.UnknownStatus() },
-		server: New(Options{Broker: Broker{ID: 2}, Topics: twoTopics(),
+		server: New(Options{Broker: Broker{ID: 2}, Topics: twoTopics(), Config: config.NewDynamic(config.Default()),
 			Comparison: func() klammapi.Comparison { return klammapi.Comparison{} },
 			Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
 				TimeoutMax: 15 * time.Minute,

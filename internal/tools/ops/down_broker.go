@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/textfile"
 	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
@@ -86,7 +87,7 @@ func (c *Client) isAwaited(ctx context.Context, id int32) bool {
 // orReplace gives a next step to a plan that has failed for lack of brokers, if the broker is down.
 func orReplace(err error, id int32) error {
 	if e, ok := err.(*Error); ok && e.Kind == Failed && e.Next == "" {
-		e.Next = "If its machine is lost, replace it. The steps: klamm broker describe " + strconv.Itoa(int(id))
+		e.Next = "If its machine is lost, replace it. The steps: " + shell.Command("klamm broker describe", id)
 	}
 	return err
 }

@@ -122,8 +122,8 @@ func addressOf(b kgo.BrokerMetadata) string {
 }
 
 // doubtAbsent keeps kgo away from the named brokers that are not in the cluster, until they answer a probe. They may be
-// other names of running brokers, or lost machines. Before its first request to a broker, kgo asks any named one for the
-// addresses. A lost one would use up the time of that request, and so make each running broker look silent.
+// other names of running brokers, or lost machines. Before its first request to a broker, kgo asks any named one for
+// the addresses. A lost one would use up the time of that request, and so make each running broker look silent.
 func (s *silentBrokers) doubtAbsent(named []string, live []kmsg.MetadataResponseBroker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,7 +22,11 @@ func (p *Plan) checkSettings(hosts []string) error {
 		}
 		warnings, err := config.CheckElsewhere(path)
 		if err != nil {
-			return fmt.Errorf("a broker would not start with %s: %s", path, strings.TrimSuffix(err.Error(), "."))
+			err = fmt.Errorf("a broker would not start with %s: %s", path, strings.TrimSuffix(err.Error(), "."))
+			if !p.o.Renew { // a job that renews certificates must go on, because running brokers need them
+				return err
+			}
+			p.warn("%v", err)
 		}
 		for _, w := range warnings {
 			if hostsOf[w.Message] == nil {

@@ -23,7 +23,7 @@ func TestANewHostGetsTheSettingsThatTheOthersShare(t *testing.T) {
 		editSettings(t, dir, b.Host, func(text string) string {
 			return strings.NewReplacer("auto.create.topics.enable=false\n", "", "web.access=full", "web.access=read").Replace(text) +
 				"log.retention.hours = 720\nbucket.url=s3://backup/\\\n  prod\nbucket.credentials=/etc/aws\nbroker.rack=one\n" +
-				`etcd.password=s\\é` + "\nssl.key.password=secret-" + b.Host + "\n"
+				`ssl.keystore.password=s\\é` + "\nssl.key.password=secret-" + b.Host + "\n"
 		})
 	}
 	editSettings(t, dir, "b", func(text string) string { return text + "log.retention.bytes=5\n" })
@@ -31,7 +31,7 @@ func TestANewHostGetsTheSettingsThatTheOthersShare(t *testing.T) {
 	got, doubts, err := config.ReadProperties(filepath.Join(dir, "d", settingsFile))
 	must(t, err)
 	for key, want := range map[string]string{
-		"log.retention.hours": "720", "bucket.url": "s3://backup/prod", "web.access": "read", "etcd.password": `s\é`, "broker.id": "4",
+		"log.retention.hours": "720", "bucket.url": "s3://backup/prod", "web.access": "read", "ssl.keystore.password": `s\é`, "broker.id": "4",
 		"auto.create.topics.enable": "", "broker.rack": "", "ssl.key.password": "", "log.retention.bytes": "",
 	} {
 		if got[key] != want {
@@ -55,6 +55,12 @@ func TestASecondHostDoesNotGetTheAddressesOfTheFirst(t *testing.T) {
 		t.Errorf("it gets %q", p.Inherited)
 	}
 	editSettings(t, dir, "one", func(text string) string { return text + `x=\u1` })
-	run(t, options(dir, "one,two"))
-	wantRefusal(t, options(dir, "one,two,three"), "needs the settings of the others")
+	wantRefusal(t, options(dir, "one,two"), "would not start")
+	renewal := options(dir, "one,two")
+	renewal.Renew = true
+	if p := run(t, renewal); !strings.Contains(p.Warnings[0], "would not start") {
+		t.Errorf("a renewal has the warnings %q", p.Warnings)
+	}
+	renewal.Hosts = append(renewal.Hosts, "three")
+	wantRefusal(t, renewal, "needs the settings of the others")
 }
