@@ -31,8 +31,9 @@ type StateStore interface {
 
 // StateWrite is the next state of a partition. State.PartitionEpoch is the expected epoch of the present state.
 type StateWrite struct {
-	TP    cluster.TopicPartition
-	State cluster.LeaderAndISR
+	TP      cluster.TopicPartition
+	TopicID cluster.TopicID
+	State   cluster.LeaderAndISR
 }
 
 // StateWriteResult is the result of a StateWrite.
@@ -46,7 +47,7 @@ func (a *alterPartitions) write(ctx context.Context, batch map[cluster.TopicPart
 	tps := sortedKeys(batch)
 	writes := make([]StateWrite, len(tps))
 	for i, tp := range tps {
-		writes[i] = StateWrite{tp, batch[tp].proposed}
+		writes[i] = StateWrite{tp, batch[tp].topicID, batch[tp].proposed}
 	}
 	results, err := a.states.WriteStates(ctx, writes)
 	if err != nil {

@@ -305,6 +305,36 @@ func registrationReplaces(t *testing.T, f *fixture) {
 	}
 }
 
+// lateWritesChangeNoLaterTopic has a leader write after its topic was restored or created again. The versions of their
+// nodes begin at 0, too.
+func lateWritesChangeNoLaterTopic(t *testing.T, f *fixture) {
+	id := cluster.NewTopicID()
+	late := cluster.LeaderAndISR{Leader: 1, ISR: []cluster.BrokerID{1}}
+	for _, c := range []struct {
+		topic string
+		id    cluster.TopicID
+		epoch cluster.LeaderEpoch
+		want  error
+	}{
+		{"same", id, 0, nil},
+		{"restored", id, cluster.RestorationRise, coord.ErrBadVersion},
+		{"created-again", cluster.NewTopicID(), 0, coord.ErrNoNode},
+	} {
+		tp := cluster.TopicPartition{Topic: c.topic}
+		stored := cluster.LeaderAndISR{Leader: 1, LeaderEpoch: c.epoch, ISR: []cluster.BrokerID{1, 2}}
+		topic := coord.Topic{ID: c.id, Partitions: map[int32]cluster.ReplicaAssignment{0: {Replicas: stored.ISR}}}
+		f.multi(coord.Create(coord.TopicPath(c.topic), coord.EncodeTopic(topic)))
+		if err := coord.CreateRecursive(f.ctx, f.s, coord.PartitionStatePath(tp), coord.EncodePartitionState(stored)); err != nil {
+			t.Fatal(err)
+		}
+		got, err := coord.WriteStates(f.ctx, f.s, []coord.StateWrite{{TP: tp, TopicID: id, State: late}})
+		isWritten := f.get(coord.PartitionStatePath(tp)).Stat.Version > 0
+		if err != nil || !errors.Is(got[0].Err, c.want) || isWritten != (c.want == nil) {
+			t.Errorf("%s: %+v, %v, written: %v; want %v", c.topic, got, err, isWritten, c.want)
+		}
+	}
+}
+
 // leaderWritesStates tests the writes of leaders with an inter.broker.protocol.version below 2.7-IV2.
 func leaderWritesStates(t *testing.T, f *fixture) {
 	if err := coord.EnsurePersistentPaths(f.ctx, f.s); err != nil {
@@ -335,6 +365,7 @@ func leaderWritesStates(t *testing.T, f *fixture) {
 			t.Errorf("partition %d: %+v, want %v", p, got[p], want)
 		}
 	}
+	lateWritesChangeNoLaterTopic(t, f)
 	for range 2 {
 		if err := coord.NotifyISRChange(f.ctx, f.s, []cluster.TopicPartition{tp(0), tp(1)}); err != nil {
 			t.Fatal(err)
