@@ -356,7 +356,8 @@ func (c *stateCommand) recover(ctx context.Context) error {
 	fmt.Fprintf(c.stdout, `It is now the only member. Copy of the old directory: %s
 1. Start this broker. You need not change its etcd.cluster.
 2. For each member that returns or is new, move its etcd.data.dir away, run
-   "klamm cluster members add BROKERID@HOST:PORT", and start its broker.
+   "klamm cluster members add BROKERID@HOST:PORT --config FILE" here, and start its
+   broker. One with etcd.member.replace=true adds itself.
 `, saved)
 	return nil
 }
