@@ -30,6 +30,7 @@ type Command struct {
 	Local   bool // the command needs no cluster, or calls Input.Connect
 	Untimed bool // the command runs until it ends or the user stops it, whatever --timeout says
 	Repeats bool // the command is Local, but takes --watch, and calls Input.Repeat
+	Waits   bool // the command is Local, because it calls Input.Connect until the cluster responds
 	ByWeb   bool // the command can ask a web address instead of a broker
 	// Offline commands run a broker, or work on its files or its store. They are Local and Untimed, take no options
 	// that name a cluster, and handle signals themselves.
@@ -72,7 +73,7 @@ func (c Command) build(env Env, g *globals) *cobra.Command {
 		defineWeb(cmd.Flags())
 	}
 	cmd.Annotations = map[string]string{}
-	if (!c.Local || c.Repeats) && !strings.HasPrefix(c.Path, "context ") {
+	if (!c.Local || c.Repeats || c.Waits) && !strings.HasPrefix(c.Path, "context ") {
 		cmd.Annotations[asksCluster] = "yes"
 	}
 	if c.UsageCode != 0 {

@@ -16,6 +16,8 @@ func TestPrintedCommandsActOnTheClusterThatWasNamed(t *testing.T) {
 		"Undo: klamm topic unset orders retention.ms":        "Undo: " + aimed + "topic unset orders retention.ms",
 		"Read it: klamm consume orders, or klamm trash list": "Read it: " + aimed + "consume orders, or " + aimed + "trash list",
 		"See: klamm deletion list --watch.":                  "See: " + aimed + "deletion list --watch.",
+		"klamm broker can-stop 1":                            aimed + "broker can-stop 1",
+		"klamm cluster health --wait":                        aimed + "cluster health --wait",
 		"See: klamm topic list -o wide":                      "See: " + aimed + "topic list -o wide",
 		"Undo: klamm trash restore -dash":                    "Undo: " + aimed + "trash restore -- -dash",
 		klammapi.SeekCommand("-dash", "oldest"):              aimed + "group reset-offsets --to oldest -- -dash",
