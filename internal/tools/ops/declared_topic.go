@@ -58,7 +58,8 @@ func (c *Client) CompareTopic(ctx context.Context, want NewTopic) error {
 	}
 	return &Error{Kind: Failed, Cause: ErrUnlike,
 		Text: fmt.Sprintf("topic %s exists with %s", want.Name, strings.Join(differences, ", and ")),
-		Next: "Change the options, or the topic: klamm topic alter has partitions and settings, and klamm reassign replicas."}
+		Next: "Change the options to match it, or change the topic: `klamm topic alter` for partitions and settings, " +
+			"`klamm reassign plan` for the replication factor."}
 }
 
 func (c *Client) differentSettings(ctx context.Context, want NewTopic) (differences []string, _ error) {
