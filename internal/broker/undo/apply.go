@@ -26,7 +26,7 @@ func (s *Service) Apply(ctx context.Context, c Caller, q klammapi.UndoRequest) (
 		return r, err
 	}
 	r.UndoEntry = s.describe(c, e)
-	if err := cmp.Or(s.authorize(c, e), checkLasts(e.UndoEntry, s.now())); err != nil || e.State == coord.UndoApplied {
+	if err := cmp.Or(s.authorize(c, e), checkLasts(e.UndoEntry, s.earliest())); err != nil || e.State == coord.UndoApplied {
 		return r, err
 	}
 	switch {
@@ -81,7 +81,7 @@ func (s *Service) mayShow(c Caller, v view, e entry) error {
 			return err
 		}
 	}
-	return cmp.Or(s.authorize(c, e), s.authorize(c, e.withLater()...), checkLasts(e.UndoEntry, s.now()))
+	return cmp.Or(s.authorize(c, e), s.authorize(c, e.withLater()...), checkLasts(e.UndoEntry, s.earliest()))
 }
 
 var errChangedAgain = refusal("another change was made during the undo. Look at klamm undo list, and repeat the command")
@@ -127,7 +127,8 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 	if err := cmp.Or(s.addSeeks(ctx, c, entries, r), alter(true)); err != nil || dry {
 		return err
 	}
-	if err := s.journal.updateOne(ctx, e.of, func(d *draft) error { return d.begin(entries, s.now()) }); err != nil {
+	begin := func(d *draft) error { return d.begin(entries, s.now(), s.earliest()) }
+	if err := s.journal.updateOne(ctx, e.of, begin); err != nil {
 		return err
 	}
 	if err := alter(false); err != nil {
@@ -178,12 +179,12 @@ func (s *Service) limitsOf(v view, e entry, after map[string]string) (notes []st
 }
 
 // begin marks entries as applying, and gives them their time once more.
-func (d *draft) begin(entries []entry, now time.Time) error {
+func (d *draft) begin(entries []entry, now, earliest time.Time) error {
 	first, nowMs := d.index(entries[0].ID), now.UnixMilli()
 	if first < 0 {
 		return errChangedAgain
 	}
-	if err := checkLasts(d.Entries[first], now); err != nil {
+	if err := checkLasts(d.Entries[first], earliest); err != nil {
 		return err
 	}
 	same := func(a, b entry) bool { return a.ID == b.ID && a.LastMs == b.LastMs }

@@ -107,7 +107,7 @@ func (s *Service) List(ctx context.Context, c Caller, q klammapi.UndoRequest) (k
 			return list, err
 		}
 		list.Entries = append(list.Entries, s.describe(c, e))
-		return list, checkLasts(e.UndoEntry, s.now())
+		return list, checkLasts(e.UndoEntry, s.earliest())
 	case q.Topic == "":
 		v, err := s.journal.read(ctx)
 		if err == nil {
@@ -125,7 +125,7 @@ func (s *Service) List(ctx context.Context, c Caller, q klammapi.UndoRequest) (k
 		entries, list.KeptMs = found[0].entries(), s.keptFor(q.Topic, own[q.Topic]).Milliseconds()
 	}
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e entry) bool {
-		return !e.IsPending() || e.Routine || checkLasts(e.UndoEntry, s.now()) != nil || !s.sees(c, e)
+		return !e.IsPending() || e.Routine || checkLasts(e.UndoEntry, s.earliest()) != nil || !s.sees(c, e)
 	})
 	concerns, err := s.concernsOf(ctx, entries, q.Concerning)
 	if err != nil {

@@ -21,7 +21,7 @@ func (s *Service) Purge(ctx context.Context, c Caller, q klammapi.UndoRequest) (
 	if q.Topic != "" {
 		e, err = s.entryForAll(ctx, c, q.Topic)
 	} else if v, e, err = s.find(ctx, c, q.ID); err == nil {
-		err = checkLasts(e.UndoEntry, s.now())
+		err = checkLasts(e.UndoEntry, s.earliest())
 	}
 	if err != nil {
 		return r, err

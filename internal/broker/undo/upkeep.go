@@ -39,7 +39,7 @@ func (s *Service) Run(ctx context.Context) error {
 			return nil
 		}
 		s.o.Logs.Failures().Note(upkeepTask, err)
-		next, cost := v.nextEnd(s.now()), time.Since(began)
+		next, cost := v.nextEnd(s.earliest()), time.Since(began)
 		if v.stamp != seen { // the leaders may not have hidden the records yet
 			next, seen = time.Second, v.stamp
 		}
@@ -100,7 +100,7 @@ func (s *Service) endEntries(ctx context.Context, v view) (err error) {
 			dropped[id] = true
 		}
 	}
-	nowMs := s.o.Logs.AgeMillis()
+	nowMs := s.earliest().UnixMilli()
 	edit := func(_ int, d *draft) error {
 		d.expire(nowMs, oldestDefaultMs)
 		d.Entries = slices.DeleteFunc(d.Entries, func(e coord.UndoEntry) bool { return dropped[e.ID] })

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -69,6 +70,32 @@ func TestPeersKeepANewBrokerWhoseClockIsAheadFromDeleting(t *testing.T) {
 		w.sleep(65 * time.Minute)
 		w.awaitFinding("clock-not-compared")
 		w.inTurn(starts)
+		m.setClock(0)
+		w.finish()
+	})
+}
+
+func TestAClockThatIsAheadCallsNoChangeFinal(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders, m, began := w.newTopic("orders"), w.broker(3), time.Now()
+		gone := orders.truncateAll()
+		starts := w.killAllBut(m)
+		m.kill()
+		m.replaceDisks() // it has no memory of the other clocks
+		m.setClock(30 * day)
+		m.start()
+		w.sleep(20 * time.Second)
+		w.command("list the changes", func(ctx context.Context, tools *ops.Client) error {
+			list, err := tools.UndoEntries(ctx, klammapi.UndoRequest{})
+			if err == nil && len(list.Entries) != 1 {
+				w.fail(lost, "the broker lists %d undo entries instead of one", len(list.Entries))
+			}
+			return err
+		})
+		w.inTurn(starts)
+		w.awaitRecovery()
+		orders.undoRecords(began)
+		orders.unhide(gone)
 		m.setClock(0)
 		w.finish()
 	})
