@@ -105,6 +105,9 @@ func (s *batchScene) followerReturns() {
 // The first batch reaches its leader late. That refuses it, and later leads again.
 func (s *batchScene) leaderChanges() {
 	s.start(testcluster.Patience)
+	if s.roams {
+		s.connectToSecond()
+	}
 	open := s.proxies[0].requestGate.shut(s.t)
 	s.sendUntil(&s.proxies[0].requestsSeen, true, "0")
 	s.elect(2, 1, 3)
@@ -117,6 +120,15 @@ func (s *batchScene) leaderChanges() {
 	s.elect(1, 2, 3)
 	s.send("2")
 	s.wantLog("0", "1", "2")
+}
+
+// connectToSecond lets the client write to a topic that broker 2 leads. Java asks for metadata on a connection that it
+// has. With only that to broker 1, the request would wait behind the late batch.
+func (s *batchScene) connectToSecond() {
+	other := s.topic + "-other"
+	s.cluster.brokers[0].topics("--create", "--topic", other, "--replica-assignment", "2:1:3").ok(s.t)
+	s.send("connect " + other)
+	s.await("connected")
 }
 
 func (s *batchScene) givesUp() {

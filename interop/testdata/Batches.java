@@ -18,6 +18,11 @@ public class Batches {
                 }
                 continue;
             }
+            if (value.startsWith("connect ")) {
+                producer.send(new ProducerRecord<>(value.substring("connect ".length()), ""),
+                    (at, e) -> System.out.println(e == null ? "connected" : "failed " + value + " " + e));
+                continue;
+            }
             producer.send(new ProducerRecord<>(args[1], value),
                 (at, e) -> System.out.println(e == null ? "wrote " + value : "failed " + value + " " + e));
         }
