@@ -48,7 +48,9 @@ func (o *serveOptions) checkSettings(in *cli.Input, file string) (*cli.Result, e
 	for _, s := range config.NewDynamic(cfg).Report().Overridden {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("%s has no effect, because %s has precedence", s.PlacedSetting, s.By))
 	}
-	if fault := cfg.Etcd.Unprotected; fault != "" { // only the cluster's metadata tells who has created it
+	// Whether this prevents a start depends on the release that created the cluster. That is in the cluster metadata,
+	// which the check does not read.
+	if fault := cfg.Etcd.Unprotected; fault != "" {
 		c.Warnings = append(c.Warnings, "unless an early release has created the cluster, the broker will not start: "+fault)
 	}
 	c.MissingChecks = cfg.MissingChecks()

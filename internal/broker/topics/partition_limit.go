@@ -175,8 +175,8 @@ func (m *Manager) release(partitions int) {
 }
 
 // releaseAfterWrite ends the reservation of added partitions when the metadata has the topic with total partitions, or
-// at once if their write has failed. Only ordinary partitions take the room of deleted topics: the others may exceed
-// the limit, and a restore must not purge the topics that are to be restored next.
+// at once if their write has failed. Only partitions of ordinary priority can cause a purge of the trash. The others
+// may exceed the limit. That includes restores, so restoring one topic never purges another.
 func (m *Manager) releaseAfterWrite(topic string, added, total int, p priority, err error) {
 	if err != nil && !errors.Is(err, coord.ErrUnknownOutcome) {
 		m.release(added)

@@ -86,7 +86,6 @@ func New(o Options) *Service {
 }
 
 // now returns the time for entries, which other brokers compare with their clocks.
-// now returns the time to store in an entry.
 func (s *Service) now() time.Time { return s.o.Logs.Clock().Now() }
 
 // earliest returns the time by which entries expire. A clock that is ahead must not call a change final while its

@@ -74,8 +74,8 @@ func (s *keySet) run(ctx context.Context) {
 	}
 }
 
-// find returns the keys with an id, or all keys for a token that names none. If none of them is usable, it reads the
-// keys again first.
+// find returns the keys with the given key ID, or all keys if id is empty. If none is usable and the cached JWKS is old
+// enough, it fetches the JWKS again first.
 func (s *keySet) find(ctx context.Context, id string) []key {
 	found, isOld := s.known(id)
 	if slices.ContainsFunc(found, key.isUsable) || !isOld {
