@@ -83,10 +83,10 @@ sim:
 sim-transactions:
 	go test ./internal/broker/txn -count=1 -timeout 0 -txn.first=$(FIRST) -txn.seeds=$(SEEDS) -txn.pairs=0
 
-# The core with one small fault at a time (internal/testkit/sim/mutants): every one must be found by the tests. MUTANTS selects them by name.
+# The core with one small fault at a time (internal/testkit/mutants): every one must be found by the tests. MUTANTS selects them by name.
 MUTANTS = .
 mutants:
-	go test ./internal/testkit/sim -count=1 -timeout 0 -v -run 'EveryMutantOfTheCore/$(MUTANTS)' -sim.mutants
+	go test ./internal/testkit/mutants -count=1 -timeout 0 -v -run 'EveryMutantOfTheCore/$(MUTANTS)' -mutants.build
 
 # The log on a file system that loses what was not synced: a power cut with DISASTERS seeds at every file operation, each operation failing, each derived file
 # missing or damaged. A failing seed prints the flag that repeats it.

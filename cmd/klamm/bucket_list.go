@@ -1,8 +1,8 @@
 package main
 
 import (
-	"klamm/internal/broker/bucket"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/tools/cli"
 )
 

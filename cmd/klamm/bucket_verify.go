@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"klamm/internal/broker/bucket"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 	"klamm/internal/tools/cli"
 )

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"klamm/internal/base/vfs"
-	"klamm/internal/broker/bucket"
 	"klamm/internal/coord/migrate"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/stores"

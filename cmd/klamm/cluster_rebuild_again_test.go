@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/broker/bucket"
 	"klamm/internal/node"
 	"klamm/internal/protocol/config"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/testcluster"
 )

@@ -4,10 +4,10 @@ import (
 	"context"
 	"net"
 
-	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/server/admin"
 )
 
 func (b *service) adminOptions() admin.Options {

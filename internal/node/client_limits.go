@@ -12,10 +12,10 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/memory"
 	"klamm/internal/base/wait"
-	"klamm/internal/broker/api"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/server/api"
 	"klamm/internal/storage/commitlog"
 )
 

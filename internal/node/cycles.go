@@ -4,18 +4,18 @@ import (
 	"context"
 	"sync/atomic"
 
-	"klamm/internal/broker/api"
-	"klamm/internal/broker/audit"
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/topics"
-	"klamm/internal/broker/undo"
 	"klamm/internal/controller/driver"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/recovery/undo"
 	"klamm/internal/security/authorizer"
+	"klamm/internal/server/api"
+	"klamm/internal/server/audit"
 	"klamm/internal/stores"
 )
 

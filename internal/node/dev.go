@@ -16,10 +16,10 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/tcpport"
-	"klamm/internal/broker/admin"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/devcontrol"
+	"klamm/internal/server/admin"
 	"klamm/internal/stores"
 	"klamm/internal/web"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"klamm/internal/broker/settings"
-	"klamm/internal/broker/trash"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/recovery/trash"
 )
 
 // loadConfigs reads the dynamic configs and quotas from the store. The logs and the request handlers need them.

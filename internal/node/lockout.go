@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/scram"
+	"klamm/internal/server/admin"
 )
 
 // This file finds out why a broker is, or would be, locked out of its cluster.

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"klamm/internal/broker/lostend"
+	"klamm/internal/recovery/lostend"
 )
 
 // readLosses opens the register of lost log ends.

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"klamm/internal/broker/merge"
 	"klamm/internal/broker/topics"
+	"klamm/internal/recovery/merge"
 )
 
 // newMerges creates the part that restores topics in place of newer ones.

@@ -3,8 +3,8 @@ package node
 import (
 	"time"
 
-	"klamm/internal/broker/trash"
-	"klamm/internal/broker/undo"
+	"klamm/internal/recovery/trash"
+	"klamm/internal/recovery/undo"
 	"klamm/internal/storage/commitlog"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"klamm/internal/base/httpclient"
-	"klamm/internal/broker/admin"
 	"klamm/internal/broker/lag"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/certs"
+	"klamm/internal/server/admin"
 	"klamm/internal/stores"
 	"klamm/internal/web"
 	"klamm/internal/web/metrics"

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
+	"klamm/internal/server/admin"
 )
 
 // Authorizer reports whether the access rules allow an operation to a principal on a host.

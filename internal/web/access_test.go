@@ -9,9 +9,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
+	"klamm/internal/server/admin"
 )
 
 // The web address has no login. A client has the permissions of User:ANONYMOUS at its address.

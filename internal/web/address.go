@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"klamm/internal/base/connlimit"
-	"klamm/internal/broker/admin"
+	"klamm/internal/server/admin"
 )
 
 // AddressOptions configures an Address.

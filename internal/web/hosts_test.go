@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/broker/admin"
+	"klamm/internal/server/admin"
 )
 
 // A foreign page can point its own name to the broker's address, and then use the pages that need no login.

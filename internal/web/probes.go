@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"klamm/internal/broker/admin"
 	"klamm/internal/security/acl"
+	"klamm/internal/server/admin"
 )
 
 // withProbes answers probes for any host name, because a proxy may pass on its own. A foreign page could read these

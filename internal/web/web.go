@@ -19,8 +19,8 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
-	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/server/admin"
 	"klamm/internal/tools/console"
 )
 

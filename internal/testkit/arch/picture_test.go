@@ -52,9 +52,13 @@ func TestThePictureOfTheFoldersIsTrue(t *testing.T) {
 // The tools are clients of a broker. What both need is in internal/protocol.
 func TestTheBrokerDoesNotImportItsClients(t *testing.T) {
 	for pkg, files := range packages(t) {
+		folder, _, _ := strings.Cut(pkg, "/")
+		if folder != "server" && folder != "recovery" && folder != "broker" {
+			continue
+		}
 		for path, f := range files {
 			for _, imp := range f.Imports {
-				if strings.HasPrefix(pkg, "broker/") && !strings.HasSuffix(path, "_test.go") && strings.Contains(imp.Path.Value, module+"/internal/tools/") {
+				if !strings.HasSuffix(path, "_test.go") && strings.Contains(imp.Path.Value, module+"/internal/tools/") {
 					t.Errorf("%s imports %s", path, imp.Path.Value)
 				}
 			}

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"klamm/internal/base/objstore"
-	"klamm/internal/broker/bucket"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 	"klamm/internal/tools/ops"
 )

@@ -1,0 +1,279 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"klamm/internal/base/volume"
+	"klamm/internal/broker/replica"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/record"
+	"klamm/internal/recovery/bucket/round"
+	"klamm/internal/storage/archive"
+	"klamm/internal/storage/commitlog"
+)
+
+// A fill appends the records of the backup to the replicas of partitions without a leader. Each running replica gets
+// them, so the unclean election that follows keeps them, whichever it chooses. The rules for logs that have lost their
+// ends then repair groups and transactions.
+
+// filler has the state of this broker's last fill. The logs have its progress, so a restart loses nothing.
+type filler struct {
+	requests chan klammapi.BucketFill // has room for one
+
+	mu        sync.Mutex
+	isRunning bool
+	progress  *progress
+	err       error
+	finished  map[*commitlog.Log]fillState
+}
+
+// offlineReplicas returns those of a topic, or of all if it is empty, without their copies. The error names a partition
+// whose state is changing. After a restart, the metadata has a leader until that has refused to lead with a lost log.
+func (s *Service) offlineReplicas(topic string) (all []offlineReplica, changing error) {
+	if !s.Topics.Image().HasBroker(s.Broker) {
+		return nil, errors.New("the broker does not know its replicas yet; try again")
+	}
+	savesRest := s.Versions().Usable() >= coord.VersionResets
+	for t := range s.Topics.Image().Topics() {
+		for _, partition := range t.Partitions {
+			isOffline := partition.Leader == cluster.NoBroker && slices.Contains(partition.Replicas, s.Broker)
+			if !isOffline && partition.Leader != s.Broker || topic != "" && t.Name != topic {
+				continue
+			}
+			tp := cluster.TopicPartition{Topic: t.Name, Partition: partition.Index}
+			switch local, isKnown := s.Replicas.Leaderless(tp); {
+			case isOffline && !isKnown, !isOffline && local != nil:
+				changing = fmt.Errorf("the leader of %s is changing; try again", tp)
+			case local != nil && local.Log.TopicID() == t.ID:
+				saved := replicaCopy{tp: tp, id: t.ID, cfg: local.Log.Config()}
+				all = append(all, offlineReplica{Leaderless: local, saved: saved, savesRest: savesRest})
+			}
+		}
+	}
+	return all, changing
+}
+
+// addCopies compares replicas with the newest point that can be read, and returns that. The controller's broker does
+// not take it from memory, so that all replicas get the same.
+func (s *Service) addCopies(ctx context.Context, b *archive.Bucket, replicas []offlineReplica) (*archive.Point, error) {
+	if err := s.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	key := archive.Key(s.known().Point)
+	if key == "" {
+		return nil, errNoPoint
+	}
+	p, err := round.LoadCopies(ctx, b, key)
+	if err != nil {
+		return nil, err
+	}
+	if p.IsStandIn() && len(p.Topics) == 0 {
+		p.Unread = key // the whole bucket may be missing
+	}
+	names := p.TopicNames()
+	for i, r := range replicas {
+		tp := cluster.TopicPartition{Topic: cmp.Or(names[r.saved.id], r.saved.tp.Topic), Partition: r.saved.tp.Partition}
+		if err := replicas[i].compare(p.Copy(tp, r.saved.id)); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// isDone reports whether a replica needs nothing from the backup. After a restart, the last steps are repeated.
+func (f *filler) isDone(r offlineReplica) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.finished[r.Log] == r.state() {
+		return true
+	}
+	return !r.lacksRecords && !(r.Log.IsFilled() && r.Log.LogEndOffset() == r.copied.End)
+}
+
+// PlanFill compares this broker's replicas of partitions without a leader with the backup.
+func (s *Service) PlanFill(ctx context.Context, q klammapi.BucketFill, sees func(string) bool) ([]klammapi.OfflineReplica, error) {
+	if err := s.checkVersion("a fill"); err != nil {
+		return nil, err
+	}
+	replicas, err := s.offlineReplicas(q.Topic)
+	if err != nil || len(replicas) == 0 {
+		return nil, err
+	}
+	if _, err := s.addCopies(ctx, s.bucket, replicas); err != nil {
+		return nil, err
+	}
+	var out []klammapi.OfflineReplica
+	for _, r := range replicas {
+		tp, asOfMs := r.saved.tp, r.saved.AsOfMs
+		described := klammapi.OfflineReplica{Topic: tp.Topic, Partition: tp.Partition, LogEnd: r.Log.LogEndOffset(),
+			CopyStart: r.copied.Start, CopyEnd: r.copied.End, Done: s.filler.isDone(r), Unread: r.copied.Unread.Time()}
+		if asOfMs > 0 {
+			described.AsOf = time.UnixMilli(asOfMs)
+		}
+		if !described.Done {
+			missing, _ := r.missing()
+			described.Bytes = klammapi.Bytes(archive.Bytes(missing.Extents))
+		}
+		if sees(tp.Topic) {
+			out = append(out, described)
+		}
+	}
+	return out, nil
+}
+
+// Fill begins a fill, unless one is running.
+func (s *Service) Fill(q klammapi.BucketFill) error {
+	if err := s.checkVersion("a fill"); err != nil {
+		return err
+	}
+	f := &s.filler
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.isRunning {
+		f.isRunning, f.progress, f.err = true, &progress{}, nil
+		f.requests <- q
+	}
+	return nil
+}
+
+// Filling describes the running fill, or the last one if that has failed. Otherwise it returns nil.
+func (s *Service) Filling() *klammapi.BucketDownload {
+	f := &s.filler
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.err != nil:
+		return &klammapi.BucketDownload{Problem: f.err.Error(), Stopped: true}
+	case f.isRunning:
+		return new(f.progress.describe())
+	}
+	return nil
+}
+
+func (s *Service) runFills(ctx context.Context) {
+	for f := &s.filler; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case q := <-f.requests:
+			err := s.fill(ctx, q)
+			if ctx.Err() != nil {
+				return
+			}
+			if err != nil {
+				s.Log.Error("cannot fill replicas from the bucket", "err", err)
+			}
+			f.mu.Lock()
+			f.isRunning, f.err = false, err
+			f.mu.Unlock()
+		}
+	}
+}
+
+func (s *Service) fill(ctx context.Context, q klammapi.BucketFill) (err error) {
+	d := s.downloadFrom(s.bucket, volume.Produce, s.filler.progress)
+	d.skipDamaged = q.SkipDamaged
+	replicas, _ := s.offlineReplicas(q.Topic) // the command compares again before it elects
+	if d.point, err = s.addCopies(ctx, d.bucket, replicas); err != nil {
+		return err
+	}
+	replicas = slices.DeleteFunc(replicas, s.filler.isDone)
+	if err := d.checkFill(ctx, replicas); err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(partitionsAtOnce())
+	for _, r := range replicas {
+		g.Go(func() error {
+			switch err := d.fillReplica(ctx, r); {
+			case errors.Is(err, replica.ErrHasLeader):
+				return nil
+			case err != nil:
+				return err
+			}
+			s.Log.Info("filled a replica from the bucket", "partition", r.saved.tp.String(), "offset", r.saved.End)
+			s.filler.noteFinished(r)
+			return nil
+		})
+	}
+	return g.Wait()
+}
+
+func (f *filler) noteFinished(r offlineReplica) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.finished[r.Log] = r.state()
+}
+
+// checkFill compares the objects and the free space before any log is changed, and sets the progress.
+func (d *download) checkFill(ctx context.Context, replicas []offlineReplica) error {
+	var extents []placedExtent
+	needs, total := map[*volume.Volume]int64{}, int64(0)
+	for _, r := range replicas {
+		missing, _ := r.missing()
+		needs[r.Log.Volume()] += max(needOf(missing).Bytes-r.Log.BytesAfterLoss(), 0)
+		extents = appendExtents(extents, r.saved.tp, missing)
+		total += archive.Bytes(missing.Extents)
+	}
+	for v, bytes := range needs {
+		if room := max(v.Refresh().Room[d.class], 0); bytes > room {
+			return fmt.Errorf("%w: they need %s in the log dir %s, which has room for %s. Add space, or fill single topics",
+				commitlog.ErrNoRoom, klammapi.Bytes(bytes), v.Name(), klammapi.Bytes(room))
+		}
+	}
+	d.begin(0, total)
+	_, err := checkExtents(ctx, d.bucket, extents, d.skipDamaged, "Put the objects back")
+	return err
+}
+
+func (d *download) fillReplica(ctx context.Context, r offlineReplica) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := d.spareOwnRecords(ctx, &r); err != nil || !r.lacksRecords && r.rest != nil {
+		return err
+	}
+	missing, restarts := r.missing()
+	staging := d.staging(r.saved)
+	staging.Start = min(max(staging.Start, r.Log.DeletedBelow()), r.saved.End)
+	log, err := r.Log.Fill(staging, restarts, r.rest, r.Guard)
+	if err != nil {
+		return err
+	}
+	err = d.read(ctx, r.saved.tp, missing, func(batches []byte) error {
+		defer d.add(int64(len(batches)))
+		return log.Append(ctx, batches)
+	})
+	if err != nil {
+		return err
+	}
+	return log.Finish(ctx, r.saved.End)
+}
+
+// spareOwnRecords reads the part of a copy that is to replace the records after a hole, before the log gives them up.
+// With skipDamaged, the log keeps its own from the first damaged object on.
+func (d *download) spareOwnRecords(ctx context.Context, r *offlineReplica) error {
+	if r.rest == nil || r.rest.IsSaved() {
+		return nil
+	}
+	missing, _ := r.missing()
+	sound := missing.Start
+	err := missing.Read(ctx, d.bucket, r.saved.tp, nil, func(batches []byte) error {
+		return archive.EachBatch(batches, func(b record.Batch) error { sound = b.NextOffset(); return nil })
+	})
+	if archive.IsLost(err) && d.skipDamaged {
+		r.closeHolesBelow(sound)
+		return nil
+	}
+	return err
+}

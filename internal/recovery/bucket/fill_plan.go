@@ -1,0 +1,88 @@
+package bucket
+
+import (
+	"slices"
+
+	"klamm/internal/broker/replica"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/recovery/bucket/round"
+	"klamm/internal/storage/archive"
+	"klamm/internal/storage/commitlog"
+)
+
+// offlineReplica is a replica without a leader, with what a fill has to do for it.
+type offlineReplica struct {
+	*replica.Leaderless
+	copied archive.Span // of the whole copy
+	// savesRest is set from coord.VersionResets on. An earlier release would drop the rest of an unfinished fill.
+	savesRest bool
+
+	// If it lacks records, the log becomes saved, followed by rest unless that is nil.
+	lacksRecords bool
+	saved        replicaCopy
+	rest         *commitlog.Rest
+}
+
+// fillState changes if a replica may need another fill.
+type fillState struct {
+	isSet           bool
+	copyEnd, logEnd int64
+}
+
+func (r offlineReplica) state() fillState { return fillState{true, r.copied.End, r.Log.LogEndOffset()} }
+
+// compare plans the fill from a copy. As in an election, the later of two histories wins. If that is the log's, the
+// copy only closes its holes.
+func (r *offlineReplica) compare(p archive.Partition) error {
+	r.copied, r.saved.Partition = p.Span, p
+	var log cluster.ReplicaLog
+	log.Epoch, log.End = r.Log.LastRecordWithRest()
+	if len(p.Extents) == 0 { // as with bucket.copy=false, where the replica's records are better than a later offset
+		r.lacksRecords = log.Epoch == cluster.NoLeaderEpoch && log.End < p.End
+		return nil
+	}
+	rest, err := r.Log.SavedRest()
+	switch {
+	case err != nil:
+		return err
+	case !log.Has(cluster.ReplicaLog{Epoch: p.Extents[len(p.Extents)-1].Epoch, End: p.End}):
+		r.lacksRecords = true
+	case rest != nil: // a fill was interrupted
+		r.lacksRecords, r.rest, r.saved.Partition = true, rest, copyBelow(p, rest.From)
+	case len(r.Log.Holes()) > 0:
+		r.closeHolesBelow(p.End)
+	}
+	return nil
+}
+
+// closeHolesBelow plans to take the records before an offset from the copy, as far as the log has the same history.
+func (r *offlineReplica) closeHolesBelow(offset int64) {
+	c := round.Compare(r.saved.Partition, round.Log{Start: r.Log.LogStartOffset(), End: r.Log.LogEndOffset(),
+		Epochs: r.Log.Epochs(), Holes: r.Log.Holes()})
+	end := min(offset, c.SharedEnd)
+	r.lacksRecords = max(c.Lost.From, r.Log.DeletedBelow()) < end && (r.savesRest || end >= r.Log.LogEndOffset())
+	r.rest, r.saved.Partition = r.Log.RestFrom(end), copyBelow(r.saved.Partition, end)
+}
+
+// copyBelow returns the part of a copy before an offset. Its last extent may reach further.
+func copyBelow(p archive.Partition, offset int64) archive.Partition {
+	p.End = min(p.End, offset)
+	for n := len(p.Extents); n > 0 && p.Extents[n-1].From >= p.End; n-- {
+		p.Extents = p.Extents[:n-1]
+	}
+	return p
+}
+
+// missing returns the part of the copy to download. restarts is set if that replaces the records of the log: the copy
+// may lack their tombstones.
+func (r offlineReplica) missing() (_ archive.Partition, restarts bool) {
+	all := copyFrom(r.saved.Partition, r.Log.DeletedBelow())
+	later := all
+	if shared := round.Compare(all, round.Log{End: r.Log.IntactEnd(), Epochs: r.Log.Epochs()}).Shared; len(shared) > 0 {
+		later = copyFrom(all, shared[len(shared)-1].To)
+	}
+	if r.Log.Size() > 0 && slices.ContainsFunc(later.Extents, func(e archive.Extent) bool { return e.Gaps }) {
+		return all, true
+	}
+	return later, false
+}

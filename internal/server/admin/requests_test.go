@@ -1,0 +1,70 @@
+package admin
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"klamm/internal/broker/replica"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/server/audit"
+	"klamm/internal/storage/commitlog"
+)
+
+func TestEveryRowIsCompleteAndChangesNeedALogin(t *testing.T) {
+	seen := map[string]transport{}
+	for _, row := range requests {
+		if row.over == 0 || row.needs == 0 || row.handle == nil || row.about == "" {
+			t.Errorf("%s: the row is not complete", row.path)
+		}
+		if row.over&web != 0 && (row.needs == altersCluster || row.needs == deletesTopic) {
+			t.Errorf("%s: the web API has no login, so it only reads", row.path)
+		}
+		if seen[row.path]&row.over != 0 {
+			t.Errorf("%s has two rows for one transport", row.path)
+		}
+		seen[row.path] |= row.over
+	}
+}
+
+// The server has no parts, so a handler that ran would crash.
+func TestAClientWithoutRightsReachesNoHandlerThatNeedsThem(t *testing.T) {
+	s := New(Options{Audit: audit.New(audit.Options{Log: slog.New(slog.DiscardHandler), Stored: func() bool { return false }})})
+	for _, path := range []string{"/status", "/quotas", "/connections", "/rule-uses", "/storage", "/sizes", "/etcd-members", "/noted-logs",
+		"/topics/t/writers", "/controller/move", "/brokers/5/leftovers", "/deletions/t/without/5"} {
+		call := klammapi.Call{Path: path, Sees: func(string) bool { return false }, Alters: func() bool { return false }}
+		if status, answer := s.Answer(t.Context(), call); status != http.StatusForbidden {
+			t.Errorf("%s: %d %s", path, status, answer)
+		}
+	}
+	var refused []string
+	for _, c := range s.Audit.SeenBy(func(c *klammapi.Change) bool { return c.Refused != "" }, 10) {
+		refused = append(refused, c.What)
+	}
+	slices.Sort(refused)
+	if want := []string{"finish the deletion of topic t without broker 5", "forget broker 5", "move the controller"}; !slices.Equal(refused, want) {
+		t.Errorf("the audit has %q, want %q", refused, want)
+	}
+	for _, path := range []string{"", "/findings", "/status/", "/topics/t", "/waiting/x"} {
+		if status, answer := s.Answer(t.Context(), klammapi.Call{Path: path}); status != http.StatusNotFound {
+			t.Errorf("%q: %d %s", path, status, answer)
+		}
+	}
+}
+
+func TestOpenTransactionsNameOnlyWhatTheClientMayDescribe(t *testing.T) {
+	open := []replica.OpenTransaction{
+		{TP: cluster.TopicPartition{Topic: "secret"}, OpenTxn: commitlog.OpenTxn{TransactionalID: "mine"}},
+		{TP: cluster.TopicPartition{Topic: "public"}, OpenTxn: commitlog.OpenTxn{TransactionalID: "secret"}},
+	}
+	for seesAll, want := range map[bool]int{false: 0, true: 2} {
+		sees := func(name string) bool { return seesAll || name != "secret" }
+		if text := fmt.Sprint(transactionViews(open, klammapi.Call{Sees: sees, SeesTransaction: sees})); strings.Count(text, "secret") != want {
+			t.Errorf("everything allowed: %v: %s", seesAll, text)
+		}
+	}
+}
