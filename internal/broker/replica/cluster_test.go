@@ -22,6 +22,7 @@ import (
 	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/commitlog/commitlogtest"
 )
 
 const rackAware = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
@@ -34,7 +35,7 @@ type testCluster struct {
 	minISR   int
 	// rackAware: the brokers are in the racks r1, r2 and so on, and send consumers to the replica in theirs.
 	rackAware bool
-	undoes    bool // the brokers hide deleted records, and replicate them
+	undoes    bool // the brokers replicate hidden records
 
 	mu         sync.Mutex
 	brokers    map[cluster.BrokerID]*clusterBroker
@@ -97,7 +98,6 @@ func (c *testCluster) boot(id cluster.BrokerID) {
 	b.logs, err = commitlog.Open(context.Background(), commitlog.Options{
 		Dirs: []commitlog.DirSpec{{Path: fmt.Sprintf("/disk%d", id), FS: noLockFS{b.disk}}}, BrokerID: id, ClusterID: "test",
 		LogConfig: func(string) *config.LogConfig { return lc }, OnDirFailure: func(_ string, err error) { c.t.Error(err) },
-		Hides: c.undoes,
 	})
 	if err != nil {
 		c.t.Fatal(err)
@@ -116,6 +116,7 @@ func (c *testCluster) boot(id cluster.BrokerID) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	b.logs.Retainer().SetKeeper(commitlogtest.NoUndo{Leads: b.m.Leads})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = b.m.Run(ctx) })

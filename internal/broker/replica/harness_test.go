@@ -18,6 +18,7 @@ import (
 	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/commitlog/commitlogtest"
 )
 
 // testBroker is a Manager with logs in memory and without a network.
@@ -112,8 +113,7 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 	}
 	b.config.Store(lc)
 	logs, err := commitlog.Open(context.Background(), commitlog.Options{
-		Hides: o.undoes,
-		Dirs:  dirs, BrokerID: b.id, ClusterID: "test", LogConfig: func(string) *config.LogConfig { return b.config.Load() },
+		Dirs: dirs, BrokerID: b.id, ClusterID: "test", LogConfig: func(string) *config.LogConfig { return b.config.Load() },
 		OnDirFailure: func(dir string, err error) { b.OnLogDirFailure(dir, err) },
 	})
 	if err != nil {
@@ -144,6 +144,7 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 	if err != nil {
 		t.Fatal(err)
 	}
+	logs.Retainer().SetKeeper(commitlogtest.NoUndo{Leads: b.Leads})
 	b.Subscribe(Subscriber{
 		LeadershipChanged: func(elected, resigned []PartitionEpoch) {
 			b.elected, b.resigned = append(b.elected, elected...), append(b.resigned, resigned...)

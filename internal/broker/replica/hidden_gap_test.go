@@ -67,9 +67,6 @@ func TestAFollowerDoesWithoutHiddenRecordsThatItsLeaderLacks(t *testing.T) {
 	for seed := range uint64(30) {
 		withHiddenRecords(t, func(t *testing.T, c *testCluster) {
 			c.kill(2, "power", seed)
-			if err := c.logOfT(1).CopyStart(3, false); err != nil { // these brokers have no Keeper that knows the leader
-				t.Error(err)
-			}
 			c.retain(1)
 			c.boot(2)
 			pass(2 * time.Second)

@@ -28,7 +28,7 @@ type rig struct {
 func newRig(t *testing.T, isController bool) rig {
 	settings := config.NewDynamic(config.Default())
 	logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: []commitlog.DirSpec{{Path: "d", FS: vfs.NewMem()}}, BrokerID: 1, ClusterID: "c",
-		LogConfig: settings.LogConfig, HoldDeleted: true})
+		LogConfig: settings.LogConfig})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -161,7 +161,7 @@ func (b *broker) start() {
 		Topic: "t", TopicID: simID, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{}}}}})
 	b.disk = b.disk.Clone() // the lock stays with the killed process
 	logs, err := commitlog.Open(w.Context(), commitlog.Options{Dirs: []commitlog.DirSpec{{Path: "/data", FS: b.disk}},
-		BrokerID: b.id, ClusterID: "c", Log: log, Hides: true, LogConfig: func(topic string) *config.LogConfig {
+		BrokerID: b.id, ClusterID: "c", Log: log, LogConfig: func(topic string) *config.LogConfig {
 			c := *dynamic.LogConfig(topic)
 			c.SegmentBytes = 150 + 70*int(b.id) // replicas roll at different offsets
 			return &c

@@ -17,6 +17,7 @@ import (
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/commitlog/commitlogtest"
 )
 
 // newTestReplicas returns the broker's replica manager, with logs in memory.
@@ -39,6 +40,7 @@ func newTestReplicas(t *testing.T, ctx context.Context, b *testBroker, log *slog
 	if err != nil {
 		t.Fatal(err)
 	}
+	logs.Retainer().SetKeeper(commitlogtest.NoUndo{Leads: m.Leads})
 	b.background = append(b.background, m.Run, logs.Run)
 	return m
 }

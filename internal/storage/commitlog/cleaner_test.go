@@ -489,7 +489,6 @@ func TestRecordsThatReplaceLostOnesAreNeitherCompactedNorDurableAfterAKill(t *te
 func TestRecordsThatReplaceThoseLostInTheTrashAreNeitherCompactedNorDurableAfterAPowerCut(t *testing.T) {
 	for seed := range uint64(20) {
 		b := &witnessed{broker: compactedBroker(t, vfs.NewMem())}
-		b.opts.HoldDeleted = true
 		l := b.start().log("t", 0)
 		fillTable(t, l, 100)
 		_, job := b.dirtiest()

@@ -88,14 +88,10 @@ type Options struct {
 	LogConfig func(topic string) *config.LogConfig
 	Log       *slog.Logger
 	// Deleted reports whether a log belongs to a topic that was deleted while the log dir was offline. If the partition
-	// is found in two dirs, that log is deleted. It is only called at the start, and may be nil.
+	// is found in two dirs, that log is deleted. It is only called at the start. nil for none.
 	Deleted func(tp cluster.TopicPartition, id cluster.TopicID) bool
 	// MaxSmallSegments is the number of small segments from which rolls are postponed; 0 for no limit.
 	MaxSmallSegments int
-	// HoldDeleted keeps the directories of deleted topics' replicas until Manager.LetGo.
-	HoldDeleted bool
-	// Hides keeps deleted records until the Keeper gives them up.
-	Hides bool
 	// OnDirFailure is called by Run, once per failed dir, after the manager has removed the dir's logs.
 	OnDirFailure func(dir string, err error)
 	// OnLogFailure is called by Run, once for each log that fails while its dir works.
@@ -161,6 +157,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.ProducerIDExpiration == nil {
 		o.ProducerIDExpiration = func() time.Duration { return 24 * time.Hour }
+	}
+	if o.Deleted == nil {
+		o.Deleted = func(cluster.TopicPartition, cluster.TopicID) bool { return false }
 	}
 	if o.OnLogFailure == nil {
 		o.OnLogFailure = func(cluster.TopicPartition, error) {}

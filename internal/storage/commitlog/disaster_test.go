@@ -147,7 +147,7 @@ func (h *history) restart(clean bool) error {
 	}
 	m, err := Open(h.b.t.Context(), h.b.options())
 	if err == nil {
-		h.b.Manager = m
+		h.b.use(m)
 	}
 	return err
 }
@@ -203,7 +203,7 @@ func (h *history) check(t *testing.T, when string, end int64, disks ...vfs.FS) {
 	if err != nil {
 		t.Fatalf("%s: the broker does not start: %v", when, err)
 	}
-	after.Manager = m
+	after.use(m)
 	l, ok := after.Get(tp("t", 0))
 	switch {
 	case h.gone && ok:

@@ -60,7 +60,7 @@ func purgedLog(t *testing.T, fsys vfs.FS) (*broker, *Log) {
 
 func erasingBroker(t *testing.T, fsys vfs.FS) *broker {
 	b := newBroker(t, fsys)
-	b.opts.Log, b.opts.Hides, b.cfg.RetentionMs = quiet, true, -1
+	b.opts.Log, b.cfg.RetentionMs = quiet, -1
 	return b.open()
 }
 
@@ -163,7 +163,7 @@ func TestAnOldErasureRewritesNothing(t *testing.T) {
 
 func TestAnErasureObeysTheHolds(t *testing.T) {
 	b := compactedBroker(t, vfs.NewMem())
-	b.opts.Hides, b.cfg.DeleteRetention = true, 0
+	b.cfg.DeleteRetention = 0
 	l := b.open().log("t", 0)
 	mustAppend(t, l, keyed(nowMs, []string{"a", "hidden", "b", "deleted", "b", "", "c", "live"}))
 	l.MaybeIncrementHighWatermark(4)

@@ -169,7 +169,7 @@ func (m *Manager) placeLoaded() error {
 	for _, l := range doomed {
 		m.log.Info("deleting the second log of a partition, left by a move between log dirs or by a topic deleted while the log dir was offline",
 			"partition", l.tp.String(), "dir", l.dir.path, "name", *l.name.Load(), "id", l.TopicID())
-		ofTopic := m.o.HoldDeleted && m.o.Deleted != nil && m.o.Deleted(l.tp, l.TopicID())
+		ofTopic := m.o.Deleted(l.tp, l.TopicID())
 		if err := m.takeAway(l, renamed, ofTopic); err != nil {
 			return m.orOffline(l.dir, err)
 		}
@@ -260,7 +260,7 @@ func (m *Manager) place(l *Log) (loser, rival *Log) {
 // the new one had failed. It returns nil if nothing shows that one of them was moved.
 func (m *Manager) chooseLoser(l, other *Log) *Log {
 	deleted := func(l *Log) bool {
-		return m.o.Deleted != nil && !l.TopicID().IsZero() && m.o.Deleted(l.tp, l.TopicID())
+		return !l.TopicID().IsZero() && m.o.Deleted(l.tp, l.TopicID())
 	}
 	switch {
 	case l.TopicID() != other.TopicID() && deleted(l):

@@ -44,7 +44,7 @@ func usedLogDir(t testing.TB) (*broker, Witness) {
 		}
 	}
 	b := newBroker(t)
-	b.opts = Options{Log: quiet, BootID: "one", HoldDeleted: true}
+	b.opts = Options{Log: quiet, BootID: "one"}
 	b.cfg.SegmentBytes, b.cfg.IndexIntervalBytes = 400, 1
 	witness, err := b.open().JudgeStart(nil)
 	check(err)

@@ -34,7 +34,7 @@ func (u unsyncedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 // crowded returns a broker with written logs, half of which are in the trash. Its checkpoints have the others.
 func crowded(t *testing.T, logs int) *broker {
 	b := newBroker(t, unsyncedFS{vfs.NewMem()})
-	b.opts.HoldDeleted, b.opts.Log = true, slog.New(slog.DiscardHandler)
+	b.opts.Log = slog.New(slog.DiscardHandler)
 	b.open()
 	for i := range logs {
 		if b.writtenTopic(fmt.Sprint("other-", i)); i%2 == 1 {

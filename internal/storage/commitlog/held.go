@@ -143,7 +143,7 @@ func (l *Log) abandon() {
 // and removes the mark. LetGo sets it aside.
 func (l *Log) KeepInTrash() error {
 	err := l.Keep()
-	if err == nil && l.m.o.HoldDeleted {
+	if err == nil {
 		l.kept.Store(false)
 	}
 	return err

@@ -4,8 +4,7 @@ import "sync/atomic"
 
 // A log has two first offsets. Clients see the records from its start on, and followers those from its floor on. The
 // records in between are hidden: an undo shows them again by lowering the start, and moves no file. Only the retention
-// check raises the floor. It is not stored, so a loaded log has it at its first segment until then. Without
-// Options.Hides, the floor always equals the start.
+// check raises the floor. It is not stored, so a loaded log has it at its first segment until then.
 
 // hiddenState is the part of a Log that concerns hidden records.
 type hiddenState struct {
@@ -24,9 +23,6 @@ func (l *Log) FirstStoredOffset() int64 { return (*l.segments.Load())[0].base }
 // visibleSegments leaves out the segments that Kafka would remove at its next retention check.
 func (l *Log) visibleSegments() []*segment {
 	list := *l.segments.Load()
-	if !l.m.o.Hides {
-		return list
-	}
 	return list[max(floorSegment(list, l.start.Load()), 0):]
 }
 
@@ -104,8 +100,5 @@ func (l *Log) raiseFloor(offset int64) {
 // loadStart sets the start of a log that is being loaded, and the floor below it.
 func (l *Log) loadStart(offset int64) {
 	l.start.Store(offset)
-	if l.m.o.Hides {
-		offset = min(offset, max(l.floor.Load(), l.FirstStoredOffset()))
-	}
-	l.floor.Store(offset)
+	l.floor.Store(min(offset, max(l.floor.Load(), l.FirstStoredOffset())))
 }

@@ -26,7 +26,6 @@ func withHiddenGap(t *testing.T, test func(t *testing.T, b *broker, gap hiddenGa
 		for how, restart := range restarts {
 			t.Run(what+how, func(t *testing.T) {
 				b, bases := segmented(t)
-				b.opts.Hides = true
 				l := b.open().returned("t", 0)
 				gap := hiddenGap{from: bases[lost[0]], to: 240, start: 240, end: 240}
 				if lost[1] != all {

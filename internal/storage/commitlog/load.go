@@ -319,7 +319,7 @@ func (ld *loader) openSegments() error {
 	l.savedStart = ld.at.start
 	if len(list) == 0 {
 		base := ld.at.start
-		if l.m.o.Hides && !ld.stopped {
+		if !ld.stopped {
 			base = 0 // the crash may have taken hidden records with their files
 		}
 		list = []*segment{l.newSegment(base)}

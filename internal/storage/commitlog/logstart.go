@@ -29,9 +29,6 @@ func (l *Log) raiseStart(offset int64, reason string) {
 	}
 	// Kafka raises the recovery point, too, without a flush. A power cut could then remove the end of the segment.
 	l.start.Store(offset)
-	if !l.m.o.Hides {
-		l.raiseFloor(offset)
-	}
 	l.producers.replicated(offset)
 	l.updateUnstable()
 	l.m.log.Debug("log start offset moved", "partition", l.tp.String(), "offset", offset, "reason", reason)

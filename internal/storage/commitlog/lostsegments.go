@@ -129,11 +129,6 @@ func (ld *loader) noteLost(lost []logfile.ListedSegment) error {
 	lost = slices.CompactFunc(lost, func(a, b logfile.ListedSegment) bool { return a.Base == b.Base })
 	l.lostSegments.Store(&lost)
 	l.hidden.gapEnd.Store(ld.hiddenGapEnd(lost))
-	if !l.m.o.Hides {
-		if err := l.giveUpHiddenGapLocked(); err != nil || !l.HasLostSegments() {
-			return err
-		}
-	}
 	l.learn(isShort)
 	if visible := l.lostVisibleEntries(); len(visible) > 0 {
 		l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",

@@ -169,11 +169,31 @@ func TestALostSegmentOfACompactedLogIsNoticed(t *testing.T) {
 
 func TestASegmentWithDeletedRecordsIsNotLost(t *testing.T) {
 	b, bases := segmented(t)
+	l := b.open().returned("t", 0)
+	err := errors.Join(l.MaybeIncrementLogStartOffset(bases[1], "test"), b.Retainer().Check(t.Context(), b.Logs()))
+	if err != nil || l.FirstStoredOffset() != bases[1] {
+		t.Fatalf("the first segment is at %d, want %d: %v", l.FirstStoredOffset(), bases[1], err)
+	}
+	b.close()
+	for range 2 {
+		b.open().wantMissing(cluster.NothingMissing)
+		b.close()
+	}
+}
+
+// An undo could show the records, so the log is in doubt until it gives them up.
+func TestASegmentWithHiddenRecordsIsNoHole(t *testing.T) {
+	b, bases := segmented(t)
 	if err := b.open().returned("t", 0).MaybeIncrementLogStartOffset(bases[1], "test"); err != nil {
 		t.Fatal(err)
 	}
 	b.close()
 	removeSegment(t, b, 0)
+	b.open().wantMissing(cluster.EndMissing)
+	if err := errors.Join(b.returned("t", 0).GiveUpHiddenGap(), b.SetComplete(b.Logs())); err != nil {
+		t.Fatal(err)
+	}
+	b.close()
 	for range 2 {
 		b.open().wantMissing(cluster.NothingMissing)
 		b.close()

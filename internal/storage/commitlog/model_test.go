@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -58,14 +59,19 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		b := newBroker(t)
-		b.opts.Log, b.opts.Hides = quiet, rapid.Bool().Draw(rt, "hides")
+		b.opts.Log = quiet
 		b.cfg.SegmentBytes, b.cfg.IndexIntervalBytes, b.cfg.RetentionMs = 1200, 150, -1
 		b.open()
 		l := b.log("t", 0)
 		m := &model{}
 		epoch, clock := cluster.LeaderEpoch(0), nowMs
+		undoable := func(l *Log) []retention.Hold {
+			return []retention.Hold{{Reason: retention.Undo, From: m.kept, Retention: l.Config().Retention()}}
+		}
+		holds := func(context.Context, []*Log) func(*Log) []retention.Hold { return undoable }
+		b.Retainer().AddHolds(holds)
 		reopen := func() {
-			b.open()
+			b.open().Retainer().AddHolds(holds)
 			l = b.log("t", 0)
 			m.start = l.LogStartOffset() // moves up durably only with the checkpoint, or with segments
 			m.kept = min(m.kept, m.start)
@@ -112,8 +118,8 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 			},
 			"retention": func(rt *rapid.T) {
 				c := newRetentionCheck(l)
-				c.nowMs, c.Leads, c.Erases = clock, true, rapid.Bool().Draw(rt, "erases")
-				c.Holds = []retention.Hold{{Reason: retention.Undo, From: m.kept, Retention: c.cfg.Retention()}}
+				c.nowMs, c.hasTerms, c.Leads, c.Erases = clock, true, true, rapid.Bool().Draw(rt, "erases")
+				c.Holds = undoable(l)
 				if _, err := c.run(); err != nil || l.Floor() < m.kept {
 					rt.Fatalf("the floor is %d, want %d: %v", l.Floor(), m.kept, err)
 				}
@@ -129,9 +135,7 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 				if err := errors.Join(l.Show(m.kept), b.SaveLogStarts([]*Log{l})); err != nil {
 					rt.Fatal(err)
 				}
-				if b.opts.Hides {
-					m.start = m.kept
-				}
+				m.start = m.kept
 			},
 			"flush": func(rt *rapid.T) {
 				if err := l.Flush(); err != nil {
@@ -215,7 +219,7 @@ func checkModel(rt *rapid.T, l *Log, m *model) {
 // applyRetention runs a retention check for which no change can be undone.
 func (l *Log) applyRetention(nowMs int64) (int, error) {
 	c := newRetentionCheck(l)
-	c.nowMs, c.Leads = nowMs, true
+	c.nowMs, c.hasTerms, c.Leads = nowMs, true, true
 	v, err := c.run()
 	return v.Segments, err
 }

@@ -151,7 +151,7 @@ func (r *removals) retry(x *removal, err error) time.Duration {
 func (m *Manager) removeLater(d *logDir, name string) {
 	now := time.Now()
 	x := &removal{dir: d, name: name, since: now, due: now.Add(m.o.DeleteDelay())}
-	if h, ok := parseHeldName(name); ok && m.o.HoldDeleted {
+	if h, ok := parseHeldName(name); ok {
 		x.held = &h
 	}
 	m.removal.add(x)

@@ -15,7 +15,7 @@ import (
 // the cleaner. Its sources must be set before Manager.Run. Safe for concurrent use.
 type Retainer struct {
 	m       *Manager
-	keeper  Keeper // nil without Options.Hides
+	keeper  Keeper // nil until SetKeeper
 	sources []HoldSource
 	// compactionSources are not asked by the retention check.
 	compactionSources []HoldSource
@@ -51,7 +51,8 @@ type Loss struct {
 	Compacted bool // otherwise the floors of its logs have risen
 }
 
-// SetKeeper must be called if Options.Hides is set.
+// SetKeeper gives the Retainer its Keeper, which needs the open logs and so cannot be among the Options. Until then
+// nobody knows what an undo needs, so no check acts: nothing is hidden, given up or compacted, even on a full disk.
 func (r *Retainer) SetKeeper(k Keeper) { r.keeper = k }
 
 // AddHolds adds a source that is asked before each retention check and each compaction.
@@ -67,12 +68,12 @@ func (r *Retainer) begin(ctx context.Context, logs []*Log, more ...HoldSource) (
 	for _, l := range logs {
 		checks = append(checks, newRetentionCheck(l))
 	}
-	if r.keeper != nil {
-		var termsOf func(*Log) Terms
-		termsOf, err = r.keeper.Terms(ctx)
-		for _, c := range checks {
-			c.Terms = termsOf(c.log)
-		}
+	if r.keeper == nil {
+		return checks, nil
+	}
+	termsOf, err := r.keeper.Terms(ctx)
+	for _, c := range checks {
+		c.Terms, c.hasTerms = termsOf(c.log), true
 	}
 	for _, source := range slices.Concat(r.sources, more) {
 		holdsOf := source(ctx, logs)

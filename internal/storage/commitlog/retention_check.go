@@ -21,6 +21,7 @@ type retentionCheck struct {
 	copied           bool
 	nowMs            int64
 	overdue          bool // see retention.Log
+	hasTerms         bool // a Keeper has given the Terms
 	Terms
 }
 
@@ -40,7 +41,8 @@ func newRetentionCheck(l *Log) *retentionCheck {
 // isValid reports whether the check may still act. The caller holds the log's mutex.
 func (c *retentionCheck) isValid() bool {
 	l := c.log
-	return l.usable() == nil && l.onDisk.Load() && l.cfg.Load() == c.cfg && l.hidden.lowerings.Load() == c.lowerings
+	return c.hasTerms && l.usable() == nil && l.onDisk.Load() && l.cfg.Load() == c.cfg &&
+		l.hidden.lowerings.Load() == c.lowerings
 }
 
 // PressureOf returns how much a volume needs space.

@@ -36,18 +36,12 @@ func (r *Retainer) relieve(ctx context.Context, v *volume.Volume) {
 	for _, c := range yielding {
 		if floors[c] > 0 {
 			c.log.report(retentionTask, c.yield(floors[c]))
-			r.gaveWay(Loss{Topic: c.log.tp.Topic})
+			r.keeper.GaveWay(Loss{Topic: c.log.tp.Topic})
 		}
 	}
 	if len(floors) > 0 {
 		r.m.reclaimIfShort(ctx, v)
 		v.NotePurge()
-	}
-}
-
-func (r *Retainer) gaveWay(loss Loss) {
-	if r.keeper != nil {
-		r.keeper.GaveWay(loss)
 	}
 }
 

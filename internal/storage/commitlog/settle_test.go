@@ -307,7 +307,7 @@ func TestNoKillWhileLogsAreSettledLosesARecord(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		b.Manager = m
+		b.use(m)
 		l := b.log("t", 0)
 		over = settledLife(l, func(n int64) { written = n }) == nil
 		b.kill()

@@ -16,7 +16,7 @@ import (
 func openForStaging(t *testing.T, dir DirSpec, cfg *config.LogConfig) *Manager {
 	t.Helper()
 	dir.Path = "d"
-	m, err := Open(t.Context(), Options{Dirs: []DirSpec{dir}, BrokerID: 1, ClusterID: "c", HoldDeleted: true, Hides: true,
+	m, err := Open(t.Context(), Options{Dirs: []DirSpec{dir}, BrokerID: 1, ClusterID: "c",
 		LogConfig: func(string) *config.LogConfig { return cfg }})
 	if err != nil {
 		t.Fatal(err)

@@ -62,9 +62,31 @@ func (b *broker) open() *broker {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.Manager = m
+	b.use(m)
 	return b
 }
+
+// use completes a manager that was just opened, and makes it the broker's.
+func (b *broker) use(m *Manager) {
+	m.Retainer().SetKeeper(noUndo{})
+	b.Manager = m
+}
+
+// noUndo is the Keeper of a broker that leads all partitions and has no change to undo.
+type noUndo struct{}
+
+func (noUndo) Terms(context.Context) (func(*Log) Terms, error) {
+	return func(*Log) Terms { return Terms{Leads: true} }, nil
+}
+
+func (noUndo) Hide(_ context.Context, logs []Expired) error {
+	for _, e := range logs {
+		e.Hide()
+	}
+	return nil
+}
+
+func (noUndo) GaveWay(Loss) {}
 
 // run starts the background work and ends it with the test.
 func (b *broker) run() *broker {

@@ -79,15 +79,12 @@ type HeldLog struct {
 	held    *heldName
 }
 
-// DeleteForTopic does the same as Delete for replicas of deleted topics. If Options.HoldDeleted is set, their
-// directories stay until LetGo. Logs without a topic id or without a directory are not held.
+// DeleteForTopic does the same as Delete for replicas of deleted topics, but their directories stay until LetGo. Logs
+// without a topic id or without a directory are not held.
 func (m *Manager) DeleteForTopic(tps []cluster.TopicPartition) map[cluster.TopicPartition]error {
 	ids := m.topicIDsOf(tps)
-	var logs []*Log
-	if m.o.HoldDeleted {
-		logs = m.prepareHold(tps)
-	}
-	failed := m.deleteAll(tps, m.o.HoldDeleted)
+	logs := m.prepareHold(tps)
+	failed := m.deleteAll(tps, true)
 	m.noteHeld(logs)
 	m.removal.mu.Lock()
 	maps.Copy(m.removal.deleted, ids)

@@ -18,7 +18,6 @@ import (
 // holding is a broker whose deleted topics may be restored.
 func holding(t testing.TB, dirs ...vfs.FS) *broker {
 	b := newBroker(t, dirs...)
-	b.opts.HoldDeleted = true
 	return b.open()
 }
 
@@ -104,7 +103,6 @@ func TestAReplicaOfARestoredTopicGetsItsRecordsBack(t *testing.T) {
 // The indexes of a deleted log are complete, so a restoration has nothing to rebuild and logs no warning.
 func TestARestorationReadsTheIndexes(t *testing.T) {
 	b := newBroker(t)
-	b.opts.HoldDeleted = true
 	var logged strings.Builder
 	b.opts.Log = textLog(&logged)
 	b.open()
@@ -291,7 +289,6 @@ func TestALogIsInTheInventoryAtEveryStepOfItsDeletion(t *testing.T) {
 		}
 		return nil
 	}))
-	b.opts.HoldDeleted = true
 	b.opts.DeleteDelay = func() time.Duration { // asked just before the directory is queued
 		if look != nil {
 			look()

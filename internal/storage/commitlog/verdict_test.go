@@ -10,7 +10,7 @@ import (
 
 func trashing(t *testing.T) *witnessed {
 	b := &witnessed{broker: newBroker(t)}
-	b.opts.BootID, b.opts.Shared, b.opts.HoldDeleted, b.opts.Log = "one", &vfs.MemShared{}, true, quiet
+	b.opts.BootID, b.opts.Shared, b.opts.Log = "one", &vfs.MemShared{}, quiet
 	return b.start()
 }
 

@@ -137,7 +137,7 @@ func TestLostWritesInTheTrashAreWrittenAgain(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		disk := vfs.NewMem()
 		b := newBroker(t, disk)
-		b.opts.Log, b.opts.HoldDeleted = quiet, true
+		b.opts.Log = quiet
 		mustAppend(t, b.open().log("t", 0), batchOf(3, 10, nowMs))
 		mustAppend(t, b.log("t", 1), batchOf(3, 10, nowMs))
 		b.DeleteForTopic([]cluster.TopicPartition{tp("t", 0)})

@@ -161,6 +161,8 @@ var allowedImports = map[string][]string{
 	"testkit/upset":  {},
 	"testkit/sim":    {"protocol/cluster", "controller", "controller/storeops", "coord", "coord/memstore", "storage/integrity"},
 
+	"storage/commitlog/commitlogtest": {"protocol/cluster", "storage/commitlog"},
+
 	"protocol/kraft":         {"protocol/cluster", "protocol/record"},
 	"coord/migrate/takeover": {"coord", "coord/migrate"},
 	"tools/convert":          {"base/quota", "coord", "protocol/cluster", "protocol/config", "protocol/kraft", "security/acl", "security/scram"},

@@ -22,6 +22,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/commitlog/commitlogtest"
 )
 
 // testBroker is a coordinator on a replica manager with logs in memory, in one synctest bubble. __consumer_offsets has
@@ -135,6 +136,7 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 	if err != nil {
 		t.Fatal(err)
 	}
+	b.logs.Retainer().SetKeeper(commitlogtest.NoUndo{Leads: b.replicas.Leads})
 	b.Coordinator = New(Options{Log: log, Config: dynamic, Cache: b.cache, Replicas: b.replicas,
 		Topics: storedTopics{b: b},
 		KeepOffsets: func(_ int32, offsets []group.DroppedOffset, saved func()) {
