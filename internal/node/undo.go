@@ -17,7 +17,7 @@ func (b *service) newUndo() *undo.Service {
 		IsController: b.driver.IsActive, Audit: b.audit.Note, EndSince: b.losses.EndSince,
 	})
 	for _, topic := range b.rescuedTopics {
-		s.GaveWay(commitlog.Loss{Topic: topic})
+		s.GaveWay(commitlog.EarlyRemoval{Topic: topic})
 	}
 	b.trash.Share(s.Occupants)
 	return s

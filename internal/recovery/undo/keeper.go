@@ -203,9 +203,9 @@ func (s *Service) saveStarts(ctx context.Context, starts map[*subject]map[string
 	return nil
 }
 
-// GaveWay implements commitlog.Keeper. The entries learn of the loss when the store responds.
-func (s *Service) GaveWay(loss commitlog.Loss) {
+// GaveWay implements commitlog.Keeper. The entries learn of the removal when the store responds.
+func (s *Service) GaveWay(removal commitlog.EarlyRemoval) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.losses[loss] = s.now().UnixMilli()
+	s.removals[removal] = s.now().UnixMilli()
 }

@@ -261,16 +261,17 @@ func (s *Service) hideGivenUp(ctx context.Context, v view) error {
 	return s.o.Logs.Retainer().Check(ctx, slices.Collect(maps.Keys(logs)))
 }
 
-// storeLosses tells the entries what this broker has removed without them, at some times. Its replicas would otherwise
+// storeRemovals tells the entries what this broker has removed without them, at some times. Its replicas would otherwise
 // lack records after an undo.
-func (s *Service) storeLosses(ctx context.Context, v view, losses map[commitlog.Loss]int64) error {
-	if len(losses) == 0 {
+func (s *Service) storeRemovals(ctx context.Context, v view, removals map[commitlog.EarlyRemoval]int64) error {
+	if len(removals) == 0 {
 		return nil
 	}
 	claims, lastMs := map[*commitlog.Log]claim{}, int64(0)
 	for _, l := range s.o.Logs.Logs() {
 		topic := l.TopicPartition().Topic
-		deletedMs, compactedMs := losses[commitlog.Loss{Topic: topic}], losses[commitlog.Loss{Topic: topic, Compacted: true}]
+		deletedMs := removals[commitlog.EarlyRemoval{Topic: topic}]
+		compactedMs := removals[commitlog.EarlyRemoval{Topic: topic, Compacted: true}]
 		if deletedMs != 0 || compactedMs != 0 {
 			claims[l], lastMs = claim{floor: l.Floor(), compaction: compactedMs != 0}, max(lastMs, deletedMs, compactedMs)
 		}
@@ -280,7 +281,7 @@ func (s *Service) storeLosses(ctx context.Context, v view, losses map[commitlog.
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.losses, func(loss commitlog.Loss, ms int64) bool { return losses[loss] == ms })
+	maps.DeleteFunc(s.removals, func(removal commitlog.EarlyRemoval, ms int64) bool { return removals[removal] == ms })
 	return nil
 }
 

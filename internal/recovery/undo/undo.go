@@ -69,18 +69,18 @@ type Service struct {
 	// lowers starts. Otherwise an entry could note a start that has fallen since.
 	starts sync.RWMutex
 
-	mu        sync.Mutex               // guards the fields below
-	reloaded  view                     // the entries for which the settings were last read again
-	losses    map[commitlog.Loss]int64 // see GaveWay: the time of each
-	protected map[cluster.TopicID]bool // see noteProtected
-	writeErr  error                    // of the last attempt to hide records or to give them up
+	mu        sync.Mutex                       // guards the fields below
+	reloaded  view                             // the entries for which the settings were last read again
+	removals  map[commitlog.EarlyRemoval]int64 // the time of each that the entries do not know yet
+	protected map[cluster.TopicID]bool         // see noteProtected
+	writeErr  error                            // of the last attempt to hide records or to give them up
 	writtenAt time.Time
 }
 
 // New returns a Service, which becomes the Keeper of the logs.
 func New(o Options) *Service {
 	s := &Service{o: o, journal: journal{store: o.Store}, committers: newCommitters(), startedMs: time.Now().UnixMilli(),
-		losses: map[commitlog.Loss]int64{}, protected: map[cluster.TopicID]bool{}}
+		removals: map[commitlog.EarlyRemoval]int64{}, protected: map[cluster.TopicID]bool{}}
 	o.Logs.Retainer().SetKeeper(s)
 	return s
 }

@@ -116,8 +116,8 @@ func TestRecordsThatAFullDiskHasRemovedAreNotOffered(t *testing.T) {
 			b := w.brokers[1]
 			b.o.Versions = func() coord.Versions { return coord.Versions{Stored: coord.ClusterVersion{Version: version}} }
 			w.must(b.log.TruncateFullyAndStartAt(1))
-			b.GaveWay(commitlog.Loss{Topic: "t"})
-			w.must(b.storeLosses(w.Context(), leader.journal.known(), maps.Clone(b.losses)))
+			b.GaveWay(commitlog.EarlyRemoval{Topic: "t"})
+			w.must(b.storeRemovals(w.Context(), leader.journal.known(), maps.Clone(b.removals)))
 			r, err := leader.Apply(w.Context(), anybody, q)
 			if version == coord.VersionKafka4 {
 				w.wantError(err, "was purged")

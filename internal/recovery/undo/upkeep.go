@@ -73,13 +73,13 @@ func (s *Service) upkeep(ctx context.Context) (view, error) {
 	ctx, cancel := context.WithTimeout(ctx, upkeepEvery)
 	defer cancel()
 	s.mu.Lock()
-	losses := maps.Clone(s.losses)
+	removals := maps.Clone(s.removals)
 	s.mu.Unlock()
 	v, err := s.journal.read(ctx)
 	if err != nil {
 		return v, err
 	}
-	err = errors.Join(s.storeLosses(ctx, v, losses), s.hideGivenUp(ctx, v), s.noteUnread(ctx, v), s.followErasures(ctx, v))
+	err = errors.Join(s.storeRemovals(ctx, v, removals), s.hideGivenUp(ctx, v), s.noteUnread(ctx, v), s.followErasures(ctx, v))
 	if s.o.IsController() {
 		err = errors.Join(err, s.endEntries(ctx, v), s.endErasures(ctx, v))
 	}

@@ -120,7 +120,7 @@ func (c cleaner) allowed(ctx context.Context, jobs []cleanJob) (out []cleanJob) 
 func (c cleaner) clean(ctx context.Context, job cleanJob) bool {
 	m, l := c.m, job.log
 	if job.verdict.Yielded {
-		m.retainer.keeper.GaveWay(Loss{Topic: l.tp.Topic, Compacted: true})
+		m.retainer.keeper.GaveWay(EarlyRemoval{Topic: l.tp.Topic, Compacted: true})
 	}
 	began, before := time.Now(), l.Size()
 	err := job.run(ctx, m.o.CleanerDedupeBytes())

@@ -35,7 +35,7 @@ type Keeper interface {
 	// Hide stores the present starts of logs, and then calls Expired.Hide.
 	Hide(ctx context.Context, logs []Expired) error
 	// GaveWay reports what a short volume has taken without the Keeper.
-	GaveWay(Loss)
+	GaveWay(EarlyRemoval)
 }
 
 // Terms are what a Keeper knows about a log.
@@ -45,8 +45,8 @@ type Terms struct {
 	Holds  []retention.Hold
 }
 
-// Loss says that a topic has lost records that an undo may have needed.
-type Loss struct {
+// EarlyRemoval says that a short volume has taken records of a topic that an undo may have needed.
+type EarlyRemoval struct {
 	Topic     string
 	Compacted bool // otherwise the floors of its logs have risen
 }

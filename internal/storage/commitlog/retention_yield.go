@@ -36,7 +36,7 @@ func (r *Retainer) relieve(ctx context.Context, v *volume.Volume) {
 	for _, c := range yielding {
 		if floors[c] > 0 {
 			c.log.report(retentionTask, c.yield(floors[c]))
-			r.keeper.GaveWay(Loss{Topic: c.log.tp.Topic})
+			r.keeper.GaveWay(EarlyRemoval{Topic: c.log.tp.Topic})
 		}
 	}
 	if len(floors) > 0 {

@@ -86,7 +86,7 @@ func (noUndo) Hide(_ context.Context, logs []Expired) error {
 	return nil
 }
 
-func (noUndo) GaveWay(Loss) {}
+func (noUndo) GaveWay(EarlyRemoval) {}
 
 // run starts the background work and ends it with the test.
 func (b *broker) run() *broker {

@@ -29,4 +29,4 @@ func (NoUndo) Hide(_ context.Context, logs []commitlog.Expired) error {
 }
 
 // GaveWay implements commitlog.Keeper.
-func (NoUndo) GaveWay(commitlog.Loss) {}
+func (NoUndo) GaveWay(commitlog.EarlyRemoval) {}
