@@ -47,6 +47,7 @@ func (b *service) adminOptions() admin.Options {
 		Replicas:   b.replicas,
 		Trash:      b.trash,
 		Losses:     b.losses,
+		LostEnds:   b.lostEnds,
 		Merges:     b.merges,
 		Bucket:     b.backup,
 		Undo:       b.undo,

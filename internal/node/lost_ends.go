@@ -17,6 +17,7 @@ func (b *member) readLosses(ctx context.Context) (err error) {
 // newLostEnds creates the part that reconciles the coordinators with logs that have lost their ends.
 func (b *coordinators) newLostEnds() *lostend.Reconciler {
 	return lostend.New(lostend.Options{
-		Register: b.losses, Replicas: b.replicas, Topics: b.cache, Groups: b.groups, Transactions: b.txns, Dial: b.dialBroker,
+		Register: b.losses, Replicas: b.replicas, Topics: b.cache, Groups: b.groups, Transactions: b.txns,
+		Peers: b.network(),
 	})
 }

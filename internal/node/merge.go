@@ -9,7 +9,7 @@ import (
 func (b *service) newMerges() *merge.Service {
 	return merge.New(merge.Options{
 		Broker: b.cfg.ID, Log: b.log, Store: b.clientStore, Logs: b.logs, Replicas: b.replicas, Topics: b.cache, Trash: b.trash,
-		Dial:         b.dialBroker,
+		Peers:        b.network(),
 		IsController: b.driver.IsActive, CreateTopic: b.later.createTopic, NextProducerID: b.producerIDs.Next, Audit: b.audit.Note,
 		Judge: b.lostEnds.Judge, CopiesWhole: b.hasWholeMerges, BootID: b.opts.Machine.BootID, Withhold: b.groups.Withhold,
 	})

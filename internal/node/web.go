@@ -170,7 +170,7 @@ func zooKeeperFigures(z *stores.ZooKeeperStats) metrics.ZooKeeperClient {
 }
 
 func (b *coordinators) lagReader() lag.Reader {
-	return lag.Reader{Groups: b.groups, Logs: b.logs, Topics: b.cache, Dial: b.dialBroker}
+	return lag.Reader{Groups: b.groups, Logs: b.logs, Topics: b.cache, Peers: b.network()}
 }
 
 // metrics returns the metrics of all parts for /metrics.

@@ -12,9 +12,9 @@ import (
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/share"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/peers"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -32,8 +32,7 @@ type Reader struct {
 	Groups Coordinator
 	Logs   *commitlog.Manager
 	Topics *metadata.Cache
-	// Dial connects to the leader of a partition that has no replica here.
-	Dial func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
+	Peers  peers.Network // for the leaders of partitions that have no replica here
 }
 
 // Group is a group with committed offsets.
@@ -195,11 +194,8 @@ func (r Reader) fillEnds(ctx context.Context, groups []Group, timestamp int64) {
 // askLeader reads end offsets from another broker. Partitions without an answer keep -1.
 func (r Reader) askLeader(ctx context.Context, leader cluster.BrokerID, partitions []cluster.TopicPartition,
 	timestamp int64, ends map[cluster.TopicPartition]int64) {
-	conn, err := r.Dial(ctx, leader)
-	if err != nil {
-		return
-	}
-	defer func() { _ = conn.Close() }() // only read from
+	client := r.Peers.NewClient()
+	defer client.Close()
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 2, -1 // every broker of a cluster knows version 2
 	var topics cluster.Grouped[kmsg.ListOffsetsRequestTopic]
@@ -210,7 +206,7 @@ func (r Reader) askLeader(ctx context.Context, leader cluster.BrokerID, partitio
 		t.Partitions = append(t.Partitions, p)
 	}
 	req.Topics = topics.Topics
-	resp, err := conn.Request(ctx, req)
+	resp, err := client.Send(ctx, leader, req)
 	if err != nil {
 		return
 	}

@@ -2,7 +2,6 @@ package lag
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"klamm/internal/protocol/cluster"
@@ -28,16 +27,11 @@ func (r Reader) countAt(ctx context.Context, leader cluster.BrokerID, ranges []k
 	counts klammapi.RecordCounts) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	conn, err := r.Dial(ctx, leader)
-	if err != nil {
-		return
-	}
-	defer func() { _ = conn.Close() }() // only read from
+	client := r.Peers.NewClient()
+	defer client.Close()
 	for some := range slices.Chunk(ranges, klammapi.PositionsMax) {
-		body, _ := json.Marshal(some) // strings and numbers have no errors
-		resp, err := conn.Request(ctx, &klammapi.Request{Path: klammapi.RecordCountsPath, Body: body})
 		var found []*klammapi.RecordCount
-		if err != nil || json.Unmarshal(resp.(*klammapi.Response).Body, &found) != nil { // a refusal is no list
+		if client.Call(ctx, leader, klammapi.RecordCountsPath, some, &found) != nil {
 			return
 		}
 		counts.Add(some, found)

@@ -1,14 +1,14 @@
-// Package peers compares a broker's clock and defaults with those of the other brokers, because what one broker deletes
-// is gone on all replicas. It feeds clock.Compared and config.Dynamic, from which all parts take their times.
-// docs/internals/peers.md has the rules.
+// Package peers deals with the other brokers. A Client sends them klamm's own requests.
+//
+// The Service compares this broker's clock and defaults with theirs, because what one broker deletes is gone on all
+// replicas. It feeds clock.Compared and config.Dynamic, from which all parts take their times. docs/internals/peers.md
+// has the rules.
 package peers
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -135,7 +135,8 @@ func (s *Service) RunClocks(ctx context.Context) error {
 	return nil
 }
 
-// ask dates the reading at the request, so that a slow response delays no deletion.
+// ask dates the reading at the request, so that a slow response delays no deletion. It takes the address from the
+// store, because this broker has no metadata before it registers.
 func (s *Service) ask(ctx context.Context, id cluster.BrokerID, p coord.Peer) (*clock.Reading, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -144,21 +145,24 @@ func (s *Service) ask(ctx context.Context, id cluster.BrokerID, p coord.Peer) (*
 	if i < 0 {
 		return nil, fmt.Errorf("it has no listener %s", listener)
 	}
-	conn, err := s.o.Dial(ctx, p.Endpoints[i].Addr())
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = conn.Close() }() // only read from
-	at := clock.Millis()
-	resp, err := conn.Request(ctx, &klammapi.Request{Path: klammapi.ClockPath})
-	if err != nil {
-		return nil, err
-	}
+	var connected int64
+	client := Network{
+		Address: func(cluster.BrokerID) (string, error) { return p.Endpoints[i].Addr(), nil },
+		Dial: func(ctx context.Context, addr string) (*wire.ClientConn, error) {
+			conn, err := s.o.Dial(ctx, addr)
+			connected = clock.Millis()
+			return conn, err
+		},
+	}.NewClient()
+	defer client.Close()
 	var c klammapi.Clock
-	if r := resp.(*klammapi.Response); r.Status != http.StatusOK || json.Unmarshal(r.Body, &c) != nil || c.Broker != int32(id) {
-		return nil, fmt.Errorf("unexpected response %.200q", r.Body)
+	if err := client.Call(ctx, id, klammapi.ClockPath, nil, &c); err != nil {
+		return nil, err
 	}
-	return &clock.Reading{At: at, Wall: c.WallMs, Jump: time.Duration(c.JumpMs) * time.Millisecond}, nil
+	if c.Broker != int32(id) {
+		return nil, fmt.Errorf("broker %d responds at its address", c.Broker)
+	}
+	return &clock.Reading{At: connected, Wall: c.WallMs, Jump: time.Duration(c.JumpMs) * time.Millisecond}, nil
 }
 
 // Ahead returns how far this broker's clock may be ahead of the others, or clock.Unknown.

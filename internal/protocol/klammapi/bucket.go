@@ -5,10 +5,6 @@ import (
 	"time"
 )
 
-// RoundPrefix begins the paths of the requests with which the controller's broker directs a backup. Only brokers may
-// send them.
-const RoundPrefix = "/bucket/round/"
-
 // Bucket describes the backup of a cluster.
 type Bucket struct {
 	URL        string `json:"url" col:",name"`

@@ -20,5 +20,7 @@ type Call struct {
 	Principal string
 	Client    string // address
 	ClientID  string
-	Forwarded bool // another broker has sent it for its client, so it is not forwarded again
+	// FromBroker is set if the connection is from a broker. The functions above are then nil.
+	FromBroker bool
+	Forwarded  bool // another broker has sent it for its client, so it is not forwarded again
 }

@@ -8,10 +8,6 @@ import (
 	"time"
 )
 
-// VerdictsPath is the request with which a leader asks the transaction coordinators of a broker about open
-// transactions. Only brokers may send it.
-const VerdictsPath = "/verdicts"
-
 // LostByCoordinator is the cause of a Loss that only has aborted transactions.
 const LostByCoordinator = "loss in __transaction_state"
 

@@ -1,9 +1,5 @@
 package klammapi
 
-// MergePrefix begins the paths of the requests with which the controller's broker copies the records of a newer
-// topic to a restored one. Only brokers may send them.
-const MergePrefix = "/merge/"
-
 // KeyPlacement remains for programs of release 0.5.0, whose merges looked for the partitioner of a deleted topic. It is
 // always zero now, because records keep their partitions.
 type KeyPlacement struct {

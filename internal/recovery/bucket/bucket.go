@@ -16,6 +16,7 @@ import (
 	"klamm/internal/base/objstore"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/peers"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/topics"
 	"klamm/internal/broker/txn/coordinator"
@@ -23,7 +24,6 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/wire"
 	"klamm/internal/recovery/bucket/round"
 	"klamm/internal/recovery/trash"
 	"klamm/internal/storage/archive"
@@ -49,7 +49,7 @@ type Parts struct {
 	Replicas     *replica.Manager
 	Transactions *coordinator.Coordinator
 	Trash        *trash.Trash
-	Dial         func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
+	Peers        peers.Network
 	CreateTopic  func(ctx context.Context, c *topics.Creation, validateOnly bool)
 	IsController func() bool
 	IsSupported  func() bool // reports whether all brokers can take part
@@ -68,7 +68,7 @@ type Service struct {
 	uploadLimit objstore.Limit
 
 	writer   *round.Writer
-	peers    peers
+	brokers  brokers
 	cut      cut
 	uploader uploader
 	format   formatChoice
@@ -102,10 +102,10 @@ func Open(ctx context.Context, l Local) (*Service, error) {
 func (s *Service) Connect(p Parts) {
 	s.Parts = p
 	s.uploadLimit.Rate = func() int64 { return s.Config.Broker().Bucket.UploadRate }
-	s.peers = peers{s: s, idle: map[cluster.BrokerID]*idleConns{}}
+	s.brokers = brokers{s: s, client: p.Peers.NewClient()}
 	s.jobs = jobs{all: map[cluster.TopicID]*job{}, added: wait.NewSignal()}
 	s.filler = filler{requests: make(chan klammapi.BucketFill, 1), finished: map[*commitlog.Log]fillState{}}
-	s.writer = &round.Writer{ClusterID: s.ClusterID, URL: s.url, Bucket: s.bucket, Store: s.Store, Cluster: &s.peers,
+	s.writer = &round.Writer{ClusterID: s.ClusterID, URL: s.url, Bucket: s.bucket, Store: s.Store, Cluster: &s.brokers,
 		Now: s.Logs.Clock().Now, Random: rand.Uint64, Interval: s.cfg.Interval,
 		SavesRecopies: func() bool { return s.Versions().Usable() >= coord.VersionMerge },
 		Horizon:       func() time.Time { return time.UnixMilli(s.Logs.AgeMillis()).Add(-s.history()) }}
@@ -173,7 +173,7 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 	}
 	all.Wait()
-	s.peers.close()
+	s.brokers.client.Close()
 	return nil
 }
 

@@ -13,14 +13,12 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
 )
 
 // This file asks the brokers whether they can take the replicas of a topic, before its restore begins.
-
-// roomPath is below klammapi.RoundPrefix. The request has needs, and the response is a problem or "".
-const roomPath = "room"
 
 func (s *Service) answerRoom(ctx context.Context, needs []need) (problem string, _ error) {
 	if err := s.checkDisks(); err != nil {
@@ -51,7 +49,7 @@ func (s *Service) askForRoom(ctx context.Context, needs map[cluster.BrokerID][]n
 	for id, own := range needs {
 		asking.Go(func() {
 			problem, began := "", time.Now()
-			err := s.peers.ask(ctx, id, roomPath, responseTimeout, own, &problem)
+			err := s.brokers.call(ctx, id, klammapi.BucketRoomPath, responseTimeout, own, &problem)
 			if err != nil && len(own) == 0 && time.Since(began) >= responseTimeout { // with needs, it may wait for a purge
 				problem = "it does not respond"
 			}

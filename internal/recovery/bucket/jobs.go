@@ -276,7 +276,7 @@ func (s *Service) finishJob(ctx context.Context, j *job) {
 
 // checkBrokersRun names a broker that cannot report on its own download.
 func (s *Service) checkBrokersRun(t coord.TrashedTopic) error {
-	running := s.peers.Brokers()
+	running := s.brokers.Brokers()
 	for _, n := range slices.Sorted(maps.Keys(t.Partitions)) {
 		if absent := without(t.Partitions[n].Replicas, running); len(absent) > 0 {
 			return fmt.Errorf("broker %d has replicas of it, and is down or has a disk that hangs. To use other brokers, "+

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"klamm/internal/base/objstore"
+	"klamm/internal/broker/peers"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -89,8 +89,8 @@ func (s *Service) checkKeys(ctx context.Context, f archive.Format) error {
 	return cmp.Or(s.compareKeys(ctx, areSameKeys))
 }
 
-// The request for a broker's brokerKeys.
-const keysPath, keysTimeout = "keys", 5 * time.Second
+// keysTimeout limits the request for a broker's brokerKeys.
+const keysTimeout = 5 * time.Second
 
 type brokerKeys struct {
 	IDs   []archive.KeyID
@@ -117,16 +117,16 @@ func (s *Service) compareKeys(ctx context.Context, suit func(theirs, own []archi
 	if err != nil {
 		return err, nil
 	}
-	others := slices.DeleteFunc(s.peers.Brokers(), func(id cluster.BrokerID) bool { return id == s.Broker })
+	others := slices.DeleteFunc(s.brokers.Brokers(), func(id cluster.BrokerID) bool { return id == s.Broker })
 	keys, errs := make([]brokerKeys, len(others)), make([]error, len(others))
 	var asking sync.WaitGroup
 	for i, id := range others {
-		asking.Go(func() { errs[i] = s.peers.ask(ctx, id, keysPath, keysTimeout, struct{}{}, &keys[i]) })
+		asking.Go(func() { errs[i] = s.brokers.call(ctx, id, klammapi.BucketKeysPath, keysTimeout, struct{}{}, &keys[i]) })
 	}
 	asking.Wait()
 	for i, id := range others {
 		switch {
-		case klammapi.StatusOf(errs[i]) == http.StatusNotFound: // it has no bucket.url yet, or an earlier release
+		case peers.IsNotServed(errs[i]): // it has no bucket.url yet, or an earlier release
 		case errs[i] != nil:
 			silent = errors.New("cannot compare the keys of the brokers: " + errs[i].Error())
 		case keys[i].Error != "":

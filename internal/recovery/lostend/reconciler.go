@@ -14,12 +14,12 @@ import (
 	"klamm/internal/broker/group"
 	groupcoordinator "klamm/internal/broker/group/coordinator"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/peers"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/txn"
 	txncoordinator "klamm/internal/broker/txn/coordinator"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/wire"
 )
 
 const (
@@ -36,7 +36,7 @@ type Options struct {
 	Topics       *metadata.Cache
 	Groups       *groupcoordinator.Coordinator
 	Transactions *txncoordinator.Coordinator
-	Dial         func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
+	Peers        peers.Network
 }
 
 // Reconciler does the part of one broker for the losses in the Register.
@@ -45,13 +45,13 @@ type Reconciler struct {
 	log      *slog.Logger
 	failures *background.Failures
 	sweeps   wait.Signal
-	peers    *wire.Pool
+	client   *peers.Client
 }
 
 // New returns a Reconciler.
 func New(o Options) *Reconciler {
 	r := &Reconciler{Options: o, log: o.Register.o.Log, failures: o.Register.o.Failures, sweeps: wait.NewSignal(),
-		peers: wire.NewPool(o.Dial)}
+		client: o.Peers.NewClient()}
 	o.Replicas.Subscribe(replica.Subscriber{LeadershipChanged: func(_, _ []replica.PartitionEpoch) { o.Register.changed.Set() }})
 	return r
 }
@@ -61,7 +61,7 @@ var coordinatorTask = background.Task{Name: "reconciliation of coordinators with
 
 // Run works until ctx ends.
 func (r *Reconciler) Run(ctx context.Context) error {
-	defer r.peers.Close()
+	defer r.client.Close()
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { r.runSweeps(ctx) })

@@ -3,14 +3,13 @@ package lostend
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 
+	"klamm/internal/broker/peers"
 	"klamm/internal/broker/txn"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -27,12 +26,14 @@ type verdicts struct {
 	Known     map[int]txn.Verdict // by the index of the transaction in the request
 }
 
-// Answer serves klammapi.VerdictsPath for another broker. It leaves out the coordinators that are not ready.
-func (r *Reconciler) Answer(_ context.Context, c klammapi.Call) (status int, body []byte) {
-	var request txn.Judge
-	if err := json.Unmarshal(c.Body, &request.Transactions); err != nil {
-		return http.StatusBadRequest, []byte(err.Error())
-	}
+// ServeVerdicts serves klammapi.VerdictsPath for another broker, and returns the body of the response.
+func (r *Reconciler) ServeVerdicts(ctx context.Context, body []byte) ([]byte, error) {
+	return peers.Serve(ctx, body, r.ownVerdicts)
+}
+
+// ownVerdicts asks the coordinators on this broker. It leaves out those that are not ready.
+func (r *Reconciler) ownVerdicts(_ context.Context, open []txn.Open) ([]verdicts, error) {
+	request := txn.Judge{Transactions: open}
 	var all []verdicts
 	for n := range int32(len(r.coordinators())) {
 		log, epoch := r.Replicas.SettledLog(stateOf(n))
@@ -51,8 +52,7 @@ func (r *Reconciler) Answer(_ context.Context, c klammapi.Call) (status int, bod
 		}
 		all = append(all, v)
 	}
-	body, _ = json.Marshal(all) // it has only values that JSON supports
-	return http.StatusOK, body
+	return all, nil
 }
 
 func stateOf(partition int32) cluster.TopicPartition {
@@ -115,13 +115,12 @@ func decide(n, coordinators int, responses []verdicts) (result []txn.Verdict, er
 func (r *Reconciler) askAll(ctx context.Context, leaders []cluster.BrokerID, open []txn.Open) []verdicts {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	body, _ := json.Marshal(open) // it has only values that JSON supports
 	brokers := slices.Compact(slices.Sorted(slices.Values(leaders)))
 	responses := make([][]verdicts, len(brokers))
 	var asking sync.WaitGroup
 	for i, id := range brokers {
 		asking.Go(func() {
-			if err := r.ask(ctx, id, body, &responses[i]); err != nil {
+			if err := r.ask(ctx, id, open, &responses[i]); err != nil {
 				r.log.Debug("cannot ask a broker about open transactions, retrying", "broker", id, "err", err)
 				responses[i] = nil
 			}
@@ -131,22 +130,9 @@ func (r *Reconciler) askAll(ctx context.Context, leaders []cluster.BrokerID, ope
 	return slices.Concat(responses...)
 }
 
-func (r *Reconciler) ask(ctx context.Context, broker cluster.BrokerID, body []byte, into *[]verdicts) error {
+func (r *Reconciler) ask(ctx context.Context, broker cluster.BrokerID, open []txn.Open, into *[]verdicts) error {
 	if _, isKafka := r.Register.o.Versions().Kafka[broker]; isKafka {
 		return errors.New("it runs Kafka")
 	}
-	conn, err := r.peers.Get(ctx, broker)
-	if err != nil {
-		return err
-	}
-	resp, err := conn.Request(ctx, &klammapi.Request{Path: klammapi.VerdictsPath, Body: body})
-	if err != nil {
-		_ = conn.Close() // the next attempt needs a new one
-		return err
-	}
-	own := resp.(*klammapi.Response)
-	if own.Status != http.StatusOK {
-		return fmt.Errorf("unexpected response %.200q", own.Body)
-	}
-	return json.Unmarshal(own.Body, into)
+	return r.client.Call(ctx, broker, klammapi.VerdictsPath, open, into)
 }

@@ -13,6 +13,7 @@ import (
 	"klamm/internal/broker/txn"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 // copiers is the number of partitions that are copied at the same time. While one waits for its followers, the others
@@ -41,8 +42,7 @@ func (j *job) copy(ctx context.Context, r coord.Reservation, partitions int) (re
 	all, running := errgroup.WithContext(ctx)
 	for range copiers {
 		all.Go(func() error {
-			c := copier{job: j, peers: j.newPeers(), reservation: r, standIn: standIn}
-			defer c.peers.Close()
+			c := copier{job: j, reservation: r, standIn: standIn}
 			for n := next.Add(1) - 1; int(n) < partitions; n = next.Add(1) - 1 {
 				for _, from := range sources[n] {
 					if err := c.copyPartition(running, from, n, &positions[n]); err != nil {
@@ -66,10 +66,9 @@ func (j *job) copy(ctx context.Context, r coord.Reservation, partitions int) (re
 	return coord.Merged{Into: r.TopicID.String(), Records: j.records.Load(), Incomplete: standIn.Incomplete}, nil
 }
 
-// A copier has its own connections, because a broker handles the requests of one connection one after the other.
+// A copier copies one partition after the other.
 type copier struct {
 	*job
-	peers       peers
 	reservation coord.Reservation
 	standIn     deletedTopic
 }
@@ -118,13 +117,13 @@ func (c *copier) copyPartition(ctx context.Context, from, to int32, at *position
 
 func (c *copier) step(ctx context.Context, q stepRequest) (resp stepResponse, err error) {
 	if !q.Whole {
-		return c.takeStep(ctx, c.peers, q)
+		return c.takeStep(ctx, q)
 	}
 	if err := c.steps.Acquire(ctx, 1); err != nil {
 		return resp, err
 	}
 	defer c.steps.Release(1)
-	_, err = c.peers.ask(ctx, q.Leader, stepPath, q, nil, &resp)
+	_, err = c.call(ctx, q.Leader, klammapi.MergeStepPath, q, nil, &resp)
 	return resp, err
 }
 
@@ -153,7 +152,7 @@ func (j *job) positions(ctx context.Context, r coord.Reservation, partitions int
 		requests.Go(func() error {
 			var some map[int32]position
 			q := appendRequest{Topic: j.name, TopicID: r.TopicID, ProducerID: r.Merge.Plan.ProducerID, Partitions: led}
-			_, err := j.peers.ask(ctx, leader, appendPath, q, nil, &some)
+			_, err := j.call(ctx, leader, klammapi.MergeAppendPath, q, nil, &some)
 			for _, p := range led {
 				positions[p.Partition] = some[p.Partition]
 			}

@@ -28,8 +28,7 @@ const (
 // A job ends the reservation of one name.
 type job struct {
 	*Service
-	name  string
-	peers peers
+	name string
 
 	records atomic.Int64          // of the stand-in that the present attempt has passed
 	failure atomic.Pointer[error] // of the last step; nil after any progress
@@ -44,7 +43,6 @@ func (j *job) task() background.Task {
 // run takes steps until the reservation has ended, or another broker is the controller.
 func (j *job) run(ctx context.Context) {
 	defer j.end(j.name)
-	defer j.peers.Close()
 	defer j.note(nil)
 	for pause := pauseMin; j.o.IsController() && ctx.Err() == nil; {
 		done, err := j.step(ctx)

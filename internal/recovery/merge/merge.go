@@ -10,20 +10,19 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"klamm/internal/base/clock"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/peers"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/topics"
 	"klamm/internal/broker/txn"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/wire"
 	"klamm/internal/recovery/trash"
 	"klamm/internal/storage/commitlog"
 )
@@ -37,7 +36,7 @@ type Options struct {
 	Replicas *replica.Manager
 	Topics   *metadata.Cache
 	Trash    *trash.Trash
-	Dial     func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
+	Peers    peers.Network
 	BootID   string // of the machine; may be empty
 
 	IsController   func() bool
@@ -53,8 +52,7 @@ type Options struct {
 type Service struct {
 	o       Options
 	readers readers
-	holders peers // for the reads of the steps that this broker takes as a leader
-	stopped atomic.Bool
+	client  *peers.Client // for the requests of running merges, which are repeated after an error
 	// steps limits those of all merges. A step occupies a worker of its leader, and must find another one for its read.
 	steps *semaphore.Weighted
 	// appending is held from the check of a partition's position until its append.
@@ -66,10 +64,8 @@ type Service struct {
 
 // New returns a Service.
 func New(o Options) *Service {
-	s := &Service{o: o, readers: readers{logs: o.Logs, open: map[source]*reader{}}, jobs: map[string]*job{},
-		steps: semaphore.NewWeighted(copiers)}
-	s.holders = s.newPeers()
-	return s
+	return &Service{o: o, readers: readers{logs: o.Logs, open: map[source]*reader{}}, client: o.Peers.NewClient(),
+		steps: semaphore.NewWeighted(copiers), jobs: map[string]*job{}}
 }
 
 // Run starts a job for each reserved name while this broker is the controller, until ctx ends.
@@ -85,8 +81,7 @@ func (s *Service) Run(ctx context.Context) error {
 		s.o.Trash.HasReservations().Wait(ctx, time.Second)
 	}
 	running.Wait()
-	s.stopped.Store(true)
-	s.holders.Close()
+	s.client.Close()
 	s.readers.close()
 	return nil
 }
@@ -98,7 +93,7 @@ func (s *Service) begin(name string) *job {
 	if s.jobs[name] != nil || !s.o.IsController() {
 		return nil
 	}
-	s.jobs[name] = &job{Service: s, name: name, peers: s.newPeers()}
+	s.jobs[name] = &job{Service: s, name: name}
 	return s.jobs[name]
 }
 

@@ -9,6 +9,7 @@ import (
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 // plan stores the decisions of a merge. Both topics are in the trash.
@@ -101,7 +102,7 @@ func (j *job) survey(ctx context.Context, id cluster.TopicID) (survey, error) {
 	}
 	for _, broker := range slices.Sorted(maps.Keys(requests)) {
 		var some survey
-		if _, err := j.peers.ask(ctx, broker, surveyPath, requests[broker], nil, &some); err != nil {
+		if _, err := j.call(ctx, broker, klammapi.MergeSurveyPath, requests[broker], nil, &some); err != nil {
 			return all, err
 		}
 		maps.Copy(all.Starts, some.Starts)

@@ -2,7 +2,6 @@ package merge
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/volume"
+	"klamm/internal/broker/peers"
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -49,7 +49,7 @@ type volumeRoom struct {
 	TakesNew bool
 }
 
-func (s *Service) answerSpace(_ context.Context, q spaceRequest, _ []byte) (spaceResponse, []byte, error) {
+func (s *Service) answerSpace(_ context.Context, q spaceRequest) (spaceResponse, error) {
 	resp := spaceResponse{Logs: map[int32]logSize{}}
 	for n := range q.Partitions {
 		log, exists := s.o.Logs.Get(cluster.TopicPartition{Topic: q.Topic, Partition: n})
@@ -69,7 +69,7 @@ func (s *Service) answerSpace(_ context.Context, q spaceRequest, _ []byte) (spac
 		}
 		resp.Volumes = append(resp.Volumes, room)
 	}
-	return resp, nil, nil
+	return resp, nil
 }
 
 // spaces has the responses of the live brokers. That of a broker of release 0.5.0, which does not know the request, is
@@ -79,8 +79,8 @@ type spaces map[cluster.BrokerID]spaceResponse
 func (s *Service) askSpace(ctx context.Context, c topics.Copy) (spaces, error) {
 	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
 	defer cancel()
-	peers := s.newPeers()
-	defer peers.Close()
+	client := s.o.Peers.NewClient()
+	defer client.Close()
 	brokers := map[cluster.BrokerID]bool{}
 	for _, topic := range []coord.Topic{c.From, c.To} {
 		for _, assignment := range topic.Partitions {
@@ -99,8 +99,8 @@ func (s *Service) askSpace(ctx context.Context, c topics.Copy) (spaces, error) {
 		}
 		requests.Go(func() error {
 			var resp spaceResponse
-			_, err := peers.ask(ctx, id, spacePath, q, nil, &resp)
-			if err != nil && !errors.Is(err, errOlderRelease) {
+			err := client.Call(ctx, id, klammapi.MergeSpacePath, q, &resp)
+			if err != nil && !peers.IsNotServed(err) {
 				return err
 			}
 			mu.Lock()

@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 // A stepRequest asks for the copy of the next batches from a partition of the stand-in. It has all the state of that
@@ -37,22 +38,21 @@ type stepBuffers struct{ read, ready []byte }
 
 var freeBuffers = sync.Pool{New: func() any { return &stepBuffers{read: make([]byte, readBytes)} }}
 
-func (s *Service) answerStep(ctx context.Context, q stepRequest, _ []byte) (stepResponse, []byte, error) {
+func (s *Service) answerStep(ctx context.Context, q stepRequest) (stepResponse, error) {
 	if err := s.confirmRetried(q); err != nil {
-		return stepResponse{}, nil, err
+		return stepResponse{}, err
 	}
-	resp, err := s.takeStep(ctx, s.holders, q)
-	return resp, nil, err
+	return s.takeStep(ctx, q)
 }
 
-func (s *Service) takeStep(ctx context.Context, peers peers, q stepRequest) (resp stepResponse, err error) {
+func (s *Service) takeStep(ctx context.Context, q stepRequest) (resp stepResponse, err error) {
 	buffers := freeBuffers.Get().(*stepBuffers)
 	defer freeBuffers.Put(buffers)
 	var batches []byte
 	if q.Holder == s.o.Broker {
 		resp.readResponse, batches, err = s.read(q.Read, buffers.read)
 	} else {
-		batches, err = peers.ask(ctx, q.Holder, readPath, q.Read, nil, &resp.readResponse)
+		batches, err = s.call(ctx, q.Holder, klammapi.MergeReadPath, q.Read, nil, &resp.readResponse)
 	}
 	if err != nil {
 		return resp, err
@@ -63,7 +63,7 @@ func (s *Service) takeStep(ctx context.Context, peers peers, q stepRequest) (res
 		if q.Leader == s.o.Broker {
 			_, _, err = s.answerAppend(ctx, a, batches)
 		} else {
-			_, err = peers.ask(ctx, q.Leader, appendPath, a, batches, new(map[int32]position))
+			_, err = s.call(ctx, q.Leader, klammapi.MergeAppendPath, a, batches, new(map[int32]position))
 		}
 		return err
 	}

@@ -24,7 +24,7 @@ func newSurvey() survey {
 	return survey{Starts: map[int32]int64{}, Unacked: map[int32]int64{}, UnackedBatches: map[int32][]string{}}
 }
 
-func (s *Service) answerSurvey(_ context.Context, q surveyRequest, _ []byte) (survey, []byte, error) {
+func (s *Service) answerSurvey(_ context.Context, q surveyRequest) (survey, error) {
 	found := newSurvey()
 	for _, h := range s.o.Logs.Held(q.TopicID) {
 		epoch, isAsked := q.LeaderEpochs[h.Partition]
@@ -39,7 +39,7 @@ func (s *Service) answerSurvey(_ context.Context, q surveyRequest, _ []byte) (su
 		if h.Unacked != nil && h.Unacked.LeaderEpoch >= epoch {
 			batches, err := retriableFrom(s.o.Logs, h, h.Unacked.From)
 			if err != nil {
-				return found, nil, err
+				return found, err
 			}
 			found.Unacked[h.Partition] = h.Unacked.From
 			if len(batches) > 0 {
@@ -48,9 +48,9 @@ func (s *Service) answerSurvey(_ context.Context, q surveyRequest, _ []byte) (su
 		}
 	}
 	if len(q.LeaderEpochs) > 0 {
-		return found, nil, errNotHeld
+		return found, errNotHeld
 	}
-	return found, nil, nil
+	return found, nil
 }
 
 // retriableFrom returns the fingerprints of the batches from an offset on that their producers may send again.

@@ -2,12 +2,13 @@ package merge
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"klamm/internal/broker/peers"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 // withholdTimeout limits the wait for a coordinator, because the request that restores holds a worker meanwhile.
@@ -29,23 +30,18 @@ func (s *Service) Withhold(ctx context.Context, topic string) (holding []string,
 	}
 	ctx, cancel := context.WithTimeout(ctx, withholdTimeout)
 	defer cancel()
-	peers := s.newPeers()
-	defer peers.Close()
+	client := s.o.Peers.NewClient()
+	defer client.Close()
 	groups, errs := make([][]string, len(brokers)), make([]error, len(brokers))
 	var requests sync.WaitGroup
 	for i, broker := range brokers {
-		requests.Go(func() { _, errs[i] = peers.ask(ctx, broker, withholdPath, topic, nil, &groups[i]) })
+		requests.Go(func() { errs[i] = client.Call(ctx, broker, klammapi.MergeWithholdPath, topic, &groups[i]) })
 	}
 	requests.Wait()
 	for _, err := range errs {
-		if err != nil && !errors.Is(err, errOlderRelease) {
+		if err != nil && !peers.IsNotServed(err) {
 			return nil, err
 		}
 	}
 	return slices.Sorted(slices.Values(slices.Concat(groups...))), nil
-}
-
-func (s *Service) answerWithhold(_ context.Context, topic string, _ []byte) ([]string, []byte, error) {
-	holding, err := s.o.Withhold(topic)
-	return holding, nil, err
 }

@@ -44,6 +44,7 @@ type Options struct {
 	Trash        *trash.Trash
 	Merges       *merge.Service
 	Losses       *lostend.Register
+	LostEnds     *lostend.Reconciler
 	Undo         *undo.Service
 	Bucket       *bucket.Service // may be nil
 	Controller   *driver.Driver

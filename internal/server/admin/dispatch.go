@@ -29,18 +29,42 @@ func (r *request) broker() (cluster.BrokerID, error) {
 	return id, nil
 }
 
-// Answer answers a request that has arrived over Kafka's protocol with an HTTP status and JSON.
-func (s *Server) Answer(ctx context.Context, c klammapi.Call) (status int, answer []byte) {
-	path := c.Path
+// Workers returns the workers that serve a request that has arrived over Kafka's protocol. A client never gets those of
+// the brokers.
+func (s *Server) Workers(path string, fromBroker bool) klammapi.Workers {
+	_, _, workers, _ := find(path, fromBroker)
+	return workers
+}
+
+// Answer answers a request that has arrived over Kafka's protocol with an HTTP status and a body.
+func (s *Server) Answer(ctx context.Context, c klammapi.Call) (status int, body []byte) {
+	row, args, _, ok := find(c.Path, c.FromBroker)
+	if !ok {
+		return klammapi.Answer(nil, noResource(c.Path))
+	}
+	answer, err := s.serve(row, &request{ctx, c, kafka, args})
+	if whole, ok := answer.(*klammapi.Response); ok && err == nil {
+		return int(whole.Status), whole.Body
+	}
+	return klammapi.Answer(answer, err)
+}
+
+// find returns the row of a request that has arrived over Kafka's protocol, and the arguments in its path.
+func find(path string, fromBroker bool) (_ row, args map[string]string, _ klammapi.Workers, ok bool) {
 	if strings.HasPrefix(path, klammapi.LastChanges) {
 		path, _, _ = strings.Cut(path, "?")
 	}
-	for _, row := range requests {
-		if args, ok := match(row.path, path); ok && row.over&kafka != 0 {
-			return klammapi.Answer(s.serve(row, &request{ctx, c, kafka, args}))
+	for workers, rows := range table {
+		for _, row := range rows {
+			if row.over&kafka == 0 || row.needs == isBroker && !fromBroker {
+				continue
+			}
+			if args, ok := match(row.path, path); ok {
+				return row, args, klammapi.Workers(workers), true
+			}
 		}
 	}
-	return klammapi.Answer(nil, noResource(c.Path))
+	return row{}, nil, klammapi.SharedWorkers, false
 }
 
 func noResource(path string) error {

@@ -2,11 +2,21 @@ package admin
 
 import (
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/recovery/bucket"
+	"klamm/internal/recovery/merge"
 	"klamm/internal/recovery/undo"
 )
 
-// requests is the table of klamm's own requests. A part of a path in braces is an argument. Programs depend on the
-// paths and on the JSON of the answers, so /broker and /topics keep a different answer for each transport.
+// table has all of klamm's own requests, by the workers that serve them. A part of a path in braces is an argument.
+var table = [...][]row{
+	klammapi.SharedWorkers: requests,
+	klammapi.SearchWorkers: searches,
+	klammapi.BackupWorkers: backupRequests,
+	klammapi.MergeWorkers:  mergeRequests,
+}
+
+// Programs depend on the paths and on the JSON of the answers, so /broker and /topics keep a different answer for each
+// transport.
 var requests = []row{
 	{kafka, "/broker", anyClient, (*Server).release, "the release of this broker"},
 	{web, "/broker", anyClient, (*Server).describeBroker, "this broker: listeners, log dirs, versions"},
@@ -58,7 +68,6 @@ var requests = []row{
 	{web, "/topics/{topic}", anyClient, (*Server).topic, "a topic and its partitions"},
 	{kafka, "/topics/{topic}/writers", describesTopic, (*Server).writers, "the clients that have written to a topic"},
 	{kafka, "/topics/{topic}/retention", describesTopic, (*Server).retentionReasons, "why a topic still has its records"},
-	{kafka, klammapi.RemainsPrefix + "{topic}", describesTopic, (*Server).remains, "where deleted records are still stored"},
 	{kafka, "/partitions", anyClient, (*Server).partitions, "the numbers of partitions"},
 	{kafka, "/waiting/{broker}", anyClient, (*Server).waiting, "the partitions that wait for a broker"},
 	{kafka, "/storage", describesCluster, (*Server).storage, "log dirs and largest partitions"},
@@ -110,12 +119,37 @@ var requests = []row{
 	{kafka, "/audit", anyClient, (*Server).changes, "the changes that clients made through this broker"},
 }
 
+var searches = []row{
+	{kafka, klammapi.RemainsPrefix + "{topic}", describesTopic, (*Server).remains, "where deleted records are still stored"},
+}
+
+var backupRequests = []row{
+	{kafka, klammapi.BucketCutPath, isBroker, backupHandler((*bucket.Service).ServeCut), "take a step of a cut"},
+	{kafka, klammapi.BucketCopyPath, isBroker, backupHandler((*bucket.Service).ServeCopy), "upload ranges of logs"},
+	{kafka, klammapi.BucketBatchPath, isBroker, backupHandler((*bucket.Service).ServeBatch), "whether a log has a batch"},
+	{kafka, klammapi.BucketKeysPath, isBroker, backupHandler((*bucket.Service).ServeKeys), "the ids of the bucket's keys"},
+	{kafka, klammapi.BucketRoomPath, isBroker, backupHandler((*bucket.Service).ServeRoom), "whether replicas fit here"},
+}
+
+var mergeRequests = []row{
+	{kafka, klammapi.MergeSpacePath, isBroker, mergeHandler((*merge.Service).ServeSpace), "the room for a merge"},
+	{kafka, klammapi.MergeSurveyPath, isBroker, mergeHandler((*merge.Service).ServeSurvey), "the ends of deleted logs"},
+	{kafka, klammapi.MergeStepPath, isBroker, mergeHandler((*merge.Service).ServeStep), "copy the next batches"},
+	{kafka, klammapi.MergeReadPath, isBroker, mergeHandler((*merge.Service).ServeRead), "batches of a stand-in"},
+	{kafka, klammapi.MergeAppendPath, isBroker, mergeHandler((*merge.Service).ServeAppend), "append such batches"},
+	{kafka, klammapi.MergeWithholdPath, isBroker, mergeHandler((*merge.Service).ServeWithhold), "take a topic from groups"},
+	{kafka, klammapi.VerdictsPath, isBroker, (*Server).verdicts, "the outcomes of open transactions"},
+}
+
+// handler returns a value for JSON, or a whole *klammapi.Response.
+type handler = func(*Server, *request) (any, error)
+
 // row describes a request.
 type row struct {
 	over   transport
 	path   string
 	needs  permission
-	handle func(*Server, *request) (any, error)
+	handle handler
 	// about describes the answer for the index of the web API, or the change for the audit.
 	about string
 }
@@ -140,4 +174,5 @@ const (
 	deletesTopic                // DELETE on the topic, which the handler looks up
 	madeChange                  // the ACLs of the change in an undo entry, which only the handler can look up
 	altersCluster               // ALTER on the cluster; the audit gets the change or its refusal
+	isBroker                    // a connection from a broker; for a client, the request does not exist
 )

@@ -17,7 +17,7 @@ import (
 
 func TestEveryRowIsCompleteAndChangesNeedALogin(t *testing.T) {
 	seen := map[string]transport{}
-	for _, row := range requests {
+	for _, row := range slices.Concat(table[:]...) {
 		if row.over == 0 || row.needs == 0 || row.handle == nil || row.about == "" {
 			t.Errorf("%s: the row is not complete", row.path)
 		}
@@ -28,6 +28,32 @@ func TestEveryRowIsCompleteAndChangesNeedALogin(t *testing.T) {
 			t.Errorf("%s has two rows for one transport", row.path)
 		}
 		seen[row.path] |= row.over
+	}
+}
+
+// The workers of the brokers give a handler no rights to check, so each of their rows must be for brokers only.
+func TestAClientReachesNeitherTheRequestsNorTheWorkersOfBrokers(t *testing.T) {
+	s := New(Options{})
+	for n, rows := range table {
+		workers := klammapi.Workers(n)
+		ofBrokers := workers == klammapi.BackupWorkers || workers == klammapi.MergeWorkers
+		for _, row := range rows {
+			if (row.needs == isBroker) != ofBrokers {
+				t.Errorf("%s has permission %d and workers %d", row.path, row.needs, workers)
+			}
+			if !ofBrokers {
+				continue
+			}
+			if got := s.Workers(row.path, true); got != workers {
+				t.Errorf("%s: a broker gets workers %d, want %d", row.path, got, workers)
+			}
+			if got := s.Workers(row.path, false); got != klammapi.SharedWorkers {
+				t.Errorf("%s: a client gets workers %d", row.path, got)
+			}
+			if status, body := s.Answer(t.Context(), klammapi.Call{Path: row.path}); status != http.StatusNotFound {
+				t.Errorf("%s: a client gets %d %s", row.path, status, body)
+			}
+		}
 	}
 }
 

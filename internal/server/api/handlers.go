@@ -100,14 +100,8 @@ type Deps struct {
 	Authorizer *authorizer.Authorizer
 	// Tokens is optional: without a secret for tokens it is nil.
 	Tokens *token.Manager
-	// Own is optional. It serves klamm's own requests.
-	Own OwnResources
-	// Backup answers those below klammapi.RoundPrefix.
-	Backup OwnResources
-	// Merge answers those below klammapi.MergePrefix.
-	Merge OwnResources
-	// Verdicts answers klammapi.VerdictsPath.
-	Verdicts OwnResources
+	// Own is optional.
+	Own OwnRequests
 	// Restores is optional.
 	Restores Restores
 	Merging  topics.Merging

@@ -10,8 +10,36 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// OwnResources answers klamm's own requests with an HTTP status and JSON.
-type OwnResources func(ctx context.Context, r klammapi.Call) (status int, json []byte)
+// OwnRequests serves klamm's own requests.
+type OwnRequests interface {
+	// Workers says where a request runs. It only names those of the brokers if fromBroker is set.
+	Workers(path string, fromBroker bool) klammapi.Workers
+	// Answer returns an HTTP status and a body.
+	Answer(context.Context, klammapi.Call) (status int, body []byte)
+}
+
+// addOwn enters klamm's own requests. Few of them change something, so their writes are counted but not delayed.
+func (h *Handlers) addOwn() {
+	onWorker := h.onWorker(h.handleOwn)
+	h.add(servedAPI{key: kmsg.Key(wire.KeyOwn), effect: hasNone, handle: func(ctx context.Context, r *wire.Request) {
+		path := r.Msg.(*klammapi.Request).Path
+		if path == actForPath {
+			h.handleActFor(r)
+			return
+		}
+		switch h.d.Own.Workers(path, r.Conn.FromBroker()) {
+		case klammapi.BackupWorkers:
+			h.handleBroker(h.backupLanes, r)
+		case klammapi.MergeWorkers:
+			h.handleBroker(h.mergeLanes, r)
+		case klammapi.SearchWorkers:
+			h.handleSearch(ctx, r)
+		default:
+			onWorker(ctx, r)
+		}
+	}})
+	h.d.Table.ServeOwn()
+}
 
 const (
 	ownBodyMax = 1 << 20
@@ -26,7 +54,7 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 		r.Respond(&klammapi.Response{Status: 413, Body: []byte(`{"error":"the request is too large for this broker"}`)}, 0)
 		return
 	}
-	status, json := h.d.Own(ctx, klammapi.Call{
+	status, json := h.d.Own.Answer(ctx, klammapi.Call{
 		Path: req.Path, Body: req.Body, Principal: r.Conn.Principal(), Client: r.Conn.RemoteHost(), ClientID: r.ClientID,
 		Listener:        r.Conn.Listener(),
 		SeesCluster:     h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName),
@@ -60,11 +88,13 @@ func (h *Handlers) handleSearch(conn context.Context, r *wire.Request) {
 	})
 }
 
-// answerBroker serves one of klamm's own requests between brokers. These have own workers, because they may wait long.
-func answerBroker(ctx context.Context, r *wire.Request, resources OwnResources) {
-	req := r.Msg.(*klammapi.Request)
-	status, body := resources(ctx, klammapi.Call{Path: req.Path, Body: req.Body})
-	r.Respond(&klammapi.Response{Status: int16(status), Body: body}, 0)
+// handleBroker serves a request between brokers. Neither the limits of clients nor ACLs apply to it.
+func (h *Handlers) handleBroker(workers *lanes, r *wire.Request) {
+	workers.submit(r, func(ctx context.Context) {
+		req := r.Msg.(*klammapi.Request)
+		status, body := h.d.Own.Answer(ctx, klammapi.Call{Path: req.Path, Body: req.Body, FromBroker: true})
+		r.Respond(&klammapi.Response{Status: int16(status), Body: body}, 0)
+	})
 }
 
 // seesChange reports whether a client may see a change of the audit: with DESCRIBE on the cluster all changes, and

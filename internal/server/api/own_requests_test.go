@@ -30,12 +30,12 @@ func TestOnlyKlammsClientsSeeItsOwnRequests(t *testing.T) {
 func TestOwnRequestsFollowTheClientsPermissions(t *testing.T) {
 	settings := map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}
 	inBubble(t, settings, func(b *testBroker) {
-		b.h.d.Own = func(_ context.Context, r klammapi.Call) (int, []byte) {
+		b.h.d.Own = ownFunc(func(r klammapi.Call) (int, []byte) {
 			if r.Sees("secret") || r.Deletes("secret") || r.Alters() {
 				t.Error("a client without rights sees a topic")
 			}
 			return 404, []byte(r.Path)
-		}
+		})
 		b.h.d.Table.ServeOwn()
 		b.h.addOwn()
 		got := b.do(0, &klammapi.Request{Path: "/x"}).(*klammapi.Response)
@@ -49,7 +49,7 @@ func TestTheAuditRevealsNoMoreThanOtherRequests(t *testing.T) {
 		changes := []klammapi.Change{{What: "delete topic t", Topic: "t"}, {What: "set a=b", Topic: "t", Shows: klammapi.ShowsSettings},
 			{What: "move offsets", Topic: "t", Shows: klammapi.ShowsOffsets, Group: "g"}, {What: "add a rule", Topic: "t", Shows: klammapi.ShowsRules}, {What: "set a password"}}
 		var seen []string
-		b.h.d.Own = func(_ context.Context, r klammapi.Call) (int, []byte) {
+		b.h.d.Own = ownFunc(func(r klammapi.Call) (int, []byte) {
 			seen = nil
 			for i := range changes {
 				if r.SeesChange(&changes[i]) {
@@ -57,7 +57,7 @@ func TestTheAuditRevealsNoMoreThanOtherRequests(t *testing.T) {
 				}
 			}
 			return 200, nil
-		}
+		})
 		b.h.d.Table.ServeOwn()
 		b.h.addOwn()
 		for _, step := range []struct {
@@ -77,3 +77,10 @@ func TestTheAuditRevealsNoMoreThanOtherRequests(t *testing.T) {
 		}
 	})
 }
+
+// ownFunc answers all of klamm's own requests on the shared workers.
+type ownFunc func(klammapi.Call) (int, []byte)
+
+func (ownFunc) Workers(string, bool) klammapi.Workers { return klammapi.SharedWorkers }
+
+func (f ownFunc) Answer(_ context.Context, c klammapi.Call) (int, []byte) { return f(c) }

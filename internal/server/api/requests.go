@@ -2,11 +2,9 @@ package api
 
 import (
 	"context"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/server/api/auditing"
 )
@@ -162,28 +160,6 @@ func (h *Handlers) add(a servedAPI) {
 		a.handle = h.gated(needs, a.handle)
 	}
 	h.served[a.key] = a
-}
-
-// addOwn enters klamm's own requests. Few of them change something, so their writes are counted but not delayed.
-func (h *Handlers) addOwn() {
-	onWorker := h.onWorker(h.handleOwn)
-	h.add(servedAPI{key: kmsg.Key(wire.KeyOwn), effect: hasNone, handle: func(ctx context.Context, r *wire.Request) {
-		switch path := r.Msg.(*klammapi.Request).Path; {
-		case path == actForPath:
-			h.handleActFor(r)
-		case strings.HasPrefix(path, klammapi.RoundPrefix) && r.Conn.FromBroker():
-			h.backupLanes.submit(r, func(ctx context.Context) { answerBroker(ctx, r, h.d.Backup) })
-		case strings.HasPrefix(path, klammapi.MergePrefix) && r.Conn.FromBroker():
-			h.mergeLanes.submit(r, func(ctx context.Context) { answerBroker(ctx, r, h.d.Merge) })
-		case path == klammapi.VerdictsPath && r.Conn.FromBroker():
-			h.mergeLanes.submit(r, func(ctx context.Context) { answerBroker(ctx, r, h.d.Verdicts) })
-		case strings.HasPrefix(path, klammapi.RemainsPrefix):
-			h.handleSearch(ctx, r)
-		default:
-			onWorker(ctx, r)
-		}
-	}})
-	h.d.Table.ServeOwn()
 }
 
 // surveysMax limits the surveys at the same time. The goroutines that own the state build the answer, and serve no
