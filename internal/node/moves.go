@@ -6,17 +6,17 @@ import (
 	"fmt"
 	"sync"
 
-	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate/mover"
 	"klamm/internal/coord/relay"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/recovery/rollback"
 	"klamm/internal/stores"
 )
 
 // witness is a StoreWitness that follows moves. It compares numbers of several calls, so its store is pinned.
 type witness struct {
-	*lifecycle.StoreWitness
+	*rollback.StoreWitness
 	stores *stores.Host
 	store  *relay.View
 	mu     sync.Mutex // held during a comparison
@@ -26,7 +26,7 @@ func (b *member) newWitness() *witness {
 	w := &witness{stores: b.stores, store: b.stores.Agent.Store().Pin()}
 	self := b.self()
 	self.Store = w.store
-	w.StoreWitness = lifecycle.NewStoreWitness(self, b.coordination().Name, b.files())
+	w.StoreWitness = rollback.NewStoreWitness(self, b.coordination().Name, b.files())
 	w.CameFrom = b.stores.Agent.CameFrom
 	return w
 }

@@ -7,6 +7,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/broker/peers"
 	"klamm/internal/coord"
+	"klamm/internal/recovery/rollback"
 )
 
 // readPeers runs before the logs are opened, so that the first deletion already depends on the other brokers.
@@ -20,7 +21,7 @@ func (b *member) readPeers(ctx context.Context) error {
 	}
 	b.clock = clock.Local{Wall: b.opts.Machine.Clock}
 	if len(b.firstPeers) > 0 {
-		b.clock.Doubt = b.files().ClockDoubt()
+		b.clock.Doubt = rollback.ClockDoubt(b.files())
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/recovery/rollback"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/stores"
@@ -138,14 +139,14 @@ func (b *base) removeDispensable(ctx context.Context, rescue *commitlog.Rescue) 
 		b.log.Warn("removing no records from a full disk, because the coordination store cannot confirm it", "err", err)
 		return
 	}
-	b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.Terms)...)
+	b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.RescueTerms)...)
 	maps.Copy(b.removedTrash, rescue.RemoveTrash(spare.MayRemove))
 }
 
 // dispensable asks the store which records may go. A single broker asks a copy of its etcd. If no place has room for
 // that, or a quorum needs this broker, the files in the log dirs decide alone.
-func (b *base) dispensable(ctx context.Context) (*lifecycle.Dispensable, error) {
-	spare := lifecycle.NewDispensable(b.cfg, b.files())
+func (b *base) dispensable(ctx context.Context) (*rollback.Dispensable, error) {
+	spare := rollback.NewDispensable(b.cfg, b.files())
 	c, err := stores.AtItsStore(b.cfg)
 	if err != nil {
 		return nil, err

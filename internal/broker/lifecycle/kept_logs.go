@@ -9,6 +9,9 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
+// RestoreHelp is the page about stores that were restored from a backup.
+const RestoreHelp = "docs/guide/recovery.md"
+
 // keepUnknown marks the log of a partition that the store does not know, or knows with another topic id, although no
 // controller has recorded its deletion. It is a leftover, or newer than a store that was restored from a backup, so
 // a person decides.

@@ -183,7 +183,7 @@ func (l *Leftovers) isWanted(ctx context.Context, r coord.Leftover) (there, want
 
 // removeUnassigned removes replicas that were moved to other brokers while this one was away (W20). The topic must
 // exist with the same id, and its assignment must not contain this broker. Logs that are newer than the store
-// (StoreWitness) and logs of unknown topics and partitions stay.
+// (rollback.StoreWitness) and logs of unknown topics and partitions stay.
 //
 // It runs before the broker handles the first request of a controller, and after the broker registered again. By then
 // the broker rejects requests that were sent to its former registration.

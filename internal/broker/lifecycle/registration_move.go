@@ -45,20 +45,3 @@ func (r *Registration) storeConfig() *config.Broker {
 	}
 	return r.o.Config
 }
-
-// Moved forgets the position in the former store. name is that of the new one. Moved must not be called beside Compare.
-func (w *StoreWitness) Moved(name string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.name, w.seen = name, storeMoment{}
-}
-
-// Continue notes the position in the new store of a broker that has taken part in the move, and so has nothing to
-// compare. It must not be called beside Compare.
-func (w *StoreWitness) Continue(ctx context.Context) error {
-	now, _, err := w.wentBack(ctx)
-	if err == nil {
-		w.adopt(now)
-	}
-	return err
-}

@@ -70,11 +70,11 @@ func (f Files) formerSessions() []formerSession {
 
 // rememberSession writes the session to the first log dir that works.
 func (f Files) rememberSession(s formerSession) error {
-	return f.writeToOne(func(fs vfs.FS) error { return writeSession(fs, f.ClusterID, s) })
+	return f.WriteToOne(func(fs vfs.FS) error { return writeSession(fs, f.ClusterID, s) })
 }
 
-// writeToOne calls write for the log dirs in turn until it succeeds. It returns the last error.
-func (f Files) writeToOne(write func(vfs.FS) error) error {
+// WriteToOne calls write for the log dirs in turn until it succeeds. It returns the last error.
+func (f Files) WriteToOne(write func(vfs.FS) error) error {
 	var last error
 	for _, d := range f.Dirs {
 		if d.Err != nil {

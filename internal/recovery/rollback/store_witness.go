@@ -1,4 +1,4 @@
-package lifecycle
+package rollback
 
 import (
 	"context"
@@ -11,12 +11,13 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/storage/logfile"
 )
 
 // storeFile holds the latest change of the coordination store that the broker has seen: the cluster id and the fields
-// of a storeMoment. A store that is behind it was restored from a backup. Leader epochs in logs do not always show
+// of a storePosition. A store that is behind it was restored from a backup. Leader epochs in logs do not always show
 // this: a broker that started earlier may have caused elections already.
 const storeFile = logfile.Store
 
@@ -28,43 +29,43 @@ type StoreWitness struct {
 	// CameFrom reports whether the cluster has moved to the store from the one with this coord.StoreID. It may be nil.
 	CameFrom func(store uint64) bool
 
-	b     Broker
+	b     lifecycle.Broker
 	name  string // of the store
-	files Files
+	files lifecycle.Files
 
 	// isOther is set if the store is not the one in storeFile, or older than it or the logs.
 	isOther bool
 	older   atomic.Pointer[olderStore] // nil until Compare finds one
 
 	mu   sync.Mutex // held while storeFile is written
-	seen storeMoment
+	seen storePosition
 }
 
 // NewStoreWitness returns a witness for a broker with open logs. name is the name of the store for people.
-func NewStoreWitness(b Broker, name string, files Files) *StoreWitness {
+func NewStoreWitness(b lifecycle.Broker, name string, files lifecycle.Files) *StoreWitness {
 	return &StoreWitness{b: b, name: name, files: files}
 }
 
-// storeMoment is a position in the history of a coordination store.
-type storeMoment struct {
+// storePosition is a position in the history of a coordination store.
+type storePosition struct {
 	// origin is a hash of the store's name and the change that created its tree. Releases before 0.3.0 identify the store
 	// by it, although it changes with the store's address.
 	origin int64
-	change int64
+	change int64  // the number of the store's latest change
 	store  uint64 // coord.StoreID; 0 if a release before 0.3.0 wrote the file. These ignore it.
 }
 
-func (m storeMoment) encode(clusterID string) []byte {
+func (m storePosition) encode(clusterID string) []byte {
 	return fmt.Appendf(nil, "%s %d %d %d\n", clusterID, m.origin, m.change, m.store)
 }
 
 // sameStore reports whether an earlier position m belongs to the store that is at now.
-func (m storeMoment) sameStore(now storeMoment) bool {
+func (m storePosition) sameStore(now storePosition) bool {
 	return m.store == now.store || m.store == 0 && m.origin == now.origin
 }
 
-// latestMoment returns the latest entry in the log dirs; zero if there is none.
-func (f Files) latestMoment() (latest storeMoment) {
+// latestPosition returns the latest entry in the log dirs; zero if there is none.
+func latestPosition(f lifecycle.Files) (latest storePosition) {
 	for _, d := range f.Dirs {
 		if d.Err != nil {
 			continue
@@ -73,7 +74,7 @@ func (f Files) latestMoment() (latest storeMoment) {
 		if err != nil {
 			continue
 		}
-		var m storeMoment
+		var m storePosition
 		var id string
 		n, _ := fmt.Sscanf(strings.TrimSpace(string(data)), "%s %d %d %d", &id, &m.origin, &m.change, &m.store)
 		if n >= 3 && id == f.ClusterID && m.change > latest.change {
@@ -83,13 +84,13 @@ func (f Files) latestMoment() (latest storeMoment) {
 	return latest
 }
 
-func (f Files) rememberMoment(m storeMoment) error {
-	return f.writeToOne(func(fs vfs.FS) error { return vfs.WriteFileAtomic(fs, storeFile, m.encode(f.ClusterID)) })
+func rememberPosition(f lifecycle.Files, m storePosition) error {
+	return f.WriteToOne(func(fs vfs.FS) error { return vfs.WriteFileAtomic(fs, storeFile, m.encode(f.ClusterID)) })
 }
 
 // wentBack compares the store with storeFile. It returns the position to remember from now on, which is zero for an
 // engine that does not number its changes, and the evidence if the store went back.
-func (w *StoreWitness) wentBack(ctx context.Context) (now storeMoment, evidence string, err error) {
+func (w *StoreWitness) wentBack(ctx context.Context) (now storePosition, evidence string, err error) {
 	teller, ok := w.b.Store.(coord.LastChanger)
 	if !ok {
 		return now, "", nil
@@ -104,8 +105,8 @@ func (w *StoreWitness) wentBack(ctx context.Context) (now storeMoment, evidence 
 	}
 	engine := fnv.New32()
 	_, _ = engine.Write([]byte(w.name)) // it never fails
-	now = storeMoment{int64(engine.Sum32())<<32 ^ node.Stat.Czxid, teller.LastChange(), id}
-	known := w.files.latestMoment()
+	now = storePosition{int64(engine.Sum32())<<32 ^ node.Stat.Czxid, teller.LastChange(), id}
+	known := latestPosition(w.files)
 	if !known.sameStore(now) && w.CameFrom != nil && w.CameFrom(known.store) {
 		w.isOther = false
 		return now, "", nil // it continues that store, with other numbers
@@ -120,7 +121,8 @@ func (w *StoreWitness) wentBack(ctx context.Context) (now storeMoment, evidence 
 	if now.change, err = coord.NewestChange(ctx, w.b.Store); err != nil || known.change <= now.change {
 		return now, "", err
 	}
-	return now, fmt.Sprintf("broker %d has seen change %d of the store, which is at change %d now", w.b.ID, known.change, now.change), nil
+	return now, fmt.Sprintf("broker %d has seen change %d of the store, which is at change %d now",
+		w.b.ID, known.change, now.change), nil
 }
 
 // IsOther reports whether Compare found another store than at the last start, or an older state of it.
@@ -140,11 +142,11 @@ func (w *StoreWitness) Note() {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := storeMoment{w.seen.origin, teller.LastChange(), w.seen.store}
+	now := storePosition{w.seen.origin, teller.LastChange(), w.seen.store}
 	if now.origin == 0 || now.change <= w.seen.change {
 		return // not compared yet, no later change, or a store that was restored: the next registration compares
 	}
-	if err := w.files.rememberMoment(now); err != nil {
+	if err := rememberPosition(w.files, now); err != nil {
 		w.warn(err)
 		return
 	}
@@ -152,18 +154,36 @@ func (w *StoreWitness) Note() {
 }
 
 // adopt remembers the position of the store, even if it is earlier than the one before.
-func (w *StoreWitness) adopt(now storeMoment) {
+func (w *StoreWitness) adopt(now storePosition) {
 	if now.origin == 0 {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seen = now
-	if err := w.files.rememberMoment(now); err != nil {
+	if err := rememberPosition(w.files, now); err != nil {
 		w.warn(err)
 	}
 }
 
 func (w *StoreWitness) warn(err error) {
-	w.b.Log.Warn("cannot write the position of the coordination store to the log dirs; a store restored from an old backup may go unnoticed", "file", storeFile, "err", err)
+	w.b.Log.Warn("cannot write the position of the coordination store to the log dirs; a store restored from an "+
+		"old backup may go unnoticed", "file", storeFile, "err", err)
+}
+
+// Moved forgets the position in the former store. name is that of the new one. Moved must not be called beside Compare.
+func (w *StoreWitness) Moved(name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.name, w.seen = name, storePosition{}
+}
+
+// Continue notes the position in the new store of a broker that has taken part in the move, and so has nothing to
+// compare. It must not be called beside Compare.
+func (w *StoreWitness) Continue(ctx context.Context) error {
+	now, _, err := w.wentBack(ctx)
+	if err == nil {
+		w.adopt(now)
+	}
+	return err
 }

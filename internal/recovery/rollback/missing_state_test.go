@@ -1,13 +1,18 @@
-package lifecycle
+package rollback
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/config/configtest"
+	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -16,7 +21,7 @@ import (
 func TestAMissingStateOfAPartitionWithRecordsShowsThatTheStoreIsOlder(t *testing.T) {
 	id := cluster.TopicID{1}
 	store := memstore.New().Client()
-	w := NewStoreWitness(Broker{ID: 1, Store: store, Logs: writtenLogs(t, id, id), Log: slog.New(slog.DiscardHandler)}, "store", Files{})
+	w := NewStoreWitness(lifecycle.Broker{ID: 1, Store: store, Logs: writtenLogs(t, id, id), Log: slog.New(slog.DiscardHandler)}, "store", lifecycle.Files{})
 	a := cluster.ReplicaAssignment{Replicas: []cluster.BrokerID{1, 2}}
 	topic := coord.EncodeTopic(coord.Topic{ID: id, Partitions: map[int32]cluster.ReplicaAssignment{0: a, 1: a}})
 	state := coord.EncodePartitionState(cluster.LeaderAndISR{Leader: 1, ISR: a.Replicas})
@@ -57,7 +62,7 @@ func TestALogIsKeptIfTheStoreAssignsItElsewhereInTheSameLeaderEpoch(t *testing.T
 			t.Fatal(err)
 		}
 	}
-	w := NewStoreWitness(Broker{ID: 1, Store: store, Logs: logs, Log: slog.New(slog.DiscardHandler)}, "store", Files{})
+	w := NewStoreWitness(lifecycle.Broker{ID: 1, Store: store, Logs: logs, Log: slog.New(slog.DiscardHandler)}, "store", lifecycle.Files{})
 	if _, err := w.newerLogs(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -83,9 +88,9 @@ func TestTheBrokerThatNoticesAnOlderStoreKeepsAllLogsThatItAssignsElsewhere(t *t
 	if err := coord.EnsurePath(t.Context(), store, coord.PartitionStatePath(cluster.TopicPartition{Topic: "t"}), state); err != nil {
 		t.Fatal(err)
 	}
-	files := Files{Dirs: []commitlog.DirSpec{{Path: "/disk", FS: vfs.NewMem()}}, ClusterID: "test"}
+	files := lifecycle.Files{Dirs: []commitlog.DirSpec{{Path: "/disk", FS: vfs.NewMem()}}, ClusterID: "test"}
 	for _, change := range []int64{1000, 1} {
-		w := NewStoreWitness(Broker{ID: 1, Store: counted{store, change}, Logs: logs, Log: slog.New(slog.DiscardHandler)}, "store", files)
+		w := NewStoreWitness(lifecycle.Broker{ID: 1, Store: counted{store, change}, Logs: logs, Log: slog.New(slog.DiscardHandler)}, "store", files)
 		if err := w.Compare(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -93,4 +98,30 @@ func TestTheBrokerThatNoticesAnOlderStoreKeepsAllLogsThatItAssignsElsewhere(t *t
 			t.Errorf("with the store at change %d the log is kept: %v", change, kept)
 		}
 	}
+}
+
+// writtenLogs returns the logs of topic t with one record each. The partitions have the given topic ids.
+func writtenLogs(t *testing.T, ids ...cluster.TopicID) *commitlog.Manager {
+	t.Helper()
+	logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: []commitlog.DirSpec{{Path: "/disk", FS: vfs.NewMem()}}, BrokerID: 1,
+		ClusterID: "test", LogConfig: func(string) *config.LogConfig { return configtest.LogConfig() }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := record.NewBuilder(record.BuilderOptions{})
+	b.Append(1000, nil, []byte("x"))
+	batch, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for p, id := range ids {
+		log, err := logs.GetOrCreate(cluster.TopicPartition{Topic: "t", Partition: int32(p)}, id, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := log.AppendAsLeader(slices.Clone(batch), commitlog.AppendOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return logs
 }

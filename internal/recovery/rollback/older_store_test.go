@@ -1,10 +1,11 @@
-package lifecycle
+package rollback
 
 import (
 	"log/slog"
 	"testing"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
@@ -39,7 +40,7 @@ func TestProducerIDsInTheLogsAreNotAssignedAgain(t *testing.T) {
 	if err := coord.EnsurePath(t.Context(), store, coord.ProducerIDBlockPath, coord.EncodeProducerIDBlock(coord.ProducerIDBlock{First: 1000, Last: 1999})); err != nil {
 		t.Fatal(err)
 	}
-	w := NewStoreWitness(Broker{ID: 1, Store: store, Logs: logs, Log: slog.New(slog.DiscardHandler)}, "store", Files{Dirs: dirs, ClusterID: "test"})
+	w := NewStoreWitness(lifecycle.Broker{ID: 1, Store: store, Logs: logs, Log: slog.New(slog.DiscardHandler)}, "store", lifecycle.Files{Dirs: dirs, ClusterID: "test"})
 	if err := w.Compare(t.Context()); err != nil {
 		t.Fatal(err)
 	}

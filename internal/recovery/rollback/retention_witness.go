@@ -1,4 +1,4 @@
-package lifecycle
+package rollback
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/settings"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -26,18 +27,18 @@ const retentionInterval = 10 * time.Second
 
 // RetentionWitness remembers these settings outside of the store.
 type RetentionWitness struct {
-	b        Broker
-	files    Files
+	b        lifecycle.Broker
+	files    lifecycle.Files
 	settings *settings.Follower
-	written  []byte
-	spared   atomic.Pointer[[]string]
+	written  []byte                   // the present content of the file
+	spared   atomic.Pointer[[]string] // ids of topics, sorted
 	changed  wait.Signal
 }
 
 // NewRetentionWitness returns the witness of a broker that has read all settings.
-func NewRetentionWitness(b Broker, files Files, s *settings.Follower) *RetentionWitness {
+func NewRetentionWitness(b lifecycle.Broker, files lifecycle.Files, s *settings.Follower) *RetentionWitness {
 	w := &RetentionWitness{b: b, files: files, settings: s, changed: wait.NewSignal()}
-	known, _ := files.lastRetention()
+	known, _ := lastRetention(files)
 	w.spared.Store(&known.Spared)
 	return w
 }
@@ -71,8 +72,8 @@ type retentionJSON struct {
 }
 
 // ClockDoubt returns how far the clock was ahead of the other brokers in the last run, or clock.Unknown.
-func (f Files) ClockDoubt() time.Duration {
-	if known, _ := f.lastRetention(); len(known.Peers) > 0 {
+func ClockDoubt(f lifecycle.Files) time.Duration {
+	if known, _ := lastRetention(f); len(known.Peers) > 0 {
 		return known.ClockAhead
 	}
 	return clock.Unknown
@@ -81,7 +82,7 @@ func (f Files) ClockDoubt() time.Duration {
 // Compare keeps the records of topics whose retention differs from the one in the file, if the store is an older or
 // another one. It runs before the first deletion.
 func (w *RetentionWitness) Compare(otherStore bool) {
-	known, found := w.files.lastRetention()
+	known, found := lastRetention(w.files)
 	if !found {
 		return
 	}
@@ -97,7 +98,7 @@ func (w *RetentionWitness) Compare(otherStore bool) {
 }
 
 // lastRetention returns the newest file of the log dirs.
-func (f Files) lastRetention() (known retentionJSON, found bool) {
+func lastRetention(f lifecycle.Files) (known retentionJSON, found bool) {
 	var newest time.Time
 	for _, d := range f.Dirs {
 		if d.Err != nil {
@@ -108,7 +109,8 @@ func (f Files) lastRetention() (known retentionJSON, found bool) {
 			continue
 		}
 		var j retentionJSON
-		if data, err := vfs.ReadFile(d.FS, retentionFile); err == nil && json.Unmarshal(data, &j) == nil && j.ClusterID == f.ClusterID {
+		data, err := vfs.ReadFile(d.FS, retentionFile)
+		if err == nil && json.Unmarshal(data, &j) == nil && j.ClusterID == f.ClusterID {
 			known, found, newest = j, true, fi.ModTime()
 		}
 	}
@@ -138,8 +140,10 @@ func (w *RetentionWitness) note(clockAhead time.Duration) {
 	if err != nil || bytes.Equal(data, w.written) {
 		return
 	}
-	if err := w.files.writeToOne(func(fs vfs.FS) error { return vfs.WriteFileAtomic(fs, retentionFile, data) }); err != nil {
-		w.b.Log.Warn("cannot write the retention of topics to the log dirs; an earlier one in a restored store may go unnoticed", "file", retentionFile, "err", err)
+	err = w.files.WriteToOne(func(fs vfs.FS) error { return vfs.WriteFileAtomic(fs, retentionFile, data) })
+	if err != nil {
+		w.b.Log.Warn("cannot write the retention of topics to the log dirs; an earlier one in a restored store may "+
+			"go unnoticed", "file", retentionFile, "err", err)
 		return
 	}
 	w.written = data

@@ -1,4 +1,4 @@
-package lifecycle
+package rollback
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/storage/commitlog"
@@ -21,10 +22,10 @@ func TestAStoreIsKnownByItsIDAndNotByItsAddress(t *testing.T) {
 		return s
 	}
 	disk, store := vfs.NewMem(), newStore()
-	files := Files{Dirs: []commitlog.DirSpec{{Path: "/disk", FS: disk}}, ClusterID: "test"}
+	files := lifecycle.Files{Dirs: []commitlog.DirSpec{{Path: "/disk", FS: disk}}, ClusterID: "test"}
 	start := func(what, name string, change int64, wantOther, wantOlder bool) {
 		t.Helper()
-		w := NewStoreWitness(Broker{ID: 1, Store: counted{store, change}, Log: slog.New(slog.DiscardHandler)}, name, files)
+		w := NewStoreWitness(lifecycle.Broker{ID: 1, Store: counted{store, change}, Log: slog.New(slog.DiscardHandler)}, name, files)
 		now, evidence, err := w.wentBack(t.Context())
 		if err != nil || w.IsOther() != wantOther || (evidence != "") != wantOlder {
 			t.Errorf("%s: other store %v, evidence %q, error %v", what, w.IsOther(), evidence, err)

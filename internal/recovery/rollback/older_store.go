@@ -1,4 +1,4 @@
-package lifecycle
+package rollback
 
 import (
 	"context"
@@ -8,13 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
 )
-
-// RestoreHelp is the page about stores that were restored from a backup.
-const RestoreHelp = "docs/guide/recovery.md"
 
 // Compare checks whether the coordination store is older than the logs of this broker: a backup was restored, or the
 // configuration names a former store. There are two signs. Controllers write a leader epoch to the store before any
@@ -43,15 +41,19 @@ func (w *StoreWitness) Compare(ctx context.Context) error {
 	if len(newer) > 0 {
 		first := newer[0]
 		topic = first.log.TopicPartition().Topic
-		reason = fmt.Sprintf("broker %d has a log of %s with leader epoch %d, the store has epoch %d", w.b.ID, first.log.TopicPartition(), first.onDisk, first.inStore)
+		reason = fmt.Sprintf("broker %d has a log of %s with leader epoch %d, the store has epoch %d",
+			w.b.ID, first.log.TopicPartition(), first.onDisk, first.inStore)
 	}
 	w.older.Store(&olderStore{noticed: time.Now(), evidence: reason, topic: topic})
-	w.b.Log.Error("the coordination store is older than the logs. Either a backup was restored, or the configuration names a former store. "+
-		"klamm deletes no logs because of it, raises the leader epochs and elects the most complete replicas. If this is the wrong store, stop all brokers and correct their configuration. See "+RestoreHelp,
+	w.b.Log.Error("the coordination store is older than the logs. Either a backup was restored, or the "+
+		"configuration names a former store. klamm deletes no logs because of it, raises the leader epochs and elects "+
+		"the most complete replicas. If this is the wrong store, stop all brokers and correct their configuration. "+
+		"See "+lifecycle.RestoreHelp,
 		"store", w.name, "partitions", len(newer), "evidence", reason)
 	var raised int
 	err = coord.Retry(ctx, func() (err error) {
-		raised, err = coord.RaiseEpochs(ctx, w.b.Store, coord.Restored{TimestampMs: time.Now().UnixMilli(), Broker: w.b.ID, Reason: reason}, known)
+		note := coord.Restored{TimestampMs: time.Now().UnixMilli(), Broker: w.b.ID, Reason: reason}
+		raised, err = coord.RaiseEpochs(ctx, w.b.Store, note, known)
 		return err
 	})
 	if err != nil {
@@ -93,7 +95,8 @@ func (w *StoreWitness) skipProducerIDs(ctx context.Context, known coord.InLogs) 
 		return fmt.Errorf("compare the producer ids in the logs with the coordination store: %w", err)
 	}
 	if skipped {
-		w.b.Log.Warn("the logs have producer ids that the coordination store has not assigned, new producers get higher ones. Either a backup of the store was restored, or a client has invented an id",
+		w.b.Log.Warn("the logs have producer ids that the coordination store has not assigned, new producers get "+
+			"higher ones. Either a backup of the store was restored, or a client has invented an id",
 			"store", w.name, "highest", known.NextProducerID-1)
 	}
 	return nil

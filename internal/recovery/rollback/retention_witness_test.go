@@ -1,4 +1,4 @@
-package lifecycle
+package rollback
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/quota"
 	"klamm/internal/base/vfs"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/settings"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
@@ -49,7 +50,7 @@ func TestTheRetentionBeforeARestorationIsRemembered(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = logs.Close(t.Context()) }()
-		b, files, dynamic := Broker{ID: 1, Store: store, Logs: logs, Log: slog.New(slog.DiscardHandler)}, Files{Dirs: dirs, ClusterID: "test"}, config.NewDynamic(config.Default())
+		b, files, dynamic := lifecycle.Broker{ID: 1, Store: store, Logs: logs, Log: slog.New(slog.DiscardHandler)}, lifecycle.Files{Dirs: dirs, ClusterID: "test"}, config.NewDynamic(config.Default())
 		now := time.Now()
 		f := settings.NewFollower(settings.FollowerOptions{Log: b.Log, BrokerID: 1, Store: store, Config: dynamic, Users: users.New(),
 			Quotas: quota.NewClients(quota.DefaultWindows, quota.DefaultWindows, now), Connections: quota.NewConnections(quota.DefaultWindows, now)})

@@ -1,4 +1,4 @@
-package lifecycle
+package rollback
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
@@ -23,7 +24,7 @@ func TestAStartOnlyRemovesWhatAllSourcesCanSpare(t *testing.T) {
 	}
 	file, _, err := config.FromProperties(map[string]string{"broker.id": "1"})
 	check(err)
-	files := Files{Dirs: []commitlog.DirSpec{{FS: vfs.NewMem()}}, ClusterID: "c"}
+	files := lifecycle.Files{Dirs: []commitlog.DirSpec{{FS: vfs.NewMem()}}, ClusterID: "c"}
 	if NewDispensable(file, files).Retention("same") != nil {
 		t.Error("a retention is known without the file")
 	}
@@ -58,7 +59,7 @@ func TestAStartOnlyRemovesWhatAllSourcesCanSpare(t *testing.T) {
 
 func TestAStartKeepsWhatOtherBrokersKeep(t *testing.T) {
 	file, _, err := config.FromProperties(map[string]string{"broker.id": "1", "log.retention.ms": "1"})
-	files, store := Files{Dirs: []commitlog.DirSpec{{FS: vfs.NewMem()}}, ClusterID: "c"}, memstore.New().Client()
+	files, store := lifecycle.Files{Dirs: []commitlog.DirSpec{{FS: vfs.NewMem()}}, ClusterID: "c"}, memstore.New().Client()
 	err = errors.Join(err, vfs.WriteFile(files.First(), retentionFile, []byte(`{"cluster_id":"c","clock_ahead_ns":60000000000,
 		"defaults":{"retention.ms":"2"},"peers":{"2":{"file":{},"stored":{"log.retention.ms":"9000"}}}}`)),
 		coord.EnsurePath(t.Context(), store, coord.ClusterIDPath, coord.EncodeClusterID("c")),
@@ -66,7 +67,7 @@ func TestAStartKeepsWhatOtherBrokersKeep(t *testing.T) {
 	d := NewDispensable(file, files)
 	want := func(err error, ms int64) {
 		t.Helper()
-		if h := d.Terms("t").Holds; err != nil || len(h) != 2 || h[0].AheadMs != 60000 || h[1].Retention.Ms != ms {
+		if h := d.RescueTerms("t").Holds; err != nil || len(h) != 2 || h[0].AheadMs != 60000 || h[1].Retention.Ms != ms {
 			t.Errorf("the holds are %+v, want %d ms: %v", h, ms, err)
 		}
 	}
@@ -77,7 +78,7 @@ func TestAStartKeepsWhatOtherBrokersKeep(t *testing.T) {
 func TestAStartSparesRecordsThatNobodyHasDeleted(t *testing.T) {
 	noted, displaced, merging := cluster.TopicID{1}, cluster.TopicID{2}, cluster.TopicID{3}
 	file, _, err := config.FromProperties(map[string]string{"broker.id": "1"})
-	files, store := Files{Dirs: []commitlog.DirSpec{{FS: vfs.NewMem()}}, ClusterID: "c"}, memstore.New().Client()
+	files, store := lifecycle.Files{Dirs: []commitlog.DirSpec{{FS: vfs.NewMem()}}, ClusterID: "c"}, memstore.New().Client()
 	err = errors.Join(err, vfs.WriteFile(files.First(), retentionFile, fmt.Appendf(nil, `{"cluster_id":"c","spared":["%s"]}`, noted)),
 		coord.EnsurePath(t.Context(), store, coord.ClusterIDPath, coord.EncodeClusterID("c")),
 		coord.EnsurePath(t.Context(), store, coord.TrashedTopicPath(displaced),

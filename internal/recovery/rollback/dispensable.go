@@ -1,4 +1,4 @@
-package lifecycle
+package rollback
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/settings"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -22,7 +23,7 @@ import (
 // last in force here. With Confirm, the store has to agree.
 type Dispensable struct {
 	file      *config.Broker
-	files     Files
+	files     lifecycle.Files
 	known     retentionJSON
 	sources   []*config.Dynamic          // none if the retention is unknown
 	live      map[cluster.TopicID]string // nil without Confirm
@@ -31,10 +32,10 @@ type Dispensable struct {
 }
 
 // NewDispensable reads the log dirs.
-func NewDispensable(file *config.Broker, files Files) *Dispensable {
+func NewDispensable(file *config.Broker, files lifecycle.Files) *Dispensable {
 	d := &Dispensable{file: file, files: files}
 	var found bool
-	if d.known, found = files.lastRetention(); !found {
+	if d.known, found = lastRetention(files); !found {
 		return d
 	}
 	last, defaults := config.NewDynamic(file), map[string]string{}
@@ -107,7 +108,7 @@ func applyPeers(ctx context.Context, s coord.Store, to *config.Dynamic) error {
 	return err
 }
 
-// readSpared replaces the spared topics of the last run.
+// readSpared replaces the spared topics of the last run by those that the store has.
 func (d *Dispensable) readSpared(ctx context.Context, s coord.Store) error {
 	topics, _, err := new(coord.TrashCache).Read(ctx, s)
 	if err != nil {
@@ -123,8 +124,8 @@ func (d *Dispensable) MayRemove(id cluster.TopicID) bool {
 	return d.live[id] == "" && !slices.Contains(d.known.Spared, id.String())
 }
 
-// Terms returns what is known about a topic. Without Confirm, only the broker's file can protect it.
-func (d *Dispensable) Terms(topic string) commitlog.RescueTerms {
+// RescueTerms returns what is known about a topic. Without Confirm, only the broker's file can protect it.
+func (d *Dispensable) RescueTerms(topic string) commitlog.RescueTerms {
 	isProtected := d.protected[topic] || d.file.Protection(topic, nil, time.Now()) != ""
 	holds := []retention.Hold{{Reason: retention.Clock, AheadMs: d.known.ClockAhead.Milliseconds()}}
 	for _, source := range d.sources {

@@ -1,4 +1,4 @@
-package lifecycle
+package rollback
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
@@ -32,7 +33,7 @@ func TestALostLogDirIsForgottenAfterAControllerHasNamedAllReplicas(t *testing.T)
 			LogConfig: func(string) *config.LogConfig { return configtest.LogConfig() }})
 		must(err)
 		defer func() { _ = logs.Close(t.Context()) }()
-		e := NewStartEvidence(Broker{ID: 1, Store: store, Logs: logs, Log: slog.New(slog.DiscardHandler)}, 1)
+		e := NewLogDirWitness(lifecycle.Broker{ID: 1, Store: store, Logs: logs, Log: slog.New(slog.DiscardHandler)}, 1)
 		must(e.Judge(t.Context()))
 		must(e.Remember(t.Context()))
 		var registered atomic.Bool
