@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"encoding/json"
@@ -7,18 +7,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
 func TestChangesAreWrittenToTheAuditTopic(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"audit.topic.enable": "true"}))
-	adm := kadm.NewClient(r.client(t))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"audit.topic.enable": "true"}))
+	adm := kadm.NewClient(r.Client(t))
 	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/protocol/config"
-	"klamm/internal/stores"
+	"klamm/internal/node"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
@@ -61,16 +61,16 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 		put(t, client, path, data)
 	}
 	put(t, client, coord.FeaturePath, `{"version":99}`)
-	cfg := configure(t, t.TempDir(), nil)
+	cfg := testbroker.Config(t, t.TempDir(), nil)
 	broker := engine.Client()
 	broker.Deny(denied...)
-	r, banner, ended := begin(t, Options{Config: cfg, Coordination: coordinationOn(broker)})
+	r := testbroker.Begin(t, node.Options{Config: cfg, Coordination: testbroker.Coordination(broker)})
 	t.Parallel() // only now, because the start waits ten seconds for the topics that the controller cannot read
-	awaitStart(t, r, banner, ended)
+	r.AwaitStart(t)
 	logged := func(paths ...string) {
 		t.Helper()
 		for _, path := range paths {
-			if !testcluster.Poll(t, func() bool { return strings.Contains(r.log.String(), path) }) {
+			if !testcluster.Poll(t, func() bool { return strings.Contains(r.Log.String(), path) }) {
 				t.Errorf("the log does not name %s", path)
 			}
 		}
@@ -85,14 +85,14 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 	works := func(topic string, opts ...kgo.Opt) error {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		cl := r.client(t, append(opts, kgo.DefaultProduceTopic(topic))...)
+		cl := r.Client(t, append(opts, kgo.DefaultProduceTopic(topic))...)
 		if created, err := kadm.NewClient(cl).CreateTopic(ctx, 2, 1, nil, topic); err != nil || created.Err != nil {
 			return errors.Join(err, created.Err)
 		}
 		return cl.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr()
 	}
 	if err := works("good", kgo.DisableIdempotentWrite()); err != nil {
-		t.Fatalf("a new topic: %v\n%s", err, r.log)
+		t.Fatalf("a new topic: %v\n%s", err, r.Log)
 	}
 
 	// The same faults occur while the broker is the controller.
@@ -104,12 +104,12 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 	put(t, client, "/admin/reassign_partitions", `{}`)
 	logged("/brokers/ids/9", "/brokers/topics/later", "config_change_0000000001", "isr_change_0000000002", "log_dir_event_0000000002")
 	if err := works("better", kgo.DisableIdempotentWrite()); err != nil {
-		t.Fatalf("a new topic: %v\n%s", err, r.log)
+		t.Fatalf("a new topic: %v\n%s", err, r.Log)
 	}
 
 	// The controller refuses to delete topics while /config/brokers/1 is damaged, because that node can protect them.
 	// The other damaged nodes do not prevent the deletion.
-	adm := kadm.NewClient(r.client(t))
+	adm := kadm.NewClient(r.Client(t))
 	if _, err := adm.DeleteTopic(t.Context(), "better"); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("delete while the broker's settings are unknown: %v", err)
 	}
@@ -130,7 +130,7 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 	// Producer ids must not be allocated twice, so there are none until the last block can be read.
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
-	if err := r.client(t, kgo.DefaultProduceTopic("better")).ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err == nil {
+	if err := r.Client(t, kgo.DefaultProduceTopic("better")).ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err == nil {
 		t.Error("a producer got an id")
 	}
 	logged(coord.ProducerIDBlockPath)
@@ -142,14 +142,14 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 	put(t, client, "/brokers/topics/later", `{"version":1,"partitions":{"0":[1]}}`)
 	for _, topic := range []string{"state", "later"} {
 		if !testcluster.Poll(t, func() bool {
-			topics, err := kadm.NewClient(r.client(t)).ListTopics(t.Context(), topic)
+			topics, err := kadm.NewClient(r.Client(t)).ListTopics(t.Context(), topic)
 			return err == nil && len(topics[topic].Partitions) == 1 && topics[topic].Partitions[0].Leader == 1
 		}) {
-			t.Errorf("topic %s was not taken up when its node was mended\n%s", topic, r.log)
+			t.Errorf("topic %s was not taken up when its node was mended\n%s", topic, r.Log)
 		}
 	}
-	if n := strings.Count(r.log.String(), "\n"); n > 400 {
-		t.Errorf("%d lines were logged: something repeats\n%.4000s", n, r.log)
+	if n := strings.Count(r.Log.String(), "\n"); n > 400 {
+		t.Errorf("%d lines were logged: something repeats\n%.4000s", n, r.Log)
 	}
 }
 
@@ -164,9 +164,9 @@ func TestABrokerWaitsUntilTheNodesOfTheElectionAreReadable(t *testing.T) {
 			t.Parallel()
 			client := memstore.New().Client()
 			put(t, client, path, "nonsense")
-			r, _, _ := begin(t, Options{Config: configure(t, t.TempDir(), nil), Coordination: coordinationOn(client)})
-			if !testcluster.Poll(t, func() bool { return strings.Contains(r.log.String(), "decode "+path+": ") }) {
-				t.Fatalf("the log does not name %s:\n%s", path, r.log)
+			r := testbroker.Begin(t, node.Options{Config: testbroker.Config(t, t.TempDir(), nil), Coordination: testbroker.Coordination(client)})
+			if !testcluster.Poll(t, func() bool { return strings.Contains(r.Log.String(), "decode "+path+": ") }) {
+				t.Fatalf("the log does not name %s:\n%s", path, r.Log)
 			}
 			if _, err := client.Multi(t.Context(), mend); err != nil {
 				t.Fatal(err)
@@ -175,10 +175,10 @@ func TestABrokerWaitsUntilTheNodesOfTheElectionAreReadable(t *testing.T) {
 				id, err := coord.ActiveController(t.Context(), client)
 				return err == nil && id == 1
 			}) {
-				t.Errorf("the broker did not become the controller:\n%s", r.log)
+				t.Errorf("the broker did not become the controller:\n%s", r.Log)
 			}
-			if n := strings.Count(r.log.String(), "\n"); n > 100 {
-				t.Errorf("%d lines were logged: something repeats\n%.4000s", n, r.log)
+			if n := strings.Count(r.Log.String(), "\n"); n > 100 {
+				t.Errorf("%d lines were logged: something repeats\n%.4000s", n, r.Log)
 			}
 		})
 	}
@@ -188,7 +188,7 @@ func TestABrokerWaitsUntilTheNodesOfTheElectionAreReadable(t *testing.T) {
 func TestABrokerDoesNotStartWithoutAClusterIDThatCanBeRead(t *testing.T) {
 	client := memstore.New().Client()
 	put(t, client, coord.ClusterIDPath, `{"version":"1"}`)
-	err := Run(t.Context(), Options{Config: configure(t, t.TempDir(), nil), Log: quietLog(), Coordination: coordinationOn(client)})
+	err := node.Run(t.Context(), node.Options{Config: testbroker.Config(t, t.TempDir(), nil), Log: quietLog(), Coordination: testbroker.Coordination(client)})
 	if err == nil || !strings.Contains(err.Error(), `decode /cluster/id: id is missing in "{\"version\":\"1\"}"`) {
 		t.Errorf("the broker ended with %v", err)
 	}
@@ -197,15 +197,15 @@ func TestABrokerDoesNotStartWithoutAClusterIDThatCanBeRead(t *testing.T) {
 // When a cluster begins to migrate to KRaft, no klamm broker is elected any longer, and the brokers log the reason.
 func TestABrokerIsNotElectedWhileTheClusterMigratesToKRaft(t *testing.T) {
 	client := memstore.New().Client()
-	r := startOn(t, configure(t, t.TempDir(), nil), client)
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), client)
 	put(t, client, coord.MigrationPath, `{"version":0,"kraft_controller_id":3000,"kraft_controller_epoch":5,"kraft_metadata_offset":1,"kraft_metadata_epoch":1}`)
 	if _, err := client.Multi(t.Context(), coord.Delete(coord.ControllerPath, coord.AnyVersion)); err != nil {
 		t.Fatal(err)
 	}
 	if !testcluster.Poll(t, func() bool {
-		return strings.Contains(r.log.String(), "/migration shows that the cluster is migrating to KRaft (controller 3000, epoch 5)")
+		return strings.Contains(r.Log.String(), "/migration shows that the cluster is migrating to KRaft (controller 3000, epoch 5)")
 	}) {
-		t.Errorf("the log does not have the reason:\n%s", r.log)
+		t.Errorf("the log does not have the reason:\n%s", r.Log)
 	}
 	if n, err := client.Get(t.Context(), coord.ControllerPath); !errors.Is(err, coord.ErrNoNode) {
 		t.Errorf("a controller was elected: %s, %v", n.Data, err)
@@ -224,28 +224,16 @@ func put(t *testing.T, s coord.Store, path, data string) {
 	}
 }
 
-// startOn starts a broker on a store of the test.
-func startOn(t *testing.T, cfg *config.Broker, s coord.Store) *running {
-	t.Helper()
-	return startWith(t, Options{Config: cfg, Coordination: coordinationOn(s)})
-}
-
-func coordinationOn(s coord.Store) func(context.Context) (*stores.Connection, error) {
-	return func(context.Context) (*stores.Connection, error) {
-		return &stores.Connection{Store: s, Name: "memory", Close: func() error { return nil }}, nil
-	}
-}
-
 func quietLog() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 func TestReadinessReportsRulesThatCannotBeRead(t *testing.T) {
 	for data, reported := range map[string]bool{`{`: true, `{"version":1,"acls":[]}`: false} {
 		engine := memstore.New()
 		put(t, engine.Client(), "/kafka-acl/Topic/orders", data)
-		cfg := configure(t, t.TempDir(), map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
-		r, banner, ended := begin(t, Options{Config: cfg, Coordination: coordinationOn(engine.Client())})
-		awaitStart(t, r, banner, ended)
-		if _, body := r.get(t, "/readyz"); strings.Contains(body, "ACLs cannot be read") != reported {
+		cfg := testbroker.Config(t, t.TempDir(), map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
+		r := testbroker.Begin(t, node.Options{Config: cfg, Coordination: testbroker.Coordination(engine.Client())})
+		r.AwaitStart(t)
+		if _, body := r.Get(t, "/readyz"); strings.Contains(body, "ACLs cannot be read") != reported {
 			t.Errorf("/readyz with the node %s:\n%s", data, body)
 		}
 	}

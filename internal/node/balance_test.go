@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"slices"
@@ -9,13 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
 func TestABrokerIsRemovedAndGetsItsShareAgain(t *testing.T) {
 	t.Parallel()
-	cluster, stop := runDevCluster(t, t.TempDir(), 3)
+	cluster, stop := testbroker.Dev(t, t.TempDir(), 3, nil)
 	defer stop()
 	ctx := t.Context()
 	c, err := ops.Open(ctx, cluster.Bootstrap)
@@ -109,4 +110,20 @@ func TestABrokerIsRemovedAndGetsItsShareAgain(t *testing.T) {
 	must(c.StartBalance(ctx, b, ops.DefaultThrottle))
 	settle(balance, 8, 8, 8)
 	wantOwn()
+}
+
+// A tool of release 0.3.0 has an empty plan if ACLs hide the topic.
+func TestOnlyTheControllerCallsABrokerEmpty(t *testing.T) {
+	s := testbroker.NewCluster(t, 1, 2)
+	s.Create("orders", []int32{2})
+	tools, blind := s.Ops(), &ops.Retirement{Broker: 2, Balance: ops.Balance{Plan: &ops.Plan{}}}
+	s.Check(tools.StartRetirement(t.Context(), blind, 0))
+	if err := tools.FinishRetirement(t.Context(), blind); err == nil || !strings.Contains(err.Error(), "still has 1 replica") {
+		t.Errorf("got %v", err)
+	}
+	s.AwaitFinding("decommission-incomplete", true)
+	s.First().AwaitPage(t, "/api/v1/findings", "decommission-incomplete")
+	s.Move("orders", 1)
+	s.Check(tools.FinishRetirement(t.Context(), blind))
+	s.AwaitFinding("decommission-incomplete", false)
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"os"
@@ -18,15 +18,15 @@ func TestAnEmptyDirectoryOnlyGetsABackupIfItIsNewOrAdopted(t *testing.T) {
 	var dir string
 	for range 2 {
 		dir = t.TempDir()
-		s.settings = map[string]string{"bucket.url": "file://" + dir, "bucket.interval.ms": "100"}
-		s.start(1)
+		s.Settings = map[string]string{"bucket.url": "file://" + dir, "bucket.interval.ms": "100"}
+		s.Start(1)
 		awaitPoint()
-		s.stop(1)
+		s.Stop(1)
 	}
 
-	s.check(os.RemoveAll(dir))
-	s.check(os.Mkdir(dir, 0o700))
-	s.start(1)
+	s.Check(os.RemoveAll(dir))
+	s.Check(os.Mkdir(dir, 0o700))
+	s.Start(1)
 	s.awaitStatus("the advice", func(b *klammapi.Bucket) bool { return strings.Contains(b.Error, "mount") })
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		t.Fatalf("the bare mount point has %v: %v", entries, err)

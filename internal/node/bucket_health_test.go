@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"net/http"
@@ -23,19 +23,19 @@ func (s *bucketSite) refuseReadsOf(text, code string) {
 
 func TestABackupThatCannotBeReadIsNotHealthy(t *testing.T) {
 	s := newBucketSite(t, 1)
-	s.create("t", []int32{1})
+	s.Create("t", []int32{1})
 	object := string(s.point().Topics["t"].Partitions[0].Extents[0].Object)
-	s.stop(1) // a new controller checks at once
+	s.Stop(1) // a new controller checks at once
 	s.refuseReadsOf(archive.Tails, "AccessDenied")
-	s.start(1)
-	s.awaitFinding("backup-unchecked", true)
+	s.Start(1)
+	s.AwaitFinding("backup-unchecked", true)
 	s.klamm("bucket status", 1, "AccessDenied")
 
 	s.refuseReadsOf(object, "InvalidObjectState")
 	s.awaitStatus("the repair", func(b *klammapi.Bucket) bool { return b.Damaged == 1 && b.DamagedInNewest == 0 })
-	s.awaitFinding("backup-damaged", true)
+	s.AwaitFinding("backup-damaged", true)
 	s.klamm("bucket status", 1, object)
-	s.first().getWith(t, "/metrics", "klamm_bucket_damaged_objects 1")
+	s.First().AwaitPage(t, "/metrics", "klamm_bucket_damaged_objects 1")
 	s.klamm("bucket restore t --as back --wait --yes", 0, "Restored")
 	s.klamm("bucket prune --yes", 0, "Removed all")
 	s.klamm("bucket status", 0, "has found no damage")
@@ -43,8 +43,8 @@ func TestABackupThatCannotBeReadIsNotHealthy(t *testing.T) {
 
 func TestABackupOnTheDiskOfTheLogsIsAWarning(t *testing.T) {
 	s := &bucketSite{site: newSite(t)}
-	s.settings = map[string]string{"bucket.url": "file://" + t.TempDir(), "bucket.interval.ms": "100"}
-	s.start(1)
-	s.awaitFinding("backup-on-log-disk", true)
+	s.Settings = map[string]string{"bucket.url": "file://" + t.TempDir(), "bucket.interval.ms": "100"}
+	s.Start(1)
+	s.AwaitFinding("backup-on-log-disk", true)
 	s.klamm("bucket status", 0, "shares a disk")
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -19,24 +19,24 @@ var oldBucketKey, newBucketKey = strings.Repeat("01", 32), strings.Repeat("02", 
 // newStoppedBucketSite returns a site whose brokers have yet to start.
 func newStoppedBucketSite(t *testing.T) *bucketSite {
 	s := newBucketSite(t)
-	s.settings["offsets.topic.replication.factor"], s.settings["transaction.state.log.replication.factor"] = "1", "1"
+	s.Settings["offsets.topic.replication.factor"], s.Settings["transaction.state.log.replication.factor"] = "1", "1"
 	return s
 }
 
 // useKeys writes a key file, for the test and for the brokers that start next.
 func (s *bucketSite) useKeys(name string, lines ...string) {
-	file := filepath.Join(s.dir, name)
-	s.check(os.WriteFile(file+".new", []byte(strings.Join(lines, "\n")), 0o600))
-	s.check(os.Rename(file+".new", file))
+	file := filepath.Join(s.Dir, name)
+	s.Check(os.WriteFile(file+".new", []byte(strings.Join(lines, "\n")), 0o600))
+	s.Check(os.Rename(file+".new", file))
 	keys, err := archive.ReadKeyring(file)
-	s.check(err)
-	s.settings["bucket.key.file"], s.store = file, keys.Open(s.store.Store)
+	s.Check(err)
+	s.Settings["bucket.key.file"], s.store = file, keys.Open(s.store.Store)
 }
 
 func (s *bucketSite) allObjects() (all []archive.Key) {
 	for _, folder := range []string{archive.Points, archive.States, archive.Pieces, archive.Tails} {
 		keys, err := archive.List(s.Context(), s.store, folder, 0)
-		s.check(err)
+		s.Check(err)
 		all = append(all, keys...)
 	}
 	return all
@@ -59,8 +59,8 @@ func (s *bucketSite) wantContinued(earlier *archive.Point) {
 func TestAnEncryptedBackupRestoresATopicAndACluster(t *testing.T) {
 	s := newStoppedBucketSite(t)
 	s.useKeys("keys", oldBucketKey)
-	s.start(1, 2)
-	s.create("t", []int32{2, 1})
+	s.Start(1, 2)
+	s.Create("t", []int32{2, 1})
 	want := s.writeTransactions("t")
 	p := s.point()
 	for _, key := range s.allObjects() {
@@ -71,9 +71,9 @@ func TestAnEncryptedBackupRestoresATopicAndACluster(t *testing.T) {
 	s.klamm("bucket restore t --as back --wait --yes", 0, "Restored")
 	s.wantRecords("back", want...)
 	r := s.rebuilt(p, coord.Rebuild{}, 1)
-	r.start(1)
+	r.Start(1)
 	r.wantRecords("t", want...)
-	if strings.Contains(s.first().log.String(), oldBucketKey) {
+	if strings.Contains(s.First().Log.String(), oldBucketKey) {
 		t.Error("the log has the key")
 	}
 }
@@ -81,39 +81,39 @@ func TestAnEncryptedBackupRestoresATopicAndACluster(t *testing.T) {
 func TestABackupWithAWrongKeyChangesNothing(t *testing.T) {
 	s := newStoppedBucketSite(t)
 	s.useKeys("keys", oldBucketKey)
-	s.start(1)
-	s.create("t", []int32{1})
+	s.Start(1)
+	s.Create("t", []int32{1})
 	p := s.point()
 	s.useKeys("keys", newBucketKey)
 	s.awaitRoundError("add that key")
 	before := s.allObjects()
 	s.klamm("bucket restore t --as back --skip-damaged --yes", 1, "add that key")
 	s.klamm("bucket adopt --yes", 1, "add that key")
-	s.stop(1)
-	s.settings["bucket.key.file"], s.settings["bucket.history.ms"] = "", "0"
-	s.start(1)
+	s.Stop(1)
+	s.Settings["bucket.key.file"], s.Settings["bucket.history.ms"] = "", "0"
+	s.Start(1)
 	s.awaitRoundError("name the backup's key file")
-	s.stop(1)
+	s.Stop(1)
 	if after := s.allObjects(); !slices.Equal(after, before) {
 		t.Errorf("the objects were %v, and are %v", before, after)
 	}
-	delete(s.settings, "bucket.history.ms")
+	delete(s.Settings, "bucket.history.ms")
 	s.useKeys("keys", oldBucketKey)
-	s.start(1)
+	s.Start(1)
 	s.wantContinued(p)
 }
 
 func TestOneBrokerWithAnotherKeyIsNamed(t *testing.T) {
 	s := newStoppedBucketSite(t)
 	s.useKeys("first", oldBucketKey)
-	s.start(1)
-	s.create("t", []int32{1})
+	s.Start(1)
+	s.Create("t", []int32{1})
 	s.point()
 	s.useKeys("second", newBucketKey)
-	s.start(2)
-	s.awaitFinding("backup-keys-differ", true)
+	s.Start(2)
+	s.AwaitFinding("backup-keys-differ", true)
 	s.klamm("bucket restore t --as back --yes", 1, "broker 2 has the keys")
-	s.create("other", []int32{2})
+	s.Create("other", []int32{2})
 	s.awaitRoundError("broker 2: wrong or missing key")
 
 	s.useKeys("second", oldBucketKey)
@@ -135,40 +135,40 @@ func (s *bucketSite) wantSound() {
 
 func TestVersion2OfObjectsWaitsForTheCluster(t *testing.T) {
 	s := newStoppedBucketSite(t)
-	s.settings["klamm.cluster.version.max"] = "5"
+	s.Settings["klamm.cluster.version.max"] = "5"
 	s.useKeys("keys", oldBucketKey)
-	s.start(1)
-	s.create("t", []int32{1})
+	s.Start(1)
+	s.Create("t", []int32{1})
 	s.awaitRoundError("needs version 6")
 	if all := s.allObjects(); len(all) > 0 {
 		t.Errorf("the bucket has %v", all)
 	}
 	s.useKeys("keys", "unencrypted")
 	p := s.point()
-	s.stop(1)
+	s.Stop(1)
 	for _, key := range s.allObjects() {
 		if object, err := s.store.Get(t.Context(), string(key)); !bytes.HasPrefix(object, []byte("klamm bucket 1\n")) {
 			t.Errorf("%s is %.20q, %v", key, object, err)
 		}
 	}
-	delete(s.settings, "klamm.cluster.version.max")
+	delete(s.Settings, "klamm.cluster.version.max")
 	s.useKeys("keys", oldBucketKey, "unencrypted")
-	s.start(1)
-	s.produce("t", 0)
+	s.Start(1)
+	s.Produce("t", 0)
 	s.wantContinued(p)
 	s.klamm("bucket restore t --as back --wait --yes", 0, "Restored")
-	s.wantEnds("back", 6)
+	s.WantEnds("back", 6)
 }
 
 // These are the steps of docs/guide/backup-encryption.md.
 func TestABackupIsEncryptedLaterAndChangesItsKey(t *testing.T) {
 	s := newBucketSite(t, 1)
-	s.create("t", []int32{1})
+	s.Create("t", []int32{1})
 	want := s.writeTransactions("t")
 	p := s.point()
-	s.stop(1)
+	s.Stop(1)
 	s.useKeys("keys", oldBucketKey)
-	s.start(1)
+	s.Start(1)
 	s.awaitRoundError(`add the line "unencrypted"`)
 	for _, lines := range [][]string{{oldBucketKey, "unencrypted"}, {newBucketKey, oldBucketKey}} {
 		s.useKeys("keys", lines...)
@@ -177,12 +177,12 @@ func TestABackupIsEncryptedLaterAndChangesItsKey(t *testing.T) {
 		s.klamm("bucket prune --all --yes", 0, "Removed all")
 		s.useKeys("keys", lines[0])
 		for _, key := range s.allObjects() {
-			s.check(archive.VerifyObject(t.Context(), s.store, key, archive.Extent{}))
+			s.Check(archive.VerifyObject(t.Context(), s.store, key, archive.Extent{}))
 		}
 		p = s.point()
 	}
 	r := s.rebuilt(p, coord.Rebuild{}, 1)
-	r.start(1)
+	r.Start(1)
 	r.wantRecords("t", want...)
 	r.wantCommitted("t", 5)
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -24,28 +24,28 @@ import (
 // newSiteWithLostDisk returns a broker whose topic "t" had two extents and a committed offset.
 func newSiteWithLostDisk(t *testing.T) (_ *bucketSite, records []string, last archive.Extent) {
 	s := newBucketSite(t, 1)
-	s.create("t", []int32{1})
+	s.Create("t", []int32{1})
 	s.point()
-	s.commit(s.admin(), "t", 2)
+	s.commit(s.Admin(), "t", 2)
 	s.write("t", 0, "end")
 	records, extents := s.committedRecords("t"), s.point().Topics["t"].Partitions[0].Extents
-	s.stop(1)
+	s.Stop(1)
 	s.emptyLogDirs(1)
-	s.start(1)
+	s.Start(1)
 	s.awaitRefusals()
 	return s, records, extents[len(extents)-1]
 }
 
 func (s *bucketSite) emptyLogDirs(id int32) {
 	for _, name := range s.dirs(id, "meta.properties") {
-		s.check(os.RemoveAll(filepath.Dir(name)))
+		s.Check(os.RemoveAll(filepath.Dir(name)))
 	}
 }
 
 // awaitRefusals waits until no partition has a leader, and each waits for a decision.
 func (s *bucketSite) awaitRefusals() {
-	tools := s.tools()
-	s.await("all partitions are offline", func() bool {
+	tools := s.Ops()
+	s.Await("all partitions are offline", func() bool {
 		all, _ := tools.Partitions(s.Context(), "")
 		waiting := slices.DeleteFunc(tools.Recoveries(s.Context()), func(r ops.Recovery) bool {
 			return !strings.Contains(r.String(), "has lost its log")
@@ -56,8 +56,8 @@ func (s *bucketSite) awaitRefusals() {
 }
 
 func (s *bucketSite) write(topic string, partition int32, value string) {
-	client := s.first().client(s, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	s.check(client.ProduceSync(s.Context(), &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)}).FirstErr())
+	client := s.First().Client(s, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	s.Check(client.ProduceSync(s.Context(), &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)}).FirstErr())
 }
 
 // partialPoint waits for a partial point that begins after the call, with a number of partitions that are behind.
@@ -85,8 +85,8 @@ func (s *bucketSite) holdRequests(method, path string) (arrived <-chan struct{},
 
 func TestTheDoctorOffersTheBackupAfterALostDisk(t *testing.T) {
 	s, records, _ := newSiteWithLostDisk(t)
-	state, err := s.tools().Examine(t.Context())
-	s.check(err)
+	state, err := s.Ops().Examine(t.Context())
+	s.Check(err)
 	if findings := fmt.Sprint(state.Findings()); !strings.Contains(findings, "bucket fill") || strings.Contains(findings, "--unclean") {
 		t.Errorf("the doctor says: %s", findings)
 	}
@@ -99,8 +99,8 @@ func TestTheDoctorOffersTheBackupAfterALostDisk(t *testing.T) {
 		if p := s.point(); len(p.Kept) > 0 {
 			t.Errorf("it keeps %+v", p.Kept)
 		}
-		s.stop(1)
-		s.start(1)
+		s.Stop(1)
+		s.Start(1)
 	}
 }
 
@@ -109,9 +109,9 @@ func TestHalfAFillIsNotElectedAfterARestart(t *testing.T) {
 	_, release := s.holdRequests(http.MethodGet, string(last.Object))
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	tools, q := s.tools(), klammapi.BucketFill{Topic: "t"}
+	tools, q := s.Ops(), klammapi.BucketFill{Topic: "t"}
 	plan, err := tools.PlanFill(ctx, q)
-	s.check(err)
+	s.Check(err)
 	err = tools.Fill(ctx, q, plan, func(d klammapi.BucketDownload) {
 		if d.Done > 0 {
 			interrupt()
@@ -120,11 +120,11 @@ func TestHalfAFillIsNotElectedAfterARestart(t *testing.T) {
 	if !ops.Partial.Is(err) {
 		t.Fatal(err)
 	}
-	s.stop(1)
+	s.Stop(1)
 	release()
-	s.start(1)
+	s.Start(1)
 	s.awaitRefusals()
-	if rest, err := s.tools().PlanFill(t.Context(), q); err != nil || rest[0].Bytes >= plan[0].Bytes {
+	if rest, err := s.Ops().PlanFill(t.Context(), q); err != nil || rest[0].Bytes >= plan[0].Bytes {
 		t.Errorf("%+v is left of %+v: %v", rest, plan, err)
 	}
 	s.klamm("bucket fill --yes", 0, "elected leaders")
@@ -140,14 +140,14 @@ func TestAnUncleanElectionDoesNotEmptyTheBackup(t *testing.T) {
 			at = cli.PointTime(kept.Point.Time())
 		}
 	}
-	s.awaitFinding("records-only-in-backup", true)
+	s.AwaitFinding("records-only-in-backup", true)
 	s.klamm("bucket status", 0, "bucket restore t retention.ms=forever --at "+at)
 	s.klamm("bucket prune --yes", 1, "bucket release")
 	s.klamm("bucket restore t --as back --yes", 1, "--at "+at+" has offsets 0 to 3 of t-0")
 	s.klamm("bucket restore t --as back --yes --wait --at "+at, 0, "Restored")
 	s.wantRecords("back", records...)
 	s.klamm("bucket release --yes", 0, "Released")
-	s.awaitFinding("records-only-in-backup", false)
+	s.AwaitFinding("records-only-in-backup", false)
 	s.klamm("bucket prune --yes", 0, "Removed all")
 }
 
@@ -155,9 +155,9 @@ func TestThePointBeforeALostSegmentIsKept(t *testing.T) {
 	s := newBucketSite(t, 1)
 	s.writeOld("t", "--config retention.ms=-1", 10)
 	s.point()
-	s.stop(1)
-	s.check(os.Remove(s.dirs(1, "t-0/*000.log")[0]))
-	s.start(1)
+	s.Stop(1)
+	s.Check(os.Remove(s.dirs(1, "t-0/*000.log")[0]))
+	s.Start(1)
 	s.point()
 	if kept := s.point().Kept; len(kept) != 1 || kept[0].Losses[0].From != 0 {
 		t.Errorf("it keeps %+v", kept)
@@ -166,57 +166,57 @@ func TestThePointBeforeALostSegmentIsKept(t *testing.T) {
 
 func TestAPartitionOfALostBrokerIsFilledOnAnother(t *testing.T) {
 	s := newBucketSite(t, 1)
-	s.start(2)
-	s.create("t", []int32{2})
+	s.Start(2)
+	s.Create("t", []int32{2})
 	s.point()
-	s.stop(2)
+	s.Stop(2)
 	s.partialPoint(1)
 	s.klamm("bucket fill --yes", 1, "Start broker 2")
-	_, err := s.admin().AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {1}}})
-	s.check(err)
-	tools := s.tools()
-	s.await("the new replica", func() bool {
+	_, err := s.Admin().AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {1}}})
+	s.Check(err)
+	tools := s.Ops()
+	s.Await("the new replica", func() bool {
 		plan, err := tools.PlanFill(t.Context(), klammapi.BucketFill{})
 		return err == nil && len(plan[0].Brokers) > 0
 	})
 	s.klamm("bucket fill --yes", 0, "elected leaders")
-	s.wantEnds("t", 3)
+	s.WantEnds("t", 3)
 }
 
 func TestEachPartitionIsRestoredWithItsNewestCopy(t *testing.T) {
 	s := newBucketSite(t, 1)
-	producer := s.first().client(t, kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer := s.First().Client(t, kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	_, _, err := producer.ProducerID(t.Context())
-	s.check(err)
-	s.start(2)
-	s.create("t", []int32{1}, []int32{2})
+	s.Check(err)
+	s.Start(2)
+	s.Create("t", []int32{1}, []int32{2})
 	s.point()
-	s.stop(2)
+	s.Stop(2)
 	s.write("t", 0, "late")
 	s.partialPoint(1)
 	s.klamm("bucket restore t --as plain --wait --yes", 0, "t-1 is as of")
-	s.wantEnds("plain", 4, 3)
+	s.WantEnds("plain", 4, 3)
 
-	s.check(producer.BeginTransaction())
-	s.check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
-	s.check(producer.EndTransaction(t.Context(), kgo.TryCommit))
+	s.Check(producer.BeginTransaction())
+	s.Check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+	s.Check(producer.EndTransaction(t.Context(), kgo.TryCommit))
 	s.partialPoint(1)
 	s.klamm("bucket restore t --as torn --yes", 1, "transactions of t-0 may be torn")
 	s.klamm("bucket restore plain --as other --dry-run", 0, "Would restore")
 	s.klamm("bucket restore t --as torn --partial --wait --yes", 0, "Restored")
-	s.wantEnds("torn", 6, 3)
+	s.WantEnds("torn", 6, 3)
 }
 
 func TestAPruneCanBeCancelled(t *testing.T) {
 	s := newBucketSite(t, 1)
-	s.create("t", []int32{1})
+	s.Create("t", []int32{1})
 	before := s.point()
 	arrived, release := s.holdRequests(http.MethodPut, archive.Tails)
-	s.check(s.tools().PruneBucket(t.Context(), klammapi.BucketPrune{All: true}))
+	s.Check(s.Ops().PruneBucket(t.Context(), klammapi.BucketPrune{All: true}))
 	<-arrived
 	s.klamm("bucket prune --cancel", 0, "Cancelled")
 	release()
-	if p := s.point(); p.Floor != 0 || s.load(before.Key.Time()).Key != before.Key || s.tools().AwaitPruned(t.Context()) == nil {
+	if p := s.point(); p.Floor != 0 || s.load(before.Key.Time()).Key != before.Key || s.Ops().AwaitPruned(t.Context()) == nil {
 		t.Errorf("the prune has succeeded: %+v", p.Head)
 	}
 }
@@ -228,7 +228,7 @@ func TestRecordsOfARunningRoundOutlastTheirDeletion(t *testing.T) {
 	s.point()
 	arrived, endRound := s.holdRequests(http.MethodPut, archive.Points)
 	<-arrived
-	s.create(topic, []int32{1})
+	s.Create(topic, []int32{1})
 	arrived, beginUploads := s.holdRequests(http.MethodPut, archive.States)
 	endRound()
 	<-arrived

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ import (
 // joinGroups returns the commits of a static and a dynamic member of each protocol, and of a non-member.
 func (s *bucketSite) joinGroups(topic string) []kmsg.OffsetCommitRequest {
 	commits := []kmsg.OffsetCommitRequest{{Group: "assigning", Generation: -1}}
-	cl, ctx := s.first().client(s), s.Context()
+	cl, ctx := s.First().Client(s), s.Context()
 	for i, instance := range []*string{nil, new("static")} {
 		member := kmsg.OffsetCommitRequest{Group: fmt.Sprint("consumer", i), MemberID: "old", InstanceID: instance}
 		member.Generation = s.joinByHeartbeat(cl, member.Group, member.MemberID, instance, topic)
@@ -26,8 +26,8 @@ func (s *bucketSite) joinGroups(topic string) []kmsg.OffsetCommitRequest {
 		if instance != nil {
 			options = append(options, kgo.InstanceID(*instance))
 		}
-		consumer := s.first().client(s, options...)
-		s.check(consumer.PollFetches(ctx).Err())
+		consumer := s.First().Client(s, options...)
+		s.Check(consumer.PollFetches(ctx).Err())
 		classic.MemberID, classic.Generation = consumer.GroupMetadata()
 		commits = append(commits, classic, member)
 	}
@@ -42,36 +42,36 @@ func TestNoPositionOfALostClusterCanBeCommitted(t *testing.T) {
 
 func testLostPositions(t *testing.T, version int) {
 	s := newBucketSite(t)
-	maps.Copy(s.settings, map[string]string{"klamm.cluster.version.max": fmt.Sprint(version), "offsets.topic.replication.factor": "1",
+	maps.Copy(s.Settings, map[string]string{"klamm.cluster.version.max": fmt.Sprint(version), "offsets.topic.replication.factor": "1",
 		"transaction.state.log.replication.factor": "1"})
-	s.start(1)
-	s.create("t", []int32{1})
+	s.Start(1)
+	s.Create("t", []int32{1})
 	commits := s.joinGroups("t")
-	producer, epoch, err := s.first().client(t, kgo.TransactionalID("x")).ProducerID(t.Context())
-	s.check(err)
+	producer, epoch, err := s.First().Client(t, kgo.TransactionalID("x")).ProducerID(t.Context())
+	s.Check(err)
 	p := s.point()
 	id := p.Topics["t"].ID
 	commit := func(cl *kgo.Client, q kmsg.OffsetCommitRequest, offset int64) error {
 		q.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", TopicID: id,
 			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
 		resp, err := q.RequestWith(t.Context(), cl)
-		s.check(err)
+		s.Check(err)
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	}
-	s.produce("t", 0)
+	s.Produce("t", 0)
 	for _, q := range commits {
-		s.check(commit(s.first().client(t), q, 6))
+		s.Check(commit(s.First().Client(t), q, 6))
 	}
 
 	r := s.rebuilt(p, coord.Rebuild{}, 1)
-	r.start(1)
-	r.produce("t", 0)
-	old := r.first().client(t)
+	r.Start(1)
+	r.Produce("t", 0)
+	old := r.First().Client(t)
 	for _, q := range commits {
 		// The commit of a member is discarded, unless the restore point lacks the member.
 		refusal := commit(old, q, 6)
-		offsets, err := kadm.NewClient(r.first().client(t)).FetchOffsets(t.Context(), q.Group)
-		r.check(err)
+		offsets, err := kadm.NewClient(r.First().Client(t)).FetchOffsets(t.Context(), q.Group)
+		r.Check(err)
 		if len(offsets) > 0 || q.Generation < 0 && !errors.Is(refusal, kerr.IllegalGeneration) {
 			t.Errorf("group %s: the commit gets %v, and leaves the offsets %v", q.Group, refusal, offsets)
 		}
@@ -85,12 +85,12 @@ func testLostPositions(t *testing.T, version int) {
 	}
 
 	// Positions within the point, restarted consumers and operators pass.
-	r.check(commit(old, commits[0], 3))
-	restarted := r.first().client(t)
+	r.Check(commit(old, commits[0], 3))
+	restarted := r.First().Client(t)
 	_, err = kadm.NewClient(restarted).FetchOffsets(t.Context(), "assigning")
-	r.check(errors.Join(err, commit(restarted, commits[0], 4)))
-	r.check(commit(r.first().client(t), commits[0], 5)) // it has connected again
-	r.wantOf("consumer-groups --reset-offsets --group reset --topic t --to-latest --execute", "6")
+	r.Check(errors.Join(err, commit(restarted, commits[0], 4)))
+	r.Check(commit(r.First().Client(t), commits[0], 5)) // it has connected again
+	r.ToolPrints("consumer-groups --reset-offsets --group reset --topic t --to-latest --execute", "6")
 	r.klamm("partition losses --dismiss", 0, "")
-	r.check(commit(old, kmsg.OffsetCommitRequest{Group: "seeking", Generation: -1}, 6))
+	r.Check(commit(old, kmsg.OffsetCommitRequest{Group: "seeking", Generation: -1}, 6))
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -19,9 +19,11 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/coord/migrate"
+	"klamm/internal/node"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/tests3"
 )
@@ -95,21 +97,21 @@ func benchmarkRestore(b *testing.B, megabytes int, way *link) {
 	source, err := archive.Open(s3.URL, s3.Credentials, "")
 	check(err)
 	source = source.Via(objstore.Attended(source.Store, nil))
-	lost := start(b, configure(b, b.TempDir(), settings))
-	_, err = kadm.NewClient(lost.client(b)).CreateTopic(ctx, 4, 1, nil, "t")
+	lost := testbroker.Start(b, testbroker.Config(b, b.TempDir(), settings))
+	_, err = kadm.NewClient(lost.Client(b)).CreateTopic(ctx, 4, 1, nil, "t")
 	check(err)
 	writeRandom(b, lost, "t", megabytes)
 	testcluster.Await(b, "the backup has all records", func() (bool, string) {
 		p, err := bucket.NewestPoint(ctx, source, time.Time{})
 		return err == nil && p.Topics["t"].Bytes() > int64(megabytes)*1e6, fmt.Sprint(err)
 	})
-	check(lost.stop())
+	check(lost.Stop())
 
 	s3.Inject(way.serve)
 	b.SetBytes(int64(megabytes) * 1e6)
 	for b.Loop() {
 		dir, engine := b.TempDir(), memstore.New()
-		r := bucket.Rebuilding{URL: s3.URL, Bucket: source, Config: configure(b, dir, settings), Disks: vfs.OSDisks{},
+		r := bucket.Rebuilding{URL: s3.URL, Bucket: source, Config: testbroker.Config(b, dir, settings), Disks: vfs.OSDisks{},
 			Brokers: func(former []cluster.BrokerID) ([]cluster.BrokerID, error) { return former, nil }}
 		r.Point, err = bucket.NewestPoint(ctx, source, time.Time{})
 		check(err)
@@ -117,9 +119,9 @@ func benchmarkRestore(b *testing.B, megabytes int, way *link) {
 		check(err)
 		_, err = migrate.Copy(ctx, plan.State.Tree, engine.Client(), nil)
 		check(err)
-		restored := startWith(b, Options{Config: r.Config, Coordination: coordinationOn(engine.Client())})
+		restored := testbroker.StartWith(b, node.Options{Config: r.Config, Coordination: testbroker.Coordination(engine.Client())})
 		b.StopTimer()
-		check(errors.Join(restored.stop(), os.RemoveAll(dir)))
+		check(errors.Join(restored.Stop(), os.RemoveAll(dir)))
 		b.StartTimer()
 	}
 	b.ReportMetric(float64(way.requests.Load())/float64(b.N), "requests/op")

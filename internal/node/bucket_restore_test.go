@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"crypto/rand"
@@ -10,19 +10,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord"
+	"klamm/internal/node"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/tests3"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // writeRandom fills a topic with records that no codec shrinks.
-func writeRandom(t testing.TB, r *running, topic string, megabytes int) {
+func writeRandom(t testing.TB, r *testbroker.Broker, topic string, megabytes int) {
 	t.Helper()
-	cl := r.client(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	cl := r.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	for range 2 * megabytes {
 		value := make([]byte, 500_000)
 		_, _ = rand.Read(value) // it never fails
@@ -45,8 +47,8 @@ func (s *bucketSite) failObject(key archive.Key, fault tests3.Fault) {
 
 func TestADownloadWaitsForTheBucketAndContinuesAfterARestart(t *testing.T) {
 	s := newBucketSite(t, 1)
-	s.create("t", []int32{1})
-	writeRandom(t, s.first(), "t", 10)
+	s.Create("t", []int32{1})
+	writeRandom(t, s.First(), "t", 10)
 	p := s.point()
 	extents := p.Topics["t"].Partitions[0].Extents
 	before := klammapi.Bytes(archive.Bytes(extents[:len(extents)-1]))
@@ -54,21 +56,21 @@ func TestADownloadWaitsForTheBucketAndContinuesAfterARestart(t *testing.T) {
 
 	s.failObject(extents[len(extents)-1].Object, tests3.Page(http.StatusNotFound, "404 page not found"))
 	s.klamm("bucket restore t --as copy --skip-damaged --yes", 0, "Restoring copy")
-	starting, _, _ := begin(t, Options{Config: configure(t, r.home(1), r.settings), Coordination: coordinationOn(r.engine.Client())})
+	starting := testbroker.Begin(t, node.Options{Config: testbroker.Config(t, r.Home(1), r.Settings), Coordination: testbroker.Coordination(r.Engine.Client())})
 	s.awaitStatus("the cause", func(b *klammapi.Bucket) bool {
 		d := b.Downloads[0]
 		return d.Done == before && d.Left > 0 && strings.Contains(d.Problem, "404")
 	})
 	waits := regexp.MustCompile(fmt.Sprint(before, " of .* It waits: .*404"))
-	s.await("the cause in the log", func() bool { return waits.MatchString(starting.log.String()) })
-	s.stop(1)
-	_ = starting.stop() // it reports the interruption
+	s.Await("the cause in the log", func() bool { return waits.MatchString(starting.Log.String()) })
+	s.Stop(1)
+	_ = starting.Stop() // it reports the interruption
 
 	s.failObject(extents[0].Object, tests3.Refuse(http.StatusServiceUnavailable, "SlowDown")) // they must have kept it
 	for topic, site := range map[string]*bucketSite{"copy": s, "t": r} {
-		site.start(1)
-		site.wantEnds(topic, 23)
-		site.check(site.first().client(t).ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("end")}).FirstErr())
+		site.Start(1)
+		site.WantEnds(topic, 23)
+		site.Check(site.First().Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("end")}).FirstErr())
 		if got := len(site.committedRecords(topic)); got != 24 {
 			t.Errorf("%s has %d records", topic, got)
 		}
@@ -81,14 +83,14 @@ func TestCompactedValuesStayGoneAfterARestore(t *testing.T) {
 		"--config trash.retention.ms=0", 2)
 	early := s.point()
 	s.set("table", "min.compaction.lag.ms=0")
-	s.await("the compaction", func() bool { return len(s.committedRecords("table")) == 3 })
+	s.Await("the compaction", func() bool { return len(s.committedRecords("table")) == 3 })
 	p := s.point()
 	if p.Topics["table"].Bytes() != early.Topics["table"].Bytes() {
 		t.Fatal("the copy has lost the old values, so this test shows nothing")
 	}
-	s.stop(1, 2)
-	s.settings["log.cleaner.enable"] = "false"
-	s.start(1, 2)
+	s.Stop(1, 2)
+	s.Settings["log.cleaner.enable"] = "false"
+	s.Start(1, 2)
 	s.klamm(fmt.Sprint("bucket restore table --as early --wait --yes --at ", early.Key.Time().UnixMilli()), 0, "Restored")
 	if got := s.committedRecords("early"); len(got) != 10 {
 		t.Errorf("a log that was not compacted returns as %v", got)
@@ -96,16 +98,16 @@ func TestCompactedValuesStayGoneAfterARestore(t *testing.T) {
 	s.klamm(fmt.Sprint("bucket restore table --as copy --wait --yes --at ", p.Key.Time().UnixMilli()), 0, "Restored")
 	s.wantRecords("copy", "77", "88", "9end") // the last one replaces 7, but compaction had not reached it
 	r := s.rebuilt(p, coord.Rebuild{}, 1, 2)
-	r.start(1, 2)
+	r.Start(1, 2)
 	r.wantRecords("table", "77", "88", "9end")
 	logs := map[int32]string{}
-	for id, broker := range r.brokers {
-		if strings.Contains(broker.log.String(), "have not yet said") {
+	for id, broker := range r.Brokers {
+		if strings.Contains(broker.Log.String(), "have not yet said") {
 			t.Errorf("broker %d warns of ordinary elections", id)
 		}
 		for _, file := range r.dirs(id, "table-0/*.log*") {
 			data, err := os.ReadFile(file)
-			r.check(err)
+			r.Check(err)
 			logs[id] += string(data)
 		}
 	}
@@ -123,22 +125,22 @@ func (smallDisks) Usage(string) (vfs.Usage, error) {
 
 func TestARestoreChecksFirst(t *testing.T) {
 	s := newBucketSite(t, 1)
-	s.stop(1)
-	s.settings["log.retention.hours"] = "720"
-	s.start(1)
-	s.create("t", []int32{1})
+	s.Stop(1)
+	s.Settings["log.retention.hours"] = "720"
+	s.Start(1)
+	s.Create("t", []int32{1})
 	s.klamm("topic create vault bucket.copy=false deletion.protection=true", 0, "Created")
-	s.wantOf("configs --alter --user admin --add-config SCRAM-SHA-512=[password=former]", "Completed")
-	s.awaitFinding("backup-skips-topic", true)
+	s.ToolPrints("configs --alter --user admin --add-config SCRAM-SHA-512=[password=former]", "Completed")
+	s.AwaitFinding("backup-skips-topic", true)
 	p := s.point()
 	s.klamm("bucket status", 0, "not copied: vault")
-	s.stop(1)
-	delete(s.settings, "log.retention.hours")
-	s.settings["log.trash.disk.percent"], s.settings["bucket.interval.ms"] = "100", "3600000"
-	s.start(1)
+	s.Stop(1)
+	delete(s.Settings, "log.retention.hours")
+	s.Settings["log.trash.disk.percent"], s.Settings["bucket.interval.ms"] = "100", "3600000"
+	s.Start(1)
 	restore := fmt.Sprint("bucket restore t --as copy --dry-run --at ", p.Key.Time().UnixMilli())
 	s.klamm(restore, 0, "It gets retention.ms=2592000000")
-	s.check(s.store.Delete(t.Context(), string(p.Topics["t"].Partitions[0].Extents[0].Object)))
+	s.Check(s.store.Delete(t.Context(), string(p.Topics["t"].Partitions[0].Extents[0].Object)))
 	s.klamm(restore, 1, "of t-0")
 	s.klamm(restore+" --skip-damaged", 0, "left out")
 
@@ -156,23 +158,23 @@ func TestARestoreChecksFirst(t *testing.T) {
 	wantAll(err, "of t-0", "room for 0 B", "\n  log.retention.ms=2592000000")
 	r.Disks, r.SkipDamaged, r.Accept = vfs.OSDisks{}, true, []string{"log.retention.ms"}
 	r.Config.InitialUsers = filepath.Join(t.TempDir(), "users")
-	s.check(os.WriteFile(r.Config.InitialUsers, []byte("admin=another"), 0o600))
+	s.Check(os.WriteFile(r.Config.InitialUsers, []byte("admin=another"), 0o600))
 	plan, err := r.Plan(t.Context())
-	s.check(err)
+	s.Check(err)
 	wantAll(plan.Notes, "of t-0", "had log.retention.ms=2592000000", "without records: vault", "for admin will not work")
 }
 
 func TestMetadataFromBeforeTheFirstPointCanAdoptTheBucket(t *testing.T) {
 	s := newBucketSite(t, 1)
-	s.create("t", []int32{1})
+	s.Create("t", []int32{1})
 	s.point()
-	s.stop(1)
-	_, err := s.engine.Client().Multi(t.Context(), coord.Delete(coord.BucketPath, coord.AnyVersion))
-	s.check(err)
-	s.start(1)
+	s.Stop(1)
+	_, err := s.Engine.Client().Multi(t.Context(), coord.Delete(coord.BucketPath, coord.AnyVersion))
+	s.Check(err)
+	s.Start(1)
 	s.awaitStatus("the advice", func(b *klammapi.Bucket) bool { return strings.Contains(b.Error, "klamm bucket adopt") })
-	tools := s.tools()
-	s.await("the adoption", func() bool { return tools.AdoptBucket(t.Context()) == nil })
+	tools := s.Ops()
+	s.Await("the adoption", func() bool { return tools.AdoptBucket(t.Context()) == nil })
 	if got := s.point().Topics["t"].Partitions[0]; got.End != 3 {
 		t.Errorf("the copy is %+v", got)
 	}

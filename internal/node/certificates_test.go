@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -8,25 +8,27 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/testkit/testbroker"
 )
 
 // KIP-226: a client changes the key of a listener, and the store contains it encoded. An unreadable key is rejected.
 func TestTheCertificatesOfAListenerAreChangedWhileTheBrokerRuns(t *testing.T) {
-	before, oldClient := certificate(t)
-	after, newClient := certificate(t)
+	before, oldClient := testbroker.Certificate(t)
+	after, newClient := testbroker.Certificate(t)
 	dir := t.TempDir()
-	properties := configure(t, dir, with(before, map[string]string{
+	properties := testbroker.Config(t, dir, testbroker.Settings(before, map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "security.inter.broker.protocol": "PLAINTEXT", "password.encoder.secret": "s",
 	}))
-	r := start(t, properties)
-	addrs := strings.Fields(r.listeners)
+	r := testbroker.Start(t, properties)
+	addrs := strings.Fields(r.Listeners)
 	seed := kgo.SeedBrokers(strings.TrimPrefix(addrs[1], "SSL://"))
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	if err := r.client(t, seed, kgo.DialTLSConfig(oldClient)).Ping(ctx); err != nil {
+	if err := r.Client(t, seed, kgo.DialTLSConfig(oldClient)).Ping(ctx); err != nil {
 		t.Fatal(err)
 	}
-	admin := kadm.NewClient(r.client(t, kgo.SeedBrokers(strings.TrimPrefix(addrs[0], "PLAINTEXT://"))))
+	admin := kadm.NewClient(r.Client(t, kgo.SeedBrokers(strings.TrimPrefix(addrs[0], "PLAINTEXT://"))))
 	set := func(keys ...string) error {
 		var changes []kadm.AlterConfig
 		for _, k := range keys {
@@ -46,7 +48,7 @@ func TestTheCertificatesOfAListenerAreChangedWhileTheBrokerRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	for { // brokers follow a change shortly after its answer
-		err := r.client(t, seed, kgo.DialTLSConfig(newClient), kgo.RequestRetries(0)).Ping(ctx)
+		err := r.Client(t, seed, kgo.DialTLSConfig(newClient), kgo.RequestRetries(0)).Ping(ctx)
 		if err == nil {
 			break
 		}
@@ -56,7 +58,7 @@ func TestTheCertificatesOfAListenerAreChangedWhileTheBrokerRuns(t *testing.T) {
 			t.Fatalf("with the new certificate: %v", err)
 		}
 	}
-	if err := r.client(t, seed, kgo.DialTLSConfig(oldClient), kgo.RequestRetries(0)).Ping(ctx); err == nil {
+	if err := r.Client(t, seed, kgo.DialTLSConfig(oldClient), kgo.RequestRetries(0)).Ping(ctx); err == nil {
 		t.Error("the old certificate is still shown")
 	}
 	described, err := admin.DescribeBrokerConfigs(ctx, 1)

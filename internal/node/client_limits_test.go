@@ -3,25 +3,12 @@ package node
 import (
 	"log/slog"
 	"math"
-	"runtime"
-	"runtime/debug"
 	"strings"
 	"syscall"
 	"testing"
 
-	"klamm/internal/base/memory"
 	"klamm/internal/protocol/config"
 )
-
-func TestTheCollectorKnowsTheLimitOfTheProcess(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux reports the limit")
-	}
-	start(t, configure(t, t.TempDir(), nil))
-	if got := debug.SetMemoryLimit(-1); got >= memory.Own() || got < memory.Own()/4*3 {
-		t.Errorf("the collector's limit is %d bytes, and the process may use %d", got, memory.Own())
-	}
-}
 
 func TestConnectionsLeaveFilesForLogs(t *testing.T) {
 	var files syscall.Rlimit

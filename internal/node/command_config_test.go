@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/doctor"
 	"klamm/internal/tools/kafkatool"
@@ -21,27 +22,27 @@ import (
 
 // klamm's own tools read the same client properties as Kafka's tools.
 func TestToolsConnectWithTheirClientProperties(t *testing.T) {
-	keys, _ := certificate(t)
+	keys, _ := testbroker.Certificate(t)
 	const plainUser = `org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";`
 	for _, c := range []struct {
 		protocol, mechanism string
 		broker, client      map[string]string
 	}{
-		{"SSL", "", with(keys, map[string]string{"ssl.client.auth": "required"}), keys},
-		{"SASL_PLAINTEXT", "PLAIN", map[string]string{"listener.name.sasl_plaintext.plain.sasl.jaas.config": plainUsers}, map[string]string{"sasl.jaas.config": plainUser}},
-		{"SASL_SSL", "SCRAM-SHA-512", with(keys, map[string]string{"listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config": scramLogin}),
-			map[string]string{"sasl.jaas.config": scramLogin, "ssl.truststore.certificates": keys["ssl.truststore.certificates"]}},
+		{"SSL", "", testbroker.Settings(keys, map[string]string{"ssl.client.auth": "required"}), keys},
+		{"SASL_PLAINTEXT", "PLAIN", map[string]string{"listener.name.sasl_plaintext.plain.sasl.jaas.config": testbroker.PlainUsers}, map[string]string{"sasl.jaas.config": plainUser}},
+		{"SASL_SSL", "SCRAM-SHA-512", testbroker.Settings(keys, map[string]string{"listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config": testbroker.ScramLogin}),
+			map[string]string{"sasl.jaas.config": testbroker.ScramLogin, "ssl.truststore.certificates": keys["ssl.truststore.certificates"]}},
 	} {
 		t.Run(c.protocol, func(t *testing.T) {
 			t.Parallel()
-			set := with(map[string]string{"listeners": c.protocol + "://127.0.0.1:0", "security.inter.broker.protocol": c.protocol}, c.broker)
-			client := with(c.client, map[string]string{"security.protocol": c.protocol})
+			set := testbroker.Settings(map[string]string{"listeners": c.protocol + "://127.0.0.1:0", "security.inter.broker.protocol": c.protocol}, c.broker)
+			client := testbroker.Settings(c.client, map[string]string{"security.protocol": c.protocol})
 			if c.mechanism != "" {
 				set["sasl.enabled.mechanisms"], set["sasl.mechanism.inter.broker.protocol"] = c.mechanism, c.mechanism
 				client["sasl.mechanism"] = c.mechanism
 			}
-			r := start(t, configure(t, t.TempDir(), set))
-			addr := r.addr
+			r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), set))
+			addr := r.Addr
 			file := writeProperties(t, client)
 			var stdout, stderr strings.Builder
 			if exit := kafkatool.Main(t.Context(), "kafka-topics.sh", []string{"--bootstrap-server", addr, "--command-config", file, "--create", "--topic", "seen"}, nil, &stdout, &stderr); exit != 0 {
@@ -58,7 +59,7 @@ func TestToolsConnectWithTheirClientProperties(t *testing.T) {
 			if err != nil || len(answers.Brokers) != 1 || answers.Brokers[0].Err != "" || len(answers.Brokers[0].Topics) != 1 {
 				t.Errorf("the doctor gets %+v, %v", answers, err)
 			}
-			short := writeProperties(t, with(client, map[string]string{"default.api.timeout.ms": "300", "security.protocol": "PLAINTEXT"}))
+			short := writeProperties(t, testbroker.Settings(client, map[string]string{"default.api.timeout.ms": "300", "security.protocol": "PLAINTEXT"}))
 			if exit := kafkatool.Main(context.Background(), "kafka-topics.sh", []string{"--bootstrap-server", addr, "--command-config", short, "--list"}, nil, &stdout, &stderr); exit == 0 {
 				t.Error("a tool gets in without")
 			}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"cmp"
@@ -10,13 +10,14 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
 func TestTheConsoleRemovesABrokerAndBalancesTheCluster(t *testing.T) {
 	t.Parallel()
-	cluster, stop := runDevClusterWith(t, t.TempDir(), 3, map[string]string{"web.access": "full"})
+	cluster, stop := testbroker.Dev(t, t.TempDir(), 3, map[string]string{"web.access": "full"})
 	defer stop()
 	c, err := ops.Open(t.Context(), cluster.Bootstrap)
 	if err != nil {
@@ -39,11 +40,11 @@ func TestTheConsoleRemovesABrokerAndBalancesTheCluster(t *testing.T) {
 	await := func(want string, load func() string) {
 		t.Helper()
 		if !testcluster.Poll(t, func() bool { page = html.UnescapeString(load()); return strings.Contains(page, want) }) {
-			t.Fatalf("without %q: %s", want, cmp.Or(mainPart(page), page))
+			t.Fatalf("without %q: %s", want, cmp.Or(testbroker.MainPart(page), page))
 		}
 	}
 	open := func(path string) func() string {
-		return func() string { _, body, _ := get(t, cluster.Web+path); return body }
+		return func() string { _, body, _ := testbroker.Get(t, cluster.Web+path); return body }
 	}
 	// press opens a preview and presses its button.
 	press := func(path string) func() string {

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -7,13 +7,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/testkit/testbroker"
 )
 
 // The console reads records in the broker's process. A small batch must not take much of its memory, and batches that
 // are only large together are all read.
 func TestTheConsoleLimitsTheMemoryOfCompressedBatches(t *testing.T) {
-	c := start(t, configure(t, t.TempDir(), nil))
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.TrimPrefix(c.listeners, "PLAINTEXT://")), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	c := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.TrimPrefix(c.Listeners, "PLAINTEXT://")), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(90<<20))
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +42,7 @@ func TestTheConsoleLimitsTheMemoryOfCompressedBatches(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, last := rowsOfAllPages(t, c.web, "/topics/"+tc.topic+"?from=oldest&filter=nothing"); !strings.Contains(last, tc.want) {
+		if _, last := rowsOfAllPages(t, c.Web, "/topics/"+tc.topic+"?from=oldest&filter=nothing"); !strings.Contains(last, tc.want) {
 			t.Errorf("topic %s: the page lacks %q: %s", tc.topic, tc.want, last)
 		}
 	}

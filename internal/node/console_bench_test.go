@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
+
+	"klamm/internal/testkit/testbroker"
 )
 
 func processorTime(b *testing.B) time.Duration {
@@ -32,20 +34,20 @@ func BenchmarkConsolePage(b *testing.B) {
 		written            bool
 	}{{2000, 1, true}, {10_000, 10, false}} {
 		b.Run(fmt.Sprint("partitions=", size.topics*size.partitions), func(b *testing.B) {
-			c := start(b, configure(b, b.TempDir(), nil))
+			c := testbroker.Start(b, testbroker.Config(b, b.TempDir(), nil))
 			createTopics(b, c, size.topics, size.partitions, size.written)
 			time.Sleep(10 * time.Second) // the broker completes the files of idle logs after 5 seconds
 			for _, page := range benchmarkedPages {
-				b.Run("idle"+page, func(b *testing.B) { benchmarkPage(b, c.web+page, 1100*time.Millisecond) })
-				b.Run("busy"+page, func(b *testing.B) { benchmarkPage(b, c.web+page, 0) })
+				b.Run("idle"+page, func(b *testing.B) { benchmarkPage(b, c.Web+page, 1100*time.Millisecond) })
+				b.Run("busy"+page, func(b *testing.B) { benchmarkPage(b, c.Web+page, 0) })
 			}
 		})
 	}
 }
 
 // createTopics creates topics. If written is set, each gets a record with another size.
-func createTopics(b *testing.B, c *running, topics, partitions int, written bool) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.TrimPrefix(c.listeners, "PLAINTEXT://")), kgo.ProducerBatchCompression(kgo.NoCompression()))
+func createTopics(b *testing.B, c *testbroker.Broker, topics, partitions int, written bool) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.TrimPrefix(c.Listeners, "PLAINTEXT://")), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		b.Fatal(err)
 	}

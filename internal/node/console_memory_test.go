@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bufio"
@@ -17,14 +17,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testsize"
 )
 
 // startWithTinyRecords starts a broker with the least memory for clients. Its topic t has a batch that takes about 40
 // times its size when it is decoded. The first record names a schema.
-func startWithTinyRecords(t *testing.T, records int, registry string) (r *running, writeAgain func()) {
-	r = start(t, configure(t, t.TempDir(), map[string]string{"klamm.client.memory.max": fmt.Sprint(64 << 20), "web.schema.registry.url": registry}))
-	cl := r.client(t)
+func startWithTinyRecords(t *testing.T, records int, registry string) (r *testbroker.Broker, writeAgain func()) {
+	r = testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"klamm.client.memory.max": fmt.Sprint(64 << 20), "web.schema.registry.url": registry}))
+	cl := r.Client(t)
 	topic, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, "t")
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +36,7 @@ func startWithTinyRecords(t *testing.T, records int, registry string) (r *runnin
 		for range records {
 			b.Append(time.Now().UnixMilli(), nil, nil)
 		}
-		writeBatch(t, cl, topic, b)
+		testbroker.WriteBatch(t, cl, topic, b)
 	}
 	write()
 	return r, write
@@ -80,7 +81,7 @@ func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
 			all.Go(func() {
 				// The collections slow the broker down. A page that runs out of time retries by itself, and so does this.
 				for try := 0; try == 0 || try < 10 && ranOutOfTime.MatchString(bodies[i]); try++ {
-					if resp, err := http.Get(r.web + "/topics/t?from=oldest&filter=nothing"); err == nil {
+					if resp, err := http.Get(r.Web + "/topics/t?from=oldest&filter=nothing"); err == nil {
 						body, _ := io.ReadAll(resp.Body)
 						bodies[i] = string(body)
 						resp.Body.Close()
@@ -95,24 +96,24 @@ func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
 	}
 	for _, body := range bodies {
 		if !strings.Contains(body, "Checked ") && !strings.Contains(body, "klamm.client.memory.max") {
-			t.Errorf("a page has neither records nor the setting: %s", mainPart(body))
+			t.Errorf("a page has neither records nor the setting: %s", testbroker.MainPart(body))
 		}
 	}
-	if used := r.clientMemory(t); used > 1<<20 {
+	if used := clientMemory(t, r); used > 1<<20 {
 		t.Errorf("%d bytes count afterwards", used)
 	}
-	if _, body := r.get(t, "/topics/t?from=oldest&filter=nothing&as=text"); !strings.Contains(body, "Checked ") {
-		t.Errorf("a later page has no records: %s", mainPart(body))
+	if _, body := r.Get(t, "/topics/t?from=oldest&filter=nothing&as=text"); !strings.Contains(body, "Checked ") {
+		t.Errorf("a later page has no records: %s", testbroker.MainPart(body))
 	}
 }
 
 func TestAPageAndATailNameTheSettingIfABatchDoesNotFit(t *testing.T) {
 	t.Parallel()
 	r, writeAgain := startWithTinyRecords(t, 90_000, "")
-	if _, body := r.get(t, "/topics/t"); !strings.Contains(body, "klamm.client.memory.max") {
-		t.Errorf("the page lacks the setting: %.500s", mainPart(body))
+	if _, body := r.Get(t, "/topics/t"); !strings.Contains(body, "klamm.client.memory.max") {
+		t.Errorf("the page lacks the setting: %.500s", testbroker.MainPart(body))
 	}
-	resp, err := http.Get(r.web + "/topics/t/tail")
+	resp, err := http.Get(r.Web + "/topics/t/tail")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +136,12 @@ func TestARecordIsDecodedOnlyWithMemoryForIt(t *testing.T) {
 	}))
 	defer registry.Close()
 	r, _ := startWithTinyRecords(t, 0, registry.URL)
-	if _, body := r.get(t, "/topics/t"); !strings.Contains(body, "klamm.client.memory.max") || strings.Contains(body, "cannot decode") {
-		t.Errorf("the page does not say that the record needs too much memory: %.500s", mainPart(body))
+	if _, body := r.Get(t, "/topics/t"); !strings.Contains(body, "klamm.client.memory.max") || strings.Contains(body, "cannot decode") {
+		t.Errorf("the page does not say that the record needs too much memory: %.500s", testbroker.MainPart(body))
 	}
+}
+
+// clientMemory returns the metric of the memory that clients use.
+func clientMemory(t *testing.T, r *testbroker.Broker) int {
+	return r.Gauge(t, "klamm_client_memory_bytes")
 }

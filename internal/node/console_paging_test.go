@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/testkit/testbroker"
 )
 
 var (
@@ -23,13 +25,13 @@ var (
 func rowsOfAllPages(t *testing.T, web, path string) (rows []string, last string) {
 	t.Helper()
 	for {
-		_, last, _ = get(t, web+path)
+		_, last, _ = testbroker.Get(t, web+path)
 		for _, m := range recordRow.FindAllStringSubmatch(last, -1) {
 			rows = append(rows, m[1])
 		}
 		next := nextPage.FindStringSubmatch(last)
 		if next == nil {
-			return rows, mainPart(last)
+			return rows, testbroker.MainPart(last)
 		}
 		path = html.UnescapeString(next[1])
 	}
@@ -37,8 +39,8 @@ func rowsOfAllPages(t *testing.T, web, path string) (rows []string, last string)
 
 func TestTheConsolePagesThroughRecordsByTime(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"web.mask": "t:card"}))
-	cl := r.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic("t"))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.mask": "t:card"}))
+	cl := r.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic("t"))
 	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 40, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +73,7 @@ func TestTheConsolePagesThroughRecordsByTime(t *testing.T) {
 		"from=&from=oldest": oldest, "": newest, "partition=1&offset=30": ofOne[30:], "filter=n+%3D%3D+1": oldest[1:2], "filter=n+%3C+120&from=oldest": oldest[:120],
 		"from=" + began.Add(5*time.Minute).Format("2006-01-02T15:04"): oldest[300:], "filter=visa": nil, "offset=9999": nil, "at=x": nil, "offset=-1": nil,
 	} {
-		got, last := rowsOfAllPages(t, r.web, "/topics/t?"+query)
+		got, last := rowsOfAllPages(t, r.Web, "/topics/t?"+query)
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: records %v, want %v", query, got, want)
 		}
@@ -80,7 +82,7 @@ func TestTheConsolePagesThroughRecordsByTime(t *testing.T) {
 		}
 	}
 
-	status, file, header := get(t, r.web+"/topics/t/download?from=oldest&filter=n+%3E%3D+1")
+	status, file, header := testbroker.Get(t, r.Web+"/topics/t/download?from=oldest&filter=n+%3E%3D+1")
 	first, _, _ := strings.Cut(file, "\n")
 	want := fmt.Sprintf(`{"partition":1,"offset":0,"time":%q,"key":null,"value":"{\"card\":\"(hidden)\",\"n\":1}","form":"masked"}`, began.Add(time.Second).UTC().Format(time.RFC3339))
 	if lines := strings.Count(file, "\n"); status != http.StatusOK || lines != 399 || first != want || header.Get("Content-Disposition") != "attachment; filename=t.jsonl" {
@@ -89,7 +91,7 @@ func TestTheConsolePagesThroughRecordsByTime(t *testing.T) {
 	if strings.Contains(file, "visa") || !strings.Contains(file, `{"key":"medium","value":{"base64":"////`) {
 		t.Error("the download shows a hidden field, or changes bytes that are not text")
 	}
-	if status, _, header := get(t, r.web+"/topics/none/download"); status != http.StatusNotFound || header.Get("Content-Disposition") != "" {
+	if status, _, header := testbroker.Get(t, r.Web+"/topics/none/download"); status != http.StatusNotFound || header.Get("Content-Disposition") != "" {
 		t.Errorf("the download of a topic that is not there: %d %v", status, header)
 	}
 }

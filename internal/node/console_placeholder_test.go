@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bufio"
@@ -14,6 +14,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 )
 
@@ -41,22 +42,22 @@ var latePages = map[string]latePage{
 }
 
 // besideFrozenBroker starts a broker that has not noticed yet that broker 2 is frozen. Later pages would not wait.
-func besideFrozenBroker(t *testing.T) *running {
+func besideFrozenBroker(t *testing.T) *testbroker.Broker {
 	s := memstore.New().Client()
-	r := startOn(t, configure(t, t.TempDir(), map[string]string{"web.access": "full"}), s)
-	r.addKafkaAt(t, s, int32(listenSilently(t).Addr().(*net.TCPAddr).Port))
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.access": "full"}), s)
+	r.AddKafkaAt(t, s, int32(listenSilently(t).Addr().(*net.TCPAddr).Port))
 	for name, replicas := range map[string]string{"orders": `"0":[1],"1":[2]`, "other": `"0":[1]`} {
 		if _, err := s.Multi(t.Context(), coord.Create(coord.TopicPath(name), []byte(`{"version":2,"partitions":{`+replicas+`}}`))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r.awaitTopics(t, "orders", "other")
+	awaitTopics(t, r, "orders", "other")
 	return r
 }
 
 // awaitTopics returns when the broker knows the partitions of the topics.
-func (r *running) awaitTopics(t *testing.T, topics ...string) {
-	seed := r.client(t).SeedBrokers()[0]
+func awaitTopics(t *testing.T, r *testbroker.Broker, topics ...string) {
+	seed := r.Client(t).SeedBrokers()[0]
 	if !testcluster.Poll(t, func() bool {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), seed)
 		return err == nil && len(resp.Topics) == len(topics)
@@ -73,7 +74,7 @@ func TestALatePageShowsWhatItsBrokerKnows(t *testing.T) {
 			var early string
 			// On a busy machine, even this broker may be late, or the time for the other one may be over.
 			if !testcluster.Poll(t, func() bool {
-				for early = range versionsOf(t, besideFrozenBroker(t).web+path) {
+				for early = range versionsOf(t, besideFrozenBroker(t).Web+path) {
 					if want.matches(early) {
 						return true
 					}
@@ -88,20 +89,20 @@ func TestALatePageShowsWhatItsBrokerKnows(t *testing.T) {
 
 func TestTheCompletePageFollowsALateOne(t *testing.T) {
 	t.Parallel()
-	var r *running
+	var r *testbroker.Broker
 	var early, page string
 	if !testcluster.Poll(t, func() bool {
 		r = besideFrozenBroker(t)
-		body, _ := io.ReadAll(navigate(t, r.web+"/brokers")) // a part fails the checks
+		body, _ := io.ReadAll(navigate(t, r.Web+"/brokers")) // a part fails the checks
 		early, page, _ = strings.Cut(string(body), "<title>Brokers - ")
-		return strings.Contains(early, "Waiting for broker 2.") && strings.Contains(mainPart(page), "does not answer")
+		return strings.Contains(early, "Waiting for broker 2.") && strings.Contains(testbroker.MainPart(page), "does not answer")
 	}) {
 		t.Fatalf("no version names the broker, or the page does not follow: %s%s", early, page)
 	}
 	if strings.Count(early+page, "<body>") != 1 || strings.Count(early, "<div") != strings.Count(early, "</div>") {
 		t.Errorf("the page is not one document: %s", early)
 	}
-	body, _ := io.ReadAll(navigate(t, r.web+"/groups"))
+	body, _ := io.ReadAll(navigate(t, r.Web+"/groups"))
 	if _, page, _ := strings.Cut(string(body), `<main id="main"`); !strings.Contains(page, "No response from broker 2.") || !strings.Contains(page, "<h1>Consumer groups") {
 		t.Errorf("the complete page of the groups does not name the silent broker: %s", page)
 	}

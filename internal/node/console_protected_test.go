@@ -1,16 +1,17 @@
-package node
+package node_test
 
 import (
 	"strings"
 	"testing"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 func TestThePageOfDeletionsNamesATopicWithItsOwnProtection(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), nil))
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +21,7 @@ func TestThePageOfDeletionsNamesATopicWithItsOwnProtection(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, body, _ := get(t, r.web+"/deletions"); !strings.Contains(body, "<b>1 topic:</b> payments") {
-		t.Error(mainPart(body))
+	if _, body, _ := testbroker.Get(t, r.Web+"/deletions"); !strings.Contains(body, "<b>1 topic:</b> payments") {
+		t.Error(testbroker.MainPart(body))
 	}
 }

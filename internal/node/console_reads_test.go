@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
@@ -17,8 +18,8 @@ import (
 func TestTheConsoleReadsEachOfTheNewestRecordsOnce(t *testing.T) {
 	t.Parallel()
 	const records = 12
-	r := start(t, configure(t, t.TempDir(), nil))
-	cl := r.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	cl := r.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 2, 1, nil, "large"); err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +28,7 @@ func TestTheConsoleReadsEachOfTheNewestRecordsOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,9 +49,9 @@ func TestTheConsoleReadsEachOfTheNewestRecordsOnce(t *testing.T) {
 
 func TestAReadOfTheConsoleFollowsItsPartition(t *testing.T) {
 	t.Parallel()
-	dev, stop := runDevCluster(t, t.TempDir(), 2)
+	dev, stop := testbroker.Dev(t, t.TempDir(), 2, nil)
 	defer stop()
-	cl := (&running{addr: dev.Bootstrap[0]}).client(t, kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := (&testbroker.Broker{Addr: dev.Bootstrap[0]}).Client(t, kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(cl)
 	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)

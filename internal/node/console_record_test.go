@@ -1,36 +1,38 @@
-package node
+package node_test
 
 import (
 	"net/url"
 	"regexp"
 	"strings"
 	"testing"
+
+	"klamm/internal/testkit/testbroker"
 )
 
 func TestARecordIsShownBeforeItIsWrittenAndAuditedWithoutItsContent(t *testing.T) {
 	t.Parallel()
-	s := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full"})).visitor(t)
-	s.post("/topics", url.Values{"name": {"orders"}, "partitions": {"7"}})
+	s := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.access": "full"})).Browser(t)
+	s.Post("/topics", url.Values{"name": {"orders"}, "partitions": {"7"}})
 	for _, key := range []string{"secret-1", "secret-2", "secret-3", ""} {
-		page := s.post("/topics/orders/record", url.Values{"key": {key}, "value": {"<b>secret"}, "headers": {"h=secret"}})
-		s.shows(page, "cannot be undone", "<dd>&lt;b&gt;secret</dd>", "<dd>h=secret</dd>")
-		back := s.shows(s.follow(page, "Back"), `name="value">&lt;b&gt;secret</textarea>`)
+		page := s.Post("/topics/orders/record", url.Values{"key": {key}, "value": {"<b>secret"}, "headers": {"h=secret"}})
+		s.Shows(page, "cannot be undone", "<dd>&lt;b&gt;secret</dd>", "<dd>h=secret</dd>")
+		back := s.Shows(s.Follow(page, "Back"), `name="value">&lt;b&gt;secret</textarea>`)
 		if key == "secret-1" {
-			s.shows(back, "No records.")
+			s.Shows(back, "No records.")
 		}
 		partition := regexp.MustCompile(`<dd>(\d), chosen`).FindStringSubmatch(page)[1]
-		s.shows(s.press(page, "Produce"), "Written to partition "+partition+" ")
-		if audit := s.shows(s.get("/audit"), "produce a record at offset 0 of partition "+partition+" of topic orders"); strings.Contains(audit, "secret") {
-			t.Errorf("the audit has the content of a record: %s", mainPart(audit))
+		s.Shows(s.Press(page, "Produce"), "Written to partition "+partition+" ")
+		if audit := s.Shows(s.Get("/audit"), "produce a record at offset 0 of partition "+partition+" of topic orders"); strings.Contains(audit, "secret") {
+			t.Errorf("the audit has the content of a record: %s", testbroker.MainPart(audit))
 		}
 	}
-	s.shows(s.get("/topics/orders/record?draft=unknown"), "no longer known")
+	s.Shows(s.Get("/topics/orders/record?draft=unknown"), "no longer known")
 }
 
 func TestARefusedRecordIsAuditedWithItsPrincipal(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
-	s.shows(s.post("/topics/orders/produce", url.Values{"value": {"v"}}), "Not done")
+	s.Shows(s.Post("/topics/orders/produce", url.Values{"value": {"v"}}), "Not done")
 	if len(s.audited) == 0 {
 		t.Fatal("the audit has no entry")
 	}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"net/url"
@@ -6,18 +6,19 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/testkit/testcluster"
-
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/testkit/testbroker"
+	"klamm/internal/testkit/testcluster"
 )
 
 func TestTheSearchKnowsKafkasWords(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"transaction.state.log.num.partitions": "1",
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"transaction.state.log.num.partitions": "1",
 		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"}))
-	r.fillTopic(t, "oracle-flags", []string{"a"}) // it contains "acl" and "lag"
-	r.fillTopic(t, "queue", []string{"a"})
-	producer := r.client(t, kgo.TransactionalID("checkout-1"), kgo.DefaultProduceTopic("queue"),
+	r.FillTopic(t, "oracle-flags", []string{"a"}) // it contains "acl" and "lag"
+	r.FillTopic(t, "queue", []string{"a"})
+	producer := r.Client(t, kgo.TransactionalID("checkout-1"), kgo.DefaultProduceTopic("queue"),
 		kgo.RecordDeliveryTimeout(testcluster.Patience))
 	if err := producer.BeginTransaction(); err != nil {
 		t.Fatal(err)
@@ -44,15 +45,15 @@ func TestTheSearchKnowsKafkasWords(t *testing.T) {
 		"audit log":         {"/audit", "page", "Audit log"},
 		"queue":             {"/topics/queue", "topic", "queue"},
 	} {
-		_, hits := r.get(t, "/find?q="+url.QueryEscape(text))
+		_, hits := r.Get(t, "/find?q="+url.QueryEscape(text))
 		hit := firstHit.FindStringSubmatch(hits)
 		if hit == nil || hit[1] != want.path || !strings.HasSuffix(hit[3], want.note) {
 			t.Errorf("%q finds %s", text, hits)
 			continue
 		}
-		r.pageShows(t, want.path, want.shows)
+		r.AwaitPage(t, want.path, want.shows)
 		if hit[2] != "" {
-			r.pageShows(t, want.path, `id="`+hit[2]+`"`)
+			r.AwaitPage(t, want.path, `id="`+hit[2]+`"`)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/console"
 	"klamm/internal/tools/ops"
@@ -26,29 +27,27 @@ import (
 
 // signedIn is a console in which anna is signed in. She may read topic orders, and change the brokers' settings.
 type signedIn struct {
-	t       *testing.T
+	*testbroker.Browser
 	admin   *ops.Client
 	console *console.Server
-	url     string
 	brokers []string
-	browser *http.Client
 	audited chan klammapi.Change
 }
 
 func (s *signedIn) check(err error) {
-	s.t.Helper()
+	s.T.Helper()
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 }
 
 func signIn(t *testing.T) *signedIn {
-	r := start(t, configure(t, t.TempDir(), map[string]string{
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
 		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name": "SASL_PLAINTEXT", "sasl.mechanism.inter.broker.protocol": "PLAIN",
 		"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512", "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:admin",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="a" user_admin="a";`,
 	}))
-	s, addr, asAdmin := &signedIn{t: t, audited: make(chan klammapi.Change, 1)}, []string{strings.TrimPrefix(r.listeners, "SASL_PLAINTEXT://")}, kgo.SASL(plain.Auth{User: "admin", Pass: "a"}.AsMechanism())
+	s, addr, asAdmin := &signedIn{Browser: &testbroker.Browser{T: t}, audited: make(chan klammapi.Change, 1)}, []string{strings.TrimPrefix(r.Listeners, "SASL_PLAINTEXT://")}, kgo.SASL(plain.Auth{User: "admin", Pass: "a"}.AsMechanism())
 	var err error
 	s.brokers = addr
 	s.admin, err = ops.Open(t.Context(), addr, asAdmin)
@@ -77,44 +76,29 @@ func signIn(t *testing.T) *signedIn {
 	web := httptest.NewServer(s.console)
 	t.Cleanup(web.Close)
 	jar, _ := cookiejar.New(nil)
-	s.url, s.browser = web.URL, &http.Client{Jar: jar}
+	s.URL, s.Client = web.URL, &http.Client{Jar: jar}
 	if !testcluster.Poll(t, func() bool {
-		return strings.Contains(s.post("/login", url.Values{"user": {"anna"}, "password": {"first"}}), "Sign out")
+		return strings.Contains(s.Post("/login", url.Values{"user": {"anna"}, "password": {"first"}}), "Sign out")
 	}) {
 		t.Fatal("anna cannot sign in")
 	}
 	return s
 }
 
-func (s *signedIn) body(resp *http.Response, err error) string {
-	s.t.Helper()
-	s.check(err)
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	s.check(err)
-	return string(text)
-}
-
-func (s *signedIn) get(path string) string { return s.body(s.browser.Get(s.url + path)) }
-
-func (s *signedIn) post(path string, form url.Values) string {
-	return s.body(s.browser.PostForm(s.url+path, form))
-}
-
 // The connections of a session stayed logged in for twelve hours, and its live tail also after a sign-out.
 func TestASessionAndItsLiveTailEndWithThePassword(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
-	tail, err := s.browser.Get(s.url + "/topics/orders/tail")
+	tail, err := s.Client.Get(s.URL + "/topics/orders/tail")
 	s.check(err)
 	defer tail.Body.Close()
-	if s.console.Tidy(t.Context(), time.Now()); !strings.Contains(s.get("/"), "Sign out") {
+	if s.console.Tidy(t.Context(), time.Now()); !strings.Contains(s.Get("/"), "Sign out") {
 		t.Fatal("a valid session has ended")
 	}
 	s.check(s.admin.SetPassword(t.Context(), "anna", "second", false))
 	if !testcluster.Poll(t, func() bool {
 		s.console.Tidy(t.Context(), time.Now())
-		return strings.Contains(s.get("/"), `name="password"`)
+		return strings.Contains(s.Get("/"), `name="password"`)
 	}) {
 		t.Fatal("anna is still signed in")
 	}
@@ -124,14 +108,14 @@ func TestASessionAndItsLiveTailEndWithThePassword(t *testing.T) {
 func TestAReaderSeesNoMaskedFieldsAndNoWorkingButtons(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
-	if page := s.get("/topics/orders"); strings.Contains(page, "visa") || !strings.Contains(page, "(hidden)") || !strings.Contains(page, `disabled title="Needs the permission delete on topic orders."`) {
-		t.Error(mainPart(page))
+	if page := s.Get("/topics/orders"); strings.Contains(page, "visa") || !strings.Contains(page, "(hidden)") || !strings.Contains(page, `disabled title="Needs the permission delete on topic orders."`) {
+		t.Error(testbroker.MainPart(page))
 	}
-	if page := s.get("/topics/orders?filter=visa4"); !strings.Contains(page, "none matches") {
-		t.Errorf("a filter reveals the field: %s", mainPart(page))
+	if page := s.Get("/topics/orders?filter=visa4"); !strings.Contains(page, "none matches") {
+		t.Errorf("a filter reveals the field: %s", testbroker.MainPart(page))
 	}
 	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "alter", Kind: "topic", Name: "orders"}}))
-	if !testcluster.Poll(t, func() bool { return strings.Contains(s.get("/topics/orders"), "visa4111") }) {
+	if !testcluster.Poll(t, func() bool { return strings.Contains(s.Get("/topics/orders"), "visa4111") }) {
 		t.Error("a user who may alter the topic does not see the field")
 	}
 }
@@ -146,12 +130,12 @@ func TestTheConsoleRestoresALogLevelAfterASignOut(t *testing.T) {
 	}
 	before := level()
 	for _, to := range []string{"WARN", "FATAL"} {
-		s.post("/brokers/1/level", url.Values{"logger": {strings.Fields(before)[0]}, "level": {to}})
+		s.Post("/brokers/1/level", url.Values{"logger": {strings.Fields(before)[0]}, "level": {to}})
 	}
 	if changes, err := s.admin.Changes(t.Context(), 1); err != nil || changes[0].By != "User:anna" || changes[0].Client != "console for 127.0.0.1" {
 		t.Errorf("the audit has %+v, %v", changes, err)
 	}
-	s.post("/logout", nil)
+	s.Post("/logout", nil)
 	if s.console.Tidy(t.Context(), time.Now().Add(9*time.Minute)); level() == before {
 		t.Error("the level is back too early")
 	}
@@ -163,11 +147,11 @@ func TestTheConsoleRestoresALogLevelAfterASignOut(t *testing.T) {
 func TestTheConsoleFiltersAndMasksTheFieldsOfAvroRecords(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
-	if page := s.get("/topics/orders?filter=total%3D%3D42"); !strings.Contains(page, "Avro schema 1") || strings.Contains(page, "visa") {
-		t.Error(mainPart(page))
+	if page := s.Get("/topics/orders?filter=total%3D%3D42"); !strings.Contains(page, "Avro schema 1") || strings.Contains(page, "visa") {
+		t.Error(testbroker.MainPart(page))
 	}
-	if page := s.get("/topics/orders?as=text"); strings.Contains(page, "visa") {
-		t.Errorf("the stored bytes reveal the field: %s", mainPart(page))
+	if page := s.Get("/topics/orders?as=text"); strings.Contains(page, "visa") {
+		t.Errorf("the stored bytes reveal the field: %s", testbroker.MainPart(page))
 	}
 }
 
@@ -175,15 +159,15 @@ func TestTheConsoleNamesTheUsersOfARuleBeforeItsRemoval(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
 	const removal = "/access?remove=1&who=anna&may=read&kind=topic&name="
-	if page := s.get(removal + "orders"); !strings.Contains(page, "Not all brokers report") {
-		t.Errorf("without DESCRIBE on the cluster: %s", mainPart(page))
+	if page := s.Get(removal + "orders"); !strings.Contains(page, "Not all brokers report") {
+		t.Errorf("without DESCRIBE on the cluster: %s", testbroker.MainPart(page))
 	}
 	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "describe", Kind: "cluster", Name: "kafka-cluster"},
 		{Principal: "User:anna", Operation: "read", Kind: "topic", Name: "other"}}))
-	s.get("/topics/orders")
+	s.Get("/topics/orders")
 	for topic, want := range map[string]string{"orders": "It was last used by anna just now.", "other": "Nobody has used it since"} {
-		if page := s.get(removal + topic); !strings.Contains(page, want) {
-			t.Errorf("%s: %s", topic, mainPart(page))
+		if page := s.Get(removal + topic); !strings.Contains(page, want) {
+			t.Errorf("%s: %s", topic, testbroker.MainPart(page))
 		}
 	}
 }
@@ -191,8 +175,8 @@ func TestTheConsoleNamesTheUsersOfARuleBeforeItsRemoval(t *testing.T) {
 func TestUnknownSizesDoNotCountAsNoLoss(t *testing.T) {
 	s := signIn(t) // anna may not describe the cluster, so she gets no sizes
 	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "alter-configs", Kind: "topic", Name: "orders"}}))
-	page := s.post("/settings", url.Values{"of": {"topic/orders"}, "key": {"retention.bytes"}, "value": {"1"}})
+	page := s.Post("/settings", url.Values{"of": {"topic/orders"}, "key": {"retention.bytes"}, "value": {"1"}})
 	if !strings.Contains(page, "The brokers may delete records because of this change.") {
-		t.Errorf("no warning in %s", mainPart(page))
+		t.Errorf("no warning in %s", testbroker.MainPart(page))
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -14,15 +14,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
 // signedIn returns a browser with a new session of the user mira.
-func (r *running) signedIn(t *testing.T) *http.Client {
+func newSession(t *testing.T, r *testbroker.Broker) *http.Client {
 	jar, _ := cookiejar.New(nil)
 	browser := &http.Client{Jar: jar}
-	resp, err := browser.PostForm(r.web+"/login", url.Values{"user": {"mira"}, "password": {"m"}, "to": {"/audit"}})
+	resp, err := browser.PostForm(r.Web+"/login", url.Values{"user": {"mira"}, "password": {"m"}, "to": {"/audit"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,12 +36,12 @@ func (r *running) signedIn(t *testing.T) *http.Client {
 func TestSessionsDoNotKeepTheirLists(t *testing.T) {
 	testsize.SkipInSample(t, "it takes seconds of both processors")
 	const sessions = 60 // an address may have 64 connections
-	r := start(t, configure(t, t.TempDir(), map[string]string{
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
 		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN",
 		"sasl.mechanism.inter.broker.protocol": "PLAIN", "web.access": "full",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="mira" password="m" user_mira="m";`,
 	}))
-	admin := kadm.NewClient(r.client(t, kgo.SASL(plain.Auth{User: "mira", Pass: "m"}.AsMechanism())))
+	admin := kadm.NewClient(r.Client(t, kgo.SASL(plain.Auth{User: "mira", Pass: "m"}.AsMechanism())))
 	for i := range 20 {
 		if _, err := admin.CreateTopic(t.Context(), 1000, 1, nil, fmt.Sprint("t", i)); err != nil {
 			t.Fatal(err)
@@ -48,10 +49,10 @@ func TestSessionsDoNotKeepTheirLists(t *testing.T) {
 	}
 	var browsers []*http.Client
 	for range sessions {
-		browsers = append(browsers, r.signedIn(t))
+		browsers = append(browsers, newSession(t, r))
 	}
 	idle := liveHeap()
-	loadInAll(t, browsers, r.web+"/moves/plan?without=1")
+	loadInAll(t, browsers, r.Web+"/moves/plan?without=1")
 	const most = 64 << 20 // the lists of one session take 7 MiB
 	if !testcluster.Poll(t, func() bool { return liveHeap()-idle < most }) {
 		t.Errorf("the sessions keep %d MiB", (liveHeap()-idle)>>20)

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"crypto/ecdsa"
@@ -20,6 +20,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/testkit/testbroker"
 )
 
 // identityProvider is a small OpenID Connect provider at which everybody is anna.
@@ -149,17 +151,17 @@ func visit(t *testing.T, c *http.Client, address string) (status int, body strin
 }
 
 // startWithLogins starts a broker whose clients log in. anna may see the topic orders, and nobody the topic salaries.
-func startWithLogins(t *testing.T, p *identityProvider, more ...map[string]string) *running {
+func startWithLogins(t *testing.T, p *identityProvider, more ...map[string]string) *testbroker.Broker {
 	t.Helper()
-	r := start(t, configure(t, t.TempDir(), with(map[string]string{
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), testbroker.Settings(map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0,SSO://127.0.0.1:0", "listener.security.protocol.map": "SSO:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
 		"inter.broker.listener.name": "PLAINTEXT", "listener.name.sso.sasl.enabled.mechanisms": "OAUTHBEARER,PLAIN",
 		"listener.name.sso.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_anna="anna's secret";`,
 		"sasl.oauthbearer.jwks.endpoint.url":       p.URL + "/keys", "sasl.oauthbearer.expected.audience": "kafka",
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
 		"web.oidc.issuer": p.URL, "web.oidc.client.id": "console",
-	}, with(more...))))
-	adm := kadm.NewClient(r.client(t))
+	}, testbroker.Settings(more...))))
+	adm := kadm.NewClient(r.Client(t))
 	if _, err := adm.CreateTopics(t.Context(), 1, 1, nil, "orders", "salaries"); err != nil {
 		t.Fatal(err)
 	}
@@ -170,9 +172,9 @@ func startWithLogins(t *testing.T, p *identityProvider, more ...map[string]strin
 	return r
 }
 
-func wantAnna(t *testing.T, r *running, c *http.Client) {
+func wantAnna(t *testing.T, r *testbroker.Broker, c *http.Client) {
 	t.Helper()
-	status, body := visit(t, c, r.web+"/topics")
+	status, body := visit(t, c, r.Web+"/topics")
 	if status != http.StatusOK || !strings.Contains(body, "/topics/orders") || strings.Contains(body, "salaries") || !strings.Contains(body, "anna") {
 		t.Errorf("anna's topics: %d %s", status, body)
 	}
@@ -184,10 +186,10 @@ func TestPeopleSignInAtAProvider(t *testing.T) {
 	p := startIdentityProvider(t)
 	r := startWithLogins(t, p)
 	c := browser(t)
-	if _, body := visit(t, c, r.web+"/topics"); !strings.Contains(body, `href="/login/provider?to=%2ftopics"`) {
+	if _, body := visit(t, c, r.Web+"/topics"); !strings.Contains(body, `href="/login/provider?to=%2ftopics"`) {
 		t.Fatalf("the login page does not name the provider: %s", body)
 	}
-	if status, body := visit(t, c, r.web+"/login/provider?to=/topics"); status != http.StatusOK || !strings.Contains(body, "You are signed in") {
+	if status, body := visit(t, c, r.Web+"/login/provider?to=/topics"); status != http.StatusOK || !strings.Contains(body, "You are signed in") {
 		t.Fatalf("sign-in: %d %s", status, body)
 	}
 	wantAnna(t, r, c)
@@ -195,7 +197,7 @@ func TestPeopleSignInAtAProvider(t *testing.T) {
 	// The console asks for a new access token when the first one has expired. The broker would refuse that one.
 	p.brief.Store(true)
 	later := browser(t)
-	if status, body := visit(t, later, r.web+"/login/provider?to=/topics"); status != http.StatusOK || p.refreshed.Load() != 1 {
+	if status, body := visit(t, later, r.Web+"/login/provider?to=/topics"); status != http.StatusOK || p.refreshed.Load() != 1 {
 		t.Errorf("with an expired token: %d, %d refreshed, %s", status, p.refreshed.Load(), body)
 	}
 	wantAnna(t, r, later)
@@ -203,15 +205,15 @@ func TestPeopleSignInAtAProvider(t *testing.T) {
 
 	// An answer without the cookie of its attempt is refused before its code is used.
 	before := p.codes.Load()
-	if status, _ := visit(t, browser(t), r.web+"/login/return?code=c&state=s"); status != http.StatusForbidden || p.codes.Load() != before {
+	if status, _ := visit(t, browser(t), r.Web+"/login/return?code=c&state=s"); status != http.StatusForbidden || p.codes.Load() != before {
 		t.Errorf("an answer of another browser: %d, %d codes used", status, p.codes.Load()-before)
 	}
 	p.wrongNonce.Store(true)
 	other := browser(t)
-	if status, _ := visit(t, other, r.web+"/login/provider"); status != http.StatusForbidden {
+	if status, _ := visit(t, other, r.Web+"/login/provider"); status != http.StatusForbidden {
 		t.Errorf("an ID token of another attempt: %d", status)
 	}
-	if _, body := visit(t, other, r.web+"/topics"); strings.Contains(body, "/topics/orders") {
+	if _, body := visit(t, other, r.Web+"/topics"); strings.Contains(body, "/topics/orders") {
 		t.Error("a refused sign-in shows topics")
 	}
 }
@@ -232,8 +234,8 @@ func TestPeopleSignInAtAProviderWhoseAccessTokensAreItsOwn(t *testing.T) {
 		{map[string]string{"web.oidc.scopes": "offline_access api://kafka/use, openid"}, "openid offline_access api://kafka/use", http.StatusOK},
 	} {
 		r, person := startWithLogins(t, p, c.settings), browser(t)
-		if status, _ := visit(t, person, r.web+"/login/provider"); status != c.status || p.scope.Load() != c.scope {
-			t.Errorf("%v: status %d with scope %q\n%s", c.settings, status, p.scope.Load(), r.log)
+		if status, _ := visit(t, person, r.Web+"/login/provider"); status != c.status || p.scope.Load() != c.scope {
+			t.Errorf("%v: status %d with scope %q\n%s", c.settings, status, p.scope.Load(), r.Log)
 		} else if status == http.StatusOK {
 			wantAnna(t, r, person)
 		}
@@ -244,7 +246,7 @@ func TestTheProviderGetsTheConfiguredParameters(t *testing.T) {
 	t.Parallel()
 	p := startIdentityProvider(t)
 	r := startWithLogins(t, p, map[string]string{"web.oidc.parameters": "prompt=consent"})
-	if status, _ := visit(t, browser(t), r.web+"/login/provider"); status != http.StatusOK || p.prompt.Load() != "consent" {
+	if status, _ := visit(t, browser(t), r.Web+"/login/provider"); status != http.StatusOK || p.prompt.Load() != "consent" {
 		t.Errorf("status %d with prompt %q", status, p.prompt.Load())
 	}
 }
@@ -255,10 +257,10 @@ func TestASessionWhoseTokenCannotBeRenewedLeadsToTheSignIn(t *testing.T) {
 	p.brief.Store(true)
 	p.fleeting.Store(true)
 	r, c := startWithLogins(t, p), browser(t)
-	visit(t, c, r.web+"/login/provider")
+	visit(t, c, r.Web+"/login/provider")
 	wantAnna(t, r, c)
 	p.revoked.Store(true)
-	if status, body := visit(t, c, r.web+"/topics"); status != http.StatusOK || !strings.Contains(body, `href="/login/provider?to=%2ftopics"`) {
+	if status, body := visit(t, c, r.Web+"/topics"); status != http.StatusOK || !strings.Contains(body, `href="/login/provider?to=%2ftopics"`) {
 		t.Errorf("status %d: %s", status, body)
 	}
 }
@@ -268,7 +270,7 @@ func TestALinkSignsInOnce(t *testing.T) {
 	t.Parallel()
 	r := startWithLogins(t, startIdentityProvider(t))
 	ask := func(password string) (int, string) {
-		resp, err := http.PostForm(r.web+"/login/link", url.Values{"user": {"anna"}, "password": {password}})
+		resp, err := http.PostForm(r.Web+"/login/link", url.Values{"user": {"anna"}, "password": {password}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -282,9 +284,9 @@ func TestALinkSignsInOnce(t *testing.T) {
 	}
 	_, path := ask("anna's secret")
 	c := browser(t)
-	visit(t, c, r.web+path)
+	visit(t, c, r.Web+path)
 	wantAnna(t, r, c)
-	if status, _ := visit(t, browser(t), r.web+path); status != http.StatusForbidden {
+	if status, _ := visit(t, browser(t), r.Web+path); status != http.StatusForbidden {
 		t.Errorf("the second use of a link: %d", status)
 	}
 }
@@ -293,7 +295,7 @@ func TestALinkForATokenHasTheNameOfItsPrincipal(t *testing.T) {
 	t.Parallel()
 	p := startIdentityProvider(t)
 	r := startWithLogins(t, p)
-	resp, err := http.PostForm(r.web+"/login/link", url.Values{"user": {"mallory"}, "token": {p.token("kafka", nil)}})
+	resp, err := http.PostForm(r.Web+"/login/link", url.Values{"user": {"mallory"}, "token": {p.token("kafka", nil)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -303,7 +305,7 @@ func TestALinkForATokenHasTheNameOfItsPrincipal(t *testing.T) {
 		t.Fatal(resp.Status, err)
 	}
 	c := browser(t)
-	if _, body := visit(t, c, r.web+link.Path); strings.Contains(body, "mallory") {
+	if _, body := visit(t, c, r.Web+link.Path); strings.Contains(body, "mallory") {
 		t.Error("the session has the name in the form")
 	}
 	wantAnna(t, r, c)

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bufio"
@@ -8,17 +8,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/testkit/testbroker"
 )
 
 // The live tail shows records as they are written, and the page that deletes the topic names the client.
 func TestThePageOfATopicShowsNewRecordsAndTheirClients(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full"}))
-	cl := r.client(t, kgo.ClientID("mailer"), kgo.DefaultProduceTopic("orders"))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.access": "full"}))
+	cl := r.Client(t, kgo.ClientID("mailer"), kgo.DefaultProduceTopic("orders"))
 	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 2, 1, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	resp, err := http.Get(r.web + "/topics/orders/tail?filter=wanted")
+	resp, err := http.Get(r.Web + "/topics/orders/tail?filter=wanted")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +47,7 @@ func TestThePageOfATopicShowsNewRecordsAndTheirClients(t *testing.T) {
 		default:
 		}
 	}
-	if _, body := r.get(t, "/topics/orders/delete"); !strings.Contains(body, "<b>mailer</b>") {
-		t.Errorf("the page does not name the client that writes: %s", mainPart(body))
+	if _, body := r.Get(t, "/topics/orders/delete"); !strings.Contains(body, "<b>mailer</b>") {
+		t.Errorf("the page does not name the client that writes: %s", testbroker.MainPart(body))
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"io"
@@ -10,28 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
-func get(t testing.TB, address string) (int, string, http.Header) {
-	t.Helper()
-	resp, err := http.Get(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp.StatusCode, string(body), resp.Header
-}
-
 // Data from clients is shown as text, and every page has a title that describes it.
 func TestTheConsoleShowsAClusterAndEscapesTextsOfClients(t *testing.T) {
-	c := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full"}))
-	client, err := ops.Open(t.Context(), []string{strings.TrimPrefix(c.listeners, "PLAINTEXT://")})
+	c := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.access": "full"}))
+	client, err := ops.Open(t.Context(), []string{strings.TrimPrefix(c.Listeners, "PLAINTEXT://")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,38 +52,31 @@ func TestTheConsoleShowsAClusterAndEscapesTextsOfClients(t *testing.T) {
 		"/topics/orders?tab=settings": "retention.ms", "/topics/orders?tab=groups": "&lt;script&gt;", "/topics/orders/delete": "Delete orders?", "/groups": "&lt;script&gt;",
 		"/groups/" + url.PathEscape(hostile): "1 record", "/deletions": "Nothing is being deleted", "/controller": "Broker 1 is the controller", "/moves": "No partition is being reassigned", "/access": "Every client may do everything.", "/topics/new": "New topic", "/audit": "reset the offsets of group &lt;script&gt;", "/more": "Reassignments",
 	} {
-		status, body, header := get(t, c.web+path)
+		status, body, header := testbroker.Get(t, c.Web+path)
 		if status != http.StatusOK || !strings.Contains(body, want) {
-			t.Errorf("%s: %d, without %q: %s", path, status, want, mainPart(body))
+			t.Errorf("%s: %d, without %q: %s", path, status, want, testbroker.MainPart(body))
 		}
 		if strings.Contains(body, hostile) || strings.Contains(body, "style=") || !strings.Contains(header.Get("Content-Security-Policy"), "script-src 'self'") {
 			t.Errorf("%s runs what a client has sent, or has a style that its policy forbids", path)
 		}
 	}
-	if _, body, _ := get(t, c.web+"/audit"); strings.Contains(body, "delete __consumer_offsets") {
+	if _, body, _ := testbroker.Get(t, c.Web+"/audit"); strings.Contains(body, "delete __consumer_offsets") {
 		t.Error("the audit offers to delete the offsets of all groups")
 	}
-	if status, body, _ := get(t, c.web+"/topics/ordres"); status != http.StatusNotFound || !strings.Contains(body, "Did you mean orders?") {
-		t.Errorf("a topic that is not there: %d %s", status, mainPart(body))
+	if status, body, _ := testbroker.Get(t, c.Web+"/topics/ordres"); status != http.StatusNotFound || !strings.Contains(body, "Did you mean orders?") {
+		t.Errorf("a topic that is not there: %d %s", status, testbroker.MainPart(body))
 	}
-}
-
-// mainPart returns the content of a page without its frame.
-func mainPart(page string) string {
-	_, rest, _ := strings.Cut(page, "<main")
-	text, _, _ := strings.Cut(rest, "</main>")
-	return text
 }
 
 // By default the console is read-only. Its pages then have the command instead of a form that would be refused.
 func TestAReadOnlyConsoleHasNoFormsForChanges(t *testing.T) {
-	c := start(t, configure(t, t.TempDir(), nil))
-	if _, err := kadm.NewClient(c.client(t)).CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
+	c := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	if _, err := kadm.NewClient(c.Client(t)).CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]string{"/topics/new": "klamm topic create NAME", "/topics/orders/delete": "klamm topic delete orders", "/topics/orders": "orders"} {
-		if status, body, _ := get(t, c.web+path); status != http.StatusOK || !strings.Contains(body, want) || strings.Contains(mainPart(body), `method="post"`) {
-			t.Errorf("%s: %d, want %q and no form: %s", path, status, want, mainPart(body))
+		if status, body, _ := testbroker.Get(t, c.Web+path); status != http.StatusOK || !strings.Contains(body, want) || strings.Contains(testbroker.MainPart(body), `method="post"`) {
+			t.Errorf("%s: %d, want %q and no form: %s", path, status, want, testbroker.MainPart(body))
 		}
 	}
 }
@@ -104,16 +84,16 @@ func TestAReadOnlyConsoleHasNoFormsForChanges(t *testing.T) {
 // After a change with a form, the next page shows the result.
 func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 	t.Parallel()
-	c := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full", "log.trash.retention.ms": "3600000"}))
+	c := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.access": "full", "log.trash.retention.ms": "3600000"}))
 	post := func(path string, form url.Values) string {
 		t.Helper()
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, c.web+path, strings.NewReader(form.Encode()))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, c.Web+path, strings.NewReader(form.Encode()))
 		if err != nil {
 			t.Fatal(err)
 		}
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		if page, ok := strings.CutSuffix(path, "/produce"); ok {
-			req.Header.Set("Referer", c.web+page)
+			req.Header.Set("Referer", c.Web+page)
 		}
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {
@@ -182,11 +162,11 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 		{"/controller/move", url.Values{}, "Broker 1 was elected again"},
 	} {
 		if body := post(step.path, step.form); !strings.Contains(body, step.want) {
-			t.Errorf("%s %v: without %q: %s", step.path, step.form, step.want, mainPart(body))
+			t.Errorf("%s %v: without %q: %s", step.path, step.form, step.want, testbroker.MainPart(body))
 		}
 		// The broker applies a setting a moment after it was stored.
 		if step.path == "/deletions/protect" && !testcluster.Poll(t, func() bool {
-			_, page := c.get(t, "/deletions")
+			_, page := c.Get(t, "/deletions")
 			return strings.Contains(page, `<code class="tag">pay*</code>`)
 		}) {
 			t.Fatal("the console does not show the pattern")
@@ -197,7 +177,7 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 // People log in with the name and password that they use for Kafka, and only see the resources that the access rules
 // allow.
 func TestTheConsoleLogsPeopleInAsKafkaDoes(t *testing.T) {
-	c := start(t, configure(t, t.TempDir(), map[string]string{
+	c := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
 		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN",
 		"sasl.mechanism.inter.broker.protocol":                "PLAIN",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="a" user_admin="a" user_mira="m";`,
@@ -206,7 +186,7 @@ func TestTheConsoleLogsPeopleInAsKafkaDoes(t *testing.T) {
 	login := func(user, password string) (int, string) {
 		t.Helper()
 		jar := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-		resp, err := jar.PostForm(c.web+"/login", url.Values{"user": {user}, "password": {password}, "to": {"/brokers"}})
+		resp, err := jar.PostForm(c.Web+"/login", url.Values{"user": {user}, "password": {password}, "to": {"/brokers"}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -216,7 +196,7 @@ func TestTheConsoleLogsPeopleInAsKafkaDoes(t *testing.T) {
 			if !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode {
 				t.Errorf("the cookie %v can be stolen", cookie)
 			}
-			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, c.web+"/access", http.NoBody)
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, c.Web+"/access", http.NoBody)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"crypto/tls"
@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"testing"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
 )
@@ -20,7 +21,7 @@ func TestTheConsoleTrustsItsProviderAsTheBrokerDoes(t *testing.T) {
 	r := startWithLogins(t, p, map[string]string{
 		"listener.name.sso.oauthbearer.sasl.jaas.config": entry,
 	})
-	b := testcluster.NewBrowser(t, r.web, ca.Client())
+	b := testcluster.NewBrowser(t, r.Web, ca.Client())
 	if status, page := b.Get("/login/provider"); status != http.StatusOK {
 		t.Fatalf("status %d: %s", status, page)
 	}
@@ -33,10 +34,10 @@ func TestTheConsoleWorksOverTLSOrSaysWhyItIsOff(t *testing.T) {
 		"none":     `href="/topics"`,
 		"required": "The console is off: listener SSL has ssl.client.auth=required",
 	} {
-		r := start(t, configure(t, t.TempDir(), map[string]string{
+		r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
 			"listeners": "SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", "ssl.client.auth": clientAuth,
 			"ssl.keystore.location": testcluster.NewCA(t).Issue("broker", testport.Host).KeyStore, // and no trust store
 		}))
-		testcluster.NewBrowser(t, r.web, nil).Await("/", want)
+		testcluster.NewBrowser(t, r.Web, nil).Await("/", want)
 	}
 }

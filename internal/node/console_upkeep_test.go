@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"net/url"
@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
@@ -26,24 +27,24 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 	has := func(page, want string) {
 		t.Helper()
 		if !strings.Contains(page, want) {
-			t.Errorf("without %q: %s", want, mainPart(page))
+			t.Errorf("without %q: %s", want, testbroker.MainPart(page))
 		}
 	}
 	shows := func(path, want string) {
 		t.Helper()
-		if !testcluster.Poll(t, func() bool { return strings.Contains(s.get(path), want) }) {
-			has(s.get(path), want)
+		if !testcluster.Poll(t, func() bool { return strings.Contains(s.Get(path), want) }) {
+			has(s.Get(path), want)
 		}
 	}
 	grow, bo := url.Values{"partitions": {"4"}}, url.Values{"name": {"bo"}}
-	has(s.post("/topics/orders/grow", grow), "Not done")
-	has(s.post("/access/users/password", bo), "Not done")
+	has(s.Post("/topics/orders/grow", grow), "Not done")
+	has(s.Post("/access/users/password", bo), "Not done")
 	s.check(s.admin.AddRules(ctx, []ops.Rule{{Principal: "User:anna", Operation: "all", Kind: "topic", Name: "*"}, {Principal: "User:anna", Operation: "all", Kind: "group", Name: "*"},
 		{Principal: "User:anna", Operation: "all", Kind: "cluster", Name: "kafka-cluster"}}))
 
 	shows("/topics/orders/grow?partitions=4", "Add 3 partitions to orders?")
 	shows("/topics/orders/grow?partitions=1", "the number can only rise")
-	has(s.post("/topics/orders/grow", grow), "orders has 4 partitions now.")
+	has(s.Post("/topics/orders/grow", grow), "orders has 4 partitions now.")
 
 	shows("/groups", `<td class="n">2</td>`)
 	steps[0].Next = 100
@@ -52,15 +53,15 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 		shows(path, `<td class="n">beyond the end</td>`)
 	}
 	shows("/groups/a%2Fb/delete", "<dt>Topics</dt><dd>orders</dd>")
-	has(s.post("/groups/a%2Fb/delete", nil), "the typed name is different")
-	has(s.post("/groups/a%2Fb/delete", url.Values{"confirm": {"a/b"}}), "Deleted group a/b.")
+	has(s.Post("/groups/a%2Fb/delete", nil), "the typed name is different")
+	has(s.Post("/groups/a%2Fb/delete", url.Values{"confirm": {"a/b"}}), "Deleted group a/b.")
 	if _, err := s.admin.Group(ctx, "a/b"); !ops.NotFound.Is(err) {
 		t.Errorf("after its deletion, the group gives %v", err)
 	}
 
 	shows("/access/users/password?name=anna", "Your session will end.")
 	shows("/access/users/password?name=bo", "SCRAM-SHA-256")
-	said := regexp.MustCompile(`has the password (\w+) now`).FindStringSubmatch(s.post("/access/users/password", bo))
+	said := regexp.MustCompile(`has the password (\w+) now`).FindStringSubmatch(s.Post("/access/users/password", bo))
 	if said == nil {
 		t.Fatal("the page has no new password")
 	}
@@ -75,12 +76,12 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 		t.Error("the new password does not work")
 	}
 	shows("/access/users/delete?name=bo", "Delete user bo?")
-	has(s.post("/access/users/delete", bo), "Deleted user bo.")
+	has(s.Post("/access/users/delete", bo), "Deleted user bo.")
 	shows("/access/users/delete?name=bo", "There is no user")
 
 	shows("/topics/new/preview?name=n&keep=30", "30 has no unit")
-	has(s.post("/topics", url.Values{"name": {"state"}, "cleanup": {"compact"}, "keep": {"7d"}}), "Not done")
-	has(s.post("/topics", url.Values{"name": {"state"}, "cleanup": {"compact"}}), "Created state")
+	has(s.Post("/topics", url.Values{"name": {"state"}, "cleanup": {"compact"}, "keep": {"7d"}}), "Not done")
+	has(s.Post("/topics", url.Values{"name": {"state"}, "cleanup": {"compact"}}), "Created state")
 	shows("/topics/state?tab=settings", `cleanup.policy</a><small class="under-name">`)
 	settings, err := s.admin.TopicSettings(ctx, "state")
 	if s.check(err); !slices.ContainsFunc(settings, func(s ops.Setting) bool { return s.Key == "cleanup.policy" && s.Value == "compact" }) {

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -8,6 +8,9 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"klamm/internal/node"
+	"klamm/internal/testkit/testbroker"
 )
 
 // The controller only sends requests to the listener in control.plane.listener.name.
@@ -23,17 +26,17 @@ func TestTheControllersRequestsUseTheControlPlaneListener(t *testing.T) {
 	}
 	defer data.Close()
 	// Both listeners advertise the address of this test.
-	cfg := configure(t, t.TempDir(), map[string]string{
+	cfg := testbroker.Config(t, t.TempDir(), map[string]string{
 		"listeners":                      "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
 		"advertised.listeners":           "PLAINTEXT://" + data.Addr().String() + ",CONTROLLER://" + control.Addr().String(),
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"control.plane.listener.name":    "CONTROLLER", "inter.broker.listener.name": "PLAINTEXT",
 	})
-	log := &syncBuffer{}
+	log := &testbroker.Buffer{}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Run(ctx, Options{Config: cfg, Log: slog.New(slog.NewTextHandler(log, nil)), Banner: io.Discard, Version: "test"})
+		ended <- node.Run(ctx, node.Options{Config: cfg, Log: slog.New(slog.NewTextHandler(log, nil)), Banner: io.Discard, Version: "test"})
 	}()
 	defer func() {
 		cancel()

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -6,8 +6,10 @@ import (
 	"testing"
 
 	"klamm/internal/coord"
+	"klamm/internal/node"
 	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/ops"
 )
@@ -16,12 +18,12 @@ func TestOnlyAClusterOfAnEarlierReleaseStartsWithAccessRulesAndMembersWithoutTLS
 	t.Parallel()
 	dir, member := t.TempDir(), testport.Address(t)
 	settings := func(withoutTLS string) *config.Broker {
-		return configure(t, dir, map[string]string{"etcd.cluster": "1@" + member, "etcd.without.tls": withoutTLS,
+		return testbroker.Config(t, dir, map[string]string{"etcd.cluster": "1@" + member, "etcd.without.tls": withoutTLS,
 			"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
 	}
 	wantRefusal := func(what string) {
 		t.Helper()
-		err := Run(t.Context(), Options{Config: settings("false"), Log: quietLog()})
+		err := node.Run(t.Context(), node.Options{Config: settings("false"), Log: quietLog()})
 		if text := fmt.Sprint(err); !strings.Contains(text, "authorizer.class.name is set") || !strings.Contains(text, "etcd.without.tls=true") {
 			t.Fatalf("%s: %v", what, err)
 		}
@@ -29,7 +31,7 @@ func TestOnlyAClusterOfAnEarlierReleaseStartsWithAccessRulesAndMembersWithoutTLS
 	if wantRefusal("a new cluster"); stores.HoldsEtcd(settings("false").EtcdDataDir) {
 		t.Error("the refused broker has created a cluster")
 	}
-	if err := start(t, settings("true")).stop(); err != nil {
+	if err := testbroker.Start(t, settings("true")).Stop(); err != nil {
 		t.Fatal(err)
 	}
 	wantRefusal("a cluster of this release")
@@ -45,11 +47,11 @@ func TestOnlyAClusterOfAnEarlierReleaseStartsWithAccessRulesAndMembersWithoutTLS
 	if err := opened.Close(); err != nil {
 		t.Fatal(err)
 	}
-	r := start(t, settings("false"))
-	if _, findings := r.get(t, "/api/v1/findings"); !strings.Contains(findings, "store-unprotected") || !strings.Contains(r.log.String(), "members have no TLS") {
-		t.Errorf("findings %s\n%s", findings, r.log)
+	r := testbroker.Start(t, settings("false"))
+	if _, findings := r.Get(t, "/api/v1/findings"); !strings.Contains(findings, "store-unprotected") || !strings.Contains(r.Log.String(), "members have no TLS") {
+		t.Errorf("findings %s\n%s", findings, r.Log)
 	}
-	client, err := ops.Open(t.Context(), []string{r.addr})
+	client, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}

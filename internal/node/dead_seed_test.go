@@ -1,18 +1,19 @@
-package node
+package node_test
 
 import (
 	"context"
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 func TestToolsWaitOnlyOnceForANamedBrokerThatIsSilent(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), nil))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
 	silent := listenSilently(t)
-	c, err := ops.Open(t.Context(), []string{silent.Addr().String(), r.addr})
+	c, err := ops.Open(t.Context(), []string{silent.Addr().String(), r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,9 +31,9 @@ func TestToolsWaitOnlyOnceForANamedBrokerThatIsSilent(t *testing.T) {
 // The client begins with any of the named brokers, so most of them are silent here.
 func TestANamedBrokerThatIsLostDoesNotMakeTheOthersSilent(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), nil))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
 	for range 5 {
-		c, err := ops.Open(t.Context(), []string{r.addr, listenSilently(t).Addr().String(), listenSilently(t).Addr().String()})
+		c, err := ops.Open(t.Context(), []string{r.Addr, listenSilently(t).Addr().String(), listenSilently(t).Addr().String()})
 		if err != nil {
 			t.Fatal(err)
 		}

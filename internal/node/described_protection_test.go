@@ -1,17 +1,18 @@
-package node
+package node_test
 
 import (
 	"maps"
 	"slices"
 	"testing"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 func TestAPatternIsDescribedAfterTheTopicsOwnProtectionHasEnded(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"deletion.protection.topics": "pay*"}))
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"deletion.protection.topics": "pay*"}))
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}

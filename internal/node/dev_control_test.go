@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -14,13 +14,16 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/node"
 	"klamm/internal/protocol/devcontrol"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
-func mustControl(t *testing.T, c DevCluster, action devcontrol.Action, id int32) {
+func mustControl(t *testing.T, c node.DevCluster, action devcontrol.Action, id int32) {
 	t.Helper()
 	if err := c.Control.Do(t.Context(), action, id); err != nil {
 		t.Fatalf("%s %d: %v", action, id, err)
@@ -53,7 +56,7 @@ func expectPage(t *testing.T, status int, method, address string, headers ...str
 func TestEachDevBrokerIsKilledAndStoppedUnderAProducer(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c, stop := runDevCluster(t, dir, 3)
+	c, stop := testbroker.Dev(t, dir, 3, nil)
 	defer stop()
 	produce(t, c, 1)
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap...), kgo.ConsumeTopics("t"), kgo.DefaultProduceTopic("t"),
@@ -85,8 +88,7 @@ func TestEachDevBrokerIsKilledAndStoppedUnderAProducer(t *testing.T) {
 				t.Errorf("the mark of a clean shutdown after %s %d: %v", action, b.ID, err)
 			}
 			expectPage(t, http.StatusOK, http.MethodGet, c.Web+"/brokers")
-			other := c.Control.(*devRun).brokers[b.ID%3].Load()
-			if problem, _ := other.service.presence.Problem(); strings.Contains(problem, "have started") {
+			if problem := node.PresenceProblem(c, b.ID%3+1); strings.Contains(problem, "have started") {
 				t.Errorf("another broker is not ready: %s", problem)
 			}
 			writeDuring(devcontrol.Start, b.ID)
@@ -109,10 +111,15 @@ func TestEachDevBrokerIsKilledAndStoppedUnderAProducer(t *testing.T) {
 
 func TestOnlyAStopOfADevBrokerIsAControlledShutdown(t *testing.T) {
 	t.Parallel()
-	c, stop := runDevCluster(t, t.TempDir(), 3)
+	c, stop := testbroker.Dev(t, t.TempDir(), 3, nil)
 	defer stop()
 	produce(t, c, 1)
-	controller := int32(c.Control.(*devRun).brokers[0].Load().service.cache.Image().Controller())
+	first := (&testbroker.Broker{Addr: c.Bootstrap[0]}).Client(t).SeedBrokers()[0]
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), first)
+	if err != nil {
+		t.Fatal(err)
+	}
+	controller := metadata.ControllerID
 	client, err := ops.Open(t.Context(), c.Bootstrap[controller-1:controller])
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +144,7 @@ func TestOnlyAStopOfADevBrokerIsAControlledShutdown(t *testing.T) {
 
 func TestTheButtonsOfADevCluster(t *testing.T) {
 	t.Parallel()
-	c, stop := runDevCluster(t, t.TempDir(), 1)
+	c, stop := testbroker.Dev(t, t.TempDir(), 1, nil)
 	defer stop()
 	const kill, restart = "/dev/brokers/1/kill", "/dev/brokers/1/start"
 	expectPage(t, http.StatusForbidden, http.MethodPost, c.Web+kill, "Sec-Fetch-Site", "same-site")
@@ -164,10 +171,10 @@ func TestTheButtonsOfADevCluster(t *testing.T) {
 
 func TestOtherConsolesCannotStopBrokers(t *testing.T) {
 	t.Parallel()
-	readOnly, stop := runDevClusterWith(t, t.TempDir(), 1, map[string]string{"web.access": "read"})
+	readOnly, stop := testbroker.Dev(t, t.TempDir(), 1, map[string]string{"web.access": "read"})
 	defer stop()
-	served := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full"}))
-	for address, status := range map[string]int{readOnly.Web: http.StatusForbidden, served.web: http.StatusNotFound} {
+	served := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.access": "full"}))
+	for address, status := range map[string]int{readOnly.Web: http.StatusForbidden, served.Web: http.StatusNotFound} {
 		expectPage(t, status, http.MethodPost, address+"/dev/brokers/1/kill")
 		if strings.Contains(expectPage(t, http.StatusOK, http.MethodGet, address+"/brokers"), "/dev/brokers/") {
 			t.Errorf("the console that answers with %d has the buttons", status)

@@ -1,7 +1,6 @@
-package node
+package node_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -12,43 +11,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/node"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
-
-// runDevCluster runs a dev cluster in dir until the returned function stops it.
-func runDevCluster(t *testing.T, dir string, brokers int) (DevCluster, func()) {
-	t.Helper()
-	return runDevClusterWith(t, dir, brokers, nil)
-}
-
-func runDevClusterWith(t *testing.T, dir string, brokers int, settings map[string]string) (DevCluster, func()) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	ready, ran := make(chan DevCluster, 1), make(chan error, 1)
-	o := DevOptions{
-		Brokers: brokers, Dir: dir, Web: "127.0.0.1:0", Version: "test", Log: slog.New(slog.DiscardHandler), Settings: settings,
-		Ready: func(c DevCluster) { ready <- c },
-	}
-	go func() { ran <- RunDev(ctx, o) }()
-	select {
-	case c := <-ready:
-		return c, func() {
-			cancel()
-			if err := <-ran; err != nil {
-				t.Errorf("stop: %v", err)
-			}
-		}
-	case err := <-ran:
-		cancel()
-		t.Fatalf("the cluster did not start: %v", err)
-		panic("not reached")
-	}
-}
 
 // The first broker's web address shows deletions, whichever broker is the controller.
 func TestADevClusterShowsDeletionsWhicheverBrokerControls(t *testing.T) {
 	for _, web := range []string{"", "127.0.0.1:0"} {
-		configs, err := DevOptions{Brokers: 3, Dir: t.TempDir(), Web: web, Log: quietLog()}.configs()
+		configs, err := node.DevConfigs(node.DevOptions{Brokers: 3, Dir: t.TempDir(), Web: web, Log: quietLog()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +29,7 @@ func TestADevClusterShowsDeletionsWhicheverBrokerControls(t *testing.T) {
 			}
 		}
 	}
-	c, stop := runDevCluster(t, t.TempDir(), 3)
+	c, stop := testbroker.Dev(t, t.TempDir(), 3, nil)
 	defer stop()
 	resp, err := http.Get(c.Web + "/api/v1/deletions")
 	if err != nil {
@@ -72,7 +43,7 @@ func TestADevClusterShowsDeletionsWhicheverBrokerControls(t *testing.T) {
 
 func TestTheWebAddressShowsDeletionsWhileTheControllerChanges(t *testing.T) {
 	t.Parallel()
-	c, stop := runDevCluster(t, t.TempDir(), 3)
+	c, stop := testbroker.Dev(t, t.TempDir(), 3, nil)
 	defer stop()
 	client, err := ops.Open(t.Context(), c.Bootstrap)
 	if err != nil {
@@ -99,13 +70,13 @@ func TestTheWebAddressShowsDeletionsWhileTheControllerChanges(t *testing.T) {
 func TestADevClusterReplicatesAndKeepsItsDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c, stop := runDevCluster(t, dir, 3)
+	c, stop := testbroker.Dev(t, dir, 3, nil)
 	if len(c.Bootstrap) != 3 || c.Web == "" {
 		t.Errorf("endpoints %+v", c)
 	}
 	produce(t, c, 100)
 	stop()
-	c, stop = runDevCluster(t, dir, 3)
+	c, stop = testbroker.Dev(t, dir, 3, nil)
 	defer stop()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap...), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
@@ -127,7 +98,7 @@ func TestADevClusterReplicatesAndKeepsItsDirectory(t *testing.T) {
 }
 
 // produce writes records to a topic that is created by it, with a copy on every broker.
-func produce(t *testing.T, c DevCluster, n int) {
+func produce(t *testing.T, c node.DevCluster, n int) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap...), kgo.AllowAutoTopicCreation(), kgo.RequiredAcks(kgo.AllISRAcks()))
 	if err != nil {
@@ -143,19 +114,19 @@ func produce(t *testing.T, c DevCluster, n int) {
 }
 
 func TestADevClusterReportsWhyItCannotStart(t *testing.T) {
-	for name, o := range map[string]DevOptions{
+	for name, o := range map[string]node.DevOptions{
 		"no broker":     {},
 		"a wrong value": {Brokers: 1, Settings: map[string]string{"num.partitions": "many"}},
 	} {
 		o.Dir, o.Log = t.TempDir(), slog.New(slog.DiscardHandler)
-		if err := RunDev(t.Context(), o); err == nil {
+		if err := node.RunDev(t.Context(), o); err == nil {
 			t.Errorf("%s: started", name)
 		}
 	}
 }
 
 func TestADevClusterListensOnLoopbackOnly(t *testing.T) {
-	c, stop := runDevCluster(t, t.TempDir(), 1)
+	c, stop := testbroker.Dev(t, t.TempDir(), 1, nil)
 	defer stop()
 	for _, addr := range append(c.Bootstrap, strings.TrimPrefix(c.Web, "http://")) {
 		host, _, err := net.SplitHostPort(addr)

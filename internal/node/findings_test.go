@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"strings"
@@ -7,12 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 // The brokers of a move have the throttle, and the controller need not be one of them.
 func TestTheControllerReportsAThrottleThatWasLeftOnAnotherBroker(t *testing.T) {
-	c, stop := runDevCluster(t, t.TempDir(), 2)
+	c, stop := testbroker.Dev(t, t.TempDir(), 2, nil)
 	defer stop()
 	client, err := ops.Open(t.Context(), c.Bootstrap)
 	if err != nil {
@@ -23,11 +24,11 @@ func TestTheControllerReportsAThrottleThatWasLeftOnAnotherBroker(t *testing.T) {
 	if err := client.Ask(t.Context(), "/console", &web); err != nil {
 		t.Fatal(err)
 	}
-	controller := &running{addr: c.Bootstrap[0], web: "http://" + web["address"]}
-	if _, body := controller.get(t, "/api/v1/findings"); strings.Contains(body, "throttle-left") {
+	controller := &testbroker.Broker{Addr: c.Bootstrap[0], Web: "http://" + web["address"]}
+	if _, body := controller.Get(t, "/api/v1/findings"); strings.Contains(body, "throttle-left") {
 		t.Errorf("without a throttle: %s", body)
 	}
-	adm := kadm.NewClient(controller.client(t, kgo.RequestRetries(5)))
+	adm := kadm.NewClient(controller.Client(t, kgo.RequestRetries(5)))
 	m, err := adm.BrokerMetadata(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +39,7 @@ func TestTheControllerReportsAThrottleThatWasLeftOnAnotherBroker(t *testing.T) {
 		t.Fatal(set, err)
 	}
 	for path, want := range map[string]string{"/metrics": `klamm_findings{code="throttle-left",severity="warning"} 1`, "/api/v1/findings": `"throttle-left"`} {
-		if _, body := controller.get(t, path); !strings.Contains(body, want) {
+		if _, body := controller.Get(t, path); !strings.Contains(body, want) {
 			t.Errorf("%s lacks %s", path, want)
 		}
 	}

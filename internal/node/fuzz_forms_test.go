@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/testkit/fuzz"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -55,7 +56,7 @@ func FuzzConsoleForms(f *testing.F) {
 	for i, form := range fuzzedForms {
 		f.Add(uint8(i), form.seed)
 	}
-	var r *running
+	var r *testbroker.Broker
 	owner := &longLived{}
 	f.Cleanup(owner.end)
 	f.Fuzz(func(t *testing.T, number uint8, body string) {
@@ -64,8 +65,8 @@ func FuzzConsoleForms(f *testing.F) {
 			r = startForForms(owner)
 		}
 		fuzz.LimitAllocations(t, formAllowance, len(body))
-		err := postForm(r.web+fuzzedForms[int(number)%len(fuzzedForms)].path, body)
-		log := r.log.take()
+		err := postForm(r.Web+fuzzedForms[int(number)%len(fuzzedForms)].path, body)
+		log := r.Log.Take()
 		if err != nil || strings.Contains(log, "panic") {
 			t.Error(err, log)
 		}
@@ -79,10 +80,10 @@ func FuzzConsoleForms(f *testing.F) {
 const formAllowance = 2 * pageAllowance
 
 // startForForms adds access rules and the deleted topic old to startWithRecords.
-func startForForms(t testing.TB) *running {
+func startForForms(t testing.TB) *testbroker.Broker {
 	r := startWithRecords(t, map[string]string{"web.access": "full", "klamm.partitions.max": "100",
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
-	admin := kadm.NewClient(r.client(t))
+	admin := kadm.NewClient(r.Client(t))
 	_, errCreate := admin.CreateTopic(t.Context(), 1, 1, nil, "old")
 	_, errDelete := admin.DeleteTopic(t.Context(), "old")
 	if err := errors.Join(errCreate, errDelete); err != nil {

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/testkit/fuzz"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -51,7 +52,7 @@ func FuzzWebAndOwnRequests(f *testing.F) {
 		} else {
 			askWeb(ctx, t, r, path)
 		}
-		if log := r.log.take(); strings.Contains(log, "panic") {
+		if log := r.Log.Take(); strings.Contains(log, "panic") {
 			t.Error(log)
 		}
 	})
@@ -61,9 +62,9 @@ func FuzzWebAndOwnRequests(f *testing.F) {
 const pageAllowance = 32 << 20
 
 // startWithRecords starts a broker with the topic t and offsets of the group g.
-func startWithRecords(t testing.TB, properties map[string]string) *running {
-	r := start(t, configure(t, t.TempDir(), properties))
-	cl := r.client(t)
+func startWithRecords(t testing.TB, properties map[string]string) *testbroker.Broker {
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), properties))
+	cl := r.Client(t)
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 1, -1)
 	_, errTopic := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, "t")
@@ -74,19 +75,11 @@ func startWithRecords(t testing.TB, properties map[string]string) *running {
 	return r
 }
 
-// take returns the text and empties the buffer.
-func (b *syncBuffer) take() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	defer b.buf.Reset()
-	return b.buf.String()
-}
-
-func askOwn(ctx context.Context, t *testing.T, r *running, req *klammapi.Request) {
+func askOwn(ctx context.Context, t *testing.T, r *testbroker.Broker, req *klammapi.Request) {
 	if len(req.Path) > math.MaxInt16 {
 		return // it cannot be encoded
 	}
-	conn, err := wire.Dial(ctx, r.addr, wire.ClientConfig{ClientID: "fuzz"})
+	conn, err := wire.Dial(ctx, r.Addr, wire.ClientConfig{ClientID: "fuzz"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +93,7 @@ func askOwn(ctx context.Context, t *testing.T, r *running, req *klammapi.Request
 // The fuzz test waits only briefly for streams, so it rarely sees their end.
 func TestTheTailOfAnUnknownTopicEndsWithItsReason(t *testing.T) {
 	t.Parallel()
-	resp, err := http.Get(startWithRecords(t, nil).web + "/topics/unknown/tail")
+	resp, err := http.Get(startWithRecords(t, nil).Web + "/topics/unknown/tail")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,8 +104,8 @@ func TestTheTailOfAnUnknownTopicEndsWithItsReason(t *testing.T) {
 }
 
 // askWeb requests an address. The server closes the connection if a handler panics, so that causes an error.
-func askWeb(ctx context.Context, t *testing.T, r *running, address string) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.web+"/"+strings.TrimPrefix(address, "/"), http.NoBody)
+func askWeb(ctx context.Context, t *testing.T, r *testbroker.Broker, address string) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.Web+"/"+strings.TrimPrefix(address, "/"), http.NoBody)
 	if err != nil || len(address) > 32<<10 {
 		return
 	}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -18,42 +18,13 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
-// withTransactions starts a broker that accepts records of transactions that no coordinator knows, as Kafka did before
-// KIP-890. It returns a client of klamm's tools; topic t exists.
-func withTransactions(t *testing.T) (*running, *ops.Client) {
-	t.Helper()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"transaction.partition.verification.enable": "false",
-		"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"}))
-	c, err := ops.Open(t.Context(), []string{r.addr})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	if _, err := c.CreateTopic(t.Context(), ops.NewTopic{Name: "t", Partitions: 1, Copies: 1}, false); err != nil {
-		t.Fatal(err)
-	}
-	return r, c
-}
-
-// beginTransaction starts a producer with an open transaction that has written one record.
-func (r *running) beginTransaction(t *testing.T, id, value string, at time.Time, opts ...kgo.Opt) *kgo.Client {
-	t.Helper()
-	p := r.client(t, append(opts, kgo.TransactionalID(id), kgo.DefaultProduceTopic("t"))...)
-	if err := p.BeginTransaction(); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.ProduceSync(t.Context(), &kgo.Record{Value: []byte(value), Timestamp: at}).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
 func TestAHangingTransactionIsFoundAndAborted(t *testing.T) {
 	t.Parallel()
-	r, tools := withTransactions(t)
+	r, tools := testbroker.StartForTransactions(t)
 	before := time.Now().Add(-time.Hour)
 	lost := record.NewBuilder(record.BuilderOptions{Idempotent: true, Transactional: true, ProducerID: 4021, ProducerEpoch: 3})
 	lost.Append(before.UnixMilli(), nil, []byte("lost"))
@@ -65,16 +36,16 @@ func TestAHangingTransactionIsFoundAndAborted(t *testing.T) {
 	req := kmsg.NewPtrProduceRequest()
 	req.TransactionID, req.Acks, req.TimeoutMillis = &id, -1, 10_000
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
-	reader := r.client(t, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	reader := r.Client(t, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	// Later versions name topics by id.
-	resp, err := r.client(t, kgo.MaxVersions(kversion.V3_0_0())).Request(t.Context(), req)
+	resp, err := r.Client(t, kgo.MaxVersions(kversion.V3_0_0())).Request(t.Context(), req)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := kerr.ErrorForCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode); err != nil {
 		t.Fatal(err)
 	}
-	live := r.beginTransaction(t, "live", "live", before) // as old, but its coordinator will end it
+	live := r.BeginTransaction(t, "live", "live", before) // as old, but its coordinator will end it
 
 	found, err := tools.HangingTransactions(t.Context(), "", 15*time.Minute)
 	if err != nil || len(found) != 1 || found[0].Producer != 4021 || found[0].Offset != 0 || found[0].HoldsBack != 2 {
@@ -94,7 +65,7 @@ func TestAHangingTransactionIsFoundAndAborted(t *testing.T) {
 	if records := reader.PollFetches(ctx).Records(); len(records) != 1 || string(records[0].Value) != "live" {
 		t.Errorf("readers of committed records get %v, want only the committed one", records)
 	}
-	entries := awaitAudited(t, tools, "User:ANONYMOUS: abort the transaction of producer 4021 in 1 partition of topic t")
+	entries := testbroker.AwaitAudited(t, tools, "User:ANONYMOUS: abort the transaction of producer 4021 in 1 partition of topic t")
 	if strings.Contains(strings.Join(entries, " "), "commit the") {
 		t.Errorf("the audit has the markers of a coordinator: %q", entries)
 	}
@@ -102,8 +73,8 @@ func TestAHangingTransactionIsFoundAndAborted(t *testing.T) {
 
 func TestOnlyTheTransactionThatWasLookedAtIsAborted(t *testing.T) {
 	t.Parallel()
-	r, tools := withTransactions(t)
-	first := r.beginTransaction(t, "billing", "a", time.Now())
+	r, tools := testbroker.StartForTransactions(t)
+	first := r.BeginTransaction(t, "billing", "a", time.Now())
 	seen, err := tools.Transaction(t.Context(), "billing")
 	if err != nil {
 		t.Fatal(err)
@@ -114,11 +85,11 @@ func TestOnlyTheTransactionThatWasLookedAtIsAborted(t *testing.T) {
 	if err := first.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
 		t.Error("the aborted transaction commits")
 	}
-	entries := awaitAudited(t, tools, "User:ANONYMOUS: abort transaction billing")
+	entries := testbroker.AwaitAudited(t, tools, "User:ANONYMOUS: abort transaction billing")
 	if n := strings.Count(strings.Join(entries, " "), "abort"); n != 1 {
 		t.Errorf("the audit has %d aborts: %q", n, entries)
 	}
-	next := r.beginTransaction(t, "billing", "b", time.Now())
+	next := r.BeginTransaction(t, "billing", "b", time.Now())
 	if err := tools.AbortTransaction(t.Context(), seen); err == nil || !strings.Contains(err.Error(), "has ended in the meantime") {
 		t.Errorf("an abort of the ended transaction: %v", err)
 	}
@@ -131,12 +102,12 @@ func TestOnlyTheTransactionThatWasLookedAtIsAborted(t *testing.T) {
 }
 
 // withAccessRules starts a broker with transactions whose clients log in. Only the user broker has permissions.
-func withAccessRules(t *testing.T) *running {
+func withAccessRules(t *testing.T) *testbroker.Broker {
 	t.Helper()
-	return start(t, configure(t, t.TempDir(), map[string]string{
+	return testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
 		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol": "SASL_PLAINTEXT",
 		"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
-		"listener.name.sasl_plaintext.plain.sasl.jaas.config": plainUsers, "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:broker",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config": testbroker.PlainUsers, "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:broker",
 		"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"}))
 }
 
@@ -148,7 +119,7 @@ func asUser(user, password string) kgo.Opt {
 func TestTheSearchForHangingTransactionsNamesTheDeniedTopic(t *testing.T) {
 	t.Parallel()
 	r := withAccessRules(t)
-	adm := kadm.NewClient(r.client(t, asUser("broker", "b")))
+	adm := kadm.NewClient(r.Client(t, asUser("broker", "b")))
 	permitted := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
 	if made, err := adm.CreateTopics(t.Context(), 1, 1, nil, append(permitted, "secret")...); err != nil || made.Error() != nil {
 		t.Fatal(err, made)
@@ -159,7 +130,7 @@ func TestTheSearchForHangingTransactionsNamesTheDeniedTopic(t *testing.T) {
 			t.Fatal(err, made)
 		}
 	}
-	tools, err := ops.Open(t.Context(), []string{r.addr}, asUser("alice", "secret"))
+	tools, err := ops.Open(t.Context(), []string{r.Addr}, asUser("alice", "secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,11 +147,11 @@ func TestTheSearchForHangingTransactionsNamesTheDeniedTopic(t *testing.T) {
 func TestTransactionsThatTheClientMayNotSeeDoNotHang(t *testing.T) {
 	t.Parallel()
 	r := withAccessRules(t)
-	adm := kadm.NewClient(r.client(t, asUser("broker", "b")))
+	adm := kadm.NewClient(r.Client(t, asUser("broker", "b")))
 	if made, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil || made.Err != nil {
 		t.Fatal(err, made.Err)
 	}
-	r.beginTransaction(t, "other-1", "v", time.Now().Add(-time.Hour), asUser("broker", "b"))
+	r.BeginTransaction(t, "other-1", "v", time.Now().Add(-time.Hour), asUser("broker", "b"))
 	allow := func() *kadm.ACLBuilder {
 		return kadm.NewACLs().Allow("User:alice").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral)
 	}
@@ -199,7 +170,7 @@ func TestTransactionsThatTheClientMayNotSeeDoNotHang(t *testing.T) {
 		if made, err := adm.CreateACLs(t.Context(), step.rules); err != nil || made[0].Err != nil {
 			t.Fatal(err, made)
 		}
-		tools, err := ops.Open(t.Context(), []string{r.addr}, asUser("alice", "secret"))
+		tools, err := ops.Open(t.Context(), []string{r.Addr}, asUser("alice", "secret"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -230,7 +201,7 @@ func (c beforeRequest) Write(b []byte) (int, error) {
 
 func TestATopicThatIsDeletedDuringTheSearchHasNoHangingTransactions(t *testing.T) {
 	t.Parallel()
-	r, other := withTransactions(t)
+	r, other := testbroker.StartForTransactions(t)
 	if _, err := other.CreateTopic(t.Context(), ops.NewTopic{Name: "last", Partitions: 1, Copies: 1}, false); err != nil {
 		t.Fatal(err)
 	}
@@ -245,7 +216,7 @@ func TestATopicThatIsDeletedDuringTheSearchHasNoHangingTransactions(t *testing.T
 			}
 			return nil
 		}
-		c, err := ops.Open(t.Context(), []string{r.addr}, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := ops.Open(t.Context(), []string{r.Addr}, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
 			return beforeRequest{conn, kmsg.Metadata, deleteTopic}, err
 		}))
@@ -263,9 +234,9 @@ func TestATopicThatIsDeletedDuringTheSearchHasNoHangingTransactions(t *testing.T
 // If a coordinator does not list its transactions, its open transactions must not be taken for hanging ones.
 func TestTransactionsOfACoordinatorThatDoesNotAnswerDoNotHang(t *testing.T) {
 	t.Parallel()
-	cluster, stop := runDevClusterWith(t, t.TempDir(), 2, nil)
+	cluster, stop := testbroker.Dev(t, t.TempDir(), 2, nil)
 	defer stop()
-	r := &running{addr: cluster.Bootstrap[0]}
+	r := &testbroker.Broker{Addr: cluster.Bootstrap[0]}
 	tools, err := ops.Open(t.Context(), cluster.Bootstrap)
 	if err != nil {
 		t.Fatal(err)
@@ -275,7 +246,7 @@ func TestTransactionsOfACoordinatorThatDoesNotAnswerDoNotHang(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, id := range []string{"a", "b", "c", "d"} {
-		p := r.beginTransaction(t, id, "v", time.Now().Add(-time.Hour), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		p := r.BeginTransaction(t, id, "v", time.Now().Add(-time.Hour), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		if err := p.ProduceSync(t.Context(), &kgo.Record{Partition: 1, Timestamp: time.Now().Add(-time.Hour)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}

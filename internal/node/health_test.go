@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/node"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/cli"
@@ -19,21 +21,19 @@ import (
 func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 	t.Parallel()
 	members := fmt.Sprintf("1@%s,2@%s,3@%s", testport.Address(t), testport.Address(t), testport.Address(t))
-	var brokers [4]*running
-	var banners [4]*bannerWaiter
-	var ends [4]chan error
+	var brokers [4]*testbroker.Broker
 	web := testport.Address(t)
 	run := func(id int, web string) {
-		brokers[id], banners[id], ends[id] = begin(t, Options{Config: configure(t, t.TempDir(), map[string]string{
+		brokers[id] = testbroker.Begin(t, node.Options{Config: testbroker.Config(t, t.TempDir(), map[string]string{
 			"broker.id": fmt.Sprint(id), "etcd.cluster": members, "web.listen": web, "controlled.shutdown.max.retries": "1"})})
 	}
 	run(1, web)
-	first := &running{web: "http://" + web}
+	first := &testbroker.Broker{Web: "http://" + web}
 	page := func(path string, status int, text string) {
 		t.Helper()
 		got, body := 0, ""
-		if !testcluster.Poll(t, func() bool { got, body = first.get(t, path); return got == status && strings.Contains(body, text) }) {
-			t.Fatalf("%s: status %d, want %d with %q:\n%s\n%s", path, got, status, text, body, brokers[1].log)
+		if !testcluster.Poll(t, func() bool { got, body = first.Get(t, path); return got == status && strings.Contains(body, text) }) {
+			t.Fatalf("%s: status %d, want %d with %q:\n%s\n%s", path, got, status, text, body, brokers[1].Log)
 		}
 	}
 	if !testcluster.Poll(t, func() bool {
@@ -49,7 +49,7 @@ func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 	run(2, "127.0.0.1:0")
 	run(3, "127.0.0.1:0")
 	for id := 1; id <= 3; id++ {
-		awaitStart(t, brokers[id], banners[id], ends[id])
+		brokers[id].AwaitStart(t)
 	}
 	says := func(line string, code int, text string) {
 		t.Helper()
@@ -58,21 +58,21 @@ func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 		if !testcluster.Poll(t, func() bool {
 			out.Reset()
 			env := cli.Env{Stdout: &out, Stderr: &out, Now: time.Now, Getenv: func(string) string { return "" }}
-			got = cli.Main(t.Context(), strings.Fields(line+" -b "+brokers[1].addr), env, "test")
+			got = cli.Main(t.Context(), strings.Fields(line+" -b "+brokers[1].Addr), env, "test")
 			return got == code && strings.Contains(out.String(), text)
 		}) {
 			t.Fatalf("klamm %s: exit code %d, want %d with %q:\n%s", line, got, code, text, &out)
 		}
 	}
 	says("cluster health --wait", 0, "brokers 1,2,3")
-	if _, err := kadm.NewClient(brokers[1].client(t)).CreateTopic(t.Context(), 3, 3, map[string]*string{"min.insync.replicas": new("2")}, "orders"); err != nil {
+	if _, err := kadm.NewClient(brokers[1].Client(t)).CreateTopic(t.Context(), 3, 3, map[string]*string{"min.insync.replicas": new("2")}, "orders"); err != nil {
 		t.Fatal(err)
 	}
 	says("broker can-stop 3", 0, "can stop now")
 	says("broker can-stop 9", 3, "no broker 9")
 	page("/api/v1/findings", http.StatusOK, "[]")
 
-	if err := brokers[3].stop(); err != nil {
+	if err := brokers[3].Stop(); err != nil {
 		t.Fatal(err)
 	}
 	says("cluster health", 1, "No further broker with an etcd member may stop. Start broker 3.")
@@ -83,7 +83,7 @@ func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 	page("/", http.StatusOK, "No further broker")
 	page("/controller", http.StatusOK, "etcd loses its quorum")
 
-	_ = brokers[2].stop() // it may fail to say goodbye
+	_ = brokers[2].Stop() // it may fail to say goodbye
 	const lost = "etcd has lost its quorum: 1 of 3 members can be reached. Start at least 1 of brokers 2,3."
 	says("cluster health", 1, lost)
 	page("/", http.StatusOK, lost)

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"strings"
@@ -7,14 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 // A file for one broker that leaves out these settings has Kafka's default of three replicas.
 func TestTheDoctorSaysWhyOneBrokerServesNoGroupsAndTransactions(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"offsets.topic.replication.factor": "3"}))
-	tools, err := ops.Open(t.Context(), []string{r.addr})
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"offsets.topic.replication.factor": "3"}))
+	tools, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +38,7 @@ func TestTheDoctorSaysWhyOneBrokerServesNoGroupsAndTransactions(t *testing.T) {
 	for kind, setting := range []string{"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1"} {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorType, req.CoordinatorKeys = int8(kind), []string{"a"}
-		resp, err := r.client(t).SeedBrokers()[0].Request(t.Context(), req)
+		resp, err := r.Client(t).SeedBrokers()[0].Request(t.Context(), req)
 		if err != nil || resp.(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode != kerr.CoordinatorNotAvailable.Code {
 			t.Fatal(err, resp)
 		}
@@ -45,7 +46,7 @@ func TestTheDoctorSaysWhyOneBrokerServesNoGroupsAndTransactions(t *testing.T) {
 			t.Errorf("%q, want one more with %s", got, setting)
 		}
 	}
-	if _, findings := r.get(t, "/api/v1/findings"); !strings.Contains(findings, "too-few-brokers") {
+	if _, findings := r.Get(t, "/api/v1/findings"); !strings.Contains(findings, "too-few-brokers") {
 		t.Errorf("the broker's own findings: %s", findings)
 	}
 }

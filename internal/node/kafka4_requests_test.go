@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -9,13 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testbroker"
 )
 
 func TestOffsetsAreCommittedAndFetchedByTopicID(t *testing.T) {
-	s := newSite(t, 1)
-	made, err := s.admin().CreateTopic(t.Context(), 1, 1, nil, "t")
-	s.check(err)
-	cl, unknown := s.first().client(t), [16]byte{1}
+	s := testbroker.NewCluster(t, 1)
+	made, err := s.Admin().CreateTopic(t.Context(), 1, 1, nil, "t")
+	s.Check(err)
+	cl, unknown := s.First().Client(t), [16]byte{1}
 	at := []kmsg.OffsetCommitRequestTopicPartition{{Offset: 7}}
 	commit := kmsg.OffsetCommitRequest{Group: "g", Generation: 3,
 		Topics: []kmsg.OffsetCommitRequestTopic{{TopicID: made.ID, Partitions: at}, {TopicID: unknown, Partitions: at}}}
@@ -30,7 +31,7 @@ func TestOffsetsAreCommittedAndFetchedByTopicID(t *testing.T) {
 	fetch := func(topics ...kmsg.OffsetFetchRequestGroupTopic) (got string) {
 		req := kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g", MemberEpoch: -1, Topics: topics}}}
 		resp, err := req.RequestWith(t.Context(), cl.Broker(1))
-		s.check(err)
+		s.Check(err)
 		for _, t := range resp.Groups[0].Topics {
 			got += fmt.Sprint(t.TopicID == made.ID, t.Partitions[0].Offset, t.Partitions[0].ErrorCode)
 		}
@@ -40,7 +41,7 @@ func TestOffsetsAreCommittedAndFetchedByTopicID(t *testing.T) {
 	if all != "true 7 0" || none != "false -1 100" {
 		t.Errorf("all topics: %q; an unknown one: %q", all, none)
 	}
-	described, err := s.admin().DescribeGroups(t.Context(), "g", "other")
+	described, err := s.Admin().DescribeGroups(t.Context(), "g", "other")
 	if err != nil || described["g"].Err != nil || !errors.Is(described["other"].Err, kerr.GroupIDNotFound) {
 		t.Errorf("%+v, %v", described, err)
 	}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -13,32 +13,33 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/testkit/testbroker"
 )
 
 func TestACordonedLogDirGetsNoNewReplicas(t *testing.T) {
-	s := newSite(t)
-	cordoned, open := filepath.Join(s.dir, "a"), filepath.Join(s.dir, "b")
-	s.settings = map[string]string{"log.dirs": cordoned + "," + open}
-	s.start(1)
+	s := testbroker.NewCluster(t)
+	cordoned, open := filepath.Join(s.Dir, "a"), filepath.Join(s.Dir, "b")
+	s.Settings = map[string]string{"log.dirs": cordoned + "," + open}
+	s.Start(1)
 	const alter = "configs --alter --broker 1 --add-config cordoned.log.dirs="
-	s.wantOf(alter+"*", "klamm broker decommission 1")
-	s.wantOf(alter+"/elsewhere", "not in log.dirs")
-	s.wantOf(alter+cordoned, "Completed")
-	s.create("t", []int32{1}, []int32{1}, []int32{1}, []int32{1})
+	s.ToolPrints(alter+"*", "klamm broker decommission 1")
+	s.ToolPrints(alter+"/elsewhere", "not in log.dirs")
+	s.ToolPrints(alter+cordoned, "Completed")
+	s.Create("t", []int32{1}, []int32{1}, []int32{1}, []int32{1})
 	if logs, _ := filepath.Glob(filepath.Join(open, "t-*")); len(logs) != 4 {
 		t.Errorf("the other log dir has %v", logs)
 	}
-	moved, err := s.admin().AlterBrokerReplicaLogDirs(t.Context(), 1, kadm.AlterReplicaLogDirsReq{cordoned: {"t": {0: {}}}})
+	moved, err := s.Admin().AlterBrokerReplicaLogDirs(t.Context(), 1, kadm.AlterReplicaLogDirsReq{cordoned: {"t": {0: {}}}})
 	if err != nil || !errors.Is(moved["t"][0].Err, kerr.InvalidReplicaAssignment) {
 		t.Errorf("a move to it: %+v, %v", moved, err)
 	}
 }
 
 func TestSettingsOfKafka4WorkOrAreRefusedByName(t *testing.T) {
-	s := newSite(t)
-	s.settings = map[string]string{"listener.name.x.oauthbearer.sasl.oauthbearer.jwt.validator.class": "com.example.Strict"}
-	s.start(1)
-	s.awaitFinding("security-check-missing", true)
+	s := testbroker.NewCluster(t)
+	s.Settings = map[string]string{"listener.name.x.oauthbearer.sasl.oauthbearer.jwt.validator.class": "com.example.Strict"}
+	s.Start(1)
+	s.AwaitFinding("security-check-missing", true)
 	for setting, text := range map[string]string{
 		"group.streams.assignment.interval.ms=5":          "klamm has no streams groups",
 		"retention.ms=5":                                  "use log.retention.ms",
@@ -46,39 +47,39 @@ func TestSettingsOfKafka4WorkOrAreRefusedByName(t *testing.T) {
 		"group.coordinator.cached.buffer.max.bytes=60000": "Completed",
 		"listener.name.x.ssl.truststore.password=p":       "Completed",
 	} {
-		s.wantOf("configs --alter --broker 1 --add-config "+setting, text)
+		s.ToolPrints("configs --alter --broker 1 --add-config "+setting, text)
 	}
-	s.wantOf("topics --create --topic t --config max.decompressed.message.bytes=1000 --config remote.copy.lag.ms=0", "Created")
-	cl := s.first().client(t, kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.DefaultProduceTopic("t"))
-	s.check(cl.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 900))).FirstErr())
+	s.ToolPrints("topics --create --topic t --config max.decompressed.message.bytes=1000 --config remote.copy.lag.ms=0", "Created")
+	cl := s.First().Client(t, kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.DefaultProduceTopic("t"))
+	s.Check(cl.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 900))).FirstErr())
 	if err := cl.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 1100))).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
 		t.Errorf("a record above the limit: %v", err)
 	}
 }
 
 func TestATimestampInMicrosecondsIsAFindingUntilItsSegmentIsDeleted(t *testing.T) {
-	s := newSite(t)
-	s.settings = map[string]string{"log.retention.check.interval.ms": "20"}
-	s.start(1)
-	s.create("t", []int32{1})
+	s := testbroker.NewCluster(t)
+	s.Settings = map[string]string{"log.retention.check.interval.ms": "20"}
+	s.Start(1)
+	s.Create("t", []int32{1})
 	batch := record.NewBuilder(record.BuilderOptions{}) // the client library has no such times
 	batch.Append(time.Now().UnixMicro(), nil, nil)
 	raw, err := batch.Build()
-	s.check(err)
-	conn, err := wire.Dial(t.Context(), s.first().addr, wire.ClientConfig{})
-	s.check(err)
+	s.Check(err)
+	conn, err := wire.Dial(t.Context(), s.First().Addr, wire.ClientConfig{})
+	s.Check(err)
 	defer conn.Close()
-	s.check(conn.Produce(t.Context(), cluster.TopicPartition{Topic: "t"}, raw, time.Minute))
-	s.wantOf("configs --alter --topic t --add-config retention.ms=1", "Completed")
-	s.awaitFinding("retention-blocked", true)
-	s.first().getWith(t, "/api/v1/findings", "such as t-0", "before offset 4", "message.timestamp.after.max.ms")
-	if h, err := s.tools().Health(t.Context()); err != nil || !h.Healthy {
+	s.Check(conn.Produce(t.Context(), cluster.TopicPartition{Topic: "t"}, raw, time.Minute))
+	s.ToolPrints("configs --alter --topic t --add-config retention.ms=1", "Completed")
+	s.AwaitFinding("retention-blocked", true)
+	s.First().AwaitPage(t, "/api/v1/findings", "such as t-0", "before offset 4", "message.timestamp.after.max.ms")
+	if h, err := s.Ops().Health(t.Context()); err != nil || !h.Healthy {
 		t.Errorf("it holds up a rolling restart: %+v, %v", h, err)
 	}
 
-	s.produce("t", 0)
-	_, err = s.admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 4}}})
-	s.check(err)
-	s.awaitFinding("retention-blocked", false)
-	s.await("the later records expire", func() bool { return s.tool("get-offsets --topic t --time earliest") == "t:0:7\n" })
+	s.Produce("t", 0)
+	_, err = s.Admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 4}}})
+	s.Check(err)
+	s.AwaitFinding("retention-blocked", false)
+	s.Await("the later records expire", func() bool { return s.Tool("get-offsets --topic t --time earliest") == "t:0:7\n" })
 }

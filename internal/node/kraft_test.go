@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"os"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"klamm/internal/protocol/config"
+	"klamm/internal/testkit/testbroker"
 )
 
 // Nothing listens on the advertised port, as in a container that publishes its port under another number.
@@ -19,7 +20,7 @@ func TestASingleNodeOfKRaftStartsTwiceFromOneVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"first", "second"} {
-		t.Run(name, func(t *testing.T) { start(t, cfg) }) // returns when the broker is ready
+		t.Run(name, func(t *testing.T) { testbroker.Start(t, cfg) }) // returns when the broker is ready
 	}
 	if _, err := os.Stat(filepath.Join(dir, config.EtcdInLogDir, "member")); err != nil {
 		t.Error(err)

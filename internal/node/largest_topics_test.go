@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"slices"
@@ -7,19 +7,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 func TestTopicsAreOrderedByTheSizeOfOneCopy(t *testing.T) {
 	t.Parallel()
-	c, stop := runDevCluster(t, t.TempDir(), 3)
+	c, stop := testbroker.Dev(t, t.TempDir(), 3, nil)
 	defer stop()
 	tools, err := ops.Open(t.Context(), c.Bootstrap)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer tools.Close()
-	producer := (&running{addr: c.Bootstrap[0]}).client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer := (&testbroker.Broker{Addr: c.Bootstrap[0]}).Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for _, topic := range []ops.NewTopic{{Name: "copied", Partitions: 1, Copies: 3}, {Name: "spread", Partitions: 2, Copies: 1}} {
 		if _, err := tools.CreateTopic(t.Context(), topic, false); err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/config"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
@@ -51,7 +52,7 @@ func largestValues(keys []*config.Definition, accepts func(map[string]string) bo
 }
 
 // useTopic writes to a new topic, reads it in a group, deletes it, restores it and reads it again.
-func useTopic(t *testing.T, r *running, name string, settings map[string]string) {
+func useTopic(t *testing.T, r *testbroker.Broker, name string, settings map[string]string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -61,7 +62,7 @@ func useTopic(t *testing.T, r *running, name string, settings map[string]string)
 			t.Fatalf("%s with %v: %v", step, settings, err)
 		}
 	}
-	cl := r.client(t, kgo.TransactionalID(name), kgo.DefaultProduceTopic(name))
+	cl := r.Client(t, kgo.TransactionalID(name), kgo.DefaultProduceTopic(name))
 	adm, own := kadm.NewClient(cl), map[string]*string{}
 	for key, value := range settings {
 		own[key] = &value
@@ -71,18 +72,18 @@ func useTopic(t *testing.T, r *running, name string, settings map[string]string)
 	check("begin", cl.BeginTransaction())
 	check("produce", cl.ProduceSync(ctx, kgo.KeyStringRecord("k", "v")).FirstErr())
 	check("commit", cl.EndTransaction(ctx, kgo.TryCommit))
-	member := r.client(t, kgo.ConsumeTopics(name), kgo.ConsumerGroup(name), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	member := r.Client(t, kgo.ConsumeTopics(name), kgo.ConsumerGroup(name), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	check("consume", member.PollFetches(ctx).Err0())
 	check("commit offsets", member.CommitUncommittedOffsets(ctx))
 	member.Close()
-	deleteTopicNamed(t, adm, name)
+	testbroker.DeleteTopic(t, adm, name)
 	var trash []ops.DeletedTopic
-	status, body := r.get(t, "/api/v1/trash")
+	status, body := r.Get(t, "/api/v1/trash")
 	if err := json.Unmarshal([]byte(body), &trash); err != nil || len(trash) != 1 || trash[0].Until.Before(time.Now().AddDate(290, 0, 0)) {
 		t.Fatalf("the trash with %v: %d %s", settings, status, body)
 	}
-	check("restore", createWith(t, adm, name, restoreWith("latest")))
-	if got := readValues(t, r, name, 1); fmt.Sprint(got) != "[0-0 v]" {
+	check("restore", testbroker.CreateTopic(t, adm, name, map[string]*string{"trash.restore": new("latest")}))
+	if got := r.ReadValues(t, name, 1); fmt.Sprint(got) != "[0-0 v]" {
 		t.Errorf("with %v the restored topic has %v", settings, got)
 	}
 }
@@ -97,13 +98,13 @@ func TestEveryDurationAndSizeWorksAtItsLargestValue(t *testing.T) {
 		return err == nil
 	})
 	maps.Copy(ofBroker, base)
-	r := startOn(t, configure(t, t.TempDir(), ofBroker), memstore.New().Client())
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), ofBroker), memstore.New().Client())
 	useTopic(t, r, "defaults", nil)
 
 	// This broker looks for records to remove and to compact all the time.
 	maps.Copy(base, map[string]string{"log.initial.task.delay.ms": "0", "log.retention.check.interval.ms": "5", "log.cleaner.backoff.ms": "5"})
-	r = startOn(t, configure(t, t.TempDir(), base), memstore.New().Client())
-	adm := kadm.NewClient(r.client(t))
+	r = testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), base), memstore.New().Client())
+	adm := kadm.NewClient(r.Client(t))
 	ofTopic := largestValues(config.TopicKeys(), func(values map[string]string) bool {
 		own := map[string]*string{}
 		for key, value := range values {

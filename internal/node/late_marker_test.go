@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 )
 
@@ -31,10 +32,10 @@ func (m *markerCopier) Multi(ctx context.Context, ops ...coord.Op) ([]coord.OpRe
 func TestALateCopyOfADeletionSparesTheNextTopicOfTheName(t *testing.T) {
 	t.Parallel()
 	store := &markerCopier{Store: memstore.New().Client()}
-	adm := kadm.NewClient(startOn(t, configure(t, t.TempDir(), nil), store).client(t))
+	adm := kadm.NewClient(testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), store).Client(t))
 	create := func() error { _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "orders"); return err }
 	testcluster.AwaitNil(t, "the first topic exists", create)
-	deleteTopicNamed(t, adm, "orders")
+	testbroker.DeleteTopic(t, adm, "orders")
 	testcluster.AwaitNil(t, "the second topic exists", create)
 	if _, err := store.Store.Multi(t.Context(), *store.last.Load()...); !errors.Is(err, coord.ErrBadVersion) {
 		t.Errorf("the late write: %v", err)

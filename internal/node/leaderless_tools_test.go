@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
@@ -19,26 +20,26 @@ import (
 // leaderless is a cluster whose topic t has one record in each of its two partitions. Broker 2 has the only replica of
 // partition 1, and is stopped.
 type leaderless struct {
-	*running
+	*testbroker.Broker
 	restart func()
 	write   func(partition int32, value string, at time.Time)
 }
 
 func startLeaderless(t *testing.T) leaderless {
 	engine := memstore.New()
-	r := startOn(t, configure(t, t.TempDir(), map[string]string{"controlled.shutdown.enable": "false"}), engine.Client())
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), map[string]string{"controlled.shutdown.enable": "false"}), engine.Client())
 	dir := t.TempDir()
-	startSecond := func() *running {
-		return startOn(t, configure(t, dir, map[string]string{"broker.id": "2", "controlled.shutdown.enable": "false"}), engine.Client())
+	startSecond := func() *testbroker.Broker {
+		return testbroker.StartOn(t, testbroker.Config(t, dir, map[string]string{"broker.id": "2", "controlled.shutdown.enable": "false"}), engine.Client())
 	}
 	second := startSecond()
-	r.awaitTool(t, "topics --create --topic t --replica-assignment 1,2", "", "Created")
-	c := leaderless{running: r, restart: func() {
+	awaitTool(t, r, "topics --create --topic t --replica-assignment 1,2", "", "Created")
+	c := leaderless{Broker: r, restart: func() {
 		startSecond()
-		r.awaitTool(t, "get-offsets --topic t", "", "t:1:1")
+		awaitTool(t, r, "get-offsets --topic t", "", "t:1:1")
 	}}
 	c.write = func(partition int32, value string, at time.Time) {
-		cl := r.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		cl := r.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: partition, Value: []byte(value), Timestamp: at}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -46,15 +47,15 @@ func startLeaderless(t *testing.T) leaderless {
 	for p := range int32(2) {
 		c.write(p, "old", time.Now().Add(-time.Hour))
 	}
-	if err := second.stop(); err != nil {
+	if err := second.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	r.awaitTool(t, "topics --describe --topic t", "", "Leader: none")
+	awaitTool(t, r, "topics --describe --topic t", "", "Leader: none")
 	return c
 }
 
 func (c leaderless) open(t *testing.T) *ops.Client {
-	client, err := ops.Open(t.Context(), []string{c.addr})
+	client, err := ops.Open(t.Context(), []string{c.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,11 +66,11 @@ func (c leaderless) open(t *testing.T) *ops.Client {
 func TestKafkasToolsReportAPartitionWithoutALeader(t *testing.T) {
 	t.Parallel()
 	c := startLeaderless(t)
-	c.toolPrints(t, "get-offsets --topic t", "", "t:0:1\nSkip getting offsets for topic-partition t-1")
-	c.toolPrints(t, "transactions find-hanging --topic t", "", "Failed to describe the producers")
-	c.toolPrints(t, "log-dirs --describe --broker-list 1,2", "", "do not exist from --broker-list: 2.")
-	c.toolPrints(t, "reassign-partitions --generate --topics-to-move-json-file FILE --broker-list 1,2", `{"topics":[{"topic":"t"}]}`, `"partition":1,"replicas":[1]`)
-	c.toolPrints(t, "delete-records --offset-json-file FILE", `{"partitions":[{"topic":"t","partition":0,"offset":1},{"topic":"t","partition":1,"offset":1}]}`,
+	toolPrints(t, c.Broker, "get-offsets --topic t", "", "t:0:1\nSkip getting offsets for topic-partition t-1")
+	toolPrints(t, c.Broker, "transactions find-hanging --topic t", "", "Failed to describe the producers")
+	toolPrints(t, c.Broker, "log-dirs --describe --broker-list 1,2", "", "do not exist from --broker-list: 2.")
+	toolPrints(t, c.Broker, "reassign-partitions --generate --topics-to-move-json-file FILE --broker-list 1,2", `{"topics":[{"topic":"t"}]}`, `"partition":1,"replicas":[1]`)
+	toolPrints(t, c.Broker, "delete-records --offset-json-file FILE", `{"partitions":[{"topic":"t","partition":0,"offset":1},{"topic":"t","partition":1,"offset":1}]}`,
 		"t-0\tlow_watermark: 1\npartition: t-1\terror")
 }
 
@@ -79,11 +80,11 @@ func TestATruncationNeedsTheLeadersOfAllPartitions(t *testing.T) {
 	for _, options := range []string{"--yes", "--yes --before 1m", "--dry-run"} {
 		var out strings.Builder
 		env := cli.Env{Stdout: &out, Stderr: &out, Now: time.Now, Getenv: func(string) string { return "" }, ConfigDir: t.TempDir()}
-		if code := cli.Main(t.Context(), strings.Fields("topic truncate t -b "+c.addr+" "+options), env, ""); code != 1 || !strings.Contains(out.String(), "nothing was deleted") {
+		if code := cli.Main(t.Context(), strings.Fields("topic truncate t -b "+c.Addr+" "+options), env, ""); code != 1 || !strings.Contains(out.String(), "nothing was deleted") {
 			t.Errorf("%s: exit code %d: %s", options, code, &out)
 		}
 	}
-	c.toolPrints(t, "get-offsets --topic t --time earliest --partitions 0", "", "t:0:0")
+	toolPrints(t, c.Broker, "get-offsets --topic t --time earliest --partitions 0", "", "t:0:0")
 	// A leader can also stop after the confirmation.
 	if _, err := c.open(t).TruncateTopic(t.Context(), "t", map[int32]int64{0: 1, 1: 1}); !ops.Partial.Is(err) {
 		t.Errorf("the error does not say that records were deleted: %v", err)

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"strings"
@@ -11,30 +11,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
 // liveSite is a broker with the topic t, whose records are a to e.
 type liveSite struct {
-	*running
+	*testbroker.Broker
 	t *testing.T
 }
 
 func newLiveSite(t *testing.T) liveSite {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.disk.percent": "100", "web.access": "full",
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"log.trash.disk.percent": "100", "web.access": "full",
 		"group.consumer.heartbeat.interval.ms": "50", "group.consumer.min.heartbeat.interval.ms": "50"}))
-	r.fillTopic(t, "t", []string{"a", "b", "c", "d", "e"})
+	r.FillTopic(t, "t", []string{"a", "b", "c", "d", "e"})
 	return liveSite{r, t}
 }
 
 // member joins the group t, reads all records, and commits an offset.
 func (s liveSite) member(committed int, opts ...kgo.Opt) *kgo.Client {
 	s.t.Helper()
-	cl := s.client(s.t, append(opts, kgo.ConsumerGroup("t"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
+	cl := s.Client(s.t, append(opts, kgo.ConsumerGroup("t"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
 		kgo.HeartbeatInterval(50*time.Millisecond), kgo.FetchMaxWait(50*time.Millisecond), kgo.ClientID("shop"))...)
-	if err := cl.CommitRecords(s.t.Context(), pollRecords(s.t, cl, 5)[:committed]...); err != nil {
+	if err := cl.CommitRecords(s.t.Context(), testbroker.PollRecords(s.t, cl, 5)[:committed]...); err != nil {
 		s.t.Fatal(err)
 	}
 	return cl
@@ -43,7 +44,7 @@ func (s liveSite) member(committed int, opts ...kgo.Opt) *kgo.Client {
 func (s liveSite) wantNext(cl *kgo.Client, want string) {
 	s.t.Helper()
 	var got string
-	for _, r := range pollRecords(s.t, cl, len(want)) {
+	for _, r := range testbroker.PollRecords(s.t, cl, len(want)) {
 		got += string(r.Value)
 	}
 	if got != want {
@@ -54,9 +55,9 @@ func (s liveSite) wantNext(cl *kgo.Client, want string) {
 // run runs a command, and checks its exit code and parts of its output.
 func (s liveSite) run(line string, code int, texts ...string) {
 	s.t.Helper()
-	stdout, stderr := s.piped(s.t, "", line, code)
+	stdout, stderr := s.Command(s.t, "", line, code)
 	for _, text := range texts {
-		if !strings.Contains(spaced(stdout+stderr), text) {
+		if !strings.Contains(testbroker.SingleSpaced(stdout+stderr), text) {
 			s.t.Fatalf("%s does not print %q:\n%s%s", line, text, stdout, stderr)
 		}
 	}
@@ -66,7 +67,7 @@ func (s liveSite) run(line string, code int, texts ...string) {
 func (s liveSite) silentMember(protocolType, assignor string, userData []byte) (cl *kgo.Client, id string) {
 	s.t.Helper()
 	s.run("group reset-offsets t --topic t --to 2 --yes", 0)
-	cl = s.client(s.t, kgo.ClientID("blocked"))
+	cl = s.Client(s.t, kgo.ClientID("blocked"))
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
 	join := kmsg.JoinGroupRequest{Group: "t", SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 600_000,
 		ProtocolType: protocolType,
@@ -103,7 +104,7 @@ func TestALiveResetAndItsUndoReachTheMembers(t *testing.T) {
 			s.run("group reset-offsets t --shift-by -2 --live --yes", 0, "Its members continue at the new offsets.",
 				`group reset-offsets t --live --to '{"t":{"0":3}}'`)
 			s.wantNext(member, "bcde")
-			s.awaitCommand(t, "audit", "reset the offsets of group t in topic t, live")
+			s.AwaitOutput(t, "audit", "reset the offsets of group t in topic t, live")
 			s.run("undo t --yes", 0, "Its members continue at the new offsets.")
 			s.wantNext(member, "de")
 			s.run("undo t --yes", 0) // the undo of the undo is live, too
@@ -122,7 +123,7 @@ func TestALiveResetLeavesOutPartitionsWithUnknownPositions(t *testing.T) {
 	s.member(3)
 	s.run("group reset-offsets t --shift-by 1 --live --yes", 0, "in 1 partition.", `--to '{"t":{"0":3}}'`)
 	s.run(`group reset-offsets t --to {"t":{"0":-1}} --live --yes`, 0, "Nothing has changed.")
-	if got := s.committedOffset(t, "t"); got != 4 {
+	if got := s.CommittedOffset(t, "t"); got != 4 {
 		t.Errorf("the offset is %d, want 4", got)
 	}
 }
@@ -130,19 +131,19 @@ func TestALiveResetLeavesOutPartitionsWithUnknownPositions(t *testing.T) {
 func TestALiveResetNamesAMemberThatDoesNotFollow(t *testing.T) {
 	s := newLiveSite(t)
 	cl, id := s.silentMember("consumer", "range", nil)
-	s.client(t, kgo.ConsumerGroup("t"), kgo.ConsumeTopics("t"), kgo.Balancers(kgo.RangeBalancer()),
+	s.Client(t, kgo.ConsumerGroup("t"), kgo.ConsumeTopics("t"), kgo.Balancers(kgo.RangeBalancer()),
 		kgo.HeartbeatInterval(50*time.Millisecond))
-	s.awaitCommand(t, "group describe t", "2 members") // the second one only waits for the first
+	s.AwaitOutput(t, "group describe t", "2 members") // the second one only waits for the first
 	const waits = "waits for blocked (127.0.0.1) to give up its partitions"
 	s.run("group reset-offsets t --to 4 --live --yes --timeout 3s", 7, waits, `--live --to '{"t":{"0":2}}'`)
 	s.run("group describe t", 0, waits)
-	s.pageShows(t, "/groups/t", waits)
+	s.AwaitPage(t, "/groups/t", waits)
 
 	leave := kmsg.LeaveGroupRequest{Group: "t", MemberID: id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: id}}}
 	if _, err := leave.RequestWith(t.Context(), cl); err != nil {
 		t.Fatal(err)
 	}
-	tools, err := ops.Open(t.Context(), []string{s.addr})
+	tools, err := ops.Open(t.Context(), []string{s.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +161,7 @@ func TestALiveResetIsRefusedWhereItCannotWork(t *testing.T) {
 		"its assignor":  func(s liveSite) { s.silentMember("consumer", "own", []byte("tasks")) },
 		"assigns its partitions itself": func(s liveSite) {
 			offsets := kadm.Offsets{"t": {0: {Topic: "t", At: 2, LeaderEpoch: -1}}}
-			if err := kadm.NewClient(s.client(s.t)).CommitAllOffsets(s.t.Context(), "t", offsets); err != nil {
+			if err := kadm.NewClient(s.Client(s.t)).CommitAllOffsets(s.t.Context(), "t", offsets); err != nil {
 				s.t.Fatal(err)
 			}
 		},
@@ -169,42 +170,42 @@ func TestALiveResetIsRefusedWhereItCannotWork(t *testing.T) {
 			s := newLiveSite(t)
 			begin(s)
 			s.run("group reset-offsets t --to 4 --live --yes", 1, reason, "without --live")
-			if got := s.committedOffset(t, "t"); got != 2 {
+			if got := s.CommittedOffset(t, "t"); got != 2 {
 				t.Errorf("the offset is %d, want 2", got)
 			}
 		})
 	}
 	t.Run("share group", func(t *testing.T) {
 		s := newLiveSite(t)
-		member := s.client(t, kgo.ShareGroup("t"), kgo.ConsumeTopics("t"))
+		member := s.Client(t, kgo.ShareGroup("t"), kgo.ConsumeTopics("t"))
 		go member.PollFetches(t.Context())
-		s.awaitCommand(t, "group describe t", "1 member")
+		s.AwaitOutput(t, "group describe t", "1 member")
 		s.run("group reset-offsets t --topic t --to 4 --live --yes", 1, "it is a share group")
 	})
 }
 
 func TestTheConsoleResetsARunningGroup(t *testing.T) {
 	s := newLiveSite(t)
-	member, v := s.member(3), s.visitor(t)
-	preview := v.shows(v.get("/groups/t/seek?to=-2"), "can keep running", "--live")
+	member, v := s.member(3), s.Browser(t)
+	preview := v.Shows(v.Get("/groups/t/seek?to=-2"), "can keep running", "--live")
 	if err := member.CommitRecords(t.Context(), &kgo.Record{Topic: "t", Offset: 3, LeaderEpoch: -1}); err != nil {
 		t.Fatal(err)
 	}
-	done := v.shows(v.press(preview, "Reset while running"), "Reset the offsets of t in 1 partition.")
+	done := v.Shows(v.Press(preview, "Reset while running"), "Reset the offsets of t in 1 partition.")
 	s.wantNext(member, "bcde") // the offset of the preview
-	v.press(done, "Undo")
+	v.Press(done, "Undo")
 	s.wantNext(member, "e")
 }
 
 // Any client can send the commit of a live reset.
 func TestALiveResetNeedsTheRightsOfAResetAndIsAudited(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"allow.everyone.if.no.acl.found": "true",
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"allow.everyone.if.no.acl.found": "true",
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "log.trash.disk.percent": "100"}))
-	r.fillTopic(t, "t", []string{"a", "b", "c", "d", "e"})
+	r.FillTopic(t, "t", []string{"a", "b", "c", "d", "e"})
 	s := liveSite{r, t}
 	s.silentMember("consumer", "range", nil)
-	cl := s.client(t, testcluster.OffsetsByName())
+	cl := s.Client(t, testcluster.OffsetsByName())
 	commit := func(offset int64) error {
 		p := kmsg.NewOffsetCommitRequestTopicPartition()
 		p.Offset = offset
@@ -220,7 +221,7 @@ func TestALiveResetNeedsTheRightsOfAResetAndIsAudited(t *testing.T) {
 	if err := commit(4); err != nil {
 		t.Fatal(err)
 	}
-	s.awaitCommand(t, "audit", "reset the offsets of group t in topic t, live")
+	s.AwaitOutput(t, "audit", "reset the offsets of group t in topic t, live")
 	s.run("undo list -o json", 0, `"live": true`)
 
 	s.run("acl allow User:ANONYMOUS describe group t", 0)
@@ -233,8 +234,8 @@ func TestALiveResetNeedsTheRightsOfAResetAndIsAudited(t *testing.T) {
 
 func TestALiveResetWaitsForTheVersionOfTheCluster(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"klamm.cluster.version.max": "6"}))
-	r.fillTopic(t, "t", []string{"a", "b", "c", "d", "e"})
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"klamm.cluster.version.max": "6"}))
+	r.FillTopic(t, "t", []string{"a", "b", "c", "d", "e"})
 	s := liveSite{r, t}
 	s.member(5)
 	s.run("group reset-offsets t --topic t --to 2 --live --yes", 1, "needs klamm 0.6.0 or later on all brokers, and version 7")

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"log/slog"
@@ -9,21 +9,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/loglevel"
+	"klamm/internal/node"
+	"klamm/internal/testkit/testbroker"
 )
 
 // The state-change log can be switched on and off while the broker is running, without any other logger.
 func TestTheStateChangeLogIsSwitchedOnWhileTheBrokerRuns(t *testing.T) {
-	out := &syncBuffer{}
+	out := &testbroker.Buffer{}
 	levels := loglevel.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: loglevel.Trace}), slog.LevelWarn)
-	r := startWith(t, Options{Config: configure(t, t.TempDir(), nil), LogLevels: levels})
-	adm := kadm.NewClient(r.client(t))
+	r := testbroker.StartWith(t, node.Options{Config: testbroker.Config(t, t.TempDir(), nil), LogLevels: levels})
+	adm := kadm.NewClient(r.Client(t))
 	create := func(topic string) {
 		t.Helper()
 		if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, topic); err != nil {
 			t.Fatal(err)
 		}
 		// The controller answers this when it has finished the step that made the topic known.
-		if _, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(t.Context(), r.client(t)); err != nil {
+		if _, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(t.Context(), r.Client(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -32,7 +34,7 @@ func TestTheStateChangeLogIsSwitchedOnWhileTheBrokerRuns(t *testing.T) {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBrokerLogger, ResourceName: "1",
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: loglevel.StateChange, Op: op, Value: level}}}}
-		resp, err := req.RequestWith(t.Context(), r.client(t))
+		resp, err := req.RequestWith(t.Context(), r.Client(t))
 		if err != nil || resp.Resources[0].ErrorCode != 0 {
 			t.Fatalf("%v, %+v", err, resp)
 		}
@@ -43,7 +45,7 @@ func TestTheStateChangeLogIsSwitchedOnWhileTheBrokerRuns(t *testing.T) {
 	create("during")
 	alter(kmsg.IncrementalAlterConfigOpDelete, nil)
 	create("after")
-	if err := r.stop(); err != nil {
+	if err := r.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(out.String()) {

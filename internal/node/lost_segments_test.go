@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/finding"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/doctor"
 )
 
@@ -63,7 +64,7 @@ func TestTheOnlyReplicaLeadsWithoutALostSegment(t *testing.T) {
 	if end := s.end("t"); end != 100 {
 		t.Errorf("the partition ends at %d, want 100", end)
 	}
-	if _, body := (&running{web: s.c.Web}).get(t, "/readyz"); !strings.Contains(body, "segment files were missing, most recently in t-0") {
+	if _, body := (&testbroker.Broker{Web: s.c.Web}).Get(t, "/readyz"); !strings.Contains(body, "segment files were missing, most recently in t-0") {
 		t.Errorf("/readyz does not report the loss:\n%s", body)
 	}
 	s.wantFinding("records-lost", finding.Error, "broker-1/t-0/lost-*")

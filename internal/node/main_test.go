@@ -1,16 +1,9 @@
-package node
+package node_test
 
 import (
 	"testing"
 
-	"go.etcd.io/etcd/server/v3/storage/wal"
-
-	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
+	"klamm/internal/testkit/testbroker"
 )
 
-func TestMain(m *testing.M) {
-	testcluster.Budget(2)
-	wal.SegmentSizeBytes = testsize.Pick(1<<20, wal.SegmentSizeBytes) // each etcd allocates four such files
-	m.Run()
-}
+func TestMain(m *testing.M) { testbroker.Main(m) }

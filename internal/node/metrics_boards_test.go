@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"os"
@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/testkit/testcluster"
-
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"klamm/internal/testkit/testbroker"
+	"klamm/internal/testkit/testcluster"
 )
 
 // Dashboards for Kafka use series with these names and labels. The JMX exporter has two ways to name meters, and both
@@ -22,9 +23,9 @@ import (
 func TestBoardsForKafkaFindTheirSeries(t *testing.T) {
 	t.Parallel()
 	cert := testcluster.NewCA(t).Issue("broker")
-	r := start(t, configure(t, t.TempDir(), map[string]string{"web.tls.cert": cert.CertFile, "web.tls.key": cert.KeyFile,
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.tls.cert": cert.CertFile, "web.tls.key": cert.KeyFile,
 		"bucket.url": "file://" + t.TempDir()}))
-	client := r.client(t, kgo.ConsumerGroup("readers"), kgo.ConsumeTopics("orders"), kgo.DefaultProduceTopic("orders"))
+	client := r.Client(t, kgo.ConsumerGroup("readers"), kgo.ConsumeTopics("orders"), kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(client)
 	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
 		t.Fatal(err)
@@ -37,9 +38,9 @@ func TestBoardsForKafkaFindTheirSeries(t *testing.T) {
 	if err := adm.CommitAllOffsets(t.Context(), "others", offsets); err != nil {
 		t.Fatal(err)
 	}
-	readValues(t, r, "orders", 3)
+	r.ReadValues(t, "orders", 3)
 	fetchAsFollower(t, r)
-	_, body := r.get(t, "/metrics")
+	_, body := r.Get(t, "/metrics")
 	scraped := limitClients(t, r, adm, client)
 	checkBoards(t, scraped)
 	checkMetricsAreDocumented(t, scraped)
@@ -82,20 +83,20 @@ func TestBoardsForKafkaFindTheirSeries(t *testing.T) {
 }
 
 // fetchAsFollower sends a fetch with the id of a replica, in a session that does not exist.
-func fetchAsFollower(t *testing.T, r *running) {
+func fetchAsFollower(t *testing.T, r *testbroker.Broker) {
 	t.Helper()
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(int16(kmsg.Fetch), 7)
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionID, req.SessionEpoch = 2, 12345, 1
-	if _, err := req.RequestWith(t.Context(), r.client(t, kgo.MaxVersions(versions)).SeedBrokers()[0]); err != nil {
+	if _, err := req.RequestWith(t.Context(), r.Client(t, kgo.MaxVersions(versions)).SeedBrokers()[0]); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // limitClients sets quotas that no client reaches, because brokers measure only clients with a quota. It writes
 // and reads until the broker has measured all of them, and returns the metrics.
-func limitClients(t *testing.T, r *running, adm *kadm.Client, client *kgo.Client) string {
+func limitClients(t *testing.T, r *testbroker.Broker, adm *kadm.Client, client *kgo.Client) string {
 	t.Helper()
 	quotas := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "client-id"}}, Ops: []kadm.AlterClientQuotaOp{
 		{Key: "producer_byte_rate", Value: 1e9}, {Key: "consumer_byte_rate", Value: 1e9}, {Key: "request_percentage", Value: 1e4}}}}
@@ -109,7 +110,7 @@ func limitClients(t *testing.T, r *running, adm *kadm.Client, client *kgo.Client
 		if err := client.PollFetches(t.Context()).Err(); err != nil {
 			t.Fatal(err)
 		}
-		_, body := r.get(t, "/metrics")
+		_, body := r.Get(t, "/metrics")
 		missing := func(kind string) bool { return !strings.Contains(body, "\nkafka_server_"+kind+"_throttle_time{") }
 		if !slices.ContainsFunc([]string{"produce", "fetch", "request"}, missing) {
 			return body

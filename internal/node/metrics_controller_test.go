@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"encoding/json"
@@ -8,11 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/stores"
-	"klamm/internal/web/metrics"
+	"klamm/internal/testkit/testbroker"
 )
 
 // controllerMetrics are the MBeans of Kafka's controller in ZooKeeper mode, with the names from the usual rules of the
@@ -57,13 +55,13 @@ var controllerMetrics = []struct{ name, kind string }{
 }
 
 func TestTheControllersMetricsHaveKafkasNamesAndMeanings(t *testing.T) {
-	r := start(t, configure(t, t.TempDir(), nil))
-	adm := kadm.NewClient(r.client(t))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	adm := kadm.NewClient(r.Client(t))
 	if _, err := adm.CreateTopic(t.Context(), 3, 1, nil, "measured"); err != nil {
 		t.Fatal(err)
 	}
 	const sent = `kafka_controller_controllerchannelmanager_queuesize{broker_id="1"} 0`
-	_, body := r.getWith(t, "/metrics", "globaltopiccount 1\n", "globalpartitioncount 3\n", "offlinepartitionscount 0\n", sent)
+	_, body := r.AwaitPage(t, "/metrics", "globaltopiccount 1\n", "globalpartitioncount 3\n", "offlinepartitionscount 0\n", sent)
 	for _, m := range controllerMetrics {
 		if !strings.Contains(body, fmt.Sprintf("# TYPE %s %s\n", m.name, m.kind)) {
 			t.Errorf("%s is no %s", m.name, m.kind)
@@ -90,51 +88,15 @@ func TestTheControllersMetricsHaveKafkasNamesAndMeanings(t *testing.T) {
 	}
 }
 
-func TestAClientOfZooKeeperIsMeasuredUnderKafkasNames(t *testing.T) {
-	z := &stores.ZooKeeperStats{}
-	z.Connects.Add(3)
-	z.Disconnects.Add(2)
-	z.Expires.Add(1)
-	z.Timer.Observe(4 * time.Millisecond)
-	reg := prometheus.NewPedanticRegistry()
-	reg.MustRegister(metrics.Collector{metrics.ZooKeeper(func() metrics.ZooKeeperClient { return zooKeeperFigures(z) })})
-	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := map[string]float64{}
-	for _, f := range families {
-		for _, m := range f.Metric {
-			got[f.GetName()] = m.GetCounter().GetValue()
-			if s := m.GetSummary(); s != nil {
-				got[f.GetName()] = s.GetSampleSum()
-			}
-		}
-	}
-	for name, want := range map[string]float64{
-		"kafka_server_zookeeperclientmetrics_zookeeperrequestlatencyms":         4,
-		"kafka_server_sessionexpirelistener_zookeepersyncconnects_total":        3,
-		"kafka_server_sessionexpirelistener_zookeeperdisconnects_total":         2,
-		"kafka_server_sessionexpirelistener_zookeeperexpires_total":             1,
-		"kafka_server_sessionexpirelistener_zookeeperauthfailures_total":        0,
-		"kafka_server_sessionexpirelistener_zookeepersaslauthentications_total": 0,
-		"kafka_server_sessionexpirelistener_zookeeperreadonlyconnects_total":    0,
-	} {
-		if v, ok := got[name]; !ok || v != want {
-			t.Errorf("%s is %v (there: %t), want %v", name, v, ok, want)
-		}
-	}
-}
-
 func TestTheControllerPageShowsTheLastHundredEvents(t *testing.T) {
-	r := start(t, configure(t, t.TempDir(), nil))
-	adm := kadm.NewClient(r.client(t))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	adm := kadm.NewClient(r.Client(t))
 	for i := range 40 {
 		if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, fmt.Sprint("t", i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	_, body := r.get(t, "/api/v1/controller")
+	_, body := r.Get(t, "/api/v1/controller")
 	var page struct {
 		Broker, Controller, Epoch int
 		Active                    bool

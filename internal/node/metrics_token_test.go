@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -8,15 +8,17 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/testkit/testbroker"
 )
 
 func TestOnlyTheTokenShowsConsumerLagThatACLsHide(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true",
 		"web.metrics.token": "right",
 	}))
-	adm := kadm.NewClient(r.client(t))
+	adm := kadm.NewClient(r.Client(t))
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 0, -1)
 	_, err := adm.CreateTopic(t.Context(), 1, 1, nil, "orders")
@@ -27,9 +29,9 @@ func TestOnlyTheTokenShowsConsumerLagThatACLsHide(t *testing.T) {
 		Operations(kadm.OpRead).Allow("User:billing").AllowHosts("*")); err != nil {
 		t.Fatal(err)
 	}
-	r.getWith(t, "/metrics", "\nklamm_metrics_lag_denied 1")
+	r.AwaitPage(t, "/metrics", "\nklamm_metrics_lag_denied 1")
 	for token, want := range map[string]int{"right": http.StatusOK, "wrong": http.StatusUnauthorized, "": http.StatusOK} {
-		req, _ := http.NewRequest(http.MethodGet, r.web+"/metrics", nil)
+		req, _ := http.NewRequest(http.MethodGet, r.Web+"/metrics", nil)
 		req.Header.Set("Authorization", "Bearer "+token)
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 )
 
@@ -17,10 +18,10 @@ import (
 // is rolled back. Writes of brokers and reads of clients continue.
 func TestChangesAreRefusedWhileTheClusterMigratesToKRaft(t *testing.T) {
 	client := memstore.New().Client()
-	r := startOn(t, configure(t, t.TempDir(), map[string]string{
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), map[string]string{
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
 	}), client)
-	adm := kadm.NewClient(r.client(t))
+	adm := kadm.NewClient(r.Client(t))
 	if created, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil || created.Err != nil {
 		t.Fatal(err, created.Err)
 	}
@@ -47,8 +48,8 @@ func TestChangesAreRefusedWhileTheClusterMigratesToKRaft(t *testing.T) {
 		},
 	}
 	put(t, client, coord.MigrationPath, `{"version":0,"kraft_controller_id":3000,"kraft_controller_epoch":5,"kraft_metadata_offset":1,"kraft_metadata_epoch":1}`)
-	if !testcluster.Poll(t, func() bool { return strings.Contains(r.log.String(), "rejecting changes to configs") }) {
-		t.Fatalf("the broker has not noticed:\n%s", r.log)
+	if !testcluster.Poll(t, func() bool { return strings.Contains(r.Log.String(), "rejecting changes to configs") }) {
+		t.Fatalf("the broker has not noticed:\n%s", r.Log)
 	}
 	for what, change := range changes {
 		const reason = "/migration shows that the cluster is migrating to KRaft (controller 3000, epoch 5): klamm cannot take part in a migration; finish it or roll it back"
@@ -62,8 +63,8 @@ func TestChangesAreRefusedWhileTheClusterMigratesToKRaft(t *testing.T) {
 	if _, err := client.Multi(t.Context(), coord.Delete(coord.MigrationPath, coord.AnyVersion)); err != nil {
 		t.Fatal(err)
 	}
-	if !testcluster.Poll(t, func() bool { return strings.Contains(r.log.String(), "accepting changes again") }) {
-		t.Fatalf("the broker has not noticed:\n%s", r.log)
+	if !testcluster.Poll(t, func() bool { return strings.Contains(r.Log.String(), "accepting changes again") }) {
+		t.Fatalf("the broker has not noticed:\n%s", r.Log)
 	}
 	for what, change := range changes {
 		if text, err := change(); err != nil {

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/finding"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
@@ -20,8 +21,8 @@ func TestNewGroupsAreOfferedAtOnceOrTheDoctorSaysWhyNot(t *testing.T) {
 		{"klamm.cluster.version.max", "0", "true [group.version metadata.version share.version transaction.version]", ""},
 		{"group.coordinator.rebalance.protocols", "classic", "true [metadata.version share.version transaction.version]", "lacks consumer"},
 	} {
-		b := start(t, configure(t, dir, map[string]string{step.key: step.value}))
-		resp, err := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).RequestWith(t.Context(), b.client(t))
+		b := testbroker.Start(t, testbroker.Config(t, dir, map[string]string{step.key: step.value}))
+		resp, err := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).RequestWith(t.Context(), b.Client(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +34,7 @@ func TestNewGroupsAreOfferedAtOnceOrTheDoctorSaysWhyNot(t *testing.T) {
 		if got := fmt.Sprint(listed, features); got != step.want {
 			t.Errorf("%s=%s: %s, want %s", step.key, step.value, got, step.want)
 		}
-		client, err := ops.Open(t.Context(), []string{b.addr})
+		client, err := ops.Open(t.Context(), []string{b.Addr})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +44,7 @@ func TestNewGroupsAreOfferedAtOnceOrTheDoctorSaysWhyNot(t *testing.T) {
 		if err != nil || len(found) != min(len(step.why), 1) || len(found) == 1 && !strings.Contains(found[0].What, step.why) {
 			t.Errorf("%s=%s: %+v, %v", step.key, step.value, found, err)
 		}
-		if err := b.stop(); err != nil {
+		if err := b.Stop(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,19 +1,13 @@
-package node
+package node_test
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,155 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/coord/memstore"
-	"klamm/internal/protocol/config"
+	"klamm/internal/node"
 	"klamm/internal/stores"
-
-	"klamm/internal/testkit/testcluster"
-	_ "klamm/internal/testkit/testdisk" // tests start brokers and logs, which sync to the disk
+	"klamm/internal/testkit/testbroker"
 )
-
-// running is a broker of this process, ready to serve.
-type running struct {
-	addr, web string
-	listeners string // as the banner has them
-	log       *syncBuffer
-	stop      func() error
-}
-
-// syncBuffer is a bytes.Buffer that goroutines may share.
-type syncBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *syncBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *syncBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
-}
-
-// bannerWaiter collects the banner and reports when it is complete.
-type bannerWaiter struct {
-	syncBuffer
-	whole chan struct{}
-	once  sync.Once
-}
-
-func (w *bannerWaiter) Write(p []byte) (int, error) {
-	n, err := w.syncBuffer.Write(p)
-	if strings.Contains(w.String(), "\n  web ") {
-		w.once.Do(func() { close(w.whole) })
-	}
-	return n, err
-}
-
-// configure returns a broker's configuration with directories below dir and free ports.
-func configure(t testing.TB, dir string, more map[string]string) *config.Broker {
-	t.Helper()
-	properties := map[string]string{
-		"broker.id": "1", "listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": filepath.Join(dir, "data"),
-		"etcd.data.dir": filepath.Join(dir, "etcd"), "web.listen": "127.0.0.1:0", "offsets.topic.replication.factor": "1",
-		"offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0",
-	}
-	for k, v := range more {
-		properties[k] = v
-	}
-	cfg, _, err := config.FromProperties(properties)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return cfg
-}
-
-func start(t testing.TB, cfg *config.Broker) *running {
-	t.Helper()
-	return startWith(t, Options{Config: cfg})
-}
-
-// begin starts a broker without waiting until it serves. ended receives the error if it ends.
-func begin(t testing.TB, o Options) (r *running, banner *bannerWaiter, ended chan error) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	banner = &bannerWaiter{whole: make(chan struct{})}
-	r = &running{log: &syncBuffer{}}
-	ended = make(chan error, 1)
-	go func() {
-		o.Log, o.Banner, o.Version = slog.New(slog.NewTextHandler(r.log, nil)), banner, "test"
-		ended <- Run(ctx, o)
-	}()
-	r.stop = sync.OnceValue(func() error {
-		cancel()
-		return <-ended
-	})
-	t.Cleanup(func() {
-		_ = r.stop()
-		testcluster.KeepLog(t, fmt.Sprint("broker ", o.Config.ID), r.log.String())
-	})
-	return r, banner, ended
-}
-
-func startWith(t testing.TB, o Options) *running {
-	t.Helper()
-	r, banner, ended := begin(t, o)
-	return awaitStart(t, r, banner, ended)
-}
-
-// awaitStart waits until a broker of begin is ready.
-func awaitStart(t testing.TB, r *running, banner *bannerWaiter, ended chan error) *running {
-	t.Helper()
-	select {
-	case <-banner.whole:
-	case err := <-ended:
-		ended <- err
-		t.Fatalf("the broker did not start: %v\n%s", err, r.log)
-	}
-	find := func(pattern string) string {
-		m := regexp.MustCompile(pattern).FindStringSubmatch(banner.String())
-		if m == nil {
-			t.Fatalf("the banner lacks %s:\n%s", pattern, banner.String())
-		}
-		return m[1]
-	}
-	r.listeners = find(`listeners\s+(.*)`)
-	r.addr, r.web = find(`listeners\s+[A-Z_]+://(\S+)`), find(`web\s+(http://\S+)`)
-	return r
-}
-
-func (r *running) client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
-	t.Helper()
-	// By default, the client would use old metadata for 5 seconds.
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.addr), kgo.MetadataMinAge(20 * time.Millisecond)}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	return cl
-}
-
-func (r *running) get(t *testing.T, path string) (int, string) {
-	t.Helper()
-	resp, err := http.Get(r.web + path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp.StatusCode, string(body)
-}
 
 func TestABrokerKeepsItsDataIdentityAndConfigsOverARestart(t *testing.T) {
 	dir := t.TempDir()
-	r := start(t, configure(t, dir, nil))
-	cl := r.client(t, kgo.DefaultProduceTopic("orders"))
+	r := testbroker.Start(t, testbroker.Config(t, dir, nil))
+	cl := r.Client(t, kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
 	retention := "3600000"
 	if _, err := adm.CreateTopic(t.Context(), 3, 1, map[string]*string{"retention.ms": &retention}, "orders"); err != nil {
@@ -187,15 +41,15 @@ func TestABrokerKeepsItsDataIdentityAndConfigsOverARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	cl.Close()
-	if err := r.stop(); err != nil {
+	if err := r.Stop(); err != nil {
 		t.Fatalf("clean stop: %v", err)
 	}
 
-	r = start(t, configure(t, dir, nil))
-	if !strings.Contains(r.log.String(), "clean=true") {
-		t.Errorf("the stop left no clean-shutdown mark:\n%s", r.log)
+	r = testbroker.Start(t, testbroker.Config(t, dir, nil))
+	if !strings.Contains(r.Log.String(), "clean=true") {
+		t.Errorf("the stop left no clean-shutdown mark:\n%s", r.Log)
 	}
-	cl = r.client(t, kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	cl = r.Client(t, kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	adm = kadm.NewClient(cl)
 	after, err := adm.Metadata(t.Context(), "orders")
 	if err != nil {
@@ -222,75 +76,14 @@ func TestABrokerKeepsItsDataIdentityAndConfigsOverARestart(t *testing.T) {
 	}
 }
 
-// getWith repeats a GET until the body has all parts. The controller updates its gauges and events at the end of an
-// event, and a client can have its answer before.
-func (r *running) getWith(t *testing.T, path string, parts ...string) (status int, body string) {
-	t.Helper()
-	var missing []string
-	if !testcluster.Poll(t, func() bool {
-		status, body = r.get(t, path)
-		missing = slices.DeleteFunc(slices.Clone(parts), func(p string) bool { return strings.Contains(body, p) })
-		return len(missing) == 0
-	}) {
-		t.Errorf("GET %s lacks %q:\n%s", path, missing, body)
-	}
-	return status, body
-}
-
-func TestTheWebAddressShowsTheBrokersActivity(t *testing.T) {
-	r := start(t, configure(t, t.TempDir(), nil))
-	adm := kadm.NewClient(r.client(t))
-	if _, err := adm.CreateTopic(t.Context(), 2, 1, nil, "shown"); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		path   string
-		status int
-		parts  []string
-	}{
-		{"/healthz", 200, []string{"ok"}},
-		{"/readyz", 200, []string{"ready"}},
-		{"/", 200, []string{"All is well", "1 broker"}},
-		{"/api/v1/", 200, []string{"klamm broker 1", "/api/v1/deletions"}},
-		{"/metrics", 200, []string{"kafka_controller_kafkacontroller_activecontrollercount 1", "klamm_log_stray_replicas 0", "kafka_server_fetchsessioncache_numincrementalfetchsessions ", "kafka_server_replicamanager_leadercount 2",
-			"kafka_controller_kafkacontroller_globaltopiccount 1", "klamm_log_deleted_topics_to_remove 0", `kafka_network_requestmetrics_requests_total{request="CreateTopics",version="7"} 1`,
-			`kafka_network_requestmetrics_requests_total{request="InitProducerId",version="5"} 0`, `kafka_network_requestmetrics_requests_total{request="LeaderAndIsr",version="7"} 1`,
-			"kafka_server_brokertopicmetrics_messagesin_total 0", `kafka_server_brokertopicmetrics_messagesin_total{topic="shown"} 0`}},
-		{"/api/v1/broker", 200, []string{`"id": 1`, `"name": "CreateTopics"`, r.addr}},
-		{"/api/v1/controller", 200, []string{`"active": true`, `"epoch": 1`, `"name": "TopicChange"`}},
-		{"/api/v1/topics", 200, []string{`"name": "shown"`}},
-		{"/api/v1/topics/shown", 200, []string{`"leader": 1`}},
-		{"/api/v1/topics/absent", 404, []string{"does not exist"}},
-		{"/api/v1/deletions", 200, []string{"[]"}},
-		{"/api/v1/topics/shown/deletion", 404, []string{"is not being deleted"}},
-		{"/nowhere", 404, nil},
-	} {
-		status, body := r.getWith(t, c.path, c.parts...)
-		if status != c.status {
-			t.Errorf("GET %s: status %d, want %d", c.path, status, c.status)
-		}
-		if strings.HasPrefix(c.path, "/api/v1/") && c.path != "/api/v1/" && !json.Valid([]byte(body)) {
-			t.Errorf("GET %s is not JSON: %s", c.path, body)
-		}
-	}
-	resp, err := http.Post(r.web+"/api/v1/topics", "application/json", strings.NewReader("{}"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = resp.Body.Close()
-	if resp.StatusCode != http.StatusMethodNotAllowed {
-		t.Errorf("POST is answered with %d", resp.StatusCode)
-	}
-}
-
 func TestTheBrokerPageNamesTheCoordinationEngineInUse(t *testing.T) {
 	engine := memstore.New()
-	r := startOn(t, configure(t, t.TempDir(), nil), engine.Client())
-	if _, body := r.get(t, "/api/v1/broker"); !strings.Contains(body, `"coordination": "memory"`) {
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), engine.Client())
+	if _, body := r.Get(t, "/api/v1/broker"); !strings.Contains(body, `"coordination": "memory"`) {
 		t.Errorf("on a store of the test's:\n%s", body)
 	}
-	cfg := configure(t, t.TempDir(), nil)
-	if _, body := start(t, cfg).get(t, "/api/v1/broker"); !strings.Contains(body, `"coordination": "embedded etcd in `+cfg.EtcdDataDir) {
+	cfg := testbroker.Config(t, t.TempDir(), nil)
+	if _, body := testbroker.Start(t, cfg).Get(t, "/api/v1/broker"); !strings.Contains(body, `"coordination": "embedded etcd in `+cfg.EtcdDataDir) {
 		t.Errorf("by default:\n%s", body)
 	}
 }
@@ -300,10 +93,10 @@ func TestABrokerWithoutAnIdGetsOneAndKeepsIt(t *testing.T) {
 	generated := map[string]string{"broker.id": "-1"}
 	var ids []string
 	for range 2 {
-		r := start(t, configure(t, dir, generated))
-		_, body := r.get(t, "/api/v1/broker")
+		r := testbroker.Start(t, testbroker.Config(t, dir, generated))
+		_, body := r.Get(t, "/api/v1/broker")
 		ids = append(ids, regexp.MustCompile(`"id": (\d+)`).FindStringSubmatch(body)[1])
-		if err := r.stop(); err != nil {
+		if err := r.Stop(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -314,7 +107,7 @@ func TestABrokerWithoutAnIdGetsOneAndKeepsIt(t *testing.T) {
 
 func TestForeignDataIsRefusedByNameOfFileAndValues(t *testing.T) {
 	dir := t.TempDir()
-	if err := start(t, configure(t, dir, nil)).stop(); err != nil {
+	if err := testbroker.Start(t, testbroker.Config(t, dir, nil)).Stop(); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
@@ -326,7 +119,7 @@ func TestForeignDataIsRefusedByNameOfFileAndValues(t *testing.T) {
 		{"coordination data of another cluster", map[string]string{"etcd.data.dir": filepath.Join(dir, "other")}, []string{"meta.properties", "cluster.id="}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			err := Run(t.Context(), Options{Config: configure(t, dir, c.more), Log: slog.New(slog.DiscardHandler)})
+			err := node.Run(t.Context(), node.Options{Config: testbroker.Config(t, dir, c.more), Log: slog.New(slog.DiscardHandler)})
 			if err == nil {
 				t.Fatal("the broker started")
 			}
@@ -340,8 +133,8 @@ func TestForeignDataIsRefusedByNameOfFileAndValues(t *testing.T) {
 }
 
 func TestConnectionLimitsFollowTheDynamicConfig(t *testing.T) {
-	r := start(t, configure(t, t.TempDir(), nil))
-	adm := kadm.NewClient(r.client(t))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	adm := kadm.NewClient(r.Client(t))
 	set := func(value string) {
 		t.Helper()
 		changed, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "max.connections.per.ip", Value: &value}}, 1)
@@ -350,7 +143,7 @@ func TestConnectionLimitsFollowTheDynamicConfig(t *testing.T) {
 		}
 	}
 	served := func() bool {
-		c, err := net.Dial("tcp", r.addr)
+		c, err := net.Dial("tcp", r.Addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -377,11 +170,11 @@ func TestConnectionLimitsFollowTheDynamicConfig(t *testing.T) {
 
 func TestABrokerWithDataLeavesAnEmptyStoreEmpty(t *testing.T) {
 	dir := t.TempDir()
-	if err := start(t, configure(t, dir, nil)).stop(); err != nil {
+	if err := testbroker.Start(t, testbroker.Config(t, dir, nil)).Stop(); err != nil {
 		t.Fatal(err)
 	}
 	empty := memstore.New().Client()
-	err := Run(t.Context(), Options{Config: configure(t, dir, nil), Log: slog.New(slog.DiscardHandler), Coordination: func(context.Context) (*stores.Connection, error) {
+	err := node.Run(t.Context(), node.Options{Config: testbroker.Config(t, dir, nil), Log: slog.New(slog.DiscardHandler), Coordination: func(context.Context) (*stores.Connection, error) {
 		return &stores.Connection{Store: empty, Name: "a store", Close: func() error { return nil }}, nil
 	}})
 	if err == nil || !strings.Contains(err.Error(), "it is empty") {

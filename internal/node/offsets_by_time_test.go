@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
@@ -37,9 +38,9 @@ func TestARecordThatArrivesDuringALookupByTimeDoesNotCountAsOlder(t *testing.T) 
 			return first, err
 		},
 	}
-	r := start(t, configure(t, t.TempDir(), nil))
-	r.awaitTool(t, "topics --create --topic t --partitions 1", "", "Created")
-	producer, when := r.client(t), time.Now().Add(-time.Hour)
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	awaitTool(t, r, "topics --create --topic t --partitions 1", "", "Created")
+	producer, when := r.Client(t), time.Now().Add(-time.Hour)
 	write := func() int64 {
 		rec, err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Timestamp: when}).First()
 		if err != nil {
@@ -52,7 +53,7 @@ func TestARecordThatArrivesDuringALookupByTimeDoesNotCountAsOlder(t *testing.T) 
 			want := write() + 1
 			when = when.Add(time.Second)
 			var responses atomic.Int32
-			c, err := ops.Open(t.Context(), []string{r.addr}, kgo.WithHooks(afterListOffsets(func() {
+			c, err := ops.Open(t.Context(), []string{r.Addr}, kgo.WithHooks(afterListOffsets(func() {
 				if responses.Add(1) == response+1 {
 					write()
 				}
@@ -77,7 +78,7 @@ func TestFollowingOnlyAPartitionWithoutALeaderBeginsWhenItReturns(t *testing.T) 
 	defer cancel()
 	var responses atomic.Int32
 	retries, ended := make(chan struct{}), make(chan struct{})
-	client, err := ops.Open(ctx, []string{c.addr}, kgo.WithHooks(afterListOffsets(func() {
+	client, err := ops.Open(ctx, []string{c.Addr}, kgo.WithHooks(afterListOffsets(func() {
 		if responses.Add(1) == 3 { // the first two have the starts and the ends
 			close(retries)
 		}

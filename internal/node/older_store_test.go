@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -15,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/node"
 	"klamm/internal/protocol/finding"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/doctor"
 )
@@ -25,7 +27,7 @@ type storeCopies struct {
 	t    *testing.T
 	dir  string
 	size int
-	c    DevCluster
+	c    node.DevCluster
 	stop func()
 }
 
@@ -38,7 +40,7 @@ func newStores(t *testing.T, brokers int) *storeCopies {
 
 func (s *storeCopies) start() {
 	s.t.Helper()
-	c, stop := runDevClusterWith(s.t, s.dir, s.size, map[string]string{"log.segment.delete.delay.ms": "0", "file.delete.delay.ms": "0"})
+	c, stop := testbroker.Dev(s.t, s.dir, s.size, map[string]string{"log.segment.delete.delay.ms": "0", "file.delete.delay.ms": "0"})
 	s.c, s.stop = c, func() { stop(); s.stop = func() {} }
 }
 

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"sync/atomic"
@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
@@ -23,7 +24,7 @@ func (s *sizeAnswers) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ 
 
 func TestTheLeastPlanOnlyAsksForTheSizesOfNewCopies(t *testing.T) {
 	t.Parallel()
-	c, stop := runDevCluster(t, t.TempDir(), 3)
+	c, stop := testbroker.Dev(t, t.TempDir(), 3, nil)
 	defer stop()
 	var answers sizeAnswers
 	tools, err := ops.Open(t.Context(), c.Bootstrap, kgo.WithHooks(&answers))
@@ -34,7 +35,7 @@ func TestTheLeastPlanOnlyAsksForTheSizesOfNewCopies(t *testing.T) {
 	if _, err := tools.CreateTopic(t.Context(), ops.NewTopic{Name: "t", Partitions: 1, Copies: 1}, false); err != nil {
 		t.Fatal(err)
 	}
-	if err := (&running{addr: c.Bootstrap[0]}).client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+	if err := (&testbroker.Broker{Addr: c.Bootstrap[0]}).Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	const batchSize = 68 // with one empty record

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -6,15 +6,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 func TestTheListOfTopicsShowsTheirOwnProtection(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"deletion.protection.topics": "vault"}))
-	adm := kadm.NewClient(r.client(t))
-	c, err := ops.Open(t.Context(), []string{r.addr})
-	if err := errors.Join(err, createWith(t, adm, "ledger", nil), createWith(t, adm, "vault", nil)); err != nil {
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"deletion.protection.topics": "vault"}))
+	adm := kadm.NewClient(r.Client(t))
+	c, err := ops.Open(t.Context(), []string{r.Addr})
+	if err := errors.Join(err, testbroker.CreateTopic(t, adm, "ledger", nil), testbroker.CreateTopic(t, adm, "vault", nil)); err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()

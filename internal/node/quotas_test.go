@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -10,11 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/node"
+	"klamm/internal/testkit/testbroker"
 )
 
 // devAdmin returns a client of a dev cluster. It sends records of any size without compression.
-func devAdmin(t *testing.T, c DevCluster) (*kgo.Client, *kadm.Client) {
+func devAdmin(t *testing.T, c node.DevCluster) (*kgo.Client, *kadm.Client) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap...), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(20*time.Millisecond))
 	if err != nil {
@@ -40,7 +41,7 @@ func setConfig(t *testing.T, admin *kadm.Client, topic string, broker int32, key
 func TestAThrottledReassignmentMovesAtItsRateAndNothingElseDoes(t *testing.T) {
 	t.Parallel()
 	const records, size, rate = 8, 500_000, 1_000_000
-	c, stop := runDevCluster(t, t.TempDir(), 2)
+	c, stop := testbroker.Dev(t, t.TempDir(), 2, nil)
 	defer stop()
 	cl, admin := devAdmin(t, c)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -98,7 +99,7 @@ func TestAThrottledReassignmentMovesAtItsRateAndNothingElseDoes(t *testing.T) {
 
 // The client implements KIP-219.
 func TestAQuotaSetAtOneBrokerHoldsAtEveryOne(t *testing.T) {
-	c, stop := runDevCluster(t, t.TempDir(), 2)
+	c, stop := testbroker.Dev(t, t.TempDir(), 2, nil)
 	defer stop()
 	_, admin := devAdmin(t, c)
 	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "q"); err != nil {
@@ -139,43 +140,5 @@ func (h throttles) OnBrokerThrottle(_ kgo.BrokerMetadata, throttle time.Duration
 	select {
 	case h.got <- throttle:
 	default:
-	}
-}
-
-func TestAcceptRatesAreThoseOfTheListenerAndOfAll(t *testing.T) {
-	set := map[string]string{"broker.id": "1", "log.dirs": "/d", "listeners": "CLIENT://:1,INTERNAL://:2", "listener.security.protocol.map": "CLIENT:PLAINTEXT,INTERNAL:PLAINTEXT",
-		"inter.broker.listener.name": "INTERNAL", "max.connection.creation.rate": "2", "listener.name.client.max.connection.creation.rate": "1"}
-	c, _, err := config.FromProperties(set)
-	if err != nil {
-		t.Fatal(err)
-	}
-	q := newQuotas(c)
-	q.setAcceptRates(c)
-	admitted := func(listener string, protected bool) (n int) {
-		for range 100 {
-			if q.pace(listener, protected) == 0 {
-				n++
-			}
-		}
-		return n
-	}
-	// This is a load of ten seconds at once. The listener of the client has its own limit, and the rest of the common
-	// limit is for other listeners.
-	if got := admitted("CLIENT", false); got != 10 {
-		t.Errorf("%d connections at the clients' listener", got)
-	}
-	if got := admitted("OTHER", false); got != 10 {
-		t.Errorf("%d connections at another listener", got)
-	}
-	if got := admitted("INTERNAL", true); got != 100 {
-		t.Errorf("%d connections at the brokers' own listener", got)
-	}
-	d := config.NewDynamic(c)
-	q.follow(d, c.ID)
-	if w := d.ApplyBroker(map[string]string{"listener.name.client.max.connection.creation.rate": "5", "max.connection.creation.rate": "2147483647"}); len(w) > 0 {
-		t.Fatal(w)
-	}
-	if got := admitted("CLIENT", false); got != 40 {
-		t.Errorf("%d more connections with the rates changed", got)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -14,7 +14,9 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/node"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
 )
@@ -40,26 +42,24 @@ func namesOf(ctx context.Context, addr string) (brokers int, topics []string, er
 
 func TestABrokerThatStartsNamesAllTopicsInItsFirstAnswer(t *testing.T) {
 	dir, addr := t.TempDir(), testport.Address(t)
-	cfg := configure(t, dir, map[string]string{"listeners": "PLAINTEXT://" + addr})
-	r := start(t, cfg)
-	adm := kadm.NewClient(r.client(t))
+	cfg := testbroker.Config(t, dir, map[string]string{"listeners": "PLAINTEXT://" + addr})
+	r := testbroker.Start(t, cfg)
+	adm := kadm.NewClient(r.Client(t))
 	if _, err := adm.CreateTopics(t.Context(), 1, 1, nil, "one", "two", "three"); err != nil {
 		t.Fatal(err)
 	}
 	for range 3 {
-		if err := r.stop(); err != nil {
+		if err := r.Stop(); err != nil {
 			t.Fatal(err)
 		}
-		var banner *bannerWaiter
-		var ended chan error
-		r, banner, ended = begin(t, Options{Config: cfg})
+		r = testbroker.Begin(t, node.Options{Config: cfg})
 		answered := 0
 		for served := false; !served; {
 			select {
-			case <-banner.whole:
+			case <-r.Serving:
 				served = true
-			case err := <-ended:
-				t.Fatalf("the broker did not start: %v\n%s", err, r.log)
+			case <-r.Ended:
+				t.Fatalf("the broker did not start: %v\n%s", r.Stop(), r.Log)
 			default:
 			}
 			brokers, topics, err := namesOf(t.Context(), addr)
@@ -81,46 +81,46 @@ func TestABrokerWithoutASessionIsNotReadyAndThenNamesNoDeletedTopic(t *testing.T
 	t.Parallel()
 	engine := memstore.New()
 	client, admin := engine.Client(), engine.Client()
-	r := startOn(t, configure(t, t.TempDir(), map[string]string{"broker.session.timeout.ms": "1000"}), client)
-	adm := kadm.NewClient(r.client(t))
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), map[string]string{"broker.session.timeout.ms": "1000"}), client)
+	adm := kadm.NewClient(r.Client(t))
 	if _, err := adm.CreateTopics(t.Context(), 1, 1, nil, "kept", "gone"); err != nil {
 		t.Fatal(err)
 	}
-	if status, body := r.get(t, "/readyz"); status != http.StatusOK {
+	if status, body := r.Get(t, "/readyz"); status != http.StatusOK {
 		t.Fatalf("not ready: %s", body)
 	}
 	await := func(what string, cond func() bool) {
 		t.Helper()
 		for end := time.Now().Add(30 * time.Second); !cond(); { // without a pause, so that the next step follows at once
 			if time.Now().After(end) {
-				t.Fatalf("not seen in 30 s: %s\n%s", what, r.log)
+				t.Fatalf("not seen in 30 s: %s\n%s", what, r.Log)
 			}
 		}
 	}
 	client.Disconnect()
 	if !testcluster.Poll(t, func() bool {
-		status, body := r.get(t, "/readyz")
+		status, body := r.Get(t, "/readyz")
 		return status == http.StatusServiceUnavailable && strings.Contains(body, "no session with the coordination store") && strings.Contains(body, "\nnext: ")
 	}) {
-		t.Fatalf("the broker is still ready\n%s", r.log)
+		t.Fatalf("the broker is still ready\n%s", r.Log)
 	}
 	if !testcluster.Poll(t, func() bool {
 		_, err := admin.Get(t.Context(), coord.BrokerPath(1))
 		return errors.Is(err, coord.ErrNoNode)
 	}) {
-		t.Fatalf("the store has not ended the session\n%s", r.log)
+		t.Fatalf("the store has not ended the session\n%s", r.Log)
 	}
 	if err := admin.DeleteTree(t.Context(), nil, coord.TopicPath("gone")); err != nil {
 		t.Fatal(err)
 	}
 	client.Reconnect()
 	await("the broker registers again", func() bool {
-		_, body := r.get(t, "/readyz") // the store knows of the registration before the broker does
+		_, body := r.Get(t, "/readyz") // the store knows of the registration before the broker does
 		return !strings.Contains(body, "no session with the coordination store")
 	})
-	brokers, topics, err := namesOf(t.Context(), r.addr)
+	brokers, topics, err := namesOf(t.Context(), r.Addr)
 	if err != nil || brokers != 1 || !slices.Equal(topics, []string{"kept"}) {
 		t.Errorf("the first answer names %d brokers and the topics %q, %v", brokers, topics, err)
 	}
-	await("the broker is ready again", func() bool { status, _ := r.get(t, "/readyz"); return status == http.StatusOK })
+	await("the broker is ready again", func() bool { status, _ := r.Get(t, "/readyz"); return status == http.StatusOK })
 }

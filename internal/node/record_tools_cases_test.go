@@ -1,6 +1,8 @@
-package node
+package node_test
 
-import "strings"
+import (
+	"strings"
+)
 
 // recordToolCase is one run of a tool that writes or reads records. It has its own topic, and a group of the same name.
 type recordToolCase struct {

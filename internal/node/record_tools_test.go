@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
@@ -34,9 +35,9 @@ const recordedTools = "testdata/record-tools-3.9.1.txt"
 // The exit code, the output, the written records and the committed offset are compared. Texts of errors are not.
 func TestProducersAndConsumersHaveTheEffectsOfKafkasTools(t *testing.T) {
 	t.Parallel()
-	r := startOn(t, configure(t, t.TempDir(), map[string]string{
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "PLAIN",
-		"listener.name.sasl_plaintext.plain.sasl.jaas.config": plainUsers,
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config": testbroker.PlainUsers,
 		"message.max.bytes":                    "3000000",
 		"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 	}), memstore.New().Client())
@@ -45,13 +46,13 @@ func TestProducersAndConsumersHaveTheEffectsOfKafkasTools(t *testing.T) {
 	for name, c := range recordToolCases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r.fillTopic(t, name, c.values)
-			var stdout, stderr syncBuffer
+			r.FillTopic(t, name, c.values)
+			var stdout, stderr testbroker.Buffer
 			got := fmt.Sprint("exit ", c.run(t, r, name, &stdout, &stderr))
 			if c.values != nil {
-				got += fmt.Sprintf(", prints %q, commits %d", stdout.take(), r.committedOffset(t, name))
+				got += fmt.Sprintf(", prints %q, commits %d", stdout.Take(), r.CommittedOffset(t, name))
 			} else {
-				got += ", writes " + r.describeRecords(t, name)
+				got += ", writes " + describeRecords(t, r, name)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -62,7 +63,7 @@ func TestProducersAndConsumersHaveTheEffectsOfKafkasTools(t *testing.T) {
 			if *recordWith != "" {
 				recorded[name] = got
 			} else if got != want {
-				t.Errorf("%s\ngot  %s\nwant %s\n%s", c.command, got, want, stderr.take())
+				t.Errorf("%s\ngot  %s\nwant %s\n%s", c.command, got, want, stderr.Take())
 			}
 		})
 	}
@@ -70,31 +71,31 @@ func TestProducersAndConsumersHaveTheEffectsOfKafkasTools(t *testing.T) {
 
 func TestTheConsoleConsumerDoesNotCommitWhatItCouldNotPrint(t *testing.T) {
 	t.Parallel()
-	r := startOn(t, configure(t, t.TempDir(), nil), memstore.New().Client())
-	r.fillTopic(t, "t", threeValues)
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), memstore.New().Client())
+	r.FillTopic(t, "t", threeValues)
 	_, broken := io.Pipe()
 	_ = broken.Close()
 	code := recordToolCase{command: firstTwo + "--group NAME"}.run(t, r, "t", broken, t.Output())
-	if offset := r.committedOffset(t, "t"); code != 1 || offset > 0 {
+	if offset := r.CommittedOffset(t, "t"); code != 1 || offset > 0 {
 		t.Errorf("exit code %d, committed offset %d", code, offset)
 	}
 }
 
 func TestToolsWriteEveryRecordThatFitsItsTopic(t *testing.T) {
 	t.Parallel()
-	r := startOn(t, configure(t, t.TempDir(), map[string]string{"message.max.bytes": "20000"}), memstore.New().Client())
-	r.fillTopic(t, "t", nil)
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), map[string]string{"message.max.bytes": "20000"}), memstore.New().Client())
+	r.FillTopic(t, "t", nil)
 	lines := recordToolCase{command: producerTool + "--timeout 1000", input: strings.Repeat("a short line\n", 5000)}
 	lines.run(t, r, "t", io.Discard, io.Discard)
-	r.toolPrints(t, "get-offsets --topic t", "", "t:0:5000\n")
+	toolPrints(t, r, "get-offsets --topic t", "", "t:0:5000\n")
 
-	client, err := ops.Open(t.Context(), []string{r.addr})
+	client, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	for limit, size := range map[string]int{"2000": 1000, "3000000": 2_000_000} {
-		r.toolPrints(t, "topics --create --topic "+limit+" --config max.message.bytes="+limit, "", "Created")
+		toolPrints(t, r, "topics --create --topic "+limit+" --config max.message.bytes="+limit, "", "Created")
 		p, err := client.Producer(t.Context(), limit, -1, kgo.ProducerLinger(time.Second), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		if err != nil {
 			t.Fatal(err)
@@ -105,15 +106,15 @@ func TestToolsWriteEveryRecordThatFitsItsTopic(t *testing.T) {
 		if err := p.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		r.toolPrints(t, "get-offsets --topic "+limit, "", ":0:3\n")
+		toolPrints(t, r, "get-offsets --topic "+limit, "", ":0:3\n")
 	}
 }
 
 func TestALargeRecordWaitsForTheRecordsBeforeIt(t *testing.T) {
 	t.Parallel()
-	r := startOn(t, configure(t, t.TempDir(), nil), memstore.New().Client())
-	r.fillTopic(t, "t", nil)
-	p, err := producer.New(1000, 5000, kgo.SeedBrokers(r.addr), kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(time.Minute))
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), memstore.New().Client())
+	r.FillTopic(t, "t", nil)
+	p, err := producer.New(1000, 5000, kgo.SeedBrokers(r.Addr), kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,10 +157,10 @@ func recordedToolResults(t *testing.T) map[string]string {
 }
 
 // run runs the tool and returns its exit code.
-func (c recordToolCase) run(t *testing.T, r *running, name string, stdout, stderr io.Writer) int {
+func (c recordToolCase) run(t *testing.T, r *testbroker.Broker, name string, stdout, stderr io.Writer) int {
 	file := filepath.Join(t.TempDir(), "file")
-	locked := strings.TrimPrefix(regexp.MustCompile(`SASL_PLAINTEXT://[0-9.:]+`).FindString(r.listeners), "SASL_PLAINTEXT://")
-	expand := strings.NewReplacer("NAME", name, "FILE", file, "ADDR", r.addr, "LOCKED", locked,
+	locked := strings.TrimPrefix(regexp.MustCompile(`SASL_PLAINTEXT://[0-9.:]+`).FindString(r.Listeners), "SASL_PLAINTEXT://")
+	expand := strings.NewReplacer("NAME", name, "FILE", file, "ADDR", r.Addr, "LOCKED", locked,
 		"LOGIN", `org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";`).Replace
 	if err := os.WriteFile(file, []byte(expand(c.file)), 0o600); err != nil {
 		t.Fatal(err)
@@ -172,7 +173,7 @@ func (c recordToolCase) run(t *testing.T, r *running, name string, stdout, stder
 	defer cancel()
 	exit := make(chan int, 1)
 	go func() { exit <- c.execute(ctx, t, words, stdout, stderr) }()
-	if c.untilCommit != 0 && testcluster.Poll(t, func() bool { return r.committedOffset(t, name) == c.untilCommit }) {
+	if c.untilCommit != 0 && testcluster.Poll(t, func() bool { return r.CommittedOffset(t, name) == c.untilCommit }) {
 		cancel()
 	}
 	code := <-exit
@@ -200,42 +201,9 @@ func (c recordToolCase) execute(ctx context.Context, t *testing.T, words []strin
 	return java.ProcessState.ExitCode()
 }
 
-// fillTopic creates a topic with the values.
-func (r *running) fillTopic(t *testing.T, topic string, values []string) {
-	cl := r.client(t)
-	_, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, topic)
-	for _, value := range values {
-		record := &kgo.Record{Topic: topic, Value: []byte(value)}
-		if value != "aborted" {
-			err = errors.Join(err, cl.ProduceSync(t.Context(), record).FirstErr())
-			continue
-		}
-		txn := r.client(t, kgo.TransactionalID(topic))
-		err = errors.Join(err, txn.BeginTransaction(), txn.ProduceSync(t.Context(), record).FirstErr(), txn.EndTransaction(t.Context(), kgo.TryAbort))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// committedOffset returns the offset of a group in the topic of the same name, or -1.
-func (r *running) committedOffset(t *testing.T, name string) int64 {
-	var offsets kadm.OffsetResponses
-	var err error
-	admin := kadm.NewClient(r.client(t))
-	defer admin.Close()
-	if !testcluster.Poll(t, func() bool { offsets, err = admin.FetchOffsets(t.Context(), name); return err == nil }) {
-		t.Fatal(err)
-	}
-	if offset, found := offsets.Lookup(name, 0); found {
-		return offset.At
-	}
-	return -1
-}
-
 // describeRecords returns the records of a topic as text. Long values can be random, so it only numbers them.
-func (r *running) describeRecords(t *testing.T, topic string) string {
-	cl := r.client(t, kgo.ConsumeTopics(topic))
+func describeRecords(t *testing.T, r *testbroker.Broker, topic string) string {
+	cl := r.Client(t, kgo.ConsumeTopics(topic))
 	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), topic)
 	if err = errors.Join(err, ends.Error()); err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -7,26 +7,27 @@ import (
 	"sync"
 	"testing"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/kafkatool"
 )
 
 func TestTheConsoleToolsOutliveTheRecreationOfTheirTopic(t *testing.T) {
-	s := newSite(t)
-	s.settings = map[string]string{"auto.create.topics.enable": "false"}
-	s.start(1)
-	s.wantOf("topics --create --topic t", "Created")
+	s := testbroker.NewCluster(t)
+	s.Settings = map[string]string{"auto.create.topics.enable": "false"}
+	s.Start(1)
+	s.ToolPrints("topics --create --topic t", "Created")
 	var tools sync.WaitGroup
 	t.Cleanup(tools.Wait)
-	run := func(tool, options string, stdin io.Reader) *syncBuffer {
-		out, args := &syncBuffer{}, strings.Fields("--topic t --bootstrap-server "+s.first().addr+" "+options)
+	run := func(tool, options string, stdin io.Reader) *testbroker.Buffer {
+		out, args := &testbroker.Buffer{}, strings.Fields("--topic t --bootstrap-server "+s.First().Addr+" "+options)
 		tools.Go(func() { fmt.Fprint(out, "exit ", kafkatool.Main(t.Context(), tool, args, stdin, out, out)) })
 		return out
 	}
 	stdin, keyboard := io.Pipe()
 	defer keyboard.Close()
 	producer := run("kafka-console-producer", "", stdin)
-	var consumers []*syncBuffer
+	var consumers []*testbroker.Buffer
 	for _, options := range []string{"", "--partition 0", "--group g"} {
 		consumers = append(consumers, run("kafka-console-consumer", "--from-beginning "+options, nil))
 	}
@@ -39,10 +40,10 @@ func TestTheConsoleToolsOutliveTheRecreationOfTheirTopic(t *testing.T) {
 		}
 	}
 	enter("old\n")
-	s.delete("t")
-	s.wantOf("topics --create --topic t", "Created")
+	s.Delete("t")
+	s.ToolPrints("topics --create --topic t", "Created")
 	enter("one\ntwo\nthree\n")
-	s.check(keyboard.Close())
-	s.await("the producer ends without an error", func() bool { return producer.String() == "exit 0" })
-	s.wantEnds("t", 3)
+	s.Check(keyboard.Close())
+	s.Await("the producer ends without an error", func() bool { return producer.String() == "exit 0" })
+	s.WantEnds("t", 3)
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"encoding/json"
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"klamm/internal/testkit/manual"
+	"klamm/internal/testkit/testbroker"
 )
 
 // checkMetricsAreDocumented compares the names and labels of a scrape with the manual.
@@ -40,12 +41,12 @@ func matchesAny(pattern string, names ...string) bool {
 }
 
 func TestTheManualHasTheFieldsOfTheHTTPAPI(t *testing.T) {
-	s := newSite(t)
-	s.settings = map[string]string{"web.listen": "127.0.0.1:0", "bucket.url": "file://" + t.TempDir()}
-	s.start(1)
-	s.create("kept", []int32{1})
-	s.create("deleted", []int32{1})
-	s.first().piped(t, "", "topic delete deleted --yes", 0)
+	s := testbroker.NewCluster(t)
+	s.Settings = map[string]string{"web.listen": "127.0.0.1:0", "bucket.url": "file://" + t.TempDir()}
+	s.Start(1)
+	s.Create("kept", []int32{1})
+	s.Create("deleted", []int32{1})
+	s.First().Command(t, "", "topic delete deleted --yes", 0)
 	row, checked := regexp.MustCompile("(?m)^\\| `(.*)`"), 0
 	for _, section := range strings.Split(manual.Read(t, "reference/http-api.md"), "\n## GET ")[1:] {
 		route, _, _ := strings.Cut(section, "\n")
@@ -54,7 +55,7 @@ func TestTheManualHasTheFieldsOfTheHTTPAPI(t *testing.T) {
 			continue
 		}
 		var response any
-		status, body := s.first().get(t, route)
+		status, body := s.First().Get(t, route)
 		if err := json.Unmarshal([]byte(body), &response); err != nil || status != http.StatusOK {
 			t.Fatalf("%s: %d %s", route, status, body)
 		}

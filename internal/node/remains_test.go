@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -14,27 +14,28 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 func TestRemainsAreFoundInFilesThatNoLogUses(t *testing.T) {
 	s := newUndoSite(t, 1)
-	s.create("t", []int32{1})
+	s.Create("t", []int32{1})
 	segment := s.dirs(1, "t-0/*.log")[0]
 	data, err := os.ReadFile(segment)
-	s.check(err)
+	s.Check(err)
 	meta, err := os.ReadFile(filepath.Join(filepath.Dir(segment), logfile.PartitionMeta))
-	s.check(err)
+	s.Check(err)
 	s.deleteRecords("t", 2)
-	tools := s.tools()
+	tools := s.Ops()
 	_, err = tools.PurgeUndo(t.Context(), klammapi.UndoRequest{Topic: "t"})
-	s.check(err)
+	s.Check(err)
 	places := func() []klammapi.Remnant {
 		left, err := tools.Remains(t.Context(), "t", klammapi.RemainsRequest{})
-		s.check(err)
+		s.Check(err)
 		return left.Places
 	}
-	s.await("the erasure", func() bool { return len(places()) == 0 })
+	s.Await("the erasure", func() bool { return len(places()) == 0 })
 	for pattern, want := range map[string]klammapi.Place{
 		"t-0/%s.deleted":                    klammapi.InRemoval,
 		"t-0/" + logfile.CutPrefix + "1/%s": klammapi.InSetAside,
@@ -44,29 +45,29 @@ func TestRemainsAreFoundInFilesThatNoLogUses(t *testing.T) {
 		"former-name-0.abc-stray/%s":        klammapi.InStray,
 	} {
 		file := filepath.Join(segment, "../..", fmt.Sprintf(pattern, filepath.Base(segment)))
-		s.check(os.MkdirAll(filepath.Dir(file), 0o700))
-		s.check(os.WriteFile(filepath.Join(filepath.Dir(file), logfile.PartitionMeta), meta, 0o600))
+		s.Check(os.MkdirAll(filepath.Dir(file), 0o700))
+		s.Check(os.WriteFile(filepath.Join(filepath.Dir(file), logfile.PartitionMeta), meta, 0o600))
 		for _, content := range [][]byte{data, data[20:]} { // whole and damaged
-			s.check(os.WriteFile(file, content, 0o600))
+			s.Check(os.WriteFile(file, content, 0o600))
 			if got := places(); len(got) != 1 || got[0].Place != want || !strings.HasPrefix(file, got[0].Where) {
 				t.Errorf("with %s the places are %v, want %s", file, got, want)
 			}
 		}
-		s.check(os.Remove(file))
+		s.Check(os.Remove(file))
 	}
 }
 
 // Under 0.5.0 a leader could take back a purge, whose erasure has no leader epochs.
 func TestRemainsAreFoundInALogThatHasMissedThePurge(t *testing.T) {
 	s := newUndoSite(t, 1)
-	s.create("t", []int32{1})
-	topic, err := coord.ReadTopic(t.Context(), s.engine.Client(), "t")
-	s.check(err)
+	s.Create("t", []int32{1})
+	topic, err := coord.ReadTopic(t.Context(), s.Engine.Client(), "t")
+	s.Check(err)
 	purged := coord.UndoSubject{TopicID: topic.ID.String(), Erasure: &coord.Erasure{Starts: []int64{2}, Ends: []int64{2}}}
 	path := coord.UndoPath + "/topic-" + purged.TopicID
-	s.check(coord.CreateRecursive(t.Context(), s.engine.Client(), path, coord.EncodeUndoSubject(purged)))
-	left, err := s.tools().Remains(t.Context(), "t", klammapi.RemainsRequest{})
-	s.check(err)
+	s.Check(coord.CreateRecursive(t.Context(), s.Engine.Client(), path, coord.EncodeUndoSubject(purged)))
+	left, err := s.Ops().Remains(t.Context(), "t", klammapi.RemainsRequest{})
+	s.Check(err)
 	if len(left.Places) != 1 || !strings.Contains(left.Places[0].Next, "can read t-0 below offset 2") {
 		t.Errorf("the places are %v, want the log", left.Places)
 	}
@@ -74,15 +75,15 @@ func TestRemainsAreFoundInALogThatHasMissedThePurge(t *testing.T) {
 
 func TestTheSearchForRemainsFollowsACLs(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"allow.everyone.if.no.acl.found": "true",
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"allow.everyone.if.no.acl.found": "true",
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}))
-	client := r.client(t)
+	client := r.Client(t)
 	adm := kadm.NewClient(client)
 	_, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t")
 	if err := errors.Join(err, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}

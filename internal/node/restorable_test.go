@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -14,37 +14,16 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
-
-// addKafka registers broker 2 like one of Apache Kafka: it has no node below /klamm/brokers.
-func (r *running) addKafka(t *testing.T, s coord.Store) { r.addKafkaAt(t, s, 1) }
-
-func (r *running) addKafkaAt(t *testing.T, s coord.Store, port int32) {
-	session, err := s.OpenSession(t.Context(), time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	kafka := coord.BrokerNode{Endpoints: []cluster.Endpoint{{Host: "127.0.0.1", Port: port, Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT"}}, JMXPort: -1}
-	if _, err := coord.RegisterBroker(t.Context(), s, session, 2, kafka, coord.RegisterOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	cl := r.client(t)
-	if !testcluster.Poll(t, func() bool {
-		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl.SeedBrokers()[0])
-		return err == nil && len(resp.Brokers) == 2
-	}) {
-		t.Fatal("broker 1 does not know broker 2")
-	}
-}
 
 func TestTheControllerNamesThePartitionsThatCouldNotBeRestored(t *testing.T) {
 	t.Parallel()
 	s := memstore.New().Client()
-	r := startOn(t, configure(t, t.TempDir(), nil), s)
-	r.addKafka(t, s)
-	cl := r.client(t)
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), s)
+	r.AddKafka(t, s)
+	cl := r.Client(t)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "orders", -1, -1
@@ -61,7 +40,7 @@ func TestTheControllerNamesThePartitionsThatCouldNotBeRestored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := ops.Open(t.Context(), []string{r.addr})
+	client, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,16 +71,16 @@ func TestATopicIsRestoredBesideABrokerOfKafka(t *testing.T) {
 				}
 			}
 			s := memstore.New().Client()
-			r := startOn(t, configure(t, t.TempDir(), map[string]string{"log.trash.disk.percent": "100"}), s)
-			cl := r.client(t)
+			r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), map[string]string{"log.trash.disk.percent": "100"}), s)
+			cl := r.Client(t)
 			adm := kadm.NewClient(cl)
 			create := kmsg.NewPtrCreateTopicsRequest()
 			create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1,
 				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1}}}}}
 			_, err := create.RequestWith(t.Context(), cl)
 			check(errors.Join(err, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("kept")}).FirstErr()))
-			deleteTopicNamed(t, adm, "orders")
-			r.addKafka(t, s)
+			testbroker.DeleteTopic(t, adm, "orders")
+			r.AddKafka(t, s)
 
 			deleted, _, err := new(coord.TrashCache).Read(t.Context(), s)
 			check(err)
@@ -114,7 +93,7 @@ func TestATopicIsRestoredBesideABrokerOfKafka(t *testing.T) {
 				check(coord.EnsurePath(t.Context(), s, coord.TrashReportPath(topic.TopicID, 2), coord.EncodeTrashReport(report)))
 			}
 
-			check(createWith(t, adm, "orders", restoreWith("latest")))
+			check(testbroker.CreateTopic(t, adm, "orders", restoreWith("latest")))
 			topics, err := adm.ListTopics(t.Context(), "orders")
 			if p := topics["orders"].Partitions[0]; err != nil || !slices.Equal(p.ISR, []int32{1}) {
 				t.Fatalf("the broker without records is in sync: %+v, %v", p, err)
@@ -127,17 +106,17 @@ func TestATopicIsRestoredBesideABrokerOfKafka(t *testing.T) {
 func TestARestorationNamesTheDeletionThatItWaitsFor(t *testing.T) {
 	t.Parallel()
 	s := memstore.New().Client()
-	r := startOn(t, configure(t, t.TempDir(), nil), s)
-	r.addKafka(t, s)
-	cl := r.client(t)
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), s)
+	r.AddKafka(t, s)
+	cl := r.Client(t)
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}}}}
 	if _, err := create.RequestWith(t.Context(), cl); err != nil {
 		t.Fatal(err)
 	}
-	deleteTopicNamed(t, kadm.NewClient(cl), "orders")
-	client, err := ops.Open(t.Context(), []string{r.addr})
+	testbroker.DeleteTopic(t, kadm.NewClient(cl), "orders")
+	client, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -10,22 +10,22 @@ import (
 // The producer counts from 0 for each name, and the restored logs have its batches with the same numbers.
 func TestATopicUnderAnotherNameDropsNoRecordAsADuplicate(t *testing.T) {
 	s := newBucketSite(t, 1, 2)
-	s.create("t", []int32{1, 2}) // with 3 records
-	producer := s.first().client(t, kgo.StopProducerOnDataLossDetected(), kgo.UnknownTopicRetries(-1))
+	s.Create("t", []int32{1, 2}) // with 3 records
+	producer := s.First().Client(t, kgo.StopProducerOnDataLossDetected(), kgo.UnknownTopicRetries(-1))
 	write := func(topic string, n int) {
 		for i := range n {
-			s.check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: fmt.Append(nil, topic, i)}).FirstErr())
+			s.Check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: fmt.Append(nil, topic, i)}).FirstErr())
 		}
 	}
 	write("t", 3)
 	s.point()
 	s.klamm("bucket restore t --as b --wait --yes", 0, "Restored b")
 	write("b", 5)
-	s.wantEnds("b", 11)
+	s.WantEnds("b", 11)
 
-	s.delete("t")
+	s.Delete("t")
 	s.klamm("trash restore t --as c --yes", 0, "Restored")
 	producer.PurgeTopicsFromClient("t") // it has the id of c
 	write("c", 5)
-	s.wantEnds("c", 11)
+	s.WantEnds("c", 11)
 }

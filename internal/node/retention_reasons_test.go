@@ -1,12 +1,14 @@
-package node
+package node_test
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestTheToolsSayWhyRecordsAreStillThere(t *testing.T) {
 	s := newWaysSite(t, nil)
 	s.klamm("topic describe t", 0, "The oldest segment only expires with its newest record.")
 	s.klamm("topic truncate t --yes", 0, "Undo within")
 	s.klamm("topic describe t -o json", 0, `"code": "undo"`)
-	v := s.first().visitor(t)
-	v.shows(v.get("/topics/t?tab=partitions"), "because a change can still be undone", "Partition 0 on broker 1")
+	v := s.First().Browser(t)
+	v.Shows(v.Get("/topics/t?tab=partitions"), "because a change can still be undone", "Partition 0 on broker 1")
 }

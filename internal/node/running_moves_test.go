@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"strings"
@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
 )
@@ -15,23 +16,23 @@ import (
 func TestTheToolsSeeARunningMove(t *testing.T) {
 	t.Parallel()
 	s := memstore.New().Client()
-	r := startOn(t, configure(t, t.TempDir(), nil), s)
-	adm := kadm.NewClient(r.client(t))
-	if err := createWith(t, adm, "orders", nil); err != nil {
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), s)
+	adm := kadm.NewClient(r.Client(t))
+	if err := testbroker.CreateTopic(t, adm, "orders", nil); err != nil {
 		t.Fatal(err)
 	}
-	r.addKafka(t, s)
+	r.AddKafka(t, s)
 	var move kadm.AlterPartitionAssignmentsReq
 	move.Assign("orders", 0, []int32{2})
 	if _, err := adm.AlterPartitionAssignments(t.Context(), move); err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	kafkatool.Main(t.Context(), "kafka-reassign-partitions.sh", []string{"--bootstrap-server", r.addr, "--list"}, strings.NewReader(""), &out, &out)
+	kafkatool.Main(t.Context(), "kafka-reassign-partitions.sh", []string{"--bootstrap-server", r.Addr, "--list"}, strings.NewReader(""), &out, &out)
 	if !strings.Contains(out.String(), "orders-0: replicas: 2,1. adding: 2. removing: 1.") {
 		t.Errorf("--list prints %s", &out)
 	}
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}

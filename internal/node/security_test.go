@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -18,37 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testport"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
-)
-
-// certificate returns a certificate for loopback, which both sides use and trust.
-func certificate(t *testing.T) (keys map[string]string, client *tls.Config) {
-	t.Helper()
-	ca := testcluster.NewCA(t)
-	cert, client := ca.Issue("alice", testport.Host), ca.Client()
-	client.Certificates = []tls.Certificate{cert.Pair}
-	return map[string]string{
-		"ssl.keystore.type": "PEM", "ssl.keystore.key": cert.KeyPEM, "ssl.keystore.certificate.chain": cert.CertPEM,
-		"ssl.truststore.type": "PEM", "ssl.truststore.certificates": ca.CertPEM,
-	}, client
-}
-
-// with merges settings.
-func with(maps ...map[string]string) map[string]string {
-	out := map[string]string{}
-	for _, m := range maps {
-		for k, v := range m {
-			out[k] = v
-		}
-	}
-	return out
-}
-
-const (
-	plainUsers = `org.apache.kafka.common.security.plain.PlainLoginModule required username="broker" password="b" user_broker="b" user_alice="secret";`
-	scramLogin = `org.apache.kafka.common.security.scram.ScramLoginModule required username="broker" password="b";`
 )
 
 func writeAndRead(t *testing.T, cl *kgo.Client, topic string) error {
@@ -71,7 +42,7 @@ func writeAndRead(t *testing.T, cl *kgo.Client, topic string) error {
 
 // The only listener of such a broker serves clients, the controller and, in a larger cluster, other brokers.
 func TestABrokerServesEachSecurityProtocol(t *testing.T) {
-	keys, clientTLS := certificate(t)
+	keys, clientTLS := testbroker.Certificate(t)
 	for _, c := range []struct {
 		protocol, mechanism string
 		set                 map[string]string
@@ -79,19 +50,19 @@ func TestABrokerServesEachSecurityProtocol(t *testing.T) {
 		login               sasl.Mechanism
 		wrong               sasl.Mechanism
 	}{
-		{"SSL", "", with(keys, map[string]string{"ssl.client.auth": "required"}), clientTLS, nil, nil},
-		{"SASL_PLAINTEXT", "PLAIN", map[string]string{"listener.name.sasl_plaintext.plain.sasl.jaas.config": plainUsers}, nil,
+		{"SSL", "", testbroker.Settings(keys, map[string]string{"ssl.client.auth": "required"}), clientTLS, nil, nil},
+		{"SASL_PLAINTEXT", "PLAIN", map[string]string{"listener.name.sasl_plaintext.plain.sasl.jaas.config": testbroker.PlainUsers}, nil,
 			plain.Auth{User: "alice", Pass: "secret"}.AsMechanism(), plain.Auth{User: "alice", Pass: "x"}.AsMechanism()},
-		{"SASL_SSL", "SCRAM-SHA-512", with(keys, map[string]string{"listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config": scramLogin}), clientTLS,
+		{"SASL_SSL", "SCRAM-SHA-512", testbroker.Settings(keys, map[string]string{"listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config": testbroker.ScramLogin}), clientTLS,
 			scram.Auth{User: "broker", Pass: "b"}.AsSha512Mechanism(), scram.Auth{User: "nobody", Pass: "b"}.AsSha512Mechanism()},
 	} {
 		t.Run(c.protocol, func(t *testing.T) {
 			t.Parallel()
-			set := with(map[string]string{"listeners": c.protocol + "://127.0.0.1:0", "security.inter.broker.protocol": c.protocol}, c.set)
+			set := testbroker.Settings(map[string]string{"listeners": c.protocol + "://127.0.0.1:0", "security.inter.broker.protocol": c.protocol}, c.set)
 			if c.mechanism != "" {
 				set["sasl.enabled.mechanisms"], set["sasl.mechanism.inter.broker.protocol"] = c.mechanism, c.mechanism
 			}
-			r := start(t, configure(t, t.TempDir(), set))
+			r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), set))
 			connect := func(login sasl.Mechanism) *kgo.Client {
 				opts := []kgo.Opt{kgo.RequestRetries(0)}
 				if c.tls != nil {
@@ -100,7 +71,7 @@ func TestABrokerServesEachSecurityProtocol(t *testing.T) {
 				if login != nil {
 					opts = append(opts, kgo.SASL(login))
 				}
-				return r.client(t, opts...)
+				return r.Client(t, opts...)
 			}
 			if err := writeAndRead(t, connect(c.login), "t"); err != nil {
 				t.Error(err)
@@ -118,28 +89,28 @@ func TestABrokerServesEachSecurityProtocol(t *testing.T) {
 // A broker has three listeners. Users are created and deleted, and access rules decide their permissions.
 func TestUsersAndRulesDecideThePermissionsOfClients(t *testing.T) {
 	t.Parallel()
-	keys, clientTLS := certificate(t)
-	r := start(t, configure(t, t.TempDir(), with(keys, map[string]string{
+	keys, clientTLS := testbroker.Certificate(t)
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), testbroker.Settings(keys, map[string]string{
 		"listeners":                      "SASL_SSL://127.0.0.1:0,BROKERS://127.0.0.1:0,TLS://127.0.0.1:0",
 		"listener.security.protocol.map": "SASL_SSL:SASL_SSL,BROKERS:SASL_PLAINTEXT,TLS:SSL", "inter.broker.listener.name": "BROKERS",
 		"listener.name.brokers.sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
-		"listener.name.brokers.plain.sasl.jaas.config": plainUsers, "sasl.enabled.mechanisms": "SCRAM-SHA-256",
+		"listener.name.brokers.plain.sasl.jaas.config": testbroker.PlainUsers, "sasl.enabled.mechanisms": "SCRAM-SHA-256",
 		"listener.name.tls.ssl.client.auth": "required", "ssl.principal.mapping.rules": "RULE:^CN=(.*?)$/$1/U",
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:broker;User:ALICE",
 	})))
 	ctx := t.Context()
-	addrs := strings.Fields(r.listeners)
-	admin := r.client(t, kgo.SeedBrokers(strings.TrimPrefix(addrs[2], "TLS://")), kgo.DialTLSConfig(clientTLS))
+	addrs := strings.Fields(r.Listeners)
+	admin := r.Client(t, kgo.SeedBrokers(strings.TrimPrefix(addrs[2], "TLS://")), kgo.DialTLSConfig(clientTLS))
 	adm := kadm.NewClient(admin)
 	upsert := kadm.UpsertSCRAM{User: "bob", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "pass"}
 	if res, err := adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert}); err != nil || res.Error() != nil {
 		t.Fatal(err, res.Error())
 	}
-	if err := writeAndRead(t, r.client(t, kgo.SeedBrokers(strings.TrimPrefix(addrs[2], "TLS://")), kgo.DialTLSConfig(clientTLS)), "t"); err != nil {
+	if err := writeAndRead(t, r.Client(t, kgo.SeedBrokers(strings.TrimPrefix(addrs[2], "TLS://")), kgo.DialTLSConfig(clientTLS)), "t"); err != nil {
 		t.Fatal(err)
 	}
 	bob := func() *kgo.Client {
-		return r.client(t, kgo.DialTLSConfig(clientTLS), kgo.SASL(scram.Auth{User: "bob", Pass: "pass"}.AsSha256Mechanism()), kgo.RequestRetries(2))
+		return r.Client(t, kgo.DialTLSConfig(clientTLS), kgo.SASL(scram.Auth{User: "bob", Pass: "pass"}.AsSha256Mechanism()), kgo.RequestRetries(2))
 	}
 	cl := bob()
 	produce := func() error { return cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr() }
@@ -172,10 +143,10 @@ func TestUsersAndRulesDecideThePermissionsOfClients(t *testing.T) {
 // token is rejected.
 func TestTokensLogTheirOwnerIn(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
 		"listeners":                      "SASL_PLAINTEXT://127.0.0.1:0,OPEN://127.0.0.1:0",
 		"listener.security.protocol.map": "SASL_PLAINTEXT:SASL_PLAINTEXT,OPEN:PLAINTEXT", "inter.broker.listener.name": "OPEN",
-		"sasl.enabled.mechanisms": "SCRAM-SHA-256,PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config": plainUsers,
+		"sasl.enabled.mechanisms": "SCRAM-SHA-256,PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config": testbroker.PlainUsers,
 		"delegation.token.secret.key": "shared", "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
 		"super.users": "User:ANONYMOUS;User:alice",
 	}))
@@ -189,18 +160,18 @@ func TestTokensLogTheirOwnerIn(t *testing.T) {
 		}
 		return resp
 	}
-	open := r.client(t, kgo.SeedBrokers(strings.TrimPrefix(strings.Fields(r.listeners)[1], "OPEN://")))
+	open := r.Client(t, kgo.SeedBrokers(strings.TrimPrefix(strings.Fields(r.Listeners)[1], "OPEN://")))
 	if got := create(open); got.ErrorCode != kerr.DelegationTokenRequestNotAllowed.Code {
 		t.Errorf("over PLAINTEXT: %d", got.ErrorCode)
 	}
-	alice := r.client(t, kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
+	alice := r.Client(t, kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
 	made := create(alice)
 	if made.ErrorCode != 0 || made.PrincipalName != "alice" {
 		t.Fatalf("answer is %+v", made)
 	}
 	byToken := func() *kgo.Client {
 		auth := scram.Auth{User: made.TokenID, Pass: base64.StdEncoding.EncodeToString(made.HMAC), IsToken: true}
-		return r.client(t, kgo.SASL(auth.AsSha256Mechanism()))
+		return r.Client(t, kgo.SASL(auth.AsSha256Mechanism()))
 	}
 	cl := byToken()
 	if err := writeAndRead(t, cl, "t"); err != nil {
@@ -220,13 +191,13 @@ func TestTokensLogTheirOwnerIn(t *testing.T) {
 	if err := byToken().Ping(ctx); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("a removed token logs in: %v", err)
 	}
-	tools, err := ops.Open(ctx, []string{r.addr}, kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
+	tools, err := ops.Open(ctx, []string{r.Addr}, kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer tools.Close()
 	for _, verb := range []string{"create", "renew", "expire"} {
-		awaitAudited(t, tools, "User:alice: "+verb+" delegation token "+made.TokenID+" of User:alice")
+		testbroker.AwaitAudited(t, tools, "User:alice: "+verb+" delegation token "+made.TokenID+" of User:alice")
 	}
 }
 
@@ -234,11 +205,11 @@ func TestTokensLogTheirOwnerIn(t *testing.T) {
 // acknowledge, although the authorizer allows only them to act for the cluster.
 func TestBrokersReplicateOverSASLSSL(t *testing.T) {
 	t.Parallel()
-	keys, clientTLS := certificate(t)
-	c, stop := runDevClusterWith(t, t.TempDir(), 3, with(keys, map[string]string{
+	keys, clientTLS := testbroker.Certificate(t)
+	c, stop := testbroker.Dev(t, t.TempDir(), 3, testbroker.Settings(keys, map[string]string{
 		// The only listener of a dev cluster has this name, whatever its protocol is.
 		"listener.security.protocol.map": "PLAINTEXT:SASL_SSL", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
-		"sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-256", "listener.name.plaintext.scram-sha-256.sasl.jaas.config": scramLogin,
+		"sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-256", "listener.name.plaintext.scram-sha-256.sasl.jaas.config": testbroker.ScramLogin,
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:broker", "connections.max.reauth.ms": "1000",
 	}))
 	defer stop()

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"klamm/internal/broker/topics"
+	"klamm/internal/node"
 	"klamm/internal/protocol/config"
 )
 
@@ -17,8 +18,8 @@ func TestABrokerThatIsAloneEndsIfItCannotCreateATopicOfItsSeed(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	err = Run(ctx, Options{Config: cfg, Log: slog.New(slog.DiscardHandler), Ready: func(Endpoint) { cancel() },
-		Seed: Seed{Topics: []topics.NewTopic{{Name: "orders", Partitions: 1, ReplicationFactor: 3}}}})
+	err = node.Run(ctx, node.Options{Config: cfg, Log: slog.New(slog.DiscardHandler), Ready: func(node.Endpoint) { cancel() },
+		Seed: node.Seed{Topics: []topics.NewTopic{{Name: "orders", Partitions: 1, ReplicationFactor: 3}}}})
 	if err == nil || !strings.Contains(err.Error(), "create topic orders") {
 		t.Errorf("the broker ends with %v", err)
 	}

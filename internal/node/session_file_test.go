@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -13,7 +13,9 @@ import (
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/node"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testbroker"
 )
 
 // endingStore ends sessions of the engine by their id and key.
@@ -37,9 +39,9 @@ func TestABrokerEndsItsFormerSessionButNotThatOfABrokerElsewhere(t *testing.T) {
 		engine := memstore.New()
 		store := &endingStore{Store: engine.Client(), engine: engine}
 		dir := t.TempDir()
-		cfg := configure(t, dir, map[string]string{"broker.session.timeout.ms": "1000"})
-		first := startOn(t, cfg, store)
-		if err := first.stop(); err != nil {
+		cfg := testbroker.Config(t, dir, map[string]string{"broker.session.timeout.ms": "1000"})
+		first := testbroker.StartOn(t, cfg, store)
+		if err := first.Stop(); err != nil {
 			t.Fatal(err)
 		}
 		left, err := engine.Client().OpenSession(t.Context(), time.Hour)
@@ -54,8 +56,8 @@ func TestABrokerEndsItsFormerSessionButNotThatOfABrokerElsewhere(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "data", lifecycle.SessionFile), fmt.Appendf(nil, "%s %x 6b6579\n", clusterID, left.ID()), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		port := strings.Split(first.addr, ":")[1]
-		cfg = configure(t, dir, map[string]string{"broker.session.timeout.ms": "1000", "listeners": "PLAINTEXT://127.0.0.1:" + port})
+		port := strings.Split(first.Addr, ":")[1]
+		cfg = testbroker.Config(t, dir, map[string]string{"broker.session.timeout.ms": "1000", "listeners": "PLAINTEXT://127.0.0.1:" + port})
 		advertised := cluster.Endpoint{Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT", Host: "127.0.0.1", Port: int32(cfg.AdvertisedListeners[0].Port)}
 		if elsewhere {
 			advertised.Host = "10.1.2.3"
@@ -65,17 +67,17 @@ func TestABrokerEndsItsFormerSessionButNotThatOfABrokerElsewhere(t *testing.T) {
 			t.Fatal(err)
 		}
 		if elsewhere {
-			err := Run(t.Context(), Options{Config: cfg, Log: quietLog(), Coordination: coordinationOn(store)})
+			err := node.Run(t.Context(), node.Options{Config: cfg, Log: quietLog(), Coordination: testbroker.Coordination(store)})
 			if err == nil || !strings.Contains(err.Error(), "is in use by a live broker (PLAINTEXT://10.1.2.3:") || len(store.ended) > 0 {
 				t.Errorf("ended %q, and then: %v", store.ended, err)
 			}
 			continue
 		}
-		second := startOn(t, cfg, store)
+		second := testbroker.StartOn(t, cfg, store)
 		if want := []string{fmt.Sprintf("%x key", left.ID())}; !slices.Equal(store.ended, want) {
 			t.Errorf("ended %q, want %q", store.ended, want)
 		}
-		if err := second.stop(); err != nil {
+		if err := second.Stop(); err != nil {
 			t.Error(err)
 		}
 	}

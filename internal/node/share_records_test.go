@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -27,10 +27,10 @@ type shareReader struct {
 // readAsShareGroup returns a reader from offset 0 on, for a group whose state is on a given broker.
 func (s *site) readAsShareGroup(topic string, coordinator int32) *shareReader {
 	s.Helper()
-	stored, err := coord.ReadTopic(s.Context(), s.engine.Client(), topic)
-	s.check(err)
-	r := &shareReader{site: s, cl: s.first().client(s), key: sharestate.Key{Group: "g", Partition: sharestate.Partition{TopicID: stored.ID}}}
-	s.await("the group's state is on the right broker", func() bool {
+	stored, err := coord.ReadTopic(s.Context(), s.Engine.Client(), topic)
+	s.Check(err)
+	r := &shareReader{site: s, cl: s.First().Client(s), key: sharestate.Key{Group: "g", Partition: sharestate.Partition{TopicID: stored.ID}}}
+	s.Await("the group's state is on the right broker", func() bool {
 		find := kmsg.FindCoordinatorRequest{CoordinatorType: 2, CoordinatorKeys: []string{r.key.String()}}
 		found, err := find.RequestWith(s.Context(), r.cl.Broker(1))
 		if err != nil || found.Coordinators[0].ErrorCode != 0 {
@@ -74,7 +74,7 @@ func (r *shareReader) fetch(broker int, records int32, accepted ...int64) (got s
 func (r *shareReader) wantNext(broker int, want string) {
 	r.Helper()
 	var got string
-	r.await("records for the share group", func() bool { got, _ = r.fetch(broker, 10); return got != "" })
+	r.Await("records for the share group", func() bool { got, _ = r.fetch(broker, 10); return got != "" })
 	if got != want {
 		r.Fatalf("broker %d delivers %s, want %s", broker, got, want)
 	}
@@ -83,51 +83,51 @@ func (r *shareReader) wantNext(broker int, want string) {
 // accept repeats an acknowledgement at the start offset until it is stored.
 func (r *shareReader) accept(broker int, offset int64) {
 	r.Helper()
-	r.await("an acknowledgement is stored", func() bool { _, ok := r.fetch(broker, 0, offset); return ok })
+	r.Await("an acknowledgement is stored", func() bool { _, ok := r.fetch(broker, 0, offset); return ok })
 }
 
 func TestAShareGroupGoesOnAfterItsCoordinatorAndItsLeaderHaveStopped(t *testing.T) {
 	s := newSite(t, 1, 2, 3)
-	s.create("jobs", []int32{2, 1, 3})
+	s.Create("jobs", []int32{2, 1, 3})
 	r := s.readAsShareGroup("jobs", 3)
 	r.wantNext(2, "0-2*1")
-	s.stop(3)
+	s.Stop(3)
 	r.accept(2, 0)
 
-	s.start(3)
-	s.await("the state is on all brokers", func() bool {
-		m, err := s.admin().Metadata(t.Context(), cluster.ShareStateTopic)
+	s.Start(3)
+	s.Await("the state is on all brokers", func() bool {
+		m, err := s.Admin().Metadata(t.Context(), cluster.ShareStateTopic)
 		own := m.Topics[cluster.ShareStateTopic].Partitions
 		return err == nil && len(own) > 0 && slices.Contains(own[shard.PartitionOf(r.key.String(), len(own))].ISR, 3)
 	})
-	s.stop(2)
+	s.Stop(2)
 	r.wantNext(1, "1-2*2")
-	s.first().getWith(t, "/metrics", "kafka_server_sharepartitionmetrics_inflightmessagecount 2", "klamm_share_records_redelivered_total 2")
+	s.First().AwaitPage(t, "/metrics", "kafka_server_sharepartitionmetrics_inflightmessagecount 2", "klamm_share_records_redelivered_total 2")
 }
 
 func TestARestoredTopicHasTheStateOfItsShareGroupsButNoLocks(t *testing.T) {
 	s := newSite(t, 1)
-	s.create("jobs", []int32{1})
+	s.Create("jobs", []int32{1})
 	r := s.readAsShareGroup("jobs", 1)
 	r.wantNext(1, "0-2*1")
 	r.accept(1, 0)
-	s.delete("jobs")
-	s.first().getWith(t, "/metrics", "kafka_server_sharepartitionmetrics_inflightmessagecount 0", "klamm_share_partitions 0")
+	s.Delete("jobs")
+	s.First().AwaitPage(t, "/metrics", "kafka_server_sharepartitionmetrics_inflightmessagecount 0", "klamm_share_partitions 0")
 	s.restore(ops.Restore{Topic: "jobs", As: "work"})
 	r.wantNext(1, "1-2*2")
 }
 
 func TestAShareGroupGoesOnAfterAnOlderBackupOfTheStoreIsRestored(t *testing.T) {
 	s := newSite(t, 1)
-	s.create("jobs", []int32{1})
+	s.Create("jobs", []int32{1})
 	r := s.readAsShareGroup("jobs", 1)
 	backup := s.backUp()
-	s.stop(1)
-	s.start(1) // raises the leader epoch above that in the backup
-	r.cl = s.first().client(s)
+	s.Stop(1)
+	s.Start(1) // raises the leader epoch above that in the backup
+	r.cl = s.First().Client(s)
 	r.wantNext(1, "0-2*1")
 	r.accept(1, 0)
 	s.putBack(backup, 1)
-	r.cl = s.first().client(s)
+	r.cl = s.First().Client(s)
 	r.wantNext(1, "1-2*2")
 }

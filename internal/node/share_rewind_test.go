@@ -1,14 +1,11 @@
-package node
+package node_test
 
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-
-	"klamm/internal/protocol/finding"
 )
 
 func (r *shareReader) finish(broker int, want string, offsets ...int64) {
@@ -22,22 +19,13 @@ func (r *shareReader) finish(broker int, want string, offsets ...int64) {
 // electUnclean waits until a broker leads the first partition of a topic.
 func (s *site) electUnclean(topic string, leader int32) {
 	s.Helper()
-	adm := s.admin()
-	s.await("an unclean election", func() bool {
+	adm := s.Admin()
+	s.Await("an unclean election", func() bool {
 		_, err := adm.ElectLeaders(s.Context(), kadm.ElectLiveReplica, kadm.TopicsSet{topic: {0: {}}})
-		s.check(err)
+		s.Check(err)
 		ends, err := adm.ListEndOffsets(s.Context(), topic)
 		topics, _ := adm.ListTopics(s.Context(), topic)
 		return err == nil && ends.Error() == nil && topics[topic].Partitions[0].Leader == leader
-	})
-}
-
-func (s *site) awaitFinding(code string, want bool) {
-	s.Helper()
-	tools := s.tools()
-	s.await("the doctor decides about "+code, func() bool {
-		state, err := tools.Examine(s.Context())
-		return err == nil && slices.ContainsFunc(state.Findings(), func(f finding.Finding) bool { return f.Code == code }) == want
 	})
 }
 
@@ -46,25 +34,25 @@ func TestAShareGroupGetsEveryNewRecordAfterItsLogHasLostItsEnd(t *testing.T) {
 	t.Parallel()
 	t.Run("an unclean election", func(t *testing.T) {
 		s := newSite(t, 1)
-		s.create("first", []int32{1})
+		s.Create("first", []int32{1})
 		s.readAsShareGroup("first", 1) // the state has its only replica there
-		s.start(2, 3)
-		s.create("jobs", []int32{2, 3})
+		s.Start(2, 3)
+		s.Create("jobs", []int32{2, 3})
 		r := s.readAsShareGroup("jobs", 1)
-		s.stop(3)
-		s.produce("jobs", 0)
+		s.Stop(3)
+		s.Produce("jobs", 0)
 		r.finish(2, "0-5*1", 0, 2, 3, 4)
-		s.stop(2)
-		s.start(3)
+		s.Stop(2)
+		s.Start(3)
 		s.electUnclean("jobs", 3)
-		s.produce("jobs", 0)
-		s.produce("jobs", 0)
-		r.cl = s.first().client(s)
+		s.Produce("jobs", 0)
+		s.Produce("jobs", 0)
+		r.cl = s.First().Client(s)
 		r.finish(3, "1-1*2", 1)
 		r.wantNext(3, "3-8*1")
-		s.stop(3)
-		s.start(3)
-		r.cl = s.first().client(s)
+		s.Stop(3)
+		s.Start(3)
+		r.cl = s.First().Client(s)
 		r.wantNext(3, "3-8*2")
 	})
 	for name, c := range map[string]struct {
@@ -76,16 +64,16 @@ func TestAShareGroupGetsEveryNewRecordAfterItsLogHasLostItsEnd(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, 1)
-			s.create("jobs", []int32{1})
+			s.Create("jobs", []int32{1})
 			r := s.readAsShareGroup("jobs", 1)
 			r.finish(1, "0-2*1", 0, 1, 2)
-			s.stop(1)
-			s.check(c.lose(s.dirs(1, "jobs-0/*.log")[0]))
-			s.start(1)
+			s.Stop(1)
+			s.Check(c.lose(s.dirs(1, "jobs-0/*.log")[0]))
+			s.Start(1)
 			s.electUnclean("jobs", 1)
-			s.produce("jobs", 0)
-			s.produce("jobs", 0)
-			r.cl = s.first().client(s)
+			s.Produce("jobs", 0)
+			s.Produce("jobs", 0)
+			r.cl = s.First().Client(s)
 			r.wantNext(1, c.want)
 		})
 	}
@@ -93,25 +81,25 @@ func TestAShareGroupGetsEveryNewRecordAfterItsLogHasLostItsEnd(t *testing.T) {
 
 func TestAShareGroupGetsNothingAgainAfterItsLeaderHasHadSeveralEpochs(t *testing.T) {
 	s := newSite(t, 1, 2)
-	s.create("jobs", []int32{2})
+	s.Create("jobs", []int32{2})
 	r := s.readAsShareGroup("jobs", 1)
 	r.finish(2, "0-2*1", 0, 1, 2)
-	s.move("jobs", 2, 1)
-	s.produce("jobs", 0)
+	s.Move("jobs", 2, 1)
+	s.Produce("jobs", 0)
 	r.finish(2, "3-5*1", 3, 4)
-	s.move("jobs", 1)
+	s.Move("jobs", 1)
 	r.wantNext(1, "5-5*2")
 }
 
 func TestTheDoctorReportsOffsetsThatTheLogDoesNotHave(t *testing.T) {
 	s := newSite(t, 1)
-	s.create("orders", []int32{1})
+	s.Create("orders", []int32{1})
 	at := func(offset int64) (o kadm.Offsets) { o.AddOffset("orders", 0, offset, -1); return o }
-	_, err := s.admin().DeleteRecords(t.Context(), at(2))
-	s.check(err)
+	_, err := s.Admin().DeleteRecords(t.Context(), at(2))
+	s.Check(err)
 	for offset := range int64(5) {
-		s.check(s.admin().CommitAllOffsets(t.Context(), "billing", at(offset)))
-		s.awaitFinding("group-missed-records", offset < 2)
-		s.awaitFinding("group-beyond-end", offset > 3)
+		s.Check(s.Admin().CommitAllOffsets(t.Context(), "billing", at(offset)))
+		s.AwaitFinding("group-missed-records", offset < 2)
+		s.AwaitFinding("group-beyond-end", offset > 3)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
@@ -71,13 +72,13 @@ func answerGreeting(conn net.Conn) bool {
 
 // besideBroker2 starts a broker with the groups g0 to g7, and registers a broker 2 with the given port. The groups have
 // offsets in both partitions of the topic orders. Broker 2 leads partition 1.
-func besideBroker2(t *testing.T, other net.Addr) *running {
+func besideBroker2(t *testing.T, other net.Addr) *testbroker.Broker {
 	s := memstore.New().Client()
-	r := startOn(t, configure(t, t.TempDir(), nil), s)
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), s)
 	if _, err := s.Multi(t.Context(), coord.Create(coord.TopicPath("orders"), []byte(`{"version":2,"partitions":{"0":[1],"1":[2]}}`))); err != nil {
 		t.Fatal(err)
 	}
-	cl := r.client(t)
+	cl := r.Client(t)
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 0, -1)
 	offsets.AddOffset("orders", 1, 0, -1)
@@ -88,7 +89,7 @@ func besideBroker2(t *testing.T, other net.Addr) *running {
 			t.Fatal("no offsets are committed")
 		}
 	}
-	r.addKafkaAt(t, s, int32(other.(*net.TCPAddr).Port))
+	r.AddKafkaAt(t, s, int32(other.(*net.TCPAddr).Port))
 	return r
 }
 
@@ -112,7 +113,7 @@ func TestToolsWorkBesideAFrozenBrokerAndNameItsMissingParts(t *testing.T) {
 	t.Parallel()
 	frozen := listenSilently(t)
 	r := besideBroker2(t, frozen.Addr())
-	c, err := ops.Open(t.Context(), []string{r.addr}, kgo.RequestTimeoutOverhead(2*time.Second))
+	c, err := ops.Open(t.Context(), []string{r.Addr}, kgo.RequestTimeoutOverhead(2*time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +144,7 @@ func TestToolsWorkBesideAFrozenBrokerAndNameItsMissingParts(t *testing.T) {
 func TestGroupsAreShownBesideADeadBrokerThatIsStillRegistered(t *testing.T) {
 	t.Parallel()
 	r := besideBroker2(t, &net.TCPAddr{Port: 1})
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -14,15 +14,17 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/node"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 )
 
 func TestALoneBrokerDoesNotClaimToHaveMovedLeaderships(t *testing.T) {
-	r := start(t, configure(t, t.TempDir(), nil))
-	if err := r.stop(); err != nil {
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	if err := r.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if log := r.log.String(); strings.Contains(log, "moved") || !strings.Contains(log, "no other broker is registered, so leaderships stay here") {
+	if log := r.Log.String(); strings.Contains(log, "moved") || !strings.Contains(log, "no other broker is registered, so leaderships stay here") {
 		t.Errorf("the log says:\n%s", log)
 	}
 }
@@ -30,8 +32,8 @@ func TestALoneBrokerDoesNotClaimToHaveMovedLeaderships(t *testing.T) {
 // A client that sends requests but does not read the responses fills its connection. It must not delay a stop.
 func TestAStopDoesNotWaitForAClientThatDoesNotRead(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), nil))
-	c, err := net.Dial("tcp", r.addr)
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	c, err := net.Dial("tcp", r.Addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,10 +54,10 @@ func TestAStopDoesNotWaitForAClientThatDoesNotRead(t *testing.T) {
 		_, err = c.Write(requests)
 	}
 	began := time.Now()
-	if err := r.stop(); err != nil {
+	if err := r.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	testcluster.Promise(t, "the stop", time.Since(began), stopReserve) // the logs must be closed in that time, too
+	testcluster.Promise(t, "the stop", time.Since(began), node.StopReserve) // the logs must be closed in that time, too
 }
 
 // slowToLeave is a store whose sessions only end after the caller has stopped waiting. Then it calls ended.
@@ -85,28 +87,28 @@ func TestTheLogsAreClosedWhileTheRegistrationIsTakenBack(t *testing.T) {
 	dir := t.TempDir()
 	var mark error
 	store := slowToLeave{memstore.New().Client(), func() { _, mark = os.Stat(filepath.Join(dir, "data", ".kafka_cleanshutdown")) }}
-	r := startOn(t, configure(t, dir, nil), store)
-	if err := r.stop(); err != nil {
+	r := testbroker.StartOn(t, testbroker.Config(t, dir, nil), store)
+	if err := r.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	if mark != nil {
 		t.Errorf("when the registration went: %v", mark)
 	}
-	if log := r.log.String(); !strings.Contains(log, "msg=stopped") {
+	if log := r.Log.String(); !strings.Contains(log, "msg=stopped") {
 		t.Errorf("the log says:\n%s", log)
 	}
 }
 
 func TestABrokerWithoutAUsableDirNamesAllOfThem(t *testing.T) {
 	dir := t.TempDir()
-	cfg := configure(t, dir, map[string]string{"log.dirs": filepath.Join(dir, "a") + "," + filepath.Join(dir, "b")})
+	cfg := testbroker.Config(t, dir, map[string]string{"log.dirs": filepath.Join(dir, "a") + "," + filepath.Join(dir, "b")})
 	for _, name := range []string{"a", "b"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil { // a file where the dir should be
 			t.Fatal(err)
 		}
 	}
-	var log syncBuffer
-	err := Run(context.Background(), Options{Config: cfg, Log: slog.New(slog.NewTextHandler(&log, nil)), Banner: io.Discard})
+	var log testbroker.Buffer
+	err := node.Run(context.Background(), node.Options{Config: cfg, Log: slog.New(slog.NewTextHandler(&log, nil)), Banner: io.Discard})
 	if err == nil || !strings.Contains(err.Error(), filepath.Join(dir, "a")) || !strings.Contains(err.Error(), filepath.Join(dir, "b")) {
 		t.Errorf("the broker ended with %v", err)
 	}

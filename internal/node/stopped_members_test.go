@@ -1,50 +1,34 @@
-package node
+package node_test
 
 import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"klamm/internal/tools/kafkatool"
+	"klamm/internal/testkit/testbroker"
 )
 
-// tool runs one of Kafka's tools against broker 1, and returns all its output.
-func (s *site) tool(line string) string {
-	words, out := strings.Fields(line), &syncBuffer{}
-	kafkatool.Main(s.Context(), "kafka-"+words[0], append(words[1:], "--bootstrap-server", s.first().addr),
-		strings.NewReader(""), out, out)
-	return out.String()
-}
-
-func (s *site) wantOf(line, text string) {
-	s.Helper()
-	if out := s.tool(line); !strings.Contains(out, text) {
-		s.Fatalf("%s prints no %q:\n%s", line, text, out)
-	}
-}
-
 func TestAStoppedBrokerStaysAMemberUntilItIsUnregistered(t *testing.T) {
-	s := newSite(t, 1, 2, 3)
-	s.stop(3)
-	s.wantOf("topics --create --topic three --partitions 2 --replication-factor 3", "Created")
-	s.wantOf("topics --create --topic two --partitions 6 --replication-factor 2", "Created")
-	s.wantOf("topics --create --topic chosen --replica-assignment 3:1", "Created")
-	s.wantOf("topics --create --topic x --replica-assignment 3", "on stopped brokers")
-	s.wantOf("topics --create --topic x --replica-assignment 1:4", "not live: 4")
-	s.wantOf("topics --create --topic x --replication-factor 4", "larger than available brokers: 3")
-	s.wantOf("cluster list-endpoints --include-fenced-brokers", " fenced ")
-	grown, err := s.admin().UpdatePartitions(t.Context(), 4, "three")
-	s.check(cmp.Or(err, grown.Error()))
-	s.produce("three", 3)
+	s := testbroker.NewCluster(t, 1, 2, 3)
+	s.Stop(3)
+	s.ToolPrints("topics --create --topic three --partitions 2 --replication-factor 3", "Created")
+	s.ToolPrints("topics --create --topic two --partitions 6 --replication-factor 2", "Created")
+	s.ToolPrints("topics --create --topic chosen --replica-assignment 3:1", "Created")
+	s.ToolPrints("topics --create --topic x --replica-assignment 3", "on stopped brokers")
+	s.ToolPrints("topics --create --topic x --replica-assignment 1:4", "not live: 4")
+	s.ToolPrints("topics --create --topic x --replication-factor 4", "larger than available brokers: 3")
+	s.ToolPrints("cluster list-endpoints --include-fenced-brokers", " fenced ")
+	grown, err := s.Admin().UpdatePartitions(t.Context(), 4, "three")
+	s.Check(cmp.Or(err, grown.Error()))
+	s.Produce("three", 3)
 	// onThird returns the number of replicas on broker 3, and of those in the ISR.
 	onThird := func(topic string) (n [2]int) {
-		topics, err := s.admin().ListTopics(t.Context(), topic)
-		s.check(err)
+		topics, err := s.Admin().ListTopics(t.Context(), topic)
+		s.Check(err)
 		for _, p := range topics[topic].Partitions {
 			for i, list := range [][]int32{p.Replicas, p.ISR} {
 				if slices.Contains(list, 3) {
@@ -54,35 +38,35 @@ func TestAStoppedBrokerStaysAMemberUntilItIsUnregistered(t *testing.T) {
 		}
 		return n
 	}
-	s.await("only the topic that needs broker 3 uses it", func() bool {
+	s.Await("only the topic that needs broker 3 uses it", func() bool {
 		return onThird("three") == [2]int{4, 0} && onThird("two") == [2]int{}
 	})
 	move := kadm.AlterPartitionAssignmentsReq{"two": {0: {1, 3}, 1: {1, 2, 3}}}
-	moved, err := s.admin().AlterPartitionAssignments(kadm.ForbidAlterRf(t.Context()), move)
+	moved, err := s.Admin().AlterPartitionAssignments(kadm.ForbidAlterRf(t.Context()), move)
 	if err != nil || moved["two"][0].Err != nil || !errors.Is(moved["two"][1].Err, kerr.InvalidReplicationFactor) {
 		t.Fatalf("%+v, %v", moved, err)
 	}
 
-	s.start(3)
-	s.await("broker 3 is in sync", func() bool { return onThird("three") == [2]int{4, 4} && onThird("two") == [2]int{1, 1} })
-	s.wantOf("cluster unregister --id 3", "is running")
-	s.stop(3)
-	s.wantOf("cluster unregister --id 3", "no longer registered")
-	s.wantOf("cluster unregister --id 3", "not currently registered")
-	s.wantOf("topics --create --topic x --replication-factor 3", "larger than available brokers: 2")
+	s.Start(3)
+	s.Await("broker 3 is in sync", func() bool { return onThird("three") == [2]int{4, 4} && onThird("two") == [2]int{1, 1} })
+	s.ToolPrints("cluster unregister --id 3", "is running")
+	s.Stop(3)
+	s.ToolPrints("cluster unregister --id 3", "no longer registered")
+	s.ToolPrints("cluster unregister --id 3", "not currently registered")
+	s.ToolPrints("topics --create --topic x --replication-factor 3", "larger than available brokers: 2")
 }
 
 func TestWhatKafka4HasAddedWaitsForTheVersionOfTheCluster(t *testing.T) {
-	s := newSite(t)
-	s.settings = map[string]string{"klamm.cluster.version.max": "4"}
-	s.start(1)
+	s := testbroker.NewCluster(t)
+	s.Settings = map[string]string{"klamm.cluster.version.max": "4"}
+	s.Start(1)
 	for _, line := range []string{
 		"topics --create --topic t --config max.decompressed.message.bytes=100",
 		"configs --alter --group g --add-config errors.deadletterqueue.topic.name=dlq.t",
 		"configs --alter --broker 1 --add-config listener.name.x.ssl.truststore.password=p",
 	} {
-		s.wantOf(line, "needs version 5 of the cluster")
+		s.ToolPrints(line, "needs version 5 of the cluster")
 	}
-	s.wantOf("features upgrade --feature share.version=1", "share.version was upgraded to 1.")
-	s.wantOf("features upgrade --feature share.version=2", "Could not upgrade share.version to 2.")
+	s.ToolPrints("features upgrade --feature share.version=1", "share.version was upgraded to 1.")
+	s.ToolPrints("features upgrade --feature share.version=2", "Could not upgrade share.version to 2.")
 }

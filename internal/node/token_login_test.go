@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"crypto/ecdsa"
@@ -17,6 +17,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
@@ -62,7 +63,7 @@ func TestToolsLogInWithTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := start(t, configure(t, t.TempDir(), map[string]string{
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
 		"listeners": "SSO://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map": "SSO:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
 		"inter.broker.listener.name": "SSO", "listener.name.sso.sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.mechanism.inter.broker.protocol": "OAUTHBEARER",
 		"sasl.oauthbearer.token.endpoint.url":                             provider.URL,
@@ -83,7 +84,7 @@ func TestToolsLogInWithTokens(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		c, err := ops.Open(t.Context(), []string{r.addr}, opts...)
+		c, err := ops.Open(t.Context(), []string{r.Addr}, opts...)
 		if err != nil {
 			return err
 		}
@@ -104,7 +105,7 @@ func TestToolsLogInWithTokens(t *testing.T) {
 		}
 	}
 	var stdout, stderr strings.Builder
-	if exit := kafkatool.Main(t.Context(), "kafka-topics.sh", []string{"--bootstrap-server", r.addr, "--command-config", client(), "--create", "--topic", "t"}, nil, &stdout, &stderr); exit != 0 {
+	if exit := kafkatool.Main(t.Context(), "kafka-topics.sh", []string{"--bootstrap-server", r.Addr, "--command-config", client(), "--create", "--topic", "t"}, nil, &stdout, &stderr); exit != 0 {
 		t.Errorf("kafka-topics.sh: exit %d\n%s%s", exit, stdout.String(), stderr.String())
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -23,12 +23,12 @@ import (
 // commit sends one commit of group g for t-0, by name. It repeats it after retriable errors.
 func (a *accident) commit(cl *kgo.Client, member string, generation int32, offset int64) (err error) {
 	a.Helper()
-	a.await("the commit has a result", func() bool {
+	a.Await("the commit has a result", func() bool {
 		p := kmsg.OffsetCommitRequestTopicPartition{Offset: offset, LeaderEpoch: -1}
 		req := kmsg.OffsetCommitRequest{Group: "g", MemberID: member, Generation: generation,
 			Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}}
 		resp, failure := req.RequestWith(a.Context(), cl)
-		a.check(failure)
+		a.Check(failure)
 		err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		return !kerr.IsRetriable(err)
 	})
@@ -44,7 +44,7 @@ func (a *accident) fetch(cl *kgo.Client, partitions ...int32) (offsets []int64, 
 	}
 	req := kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{g}}
 	resp, err := req.RequestWith(a.Context(), cl.Broker(1))
-	a.check(err)
+	a.Check(err)
 	for _, topic := range resp.Groups[0].Topics {
 		for _, p := range topic.Partitions {
 			offsets = append(offsets, p.Offset)
@@ -56,7 +56,7 @@ func (a *accident) fetch(cl *kgo.Client, partitions ...int32) (offsets []int64, 
 // wantOffsets checks the first response without an error.
 func (a *accident) wantOffsets(cl *kgo.Client, want ...int64) {
 	a.Helper()
-	a.await("the group has offsets", func() bool {
+	a.Await("the group has offsets", func() bool {
 		got, err := a.fetch(cl, 0, 1, 2)
 		if err == nil && !slices.Equal(got, want) {
 			a.Errorf("the group has the offsets %v, want %v", got, want)
@@ -65,7 +65,7 @@ func (a *accident) wantOffsets(cl *kgo.Client, want ...int64) {
 	})
 }
 
-func (a *accident) consumer() *kgo.Client { return a.first().client(a, testcluster.OffsetsByName()) }
+func (a *accident) consumer() *kgo.Client { return a.First().Client(a, testcluster.OffsetsByName()) }
 
 func TestNoGroupIsToldThatItHasNoOffsetWhileOneIsAboutToReturn(t *testing.T) {
 	t.Parallel()
@@ -82,9 +82,9 @@ func TestNoGroupIsToldThatItHasNoOffsetWhileOneIsAboutToReturn(t *testing.T) {
 		t.Run(late, func(t *testing.T) {
 			a := newAccident(t, 1)
 			cl := a.consumer()
-			a.check(a.commit(cl, "", -1, 4))
+			a.Check(a.commit(cl, "", -1, 4))
 			end := a.failStores(fails)
-			a.delete("t")
+			a.Delete("t")
 			a.wantOffsets(cl, -1, -1, -1) // as in Kafka
 			a.bringBack(ops.Restore{})
 			for _, partitions := range [][]int32{{0}, nil} {
@@ -106,11 +106,11 @@ var joins = map[string]func(*accident, *kgo.Client) (string, int32){
 			RebalanceTimeoutMillis: 600_000,
 			Protocols:              []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}}}
 		joined, err := join.RequestWith(a.Context(), cl)
-		a.check(err)
+		a.Check(err)
 		sync := kmsg.SyncGroupRequest{Group: "g", MemberID: joined.MemberID, Generation: joined.Generation,
 			ProtocolType: joined.ProtocolType, Protocol: joined.Protocol}
 		_, err = sync.RequestWith(a.Context(), cl)
-		a.check(err)
+		a.Check(err)
 		return joined.MemberID, joined.Generation
 	},
 	"consumer": func(a *accident, cl *kgo.Client) (string, int32) {
@@ -123,13 +123,13 @@ var joins = map[string]func(*accident, *kgo.Client) (string, int32){
 func (s *site) joinByHeartbeat(cl *kgo.Client, group, member string, instance *string, topic string) int32 {
 	s.Helper()
 	_, err := kadm.NewClient(cl).FetchOffsets(s.Context(), group)
-	s.check(err)
+	s.Check(err)
 	join := kmsg.ConsumerGroupHeartbeatRequest{Group: group, MemberID: member, InstanceID: instance,
 		RebalanceTimeoutMillis: 600_000, SubscribedTopicNames: []string{topic},
 		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
 	joined, err := join.RequestWith(s.Context(), cl)
-	s.check(err)
-	s.check(kerr.ErrorForCode(joined.ErrorCode))
+	s.Check(err)
+	s.Check(kerr.ErrorForCode(joined.ErrorCode))
 	return joined.MemberEpoch
 }
 
@@ -139,9 +139,9 @@ func TestARestoreWaitsUntilNoMemberHasTheReplacedTopic(t *testing.T) {
 		for _, key := range []string{"trash.restore.merge", "trash.restore.swap"} {
 			t.Run(protocol+" "+key, func(t *testing.T) {
 				a := newAccident(t, 1)
-				cl, adm := a.consumer(), a.admin()
-				a.check(a.commit(cl, "", -1, 4))
-				a.delete("t")
+				cl, adm := a.consumer(), a.Admin()
+				a.Check(a.commit(cl, "", -1, 4))
+				a.Delete("t")
 				a.write(a.producer(), 10)
 				member, generation := join(a, cl)
 				adm.SetTimeoutMillis(300)
@@ -150,17 +150,17 @@ func TestARestoreWaitsUntilNoMemberHasTheReplacedTopic(t *testing.T) {
 					create, value = adm.ValidateCreateTopics, "begin"
 				}
 				created, err := create(t.Context(), -1, -1, map[string]*string{"trash.restore": new("latest"), key: &value}, "t")
-				a.check(err)
+				a.Check(err)
 				if got := created["t"]; !strings.HasPrefix(got.ErrMessage, `The restore waits for members of group "g" `) {
 					t.Fatalf("the restore gets %v: %s", got.Err, got.ErrMessage)
 				}
 				a.write(a.producer(), 10) // producers do not wait, and the member's commits count
-				a.check(a.commit(cl, member, generation, 8))
+				a.Check(a.commit(cl, member, generation, 8))
 				a.wantOffsets(cl, 8, -1, -1)
 
 				leave := kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: member}}}
 				_, err = leave.RequestWith(t.Context(), cl)
-				a.check(err)
+				a.Check(err)
 				a.bringBack(ops.Restore{Swap: key == "trash.restore.swap"})
 				for _, when := range []string{"at once", "after a restart"} {
 					if err := a.commit(a.consumer(), member, generation, 9); !errors.Is(err, kerr.UnknownMemberID) {
@@ -171,8 +171,8 @@ func TestARestoreWaitsUntilNoMemberHasTheReplacedTopic(t *testing.T) {
 					} else {
 						a.wantOffsets(a.consumer(), 4, 0, 0)
 					}
-					a.stop(1)
-					a.start(1)
+					a.Stop(1)
+					a.Start(1)
 				}
 			})
 		}
@@ -183,35 +183,35 @@ func TestAPlainRestoreKeepsTheMembers(t *testing.T) {
 	a := newAccident(t, 1)
 	cl := a.consumer()
 	member, generation := joins["classic"](a, cl)
-	a.check(a.commit(cl, member, generation, 4))
-	_, err := a.admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {1: {Topic: "t", Partition: 1, At: 2}}})
-	a.check(err)
-	a.delete("t")
+	a.Check(a.commit(cl, member, generation, 4))
+	_, err := a.Admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {1: {Topic: "t", Partition: 1, At: 2}}})
+	a.Check(err)
+	a.Delete("t")
 	a.bringBack(ops.Restore{})
-	a.check(a.commit(cl, member, generation, 5))
+	a.Check(a.commit(cl, member, generation, 5))
 	a.wantOffsets(cl, 5, 2, 0) // with auto.offset.reset=latest, it would skip new records where it had no offset
 }
 
 func TestAConsumerWithoutMembershipMustFetchItsOffsetsAfterAMerge(t *testing.T) {
 	a := newAccident(t, 1)
 	cl := a.consumer()
-	_, err := a.admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {1: {Topic: "t", Partition: 1, At: 2}}})
-	a.check(err)
-	a.delete("t")
+	_, err := a.Admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {1: {Topic: "t", Partition: 1, At: 2}}})
+	a.Check(err)
+	a.Delete("t")
 	a.write(a.producer(), 10)
-	a.check(a.commit(cl, "", -1, 8))
+	a.Check(a.commit(cl, "", -1, 8))
 	a.bringBack(ops.Restore{})
 	if err := a.commit(cl, "", -1, 9); !errors.Is(err, kerr.IllegalGeneration) {
 		t.Errorf("a position in the stand-in gets %v", err)
 	}
 	a.wantOffsets(cl, 0, 2, 0) // the group only knew the stand-in
-	a.check(a.commit(cl, "", -1, 1))
+	a.Check(a.commit(cl, "", -1, 1))
 }
 
 func TestShareGroupsSkipNoRecordOfAMerge(t *testing.T) {
 	a := newAccident(t, 1)
 	join := func(group string) *kgo.Client {
-		return a.first().client(t, kgo.ShareGroup(group), kgo.ConsumeTopics("t"), kgo.FetchMaxWait(50*time.Millisecond))
+		return a.First().Client(t, kgo.ShareGroup(group), kgo.ConsumeTopics("t"), kgo.FetchMaxWait(50*time.Millisecond))
 	}
 	poll := func(cl *kgo.Client) []*kgo.Record {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -224,7 +224,7 @@ func TestShareGroupsSkipNoRecordOfAMerge(t *testing.T) {
 		a.write(producer, 1)
 		member := join(group)
 		defer member.Close()
-		a.await(group+" reads", func() bool {
+		a.Await(group+" reads", func() bool {
 			a.write(producer, 5)
 			for _, r := range poll(member) {
 				seen[r.Partition] = true
@@ -233,13 +233,13 @@ func TestShareGroupsSkipNoRecordOfAMerge(t *testing.T) {
 		})
 	}
 	start("earlier")
-	a.delete("t")
+	a.Delete("t")
 	start("later")
 	a.write(a.producer(), 20)
 	a.bringBack(ops.Restore{})
 	for _, group := range []string{"earlier", "later"} {
 		member, got := join(group), map[int]bool{}
-		a.await(group+" gets the last records of the stand-in", func() bool {
+		a.Await(group+" gets the last records of the stand-in", func() bool {
 			for _, r := range poll(member) {
 				if n, _ := strconv.Atoi(string(r.Value)); n > a.next-20 {
 					got[n] = true
@@ -254,19 +254,19 @@ func TestShareGroupsSkipNoRecordOfAMerge(t *testing.T) {
 func TestAnOffsetFetchWithTheIDOfTheReplacedTopicGetsTheRestoredOffsets(t *testing.T) {
 	a := newAccident(t, 1)
 	cl := a.consumer()
-	a.check(kadm.NewClient(cl).CommitAllOffsets(t.Context(), "g", kadm.Offsets{"t": {0: {Topic: "t", At: 4, LeaderEpoch: -1}}}))
-	a.delete("t")
+	a.Check(kadm.NewClient(cl).CommitAllOffsets(t.Context(), "g", kadm.Offsets{"t": {0: {Topic: "t", At: 4, LeaderEpoch: -1}}}))
+	a.Delete("t")
 	a.write(a.producer(), 5)
-	standIn, err := a.admin().ListTopics(t.Context(), "t")
-	a.check(err)
+	standIn, err := a.Admin().ListTopics(t.Context(), "t")
+	a.Check(err)
 	a.bringBack(ops.Restore{Swap: true})
 	a.wantOffsets(cl, 4, -1, -1)
 
 	asked := kmsg.OffsetFetchRequestGroupTopic{TopicID: standIn["t"].ID, Partitions: []int32{0}}
 	req := kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{
 		{Group: "g", MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{asked}}}}
-	resp, err := req.RequestWith(t.Context(), a.first().client(t).Broker(1))
-	a.check(err)
+	resp, err := req.RequestWith(t.Context(), a.First().Client(t).Broker(1))
+	a.Check(err)
 	if got := resp.Groups[0].Topics[0]; got.TopicID != asked.TopicID || got.Partitions[0].Offset != 4 {
 		t.Errorf("the response has %+v", got)
 	}

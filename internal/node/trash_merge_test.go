@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -25,6 +25,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/cli"
@@ -42,15 +43,15 @@ type accident struct {
 func newAccident(t *testing.T, ids ...int32) *accident {
 	a := &accident{site: newSite(t), written: map[int32][]string{}}
 	replicas := fmt.Sprint(len(ids))
-	a.settings = map[string]string{"default.replication.factor": replicas, "offsets.topic.replication.factor": replicas,
+	a.Settings = map[string]string{"default.replication.factor": replicas, "offsets.topic.replication.factor": replicas,
 		"transaction.state.log.replication.factor": replicas, "transaction.state.log.min.isr": "1",
 		"transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.replication.factor": replicas,
 		"share.coordinator.state.topic.min.isr": "1", "share.coordinator.state.topic.num.partitions": "1"}
 	// A restarted broker has a new port, and a client would look for its coordinator at the former one.
-	a.settings["auto.leader.rebalance.enable"] = "false"
-	a.start(ids...)
-	made, err := a.admin().CreateTopic(t.Context(), 3, -1, map[string]*string{"max.message.bytes": new("5000")}, "t")
-	a.check(err)
+	a.Settings["auto.leader.rebalance.enable"] = "false"
+	a.Start(ids...)
+	made, err := a.Admin().CreateTopic(t.Context(), 3, -1, map[string]*string{"max.message.bytes": new("5000")}, "t")
+	a.Check(err)
 	a.id = cluster.TopicID(made.ID)
 	a.write(a.producer(), 30)
 	return a
@@ -63,7 +64,7 @@ var sarama = kgo.StickyKeyPartitioner(kgo.SaramaCompatHasher(func(key []byte) ui
 }))
 
 func (a *accident) producer(options ...kgo.Opt) *kgo.Client {
-	return a.first().client(a, append(options, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"),
+	return a.First().Client(a, append(options, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"),
 		kgo.RecordPartitioner(sarama), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
 
@@ -82,15 +83,15 @@ func (a *accident) write(producer *kgo.Client, n int) {
 	for i := range records {
 		records[i] = a.record()
 	}
-	a.check(producer.ProduceSync(a.Context(), records...).FirstErr())
+	a.Check(producer.ProduceSync(a.Context(), records...).FirstErr())
 }
 
 // begin returns a producer with an open transaction.
 func (a *accident) begin(id string, r *kgo.Record) *kgo.Client {
 	a.Helper()
 	producer := a.producer(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
-	a.check(producer.BeginTransaction())
-	a.check(producer.ProduceSync(a.Context(), r).FirstErr())
+	a.Check(producer.BeginTransaction())
+	a.Check(producer.ProduceSync(a.Context(), r).FirstErr())
 	return producer
 }
 
@@ -99,17 +100,17 @@ func (a *accident) bringBack(r ops.Restore) *ops.Restored {
 	ctx, cancel := context.WithTimeout(a.Context(), testcluster.Patience)
 	defer cancel()
 	r.Topic = "t"
-	restored, err := a.tools().RestoreTopic(ctx, r, false)
-	a.check(err)
+	restored, err := a.Ops().RestoreTopic(ctx, r, false)
+	a.Check(err)
 	return restored
 }
 
 // beginMerge is a restore whose client does not wait.
 func (a *accident) beginMerge() {
 	a.Helper()
-	adm := a.admin()
+	adm := a.Admin()
 	adm.SetTimeoutMillis(0)
-	err := createWith(a.T, adm, "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
+	err := testbroker.CreateTopic(a.T, adm, "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
 	if !errors.Is(err, kerr.RequestTimedOut) {
 		a.Fatal(err)
 	}
@@ -117,8 +118,8 @@ func (a *accident) beginMerge() {
 
 func (a *accident) awaitWaiting(reason string) {
 	a.Helper()
-	tools := a.tools()
-	a.await("the merge waits because "+reason, func() bool {
+	tools := a.Ops()
+	a.Await("the merge waits because "+reason, func() bool {
 		var running klammapi.RunningMerge
 		return tools.Ask(a.Context(), "/trash/merge/t", &running) == nil && strings.Contains(running.Waits, reason)
 	})
@@ -129,11 +130,11 @@ func (a *accident) wantWhole(opts ...kgo.Opt) {
 	a.Helper()
 	a.write(a.producer(), 20)
 	got := map[int32][]string{}
-	for _, line := range readValues(a.T, a.first(), "t", a.next, opts...) {
+	for _, line := range a.First().ReadValues(a.T, "t", a.next, opts...) {
 		var partition, offset int32
 		var value string
 		_, err := fmt.Sscanf(line, "%d-%d %s", &partition, &offset, &value)
-		a.check(err)
+		a.Check(err)
 		got[partition] = append(got[partition], value)
 	}
 	if !reflect.DeepEqual(got, a.written) {
@@ -144,7 +145,7 @@ func (a *accident) wantWhole(opts ...kgo.Opt) {
 // failStores makes some calls of all running brokers fail, until the result is called.
 func (s *site) failStores(selected func(memstore.Call) bool) (end func()) {
 	var ended atomic.Bool
-	for _, store := range s.stores {
+	for _, store := range s.Stores {
 		store.SetHook(func(c memstore.Call) (f memstore.Fault) {
 			if !ended.Load() && selected(c) {
 				f.Err = coord.ErrUnavailable
@@ -164,21 +165,21 @@ func writes(kind coord.OpKind, prefix string) func(memstore.Call) bool {
 
 func TestARestoreAppendsTheRecordsOfTheAutoCreatedTopic(t *testing.T) {
 	a := newAccident(t, 1, 2, 3)
-	a.delete("t")
+	a.Delete("t")
 	a.write(a.producer(), 50)
-	a.check(a.begin("aborts", kgo.StringRecord("aborted")).EndTransaction(t.Context(), kgo.TryAbort))
+	a.Check(a.begin("aborts", kgo.StringRecord("aborted")).EndTransaction(t.Context(), kgo.TryAbort))
 	large := a.record() // for max.message.bytes of the deleted topic
 	large.Headers = []kgo.RecordHeader{{Key: "padding", Value: make([]byte, 700_000)}}
-	a.check(a.begin("commits", large).EndTransaction(t.Context(), kgo.TryCommit))
+	a.Check(a.begin("commits", large).EndTransaction(t.Context(), kgo.TryCommit))
 	// Neither setting may cost the records.
-	_, err := a.tools().ChangeTopicSettings(t.Context(), "t", map[string]string{"trash.retention.ms": "0"}, nil, false)
-	a.check(err)
-	_, err = a.tools().ChangeBrokerSettings(t.Context(), -1, map[string]string{"deletion.protection.topics": "t"}, nil, false)
-	a.check(err)
-	a.awaitFinding("auto-created-after-deletion", true)
+	_, err := a.Ops().ChangeTopicSettings(t.Context(), "t", map[string]string{"trash.retention.ms": "0"}, nil, false)
+	a.Check(err)
+	_, err = a.Ops().ChangeBrokerSettings(t.Context(), -1, map[string]string{"deletion.protection.topics": "t"}, nil, false)
+	a.Check(err)
+	a.AwaitFinding("auto-created-after-deletion", true)
 
-	preview, err := a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, true)
-	a.check(err)
+	preview, err := a.Ops().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, true)
+	a.Check(err)
 	for _, want := range []string{"52 records", "Producers wait about 1 s", "twice"} {
 		if text := strings.Join(preview.Warnings(), " "); !strings.Contains(text, want) {
 			t.Errorf("the preview lacks %q: %s", want, text)
@@ -189,36 +190,36 @@ func TestARestoreAppendsTheRecordsOfTheAutoCreatedTopic(t *testing.T) {
 		t.Errorf("restored %+v with %+v", restored, restored.Merge.Result)
 	}
 	a.wantWhole()
-	a.awaitFinding("auto-created-after-deletion", false)
-	stored, err := topics.Read(t.Context(), a.engine.Client(), []string{"t"})
-	a.check(err)
+	a.AwaitFinding("auto-created-after-deletion", false)
+	stored, err := topics.Read(t.Context(), a.Engine.Client(), []string{"t"})
+	a.Check(err)
 	if got, _ := stored["t"].Settings(); !maps.Equal(got, map[string]string{"max.message.bytes": "5000", "retention.ms": "-1"}) {
 		t.Errorf("the topic has the settings %v", got)
 	}
-	if ways := a.tools().WaysBack(t.Context(), "t").Ways; len(ways) > 0 {
+	if ways := a.Ops().WaysBack(t.Context(), "t").Ways; len(ways) > 0 {
 		t.Errorf("a second undo would take %+v", ways)
 	}
 }
 
 func TestATopicThatWasCreatedOnPurposeIsOnlyMergedOnRequest(t *testing.T) {
 	a := newAccident(t, 1)
-	a.delete("t")
-	_, err := a.admin().CreateTopic(t.Context(), 3, 1, map[string]*string{"deletion.protection": new("true")}, "t")
-	a.check(err)
+	a.Delete("t")
+	_, err := a.Admin().CreateTopic(t.Context(), 3, 1, map[string]*string{"deletion.protection": new("true")}, "t")
+	a.Check(err)
 	a.write(a.producer(), 40)
-	_, err = a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, false)
-	direct := createWith(t, a.admin(), "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
+	_, err = a.Ops().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, false)
+	direct := testbroker.CreateTopic(t, a.Admin(), "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
 	if !errors.Is(err, kerr.TopicAlreadyExists) || !errors.Is(direct, kerr.TopicAlreadyExists) {
 		t.Errorf("the command gets %v, and another client %v", err, direct)
 	}
-	a.awaitFinding("auto-created-after-deletion", false)
-	_, err = a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t", Merge: true}, false)
+	a.AwaitFinding("auto-created-after-deletion", false)
+	_, err = a.Ops().RestoreTopic(t.Context(), ops.Restore{Topic: "t", Merge: true}, false)
 	if !errors.Is(err, kerr.PolicyViolation) || !strings.Contains(err.Error(), "unprotect") {
 		t.Fatalf("the merge of a protected topic: %v", err)
 	}
-	_, err = a.tools().ChangeTopicSettings(t.Context(), "t", nil, []string{"deletion.protection"}, false)
-	a.check(err)
-	_, err = a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, false)
+	_, err = a.Ops().ChangeTopicSettings(t.Context(), "t", nil, []string{"deletion.protection"}, false)
+	a.Check(err)
+	_, err = a.Ops().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, false)
 	if err == nil || !strings.Contains(err.Error(), "--merge") {
 		t.Fatalf("the refusal does not lead to the merge: %v", err)
 	}
@@ -239,16 +240,16 @@ func TestATopicWithOtherPartitionsOrOlderRecordsIsNotMerged(t *testing.T) {
 	a := newAccident(t, 1)
 	refuses := func(reason string) {
 		t.Helper()
-		_, err := a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t", Merge: true}, false)
+		_, err := a.Ops().RestoreTopic(t.Context(), ops.Restore{Topic: "t", Merge: true}, false)
 		if !errors.Is(err, kerr.TopicAlreadyExists) || !strings.Contains(err.Error(), reason) {
 			t.Errorf("want %q: %v", reason, err)
 		}
 	}
-	a.delete("t")
-	a.create("t", []int32{1})
+	a.Delete("t")
+	a.Create("t", []int32{1})
 	refuses("1 instead of 3")
-	_, err := a.admin().UpdatePartitions(t.Context(), 3, "t")
-	a.check(err)
+	_, err := a.Admin().UpdatePartitions(t.Context(), 3, "t")
+	a.Check(err)
 	a.bringBack(ops.Restore{Swap: true})
 	refuses("restored itself")
 }
@@ -256,26 +257,26 @@ func TestATopicWithOtherPartitionsOrOlderRecordsIsNotMerged(t *testing.T) {
 // The controller, the leader and the holder of the stand-in are three brokers, and the copy takes several steps.
 func TestALeaderReadsAStandInFromAnotherBroker(t *testing.T) {
 	s := newSite(t, 1, 2, 3)
-	s.create("t", []int32{2})
-	s.delete("t")
-	s.create("t", []int32{3})
-	producer := s.first().client(t, kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	s.Create("t", []int32{2})
+	s.Delete("t")
+	s.Create("t", []int32{3})
+	producer := s.First().Client(t, kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 6 {
-		s.check(producer.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 900_000))).FirstErr())
+		s.Check(producer.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 900_000))).FirstErr())
 	}
-	_, err := s.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t", Merge: true}, false)
-	s.check(err)
-	s.wantEnds("t", 12) // create has written three records to each topic
+	_, err := s.Ops().RestoreTopic(t.Context(), ops.Restore{Topic: "t", Merge: true}, false)
+	s.Check(err)
+	s.WantEnds("t", 12) // create has written three records to each topic
 }
 
 // autoCreate asks a broker for a topic until it exists, and returns its number of partitions.
 func (s *site) autoCreate(broker int32, name string) (partitions int) {
 	s.Helper()
-	seed := s.brokers[broker].client(s).SeedBrokers()[0]
-	s.await(name+" is auto-created", func() bool {
+	seed := s.Brokers[broker].Client(s).SeedBrokers()[0]
+	s.Await(name+" is auto-created", func() bool {
 		req := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
 		resp, err := req.RequestWith(s.Context(), seed)
-		s.check(err)
+		s.Check(err)
 		partitions = len(resp.Topics[0].Partitions)
 		return partitions > 0
 	})
@@ -284,18 +285,18 @@ func (s *site) autoCreate(broker int32, name string) (partitions int) {
 
 func TestAnAutoCreatedTopicInheritsAChosenNumberOfPartitions(t *testing.T) {
 	a := newAccident(t, 1, 2)
-	admin := a.admin()
+	admin := a.Admin()
 	_, err := admin.CreateTopics(t.Context(), -1, -1, nil, "default", "grown")
-	a.check(err)
+	a.Check(err)
 	a.autoCreate(1, "auto")
 	_, err = admin.UpdatePartitions(t.Context(), 2, "grown")
-	a.check(err)
-	a.settings["num.partitions"] = "4"
-	a.stop(1, 2)
-	a.start(1, 2)
+	a.Check(err)
+	a.Settings["num.partitions"] = "4"
+	a.Stop(1, 2)
+	a.Start(1, 2)
 	recreate := func(name string, want int) {
 		t.Helper()
-		a.delete(name)
+		a.Delete(name)
 		if got := a.autoCreate(1, name); got != want {
 			t.Errorf("%s has %d partitions, want %d", name, got, want)
 		}
@@ -307,7 +308,7 @@ func TestAnAutoCreatedTopicInheritsAChosenNumberOfPartitions(t *testing.T) {
 	a.purge("t")
 	recreate("t", 3) // from the stand-in
 	a.purge("t")
-	a.delete("t")
+	a.Delete("t")
 	a.purge("t")
 	if got := a.autoCreate(2, "t"); got != 4 {
 		t.Errorf("after a purge, t has %d partitions", got)
@@ -316,18 +317,18 @@ func TestAnAutoCreatedTopicInheritsAChosenNumberOfPartitions(t *testing.T) {
 
 func TestATopicInheritsItsPartitionsRightAfterTheDeletion(t *testing.T) {
 	s := newSite(t, 1, 2)
-	admin, other := s.admin(), s.brokers[2].client(t).SeedBrokers()[0]
+	admin, other := s.Admin(), s.Brokers[2].Client(t).SeedBrokers()[0]
 	for i := range 10 {
 		name := fmt.Sprint("t", i)
 		made, err := admin.CreateTopic(t.Context(), 3, 1, nil, name)
-		s.check(err)
+		s.Check(err)
 		ask := func() kmsg.MetadataResponseTopic {
 			req := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
 			resp, err := req.RequestWith(t.Context(), other)
-			s.check(err)
+			s.Check(err)
 			return resp.Topics[0]
 		}
-		deleteTopicNamed(t, admin, name)
+		testbroker.DeleteTopic(t, admin, name)
 		found := ask()
 		for began := time.Now(); (found.TopicID == made.ID || found.ErrorCode != 0) && time.Since(began) < testcluster.Patience; {
 			found = ask() // without a pause, to be quicker than the check of the trash
@@ -340,18 +341,18 @@ func TestATopicInheritsItsPartitionsRightAfterTheDeletion(t *testing.T) {
 
 // command runs klamm. With an answer, it does so on a terminal.
 func (s *site) command(line, answer string) (code int, output string) {
-	var out syncBuffer
+	var out testbroker.Buffer
 	env := cli.Env{Stdin: strings.NewReader(answer + "\n"), Stdout: &out, Stderr: &out, Interactive: answer != "", Now: time.Now,
 		Getenv: func(string) string { return "" }}
-	return cli.Main(s.Context(), strings.Fields(line+" -b "+s.first().addr), env, "test"), out.String()
+	return cli.Main(s.Context(), strings.Fields(line+" -b "+s.First().Addr), env, "test"), out.String()
 }
 
 func TestPeopleAreAskedBeforeATopicLosesItsNameAndScriptsStayAsTheyWere(t *testing.T) {
 	a := newAccident(t, 1)
 	replace := func() {
-		a.delete("t")
-		_, err := a.admin().CreateTopic(t.Context(), 3, 1, nil, "t")
-		a.check(err)
+		a.Delete("t")
+		_, err := a.Admin().CreateTopic(t.Context(), 3, 1, nil, "t")
+		a.Check(err)
 	}
 	want := func(line, answer string, code int, text string) {
 		t.Helper()
@@ -370,7 +371,7 @@ func TestPeopleAreAskedBeforeATopicLosesItsNameAndScriptsStayAsTheyWere(t *testi
 	a.write(a.producer(), 5)
 	want("trash restore t --merge --yes", "", 0, "Appended 5 records")
 	replace()
-	a.check(a.producer().ProduceSync(t.Context(), kgo.StringRecord("left")).FirstErr())
+	a.Check(a.producer().ProduceSync(t.Context(), kgo.StringRecord("left")).FirstErr())
 	want("trash restore t --swap", "", 0, "--as t-newer")
 	a.wantWhole()
 }
@@ -378,41 +379,41 @@ func TestPeopleAreAskedBeforeATopicLosesItsNameAndScriptsStayAsTheyWere(t *testi
 // A stand-in of release 0.5.0 has num.partitions, and its merge may have moved some records to other partitions.
 func TestAMergeThatAnEarlierReleaseHasLeftLosesNoRecord(t *testing.T) {
 	a := newAccident(t, 1)
-	a.delete("t")
+	a.Delete("t")
 	a.autoCreate(1, "t")
-	_, err := a.admin().UpdatePartitions(t.Context(), 5, "t")
-	a.check(err)
-	producer := a.first().client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic("t"))
+	_, err := a.Admin().UpdatePartitions(t.Context(), 5, "t")
+	a.Check(err)
+	producer := a.First().Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic("t"))
 	want := map[string]bool{}
 	for i := range int32(20) {
-		a.check(producer.ProduceSync(t.Context(), &kgo.Record{Partition: i % 5, Value: fmt.Append(nil, "new", i)}).FirstErr())
+		a.Check(producer.ProduceSync(t.Context(), &kgo.Record{Partition: i % 5, Value: fmt.Append(nil, "new", i)}).FirstErr())
 		want[fmt.Sprint(i%5%3, " new", i)] = true
 	}
 	const formerProducer = 1 << 40
-	store := a.engine.Client()
+	store := a.Engine.Client()
 	allow := a.failStores(func(c memstore.Call) bool {
 		return writes(coord.OpSet, coord.ReservationPath("t"))(c) || writes(coord.OpDelete, coord.ReservationPath("t"))(c)
 	})
 	a.beginMerge()
 	a.awaitWaiting("coordination store")
 	r, err := coord.ReadReservation(t.Context(), store, "t")
-	a.check(err)
+	a.Check(err)
 	r.Value.Merge.Plan = &coord.MergePlan{ProducerID: formerProducer}
 	_, err = store.Multi(t.Context(), coord.Set(r.Path, coord.EncodeReservation(r.Value), coord.AnyVersion))
-	a.check(err)
-	a.await("all records are copied", func() bool {
+	a.Check(err)
+	a.Await("all records are copied", func() bool {
 		var running klammapi.RunningMerge
-		return a.tools().Ask(t.Context(), "/trash/merge/t", &running) == nil && running.Records == 20 && running.Waits != ""
+		return a.Ops().Ask(t.Context(), "/trash/merge/t", &running) == nil && running.Records == 20 && running.Waits != ""
 	})
 	// With a partitioner in the plan, these positions do not prove that a partition has all earlier records.
 	r.Value.Merge.Plan.Partitioner = "Java"
 	_, err = store.Multi(t.Context(), coord.Set(r.Path, coord.EncodeReservation(r.Value), coord.AnyVersion))
-	a.check(err)
+	a.Check(err)
 	allow()
 	a.bringBack(ops.Restore{})
 
 	got := map[string]int{}
-	for _, line := range readValues(t, a.first(), "t", 30+2*len(want)) {
+	for _, line := range a.First().ReadValues(t, "t", 30+2*len(want)) {
 		partition, _, _ := strings.Cut(line, "-")
 		got[partition+" "+strings.Fields(line)[1]]++
 	}
@@ -427,7 +428,7 @@ func TestAMergeThatAnEarlierReleaseHasLeftLosesNoRecord(t *testing.T) {
 func TestTwoRestoresBringBackATopicWithTwoStandIns(t *testing.T) {
 	a := newAccident(t, 1)
 	for range 2 {
-		a.delete("t")
+		a.Delete("t")
 		a.write(a.producer(), 10)
 	}
 	if first := a.bringBack(ops.Restore{}); !strings.Contains(strings.Join(first.Warnings(), " "), "earlier topic") {
@@ -446,7 +447,7 @@ func TestTheNextControllerFinishesAMergeAfterEachStep(t *testing.T) {
 	} {
 		t.Run(step, func(t *testing.T) {
 			a := newAccident(t, 1, 2)
-			a.delete("t")
+			a.Delete("t")
 			a.write(a.producer(), 50)
 			var failed atomic.Bool
 			a.failStores(func(c memstore.Call) bool {
@@ -454,18 +455,18 @@ func TestTheNextControllerFinishesAMergeAfterEachStep(t *testing.T) {
 				return fails(c)
 			})
 			a.beginMerge()
-			a.await("the step fails", failed.Load)
+			a.Await("the step fails", failed.Load)
 
-			deleted, err := a.tools().DeletedTopics(t.Context())
-			a.check(err)
+			deleted, err := a.Ops().DeletedTopics(t.Context())
+			a.Check(err)
 			for _, d := range deleted {
-				_, err := a.tools().PurgeTopic(t.Context(), d.TopicID, false)
-				if err == nil || createWith(t, a.admin(), "other", restoreWith(d.TopicID)) == nil {
+				_, err := a.Ops().PurgeTopic(t.Context(), d.TopicID, false)
+				if err == nil || testbroker.CreateTopic(t, a.Admin(), "other", restoreWith(d.TopicID)) == nil {
 					t.Fatalf("topic %s was taken from the merge", d.TopicID)
 				}
 			}
-			a.stop(1, 2)
-			a.start(2, 1)
+			a.Stop(1, 2)
+			a.Start(2, 1)
 			a.wantWhole()
 		})
 	}
@@ -473,14 +474,14 @@ func TestTheNextControllerFinishesAMergeAfterEachStep(t *testing.T) {
 
 func TestAMergeWaitsForOpenTransactionsAndKeepsProducersOut(t *testing.T) {
 	a := newAccident(t, 1)
-	a.delete("t")
+	a.Delete("t")
 	a.write(a.producer(), 10)
 	commits, aborts := a.begin("commits", a.record()), a.begin("aborts", kgo.StringRecord("aborted"))
 	a.write(a.producer(), 10)
 	allowRestore := a.failStores(writes(coord.OpCreate, coord.TopicPath("t")))
 	a.beginMerge()
 	a.awaitWaiting("coordination store")
-	a.check(commits.EndTransaction(t.Context(), kgo.TryCommit))
+	a.Check(commits.EndTransaction(t.Context(), kgo.TryCommit))
 	allowRestore()
 	a.awaitWaiting("still open")
 
@@ -488,42 +489,42 @@ func TestAMergeWaitsForOpenTransactionsAndKeepsProducersOut(t *testing.T) {
 	if err := impatient.ProduceSync(t.Context(), kgo.StringRecord("early")).FirstErr(); err == nil {
 		t.Error("a new record overtakes those of the stand-in")
 	}
-	_, err := a.admin().DeleteTopic(t.Context(), "t")
-	grown, _ := a.admin().CreatePartitions(t.Context(), 1, "t")
+	_, err := a.Admin().DeleteTopic(t.Context(), "t")
+	grown, _ := a.Admin().CreatePartitions(t.Context(), 1, "t")
 	if !errors.Is(err, kerr.PolicyViolation) || !errors.Is(grown.Error(), kerr.PolicyViolation) {
 		t.Errorf("a deletion gets %v, and more partitions %v", err, grown.Error())
 	}
 	var ended sync.Once
 	a.bringBack(ops.Restore{Progress: func(klammapi.RunningMerge) { // the command finds the running merge
-		ended.Do(func() { a.check(aborts.EndTransaction(t.Context(), kgo.TryAbort)) })
+		ended.Do(func() { a.Check(aborts.EndTransaction(t.Context(), kgo.TryAbort)) })
 	}})
 	a.wantWhole()
 }
 
 func TestASwapEndsAMergeThatWaits(t *testing.T) {
 	a := newAccident(t, 1)
-	a.delete("t")
+	a.Delete("t")
 	a.begin("hangs", kgo.StringRecord("open"))
 	a.beginMerge()
 	a.awaitWaiting("still open")
 	restored := a.bringBack(ops.Restore{Swap: true})
 	a.wantWhole()
 	a.restore(ops.Restore{Topic: restored.Swapped[0], As: "newer"})
-	if got := readValues(t, a.first(), "newer", 1); !strings.HasSuffix(got[0], " open") {
+	if got := a.First().ReadValues(t, "newer", 1); !strings.HasSuffix(got[0], " open") {
 		t.Errorf("the stand-in has %q", got)
 	}
 }
 
 func TestASwapDeletesOneTopicWhileAllBrokersAreAskedToCreateIt(t *testing.T) {
 	a := newAccident(t, 1, 2, 3)
-	a.delete("t")
-	a.check(a.producer().ProduceSync(t.Context(), kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr())
+	a.Delete("t")
+	a.Check(a.producer().ProduceSync(t.Context(), kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr())
 	ctx, cancel := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer cancel()
-	for _, b := range a.brokers {
-		seed := b.client(t).SeedBrokers()[0]
+	for _, b := range a.Brokers {
+		seed := b.Client(t).SeedBrokers()[0]
 		clients.Go(func() {
 			for ctx.Err() == nil {
 				req := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}
@@ -532,8 +533,8 @@ func TestASwapDeletesOneTopicWhileAllBrokersAreAskedToCreateIt(t *testing.T) {
 		})
 	}
 	restored := a.bringBack(ops.Restore{Swap: true})
-	deleted, err := a.tools().DeletedTopics(t.Context())
-	a.check(err)
+	deleted, err := a.Ops().DeletedTopics(t.Context())
+	a.Check(err)
 	if len(deleted) != 1 || !slices.Equal(restored.Swapped, []string{deleted[0].TopicID}) || restored.Replaced.Records != 2 {
 		t.Errorf("the swap reports %v with %v, and the trash has %+v", restored.Swapped, restored.Replaced, deleted)
 	}
@@ -552,7 +553,7 @@ func TestBatchesThatWaitForFollowersAtADeletionAreThereOnce(t *testing.T) {
 	byName := kversion.Stable()
 	byName.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
 	for id := range int64(8) {
-		cl := a.first().client(t, kgo.MaxVersions(byName))
+		cl := a.First().Client(t, kgo.MaxVersions(byName))
 		producers.Go(func() {
 			for sequence := int32(0); !stopped.Load(); sequence++ {
 				a.sendUntilAcked(cl, record.BuilderOptions{Idempotent: true, ProducerID: 1e9 + id, BaseSequence: sequence})
@@ -562,20 +563,20 @@ func TestBatchesThatWaitForFollowersAtADeletionAreThereOnce(t *testing.T) {
 	}
 	awaitAcks := func() {
 		before := acked.Load()
-		a.await("the producers continue", func() bool { return acked.Load() > before+100 })
+		a.Await("the producers continue", func() bool { return acked.Load() > before+100 })
 	}
 	for range testsize.Pick(2, 5) {
 		awaitAcks()
-		a.delete("t")
+		a.Delete("t")
 		awaitAcks()
 		a.bringBack(ops.Restore{})
 	}
 	stopped.Store(true)
 	producers.Wait()
-	ends, err := a.admin().ListEndOffsets(t.Context(), "t")
-	a.check(errors.Join(err, ends.Error()))
+	ends, err := a.Admin().ListEndOffsets(t.Context(), "t")
+	a.Check(errors.Join(err, ends.Error()))
 	stored, distinct := ends["t"][0].Offset+ends["t"][1].Offset+ends["t"][2].Offset, map[string]bool{}
-	for _, line := range readValues(t, a.first(), "t", int(stored)) {
+	for _, line := range a.First().ReadValues(t, "t", int(stored)) {
 		distinct[strings.Fields(line)[1]] = true
 	}
 	if want := acked.Load() + int64(a.next); stored != want || int64(len(distinct)) != want {

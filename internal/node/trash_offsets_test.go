@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -8,14 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/ops"
 )
 
 func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
-	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
-	adm := kadm.NewClient(r.client(t, testcluster.OffsetsByName()))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
+	adm := kadm.NewClient(r.Client(t, testcluster.OffsetsByName()))
 	if _, err := adm.CreateTopic(t.Context(), 2, 1, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
@@ -34,11 +35,11 @@ func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
 		}
 		return -1
 	}
-	deleteTopicNamed(t, adm, "orders")
+	testbroker.DeleteTopic(t, adm, "orders")
 	if !testcluster.Poll(t, func() bool { return at("orders") == -1 }) {
 		t.Fatal("the offset stays after the deletion")
 	}
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,8 +55,8 @@ func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
 // Three topics have the same name, one after another. The last one is not kept.
 func TestARestoredTopicGetsOnlyItsOwnOffsets(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
-	adm := kadm.NewClient(r.client(t, testcluster.OffsetsByName()))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
+	adm := kadm.NewClient(r.Client(t, testcluster.OffsetsByName()))
 	at := func(topic string) int64 {
 		offsets, err := adm.FetchOffsets(t.Context(), "billing")
 		if o, ok := offsets.Lookup(topic, 0); ok && err == nil {
@@ -75,10 +76,10 @@ func TestARestoredTopicGetsOnlyItsOwnOffsets(t *testing.T) {
 		if err := adm.CommitAllOffsets(t.Context(), "billing", committed); err != nil {
 			t.Fatal(err)
 		}
-		deleteTopicNamed(t, adm, "orders")
+		testbroker.DeleteTopic(t, adm, "orders")
 	}
 	for offset, name := range []string{"first", "second"} {
-		if err := createWith(t, adm, name, restoreWith(ids[offset])); err != nil {
+		if err := testbroker.CreateTopic(t, adm, name, restoreWith(ids[offset])); err != nil {
 			t.Fatal(err)
 		}
 		if testcluster.Poll(t, func() bool { return at(name) >= 0 }); at(name) != int64(offset) {
@@ -90,8 +91,8 @@ func TestARestoredTopicGetsOnlyItsOwnOffsets(t *testing.T) {
 // A later coordinator needs the id to tell the topic from the next one with its name.
 func TestACommittedOffsetHasTheIDOfItsTopic(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1"}))
-	client := r.client(t)
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1"}))
+	client := r.Client(t)
 	adm := kadm.NewClient(client)
 	made, err := adm.CreateTopic(t.Context(), 1, 1, nil, "orders")
 	if err != nil {
@@ -113,8 +114,8 @@ func TestACommittedOffsetHasTheIDOfItsTopic(t *testing.T) {
 // later deletions. Names and metadata that are not UTF-8 were changed.
 func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
-	adm := kadm.NewClient(r.client(t, testcluster.OffsetsByName()))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
+	adm := kadm.NewClient(r.Client(t, testcluster.OffsetsByName()))
 	for _, c := range []struct {
 		topic, group, metadata string
 		partitions             int32
@@ -129,8 +130,8 @@ func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		deleteTopicNamed(t, adm, c.topic)
-		if err := createWith(t, adm, "old-"+c.topic, restoreWith(cluster.TopicID(made.ID).String())); err != nil {
+		testbroker.DeleteTopic(t, adm, c.topic)
+		if err := testbroker.CreateTopic(t, adm, "old-"+c.topic, restoreWith(cluster.TopicID(made.ID).String())); err != nil {
 			t.Fatal(err)
 		}
 		if !testcluster.Poll(t, func() bool {

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -8,20 +8,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 func (s *site) createAndDelete(name string, partitions int32) {
 	s.Helper()
-	_, err := s.admin().CreateTopic(s.Context(), partitions, 1, nil, name)
-	s.check(err)
-	s.delete(name)
+	_, err := s.Admin().CreateTopic(s.Context(), partitions, 1, nil, name)
+	s.Check(err)
+	s.Delete(name)
 }
 
 func (s *site) awaitTrash(want ...string) {
 	s.Helper()
-	c := s.tools()
-	s.await(fmt.Sprint("the trash has ", want), func() bool {
+	c := s.Ops()
+	s.Await(fmt.Sprint("the trash has ", want), func() bool {
 		deleted, err := c.DeletedTopics(s.Context())
 		var names []string
 		for _, topic := range deleted {
@@ -35,22 +36,22 @@ func (s *site) awaitTrash(want ...string) {
 // A deleted topic with 7 partitions counts as 2.
 func TestTheOldestDeletedTopicsGiveWayToNewPartitions(t *testing.T) {
 	s := newSite(t)
-	s.settings = map[string]string{"klamm.partitions.max": "13"}
-	s.start(1)
+	s.Settings = map[string]string{"klamm.partitions.max": "13"}
+	s.Start(1)
 	var deleted []string
 	for i := range 10 {
 		name := fmt.Sprint("t", i)
-		_, err := s.admin().CreateTopic(t.Context(), 7, 1, nil, name)
-		s.check(err)
+		_, err := s.Admin().CreateTopic(t.Context(), 7, 1, nil, name)
+		s.Check(err)
 		s.awaitTrash(deleted[max(i-3, 0):]...)
-		s.delete(name)
+		s.Delete(name)
 		deleted = append(deleted, name)
 	}
 	s.awaitTrash("t6", "t7", "t8", "t9")
-	awaitAudited(t, s.tools(), "broker 1: remove deleted topic t0 for good, because klamm.partitions.max is reached")
+	testbroker.AwaitAudited(t, s.Ops(), "broker 1: remove deleted topic t0 for good, because klamm.partitions.max is reached")
 
-	_, err := s.admin().CreateTopic(t.Context(), 7, 1, nil, "t6")
-	s.check(err)
+	_, err := s.Admin().CreateTopic(t.Context(), 7, 1, nil, "t6")
+	s.Check(err)
 	s.awaitTrash("t6", "t8", "t9") // it may have been deleted by mistake
 
 	s.restore(ops.Restore{Topic: "t9"}) // above the limit, and at no cost for the next restore
@@ -59,20 +60,20 @@ func TestTheOldestDeletedTopicsGiveWayToNewPartitions(t *testing.T) {
 
 func TestProtectedAndDisplacedTopicsKeepTheirRoomInTheTrash(t *testing.T) {
 	s := newSite(t)
-	s.settings = map[string]string{"klamm.partitions.max": "20"}
-	s.start(1)
+	s.Settings = map[string]string{"klamm.partitions.max": "20"}
+	s.Start(1)
 	s.createAndDelete("kept", 7)
 	s.setBrokers("deletion.protection.topics", "kept")
 	s.createAndDelete("swapped", 1)
-	_, err := s.admin().CreateTopic(t.Context(), 7, 1, nil, "swapped")
-	s.check(err)
+	_, err := s.Admin().CreateTopic(t.Context(), 7, 1, nil, "swapped")
+	s.Check(err)
 	s.restore(ops.Restore{Topic: "swapped", Swap: true})
 	s.createAndDelete("young", 7)
 
-	_, err = s.admin().CreateTopic(t.Context(), 15, 1, nil, "large")
-	s.check(err)
+	_, err = s.Admin().CreateTopic(t.Context(), 15, 1, nil, "large")
+	s.Check(err)
 	s.awaitTrash("kept", "swapped")
-	_, err = s.admin().CreateTopic(t.Context(), 1, 1, nil, "more")
+	_, err = s.Admin().CreateTopic(t.Context(), 1, 1, nil, "more")
 	if !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("a creation in the room of topics that stay: %v", err)
 	}
@@ -80,10 +81,10 @@ func TestProtectedAndDisplacedTopicsKeepTheirRoomInTheTrash(t *testing.T) {
 
 func TestALockedTrashKeepsItsRoom(t *testing.T) {
 	s := newSite(t)
-	s.settings = map[string]string{"klamm.partitions.max": "8", "log.trash.locked": "true"}
-	s.start(1)
+	s.Settings = map[string]string{"klamm.partitions.max": "8", "log.trash.locked": "true"}
+	s.Start(1)
 	s.createAndDelete("kept", 7)
-	if _, err := s.admin().CreateTopic(t.Context(), 8, 1, nil, "large"); !errors.Is(err, kerr.PolicyViolation) {
+	if _, err := s.Admin().CreateTopic(t.Context(), 8, 1, nil, "large"); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("a creation in the room of a locked trash: %v", err)
 	}
 }

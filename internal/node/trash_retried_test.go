@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"maps"
@@ -23,30 +23,30 @@ func TestAMergeCopiesARetriedBatchThatTheRestoredTopicHasLost(t *testing.T) {
 	b := record.NewBuilder(record.BuilderOptions{Idempotent: true, ProducerID: 1e9})
 	b.Append(time.Now().UnixMilli(), nil, []byte("retried"))
 	batch, err := b.Build()
-	a.check(err)
+	a.Check(err)
 	send := func(acks kgo.Acks) {
 		byName := kversion.Stable()
 		byName.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
-		cl := a.first().client(t, kgo.MaxVersions(byName), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(acks))
-		a.await("the batch is written", func() bool {
+		cl := a.First().Client(t, kgo.MaxVersions(byName), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(acks))
+		a.Await("the batch is written", func() bool {
 			req := kmsg.ProduceRequest{Topics: []kmsg.ProduceRequestTopic{
 				{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}}
-			return slices.ContainsFunc(slices.Sorted(maps.Keys(a.brokers)), func(id int32) bool {
+			return slices.ContainsFunc(slices.Sorted(maps.Keys(a.Brokers)), func(id int32) bool {
 				resp, err := req.RequestWith(t.Context(), cl.Broker(int(id)))
 				return err == nil && resp.Topics[0].Partitions[0].ErrorCode == 0
 			})
 		})
 	}
-	_, err = a.admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("2")}}, "t")
-	a.check(err)
-	a.stop(2)
+	_, err = a.Admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("2")}}, "t")
+	a.Check(err)
+	a.Stop(2)
 	before, err := os.Stat(a.dirs(1, "t-0/*.log")[0])
-	a.check(err)
+	a.Check(err)
 	send(kgo.LeaderAck()) // the high watermark stands
-	a.delete("t")
-	a.await("the log is in the trash", func() bool { return len(a.dirs(1, "t-0.*-delete/*.log")) == 1 })
+	a.Delete("t")
+	a.Await("the log is in the trash", func() bool { return len(a.dirs(1, "t-0.*-delete/*.log")) == 1 })
 	segment := a.dirs(1, "t-0.*-delete/*.log")[0]
-	a.start(2)
+	a.Start(2)
 	a.write(a.producer(), 10)
 	send(kgo.AllISRAcks())
 	a.written[0], a.next = append(a.written[0], "retried"), a.next+1
@@ -54,10 +54,10 @@ func TestAMergeCopiesARetriedBatchThatTheRestoredTopicHasLost(t *testing.T) {
 	allowRestore := a.failStores(writes(coord.OpCreate, coord.TopicPath("t")))
 	a.beginMerge()
 	a.awaitWaiting("coordination store")
-	a.check(os.Truncate(segment, before.Size()))
+	a.Check(os.Truncate(segment, before.Size()))
 	allowRestore()
-	a.await("the merge has ended", func() bool {
-		r, err := coord.ReadReservation(t.Context(), a.engine.Client(), "t")
+	a.Await("the merge has ended", func() bool {
+		r, err := coord.ReadReservation(t.Context(), a.Engine.Client(), "t")
 		return err == nil && !r.Exists()
 	})
 	a.wantWhole()

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -8,19 +8,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 func TestARestorationUnderAnotherNameNeedsRightsOnTheOldOne(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true"}))
-	adm := kadm.NewClient(r.client(t))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true"}))
+	adm := kadm.NewClient(r.Client(t))
 	created, err := adm.CreateTopic(t.Context(), 1, 1, nil, "secret")
 	if err != nil {
 		t.Fatal(err)
 	}
-	deleteTopicNamed(t, adm, "secret")
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	testbroker.DeleteTopic(t, adm, "secret")
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,14 +48,14 @@ func TestARestorationUnderAnotherNameNeedsRightsOnTheOldOne(t *testing.T) {
 // its trash.
 func deletedUnderRules(t *testing.T) (*ops.Client, *kadm.Client) {
 	t.Helper()
-	r := start(t, configure(t, t.TempDir(), map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
 		"allow.everyone.if.no.acl.found": "true", "log.trash.disk.percent": "100"}))
-	adm := kadm.NewClient(r.client(t))
+	adm := kadm.NewClient(r.Client(t))
 	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	deleteTopicNamed(t, adm, "t")
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	testbroker.DeleteTopic(t, adm, "t")
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}

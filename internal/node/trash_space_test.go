@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -14,6 +14,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
@@ -28,16 +29,16 @@ func deletedWithRecordsIn(t *testing.T, dir string, settings map[string]string) 
 	t.Helper()
 	settings["log.trash.retention.ms"] = "3600000"
 	engine := memstore.New()
-	r := startOn(t, configure(t, dir, settings), engine.Client())
-	adm := kadm.NewClient(r.client(t))
+	r := testbroker.StartOn(t, testbroker.Config(t, dir, settings), engine.Client())
+	adm := kadm.NewClient(r.Client(t))
 	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
+	if err := r.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	deleteTopicNamed(t, adm, "t")
-	c, err := ops.Open(t.Context(), []string{r.addr})
+	testbroker.DeleteTopic(t, adm, "t")
+	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,50 +80,50 @@ func dirOnDisk(t *testing.T) string {
 func TestDeletedTopicsGiveWayOnAFullDisk(t *testing.T) {
 	c, store := deletedWithRecordsIn(t, dirOnDisk(t), map[string]string{"log.trash.disk.percent": "1"})
 	awaitEmptyTrash(t, store)
-	awaitAudited(t, c, "broker 1: remove deleted topic t for good, because a disk is full")
+	testbroker.AwaitAudited(t, c, "broker 1: remove deleted topic t for good, because a disk is full")
 }
 
 func TestNoRestorationIsPromisedOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, dirOnDisk(t), map[string]string{"log.trash.disk.percent": "1", "web.access": "full"}))
-	adm := kadm.NewClient(r.client(t))
-	c, err := ops.Open(t.Context(), []string{r.addr})
-	if err := errors.Join(err, createWith(t, adm, "t", nil)); err != nil {
+	r := testbroker.Start(t, testbroker.Config(t, dirOnDisk(t), map[string]string{"log.trash.disk.percent": "1", "web.access": "full"}))
+	adm := kadm.NewClient(r.Client(t))
+	c, err := ops.Open(t.Context(), []string{r.Addr})
+	if err := errors.Join(err, testbroker.CreateTopic(t, adm, "t", nil)); err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	deleteTopicNamed(t, adm, "t") // it stays in the trash, because it has no files
-	if err := errors.Join(createWith(t, adm, "t", nil), r.client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr()); err != nil {
+	testbroker.DeleteTopic(t, adm, "t") // it stays in the trash, because it has no files
+	if err := errors.Join(testbroker.CreateTopic(t, adm, "t", nil), r.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
 	const warning = "may be removed for good at once"
-	if _, page, _ := get(t, r.web+"/topics/t/delete"); !strings.Contains(page, warning) || !strings.Contains(page, "Type its name") {
-		t.Errorf("the preview does not warn: %s", mainPart(page))
+	if _, page, _ := testbroker.Get(t, r.Web+"/topics/t/delete"); !strings.Contains(page, warning) || !strings.Contains(page, "Type its name") {
+		t.Errorf("the preview does not warn: %s", testbroker.MainPart(page))
 	}
 }
 
 func (s *site) setBrokers(key, value string) {
 	s.Helper()
-	_, err := s.tools().ChangeBrokerSettings(s.Context(), -1, map[string]string{key: value}, nil, false)
-	s.check(err)
+	_, err := s.Ops().ChangeBrokerSettings(s.Context(), -1, map[string]string{key: value}, nil, false)
+	s.Check(err)
 }
 
 // The floor is above the size of any disk, so the disk is full.
 func TestAFullDiskRefusesAMergeAndSparesTheRecordsThatASwapLeaves(t *testing.T) {
 	a := newAccident(t, 1)
-	a.create("other", []int32{1})
+	a.Create("other", []int32{1})
 	large := func(topic string) {
 		r := &kgo.Record{Topic: topic, Value: make([]byte, 900_000)}
-		a.check(a.producer().ProduceSync(t.Context(), r).FirstErr())
+		a.Check(a.producer().ProduceSync(t.Context(), r).FirstErr())
 	}
 	large("other")
-	a.delete("t")
+	a.Delete("t")
 	large("t")
 	a.setBrokers("log.disk.floor.bytes", "1000000000000000")
-	a.awaitFinding("disk-full", true)
+	a.AwaitFinding("disk-full", true)
 
-	err := createWith(t, a.admin(), "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
-	_, explained := a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, true)
+	err := testbroker.CreateTopic(t, a.Admin(), "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
+	_, explained := a.Ops().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, true)
 	if !errors.Is(err, kerr.PolicyViolation) || explained == nil || !strings.Contains(explained.Error(), "do not fit") {
 		t.Fatalf("a merge on a full disk: %v; its preview: %v", err, explained)
 	}
@@ -131,10 +132,10 @@ func TestAFullDiskRefusesAMergeAndSparesTheRecordsThatASwapLeaves(t *testing.T) 
 	if !asked {
 		t.Error("the swap has not asked")
 	}
-	a.delete("other") // it is younger than the stand-in, which would give way first
-	awaitAudited(t, a.tools(), "broker 1: remove deleted topic other for good, because a disk is full")
+	a.Delete("other") // it is younger than the stand-in, which would give way first
+	testbroker.AwaitAudited(t, a.Ops(), "broker 1: remove deleted topic other for good, because a disk is full")
 	a.restore(ops.Restore{Topic: swapped.Swapped[0], As: "newer"})
-	ends, err := a.admin().ListEndOffsets(t.Context(), "newer")
+	ends, err := a.Admin().ListEndOffsets(t.Context(), "newer")
 	if err != nil || ends["newer"][0].Offset+ends["newer"][1].Offset+ends["newer"][2].Offset != 1 {
 		t.Errorf("the stand-in ends at %v, %v", ends, err)
 	}
@@ -142,16 +143,16 @@ func TestAFullDiskRefusesAMergeAndSparesTheRecordsThatASwapLeaves(t *testing.T) 
 
 func TestAFullDiskSparesTheRecordsThatAStoppedMergeLeaves(t *testing.T) {
 	a := newAccident(t, 1)
-	a.create("other", []int32{1})
-	a.check(a.producer().ProduceSync(t.Context(), &kgo.Record{Topic: "other", Value: make([]byte, 900_000)}).FirstErr())
-	a.delete("t")
+	a.Create("other", []int32{1})
+	a.Check(a.producer().ProduceSync(t.Context(), &kgo.Record{Topic: "other", Value: make([]byte, 900_000)}).FirstErr())
+	a.Delete("t")
 	a.begin("hangs", &kgo.Record{Value: make([]byte, 900_000)})
 	a.beginMerge()
 	a.awaitWaiting("still open")
 	a.setBrokers("log.disk.floor.bytes", "1000000000000000")
 	swapped := a.bringBack(ops.Restore{Swap: true})
-	a.delete("other")
-	awaitAudited(t, a.tools(), "broker 1: remove deleted topic other for good, because a disk is full")
+	a.Delete("other")
+	testbroker.AwaitAudited(t, a.Ops(), "broker 1: remove deleted topic other for good, because a disk is full")
 	a.restore(ops.Restore{Topic: swapped.Swapped[0], As: "newer"})
 }
 

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"slices"
@@ -11,16 +11,17 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
 
 // The transaction wrote nothing to the new topic, so no leader had a reason to stop it.
 func TestATransactionInAReplacedTopicDoesNotCommit(t *testing.T) {
 	t.Parallel()
-	r, _ := withTransactions(t)
-	adm := kadm.NewClient(r.client(t))
-	p := r.beginTransaction(t, "a", "in the deleted topic", time.Now())
-	deleteTopicNamed(t, adm, "t")
+	r, _ := testbroker.StartForTransactions(t)
+	adm := kadm.NewClient(r.Client(t))
+	p := r.BeginTransaction(t, "a", "in the deleted topic", time.Now())
+	testbroker.DeleteTopic(t, adm, "t")
 	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -35,17 +36,17 @@ func TestATransactionEndsInADeletedTopicAfterItsCoordinatorHasLostAFollower(t *t
 	a := newAccident(t, 1, 2)
 	producer := a.begin("open", a.record())
 	for range 2 { // the first stop may move the coordinator
-		a.stop(2)
-		a.start(2)
-		a.await("the follower is in the ISR", func() bool {
-			m, err := a.admin().Metadata(t.Context(), cluster.TransactionStateTopic)
+		a.Stop(2)
+		a.Start(2)
+		a.Await("the follower is in the ISR", func() bool {
+			m, err := a.Admin().Metadata(t.Context(), cluster.TransactionStateTopic)
 			return err == nil && len(m.Topics[cluster.TransactionStateTopic].Partitions[0].ISR) == 2
 		})
 	}
-	a.delete("t")
-	a.check(producer.EndTransaction(t.Context(), kgo.TryAbort))
-	a.await("the marker is saved", func() bool {
-		children, err := coord.List(t.Context(), a.engine.Client(), coord.TrashedTopicPath(a.id))
+	a.Delete("t")
+	a.Check(producer.EndTransaction(t.Context(), kgo.TryAbort))
+	a.Await("the marker is saved", func() bool {
+		children, err := coord.List(t.Context(), a.Engine.Client(), coord.TrashedTopicPath(a.id))
 		return err == nil && slices.ContainsFunc(children, coord.IsTrashedMarker)
 	})
 }
@@ -54,23 +55,23 @@ func TestATransactionEndsInADeletedTopicAfterItsCoordinatorHasLostAFollower(t *t
 // commit of the one before.
 func TestASavedCommitDoesNotEndTheNextTransaction(t *testing.T) {
 	a := newAccident(t, 1)
-	store := a.engine.Client()
+	store := a.Engine.Client()
 	abortAfterSavedCommit := func(id string, deleteTopic func()) {
 		producer := a.begin(id, kgo.StringRecord("aborted"))
 		producerID, epoch, err := producer.ProducerID(t.Context())
-		a.check(err)
+		a.Check(err)
 		topic, err := coord.ReadTopic(t.Context(), store, "t")
-		a.check(err)
+		a.Check(err)
 		deleteTopic()
 		trashed, err := coord.ReadTrashNodes(t.Context(), store, topic.ID.String())
-		a.check(err)
+		a.Check(err)
 		earlier := coord.TrashedMarker{ProducerID: producerID, Epoch: epoch, Commit: true, RaisesEpoch: true,
 			Partitions: []int32{0, 1, 2}}
 		path := coord.TrashedMarkerPath(trashed[0].TrashedTopic, producerID)
-		a.check(coord.EnsurePath(t.Context(), store, path, coord.EncodeTrashedMarker(earlier)))
-		a.check(producer.EndTransaction(t.Context(), kgo.TryAbort))
+		a.Check(coord.EnsurePath(t.Context(), store, path, coord.EncodeTrashedMarker(earlier)))
+		a.Check(producer.EndTransaction(t.Context(), kgo.TryAbort))
 	}
-	abortAfterSavedCommit("in the topic", func() { a.delete("t") })
+	abortAfterSavedCommit("in the topic", func() { a.Delete("t") })
 	a.write(a.producer(), 10)
 	allowRestore := a.failStores(writes(coord.OpCreate, coord.TopicPath("t")))
 	abortAfterSavedCommit("in the stand-in", func() {

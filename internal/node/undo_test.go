@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -20,26 +20,19 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
 func newUndoSite(t *testing.T, ids ...int32) *site {
-	s := newSite(t)
-	s.settings = map[string]string{"log.retention.check.interval.ms": "50", "log.cleaner.backoff.ms": "20",
-		"replica.fetch.wait.max.ms": "50", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
-		"share.coordinator.state.topic.num.partitions": "1", "group.initial.rebalance.delay.ms": "0",
-		"offsets.topic.replication.factor": fmt.Sprint(len(ids)), "transaction.state.log.min.isr": "1",
-		"transaction.state.log.replication.factor": fmt.Sprint(len(ids)),
-		"authorizer.class.name":                    "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"}
-	s.start(ids...)
-	return s
+	return &site{testbroker.NewQuickCluster(t, ids...)}
 }
 
 // awaitEntries waits until the list has exactly these changes, the newest first, and returns their ids.
 func (s *site) awaitEntries(want ...string) (ids []string) {
 	s.Helper()
-	tools := s.tools()
+	tools := s.Ops()
 	testcluster.Await(s, fmt.Sprint("the undo entries are ", want), func() (bool, string) {
 		list, err := tools.Undoable(s.Context())
 		var got []string
@@ -54,21 +47,21 @@ func (s *site) awaitEntries(want ...string) (ids []string) {
 
 func (s *site) undo(id string) *ops.UndoResult {
 	s.Helper()
-	r, err := s.tools().Undo(s.Context(), id, false)
-	s.check(err)
+	r, err := s.Ops().Undo(s.Context(), id, false)
+	s.Check(err)
 	return r
 }
 
 func (s *site) refusesUndo(id, reason string) {
 	s.Helper()
-	if _, err := s.tools().Undo(s.Context(), id, false); err == nil || !strings.Contains(err.Error(), reason) {
+	if _, err := s.Ops().Undo(s.Context(), id, false); err == nil || !strings.Contains(err.Error(), reason) {
 		s.Fatalf("the undo returns %v, want %q", err, reason)
 	}
 }
 
 func (s *site) lastChangeOf(topic string) (none klammapi.Change) {
-	changes, err := s.tools().SelectChanges(s.Context(), klammapi.ChangeQuery{Last: 1000})
-	s.check(err)
+	changes, err := s.Ops().SelectChanges(s.Context(), klammapi.ChangeQuery{Last: 1000})
+	s.Check(err)
 	if at := slices.IndexFunc(changes, func(c klammapi.Change) bool { return c.Topic == topic }); at >= 0 {
 		return changes[at]
 	}
@@ -77,18 +70,18 @@ func (s *site) lastChangeOf(topic string) (none klammapi.Change) {
 
 func (s *site) set(topic, settings string) {
 	s.Helper()
-	s.wantOf("configs --alter --topic "+topic+" --add-config "+settings, "Completed")
+	s.ToolPrints("configs --alter --topic "+topic+" --add-config "+settings, "Completed")
 }
 
 func (s *site) deleteRecords(topic string, before int64) {
 	s.Helper()
-	got, err := s.admin().DeleteRecords(s.Context(), kadm.Offsets{topic: {0: {Topic: topic, At: before}}})
-	s.check(errors.Join(err, got.Error()))
+	got, err := s.Admin().DeleteRecords(s.Context(), kadm.Offsets{topic: {0: {Topic: topic, At: before}}})
+	s.Check(errors.Join(err, got.Error()))
 }
 
 func (s *site) awaitStart(topic string, want int64) {
 	s.Helper()
-	admin := s.admin()
+	admin := s.Admin()
 	testcluster.Await(s, fmt.Sprint(topic, " starts at ", want), func() (bool, string) {
 		got, err := admin.ListStartOffsets(s.Context(), topic)
 		start, found := got.Lookup(topic, 0)
@@ -100,24 +93,24 @@ func (s *site) awaitStart(topic string, want int64) {
 func (s *site) awaitChecks() {
 	s.Helper()
 	name := "clock-" + cluster.NewTopicID().String()
-	s.create(name, slices.Collect(maps.Keys(s.brokers)))
+	s.Create(name, slices.Collect(maps.Keys(s.Brokers)))
 	s.set(name, "retention.ms=1,trash.retention.ms=0")
 	for _, base := range []int64{0, 3} {
-		for id := range s.brokers {
-			s.await("a retention check", func() bool { return len(s.dirs(id, name+"-0/"+logfile.Name(base, ".log"))) == 0 })
+		for id := range s.Brokers {
+			s.Await("a retention check", func() bool { return len(s.dirs(id, name+"-0/"+logfile.Name(base, ".log"))) == 0 })
 		}
-		s.produce(name, 0)
+		s.Produce(name, 0)
 	}
 }
 
 // committedRecords reads a topic with read_committed, up to a record with the value "end".
 func (s *site) committedRecords(topic string) (values []string) {
 	s.Helper()
-	cl := s.first().client(s, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	cl := s.First().Client(s, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(s.Context(), testcluster.Patience)
 	defer cancel()
-	for last := ""; last != "end"; s.check(ctx.Err()) {
+	for last := ""; last != "end"; s.Check(ctx.Err()) {
 		for r := range cl.PollFetches(ctx).RecordsAll() {
 			last, values = string(r.Value), append(values, fmt.Sprint(r.Offset, string(r.Value)))
 		}
@@ -130,46 +123,46 @@ func TestAfterAnUndoEachReplicaEqualsATwin(t *testing.T) {
 		"delete records of topic t":     func(s *site) { s.deleteRecords("t", -1) },
 		"set retention.ms=1 of topic t": func(s *site) { s.set("t", "retention.ms=1") },
 		"set log.retention.ms=1 of all brokers": func(s *site) {
-			s.wantOf("configs --alter --broker-defaults --add-config log.retention.ms=1", "Completed")
+			s.ToolPrints("configs --alter --broker-defaults --add-config log.retention.ms=1", "Completed")
 		},
 	} {
 		t.Run(change, func(t *testing.T) {
 			s := newUndoSite(t, 1, 2, 3)
-			s.create("t", []int32{2, 3})
-			s.create("twin", []int32{1})
+			s.Create("t", []int32{2, 3})
+			s.Create("twin", []int32{1})
 			s.set("twin", "retention.ms=-1")
 			s.set("t", "segment.ms=1")
-			cl := s.first().client(t, kgo.TransactionalID("x"))
+			cl := s.First().Client(t, kgo.TransactionalID("x"))
 			for _, value := range []string{"a", "aborted", "b", "aborted", "end"} {
-				s.check(cl.BeginTransaction())
-				s.check(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(value)},
+				s.Check(cl.BeginTransaction())
+				s.Check(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(value)},
 					&kgo.Record{Topic: "twin", Value: []byte(value)}).FirstErr())
-				s.check(cl.EndTransaction(t.Context(), value != "aborted"))
+				s.Check(cl.EndTransaction(t.Context(), value != "aborted"))
 			}
 			want := s.committedRecords("twin")
 			s.committedRecords("t") // it has the last marker
 			hide(s)
 			id := s.awaitEntries(change + ": 13 records")[0]
 
-			s.stop(2)
-			s.check(os.RemoveAll(s.home(2)))
-			s.start(2)
-			s.move("t", 1, 2, 3)
-			s.delete("t")
+			s.Stop(2)
+			s.Check(os.RemoveAll(s.Home(2)))
+			s.Start(2)
+			s.Move("t", 1, 2, 3)
+			s.Delete("t")
 			s.restore(ops.Restore{Topic: "t"})
-			s.await("the records are still hidden", func() bool { // a new coordinator may repeat the last marker
-				return regexp.MustCompile(`t:0:1\d`).MatchString(s.tool("get-offsets --topic t --time earliest"))
+			s.Await("the records are still hidden", func() bool { // a new coordinator may repeat the last marker
+				return regexp.MustCompile(`t:0:1\d`).MatchString(s.Tool("get-offsets --topic t --time earliest"))
 			})
 			s.awaitISR("t", 3)
-			s.stop(3)
+			s.Stop(3)
 			if r := s.undo(id); len(r.Notes) > 0 {
 				t.Error(r.Notes)
 			}
-			s.start(3)
+			s.Start(3)
 			s.awaitISR("t", 3)
 			s.awaitChecks()
 			for _, replicas := range [][]int32{{1, 2, 3}, {2, 3}, {3}} {
-				s.move("t", replicas...)
+				s.Move("t", replicas...)
 				if got := s.committedRecords("t"); !slices.Equal(got, want) {
 					t.Errorf("brokers %v have %v, want %v", replicas, got, want)
 				}
@@ -181,35 +174,35 @@ func TestAfterAnUndoEachReplicaEqualsATwin(t *testing.T) {
 
 func (s *site) awaitISR(topic string, size int) {
 	s.Helper()
-	s.await("the ISR of "+topic, func() bool {
+	s.Await("the ISR of "+topic, func() bool {
 		var reads coord.Reads
 		state := reads.PartitionState(cluster.TopicPartition{Topic: topic})
-		return reads.Do(s.Context(), s.engine.Client()) == nil && len(state.Value.ISR) == size
+		return reads.Do(s.Context(), s.Engine.Client()) == nil && len(state.Value.ISR) == size
 	})
 }
 
 func TestClientsSeeNoHiddenRecords(t *testing.T) {
 	s := newUndoSite(t, 1, 2)
-	s.create("t", []int32{1, 2})
+	s.Create("t", []int32{1, 2})
 	s.set("t", "retention.ms=1")
 	s.awaitStart("t", 3)
-	s.await("both replicas report no bytes", func() bool {
-		return strings.Count(s.tool("log-dirs --describe --topic-list t"), `"size":0`) == 2
+	s.Await("both replicas report no bytes", func() bool {
+		return strings.Count(s.Tool("log-dirs --describe --topic-list t"), `"size":0`) == 2
 	})
-	s.wantOf("configs --alter --topic t --delete-config retention.ms", "Completed")
-	s.stop(2, 1)
-	s.start(1, 2)
+	s.ToolPrints("configs --alter --topic t --delete-config retention.ms", "Completed")
+	s.Stop(2, 1)
+	s.Start(1, 2)
 	s.awaitChecks()
 	s.awaitStart("t", 3)
 	for _, at := range []string{"0", "max-timestamp"} {
-		if got := s.tool("get-offsets --topic t --time " + at); got != "" {
+		if got := s.Tool("get-offsets --topic t --time " + at); got != "" {
 			t.Errorf("the offset for %s is %s", at, got)
 		}
 	}
 	careless := kmsg.ListOffsetsRequest{ReplicaID: 2, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t",
 		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -2}}}}}
-	resp, err := careless.RequestWith(t.Context(), s.first().client(t))
-	if s.check(err); resp.Topics[0].Partitions[0].Offset != 3 {
+	resp, err := careless.RequestWith(t.Context(), s.First().Client(t))
+	if s.Check(err); resp.Topics[0].Partitions[0].Offset != 3 {
 		t.Errorf("a client with a replica id gets %+v", resp.Topics)
 	}
 	s.undo(s.awaitEntries("set retention.ms=1 of topic t: 3 records")[0])
@@ -219,11 +212,11 @@ func TestClientsSeeNoHiddenRecords(t *testing.T) {
 // writeOld creates a topic with ten segments of old records, which have some keys.
 func (s *site) writeOld(topic, settings string, keys int) {
 	s.Helper()
-	s.wantOf("topics --create --topic "+topic+" --config segment.ms=1000 --config min.cleanable.dirty.ratio=0 "+settings,
+	s.ToolPrints("topics --create --topic "+topic+" --config segment.ms=1000 --config min.cleanable.dirty.ratio=0 "+settings,
 		"Created")
-	cl := s.first().client(s)
+	cl := s.First().Client(s)
 	for i, value := range strings.Fields("0 1 2 3 4 5 6 7 8 end") {
-		s.check(cl.ProduceSync(s.Context(), &kgo.Record{Topic: topic, Key: fmt.Append(nil, i%keys), Value: []byte(value),
+		s.Check(cl.ProduceSync(s.Context(), &kgo.Record{Topic: topic, Key: fmt.Append(nil, i%keys), Value: []byte(value),
 			Timestamp: time.Now().AddDate(0, -1, i)}).FirstErr())
 	}
 }
@@ -231,14 +224,14 @@ func (s *site) writeOld(topic, settings string, keys int) {
 func TestAPolicyThatAToolHasResetIsUndone(t *testing.T) {
 	s := newUndoSite(t, 1)
 	s.writeOld("t", "--config cleanup.policy=compact", 10)
-	_, err := s.admin().AlterTopicConfigsState(t.Context(),
+	_, err := s.Admin().AlterTopicConfigsState(t.Context(),
 		[]kadm.AlterConfig{{Name: "max.message.bytes", Value: kadm.StringPtr("2000000")}}, "t")
-	s.check(err)
+	s.Check(err)
 	id := s.awaitEntries("remove cleanup.policy of topic t: 10 records")[0]
 	s.undo(id)
 	s.awaitChecks()
 	for _, setting := range []string{"cleanup.policy=compact", "segment.ms=1000", "max.message.bytes=2000000"} {
-		s.wantOf("configs --describe --topic t", setting)
+		s.ToolPrints("configs --describe --topic t", setting)
 	}
 	if got := s.committedRecords("t"); len(got) != 10 {
 		t.Errorf("the topic has %v", got)
@@ -253,9 +246,9 @@ func TestCompactionWaitsForItsEntry(t *testing.T) {
 	}
 	ids := s.awaitEntries("set cleanup.policy=compact of topic purged: the settings",
 		"set cleanup.policy=compact of topic kept: the settings")
-	_, err := s.tools().PurgeUndo(t.Context(), klammapi.UndoRequest{ID: ids[0]})
-	s.check(err)
-	s.await("the compaction", func() bool { return len(s.committedRecords("purged")) == 1 })
+	_, err := s.Ops().PurgeUndo(t.Context(), klammapi.UndoRequest{ID: ids[0]})
+	s.Check(err)
+	s.Await("the compaction", func() bool { return len(s.committedRecords("purged")) == 1 })
 	s.refusesUndo(ids[0], "was purged")
 	s.undo(ids[1])
 	if got := s.committedRecords("kept"); len(got) != 10 {
@@ -266,11 +259,11 @@ func TestCompactionWaitsForItsEntry(t *testing.T) {
 func TestAnExpiredEntryFreesItsSpaceUnlessTheTopicIsProtected(t *testing.T) {
 	s := newUndoSite(t, 1)
 	for topic, protected := range map[string]string{"t": "false", "protected": "true"} {
-		s.create(topic, []int32{1})
+		s.Create(topic, []int32{1})
 		s.set(topic, "trash.retention.ms=1,deletion.protection="+protected)
 		s.deleteRecords(topic, 3)
 	}
-	s.await("the file is gone", func() bool { return len(s.dirs(1, "t-0/*000.log")) == 0 })
+	s.Await("the file is gone", func() bool { return len(s.dirs(1, "t-0/*000.log")) == 0 })
 	s.refusesUndo(s.lastChangeOf("t").UndoID, "expired at")
 	s.undo(s.awaitEntries("delete records of topic protected: 3 records")[0])
 	s.awaitStart("protected", 0)
@@ -279,11 +272,11 @@ func TestAnExpiredEntryFreesItsSpaceUnlessTheTopicIsProtected(t *testing.T) {
 
 func TestAPurgeSaysWhatIsStillOnADisk(t *testing.T) {
 	s := newUndoSite(t, 1, 2)
-	s.create("t", []int32{1, 2})
+	s.Create("t", []int32{1, 2})
 	s.deleteRecords("t", 2)
-	s.stop(2)
-	r, err := s.tools().PurgeUndo(t.Context(), klammapi.UndoRequest{Topic: "t"})
-	s.check(err)
+	s.Stop(2)
+	r, err := s.Ops().PurgeUndo(t.Context(), klammapi.UndoRequest{Topic: "t"})
+	s.Check(err)
 	if len(r.Notes) != 2 || !strings.Contains(r.Notes[0], "broker 2") || !strings.Contains(r.Notes[1], "topic remains t") {
 		t.Errorf("the notes are %q", r.Notes)
 	}
@@ -294,30 +287,30 @@ func TestAPurgeSaysWhatIsStillOnADisk(t *testing.T) {
 
 func TestRoutineRequestsMakeNoEntriesAndLeaveTheAuditLog(t *testing.T) {
 	s := newUndoSite(t, 1)
-	s.create("t", []int32{1})
-	s.create("app-join-subscription-response-topic", []int32{1})
+	s.Create("t", []int32{1})
+	s.Create("app-join-subscription-response-topic", []int32{1})
 	s.deleteAsStreams("app-join-subscription-response-topic", 3)
 	s.deleteRecords("t", 0)
 	s.set("t", "retention.ms=-1")
-	admin := s.admin()
+	admin := s.Admin()
 	for i := range 501 {
 		rate := kadm.StringPtr(fmt.Sprint(1000 + i))
 		_, err := admin.AlterBrokerConfigs(t.Context(),
 			[]kadm.AlterConfig{{Name: "leader.replication.throttled.rate", Value: rate},
 				{Name: "follower.replication.throttled.rate", Value: rate}}, 1)
-		s.check(err)
+		s.Check(err)
 	}
 	s.awaitEntries()
-	changes, err := s.tools().SelectChanges(t.Context(), klammapi.ChangeQuery{Last: 1000})
+	changes, err := s.Ops().SelectChanges(t.Context(), klammapi.ChangeQuery{Last: 1000})
 	changes = slices.DeleteFunc(changes, func(c klammapi.Change) bool { return c.Routine })
-	if s.check(err); len(changes) != 3 {
+	if s.Check(err); len(changes) != 3 {
 		t.Errorf("the audit log has %v, want two creations and a setting", changes)
 	}
 }
 
 func TestABackupHasItsEntries(t *testing.T) {
 	s := newUndoSite(t, 1)
-	s.create("t", []int32{1})
+	s.Create("t", []int32{1})
 	s.deleteRecords("t", 3)
 	s.putBack(s.backUp(), 1)
 	s.awaitChecks()

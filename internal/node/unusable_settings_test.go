@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"klamm/internal/testkit/testbroker"
 )
 
 // An edit of the file made a broker ignore all stored defaults, among them retention and the protection of topics.
@@ -24,7 +26,7 @@ func TestNothingIsDeletedWhileStoredDefaultsContradictTheFile(t *testing.T) {
 	}
 	setMinLag("2000")
 	s.stop()
-	s.c, s.stop = runDevClusterWith(t, s.dir, 1, map[string]string{"log.cleaner.max.compaction.lag.ms": "1000"})
+	s.c, s.stop = testbroker.Dev(t, s.dir, 1, map[string]string{"log.cleaner.max.compaction.lag.ms": "1000"})
 	s.end("t") // waits for the leader
 
 	adm := kadm.NewClient(s.client())
@@ -38,7 +40,7 @@ func TestNothingIsDeletedWhileStoredDefaultsContradictTheFile(t *testing.T) {
 	if _, err := adm.DeleteTopic(t.Context(), "t"); !errors.Is(err, kerr.PolicyViolation) {
 		t.Fatalf("the deletion of the topic: %v", err)
 	}
-	if _, body := (&running{web: s.c.Web}).get(t, "/readyz"); !strings.Contains(body, "without deletion and compaction") {
+	if _, body := (&testbroker.Broker{Web: s.c.Web}).Get(t, "/readyz"); !strings.Contains(body, "without deletion and compaction") {
 		t.Errorf("/readyz does not report the topic:\n%s", body)
 	}
 

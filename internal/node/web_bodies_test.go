@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"net/http"
@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testbroker"
 )
 
 func TestTheWebAddressStoresNoUploads(t *testing.T) {
-	r := startOn(t, configure(t, t.TempDir(), nil), memstore.New().Client())
+	r := testbroker.StartOn(t, testbroker.Config(t, t.TempDir(), nil), memstore.New().Client())
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
 		upload := "--b\r\nContent-Disposition: form-data; name=f; filename=f\r\n\r\ndata\r\n--b--\r\n"
-		req, err := http.NewRequestWithContext(t.Context(), method, r.web+"/login", strings.NewReader(upload))
+		req, err := http.NewRequestWithContext(t.Context(), method, r.Web+"/login", strings.NewReader(upload))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,10 +1,11 @@
-package node
+package node_test
 
 import (
 	"bufio"
 	"crypto/tls"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -14,15 +15,18 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"klamm/internal/node"
+	"klamm/internal/testkit/testbroker"
 )
 
 // startBehindProxy starts a broker behind a proxy with TLS that, like nginx by default, replaces the header Host and
 // adds none. It returns the address in browsers, and a browser.
-func startBehindProxy(t *testing.T, path string, strips bool, startBroker func(settings map[string]string) *running) (string, *http.Client) {
+func startBehindProxy(t *testing.T, path string, strips bool, startBroker func(settings map[string]string) *testbroker.Broker) (string, *http.Client) {
 	t.Helper()
 	proxy := httptest.NewUnstartedServer(nil)
 	address := "https://" + proxy.Listener.Addr().String() + path
-	to, _ := url.Parse(startBroker(map[string]string{"web.url": address + "/", "web.access": "full"}).web)
+	to, _ := url.Parse(startBroker(map[string]string{"web.url": address + "/", "web.access": "full"}).Web)
 	var pass http.Handler = &httputil.ReverseProxy{FlushInterval: -1, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(to) }}
 	if strips {
 		pass = http.StripPrefix(path, pass)
@@ -40,7 +44,9 @@ func startBehindProxy(t *testing.T, path string, strips bool, startBroker func(s
 func TestTheConsoleWorksBelowAPathOfAProxy(t *testing.T) {
 	t.Parallel()
 	for path, strips := range map[string]bool{"/ops/kafka": false, "/console": true} {
-		address, c := startBehindProxy(t, path, strips, func(s map[string]string) *running { return start(t, configure(t, t.TempDir(), s)) })
+		address, c := startBehindProxy(t, path, strips, func(s map[string]string) *testbroker.Broker {
+			return testbroker.Start(t, testbroker.Config(t, t.TempDir(), s))
+		})
 		origin := strings.TrimSuffix(address, path)
 		create := func(from string) (*http.Response, string) {
 			req, _ := http.NewRequest(http.MethodPost, address+"/topics", strings.NewReader("name=orders&partitions=1&copies=1"))
@@ -93,7 +99,7 @@ func TestTheConsoleWorksBelowAPathOfAProxy(t *testing.T) {
 func TestPeopleSignInThroughAProxy(t *testing.T) {
 	t.Parallel()
 	p := startIdentityProvider(t)
-	address, c := startBehindProxy(t, "/kafka", false, func(s map[string]string) *running { return startWithLogins(t, p, s) })
+	address, c := startBehindProxy(t, "/kafka", false, func(s map[string]string) *testbroker.Broker { return startWithLogins(t, p, s) })
 	if _, body := visit(t, c, address+"/topics"); !strings.Contains(body, `href="/kafka/login/provider?to=%2ftopics"`) {
 		t.Fatalf("the login page: %s", body)
 	}
@@ -106,15 +112,15 @@ func TestPeopleSignInThroughAProxy(t *testing.T) {
 	if session := cookies[len(cookies)-1]; !session.Secure || session.Path != "/kafka/" || resp.Header.Get("Refresh") != "0; url=/kafka/topics" {
 		t.Errorf("%s at %s with %v", resp.Status, resp.Request.URL, resp.Header)
 	}
-	wantAnna(t, &running{web: address}, c)
+	wantAnna(t, &testbroker.Broker{Web: address}, c)
 }
 
 func TestTheWebAddressServesTLSBesidePlainProbes(t *testing.T) {
 	t.Parallel()
-	keys, trusting := certificate(t)
+	keys, trusting := testbroker.Certificate(t)
 	dir := t.TempDir()
 	settings := map[string]string{"web.tls.cert": filepath.Join(dir, "cert.pem"), "web.tls.key": filepath.Join(dir, "key.pem")}
-	if err := Run(t.Context(), Options{Config: configure(t, dir, settings), Log: quietLog()}); !strings.Contains(fmt.Sprint(err), "web.tls.cert="+dir) {
+	if err := node.Run(t.Context(), node.Options{Config: testbroker.Config(t, dir, settings), Log: slog.New(slog.DiscardHandler)}); !strings.Contains(fmt.Sprint(err), "web.tls.cert="+dir) {
 		t.Errorf("without the files: %v", err)
 	}
 	for name, text := range map[string]string{"cert.pem": keys["ssl.keystore.certificate.chain"], "key.pem": keys["ssl.keystore.key"]} {
@@ -122,17 +128,17 @@ func TestTheWebAddressServesTLSBesidePlainProbes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := start(t, configure(t, dir, settings))
+	r := testbroker.Start(t, testbroker.Config(t, dir, settings))
 	c := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusting.RootCAs}}}
 	defer c.CloseIdleConnections()
-	for _, address := range []string{r.web, strings.Replace(r.web, "http:", "https:", 1)} {
+	for _, address := range []string{r.Web, strings.Replace(r.Web, "http:", "https:", 1)} {
 		for _, path := range []string{"/healthz", "/metrics", "/api/v1/deletions", "/topics"} {
 			if status, _ := visit(t, c, address+path); status != http.StatusOK {
 				t.Errorf("%s%s: status %d", address, path, status)
 			}
 		}
 	}
-	if err := r.stop(); err != nil {
+	if err := r.Stop(); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"os"
@@ -10,20 +10,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testbroker"
 )
 
 // A broker that had started with a new disk took every restored partition without records for a lost one.
 func TestAnEmptyPartitionIsRestoredOnABrokerWithANewDisk(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	cfg := configure(t, dir, map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"})
-	if err := start(t, cfg).stop(); err != nil {
+	cfg := testbroker.Config(t, dir, map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"})
+	if err := testbroker.Start(t, cfg).Stop(); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.RemoveAll(filepath.Join(dir, "data")); err != nil {
 		t.Fatal(err)
 	}
-	cl := start(t, cfg).client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(30*time.Second), kgo.DisableIdempotentWrite())
+	cl := testbroker.Start(t, cfg).Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(30*time.Second), kgo.DisableIdempotentWrite())
 	adm := kadm.NewClient(cl)
 	write := func(partition int32) {
 		t.Helper()
@@ -36,8 +37,8 @@ func TestAnEmptyPartitionIsRestoredOnABrokerWithANewDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(0)
-	deleteTopicNamed(t, adm, "orders")
-	if err := createWith(t, adm, "orders", restoreWith(cluster.TopicID(created.ID).String())); err != nil {
+	testbroker.DeleteTopic(t, adm, "orders")
+	if err := testbroker.CreateTopic(t, adm, "orders", restoreWith(cluster.TopicID(created.ID).String())); err != nil {
 		t.Fatal(err)
 	}
 	write(1)
