@@ -170,6 +170,8 @@ var allowedImports = map[string][]string{
 	"tools/convert":          {"base/quota", "coord", "protocol/cluster", "protocol/config", "protocol/kraft", "security/acl", "security/scram"},
 	"tools/convert/inplace":  {"base/ownership", "base/vfs", "protocol/cluster", "protocol/kraft", "protocol/record", "storage/logfile", "tools/convert"},
 
+	"recovery": {},
+	"tools":    {},
 	"testkit/testbroker": {"coord", "coord/memstore", "node", "protocol/cluster", "protocol/config",
 		"protocol/finding", "protocol/record", "stores", "testkit/testcluster", "testkit/testdisk", "testkit/testport",
 		"testkit/testsize", "tools/cli", "tools/kafkatool", "tools/ops"},

@@ -1,0 +1,14 @@
+package recovery_test
+
+import (
+	"testing"
+)
+
+func TestTheToolsSayWhyRecordsAreStillThere(t *testing.T) {
+	s := newWaysSite(t, nil)
+	s.klamm("topic describe t", 0, "The oldest segment only expires with its newest record.")
+	s.klamm("topic truncate t --yes", 0, "Undo within")
+	s.klamm("topic describe t -o json", 0, `"code": "undo"`)
+	v := s.First().Browser(t)
+	v.Shows(v.Get("/topics/t?tab=partitions"), "because a change can still be undone", "Partition 0 on broker 1")
+}

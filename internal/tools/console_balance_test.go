@@ -1,0 +1,75 @@
+package tools_test
+
+import (
+	"cmp"
+	"html"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"klamm/internal/testkit/testbroker"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/tools/ops"
+)
+
+func TestTheConsoleRemovesABrokerAndBalancesTheCluster(t *testing.T) {
+	t.Parallel()
+	cluster, stop := testbroker.Dev(t, t.TempDir(), 3, map[string]string{"web.access": "full"})
+	defer stop()
+	c, err := ops.Open(t.Context(), cluster.Bootstrap)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.CreateTopic(t.Context(), ops.NewTopic{Name: "orders", Partitions: 6, Copies: 2}, false); err != nil {
+		t.Fatal(err)
+	}
+	post := func(path string, form url.Values) string {
+		resp, err := http.PostForm(cluster.Web+path, form)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = resp.Body.Close() }()
+		body, _ := io.ReadAll(resp.Body) // a short page lacks the wanted text
+		return string(body)
+	}
+	var page string
+	await := func(want string, load func() string) {
+		t.Helper()
+		if !testcluster.Poll(t, func() bool { page = html.UnescapeString(load()); return strings.Contains(page, want) }) {
+			t.Fatalf("without %q: %s", want, cmp.Or(testbroker.MainPart(page), page))
+		}
+	}
+	open := func(path string) func() string {
+		return func() string { _, body, _ := testbroker.Get(t, cluster.Web+path); return body }
+	}
+	// press opens a preview and presses its button.
+	press := func(path string) func() string {
+		return func() string {
+			preview := open(path)()
+			if digest := regexp.MustCompile(`name="digest" value="(\w+)"`).FindStringSubmatch(preview); digest != nil {
+				return post(path, url.Values{"digest": {digest[1]}, "throttle": {"50 MB"}})
+			}
+			return preview
+		}
+	}
+
+	await("4 partitions would change", open("/brokers/3/remove"))
+	await("the cluster has changed since the preview", func() string { return post("/brokers/3/remove", url.Values{"digest": {"0"}}) })
+	await("Started to reassign", press("/brokers/3/remove"))
+	await(`href="/brokers/3/remove"`, open("/moves"))
+	await("You can stop it for good.", press("/brokers/3/remove"))
+	await("2 replicas need 2 brokers", open("/brokers/2/remove"))
+	await("There is no broker 9", open("/brokers/9/remove"))
+
+	await("Broker 3 gets new replicas again.", func() string { return post("/brokers/3/keep", nil) })
+	await("Started to reassign", press("/moves/balance"))
+	await("Finish balancing", open("/moves"))
+	await("The cluster is balanced.", press("/moves/balance"))
+	if b, err := c.PlanBalance(t.Context()); err != nil || b.Throttled || b.Shares[2].Copies != 4 {
+		t.Errorf("after the balance: %+v, %v", b, err)
+	}
+}

@@ -1,0 +1,59 @@
+package tools_test
+
+import (
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/testkit/testbroker"
+	"klamm/internal/testkit/testcluster"
+)
+
+func TestTheSearchKnowsKafkasWords(t *testing.T) {
+	t.Parallel()
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"transaction.state.log.num.partitions": "1",
+		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"}))
+	r.FillTopic(t, "oracle-flags", []string{"a"}) // it contains "acl" and "lag"
+	r.FillTopic(t, "queue", []string{"a"})
+	producer := r.Client(t, kgo.TransactionalID("checkout-1"), kgo.DefaultProduceTopic("queue"),
+		kgo.RecordDeliveryTimeout(testcluster.Patience))
+	if err := producer.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	if err := producer.ProduceSync(t.Context(), kgo.StringRecord("b")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	firstHit := regexp.MustCompile(`^<li><a href="([^"#]+)#?([^"]*)">.*?<small>(.*?)</small>`)
+	for text, want := range map[string]struct{ path, note, shows string }{
+		"ACL":               {"/access", "security.md", "<h2>ACLs</h2>"},
+		"consumer lag":      {"/groups", "groups.md", "Highest lag"},
+		"lag":               {"/groups", "groups.md", "Highest lag"},
+		"ISR":               {"/brokers", "concepts.md", "<dt>Under-replicated</dt><dd>0</dd>"},
+		"under replicated":  {"/brokers", "concepts.md", "outside its ISR"},
+		"mTLS":              {"/brokers", "security.md", "No broker reports a certificate."},
+		"exactly-once":      {"/transactions", "transactions.md", "checkout-1"},
+		"Exactly once ":     {"/transactions", "transactions.md", "1 open transaction"},
+		"decommission":      {"/brokers", "cluster.md", `/remove">Decommission`},
+		"rolling upgrade":   {"/brokers", "upgrade.md", "In a rolling upgrade"},
+		"disaster recovery": {"/brokers", "backup.md", "has no backup"},
+		"backup":            {"/brokers", "backup.md", "has no backup"},
+		"replica":           {"/topics", "concepts.md", "Replicas"},
+		"reassignment":      {"/moves", "page", "Reassignments"},
+		"audit log":         {"/audit", "page", "Audit log"},
+		"queue":             {"/topics/queue", "topic", "queue"},
+	} {
+		_, hits := r.Get(t, "/find?q="+url.QueryEscape(text))
+		hit := firstHit.FindStringSubmatch(hits)
+		if hit == nil || hit[1] != want.path || !strings.HasSuffix(hit[3], want.note) {
+			t.Errorf("%q finds %s", text, hits)
+			continue
+		}
+		r.AwaitPage(t, want.path, want.shows)
+		if hit[2] != "" {
+			r.AwaitPage(t, want.path, `id="`+hit[2]+`"`)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package tools_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"klamm/internal/testkit/testbroker"
+	"klamm/internal/tools/ops"
+)
+
+func TestToolsWaitOnlyOnceForANamedBrokerThatIsSilent(t *testing.T) {
+	t.Parallel()
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	silent := listenSilently(t)
+	c, err := ops.Open(t.Context(), []string{silent.Addr().String(), r.Addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Cluster(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2900*time.Millisecond) // less than the wait for one broker
+	defer cancel()
+	if _, err := c.Cluster(ctx); err != nil {
+		t.Error(err)
+	}
+}
+
+// The client begins with any of the named brokers, so most of them are silent here.
+func TestANamedBrokerThatIsLostDoesNotMakeTheOthersSilent(t *testing.T) {
+	t.Parallel()
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	for range 5 {
+		c, err := ops.Open(t.Context(), []string{r.Addr, listenSilently(t).Addr().String(), listenSilently(t).Addr().String()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if brokers, err := c.BrokerList(t.Context()); err != nil || len(brokers) != 1 || brokers[0].Silent {
+			t.Fatalf("%+v, %v", brokers, err)
+		}
+	}
+}

@@ -1,0 +1,182 @@
+package tools_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"klamm/internal/testkit/testbroker"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/tools/ops"
+	"klamm/internal/tools/recordfile"
+)
+
+func TestDownloadsAreImportedExactlyOrRefused(t *testing.T) {
+	t.Parallel()
+	registry := srfake.New()
+	t.Cleanup(registry.Close)
+	registry.SeedSchema("t-value", 1, 1, sr.Schema{Schema: `{"type":"record","name":"O","fields":[{"name":"n","type":"int"}]}`})
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.mask": "pay:card", "web.schema.registry.url": registry.URL()}))
+	fill := func(topic, file string) {
+		r.Command(t, "", "topic create -p 2 "+topic+" retention.ms=-1", 0)
+		r.Command(t, file, "topic import "+topic+" -", 0)
+	}
+	const file = `{"partition":0,"offset":0,"timestamp":1001,"key":"","value":{"base64":"AAAAAAFU"},"incomplete":null}
+{"partition":0,"offset":1,"timestamp":3000,"key":{"base64":"/w=="},"value":null}
+{"partition":1,"offset":0,"timestamp":2000,"key":null,"value":"{ \"a\": \"(hidden)\" }"}
+{"partition":1,"offset":1,"timestamp":-1,"key":"k","value":"","headers":[{"key":"h","value":null},{"key":"h","value":""}],"incomplete":false}
+`
+	fill("t", file)
+	for i, query := range []string{"as=text", "as=hex&from=oldest"} {
+		_, download := r.Get(t, "/topics/t/download?"+query)
+		topic := fmt.Sprint("copy", i)
+		fill(topic, download)
+		if got, _ := r.Command(t, "", "topic export "+topic+" -", 0); got != file {
+			t.Errorf("%s: the download\n%swas imported as\n%s", query, download, got)
+		}
+	}
+	fill("pay", `{"partition":0,"value":"{\"card\":1}"}`)
+	fill("odd", `{"partition":0,"value":"","headers":[{"key":{"base64":"/w=="}}]}`)
+	for topic, cause := range map[string]string{"t": "decoded", "pay": "masked", "odd": "replaced bytes"} {
+		_, download := r.Get(t, "/topics/"+topic+"/download")
+		_, message := r.Command(t, download, "topic import copy0 - --yes", 1)
+		if !strings.Contains(message, "the console has "+cause) || !strings.Contains(message, "Wrote 0 records") {
+			t.Errorf("%s: %s", topic, message)
+		}
+	}
+}
+
+func TestAnExportHasTheCommittedRecordsOfItsStart(t *testing.T) {
+	t.Parallel()
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"transaction.state.log.num.partitions": "1",
+		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"}))
+	r.Command(t, "", "topic create t -p 1", 0)
+	ctx, cl := t.Context(), r.Client(t, kgo.TransactionalID("tx"), kgo.DefaultProduceTopic("t"))
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The last transaction can only begin when the markers of the others are written.
+	for _, value := range []string{"aborted", "committed", "aborted", "open"} {
+		must(cl.BeginTransaction(), cl.ProduceSync(ctx, kgo.StringRecord(value)).FirstErr())
+		if value != "open" {
+			must(cl.EndTransaction(ctx, value == "committed"))
+		}
+	}
+	file, notes := r.Command(t, "", "topic export t -", 0)
+	if strings.Count(file, "\n") != 1 || !strings.Contains(file, "committed") || !strings.Contains(notes, "open transaction") {
+		t.Errorf("exported %s%s", file, notes)
+	}
+
+	for query, want := range map[string][3]int{"": {4, 2, 1}, "from=oldest": {4, 2, 1}, "offset=6": {1, 0, 1}, "committed=1": {1}} {
+		_, page := r.Get(t, "/topics/t?"+query)
+		count := func(text string) int { return strings.Count(page, text) }
+		if got := [3]int{count(`<tr id="r`), count(">aborted</span> aborted"), count(">pending</span> open")}; got != want {
+			t.Errorf("%q: the console has %v records, aborted and pending ones; want %v", query, got, want)
+		}
+	}
+	_, download := r.Get(t, "/topics/t/download")
+	if _, message := r.Command(t, download, "topic import t -", 1); !strings.Contains(message, "was aborted") {
+		t.Errorf("the import of aborted records: %s", message)
+	}
+
+	client, err := ops.Open(ctx, []string{r.Addr})
+	must(err)
+	defer client.Close()
+	var values string
+	early, earlyErr := client.Export(ctx, "t", testcluster.Patience)
+	late, lateErr := client.Export(ctx, "t", testcluster.Patience)
+	must(earlyErr, lateErr, cl.EndTransaction(ctx, kgo.TryCommit))
+	collect := func(r *recordfile.Record) error { values += string(r.Value); return nil }
+	if err := early.Run(ctx, collect); err != nil || values != "committed" {
+		t.Errorf("after a later commit: %q, %v", values, err)
+	}
+	r.Command(t, "", "topic truncate t --yes", 0)
+	if err := late.Run(ctx, collect); !strings.Contains(fmt.Sprint(err), "deleted during the export") {
+		t.Errorf("after a truncation: %v", err)
+	}
+}
+
+func TestAPartOfAnExportIsOnlyImportedOnPurpose(t *testing.T) {
+	t.Parallel()
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	for _, topic := range []string{"t -p 2", "copy -p 2", "wide -p 12"} {
+		r.Command(t, "", "topic create "+topic, 0)
+	}
+	for _, key := range strings.Fields("a b c d") {
+		r.Command(t, "", "produce t v --key "+key, 0)
+	}
+	whole, _ := r.Command(t, "", "topic export t -", 0)
+	empty, _ := r.Command(t, "", "topic export copy -", 0)
+	failed, _ := r.Command(t, "", "topic export nosuch -", 3)
+	unreachable, _ := r.Command(t, "", "topic export t - --command-config nosuch", 1)
+	head, cut := whole[:strings.IndexByte(whole, '\n')+1], filepath.Join(t.TempDir(), "cut")
+	if err := os.WriteFile(cut, []byte(head), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		input, args string
+		code        int
+		says        string
+	}{
+		{whole, "copy -", 0, "Imported 4"},
+		{whole, "wide - --dry-run", 0, "from 2 partitions, but wide has 12"},
+		{empty, "copy -", 0, "Imported 0"},
+		{"", "copy -", 1, "is empty"},
+		{failed, "copy -", 1, "the export has failed"},
+		{unreachable, "copy -", 1, "the export has failed"},
+		{head, "copy -", 7, "missing. Wrote 1 record"},
+		{"", "copy " + cut, 1, "missing. Wrote 0 records"},
+		{"", "copy --partial " + cut, 0, "Imported 1"},
+	} {
+		out, notes := r.Command(t, c.input, "topic import "+c.args, c.code)
+		if !strings.Contains(out+notes, c.says) || strings.Contains(notes, "warning") != strings.HasPrefix(c.args, "wide") {
+			t.Errorf("%q into %s: %s%s", c.input, c.args, out, notes)
+		}
+	}
+}
+
+func TestConsumeAndExportReadABatchAbove100MiB(t *testing.T) {
+	const records, size = 3, 35 << 20
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"message.max.bytes": "200000000", "socket.request.max.bytes": "200000000"}))
+	producer := r.Client(t, kgo.ProducerBatchMaxBytes(150<<20), kgo.BrokerMaxWriteBytes(200<<20), kgo.ManualFlushing(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if _, err := kadm.NewClient(producer).CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	first := kgo.AbortingFirstErrPromise(producer)
+	for range records {
+		producer.Produce(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, size)}, first.Promise())
+	}
+	client, err := ops.Open(t.Context(), []string{r.Addr})
+	if err := errors.Join(err, producer.Flush(t.Context()), first.Err()); err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+
+	consumed, exported := 0, 0
+	err = client.Consume(t.Context(), ops.Read{Topic: "t", Partition: -1, Offset: -1}, func(r *ops.Record) bool {
+		consumed += len(r.Value)
+		return true
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	export, err := client.Export(t.Context(), "t", testcluster.Patience)
+	if err == nil {
+		err = export.Run(t.Context(), func(r *recordfile.Record) error { exported += len(r.Value); return nil })
+	}
+	if err != nil || consumed != records*size || exported != records*size {
+		t.Errorf("%d bytes are consumed and %d exported: %v", consumed, exported, err)
+	}
+}
