@@ -12,6 +12,7 @@ import (
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/recovery/trash"
 	"klamm/internal/recovery/undo"
 	"klamm/internal/security/authorizer"
 	"klamm/internal/server/api"
@@ -24,6 +25,7 @@ import (
 type cycles struct {
 	replicas  *replica.Manager
 	leftovers *lifecycle.Leftovers
+	trash     *trash.Trash
 	driver    *driver.Driver
 	presence  *lifecycle.Presence
 	audit     *audit.Audit
@@ -39,6 +41,14 @@ type cycles struct {
 func (c *cycles) logDirFailed(dir string, err error) { c.replicas.OnLogDirFailure(dir, err) }
 
 func (c *cycles) logFailed(tp cluster.TopicPartition, err error) { c.replicas.OnLogFailure(tp, err) }
+
+// Replicas and trash: the trash removes and restores replicas, and knows which restored ones must refuse producers.
+
+func (c *cycles) awaitsMarkers(id cluster.TopicID, p int32) bool { return c.trash.AwaitsMarkers(id, p) }
+
+func (c *cycles) awaitsMerge(topic string, id cluster.TopicID) bool {
+	return c.trash.AwaitsMerge(topic, id)
+}
 
 // Replicas and undo: the undo moves the starts of leaders, and a replica asks for its purges before it leads.
 func (c *cycles) purges(reread bool) (func(cluster.TopicID, int32) cluster.Purge, error) {

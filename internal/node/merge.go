@@ -1,7 +1,6 @@
 package node
 
 import (
-	"klamm/internal/broker/topics"
 	"klamm/internal/recovery/merge"
 )
 
@@ -13,11 +12,6 @@ func (b *service) newMerges() *merge.Service {
 		IsController: b.driver.IsActive, CreateTopic: b.later.createTopic, NextProducerID: b.producerIDs.Next, Audit: b.audit.Note,
 		Judge: b.lostEnds.Judge, CopiesWhole: b.hasWholeMerges, BootID: b.opts.Machine.BootID, Withhold: b.groups.Withhold,
 	})
-}
-
-func (b *service) merging() topics.Merging {
-	return topics.Merging{Merges: b.hasMerges, WholeMerges: b.hasWholeMerges, ChosenPartitions: b.trash.ChosenPartitions,
-		CheckCopy: b.merges.CheckCopy, Withhold: b.merges.Withhold}
 }
 
 func (b *state) hasWholeMerges() bool { return b.version.Now().HasWholeMerges() }

@@ -55,7 +55,7 @@ func (p *watchedPair) register(id cluster.BrokerID, s coord.Store) *Registration
 	r, err := Register(p.t.Context(), RegistrationOptions{
 		Config: &config.Broker{ID: id, InterBrokerListener: "PLAINTEXT", BrokerSessionTimeout: 24 * time.Hour}, Store: s, Log: slog.New(slog.DiscardHandler),
 		Endpoints: []cluster.Endpoint{{Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT", Host: fmt.Sprint("broker", id), Port: 9092}},
-		Compare:   func(context.Context) error { return nil }, Renewed: func() {},
+		Recovery:  Recovery{CompareStore: func(context.Context) error { return nil }}, Renewed: func() {},
 	})
 	p.must(err)
 	return r

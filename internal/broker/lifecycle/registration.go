@@ -23,9 +23,7 @@ type RegistrationOptions struct {
 	Endpoints   []cluster.Endpoint // advertised
 	Web         string             // address for other brokers; "" for none
 	Files       Files
-	// Compare is called before each registration but the first, because the store may have been restored from a backup
-	// in the meantime.
-	Compare func(context.Context) error
+	Recovery    Recovery
 	// Renewed is called after each registration but the first.
 	Renewed func()
 }
@@ -120,7 +118,7 @@ func (r *Registration) Renew(ctx context.Context, previous int64) (coord.Session
 			return nil, fmt.Errorf("end the former session: %w", err)
 		}
 	}
-	if err := r.o.Compare(ctx); err != nil {
+	if err := r.o.Recovery.CompareStore(ctx); err != nil {
 		return nil, err
 	}
 	s, err := r.open(ctx, coord.RegisterOptions{PreviousSession: previous})

@@ -20,11 +20,11 @@ type AppendRequest struct {
 	APIVersion int16
 	// InternalTopicsAllowed permits appends to __consumer_offsets and __transaction_state.
 	InternalTopicsAllowed bool
-	// FromTrash is set for the saved markers of a restored topic. Options.AwaitsMarkers does not apply to them.
+	// FromTrash is set for the saved markers of a restored topic. AwaitsMarkers does not apply to them.
 	FromTrash bool
 	// EndsHanging is set for the markers of an operator or of this broker. They pass checkLostEnd.
 	EndsHanging bool
-	// Merged is set for the records of a stand-in. Options.AwaitsMerge does not apply to them, and their sequence numbers
+	// Merged is set for the records of a stand-in. AwaitsMerge does not apply to them, and their sequence numbers
 	// may have gaps. See also commitlog.AppendOptions.Accepted.
 	Merged bool
 	// Pace, if set, is called while a large batch is checked, without locks held. It may block.
@@ -195,8 +195,8 @@ func (m *Manager) appendOne(req *AppendRequest, part *AppendPartition) (AppendRe
 		return r, appended{}
 	}
 	p.stats.produceRequests.Add(1)
-	if m.awaitsMarkers != nil && !req.FromTrash && record.IsTransactional(part.Records) {
-		if log, code := p.logToAppend(req.Acks); code == cluster.None && m.awaitsMarkers(log.TopicID(), part.TP.Partition) {
+	if !req.FromTrash && record.IsTransactional(part.Records) {
+		if log, code := p.logToAppend(req.Acks); code == cluster.None && m.recovery.AwaitsMarkers(log.TopicID(), part.TP.Partition) {
 			// All producers and coordinators retry after this code.
 			return appendFailed(cluster.NotEnoughReplicas, "The broker is checking for transactions that ended while this topic was deleted. Try again."), appended{}
 		}

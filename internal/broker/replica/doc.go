@@ -2,14 +2,20 @@
 // the requests that wait for them, and the fetchers that copy records from other brokers. It applies the controller's
 // LeaderAndIsr, StopReplica and UpdateMetadata requests (Kafka: ReplicaManager, Partition).
 //
-// Files: manager.go (construction, Run, hosted partitions), control.go with leader_and_isr.go, stop_replica.go and
-// update_metadata.go (the controller's requests), unannounced.go (topics that clients do not see yet), partition.go
-// with leadership.go, isr.go, follower_state.go (one partition), append.go, fetch.go, list_offsets.go,
-// delete_records.go, epochs.go, log_dirs.go (clients' requests), purgatory.go (waiting requests), alter_partition.go
-// (ISR changes through the controller), isr_writer.go (ISR changes through the coordination store, for older
-// protocols), fetch_session.go (KIP-227, on the leader), fetcher*.go and follower_session.go (on the follower),
-// log_dir_moves.go (replicas that move to another log dir), room.go and withdrawal.go (full and hung disks), sync.go
-// (flushes before another copy is given up), stats.go.
+// The files, by subject:
+//
+//   - The Manager: manager.go, tasks.go, subscribers.go, versions.go, stats.go, and recovery.go with all that it asks
+//     of recovery.
+//   - The controller's requests: control.go, leader_and_isr.go, stop_replica.go, update_metadata.go, unannounced.go,
+//     leftovers.go.
+//   - One partition: partition.go, leadership.go, leaderless.go, doubt.go.
+//   - Its ISR: isr.go, eligible.go, follower_state.go, and alter_partition.go or isr_writer.go for changes.
+//   - Writes: append.go, batch_order.go, commit.go, transactions.go, delete_records.go, sync.go.
+//   - Reads: fetch.go, fetch_session*.go, deliver.go, closest.go, list_offsets.go, epochs.go, changes.go,
+//     idle_follower.go, and purgatory.go for requests that wait.
+//   - Following a leader: fetcher*.go, follower_session.go, truncation.go, compacted_copy.go, hidden_gap.go.
+//   - Disks: log_dirs.go, log_dir_moves.go, room.go, withdrawal.go.
+//   - Lost, purged and restored records: missing_records.go, lost_ends.go, cuts.go, purges.go, merge_gate.go.
 //
 // Locks, in the order in which they may be taken:
 //

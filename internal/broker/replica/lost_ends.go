@@ -9,14 +9,6 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
-// LostEnds is the cluster's register of the logs that may have lost their ends.
-type LostEnds interface {
-	// Enter stores losses. Latest knows them afterwards.
-	Enter([]cluster.LostEnd) error
-	// Latest returns the last loss of a partition, or nil. It does not block.
-	Latest(cluster.TopicPartition, cluster.TopicID) *cluster.LostEnd
-}
-
 // enterLosses registers the logs with which this broker is about to lead, if they may lack acknowledged records. That
 // must precede the leadership: the evidence ends with it, and a follower that has caught up could lead without any.
 func (m *Manager) enterLosses(steps []step) error {
@@ -33,10 +25,10 @@ func (m *Manager) enterLosses(steps []step) error {
 				Epoch: s.leaderEpoch, End: max(s.log.LogEndOffset(), s.log.PurgedBelow(s.purge)), FormerEnd: formerEnd})
 		}
 	}
-	if len(ends) == 0 || m.lostEnds == nil {
+	if len(ends) == 0 {
 		return nil
 	}
-	if err := m.lostEnds.Enter(ends); err != nil {
+	if err := m.recovery.EnterLostEnds(ends); err != nil {
 		return fmt.Errorf("store that partitions may have lost records: %w", err)
 	}
 	m.log.Warn("leading partitions that may have lost their last records; run klamm doctor", "partitions", len(ends),
@@ -65,10 +57,7 @@ func (p *Partition) reportRecovered() { p.proposeSameISR(p.isLeaderLocked) }
 
 // lostEndOf returns the offset before which the records of a log are older than its last loss, or 0.
 func (m *Manager) lostEndOf(log *commitlog.Log) int64 {
-	if m.lostEnds == nil {
-		return 0
-	}
-	lost := m.lostEnds.Latest(log.TopicPartition(), log.TopicID())
+	lost := m.recovery.LatestLostEnd(log.TopicPartition(), log.TopicID())
 	if lost == nil {
 		return 0
 	}

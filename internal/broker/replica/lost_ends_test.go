@@ -34,7 +34,7 @@ func TestALeaderEntersALossBeforeItLeads(t *testing.T) {
 	t.Parallel()
 	withBroker(t, brokerOptions{}, func(t *testing.T, b *testBroker) {
 		register, tp := &fakeLostEnds{err: errors.New("the store is down")}, cluster.TopicPartition{Topic: "t"}
-		b.lostEnds = register
+		b.recovery.EnterLostEnds, b.recovery.LatestLostEnd = register.Enter, register.Latest
 		electUncleanly := func(epoch int32) *kmsg.LeaderAndISRResponse {
 			req := leaderAndISRRequest(7, leadState{topic: "t", leader: 1, le: epoch, isr: []int32{1}, replicas: []int32{1, 2}})
 			req.TopicStates[0].PartitionStates[0].UnknownTags.Set(cluster.ChosenLeaderTag, []byte{byte(cluster.Unclean)})
@@ -73,7 +73,7 @@ func TestOnlyItsOwnMarkerEndsAnOpenTransaction(t *testing.T) {
 			t.Fatalf("the first epoch gets %v, and the next one %v", first, next)
 		}
 		b.lead(leadState{topic: "t", leader: 1, le: 1, isr: []int32{1}})
-		b.lostEnds = &fakeLostEnds{latest: &cluster.LostEnd{Epoch: 1, End: 1}}
+		b.recovery.LatestLostEnd = (&fakeLostEnds{latest: &cluster.LostEnd{Epoch: 1, End: 1}}).Latest
 		open := b.UnfinishedTransactions()[0]
 		commit := record.EndTxnMarker{ProducerID: 7, Type: record.Commit}
 		result, _ := b.appendOne(&AppendRequest{Origin: record.Coordinator}, &AppendPartition{TP: open.TP, Records: commit.Batch()})

@@ -39,7 +39,8 @@ type Hooks struct {
 	LogFailed func()
 }
 
-// Options configure a Manager. Hooks is optional. Other fields are required unless their comments say otherwise.
+// Options configure a Manager. Hooks and Recovery are optional. Other fields are required unless their comments say
+// otherwise.
 type Options struct {
 	Config      *config.Broker
 	Versions    Versions // zero: derived from Config.InterBrokerProtocol
@@ -60,14 +61,7 @@ type Options struct {
 	LeaderThrottle, FollowerThrottle *quota.Replication
 	// LogDirMoveRate returns the current limit for moves between log dirs, in bytes per second. nil means no limit.
 	LogDirMoveRate func() int64
-	// AwaitsMarkers reports whether a partition must refuse transactional batches, because it lacks the markers of
-	// transactions that ended while its topic was deleted. It may be nil.
-	AwaitsMarkers func(id cluster.TopicID, partition int32) bool
-	// AwaitsMerge reports whether a restored topic must refuse producers, see merge_gate.go. It may be nil.
-	AwaitsMerge func(topic string, id cluster.TopicID) bool
-	// LostEnds and Purges may be nil.
-	LostEnds LostEnds
-	Purges   Purges
+	Recovery       Recovery
 	// Undoes reports whether all brokers replicate hidden records. It may be nil, and must not block.
 	Undoes func() bool
 	// HasEligible reports whether all brokers know eligible replicas. It may be nil, and must not block.
@@ -91,11 +85,9 @@ type Manager struct {
 	counters counters
 	topics   topicTable
 
-	unannounced   unannounced
-	awaitsMarkers func(cluster.TopicID, int32) bool
-	lostEnds      LostEnds
-	purges        Purges
-	removedCuts   removedCuts
+	unannounced unannounced
+	recovery    Recovery
+	removedCuts removedCuts
 
 	timers   *timerQueue
 	produces *purgatory
@@ -163,8 +155,8 @@ func New(o Options) (*Manager, error) {
 	m := &Manager{
 		failures: o.Logs.Failures(),
 		throttle: o.FollowerThrottle,
-		cfg:      o.Config, versions: o.Versions, logs: o.Logs, metadata: o.Metadata, brokerEpoch: o.BrokerEpoch, registered: o.Registered, hooks: o.Hooks, awaitsMarkers: o.AwaitsMarkers, log: o.Log,
-		timers: newTimerQueue(), isr: newAlterPartitions(o), lostEnds: o.LostEnds, purges: o.Purges,
+		cfg:      o.Config, versions: o.Versions, logs: o.Logs, metadata: o.Metadata, brokerEpoch: o.BrokerEpoch, registered: o.Registered, hooks: o.Hooks, log: o.Log,
+		timers: newTimerQueue(), isr: newAlterPartitions(o), recovery: o.Recovery.complete(),
 	}
 	m.topics.topics = map[string]*topicStats{}
 	m.unannounced.topics, m.unannounced.names = map[string]*unannouncedTopic{}, map[cluster.TopicID]string{}
@@ -179,7 +171,7 @@ func New(o Options) (*Manager, error) {
 		self: o.Config.ID, lagMax: o.Config.ReplicaLagTimeMax, logs: o.Logs, metadata: o.Metadata, isr: m.isr, counters: &m.counters, throttle: o.LeaderThrottle,
 		changes:            m.changes,
 		rackAware:          o.Config.RackAwareReads(),
-		awaitsMerge:        o.AwaitsMerge,
+		awaitsMerge:        m.recovery.AwaitsMerge,
 		undoes:             func() bool { return o.Undoes != nil && o.Undoes() },
 		hasEligible:        func() bool { return o.HasEligible != nil && o.HasEligible() },
 		highWatermarkMoved: m.wakeAll,

@@ -14,5 +14,5 @@ var errAwaitsMerge = &commitlog.Error{Code: cluster.LeaderNotAvailable,
 // awaitsMerge reports whether a client's batch must be refused with errAwaitsMerge.
 func (p *Partition) awaitsMerge(log *commitlog.Log) bool {
 	_, epoch := p.leadership()
-	return epoch >= cluster.RestorationRise && p.env.awaitsMerge != nil && p.env.awaitsMerge(p.tp.Topic, log.TopicID())
+	return epoch >= cluster.RestorationRise && p.env.awaitsMerge(p.tp.Topic, log.TopicID())
 }

@@ -84,7 +84,7 @@ type environment struct {
 	rackAware   bool
 	undoes      func() bool // see Options.Undoes
 	hasEligible func() bool // see Options.HasEligible
-	// awaitsMerge is Options.AwaitsMerge.
+	// awaitsMerge is Recovery.AwaitsMerge.
 	awaitsMerge func(topic string, id cluster.TopicID) bool
 	// highWatermarkMoved is called without locks when a high watermark has advanced outside an append, or when the
 	// ISR has changed.

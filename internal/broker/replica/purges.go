@@ -11,16 +11,10 @@ import (
 // start from the stored purge before it leads (makeLeader). A follower serves no consumer until it has its leader's
 // start (followerServes).
 
-// Purges returns a function with the last purge of each partition. With reread it has all that were stored before the
-// call. Otherwise it may lack those of the last moments, and the call neither blocks nor fails.
-type Purges func(reread bool) (func(cluster.TopicID, int32) cluster.Purge, error)
-
 // findPurges gives the steps in which this broker leads the last purges of their partitions.
 func (m *Manager) findPurges(steps []step) error {
-	if m.purges == nil {
-		return nil
-	}
-	purgeOf, err := m.purges(slices.ContainsFunc(steps, func(s step) bool { return s.leads(m.cfg.ID) && s.wasAway() }))
+	reread := slices.ContainsFunc(steps, func(s step) bool { return s.leads(m.cfg.ID) && s.wasAway() })
+	purgeOf, err := m.recovery.Purges(reread)
 	if err != nil {
 		return fmt.Errorf("read the purges: %w", err)
 	}

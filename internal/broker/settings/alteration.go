@@ -23,7 +23,7 @@ type Alteration struct {
 	Err cluster.APIError
 }
 
-// Write is a valid change of stored settings. Manager.Before may add conditions, or refuse it with an error of the
+// Write is a valid change of stored settings. BeforeWrites may add conditions, or refuse it with an error of the
 // store.
 type Write struct {
 	Entity
@@ -34,10 +34,10 @@ type Write struct {
 	Err        error
 }
 
-// write applies the groups of the writes that Before does not refuse.
+// write applies the groups of the writes that BeforeWrites does not refuse.
 func (m *Manager) write(ctx context.Context, writes []*Write, groups []*coord.AtomicGroup) {
-	if m.Before != nil {
-		m.Before(ctx, writes)
+	if m.Recovery.BeforeWrites != nil {
+		m.Recovery.BeforeWrites(ctx, writes)
 	}
 	for i, w := range writes {
 		groups[i].Ops, groups[i].Err = append(groups[i].Ops, w.Conditions...), w.Err

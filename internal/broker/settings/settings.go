@@ -50,11 +50,10 @@ func user(name string) Entity { return Entity{coord.UserConfigs, coord.SanitizeN
 
 // Manager reads and changes settings in the store. Its methods may block and are safe for concurrent use.
 type Manager struct {
-	Log    *slog.Logger
-	Config *config.Dynamic
-	Store  coord.Store
-	// Before, if set, is called before Alter writes settings.
-	Before func(context.Context, []*Write)
+	Log      *slog.Logger
+	Config   *config.Dynamic
+	Store    coord.Store
+	Recovery Recovery
 }
 
 // alterEntity passes the present settings of a user, client id, address or group to change, and writes the result

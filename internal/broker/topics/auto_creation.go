@@ -117,7 +117,7 @@ func (a *AutoCreation) begin(names []string, codes map[string]cluster.ErrorCode)
 		default:
 			a.inFlight[name] = true
 			c := &Creation{NewTopic: a.newTopic(name)}
-			c.inherits, c.origin.AutoCreated = !c.Essential, !c.Essential && a.topics.merges()
+			c.inherits, c.origin.AutoCreated = !c.Essential, !c.Essential && a.topics.Recovery.Merges()
 			items = append(items, c)
 		}
 	}

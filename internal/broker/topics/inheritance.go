@@ -17,10 +17,10 @@ func (m *Manager) inheritPartitions(ctx context.Context, items []*Creation, foun
 			names = append(names, c.Name)
 		}
 	}
-	if len(names) == 0 || m.ChosenPartitions == nil {
+	if len(names) == 0 {
 		return nil
 	}
-	chosen, err := m.ChosenPartitions(ctx, names)
+	chosen, err := m.Recovery.ChosenPartitions(ctx, names)
 	for _, c := range items {
 		if n := chosen[c.Name]; c.inherits && n > 0 {
 			c.Partitions = int32(n)
@@ -32,7 +32,7 @@ func (m *Manager) inheritPartitions(ctx context.Context, items []*Creation, foun
 
 // noteDefault stores with a new topic that its creator has left the number of partitions to the broker.
 func (m *Manager) noteDefault(c *Creation, partitions int) {
-	if m.wholeMerges() {
+	if m.Recovery.WholeMerges() {
 		c.origin.DefaultPartitions = partitions
 	}
 }

@@ -24,25 +24,14 @@ type Options struct {
 	Config     *config.Dynamic
 	Cache      *metadata.Cache
 	Store      coord.Store
-	Controller Controller     // of this broker
-	Limit      PartitionLimit // optional
+	Controller Controller // of this broker
+	Recovery   Recovery   // optional
+	// DefaultPartitionsMax applies if klamm.partitions.max is 0. It may be 0 for no limit.
+	DefaultPartitionsMax int
 	// LikeKafka4 is optional, see coord.Versions.IsLikeKafka4.
 	LikeKafka4 func() bool
-	Merging
 	// IgnoresCase is set if two topics whose names differ only in case would share their directories.
 	IgnoresCase bool
-}
-
-// Merging has the parts for topics that take the names of deleted ones. All are optional.
-type Merging struct {
-	// Merges and WholeMerges are coord.Versions.HasMerges and HasWholeMerges.
-	Merges, WholeMerges func() bool
-	// ChosenPartitions returns the numbers of partitions that somebody had chosen for topics in the trash, by name.
-	ChosenPartitions func(ctx context.Context, names []string) (map[string]int, error)
-	// CheckCopy returns an error unless the replicas of a merge can take its records.
-	CheckCopy func(context.Context, Copy) cluster.APIError
-	// Withhold makes all groups give up a topic, and returns those that have not done so yet.
-	Withhold func(ctx context.Context, topic string) (groups []string, _ error)
 }
 
 // Controller is the part of this broker's controller module that a Manager needs. Its methods are safe for concurrent
@@ -76,7 +65,10 @@ type Manager struct {
 }
 
 // New returns a Manager. It has no goroutine of its own.
-func New(o Options) *Manager { return &Manager{Options: o} }
+func New(o Options) *Manager {
+	o.Recovery = o.Recovery.complete()
+	return &Manager{Options: o}
+}
 
 // Charge charges the client's quota for a number of partition mutations (KIP-599). It returns the error if the quota is
 // exceeded. A nil Charge allows everything.

@@ -23,22 +23,8 @@ const (
 	reachedFor = time.Minute
 )
 
-// PartitionLimit configures klamm.partitions.max. A request of a hundred bytes can create partitions that take
+// PartitionUsage is the state of klamm.partitions.max. A request of a hundred bytes can create partitions that take
 // gigabytes on every broker, also after a restart. Kafka has no such limit; KIP-578 proposed one.
-type PartitionLimit struct {
-	Default int   // applies if the setting is 0; 0 for no limit
-	Trash   Trash // nil for none
-}
-
-// Trash has the deleted topics, which take a part of the limit. Most give it up to new partitions, and do not count.
-type Trash interface {
-	// StayingPartitions returns the part that the others take.
-	StayingPartitions() int
-	// MakeRoom reports that the metadata has new partitions of a topic. It must not block.
-	MakeRoom(topic string, limit int)
-}
-
-// PartitionUsage is the state of klamm.partitions.max.
 type PartitionUsage struct {
 	Used, Max int
 	Reached   bool // there is no room, or a request was refused recently
@@ -62,20 +48,13 @@ func (m *Manager) PartitionUsage() PartitionUsage {
 
 func (m *Manager) usageLocked() PartitionUsage {
 	return PartitionUsage{
-		Used: m.Cache.Image().PartitionCount() + m.reserved.partitions + m.trashedShare(),
+		Used: m.Cache.Image().PartitionCount() + m.reserved.partitions + m.Recovery.StayingPartitions(),
 		Max:  m.partitionsMax(),
 	}
 }
 
 func (m *Manager) partitionsMax() int {
-	return cmp.Or(m.Config.Broker().PartitionsMax, m.Limit.Default, math.MaxInt32)
-}
-
-func (m *Manager) trashedShare() int {
-	if m.Limit.Trash == nil {
-		return 0
-	}
-	return m.Limit.Trash.StayingPartitions()
+	return cmp.Or(m.Config.Broker().PartitionsMax, m.DefaultPartitionsMax, math.MaxInt32)
 }
 
 // admission decides whether the partitions of one request may be written.
@@ -145,7 +124,7 @@ func (a *admission) reserve(partitions int, p priority) cluster.APIError {
 }
 
 func (a *admission) checkLocked(partitions int, p priority) cluster.APIError {
-	u, trashed := a.manager.usageLocked(), a.manager.trashedShare()
+	u, trashed := a.manager.usageLocked(), a.manager.Recovery.StayingPartitions()
 	room := u.Max - u.Used - a.validated
 	if p == restored {
 		room += u.Max/restorationShare + trashed
@@ -188,8 +167,8 @@ func (m *Manager) releaseAfterWrite(topic string, added, total int, p priority, 
 	}
 	m.Cache.Await([]string{topic}, time.Now().Add(announceTimeout), isAnnounced, func(exists bool) {
 		m.release(added)
-		if exists && p == ordinary && m.Limit.Trash != nil {
-			m.Limit.Trash.MakeRoom(topic, m.partitionsMax())
+		if exists && p == ordinary {
+			m.Recovery.MakeRoom(topic, m.partitionsMax())
 		}
 	})
 }

@@ -102,9 +102,9 @@ func (t *Stored) isAutoCreated() bool { return t.own.Value.IsAutoCreated(t.Topic
 
 // checkMerge checks that the client may merge the topic with a name into a restored one.
 func (m *Manager) checkMerge(c *Creation, present *Stored) cluster.APIError {
-	version, isReady := int32(coord.VersionMerge), m.merges()
+	version, isReady := int32(coord.VersionMerge), m.Recovery.Merges()
 	if !present.isAutoCreated() {
-		version, isReady = coord.VersionResets, m.wholeMerges()
+		version, isReady = coord.VersionResets, m.Recovery.WholeMerges()
 	}
 	switch {
 	case !present.isAutoCreated() && !c.names(present), cluster.IsInternalTopic(c.Name):
@@ -143,9 +143,6 @@ func (m *Manager) checkSuccessor(ctx context.Context, name string, deleted coord
 	}
 	return m.protected(name, present)
 }
-
-func (m *Manager) merges() bool      { return m.Merges != nil && m.Merges() }
-func (m *Manager) wholeMerges() bool { return m.WholeMerges != nil && m.WholeMerges() }
 
 // beginMerge returns the writes that reserve a name and delete its stand-in.
 func (m *Manager) beginMerge(ctx context.Context, c *Creation, topic coord.TrashNode, standIn *Stored) []coord.Op {
@@ -192,7 +189,7 @@ func (m *Manager) replacementWrites(v *creationValidator, r *restoration, presen
 		return nil
 	}
 	offsets, hasGroups := v.image.Topic(cluster.GroupOffsetsTopic)
-	if !hasGroups || !m.merges() {
+	if !hasGroups || !m.Recovery.Merges() {
 		return ops
 	}
 	for _, p := range offsets.Partitions {

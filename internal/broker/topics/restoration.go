@@ -202,8 +202,9 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	for n, a := range r.assignments {
 		c.Replicas[n] = a.Replicas[:len(a.Replicas)-len(a.Removing)] // the target is first
 	}
-	if c.merges(present) && m.CheckCopy != nil {
-		c.Err = m.CheckCopy(ctx, Copy{Name: c.Name, From: present.Topic, To: coord.Topic{ID: c.ID, Partitions: r.assignments}})
+	if c.merges(present) {
+		restored := coord.Topic{ID: c.ID, Partitions: r.assignments}
+		c.Err = m.Recovery.CheckCopy(ctx, Copy{Name: c.Name, From: present.Topic, To: restored})
 	}
 	if !c.Err.Failed() && c.beginsReplacement(r, present, v.validateOnly) {
 		c.Err = m.awaitRevocation(ctx, c)

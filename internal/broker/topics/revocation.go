@@ -33,10 +33,10 @@ func (c *Creation) beginsReplacement(r *restoration, present *Stored, validateOn
 // awaitRevocation returns an error while a member may still have a partition of the topic with the name. It then marks
 // the item for another attempt.
 func (m *Manager) awaitRevocation(ctx context.Context, c *Creation) cluster.APIError {
-	if m.Withhold == nil || !m.merges() {
+	if !m.Recovery.Merges() {
 		return cluster.APIError{}
 	}
-	holding, err := m.Withhold(ctx, c.Name)
+	holding, err := m.Recovery.Withhold(ctx, c.Name)
 	c.awaitsGroups = err != nil || len(holding) > 0
 	switch {
 	case err != nil:

@@ -125,7 +125,7 @@ func (r *Register) read(ctx context.Context) error {
 	return nil
 }
 
-// Enter implements replica.LostEnds.
+// Enter stores lost ends. Latest knows them afterwards.
 func (r *Register) Enter(ends []cluster.LostEnd) error {
 	versions := r.o.Versions()
 	if versions.Usable() < coord.VersionMerge {

@@ -106,7 +106,7 @@ func lowestEnds(losses []*loss) map[cluster.TopicPartition]cluster.LostEnd {
 	return ends
 }
 
-// Latest implements replica.LostEnds.
+// Latest returns the last lost end of a partition, or nil.
 func (r *Register) Latest(tp cluster.TopicPartition, id cluster.TopicID) *cluster.LostEnd {
 	e, _ := r.view.Load().latest(tp, id)
 	return e.LostEnd
@@ -128,13 +128,14 @@ func (r *Register) Restored(tp cluster.TopicPartition, id cluster.TopicID) *clus
 // InDoubt reports whether a partition of __transaction_state has lost its end, and has not been reconciled.
 func (r *Register) InDoubt(partition int32) bool { return r.view.Load().inDoubt[partition] }
 
-// AwaitsReset implements coordinator.LostEnds.
+// AwaitsReset reports whether the groups of a partition of __consumer_offsets still need a reset of their positions in
+// a topic, or in any topic if that is "".
 func (r *Register) AwaitsReset(partition int32, topic string) bool {
 	pending := r.view.Load().pending[cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: partition}]
 	return slices.ContainsFunc(pending, func(l *loss) bool { return topic == "" || l.topics[topic] })
 }
 
-// EndSince implements coordinator.LostEnds.
+// EndSince returns the lowest end at which a partition has continued since a time of day, if it has lost its end.
 func (r *Register) EndSince(id cluster.TopicID, partition int32, ms int64) (lowest int64, lost bool) {
 	for _, e := range r.view.Load().ends[partitionKey{id: id, partition: partition}] {
 		if e.loss.AtMs >= ms && (!lost || e.End < lowest) {

@@ -28,7 +28,7 @@ func (s *Service) hasErasures() bool { return s.o.Versions().Usable() >= coord.V
 // purgesTimeout limits the read for which an election waits. After a start it may have to load all entries.
 const purgesTimeout = 10 * time.Second
 
-// Purges implements replica.Purges.
+// Purges implements replica.Recovery.Purges.
 func (s *Service) Purges(reread bool) (_ func(cluster.TopicID, int32) cluster.Purge, err error) {
 	v := s.journal.known()
 	if reread {

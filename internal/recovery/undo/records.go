@@ -64,9 +64,9 @@ func (s *Service) ownSettings(ctx context.Context, ids map[string]cluster.TopicI
 	return out, nil
 }
 
-// BeforeSettings implements settings.Manager.Before. The Service may be nil.
+// BeforeSettings implements settings.Recovery.BeforeWrites.
 func (s *Service) BeforeSettings(ctx context.Context, writes []*settings.Write) {
-	if s == nil || !s.isOn() {
+	if !s.isOn() {
 		return
 	}
 	readDefaults := sync.OnceValues(func() (view, error) { return s.readDefaults(ctx) })

@@ -249,7 +249,7 @@ func (b *broker) set(key, value string) {
 	if value == "" {
 		a.Changes[0].Op = config.Delete
 	}
-	m := settings.Manager{Log: b.o.Log, Config: b.o.Config, Store: b.o.Store, Before: b.BeforeSettings}
+	m := settings.Manager{Log: b.o.Log, Config: b.o.Config, Store: b.o.Store, Recovery: settings.Recovery{BeforeWrites: b.BeforeSettings}}
 	purges := b.w.purges
 	m.Alter(b.w.user(), []*settings.Alteration{a}, false)
 	if b.w.purges != purges && a.Kind == coord.BrokerConfigs { // that purge may have made it final for the topic

@@ -261,8 +261,8 @@ func (s *Service) hideGivenUp(ctx context.Context, v view) error {
 	return s.o.Logs.Retainer().Check(ctx, slices.Collect(maps.Keys(logs)))
 }
 
-// storeRemovals tells the entries what this broker has removed without them, at some times. Its replicas would otherwise
-// lack records after an undo.
+// storeRemovals tells the entries what this broker has removed without them, at some times. Its replicas would
+// otherwise lack records after an undo.
 func (s *Service) storeRemovals(ctx context.Context, v view, removals map[commitlog.EarlyRemoval]int64) error {
 	if len(removals) == 0 {
 		return nil

@@ -94,8 +94,8 @@ type Deps struct {
 	State *budget.State
 	// IgnoresCase is that of topics.Options.
 	IgnoresCase bool
-	// Partitions is optional. It limits the partitions that clients create.
-	Partitions topics.PartitionLimit
+	// DefaultPartitionsMax is that of topics.Options.
+	DefaultPartitionsMax int
 	// Authorizer is optional: without one, every client may do everything.
 	Authorizer *authorizer.Authorizer
 	// Tokens is optional: without a secret for tokens it is nil.
@@ -104,7 +104,9 @@ type Deps struct {
 	Own OwnRequests
 	// Restores is optional.
 	Restores Restores
-	Merging  topics.Merging
+	// TopicRecovery and SettingRecovery are optional. They are passed to the managers of topics and settings.
+	TopicRecovery   topics.Recovery
+	SettingRecovery settings.Recovery
 	// Audit is optional. It is called with the changes of clients, also refused ones. It must not block.
 	Audit func(klammapi.Change)
 	// Undo keeps what requests destroy. It may be nil.
@@ -193,13 +195,14 @@ func New(d Deps) *Handlers {
 	h := &Handlers{
 		rejections: newRejections(), d: d,
 		topics: topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller,
-			Limit: d.Partitions, LikeKafka4: d.LikeKafka4, Merging: d.Merging, IgnoresCase: d.IgnoresCase}),
+			DefaultPartitionsMax: d.DefaultPartitionsMax, LikeKafka4: d.LikeKafka4, Recovery: d.TopicRecovery,
+			IgnoresCase: d.IgnoresCase}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
 		backupLanes: newLanes(d.Log, backupWorkers),
 		searchLanes: newLanes(d.Log, searchWorkers),
 		mergeLanes:  newLanes(d.Log, mergeWorkers),
-		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store, Before: d.Undo.BeforeSettings},
+		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store, Recovery: d.SettingRecovery},
 		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer), lines: newRefusalLimiter()},
 		surveys:     wait.NewTurns(surveysMax),
 		changes:     newChangePace(d.Log),

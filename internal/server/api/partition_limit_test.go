@@ -104,7 +104,7 @@ func TestTheTrashTakesRoomAndRestorationsHaveMore(t *testing.T) {
 	inBubble(t, eightPartitions, func(b *testBroker) {
 		first, second := b.trashed(4), b.trashed(4)
 		trash := &fakeTrash{staying: 2}
-		b.h.topics.Limit.Trash = trash
+		b.h.topics.Recovery.StayingPartitions, b.h.topics.Recovery.MakeRoom = trash.StayingPartitions, trash.MakeRoom
 		b.wantCreations(createRequest(1000, newTopic("a", 7, 1), newTopic("b", 6, 1)), cluster.PolicyViolation, cluster.None)
 		b.wantCreations(createRequest(1000, first("c"), second("d")), cluster.None, cluster.PolicyViolation)
 		same(t, []string{"b within 8"}, trash.gaveWayTo)
@@ -125,7 +125,7 @@ func (f *fakeTrash) MakeRoom(topic string, limit int) {
 func TestTheTrashOnlyGivesWayToPartitionsThatExist(t *testing.T) {
 	inBubble(t, eightPartitions, func(b *testBroker) {
 		trash := &fakeTrash{}
-		b.h.topics.Limit.Trash = trash
+		b.h.topics.Recovery.StayingPartitions, b.h.topics.Recovery.MakeRoom = trash.StayingPartitions, trash.MakeRoom
 		b.wantCreations(validating(createRequest(1000, newTopic("validated", 8, 1))), cluster.None)
 		b.wantCreations(createRequest(1000, newTopic("large", 9, 1), newTopic("replicated", 8, 9)),
 			cluster.PolicyViolation, cluster.InvalidReplicationFactor)

@@ -24,7 +24,7 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except Memory, State, Restores, LostEnds and the functions are required.
+// Options configure a Coordinator. All fields except Memory, State, Recovery and the functions are required.
 type Options struct {
 	Log        *slog.Logger
 	Config     *config.Dynamic
@@ -34,12 +34,7 @@ type Options struct {
 	Memory     *budget.Budget // limits the answer to a leader
 	State      *budget.State  // counts and limits offsets and members
 	Topics     shard.Topics
-	// KeepOffsets, if set, receives the offsets that are removed with a topic, and their partition of
-	// __consumer_offsets. It must not block. It calls saved, on any goroutine, when the log no longer needs to have
-	// them.
-	KeepOffsets func(partition int32, offsets []group.DroppedOffset, saved func())
-	Restores    Restores
-	LostEnds    LostEnds
+	Recovery   Recovery
 	// SawNewGroup is called for each record of a consumer group or a share group that is loaded or written. It must not
 	// block.
 	SawNewGroup func()
@@ -57,6 +52,7 @@ type Coordinator struct {
 
 // New returns a coordinator. It accepts requests when Run is running and a leadership was announced.
 func New(o Options) *Coordinator {
+	o.Recovery = o.Recovery.complete()
 	c := &Coordinator{o: o}
 	c.shards = shard.New(shard.Options{
 		Log: o.Log, Topic: cluster.GroupOffsetsTopic, Replicas: o.Replicas, Clock: o.Replicas.Clock,

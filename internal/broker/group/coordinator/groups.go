@@ -168,11 +168,7 @@ func (s *groups) step(ev group.Event) {
 // keepOffsets passes dropped offsets on, and tells the core when they are saved.
 func (s *groups) keepOffsets(e group.OffsetsDropped) {
 	saved := func() { s.Post(func() { s.step(group.OffsetsSaved{TopicID: e.TopicID}) }) }
-	if s.c.o.KeepOffsets == nil {
-		saved()
-		return
-	}
-	s.c.o.KeepOffsets(s.TP().Partition, e.Offsets, saved)
+	s.c.o.Recovery.KeepOffsets(s.TP().Partition, e.Offsets, saved)
 }
 
 // note logs and counts changes of groups. Groups that only store offsets are logged at the debug level.

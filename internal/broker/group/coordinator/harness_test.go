@@ -139,7 +139,7 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 	b.logs.Retainer().SetKeeper(commitlogtest.NoUndo{Leads: b.replicas.Leads})
 	b.Coordinator = New(Options{Log: log, Config: dynamic, Cache: b.cache, Replicas: b.replicas,
 		Topics: storedTopics{b: b},
-		KeepOffsets: func(_ int32, offsets []group.DroppedOffset, saved func()) {
+		Recovery: Recovery{KeepOffsets: func(_ int32, offsets []group.DroppedOffset, saved func()) {
 			if b.dropped != nil {
 				b.dropped <- offsets
 			}
@@ -148,7 +148,7 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 			} else {
 				b.saving <- saved
 			}
-		}})
+		}}})
 	for _, run := range []func(context.Context) error{b.replicas.Run, b.logs.Run, b.cache.Run, b.Run} {
 		b.running.Go(func() { _ = run(b.ctx) })
 	}

@@ -33,9 +33,7 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 			s.step(e)
 		}
 		s.loaded, s.ended, s.loadedAt = true, nil, clock.Nanos()
-		if s.c.o.Restores != nil {
-			s.c.o.Restores.NoteLoad()
-		}
+		s.c.o.Recovery.NoteLoad()
 		s.step(group.PartitionsDeleted{Partitions: gone})
 		s.step(group.Loaded{})
 		if len(ids)+len(replaced) > 0 {

@@ -7,24 +7,12 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// LostEnds knows the partitions that have lost their ends. Its methods must not block.
-type LostEnds interface {
-	// AwaitsReset reports whether the groups of a partition of __consumer_offsets still need a ResetPositions for a
-	// topic, or for any topic if that is "". Their requests wait like those for a restored topic.
-	AwaitsReset(partition int32, topic string) bool
-	// EndSince returns the lowest end at which a partition has continued since a time of day, if it has lost its end.
-	EndSince(id cluster.TopicID, partition int32, ms int64) (end int64, lost bool)
-}
-
 // withinLogs lowers restored offsets that have missed a ResetPositions in the trash.
 func (s *groups) withinLogs(c group.Commit) group.Commit {
-	if s.c.o.LostEnds == nil {
-		return c
-	}
 	c.Offsets = slices.Clone(c.Offsets)
 	for i := range c.Offsets {
 		o := &c.Offsets[i]
-		end, lost := s.c.o.LostEnds.EndSince(o.TopicID, o.Partition, o.CommitTimestamp)
+		end, lost := s.c.o.Recovery.EndSince(o.TopicID, o.Partition, o.CommitTimestamp)
 		if lost && o.CommitTimestamp != group.NeverCommitted {
 			o.Offset, o.LeaderEpoch = cluster.WithinLog(o.Offset, o.LeaderEpoch, end)
 		}

@@ -19,14 +19,6 @@ const (
 	holdPoll = 5 * time.Millisecond
 )
 
-// Restores knows the restored topics whose offsets are not back yet. Its methods must not block.
-type Restores interface {
-	// AwaitsRestore reports whether a request must wait.
-	AwaitsRestore(group.RestoreQuery) bool
-	// NoteLoad is called when the groups of a partition are loaded.
-	NoteLoad()
-}
-
 // heldRequest is a request that may have to wait for a restore.
 type heldRequest struct {
 	group.Request
@@ -37,7 +29,7 @@ type heldRequest struct {
 
 // hold keeps a request if it must wait, and reports whether it did. The commits of a client stay in their order.
 func (s *groups) hold(r heldRequest) bool {
-	if !s.loaded || s.c.o.Restores == nil || !s.mustWait(r) {
+	if !s.loaded || !s.mustWait(r) {
 		return false
 	}
 	if len(s.held) == shard.RequestsMax {
@@ -78,14 +70,14 @@ func (s *groups) mustWait(r heldRequest) bool {
 		return !e.Restored && (s.heldCommits[r.committer()] ||
 			slices.ContainsFunc(e.Offsets, func(o group.CommitOffset) bool { return awaits(o.Topic) }))
 	case share.Heartbeat: // it would give a topic that is new to the group its start offsets
-		return s.c.o.Restores.AwaitsRestore(q)
+		return s.c.o.Recovery.AwaitsRestore(q)
 	}
 	return false
 }
 
 // awaitsReset reports whether a restore or a lost log end has yet to change the offsets that a request needs.
 func (s *groups) awaitsReset(q group.RestoreQuery) bool {
-	return s.c.o.LostEnds != nil && s.c.o.LostEnds.AwaitsReset(q.Partition, q.Topic) || s.c.o.Restores.AwaitsRestore(q)
+	return s.c.o.Recovery.AwaitsLostEnd(q.Partition, q.Topic) || s.c.o.Recovery.AwaitsRestore(q)
 }
 
 // releaseHeld serves the held requests that need not wait any longer.

@@ -24,12 +24,11 @@ import (
 	"klamm/internal/broker/shard"
 	"klamm/internal/broker/txn"
 	"klamm/internal/broker/txn/producerid"
-	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except State, HasLostEnd and SharedWithKafka are required.
+// Options configure a Coordinator. All fields except State, Recovery and SharedWithKafka are required.
 type Options struct {
 	Log         *slog.Logger
 	Config      *config.Dynamic
@@ -41,15 +40,9 @@ type Options struct {
 	// State counts and limits the transactional ids.
 	State *budget.State
 	// Dial connects to a broker on the inter-broker listener.
-	Dial   func(ctx context.Context, broker cluster.BrokerID) (Conn, error)
-	Topics shard.Topics
-	// KeepMarker saves the marker for a deleted topic that can be restored. It reports whether the transaction may
-	// complete. state and epoch identify the coordinator.
-	KeepMarker func(ctx context.Context, topic string, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition,
-		epoch cluster.LeaderEpoch) (bool, error)
-	// HasLostEnd reports whether a partition of __transaction_state still needs a txn.Reconcile for its own log. It must
-	// not block.
-	HasLostEnd func(partition int32) bool
+	Dial     func(ctx context.Context, broker cluster.BrokerID) (Conn, error)
+	Topics   shard.Topics
+	Recovery Recovery
 	// SharedWithKafka is passed to txn.Config.
 	SharedWithKafka bool
 }
@@ -86,6 +79,7 @@ type Coordinator struct {
 
 // New returns a coordinator. It accepts requests when Run is running and a leadership was announced.
 func New(o Options) *Coordinator {
+	o.Recovery = o.Recovery.complete()
 	c := &Coordinator{o: o}
 	c.markers = newMarkerSender(c)
 	c.shards = shard.New(shard.Options{

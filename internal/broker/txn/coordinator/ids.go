@@ -229,7 +229,7 @@ func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster
 	for _, tp := range partitions {
 		kept.Partitions = append(kept.Partitions, tp.Partition)
 	}
-	a.Gone, err = s.c.o.KeepMarker(ctx, topic, id, kept, s.TP(), cluster.LeaderEpoch(m.CoordinatorEpoch))
+	a.Gone, err = s.c.o.Recovery.KeepMarker(ctx, topic, id, kept, s.TP(), cluster.LeaderEpoch(m.CoordinatorEpoch))
 	return a, err
 }
 

@@ -20,7 +20,7 @@ func (c *Coordinator) AskPartition(partition int32, r txn.Request, done func(any
 	s.ask("", r, done)
 }
 
-func (s *ids) hasLostEnd() bool { return s.c.o.HasLostEnd != nil && s.c.o.HasLostEnd(s.TP().Partition) }
+func (s *ids) hasLostEnd() bool { return s.c.o.Recovery.HasLostEnd(s.TP().Partition) }
 
 // followDoubt keeps the core in doubt as long as the loss of its log's end is not reconciled, and reports whether it
 // is. If the broker learns of a loss late, the partition is loaded again.

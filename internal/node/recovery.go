@@ -1,0 +1,57 @@
+package node
+
+import (
+	"klamm/internal/broker/group/coordinator"
+	"klamm/internal/broker/lifecycle"
+	"klamm/internal/broker/replica"
+	"klamm/internal/broker/settings"
+	"klamm/internal/broker/topics"
+	txncoordinator "klamm/internal/broker/txn/coordinator"
+)
+
+// The parts of the broker do not import recovery. Each declares in its own recovery.go what it asks, and this file says
+// who answers.
+
+func (b *member) registrationRecovery() lifecycle.Recovery {
+	return lifecycle.Recovery{CompareStore: b.storeWitness.Compare}
+}
+
+func (b *storage) replicaRecovery() replica.Recovery {
+	return replica.Recovery{
+		AwaitsMarkers: b.later.awaitsMarkers,
+		AwaitsMerge:   b.later.awaitsMerge,
+		Purges:        b.later.purges,
+		EnterLostEnds: b.losses.Enter,
+		LatestLostEnd: b.losses.Latest,
+	}
+}
+
+func (b *storage) groupRecovery() coordinator.Recovery {
+	return coordinator.Recovery{
+		KeepOffsets:   b.trash.KeepOffsets,
+		NoteLoad:      b.trash.NoteLoad,
+		AwaitsRestore: b.trash.AwaitsRestore,
+		AwaitsLostEnd: b.losses.AwaitsReset,
+		EndSince:      b.losses.EndSince,
+	}
+}
+
+func (b *storage) transactionRecovery() txncoordinator.Recovery {
+	return txncoordinator.Recovery{KeepMarker: b.trash.KeepMarker, HasLostEnd: b.losses.InDoubt}
+}
+
+func (b *service) topicRecovery() topics.Recovery {
+	return topics.Recovery{
+		StayingPartitions: b.trash.StayingPartitions,
+		MakeRoom:          b.trash.MakeRoom,
+		ChosenPartitions:  b.trash.ChosenPartitions,
+		Merges:            b.hasMerges,
+		WholeMerges:       b.hasWholeMerges,
+		CheckCopy:         b.merges.CheckCopy,
+		Withhold:          b.merges.Withhold,
+	}
+}
+
+func (b *service) settingRecovery() settings.Recovery {
+	return settings.Recovery{BeforeWrites: b.undo.BeforeSettings}
+}
