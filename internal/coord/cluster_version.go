@@ -208,8 +208,8 @@ func (v Versions) HasEligibleReplicas() bool { return v.Usable() >= VersionMerge
 // HasBucketFrames reports whether all brokers read version 2 of the backup's objects.
 func (v Versions) HasBucketFrames() bool { return v.Usable() >= VersionMerge }
 
-// HasUndoFloors reports whether an undo entry can give up a part of its records.
-func (v Versions) HasUndoFloors() bool { return v.Usable() >= VersionMerge }
+// HasPartialUndo reports whether an undo entry can give up a part of its records.
+func (v Versions) HasPartialUndo() bool { return v.Usable() >= VersionMerge }
 
 // Require returns an error unless the features of a version work. It says what the named feature waits for.
 func (v Versions) Require(version int32, feature string) cluster.APIError {

@@ -104,9 +104,9 @@ type UndoEntry struct {
 	Before map[string]*string `json:"before,omitempty"`
 	After  map[string]*string `json:"after,omitempty"`
 	Former *config.Retention  `json:"former,omitempty"`
-	// Floors has the offsets below which hidden records have given way to a full disk, by topic id and partition. It
-	// needs Versions.HasUndoFloors, because an earlier release would drop it.
-	Floors map[string]map[int32]int64 `json:"floors,omitempty"`
+	// GivenUpBelow has the offsets below which hidden records have given way to a full disk, by topic id and partition.
+	// It needs Versions.HasPartialUndo, because an earlier release would drop it.
+	GivenUpBelow map[string]map[int32]int64 `json:"floors,omitempty"`
 	// Unread has groups whose committed offsets were below hidden records. The parts have those offsets.
 	Unread []string `json:"unread,omitempty"`
 	Parts  int      `json:"parts"`

@@ -4,6 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 
+	"klamm/internal/base/volume"
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/coordinator"
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/topics"
@@ -26,6 +29,7 @@ type cycles struct {
 	replicas  *replica.Manager
 	leftovers *lifecycle.Leftovers
 	trash     *trash.Trash
+	groups    *coordinator.Coordinator
 	driver    *driver.Driver
 	presence  *lifecycle.Presence
 	audit     *audit.Audit
@@ -66,6 +70,21 @@ func (c *cycles) createOwnTopic(ctx context.Context, t topics.NewTopic) error {
 
 func (c *cycles) createTopic(ctx context.Context, t *topics.Creation, validateOnly bool) {
 	c.handlers.CreateTopic(ctx, t, validateOnly)
+}
+
+// Trash and groups: the coordinator hands over the offsets of deleted topics, and gets those of restored ones back.
+
+func (c *cycles) restoreOffsets(partition int32, offsets []group.DroppedOffset, done func(ok bool)) {
+	c.groups.RestoreOffsets(partition, offsets, done)
+}
+
+func (c *cycles) resetPositions(ctx context.Context, partition int32, e group.ResetPositions) (group.ResetResult, error) {
+	return c.groups.ResetPositions(ctx, partition, e)
+}
+
+// Trash and undo: the undo keeps hidden records in the space of the trash, which decides what gives way.
+func (c *cycles) hiddenRecords(ctx context.Context, v *volume.Volume) (trash.Occupants, error) {
+	return c.undo.Occupants(ctx, v)
 }
 
 // Trash and audit: the audit writes to a topic, and the trash notes its own removals there.

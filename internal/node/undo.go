@@ -19,6 +19,5 @@ func (b *service) newUndo() *undo.Service {
 	for _, topic := range b.rescuedTopics {
 		s.GaveWay(commitlog.EarlyRemoval{Topic: topic})
 	}
-	b.trash.Share(s.Occupants)
 	return s
 }

@@ -16,7 +16,7 @@ import (
 
 func isRestored(t coord.TrashNode) bool { return t.RestoredAs != "" }
 
-// lookAtChanges checks the topics whose records or logs have changed. It returns false if all need a check.
+// lookAtChanges checks the topics whose nodes or logs have changed. It returns false if all need a check.
 func (t *Trash) lookAtChanges(ctx context.Context, w coord.Watcher, failing bool) bool {
 	all := t.checksAll.Swap(false)
 	names, known := w.TakeChildren(coord.TrashPath)
@@ -34,29 +34,29 @@ func (t *Trash) lookAtChanges(ctx context.Context, w coord.Watcher, failing bool
 		}
 		changed[id] = true
 	}
-	companions := t.beginVisits()
-	for _, v := range companions {
-		for _, id := range v.unsaved {
-			changed[id] = true
+	dropped := t.dropped.take()
+	for _, list := range dropped {
+		for _, o := range list.offsets {
+			changed[o.TopicID] = true
 		}
 	}
 	if len(changed) == 0 {
-		return companions.save(ctx, nil) == nil
+		return t.keepOffsets(ctx, dropped, nil) == nil
 	}
 	c, ok := t.readSome(ctx, slices.Collect(maps.Keys(changed)))
 	if !ok {
-		companions.postpone()
+		t.dropped.keep(dropped...)
 		return false
 	}
-	return t.lookAtSome(ctx, c, companions) == nil
+	return t.lookAtSome(ctx, c, dropped) == nil
 }
 
 // someTopics has the state of a check of some topics.
 type someTopics struct {
-	ids     []cluster.TopicID
-	held    []commitlog.HeldLog
-	records []coord.TrashNode // an id without one has no node
-	store   storeState
+	ids   []cluster.TopicID
+	held  []commitlog.HeldLog
+	nodes []coord.TrashNode // an id without one has left the trash
+	store storeState
 }
 
 // readSome reads the state of topics, in the same order as look. ok is false if one of them is no ordinary case.
@@ -73,14 +73,14 @@ func (t *Trash) readSome(ctx context.Context, ids []cluster.TopicID) (c someTopi
 	if reads.Do(ctx, t.o.Store) != nil {
 		return c, false
 	}
-	for i, record := range found {
-		if !record.Exists() {
+	for i, node := range found {
+		if !node.Exists() {
 			continue
 		}
-		if record.Err != nil || record.Value.TopicID != ids[i] || record.Value.RestoredAs != "" {
+		if node.Err != nil || node.Value.TopicID != ids[i] || node.Value.RestoredAs != "" {
 			return c, false
 		}
-		c.records = append(c.records, coord.TrashNode{TrashedTopic: record.Value, Version: record.Stat.Version})
+		c.nodes = append(c.nodes, coord.TrashNode{TrashedTopic: node.Value, Version: node.Stat.Version})
 	}
 	var err error
 	if c.store, err = t.readStoreState(ctx); err != nil {
@@ -91,11 +91,11 @@ func (t *Trash) readSome(ctx context.Context, ids []cluster.TopicID) (c someTopi
 }
 
 // lookAtSome does the work of look for some topics.
-func (t *Trash) lookAtSome(ctx context.Context, c someTopics, companions visits) error {
+func (t *Trash) lookAtSome(ctx context.Context, c someTopics, dropped []droppedList) error {
 	t.view.publishSome(c)
-	t.chosen.update(c.ids, c.records)
-	sizes := make(map[cluster.TopicID]share, len(c.records))
-	for _, topic := range c.records {
+	t.chosen.update(c.ids, c.nodes)
+	sizes := make(map[cluster.TopicID]share, len(c.nodes))
+	for _, topic := range c.nodes {
 		sizes[topic.TopicID] = t.shareOf(topic)
 	}
 	for _, id := range c.ids {
@@ -113,7 +113,8 @@ func (t *Trash) lookAtSome(ctx context.Context, c someTopics, companions visits)
 	}
 	t.awaiting.Store(&awaiting)
 	vouched := t.vouched // it concerns older directories than these
-	err := t.dispose(ctx, c.held, c.records, nil, c.store)
+	err := t.dispose(ctx, c.held, c.nodes, nil, c.store)
 	t.vouched = vouched
-	return errors.Join(err, companions.save(ctx, c.records), t.report(ctx, c.records, here, c.store.registration), t.purge(ctx, c.records))
+	return errors.Join(err, t.keepOffsets(ctx, dropped, c.nodes), t.report(ctx, c.nodes, here, c.store.registration),
+		t.purge(ctx, c.nodes))
 }

@@ -44,7 +44,7 @@ func TestADeletionAndItsPurgeCostTheSameBesideALargeTrash(t *testing.T) {
 	})
 }
 
-func TestNoDataIsRemovedForARecordThatCannotBeDecoded(t *testing.T) {
+func TestNoDataIsRemovedForANodeThatCannotBeDecoded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDeletion(t)
 		d.write(coord.BrokerPath(1), nil)

@@ -55,21 +55,21 @@ func (x *chosenIndex) replace(began int64, topics []coord.TrashNode) {
 	maps.DeleteFunc(x.removed, func(_ string, r removal) bool { return r.at < began })
 }
 
-// update takes the result of a check of some topics. An id without a record has left the trash.
-func (x *chosenIndex) update(ids []cluster.TopicID, records []coord.TrashNode) {
+// update takes the result of a check of some topics. An id without a node has left the trash.
+func (x *chosenIndex) update(ids []cluster.TopicID, nodes []coord.TrashNode) {
 	x.Lock()
 	defer x.Unlock()
-	recorded := map[cluster.TopicID]bool{}
-	for _, t := range records {
-		recorded[t.TopicID] = true
+	inTrash := map[cluster.TopicID]bool{}
+	for _, t := range nodes {
+		inTrash[t.TopicID] = true
 	}
 	for _, id := range ids {
-		if name, known := x.names[id]; known && !recorded[id] {
+		if name, known := x.names[id]; known && !inTrash[id] {
 			x.byName[name] = slices.DeleteFunc(x.byName[name], func(other cluster.TopicID) bool { return other == id })
 			delete(x.names, id)
 		}
 	}
-	x.addLocked(records)
+	x.addLocked(nodes)
 }
 
 func (x *chosenIndex) addLocked(topics []coord.TrashNode) {

@@ -17,7 +17,7 @@ type storeState struct {
 	putBackMs    int64               // when the store was last put back to an earlier state; 0 for never
 }
 
-// readStoreState must run after the records are read: a broker notices an older store before it registers.
+// readStoreState must run after the nodes are read: a broker notices an older store before it registers.
 func (t *Trash) readStoreState(ctx context.Context) (s storeState, _ error) {
 	var reads coord.Reads
 	self, restored := reads.Presence(coord.BrokerPath(t.o.Broker)), reads.Restored()
@@ -51,9 +51,9 @@ func (t *Trash) dispose(ctx context.Context, held []commitlog.HeldLog, topics []
 
 // fates sorts held directories by their fates.
 func (t *Trash) fates(ctx context.Context, held []commitlog.HeldLog, topics []coord.TrashNode, damaged []string, putBackMs int64) (map[cluster.DirFate][]commitlog.HeldLog, error) {
-	records := make(map[cluster.TopicID]*coord.TrashNode, len(topics))
+	nodes := make(map[cluster.TopicID]*coord.TrashNode, len(topics))
 	for i := range topics {
-		records[topics[i].TopicID] = &topics[i]
+		nodes[topics[i].TopicID] = &topics[i]
 	}
 	if t.vouched.sinceMs != putBackMs {
 		t.vouched = vouched{sinceMs: putBackMs}
@@ -61,15 +61,15 @@ func (t *Trash) fates(ctx context.Context, held []commitlog.HeldLog, topics []co
 	beyond := func(h commitlog.HeldLog) bool {
 		return h.SinceMs <= putBackMs && !t.vouched.replicas[partitionID{h.TopicID, h.Partition}]
 	}
-	names, err := t.namesOf(ctx, held, records, beyond)
+	names, err := t.namesOf(ctx, held, nodes, beyond)
 	if err != nil {
 		return nil, err
 	}
 	var reads coord.Reads
-	nodes, markers := map[string]*coord.Found[coord.Topic]{}, map[string]*coord.Found[coord.DeletionMarker]{}
+	live, markers := map[string]*coord.Found[coord.Topic]{}, map[string]*coord.Found[coord.DeletionMarker]{}
 	for _, name := range names {
-		if nodes[name] == nil {
-			nodes[name], markers[name] = reads.Topic(name), reads.DeletionMarker(name)
+		if live[name] == nil {
+			live[name], markers[name] = reads.Topic(name), reads.DeletionMarker(name)
 		}
 	}
 	if err := reads.Do(ctx, t.o.Store); err != nil {
@@ -78,15 +78,15 @@ func (t *Trash) fates(ctx context.Context, held []commitlog.HeldLog, topics []co
 	fates, assigned := map[cluster.DirFate][]commitlog.HeldLog{}, map[partitionID]bool{}
 	for _, h := range held {
 		d := cluster.HeldDir{BeyondStore: beyond(h), Unknown: slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID))}
-		switch record, node := records[h.TopicID], nodes[names[h.TopicID]]; {
-		case node == nil:
-			d.Assigned = slices.Contains(record.Partitions[h.Partition].Replicas, t.o.Broker)
-		case node.Exists() && node.Err != nil:
+		switch node, topic := nodes[h.TopicID], live[names[h.TopicID]]; {
+		case topic == nil:
+			d.Assigned = slices.Contains(node.Partitions[h.Partition].Replicas, t.o.Broker)
+		case topic.Exists() && topic.Err != nil:
 			d.Unknown = true
-		case node.Value.ID != h.TopicID:
-			d.Unknown = d.Unknown || record != nil // it was deleted again, and the record may be about to change
-		case record != nil || !markers[names[h.TopicID]].Exists():
-			d.Assigned = slices.Contains(node.Value.Partitions[h.Partition].Replicas, t.o.Broker)
+		case topic.Value.ID != h.TopicID:
+			d.Unknown = d.Unknown || node != nil // it was deleted again, and the node may be about to change
+		case node != nil || !markers[names[h.TopicID]].Exists():
+			d.Assigned = slices.Contains(topic.Value.Partitions[h.Partition].Replicas, t.o.Broker)
 		}
 		if at := (partitionID{h.TopicID, h.Partition}); h.SinceMs <= putBackMs && (d.Assigned || t.vouched.replicas[at]) {
 			assigned[at] = true
@@ -98,15 +98,15 @@ func (t *Trash) fates(ctx context.Context, held []commitlog.HeldLog, topics []co
 }
 
 // namesOf returns the names under which the topics of held directories may exist, except for topics in the trash. The
-// name in a directory may be a former one, or cut off. A store that was put back may have a topic without a record, so
+// name in a directory may be a former one, or cut off. A store that was put back may have a topic without a node, so
 // all its topics are searched for directories that are beyond its knowledge.
-func (t *Trash) namesOf(ctx context.Context, held []commitlog.HeldLog, records map[cluster.TopicID]*coord.TrashNode, beyond func(commitlog.HeldLog) bool) (map[cluster.TopicID]string, error) {
+func (t *Trash) namesOf(ctx context.Context, held []commitlog.HeldLog, nodes map[cluster.TopicID]*coord.TrashNode, beyond func(commitlog.HeldLog) bool) (map[cluster.TopicID]string, error) {
 	names := map[cluster.TopicID]string{}
 	var all map[cluster.TopicID]string
 	for _, h := range held {
-		if record := records[h.TopicID]; record != nil {
-			if record.RestoredAs != "" {
-				names[h.TopicID] = record.RestoredAs
+		if node := nodes[h.TopicID]; node != nil {
+			if node.RestoredAs != "" {
+				names[h.TopicID] = node.RestoredAs
 			}
 			continue
 		}

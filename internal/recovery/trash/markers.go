@@ -33,22 +33,14 @@ type partitionID struct {
 // allPartitions stands for the partitions of a topic whose saved markers cannot be read.
 const allPartitions = -1
 
-var errNotRecorded = errors.New("the controller has not recorded the topic in the trash yet, so the marker cannot be saved")
-
-// Markers is the Companion for the outcomes of transactions. KeepMarker saves them.
-func (t *Trash) Markers() Visit {
-	leaders := t.o.Topics.Image()
-	return Visit{restore: func(ctx context.Context, restored []*restoredTopic) error {
-		return t.restoreMarkers(ctx, restored, leaders)
-	}}
-}
+var errNoNodeYet = errors.New("the controller has not recorded the topic in the trash yet, so the marker cannot be saved")
 
 // KeepMarker saves a marker for a deleted topic. state and epoch identify the coordinator. It reports whether the
 // transaction may complete. It must not if the topic was restored, or the coordinator was replaced. It returns an error
-// while the topic lacks a record that it will get.
+// while the topic lacks a node that it will get.
 func (t *Trash) KeepMarker(ctx context.Context, name string, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition,
 	epoch cluster.LeaderEpoch) (bool, error) {
-	isDue, err := t.isRecordDue(ctx, name, id) // read first, because the controller writes the record before it removes the topic
+	isDue, err := t.isNodeDue(ctx, name, id) // read first, because the controller writes the node before it removes the topic
 	if err != nil {
 		return false, fmt.Errorf("read the deleted topic %s: %w", name, err)
 	}
@@ -56,10 +48,10 @@ func (t *Trash) KeepMarker(ctx context.Context, name string, id cluster.TopicID,
 	topic, coordinator := reads.TrashedTopic(id), reads.PartitionState(state)
 	switch err := reads.Do(ctx, t.o.Store); {
 	case err != nil:
-		return false, fmt.Errorf("read the record of a deleted topic: %w", err)
+		return false, fmt.Errorf("read the node of a deleted topic: %w", err)
 	case !topic.Exists(), topic.Malformed, topic.Value.Purging:
 		if isDue {
-			return false, errNotRecorded
+			return false, errNoNodeYet
 		}
 		return true, nil // it cannot be restored
 	case topic.Err != nil:
@@ -91,10 +83,10 @@ func (t *Trash) saveMarker(ctx context.Context, topic *coord.Found[coord.Trashed
 	return err
 }
 
-// isRecordDue reports whether the controller may still write the record of a topic that brokers take for deleted. A new
-// controller leaves marked topics out of its metadata, even those that it has failed to record. A node that cannot be
-// read counts as a reason to wait, which ends with the deletion.
-func (t *Trash) isRecordDue(ctx context.Context, name string, id cluster.TopicID) (bool, error) {
+// isNodeDue reports whether the controller may still write the node of a topic that brokers take for deleted. A new
+// controller leaves marked topics out of its metadata, even those that it has failed to put into the trash. A node that
+// cannot be read counts as a reason to wait, which ends with the deletion.
+func (t *Trash) isNodeDue(ctx context.Context, name string, id cluster.TopicID) (bool, error) {
 	var reads coord.Reads
 	present, own, controller := reads.Topic(name), reads.TopicSettings(name), reads.Controller()
 	if err := reads.Do(ctx, t.o.Store); err != nil || !present.Exists() || present.Err == nil && present.Value.ID != id {
@@ -109,7 +101,7 @@ func (t *Trash) isRecordDue(ctx context.Context, name string, id cluster.TopicID
 		return true, nil
 	}
 	reads = coord.Reads{}
-	klamm := reads.Presence(coord.KlammBrokerPath(controller.Value.BrokerID)) // Kafka's controllers record nothing
+	klamm := reads.Presence(coord.KlammBrokerPath(controller.Value.BrokerID)) // Kafka's controllers have no trash
 	err := reads.Do(ctx, t.o.Store)
 	return klamm.Exists(), err
 }

@@ -11,8 +11,8 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// A new controller leaves a marked topic out of its metadata even if it cannot write the record. It writes it later.
-func TestAMarkerWaitsForTheRecordOfItsTopic(t *testing.T) {
+// A new controller leaves a marked topic out of its metadata even if it cannot write the node. It writes it later.
+func TestAMarkerWaitsForTheNodeOfItsTopic(t *testing.T) {
 	id, state := cluster.TopicID{1}, cluster.TopicPartition{Topic: cluster.TransactionStateTopic}
 	for name, c := range map[string]struct {
 		present    cluster.TopicID // the topic with the name
@@ -21,7 +21,7 @@ func TestAMarkerWaitsForTheRecordOfItsTopic(t *testing.T) {
 		controller cluster.BrokerID
 		waits      bool
 	}{
-		"the record is due":          {id, time.Hour, "", 1, true},
+		"the node is due":            {id, time.Hour, "", 1, true},
 		"only this topic is kept":    {id, 0, "1000", 1, true},
 		"there is no controller":     {id, time.Hour, "", cluster.NoBroker, true},
 		"no topic is kept":           {id, 0, "", 1, false},
@@ -46,13 +46,13 @@ func TestAMarkerWaitsForTheRecordOfItsTopic(t *testing.T) {
 				keep := func() (bool, error) {
 					return r.KeepMarker(t.Context(), "t", id, coord.TrashedMarker{ProducerID: 7, Partitions: []int32{0}}, state, 0)
 				}
-				if completes, err := keep(); completes == c.waits || errors.Is(err, errNotRecorded) != c.waits {
-					t.Fatalf("without the record the transaction may complete: %v, %v", completes, err)
+				if completes, err := keep(); completes == c.waits || errors.Is(err, errNoNodeYet) != c.waits {
+					t.Fatalf("without the node the transaction may complete: %v, %v", completes, err)
 				}
-				path := coord.TrashedMarkerPath(r.record(id[0], ""), 7)
+				path := coord.TrashedMarkerPath(r.trashNode(id[0], ""), 7)
 				completes, err := keep()
 				if _, missing := r.store.Get(t.Context(), path); !completes || err != nil || missing != nil {
-					t.Errorf("with the record it may complete: %v, %v; its marker: %v", completes, err, missing)
+					t.Errorf("with the node it may complete: %v, %v; its marker: %v", completes, err, missing)
 				}
 			})
 		})

@@ -43,7 +43,7 @@ type droppedOffsets struct {
 type droppedList struct {
 	partition int32 // of __consumer_offsets
 	offsets   []group.DroppedOffset
-	saved     func() // see KeepOffsets
+	saved     func() // tells the coordinator that its log no longer needs them
 }
 
 // keep adds offsets for the next check.
@@ -65,40 +65,19 @@ func (d *droppedOffsets) take() []droppedList {
 	return out
 }
 
-// OffsetWriter writes offsets to a partition of __consumer_offsets, and calls done when they are replicated.
-type OffsetWriter func(partition int32, offsets []group.DroppedOffset, done func(ok bool))
-
-// Offsets returns the Companion for committed offsets.
-func (t *Trash) Offsets(write OffsetWriter) Companion {
-	t.writeOffsets = write
-	return func() Visit {
-		dropped := t.dropped.take()
-		v := Visit{postpone: func() { t.dropped.keep(dropped...) }, restore: t.restoreOffsets}
-		v.save = func(ctx context.Context, records []coord.TrashNode) error {
-			return t.keepOffsets(ctx, dropped, records)
-		}
-		for _, list := range dropped {
-			for _, o := range list.offsets {
-				v.unsaved = append(v.unsaved, o.TopicID)
-			}
-		}
-		return v
-	}
-}
-
 // KeepOffsets remembers committed offsets that a group coordinator of this broker removes with their topic. partition
 // is that of __consumer_offsets. It does not block. saved is called when the offsets are in the store, or when their
-// topic is gone without a record.
+// topic is gone without a node.
 func (t *Trash) KeepOffsets(partition int32, offsets []group.DroppedOffset, saved func()) {
 	t.dropped.keep(droppedList{partition, offsets, saved})
 	t.dropped.wake.Set()
 }
 
-// keepOffsets writes the committed offsets of groups under the records of the deleted topics. Offsets of topics that
-// get no record are dropped.
+// keepOffsets writes the committed offsets of groups under the nodes of the deleted topics. Offsets of topics that
+// get no node are dropped.
 func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics []coord.TrashNode) error {
 	var ops []coord.Op
-	var unrecorded []droppedList
+	var withoutNode []droppedList
 	for _, list := range dropped {
 		var others []group.DroppedOffset
 		byTopic := map[cluster.TopicID][]coord.TrashedOffset{}
@@ -110,7 +89,7 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 				others = append(others, o)
 			}
 		}
-		unrecorded = append(unrecorded, droppedList{list.partition, others, list.saved})
+		withoutNode = append(withoutNode, droppedList{list.partition, others, list.saved})
 		for id, offsets := range byTopic {
 			t.view.noteSaved(id, list.partition)
 			ops = append(ops, OffsetWrites(id, list.partition, offsets)...)
@@ -125,7 +104,7 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 	if len(ops) > 0 && slices.ContainsFunc(topics, isRestored) { // a later restoration causes a check by itself
 		t.checkAll()
 	}
-	return t.awaitRecords(ctx, unrecorded)
+	return t.awaitNodes(ctx, withoutNode)
 }
 
 // OffsetWrites returns the writes that save offsets from a partition of __consumer_offsets with a topic in the trash.
@@ -136,24 +115,24 @@ func OffsetWrites(id cluster.TopicID, partition int32, offsets []coord.TrashedOf
 	return ops
 }
 
-// awaitRecords keeps offsets in memory while their topic may still get a record, which causes the next check.
-// Brokers can learn of a deletion while the controller is unable to write the record. It reports the other lists as
+// awaitNodes keeps offsets in memory while their topic may still get a node, which causes the next check.
+// Brokers can learn of a deletion while the controller is unable to write the node. It reports the other lists as
 // saved.
 //
-// A topic that is neither deleted nor recorded gets its offsets back. Its record is lost, as after a cluster restore,
+// A topic that is neither deleted nor in the trash gets its offsets back. Its node is lost, as after a cluster restore,
 // and its groups would wait for ever.
-func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) error {
+func (t *Trash) awaitNodes(ctx context.Context, withoutNode []droppedList) error {
 	type nodes struct {
-		marker *coord.Found[coord.DeletionMarker]
-		topic  *coord.Found[coord.Topic]
-		record *coord.Found[coord.TrashedTopic]
+		marker  *coord.Found[coord.DeletionMarker]
+		topic   *coord.Found[coord.Topic]
+		trashed *coord.Found[coord.TrashedTopic]
 	}
 	var reads coord.Reads
 	found := map[cluster.TopicID]nodes{}
-	for _, list := range unrecorded {
+	for _, list := range withoutNode {
 		for _, o := range list.offsets {
 			if _, asked := found[o.TopicID]; !asked {
-				// The marker and the topic are removed after the record is written.
+				// The marker and the topic are removed after the node is written.
 				found[o.TopicID] = nodes{reads.DeletionMarker(o.Topic), reads.Topic(o.Topic), reads.TrashedTopic(o.TopicID)}
 			}
 		}
@@ -161,15 +140,15 @@ func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) erro
 	err := reads.Do(ctx, t.o.Store)
 	isLive := func(o group.DroppedOffset) bool {
 		n := found[o.TopicID]
-		return err == nil && !n.marker.Exists() && !n.record.Exists() && n.topic.Err == nil && n.topic.Value.ID == o.TopicID
+		return err == nil && !n.marker.Exists() && !n.trashed.Exists() && n.topic.Err == nil && n.topic.Value.ID == o.TopicID
 	}
 	var waits error
-	for _, list := range unrecorded {
+	for _, list := range withoutNode {
 		waits = cmp.Or(t.putBack(ctx, &list, isLive), waits)
 		list.offsets = slices.DeleteFunc(list.offsets, func(o group.DroppedOffset) bool {
 			n := found[o.TopicID]
 			isGone := !n.topic.Exists() || n.topic.Err == nil && n.topic.Value.ID != o.TopicID
-			return err == nil && n.record.Err != nil && isGone
+			return err == nil && n.trashed.Err != nil && isGone
 		})
 		if len(list.offsets) > 0 {
 			t.dropped.keep(list)
@@ -188,7 +167,7 @@ func (t *Trash) putBack(ctx context.Context, list *droppedList, selected func(gr
 	if len(offsets) == 0 || t.leaveToOthers(list.partition) {
 		return nil
 	}
-	stored, err := await(ctx, func(done func(bool)) { t.writeOffsets(list.partition, offsets, done) })
+	stored, err := await(ctx, func(done func(bool)) { t.o.RestoreOffsets(list.partition, offsets, done) })
 	if !stored {
 		return cmp.Or(err, errOffsetsWait)
 	}
@@ -320,7 +299,7 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 		offsets[i] = group.DroppedOffset{Group: o.Group, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: topic.name, Partition: o.Partition},
 			TopicID: topic.id, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: o.CommittedMs, ExpireTimestamp: o.ExpiresMs}}
 	}
-	stored, err := await(ctx, func(done func(bool)) { t.writeOffsets(partition, offsets, done) })
+	stored, err := await(ctx, func(done func(bool)) { t.o.RestoreOffsets(partition, offsets, done) })
 	if !stored {
 		return cmp.Or(err, errOffsetsWait)
 	}

@@ -24,12 +24,12 @@ func (r rig) announce(topic string, id cluster.TopicID) {
 // saveOffset writes a restored topic t with id 1 and a saved offset. The store has the topic with id present under that
 // name. The result lists the offsets that the group coordinator has accepted. It refuses the first ones.
 func (r rig) saveOffset(present byte, refusals int) *[]int64 {
-	topic := r.record(1, "t")
+	topic := r.trashNode(1, "t")
 	r.write(coord.TrashOffsetsPrefix(topic.TopicID, 0)+"1", coord.EncodeTrashedOffsets([]coord.TrashedOffset{{Group: "g", Offset: 7}}))
 	r.write(coord.TopicPath("t"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{present}}))
 	r.announce(cluster.GroupOffsetsTopic, cluster.TopicID{9})
 	var accepted []int64
-	r.writeOffsets = func(_ int32, offsets []group.DroppedOffset, done func(bool)) {
+	r.o.RestoreOffsets = func(_ int32, offsets []group.DroppedOffset, done func(bool)) {
 		if refusals--; refusals < 0 {
 			accepted = append(accepted, offsets[0].Offset)
 		}
@@ -38,7 +38,7 @@ func (r rig) saveOffset(present byte, refusals int) *[]int64 {
 	return &accepted
 }
 
-// The restored topic was deleted permanently, and its record is not removed yet.
+// The restored topic was deleted permanently, and its node is not removed yet.
 func TestSavedOffsetsDoNotGoToTheNextTopicOfTheName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, false)
@@ -116,7 +116,7 @@ func TestOffsetsThatAreSavedAfterTheRestorationReturn(t *testing.T) {
 func TestOffsetsAreReportedAsSavedWhenTheStoreHasThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, false)
-		topic := r.record(1, "")
+		topic := r.trashNode(1, "")
 		r.run()
 		stored := make(chan []string, 1)
 		r.KeepOffsets(0, []group.DroppedOffset{{Group: "g", CommitOffset: group.CommitOffset{TopicID: topic.TopicID}}}, func() {
@@ -129,8 +129,8 @@ func TestOffsetsAreReportedAsSavedWhenTheStoreHasThem(t *testing.T) {
 	})
 }
 
-// Brokers can learn of a deletion while the controller is unable to write the record.
-func TestOffsetsWaitForTheRecordOfTheirTopic(t *testing.T) {
+// Brokers can learn of a deletion while the controller is unable to write the node.
+func TestOffsetsWaitForTheNodeOfTheirTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, false)
 		r.write(coord.TopicPath("t"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{1}}))
@@ -144,7 +144,7 @@ func TestOffsetsWaitForTheRecordOfTheirTopic(t *testing.T) {
 		if time.Sleep(2 * checkEvery); reports.Load() > 0 { // fake time
 			t.Error("offsets that are only in memory are reported as saved")
 		}
-		topic := r.record(1, "")
+		topic := r.trashNode(1, "")
 		time.Sleep(checkSoon)
 		synctest.Wait()
 		if saved, err := r.store.Children(t.Context(), coord.TrashedTopicPath(topic.TopicID)); len(saved) != 1 || err != nil {
@@ -160,7 +160,7 @@ func TestWaitingOffsetsDoNotHurryTheRetriesAfterAnError(t *testing.T) {
 	for _, failing := range []string{"Children", "Multi"} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, false)
-			topic := r.record(1, "")
+			topic := r.trashNode(1, "")
 			var attempts atomic.Int64
 			r.store.SetHook(func(c memstore.Call) (f memstore.Fault) {
 				if c.Method == failing {

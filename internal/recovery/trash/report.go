@@ -16,7 +16,7 @@ import (
 type reported struct {
 	marker       int64
 	registration cluster.BrokerEpoch
-	epochs       int64 // sum of the record's leader epochs, which rise if the store was put back
+	epochs       int64 // sum of the leader epochs in the topic's node, which rise if the store was put back
 	whole        bool
 	held         int // number of directories
 }
@@ -110,11 +110,11 @@ func (t *Trash) describe(topic coord.TrashNode, held []commitlog.HeldLog, now re
 // partition would look as if it had always been empty.
 func (t *Trash) reportAgain(ctx context.Context, topic coord.TrashNode, now coord.TrashReport) error {
 	var reads coord.Reads
-	found, record := reads.TrashReport(topic.TopicID, t.o.Broker), reads.TrashedTopic(topic.TopicID)
+	found, node := reads.TrashReport(topic.TopicID, t.o.Broker), reads.TrashedTopic(topic.TopicID)
 	if err := reads.Do(ctx, t.o.Store); err != nil {
 		return err
 	}
-	if record.Err == nil && record.Value.RestoredAs != "" {
+	if node.Err == nil && node.Value.RestoredAs != "" {
 		return nil // the restoration may have taken the directories that seem to be missing
 	}
 	if before := found.Value; found.Err == nil && before.Marker == now.Marker {

@@ -23,7 +23,7 @@ func newDeletion(t *testing.T) deletion { return newRig(t, false).deletion(1) }
 
 func (r rig) deletion(id byte) deletion {
 	d := deletion{rig: r, tp: cluster.TopicPartition{Topic: "t"}}
-	d.topic = d.record(id, "")
+	d.topic = d.trashNode(id, "")
 	d.topic.Partitions = map[int32]cluster.DeletedPartition{0: {Replicas: []cluster.BrokerID{1}}}
 	d.save()
 	l, err := d.o.Logs.GetOrCreate(d.tp, d.topic.TopicID, true)

@@ -20,22 +20,16 @@ import (
 // removes its partitions from the topic's coord.Rejoin. Until then its groups can neither commit nor fetch offsets of
 // the topic, and the saved ones stay in the store.
 
-// Resetter is coordinator.Coordinator.ResetPositions.
-type Resetter func(ctx context.Context, partition int32, e group.ResetPositions) (group.ResetResult, error)
-
-// Resets returns the Companion for the positions of consumers.
-func (t *Trash) Resets(reset Resetter) Companion {
-	restore := func(ctx context.Context, restored []*restoredTopic) (errs error) {
-		for _, topic := range restored {
-			for _, node := range topic.rejoins {
-				if err := t.resetGroups(ctx, reset, topic, node); err != nil {
-					errs = errors.Join(errs, fmt.Errorf("reset the positions of the groups of topic %s: %w", topic.name, err))
-				}
+// resetPositions does this broker's part for the groups of all restored topics.
+func (t *Trash) resetPositions(ctx context.Context, restored []*restoredTopic) (errs error) {
+	for _, topic := range restored {
+		for _, node := range topic.rejoins {
+			if err := t.resetGroups(ctx, topic, node); err != nil {
+				errs = errors.Join(errs, fmt.Errorf("reset the positions of the groups of topic %s: %w", topic.name, err))
 			}
 		}
-		return errs
 	}
-	return func() Visit { return Visit{restore: restore} }
+	return errs
 }
 
 func (topic *restoredTopic) awaitsRejoin(partition int32) bool {
@@ -45,8 +39,7 @@ func (topic *restoredTopic) awaitsRejoin(partition int32) bool {
 }
 
 // resetGroups does this broker's part of a coord.Rejoin.
-func (t *Trash) resetGroups(ctx context.Context, reset Resetter, topic *restoredTopic,
-	node *coord.Found[coord.Rejoin]) error {
+func (t *Trash) resetGroups(ctx context.Context, topic *restoredTopic, node *coord.Found[coord.Rejoin]) error {
 	if node.Err != nil {
 		return fmt.Errorf("read %s: %w", node.Path, node.Err)
 	}
@@ -66,7 +59,7 @@ func (t *Trash) resetGroups(ctx context.Context, reset Resetter, topic *restored
 	results, errs := make([]group.ResetResult, len(mine)), make([]error, len(mine))
 	var running sync.WaitGroup
 	for i, partition := range mine {
-		running.Go(func() { results[i], errs[i] = reset(ctx, partition, e) })
+		running.Go(func() { results[i], errs[i] = t.o.ResetPositions(ctx, partition, e) })
 	}
 	running.Wait()
 	var done []int32

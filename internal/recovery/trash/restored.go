@@ -14,21 +14,21 @@ import (
 // restoredTopic holds the state that the store still keeps for a restored topic.
 type restoredTopic struct {
 	id       cluster.TopicID
-	name     string        // empty if the record of the topic cannot be read
+	name     string        // empty if the node of the topic cannot be read
 	marker   int64         // of its last deletion
-	children []string      // of its record, sorted
+	children []string      // of its node, sorted
 	markers  []savedMarker // empty if err is set, because markers must be written in order
 	err      error         // some markers cannot be read
 
 	rejoins []*coord.Found[coord.Rejoin]
 }
 
-// path returns the path of a child of the topic's record.
+// path returns the path of a child of the topic's node.
 func (topic *restoredTopic) path(child string) string {
 	return coord.TrashedTopicPath(topic.id) + "/" + child
 }
 
-// readRestored reads the state of the restored topics. damaged are the paths of unreadable records, whose topics may be
+// readRestored reads the state of the restored topics. damaged are the paths of unreadable nodes, whose topics may be
 // restored, too. An error that concerns only one topic is stored in its result.
 func (t *Trash) readRestored(ctx context.Context, topics []coord.TrashNode, damaged []string) ([]*restoredTopic, error) {
 	var restored []*restoredTopic

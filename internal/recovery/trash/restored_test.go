@@ -34,7 +34,6 @@ func newRig(t *testing.T, isController bool) rig {
 	}
 	store, log := memstore.New().Client(), slog.New(slog.DiscardHandler)
 	r := rig{New(Options{Broker: 1, Store: store, Logs: logs, Replicas: syncedReplicas{}, Topics: metadata.New(log), Settings: settings, IsController: func() bool { return isController }, Log: log}), t, store}
-	r.Register(r.Offsets(nil), r.Markers)
 	r.write(coord.TrashPath, nil)
 	return r
 }
@@ -45,8 +44,8 @@ func (r rig) write(path string, data []byte) {
 	}
 }
 
-// record writes the record of a deleted topic.
-func (r rig) record(id byte, restoredAs string) coord.TrashedTopic {
+// trashNode writes the node of a deleted topic.
+func (r rig) trashNode(id byte, restoredAs string) coord.TrashedTopic {
 	topic := coord.TrashedTopic{Topic: "t", TopicID: cluster.TopicID{id}, RestoredAs: restoredAs, UntilMs: time.Now().Add(time.Hour).UnixMilli()}
 	r.write(coord.TrashedTopicPath(topic.TopicID), coord.EncodeTrashedTopic(topic))
 	return topic
@@ -70,7 +69,7 @@ func (r rig) run() {
 func TestTransactionsWaitUntilTheTrashIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, false)
-		topic := r.record(1, "t")
+		topic := r.trashNode(1, "t")
 		r.refuse(coord.TrashPath, coord.ErrUnavailable)
 		if r.run(); !r.AwaitsMarkers(topic.TopicID, 0) {
 			t.Error("a restored topic accepts transactions before its markers are known")
@@ -95,7 +94,7 @@ func TestAForbiddenTrashDoesNotStopAllTransactions(t *testing.T) {
 func TestUnreadableMarkersStopTheTransactionsOfOnlyTheirTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, false)
-		forbidden, malformed, healthy := r.record(1, "a"), r.record(2, "b"), r.record(3, "c")
+		forbidden, malformed, healthy := r.trashNode(1, "a"), r.trashNode(2, "b"), r.trashNode(3, "c")
 		r.write(coord.TrashedMarkerPath(malformed, 7), []byte("{"))
 		r.refuse(coord.TrashedTopicPath(forbidden.TopicID), coord.ErrNoPermission)
 		r.run()
@@ -110,7 +109,7 @@ func TestUnreadableMarkersStopTheTransactionsOfOnlyTheirTopic(t *testing.T) {
 func TestAnInterruptedPurgeIsFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, true)
-		topic := r.record(1, "")
+		topic := r.trashNode(1, "")
 		for producer := range int64(250) {
 			r.write(coord.TrashedMarkerPath(topic, producer), coord.EncodeTrashedMarker(coord.TrashedMarker{ProducerID: producer}))
 		}
@@ -136,11 +135,11 @@ func TestAnInterruptedPurgeIsFinished(t *testing.T) {
 	})
 }
 
-// Brokers that were away need the record to restore their replicas.
-func TestTheRecordOfARestoredTopicStaysWhileTheTopicCannotBeRead(t *testing.T) {
+// Brokers that were away need the node to restore their replicas.
+func TestTheNodeOfARestoredTopicStaysWhileTheTopicCannotBeRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, true)
-		r.record(1, "t")
+		r.trashNode(1, "t")
 		r.write(coord.TopicPath("t"), []byte("damaged"))
 		r.run()
 		if left, _, err := new(coord.TrashCache).Read(t.Context(), r.store); len(left) != 1 || err != nil {

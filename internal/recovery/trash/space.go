@@ -22,12 +22,6 @@ type Occupants struct {
 	GiveUp func(ctx context.Context, chosen []int) error
 }
 
-// Tenant lists occupants of a volume that give way in one order with the deleted topics.
-type Tenant func(context.Context, *volume.Volume) (Occupants, error)
-
-// Share adds a tenant. It must be called before Run.
-func (t *Trash) Share(with Tenant) { t.tenants = append(t.tenants, with) }
-
 // giveWay purges the occupants whose space a volume needs. It waits until their space is free before it purges more.
 func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, spared map[cluster.TopicID]bool,
 	held []commitlog.HeldLog) error {
@@ -169,14 +163,14 @@ func (t *Trash) occupants(ctx context.Context, v *volume.Volume, topics []coord.
 		}
 		return nil
 	}
-	for _, tenant := range t.tenants {
-		more, err := tenant(ctx, v)
-		if err != nil {
-			return all, err
-		}
-		all = all.and(more)
+	if t.o.HiddenRecords == nil {
+		return all, nil
 	}
-	return all, nil
+	hidden, err := t.o.HiddenRecords(ctx, v)
+	if err != nil {
+		return all, err
+	}
+	return all.and(hidden), nil
 }
 
 // candidateOf returns a deleted topic whose purge frees some room.

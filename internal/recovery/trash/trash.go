@@ -1,5 +1,8 @@
 // Package trash keeps the data of deleted topics on this broker, so that they can be restored. It removes the data when
 // the retention of a topic ends, on request, and when a disk or klamm.partitions.max needs its room.
+//
+// Each deleted topic has a node in the coordination store. Its committed offsets and the outcomes of its transactions
+// are saved below that node, so a purge removes them, too.
 package trash
 
 import (
@@ -15,6 +18,7 @@ import (
 	"klamm/internal/base/cowmap"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
+	"klamm/internal/broker/group"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/coord"
@@ -53,6 +57,12 @@ type Options struct {
 	Topics   *metadata.Cache
 	Settings *config.Dynamic
 	Log      *slog.Logger
+	// RestoreOffsets commits offsets to a partition of __consumer_offsets. done reports whether they are replicated.
+	RestoreOffsets func(partition int32, offsets []group.DroppedOffset, done func(ok bool))
+	// ResetPositions resets the groups of such a partition. Without an error, that is durable.
+	ResetPositions func(ctx context.Context, partition int32, e group.ResetPositions) (group.ResetResult, error)
+	// HiddenRecords, if set, lists those on a volume. They give way in one order with the deleted topics.
+	HiddenRecords func(context.Context, *volume.Volume) (Occupants, error)
 	// IsController reports whether this broker is the active controller.
 	IsController func() bool
 	// Locked reports log.trash.locked: nobody can remove deleted topics early.
@@ -66,31 +76,30 @@ type Options struct {
 }
 
 // Trash manages the data of deleted topics on this broker. The data stays as long as the coordination store has a
-// record of the topic, and while the store does not answer. The broker reports the data that it has, because a topic is
+// node for the topic, and while the store does not answer. The broker reports the data that it has, because a topic is
 // restored from the replicas that have records.
 type Trash struct {
-	o            Options
-	companions   []Companion
-	tenants      []Tenant
-	writeOffsets OffsetWriter
-	downloads    Downloads
-	dropped      droppedOffsets
-	cache        coord.TrashCache
-	reported     map[cluster.TopicID]reported
-	vouched      vouched
-	sizes        map[cluster.TopicID]share // of each recorded topic
-	spared       map[cluster.TopicID]bool  // the coord.SparedTopics of the last check of all topics
-	room         partitionRoom
-	checksAll    atomic.Bool // the next check must be one of all topics
-	empty        emptyTopics
-	chosen       chosenIndex
-	warned       map[*volume.Volume]bool // those with a warning that deleted topics will soon be removed
+	o         Options
+	downloads Downloads
+	dropped   droppedOffsets
+	cache     coord.TrashCache
+	reported  map[cluster.TopicID]reported
+	vouched   vouched
+	sizes     map[cluster.TopicID]share // of each topic in the trash
+	spared    map[cluster.TopicID]bool  // the coord.SparedTopics of the last check of all topics
+	room      partitionRoom
+	checksAll atomic.Bool // the next check must be one of all topics
+	empty     emptyTopics
+	chosen    chosenIndex
+	warned    map[*volume.Volume]bool // those with a warning that deleted topics will soon be removed
 
-	harmless   atomic.Pointer[map[cluster.TopicID]bool]      // see noteSpared
-	awaiting   atomic.Pointer[cowmap.Map[partitionID, bool]] // see AwaitsMarkers
-	unwritten  bool                                          // the last check found saved markers of restored topics
-	unreadable map[cluster.TopicID]bool                      // restored topics whose markers the last check could not read
-	elsewhere  []int32                                       // partitions of __consumer_offsets whose saved offsets the last check left to other brokers
+	// harmless has the topics from which a full disk can take no records: spared ones, and merged stand-ins.
+	harmless atomic.Pointer[map[cluster.TopicID]bool]
+	// awaiting has the partitions that may lack saved markers. It is nil until the first check.
+	awaiting   atomic.Pointer[cowmap.Map[partitionID, bool]]
+	unwritten  bool                     // the last check found saved markers of restored topics
+	unreadable map[cluster.TopicID]bool // restored topics whose markers the last check could not read
+	elsewhere  []int32                  // partitions of __consumer_offsets whose saved offsets the last check left to other brokers
 
 	view            view
 	hasReservations wait.Signal
@@ -116,7 +125,7 @@ func (t *Trash) Run(ctx context.Context) error {
 	w := t.o.Store.NewWatcher()
 	defer w.Close()
 	w.Add(coord.TrashPath, coord.WatchChildren)
-	w.Add(coord.TrashPath, coord.WatchNode)              // written when a record changes
+	w.Add(coord.TrashPath, coord.WatchNode)              // written when a topic's node changes
 	w.Add(coord.BrokerPath(t.o.Broker), coord.WatchNode) // reports name the registration
 	changed := wait.NewSignal()
 	go func() {
@@ -200,8 +209,8 @@ func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan t
 func (t *Trash) look(ctx context.Context) error {
 	began := clock.Nanos()
 	t.elsewhere = nil
-	companions := t.beginVisits()
-	held := t.o.Logs.Held() // read before the records, since a topic is recorded before any of its replicas is deleted
+	dropped, leaders := t.dropped.take(), t.o.Topics.Image() // both must be older than the nodes
+	held := t.o.Logs.Held()                                  // read first, since a topic has its node before any of its replicas is deleted
 	topics, damaged, err := t.cache.Read(ctx, t.o.Store)
 	var restored []*restoredTopic
 	if err == nil {
@@ -223,41 +232,48 @@ func (t *Trash) look(ctx context.Context) error {
 		if errors.Is(err, coord.ErrNoPermission) {
 			t.publish(began, nil, nil, t.Reservations())
 		}
-		companions.postpone()
+		t.dropped.keep(dropped...)
 		return err
 	}
 	t.publish(began, topics, restored, reserved)
 	t.chosen.replace(began, topics)
 	t.spared = t.noteSpared(topics, reserved)
-	recorded, used := map[cluster.TopicID]bool{}, share{}
+	inTrash, used := map[cluster.TopicID]bool{}, share{}
 	t.sizes = make(map[cluster.TopicID]share, len(topics))
 	for _, topic := range topics {
 		s := t.shareOf(topic)
-		recorded[topic.TopicID], t.sizes[topic.TopicID] = true, s
+		inTrash[topic.TopicID], t.sizes[topic.TopicID] = true, s
 		used = share{used.all + s.all, used.staying + s.staying}
 	}
 	t.room.set(used)
-	isRecorded := func(h commitlog.HeldLog) bool {
-		return recorded[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID))
+	isInTrash := func(h commitlog.HeldLog) bool {
+		return inTrash[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID))
 	}
 	var here commitlog.Inventory
 	if len(topics)+len(damaged) > 0 { // it visits every topic
-		here = t.o.Logs.Inventory() // has the replicas that were deleted while the records were read
+		here = t.o.Logs.Inventory() // has the replicas that were deleted while the nodes were read
 	}
-	t.awaitMarkers(restored, slices.DeleteFunc(slices.Concat(held, here.Held), func(h commitlog.HeldLog) bool { return !isRecorded(h) }))
+	t.awaitMarkers(restored, slices.DeleteFunc(slices.Concat(held, here.Held), func(h commitlog.HeldLog) bool { return !isInTrash(h) }))
 	err = t.dispose(ctx, held, topics, damaged, store) // an error must not stop the rest
 	for id := range t.reported {
-		if !recorded[id] {
+		if !inTrash[id] {
 			delete(t.reported, id)
 		}
 	}
-	return errors.Join(err, companions.save(ctx, topics), t.report(ctx, topics, here, store.registration),
-		companions.restore(ctx, restored), t.purge(ctx, topics), t.purgeEmpty(ctx, topics),
+	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.report(ctx, topics, here, store.registration),
+		t.restoreState(ctx, restored, leaders), t.purge(ctx, topics), t.purgeEmpty(ctx, topics),
 		t.giveWay(ctx, topics, t.spared, held), t.yieldRoom(ctx, topics))
 }
 
-// purge removes the records of topics whose retention has ended, and of restored topics that were deleted again. Only
-// the broker with the active controller does this. Records that have changed since they were read stay.
+// restoreState gives restored topics back what is saved below their nodes. Each part syncs its log before it removes
+// the saved state from the store.
+func (t *Trash) restoreState(ctx context.Context, restored []*restoredTopic, leaders *metadata.Image) error {
+	return errors.Join(t.resetPositions(ctx, restored), t.restoreOffsets(ctx, restored),
+		t.restoreMarkers(ctx, restored, leaders))
+}
+
+// purge removes the nodes of topics whose retention has ended, and of restored topics that were deleted again. Only
+// the broker with the active controller does this. Nodes that have changed since they were read stay.
 func (t *Trash) purge(ctx context.Context, topics []coord.TrashNode) error {
 	now := t.o.Logs.AgeMillis()
 	if !t.o.IsController() {
@@ -268,7 +284,7 @@ func (t *Trash) purge(ctx context.Context, topics []coord.TrashNode) error {
 		if topic.RestoredAs == "" && !topic.Purging && now < topic.UntilMs {
 			continue
 		}
-		// Absent brokers may have data of a restored topic. They need its record as long as the topic exists.
+		// Absent brokers may have data of a restored topic. They need its node as long as the topic exists.
 		if topic.RestoredAs != "" {
 			there, err := coord.ReadTopic(ctx, t.o.Store, topic.RestoredAs)
 			if err != nil {

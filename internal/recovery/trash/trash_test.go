@@ -52,10 +52,10 @@ func TestTheTopicDeletedFirstGivesWayFirst(t *testing.T) {
 	}
 	topics := []coord.TrashNode{topic(1, 30, ""), topic(2, 20, ""), topic(3, 10, "again"), topic(4, 5, "")}
 	var trash Trash
-	trash.Share(func(context.Context, *volume.Volume) (Occupants, error) {
+	trash.o.HiddenRecords = func(context.Context, *volume.Volume) (Occupants, error) {
 		hidden := retention.Candidate{Reason: retention.Undo, Rank: retention.Rank{SinceMs: 25}, Bytes: 50}
 		return Occupants{Candidates: []retention.Candidate{hidden}}, nil
-	})
+	}
 	all, err := trash.occupants(t.Context(), nil, topics, map[cluster.TopicID]int64{id(1): 100, id(2): 200, id(3): 300})
 	var here []int64
 	for _, i := range retention.Choose(all.Candidates, retention.Need{Pressure: retention.Crowded, Bytes: 1000}) {

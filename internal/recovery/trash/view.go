@@ -92,7 +92,7 @@ func (v *view) publishSome(c someTopics) {
 		delete(v.deleted, id)
 		delete(v.restored, id)
 	}
-	for _, topic := range c.records {
+	for _, topic := range c.nodes {
 		v.deleted[topic.TopicID] = topic.Topic
 	}
 	v.withoutDeleted.Store(nil)

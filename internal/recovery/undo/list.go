@@ -203,10 +203,10 @@ func (s *Service) logOf(p partition) *commitlog.Log {
 
 // givenUp names the records that an entry has lost to full disks.
 func (s *Service) givenUp(c Caller, e entry) (ranges []string) {
-	for p, floor := range e.floors {
+	for p, below := range e.givenUp {
 		topic, exists := s.o.Topics.Image().TopicName(p.topic)
 		if exists && c(acl.Describe, acl.Topic, topic) {
-			ranges = append(ranges, fmt.Sprintf("%s-%d below offset %d", topic, p.index, floor))
+			ranges = append(ranges, fmt.Sprintf("%s-%d below offset %d", topic, p.index, below))
 		}
 	}
 	slices.Sort(ranges)

@@ -160,7 +160,7 @@ func (d *draft) attach(e *coord.UndoEntry, items []coord.UndoItem) {
 func (d *draft) purge(at int, nowMs int64) {
 	for i := range d.Entries[:at+1] {
 		if e := &d.Entries[i]; !e.HasEnded() && (i == at || e.Kind.OfRecords()) {
-			e.State, e.UntilMs, e.Floors = coord.UndoPurged, nowMs, nil
+			e.State, e.UntilMs, e.GivenUpBelow = coord.UndoPurged, nowMs, nil
 		}
 	}
 }
@@ -170,7 +170,7 @@ func (d *draft) purge(at int, nowMs int64) {
 func (d *draft) expire(nowMs, oldestDefaultMs int64) {
 	for i := range d.Entries {
 		if e := &d.Entries[i]; !e.HasEnded() && nowMs >= e.UntilMs {
-			e.State, e.Floors = coord.UndoExpired, nil
+			e.State, e.GivenUpBelow = coord.UndoExpired, nil
 		}
 	}
 	d.Entries = slices.DeleteFunc(d.Entries, func(e coord.UndoEntry) bool {
@@ -226,7 +226,7 @@ type entry struct {
 // start returns the first hidden offset that the entry keeps in a partition.
 func (e entry) start(p partition) (offset int64, ok bool) {
 	offset, ok = e.of.starts[e.ID][p]
-	return max(offset, e.floor(p)), ok
+	return max(offset, e.givenUpBelow(p)), ok
 }
 
 // later returns the entries of the subject after this one.
@@ -306,7 +306,7 @@ func (t topicState) terms(p partition, cfg *config.LogConfig) commitlog.Terms {
 		if hides || keeps {
 			terms.Holds = append(terms.Holds, h)
 		}
-		terms.Erases = terms.Erases || e.floor(p) > 0
+		terms.Erases = terms.Erases || e.givenUpBelow(p) > 0
 	}
 	return terms
 }

@@ -326,8 +326,8 @@ func (b *broker) giveWay() {
 		return
 	}
 	if candidates, _ := b.candidates(v, b.log); len(candidates) > 0 {
-		c := claim{floor: candidates[0].End, start: b.log.LogStartOffset()}
-		w.safe = max(w.safe, c.floor)
+		c := claim{below: candidates[0].End, start: b.log.LogStartOffset()}
+		w.safe = max(w.safe, c.below)
 		_ = b.giveUp(w.Context(), v, map[*commitlog.Log]claim{b.log: c}, math.MaxInt64)
 	}
 }

@@ -19,9 +19,10 @@ import (
 	"klamm/internal/storage/retention"
 )
 
-// A crowded volume takes hidden records segment by segment. Its broker first stores a floor for the partition in the
-// entries that keep them. So the node's version decides between this and an undo, and all replicas lose the same
-// records. A floor only concerns hidden records: a follower's word removes none that the leader still shows.
+// A crowded volume takes hidden records segment by segment. Its broker first stores, in the entries that keep them, the
+// offset below which it gives them up. So the node's version decides between this and an undo, and all replicas lose
+// the same records. That offset only concerns hidden records: a follower's word removes none that the leader still
+// shows.
 
 const (
 	// applyingFor is how long an undo is safe from a full disk, while its followers lower their starts.
@@ -33,12 +34,12 @@ const (
 
 // claim is what a volume takes from a log.
 type claim struct {
-	floor      int64
+	below      int64 // the records before this offset
 	start      int64 // of the log before, or 0 if that is unknown
 	compaction bool  // it waits no longer
 }
 
-// Occupants returns the records on a volume that only entries keep. It is a trash.Tenant.
+// Occupants returns the records on a volume that only entries keep. It is trash.Options.HiddenRecords.
 func (s *Service) Occupants(ctx context.Context, on *volume.Volume) (all trash.Occupants, _ error) {
 	if !on.Status().Crowded {
 		return all, nil
@@ -74,7 +75,7 @@ func (s *Service) Occupants(ctx context.Context, on *volume.Volume) (all trash.O
 		claims := map[*commitlog.Log]claim{}
 		for _, i := range chosen {
 			c, end := claims[owners[i]], all.Candidates[i].End
-			claims[owners[i]] = claim{floor: max(c.floor, end), start: owners[i].LogStartOffset(),
+			claims[owners[i]] = claim{below: max(c.below, end), start: owners[i].LogStartOffset(),
 				compaction: c.compaction || end == 0}
 		}
 		return errors.Join(s.giveUp(ctx, v, claims, math.MaxInt64), s.freeGivenUp(ctx, claims))
@@ -110,14 +111,14 @@ func (s *Service) candidates(v view, l *commitlog.Log) (list []retention.Candida
 	}
 	rank, nowMs := retention.Rank{Protected: s.wasProtected(l)}, s.now().UnixMilli()
 	for _, c := range pieces {
-		keepers := t.keepers(partitionOf(l), l.Config(), claim{floor: c.End, start: l.LogStartOffset(), compaction: c.End == 0})
-		for _, e := range keepers {
+		keeping := t.entriesKeeping(partitionOf(l), l.Config(), claim{below: c.End, start: l.LogStartOffset(), compaction: c.End == 0})
+		for _, e := range keeping {
 			if e.State != coord.UndoOpen && nowMs-e.LastMs < applyingFor.Milliseconds() {
 				return list, isReleased
 			}
 			rank.SinceMs = max(rank.SinceMs, e.AtMs)
 		}
-		if len(keepers) == 0 {
+		if len(keeping) == 0 {
 			isReleased = true
 			continue
 		}
@@ -165,7 +166,7 @@ func (s *Service) giveUp(ctx context.Context, v view, claims map[*commitlog.Log]
 	writes := map[string]*topicClaims{}
 	for l, c := range claims {
 		p, topic := partitionOf(l), l.TopicPartition().Topic
-		for _, e := range v.topic(p.topic).keepers(p, l.Config(), c) {
+		for _, e := range v.topic(p.topic).entriesKeeping(p, l.Config(), c) {
 			if e.AtMs > untilMs {
 				continue
 			}
@@ -177,7 +178,7 @@ func (s *Service) giveUp(ctx context.Context, v view, claims map[*commitlog.Log]
 			if byEntry[e.ID] == nil {
 				byEntry[e.ID] = map[partition]claim{}
 			}
-			byEntry[e.ID][p] = claim{floor: c.floor, compaction: c.compaction && e.holdsCompaction(l.Config())}
+			byEntry[e.ID][p] = claim{below: c.below, compaction: c.compaction && e.holdsCompaction(l.Config())}
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(writes)) {
@@ -188,7 +189,7 @@ func (s *Service) giveUp(ctx context.Context, v view, claims map[*commitlog.Log]
 	return nil
 }
 
-// storeClaims raises the floors of entries. If floors cannot express a claim, the change becomes final for the topic.
+// storeClaims stores claims in their entries. If an offset cannot express one, the change becomes final for the topic.
 func (s *Service) storeClaims(ctx context.Context, x *topicClaims) error {
 	const reason = "a disk is full"
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
@@ -201,8 +202,8 @@ func (s *Service) storeClaims(ctx context.Context, x *topicClaims) error {
 			case x.claims[e.ID] == nil:
 			case at < 0 || d.Entries[at].State != e.State:
 				return errOvertaken
-			case s.o.Versions().HasUndoFloors() && d.raiseFloors(at, x.claims[e.ID]):
-				if e.Floors[x.id.String()] == nil {
+			case s.o.Versions().HasPartialUndo() && d.giveUpBelow(at, x.claims[e.ID]):
+				if e.GivenUpBelow[x.id.String()] == nil {
 					reduced = append(reduced, e)
 				}
 			case d.Broker == "":
@@ -233,10 +234,10 @@ func (s *Service) storeClaims(ctx context.Context, x *topicClaims) error {
 	return nil
 }
 
-// freeGivenUp removes the segments below the floors, as soon as they are hidden.
+// freeGivenUp removes the segments of claims, as soon as they are hidden.
 func (s *Service) freeGivenUp(ctx context.Context, claims map[*commitlog.Log]claim) error {
 	logs := slices.Collect(maps.Keys(claims))
-	isShown := func(l *commitlog.Log) bool { return l.LogStartOffset() < claims[l].floor }
+	isShown := func(l *commitlog.Log) bool { return l.LogStartOffset() < claims[l].below }
 	waiting, cancel := context.WithTimeout(ctx, hidingWait)
 	defer cancel()
 	for slices.ContainsFunc(logs, isShown) && wait.Sleep(waiting, hidingWait/40) {
@@ -248,9 +249,9 @@ func (s *Service) freeGivenUp(ctx context.Context, claims map[*commitlog.Log]cla
 func (s *Service) hideGivenUp(ctx context.Context, v view) error {
 	logs := map[*commitlog.Log]bool{}
 	for e := range v.all {
-		for p, floor := range e.floors {
+		for p, below := range e.givenUp {
 			l := s.logOf(p)
-			if l != nil && e.State == coord.UndoOpen && l.LogStartOffset() < floor && s.o.Replicas.Leads(l.TopicPartition()) {
+			if l != nil && e.State == coord.UndoOpen && l.LogStartOffset() < below && s.o.Replicas.Leads(l.TopicPartition()) {
 				logs[l] = true
 			}
 		}
@@ -273,7 +274,7 @@ func (s *Service) storeRemovals(ctx context.Context, v view, removals map[commit
 		deletedMs := removals[commitlog.EarlyRemoval{Topic: topic}]
 		compactedMs := removals[commitlog.EarlyRemoval{Topic: topic, Compacted: true}]
 		if deletedMs != 0 || compactedMs != 0 {
-			claims[l], lastMs = claim{floor: l.Floor(), compaction: compactedMs != 0}, max(lastMs, deletedMs, compactedMs)
+			claims[l], lastMs = claim{below: l.Floor(), compaction: compactedMs != 0}, max(lastMs, deletedMs, compactedMs)
 		}
 	}
 	if err := s.giveUp(ctx, v, claims, lastMs); err != nil {

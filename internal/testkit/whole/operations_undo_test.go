@@ -84,7 +84,7 @@ func (t *topic) givenUp(since time.Time) map[int32]int64 {
 		if e.HasEnded() && e.UntilMs >= since.UnixMilli() {
 			return nil
 		}
-		for p, floor := range e.Floors[t.id.String()] {
+		for p, floor := range e.GivenUpBelow[t.id.String()] {
 			floors[p] = max(floors[p], floor)
 		}
 	}
