@@ -2,7 +2,9 @@ package commitlog
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"testing"
 
@@ -79,6 +81,30 @@ func BenchmarkAppend(b *testing.B) {
 					if err := l.TruncateFullyAndStartAt(l.LogEndOffset()); err != nil {
 						b.Fatal(err)
 					}
+				}
+			}
+		})
+	}
+}
+
+// BenchmarkAppendOfAProducer has small batches, so that the checks of their producer are a large part of the cost.
+func BenchmarkAppendOfAProducer(b *testing.B) {
+	const sequenceAt, crcAt, crcFrom = 53, 17, 21 // positions in the header
+	for _, kind := range []string{"idempotent", "transactional"} {
+		b.Run(kind, func(b *testing.B) {
+			l := osBroker(b).open().log("t", 0)
+			batch := batchOf(1, 100, nowMs, idempotent(1, 0, 0))
+			if kind == "transactional" {
+				batch = batchOf(1, 100, nowMs, transactional(1, 0, 0))
+			}
+			b.ReportAllocs()
+			for sequence := uint32(0); b.Loop(); sequence++ {
+				record.SetBaseOffset(batch, 0)
+				binary.BigEndian.PutUint32(batch[sequenceAt:], sequence)
+				binary.BigEndian.PutUint32(batch[crcAt:], crc32.Checksum(batch[crcFrom:], castagnoli))
+				info, err := l.AppendAsLeader(batch, AppendOptions{Guard: Unverified})
+				if err != nil || info.Duplicate {
+					b.Fatal(info, err)
 				}
 			}
 		})
