@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/record"
-	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 )
@@ -46,7 +46,7 @@ func TestProducersAndOffsetsCountAfterARestart(t *testing.T) {
 			t.Fatal(got, err)
 		}
 	}
-	same := r.Gauge(t, `klamm_state_memory_bytes{kind="producers"}`) == producers*commitlog.ProducerBytes
+	same := r.Gauge(t, `klamm_state_memory_bytes{kind="producers"}`) == producers*producer.EntryBytes
 	if offsets := r.Gauge(t, `klamm_state_memory_bytes{kind="offsets"}`); !same || offsets < groups*1000 {
 		t.Errorf("the producers count: %v; the offsets count as %d bytes", same, offsets)
 	}

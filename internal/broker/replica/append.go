@@ -8,6 +8,7 @@ import (
 	"klamm/internal/protocol/internaltopic"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 // AppendRequest appends records to partitions that this broker leads. Records alias the caller's buffer. Append changes
@@ -47,7 +48,7 @@ type AppendPartition struct {
 	Records []byte
 	Order   BatchOrder
 	// Guard is the result of GuardTxn if the records begin a transaction.
-	Guard commitlog.TxnGuard
+	Guard producer.Guard
 	// RaisesEpoch, Stamp and OnlyTxnAt are set for transaction markers; see commitlog.AppendOptions.
 	RaisesEpoch bool
 	Stamp       cluster.MarkerStamp
@@ -73,7 +74,7 @@ func (m *Manager) LastEpochs(tp cluster.TopicPartition, producerID int64) (Marke
 
 // GuardTxn returns the guard that a producer needs to begin its transaction in a partition that this broker leads. The
 // transaction coordinator must have confirmed the partition; see commitlog.Log.GuardTxn.
-func (m *Manager) GuardTxn(tp cluster.TopicPartition, transactionalID string, producerID int64, epoch int16, firstSequence int32) (guard commitlog.TxnGuard, needed bool, code cluster.ErrorCode) {
+func (m *Manager) GuardTxn(tp cluster.TopicPartition, transactionalID string, producerID int64, epoch int16, firstSequence int32) (guard producer.Guard, needed bool, code cluster.ErrorCode) {
 	p, code := m.lookup(tp)
 	if code != cluster.None {
 		return guard, false, code

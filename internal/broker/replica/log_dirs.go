@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 // LogDirInfo describes one log dir. For an offline one only Path and Err are set, with KAFKA_STORAGE_ERROR.
@@ -86,7 +87,7 @@ func (m *Manager) OfflineLogDirs() []string {
 }
 
 // DescribeProducers lists the active producers of a hosted partition, as leader or follower (KIP-664).
-func (m *Manager) DescribeProducers(tp cluster.TopicPartition) ([]commitlog.ProducerState, cluster.ErrorCode) {
+func (m *Manager) DescribeProducers(tp cluster.TopicPartition) ([]producer.State, cluster.ErrorCode) {
 	p, code := m.lookup(tp)
 	if code != cluster.None {
 		return nil, code

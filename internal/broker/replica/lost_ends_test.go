@@ -10,7 +10,7 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
-	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 type fakeLostEnds struct {
@@ -66,7 +66,7 @@ func TestOnlyItsOwnMarkerEndsAnOpenTransaction(t *testing.T) {
 			builder.Append(time.Now().UnixMilli(), nil, nil)
 			batch, _ := builder.Build() // the append would fail
 			result, _ := b.appendOne(&AppendRequest{Origin: record.Client},
-				&AppendPartition{TP: cluster.TopicPartition{Topic: "t"}, Records: batch, Guard: commitlog.Unverified})
+				&AppendPartition{TP: cluster.TopicPartition{Topic: "t"}, Records: batch, Guard: producer.Unverified})
 			return result.Err
 		}
 		if first, next := begin(0), begin(1); first != cluster.None || next != cluster.NotEnoughReplicas {

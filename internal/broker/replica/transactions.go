@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 // OpenTransaction is the oldest open transaction of a partition that this broker leads. Readers with read_committed
 // wait for it.
 type OpenTransaction struct {
 	TP cluster.TopicPartition
-	commitlog.OpenTxn
+	producer.OpenTxn
 }
 
 // OpenTransactions lists the led partitions with an open transaction, the oldest first.

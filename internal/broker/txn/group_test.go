@@ -8,6 +8,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
+	logproducer "klamm/internal/storage/producer"
 )
 
 // Each transactional id has a group with its name. A transaction commits its own number as the offset of input.
@@ -57,11 +58,11 @@ func (p *dataPartition) unloadGroups() {
 
 // guarded passes through the core from a commit to its append.
 type guarded struct {
-	guard commitlog.TxnGuard
+	guard logproducer.Guard
 	txn   *transaction
 }
 
-func (p *dataPartition) commitOffset(r write, guard commitlog.TxnGuard, done func(cluster.ErrorCode)) {
+func (p *dataPartition) commitOffset(r write, guard logproducer.Guard, done func(cluster.ErrorCode)) {
 	g := p.groups
 	if g == nil {
 		done(cluster.CoordinatorLoadInProgress)

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 // saveEvery limits the work that a kill or a power cut can undo.
@@ -208,7 +209,7 @@ func (d *download) lowerOffsets(ctx context.Context, log *commitlog.Staged, r re
 }
 
 // aborts returns the markers that end open transactions. No coordinator would, because none knows them.
-func (d *download) aborts(producers []commitlog.ProducerState) (batches [][]byte) {
+func (d *download) aborts(producers []producer.State) (batches [][]byte) {
 	for _, p := range producers {
 		if p.CurrentTxnStartOffset >= 0 {
 			m := record.EndTxnMarker{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Type: record.Abort,

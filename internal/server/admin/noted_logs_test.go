@@ -15,6 +15,7 @@ import (
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
@@ -42,7 +43,7 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 			Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
 				TimeoutMax: 15 * time.Minute,
 				Transactions: func() []replica.OpenTransaction {
-					return []replica.OpenTransaction{{TP: l.TopicPartition(), OpenTxn: commitlog.OpenTxn{Age: 17 * time.Minute}}}
+					return []replica.OpenTransaction{{TP: l.TopicPartition(), OpenTxn: producer.OpenTxn{Age: 17 * time.Minute}}}
 				},
 				Strays: func() []replica.StrayReplica {
 					return []replica.StrayReplica{{TP: l.TopicPartition(), Dir: "d"}, {TP: cluster.TopicPartition{Topic: "secret", Partition: 1}, Dir: "d"}}

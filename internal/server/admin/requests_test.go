@@ -12,7 +12,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/server/audit"
-	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 func TestEveryRowIsCompleteAndChangesNeedALogin(t *testing.T) {
@@ -84,8 +84,8 @@ func TestAClientWithoutRightsReachesNoHandlerThatNeedsThem(t *testing.T) {
 
 func TestOpenTransactionsNameOnlyWhatTheClientMayDescribe(t *testing.T) {
 	open := []replica.OpenTransaction{
-		{TP: cluster.TopicPartition{Topic: "secret"}, OpenTxn: commitlog.OpenTxn{TransactionalID: "mine"}},
-		{TP: cluster.TopicPartition{Topic: "public"}, OpenTxn: commitlog.OpenTxn{TransactionalID: "secret"}},
+		{TP: cluster.TopicPartition{Topic: "secret"}, OpenTxn: producer.OpenTxn{TransactionalID: "mine"}},
+		{TP: cluster.TopicPartition{Topic: "public"}, OpenTxn: producer.OpenTxn{TransactionalID: "secret"}},
 	}
 	for seesAll, want := range map[bool]int{false: 0, true: 2} {
 		sees := func(name string) bool { return seesAll || name != "secret" }

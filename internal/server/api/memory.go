@@ -8,7 +8,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
-	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 // take reserves n bytes for a part of an answer. If there are none now, it returns retry, a code after which clients
@@ -27,7 +27,7 @@ func take(r *wire.Request, n int, retry cluster.ErrorCode) cluster.ErrorCode {
 // few seconds, so the producer counts from now on.
 func (h *Handlers) admitProducer(r *wire.Request, part *replica.AppendPartition) bool {
 	b, _ := record.ParseHeader(part.Records) // the log has checked the batch
-	return h.addProducer(r, b.BaseSequence > 0, commitlog.ProducerBytes)
+	return h.addProducer(r, b.BaseSequence > 0, producer.EntryBytes)
 }
 
 // admitGuard reports whether a log may keep the guard of a transaction. It does so as long as it keeps a producer, also

@@ -16,7 +16,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
-	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 // Produce, key 0, versions 0-13.
@@ -123,7 +123,7 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 	h.d.Replicas.Append(a, func(results []replica.AppendResult) {
 		for i := range results {
 			res, p := &results[i], &resp.Topics[where[i].topic].Partitions[where[i].partition]
-			if parts[i].Guard != (commitlog.TxnGuard{}) { // the transaction ended while its coordinator was asked
+			if parts[i].Guard != (producer.Guard{}) { // the transaction ended while its coordinator was asked
 				res.Err = produceCodes.unverified(res.Err, req.Version)
 			}
 			if res.Err != cluster.None && res.BaseOffset >= 0 { // it was appended, but may not stay in the log

@@ -11,7 +11,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
-	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 // TransactionVerifier asks transaction coordinators whether partitions belong to transactions; verifier.Verifier
@@ -61,7 +61,7 @@ func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *
 	q := verifier.Question{TransactionalID: *req.TransactionID, ProducerID: batches[0].ProducerID, ProducerEpoch: batches[0].ProducerEpoch, Add: req.Version >= 12}
 	if !q.Add && !h.d.Config.Broker().TransactionPartitionVerification {
 		for _, b := range batches {
-			parts[b.at].Guard = commitlog.Unverified
+			parts[b.at].Guard = producer.Unverified
 		}
 		return nil
 	}
@@ -97,7 +97,7 @@ func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *
 		case q.Add:
 			codes[at] = produceCodes.unverified(cluster.InvalidTxnState, req.Version) // the partition was not added to the transaction
 		default:
-			parts[at].Guard = commitlog.Unverified
+			parts[at].Guard = producer.Unverified
 		}
 	}
 	return codes

@@ -11,7 +11,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
-	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 // TxnOffsetCommit, key 28, versions 0-6. It stores offsets that become valid when the producer's transaction commits.
@@ -78,7 +78,7 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 func (h *Handlers) verifyOffsets(r *wire.Request, req *kmsg.TxnOffsetCommitRequest, txn *group.Producer, done func(cluster.ErrorCode)) {
 	add := req.Version >= 5
 	if !add && !h.d.Config.Broker().TransactionPartitionVerification {
-		txn.Guard = commitlog.Unverified
+		txn.Guard = producer.Unverified
 		done(cluster.None)
 		return
 	}
@@ -102,7 +102,7 @@ func (h *Handlers) verifyOffsets(r *wire.Request, req *kmsg.TxnOffsetCommitReque
 		case add:
 			done(offsetCommitCodes.unverified(cluster.InvalidTxnState, req.Version)) // the partition was not added to the transaction
 		default:
-			txn.Guard = commitlog.Unverified
+			txn.Guard = producer.Unverified
 			done(cluster.None)
 		}
 	})

@@ -4,15 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"time"
 
+	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/producer"
 )
 
 // Origin is the source of a batch. It determines the checks that the batch must pass.
@@ -22,8 +23,6 @@ type Origin = record.Origin
 const (
 	Client      = record.Client      // a producer: all checks
 	Coordinator = record.Coordinator // this broker's own batches, including control batches: no check of sequence numbers
-	// replication marks batches that a leader has accepted before.
-	replication Origin = 255
 )
 
 // AppendOptions configure an append by a leader.
@@ -34,7 +33,7 @@ type AppendOptions struct {
 	// TopicID, if set, makes the log of another topic with the same name refuse the append.
 	TopicID cluster.TopicID
 	// Guard is required for a batch that begins its producer's transaction in this log; see GuardTxn.
-	Guard TxnGuard
+	Guard producer.Guard
 	// RaisesEpoch is set if a marker has a later epoch than the transaction that it ends (KIP-890, transaction.version
 	// 2).
 	RaisesEpoch bool
@@ -160,10 +159,10 @@ func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
 		return AppendInfo{}, refusal(err)
 	}
 	if dup != nil {
-		out.FirstOffset, out.LastOffset, out.LogAppendTime, out.Duplicate = dup.firstOffset(), dup.lastOffset, dup.timestamp, true
+		out.FirstOffset, out.LastOffset, out.LogAppendTime, out.Duplicate = dup.FirstOffset(), dup.LastOffset, dup.Timestamp, true
 		return out, nil
 	}
-	if p := l.producers.prepared; o.KnownProducersOnly && len(p) > 0 && p[0].unknown { // the batches have one producer
+	if o.KnownProducersOnly && l.producers.AddsProducer() {
 		return AppendInfo{}, ErrNewProducer
 	}
 	l.noteEpoch(o.LeaderEpoch, first)
@@ -211,8 +210,8 @@ func (l *Log) compressed(b []byte, info *record.ProduceInfo, cfg *config.LogConf
 
 // checkProducers validates the batches of idempotent producers and prepares their new state. dup is set if the first
 // batch was appended before (Kafka: analyzeAndValidateProducerState).
-func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup *batchMeta, err error) {
-	l.producers.begin()
+func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup *producer.Batch, err error) {
+	l.producers.Begin()
 	for len(b) > 0 {
 		batch, rest, err := record.NextBatch(b)
 		if err != nil {
@@ -231,25 +230,10 @@ func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup *batchMeta, err er
 				return new(m), nil
 			}
 		}
-		if err := l.producers.checkGuard(l.tp, &batch.BatchHeader, o.Guard); err != nil {
+		check := producer.CheckOptions{Partition: l.tp, LeaderEpoch: o.LeaderEpoch, Origin: o.Origin, Guard: o.Guard,
+			RaisesEpoch: o.RaisesEpoch, Stamp: o.Stamp, OnlyTxnAt: o.OnlyTxnAt}
+		if err := l.producers.Check(batch, &check, l.epochAt); err != nil {
 			return nil, err
-		}
-		if o.OnlyTxnAt != nil && l.producers.prepare(batch.ProducerID).txnFirst != *o.OnlyTxnAt {
-			return nil, refuse(cluster.InvalidTxnState, "The transaction at offset %d of %s has ended", *o.OnlyTxnAt, l.tp)
-		}
-		if o.RaisesEpoch {
-			if err := l.producers.checkRaisedEpoch(l.tp, &batch.BatchHeader); err != nil {
-				return nil, err
-			}
-		}
-		l.allowJump(batch.ProducerID, o.LeaderEpoch)
-		if err := l.producers.check(l.tp, batch, o.Origin); err != nil {
-			return nil, err
-		}
-		if !o.Stamp.IsZero() {
-			if err := l.producers.checkStamp(l.tp, batch.ProducerID, o); err != nil {
-				return nil, err
-			}
 		}
 	}
 	return nil, nil
@@ -274,7 +258,7 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp int64, cfg *config
 	}
 	l.touch(now)
 	p := &l.producers
-	if slices.ContainsFunc(p.completed, func(c completedTxn) bool { return c.aborted }) {
+	if p.Aborts() {
 		// Open the transaction index before the marker is written. If that failed afterwards, because of too many open
 		// files, the next batch would get the marker's offset.
 		if err := s.acquire(); err != nil {
@@ -288,14 +272,9 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp int64, cfg *config
 	if err := s.append(b, cfg.IndexIntervalBytes); err != nil {
 		return err
 	}
-	p.commit(l.m.steady.Millis())
-	for _, c := range p.completed {
-		if c.aborted {
-			if err := s.aborted.append(abortedEntry{c.producerID, c.first, c.last, p.stableAfter(c)}); err != nil {
-				return err
-			}
-		}
-		p.complete(c)
+	p.Commit(l.m.steady.Millis(), clock.Millis)
+	if err := p.EndTxns(s.aborted.append); err != nil {
+		return err
 	}
 	p.mapEnd = next
 	l.updateUnstable()
@@ -441,7 +420,7 @@ func (l *Log) analyzeFetched(b []byte) (out AppendInfo, whole []byte, err error)
 // larger than segment.bytes. No follower could then copy from a leader with segments smaller than
 // replica.fetch.max.bytes.)
 func (l *Log) appendRun(b []byte, cfg *config.LogConfig) (int, error) {
-	l.producers.begin()
+	l.producers.Begin()
 	n, first, next, maxTimestamp, end := 0, int64(-1), int64(0), int64(-1), l.LogEndOffset()
 	gap := false
 	for rest := b; len(rest) > 0; {
@@ -462,7 +441,7 @@ func (l *Log) appendRun(b []byte, cfg *config.LogConfig) (int, error) {
 		end = batch.NextOffset()
 		l.noteEpoch(cluster.LeaderEpoch(batch.PartitionLeaderEpoch), batch.BaseOffset)
 		if batch.HasProducerID() {
-			if err := l.producers.check(l.tp, batch, replication); err != nil {
+			if err := l.producers.Accept(batch); err != nil {
 				return 0, err
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/producer"
 )
 
 // osBroker is a broker on a real directory that logs nothing.
@@ -102,7 +103,7 @@ func BenchmarkAppendOfAProducer(b *testing.B) {
 				record.SetBaseOffset(batch, 0)
 				binary.BigEndian.PutUint32(batch[sequenceAt:], sequence)
 				binary.BigEndian.PutUint32(batch[crcAt:], crc32.Checksum(batch[crcFrom:], castagnoli))
-				info, err := l.AppendAsLeader(batch, AppendOptions{Guard: Unverified})
+				info, err := l.AppendAsLeader(batch, AppendOptions{Guard: producer.Unverified})
 				if err != nil || info.Duplicate {
 					b.Fatal(info, err)
 				}

@@ -5,7 +5,7 @@
 // leader-epoch-checkpoint, partition.metadata and producer snapshots. A log dir holds those directories,
 // meta.properties, four offset checkpoints, .lock, and after a clean shutdown .kafka_cleanshutdown. These files equal
 // those of Kafka 3.9 byte for byte, so that each program can use the other's directories. Package logfile has the names
-// and formats, except those of transaction indexes (txnindex.go) and snapshots (snapshot.go).
+// and formats, except those of transaction indexes (txnindex.go) and snapshots (package producer).
 //
 // # Durability
 //

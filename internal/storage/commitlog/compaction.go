@@ -11,6 +11,7 @@ import (
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/producer"
 )
 
 // keyHash represents a key in the offset map. (Kafka's SkimpyOffsetMap uses MD5, too.)
@@ -81,12 +82,12 @@ func (job cleanJob) readDirty(list []*segment, dedupeBytes int64, pace func(int)
 
 // abortedFrom lists the aborted transactions that end at or after an offset. The index of a transaction's marker lists
 // it, which may belong to a later segment than its records.
-func abortedFrom(l *Log, list []*segment, offset int64) (out []abortedEntry) {
+func abortedFrom(l *Log, list []*segment, offset int64) (out []producer.Abort) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range list {
 		for _, e := range s.aborted.entries {
-			if e.last >= offset {
+			if e.Last >= offset {
 				out = append(out, e)
 			}
 		}
@@ -119,7 +120,7 @@ type compaction struct {
 	upper int64     // upper limit of this round. The batch that ends there is kept, if necessary without records, so that no offset is lost
 	nowMs int64
 	txns  cleanTxns
-	last  map[int64]lastOfProducer
+	last  map[int64]producer.Latest
 	pace  func(bytes int) error
 	// cleanBelow is the offset up to which earlier rounds have compacted the log.
 	cleanBelow int64
@@ -130,12 +131,6 @@ type compaction struct {
 	skipped error
 }
 
-// lastOfProducer identifies the batch that holds a producer's state. It must be kept, if necessary without records.
-type lastOfProducer struct {
-	epoch  int16
-	offset int64 // last data offset; -1 if only a marker is known
-}
-
 // rewrite compacts a group of segments into one and replaces them.
 func (c *compaction) rewrite(group []*segment, truncations int64) error {
 	c.last = lastOfProducers(c.log)
@@ -144,18 +139,10 @@ func (c *compaction) rewrite(group []*segment, truncations int64) error {
 	return rewrite{group: group, out: out, filter: c.filter, pace: c.pace, truncations: truncations, leavesGaps: true}.run()
 }
 
-func lastOfProducers(l *Log) map[int64]lastOfProducer {
+func lastOfProducers(l *Log) map[int64]producer.Latest {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := make(map[int64]lastOfProducer, len(l.producers.entries))
-	for id, e := range l.producers.entries {
-		last := lastOfProducer{epoch: e.epoch, offset: -1}
-		if e.n > 0 {
-			last.offset = e.batches[e.n-1].lastOffset
-		}
-		out[id] = last
-	}
-	return out
+	return l.producers.Latest()
 }
 
 // tooLargeToClean reports whether a batch needs too much memory for decompression. Compacted topics refuse such
@@ -234,15 +221,15 @@ func (c *compaction) mustStay(b *record.Batch) bool {
 	if !b.HasProducerID() || !ok {
 		return false
 	}
-	if last.offset >= c.upper && !b.IsControl() {
+	if last.Offset >= c.upper && !b.IsControl() {
 		// The batch with the state may still be truncated, and then the previous batch of the producer has the state.
 		// If the dirty part has no batch of this producer, any of its older batches may be that one.
 		return b.LastOffset() >= c.dirty.producers[b.ProducerID]
 	}
-	if last.offset >= 0 {
-		return last.offset == b.LastOffset()
+	if last.Offset >= 0 {
+		return last.Offset == b.LastOffset()
 	}
-	return b.IsControl() && last.epoch == b.ProducerEpoch
+	return b.IsControl() && last.Epoch == b.ProducerEpoch
 }
 
 // keeps reports whether to keep a record (Kafka: Cleaner.shouldRetainRecord).

@@ -46,7 +46,10 @@ func answersOf(b *broker) (out []string) {
 	if err != nil || l.usable() != nil {
 		return []string{"offline\n"}
 	}
-	note("last batches", l.producers.entries[2].batches)
+	for sequence := range int32(6) {
+		earlier, found := l.producers.Duplicate(&record.BatchHeader{ProducerID: 2, BaseSequence: sequence})
+		note("last batch", sequence, earlier, found)
+	}
 	l.MaybeIncrementHighWatermark(l.LogEndOffset())
 	for offset := range l.LogEndOffset() {
 		r, err := l.Read(offset, ReadOptions{MaxBytes: 1, MinOneMessage: true, Isolation: TxnCommitted})

@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -15,6 +14,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/producer"
 	"klamm/internal/testkit/fuzz"
 )
 
@@ -52,33 +52,8 @@ func FuzzDecodeEpochs(f *testing.F) {
 	})
 }
 
-func FuzzDecodeSnapshot(f *testing.F) {
-	e := unknownProducer(7)
-	e.setEpoch(3)
-	e.addBatch(batchMeta{lastSequence: 4, offsetDelta: 2, lastOffset: 99, timestamp: 1000})
-	f.Add(encodeSnapshot(map[int64]*producerEntry{7: &e}, time.Hour))
-	f.Add(encodeSnapshot(nil, time.Hour))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		fuzz.LimitAllocations(t, fuzz.Small, len(b))
-		if b = bytes.Clone(b); len(b) >= snapshotHeader { // random changes would never pass the checksum
-			binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[snapshotCRCFrom:], castagnoli))
-		}
-		entries, err := decodeSnapshot(b)
-		if err != nil {
-			return
-		}
-		m := map[int64]*producerEntry{}
-		for _, e := range entries {
-			m[e.id] = &e
-		}
-		if again := encodeSnapshot(m, time.Hour); len(m) == len(entries) && len(again) != len(b) {
-			t.Errorf("%d bytes, again %d", len(b), len(again))
-		}
-	})
-}
-
 func FuzzDecodeAborted(f *testing.F) {
-	f.Add(abortedEntry{1, 2, 3, 4}.encode())
+	f.Add(encodeAborted(producer.Abort{ProducerID: 1, First: 2, Last: 3, LastStable: 4}))
 	f.Add(make([]byte, 33))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(b))
@@ -88,7 +63,7 @@ func FuzzDecodeAborted(f *testing.F) {
 		}
 		var again []byte
 		for _, e := range entries {
-			again = append(again, e.encode()...)
+			again = append(again, encodeAborted(e)...)
 		}
 		if !bytes.Equal(again, b) {
 			t.Errorf("%x, again %x", b, again)

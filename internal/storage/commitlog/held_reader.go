@@ -6,8 +6,10 @@ import (
 	"slices"
 	"sort"
 
+	"klamm/internal/base/clock"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/producer"
 )
 
 // Unacked is the end of a deleted log that its last leader has not acknowledged to any request with acks=all.
@@ -23,8 +25,8 @@ func (l *Log) NoteUnacked(u Unacked) { l.unacked.Store(&u) }
 // A HeldReader reads the log in a held directory. It fails once the directory is restored or removed.
 type HeldReader struct {
 	l       *Log
-	aborted map[int64][]abortedEntry // by producer, ascending
-	open    map[int64]int64          // the first offsets of open transactions, by producer
+	aborted map[int64][]producer.Abort // by producer, ascending
+	open    map[int64]int64            // the first offsets of open transactions, by producer
 }
 
 // ReadHeld loads the log in a held directory. The caller must close the result.
@@ -35,16 +37,16 @@ func (m *Manager) ReadHeld(h HeldLog) (*HeldReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &HeldReader{l: l, aborted: map[int64][]abortedEntry{}, open: map[int64]int64{}}
+	r := &HeldReader{l: l, aborted: map[int64][]producer.Abort{}, open: map[int64]int64{}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range *l.segments.Load() {
 		for _, a := range s.aborted.entries {
-			r.aborted[a.producerID] = append(r.aborted[a.producerID], a)
+			r.aborted[a.ProducerID] = append(r.aborted[a.ProducerID], a)
 		}
 	}
-	for _, txn := range l.producers.ongoing {
-		r.open[txn.producerID] = txn.first
+	for _, txn := range l.producers.OpenTxns(clock.Millis()) {
+		r.open[txn.ProducerID] = txn.FirstOffset
 	}
 	return r, nil
 }
@@ -89,8 +91,8 @@ func (r *HeldReader) Batches(offset int64, buf []byte) (batches []record.Batch, 
 // IsAborted reports whether the log has an abort marker for the transaction of a batch.
 func (r *HeldReader) IsAborted(b *record.Batch) bool {
 	txns := r.aborted[b.ProducerID]
-	i := sort.Search(len(txns), func(i int) bool { return txns[i].last >= b.BaseOffset })
-	return b.IsTransactional() && i < len(txns) && txns[i].first <= b.BaseOffset
+	i := sort.Search(len(txns), func(i int) bool { return txns[i].Last >= b.BaseOffset })
+	return b.IsTransactional() && i < len(txns) && txns[i].First <= b.BaseOffset
 }
 
 // IsOpen reports whether the log has no marker for the transaction of a batch.

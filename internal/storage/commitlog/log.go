@@ -8,7 +8,6 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
@@ -282,99 +281,6 @@ func (l *Log) noteEpoch(e cluster.LeaderEpoch, start int64) {
 	}
 }
 
-// ActiveProducers lists the producers that the log has state for, sorted by id.
-func (l *Log) ActiveProducers() []ProducerState {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	out := make([]ProducerState, 0, len(l.producers.entries))
-	for _, e := range l.producers.entries {
-		out = append(out, e.describe())
-	}
-	slices.SortFunc(out, func(a, b ProducerState) int { return int(max(min(a.ProducerID-b.ProducerID, 1), -1)) })
-	return out
-}
-
-// NextProducerID returns the lowest number above the ids of all producers that the log has state for, or 0. It ignores
-// ids that are too high for any cluster. Clients can write them.
-func (l *Log) NextProducerID() (next int64) {
-	const tooHigh = 1 << 62
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for id := range l.producers.entries {
-		if id < tooHigh {
-			next = max(next, id+1)
-		}
-	}
-	return next
-}
-
-// Producer returns an active producer of the log.
-func (l *Log) Producer(id int64) (p ProducerState, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	e := l.producers.entries[id]
-	if e == nil {
-		return p, false
-	}
-	return e.describe(), true
-}
-
-func (e *producerEntry) describe() ProducerState {
-	return ProducerState{
-		ProducerID: e.id, ProducerEpoch: e.epoch, LastSequence: e.lastSequence(), LastTimestamp: e.lastTimestamp,
-		CoordinatorEpoch: e.coordinatorEpoch, CurrentTxnStartOffset: e.txnFirst,
-	}
-}
-
-// OpenTxn is a transaction with records in the log but without a marker.
-type OpenTxn struct {
-	// TransactionalID is empty if this broker has not led the partition since the transaction began.
-	TransactionalID string
-	ProducerID      int64
-	ProducerEpoch   int16
-	FirstOffset     int64
-	// Age is the time since the transaction began in this log. After a restart it is computed from the producer's
-	// timestamps: from the first batch, or from the last one if the state comes from a snapshot.
-	Age time.Duration
-}
-
-// OldestOpenTxn returns the open transaction with the lowest offset, from which on readers with read_committed get no
-// records. ok is false if no transaction is open.
-func (l *Log) OldestOpenTxn() (txn OpenTxn, ok bool) {
-	if l.unstable.Load() < 0 { // the usual case, checked without the lock
-		return txn, false
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.producers.ongoing) == 0 {
-		return txn, false
-	}
-	return l.producers.describeTxn(l.producers.ongoing[0]), true
-}
-
-// OpenTxns returns all transactions without a marker, the oldest first.
-func (l *Log) OpenTxns() (all []OpenTxn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, t := range l.producers.ongoing {
-		all = append(all, l.producers.describeTxn(t))
-	}
-	return all
-}
-
-func (p *producerState) describeTxn(t openTxn) OpenTxn {
-	e := p.entries[t.producerID]
-	return OpenTxn{e.txnID, e.id, e.epoch, t.first, time.Duration(clock.Millis()-e.txnSinceMs) * time.Millisecond}
-}
-
-// HasOngoingTransaction reports whether a producer has an undecided transaction in this log.
-func (l *Log) HasOngoingTransaction(producerID int64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	e, ok := l.producers.entries[producerID]
-	return ok && e.txnFirst >= 0
-}
-
 // AssignTopicID sets the log's topic id. It returns ErrInconsistentTopicID if the log has another one. If the log dir's
 // register and partition.metadata disagree, the log gets the id that is assigned, if it is one of the two.
 // partition.metadata may be a copy from another partition, and the log must not be deleted because of it.
@@ -501,7 +407,7 @@ func (l *Log) setHighWatermarkLocked(hw int64) int64 {
 		l.marks.hw = OffsetMetadata{Offset: hw, Position: -1}
 	}
 	l.marks.Unlock()
-	l.producers.replicated(hw)
+	l.producers.Replicated(hw)
 	l.updateUnstable()
 	return hw
 }
@@ -520,16 +426,9 @@ func (l *Log) MaybeIncrementHighWatermark(hw int64) (old int64, advanced bool) {
 
 // updateUnstable recomputes the first unstable offset. The caller holds mu.
 func (l *Log) updateUnstable() {
-	first := l.producers.firstUnstable()
+	first := l.producers.FirstUnstable()
 	if first >= 0 {
 		first = max(first, l.start.Load())
 	}
 	l.unstable.Store(first)
-}
-
-// expireProducers removes the state of inactive producers.
-func (l *Log) expireProducers(nowMs int64, after time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.producers.expire(nowMs, after)
 }

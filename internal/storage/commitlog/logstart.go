@@ -29,7 +29,7 @@ func (l *Log) raiseStart(offset int64, reason string) {
 	}
 	// Kafka raises the recovery point, too, without a flush. A power cut could then remove the end of the segment.
 	l.start.Store(offset)
-	l.producers.replicated(offset)
+	l.producers.Replicated(offset)
 	l.updateUnstable()
 	l.m.log.Debug("log start offset moved", "partition", l.tp.String(), "offset", offset, "reason", reason)
 }
@@ -60,7 +60,7 @@ func (l *Log) dropOldest(n int) (removeFiles func() error) {
 	l.raiseStart(first, "retention")
 	l.raiseFloor(first)
 	l.setSegments(slices.Clone(list[n:]))
-	snapshots := l.forgetSnapshots(func(o int64) bool { return o < first })
+	snapshots := l.producers.forgetSnapshots(func(o int64) bool { return o < first })
 	return func() error {
 		if err := l.discard(list[:n]); err != nil {
 			return err

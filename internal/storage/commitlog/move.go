@@ -272,16 +272,7 @@ func (l *Log) takeOver(from *Log, compacted int64) {
 	l.leaderAcks = from.leaderAcks
 	l.noteEnd(l.LogEndOffset())
 	p := &l.producers
-	p.entries = make(map[int64]*producerEntry, len(from.producers.entries))
-	for id, e := range from.producers.entries {
-		copied := *e
-		p.entries[id] = &copied
-	}
-	p.guards, p.lastGuard = make(map[int64]*txnGuard, len(from.producers.guards)), from.producers.lastGuard
-	for id, g := range from.producers.guards { // of batches that wait for their coordinator
-		p.guards[id] = new(*g)
-	}
-	p.ongoing, p.unreplicated = slices.Clone(from.producers.ongoing), slices.Clone(from.producers.unreplicated)
+	p.Table = from.producers.Clone() // with the guards of batches that wait for their coordinator
 	p.mapEnd, p.snapEnd = l.LogEndOffset(), -1
 	l.cleaned.Store(min(compacted, from.cleaned.Load()))
 	l.tombstones.knownFrom.Store(l.LogEndOffset())
@@ -305,7 +296,7 @@ func (mv *Move) settle() error {
 	if err := to.writePartitionMeta(); err != nil {
 		return err
 	}
-	if len(to.producers.entries) > 0 || len(to.producers.snapshots) > 0 {
+	if to.producers.Len() > 0 || len(to.producers.snapshots) > 0 {
 		if err := to.takeSnapshot(); err != nil {
 			return err
 		}

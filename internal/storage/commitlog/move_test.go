@@ -14,6 +14,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/producer"
 )
 
 // other returns the dir that does not hold the log.
@@ -57,7 +58,7 @@ func (b *broker) move(l *Log) *Log {
 type logView struct {
 	Start, HW, End, Stable int64
 	Epochs                 []logfile.EpochStart
-	Producers              []ProducerState
+	Producers              []producer.State
 	Offsets                []int64
 	TopicID                cluster.TopicID
 }
@@ -100,7 +101,7 @@ func TestAMovedLogIsTheSameInItsNewDir(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := l.AppendAsLeader(batchOf(1, 10, nowMs, transactional(8, 3, 0)), AppendOptions{LeaderEpoch: 2, Guard: Unverified}); err != nil {
+	if _, err := l.AppendAsLeader(batchOf(1, 10, nowMs, transactional(8, 3, 0)), AppendOptions{LeaderEpoch: 2, Guard: producer.Unverified}); err != nil {
 		t.Fatal(err)
 	}
 	l.MaybeIncrementHighWatermark(79)

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/producer"
 )
 
 // written has the values of acknowledged records by offset.
@@ -27,7 +28,7 @@ func (w written) append(l *Log, value string, o ...func(*record.BuilderOptions))
 	if err != nil {
 		return err
 	}
-	info, err := l.AppendAsLeader(batch, AppendOptions{Guard: Unverified})
+	info, err := l.AppendAsLeader(batch, AppendOptions{Guard: producer.Unverified})
 	if err == nil {
 		w[info.FirstOffset] = value
 		_, err = l.SetHighWatermark(info.LastOffset + 1)

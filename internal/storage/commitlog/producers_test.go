@@ -106,6 +106,11 @@ func marker(t testing.TB, l *Log, pid int64, kind record.ControlType) {
 	}
 }
 
+func hasOpenTxn(l *Log, pid int64) bool {
+	p, ok := l.Producer(pid)
+	return ok && p.CurrentTxnStartOffset >= 0
+}
+
 func TestTransactionsHoldTheLastStableOffsetAndAbortsAreListed(t *testing.T) {
 	b := newBroker(t)
 	b.cfg.SegmentBytes = 2000
@@ -121,7 +126,7 @@ func TestTransactionsHoldTheLastStableOffsetAndAbortsAreListed(t *testing.T) {
 	if got := l.LastStableOffset(); got != 2 {
 		t.Errorf("last stable offset %d, want 2", got)
 	}
-	if !l.HasOngoingTransaction(1) || l.HasOngoingTransaction(3) {
+	if !hasOpenTxn(l, 1) || hasOpenTxn(l, 3) {
 		t.Error("ongoing transactions")
 	}
 	marker(t, l, 1, record.Abort) // 16

@@ -220,10 +220,10 @@ func (l *Log) collectAborted(list []*segment, offset, endPosition int64, r *Read
 	defer l.mu.Unlock()
 	for _, s := range list {
 		for _, a := range s.aborted.entries {
-			if a.last >= offset && a.first < upper {
-				r.Aborted = append(r.Aborted, AbortedTxn{a.producerID, a.first})
+			if a.Last >= offset && a.First < upper {
+				r.Aborted = append(r.Aborted, AbortedTxn{a.ProducerID, a.First})
 			}
-			if a.lastStable >= upper {
+			if a.LastStable >= upper {
 				return nil
 			}
 		}

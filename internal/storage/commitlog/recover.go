@@ -21,7 +21,7 @@ func (ld *loader) recover() (int64, error) {
 	base := list[first].base
 	ld.recoveredFrom = base
 	// Do not trust later snapshots: they may not have reached the disk before the crash.
-	doubtful := l.setAsideSnapshots(base)
+	doubtful := l.producers.setAsideSnapshots(base)
 	if err := l.rebuildProducers(max(base, l.floor.Load())); err != nil {
 		return 0, err
 	}
@@ -198,18 +198,8 @@ func (ld *loader) replay(s *segment, b record.Batch) error {
 	if b.NextOffset() <= p.mapEnd {
 		return nil // below the log's start
 	}
-	c, done, err := p.replay(ld.l.tp, b)
-	if err != nil {
+	if err := p.replay(b); err != nil {
 		return fmt.Errorf("%w: %w", errCorrupt, err)
 	}
-	if !done {
-		return nil
-	}
-	if c.aborted {
-		if err := s.aborted.append(abortedEntry{c.producerID, c.first, c.last, p.stableAfter(c)}); err != nil {
-			return err
-		}
-	}
-	p.complete(c)
-	return nil
+	return p.EndTxns(s.aborted.append)
 }

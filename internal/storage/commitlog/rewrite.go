@@ -111,7 +111,7 @@ func (r rewrite) swapIn() (placed bool, err error) {
 	for _, s := range group[1:] {
 		gone[s.base] = true
 	}
-	snapshots := l.forgetSnapshots(func(o int64) bool { return gone[o] })
+	snapshots := l.producers.forgetSnapshots(func(o int64) bool { return gone[o] })
 	return true, l.besideAppends(func() error {
 		l.listSegments()
 		return errors.Join(l.unlinkSnapshots(snapshots), l.dir.fs.SyncDir(*l.name.Load()))

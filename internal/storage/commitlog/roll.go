@@ -173,7 +173,7 @@ func (l *Log) writeRest() error {
 			return err
 		}
 		l.names.change()
-		if len(l.producers.entries) > 0 || len(l.producers.snapshots) > 0 {
+		if l.producers.Len() > 0 || len(l.producers.snapshots) > 0 {
 			if err := l.takeSnapshot(); err != nil {
 				return err
 			}

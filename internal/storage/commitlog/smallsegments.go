@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
+	"klamm/internal/storage/producer"
 )
 
 // A producer can start a segment with every batch: with timestamps that are segment.ms apart, or with small settings of
@@ -69,7 +70,7 @@ func (l *Log) admitRollLocked(s *segment) bool {
 		return true
 	}
 	if most > 0 && clock.Nanos()-s.opened < int64(postponeMax) {
-		if n := int64(len(l.producers.entries)); n > fewProducers && size < n*snapshotEntrySize {
+		if n := int64(l.producers.Len()); n > fewProducers && size < n*producer.SnapshotEntrySize {
 			return false
 		}
 		hasFew := len(*l.segments.Load()) < fewSegments

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/producer"
 )
 
 // StagedAtOnce is the number of Staged logs that a caller may fill at a time. They share the memory of one compaction.
@@ -310,7 +311,7 @@ func (s *Staged) SkipTo(offset int64) error {
 func (s *Staged) End() int64 { return s.l.LogEndOffset() }
 
 // Producers returns the producers of the batches so far.
-func (s *Staged) Producers() []ProducerState { return s.l.ActiveProducers() }
+func (s *Staged) Producers() []producer.State { return s.l.ActiveProducers() }
 
 // Hold makes the log durable, and gives it the name of a held directory.
 func (s *Staged) Hold() error {

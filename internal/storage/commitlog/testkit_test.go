@@ -15,6 +15,7 @@ import (
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/producer"
 
 	_ "klamm/internal/testkit/testdisk" // tests start brokers and logs, which sync to the disk
 )
@@ -174,7 +175,7 @@ func at(base int64, epoch int32) func(*record.BuilderOptions) {
 
 func mustAppend(t testing.TB, l *Log, b []byte) AppendInfo {
 	t.Helper()
-	info, err := l.AppendAsLeader(b, AppendOptions{LeaderEpoch: 0, Guard: Unverified})
+	info, err := l.AppendAsLeader(b, AppendOptions{LeaderEpoch: 0, Guard: producer.Unverified})
 	if err != nil {
 		t.Fatal(err)
 	}

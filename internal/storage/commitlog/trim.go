@@ -47,7 +47,7 @@ func trimSegment(ctx context.Context, s *segment, below, truncations int64) erro
 	}
 	out, aborted := newOutput(s), abortedFrom(l, []*segment{s}, s.base)
 	filter := func(b record.Batch) ([]byte, error) {
-		for ; len(aborted) > 0 && aborted[0].last <= b.LastOffset(); aborted = aborted[1:] {
+		for ; len(aborted) > 0 && aborted[0].Last <= b.LastOffset(); aborted = aborted[1:] {
 			if err := out.aborted.append(aborted[0]); err != nil {
 				return nil, err
 			}

@@ -8,6 +8,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/producer"
 )
 
 // TruncateTo removes every record at or after an offset. It reports whether there was any (Kafka:
@@ -76,7 +77,7 @@ func (l *Log) truncateLocked(n int, offset int64) error {
 	if err := l.rebuildProducers(offset); err != nil {
 		return err
 	}
-	l.producers.replicated(l.HighWatermark()) // it may not move again, and readers would wait for ever
+	l.producers.Replicated(l.HighWatermark()) // it may not move again, and readers would wait for ever
 	l.updateUnstable()
 	return nil
 }
@@ -246,11 +247,10 @@ func (l *Log) replaySegment(s *segment, below int64) error {
 		if b.BaseOffset >= below || b.NextOffset() <= l.producers.mapEnd {
 			return nil
 		}
-		c, done, err := l.producers.replay(l.tp, b)
-		if done {
-			l.producers.complete(c)
+		if err := l.producers.replay(b); err != nil {
+			return err
 		}
-		return err
+		return l.producers.EndTxns(func(producer.Abort) error { return nil }) // the segment's index has it
 	})
 	if errors.Is(err, errCorrupt) {
 		l.m.log.Error("a segment that was already flushed is damaged. Check the disk", "partition", l.tp.String(), "dir", l.dir.path, "offset", l.producers.mapEnd, "err", err)

@@ -6,10 +6,11 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/producer"
 )
 
 // guarded appends a transactional batch of one record.
-func guarded(l *Log, pid int64, epoch int16, seq int32, g TxnGuard) cluster.ErrorCode {
+func guarded(l *Log, pid int64, epoch int16, seq int32, g producer.Guard) cluster.ErrorCode {
 	_, err := l.AppendAsLeader(batchOf(1, 5, nowMs, transactional(pid, epoch, seq)), AppendOptions{Guard: g})
 	if err == nil {
 		return cluster.None
@@ -17,7 +18,7 @@ func guarded(l *Log, pid int64, epoch int16, seq int32, g TxnGuard) cluster.Erro
 	return Code(err)
 }
 
-func (l *Log) mustGuard(t *testing.T, pid int64, epoch int16, seq int32) TxnGuard {
+func (l *Log) mustGuard(t *testing.T, pid int64, epoch int16, seq int32) producer.Guard {
 	t.Helper()
 	g, needed := l.GuardTxn("tx", pid, epoch, seq, nowMs)
 	if !needed {
@@ -35,7 +36,7 @@ func want(t *testing.T, what string, got, want cluster.ErrorCode) {
 
 func TestATransactionBeginsOnlyWithAValidGuard(t *testing.T) {
 	l := newBroker(t).open().log("t", 0)
-	want(t, "without a guard", guarded(l, 1, 0, 0, TxnGuard{}), cluster.InvalidTxnState)
+	want(t, "without a guard", guarded(l, 1, 0, 0, producer.Guard{}), cluster.InvalidTxnState)
 	g := l.mustGuard(t, 1, 0, 0)
 	want(t, "with another producer's guard", guarded(l, 2, 0, 0, g), cluster.InvalidTxnState)
 	want(t, "with the guard", guarded(l, 1, 0, 0, g), cluster.None)
@@ -45,10 +46,10 @@ func TestATransactionBeginsOnlyWithAValidGuard(t *testing.T) {
 	if _, needed := l.GuardTxn("tx", 1, 0, 1, nowMs); needed {
 		t.Error("a guard is needed inside the open transaction")
 	}
-	want(t, "inside the open transaction", guarded(l, 1, 0, 1, TxnGuard{}), cluster.None)
+	want(t, "inside the open transaction", guarded(l, 1, 0, 1, producer.Guard{}), cluster.None)
 	marker(t, l, 1, record.Commit)
 	want(t, "with the used guard", guarded(l, 1, 0, 2, g), cluster.InvalidTxnState)
-	want(t, "the last batch again", guarded(l, 1, 0, 1, TxnGuard{}), cluster.None) // a duplicate begins nothing
+	want(t, "the last batch again", guarded(l, 1, 0, 1, producer.Guard{}), cluster.None) // a duplicate begins nothing
 }
 
 // The coordinator confirms the partition, the transaction is aborted, and only then the append arrives. It must not
@@ -58,7 +59,7 @@ func TestAMarkerVoidsTheGuard(t *testing.T) {
 	g := l.mustGuard(t, 1, 0, 0)
 	marker(t, l, 1, record.Abort)
 	want(t, "after the marker", guarded(l, 1, 0, 0, g), cluster.InvalidTxnState)
-	if l.HasOngoingTransaction(1) {
+	if hasOpenTxn(l, 1) {
 		t.Error("a transaction is open")
 	}
 	want(t, "with a new guard", guarded(l, 1, 0, 0, l.mustGuard(t, 1, 0, 0)), cluster.None)
@@ -75,7 +76,7 @@ func TestABatchDoesNotOvertakeOneThatWasNotVerified(t *testing.T) {
 			g := l.mustGuard(t, 1, 0, seq[1])
 			want(t, "the second batch first", guarded(l, 1, 0, seq[1], g), cluster.OutOfOrderSequenceNumber)
 			want(t, "the first batch", guarded(l, 1, 0, seq[0], g), cluster.None)
-			want(t, "the second batch", guarded(l, 1, 0, seq[1], TxnGuard{}), cluster.None)
+			want(t, "the second batch", guarded(l, 1, 0, seq[1], producer.Guard{}), cluster.None)
 		})
 	}
 }
@@ -148,7 +149,7 @@ func TestAMarkerThatRaisesTheEpochSparesTheNextTransaction(t *testing.T) {
 	want(t, "its marker, repeated", end(5), cluster.None)
 	want(t, "the next transaction", guarded(l, 1, 5, 0, next), cluster.None)
 	want(t, "the first marker, late", end(5), cluster.InvalidProducerEpoch)
-	if !l.HasOngoingTransaction(1) {
+	if !hasOpenTxn(l, 1) {
 		t.Error("a late marker has ended the next transaction")
 	}
 	late := l.mustGuard(t, 1, 6, 0)

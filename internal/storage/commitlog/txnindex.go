@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/producer"
 )
 
 // AbortedTxn is an aborted transaction in a fetch response.
@@ -16,26 +17,24 @@ type AbortedTxn struct {
 	FirstOffset int64
 }
 
-// abortedEntry is an entry of a transaction index: version int16 (0), producer id, first offset, last offset (of the
-// marker), and last stable offset after the abort. The last four are int64. All are big-endian (Kafka: AbortedTxn).
-type abortedEntry struct {
-	producerID, first, last, lastStable int64
-}
-
+// abortedEntrySize is the size of an entry of a transaction index: version int16 (0), and the four int64 of a
+// producer.Abort. All are big-endian.
 const abortedEntrySize = 34
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // txnIndex lists the aborted transactions that end in one segment. It is held in memory, since there are few. The log's
 // mutex guards it. Published entries never change, so readers may keep a slice of them.
 type txnIndex struct {
 	seg     *segment
-	entries []abortedEntry
+	entries []producer.Abort
 	current atomic.Pointer[logfile.TxnSummary] // summarizes entries for readers that do not hold the mutex
 }
 
 // summaryWith returns a summary after further entries.
-func summaryWith(s logfile.TxnSummary, entries ...abortedEntry) logfile.TxnSummary {
+func summaryWith(s logfile.TxnSummary, entries ...producer.Abort) logfile.TxnSummary {
 	for _, e := range entries {
-		s = logfile.TxnSummary{Count: s.Count + 1, Checksum: crc32.Update(s.Checksum, castagnoli, e.encode())}
+		s = logfile.TxnSummary{Count: s.Count + 1, Checksum: crc32.Update(s.Checksum, castagnoli, encodeAborted(e))}
 	}
 	return s
 }
@@ -48,7 +47,7 @@ func (t *txnIndex) summary() logfile.TxnSummary {
 }
 
 // set replaces the entries in memory.
-func (t *txnIndex) set(entries []abortedEntry) {
+func (t *txnIndex) set(entries []producer.Abort) {
 	summary := summaryWith(logfile.TxnSummary{}, entries...)
 	t.entries = entries
 	t.current.Store(&summary)
@@ -66,40 +65,40 @@ func (t *txnIndex) check(saved logfile.TxnSummary) error {
 	return nil
 }
 
-func (e abortedEntry) encode() []byte {
+func encodeAborted(e producer.Abort) []byte {
 	b := make([]byte, abortedEntrySize)
-	binary.BigEndian.PutUint64(b[2:], uint64(e.producerID))
-	binary.BigEndian.PutUint64(b[10:], uint64(e.first))
-	binary.BigEndian.PutUint64(b[18:], uint64(e.last))
-	binary.BigEndian.PutUint64(b[26:], uint64(e.lastStable))
+	binary.BigEndian.PutUint64(b[2:], uint64(e.ProducerID))
+	binary.BigEndian.PutUint64(b[10:], uint64(e.First))
+	binary.BigEndian.PutUint64(b[18:], uint64(e.Last))
+	binary.BigEndian.PutUint64(b[26:], uint64(e.LastStable))
 	return b
 }
 
-func decodeAborted(data []byte) ([]abortedEntry, error) {
+func decodeAborted(data []byte) ([]producer.Abort, error) {
 	if len(data)%abortedEntrySize != 0 {
 		return nil, fmt.Errorf("%d bytes are no multiple of %d", len(data), abortedEntrySize)
 	}
-	var out []abortedEntry
+	var out []producer.Abort
 	for ; len(data) > 0; data = data[abortedEntrySize:] {
 		if v := binary.BigEndian.Uint16(data); v != 0 {
 			return nil, fmt.Errorf("unknown version %d", v)
 		}
-		out = append(out, abortedEntry{
-			producerID: int64(binary.BigEndian.Uint64(data[2:])),
-			first:      int64(binary.BigEndian.Uint64(data[10:])),
-			last:       int64(binary.BigEndian.Uint64(data[18:])),
-			lastStable: int64(binary.BigEndian.Uint64(data[26:])),
+		out = append(out, producer.Abort{
+			ProducerID: int64(binary.BigEndian.Uint64(data[2:])),
+			First:      int64(binary.BigEndian.Uint64(data[10:])),
+			Last:       int64(binary.BigEndian.Uint64(data[18:])),
+			LastStable: int64(binary.BigEndian.Uint64(data[26:])),
 		})
 	}
 	return out, nil
 }
 
-func (t *txnIndex) append(e abortedEntry) error {
+func (t *txnIndex) append(e producer.Abort) error {
 	f, err := t.seg.file(logfile.TxnIndexSuffix, true)
 	if err != nil {
 		return err
 	}
-	if _, err := f.WriteAt(e.encode(), int64(len(t.entries))*abortedEntrySize); err != nil {
+	if _, err := f.WriteAt(encodeAborted(e), int64(len(t.entries))*abortedEntrySize); err != nil {
 		return err
 	}
 	summary := summaryWith(t.summary(), e)
@@ -111,7 +110,7 @@ func (t *txnIndex) append(e abortedEntry) error {
 // truncateTo removes the transactions that end at or after an offset.
 func (t *txnIndex) truncateTo(offset int64) error {
 	for i, e := range t.entries {
-		if e.last < offset {
+		if e.Last < offset {
 			continue
 		}
 		f, err := t.seg.file(logfile.TxnIndexSuffix, true)
@@ -133,8 +132,8 @@ func (t *txnIndex) load() error {
 	entries, err := decodeAborted(data)
 	if err == nil {
 		for _, e := range entries {
-			if e.last < t.seg.base {
-				err = fmt.Errorf("aborted transaction ends at %d, before the segment's base offset", e.last)
+			if e.Last < t.seg.base {
+				err = fmt.Errorf("aborted transaction ends at %d, before the segment's base offset", e.Last)
 			}
 		}
 	}

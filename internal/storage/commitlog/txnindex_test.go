@@ -111,7 +111,7 @@ func TestAllIndexesAreBuiltAgain(t *testing.T) {
 		}
 	}
 	b.open()
-	if got := (*b.log("t", 0).segments.Load())[0].aborted.entries; len(got) != 1 || got[0].producerID != 1 {
+	if got := (*b.log("t", 0).segments.Load())[0].aborted.entries; len(got) != 1 || got[0].ProducerID != 1 {
 		t.Errorf("aborted transactions %v", got)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/producer"
 )
 
 // txnModel is a log with transactions as plain values.
@@ -202,7 +203,7 @@ func TestReadersGetWholeTransactions(t *testing.T) {
 					write(batch, keyed(nowMs, kv), AppendOptions{})
 					return
 				}
-				write(batch, keyed(nowMs, kv, transactional(batch.producer, 0, m.sequence(batch.producer))), AppendOptions{Guard: Unverified})
+				write(batch, keyed(nowMs, kv, transactional(batch.producer, 0, m.sequence(batch.producer))), AppendOptions{Guard: producer.Unverified})
 			},
 			"end": func(rt *rapid.T) {
 				batch := txnModelBatch{base: m.end, n: 1, producer: int64(rapid.IntRange(0, 3).Draw(rt, "producer")), isMarker: true, isCommit: rapid.Bool().Draw(rt, "commit")}

@@ -56,6 +56,7 @@ var coreTests = map[string][]string{
 	"security/kerberos":      {"security/kerberos"},
 	"storage/commitlog":      {"storage/commitlog", "broker/txn"},
 	"storage/integrity":      {"storage/integrity"},
+	"storage/producer":       {"storage/producer", "storage/commitlog", "broker/txn"},
 	"tools/clientprops":      {"tools/clientprops"},
 	"tools/console":          {"tools/console"},
 	"tools/kafkatool":        {"tools/kafkatool", "tools"},

@@ -21,6 +21,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 	_ "klamm/internal/testkit/testsize" // fewer garbage collections
 )
 
@@ -380,7 +381,7 @@ func (b *testBroker) batches(partition int32) (out []record.Batch) {
 func (b *testBroker) commitInTxn(id string, pid, offset int64) {
 	b.t.Helper()
 	c := b.withID(commit(id, cluster.TopicPartition{Topic: "t"}, offset))
-	c.Txn = &group.Producer{ID: pid, Epoch: 3, Guard: commitlog.Unverified}
+	c.Txn = &group.Producer{ID: pid, Epoch: 3, Guard: producer.Unverified}
 	b.wantCode("commit", ask[group.CommitResult](b, c).Errs[0], cluster.None)
 }
 

@@ -15,7 +15,7 @@ import (
 	"klamm/internal/broker/shard"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
-	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/producer"
 )
 
 // groups coordinates the groups of one partition for one term of leadership. It implements shard.Machine with a
@@ -203,7 +203,7 @@ func (s *groups) append(a group.Append) {
 	}
 	part := replica.AppendPartition{TP: s.TP(), Records: batch}
 	if a.Txn != nil {
-		part.Guard, _ = a.Txn.Guard.(commitlog.TxnGuard)
+		part.Guard, _ = a.Txn.Guard.(producer.Guard)
 	}
 	s.c.o.Replicas.Append(replica.AppendRequest{
 		Acks: -1, Timeout: s.c.o.Config.Broker().OffsetCommitTimeout, Origin: record.Coordinator, InternalTopicsAllowed: true,
