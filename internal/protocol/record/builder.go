@@ -64,20 +64,24 @@ func (b *Builder) AppendAt(offset, timestampMs int64, key, value []byte, headers
 	b.lastDelta = int32(delta)
 	b.count++
 
-	body := append(b.body[:0], 0) // record attributes
-	body = binary.AppendVarint(body, timestampMs-b.baseTimestamp)
-	body = binary.AppendVarint(body, delta)
-	body = appendBytes(body, key)
-	body = appendBytes(body, value)
-	body = binary.AppendVarint(body, int64(len(headers)))
+	b.body = appendRecordBody(b.body[:0], timestampMs-b.baseTimestamp, delta, key, value, headers)
+	b.records = appendBytes(b.records, b.body)
+}
+
+// appendRecordBody appends a record without its length.
+func appendRecordBody(dst []byte, timestampDelta, offsetDelta int64, key, value []byte, headers []Header) []byte {
+	dst = append(dst, 0) // record attributes
+	dst = binary.AppendVarint(dst, timestampDelta)
+	dst = binary.AppendVarint(dst, offsetDelta)
+	dst = appendBytes(dst, key)
+	dst = appendBytes(dst, value)
+	dst = binary.AppendVarint(dst, int64(len(headers)))
 	for _, h := range headers {
-		body = binary.AppendVarint(body, int64(len(h.Key)))
-		body = append(body, h.Key...)
-		body = appendBytes(body, h.Value)
+		dst = binary.AppendVarint(dst, int64(len(h.Key)))
+		dst = append(dst, h.Key...)
+		dst = appendBytes(dst, h.Value)
 	}
-	b.body = body
-	b.records = binary.AppendVarint(b.records, int64(len(body)))
-	b.records = append(b.records, body...)
+	return dst
 }
 
 func appendBytes(dst, v []byte) []byte {

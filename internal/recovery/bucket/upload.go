@@ -225,7 +225,7 @@ func tombstonesFrom(log *commitlog.Log, offset int64, epoch cluster.LeaderEpoch)
 
 // addFrom appends a batch without its deleted records below an offset. It reports whether others are missing.
 func (o *object) addFrom(b record.Batch, offset int64) (gaps bool) {
-	raw, err := commitlog.TrimBatch(b, offset)
+	raw, err := b.Trim(offset)
 	if err != nil {
 		raw = b.Raw // it is too large to decompress, and the backup needs its other records
 	}

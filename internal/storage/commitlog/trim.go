@@ -5,37 +5,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"klamm/internal/protocol/record"
 )
-
-// TrimBatch returns a batch without its records below an offset. Its offsets, its producer and its leader epoch stay,
-// and so does a marker. The result may be the batch's own bytes.
-func TrimBatch(b record.Batch, below int64) ([]byte, error) {
-	switch {
-	case b.BaseOffset >= below || b.IsControl() || b.NumRecords == 0:
-		return b.Raw, nil
-	case b.NextOffset() <= below:
-		return emptied(b), nil
-	}
-	var kept batchRewrite
-	err := b.ForEach(record.DefaultMaxDecompressed, func(r *record.Record) error {
-		if r.Offset < below {
-			return nil
-		}
-		return kept.add(r)
-	})
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("the batch at offset %d: %w", b.BaseOffset, err)
-	case len(kept.records) == int(b.NumRecords):
-		return b.Raw, nil
-	case len(kept.records) == 0:
-		return emptied(b), nil
-	}
-	return kept.build(b, -1)
-}
 
 // trimSegment rewrites a sealed segment without its records below an offset. All batch headers and markers stay. So the
 // log gets no gap, and a recovery or a follower finds the same producers, transactions and leader epochs as before.
@@ -52,7 +24,7 @@ func trimSegment(ctx context.Context, s *segment, below, truncations int64) erro
 				return nil, err
 			}
 		}
-		return TrimBatch(b, below)
+		return b.Trim(below)
 	}
 	return rewrite{group: []*segment{s}, out: out, filter: filter, pace: newCleanerPace(ctx, l), truncations: truncations}.run()
 }
@@ -61,7 +33,7 @@ func trimSegment(ctx context.Context, s *segment, below, truncations int64) erro
 func hasRecordsBelow(s *segment, offset int64) (has bool, _ error) {
 	stop := errors.New("the answer is known")
 	err := s.scan(func(b record.Batch) error {
-		kept, err := TrimBatch(b, offset)
+		kept, err := b.Trim(offset)
 		has = !bytes.Equal(kept, b.Raw)
 		if err == nil && (has || b.NextOffset() >= offset) {
 			return stop
