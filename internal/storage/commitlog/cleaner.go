@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/config"
+	"klamm/internal/storage/compact"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/retention"
 )
@@ -293,20 +294,20 @@ func (job cleanJob) run(ctx context.Context, dedupeBytes int64) error {
 	if err := flushSealed(l); err != nil {
 		return err
 	}
-	l.compacting.Store(max(l.compacting.Load(), dirty.end))
-	c := &compaction{log: l, dirty: dirty, upper: job.upper, nowMs: l.m.AgeMillis(), cfg: l.cfg.Load(), pace: pace,
-		cleanBelow: job.dirty, removesTombstones: job.verdict.RemovesTombstones}
-	c.txns.init(abortedFrom(l, list, list[0].base))
+	l.compacting.Store(max(l.compacting.Load(), dirty.End()))
+	round := compact.NewRound(compact.Config{Dirty: dirty, Aborts: abortedFrom(l, list, list[0].base), Upper: job.upper,
+		NowMs: l.m.AgeMillis(), RemovesTombstones: job.verdict.RemovesTombstones})
+	c := &compaction{log: l, cfg: l.cfg.Load(), round: round, pace: pace}
 	limits := *c.cfg // the copy of a group must fit beside it
 	room := min(l.dir.volume.FileMax(), l.dir.volume.Status().Room[volume.Upkeep]/2)
 	limits.SegmentBytes = int(min(int64(limits.SegmentBytes), room))
-	for _, group := range groupSegments(list, dirty.end, &limits) {
+	for _, group := range groupSegments(list, dirty.End(), &limits) {
 		if err := c.rewrite(group, job.truncations); err != nil {
 			return err
 		}
 		l.m.reclaimIfShort(ctx, l.dir.volume)
 	}
-	if !job.markCleaned(dirty.end) {
+	if !job.markCleaned(dirty.End()) {
 		return errCleanAborted
 	}
 	l.retained.tombstones.Store(c.heldTombstones)

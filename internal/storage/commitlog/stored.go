@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/compact"
 	"klamm/internal/storage/logfile"
 )
 
@@ -134,11 +135,10 @@ func (f StoredFile) Scan(visit func(record.Batch) error) error {
 // ScanLog calls visit for each batch of a log. aborted means nothing for a marker.
 func ScanLog(l *Log, visit func(b record.Batch, aborted bool) error) error {
 	list := *l.segments.Load()
-	var txns cleanTxns
-	txns.init(abortedFrom(l, list, list[0].base))
+	txns := compact.NewTxns(abortedFrom(l, list, list[0].base))
 	for _, s := range list {
 		err := s.scan(func(b record.Batch) error {
-			aborted, err := txns.observe(b)
+			aborted, err := txns.Observe(b)
 			if err != nil {
 				return err
 			}
