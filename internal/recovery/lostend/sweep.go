@@ -3,6 +3,7 @@ package lostend
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,26 +37,33 @@ type place struct {
 func (r *Reconciler) runSweeps(ctx context.Context) {
 	var seen map[place]bool
 	for ctx.Err() == nil {
-		v := r.Register.view.Load()
-		var due []replica.UnfinishedTransaction
-		pause, before := wait.Idle, seen
-		seen = map[place]bool{}
+		v, pause := r.Register.view.Load(), wait.Idle
+		var open, due []replica.UnfinishedTransaction
 		if len(v.ends) > 0 {
-			pause = sweepEvery
-			for _, t := range r.Replicas.UnfinishedTransactions() {
-				at := place{t.TP, t.FirstOffset}
-				seen[at] = true
-				if t.BeforeLoss {
-					pause = retryPause
-				}
-				if t.BeforeLoss || before[at] && v.ofTransactions != nil {
-					due = append(due, t)
-				}
-			}
+			open, pause = r.Replicas.UnfinishedTransactions(), sweepEvery
+		}
+		due, seen = v.due(open, seen)
+		if slices.ContainsFunc(due, func(t replica.UnfinishedTransaction) bool { return t.BeforeLoss }) {
+			pause = retryPause
 		}
 		r.failures.Note(sweepTask, r.sweep(ctx, v, due))
 		r.sweeps.Wait(ctx, pause)
 	}
+}
+
+// due returns the open transactions about which a sweep asks the coordinators. before has those that the last sweep has
+// found, and seen is the same for the next one.
+func (v *view) due(open []replica.UnfinishedTransaction, before map[place]bool) (due []replica.UnfinishedTransaction,
+	seen map[place]bool) {
+	seen = map[place]bool{}
+	for _, t := range open {
+		at := place{t.TP, t.FirstOffset}
+		seen[at] = true
+		if t.BeforeLoss || before[at] && v.ofTransactions != nil {
+			due = append(due, t)
+		}
+	}
+	return due, seen
 }
 
 // sweep ends those of the transactions that have a verdict.

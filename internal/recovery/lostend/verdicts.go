@@ -22,7 +22,7 @@ import (
 type verdicts struct {
 	Partition int32
 	Epoch     cluster.LeaderEpoch
-	Partial   bool                // see txn.JudgeResult
+	Partial   bool                // it cannot read a transactional id, which may have one of the producer ids
 	Known     map[int]txn.Verdict // by the index of the transaction in the request
 }
 
@@ -78,18 +78,27 @@ func (r *Reconciler) Judge(ctx context.Context, open []txn.Open) ([]txn.Verdict,
 	if !slices.ContainsFunc(result, func(v txn.Verdict) bool { return v != txn.Undecided }) {
 		return result, err
 	}
-	// A coordinator that was replaced without its knowledge would deny the transactions that have begun since.
+	responses, err = withoutReplaced(ctx, r.Register.o.Store, responses)
+	if err != nil {
+		return slices.Repeat([]txn.Verdict{txn.Undecided}, len(open)), err
+	}
+	return decide(len(open), len(leaders), responses)
+}
+
+// withoutReplaced returns the responses of the coordinators whose leader epochs the store confirms. One that was
+// replaced without its knowledge would deny the transactions that have begun since.
+func withoutReplaced(ctx context.Context, store coord.Store, responses []verdicts) ([]verdicts, error) {
 	var reads coord.Reads
 	states := map[int32]*coord.Found[cluster.LeaderAndISR]{}
 	for _, v := range responses {
 		states[v.Partition] = reads.PartitionState(stateOf(v.Partition))
 	}
-	if err := reads.Do(ctx, r.Register.o.Store); err != nil {
-		return slices.Repeat([]txn.Verdict{txn.Undecided}, len(open)), fmt.Errorf("confirm the transaction coordinators: %w", err)
+	if err := reads.Do(ctx, store); err != nil {
+		return nil, fmt.Errorf("confirm the transaction coordinators: %w", err)
 	}
-	return decide(len(open), len(leaders), slices.DeleteFunc(responses, func(v verdicts) bool {
+	return slices.DeleteFunc(responses, func(v verdicts) bool {
 		return states[v.Partition].Err != nil || states[v.Partition].Value.LeaderEpoch != v.Epoch
-	}))
+	}), nil
 }
 
 // decide combines the responses for n transactions. A producer id only counts as unknown if all coordinators say so.

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"klamm/internal/broker/txn"
+	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
 )
 
 func TestAProducerIsOnlyUnknownIfAllCoordinatorsSaySo(t *testing.T) {
@@ -23,5 +26,20 @@ func TestAProducerIsOnlyUnknownIfAllCoordinatorsSaySo(t *testing.T) {
 		if !slices.Equal(got, c.want) || (err != nil) != slices.Contains(c.want, txn.Undecided) {
 			t.Errorf("%s: got %q and error %v, want %q", name, got, err, c.want)
 		}
+	}
+}
+
+func TestAReplacedCoordinatorHasNoSay(t *testing.T) {
+	store := memstore.New().Client()
+	for partition := range int32(2) {
+		state := coord.EncodePartitionState(cluster.LeaderAndISR{Leader: 1, LeaderEpoch: 4, ISR: []cluster.BrokerID{1}})
+		if err := coord.CreateRecursive(t.Context(), store, coord.PartitionStatePath(stateOf(partition)), state); err != nil {
+			t.Fatal(err)
+		}
+	}
+	present, replaced, unknown := verdicts{Epoch: 4}, verdicts{Partition: 1, Epoch: 3}, verdicts{Partition: 2}
+	got, err := withoutReplaced(t.Context(), store, []verdicts{present, replaced, unknown})
+	if err != nil || len(got) != 1 || got[0].Partition != 0 {
+		t.Errorf("got %+v, %v; want only the response of partition 0", got, err)
 	}
 }

@@ -40,12 +40,12 @@ type Options struct {
 	BootID   string // of the machine; may be empty
 
 	IsController   func() bool
-	CopiesWhole    func() bool // see coord.Versions.HasWholeMerges
+	CopiesWhole    func() bool // reports whether all leaders take steps, and several batches in a request
 	CreateTopic    func(ctx context.Context, c *topics.Creation, validateOnly bool)
 	NextProducerID func(done func(id int64, code cluster.ErrorCode))
-	Withhold       func(topic string) (groups []string, _ error) // see coordinator.Coordinator
+	Withhold       func(topic string) (groups []string, _ error) // asks the group coordinator of this broker
 	Audit          func(klammapi.Change)
-	Judge          func(context.Context, []txn.Open) ([]txn.Verdict, error) // see lostend.Reconciler
+	Judge          func(context.Context, []txn.Open) ([]txn.Verdict, error) // asks all transaction coordinators
 }
 
 // Service runs the merges on the controller's broker, and serves their requests on all. It is safe for concurrent use.

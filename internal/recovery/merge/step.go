@@ -17,7 +17,7 @@ type stepRequest struct {
 	Read   readRequest
 	// Plan only has the entries of this partition. Retried lacks the batches that earlier steps have left out.
 	Plan  coord.MergePlan
-	Whole bool // see batcher
+	Whole bool // batches only get new headers where that is possible
 
 	Leader    cluster.BrokerID
 	Topic     string

@@ -52,9 +52,10 @@ type Options struct {
 	// Versions must not block. Entries are only made if all brokers run a release that has them.
 	Versions func() coord.Versions
 	// Retention returns the time of the trash. Locked is log.trash.locked.
-	Retention    func() time.Duration
-	Locked       bool
-	EndSince     func(id cluster.TopicID, partition int32, ms int64) (end int64, lost bool) // see lostend.Register
+	Retention func() time.Duration
+	Locked    bool
+	// EndSince returns the lowest end at which a partition has continued since a time of day, if it has lost its end.
+	EndSince     func(id cluster.TopicID, partition int32, ms int64) (end int64, lost bool)
 	IsController func() bool
 	Audit        func(klammapi.Change)
 }
@@ -72,7 +73,7 @@ type Service struct {
 	mu        sync.Mutex                       // guards the fields below
 	reloaded  view                             // the entries for which the settings were last read again
 	removals  map[commitlog.EarlyRemoval]int64 // the time of each that the entries do not know yet
-	protected map[cluster.TopicID]bool         // see noteProtected
+	protected map[cluster.TopicID]bool         // the protected topics, as last read from the store
 	writeErr  error                            // of the last attempt to hide records or to give them up
 	writtenAt time.Time
 }
