@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/recovery/bucket"
+	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/tools/cli"
 )
@@ -69,7 +69,7 @@ func verifyBucket(in *cli.Input, store *archive.Bucket) (*cli.Result, error) {
 	case r.Whole == nil:
 		return cli.Data(v), errors.New("the backup has no whole restore point; see `klamm bucket status`")
 	}
-	if _, err := bucket.ReadState(ctx, store, r.Whole); err != nil {
+	if _, err := restore.ReadState(ctx, store, r.Whole); err != nil {
 		return nil, err
 	}
 	v.ClusterID, v.Point = r.Whole.ClusterID, r.Whole.Key.Time()

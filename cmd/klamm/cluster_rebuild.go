@@ -20,7 +20,7 @@ import (
 	"klamm/internal/coord/migrate"
 	"klamm/internal/coord/migrate/takeover"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/recovery/bucket"
+	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/stores"
@@ -56,7 +56,7 @@ func (c *stateCommand) restoreFromBucket(ctx context.Context) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	r := bucket.Rebuilding{Rebuild: o.Rebuild, URL: c.file, Bucket: attended(source, c.stdout),
+	r := restore.Rebuilding{Rebuild: o.Rebuild, URL: c.file, Bucket: attended(source, c.stdout),
 		Config: c.config, Disks: vfs.OSDisks{}, Brokers: c.newBrokers, Accept: o.accept, IsChosen: !o.at.IsZero()}
 	switch attempt, used := c.earlierAttempt(); {
 	case attempt != nil && !o.StateOnly:
@@ -120,7 +120,7 @@ func (c *stateCommand) checkNoMemberRuns(ctx context.Context) error {
 }
 
 func (c *stateCommand) choosePoint(ctx context.Context, source *archive.Bucket) (*archive.Point, error) {
-	p, err := bucket.NewestPoint(ctx, source, c.rebuild.at)
+	p, err := restore.NewestPoint(ctx, source, c.rebuild.at)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (c *stateCommand) choosePoint(ctx context.Context, source *archive.Bucket) 
 	if c.rebuild.StateOnly {
 		return p, nil
 	}
-	notes, err := bucket.Choice{At: c.rebuild.at, Partial: c.rebuild.partial}.Check(ctx, source, p, "")
+	notes, err := restore.Choice{At: c.rebuild.at, Partial: c.rebuild.partial}.Check(ctx, source, p, "")
 	c.say(notes)
 	return p, err
 }
@@ -168,7 +168,7 @@ func (c *stateCommand) newBrokers(former []cluster.BrokerID) (ids []cluster.Brok
 	return ids, nil
 }
 
-func (c *stateCommand) restoreCluster(ctx context.Context, plan bucket.RebuildPlan) (err error) {
+func (c *stateCommand) restoreCluster(ctx context.Context, plan restore.RebuildPlan) (err error) {
 	for _, id := range plan.Brokers {
 		c.outcome.Brokers = append(c.outcome.Brokers, int32(id))
 	}

@@ -10,7 +10,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/recovery/bucket"
+	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/stores"
@@ -20,10 +20,10 @@ import (
 // This file repeats `klamm cluster restore URL` on a broker that has begun to download, and has never served.
 
 // earlierAttempt returns the note that all used log dirs have. usedDir is the first one without it.
-func (c *stateCommand) earlierAttempt() (attempt *bucket.Attempt, usedDir string) {
+func (c *stateCommand) earlierAttempt() (attempt *restore.RebuildAttempt, usedDir string) {
 	for _, dir := range c.config.LogDirs {
 		err := inUsedLogDir(dir, func(fsys vfs.FS) error {
-			a, found := bucket.ReadAttempt(fsys)
+			a, found := restore.ReadAttempt(fsys)
 			if !found {
 				return fs.ErrNotExist
 			}
@@ -50,11 +50,11 @@ func inUsedLogDir(dir string, do func(vfs.FS) error) error {
 }
 
 // continueAttempt keeps the point, the brokers and the downloads. It changes the URL, and adds --skip-damaged.
-func (c *stateCommand) continueAttempt(ctx context.Context, r bucket.Rebuilding, a bucket.Attempt) (err error) {
+func (c *stateCommand) continueAttempt(ctx context.Context, r restore.Rebuilding, a restore.RebuildAttempt) (err error) {
 	if c.rebuild.at.IsZero() {
 		r.Point, err = archive.Load(ctx, r.Bucket, a.Point)
 	} else {
-		r.Point, err = bucket.NewestPoint(ctx, r.Bucket, c.rebuild.at)
+		r.Point, err = restore.NewestPoint(ctx, r.Bucket, c.rebuild.at)
 	}
 	if archive.IsLost(err) || err == nil && r.Point.Key != a.Point {
 		return errors.Join(err, fmt.Errorf("the broker has begun to download the restore point of %s. For another one, "+
@@ -81,7 +81,7 @@ func (c *stateCommand) continueAttempt(ctx context.Context, r bucket.Rebuilding,
 }
 
 // replaceAttempt also fills the etcd of a single broker again, if somebody has moved it away.
-func (c *stateCommand) replaceAttempt(ctx context.Context, r bucket.Rebuilding, a bucket.Attempt) error {
+func (c *stateCommand) replaceAttempt(ctx context.Context, r restore.Rebuilding, a restore.RebuildAttempt) error {
 	lacksStore := c.hasOwnStore() && !stores.HoldsEtcd(c.config.EtcdDataDir)
 	for _, dir := range c.config.LogDirs {
 		err := inUsedLogDir(dir, func(fsys vfs.FS) error {

@@ -12,7 +12,7 @@ import (
 
 	"klamm/internal/node"
 	"klamm/internal/protocol/config"
-	"klamm/internal/recovery/bucket"
+	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/testcluster"
 )
@@ -41,7 +41,7 @@ func testRepeatedRestore(t *testing.T, emptiesStore bool) {
 	for n := range 2 {
 		wantOutput(t, 0, "1 records", "kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 9 --bootstrap-server "+addr)
 		testcluster.Await(t, "a point has the record", func() (bool, string) {
-			p, err := bucket.NewestPoint(t.Context(), source, time.Time{})
+			p, err := restore.NewestPoint(t.Context(), source, time.Time{})
 			points = append(points[:n], p)
 			return err == nil && p.Topics["t"].Bytes() > 0 && len(p.Topics["t"].Partitions[0].Extents) > n, fmt.Sprint(err)
 		})

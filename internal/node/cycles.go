@@ -66,7 +66,7 @@ func (c *cycles) createOwnTopic(ctx context.Context, t topics.NewTopic) error {
 	return c.handlers.CreateOwnTopic(ctx, t)
 }
 
-// Merges and handlers: the handlers pass the requests of a merge on, and restore its topic.
+// Restores and handlers: the handlers pass on the requests of merges and of the bucket, and restore their topics.
 
 func (c *cycles) createTopic(ctx context.Context, t *topics.Creation, validateOnly bool) {
 	c.handlers.CreateTopic(ctx, t, validateOnly)
@@ -87,6 +87,9 @@ func (c *cycles) hiddenRecords(ctx context.Context, v *volume.Volume) (trash.Occ
 	return c.undo.Occupants(ctx, v)
 }
 
+// Downloads and trash: the trash asks whether a topic from the bucket is here, and reports it when it is.
+func (c *cycles) downloadEnded() { c.trash.Downloaded() }
+
 // Trash and audit: the audit writes to a topic, and the trash notes its own removals there.
 func (c *cycles) noteChange(change klammapi.Change) { c.audit.Note(change) }
 
@@ -96,7 +99,7 @@ func (c *cycles) registeredAgain() {
 	c.leftovers.RegisteredAgain()
 }
 
-// Controller and its chores: the tokens and the trash have work that only the controller's broker does.
+// Controller and its chores: tokens, trash and downloads have work that only the controller's broker does.
 func (c *cycles) isController() bool { return c.driver.IsActive() }
 
 // Transactions and server: the server passes requests to the coordinator, whose version producers read on connecting.

@@ -21,7 +21,7 @@ import (
 	"klamm/internal/coord/migrate"
 	"klamm/internal/node"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/recovery/bucket"
+	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
@@ -102,7 +102,7 @@ func benchmarkRestore(b *testing.B, megabytes int, way *link) {
 	check(err)
 	writeRandom(b, lost, "t", megabytes)
 	testcluster.Await(b, "the backup has all records", func() (bool, string) {
-		p, err := bucket.NewestPoint(ctx, source, time.Time{})
+		p, err := restore.NewestPoint(ctx, source, time.Time{})
 		return err == nil && p.Topics["t"].Bytes() > int64(megabytes)*1e6, fmt.Sprint(err)
 	})
 	check(lost.Stop())
@@ -111,9 +111,9 @@ func benchmarkRestore(b *testing.B, megabytes int, way *link) {
 	b.SetBytes(int64(megabytes) * 1e6)
 	for b.Loop() {
 		dir, engine := b.TempDir(), memstore.New()
-		r := bucket.Rebuilding{URL: s3.URL, Bucket: source, Config: testbroker.Config(b, dir, settings), Disks: vfs.OSDisks{},
+		r := restore.Rebuilding{URL: s3.URL, Bucket: source, Config: testbroker.Config(b, dir, settings), Disks: vfs.OSDisks{},
 			Brokers: func(former []cluster.BrokerID) ([]cluster.BrokerID, error) { return former, nil }}
-		r.Point, err = bucket.NewestPoint(ctx, source, time.Time{})
+		r.Point, err = restore.NewestPoint(ctx, source, time.Time{})
 		check(err)
 		plan, err := r.Plan(ctx)
 		check(err)

@@ -21,8 +21,8 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
-	"klamm/internal/recovery/bucket"
 	"klamm/internal/recovery/bucket/round"
+	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/tests3"
@@ -83,8 +83,8 @@ func (s *bucketSite) load(at time.Time) *archive.Point {
 	return p
 }
 
-func (s *bucketSite) rebuilding(p *archive.Point, options coord.Rebuild, brokers ...cluster.BrokerID) bucket.Rebuilding {
-	return bucket.Rebuilding{Rebuild: options, URL: s.s3.URL, Bucket: s.store, Point: p,
+func (s *bucketSite) rebuilding(p *archive.Point, options coord.Rebuild, brokers ...cluster.BrokerID) restore.Rebuilding {
+	return restore.Rebuilding{Rebuild: options, URL: s.s3.URL, Bucket: s.store, Point: p,
 		Config: testbroker.Config(s, s.TempDir(), s.Settings), Disks: vfs.OSDisks{},
 		Brokers: func([]cluster.BrokerID) ([]cluster.BrokerID, error) { return brokers, nil }}
 }

@@ -32,7 +32,7 @@ func (s *Service) PlanAdoption(ctx context.Context, sees func(topic string) bool
 		kept := klammapi.BucketKept{Point: k.Point.Time(), Partitions: len(k.Losses)}
 		for _, l := range k.Losses {
 			if sees(l.Topic) {
-				kept.Losses = append(kept.Losses, describeLoss(l))
+				kept.Losses = append(kept.Losses, DescribeLoss(l))
 			}
 		}
 		plan.OnlyInBucket = append(plan.OnlyInBucket, kept)
@@ -42,7 +42,7 @@ func (s *Service) PlanAdoption(ctx context.Context, sees func(topic string) bool
 
 // hasBatch answers a round.BatchQuery.
 func (s *Service) hasBatch(_ context.Context, q round.BatchQuery) (bool, error) {
-	log, epoch := s.Replicas.SettledLog(q.TopicPartition)
+	log, epoch := s.o.SettledLog(q.TopicPartition)
 	if log == nil || epoch != q.Epoch || log.TopicID().String() != q.TopicID {
 		return false, errLeadership
 	}
@@ -68,14 +68,14 @@ func (s *Service) Adopt(ctx context.Context) error {
 	if err := s.Refresh(ctx); err != nil {
 		return err
 	}
-	if s.known().Rebuild != nil {
+	if s.Stored().Rebuild != nil {
 		if err := cmp.Or(s.checkNewPrefix(), s.checkRebuilt()); err != nil {
 			return err
 		}
 	}
 	var err error
 	if s.cfg.URL == "" {
-		err = coord.UpdateBucket(ctx, s.Store, func(b *coord.Bucket) error { b.Rebuild = nil; return nil })
+		err = coord.UpdateBucket(ctx, s.store, func(b *coord.Bucket) error { b.Rebuild = nil; return nil })
 	} else if err = s.chooseFormat(ctx); err == nil {
 		err = s.writer.Adopt(ctx, s.checkAbandoned)
 	}
@@ -90,7 +90,7 @@ func (s *Service) Adopt(ctx context.Context) error {
 // checkRebuilt refuses while a partition depends on a broker that has yet to download it, because brokers download
 // nothing after the adoption.
 func (s *Service) checkRebuilt() error {
-	image := s.Topics.Image()
+	image := s.o.Topics.Image()
 	for t := range image.Topics() {
 		for _, p := range t.Partitions {
 			if p.Leader == cluster.NoBroker {
@@ -104,9 +104,9 @@ func (s *Service) checkRebuilt() error {
 
 // checkNewPrefix keeps a cluster that was restored from old versions from continuing the objects that replaced them.
 func (s *Service) checkNewPrefix() error {
-	from, _ := objurl.Parse(s.known().URL) // both are valid or empty
+	from, _ := objurl.Parse(s.Stored().URL) // both are valid or empty
 	to, _ := objurl.Parse(s.cfg.URL)
-	if s.known().Rebuild != nil && !from.VersionsAt.IsZero() && from.Bucket == to.Bucket && from.Prefix == to.Prefix {
+	if s.Stored().Rebuild != nil && !from.VersionsAt.IsZero() && from.Bucket == to.Bucket && from.Prefix == to.Prefix {
 		return refuse("the cluster was restored from old versions, so the present objects at bucket.url may be damaged " +
 			"or forged; give bucket.url a new prefix on all brokers, and restart them")
 	}

@@ -46,14 +46,6 @@ func (s *Service) ServeKeys(ctx context.Context, body []byte) ([]byte, error) {
 	return peers.Serve(ctx, body, func(context.Context, struct{}) (brokerKeys, error) { return s.ownKeys(), nil })
 }
 
-// ServeRoom says why this broker cannot take the replicas of a restore, or returns "".
-func (s *Service) ServeRoom(ctx context.Context, body []byte) ([]byte, error) {
-	if s == nil {
-		return nil, ErrOff
-	}
-	return peers.Serve(ctx, body, s.answerRoom)
-}
-
 func (s *Service) writesBackup() bool { return s != nil && s.cfg.URL != "" }
 
 // responseTimeout is the time that a broker gets for a response, beside that for an upload.
@@ -62,11 +54,17 @@ const responseTimeout = 10 * time.Second
 // brokers implements round.Cluster. It keeps its client, so that no handshake prolongs the pause of commits.
 type brokers struct {
 	s      *Service
-	client *peers.Client
+	client caller
+}
+
+// caller is the part of peers.Client that brokers uses.
+type caller interface {
+	Call(ctx context.Context, to cluster.BrokerID, path string, request, response any) error
+	Close()
 }
 
 func (b *brokers) Brokers() (ids []cluster.BrokerID) {
-	for _, broker := range b.s.Topics.Image().Brokers() {
+	for _, broker := range b.s.o.Topics.Image().Brokers() {
 		ids = append(ids, broker.ID)
 	}
 	return ids
@@ -78,7 +76,7 @@ func (b *brokers) Cut(ctx context.Context, id cluster.BrokerID, req round.CutReq
 }
 
 func (b *brokers) Copy(ctx context.Context, id cluster.BrokerID, req round.CopyRequest) (copied []round.Copied, err error) {
-	req.Format = b.s.format.get()
+	req.Format = b.s.chosenFormat()
 	err = b.call(ctx, id, klammapi.BucketCopyPath, req.Timeout+responseTimeout, req, &copied)
 	return copied, err
 }
@@ -91,7 +89,7 @@ func (b *brokers) HasBatch(ctx context.Context, id cluster.BrokerID, q round.Bat
 func (b *brokers) State(ctx context.Context) (round.State, error) { return b.s.readState(ctx) }
 
 func (b *brokers) call(ctx context.Context, id cluster.BrokerID, path string, timeout time.Duration, req, resp any) error {
-	if !b.s.IsController() {
+	if !b.s.o.IsController() {
 		return errors.New("this broker is no longer the controller")
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

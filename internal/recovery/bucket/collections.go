@@ -50,8 +50,9 @@ func (s *Service) runCollections(ctx context.Context, points <-chan *archive.Poi
 		case <-points:
 		case <-ticks.C:
 		}
-		if node := s.known(); s.IsController() && node.URL == s.url && node.Rebuild == nil {
-			c.step(ctx, node)
+		stored := s.Stored()
+		if s.o.IsController() && stored.URL == s.url && stored.Rebuild == nil {
+			c.step(ctx, stored)
 		} else {
 			c = collector{Service: s}
 			s.setHealth(func(h *health) { *h = health{} })
@@ -74,11 +75,11 @@ type occasion struct {
 	pruneIsFinal bool
 }
 
-func (c *collector) step(ctx context.Context, node coord.Bucket) {
+func (c *collector) step(ctx context.Context, stored coord.Bucket) {
 	c.mu.Lock()
 	o := occasion{roundsFail: c.roundErr != nil}
 	c.mu.Unlock()
-	if p := node.Prune; p != nil && (p.Final || o.roundsFail) {
+	if p := stored.Prune; p != nil && (p.Final || o.roundsFail) {
 		o.pruneMs, o.pruneIsFinal = p.AtMs, p.Final
 	}
 	now := time.Now()
@@ -115,7 +116,7 @@ func (c *collector) collect(ctx context.Context, pruneIsStuck bool) {
 	c.setHealth(func(h *health) { h.checkingSince = time.Now() })
 	var lost int
 	var err error
-	head, checkErr := c.head(ctx)
+	head, checkErr := c.Newest(ctx)
 	if checkErr == nil {
 		if pruneIsStuck {
 			c.makeRoom(ctx, head)
@@ -129,7 +130,7 @@ func (c *collector) collect(ctx context.Context, pruneIsStuck bool) {
 		checkErr, err = err, nil
 	}
 	if lost > 0 {
-		c.Log.Error("objects of the backup cannot be read, copying their records again; see `klamm bucket status`",
+		c.o.Log.Error("objects of the backup cannot be read, copying their records again; see `klamm bucket status`",
 			"url", c.url, "objects", lost)
 	}
 	if lost > 0 || c.last.roundsFail { // there may be room now
@@ -141,7 +142,7 @@ func (c *collector) collect(ctx context.Context, pruneIsStuck bool) {
 		c.collectAt, c.retry = time.Now(), 0
 		return
 	}
-	longest := max(min(c.history()/8, collectEveryMax), c.cfg.Interval)
+	longest := max(min(c.History()/8, collectEveryMax), c.cfg.Interval)
 	if checkErr == nil && err == nil && lost == 0 && !pruneIsStuck {
 		c.collectAt, c.retry = time.Now().Add(longest), 0
 		return
@@ -158,10 +159,10 @@ func (c *collector) makeRoom(ctx context.Context, head *archive.Point) {
 		return
 	}
 	if err := c.writer.MakeRoom(ctx, head); err != nil {
-		c.Log.Warn("cannot make room for the prune, retrying", "url", c.url, "err", err)
+		c.o.Log.Warn("cannot make room for the prune, retrying", "url", c.url, "err", err)
 		return
 	}
-	c.Log.Info("the bucket refuses writes, so the prune has deleted before its restore point is written", "url", c.url)
+	c.o.Log.Info("the bucket refuses writes, so the prune has deleted before its restore point is written", "url", c.url)
 }
 
 func (s *Service) report(checkErr, deleteErr error) {
@@ -171,12 +172,12 @@ func (s *Service) report(checkErr, deleteErr error) {
 	s.collectErr, s.health.checkErr, s.health.checkingSince = err, checkErr, time.Time{}
 	s.mu.Unlock()
 	if isNew {
-		s.Log.Warn("cannot check the backup or remove expired restore points, retrying", "url", s.url, "err", err)
+		s.o.Log.Warn("cannot check the backup or remove expired restore points, retrying", "url", s.url, "err", err)
 	}
 	if errors.Is(deleteErr, round.ErrPruneLocked) {
 		deleteErr = nil
 	}
-	s.Logs.Failures().NoteUntil(collectTask, deleteErr, func() bool { return !s.IsController() })
+	s.o.Logs.Failures().NoteUntil(collectTask, deleteErr, func() bool { return !s.o.IsController() })
 }
 
 // describeHealth adds the results of the checks to a status.
@@ -195,7 +196,7 @@ func (s *Service) describeHealth(b *klammapi.Bucket, c coord.BucketCheck) {
 	if c.Size.AtMs > 0 {
 		b.Measured = time.UnixMilli(c.Size.AtMs)
 	}
-	if key := s.format.get().Key; key != archive.Unencrypted {
+	if key := s.chosenFormat().Key; key != archive.Unencrypted {
 		b.KeyID = key.String()
 	}
 	if h.keysErr != nil {

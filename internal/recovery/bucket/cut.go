@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"klamm/internal/broker/txn/coordinator"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/recovery/bucket/round"
 	"klamm/internal/storage/commitlog"
@@ -17,36 +15,35 @@ import (
 // cut is this broker's part of the cut that is being taken.
 type cut struct {
 	sync.Mutex
-	next  round.CutRequest
-	pause *coordinator.Pause
-	marks []round.Mark
-
-	needs atomic.Pointer[needs] // of the last complete cut
+	next round.CutRequest // the only step that can follow, apart from the first of another cut
+	// endPause ends the pause of commits. It is nil between two cuts.
+	endPause func() map[int32]cluster.LeaderEpoch
+	marks    []round.Mark // of the steps so far
 }
 
-// needs has the log start offsets of a cut. Kafka Streams deletes records as soon as it has processed them, but the
+// cutStarts has the log start offsets of a cut. Kafka Streams deletes records as soon as it has processed them, but the
 // point has the group's earlier offset, and must have them.
-type needs struct {
+type cutStarts struct {
 	starts map[cluster.TopicPartition]int64
-	until  time.Time
+	until  time.Time // when the round of the cut has certainly ended
 }
 
-func needsOf(marks []round.Mark, until time.Time) *needs {
-	n := &needs{make(map[cluster.TopicPartition]int64, len(marks)), until}
+func startsOf(marks []round.Mark, until time.Time) *cutStarts {
+	c := &cutStarts{make(map[cluster.TopicPartition]int64, len(marks)), until}
 	for _, m := range marks {
-		n.starts[m.TopicPartition] = m.Start
+		c.starts[m.TopicPartition] = m.Start
 	}
-	return n
+	return c
 }
 
-// holds keeps deleted records for the round that may still upload them. It is a commitlog.HoldSource.
-func (c *cut) holds(context.Context, []*commitlog.Log) func(*commitlog.Log) []retention.Hold {
-	n := c.needs.Load()
-	if n == nil || time.Now().After(n.until) {
-		n = &needs{}
+// holdsOfCut keeps deleted records for the round that may still upload them.
+func (a *Access) holdsOfCut(context.Context, []*commitlog.Log) func(*commitlog.Log) []retention.Hold {
+	last := a.lastCut.Load()
+	if last == nil || time.Now().After(last.until) {
+		last = &cutStarts{}
 	}
 	return func(l *commitlog.Log) []retention.Hold {
-		start, isMarked := n.starts[l.TopicPartition()]
+		start, isMarked := last.starts[l.TopicPartition()]
 		if !isMarked || start >= l.LogStartOffset() {
 			return nil
 		}
@@ -60,22 +57,22 @@ func (s *Service) takeStep(ctx context.Context, req round.CutRequest) (marks []r
 	defer c.Unlock()
 	switch {
 	case req.Step == round.PauseCommits:
-		if c.pause != nil {
-			c.pause.End()
+		if c.endPause != nil {
+			c.endPause()
 		}
-		c.pause, c.marks = s.Transactions.PauseCommits(ctx), nil
-	case req != c.next || c.pause == nil:
+		c.endPause, c.marks = s.o.PauseCommits(ctx), nil
+	case req != c.next || c.endPause == nil:
 		return nil, errors.New("it has restarted, or another controller has begun a round")
 	case req.Step < round.ResumeCommits:
 		c.marks = s.appendMarks(c.marks, req.Step)
 	default:
-		c.needs.Store(needsOf(c.marks, time.Now().Add(s.writer.Duration())))
-		id := s.Topics.Image().TopicID(cluster.TransactionStateTopic).String()
-		for n, epoch := range c.pause.End() {
+		s.lastCut.Store(startsOf(c.marks, time.Now().Add(s.writer.Duration())))
+		id := s.o.Topics.Image().TopicID(cluster.TransactionStateTopic).String()
+		for n, epoch := range c.endPause() {
 			tp := cluster.TopicPartition{Topic: cluster.TransactionStateTopic, Partition: n}
 			c.marks = append(c.marks, round.Mark{Leadership: round.Leadership{TopicPartition: tp, TopicID: id, Epoch: epoch}})
 		}
-		marks, c.marks, c.pause = c.marks, nil, nil
+		marks, c.marks, c.endPause = c.marks, nil, nil
 	}
 	c.next = round.CutRequest{Cut: req.Cut, Step: req.Step + 1}
 	return marks, nil
@@ -83,22 +80,22 @@ func (s *Service) takeStep(ctx context.Context, req round.CutRequest) (marks []r
 
 func (s *Service) appendMarks(marks []round.Mark, step round.Step) []round.Mark {
 	holes := map[cluster.TopicPartition]*commitlog.SetAside{}
-	for _, note := range s.Logs.SetAside() {
+	for _, note := range s.o.Logs.SetAside() {
 		if note.Lost() {
 			holes[note.TopicPartition()] = note
 		}
 	}
-	for _, replica := range s.Logs.Logs() {
-		tp := replica.TopicPartition()
+	for _, local := range s.o.Logs.Logs() {
+		tp := local.TopicPartition()
 		if round.StepOf(tp.Topic) != step {
 			continue
 		}
-		log, epoch := s.Replicas.SettledLog(tp)
+		log, epoch := s.o.SettledLog(tp)
 		// A log that has lost segments must not replace the copy that has them.
-		if log == nil || log.HasLostSegments() || s.Trash.AwaitsMarkers(log.TopicID(), tp.Partition) {
+		if log == nil || log.HasLostSegments() || s.o.AwaitsMarkers(log.TopicID(), tp.Partition) {
 			if note := holes[tp]; note != nil { // the present leader may have copied the log with the hole
-				id := round.Leadership{TopicPartition: tp, TopicID: replica.TopicID().String(), Epoch: cluster.NoLeaderEpoch}
-				marks = append(marks, round.Mark{Leadership: id, Start: replica.LogStartOffset(), Hole: note.Offset,
+				id := round.Leadership{TopicPartition: tp, TopicID: local.TopicID().String(), Epoch: cluster.NoLeaderEpoch}
+				marks = append(marks, round.Mark{Leadership: id, Start: local.LogStartOffset(), Hole: note.Offset,
 					HoleMs: note.Since.UnixMilli()})
 			}
 			continue

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"klamm/internal/base/objstore"
@@ -21,64 +20,40 @@ import (
 // The controller's broker chooses the format and the key of all objects. Brokers read their key file at each use, so a
 // new key needs no restart, and a file that was lost or overwritten is noticed before the day of a restore.
 
-// formatChoice is the state of chooseFormat.
-type formatChoice struct {
-	chosen atomic.Value // an archive.Format
-
-	mu      sync.Mutex
-	checked []archive.KeyID // the keys that are known to suit the backup
-}
-
-func (c *formatChoice) get() archive.Format {
-	f, _ := c.chosen.Load().(archive.Format)
-	return f
-}
-
-// open returns the backup at a URL, with this broker's credentials and keys.
-func (s *Service) open(url string) (*archive.Bucket, error) {
-	if _, err := s.readKeys(); err != nil {
-		return nil, fmt.Errorf("bucket.key.file: %w", err)
-	}
-	store, err := s.OpenBucket(url, s.cfg.Credentials)
-	return &archive.Bucket{Store: store, Keys: s.readKeys, Format: s.format.get}, err
-}
-
-func (s *Service) readKeys() (*archive.Keyring, error) { return archive.ReadKeyring(s.cfg.KeyFile) }
-
 // chooseFormat must succeed before the writer writes anything.
 func (s *Service) chooseFormat(ctx context.Context) error {
-	s.format.mu.Lock()
-	defer s.format.mu.Unlock()
+	s.choosing.Lock()
+	defer s.choosing.Unlock()
 	keys, err := s.readKeys()
 	if err != nil {
 		return err
 	}
-	f := archive.Format{Framed: s.Versions().HasBucketFrames(), Key: keys.IDs[0]}
+	f := archive.Format{Framed: s.o.Versions().HasBucketFrames(), Key: keys.IDs[0]}
 	if f.Key != archive.Unencrypted && !f.Framed {
 		return fmt.Errorf("bucket.key.file needs version %d of the cluster, and nothing is written in clear until then; "+
 			"see `klamm cluster version`", coord.VersionMerge)
 	}
-	if !slices.Equal(keys.IDs, s.format.checked) {
+	if !slices.Equal(keys.IDs, s.checkedKeys) {
 		if err := s.checkKeys(ctx, f); err != nil {
 			return err
 		}
 	}
-	s.format.checked = keys.IDs
-	s.format.chosen.Store(f)
+	s.checkedKeys = keys.IDs
+	s.format.Store(&f)
 	return nil
 }
 
 // checkKeys requires that this broker can read the backup. The backup only gets its first key, or another one, if all
 // running brokers agree. Otherwise one broker with a wrong file could write objects that nobody else can read.
 func (s *Service) checkKeys(ctx context.Context, f archive.Format) error {
-	node, err := coord.ReadBucket(ctx, s.Store)
+	stored, err := coord.ReadBucket(ctx, s.store)
 	if err != nil {
 		return err
 	}
-	if head := archive.Key(node.Point); head != "" {
-		used, err := archive.KeyOf(ctx, s.bucket, head)
-		if err == nil && (s.format.checked != nil || used != f.Key) { // the writer may have the point in memory
-			_, err = archive.Load(ctx, s.bucket, head)
+	if head := archive.Key(stored.Point); head != "" {
+		used, err := archive.KeyOf(ctx, s.objects, head)
+		if err == nil && (s.checkedKeys != nil || used != f.Key) { // the writer may have the point in memory
+			_, err = archive.Load(ctx, s.objects, head)
 		}
 		// An empty directory has no key to compare. The writer tells a new one from one that is not mounted.
 		isGone := archive.IsLost(err) || errors.Is(err, objstore.ErrEmptyDir)
@@ -117,7 +92,7 @@ func (s *Service) compareKeys(ctx context.Context, suit func(theirs, own []archi
 	if err != nil {
 		return err, nil
 	}
-	others := slices.DeleteFunc(s.brokers.Brokers(), func(id cluster.BrokerID) bool { return id == s.Broker })
+	others := slices.DeleteFunc(s.brokers.Brokers(), func(id cluster.BrokerID) bool { return id == s.o.Broker })
 	keys, errs := make([]brokerKeys, len(others)), make([]error, len(others))
 	var asking sync.WaitGroup
 	for i, id := range others {
@@ -133,14 +108,17 @@ func (s *Service) compareKeys(ctx context.Context, suit func(theirs, own []archi
 			differs = fmt.Errorf("broker %d: %s", id, keys[i].Error)
 		case !suit(keys[i].IDs, own.IDs):
 			differs = fmt.Errorf("%w: broker %d has the keys %v, and broker %d has %v; give all brokers the same "+
-				"bucket.key.file", archive.ErrKey, id, keys[i].IDs, s.Broker, own.IDs)
+				"bucket.key.file", archive.ErrKey, id, keys[i].IDs, s.o.Broker, own.IDs)
 		}
 	}
 	return differs, silent
 }
 
-// checkKeysForRestore refuses a restore in which a broker could not decrypt its replicas.
-func (s *Service) checkKeysForRestore(ctx context.Context) error {
+// CheckRestore refuses the restore of a topic if a broker could not take part in it, or not decrypt its replicas.
+func (s *Service) CheckRestore(ctx context.Context) error {
+	if !s.o.IsSupported() {
+		return refuse("the backup is not in use: %v", errUnsupported)
+	}
 	if differs, _ := s.compareKeys(ctx, hasKeys); differs != nil {
 		return refuse("%v", differs)
 	}

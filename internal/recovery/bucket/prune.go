@@ -13,31 +13,31 @@ import (
 
 // Prune begins to remove all earlier points, and with them deleted topics. It copies some topics again.
 func (s *Service) Prune(ctx context.Context, q klammapi.BucketPrune) error {
-	if s.Config.Broker().TrashLocked {
+	if s.config.Broker().TrashLocked {
 		return &klammapi.Refusal{Status: http.StatusForbidden,
 			Text: "log.trash.locked forbids the removal of restore points; they expire after bucket.history.ms"}
 	}
-	if err := s.checkVersion("--all"); err != nil && q.All {
+	if err := CheckVersion(s.o.Versions(), "--all"); err != nil && q.All {
 		return err
 	}
 	for _, topic := range q.Topics {
-		if _, exists := s.Topics.Image().Topic(topic); !exists {
+		if _, exists := s.o.Topics.Image().Topic(topic); !exists {
 			return notFound("there is no topic %s to copy again; deleted topics are erased without their names", topic)
 		}
 	}
-	return s.changeNode(ctx, func(b *coord.Bucket) error {
+	return s.changeStored(ctx, func(b *coord.Bucket) error {
 		switch {
 		case b.Rebuild != nil:
 			return refuse("%v", round.ErrRebuilt)
 		case b.Prune != nil:
 			return refuse("the bucket is being pruned already; see `klamm bucket status`, or cancel that with --cancel")
 		case b.Point == "":
-			return refuse("%v", errNoPoint)
+			return refuse("%v", ErrNoPoint)
 		case slices.ContainsFunc(b.Kept, func(k coord.KeptPoint) bool { return !k.Released }):
 			return refuse("%s", klammapi.PruneWaitsForRelease)
 		}
 		b.Prune = &coord.Prune{After: archive.Key(b.Point).Number(), Topics: q.Topics, All: q.All,
-			AtMs: s.Logs.Clock().Now().UnixMilli()}
+			AtMs: s.o.Logs.Clock().Now().UnixMilli()}
 		b.Unpruned, b.PruneCancelled = coord.Unpruned{}, false
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -48,7 +48,7 @@ func (s *Service) Prune(ctx context.Context, q klammapi.BucketPrune) error {
 
 // CancelPrune ends the uploads of a prune, and keeps the earlier points.
 func (s *Service) CancelPrune(ctx context.Context) error {
-	return s.changeNode(ctx, func(b *coord.Bucket) error {
+	return s.changeStored(ctx, func(b *coord.Bucket) error {
 		if b.Prune != nil && b.Prune.Final {
 			return refuse("it is too late to cancel the prune: the earlier restore points are being deleted")
 		}
@@ -59,7 +59,7 @@ func (s *Service) CancelPrune(ctx context.Context) error {
 
 // Release lets kept points expire like any other.
 func (s *Service) Release(ctx context.Context, q klammapi.BucketRelease) error {
-	return s.changeNode(ctx, func(b *coord.Bucket) error {
+	return s.changeStored(ctx, func(b *coord.Bucket) error {
 		for i, kept := range b.Kept {
 			b.Kept[i].Released = kept.Released || slices.ContainsFunc(q.Points, archive.Key(kept.Point).Time().Equal)
 		}
@@ -67,21 +67,21 @@ func (s *Service) Release(ctx context.Context, q klammapi.BucketRelease) error {
 	})
 }
 
-// changeNode also starts a round, which acts on the change.
-func (s *Service) changeNode(ctx context.Context, change func(*coord.Bucket) error) error {
-	if err := coord.UpdateBucket(ctx, s.Store, change); err != nil {
+// changeStored changes what the coordination store says about the backup, and starts a round, which acts on that.
+func (s *Service) changeStored(ctx context.Context, change func(*coord.Bucket) error) error {
+	if err := coord.UpdateBucket(ctx, s.store, change); err != nil {
 		return err
 	}
 	defer s.wake.Set()
 	return s.Refresh(ctx)
 }
 
-func describeKept(node coord.Bucket, sees func(topic string) bool) (out []klammapi.BucketKept) {
-	for _, noted := range node.Kept {
+func describeKept(stored coord.Bucket, sees func(topic string) bool) (out []klammapi.BucketKept) {
+	for _, noted := range stored.Kept {
 		kept := klammapi.BucketKept{Point: archive.Key(noted.Point).Time(), Partitions: noted.Partitions}
 		for _, l := range noted.Losses {
 			if sees(l.Topic) {
-				kept.Losses = append(kept.Losses, describeLoss(archive.Loss(l)))
+				kept.Losses = append(kept.Losses, DescribeLoss(archive.Loss(l)))
 			}
 		}
 		if !noted.Released {
@@ -91,7 +91,8 @@ func describeKept(node coord.Bucket, sees func(topic string) bool) (out []klamma
 	return out
 }
 
-func describeLoss(l archive.Loss) klammapi.BucketLoss {
+// DescribeLoss returns lost records in the form for clients.
+func DescribeLoss(l archive.Loss) klammapi.BucketLoss {
 	return klammapi.BucketLoss{Topic: l.Topic, TopicID: l.TopicID, Partition: l.Partition, From: l.From, To: l.To,
 		Doubt: klammapi.LossDoubt(l.Doubt)}
 }

@@ -28,8 +28,9 @@ func (s *Service) Status(sees func(topic string) bool) *klammapi.Bucket {
 	if s == nil {
 		return nil
 	}
+	n := s.Stored()
 	s.mu.Lock()
-	n, roundErr, collectErr := s.node, s.roundErr, s.collectErr
+	roundErr, collectErr := s.roundErr, s.collectErr
 	s.mu.Unlock()
 	if s.cfg.URL == "" && n.Rebuild == nil {
 		return nil
@@ -37,16 +38,16 @@ func (s *Service) Status(sees func(topic string) bool) *klammapi.Bucket {
 	if n.URL != s.url && n.Rebuild == nil {
 		n = coord.Bucket{} // the points are in another bucket
 	}
-	b := &klammapi.Bucket{URL: s.url, IntervalMs: s.cfg.Interval.Milliseconds(), HistoryMs: s.history().Milliseconds(),
+	b := &klammapi.Bucket{URL: s.url, IntervalMs: s.cfg.Interval.Milliseconds(), HistoryMs: s.History().Milliseconds(),
 		Point: archive.Key(n.Whole).Time(), Bytes: klammapi.Bytes(n.Bytes), Partitions: n.Partitions, Behind: n.Behind,
-		ReadOnly: n.Rebuild != nil, Pruning: n.Prune != nil, Downloads: s.describeJobs(sees)}
+		ReadOnly: n.Rebuild != nil, Pruning: n.Prune != nil, Downloads: s.o.Downloads(sees)}
 	b.Skipped, b.SkippedProtected = s.skippedTopics(sees)
 	s.describeHealth(b, n.Check)
 	since := b.Point
 	if since.IsZero() {
-		since = s.started
+		since = s.opened
 	}
-	b.Age = klammapi.Age(max(s.Logs.Clock().Now().Sub(since).Milliseconds(), 1))
+	b.Age = klammapi.Age(max(s.o.Logs.Clock().Now().Sub(since).Milliseconds(), 1))
 	if n.Behind > 0 {
 		b.Partial = archive.Key(n.Point).Time()
 	}
@@ -65,23 +66,29 @@ func (s *Service) Status(sees func(topic string) bool) *klammapi.Bucket {
 	return b
 }
 
-var errNoPoint = notFound("the backup has no restore point yet; see `klamm bucket status`")
+// ErrNoPoint is the result of Newest before the first round.
+var ErrNoPoint = notFound("the backup has no restore point yet; see `klamm bucket status`")
 
-// head returns the cluster's newest point.
-func (s *Service) head(ctx context.Context) (*archive.Point, error) {
-	node, err := coord.ReadBucket(ctx, s.Store)
+// Newest returns the newest point that the cluster has confirmed.
+func (s *Service) Newest(ctx context.Context) (*archive.Point, error) {
+	stored, err := coord.ReadBucket(ctx, s.store)
 	if err != nil {
 		return nil, err
 	}
-	if node.Point == "" {
-		return nil, errNoPoint
+	if stored.Point == "" {
+		return nil, ErrNoPoint
 	}
-	return s.writer.Load(ctx, archive.Key(node.Point))
+	return s.Load(ctx, archive.Key(stored.Point))
+}
+
+// Load returns a point, from memory if this broker has just written it. The caller must not change it.
+func (s *Service) Load(ctx context.Context, key archive.Key) (*archive.Point, error) {
+	return s.writer.Load(ctx, key)
 }
 
 // CopyOf says for how long the bucket has a topic, by its name or id, if it is deleted now or was before.
 func (s *Service) CopyOf(ctx context.Context, topic string, sees func(string) bool) (klammapi.BucketCopy, error) {
-	p, err := s.head(ctx)
+	p, err := s.Newest(ctx)
 	if err != nil {
 		return klammapi.BucketCopy{}, err
 	}
@@ -93,13 +100,13 @@ func (s *Service) CopyOf(ctx context.Context, topic string, sees func(string) bo
 	if !found || !sees(gone.Name) {
 		return klammapi.BucketCopy{}, notFound("no restore point has the topic %s", topic)
 	}
-	left := max(s.history()-s.Logs.Clock().Now().Sub(gone.Last.Time()), 0)
+	left := max(s.History()-s.o.Logs.Clock().Now().Sub(gone.Last.Time()), 0)
 	return klammapi.BucketCopy{LeftMs: left.Milliseconds(), Empty: gone.Empty}, nil
 }
 
-// checkVersion refuses what a broker of release 0.4.0 could spoil.
-func (s *Service) checkVersion(what string) error {
-	if s.Versions().Usable() < coord.VersionMerge {
+// CheckVersion refuses what a broker of release 0.4.0 could spoil.
+func CheckVersion(v coord.Versions, what string) error {
+	if v.Usable() < coord.VersionMerge {
 		return refuse("%s needs klamm %s or later on every broker; see `klamm cluster version`", what,
 			coord.ReleaseOf(coord.VersionMerge))
 	}
@@ -113,6 +120,3 @@ func ifSeen(partition string, sees func(topic string) bool) string {
 	}
 	return ""
 }
-
-// Objects returns the bucket, for reading.
-func (s *Service) Objects() *archive.Bucket { return s.bucket }

@@ -11,7 +11,7 @@ type skipped map[string]bool
 // skippedTopics returns those of the last round, and the protected ones. Only the controller's broker knows them.
 func (s *Service) skippedTopics(sees func(topic string) bool) (all, protected []string) {
 	last := s.skipped.Load()
-	if last == nil || !s.IsController() {
+	if last == nil || !s.o.IsController() {
 		return nil, nil
 	}
 	all = slices.DeleteFunc(slices.Sorted(maps.Keys(*last)), func(topic string) bool { return !sees(topic) })

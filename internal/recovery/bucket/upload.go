@@ -42,7 +42,7 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 	if buf == nil {
 		buf = new(uploadBuffers)
 	}
-	builder, err := s.bucket.NewObject(req.Object, req.Format, buf.object)
+	builder, err := s.objects.NewObject(req.Object, req.Format, buf.object)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 		}
 	}
 	buf.object, buf.batches = o.Seal(), o.batches
-	if err := s.bucket.Put(objstore.WithLimit(ctx, &s.uploadLimit), string(req.Object), buf.object); err != nil {
+	if err := s.objects.Put(objstore.WithLimit(ctx, &s.uploadLimit), string(req.Object), buf.object); err != nil {
 		return nil, err
 	}
 	for _, v := range s.sharedVolumes() {
@@ -77,7 +77,7 @@ func (s *Service) probe(ctx context.Context, key archive.Key) error {
 	if s.uploader.probed.Load() == key {
 		return nil
 	}
-	switch err := archive.Exists(ctx, s.bucket, key); {
+	switch err := archive.Exists(ctx, s.objects, key); {
 	case errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrEmptyDir):
 		return fmt.Errorf("its %s lacks the controller's restore point; all brokers need the same bucket.url, and a "+
 			"directory must be on a file system that they share", s.url)
@@ -94,7 +94,7 @@ func (s *Service) sharedVolumes() []*volume.Volume {
 	if err != nil || l.Dir == "" {
 		return nil
 	}
-	return slices.DeleteFunc(s.Logs.Volumes(), func(v *volume.Volume) bool { return !v.SharesSpaceWith(l.Dir) })
+	return slices.DeleteFunc(s.o.Logs.Volumes(), func(v *volume.Volume) bool { return !v.SharesSpaceWith(l.Dir) })
 }
 
 // checkSpace keeps a directory from taking the space that the logs need.
@@ -111,12 +111,12 @@ func (s *Service) checkSpace() error {
 var errLeadership = errors.New("its leadership has changed")
 
 func (s *Service) addRange(o *object, r round.Range) (round.Copied, error) {
-	log, epoch := s.Replicas.SettledLog(r.TopicPartition)
+	log, epoch := s.o.SettledLog(r.TopicPartition)
 	if log == nil || epoch != r.Epoch || log.TopicID().String() != r.TopicID {
 		return round.Copied{}, errLeadership
 	}
 	c, err := o.add(log, r)
-	if now, epoch := s.Replicas.SettledLog(r.TopicPartition); now != log || epoch != r.Epoch {
+	if now, epoch := s.o.SettledLog(r.TopicPartition); now != log || epoch != r.Epoch {
 		return c, errLeadership // as a follower it may have truncated the log
 	}
 	if damage, ok := errors.AsType[damagedBatch](err); ok {
@@ -143,8 +143,8 @@ var readTask = background.Task{Name: "check of records before their upload",
 // reportDamage is needed because the point may be whole all the same.
 func (s *Service) reportDamage(log *commitlog.Log, damage damagedBatch) {
 	tp := log.TopicPartition()
-	s.Logs.Failures().NoteFinal(readTask.Of(tp.String(), tp.Topic), damage, func() bool {
-		now, _ := s.Logs.Get(tp)
+	s.o.Logs.Failures().NoteFinal(readTask.Of(tp.String(), tp.Topic), damage, func() bool {
+		now, _ := s.o.Logs.Get(tp)
 		return now != log || log.LogStartOffset() > damage.offset
 	})
 }

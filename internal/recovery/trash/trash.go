@@ -71,6 +71,8 @@ type Options struct {
 	Audit func(klammapi.Change)
 	// RemovedAtStart has the deleted topics whose files the start has removed from a full disk, with a log dir.
 	RemovedAtStart map[cluster.TopicID]string
+	// Downloads fetches the topics that come from the bucket. It is nil if the broker has none.
+	Downloads Downloads
 	// OnSpared, if set, gets the coord.SparedTopics of each check of all topics.
 	OnSpared func(map[cluster.TopicID]bool)
 }
@@ -80,7 +82,6 @@ type Options struct {
 // restored from the replicas that have records.
 type Trash struct {
 	o         Options
-	downloads Downloads
 	dropped   droppedOffsets
 	cache     coord.TrashCache
 	reported  map[cluster.TopicID]reported

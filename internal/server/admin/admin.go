@@ -23,6 +23,7 @@ import (
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/recovery/lostend"
 	"klamm/internal/recovery/merge"
+	"klamm/internal/recovery/restore"
 	"klamm/internal/recovery/trash"
 	"klamm/internal/recovery/undo"
 	"klamm/internal/security/authorizer"
@@ -46,7 +47,10 @@ type Options struct {
 	Losses       *lostend.Register
 	LostEnds     *lostend.Reconciler
 	Undo         *undo.Service
-	Bucket       *bucket.Service // may be nil
+	Bucket       *bucket.Service    // nil without a bucket
+	Downloads    *restore.Downloads // likewise
+	Restorer     *restore.Restorer  // likewise
+	Filler       *restore.Filler    // likewise
 	Controller   *driver.Driver
 	Presence     *lifecycle.Presence
 	Leftovers    *lifecycle.Leftovers

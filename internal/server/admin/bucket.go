@@ -9,7 +9,7 @@ import (
 )
 
 // bucketHandler returns the handler of a request about the backup, whose body is a Q.
-func bucketHandler[Q any](handle func(*bucket.Service, *request, Q) (any, error)) func(*Server, *request) (any, error) {
+func bucketHandler[Q any](handle func(*Server, *request, Q) (any, error)) func(*Server, *request) (any, error) {
 	return func(s *Server, r *request) (any, error) {
 		var q Q
 		if s.Bucket.Status(r.Sees) == nil {
@@ -18,88 +18,98 @@ func bucketHandler[Q any](handle func(*bucket.Service, *request, Q) (any, error)
 		if len(r.Body) > 0 && json.Unmarshal(r.Body, &q) != nil {
 			return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "the body is not the JSON of this request"}
 		}
-		return handle(s.Bucket, r, q)
+		return handle(s, r, q)
 	}
 }
 
-func bucketStatus(b *bucket.Service, r *request, _ struct{}) (any, error) {
-	if err := b.Refresh(r); err != nil {
+func bucketStatus(s *Server, r *request, _ struct{}) (any, error) {
+	if err := s.Bucket.Refresh(r); err != nil {
 		return nil, err
 	}
-	b.RefreshJobs(r)
-	return b.Status(r.Sees), nil
+	s.Downloads.Refresh(r)
+	return s.Bucket.Status(r.Sees), nil
 }
 
-func bucketCopy(b *bucket.Service, r *request, _ struct{}) (any, error) {
-	return b.CopyOf(r, r.args["topic"], r.Sees)
+func bucketCopy(s *Server, r *request, _ struct{}) (any, error) {
+	return s.Bucket.CopyOf(r, r.args["topic"], r.Sees)
 }
 
 // deletedInBucket also answers without a backup. So status 404 means that the broker is of an earlier release.
-func (s *Server) deletedInBucket(r *request) (any, error) { return s.Bucket.DeletedTopics(r, r.Sees) }
+func (s *Server) deletedInBucket(r *request) (any, error) {
+	if s.Bucket.Status(r.Sees) == nil {
+		return klammapi.BucketDeleted{}, nil
+	}
+	return s.Restorer.DeletedTopics(r, r.Sees)
+}
 
 // recordsInBucket reads many restore points, so it is only for those who may restore one.
-func recordsInBucket(b *bucket.Service, r *request, q klammapi.BucketStarts) (any, error) {
+func recordsInBucket(s *Server, r *request, q klammapi.BucketStarts) (any, error) {
 	if !r.Alters() || !r.Sees(q.Topic) {
 		return nil, forbidden("this needs ACLs that allow ALTER on the cluster and DESCRIBE on the topic")
 	}
-	return b.DeletedRecords(r, q)
+	return s.Restorer.DeletedRecords(r, q)
 }
 
 // listBucket reads all restore points, so it is only for those who may restore one.
-func listBucket(b *bucket.Service, r *request, q klammapi.BucketQuery) (any, error) {
+func listBucket(s *Server, r *request, q klammapi.BucketQuery) (any, error) {
 	if !r.Alters() {
 		return nil, forbidden("this needs an ACL that allows ALTER on the cluster")
 	}
-	return bucket.List(r, b.Objects(), q, r.Sees)
+	return bucket.List(r, s.Bucket.Objects(), q, r.Sees)
 }
 
 // planBucketRestore needs the permission of the change, but leaves no line in the audit log.
-func planBucketRestore(b *bucket.Service, r *request, q klammapi.BucketRestore) (any, error) {
+func planBucketRestore(s *Server, r *request, q klammapi.BucketRestore) (any, error) {
 	if !r.Alters() {
 		return nil, forbidden("this needs an ACL that allows ALTER on the cluster")
 	}
-	return b.PlanRestore(r, q)
+	return s.Restorer.Plan(r, q)
 }
 
-func restoreFromBucket(b *bucket.Service, r *request, q klammapi.BucketRestore) (any, error) {
+func restoreFromBucket(s *Server, r *request, q klammapi.BucketRestore) (any, error) {
 	q.As = r.args["topic"]
-	return b.Restore(r, q, r.Principal)
+	return s.Restorer.Restore(r, q, r.Principal)
 }
 
 // planAdoption needs the permission of the change, because it reads records from the bucket.
-func planAdoption(b *bucket.Service, r *request, _ struct{}) (any, error) {
+func planAdoption(s *Server, r *request, _ struct{}) (any, error) {
 	if !r.Alters() {
 		return nil, forbidden("this needs an ACL that allows ALTER on the cluster")
 	}
-	return b.PlanAdoption(r, r.Sees)
+	return s.Bucket.PlanAdoption(r, r.Sees)
 }
 
-func adoptBucket(b *bucket.Service, r *request, _ struct{}) (any, error) { return done{}, b.Adopt(r) }
+func adoptBucket(s *Server, r *request, _ struct{}) (any, error) { return done{}, s.Bucket.Adopt(r) }
 
-func pruneBucket(b *bucket.Service, r *request, q klammapi.BucketPrune) (any, error) {
-	return done{}, b.Prune(r, q)
+func pruneBucket(s *Server, r *request, q klammapi.BucketPrune) (any, error) {
+	return done{}, s.Bucket.Prune(r, q)
 }
 
-func cancelPrune(b *bucket.Service, r *request, _ struct{}) (any, error) {
-	return done{}, b.CancelPrune(r)
+func cancelPrune(s *Server, r *request, _ struct{}) (any, error) {
+	return done{}, s.Bucket.CancelPrune(r)
 }
 
-func releasePoints(b *bucket.Service, r *request, q klammapi.BucketRelease) (any, error) {
-	return done{}, b.Release(r, q)
+func releasePoints(s *Server, r *request, q klammapi.BucketRelease) (any, error) {
+	return done{}, s.Bucket.Release(r, q)
 }
 
-func planFill(b *bucket.Service, r *request, q klammapi.BucketFill) (any, error) {
-	return b.PlanFill(r, q, r.Sees)
+func planFill(s *Server, r *request, q klammapi.BucketFill) (any, error) {
+	return s.Filler.Plan(r, q, r.Sees)
 }
 
-func beginFill(b *bucket.Service, _ *request, q klammapi.BucketFill) (any, error) {
-	return done{}, b.Fill(q)
+func beginFill(s *Server, _ *request, q klammapi.BucketFill) (any, error) {
+	return done{}, s.Filler.Begin(q)
 }
 
 // runningFill needs the permission of the change, because an error may name any topic.
-func runningFill(b *bucket.Service, r *request, _ struct{}) (any, error) {
+func runningFill(s *Server, r *request, _ struct{}) (any, error) {
 	if !r.Alters() {
 		return nil, forbidden("this needs an ACL that allows ALTER on the cluster")
 	}
-	return b.Filling(), nil
+	return s.Filler.Describe(), nil
+}
+
+// roomForRestore answers another broker.
+func (s *Server) roomForRestore(r *request) (any, error) {
+	return respond(s.Downloads.ServeRoom(r, r.Body))
 }

@@ -128,7 +128,7 @@ var backupRequests = []row{
 	{kafka, klammapi.BucketCopyPath, isBroker, backupHandler((*bucket.Service).ServeCopy), "upload ranges of logs"},
 	{kafka, klammapi.BucketBatchPath, isBroker, backupHandler((*bucket.Service).ServeBatch), "whether a log has a batch"},
 	{kafka, klammapi.BucketKeysPath, isBroker, backupHandler((*bucket.Service).ServeKeys), "the ids of the bucket's keys"},
-	{kafka, klammapi.BucketRoomPath, isBroker, backupHandler((*bucket.Service).ServeRoom), "whether replicas fit here"},
+	{kafka, klammapi.BucketRoomPath, isBroker, (*Server).roomForRestore, "whether replicas fit here"},
 }
 
 var mergeRequests = []row{

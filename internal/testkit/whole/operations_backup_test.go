@@ -13,7 +13,7 @@ import (
 	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/recovery/bucket"
+	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/tools/ops"
 )
@@ -165,13 +165,13 @@ func (w *world) restoreMetadata(ctx context.Context) error {
 		return err
 	}
 	m := oneOf(w.brokers())
-	r := bucket.Rebuilding{URL: bucketURL, Bucket: source, Config: m.config(), Disks: mounts{&process{m: m, disks: m.disks}},
+	r := restore.Rebuilding{URL: bucketURL, Bucket: source, Config: m.config(), Disks: mounts{&process{m: m, disks: m.disks}},
 		Accept: slices.Collect(maps.Keys(m.config().Shared())), // all brokers keep their files, which may differ
 		Brokers: func([]cluster.BrokerID) (ids []cluster.BrokerID, _ error) {
 			w.eachBroker(func(m *machine) { ids = append(ids, cluster.BrokerID(m.id)) })
 			return ids, nil
 		}}
-	if r.Point, err = bucket.NewestPoint(ctx, source, key.Time()); err != nil {
+	if r.Point, err = restore.NewestPoint(ctx, source, key.Time()); err != nil {
 		return err
 	}
 	r.IsChosen = true

@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/recovery/bucket/round"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
@@ -61,14 +62,15 @@ func (r Rebuilding) Plan(ctx context.Context) (RebuildPlan, error) {
 	newest, _, err := archive.Newest(ctx, r.Bucket, time.Time{})
 	r.Earlier = newest != r.Point.Key
 	all := plan.State.Tree.Nodes
-	all[slices.IndexFunc(all, func(n coord.Node) bool { return n.Path == coord.BucketPath })] = r.node()
+	all[slices.IndexFunc(all, func(n coord.Node) bool { return n.Path == coord.BucketPath })] = r.bucketNode()
 	return plan, err
 }
 
-func (r Rebuilding) node() coord.Node {
-	node := round.Describe(r.Point, r.URL, nil)
-	node.Rebuild = &r.Rebuild
-	return coord.Node{Path: coord.BucketPath, Data: coord.EncodeBucket(node)}
+// bucketNode returns the node that tells the brokers of the restored cluster where their replicas are.
+func (r Rebuilding) bucketNode() coord.Node {
+	stored := round.Describe(r.Point, r.URL, nil)
+	stored.Rebuild = &r.Rebuild
+	return coord.Node{Path: coord.BucketPath, Data: coord.EncodeBucket(stored)}
 }
 
 func (r Rebuilding) plan(ctx context.Context) (plan RebuildPlan, err error) {
@@ -77,7 +79,7 @@ func (r Rebuilding) plan(ctx context.Context) (plan RebuildPlan, err error) {
 	}
 	plan.Saved = plan.State.Tree
 	plan.State.Tree.Nodes = slices.Clone(plan.Saved.Nodes)
-	plan.State.Tree.Add(r.node())
+	plan.State.Tree.Add(r.bucketNode())
 	if r.StateOnly {
 		return plan, nil
 	}
@@ -91,11 +93,11 @@ func (r Rebuilding) plan(ctx context.Context) (plan RebuildPlan, err error) {
 	if plan.State.Tree, err = rebuiltState(plan.State.Tree, r.Point, plan.Brokers); err != nil {
 		return plan, err
 	}
-	saved, needs := nodesOf(plan.Saved), r.needs(nodesOf(plan.State.Tree))
+	saved, needs := bucket.NodesOf(plan.Saved), r.needs(bucket.NodesOf(plan.State.Tree))
 	objectNotes, objectsErr := r.CheckObjects(ctx)
-	defaultNotes, defaultsErr := saved.checkDefaults(r.Config, r.Accept)
-	plan.Notes = slices.Concat(notesOnBrokers(plan.Brokers, former, needs), saved.notesOnSkipped(r.Point), objectNotes,
-		defaultNotes, saved.notesOnUsers(r.Config))
+	defaultNotes, defaultsErr := checkDefaults(saved, r.Config, r.Accept)
+	plan.Notes = slices.Concat(notesOnBrokers(plan.Brokers, former, needs), notesOnSkipped(saved, r.Point), objectNotes,
+		defaultNotes, notesOnUsers(saved, r.Config))
 	return plan, errors.Join(objectsErr, r.checkRoom(plan.Brokers, needs), defaultsErr)
 }
 
@@ -104,7 +106,7 @@ func (r Rebuilding) CheckObjects(ctx context.Context) (notes []string, _ error) 
 	return checkObjects(ctx, r.Bucket, r.Point, func(string) bool { return true }, r.SkipDamaged)
 }
 
-func (r Rebuilding) needs(state nodes) map[cluster.BrokerID][]need {
+func (r Rebuilding) needs(state bucket.Nodes) map[cluster.BrokerID][]need {
 	needs := map[cluster.BrokerID][]need{}
 	for name, t := range r.Point.Topics {
 		topic, _ := coord.DecodeTopic(state[coord.TopicPath(name)]) // rebuiltState has encoded it

@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"context"
@@ -11,28 +11,39 @@ import (
 	"time"
 
 	"klamm/internal/base/volume"
+	"klamm/internal/broker/peers"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
 )
 
 // This file asks the brokers whether they can take the replicas of a topic, before its restore begins.
 
-func (s *Service) answerRoom(ctx context.Context, needs []need) (problem string, _ error) {
+// ServeRoom serves klammapi.BucketRoomPath. It says why this broker cannot take the replicas of a restore, or returns
+// "". s may be nil.
+func (s *Downloads) ServeRoom(ctx context.Context, body []byte) ([]byte, error) {
+	if s == nil {
+		return nil, bucket.ErrOff
+	}
+	return peers.Serve(ctx, body, s.answerRoom)
+}
+
+func (s *Downloads) answerRoom(ctx context.Context, needs []need) (problem string, _ error) {
 	if err := s.checkDisks(); err != nil {
 		return err.Error(), nil
 	}
-	_, err := s.awaitLayout(ctx, volume.Copy, needs)
+	_, err := awaitLayout(ctx, s.o.Logs, volume.Copy, needs)
 	if errors.Is(err, commitlog.ErrNoRoom) {
 		return err.Error(), nil
 	}
 	return "", err
 }
 
-func (s *Service) checkDisks() error {
-	for _, v := range s.Logs.Volumes() {
+func (s *Downloads) checkDisks() error {
+	for _, v := range s.o.Logs.Volumes() {
 		if v.Hangs() {
 			return fmt.Errorf("the disk of %s hangs", v.Name())
 		}
@@ -40,17 +51,27 @@ func (s *Service) checkDisks() error {
 	return nil
 }
 
+// roomTimeout is the time that a broker gets to say whether it has room.
+const roomTimeout = 10 * time.Second
+
 // askForRoom returns the problems of brokers. One that refuses the question, as klamm 0.4.0 does, checks its room when
-// it begins to download.
-func (s *Service) askForRoom(ctx context.Context, needs map[cluster.BrokerID][]need) map[cluster.BrokerID]string {
+// it begins to download. Only the controller's broker asks.
+func (s *Restorer) askForRoom(ctx context.Context, needs map[cluster.BrokerID][]need) map[cluster.BrokerID]string {
+	if !s.o.IsController() {
+		return nil
+	}
+	client := s.o.Peers.NewClient() // no call is repeated, so none must meet a dead connection
+	defer client.Close()
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	problems := map[cluster.BrokerID]string{}
 	for id, own := range needs {
 		asking.Go(func() {
 			problem, began := "", time.Now()
-			err := s.brokers.call(ctx, id, klammapi.BucketRoomPath, responseTimeout, own, &problem)
-			if err != nil && len(own) == 0 && time.Since(began) >= responseTimeout { // with needs, it may wait for a purge
+			ctx, cancel := context.WithTimeout(ctx, roomTimeout)
+			defer cancel()
+			err := client.Call(ctx, id, klammapi.BucketRoomPath, own, &problem)
+			if err != nil && len(own) == 0 && time.Since(began) >= roomTimeout { // with needs, it may wait for a purge
 				problem = "it does not respond"
 			}
 			mu.Lock()
@@ -65,12 +86,12 @@ func (s *Service) askForRoom(ctx context.Context, needs map[cluster.BrokerID][]n
 }
 
 // healthyBrokers returns the brokers that can get replicas, and notes about the running ones that cannot.
-func (s *Service) healthyBrokers(ctx context.Context) (brokers []cluster.BrokerRack, notes []string, _ error) {
-	retired, err := coord.ReadRetired(ctx, s.Store)
+func (s *Restorer) healthyBrokers(ctx context.Context) (brokers []cluster.BrokerRack, notes []string, _ error) {
+	retired, err := coord.ReadRetired(ctx, s.o.Store)
 	if err != nil {
 		return nil, nil, err
 	}
-	running, needs := s.Topics.Image().Brokers(), map[cluster.BrokerID][]need{}
+	running, needs := s.o.Topics.Image().Brokers(), map[cluster.BrokerID][]need{}
 	for _, b := range running {
 		needs[b.ID] = nil
 	}
@@ -91,7 +112,7 @@ func (s *Service) healthyBrokers(ctx context.Context) (brokers []cluster.BrokerR
 }
 
 // checkRoom refuses replicas that do not fit on their brokers.
-func (s *Service) checkRoom(ctx context.Context, t archive.Topic, replicas [][]cluster.BrokerID) error {
+func (s *Restorer) checkRoom(ctx context.Context, t archive.Topic, replicas [][]cluster.BrokerID) error {
 	needs := map[cluster.BrokerID][]need{}
 	for n, saved := range t.Partitions {
 		for _, id := range replicas[n] {

@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"context"
@@ -8,23 +8,21 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 )
 
-// DeletedTopics returns the topics that the backup has and the cluster lacks. s may be nil.
-func (s *Service) DeletedTopics(ctx context.Context, sees func(string) bool) (klammapi.BucketDeleted, error) {
-	if s.Status(sees) == nil {
-		return klammapi.BucketDeleted{}, nil
-	}
-	p, err := s.head(ctx)
-	if err == errNoPoint {
+// DeletedTopics returns the topics that the backup has and the cluster lacks.
+func (s *Restorer) DeletedTopics(ctx context.Context, sees func(string) bool) (klammapi.BucketDeleted, error) {
+	p, err := s.o.Backup.Newest(ctx)
+	if err == bucket.ErrNoPoint {
 		return klammapi.BucketDeleted{}, nil
 	}
 	if err != nil {
 		return klammapi.BucketDeleted{}, err
 	}
-	out := klammapi.BucketDeleted{Point: p.Key.Time(), Downloads: s.jobs.describe(sees)}
-	image := s.Topics.Image()
+	out := klammapi.BucketDeleted{Point: p.Key.Time(), Downloads: s.o.Downloads.list(sees)}
+	image := s.o.Topics.Image()
 	add := func(name string, id cluster.TopicID, last archive.Key, empty bool) {
 		if _, exists := image.TopicName(id); exists || cluster.IsInternalTopic(name) || !sees(name) {
 			return
@@ -45,28 +43,28 @@ func (s *Service) DeletedTopics(ctx context.Context, sees func(string) bool) (kl
 	return out, nil
 }
 
-func (s *Service) found(name string, id cluster.TopicID, in archive.Key) klammapi.BucketFound {
-	_, taken := s.Topics.Image().Topic(name)
+func (s *Restorer) found(name string, id cluster.TopicID, in archive.Key) klammapi.BucketFound {
+	_, taken := s.o.Topics.Image().Topic(name)
 	return klammapi.BucketFound{Topic: name, TopicID: id.String(), Point: in.Time(),
-		Until: in.Time().Add(s.history()), NameTaken: taken}
+		Until: in.Time().Add(s.o.Backup.History()), NameTaken: taken}
 }
 
 // DeletedRecords returns the last restore point before a topic's log start offsets rose to their present values. It
 // returns nil if that restore point does not contain any deleted record.
-func (s *Service) DeletedRecords(ctx context.Context, q klammapi.BucketStarts) (*klammapi.BucketFound, error) {
-	keys, err := archive.List(ctx, s.bucket, archive.Points, 0)
+func (s *Restorer) DeletedRecords(ctx context.Context, q klammapi.BucketStarts) (*klammapi.BucketFound, error) {
+	keys, err := archive.List(ctx, s.o.Backup.Objects(), archive.Points, 0)
 	if err != nil {
 		return nil, err
 	}
-	return s.lastWithRecords(ctx, keys, s.Topics.Image().TopicID(q.Topic), q)
+	return s.lastWithRecords(ctx, keys, s.o.Topics.Image().TopicID(q.Topic), q)
 }
 
 // lastWithRecords is DeletedRecords for some points, and for the topic with an id.
-func (s *Service) lastWithRecords(ctx context.Context, keys []archive.Key, id cluster.TopicID,
+func (s *Restorer) lastWithRecords(ctx context.Context, keys []archive.Key, id cluster.TopicID,
 	q klammapi.BucketStarts) (last *klammapi.BucketFound, err error) {
 	// Two days have thousands of points. Log start offsets rise, so a binary search reads only a dozen.
 	_ = sort.Search(len(keys), func(i int) bool {
-		p, loadErr := s.writer.Load(ctx, keys[i])
+		p, loadErr := s.o.Backup.Load(ctx, keys[i])
 		if loadErr != nil {
 			err = loadErr
 			return false // the oldest points may just be expiring

@@ -1,10 +1,11 @@
-package bucket
+package restore
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -12,11 +13,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/volume"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/recovery/bucket/round"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
@@ -26,37 +29,55 @@ import (
 // them, so the unclean election that follows keeps them, whichever it chooses. The rules for logs that have lost their
 // ends then repair groups and transactions.
 
-// filler has the state of this broker's last fill. The logs have its progress, so a restart loses nothing.
-type filler struct {
+// FillerOptions configures a Filler. All fields are required.
+type FillerOptions struct {
+	Log      *slog.Logger
+	Broker   cluster.BrokerID
+	Logs     *commitlog.Manager
+	Topics   *metadata.Cache
+	Replicas *replica.Manager
+	Backup   *bucket.Access
+	Versions func() coord.Versions
+}
+
+// Filler runs the fills of one broker, one at a time. The logs have their progress, so a restart loses nothing. It is
+// safe for concurrent use.
+type Filler struct {
+	o        FillerOptions
 	requests chan klammapi.BucketFill // has room for one
 
-	mu        sync.Mutex
+	mu        sync.Mutex // guards the fields below
 	isRunning bool
-	progress  *progress
-	err       error
-	finished  map[*commitlog.Log]fillState
+	progress  *progress                    // of the last fill
+	err       error                        // likewise
+	finished  map[*commitlog.Log]fillState // the logs that were filled since the start, as they were then
+}
+
+// NewFiller returns a Filler. The caller must run it.
+func NewFiller(o FillerOptions) *Filler {
+	return &Filler{o: o, requests: make(chan klammapi.BucketFill, 1), finished: map[*commitlog.Log]fillState{}}
 }
 
 // offlineReplicas returns those of a topic, or of all if it is empty, without their copies. The error names a partition
 // whose state is changing. After a restart, the metadata has a leader until that has refused to lead with a lost log.
-func (s *Service) offlineReplicas(topic string) (all []offlineReplica, changing error) {
-	if !s.Topics.Image().HasBroker(s.Broker) {
+func (f *Filler) offlineReplicas(topic string) (all []offlineReplica, changing error) {
+	if !f.o.Topics.Image().HasBroker(f.o.Broker) {
 		return nil, errors.New("the broker does not know its replicas yet; try again")
 	}
-	savesRest := s.Versions().Usable() >= coord.VersionResets
-	for t := range s.Topics.Image().Topics() {
+	savesRest := f.o.Versions().Usable() >= coord.VersionResets
+	for t := range f.o.Topics.Image().Topics() {
 		for _, partition := range t.Partitions {
-			isOffline := partition.Leader == cluster.NoBroker && slices.Contains(partition.Replicas, s.Broker)
-			if !isOffline && partition.Leader != s.Broker || topic != "" && t.Name != topic {
+			isOffline := partition.Leader == cluster.NoBroker && slices.Contains(partition.Replicas, f.o.Broker)
+			if !isOffline && partition.Leader != f.o.Broker || topic != "" && t.Name != topic {
 				continue
 			}
 			tp := cluster.TopicPartition{Topic: t.Name, Partition: partition.Index}
-			switch local, isKnown := s.Replicas.Leaderless(tp); {
+			switch local, isKnown := f.o.Replicas.Leaderless(tp); {
 			case isOffline && !isKnown, !isOffline && local != nil:
 				changing = fmt.Errorf("the leader of %s is changing; try again", tp)
 			case local != nil && local.Log.TopicID() == t.ID:
 				saved := replicaCopy{tp: tp, id: t.ID, cfg: local.Log.Config()}
-				all = append(all, offlineReplica{Leaderless: local, saved: saved, savesRest: savesRest})
+				all = append(all, offlineReplica{log: local.Log, guard: local.Guard, saved: saved, savesRest: savesRest})
 			}
 		}
 	}
@@ -65,13 +86,13 @@ func (s *Service) offlineReplicas(topic string) (all []offlineReplica, changing 
 
 // addCopies compares replicas with the newest point that can be read, and returns that. The controller's broker does
 // not take it from memory, so that all replicas get the same.
-func (s *Service) addCopies(ctx context.Context, b *archive.Bucket, replicas []offlineReplica) (*archive.Point, error) {
-	if err := s.Refresh(ctx); err != nil {
+func (f *Filler) addCopies(ctx context.Context, b *archive.Bucket, replicas []offlineReplica) (*archive.Point, error) {
+	if err := f.o.Backup.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	key := archive.Key(s.known().Point)
+	key := archive.Key(f.o.Backup.Stored().Point)
 	if key == "" {
-		return nil, errNoPoint
+		return nil, bucket.ErrNoPoint
 	}
 	p, err := round.LoadCopies(ctx, b, key)
 	if err != nil {
@@ -91,32 +112,32 @@ func (s *Service) addCopies(ctx context.Context, b *archive.Bucket, replicas []o
 }
 
 // isDone reports whether a replica needs nothing from the backup. After a restart, the last steps are repeated.
-func (f *filler) isDone(r offlineReplica) bool {
+func (f *Filler) isDone(r offlineReplica) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.finished[r.Log] == r.state() {
+	if f.finished[r.log] == r.state() {
 		return true
 	}
-	return !r.lacksRecords && !(r.Log.IsFilled() && r.Log.LogEndOffset() == r.copied.End)
+	return !r.lacksRecords && !(r.log.IsFilled() && r.log.LogEndOffset() == r.copied.End)
 }
 
-// PlanFill compares this broker's replicas of partitions without a leader with the backup.
-func (s *Service) PlanFill(ctx context.Context, q klammapi.BucketFill, sees func(string) bool) ([]klammapi.OfflineReplica, error) {
-	if err := s.checkVersion("a fill"); err != nil {
+// Plan compares this broker's replicas of partitions without a leader with the backup.
+func (f *Filler) Plan(ctx context.Context, q klammapi.BucketFill, sees func(string) bool) ([]klammapi.OfflineReplica, error) {
+	if err := bucket.CheckVersion(f.o.Versions(), "a fill"); err != nil {
 		return nil, err
 	}
-	replicas, err := s.offlineReplicas(q.Topic)
+	replicas, err := f.offlineReplicas(q.Topic)
 	if err != nil || len(replicas) == 0 {
 		return nil, err
 	}
-	if _, err := s.addCopies(ctx, s.bucket, replicas); err != nil {
+	if _, err := f.addCopies(ctx, f.o.Backup.Objects(), replicas); err != nil {
 		return nil, err
 	}
 	var out []klammapi.OfflineReplica
 	for _, r := range replicas {
 		tp, asOfMs := r.saved.tp, r.saved.AsOfMs
-		described := klammapi.OfflineReplica{Topic: tp.Topic, Partition: tp.Partition, LogEnd: r.Log.LogEndOffset(),
-			CopyStart: r.copied.Start, CopyEnd: r.copied.End, Done: s.filler.isDone(r), Unread: r.copied.Unread.Time()}
+		described := klammapi.OfflineReplica{Topic: tp.Topic, Partition: tp.Partition, LogEnd: r.log.LogEndOffset(),
+			CopyStart: r.copied.Start, CopyEnd: r.copied.End, Done: f.isDone(r), Unread: r.copied.Unread.Time()}
 		if asOfMs > 0 {
 			described.AsOf = time.UnixMilli(asOfMs)
 		}
@@ -131,12 +152,11 @@ func (s *Service) PlanFill(ctx context.Context, q klammapi.BucketFill, sees func
 	return out, nil
 }
 
-// Fill begins a fill, unless one is running.
-func (s *Service) Fill(q klammapi.BucketFill) error {
-	if err := s.checkVersion("a fill"); err != nil {
+// Begin starts a fill, unless one is running.
+func (f *Filler) Begin(q klammapi.BucketFill) error {
+	if err := bucket.CheckVersion(f.o.Versions(), "a fill"); err != nil {
 		return err
 	}
-	f := &s.filler
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.isRunning {
@@ -146,9 +166,8 @@ func (s *Service) Fill(q klammapi.BucketFill) error {
 	return nil
 }
 
-// Filling describes the running fill, or the last one if that has failed. Otherwise it returns nil.
-func (s *Service) Filling() *klammapi.BucketDownload {
-	f := &s.filler
+// Describe describes the running fill, or the last one if that has failed. Otherwise it returns nil.
+func (f *Filler) Describe() *klammapi.BucketDownload {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
@@ -160,18 +179,19 @@ func (s *Service) Filling() *klammapi.BucketDownload {
 	return nil
 }
 
-func (s *Service) runFills(ctx context.Context) {
-	for f := &s.filler; ; {
+// Run carries out the fills until ctx ends.
+func (f *Filler) Run(ctx context.Context) error {
+	for {
 		select {
 		case <-ctx.Done():
-			return
+			return nil
 		case q := <-f.requests:
-			err := s.fill(ctx, q)
+			err := f.fill(ctx, q)
 			if ctx.Err() != nil {
-				return
+				return nil
 			}
 			if err != nil {
-				s.Log.Error("cannot fill replicas from the bucket", "err", err)
+				f.o.Log.Error("cannot fill replicas from the bucket", "err", err)
 			}
 			f.mu.Lock()
 			f.isRunning, f.err = false, err
@@ -180,14 +200,14 @@ func (s *Service) runFills(ctx context.Context) {
 	}
 }
 
-func (s *Service) fill(ctx context.Context, q klammapi.BucketFill) (err error) {
-	d := s.downloadFrom(s.bucket, volume.Produce, s.filler.progress)
-	d.skipDamaged = q.SkipDamaged
-	replicas, _ := s.offlineReplicas(q.Topic) // the command compares again before it elects
-	if d.point, err = s.addCopies(ctx, d.bucket, replicas); err != nil {
+func (f *Filler) fill(ctx context.Context, q klammapi.BucketFill) (err error) {
+	d := &downloader{log: f.o.Log, logs: f.o.Logs, bucket: patient(f.o.Backup.Objects(), f.progress),
+		class: volume.Produce, skipDamaged: q.SkipDamaged, progress: f.progress}
+	replicas, _ := f.offlineReplicas(q.Topic) // the command compares again before it elects
+	if d.point, err = f.addCopies(ctx, d.bucket, replicas); err != nil {
 		return err
 	}
-	replicas = slices.DeleteFunc(replicas, s.filler.isDone)
+	replicas = slices.DeleteFunc(replicas, f.isDone)
 	if err := d.checkFill(ctx, replicas); err != nil {
 		return err
 	}
@@ -201,27 +221,27 @@ func (s *Service) fill(ctx context.Context, q klammapi.BucketFill) (err error) {
 			case err != nil:
 				return err
 			}
-			s.Log.Info("filled a replica from the bucket", "partition", r.saved.tp.String(), "offset", r.saved.End)
-			s.filler.noteFinished(r)
+			f.o.Log.Info("filled a replica from the bucket", "partition", r.saved.tp.String(), "offset", r.saved.End)
+			f.noteFinished(r)
 			return nil
 		})
 	}
 	return g.Wait()
 }
 
-func (f *filler) noteFinished(r offlineReplica) {
+func (f *Filler) noteFinished(r offlineReplica) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.finished[r.Log] = r.state()
+	f.finished[r.log] = r.state()
 }
 
 // checkFill compares the objects and the free space before any log is changed, and sets the progress.
-func (d *download) checkFill(ctx context.Context, replicas []offlineReplica) error {
+func (d *downloader) checkFill(ctx context.Context, replicas []offlineReplica) error {
 	var extents []placedExtent
 	needs, total := map[*volume.Volume]int64{}, int64(0)
 	for _, r := range replicas {
 		missing, _ := r.missing()
-		needs[r.Log.Volume()] += max(needOf(missing).Bytes-r.Log.BytesAfterLoss(), 0)
+		needs[r.log.Volume()] += max(needOf(missing).Bytes-r.log.BytesAfterLoss(), 0)
 		extents = appendExtents(extents, r.saved.tp, missing)
 		total += archive.Bytes(missing.Extents)
 	}
@@ -236,17 +256,17 @@ func (d *download) checkFill(ctx context.Context, replicas []offlineReplica) err
 	return err
 }
 
-func (d *download) fillReplica(ctx context.Context, r offlineReplica) error {
+func (d *downloader) fillReplica(ctx context.Context, r offlineReplica) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := d.spareOwnRecords(ctx, &r); err != nil || !r.lacksRecords && r.rest != nil {
+	if err := d.readReplacement(ctx, &r); err != nil || !r.lacksRecords && r.rest != nil {
 		return err
 	}
 	missing, restarts := r.missing()
 	staging := d.staging(r.saved)
-	staging.Start = min(max(staging.Start, r.Log.DeletedBelow()), r.saved.End)
-	log, err := r.Log.Fill(staging, restarts, r.rest, r.Guard)
+	staging.Start = min(max(staging.Start, r.log.DeletedBelow()), r.saved.End)
+	log, err := r.log.Fill(staging, restarts, r.rest, r.guard)
 	if err != nil {
 		return err
 	}
@@ -260,9 +280,9 @@ func (d *download) fillReplica(ctx context.Context, r offlineReplica) error {
 	return log.Finish(ctx, r.saved.End)
 }
 
-// spareOwnRecords reads the part of a copy that is to replace the records after a hole, before the log gives them up.
+// readReplacement reads the part of a copy that is to replace the records after a hole, before the log gives them up.
 // With skipDamaged, the log keeps its own from the first damaged object on.
-func (d *download) spareOwnRecords(ctx context.Context, r *offlineReplica) error {
+func (d *downloader) readReplacement(ctx context.Context, r *offlineReplica) error {
 	if r.rest == nil || r.rest.IsSaved() {
 		return nil
 	}

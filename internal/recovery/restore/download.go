@@ -1,8 +1,9 @@
-package bucket
+package restore
 
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -26,28 +27,21 @@ const saveEvery = 2 * time.Second
 // both as it is stored and as batches.
 func partitionsAtOnce() int { return min(memory.Fit(2*commitlog.StagedAtOnce), commitlog.StagedAtOnce) }
 
-// download makes held directories from the copies of partitions. A log depends only on the point, so all replicas get
+// downloader makes held directories from the copies of partitions. A log depends only on the point, so all replicas get
 // the same one without asking each other.
-type download struct {
-	Local
+type downloader struct {
+	log         *slog.Logger
+	logs        *commitlog.Manager
 	bucket      *archive.Bucket
 	point       *archive.Point
-	class       volume.Class
+	class       volume.Class // of the disk space that the logs may take
 	skipDamaged bool
 	*progress
 }
 
-// newDownload returns a download whose requests wait for the bucket as long as it takes.
-func (l Local) newDownload(ctx context.Context, b *archive.Bucket, point archive.Key, class volume.Class,
-	p *progress) (d *download, err error) {
-	d = l.downloadFrom(b, class, p)
-	d.point, err = archive.Load(ctx, d.bucket, point)
-	return d, err
-}
-
-// downloadFrom leaves the point to the caller.
-func (l Local) downloadFrom(b *archive.Bucket, class volume.Class, p *progress) *download {
-	return &download{Local: l, bucket: b.Via(objstore.Patient(newSlowStart(b.Store), p.noteWait)), class: class, progress: p}
+// patient returns a bucket whose requests wait as long as it takes, and tell p why.
+func patient(b *archive.Bucket, p *progress) *archive.Bucket {
+	return b.Via(objstore.Patient(newSlowStart(b.Store), p.noteWait))
 }
 
 // replicaCopy is a replica with its copy in the bucket.
@@ -58,7 +52,7 @@ type replicaCopy struct {
 	archive.Partition
 }
 
-func (d *download) staging(r replicaCopy) commitlog.Staging {
+func (d *downloader) staging(r replicaCopy) commitlog.Staging {
 	return commitlog.Staging{TopicPartition: r.tp, ID: r.id, Config: r.cfg, Source: string(d.point.Key), Start: r.Start,
 		Compacted: min(r.Compacted, r.End), Class: d.class}
 }
@@ -78,13 +72,13 @@ func closingEpoch(p archive.Partition) cluster.LeaderEpoch {
 }
 
 // missing returns the replicas that no earlier attempt has finished, and sets the progress.
-func (d *download) missing(replicas []replicaCopy) (rest []replicaCopy) {
+func (d *downloader) missing(replicas []replicaCopy) (rest []replicaCopy) {
 	type key struct {
 		id        cluster.TopicID
 		partition int32
 	}
 	held := map[key]bool{}
-	for _, h := range d.Logs.Held() {
+	for _, h := range d.logs.Held() {
 		held[key{h.TopicID, h.Partition}] = true
 	}
 	var total, left int64
@@ -92,7 +86,7 @@ func (d *download) missing(replicas []replicaCopy) (rest []replicaCopy) {
 		total += archive.Bytes(r.Extents)
 		if !held[key{r.id, r.tp.Partition}] {
 			rest = append(rest, r)
-			left += archive.Bytes(copyFrom(r.Partition, d.Logs.Unfinished(d.staging(r)).End).Extents)
+			left += archive.Bytes(copyFrom(r.Partition, d.logs.Unfinished(d.staging(r)).End).Extents)
 		}
 	}
 	d.begin(total-left, total)
@@ -100,13 +94,13 @@ func (d *download) missing(replicas []replicaCopy) (rest []replicaCopy) {
 }
 
 // run downloads the result of missing, if that fits on the disks. After an error, the unfinished logs stay for the next
-// run, or until Logs.RemoveUnfinished.
-func (d *download) run(ctx context.Context, replicas []replicaCopy) error {
+// run, or until commitlog.Manager.RemoveUnfinished.
+func (d *downloader) run(ctx context.Context, replicas []replicaCopy) error {
 	needs := make([]need, len(replicas))
 	for i, r := range replicas {
-		needs[i] = needOf(r.Partition).after(d.Logs.Unfinished(d.staging(r)))
+		needs[i] = needOf(r.Partition).after(d.logs.Unfinished(d.staging(r)))
 	}
-	plan, err := d.awaitLayout(ctx, d.class, needs)
+	plan, err := awaitLayout(ctx, d.logs, d.class, needs)
 	if err != nil {
 		return err
 	}
@@ -117,11 +111,11 @@ func (d *download) run(ctx context.Context, replicas []replicaCopy) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			log, err := d.Logs.Stage(ctx, d.staging(replicas[i]), plan.dirs[i])
+			log, err := d.logs.Stage(ctx, d.staging(replicas[i]), plan.dirs[i])
 			if err != nil {
 				return err
 			}
-			if err = d.fill(ctx, log, replicas[i]); err != nil {
+			if err = d.complete(ctx, log, replicas[i]); err != nil {
 				log.Suspend(ctx)
 			}
 			return err
@@ -130,21 +124,21 @@ func (d *download) run(ctx context.Context, replicas []replicaCopy) error {
 	return g.Wait()
 }
 
-func (d *download) read(ctx context.Context, tp cluster.TopicPartition, p archive.Partition, visit func([]byte) error) error {
+func (d *downloader) read(ctx context.Context, tp cluster.TopicPartition, p archive.Partition, visit func([]byte) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	var skip func(error)
 	if d.skipDamaged {
 		skip = func(err error) {
-			d.Log.Error("restoring a partition without some records, as --skip-damaged allows", "err", err)
+			d.log.Error("restoring a partition without some records, as --skip-damaged allows", "err", err)
 		}
 	}
 	return p.Read(ctx, d.bucket, tp, skip, visit)
 }
 
-// fill completes a log. Each step finds nothing to do if an earlier attempt has done it.
-func (d *download) fill(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
+// complete writes the rest of a log, and holds it. Each step finds nothing to do if an earlier attempt has done it.
+func (d *downloader) complete(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
 	if err := d.appendCopy(ctx, log, r); err != nil {
 		return err
 	}
@@ -162,7 +156,7 @@ func (d *download) fill(ctx context.Context, log *commitlog.Staged, r replicaCop
 	return log.Hold()
 }
 
-func (d *download) appendCopy(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
+func (d *downloader) appendCopy(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
 	rest, saved := copyFrom(r.Partition, log.End()), time.Now()
 	left := archive.Bytes(rest.Extents)
 	var writeErr error
@@ -196,7 +190,7 @@ func appendClosing(ctx context.Context, log *commitlog.Staged, r replicaCopy, ba
 	return nil
 }
 
-func (d *download) lowerOffsets(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
+func (d *downloader) lowerOffsets(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
 	offsets := newOffsets("")
 	if err := log.Scan(offsets.replay); err != nil {
 		return err
@@ -209,7 +203,7 @@ func (d *download) lowerOffsets(ctx context.Context, log *commitlog.Staged, r re
 }
 
 // aborts returns the markers that end open transactions. No coordinator would, because none knows them.
-func (d *download) aborts(producers []producer.State) (batches [][]byte) {
+func (d *downloader) aborts(producers []producer.State) (batches [][]byte) {
 	for _, p := range producers {
 		if p.CurrentTxnStartOffset >= 0 {
 			m := record.EndTxnMarker{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Type: record.Abort,

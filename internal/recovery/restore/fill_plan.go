@@ -1,9 +1,8 @@
-package bucket
+package restore
 
 import (
 	"slices"
 
-	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/recovery/bucket/round"
 	"klamm/internal/storage/archive"
@@ -12,8 +11,9 @@ import (
 
 // offlineReplica is a replica without a leader, with what a fill has to do for it.
 type offlineReplica struct {
-	*replica.Leaderless
-	copied archive.Span // of the whole copy
+	log    *commitlog.Log
+	guard  func(step func() error) error // runs a step during which the replica gets no other role
+	copied archive.Span                  // of the whole copy
 	// savesRest is set from coord.VersionResets on. An earlier release would drop the rest of an unfinished fill.
 	savesRest bool
 
@@ -29,19 +29,19 @@ type fillState struct {
 	copyEnd, logEnd int64
 }
 
-func (r offlineReplica) state() fillState { return fillState{true, r.copied.End, r.Log.LogEndOffset()} }
+func (r offlineReplica) state() fillState { return fillState{true, r.copied.End, r.log.LogEndOffset()} }
 
 // compare plans the fill from a copy. As in an election, the later of two histories wins. If that is the log's, the
 // copy only closes its holes.
 func (r *offlineReplica) compare(p archive.Partition) error {
 	r.copied, r.saved.Partition = p.Span, p
 	var log cluster.ReplicaLog
-	log.Epoch, log.End = r.Log.LastRecordWithRest()
+	log.Epoch, log.End = r.log.LastRecordWithRest()
 	if len(p.Extents) == 0 { // as with bucket.copy=false, where the replica's records are better than a later offset
 		r.lacksRecords = log.Epoch == cluster.NoLeaderEpoch && log.End < p.End
 		return nil
 	}
-	rest, err := r.Log.SavedRest()
+	rest, err := r.log.SavedRest()
 	switch {
 	case err != nil:
 		return err
@@ -49,7 +49,7 @@ func (r *offlineReplica) compare(p archive.Partition) error {
 		r.lacksRecords = true
 	case rest != nil: // a fill was interrupted
 		r.lacksRecords, r.rest, r.saved.Partition = true, rest, copyBelow(p, rest.From)
-	case len(r.Log.Holes()) > 0:
+	case len(r.log.Holes()) > 0:
 		r.closeHolesBelow(p.End)
 	}
 	return nil
@@ -57,11 +57,11 @@ func (r *offlineReplica) compare(p archive.Partition) error {
 
 // closeHolesBelow plans to take the records before an offset from the copy, as far as the log has the same history.
 func (r *offlineReplica) closeHolesBelow(offset int64) {
-	c := round.Compare(r.saved.Partition, round.Log{Start: r.Log.LogStartOffset(), End: r.Log.LogEndOffset(),
-		Epochs: r.Log.Epochs(), Holes: r.Log.Holes()})
+	c := round.Compare(r.saved.Partition, round.Log{Start: r.log.LogStartOffset(), End: r.log.LogEndOffset(),
+		Epochs: r.log.Epochs(), Holes: r.log.Holes()})
 	end := min(offset, c.SharedEnd)
-	r.lacksRecords = max(c.Lost.From, r.Log.DeletedBelow()) < end && (r.savesRest || end >= r.Log.LogEndOffset())
-	r.rest, r.saved.Partition = r.Log.RestFrom(end), copyBelow(r.saved.Partition, end)
+	r.lacksRecords = max(c.Lost.From, r.log.DeletedBelow()) < end && (r.savesRest || end >= r.log.LogEndOffset())
+	r.rest, r.saved.Partition = r.log.RestFrom(end), copyBelow(r.saved.Partition, end)
 }
 
 // copyBelow returns the part of a copy before an offset. Its last extent may reach further.
@@ -76,12 +76,12 @@ func copyBelow(p archive.Partition, offset int64) archive.Partition {
 // missing returns the part of the copy to download. restarts is set if that replaces the records of the log: the copy
 // may lack their tombstones.
 func (r offlineReplica) missing() (_ archive.Partition, restarts bool) {
-	all := copyFrom(r.saved.Partition, r.Log.DeletedBelow())
+	all := copyFrom(r.saved.Partition, r.log.DeletedBelow())
 	later := all
-	if shared := round.Compare(all, round.Log{End: r.Log.IntactEnd(), Epochs: r.Log.Epochs()}).Shared; len(shared) > 0 {
+	if shared := round.Compare(all, round.Log{End: r.log.IntactEnd(), Epochs: r.log.Epochs()}).Shared; len(shared) > 0 {
 		later = copyFrom(all, shared[len(shared)-1].To)
 	}
-	if r.Log.Size() > 0 && slices.ContainsFunc(later.Extents, func(e archive.Extent) bool { return e.Gaps }) {
+	if r.log.Size() > 0 && slices.ContainsFunc(later.Extents, func(e archive.Extent) bool { return e.Gaps }) {
 		return all, true
 	}
 	return later, false

@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"cmp"
@@ -12,31 +12,31 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// Attempt is the content of logfile.Restore. It shows that a log dir has nothing but downloads, so that `klamm cluster
-// restore` can be repeated there. That changes only this file, because the store may need other brokers to run.
-type Attempt struct {
+// RebuildAttempt is the content of logfile.Restore. It shows that a log dir has nothing but downloads, so that `klamm
+// cluster restore` can be repeated there. That changes only this file, because the store may need other brokers to run.
+type RebuildAttempt struct {
 	URL         string      `json:"url"`
 	Point       archive.Key `json:"point"`
 	SkipDamaged bool        `json:"skip_damaged,omitempty"`
 }
 
 // ReadAttempt returns the note of a log dir, if it has a readable one.
-func ReadAttempt(dir vfs.FS) (a Attempt, found bool) {
+func ReadAttempt(dir vfs.FS) (a RebuildAttempt, found bool) {
 	data, err := vfs.ReadFile(dir, logfile.Restore)
 	found = err == nil && json.Unmarshal(data, &a) == nil && a.Point.IsValid()
 	return a, found
 }
 
 // Write replaces the note of a log dir.
-func (a Attempt) Write(dir vfs.FS) error {
+func (a RebuildAttempt) Write(dir vfs.FS) error {
 	data, _ := json.Marshal(a) // no field can fail
 	return vfs.WriteFileAtomic(dir, logfile.Restore, data)
 }
 
 // beginAttempt returns the attempt that the log dirs continue, or else the one from the store.
-func (l Local) beginAttempt(a Attempt) (Attempt, error) {
-	dirs := slices.DeleteFunc(slices.Clone(l.Dirs), func(d commitlog.DirSpec) bool { return d.Err != nil })
-	hasOnlyDownloads := len(l.Logs.Logs())+len(l.Logs.Held()) == 0
+func (o RebuildOptions) beginAttempt(a RebuildAttempt) (RebuildAttempt, error) {
+	dirs := slices.DeleteFunc(slices.Clone(o.Dirs), func(d commitlog.DirSpec) bool { return d.Err != nil })
+	hasOnlyDownloads := len(o.Logs.Logs())+len(o.Logs.Held()) == 0
 	for _, d := range dirs {
 		switch noted, found := ReadAttempt(d.FS); {
 		case found && noted.Point != a.Point:
@@ -51,14 +51,14 @@ func (l Local) beginAttempt(a Attempt) (Attempt, error) {
 	}
 	for _, d := range dirs {
 		if err := a.Write(d.FS); err != nil {
-			l.Log.Warn("cannot note the restore in a log dir, so klamm cluster restore cannot be repeated", "dir", d.Path, "err", err)
+			o.Log.Warn("cannot note the restore in a log dir, so klamm cluster restore cannot be repeated", "dir", d.Path, "err", err)
 		}
 	}
 	return a, nil
 }
 
-func (l Local) endAttempt() error {
-	for _, d := range l.Dirs {
+func (o RebuildOptions) endAttempt() error {
+	for _, d := range o.Dirs {
 		if d.Err != nil {
 			continue
 		}

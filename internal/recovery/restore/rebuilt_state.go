@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"cmp"
@@ -84,7 +84,7 @@ func rebuiltState(t migrate.Tree, p *archive.Point, brokers []cluster.BrokerID) 
 		}
 		out.Nodes, out.Bytes = append(out.Nodes, n), out.Bytes+int64(len(n.Data))
 	}
-	for _, n := range lossNodes(p, topics) {
+	for _, n := range lostEndNodes(p, topics) {
 		out.Add(n)
 	}
 	return out, nil

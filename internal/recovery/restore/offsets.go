@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"cmp"
@@ -33,7 +33,7 @@ type commit struct {
 	topicID cluster.TopicID         // zero if Kafka has written it
 }
 
-// idHeader begins with the id of an offset's topic; see package group.
+// idHeader is the header that the group coordinator adds to an offset. Its value begins with the id of the topic.
 const idHeader = "klamm"
 
 func newOffsets(topic string) *offsets {

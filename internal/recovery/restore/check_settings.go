@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/security/scram"
 	"klamm/internal/storage/archive"
 )
@@ -18,13 +19,13 @@ import (
 // This file compares the settings in a point's state with those that a restore would get.
 
 // brokerSettings returns the dynamic settings of a broker, or of coord.DefaultEntity. A damaged node has none.
-func (n nodes) brokerSettings(entity string) map[string]string {
+func brokerSettings(n bucket.Nodes, entity string) map[string]string {
 	settings, _ := coord.DecodeConfig(n[coord.ConfigEntityPath(coord.BrokerConfigs, entity)])
 	return settings
 }
 
 // formerBrokers returns the settings of the brokers that had a say in what was deleted. klamm 0.4.0 has saved none.
-func (n nodes) formerBrokers() config.Peers {
+func formerBrokers(n bucket.Nodes) config.Peers {
 	former := config.Peers{}
 	for path, data := range n {
 		name, _ := childOf(coord.KlammBrokersPath, path)
@@ -33,7 +34,7 @@ func (n nodes) formerBrokers() config.Peers {
 			continue
 		}
 		if b, err := coord.DecodeKlammBroker(data); err == nil && b.Shared != nil && !b.Forgotten {
-			former[cluster.BrokerID(id)] = config.Peer{File: b.Shared}.WithStored(n.brokerSettings(name))
+			former[cluster.BrokerID(id)] = config.Peer{File: b.Shared}.WithStored(brokerSettings(n, name))
 		}
 	}
 	return former
@@ -47,8 +48,8 @@ const (
 )
 
 // checkDefaults refuses a broker's file that would delete what the lost cluster has kept, except for accepted keys.
-func (n nodes) checkDefaults(cfg *config.Broker, accepted []string) (notes []string, _ error) {
-	former, all := n.formerBrokers(), n.brokerSettings(coord.DefaultEntity)
+func checkDefaults(n bucket.Nodes, cfg *config.Broker, accepted []string) (notes []string, _ error) {
+	former, all := formerBrokers(n), brokerSettings(n, coord.DefaultEntity)
 	if len(former) == 0 {
 		return []string{noDefaultsNote, noCompactionNote}, nil
 	}
@@ -71,15 +72,15 @@ func (n nodes) checkDefaults(cfg *config.Broker, accepted []string) (notes []str
 }
 
 // keepDefaults adds the former defaults to a topic's settings where the present ones keep less.
-func (n nodes) keepDefaults(cfg *config.Broker, settings map[string]string) (notes []string) {
-	former := n.formerBrokers()
+func keepDefaults(n bucket.Nodes, cfg *config.Broker, settings map[string]string) (notes []string) {
+	former := formerBrokers(n)
 	if len(former) == 0 {
 		notes = append(notes, "klamm 0.4.0 has not saved the brokers' defaults, so the present ones apply.")
 		if cfg.LogConfig(settings).Compact {
 			notes = append(notes, noCompactionNote)
 		}
 	}
-	for _, c := range former.Changes(n.brokerSettings(coord.DefaultEntity), cfg.Shared()) {
+	for _, c := range former.Changes(brokerSettings(n, coord.DefaultEntity), cfg.Shared()) {
 		if _, isOwn := settings[c.OfTopics]; c.KeepsLess && c.OfTopics != "" && !isOwn {
 			settings[c.OfTopics] = c.Was
 			notes = append(notes, fmt.Sprintf("It gets %s=%s, which was the brokers' default then. Now that is %s.", c.OfTopics, c.Was, c.Now))
@@ -89,7 +90,7 @@ func (n nodes) keepDefaults(cfg *config.Broker, settings map[string]string) (not
 }
 
 // notesOnUsers warns if the files of a new `klamm cluster init` meet the users of the lost cluster.
-func (n nodes) notesOnUsers(cfg *config.Broker) (notes []string) {
+func notesOnUsers(n bucket.Nodes, cfg *config.Broker) (notes []string) {
 	users := map[string]map[string]string{}
 	for path, data := range n {
 		if name, ok := strings.CutPrefix(path, coord.ConfigTypePath(coord.UserConfigs)+"/"); ok {
@@ -110,10 +111,10 @@ func (n nodes) notesOnUsers(cfg *config.Broker) (notes []string) {
 	return notes
 }
 
-func (n nodes) notesOnSkipped(p *archive.Point) []string {
+func notesOnSkipped(n bucket.Nodes, p *archive.Point) []string {
 	skipped := slices.DeleteFunc(slices.Sorted(maps.Keys(p.Topics)), func(name string) bool {
-		settings, _ := n.settings(name, p.Topics[name].ID) // in doubt it was copied
-		return !isSkipped(name, settings)
+		settings, _ := n.TopicSettings(name, p.Topics[name].ID) // in doubt it was copied
+		return !bucket.IsSkipped(name, settings)
 	})
 	if len(skipped) == 0 {
 		return nil

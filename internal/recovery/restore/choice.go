@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 )
 
@@ -103,7 +104,7 @@ func (c Choice) checkKept(p *archive.Point, topic string) error {
 	var options []string
 	for _, kept := range p.Kept {
 		if losses := slices.DeleteFunc(slices.Clone(kept.Losses), isOther); len(losses) > 0 {
-			describe := func(l archive.Loss) string { return describeLoss(l).String() }
+			describe := func(l archive.Loss) string { return bucket.DescribeLoss(l).String() }
 			options = append(options, fmt.Sprintf("--at %s has %s.", klammapi.PointTime(kept.Point.Time()),
 				listFirst(losses, describe)))
 		}
@@ -117,7 +118,7 @@ func (c Choice) checkKept(p *archive.Point, topic string) error {
 
 // checkChoice is Choice.Check for a topic. A refusal names the command, because `klamm undo` and the console lack its
 // options.
-func (s *Service) checkChoice(ctx context.Context, q klammapi.BucketRestore, p *archive.Point, name string) ([]string, error) {
+func (s *Restorer) checkChoice(ctx context.Context, q klammapi.BucketRestore, p *archive.Point, name string) ([]string, error) {
 	choice := Choice{q.At, q.Partial}
 	notes, err := choice.Check(ctx, s.attended(), p, name)
 	if err == nil {
@@ -130,7 +131,7 @@ func (s *Service) checkChoice(ctx context.Context, q klammapi.BucketRestore, p *
 }
 
 // checkNotEmptied refuses to restore a topic without any record unasked, if an earlier point has some.
-func (s *Service) checkNotEmptied(ctx context.Context, c Choice, p *archive.Point, name string) error {
+func (s *Restorer) checkNotEmptied(ctx context.Context, c Choice, p *archive.Point, name string) error {
 	t := p.Topics[name]
 	if !c.At.IsZero() || t.Bytes() > 0 || !slices.ContainsFunc(t.Partitions, hadRecords) {
 		return nil
@@ -195,14 +196,14 @@ func listFirst[T any](items []T, describe func(T) string) string {
 }
 
 // findTopic returns the newest point that has a topic, and the topic's name in it.
-func (s *Service) findTopic(ctx context.Context, q klammapi.BucketRestore) (*archive.Point, string, error) {
+func (s *Restorer) findTopic(ctx context.Context, q klammapi.BucketRestore) (*archive.Point, string, error) {
 	p, err := s.pointAt(ctx, q.At)
 	if err != nil {
 		return nil, "", err
 	}
 	name, found := p.Find(q.Topic)
 	if id, gone := findAbsent(p, q.Topic); !found && id != "" {
-		p, err = s.writer.Load(ctx, gone.Last)
+		p, err = s.o.Backup.Load(ctx, gone.Last)
 		if err != nil {
 			return nil, "", err
 		}
@@ -210,9 +211,9 @@ func (s *Service) findTopic(ctx context.Context, q klammapi.BucketRestore) (*arc
 	}
 	if !found {
 		return nil, "", notFound("no restore point up to %s has the topic %s; the bucket keeps deleted topics for %s",
-			p.Key.Time().Format(time.RFC3339), q.Topic, klammapi.Duration(s.history()))
+			p.Key.Time().Format(time.RFC3339), q.Topic, klammapi.Duration(s.o.Backup.History()))
 	}
-	if _, exists := s.Topics.Image().TopicName(p.Topics[name].ID); !exists {
+	if _, exists := s.o.Topics.Image().TopicName(p.Topics[name].ID); !exists {
 		p, err = s.beforeDeletion(ctx, p, name)
 	}
 	return p, name, err
@@ -231,16 +232,16 @@ func findAbsent(p *archive.Point, topic string) (id string, last archive.Gone) {
 	return id, last
 }
 
-func (s *Service) pointAt(ctx context.Context, at time.Time) (*archive.Point, error) {
+func (s *Restorer) pointAt(ctx context.Context, at time.Time) (*archive.Point, error) {
 	if at.IsZero() {
-		head, err := s.head(ctx)
+		head, err := s.o.Backup.Newest(ctx)
 		if err != nil {
 			return nil, err
 		}
 		return skipClaims(ctx, s.attended(), head)
 	}
 	p, err := NewestPoint(ctx, s.attended(), at)
-	if err == nil && p.ClusterID != s.ClusterID {
+	if err == nil && p.ClusterID != s.o.ClusterID {
 		err = refuse("the URL has the backup of another cluster, with the id %s", p.ClusterID)
 	}
 	return p, err
@@ -248,7 +249,7 @@ func (s *Service) pointAt(ctx context.Context, at time.Time) (*archive.Point, er
 
 // beforeDeletion returns the last point in whose round a topic took part, if a later one has the same copies. That is
 // so during a deletion, which removes the committed offsets before the topic.
-func (s *Service) beforeDeletion(ctx context.Context, p *archive.Point, name string) (*archive.Point, error) {
+func (s *Restorer) beforeDeletion(ctx context.Context, p *archive.Point, name string) (*archive.Point, error) {
 	topic, asOfMs := p.Topics[name], int64(0)
 	for _, copied := range topic.Partitions {
 		if !copied.Behind {

@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ import (
 
 // need is the space that a log still takes.
 type need struct {
-	Bytes int64
+	Bytes int64  // the only field that other brokers get
 	extra int64  // until it is compacted
 	dir   string // set if it has begun there
 }
@@ -113,10 +113,15 @@ func (l *layout) fit(needs []need, spaces []commitlog.Space, prefers func(a, b i
 	return true
 }
 
+const (
+	purgeWait = 5 * time.Second        // the time that a purge gets to free its space
+	roomPoll  = 250 * time.Millisecond // between two looks at the free space meanwhile
+)
+
 // awaitLayout places logs on this broker. Before it refuses copies, it lets recent purges free their space.
-func (l Local) awaitLayout(ctx context.Context, class volume.Class, needs []need) (layout, error) {
-	for deadline := time.Now().Add(jobRetry); ; {
-		plan, err := layOut(needs, l.Logs.StagingSpace(class))
+func awaitLayout(ctx context.Context, logs *commitlog.Manager, class volume.Class, needs []need) (layout, error) {
+	for deadline := time.Now().Add(purgeWait); ; {
+		plan, err := layOut(needs, logs.StagingSpace(class))
 		switch {
 		case err == nil:
 			return plan, nil
@@ -125,12 +130,12 @@ func (l Local) awaitLayout(ctx context.Context, class volume.Class, needs []need
 		case time.Now().After(deadline):
 			return plan, fmt.Errorf("%w. Free space or raise log.trash.disk.percent before the next restore", err)
 		}
-		for _, v := range l.Logs.Volumes() {
-			if l.Logs.HurryRemovals(v) {
-				deadline = time.Now().Add(jobRetry)
+		for _, v := range logs.Volumes() {
+			if logs.HurryRemovals(v) {
+				deadline = time.Now().Add(purgeWait)
 			}
 		}
-		if !wait.Sleep(ctx, jobPoll) {
+		if !wait.Sleep(ctx, roomPoll) {
 			return plan, ctx.Err()
 		}
 	}

@@ -1,4 +1,4 @@
-package bucket
+package restore
 
 import (
 	"maps"
@@ -9,11 +9,11 @@ import (
 	"klamm/internal/storage/archive"
 )
 
-// lossNodes returns the nodes that enter all partitions of a point as logs that have lost their ends. So the groups of
-// the restored cluster lose their members, whose positions may be beyond the point.
+// lostEndNodes returns the nodes that enter all partitions of a point as logs that have lost their ends. So the groups
+// of the restored cluster lose their members, whose positions may be beyond the point.
 //
 // It does not wait for the cluster's version, which rises too late for the first commit. klamm 0.4.0 ignores the nodes.
-func lossNodes(p *archive.Point, topics map[string]coord.Topic) (nodes []coord.Node) {
+func lostEndNodes(p *archive.Point, topics map[string]coord.Topic) (nodes []coord.Node) {
 	var ends []cluster.LostEnd
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		for _, n := range slices.Sorted(maps.Keys(topics[name].Partitions)) {
