@@ -31,10 +31,16 @@
 //
 // # Locks, outermost first
 //
-// Manager.mu guards maps and queues. It is not held during IO, nor while another lock is taken. Log.mu orders the
-// appends, rolls, truncations and deletion of one log, and is held during their file writes. Retention and compaction
-// give it up for their syncs and unlinks, and keep Log.reshaping, which is taken before it. Log.saving, segment.files,
-// index.mu and Log.marks are leaves.
+//  1. Log.rewriting is held during a whole compaction or erasure, so that only one rewrites the segments of a log.
+//  2. Log.reshaping orders the work that removes, shortens or replaces segments, or renames the directory.
+//  3. Log.mu orders the appends, rolls, truncations and deletion of one log, and is held during their file writes.
+//     Retention and compaction give it up for their syncs and unlinks, and keep Log.reshaping.
+//  4. Log.saving orders the writes of the small files that follow the batches.
+//  5. segment.files guards the open files of a segment.
+//  6. index.mu, epochCache.mu and Log.marks are leaves.
+//
+// A move between log dirs takes 2 and 3 of the log, and then those of its copy. Manager.mu guards maps and queues, and
+// may be taken under 1 to 3. It is not held during IO, and only leaves are taken under it.
 package commitlog
 
 import (

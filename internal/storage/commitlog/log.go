@@ -65,7 +65,7 @@ type Log struct {
 	cleaned     atomic.Int64 // all records below are compacted
 	compacting  atomic.Int64 // see CompactedBelow
 	tombstones  tombstoneHistory
-	rewriting   sync.Mutex  // held by the cleaner or a Filling while it rewrites segments; taken first
+	rewriting   sync.Mutex  // held during a compaction or an erasure; taken first
 	reshaping   sync.Mutex  // see lockSegments; taken before mu
 	filled      atomic.Bool // see Filling
 	uncleanable atomic.Bool // compaction failed
@@ -86,7 +86,7 @@ type Log struct {
 	owedFiles owedFiles
 
 	onDisk atomic.Bool // the partition's directory exists; set while mu is held
-	saving sync.Mutex  // held while a checkpoint or an empty index file is written in the background; a leaf lock
+	saving sync.Mutex  // held while a checkpoint or an empty index file is written in the background; taken after mu
 	// abortedCounts is the contents of logfile.TxnSummaries. Guarded by saving.
 	abortedCounts struct {
 		summaries       map[int64]logfile.TxnSummary
