@@ -216,7 +216,7 @@ func TestAPruneCanBeCancelled(t *testing.T) {
 	<-arrived
 	s.klamm("bucket prune --cancel", 0, "Cancelled")
 	release()
-	if p := s.point(); p.Floor != 0 || s.load(before.Key.Time()).Key != before.Key || s.Ops().AwaitPruned(t.Context()) == nil {
+	if p := s.point(); p.PrunedBelow != 0 || s.load(before.Key.Time()).Key != before.Key || s.Ops().AwaitPruned(t.Context()) == nil {
 		t.Errorf("the prune has succeeded: %+v", p.Head)
 	}
 }

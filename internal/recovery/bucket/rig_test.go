@@ -89,7 +89,8 @@ func (r *rig) announce(leader cluster.BrokerID) {
 	partitions := []kmsg.UpdateMetadataRequestTopicPartition{{Leader: int32(leader)}}
 	r.o.Topics.Apply(&kmsg.UpdateMetadataRequest{Version: 8,
 		LiveBrokers: []kmsg.UpdateMetadataRequestLiveBroker{{ID: 1}, {ID: 2}},
-		TopicStates: []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", TopicID: cluster.TopicID{1}, PartitionStates: partitions}}})
+		TopicStates: []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", TopicID: cluster.TopicID{1},
+			PartitionStates: partitions}}})
 }
 
 // pauseCommits is that of a coordinator of partition 0, in epoch 7.

@@ -65,7 +65,7 @@ func (f *filter) visit(b record.Batch) error {
 type keys struct {
 	tombstones map[[md5.Size]byte]int64 // the offset of the last one for each key, or 0
 	start      int64                    // the log start offset
-	deletions  int64                    // see klammapi.SearchedReplica
+	deletions  int64                    // the offset after the last tombstone, or after the compacted part
 }
 
 // isDeleted reports whether a value has a later tombstone, or has had one: the log lacks its key.

@@ -61,7 +61,8 @@ func checkDefaults(n bucket.Nodes, cfg *config.Broker, accepted []string) (notes
 		if c.KeepsLess && !slices.Contains(accepted, c.Key) {
 			lines = append(lines, "\n  "+c.Key+"="+c.Was)
 		} else {
-			notes = append(notes, fmt.Sprintf("The cluster had %s=%s, and this configuration has %s.", c.Key, c.Was, cmp.Or(c.Now, "none")))
+			notes = append(notes, fmt.Sprintf("The cluster had %s=%s, and this configuration has %s.",
+				c.Key, c.Was, cmp.Or(c.Now, "none")))
 		}
 	}
 	if len(lines) > 0 {
@@ -83,7 +84,8 @@ func keepDefaults(n bucket.Nodes, cfg *config.Broker, settings map[string]string
 	for _, c := range former.Changes(brokerSettings(n, coord.DefaultEntity), cfg.Shared()) {
 		if _, isOwn := settings[c.OfTopics]; c.KeepsLess && c.OfTopics != "" && !isOwn {
 			settings[c.OfTopics] = c.Was
-			notes = append(notes, fmt.Sprintf("It gets %s=%s, which was the brokers' default then. Now that is %s.", c.OfTopics, c.Was, c.Now))
+			notes = append(notes, fmt.Sprintf("It gets %s=%s, which was the brokers' default then. Now that is %s.",
+				c.OfTopics, c.Was, c.Now))
 		}
 	}
 	return notes

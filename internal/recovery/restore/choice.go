@@ -118,7 +118,8 @@ func (c Choice) checkKept(p *archive.Point, topic string) error {
 
 // checkChoice is Choice.Check for a topic. A refusal names the command, because `klamm undo` and the console lack its
 // options.
-func (s *Restorer) checkChoice(ctx context.Context, q klammapi.BucketRestore, p *archive.Point, name string) ([]string, error) {
+func (s *Restorer) checkChoice(ctx context.Context, q klammapi.BucketRestore, p *archive.Point,
+	name string) ([]string, error) {
 	choice := Choice{q.At, q.Partial}
 	notes, err := choice.Check(ctx, s.attended(), p, name)
 	if err == nil {

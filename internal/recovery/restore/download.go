@@ -124,7 +124,8 @@ func (d *downloader) run(ctx context.Context, replicas []replicaCopy) error {
 	return g.Wait()
 }
 
-func (d *downloader) read(ctx context.Context, tp cluster.TopicPartition, p archive.Partition, visit func([]byte) error) error {
+func (d *downloader) read(ctx context.Context, tp cluster.TopicPartition, p archive.Partition,
+	visit func([]byte) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -137,7 +138,8 @@ func (d *downloader) read(ctx context.Context, tp cluster.TopicPartition, p arch
 	return p.Read(ctx, d.bucket, tp, skip, visit)
 }
 
-// complete writes the rest of a log, and holds it. Each step finds nothing to do if an earlier attempt has done it.
+// complete writes the rest of a log, and makes it a held directory. Each step finds nothing to do if an earlier attempt
+// has done it.
 func (d *downloader) complete(ctx context.Context, log *commitlog.Staged, r replicaCopy) error {
 	if err := d.appendCopy(ctx, log, r); err != nil {
 		return err

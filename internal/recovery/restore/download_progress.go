@@ -16,15 +16,15 @@ type progress struct {
 	mu          sync.Mutex
 	done, total int64
 	began       time.Time // of this attempt
-	kept        int64     // from earlier attempts
+	resumed     int64     // the part of done that is from earlier attempts
 	cause       error     // for which requests wait
 	waitsSince  time.Time
 }
 
-func (p *progress) begin(kept, total int64) {
+func (p *progress) begin(resumed, total int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.done, p.total, p.began, p.kept = kept, total, time.Now(), kept
+	p.done, p.total, p.began, p.resumed = resumed, total, time.Now(), resumed
 }
 
 func (p *progress) add(bytes int64) {
@@ -54,8 +54,8 @@ func (p *progress) describe() klammapi.BucketDownload {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	d := klammapi.BucketDownload{Done: klammapi.Bytes(p.done), Total: klammapi.Bytes(p.total)}
-	if p.done > p.kept {
-		seconds := time.Since(p.began).Seconds() * float64(p.total-p.done) / float64(p.done-p.kept)
+	if p.done > p.resumed {
+		seconds := time.Since(p.began).Seconds() * float64(p.total-p.done) / float64(p.done-p.resumed)
 		d.Left = klammapi.Age(math.Ceil(seconds) * 1000)
 	}
 	if p.cause != nil && time.Since(p.waitsSince) >= showEvery {

@@ -139,7 +139,8 @@ func (o *offsets) lowerings(p *archive.Point) (batches [][]byte, first error) {
 func (o *offsets) forTrash(p *archive.Point) (out []coord.TrashedOffset) {
 	o.each(p, func(c commit, _ bool) {
 		out = append(out, coord.TrashedOffset{Group: c.group, Partition: c.Partition, Offset: c.value.Offset,
-			LeaderEpoch: c.value.LeaderEpoch, Metadata: c.value.Metadata, CommittedMs: c.value.CommitTimestamp, ExpiresMs: -1})
+			LeaderEpoch: c.value.LeaderEpoch, Metadata: c.value.Metadata,
+			CommittedMs: c.value.CommitTimestamp, ExpiresMs: -1})
 	})
 	return out
 }

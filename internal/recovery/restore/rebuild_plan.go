@@ -124,7 +124,8 @@ func notesOnBrokers(brokers, former []cluster.BrokerID, needs map[cluster.Broker
 		return fmt.Sprintf("broker %d (%s)", id, klammapi.Bytes(totalOf(needs[id])))
 	})
 	return []string{
-		fmt.Sprintf("The replicas go to %s; --brokers names others. The cluster had %s.", sizes, klammapi.Plural(len(former), "broker")),
+		fmt.Sprintf("The replicas go to %s; --brokers names others. The cluster had %s.", sizes,
+			klammapi.Plural(len(former), "broker")),
 		"The trash, the undo entries and the dynamic settings of single brokers are not restored.",
 	}
 }
@@ -143,7 +144,8 @@ func (r Rebuilding) checkRoom(brokers []cluster.BrokerID, needs map[cluster.Brok
 			continue
 		}
 		if _, err := layOut(needs[id], spaces); err != nil {
-			return fmt.Errorf("broker %d: %w. Grow the disk, add one to log.dirs, or name more brokers with --brokers", id, err)
+			return fmt.Errorf("broker %d: %w. Grow the disk, add one to log.dirs, or name more brokers with --brokers",
+				id, err)
 		}
 	}
 	return nil

@@ -16,12 +16,14 @@ import (
 func lostEndNodes(p *archive.Point, topics map[string]coord.Topic) (nodes []coord.Node) {
 	var ends []cluster.LostEnd
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		if cluster.IsInternalTopic(name) {
+			continue
+		}
 		for _, n := range slices.Sorted(maps.Keys(topics[name].Partitions)) {
 			tp, id := cluster.TopicPartition{Topic: name, Partition: n}, topics[name].ID
-			if saved, _ := p.Partition(tp, id); !cluster.IsInternalTopic(name) {
-				ends = append(ends, cluster.LostEnd{TopicPartition: tp, TopicID: id, Cause: cluster.FromBackup,
-					Epoch: closingEpoch(saved) + 1, End: saved.End})
-			}
+			saved, _ := p.Partition(tp, id)
+			ends = append(ends, cluster.LostEnd{TopicPartition: tp, TopicID: id, Cause: cluster.FromBackup,
+				Epoch: closingEpoch(saved) + 1, End: saved.End})
 		}
 	}
 	loss := coord.Loss{AtMs: p.Key.Time().UnixMilli()}

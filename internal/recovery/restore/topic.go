@@ -205,7 +205,8 @@ func (s *Restorer) place(ctx context.Context, plan *restorePlan, factor int,
 		return nil, refuse("%s is being restored already; see `klamm bucket status`, or cancel that with `%s`", plan.Name,
 			shell.Command("klamm trash purge", running[0].TopicID))
 	}
-	c := &topics.Creation{NewTopic: topics.NewTopic{Name: plan.Name, Partitions: int32(plan.Partitions), ReplicationFactor: 1}}
+	c := &topics.Creation{NewTopic: topics.NewTopic{Name: plan.Name, Partitions: int32(plan.Partitions),
+		ReplicationFactor: 1}}
 	for key, value := range settings {
 		c.Settings = append(c.Settings, topics.Setting{Name: key, Value: &value})
 	}

@@ -234,7 +234,8 @@ func (s *Downloads) downloadTopic(ctx context.Context, td *topicDownload, turn *
 		case errors.Is(err, objstore.ErrArchived):
 			s.noteProblem(td, fmt.Errorf("%w. The restore then continues, or cancel it with `%s`", err, purge), true)
 		case archive.IsLost(err):
-			skip := shell.Command("klamm bucket restore", t.Source.Topic, shell.Option("--as", t.Topic), shell.Option("--skip-damaged"))
+			skip := shell.Command("klamm bucket restore", t.Source.Topic, shell.Option("--as", t.Topic),
+				shell.Option("--skip-damaged"))
 			s.noteProblem(td, fmt.Errorf("%w. Put the object back, go on without its records with `%s`, or cancel this "+
 				"restore with `%s`", err, skip, purge), true)
 		default:
@@ -281,7 +282,8 @@ func (s *Downloads) tryDownload(ctx context.Context, td *topicDownload, skipDama
 // saveOffsets gives a topic in the trash the committed offsets that its source had. Writing them twice does no harm.
 func (d *downloader) saveOffsets(ctx context.Context, store coord.Store, t coord.TrashedTopic) error {
 	for n, saved := range d.point.Topics[cluster.GroupOffsetsTopic].Partitions {
-		tp, offsets := cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: int32(n)}, newOffsets(t.Source.Topic)
+		tp := cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: int32(n)}
+		offsets := newOffsets(t.Source.Topic)
 		if err := d.read(ctx, tp, saved, offsets.replay); err != nil {
 			return err
 		}

@@ -130,7 +130,7 @@ func (r *inventoryReader) read(ctx context.Context, s *Bucket, points []Key) err
 		}
 		_, hasName := ids[r.name]
 		lacksTopic := slices.Contains(f.Pruning.Topics, r.name) || !hasName && len(r.ends) == 0
-		if f.key.Number() == f.Floor && lacksTopic && !f.Pruning.Deletions {
+		if f.key.Number() == f.PrunedBelow && lacksTopic && !f.Pruning.Deletions {
 			r.pruned = f.Head
 		}
 		return nil
@@ -139,7 +139,7 @@ func (r *inventoryReader) read(ctx context.Context, s *Bucket, points []Key) err
 
 func (r *inventoryReader) isOfPrune(object Key) bool {
 	from := r.pruned.Pruning.From
-	return from > 0 && object.Number() >= from && object.Number() <= r.pruned.Floor
+	return from > 0 && object.Number() >= from && object.Number() <= r.pruned.PrunedBelow
 }
 
 // ScanExtents calls visit for all batches of extents, which may overlap.

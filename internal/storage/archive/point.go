@@ -42,7 +42,8 @@ type Head struct {
 	// Chain has the points that a reader needs first: a full one, and those with the changes since.
 	Chain []Key `json:"chain,omitempty"`
 	Whole Key   `json:"whole,omitempty"` // the newest whole point up to this one
-	Floor int64 `json:"floor,omitempty"` // points with lower numbers were pruned
+	// PrunedBelow is the number of the point that has ended the last prune. All points with lower numbers go.
+	PrunedBelow int64 `json:"floor,omitempty"`
 	// Kept has the points that stay beyond the history until somebody releases them.
 	Kept    []Kept  `json:"kept,omitempty"`
 	Pruning Pruning `json:"pruning,omitzero"`

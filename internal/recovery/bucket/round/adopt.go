@@ -67,7 +67,7 @@ func (w *Writer) planAdoption(ctx context.Context, allow func(other archive.Key)
 		}
 	}
 	a.claim = &archive.Point{Topics: a.base.Topics, Gone: a.base.Gone, Head: archive.Head{Whole: a.base.Whole,
-		Floor: a.base.Floor, Kept: keptInNode(node, a.base.Kept), Unread: a.base.Unread}}
+		PrunedBelow: a.base.PrunedBelow, Kept: keptInNode(node, a.base.Kept), Unread: a.base.Unread}}
 	if a.other != "" {
 		err = w.succeed(ctx, a)
 	}

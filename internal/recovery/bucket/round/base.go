@@ -16,7 +16,8 @@ func LoadCopies(ctx context.Context, b *archive.Bucket, key archive.Key) (*archi
 		return p, err
 	}
 	standIn := &archive.Point{Key: key, Fallback: p.Restorable(), Topics: p.Topics, Gone: p.Gone,
-		Head: archive.Head{ClusterID: p.ClusterID, Whole: p.Whole, Floor: p.Floor, Kept: p.Kept, Unread: p.Unread}}
+		Head: archive.Head{ClusterID: p.ClusterID, Whole: p.Whole, PrunedBelow: p.PrunedBelow, Kept: p.Kept,
+			Unread: p.Unread}}
 	if isShort {
 		standIn.Unread = cmp.Or(p.Unread, key)
 	}

@@ -17,7 +17,7 @@ const unsoundMax = 1000
 // checkMemory is what the checks of one controller know about the content of objects. The node has as much of it as the
 // next controller needs to vouch for no more than this one.
 type checkMemory struct {
-	id       int64 // see coord.BucketCheck.Checker
+	id       int64 // also in the node, until the check of another controller outdates this memory
 	verdicts map[archive.Key]verdict
 	reads    int // counts the verdicts
 	// full is set from the first damage in the content of an object until all others are read.

@@ -235,7 +235,7 @@ func TestAPruneMakesRoomInAFullBucket(t *testing.T) {
 	s.must(archive.Exists(t.Context(), s.bucket, p.State))
 	rules.isRefused = nil
 	p = s.whole(w)
-	s.floor = p.Floor
+	s.prunedBelow = p.PrunedBelow
 	s.verifyAfterCollection(w, p)
 }
 

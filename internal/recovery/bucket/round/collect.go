@@ -25,7 +25,8 @@ type collection struct {
 	*Writer
 	head    *archive.Point
 	horizon time.Time
-	floor   int64 // points with lower numbers are not in the history
+	// historyFrom is the lowest number that a point of the history can have, whatever its time is.
+	historyFrom int64
 	// pinned has the points that stay beyond the history.
 	pinned []archive.Key
 	listed archive.Listing
@@ -41,7 +42,7 @@ type collection struct {
 
 // newCollection lists the bucket.
 func (w *Writer) newCollection(ctx context.Context, head *archive.Point) (_ *collection, err error) {
-	c := &collection{Writer: w, head: head, horizon: w.Horizon(), floor: head.Floor,
+	c := &collection{Writer: w, head: head, horizon: w.Horizon(), historyFrom: head.PrunedBelow,
 		needed: map[archive.Key]archive.Extent{}, faults: map[archive.Key]error{}, pending: map[int64]bool{},
 		deleted: map[archive.Key]bool{}, refused: map[archive.Key]error{}}
 	c.listed, err = archive.ListAll(ctx, w.Bucket, 0)
@@ -57,10 +58,10 @@ func (c *collection) findPinned(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.pinned = spared(c.head, node)
+	c.pinned = undeletable(c.head, node)
 	sources, err := coord.ReadBucketSources(ctx, c.Store)
 	for _, source := range sources {
-		if key := archive.Key(source.Point); has(c.listed, key) && key.Number() >= c.head.Floor {
+		if key := archive.Key(source.Point); has(c.listed, key) && key.Number() >= c.head.PrunedBelow {
 			c.pinned = append(c.pinned, key)
 		}
 	}
@@ -131,7 +132,7 @@ func newestError(errs map[archive.Key]error) error {
 func isPoint(key archive.Key) bool { return key.In(archive.Points) }
 
 func (c *collection) isInHistory(point archive.Key) bool {
-	return point.Number() >= c.floor && !point.Time().Before(c.horizon)
+	return point.Number() >= c.historyFrom && !point.Time().Before(c.horizon)
 }
 
 // staying returns the points that stay for their own sake.
@@ -142,7 +143,7 @@ func (c *collection) staying() []archive.Key {
 		if c.isInHistory(key) || key > c.head.Key || precedesClaim {
 			keys = append(keys, key)
 		}
-		if key.IsWhole() && key.Number() >= c.head.Floor {
+		if key.IsWhole() && key.Number() >= c.head.PrunedBelow {
 			whole = key
 		}
 	}
@@ -214,7 +215,8 @@ func (c *collection) checkListed(ctx context.Context, h archive.Head) (isPending
 		if err := archive.Exists(ctx, c.Bucket, key); !errors.Is(err, objstore.ErrNotFound) {
 			return false, cmp.Or(err, incompleteList(key))
 		}
-		isPending = isPending || c.isInHistory(key) || key.IsWhole() && key > c.head.Whole && key.Number() >= c.head.Floor
+		isPending = isPending || c.isInHistory(key) ||
+			key.IsWhole() && key > c.head.Whole && key.Number() >= c.head.PrunedBelow
 	}
 	return isPending, nil
 }

@@ -37,7 +37,7 @@ type Comparison struct {
 //   - in the log's history, from which only compaction removes it, or
 //   - lost.
 //
-// A round and an adoption keep the point that has lost records, a collection spares what they keep, and a fill
+// A round and an adoption keep the point that has lost records, a collection leaves what they keep, and a fill
 // downloads them. None of them has a rule of its own.
 func Compare(p archive.Partition, l Log) Comparison {
 	extents := p.Extents[countBelow(p.Extents, l.Start):]

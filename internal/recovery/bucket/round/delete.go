@@ -80,7 +80,7 @@ const lockHistories = 4
 // or if nothing was deleted for a long time.
 func (c *collection) noteDeletions(ctx context.Context) error {
 	now, refusal := c.Now(), newestError(c.refused)
-	pruned := keysOf(c.refused, func(key archive.Key) bool { return key.Number() <= c.head.Floor })
+	pruned := keysOf(c.refused, func(key archive.Key) bool { return key.Number() <= c.head.PrunedBelow })
 	var saved coord.Bucket
 	err := c.update(ctx, func(node *coord.Bucket) {
 		switch r := &node.Check.Refused; {
@@ -113,5 +113,5 @@ func (c *collection) noteDeletions(ctx context.Context) error {
 var ErrPruneLocked = errors.New("the bucket refuses to delete some objects, which go when their locks end")
 
 func (c *collection) endsPrune(node coord.Bucket) bool {
-	return node.Prune != nil && c.head.Floor > node.Prune.After
+	return node.Prune != nil && c.head.PrunedBelow > node.Prune.After
 }

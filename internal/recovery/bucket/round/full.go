@@ -36,7 +36,7 @@ func (w *Writer) MakeRoom(ctx context.Context, head *archive.Point) error {
 		return err
 	case node.Prune == nil:
 		return errNoPrune
-	case len(spared(head, node)) > 0:
+	case len(undeletable(head, node)) > 0:
 		return errors.New("the prune waits for `klamm bucket release`")
 	}
 	prune := *node.Prune
@@ -44,7 +44,7 @@ func (w *Writer) MakeRoom(ctx context.Context, head *archive.Point) error {
 	if err != nil {
 		return err
 	}
-	c.floor = head.Key.Number()
+	c.historyFrom = head.Key.Number()
 	if err := cmp.Or(c.readPoints(ctx), c.checkAllRead()); err != nil {
 		return err
 	}

@@ -50,9 +50,9 @@ func (all losses) addTo(kept []archive.Kept) (out []archive.Kept) {
 	return out
 }
 
-// spared returns the points that neither expiry nor a prune may delete: those with lost records, and those that cannot
-// be compared with a log yet.
-func spared(p *archive.Point, node coord.Bucket) []archive.Key {
+// undeletable returns the points that neither expiry nor a prune may delete: those with lost records, and those that
+// cannot be compared with a log yet.
+func undeletable(p *archive.Point, node coord.Bucket) []archive.Key {
 	keys := map[archive.Key]bool{p.Unread: true}
 	for _, kept := range Unreleased(p.Kept, node) { // in a full bucket, the point still names the released ones
 		keys[kept.Point] = true

@@ -158,14 +158,14 @@ func (w *Writer) commit(ctx context.Context, p *archive.Point, c commitment) err
 	}
 	p.ClusterID = w.ClusterID
 	if c.prune != nil {
-		p.Floor, p.Whole, p.Chain, p.Gone = p.Key.Number(), "", nil, nil
+		p.PrunedBelow, p.Whole, p.Chain, p.Gone = p.Key.Number(), "", nil, nil
 	}
 	if p.Key.IsWhole() {
 		p.Whole = p.Key
 	}
 	for _, key := range c.base.Before {
 		// If it exists it is the newest whole point, which no list must hide.
-		if key.IsWhole() && key > p.Whole && key.Number() >= p.Floor {
+		if key.IsWhole() && key > p.Whole && key.Number() >= p.PrunedBelow {
 			p.Before = append(p.Before, key)
 		}
 	}

@@ -97,7 +97,7 @@ func TestACancelledPruneEndsItsUploadsAndKeepsThePoints(t *testing.T) {
 	s.busyRound()
 	s.change(func(b *coord.Bucket) { b.Prune = nil })
 	s.uploaded = 0
-	if p := s.busyRound(); s.uploaded != 10 || p.Floor != 0 || len(p.Topics["events"].Partitions[0].Recopy.Extents) > 0 {
+	if p := s.busyRound(); s.uploaded != 10 || p.PrunedBelow != 0 || len(p.Topics["events"].Partitions[0].Recopy.Extents) > 0 {
 		t.Errorf("%d offsets were uploaded, and the point has %+v", s.uploaded, p.Head)
 	}
 }
@@ -230,11 +230,11 @@ func TestATopicFromTheTrashContinuesItsCopy(t *testing.T) {
 func TestAPointDoesNotExpireWhileATopicIsRestoredFromIt(t *testing.T) {
 	s, w, last := newCalm(t)
 	s.create("brief", 1)
-	job := coord.TrashedTopic{Topic: "back", TopicID: cluster.TopicID{9}, Marker: 1,
+	waiting := coord.TrashedTopic{Topic: "back", TopicID: cluster.TopicID{9}, Marker: 1,
 		Partitions: map[int32]cluster.DeletedPartition{0: {Replicas: []cluster.BrokerID{0}}},
 		Source:     &coord.BucketSource{Point: string(last.Key), Topic: "brief"}}
-	path := coord.TrashedTopicPath(job.TopicID)
-	_, err := s.store.Multi(t.Context(), coord.Create(coord.TrashPath, nil), coord.Create(path, coord.EncodeTrashedTopic(job)))
+	path := coord.TrashedTopicPath(waiting.TopicID)
+	_, err := s.store.Multi(t.Context(), coord.Create(coord.TrashPath, nil), coord.Create(path, coord.EncodeTrashedTopic(waiting)))
 	s.must(err)
 	s.now = s.now.Add(2 * s.history)
 	_, err = w.Collect(t.Context(), s.whole(w))

@@ -51,13 +51,13 @@ func (m soundBucket) List(_ context.Context, folder, after string) (list []objst
 type fault int
 
 const (
-	none     fault = iota
-	refusal        // it fails
-	loss           // it succeeds, and its response is lost
-	crash          // it succeeds, and is the writer's last one
-	delay          // it fails, and a write to the bucket arrives some rounds later
-	takeover       // another controller writes a point and collects before it
-	omission       // a list silently lacks a key
+	none       fault = iota
+	refusal          // it fails
+	noResponse       // it succeeds, and its response is lost
+	crash            // it succeeds, and is the writer's last one
+	delay            // it fails, and a write to the bucket arrives some rounds later
+	takeover         // another controller writes a point and collects before it
+	omission         // a list silently lacks a key
 	faults
 )
 
@@ -90,7 +90,7 @@ func (p *ports) effect(do func(fault) error) error {
 	}
 	err := do(f)
 	p.crashed = f == crash
-	if f == loss || f == crash || f == delay {
+	if f == noResponse || f == crash || f == delay {
 		return errFault
 	}
 	return err

@@ -20,7 +20,7 @@ type pruning struct {
 
 // newPruning returns nil if no prune needs a round.
 func newPruning(node coord.Bucket, base *archive.Point) *pruning {
-	if node.Prune == nil || base.Floor > node.Prune.After {
+	if node.Prune == nil || base.PrunedBelow > node.Prune.After {
 		return nil
 	}
 	p := &pruning{request: *node.Prune, Pruning: archive.Pruning{RequestMs: node.Prune.AtMs,
@@ -76,7 +76,7 @@ var errPruneWaits = errors.New("the prune waits for the partitions without a lea
 
 // endsWith reports whether all points before one can go.
 func (p *pruning) endsWith(point, base *archive.Point) bool {
-	if p.isUploading || len(spared(point, coord.Bucket{})) > 0 {
+	if p.isUploading || len(undeletable(point, coord.Bucket{})) > 0 {
 		return false
 	}
 	return point.Totals().Behind == 0 || base.Key.Time().Sub(base.Whole.Time()) > wholePatience

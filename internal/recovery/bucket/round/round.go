@@ -115,7 +115,7 @@ func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 		p.Pruning = prune.Pruning
 		if prune.endsWith(p, base) {
 			how.prune = prune
-		} else if len(spared(p, node)) > len(p.Kept) {
+		} else if len(undeletable(p, node)) > len(p.Kept) {
 			uploadErr = cmp.Or(uploadErr, errPruneWaits)
 		}
 	}

@@ -162,7 +162,7 @@ func TestPruneErasesDeletedTopicsAndRecords(t *testing.T) {
 		return nil
 	}))
 	p = s.whole(w)
-	s.floor = p.Floor
+	s.prunedBelow = p.PrunedBelow
 	s.verifyAfterCollection(s.newWriter(), p)
 	if node, _ := coord.ReadBucket(t.Context(), s.store); node.Prune != nil || s.has("secret") {
 		t.Errorf("the wish is %v, and the records are there: %v", node.Prune, s.has("secret"))

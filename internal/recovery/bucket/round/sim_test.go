@@ -41,7 +41,7 @@ type sim struct {
 
 	before, after  map[time.Time]map[cluster.TopicID][]modelLog // the logs around each cut
 	seen           map[archive.Key]bool
-	floor          int64 // points below it may have been pruned
+	prunedBelow    int64 // points below it may have been pruned
 	puts, putBytes int
 	uploaded       int64 // offsets
 }
@@ -183,7 +183,7 @@ func (s *sim) checkPoints() {
 	}
 	node := s.node()
 	if head, _, err := archive.Names(s.t.Context(), archive.Plain(s.bucket), archive.Key(node.Point)); err == nil {
-		s.floor = head.Floor
+		s.prunedBelow = head.PrunedBelow
 	}
 	for _, k := range node.Kept {
 		if !k.Released {
@@ -192,7 +192,7 @@ func (s *sim) checkPoints() {
 	}
 	hasWhole := false
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(s.seen))) {
-		if (key.IsWhole() && !hasWhole || !key.Time().Before(s.horizon())) && key.Number() >= s.floor {
+		if (key.IsWhole() && !hasWhole || !key.Time().Before(s.horizon())) && key.Number() >= s.prunedBelow {
 			if err := s.checkPoint(key); err != nil {
 				s.t.Fatalf("%s: %s: %v", s.name, key, err)
 			}

@@ -32,7 +32,7 @@ type taskState int
 const (
 	running taskState = iota
 	failed
-	missesTombstones // see mayMissTombstones
+	missesTombstones // compaction may have removed a tombstone or a marker that the copy needs
 )
 
 func (t *task) hasEnded() bool { return t.state != running || t.next >= t.end }
