@@ -178,7 +178,7 @@ var allowedImports = map[string][]string{
 
 	"recovery": {},
 	"tools":    {},
-	"testkit/testbroker": {"coord", "coord/memstore", "node", "protocol/cluster", "protocol/config",
+	"testkit/testbroker": {"base/vfs", "coord", "coord/memstore", "node", "protocol/cluster", "protocol/config",
 		"protocol/finding", "protocol/record", "stores", "testkit/testcluster", "testkit/testdisk", "testkit/testport",
 		"testkit/testsize", "tools/cli", "tools/kafkatool", "tools/ops"},
 

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
@@ -32,6 +33,8 @@ import (
 func Main(m *testing.M) {
 	testcluster.Budget(2)
 	wal.SegmentSizeBytes = testsize.Pick(1<<20, wal.SegmentSizeBytes) // each etcd allocates four such files
+	// With this variable of the user, each client of a bucket would copy all certificates of the system.
+	_ = os.Unsetenv("AWS_CA_BUNDLE")
 	m.Run()
 }
 
@@ -107,12 +110,17 @@ func Coordination(s coord.Store) func(context.Context) (*stores.Connection, erro
 	}
 }
 
-// Begin starts a broker without waiting until it serves. It sets the options Log, Banner, Version and Ready.
+// Begin starts a broker without waiting until it serves. It sets the options Log, Banner, Version and Ready. Unless
+// tests run at full size, the broker's reserve file takes no space.
 func Begin(t testing.TB, o node.Options) *Broker {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Broker{Log: &Buffer{}, Serving: make(chan struct{}), Ended: make(chan struct{}), cancel: cancel}
 	o.Log, o.Banner, o.Version = slog.New(slog.NewTextHandler(b.Log, nil)), &b.banner, "test"
 	o.Ready = func(node.Endpoint) { close(b.Serving) }
+	if o.Machine == nil && !testsize.IsFull() {
+		o.Machine = node.RealMachine()
+		o.Machine.Disks = sparseDisks{o.Machine.Disks}
+	}
 	go func() {
 		defer close(b.Ended)
 		b.err = node.Run(ctx, o)

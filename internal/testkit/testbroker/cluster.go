@@ -160,19 +160,28 @@ func (c *Cluster) Create(name string, replicas ...[]int32) {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
 	}
 	req.Topics, req.TimeoutMillis = append(req.Topics, topic), 30_000
-	resp, err := req.RequestWith(c.Context(), c.First().Client(c))
+	cl := c.producer()
+	resp, err := req.RequestWith(c.Context(), cl)
 	if err != nil || resp.Topics[0].ErrorCode != 0 {
 		c.Fatalf("create %s: %+v, %v", name, resp, err)
 	}
 	for n := range replicas {
-		c.Produce(name, int32(n))
+		c.produce(cl, name, int32(n))
 	}
 }
 
-// Produce writes three records to a partition, each in a batch of its own.
+// Produce lets a new producer write three records to a partition, each in a batch of its own.
 func (c *Cluster) Produce(name string, partition int32) {
 	c.Helper()
-	cl := c.First().Client(c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(30*time.Second))
+	c.produce(c.producer(), name, partition)
+}
+
+func (c *Cluster) producer() *kgo.Client {
+	return c.First().Client(c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(30*time.Second))
+}
+
+func (c *Cluster) produce(cl *kgo.Client, name string, partition int32) {
+	c.Helper()
 	for range 3 {
 		c.Check(cl.ProduceSync(c.Context(), &kgo.Record{Topic: name, Partition: partition}).FirstErr())
 	}
