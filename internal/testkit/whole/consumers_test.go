@@ -90,11 +90,14 @@ func (t *topic) consume(ctx context.Context, g groupType, lifetime time.Duration
 	if g == latestGroup {
 		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	}
+	if t.w.plan.isBrisk {
+		opts = append(opts, kgo.HeartbeatInterval(300*time.Millisecond), kgo.FetchMaxWait(500*time.Millisecond))
+	}
 	client := t.w.client(append(opts, kgo.ConsumeTopics(t.name), kgo.MetadataMaxAge(30*time.Second))...)
 	defer client.CloseAllowingRebalance()
 	ctx, cancel := context.WithTimeout(ctx, lifetime)
 	defer cancel()
-	for wait.Sleep(ctx, rand.N(3*time.Second)) {
+	for wait.Sleep(ctx, t.w.plan.pause(rand.N(3*time.Second))) {
 		fetches := client.PollFetches(ctx)
 		records := fetches.Records()
 		for _, r := range records {

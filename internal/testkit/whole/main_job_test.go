@@ -8,11 +8,11 @@ import (
 
 // This is the only script that also runs with an unchanged Go. It then takes real time.
 func TestADeletedTopicComesBackWhileItsApplicationsRun(t *testing.T) {
-	play := simulate
+	play, p := simulate, with("auto-create")
 	if !simtime.Available {
-		play = run
+		play, p = run, p.brisk()
 	}
-	play(t, with("auto-create"), func(w *world) {
+	play(t, p, func(w *world) {
 		orders := w.newTopic("orders")
 		orders.startApplications()
 		orders.produce(50)

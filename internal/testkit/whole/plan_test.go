@@ -139,6 +139,7 @@ type plan struct {
 	operations, faults []choice
 
 	brokerSettings, topicSettings string // KEY=VALUE, with spaces between
+	isBrisk                       bool   // applications make short pauses
 	brokers, topics, members      int
 	hasSlowStore, hasFlakyStore   bool
 	hasOldTransactions            bool
@@ -168,6 +169,22 @@ func with(names ...string) plan {
 		}
 	}
 	return p
+}
+
+// brisk returns the plan with applications that pause for a tenth of the usual time, for a run in real time.
+func (p plan) brisk() plan {
+	p.isBrisk = true
+	p.brokerSettings += ` group.consumer.min.heartbeat.interval.ms=500 group.consumer.heartbeat.interval.ms=500
+		group.share.min.heartbeat.interval.ms=500 group.share.heartbeat.interval.ms=500`
+	return p
+}
+
+// pause returns the time for which an application waits in this plan.
+func (p plan) pause(usual time.Duration) time.Duration {
+	if p.isBrisk {
+		return usual / 10
+	}
+	return usual
 }
 
 // draw returns the names of a seed's choices. They are few, so that the same ones meet many times. Each seed has

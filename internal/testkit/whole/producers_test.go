@@ -27,7 +27,7 @@ func (w *world) launch(name string, program func(context.Context) error) applica
 		for ctx.Err() == nil {
 			w.detail("%s starts", name)
 			w.detail("%s ends: %v", name, program(ctx))
-			wait.Sleep(ctx, 100*time.Millisecond+aWhile(4*time.Second))
+			wait.Sleep(ctx, 100*time.Millisecond+w.plan.pause(aWhile(4*time.Second)))
 		}
 	})
 	return app
@@ -128,11 +128,11 @@ func (t *topic) produceTransactions(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	p := t.transactionalProducer(ctx)
-	for wait.Sleep(ctx, rand.N(3*time.Second)) {
+	for wait.Sleep(ctx, t.w.plan.pause(rand.N(3*time.Second))) {
 		if err := p.begin(ctx); err != nil {
 			return err
 		}
-		wait.Sleep(ctx, aWhile(6*time.Second))
+		wait.Sleep(ctx, t.w.plan.pause(aWhile(6*time.Second)))
 		if err := p.end(ctx, rand.N(4) > 0); err != nil {
 			return err
 		}
