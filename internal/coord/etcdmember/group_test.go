@@ -139,8 +139,10 @@ func clear(t *testing.T, c *clientv3.Client) {
 	}
 }
 
-// This test runs alone. Beside others and with the race detector, its largest write can outlast etcd's own timeout.
 func TestThreeMembersConform(t *testing.T) {
+	if !raceEnabled { // with the race detector and beside others, its largest write can outlast etcd's own timeout
+		t.Parallel()
+	}
 	g := newGroup(t, 3)
 	g.start(0, 1, 2)
 	remote := g.membership().client

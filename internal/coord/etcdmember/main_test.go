@@ -13,7 +13,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testcluster.Budget(2)
+	testcluster.Budget(1) // a test has members without their brokers, and mostly waits for elections
 	wal.SegmentSizeBytes = testsize.Pick(1<<20, wal.SegmentSizeBytes) // each etcd allocates four such files
 	BypassProxies()
 	m.Run()

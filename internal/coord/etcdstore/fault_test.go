@@ -213,6 +213,7 @@ func TestAfterAGapAllWatchesFireAndContinue(t *testing.T) {
 }
 
 func TestAFeedThatLagsBehindACompactionReportsAGap(t *testing.T) {
+	t.Parallel()
 	b := &faultyBackend{}
 	s, e := newFaulty(t, b, time.Minute)
 	ctx := t.Context()

@@ -1,0 +1,5 @@
+//go:build !race
+
+package etcdmember
+
+const raceEnabled = false
