@@ -13,9 +13,10 @@ import (
 
 func TestHelpFitsTheTerminalAndKeepsItsWords(t *testing.T) {
 	check := func(help func(width int) string) {
+		unfolded := strings.Fields(help(0))
 		for _, width := range []int{40, 60, 100} {
 			folded := help(width)
-			if !slices.Equal(strings.Fields(folded), strings.Fields(help(0))) {
+			if !slices.Equal(strings.Fields(folded), unfolded) {
 				t.Errorf("%d columns: the words differ:\n%s", width, folded)
 			}
 			for line := range strings.SplitSeq(folded, "\n") {

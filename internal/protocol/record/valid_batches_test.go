@@ -136,6 +136,8 @@ func emptyPools() {
 }
 
 func TestEveryValidBatchIsAcceptedAndStaysReadable(t *testing.T) {
+	// A sync.Pool has a part for each processor, and each of the many collections would wake all of them.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for i, e := range encoders {
 		for seed := range *seeds {
 			t.Run(fmt.Sprintf("%s/%d", e.name, seed), func(t *testing.T) {

@@ -53,7 +53,7 @@ var trailingComment = regexp.MustCompile("^\t*[^/\\s].*\\s// [^\"`#]*$")
 
 // commentFaults judges a line with a comment. Directives and preformatted text may be as long as they need.
 func commentFaults(line string) (faults []string) {
-	if trailingComment.MatchString(line) && utf8.RuneCountInString(line) > trailingMax {
+	if utf8.RuneCountInString(line) > trailingMax && trailingComment.MatchString(line) {
 		return []string{"the line is wider than 160 characters: put the comment above it"}
 	}
 	text, isComment := strings.CutPrefix(strings.TrimLeft(line, "\t"), "//")
