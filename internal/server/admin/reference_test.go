@@ -14,7 +14,7 @@ import (
 	"klamm/internal/testkit/manual"
 )
 
-// responses has the type of each route. A test in package node compares the page with a running broker.
+// responses has the type of each route. A test in package web compares the page with a running broker.
 var responses = map[string]any{
 	"/broker":                  brokerView{},
 	"/version":                 klammapi.ClusterVersion{},

@@ -16,7 +16,7 @@ import (
 )
 
 // The page is made from the source, because many metrics only appear after a failure or with some setting. A test in
-// package node checks that it has all metrics of a running broker.
+// package web checks that it has all metrics of a running broker.
 func TestGeneratedMetrics(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {
