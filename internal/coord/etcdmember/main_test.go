@@ -13,7 +13,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testcluster.Budget(1) // a test has members without their brokers, and mostly waits for elections
+	// A test has members without their brokers, and mostly waits for elections.
+	testcluster.Budget(1)
 	wal.SegmentSizeBytes = testsize.Pick(1<<20, wal.SegmentSizeBytes) // each etcd allocates four such files
 	BypassProxies()
 	m.Run()
