@@ -12,11 +12,16 @@ import (
 )
 
 func TestHelpFitsTheTerminalAndKeepsItsWords(t *testing.T) {
+	checked := map[string]bool{} // most commands have several examples
 	check := func(help func(width int) string) {
-		unfolded := strings.Fields(help(0))
+		unfolded := help(0)
+		if checked[unfolded] {
+			return
+		}
+		checked[unfolded] = true
 		for _, width := range []int{40, 60, 100} {
 			folded := help(width)
-			if !slices.Equal(strings.Fields(folded), unfolded) {
+			if !slices.Equal(strings.Fields(folded), strings.Fields(unfolded)) {
 				t.Errorf("%d columns: the words differ:\n%s", width, folded)
 			}
 			for line := range strings.SplitSeq(folded, "\n") {

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"testing"
 	"time"
@@ -28,16 +27,7 @@ import (
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "64")                               // so that the long tour begins at once
 	wal.SegmentSizeBytes = testsize.Pick(1<<20, wal.SegmentSizeBytes) // each etcd allocates four such files
-	testscript.Main(withBallast{m}, map[string]func(){"klamm": checkedMain})
-}
-
-// withBallast runs the tests with a large block of untouched memory, so that the collector runs seldom. The setting of
-// package testsize does not last here, because package startup replaces it after the first collection.
-type withBallast struct{ *testing.M }
-
-func (m withBallast) Run() int {
-	defer runtime.KeepAlive(make([]byte, testsize.Pick(128<<20, 0)))
-	return m.M.Run()
+	testscript.Main(m, map[string]func(){"klamm": checkedMain})
 }
 
 // TestSessions runs the sessions in testdata/sessions like a user. Each script has its own three brokers, because many

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	_ "klamm/internal/testkit/testsize" // for its setting of the collector
 )
 
 var (
@@ -76,10 +78,11 @@ func checkLink(t *testing.T, name, page, link string) {
 	t.Errorf("%s links to %s, which has no such heading", name, link)
 }
 
+var notInAnchors = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+
 // slug is the anchor that the usual renderers give a heading.
 func slug(heading string) string {
-	drop := regexp.MustCompile(`[^\p{L}\p{N} _-]`)
-	return strings.ReplaceAll(drop.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
+	return strings.ReplaceAll(notInAnchors.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 }
 
 // knownTests maps the test functions of the repository to their comments with their first lines, and the scripts to
