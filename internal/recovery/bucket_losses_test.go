@@ -155,7 +155,11 @@ func TestThePointBeforeALostSegmentIsKept(t *testing.T) {
 	s := newBucketSite(t, 1)
 	s.writeOld("t", "--config retention.ms=-1", 10)
 	s.point()
+	// If the stop came after the upload of a point and before its confirmation, that point would be kept as well.
+	arrived, _ := s.holdRequests(http.MethodPut, archive.Points)
+	<-arrived
 	s.Stop(1)
+	s.s3.Inject(nil)
 	s.Check(os.Remove(s.dirs(1, "t-0/*000.log")[0]))
 	s.Start(1)
 	s.point()
