@@ -40,6 +40,12 @@ func (c *Clients) Limit(k Kind, who Client) (float64, bool) {
 	return l, ok
 }
 
+// LimitOf is like Limit, and also returns who shares the limit. Its user or id is empty if all of them do.
+func (c *Clients) LimitOf(k Kind, who Client) (limit float64, of Client, ok bool) {
+	limit, key, ok := c.limits[k].of(who)
+	return limit, Client(key), ok
+}
+
 // Charge records the usage of a client and returns how long to throttle it. Amounts are bytes, or percents times
 // seconds for request time. For request time the throttle is at most one window (Kafka: ClientRequestQuotaManager).
 func (c *Clients) Charge(k Kind, who Client, amount float64, now time.Time) time.Duration {

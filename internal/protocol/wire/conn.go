@@ -15,10 +15,11 @@ import (
 	"klamm/internal/base/connlimit"
 	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
+	"klamm/internal/protocol/klammapi"
 )
 
 // AnonymousPrincipal is the principal of clients without authentication.
-const AnonymousPrincipal = "User:ANONYMOUS"
+const AnonymousPrincipal = klammapi.AnonymousPrincipal
 
 const unknownSoftware = "unknown"
 
@@ -36,8 +37,9 @@ type Conn struct {
 	nc       net.Conn
 	belowTLS *tlsSocket // nil without TLS
 	host     string
-	network  string // of host, see connlimit.Network
-	leave    func() // frees its place among the connections; may be called again
+	network  string   // of host, see connlimit.Network
+	observer Observer // nil without ServerConfig.Observe
+	leave    func()   // frees its place among the connections; may be called again
 
 	ctx    context.Context // ends when the connection is closed; passed to the Handler
 	cancel context.CancelFunc
@@ -100,6 +102,9 @@ func newConn(ctx context.Context, id uint64, srv *Server, l *Listener, nc net.Co
 		c.account.Store(srv.budget.Stranger())
 	} else {
 		c.joinBudget()
+	}
+	if srv.cfg.Observe != nil {
+		c.observer = srv.cfg.Observe(c)
 	}
 	c.touch(time.Now())
 	return c
@@ -175,6 +180,9 @@ func (c *Conn) Done() <-chan struct{} { return c.ctx.Done() }
 // serve runs the connection until it is closed and both goroutines have ended. It runs on the reader goroutine.
 func (c *Conn) serve() {
 	defer func() { c.memory().Close() }()
+	if c.observer != nil {
+		defer c.observer.Closed()
+	}
 	written := make(chan struct{})
 	go func() {
 		defer close(written)

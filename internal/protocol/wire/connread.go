@@ -79,6 +79,7 @@ func (c *Conn) read() {
 		case errors.Is(err, errStopping):
 		case errors.As(err, &bad):
 			c.noteRefusal(bad)
+			c.observeRefusal(bad)
 			c.logClose(bad.reason, bad.err, bad.key, bad.version, bad.clientID)
 		default: // the client has closed the connection, or was idle for too long
 			c.close()
@@ -174,7 +175,7 @@ func frameLengthError(length [4]byte, n, limit int) error {
 	case s == "GET " || s == "POST" || s == "HEAD" || s == "PUT " || s == "OPTI" || s == "PRI ":
 		return errors.New("this looks like HTTP")
 	case length[0] == 0x16 && length[1] == 3:
-		return errors.New("this looks like TLS on a plaintext listener")
+		return ErrUnexpectedTLS
 	}
 	return fmt.Errorf("length %d is not between %d and %d", n, headerFixedBytes, limit)
 }

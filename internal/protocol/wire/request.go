@@ -131,6 +131,9 @@ func (r *Request) Respond(resp Response, throttle time.Duration) {
 	if r.OnAnswer != nil {
 		r.OnAnswer(resp)
 	}
+	if o := r.Conn.observer; o != nil {
+		o.Answered(r, resp, throttle)
+	}
 	r.finish(r.encode(resp, throttle))
 }
 

@@ -82,7 +82,7 @@ func (c *Conn) gate(h *header) *violation {
 	switch {
 	case !c.authenticated():
 		if h.key != keyAPIVersions || s.exchange != nil {
-			return &violation{reason: "request before authentication", key: h.key, version: h.version}
+			return &violation{reason: reasonNoSASL, key: h.key, version: h.version}
 		}
 	case s.exchange != nil:
 		return &violation{reason: "request during a repeated authentication", key: h.key, version: h.version}
@@ -109,7 +109,7 @@ func (c *Conn) answerHandshake(r *Request, req *kmsg.SASLHandshakeRequest) error
 	resp.SupportedMechanisms = sasl.Mechanisms
 	if !slices.Contains(sasl.Mechanisms, req.Mechanism) {
 		resp.ErrorCode = int16(cluster.UnsupportedSASLMechanism)
-		return c.refuse(r, resp, fmt.Errorf("mechanism %.64q is not offered", req.Mechanism))
+		return c.refuse(r, resp, fmt.Errorf("mechanism %.64q %w", req.Mechanism, ErrMechanism))
 	}
 	if again {
 		s.beganAgain = r.Received
@@ -157,7 +157,7 @@ func (c *Conn) takeRaw(frame *buffer) error {
 	if err != nil {
 		c.pause(c.listener.SASL.FailureDelay)
 		r.finish(answer{}) // a client that sends raw tokens does not receive the reason
-		return c.saslViolation(r, "authentication failed", err)
+		return c.saslViolation(r, reasonAuthentication, err)
 	}
 	out := getBuffer(4 + len(reply))
 	out.b = append(binary.BigEndian.AppendUint32(out.b, uint32(len(reply))), reply...)
@@ -206,12 +206,12 @@ func (c *Conn) step(token []byte) (answer []byte, lifetime time.Duration, err er
 func (c *Conn) refuse(r *Request, resp kmsg.Response, cause error) error {
 	c.pause(c.listener.SASL.FailureDelay)
 	r.Respond(resp, 0)
-	return c.saslViolation(r, "authentication failed", cause)
+	return c.saslViolation(r, reasonAuthentication, cause)
 }
 
 func (c *Conn) saslViolation(r *Request, reason string, cause error) error {
 	c.srv.stats.AuthenticationFailed.Add(1)
-	if hidden := errors.Unwrap(cause); hidden != nil {
+	if hidden := errors.Unwrap(cause); hidden != nil && hidden != ErrMechanism {
 		cause = hidden // the client does not receive this part
 	}
 	return &violation{reason: reason, err: cause, key: r.Key, version: r.Version, clientID: r.ClientID}

@@ -51,6 +51,8 @@ type ServerConfig struct {
 	// IsProof reports whether a proof is that of a broker of this cluster. It may read the coordination store. It may be
 	// nil.
 	IsProof func(proof []byte) bool
+	// Observe, if set, returns the observer of a new connection.
+	Observe func(*Conn) Observer
 	// HoldConnection, if set, is called for each new connection. If the result is above zero, its address has too many
 	// connections, and this one is closed after that time.
 	HoldConnection func(host string) time.Duration

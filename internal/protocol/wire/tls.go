@@ -28,14 +28,14 @@ func (c *Conn) handshakeTLS() error {
 		if c.listener.TLSExplain != nil {
 			err = c.listener.TLSExplain(err)
 		}
-		return &violation{reason: "TLS handshake failed", err: err, key: -1}
+		return &violation{reason: reasonHandshake, err: err, key: -1}
 	}
 	if c.listener.TLSPrincipal == nil || c.listener.SASL != nil {
 		return nil
 	}
 	principal, err := c.listener.TLSPrincipal(nc.ConnectionState())
 	if err != nil {
-		return &violation{reason: "certificate without a principal", err: fmt.Errorf("principal of the certificate: %w", err), key: -1}
+		return &violation{reason: reasonNoPrincipal, err: fmt.Errorf("principal of the certificate: %w", err), key: -1}
 	}
 	if principal != "" {
 		c.identity.Store(&Identity{Principal: principal})

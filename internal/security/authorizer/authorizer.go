@@ -68,6 +68,15 @@ func (a *Authorizer) Allows(principal, host string, op acl.Operation, t acl.Reso
 	return verdict == acl.Allowed || verdict == acl.NoRules && a.openElse
 }
 
+// Explain is like Allows, and also returns the rule that denies, if one does.
+func (a *Authorizer) Explain(principal, host string, op acl.Operation, t acl.ResourceType, name string) (bool, *acl.Binding) {
+	verdict, by := a.rules.Load().Explain(principal, host, op, t, name)
+	if a.superUsers[principal] || verdict == acl.Allowed || verdict == acl.NoRules && a.openElse {
+		return true, nil
+	}
+	return false, by
+}
+
 // AllowsAny reports whether a principal may do an operation on at least one resource of a type.
 func (a *Authorizer) AllowsAny(principal, host string, op acl.Operation, t acl.ResourceType) bool {
 	if a.superUsers[principal] {

@@ -29,7 +29,8 @@ func (e *plainExchange) Step(token []byte) ([]byte, *wire.Identity, error) {
 	wanted, got := sha256.Sum256([]byte(want)), sha256.Sum256(password)
 	fits := subtle.ConstantTimeCompare(wanted[:], got[:]) == 1
 	if !known || !fits {
-		return nil, nil, &Refusal{"Authentication failed: Invalid username or password", fmt.Errorf("user %q: %w", name, errPlain)}
+		return nil, nil, &Refusal{"Authentication failed: Invalid username or password",
+			&CredentialError{User: name, Exists: known, Mechanism: Plain, Err: errPlain}}
 	}
 	if authzid != "" && authzid != name { // CVE-2017-12610
 		return nil, nil, &Refusal{"Authentication failed: Client requested an authorization id that is different from username",

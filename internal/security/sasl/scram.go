@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,12 +12,13 @@ import (
 // scramExchange is SCRAM, with a user's password or with a delegation token's secret.
 type scramExchange struct {
 	m      *scram.Mechanism
+	o      *Options
 	server *scram.Server
 	token  Token // when the client authenticates with one
 }
 
 func newScramExchange(m *scram.Mechanism, o *Options, pepper []byte) *scramExchange {
-	e := &scramExchange{m: m}
+	e := &scramExchange{m: m, o: o}
 	e.server = m.NewServer(func(user string, token bool) (scram.Credential, bool) {
 		if !token {
 			return o.Users(m, user)
@@ -38,7 +40,7 @@ func (e *scramExchange) Step(token []byte) ([]byte, *wire.Identity, error) {
 	switch {
 	case err != nil:
 		return nil, nil, &Refusal{"Authentication failed during authentication due to invalid credentials with SASL mechanism " + e.m.Name,
-			fmt.Errorf("user %q: %w", user, err)}
+			e.causeOf(user, byToken, err)}
 	case !done:
 		return answer, nil, nil
 	case byToken:
@@ -48,4 +50,20 @@ func (e *scramExchange) Step(token []byte) ([]byte, *wire.Identity, error) {
 		return answer, &wire.Identity{Principal: e.token.Owner, Token: true, Expires: e.token.Expires}, nil
 	}
 	return answer, &wire.Identity{Principal: userPrincipal(user)}, nil
+}
+
+// causeOf returns the cause of a failed exchange.
+func (e *scramExchange) causeOf(user string, byToken bool, err error) error {
+	cause := &CredentialError{User: user, Mechanism: e.m.Name, Err: err,
+		IsOther: byToken || !errors.Is(err, scram.ErrRefused)}
+	if cause.IsOther {
+		return cause
+	}
+	_, cause.Exists = e.o.Users(e.m, user)
+	for _, other := range scram.Mechanisms() {
+		if _, has := e.o.Users(other, user); has && !cause.Exists {
+			cause.Exists, cause.Has = true, other.Name
+		}
+	}
+	return cause
 }

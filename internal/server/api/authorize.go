@@ -11,6 +11,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
+	"klamm/internal/server/clients"
 )
 
 // Authorization follows Kafka's AuthHelper: each handler checks the operation on the resource of its request. Without
@@ -123,6 +124,7 @@ type denialLog struct {
 }
 
 func (d *denialLog) note(r *wire.Request, op acl.Operation, t acl.ResourceType, name string) {
+	clients.NoteDenial(r, op, t, name)
 	if more, ok := d.lines.Allow(r.Conn.Client(), time.Now()); ok {
 		d.log.Info("access denied", append([]any{"principal", r.Conn.Principal(), "operation", op.String(), "remote", r.Conn.RemoteHost(),
 			"resource", t.String(), "name", name, "api", wire.APIName(r.Key)}, more...)...)

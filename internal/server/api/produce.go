@@ -16,6 +16,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
+	"klamm/internal/server/clients"
 	"klamm/internal/storage/producer"
 )
 
@@ -261,6 +262,7 @@ func (h *Handlers) answerProduce(r *wire.Request, req *kmsg.ProduceRequest, resp
 	r.Exempt = req.Acks == 0 // Kafka: without an answer only the bytes are limited, not the time
 	throttle := h.produceThrottle(r)
 	h.noteRejections(r, resp)
+	clients.NoteProduce(r, req, resp)
 	if req.Acks != 0 {
 		r.Respond(resp, throttle)
 		return
