@@ -63,6 +63,7 @@ func (b *service) adminOptions() admin.Options {
 		Notes: admin.LogNotes{Broker: c.ID, Logs: b.logs, Topics: b.cache, Strays: b.replicas.StrayReplicas, OlderStore: b.storeWitness.WasOlder,
 			Transactions: b.replicas.OpenTransactions, TimeoutMax: c.TransactionMaxTimeout},
 		Rules:       b.access.rules,
+		Clients:     b.clients,
 		Quotas:      b.quotas.clients,
 		Throttle:    b.quotas.replicas,
 		Comparison:  b.peers.Report,

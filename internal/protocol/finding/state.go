@@ -28,6 +28,9 @@ type State struct {
 	LeftThrottle klammapi.Bytes
 	// Awaited has the partitions whose reassignments wait for a broker, and OnRetired the replicas that stay on one.
 	Awaited, OnRetired map[int32]int
+	// Clients has at least those with a problem. HidesClients leaves their names out, for readers without a login.
+	Clients      []klammapi.Client
+	HidesClients bool
 	// Unknown names the parts of the state whose requests have failed, each with the reason.
 	Unknown []string
 }
@@ -61,7 +64,8 @@ func (s State) FindingsWithInfo() []Finding {
 		}
 	}
 	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.wayBackFindings(), s.placementFindings(),
-		s.redundancyFindings(), s.rackFindings(), s.groupFindings(), s.comparisonFindings(), s.settingFindings())
+		s.redundancyFindings(), s.rackFindings(), s.groupFindings(), s.comparisonFindings(), s.settingFindings(),
+		s.clientFindings())
 	for _, n := range s.Noted {
 		out = slices.Concat(out, notedFindings(n), taskFindings(n))
 	}

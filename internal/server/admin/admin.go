@@ -28,6 +28,7 @@ import (
 	"klamm/internal/recovery/undo"
 	"klamm/internal/security/authorizer"
 	"klamm/internal/server/audit"
+	"klamm/internal/server/clients"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -60,6 +61,7 @@ type Options struct {
 	Notes        LogNotes
 	Rules        *authorizer.Authorizer // nil without access rules
 	Quotas       *quota.Clients
+	Clients      *clients.Registry
 
 	Throttle    func() int64                       // of replicas, in bytes a second; 0 for none
 	Held        func() (unknown, earlier []string) // see settings.Follower.Held
@@ -107,6 +109,7 @@ type Server struct {
 // New returns a Server.
 func New(o Options) *Server {
 	s := &Server{Options: o, trashTurn: wait.NewTurns(1)}
-	s.examiner = &examiner{server: s, status: s.ownStatus, standing: s.ownStanding, silent: s.silentBrokers, groups: o.Trends.Behind, held: s.heldTopics}
+	s.examiner = &examiner{server: s, status: s.ownStatus, standing: s.ownStanding, silent: s.silentBrokers, groups: o.Trends.Behind, held: s.heldTopics,
+		clients: s.failingClients}
 	return s
 }

@@ -26,6 +26,7 @@ type examiner struct {
 	silent   func() []cluster.BrokerID                                     // brokers that leave requests of this one unanswered; may be nil
 	groups   func(seesGroup, seesTopic func(string) bool) []klammapi.Group // that are coordinated here
 	held     func(sees func(topic string) bool) klammapi.HeldTopics
+	clients  func() []klammapi.Client // may be nil
 }
 
 // scope selects the parts of the state that are examined.
@@ -94,6 +95,9 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 		if !in.whole { // the controller reports them
 			state.Noted[0].Comparison.Differences = klammapi.Differences{}
 		}
+	}
+	if in.files && x.clients != nil {
+		state.Clients, state.HidesClients = x.clients(), true
 	}
 	var silent []cluster.BrokerID
 	if x.silent != nil {

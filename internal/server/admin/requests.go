@@ -113,6 +113,7 @@ var requests = []row{
 	{kafka, "/bucket/release", altersCluster, bucketHandler(releasePoints), "release restore points with lost records"},
 
 	{kafka, "/identity", anyClient, (*Server).identity, "the principal and the host of the client"},
+	{kafka, klammapi.ClientsPath, anyClient, (*Server).applications, "applications, and what fails for them"},
 	{kafka, "/connections", describesCluster, (*Server).clients, "open connections by client"},
 	{kafka, "/quotas", describesCluster, (*Server).quotaUses, "the clients under a quota"},
 	{kafka, "/rule-uses", describesCluster, (*Server).ruleUses, "the last uses of an ACL"},

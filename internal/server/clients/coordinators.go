@@ -1,0 +1,127 @@
+package clients
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+)
+
+// This file reads the requests to the coordinators of groups and transactions.
+
+// A membership is what a request says about a member of a group.
+type membership struct {
+	group    string
+	instance *string // of a static member
+	code     cluster.ErrorCode
+	// joins is set if the member has no id yet. reason is its own one for leaving.
+	joins, leaves bool
+	reason        *string
+}
+
+// The member epochs with which a member of a consumer or share group joins and leaves.
+const joinEpoch, leaveEpoch = 0, -1
+
+// membershipOf returns the zero value for other requests.
+func membershipOf(r *wire.Request, resp wire.Response) membership {
+	switch req := r.Msg.(type) {
+	case *kmsg.JoinGroupRequest:
+		code := resp.(*kmsg.JoinGroupResponse).ErrorCode
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code), joins: req.MemberID == ""}
+	case *kmsg.SyncGroupRequest:
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(resp.(*kmsg.SyncGroupResponse).ErrorCode)}
+	case *kmsg.HeartbeatRequest:
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(resp.(*kmsg.HeartbeatResponse).ErrorCode)}
+	case *kmsg.LeaveGroupRequest:
+		m := membership{group: req.Group, leaves: true}
+		if len(req.Members) > 0 {
+			m.reason = req.Members[0].Reason
+		}
+		return m
+	case *kmsg.OffsetCommitRequest:
+		m := membership{group: req.Group, instance: req.InstanceID}
+		topics := resp.(*kmsg.OffsetCommitResponse).Topics
+		if len(topics) > 0 && len(topics[0].Partitions) > 0 && req.MemberID != "" {
+			m.code = cluster.ErrorCode(topics[0].Partitions[0].ErrorCode)
+		}
+		return m
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		code := resp.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code),
+			joins: req.MemberEpoch == joinEpoch, leaves: req.MemberEpoch <= leaveEpoch}
+	case *kmsg.ShareGroupHeartbeatRequest:
+		code := resp.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode
+		return membership{group: req.GroupID, code: cluster.ErrorCode(code),
+			joins: req.MemberEpoch == joinEpoch, leaves: req.MemberEpoch == leaveEpoch}
+	}
+	return membership{}
+}
+
+// noteMember notes the group of a member, and whether it keeps losing its place there.
+//
+// Members also leave in each deployment. But then another process joins, on another connection. One that joins again on
+// the connection on which it has left, or that learns of its removal, is still the same process.
+func (w *watch) noteMember(r *wire.Request, resp wire.Response) {
+	m := membershipOf(r, resp)
+	if m.group == "" || m.code == cluster.GroupAuthorizationFailed {
+		return
+	}
+	group := clip(m.group, nameMax)
+	w.with(r, func(s *seen, now moment) {
+		s.groups.add(group, now, groupsMax, 0)
+		o := occurrence{host: w.conn.RemoteHost(),
+			SymptomKey: klammapi.SymptomKey{Kind: klammapi.LeavesGroup, Resource: "group", Subject: group}}
+		switch {
+		case m.leaves:
+			w.left, w.reason = group, ""
+			if m.reason != nil {
+				w.reason = clip(*m.reason, detailMax)
+			}
+		case m.instance != nil && (m.code == cluster.FencedInstanceID || m.code == cluster.UnreleasedInstanceID):
+			o.Kind, o.Cause, o.detail = klammapi.Fenced, klammapi.FencedByOther, *m.instance
+		case m.joins && w.left == group:
+			o.Cause, o.detail, w.left = klammapi.LeavesAndReturns, w.reason, ""
+		case m.code == cluster.UnknownMemberID && w.left != group:
+			o.Cause = klammapi.Removed
+		}
+		if o.Cause != "" {
+			s.symptoms.add(o, now)
+		}
+	})
+}
+
+// noteTransaction notes a producer that its coordinator has fenced.
+func (w *watch) noteTransaction(r *wire.Request, resp wire.Response) {
+	var id *string
+	var code int16
+	switch req := r.Msg.(type) {
+	case *kmsg.InitProducerIDRequest:
+		id, code = req.TransactionalID, resp.(*kmsg.InitProducerIDResponse).ErrorCode
+	case *kmsg.AddOffsetsToTxnRequest:
+		id, code = &req.TransactionalID, resp.(*kmsg.AddOffsetsToTxnResponse).ErrorCode
+	case *kmsg.EndTxnRequest:
+		id, code = &req.TransactionalID, resp.(*kmsg.EndTxnResponse).ErrorCode
+	case *kmsg.AddPartitionsToTxnRequest:
+		topics := resp.(*kmsg.AddPartitionsToTxnResponse).Topics
+		if len(topics) > 0 && len(topics[0].Partitions) > 0 {
+			id, code = &req.TransactionalID, topics[0].Partitions[0].ErrorCode
+		}
+	}
+	if id != nil && isFenced(cluster.ErrorCode(code)) {
+		w.fail(r, fencedProducer(id, ""))
+	}
+}
+
+func isFenced(code cluster.ErrorCode) bool {
+	return code == cluster.ProducerFenced || code == cluster.InvalidProducerEpoch
+}
+
+// fencedProducer returns the zero value without a transactional id.
+func fencedProducer(id *string, host string) occurrence {
+	if id == nil {
+		return occurrence{}
+	}
+	return occurrence{host: host,
+		SymptomKey: klammapi.SymptomKey{Kind: klammapi.Fenced, Cause: klammapi.FencedByOther, Resource: "transactional-id", Subject: *id}}
+}
