@@ -5,9 +5,9 @@ import "slices"
 // commands is the table of all commands.
 func commands() []Command {
 	return slices.Concat(topicCommands(), trashCommands(), undoCommands(), bucketCommands(), auditCommands(), deletionCommands(),
-		messageCommands(), groupCommands(), txnCommands(), configCommands(), accessCommands(), userCommands(), []Command{initCommand()},
-		clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), balanceCommands(), logCommands(),
-		controllerCommands(), engineCommands(), contextCommands(), setupCommands())
+		messageCommands(), groupCommands(), clientCommands(), txnCommands(), configCommands(), accessCommands(), userCommands(),
+		[]Command{initCommand()}, clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), balanceCommands(),
+		logCommands(), controllerCommands(), engineCommands(), contextCommands(), setupCommands())
 }
 
 // nounHelp describes the commands with verbs.
@@ -18,6 +18,7 @@ var nounHelp = map[string]string{
 	"bucket":     "Check the continuous backup, and restore topics from it",
 	"deletion":   "Show deletions of topics that run or wait, and the reasons",
 	"group":      "Show consumer groups and their lag, and reset their offsets",
+	"client":     "Show applications, and why they fail",
 	"txn":        "Show transactions, and end those that block consumers",
 	"config":     "Show and change settings of topics and brokers",
 	"acl":        "Show and change ACLs",

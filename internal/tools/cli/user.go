@@ -41,10 +41,15 @@ func userCommands() []Command {
 				if _, err := in.client.User(in, in.args[0]); err != nil {
 					return nil, err
 				}
-				if in.dryRun {
-					return said(in.args[0], "Would delete the passwords of User:%s. Nothing has changed.", in.args[0]), nil
+				connected := ""
+				clients, _ := in.client.Clients(in) // the deletion does not depend on them
+				if text := ops.DescribeConnections(clients.Clients, "User:"+in.args[0]); text != "" {
+					connected = text + " "
 				}
-				if err := in.confirm("User:" + in.args[0] + " will no longer be able to authenticate. Continue?"); err != nil {
+				if in.dryRun {
+					return said(in.args[0], "Would delete the passwords of User:%s. %sNothing has changed.", in.args[0], connected), nil
+				}
+				if err := in.confirm("User:" + in.args[0] + " will no longer be able to authenticate. " + connected + "Continue?"); err != nil {
 					return nil, err
 				}
 				if err := in.client.DeleteUser(in, in.args[0]); err != nil { // also if one mechanism is left

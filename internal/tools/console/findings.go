@@ -68,6 +68,8 @@ func linked(all []finding.Finding) []Finding {
 			out[i].Link, out[i].Act = "/moves", "Reassignments"
 		case strings.HasPrefix(f.Code, "store-") && kind == "cluster":
 			out[i].Link, out[i].Act = "/brokers", "Brokers"
+		case f.Code == "client-failing":
+			out[i].Link, out[i].Act = clientsPath, "Clients"
 		case f.Code == "no-controller":
 			out[i].Link, out[i].Act = "/controller", "Controller"
 		case kind == "broker":

@@ -14,6 +14,7 @@ type overviewPage struct {
 	Headline, Lead string
 	Findings       []Finding
 	MoreFindings   int // left out of Findings
+	FailingClients int // also those that are no warning
 	Traffic        traffic
 	Partitions     *ops.PartitionCounts
 	Brokers        []brokerCard
@@ -47,6 +48,7 @@ func overview(r *request) builder {
 	noted := optional(r, "noted", func() []ops.NotedLogs { return r.client.NotedLogs(r.part, brokers.wait()) })
 	atRisk := begin(r, "noted", func() (klammapi.TopicsAtRisk, error) { return r.client.TopicsAtRisk(r.part) })
 	throttle := optional(r, "throttle", func() ops.Bytes { return r.client.LeftThrottle(r.part, brokers.wait()) })
+	failing := begin(r, "clients", func() (klammapi.Clients, error) { return r.client.FailingClients(r.part) })
 	recoveries := optional(r, "recoveries", func() []ops.Recovery {
 		if counts, err := r.client.Counts(r.part); err != nil || counts.Leaderless == 0 {
 			return nil
@@ -72,7 +74,7 @@ func overview(r *request) builder {
 		p.Happened = happenings(ops.FoldThrottles(changes.value()), p.Traffic.members, changesShown)
 		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
 			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value(),
-			AtRisk: atRisk.value()})
+			AtRisk: atRisk.value(), Clients: failing.value().Clients})
 		nameOffline(p.Findings, offline.value())
 		return p, nil
 	}
@@ -89,6 +91,9 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 	p.MoreFindings = len(all) - len(p.Findings) + len(effects) - len(shownEffects)
 	addTimes(p.Findings, p.Traffic.members, state, r.o.Now())
 	p.Headline, p.Lead = headline(all), "Every partition has a leader, and all replicas are in sync."
+	if p.FailingClients = len(state.Clients); len(all) == 0 && p.FailingClients > 0 {
+		p.Headline = "The brokers are well"
+	}
 	if p.Partitions.All == 0 && r.session.user != "" {
 		p.Lead = "You see no partitions."
 	} else if p.Partitions.All == 0 {

@@ -18,6 +18,7 @@ var subjects = []subject{
 	{"Authentication", "/access#users", "security.md", "SASL, SCRAM, passwords, principals, credentials"},
 	{"Quotas", "/access#quotas", "quotas.md", "rate limits, throttling"},
 	{"TLS and mTLS certificates", "/brokers#certificates", "security.md", "SSL, mutual TLS, CA, keystore, truststore"},
+	{"Clients that fail", "/clients", "clients.md", "applications, producers, connections, denied, advertised listeners"},
 	{"Consumer lag", "/groups", "groups.md", "consumer groups, committed offsets, rebalance"},
 	{"Offset reset", "/groups", "groups.md", "reset offsets, seek, replay"},
 	{"Share groups", "/groups", "groups.md", "queues, redelivery, redeliveries, in flight, dead letters, DLQ"},

@@ -125,6 +125,10 @@ func previewDeleteUser(r *request) (any, error) {
 	p, name, err := r.previewOfUser(deleteUserPath, "klamm user delete")
 	p.Title, p.Button = "Delete user "+name+"?", "Delete"
 	p.Lead = "The user can no longer authenticate with a password. This cannot be undone. ACLs and quotas stay, and apply to a new user of that name."
+	clients, _ := r.client.Clients(r) // the deletion does not depend on them
+	if connected := ops.DescribeConnections(clients.Clients, "User:"+name); connected != "" {
+		p.Lead += " " + connected
+	}
 	return p, err
 }
 

@@ -31,6 +31,7 @@ var views = map[string]view{
 	"/groups/{group}":        {"groups", "groups", group},
 	"/groups/{group}/seek":   {"seek", "groups", whole(seekPreview)},
 	"/transactions":          {"transactions", "groups", whole(transactions)},
+	clientsPath:              {"clients", "clients", whole(clients)},
 	"/deletions":             {"deletions", "deletions", deletions},
 	"/trash/{id}":            {"trash", "deletions", whole(trash)},
 	"/undo":                  {"undo", "deletions", whole(waysBack)},

@@ -79,6 +79,9 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	}
 	s.Held = c.heldTopics(ctx, s.Brokers)
 	s.Noted = c.NotedLogs(ctx, s.Brokers)
+	failing, err := c.FailingClients(ctx)
+	s.Clients = failing.Clients
+	note("its clients", err)
 	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)
 	if s.Groups, err = c.Groups(ctx, ""); timedOut(err) || ctx.Err() != nil {
 		note("its groups", cmp.Or(err, ctx.Err()))
