@@ -72,7 +72,8 @@ func explainProtocol(s klammapi.Symptom) (string, steps) {
 		return "It tries to log in with SASL, but " + listener + " has none.", setProtocol
 	case klammapi.LacksSASL:
 		return "It does not log in with SASL, which " + listener + " needs.",
-			say("Set security.protocol=%s in the client, with its credentials and an sasl.mechanism of these: %s.", s.Wanted, s.Detail)
+			say("Set security.protocol=%s in the client, with its credentials and an sasl.mechanism of these: %s.",
+				s.Wanted, s.Detail)
 	case klammapi.CertificateRefused:
 		return "Its certificate is refused at " + listener + because(s.Detail),
 			say("Give the client a valid certificate from a CA that the listener trusts.")
@@ -81,7 +82,8 @@ func explainProtocol(s klammapi.Symptom) (string, steps) {
 			say("Give the client the CA of the brokers, and an address that their certificates name.")
 	}
 	return "Its TLS handshake with " + listener + " fails" + because(s.Detail),
-		say("The client's log has its reason. Often it lacks the CA of the brokers, or uses an address that their certificates do not name.")
+		say("The client's log has its reason. Often it lacks the CA of the brokers, or uses an address that " +
+			"their certificates do not name.")
 }
 
 func explainLogin(user string, s klammapi.Symptom) (string, steps) {
@@ -114,7 +116,8 @@ func explainDenial(r *klammapi.ClientReport, s klammapi.Symptom) (string, steps)
 	case s.Subject == "":
 		return what, say("Ask somebody who may describe it.")
 	case s.Denies != nil:
-		return what + " An ACL says: " + s.Denies.Sentence() + ".", steps{{Text: "If that ACL is wrong:", Command: s.Denies.RemoveCommand()}}
+		remove := klammapi.NextStep{Text: "If that ACL is wrong:", Command: s.Denies.RemoveCommand()}
+		return what + " An ACL says: " + s.Denies.Sentence() + ".", steps{remove}
 	case s.Blocked:
 		return what + " An ACL denies that.", say("Ask somebody who may describe the cluster for that ACL.")
 	}
@@ -148,7 +151,8 @@ func (j clientJudge) explainMissing(s klammapi.Symptom) (string, steps) {
 	case s.Subject == "":
 		return what, say("Ask somebody who may describe it.")
 	case slices.Contains(j.Trash, s.Subject):
-		return "It asks for " + subjectOf(s) + ", which was deleted.", steps{{Command: shell.Command("klamm undo", s.Subject)}}
+		undo := klammapi.NextStep{Command: shell.Command("klamm undo", s.Subject)}
+		return "It asks for " + subjectOf(s) + ", which was deleted.", steps{undo}
 	case cluster.ValidateTopicName(s.Subject) != nil:
 		return what + " No topic can have that name.", say("Correct the name in the client.")
 	case nearest != "":
@@ -165,18 +169,22 @@ func explainRejection(s klammapi.Symptom) (string, steps) {
 		return what + ".", say("Ask somebody who may describe it.")
 	case s.Setting != "":
 		roomy := int64(1) << bits.Len64(uint64(s.Value)) // the next batch may be a little larger
+		raise := shell.Command("klamm config set", "topic/"+s.Subject, fmt.Sprint(s.Setting, "=", roomy))
 		return fmt.Sprintf("%s: the largest had %d bytes, and %s is %.0f.", what, s.Value, s.Setting, s.Limit),
-			steps{{Text: "Send smaller records, or:", Command: shell.Command("klamm config set", "topic/"+s.Subject, fmt.Sprint(s.Setting, "=", roomy))}}
+			steps{{Text: "Send smaller records, or:", Command: raise}}
 	case s.Cause == klammapi.TooLarge:
 		return what + because(s.Detail), say("Send smaller batches.")
 	case s.Cause == klammapi.LacksKey:
 		return what + ": a record has no key, and the topic has cleanup.policy=compact.", say("Give each record a key.")
 	case s.Cause == klammapi.BadTimestamp:
-		return what + because(s.Detail), append(say("Correct the client's clock or its timestamps, which are in milliseconds."),
-			klammapi.NextStep{Text: "The limits are message.timestamp.before.max.ms and message.timestamp.after.max.ms:",
-				Command: shell.Command("klamm config describe", "topic/"+s.Subject)})
+		return what + because(s.Detail), steps{
+			{Text: "Correct the client's clock or its timestamps, which are in milliseconds."},
+			{Text: "The limits are message.timestamp.before.max.ms and message.timestamp.after.max.ms:",
+				Command: shell.Command("klamm config describe", "topic/"+s.Subject)},
+		}
 	}
-	return what + because(s.Detail), say("The client builds batches that the topic does not take. Check its compression, and update its library.")
+	return what + because(s.Detail),
+		say("The client builds batches that the topic does not take. Check its compression, and update its library.")
 }
 
 func (j clientJudge) explainFencing(s klammapi.Symptom) (string, steps) {
@@ -190,18 +198,20 @@ func (j clientJudge) explainFencing(s klammapi.Symptom) (string, steps) {
 	}
 	where := strings.Join(hosts, " and ")
 	if s.Resource == "group" {
-		return fmt.Sprintf("It is fenced again and again in %s, at %s. Two members have the group.instance.id %s.", subjectOf(s),
-			where, shell.Word(s.Detail)), say("Give each instance its own group.instance.id.")
+		return fmt.Sprintf("It is fenced again and again in %s, at %s. Two members have the group.instance.id %s.",
+			subjectOf(s), where, shell.Word(s.Detail)), say("Give each instance its own group.instance.id.")
 	}
-	return fmt.Sprintf("It is fenced again and again with %s, at %s. Two producers have that id, or its transactions time out.",
-		subjectOf(s), where), say("Give each instance its own transactional.id. If it has one, raise transaction.timeout.ms.")
+	what := fmt.Sprintf("It is fenced again and again with %s, at %s.", subjectOf(s), where)
+	return what + " Two producers have that id, or its transactions time out.",
+		say("Give each instance its own transactional.id. If it has one, raise transaction.timeout.ms.")
 }
 
 func explainLeaving(s klammapi.Symptom) (string, steps) {
 	const effect = " Each time the group rebalances, and gets some records again."
 	if s.Cause == klammapi.Removed {
-		return "Its members are removed from " + subjectOf(s) + " again and again, because they do not respond in time." + effect,
-			say("Raise session.timeout.ms, or shorten the pauses of the application. If it is slow to join in a rebalance, raise max.poll.interval.ms.")
+		what := "Its members are removed from " + subjectOf(s) + " again and again, because they do not respond in time."
+		return what + effect, say("Raise session.timeout.ms, or shorten the pauses of the application. If it is slow to " +
+			"join in a rebalance, raise max.poll.interval.ms.")
 	}
 	what := "Its members leave " + subjectOf(s) + " again and again, and return"
 	if s.Detail != "" {

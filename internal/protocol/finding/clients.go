@@ -80,7 +80,8 @@ func joinReports(pages []klammapi.ClientsPage) (all []*klammapi.ClientReport) {
 }
 
 func joinReport(to *klammapi.ClientReport, r klammapi.ClientReport) {
-	to.Hosts, to.Listeners, to.Software = union(to.Hosts, r.Hosts), union(to.Listeners, r.Listeners), union(to.Software, r.Software)
+	to.Hosts, to.Listeners = union(to.Hosts, r.Hosts), union(to.Listeners, r.Listeners)
+	to.Software = union(to.Software, r.Software)
 	to.Groups, to.Writes, to.Reads = union(to.Groups, r.Groups), union(to.Writes, r.Writes), union(to.Reads, r.Reads)
 	to.MoreTopics = to.MoreTopics || r.MoreTopics
 	to.Connections, to.In, to.Out = to.Connections+r.Connections, to.In+r.In, to.Out+r.Out
@@ -103,7 +104,8 @@ func joinReport(to *klammapi.ClientReport, r klammapi.ClientReport) {
 		if older.Last < newer.Last {
 			newer, older = older, newer
 		}
-		newer.Count, newer.First, newer.Value = newer.Count+older.Count, max(newer.First, older.First), max(newer.Value, older.Value)
+		newer.Count += older.Count
+		newer.First, newer.Value = max(newer.First, older.First), max(newer.Value, older.Value)
 		newer.Hosts, newer.Looking = union(newer.Hosts, older.Hosts), newer.Looking && older.Looking
 		to.Symptoms[at] = newer
 	}
@@ -159,7 +161,8 @@ func (j clientJudge) isProblem(r *klammapi.ClientReport, s klammapi.Symptom) boo
 		// Some clients only ask every five minutes. One that has asked and gone has only looked.
 		return s.First.Duration() >= missingFor && (r.Connections > 0 || (s.First-s.Last).Duration() >= missingFor)
 	case s.Operation == "idempotent-write": // the ACL for a topic cures that, too
-		return !slices.ContainsFunc(r.Symptoms, func(o klammapi.Symptom) bool { return o.Kind == s.Kind && o.Resource == "topic" })
+		isOfTopic := func(other klammapi.Symptom) bool { return other.Kind == s.Kind && other.Resource == "topic" }
+		return !slices.ContainsFunc(r.Symptoms, isOfTopic)
 	}
 	return true
 }
@@ -192,12 +195,14 @@ func (j clientJudge) unreachable(r *klammapi.ClientReport) []klammapi.Problem {
 	if (first-last).Duration() < lookupsSpan || last.Duration() > retriesWithin {
 		return nil
 	}
-	key := klammapi.SymptomKey{Kind: klammapi.Unreachable, Cause: klammapi.MayNotReach, Resource: "listener", Subject: r.Lookups.Listener}
+	listener, address := r.Lookups.Listener, r.Lookups.Advertised
+	key := klammapi.SymptomKey{Kind: klammapi.Unreachable, Cause: klammapi.MayNotReach, Resource: "listener",
+		Subject: listener}
 	return []klammapi.Problem{{SymptomKey: key, Count: int64(len(ages)), First: first, Last: last,
 		What: fmt.Sprintf("It keeps asking for leaders or its coordinator, and sends them nothing. Listener %s tells it to "+
-			"connect to %s, which it may not reach. A monitoring tool can look the same.", r.Lookups.Listener, r.Lookups.Advertised),
-		Next: []klammapi.NextStep{{Text: fmt.Sprintf("Try %s from the client's host. If that fails, give %s an address in "+
-			"advertised.listeners that the client reaches, and restart the broker.", r.Lookups.Advertised, r.Lookups.Listener)}}}}
+			"connect to %s, which it may not reach. A monitoring tool can look the same.", listener, address),
+		Next: say("Try %s from the client's host. If that fails, give %s an address in advertised.listeners that the "+
+			"client reaches, and restart the broker.", address, listener)}}
 }
 
 // isLasting reports whether a client has lost batches or was denied for so long that somebody should look. Other
@@ -215,8 +220,9 @@ func (s State) clientFindings() (out []Finding) {
 		if len(c.Problems) == 0 {
 			continue
 		}
-		f := Finding{Code: "client-failing", Severity: Info, Subject: "client " + strings.TrimPrefix(c.Name(), "a client "), Means: "The application may not work.",
-			Ends: "It ends five minutes after the last failure at the latest.", Next: DescribeClientCommand(c.ClientKey)}
+		f := Finding{Code: "client-failing", Severity: Info, Subject: "client " + strings.TrimPrefix(c.Name(), "a client "),
+			Means: "The application may not work.", Ends: "It ends five minutes after the last failure at the latest.",
+			Next: DescribeClientCommand(c.ClientKey)}
 		p := c.Problems[0]
 		if at := slices.IndexFunc(c.Problems, isLasting); at >= 0 {
 			f.Severity, p = Warning, c.Problems[at]
@@ -236,8 +242,9 @@ func (s State) clientFindings() (out []Finding) {
 			out = append(out, all...)
 			continue
 		}
-		rest := Finding{Code: "client-failing", Severity: severity, Subject: "clients", Means: "These applications may not work.",
-			Ends: all[0].Ends, What: fmt.Sprintf("%s with a problem.", klammapi.Plural(len(all), "client")), Next: "klamm client list --failing"}
+		rest := Finding{Code: "client-failing", Severity: severity, Subject: "clients",
+			What:  fmt.Sprintf("%s with a problem.", klammapi.Plural(len(all), "client")),
+			Means: "These applications may not work.", Ends: all[0].Ends, Next: "klamm client list --failing"}
 		if named > 0 {
 			rest.What = fmt.Sprintf("%s with a problem.", klammapi.Plural(len(all)-named, "more client"))
 		}

@@ -24,16 +24,19 @@ func reportsOf(all ...klammapi.ClientReport) (pages []klammapi.ClientsPage) {
 // symptomOf returns a report with a symptom that concerns a topic, and has lasted for some time.
 func symptomOf(kind klammapi.ProblemKind, topic string, lasted time.Duration) klammapi.ClientReport {
 	return klammapi.ClientReport{ClientKey: till, Connected: age(time.Hour), Symptoms: []klammapi.Symptom{{Count: 10, Last: 1,
-		First: 1 + age(lasted), SymptomKey: klammapi.SymptomKey{Kind: kind, Resource: "topic", Subject: topic, Operation: "write"}}}}
+		First: 1 + age(lasted), SymptomKey: klammapi.SymptomKey{Kind: kind, Resource: "topic", Subject: topic,
+			Operation: "write"}}}}
 }
 
 func TestTheReportsOfAllBrokersAreOneClient(t *testing.T) {
 	first, second := symptomOf(klammapi.Denied, "orders", time.Minute), symptomOf(klammapi.Denied, "orders", 12*time.Minute)
 	first.ClientActivity = klammapi.ClientActivity{Hosts: []string{"b"}, Connections: 1, In: 100, FirstSeen: 5, LastSeen: 4}
-	second.ClientActivity = klammapi.ClientActivity{Hosts: []string{"a", "b"}, Connections: 2, In: 50, FirstSeen: 9, LastSeen: 7}
+	second.ClientActivity = klammapi.ClientActivity{Hosts: []string{"a", "b"}, Connections: 2, In: 50, FirstSeen: 9,
+		LastSeen: 7}
 	all := JudgeClients(ClientFacts{Reports: reportsOf(first, second)}).Clients
 	c := all[0]
-	got := fmt.Sprint(len(all), c.Hosts, c.Connections, int(c.In), int(c.FirstSeen), int(c.LastSeen), len(c.Problems), " ", c.Problems[0].When())
+	got := fmt.Sprint(len(all), c.Hosts, c.Connections, int(c.In), int(c.FirstSeen), int(c.LastSeen), len(c.Problems),
+		" ", c.Problems[0].When())
 	if want := "1 [a b] 3 150 9 4 1 20 times in 12 min, last just now"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -70,8 +73,9 @@ func TestAMissingTopicLeadsToTheTrashOrTheNearestName(t *testing.T) {
 		"invoices": "[klamm topic create invoices]",
 		"a b":      "[Correct the name in the client.]",
 	} {
-		facts := ClientFacts{Reports: reportsOf(symptomOf(klammapi.TopicMissing, topic, time.Minute)), Topics: []string{"orders"},
-			Trash: []string{"payments"}}
+		facts := ClientFacts{Reports: reportsOf(symptomOf(klammapi.TopicMissing, topic, time.Minute)),
+			Topics: []string{"orders"},
+			Trash:  []string{"payments"}}
 		if got := fmt.Sprint(JudgeClients(facts).Clients[0].Problems[0].Next); got != want {
 			t.Errorf("%s: got %s, want %s", topic, got, want)
 		}
@@ -79,14 +83,16 @@ func TestAMissingTopicLeadsToTheTrashOrTheNearestName(t *testing.T) {
 }
 
 func TestOnlyLastingRejectionsAndDenialsAreWarnings(t *testing.T) {
-	for _, kind := range []klammapi.ProblemKind{klammapi.Denied, klammapi.Rejected, klammapi.TopicMissing, klammapi.LoginFailed} {
+	for _, kind := range []klammapi.ProblemKind{klammapi.Denied, klammapi.Rejected, klammapi.TopicMissing,
+		klammapi.LoginFailed} {
 		for _, lasted := range []time.Duration{4 * time.Minute, 5 * time.Minute} {
 			want := Info
 			if lasted == 5*time.Minute && (kind == klammapi.Denied || kind == klammapi.Rejected) {
 				want = Warning
 			}
 			s := State{Clients: JudgeClients(ClientFacts{Reports: reportsOf(symptomOf(kind, "orders", lasted))}).Clients}
-			if got := s.clientFindings(); len(got) != 1 || got[0].Severity != want || got[0].Next != "klamm client describe 'till-*'" {
+			got := s.clientFindings()
+			if len(got) != 1 || got[0].Severity != want || got[0].Next != "klamm client describe 'till-*'" {
 				t.Errorf("%s for %v: %+v", kind, lasted, got)
 			}
 		}

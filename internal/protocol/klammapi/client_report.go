@@ -141,7 +141,8 @@ const (
 
 // ProblemKinds returns all kinds in that order.
 func ProblemKinds() []ProblemKind {
-	return []ProblemKind{WrongProtocol, LoginFailed, Denied, TopicMissing, Unreachable, Rejected, Fenced, LeavesGroup, Throttled}
+	return []ProblemKind{WrongProtocol, LoginFailed, Denied, TopicMissing, Unreachable, Rejected, Fenced, LeavesGroup,
+		Throttled}
 }
 
 // Cause tells the problems of a kind apart. It is also the problem in a few words.

@@ -28,11 +28,14 @@ func membershipOf(r *wire.Request, resp wire.Response) membership {
 	switch req := r.Msg.(type) {
 	case *kmsg.JoinGroupRequest:
 		code := resp.(*kmsg.JoinGroupResponse).ErrorCode
-		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code), joins: req.MemberID == ""}
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code),
+			joins: req.MemberID == ""}
 	case *kmsg.SyncGroupRequest:
-		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(resp.(*kmsg.SyncGroupResponse).ErrorCode)}
+		code := resp.(*kmsg.SyncGroupResponse).ErrorCode
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code)}
 	case *kmsg.HeartbeatRequest:
-		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(resp.(*kmsg.HeartbeatResponse).ErrorCode)}
+		code := resp.(*kmsg.HeartbeatResponse).ErrorCode
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code)}
 	case *kmsg.LeaveGroupRequest:
 		m := membership{group: req.Group, leaves: true}
 		if len(req.Members) > 0 {
@@ -122,6 +125,6 @@ func fencedProducer(id *string, host string) occurrence {
 	if id == nil {
 		return occurrence{}
 	}
-	return occurrence{host: host,
-		SymptomKey: klammapi.SymptomKey{Kind: klammapi.Fenced, Cause: klammapi.FencedByOther, Resource: "transactional-id", Subject: *id}}
+	return occurrence{host: host, SymptomKey: klammapi.SymptomKey{Kind: klammapi.Fenced, Cause: klammapi.FencedByOther,
+		Resource: "transactional-id", Subject: *id}}
 }

@@ -35,7 +35,8 @@ func (w *watch) Refused(err error) {
 	case credentials.IsOther:
 		w.refuseLogin("", klammapi.LoginRefused, credentials.Err.Error(), "")
 	case credentials.Has != "":
-		w.refuseLogin(credentials.User, klammapi.WrongMechanism, "the user has no password for "+credentials.Mechanism, credentials.Has)
+		detail := "the user has no password for " + credentials.Mechanism
+		w.refuseLogin(credentials.User, klammapi.WrongMechanism, detail, credentials.Has)
 	case credentials.Exists:
 		w.refuseLogin(credentials.User, klammapi.WrongPassword, "", credentials.Mechanism)
 	default: // people type passwords in place of the name, so nothing keeps it
@@ -49,7 +50,8 @@ func (w *watch) refuseProtocol(cause klammapi.Cause, detail string) {
 }
 
 func (w *watch) refuseLogin(user string, cause klammapi.Cause, detail, wanted string) {
-	w.refuse(user, occurrence{SymptomKey: klammapi.SymptomKey{Kind: klammapi.LoginFailed, Cause: cause}, detail: detail, wanted: wanted})
+	key := klammapi.SymptomKey{Kind: klammapi.LoginFailed, Cause: cause}
+	w.refuse(user, occurrence{SymptomKey: key, detail: detail, wanted: wanted})
 }
 
 // causeOfHandshake returns "" if the connection has only broken, as when a client stops or probes the port. Most errors

@@ -49,14 +49,16 @@ func (r *rig) deny(conn *wire.ClientConn, req kmsg.Request, op acl.Operation, to
 
 func (r *rig) addRule(permission acl.Permission, op acl.Operation, topic string) {
 	r.t.Helper()
-	r.check(r.o.Rules.Create(r.t.Context(), []acl.Binding{{Pattern: acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: topic},
-		Entry: acl.Entry{Principal: "User:shop", Host: "*", Operation: op, Permission: permission}}})[0])
+	r.check(r.o.Rules.Create(r.t.Context(),
+		[]acl.Binding{{Pattern: acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: topic},
+			Entry: acl.Entry{Principal: "User:shop", Host: "*", Operation: op, Permission: permission}}})[0])
 }
 
 func TestInstancesShareARowAndFailoversAreNoProblem(t *testing.T) {
 	withRig(t, func(r *rig) {
 		first, second := r.connect("shop", "till-1"), r.connect("shop", "till-2")
-		for _, code := range []cluster.ErrorCode{cluster.NotLeaderOrFollower, cluster.NotEnoughReplicas, cluster.RequestTimedOut,
+		for _, code := range []cluster.ErrorCode{cluster.NotLeaderOrFollower, cluster.NotEnoughReplicas,
+			cluster.RequestTimedOut,
 			cluster.UnknownTopicOrPartition, cluster.KafkaStorageError, cluster.OutOfOrderSequenceNumber, cluster.None} {
 			r.produce(first, 14_000, code, 0)
 			r.produce(second, 14_000, code, 0)
@@ -64,7 +66,8 @@ func TestInstancesShareARowAndFailoversAreNoProblem(t *testing.T) {
 		r.check(first.Close())
 		r.pass(0)
 		all := r.clients(Everyone())
-		if got := fmt.Sprint(len(all), all[0].Name(), all[0].Writes, all[0].Connections, int64(all[0].In)); got != "1'till-*' of user shop[orders] 1 2000" {
+		got := fmt.Sprint(len(all), all[0].Name(), all[0].Writes, all[0].Connections, int64(all[0].In))
+		if got != "1'till-*' of user shop[orders] 1 2000" {
 			t.Errorf("got %s", got)
 		}
 		r.wantNoProblem("after a failover")
@@ -90,7 +93,8 @@ func TestARejectedBatchIsAProblemUntilTheSettingChangesOrForFiveMinutes(t *testi
 		conn := r.connect("shop", "till")
 		r.produce(conn, 1_500_000, cluster.MessageTooLarge, 0)
 		r.produce(conn, 100, cluster.None, 0) // its other records do not bring that one back
-		r.wantProblem("1500000 bytes, and max.message.bytes is 1048588", "klamm config set topic/orders max.message.bytes=2097152")
+		r.wantProblem("1500000 bytes, and max.message.bytes is 1048588",
+			"klamm config set topic/orders max.message.bytes=2097152")
 		r.o.Config.ApplyTopic("orders", map[string]string{"max.message.bytes": "2097152"})
 		r.wantNoProblem("with the new setting")
 		r.produce(conn, 100, cluster.InvalidTimestamp, 0)
@@ -120,7 +124,8 @@ func TestAViewerSeesNoMoreThanItsACLsAllow(t *testing.T) {
 		r.addRule(acl.Deny, acl.All, "named")
 		r.produce(conn, 1, cluster.None, 0)
 		r.deny(conn, &kmsg.MetadataRequest{Version: 9}, acl.Describe, "named")
-		r.deny(conn, &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{TopicID: [16]byte{7}}}}, acl.Describe, "secret")
+		r.deny(conn, &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{TopicID: [16]byte{7}}}},
+			acl.Describe, "secret")
 		r.produce(r.connect("", "anonymous"), 1, cluster.None, 0)
 		none := func(string) bool { return false }
 		for name, c := range map[string]struct {
@@ -128,10 +133,11 @@ func TestAViewerSeesNoMoreThanItsACLsAllow(t *testing.T) {
 			rows           int
 			shown, missing string
 		}{
-			"its own user":       {Viewer{Principal: "User:shop"}, 1, "topic named", "secret|orders|may not do everything"},
-			"another user":       {Viewer{Principal: "User:billing"}, 0, "", "till"},
-			"another address":    {Viewer{Principal: klammapi.AnonymousPrincipal, Host: "192.0.2.7"}, 0, "", "anonymous"},
-			"a cluster's viewer": {Viewer{Principal: "User:mira", SeesCluster: true}, 2, "you may not describe", "named|secret|orders"},
+			"its own user":    {Viewer{Principal: "User:shop"}, 1, "topic named", "secret|orders|may not do everything"},
+			"another user":    {Viewer{Principal: "User:billing"}, 0, "", "till"},
+			"another address": {Viewer{Principal: klammapi.AnonymousPrincipal, Host: "192.0.2.7"}, 0, "", "anonymous"},
+			"a cluster's viewer": {Viewer{Principal: "User:mira", SeesCluster: true}, 2, "you may not describe",
+				"named|secret|orders"},
 		} {
 			c.viewer.SeesTopic, c.viewer.SeesGroup, c.viewer.SeesTransaction = none, none, none
 			all := r.clients(c.viewer)
@@ -154,9 +160,11 @@ func TestAFailedLoginOnlyNamesAUserThatExists(t *testing.T) {
 		login    wire.LoginFunc
 		want     []string
 	}{
-		"wrong password":    {"sasl", sasl.Login(scram.SHA512.Name, "shop", "wrong"), []string{"of user shop", "klamm user password shop"}},
-		"unknown user":      {"sasl", sasl.Login(scram.SHA512.Name, "hunter2", "shop"), []string{"a user that does not exist"}},
-		"another SCRAM":     {"sasl", sasl.Login(scram.SHA256.Name, "shop", "secret"), []string{"one of these: SCRAM-SHA-512."}},
+		"wrong password": {"sasl", sasl.Login(scram.SHA512.Name, "shop", "wrong"),
+			[]string{"of user shop", "klamm user password shop"}},
+		"unknown user": {"sasl", sasl.Login(scram.SHA512.Name, "hunter2", "shop"), []string{"a user that does not exist"}},
+		"another SCRAM": {"sasl", sasl.Login(scram.SHA256.Name, "shop", "secret"),
+			[]string{"one of these: SCRAM-SHA-512."}},
 		"mechanism missing": {"sasl", sasl.Login(sasl.Plain, "hunter2", "x"), []string{"SCRAM-SHA-256, SCRAM-SHA-512"}},
 		"no SASL":           {"sasl", nil, []string{"security.protocol=SASL_PLAINTEXT", "SCRAM-SHA-512"}},
 		"needless SASL":     {"plain", sasl.Login(sasl.Plain, "hunter2", "x"), []string{"security.protocol=PLAINTEXT"}},
@@ -169,7 +177,8 @@ func TestAFailedLoginOnlyNamesAUserThatExists(t *testing.T) {
 				}
 				r.pass(time.Second)
 				r.wantProblem(c.want...)
-				if report := fmt.Sprintf("%+v", r.All(klammapi.ClientsQuery{}, Everyone())); err == nil || strings.Contains(report, "hunter2") {
+				report := fmt.Sprintf("%+v", r.All(klammapi.ClientsQuery{}, Everyone()))
+				if err == nil || strings.Contains(report, "hunter2") {
 					t.Errorf("the login ends with %v, and the broker reports %s", err, report)
 				}
 				r.produce(r.connect("shop", "till-2"), 1, cluster.None, 0)
@@ -243,7 +252,8 @@ func TestOnlyAMemberThatReturnsAgainAndAgainIsAProblem(t *testing.T) {
 func TestInstancesThatFenceEachOtherAreAProblem(t *testing.T) {
 	for want, exchange := range map[string]func(*rig, *wire.ClientConn){
 		"transactional id tx": func(r *rig, conn *wire.ClientConn) {
-			r.exchange(conn, &kmsg.EndTxnRequest{Version: 3, TransactionalID: "tx"}, &kmsg.EndTxnResponse{ErrorCode: int16(cluster.ProducerFenced)})
+			r.exchange(conn, &kmsg.EndTxnRequest{Version: 3, TransactionalID: "tx"},
+				&kmsg.EndTxnResponse{ErrorCode: int16(cluster.ProducerFenced)})
 		},
 		"group.instance.id one": func(r *rig, conn *wire.ClientConn) {
 			r.exchange(conn, &kmsg.HeartbeatRequest{Version: 4, Group: "g", InstanceID: kmsg.StringPtr("one")},
@@ -281,7 +291,8 @@ func TestPagesHaveEachClientOnce(t *testing.T) {
 		if first := r.Page(klammapi.ClientsQuery{}, Everyone()); len(first.Clients) != pageRows {
 			t.Errorf("the first page has %d clients", len(first.Clients))
 		}
-		if all, joined := r.All(klammapi.ClientsQuery{}, Everyone()), r.clients(Everyone()); len(all.Clients) != n || len(joined) != n {
+		all, joined := r.All(klammapi.ClientsQuery{}, Everyone()), r.clients(Everyone())
+		if len(all.Clients) != n || len(joined) != n {
 			t.Errorf("the pages have %d rows for %d clients, want %d", len(all.Clients), len(joined), n)
 		}
 	})

@@ -56,7 +56,8 @@ func (w *watch) failureOf(r *wire.Request, t *kmsg.ProduceResponseTopic, p *kmsg
 		o.Cause = klammapi.TooLarge
 	case cluster.InvalidTimestamp:
 		o.Cause = klammapi.BadTimestamp
-	case cluster.InvalidRecord, cluster.CorruptMessage, cluster.UnsupportedCompressionType, cluster.UnsupportedForMessageFormat:
+	case cluster.InvalidRecord, cluster.CorruptMessage, cluster.UnsupportedCompressionType,
+		cluster.UnsupportedForMessageFormat:
 		o.Cause = klammapi.BadBatch
 	default:
 		id := r.Msg.(*kmsg.ProduceRequest).TransactionID
@@ -85,7 +86,8 @@ type topicLimits struct {
 }
 
 func limitsOf(c *config.LogConfig) topicLimits {
-	return topicLimits{int64(c.MaxMessageBytes), int64(c.SegmentBytes), c.TimestampBeforeMaxMs, c.TimestampAfterMaxMs, c.Compact}
+	return topicLimits{int64(c.MaxMessageBytes), int64(c.SegmentBytes), c.TimestampBeforeMaxMs, c.TimestampAfterMaxMs,
+		c.Compact}
 }
 
 // rejecting returns the setting that a batch exceeds with its size, and its value. It returns none for other causes,

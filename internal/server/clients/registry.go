@@ -126,8 +126,8 @@ func (g *Registry) report(r *row, v Viewer, now moment) klammapi.ClientReport {
 		if !s.isReported(now) {
 			continue
 		}
-		described := klammapi.Symptom{SymptomKey: s.SymptomKey, Count: s.count, First: now.ageOf(s.first), Last: now.ageOf(s.last),
-			Hosts: []string{s.host}, Detail: s.detail, Wanted: s.wanted, Looking: s.looking}
+		described := klammapi.Symptom{SymptomKey: s.SymptomKey, Count: s.count, First: now.ageOf(s.first),
+			Last: now.ageOf(s.last), Hosts: []string{s.host}, Detail: s.detail, Wanted: s.wanted, Looking: s.looking}
 		if s.otherHost != "" {
 			described.Hosts = append(described.Hosts, s.otherHost)
 		}
@@ -167,8 +167,9 @@ func (g *Registry) explain(key klammapi.ClientKey, s *symptom, to *klammapi.Symp
 }
 
 func ruleOf(b *acl.Binding) *klammapi.Rule {
-	rule := klammapi.RuleOf(kadm.DescribedACL{Principal: b.Principal, Host: b.Host, Type: kmsg.ACLResourceType(b.Type), Name: b.Name,
-		Pattern: kadm.ACLPattern(b.Kind), Operation: kadm.ACLOperation(b.Operation), Permission: kmsg.ACLPermissionType(b.Permission)})
+	rule := klammapi.RuleOf(kadm.DescribedACL{Principal: b.Principal, Host: b.Host, Type: kmsg.ACLResourceType(b.Type),
+		Name: b.Name, Pattern: kadm.ACLPattern(b.Kind), Operation: kadm.ACLOperation(b.Operation),
+		Permission: kmsg.ACLPermissionType(b.Permission)})
 	return &rule
 }
 
@@ -190,7 +191,9 @@ func (v Viewer) restrict(key klammapi.ClientKey, s *symptom, out klammapi.Sympto
 	if !v.SeesCluster {
 		out.Denies = nil
 	}
-	sees := map[string]func(string) bool{"topic": v.SeesTopic, "group": v.SeesGroup, "transactional-id": v.SeesTransaction}[s.Resource]
+	sees := map[string]func(string) bool{
+		"topic": v.SeesTopic, "group": v.SeesGroup, "transactional-id": v.SeesTransaction,
+	}[s.Resource]
 	if sees != nil && !sees(s.Subject) && (s.byID || !v.owns(key)) {
 		out.Subject, out.Detail, out.Denies = "", "", nil
 	}

@@ -132,12 +132,13 @@ func (w *watch) noteMetadata(r *wire.Request, resp *kmsg.MetadataResponse) {
 
 // lacksLeader reports whether a topic gives a healthy client a reason to ask again.
 func lacksLeader(t kmsg.MetadataResponseTopic) bool {
-	return t.ErrorCode != 0 || slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
+	isOffline := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }
+	return t.ErrorCode != 0 || slices.ContainsFunc(t.Partitions, isOffline)
 }
 
 func missingTopic(name, host string) occurrence {
-	return occurrence{host: host,
-		SymptomKey: klammapi.SymptomKey{Kind: klammapi.TopicMissing, Cause: klammapi.NoSuchTopic, Resource: "topic", Subject: name}}
+	return occurrence{host: host, SymptomKey: klammapi.SymptomKey{Kind: klammapi.TopicMissing,
+		Cause: klammapi.NoSuchTopic, Resource: "topic", Subject: name}}
 }
 
 func address(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
@@ -168,8 +169,8 @@ func NoteDenial(r *wire.Request, op acl.Operation, t acl.ResourceType, name stri
 	rule := ruleOf(&acl.Binding{Pattern: acl.Pattern{Type: t}, Entry: acl.Entry{Operation: op}})
 	w.fail(r, occurrence{operation: op, resource: t, byID: t == acl.Topic && !namesTopics(r),
 		looking: op == acl.Describe && t != acl.Cluster && slices.Contains(firstRequests, key),
-		SymptomKey: klammapi.SymptomKey{Kind: klammapi.Denied, Cause: klammapi.DeniedByACLs, Resource: rule.Kind, Subject: name,
-			Operation: rule.Operation}})
+		SymptomKey: klammapi.SymptomKey{Kind: klammapi.Denied, Cause: klammapi.DeniedByACLs, Resource: rule.Kind,
+			Subject: name, Operation: rule.Operation}})
 }
 
 // firstRequests are those with which a producer or a consumer begins. They only need DESCRIBE.
@@ -186,8 +187,8 @@ func namesTopics(r *wire.Request) bool {
 	case *kmsg.OffsetCommitRequest:
 		return r.Version < 10
 	case *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatRequest, *kmsg.ListOffsetsRequest,
-		*kmsg.CreateTopicsRequest, *kmsg.CreatePartitionsRequest, *kmsg.AddPartitionsToTxnRequest, *kmsg.DescribeConfigsRequest,
-		*kmsg.DescribeTopicPartitionsRequest:
+		*kmsg.CreateTopicsRequest, *kmsg.CreatePartitionsRequest, *kmsg.AddPartitionsToTxnRequest,
+		*kmsg.DescribeConfigsRequest, *kmsg.DescribeTopicPartitionsRequest:
 		return true
 	}
 	return false
@@ -209,8 +210,9 @@ func (w *watch) noteThrottle(r *wire.Request) {
 		kind = quota.Request
 	}
 	if rate, isLimited := quotas.Limit(kind, who); isLimited && len(r.ClientID) <= nameMax {
-		w.fail(r, occurrence{quota: kind, rate: rate, clientID: r.ClientID,
-			SymptomKey: klammapi.SymptomKey{Kind: klammapi.Throttled, Cause: klammapi.AboveItsQuota, Resource: "quota", Subject: kind.Key()}})
+		key := klammapi.SymptomKey{Kind: klammapi.Throttled, Cause: klammapi.AboveItsQuota, Resource: "quota",
+			Subject: kind.Key()}
+		w.fail(r, occurrence{SymptomKey: key, quota: kind, rate: rate, clientID: r.ClientID})
 	}
 }
 

@@ -39,7 +39,8 @@ func withRig(t *testing.T, test func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		log, store := slog.New(slog.DiscardHandler), memstore.New().Client()
 		r := &rig{t: t, network: wiretest.NewNet(), Registry: New(Options{Topics: metadata.New(log),
-			Config: config.NewDynamic(config.Default()), Quotas: quota.NewClients(quota.DefaultWindows, quota.DefaultWindows, time.Now()),
+			Config: config.NewDynamic(config.Default()), Quotas: quota.NewClients(quota.DefaultWindows,
+				quota.DefaultWindows, time.Now()),
 			Rules: authorizer.New(authorizer.Options{Store: store, Log: log})})}
 		r.check(coord.EnsurePersistentPaths(t.Context(), store))
 		r.check(r.o.Rules.Load(t.Context()))
@@ -82,7 +83,8 @@ func (r *rig) check(err error) {
 }
 
 func (r *rig) dial(listener, clientID string, login wire.LoginFunc) (*wire.ClientConn, error) {
-	conn, err := wire.Dial(r.t.Context(), listener+":1", wire.ClientConfig{Dial: r.network.Dial, ClientID: clientID, Login: login})
+	conn, err := wire.Dial(r.t.Context(), listener+":1",
+		wire.ClientConfig{Dial: r.network.Dial, ClientID: clientID, Login: login})
 	if err == nil {
 		r.t.Cleanup(func() { _ = conn.Close() })
 	}
@@ -130,7 +132,8 @@ func (r *rig) createTopic(name string) {
 }
 
 func (r *rig) clients(v Viewer) []klammapi.Client {
-	return finding.JudgeClients(finding.ClientFacts{Reports: []klammapi.ClientsPage{r.All(klammapi.ClientsQuery{}, v)}, Complete: true}).Clients
+	return finding.JudgeClients(finding.ClientFacts{Reports: []klammapi.ClientsPage{r.All(klammapi.ClientsQuery{}, v)},
+		Complete: true}).Clients
 }
 
 // problems returns a line for each problem, with its next steps.

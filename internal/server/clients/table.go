@@ -63,7 +63,8 @@ func (t *table) get(key klammapi.ClientKey, now moment) *row {
 	if len(t.rows) >= t.most {
 		t.removeLocked(t.victimLocked())
 	}
-	key = klammapi.ClientKey{Principal: strings.Clone(key.Principal), Address: strings.Clone(key.Address), ID: strings.Clone(key.ID)}
+	key = klammapi.ClientKey{Principal: strings.Clone(key.Principal), Address: strings.Clone(key.Address),
+		ID: strings.Clone(key.ID)}
 	r := &row{key: key, firstSeen: now}
 	r.lastSeen.Store(int64(now))
 	t.rows[key], t.byOwner[ownerOf(key)] = r, append(t.byOwner[ownerOf(key)], r)

@@ -20,7 +20,8 @@ func TestAClientThatInventsIDsOnlyDisplacesItself(t *testing.T) {
 	for n := range moment(100) {
 		all.get(klammapi.ClientKey{Principal: "User:flood", ID: fmt.Sprint(n)}, 2*second+n)
 	}
-	if shop, flood := len(all.byOwner["User:shop"]), all.byOwner["User:flood"]; shop != 4 || len(flood) != 6 || flood[0].key.ID != "94" {
+	shop, flood := len(all.byOwner["User:shop"]), all.byOwner["User:flood"]
+	if shop != 4 || len(flood) != 6 || flood[0].key.ID != "94" {
 		t.Errorf("shop has %d rows, and the flood %d from id %s on", shop, len(flood), flood[0].key.ID)
 	}
 }
@@ -62,7 +63,8 @@ func TestFullTablesStayWithin16MiB(t *testing.T) {
 					r.lookups.add("PLAINTEXT", name(i, 60), now)
 				}
 				for i := range symptomsMax + 1 {
-					r.symptoms.add(occurrence{SymptomKey: klammapi.SymptomKey{Subject: name(i, 1000)}, detail: name(i, 1000)}, now)
+					r.symptoms.add(occurrence{SymptomKey: klammapi.SymptomKey{Subject: name(i, 1000)},
+						detail: name(i, 1000)}, now)
 				}
 			}
 		}

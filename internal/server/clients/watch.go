@@ -121,7 +121,8 @@ func (w *watch) introduce(s *seen, now moment) {
 		s.listeners.add(w.conn.Listener(), now, listenersMax, 0)
 	}
 	if name, version := w.conn.ClientSoftware(); name != "unknown" {
-		s.software.add(clip(cmp.Or(softwareNames[name], name)+" "+strings.TrimSuffix(version, "unknown"), 60), now, softwareMax, 0)
+		software := cmp.Or(softwareNames[name], name) + " " + strings.TrimSuffix(version, "unknown")
+		s.software.add(clip(software, 60), now, softwareMax, 0)
 	}
 }
 

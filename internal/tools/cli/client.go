@@ -109,7 +109,8 @@ func checkReported(all klammapi.Clients) error {
 	if all.Known > 0 {
 		return nil
 	}
-	return &ops.Error{Kind: ops.Failed, Text: "no broker has reported its clients", Next: strings.Join(ops.ClientNotes(all), " ")}
+	return &ops.Error{Kind: ops.Failed, Text: "no broker has reported its clients",
+		Next: strings.Join(ops.ClientNotes(all), " ")}
 }
 
 func describeClients(in *input) (*result, error) {

@@ -122,7 +122,8 @@ func ClientsNamed(all []klammapi.Client, name string) ([]klammapi.Client, error)
 	if nearest := spelling.Nearest(name, names); nearest != "" {
 		next = "Did you mean: " + shell.Command("klamm client describe", nearest)
 	}
-	return nil, &Error{Kind: NotFound, Text: fmt.Sprintf("the brokers have seen no client with the user, client id or host %q", name), Next: next}
+	return nil, &Error{Kind: NotFound,
+		Text: fmt.Sprintf("the brokers have seen no client with the user, client id or host %q", name), Next: next}
 }
 
 // isInstanceOf reports whether a client id fits a pattern with *, which needs a fixed part.
@@ -144,14 +145,16 @@ func isInstanceOf(pattern, id string) bool {
 func ClientsOfTopic(all []klammapi.Client, topic string) []klammapi.Client {
 	failsAt := func(p klammapi.Problem) bool { return p.Resource == "topic" && p.Subject == topic }
 	return slices.DeleteFunc(slices.Clone(all), func(c klammapi.Client) bool {
-		return !slices.Contains(c.Writes, topic) && !slices.Contains(c.Reads, topic) && !slices.ContainsFunc(c.Problems, failsAt)
+		uses := slices.Contains(c.Writes, topic) || slices.Contains(c.Reads, topic)
+		return !uses && !slices.ContainsFunc(c.Problems, failsAt)
 	})
 }
 
 // ClientNotes returns sentences about what a list of clients may lack.
 func ClientNotes(all klammapi.Clients) (notes []string) {
 	if all.Known > 0 && all.Known.Duration() < 24*time.Hour {
-		notes = append(notes, fmt.Sprintf("A broker forgets its clients when it restarts. The last one has started %s ago.", all.Known))
+		notes = append(notes,
+			fmt.Sprintf("A broker forgets its clients when it restarts. The last one has started %s ago.", all.Known))
 	} else if all.Known > 0 {
 		notes = append(notes, "These are the clients of the last day.")
 	}
@@ -159,7 +162,8 @@ func ClientNotes(all klammapi.Clients) (notes []string) {
 		notes = append(notes, fmt.Sprintf("No response from broker %s, whose clients may be missing.", all.Silent))
 	}
 	if len(all.Unaware) > 0 {
-		notes = append(notes, fmt.Sprintf("No reports from broker %s: Kafka, and klamm before 0.6.0, do not report clients.", all.Unaware))
+		notes = append(notes,
+			fmt.Sprintf("No reports from broker %s: Kafka, and klamm before 0.6.0, do not report clients.", all.Unaware))
 	}
 	if all.OnlyOwn {
 		notes = append(notes, "Without DESCRIBE on the cluster, you only see the clients of your own user.")

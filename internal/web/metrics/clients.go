@@ -18,7 +18,8 @@ func Clients(clients func() []klammapi.Client) Source {
 					n++
 				}
 			}
-			e.gauge("klamm_client_problems", "applications with a problem at this broker; only a single broker knows of unreachable",
+			e.gauge("klamm_client_problems",
+				"applications with a problem at this broker; only a single broker knows of unreachable",
 				float64(n), "problem", string(kind))
 		}
 	}
