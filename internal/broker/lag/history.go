@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/group"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -24,9 +25,9 @@ const missesMax = 4
 // History keeps the progress of groups in the last hour, so that the console has charts when it is opened. It is safe
 // for concurrent use.
 type History struct {
-	read func(context.Context) (groups []Group, complete bool)
-	list func(context.Context) group.ListResult
-	mu   struct {
+	read   func(context.Context) (groups []Group, complete bool)
+	reader Reader
+	mu     struct {
 		sync.Mutex
 		groups map[string]*progress
 	}
@@ -35,13 +36,40 @@ type History struct {
 // NewHistory returns an empty History.
 func NewHistory(r Reader) *History {
 	read := func(ctx context.Context) ([]Group, bool) { return r.read(ctx, groupsKept, offsetsRead) }
-	return &History{read: read, list: r.list}
+	return &History{read: read, reader: r}
 }
 
 // Run takes samples until ctx ends.
 func (h *History) Run(ctx context.Context) error {
-	wait.Every(ctx, klammapi.TrendEvery, func(time.Time) { h.add(h.read(ctx)) })
+	wait.Every(ctx, klammapi.TrendEvery, func(time.Time) { h.Sample(ctx) })
 	return nil
+}
+
+// Sample takes one sample, which counts as klammapi.TrendEvery.
+func (h *History) Sample(ctx context.Context) {
+	groups, complete := h.read(ctx)
+	if resting := h.resting(groups); len(resting) > 0 {
+		h.reader.inspect(ctx, groups, resting)
+	}
+	h.add(groups, complete)
+}
+
+// resting returns the offsets with a lag that running groups have not changed since the last sample, by the index of
+// the group. Only they are worth a question to their leaders.
+func (h *History) resting(groups []Group) map[int][]klammapi.Position {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	out := map[int][]klammapi.Position{}
+	for i, g := range groups {
+		if p := h.mu.groups[g.Name]; p != nil && g.isWatched() {
+			for _, o := range g.Offsets {
+				if p.rests.needsLook(o) {
+					out[i] = append(out[i], o.position())
+				}
+			}
+		}
+	}
+	return out
 }
 
 // add records the present state of all groups, and forgets the groups that are no longer coordinated here. An
@@ -67,8 +95,8 @@ func (h *History) add(groups []Group, complete bool) {
 	h.mu.groups = present
 }
 
-// Trends returns the groups of a query, and all groups that fall behind. The figures add up all topics of a group, so
-// the client must see the group and each of them.
+// Trends returns the groups of a query, and all groups that fall behind or are stuck. The figures add up all topics of
+// a group, so the client must see the group and each of them.
 func (h *History) Trends(q klammapi.TrendQuery, seesGroup, seesTopic func(string) bool) map[string]klammapi.GroupTrend {
 	slices.Sort(q.Groups)
 	out := map[string]klammapi.GroupTrend{}
@@ -76,10 +104,13 @@ func (h *History) Trends(q klammapi.TrendQuery, seesGroup, seesTopic func(string
 	defer h.mu.Unlock()
 	for name, p := range h.mu.groups {
 		_, asked := slices.BinarySearch(q.Groups, name)
-		if !asked && p.falling == nil || !seesGroup(name) || !p.seenBy(seesTopic) {
+		if !asked && p.falling == nil && len(p.rests.stuck) == 0 || !seesGroup(name) || !p.seenBy(seesTopic) {
 			continue
 		}
-		t := klammapi.GroupTrend{Falling: p.falling}
+		t := klammapi.GroupTrend{Falling: p.falling, Stuck: slices.Clone(p.rests.stuck)}
+		if asked && q.Rates {
+			t.Rests = p.rests.all()
+		}
 		if asked {
 			t.Behind, t.Read, t.Arrive = p.series(q.Rates)
 		}
@@ -93,13 +124,45 @@ func (h *History) Trends(q klammapi.TrendQuery, seesGroup, seesTopic func(string
 func (h *History) AddCommits(ctx context.Context, trends map[string]klammapi.GroupTrend, seesGroup func(string) bool) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	for _, g := range h.list(ctx).Groups {
+	for _, g := range h.reader.list(ctx).Groups {
 		if age := committedOf(g); age > 0 && seesGroup(g.Group) {
 			t := trends[g.Group]
 			t.Committed = age
 			trends[g.Group] = t
 		}
 	}
+}
+
+// DropMoved removes the partitions from a result of Trends that have moved since the last sample, so that the doctor
+// stops offering to skip a record as soon as it is skipped.
+func (h *History) DropMoved(ctx context.Context, trends map[string]klammapi.GroupTrend) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	for name, t := range trends {
+		if len(t.Stuck) == 0 {
+			continue
+		}
+		offsets, _ := offsetsIn(await(ctx, h.reader.ask(group.FetchOffsets{Group: name, All: true})))
+		moved := h.moved(name, offsets)
+		t.Stuck = slices.DeleteFunc(t.Stuck, func(v klammapi.Verdict) bool {
+			return moved[cluster.TopicPartition{Topic: v.Topic, Partition: v.Partition}]
+		})
+		trends[name] = t
+	}
+}
+
+// moved returns the partitions whose offsets differ from those in the last sample of a group.
+func (h *History) moved(name string, offsets []Offset) map[cluster.TopicPartition]bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	moved := map[cluster.TopicPartition]bool{}
+	if p := h.mu.groups[name]; p != nil {
+		for _, o := range offsets {
+			w := p.rests.watches[o.TopicPartition]
+			moved[o.TopicPartition] = w != nil && w.offset != o.Next
+		}
+	}
+	return moved
 }
 
 // Behind returns the groups that had unread records in the last sample, the furthest behind first. It needs the same
@@ -114,7 +177,7 @@ func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []klammapi
 		g := klammapi.Group{Name: name, Members: p.members, Topics: p.topics, Behind: klammapi.Count(p.last.behind)}
 		g.Committed = p.committed
 		if g.IsRunning() {
-			g.Falling = p.falling
+			g.Falling, g.Stuck = p.falling, slices.Clone(p.rests.stuck)
 		}
 		out = append(out, g)
 	}

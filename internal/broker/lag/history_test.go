@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
@@ -17,6 +18,8 @@ import (
 func at(topic string, partition int32, next, end int) Offset {
 	return Offset{cluster.TopicPartition{Topic: topic, Partition: partition}, int64(next), int64(end)}
 }
+
+var chartsOnly = cmpopts.IgnoreFields(klammapi.GroupTrend{}, "Rests")
 
 func all(string) bool { return true }
 
@@ -59,7 +62,7 @@ func TestRatesDoNotJumpWhenThePartitionsChange(t *testing.T) {
 		h.add([]Group{{Name: "g", Offsets: append(other, at("t", 0, 30*i, 60*i))}}, true)
 	}
 	want := klammapi.GroupTrend{Behind: []float64{0, 30, 60, 90, 120}, Read: []float64{1, 1, 1, 1}, Arrive: []float64{2, 2, 2, 2}}
-	if diff := cmp.Diff(want, h.Trends(klammapi.TrendQuery{Groups: []string{"g"}, Rates: true}, all, all)["g"]); diff != "" {
+	if diff := cmp.Diff(want, h.Trends(klammapi.TrendQuery{Groups: []string{"g"}, Rates: true}, all, all)["g"], chartsOnly); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -104,7 +107,7 @@ func TestAGroupKeepsItsHistoryOverAFewIncompleteSamples(t *testing.T) {
 	h.add(nil, false)
 	h.add([]Group{{Name: "g", Offsets: []Offset{at("t", 0, 90, 180)}}}, true)
 	want := klammapi.GroupTrend{Behind: []float64{0, 90, 90, 90}, Read: []float64{1, 1, 1}, Arrive: []float64{2, 2, 2}}
-	if diff := cmp.Diff(want, h.Trends(q, all, all)["g"]); diff != "" {
+	if diff := cmp.Diff(want, h.Trends(q, all, all)["g"], chartsOnly); diff != "" {
 		t.Error(diff)
 	}
 	for misses := 1; misses <= missesMax+1; misses++ {

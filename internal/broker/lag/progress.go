@@ -30,6 +30,10 @@ type progress struct {
 	committed klammapi.Age      // see klammapi.Group
 	missed    int               // samples since last
 	falling   *klammapi.Falling // nil if it keeps up
+	rests     rests
+	// stopped counts the samples in a row without a consumer, and starting those that a consumer still gets to catch up
+	// after a long stop.
+	stopped, starting int
 }
 
 // totals are sums over the partitions whose end is known.
@@ -70,7 +74,22 @@ func (p *progress) add(g Group) {
 	}
 	p.topics, p.last, p.members, p.missed = slices.Clone(topics), now, g.Members, 0
 	p.committed = g.Committed
+	p.rests.add(g)
+	p.noteRunning(g.isRunning())
 	p.falling = p.judge()
+}
+
+// noteRunning keeps the pause of a job from counting as slow reading when it runs again.
+func (p *progress) noteRunning(isRunning bool) {
+	if !isRunning {
+		p.stopped++
+		p.starting = 0
+		return
+	}
+	if p.stopped >= fallsAfter {
+		p.starting = fallsAfter + 1
+	}
+	p.stopped, p.starting = 0, max(p.starting-1, 0)
 }
 
 func lastOf(samples []sample, n int) []sample { return samples[max(len(samples)-n, 0):] }
@@ -85,7 +104,7 @@ func sums(samples []sample) (read, arrive float64) {
 // judge returns nil unless the group has read too little for five minutes, and is more than two minutes behind.
 func (p *progress) judge() *klammapi.Falling {
 	samples, window := p.judged()
-	if len(samples) <= window {
+	if len(samples) <= window || p.starting > 0 {
 		return nil
 	}
 	read, arrive := sums(lastOf(samples, window))
@@ -96,19 +115,25 @@ func (p *progress) judge() *klammapi.Falling {
 	}
 	seconds := float64(window) * klammapi.TrendEvery.Seconds()
 	return &klammapi.Falling{
-		Read: read / seconds, Arrive: arrive / seconds, For: klammapi.Age((time.Duration(p.risingFor()) * klammapi.TrendEvery).Milliseconds()),
+		Read: read / seconds, Arrive: arrive / seconds, For: ageOf(p.risingFor()),
 		Rebalances: int(max(p.samples[len(p.samples)-1].generation-lastOf(p.samples, unstableFor+1)[0].generation, 0)),
 	}
 }
 
 // judged returns the samples that show the group's pace, and how many of the last ones count. Consumers without
-// membership may commit rarely, so their time begins and ends with a commit.
+// membership may commit rarely, and so do members with long rests. Their time begins and ends with a commit.
 func (p *progress) judged() (samples []sample, window int) {
+	sinceCommit := int(p.committed.Duration() / klammapi.TrendEvery)
 	if p.committed == 0 {
-		return p.samples, fallsAfter
+		for sinceCommit < len(p.samples) && p.samples[len(p.samples)-1-sinceCommit].read == 0 {
+			sinceCommit++
+		}
+		if sinceCommit >= 2*p.rests.usual {
+			return p.samples, fallsAfter
+		}
 	}
-	samples = p.samples[:max(len(p.samples)-int(p.committed.Duration()/klammapi.TrendEvery), 0)]
-	for n := fallsAfter; n <= runningFor && n < len(samples); n++ {
+	samples = p.samples[:max(len(p.samples)-sinceCommit, 0)]
+	for n := fallsAfter; n <= max(runningFor, 2*p.rests.usual) && n < len(samples); n++ {
 		if samples[len(samples)-1-n].read > 0 {
 			return samples, n
 		}

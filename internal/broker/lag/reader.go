@@ -1,4 +1,5 @@
-// Package lag measures how far the groups that this broker coordinates are behind, now and in the last hour.
+// Package lag measures how far the groups that this broker coordinates are behind, now and in the last hour, and
+// notices the partitions in which they are stuck.
 package lag
 
 import (
@@ -42,6 +43,11 @@ type Group struct {
 	Members    int
 	Committed  klammapi.Age // see klammapi.Group
 	Offsets    []Offset
+	Type       group.Type
+
+	// Only a History sets these, and only for groups with an offset that rests.
+	owners map[cluster.TopicPartition]string // the ids of the members; nil if unknown
+	ahead  map[klammapi.Position]*klammapi.Ahead
 }
 
 // Offset is the position of a group in one partition.
@@ -49,6 +55,10 @@ type Offset struct {
 	cluster.TopicPartition
 	Next int64 // committed; for a share group, End less the records that are not done
 	End  int64 // -1 if unknown
+}
+
+func (o Offset) position() klammapi.Position {
+	return klammapi.Position{Topic: o.Topic, Partition: o.Partition, Offset: o.Next}
 }
 
 // Read returns those of the first groupsMax groups, by name, that have offsets. It skips groups whose offsets would
@@ -91,19 +101,25 @@ func (r Reader) offsets(ctx context.Context, groupsMax, offsetsMax int) (groups 
 	list := r.list(ctx)
 	listed := list.Groups[:min(len(list.Groups), groupsMax)]
 	// All groups are asked at once, because each request waits for those of clients.
-	answers := make([]chan any, len(listed))
+	answers := make([]<-chan any, len(listed))
 	for i, g := range listed {
-		answers[i] = make(chan any, 1)
-		r.Groups.Ask("", offsetsRequest(g), func(v any) { answers[i] <- v })
+		answers[i] = r.ask(offsetsRequest(g))
 	}
 	for i, g := range listed {
 		if offsets, lags := offsetsIn(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
-			groups = append(groups, Group{g.Group, g.Generation, g.Members, committedOf(g), offsets})
+			groups = append(groups, Group{Name: g.Group, Generation: g.Generation, Members: g.Members,
+				Committed: committedOf(g), Offsets: offsets, Type: g.Type})
 			undone = append(undone, lags)
 			offsetsMax -= len(offsets)
 		}
 	}
 	return groups, undone, ctx.Err() == nil && list.Err == cluster.None
+}
+
+func (r Reader) ask(request group.Request) <-chan any {
+	answer := make(chan any, 1)
+	r.Groups.Ask("", request, func(v any) { answer <- v })
+	return answer
 }
 
 func (r Reader) list(ctx context.Context) group.ListResult {

@@ -2,6 +2,7 @@ package finding
 
 import (
 	"fmt"
+	"slices"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
@@ -18,17 +19,59 @@ func (s State) groupFindings() (out []Finding) {
 				Means: fmt.Sprintf("%s records wait in %s.", g.Behind, g.SomeTopics()), Ends: "It ends when the group's consumers run again, or the group is deleted.",
 				Next: shell.Command("klamm group describe", g.Name)})
 		}
+		stuck := stuckFindings(g)
+		out = append(out, stuck...)
 		if f := g.Falling; f != nil {
+			means := f.Why(g.Members)
+			if len(stuck) > 0 { // more members would not help
+				means = g.Stuck[0].String() + "."
+			}
 			behind := klammapi.Plural(int(g.Behind), "record")
 			if g.Age > 0 {
 				behind = g.Age.String()
 			}
 			out = append(out, Finding{Code: "group-falls-behind", Severity: Warning, Subject: "group " + g.Name, What: fmt.Sprintf("The consumer lag of group %s is %s, and growing.", g.Name, behind),
-				Means: f.Why(g.Members), Ends: "It ends when the group reads faster, or when fewer records arrive.",
+				Means: means, Ends: "It ends when the group reads faster, or when fewer records arrive.",
 				Next: shell.Command("klamm group describe", g.Name)})
 		}
 	}
 	return out
+}
+
+// stuckFindings reports the record at which a group has stood longest, and the oldest transaction for which it waits.
+func stuckFindings(g klammapi.Group) (out []Finding) {
+	describe := shell.Command("klamm group describe", g.Name)
+	if v, what, ok := firstStuck(g, klammapi.StandsAtRecord); ok {
+		skip := "Repair the consumer, or skip the record: "
+		if g.Members == 0 {
+			skip = "Repair the consumer, or stop it and skip the record: "
+		}
+		out = append(out, Finding{Code: "group-stuck", Severity: Warning, Subject: "group " + g.Name,
+			What: "Group " + g.Name + " is stuck: " + what, Means: v.Means(),
+			Ends: skip + v.SkipCommand(g.Name, g.Members > 0), Next: v.ShowCommand()})
+	}
+	if v, what, ok := firstStuck(g, klammapi.WaitsForTransaction); ok {
+		f := Finding{Code: "group-waits-for-transaction", Severity: Warning, Subject: "group " + g.Name,
+			What: "Group " + g.Name + " is held up: " + what, Means: v.Means(),
+			Ends: "It ends when the transaction is committed, is aborted, or times out.", Next: describe}
+		if v.Transaction.ID != "" {
+			f.Next = v.ShowCommand()
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+// firstStuck returns the first stuck partition with a motion, and a text about it that counts the others.
+func firstStuck(g klammapi.Group, m klammapi.Motion) (first klammapi.Verdict, text string, ok bool) {
+	all := slices.DeleteFunc(slices.Clone(g.Stuck), func(v klammapi.Verdict) bool { return v.Motion != m })
+	switch len(all) {
+	case 0:
+		return first, "", false
+	case 1:
+		return all[0], all[0].String() + ".", true
+	}
+	return all[0], fmt.Sprintf("%s, one of %d such partitions.", all[0], len(all)), true
 }
 
 // rangeFindings reports the offsets of a group that their logs do not have.

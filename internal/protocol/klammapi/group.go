@@ -21,6 +21,8 @@ type Group struct {
 	End  Count `json:"end"`
 	// Falling is nil unless the group is running and falls behind.
 	Falling *Falling `json:"falling,omitempty"`
+	// Stuck has the partitions that are stuck, the longest first.
+	Stuck []Verdict `json:"stuck,omitempty"`
 	// Committed is the age of the last commit of a group without members, up to RunningFor. Otherwise it is 0.
 	Committed Age `json:"committedMs,omitempty"`
 	OutOfRange
@@ -71,7 +73,7 @@ const TrendEvery = 30 * time.Second
 // TrendQuery selects the groups whose charts are wanted.
 type TrendQuery struct {
 	Groups []string `json:"groups"`
-	Rates  bool     `json:"rates"` // all values, instead of an outline of Behind
+	Rates  bool     `json:"rates"` // all values, instead of an outline of Behind, and the rests
 }
 
 // GroupTrend is the last hour of a group, oldest first.
@@ -80,8 +82,10 @@ type GroupTrend struct {
 	Read    []float64 `json:"read,omitempty"`   // records a second, like Arrive
 	Arrive  []float64 `json:"arrive,omitempty"`
 	Falling *Falling  `json:"falling,omitempty"` // nil if it keeps up
-	// Committed is as in Group.
-	Committed Age `json:"committedMs,omitempty"`
+	// Committed and Stuck are as in Group.
+	Committed Age       `json:"committedMs,omitempty"`
+	Stuck     []Verdict `json:"stuck,omitempty"`
+	Rests     []Rest    `json:"rests,omitempty"`
 }
 
 // Falling describes a group that has read less than was written for some minutes.
@@ -100,7 +104,7 @@ func (f *Falling) Why(members int) string {
 	case f.Rebalances > manyRebalances:
 		return fmt.Sprintf("It has rebalanced %d times in ten minutes. Its members may restart, or take longer than max.poll.interval.ms for their records.", f.Rebalances)
 	case f.Read == 0:
-		return fmt.Sprintf("Its members have committed nothing for five minutes, while %s records a second arrive. They may be unable to process one record.", Decimal(f.Arrive))
+		return fmt.Sprintf("Its members have committed nothing for five minutes, while %s records a second arrive.", Decimal(f.Arrive))
 	}
 	return fmt.Sprintf("Its members read %s records a second; %s arrive. At their pace it takes %s to keep up.", Decimal(f.Read), Decimal(f.Arrive),
 		Plural(int(math.Ceil(float64(members)*f.Arrive/f.Read)), "member"))

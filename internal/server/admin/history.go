@@ -147,6 +147,7 @@ func (s *Server) groupTrends(r *request) (any, error) {
 	}
 	trends := s.Trends.Trends(q, r.SeesGroup, r.Sees)
 	s.Trends.AddCommits(r, trends, r.SeesGroup)
+	s.Trends.DropMoved(r, trends)
 	return trends, nil
 }
 

@@ -73,6 +73,7 @@ var requests = []row{
 	{kafka, "/storage", describesCluster, (*Server).storage, "log dirs and largest partitions"},
 	{kafka, "/sizes", describesCluster, (*Server).ledSizes, "the bytes of the topics that are led here"},
 	{kafka, "/ages", anyClient, (*Server).ages, "the ages of records"},
+	{kafka, klammapi.AheadPath, anyClient, (*Server).ahead, "the record or the open transaction after offsets"},
 	{kafka, klammapi.RecordCountsPath, anyClient, (*Server).recordCounts, "the numbers of records between offsets"},
 	{web, "/transactions/open", anyClient, (*Server).openTransactions, "the transactions for which consumers wait"},
 

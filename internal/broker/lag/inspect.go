@@ -1,0 +1,108 @@
+package lag
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/consumer"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+)
+
+// inspect adds to groups what is ahead of their resting offsets, and who has their partitions. The keys of resting are
+// indexes of groups. What is not answered in time stays unknown.
+func (r Reader) inspect(ctx context.Context, groups []Group, resting map[int][]klammapi.Position) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	descriptions := map[int]<-chan any{}
+	var positions []klammapi.Position
+	for _, i := range slices.Sorted(maps.Keys(resting)) {
+		positions = append(positions, resting[i]...)
+		switch g := groups[i]; {
+		case g.Members == 0:
+		case g.Type == group.Consumer:
+			descriptions[i] = r.ask(consumer.Describe{Group: g.Name})
+		default:
+			descriptions[i] = r.ask(group.Describe{Group: g.Name})
+		}
+	}
+	ahead := r.ahead(ctx, positions)
+	for i, own := range resting {
+		groups[i].ahead = make(map[klammapi.Position]*klammapi.Ahead, len(own))
+		for _, p := range own {
+			groups[i].ahead[p] = ahead[p]
+		}
+		if description, isAsked := descriptions[i]; isAsked {
+			groups[i].owners = ownersIn(await(ctx, description))
+		}
+	}
+}
+
+// ownersIn returns the member of each partition in the description of a group, or nil if it does not show them.
+func ownersIn(description any) map[cluster.TopicPartition]string {
+	owners := map[cluster.TopicPartition]string{}
+	add := func(member, topic string, partitions []int32) {
+		for _, p := range partitions {
+			owners[cluster.TopicPartition{Topic: topic, Partition: p}] = member
+		}
+	}
+	switch d := description.(type) {
+	case consumer.Description:
+		for _, m := range d.Members {
+			for _, t := range m.Assigned {
+				add(m.MemberID, t.Name, t.Partitions)
+			}
+		}
+	case group.Description:
+		for _, m := range d.Members {
+			var assignment kmsg.ConsumerMemberAssignment
+			if d.ProtocolType != "consumer" || assignment.ReadFrom(m.Assignment) != nil {
+				continue
+			}
+			for _, t := range assignment.Topics {
+				add(m.MemberID, t.Topic, t.Partitions)
+			}
+		}
+	}
+	if len(owners) == 0 {
+		return nil
+	}
+	return owners
+}
+
+// ahead asks all leaders at once, so that a silent one does not use up the time of the others.
+func (r Reader) ahead(ctx context.Context, positions []klammapi.Position) map[klammapi.Position]*klammapi.Ahead {
+	byLeader, image := map[cluster.BrokerID][]klammapi.Position{}, r.Topics.Image()
+	for _, at := range positions {
+		p, ok := image.Partition(cluster.TopicPartition{Topic: at.Topic, Partition: at.Partition})
+		if ok && p.Leader != cluster.NoBroker {
+			byLeader[p.Leader] = append(byLeader[p.Leader], at)
+		}
+	}
+	out, mu := map[klammapi.Position]*klammapi.Ahead{}, sync.Mutex{}
+	var all sync.WaitGroup
+	for leader, led := range byLeader {
+		all.Go(func() {
+			client := r.Peers.NewClient()
+			defer client.Close()
+			for some := range slices.Chunk(led, klammapi.PositionsMax) {
+				var found []*klammapi.Ahead
+				if client.Call(ctx, leader, klammapi.AheadPath, some, &found) != nil || len(found) != len(some) {
+					return
+				}
+				mu.Lock()
+				for i, at := range some {
+					out[at] = found[i]
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	all.Wait()
+	return out
+}
