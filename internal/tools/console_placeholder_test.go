@@ -33,7 +33,7 @@ var latePages = map[string]latePage{
 	"/topics/orders?tab=partitions": {[]string{"leads partition 1"}, []string{`<td class="n">-</td>`}},
 	"/topics/orders?tab=groups":     {[]string{"<h1>orders"}, []string{"No group has read"}},
 	"/groups":                       {[]string{"<h1>Consumer groups"}, []string{"No groups", "0 groups"}},
-	"/groups/billing":               {[]string{">billing</h2>"}, []string{"No groups", "no offsets"}},
+	"/groups/billing":               {[]string{">billing</h1>"}, []string{"No groups", "no offsets"}},
 	"/deletions":                    {[]string{"Nothing is being deleted", " full, "}, []string{">not known<", "no refused deletion"}},
 	"/controller":                   {[]string{"Broker 1 is the controller", "longest wait"}, []string{"No change since", "No broker has left"}},
 	"/moves":                        {[]string{"No partition is being reassigned"}, nil},

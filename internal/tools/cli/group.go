@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -45,9 +46,7 @@ func showGroup(in *input) (*result, error) {
 		head += " (" + kind + ")"
 	}
 	r := &result{data: g, head: []string{head}, rows: g.Offsets}
-	if why := g.Why(); why != "" {
-		r.head = append(r.head, "  why       "+why)
-	}
+	r.head = append(r.head, in.groupReasons(g)...)
 	if g.SettingsError != "" {
 		r.head = append(r.head, "  settings  unknown: "+g.SettingsError)
 	}
@@ -64,6 +63,42 @@ func showGroup(in *input) (*result, error) {
 		r.rows = rows
 	}
 	return r, nil
+}
+
+// groupReasons returns the lines that say why a group is behind. A pipe gets at most one, as programs expect, and the
+// others go to the standard error.
+func (in *input) groupReasons(g *ops.GroupReport) (lines []string) {
+	if why := g.Why(); why != "" {
+		lines = append(lines, "  why       "+why)
+	}
+	var explained klammapi.Motion
+	for _, h := range g.Holdups {
+		why := "  why       " + h.String() + "."
+		if h.Motion != explained {
+			why, explained = why+" "+h.Means(), h.Motion
+		}
+		lines = append(lines, why, "            Show it: "+h.ShowCommand())
+		switch {
+		case h.NotLive != "":
+			lines = append(lines, "            The group cannot be reset while it runs, because "+h.NotLive+".",
+				"            Stop its consumers, and skip it: "+h.Skip)
+		case h.Skip != "":
+			lines = append(lines, "            Skip it: "+h.Skip)
+		}
+	}
+	if g.MoreHoldups > 0 {
+		lines = append(lines, fmt.Sprintf("            And %s, which -o json shows.",
+			ops.Plural(g.MoreHoldups, "more partition")))
+	}
+	if in.Terminal || len(lines) == 0 {
+		return lines
+	}
+	if in.output != "json" && in.output != "yaml" && in.output != "name" {
+		for _, line := range lines[1:] {
+			in.note("%s", strings.TrimSpace(line))
+		}
+	}
+	return lines[:1]
 }
 
 // deliverySettings explain the columns of a shareRow, so they are shown even if they have their defaults.

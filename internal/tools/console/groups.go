@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,14 +22,13 @@ type groupsPage struct {
 	Sort   string // "name", or "" for the furthest behind first
 	More   int
 	Lead   string
-	Open   string       // the name of the open group; "" for none
-	Group  *groupDetail // the open group
+	Open   string // the name of the group that the page shows in place of the list, or ""
+	Group  *groupDetail
 }
 
 type groupRow struct {
 	ops.Group
 	Trend ops.GroupTrend
-	Open  bool
 }
 
 type groupDetail struct {
@@ -38,6 +38,18 @@ type groupDetail struct {
 	Most   ops.Count    // the largest number of records behind in one partition
 	Spread string       // how the unread records are spread over the partitions
 	Moves  []offsetMove // the latest first
+}
+
+// RecordAddress returns the page that begins with the record that waits.
+func (groupDetail) RecordAddress(v klammapi.Verdict) string {
+	return fmt.Sprintf("%s?partition=%d&offset=%d", topicAddress(v.Topic), v.Partition, v.Offset)
+}
+
+// SkipAddress returns the preview of the reset that skips the record at which the group stands.
+func (g groupDetail) SkipAddress(v klammapi.Verdict) string {
+	after := klammapi.Offsets{}
+	after.Add(v.Topic, v.Partition, v.Offset+1)
+	return groupAddress(g.Name) + "/seek?to=" + url.QueryEscape(after.String())
 }
 
 // offsetMove is a past change of a group's offsets.
@@ -61,27 +73,24 @@ func offsetMoves(all []klammapi.Change, group string, now time.Time) (out []offs
 	return out
 }
 
-func groups(r *request) builder { return r.groupsWith("") }
-
-func group(r *request) builder { return r.groupsWith(r.path("group")) }
-
-// groupsWith returns the list of groups, with the details of one of them; "" for none.
-func (r *request) groupsWith(name string) builder {
-	asked := groupsPage{Filter: r.query("filter"), Sort: r.query("sort"), Open: name}
+func groups(r *request) builder {
+	asked := groupsPage{Filter: r.query("filter"), Sort: r.query("sort")}
 	list := begin(r, "groups", func() (groupsPage, error) { return asked.withList(r) })
-	if name == "" {
-		return func() (any, error) { return list.or(asked), list.failure() }
-	}
+	return func() (any, error) { return list.or(asked), list.failure() }
+}
+
+func group(r *request) builder {
+	name := r.path("group")
 	report := begin(r, "group", func() (*ops.GroupReport, error) { return r.client.DescribeGroup(r, name) })
 	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: "group"}) // the page is useful without them
 	return func() (any, error) {
-		p, now := list.or(asked), r.o.Now()
+		p, now := groupsPage{Open: name}, r.o.Now()
 		if open, err := report.get(); err == nil {
 			p.Group = &groupDetail{GroupReport: open, Now: now,
 				Since: now.Add(-time.Duration(len(open.Trend.Read)) * klammapi.TrendEvery),
 				Most:  open.Furthest().Behind, Spread: spread(open), Moves: offsetMoves(changes.value(), name, now)}
 		}
-		return p, cmp.Or(report.failure(), list.failure())
+		return p, report.failure()
 	}
 }
 
@@ -93,7 +102,7 @@ func (p groupsPage) withList(r *request) (groupsPage, error) {
 	}
 	for _, g := range all {
 		if strings.Contains(strings.ToLower(g.Name+" "+strings.Join(g.Topics, " ")), strings.ToLower(p.Filter)) {
-			p.Groups = append(p.Groups, groupRow{Group: g, Open: g.Name == p.Open})
+			p.Groups = append(p.Groups, groupRow{Group: g})
 		}
 	}
 	if p.Sort == "name" {
@@ -122,15 +131,21 @@ func (r *request) addTrends(rows []groupRow) {
 
 // groupsSentence counts the groups, and those with a problem.
 func groupsSentence(all []ops.Group) string {
-	falling, idle := 0, 0
+	stuck, falling, idle := 0, 0, 0
 	for _, g := range all {
-		if g.Falling != nil {
+		switch {
+		case len(g.Stuck) > 0:
+			stuck++
+		case g.Falling != nil:
 			falling++
-		} else if g.Behind > 0 && !g.IsRunning() {
+		case g.Behind > 0 && !g.IsRunning():
 			idle++
 		}
 	}
 	text := ops.Plural(len(all), "group") + "."
+	if stuck > 0 {
+		text += " " + counted(stuck, "is", "are") + " stuck."
+	}
 	if falling > 0 {
 		text += " " + counted(falling, "has", "have") + " a growing lag."
 	}
@@ -147,7 +162,7 @@ func spread(g *ops.GroupReport) string {
 	case n < 3 || g.Behind < 10*n:
 		return ""
 	case most.Behind*2 > g.Behind:
-		return fmt.Sprintf("partition %d of %s has most of it", most.Partition, most.Topic)
+		return fmt.Sprintf("partition %d of %s has most of the lag", most.Partition, most.Topic)
 	case most.Behind*n < 2*g.Behind:
 		return "spread evenly: no hot partition"
 	}
@@ -180,7 +195,7 @@ type seekPage struct {
 	Group, To string
 	Steps     []ops.SeekStep
 	Members   int
-	Skipped   ops.Count
+	Skipped   klammapi.RecordCount
 	Command   string
 	Note      string // how To was understood
 
@@ -216,11 +231,14 @@ func seekPreview(r *request) (any, error) {
 		_, after := ops.LiveOffsets(steps)
 		p.LiveTo = after.String()
 	}
+	var skipped []klammapi.OffsetRange
 	for _, s := range steps {
 		if s.Was >= 0 {
-			p.Skipped += max(s.Next-s.Was, 0)
+			skipped = append(skipped,
+				klammapi.OffsetRange{Topic: s.Topic, Partition: s.Partition, From: int64(s.Was), To: int64(s.Next)})
 		}
 	}
+	p.Skipped = r.client.CountRecords(r, skipped)
 	return p, err
 }
 

@@ -20,19 +20,22 @@ func (c *Client) Trends(ctx context.Context, groups []Group, rates bool) map[str
 	return c.askTrends(ctx, groups, q)
 }
 
-// addFalling marks the groups that fall behind, and those with a lag that run without members.
+// addFalling marks the groups that fall behind or are stuck, and those with a lag that run without members.
 func (c *Client) addFalling(ctx context.Context, groups []Group) {
 	cannotFall := func(g Group) bool { return g.Behind <= 0 }
 	trends := c.askTrends(ctx, slices.DeleteFunc(slices.Clone(groups), cannotFall), TrendQuery{})
+	var stuck []klammapi.Verdict
 	for i, g := range groups {
 		if cannotFall(g) {
 			continue
 		}
 		groups[i].Committed = trends[g.Name].Committed
 		if groups[i].IsRunning() {
-			groups[i].Falling = trends[g.Name].Falling
+			groups[i].Falling, groups[i].Stuck = trends[g.Name].Falling, trends[g.Name].Stuck
+			stuck = append(stuck, groups[i].Stuck...)
 		}
 	}
+	c.nameTransactions(ctx, stuck)
 }
 
 // askTrends sends a query to the coordinators of some groups.

@@ -65,6 +65,10 @@ type GroupReport struct {
 	Deliveries    *klammapi.Deliveries `json:"deliveries,omitempty"`    // the totals of a share group
 	Settings      []Setting            `json:"settings,omitempty"`      // those that apply to its type
 	SettingsError string               `json:"settingsError,omitempty"` // why they are unknown
+	Holdups       []Holdup             `json:"-"`                       // the gravest first
+	MoreHoldups   int                  `json:"-"`
+
+	hasAssignments bool // its members show their partitions
 }
 
 // Member is a member of a group.
@@ -157,6 +161,7 @@ type GroupOffset struct {
 	Member    string `json:"member,omitempty" col:"MEMBER,drop=1"`
 
 	Deliveries *klammapi.Deliveries `json:"deliveries,omitempty"` // only in share groups
+	Verdict    *klammapi.Verdict    `json:"verdict,omitempty"`    // only from DescribeGroup, and not in share groups
 }
 
 // Group reports on one group.
@@ -168,6 +173,7 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 	r := &GroupReport{Name: name, Type: string(l.Type), State: strings.ToLower(l.State), Protocol: l.Assignor, Coordinator: l.Coordinator.NodeID, Members: len(l.Members),
 		Offsets: []GroupOffset{}, Consumers: membersOf(l), Behind: totalBehind(l.lag)}
 	ages, owners := c.agesOf(ctx, unread(l.lag)), ownersOf(l.Members)
+	r.hasAssignments = len(owners) > 0
 	var removed []klammapi.OffsetRange
 	for _, p := range l.lag.Sorted() {
 		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: Count(p.Commit.At), End: -1, Behind: Count(p.Lag), Age: ages[nextOf(p)]}
@@ -186,7 +192,8 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 	return r, nil
 }
 
-// DescribeGroup is Group with the group's settings, a running reset, and the deliveries of a share group.
+// DescribeGroup is Group with the group's settings, a running reset, and a verdict on each partition or the
+// deliveries of a share group.
 func (c *Client) DescribeGroup(ctx context.Context, name string) (*GroupReport, error) {
 	g, err := c.Group(ctx, name)
 	if err != nil {
@@ -195,7 +202,10 @@ func (c *Client) DescribeGroup(ctx context.Context, name string) (*GroupReport, 
 	isShare := g.Type == string(groups.Share)
 	if isShare {
 		c.addDeliveries(ctx, g)
-	} else if g.Members > 0 {
+	} else {
+		c.addVerdicts(ctx, g)
+	}
+	if !isShare && g.Members > 0 {
 		c.addReset(ctx, g)
 	}
 	if g.Kind() == "" { // the members of a classic group bring their own settings
@@ -225,29 +235,30 @@ func (g *GroupReport) Furthest() (most GroupOffset) {
 	return most
 }
 
-// Why returns the likely reason why the group is behind or out of range, or "" if there is no sign of one.
+// Why returns the reason why the group is behind or out of range, apart from its Holdups. It returns "" if there is no
+// sign of one.
 func (g *GroupReport) Why() string {
-	switch most := g.Furthest(); {
+	switch {
 	case g.Reset != nil:
 		return "A reset of its offsets waits for " + g.Reset.WaitsFor() + "."
 	case g.Beyond > 0:
 		return "An offset is after the end of its partition, which has lost records or was created again."
 	case g.Missed > 0:
 		return fmt.Sprintf("It has missed up to %s, which the retention or a client has removed.", Plural(int(g.Missed), "record"))
-	case g.Behind <= 0:
+	case g.Behind <= 0, len(g.Holdups) > 0 && g.Holdups[0].IsStuck():
 		return ""
 	case g.Members == 0 && g.Trend.Committed == 0:
 		return "It has no members. Start its consumers."
-	case g.Members == 0 && g.Trend.Falling == nil:
-		return fmt.Sprintf("It has no members. A consumer with assign() or an offset reset committed %s ago.", g.Trend.Committed)
-	case (strings.Contains(g.State, "rebalance") || g.State == "assigning" || g.State == "reconciling") && g.Trend.Falling == nil:
-		return "Its members are being assigned new partitions. They continue in a moment."
-	case len(g.Offsets) > 2 && most.Behind*2 > g.Behind && most.Behind > 1000:
-		return fmt.Sprintf("More than half of it is in partition %d of %s. Possible causes are many records with the same key, or one slow member.", most.Partition, most.Topic)
 	case g.Trend.Falling != nil:
 		return g.Trend.Falling.Why(g.Members)
+	case g.Members == 0:
+		return fmt.Sprintf("It has no members. A consumer with assign() or an offset reset committed %s ago.", g.Trend.Committed)
+	case g.isRebalancing():
+		return "Its members are being assigned new partitions. They continue in a moment."
+	case len(g.Holdups) > 0:
+		return ""
 	}
-	return ""
+	return g.whyUnjudged()
 }
 
 func deref(s *string) string {

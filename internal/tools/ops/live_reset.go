@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,9 +45,20 @@ func whyNotLive(g groups.Group) string {
 	return ""
 }
 
+const notLiveBecause = " cannot be reset while it runs, because "
+
 func notLive(group, reason, next string) error {
-	return &Error{Kind: Failed, Text: fmt.Sprintf("group %s cannot be reset while it runs, because %s", group, reason),
-		Next: next, Cause: errFinal}
+	return &Error{Kind: Failed, Text: "group " + group + notLiveBecause + reason, Next: next, Cause: errFinal}
+}
+
+// reasonNotLive returns the reason in an error of notLive, or "" for any other.
+func reasonNotLive(err error) string {
+	refusal, ok := errors.AsType[*Error](err)
+	if !ok {
+		return ""
+	}
+	_, reason, _ := strings.Cut(refusal.Text, notLiveBecause)
+	return reason
 }
 
 // hasMembers returns the refusal of a reset that is not live.
