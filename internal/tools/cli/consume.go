@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/base/textfile"
 	"klamm/internal/tools/ops"
 )
 
@@ -22,7 +21,11 @@ With --group it runs until Ctrl-C or --max-messages, and commits or accepts the 
 members do not get those, even if a program such as head discards them. A new group begins with the oldest record, and
 a share group at its share.auto.offset.reset.
 
---filter is an expression over key, value, headers, partition, offset, time and the fields of a JSON value.
+--filter is a word that the key or the value contains, or an expression over key, value, headers, partition, offset,
+time and the fields of a JSON value. A field that no record has is named on the standard error. --last takes the newest
+records that --key and --until leave, and --filter then checks those.
+
+On a terminal, records of aborted and open transactions have a mark.
 
 --format takes kcat's letters: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T time in
 milliseconds, %K and %S length of key and value, \n newline.
@@ -34,20 +37,15 @@ func consumeCommand() Command {
 	return Command{Path: "consume", Args: "TOPIC", Min: 1, Max: 1, Long: consumeLong,
 		Short: "Read records from a topic, alone or as a member of a group",
 		Example: "klamm consume orders --from-beginning --max-messages 10\n" +
-			"klamm consume orders --since 13:00 --filter 'total > 100' -o json\nklamm consume orders --last 10 --follow",
+			"klamm consume orders --since 13:00 --filter 'total > 100' -o json\nklamm consume orders --last 10 --follow\n" +
+			"klamm consume orders --key c-7 --until 14:00 --filter Osaka",
 		Complete: topicNames, Untimed: true, Single: true, Run: consume,
 		Flags: func(f *pflag.FlagSet) {
 			f.Bool("from-beginning", false, "begin with the oldest record, also with --follow")
-			f.IntP("last", "n", 0, "the newest N records of the topic, by time")
-			f.String("since", "", "records from this time on: 13:00, yesterday, 2h")
-			f.String("offset", "", "from this offset in each partition, or earliest or latest")
-			f.IntP("partition", "p", -1, "only this partition")
+			selectionFlags(f)
 			f.BoolP("follow", "f", false, "continue with new records until Ctrl-C; without other options only new ones")
-			f.Int("max-messages", 0, "stop after this many records")
-			alias(f, "max-messages", "num", "limit")
 			f.StringP("group", "g", "", "join this group")
 			f.String("group-type", "", "classic, consumer or share (default: that of the group, or classic)")
-			f.String("filter", "", "only records for which this expression is true")
 			f.String("format", "", "text for each record")
 			f.String("registry", "", "show Avro and Protobuf as JSON, with the schema registry at this URL")
 			f.Bool("read-committed", false, "leave out records of open and aborted transactions")
@@ -59,36 +57,6 @@ func consumeCommand() Command {
 				return f.Set("read-committed", fmt.Sprint(level == "read_committed"))
 			})
 		}}
-}
-
-// selection returns the records that the options select for a consumer without a group.
-func selection(in *input) (read ops.Read, err error) {
-	read = ops.Read{Topic: in.args[0], Partition: int32(in.num("partition")), Last: in.num("last"), Offset: -1,
-		Follow: in.on("follow"), Committed: in.on("read-committed")}
-	offset := in.str("offset")
-	if in.on("from-beginning") {
-		if others := in.given("offset", "since", "last"); len(others) > 0 {
-			return read, usageNext("Choose one of them.", "--from-beginning and %s are different starts", others[0])
-		}
-		offset = "earliest"
-	}
-	switch offset {
-	case "":
-	case "earliest", "start":
-		read.Offset = 0
-	case "latest", "end":
-		read.Follow = true
-	default:
-		read.Offset, err = textfile.Int(offset, 64)
-		if err != nil || read.Offset < 0 {
-			return read, usage("--offset %s: want a number from 0 on, earliest or latest", shell.Word(offset))
-		}
-	}
-	if since := in.str("since"); since != "" {
-		read.Since, err = parseTime(since, in.Now())
-	}
-	read.New = read.Follow && read.Last == 0 && read.Since.IsZero() && read.Offset < 0
-	return read, err
 }
 
 // rpkConsumeCommand is consume where rpk has it. There -n stands for the first records, and here for the last.
@@ -107,32 +75,41 @@ func consume(in *input) (*result, error) {
 	if len(in.given("group", "group-type")) > 0 {
 		return nil, consumeInGroup(in)
 	}
-	read, err := selection(in)
+	read, filter, err := selection(in, in.on("from-beginning"))
 	if err != nil {
 		return nil, err
+	}
+	read.Follow, read.Committed = read.Follow || in.on("follow"), in.on("read-committed")
+	read.New = read.Follow && read.Last == 0 && read.Since.IsZero() && read.Offset < 0
+	if read.Follow && !filter.Until.IsZero() {
+		return nil, usageNext("Choose one of them.", "--until does not go with --follow or --offset latest, which have no end")
 	}
 	skipped := 0
 	read.Skipped = func(int32) { skipped++ }
-	keep, err := filter(in.str("filter"))
-	if err != nil {
-		return nil, err
-	}
 	decoder, err := newDecoder(in)
 	if err != nil {
 		return nil, err
 	}
+	if filter.IsNarrowed() {
+		read.Among = func(r *ops.Record) bool { return filter.InScope(decoder.withKey(r)) }
+	}
 	out := bufio.NewWriterSize(in.Stdout, 64<<10)
+	marks := newMarks(in)
 	write, err := recordWriter(in, out)
 	if err != nil {
 		return nil, err
 	}
 	limit, looked, shown := in.num("max-messages"), 0, 0
 	err = in.client.Consume(in, read, func(r *ops.Record) bool {
-		looked++
-		if decoder.decode(r); !keep(r) {
+		decoder.decode(r)
+		matches := filter.Matches(r)
+		if looked++; read.Follow && looked == doubtsAfter {
+			in.noteDoubts(filter)
+		}
+		if !matches {
 			return true
 		}
-		write(r)
+		write(r, marks.of(r))
 		shown++
 		if read.Follow || in.Terminal {
 			if out.Flush() != nil {
@@ -149,30 +126,80 @@ func consume(in *input) (*result, error) {
 			Next: "See the leaders: " + shell.Command("klamm partition list", read.Topic)}
 	}
 	if err == nil && in.Terminal && shown == 0 {
-		in.noteTime(read.Since)
-		if looked > 0 {
-			in.note("No record of %s matches, of %s.", in.args[0], ops.Plural(looked, "record"))
-		} else {
-			in.note("%s has no such records. Wait for new ones with --follow.", in.args[0])
-			in.noteHiddenRecords(read.Topic)
-		}
+		in.noteNoRecord(read, filter, looked)
 	}
+	if !read.Follow || looked < doubtsAfter {
+		in.noteDoubts(filter)
+	}
+	marks.summarize()
 	return nil, err
+}
+
+// doubtsAfter is the number of records after which --follow, which has no end, says what is wrong with the filter.
+const doubtsAfter = 20
+
+func (in *input) noteNoRecord(read ops.Read, filter *ops.Filter, looked int) {
+	in.noteTime(read.Since)
+	in.noteTime(filter.Until)
+	switch {
+	case looked > 0 && read.Last > 0:
+		in.note("No record of %s matches, of the newest %s. Leave out --last to search all.", read.Topic, ops.Plural(looked, "record"))
+	case looked > 0:
+		in.note("No record of %s matches, of %s.", read.Topic, ops.Plural(looked, "record"))
+	case filter.IsNarrowed():
+		in.note("No record of %s matches.", read.Topic)
+	default:
+		in.note("%s has no such records. Wait for new ones with --follow.", read.Topic)
+		in.noteHiddenRecords(read.Topic)
+	}
+}
+
+// marks finds the records that consumers with read_committed do not get. It only does so for a terminal.
+type marks struct {
+	in       *input
+	outcomes *ops.Outcomes // nil if nothing is marked
+	aborted  int
+}
+
+func newMarks(in *input) *marks {
+	if !in.Terminal || in.on("read-committed") {
+		return &marks{}
+	}
+	return &marks{in: in, outcomes: in.client.Outcomes(in.args[0])}
+}
+
+func (m *marks) of(r *ops.Record) ops.Visibility {
+	if m.outcomes == nil {
+		return ops.Visible
+	}
+	v := m.outcomes.Of(m.in, r)
+	if v == ops.Aborted {
+		m.aborted++
+	}
+	return v
+}
+
+// summarize also serves the formats that have no place for a mark.
+func (m *marks) summarize() {
+	if m.aborted > 0 {
+		m.in.note("The output has %s of aborted transactions. --read-committed leaves such records out.", ops.Plural(m.aborted, "record"))
+	}
 }
 
 // membership returns the group that the options name.
 func membership(in *input) (ops.GroupRead, error) {
 	read := ops.GroupRead{Topic: in.args[0], Group: in.str("group"), Type: in.str("group-type"),
 		Limit: in.num("max-messages"), Committed: in.on("read-committed"), FromBeginning: in.on("from-beginning")}
-	switch starts := in.given("last", "since", "offset", "partition"); {
+	starts, filters := in.given("last", "since", "offset", "partition"), in.given("filter", "key", "until")
+	switch {
 	case read.Group == "":
 		return read, usage("--group-type needs --group")
 	case len(starts) > 0:
 		return read, usageNext("To change that: "+shell.Command("klamm group reset-offsets", read.Group),
 			"%s cannot be combined with --group, which continues at its committed offsets", starts[0])
-	case in.flags.Changed("filter"):
+	case len(filters) > 0:
 		return read, usageNext("Filter without a group.",
-			"--filter cannot be combined with --group, which would lose the other records")
+			"%s cannot be combined with --group, which would lose the other records", filters[0])
 	}
 	return read, nil
 }
@@ -194,20 +221,14 @@ func consumeInGroup(in *input) error {
 	if in.Terminal {
 		in.note("Joining group %s. End with Ctrl-C.", read.Group)
 	}
+	marks := newMarks(in)
+	defer marks.summarize()
 	err := in.client.ConsumeInGroup(in, read, func(records []*ops.Record) error {
 		for _, r := range records {
 			decoder.decode(r)
-			write(r)
+			write(r, marks.of(r))
 		}
 		return out.Flush()
 	})
 	return cmp.Or(err, decoder.err())
-}
-
-// filter returns the condition of --filter. Without one it accepts all records.
-func filter(text string) (func(*ops.Record) bool, error) {
-	if text == "" {
-		return func(*ops.Record) bool { return true }, nil
-	}
-	return ops.Filter(text)
 }

@@ -27,19 +27,34 @@ func newDecoder(in *input) (*decoder, error) {
 	return &decoder{in: in, registry: registry}, nil
 }
 
-// decode replaces the key and the value. It reports the first error at once, because --follow does not end.
+// decode is replace for klamm consume. It reports the first error at once, because --follow does not end.
 func (d *decoder) decode(r *ops.Record) {
-	if d.registry == nil {
-		return
-	}
-	var keyErr, valueErr error
-	r.Key, _, keyErr = d.registry.Decode(d.in, schemas.Key(r))
-	r.Value, _, valueErr = d.registry.Decode(d.in, schemas.Value(r))
-	if err := cmp.Or(valueErr, keyErr); err != nil {
+	if err := d.replace(r); err != nil {
 		if d.failed++; d.failed == 1 {
 			d.in.note("Offset %d of partition %d: %s.", r.Offset, r.Partition, shell.Clean(err.Error()))
 		}
 	}
+}
+
+// replace replaces the key and the value, as far as it can decode them.
+func (d *decoder) replace(r *ops.Record) error {
+	if d.registry == nil {
+		return nil
+	}
+	var keyErr, valueErr error
+	r.Key, _, keyErr = d.registry.Decode(d.in, schemas.Key(r))
+	r.Value, _, valueErr = d.registry.Decode(d.in, schemas.Value(r))
+	return cmp.Or(valueErr, keyErr)
+}
+
+// withKey returns a record with its decoded key, and leaves r as it is. A key that cannot be decoded stays.
+func (d *decoder) withKey(r *ops.Record) *ops.Record {
+	if d.registry == nil {
+		return r
+	}
+	decoded := *r
+	decoded.Key, _, _ = d.registry.Decode(d.in, schemas.Key(r))
+	return &decoded
 }
 
 func (d *decoder) err() error {

@@ -32,7 +32,7 @@ func TestRecordsAsJSONReadBack(t *testing.T) {
 	} {
 		out.Reset()
 		write(&ops.Record{Topic: "orders", Partition: 7, Offset: 1 << 60, Timestamp: at, Key: []byte("c-1"), Value: c.value,
-			Headers: []kgo.RecordHeader{{Key: "source", Value: []byte("test")}}})
+			Headers: []kgo.RecordHeader{{Key: "source", Value: []byte("test")}}}, ops.Visible)
 		want := jsonRecord{Topic: "orders", Partition: 7, Offset: 1 << 60, Time: at, Key: "c-1", Value: c.want, Headers: map[string]string{"source": "test"}}
 		want.Tombstone = c.value == nil
 		var got jsonRecord

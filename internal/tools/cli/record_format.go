@@ -87,14 +87,15 @@ func textOrBase64(b []byte) any {
 	return map[string][]byte{"base64": b}
 }
 
-func recordWriter(in *input, w io.Writer) (func(*ops.Record), error) {
+// recordWriter returns the function that prints a record. Only the lines for people show its visibility.
+func recordWriter(in *input, w io.Writer) (func(*ops.Record, ops.Visibility), error) {
 	if format := in.str("format"); format != "" {
 		f, err := kgo.NewRecordFormatter(kcatFormat(format))
 		if err != nil {
 			return nil, usage("--format %q: %v", format, err)
 		}
 		var buf []byte
-		return func(r *ops.Record) {
+		return func(r *ops.Record, _ ops.Visibility) {
 			buf = f.AppendRecord(buf[:0], r)
 			_, _ = w.Write(buf) // the writer keeps its error
 		}, nil
@@ -113,19 +114,22 @@ func recordWriter(in *input, w io.Writer) (func(*ops.Record), error) {
 				return err
 			}
 		}
-		return func(r *ops.Record) {
+		return func(r *ops.Record, _ ops.Visibility) {
 			_ = encode(recordAsJSON(r)) // the writer keeps its error
 		}, nil
 	}
 	if !in.Terminal && in.output == "table" {
 		// Programs need the unchanged values.
-		return func(r *ops.Record) {
+		return func(r *ops.Record, _ ops.Visibility) {
 			_, _ = w.Write(r.Value) // the writer keeps its error
 			_, _ = w.Write([]byte{'\n'})
 		}, nil
 	}
-	return func(r *ops.Record) {
+	return func(r *ops.Record, visibility ops.Visibility) {
 		line := fmt.Sprintf("%s  %d %s  ", r.Timestamp.Local().Format("15:04:05.000 MST"), r.Partition, ops.Count(r.Offset))
+		if visibility != ops.Visible {
+			line += "(" + string(visibility) + ")  "
+		}
 		if len(r.Key) > 0 {
 			line += onTerminal(r.Key) + "  "
 		}

@@ -94,7 +94,7 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (
 	if err != nil {
 		return false, err
 	}
-	keep, err := choice.condition()
+	filter, err := choice.filter()
 	if err != nil {
 		return false, err
 	}
@@ -108,7 +108,7 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (
 	write := func(rec *ops.Record) error {
 		shown := s.decode(ctx, meter, rec, hidden, choice.As)
 		defer meter.Release(shown.memory)
-		if meter.Err() != nil || !keep(&shown.Record) {
+		if meter.Err() != nil || !choice.selects(filter, &shown.Record) {
 			return cmp.Or(meter.Err(), ctx.Err())
 		}
 		memory := lineCopies * ops.MemoryOf(&shown.Record)

@@ -24,6 +24,8 @@ const (
 // recordChoice is the choice of records on the page of a topic, as in its address.
 type recordChoice struct {
 	Filter    string
+	Key       string // "" for any; its parameter is haskey, because key fills the form for a new record
+	Until     string // a time; "" for none
 	From      string // newest, oldest, or a time
 	Offset    string // the first one in each partition; "" for none
 	Part      string // the partition; "" for all
@@ -33,7 +35,7 @@ type recordChoice struct {
 
 func recordChoiceOf(q url.Values) recordChoice {
 	c := recordChoice{Filter: q.Get("filter"), From: cmp.Or(cmp.Or(q["from"]...), "newest"), Offset: strings.TrimSpace(q.Get("offset")), Part: q.Get("partition"), As: q.Get("as")}
-	c.Committed = q.Get("committed")
+	c.Committed, c.Key, c.Until = q.Get("committed"), q.Get("haskey"), q.Get("until")
 	if c.Offset != "" && c.From == "newest" {
 		c.From = "oldest"
 	}
@@ -42,20 +44,41 @@ func recordChoiceOf(q url.Values) recordChoice {
 
 func (c recordChoice) parameters() map[string]string {
 	return map[string]string{"filter": c.Filter, "from": c.From, "offset": c.Offset, "partition": c.Part, "as": c.As,
-		"committed": c.Committed}
+		"committed": c.Committed, "haskey": c.Key, "until": c.Until}
 }
 
-// condition returns the test for the chosen records.
-func (c recordChoice) condition() (func(*ops.Record) bool, error) {
-	matches, err := filterOf(c.Filter)
-	if err != nil || c.Committed == "" {
-		return matches, err
+// filter returns the filter for the chosen text, key and end time.
+func (c recordChoice) filter() (_ *ops.Filter, err error) {
+	s := ops.Search{Text: c.Filter, Bounded: true}
+	if c.Key != "" {
+		s.Key = []byte(c.Key)
 	}
-	return func(rec *ops.Record) bool { return ops.VisibilityOf(rec) == ops.Visible && matches(rec) }, nil
+	if c.Until != "" {
+		if s.Until, err = parseFormTime(c.Until); err != nil {
+			return nil, err
+		}
+	}
+	return ops.NewFilter(s)
 }
+
+// selects reports whether a record is a chosen one.
+func (c recordChoice) selects(filter *ops.Filter, rec *ops.Record) bool {
+	return (c.Committed == "" || ops.VisibilityOf(rec) == ops.Visible) && filter.Matches(rec)
+}
+
+// IsFiltered reports whether the user looks for certain records.
+func (c recordChoice) IsFiltered() bool { return c.Filter != "" || c.Key != "" || c.Until != "" }
 
 // IsSearch reports whether a page may have to pass over many records.
-func (c recordChoice) IsSearch() bool { return c.Filter != "" || c.Committed != "" }
+func (c recordChoice) IsSearch() bool { return c.IsFiltered() || c.Committed != "" }
+
+func parseFormTime(text string) (time.Time, error) {
+	at, err := time.Parse(timeForm, text)
+	if err != nil {
+		return at, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a time", text), Next: "Write a time such as 2026-12-17T14:30."}
+	}
+	return at, nil
+}
 
 // scan returns the scan for the chosen records, without a meter.
 func (c recordChoice) scan(topic string) (*ops.Scan, error) {
@@ -75,9 +98,9 @@ func (c recordChoice) scan(topic string) (*ops.Scan, error) {
 		s.Read.Offset = int64(offset)
 	}
 	if c.From != "newest" && c.From != "oldest" {
-		at, err := time.Parse(timeForm, c.From)
+		at, err := parseFormTime(c.From)
 		if err != nil {
-			return nil, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a time", c.From), Next: "Write a time such as 2026-12-17T14:30."}
+			return nil, err
 		}
 		s.Read.Since = at
 	}
@@ -85,7 +108,7 @@ func (c recordChoice) scan(topic string) (*ops.Scan, error) {
 }
 
 // command returns the command that reads the records of a scan.
-func (c recordChoice) command(s *ops.Scan) string {
+func (c recordChoice) command(s *ops.Scan, until time.Time) string {
 	args := []any{s.Read.Topic}
 	if s.Backward && c.Filter == "" {
 		args = append(args, shell.Option("--last", messagesShown))
@@ -95,8 +118,14 @@ func (c recordChoice) command(s *ops.Scan) string {
 	} else if s.Read.Offset >= 0 {
 		args = append(args, shell.Option("--offset", s.Read.Offset))
 	}
+	if !until.IsZero() {
+		args = append(args, shell.Option("--until", until.Format(time.RFC3339)))
+	}
+	if c.Key != "" {
+		args = append(args, shell.Option("--key", c.Key))
+	}
 	if c.Filter != "" {
-		args = append(args, shell.Option("--filter", expressionOf(c.Filter)))
+		args = append(args, shell.Option("--filter", c.Filter))
 	}
 	if s.Read.Partition >= 0 {
 		args = append(args, shell.Option("--partition", s.Read.Partition))
@@ -110,11 +139,12 @@ func (c recordChoice) command(s *ops.Scan) string {
 // scanProgress is how far the pages of a choice have come, including the present one.
 type scanProgress struct {
 	Checked, Found int
-	Percent        int    // of the offsets
-	Continued      bool   // this is not the first page
-	Next           string // the address of the next page; "" at the end
-	Searching      bool   // the time has ended before the page was full
-	Unread         string // names the partitions that could not be read; "" for none
+	Percent        int      // of the offsets
+	Continued      bool     // this is not the first page
+	Next           string   // the address of the next page; "" at the end
+	Searching      bool     // the time has ended before the page was full
+	Unread         string   // names the partitions that could not be read; "" for none
+	Doubts         []string // see ops.Filter
 }
 
 // placesText returns the places of a scan for an address: the offsets in the order of the partitions, between dots.
@@ -149,29 +179,41 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 	if err != nil {
 		return err
 	}
-	p.Command = p.command(scan)
-	if scan.At, err = parsePlaces(r.query("at"), len(p.Partitions)); err != nil {
+	filter, err := p.filter()
+	if err != nil {
+		p.Command = p.command(scan, time.Time{}) // it may evaluate what the console does not
 		return err
 	}
-	keep, err := p.condition()
-	if err != nil {
+	p.Command = p.command(scan, filter.Until)
+	if scan.At, err = parsePlaces(r.query("at"), len(p.Partitions)); err != nil {
 		return err
 	}
 	if p.Continued = len(scan.At) > 0; p.Continued {
 		p.Checked, _ = strconv.Atoi(r.query("checked")) // they are only shown
 		p.Found, _ = strconv.Atoi(r.query("found"))
+		filter.Recall(r.query("seen"))
 	}
 	hidden, meter := r.hiddenFields(r, r.session, topic), r.client.Meter()
 	defer meter.Close()
 	p.Hidden, scan.Read.Meter, scan.Read.Outline = hidden != nil, meter, p.TopicReport
+	began, before, room := time.Now(), p.Checked, openedTogether
+	goesOn := func() bool {
+		took := time.Since(began)
+		stepEnds := p.IsSearch() && (took >= filterTime || took >= stepTime && p.Checked-before >= stepRecords)
+		return len(p.Messages) < messagesShown && !stepEnds && meter.Err() == nil
+	}
 	if p.IsSearch() {
 		scan.Expected = stepRecords
+		scan.Unwanted = p.unwanted(r, filter, meter, hidden)
+		scan.PassedOver = func(records int) bool {
+			p.Checked += records
+			return goesOn()
+		}
 	}
-	began, before, room := time.Now(), p.Checked, openedTogether
 	err = r.client.Scan(r, scan, func(rec *ops.Record) bool {
 		shown := r.decode(r, meter, rec, hidden, p.As)
 		defer meter.Release(shown.memory)
-		if p.Checked++; keep(&shown.Record) {
+		if p.Checked++; p.selects(filter, &shown.Record) {
 			m := messageOf(shown, max(min(valueOpened, room), valueShown), p.As)
 			if r.o.Changes && !p.Hidden && shown.schema == "" {
 				m.Again = againOf(rec)
@@ -179,21 +221,43 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 			room -= len(m.Pretty)
 			p.Messages, p.Found = append(p.Messages, m), p.Found+1
 		}
-		took := time.Since(began)
-		stepEnds := p.IsSearch() && (took >= filterTime || took >= stepTime && p.Checked-before >= stepRecords)
-		return len(p.Messages) < messagesShown && !stepEnds && meter.Err() == nil
+		return goesOn()
 	})
 	if err = cmp.Or(err, meter.Err()); err != nil {
 		return err
 	}
-	p.Unread = unreadText(scan.Skipped)
+	p.Unread, p.Doubts = unreadText(scan.Skipped), filter.Doubts()
 	if scan.Left > 0 {
 		next := p.parameters()
 		next["at"], next["checked"], next["found"] = placesText(scan.At, len(p.Partitions)), strconv.Itoa(p.Checked), strconv.Itoa(p.Found)
+		if p.IsFiltered() {
+			next["seen"] = filter.Learned()
+		}
 		p.Next, p.Searching = topicAddress(topic)+"?"+queryOf(next), len(p.Messages) < messagesShown
 		p.Percent = min(int(100*float64(scan.All-scan.Left)/float64(scan.All)), 99)
 	}
 	return nil
+}
+
+// unwanted returns Scan.Unwanted for one step of a search. It leaves the further records unjudged when it has seen
+// enough matches for a page, or when the step is over, because a scan cannot stop in the middle of a window.
+func (c recordChoice) unwanted(r *request, filter *ops.Filter, meter *ops.Meter, hidden hiddenFields) func(*ops.Record) bool {
+	began, matches := time.Now(), 0
+	return func(rec *ops.Record) bool {
+		if matches >= messagesShown || time.Since(began) >= filterTime {
+			return false
+		}
+		if r.registry != nil || hidden != nil {
+			shown := r.decode(r, meter, rec, hidden, c.As)
+			defer meter.Release(shown.memory)
+			rec = &shown.Record
+		}
+		if !c.selects(filter, rec) && meter.Err() == nil {
+			return true
+		}
+		matches++
+		return false
+	}
 }
 
 func unreadText(partitions []int32) string {

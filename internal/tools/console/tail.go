@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +31,19 @@ type tail struct {
 	as        string // see recordChoice.As
 	seen      int    // records since the last take
 	kept      []*shownRecord
+}
+
+// matches applies a filter. The lock lets the browser be told its doubts meanwhile.
+func (t *tail) matches(filter *ops.Filter, rec *ops.Record) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return filter.Matches(rec)
+}
+
+func (t *tail) doubts(filter *ops.Filter) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return filter.Doubts()
 }
 
 // add keeps the newest records, so a topic that is written fast needs little memory.
@@ -70,7 +84,8 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "sign in again", http.StatusForbidden)
 		return
 	}
-	keep, err := filterOf(r.URL.Query().Get("filter"))
+	choice := recordChoiceOf(r.URL.Query())
+	filter, err := choice.filter()
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -81,16 +96,15 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.tails.Add(-1)
-	t := &tail{meter: se.client.Meter(), limit: tailShown, as: r.URL.Query().Get("as")}
-	t.committed = r.URL.Query().Get("committed") != ""
+	t := &tail{meter: se.client.Meter(), limit: tailShown, as: choice.As, committed: choice.Committed != ""}
 	defer t.meter.Close()
-	if r.URL.Query().Get("filter") != "" {
+	if choice.Filter != "" || choice.Key != "" {
 		t.limit = tailMatches
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), tailDuration)
 	defer cancel()
 	var failure error
-	ended := background(func() { failure = s.follow(ctx, se, r.PathValue("topic"), t, keep) })
+	ended := background(func() { failure = s.follow(ctx, se, r.PathValue("topic"), t, filter) })
 	defer func() {
 		if cancel(); ended != nil {
 			<-ended
@@ -112,21 +126,21 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 			return
 		case <-tick.C:
 		}
-		if s.sessions.of(r) != se || s.sendTail(events, t) != nil { // the session may have ended
+		if s.sessions.of(r) != se || s.sendTail(events, t, t.doubts(filter)) != nil { // the session may have ended
 			return
 		}
 	}
 }
 
 // follow adds the new records of a topic to a tail, until ctx ends or a read fails.
-func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail, keep func(*ops.Record) bool) error {
+func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail, filter *ops.Filter) error {
 	hidden := s.hiddenFields(ctx, se, topic)
 	var refused error
 	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Committed: t.committed, Meter: t.meter}
 	err := se.client.Consume(ctx, read, func(rec *ops.Record) bool {
 		shown := s.decode(ctx, t.meter, rec, hidden, t.as)
 		defer t.meter.Release(shown.memory)
-		if refused = t.meter.Err(); refused == nil && keep(&shown.Record) {
+		if refused = t.meter.Err(); refused == nil && t.matches(filter, &shown.Record) {
 			refused = t.add(ctx, shown)
 		}
 		return refused == nil
@@ -134,7 +148,7 @@ func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail,
 	return cmp.Or(err, refused)
 }
 
-func (s *Server) sendTail(events *events, t *tail) error {
+func (s *Server) sendTail(events *events, t *tail, doubts []string) error {
 	kept, seen := t.take()
 	defer t.release(kept)
 	var rows bytes.Buffer
@@ -152,5 +166,5 @@ func (s *Server) sendTail(events *events, t *tail) error {
 	if seen > len(kept) {
 		share = fmt.Sprintf("Shows %d of %s new records a second.", len(kept), ops.Count(seen))
 	}
-	return events.send("share", share)
+	return events.send("share", strings.Join(append([]string{share}, doubts...), " "))
 }

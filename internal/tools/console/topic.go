@@ -214,28 +214,6 @@ func (p topicPage) HasJSON() bool {
 	return len(p.Messages) > 0 && !slices.ContainsFunc(p.Messages, func(m message) bool { return !m.JSON && !m.Tombstone })
 }
 
-// filterOf returns the condition of a filter: one word is a text that the key or the value contains, everything else is
-// an expression as in klamm consume --filter.
-func filterOf(text string) (func(*ops.Record) bool, error) {
-	if !isWord(text) {
-		return ops.BoundedFilter(text)
-	}
-	word := []byte(text)
-	return func(rec *ops.Record) bool { return bytes.Contains(rec.Value, word) || bytes.Contains(rec.Key, word) }, nil
-}
-
-func isWord(text string) bool {
-	return strings.IndexFunc(text, func(r rune) bool { return r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }) < 0
-}
-
-// expressionOf returns a filter in the form of klamm consume --filter.
-func expressionOf(text string) string {
-	if isWord(text) {
-		return fmt.Sprintf("value contains %q or key contains %q", text, text)
-	}
-	return text
-}
-
 // againMax limits the bytes of a record in an address.
 const againMax = 2000
 
@@ -313,7 +291,8 @@ func readBy(readers []ops.Reader, m message) string {
 
 // Tail returns the address of the new records that pass the filter.
 func (p topicPage) Tail() string {
-	return "/topics/" + p.Name + "/tail?" + queryOf(map[string]string{"filter": p.Filter, "as": p.As, "committed": p.Committed})
+	return "/topics/" + p.Name + "/tail?" + queryOf(map[string]string{"filter": p.Filter, "haskey": p.Key, "as": p.As,
+		"committed": p.Committed})
 }
 
 // timeForm is the form of times in addresses and in inputs.

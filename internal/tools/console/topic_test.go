@@ -1,34 +1,19 @@
 package console
 
 import (
+	"net/url"
 	"testing"
-
-	"klamm/internal/tools/ops"
 )
 
-// The command on the page selects the same records as the page.
-func TestAFilterSelectsTheSameAsItsCommand(t *testing.T) {
-	records := []*ops.Record{{Key: []byte("LM-880")}, {Value: []byte(`{"sku": "LM-880", "total": 12}`)}, {Value: []byte(`{"total": 7}`)}}
-	for text, want := range map[string]int{"LM-880": 2, "total > 10": 1, "absent": 0} {
-		page, err := filterOf(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		command, err := ops.Filter(expressionOf(text))
-		if err != nil {
-			t.Fatal(err)
-		}
-		n := 0
-		for _, r := range records {
-			if page(r) != command(r) {
-				t.Errorf("%s: the page and the command differ for %s %s", text, r.Key, r.Value)
-			}
-			if page(r) {
-				n++
-			}
-		}
-		if n != want {
-			t.Errorf("%s selects %d records, want %d", text, n, want)
-		}
+func TestTheCommandOnThePageHasItsWholeSearch(t *testing.T) {
+	choice := recordChoiceOf(url.Values{"filter": {"New York"}, "haskey": {"c-7"}, "until": {"2026-12-17T14:30"}, "key": {"x"}})
+	scan, _ := choice.scan("orders")
+	filter, err := choice.filter()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "klamm consume orders --until 2026-12-17T14:30:00Z --key c-7 --filter 'New York'"
+	if got := choice.command(scan, filter.Until); got != want || scan.Read.Partition != -1 {
+		t.Errorf("%s, in partition %d", got, scan.Read.Partition)
 	}
 }

@@ -2,173 +2,222 @@ package ops
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
+	"time"
 
-	"github.com/expr-lang/expr"
 	"github.com/expr-lang/expr/ast"
-	"github.com/expr-lang/expr/builtin"
-	"github.com/expr-lang/expr/compiler"
-	"github.com/expr-lang/expr/conf"
 	"github.com/expr-lang/expr/parser"
-	"github.com/expr-lang/expr/vm"
 )
 
-const filterExample = `For example: total > 100 && key startsWith "c-"`
+const filterExample = `An expression is like this: total > 100 && key startsWith "c-"`
 
-// Filter compiles an expression about records. It can use the fields of a JSON value as names. The name fields is the
-// whole value, for those that are called like a part of the record.
-func Filter(text string) (func(*Record) bool, error) {
-	matches, needed, err := compileFilter(nameLargeIntegers(text))
-	if err != nil {
-		return nil, &Error{Kind: Usage, Text: fmt.Sprintf("the filter cannot be read: %v", err), Next: filterExample}
+// longestFilter limits the filters that a broker evaluates, in letters.
+const longestFilter = 300
+
+// Search describes the records that somebody looks for. Its zero value selects all.
+type Search struct {
+	// Text is a word or a phrase that the key or the value contains, or else an expression. That can use recordParts and
+	// the fields of a JSON value as names.
+	Text string
+	// Key is the whole key, or nil for any. It says nothing about the partition: only the producer knows its partitioner.
+	Key []byte
+	// Until excludes the records from this time on, if it is set. It ends no read, because a partition can have older
+	// timestamps after newer ones.
+	Until time.Time
+	// Bounded is set if a broker evaluates the search for others; see bounds.
+	Bounded bool
+}
+
+// IsNarrowed reports whether the search has a key or an end time.
+func (s Search) IsNarrowed() bool { return s.Key != nil || !s.Until.IsZero() }
+
+// InScope reports whether a record has the key and the time of the search.
+func (s Search) InScope(r *Record) bool { return s.hasKey(r) && s.isInTime(r) }
+
+func (s Search) hasKey(r *Record) bool {
+	return s.Key == nil || r.Key != nil && bytes.Equal(r.Key, s.Key)
+}
+
+func (s Search) isInTime(r *Record) bool { return s.Until.IsZero() || r.Timestamp.Before(s.Until) }
+
+// Filter decides which records a search finds, in the terminal, the console and a copy. It also learns why records do
+// not match. It is not safe for concurrent use.
+type Filter struct {
+	Search
+	phrase     *phrase     // nil unless Text is one
+	expression *expression // the same
+
+	found      bool
+	keyExists  bool
+	similarKey string // the first other key that contains Key
+}
+
+// NewFilter compiles a search.
+func NewFilter(s Search) (f *Filter, err error) {
+	if s.Bounded && len(s.Text) > longestFilter {
+		return nil, &Error{Kind: Usage, Text: fmt.Sprintf("the filter has more than %d characters", longestFilter),
+			Next: "Use klamm consume --filter, which has no limit."}
 	}
-	return func(r *Record) bool {
-		for _, text := range needed {
-			if !bytes.Contains(r.Value, text) && bytes.IndexByte(r.Value, '\\') < 0 { // JSON can escape any letter
+	f = &Filter{Search: s}
+	text := strings.TrimSpace(s.Text)
+	switch quoted, isQuoted := unquoted(text); {
+	case s.Text == "":
+	case text == "":
+		f.phrase = &phrase{text: []byte(s.Text)}
+	case isQuoted:
+		f.phrase = &phrase{text: []byte(quoted)}
+	case isExpression(text):
+		f.expression, err = compileExpression(s.Text, s.Bounded)
+	default:
+		f.phrase = newWord(text)
+	}
+	return f, err
+}
+
+// unquoted returns the text of a filter that is one string in quotes.
+func unquoted(filter string) (string, bool) {
+	if tree, err := parser.Parse(filter); err == nil {
+		if s, ok := tree.Node.(*ast.StringNode); ok {
+			return s.Value, true
+		}
+	}
+	return "", false
+}
+
+var operatorWords = []string{"and", "or", "not", "in", "contains", "startsWith", "endsWith", "matches"}
+
+// isExpression reports whether a filter has something that can make it true or false. It does not ask the parser: to
+// that, c-7 is a subtraction, and a mistake in an expression must not turn it into a search that finds nothing.
+func isExpression(filter string) bool {
+	words := strings.Fields(filter)
+	isOperator := func(word string) bool { return slices.Contains(operatorWords, word) }
+	return filter == "true" || filter == "false" || strings.ContainsAny(filter, "=<>!&|?()[]{}\"'`") ||
+		strings.HasPrefix(filter, "$env") || len(words) > 1 && slices.ContainsFunc(words, isOperator)
+}
+
+// Matches reports whether the search finds a record.
+func (f *Filter) Matches(r *Record) bool {
+	if !f.hasKey(r) {
+		if f.similarKey == "" && len(f.Key) > 0 && len(r.Key) <= longestName && bytes.Contains(r.Key, f.Key) {
+			f.similarKey = string(r.Key)
+		}
+		return false
+	}
+	f.keyExists = true
+	matches := f.isInTime(r) && (f.phrase == nil || f.phrase.matches(r)) &&
+		(f.expression == nil || f.expression.matches(r))
+	f.found = f.found || matches
+	return matches
+}
+
+// Doubts returns sentences about what the filter has probably misunderstood, judged by the records so far. Above all,
+// they name the fields that none of them has.
+func (f *Filter) Doubts() (doubts []string) {
+	if !f.keyExists && f.similarKey != "" {
+		doubts = append(doubts, fmt.Sprintf("No checked record has exactly the key %q. A similar one is %q.", f.Key, f.similarKey))
+	}
+	if f.phrase != nil {
+		doubts = append(doubts, f.phrase.doubts(f.found)...)
+	}
+	if f.expression != nil {
+		doubts = append(doubts, f.expression.fields.doubts()...)
+	}
+	return doubts
+}
+
+// Learned returns a short text that says whether the key and each field were seen. A search that runs in steps passes
+// it to Recall of the next step, so that it denies nothing that an earlier one has seen.
+func (f *Filter) Learned() string {
+	var text []byte
+	for _, seen := range f.facts() {
+		if *seen {
+			text = append(text, '1')
+		} else {
+			text = append(text, '0')
+		}
+	}
+	return string(text)
+}
+
+// Recall takes over a result of Learned for the same search.
+func (f *Filter) Recall(learned string) {
+	for i, seen := range f.facts() {
+		*seen = *seen || i < len(learned) && learned[i] == '1'
+	}
+}
+
+func (f *Filter) facts() []*bool {
+	facts := []*bool{&f.found, &f.keyExists}
+	if f.phrase != nil {
+		facts = append(facts, &f.phrase.wasFlag, &f.phrase.wasText)
+	}
+	if f.expression != nil {
+		for _, u := range f.expression.fields.uses {
+			facts = append(facts, &u.field.seen)
+		}
+	}
+	return facts
+}
+
+// phrase is a text that the key or the value contains.
+//
+// A word without quotes can also be the name of a flag, as in the filter paid. If a record has that field, and it is
+// true, false or null, then the field decides. Otherwise {"paid": false} would match. Each record is judged alone, so
+// the result does not depend on where a search begins.
+type phrase struct {
+	text []byte
+
+	path             []string // of the flag; nil if the text is not a name
+	name             []byte   // the last one of path
+	flag             *field   // selects path in a value
+	wasFlag, wasText bool     // how records were judged: by true or false, or as a match of the text
+
+	unescaped []byte // a buffer
+}
+
+func newWord(text string) *phrase {
+	p := &phrase{text: []byte(text)}
+	tree, err := parser.Parse(text)
+	if err != nil {
+		return p
+	}
+	if path, ok := inValue(pathOf(tree.Node)); ok && len(path) > 0 {
+		p.path, p.name, p.flag = path, []byte(path[len(path)-1]), &field{}
+		p.flag.add(path).whole = true
+	}
+	return p
+}
+
+func (p *phrase) matches(r *Record) bool {
+	plain := r.Value
+	if bytes.IndexByte(r.Value, '\\') >= 0 { // many producers write München as M\u00fcnchen
+		p.unescaped = appendUnescaped(p.unescaped[:0], r.Value)
+		plain = p.unescaped
+	}
+	contains := bytes.Contains(plain, p.text) || len(plain) < len(r.Value) && bytes.Contains(r.Value, p.text) ||
+		bytes.Contains(r.Key, p.text)
+	if p.flag != nil && (contains || len(p.name) < len(p.text)) && afterName(plain, p.name) != nil {
+		switch value, exists := lookUp(p.flag.decode(r.Value), p.path); value := value.(type) {
+		case bool:
+			p.wasFlag = true
+			return value
+		case nil:
+			if exists {
 				return false
 			}
 		}
-		value := decodeExactly(r.Value)
-		env := map[string]any{"fields": value}
-		if fields, ok := value.(map[string]any); ok {
-			maps.Copy(env, fields)
-		}
-		headers := map[string]string{}
-		for _, h := range r.Headers {
-			headers[h.Key] = string(h.Value)
-		}
-		env["key"], env["value"], env["headers"] = string(r.Key), string(r.Value), headers
-		env["partition"], env["offset"], env["time"] = int(r.Partition), int(r.Offset), r.Timestamp
-		return matches(env)
-	}, nil
+	}
+	p.wasText = p.wasText || contains
+	return contains
 }
 
-// condition is a compiled filter, or a part of one.
-type condition func(env map[string]any) bool
-
-// compileFilter returns the condition of an expression, and its neededTexts.
-func compileFilter(text string) (condition, [][]byte, error) {
-	options := []expr.Option{expr.Env(map[string]any{}), expr.AllowUndefinedVariables(), expr.AsBool(),
-		expr.Patch(fieldsFirst{})}
-	written, err := expr.Compile(text, options...) // its errors name the operators that the user wrote
-	if err != nil {
-		return nil, nil, err
-	}
-	options = append(options, expr.Function(operateName, operate), expr.Patch(exactOperators{}))
-	exact, err := expr.Compile(text, options...)
-	if err != nil {
-		return nil, nil, err
-	}
-	config := conf.CreateNew()
-	for _, apply := range options {
-		apply(config)
-	}
-	matches, err := conditionOf(exact.Node(), config)
-	return matches, neededTexts(written.Node()), err
-}
-
-// fieldsFirst lets a name such as type or count mean the field, unless it is called. expr takes it for its function.
-type fieldsFirst struct{}
-
-// Visit implements ast.Visitor.
-func (fieldsFirst) Visit(node *ast.Node) {
-	if n, ok := (*node).(*ast.IdentifierNode); ok && slices.Contains(builtin.Names, n.Value) {
-		ast.Patch(node, &ast.MemberNode{Node: &ast.IdentifierNode{Value: "$env"}, Property: &ast.StringNode{Value: n.Value}})
-	}
-}
-
-// conditionOf compiles the operands of && and || separately. One that fails, usually because a field is null or
-// missing, is false, and another alternative can still match.
-func conditionOf(node ast.Node, config *conf.Config) (condition, error) {
-	n, ok := node.(*ast.BinaryNode)
-	if !ok || !slices.Contains([]string{"&&", "and", "||", "or"}, n.Operator) {
-		program, err := compiler.Compile(&parser.Tree{Node: node}, config)
-		var machine vm.VM
-		return func(env map[string]any) bool {
-			result, err := machine.Run(program, env)
-			return err == nil && result == true
-		}, err
-	}
-	left, leftErr := conditionOf(n.Left, config)
-	right, rightErr := conditionOf(n.Right, config)
-	if n.Operator == "&&" || n.Operator == "and" {
-		return func(env map[string]any) bool { return left(env) && right(env) }, cmp.Or(leftErr, rightErr)
-	}
-	return func(env map[string]any) bool { return left(env) || right(env) }, cmp.Or(leftErr, rightErr)
-}
-
-// neededTexts returns texts that the value of every matching record contains. Searching for them is much faster than
-// parsing the value.
-func neededTexts(node ast.Node) [][]byte {
-	n, ok := node.(*ast.BinaryNode)
-	if !ok {
+func (p *phrase) doubts(found bool) []string {
+	if !p.wasFlag || found && !p.wasText {
 		return nil
 	}
-	if n.Operator == "&&" || n.Operator == "and" {
-		return append(neededTexts(n.Left), neededTexts(n.Right)...)
-	}
-	field, isField := n.Left.(*ast.IdentifierNode)
-	text, isText := n.Right.(*ast.StringNode)
-	if !isField || !isText || field.Value == "key" || strings.ContainsRune(text.Value, utf8.RuneError) ||
-		!slices.Contains([]string{"==", "contains", "startsWith", "endsWith"}, n.Operator) {
-		return nil
-	}
-	return [][]byte{[]byte(text.Value)}
-}
-
-// Limits of expressions that a broker evaluates, in letters.
-const (
-	longestFilter  = 300
-	longestPattern = 100
-)
-
-// BoundedFilter is Filter for expressions that a broker evaluates for others. The evaluation of a record cannot be
-// interrupted. So it refuses loops, variables, and functions that join or repeat texts: their time and memory could
-// grow faster than the record.
-func BoundedFilter(text string) (func(*Record) bool, error) {
-	if len(text) > longestFilter {
-		return nil, &Error{Kind: Usage, Text: fmt.Sprintf("the filter has more than %d characters", longestFilter), Next: "Use klamm consume --filter, which has no limit."}
-	}
-	tree, err := parser.Parse(nameLargeIntegers(text))
-	if err != nil {
-		return nil, &Error{Kind: Usage, Text: fmt.Sprintf("the filter cannot be read: %v", err), Next: filterExample}
-	}
-	b := &bounds{}
-	ast.Walk(&tree.Node, b)
-	if b.refused != "" {
-		return nil, &Error{Kind: Usage, Text: "the console does not evaluate " + b.refused + " in a filter", Next: "Use klamm consume --filter, which does."}
-	}
-	return Filter(text)
-}
-
-// bounds finds operations that BoundedFilter does not accept.
-type bounds struct{ refused string }
-
-var boundedOperators = []string{"==", "!=", "<", ">", "<=", ">=", "&&", "and", "||", "or", "-", "*", "/", "%", "in", "contains", "startsWith", "endsWith", "??"}
-
-var boundedFunctions = []string{"len", "lower", "upper", "trim", "int", "float", "abs", "now", "date", "duration"}
-
-// Visit implements ast.Visitor.
-func (b *bounds) Visit(node *ast.Node) {
-	switch n := (*node).(type) {
-	case *ast.NilNode, *ast.IdentifierNode, *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode, *ast.StringNode, *ast.ConstantNode, *ast.UnaryNode,
-		*ast.MemberNode, *ast.ChainNode, *ast.ArrayNode:
-	case *ast.BinaryNode:
-		pattern, constant := n.Right.(*ast.StringNode)
-		short := constant && len(pattern.Value) <= longestPattern && !strings.Contains(pattern.Value, "{") // {1000} makes a pattern long
-		if !slices.Contains(boundedOperators, n.Operator) && !(n.Operator == "matches" && short) {
-			b.refused = "this use of " + n.Operator
-		}
-	case *ast.BuiltinNode:
-		if !slices.Contains(boundedFunctions, n.Name) {
-			b.refused = n.Name + "()"
-		}
-	default:
-		b.refused = "functions, conditions and variables"
-	}
+	return []string{fmt.Sprintf("Some records have a field %s that is true or false. These match if it is true, and the "+
+		"others if they contain the word. For only the field, write %[1]s == true. For only the word, write %[1]q with "+
+		"the quotes.", p.text)}
 }

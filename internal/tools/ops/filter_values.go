@@ -1,8 +1,7 @@
 package ops
 
 import (
-	"bytes"
-	"encoding/json"
+	"cmp"
 	"math"
 	"math/big"
 	"slices"
@@ -18,32 +17,6 @@ import (
 
 // Filters compare integers of 64 bits exactly, with or without a sign. expr alone does not: it cannot parse the large
 // unsigned ones, wraps them around, and rounds an integer that meets a float.
-
-// decodeExactly decodes JSON without rounding its integers. It returns nil for other data.
-func decodeExactly(data []byte) (value any) {
-	in := json.NewDecoder(bytes.NewReader(data))
-	in.UseNumber()
-	if in.Decode(&value) != nil || len(bytes.TrimSpace(data[in.InputOffset():])) > 0 {
-		return nil
-	}
-	return withNumbers(value)
-}
-
-func withNumbers(value any) any {
-	switch v := value.(type) {
-	case json.Number:
-		return parseNumber(string(v))
-	case map[string]any:
-		for name, field := range v {
-			v[name] = withNumbers(field)
-		}
-	case []any:
-		for i, item := range v {
-			v[i] = withNumbers(item)
-		}
-	}
-	return value
-}
 
 // parseNumber returns the first of int, uint64 and float64 that holds a number.
 func parseNumber(text string) any {
@@ -70,6 +43,12 @@ func nameLargeIntegers(text string) string {
 		}
 		return token
 	})
+}
+
+// isLargeInteger reports whether a name is from nameLargeIntegers.
+func isLargeInteger(name string) bool {
+	_, err := strconv.ParseUint(strings.TrimPrefix(name, "$"), 10, 64)
+	return err == nil
 }
 
 // operateName is the name of operate in expressions.
@@ -139,11 +118,27 @@ func operate(arguments ...any) (any, error) {
 
 // operands returns two values that expr compares in the way in which a and b should compare.
 func operands(a, b any) (any, any) {
+	if x, ok := smallNumber(a); ok {
+		if y, ok := smallNumber(b); ok {
+			return cmp.Compare(x, y) + 1, 1 // an interface holds these numbers without an allocation
+		}
+	}
 	a, b = timeLike(a, b), timeLike(b, a)
 	if x, y := bigNumber(a), bigNumber(b); x != nil && y != nil {
 		return x.Cmp(y), 0
 	}
 	return a, b
+}
+
+// smallNumber returns a number that a float64 holds exactly.
+func smallNumber(value any) (float64, bool) {
+	switch v := value.(type) {
+	case int:
+		return float64(v), -1<<53 <= int64(v) && int64(v) <= 1<<53
+	case float64:
+		return v, !math.IsNaN(v)
+	}
+	return 0, false
 }
 
 func bigInteger(value any) *big.Int {

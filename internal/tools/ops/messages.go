@@ -131,6 +131,8 @@ type Read struct {
 	Follow    bool      // continue at the end
 	New       bool      // with Follow: only new records
 	Committed bool      // only records of committed transactions
+	// Among selects the records of which Last takes the newest. It may be nil. With it, the whole topic is read.
+	Among func(*Record) bool
 	// Skipped is called for each partition that is left out, because no leader has reported its offsets. It may be nil.
 	Skipped func(partition int32)
 	// Meter counts the memory of the console. It may be nil. With Last, the records count until it is closed. Otherwise
@@ -182,7 +184,9 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 	maps.DeleteFunc(present, func(p int32, end int64) bool { return from[p] >= end }) // only of interest with Follow
 	kept := &newest{r: r}
 	if len(present) > 0 {
-		err = read(ctx, r, from, present, func(rec *Record) bool { return kept.add(ctx, rec) })
+		err = read(ctx, r, from, present, func(rec *Record) bool {
+			return r.Among != nil && !r.Among(rec) || kept.add(ctx, rec)
+		})
 	}
 	if err = cmp.Or(err, kept.err); err != nil {
 		return err
@@ -238,10 +242,15 @@ func (c *Client) detailFor(ctx context.Context, r Read) (kadm.TopicDetail, error
 		return r.Outline.detail, nil
 	}
 	detail, err := c.topicDetail(ctx, r.Topic)
-	if errors.Is(err, kerr.TopicAuthorizationFailed) { // the permission to describe it would not be enough
-		err = refused("read", "topic "+r.Topic, kerr.TopicAuthorizationFailed, "")
+	return detail, asRefused("read", r.Topic, err)
+}
+
+// asRefused replaces a refusal to describe a topic by that of an action. The permission to describe would not be enough.
+func asRefused(action, topic string, err error) error {
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return refused(action, "topic "+topic, kerr.TopicAuthorizationFailed, "")
 	}
-	return detail, err
+	return err
 }
 
 // boundsFor returns the first offsets and the ends of the partitions whose leaders answer.
@@ -320,8 +329,8 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 		case !r.Since.IsZero():
 			first = end.Offset
 		}
-		if r.Last > 0 { // compaction and transactions leave gaps, so read twice as much
-			first = max(first, end.Offset-2*int64(r.Last)-10)
+		if r.Last > 0 && r.Among == nil {
+			first = max(first, startOfLast(r.Last, end.Offset))
 		}
 		if first < end.Offset || r.Follow {
 			from[p], until[p] = first, end.Offset
@@ -332,6 +341,10 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 	}
 	return from, until, checkNoTime(r.Offset, longest, time.Now())
 }
+
+// startOfLast returns the offset from which to look for the last n records of a partition. Compaction and transactions
+// leave gaps, so it leaves room for twice as many.
+func startOfLast(n int, end int64) int64 { return end - 2*int64(n) - 10 }
 
 // poll reads until each partition has reached its offset in until. If r.Follow is set, it does not end.
 func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, from, until map[int32]int64,

@@ -12,6 +12,10 @@ import (
 const (
 	scanBytes   = 32 << 20 // for the records that a scan has read ahead
 	firstWindow = 64       // offsets that a scan reads ahead in a partition at first
+	longestRun  = 1000     // records that a scan passes over at once
+	// windowBytes limits the records of a window that are passed over, so that they fit into one response.
+	windowBytes = consoleFetchBytes * 3 / 4
+	batchSlack  = 64 << 10 // a window seldom begins where a batch does
 )
 
 // Scan reads the present records of a topic in the order of their time, and can be continued by a later one. It merges
@@ -25,6 +29,11 @@ type Scan struct {
 	Expected int64
 	// At has the places at which an earlier scan has stopped, by partition. Client.Scan replaces it.
 	At map[int32]int64
+	// Unwanted lets a search pass over records as they are read, so that they need not be copied and merged. It is asked
+	// in any order, and sometimes twice. In their turn, PassedOver gets the number of those records instead of yield, and
+	// reports whether to go on. Both may be nil.
+	Unwanted   func(*Record) bool
+	PassedOver func(records int) bool
 
 	// Client.Scan sets these fields. It counts offsets, and some of those may have no record.
 	All, Left int64
@@ -36,10 +45,20 @@ type lane struct {
 	partition   int32
 	from, until int64 // the offsets that have not been passed on
 	window      int64 // the number of offsets for the next read
-	ahead       []*Record
+	ahead       []waiting
 	bytes       int   // of ahead
 	reached     int64 // the place after the last record of ahead
 	outsize     bool  // ahead has one record without its content, which is too large to wait in memory
+	// A search measures its last window: the bytes of all records, and those for one offset. They are 0 if unknown.
+	readBytes, perOffset int64
+}
+
+// waiting is a record that was read ahead, or a run of unwanted ones. A run has the time of the record with which the
+// scan enters it, and the offset of that with which it leaves.
+type waiting struct {
+	*Record
+	unwanted int   // the length of the run; 0 for a record
+	last     int64 // the highest offset
 }
 
 // scanner is a running scan. It is a heap of the lanes with records ahead, with the next record on top.
@@ -124,14 +143,17 @@ func (s *scanner) merge(ctx context.Context, lanes []*lane, yield func(*Record) 
 // pass passes on the next record of a lane.
 func (s *scanner) pass(ctx context.Context, l *lane, yield func(*Record) bool) (goOn bool, err error) {
 	rec := l.ahead[0]
-	if goOn = true; l.outsize {
+	switch goOn = true; {
+	case rec.unwanted > 0:
+		goOn = s.PassedOver(rec.unwanted)
+	case l.outsize:
 		from, until := map[int32]int64{l.partition: rec.Offset}, map[int32]int64{l.partition: rec.Offset + 1}
-		err = s.fetch(ctx, from, until, func(whole *Record) bool {
+		err = s.fetch(ctx, from, until, s.share, func(whole *Record) bool {
 			goOn = yield(whole)
 			return false
 		})
-	} else {
-		goOn = yield(rec)
+	default:
+		goOn = yield(rec.Record)
 	}
 	if err != nil {
 		return false, err
@@ -157,9 +179,9 @@ func (s *scanner) moveTo(l *lane, place int64) {
 }
 
 func (s *scanner) dropFirst(l *lane) {
-	size := MemoryOf(l.ahead[0])
+	size := MemoryOf(l.ahead[0].Record)
 	s.Read.Meter.Release(size)
-	l.ahead[0] = nil
+	l.ahead[0] = waiting{}
 	l.ahead, l.bytes, l.outsize = l.ahead[1:], l.bytes-size, false
 }
 
@@ -193,48 +215,97 @@ func (s *scanner) fill(ctx context.Context, lanes ...*lane) error {
 
 // readWindows reads the next offsets of the lanes. A window doubles until its records exceed the share of a lane.
 func (s *scanner) readWindows(ctx context.Context, lanes map[int32]*lane) error {
-	from, until := map[int32]int64{}, map[int32]int64{}
+	from, until, fetchBytes := map[int32]int64{}, map[int32]int64{}, s.share
 	for p, l := range lanes {
 		size := min(l.window, l.until-l.from)
-		if l.window = 2 * size; s.Backward {
+		if l.perOffset > 0 { // what a response has beyond the window is fetched in vain
+			size = min(size, max(windowBytes/l.perOffset, 1))
+			fetchBytes = min(s.share, int(size*l.perOffset)+batchSlack)
+		}
+		if l.window, l.readBytes = 2*size, 0; s.Backward {
 			from[p], until[p], l.reached = l.until-size, l.until, l.until-size
 		} else {
 			from[p], until[p], l.reached = l.from, l.from+size, l.from+size
 		}
 	}
 	var keepErr error
-	err := s.fetch(ctx, from, until, func(rec *Record) bool {
-		l := lanes[rec.Partition]
-		for len(l.ahead) > 0 && (l.outsize || l.bytes+MemoryOf(rec) > s.share) {
+	err := s.fetch(ctx, from, until, fetchBytes, func(rec *Record) bool {
+		l, next := lanes[rec.Partition], waiting{Record: rec, last: rec.Offset}
+		if s.Unwanted != nil {
+			l.readBytes += int64(storedBytes(rec))
+			if s.Unwanted(rec) {
+				if s.extendRun(l, rec) {
+					return true
+				}
+				next.Record, next.unwanted = placeOf(rec), 1
+			}
+		}
+		for len(l.ahead) > 0 && (l.outsize || l.bytes+MemoryOf(next.Record) > s.share) {
 			if !s.Backward {
 				l.reached, l.window, until[l.partition] = rec.Offset, rec.Offset-l.from, rec.Offset
 				return true
 			}
-			l.reached = l.ahead[0].Offset + 1
+			l.reached = l.ahead[0].last + 1
 			l.window = l.until - l.reached
 			s.dropFirst(l)
 		}
-		keepErr = s.keep(ctx, l, rec)
+		keepErr = s.keep(ctx, l, next)
 		return keepErr == nil
 	})
+	for p, l := range lanes {
+		l.perOffset = l.readBytes / max(until[p]-from[p], 1)
+	}
 	return cmp.Or(err, keepErr)
 }
 
-func (s *scanner) keep(ctx context.Context, l *lane, rec *Record) error {
-	if l.outsize = MemoryOf(rec) > s.share; l.outsize {
-		rec = &Record{Partition: rec.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp}
+// storedBytes returns about the size of a record in a batch without compression.
+func storedBytes(rec *Record) int {
+	const lengthsAndDeltas = 12
+	n := lengthsAndDeltas + len(rec.Key) + len(rec.Value)
+	for _, h := range rec.Headers {
+		n += 2 + len(h.Key) + len(h.Value)
 	}
-	kept, err := s.Read.Meter.Keep(ctx, rec)
-	if err == nil {
-		l.ahead, l.bytes = append(l.ahead, kept), l.bytes+MemoryOf(kept)
+	return n
+}
+
+// extendRun adds an unwanted record to the run at the end of a lane, and reports whether it could.
+func (s *scanner) extendRun(l *lane, rec *Record) bool {
+	if len(l.ahead) == 0 {
+		return false
+	}
+	run := &l.ahead[len(l.ahead)-1]
+	if run.unwanted == 0 || run.unwanted == longestRun {
+		return false
+	}
+	run.unwanted, run.last = run.unwanted+1, rec.Offset
+	if s.Backward {
+		run.Timestamp = rec.Timestamp
+	} else {
+		run.Offset = rec.Offset
+	}
+	return true
+}
+
+// placeOf returns a record without its content.
+func placeOf(rec *Record) *Record {
+	return &Record{Partition: rec.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp}
+}
+
+func (s *scanner) keep(ctx context.Context, l *lane, next waiting) (err error) {
+	if l.outsize = MemoryOf(next.Record) > s.share; l.outsize {
+		next.Record = placeOf(next.Record)
+	}
+	if next.Record, err = s.Read.Meter.Keep(ctx, next.Record); err == nil {
+		l.ahead, l.bytes = append(l.ahead, next), l.bytes+MemoryOf(next.Record)
 	}
 	return err
 }
 
-func (s *scanner) fetch(ctx context.Context, from, until map[int32]int64, yield func(*Record) bool) error {
+// fetch reads offsets of the lanes. For a single lane, it asks for no more than laneBytes at a time.
+func (s *scanner) fetch(ctx context.Context, from, until map[int32]int64, laneBytes int, yield func(*Record) bool) error {
 	r := s.Read
-	if len(from) == 1 { // a lane could not keep more, and a response always has one whole batch
-		r.fetchBytes = max(s.share, 1)
+	if len(from) == 1 { // a response always has one whole batch
+		r.fetchBytes = max(laneBytes, 1)
 	}
 	return s.c.fetch(ctx, r, s.topic, from, until, yield)
 }
@@ -244,7 +315,7 @@ func (s *scanner) Swap(i, j int) { s.open[i], s.open[j] = s.open[j], s.open[i] }
 func (s *scanner) Push(x any)    { s.open = append(s.open, x.(*lane)) }
 
 func (s *scanner) Less(i, j int) bool {
-	return byTime{s.open[i].ahead[0], s.open[j].ahead[0]}.Less(0, 1) != s.Backward
+	return byTime{s.open[i].ahead[0].Record, s.open[j].ahead[0].Record}.Less(0, 1) != s.Backward
 }
 
 func (s *scanner) Pop() any {

@@ -2,7 +2,7 @@ package ops
 
 import "context"
 
-// Visibility says whether consumers with read_committed get a record that the console has read.
+// Visibility says whether consumers with read_committed get a record.
 type Visibility string
 
 // The visibilities.
@@ -10,11 +10,13 @@ const (
 	Visible Visibility = ""
 	Aborted Visibility = "aborted"
 	Pending Visibility = "pending" // in or after an open transaction
+	// UnknownOutcome is a record of a transaction whose outcome no broker has told.
+	UnknownOutcome Visibility = "transaction unknown"
 )
 
 type visibilityKey struct{}
 
-// VisibilityOf returns the visibility of a record at the time of its read.
+// VisibilityOf returns the visibility of a record of the console at the time of its read.
 func VisibilityOf(rec *Record) Visibility {
 	if rec.Context == nil {
 		return Visible
