@@ -50,6 +50,7 @@ func topicCommands() []Command {
 		remainsCommand(),
 		exportCommand(),
 		importCommand(),
+		copyCommand(),
 		{Path: "topic protect", Args: "TOPIC", Min: 1, Max: 1, Short: "Protect a topic against deletion",
 			Long:    "No client and no tool can delete a protected topic, whatever its permissions. The brokers' setting deletion.protection.topics protects topics by patterns.",
 			Example: "klamm topic protect orders --for 30d", Changes: true, Complete: topicNames, Run: protectTopic,

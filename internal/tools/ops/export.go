@@ -28,7 +28,9 @@ type Export struct {
 
 	leaders     *topicLeaders
 	from, until []int64 // by partition
+	ends        []int64 // the same, with the records from an open transaction on
 	all, passed int64   // offsets
+	job         string  // what messages call it
 }
 
 // Export finds the first offset and the end of each partition. The timeout applies to each request.
@@ -37,7 +39,7 @@ func (c *Client) Export(ctx context.Context, topic string, timeout time.Duration
 	if err != nil {
 		return nil, err
 	}
-	e := &Export{leaders: leaders}
+	e := &Export{leaders: leaders, job: "export"}
 	var failed int32
 	err = leaders.retry(ctx, func(ctx context.Context) (err error) {
 		failed, err = e.findBounds(ctx)
@@ -50,7 +52,7 @@ func (c *Client) Export(ctx context.Context, topic string, timeout time.Duration
 }
 
 func (e *Export) findBounds(ctx context.Context) (failed int32, err error) {
-	*e = Export{leaders: e.leaders}
+	*e = Export{leaders: e.leaders, job: e.job}
 	adm, topic := e.leaders.c.adm, e.leaders.topic.Topic
 	starts, _ := adm.ListStartOffsets(ctx, topic) // after an error, partitions are absent
 	ends, _ := adm.ListEndOffsets(ctx, topic)     // first, so that new records do not look like a transaction
@@ -69,9 +71,19 @@ func (e *Export) findBounds(ctx context.Context) (failed int32, err error) {
 			e.Held = append(e.Held, p)
 		}
 		e.from, e.until = append(e.from, start.Offset), append(e.until, stable.Offset)
+		e.ends = append(e.ends, end.Offset)
 		e.all += stable.Offset - start.Offset
 	}
 	return 0, nil
+}
+
+// within returns an export of some offsets of the same topic. It changes from.
+func (e *Export) within(from, until []int64) *Export {
+	part := &Export{leaders: e.leaders, from: from, until: until, job: e.job}
+	for p := range from {
+		part.all += max(until[p]-from[p], 0)
+	}
+	return part
 }
 
 // Partitions returns the number of partitions.
@@ -151,14 +163,18 @@ func fetchedPartition(resp *kmsg.FetchResponse, until int64, compacted bool) (*k
 func (e *Export) unreadable(partition int32, err error) error {
 	topic := e.leaders.topic.Topic
 	if errors.Is(err, kerr.OffsetOutOfRange) {
-		return &Error{Text: fmt.Sprintf("records of partition %d of %s were deleted during the export", partition, topic),
-			Next: "Export again. If retention has deleted them, raise it for that time.", Cause: err}
+		next := "If retention has deleted them, raise it for that time."
+		if e.job == "export" {
+			next = "Export again. " + next
+		}
+		return &Error{Text: fmt.Sprintf("records of partition %d of %s were deleted during the %s", partition, topic, e.job),
+			Next: next, Cause: err}
 	}
 	if errors.Is(err, errNoRecords) {
 		return &Error{Kind: TimedOut, Cause: err,
 			Text: fmt.Sprintf("partition %d of %s sends no records from offset %d on, although it ends at offset %d",
 				partition, topic, e.from[partition], e.until[partition]),
-			Next: "Try a longer --timeout. To recognize a compacted topic, the export needs the permission DescribeConfigs."}
+			Next: "Try a longer --timeout. To recognize a compacted topic, the " + e.job + " needs the permission DescribeConfigs."}
 	}
 	err = unreadable(topic, partition, err)
 	if own, ok := errors.AsType[*Error](err); ok && own.Next == "" {

@@ -1,11 +1,7 @@
 package ops
 
 import (
-	"hash/crc32"
-	"hash/fnv"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/tools/recordfile"
 )
@@ -17,22 +13,12 @@ type KeyPlacement struct {
 	Used int
 
 	partitions int
-	fitting    []kgo.TopicPartitioner // those that agree with all records so far
+	fitting    []Partitioner // those that agree with all records so far
 }
 
 // NewKeyPlacement begins with the default partitioners of Java, librdkafka and Sarama.
 func NewKeyPlacement(partitions int) *KeyPlacement {
-	crc := func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) }
-	fnv1a := func(key []byte) uint32 {
-		h := fnv.New32a()
-		h.Write(key)
-		return h.Sum32()
-	}
-	k := &KeyPlacement{partitions: partitions}
-	for _, hasher := range []kgo.PartitionerHasher{nil, crc, kgo.SaramaCompatHasher(fnv1a)} { // nil is murmur2
-		k.fitting = append(k.fitting, kgo.StickyKeyPartitioner(hasher).ForTopic(""))
-	}
-	return k
+	return &KeyPlacement{partitions: partitions, fitting: slices.Clone(keyPartitioners)}
 }
 
 // Add takes note of a record.
@@ -41,9 +27,7 @@ func (k *KeyPlacement) Add(r *recordfile.Record) {
 	if len(r.Key) == 0 || k.Used == k.partitions {
 		return
 	}
-	k.fitting = slices.DeleteFunc(k.fitting, func(p kgo.TopicPartitioner) bool {
-		return p.Partition(&kgo.Record{Key: r.Key}, k.partitions) != int(r.Partition)
-	})
+	k.fitting = slices.DeleteFunc(k.fitting, func(p Partitioner) bool { return p.place(r, k.partitions) != r.Partition })
 }
 
 // Differs reports whether the last partitions are unused, and each partitioner would put some key elsewhere.
