@@ -113,9 +113,16 @@ func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *Dele
 
 // waysWithoutMerge returns the next step for a deleted topic whose name is taken. which is its id or its name.
 func waysWithoutMerge(which, name string) string {
-	return fmt.Sprintf("Restore the deleted one under another name: %s. Or swap the two: %s",
-		shell.Command("klamm trash restore", which, shell.Option("--as", name+"-restored")),
-		shell.Command("klamm trash restore", which, shell.Option("--swap")))
+	return fmt.Sprintf("Restore the deleted one under another name: %s. Or swap the two: %s. To keep the newer records after "+
+		"that: %s", shell.Command("klamm trash restore", which, shell.Option("--as", name+"-restored")),
+		shell.Command("klamm trash restore", which, shell.Option("--swap")), keepSwapped(name, name))
+}
+
+// keepSwapped returns the steps that do the work of a merge after a swap. which is the id or the name of the topic that
+// the swap has put into the trash. Its records must come last, because a compacted topic keeps the last value of a key.
+func keepSwapped(which, name string) string {
+	return shell.Command("klamm trash restore", which, shell.Option("--as", name+"-newer")) + ". Then append them: " +
+		shell.Command("klamm topic copy", name+"-newer", name, shell.Option("--keep-timestamps"))
 }
 
 // settingChanges returns the settings in which a topic that is about to be restored differs from the one that has its

@@ -78,8 +78,7 @@ func (t *Restored) Warnings() (out []string) {
 			"trash, and expire there.")
 	}
 	if len(t.Swapped) == 1 && (t.Replaced == nil || t.Replaced.Records > 0) {
-		out = append(out, "To keep them, restore that topic under another name: "+
-			shell.Command("klamm trash restore", t.Swapped[0], shell.Option("--as", t.Name+"-newer")))
+		out = append(out, "To keep them, restore that topic under another name: "+keepSwapped(t.Swapped[0], t.Name))
 	}
 	if t.Merge != nil {
 		out = append(out, t.mergeNotes()...)
