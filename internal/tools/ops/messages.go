@@ -245,7 +245,7 @@ func (c *Client) detailFor(ctx context.Context, r Read) (kadm.TopicDetail, error
 	return detail, asRefused("read", r.Topic, err)
 }
 
-// asRefused replaces a refusal to describe a topic by that of an action. The permission to describe would not be enough.
+// asRefused replaces a refusal to describe a topic by that of an action, for which that permission is not enough.
 func asRefused(action, topic string, err error) error {
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return refused(action, "topic "+topic, kerr.TopicAuthorizationFailed, "")
