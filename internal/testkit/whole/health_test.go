@@ -76,6 +76,7 @@ func (w *world) finish() {
 		loss = cmp.Or(loss, t.ledger.lostInBlackout())
 	}
 	findings := w.awaitSilentDoctor()
+	w.awaitHealthyClients()
 	for _, t := range w.allTopics() {
 		t.consumers.stop()
 		t.delete()

@@ -52,6 +52,7 @@ var choices = []choice{
 	{name: "move-to-log-dir", operation: (*topic).moveToLogDir},
 	{name: "grow", operation: (*topic).grow},
 	{name: "internal-topics", operation: (*topic).mistreatInternalTopic},
+	{name: "misconfigured-client", operation: (*topic).misconfigureClient},
 	{name: "decommission", operation: (*topic).replaceBroker, needsPeers: true},
 	{name: "download", operation: (*topic).purgeAndDownload},
 	{name: "download-copy", operation: (*topic).downloadCopy},

@@ -1,0 +1,94 @@
+package tools_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testbroker"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/tools/ops"
+)
+
+func TestTheToolsSayWhyAClientFailsUntilItsNextStepHasRun(t *testing.T) {
+	t.Parallel()
+	b := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.listen": "127.0.0.1:0"}))
+	b.FillTopic(t, "orders", []string{"first"})
+	b.Command(t, "", "config set topic/orders max.message.bytes=1000", 0)
+	till := b.Client(t, kgo.ClientID("till-7"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	write := func() error {
+		return till.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 1500)}).FirstErr()
+	}
+	if !testcluster.Poll(t, func() bool { return errors.Is(write(), kerr.MessageTooLarge) }) {
+		t.Fatal("the broker takes the large record")
+	}
+
+	const step = "config set topic/orders max.message.bytes=2048"
+	b.AwaitOutput(t, "client list --failing", `till-\* .* batch too large`)
+	b.AwaitOutput(t, "client list --topic orders", `till-\*`)
+	b.AwaitOutput(t, "client describe till-7", "max.message.bytes is 1000.* "+step)
+	state, err := b.Ops(t).Examine(t.Context())
+	namesIt := func(f finding.Finding) bool { return f.Next == "klamm client describe 'till-*'" }
+	if err != nil || !slices.ContainsFunc(state.FindingsWithInfo(), namesIt) {
+		t.Errorf("the doctor finds %+v, %v", state.FindingsWithInfo(), err)
+	}
+	b.AwaitPage(t, "/clients", "till-*", "klamm "+step)
+	b.AwaitPage(t, "/clients?topic=orders", "Clients of orders", "till-*")
+	if _, stderr := b.Command(t, "", "client describe tikl-*", 3); !strings.Contains(stderr, "client describe 'till-*'") {
+		t.Errorf("a mistyped name gives %q", stderr)
+	}
+
+	b.Command(t, "", step, 0)
+	if !testcluster.Poll(t, func() bool { return write() == nil }) {
+		t.Fatal("the next step does not help")
+	}
+	var failing klammapi.Clients
+	stdout, _ := b.Command(t, "", "client list --failing -o json", 0)
+	if err := json.Unmarshal([]byte(stdout), &failing); err != nil || len(failing.Clients) > 0 {
+		t.Errorf("after the next step: %v, %s", err, stdout)
+	}
+}
+
+func TestAUserSeesOnlyItsOwnClientsInTheConsole(t *testing.T) {
+	t.Parallel()
+	s := signIn(t)
+	const id = `<b>mailer</b> & "co"`
+	write := func(id string, login kgo.Opt) error {
+		client, err := kgo.NewClient(kgo.SeedBrokers(s.brokers...), kgo.ClientID(id), login, kgo.DisableIdempotentWrite())
+		s.check(err)
+		t.Cleanup(client.Close)
+		ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
+		defer cancel()
+		return client.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr()
+	}
+	s.check(write("billing", kgo.SASL(plain.Auth{User: "admin", Pass: "a"}.AsMechanism())))
+	err := write(id, kgo.SASL(scram.Auth{User: "anna", Pass: "first"}.AsSha512Mechanism()))
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Fatalf("anna writes with %v", err)
+	}
+
+	page := s.Shows(s.Get("/clients"), "denied WRITE on topic orders", "&lt;b&gt;mailer&lt;/b&gt;")
+	if strings.Contains(page, "<b>mailer") || strings.Contains(page, "billing") {
+		t.Errorf("the page has the id as HTML, or another user's client: %s", testbroker.MainPart(page))
+	}
+	s.Shows(s.Get("/clients?"+url.Values{"name": {id}}.Encode()), "klamm acl allow User:anna write topic orders")
+
+	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "all", Kind: "cluster",
+		Name: "kafka-cluster"}}))
+	preview := "/access/users/delete?" + url.Values{"name": {"anna"}}.Encode()
+	if !testcluster.Poll(t, func() bool { return strings.Contains(s.Get(preview), "It is connected now") }) {
+		t.Errorf("the deletion does not say where anna is connected: %s", testbroker.MainPart(s.Get(preview)))
+	}
+	s.Shows(s.Get("/clients"), "billing")
+}
