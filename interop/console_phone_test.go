@@ -55,6 +55,7 @@ func consoleOnAPhone(t *testing.T) {
 		"/groups/fraud-detection":         {"consumer protocol", "Delete", "consumer.session.timeout.ms"},
 		"/groups/fraud-detection/seek":    {"New offset"},
 		"/groups/receipt-mailer":          {"share group", "Delete", "In flight", "share.delivery.count.limit"},
+		"/clients":                        {"kgo", "payments"},
 		"/deletions":                      {"sessions"},
 		"/undo?name=sessions":             {"the trash", "Restore"},
 		"/controller":                     {"is the controller"},

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"net/url"
 	"slices"
 
@@ -46,7 +47,7 @@ func clients(r *request) (any, error) {
 	p.Detailed, p.Others = all.Clients[:min(detailed, clientsDetailed)], all.Clients[min(detailed, clientsDetailed):]
 	p.Lead = ops.Plural(len(all.Clients), "application") + "."
 	if failing > 0 {
-		p.Lead += " " + counted(failing, "has a problem.", "have a problem.")
+		p.Lead = fmt.Sprintf("%s, %s with a problem.", ops.Plural(len(all.Clients), "application"), ops.Count(failing))
 	} else if len(all.Clients) > 0 {
 		p.Lead += " The brokers see no problem."
 	}
