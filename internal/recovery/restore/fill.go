@@ -98,7 +98,7 @@ func (f *Filler) addCopies(ctx context.Context, b *archive.Bucket, replicas []of
 	if err != nil {
 		return nil, err
 	}
-	if p.IsStandIn() && len(p.Topics) == 0 {
+	if p.IsSubstitute() && len(p.Topics) == 0 {
 		p.Unread = key // the whole bucket may be missing
 	}
 	names := p.TopicNames()

@@ -49,7 +49,7 @@ func (s *Service) Occupants(ctx context.Context, on *volume.Volume) (all trash.O
 	}
 	retainer := s.o.Logs.Retainer()
 	logs := slices.DeleteFunc(slices.Clone(s.o.Logs.Logs()), func(l *commitlog.Log) bool {
-		return l.Volume() != on || retainer.Spare(l).Bytes == 0
+		return l.Volume() != on || retainer.KeptForUndo(l).Bytes == 0
 	})
 	if len(logs) == 0 {
 		return all, nil
@@ -104,10 +104,10 @@ func (s *Service) measure(ctx context.Context, on *volume.Volume) error {
 // candidates returns the pieces that a log can give up. The one without an end is its compaction. isReleased is set if
 // the log still has some that were given up before.
 func (s *Service) candidates(v view, l *commitlog.Log) (list []retention.Candidate, isReleased bool) {
-	spare, t := s.o.Logs.Retainer().Spare(l), v.topic(l.TopicID())
-	pieces := slices.Clip(spare.Segments)
-	if spare.Uncompacted > 0 {
-		pieces = append(pieces, retention.Candidate{Reason: retention.Undo, Bytes: spare.Uncompacted, NewestMs: math.MaxInt64})
+	kept, t := s.o.Logs.Retainer().KeptForUndo(l), v.topic(l.TopicID())
+	pieces := slices.Clip(kept.Segments)
+	if kept.Uncompacted > 0 {
+		pieces = append(pieces, retention.Candidate{Reason: retention.Undo, Bytes: kept.Uncompacted, NewestMs: math.MaxInt64})
 	}
 	rank, nowMs := retention.Rank{Protected: s.wasProtected(l)}, s.now().UnixMilli()
 	for _, c := range pieces {

@@ -16,12 +16,13 @@ type Point struct {
 	Topics map[string]Topic
 	// Gone has the topics that only earlier points have, by id.
 	Gone map[string]Gone
-	// Fallback is only set in the stand-in for a lost point, which is never stored. It is the point whose copies it has.
+	// Fallback is only set in the substitute for a lost point, which is never stored. It is the point whose copies
+	// it has.
 	Fallback Key
 }
 
-// IsStandIn reports whether the point takes the place of a lost one.
-func (p *Point) IsStandIn() bool { return p.State == "" && len(p.Before) == 0 }
+// IsSubstitute reports whether the point takes the place of a lost one.
+func (p *Point) IsSubstitute() bool { return p.State == "" && len(p.Before) == 0 }
 
 // Restorable returns the point from which a restore gets the copies of this one. It is empty for a claim.
 func (p *Point) Restorable() Key {

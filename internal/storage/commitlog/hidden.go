@@ -60,7 +60,7 @@ func (l *Log) Show(offset int64) error {
 		l.savedStart = max(l.savedStart, start)
 		l.start.Store(offset)
 		l.hidden.lowerings.Add(1) // after the start, since newRetentionCheck reads it before
-		l.retained.spare.Store(nil)
+		l.retained.forUndo.Store(nil)
 		l.updateUnstable()
 	}
 	return nil

@@ -203,7 +203,7 @@ func (r *Retainer) Explain(ctx context.Context, logs []*Log) ([]retention.Explan
 	return out, nil
 }
 
-// Measure brings the Spare of logs up to date. It hides and removes nothing.
+// Measure brings the KeptForUndo of logs up to date. It hides and removes nothing.
 func (r *Retainer) Measure(ctx context.Context, logs []*Log) error {
 	checks, err := r.begin(ctx, logs)
 	if err != nil {
@@ -212,7 +212,7 @@ func (r *Retainer) Measure(ctx context.Context, logs []*Log) error {
 	for _, c := range checks {
 		err := cmp.Or(c.checkAges(), c.judge(func(n retention.Log, v retention.Verdict) error {
 			n.Segments = n.Segments[v.Segments:]
-			c.log.retained.spare.Store(spareOf(n, v))
+			c.log.retained.forUndo.Store(keptForUndoOf(n, v))
 			return nil
 		}))
 		if err != nil {
@@ -222,8 +222,10 @@ func (r *Retainer) Measure(ctx context.Context, logs []*Log) error {
 	return nil
 }
 
-// Spare returns what a log only has for an undo, as of its last check or measurement.
-func (r *Retainer) Spare(l *Log) Spare { return *cmp.Or(l.retained.spare.Load(), &Spare{}) }
+// KeptForUndo returns what a log only has for an undo, as of its last check or measurement.
+func (r *Retainer) KeptForUndo(l *Log) KeptForUndo {
+	return *cmp.Or(l.retained.forUndo.Load(), &KeptForUndo{})
+}
 
 // Block returns what the last check of a log has found, if that still applies.
 func (r *Retainer) Block(l *Log) (RetentionBlock, bool) {

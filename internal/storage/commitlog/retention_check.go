@@ -28,7 +28,7 @@ type retentionCheck struct {
 // retained is what the last checks of a log have left in it.
 type retained struct {
 	erasure    atomic.Pointer[erasure]
-	spare      atomic.Pointer[Spare]
+	forUndo    atomic.Pointer[KeptForUndo]
 	block      atomic.Pointer[RetentionBlock]
 	tombstones atomic.Int64 // see Retainer.HeldTombstones
 }
@@ -158,30 +158,30 @@ func (c *retentionCheck) run() (verdict retention.Verdict, err error) {
 			}
 		}
 		n.Segments = n.Segments[v.Segments:]
-		l.retained.spare.Store(spareOf(n, v))
+		l.retained.forUndo.Store(keptForUndoOf(n, v))
 		return c.noteBlock(n)
 	})
 	return verdict, err
 }
 
-// Spare is what a log only has because of an undo entry. It is immutable.
-type Spare struct {
+// KeptForUndo is what a log only has because of an undo entry. It is immutable.
+type KeptForUndo struct {
 	Segments []retention.Candidate
 	// Uncompacted is an upper limit of the further bytes that compaction would free.
 	Uncompacted int64
 	Bytes       int64 // of both
 }
 
-func spareOf(n retention.Log, v retention.Verdict) *Spare {
-	var s Spare
-	if v.Spare > v.Floor {
-		s.Segments = n.Candidates(v.Spare, retention.Candidate{Reason: retention.Undo})
+func keptForUndoOf(n retention.Log, v retention.Verdict) *KeptForUndo {
+	var s KeptForUndo
+	if v.FloorWithoutUndo > v.Floor {
+		s.Segments = n.Candidates(v.FloorWithoutUndo, retention.Candidate{Reason: retention.Undo})
 	}
 	for _, c := range s.Segments {
 		s.Bytes += c.Bytes
 	}
-	for i := 1; v.SparesCompaction && i < len(n.Segments); i++ {
-		if n.Segments[i].Base > v.Spare {
+	for i := 1; v.UndoStopsCompaction && i < len(n.Segments); i++ {
+		if n.Segments[i].Base > v.FloorWithoutUndo {
 			s.Uncompacted += n.Segments[i-1].Bytes
 		}
 	}

@@ -75,7 +75,7 @@ func (c *retentionCheck) yield(floor int64) error {
 		}
 		l.m.log.Warn("deleting hidden or expired segments early, because a disk is nearly full",
 			"partition", l.tp.String(), "segments", count, "offset", floor)
-		l.retained.spare.Store(nil)
+		l.retained.forUndo.Store(nil)
 		return l.deleteOldest(count)
 	})
 }

@@ -68,8 +68,8 @@ func (m *Manager) Contents(v *volume.Volume) (c volume.Contents) {
 	for _, logs := range [][]*Log{m.sortedLogs(), m.Futures()} {
 		for _, l := range logs {
 			if l.dir.volume == v && !l.isUnavailable() {
-				spared := m.retainer.Spare(l).Bytes
-				c.Logs, c.Trash = c.Logs+l.Size()-spared, c.Trash+spared
+				forUndo := m.retainer.KeptForUndo(l).Bytes
+				c.Logs, c.Trash = c.Logs+l.Size()-forUndo, c.Trash+forUndo
 			}
 		}
 	}

@@ -44,10 +44,10 @@ type Verdict struct {
 	Start int64
 	// Rolls is set if the active segment has expired, and only stays for an undo. Its deletion would roll the log, too.
 	Rolls bool
-	// Spare is the floor if the holds that give way on a crowded volume were gone. SparesCompaction is set if the log
-	// would then be compacted.
-	Spare            int64
-	SparesCompaction bool
+	// FloorWithoutUndo is the floor if the holds that give way on a crowded volume were gone. UndoStopsCompaction is
+	// set if the log would then be compacted.
+	FloorWithoutUndo    int64
+	UndoStopsCompaction bool
 	// Yield is the offset up to which this broker may raise the floor, if Choose selects the segments. It is above Floor
 	// only on a short volume.
 	Yield int64
@@ -72,7 +72,7 @@ func Judge(l Log, holds []Hold) (v Verdict) {
 	firm := without(holds, func(r *rule) bool { return r.givesWay == Short && l.Pressure == Short })
 
 	v.Floor, v.Segments = l.floor(holds)
-	v.Spare, _ = l.floor(unstored)
+	v.FloorWithoutUndo, _ = l.floor(unstored)
 	v.Yield, _ = l.floor(firm)
 	firstVisible := l.firstUnexpired(l.indexOf(l.Start), visible)
 	v.Start = max(l.Start, l.baseOf(firstVisible))
@@ -81,7 +81,7 @@ func Judge(l Log, holds []Hold) (v Verdict) {
 	held := l.compaction(holds)
 	v.Compaction = l.compaction(firm)
 	v.Compaction.Yielded = v.Compaction.Allowed && !held.Allowed
-	v.SparesCompaction = l.compaction(unstored).Allowed && !held.Allowed
+	v.UndoStopsCompaction = l.compaction(unstored).Allowed && !held.Allowed
 	return v
 }
 

@@ -24,9 +24,9 @@ func keeping(ms int64) config.Retention {
 
 // examples has a hold for each row, and the verdict about the sample on a short volume.
 var examples = []struct {
-	hold                       Hold
-	floor, start, spare, yield int64
-	compacts, tombstones       bool
+	hold                             Hold
+	floor, start, withoutUndo, yield int64
+	compacts, tombstones             bool
 }{
 	{Hold{Reason: Trash}, 0, 20, 60, 0, false, false},
 	{Hold{Reason: Undo, From: 15, Retention: keeping(-1), ChangedMs: 900}, 15, 60, 60, 15, false, false},
@@ -50,7 +50,8 @@ func TestEachRowOfTheTable(t *testing.T) {
 		want := examples[i]
 		v := Judge(l, []Hold{want.hold})
 		got := want
-		got.hold.Reason, got.floor, got.start, got.spare, got.yield = r.reason, v.Floor, v.Start, v.Spare, v.Yield
+		got.hold.Reason, got.floor, got.start = r.reason, v.Floor, v.Start
+		got.withoutUndo, got.yield = v.FloorWithoutUndo, v.Yield
 		got.compacts, got.tombstones = v.Compaction.Allowed, v.Compaction.RemovesTombstones
 		if got != want {
 			t.Errorf("%s: the verdict is %+v", r.reason, v)
@@ -91,13 +92,15 @@ func checkCombinations(t *testing.T, l Log) {
 				t.Fatalf("%s: %+v with %+v", fault, v, holds)
 			}
 		}
-		want(max(v.Start, v.Spare, v.Yield) <= l.HighWatermark, "unreplicated records go")
-		want(v.Floor <= min(v.Start, v.Spare, v.Yield) && l.baseOf(v.Segments) <= v.Floor, "the offsets are out of order")
+		want(max(v.Start, v.FloorWithoutUndo, v.Yield) <= l.HighWatermark, "unreplicated records go")
+		want(v.Floor <= min(v.Start, v.FloorWithoutUndo, v.Yield) && l.baseOf(v.Segments) <= v.Floor,
+			"the offsets are out of order")
 		want(l.Pressure == Short || v.Yield == v.Floor && !v.Compaction.Yielded, "a hold gives way too early")
 		want(v == verdicts[0] || len(Explain(l, holds).Holds) > 0, "records stay without a reason")
 		for i := range examples {
 			fewer := verdicts[set&^(1<<i)]
-			want(v.Floor <= fewer.Floor && v.Start <= fewer.Start && v.Spare <= fewer.Spare && v.Yield <= fewer.Yield,
+			want(v.Floor <= fewer.Floor && v.Start <= fewer.Start && v.FloorWithoutUndo <= fewer.FloorWithoutUndo &&
+				v.Yield <= fewer.Yield,
 				"a further hold deletes more")
 			want(!v.Compaction.Allowed || fewer.Compaction.Allowed, "a further hold allows compaction")
 			want(!v.Compaction.RemovesTombstones || fewer.Compaction.RemovesTombstones, "a further hold removes tombstones")
@@ -121,7 +124,7 @@ func TestCompactionWaitsForAnUndoOnlyWithOlderRecords(t *testing.T) {
 	newer, overdue := sample(), sample()
 	newer.FirstMs, overdue.Overdue = 501, true
 	for i, l := range []Log{sample(), newer, overdue} {
-		if v := Judge(l, holds); v.Compaction.Allowed != (i > 0) || v.SparesCompaction != (i == 0) {
+		if v := Judge(l, holds); v.Compaction.Allowed != (i > 0) || v.UndoStopsCompaction != (i == 0) {
 			t.Errorf("log %d: %+v", i, v)
 		}
 	}

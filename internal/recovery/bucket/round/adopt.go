@@ -81,12 +81,12 @@ func (w *Writer) succeed(ctx context.Context, a *Adoption) error {
 		return err
 	}
 	// The former owner may have kept or released points. The next round decides again about the base.
-	if len(theirs.Topics) > 0 || !theirs.IsStandIn() {
+	if len(theirs.Topics) > 0 || !theirs.IsSubstitute() {
 		a.claim.Kept = slices.DeleteFunc(theirs.Kept, func(k archive.Kept) bool { return k.Point == a.base.Key })
 	}
 	a.claim.Unread = "" // their point is later than a lost base
 
-	for theirs.Restorable() == "" && len(theirs.Topics) > 0 && !theirs.IsStandIn() { // a claim
+	for theirs.Restorable() == "" && len(theirs.Topics) > 0 && !theirs.IsSubstitute() { // a claim
 		if theirs, err = LoadCopies(ctx, w.Bucket, theirs.Before[0]); err != nil {
 			return err
 		}

@@ -8,23 +8,23 @@ import (
 	"klamm/internal/storage/archive"
 )
 
-// LoadCopies returns a point. If that is lost, it returns a stand-in with its key, and with the copies of the newest
-// point that can be read. Like a claim, a stand-in has no state.
+// LoadCopies returns a point. If that is lost, it returns a substitute with its key, and with the copies of the
+// newest point that can be read. Like a claim, a substitute has no state.
 func LoadCopies(ctx context.Context, b *archive.Bucket, key archive.Key) (*archive.Point, error) {
 	p, isShort, err := archive.LoadReadable(ctx, b, key)
 	if err != nil || p.Key == key {
 		return p, err
 	}
-	standIn := &archive.Point{Key: key, Fallback: p.Restorable(), Topics: p.Topics, Gone: p.Gone,
+	substitute := &archive.Point{Key: key, Fallback: p.Restorable(), Topics: p.Topics, Gone: p.Gone,
 		Head: archive.Head{ClusterID: p.ClusterID, Whole: p.Whole, PrunedBelow: p.PrunedBelow, Kept: p.Kept,
 			Unread: p.Unread}}
 	if isShort {
-		standIn.Unread = cmp.Or(p.Unread, key)
+		substitute.Unread = cmp.Or(p.Unread, key)
 	}
-	return standIn, nil
+	return substitute, nil
 }
 
-// loadBase returns the point that the next one continues, or its stand-in.
+// loadBase returns the point that the next one continues, or its substitute.
 func (w *Writer) loadBase(ctx context.Context, node coord.Bucket) (*archive.Point, error) {
 	key := archive.Key(node.Point)
 	if head := w.cached(key); head != nil {
@@ -34,7 +34,7 @@ func (w *Writer) loadBase(ctx context.Context, node coord.Bucket) (*archive.Poin
 	if err != nil {
 		return nil, err
 	}
-	if base.IsStandIn() {
+	if base.IsSubstitute() {
 		base.Kept = keptInNode(node, base.Kept)
 	} else {
 		w.remember(base)
