@@ -226,6 +226,7 @@ func (o DevOptions) configs() ([]*config.Broker, error) {
 		"controlled.shutdown.enable":               "false",  // all stop together
 		"log.trash.retention.ms":                   "600000", // short, because test suites delete many topics
 		"web.access":                               "full",
+		"web.cluster.name":                         "klamm dev",
 	}
 	maps.Copy(settings, o.Settings)
 	var out []*config.Broker

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -72,7 +71,7 @@ func (s *Server) newConsole() (*console.Server, error) {
 	return console.New(console.Options{
 		Connect: l.logIn, Memory: s.o.Memory, NeedsLogin: l.SASL, Changes: c.Changes, URL: c.URL, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
 		Engine: s.o.Admin.Coordination.Name, Version: s.o.Admin.Broker.Version, Log: s.o.Log, Now: time.Now, Outside: c.Outside,
-		Cluster: cmp.Or(c.Cluster, s.o.Admin.Broker.ClusterID),
+		Cluster: c.Cluster, ClusterID: s.o.Admin.Broker.ClusterID,
 	})
 }
 

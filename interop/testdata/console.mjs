@@ -53,9 +53,9 @@ try {
   at = 'hostile group';
   await page.goto(web + '/groups');
   await page.locator('a.name', { hasText: hostile }).click();
-  await page.locator('h2.big', { hasText: hostile }).waitFor();
+  await page.locator('.head:has(.crumb) h1', { hasText: hostile }).waitFor();
   await page.locator('a', { hasText: 'Reset offsets' }).click();
-  await page.locator('h1', { hasText: hostile }).waitFor();
+  await page.locator('h1', { hasText: 'Reset the offsets of ' + hostile }).waitFor();
   // The search works on a phone, and closes when it leads to a part of the same page.
   at = 'search';
   await page.goto(web + '/brokers');

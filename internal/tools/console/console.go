@@ -51,12 +51,13 @@ type Options struct {
 	// Audit records a change that brokers do not record themselves; nil for no audit.
 	Audit func(klammapi.Change)
 	// Memory counts sessions, lists, records and pages; nil for no limit.
-	Memory  *budget.Budget
-	Engine  func() string // the coordination engine that is in use, in readable form; it may be nil
-	Cluster string        // its name, or its id
-	Version string
-	Log     *slog.Logger
-	Now     func() time.Time
+	Memory    *budget.Budget
+	Engine    func() string // the coordination engine that is in use, in readable form; it may be nil
+	Cluster   string        // its name, or ""
+	ClusterID string
+	Version   string
+	Log       *slog.Logger
+	Now       func() time.Time
 }
 
 // Login is how a person logs in to the brokers: with a password, or with tokens.
@@ -261,7 +262,8 @@ type frame struct {
 	Nav         string
 	Title       string
 	Cluster     ops.Cluster
-	ClusterName string
+	ClusterName string // "" if it has none
+	ClusterID   string
 	Engine      string
 	Version     string
 	User        string
@@ -310,7 +312,7 @@ func (f *frame) Brokers() string {
 			}
 		}
 	}
-	if up < all {
+	if all = max(all, len(f.Dev)); up < all { // a broker without replicas is in no count
 		return fmt.Sprintf("%d of %d brokers up", up, all)
 	}
 	return ops.Plural(all, "broker")
@@ -423,7 +425,7 @@ func (s *Server) newFrame(v view, asked request) *frame {
 		engine = s.o.Engine()
 	}
 	return &frame{Nav: v.nav, Engine: engine, Version: s.o.Version, User: asked.session.user, CanChange: s.o.Changes, Now: s.o.Now(), Stamp: s.stamp,
-		ClusterName: s.o.Cluster, Live: asked.url.RequestURI(), Typed: asked.url.Query()}
+		ClusterName: s.o.Cluster, ClusterID: s.o.ClusterID, Live: asked.url.RequestURI(), Typed: asked.url.Query()}
 }
 
 // fill collects the data of a page and its frame. asked has the session, the visitor, the address, the stars and empty

@@ -55,6 +55,9 @@ func firstOfEachKind(all []finding.Finding) (first []finding.Finding) {
 	return first
 }
 
+// aboutBrokers are findings about the whole cluster whose cause the list of brokers shows.
+var aboutBrokers = []string{"mixed-releases", "new-groups-not-offered", "rack-missing", "defaults-differ", "no-response"}
+
 // linked adds the links to findings.
 func linked(all []finding.Finding) []Finding {
 	out := make([]Finding, len(all))
@@ -70,12 +73,16 @@ func linked(all []finding.Finding) []Finding {
 			out[i].Link, out[i].Act = "/brokers", "Brokers"
 		case f.Code == "client-failing":
 			out[i].Link, out[i].Act = clientsPath, "Clients"
+		case strings.HasPrefix(f.Code, "backup-"), f.Code == "records-only-in-backup", f.Code == "records-after-point":
+			out[i].Link, out[i].Act = "/deletions", "Undo and backup"
 		case f.Code == "no-controller":
 			out[i].Link, out[i].Act = "/controller", "Controller"
 		case kind == "broker":
 			out[i].Link, out[i].Act = "/brokers/"+url.PathEscape(name), "Broker "+name
 		case kind == "group":
 			out[i].Link, out[i].Act = groupAddress(name), "Show the group"
+		case slices.Contains(aboutBrokers, f.Code):
+			out[i].Link, out[i].Act = "/brokers", "Brokers"
 		}
 	}
 	return out

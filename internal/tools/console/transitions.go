@@ -21,6 +21,45 @@ type transitionsView struct {
 	Unknown  bool   // the controller does not have the topic
 	Machines []machineDrawing
 	Events   []klammapi.HandledEvent // the newest first
+	Marked   *klammapi.HandledEvent  // the one whose arrows are marked, or nil
+}
+
+// EventAddress returns the page that marks the arrows of an event, or "" if it has none.
+func (p transitionsView) EventAddress(e klammapi.HandledEvent) string {
+	if !hasTransitions(e) {
+		return ""
+	}
+	return transitionsPath + "?" + queryOf(map[string]string{"topic": p.Topic, "event": eventKey(e)})
+}
+
+// IsMarked reports whether the machines show the arrows of an event.
+func (p transitionsView) IsMarked(e klammapi.HandledEvent) bool {
+	return p.Marked != nil && eventKey(e) == eventKey(*p.Marked)
+}
+
+// eventKey identifies an event while newer ones arrive.
+func eventKey(e klammapi.HandledEvent) string { return fmt.Sprint(e.At.UnixNano(), e.Name, e.Detail) }
+
+func hasTransitions(e klammapi.HandledEvent) bool {
+	return slices.ContainsFunc(e.Steps, func(s klammapi.Step) bool { return s.To != "" && s.Error == "" })
+}
+
+// mark marks the arrows of the event with a key, or else those of the newest event that has any.
+func (p *transitionsView) mark(key string) {
+	i := slices.IndexFunc(p.Events, func(e klammapi.HandledEvent) bool { return eventKey(e) == key })
+	if i < 0 {
+		i = slices.IndexFunc(p.Events, hasTransitions)
+	}
+	if i < 0 {
+		return
+	}
+	p.Marked = &p.Events[i]
+	for _, m := range p.Machines {
+		for j, a := range m.Arrows {
+			takes := func(s klammapi.Step) bool { return s.From == a.From && s.To == a.To && s.Error == "" }
+			m.Arrows[j].IsMarked = slices.ContainsFunc(p.Marked.Steps, takes)
+		}
+	}
 }
 
 func transitionsPage(r *request) (any, error) {
@@ -36,6 +75,7 @@ func transitionsPage(r *request) (any, error) {
 	p.Machines = []machineDrawing{drawMachine("Partitions", t.Partitions), drawMachine("Replicas", t.Replicas)}
 	p.Events = t.Events
 	slices.Reverse(p.Events)
+	p.mark(r.query("event"))
 	return p, nil
 }
 
@@ -58,7 +98,10 @@ type stateBox struct {
 	Top int
 }
 
-type stateArrow struct{ From, To, Path string }
+type stateArrow struct {
+	From, To, Path string
+	IsMarked       bool
+}
 
 // Class returns the CSS class of a state: whether it is in use, and whether that is a reason to look.
 func (b stateBox) Class() string {
@@ -77,7 +120,7 @@ func drawMachine(title string, m klammapi.StateMachine) machineDrawing {
 		d.Boxes = append(d.Boxes, stateBox{state, boxTop(to)})
 		for from, previous := range m {
 			if slices.Contains(state.ValidPrevious, previous.Name) {
-				d.Arrows = append(d.Arrows, stateArrow{previous.Name, state.Name, arrowPath(from, to)})
+				d.Arrows = append(d.Arrows, stateArrow{From: previous.Name, To: state.Name, Path: arrowPath(from, to)})
 			}
 		}
 	}

@@ -2,6 +2,8 @@ package console
 
 import (
 	"net/url"
+	"regexp"
+	"strings"
 	"time"
 
 	"klamm/internal/protocol/klammapi"
@@ -27,6 +29,24 @@ func newWayList(ways []ops.Way, unasked []ops.Unasked) wayList {
 }
 
 type wayRow struct{ ops.Way }
+
+// Change returns what was changed, with the values of settings in readable form.
+func (w wayRow) Change() string {
+	if w.Kind != "settings" { // the name of a group may look like a setting
+		return w.What
+	}
+	return withReadableValues(w.What)
+}
+
+var numericSetting = regexp.MustCompile(`[a-z][a-z.]*=-?\d+\b`)
+
+// withReadableValues turns "retention.ms=259200000" in a text into "retention.ms=3 days".
+func withReadableValues(text string) string {
+	return numericSetting.ReplaceAllStringFunc(text, func(setting string) string {
+		key, value, _ := strings.Cut(setting, "=")
+		return key + "=" + ops.Readable(key, value)
+	})
+}
 
 // Preview returns the page from which the way is taken, or "".
 func (w wayRow) Preview() string {
