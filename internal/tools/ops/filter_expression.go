@@ -52,10 +52,11 @@ func unreadableFilter(text string, err error) error {
 }
 
 func (e *expression) matches(r *Record) bool {
+	mayBeNews := e.fields.mayBeNews(r.Value)
 	if e.fields.missing > 0 {
-		defer e.fields.check(r)
+		defer e.fields.check(r, mayBeNews)
 	}
-	if e.glance != nil && !e.glance(r.Value) && !e.fields.mayBeNews(r.Value) {
+	if !mayBeNews && e.glance != nil && !e.glance(r.Value) {
 		return false
 	}
 	clear(e.env)

@@ -32,10 +32,11 @@ type usedFields struct {
 	parts []string // of recordParts
 	uses  []*use   // in the order of the text
 
-	missing   int // the number of uses that no record has had
-	checked   int // records
-	anyObject bool
-	sampled   map[string]string // the last names of existing fields, by their paths as a filter has them
+	missing     int // the number of uses that no record has had
+	checked     int // records
+	rareSampled int // records that were sampled because they have a missing name somewhere
+	anyObject   bool
+	sampled     map[string]string // the last names of existing fields, by their paths as a filter has them
 }
 
 // use is a field or a header in an expression.
@@ -45,7 +46,6 @@ type use struct {
 	field   *field
 	header  string // "" for a field
 	mayText bool   // it stands where people forget the quotes of a text
-	sampled int    // the records that were sampled because they have its name somewhere
 }
 
 // pathOf returns the names of a node such as a.b["c"], or nil for other nodes.
@@ -150,7 +150,7 @@ func (u *usedFields) mayBeNews(value []byte) bool {
 }
 
 // check takes note of a record, after read if mayBeNews.
-func (u *usedFields) check(r *Record) {
+func (u *usedFields) check(r *Record, mayBeNews bool) {
 	u.checked++
 	u.missing = 0
 	isSample := u.checked <= firstSampled || u.checked%sampleEvery == 0
@@ -158,13 +158,12 @@ func (u *usedFields) check(r *Record) {
 		for _, h := range r.Headers {
 			use.field.seen = use.field.seen || use.header != "" && h.Key == use.header
 		}
-		if use.field.seen {
-			continue
+		if !use.field.seen {
+			u.missing++
 		}
-		u.missing++
-		if use.sampled < firstSampled && afterName(r.Value, use.name) != nil { // perhaps a rare field in another place
-			use.sampled, isSample = use.sampled+1, true
-		}
+	}
+	if mayBeNews && u.rareSampled < firstSampled { // perhaps a rare field in another place
+		u.rareSampled, isSample = u.rareSampled+1, true
 	}
 	u.anyObject = u.anyObject || byteAt(r.Value, skipSpace(r.Value, 0)) == '{'
 	if u.missing == 0 || !isSample {

@@ -3,6 +3,8 @@ package ops
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
+	"math/bits"
 	"strings"
 	"unicode/utf8"
 
@@ -109,18 +111,27 @@ func tokenTest(operator string, constant ast.Node) func(text []byte) bool {
 
 // afterName returns the text after the first place where a name in quotes is followed by a colon, or nil.
 func afterName(text, name []byte) []byte {
-	for from := 0; from < len(text); {
-		i := bytes.Index(text[from:], name)
-		if i < 0 {
-			break
+	first := uint64('"') // of an empty name
+	if len(name) > 0 {
+		first = uint64(name[0])
+	}
+	for start := 1; start+len(name) < len(text); start++ {
+		// bytes.Index would stop at each occurrence of the first letter. This tests eight places at once for that letter and
+		// the closing quote. A byte of w is 0 at such a place.
+		for start+len(name)+8 < len(text) {
+			w := binary.LittleEndian.Uint64(text[start:]) ^ first*ones
+			w |= binary.LittleEndian.Uint64(text[start+len(name):]) ^ '"'*ones
+			if zeros := (w - ones) &^ w & tops; zeros != 0 {
+				start += bits.TrailingZeros64(zeros) / 8
+				break
+			}
+			start += 8
 		}
-		start, end := from+i, from+i+len(name)
-		if byteAt(text, start-1) == '"' && byteAt(text, end) == '"' {
+		if end := start + len(name); text[start-1] == '"' && text[end] == '"' && bytes.Equal(text[start:end], name) {
 			if colon := skipSpace(text, end+1); byteAt(text, colon) == ':' {
 				return text[colon+1:]
 			}
 		}
-		from = max(end, start+1)
 	}
 	return nil
 }

@@ -22,6 +22,9 @@ const (
 	maxNesting = 10_000 // the nesting that encoding/json accepts
 )
 
+// ones and tops have the lowest and the highest bit of each byte, for tests of eight bytes at once.
+const ones, tops = 0x0101010101010101, 0x8080808080808080
+
 // field is a node in the tree of the fields that a filter uses. The root stands for the value of a record.
 type field struct {
 	name     string
@@ -241,7 +244,6 @@ func skipDigits(data []byte, i int) int {
 
 // skipString also reports whether the string is plain: ASCII without escapes.
 func skipString(data []byte, i int) (end int, isPlain bool) {
-	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	isPlain = true
 	for i++; i < len(data); i++ {
 		if i+8 <= len(data) {

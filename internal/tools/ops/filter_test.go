@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -160,6 +161,10 @@ func TestAFieldThatNoRecordHasIsNamed(t *testing.T) {
 			t.Errorf("%s: %q lacks %q", text, doubts, want)
 		}
 	}
+	rare := append(slices.Repeat(searched[3:], 2*firstSampled), searched[0])
+	if _, doubts := find(t, Search{Text: `city == "Osaka"`}, rare); !strings.Contains(doubts, "to.city") {
+		t.Errorf("a field of one late record: %s", doubts)
+	}
 	if _, doubts := find(t, Search{Text: `mail == "absent"`}, searched); doubts != "" {
 		t.Errorf("a field that exists is denied: %s", doubts)
 	}
@@ -245,7 +250,8 @@ func FuzzFiltersReadJSONLikeTheStandardLibrary(f *testing.F) {
 
 func FuzzAGlanceMissesNoMatch(f *testing.F) {
 	for _, seed := range []string{`{"a":5,"b":{"a":"xy"}}`, `{"\u0061" : 5.0}`, `{"a":1,"a":7}`, `{"a":"1970-01-06"}`, `{"b":{"a":"\u0078y"}}`,
-		`{"c":"\"a\":1","a":-3}`, `{"a":9007199254740993}`, `{"a":2,"type":"x"}`, `{"aa":1,"a":null}`, `{"ü":5}`, `{"\u00fc":5}`} {
+		`{"c":"\"a\":1","a":-3}`, `{"a":9007199254740993}`, `{"a":2,"type":"x"}`, `{"aa":1,"a":null}`, `{"ü":5}`,
+		`{"padding that is long":"a\"a\"aaaa","type" :"x","and more of it":{"a":1},"a":5,"at the end, too":0}`, `{"\u00fc":5}`} {
 		f.Add([]byte(seed))
 	}
 	var expressions []*expression
