@@ -109,7 +109,8 @@ func TestACopyHasTheCommittedRecordsAsTheyAre(t *testing.T) {
 	writeRecords(t, r, "t", kgo.StringRecord("after"))
 
 	u.run("topic copy t to", 2, "--yes")
-	u.run("topic copy t to --dry-run", 0, "Would copy 3 records from t to to.", "before an open transaction")
+	u.run("topic copy t to --dry-run", 0, "Would copy 3 records from t to to.", "before an open transaction",
+		"1 record without a value")
 	u.atTerminal("n\n").run("topic copy t to", 1, "Copy 3 records from t to to?")
 	_, said := u.run("topic copy t to --keep-timestamps --yes", 0, "Copied 3 records")
 	u.run("topic export to -", 0, want)

@@ -67,6 +67,7 @@ func (c *Client) sampleKeys(ctx context.Context, topic string) (sample []recordf
 // copyTally counts the selected records that deserve a warning.
 type copyTally struct {
 	keyed, keyless int
+	tombstones     int
 	expired        int  // older than the retention of the target
 	misplaced      int  // the producers of the target put their keys elsewhere
 	repeats        bool // the mark of Resume does not apply
@@ -85,6 +86,9 @@ func (cp *Copy) count(r *recordfile.Record, target int32) {
 	} else {
 		t.keyed++
 	}
+	if r.Value == nil {
+		t.tombstones++
+	}
 	if cp.KeepTimestamps && r.Timestamp >= 0 && r.Timestamp < t.retainedFrom {
 		t.expired++
 	}
@@ -93,26 +97,31 @@ func (cp *Copy) count(r *recordfile.Record, target int32) {
 	}
 }
 
-// Plan returns the sentences about partitions and timestamps, after Count.
-func (cp *Copy) Plan() []string {
-	times := "They get the time of the copy as their timestamp."
-	if cp.KeepTimestamps {
-		times = "They keep their timestamps."
-	}
+// Plan returns the sentences about partitions, timestamps and tombstones, after Count.
+func (cp *Copy) Plan() (out []string) {
 	targets := cp.target.Partitions()
+	byKeys := fmt.Sprintf("Keys choose among the %d partitions of %s by %s, as in %s.", targets, cp.To, cp.Partitioner,
+		cp.Partitioner.clients())
 	switch {
 	case targets == 1:
-		return []string{times}
 	case cp.Partitioner == SamePartition:
-		return []string{"The records keep the number of their partition.", times}
+		out = append(out, "Records keep the number of their partition.")
 	case cp.tally.keyed == 0:
-		return []string{"The records have no keys, so those of one partition stay together.", times}
+		out = append(out, "The records have no keys, so those of one partition stay together.")
+	case cp.fitting == cp.Partitioner:
+		out = append(out, byKeys, "That fits the keys that it has.")
+	default:
+		out = append(out, byKeys, "If its producers have another partitioner, name that with --partitioner.")
 	}
-	keys := fmt.Sprintf("Keys choose among the %d partitions of %s by %s, as in %s", targets, cp.To, cp.Partitioner, cp.Partitioner.clients())
-	if cp.fitting == cp.Partitioner {
-		return []string{keys + ". That fits the keys that it has.", times}
+	if cp.KeepTimestamps {
+		out = append(out, "The copies keep their timestamps.")
+	} else {
+		out = append(out, "The copies get new timestamps.")
 	}
-	return []string{keys + ". If its producers have another partitioner, name that with --partitioner.", times}
+	if n := cp.tally.tombstones; n > 0 { // dead letters of a share group have no values unless it is set to copy them
+		out = append(out, "The selection has "+Plural(n, "record")+" without a value.")
+	}
+	return out
 }
 
 // Warnings returns the sentences about what may be lost or misplaced, after Count or Run.
