@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/testkit/testbroker"
@@ -240,6 +242,20 @@ func TestACopyThatContinuesNoticesDeletedRecordsAndANewTopic(t *testing.T) {
 	u.run("topic delete from --yes", 0)
 	r.FillTopic(t, "from", []string{"a", "b"})
 	u.run(u.step(said, "Continue with:"), 2, "another topic")
+}
+
+func TestACopyFiltersDecodedRecordsAndWritesTheStoredOnes(t *testing.T) {
+	t.Parallel()
+	r, registry := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil)), srfake.New()
+	t.Cleanup(registry.Close)
+	registry.SeedSchema("from-value", 1, 1, sr.Schema{Schema: `{"type":"record","name":"O","fields":[{"name":"n","type":"int"}]}`})
+	const known, unknown = "\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x09" // the ids of schemas
+	r.FillTopic(t, "from", []string{known + "\x02", known + "\x04", unknown + "\x04", known + "\x06"})
+	u := userOf(t, r.Addr)
+	u.run("topic create to", 0)
+	_, said := u.run("topic copy from to --yes --filter n>1 --registry "+registry.URL(), 7, "at offset 2 of", "Copied 1 record")
+	u.run(u.step(said, "leave out that record:"), 0, "Copied 1 record")
+	u.wantSame(u.records("to", "%s"), []string{"0 " + known + "\x04\n", "0 " + known + "\x06\n"})
 }
 
 func TestACopyNamesThePermissionThatItLacks(t *testing.T) {
