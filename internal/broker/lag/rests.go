@@ -12,8 +12,9 @@ import (
 
 // Numbers of samples.
 const (
-	usualMax  = int(time.Hour / klammapi.TrendEvery)      // a longer rest counts as this long
-	usualKept = int(25 * time.Hour / klammapi.TrendEvery) // enough for a daily job
+	usualMax      = int(time.Hour / klammapi.TrendEvery)        // a longer rest counts as this long
+	usualKept     = int(25 * time.Hour / klammapi.TrendEvery)   // enough for a daily job
+	returnsWithin = int(10 * time.Minute / klammapi.TrendEvery) // see departure
 	// overtakenAfter is above one, because a single commit for another partition can be a reset of its offset.
 	overtakenAfter = 2
 )
@@ -34,15 +35,31 @@ type watch struct {
 	hasMoved bool
 	barrenTo int64 // an end up to which the log has no record for a consumer at offset, or 0
 
-	// The present rest, if waited is above 0.
-	record       int64
-	since        int
-	waited, idle int
-	overtakings  int
+	rest
+	left departure
 
 	// Records from markedEnd on have arrived after the sample markedAt.
 	markedEnd int64
 	markedAt  int
+}
+
+// rest is the wait of a record, if waited is above 0.
+type rest struct {
+	record       int64
+	since        int
+	waited, idle int
+	overtakings  int
+	isStuck      bool
+	followsSkip  bool
+}
+
+// departure is the last rest that a watch has left. A consumer that seeks back to a record after each failure may
+// commit its position in between, as Java's does with group.protocol=consumer. Its return continues the rest.
+type departure struct {
+	rest
+	offset int64
+	at     int
+	usual  int // of the group, before it learned from the rest
 }
 
 // activity is what one consumer has committed since the last sample.
@@ -69,10 +86,14 @@ func (g Group) consumerOf(tp cluster.TopicPartition) (_ klammapi.Consumer, name 
 	return klammapi.NoConsumer, ""
 }
 
-// needsLook reports whether an offset has a lag, has not changed, and may have a record before it.
+// needsLook reports whether an offset has a lag, has not advanced, and may have a record before it.
 func (r *rests) needsLook(o Offset) bool {
 	w := r.watches[o.TopicPartition]
-	return w != nil && w.offset == o.Next && o.End > max(o.Next, w.barrenTo)
+	return w != nil && (w.offset == o.Next || r.isReturn(w, o.Next)) && o.End > max(o.Next, w.barrenTo)
+}
+
+func (r *rests) isReturn(w *watch, next int64) bool {
+	return w.left.waited > 0 && next == w.left.offset && next < w.offset && r.now-w.left.at <= returnsWithin
 }
 
 // add takes in a sample, and judges its partitions.
@@ -94,7 +115,7 @@ func (r *rests) add(g Group) {
 		case ahead == nil:
 			continue
 		case ahead.Record == nil: // the time before a record is readable does not count
-			w.endRest()
+			w.rest = rest{}
 			if ahead.Transaction == nil {
 				w.barrenTo = o.End
 			}
@@ -104,7 +125,7 @@ func (r *rests) add(g Group) {
 		reading := klammapi.Reading{Position: o.position(), End: o.End, Consumer: consumer, Ahead: ahead,
 			Rest: new(r.restOf(o.TopicPartition))}
 		if v := klammapi.Judge(reading); v.IsStuck() {
-			r.stuck = append(r.stuck, v)
+			r.stuck, w.isStuck = append(r.stuck, v), v.Motion == klammapi.StandsAtRecord
 		}
 	}
 	slices.SortStableFunc(r.stuck, func(a, b klammapi.Verdict) int { return cmp.Compare(b.Waited(), a.Waited()) })
@@ -128,9 +149,7 @@ func (r *rests) noteMoves(g Group) map[string]activity {
 				a.readAfter = max(a.readAfter, w.markedAt)
 			}
 			activities[name] = a
-			r.learn(g, w, o.Next)
-			w.offset, w.hasMoved, w.barrenTo = o.Next, true, 0
-			w.endRest()
+			r.move(g, w, o.Next)
 		}
 		w.hasMoved = w.hasMoved || o.Next == o.End
 		if o.End >= 0 && (o.Next > w.markedEnd || o.End <= w.markedEnd) {
@@ -139,6 +158,21 @@ func (r *rests) noteMoves(g Group) map[string]activity {
 	}
 	r.watches = watches
 	return activities
+}
+
+// move ends the rest of a watch, or continues the one to which it returns.
+func (r *rests) move(g Group, w *watch, next int64) {
+	if r.isReturn(w, next) {
+		w.rest, r.usual = w.left.rest, min(r.usual, w.left.usual)
+		w.waited += r.now - w.left.at
+	} else {
+		if w.waited > 0 {
+			w.left = departure{w.rest, w.offset, r.now, r.usual}
+		}
+		r.learn(g, w, next)
+		w.rest = rest{followsSkip: w.isStuck && next == w.record+1}
+	}
+	w.offset, w.hasMoved, w.barrenTo = next, true, 0
 }
 
 // learn takes a rest that ends at an offset for the group's habit, unless a person may have ended it: by a skip, or by
@@ -172,13 +206,11 @@ func (w *watch) wait(now int, record int64, consumer activity) {
 	}
 }
 
-func (w *watch) endRest() { w.waited, w.idle, w.overtakings = 0, 0, 0 }
-
 func (r *rests) restOf(tp cluster.TopicPartition) klammapi.Rest {
 	w := r.watches[tp]
 	return klammapi.Rest{Position: klammapi.Position{Topic: tp.Topic, Partition: tp.Partition, Offset: w.offset},
 		For: ageOf(w.waited), Idle: ageOf(w.idle), IsOvertaken: w.overtakings >= overtakenAfter,
-		Usual: ageOf(r.usual), HasMoved: w.hasMoved}
+		Usual: ageOf(r.usual), HasMoved: w.hasMoved, FollowsSkip: w.followsSkip}
 }
 
 // all returns the rests of all partitions, in no particular order.

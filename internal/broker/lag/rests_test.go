@@ -140,3 +140,30 @@ func TestTheTimeBeforeARecordIsReadableDoesNotCount(t *testing.T) {
 		}
 	}
 }
+
+func TestAConsumerThatKeepsSeekingBackToARecordIsFound(t *testing.T) {
+	h := &History{}
+	got := samplesUntil("group-stuck", func(i int) []string {
+		next := 104
+		if i%4 >= 2 { // an auto-commit between the poll and the seek
+			next = 500 + i
+		}
+		return sampleOf(h, running(at("t", 0, 100*i, 100*i), at("t", 1, next, 500+i)), nil)
+	})
+	if got != 12 {
+		t.Errorf("found after %d samples, want 12", got)
+	}
+}
+
+func TestAPartitionThatStaysPausedAfterASkipAsksForARestart(t *testing.T) {
+	h := &History{}
+	for i := range 30 {
+		sampleOf(h, running(at("t", 0, 100*i, 100*i), at("t", 1, 104+i/15, 500+i)), nil)
+		if i != 14 && i != 29 {
+			continue
+		}
+		if stuck := h.Behind(all, all)[0].Stuck; len(stuck) != 1 || stuck[0].FollowsSkip != (i == 29) {
+			t.Errorf("sample %d: %+v", i, stuck)
+		}
+	}
+}

@@ -22,16 +22,16 @@ func (s State) groupFindings() (out []Finding) {
 		stuck := stuckFindings(g)
 		out = append(out, stuck...)
 		if f := g.Falling; f != nil {
-			means := f.Why(g.Members)
+			means, ends := f.Why(g.Members), "It ends when the group reads faster, or when fewer records arrive."
 			if len(stuck) > 0 { // more members would not help
-				means = g.Stuck[0].String() + "."
+				means, ends = g.Stuck[0].String()+".", ""
 			}
 			behind := klammapi.Plural(int(g.Behind), "record")
 			if g.Age > 0 {
 				behind = g.Age.String()
 			}
 			out = append(out, Finding{Code: "group-falls-behind", Severity: Warning, Subject: "group " + g.Name, What: fmt.Sprintf("The consumer lag of group %s is %s, and growing.", g.Name, behind),
-				Means: means, Ends: "It ends when the group reads faster, or when fewer records arrive.",
+				Means: means, Ends: ends,
 				Next: shell.Command("klamm group describe", g.Name)})
 		}
 	}

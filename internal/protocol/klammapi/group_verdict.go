@@ -62,6 +62,8 @@ type Rest struct {
 	Usual Age `json:"usualMs,omitempty"`
 	// HasMoved is set if the coordinator has seen the offset change, or at the end of the log.
 	HasMoved bool `json:"moved,omitempty"`
+	// FollowsSkip is set if the group was stuck at the record before, and has come no further than past that one.
+	FollowsSkip bool `json:"followsSkip,omitempty"`
 }
 
 // Reading has the facts about one partition of a group. Negative offsets and nil pointers are unknown.
@@ -81,6 +83,7 @@ type Verdict struct {
 	// For is the time for which the record has waited. With MotionUnknown, that is too short to tell.
 	For         Age              `json:"forMs,omitempty"`
 	Transaction *OpenTransaction `json:"transaction,omitempty"` // set with WaitsForTransaction
+	FollowsSkip bool             `json:"followsSkip,omitempty"` // see Rest
 }
 
 // The times after which a partition is stuck. A group whose own rests are long gets twice the longest of them.
@@ -121,6 +124,7 @@ func Judge(r Reading) Verdict {
 	case r.Rest.HasMoved:
 		v.Motion = Moves
 	}
+	v.FollowsSkip = v.For > 0 && r.Rest.FollowsSkip
 	return v
 }
 
@@ -175,6 +179,9 @@ func (t *OpenTransaction) name() string {
 // level of a group, so it names no certain cause.
 func (v Verdict) Means() string {
 	switch {
+	case v.FollowsSkip: // librdkafka keeps a partition paused through a rebalance
+		return "It has not moved since it passed the record before. Restart its consumer before you skip this one, " +
+			"since it may have paused the partition."
 	case v.Motion == StandsAtRecord:
 		return "Its consumer may fail on that record, or on a later one that it would commit with it."
 	case v.Motion == WaitsForTransaction:

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -71,11 +70,11 @@ func (in *input) groupReasons(g *ops.GroupReport) (lines []string) {
 	if why := g.Why(); why != "" {
 		lines = append(lines, "  why       "+why)
 	}
-	var explained klammapi.Motion
+	explained := ""
 	for _, h := range g.Holdups {
 		why := "  why       " + h.String() + "."
-		if h.Motion != explained {
-			why, explained = why+" "+h.Means(), h.Motion
+		if h.Means() != explained {
+			why, explained = why+" "+h.Means(), h.Means()
 		}
 		lines = append(lines, why, "            Show it: "+h.ShowCommand())
 		switch {

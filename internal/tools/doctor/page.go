@@ -43,8 +43,14 @@ func (p *page) line(label, text string) {
 	p.wrap(label, words, p.columns)
 }
 
+// paragraph writes folded text. A reset of offsets at its end stays in one line, since a part of it is another reset.
 func (p *page) paragraph(label, text string) {
-	p.wrap(label, strings.Fields(shell.Clean(text)), min(cmp.Or(p.columns, paragraphWidth), paragraphWidth))
+	text = shell.Clean(text)
+	words := strings.Fields(text)
+	if at := strings.Index(text, ": klamm group reset-offsets "); at > 0 {
+		words = append(strings.Fields(text[:at+1]), text[at+2:])
+	}
+	p.wrap(label, words, min(cmp.Or(p.columns, paragraphWidth), paragraphWidth))
 }
 
 // command writes one line of any length. If it were folded and pasted, a shell would run a name on the second line.

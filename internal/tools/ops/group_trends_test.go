@@ -3,6 +3,8 @@ package ops
 import (
 	"strings"
 	"testing"
+
+	"klamm/internal/protocol/klammapi"
 )
 
 func TestTheReasonForALagFollowsTheLastMinutes(t *testing.T) {
@@ -12,6 +14,20 @@ func TestTheReasonForALagFollowsTheLastMinutes(t *testing.T) {
 		"rebalanced 4 times in ten minutes":                                         {Arrive: 5, Rebalances: 4},
 	} {
 		g := &GroupReport{Members: 2, Behind: 900, State: "stable", Trend: GroupTrend{Falling: f}}
+		if got := g.Why(); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestAGroupWithoutAVerdictSaysWhy(t *testing.T) {
+	for want, o := range map[string]GroupOffset{
+		"No member reads t-0.":          {Verdict: &klammapi.Verdict{Motion: klammapi.HasNoMember}},
+		"committed no offset for t-0":   {Next: -1, Verdict: &klammapi.Verdict{Motion: klammapi.MotionUnknown}},
+		"coordinator has no history of": {Verdict: &klammapi.Verdict{Motion: klammapi.MotionUnknown}},
+	} {
+		o.Topic, o.Behind = "t", 5000
+		g := &GroupReport{Members: 2, Behind: 5000, State: "stable", Offsets: []GroupOffset{o, {}, {}}}
 		if got := g.Why(); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -204,22 +204,25 @@ func (c *Client) nameTransactions(ctx context.Context, verdicts []klammapi.Verdi
 
 // whyUnjudged returns a sentence about partitions with a lag that have no member or no verdict, or "".
 func (g *GroupReport) whyUnjudged() string {
-	var orphans, unknown []string
+	var orphans, uncommitted []string
+	isUnknown := false
 	for _, o := range g.Offsets {
 		switch name := fmt.Sprintf("%s-%d", o.Topic, o.Partition); {
 		case o.Verdict == nil || o.Behind <= 0:
 		case o.Verdict.Motion == klammapi.HasNoMember:
 			orphans = append(orphans, name)
 		case o.Verdict.Motion == klammapi.MotionUnknown && o.Next < 0:
-			unknown = append(unknown, name)
+			uncommitted = append(uncommitted, name)
+		case o.Verdict.Motion == klammapi.MotionUnknown:
+			isUnknown = true
 		}
 	}
 	switch {
 	case len(orphans) > 0:
 		return "No member reads " + klammapi.Some(orphans) + "."
-	case len(unknown) > 0:
-		return "It has committed no offset for " + klammapi.Some(unknown) + ", so its position there is not known."
-	case g.Type != "share" && len(g.Trend.Rests) == 0:
+	case len(uncommitted) > 0:
+		return "It has committed no offset for " + klammapi.Some(uncommitted) + ", so its position there is not known."
+	case isUnknown && len(g.Trend.Rests) == 0:
 		return "It is not known whether it moves: its coordinator has no history of it. " +
 			"That needs klamm 0.6.0 or later, and about a minute."
 	}
