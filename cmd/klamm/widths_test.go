@@ -44,7 +44,8 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 	if err := os.WriteFile("plan.json", []byte(`{"version":1,"partitions":[{"topic":"payments","partition":0,"replicas":[1,2,3]}]}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.Bootstrap...), kgo.TransactionalID("billing-7"), kgo.TransactionTimeout(10*time.Minute))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.Bootstrap...), kgo.ClientID("billing"),
+		kgo.TransactionalID("billing-7"), kgo.TransactionTimeout(10*time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
