@@ -25,8 +25,8 @@ func (w *watch) Refused(err error) {
 	case errors.Is(err, wire.ErrNoSASL):
 		w.refuseProtocol(klammapi.LacksSASL, mechanisms)
 	case errors.Is(err, wire.ErrHandshake):
-		if cause := causeOfHandshake(err); cause != "" {
-			w.refuseProtocol(cause, strings.TrimPrefix(err.Error(), wire.ErrHandshake.Error()+"\n"))
+		if cause, detail := causeOfHandshake(err); cause != "" {
+			w.refuseProtocol(cause, detail)
 		}
 	case errors.Is(err, wire.ErrMechanism):
 		w.refuseLogin("", klammapi.WrongMechanism, err.Error(), mechanisms)
@@ -56,17 +56,20 @@ func (w *watch) refuseLogin(user string, cause klammapi.Cause, detail, wanted st
 
 // causeOfHandshake returns "" if the connection has only broken, as when a client stops or probes the port. Most errors
 // of package tls have no type.
-func causeOfHandshake(err error) klammapi.Cause {
-	text := err.Error()
+func causeOfHandshake(err error) (cause klammapi.Cause, detail string) {
+	text := strings.TrimPrefix(err.Error(), wire.ErrHandshake.Error()+"\n")
 	op, isOfSocket := errors.AsType[*net.OpError](err)
 	_, isUnverified := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case isOfSocket && op.Op == "remote error" && strings.Contains(text, "certificate"):
-		return klammapi.CertificateDistrust
+		return klammapi.CertificateDistrust, text
+	case isOfSocket && op.Op == "local error" && strings.Contains(text, "bad record MAC"):
+		// With TLS 1.3, OpenSSL sends its alert about a certificate unencrypted, and package tls tries to decrypt it.
+		return klammapi.CertificateDistrust, "it ends the handshake as OpenSSL does in that case"
 	case isUnverified, strings.Contains(text, "certificate"):
-		return klammapi.CertificateRefused
+		return klammapi.CertificateRefused, text
 	case strings.Contains(text, "tls: "):
-		return klammapi.HandshakeFailed
+		return klammapi.HandshakeFailed, text
 	}
-	return ""
+	return "", ""
 }

@@ -271,6 +271,43 @@ func TestInstancesThatFenceEachOtherAreAProblem(t *testing.T) {
 	}
 }
 
+func TestADeploymentFencesEachStaticMemberOnce(t *testing.T) {
+	withRig(t, func(r *rig) {
+		fenceAll := func() {
+			for n := range 20 {
+				beat := &kmsg.HeartbeatRequest{Version: 4, Group: "g", InstanceID: kmsg.StringPtr(fmt.Sprint("pod-", n))}
+				r.exchange(r.connect("shop", "app"), beat, &kmsg.HeartbeatResponse{ErrorCode: int16(cluster.FencedInstanceID)})
+			}
+		}
+		fenceAll()
+		r.wantNoProblem("after a deployment")
+		fenceAll()
+		fenceAll()
+		r.wantProblem("group.instance.id pod-0")
+	})
+}
+
+// A consumer finds its coordinator again and again while it waits for a topic or an ACL.
+func TestAClientThatHadAReasonToAskIsNotUnreachable(t *testing.T) {
+	for name, fail := range map[string]func(*rig, *wire.ClientConn){
+		"missing": func(r *rig, conn *wire.ClientConn) { r.lookUp(conn, "orders", cluster.UnknownTopicOrPartition, -1) },
+		"denied": func(r *rig, conn *wire.ClientConn) {
+			r.deny(conn, &kmsg.MetadataRequest{Version: 9}, acl.Describe, "orders")
+		},
+	} {
+		withRig(t, func(r *rig) {
+			conn := r.connect("shop", "app")
+			for range 20 {
+				r.exchange(conn, &kmsg.FindCoordinatorRequest{Version: 3}, &kmsg.FindCoordinatorResponse{Host: "kafka", Port: 9092})
+				fail(r, conn)
+			}
+			r.createTopic("orders")
+			r.addRule(acl.Allow, acl.Read, "orders")
+			r.wantNoProblem("when the topic is no longer " + name)
+		})
+	}
+}
+
 func TestAThrottleNamesItsQuotaAndEndsWithIt(t *testing.T) {
 	withRig(t, func(r *rig) {
 		shop := quota.Entity{User: quota.NamedPart("shop")}

@@ -55,6 +55,13 @@ func (s *seen) noteWork(now moment) {
 	s.worked, s.lookups.times = max(s.worked, now), s.lookups.times[:0]
 }
 
+// noteFailure notes an occurrence. It is a reason to ask for leaders or a coordinator again, so the lookups before it
+// are no sign of an unreachable broker, even when its cause has ended.
+func (s *seen) noteFailure(o occurrence, now moment) {
+	s.symptoms.add(o, now)
+	s.lookups.times = s.lookups.times[:0]
+}
+
 // topicName returns the name of a topic that a request has named in either way, or "".
 func (w *watch) topicName(name string, id cluster.TopicID) string {
 	if name == "" {
@@ -119,7 +126,7 @@ func (w *watch) noteMetadata(r *wire.Request, resp *kmsg.MetadataResponse) {
 			}
 			isMissing := code == cluster.UnknownTopicOrPartition || code == cluster.InvalidTopicException
 			if isMissing && t.Topic != nil && missing < symptomsMax {
-				s.symptoms.add(missingTopic(*t.Topic, w.conn.RemoteHost()), now)
+				s.noteFailure(missingTopic(*t.Topic, w.conn.RemoteHost()), now)
 				missing++
 			}
 		}

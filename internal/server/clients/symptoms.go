@@ -24,6 +24,10 @@ const (
 	episodesMin = 3
 	episodesFor = 10 * time.Minute
 	episodeGap  = 5 * time.Second
+
+	// A deployment can fence each static member of a group once. So a symptom only counts one group.instance.id, and turns
+	// to another when that one has not been fenced for instanceFor.
+	instanceFor = 2 * time.Minute
 )
 
 // An occurrence is one failure of a client.
@@ -87,6 +91,12 @@ func (list *symptoms) add(o occurrence, now moment) {
 		at, *list = len(*list), append(*list, &symptom{first: now})
 	}
 	s := (*list)[at]
+	if s.Kind == klammapi.Fenced && s.detail != o.detail {
+		if now.since(s.last) < instanceFor {
+			return
+		}
+		*s = symptom{first: now}
+	}
 	if s.host != o.host {
 		s.otherHost = s.host
 	}

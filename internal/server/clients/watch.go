@@ -153,7 +153,7 @@ func (w *watch) Closed() {
 // fail notes an occurrence for the client of a request.
 func (w *watch) fail(r *wire.Request, o occurrence) {
 	o.host = w.conn.RemoteHost()
-	w.with(r, func(s *seen, now moment) { s.symptoms.add(o, now) })
+	w.with(r, func(s *seen, now moment) { s.noteFailure(o, now) })
 }
 
 // refuse notes an occurrence at TLS or SASL. user is one that exists, or "".
