@@ -74,6 +74,19 @@ func TestInstancesShareARowAndFailoversAreNoProblem(t *testing.T) {
 	})
 }
 
+func TestSoftwareWithoutAVersionOnlyHasItsName(t *testing.T) {
+	withRig(t, func(r *rig) {
+		conn := r.connect("", "till")
+		_, err := conn.Request(r.t.Context(),
+			&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kgo", ClientSoftwareVersion: "unknown"})
+		r.check(err)
+		r.produce(conn, 1, cluster.None, 0)
+		if got := r.clients(Everyone())[0].Software; len(got) != 1 || got[0] != "franz-go" {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
 func TestBrokersAndKlammsToolsAreLeftOut(t *testing.T) {
 	withRig(t, func(r *rig) {
 		tool, follower := r.connect("", "klamm"), r.connect("", "broker-2-fetcher")

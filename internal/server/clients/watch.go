@@ -2,7 +2,6 @@ package clients
 
 import (
 	"cmp"
-	"strings"
 	"sync"
 	"time"
 
@@ -121,7 +120,10 @@ func (w *watch) introduce(s *seen, now moment) {
 		s.listeners.add(w.conn.Listener(), now, listenersMax, 0)
 	}
 	if name, version := w.conn.ClientSoftware(); name != "unknown" {
-		software := cmp.Or(softwareNames[name], name) + " " + strings.TrimSuffix(version, "unknown")
+		software := cmp.Or(softwareNames[name], name)
+		if version != "unknown" {
+			software += " " + version
+		}
 		s.software.add(clip(software, 60), now, softwareMax, 0)
 	}
 }
