@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"sigs.k8s.io/yaml"
 
@@ -83,7 +85,9 @@ func (in *input) write(r *result) {
 	case "json":
 		writeJSON(in.Stdout, r.data, in.watch > 0)
 	case "yaml":
-		out, err := yaml.Marshal(r.data)
+		var text bytes.Buffer
+		writeJSON(&text, r.data, true)
+		out, err := yaml.JSONToYAML(text.Bytes())
 		if err != nil {
 			panic(err) // data consists of plain structs
 		}
@@ -142,13 +146,30 @@ func (in *input) lines(rows any) []string {
 }
 
 func writeJSON(w io.Writer, v any, oneLine bool) {
-	enc := json.NewEncoder(w)
+	var text bytes.Buffer
+	enc := json.NewEncoder(&text)
 	enc.SetEscapeHTML(false)
 	if !oneLine {
 		enc.SetIndent("", "  ")
 	}
 	if err := enc.Encode(v); err != nil {
-		fmt.Fprintf(w, "%v\n", err) // a closed pipe; data itself always encodes
+		fmt.Fprintln(&text, err) // data consists of plain structs
+	}
+	_, _ = w.Write(escapeControls(text.Bytes())) // a closed pipe ends the process
+}
+
+// escapeControls escapes the characters that JSON allows in a string, but that act in a terminal or are not allowed in
+// YAML. Any client can put them into the name of its group or into its client id.
+func escapeControls(text []byte) []byte {
+	needsEscape := func(r rune) bool { return 0x7f <= r && r <= 0x9f || r == 0xfffe || r == 0xffff }
+	var out []byte
+	for {
+		at := bytes.IndexFunc(text, needsEscape)
+		if at < 0 {
+			return append(out, text...)
+		}
+		r, size := utf8.DecodeRune(text[at:])
+		out, text = fmt.Appendf(append(out, text[:at]...), `\u%04x`, r), text[at+size:]
 	}
 }
 

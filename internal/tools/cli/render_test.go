@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"sigs.k8s.io/yaml"
+
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -91,6 +94,20 @@ func TestATerminalHasKafkasHeadingsAndAPipeTheReleasedOnes(t *testing.T) {
 		in := &input{Env: Env{Terminal: terminal}}
 		if got := strings.Join(strings.Fields(in.lines([]ops.GroupOffset{{}})[0]), " "); got != want {
 			t.Errorf("terminal %t: %s, want %s", terminal, got, want)
+		}
+	}
+}
+
+func TestJSONAndYAMLKeepANameWithoutItsControlCharacters(t *testing.T) {
+	const name = "grün\x1b[H\x7f\u0085\u009b2J\uffff<b>"
+	for _, output := range []string{"json", "yaml"} {
+		var out strings.Builder
+		in := &input{Env: Env{Stdout: &out}, globals: globals{output: output}}
+		in.write(&result{data: map[string]string{"name": name}})
+		var got map[string]string
+		err := yaml.Unmarshal([]byte(out.String()), &got) // YAML includes JSON
+		if err != nil || got["name"] != name || shell.CleanLines(out.String()) != out.String() {
+			t.Errorf("%s is %q, and is read as %q, %v", output, &out, got, err)
 		}
 	}
 }
