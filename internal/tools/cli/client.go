@@ -157,7 +157,12 @@ func describeClient(c klammapi.Client) []string {
 		add("topics", "it uses more than these")
 	}
 	add("seen", c.Seen())
-	if len(c.Problems) == 0 {
+	switch {
+	case len(c.Problems) == 0 && len(c.Writes)+len(c.Reads)+len(c.Groups) == 0:
+		// Some libraries ask for metadata once, and then only try the advertised address.
+		return append(lines, "The brokers see no problem, but it has not written or read. If it should have, check that it "+
+			"reaches the advertised addresses of its listener.")
+	case len(c.Problems) == 0:
 		return append(lines, "The brokers see no problem.")
 	}
 	for _, p := range c.Problems {
