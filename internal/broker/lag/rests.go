@@ -89,7 +89,7 @@ func (g Group) consumerOf(tp cluster.TopicPartition) (_ klammapi.Consumer, name 
 // needsLook reports whether an offset has a lag, has not advanced, and may have a record before it.
 func (r *rests) needsLook(o Offset) bool {
 	w := r.watches[o.TopicPartition]
-	return w != nil && (w.offset == o.Next || r.isReturn(w, o.Next)) && o.End > max(o.Next, w.barrenTo)
+	return w != nil && o.Next <= w.offset && o.End > max(o.Next, w.barrenTo)
 }
 
 func (r *rests) isReturn(w *watch, next int64) bool {
@@ -123,7 +123,7 @@ func (r *rests) add(g Group) {
 			w.wait(r.now, *ahead.Record, activities[name])
 		}
 		reading := klammapi.Reading{Position: o.position(), End: o.End, Consumer: consumer, Ahead: ahead,
-			Rest: new(r.restOf(o.TopicPartition))}
+			Rest: new(r.restOf(o.TopicPartition, w.offset, w.rest))}
 		if v := klammapi.Judge(reading); v.IsStuck() {
 			r.stuck, w.isStuck = append(r.stuck, v), v.Motion == klammapi.StandsAtRecord
 		}
@@ -206,17 +206,19 @@ func (w *watch) wait(now int, record int64, consumer activity) {
 	}
 }
 
-func (r *rests) restOf(tp cluster.TopicPartition) klammapi.Rest {
-	w := r.watches[tp]
-	return klammapi.Rest{Position: klammapi.Position{Topic: tp.Topic, Partition: tp.Partition, Offset: w.offset},
-		For: ageOf(w.waited), Idle: ageOf(w.idle), IsOvertaken: w.overtakings >= overtakenAfter,
-		Usual: ageOf(r.usual), HasMoved: w.hasMoved, FollowsSkip: w.followsSkip}
+func (r *rests) restOf(tp cluster.TopicPartition, offset int64, x rest) klammapi.Rest {
+	return klammapi.Rest{Position: klammapi.Position{Topic: tp.Topic, Partition: tp.Partition, Offset: offset},
+		For: ageOf(x.waited), Idle: ageOf(x.idle), IsOvertaken: x.overtakings >= overtakenAfter,
+		Usual: ageOf(r.usual), HasMoved: r.watches[tp].hasMoved, FollowsSkip: x.followsSkip}
 }
 
-// all returns the rests of all partitions, in no particular order.
+// all returns the rests of all partitions, in no particular order. It includes those that a return would continue.
 func (r *rests) all() (out []klammapi.Rest) {
-	for tp := range r.watches {
-		out = append(out, r.restOf(tp))
+	for tp, w := range r.watches {
+		out = append(out, r.restOf(tp, w.offset, w.rest))
+		if r.isReturn(w, w.left.offset) {
+			out = append(out, r.restOf(tp, w.left.offset, w.left.rest))
+		}
 	}
 	return out
 }

@@ -145,13 +145,18 @@ func TestAConsumerThatKeepsSeekingBackToARecordIsFound(t *testing.T) {
 	h := &History{}
 	got := samplesUntil("group-stuck", func(i int) []string {
 		next := 104
-		if i%4 >= 2 { // an auto-commit between the poll and the seek
+		if i%2 == 1 { // an auto-commit between the poll and the seek
 			next = 500 + i
 		}
 		return sampleOf(h, running(at("t", 0, 100*i, 100*i), at("t", 1, next, 500+i)), nil)
 	})
 	if got != 12 {
 		t.Errorf("found after %d samples, want 12", got)
+	}
+	sampleOf(h, running(at("t", 0, 1300, 1300), at("t", 1, 513, 513)), nil)
+	rests := h.Trends(klammapi.TrendQuery{Groups: []string{"g"}, Rates: true}, all, all)["g"].Rests
+	if !slices.ContainsFunc(rests, func(r klammapi.Rest) bool { return r.Offset == 104 && r.IsOvertaken }) {
+		t.Errorf("while it is away, the rests are %+v", rests)
 	}
 }
 

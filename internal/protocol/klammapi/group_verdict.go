@@ -115,7 +115,8 @@ func Judge(r Reading) Verdict {
 	case r.Ahead.Transaction != nil:
 		v.Motion, v.Transaction = WaitsForTransaction, r.Ahead.Transaction
 	case r.Offset < 0, r.Rest == nil: // without a commit, the position of the consumer is not known
-	case r.Rest.Offset != r.Offset:
+	case r.Offset < r.Rest.Offset: // after a reset, or a seek back to a record on which it fails
+	case r.Offset > r.Rest.Offset:
 		v.Motion = Moves
 	case r.Rest.isStuck(r.Consumer):
 		v.Motion, v.Offset, v.For = StandsAtRecord, *r.Ahead.Record, r.Rest.For

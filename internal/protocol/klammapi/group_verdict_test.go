@@ -32,6 +32,8 @@ func TestJudge(t *testing.T) {
 			"orders-3 has stood at offset 104 for 3 min"},
 		"it has moved since the last sample": {Reading{at(105), 900, MemberConsumer, record(105), overtaken(11 * minute)},
 			Moves, false, "orders-3 moves"},
+		"it has gone back since the last sample": {Reading{at(90), 900, MemberConsumer, record(90), idle(0, 0)},
+			MotionUnknown, false, ""},
 		"an hourly job between its runs": {Reading{at(104), 900, NoConsumer, record(104), idle(0, 0)},
 			HasNoMember, false, "orders-3 has no member"},
 		"an hourly job that has just started": {member(record(104), idle(minute/2, 0)), Moves, false, ""},

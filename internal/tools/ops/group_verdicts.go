@@ -27,17 +27,17 @@ const holdupsShown = 5
 
 // addVerdicts judges the partitions of a group that is no share group.
 func (c *Client) addVerdicts(ctx context.Context, g *GroupReport) {
-	rests := map[Position]*klammapi.Rest{}
+	rests := map[Position]*klammapi.Rest{} // by their offsets, and one for each partition at offset -1
 	for _, r := range g.Trend.Rests {
-		rests[Position{Topic: r.Topic, Partition: r.Partition}] = &r
+		rests[r.Position], rests[Position{Topic: r.Topic, Partition: r.Partition, Offset: -1}] = &r, &r
 	}
 	readings := make([]klammapi.Reading, len(g.Offsets))
 	var unread []*klammapi.Reading
 	for i, o := range g.Offsets {
 		r := &readings[i]
-		r.Position = Position{Topic: o.Topic, Partition: o.Partition}
-		r.Rest = rests[r.Position]
-		r.Offset, r.End, r.Consumer = int64(o.Next), int64(o.End), g.consumerOf(o)
+		r.Position = Position{Topic: o.Topic, Partition: o.Partition, Offset: int64(o.Next)}
+		r.Rest = cmp.Or(rests[r.Position], rests[Position{Topic: o.Topic, Partition: o.Partition, Offset: -1}])
+		r.End, r.Consumer = int64(o.End), g.consumerOf(o)
 		if o.Behind > 0 && r.Consumer != klammapi.NoConsumer {
 			unread = append(unread, r)
 		}
