@@ -217,7 +217,9 @@ func (r *rests) all() (out []klammapi.Rest) {
 	for tp, w := range r.watches {
 		out = append(out, r.restOf(tp, w.offset, w.rest))
 		if r.isReturn(w, w.left.offset) {
-			out = append(out, r.restOf(tp, w.left.offset, w.left.rest))
+			left := r.restOf(tp, w.left.offset, w.left.rest)
+			left.Usual = ageOf(min(r.usual, w.left.usual)) // a rest that goes on is no habit
+			out = append(out, left)
 		}
 	}
 	return out

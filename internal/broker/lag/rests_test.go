@@ -155,7 +155,11 @@ func TestAConsumerThatKeepsSeekingBackToARecordIsFound(t *testing.T) {
 	}
 	sampleOf(h, running(at("t", 0, 1300, 1300), at("t", 1, 513, 513)), nil)
 	rests := h.Trends(klammapi.TrendQuery{Groups: []string{"g"}, Rates: true}, all, all)["g"].Rests
-	if !slices.ContainsFunc(rests, func(r klammapi.Rest) bool { return r.Offset == 104 && r.IsOvertaken }) {
+	isStuck := func(r klammapi.Rest) bool {
+		return klammapi.Judge(klammapi.Reading{Position: r.Position, End: 513, Consumer: klammapi.MemberConsumer,
+			Ahead: &klammapi.Ahead{Record: &r.Offset}, Rest: &r}).IsStuck()
+	}
+	if !slices.ContainsFunc(rests, func(r klammapi.Rest) bool { return r.Offset == 104 && isStuck(r) }) {
 		t.Errorf("while it is away, the rests are %+v", rests)
 	}
 }
