@@ -18,6 +18,7 @@ type membership struct {
 	// joins is set if the member has no id yet. reason is its own one for leaving.
 	joins, leaves bool
 	reason        *string
+	isAssigned    bool // it has got an assignment of the classic protocol
 }
 
 // The member epochs with which a member of a consumer or share group joins and leaves.
@@ -32,7 +33,7 @@ func membershipOf(r *wire.Request, resp wire.Response) membership {
 			joins: req.MemberID == ""}
 	case *kmsg.SyncGroupRequest:
 		code := resp.(*kmsg.SyncGroupResponse).ErrorCode
-		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code)}
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code), isAssigned: code == 0}
 	case *kmsg.HeartbeatRequest:
 		code := resp.(*kmsg.HeartbeatResponse).ErrorCode
 		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code)}
@@ -64,7 +65,8 @@ func membershipOf(r *wire.Request, resp wire.Response) membership {
 // noteMember notes the group of a member, and whether it keeps losing its place there.
 //
 // Members also leave in each deployment. But then another process joins, on another connection. One that joins again on
-// the connection on which it has left, or that learns of its removal, is still the same process.
+// the connection on which it has left, or that learns of its removal, is still the same process. So is one that joins as
+// a new member where it has an assignment: librdkafka does that when it finds that its session has ended.
 func (w *watch) noteMember(r *wire.Request, resp wire.Response) {
 	m := membershipOf(r, resp)
 	if m.group == "" || m.code == cluster.GroupAuthorizationFailed {
@@ -77,16 +79,18 @@ func (w *watch) noteMember(r *wire.Request, resp wire.Response) {
 			SymptomKey: klammapi.SymptomKey{Kind: klammapi.LeavesGroup, Resource: "group", Subject: group}}
 		switch {
 		case m.leaves:
-			w.left, w.reason = group, ""
+			w.left, w.reason, w.memberOf = group, "", ""
 			if m.reason != nil {
 				w.reason = clip(*m.reason, detailMax)
 			}
 		case m.instance != nil && (m.code == cluster.FencedInstanceID || m.code == cluster.UnreleasedInstanceID):
-			o.Kind, o.Cause, o.detail = klammapi.Fenced, klammapi.FencedByOther, *m.instance
+			o.Kind, o.Cause, o.detail, w.memberOf = klammapi.Fenced, klammapi.FencedByOther, *m.instance, ""
 		case m.joins && w.left == group:
 			o.Cause, o.detail, w.left = klammapi.LeavesAndReturns, w.reason, ""
-		case m.code == cluster.UnknownMemberID && w.left != group:
-			o.Cause = klammapi.Removed
+		case m.code == cluster.UnknownMemberID && w.left != group, m.joins && w.memberOf == group:
+			o.Cause, w.memberOf = klammapi.Removed, ""
+		case m.isAssigned:
+			w.memberOf = group
 		}
 		if o.Cause != "" {
 			s.symptoms.add(o, now)

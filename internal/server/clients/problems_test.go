@@ -300,6 +300,28 @@ func TestADeploymentFencesEachStaticMemberOnce(t *testing.T) {
 	})
 }
 
+// librdkafka notices the end of its session itself, and joins as a new member without a word.
+func TestAMemberThatGivesUpItsSessionHasBeenRemoved(t *testing.T) {
+	withRig(t, func(r *rig) {
+		join := func(conn *wire.ClientConn) {
+			r.exchange(conn, &kmsg.JoinGroupRequest{Version: 5, Group: "g"},
+				&kmsg.JoinGroupResponse{ErrorCode: int16(cluster.MemberIDRequired)})
+			r.exchange(conn, &kmsg.JoinGroupRequest{Version: 5, Group: "g", MemberID: "m"}, &kmsg.JoinGroupResponse{})
+			r.exchange(conn, &kmsg.SyncGroupRequest{Version: 3, Group: "g", MemberID: "m"}, &kmsg.SyncGroupResponse{})
+			time.Sleep(time.Minute)
+		}
+		for range 5 {
+			join(r.connect("shop", "app"))
+		}
+		r.wantNoProblem("after new instances have joined")
+		conn := r.connect("shop", "app")
+		for range 4 {
+			join(conn)
+		}
+		r.wantProblem("are removed from group g", "session.timeout.ms")
+	})
+}
+
 // A consumer finds its coordinator again and again while it waits for a topic or an ACL.
 func TestAClientThatHadAReasonToAskIsNotUnreachable(t *testing.T) {
 	for name, fail := range map[string]func(*rig, *wire.ClientConn){

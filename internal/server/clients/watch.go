@@ -24,6 +24,7 @@ type watch struct {
 	ofBroker bool // it has sent a request of brokers
 	// left is the group that a member has left on this connection, and reason its own reason.
 	left, reason string
+	memberOf     string // the group in which a member has got an assignment on this connection, and has not left since
 }
 
 // Observe returns the observer for a new connection.
