@@ -230,7 +230,7 @@ func (s State) clientFindings() (out []Finding) {
 		if p.Kind == klammapi.Rejected {
 			f.Means = "These records are not stored, and many producers do not report that."
 		}
-		f.What = "C" + f.Subject[1:] + " fails. " + p.What
+		f.What = "C" + f.Subject[1:] + " has a problem. " + p.What
 		bySeverity[f.Severity] = append(bySeverity[f.Severity], f)
 	}
 	for _, severity := range []Severity{Warning, Info} {
