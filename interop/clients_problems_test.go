@@ -55,6 +55,10 @@ func withoutNewProtocol() map[string]string {
 func clientMistakes(ca, otherCA *testcluster.CA) []mistake {
 	protocol := func(p string) clientSettings { return clientSettings{"security.protocol": p} }
 	slow := func(o *instanceOrder) { o.PauseMs = 6000 }
+	const (
+		beats   = "it sends heartbeats in the background"
+		refuses = "it refuses heartbeats that are rarer than its session timeout"
+	)
 	return []mistake{
 		{name: "no-tls", kind: klammapi.WrongProtocol, cause: klammapi.LacksTLS, listener: "SASL_SSL",
 			settings: protocol("PLAINTEXT"), advice: "security.protocol=SASL_SSL", cure: setTo(protocol("SASL_SSL"))},
@@ -125,18 +129,21 @@ func clientMistakes(ca, otherCA *testcluster.CA) []mistake {
 
 		{name: "slow", kind: klammapi.LeavesGroup, cause: klammapi.LeavesAndReturns, consumes: true, change: slow,
 			impossible: map[string]string{franzGo: "it has no limit for the time between two polls",
-				kafkaJS: "it has no limit for the time between two polls, but pauses its heartbeats: see silent"},
+				kafkaJS: "it has no limit for the time between two polls, but pauses its heartbeats: see busy"},
 			settings: clientSettings{"max.poll.interval.ms": "4000", "session.timeout.ms": "4000", "heartbeat.interval.ms": "500"},
 			advice:   "Raise max.poll.interval.ms", cure: setTo(clientSettings{"max.poll.interval.ms": "60000"})},
 		{name: "slow-new-protocol", kind: klammapi.LeavesGroup, cause: klammapi.LeavesAndReturns, consumes: true, change: slow,
 			impossible: withoutNewProtocol(),
 			settings:   clientSettings{"max.poll.interval.ms": "3000", "group.protocol": "consumer"},
 			advice:     "Raise max.poll.interval.ms", cure: setTo(clientSettings{"max.poll.interval.ms": "60000"})},
+		{name: "busy", kind: klammapi.LeavesGroup, cause: klammapi.Removed, consumes: true, change: slow,
+			impossible: map[string]string{javaClient: beats, librdkafka: beats, franzGo: beats, kafkaPython: beats},
+			settings:   clientSettings{"session.timeout.ms": "3000", "heartbeat.interval.ms": "500"},
+			advice:     "Raise session.timeout.ms", cure: setTo(clientSettings{"session.timeout.ms": "30000"})},
 		{name: "silent", kind: klammapi.LeavesGroup, cause: klammapi.Removed, consumes: true,
-			impossible: map[string]string{javaClient: "it refuses heartbeats that are rarer than its session timeout",
-				kafkaPython: "it refuses heartbeats that are rarer than its session timeout"},
-			settings: clientSettings{"session.timeout.ms": "3000", "heartbeat.interval.ms": "2900"}, change: slow,
-			advice: "Raise session.timeout.ms", cure: setTo(clientSettings{"session.timeout.ms": "30000"})},
+			impossible: map[string]string{javaClient: refuses, franzGo: refuses, kafkaPython: refuses, kafkaJS: refuses},
+			settings:   clientSettings{"session.timeout.ms": "3000", "heartbeat.interval.ms": "5000"},
+			advice:     "Raise session.timeout.ms", cure: setTo(clientSettings{"session.timeout.ms": "30000"})},
 
 		{name: "eager", kind: klammapi.Throttled, cause: klammapi.AboveItsQuota, ownUser: allowAll,
 			setup:    "klamm topic create eager; klamm quota set user=eager produce=11000",

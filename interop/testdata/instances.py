@@ -113,6 +113,11 @@ def read_python(i: Instance) -> None:
         while not i.stopped.is_set():
             if consumer.poll(1000):
                 i.works()
+            # If a poll of the group's leader times out in a rebalance for new metadata, 3.0.13 never takes the
+            # assignment that it then gets. An application needs a restart for that.
+            coordinator = consumer._coordinator
+            if coordinator.rejoining and not coordinator.need_rejoin():
+                coordinator.request_rejoin()
     finally:
         consumer.close()
 
