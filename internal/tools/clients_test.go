@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -48,6 +49,12 @@ func TestTheToolsSayWhyAClientFailsUntilItsNextStepHasRun(t *testing.T) {
 	if _, stderr := b.Command(t, "", "client describe tikl-*", 3); !strings.Contains(stderr, "client describe 'till-*'") {
 		t.Errorf("a mistyped name gives %q", stderr)
 	}
+
+	if _, err := kadm.NewClient(b.Client(t, kgo.ClientID("idle"))).Metadata(t.Context(), "orders"); err != nil {
+		t.Fatal(err)
+	}
+	b.AwaitOutput(t, "client describe idle", "advertised addresses")
+	b.AwaitPage(t, "/clients?name=idle", "advertised addresses")
 
 	b.Command(t, "", step, 0)
 	if !testcluster.Poll(t, func() bool { return write() == nil }) {

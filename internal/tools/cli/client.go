@@ -157,13 +157,8 @@ func describeClient(c klammapi.Client) []string {
 		add("topics", "it uses more than these")
 	}
 	add("seen", c.Seen())
-	switch {
-	case len(c.Problems) == 0 && len(c.Writes)+len(c.Reads)+len(c.Groups) == 0:
-		// Some libraries ask for metadata once, and then only try the advertised address.
-		return append(lines, "The brokers see no problem, but it has not written or read. If it should have, check that it "+
-			"reaches the advertised addresses of its listener.")
-	case len(c.Problems) == 0:
-		return append(lines, "The brokers see no problem.")
+	if len(c.Problems) == 0 {
+		return append(lines, ops.DescribeNoProblem(c))
 	}
 	for _, p := range c.Problems {
 		lines = append(lines, "", p.What, "  seen: "+p.When())

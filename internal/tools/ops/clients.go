@@ -171,6 +171,16 @@ func ClientNotes(all klammapi.Clients) (notes []string) {
 	return notes
 }
 
+// DescribeNoProblem returns the sentences about a client without a problem. Some libraries ask for metadata once, and
+// then only try the advertised address, so one that has done nothing may still fail.
+func DescribeNoProblem(c klammapi.Client) string {
+	if len(c.Writes)+len(c.Reads)+len(c.Groups) > 0 {
+		return "The brokers see no problem."
+	}
+	return "The brokers see no problem, but it has not written or read. If it should have, check that it reaches the " +
+		"advertised addresses of its listener."
+}
+
 // DescribeConnections returns a sentence about where a user is connected, or "" if it is not.
 func DescribeConnections(all []klammapi.Client, principal string) string {
 	var where []string
