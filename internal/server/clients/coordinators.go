@@ -65,8 +65,8 @@ func membershipOf(r *wire.Request, resp wire.Response) membership {
 // noteMember notes the group of a member, and whether it keeps losing its place there.
 //
 // Members also leave in each deployment. But then another process joins, on another connection. One that joins again on
-// the connection on which it has left, or that learns of its removal, is still the same process. So is one that joins as
-// a new member where it has an assignment: librdkafka does that when it finds that its session has ended.
+// the connection on which it has left, or that learns of its removal, is still the same process. So is one that
+// joins as a new member where it has an assignment: librdkafka does that when it finds that its session has ended.
 func (w *watch) noteMember(r *wire.Request, resp wire.Response) {
 	m := membershipOf(r, resp)
 	if m.group == "" || m.code == cluster.GroupAuthorizationFailed {
