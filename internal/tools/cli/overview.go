@@ -16,7 +16,7 @@ Run:
 Use:
   topic                     Create, change, export and delete topics
   produce, consume          Write and read records
-  group, txn                Show consumer lag and transactions, reset offsets
+  client, group, txn        See why a client fails or waits, reset offsets
 Operate:
   doctor, audit             Find problems, see who changed what
   cluster, broker, config   Set up, balance and configure brokers
