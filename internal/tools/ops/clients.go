@@ -104,12 +104,13 @@ func lacksTopic(pages []klammapi.ClientsPage) bool {
 	return false
 }
 
-// ClientsNamed returns the clients with a user, a client id or a host. A client id may be that of one instance.
+// ClientsNamed returns the clients with a user, a client id or a host. A client id may be that of one instance, or the
+// part before what varies, such as till for till-*.
 func ClientsNamed(all []klammapi.Client, name string) ([]klammapi.Client, error) {
 	var named []klammapi.Client
 	var names []string
 	for _, c := range all {
-		own := append([]string{c.ID, c.User(), c.Principal, c.Address}, c.Hosts...)
+		own := append([]string{c.ID, strings.TrimRight(c.ID, "-_.*"), c.User(), c.Principal, c.Address}, c.Hosts...)
 		if name != "" && slices.Contains(own, name) || isInstanceOf(c.ID, name) {
 			named = append(named, c)
 		}
