@@ -2,6 +2,7 @@ package tools_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,30 @@ func TestANamedBrokerThatIsLostDoesNotMakeTheOthersSilent(t *testing.T) {
 		defer c.Close()
 		if brokers, err := c.BrokerList(t.Context()); err != nil || len(brokers) != 1 || brokers[0].Silent {
 			t.Fatalf("%+v, %v", brokers, err)
+		}
+	}
+}
+
+// Records have clients of their own, which also begin with any of the named brokers.
+func TestRecordsAreReadBesideNamedBrokersThatAreLost(t *testing.T) {
+	t.Parallel()
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	r.Command(t, "", "topic create orders", 0)
+	r.Command(t, "first\n", "produce orders", 0)
+	named := []string{r.Addr, listenSilently(t).Addr().String(), listenSilently(t).Addr().String()}
+	c, err := ops.Open(t.Context(), named)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for range 10 {
+		var values []string
+		err := c.Consume(t.Context(), ops.Read{Topic: "orders", Partition: -1}, func(rec *ops.Record) bool {
+			values = append(values, string(rec.Value))
+			return true
+		})
+		if err != nil || !slices.Equal(values, []string{"first"}) {
+			t.Fatalf("got %q and the error %v", values, err)
 		}
 	}
 }

@@ -45,7 +45,8 @@ func (c *Client) ConsumeInGroup(ctx context.Context, r GroupRead, use func([]*Re
 	}
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	client, err := kgo.NewClient(slices.Concat(c.opts, r.options(kind), []kgo.Opt{kgo.WithContext(life), readsLargeBatches})...)
+	opts := append(r.options(kind), kgo.WithContext(life), readsLargeBatches)
+	client, err := kgo.NewClient(c.silent.options(opts...)...)
 	if err != nil {
 		return err
 	}

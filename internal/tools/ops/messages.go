@@ -34,8 +34,7 @@ func (c *Client) Producer(ctx context.Context, topic string, partition int32, op
 	if err != nil {
 		return nil, err
 	}
-	opts = append(slices.Clone(c.opts), opts...)
-	opts = append(opts, kgo.DefaultProduceTopic(topic))
+	opts = append(c.silent.options(opts...), kgo.DefaultProduceTopic(topic))
 	if partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -218,7 +217,7 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 			at[p] = kgo.NewOffset().At(o)
 		}
 	}
-	opts := append(slices.Clone(c.opts), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}),
+	opts := c.silent.options(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}),
 		kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepControlRecords(), readsLargeBatches)
 	if r.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -420,7 +419,8 @@ func (c *Client) dropEmptyRests(ctx context.Context, topic string, next, ends ma
 func silentPartition(topic string, open, until map[int32]int64) error {
 	p := slices.Min(slices.Collect(maps.Keys(open)))
 	return &Error{Kind: TimedOut, Text: fmt.Sprintf("partition %d of %s sent no records for %v, although it ends at offset %d", p, topic, silence, until[p]),
-		Next: "Compaction may have removed its last records."}
+		Next: "Its leader may not respond, or compaction may have removed its last records. See the leaders: " +
+			shell.Command("klamm partition list", topic)}
 }
 
 // unreadable describes the error of a partition. It returns nil for nil.

@@ -47,7 +47,7 @@ type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error
 // its broker. While the probe has no answer, connections to that broker fail at once.
 type silentBrokers struct {
 	ctx  context.Context // that of the client, set before its first request
-	opts []kgo.Opt       // for probes
+	opts []kgo.Opt       // of the client, without the guard
 	next dialFunc
 
 	mu       sync.Mutex
@@ -65,8 +65,8 @@ type probe struct {
 // probeLife limits a probe, since the broker may have left the cluster for good.
 const probeLife = time.Minute
 
-// newSilentBrokers returns the guard for a client with these options. The client must use its dial method, and have it
-// as a hook.
+// newSilentBrokers returns the guard for a client with these options. The client must be created with its method
+// options, and have it as a hook.
 func newSilentBrokers(opts []kgo.Opt) (*silentBrokers, error) {
 	plain, err := kgo.NewClient(opts...) // only a client can tell which dialer the options set
 	if err != nil {
@@ -75,6 +75,12 @@ func newSilentBrokers(opts []kgo.Opt) (*silentBrokers, error) {
 	defer plain.Close()
 	return &silentBrokers{opts: slices.Clone(opts), next: plain.OptValue(kgo.Dialer).(dialFunc),
 		probes: map[string]*probe{}, answered: map[string]bool{}, doubted: map[string]bool{}}, nil
+}
+
+// options returns those of the client with the guard's dialer, followed by more. The clients that produce or consume
+// take them too, because each of them begins with any of the named brokers.
+func (s *silentBrokers) options(more ...kgo.Opt) []kgo.Opt {
+	return slices.Concat(s.opts, []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(s.dial)}, more) // s.next includes TLS
 }
 
 // dial connects to a broker, unless its probe has had no answer for silentAfter.
