@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/security/certs"
 	"klamm/internal/stores"
@@ -56,6 +57,14 @@ func storeCertificates(c *config.Broker) []certs.Use {
 
 func pemStores(cert, ca string) config.TLS {
 	return config.TLS{KeyStore: config.Store{Location: cert}, TrustStore: config.Store{Location: ca}}
+}
+
+// certificatesOf returns the certificates that a listener depends on, or nil if it has no TLS.
+func (a *access) certificatesOf(listener string) []klammapi.Certificate {
+	if s := a.listeners[listener]; s != nil && s.certs != nil {
+		return s.certs.Certificates()
+	}
+	return nil
 }
 
 // authorizeCertificate returns an error if brokers authenticate with their certificates, and this one lacks their

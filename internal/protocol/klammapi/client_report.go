@@ -202,6 +202,8 @@ type Symptom struct {
 	// Wanted is what would work: the listener's security.protocol, or mechanisms. If only the user or the
 	// password is wrong, it is the mechanism that the client has used.
 	Wanted string `json:"wanted,omitempty"`
+	// Expired describes a certificate of the listener for which every client refuses it.
+	Expired string `json:"expired,omitempty"`
 	// Value is the size of the largest rejected batch.
 	Value int64 `json:"value,omitempty"`
 	// Setting and Limit are the setting of a topic that rejects, and its value. For a quota, Setting is the client as in

@@ -46,7 +46,8 @@ func (w *watch) Refused(err error) {
 
 func (w *watch) refuseProtocol(cause klammapi.Cause, detail string) {
 	key := klammapi.SymptomKey{Kind: klammapi.WrongProtocol, Cause: cause}
-	w.refuse("", occurrence{SymptomKey: key, detail: detail, wanted: w.conn.SecurityProtocol()})
+	w.refuse("", occurrence{SymptomKey: key, detail: detail, wanted: w.conn.SecurityProtocol(),
+		certificates: fingerprintOf(w.g.o.Certificates(w.conn.Listener()))})
 }
 
 func (w *watch) refuseLogin(user string, cause klammapi.Cause, detail, wanted string) {

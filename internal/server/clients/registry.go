@@ -23,6 +23,8 @@ type Options struct {
 	Config *config.Dynamic
 	Quotas *quota.Clients
 	Rules  *authorizer.Authorizer // nil without ACLs
+	// Certificates returns those that a listener uses and trusts now, or nil if it has no TLS.
+	Certificates func(listener string) []klammapi.Certificate
 }
 
 // A Registry has the clients of one broker. It is safe for concurrent use.
@@ -139,9 +141,11 @@ func (g *Registry) report(r *row, v Viewer, now moment) klammapi.ClientReport {
 }
 
 // explain adds the present state of a symptom's cause, and reports whether that still exists. So a symptom ends at once
-// when somebody has added the ACL, created the topic, or changed the setting.
+// when somebody has added the ACL, created the topic, changed the setting, or renewed the certificate.
 func (g *Registry) explain(key klammapi.ClientKey, s *symptom, to *klammapi.Symptom) (lasts bool) {
 	switch s.Kind {
+	case klammapi.WrongProtocol:
+		return !s.isOfHandshake() || g.explainHandshake(s, to)
 	case klammapi.Denied:
 		allowed, by := g.o.Rules.Explain(key.Principal, s.host, s.operation, s.resource, s.Subject)
 		if s.operation == acl.IdempotentWrite {

@@ -30,7 +30,12 @@ func (w *watch) Answered(r *wire.Request, resp wire.Response, throttle time.Dura
 		w.noteFetch(r, resp)
 	case *wire.ShareFetchResponse:
 		w.noteShareFetch(r, resp)
-	case *kmsg.ApiVersionsResponse, *kmsg.SASLAuthenticateResponse:
+	case *kmsg.ApiVersionsResponse:
+		w.noteClientID(r)
+		if w.conn.ClaimsBroker() {
+			w.endHandshakes()
+		}
+	case *kmsg.SASLAuthenticateResponse:
 		w.noteClientID(r)
 	case *kmsg.SASLHandshakeResponse:
 		w.noteClientID(r)

@@ -2,9 +2,11 @@ package clients
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +23,7 @@ import (
 	"klamm/internal/protocol/wire"
 	"klamm/internal/protocol/wire/wiretest"
 	"klamm/internal/security/authorizer"
+	"klamm/internal/security/certs"
 	"klamm/internal/security/sasl"
 	"klamm/internal/security/scram"
 )
@@ -32,6 +35,9 @@ type rig struct {
 	t       *testing.T
 	network *wiretest.Net
 	handle  func(*wire.Request)
+	// ca has issued the certificate of listener "tls", which has no login.
+	ca          *certs.Identity
+	certificate atomic.Pointer[certs.Identity]
 }
 
 func withRig(t *testing.T, test func(*rig)) {
@@ -48,6 +54,12 @@ func withRig(t *testing.T, test func(*rig)) {
 		r.check(err)
 		secured, err := r.network.Listen("sasl:1")
 		r.check(err)
+		encrypted, err := r.network.Listen("tls:1")
+		r.check(err)
+		r.ca, err = certs.NewCA("CA")
+		r.check(err)
+		r.o.Certificates = r.certificatesOf
+		r.renew(24 * time.Hour)
 		table := wire.NewAPITable()
 		for key := range int16(kmsg.ShareGroupHeartbeat + 1) {
 			_, _, isServed := table.Range(key, true)
@@ -60,8 +72,9 @@ func withRig(t *testing.T, test func(*rig)) {
 				return credential, m == scram.SHA512 && (user == "shop" || user == "billing")
 			}})
 		server, err := wire.NewServer(wire.ServerConfig{API: table, Log: log, Observe: r.Observe,
-			Listeners: []wire.Listener{{Name: "plain", Net: plain}, {Name: "sasl", Net: secured, SASL: login}},
-			Handler:   func(_ context.Context, req *wire.Request) { r.handle(req) }})
+			Listeners: []wire.Listener{{Name: "plain", Net: plain}, {Name: "sasl", Net: secured, SASL: login},
+				{Name: "tls", Net: encrypted, TLS: &tls.Config{GetCertificate: r.keyPair}}},
+			Handler: func(_ context.Context, req *wire.Request) { r.handle(req) }})
 		r.check(err)
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)

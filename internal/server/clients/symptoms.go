@@ -46,6 +46,8 @@ type occurrence struct {
 	quota     quota.Kind       // that has throttled
 	rate      float64          // its limit
 	clientID  string           // as the client has sent it, because quotas go by that
+
+	certificates uint64 // the fingerprint of those of the listener
 }
 
 // A symptom is a series of occurrences with the same key. It has the details of the last one.

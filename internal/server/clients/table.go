@@ -53,6 +53,13 @@ func newTable(most int) *table {
 // ownerOf returns the address or the principal that a row counts for.
 func ownerOf(key klammapi.ClientKey) string { return cmp.Or(key.Address, key.Principal) }
 
+// find returns the row of a key, or nil.
+func (t *table) find(key klammapi.ClientKey) *row {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.rows[key]
+}
+
 // get returns the row of a key, and creates it if there is none.
 func (t *table) get(key klammapi.ClientKey, now moment) *row {
 	t.mu.Lock()
