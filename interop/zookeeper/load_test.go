@@ -50,7 +50,8 @@ func (c *cluster) startLoad(topic string) *load {
 	var err error
 	l.client, err = kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(2*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond),
-		kgo.RecordDeliveryTimeout(2*time.Minute), kgo.UnknownTopicRetries(-1))
+		kgo.RecordDeliveryTimeout(2*time.Minute), kgo.UnknownTopicRetries(-1),
+		kgo.AlwaysRetryEOF()) // a broker can end right after it has accepted a connection
 	if err != nil {
 		c.Fatal(err)
 	}
