@@ -3,6 +3,7 @@
 package production
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"klamm/internal/testkit/testcluster"
 )
@@ -114,6 +116,39 @@ func TestARestartedBrokerThatNobodyReachesDoesNotHoldUpWrites(t *testing.T) {
 			orders.flush()
 			orders.verify()
 		})
+	}
+}
+
+// A member with an old address in the name server can win an election of etcd. Here it is given the leadership.
+func TestBrokersKeepTheirSessionsIfAnUnreachableMemberLeadsEtcd(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.TTL = time.Hour
+	c.createTopic(probeTopic)
+	m, others := c.Machines[0], c.Machines[1:]
+	status, err := c.etcd(m).Status(c.Context(), m.HostName+":2380")
+	c.must(err)
+	clients := []*clientv3.Client{c.etcd(others[0]), c.etcd(others[1])}
+	c.restartOutOfReach(0, func(m *testcluster.Machine) { m.Stop() })
+
+	began := time.Now()
+	testcluster.AwaitNil(c, "the unreachable member leads", func() (err error) {
+		// etcd polls for the new leader, and waits for ever if it has missed a short leadership.
+		ctx, cancel := context.WithTimeout(c.Context(), 5*time.Second)
+		defer cancel()
+		for _, etcd := range clients {
+			if _, err = etcd.MoveLeader(ctx, status.Header.MemberId); err == nil { // only the leader accepts it
+				break
+			}
+		}
+		return err
+	})
+	m.AwaitOutput("this etcd member gave up the leadership")
+	c.probe(others[0])
+	for _, other := range others {
+		if !other.Log.Said(began, `msg="session`, "ended:").IsZero() {
+			t.Errorf("%s has lost its session", other.HostName)
+		}
 	}
 }
 

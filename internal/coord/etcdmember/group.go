@@ -85,7 +85,6 @@ const (
 	peerProbeTimeout    = time.Second
 	newLeaderGrace      = 200 * time.Millisecond
 	clientsDrainTimeout = 200 * time.Millisecond
-	handOverTimeout     = time.Second
 )
 
 // groupMember holds the additional parts of a member in a cluster of several: its listener, and the handling of leaders
@@ -174,6 +173,7 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 	g.run.Go(func() { e.takePart(running) })
 	g.run.Go(func() { g.terms.follow(running, e.server) })
 	g.run.Go(func() { e.becomeVoter(running) })
+	g.run.Go(func() { e.handOverIfUnreachable(running) })
 	g.route.set(nil)
 	g.run.Go(func() { e.watchProgress(running) })
 	e.backend = groupBackend{e.inProcess(g.aside.gone), e.server, g.terms, g.aside, &g.route}
@@ -282,28 +282,6 @@ func (e *Engine) becomeVoter(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-	}
-}
-
-// handOver makes another voter the leader before this member stops. etcd's own method waits six seconds for a voter
-// that stops at the same time. handOver only tries members that answer, and has a short timeout.
-func (e *Engine) handOver() {
-	me := e.server.MemberID()
-	if e.group == nil || e.group.links == nil || e.server.Leader() != me {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
-	defer cancel()
-	voters := e.list().Voters().Others(e.id())
-	_, errs := e.group.links.ask(ctx, e.peers(voters...))
-	for i, err := range errs {
-		if err != nil {
-			continue
-		}
-		if err := e.server.MoveLeader(ctx, uint64(me), voters[i].ID); err != nil {
-			e.log.Info("could not transfer the leadership of etcd; the other members elect a leader", "err", err)
-		}
-		return
 	}
 }
 

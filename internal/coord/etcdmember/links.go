@@ -89,6 +89,26 @@ func (l *links) ask(ctx context.Context, peers []Peer) (answers []rules.List, er
 	return answers, errs
 }
 
+// firstToAnswer asks all peers at the same time, and returns the index of the first that answers.
+func (l *links) firstToAnswer(ctx context.Context, peers []Peer) (index int, ok bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answered := make(chan int, len(peers))
+	var wg sync.WaitGroup
+	for i, p := range peers {
+		wg.Go(func() {
+			if _, err := l.members(ctx, p); err == nil {
+				answered <- i
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	close(answered)
+	index, ok = <-answered
+	return index, ok
+}
+
 // missing returns the members that do not answer, with the reason.
 func (l *links) missing(ctx context.Context, peers []Peer) []string {
 	_, errs := l.ask(ctx, peers)

@@ -36,6 +36,7 @@ type memberListener struct {
 	peers    *http.Server
 	paths    *http.ServeMux // of peers
 	hasPaths chan struct{}  // closed when paths is set
+	streams  inboundStreams
 	clients  *grpc.Server
 	running  sync.WaitGroup
 }
@@ -124,7 +125,9 @@ func (m *memberListener) acceptPeers() {
 func (m *memberListener) servePeers(s *etcdserver.EtcdServer, u *upkeep) {
 	m.paths = http.NewServeMux()
 	m.paths.Handle(upkeepPath, u)
-	m.paths.Handle("/", etcdhttp.NewPeerHandler(s.Logger(), s))
+	etcd := etcdhttp.NewPeerHandler(s.Logger(), s)
+	m.paths.Handle(rafthttp.RaftStreamPrefix+"/", m.streams.counted(etcd))
+	m.paths.Handle("/", etcd)
 	close(m.hasPaths)
 	if m.peers == nil {
 		m.acceptPeers()

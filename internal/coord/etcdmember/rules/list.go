@@ -68,8 +68,16 @@ func (l List) Others(id uint64) List { return l.without(func(m Member) bool { re
 // Voters returns the members that vote. Only these can take over the leadership.
 func (l List) Voters() List { return l.without(func(m Member) bool { return m.Learner }) }
 
+// IsQuorum reports whether the voters whose ids count are a majority of all voters.
+func (l List) IsQuorum(counts func(id uint64) bool) bool {
+	voters := l.Voters()
+	return len(voters.without(func(m Member) bool { return !counts(m.ID) })) > len(voters)/2
+}
+
 // HasQuorumWithout reports whether the other voters are a majority while a member stays listed but does nothing.
-func (l List) HasQuorumWithout(id uint64) bool { return len(l.Voters().Others(id)) > len(l.Voters())/2 }
+func (l List) HasQuorumWithout(id uint64) bool {
+	return l.IsQuorum(func(other uint64) bool { return other != id })
+}
 
 // CampaignTurn returns the place of a member among the voters that campaign after a crash of the leader, and their
 // number. No two voters have the same place, so their votes do not split.

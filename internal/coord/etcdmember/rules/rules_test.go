@@ -189,6 +189,21 @@ func TestEachVoterCampaignsInATurnOfItsOwn(t *testing.T) {
 	}
 }
 
+func TestOnlyVotersMakeAQuorum(t *testing.T) {
+	for _, c := range []struct {
+		list    string
+		counted uint64 // the members up to this id
+		want    bool
+	}{
+		{"v", 1, true}, {"vl", 1, true}, {"vv", 1, false}, {"vvv", 1, false}, {"vvv", 2, true}, {"vlvv", 2, false},
+		{"vvvv", 2, false}, {"vvvvv", 3, true},
+	} {
+		if got := listOf(c.list).IsQuorum(func(id uint64) bool { return id <= c.counted }); got != c.want {
+			t.Errorf("the first %d of %s: IsQuorum = %v, want %v", c.counted, c.list, got, c.want)
+		}
+	}
+}
+
 func TestTheAddressOfAPeer(t *testing.T) {
 	for name, c := range map[string]struct {
 		configured   Addresses
