@@ -6,17 +6,23 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 )
 
-// slowMember does not answer its first watch.
+// slowMember does not serve its first watch.
 type slowMember struct {
 	pb.UnimplementedWatchServer
+	refusal error // nil: it does not answer
 	watches atomic.Int32
 }
 
 func (m *slowMember) Watch(stream pb.Watch_WatchServer) error {
-	if m.watches.Add(1) > 1 {
+	first := m.watches.Add(1) == 1
+	if first && m.refusal != nil {
+		return m.refusal
+	}
+	if !first {
 		if err := stream.Send(&pb.WatchResponse{Header: &pb.ResponseHeader{Revision: 1}, Created: true}); err != nil {
 			return err
 		}
@@ -27,11 +33,20 @@ func (m *slowMember) Watch(stream pb.Watch_WatchServer) error {
 
 func TestAStoreOpensAlthoughAMemberDoesNotAnswerItsFirstWatch(t *testing.T) {
 	t.Parallel()
+	wantOpensAfterAWatch(t, new(slowMember))
+}
+
+func TestAStoreOpensDuringAnElection(t *testing.T) {
+	t.Parallel()
+	wantOpensAfterAWatch(t, &slowMember{refusal: rpctypes.ErrGRPCNoLeader})
+}
+
+func wantOpensAfterAWatch(t *testing.T, member *slowMember) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, member := grpc.NewServer(), new(slowMember)
+	server := grpc.NewServer()
 	pb.RegisterWatchServer(server, member)
 	go func() { _ = server.Serve(listener) }() // until Stop
 	defer server.Stop()
