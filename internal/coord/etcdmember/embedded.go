@@ -223,8 +223,11 @@ func (e *Engine) newServer(c config.ServerConfig) (s *etcdserver.EtcdServer, err
 		}
 	}()
 	s, err = etcdserver.NewServer(c)
-	if vfs.IsFull(err) {
+	switch {
+	case vfs.IsFull(err):
 		err = unreadable(c.DataDir, e.available(), err)
+	case err != nil && !c.NewCluster:
+		err = fmt.Errorf("%w: %w", errJoin, err)
 	}
 	return s, err
 }

@@ -138,14 +138,7 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 	if g.config.Replace && !e.dir.hasData() {
 		g.listener.acceptPeers()
 	}
-	initial, fresh, err := e.initialMembers(ctx)
-	if err != nil {
-		return err
-	}
-	if err := e.dir.mark(clusterKind); err != nil {
-		return err
-	}
-	running, err := e.runServer(ctx, groupServerConfig(g.config, initial, fresh, e.log))
+	running, err := e.enterCluster(ctx)
 	if err != nil {
 		return err
 	}

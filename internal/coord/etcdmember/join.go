@@ -15,6 +15,31 @@ import (
 	"klamm/internal/coord/etcdmember/rules"
 )
 
+// errJoin reports that etcd has given up joining a running cluster. The member has no data yet.
+var errJoin = errors.New("cannot join the etcd cluster")
+
+// joinAttempts limits the attempts to join. Each begins when a peer answers, so a lasting error has another cause.
+const joinAttempts = 3
+
+// enterCluster starts the server, and returns a context that ends with the member. When etcd joins, it asks the peers
+// once more, and fails if they have just gone away. enterCluster then waits for them again.
+func (e *Engine) enterCluster(ctx context.Context) (context.Context, error) {
+	for attempt := 1; ; attempt++ {
+		initial, fresh, err := e.initialMembers(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := e.dir.mark(clusterKind); err != nil {
+			return nil, err
+		}
+		running, err := e.runServer(ctx, groupServerConfig(e.group.config, initial, fresh, e.log))
+		if !errors.Is(err, errJoin) || attempt == joinAttempts {
+			return running, err
+		}
+		e.log.Warn("the etcd member has not joined yet, retrying", "err", err)
+	}
+}
+
 // initialMembers decides whether a member creates a cluster or joins one. A member with data does not need this. A
 // member without data creates the cluster together with the configured members, or joins a cluster to which it was
 // added.

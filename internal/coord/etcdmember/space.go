@@ -53,6 +53,9 @@ func newSpaceWatch(e *Engine) *spaceWatch {
 
 // useVolume finds the owner of the member's volume. Without a set, the member is alone on it.
 func (e *Engine) useVolume() (err error) {
+	if e.volume != nil { // from an earlier attempt to join
+		return nil
+	}
 	dir := e.dir.path
 	if e.volumes == nil {
 		e.volume = volume.New(dir, func() (vfs.Usage, error) { return vfs.UsageOf(dir) }, nil)
