@@ -11,6 +11,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
@@ -60,6 +62,11 @@ var errStrange = errors.New("etcd does not know the login")
 // errSilent reports that a member has not answered a new watch. It may be busy or frozen, and the next attempt may
 // reach another one.
 var errSilent = fmt.Errorf("no member has answered within %v; check that they run and can be reached", remoteDialTimeout)
+
+// isUnavailable reports whether a watch has failed because a member is silent, away or without a leader.
+func isUnavailable(err error) bool {
+	return errors.Is(err, errSilent) || errors.Is(err, rpctypes.ErrNoLeader) || status.Code(err) == codes.Unavailable
+}
 
 // watchRefused returns the error for a watch that a member has refused.
 func watchRefused(reason string) error {

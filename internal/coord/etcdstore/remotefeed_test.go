@@ -8,6 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // slowMember does not serve its first watch.
@@ -39,6 +41,11 @@ func TestAStoreOpensAlthoughAMemberDoesNotAnswerItsFirstWatch(t *testing.T) {
 func TestAStoreOpensDuringAnElection(t *testing.T) {
 	t.Parallel()
 	wantOpensAfterAWatch(t, &slowMember{refusal: rpctypes.ErrGRPCNoLeader})
+}
+
+func TestAStoreOpensWhileAMemberRestarts(t *testing.T) {
+	t.Parallel()
+	wantOpensAfterAWatch(t, &slowMember{refusal: status.Error(codes.Unavailable, "connection refused")})
 }
 
 func wantOpensAfterAWatch(t *testing.T, member *slowMember) {

@@ -105,8 +105,7 @@ func New(ctx context.Context, b Backend, o Options) (*Store, error) {
 	s.ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	began := time.Now()
 	first, err := b.Subscribe(ctx)
-	mayPass := func(err error) bool { return errors.Is(err, errSilent) || errors.Is(err, rpctypes.ErrNoLeader) }
-	for mayPass(err) && time.Since(began) < s.options.RetryFor && wait.Sleep(ctx, retryPause) {
+	for isUnavailable(err) && time.Since(began) < s.options.RetryFor && wait.Sleep(ctx, retryPause) {
 		first, err = b.Subscribe(ctx)
 	}
 	if err != nil {
