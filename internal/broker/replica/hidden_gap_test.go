@@ -119,3 +119,17 @@ func TestAFollowerThatIsBackGivesUpPurgedRecords(t *testing.T) {
 		}
 	})
 }
+
+// A leader that loses its session stops serving clients, and then counts as a follower for retention.
+func TestALeaderNoLongerReliesOnTheStartOfItsPredecessor(t *testing.T) {
+	withHiddenRecords(t, func(t *testing.T, c *testCluster) {
+		if !c.logOfT(2).HasLeadersStart() {
+			t.Fatal("the follower has not copied the start")
+		}
+		c.moveLeader(tpT, 2)
+		pass(time.Second)
+		if c.logOfT(2).HasLeadersStart() {
+			t.Error("the start still counts as copied")
+		}
+	})
+}

@@ -57,6 +57,7 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 		if err := log.StartAfter(t.purge); err != nil {
 			return outcome{}, err
 		}
+		log.DoubtStart() // when this leadership ends, what an earlier leader has sent confirms nothing
 	}
 	if newEpoch {
 		// Followers may hold records of later epochs than any in this log. They find the point of truncation by asking

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -26,13 +27,17 @@ func partitionOf(l *commitlog.Log) partition {
 }
 
 // Terms implements commitlog.Keeper.
-func (s *Service) Terms(ctx context.Context) (func(*commitlog.Log) commitlog.Terms, error) {
+func (s *Service) Terms(ctx context.Context, logs []*commitlog.Log) (func(*commitlog.Log) commitlog.Terms, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	var v view
+	var deposed map[*commitlog.Log]bool
 	var err error
 	if s.o.Versions().Stored.Version >= coord.VersionKafka4 { // before that there are no entries
 		v, err = s.readWithSettings(ctx)
+		if err == nil {
+			deposed, err = s.deposedFrom(ctx, logs)
+		}
 	}
 	if err != nil {
 		v = s.journal.known() // only for the order in which records give way
@@ -61,9 +66,36 @@ func (s *Service) Terms(ctx context.Context) (func(*commitlog.Log) commitlog.Ter
 				h.Reason = retention.UndoUnwritable
 			}
 		}
-		terms.Leads = s.o.Replicas.Leads(l.TopicPartition())
+		terms.Leads = s.o.Replicas.Leads(l.TopicPartition()) && !deposed[l]
 		return terms
 	}, err
+}
+
+// deposedFrom returns the logs with hidden records that this broker leads, although the store does not say so.
+//
+// A leader that was cut off reads the entries as soon as it reaches the store, and learns of its successor later.
+// That one may have shown the hidden records again, and the entry may have ended since. So the caller reads the entries
+// first: if this broker still leads after that, it has taken part in each undo whose entry is gone.
+func (s *Service) deposedFrom(ctx context.Context, logs []*commitlog.Log) (map[*commitlog.Log]bool, error) {
+	var reads coord.Reads
+	states := map[*commitlog.Log]*coord.Found[cluster.LeaderAndISR]{}
+	for _, l := range logs {
+		tp := l.TopicPartition()
+		if l.Floor() < l.LogStartOffset() && !cluster.IsInternalTopic(tp.Topic) && s.o.Replicas.Leads(tp) {
+			states[l] = reads.PartitionState(tp)
+		}
+	}
+	if len(states) == 0 {
+		return nil, nil
+	}
+	if err := reads.Do(ctx, s.o.Store); err != nil {
+		return nil, fmt.Errorf("read the leaders of partitions: %w", err)
+	}
+	deposed := map[*commitlog.Log]bool{}
+	for l, state := range states {
+		deposed[l] = state.Err != nil || state.Value.Leader != s.o.Broker
+	}
+	return deposed, nil
 }
 
 func (s *Service) noteWrite(err error) error {

@@ -135,8 +135,13 @@ func newWorld(t *testing.T, seed uint64) *world {
 		w.brokers[i] = &broker{w: w, id: cluster.BrokerID(i), disk: vfs.NewMem(), inSync: true}
 		w.brokers[i].start()
 	}
-	w.leader = w.brokers[0]
+	w.elect(w.brokers[0])
 	return w
+}
+
+func (w *world) elect(b *broker) {
+	w.leader = b
+	w.storeLeader(b.id, 0)
 }
 
 func (w *world) must(err error) {
@@ -388,7 +393,7 @@ func (w *world) step() {
 		{"undo all", 1, isAlone, w.undoAll},
 		{"purge", 1, true, b.purge},
 		{"give way", 1, true, b.giveWay},
-		{"elect", 2, isAlone && b.inSync, func() { w.leader = b }},
+		{"elect", 2, isAlone && b.inSync, func() { w.elect(b) }},
 		{"kill", 1, isAlone, func() { b.inSync = !isFollower; b.start() }},
 		{"lose the disk", 1, isAlone && isFollower, func() { b.inSync, b.disk = false, vfs.NewMem(); b.start() }},
 	}

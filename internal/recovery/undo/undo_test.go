@@ -189,7 +189,7 @@ func TestACompactionThatGivesWayEndsTheUndoOfOnlyItsTopic(t *testing.T) {
 			candidates, _ := b.candidates(b.journal.known(), b.log)
 			w.want(len(candidates) == 1 && candidates[0].End == 0, "the candidates are %v", candidates)
 			w.must(b.giveUp(w.Context(), b.journal.known(), map[*commitlog.Log]claim{b.log: {compaction: true}}, math.MaxInt64))
-			termsOf, err := b.Terms(w.Context())
+			termsOf, err := b.Terms(w.Context(), []*commitlog.Log{b.log})
 			w.must(err)
 			w.want(len(termsOf(b.log).Holds) == 0 && len(b.pending()) == left, "%s: the entries are %v", key, b.pending())
 			for _, e := range b.pending() {

@@ -83,7 +83,8 @@ func (l *Log) CopyStart(offset int64, mayFall bool) (err error) {
 // HasLeadersStart reports whether CopyStart was called since the log was loaded, and since the last DoubtStart.
 func (l *Log) HasLeadersStart() bool { return l.hidden.copied.Load() }
 
-// DoubtStart keeps a follower's hidden records until the next CopyStart, because it no longer hears from its leader.
+// DoubtStart notes that the replica no longer hears from a leader. Unless it leads, it then keeps its hidden records
+// until the next CopyStart.
 func (l *Log) DoubtStart() { l.hidden.copied.Store(false) }
 
 // raiseFloor gives up the records below an offset that is not above the start. The caller holds mu.

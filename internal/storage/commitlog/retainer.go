@@ -30,8 +30,8 @@ type HoldSource func(ctx context.Context, logs []*Log) func(*Log) []retention.Ho
 
 // Keeper knows the changes that can still be undone.
 type Keeper interface {
-	// Terms reads the changes. The result is valid with an error, too.
-	Terms(ctx context.Context) (func(*Log) Terms, error)
+	// Terms reads the changes, for a check of some logs. The result is valid with an error, too.
+	Terms(ctx context.Context, logs []*Log) (func(*Log) Terms, error)
 	// Hide stores the present starts of logs, and then calls Expired.Hide.
 	Hide(ctx context.Context, logs []Expired) error
 	// GaveWay reports what a short volume has taken without the Keeper.
@@ -71,7 +71,7 @@ func (r *Retainer) begin(ctx context.Context, logs []*Log, more ...HoldSource) (
 	if r.keeper == nil {
 		return checks, nil
 	}
-	termsOf, err := r.keeper.Terms(ctx)
+	termsOf, err := r.keeper.Terms(ctx, logs)
 	for _, c := range checks {
 		c.Terms, c.hasTerms = termsOf(c.log), true
 	}

@@ -76,7 +76,7 @@ func (b *broker) use(m *Manager) {
 // noUndo is the Keeper of a broker that leads all partitions and has no change to undo.
 type noUndo struct{}
 
-func (noUndo) Terms(context.Context) (func(*Log) Terms, error) {
+func (noUndo) Terms(context.Context, []*Log) (func(*Log) Terms, error) {
 	return func(*Log) Terms { return Terms{Leads: true} }, nil
 }
 

@@ -80,7 +80,7 @@ var rules = []rule{
 	{reason: BackupRunning, keeps: hidden, givesWay: Short, isWeak: true,
 		why: "the restore point that is being written needs them"},
 	{reason: StartUnconfirmed, keeps: hidden, givesWay: never,
-		why: "the follower has not heard from a leader, and may have missed an undo"},
+		why: "the replica has not heard from the leader, and may have missed an undo"},
 	{reason: UnknownLog, keeps: all, givesWay: never,
 		why: "the coordination store does not know the log"},
 	{reason: LostSegments, keeps: all, givesWay: never,

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/base/vfs"
 )
 
@@ -32,5 +34,32 @@ func TestAllReplicasHaveTheRecordsOfAnUndoAfterAPowerCut(t *testing.T) {
 		orders.undoRecords(began)
 		orders.unhide(gone)
 		w.finish()
+	})
+}
+
+// The former leader reads the entries before it learns that it no longer leads.
+func TestAFormerLeaderKeepsTheRecordsOfAnUndoThatItHasMissed(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders, former, began := w.newTopic("orders"), w.broker(3), time.Now()
+		orders.moveTo(3, 1, 2)
+		orders.elect()
+		orders.produce(100)
+		gone := orders.truncateAll()
+
+		repair := former.cutLinks(former.peers()...)
+		former.process.Load().store.Disconnect()
+		orders.awaitSuccessorOf(3)
+		orders.undoRecords(began)
+		orders.unhide(gone)
+		first := orders.check().partitions[0][0]
+		orders.truncateAt(map[int32]int64{0: first.Offset + 1}, []*kgo.Record{first})
+		orders.purgeRecords() // it also ends the applied entry
+		former.process.Load().store.Reconnect()
+		w.sleep(15 * time.Second) // for retention checks
+		repair()
+
+		w.awaitRecovery()
+		orders.elect()
+		orders.checkReplicas()
 	})
 }

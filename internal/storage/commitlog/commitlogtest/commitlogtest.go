@@ -16,7 +16,7 @@ type NoUndo struct {
 }
 
 // Terms implements commitlog.Keeper.
-func (k NoUndo) Terms(context.Context) (func(*commitlog.Log) commitlog.Terms, error) {
+func (k NoUndo) Terms(context.Context, []*commitlog.Log) (func(*commitlog.Log) commitlog.Terms, error) {
 	return func(l *commitlog.Log) commitlog.Terms { return commitlog.Terms{Leads: k.Leads(l.TopicPartition())} }, nil
 }
 
