@@ -90,7 +90,7 @@ type Options struct {
 	// boot counts as proof that there are none.
 	Shared vfs.Shared
 	// LogConfig returns the effective configuration of a topic. It is called at the start, when a log is created, and
-	// by UpdateConfig.
+	// by UpdateConfig. It must not block.
 	LogConfig func(topic string) *config.LogConfig
 	Log       *slog.Logger
 	// Deleted reports whether a log belongs to a topic that was deleted while the log dir was offline. If the partition

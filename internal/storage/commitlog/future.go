@@ -81,7 +81,6 @@ func (m *Manager) CreateFuture(l *Log, path string) (*Log, error) {
 	if d == nil {
 		return nil, ErrDirUnknown
 	}
-	cfg := m.o.LogConfig(l.tp.Topic)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if f := m.futures[l.tp]; f != nil {
@@ -95,7 +94,7 @@ func (m *Manager) CreateFuture(l *Log, path string) (*Log, error) {
 			return nil, err
 		}
 	}
-	f := newLog(m, d, l.tp, l.TopicID(), cfg)
+	f := newLog(m, d, l.tp, l.TopicID(), m.configLocked(l.tp.Topic))
 	name := logfile.FutureDirName(l.tp)
 	f.name.Store(&name)
 	f.future.Store(true)

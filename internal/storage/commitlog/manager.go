@@ -18,6 +18,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )
@@ -137,7 +138,6 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 	if ok && l.dir.online() {
 		return l, nil
 	}
-	cfg := m.o.LogConfig(tp.Topic)
 	home, held, whole := m.home(tp, id)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -166,7 +166,7 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 		return nil, &StorageError{Dir: m.dirs[0].path, Err: fmt.Errorf("no log dir is online")}
 	}
 	delete(m.preferred, tp)
-	l = newLog(m, best, tp, id, cfg)
+	l = newLog(m, best, tp, id, m.configLocked(tp.Topic))
 	l.isActive = false
 	if isNew {
 		best.led.forget(tp)
@@ -316,6 +316,11 @@ func (m *Manager) dirOf(path string) *logDir {
 func (m *Manager) HasOfflineDir() bool {
 	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return !d.online() })
 }
+
+// configLocked returns the configuration for a log that the caller adds to the manager before it releases mu.
+// UpdateConfig only reaches the logs that are added. So a configuration from before the lock could stay for ever, and
+// its retention could remove records that the present one keeps.
+func (m *Manager) configLocked(topic string) *config.LogConfig { return m.o.LogConfig(topic) }
 
 // UpdateConfig reads the configuration of one topic's logs again.
 func (m *Manager) UpdateConfig(topic string) {

@@ -320,6 +320,7 @@ func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 	}
 	if err == nil {
 		m.mu.Lock()
+		l.cfg.Store(m.configLocked(tp.Topic)) // a load takes time
 		m.addLocked(l)
 		m.mu.Unlock()
 		if err = m.giveName(l, x.held.at); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 	"klamm/internal/storage/logfile"
 )
 
@@ -135,6 +136,24 @@ func TestADirectoryIsHeldForNoOtherTopicAndNoOtherPartition(t *testing.T) {
 	}
 	if len(b.Held()) != 1 {
 		t.Errorf("held: %v", b.Held())
+	}
+}
+
+func TestARestoredLogGetsSettingsThatChangeWhileItLoads(t *testing.T) {
+	b := holding(t)
+	mustAppend(t, b.log("t", 0), batchOf(3, 100, nowMs))
+	b.deleteTopicOf(tp("t", 0))
+	before, after := b.cfg, new(*b.cfg)
+	b.Manager.o.LogConfig = func(topic string) *config.LogConfig {
+		read := b.cfg
+		if read == before { // the load has begun
+			b.cfg = after
+			b.UpdateConfig(topic)
+		}
+		return read
+	}
+	if l := b.returned("t", 0); l.Config() != after {
+		t.Error("the log has the former settings")
 	}
 }
 
