@@ -41,8 +41,7 @@ func (w *world) recoverFromFault(more ...func(*world)) {
 		w.faults.Add(1)
 		w.reach(secondFault)
 		harmless := []func(*world){(*world).killOne, (*world).killOne, (*world).killAll}
-		isStarting := func(m *machine) bool { return !m.process.Load().ready.Load() }
-		if !slices.ContainsFunc(w.brokers(), isStarting) { // a start that loses the store ends the process
+		if !w.isAnyStarting() { // a start that loses the store ends the process
 			harmless = append(harmless, (*world).stopStore)
 		}
 		oneOf(append(more, oneOf(harmless)))(w)
@@ -124,7 +123,16 @@ func (w *world) killAllBut(spared *machine) (starts []func()) {
 	return starts
 }
 
+func (w *world) isAnyStarting() bool {
+	return slices.ContainsFunc(w.brokers(), func(m *machine) bool { return !m.process.Load().ready.Load() })
+}
+
 func (w *world) killAll() {
+	// An interrupted start loses the table of ends. If the remaining replica has had a power cut, none can prove that it
+	// has all records, and the doctor says so. None may be missing.
+	if w.inPowerCut.Load() && w.isAnyStarting() {
+		w.mayLackProof.Store(true)
+	}
 	starts := w.killAllBut(nil)
 	w.outage()
 	w.inTurn(starts)
@@ -148,6 +156,8 @@ func (w *world) damage(m *machine, hit func() (start func())) {
 }
 
 func (w *world) cutPowerOfOne() {
+	w.inPowerCut.Store(true)
+	defer w.inPowerCut.Store(false)
 	m := w.anyBroker()
 	w.damage(m, m.cutPower)
 }
