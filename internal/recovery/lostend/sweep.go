@@ -3,6 +3,7 @@ package lostend
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -77,6 +78,7 @@ func (r *Reconciler) sweep(ctx context.Context, v *view, due []replica.Unfinishe
 			Epoch: t.ProducerEpoch, BeforeLoss: t.BeforeLoss}
 	}
 	verdicts, err := r.Judge(ctx, open)
+	err = errors.Join(err, withdrawAbortsInDeleted(ctx, r.Register.o.Store, open, verdicts))
 	errs, aborted := make([]error, len(due)), make([]bool, len(due))
 	var writing sync.WaitGroup
 	for i, t := range due {
@@ -106,6 +108,41 @@ func (r *Reconciler) sweep(ctx context.Context, v *view, due []replica.Unfinishe
 		errs = append(errs, r.Register.noteProgress(ctx, l.name, nil, some))
 	}
 	return errors.Join(err, errors.Join(errs...))
+}
+
+// withdrawAbortsInDeleted leaves a transaction undecided instead of aborted unless the store has its topic as live.
+//
+// A coordinator completes a commit without the markers for a deleted topic, and a leader can learn of the deletion
+// later. Its transaction then looks like one that nobody will end. A restore ends it in the right way. The caller asks
+// the coordinators first, so the store shows each deletion that they have acted on.
+func withdrawAbortsInDeleted(ctx context.Context, store coord.Store, open []txn.Open, verdicts []txn.Verdict) error {
+	type nodes struct {
+		marker *coord.Found[coord.DeletionMarker]
+		topic  *coord.Found[coord.Topic]
+	}
+	var reads coord.Reads
+	topics := map[string]nodes{}
+	for i, t := range open {
+		name := t.Partition.Topic
+		if _, isRead := topics[name]; !isRead && verdicts[i] == txn.MustAbort {
+			topics[name] = nodes{reads.DeletionMarker(name), reads.Topic(name)} // the marker goes last, so it is read first
+		}
+	}
+	err := reads.Do(ctx, store)
+	for i, t := range open {
+		if verdicts[i] != txn.MustAbort {
+			continue
+		}
+		n, id := topics[t.Partition.Topic], t.Partition.TopicID
+		isOther := !id.IsZero() && !n.topic.Value.ID.IsZero() && n.topic.Value.ID != id
+		if err != nil || n.marker.Exists() || n.topic.Err != nil || isOther {
+			verdicts[i] = txn.Undecided
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("check the topics of open transactions: %w", err)
+	}
+	return nil
 }
 
 // end appends the marker of a transaction, unless it has one by now.
