@@ -85,9 +85,6 @@ func (s *Service) deposedFrom(ctx context.Context, logs []*commitlog.Log) (map[*
 			states[l] = reads.PartitionState(tp)
 		}
 	}
-	if len(states) == 0 {
-		return nil, nil
-	}
 	if err := reads.Do(ctx, s.o.Store); err != nil {
 		return nil, fmt.Errorf("read the leaders of partitions: %w", err)
 	}
