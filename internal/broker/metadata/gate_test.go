@@ -56,8 +56,8 @@ func TestAPausedProcessHoldsRequestsForAMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := NewGate()
 		g.Open()
-		g.beat.Store(1) // of a Run that got no processor since
-		time.Sleep(time.Minute)
+		g.beat.Store(1)         // of a Run that got no processor since
+		time.Sleep(time.Minute) // on synctest's fake clock
 		if g.IsOpen(time.Now()) {
 			t.Error("open after a minute of standstill")
 		}

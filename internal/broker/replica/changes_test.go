@@ -66,7 +66,7 @@ func TestALargeSessionLooksAtIdlePartitionsSeldom(t *testing.T) {
 		req.SessionID, req.Partitions = a.SessionID, nil
 		passes := func(polls int) (n int) {
 			for range polls {
-				time.Sleep(wholeInterval)
+				time.Sleep(wholeInterval) // on synctest's fake clock
 				req.Epoch++
 				looked, _ := fetchInSession(c, req, read)
 				n += len(looked) / partitions
@@ -165,7 +165,7 @@ func TestASessionKnowsWhichPartitionsToReadNext(t *testing.T) {
 		req.Epoch++
 		c.Begin(req) // its response is never made
 		next("after a request without a response", 1, 2, 3, 0)
-		time.Sleep(wholeInterval)
+		time.Sleep(wholeInterval) // on synctest's fake clock
 		next("after a while", 1, 2, 3, 0)
 		next("nothing is new")
 	})

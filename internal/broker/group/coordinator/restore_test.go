@@ -42,13 +42,13 @@ func TestRestoredOffsetsSurviveALoadAndTheNextExpiry(t *testing.T) {
 		b.lead([]int32{1})
 		b.wantCode("commit", b.commit("g", 7), cluster.None)
 		b.deleteTopic()
-		time.Sleep(3 * time.Hour)
+		time.Sleep(3 * time.Hour) // on synctest's fake clock
 		b.replaced = map[string]int64{"t": time.Now().UnixMilli()}
 		b.restoreDropped()
 		b.follow()
 		b.lead([]int32{1})
 		b.wantCommitted("g", 7)
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // on synctest's fake clock
 		b.wantCommitted("g", 7)
 	})
 }
