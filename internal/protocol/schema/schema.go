@@ -1,0 +1,76 @@
+// Package schema parses the schemas of a schema registry, and compares their versions. It does no IO: a reference is
+// only looked up among the sources that the caller gives. Clients choose the input, so all work has a bound.
+package schema
+
+import (
+	"fmt"
+)
+
+// Type is the format of a schema, as the registry's API names it.
+type Type string
+
+// The types.
+const (
+	Avro     Type = "AVRO"
+	Protobuf Type = "PROTOBUF"
+	JSON     Type = "JSON"
+)
+
+// The limits of a schema.
+const (
+	MaxBytes      = 1 << 20 // of its text together with those of its references
+	MaxReferences = 100     // direct and indirect ones
+	MaxDepth      = 100     // of the nesting in a text
+)
+
+// Source is the text of a referenced schema, and the name by which others refer to it.
+type Source struct{ Name, Text string }
+
+// Schema is a parsed schema. It is immutable, and safe for concurrent use.
+type Schema interface {
+	// Text returns the spelling that a registry stores and serves. It does not depend on white space. Parsing it gives
+	// the same Text.
+	Text() string
+	// Normalized is like Text, but also the same for all spellings that only differ in an order without meaning.
+	Normalized() string
+	// problems implements Problems for a writer of the same type.
+	problems(writer Schema) []Problem
+}
+
+// Strictness says which schemas Parse accepts.
+type Strictness uint8
+
+const (
+	// New refuses all that the format forbids. It is for a schema that a client adds.
+	New Strictness = iota
+	// Stored also accepts the flaws that other registries let pass, such as a default that does not fit its type.
+	Stored
+)
+
+// Parse parses a schema. Each of the references must come after its own ones. An error names its position.
+func Parse(t Type, text string, references []Source, strictness Strictness) (Schema, error) {
+	size := len(text)
+	for _, r := range references {
+		size += len(r.Text)
+	}
+	switch {
+	case size > MaxBytes:
+		return nil, fmt.Errorf("the schema and its references have %d bytes, and the limit is %d", size, MaxBytes)
+	case len(references) > MaxReferences:
+		return nil, fmt.Errorf("the schema has %d references, and the limit is %d", len(references), MaxReferences)
+	}
+	switch t {
+	}
+	return nil, fmt.Errorf("unknown schema type %q; use AVRO, PROTOBUF or JSON", t)
+}
+
+// Problem is a reason why one schema cannot read the records of another.
+type Problem struct {
+	Path string // of the field, such as Order.address.zip
+	// Reason is a clause without a full stop. It calls the two schemas "the reader" and "the writer".
+	Reason string
+}
+
+// Problems returns the reasons why reader cannot read all records that were written with writer. A comparison that
+// exceeds its bound, or that cannot be decided, is a problem, too.
+func Problems(reader, writer Schema) []Problem { return reader.problems(writer) }
