@@ -4,6 +4,7 @@ package schema
 
 import (
 	"fmt"
+	"strings"
 )
 
 // Type is the format of a schema, as the registry's API names it.
@@ -48,7 +49,7 @@ const (
 )
 
 // Parse parses a schema. Each of the references must come after its own ones. An error names its position.
-func Parse(t Type, text string, references []Source, strictness Strictness) (Schema, error) {
+func Parse(t Type, text string, references []Source, strictness Strictness) (s Schema, err error) {
 	size := len(text)
 	for _, r := range references {
 		size += len(r.Text)
@@ -59,14 +60,55 @@ func Parse(t Type, text string, references []Source, strictness Strictness) (Sch
 	case len(references) > MaxReferences:
 		return nil, fmt.Errorf("the schema has %d references, and the limit is %d", len(references), MaxReferences)
 	}
+	if s, err = parse(t, text, references, strictness); err != nil || strictness == Stored {
+		return s, err
+	}
+	// A registry stores Text, and must be able to parse it again.
+	if size += len(s.Text()) - len(text); size > MaxBytes {
+		return nil, fmt.Errorf("the formatted schema and its references have %d bytes, and the limit is %d", size, MaxBytes)
+	}
+	return s, nil
+}
+
+func parse(t Type, text string, references []Source, strictness Strictness) (s Schema, err error) {
+	defer catchPanic(&err)
 	switch t {
+	case Avro:
+		return parseAvro(text, references, strictness)
+	case Protobuf:
+		return parseProtobuf(text, references, strictness)
 	}
 	return nil, fmt.Errorf("unknown schema type %q; use AVRO, PROTOBUF or JSON", t)
 }
 
+// catchPanic is deferred, and turns a panic into an error. A mistake in a parser must not end a broker.
+func catchPanic(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("the parser has failed on this schema: %v", p)
+	}
+}
+
+// strictnessOf returns the strictness for source i of a list in which the schema follows its references.
+func strictnessOf(i int, references []Source, strictness Strictness) Strictness {
+	if i < len(references) {
+		return Stored
+	}
+	return strictness
+}
+
+// inSource adds the name of source i to its error, if that is a reference.
+func inSource(i int, references []Source, err error) error {
+	if i < len(references) {
+		return fmt.Errorf("reference %s: %w", quoted(references[i].Name), err)
+	}
+	return err
+}
+
+func withoutBOM(text string) string { return strings.TrimPrefix(text, "\uFEFF") }
+
 // Problem is a reason why one schema cannot read the records of another.
 type Problem struct {
-	Path string // of the field, such as Order.address.zip
+	Path string // of the field, such as Order.address.zip; empty for the whole schema
 	// Reason is a clause without a full stop. It calls the two schemas "the reader" and "the writer".
 	Reason string
 }

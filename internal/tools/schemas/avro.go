@@ -8,18 +8,32 @@ import (
 	"strings"
 
 	"github.com/twmb/avro"
+
+	parser "klamm/internal/protocol/schema"
 )
+
+// parse parses the last source. The others are its references.
+func parse(t parser.Type, sources []source) (parser.Schema, error) {
+	var references []parser.Source
+	for _, s := range sources[:len(sources)-1] {
+		references = append(references, parser.Source{Name: s.name, Text: s.text})
+	}
+	return parser.Parse(t, sources[len(sources)-1].text, references, parser.Stored)
+}
 
 // compileAvro compiles the last source. The others are its references.
 func compileAvro(sources []source) (*schema, error) {
-	var cache avro.SchemaCache
+	parsed, err := parse(parser.Avro, sources)
+	if err != nil {
+		return nil, err
+	}
+	all, err := parser.CompiledAvro(parsed)
+	if err != nil {
+		return nil, err
+	}
 	var root *avro.SchemaNode
 	g, types := avroGrowth{named: map[string]avroCost{}}, avroTypes{}
-	for _, s := range sources {
-		compiled, err := cache.Parse(withoutDefaults(s.text), avro.WithLaxNames(nil))
-		if err != nil {
-			return nil, err
-		}
+	for _, compiled := range all {
 		root = compiled.Root()
 		g.repeated(root, 1)
 		types.add(root)
@@ -35,36 +49,6 @@ func compileAvro(sources []source) (*schema, error) {
 		}
 		return r.result()
 	}}, nil
-}
-
-// withoutDefaults removes the default values from a schema. Decoding needs none, and registries have many that do not
-// fit their types, such as null for a string.
-func withoutDefaults(text string) string {
-	if !strings.Contains(text, `"default"`) {
-		return text
-	}
-	var tree any
-	in := json.NewDecoder(strings.NewReader(text))
-	if in.UseNumber(); in.Decode(&tree) != nil {
-		return text // the parser of schemas has the better message
-	}
-	dropDefaults(tree)
-	out, _ := json.Marshal(tree) // it was JSON
-	return string(out)
-}
-
-func dropDefaults(tree any) {
-	switch node := tree.(type) {
-	case map[string]any:
-		delete(node, "default")
-		for _, child := range node {
-			dropDefaults(child)
-		}
-	case []any:
-		for _, child := range node {
-			dropDefaults(child)
-		}
-	}
 }
 
 // avroCost has the memory for a decoded value, and the least bytes that encode it. Both exclude the contents of

@@ -15,8 +15,9 @@ import (
 func TestSchemasAsConfluentsRegistryAndSerializersWriteThem(t *testing.T) {
 	const proto3 = `syntax = "proto3"; package shop; `
 	var everything strings.Builder
-	for name := range googleTypes {
-		fmt.Fprintf(&everything, "import %q; ", name)
+	for name := range strings.FieldsSeq(`calendar_period color date datetime dayofweek decimal expr fraction interval latlng
+		money month phone_number postal_address quaternion timeofday`) {
+		fmt.Fprintf(&everything, `import "google/type/%s.proto"; `, name)
 	}
 	for name, c := range map[string]struct {
 		kind               sr.SchemaType

@@ -1,45 +1,60 @@
-package schemas
+package schema
 
 import (
 	"slices"
 	"strings"
 
+	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
-
-	"klamm/internal/base/lazy"
 )
 
-// Confluent's registry stored maps as messages with this option until 2024. The parser refuses it, so it gets another
-// name meanwhile.
-var mapEntryOption = lazy.Regexp(`\boption\s+map_entry\s*=\s*true\b`)
+const mapEntryMark = "MAP_ENTRY" // as long as the name, so that errors have the right columns
 
-const mapEntryMark = "marked_map_entry"
-
-// keptOptions are the options that decoding or a valid file may depend on. The others are dropped: a registry accepts
-// options whose declarations it does not have.
+// keptOptions are the options that decoding or a valid file may depend on.
 var keptOptions = []string{"allow_alias", "default", "features", "json_name"}
 
-// parseProtobuf parses a file as a registry has stored it.
-func parseProtobuf(name, text string) (*descriptorpb.FileDescriptorProto, error) {
-	text = mapEntryOption().ReplaceAllLiteralString(text, "option "+mapEntryMark+" = true")
+// readProtobuf parses the text of a file. Without keepsOptions, it drops all options but keptOptions.
+func readProtobuf(name, text string, keepsOptions bool) (found protocompile.SearchResult, err error) {
+	original := text
+	if strings.Contains(text, "map_entry") {
+		text = protobufToken().ReplaceAllStringFunc(text, markMapEntry())
+	}
 	firstError := reporter.NewHandler(nil)
 	tree, err := parser.Parse(name, strings.NewReader(text), firstError)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	parsed, err := parser.ResultFromAST(tree, true, firstError)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	file := parsed.FileDescriptorProto()
 	putWrittenFirst(file.MessageType)
 	restoreMaps(file.MessageType)
-	dropOptions(file.ProtoReflect())
-	return file, nil
+	if !keepsOptions {
+		dropOptions(file.ProtoReflect())
+	}
+	if text != original { // with the syntax tree, which has the positions for errors, the compiler refuses such maps
+		return protocompile.SearchResult{Proto: file}, nil
+	}
+	return protocompile.SearchResult{ParseResult: parsed}, nil
+}
+
+// markMapEntry returns a function that replaces the tokens of a text. Confluent's registry stored maps as messages with
+// the option map_entry until 2024. The parser refuses it, so it gets another name meanwhile.
+func markMapEntry() func(token string) string {
+	var previous string
+	return func(token string) string {
+		if token == "map_entry" && previous == "option" {
+			token = mapEntryMark
+		}
+		previous = token
+		return token
+	}
 }
 
 // putWrittenFirst moves the messages that the parser has added for maps behind the others. The position in a record
@@ -62,12 +77,17 @@ func putWrittenFirst(messages []*descriptorpb.DescriptorProto) {
 // restoreMaps makes maps of the fields whose type has mapEntryMark and the name that a compiler would give it. Other
 // such fields stay lists of keys and values.
 func restoreMaps(messages []*descriptorpb.DescriptorProto) {
-	isMark := func(o *descriptorpb.UninterpretedOption) bool { return o.Name[0].GetNamePart() == mapEntryMark }
+	isMark := func(o *descriptorpb.UninterpretedOption) bool {
+		return o.Name[0].GetNamePart() == mapEntryMark && o.GetIdentifierValue() == "true"
+	}
 	for _, m := range messages {
 		marked := map[string]*descriptorpb.DescriptorProto{}
 		for _, nested := range m.NestedType {
-			if f := nested.Field; slices.ContainsFunc(nested.GetOptions().GetUninterpretedOption(), isMark) &&
-				len(f) == 2 && f[0].GetNumber() == 1 && f[1].GetNumber() == 2 && isMapKey(f[0]) && !isRepeated(f[1]) {
+			if !slices.ContainsFunc(nested.GetOptions().GetUninterpretedOption(), isMark) {
+				continue
+			}
+			nested.Options.UninterpretedOption = slices.DeleteFunc(nested.Options.UninterpretedOption, isMark)
+			if f := nested.Field; len(f) == 2 && f[0].GetNumber() == 1 && f[1].GetNumber() == 2 && isMapKey(f[0]) && !isRepeated(f[1]) {
 				marked[nested.GetName()] = nested
 			}
 		}

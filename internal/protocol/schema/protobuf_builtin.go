@@ -1,4 +1,4 @@
-package schemas
+package schema
 
 // builtIn returns a file that Confluent's registry knows without a reference, apart from those of Protobuf itself.
 // ksqlDB and Kafka Connect import them for dates and decimals.
@@ -6,13 +6,22 @@ func builtIn(name string) (text string, ok bool) {
 	const proto3 = `syntax = "proto3"; `
 	switch name {
 	case "confluent/meta.proto":
-		return proto3, true // it only declares options, see keptOptions
+		return proto3 + confluentMeta, true
 	case "confluent/type/decimal.proto":
 		return proto3 + `package confluent.type; message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`, true
 	}
 	text, ok = googleTypes[name]
 	return proto3 + "package google.type; " + text, ok
 }
+
+// confluentMeta declares the options in which Confluent's serializers keep docs, tags and the parameters of types.
+const confluentMeta = `package confluent; import "google/protobuf/descriptor.proto";
+	message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+	extend google.protobuf.FileOptions { Meta file_meta = 1088; }
+	extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
+	extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
+	extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
+	extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`
 
 var googleTypes = map[string]string{
 	"google/type/calendar_period.proto": `enum CalendarPeriod { CALENDAR_PERIOD_UNSPECIFIED = 0; DAY = 1; WEEK = 2; FORTNIGHT = 3;

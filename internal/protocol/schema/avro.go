@@ -1,0 +1,190 @@
+package schema
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/avro"
+)
+
+// avroSchema is a schema in Avro. Its rules are those of Apache Avro 1.12 for Java, which Confluent's registry uses.
+// Those of the Go library differ in both directions, so that one only compiles schemas for records.
+type avroSchema struct {
+	root     *avroType // nil if only the Go library accepts the schema
+	flaw     error     // the reason why root is nil
+	text     string
+	compiled func() ([]*avro.Schema, error)
+}
+
+// avroType is a type, or the use of a named type.
+type avroType struct {
+	kind    string    // as in the text: "int", "record", "error" and so on; "union"; "" for a use
+	target  *avroType // of a use
+	name    avroName
+	aliases []avroName
+	doc     *string
+	props   map[string]any // all attributes without a field here, such as logicalType
+
+	fields   []avroField
+	symbols  []string
+	fallback *string // the default of an enum
+	size     int
+	element  *avroType // of an array or a map
+	branches []*avroType
+}
+
+type avroField struct {
+	name       string
+	typ        *avroType
+	doc        *string
+	hasDefault bool
+	badDefault bool // it does not fit the type
+	value      any  // the default
+	order      string
+	aliases    []string
+	props      map[string]any
+}
+
+type avroName struct{ space, short string }
+
+// avroNameIn reads a name that occurs in a namespace.
+func avroNameIn(space, name string) avroName {
+	if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
+		return avroName{name[:dot], name[dot+1:]}
+	}
+	return avroName{space, name}
+}
+
+func (n avroName) String() string {
+	if n.space == "" {
+		return n.short
+	}
+	return n.space + "." + n.short
+}
+
+// definition returns the type that t stands for.
+func (t *avroType) definition() *avroType {
+	if t.target != nil {
+		return t.target
+	}
+	return t
+}
+
+// class returns the kind of a definition. An error is a record.
+func (t *avroType) class() string {
+	if t.kind == "error" {
+		return "record"
+	}
+	return t.kind
+}
+
+func (t *avroType) isNamed() bool { return t.name.short != "" }
+
+func isAvroPrimitive(name string) bool {
+	return slices.Contains([]string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}, name)
+}
+
+func parseAvro(text string, references []Source, strictness Strictness) (Schema, error) {
+	sources := append(slices.Clip(references), Source{Text: text})
+	trees := make([]any, len(sources))
+	for i, source := range sources {
+		var err error
+		if trees[i], err = readAvroJSON(source.Text, strictnessOf(i, references, strictness)); err != nil {
+			return nil, inSource(i, references, err)
+		}
+	}
+	p := avroParser{named: map[avroName]*avroType{}}
+	roots := make([]*avroType, len(sources))
+	for i, tree := range trees {
+		var err error
+		if roots[i], err = p.parse(tree, strictnessOf(i, references, strictness)); err == nil {
+			continue
+		}
+		if err = inSource(i, references, err); strictness == New || p.exceeded {
+			return nil, err
+		}
+		return parseAvroDialect(trees, err)
+	}
+	root := roots[len(roots)-1]
+	compile := func() ([]*avro.Schema, error) { return compileAvro(roots) }
+	return &avroSchema{root: root, text: avroPrinter{}.print(root), compiled: sync.OnceValues(compile)}, nil
+}
+
+// parseAvroDialect returns a schema that Java refuses because of flaw, if the Go library accepts it. Registries in
+// other languages store such schemas, and their records can be decoded.
+func parseAvroDialect(trees []any, flaw error) (Schema, error) {
+	text := string(appendAvroJSON(nil, trees[len(trees)-1]))
+	var texts []string
+	for _, tree := range trees {
+		dropAvroDefaults(tree)
+		texts = append(texts, string(appendAvroJSON(nil, tree)))
+	}
+	compiled, err := compileAvroTexts(texts)
+	if err != nil {
+		return nil, flaw
+	}
+	return &avroSchema{flaw: flaw, text: text, compiled: func() ([]*avro.Schema, error) { return compiled, nil }}, nil
+}
+
+func dropAvroDefaults(tree any) {
+	switch node := tree.(type) {
+	case map[string]any:
+		delete(node, "default")
+		for _, child := range node {
+			dropAvroDefaults(child)
+		}
+	case []any:
+		for _, child := range node {
+			dropAvroDefaults(child)
+		}
+	}
+}
+
+// compileAvro gives the Go library what it accepts of some schemas. It is stricter about defaults than Java: those of
+// bytes and enums must have a valid content, too.
+func compileAvro(roots []*avroType) (compiled []*avro.Schema, err error) {
+	for _, p := range []avroPrinter{{onlyValid: true}, {onlyValid: true, noDefaults: true}} {
+		texts := make([]string, len(roots))
+		for i, root := range roots {
+			texts[i] = p.print(root)
+		}
+		if compiled, err = compileAvroTexts(texts); err == nil {
+			break
+		}
+	}
+	return compiled, err
+}
+
+func compileAvroTexts(texts []string) (all []*avro.Schema, err error) {
+	defer catchPanic(&err)
+	var cache avro.SchemaCache
+	for _, text := range texts {
+		compiled, err := cache.Parse(text, avro.WithLaxNames(nil))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, compiled)
+	}
+	return all, nil
+}
+
+// CompiledAvro returns an Avro schema in the form that encodes and decodes records. It is the last of the result, after
+// its references. Invalid decimals are plain bytes there, and invalid defaults are missing.
+func CompiledAvro(s Schema) ([]*avro.Schema, error) {
+	a, ok := s.(*avroSchema)
+	if !ok {
+		return nil, fmt.Errorf("the schema is not of type %s", Avro)
+	}
+	return a.compiled()
+}
+
+func (s *avroSchema) Text() string { return s.text }
+
+func (s *avroSchema) Normalized() string {
+	if s.root == nil {
+		return s.text
+	}
+	return avroPrinter{sorted: true}.print(s.root)
+}
