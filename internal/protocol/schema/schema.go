@@ -77,6 +77,8 @@ func parse(t Type, text string, references []Source, strictness Strictness) (s S
 		return parseAvro(text, references, strictness)
 	case Protobuf:
 		return parseProtobuf(text, references, strictness)
+	case JSON:
+		return parseJSONSchema(text, references, strictness)
 	}
 	return nil, fmt.Errorf("unknown schema type %q; use AVRO, PROTOBUF or JSON", t)
 }

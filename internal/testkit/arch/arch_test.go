@@ -49,7 +49,7 @@ var allowedImports = map[string][]string{
 	"base/vfs":                   {"base/ownership"},
 	"base/budget":                {},
 	"base/connlimit":             {},
-	"protocol/schema":            {"base/lazy"},
+	"protocol/schema":            {"base/lazy", "base/textfile"},
 	"protocol/klammapi":          {},
 	"protocol/devcontrol":        {},
 	"protocol/internaltopic":     {"protocol/cluster"},

@@ -1,0 +1,99 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// jsonSchema is a parsed JSON Schema.
+type jsonSchema struct {
+	text, normalized string
+	root             *jsonNode
+}
+
+func (s *jsonSchema) Text() string       { return s.text }
+func (s *jsonSchema) Normalized() string { return s.normalized }
+
+func parseJSONSchema(text string, references []Source, strictness Strictness) (_ Schema, err error) {
+	defer recoverJSON(&err)
+	c := newJSONCompiler()
+	for _, r := range references {
+		// A reference is in the registry already, so its flaws are not the fault of this schema.
+		_, err := c.addDocument(r.Name, r.Text, Stored)
+		if err != nil {
+			return nil, err
+		}
+	}
+	v, err := c.addDocument("", text, strictness)
+	if err != nil {
+		return nil, err
+	}
+	err = c.finish(v)
+	if err != nil {
+		return nil, err
+	}
+	return &jsonSchema{text: v.spell(jsonAsWritten), normalized: v.spell(jsonSorted), root: c.nodes[v]}, nil
+}
+
+// Validate returns an error if the JSON document is not valid under s, which must be a JSON Schema. The error names
+// the place in the document. The keyword "format" is not checked.
+func Validate(s Schema, document []byte) (err error) {
+	defer recoverJSON(&err)
+	schema, ok := s.(*jsonSchema)
+	if !ok {
+		return errors.New("only a JSON Schema can validate a JSON document")
+	}
+	v, err := readJSONValue(string(document), New)
+	if err != nil {
+		return err
+	}
+	validator := newJSONValidator(&jsonBudget{steps: jsonSteps + jsonStepsPerByte*len(document)})
+	if f := validator.validate(schema.root, v); f != nil {
+		return f.value.errorf("%s", f.reason())
+	}
+	return nil
+}
+
+// The bounds of one validation or comparison. A step takes about as long as a few lookups in a map.
+const (
+	jsonSteps        = 10_000_000
+	jsonStepsPerByte = 20 // of a document
+	jsonBytesPerStep = 16 // of a text that is scanned or built
+	jsonMatchTime    = time.Second
+)
+
+// jsonBudget is the work that a validation or comparison may still do.
+type jsonBudget struct {
+	steps    int
+	matching time.Duration // spent on patterns, whose library does not count its steps
+}
+
+// jsonAbort is the panic that ends work at a bound. A result would not do, because "not" would turn it into a success.
+type jsonAbort struct{ error }
+
+func abortJSON(format string, args ...any) { panic(jsonAbort{fmt.Errorf(format, args...)}) }
+
+func (b *jsonBudget) spend(steps int) {
+	b.steps -= steps
+	if b.steps < 0 {
+		abortJSON("the check takes too many steps; use fewer combinations of allOf, anyOf and oneOf")
+	}
+}
+
+func (b *jsonBudget) spendOn(text string) { b.spend(1 + len(text)/jsonBytesPerStep) }
+
+// recoverJSON turns a panic into an error, also one of the library for patterns.
+func recoverJSON(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case jsonAbort:
+		*err = p.error
+	default:
+		*err = fmt.Errorf("klamm has failed on this JSON Schema; please report that: %v", p)
+	}
+}
+
+func (s *jsonSchema) problems(writer Schema) []Problem {
+	return []Problem{{Path: "$", Reason: "klamm cannot compare two JSON Schemas"}}
+}
