@@ -15,8 +15,7 @@ type jsonSchema struct {
 func (s *jsonSchema) Text() string       { return s.text }
 func (s *jsonSchema) Normalized() string { return s.normalized }
 
-func parseJSONSchema(text string, references []Source, strictness Strictness) (_ Schema, err error) {
-	defer recoverJSON(&err)
+func parseJSONSchema(text string, references []Source, strictness Strictness) (Schema, error) {
 	c := newJSONCompiler()
 	for _, r := range references {
 		// A reference is in the registry already, so its flaws are not the fault of this schema.
@@ -92,8 +91,4 @@ func recoverJSON(err *error) {
 	default:
 		*err = fmt.Errorf("klamm has failed on this JSON Schema; please report that: %v", p)
 	}
-}
-
-func (s *jsonSchema) problems(writer Schema) []Problem {
-	return []Problem{{Path: "$", Reason: "klamm cannot compare two JSON Schemas"}}
 }

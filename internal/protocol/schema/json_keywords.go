@@ -2,6 +2,7 @@ package schema
 
 import (
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -111,14 +112,13 @@ func (k *jsonKeywords) members(name string, since jsonDraft) []*jsonValue {
 // set returns the strings of an array whose order has no meaning.
 func (k *jsonKeywords) set(v *jsonValue) (list []string) {
 	v.unordered = true
-	seen := map[string]bool{}
 	for _, item := range v.children {
-		if k.is(item, jsonString) && !seen[item.text()] {
-			seen[item.text()] = true
+		if k.is(item, jsonString) {
 			list = append(list, item.text())
 		}
 	}
-	return list
+	slices.Sort(list)
+	return slices.Compact(list)
 }
 
 func (k *jsonKeywords) count(name string, since jsonDraft, absent int) int {

@@ -30,6 +30,8 @@ var (
 	jsonNever  = &jsonNode{}
 )
 
+var jsonAnyString = &jsonNode{kinds: jsonString}
+
 // jsonEnum has the values of enum or const, in their canonical spelling.
 type jsonEnum struct {
 	values []string
@@ -109,6 +111,8 @@ var jsonAnyCount = jsonRange{0, math.MaxInt}
 
 func (r jsonRange) has(n int) bool { return r.min <= n && n <= r.max }
 
+func (r jsonRange) and(s jsonRange) jsonRange { return jsonRange{max(r.min, s.min), min(r.max, s.max)} }
+
 // inPlace yields the subschemas that apply to the same value as n.
 func (n *jsonNode) inPlace() iter.Seq[*jsonNode] {
 	return func(yield func(*jsonNode) bool) {
@@ -124,4 +128,12 @@ func (n *jsonNode) inPlace() iter.Seq[*jsonNode] {
 			}
 		}
 	}
+}
+
+// onlyRefers reports whether n means the same as its only allOf.
+func (n *jsonNode) onlyRefers() bool {
+	return len(n.allOf) == 1 && n.kinds == jsonAnyKind && n.enum == nil &&
+		n.number == nil && n.string == nil && n.array == nil && n.object == nil &&
+		n.anyOf == nil && n.oneOf == nil && n.not == nil && n.conditions == nil &&
+		n.unevaluatedItems == nil && n.unevaluatedProperties == nil
 }

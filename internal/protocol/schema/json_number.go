@@ -121,3 +121,31 @@ func (b jsonBound) String() string {
 	}
 	return words[0] + clipped(b.number.String())
 }
+
+// implies reports whether all numbers within b are within other.
+func (b jsonBound) implies(other jsonBound) bool {
+	return b.side == other.side && (other.allows(b.number) || b.exclusive && b.number == other.number)
+}
+
+// tightened returns the same limit for the numbers of a kind: an integer that is more than 0 is at least 1.
+func (b jsonBound) tightened(kind jsonKind, budget *jsonBudget) jsonBound {
+	n := b.number
+	switch {
+	case kind == jsonFraction:
+		b.exclusive = b.exclusive || n.kind() == jsonInteger
+		return b
+	case n.kind() == jsonInteger && !b.exclusive || n.magnitude() >= jsonMaxDigits:
+		return b
+	}
+	budget.spend(8 + max(n.magnitude(), 0))
+	whole := new(big.Int) // rounded towards zero
+	if n.magnitude() > 0 {
+		whole.SetString((n.digits + strings.Repeat("0", max(n.exponent, 0)))[:n.magnitude()], 10)
+		whole.Mul(whole, big.NewInt(int64(n.sign)))
+	}
+	if n.kind() == jsonInteger || n.sign == b.side {
+		whole.Add(whole, big.NewInt(int64(b.side)))
+	}
+	n, _ = parseJSONNumber(whole.String()) // it has at most jsonMaxDigits
+	return jsonBound{number: n, side: b.side}
+}

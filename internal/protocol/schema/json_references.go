@@ -62,7 +62,7 @@ func (d *jsonDocument) wrap(err error) error {
 	if d.name == "" {
 		return err
 	}
-	return fmt.Errorf("in the reference %q: %w", clipped(d.name), err)
+	return fmt.Errorf("reference %s: %w", quoted(d.name), err)
 }
 
 func (c *jsonCompiler) fail(r *jsonResource, v *jsonValue, format string, args ...any) {

@@ -161,7 +161,7 @@ func TestJSONReferences(t *testing.T) {
 		wantJSONError(t, c.text, Validate(s, []byte(`""`)), "must be a number")
 	}
 	_, err := Parse(JSON, `{}`, []Source{{"n", `{"$ref":"m"}`}}, New)
-	wantJSONError(t, "n", err, `in the reference "n": at /$ref: "m" is not among the references`)
+	wantJSONError(t, "n", err, `reference "n": at /$ref: "m" is not among the references`)
 }
 
 func TestJSONReferenceIsNotReadFromAFile(t *testing.T) {

@@ -146,7 +146,7 @@ func (v *jsonValue) append(b []byte, s jsonSpelling) []byte {
 
 // readJSONValue parses a text. With Stored, the last of two members with the same name counts.
 func readJSONValue(text string, strictness Strictness) (*jsonValue, error) {
-	r := jsonReader{text: strings.TrimPrefix(text, textfile.BOM), strictness: strictness}
+	r := jsonReader{text: withoutBOM(text), strictness: strictness}
 	err := r.checkSyntax()
 	if err != nil {
 		return nil, err
