@@ -1,4 +1,4 @@
-// Package schemas converts records in Avro or Protobuf to JSON, with the schemas of a schema registry.
+// Package schemas converts records in Avro or Protobuf to JSON and back, with the schemas of a schema registry.
 //
 // Such a record begins with a zero byte and the id of its schema, or has the id in a header, as Confluent's serializers
 // write it. Brokers run this code for the console, and clients choose both records and schemas. So all sizes are
@@ -6,6 +6,7 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -22,6 +24,9 @@ const (
 	maxSchemaBytes = 1 << 20 // of the text of a schema with its references, and of all schemas in the cache
 	minSchemaBytes = 1 << 10 // that an entry of the cache counts as
 	maxReferences  = 100
+	maxList        = 32 << 20 // the bytes of a response that lists subjects or schemas
+	maxKnown       = 256      // ids, and subjects, that a Registry remembers
+	entryCost      = 400      // the memory for one of them
 	maxDecoded     = 32 << 20 // the estimated memory for one record
 	valueCost      = 64       // the estimated memory for one decoded value, without its name
 
@@ -42,16 +47,42 @@ type schema struct {
 
 // Registry is a client of a schema registry, with a cache. It is safe for concurrent use.
 type Registry struct {
-	client *sr.Client
-	host   string
+	client   *sr.Client // for records, with tight limits
+	api      *sr.Client
+	name     string // for messages
+	builtIn  bool
+	compiled *Cache
+	off      atomic.Bool  // see ErrOff
+	entries  atomic.Int32 // of the maps below
 
 	busy        chan struct{} // a lock for the fields below; it is held during IO
-	known       map[reference]*schema
-	knownBytes  int
+	known       map[reference]digest
+	subjects    map[string]bool // whether they exist; see hasSubject
 	failed      map[reference]error
-	paused      error // the reason why the registry is not asked now
+	failures    map[string]int // see flooder
+	paused      error          // the reason why the registry is not asked now
 	failedSince time.Time
 }
+
+func newRegistry(name string, compiled *Cache, transport http.RoundTripper, timeout time.Duration, opts ...sr.ClientOpt) *Registry {
+	open := func(limit int64, timeout time.Duration) *sr.Client {
+		web := &http.Client{Transport: limitedAnswers{transport, limit}, Timeout: timeout}
+		client, _ := sr.NewClient(append(slices.Clip(opts), sr.UserAgent("klamm"), sr.HTTPClient(web))...) // it has a URL
+		return client
+	}
+	return &Registry{client: open(2*maxSchemaBytes, timeout), api: open(maxList, 0), name: name, compiled: compiled,
+		busy: make(chan struct{}, 1), known: map[reference]digest{}, subjects: map[string]bool{},
+		failed: map[reference]error{}, failures: map[string]int{}}
+}
+
+// API returns a client for all routes of the registry. Only their contexts limit the time of its requests.
+func (r *Registry) API() *sr.Client { return r.api }
+
+// String names the registry in a sentence.
+func (r *Registry) String() string { return r.name }
+
+// Cached returns the approximate bytes that r keeps, without those of its Cache.
+func (r *Registry) Cached() int { return int(r.entries.Load()) * entryCost }
 
 // NewRegistry returns a client for an address, which may have a user and a password. It returns nil for "".
 func NewRegistry(address string, transport http.RoundTripper) (*Registry, error) {
@@ -69,24 +100,25 @@ func NewRegistry(address string, transport http.RoundTripper) (*Registry, error)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("the address of the schema registry must look like http://registry:8081") // err may have the password
 	}
-	web := &http.Client{Transport: limitedAnswers{transport}, Timeout: requestTimeout}
-	opts := []sr.ClientOpt{sr.UserAgent("klamm"), sr.HTTPClient(web)}
+	var opts []sr.ClientOpt
 	if password, ok := u.User.Password(); ok {
 		opts = append(opts, sr.BasicAuth(u.User.Username(), password))
 	}
 	if u.User = nil; u.Path == "/" {
 		u.Path = ""
 	}
-	client, err := sr.NewClient(append(opts, sr.URLs(u.String()))...)
-	return &Registry{client: client, host: u.Host, busy: make(chan struct{}, 1), known: map[reference]*schema{}, failed: map[reference]error{}}, err
+	return newRegistry("the registry at "+u.Host, NewCache(), transport, requestTimeout, append(opts, sr.URLs(u.String()))...), nil
 }
 
-type limitedAnswers struct{ next http.RoundTripper }
+type limitedAnswers struct {
+	next  http.RoundTripper
+	limit int64
+}
 
 func (l limitedAnswers) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := l.next.RoundTrip(req)
 	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*maxSchemaBytes)
+		resp.Body = http.MaxBytesReader(nil, resp.Body, l.limit)
 	}
 	return resp, err
 }
@@ -99,14 +131,22 @@ func (r *Registry) Decode(ctx context.Context, f Field) (decoded []byte, descrip
 
 // DecodeWithin is like Decode. It calls reserve with the estimated memory before it decodes, and stops at its error.
 func (r *Registry) DecodeWithin(ctx context.Context, f Field, reserve func(bytes int) error) (decoded []byte, description string, err error) {
+	if r == nil || r.off.Load() {
+		return f.data, "", nil
+	}
+	if _, _, ok := f.split(); !ok {
+		return f.data, "", nil
+	}
+	if r.builtIn {
+		return r.decodeUnasked(ctx, f, reserve)
+	}
+	return r.decode(ctx, f, reserve)
+}
+
+// decode decodes a field that names a schema.
+func (r *Registry) decode(ctx context.Context, f Field, reserve func(bytes int) error) (decoded []byte, description string, err error) {
 	data := f.data
-	if r == nil {
-		return data, "", nil
-	}
-	id, rest, ok := f.split()
-	if !ok {
-		return data, "", nil
-	}
+	id, rest, _ := f.split()
 	defer func() {
 		if p := recover(); p != nil { // a mistake in a parser must not end a broker
 			decoded, description, err = data, "", fmt.Errorf("cannot decode with schema %s: %v", id, p)
@@ -114,7 +154,7 @@ func (r *Registry) DecodeWithin(ctx context.Context, f Field, reserve func(bytes
 	}()
 	s, err := r.schema(ctx, id)
 	if err != nil {
-		return data, "", fmt.Errorf("cannot use schema %s of the registry at %s: %w", id, r.host, err)
+		return data, "", fmt.Errorf("cannot use schema %s of %s: %w", id, r.name, r.Reason(err))
 	}
 	description = fmt.Sprintf("%s schema %s", s.format, id)
 	if most := maxDecoded / s.growth; len(data) > most {
@@ -142,40 +182,64 @@ func (r *Registry) DecodeWithin(ctx context.Context, f Field, reserve func(bytes
 	return decoded, description, nil
 }
 
-// schema returns a schema from the cache or the registry. The schema of an id never changes.
-func (r *Registry) schema(ctx context.Context, id reference) (*schema, error) {
+// lock waits for r.busy, and forgets old failures.
+func (r *Registry) lock(ctx context.Context) error {
 	select {
 	case r.busy <- struct{}{}:
-		defer func() { <-r.busy }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
-	if s := r.known[id]; s != nil {
-		return s, nil
-	}
-	if time.Since(r.failedSince) > failuresKept {
+	if len(r.failed) > 0 && time.Since(r.failedSince) > failuresKept {
 		clear(r.failed)
+		clear(r.failures)
 		r.paused = nil
 	}
-	if err := r.failed[id]; err != nil {
+	return nil
+}
+
+func (r *Registry) unlock() {
+	r.entries.Store(int32(len(r.known) + len(r.subjects) + len(r.failed)))
+	<-r.busy
+}
+
+var errFlooded = errors.New("many other schemas have just failed; try again in some seconds")
+
+// schema returns a schema from the cache or the registry. The schema of an id never changes.
+func (r *Registry) schema(ctx context.Context, id reference) (*schema, error) {
+	if err := r.lock(ctx); err != nil {
 		return nil, err
 	}
-	if r.paused != nil {
-		return nil, r.paused
+	defer r.unlock()
+	if s := r.compiled.get(r.known[id]); s != nil {
+		return s, nil
 	}
-	s, size, err := r.fetch(ctx, id)
+	if err := cmp.Or(r.failed[id], r.paused); err != nil {
+		return nil, err
+	}
+	if r.failures[r.flooder(id)] >= maxFailures {
+		return nil, errFlooded
+	}
+	s, sum, err := r.fetch(ctx, id)
 	if err != nil {
 		if ctx.Err() == nil {
 			r.noteFailure(id, err)
 		}
 		return nil, err
 	}
-	if r.knownBytes += size; r.knownBytes > maxSchemaBytes {
+	if len(r.known) >= maxKnown {
 		clear(r.known)
-		r.knownBytes = size
 	}
-	r.known[id] = s
+	r.known[id] = sum
 	return s, nil
+}
+
+// flooder returns the key under which the failure of an id counts. In the built-in registry, binary keys must not keep
+// the values from being decoded.
+func (r *Registry) flooder(id reference) string {
+	if r.builtIn {
+		return id.subject
+	}
+	return ""
 }
 
 func (r *Registry) noteFailure(id reference, err error) {
@@ -183,40 +247,48 @@ func (r *Registry) noteFailure(id reference, err error) {
 		r.failedSince = time.Now()
 	}
 	r.failed[id] = err
-	if _, unreachable := errors.AsType[*url.Error](err); unreachable {
+	r.failures[r.flooder(id)]++
+	if isUnavailable(err) {
 		r.paused = err
-	} else if len(r.failed) >= maxFailures {
-		r.paused = errors.New("many other schemas have just failed; try again in some seconds")
 	}
+}
+
+// isUnavailable reports whether other requests would fail in the same way.
+func isUnavailable(err error) bool {
+	_, unreachable := errors.AsType[*url.Error](err)
+	return unreachable || statusOf(err) == http.StatusServiceUnavailable
+}
+
+// statusOf returns the HTTP status of a refusal, or 0.
+func statusOf(err error) int {
+	if refused, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return refused.StatusCode
+	}
+	return 0
 }
 
 // source is the text of a schema, and the name by which others refer to it.
 type source struct{ name, text string }
 
-// fetch reads and compiles a schema. It also returns its size for the cache.
-func (r *Registry) fetch(ctx context.Context, id reference) (s *schema, size int, err error) {
+// fetch reads and compiles a schema. It also returns its key in the cache.
+func (r *Registry) fetch(ctx context.Context, id reference) (*schema, digest, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	found, err := r.find(ctx, id)
 	if err != nil {
-		return nil, 0, err
+		return nil, digest{}, err
 	}
-	if found.Type == sr.TypeJSON {
-		return &schema{format: "JSON", growth: 1, toJSON: func(data []byte, _ int) ([]byte, error) { return data, nil }}, minSchemaBytes, nil
+	if found.Type == sr.TypeJSON { // its records are JSON already
+		return r.compiled.compile(ctx, found.Type, nil)
 	}
 	c, within := collector{client: r.client, seen: map[string]bool{}}, ""
-	if len(found.References) > 0 {
+	if len(found.References) > 0 && !r.builtIn {
 		within = r.contextOf(ctx, id)
 	}
 	if err := c.add(ctx, fmt.Sprint("schema-", id), within, found); err != nil {
-		return nil, 0, err
+		return nil, digest{}, err
 	}
-	if found.Type == sr.TypeProtobuf {
-		s, err = compileProtobuf(ctx, c.sources)
-	} else {
-		s, err = compileAvro(c.sources)
-	}
-	return s, max(c.size, minSchemaBytes), err
+	return r.compiled.compile(ctx, found.Type, c.sources)
 }
 
 // find reads the text of a schema.
@@ -224,6 +296,9 @@ func (r *Registry) find(ctx context.Context, ref reference) (sr.Schema, error) {
 	if ref.guid != "" {
 		found, err := r.client.SchemaByGUID(ctx, ref.guid)
 		return found.Schema, err
+	}
+	if r.builtIn { // it has no contexts
+		return r.client.SchemaByID(ctx, ref.id)
 	}
 	found, err := r.client.SchemaByID(sr.WithParams(ctx, sr.Subject(ref.subject)), ref.id)
 	// Producers may name subjects in other ways. Some registries then do not know the id under this one, or refuse it.

@@ -23,6 +23,14 @@ func wantJSON(t *testing.T, s sr.Schema, data, want string) {
 	if got, _, err := r.Decode(t.Context(), Field{data: framed(1, data)}); err != nil || string(got) != want {
 		t.Errorf("%.300s: got %.300s, %v; want %.300s", s.Schema, got, err, want)
 	}
+	message := ""
+	if s.Type == sr.TypeProtobuf && data[0] != 0 { // those records are of the last message
+		others := encoderOf(t, r, s, "").Others
+		message = others[len(others)-1]
+	}
+	if got := roundTrip(t, r, s, message, want); got != want {
+		t.Errorf("%.300s: %.300s came back as %.300s", s.Schema, want, got)
+	}
 }
 
 func TestAvroShowsItsValues(t *testing.T) {

@@ -1,0 +1,264 @@
+package schemas
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/twmb/avro"
+	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	parser "klamm/internal/protocol/schema"
+	"klamm/internal/testkit/fuzz"
+)
+
+// encoderOf returns the encoder for the schema with id 1.
+func encoderOf(t testing.TB, r *Registry, s sr.Schema, message string) *Encoder {
+	t.Helper()
+	e, err := r.Encoder(t.Context(), sr.SubjectSchema{ID: 1, Schema: s}, message)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+// roundTrip returns a document as it is decoded after it was encoded, or the error.
+func roundTrip(t *testing.T, r *Registry, s sr.Schema, message, document string) string {
+	t.Helper()
+	data, err := encoderOf(t, r, s, message).Encode([]byte(document))
+	if err == nil {
+		data, _, err = r.Decode(t.Context(), Field{data: data})
+	}
+	if err != nil {
+		return err.Error()
+	}
+	return string(data)
+}
+
+const orderInAvro = `{"type":"record","name":"shop.Order","fields":[
+	{"name":"total","type":"long"},
+	{"name":"note","type":["null","string"],"default":null},
+	{"name":"state","type":{"type":"enum","name":"State","symbols":["NEW","PAID"]},"default":"NEW"},
+	{"name":"tag","type":"bytes","default":"\u00ff"},
+	{"name":"rate","type":"float","default":0.1},
+	{"name":"extra","type":{"type":"map","values":"int"},"default":{"a":1}},
+	{"name":"items","default":[],"type":{"type":"array","items":["null",{"type":"record","name":"Item","fields":[
+		{"name":"price","type":{"type":"bytes","logicalType":"decimal","precision":5,"scale":2}},
+		{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"},"default":0}]}]}}]}`
+
+const orderInProtobuf = `syntax = "proto3"; package shop;
+	import "google/protobuf/timestamp.proto"; import "google/protobuf/struct.proto";
+	message Order {
+		int64 total_cents = 1; repeated Item items = 2; map<int32, string> names = 3; State state = 4;
+		oneof payment { string card = 5; string iban = 6; }
+		google.protobuf.Timestamp at = 7; google.protobuf.Value any = 8; uint32 count = 9;
+		message Item { double price = 1; }
+	}
+	message Refund { message Item { bool whole = 1; } }
+	enum State { NEW = 0; PAID = 1; }`
+
+func TestDocumentsFitOrTheErrorNamesTheField(t *testing.T) {
+	avroOrder, protobufOrder := sr.Schema{Schema: orderInAvro}, sr.Schema{Type: sr.TypeProtobuf, Schema: orderInProtobuf}
+	jsonOrder := sr.Schema{Type: sr.TypeJSON, Schema: `{"required":["total"],"properties":{"total":{"type":"integer"}}}`}
+	required := sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto2"; message M { required int32 a = 1; optional M m = 2; }`}
+	for _, c := range []struct {
+		schema         sr.Schema
+		document, want string
+	}{
+		{avroOrder, `{"total":1e3}`,
+			`{"total":1000,"note":null,"state":"NEW","tag":{"base64":"/w=="},"rate":0.1,"extra":{"a":1},"items":[]}`},
+		{avroOrder, `{"total":1,"note":{"string":"as Avro's JSON"}}`, `"note":"as Avro's JSON"`},
+		{avroOrder, `{"total":1,"items":[{"shop.Item":{"price":-1.5}}]}`, `[{"price":-1.50,"at":"1970-01-01T00:00:00.000Z"}]`},
+		{avroOrder, `{"total":1,"items":[{"price":1,"at":"2026-12-17T15:30:00+01:00"}]}`, `"at":"2026-12-17T14:30:00.000Z"`},
+		{avroOrder, `{}`, "field total: it is missing, and has no default"},
+		{avroOrder, `{"totl":1}`, "field totl: Order has no such field, but it has total"},
+		{avroOrder, `{"total":1,"total":2}`, "field total: it occurs twice"},
+		{avroOrder, `{"total":"1"}`, `field total: want an integer of 64 bits, not "1"`},
+		{avroOrder, `{"total":1.5}`, "field total: want an integer"},
+		{avroOrder, `{"total":9223372036854775808}`, "field total: want an integer"},
+		{avroOrder, `{"total":1e999999999}`, "field total: want an integer"},
+		{avroOrder, `{"total":1,"note":7}`, "field note: want a string, not 7"},
+		{avroOrder, `{"total":1,"rate":1e39}`, "field rate: want a number that fits 32 bits"},
+		{avroOrder, `{"total":1,"state":"LOST"}`, `field state: want one of NEW, PAID, not "LOST"`},
+		{avroOrder, `{"total":1,"items":[null,{"price":1.234}]}`, "field items[1].price: want a number with at most 3 digits before the point and 2 after"},
+		{avroOrder, `{"total":1,"items":[{"price":1000}]}`, "field items[0].price: want a number with at most 3 digits"},
+		{avroOrder, `{"total":1,"items":[{"price":1,"at":"2026-12-17T14:30:00.0001Z"}]}`, "field items[0].at: want a timestamp-millis such as"},
+		{avroOrder, `{"total":1} {}`, "it is not JSON: invalid character '{' after top-level value, at byte 13"},
+		{avroOrder, "{\"total\":1,\"note\":\"\xff\"}", "it is not UTF-8"},
+		{avroOrder, strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "nested too deeply"},
+		{protobufOrder, `{"totalCents":"12","state":1,"card":null,"any":null}`,
+			`{"total_cents":12,"items":[],"names":{},"state":"PAID","any":null,"count":0}`},
+		{protobufOrder, `{"total":1}`, "field total: Order has no such field"},
+		{protobufOrder, `{"totalCents":1,"total_cents":2}`, "field total_cents: it occurs twice"},
+		{protobufOrder, `{"items":[{},{"price":true}]}`, "field items[1].price: want a number, not true"},
+		{protobufOrder, `{"names":{"x":"y"}}`, `field names.x: want an integer of 32 bits, not "x"`},
+		{protobufOrder, `{"count":-1}`, "field count: want an unsigned integer of 32 bits, not -1"},
+		{protobufOrder, `{"card":"a","iban":"b"}`, "field iban: card is set, too, and the oneof payment takes one field"},
+		{protobufOrder, `{"at":"noon"}`, "field at: want a timestamp such as"},
+		{protobufOrder, `{"state":"LOST"}`, "field state: want one of NEW, PAID"},
+		{required, `{"a":1,"m":{}}`, "field m.a: it is required"},
+		{jsonOrder, "{ \"total\":\n 12, \"a\": \"<\" }", `{"total":12,"a":"<"}`},
+		{jsonOrder, `{"total":"12"}`, "total"},
+		{jsonOrder, `{"total":1`, "it is not JSON"},
+	} {
+		r, _ := serve(t, c.schema)
+		if got := roundTrip(t, r, c.schema, "", c.document); !strings.Contains(got, c.want) {
+			t.Errorf("%.100s: got %.300s\nwant %s", c.document, got, c.want)
+		}
+	}
+}
+
+func TestAUnionTakesTheBranchThatKeepsTheValue(t *testing.T) {
+	const (
+		enum    = `{"type":"enum","name":"E","symbols":["A"]}`
+		date    = `{"type":"int","logicalType":"date"}`
+		record  = `{"type":"record","name":"R","fields":[{"name":"a","type":"int"}]}`
+		decimal = `{"type":"bytes","logicalType":"decimal","precision":30,"scale":2}`
+	)
+	for _, c := range []struct {
+		branches, document string
+		want               byte
+	}{
+		{`"double","long"`, `9007199254740993`, 1},
+		{`"long","double"`, `1.0`, 1},
+		{`"int","long"`, `2147483648`, 1},
+		{`"float","double"`, `0.5`, 0},
+		{`"float","double"`, `0.123456789012`, 1},
+		{`"double",` + decimal, `12345678901234567890.12`, 1},
+		{`"double","string"`, `"NaN"`, 1},
+		{`"bytes","string"`, `"text"`, 1},
+		{`"string","bytes"`, `{"base64":"/w=="}`, 1},
+		{`"string",` + enum, `"A"`, 1},
+		{enum + `,"string"`, `"B"`, 1},
+		{`"string",` + date, `"2026-12-17"`, 1},
+		{date + `,"long"`, `5`, 1},
+		{`{"type":"map","values":"int"},` + record, `{"a":1}`, 1},
+		{record + `,{"type":"map","values":"int"}`, `{"b":1}`, 1},
+		{`"int","long"`, `{"long":1}`, 1},
+	} {
+		s := sr.Schema{Schema: "[" + c.branches + "]"}
+		r, _ := serve(t, s)
+		if data, err := encoderOf(t, r, s, "").Encode([]byte(c.document)); err != nil || data[5] != 2*c.want {
+			t.Errorf("%s in %s: % x, %v; want branch %d", c.document, s.Schema, data, err, c.want)
+		}
+	}
+}
+
+// The decoder of this package could share a mistake with the encoder.
+func TestTheLibrariesReadTheRecords(t *testing.T) {
+	s := sr.Schema{Schema: orderInAvro}
+	r, _ := serve(t, s)
+	data, err := encoderOf(t, r, s, "").Encode([]byte(`{"total":-7,"note":"x","items":[null,{"price":-1.28,"at":"1969-12-31T23:59:59.999Z"}]}`))
+	if err != nil || string(data[:5]) != "\x00\x00\x00\x00\x01" {
+		t.Fatalf("% x, %v", data, err)
+	}
+	var order map[string]any
+	if rest, err := avro.MustParse(orderInAvro).Decode(data[5:], &order); err != nil || len(rest) > 0 {
+		t.Fatal(rest, err)
+	}
+	const want = "map[extra:map[a:1] items:[<nil> map[at:1969-12-31 23:59:59.999 +0000 UTC price:-32/25]] note:x rate:0.1 state:NEW tag:[255] total:-7]"
+	if got := fmt.Sprint(order); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+
+	const document = `{"totalCents":"-3","items":[{"price":0.5}],"names":{"7":"x"},"iban":"","at":"2026-12-17T14:30:00.500Z","any":{"a":[1,null]}}`
+	data, err = encoderOf(t, r, sr.Schema{Type: sr.TypeProtobuf, Schema: orderInProtobuf}, "").Encode([]byte(document))
+	parsed, _ := parser.Parse(parser.Protobuf, orderInProtobuf, nil, parser.New)
+	file, _, _ := parser.CompiledProtobuf(parsed)
+	got, wanted := dynamicpb.NewMessage(file.Messages().Get(0)), dynamicpb.NewMessage(file.Messages().Get(0))
+	if err != nil || data[5] != 0 || proto.Unmarshal(data[6:], got) != nil || protojson.Unmarshal([]byte(document), wanted) != nil ||
+		!proto.Equal(got, wanted) {
+		t.Errorf("got %v, %v; want %v", got, err, wanted)
+	}
+}
+
+func TestAMessageIsChosenByTheEndOfItsName(t *testing.T) {
+	s := sr.Schema{Type: sr.TypeProtobuf, Schema: orderInProtobuf}
+	r, _ := serve(t, s)
+	for name, want := range map[string]string{
+		"": "\x00", "shop.Order": "\x00", "Refund": "\x02\x02", "Refund.Item": "\x04\x02\x00", "Order.Item": "\x04\x00\x00",
+		"Item":  "it has several messages Item; choose one of shop.Order.Item, shop.Refund.Item",
+		"Names": "it has no message Names; choose one of shop.Order, shop.Order.Item, shop.Refund, shop.Refund.Item",
+	} {
+		e, err := r.Encoder(t.Context(), sr.SubjectSchema{ID: 1, Schema: s}, name)
+		got := fmt.Sprint(err)
+		if err == nil {
+			data, _ := e.Encode([]byte("{}"))
+			got = string(data[5:])
+		}
+		if got != want {
+			t.Errorf("%q: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestAKeyNeedsNoQuotes(t *testing.T) {
+	for _, c := range []struct{ schema, key, want string }{
+		{`"string"`, `c-1`, "\x06c-1"}, {`"string"`, `"c-1"`, "\x06c-1"}, {`"string"`, `12`, "\x0412"}, {`"long"`, `12`, "\x18"},
+		{`"long"`, `c-1`, `want an integer of 64 bits, not "c-1"`}, {`"string"`, `"c-1`, "it is not JSON"},
+	} {
+		s := sr.Schema{Schema: c.schema}
+		r, _ := serve(t, s)
+		data, err := encoderOf(t, r, s, "").EncodeKey([]byte(c.key))
+		if err == nil && string(data[5:]) != c.want || err != nil && !strings.HasPrefix(err.Error(), c.want) {
+			t.Errorf("%s as %s: %q, %v", c.key, c.schema, data, err)
+		}
+	}
+}
+
+func TestTheWorkForADocumentIsBounded(t *testing.T) {
+	// Both records fit at each level, until their last field.
+	twins := `{"type":"record","name":"A","fields":[{"name":"x","type":["null","A",
+		{"type":"record","name":"B","fields":[{"name":"x","type":["null","A","B"]},{"name":"y","type":"int"}]}]},{"name":"y","type":"int"}]}`
+	s := sr.Schema{Schema: twins}
+	r, _ := serve(t, s)
+	document := strings.Repeat(`{"x":`, 60) + "null" + strings.Repeat(`,"y":""}`, 60)
+	if _, err := encoderOf(t, r, s, "").Encode([]byte(document)); err != errTooMuchWork {
+		t.Errorf("got %.200v", err)
+	}
+}
+
+// FuzzDocuments encodes any text. What is accepted must decode, and that JSON must be accepted and stay the same.
+func FuzzDocuments(f *testing.F) {
+	all := []sr.Schema{{Schema: orderInAvro}, {Type: sr.TypeProtobuf, Schema: orderInProtobuf}}
+	r, _ := serve(f, all...)
+	var encoders []*Encoder
+	for i, s := range all {
+		e, err := r.Encoder(f.Context(), sr.SubjectSchema{ID: i + 1, Schema: s}, "")
+		if err != nil {
+			f.Fatal(err)
+		}
+		encoders = append(encoders, e)
+	}
+	f.Add(`{"total":1,"note":"x","tag":{"base64":"AA=="},"rate":"NaN","extra":{"":-1},"items":[null,{"price":-1.5e1,"at":"2026-12-17T14:30:00Z"}]}`, false)
+	f.Add(`{"total_cents":"1","items":[{"price":1e-3}],"names":{"1":""},"state":7,"card":"","at":{"seconds":1},"any":{"a":[1,"",null,true]}}`, true)
+	f.Fuzz(func(t *testing.T, document string, isProtobuf bool) {
+		fuzz.LimitAllocations(t, maxDecoded, len(document))
+		e := encoders[0]
+		if isProtobuf {
+			e = encoders[1]
+		}
+		var printed [2]any
+		text := []byte(document)
+		for i := range printed {
+			data, err := e.Encode(text)
+			if err != nil && i == 0 && !strings.Contains(err.Error(), "runtime error") {
+				return
+			}
+			if err == nil {
+				text, _, err = r.Decode(t.Context(), Field{data: data})
+			}
+			if err != nil || json.Unmarshal(text, &printed[i]) != nil {
+				t.Fatalf("%q: %v", text, err)
+			}
+		}
+		if !reflect.DeepEqual(printed[0], printed[1]) {
+			t.Errorf("%v became %v", printed[0], printed[1])
+		}
+	})
+}

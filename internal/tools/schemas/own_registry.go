@@ -1,0 +1,120 @@
+package schemas
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// ErrOff is the error of the transport to klamm's own registry while that is off.
+var ErrOff = errors.New("the schema registry is off")
+
+// builtInTimeout is longer than a broker waits for the registry's next leader, and shorter than the time for a page.
+const builtInTimeout = 8 * time.Second
+
+// NewBuiltIn returns a client of klamm's own registry, for one login. The transport ignores the host of a request.
+func NewBuiltIn(transport http.RoundTripper, compiled *Cache) *Registry {
+	r := newRegistry("the schema registry", compiled, transport, builtInTimeout, sr.URLs("http://klamm.invalid"))
+	r.builtIn = true
+	return r
+}
+
+// IsBuiltIn reports whether r is klamm's own registry.
+func (r *Registry) IsBuiltIn() bool { return r.builtIn }
+
+// Reason returns the error of a request without its URL, if that is not a real one.
+func (r *Registry) Reason(err error) error {
+	if failed, ok := errors.AsType[*url.Error](err); ok && r.builtIn {
+		return unreached{failed}
+	}
+	return err
+}
+
+type unreached struct{ request *url.Error }
+
+func (u unreached) Error() string { return u.request.Err.Error() }
+func (u unreached) Unwrap() error { return u.request }
+
+// Doubt is the reason why data was not decoded that may only look as if it had a schema. It is no failure.
+type Doubt struct{ error }
+
+// decodeUnasked is decode for the built-in registry. Nobody has said that the topic has schemas, and other binary data
+// can begin like an id. So only a topic with a subject is taken at its word. In others, a record must fit its schema.
+func (r *Registry) decodeUnasked(ctx context.Context, f Field, reserve func(int) error) ([]byte, string, error) {
+	// A long between 2^24 and 2^56 begins like an id, and its last three bytes fit many small schemas.
+	mayBeLong := f.header == nil && len(f.data) == 8
+	expected, err := r.hasSubject(ctx, f.subject)
+	switch {
+	case r.off.Load(), mayBeLong && !expected:
+		return f.data, "", nil
+	case err != nil:
+		return f.data, "", fmt.Errorf("cannot ask %s for subject %s: %w", r.name, f.subject, r.Reason(err))
+	}
+	var noMemory error
+	decoded, description, err := r.decode(ctx, f, func(n int) error {
+		noMemory = reserve(n)
+		return noMemory
+	})
+	if err == nil && strings.HasPrefix(description, jsonFormat) {
+		if decoded, err = oneLine(decoded); err != nil {
+			decoded, description, err = f.data, "", fmt.Errorf("cannot decode with %s: %w", description, err)
+		}
+	}
+	switch {
+	case err == nil, expected, f.header != nil, noMemory != nil, isUnavailable(err):
+		return decoded, description, err
+	case statusOf(err) == http.StatusNotFound, errors.Is(err, errFlooded):
+		return f.data, "", nil
+	}
+	return f.data, "", Doubt{err}
+}
+
+// oneLine returns JSON without white space, so that klamm produce can read it as a line.
+func oneLine(text []byte) ([]byte, error) {
+	var out bytes.Buffer
+	err := json.Compact(&out, text)
+	return out.Bytes(), err
+}
+
+var errNoSubject = errors.New("there is no such subject")
+
+// hasSubject reports whether a subject has versions, even deleted ones. The lack of one is kept like a failure.
+func (r *Registry) hasSubject(ctx context.Context, subject string) (bool, error) {
+	if err := r.lock(ctx); err != nil {
+		return false, err
+	}
+	defer r.unlock()
+	key := reference{subject: subject}
+	if r.subjects[subject] || r.failed[key] == errNoSubject {
+		return r.subjects[subject], nil
+	}
+	if err := cmp.Or(r.failed[key], r.paused); err != nil {
+		return false, err
+	}
+	_, err := r.client.SubjectVersions(sr.WithParams(ctx, sr.ShowDeleted), subject)
+	switch status := statusOf(err); {
+	case err == nil:
+		if len(r.subjects) >= maxKnown {
+			clear(r.subjects)
+		}
+		r.subjects[subject] = true
+		return true, nil
+	case errors.Is(err, ErrOff):
+		r.off.Store(true)
+	case status == http.StatusNotFound, status == http.StatusForbidden:
+		r.noteFailure(key, errNoSubject)
+		return false, nil
+	case ctx.Err() == nil:
+		r.noteFailure(key, err)
+	}
+	return false, err
+}
