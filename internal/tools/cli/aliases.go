@@ -14,6 +14,7 @@ var nounAliases = map[string][]string{
 	"acl": {"acls"}, "broker": {"brokers"}, "config": {"configs"}, "context": {"contexts"}, "deletion": {"deletions"},
 	"group": {"groups"}, "log": {"logs"}, "partition": {"partitions"}, "quota": {"quotas"}, "topic": {"topics"},
 	"client": {"clients"}, "txn": {"transaction", "transactions"}, "user": {"users"}, "bucket": {"backup"},
+	"schema": {"schemas"},
 }
 
 // verbAliases has the aliases of a verb below any noun, and those of single commands.
@@ -34,6 +35,8 @@ var verbAliases = map[string][]string{
 	"reassign plan":        {"generate"},
 	"reassign start":       {"execute"},
 	"reassign status":      {"list"},
+	"schema add":           {"create", "register"},
+	"schema show":          {"describe", "get"},
 	"topic alter":          {"alter-config", "set"},
 	"user password":        {"update"},
 }
@@ -50,6 +53,7 @@ var elsewhere = map[string]string{
 	"purge":          "klamm topic truncate",
 	"recommission":   "klamm broker decommission --cancel",
 	"recover":        "klamm undo NAME",
+	"registry":       "klamm schema",
 	"reset":          "klamm group reset-offsets",
 	"reset-offsets":  "klamm group reset-offsets",
 	"restore":        "klamm undo NAME",

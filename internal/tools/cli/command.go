@@ -92,7 +92,7 @@ func (c Command) build(env Env, g *globals) *cobra.Command {
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		args = complete(args)
-		if c.Args == "FILE" && len(args) == 0 || c.Args == "TOPIC FILE" && len(args) == 1 || c.Offline {
+		if c.Args == "FILE" && len(args) == 0 || (c.Args == "TOPIC FILE" || c.Args == "SUBJECT FILE") && len(args) == 1 || c.Offline {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
 		if c.Complete == nil || c.Max >= 0 && len(args) >= c.Max {
@@ -129,7 +129,7 @@ func (c Command) checkArgs(args []string) error {
 	switch first := strings.Trim(strings.Fields(c.Args)[0], "[]"); {
 	case strings.HasPrefix(first, "TOPIC"):
 		return usageNext("See the topics: klamm topic list", "the name of the topic is empty")
-	case first == "NAME", first == "WHO", first == "DIR":
+	case first == "NAME", first == "WHO", first == "DIR", first == "SUBJECT":
 		return usageNext(example, "%s is empty", first)
 	}
 	return nil

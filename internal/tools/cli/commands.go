@@ -5,9 +5,9 @@ import "slices"
 // commands is the table of all commands.
 func commands() []Command {
 	return slices.Concat(topicCommands(), trashCommands(), undoCommands(), bucketCommands(), auditCommands(), deletionCommands(),
-		messageCommands(), groupCommands(), clientCommands(), txnCommands(), configCommands(), accessCommands(), userCommands(),
-		[]Command{initCommand()}, clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), balanceCommands(),
-		logCommands(), controllerCommands(), engineCommands(), contextCommands(), setupCommands())
+		messageCommands(), schemaCommands(), groupCommands(), clientCommands(), txnCommands(), configCommands(), accessCommands(),
+		userCommands(), []Command{initCommand()}, clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(),
+		balanceCommands(), logCommands(), controllerCommands(), engineCommands(), contextCommands(), setupCommands())
 }
 
 // nounHelp describes the commands with verbs.
@@ -17,6 +17,7 @@ var nounHelp = map[string]string{
 	"undo":       "Bring back a deleted topic, its records, a group's offsets, or ACLs",
 	"bucket":     "Check the continuous backup, and restore topics from it",
 	"deletion":   "Show deletions of topics that run or wait, and the reasons",
+	"schema":     "Show, add and delete the schemas of the schema registry",
 	"group":      "Show consumer groups and their lag, and reset their offsets",
 	"client":     "Show applications, and why they fail",
 	"txn":        "Show transactions, and end those that block consumers",

@@ -25,6 +25,9 @@ a share group at its share.auto.offset.reset.
 time and the fields of a JSON value. A field that no record has is named on the standard error. --last takes the newest
 records that --key and --until leave, and --filter then checks those.
 
+If the cluster's schema registry is on, or --registry names another, records in Avro, Protobuf and JSON Schema are
+printed and filtered as JSON. --raw keeps their bytes.
+
 On a terminal, records of aborted and open transactions have a mark.
 
 --format takes kcat's letters: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T time in
@@ -47,7 +50,8 @@ func consumeCommand() Command {
 			f.StringP("group", "g", "", "join this group")
 			f.String("group-type", "", "classic, consumer or share (default: that of the group, or classic)")
 			f.String("format", "", "text for each record")
-			f.String("registry", "", "show Avro and Protobuf as JSON, with the schema registry at this URL")
+			registryFlag(f)
+			f.Bool("raw", false, "print and filter the stored bytes, and not their JSON by the schema registry")
 			f.Bool("read-committed", false, "leave out records of open and aborted transactions")
 			alias(f, "read-committed", "committed")
 			f.Func("isolation-level", "read_committed or read_uncommitted", func(level string) error {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
@@ -11,29 +12,40 @@ import (
 // decoder converts the records of klamm consume to JSON if there is a schema registry.
 type decoder struct {
 	in       *input
-	registry *schemas.Registry
+	registry *ops.Registry // nil for --raw
 	failed   int
+	doubted  bool
 }
 
 func newDecoder(in *input) (*decoder, error) {
-	address := cmp.Or(in.str("registry"), in.Getenv("KLAMM_REGISTRY"))
-	if address == "" {
+	if in.on("raw") {
+		if in.flags.Changed("registry") {
+			return nil, usageNext("Choose one of them.", "--raw does not go with --registry")
+		}
 		return &decoder{in: in}, nil
 	}
-	registry, err := schemas.NewRegistry(address, in.outside())
-	if err != nil {
-		return nil, &ops.Error{Kind: ops.Usage, Text: err.Error()}
-	}
-	return &decoder{in: in, registry: registry}, nil
+	registry, err := in.registry()
+	return &decoder{in: in, registry: registry}, err
 }
 
 // decode is replace for klamm consume. It reports the first error at once, because --follow does not end.
 func (d *decoder) decode(r *ops.Record) {
-	if err := d.replace(r); err != nil {
+	switch err := d.replace(r); {
+	case isFailure(err):
 		if d.failed++; d.failed == 1 {
 			d.in.note("Offset %d of partition %d: %s.", r.Offset, r.Partition, shell.Clean(err.Error()))
 		}
+	case err != nil && d.in.Terminal && !d.doubted:
+		d.doubted = true
+		d.in.note("Offset %d of partition %d looks as if it had a schema, but is shown as it is: %s.", r.Offset, r.Partition,
+			shell.Clean(err.Error()))
 	}
+}
+
+// isFailure reports whether an error of replace is about a record that certainly has a schema.
+func isFailure(err error) bool {
+	_, isDoubt := errors.AsType[schemas.Doubt](err)
+	return err != nil && !isDoubt
 }
 
 // replace replaces the key and the value, as far as it can decode them.
@@ -44,6 +56,9 @@ func (d *decoder) replace(r *ops.Record) error {
 	var keyErr, valueErr error
 	r.Key, _, keyErr = d.registry.Decode(d.in, schemas.Key(r))
 	r.Value, _, valueErr = d.registry.Decode(d.in, schemas.Value(r))
+	if isFailure(keyErr) && !isFailure(valueErr) {
+		return keyErr
+	}
 	return cmp.Or(valueErr, keyErr)
 }
 
@@ -61,5 +76,6 @@ func (d *decoder) err() error {
 	if d.failed == 0 {
 		return nil
 	}
-	return &ops.Error{Kind: ops.Partial, Text: "could not decode " + ops.Plural(d.failed, "record"), Next: "The filter and the output got the stored bytes."}
+	return &ops.Error{Kind: ops.Partial, Text: "could not decode " + ops.Plural(d.failed, "record"),
+		Next: "The filter and the output got the stored bytes, as they do for all records with --raw."}
 }

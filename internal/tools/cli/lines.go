@@ -56,7 +56,8 @@ func (l *lines) text() (string, error) {
 
 // records calls send with each line. Records are bytes, but editors put marks and encodings into files that nobody
 // means as data. It takes back those that are certain, and reports both them and the doubtful ones to note.
-func (l *lines) records(note func(format string, args ...any), send func([]byte) error) error {
+// Lines that are documents get no warning, because their bytes are not written.
+func (l *lines) records(note func(format string, args ...any), areDocuments bool, send func([]byte) error) error {
 	_, _ = l.Peek(1) // waits for the first bytes; the next read reports an error
 	start, _ := l.Peek(l.Buffered())
 	encoding := textfile.Encoding(start)
@@ -72,7 +73,7 @@ func (l *lines) records(note func(format string, args ...any), send func([]byte)
 	case encoding != "":
 		note("klamm: the input looks like %s, and is written as it is. If it is text, convert it to UTF-8 first.", encoding)
 	}
-	number, warned := 0, encoding != ""
+	number, warned := 0, encoding != "" || areDocuments
 	return eachLine(l, func(line []byte) error {
 		number++
 		switch {

@@ -25,7 +25,7 @@ func TestNoRecordIsChangedWithoutANote(t *testing.T) {
 		var got, notes []string
 		err := newLines(t.Context(), strings.NewReader(c.input)).records(
 			func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) },
-			func(line []byte) error { got = append(got, string(line)); return nil })
+			false, func(line []byte) error { got = append(got, string(line)); return nil })
 		if err != nil || !slices.Equal(got, c.want) || len(notes) != min(len(c.note), 1) || !strings.Contains(strings.Join(notes, ""), c.note) {
 			t.Errorf("%q: records %q, notes %q, %v", c.input, got, notes, err)
 		}

@@ -15,7 +15,7 @@ Run:
   context, open             Choose a cluster, open its console
 Use:
   topic                     Create, change, export and delete topics
-  produce, consume          Write and read records
+  produce, consume, schema  Write and read records, manage their schemas
   client, group, txn        See why a client fails or waits, reset offsets
 Operate:
   doctor, audit             Find problems, see who changed what

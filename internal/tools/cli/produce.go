@@ -14,8 +14,13 @@ import (
 	"klamm/internal/tools/ops"
 )
 
+const produceLong = `If the cluster's schema registry has the subject TOPIC-value, each value is JSON as klamm consume prints it, and is
+written in Avro, Protobuf or JSON Schema by the subject's latest version. The same goes for keys and TOPIC-key. The
+command stops at the first record that does not fit, and --dry-run checks them all. --raw writes the bytes as they are.`
+
 func produceCommand() Command {
 	return Command{Path: "produce", Untimed: true, Args: "TOPIC [VALUE]", Min: 1, Max: 2, Short: "Write records to a topic: one value, or a record for each line of the input",
+		Long:    produceLong,
 		Example: "echo '{\"total\": 12}' | klamm produce orders --key c-1 --header source=test", Complete: topicNames, Changes: true, Run: produce,
 		Flags: func(f *pflag.FlagSet) {
 			f.StringP("key", "k", "", "key of the records")
@@ -24,8 +29,9 @@ func produceCommand() Command {
 			f.IntP("partition", "p", -1, "write to this partition (default: by key)")
 			f.StringP("compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 			alias(f, "compression", "compression-codec")
-			f.Bool("raw", false, "keep a byte order mark and UTF-16 in the input, and do not warn about its encoding")
+			f.Bool("raw", false, "write the bytes as they are: without a schema, with a byte order mark and UTF-16, and without warnings")
 			f.Bool("tombstone", false, "write a record without a value, which deletes its key from a compacted topic")
+			schemaFlags(f)
 		}}
 }
 
@@ -63,9 +69,8 @@ func produce(in *input) (*result, error) {
 		return nil, err
 	}
 	out := &outcomes{}
-	err = eachRecord(in, headers, func(r *kgo.Record) {
+	err = eachRecord(in, headers, func(line int, r *kgo.Record) {
 		out.sent++
-		line := out.sent
 		p.Produce(in, r, func(r *kgo.Record, err error) { out.add(line, r, err) })
 	})
 	if closeErr := p.Close(in); err == nil {
@@ -80,33 +85,50 @@ func previewProduce(in *input, headers []kgo.RecordHeader) (*result, error) {
 	if err := in.client.CheckWrite(in, topic, int32(in.num("partition"))); err != nil {
 		return nil, err
 	}
-	err := eachRecord(in, headers, func(*kgo.Record) { n++ })
+	err := eachRecord(in, headers, func(int, *kgo.Record) { n++ })
 	return done(said(map[string]any{"topic": topic, "records": n}, "Would write %s to %s. Nothing has changed.", ops.Plural(n, "record"), topic), err)
 }
 
 // eachRecord calls use with the record of the arguments, or with a record for each line of the input.
-func eachRecord(in *input, headers []kgo.RecordHeader, use func(*kgo.Record)) error {
-	number := 0
+func eachRecord(in *input, headers []kgo.RecordHeader, use func(line int, r *kgo.Record)) error {
+	encoder, err := newEncoder(in)
+	if err != nil {
+		return err
+	}
+	number, areLines := 0, len(in.args) == 1 && !in.on("tombstone")
 	send := func(line []byte) error {
 		number++
+		if encoder.Value != nil && areLines && len(bytes.TrimSpace(line)) == 0 && in.str("key-separator") == "" {
+			return nil
+		}
 		r := &kgo.Record{Headers: headers, Partition: int32(in.num("partition")), Value: line}
 		if in.flags.Changed("key") {
 			r.Key = []byte(in.str("key"))
 		}
 		if sep := in.str("key-separator"); sep != "" {
-			if len(line) == 0 && len(in.args) == 1 && !in.on("tombstone") { // such as the last line of a file
+			if len(line) == 0 && areLines { // such as the last line of a file
 				return nil
 			}
-			key, value, ok := bytes.Cut(line, []byte(sep))
+			key, value, ok := cutKey(line, []byte(sep), encoder.Key != nil)
 			if !ok {
 				return usage("line %d has no %q between key and value", number, sep)
 			}
 			r.Key, r.Value = key, value
+			// klamm consume prints nothing for null, and no schema allows empty bytes.
+			if encoder.Key != nil && len(key) == 0 {
+				r.Key = nil
+			}
+			if encoder.Value != nil && len(value) == 0 && areLines {
+				r.Value = nil
+			}
 		}
 		if in.on("tombstone") {
 			r.Value = nil
 		}
-		use(r)
+		if m := encoder.Encode(in, r); m != nil {
+			return in.misfit(m, number)
+		}
+		use(number, r)
 		return nil
 	}
 	switch {
@@ -120,7 +142,7 @@ func eachRecord(in *input, headers []kgo.RecordHeader, use func(*kgo.Record)) er
 	if in.on("raw") {
 		return eachLine(in.reader, send)
 	}
-	return in.reader.records(in.note, send)
+	return in.reader.records(in.note, encoder.Value != nil, send)
 }
 
 func eachLine(r *lines, send func([]byte) error) error {

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
@@ -29,7 +28,8 @@ func copyCommand() Command {
 		Complete: topicNames, Changes: true, Untimed: true, Run: copyTopic,
 		Flags: func(f *pflag.FlagSet) {
 			selectionFlags(f)
-			f.String("registry", "", "filter Avro and Protobuf with the schema registry at this URL; the copies stay as they are")
+			registryFlag(f)
+			f.Bool("raw", false, "filter the stored bytes, without their schemas; the copies have those in any case")
 			f.String("partitioner", "", "same, murmur2 (Java), crc32 (librdkafka) or fnv1a (Sarama)")
 			f.Bool("keep-timestamps", false, "do not give the copies the present time")
 			f.StringP("compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
@@ -115,7 +115,7 @@ func copyRequest(in *input) (r ops.CopyRequest, filter *ops.Filter, err error) {
 	}
 	r.Selects = func(rec *ops.Record) (bool, error) {
 		if filter.Text != "" || filter.Key != nil {
-			if err := decoder.replace(rec); err != nil { // the filter would miss it
+			if err := decoder.replace(rec); isFailure(err) { // the filter would miss it
 				return false, err
 			}
 		}
@@ -235,8 +235,8 @@ func (c *copier) continuation(rest []string, done int) string {
 	if until := c.filter.Until; !until.IsZero() { // 2h would be another time later
 		args = append(args, shell.Option("--until", until.UTC().Format(time.RFC3339Nano)))
 	}
-	if registry, err := url.Parse(c.str("registry")); err == nil && c.flags.Changed("registry") {
-		args = append(args, shell.Option("--registry", registry.Redacted()))
+	if c.on("raw") {
+		args = append(args, shell.Option("--raw"))
 	}
 	if c.job.Limit > 0 {
 		args = append(args, shell.Option("--max-messages", c.job.Limit-done))
@@ -254,5 +254,5 @@ func (c *copier) continuation(rest []string, done int) string {
 	for _, word := range rest {
 		args = append(args, shell.Option("--resume", word))
 	}
-	return shell.Command("klamm topic copy", args...)
+	return c.registryCommand("klamm topic copy", args...)
 }
