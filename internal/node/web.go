@@ -223,7 +223,8 @@ func (b *service) metrics() prometheus.Gatherer {
 func (b *service) consoleClient() web.Console {
 	site := b.cfg.WebSite
 	c := web.Console{Off: site.Console == "off", Open: site.Console == "open", URL: site.URL, Changes: b.cfg.WebChanges,
-		Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry, Audit: b.audit.Note, Cluster: site.Name}
+		Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry, HasACLs: b.cfg.Authorizer.Enabled, Audit: b.audit.Note,
+		Cluster: site.Name}
 	if o := b.cfg.WebOIDC; o.Issuer != "" {
 		c.Provider = &web.Provider{Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret, RedirectURL: o.RedirectURL,
 			Scopes: o.Scopes, Parameters: o.Parameters, Token: o.Token}

@@ -32,7 +32,7 @@ func TestARecordIsShownBeforeItIsWrittenAndAuditedWithoutItsContent(t *testing.T
 func TestARefusedRecordIsAuditedWithItsPrincipal(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
-	s.Shows(s.Post("/topics/orders/produce", url.Values{"value": {"v"}}), "Not done")
+	s.Shows(s.Post("/topics/orders/produce", url.Values{"raw": {"1"}, "value": {"v"}}), "Not done")
 	if len(s.audited) == 0 {
 		t.Fatal("the audit has no entry")
 	}

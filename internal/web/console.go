@@ -30,6 +30,7 @@ type Console struct {
 	Cluster   string    // web.cluster.name
 	URL       string    // web.url
 	Registry  string    // web.schema.registry.url
+	HasACLs   bool      // the brokers have an authorizer
 	Masks     []string  // the entries of web.mask
 	Provider  *Provider // where people can sign in instead; nil for none
 	Audit     func(klammapi.Change)
@@ -71,7 +72,7 @@ func (s *Server) newConsole() (*console.Server, error) {
 	return console.New(console.Options{
 		Connect: l.logIn, Memory: s.o.Memory, NeedsLogin: l.SASL, Changes: c.Changes, URL: c.URL, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
 		Engine: s.o.Admin.Coordination.Name, Version: s.o.Admin.Broker.Version, Log: s.o.Log, Now: time.Now, Outside: c.Outside,
-		Cluster: c.Cluster, ClusterID: s.o.Admin.Broker.ClusterID,
+		Cluster: c.Cluster, ClusterID: s.o.Admin.Broker.ClusterID, HasACLs: c.HasACLs,
 	})
 }
 

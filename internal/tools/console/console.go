@@ -25,7 +25,6 @@ import (
 	turns "klamm/internal/base/wait" // the templates have a function wait
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
-	"klamm/internal/tools/schemas"
 )
 
 //go:embed assets pages
@@ -42,8 +41,10 @@ type Options struct {
 	URL string
 	// Masks are the entries of web.mask.
 	Masks []string
-	// Registry is the address of a schema registry, or "".
+	// Registry is the address of another schema registry than the cluster's own, or "".
 	Registry string
+	// HasACLs reports whether the brokers have an authorizer.
+	HasACLs bool
 	// Provider is where people can sign in instead; nil for none.
 	Provider *Provider
 	// Outside carries the requests to Registry and Provider; nil for one with the system's CAs.
@@ -75,7 +76,8 @@ type Server struct {
 	sessions  sessions
 	links     links
 	levels    changedLevels
-	registry  *schemas.Registry // nil for none
+	registry  *ops.Registry // of Options.Registry; nil for none
+	builtIn   registryProbe
 	masks     []mask
 	tails     atomic.Int32 // open ones
 	downloads atomic.Int32 // running ones
@@ -100,7 +102,7 @@ func New(o Options) (*Server, error) {
 	if o.Provider != nil && o.NeedsLogin {
 		s.provider = &signIn{transport: o.Outside, Provider: o.Provider, site: s.site}
 	}
-	if s.registry, err = schemas.NewRegistry(o.Registry, o.Outside); err != nil {
+	if s.registry, err = ops.RegistryAt(o.Registry, o.Outside); err != nil {
 		return nil, fmt.Errorf("web.schema.registry.url: %w", err)
 	}
 	if s.masks, err = parseMasks(o.Masks); err != nil {
@@ -268,6 +270,7 @@ type frame struct {
 	Version     string
 	User        string
 	CanChange   bool
+	HasRegistry bool
 	Waiting     int                  // deletions that wait
 	counts      *ops.PartitionCounts // nil if unknown
 	lists       *ops.Hold            // the answers of brokers that Page refers to
@@ -385,6 +388,9 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	if v.template == "trash" || v.template == "backup" || v.template == "undo" { // they read logs or the bucket
 		f.Live = ""
 	}
+	if v.nav == "schemas" { // they change rarely, and another registry may charge for requests
+		f.Live = ""
+	}
 	if v.template == "preview" || v.template == "balance" {
 		if f.Live = ""; f.Failed != nil { // the button must make the change that the person has read
 			f.Failed.Back = withQuery(s.site.backTo(r), r.URL.RawQuery)
@@ -425,7 +431,8 @@ func (s *Server) newFrame(v view, asked request) *frame {
 		engine = s.o.Engine()
 	}
 	return &frame{Nav: v.nav, Engine: engine, Version: s.o.Version, User: asked.session.user, CanChange: s.o.Changes, Now: s.o.Now(), Stamp: s.stamp,
-		ClusterName: s.o.Cluster, ClusterID: s.o.ClusterID, Live: asked.url.RequestURI(), Typed: asked.url.Query()}
+		ClusterName: s.o.Cluster, ClusterID: s.o.ClusterID, Live: asked.url.RequestURI(), Typed: asked.url.Query(),
+		HasRegistry: s.hasRegistry()}
 }
 
 // fill collects the data of a page and its frame. asked has the session, the visitor, the address, the stars and empty
@@ -460,9 +467,10 @@ func (s *Server) fillNow(ctx context.Context, v view, asked request, f *frame) {
 	}
 	r.counts = begin(r, "counts", func() (*ops.PartitionCounts, error) { return r.client.Counts(r) })
 	r.deletions = begin(r, "deletions", func() ([]ops.Deletion, error) { return r.client.Deletions(r.part) })
+	r.beginProbe()
 	build := v.show(r)
 	r.parts.complete(f, func(f *frame) {
-		f.Cluster, f.Waiting = *cluster, len(r.stuckDeletions())
+		f.Cluster, f.Waiting, f.HasRegistry = *cluster, len(r.stuckDeletions()), s.hasRegistry()
 		if counts, err := r.counts.get(); err == nil {
 			f.counts = counts
 		}

@@ -15,15 +15,16 @@ import (
 // shownRecord is a record as a user may see it.
 type shownRecord struct {
 	ops.Record
-	size   ops.Bytes // of the stored key and value
-	schema string    // the schema with which it was decoded, or why that failed; "" for none
-	memory int       // reserved for the decoded key and value
-	form   recordfile.Form
+	size      ops.Bytes // of the stored key and value
+	schema    string    // the schema with which it was decoded, or why that failed; "" for none
+	memory    int       // reserved for the decoded key and value
+	form      recordfile.Form
+	undecoded bool // schema is the reason for a failure
 }
 
 // decode applies the schemas and the masks to a copy of a record. as is recordChoice.As. The caller releases the
 // memory of the result.
-func (s *Server) decode(ctx context.Context, meter *ops.Meter, rec *ops.Record, hidden hiddenFields, as string) *shownRecord {
+func (s *Server) decode(ctx context.Context, se *session, meter *ops.Meter, rec *ops.Record, hidden hiddenFields, as string) *shownRecord {
 	out := &shownRecord{Record: *rec, size: ops.Bytes(len(rec.Key) + len(rec.Value)), form: recordfile.Stored}
 	reserve := func(n int) error {
 		err := meter.Reserve(ctx, n)
@@ -34,12 +35,13 @@ func (s *Server) decode(ctx context.Context, meter *ops.Meter, rec *ops.Record, 
 	}
 	isProtobuf := false
 	if as == "" {
-		key, ofKey, keyErr := s.registry.DecodeWithin(ctx, schemas.Key(rec), reserve)
-		value, ofValue, valueErr := s.registry.DecodeWithin(ctx, schemas.Value(rec), reserve)
+		registry := s.registryOf(se)
+		key, ofKey, keyErr := registry.DecodeWithin(ctx, schemas.Key(rec), reserve)
+		value, ofValue, valueErr := registry.DecodeWithin(ctx, schemas.Value(rec), reserve)
 		out.Key, out.Value, out.schema = key, value, cmp.Or(ofValue, ofKey)
 		isProtobuf = schemas.IsProtobuf(ofValue)
 		if err := errors.Join(valueErr, keyErr); err != nil {
-			out.schema = cut(err.Error(), valueShown)
+			out.schema, out.undecoded = cut(err.Error(), valueShown), true
 		}
 	}
 	unmasked := out.Value

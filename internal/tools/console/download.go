@@ -106,7 +106,7 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (
 	extend := func() { _ = response.SetWriteDeadline(time.Now().Add(downloadStall)) } // the next write reports an error
 	defer extend()
 	write := func(rec *ops.Record) error {
-		shown := s.decode(ctx, meter, rec, hidden, choice.As)
+		shown := s.decode(ctx, se, meter, rec, hidden, choice.As)
 		defer meter.Release(shown.memory)
 		if meter.Err() != nil || !choice.selects(filter, &shown.Record) {
 			return cmp.Or(meter.Err(), ctx.Err())

@@ -19,6 +19,7 @@ import (
 var functions = template.FuncMap{
 	"chart": chart, "lines": lines, "bars": bars, "spark": spark, "disk": disk, "share": share, "bar": bar, "leads": leads, "wait": wait, "colored": colored, "late": late, "drawTerms": drawTerms, "drawRecords": drawRecords,
 	"clientLink": clientAddress, "firstAndMore": ops.FirstAndMore,
+	"schemaLink": schemaAddress, "schemaType": schemaType,
 	"waysLink":    waysAddress,
 	"consumerLag": consumerLag,
 	"names":       func(s ops.TopicSelection) string { return firstNames(s.Names(), s.Matches) + "." },
@@ -126,6 +127,7 @@ var icons = map[string]string{
 	"brokers":    `<rect x="2" y="2.5" width="12" height="4.5" rx="1.2"/><rect x="2" y="9" width="12" height="4.5" rx="1.2"/><path d="M4.7 4.8h.01M4.7 11.3h.01"/>`,
 	"clients":    `<path d="M6 2v3M10 2v3M4 5h8v2.500a4 4 0 0 1-8 0zM8 11.500V14"/>`,
 	"topics":     `<path d="M2 4h12M2 8h12M2 12h8"/>`,
+	"schemas":    `<path d="M5.5 2.5C4 2.5 4 3.5 4 5s0 3-2 3c2 0 2 1.5 2 3s0 2.5 1.5 2.5M10.5 2.5C12 2.5 12 3.5 12 5s0 3 2 3c-2 0-2 1.5-2 3s0 2.5-1.5 2.5"/>`,
 	"groups":     `<circle cx="5.5" cy="5.5" r="2.3"/><path d="M1.5 13c.3-2.4 1.9-3.8 4-3.8s3.7 1.4 4 3.8M10.3 3.5a2.3 2.3 0 0 1 0 4M12 9.6c1.5.5 2.3 1.7 2.5 3.4"/>`,
 	"deletions":  `<path d="M2.5 4.2h11M6 4V2.5h4V4M4 4.5l.6 9h6.8l.6-9M6.7 7v4M9.3 7v4"/>`,
 	"controller": `<circle cx="8" cy="8" r="2.2"/><path d="M8 1.8v4M8 10.2v4M1.8 8h4M10.2 8h4"/>`,

@@ -31,7 +31,7 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
 	all := slices.Clone(pageHits)
-	var groups []string
+	var groups, subjects []string
 	var cluster *ops.Cluster
 	asked := strings.ToLower(r.URL.Query().Get("q"))
 	topics := &ops.TopicSelection{}
@@ -45,13 +45,22 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	if asked != "" {
 		lookups = append(lookups, func() { lost, unasked = wayHits(ctx, se.client, asked) })
 	}
+	if s.hasRegistry() {
+		all = append(all, hit{"Schemas", "page", "/schemas"})
+	}
+	if s.hasRegistry() && s.registry == nil { // another registry would get a request for each letter
+		lookups = append(lookups, func() {
+			soon, cancel := context.WithTimeout(ctx, partTimeout)
+			defer cancel()
+			subjects, _ = se.registry.SubjectNames(soon)
+		})
+	}
 	_ = s.pages.run(ctx, visitorOf(se, r), func() { // pages are found in any case
 		var lists *ops.Hold
 		ctx, lists = se.client.Hold(ctx)
 		defer lists.Release()
 		together(lookups...)
-		groups = slices.DeleteFunc(groups, func(name string) bool { return !strings.Contains(strings.ToLower(name), asked) })
-		groups = slices.Clone(groups[:min(len(groups), hitsShown)])
+		groups, subjects = firstWith(groups, asked), firstWith(subjects, asked)
 	})
 	if cluster != nil {
 		for _, id := range cluster.Brokers {
@@ -63,6 +72,9 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, name := range groups {
 		all = append(all, hit{name, "group", groupAddress(name)})
+	}
+	for _, name := range subjects {
+		all = append(all, hit{name, "subject", schemaAddress(name, 0)})
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	found := ranked(append(all, lost...), asked)
@@ -78,6 +90,12 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	} else if len(found) == 0 {
 		fmt.Fprint(w, `<li class="empty">Nothing matches.</li>`)
 	}
+}
+
+// firstWith returns a copy of the first names that contain a text in lower case.
+func firstWith(names []string, asked string) []string {
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(strings.ToLower(name), asked) })
+	return slices.Clone(names[:min(len(names), hitsShown)])
 }
 
 // wayHits returns the topics and groups with a way back whose names contain a text in lower case, and the changes of

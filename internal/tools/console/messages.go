@@ -211,12 +211,12 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 		}
 	}
 	err = r.client.Scan(r, scan, func(rec *ops.Record) bool {
-		shown := r.decode(r, meter, rec, hidden, p.As)
+		shown := r.decode(r, r.session, meter, rec, hidden, p.As)
 		defer meter.Release(shown.memory)
 		if p.Checked++; p.selects(filter, &shown.Record) {
 			m := messageOf(shown, max(min(valueOpened, room), valueShown), p.As)
-			if r.o.Changes && !p.Hidden && shown.schema == "" {
-				m.Again = againOf(rec)
+			if r.o.Changes && !p.Hidden && !shown.undecoded {
+				m.Again = againOf(&shown.Record)
 			}
 			room -= len(m.Pretty)
 			p.Messages, p.Found = append(p.Messages, m), p.Found+1
@@ -247,8 +247,8 @@ func (c recordChoice) unwanted(r *request, filter *ops.Filter, meter *ops.Meter,
 		if matches >= messagesShown || time.Since(began) >= filterTime {
 			return false
 		}
-		if r.registry != nil || hidden != nil {
-			shown := r.decode(r, meter, rec, hidden, c.As)
+		if !r.isWithoutRegistry() || hidden != nil {
+			shown := r.decode(r, r.session, meter, rec, hidden, c.As)
 			defer meter.Release(shown.memory)
 			rec = &shown.Record
 		}

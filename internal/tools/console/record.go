@@ -14,6 +14,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemas"
 )
 
 const recordPath = "/topics/{topic}/record"
@@ -42,15 +43,46 @@ func recordOf(form url.Values) (*kgo.Record, error) {
 	return rec, nil
 }
 
+// encode converts the JSON of a new record by the schemas of its topic, unless the form says otherwise.
+func (r *request) encode(rec *kgo.Record, form url.Values) (*ops.RecordEncoder, error) {
+	if form.Get("raw") != "" {
+		return new(ops.RecordEncoder), nil
+	}
+	key, value := ops.SchemaChoice{Message: form.Get("keymessage")}, ops.SchemaChoice{Message: form.Get("message")}
+	topic := r.path("topic")
+	if r.guardsSubjects() { // its errors would tell a stranger the fields of the schema
+		if _, err := r.client.PartitionCount(r, topic); err != nil {
+			return nil, err
+		}
+	}
+	e, err := r.registryOf(r.session).RecordEncoder(r, topic, key, value)
+	if err != nil || e.Key == nil && e.Value == nil {
+		return e, err
+	}
+	meter := r.client.Meter()
+	defer meter.Close()
+	if err := cover(r, meter, (len(rec.Key)+len(rec.Value))*schemas.DocumentCost, 1); err != nil {
+		return nil, err
+	}
+	if misfit := e.Encode(r, rec); misfit != nil {
+		return nil, &ops.Error{Kind: ops.Usage, Text: misfit.Error()}
+	}
+	return e, nil
+}
+
 // enterRecord stores the form of a new record for its preview. An address is too short for a record, and browsers and
 // proxies keep addresses.
 func enterRecord(r *request, form url.Values) (string, string, error) {
-	if _, err := recordOf(form); err != nil {
+	rec, err := recordOf(form)
+	if err != nil {
 		return "", "", err
 	}
 	text := form.Encode()
 	if len(text) > draftMax {
 		return "", "", errors.New("this record is too large for a page. Write it with klamm produce")
+	}
+	if _, err := r.encode(rec, form); err != nil {
+		return "", "", err
 	}
 	return "", r.url.EscapedPath() + "?draft=" + r.session.drafts.add(text), nil
 }
@@ -77,18 +109,33 @@ func previewRecord(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	typed := *rec
+	encoder, err := r.encode(rec, form)
+	if err != nil {
+		return nil, err
+	}
 	key, where := "none", ""
 	if rec.Key != nil {
-		key = cut(string(rec.Key), valueShown)
+		key = cut(string(typed.Key), valueShown)
 		where = fmt.Sprint(kgo.StickyKeyPartitioner(nil).ForTopic(name).Partition(rec, count), ", chosen by the key")
 	} else {
 		form.Set("partition", strconv.Itoa(rand.IntN(count)))
 		where = form.Get("partition") + ", chosen at random"
 	}
 	p := preview{Title: "Produce this record to " + name + "?", Lead: "This cannot be undone. Consumers can read the record at once.",
-		Facts:   []fact{{"Partition", where}, {"Key", key}, {"Value", cut(string(rec.Value), valueOpened)}, {"Size of the value", ops.Bytes(len(rec.Value)).String()}},
+		Facts:   []fact{{"Partition", where}, {"Key", key}, {"Value", cut(string(typed.Value), valueOpened)}, {"Size of the value", ops.Bytes(len(rec.Value)).String()}},
 		Command: shell.Command("klamm produce", name),
 		Back:    topicAddress(name) + "?draft=" + r.query("draft"), Button: "Produce", Action: "/topics/" + url.PathEscape(name) + "/produce", Fields: form}
+	if encoder.Key != nil && rec.Key != nil {
+		p.Facts = append(p.Facts, fact{"Key schema", encoder.Key.String()})
+	}
+	if encoder.Value != nil {
+		p.Facts = append(p.Facts, fact{"Value schema", encoder.Value.String()})
+	}
+	if form.Get("raw") != "" {
+		p.Command = shell.Command("klamm produce", name, shell.Option("--raw"))
+		p.Warnings = append(p.Warnings, "The record is written without a schema. Consumers that expect one will fail on it.")
+	}
 	for _, h := range rec.Headers[:min(len(rec.Headers), headersShown)] {
 		p.Facts = append(p.Facts, fact{"Header", cut(h.Key+"="+string(h.Value), valueShown)})
 	}
@@ -103,6 +150,9 @@ func produce(r *request, form url.Values) (string, string, error) {
 	name := r.path("topic")
 	rec, err := recordOf(form)
 	if err != nil {
+		return "", "", err
+	}
+	if _, err := r.encode(rec, form); err != nil {
 		return "", "", err
 	}
 	if rec.Partition = -1; form.Has("partition") {

@@ -20,6 +20,7 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/connlimit"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemas"
 )
 
 const (
@@ -32,14 +33,16 @@ const (
 
 // session is one user, or everyone if clients need no login.
 type session struct {
-	user    string
-	client  *ops.Client
-	token   func(context.Context) (string, error) // nil without tokens
-	live    livePages
-	records *ops.Timelines
-	pace    movePace
-	drafts  drafts
-	size    int // as counted last; guarded by sessions.mu
+	user     string
+	client   *ops.Client
+	token    func(context.Context) (string, error) // nil without tokens
+	live     livePages
+	records  *ops.Timelines
+	registry *ops.Registry // the cluster's own, with the permissions of the user
+	schemas  recentSchemas
+	pace     movePace
+	drafts   drafts
+	size     int // as counted last; guarded by sessions.mu
 
 	mu struct {
 		sync.Mutex
@@ -85,10 +88,11 @@ func (se *session) takeNote(key string) *note {
 
 // sessions has all sessions by the value of their cookie.
 type sessions struct {
-	o      Options
-	done   chan struct{}   // closed when the console ends
-	memory *budget.Account // of all sessions; nil for no limit
-	mu     struct {
+	o        Options
+	done     chan struct{} // closed when the console ends
+	compiled *schemas.Cache
+	memory   *budget.Account // of all sessions; nil for no limit
+	mu       struct {
 		sync.Mutex
 		byKey   map[string]*session
 		shared  *session // of a cluster whose clients need no login
@@ -97,7 +101,7 @@ type sessions struct {
 }
 
 func (s *sessions) init(o Options) {
-	s.o, s.done = o, make(chan struct{})
+	s.o, s.done, s.compiled = o, make(chan struct{}), schemas.NewCache()
 	s.mu.byKey = map[string]*session{}
 	if o.Memory != nil {
 		s.memory = o.Memory.Sessions()
@@ -116,7 +120,7 @@ func (s *sessions) open(ctx context.Context, l Login) (*session, error) {
 	client.SetBrokerTimeout(partTimeout)
 	client.CountIn(s.o.Memory, clientName(l))
 	client.ForConsole(refreshEvery / 2)
-	se := &session{user: l.User, client: client, token: l.Token, records: client.NewTimelines()}
+	se := &session{user: l.User, client: client, token: l.Token, records: client.NewTimelines(), registry: client.Registry(s.compiled)}
 	se.mu.began, se.mu.used, se.mu.notes = time.Now(), time.Now(), map[string]*note{}
 	return se, nil
 }

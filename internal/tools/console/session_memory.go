@@ -20,7 +20,7 @@ func clientName(l Login) string { return "console of " + l.User }
 
 // measure returns the bytes that a session keeps between its pages.
 func (se *session) measure() int {
-	n := sessionCost + se.client.Cached() + se.records.Cached() + se.drafts.size()
+	n := sessionCost + se.client.Cached() + se.records.Cached() + se.registry.Cached() + se.drafts.size()
 	se.mu.Lock()
 	defer se.mu.Unlock()
 	for _, note := range se.mu.notes {

@@ -138,7 +138,7 @@ func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail,
 	var refused error
 	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Committed: t.committed, Meter: t.meter}
 	err := se.client.Consume(ctx, read, func(rec *ops.Record) bool {
-		shown := s.decode(ctx, t.meter, rec, hidden, t.as)
+		shown := s.decode(ctx, se, t.meter, rec, hidden, t.as)
 		defer t.meter.Release(shown.memory)
 		if refused = t.meter.Err(); refused == nil && t.matches(filter, &shown.Record) {
 			refused = t.add(ctx, shown)

@@ -35,6 +35,7 @@ type topicPage struct {
 	Timeline *ops.Timeline // nil if the topic is empty
 	Undoable bool          // it has deleted records and undo entries
 	Reasons  []retentionReason
+	Schemas  topicSchemas
 	Problem  string
 	Command  string
 }
@@ -96,6 +97,7 @@ func topic(r *request) builder {
 		whole, err := report.wait()
 		return err == nil && hasDeletedRecords(whole) && r.client.Outlook(r.part, name).HasEntries()
 	})
+	subjects := optional(r, "schemas", func() topicSchemas { return r.schemasOf(name) })
 	return func() (any, error) {
 		if err := report.failure(); err != nil {
 			return nil, err
@@ -103,6 +105,7 @@ func topic(r *request) builder {
 		p := tab.or(asked)
 		p.TopicReport, p.Timeline, p.Written = report.or(outline), timeline.value(), t.value().topicWritten[name]
 		p.Undoable = undoable.value()
+		p.addSchemas(subjects.value())
 		p.Since = r.o.Now().Add(-time.Duration(len(p.Written)) * time.Minute)
 		if p.addBrokers(); !report.late {
 			p.addReaders()
@@ -133,6 +136,16 @@ func (p *topicPage) addBrokers() {
 		}
 	}
 	slices.Sort(p.Brokers)
+}
+
+// addSchemas adds the subjects. Without one, the form would not encode the copy of a decoded record again.
+func (p *topicPage) addSchemas(s topicSchemas) {
+	p.Schemas, p.Messages = s, slices.Clone(p.Messages)
+	for i, m := range p.Messages {
+		if m.Schema != "" && len(s.Subjects) == 0 {
+			p.Messages[i].Again = ""
+		}
+	}
 }
 
 // addReaders adds the groups that have read each message.

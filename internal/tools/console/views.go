@@ -27,6 +27,8 @@ var views = map[string]view{
 	"/topics/{topic}":        {"topic", "topics", topic},
 	"/topics/{topic}/{$}":    {"topic", "topics", topic}, // see topicAddress
 	"/topics/{topic}/delete": {"deletetopic", "topics", whole(topicToDelete)},
+	"/schemas":               {"schemas", "schemas", whole(schemaList)},
+	"/schemas/{subject}":     {"schema", "schemas", whole(schemaVersions)},
 	"/groups":                {"groups", "groups", groups},
 	"/groups/{group}":        {"groups", "groups", group},
 	"/groups/{group}/seek":   {"seek", "groups", whole(seekPreview)},
