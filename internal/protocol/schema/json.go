@@ -47,7 +47,7 @@ func Validate(s Schema, document []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	validator := newJSONValidator(&jsonBudget{steps: jsonSteps + jsonStepsPerByte*len(document)})
+	validator := newJSONValidator(newJSONBudget(len(document)))
 	if f := validator.validate(schema.root, v); f != nil {
 		return f.value.errorf("%s", f.reason())
 	}
@@ -59,13 +59,18 @@ const (
 	jsonSteps        = 10_000_000
 	jsonStepsPerByte = 20 // of a document
 	jsonBytesPerStep = 16 // of a text that is scanned or built
-	jsonMatchTime    = time.Second
+	jsonPatternTime  = time.Second
 )
 
 // jsonBudget is the work that a validation or comparison may still do.
 type jsonBudget struct {
-	steps    int
-	matching time.Duration // spent on patterns, whose library does not count its steps
+	steps       int
+	patternTime time.Duration // their library does not count its steps
+}
+
+// newJSONBudget returns the budget for a document of the given size, or for none.
+func newJSONBudget(size int) *jsonBudget {
+	return &jsonBudget{jsonSteps + jsonStepsPerByte*size, jsonPatternTime * time.Duration(1+size/MaxBytes)}
 }
 
 // jsonAbort is the panic that ends work at a bound. A result would not do, because "not" would turn it into a success.
@@ -76,7 +81,7 @@ func abortJSON(format string, args ...any) { panic(jsonAbort{fmt.Errorf(format, 
 func (b *jsonBudget) spend(steps int) {
 	b.steps -= steps
 	if b.steps < 0 {
-		abortJSON("the check takes too many steps; use fewer combinations of allOf, anyOf and oneOf")
+		abortJSON("the check takes too many steps; use fewer alternatives, or fewer combinations of allOf, anyOf and oneOf")
 	}
 }
 

@@ -178,12 +178,17 @@ func (c *jsonComparison) isEmpty(k jsonCase) bool {
 	}
 	// The proof may ask whether a part of k is empty. With the exclusions, that would lead here again.
 	plain := jsonCase{kind: k.kind, nodes: k.nodes}
-	return empty || k.excludesAny(func(n *jsonNode) bool { return c.kindsOf(n)&k.kind != 0 && c.admits(plain, n) == nil })
+	return empty || k.excludesAny(func(n *jsonNode) bool { return !c.clashes(plain, n) && c.admits(plain, n) == nil })
 }
 
 // isImpossible reports whether it is certain that no property or item is valid under all of the schemas.
 func (c *jsonComparison) isImpossible(schemas []*jsonNode) bool {
 	return len(schemas) > 0 && c.descend(schemas, jsonNever) == nil
+}
+
+// clashes is like excludes, but only looks at kinds and constants.
+func (c *jsonComparison) clashes(k jsonCase, n *jsonNode) bool {
+	return !slices.ContainsFunc(c.narrow(k, n), func(part jsonCase) bool { return !c.constantsClash(part) })
 }
 
 // constantsClash reports whether a required property must be in two enums without a common value. That is how most

@@ -74,7 +74,7 @@ func (s *jsonSchema) problems(writer Schema) []Problem {
 
 func compareJSON(reader, writer *jsonNode) (_ jsonProblems, err error) {
 	defer recoverJSON(&err)
-	budget := &jsonBudget{steps: jsonSteps}
+	budget := newJSONBudget(0)
 	c := &jsonComparison{
 		jsonBudget: budget, validator: newJSONValidator(budget), goals: map[string]*jsonGoal{}, ids: map[*jsonNode]uint32{},
 		kinds: map[*jsonNode]jsonKind{}, equal: map[jsonPair]bool{}, paths: map[jsonPath]*jsonPath{},

@@ -48,9 +48,7 @@ func (c *jsonComparison) choose(k jsonCase, alternatives []*jsonNode) (int, json
 		}
 	}
 	if len(candidates) > 1 {
-		candidates = slices.DeleteFunc(candidates, func(i int) bool {
-			return !slices.ContainsFunc(c.narrow(k, alternatives[i]), func(part jsonCase) bool { return !c.constantsClash(part) })
-		})
+		candidates = slices.DeleteFunc(candidates, func(i int) bool { return c.clashes(k, alternatives[i]) })
 	}
 	if len(candidates) == 0 {
 		return 0, c.problem("the reader has no alternative for the writer's object%s", c.constantOf(k))

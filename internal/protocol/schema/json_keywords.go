@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"time"
 )
 
 // jsonDraft is a version of JSON Schema.
@@ -142,15 +143,22 @@ func (k *jsonKeywords) counts(suffix string) jsonRange {
 }
 
 func (k *jsonKeywords) pattern(v *jsonValue, source string) *jsonPattern {
-	p := k.patterns[source]
-	if p == nil {
-		p = compileJSONPattern(source)
-		k.patterns[source] = p
+	if p := k.patterns[source]; p != nil {
+		return p
 	}
-	if p.err != nil {
-		k.flawAt(v, "the pattern is not a regular expression that klamm can use: %v", p.err)
+	k.patterns[source] = &jsonPattern{source: source}
+	if k.document.strictness == New && k.err == nil {
+		start := time.Now()
+		_, err := compileJSONPattern(source)
+		k.patternTime += time.Since(start)
+		switch {
+		case err != nil:
+			k.flawAt(v, "the pattern is not a regular expression that klamm can use: %v", err)
+		case k.patternTime > jsonPatternTime:
+			k.flawAt(v, "the patterns up to this one take more than %v to compile; use fewer or simpler ones", jsonPatternTime)
+		}
 	}
-	return p
+	return k.patterns[source]
 }
 
 // annotations checks the keywords that say nothing about validity.
@@ -326,12 +334,12 @@ func (k *jsonKeywords) objectRules() (r jsonObjectRules) {
 	if members := k.members("properties", jsonDraft4); members != nil {
 		r.properties = make(map[string]*jsonNode, len(members))
 		for _, v := range members {
-			r.names = append(r.names, v.name())
-			r.properties[v.name()] = k.subschema(v)
+			r.names = append(r.names, v.name)
+			r.properties[v.name] = k.subschema(v)
 		}
 	}
 	for _, v := range k.members("patternProperties", jsonDraft4) {
-		r.patterns = append(r.patterns, jsonPatternProperty{k.pattern(v, v.name()), k.subschema(v)})
+		r.patterns = append(r.patterns, jsonPatternProperty{k.pattern(v, v.name), k.subschema(v)})
 	}
 	r.additional = k.schema("additionalProperties", jsonDraft4)
 	r.keys = k.schema("propertyNames", jsonDraft6)
@@ -365,9 +373,9 @@ func (k *jsonKeywords) dependencies(n *jsonNode, keyword string, kinds jsonKind)
 		switch {
 		case !k.is(v, kinds):
 		case v.kind == jsonArray:
-			n.conditions = append(n.conditions, jsonCondition{test: objectWith(v.name()), then: objectWith(k.set(v)...)})
+			n.conditions = append(n.conditions, jsonCondition{test: objectWith(v.name), then: objectWith(k.set(v)...)})
 		default:
-			n.conditions = append(n.conditions, jsonCondition{test: objectWith(v.name()), then: k.subschema(v)})
+			n.conditions = append(n.conditions, jsonCondition{test: objectWith(v.name), then: k.subschema(v)})
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // jsonMaxURIBytes limits an $id, which each relative $id and $ref below it copies.
@@ -12,15 +13,16 @@ const jsonMaxURIBytes = 1 << 10
 
 // jsonCompiler turns a schema and its references into nodes, and links them.
 type jsonCompiler struct {
-	nodes     map[*jsonValue]*jsonNode
-	resources map[*jsonValue]*jsonResource // by their roots
-	patterns  map[string]*jsonPattern
-	documents []*jsonDocument
-	byName    map[string]*jsonResource
-	byURI     map[string]*jsonResource
-	links     []jsonLink
-	linked    int   // how many of the links have their targets
-	err       error // the first one
+	nodes       map[*jsonValue]*jsonNode
+	resources   map[*jsonValue]*jsonResource // by their roots
+	patterns    map[string]*jsonPattern
+	documents   []*jsonDocument
+	byName      map[string]*jsonResource
+	byURI       map[string]*jsonResource
+	links       []jsonLink
+	linked      int // how many of the links have their targets
+	patternTime time.Duration
+	err         error // the first one
 }
 
 // jsonDocument is the schema or one of its references.

@@ -144,7 +144,7 @@ func (r jsonRange) check(v *jsonValue, what string, n int) *jsonFailure {
 }
 
 func (x *jsonValidator) string(r *jsonStringRules, v *jsonValue) *jsonFailure {
-	x.budget.spendOn(v.literal)
+	x.budget.spend(1 + len(v.literal)/4)
 	text := v.text()
 	f := r.length.check(v, "characters", utf8.RuneCountInString(text))
 	if f == nil && r.pattern != nil && !r.pattern.matches(text, x.budget) {
@@ -214,7 +214,7 @@ func (x *jsonValidator) property(r *jsonObjectRules, m *jsonValue, evaluated *[]
 			return &jsonFailure{value: m, reason: func() string { return "the name is not allowed: " + f.reason() }}
 		}
 	}
-	schemas, additional := r.property(m.name(), x.budget)
+	schemas, additional := r.property(m.name, x.budget)
 	if additional && r.additional == jsonNever {
 		return m.failure("the schema has no such property, and additionalProperties is false")
 	}

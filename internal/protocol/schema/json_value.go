@@ -57,13 +57,12 @@ type jsonValue struct {
 	unordered bool   // it is an array whose order has no meaning
 	index     int32  // among the children of the parent
 	literal   string // the JSON of a value that is neither an object nor an array
-	key       string // the JSON of its name in an object
+	name, key string // in an object; key is the JSON of the name
 	parent    *jsonValue
 	children  []*jsonValue
 	byName    map[string]*jsonValue // only for a large object
 }
 
-func (v *jsonValue) name() string { return unquoteJSON(v.key) }
 func (v *jsonValue) text() string { return unquoteJSON(v.literal) }
 
 // member returns the member of an object, or nil.
@@ -72,8 +71,7 @@ func (v *jsonValue) member(name string) *jsonValue {
 		return v.byName[name]
 	}
 	for _, m := range v.children {
-		// A character takes at most six times its bytes as an escape, so long keys need not be decoded.
-		if len(m.key)-2 <= 6*len(name) && m.name() == name {
+		if m.name == name {
 			return m
 		}
 	}
@@ -88,7 +86,7 @@ func (v *jsonValue) pointer() string {
 	case v.parent.kind == jsonArray:
 		return v.parent.pointer() + "/" + strconv.Itoa(int(v.index))
 	}
-	name := strings.NewReplacer("~", "~0", "/", "~1").Replace(clipped(v.name()))
+	name := strings.NewReplacer("~", "~0", "/", "~1").Replace(clipped(v.name))
 	quoted := strconv.Quote(name) // keeps control characters out of messages
 	return v.parent.pointer() + "/" + quoted[1:len(quoted)-1]
 }
@@ -165,10 +163,6 @@ func (r *jsonReader) errorf(at int, format string, args ...any) error {
 	return errorAtOffset(r.text, at, format, args...)
 }
 
-func (r *jsonReader) tooDeep(at int) error {
-	return r.errorf(at, "the JSON is nested more than %d levels deep", MaxDepth)
-}
-
 func (r *jsonReader) checkSyntax() error {
 	for i, c := range r.text {
 		if c == utf8.RuneError && !strings.HasPrefix(r.text[i:], string(utf8.RuneError)) {
@@ -183,7 +177,7 @@ func (r *jsonReader) checkSyntax() error {
 	switch {
 	case !ok:
 	case strings.Contains(e.Error(), "exceeded max depth"):
-		return r.tooDeep(int(e.Offset) - 1)
+		return nil // the text is valid up to there, and the reader stops earlier
 	case strings.HasPrefix(e.Error(), "unexpected end"):
 		at = len(strings.TrimRight(r.text, " \t\r\n"))
 	default:
@@ -233,7 +227,7 @@ func (r *jsonReader) value(depth int) (*jsonValue, error) {
 
 func (r *jsonReader) container(v *jsonValue, end byte, depth int) (*jsonValue, error) {
 	if depth > MaxDepth {
-		return nil, r.tooDeep(r.at)
+		return nil, r.errorf(r.at, "the JSON is nested more than %d levels deep", MaxDepth)
 	}
 	for r.at++; r.next() != end; {
 		key, start := "", r.at
@@ -244,9 +238,11 @@ func (r *jsonReader) container(v *jsonValue, end byte, depth int) (*jsonValue, e
 		if err != nil {
 			return nil, err
 		}
-		child.key = key
+		if key != "" {
+			child.key, child.name = key, unquoteJSON(key)
+		}
 		if v.add(child) && r.strictness == New {
-			return nil, r.errorf(start, "the object has the key %q twice; remove one", clipped(child.name()))
+			return nil, r.errorf(start, "the object has the key %q twice; remove one", clipped(child.name))
 		}
 	}
 	r.at++
@@ -261,8 +257,7 @@ func (v *jsonValue) add(child *jsonValue) (replaced bool) {
 		v.children = append(v.children, child)
 		return false
 	}
-	name := child.name()
-	old := v.member(name)
+	old := v.member(child.name)
 	if old != nil {
 		child.index = old.index
 		v.children[old.index] = child
@@ -271,11 +266,11 @@ func (v *jsonValue) add(child *jsonValue) (replaced bool) {
 	}
 	switch {
 	case v.byName != nil:
-		v.byName[name] = child
+		v.byName[child.name] = child
 	case len(v.children) > large:
 		v.byName = map[string]*jsonValue{}
 		for _, m := range v.children {
-			v.byName[m.name()] = m
+			v.byName[m.name] = m
 		}
 	}
 	return old != nil
