@@ -24,13 +24,19 @@ type clientStep = func(challenge []byte) (answer []byte, done bool, err error)
 
 // Login returns the function by which wire's client logs in to other brokers with a password.
 func Login(mechanism, user, password string) wire.LoginFunc {
-	return login(mechanism, user, func(context.Context, string) clientStep {
-		if m, ok := scram.ByName(mechanism); ok {
-			return m.NewClient(user, password).Step
-		}
-		return func([]byte) ([]byte, bool, error) { return plainToken(user, password), true, nil }
-	})
+	return login(mechanism, user, func(context.Context, string) clientStep { return passwordSteps(mechanism, user, password) })
 }
+
+// passwordSteps begins an exchange of SCRAM or PLAIN.
+func passwordSteps(mechanism, user, password string) clientStep {
+	if m, ok := scram.ByName(mechanism); ok {
+		return m.NewClient(user, password).Step
+	}
+	return func([]byte) ([]byte, bool, error) { return plainToken(user, password), true, nil }
+}
+
+// bearerMessage returns the first message of OAUTHBEARER.
+func bearerMessage(token string) []byte { return []byte("n,,\x01auth=Bearer " + token + "\x01\x01") }
 
 // TokenLogin returns the same for OAUTHBEARER.
 func TokenLogin(token func(context.Context) (string, error)) wire.LoginFunc {
@@ -47,7 +53,7 @@ func TokenLogin(token func(context.Context) (string, error)) wire.LoginFunc {
 			defer cancel()
 			text, err := token(ctx)
 			isSent = true
-			return []byte("n,,\x01auth=Bearer " + text + "\x01\x01"), false, err
+			return bearerMessage(text), false, err
 		}
 	})
 }
