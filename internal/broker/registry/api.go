@@ -1,0 +1,254 @@
+package registry
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/schema"
+)
+
+const (
+	// BodyMax limits the body of a request. Escapes can make a schema much longer there.
+	BodyMax = 4 * schema.MaxBytes
+	// subjectMax limits the bytes of a subject's name.
+	subjectMax = 1000
+)
+
+// Outcome is the result of a request.
+type Outcome struct {
+	// Response is the response unless there is a Change.
+	Response klammapi.RegistryResponse
+	Change   *Change
+	// Denied is set if the ACLs have refused a change.
+	Denied *Denial
+}
+
+// Change is what a request has to write.
+type Change struct {
+	Subject string // "" for a global setting
+	What    string // describes it as a command, for the audit log
+	// ID is the id of an added version, or 0 if none is added or NeedsID is set.
+	ID      int32
+	NeedsID bool
+	// Grows is set if the change needs more memory.
+	Grows bool
+	// Deletion is set for a deletion, which can be undone.
+	Deletion *Deletion
+	// Complete returns the records, and the response once they are committed. id is the new one with NeedsID.
+	Complete func(id int32) ([]Record, klammapi.RegistryResponse)
+}
+
+// writes returns a Change's Complete for records that are known.
+func writes(records []Record, response any) func(int32) ([]Record, klammapi.RegistryResponse) {
+	return func(int32) ([]Record, klammapi.RegistryResponse) { return records, respond(response) }
+}
+
+// plain is a response that is not JSON.
+type plain string
+
+func respond(value any) klammapi.RegistryResponse {
+	if text, ok := value.(plain); ok {
+		return klammapi.RegistryResponse{Status: http.StatusOK, Body: []byte(text)}
+	}
+	return klammapi.RegistryResponse{Status: http.StatusOK, Body: marshal(value)}
+}
+
+// route is a request of the API. Its handler returns a value for JSON, a plain text, or a *Change.
+type route struct {
+	methods, path string // a part of the path is a literal, {subject}, or {} for another argument
+	handle        func(*request) (any, error)
+}
+
+var routes = []route{
+	{"GET POST", "", func(*request) (any, error) { return struct{}{}, nil }},
+	{"GET", "contexts", func(*request) (any, error) { return []string{"."}, nil }},
+
+	{"GET", "subjects", (*request).listSubjects},
+	{"POST", "subjects/{subject}", (*request).lookUp},
+	{"DELETE", "subjects/{subject}", (*request).deleteSubject},
+	{"GET", "subjects/{subject}/versions", (*request).listVersions},
+	{"POST", "subjects/{subject}/versions", (*request).add},
+	{"GET", "subjects/{subject}/versions/{}", (*request).showVersion},
+	{"DELETE", "subjects/{subject}/versions/{}", (*request).deleteVersion},
+	{"GET", "subjects/{subject}/versions/{}/schema", (*request).showVersionText},
+	{"GET", "subjects/{subject}/versions/{}/referencedby", (*request).listReferrers},
+
+	{"GET", "schemas", (*request).listSchemas},
+	{"GET", "schemas/types", listTypes},
+	{"GET", "schemas/ids/{}", (*request).showID},
+	{"GET", "schemas/ids/{}/schema", (*request).showIDText},
+	{"GET", "schemas/ids/{}/subjects", (*request).listSubjectsOfID},
+	{"GET", "schemas/ids/{}/versions", (*request).listVersionsOfID},
+	{"GET", "schemas/guids/{}", (*request).showGUID},
+	{"GET", "schemas/guids/{}/ids", (*request).listIDsOfGUID},
+
+	{"POST", "compatibility/subjects/{subject}/versions", (*request).testSubject},
+	{"POST", "compatibility/subjects/{subject}/versions/{}", (*request).testVersion},
+
+	{"GET", "config", (*request).showConfig},
+	{"PUT", "config", (*request).setConfig},
+	{"DELETE", "config", (*request).deleteConfig},
+	{"GET", "config/{subject}", (*request).showConfig},
+	{"PUT", "config/{subject}", (*request).setConfig},
+	{"DELETE", "config/{subject}", (*request).deleteConfig},
+	{"GET", "mode", (*request).showMode},
+	{"PUT", "mode", (*request).setMode},
+	{"DELETE", "mode", (*request).deleteMode},
+	{"GET", "mode/{subject}", (*request).showMode},
+	{"PUT", "mode/{subject}", (*request).setMode},
+	{"DELETE", "mode/{subject}", (*request).deleteMode},
+}
+
+// missingFeatures names the features of other registries by the first part of their paths. Serializers ask for
+// /associations before they use the name of the topic, and only go on after a 404. So it is not in this list.
+var missingFeatures = map[string]string{"contexts": "contexts", "exporters": "exporters", "dek-registry": "encryption keys"}
+
+// request is a request that is being handled.
+type request struct {
+	*State
+	ctx     context.Context // ends long comparisons
+	allows  Caller
+	query   url.Values
+	body    []byte
+	subject string // "" if the path has none
+	arg     string // the other argument in the path
+}
+
+// Handle handles a request of the REST API. Apart from the end of ctx, the result only depends on its arguments.
+func (s *State) Handle(ctx context.Context, q klammapi.RegistryRequest, allows Caller) Outcome {
+	r := &request{State: s, ctx: ctx, allows: allows, body: q.Body}
+	handle, err := r.route(q.Method, q.URI)
+	if err != nil {
+		return outcomeOf(nil, err)
+	}
+	return outcomeOf(handle(r))
+}
+
+func outcomeOf(value any, err error) Outcome {
+	if err != nil {
+		denial, _ := errors.AsType[*Denial](err)
+		return Outcome{Response: ResponseOf(err), Denied: denial}
+	}
+	if change, ok := value.(*Change); ok {
+		return Outcome{Change: change}
+	}
+	return Outcome{Response: respond(value)}
+}
+
+// route takes the arguments from a URI, and returns the handler.
+func (r *request) route(method, uri string) (func(*request) (any, error), error) {
+	path, query, _ := strings.Cut(uri, "?")
+	r.query, _ = url.ParseQuery(query) // it keeps the pairs that are well-formed
+	parts := strings.FieldsFunc(path, func(c rune) bool { return c == '/' })
+	var others []string
+	for _, candidate := range routes {
+		subject, arg, ok := match(candidate.path, parts)
+		if !ok {
+			continue
+		}
+		if !slices.Contains(strings.Fields(candidate.methods), method) {
+			others = append(others, candidate.methods)
+			continue
+		}
+		var err error
+		if r.arg = arg; subject != "" {
+			r.subject, err = parseSubject(subject)
+		}
+		return candidate.handle, err
+	}
+	switch {
+	case len(others) > 0:
+		return nil, Errorf(http.StatusMethodNotAllowed, "The methods for this path are %s.", strings.Join(others, ", "))
+	case missingFeatures[parts[0]] != "":
+		return nil, unsupported(missingFeatures[parts[0]])
+	case parts[0] == "subjects" && (parts[len(parts)-1] == "metadata" || parts[len(parts)-1] == "tags"):
+		return nil, unsupported("metadata")
+	}
+	return nil, Errorf(http.StatusNotFound, "klamm's schema registry has no path %.200q.", path)
+}
+
+// match compares the parts of a path with a route.
+func match(pattern string, parts []string) (subject, arg string, ok bool) {
+	for _, part := range parts {
+		var want string
+		switch want, pattern, _ = strings.Cut(pattern, "/"); want {
+		case "{subject}":
+			subject = part
+		case "{}":
+			arg = part
+		case part:
+		default:
+			return "", "", false
+		}
+	}
+	return subject, arg, pattern == ""
+}
+
+// parseSubject returns the subject in a part of a path.
+func parseSubject(escaped string) (string, error) {
+	subject, err := url.PathUnescape(escaped)
+	if err != nil {
+		return "", Errorf(invalidSubject, "The subject in the path has a wrong escape. Write %%25 for a percent sign.")
+	}
+	return checkSubject(subject)
+}
+
+// checkSubject returns a subject without the prefix of the default context.
+func checkSubject(subject string) (string, error) {
+	switch subject = strings.TrimPrefix(subject, ":.:"); {
+	case hasContext(subject):
+		return "", unsupported("contexts")
+	case subject == "", len(subject) > subjectMax:
+		return "", Errorf(invalidSubject, "The name of a subject must have 1 to %d bytes.", subjectMax)
+	case !utf8.ValidString(subject), strings.ContainsFunc(subject, unicode.IsControl):
+		return "", Errorf(invalidSubject, "The name of subject %q must be UTF-8 without control characters.", subject)
+	}
+	return subject, nil
+}
+
+// flag reports whether a parameter is true. Python's client writes True.
+func (r *request) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }
+
+// page returns the part of a list that offset and limit select. It is never nil.
+func page[T any](r *request, list []T) []T {
+	offset, _ := strconv.Atoi(r.query.Get("offset"))
+	list = list[min(max(offset, 0), len(list)):]
+	if limit, err := strconv.Atoi(r.query.Get("limit")); err == nil && limit >= 0 {
+		list = list[:min(limit, len(list))]
+	}
+	if list == nil {
+		return []T{}
+	}
+	return list
+}
+
+// decodeBody decodes the body, and returns its fields. want is an example.
+func (r *request) decodeBody(into any, want string) (fields, error) {
+	body := []byte(strings.TrimPrefix(string(r.body), "\uFEFF"))
+	var all fields
+	err := json.Unmarshal(body, &all)
+	if err == nil {
+		err = json.Unmarshal(body, into)
+	}
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return nil, Errorf(http.StatusBadRequest, "The body is not JSON: %v, at byte %d. Send an object such as %s.", err,
+			syntax.Offset, want)
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		return nil, Errorf(http.StatusUnprocessableEntity, "The field %s cannot be this JSON %s. Send an object such as %s.",
+			wrong.Field, wrong.Value, want)
+	}
+	if err != nil {
+		return nil, Errorf(http.StatusUnprocessableEntity, "The body must be an object such as %s.", want)
+	}
+	return all, nil
+}
