@@ -43,9 +43,10 @@ type Cluster struct {
 }
 
 type broker struct {
-	id     int
-	client *testport.Port // for the test's clients
-	inner  *testport.Port // for brokers and this package; the same port unless clients need TLS or a login
+	id       int
+	client   *testport.Port // for the test's clients
+	inner    *testport.Port // for brokers and this package; the same port unless clients need TLS or a login
+	registry *testport.Port // nil without the option Registry
 
 	mu      sync.Mutex
 	process *process // nil while the broker is down
@@ -108,7 +109,7 @@ func (c *Cluster) start() (err error) {
 	for id := 1; id <= c.plan.brokers; id++ { // these processes initialise their packages while etcd starts
 		b := &broker{id: id}
 		c.brokers = append(c.brokers, b)
-		if err := errors.Join(b.reservePorts(c.plan.isSecured()), c.launch(b)); err != nil {
+		if err := errors.Join(b.reservePorts(&c.plan), c.launch(b)); err != nil {
 			return err
 		}
 	}
@@ -136,11 +137,16 @@ func (c *Cluster) start() (err error) {
 	return c.fill(ctx)
 }
 
-func (b *broker) reservePorts(two bool) (err error) {
+func (b *broker) reservePorts(p *plan) (err error) {
 	if b.client, err = testport.Reserve(); err != nil {
 		return err
 	}
-	if b.inner = b.client; two {
+	if p.registry {
+		if b.registry, err = testport.Reserve(); err != nil {
+			return err
+		}
+	}
+	if b.inner = b.client; p.isSecured() {
 		b.inner, err = testport.Reserve()
 	}
 	return err
@@ -161,6 +167,28 @@ func (c *Cluster) Addrs() []string {
 		addrs[i] = b.client.Addr
 	}
 	return addrs
+}
+
+// RegistryURL returns the URL of the schema registry at broker 1, or "" without the option [Registry].
+func (c *Cluster) RegistryURL() string {
+	if urls := c.RegistryURLs(); len(urls) > 0 {
+		return urls[0]
+	}
+	return ""
+}
+
+// RegistryURLs returns that of each broker, for clients that must outlive the stop of one.
+func (c *Cluster) RegistryURLs() (urls []string) {
+	scheme := "http://"
+	if c.plan.tls {
+		scheme = "https://"
+	}
+	for _, b := range c.brokers {
+		if b.registry != nil {
+			urls = append(urls, scheme+b.registry.Addr)
+		}
+	}
+	return urls
 }
 
 // TLSConfig returns a configuration for clients that trusts the brokers, or nil without the option [TLS].
@@ -244,6 +272,7 @@ func (c *Cluster) Close() error {
 			errs = append(errs, b.kill())
 			b.client.Release()
 			b.inner.Release()
+			b.registry.Release()
 			b.closed = true
 			b.mu.Unlock()
 		}

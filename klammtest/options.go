@@ -25,6 +25,7 @@ type plan struct {
 	settings map[string]string
 	users    []user
 	tls      bool
+	registry bool
 }
 
 type topic struct {
@@ -57,6 +58,10 @@ func User(name, password string) Option {
 // TLS makes the brokers serve clients over TLS, with a new certificate. See [Cluster.TLSConfig] and [Cluster.CAFile].
 func TLS() Option { return func(p *plan) { p.tls = true } }
 
+// Registry gives the cluster a schema registry, see [Cluster.RegistryURL]. It has the users of [User], and with [TLS] the
+// brokers' certificate.
+func Registry() Option { return func(p *plan) { p.registry = true } }
+
 func (p *plan) isSecured() bool { return p.tls || len(p.users) > 0 }
 
 // ownKeys are the settings that only the cluster can choose.
@@ -71,6 +76,9 @@ func (p *plan) check() error {
 		if _, ok := p.settings[key]; ok {
 			return fmt.Errorf("the cluster chooses %s itself; remove that setting", key)
 		}
+	}
+	if _, ok := p.settings["schema.registry.listen"]; ok {
+		return errors.New("the cluster chooses schema.registry.listen itself; use the option Registry instead")
 	}
 	for _, t := range p.topics {
 		if int(int32(t.partitions)) != t.partitions || t.partitions < 1 {
@@ -108,6 +116,9 @@ func (c *Cluster) jobOf(b *broker, together int) job {
 	if c.plan.isSecured() {
 		listeners = "CLIENTS://" + b.client.Addr + ",BROKERS://" + b.inner.Addr
 		c.secure(s)
+	}
+	if c.plan.registry {
+		s["schema.registry.listen"] = b.registry.Addr
 	}
 	return job{Dir: c.dir, Broker: b.id, Brokers: len(c.brokers), Together: together, Listeners: listeners, Settings: s}
 }

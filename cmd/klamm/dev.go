@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,10 +30,11 @@ func devCommand() cli.Command {
 	return cli.Command{Path: "dev", Args: "[-- COMMAND [ARGUMENTS]]", Max: -1, Short: "Run a whole cluster in one process, for development and CI",
 		Long: `When all brokers are ready, klamm prints a line "bootstrap.servers=...". Then it runs
 COMMAND, if there is one, with that value in BOOTSTRAP. When the command ends, the
-cluster stops, and klamm returns the command's exit code.
+cluster stops, and klamm returns the command's exit code. With --registry, the URL of the
+schema registry is in the line "schema.registry.url=..." and in SCHEMA_REGISTRY_URL.
 
 To test a failover, run klamm dev stop, kill or start in another terminal, or in COMMAND.`,
-		Example: "klamm dev\nklamm dev --port 0 -- make test", Offline: true, MayBeZero: []string{"dir"}, Flags: o.define, Run: o.run}
+		Example: "klamm dev\nklamm dev --registry\nklamm dev --port 0 -- make test", Offline: true, MayBeZero: []string{"dir"}, Flags: o.define, Run: o.run}
 }
 
 type devOptions struct {
@@ -42,6 +44,8 @@ type devOptions struct {
 	logLevel slog.Level
 	command  []string
 }
+
+const defaultRegistry = "127.0.0.1:8081"
 
 func (o *devOptions) define(f *pflag.FlagSet) {
 	o.Brokers, o.Port, o.Settings, o.web, o.logLevel = 3, 9092, map[string]string{}, "127.0.0.1:8080", slog.LevelWarn
@@ -62,6 +66,9 @@ func (o *devOptions) define(f *pflag.FlagSet) {
 		o.web, o.webGiven = v, true
 		return nil
 	})
+	f.StringVar(&o.Registry, "registry", "", "run a schema registry, at "+defaultRegistry+" (a free port with --port 0) or at "+
+		"--registry=HOST:PORT")
+	f.Lookup("registry").NoOptDefVal = defaultRegistry
 	f.Func("override", "set a key of all brokers, KEY=VALUE; repeatable", func(v string) error {
 		key, value, ok := strings.Cut(v, "=")
 		if !ok {
@@ -82,7 +89,7 @@ func (o *devOptions) run(in *cli.Input) (*cli.Result, error) {
 		return nil, cli.Usage(errors.New("the command after -- is missing"))
 	}
 	code, err := runDev(*o, node.RunDev, func(c node.DevCluster, text string) {
-		_ = in.Print(cli.Text(running{c.BootstrapServers(), c.Web}, text)) // the cluster also serves without a reader
+		_ = in.Print(cli.Text(running{c.BootstrapServers(), c.Web, c.Registry}, text)) // the cluster also serves without a reader
 	}, in.Stderr)
 	if err != nil {
 		code = max(code, 1)
@@ -108,7 +115,7 @@ func runDev(o devOptions, run func(context.Context, node.DevOptions) error, show
 	level.Set(loglevel.Trace) // the brokers' own levels filter the log
 	o.Log = slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: &level}))
 	o.LogLevel = o.logLevel
-	o.Version, o.Web = version(), o.webAddress()
+	o.Version, o.Web, o.Registry = version(), o.webAddress(), o.registryAddress()
 	ctx, stop := stopOnSignal()
 	defer stop()
 	ctx, end := context.WithCancel(ctx)
@@ -158,6 +165,19 @@ func (o devOptions) webAddress() string {
 	return o.web
 }
 
+// registryAddress returns the address of the schema registry, or "". Unlike the console, it does not give way to a
+// program on its port, because applications would then use that one.
+func (o devOptions) registryAddress() string {
+	address := cmp.Or(o.Registry, o.Settings["schema.registry.listen"])
+	if o.Registry == defaultRegistry && o.Port == 0 {
+		return "127.0.0.1:0"
+	}
+	if _, err := strconv.Atoi(address); err == nil {
+		return "127.0.0.1:" + address
+	}
+	return address
+}
+
 // devHint adds a hint to the most common error.
 func devHint(err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -173,6 +193,9 @@ func printDev(w io.Writer, c node.DevCluster, o devOptions, place string, took t
 	}
 	fmt.Fprintf(w, "klamm %s: %d %s ready after %v\n", o.Version, o.Brokers, noun, took.Round(time.Millisecond))
 	fmt.Fprintf(w, "bootstrap.servers=%s\n", c.BootstrapServers())
+	if c.Registry != "" {
+		fmt.Fprintf(w, "schema.registry.url=%s\n", c.Registry)
+	}
 	fmt.Fprintf(w, "  data  %s\n", place)
 	if c.Web != "" {
 		fmt.Fprintf(w, "  web   %s\n", c.Web)
@@ -193,6 +216,9 @@ func runCommand(ctx context.Context, command []string, c node.DevCluster) (int, 
 	})
 	for _, name := range []string{"BOOTSTRAP", "BOOTSTRAP_SERVERS", "KLAMM_BROKERS"} {
 		cmd.Env = append(cmd.Env, name+"="+c.BootstrapServers())
+	}
+	if c.Registry != "" {
+		cmd.Env = append(cmd.Env, "SCHEMA_REGISTRY_URL="+c.Registry)
 	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second

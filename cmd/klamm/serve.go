@@ -88,6 +88,7 @@ type serveOptions struct {
 type running struct {
 	BootstrapServers string `json:"bootstrapServers" col:",name"`
 	Web              string `json:"web,omitempty"`
+	Registry         string `json:"registry,omitempty"`
 }
 
 func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
@@ -137,8 +138,8 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 			image.Announce(in.Stdout, cfg)
 		}
 		go tuneCollector(ctx)
-		time.AfterFunc(time.Second, startup.End)              // the first clients need not wait for a collection
-		_ = in.Print(cli.Data(running{at.Bootstrap, at.Web})) // the broker also serves without a reader of its output
+		time.AfterFunc(time.Second, startup.End)                           // the first clients need not wait for a collection
+		_ = in.Print(cli.Data(running{at.Bootstrap, at.Web, at.Registry})) // the broker also serves without a reader of its output
 	}
 	options := node.Options{Config: cfg, LogLevels: levels, Banner: in.Progress(), Version: version(), Pprof: o.pprof,
 		Seed: launch.Seed, Starting: unit.starting, Ready: ready}

@@ -82,7 +82,11 @@ func EncodeBroker(n BrokerNode) []byte {
 	b = appendString(appendKey(b, "timestamp"), strconv.FormatInt(n.TimestampMs, 10))
 	if n.Klamm != nil {
 		b = appendInt(append(appendKey(b, "klamm"), `{"version":`...), n.Klamm.Version)
-		b = append(appendString(append(b, `,"web":`...), n.Klamm.Web), '}')
+		b = appendString(append(b, `,"web":`...), n.Klamm.Web)
+		if n.Klamm.Registry {
+			b = append(b, `,"registry":true`...)
+		}
+		b = append(b, '}')
 	}
 	return append(b, '}')
 }
@@ -117,8 +121,9 @@ type brokerJSON struct {
 		Max int16 `json:"max_version"`
 	} `json:"features"`
 	Klamm *struct {
-		Version int32  `json:"version"`
-		Web     string `json:"web"`
+		Version  int32  `json:"version"`
+		Web      string `json:"web"`
+		Registry bool   `json:"registry"`
 	} `json:"klamm"`
 }
 
@@ -136,7 +141,7 @@ func DecodeBroker(data []byte) (BrokerNode, error) {
 	}
 	n := BrokerNode{Version: *j.Version, Rack: j.Rack, JMXPort: *j.JMXPort, TimestampMs: int64(j.Timestamp)}
 	if j.Klamm != nil {
-		n.Klamm = &KlammRegistration{Version: j.Klamm.Version, Web: j.Klamm.Web}
+		n.Klamm = &KlammRegistration{Version: j.Klamm.Version, Web: j.Klamm.Web, Registry: j.Klamm.Registry}
 	}
 	if len(j.Features) > 0 {
 		n.Features = make(map[string]VersionRange, len(j.Features))

@@ -34,7 +34,7 @@ const (
 	VersionMerge = 6
 	// VersionResets has resets of running groups, merges of whole batches, and merges of topics that were created on
 	// purpose. It also has losses by a leader change, fills that keep the records after a hole, undeclared settings of
-	// topics, and ACLs for names with a slash.
+	// topics, ACLs for names with a slash, and the schema registry.
 	VersionResets = 7
 )
 
@@ -153,6 +153,8 @@ type Versions struct {
 	// OffsetsHolders are the brokers with a replica of the offsets topic.
 	OffsetsHolders map[cluster.BrokerID]bool
 	Formats        Formats
+	// HasRegistry is set if a running broker has schema.registry.listen.
+	HasRegistry bool
 	// KeepsWayBack is set by a broker to whose disks a Kafka may return that cannot skip the records of new groups.
 	KeepsWayBack bool
 	node         int32 // data version of ClusterVersionPath
@@ -326,6 +328,7 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 			v.Kafka[id] = Support{Running: true}
 		default:
 			v.Brokers[id] = Support{Version: b.Value.Klamm.Version, Running: true}
+			v.HasRegistry = v.HasRegistry || b.Value.Klamm.Registry
 		}
 	}
 	return v, nil

@@ -105,6 +105,8 @@ type KlammRegistration struct {
 	Version int32
 	// Web is the host:port of the web address. It is empty if there is none.
 	Web string
+	// Registry is set if the broker has schema.registry.listen.
+	Registry bool
 }
 
 // Proves reports whether the broker's connections to other brokers begin with a proof that it can read this store. Then

@@ -13,14 +13,15 @@ import (
 // read shows whether anything has changed. It is created with the first entry.
 const UndoPath = KlammPath + "/undo"
 
-// UndoSubject has the changes of one topic, group or default of brokers, or the ACLs that one connection has deleted.
-// They share a node, so that its version decides between a change, an undo and a purge.
+// UndoSubject has the changes of one topic, group, subject of schemas or default of brokers, or the ACLs that one
+// connection has deleted. They share a node, so that its version decides between a change, an undo and a purge.
 type UndoSubject struct {
 	Version int         `json:"version"`
 	TopicID string      `json:"topic_id,omitempty"`
 	Group   string      `json:"group,omitempty"`
-	Broker  string      `json:"broker,omitempty"` // an id, or DefaultEntity
-	Entries []UndoEntry `json:"entries"`          // the oldest first
+	Broker  string      `json:"broker,omitempty"`  // an id, or DefaultEntity
+	Schemas string      `json:"schemas,omitempty"` // a subject of the schema registry; it needs VersionResets
+	Entries []UndoEntry `json:"entries"`           // the oldest first
 	// Erasure stays as long as its topic, for replicas that return late. It needs VersionMerge.
 	Erasure *Erasure `json:"erasure,omitempty"`
 }
@@ -63,6 +64,7 @@ const (
 	UndoOffsets  UndoKind = "offsets"  // a deleted group, or deleted offsets
 	UndoReset    UndoKind = "reset"    // an offset reset
 	UndoACLs     UndoKind = "acls"
+	UndoSchemas  UndoKind = "schemas" // a deleted subject, or deleted versions
 )
 
 // OfRecords reports whether changes of this kind hide records.
@@ -94,6 +96,8 @@ type UndoEntry struct {
 	Topic   string    `json:"topic,omitempty"` // the name at that time
 	Share   bool      `json:"share,omitempty"` // the group is a share group
 	Whole   bool      `json:"whole,omitempty"` // the group itself was deleted
+	// Permanent is set if schemas were deleted permanently.
+	Permanent bool `json:"permanent,omitempty"`
 	// Live is set if a reset has reached the members of its group, as its undo will. If an earlier release drops it,
 	// the undo needs a group without members.
 	Live bool `json:"live,omitempty"`
@@ -123,13 +127,14 @@ func (e UndoEntry) HasEnded() bool { return e.State == UndoPurged || e.State == 
 // PartName returns the name of a child of the subject's node. It has a list of UndoItem, and never changes.
 func (e UndoEntry) PartName(i int) string { return e.ID + "-" + strconv.Itoa(i) }
 
-// UndoItem is an ACL, a committed offset, or else the log start offset of a partition, before a change.
+// UndoItem is an ACL, a committed offset, schemas, or else the log start offset of a partition, before a change.
 type UndoItem struct {
 	TopicID   string      `json:"topic_id,omitempty"`
 	Partition int32       `json:"partition,omitempty"`
 	Offset    int64       `json:"offset,omitempty"`
 	Commit    *UndoCommit `json:"commit,omitempty"`
 	ACL       *UndoACL    `json:"acl,omitempty"`
+	Schemas   []byte      `json:"schemas,omitempty"` // the next bytes of what the registry has saved
 }
 
 // UndoCommit has the rest of a committed offset.

@@ -54,6 +54,7 @@ func (b *service) adminOptions() admin.Options {
 		Restorer:   b.restorer,
 		Filler:     b.filler,
 		Undo:       b.undo,
+		Registry:   b.registry,
 		Controller: b.driver,
 		Presence:   b.presence,
 		Leftovers:  b.leftovers,

@@ -36,6 +36,9 @@ func (b *state) printBanner(w io.Writer) {
 	} {
 		fmt.Fprintf(w, "  %-13s %s\n", row[0], row[1])
 	}
+	if url := b.registryURL(); url != "" {
+		fmt.Fprintf(w, "  %-13s %s\n", "registry", url)
+	}
 	if b.opts.Unattended {
 		return
 	}
@@ -44,5 +47,6 @@ func (b *state) printBanner(w io.Writer) {
 }
 
 func (b *entrance) endpoint() Endpoint {
-	return Endpoint{Bootstrap: hostPort(b.bound[0].advertised.Host, b.bound[0].advertised.Port), Web: b.webURL()}
+	return Endpoint{Bootstrap: hostPort(b.bound[0].advertised.Host, b.bound[0].advertised.Port), Web: b.webURL(),
+		Registry: b.registryURL()}
 }

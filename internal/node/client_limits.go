@@ -150,6 +150,7 @@ var stateRemedies = [budget.Kinds]string{
 	budget.Offsets:          "Delete unused groups with klamm group delete, or lower offsets.retention.minutes.",
 	budget.Members:          "Stop unused consumers.",
 	budget.TransactionalIDs: "Reuse transactional ids, or lower transactional.id.expiration.ms.",
+	budget.Schemas:          "Delete unused subjects with klamm schema delete --permanent.",
 }
 
 func stateLimit(s *budget.State, hasRefused bool) klammapi.Limit {

@@ -8,6 +8,7 @@ import (
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/coordinator"
 	"klamm/internal/broker/lifecycle"
+	registry "klamm/internal/broker/registry/coordinator"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/topics"
 	"klamm/internal/controller/driver"
@@ -34,6 +35,7 @@ type cycles struct {
 	presence  *lifecycle.Presence
 	audit     *audit.Audit
 	undo      *undo.Service
+	registry  *registry.Coordinator
 	server    *wire.Server
 	handlers  *api.Handlers
 
@@ -58,6 +60,9 @@ func (c *cycles) awaitsMerge(topic string, id cluster.TopicID) bool {
 func (c *cycles) purges(reread bool) (func(cluster.TopicID, int32) cluster.Purge, error) {
 	return c.undo.Purges(reread)
 }
+
+// Replicas and the schema registry: the registry appends to its topic, whose leader then refuses other writers.
+func (c *cycles) ownsSchemas() bool { return c.registry.Owns() }
 
 // Share groups and handlers: the handlers pass requests on, and create the topic of the state at its first use.
 func (c *cycles) createShareState(ctx context.Context) { c.handlers.CreateShareState(ctx) }

@@ -30,6 +30,7 @@ type DevOptions struct {
 	Dir      string            // data of the whole cluster; it may contain an earlier dev cluster with the same number of brokers
 	Port     int               // of the first broker; the others use the following ports. 0 for free ports
 	Web      string            // web address of the cluster; "" for none
+	Registry string            // address of the cluster's schema registry; "" for none
 	Settings map[string]string // for every broker; they override the defaults of a dev cluster
 	// Adjust may change the settings of one broker, also its listeners and log dirs. It may be nil.
 	Adjust    func(broker int, settings map[string]string)
@@ -45,6 +46,7 @@ type DevOptions struct {
 type DevCluster struct {
 	Bootstrap []string // host:port of each broker
 	Web       string   // URL; "" when it is off
+	Registry  string   // likewise
 	Control   devcontrol.Cluster
 }
 
@@ -70,14 +72,15 @@ func RunDev(ctx context.Context, o DevOptions) error {
 
 // devRun is a running dev cluster.
 type devRun struct {
-	o       DevOptions
-	log     *slog.Logger // writes every level that a broker's loggers may use
-	engine  *etcdmember.Engine
-	configs []*config.Broker
-	web     *web.DevAddress // nil for none
-	webAt   net.Addr        // of web
-	ctx     context.Context // ends with the cluster
-	fail    context.CancelCauseFunc
+	o        DevOptions
+	log      *slog.Logger // writes every level that a broker's loggers may use
+	engine   *etcdmember.Engine
+	configs  []*config.Broker
+	web      *web.DevAddress      // nil for none
+	webAt    net.Addr             // of web
+	registry *web.RegistryAddress // nil for none
+	ctx      context.Context      // ends with the cluster
+	fail     context.CancelCauseFunc
 
 	ready     chan struct{} // closed when all brokers have started
 	addresses []string      // of the brokers; valid once ready is closed
@@ -95,6 +98,15 @@ func (d *devRun) run() error {
 		}
 		defer address.Close()
 		c.Web = "http://" + d.webAt.String()
+	}
+	if d.o.Registry != "" {
+		l, err := tcpport.Listen(d.ctx, "tcp", d.o.Registry)
+		if err != nil { // not wrapped, as in openWeb
+			return fmt.Errorf("cannot open the schema registry: %v; choose another address, as in --registry=127.0.0.1:18081", err)
+		}
+		d.registry = web.OpenRegistry(l, d.o.Log)
+		defer d.registry.Close()
+		c.Registry = localURL("http://", *d.registry.Addr())
 	}
 	for i := range d.brokers {
 		d.launch(i, len(d.brokers))
@@ -171,7 +183,8 @@ func (d *devRun) whyNoBroker() admin.Health {
 // launch starts the broker with an index. together is Options.Together.
 func (d *devRun) launch(i, together int) *devBroker {
 	ctx, cancel := context.WithCancel(d.ctx)
-	b := &devBroker{web: d.web, webAt: d.webAt, cancel: cancel, ready: make(chan struct{}), ended: make(chan struct{})}
+	b := &devBroker{web: d.web, webAt: d.webAt, registry: d.registry, cancel: cancel, ready: make(chan struct{}),
+		ended: make(chan struct{})}
 	former := d.brokers[i].Swap(b)
 	if former != nil {
 		b.network.ports = former.network.ports
@@ -243,6 +256,9 @@ func (o DevOptions) configs() ([]*config.Broker, error) {
 		s["web.listen"] = ""
 		if o.Web != "" {
 			s["web.listen"] = anyLocalPort // the web API asks the controller there, whichever broker that is
+		}
+		if o.Registry != "" {
+			s["schema.registry.listen"] = anyLocalPort
 		}
 		if o.Adjust != nil {
 			o.Adjust(i+1, s)

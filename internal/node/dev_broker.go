@@ -12,10 +12,11 @@ import (
 // devBroker is one run of a broker in a dev cluster, from its start to its stop. The methods that a broker calls accept
 // nil, which stands for a broker outside of a dev cluster.
 type devBroker struct {
-	network devNetwork
-	web     *web.DevAddress // of the cluster; nil for none
-	webAt   net.Addr        // of web
-	cancel  context.CancelFunc
+	network  devNetwork
+	web      *web.DevAddress      // of the cluster; nil for none
+	webAt    net.Addr             // of web
+	registry *web.RegistryAddress // of the cluster; nil for none
+	cancel   context.CancelFunc
 
 	ready   chan struct{} // closed when the broker serves
 	address string        // for clients; valid once ready is closed
@@ -72,10 +73,7 @@ func (b *devBroker) consoleURL(hasCertificate bool) string {
 	if hasCertificate && !at.IP.IsLoopback() {
 		scheme = "https://"
 	}
-	if at.IP.IsUnspecified() {
-		at.IP = net.IPv4(127, 0, 0, 1)
-	}
-	return scheme + at.String()
+	return localURL(scheme, at)
 }
 
 // untilKilled drops the log of a killed broker, which would complain about its closed sockets.

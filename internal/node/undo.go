@@ -15,6 +15,7 @@ func (b *service) newUndo() *undo.Service {
 		Logs: b.logs, Replicas: b.replicas, Groups: b.lagReader(), ACLs: b.access.rules, Versions: b.version.Now,
 		Retention: func() time.Duration { return trash.Retention(b.cfg, b.dynamic.Broker()) }, Locked: b.cfg.TrashLocked,
 		IsController: b.driver.IsActive, Audit: b.audit.Note, EndSince: b.losses.EndSince,
+		RestoreSchemas: b.registry.Restore,
 	})
 	for _, topic := range b.rescuedTopics {
 		s.GaveWay(commitlog.EarlyRemoval{Topic: topic})

@@ -232,10 +232,16 @@ func (b *service) consoleClient() web.Console {
 	if c.Provider != nil || c.Registry != "" {
 		c.Outside = httpclient.Outside(certs.Outside(func(text string) { b.log.Warn(text) }, b.cfg.TrustStores()...))
 	}
-	for _, l := range b.bound {
-		c.Listeners = append(c.Listeners, b.describeForConsole(l))
-	}
+	c.Listeners = b.describeListeners()
 	return c
+}
+
+// describeListeners returns the listeners for the console and the schema registry.
+func (b *entrance) describeListeners() (listeners []web.Listener) {
+	for _, l := range b.bound {
+		listeners = append(listeners, b.describeForConsole(l))
+	}
+	return listeners
 }
 
 func (b *entrance) describeForConsole(l boundListener) web.Listener {
@@ -243,7 +249,7 @@ func (b *entrance) describeForConsole(l boundListener) web.Listener {
 	out := web.Listener{
 		Name: l.name, Bound: netip.AddrPortFrom(at.Addr().Unmap(), at.Port()), AdvertisedHost: l.advertised.Host,
 		InterBroker: l.name == b.cfg.InterBrokerListener, ControlPlane: l.name == b.cfg.ControlPlaneListener,
-		SASL: s.sasl != nil,
+		SASL: s.sasl != nil, Login: s.sasl,
 	}
 	if s.login != nil {
 		out.Mechanisms = s.login.Mechanisms
@@ -254,6 +260,7 @@ func (b *entrance) describeForConsole(l boundListener) web.Listener {
 	if s.certs != nil {
 		interBroker := b.access.listeners[b.cfg.InterBrokerListener].certs
 		out.TLS = func(host string) *tls.Config { return s.certs.Visitor(host, interBroker) }
+		out.ServerTLS, out.PrincipalOf = s.certs.Server(), s.mapper.Principal
 		out.NeedsCertificate = b.cfg.Security[l.name].TLS.ClientAuth == "required"
 	}
 	return out

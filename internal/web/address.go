@@ -43,13 +43,19 @@ func Open(o AddressOptions) (*Address, error) {
 			return nil, err
 		}
 	}
-	a.http = &http.Server{Handler: timed(secured(http.HandlerFunc(a.serve))), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
-	a.http.ErrorLog = slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug) // mostly browsers that do not trust the certificate
+	a.http = newHTTPServer(http.HandlerFunc(a.serve), o.Log)
 	go func() {
 		defer close(a.ended)
 		a.err = a.certificate.serve(a.http, connlimit.New(o.Listener, connectionsMax, perAddressMax))
 	}()
 	return a, nil
+}
+
+func newHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
+	return &http.Server{Handler: timed(secured(handler)), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute,
+		MaxHeaderBytes: 64 << 10,
+		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug), // mostly browsers that do not trust the certificate
+	}
 }
 
 func (a *Address) serve(rw http.ResponseWriter, r *http.Request) {
@@ -65,13 +71,18 @@ func (a *Address) serve(rw http.ResponseWriter, r *http.Request) {
 
 // Close waits a moment for running requests, and closes all connections. It may be called twice.
 func (a *Address) Close() error {
-	stop, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer func() { <-a.ended }()
+	return shutDown(a.http, 2*time.Second)
+}
+
+// shutDown waits some time for running requests, and closes all connections.
+func shutDown(srv *http.Server, patience time.Duration) error {
+	stop, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	err := a.http.Shutdown(stop)
+	err := srv.Shutdown(stop)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = a.http.Close()
+		err = srv.Close()
 	}
-	<-a.ended
 	return err
 }
 

@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"klamm/internal/protocol/wire"
 )
 
 // The console is a client on the broker's machine, so it reaches listeners that its visitors may not. This file decides
@@ -26,6 +28,11 @@ type Listener struct {
 	UserClaim        string                        // the claim of an OAUTHBEARER token that names the user
 	TLS              func(host string) *tls.Config // makes the configuration of a client; nil without TLS
 	NeedsCertificate bool                          // ssl.client.auth=required, which the console cannot fulfil
+
+	// The schema registry authenticates its clients with these. They are nil without TLS or SASL.
+	ServerTLS   *tls.Config
+	PrincipalOf func(tls.ConnectionState) (string, error)
+	Login       *wire.SASL
 }
 
 // isAt reports whether a client that reaches this machine at an address also reaches the listener. A client of a

@@ -73,7 +73,7 @@ func (d *DevAddress) Add(s *Server) (run func(context.Context) error) {
 	if here.whyNoConsole() != "" {
 		here.Console = nil
 	}
-	routes, id := here.recovering(here.routes()), int32(s.o.Admin.Broker.ID)
+	routes, id := recovering(s.o.Log, here.routes()), int32(s.o.Admin.Broker.ID)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.brokers[id] = routes

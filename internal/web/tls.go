@@ -67,10 +67,19 @@ func (c *certificate) serve(srv *http.Server, l net.Listener) error {
 	if c == nil {
 		return srv.Serve(l)
 	}
+	return serveBoth(srv, l, c.config())
+}
+
+func (c *certificate) config() *tls.Config {
+	return &tls.Config{GetCertificate: c.get, MinVersion: tls.VersionTLS12}
+}
+
+// serveBoth serves HTTPS and plain HTTP on a listener until the server is closed.
+func serveBoth(srv *http.Server, l net.Listener, config *tls.Config) error {
 	both := cmux.New(sharedListener{l, sync.OnceValue(l.Close)})
 	both.SetReadTimeout(srv.ReadHeaderTimeout)
 	// There is no HTTP/2, because the limits count connections.
-	secured := tls.NewListener(both.Match(cmux.TLS()), &tls.Config{GetCertificate: c.get, MinVersion: tls.VersionTLS12})
+	secured := tls.NewListener(both.Match(cmux.TLS()), config)
 	plain := both.Match(cmux.Any())
 	srv.RegisterOnShutdown(both.Close)
 	defer both.Close()

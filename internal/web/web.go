@@ -68,7 +68,7 @@ func New(o Options) (*Server, error) {
 	if s.Console, err = s.newConsole(); err != nil {
 		return nil, err
 	}
-	routes := s.recovering(s.routes())
+	routes := recovering(o.Log, s.routes())
 	o.Address.routes.Store(&routes)
 	return s, nil
 }
@@ -161,7 +161,7 @@ func withoutPath(path string, mux *http.ServeMux, next http.Handler) http.Handle
 }
 
 // recovering logs the panic of a handler in the broker's log, and closes its connection.
-func (s *Server) recovering(next http.Handler) http.Handler {
+func recovering(log *slog.Logger, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		defer func() {
 			p := recover()
@@ -169,7 +169,7 @@ func (s *Server) recovering(next http.Handler) http.Handler {
 				return
 			}
 			if p != http.ErrAbortHandler {
-				s.o.Log.Error("a page caused a panic. Please report this bug", "path", r.URL.Path, "panic", fmt.Sprint(p), "stack", panics.Recovered(p))
+				log.Error("a page caused a panic. Please report this bug", "path", r.URL.Path, "panic", fmt.Sprint(p), "stack", panics.Recovered(p))
 			}
 			panic(http.ErrAbortHandler)
 		}()

@@ -15,12 +15,13 @@ const (
 	Offsets                      // committed offsets and their groups
 	Members                      // of groups, with their metadata and assignments
 	TransactionalIDs             // with their transactions
+	Schemas                      // of the schema registry
 	Kinds                        // the number of kinds
 )
 
 // String returns the name of the kind in logs and metrics.
 func (k Kind) String() string {
-	return [...]string{"producers", "offsets", "members", "transactions"}[k]
+	return [...]string{"producers", "offsets", "members", "transactions", "schemas"}[k]
 }
 
 // State limits the memory of the state that outlives requests. It keeps no account of single items: their owners report

@@ -26,6 +26,9 @@ type ClusterVersion struct {
 	log   *slog.Logger
 	now   atomic.Pointer[coord.Versions]
 
+	// OnRegistry is called when Now().HasRegistry has changed. It may be set before Run.
+	OnRegistry func()
+
 	kafka            KafkaBeside
 	sawNewGroup      wait.Signal
 	allowedNewGroups atomic.Bool
@@ -66,8 +69,11 @@ func (c *ClusterVersion) Run(ctx context.Context, changed func(before, now int32
 		w.Add(coord.TopicPath(cluster.GroupOffsetsTopic), coord.WatchNode)
 	}
 	for failed := false; ; {
-		before := c.Now().Usable()
+		before, hadRegistry := c.Now().Usable(), c.Now().HasRegistry
 		err := c.read(ctx)
+		if c.Now().HasRegistry != hadRegistry && c.OnRegistry != nil {
+			c.OnRegistry()
+		}
 		var later *coord.LaterVersionError
 		switch {
 		case ctx.Err() != nil:

@@ -46,7 +46,7 @@ func Register(ctx context.Context, o RegistrationOptions) (*Registration, error)
 	r := &Registration{o: o, node: coord.BrokerNode{
 		Endpoints: o.Endpoints, Rack: o.Config.BrokerRack, JMXPort: -1, TimestampMs: time.Now().UnixMilli(),
 		Version: o.Config.InterBrokerProtocol.RegistrationLayout(),
-		Klamm:   &coord.KlammRegistration{Version: coord.KlammVersion, Web: o.Web},
+		Klamm:   &coord.KlammRegistration{Version: coord.KlammVersion, Web: o.Web, Registry: o.Config.SchemaRegistryListen != ""},
 	}}
 	r.endFormerSessions(ctx)
 	// After a crash the former registration may still exist although its session is unknown here. It ends with that

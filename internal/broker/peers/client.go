@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -91,18 +92,21 @@ func refusalOf(from cluster.BrokerID, resp *klammapi.Response) error {
 // or has that part turned off.
 func IsNotServed(err error) bool { return klammapi.StatusOf(err) == http.StatusNotFound }
 
+// ErrUnreachable is in the error of a call that was not sent.
+var ErrUnreachable = errors.New("cannot be reached")
+
 // Send sends any request of Kafka's protocol, in the version that is set in it.
 func (c *Client) Send(ctx context.Context, to cluster.BrokerID, req kmsg.Request) (kmsg.Response, error) {
 	addr, err := c.network.Address(to)
 	if err != nil {
-		return nil, fmt.Errorf("broker %d cannot be reached: %w", to, err)
+		return nil, fmt.Errorf("broker %d %w: %w", to, ErrUnreachable, err)
 	}
 	ctx, stop := c.whileAt(ctx, to, addr)
 	defer stop()
 	idle := c.idleTo(to, addr)
 	conn, err := idle.Get(func() (*wire.ClientConn, error) { return c.network.Dial(ctx, addr) })
 	if err != nil {
-		return nil, fmt.Errorf("broker %d cannot be reached: %w", to, err)
+		return nil, fmt.Errorf("broker %d %w: %w", to, ErrUnreachable, err)
 	}
 	resp, err := conn.Request(ctx, req)
 	if err != nil {

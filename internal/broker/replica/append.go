@@ -186,7 +186,7 @@ func (m *Manager) afterAppend(tp cluster.TopicPartition, hwMoved bool) {
 
 func (m *Manager) appendOne(req *AppendRequest, part *AppendPartition) (AppendResult, appended) {
 	m.counters.produceRequests.Add(1)
-	if e := internaltopic.Check(part.TP.Topic, internaltopic.Records{Trusted: req.InternalTopicsAllowed}); e.Failed() {
+	if e := internaltopic.Check(part.TP.Topic, internaltopic.Records{Trusted: req.InternalTopicsAllowed}, m.ownsSchemas); e.Failed() {
 		return appendFailed(e.Code, e.Message), appended{}
 	}
 	p, code := m.lookup(part.TP)

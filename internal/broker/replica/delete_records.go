@@ -81,7 +81,7 @@ func (m *Manager) saveDeletes(moved []openDelete, results []DeleteRecordsResult)
 }
 
 func (m *Manager) deleteOne(part DeleteRecordsPartition, internalTopicsAllowed bool, r *DeleteRecordsResult) (*Partition, int64, cluster.ErrorCode) {
-	if e := internaltopic.Check(part.TP.Topic, internaltopic.Records{Trusted: internalTopicsAllowed}); e.Failed() {
+	if e := internaltopic.Check(part.TP.Topic, internaltopic.Records{Trusted: internalTopicsAllowed}, m.ownsSchemas); e.Failed() {
 		return nil, 0, e.Code
 	}
 	p, code := m.lookup(part.TP)

@@ -66,10 +66,14 @@ type Options struct {
 	Undoes func() bool
 	// HasEligible reports whether all brokers know eligible replicas. It may be nil, and must not block.
 	HasEligible func() bool
+	// OwnsSchemas reports whether klamm's registry is the only writer of _schemas. It may be nil, and must not block.
+	OwnsSchemas func() bool
 }
 
 // Manager manages all partitions of this broker. It is safe for concurrent use.
 type Manager struct {
+	ownsSchemas func() bool // may be nil
+
 	cfg         *config.Broker
 	versions    Versions
 	logs        *commitlog.Manager
@@ -176,6 +180,7 @@ func New(o Options) (*Manager, error) {
 		hasEligible:        func() bool { return o.HasEligible != nil && o.HasEligible() },
 		highWatermarkMoved: m.wakeAll,
 	}
+	m.ownsSchemas = o.OwnsSchemas
 	o.Logs.OnFlush(m.afterFlush)
 	m.fetchers = newFetcherManager(m, o.Dial)
 	m.moves = newLogDirMoves(m, cmp.Or(o.Config.NumReplicaAlterLogDirsThreads, len(o.Logs.Dirs())), o.LogDirMoveRate)

@@ -211,7 +211,7 @@ func (m *Manager) altered(a *Alteration, n *configNode) (map[string]string, clus
 	switch {
 	case err == nil && isTopic:
 		config.DropPassedProtectionEnd(settings, a.Effective(n.settings), time.Now())
-		return settings, internaltopic.Check(a.Name, internaltopic.Settings{Before: n.settings, After: settings})
+		return settings, internaltopic.Check(a.Name, internaltopic.Settings{Before: n.settings, After: settings}, m.HasRegistry)
 	case err == nil:
 		return settings, cluster.APIError{}
 	case isTopic && err.Code == cluster.InvalidConfig && strings.HasPrefix(err.Message, "Invalid value "):

@@ -54,6 +54,8 @@ type Manager struct {
 	Config   *config.Dynamic
 	Store    coord.Store
 	Recovery Recovery
+	// HasRegistry reports whether the schema registry is on. It may be nil.
+	HasRegistry func() bool
 }
 
 // alterEntity passes the present settings of a user, client id, address or group to change, and writes the result

@@ -169,7 +169,7 @@ func (v *creationValidator) checkSettings(c *Creation) cluster.APIError {
 		return cluster.APIError{Code: err.Code, Message: err.Message}
 	}
 	c.Own = own
-	return internaltopic.Check(c.Name, internaltopic.Settings{After: own})
+	return internaltopic.Check(c.Name, internaltopic.Settings{After: own}, v.manager.HasRegistry)
 }
 
 func checkSizes(settings []Setting, partitions int) cluster.APIError {

@@ -128,10 +128,7 @@ func (m *Manager) protected(name string, t *Stored) cluster.APIError {
 			"Repair them first. The controller's log has the reason.", name)
 	}
 	key := m.Config.Broker().Protection(name, t.own.Value.For(t.Topic.ID), time.Now())
-	if key == "" {
-		return cluster.APIError{}
-	}
-	if e := internaltopic.Check(name, internaltopic.Deletion{}); e.Failed() {
+	if e := internaltopic.Check(name, internaltopic.Deletion{Protected: key != ""}, m.HasRegistry); e.Failed() || key == "" {
 		return e
 	}
 	return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' is protected against deletion by %s. To delete it, run \"%s\" first, or set %s=false for the topic.",

@@ -32,6 +32,8 @@ type Options struct {
 	LikeKafka4 func() bool
 	// IgnoresCase is set if two topics whose names differ only in case would share their directories.
 	IgnoresCase bool
+	// HasRegistry reports whether the schema registry is on. It may be nil.
+	HasRegistry func() bool
 }
 
 // Controller is the part of this broker's controller module that a Manager needs. Its methods are safe for concurrent

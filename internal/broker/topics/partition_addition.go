@@ -139,7 +139,7 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers *members, most int, roo
 	case p.Count-old > most:
 		return coord.Topic{}, tooManyInRequest
 	}
-	if e := internaltopic.Check(p.Topic, internaltopic.Growth{}); e.Failed() {
+	if e := internaltopic.Check(p.Topic, internaltopic.Growth{}, m.HasRegistry); e.Failed() {
 		return coord.Topic{}, e
 	}
 	if e := room.precheck(p.Count-old, ordinary); e.Failed() {

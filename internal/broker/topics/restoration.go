@@ -157,7 +157,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		c.Err = cluster.Errorf(cluster.InvalidConfig, "The topic with id %s was restored already, as '%s'.", r.topic.TopicID, r.topic.RestoredAs)
 		return nil
 	}
-	if c.Err = internaltopic.Check(c.Name, internaltopic.Restoration{Of: r.topic.Topic}); c.Err.Failed() {
+	if c.Err = internaltopic.Check(c.Name, internaltopic.Restoration{Of: r.topic.Topic}, m.HasRegistry); c.Err.Failed() {
 		return nil
 	}
 	present := v.found[c.Name]
@@ -183,7 +183,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if c.Own, c.Err = Declare(ctx, gate, m.Config.Broker(), c.Name, r.topic.Config, c.Own, edit); c.Err.Failed() {
 		return nil
 	}
-	if c.Err = internaltopic.Check(c.Name, internaltopic.Settings{Before: r.topic.Config, After: c.Own}); c.Err.Failed() {
+	if c.Err = internaltopic.Check(c.Name, internaltopic.Settings{Before: r.topic.Config, After: c.Own}, m.HasRegistry); c.Err.Failed() {
 		return nil
 	}
 	r.forMerge = c.ForMerge

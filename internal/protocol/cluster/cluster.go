@@ -212,6 +212,9 @@ const (
 	ShareStateTopic       = "__share_group_state"
 )
 
+// SchemasTopic has the records of a schema registry. It is not internal, because that need not be klamm's.
+const SchemasTopic = "_schemas"
+
 // IsInternalTopic reports whether the topic belongs to the brokers themselves.
 func IsInternalTopic(topic string) bool {
 	return topic == GroupOffsetsTopic || topic == TransactionStateTopic || topic == ShareStateTopic

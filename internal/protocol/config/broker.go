@@ -30,6 +30,7 @@ type Broker struct {
 	WebSite                  WebSite
 	WebOIDC                  OIDC
 	WebSchemaRegistry        string   `key:"web.schema.registry.url" default:"" is:"password own" doc:"Schema registry with which the console shows Avro and Protobuf records as JSON, such as https://user:password@registry:8081."`
+	SchemaRegistryListen     string   `key:"schema.registry.listen" default:"" is:"own" doc:"Address of the schema registry's REST API, such as 0.0.0.0:8081. Empty: this broker has none, and the registry is off unless another one has."`
 	WebMask                  []string `key:"web.mask" default:"" is:"own" doc:"JSON fields that the console hides, each as topic:field, such as orders:card.*. Both parts may have *. Users who sign in and may ALTER the topic see them."`
 	WebChanges               bool     `key:"web.access" default:"read" oneof:"read,full" true:"full" is:"string own" doc:"What the console permits: read permits no changes; full permits the changes that the user's ACLs allow."`
 	LogDirs                  []string // log.dirs, else log.dir; absolute or relative to the working directory
@@ -270,6 +271,7 @@ func init() {
 func (b *Broker) fill() {
 	fill(b, brokerFields, b.values)
 	b.WebListen, b.Etcd.Listen = hostport.Bracket(b.WebListen), hostport.Bracket(b.Etcd.Listen)
+	b.SchemaRegistryListen = hostport.Bracket(b.SchemaRegistryListen)
 	b.fillZooKeeper()
 	b.fillGroups()
 	if older, ok := b.values["delegation.token.master.key"].(string); ok && b.Tokens.Secret == "" {

@@ -149,18 +149,20 @@ func (c *checker) checkClashes(listeners []Endpoint) {
 			}
 		}
 	}
-	host, port, err := net.SplitHostPort(hostport.Bracket(c.text("web.listen")))
-	if c.text("web.listen") == "" {
-		return
-	}
-	n, errPort := strconv.ParseUint(port, 10, 16)
-	if err != nil || errPort != nil {
-		c.fault("web.listen", "must be host:port, or empty for none")
-		return
-	}
-	for _, l := range listeners {
-		if l.Port == int(n) && n != 0 && (l.Host == host || wildcard(l.Host) || wildcard(host)) {
-			c.fault("web.listen", "port %d is already used by listener %s", n, l.Name)
+	for _, key := range []string{"web.listen", "schema.registry.listen"} {
+		if c.text(key) == "" {
+			continue
+		}
+		host, port, err := net.SplitHostPort(hostport.Bracket(c.text(key)))
+		n, errPort := strconv.ParseUint(port, 10, 16)
+		if err != nil || errPort != nil {
+			c.fault(key, "must be host:port, or empty for none")
+			continue
+		}
+		for _, l := range listeners {
+			if l.Port == int(n) && n != 0 && (l.Host == host || wildcard(l.Host) || wildcard(host)) {
+				c.fault(key, "port %d is already used by listener %s", n, l.Name)
+			}
 		}
 	}
 }

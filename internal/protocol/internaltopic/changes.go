@@ -40,10 +40,13 @@ func (s Settings) check(_ string, t Topic) cluster.APIError {
 		strings.Join(lacks, " and "))
 }
 
-// Deletion deletes the topic while it is protected, which an internal topic is by default.
-type Deletion struct{}
+// Deletion deletes the topic. An internal topic is Protected by default.
+type Deletion struct{ Protected bool }
 
-func (Deletion) check(name string, _ Topic) cluster.APIError {
+func (d Deletion) check(name string, _ Topic) cluster.APIError {
+	if !d.Protected {
+		return cluster.APIError{}
+	}
 	return cluster.Errorf(cluster.PolicyViolation, "So it is protected against deletion. To give all of that up, run "+
 		"\"%s\" first.", shell.Command("klamm topic unprotect", name, shell.Option("--for", "10m")))
 }

@@ -35,17 +35,41 @@ func Names() []string { return slices.Sorted(maps.Keys(topics)) }
 // Of returns the zero value if a topic is not internal.
 func Of(name string) Topic { return topics[name] }
 
-// Check returns an error if the topic is internal, and the change would break its coordinator.
-func Check[C Change](topic string, c C) cluster.APIError {
-	if !cluster.IsInternalTopic(topic) { // each produce request gets here
-		return cluster.APIError{}
+// Check returns an error if the change would break the coordinator of the topic. _schemas only has one while
+// hasRegistry returns true, because people may also use it for a registry of their own. hasRegistry may be nil.
+func Check[C Change](topic string, c C, hasRegistry func() bool) cluster.APIError {
+	var t Topic
+	var e cluster.APIError
+	switch { // each produce request gets here
+	case cluster.IsInternalTopic(topic):
+		t = topics[topic]
+		e = c.check(topic, t)
+	case topic == cluster.SchemasTopic && hasRegistry != nil && hasRegistry():
+		t, e = schemas, checkSchemas(c)
 	}
-	t := topics[topic]
-	e := c.check(topic, t)
 	if e.Failed() {
 		e.Message = "Topic '" + topic + "' holds " + t.State + ". " + e.Message
 	}
 	return e
+}
+
+var schemas = Topic{State: "the schemas of klamm's registry", Required: compacted}
+
+// checkSchemas is stricter than the checks of internal topics, because there is a simple way out.
+func checkSchemas(c Change) cluster.APIError {
+	const wayOut = "remove schema.registry.listen from all brokers."
+	switch c := c.(type) {
+	case Settings:
+		return c.check(cluster.SchemasTopic, schemas)
+	case Records:
+		if c.Trusted {
+			return cluster.APIError{}
+		}
+		return cluster.Errorf(cluster.InvalidTopicException, "Only that registry writes and deletes its records. To use "+
+			"another one, "+wayOut)
+	}
+	return cluster.Errorf(cluster.PolicyViolation, "It cannot be deleted, replaced or given more partitions while that "+
+		"runs. First "+wayOut)
 }
 
 // Complete returns a topic's own settings with the required ones that they lack.

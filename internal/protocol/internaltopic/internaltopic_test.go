@@ -31,7 +31,7 @@ func TestSettings(t *testing.T) {
 		{shares, ofKafka, ofKafka + " min.insync.replicas=1", ""},
 		{shares, ofKafka, ofKafka + " retention.bytes=1", "retention.bytes=-1"},
 	} {
-		e := Check(c.topic, Settings{settings(c.before), settings(c.after)})
+		e := Check(c.topic, Settings{settings(c.before), settings(c.after)}, nil)
 		if e.Failed() != (c.lacks != "") || !strings.Contains(e.Message, c.lacks) {
 			t.Errorf("%+v: %q", c, e.Message)
 		}
@@ -39,8 +39,9 @@ func TestSettings(t *testing.T) {
 }
 
 func TestAnAppendAllocatesNothing(t *testing.T) {
+	on := func() bool { return true }
 	for _, topic := range append(Names(), "orders") {
-		if n := testing.AllocsPerRun(10, func() { Check(topic, Records{Trusted: topic != "orders"}) }); n > 0 {
+		if n := testing.AllocsPerRun(10, func() { Check(topic, Records{Trusted: topic != "orders"}, on) }); n > 0 {
 			t.Errorf("%s: %v allocations", topic, n)
 		}
 	}

@@ -20,6 +20,11 @@ const (
 	MergeReadPath     = "/merge/read"
 	MergeAppendPath   = "/merge/append"
 	MergeWithholdPath = "/merge/withhold" // also for a swap
+
+	// A broker takes the requests of the schema registry to the leader of _schemas, which asks the coordinator of a group
+	// whether another registry runs.
+	RegistryForwardPath = SchemaRegistryPath + "/forward"
+	RegistryWritersPath = SchemaRegistryPath + "/writers"
 )
 
 // Workers names the goroutines of a broker that serve a request. Requests that may wait long have their own, so that
@@ -32,4 +37,6 @@ const (
 	SearchWorkers                // for requests of clients that may read a whole topic
 	BackupWorkers                // for brokers only
 	MergeWorkers                 // for brokers only
+	// RegistryWorkers stands for the reader of each connection. So a lookup never waits behind the changes of others.
+	RegistryWorkers
 )

@@ -12,11 +12,12 @@ type UndoEntry struct {
 	At     time.Time `json:"at" col:"TIME"`
 	By     string    `json:"by,omitempty" col:"BY,drop=2"`
 	Client string    `json:"client,omitempty" col:"CLIENT,wide"`
-	// Kind is topic, settings, records, offsets, reset or acls.
-	Kind  string `json:"kind" col:"KIND,wide"`
-	What  string `json:"what" col:"CHANGE"`
-	Topic string `json:"topic,omitempty"`
-	Group string `json:"group,omitempty"`
+	// Kind is topic, settings, records, offsets, reset, acls or schemas.
+	Kind    string `json:"kind" col:"KIND,wide"`
+	What    string `json:"what" col:"CHANGE"`
+	Topic   string `json:"topic,omitempty"`
+	Group   string `json:"group,omitempty"`
+	Subject string `json:"subject,omitempty"` // of the schema registry
 	// Live is set for a live reset, whose undo works while the group has members.
 	Live bool `json:"live,omitempty"`
 	// Count is the number of hidden records, or of the offsets, ACLs or partitions that return. Returns says it in words.

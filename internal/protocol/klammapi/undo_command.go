@@ -15,3 +15,6 @@ func UndoCommand(name string) string {
 	}
 	return shell.Command("klamm undo", name)
 }
+
+// UndoApplyCommand returns the command that applies an undo entry.
+func UndoApplyCommand(id string) string { return shell.Command("klamm undo apply", id) }

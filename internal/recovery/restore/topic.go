@@ -110,7 +110,7 @@ func (s *Restorer) planRestore(ctx context.Context, q klammapi.BucketRestore) (p
 	source := point.Topics[name]
 	plan.BucketTopic = describeTopic(point, name, q.As)
 	for _, topic := range []string{name, plan.Name} {
-		if e := internaltopic.Check(topic, internaltopic.Download{}); e.Failed() {
+		if e := internaltopic.Check(topic, internaltopic.Download{}, nil); e.Failed() {
 			return plan, refuse("%s", e.Message)
 		}
 	}

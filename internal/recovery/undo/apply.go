@@ -18,8 +18,8 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
-// Apply undoes a change of offsets or ACLs. For records it puts the settings back. The client then calls Show at all
-// brokers until klammapi.UndoPending is 0, and then Finish. Each step may be repeated.
+// Apply undoes a change of offsets, ACLs or schemas. For records it puts the settings back. The client then calls Show
+// at all brokers until klammapi.UndoPending is 0, and then Finish. Each step may be repeated.
 func (s *Service) Apply(ctx context.Context, c Caller, q klammapi.UndoRequest) (r klammapi.UndoResult, err error) {
 	v, e, err := s.find(ctx, c, q.ID)
 	if err != nil {
@@ -35,6 +35,8 @@ func (s *Service) Apply(ctx context.Context, c Caller, q klammapi.UndoRequest) (
 		return r, err
 	case e.Kind == coord.UndoACLs:
 		err = s.applyACLs(ctx, e, q.DryRun, &r)
+	case e.Kind == coord.UndoSchemas:
+		err = s.applySchemas(ctx, e, q.DryRun, &r)
 	default:
 		err = s.applyOffsets(ctx, c, e, q.DryRun, &r)
 	}

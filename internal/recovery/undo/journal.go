@@ -94,7 +94,7 @@ func (j *journal) load(ctx context.Context, asked ...*subject) ([]*subject, erro
 		}
 		switch out[i] = s; {
 		case errors.Is(n.Err, coord.ErrNoNode):
-			s.TopicID, s.Group, s.Broker = asked[i].TopicID, asked[i].Group, asked[i].Broker
+			s.TopicID, s.Group, s.Broker, s.Schemas = asked[i].TopicID, asked[i].Group, asked[i].Broker, asked[i].Schemas
 		case n.Err != nil:
 			s.damage = n.Err
 		case old.data != nil && bytes.Equal(old.data, s.data):

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"klamm/internal/base/volume"
+	"klamm/internal/broker/registry"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -50,6 +51,8 @@ func (s *Service) resourceOf(e entry) (t acl.ResourceType, name string, makes, s
 		return acl.Cluster, acl.ClusterName, acl.AlterConfigs, acl.DescribeConfigs
 	case e.Kind == coord.UndoOffsets:
 		return acl.Group, e.of.Group, acl.Delete, acl.Describe
+	case e.Kind == coord.UndoSchemas:
+		return acl.Topic, registry.TopicOf(e.of.Schemas), acl.Delete, acl.Describe
 	case e.Kind == coord.UndoReset:
 		return acl.Group, e.of.Group, acl.Read, acl.Describe
 	}
@@ -171,14 +174,15 @@ func (s *Service) Unread(c Caller) (out []klammapi.UndoEntry) {
 // describe counts the records of the partitions that this broker leads, and the bytes of all its replicas.
 func (s *Service) describe(c Caller, e entry) klammapi.UndoEntry {
 	out := klammapi.UndoEntry{ID: e.ID, At: time.UnixMilli(e.AtMs), By: e.By, Client: e.Client, Kind: string(e.Kind),
-		What: e.What, Group: e.of.Group, Until: time.UnixMilli(e.UntilMs), State: string(e.State), Live: e.Live}
+		What: e.What, Group: e.of.Group, Subject: e.of.Schemas, Until: time.UnixMilli(e.UntilMs), State: string(e.State),
+		Live: e.Live}
 	out.Topic, _ = s.topicOf(e)
 	out.Unread = slices.DeleteFunc(slices.Clone(e.Unread), func(g string) bool { return !c(acl.Describe, acl.Group, g) })
 	out.Lost = s.givenUp(c, e)
 	if s.isCrowded(e) {
 		out.CrowdedOn = []int32{int32(s.o.Broker)}
 	}
-	if !e.Kind.OfRecords() {
+	if !e.Kind.OfRecords() && e.Kind != coord.UndoSchemas {
 		out.Count = int64(e.Items)
 	}
 	for p := range e.of.starts[e.ID] {

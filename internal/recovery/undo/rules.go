@@ -116,6 +116,8 @@ func (d *draft) shares(last, e coord.UndoEntry) bool {
 	switch {
 	case last.State != coord.UndoOpen || last.Kind != e.Kind || last.By != e.By || e.AtMs >= last.UntilMs:
 		return false
+	case e.Kind == coord.UndoSchemas: // a permanent deletion needs a soft one, and a person means both
+		return e.Permanent && !last.Permanent && e.AtMs-last.AtMs < sharedFor.Milliseconds()
 	case e.Kind == coord.UndoACLs:
 		return e.AtMs-last.LastMs < aclsSharedFor.Milliseconds()
 	}
@@ -128,6 +130,7 @@ func merge(into *coord.UndoEntry, e coord.UndoEntry) *coord.UndoEntry {
 		return into
 	}
 	into.LastMs, into.UntilMs, into.What = e.AtMs, max(into.UntilMs, e.UntilMs), e.What
+	into.Permanent = e.Permanent
 	if e.Former != nil && into.Former != nil {
 		former := into.Former.Union(*e.Former)
 		into.Former, into.Before, into.After = &former, overlay(e.Before, into.Before), overlay(into.After, e.After)

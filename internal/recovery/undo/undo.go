@@ -1,5 +1,6 @@
 // Package undo keeps what a request destroys, so that it can be undone for the trash's time: records that a change of
-// settings or DeleteRecords removes, committed offsets, and ACLs. docs/internals/undo.md has the rules.
+// settings or DeleteRecords removes, committed offsets, ACLs and schemas. docs/internals/undo.md has the
+// rules.
 package undo
 
 import (
@@ -12,9 +13,9 @@ import (
 	"time"
 
 	"klamm/internal/base/loglevel"
-	"klamm/internal/base/shell"
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/registry"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/settings"
 	"klamm/internal/coord"
@@ -58,6 +59,8 @@ type Options struct {
 	EndSince     func(id cluster.TopicID, partition int32, ms int64) (end int64, lost bool)
 	IsController func() bool
 	Audit        func(klammapi.Change)
+	// RestoreSchemas undoes deletions in the schema registry.
+	RestoreSchemas func(ctx context.Context, subject string, deletions []byte, dryRun bool) (registry.Restored, error)
 }
 
 // Service makes, applies and ends undo entries. It is safe for concurrent use.
@@ -155,7 +158,7 @@ func RequestOf(ctx context.Context) *Request {
 }
 
 // Command returns the command that applies an entry.
-func Command(id string) string { return shell.Command("klamm undo apply", id) }
+func Command(id string) string { return klammapi.UndoApplyCommand(id) }
 
 // textMax limits the bytes of each text in an entry.
 const textMax = 300

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/registry/coordinator"
 	"klamm/internal/broker/replica"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
@@ -48,6 +49,7 @@ type Options struct {
 	Losses       *lostend.Register
 	LostEnds     *lostend.Reconciler
 	Undo         *undo.Service
+	Registry     *coordinator.Coordinator
 	Bucket       *bucket.Service    // nil without a bucket
 	Downloads    *restore.Downloads // likewise
 	Restorer     *restore.Restorer  // likewise

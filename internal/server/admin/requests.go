@@ -9,10 +9,11 @@ import (
 
 // table has all of klamm's own requests, by the workers that serve them. A part of a path in braces is an argument.
 var table = [...][]row{
-	klammapi.SharedWorkers: requests,
-	klammapi.SearchWorkers: searches,
-	klammapi.BackupWorkers: backupRequests,
-	klammapi.MergeWorkers:  mergeRequests,
+	klammapi.SharedWorkers:   requests,
+	klammapi.SearchWorkers:   searches,
+	klammapi.BackupWorkers:   backupRequests,
+	klammapi.MergeWorkers:    mergeRequests,
+	klammapi.RegistryWorkers: registryRequests,
 }
 
 // Programs depend on the paths and on the JSON of the answers, so /broker and /topics keep a different answer for each
@@ -141,6 +142,12 @@ var mergeRequests = []row{
 	{kafka, klammapi.MergeAppendPath, isBroker, mergeHandler((*merge.Service).ServeAppend), "append such batches"},
 	{kafka, klammapi.MergeWithholdPath, isBroker, mergeHandler((*merge.Service).ServeWithhold), "take a topic from groups"},
 	{kafka, klammapi.VerdictsPath, isBroker, (*Server).verdicts, "the outcomes of open transactions"},
+}
+
+var registryRequests = []row{
+	{kafka, klammapi.SchemaRegistryPath, anyClient, (*Server).schemaRegistry, "the REST API of the schema registry"},
+	{kafka, klammapi.RegistryForwardPath, isBroker, (*Server).forwardedToRegistry, "the same, at the leader of _schemas"},
+	{kafka, klammapi.RegistryWritersPath, isBroker, (*Server).registryWriters, "the instances of another registry"},
 }
 
 // handler returns a value for JSON, or a whole *klammapi.Response.

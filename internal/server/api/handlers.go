@@ -94,6 +94,8 @@ type Deps struct {
 	State *budget.State
 	// IgnoresCase is that of topics.Options.
 	IgnoresCase bool
+	// HasRegistry reports whether the schema registry is on. It may be nil.
+	HasRegistry func() bool
 	// DefaultPartitionsMax is that of topics.Options.
 	DefaultPartitionsMax int
 	// Authorizer is optional: without one, every client may do everything.
@@ -196,13 +198,13 @@ func New(d Deps) *Handlers {
 		rejections: newRejections(), d: d,
 		topics: topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller,
 			DefaultPartitionsMax: d.DefaultPartitionsMax, LikeKafka4: d.LikeKafka4, Recovery: d.TopicRecovery,
-			IgnoresCase: d.IgnoresCase}),
+			IgnoresCase: d.IgnoresCase, HasRegistry: d.HasRegistry}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
 		backupLanes: newLanes(d.Log, backupWorkers),
 		searchLanes: newLanes(d.Log, searchWorkers),
 		mergeLanes:  newLanes(d.Log, mergeWorkers),
-		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store, Recovery: d.SettingRecovery},
+		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store, Recovery: d.SettingRecovery, HasRegistry: d.HasRegistry},
 		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer), lines: newRefusalLimiter()},
 		surveys:     wait.NewTurns(surveysMax),
 		changes:     newChangePace(d.Log),

@@ -34,6 +34,8 @@ func (h *Handlers) addOwn() {
 			h.handleBroker(h.mergeLanes, r)
 		case klammapi.SearchWorkers:
 			h.handleSearch(ctx, r)
+		case klammapi.RegistryWorkers:
+			h.handleRegistry(ctx, r)
 		default:
 			onWorker(ctx, r)
 		}
@@ -49,8 +51,13 @@ const (
 
 // handleOwn serves klamm's own requests, version 0. The answer has the topics that the client may DESCRIBE.
 func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
+	h.answerOwn(ctx, r, ownBodyMax, ownBodyCost)
+}
+
+// answerOwn is handleOwn with the limit and the cost of the body.
+func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, bodyCost int) {
 	req := r.Msg.(*klammapi.Request)
-	if len(req.Body) > ownBodyMax || r.Work().Take(ownBodyCost*len(req.Body)) != nil {
+	if len(req.Body) > bodyMax || r.Work().Take(bodyCost*len(req.Body)) != nil {
 		r.Respond(&klammapi.Response{Status: 413, Body: []byte(`{"error":"the request is too large for this broker"}`)}, 0)
 		return
 	}
@@ -90,11 +97,26 @@ func (h *Handlers) handleSearch(conn context.Context, r *wire.Request) {
 
 // handleBroker serves a request between brokers. Neither the limits of clients nor ACLs apply to it.
 func (h *Handlers) handleBroker(workers *lanes, r *wire.Request) {
-	workers.submit(r, func(ctx context.Context) {
-		req := r.Msg.(*klammapi.Request)
-		status, body := h.d.Own.Answer(ctx, klammapi.Call{Path: req.Path, Body: req.Body, FromBroker: true})
-		r.Respond(&klammapi.Response{Status: int16(status), Body: body}, 0)
-	})
+	workers.submit(r, func(ctx context.Context) { h.answerOwnOfBroker(ctx, r) })
+}
+
+func (h *Handlers) answerOwnOfBroker(ctx context.Context, r *wire.Request) {
+	req := r.Msg.(*klammapi.Request)
+	status, body := h.d.Own.Answer(ctx, klammapi.Call{Path: req.Path, Body: req.Body, FromBroker: true})
+	r.Respond(&klammapi.Response{Status: int16(status), Body: body}, 0)
+}
+
+// The body for the schema registry is mostly one string, in base64.
+const registryBodyMax, registryBodyCost = 6 << 20, 8
+
+// handleRegistry serves a request of the schema registry on the connection's reader. The registry limits its own work.
+func (h *Handlers) handleRegistry(ctx context.Context, r *wire.Request) {
+	defer r.Work().Pause()()
+	if r.Msg.(*klammapi.Request).Path == klammapi.SchemaRegistryPath {
+		h.answerOwn(ctx, r, registryBodyMax, registryBodyCost)
+	} else {
+		h.answerOwnOfBroker(ctx, r)
+	}
 }
 
 // seesChange reports whether a client may see a change of the audit: with DESCRIBE on the cluster all changes, and

@@ -23,6 +23,11 @@ func undoName(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	ofSubjectOnly := func(w ops.Way) bool { return w.Subject != best.Subject && w.Name() != "" && w.From != ops.FromBackup }
+	if in.yes && slices.ContainsFunc(back.Ways, ofSubjectOnly) {
+		return nil, usageNext("Leave out --yes, or take the latest change back with: "+best.Command,
+			"both a subject and a topic or group named %q have changes to undo", back.Name)
+	}
 	ofNamesake := func(w ops.Way) bool { return w.Group != best.Group && w.Name() != "" && w.From != ops.FromBackup }
 	if in.yes && slices.ContainsFunc(back.Ways, ofNamesake) {
 		return nil, usageNext("Leave out --yes, or take the latest change back with: "+best.Command,

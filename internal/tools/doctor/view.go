@@ -197,6 +197,7 @@ var decoders = []struct {
 	check func([]byte) error
 }{
 	{coord.ClusterIDPath, failure(coord.DecodeClusterID)},
+	{coord.SchemaIDPath, failure(coord.DecodeSchemaIDs)},
 	{coord.FeaturePath, failure(coord.DecodeFeatures)},
 	{coord.ProducerIDBlockPath, func(b []byte) error { _, _, err := coord.DecodeProducerIDBlock(b); return err }},
 	{coord.ConfigChangesPath + "/", failure(coord.DecodeConfigChange)},

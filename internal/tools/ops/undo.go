@@ -102,6 +102,8 @@ func returns(e UndoEntry) string {
 		return "the rest (not finished)"
 	case e.OfOffsets():
 		return Plural(n, "offset")
+	case e.Subject != "":
+		return "the deleted schemas"
 	case !e.OfRecords():
 		return Plural(n, "ACL")
 	case e.Kind == "settings" && n == 0:

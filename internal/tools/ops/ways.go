@@ -45,8 +45,8 @@ type Way struct {
 	Command   string `json:"command"`
 }
 
-// Name returns the topic or the group, or "" for a change of ACLs or of the brokers' defaults.
-func (w Way) Name() string { return cmp.Or(w.Topic, w.Group) }
+// Name returns the topic, the group or the subject, or "" for a change of ACLs or of the brokers' defaults.
+func (w Way) Name() string { return cmp.Or(w.Topic, w.Group, w.Subject) }
 
 // BucketRestore returns the request for a way from the backup.
 func (w Way) BucketRestore() klammapi.BucketRestore {

@@ -1,0 +1,168 @@
+package web
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"klamm/internal/base/budget"
+	"klamm/internal/base/loglevel"
+	"klamm/internal/broker/registry"
+	"klamm/internal/broker/registry/coordinator"
+	"klamm/internal/protocol/klammapi"
+)
+
+// RegistryOptions configures a Registry.
+type RegistryOptions struct {
+	Log *slog.Logger
+	Do  func(context.Context, coordinator.Client, klammapi.RegistryRequest) klammapi.RegistryResponse
+	// IsUp reports whether the broker can still reach the others.
+	IsUp      func() bool
+	At        netip.Addr // of schema.registry.listen
+	Listeners []Listener
+	// CertFile and KeyFile are web.tls.cert and web.tls.key; "" for none.
+	CertFile, KeyFile string
+	Hosts             []string       // web.hosts
+	Memory            *budget.Budget // of all clients
+}
+
+// Registry is a broker's end of the schema registry's REST API. It admits clients as the Kafka listener does that the
+// console would use: with its users, tokens and certificates.
+type Registry struct {
+	o        RegistryOptions
+	listener Listener
+	tls      *tls.Config // nil without TLS
+	logins   *logins
+	handler  http.Handler
+}
+
+// NewRegistry returns a Registry, which answers once it is added to a RegistryAddress.
+func NewRegistry(o RegistryOptions) (*Registry, error) {
+	r := &Registry{o: o, listener: consoleListener(o.Listeners, o.At)}
+	r.tls, r.logins = r.listener.ServerTLS, newLogins(r.listener.Login, o.Log)
+	if o.CertFile != "" && !r.listener.NeedsCertificate {
+		c, err := openCertificate(o.CertFile, o.KeyFile, o.Log)
+		if err != nil {
+			return nil, err
+		}
+		r.tls = c.config()
+	}
+	r.handler = recovering(o.Log, http.HandlerFunc(r.serve))
+	switch {
+	case o.At.IsLoopback():
+	case r.listener.isAnonymous():
+		o.Log.Warn("the schema registry is open to the network without authentication: everybody who can connect has the "+
+			"permissions of User:ANONYMOUS. It asks for logins if a listener has SASL", "address", o.At)
+	case r.tls == nil:
+		o.Log.Warn("the schema registry gets passwords and tokens in clear text; use SASL_SSL, or set web.tls.cert",
+			"address", o.At)
+	}
+	return r, nil
+}
+
+func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
+	client, err := r.admit(req)
+	if err != nil {
+		resp := registry.ResponseOf(err)
+		if resp.Status == http.StatusUnauthorized {
+			rw.Header().Set("WWW-Authenticate", `Basic realm="klamm", charset="UTF-8"`)
+		}
+		writeRegistryResponse(rw, resp)
+		return
+	}
+	memory := r.o.Memory.Client(client.Name())
+	defer memory.GiveAllAndClose()
+	body, err := readRegistryBody(rw, req, memory)
+	if err != nil {
+		writeRegistryResponse(rw, registry.ResponseOf(err))
+		return
+	}
+	method := req.Method
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	resp := r.o.Do(req.Context(), client, klammapi.RegistryRequest{Method: method, URI: req.URL.RequestURI(), Body: body})
+	if len(resp.Body) > smallBody && !memory.Take(int64(len(resp.Body))) { // a slow reader keeps it
+		resp = registry.ResponseOf(errNoMemory)
+	}
+	writeRegistryResponse(rw, resp)
+}
+
+// admit returns the client of a request.
+func (r *Registry) admit(req *http.Request) (coordinator.Client, error) {
+	from, _ := netip.ParseAddrPort(req.RemoteAddr)
+	client := coordinator.Client{Host: from.Addr().Unmap().String(), ID: loglevel.Clip(req.UserAgent(), 100)}
+	mayBePlain := r.tls == nil || from.Addr().IsLoopback() && !r.listener.NeedsCertificate
+	if req.TLS == nil && !mayBePlain {
+		return client, registry.Errorf(http.StatusForbidden, "This schema registry needs TLS. Use https:// in its URL.")
+	}
+	if err := r.checkBrowser(req); err != nil {
+		return client, err
+	}
+	var err error
+	client.Principal, err = r.principal(req, client.Host)
+	return client, err
+}
+
+// checkBrowser keeps the pages of other sites from using the registry through a visitor's browser, directly or by DNS
+// rebinding. Applications may use any name for it.
+func (r *Registry) checkBrowser(req *http.Request) error {
+	if err := new(http.CrossOriginProtection).Check(req); err != nil {
+		return registry.Errorf(http.StatusForbidden, "Pages of other sites cannot change the schema registry.")
+	}
+	names := access{hosts: r.o.Hosts}
+	isBrowser := req.Header.Get("Origin") != "" || strings.HasPrefix(req.UserAgent(), "Mozilla/")
+	isKnown := names.isOurs(req.Host) || len(names.hosts) > 0 && names.answersTo(req.Host)
+	if isBrowser && !isKnown && r.listener.isAnonymous() {
+		return registry.Errorf(http.StatusMisdirectedRequest, "The schema registry needs no login, so it only answers browsers "+
+			"for names that it knows. Use the address of the machine, or add %s to web.hosts.", hostOf(req.Host))
+	}
+	return nil
+}
+
+const (
+	// smallBody is the size up to which the limit of connections also limits the memory.
+	smallBody = 16 << 10
+	// bodyCost is the memory of a byte in a body, with its copies while it is decoded and forwarded.
+	bodyCost = 8
+)
+
+var errNoMemory = errors.New("the memory for requests is used up")
+
+// readRegistryBody reads a body of any media type, because people who use curl often leave that out.
+func readRegistryBody(rw http.ResponseWriter, req *http.Request, memory *budget.Account) ([]byte, error) {
+	tooLarge := registry.Errorf(http.StatusRequestEntityTooLarge, "The body has more than %d bytes.", registry.BodyMax)
+	if req.ContentLength > registry.BodyMax {
+		return nil, tooLarge
+	}
+	var body []byte
+	for in, piece := http.MaxBytesReader(rw, req.Body, registry.BodyMax), int64(smallBody); ; piece *= 2 {
+		more, err := io.ReadAll(io.LimitReader(in, piece))
+		if _, is := errors.AsType[*http.MaxBytesError](err); is {
+			return nil, tooLarge
+		}
+		if err != nil {
+			return nil, registry.Errorf(http.StatusBadRequest, "Cannot read the body: %v.", err)
+		}
+		if body = append(body, more...); int64(len(more)) < piece {
+			return body, nil
+		}
+		if !memory.Take(bodyCost * 2 * piece) {
+			return nil, errNoMemory
+		}
+	}
+}
+
+func writeRegistryResponse(rw http.ResponseWriter, resp klammapi.RegistryResponse) {
+	rw.Header().Set("Content-Type", "application/vnd.schemaregistry.v1+json")
+	if resp.Undo != "" {
+		rw.Header().Set("Klamm-Undo", resp.Undo)
+	}
+	rw.WriteHeader(resp.Status)
+	_, _ = rw.Write(resp.Body) // the client has gone
+}
