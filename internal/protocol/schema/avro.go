@@ -95,7 +95,7 @@ func parseAvro(text string, references []Source, strictness Strictness) (Schema,
 			return nil, inSource(i, references, err)
 		}
 	}
-	p := avroParser{named: map[avroName]*avroType{}}
+	p := avroParser{named: map[avroName]*avroType{}, open: map[avroName]bool{}}
 	roots := make([]*avroType, len(sources))
 	for i, tree := range trees {
 		var err error
@@ -145,7 +145,7 @@ func dropAvroDefaults(tree any) {
 // compileAvro gives the Go library what it accepts of some schemas. It is stricter about defaults than Java: those of
 // bytes and enums must have a valid content, too.
 func compileAvro(roots []*avroType) (compiled []*avro.Schema, err error) {
-	for _, p := range []avroPrinter{{onlyValid: true}, {onlyValid: true, noDefaults: true}} {
+	for _, p := range []avroPrinter{{forRecords: true}, {forRecords: true, noDefaults: true}} {
 		texts := make([]string, len(roots))
 		for i, root := range roots {
 			texts[i] = p.print(root)
@@ -159,6 +159,9 @@ func compileAvro(roots []*avroType) (compiled []*avro.Schema, err error) {
 
 func compileAvroTexts(texts []string) (all []*avro.Schema, err error) {
 	defer catchPanic(&err)
+	if last := len(texts) - 1; last > 1 {
+		texts = []string{inOneRecord(texts[:last]), texts[last]}
+	}
 	var cache avro.SchemaCache
 	for _, text := range texts {
 		compiled, err := cache.Parse(text, avro.WithLaxNames(nil))
@@ -170,8 +173,21 @@ func compileAvroTexts(texts []string) (all []*avro.Schema, err error) {
 	return all, nil
 }
 
+// inOneRecord returns a record with a field for each reference. The Go library copies all that a schema refers to, so
+// it takes most of a minute for a chain of 100 single ones.
+func inOneRecord(references []string) string {
+	var fields []string
+	for i, text := range references {
+		if slices.Index(references, text) == i {
+			fields = append(fields, fmt.Sprintf(`{"name":"r%d","type":%s}`, i, text))
+		}
+	}
+	return `{"type":"record","name":"(references)","fields":[` + strings.Join(fields, ",") + "]}"
+}
+
 // CompiledAvro returns an Avro schema in the form that encodes and decodes records. It is the last of the result, after
-// its references. Invalid decimals are plain bytes there, and invalid defaults are missing.
+// one that defines the types of its references. Invalid decimals are plain bytes there, and aliases and invalid
+// defaults are missing.
 func CompiledAvro(s Schema) ([]*avro.Schema, error) {
 	a, ok := s.(*avroSchema)
 	if !ok {

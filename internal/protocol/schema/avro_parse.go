@@ -16,8 +16,9 @@ const maxAvroName = 1000
 // avroParser builds the types of a schema after those of its references.
 type avroParser struct {
 	named    map[avroName]*avroType
-	steps    int  // for the defaults
-	exceeded bool // the error is that of a limit
+	open     map[avroName]bool // the records whose fields are being parsed
+	steps    int               // for the defaults
+	exceeded bool              // the error is that of a limit
 
 	// These are for the present text.
 	strict   bool
@@ -42,6 +43,9 @@ func (p *avroParser) parse(tree any, strictness Strictness) (*avroType, error) {
 		switch name := f.use.name; {
 		case !p.resolve(f.use, f.space):
 			return nil, f.at.errorf("the type %s is not defined; define it, or add a reference to its subject", quoted(name.String()))
+		case p.strict && f.use.target.name.space != avroNameIn(f.space, name.short).space:
+			return nil, f.at.errorf("the type %s is not defined in the namespace %s; give both types a namespace",
+				quoted(name.String()), quoted(f.space))
 		case p.strict: // Java accepts it since 1.12, but other languages do not
 			return nil, f.at.errorf("the type %s is used before its definition; define it here", quoted(name.String()))
 		}
@@ -66,6 +70,9 @@ func (p *avroParser) use(name, space string, at *fieldPath) (*avroType, error) {
 	if isAvroPrimitive(name) {
 		return &avroType{kind: name}, nil
 	}
+	if p.strict && strings.HasPrefix(name, ".") {
+		return nil, at.errorf("the type %s begins with a dot; remove that", quoted(name))
+	}
 	t := &avroType{name: avroName{short: name}} // as it is written
 	if !p.resolve(t, space) {
 		p.forward = append(p.forward, avroForward{t, space, at})
@@ -73,9 +80,10 @@ func (p *avroParser) use(name, space string, at *fieldPath) (*avroType, error) {
 	return t, nil
 }
 
-// resolve finds the definition for a use. A name without a dot may also be that of a type without a namespace.
+// resolve finds the definition for a use. In Java, a name without a dot may also be that of a type without a namespace.
+// Since 1.12, that must not be a record around the use.
 func (p *avroParser) resolve(use *avroType, space string) bool {
-	if use.target = p.named[avroNameIn(space, use.name.short)]; use.target == nil {
+	if use.target = p.named[avroNameIn(space, use.name.short)]; use.target == nil && !p.open[use.name] {
 		use.target = p.named[use.name]
 	}
 	return use.target != nil
@@ -172,7 +180,9 @@ func (p *avroParser) definition(t *avroType, o map[string]any, space string, at 
 			err = at.errorf(`the fixed %s needs "size" with a number of bytes`, quoted(t.name.short))
 		}
 	default:
+		p.open[t.name] = true
 		err = p.fields(t, o, at)
+		delete(p.open, t.name)
 	}
 	switch {
 	case err != nil || earlier == nil:
@@ -196,20 +206,26 @@ func (p *avroParser) names(t *avroType, o map[string]any, space string, at *fiel
 	if t.name.space == "" && isAvroPrimitive(t.name.short) {
 		return at.errorf("the %s has the name of the primitive type %s; choose another", t.kind, t.name.short)
 	}
-	if err := p.checkFullName(t.name, at); err != nil {
+	if err := p.checkFullName("name", t.name, at); err != nil {
 		return err
 	}
 	aliases, err := avroAliases(o, at)
 	for _, alias := range aliases {
-		t.aliases = append(t.aliases, avroNameIn(t.name.space, alias))
+		name := avroNameIn(t.name.space, alias)
+		if p.strict {
+			if err := p.checkFullName("alias", name, at); err != nil {
+				return err
+			}
+		}
+		t.aliases = append(t.aliases, name)
 	}
 	return err
 }
 
-func (p *avroParser) checkFullName(name avroName, at *fieldPath) error {
+func (p *avroParser) checkFullName(what string, name avroName, at *fieldPath) error {
 	if len(name.space)+len(name.short) > maxAvroName {
 		p.exceeded = true
-		return at.errorf("the name %s has more than %d bytes", quoted(name.String()), maxAvroName)
+		return at.errorf("the %s %s has more than %d bytes", what, quoted(name.String()), maxAvroName)
 	}
 	if name.space != "" && p.strict {
 		for part := range strings.SplitSeq(name.space, ".") {
@@ -218,7 +234,7 @@ func (p *avroParser) checkFullName(name avroName, at *fieldPath) error {
 			}
 		}
 	}
-	return p.checkName("name", name.short, at)
+	return p.checkName(what, name.short, at)
 }
 
 const avroNameRule = "use letters, digits and _, and no digit at the start"

@@ -12,7 +12,7 @@ import (
 // avroPrinter writes types like Schema.toString of Apache Avro, but sorts the attributes that Avro does not define.
 type avroPrinter struct {
 	sorted     bool // also sort aliases
-	onlyValid  bool // leave out the defaults and decimals that are invalid
+	forRecords bool // leave out aliases, and the defaults and decimals that are invalid
 	noDefaults bool
 }
 
@@ -85,7 +85,7 @@ func (t *avroType) useIn(space string) string {
 func (p avroPrinter) field(b []byte, f *avroField, space string) []byte {
 	b = appendAvroText(append(b, '{'), "name", &f.name)
 	b = appendAvroText(p.typ(appendAvroKey(b, "type"), f.typ, space), "doc", f.doc)
-	if f.hasDefault && !p.noDefaults && !(p.onlyValid && f.badDefault) {
+	if f.hasDefault && !p.noDefaults && !(p.forRecords && f.badDefault) {
 		b = appendAvroJSON(appendAvroKey(b, "default"), f.value)
 	}
 	if f.order != "" {
@@ -99,7 +99,7 @@ func (p avroPrinter) props(b []byte, props map[string]any, t *avroType) []byte {
 	if len(props) == 0 {
 		return b
 	}
-	omitsDecimal := p.onlyValid && props["logicalType"] == "decimal" && !isAvroDecimal(props, t)
+	omitsDecimal := p.forRecords && props["logicalType"] == "decimal" && !isAvroDecimal(props, t)
 	for _, key := range slices.Sorted(maps.Keys(props)) {
 		if !omitsDecimal || key != "logicalType" && key != "precision" && key != "scale" {
 			b = appendAvroJSON(appendAvroKey(b, key), props[key])
@@ -123,7 +123,7 @@ func isAvroDecimal(props map[string]any, t *avroType) bool {
 }
 
 func (p avroPrinter) aliases(b []byte, aliases []string) []byte {
-	if len(aliases) == 0 {
+	if len(aliases) == 0 || p.forRecords {
 		return b
 	}
 	seen := map[string]bool{}

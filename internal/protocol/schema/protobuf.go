@@ -38,6 +38,9 @@ func CompiledProtobuf(s Schema) (protoreflect.FileDescriptor, protoregistry.Mess
 }
 
 func parseProtobuf(text string, references []Source, strictness Strictness) (Schema, error) {
+	if strictness == New && strings.TrimSpace(withoutBOM(text)) == "" {
+		return nil, errors.New("the schema is empty")
+	}
 	files, err := compileProtobuf(text, references, strictness)
 	if err != nil {
 		return nil, err
@@ -67,6 +70,9 @@ func reprint(files linker.Files, references []Source) (string, linker.Files, err
 	text, err := printProtobuf(file, false)
 	if err != nil {
 		return "", nil, err
+	}
+	if len(text) > MaxBytes {
+		return "", nil, fmt.Errorf("the formatted schema has %d bytes, and the limit is %d", len(text), MaxBytes)
 	}
 	if files, err = compileProtobuf(text, references, New); err != nil {
 		return "", nil, fmt.Errorf("after formatting: %w", err)
@@ -105,19 +111,19 @@ func compileProtobuf(text string, references []Source, strictness Strictness) (l
 			return nil, inSource(i, references, err)
 		}
 	}
-	files, err := linkProtobuf(sources, func(string) bool { return true })
+	files, err := linkProtobuf(sources, strictness, func(string) bool { return true })
 	if err != nil && len(references) > 0 {
-		if lenient, err := linkProtobuf(sources, func(name string) bool { return name == own }); err == nil {
+		if lenient, err := linkProtobuf(sources, strictness, func(name string) bool { return name == own }); err == nil {
 			return lenient, nil
 		}
 	}
 	if err != nil && strictness == Stored {
-		files, err = linkProtobuf(sources, func(string) bool { return false })
+		files, err = linkProtobuf(sources, strictness, func(string) bool { return false })
 	}
 	return files, withPosition(err, own)
 }
 
-func linkProtobuf(sources []Source, keepsOptions func(name string) bool) (linker.Files, error) {
+func linkProtobuf(sources []Source, strictness Strictness, keepsOptions func(name string) bool) (linker.Files, error) {
 	texts := map[string]string{}
 	var names []string
 	for _, s := range sources {
@@ -130,11 +136,19 @@ func linkProtobuf(sources []Source, keepsOptions func(name string) bool) (linker
 				return found, fmt.Errorf("the import %s is not among the references; add a reference with that name", quoted(name))
 			}
 		}
-		if !isDescriptor(text) {
-			return readProtobuf(name, text, keepsOptions(name))
+		if isDescriptor(text) {
+			found.Proto, err = readDescriptor(name, text)
+		} else {
+			found, err = readProtobuf(name, text, keepsOptions(name))
 		}
-		found.Proto, err = readDescriptor(name, text)
-		return found, err
+		if err != nil {
+			return found, err
+		}
+		file := found.Proto
+		if file == nil {
+			file = found.ParseResult.FileDescriptorProto()
+		}
+		return found, checkScopes(file.MessageType, len(file.GetPackage()), strictness)
 	})
 	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolver), MaxParallelism: 1}
 	return compiler.Compile(context.Background(), names...)

@@ -64,14 +64,15 @@ func (c *protobufComparison) message(r, w protoreflect.MessageDescriptor, at *fi
 			c.report(at.field(string(f.Name())), "the reader requires field %d, which the writer lacks", f.Number())
 		}
 	}
+	successors := oneofSuccessors(r, w, readers)
 	for i := range w.Fields().Len() {
 		f := w.Fields().Get(i)
 		switch at := at.field(string(f.Name())); {
 		case readers[f.Number()] != nil:
 		case isRequired(f):
 			c.report(at, "the reader lacks field %d, which the writer requires", f.Number())
-		case oneofOf(f) != nil && r.Oneofs().ByName(oneofOf(f).Name()) != nil:
-			c.report(at, "the reader's oneof %s lacks field %d of the writer", oneofOf(f).Name(), f.Number())
+		case oneofOf(f) != nil && successors[oneofOf(f).Name()] != "":
+			c.report(at, "the reader's oneof %s lacks field %d of the writer", successors[oneofOf(f).Name()], f.Number())
 		}
 	}
 	for i := range r.Oneofs().Len() {
@@ -79,9 +80,11 @@ func (c *protobufComparison) message(r, w protoreflect.MessageDescriptor, at *fi
 	}
 }
 
+type fieldsByNumber map[protoreflect.FieldNumber]protoreflect.FieldDescriptor
+
 // byNumber returns the fields of a message. The compiler's own lookup reads the whole list.
-func (c *protobufComparison) byNumber(m protoreflect.MessageDescriptor) map[protoreflect.FieldNumber]protoreflect.FieldDescriptor {
-	fields := map[protoreflect.FieldNumber]protoreflect.FieldDescriptor{}
+func (c *protobufComparison) byNumber(m protoreflect.MessageDescriptor) fieldsByNumber {
+	fields := fieldsByNumber{}
 	for i := range m.Fields().Len() {
 		fields[m.Fields().Get(i).Number()] = m.Fields().Get(i)
 	}
@@ -99,9 +102,24 @@ func oneofOf(f protoreflect.FieldDescriptor) protoreflect.OneofDescriptor {
 	return nil
 }
 
+// oneofSuccessors returns the reader's names for the writer's oneofs. A oneof is the same if it has the same name, or
+// one of the fields.
+func oneofSuccessors(r, w protoreflect.MessageDescriptor, readers fieldsByNumber) map[protoreflect.Name]protoreflect.Name {
+	successors := map[protoreflect.Name]protoreflect.Name{}
+	for i := range w.Fields().Len() {
+		written := w.Fields().Get(i)
+		if read := readers[written.Number()]; read != nil && oneofOf(read) != nil && oneofOf(written) != nil {
+			successors[oneofOf(written).Name()] = oneofOf(read).Name()
+		}
+	}
+	for i := range r.Oneofs().Len() {
+		successors[r.Oneofs().Get(i).Name()] = r.Oneofs().Get(i).Name()
+	}
+	return successors
+}
+
 // oneof reports the fields of a reader's oneof that the writer can set together. The reader would keep only one.
-func (c *protobufComparison) oneof(o protoreflect.OneofDescriptor,
-	writers map[protoreflect.FieldNumber]protoreflect.FieldDescriptor, at *fieldPath) {
+func (c *protobufComparison) oneof(o protoreflect.OneofDescriptor, writers fieldsByNumber, at *fieldPath) {
 	var first protoreflect.FieldDescriptor // preferably one that the writer has in a oneof, too
 	for i := range o.Fields().Len() {
 		if w := writers[o.Fields().Get(i).Number()]; w != nil && (first == nil || oneofOf(first) == nil && oneofOf(w) != nil) {

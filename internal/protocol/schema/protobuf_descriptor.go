@@ -99,8 +99,8 @@ func checkPartLimits(data []byte, part protoreflect.MessageDescriptor, depth int
 		case field.Name() == "source_code_info":
 		case field.Message() != nil:
 			err = checkPartLimits(content, field.Message(), depth+1, left)
-		case len(content) > MaxProtobufName && (field.Name() == "package" || field.Name() == "name" && depth > 0):
-			err = fmt.Errorf("the name %s has more than %d bytes", quoted(string(content)), MaxProtobufName)
+		case field.Name() == "package" || field.Name() == "type_name" || field.Name() == "name" && depth > 0:
+			err = checkProtobufName(string(content))
 		}
 		if err != nil {
 			return err
