@@ -56,6 +56,7 @@ echo "export INTEROP_NODE_MODULES=$npm"
 provide KAFKA_JARS_3_9_1 jars 3.9.1
 provide KAFKA_JARS_4_4_0 jars 4.4.0
 provide KAFKA_STREAMS_JARS fetch kafka-streams-4.4.0 "$(dep org.apache.kafka kafka-streams 4.4.0)"
+provide AVRO_JARS fetch avro-1.12.2 "$(dep org.apache.avro avro 1.12.2)"
 
 [ "${1:-}" != clients ] || exit 0
 
