@@ -277,17 +277,18 @@ func (k *jsonKeywords) bounds(inclusive, exclusive string, side int) (bounds []j
 	if v := k.get(inclusive, jsonDraft4, jsonNumeric); v != nil {
 		bounds = append(bounds, jsonBound{v.number(), side, false})
 	}
-	if k.draft > jsonDraft4 {
-		if v := k.get(exclusive, jsonDraft6, jsonNumeric); v != nil {
-			bounds = append(bounds, jsonBound{v.number(), side, true})
-		}
-		return bounds
+	// The boolean is that of draft 4, but zod and OpenAPI's generators write it for later drafts, too.
+	kinds := jsonBoolean | jsonNumeric
+	if k.draft == jsonDraft4 {
+		kinds = jsonBoolean
 	}
-	v := k.get(exclusive, jsonDraft4, jsonBoolean)
+	v := k.get(exclusive, jsonDraft4, kinds)
 	switch {
 	case v == nil:
+	case v.kind != jsonBoolean:
+		bounds = append(bounds, jsonBound{v.number(), side, true})
 	case bounds == nil:
-		k.flawAt(v, "in draft 4 it needs %s beside it", inclusive)
+		k.flawAt(v, "as a boolean it needs %s beside it", inclusive)
 	default:
 		bounds[0].exclusive = v.literal == "true"
 	}
