@@ -37,10 +37,10 @@ if [ ! -f "$venv/ok-5" ]; then
     ruff==0.17.8 mypy==2.5.0 >&2
   touch "$venv/ok-5"
 fi
-if [ ! -f "$venv/ok-json-1" ]; then
-  "$venv/bin/pip" install -q --disable-pip-version-check jsonschema==4.26.0 types-jsonschema==4.26.0.20261006 hypothesis==6.170.15 \
+if [ ! -f "$venv/ok-json-2" ]; then # hypothesis-jsonschema fails with Hypothesis 6.170
+  "$venv/bin/pip" install -q --disable-pip-version-check jsonschema==4.26.0 types-jsonschema==4.26.0.20261006 hypothesis==6.140.3 \
     hypothesis-jsonschema==0.23.1 pydantic==2.14.3 >&2
-  touch "$venv/ok-json-1"
+  touch "$venv/ok-json-2"
 fi
 echo "export INTEROP_PYTHON=$venv/bin/python"
 
