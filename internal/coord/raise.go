@@ -53,9 +53,9 @@ func RaisedControllerEpoch(e cluster.ControllerEpoch, known InLogs) cluster.Cont
 }
 
 // RaiseEpochs adapts a store that was restored to an earlier state. It raises the leader epochs of all partitions, also
-// in the trash, and the controller epoch above those that any broker can have seen, skips producer ids, and writes
-// RestoredPath. Then it ends the controller's term, so that the next controller reads the new epochs and announces
-// them. It is safe to call it twice. It returns the number of partitions.
+// in the trash, and the controller epoch above those that any broker can have seen, skips producer ids and schema ids,
+// and writes RestoredPath. Then it ends the controller's term, so that the next controller reads the new epochs and
+// announces them. It is safe to call it twice. It returns the number of partitions.
 //
 // known is the evidence in the caller's logs. lost are brokers whose machines will not return. A partition that has a
 // replica on one other broker only has no logs to compare. That replica leads if it is in the ISR.
@@ -81,6 +81,9 @@ func RaiseEpochs(ctx context.Context, s Store, note Restored, known InLogs, lost
 	}
 	raiseIDs := func(data []byte) []byte { return RaisedProducerIDs(data, known) }
 	if err := changeProducerIDs(ctx, s, raiseIDs); err != nil {
+		return raised, err
+	}
+	if err := markSchemaIDs(ctx, s); err != nil {
 		return raised, err
 	}
 	return raised, endTerm(ctx, s, known)

@@ -8,8 +8,8 @@ import (
 	"math"
 )
 
-// SchemaIDPath has the highest id that the schema registry has given out. The records of _schemas have it, too, but
-// they can be lost while records with that id remain in other topics. It needs VersionResets.
+// SchemaIDPath has the highest id that the schema registry may have given out. The records of _schemas have it, too,
+// but they can be lost while producers and other topics still have that id. Releases before 0.6.0 ignore it.
 const SchemaIDPath = KlammPath + "/schema_id"
 
 // SchemaIDs is the content of SchemaIDPath.
@@ -17,8 +17,16 @@ type SchemaIDs struct {
 	Version int   `json:"version"`
 	Highest int64 `json:"highest"`
 	AtMs    int64 `json:"at_ms"` // of the last write
-	// RestoredMs is the Restored.AtMs for which ids were last skipped.
-	RestoredMs int64 `json:"restored_ms,omitempty"`
+	// Restored is set if the store was restored to an earlier state since. The registry then skips ids. The restore does
+	// not, because it must write the same nodes when it is repeated.
+	Restored bool `json:"restored,omitempty"`
+}
+
+// EncodeSchemaIDs returns the data of SchemaIDPath.
+func EncodeSchemaIDs(ids SchemaIDs) []byte {
+	ids.Version = 1
+	data, _ := json.Marshal(ids) // numbers cannot fail
+	return data
 }
 
 // DecodeSchemaIDs decodes SchemaIDPath.
@@ -29,22 +37,17 @@ func DecodeSchemaIDs(data []byte) (ids SchemaIDs, err error) {
 	return ids, err
 }
 
-// schemaIDRise is the least number of ids to skip after a restore.
-const schemaIDRise = 100_000
+// The least number of ids to skip after a restore, and the most that a wrong clock can add.
+const schemaIDRise, schemaIDSecondsMax = 100_000, 100_000_000
 
-// after returns the ids after a restore of the store, which has forgotten those that were given out since its backup.
-// An id has only 31 bits, so the rise cannot be as generous as that of producer ids. It grows by one for each second
-// since the last write. So a backup that is restored twice leads to other ids each time.
-func (ids SchemaIDs) after(restored Restored) SchemaIDs {
-	if restored.AtMs == ids.RestoredMs || restored.AtMs == 0 {
-		return ids
+// skipped returns the number of ids that may have been given out since the backup of a restored store. An id has only
+// 31 bits, so it cannot be as generous as that of producer ids. It grows by one for each second since the last write.
+// So a backup that is restored twice leads to other ids each time.
+func (ids SchemaIDs) skipped(nowMs int64) int64 {
+	if !ids.Restored {
+		return 0
 	}
-	if ids.AtMs == 0 { // the backup is older than the registry
-		ids.AtMs = restored.TimestampMs
-	}
-	ids.Highest += schemaIDRise + max(restored.AtMs-ids.AtMs, 0)/1000
-	ids.RestoredMs = restored.AtMs
-	return ids
+	return schemaIDRise + min(max(nowMs-ids.AtMs, 0)/1000, schemaIDSecondsMax)
 }
 
 // ErrNoSchemaIDs means that the highest id was given out.
@@ -52,38 +55,65 @@ var ErrNoSchemaIDs = errors.New("no schema id is left")
 
 // ReserveSchemaIDs raises the highest schema id to one that is in use, and then by count. It returns the result, which
 // is new if count is positive. After an error, some ids may stay unused.
-func ReserveSchemaIDs(ctx context.Context, s Store, inUse, count int32, nowMs int64) (highest int32, _ error) {
+func ReserveSchemaIDs(ctx context.Context, s Store, inUse, count int32, nowMs int64) (highest int32, err error) {
+	var next int64
+	err = changeSchemaIDs(ctx, s, func(ids SchemaIDs, exists bool) *SchemaIDs {
+		next = max(ids.Highest+ids.skipped(nowMs), int64(inUse)) + int64(count)
+		if exists && next == ids.Highest {
+			return nil
+		}
+		return &SchemaIDs{Highest: next, AtMs: nowMs}
+	})
+	if err == nil && next > math.MaxInt32 && count > 0 {
+		err = ErrNoSchemaIDs
+	}
+	return int32(min(next, math.MaxInt32)), err
+}
+
+// markSchemaIDs adapts a store that is older than the logs. Without the node, the highest id in _schemas will count.
+func markSchemaIDs(ctx context.Context, s Store) error {
+	err := changeSchemaIDs(ctx, s, func(ids SchemaIDs, exists bool) *SchemaIDs {
+		if !exists {
+			return nil
+		}
+		ids.Restored = true
+		return &ids
+	})
+	if errors.Is(err, errDamagedSchemaIDs) { // the registry reports it, and gives out no ids
+		return nil
+	}
+	return err
+}
+
+var errDamagedSchemaIDs = errors.New(SchemaIDPath + " is damaged")
+
+// changeSchemaIDs replaces the node, unless change returns nil.
+func changeSchemaIDs(ctx context.Context, s Store, change func(ids SchemaIDs, exists bool) *SchemaIDs) error {
 	for {
 		var reads Reads
-		stored, restored := Read(&reads, SchemaIDPath, DecodeSchemaIDs), reads.Restored()
-		if err := reads.Do(ctx, s); err != nil {
-			return 0, fmt.Errorf("read %s: %w", SchemaIDPath, err)
-		}
-		switch {
+		stored := Read(&reads, SchemaIDPath, DecodeSchemaIDs)
+		switch err := reads.Do(ctx, s); {
+		case err != nil:
+			return fmt.Errorf("read %s: %w", SchemaIDPath, err)
+		case stored.Malformed:
+			return fmt.Errorf("%w: %w; repair the node", errDamagedSchemaIDs, stored.Err)
 		case stored.Exists() && stored.Err != nil:
-			return 0, fmt.Errorf("read %s: %w; repair the node", SchemaIDPath, stored.Err)
-		case restored.Exists() && restored.Err != nil:
-			return 0, fmt.Errorf("read %s: %w; repair the node", RestoredPath, restored.Err)
+			return fmt.Errorf("read %s: %w", SchemaIDPath, stored.Err)
 		}
-		next := stored.Value.after(restored.Value)
-		next.Highest = max(next.Highest, int64(inUse)) + int64(count)
-		if next.Highest > math.MaxInt32 && count > 0 {
-			return 0, ErrNoSchemaIDs
+		next := change(stored.Value, stored.Exists())
+		if next == nil {
+			return nil
 		}
-		highest = int32(min(next.Highest, math.MaxInt32))
-		if stored.Exists() && next == stored.Value {
-			return highest, nil
-		}
-		next.Version, next.AtMs = 1, nowMs
-		data, _ := json.Marshal(next) // numbers cannot fail
-		ops := []Op{Create(SchemaIDPath, data)}
+		ops := []Op{Create(SchemaIDPath, EncodeSchemaIDs(*next))}
 		if stored.Exists() {
-			ops = []Op{CheckSame(SchemaIDPath, stored.Stat), Set(SchemaIDPath, data, stored.Stat.Version)}
+			ops = []Op{CheckSame(SchemaIDPath, stored.Stat), Set(SchemaIDPath, EncodeSchemaIDs(*next), stored.Stat.Version)}
 		}
-		if _, err := s.Multi(ctx, ops...); err == nil {
-			return highest, nil
-		} else if !IsConflict(err) || ctx.Err() != nil {
-			return 0, fmt.Errorf("write %s: %w", SchemaIDPath, err)
+		_, err := s.Multi(ctx, ops...)
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, ErrBadVersion) && !errors.Is(err, ErrNodeExists) {
+			return fmt.Errorf("write %s: %w", SchemaIDPath, err)
 		}
 	}
 }

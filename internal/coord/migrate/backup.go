@@ -244,12 +244,20 @@ func (b Backup) RestorableOnto(target Tree) (Tree, error) {
 			n.Data = coord.EncodeControllerEpoch(coord.RaisedControllerEpoch(epoch, coord.InLogs{}))
 		case coord.ProducerIDBlockPath:
 			n.Data = coord.RaisedProducerIDs(n.Data, coord.InLogs{})
+		case coord.SchemaIDPath:
+			if ids, err := coord.DecodeSchemaIDs(n.Data); err == nil {
+				ids.Restored = true
+				n.Data = coord.EncodeSchemaIDs(ids)
+			}
 		}
 		t.Nodes = append(t.Nodes, n)
 	}
 	note := coord.Restored{TimestampMs: b.Taken.UnixMilli(), Broker: cluster.NoBroker, Reason: "a backup of " + b.Taken.Format(time.RFC3339) + " was restored", AtMs: nowMs}
 	t.Add(coord.Node{Path: coord.KlammPath})
 	t.Add(coord.Node{Path: coord.RestoredPath, Data: coord.EncodeRestored(note)})
+	// The schema registry may have been turned on after the backup.
+	unused := coord.SchemaIDs{AtMs: b.Taken.UnixMilli(), Restored: true}
+	t.Add(coord.Node{Path: coord.SchemaIDPath, Data: coord.EncodeSchemaIDs(unused)})
 	t.addLostStates()
 	return t, nil
 }

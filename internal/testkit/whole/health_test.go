@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/ops"
 )
@@ -69,7 +70,7 @@ func (w *world) finish() {
 			t.checkLostLeaderAcks()
 		})
 	}
-	w.together(checks...)
+	w.together(append(checks, w.checkSchemas)...)
 	w.emptyTrash()
 	loss := ""
 	for _, t := range w.allTopics() {
@@ -138,7 +139,7 @@ func (w *world) awaitEmptyDisks() {
 		for _, m := range brokers {
 			for i, d := range m.allDisks() {
 				for _, e := range must(d.files.ReadDir(".")) {
-					if e.IsDir() && !strings.HasPrefix(e.Name(), "__") {
+					if e.IsDir() && !strings.HasPrefix(e.Name(), "__") && e.Name() != cluster.SchemasTopic+"-0" {
 						return fmt.Errorf("broker %d has %s/%s", m.id, logDirs[i], e.Name())
 					}
 				}

@@ -50,6 +50,9 @@ func (t *topic) returnToSnapshot() {
 				defer t.startConsumers()
 			}
 		}
+		if w.schemas.adders.stop() {
+			defer w.startSchemaAdders()
+		}
 		setStoreBack, setDisksBack := w.snapshot()
 		late := &topic{w: w, name: fmt.Sprint("late-", t.name, t.ledger.newProducer()), ledger: &ledger{clock: w.clock}}
 		w.command("create "+late.name, func(ctx context.Context, tools *ops.Client) error {

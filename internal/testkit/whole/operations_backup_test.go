@@ -131,6 +131,7 @@ func (w *world) rebuild() {
 	point := w.awaitPoint()
 	w.sleep(aWhile(20 * time.Second))
 	w.calmly(func() {
+		defer w.schemas.mayLose()()
 		w.eachBroker((*machine).kill)
 		for _, t := range w.allTopics() {
 			t.producers.stop()

@@ -58,6 +58,7 @@ func (w *world) loseDisksSince(point time.Time, brokers ...*machine) {
 		m.replaceDisks()
 	}
 	w.lastBlackout.set(time.Now())
+	w.schemas.lossEnd.set(time.Now().Add(time.Second)) // responses may be on their way
 	for _, t := range w.allTopics() {
 		t.ledger.mayLoseSince(point)
 	}

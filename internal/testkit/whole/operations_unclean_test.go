@@ -21,6 +21,7 @@ func (w *world) electUncleanly() {
 
 // loseAllBut stops a broker during a step, and then elects it for all partitions while the others are down.
 func (w *world) loseAllBut(behind *machine, missed func()) {
+	defer w.schemas.mayLose()()
 	behind.kill()
 	goneAt := time.Now()
 	missed()

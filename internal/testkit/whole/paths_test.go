@@ -25,11 +25,13 @@ const (
 	snapshotAdopts       rarePath = "a cluster adopts its bucket after a return to a snapshot"
 	fillFallsBack        rarePath = "a fill meets a point that cannot be read"
 	fillMeetsHole        rarePath = "a fill meets a missing segment"
+	schemaIsLost         rarePath = "the id of a lost schema is looked up"
+	subjectReturns       rarePath = "a deleted subject returns"
 )
 
 var observedPaths = []rarePath{mergeAppends, mergeIsResumed, createdTopicIsMerged, retryAfterCut, offsetsAreAborted,
 	runningGroupIsReset, secondFault, leaderAckIsLost, snapshotAdopts, fillFallsBack, fillMeetsHole,
-	staleProducerSends, positionIsKept, commitAfterRemoval, assignmentIsUnused}
+	staleProducerSends, positionIsKept, commitAfterRemoval, assignmentIsUnused, schemaIsLost, subjectReturns}
 
 // loggedPaths are those that a broker reports, each with the beginning of its log message.
 var loggedPaths = []struct {

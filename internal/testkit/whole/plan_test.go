@@ -45,6 +45,7 @@ var choices = []choice{
 	{name: "undo-group", operation: (*topic).deleteGroupAndUndo},
 	{name: "undo-reset", operation: (*topic).resetGroupAndUndo},
 	{name: "live-reset", operation: (*topic).resetRunningGroup},
+	{name: "schemas", operation: (*topic).deleteSubjectAndUndo, setting: func(p *plan) { p.hasRegistry = true }},
 	{name: "reassign", operation: (*topic).reassign, needsPeers: true},
 	{name: "cancel-reassignment", operation: (*topic).reassignAndCancel, needsPeers: true},
 	{name: "elect", operation: (*topic).elect, needsPeers: true},
@@ -116,7 +117,7 @@ var choices = []choice{
 	{name: "long-outages", setting: func(p *plan) { p.longestOutage = time.Minute }},
 }
 
-// choice is an operation, a fault or a setting.
+// choice is an operation, a fault or a setting. An operation that has a setting is drawn as often as settings are.
 type choice struct {
 	name        string
 	operation   func(*topic)
@@ -150,7 +151,7 @@ type plan struct {
 	moreGroups                        []groupType
 	hasLastingProducer, hasLeaderAcks bool
 	hasBursts, hasSlowLink            bool
-	hasSecondFaults                   bool
+	hasSecondFaults, hasRegistry      bool
 }
 
 // with returns the plan that has the named choices.
@@ -165,7 +166,8 @@ func with(names ...string) plan {
 			p.operations = append(p.operations, choices[i])
 		case choices[i].fault != nil:
 			p.faults = append(p.faults, choices[i])
-		default:
+		}
+		if choices[i].setting != nil {
 			choices[i].setting(&p)
 		}
 	}

@@ -30,6 +30,7 @@ func TestSeed(t *testing.T) {
 			topic.commit()
 			actors = append(actors, func() { topic.operate(end) })
 		}
+		w.startSchemaAdders()
 		end = time.Now().Add(*timeFlag)
 		w.together(actors...)
 		w.checkBackup()

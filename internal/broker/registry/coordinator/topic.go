@@ -43,8 +43,8 @@ func (c *Coordinator) createTopic(ctx context.Context) error {
 			{Name: config.DeletionProtectionKey, Value: new("true")},
 		}})
 	if err == nil && ids.Value.Highest > 0 {
-		c.o.Log.Warn("the schema registry begins empty, because its topic is gone. Its ids are not used again. If the trash "+
-			"or the backup has the topic, turn the registry off to restore it", "topic", cluster.SchemasTopic)
+		c.o.Log.Warn("the schema registry begins empty, although ids were given out before. It skips them. If the "+
+			"trash or the backup has its topic, turn the registry off to restore it", "topic", cluster.SchemasTopic)
 	}
 	return err
 }

@@ -1,0 +1,77 @@
+package whole
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+// addNewSchemas adds some schemas, and returns the id of the last.
+func (w *world) addNewSchemas(n int) (id int) {
+	for range n {
+		text := w.schemas.newSchema()
+		w.await(stuck, "add a schema", func(ctx context.Context) (err error) {
+			id, err = w.addSchema(ctx, "orders-value", text)
+			return err
+		})
+	}
+	return id
+}
+
+func TestAnIDThatAnUncleanElectionLosesIsNotUsedAgain(t *testing.T) {
+	simulate(t, with("schemas"), func(w *world) {
+		w.addNewSchemas(2)
+		w.awaitRecovery()
+		w.loseAllBut(w.brokers()[0], func() { w.addNewSchemas(3) })
+		w.addNewSchemas(3)
+		w.checkSchemas()
+		if lost := w.timesReached(schemaIsLost); lost != 3 {
+			w.fail(schemaLost, "%d schemas are lost, instead of the 3 that the leader has missed", lost)
+		}
+	})
+}
+
+func TestAnIDAfterTheRestorePointIsNotUsedAgain(t *testing.T) {
+	simulate(t, with("schemas"), func(w *world) {
+		w.newTopic("orders").produce(5)
+		w.addNewSchemas(2)
+		w.awaitPoint()
+		w.bucket.down.Store(true)
+		for range 2 { // from the same point
+			w.addNewSchemas(3)
+			w.eachBroker((*machine).kill)
+			w.bucket.down.Store(false)
+			w.sleep(time.Minute)
+			end := w.schemas.mayLose()
+			w.eachBroker((*machine).replaceDisks)
+			w.store = newStore()
+			w.await(stuck, "restore the cluster", w.restoreMetadata)
+			w.startDownloads()
+			w.awaitRecovery()
+			end()
+		}
+		w.addNewSchemas(3)
+		w.checkSchemas()
+		if lost := w.timesReached(schemaIsLost); lost != 6 {
+			w.fail(schemaLost, "%d schemas are lost, instead of the 6 after the restore point", lost)
+		}
+	})
+}
+
+func TestASchemaOutlivesAPowerCutOfAllMachines(t *testing.T) {
+	simulate(t, with("schemas"), func(w *world) {
+		w.holdWriteBack()
+		w.addNewSchemas(3)
+		w.loseUnsynced()
+		w.checkSchemas()
+	})
+}
+
+func TestADeletedSubjectReturnsThroughKills(t *testing.T) {
+	simulate(t, with("schemas", "kill"), func(w *world) {
+		orders, end := w.newTopic("orders"), time.Now().Add(time.Minute)
+		w.startSchemaAdders()
+		w.together(func() { w.causeFaults(end) }, func() { orders.operate(end) })
+		w.finish()
+	})
+}
