@@ -256,7 +256,9 @@ func (c *avroComparison) fields(r, w *avroType, found avroFindings) bool {
 		case len(matches) == 1:
 			ok = found.needs(f.name, f.typ, w.fields[matches[0]].typ)
 		case !f.hasDefault:
-			ok = found.problem(f.name, func() string { return "the reader has no default for this field, which the writer lacks" })
+			ok = found.problem(f.name, func() string {
+				return "the reader has no default for this field, which the writer lacks"
+			})
 		}
 		if !ok {
 			return false

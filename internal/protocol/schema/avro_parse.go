@@ -42,7 +42,8 @@ func (p *avroParser) parse(tree any, strictness Strictness) (*avroType, error) {
 	for _, f := range p.forward {
 		switch name := f.use.name; {
 		case !p.resolve(f.use, f.space):
-			return nil, f.at.errorf("the type %s is not defined; define it, or add a reference to its subject", quoted(name.String()))
+			return nil, f.at.errorf("the type %s is not defined; define it, or add a reference to its subject",
+				quoted(name.String()))
 		case p.strict && f.use.target.name.space != avroNameIn(f.space, name.short).space:
 			return nil, f.at.errorf("the type %s is not defined in the namespace %s; give both types a namespace",
 				quoted(name.String()), quoted(f.space))

@@ -17,16 +17,23 @@ func avroRecord(name string, fields ...string) string {
 func avroFieldOf(name, typ string) string { return fmt.Sprintf(`{"name":%q,"type":%s}`, name, typ) }
 
 func TestAvroHasOneSpelling(t *testing.T) {
-	for text, want := range map[string]string{
-		`{"type":"string"}`: `"string"`,
-		"\uFEFF// a licence\r\n[ \"null\", /* \"long\", */ {\"type\": \"int\"} ]\r\n":                                                     `["null","int"]`,
-		`{"scale":2,"precision":9,"logicalType":"decimal","type":"bytes"}`:                                                                `{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}`,
-		`{"aliases":["a.F","b.G"],"z":{"b":1e3,"a":"<\u00fc>//"},"default":"X","symbols":["Y","X"],"doc":"d","name":"a.E","type":"enum"}`: `{"type":"enum","name":"E","namespace":"a","doc":"d","symbols":["Y","X"],"default":"X","z":{"a":"<ü>//","b":1000.0},"aliases":["F","b.G"]}`,
-		avroRecord("a.R", `{"tag":1,"aliases":["g"],"order":"IGNORE","default":null,"doc":"","type":["null",{"type":"a.R"}],"name":"f"}`): `{"type":"record","name":"R","namespace":"a","fields":[{"name":"f","type":["null","R"],"doc":"","default":null,"order":"ignore","aliases":["g"],"tag":1}]}`,
+	for _, c := range []struct{ text, want string }{
+		{`{"type":"string"}`, `"string"`},
+		{"\uFEFF// a licence\r\n[ \"null\", /* \"long\", */ {\"type\": \"int\"} ]\r\n", `["null","int"]`},
+		{`{"scale":2,"precision":9,"logicalType":"decimal","type":"bytes"}`,
+			`{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}`},
+		{`{"aliases":["a.F","b.G"],"z":{"b":1e3,"a":"<\u00fc>//"},"default":"X","symbols":["Y","X"],
+			"doc":"d","name":"a.E","type":"enum"}`,
+			`{"type":"enum","name":"E","namespace":"a","doc":"d","symbols":["Y","X"],"default":"X",` +
+				`"z":{"a":"<ü>//","b":1000.0},"aliases":["F","b.G"]}`},
+		{avroRecord("a.R", `{"tag":1,"aliases":["g"],"order":"IGNORE","default":null,"doc":"",
+			"type":["null",{"type":"a.R"}],"name":"f"}`),
+			`{"type":"record","name":"R","namespace":"a","fields":[{"name":"f","type":["null","R"],` +
+				`"doc":"","default":null,"order":"ignore","aliases":["g"],"tag":1}]}`},
 	} {
-		s := mustParse(t, Avro, text)
-		if s.Text() != want {
-			t.Errorf("%s:\ngot  %s\nwant %s", text, s.Text(), want)
+		s := mustParse(t, Avro, c.text)
+		if s.Text() != c.want {
+			t.Errorf("%s:\ngot  %s\nwant %s", c.text, s.Text(), c.want)
 		}
 		checkText(t, Avro, s)
 	}
@@ -48,7 +55,8 @@ func TestAvroReferencesStayNames(t *testing.T) {
 	if s.Text() != order {
 		t.Errorf("got %s", s.Text())
 	}
-	wantProblems(t, "a changed reference", Problems(mustParse(t, Avro, order, card(`"int"`)), s), "Order.card.number: the writer has long")
+	wantProblems(t, "a changed reference", Problems(mustParse(t, Avro, order, card(`"int"`)), s),
+		"Order.card.number: the writer has long")
 	_, err := Parse(Avro, order, []Source{card(`"Missing"`)}, New)
 	wantError(t, order, err, `reference "pay.Card": Card.number: the type "Missing" is not defined`)
 }
@@ -106,7 +114,8 @@ func TestStoredAvroMayHaveFlaws(t *testing.T) {
 
 func TestTheGoLibraryGetsWhatItAccepts(t *testing.T) {
 	s := mustParse(t, Avro, avroRecord("R",
-		avroFieldOf("a", `{"type":"bytes","logicalType":"decimal"},"aliases":["b"]`), avroFieldOf("b", `"int","default":7`)))
+		avroFieldOf("a", `{"type":"bytes","logicalType":"decimal"},"aliases":["b"]`),
+		avroFieldOf("b", `"int","default":7`)))
 	all, err := CompiledAvro(s)
 	if err != nil {
 		t.Fatal(err)
@@ -125,35 +134,45 @@ func TestAvroCompatibility(t *testing.T) {
 		reader, writer string
 		want           []string
 	}{
-		"a promotion":          {`"double"`, `"int"`, nil},
-		"bytes for a string":   {`"bytes"`, `"string"`, nil},
-		"a narrower number":    {`"int"`, `"long"`, []string{": the writer has long, which the reader's int cannot read"}},
-		"another decimal":      {`{"type":"bytes","logicalType":"decimal","precision":4}`, `{"type":"bytes","logicalType":"decimal","precision":9}`, nil},
+		"a promotion":        {`"double"`, `"int"`, nil},
+		"bytes for a string": {`"bytes"`, `"string"`, nil},
+		"a narrower number":  {`"int"`, `"long"`, []string{": the writer has long, which the reader's int cannot read"}},
+		"another decimal": {`{"type":"bytes","logicalType":"decimal","precision":4}`,
+			`{"type":"bytes","logicalType":"decimal","precision":9}`, nil},
 		"a removed field":      {r("R"), r("R", f("a", `"int"`)), nil},
 		"a field with default": {r("R", f("a", `"int","default":0`)), r("R"), nil},
 		"a nullable field":     {r("R", f("a", `["null","int"]`)), r("R"), []string{"R.a: the reader has no default"}},
 		"a renamed field":      {r("R", f("b", `"int","aliases":["a"]`)), r("R", f("a", `"int"`)), nil},
-		"two matches":          {r("R", f("b", `"int","aliases":["a"]`)), r("R", f("a", `"int"`), f("b", `"int"`)), []string{"R.b: the name and the aliases"}},
-		"another namespace":    {r("a.R"), r("b.R"), nil},
-		"another name":         {r("S"), r("R"), []string{"S: the writer has record R, which the reader's record S cannot read without"}},
-		"an alias":             {`{"type":"record","name":"b.S","aliases":["a.R"],"fields":[]}`, r("a.R"), nil},
-		"an alias elsewhere":   {`{"type":"record","name":"b.S","aliases":["R"],"fields":[]}`, r("a.R"), []string{"S: the writer has record a.R"}},
-		"a new symbol":         {enum(`["A","B"]`), enum(`["B"]`), nil},
-		"removed symbols":      {enum(`["A"]`), enum(`["C","A","B"]`), []string{"E: the reader's enum E has no default, and lacks these symbols of the writer: C, B"}},
-		"a default symbol":     {enum(`["A"],"default":"A"`), enum(`["A","B"]`), nil},
-		"another size":         {`{"type":"fixed","name":"F","size":2}`, `{"type":"fixed","name":"F","size":1}`, []string{"F: fixed F has 1 bytes in the writer and 2"}},
-		"a new union":          {`["null","long"]`, `"int"`, nil},
-		"a removed branch":     {`["int","string"]`, `["null","int"]`, []string{": the writer has null, which the reader's [int, string] cannot read"}},
+		"two matches": {r("R", f("b", `"int","aliases":["a"]`)), r("R", f("a", `"int"`), f("b", `"int"`)),
+			[]string{"R.b: the name and the aliases"}},
+		"another namespace": {r("a.R"), r("b.R"), nil},
+		"another name":      {r("S"), r("R"), []string{"S: the writer has record R, which the reader's record S cannot read without"}},
+		"an alias":          {`{"type":"record","name":"b.S","aliases":["a.R"],"fields":[]}`, r("a.R"), nil},
+		"an alias elsewhere": {`{"type":"record","name":"b.S","aliases":["R"],"fields":[]}`, r("a.R"),
+			[]string{"S: the writer has record a.R"}},
+		"a new symbol": {enum(`["A","B"]`), enum(`["B"]`), nil},
+		"removed symbols": {enum(`["A"]`), enum(`["C","A","B"]`),
+			[]string{"E: the reader's enum E has no default, and lacks these symbols of the writer: C, B"}},
+		"a default symbol": {enum(`["A"],"default":"A"`), enum(`["A","B"]`), nil},
+		"another size": {`{"type":"fixed","name":"F","size":2}`, `{"type":"fixed","name":"F","size":1}`,
+			[]string{"F: fixed F has 1 bytes in the writer and 2"}},
+		"a new union": {`["null","long"]`, `"int"`, nil},
+		"a removed branch": {`["int","string"]`, `["null","int"]`,
+			[]string{": the writer has null, which the reader's [int, string] cannot read"}},
 		"namesakes in a union": {"[" + r("a.R", f("x", `"int"`)) + "," + r("b.R") + "]", r("a.R"), nil},
 		"recursion":            {list(`"long"`), list(`"int"`), nil},
 		"a fault in recursion": {list(`"int"`), list(`"long"`), []string{"L.value: the writer has long"}},
 		"all problems": {
-			r("Order", f("id", `"int"`), f("items", `{"type":"array","items":["null",`+r("Item", f("price", `"int"`), f("sku", `"string"`))+`]}`)),
-			r("Order", f("id", `"string"`), f("items", `{"type":"array","items":["null",`+r("Item", f("price", `"double"`))+`]}`)),
-			[]string{"Order.id: the writer has string", "Order.items[].price: the writer has double", "Order.items[].sku: the reader has no default"}},
+			r("Order", f("id", `"int"`), f("items",
+				`{"type":"array","items":["null",`+r("Item", f("price", `"int"`), f("sku", `"string"`))+`]}`)),
+			r("Order", f("id", `"string"`),
+				f("items", `{"type":"array","items":["null",`+r("Item", f("price", `"double"`))+`]}`)),
+			[]string{"Order.id: the writer has string", "Order.items[].price: the writer has double",
+				"Order.items[].sku: the reader has no default"}},
 		// B seems readable while a.A is compared, but contains it.
 		"a wrong assumption": {
-			r("R", f("u", "["+r("a.A", f("b", r("B", f("a", `["null","A"]`))), f("x", `"int"`))+","+r("b.A")+"]"), f("v", `"a.B"`)),
+			r("R", f("u", "["+r("a.A", f("b", r("B", f("a", `["null","A"]`))), f("x", `"int"`))+","+r("b.A")+"]"),
+				f("v", `"a.B"`)),
 			r("R", f("u", r("a.A", f("b", r("B", f("a", `["null","A"]`))))), f("v", `"a.B"`)),
 			[]string{"R.v.a.x: the reader has no default"}},
 	} {
@@ -165,22 +184,28 @@ func TestLargeAvroHasBounds(t *testing.T) {
 	r, f := avroRecord, avroFieldOf
 	const tooMany = "too many pairs"
 	doubling := func(leaf string) string {
-		return "[" + r("R0", f("a", leaf)) + "," + repeat(2000, ",", r("R%[2]d", f("a", `"R%[1]d"`), f("b", `["null","R%[1]d"]`))) + "]"
+		return "[" + r("R0", f("a", leaf)) + "," + repeat(2000, ",",
+			r("R%[2]d", f("a", `"R%[1]d"`), f("b", `["null","R%[1]d"]`))) + "]"
 	}
 	namesakes := func(field string) string { return "[" + repeat(10_000, ",", r("n%[1]d.R", f(field, `"int"`))) + "]" }
 	chain := func(n int) string {
-		return r("R", f("all", "["+r("n0.R")+","+repeat(n, ",", r("n%[2]d.R", f("a", `"n%[1]d.R"`)))+"]"), f("z", fmt.Sprintf(`"n%d.R"`, n)))
+		return r("R", f("all", "["+r("n0.R")+","+repeat(n, ",", r("n%[2]d.R", f("a", `"n%[1]d.R"`)))+"]"),
+			f("z", fmt.Sprintf(`"n%d.R"`, n)))
 	}
 	for name, c := range map[string]struct{ reader, writer, last string }{
-		"a wide record":   {r("R", repeat(30_000, ",", f("a%[1]d", `"long"`))), r("R", repeat(30_000, ",", f("a%[1]d", `"int"`))), ""},
+		"a wide record": {r("R", repeat(30_000, ",", f("a%[1]d", `"long"`))),
+			r("R", repeat(30_000, ",", f("a%[1]d", `"int"`))), ""},
 		"many problems":   {r("R", repeat(30_000, ",", f("a%[1]d", `"int"`))), r("R"), "more problems"},
 		"a wide union":    {"[" + repeat(20_000, ",", r("R%[1]d")) + "]", "[" + repeat(20_000, ",", r("R%[1]d")) + "]", ""},
 		"doubling":        {doubling(`"long"`), doubling(`"int"`), ""},
 		"doubling faults": {doubling(`"int"`), doubling(`"long"`), "the writer has long"},
 		"namesakes":       {namesakes("a%[1]d"), namesakes("a%[1]d"), tooMany},
-		"many aliases":    {"[" + repeat(100, ",", `{"type":"fixed","name":"n%[1]d.R","size":1,"aliases":[`+strings.Repeat(`"x.A",`, 1500)+`"B"]}`) + "]", "[" + repeat(10_000, ",", r("n%[1]d.R")) + "," + r("x.A") + "]", "more problems"},
-		"a long chain":    {r("R", f("z", r("x.R", f("a", `["null","R"],"default":null`)))), chain(10_000), tooMany},
-		"pairs":           {"[" + repeat(5000, ",", r("r%[1]d.R", f("a%[1]d", `"int"`))) + "]", "[" + repeat(5000, ",", r("w%[1]d.R", f("a%[1]d", `"int"`))) + "]", tooMany},
+		"many aliases": {"[" + repeat(100, ",",
+			`{"type":"fixed","name":"n%[1]d.R","size":1,"aliases":[`+strings.Repeat(`"x.A",`, 1500)+`"B"]}`) + "]",
+			"[" + repeat(10_000, ",", r("n%[1]d.R")) + "," + r("x.A") + "]", "more problems"},
+		"a long chain": {r("R", f("z", r("x.R", f("a", `["null","R"],"default":null`)))), chain(10_000), tooMany},
+		"pairs": {"[" + repeat(5000, ",", r("r%[1]d.R", f("a%[1]d", `"int"`))) + "]",
+			"[" + repeat(5000, ",", r("w%[1]d.R", f("a%[1]d", `"int"`))) + "]", tooMany},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantBounded(t, 200, func() {
@@ -213,8 +238,10 @@ func TestHostileAvroIsRefused(t *testing.T) {
 	r, f := avroRecord, avroFieldOf
 	twins := r("A", f("x", `["A",`+r("B", f("x", `["A","B"]`))+"]"))
 	for name, c := range map[string]struct{ text, want string }{
-		"an exponential default": {r("R", f("f", twins+`,"default":`+strings.Repeat(`{"x":`, 60)+"1"+strings.Repeat("}", 60))), "too long to check"},
-		"a long namespace":       {r(strings.Repeat("n", 400_000)+".R", repeat(8000, ",", f("a%[1]d", r("R%[1]d")))), "more than 1000 bytes"},
+		"an exponential default": {r("R", f("f",
+			twins+`,"default":`+strings.Repeat(`{"x":`, 60)+"1"+strings.Repeat("}", 60))), "too long to check"},
+		"a long namespace": {r(strings.Repeat("n", 400_000)+".R", repeat(8000, ",", f("a%[1]d", r("R%[1]d")))),
+			"more than 1000 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantBounded(t, 50, func() {

@@ -111,9 +111,15 @@ func compileProtobuf(text string, references []Source, strictness Strictness) (l
 			return nil, inSource(i, references, err)
 		}
 	}
-	files, err := linkProtobuf(sources, strictness, func(string) bool { return true })
+	all := func(string) bool { return true }
+	files, err := linkProtobuf(sources, strictness, all)
+	if err != nil && metaOption().MatchString(text) && !strings.Contains(text, metaFile) {
+		sources[len(references)].Text += "\nimport \"" + metaFile + "\";"
+		files, err = linkProtobuf(sources, strictness, all)
+	}
 	if err != nil && len(references) > 0 {
-		if lenient, err := linkProtobuf(sources, strictness, func(name string) bool { return name == own }); err == nil {
+		isOwn := func(name string) bool { return name == own }
+		if lenient, err := linkProtobuf(sources, strictness, isOwn); err == nil {
 			return lenient, nil
 		}
 	}
@@ -133,7 +139,7 @@ func linkProtobuf(sources []Source, strictness Strictness, keepsOptions func(nam
 		text, ok := texts[name]
 		if !ok {
 			if text, ok = builtIn(name); !ok {
-				return found, fmt.Errorf("the import %s is not among the references; add a reference with that name", quoted(name))
+				return found, fmt.Errorf("the import %s is not among the references; add one with that name", quoted(name))
 			}
 		}
 		if isDescriptor(text) {

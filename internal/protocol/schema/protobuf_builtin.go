@@ -1,14 +1,26 @@
 package schema
 
+import "klamm/internal/base/lazy"
+
+const metaFile = "confluent/meta.proto"
+
+// metaOption matches the use of an option of metaFile. Other registries accept that without the import.
+var metaOption = lazy.Regexp(`\(\.?confluent\.\w+_meta\)`)
+
 // builtIn returns a file that Confluent's registry knows without a reference, apart from those of Protobuf itself.
 // ksqlDB and Kafka Connect import them for dates and decimals.
 func builtIn(name string) (text string, ok bool) {
 	const proto3 = `syntax = "proto3"; `
 	switch name {
-	case "confluent/meta.proto":
+	case metaFile:
 		return proto3 + confluentMeta, true
 	case "confluent/type/decimal.proto":
-		return proto3 + `package confluent.type; message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`, true
+		return proto3 + `package confluent.type;
+			message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`, true
+	case "confluent/types/decimal.proto": // its name in the clients for Python and JavaScript
+		return proto3 + `import public "confluent/type/decimal.proto";`, true
+	case "confluent/type/variant.proto":
+		return proto3 + `package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }`, true
 	}
 	text, ok = googleTypes[name]
 	return proto3 + "package google.type; " + text, ok
@@ -16,7 +28,8 @@ func builtIn(name string) (text string, ok bool) {
 
 // confluentMeta declares the options in which Confluent's serializers keep docs, tags and the parameters of types.
 const confluentMeta = `package confluent; import "google/protobuf/descriptor.proto";
-	message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+	message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
+	message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
 	extend google.protobuf.FileOptions { Meta file_meta = 1088; }
 	extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
 	extend google.protobuf.FieldOptions { Meta field_meta = 1088; }

@@ -129,8 +129,8 @@ func (c *protobufComparison) oneof(o protoreflect.OneofDescriptor, writers field
 	for i := range o.Fields().Len() {
 		f := o.Fields().Get(i)
 		if w := writers[f.Number()]; w != nil && w != first && (oneofOf(w) == nil || oneofOf(w) != oneofOf(first)) {
-			c.report(at.field(string(f.Name())), "the writer can set both this field and %s, but the reader's oneof %s keeps only one",
-				first.Name(), o.Name())
+			c.report(at.field(string(f.Name())),
+				"the writer can set both this field and %s, but the reader's oneof %s keeps only one", first.Name(), o.Name())
 		}
 	}
 }
@@ -148,7 +148,8 @@ func (c *protobufComparison) field(r, w protoreflect.FieldDescriptor, at *fieldP
 	rm, wm := r.Message(), w.Message()
 	switch {
 	case wireGroup(r.Kind()) != wireGroup(w.Kind()), rm != nil && !r.IsMap() && !w.IsMap() && !c.isSameMessage(rm, wm):
-		c.report(at, "field %d has %s in the writer, which the reader's %s cannot read", r.Number(), describeField(w), describeField(r))
+		c.report(at, "field %d has %s in the writer, which the reader's %s cannot read",
+			r.Number(), describeField(w), describeField(r))
 	case rm == nil:
 	case r.IsMap() || w.IsMap() || !isIn(rm, c.reader) || !isIn(wm, c.writer): // messages does not reach these
 		c.message(rm, wm, at)

@@ -97,5 +97,6 @@ func checkScopes(messages []*descriptorpb.DescriptorProto, scope int, strictness
 }
 
 func errTooManyTokens() error {
-	return fmt.Errorf("the schema and its references have more than %d tokens; remove the messages that it does not need", maxTokens)
+	return fmt.Errorf("the schema and its references have more than %d tokens; remove the messages that it does not need",
+		maxTokens)
 }

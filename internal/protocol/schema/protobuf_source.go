@@ -87,13 +87,15 @@ func restoreMaps(messages []*descriptorpb.DescriptorProto) {
 				continue
 			}
 			nested.Options.UninterpretedOption = slices.DeleteFunc(nested.Options.UninterpretedOption, isMark)
-			if f := nested.Field; len(f) == 2 && f[0].GetNumber() == 1 && f[1].GetNumber() == 2 && isMapKey(f[0]) && !isRepeated(f[1]) {
+			f := nested.Field
+			if len(f) == 2 && f[0].GetNumber() == 1 && f[1].GetNumber() == 2 && isMapKey(f[0]) && !isRepeated(f[1]) {
 				marked[nested.GetName()] = nested
 			}
 		}
 		for _, f := range m.Field {
 			name, camel := shortName(f.GetTypeName()), f.GetJsonName()
-			if entry := marked[name]; entry != nil && isRepeated(f) && camel != "" && name == strings.ToUpper(camel[:1])+camel[1:]+"Entry" {
+			entry := marked[name]
+			if entry != nil && isRepeated(f) && camel != "" && name == strings.ToUpper(camel[:1])+camel[1:]+"Entry" {
 				entry.Options.MapEntry = proto.Bool(true)
 			}
 		}

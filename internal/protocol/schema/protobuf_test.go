@@ -120,6 +120,18 @@ func TestClientsMayRegisterTheFilesOfProtobufItself(t *testing.T) {
 	}
 }
 
+func TestConfluentsFilesNeedNoReference(t *testing.T) {
+	checkText(t, Protobuf, mustParse(t, Protobuf, proto3+`import "confluent/meta.proto";
+		import "confluent/types/decimal.proto"; import "confluent/type/variant.proto";
+		message M { confluent.type.Decimal d = 1 [(confluent.field_meta).rules = { expr: "true" }];
+			confluent.type.Variant v = 2; }`))
+	const message = `message M { bool a = 1 [(confluent.field_meta) = { doc: "d" }]; }`
+	imported := mustParse(t, Protobuf, proto3+`import "confluent/meta.proto";`+message)
+	if got := mustParse(t, Protobuf, proto3+message).Text(); got != imported.Text() {
+		t.Errorf("without the import:\n%s", got)
+	}
+}
+
 func TestProtobufKeepsThePositionsOfMessages(t *testing.T) {
 	for text, want := range map[string]string{
 		proto3 + `message M { message Z {} map<string, M> a = 1; message B {} }`: "Z B AEntry",
@@ -157,7 +169,8 @@ func TestProtobufErrorsNameTheirPlace(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(filepath.Dir(local))
-	twice := &descriptorpb.FieldDescriptorProto{Name: new("a"), Number: new(int32(1)), Type: descriptorpb.FieldDescriptorProto_TYPE_BOOL.Enum()}
+	twice := &descriptorpb.FieldDescriptorProto{Name: new("a"), Number: new(int32(1)),
+		Type: descriptorpb.FieldDescriptorProto_TYPE_BOOL.Enum()}
 	for text, want := range map[string]string{
 		proto3 + "\r\nmessage M { int32 a = 1 }":           "line 2, column 25: syntax error",
 		proto3 + "\nmessage M { Card a = 1; }":             "line 2, column 13: field M.a: unknown type Card",
@@ -181,7 +194,8 @@ func TestProtobufErrorsNameTheirPlace(t *testing.T) {
 	}
 	_, err := Parse(Protobuf, `import "a.proto";`, []Source{{"a.proto", "\nmessage;"}}, New)
 	wantError(t, "a bad reference", err, `reference "a.proto": line 2, column 8: syntax error`)
-	_, err = Parse(Protobuf, `import "a.proto";`, []Source{{"a.proto", `import "b.proto";`}, {"b.proto", `import "a.proto";`}}, New)
+	_, err = Parse(Protobuf, `import "a.proto";`,
+		[]Source{{"a.proto", `import "b.proto";`}, {"b.proto", `import "a.proto";`}}, New)
 	wantError(t, "a cycle", err, "cycle found in imports")
 }
 
@@ -203,33 +217,45 @@ func TestProtobufCompatibility(t *testing.T) {
 		"added, removed and renamed fields": {m("int32 b = 1; N c = 3;"), m("int32 a = 1; string x = 2;"), nil},
 		"wire-compatible types": {m("int64 a = 1; E b = 2; sint64 c = 3; bytes d = 4; sfixed32 e = 5;"),
 			m("bool a = 1; uint32 b = 2; sint32 c = 3; string d = 4; fixed32 e = 5;"), nil},
-		"other types": {m("sint32 a = 1; float b = 2; N c = 3; bytes d = 4;"), m("int32 a = 1; double b = 2; M c = 3; N d = 4;"), []string{
-			"M.a: field 1 has int32 in the writer, which the reader's sint32 cannot read", "M.b: field 2 has double",
-			"M.c: field 3 has message M in the writer, which the reader's message N", "M.d: field 4 has message N"}},
-		"another package":   {"package b;" + m2("optional M m = 1;"), "package a;" + m2("optional M m = 1;"), []string{`: the package is "a" in the writer and "b"`}},
+		"other types": {m("sint32 a = 1; float b = 2; N c = 3; bytes d = 4;"),
+			m("int32 a = 1; double b = 2; M c = 3; N d = 4;"), []string{
+				"M.a: field 1 has int32 in the writer, which the reader's sint32 cannot read", "M.b: field 2 has double",
+				"M.c: field 3 has message M in the writer, which the reader's message N", "M.d: field 4 has message N"}},
+		"another package": {"package b;" + m2("optional M m = 1;"), "package a;" + m2("optional M m = 1;"),
+			[]string{`: the package is "a" in the writer and "b"`}},
 		"a new message":     {m("message A {}"), m(""), nil},
 		"a removed message": {m(""), m("message A {}"), []string{"M.A: the reader lacks this message"}},
 		"moved messages":    {"message A {} message B {}", "message B {} message A {}", nil},
-		"a nested message":  {m("message A { bool a = 1; }"), m("message A { string a = 1; }"), []string{"M.A.a: field 1 has string"}},
+		"a nested message": {m("message A { bool a = 1; }"), m("message A { string a = 1; }"),
+			[]string{"M.A.a: field 1 has string"}},
 		"required fields": {m2("required bool a = 1; required bool c = 3; optional bool d = 4;"),
 			m2("required bool b = 2; optional bool c = 3; required bool d = 4;"), []string{
-				"M.a: the reader requires field 1, which the writer lacks", "M.c: the reader requires field 3, which the writer may leave out",
+				"M.a: the reader requires field 1, which the writer lacks",
+				"M.c: the reader requires field 3, which the writer may leave out",
 				"M.b: the reader lacks field 2, which the writer requires"}},
 		"repeated numbers": {m("repeated int32 a = 1; E b = 2;"), m("int32 a = 1; repeated E b = 2;"), []string{
 			"M.a: field 1 is a single number in the writer", "M.b: field 2 is repeated in the writer"}},
 		"repeated strings and messages": {m("repeated string a = 1; N b = 2;"), m("string a = 1; repeated N b = 2;"), nil},
-		"optional":                      {m("optional bool a = 1; bool b = 2;"), m("bool a = 1; optional bool b = 2; optional bool c = 3;"), nil},
-		"a renamed map":                 {m("map<int64, N> b = 1;"), m("map<int32, N> a = 1; map<bool, bool> c = 2;"), nil},
-		"another value of a map":        {m("map<string, bool> a = 1;"), m("map<string, N> a = 1;"), []string{"M.a.value: field 2 has message N"}},
-		"a list for a map":              {m("repeated P a = 1; message P { string k = 1; bool v = 2; }"), m("map<string, bool> a = 1;"), nil},
-		"a field joins a oneof":         {m("oneof o { bool a = 1; bool b = 2; }"), m("oneof o { bool a = 1; }"), nil},
-		"a field leaves a oneof":        {m("oneof o { bool a = 1; } bool b = 2;"), m("oneof o { bool a = 1; bool b = 2; }"), nil},
-		"a field of a oneof is removed": {m("oneof o { bool a = 1; }"), m("oneof o { bool a = 1; bool b = 2; }"), []string{"M.b: the reader's oneof o lacks field 2"}},
-		"the same with a new name":      {m("oneof p { bool a = 1; }"), m("oneof o { bool a = 1; bool b = 2; }"), []string{"M.b: the reader's oneof p lacks field 2"}},
-		"a whole oneof is removed":      {m(""), m("oneof o { bool a = 1; bool b = 2; }"), nil},
-		"one field moves to a new one":  {m("oneof o { bool a = 1; bool c = 3; }"), m("bool a = 1;"), nil},
-		"two fields move":               {m("oneof o { bool a = 1; bool b = 2; }"), m("bool a = 1; bool b = 2;"), []string{"M.b: the writer can set both this field and a"}},
-		"a move to an existing one":     {m("oneof o { bool a = 1; bool b = 2; }"), m("bool a = 1; oneof o { bool b = 2; }"), []string{"M.a: the writer can set both this field and b"}},
+		"optional": {m("optional bool a = 1; bool b = 2;"), m("bool a = 1; optional bool b = 2; optional bool c = 3;"),
+			nil},
+		"a renamed map": {m("map<int64, N> b = 1;"), m("map<int32, N> a = 1; map<bool, bool> c = 2;"), nil},
+		"another value of a map": {m("map<string, bool> a = 1;"), m("map<string, N> a = 1;"),
+			[]string{"M.a.value: field 2 has message N"}},
+		"a list for a map": {m("repeated P a = 1; message P { string k = 1; bool v = 2; }"),
+			m("map<string, bool> a = 1;"), nil},
+		"a field joins a oneof": {m("oneof o { bool a = 1; bool b = 2; }"), m("oneof o { bool a = 1; }"), nil},
+		"a field leaves a oneof": {m("oneof o { bool a = 1; } bool b = 2;"), m("oneof o { bool a = 1; bool b = 2; }"),
+			nil},
+		"a field of a oneof is removed": {m("oneof o { bool a = 1; }"), m("oneof o { bool a = 1; bool b = 2; }"),
+			[]string{"M.b: the reader's oneof o lacks field 2"}},
+		"the same with a new name": {m("oneof p { bool a = 1; }"), m("oneof o { bool a = 1; bool b = 2; }"),
+			[]string{"M.b: the reader's oneof p lacks field 2"}},
+		"a whole oneof is removed":     {m(""), m("oneof o { bool a = 1; bool b = 2; }"), nil},
+		"one field moves to a new one": {m("oneof o { bool a = 1; bool c = 3; }"), m("bool a = 1;"), nil},
+		"two fields move": {m("oneof o { bool a = 1; bool b = 2; }"), m("bool a = 1; bool b = 2;"),
+			[]string{"M.b: the writer can set both this field and a"}},
+		"a move to an existing one": {m("oneof o { bool a = 1; bool b = 2; }"),
+			m("bool a = 1; oneof o { bool b = 2; }"), []string{"M.a: the writer can set both this field and b"}},
 	} {
 		wantProblems(t, name, Problems(mustParse(t, Protobuf, c.reader), mustParse(t, Protobuf, c.writer)), c.want...)
 	}
@@ -252,19 +278,24 @@ func TestLargeProtobufHasBounds(t *testing.T) {
 		deep = &descriptorpb.DescriptorProto{Name: new("M"), NestedType: []*descriptorpb.DescriptorProto{deep}}
 	}
 	for name, c := range map[string]struct{ text, refusal string }{
-		"a wide message":    {proto3 + "message M {" + repeat(9000, "", "bool a%[1]d = %[2]d;") + "}", ""},
-		"many oneofs":       {proto3 + "message M {" + repeat(5000, "", "oneof o%[1]d { M a%[1]d = %[2]d; }") + "}", ""},
-		"many maps":         {proto3 + "message M {" + repeat(4000, "", "map<bool, M> a%[1]d = %[2]d;") + "}", ""},
-		"many groups":       {"message M {" + repeat(6000, "", "optional group G%[1]d = %[2]d {}") + "}", ""},
-		"a chain":           {proto3 + repeat(5000, "", "message M%[1]d { M%[2]d a = 1; }") + "message M5000 {}", ""},
-		"a long enum":       {proto3 + "enum E {" + repeat(12_000, "", "A%[1]d = %[1]d;") + "}", ""},
-		"many ranges":       {proto3 + "message M {" + repeat(4000, "", "reserved 1%[1]d1; bool a%[1]d = 10000%[1]d;") + "}", "more than 1000 tokens"},
-		"a long option":     {proto3 + `import "confluent/meta.proto"; option (confluent.file_meta) = {` + repeat(5000, "", `params { key: "%[1]d" }`) + "};", ""},
-		"comments":          {proto3 + repeat(40_000, "\n", "// a comment of a line") + "\nmessage M {}", ""},
-		"long types":        {proto3 + strings.Repeat("message "+long+"{", 5) + "message T {}" + repeat(9000, "", "T a%[1]d = %[2]d;") + strings.Repeat("}", 5), "the formatted schema"},
-		"long scopes":       {proto3 + strings.Repeat("message "+long+"{", 30) + "message T {}" + repeat(9000, "", "T a%[1]d = %[2]d;") + strings.Repeat("}", 30), "the full name"},
+		"a wide message": {proto3 + "message M {" + repeat(9000, "", "bool a%[1]d = %[2]d;") + "}", ""},
+		"many oneofs":    {proto3 + "message M {" + repeat(5000, "", "oneof o%[1]d { M a%[1]d = %[2]d; }") + "}", ""},
+		"many maps":      {proto3 + "message M {" + repeat(4000, "", "map<bool, M> a%[1]d = %[2]d;") + "}", ""},
+		"many groups":    {"message M {" + repeat(6000, "", "optional group G%[1]d = %[2]d {}") + "}", ""},
+		"a chain":        {proto3 + repeat(5000, "", "message M%[1]d { M%[2]d a = 1; }") + "message M5000 {}", ""},
+		"a long enum":    {proto3 + "enum E {" + repeat(12_000, "", "A%[1]d = %[1]d;") + "}", ""},
+		"many ranges": {proto3 + "message M {" + repeat(4000, "", "reserved 1%[1]d1; bool a%[1]d = 10000%[1]d;") + "}",
+			"more than 1000 tokens"},
+		"a long option": {proto3 + `import "confluent/meta.proto"; option (confluent.file_meta) = {` + repeat(5000, "",
+			`params { key: "%[1]d" }`) + "};", ""},
+		"comments": {proto3 + repeat(40_000, "\n", "// a comment of a line") + "\nmessage M {}", ""},
+		"long types": {proto3 + strings.Repeat("message "+long+"{", 5) + "message T {}" + repeat(9000, "",
+			"T a%[1]d = %[2]d;") + strings.Repeat("}", 5), "the formatted schema"},
+		"long scopes": {proto3 + strings.Repeat("message "+long+"{", 30) + "message T {}" + repeat(9000, "",
+			"T a%[1]d = %[2]d;") + strings.Repeat("}", 30), "the full name"},
 		"a deep descriptor": {inBase64(t, &descriptorpb.FileDescriptorProto{MessageType: []*descriptorpb.DescriptorProto{deep}}), "more than 32 levels"},
-		"a wide descriptor": {base64.StdEncoding.EncodeToString([]byte(strings.Repeat("\x22\x00", 390_000))), "more than 50000 tokens"},
+		"a wide descriptor": {base64.StdEncoding.EncodeToString([]byte(strings.Repeat("\x22\x00", 390_000))),
+			"more than 50000 tokens"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantBounded(t, 300, func() {

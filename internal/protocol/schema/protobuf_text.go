@@ -6,7 +6,6 @@ import (
 
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/jhump/protoreflect/v2/protoprint"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -46,10 +45,8 @@ func keepPositions(m *descriptorpb.DescriptorProto, path []int32, info *descript
 			isWritten = true
 		} else if isWritten { // so the text had this entry as a message, see putWrittenFirst
 			nested.Options.MapEntry = nil
-			nested.Options.UninterpretedOption = []*descriptorpb.UninterpretedOption{{
-				Name:            []*descriptorpb.UninterpretedOption_NamePart{{NamePart: proto.String("map_entry"), IsExtension: new(bool)}},
-				IdentifierValue: proto.String("true"),
-			}}
+			name := []*descriptorpb.UninterpretedOption_NamePart{{NamePart: new("map_entry"), IsExtension: new(false)}}
+			nested.Options.UninterpretedOption = []*descriptorpb.UninterpretedOption{{Name: name, IdentifierValue: new("true")}}
 		}
 		keepPositions(nested, append(slices.Clip(path), messageMessages, int32(i)), info)
 	}

@@ -27,7 +27,10 @@ func wantError(t *testing.T, input string, err error, want string) {
 // wantProblems compares the beginnings of all problems, as "path: reason".
 func wantProblems(t *testing.T, name string, problems []Problem, want ...string) {
 	t.Helper()
-	if !slices.EqualFunc(problems, want, func(p Problem, want string) bool { return strings.HasPrefix(p.Path+": "+p.Reason, want) }) {
+	if !slices.EqualFunc(problems, want, func(p Problem,
+		want string) bool {
+		return strings.HasPrefix(p.Path+": "+p.Reason, want)
+	}) {
 		t.Errorf("%s:\ngot  %q\nwant %q", name, problems, want)
 	}
 }
