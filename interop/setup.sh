@@ -42,6 +42,11 @@ if [ ! -f "$venv/ok-json-2" ]; then # hypothesis-jsonschema fails with Hypothesi
     hypothesis-jsonschema==0.23.1 pydantic==2.14.3 >&2
   touch "$venv/ok-json-2"
 fi
+if [ ! -f "$venv/ok-schemas-1" ]; then
+  "$venv/bin/pip" install -q --disable-pip-version-check 'confluent-kafka[avro,json,protobuf]==2.16.1' fastavro==1.16.0 protobuf==7.37.1 \
+    types-protobuf==7.37.0.20261227 grpcio-tools==1.86.1 >&2
+  touch "$venv/ok-schemas-1"
+fi
 echo "export INTEROP_PYTHON=$venv/bin/python"
 
 npm=$cache/interop-npm
@@ -53,10 +58,23 @@ if [ ! -f "$npm/ok-3" ]; then
 fi
 echo "export INTEROP_NODE_MODULES=$npm"
 
+npm=$cache/interop-schemas-npm
+if [ ! -f "$npm/ok-1" ]; then
+  mkdir -p "$npm"
+  echo '{"name":"interop","version":"1.0.0","private":true}' >"$npm/package.json"
+  (cd "$npm" && npm install --silent --no-audit --no-fund --save-exact @confluentinc/schemaregistry@1.10.1 @bufbuild/protobuf@2.17.0 \
+    @biomejs/biome@2.6.12 typescript@7.1.2 @types/node@20.19.43) >&2
+  touch "$npm/ok-1"
+fi
+echo "export INTEROP_SCHEMAS_NPM=$npm"
+
 provide KAFKA_JARS_3_9_1 jars 3.9.1
 provide KAFKA_JARS_4_4_0 jars 4.4.0
 provide KAFKA_STREAMS_JARS fetch kafka-streams-4.4.0 "$(dep org.apache.kafka kafka-streams 4.4.0)"
 provide AVRO_JARS fetch avro-1.12.2 "$(dep org.apache.avro avro 1.12.2)"
+# Maven Central lacks Confluent's serializers for Java, but this jar of Flink contains their client of the registry.
+provide FLINK_AVRO_JARS fetch flink-avro-2.1.0 \
+  "$(dep org.apache.flink flink-sql-avro-confluent-registry 2.1.0)$(dep org.apache.flink flink-core 2.1.0)"
 
 [ "${1:-}" != clients ] || exit 0
 

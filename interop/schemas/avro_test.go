@@ -116,7 +116,8 @@ func TestApacheAvroAgreesOnCompatibility(t *testing.T) {
 		}
 		problems := schema.Problems(reader, writer)
 		if java.Compatible != (len(problems) == 0) {
-			d.add("seed %d: Java says %v, and klamm %v\nreader %s\nwriter %s", seed, java.Compatible, problems, q.Reader, q.Writer)
+			d.add("seed %d: Java says %v, and klamm %v\nreader %s\nwriter %s", seed, java.Compatible, problems,
+				q.Reader, q.Writer)
 		}
 		verdicts[java.Compatible]++
 	}
@@ -128,7 +129,8 @@ func TestApacheAvroAgreesOnCompatibility(t *testing.T) {
 
 // isStricter reports whether klamm has refused what the specification forbids, and Java lets pass.
 func isStricter(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), "before its definition") || strings.Contains(err.Error(), `namespace "a."`))
+	return err != nil && (strings.Contains(err.Error(), "before its definition") || strings.Contains(err.Error(),
+		`namespace "a."`))
 }
 
 func TestApacheAvroAgreesOnValidSchemas(t *testing.T) {

@@ -42,7 +42,8 @@ func (g *generator) schema(seed uint64) any {
 }
 
 func (g *generator) typ(seed uint64, space string, depth int) any {
-	kinds := []string{"primitive", "primitive", "logical", "use", "use", "enum", "fixed", "union", "union", "record", "record", "array", "map"}
+	kinds := []string{"primitive", "primitive", "logical", "use", "use", "enum", "fixed", "union", "union", "record",
+		"record", "array", "map"}
 	if depth > 3 {
 		kinds = kinds[:7]
 	}
@@ -206,8 +207,10 @@ func defaultOf(t any) (value any, ok bool) {
 // damage changes one attribute or item of a schema, which often makes it invalid.
 func damage(r *rand.Rand, schema any) any {
 	junk := func() any {
-		return pick[any](r, nil, true, 0, -1, 1.5, 1<<31, "", "int", "A", "x.A", "P", "1a", "a-b", "a.b", "a..b", ".A", "é", "record",
-			"array", "error", "union", "NaN", "1.5", "IGNORE", []any{}, []any{"int", "int"}, []any{"P", 1}, []any{[]any{}}, object{},
+		return pick[any](r, nil, true, 0, -1, 1.5, 1<<31, "", "int", "A", "x.A", "P", "1a", "a-b", "a.b", "a..b", ".A",
+			"é", "record",
+			"array", "error", "union", "NaN", "1.5", "IGNORE", []any{}, []any{"int", "int"}, []any{"P", 1},
+			[]any{[]any{}}, object{},
 			object{"type": "A"}, object{"type": object{"type": "int"}})
 	}
 	var changes []func()
