@@ -64,6 +64,7 @@ func TestJSONEvolutions(t *testing.T) {
 		{`{"contains":` + integer + `}`, `{"contains":` + number + `}`, ": klamm cannot decide"},
 		{`{"additionalProperties":` + integer + `}`, `{"additionalProperties":` + number + `}`, "{}: the writer allows a number"},
 		{`{"patternProperties":{"^a":` + integer + `}}`, `{"patternProperties":{"^a":` + number + `}}`, "{}: the writer allows a number"},
+		{closedJSON("", `,"patternProperties":{"^a":`+integer+`}`), closedJSON("", `,"patternProperties":{"^a":`+number+`}`), "{}: the writer allows a number"},
 		{`{"propertyNames":{"maxLength":1}}`, `{"propertyNames":{"maxLength":2}}`, ": klamm cannot decide"},
 		{tree(integer), tree(number), "v: the writer allows a number"},
 		{list("oneOf", cat, dog), list("oneOf", dog, taggedJSON("cow", ""), cat), `: the reader has no alternative for the writer's object whose "kind" is "cow"`},
