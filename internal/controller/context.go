@@ -85,6 +85,9 @@ type topicContext struct {
 	deletion *topicDeletion // nil unless queued
 	// gone is set if the node was removed by hand. The brokers then get the deletion of the topic once more.
 	gone bool
+	// announced is the number of partitions that one UpdateMetadata of this term has told all brokers. A broker that
+	// starts later gets all partitions at once.
+	announced int
 }
 
 // partitionContext is one partition.

@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"klamm/internal/protocol/cluster"
@@ -156,11 +158,32 @@ func (b *requestBatch) stopReplica(id cluster.BrokerID, entries map[*partitionCo
 	return e
 }
 
+// metadataUpdate has all partitions of each topic that a broker may not know in its present size, or has to forget.
+// Brokers show clients the partitions that they know, and clients choose the partition of a key by their number. A new
+// controller cannot know what its predecessor has still told the brokers. (Kafka sends only the changed partitions.)
 func (b *requestBatch) metadataUpdate() *MetadataUpdate {
-	u := &MetadataUpdate{LiveBrokers: b.c.ctx.liveBrokers()}
-	for p := range groupByTopic(b.updatePartitions, &u.Topics, func(ref TopicRef) UpdateMetadataTopic { return UpdateMetadataTopic{TopicRef: ref} }) {
-		t := &u.Topics[len(u.Topics)-1]
-		t.Partitions = append(t.Partitions, b.c.ctx.metadataOf(p))
+	x := b.c.ctx
+	changed := map[*topicContext][]*partitionContext{}
+	for p := range b.updatePartitions {
+		changed[p.topic] = append(changed[p.topic], p)
+	}
+	toAll := !slices.ContainsFunc(x.brokerIDs(), func(id cluster.BrokerID) bool { return !b.updateBrokers[id] })
+	u := &MetadataUpdate{LiveBrokers: x.liveBrokers()}
+	for _, t := range slices.SortedFunc(maps.Keys(changed), compareIncarnations) {
+		ps := changed[t]
+		if t.announced != len(t.partitions) || ps[0].forgotten() || len(ps) == len(t.partitions) {
+			ps = t.partitions
+		} else {
+			sortPartitions(ps)
+		}
+		if toAll {
+			t.announced = len(t.partitions)
+		}
+		topic := UpdateMetadataTopic{t.TopicRef, make([]UpdateMetadataPartition, len(ps))}
+		for i, p := range ps {
+			topic.Partitions[i] = x.metadataOf(p)
+		}
+		u.Topics = append(u.Topics, topic)
 	}
 	return u
 }
@@ -207,18 +230,20 @@ func groupByTopic[V, T any](entries map[*partitionContext]V, topics *[]T, open f
 	}
 }
 
-// sortPartitions sorts by topic, the topic's creation, and partition. A batch can have two incarnations of a name if a
-// topic was deleted and created again without the controller's knowledge.
+// sortPartitions sorts by topic and partition.
 func sortPartitions(ps []*partitionContext) {
 	slices.SortFunc(ps, func(a, b *partitionContext) int {
 		if a.topic != b.topic {
-			if c := a.TopicPartition.Compare(b.TopicPartition); a.Topic != b.Topic {
-				return c
-			}
-			return int(min(max(a.topic.czxid-b.topic.czxid, -1), 1))
+			return compareIncarnations(a.topic, b.topic)
 		}
 		return int(a.Partition) - int(b.Partition)
 	})
+}
+
+// compareIncarnations orders by name and creation. A batch can have two incarnations of a name if a topic was deleted
+// and created again without the controller's knowledge.
+func compareIncarnations(a, b *topicContext) int {
+	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.czxid, b.czxid))
 }
 
 // sendUpdateMetadata sends partitions to brokers, or without partitions the live brokers.

@@ -163,8 +163,8 @@ func (im *Image) IsFor(registration cluster.BrokerEpoch) bool {
 }
 
 // IsConfirmed reports whether the controller has announced the topic again in the current round (see Unconfirmed): at
-// least the given number of partitions, and all known ones. A new controller may announce the partitions of a topic in
-// several updates.
+// least the given number of partitions, and all known ones. A controller of Kafka or of an earlier release may announce
+// the partitions of a topic in several updates.
 func (im *Image) IsConfirmed(name string, partitions int) bool {
 	t, ok := im.Topic(name)
 	return ok && t.round == im.round && len(t.pending) == 0 && len(t.Partitions) >= partitions

@@ -263,6 +263,7 @@ func (n *Node) updateMetadata(u *controller.MetadataUpdate) {
 		if !n.caches(t.Name) {
 			delete(n.cacheIDs, t.Name)
 		}
+		n.w.checks.wholeTopic(n, t.Name)
 	}
 }
 

@@ -17,9 +17,10 @@ type checks struct {
 
 	incarnations  map[int64]*incarnation // of topics, by creation id
 	byID          map[cluster.TopicID]*incarnation
-	touchedByHand map[string]bool // names that were once removed by hand; caches may keep them
-	uncleanTopics map[string]bool // names that were once allowed unclean elections
-	handedOut     map[int64]bool  // first ids of producer id blocks
+	touchedByHand map[string]bool    // names that were once removed by hand; caches may keep them
+	uncleanTopics map[string]bool    // names that were once allowed unclean elections
+	sizes         map[topicSize]bool // see check_caches.go
+	handedOut     map[int64]bool     // first ids of producer id blocks
 	lastID        int64
 	strays        map[stray]bool // see check_disk.go
 	// acked has the acknowledged records by partition and topic id. The broker of the key is 0.
@@ -50,7 +51,7 @@ func newChecks(w *World) *checks {
 		touchedByHand: map[string]bool{}, uncleanTopics: map[string]bool{}, handedOut: map[int64]bool{}, lastID: -1, strays: map[stray]bool{}, restored: map[stray]bool{}, acked: map[stray][]cluster.LeaderEpoch{},
 		members: memberships{acked: map[stray][]cluster.LeaderEpoch{}, until: map[stray]cluster.LeaderEpoch{},
 			premature: map[election]string{}, unnoted: map[cluster.TopicPartition]bool{}},
-		writers: map[cluster.ControllerEpoch]*controller.Core{}}
+		writers: map[cluster.ControllerEpoch]*controller.Core{}, sizes: map[topicSize]bool{}}
 }
 
 func (k *checks) created(name string, t *topicNode) {

@@ -25,3 +25,23 @@ func (k *checks) cache(n *Node) {
 		}
 	}
 }
+
+// topicSize is a number of partitions that a topic of this name has had in the store.
+type topicSize struct {
+	name       string
+	partitions int
+}
+
+// wholeTopic checks that a cache has all partitions that a topic had at some time, or none. Clients choose the
+// partition of a key by their number.
+func (k *checks) wholeTopic(n *Node, name string) {
+	cached, last := 0, int32(-1)
+	for tp := range n.cache {
+		if tp.Topic == name {
+			cached, last = cached+1, max(last, tp.Partition)
+		}
+	}
+	if cached > 0 && (cached != int(last)+1 || !k.sizes[topicSize{name, cached}]) {
+		k.w.failf("broker %d caches %d partitions of %s up to number %d, and the topic never had just these", n.id, cached, name, last)
+	}
+}

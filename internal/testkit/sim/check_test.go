@@ -109,6 +109,10 @@ func TestEveryCheckerCanFail(t *testing.T) {
 			w.checks.oneController()
 		}, "0 controllers are active"},
 		{"caches have what the store has", func(w *World) { delete(w.nodes[3].cache, tp); w.Final() }, "broker 3 caches a-0 as"},
+		{"caches have whole topics", func(w *World) {
+			w.nodes[3].cache[partition("a", 7)] = controller.UpdateMetadataPartition{}
+			w.checks.wholeTopic(w.nodes[3], "a")
+		}, "partitions of a up to number 7"},
 		{"caches have nothing else", func(w *World) {
 			w.nodes[3].cache[partition("ghost", 0)] = controller.UpdateMetadataPartition{}
 			w.Final()

@@ -167,6 +167,7 @@ func (s *store) observeTopic(c write, name string, t *topicNode) {
 		}
 		t.id, t.partitions = node.ID, node.Partitions
 	}
+	s.w.checks.sizes[topicSize{name, len(node.Partitions)}] = true
 	s.fire(controller.Watched{Kind: controller.WatchTopic, Topic: name})
 	if c.deleted || t == nil {
 		for _, n := range s.w.Nodes() {
