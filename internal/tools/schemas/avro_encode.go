@@ -378,7 +378,8 @@ func avroBytesOf(n *avro.SchemaNode, v any) ([]byte, error) {
 	case n.LogicalType == "decimal":
 		unscaled, ok := scaled(v, n.Scale)
 		if !ok || len(new(big.Int).Abs(unscaled).String()) > n.Precision || n.Size > maxDecimal {
-			return nil, want(fmt.Sprintf("a number with at most %d digits before the point and %d after it", n.Precision-n.Scale, n.Scale), v)
+			return nil, want(fmt.Sprintf("a number with at most %d digits before the point and %d after it",
+				n.Precision-n.Scale, n.Scale), v)
 		}
 		return twosComplement(unscaled, n.Size), nil
 	case n.LogicalType == "big-decimal":

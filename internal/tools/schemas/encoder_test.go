@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -223,18 +224,23 @@ func TestTheWorkForADocumentIsBounded(t *testing.T) {
 	}
 }
 
+// encodersOf returns the encoders for schemas with the ids from 1 on.
+func encodersOf(t testing.TB, r *Registry, all []sr.Schema) (encoders []*Encoder) {
+	for i, s := range all {
+		e, err := r.Encoder(t.Context(), sr.SubjectSchema{ID: i + 1, Schema: s}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		encoders = append(encoders, e)
+	}
+	return encoders
+}
+
 // FuzzDocuments encodes any text. What is accepted must decode, and that JSON must be accepted and stay the same.
 func FuzzDocuments(f *testing.F) {
 	all := []sr.Schema{{Schema: orderInAvro}, {Type: sr.TypeProtobuf, Schema: orderInProtobuf}}
 	r, _ := serve(f, all...)
-	var encoders []*Encoder
-	for i, s := range all {
-		e, err := r.Encoder(f.Context(), sr.SubjectSchema{ID: i + 1, Schema: s}, "")
-		if err != nil {
-			f.Fatal(err)
-		}
-		encoders = append(encoders, e)
-	}
+	encoders := encodersOf(f, r, all)
 	f.Add(`{"total":1,"note":"x","tag":{"base64":"AA=="},"rate":"NaN","extra":{"":-1},"items":[null,{"price":-1.5e1,"at":"2026-12-17T14:30:00Z"}]}`, false)
 	f.Add(`{"total_cents":"1","items":[{"price":1e-3}],"names":{"1":""},"state":7,"card":"","at":{"seconds":1},"any":{"a":[1,"",null,true]}}`, true)
 	f.Fuzz(func(t *testing.T, document string, isProtobuf bool) {
@@ -261,4 +267,53 @@ func FuzzDocuments(f *testing.F) {
 			t.Errorf("%v became %v", printed[0], printed[1])
 		}
 	})
+}
+
+// FuzzPrintedRecords decodes any bytes. Their JSON must be accepted, and be printed in the same way again.
+func FuzzPrintedRecords(f *testing.F) {
+	logical := func(base, name string) string { return fmt.Sprintf(`{"type":%q,"logicalType":%q}`, base, name) }
+	all := []sr.Schema{
+		{Schema: `{"type":"array","items":["null","boolean","double","string",{"type":"map","values":["float","bytes"]},` +
+			logical("long", "timestamp-nanos") + `,` + logical("int", "time-millis") + `,` + `{"type":"array","items":` + logical("bytes", "big-decimal") + `}]}`},
+		{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "google/protobuf/timestamp.proto";
+			import "google/protobuf/duration.proto"; import "google/protobuf/wrappers.proto"; import "confluent/type/decimal.proto";
+			import "google/type/date.proto"; import "google/type/timeofday.proto"; import "google/type/decimal.proto";
+			enum E { A = 0; }
+			message M { google.protobuf.Timestamp a = 1; google.protobuf.Duration b = 2; google.protobuf.BytesValue c = 3;
+				confluent.type.Decimal d = 4; google.type.Date e = 5; google.type.TimeOfDay f = 6; google.type.Decimal g = 7;
+				map<bool, E> h = 8; repeated float i = 9; optional uint64 j = 10; M k = 11; }`},
+	}
+	r, _ := serve(f, all...)
+	f.Add("\x08\x04\x00\x00\x00\x00\x00\x00\xf8\x7f\x0a\x01\x0c\x02\x0e\x02\x08\x0409\x02\x00\x00", false)
+	f.Add("\x02\x08\x02\x02k\x00\x00\x00\x80\x3f\x00\x00", false)
+	f.Add("\x0a\x02\x08\x01\x12\x02\x10\x01\x1a\x03\x0a\x01\xff\x22\x05\x0a\x01\x80\x18\x02\x2a\x06\x08\x01\x10\x02\x18\x03", true)
+	f.Add("\x32\x04\x08\x01\x20\x01\x3a\x03\x0a\x011\x42\x04\x08\x01\x10\x07\x4d\x00\x00\x80\x3f\x50\x01\x5a\x00", true)
+	encoders := encodersOf(f, r, all)
+	f.Fuzz(func(t *testing.T, data string, isProtobuf bool) {
+		e := encoders[0]
+		if isProtobuf {
+			e = encoders[1]
+		}
+		printed, _, err := r.Decode(t.Context(), Field{data: slices.Concat(e.header, []byte(data))})
+		if err != nil {
+			return
+		}
+		again, err := e.Encode(printed)
+		if err != nil && strings.HasSuffix(err.Error(), "it occurs twice") { // Avro lets a map repeat a key
+			return
+		}
+		if err == nil {
+			again, _, err = r.Decode(t.Context(), Field{data: again})
+		}
+		if err != nil || !sameValues(printed, again) {
+			t.Errorf("%s came back as %s, %v", printed, again, err)
+		}
+	})
+}
+
+// sameValues compares documents without the order of their members.
+func sameValues(a, b []byte) bool {
+	x, _ := parseDocument(a)
+	y, _ := parseDocument(b)
+	return reflect.DeepEqual(x, y)
 }

@@ -54,7 +54,7 @@ func (r *Registry) decodeUnasked(ctx context.Context, f Field, reserve func(int)
 	mayBeLong := f.header == nil && len(f.data) == 8
 	expected, err := r.hasSubject(ctx, f.subject)
 	switch {
-	case r.off.Load(), mayBeLong && !expected:
+	case errors.Is(err, ErrOff), mayBeLong && !expected:
 		return f.data, "", nil
 	case err != nil:
 		return f.data, "", fmt.Errorf("cannot ask %s for subject %s: %w", r.name, f.subject, r.Reason(err))
@@ -108,8 +108,6 @@ func (r *Registry) hasSubject(ctx context.Context, subject string) (bool, error)
 		}
 		r.subjects[subject] = true
 		return true, nil
-	case errors.Is(err, ErrOff):
-		r.off.Store(true)
 	case status == http.StatusNotFound, status == http.StatusForbidden:
 		r.noteFailure(key, errNoSubject)
 		return false, nil

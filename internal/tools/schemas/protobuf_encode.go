@@ -63,7 +63,8 @@ func (p *protobufFiller) message(m protoreflect.Message, v any) error {
 			continue
 		}
 		if oneof := f.ContainingOneof(); oneof != nil && m.WhichOneof(oneof) != nil {
-			return atField(name, fmt.Errorf("%s is set, too, and the oneof %s takes one field", m.WhichOneof(oneof).Name(), oneof.Name()))
+			return atField(name, fmt.Errorf("%s is set, too, and the oneof %s takes one field",
+				m.WhichOneof(oneof).Name(), oneof.Name()))
 		}
 		if err := p.field(m, f, object[name]); err != nil {
 			return atField(name, err)
@@ -96,7 +97,8 @@ const (
 
 // takesNull reports whether null is a value of a field. For others it means that the field is not set.
 func takesNull(f protoreflect.FieldDescriptor) bool {
-	return !f.IsList() && (f.Enum() != nil && f.Enum().FullName() == nullValue || f.Message() != nil && f.Message().FullName() == anyValue)
+	return !f.IsList() && (f.Enum() != nil && f.Enum().FullName() == nullValue ||
+		f.Message() != nil && f.Message().FullName() == anyValue)
 }
 
 func (p *protobufFiller) field(m protoreflect.Message, f protoreflect.FieldDescriptor, v any) error {
@@ -298,7 +300,7 @@ func (p *protobufFiller) unfold(m protoreflect.Message, name protoreflect.FullNa
 		}
 		return true, p.setAll(m, t.Year(), int(t.Month()), t.Day())
 	case "google.type.TimeOfDay":
-		if strings.HasPrefix(text, "24:00:00") && strings.Trim(text[8:], ".0") == "" { // such as a closing time
+		if text == endOfDay || text == "24:00:00" {
 			return true, p.setAll(m, 24)
 		}
 		t, err := time.Parse(time.TimeOnly, text)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -118,6 +119,9 @@ func valueOf[T any](m protoreflect.Message, number protoreflect.FieldNumber) (v 
 
 var jsonNumber = lazy.Regexp(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$`)
 
+// endOfDay is a valid google.type.TimeOfDay, for a closing time.
+const endOfDay = "24:00:00.000000000"
+
 // wellKnown writes a message that stands for one value. It returns false for other messages, and for invalid values.
 func (w *protobufWriter) wellKnown(m protoreflect.Message) bool {
 	part := func(number protoreflect.FieldNumber) int32 { return valueOf[int32](m, number) }
@@ -154,12 +158,17 @@ func (w *protobufWriter) wellKnown(m protoreflect.Message) bool {
 		}
 		w.WriteString(text)
 	case "google.type.Date":
-		if min(part(1), part(2), part(3)) <= 0 { // such as a birthday without a year
+		text := fmt.Sprintf("%04d-%02d-%02d", part(1), part(2), part(3))
+		if _, err := time.Parse(time.DateOnly, text); err != nil || part(1) == 0 { // such as a birthday without a year
 			return false
 		}
-		fmt.Fprintf(w, `"%04d-%02d-%02d"`, part(1), part(2), part(3))
+		w.encode(text)
 	case "google.type.TimeOfDay":
-		fmt.Fprintf(w, `"%02d:%02d:%02d.%09d"`, part(1), part(2), part(3), part(4))
+		text := fmt.Sprintf("%02d:%02d:%02d.%09d", part(1), part(2), part(3), part(4))
+		if _, err := time.Parse("15:04:05.000000000", text); err != nil && text != endOfDay {
+			return false
+		}
+		w.encode(text)
 	default:
 		return false
 	}

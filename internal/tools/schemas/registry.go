@@ -52,7 +52,6 @@ type Registry struct {
 	name     string // for messages
 	builtIn  bool
 	compiled *Cache
-	off      atomic.Bool  // see ErrOff
 	entries  atomic.Int32 // of the maps below
 
 	busy        chan struct{} // a lock for the fields below; it is held during IO
@@ -64,7 +63,8 @@ type Registry struct {
 	failedSince time.Time
 }
 
-func newRegistry(name string, compiled *Cache, transport http.RoundTripper, timeout time.Duration, opts ...sr.ClientOpt) *Registry {
+func newRegistry(name string, compiled *Cache, transport http.RoundTripper, timeout time.Duration,
+	opts ...sr.ClientOpt) *Registry {
 	open := func(limit int64, timeout time.Duration) *sr.Client {
 		web := &http.Client{Transport: limitedAnswers{transport, limit}, Timeout: timeout}
 		client, _ := sr.NewClient(append(slices.Clip(opts), sr.UserAgent("klamm"), sr.HTTPClient(web))...) // it has a URL
@@ -131,7 +131,7 @@ func (r *Registry) Decode(ctx context.Context, f Field) (decoded []byte, descrip
 
 // DecodeWithin is like Decode. It calls reserve with the estimated memory before it decodes, and stops at its error.
 func (r *Registry) DecodeWithin(ctx context.Context, f Field, reserve func(bytes int) error) (decoded []byte, description string, err error) {
-	if r == nil || r.off.Load() {
+	if r == nil {
 		return f.data, "", nil
 	}
 	if _, _, ok := f.split(); !ok {
@@ -144,7 +144,7 @@ func (r *Registry) DecodeWithin(ctx context.Context, f Field, reserve func(bytes
 }
 
 // decode decodes a field that names a schema.
-func (r *Registry) decode(ctx context.Context, f Field, reserve func(bytes int) error) (decoded []byte, description string, err error) {
+func (r *Registry) decode(ctx context.Context, f Field, reserve func(int) error) (decoded []byte, description string, err error) {
 	data := f.data
 	id, rest, _ := f.split()
 	defer func() {
