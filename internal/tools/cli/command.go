@@ -92,7 +92,8 @@ func (c Command) build(env Env, g *globals) *cobra.Command {
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		args = complete(args)
-		if c.Args == "FILE" && len(args) == 0 || (c.Args == "TOPIC FILE" || c.Args == "SUBJECT FILE") && len(args) == 1 || c.Offline {
+		isSecond := c.Args == "TOPIC FILE" || c.Args == "SUBJECT FILE"
+		if c.Args == "FILE" && len(args) == 0 || isSecond && len(args) == 1 || c.Offline {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
 		if c.Complete == nil || c.Max >= 0 && len(args) >= c.Max {

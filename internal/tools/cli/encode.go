@@ -15,7 +15,8 @@ import (
 	"klamm/internal/tools/schemas"
 )
 
-var schemaOptions = []string{"registry", "subject", "schema-version", "message", "key-subject", "key-schema-version", "key-message"}
+var schemaOptions = []string{"registry", "subject", "schema-version", "message",
+	"key-subject", "key-schema-version", "key-message"}
 
 func schemaFlags(f *pflag.FlagSet) {
 	f.String("subject", "", "encode the values by this subject (default: TOPIC-value, if it exists)")
@@ -47,7 +48,8 @@ func newEncoder(in *input) (*ops.RecordEncoder, error) {
 		return nil, err
 	}
 	choice := func(prefix string) ops.SchemaChoice {
-		return ops.SchemaChoice{Subject: in.str(prefix + "subject"), Version: in.num(prefix + "schema-version"), Message: in.str(prefix + "message")}
+		return ops.SchemaChoice{Subject: in.str(prefix + "subject"), Version: in.num(prefix + "schema-version"),
+			Message: in.str(prefix + "message")}
 	}
 	ctx, cancel := context.WithTimeout(in, in.timeout)
 	defer cancel()
@@ -114,6 +116,7 @@ func (in *input) misfit(m *ops.Misfit, line int) error {
 		option := map[string]string{"key": "--key-message", "value": "--message"}[m.Part]
 		e.Next = fmt.Sprintf("%s chooses another message, such as %s. ", option, m.Schema.Others[0])
 	}
-	e.Next += "See the schema: " + in.registryCommand("klamm schema show", m.Schema.Subject, shell.Option("--version", m.Schema.Version))
+	version := shell.Option("--version", m.Schema.Version)
+	e.Next += "See the schema: " + in.registryCommand("klamm schema show", m.Schema.Subject, version)
 	return e
 }

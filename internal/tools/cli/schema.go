@@ -31,21 +31,24 @@ setting. The versions that a subject has already are not checked again.`
 
 func schemaCommands() []Command {
 	return []Command{
-		{Path: "schema list", Args: "[PATTERN]", Max: 1, Short: "List the subjects of the schema registry, with their latest versions",
+		{Path: "schema list", Args: "[PATTERN]", Max: 1,
+			Short:   "List the subjects of the schema registry, with their latest versions",
 			Example: "klamm schema list\nklamm schema list 'orders*' --versions", Complete: subjectNames, Run: listSchemas,
 			Flags: func(f *pflag.FlagSet) {
 				f.Bool("versions", false, "list all versions")
 				registryFlag(f)
 			}},
 		{Path: "schema show", Args: "SUBJECT", Min: 1, Max: 1, Short: "Print the schema of a subject", Single: true,
-			Long:    "The standard output has only the schema, which klamm schema add accepts. -o json adds its id and references.",
-			Example: "klamm schema show orders-value\nklamm schema show orders-value --version 1", Complete: subjectNames, Run: showSchema,
+			Long:     "The standard output has only the schema, which klamm schema add accepts. -o json adds its id and references.",
+			Example:  "klamm schema show orders-value\nklamm schema show orders-value --version 1",
+			Complete: subjectNames, Run: showSchema,
 			Flags: func(f *pflag.FlagSet) {
 				f.Int("version", 0, "this version (default: the latest)")
 				registryFlag(f)
 			}},
 		addSchemaCommand(),
-		{Path: "schema delete", Args: "SUBJECT", Min: 1, Max: 1, Short: "Delete a subject, or one of its versions", Long: deleteSchemaLong,
+		{Path: "schema delete", Args: "SUBJECT", Min: 1, Max: 1, Short: "Delete a subject, or one of its versions",
+			Long:    deleteSchemaLong,
 			Example: "klamm schema delete orders-value\nklamm schema delete orders-value --version 1 --permanent",
 			Changes: true, Complete: subjectNames, Run: deleteSchema,
 			Flags: func(f *pflag.FlagSet) {
@@ -53,7 +56,8 @@ func schemaCommands() []Command {
 				f.Bool("permanent", false, "also remove the schemas, which their records need")
 				registryFlag(f)
 			}},
-		{Path: "schema compatibility", Args: "[SUBJECT]", Max: 1, Short: "Show or set the compatibility level", Long: compatibilityLong,
+		{Path: "schema compatibility", Args: "[SUBJECT]", Max: 1, Short: "Show or set the compatibility level",
+			Long:    compatibilityLong,
 			Example: "klamm schema compatibility orders-value\nklamm schema compatibility orders-value --set FULL",
 			Changes: true, Complete: subjectNames, Run: schemaCompatibility,
 			Flags: func(f *pflag.FlagSet) {
@@ -117,7 +121,8 @@ func showSchema(in *input) (*result, error) {
 	if in.Terminal {
 		in.note("Version %d of %s has the id %d and the type %s.", v.Version, v.Subject, v.ID, v.Type)
 		for _, ref := range v.References {
-			in.note("It refers to %s: %s", ref.Name, shell.Command("klamm schema show", ref.Subject, shell.Option("--version", ref.Version)))
+			in.note("It refers to %s: %s", ref.Name,
+				shell.Command("klamm schema show", ref.Subject, shell.Option("--version", ref.Version)))
 		}
 		text = shell.CleanLines(text)
 	}

@@ -64,7 +64,8 @@ func addSchema(in *input) (*result, error) {
 	case err != nil:
 		return nil, err
 	case added.Existed:
-		return said(added, "%s has this schema already, as version %d with the id %d. Nothing has changed.", subject, added.Version, added.ID), nil
+		return said(added, "%s has this schema already, as version %d with the id %d. Nothing has changed.",
+			subject, added.Version, added.ID), nil
 	case in.dryRun:
 		return said(added, "%s would accept the schema as a new version. Nothing has changed.", subject), nil
 	case added.Version == 0:
@@ -78,7 +79,8 @@ func (in *input) readSchema(path string) (s sr.Schema, err error) {
 	var known bool
 	switch s.Type, known = schemaTypes[name]; {
 	case name == "":
-		return s, usageNext("Add --type avro, --type protobuf or --type json.", "the name %s does not tell the type of the schema", shell.Word(path))
+		return s, usageNext("Add --type avro, --type protobuf or --type json.",
+			"the name %s does not tell the type of the schema", shell.Word(path))
 	case !known:
 		return s, usage("--type %s: want avro, protobuf or json", shell.Word(in.str("type")))
 	case path == "-":

@@ -48,10 +48,12 @@ func (r *Registry) IsOn(ctx context.Context) (bool, error) {
 
 // TopicOfSubject returns the topic whose ACLs apply to a subject, and whether the subject names its keys or values.
 func TopicOfSubject(subject string) (topic string, ok bool) {
-	if topic, ok = strings.CutSuffix(subject, "-value"); !ok {
-		topic, ok = strings.CutSuffix(subject, "-key")
+	for _, suffix := range []string{"-key", "-value"} {
+		if topic, ok := strings.CutSuffix(subject, suffix); ok && topic != "" {
+			return topic, true
+		}
 	}
-	return topic, ok
+	return subject, false
 }
 
 // errorCode returns the code of a refusal in the registry's API, or 0.
@@ -90,7 +92,9 @@ func (r *Registry) failed(action, subject string, err error) error {
 	case timedOut(err):
 		e.Kind, e.Next = TimedOut, "Try again, or use a longer --timeout."
 	case !refused:
-		e.Next = "Check the address of the registry."
+		if !r.IsBuiltIn() {
+			e.Next = "Check the address of the registry."
+		}
 	case refusal.StatusCode == http.StatusNotFound:
 		e.Kind = NotFound
 	case refusal.StatusCode == http.StatusServiceUnavailable:
@@ -101,7 +105,8 @@ func (r *Registry) failed(action, subject string, err error) error {
 			e.Needs.Kind = "topic"
 			e.Needs.Name, _ = TopicOfSubject(subject)
 		}
-		_, grant := missingPermission(e.Needs, "USER")
+		reason, grant := missingPermission(e.Needs, "USER")
+		e.Text = fmt.Sprintf("could not %s %s: %s", action, thing, reason)
 		e.Next = "A deny ACL may be the cause. If not, an administrator can grant it: " + grant
 	case refusal.StatusCode == http.StatusForbidden, refusal.StatusCode == http.StatusUnauthorized:
 		e.Kind, e.Next = Denied, "Check the user and the password in the URL of the registry."

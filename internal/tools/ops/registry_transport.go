@@ -18,14 +18,18 @@ import (
 	"klamm/internal/tools/schemas"
 )
 
-// registryWait is how long a broker may work on a request of the registry, which can wait for a new leader.
-const registryWait = 10 * time.Second
+const (
+	// registryWait is how long a broker may work on a request of the registry, which can wait for a new leader.
+	registryWait = 10 * time.Second
+	// offKept is how long a registry that is off is not asked again. The start of any broker can turn it on.
+	offKept = 10 * time.Second
+)
 
 // registryTransport carries the REST API of klamm's own schema registry over a client's connections, with its login.
 type registryTransport struct {
 	client *Client
 	broker atomic.Pointer[kgo.Broker] // that has answered last
-	off    atomic.Bool                // only a restart of the brokers turns the registry on
+	offAt  atomic.Pointer[time.Time]  // when the registry was found to be off; nil if it was not
 }
 
 // undoKey is the key of a *string in the context of a request, which gets the id of the request's undo entry.
@@ -40,19 +44,22 @@ func (t *registryTransport) RoundTrip(req *http.Request) (_ *http.Response, err 
 			return nil, err
 		}
 	}
-	if t.off.Load() {
+	offAt := t.offAt.Load()
+	if offAt != nil && time.Since(*offAt) < offKept {
 		return nil, schemas.ErrOff
 	}
 	answer, lost, err := t.ask(req.Context(), asked)
 	if lost && req.Method == http.MethodGet && req.Context().Err() == nil { // a read may be repeated, a change may not
 		answer, _, err = t.ask(req.Context(), asked)
 	}
-	if IsRegistryOff(err) {
-		t.off.Store(true)
-	}
-	if err != nil {
+	switch {
+	case IsRegistryOff(err), err != nil && offAt != nil: // a lost request must not bother those who have no registry
+		t.offAt.Store(new(time.Now()))
+		return nil, schemas.ErrOff
+	case err != nil:
 		return nil, err
 	}
+	t.offAt.Store(nil)
 	if undo, ok := req.Context().Value(undoKey{}).(*string); ok {
 		*undo = answer.Undo
 	}
@@ -61,7 +68,8 @@ func (t *registryTransport) RoundTrip(req *http.Request) (_ *http.Response, err 
 }
 
 // ask sends one request. lost reports that a broker has not answered it.
-func (t *registryTransport) ask(ctx context.Context, asked klammapi.RegistryRequest) (answer klammapi.RegistryResponse, lost bool, err error) {
+func (t *registryTransport) ask(ctx context.Context, asked klammapi.RegistryRequest) (
+	answer klammapi.RegistryResponse, lost bool, err error) {
 	broker := t.broker.Load()
 	if broker == nil {
 		if broker, err = t.choose(ctx); err != nil {

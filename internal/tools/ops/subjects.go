@@ -193,7 +193,8 @@ type DeletedSchemas struct {
 func (r *Registry) PlanDeletion(ctx context.Context, subject string, version int, permanent bool) (*DeletedSchemas, error) {
 	d := &DeletedSchemas{Subject: subject, Permanent: permanent, version: version}
 	live, err := r.Versions(ctx, subject)
-	if d.Versions = live; permanent && (err == nil || NotFound.Is(err)) {
+	d.Versions, d.isLive = live, len(live) > 0
+	if permanent && (err == nil || NotFound.Is(err)) {
 		if all, allErr := r.Versions(sr.WithParams(ctx, sr.ShowDeleted), subject); allErr == nil || err == nil {
 			d.Versions, err = all, allErr
 		}
@@ -201,7 +202,7 @@ func (r *Registry) PlanDeletion(ctx context.Context, subject string, version int
 	if err != nil {
 		return nil, err
 	}
-	if d.isLive = len(live) > 0; version == 0 {
+	if version == 0 {
 		return d, nil
 	}
 	if !slices.Contains(d.Versions, version) {
