@@ -24,7 +24,8 @@ type shownRecord struct {
 
 // decode applies the schemas and the masks to a copy of a record. as is recordChoice.As. The caller releases the
 // memory of the result.
-func (s *Server) decode(ctx context.Context, se *session, meter *ops.Meter, rec *ops.Record, hidden hiddenFields, as string) *shownRecord {
+func (s *Server) decode(ctx context.Context, se *session, meter *ops.Meter, rec *ops.Record,
+	hidden hiddenFields, as string) *shownRecord {
 	out := &shownRecord{Record: *rec, size: ops.Bytes(len(rec.Key) + len(rec.Value)), form: recordfile.Stored}
 	reserve := func(n int) error {
 		err := meter.Reserve(ctx, n)

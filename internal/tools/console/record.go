@@ -48,7 +48,7 @@ func (r *request) encode(rec *kgo.Record, form url.Values) (*ops.RecordEncoder, 
 	if form.Get("raw") != "" {
 		return new(ops.RecordEncoder), nil
 	}
-	key, value := ops.SchemaChoice{Message: form.Get("keymessage")}, ops.SchemaChoice{Message: form.Get("message")}
+	key, value := ops.SchemaChoice{Message: form.Get("key-message")}, ops.SchemaChoice{Message: form.Get("message")}
 	topic := r.path("topic")
 	if r.guardsSubjects() { // its errors would tell a stranger the fields of the schema
 		if _, err := r.client.PartitionCount(r, topic); err != nil {
@@ -124,7 +124,7 @@ func previewRecord(r *request) (any, error) {
 	}
 	p := preview{Title: "Produce this record to " + name + "?", Lead: "This cannot be undone. Consumers can read the record at once.",
 		Facts:   []fact{{"Partition", where}, {"Key", key}, {"Value", cut(string(typed.Value), valueOpened)}, {"Size of the value", ops.Bytes(len(rec.Value)).String()}},
-		Command: shell.Command("klamm produce", name),
+		Command: produceCommand(name, form),
 		Back:    topicAddress(name) + "?draft=" + r.query("draft"), Button: "Produce", Action: "/topics/" + url.PathEscape(name) + "/produce", Fields: form}
 	if encoder.Key != nil && rec.Key != nil {
 		p.Facts = append(p.Facts, fact{"Key schema", encoder.Key.String()})
@@ -133,7 +133,6 @@ func previewRecord(r *request) (any, error) {
 		p.Facts = append(p.Facts, fact{"Value schema", encoder.Value.String()})
 	}
 	if form.Get("raw") != "" {
-		p.Command = shell.Command("klamm produce", name, shell.Option("--raw"))
 		p.Warnings = append(p.Warnings, "The record is written without a schema. Consumers that expect one will fail on it.")
 	}
 	for _, h := range rec.Headers[:min(len(rec.Headers), headersShown)] {
@@ -143,6 +142,20 @@ func previewRecord(r *request) (any, error) {
 		p.Facts = append(p.Facts, fact{"Not shown", ops.Plural(more, "header")})
 	}
 	return p, nil
+}
+
+// produceCommand returns the command that writes records with the schemas that a form has chosen.
+func produceCommand(topic string, form url.Values) string {
+	if form.Get("raw") != "" {
+		return shell.Command("klamm produce", topic, shell.Option("--raw"))
+	}
+	args := []any{topic}
+	for _, field := range []string{"key-message", "message"} {
+		if name := form.Get(field); name != "" {
+			args = append(args, shell.Option("--"+field, name))
+		}
+	}
+	return shell.Command("klamm produce", args...)
 }
 
 // produce writes a record. Brokers do not audit records, so the console does, with the principal that its broker names.

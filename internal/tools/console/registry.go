@@ -13,8 +13,14 @@ import (
 // registryOf returns the schema registry that a session uses. The cluster's own one may be off.
 func (s *Server) registryOf(se *session) *ops.Registry { return cmp.Or(s.registry, se.registry) }
 
-// registryProbe knows whether the cluster's own schema registry is on. That only changes with a restart of the broker.
-type registryProbe struct{ on, off atomic.Bool }
+// registryProbe knows whether the cluster's own schema registry is on.
+type registryProbe struct {
+	on, off atomic.Bool
+	at      atomic.Pointer[time.Time] // of the last question that has ended
+}
+
+// probeEvery is how soon the console notices that brokers have been started with a registry, or without it.
+const probeEvery = 30 * time.Second
 
 // hasRegistry reports whether a schema registry is known to be there.
 func (s *Server) hasRegistry() bool { return s.registry != nil || s.builtIn.on.Load() }
@@ -22,9 +28,9 @@ func (s *Server) hasRegistry() bool { return s.registry != nil || s.builtIn.on.L
 // isWithoutRegistry reports whether there is known to be none.
 func (s *Server) isWithoutRegistry() bool { return s.builtIn.off.Load() }
 
-// beginProbe asks whether the cluster's own registry is on, until a page has got the answer.
+// beginProbe asks whether the cluster's own registry is on, unless a page has just done so.
 func (r *request) beginProbe() {
-	if r.hasRegistry() || r.isWithoutRegistry() {
+	if at := r.builtIn.at.Load(); r.registry != nil || at != nil && time.Since(*at) < probeEvery {
 		return
 	}
 	begin(r, "registry", func() (bool, error) {
@@ -32,6 +38,9 @@ func (r *request) beginProbe() {
 		if err == nil {
 			r.builtIn.on.Store(on)
 			r.builtIn.off.Store(!on)
+		}
+		if r.Err() == nil { // a registry that is slow must not delay every page
+			r.builtIn.at.Store(new(time.Now()))
 		}
 		return on, err
 	})
@@ -72,7 +81,10 @@ type topicSubject struct {
 // schemasOf returns the subjects of a topic that the user may describe.
 func (r *request) schemasOf(topic string) topicSchemas {
 	ask := func() (s topicSchemas) {
-		for _, part := range []topicSubject{{"Key", topic + "-key", false, "keymessage"}, {"Value", topic + "-value", false, "message"}} {
+		for _, part := range []topicSubject{
+			{Part: "Key", Subject: topic + "-key", MessageField: "key-message"},
+			{Part: "Value", Subject: topic + "-value", MessageField: "message"},
+		} {
 			latest, err := r.registryOf(r.session).LatestOf(r.part, part.Subject)
 			s.Unknown = s.Unknown || err != nil
 			if latest != nil {

@@ -51,7 +51,9 @@ func schemaList(r *request) (any, error) {
 		return nil, withoutRegistry(err)
 	}
 	p := schemasPage{Count: len(names), Filter: strings.TrimSpace(r.query("filter")), Guarded: r.guardsSubjects()}
-	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(strings.ToLower(name), strings.ToLower(p.Filter)) })
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return !strings.Contains(strings.ToLower(name), strings.ToLower(p.Filter))
+	})
 	p.Matches = len(names)
 	skip, _ := strconv.Atoi(r.query("skip")) // anything else is the first page
 	skip = min(max(skip, 0), len(names))
@@ -119,7 +121,8 @@ func schemaVersions(r *request) (any, error) {
 		_, unseen = r.client.PartitionCount(r, topic)
 	}
 	if unseen != nil && r.guardsSubjects() {
-		return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("%q is not the subject of a topic that you may describe", subject)}
+		return nil, &ops.Error{Kind: ops.NotFound,
+			Text: fmt.Sprintf("%q is not the subject of a topic that you may describe", subject)}
 	}
 	versions, err := registry.Versions(r, subject)
 	if e, ok := err.(*ops.Error); ok && e.Kind == ops.NotFound && r.guardsSubjects() {
@@ -132,7 +135,8 @@ func schemaVersions(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := schemaPage{Versions: versions, Other: other, Command: shell.Command("klamm schema show", subject, shell.Option("--version", version))}
+	p := schemaPage{Versions: versions, Other: other,
+		Command: shell.Command("klamm schema show", subject, shell.Option("--version", version))}
 	slices.Reverse(p.Versions)
 	if p.SchemaVersion, err = registry.Version(r, subject, version); err != nil {
 		return nil, err
@@ -165,7 +169,8 @@ func (r *request) chosenVersions(all []int) (version, other int, err error) {
 			return otherwise
 		}
 		if invalid != nil || n == 0 {
-			err = &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a version", cut(text, valueShown)), Next: "Choose one from the list."}
+			err = &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a version", cut(text, valueShown)),
+				Next: "Choose one from the list."}
 		}
 		return int(n)
 	}

@@ -120,7 +120,8 @@ func (s *sessions) open(ctx context.Context, l Login) (*session, error) {
 	client.SetBrokerTimeout(partTimeout)
 	client.CountIn(s.o.Memory, clientName(l))
 	client.ForConsole(refreshEvery / 2)
-	se := &session{user: l.User, client: client, token: l.Token, records: client.NewTimelines(), registry: client.Registry(s.compiled)}
+	se := &session{user: l.User, client: client, token: l.Token, records: client.NewTimelines(),
+		registry: client.Registry(s.compiled)}
 	se.mu.began, se.mu.used, se.mu.notes = time.Now(), time.Now(), map[string]*note{}
 	return se, nil
 }
