@@ -20,7 +20,7 @@ func consoleOnAPhone(t *testing.T) {
 		"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1",
 		"share.coordinator.state.topic.num.partitions=1", "share.coordinator.state.topic.replication.factor=1",
 		"share.coordinator.state.topic.min.isr=1",
-		"group.share.heartbeat.interval.ms=100", "group.share.min.heartbeat.interval.ms=100")
+		"schema.registry.listen=127.0.0.1:0", "group.share.heartbeat.interval.ms=100", "group.share.min.heartbeat.interval.ms=100")
 	for _, line := range []string{
 		"topic create payments -p 3", "produce payments", "topic create sessions", "topic delete sessions --yes",
 		"user create checkout --yes", "acl allow checkout describe-configs topic payments",
@@ -28,6 +28,7 @@ func consoleOnAPhone(t *testing.T) {
 	} {
 		commandInput(t, "a-line-of-input\n", testcluster.Binary(), strings.Fields(line+" -b "+b.Addr)...).ok(t)
 	}
+	addSchemas(t, b, "money")
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
 	defer cancel()
 	for _, group := range [][]kgo.Opt{
@@ -55,6 +56,8 @@ func consoleOnAPhone(t *testing.T) {
 		"/groups/fraud-detection":         {"consumer protocol", "Delete", "consumer.session.timeout.ms"},
 		"/groups/fraud-detection/seek":    {"New offset"},
 		"/groups/receipt-mailer":          {"share group", "Delete", "In flight", "share.delivery.count.limit"},
+		"/schemas":                        {"payments-value"},
+		"/schemas/payments-value":         {"Changes from version 1 to 2", "Compare"},
 		"/clients":                        {"kgo", "payments"},
 		"/deletions":                      {"sessions"},
 		"/undo?name=sessions":             {"the trash", "Restore"},

@@ -23,19 +23,26 @@ import (
 // Every example of the help runs in a pipe, at 60, 100 and 160 columns, and as JSON, which must decode to the original
 // struct. Changes run with --dry-run.
 func TestExamplesRunAtEveryWidth(t *testing.T) {
-	cluster := devCluster(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
+	cluster := devCluster(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
+		"schema.registry.listen": "127.0.0.1:0"})
 	dir := t.TempDir()
 	t.Chdir(dir)
 	run := func(width int, observe func(any), args ...string) (code int, out, errs string) {
 		var stdout, stderr bytes.Buffer
-		env := cli.Env{Stdin: strings.NewReader("a\nb\n"), Stdout: &stdout, Stderr: &stderr, Terminal: width > 0, Width: width, Now: time.Now, ConfigDir: dir, Observe: observe,
+		env := cli.Env{Stdin: strings.NewReader("1\n2\n"), Stdout: &stdout, Stderr: &stderr, Terminal: width > 0, Width: width, Now: time.Now, ConfigDir: dir, Observe: observe,
 			Getenv: func(key string) string { return map[string]string{"KLAMM_BROKERS": cluster.BootstrapServers()}[key] }}
 		code = cli.Main(t.Context(), args, env, "test")
 		return code, stdout.String(), stderr.String()
 	}
+	for name, text := range map[string]string{"order.avsc": `"long"`, "money.proto": "message Money {}", "payment.proto": `import "money.proto";`} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, line := range []string{
 		"topic create orders -p 12", "topic create orders-eu", "topic create payments", "produce orders one", "user create billing", "acl allow billing read topic orders",
 		"quota set user=billing produce=10MB/s", "group seek billing --topic orders --to oldest --yes", "context add prod -b " + cluster.Bootstrap[0], "config set brokers log.retention.ms=7d",
+		"schema add orders-value order.avsc", "schema add money money.proto",
 	} {
 		if code, out, errs := run(0, nil, strings.Fields(line)...); code != 0 {
 			t.Fatalf("klamm %s: %d\n%s%s", line, code, out, errs)
@@ -56,7 +63,7 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 	// These examples return an error here, because the thing does not exist, or exists already, or because the answer
 	// is no. The sessions run these commands.
 	refused := []string{"txn abort --producer", "deletion why", "deletion finish", "trash restore", "trash purge", "broker forget", "log move", "topic create", "user create", "acl check", "context add",
-		"reassign plan --without", "broker decommission", "engine move", "undo orders", "undo apply", "undo purge", "bucket", "schema"}
+		"reassign plan --without", "broker decommission", "engine move", "undo orders", "undo apply", "undo purge", "bucket"}
 	for _, e := range cli.Examples() {
 		args, line := e.Args, strings.Join(e.Args, " ")
 		if e.Changes {

@@ -23,14 +23,15 @@ import (
 
 // user runs commands as they are typed or pasted.
 type user struct {
-	t   *testing.T
-	env cli.Env
-	ctx context.Context
+	t     *testing.T
+	env   cli.Env
+	ctx   context.Context
+	login string // the option that each command gets; "" for none
 }
 
 func userOf(t *testing.T, address string) user {
 	getenv := func(name string) string { return map[string]string{"KLAMM_BROKERS": address}[name] }
-	return user{t, cli.Env{Stdin: strings.NewReader(""), Now: time.Now, Getenv: getenv}, t.Context()}
+	return user{t, cli.Env{Stdin: strings.NewReader(""), Now: time.Now, Getenv: getenv}, t.Context(), ""}
 }
 
 // atTerminal returns the user at a terminal, who types a text.
@@ -44,7 +45,7 @@ func (u user) run(line string, code int, texts ...string) (stdout, all string) {
 	u.t.Helper()
 	var out, errs strings.Builder
 	u.env.Stdout, u.env.Stderr = &out, &errs
-	got := cli.Main(u.ctx, shell.Words(strings.TrimPrefix(line, "klamm ")), u.env, "test")
+	got := cli.Main(u.ctx, shell.Words(u.login+" "+strings.TrimPrefix(line, "klamm ")), u.env, "test")
 	all = errs.String() + out.String()
 	if got != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(all, text) }) {
 		u.t.Fatalf("%s: exit code %d, want %d and %q:\n%s", line, got, code, texts, all)

@@ -1,7 +1,7 @@
 // Opens every page of the console in Chromium, at the widths of a phone, a tablet and a desktop, in light and dark colours.
 // Reports errors in the browser's console, requests to other hosts, pages that scroll sideways, and serious findings
 // of axe-core. With a folder as third
-// argument it saves screenshots there. The fourth argument is a group with a hostile name.
+// argument it saves screenshots there. The fourth argument is the hostile name of a group and a subject.
 import { createRequire } from 'node:module';
 
 const [modules, web, pictures, hostile] = process.argv.slice(2);
@@ -11,9 +11,10 @@ const pages = ['/', '/brokers', '/brokers/1', '/topics', '/topics/new', '/topics
   '/topics/orders?tab=access', '/topics/orders?tab=timeline', '/topics/orders/delete', '/groups', '/groups/billing', '/groups/billing/seek?to=now', '/deletions', '/undo?name=orders', '/controller', '/moves', '/moves/plan',
   '/access', '/access?who=checkout&may=write&kind=topic&name=orders', '/deletions?protect=pay*', '/topics/orders?partition=1&from=oldest', '/audit', '/more',
   '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1', '/selected/delete?topic=orders&topic=email-outbox', '/transactions', '/moves/elect', '/moves/balance', '/brokers/1/remove', '/topics/nothing-of-this-name',
-  '/transitions?topic=orders', '/nothing-of-this-name', '/docs', '/docs/guide/export.md', '/topics/orders/truncate?before=all'];
+  '/transitions?topic=orders', '/nothing-of-this-name', '/docs', '/docs/guide/export.md', '/topics/orders/truncate?before=all',
+  '/schemas', '/schemas/payments-value', '/topics/payments?value={}'];
 // axe-core is slow, so it checks only these pages a second time, in the dark on a phone.
-const colourful = ['/', '/topics/orders', '/groups/billing', '/deletions', '/controller', '/audit'];
+const colourful = ['/', '/topics/orders', '/groups/billing', '/deletions', '/controller', '/audit', '/schemas/payments-value'];
 const problems = [];
 
 // seriousFindings runs in the page.
@@ -56,6 +57,24 @@ try {
   await page.locator('.head:has(.crumb) h1', { hasText: hostile }).waitFor();
   await page.locator('a', { hasText: 'Reset offsets' }).click();
   await page.locator('h1', { hasText: 'Reset the offsets of ' + hostile }).waitFor();
+  // A record is encoded by the subject of its topic, whose versions can be compared, and which leads to its reference.
+  at = 'schemas';
+  await page.goto(web + '/topics/payments#write');
+  await page.locator('[name=value]').fill('{"amount": {"cents": "12"}}');
+  await page.locator('button', { hasText: 'Preview' }).click();
+  await page.locator('[role=status]', { hasText: 'field amount.cents' }).waitFor();
+  await page.locator('[name=value]').fill('{"amount": {"cents": 12}}');
+  await page.locator('button', { hasText: 'Preview' }).click();
+  await page.locator('button', { hasText: 'Produce' }).click();
+  await page.locator('summary', { hasText: '{"amount":{"cents":12},"note":null}' }).waitFor();
+  await page.locator('a', { hasText: 'payments-value' }).click();
+  await page.locator('ins', { hasText: 'onerror' }).waitFor();
+  await page.locator('[name=from]').selectOption('2');
+  await page.locator('[name=version]').selectOption('1');
+  await page.locator('button', { hasText: 'Compare' }).click();
+  await page.locator('del', { hasText: 'onerror' }).waitFor();
+  await page.locator('a', { hasText: hostile }).click();
+  await page.locator('h1', { hasText: hostile }).waitFor();
   // The search works on a phone, and closes when it leads to a part of the same page.
   at = 'search';
   await page.goto(web + '/brokers');
