@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -147,6 +148,21 @@ func TestTheChartSecuresTheConsoleOrTurnsItOff(t *testing.T) {
 	}
 }
 
+func TestTheChartOffersTheSchemaRegistryOnlyIfItIsEnabled(t *testing.T) {
+	t.Parallel()
+	k := &kubernetes{t: t, dir: t.TempDir()}
+	for values, want := range map[string]string{
+		"":                                "",
+		"schemaRegistry: null":            "", // the values of 0.5.0
+		"schemaRegistry: {enabled: true}": "containerPort: 8081, port: 8081, schema.registry.listen=0.0.0.0:8081",
+	} {
+		got := regexp.MustCompile(`(\w+: |\S+:)8081`).FindAllString(k.mustHelm(values, "template"), -1)
+		if slices.Sort(got); strings.Join(got, ", ") != want {
+			t.Errorf("%s: got %q, want %q", values, got, want)
+		}
+	}
+}
+
 func TestTheChartGivesBrokersAndTheirRestoreAccessToTheBucket(t *testing.T) {
 	t.Parallel()
 	k := &kubernetes{t: t, dir: t.TempDir()}
@@ -171,7 +187,8 @@ func TestTheNetworkPolicyOpensOnlyThePortsOfClients(t *testing.T) {
 	k := &kubernetes{t: t, dir: t.TempDir()}
 	const own = "{from: [{podSelector: {matchLabels: {app.kubernetes.io/name: klamm, app.kubernetes.io/instance: k}}}]}, "
 	for values, rules := range map[string]string{
-		"networkPolicy: {enabled: true}": own + "{ports: [{port: 9092}]}",
+		"networkPolicy: {enabled: true}":                                  own + "{ports: [{port: 9092}]}",
+		"networkPolicy: {enabled: true}\nschemaRegistry: {enabled: true}": own + "{ports: [{port: 9092}, {port: 8081}]}",
 		others: own + "{ports: [{port: 9092}], from: [{podSelector: {}}]}, {ports: [{port: 9094}]}, " +
 			"{ports: [{port: 8080}], from: [{ipBlock: {cidr: 192.0.2.0/24}}]}",
 	} {

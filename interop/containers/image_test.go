@@ -276,6 +276,13 @@ func TestTheImageAloneServesTheHostOnItsPort(t *testing.T) {
 	box.roundTrip(t, "localhost:9092", "9092")
 }
 
+func TestTheImageHasASchemaRegistry(t *testing.T) {
+	t.Parallel()
+	box := run(t, spec{Env: []string{"KAFKA_SCHEMA_REGISTRY_LISTEN=0.0.0.0:8081"}})
+	box.awaitHealthy(t)
+	box.want(t, `"id":1`, "curl", "-s", "localhost:8081/subjects/a/versions", "-d", `{"schema":"\"int\""}`)
+}
+
 // The image of 0.2.0 had the entry point /klamm and the command serve.
 func TestTheCommandsOfTheEarlierImageWorkAndItsVolumeOpens(t *testing.T) {
 	t.Parallel()

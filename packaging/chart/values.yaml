@@ -73,10 +73,13 @@ external:
 console:
   enabled: true # false leaves only probes, metrics and the API at port 8080
 
+schemaRegistry:
+  enabled: false # at port 8081, with the TLS and the users of clients
+
 # A NetworkPolicy for connections to the brokers. The lists have its peers, such as {podSelector: {matchLabels: {app: shop}}}.
 networkPolicy:
   enabled: false
-  clients: [] # who reaches port 9092; empty for everybody
+  clients: [] # who reaches port 9092 and the schema registry; empty for everybody
   web: [] # who reaches port 8080, such as Prometheus; empty for nobody
 
 # A PodMonitor for the Prometheus Operator.

@@ -64,6 +64,9 @@ spec:
         {{- end }}
         - {name: etcd, containerPort: 2380}
         - {name: web, containerPort: 8080}
+        {{- if include "klamm.registry" . }}
+        - {name: registry, containerPort: 8081}
+        {{- end }}
       # /healthz answers from the first moment, also while the logs are checked, so there is no startup probe.
       livenessProbe:
         httpGet: {path: /healthz, port: web}

@@ -32,6 +32,11 @@ app.kubernetes.io/component: broker
 {{ if dig "enabled" true (.Values.console | default dict) }}on{{ end }}
 {{- end -}}
 
+{{/* Not empty if the schema registry is on. The reused values of earlier releases have none. */}}
+{{- define "klamm.registry" -}}
+{{ if (.Values.schemaRegistry).enabled }}on{{ end }}
+{{- end -}}
+
 {{/* The number of brokers before this upgrade. It is that of the values if helm cannot ask the cluster. */}}
 {{- define "klamm.replicasBefore" -}}
 {{- lookup "apps/v1" "StatefulSet" .Release.Namespace (include "klamm.name" .) | dig "spec" "replicas" .Values.replicas | int -}}

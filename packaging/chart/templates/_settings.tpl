@@ -39,6 +39,7 @@
 {{- end }}
 {{- if ($v.bucket).keySecret }}{{ $_ := set $own "bucket.key.file" "/etc/klamm/bucket-key/keys" }}{{ end }}
 {{- if not (include "klamm.console" .) }}{{ $_ := set $own "web.console" "off" }}{{ end }}
+{{- if include "klamm.registry" . }}{{ $_ := set $own "schema.registry.listen" "0.0.0.0:8081" }}{{ end }}
 {{- if $v.rackLabel }}{{ $_ := set $own "broker.rack" "${directory:/etc/klamm/rack:rack}" }}{{ end }}
 
 {{- $copies := min 3 $v.members }}

@@ -17,7 +17,7 @@ spec:
     - from: # the other brokers, and the job that scales
         - podSelector:
             matchLabels: {{- include "klamm.labels" . | nindent 14 }}
-    - ports: [{port: 9092}]
+    - ports: [{port: 9092}{{ if include "klamm.registry" . }}, {port: 8081}{{ end }}]
       {{- with $policy.clients }}
       from: {{ toJson . }}
       {{- end }}

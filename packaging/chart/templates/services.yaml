@@ -10,6 +10,9 @@ spec:
     - {name: tcp-client, port: 9092, targetPort: client}
     # With TLS the port serves both HTTP and HTTPS, so a mesh must not take its protocol from its name.
     - {name: http-web, port: 8080, targetPort: web{{ if .Values.tls.secret }}, appProtocol: tcp{{ end }}}
+    {{- if include "klamm.registry" . }}
+    - {name: tcp-registry, port: 8081, targetPort: registry}
+    {{- end }}
   sessionAffinity: ClientIP # each broker has its own sessions of the console
 ---
 apiVersion: v1
