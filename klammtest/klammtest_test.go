@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"klamm/internal/testkit/testport"
 )
@@ -163,6 +164,23 @@ func TestGroupsAndTransactionsCanBeginWhileABrokerIsDown(t *testing.T) {
 		}
 		return nil
 	}))
+}
+
+func TestTheRegistryHasTheUsersAndOutlivesABroker(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Brokers(3), Registry(), TLS(), User("app", "secret"))
+	if err := c.Stop(1); err != nil {
+		t.Fatal(err)
+	}
+	for password, isRight := range map[string]bool{"secret": true, "wrong": false} {
+		registry, err := sr.NewClient(sr.URLs(c.RegistryURLs()...), sr.DialTLSConfig(c.TLSConfig()), sr.BasicAuth("app", password))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := registry.CreateSchema(t.Context(), "orders-value", sr.Schema{Schema: `"int"`}); (err == nil) != isRight {
+			t.Errorf("with the password %s: %v", password, err)
+		}
+	}
 }
 
 func TestMistakesAreNamed(t *testing.T) {

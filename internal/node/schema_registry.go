@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 
 	"klamm/internal/broker/registry"
 	"klamm/internal/broker/registry/coordinator"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/undo"
 	"klamm/internal/web"
 )
@@ -80,6 +82,15 @@ func (b *service) startRegistry() error {
 			return err
 		}
 		b.parts.start("address of the schema registry", address.Add(r))
+	}
+	return nil
+}
+
+// awaitRegistry waits a moment for the registry if all brokers start together. A test may stop one of them at once, and
+// _schemas can only be created while they all run.
+func (b *service) awaitRegistry(ctx context.Context) error {
+	if b.opts.Together > 0 && b.registryAddress != nil {
+		b.registry.Do(ctx, coordinator.Client{}, klammapi.RegistryRequest{Method: http.MethodGet, URI: "/"})
 	}
 	return nil
 }

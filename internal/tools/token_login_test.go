@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/clientprops"
@@ -70,7 +71,17 @@ func TestToolsLogInWithTokens(t *testing.T) {
 		"listener.name.sso.oauthbearer.sasl.login.callback.handler.class": "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
 		"listener.name.sso.oauthbearer.sasl.jaas.config":                  `org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId="broker" clientSecret="secret";`,
 		"sasl.oauthbearer.jwks.endpoint.url":                              write("keys.json", keys), "sasl.oauthbearer.expected.audience": "kafka",
+		"schema.registry.listen": "127.0.0.1:0", "offsets.topic.replication.factor": "1",
 	}))
+	for audience, isValid := range map[string]bool{"kafka": true, "mail": false} {
+		registry, err := sr.NewClient(sr.URLs(r.Registry), sr.BearerToken(token("app", audience)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := registry.Subjects(t.Context()); (err == nil) != isValid {
+			t.Errorf("the schema registry, with a token for %s: %v", audience, err)
+		}
+	}
 	client := func(more ...string) string {
 		props := map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url": provider.URL,
 			"sasl.oauthbearer.client.credentials.client.id": "app", "sasl.oauthbearer.client.credentials.client.secret": "secret"}

@@ -72,6 +72,7 @@ type Broker struct {
 	// The addresses are known once the broker serves.
 	Addr      string // host:port of the first listener
 	Web       string // URL of the web address
+	Registry  string // URL of the schema registry; "" for none
 	Listeners string // all listeners as the banner has them, such as "A://host:port B://host:port"
 
 	Log     *Buffer
@@ -149,6 +150,7 @@ func (b *Broker) AwaitStart(t testing.TB) {
 	}
 	b.Listeners = find(`listeners\s+(.*)`)
 	b.Addr, b.Web = find(`listeners\s+[A-Z_]+://(\S+)`), find(`web\s+(http://\S+)`)
+	b.Registry = find(`(?:\n  registry\s+|\z)(\S*)`)
 }
 
 // Stop stops the broker unless it has ended, and returns the result of [node.Run].

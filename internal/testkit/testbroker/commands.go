@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/kafkatool"
@@ -73,9 +75,9 @@ func (b *Broker) AwaitOutput(t testing.TB, line, pattern string) {
 func SingleSpaced(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // Ops returns a client of the operations that the command line and the console share. It is closed when the test ends.
-func (b *Broker) Ops(t testing.TB) *ops.Client {
+func (b *Broker) Ops(t testing.TB, opts ...kgo.Opt) *ops.Client {
 	t.Helper()
-	c, err := ops.Open(t.Context(), []string{b.Addr})
+	c, err := ops.Open(t.Context(), []string{b.Addr}, opts...)
 	must(t, err)
 	t.Cleanup(c.Close)
 	return c

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"klamm/internal/base/budget"
@@ -169,49 +170,63 @@ const batchBytes = 512 << 10
 // errUncertain is the reason if a change may or may not have been made.
 var errUncertain = errors.New("it is unknown whether the change was made")
 
-// commit appends records that were decided on a view, and waits until the state has them.
+// commit appends records that were decided on a view, and waits until the state has them. Only those of a large subject
+// need several batches, and the state is valid after each.
 func (c *Coordinator) commit(ctx context.Context, on *view, records []registry.Record) error {
-	var batches []byte
-	for _, some := range chunk.BySize(records, batchBytes, func(r registry.Record) int { return len(r.Key) + len(r.Value) }) {
-		b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: -1})
-		for _, r := range some {
-			b.Append(c.o.Replicas.Clock().Stamp(), r.Key, r.Value)
-		}
-		batch, err := b.Build()
-		if err != nil {
-			return err
-		}
-		batches = append(batches, batch...)
-	}
 	// The store may have taken so long that another broker has led in between.
 	if now, err := c.follow(ctx, false); err != nil || now.state != on.state {
 		return errNoLeader
 	}
-	done := make(chan error, 1)
-	c.o.Replicas.Commit(partition, batches, func(o replica.CommitOutcome, code cluster.ErrorCode) { done <- errorOf(o, code) })
-	select {
-	case <-ctx.Done():
-		return fmt.Errorf("%w, because the ISR of topic %s has not copied it in time", errUncertain, cluster.SchemasTopic)
-	case err := <-done:
+	for i, some := range chunk.BySize(records, batchBytes, func(r registry.Record) int { return len(r.Key) + len(r.Value) }) {
+		err := c.commitBatch(ctx, some)
+		if err != nil && i > 0 && !errors.Is(err, errUncertain) {
+			err = fmt.Errorf("%w, because only a part of it was written: %v", errUncertain, err)
+		}
 		if err != nil {
 			return err
 		}
-	}
-	if _, err := c.follow(ctx, false); err != nil {
-		return fmt.Errorf("%w, because %w", errUncertain, err)
+		if now, err := c.follow(ctx, false); err != nil || now.term != on.term {
+			return errLeaderChanged
+		}
 	}
 	return nil
 }
 
+var errLeaderChanged = fmt.Errorf("%w, because the leader of topic %s has changed", errUncertain, cluster.SchemasTopic)
+
+func (c *Coordinator) commitBatch(ctx context.Context, records []registry.Record) error {
+	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: -1})
+	for _, r := range records {
+		b.Append(c.o.Replicas.Clock().Stamp(), r.Key, r.Value)
+	}
+	batch, err := b.Build()
+	if err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	c.o.Replicas.Commit(partition, batch, func(o replica.CommitOutcome, code cluster.ErrorCode) { done <- errorOf(o, code) })
+	select {
+	case <-ctx.Done():
+		return fmt.Errorf("%w, because the ISR of topic %s has not copied it in time", errUncertain, cluster.SchemasTopic)
+	case err := <-done:
+		return err
+	}
+}
+
+// errorOf returns the error of an append. A refusal is left to the client to repeat, because each attempt uses up an id
+// or makes an undo entry.
 func errorOf(o replica.CommitOutcome, code cluster.ErrorCode) error {
 	switch {
 	case o == replica.Committed:
 		return nil
 	case o == replica.LeadershipEnded:
-		return fmt.Errorf("%w, because the leader of topic %s has changed", errUncertain, cluster.SchemasTopic)
+		return errLeaderChanged
+	case code == cluster.NotLeaderOrFollower:
+		return errNoLeader
 	case code == cluster.MessageTooLarge || code == cluster.RecordListTooLarge:
 		return registry.Errorf(registry.SchemaTooLarge, "The schema is too large for topic %s. Raise its max.message.bytes.",
 			cluster.SchemasTopic)
 	}
-	return fmt.Errorf("topic %s refuses the change with %v", cluster.SchemasTopic, code)
+	return registry.Errorf(http.StatusServiceUnavailable, "Topic %s refuses the change with %v. See: klamm doctor",
+		cluster.SchemasTopic, code)
 }

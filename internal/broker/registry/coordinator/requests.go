@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	// waitMax is the time for which a request waits for a leader, or for the store.
-	waitMax = 5 * time.Second
+	// waitMax is the time for which a request waits for a leader, or for the store. franz-go gives up after five
+	// seconds, and would not show the reason.
+	waitMax = 4 * time.Second
 	// attemptMax limits the leader's work for a request, with the comparison of its schema.
 	attemptMax = 15 * time.Second
 	retryPause = 25 * time.Millisecond
