@@ -178,3 +178,7 @@ func (h Host) Stalled(id string) cluster.ErrorCode {
 	}
 	return cluster.None
 }
+
+// InitialEpoch is the group epoch and the assignment epoch of a new group, as in Kafka's ModernGroup. So its first
+// member gets epoch 2. A group that is loaded goes on from the epochs in its records.
+const InitialEpoch = 1

@@ -107,16 +107,16 @@ func (s *story) wantGroup(want string) {
 	}
 }
 
-// pair makes a stable group at epoch 2, in which a has had t0 and t1 since epoch 1.
+// pair makes a stable group at epoch 3, in which a has had t0 and t1 since epoch 2.
 func (s *story) pair() {
 	s.t.Helper()
-	s.want(joining("a", "t"), "1: t0 t1 t2 t3")
-	s.want(joining("b", "t"), "2:")
-	s.want(s.beating("a"), "1: t0 t1")
-	s.want(s.beating("b"), "2:")
-	s.wantGroup("consumer Reconciling 2")
+	s.want(joining("a", "t"), "2: t0 t1 t2 t3")
+	s.want(joining("b", "t"), "3:")
 	s.want(s.beating("a"), "2: t0 t1")
-	s.want(s.beating("b"), "2: t2 t3")
+	s.want(s.beating("b"), "3:")
+	s.wantGroup("consumer Reconciling 2")
+	s.want(s.beating("a"), "3: t0 t1")
+	s.want(s.beating("b"), "3: t2 t3")
 	s.wantGroup("consumer Stable 2")
 }
 
@@ -127,16 +127,16 @@ func commit(member string, epoch, partition int32) group.Commit {
 
 func TestAMemberThatWaitsIsToldToComeBackSoon(t *testing.T) {
 	s := newStory(t, func(c *Config) { c.Settings = func(string) Settings { return Settings{sessionMs, 5000, 1000} } })
-	s.want(joining("a", "t"), "1: t0 t1 t2 t3")
-	s.want(joining("b", "t"), "1:")
+	s.want(joining("a", "t"), "2: t0 t1 t2 t3")
+	s.want(joining("b", "t"), "2:")
 	s.wantGroup("consumer Assigning 2")
 	if a, b := s.told["a"].IntervalMs, s.told["b"].IntervalMs; a != 5000 || b != waitingIntervalMs {
 		t.Errorf("intervals of %d and %d ms", a, b)
 	}
 	s.advance(1000)
-	s.want(s.beating("a"), "1: t0 t1")
 	s.want(s.beating("a"), "2: t0 t1")
-	if s.want(s.beating("b"), "2: t2 t3"); s.told["b"].IntervalMs != 5000 {
+	s.want(s.beating("a"), "3: t0 t1")
+	if s.want(s.beating("b"), "3: t2 t3"); s.told["b"].IntervalMs != 5000 {
 		t.Errorf("a stable member has an interval of %d ms", s.told["b"].IntervalMs)
 	}
 }
@@ -150,9 +150,9 @@ func TestWrongHeartbeatsChangeNothing(t *testing.T) {
 		change(&e)
 		return e
 	}
-	s.wantRefusal(with(func(e *Heartbeat) { e.Epoch = 3 }), cluster.FencedMemberEpoch)
-	s.wantRefusal(with(func(e *Heartbeat) { e.Epoch, e.Owned = 1, nil }), cluster.FencedMemberEpoch)
-	s.wantRefusal(with(func(e *Heartbeat) { e.Epoch, e.Owned = 1, s.told["b"].Assignment }), cluster.FencedMemberEpoch)
+	s.wantRefusal(with(func(e *Heartbeat) { e.Epoch = 4 }), cluster.FencedMemberEpoch)
+	s.wantRefusal(with(func(e *Heartbeat) { e.Epoch, e.Owned = 2, nil }), cluster.FencedMemberEpoch)
+	s.wantRefusal(with(func(e *Heartbeat) { e.Epoch, e.Owned = 2, s.told["b"].Assignment }), cluster.FencedMemberEpoch)
 	s.wantRefusal(with(func(e *Heartbeat) { e.MemberID = "c" }), cluster.UnknownMemberID)
 	s.wantRefusal(with(func(e *Heartbeat) { e.MemberID, e.Epoch = "c", LeaveEpoch }), cluster.UnknownMemberID)
 	s.wantRefusal(with(func(e *Heartbeat) { e.InstanceID = new("i") }), cluster.UnknownMemberID)
@@ -161,23 +161,23 @@ func TestWrongHeartbeatsChangeNothing(t *testing.T) {
 	s.wantRefusal(joining("c", "t"), cluster.GroupMaxSizeReached)
 	s.core.SetRoom(func(group.Growth) bool { return false })
 	s.wantRefusal(with(func(e *Heartbeat) { e.Topics = []string{"t", "more"} }), cluster.PolicyViolation)
-	s.want(with(func(e *Heartbeat) { e.Epoch, e.Topics = 1, nil }), "2: t0 t1") // it has missed an answer
-	s.want(joining("b", "t"), "2: t2 t3")                                       // it joins again
+	s.want(with(func(e *Heartbeat) { e.Epoch, e.Topics = 2, nil }), "3: t0 t1") // it has missed an answer
+	s.want(joining("b", "t"), "3: t2 t3")                                       // it joins again
 }
 
 func TestMembersThatDoNotFollowAreRemoved(t *testing.T) {
 	s := newStory(t)
-	s.want(joining("a", "t"), "1: t0 t1 t2 t3")
-	s.want(joining("b", "t"), "2:")
+	s.want(joining("a", "t"), "2: t0 t1 t2 t3")
+	s.want(joining("b", "t"), "3:")
 	silent := s.beating("a")
 	silent.Owned = nil
 	for range rebalanceMs / intervalMs {
-		s.want(silent, "1: t0 t1")
-		s.want(s.beating("b"), "2:")
+		s.want(silent, "2: t0 t1")
+		s.want(s.beating("b"), "3:")
 		s.advance(intervalMs)
 	}
 	s.want(silent, "UNKNOWN_MEMBER_ID")
-	s.want(s.beating("b"), "3: t0 t1 t2 t3")
+	s.want(s.beating("b"), "4: t0 t1 t2 t3")
 	s.advance(sessionMs - 1)
 	s.wantGroup("consumer Stable 1")
 	s.advance(1)
@@ -190,15 +190,15 @@ func TestAStaticMemberReturnsToItsPartitions(t *testing.T) {
 		e.InstanceID = new("i")
 		return e
 	}
-	s.want(static(joining("a", "t")), "1: t0 t1 t2 t3")
+	s.want(static(joining("a", "t")), "2: t0 t1 t2 t3")
 	s.wantRefusal(static(joining("next", "t")), cluster.UnreleasedInstanceID)
 	pause := static(s.beating("a"))
 	pause.Epoch = PauseEpoch
 	s.send(pause)
 	s.load(s.log)
-	s.want(static(joining("next", "t")), "1: t0 t1 t2 t3")
+	s.want(static(joining("next", "t")), "2: t0 t1 t2 t3")
 	late := static(s.beating("a"))
-	late.Epoch = 1
+	late.Epoch = 2
 	s.wantRefusal(late, cluster.FencedInstanceID)
 	s.wantGroup("consumer Stable 1")
 }
@@ -218,16 +218,16 @@ func TestOffsetsAreFencedByPartition(t *testing.T) {
 		commit group.Commit
 		want   cluster.ErrorCode
 	}{
-		"present epoch":                    {commit("a", 2, 1), cluster.None},
-		"earlier epoch, kept partition":    {commit("a", 1, 1), cluster.None},
-		"earlier epoch, lost partition":    {commit("a", 1, 2), cluster.StaleMemberEpoch},
-		"before it got the partition":      {commit("b", 1, 2), cluster.StaleMemberEpoch},
-		"later epoch":                      {commit("a", 3, 1), cluster.StaleMemberEpoch},
-		"stranger":                         {commit("c", 2, 1), cluster.UnknownMemberID},
+		"present epoch":                    {commit("a", 3, 1), cluster.None},
+		"earlier epoch, kept partition":    {commit("a", 2, 1), cluster.None},
+		"earlier epoch, lost partition":    {commit("a", 2, 2), cluster.StaleMemberEpoch},
+		"before it got the partition":      {commit("b", 2, 2), cluster.StaleMemberEpoch},
+		"later epoch":                      {commit("a", 4, 1), cluster.StaleMemberEpoch},
+		"stranger":                         {commit("c", 3, 1), cluster.UnknownMemberID},
 		"operator":                         {commit("", -1, 1), cluster.UnknownMemberID},
-		"transaction, kept partition":      {inTxn(commit("a", 1, 1)), cluster.None},
-		"transaction, lost partition":      {inTxn(commit("a", 1, 2)), cluster.IllegalGeneration},
-		"the same in version 6":            {inVersion6(inTxn(commit("a", 1, 2))), cluster.StaleMemberEpoch},
+		"transaction, kept partition":      {inTxn(commit("a", 2, 1)), cluster.None},
+		"transaction, lost partition":      {inTxn(commit("a", 2, 2)), cluster.IllegalGeneration},
+		"the same in version 6":            {inVersion6(inTxn(commit("a", 2, 2))), cluster.StaleMemberEpoch},
 		"transaction that names no member": {inTxn(commit("", -1, 0)), cluster.None},
 	} {
 		if got := result[group.CommitResult](s, c.commit).Errs[0]; got != c.want {
@@ -244,8 +244,8 @@ func TestOffsetsAreFencedByPartition(t *testing.T) {
 // Kafka counts the retention from the commit, so a short stop costs the offsets of a quiet topic.
 func TestOffsetsStayForTheRetentionAfterTheLastMember(t *testing.T) {
 	s := newStory(t, func(c *Config) { c.Settings = func(string) Settings { return Settings{2 * retentionMs, 1, 0} } })
-	s.want(joining("a", "t"), "1: t0 t1 t2 t3")
-	result[group.CommitResult](s, commit("a", 1, 0))
+	s.want(joining("a", "t"), "2: t0 t1 t2 t3")
+	result[group.CommitResult](s, commit("a", 2, 0))
 	remove := group.DeleteOffsets{Group: "g", Partitions: []cluster.TopicPartition{{Topic: "t"}}}
 	if got := result[group.DeleteOffsetsResult](s, remove); got.Errs[0] != cluster.GroupSubscribedToTopic {
 		t.Errorf("deleting a subscribed offset: %v", got)
@@ -285,23 +285,23 @@ func TestAPatternFollowsTopicsAtOnceWithTheRightsOfEachMember(t *testing.T) {
 		return e
 	}
 	s.view = s.view.with("p-secret", 2).with("not-p-x", 1).with("p-x.y", 1)
-	s.want(as(joining("a")), "1: p-secret0 p-secret1")
-	s.want(as(joining("b")), "2:")
+	s.want(as(joining("a")), "2: p-secret0 p-secret1")
+	s.want(as(joining("b")), "3:")
 	s.view = s.view.with("p-new", 1)
-	s.want(as(s.beating("b")), "3: p-new0")
-	s.want(as(s.beating("a")), "3: p-secret0 p-secret1")
+	s.want(as(s.beating("b")), "4: p-new0")
+	s.want(as(s.beating("a")), "4: p-secret0 p-secret1")
 
 	s.view = s.view.with("p-new", 0)
 	if d := s.describe(); len(d.Members[1].Assigned)+len(d.Members[1].Target) > 0 {
 		t.Errorf("a deleted topic is described: %+v", d)
 	}
-	s.want(as(s.beating("b")), "3:")
 	s.want(as(s.beating("b")), "4:")
+	s.want(as(s.beating("b")), "5:")
 
 	secretAllowed, s.now = true, s.now+group.Time(s.cfg.RegexRefreshMs)
-	s.want(as(s.beating("a")), "3: p-secret0")
-	s.want(as(s.beating("a")), "5: p-secret0")
-	s.want(as(s.beating("b")), "5: p-secret1")
+	s.want(as(s.beating("a")), "4: p-secret0")
+	s.want(as(s.beating("a")), "6: p-secret0")
+	s.want(as(s.beating("b")), "6: p-secret1")
 }
 
 func TestThePartitionsOfAPatternFollowThoseOfNames(t *testing.T) {
@@ -309,8 +309,8 @@ func TestThePartitionsOfAPatternFollowThoseOfNames(t *testing.T) {
 	s.view = s.view.with("u", 1)
 	e := joining("a", "u")
 	e.Regex = new("t")
-	s.want(e, "1: u0")
-	s.want(s.beating("a"), "1: t0 t1 t2 t3 u0")
+	s.want(e, "2: u0")
+	s.want(s.beating("a"), "2: t0 t1 t2 t3 u0")
 }
 
 func TestAMemberThatHasJustLeftMayJoinWithItsSubscriptionAlone(t *testing.T) {
@@ -320,7 +320,7 @@ func TestAMemberThatHasJustLeftMayJoinWithItsSubscriptionAlone(t *testing.T) {
 	s.send(e)
 	s.send(Heartbeat{Group: "g", MemberID: "a", Epoch: LeaveEpoch})
 	s.wantRefusal(Heartbeat{Group: "g", MemberID: "b", RebalanceTimeoutMs: -1, Topics: []string{"t"}}, cluster.InvalidRequest)
-	s.want(Heartbeat{Group: "g", MemberID: "a", RebalanceTimeoutMs: -1, Topics: []string{"t"}}, "3: t0 t1 t2 t3")
+	s.want(Heartbeat{Group: "g", MemberID: "a", RebalanceTimeoutMs: -1, Topics: []string{"t"}}, "4: t0 t1 t2 t3")
 	if got := s.describe().Assignor; got != "range" {
 		t.Errorf("its assignor is %s", got)
 	}
@@ -332,9 +332,9 @@ func TestALoadBeginsNoRebalance(t *testing.T) {
 	byPattern := joining("c")
 	byPattern.Regex = new("u.*")
 	s.view = s.view.with("u", 1)
-	s.want(byPattern, "3: u0")
-	s.want(s.beating("a"), "3: t0 t1")
-	s.want(s.beating("b"), "3: t2 t3")
+	s.want(byPattern, "4: u0")
+	s.want(s.beating("a"), "4: t0 t1")
+	s.want(s.beating("b"), "4: t2 t3")
 	s.load(s.log)
 	records := len(s.log)
 	for _, id := range []string{"a", "b", "c"} {
@@ -343,6 +343,23 @@ func TestALoadBeginsNoRebalance(t *testing.T) {
 	if len(s.log) != records {
 		t.Errorf("%d records were written: %+v", len(s.log)-records, s.describe())
 	}
+}
+
+// Release 0.5.0 gave the first member of a group epoch 1.
+func TestAStoredGroupGoesOnFromEpochOne(t *testing.T) {
+	s := newStory(t)
+	s.send(joining("a", "t"))
+	g := s.kind.find("g")
+	m := g.members["a"]
+	g.epoch, g.assignmentEpoch, m.epoch = 1, 1, 1
+	for i := range m.assigned {
+		m.assigned[i].since = 1
+	}
+	s.load(append(s.log, g.epochRecord(), g.assignmentRecord(), g.progressRecord(m)))
+	e := s.beating("a")
+	e.Epoch = 1
+	s.want(e, "1: t0 t1 t2 t3")
+	s.want(joining("b", "t"), "2:")
 }
 
 func TestATieOfAssignorsGoesToTheFirstOfTheBroker(t *testing.T) {
@@ -369,7 +386,7 @@ func TestMembersStayAliveWhileNothingCanBeStored(t *testing.T) {
 	s.failure = cluster.None
 	s.advance(intervalMs)
 	s.load(s.log)
-	s.want(s.beating("a"), "4: t0 t1")
+	s.want(s.beating("a"), "5: t0 t1")
 	s.wantGroup("consumer Reconciling 2")
 }
 

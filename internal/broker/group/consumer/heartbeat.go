@@ -94,7 +94,9 @@ func (k *kind) groupFor(e *Heartbeat) (*Group, *cluster.APIError) {
 		// client, whereas this makes it join again.
 		return nil, unknownMember(e.MemberID, e.Group)
 	case home == nil || home.Status().State == group.Empty:
-		return k.newGroup(e.Group), nil
+		g := k.newGroup(e.Group)
+		g.epoch, g.assignmentEpoch = group.InitialEpoch, group.InitialEpoch
+		return g, nil
 	}
 	return k.upgraded(home)
 }

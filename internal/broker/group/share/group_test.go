@@ -39,14 +39,14 @@ func TestTheAnswerToAJoinHasPartitions(t *testing.T) {
 	w := newWorld(t)
 	topic := w.newTopic("t", 2)
 	r := do[HeartbeatResult](w, beat("a", 0, "t", "unknown"))
-	w.want("join", r, HeartbeatResult{Epoch: 2, IntervalMs: intervalMs, Assignment: Assignment{{topic.ID, []int32{0, 1}}}})
+	w.want("join", r, HeartbeatResult{Epoch: 3, IntervalMs: intervalMs, Assignment: Assignment{{topic.ID, []int32{0, 1}}}})
 	records := len(w.log)
-	if r := do[HeartbeatResult](w, beat("a", 2)); r.Assignment != nil || len(w.log) != records {
+	if r := do[HeartbeatResult](w, beat("a", 3)); r.Assignment != nil || len(w.log) != records {
 		t.Errorf("a heartbeat without news gives %+v and %d records", r, len(w.log)-records)
 	}
 	topic.Partitions++
 	w.setTopic(topic)
-	w.want("after growing", do[HeartbeatResult](w, beat("a", 2)).Assignment, Assignment{{topic.ID, []int32{0, 1, 2}}})
+	w.want("after growing", do[HeartbeatResult](w, beat("a", 3)).Assignment, Assignment{{topic.ID, []int32{0, 1, 2}}})
 	w.want("a later partition begins at its first record", w.offsets(), "[t-0:-1 t-1:-1 t-2:0]")
 }
 
@@ -58,9 +58,9 @@ func TestAJoinDoesNotWaitLongForShareCoordinators(t *testing.T) {
 	w.storeAll()
 	w.pass(holdMs)
 	w.storeAll()
-	w.want("join", r, HeartbeatResult{Epoch: 1, IntervalMs: eagerIntervalMs})
+	w.want("join", r, HeartbeatResult{Epoch: 2, IntervalMs: eagerIntervalMs})
 	w.settle()
-	w.want("partitions", len(do[HeartbeatResult](w, beat("a", 1)).Assignment), 1)
+	w.want("partitions", len(do[HeartbeatResult](w, beat("a", 2)).Assignment), 1)
 }
 
 func TestBadHeartbeatsChangeNothing(t *testing.T) {
@@ -70,7 +70,7 @@ func TestBadHeartbeatsChangeNothing(t *testing.T) {
 		do[HeartbeatResult](w, beat(fmt.Sprint("m", i), 0, "t"))
 	}
 	before, records := stored(w.kind), len(w.log)
-	blankRack, other := beat("m0", 2), beat("m0", 2)
+	blankRack, other := beat("m0", 3), beat("m0", 3)
 	blankRack.Rack, other.Group = new(" "), "other"
 	var many []string
 	for i := range 5000 {
@@ -83,14 +83,14 @@ func TestBadHeartbeatsChangeNothing(t *testing.T) {
 		{beat("", 0, "t"), cluster.InvalidRequest}, {beat("m0", 0), cluster.InvalidRequest}, {beat("m0", -2), cluster.InvalidRequest},
 		{blankRack, cluster.InvalidRequest}, {beat(strings.Repeat("m", 1<<15), 0, "t"), cluster.InvalidRequest},
 		{other, cluster.GroupIDNotFound}, {beat("stranger", 2), cluster.UnknownMemberID}, {beat("stranger", -1), cluster.UnknownMemberID},
-		{beat("m0", 99, "u"), cluster.FencedMemberEpoch}, {beat("m4", 3), cluster.FencedMemberEpoch},
-		{beat("sixth", 0, "t"), cluster.GroupMaxSizeReached}, {beat("m0", 2, many...), cluster.UnknownServerError},
+		{beat("m0", 99, "u"), cluster.FencedMemberEpoch}, {beat("m4", 4), cluster.FencedMemberEpoch},
+		{beat("sixth", 0, "t"), cluster.GroupMaxSizeReached}, {beat("m0", 3, many...), cluster.UnknownServerError},
 	} {
 		w.want(fmt.Sprintf("%.80v", fmt.Sprint(test.e)), do[HeartbeatResult](w, test.e).Err.Code, test.want)
 	}
 	w.noRoom, other.Epoch, other.Topics = true, 0, []string{"t"}
 	w.want("a new group without room", do[HeartbeatResult](w, other).Err.Code, cluster.PolicyViolation)
-	w.want("more topics without room", do[HeartbeatResult](w, beat("m0", 2, "t", "u")).Err.Code, cluster.PolicyViolation)
+	w.want("more topics without room", do[HeartbeatResult](w, beat("m0", 3, "t", "u")).Err.Code, cluster.PolicyViolation)
 	w.want("state", stored(w.kind), before)
 	w.want("records", len(w.log), records)
 }

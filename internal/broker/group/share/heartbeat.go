@@ -73,7 +73,7 @@ func (k *kind) heartbeat(e Heartbeat) {
 		k.Answer(e, HeartbeatResult{Epoch: leaveEpoch})
 		return
 	case g == nil:
-		g = k.create(e.Group)
+		g = k.begin(e.Group)
 	}
 	m = g.update(m, &e)
 	g.dropHeld(m, cluster.CoordinatorLoadInProgress) // its sender has given it up

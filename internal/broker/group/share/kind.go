@@ -81,6 +81,13 @@ func (k *kind) create(id string) *Group {
 	return g
 }
 
+// begin creates a group that has no records yet.
+func (k *kind) begin(id string) *Group {
+	g := k.create(id)
+	g.epoch, g.assignmentEpoch = group.InitialEpoch, group.InitialEpoch
+	return g
+}
+
 // notFound returns the error for an id that no share group has.
 func (k *kind) notFound(id string) cluster.APIError {
 	if k.Find(id) == nil {

@@ -107,7 +107,7 @@ func (k *kind) alterOffsets(e AlterOffsets) {
 		r = OffsetsResult{Err: noRoom}
 	default:
 		if g == nil {
-			g = k.create(e.Group)
+			g = k.begin(e.Group)
 		}
 		g.alter(e, r, starts, topics)
 		return
