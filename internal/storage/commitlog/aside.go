@@ -22,8 +22,8 @@ import (
 
 // Recovery keeps the records that it cuts off a log, and a truncation keeps acknowledged ones. They create a directory
 // in the partition's directory, named after logfile.CutPrefix and the time. That holds the bytes as segment files, and
-// logfile.About. Kafka ignores such directories. They are deleted with the partition, or earlier when one of the
-// limits below is reached, the oldest first.
+// logfile.About. Kafka ignores such directories. They move with the log to another log dir. They are deleted with the
+// replica, or earlier when one of the limits below is reached, the oldest first.
 //
 // A leader that gives up lost segments creates such a directory with logfile.LostPrefix. It only holds logfile.About.
 const (
@@ -252,9 +252,10 @@ func (d *logDir) keepAside(a *SetAside) {
 // oldest come first.
 func (m *Manager) SetAside() []*SetAside {
 	var out []*SetAside
+	isElsewhere := func(a *SetAside) bool { return a.log.gone.Load() || a.log.future.Load() }
 	for _, d := range m.dirs {
 		d.aside.Lock()
-		out = append(out, slices.DeleteFunc(slices.Clone(d.aside.list), func(a *SetAside) bool { return a.log.gone.Load() })...)
+		out = append(out, slices.DeleteFunc(slices.Clone(d.aside.list), isElsewhere)...)
 		d.aside.Unlock()
 	}
 	slices.SortStableFunc(out, func(a, b *SetAside) int { return a.Since.Compare(b.Since) })

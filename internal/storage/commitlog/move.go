@@ -30,6 +30,7 @@ type Move struct {
 	compacted int64 // the log was compacted below this offset when the copy began
 	unflushed int64 // bytes
 	buf       []byte
+	carried   map[*SetAside]bool // see carryAside
 }
 
 // NewMove starts or continues the copy of a log. If the leader epochs show that the two have diverged, it truncates the
@@ -41,7 +42,7 @@ func NewMove(from, to *Log) (*Move, error) {
 	if err := to.TruncateAtLostSegment(); err != nil {
 		return nil, err
 	}
-	mv := &Move{from: from, to: to, compacted: from.cleaned.Load()}
+	mv := &Move{from: from, to: to, compacted: from.cleaned.Load(), carried: map[*SetAside]bool{}}
 	from.takeCut()
 	if err := mv.align(); err != nil {
 		return nil, err
@@ -201,6 +202,11 @@ func (mv *Move) append(b []byte) error {
 // Flush makes the copied records durable, so that Finish has less to do.
 func (mv *Move) Flush() error {
 	mv.unflushed = 0
+	if mv.to.onDisk.Load() {
+		if err := mv.carryAside(); err != nil {
+			return err
+		}
+	}
 	return mv.to.Flush()
 }
 
@@ -294,6 +300,9 @@ func (mv *Move) settle() error {
 		return nil
 	}
 	if err := to.writePartitionMeta(); err != nil {
+		return err
+	}
+	if err := mv.carryAside(); err != nil {
 		return err
 	}
 	if to.producers.Len() > 0 || len(to.producers.snapshots) > 0 {

@@ -146,6 +146,55 @@ func TestAMovedLogIsTheSameInItsNewDir(t *testing.T) {
 	}
 }
 
+func TestRecordsThatWereSetAsideMoveWithTheirLog(t *testing.T) {
+	b := newBroker(t, vfs.NewMem(), vfs.NewMem())
+	b.open()
+	l := b.log("t", 0)
+	cut := func(records int) {
+		t.Helper()
+		end := l.LogEndOffset()
+		if _, err := l.AppendAsLeader(batchOf(records, 100, nowMs), AppendOptions{LeaderAcks: true}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := l.TruncateTo(end); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := func(when, dir string, records ...int) {
+		t.Helper()
+		var got []int
+		for _, a := range b.SetAside() {
+			data, err := vfs.ReadFile(a.log.dir.fs, a.log.path(a.name+"/"+logfile.Name(a.Offset, logfile.LogSuffix)))
+			if got = append(got, a.Records); err != nil || int64(len(data)) != a.Bytes || a.log.Dir() != dir {
+				t.Errorf("%s: %s has %d of %d bytes: %v", when, a.Path(), len(data), a.Bytes, err)
+			}
+		}
+		if !cmp.Equal(got, records) {
+			t.Errorf("%s: the sets have %v records, want %v", when, got, records)
+		}
+	}
+	if _, err := l.AppendAsLeader(batchOf(1, 100, nowMs), AppendOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	cut(2)
+	mv := b.startMove(l)
+	if _, _, err := mv.Step(1 << 20); err != nil {
+		t.Fatal(err)
+	}
+	if err := mv.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	cut(3)
+	want("during the move", "/mem/0", 2, 3)
+	if err := mv.Finish(); err != nil {
+		t.Fatal(err)
+	}
+	want("after the move", "/mem/1", 2, 3)
+	b.powerCut(1)
+	b.open()
+	want("after a power cut", "/mem/1", 2, 3)
+}
+
 func TestALogWithoutRecordsMoves(t *testing.T) {
 	b := newBroker(t, vfs.NewMem(), vfs.NewMem()).open()
 	fresh := b.move(b.log("fresh", 0))
