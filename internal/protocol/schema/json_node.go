@@ -109,8 +109,6 @@ type jsonRange struct{ min, max int }
 
 var jsonAnyCount = jsonRange{0, math.MaxInt}
 
-func (r jsonRange) has(n int) bool { return r.min <= n && n <= r.max }
-
 func (r jsonRange) and(s jsonRange) jsonRange { return jsonRange{max(r.min, s.min), min(r.max, s.max)} }
 
 // inPlace yields the subschemas that apply to the same value as n.

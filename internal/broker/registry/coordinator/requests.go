@@ -282,8 +282,11 @@ func (from Client) Name() string {
 }
 
 func (from Client) change(subject, what string) klammapi.Change {
-	return klammapi.Change{At: time.Now(), By: from.Principal, From: from.Host, Client: from.ID, What: what,
-		Topic: registry.TopicOf(subject)}
+	change := klammapi.Change{At: time.Now(), By: from.Principal, From: from.Host, Client: from.ID, What: what}
+	if topic := registry.TopicOf(subject); topic != subject {
+		change.Topic = topic
+	}
+	return change
 }
 
 // audited returns the line of the audit log for a change. err is nil, or says that the outcome is uncertain.
