@@ -93,7 +93,10 @@ type (
 		// ReportsUnknownGroup is set if the client knows GROUP_ID_NOT_FOUND as the error of a commit. A producer then
 		// knows STALE_MEMBER_EPOCH, too.
 		ReportsUnknownGroup bool
-		Offsets             []CommitOffset
+		// NeedsGroup refuses a transactional commit with a generation for an unknown group, like any other commit (Kafka
+		// 4: OffsetMetadataManager). Kafka on ZooKeeper creates the group, and then does not find the member.
+		NeedsGroup bool
+		Offsets    []CommitOffset
 		// Txn is the producer of a transactional commit. The offsets become valid when its transaction commits; see
 		// TxnEnded.
 		Txn *Producer
@@ -117,7 +120,9 @@ type (
 		// MemberID and MemberEpoch are only set by members of the consumer protocol.
 		MemberID    string
 		MemberEpoch int32
-		All         bool // return all committed partitions and ignore Partitions
+		// ClaimsMember is set if the request has an epoch and a member id, even an empty one.
+		ClaimsMember bool
+		All          bool // return all committed partitions and ignore Partitions
 		// Partitions lists the requested partitions, in order.
 		Partitions []cluster.TopicPartition
 		// RequireStable returns UNSTABLE_OFFSET_COMMIT for partitions with undecided commits: offsets of an open

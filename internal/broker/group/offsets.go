@@ -178,7 +178,7 @@ func (c *Core) handleCommit(e Commit) {
 	}
 	g := c.groups[e.Group]
 	if g == nil {
-		if e.Generation >= 0 && (e.Txn == nil || e.ReportsUnknownGroup) {
+		if e.Generation >= 0 && (e.Txn == nil || e.NeedsGroup || e.ReportsUnknownGroup) {
 			code := cluster.IllegalGeneration
 			if e.ReportsUnknownGroup {
 				code = cluster.GroupIDNotFound

@@ -66,6 +66,9 @@ func TestAConsumerLivesInEveryVersion(t *testing.T) {
 			}
 			b.wantCode("fetch", fetch(joined.MemberID, joined.MemberEpoch), cluster.None)
 			b.wantCode("fetch of an operator", fetch(nil, -1), cluster.None)
+			b.wantCode("fetch of an operator with an empty id", fetch(pointer(""), -1), cluster.None)
+			b.wantCode("fetch of an operator with epoch 0", fetch(nil, 0), cluster.None)
+			b.wantCode("fetch with an epoch and an empty id", fetch(pointer(""), joined.MemberEpoch), cluster.UnknownMemberID)
 			b.wantCode("fetch at a later epoch", fetch(joined.MemberID, joined.MemberEpoch+1), cluster.StaleMemberEpoch)
 			b.wantCode("fetch of a stranger", fetch(pointer("other"), 1), cluster.UnknownMemberID)
 

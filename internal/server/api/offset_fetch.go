@@ -149,6 +149,8 @@ func (g *groupFetch) addIDs(im *metadata.Image, resp *kmsg.OffsetFetchResponseGr
 func (h *Handlers) askedOffsets(r *wire.Request, g *groupFetch, requireStable bool) group.Request {
 	e := group.FetchOffsets{Group: g.group.Group, All: g.group.Topics == nil, RequireStable: requireStable,
 		MemberID: text(g.group.MemberID), MemberEpoch: g.group.MemberEpoch, Client: senderOf(r)}
+	// Kafka also refuses an empty id with epoch -1, but that is what a program sends that has no null strings.
+	e.ClaimsMember = g.group.MemberID != nil && g.group.MemberEpoch >= 0
 	asked := 0
 	for _, t := range g.group.Topics {
 		asked += len(t.Partitions)

@@ -266,6 +266,12 @@ func TestTransactionalOffsetsNameTheirTopicByID(t *testing.T) {
 	})
 }
 
+func TestTransactionalOffsetsOfAMemberNeedItsGroup(t *testing.T) {
+	inTxnBubble(t, func(b *testBroker, _ *testVerifier) {
+		b.wantCode("an unknown group", int16(b.txnCommit(3, "g", "nobody")), cluster.IllegalGeneration)
+	})
+}
+
 func TestTransactionalOffsetsAreRefused(t *testing.T) {
 	inTxnBubbleOf(t, besideKafka(), func(b *testBroker, v *testVerifier) {
 		b.wantCode("a member that is not there", int16(b.txnCommit(3, "g", "nobody")), cluster.UnknownMemberID)

@@ -33,7 +33,7 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 		txn.Conn = r.Conn.ID()
 	}
 	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation,
-		Txn: txn, ReportsUnknownGroup: req.Version >= 6, Client: senderOf(r)}, h: h, r: r}
+		Txn: txn, ReportsUnknownGroup: req.Version >= 6, NeedsGroup: !h.d.LikeKafka39, Client: senderOf(r)}, h: h, r: r}
 	if !h.allowed(r, acl.Write, acl.TransactionalID, req.TransactionalID) {
 		c.refused = cluster.TransactionalIDAuthorizationFailed
 	}

@@ -66,6 +66,13 @@ func (k *kind) ownedIn(s *kmsg.ConsumerMemberMetadata) []assign.Partition {
 // supports reports whether all classic members list a protocol.
 func (g *Group) supports(p group.Protocol) bool { return g.supporters[p.Name] == g.classics }
 
+// admitsClassic reports whether the migration policy lets a classic member join (Kafka:
+// throwIfClassicMemberCannotJoinConsumerGroup). Unlike in Kafka, one that is in the group already may go on.
+func (g *Group) admitsClassic(id string) bool {
+	m := g.members[id]
+	return g.cfg.Upgrade || g.cfg.Downgrade || m != nil && m.isClassic()
+}
+
 func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 	fail := func(code cluster.ErrorCode, id string) group.JoinResult {
 		return group.JoinResult{Err: code, Generation: -1, MemberID: id}
@@ -73,13 +80,10 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 	if limits := g.cfg.Classic; e.SessionTimeoutMs < limits.MinSessionTimeoutMs || e.SessionTimeoutMs > limits.MaxSessionTimeoutMs {
 		return fail(cluster.InvalidSessionTimeout, e.MemberID)
 	}
-	if e.ProtocolType != group.ConsumerProtocol || !slices.ContainsFunc(e.Protocols, g.supports) {
-		return fail(cluster.InconsistentGroupProtocol, e.MemberID)
+	if !g.admitsClassic(e.MemberID) || e.ProtocolType != group.ConsumerProtocol || !slices.ContainsFunc(e.Protocols, g.supports) {
+		return fail(cluster.InconsistentGroupProtocol, "")
 	}
 	s, ok := parseSubscription(e.Protocols[0].Metadata)
-	if !ok {
-		return fail(cluster.InconsistentGroupProtocol, e.MemberID)
-	}
 	a := arrival{id: e.MemberID, before: g.members[e.MemberID], joins: true, profile: classicProfile(profile{
 		instance: e.InstanceID, clientID: e.ClientID, clientHost: e.ClientHost, rebalanceTimeoutMs: int32(e.RebalanceTimeoutMs),
 		sessionTimeoutMs: int32(e.SessionTimeoutMs), protocols: e.Protocols}, &s)}
@@ -88,6 +92,8 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 	switch {
 	case e.MemberID == "" && e.InstanceID == "" && e.RequireKnownMember && len(owned) == 0:
 		return fail(cluster.MemberIDRequired, e.NewMemberID)
+	case !ok: // as in Kafka, a member gets its id whatever its subscription is
+		return fail(cluster.InconsistentGroupProtocol, "")
 	case e.MemberID == "":
 		a.id, a.before = e.NewMemberID, g.static[e.InstanceID]
 	case e.InstanceID != "" || len(owned) > 0:

@@ -285,23 +285,23 @@ func TestAPatternFollowsTopicsAtOnceWithTheRightsOfEachMember(t *testing.T) {
 		return e
 	}
 	s.view = s.view.with("p-secret", 2).with("not-p-x", 1).with("p-x.y", 1)
-	s.want(as(joining("a")), "2: p-secret0 p-secret1")
-	s.want(as(joining("b")), "3:")
+	s.want(as(joining("a")), "1: p-secret0 p-secret1")
+	s.want(as(joining("b")), "2:")
 	s.view = s.view.with("p-new", 1)
-	s.want(as(s.beating("b")), "4: p-new0")
-	s.want(as(s.beating("a")), "4: p-secret0 p-secret1")
+	s.want(as(s.beating("b")), "3: p-new0")
+	s.want(as(s.beating("a")), "3: p-secret0 p-secret1")
 
 	s.view = s.view.with("p-new", 0)
 	if d := s.describe(); len(d.Members[1].Assigned)+len(d.Members[1].Target) > 0 {
 		t.Errorf("a deleted topic is described: %+v", d)
 	}
+	s.want(as(s.beating("b")), "3:")
 	s.want(as(s.beating("b")), "4:")
-	s.want(as(s.beating("b")), "5:")
 
 	secretAllowed, s.now = true, s.now+group.Time(s.cfg.RegexRefreshMs)
-	s.want(as(s.beating("a")), "4: p-secret0")
-	s.want(as(s.beating("a")), "6: p-secret0")
-	s.want(as(s.beating("b")), "6: p-secret1")
+	s.want(as(s.beating("a")), "3: p-secret0")
+	s.want(as(s.beating("a")), "5: p-secret0")
+	s.want(as(s.beating("b")), "5: p-secret1")
 }
 
 func TestThePartitionsOfAPatternFollowThoseOfNames(t *testing.T) {
@@ -444,7 +444,7 @@ func TestARefusedUpgradeSaysWhyAndChangesNothing(t *testing.T) {
 		upgrade  bool
 	}{
 		"migration.policy":  {classicJoin("", "t"), nil, false},
-		"user data":         {classicJoin("", "t"), []byte("x"), true},
+		"custom assignor":   {classicJoin("", "t"), []byte("x"), true},
 		"embedded protocol": {connect, nil, true},
 	} {
 		s := newStory(t, func(cfg *Config) { cfg.Upgrade = c.upgrade })
@@ -455,6 +455,39 @@ func TestARefusedUpgradeSaysWhyAndChangesNothing(t *testing.T) {
 		}
 		s.wantGroup("classic Stable 1")
 	}
+}
+
+func TestWithoutMigrationOnlyKnownClassicMembersJoin(t *testing.T) {
+	s := newStory(t)
+	s.classicGroup(classicJoin("", "t"), nil)
+	s.want(joining("new", "t"), "2:")
+	s.cfg.Upgrade, s.cfg.Downgrade = false, false
+	s.load(s.log)
+	for _, id := range []string{"", "stranger", "new"} {
+		got := result[group.JoinResult](s, classicJoin(id, "t"))
+		if got.Err != cluster.InconsistentGroupProtocol || got.MemberID != "" {
+			t.Errorf("the join of %q: %+v", id, got)
+		}
+	}
+	if got := result[group.JoinResult](s, classicJoin("old", "t")); got.Err != cluster.None {
+		t.Errorf("the join of a member: %+v", got)
+	}
+}
+
+func TestAClassicMemberGetsItsIDBeforeItsSubscriptionCounts(t *testing.T) {
+	s := newStory(t)
+	s.pair()
+	e := classicJoin("")
+	e.Protocols[0].Metadata, e.RequireKnownMember = nil, true
+	got := result[group.JoinResult](s, e)
+	if got.Err != cluster.MemberIDRequired || got.MemberID != "old" {
+		t.Errorf("the first join: %+v", got)
+	}
+	e.MemberID = got.MemberID
+	if got := result[group.JoinResult](s, e); got.Err != cluster.InconsistentGroupProtocol {
+		t.Errorf("the second join: %+v", got)
+	}
+	s.wantGroup("consumer Stable 2")
 }
 
 // If the cleaner works during a load, the records of one type can follow those of another without tombstones.

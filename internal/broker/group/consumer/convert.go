@@ -44,7 +44,8 @@ func (k *kind) upgraded(home *group.Group) (*Group, *cluster.APIError) {
 		}
 		// librdkafka copies the user data of a subscription into the assignment, where no sticky assignor reads it.
 		if len(a.UserData) > 0 && from.Protocol != "cooperative-sticky" {
-			return cannot("its assignor passes user data to the members. Switch to a default assignor first, or stop all members")
+			return cannot("an unsupported custom assignor is in use. Please refer to the documentation or switch to a default " +
+				"assignor before re-attempting the upgrade")
 		}
 		members[i] = &member{id: c.ID, progress: progress{epoch: g.epoch, previousEpoch: g.epoch}, profile: classicProfile(profile{
 			instance: c.Instance, clientID: c.ClientID, clientHost: c.ClientHost, rebalanceTimeoutMs: int32(c.RebalanceTimeoutMs),

@@ -95,7 +95,9 @@ func (k *kind) groupFor(e *Heartbeat) (*Group, *cluster.APIError) {
 		return nil, unknownMember(e.MemberID, e.Group)
 	case home == nil || home.Status().State == group.Empty:
 		g := k.newGroup(e.Group)
-		g.epoch, g.assignmentEpoch = group.InitialEpoch, group.InitialEpoch
+		if len(e.Topics) > 0 { // in Kafka, a first member that names no topics stays at the initial epoch
+			g.epoch, g.assignmentEpoch = group.InitialEpoch, group.InitialEpoch
+		}
 		return g, nil
 	}
 	return k.upgraded(home)

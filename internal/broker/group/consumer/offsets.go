@@ -36,7 +36,7 @@ func (g *Group) CheckFetch(e *group.FetchOffsets) cluster.ErrorCode {
 	m := g.members[e.MemberID]
 	isStale := func(tp cluster.TopicPartition) bool { return !g.heldSince(m, tp, e.MemberEpoch) }
 	switch {
-	case e.MemberID == "":
+	case e.MemberID == "" && !e.ClaimsMember:
 		return cluster.None
 	case m == nil:
 		return cluster.UnknownMemberID
