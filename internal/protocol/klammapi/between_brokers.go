@@ -39,4 +39,5 @@ const (
 	MergeWorkers                 // for brokers only
 	// RegistryWorkers stands for the reader of each connection. So a lookup never waits behind the changes of others.
 	RegistryWorkers
+	RegistryLeaderWorkers // the same, for brokers only
 )

@@ -9,11 +9,12 @@ import (
 
 // table has all of klamm's own requests, by the workers that serve them. A part of a path in braces is an argument.
 var table = [...][]row{
-	klammapi.SharedWorkers:   requests,
-	klammapi.SearchWorkers:   searches,
-	klammapi.BackupWorkers:   backupRequests,
-	klammapi.MergeWorkers:    mergeRequests,
-	klammapi.RegistryWorkers: registryRequests,
+	klammapi.SharedWorkers:         requests,
+	klammapi.SearchWorkers:         searches,
+	klammapi.BackupWorkers:         backupRequests,
+	klammapi.MergeWorkers:          mergeRequests,
+	klammapi.RegistryWorkers:       registryRequests,
+	klammapi.RegistryLeaderWorkers: registryLeaderRequests,
 }
 
 // Programs depend on the paths and on the JSON of the answers, so /broker and /topics keep a different answer for each
@@ -146,7 +147,10 @@ var mergeRequests = []row{
 
 var registryRequests = []row{
 	{kafka, klammapi.SchemaRegistryPath, anyClient, (*Server).schemaRegistry, "the REST API of the schema registry"},
-	{kafka, klammapi.RegistryForwardPath, isBroker, (*Server).forwardedToRegistry, "the same, at the leader of _schemas"},
+}
+
+var registryLeaderRequests = []row{
+	{kafka, klammapi.RegistryForwardPath, isBroker, (*Server).forwardedToRegistry, "a request for the leader of _schemas"},
 	{kafka, klammapi.RegistryWritersPath, isBroker, (*Server).registryWriters, "the instances of another registry"},
 }
 

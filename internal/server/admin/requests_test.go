@@ -36,7 +36,8 @@ func TestAClientReachesNeitherTheRequestsNorTheWorkersOfBrokers(t *testing.T) {
 	s := New(Options{})
 	for n, rows := range table {
 		workers := klammapi.Workers(n)
-		ofBrokers := workers == klammapi.BackupWorkers || workers == klammapi.MergeWorkers
+		ofBrokers := workers == klammapi.BackupWorkers || workers == klammapi.MergeWorkers ||
+			workers == klammapi.RegistryLeaderWorkers
 		for _, row := range rows {
 			if (row.needs == isBroker) != ofBrokers {
 				t.Errorf("%s has permission %d and workers %d", row.path, row.needs, workers)

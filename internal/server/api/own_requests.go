@@ -35,7 +35,11 @@ func (h *Handlers) addOwn() {
 		case klammapi.SearchWorkers:
 			h.handleSearch(ctx, r)
 		case klammapi.RegistryWorkers:
-			h.handleRegistry(ctx, r)
+			defer r.Work().Pause()() // the registry limits its own work
+			h.answerOwn(ctx, r, registryBodyMax, registryBodyCost)
+		case klammapi.RegistryLeaderWorkers:
+			defer r.Work().Pause()()
+			h.answerOwnOfBroker(ctx, r)
 		default:
 			onWorker(ctx, r)
 		}
@@ -108,16 +112,6 @@ func (h *Handlers) answerOwnOfBroker(ctx context.Context, r *wire.Request) {
 
 // The body for the schema registry is mostly one string, in base64.
 const registryBodyMax, registryBodyCost = 6 << 20, 8
-
-// handleRegistry serves a request of the schema registry on the connection's reader. The registry limits its own work.
-func (h *Handlers) handleRegistry(ctx context.Context, r *wire.Request) {
-	defer r.Work().Pause()()
-	if r.Msg.(*klammapi.Request).Path == klammapi.SchemaRegistryPath {
-		h.answerOwn(ctx, r, registryBodyMax, registryBodyCost)
-	} else {
-		h.answerOwnOfBroker(ctx, r)
-	}
-}
 
 // seesChange reports whether a client may see a change of the audit: with DESCRIBE on the cluster all changes, and
 // otherwise those of topics if it could also read the changed data with other requests.
