@@ -34,7 +34,7 @@ const (
 	VersionMerge = 6
 	// VersionResets has resets of running groups, merges of whole batches, and merges of topics that were created on
 	// purpose. It also has losses by a leader change, fills that keep the records after a hole, undeclared settings of
-	// topics, ACLs for names with a slash, and the schema registry.
+	// topics, ACLs for names with a slash, subscriptions to client metrics, and the schema registry.
 	VersionResets = 7
 )
 

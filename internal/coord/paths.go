@@ -54,7 +54,17 @@ const (
 	IPConfigs     = "ips"
 	GroupConfigs  = "groups" // only klamm has them; the parent exists while a group has settings
 	DefaultEntity = "<default>"
+
+	SubscriptionConfigs = "client-metrics" // like GroupConfigs; they need VersionResets
 )
+
+// NameElement returns the path element for the settings of a group or a subscription.
+func NameElement(name string) string {
+	if name == "." || name == ".." { // no names of nodes
+		return strings.Repeat("%2E", len(name))
+	}
+	return SanitizeName(name)
+}
 
 // PersistentPaths returns the nodes that every broker creates at its start if they are missing, parents first (Kafka:
 // ZkData.PersistentZkPaths).

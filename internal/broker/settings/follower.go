@@ -111,10 +111,10 @@ func (f *Follower) follow(ctx context.Context, entityPath string) error {
 		if _, err := ownerOf(e); err != nil {
 			return fmt.Errorf("config change of %q: %w", entityPath, err)
 		}
-	case kind == coord.GroupConfigs && (name == "" || strings.Contains(name, "/")):
-		return fmt.Errorf("config change of %q: not the id of a group", entityPath)
+	case isNamedKind(kind) && (name == "" || strings.Contains(name, "/")):
+		return fmt.Errorf("config change of %q: not the name of a group or subscription", entityPath)
 	case f.isOtherBroker(e):
-	case kind != coord.TopicConfigs && kind != coord.GroupConfigs && e != Broker("") && e != f.thisBroker():
+	case kind != coord.TopicConfigs && !isNamedKind(kind) && e != Broker("") && e != f.thisBroker():
 		return nil
 	}
 	unreadable, err := f.readOnce(ctx, []Entity{e})
@@ -123,8 +123,8 @@ func (f *Follower) follow(ctx context.Context, entityPath string) error {
 
 func (f *Follower) thisBroker() Entity { return brokerEntity(f.o.BrokerID) }
 
-// LoadAll reads and applies the settings of all topics and groups, of this broker and of all brokers, all quotas and
-// all credentials.
+// LoadAll reads and applies the settings of all topics and groups, of this broker and of all brokers, all quotas,
+// credentials and subscriptions.
 func (f *Follower) LoadAll(ctx context.Context) error {
 	if err := f.ReadBroker(ctx); err != nil {
 		return err
@@ -140,11 +140,13 @@ func (f *Follower) LoadAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	groups, err := listGroupEntities(ctx, f.o.Store)
-	if err != nil {
-		return fmt.Errorf("list group configs: %w", err)
+	for _, kind := range []string{coord.GroupConfigs, coord.SubscriptionConfigs} {
+		entities, err := listNamed(ctx, f.o.Store, kind)
+		if err != nil {
+			return fmt.Errorf("list the configs of %s: %w", kind, err)
+		}
+		owners = append(owners, entities...)
 	}
-	owners = append(owners, groups...)
 	return f.read(ctx, append(owners, f.unlisted(topics, owners)...))
 }
 
@@ -325,8 +327,8 @@ func (f *Follower) applyLocked(e Entity, node *coord.Found[map[string]string], b
 		warnings = f.o.Config.ApplyClusterDefault(settings)
 	case e.Kind == coord.BrokerConfigs:
 		warnings = f.o.Config.ApplyBroker(settings)
-	case e.Kind == coord.GroupConfigs:
-		warnings = f.applyGroup(e, settings)
+	case isNamedKind(e.Kind):
+		warnings = f.applyNamed(e, settings)
 	default:
 		if err := f.applyQuotas(e, settings); err != nil {
 			warnings = append(warnings, config.Warning{Message: err.Error()})

@@ -9,8 +9,8 @@ import (
 	"klamm/internal/coord"
 )
 
-// ownerNode is the config node of a user, client id, address or group as it was read. When its last setting is removed,
-// the node is deleted together with its parents, unless they contain something else.
+// ownerNode is the config node of a user, client id, address, group or subscription as it was read. When its last
+// setting is removed, the node is deleted together with its parents, unless they contain something else.
 type ownerNode struct {
 	entity      Entity
 	exists      bool
@@ -47,7 +47,7 @@ func readOwnerNode(ctx context.Context, store coord.Store, e Entity) (*ownerNode
 
 // parentsOf returns the nodes above the entity that Kafka's tree does not always have, the lowest first.
 func parentsOf(e Entity) []string {
-	if e.Kind == coord.GroupConfigs {
+	if isNamedKind(e.Kind) {
 		return []string{coord.ConfigTypePath(e.Kind)}
 	}
 	if !strings.Contains(e.Name, "/") {

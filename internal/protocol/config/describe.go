@@ -17,6 +17,7 @@ const (
 	StaticBroker         Source = 4
 	DefaultConfig        Source = 5
 	DynamicBrokerLogger  Source = 6
+	DynamicSubscription  Source = 7
 	DynamicGroup         Source = 8
 )
 

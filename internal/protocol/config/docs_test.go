@@ -28,6 +28,10 @@ func settingsTables() string {
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", d.Name, usual, cell(d.Doc))
 	}
+	b.WriteString("\n### Settings of subscriptions to client metrics\n\n| setting | default | meaning |\n|---|---|---|\n")
+	for _, d := range subscriptionDefinitions {
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", d.Name, defaultCell(d), cell(d.Doc))
+	}
 	b.WriteString("\n### Settings of brokers\n\nThe third column shows which settings can change while brokers run.\n\n")
 	b.WriteString("| setting | default | changes | meaning |\n|---|---|---|---|\n")
 	for _, list := range [][]*Definition{brokerDefinitions, throttleKeys} {

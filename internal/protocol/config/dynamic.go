@@ -22,6 +22,8 @@ type Dynamic struct {
 	topics    sync.Map // topic to *LogConfig, of topics with settings of their own
 	groups    sync.Map // id to *Group, likewise
 
+	subscriptions atomic.Pointer[map[string]*Subscription] // by name; mu orders its writers
+
 	mu struct {
 		sync.Mutex
 		onTopic  []func(topic string, now *LogConfig)

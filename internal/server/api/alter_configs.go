@@ -9,9 +9,10 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// AlterConfigs, key 33, versions 0-2. It replaces all settings of topics, of groups, of one broker, or (empty broker
-// name) of all brokers. It needs ALTER_CONFIGS on the topic, the group or the cluster. Only the broker itself serves a
-// change of its own settings; any broker serves the others. The brokers apply the change shortly after the answer.
+// AlterConfigs, key 33, versions 0-2. It replaces all settings of topics, of groups, of subscriptions to client
+// metrics, of one broker, or (empty broker name) of all brokers. It needs ALTER_CONFIGS on the topic, the group or the
+// cluster. Only the broker itself serves a change of its own settings; any broker serves the others. The brokers apply
+// the change shortly after the answer.
 func (h *Handlers) handleAlterConfigs(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.AlterConfigsRequest)
 	items := make([]*configResource, len(req.Resources))

@@ -191,6 +191,9 @@ func guardedClusterRequests() []guardedRequest {
 	loggers.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBrokerLogger, ResourceName: "0"}}
 	levels := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	levels.Resources = []kmsg.IncrementalAlterConfigsRequestResource{changes(kmsg.ConfigResourceTypeBrokerLogger, "0", set("root", "WARN"))}
+	subscription := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: subscriptionResource, ResourceName: "s"}}}
+	subscribe := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	subscribe.Resources = []kmsg.IncrementalAlterConfigsRequestResource{changes(subscriptionResource, "s", set("metrics", "*"))}
 	alter := kmsg.NewPtrAlterConfigsRequest()
 	scramAlter := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	scramAlter.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "u", Mechanism: 1}}
@@ -211,6 +214,12 @@ func guardedClusterRequests() []guardedRequest {
 		{5, kmsg.NewPtrDescribeLogDirsRequest(), acl.Describe, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 { return r.(*kmsg.DescribeLogDirsResponse).ErrorCode }},
 		{4, broker, acl.DescribeConfigs, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 { return r.(*kmsg.DescribeConfigsResponse).Resources[0].ErrorCode }},
 		{4, loggers, acl.DescribeConfigs, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 { return r.(*kmsg.DescribeConfigsResponse).Resources[0].ErrorCode }},
+		{4, subscription, acl.DescribeConfigs, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 {
+			return r.(*kmsg.DescribeConfigsResponse).Resources[0].ErrorCode
+		}},
+		{1, subscribe, acl.AlterConfigs, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 {
+			return r.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
+		}},
 		{1, levels, acl.AlterConfigs, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 {
 			return r.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
 		}},

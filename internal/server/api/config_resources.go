@@ -57,6 +57,9 @@ func (h *Handlers) alterConfigs(ctx context.Context, r *wire.Request, items []*c
 		case kmsg.ConfigResourceTypeGroupConfig:
 			c.Err = h.settings.AlterGroup(ctx, c.name, c.Changes, c.Replace, validateOnly)
 			continue
+		case kmsg.ConfigResourceTypeClientMetrics:
+			c.Err = h.settings.AlterSubscription(ctx, c.name, c.Changes, c.Replace, validateOnly)
+			continue
 		case kmsg.ConfigResourceTypeBroker:
 			c.Entity = settings.Broker(c.name)
 		case kmsg.ConfigResourceTypeTopic:
@@ -96,7 +99,9 @@ func checkResources(items []*configResource, self cluster.BrokerID, groups bool)
 		case c.kind == kmsg.ConfigResourceTypeGroupConfig:
 			c.Err = checkGroupResource(c.name, groups)
 		case c.kind == kmsg.ConfigResourceTypeClientMetrics:
-			c.Err = cluster.Errorf(cluster.InvalidRequest, "AlterConfigs is only supported for topics and brokers, but resource type is %s", resourceTypeName(c.kind))
+			if c.name == "" {
+				c.Err = cluster.Errorf(cluster.InvalidRequest, "Subscription name can't be empty")
+			}
 		case c.kind == kmsg.ConfigResourceTypeBrokerLogger && !c.Replace: // alterLogLevels checks it after the authorization
 		default:
 			c.Err = cluster.Errorf(cluster.InvalidRequest, "Unknown resource type %d", c.kind)

@@ -88,8 +88,8 @@ func TestIncrementalAlterConfigsRefusals(t *testing.T) {
 			[]string{"INVALID_REQUEST Node id must be an integer, but it is: x"}},
 		{"a setting that needs a restart", []kmsg.IncrementalAlterConfigsRequestResource{changes(brokerResource, "0", set("zookeeper.connect", "x"))},
 			[]string{"INVALID_REQUEST Cannot update these configs dynamically: Set(zookeeper.connect)"}},
-		{"a kind that is not served", []kmsg.IncrementalAlterConfigsRequestResource{changes(kmsg.ConfigResourceTypeClientMetrics, "m", set("x", "1")), changes(99, "y")},
-			[]string{"INVALID_REQUEST AlterConfigs is only supported for topics and brokers, but resource type is CLIENT_METRICS", "INVALID_REQUEST Unknown resource type 99"}},
+		{"a kind that is not served", []kmsg.IncrementalAlterConfigsRequestResource{changes(99, "y")},
+			[]string{"INVALID_REQUEST Unknown resource type 99"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, nil, func(b *testBroker) {
@@ -278,7 +278,8 @@ func TestDescribeConfigsRefusals(t *testing.T) {
 			{kmsg.ConfigResourceTypeBrokerLogger, "", "INVALID_REQUEST Broker id must not be empty"},
 			{kmsg.ConfigResourceTypeBrokerLogger, "x", "INVALID_REQUEST Broker id must be an integer, but it is: x"},
 			{kmsg.ConfigResourceTypeBrokerLogger, "5", "INVALID_REQUEST Unexpected broker id, expected 0 but received 5"},
-			{kmsg.ConfigResourceTypeClientMetrics, "m", "INVALID_REQUEST Unsupported resource type: CLIENT_METRICS"},
+			{kmsg.ConfigResourceTypeClientMetrics, "", "INVALID_REQUEST Client metrics subscription name must not be empty"},
+			{99, "m", "INVALID_REQUEST Unsupported resource type: UNKNOWN"},
 		} {
 			got := b.describe(4, c.kind, c.name)
 			if v := verdict(got.ErrorCode, got.ErrorMessage); v != c.want || len(got.Configs) != 0 {
@@ -324,7 +325,7 @@ func TestConfigNotificationsThatAreNotForUs(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		synctest.Wait() // the broker has finished the reads of its start
 		calls := b.calls.Load()
-		for path, isError := range map[string]bool{"users/x/y": true, "users/u/clients/c/d": true, "clients/..": true, "ips/%zz": true, "client-metrics/x": false, "brokers/x": false, "topics": true, "topics/../x": true} {
+		for path, isError := range map[string]bool{"users/x/y": true, "users/u/clients/c/d": true, "clients/..": true, "ips/%zz": true, "client-metrics/x/y": true, "later/x": false, "brokers/x": false, "topics": true, "topics/../x": true} {
 			if err := b.h.d.Settings.HandleChange(b.ctx, coord.EncodeConfigChange(path)); (err != nil) != isError {
 				t.Errorf("%s: %v", path, err)
 			}

@@ -26,7 +26,7 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DescribeConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	resources := describedOnce(req.Resources)
-	var names, groupIDs []string
+	var names, groupIDs, subscribed []string
 	for _, res := range resources {
 		// Do not read settings that the client may not see.
 		if res.ResourceType == kmsg.ConfigResourceTypeTopic && h.allowedQuietly(r, acl.DescribeConfigs, acl.Topic, res.ResourceName) {
@@ -35,8 +35,11 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 		if res.ResourceType == kmsg.ConfigResourceTypeGroupConfig && res.ResourceName != "" && h.allowedQuietly(r, acl.DescribeConfigs, acl.Group, res.ResourceName) {
 			groupIDs = append(groupIDs, res.ResourceName)
 		}
+		if res.ResourceType == kmsg.ConfigResourceTypeClientMetrics && res.ResourceName != "" && h.allowedQuietly(r, acl.DescribeConfigs, acl.Cluster, acl.ClusterName) {
+			subscribed = append(subscribed, res.ResourceName)
+		}
 	}
-	groups := h.settings.GroupSettings(ctx, groupIDs)
+	groups, subscriptions := h.settings.GroupSettings(ctx, groupIDs), h.settings.SubscriptionSettings(ctx, subscribed)
 	found, err := topics.Read(ctx, h.d.Store, names)
 	if err != nil {
 		h.d.Log.Error("cannot read settings in the coordination store", "err", err)
@@ -62,6 +65,8 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 			entries, e = h.describeLogLevels(&res)
 		case res.ResourceType == kmsg.ConfigResourceTypeGroupConfig:
 			entries, e = h.describeGroupConfigs(&res, groups)
+		case res.ResourceType == kmsg.ConfigResourceTypeClientMetrics:
+			entries, e = describeSubscription(&res, subscriptions)
 		default:
 			e = cluster.Errorf(cluster.InvalidRequest, "Unsupported resource type: %s", resourceTypeName(res.ResourceType))
 		}
@@ -160,6 +165,17 @@ func (h *Handlers) describeGroupConfigs(res *kmsg.DescribeConfigsRequestResource
 		return nil, cluster.Errorf(cluster.UnknownServerError, "The settings of the group cannot be read from the coordination store.")
 	}
 	return h.d.Config.DescribeGroupWith(settings, askedKeys(res)), cluster.APIError{}
+}
+
+func describeSubscription(res *kmsg.DescribeConfigsRequestResource, stored map[string]map[string]string) ([]config.Entry, cluster.APIError) {
+	settings, known := stored[res.ResourceName]
+	switch {
+	case res.ResourceName == "":
+		return nil, cluster.Errorf(cluster.InvalidRequest, "Client metrics subscription name must not be empty")
+	case !known:
+		return nil, cluster.Errorf(cluster.UnknownServerError, "The subscription cannot be read from the coordination store.")
+	}
+	return config.DescribeSubscription(settings, askedKeys(res)), cluster.APIError{}
 }
 
 func (h *Handlers) describeBrokerConfigs(res *kmsg.DescribeConfigsRequestResource) ([]config.Entry, cluster.APIError) {

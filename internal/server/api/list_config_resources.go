@@ -20,7 +20,7 @@ var configResourceTypes = []kmsg.ConfigResourceType{kmsg.ConfigResourceTypeGroup
 const configResourceBytes = 60
 
 // ListConfigResources, key 74, versions 0-1 (KIP-1142). It needs DESCRIBE_CONFIGS on the cluster. It lists all topics
-// and live brokers, and the groups that have settings of their own. klamm has no subscriptions to client metrics.
+// and live brokers, the groups that have settings of their own, and the subscriptions to client metrics.
 //
 //	v0  only subscriptions to client metrics
 //	v1  the types asked for, or all
@@ -33,7 +33,9 @@ func (h *Handlers) handleListConfigResources(ctx context.Context, r *wire.Reques
 		code = clusterDenied.Code
 	case slices.ContainsFunc(req.ResourceTypes, func(t int8) bool { return !slices.Contains(configResourceTypes, kmsg.ConfigResourceType(t)) }):
 		code = cluster.UnsupportedVersion
-	case req.Version >= 1:
+	case req.Version == 0:
+		resp.ConfigResources, code = h.listConfigResources(ctx, r, []int8{int8(kmsg.ConfigResourceTypeClientMetrics)})
+	default:
 		resp.ConfigResources, code = h.listConfigResources(ctx, r, req.ResourceTypes)
 	}
 	resp.ErrorCode = int16(code)
@@ -66,6 +68,8 @@ func (h *Handlers) configResourceNames(ctx context.Context, kind kmsg.ConfigReso
 	switch image := h.d.Cache.Image(); kind {
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return h.settings.Groups(ctx)
+	case kmsg.ConfigResourceTypeClientMetrics:
+		return h.settings.Subscriptions(ctx)
 	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
 		for _, b := range image.Brokers() {
 			names = append(names, strconv.Itoa(int(b.ID)))

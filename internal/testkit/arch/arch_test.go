@@ -70,7 +70,7 @@ var allowedImports = map[string][]string{
 	"testkit/members":            {},
 	"testkit/fuzz":               {},
 	"testkit/jsongen":            {},
-	"protocol/config":            {"protocol/klammapi", "base/memory", "protocol/internaltopic", "base/objurl", "base/volume", "base/javatime", "base/textfile", "protocol/cluster", "protocol/record", "base/spelling", "base/hostport"},
+	"protocol/config":            {"protocol/klammapi", "base/memory", "protocol/internaltopic", "base/objurl", "base/volume", "base/javaregexp", "base/javatime", "base/textfile", "protocol/cluster", "protocol/record", "base/spelling", "base/hostport"},
 	"protocol/config/configtest": {"protocol/config"},
 	"broker/metadata":            {"base/cowmap", "protocol/cluster", "protocol/wire"},
 	"base/quota":                 {},

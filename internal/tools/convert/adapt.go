@@ -38,7 +38,7 @@ func describe(r kraft.Resource) string {
 	case r.Type == kraft.BrokerResource:
 		return "broker " + r.Name
 	case r.Type == kraft.MetricsResource:
-		return "the client metrics " + r.Name
+		return "the client metrics subscription " + r.Name
 	}
 	return "resource " + r.Name
 }
@@ -106,6 +106,10 @@ func isPassword(owner kraft.Resource, key string) bool {
 func (d *decision) adaptToKlamm() {
 	im, klamm := d.Image, config.NewDynamic(config.Default())
 	for owner, values := range im.Configs {
+		if owner.Type == kraft.MetricsResource {
+			d.adaptSubscriptionToKlamm(owner, values)
+			continue
+		}
 		for key := range values {
 			d.adaptSettingToKlamm(owner, key)
 		}
@@ -154,6 +158,14 @@ func (d *decision) adaptToKlamm() {
 		for _, group := range r.StreamsGroups {
 			d.notes.add("klamm has no streams groups. Their offsets and topics stay; start these applications with group.protocol=classic", "%s", group)
 		}
+	}
+}
+
+// adaptSubscriptionToKlamm keeps a subscription whole or not at all. Without its match it would select every client.
+func (d *decision) adaptSubscriptionToKlamm(owner kraft.Resource, values map[string]string) {
+	if _, err := config.ParseSubscription(values); err != nil {
+		delete(d.Image.Configs, owner)
+		d.notes.add("subscriptions to client metrics that klamm does not accept are left out", "%s (%s)", owner.Name, err.Message)
 	}
 }
 

@@ -175,8 +175,9 @@ func TestDecisions(t *testing.T) {
 			c.setting(kraft.GroupResource, "g", "streams.num.standby.replicas", "1")
 			c.setting(kraft.GroupResource, "g", "share.isolation.level", "read_committed")
 			c.setting(kraft.MetricsResource, "m", "interval.ms", "1000")
+			c.setting(kraft.MetricsResource, "m", "match", "client_id=(?!a).*")
 			c.reports[0].StreamsGroups = []string{"app"}
-		}, "settings map[{32 g}:map[share.isolation.level:read_committed]]|a/b|client metrics m|replicas of group g|group.protocol=classic: app"},
+		}, "settings map[{32 g}:map[share.isolation.level:read_committed]]|a/b|left out: m (Illegal client matching pattern|replicas of group g|group.protocol=classic: app"},
 	} {
 		for _, direction := range []Direction{ToKRaft, FromKRaft} {
 			if c.direction != both && c.direction != direction {
@@ -214,9 +215,11 @@ func TestAnImageSurvivesTheTree(t *testing.T) {
 		c.Credentials[kraft.Login{User: name, Mechanism: scram.SHA512.Code}] = kraft.Credential(scram.SHA512.FromSalted([]byte("p"), []byte(name), 4096))
 		c.Tokens[fmt.Sprint(len(name))] = kraft.Token{Owner: "User:" + name, Requester: "User:r", Renewers: []string{"User:" + name}, IssuedMs: 1, MaxMs: 3, ExpiryMs: 2}
 		c.setting(kraft.GroupResource, name, "consumer.session.timeout.ms", "50000")
+		c.setting(kraft.MetricsResource, name, "match", "client_id=till-.*")
 	}
 	c.Quotas[kraft.QuotaEntity{IP: kraft.QuotaName{Is: kraft.Named, Name: "::1"}}] = map[string]float64{"connection_creation_rate": 0}
 	c.setting(kraft.GroupResource, "..", "consumer.session.timeout.ms", "50000")
+	c.setting(kraft.MetricsResource, "..", "metrics", "*")
 	c.setting(kraft.BrokerResource, "", "log.retention.ms", "-1")
 	c.setting(kraft.BrokerResource, "2", "listener.name.a.ssl.key.password", "secret")
 	plan, err := c.decide()

@@ -191,6 +191,8 @@ func (r *treeReader) settings(path []string, data []byte) error {
 		r.image.Configs[kraft.Resource{Type: kraft.TopicResource, Name: path[1]}] = values
 	case kind == coord.GroupConfigs:
 		r.image.Configs[kraft.Resource{Type: kraft.GroupResource, Name: first.Name}] = values
+	case kind == coord.SubscriptionConfigs:
+		r.image.Configs[kraft.Resource{Type: kraft.MetricsResource, Name: first.Name}] = values
 	case kind == coord.BrokerConfigs:
 		r.image.Configs[kraft.Resource{Type: kraft.BrokerResource, Name: first.Name}] = r.withPlainPasswords(first.Name, values)
 	case kind == coord.ClientConfigs:

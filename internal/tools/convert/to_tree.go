@@ -128,10 +128,10 @@ func settingsPath(r kraft.Resource) string {
 	switch {
 	case r.Type == kraft.TopicResource:
 		return coord.ConfigEntityPath(coord.TopicConfigs, r.Name)
-	case r.Type == kraft.GroupResource && !isElement(r.Name):
-		return coord.ConfigEntityPath(coord.GroupConfigs, strings.Repeat("%2E", len(r.Name)))
+	case r.Type == kraft.MetricsResource:
+		return coord.ConfigEntityPath(coord.SubscriptionConfigs, coord.NameElement(r.Name))
 	case r.Type == kraft.GroupResource:
-		return coord.ConfigEntityPath(coord.GroupConfigs, coord.SanitizeName(r.Name))
+		return coord.ConfigEntityPath(coord.GroupConfigs, coord.NameElement(r.Name))
 	case r.Name == "":
 		return coord.ConfigEntityPath(coord.BrokerConfigs, coord.DefaultEntity)
 	}

@@ -206,6 +206,7 @@ var decoders = []struct {
 	{coord.ConfigTypePath(coord.ClientConfigs) + "/", failure(coord.DecodeConfig)},
 	{coord.ConfigTypePath(coord.UserConfigs) + "/", failure(coord.DecodeConfig)},
 	{coord.ConfigTypePath(coord.GroupConfigs) + "/", failure(coord.DecodeConfig)},
+	{coord.ConfigTypePath(coord.SubscriptionConfigs) + "/", failure(coord.DecodeConfig)},
 	{coord.ConfigTypePath(coord.IPConfigs) + "/", failure(coord.DecodeConfig)},
 	{coord.ISRChangePath + "/", failure(coord.DecodeISRChange)},
 	{coord.LogDirEventPath + "/", failure(coord.DecodeLogDirEvent)},

@@ -151,26 +151,3 @@ func unregisterBroker(c *call) error {
 
 // onlyKRaft is the next step for requests that only clusters with KRaft answer.
 const onlyKRaft = "Only clusters with KRaft have this. For them, use Kafka's own tool."
-
-var clientMetricsTool = tool{name: "kafka-client-metrics.sh", does: "list subscriptions to client metrics, of which klamm has none", run: func(c *call) error {
-	switch names, err := c.configResources(kmsg.ConfigResourceTypeClientMetrics); {
-	case tooOld(err):
-	case err != nil:
-		return err
-	case c.has("list"):
-		c.printf("%s\n", strings.Join(names, "\n"))
-		return nil
-	case len(names) == 0:
-		return nil
-	default:
-		return says("klamm cannot describe subscriptions to client metrics. %s", onlyKRaft)
-	}
-	text := "The node does not support " + byRelease("LIST_CLIENT_METRICS_RESOURCES", "LIST_CONFIG_RESOURCES")
-	c.printf("Error while executing client metrics command : %s\n", text)
-	c.logged("ERROR", "org.apache.kafka.tools.ClientMetricsCommand", "%sUnsupportedVersionException: %s\n", kafkaErrors, text)
-	return exit(1)
-}, options: []option{bootstrapOption, configOption, {name: "list", help: "List the subscriptions."}, {name: "describe", help: noEffect},
-	{name: "alter", instead: onlyKRaft}, {name: "delete", instead: onlyKRaft}, {name: "name", arg: "name", instead: onlyKRaft},
-	{name: "generate-name", instead: onlyKRaft}, {name: "interval", arg: "ms", instead: onlyKRaft},
-	{name: "match", arg: "selectors", instead: onlyKRaft}, {name: "metrics", arg: "prefixes", instead: onlyKRaft},
-}, notes: func() string { return onlyKRaft }}

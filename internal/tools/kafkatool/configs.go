@@ -23,7 +23,7 @@ var configsTool = tool{name: "kafka-configs.sh", does: "describe and change sett
 	{name: "all", help: "With --describe: all settings, also defaults."},
 	{name: "alter", help: "Change settings."},
 	bootstrapOption, controllerOption,
-	{name: "client-metrics", arg: "name", instead: onlyKRaft},
+	{name: "client-metrics", arg: "name", help: "The subscription to client metrics."},
 	{name: "broker", arg: "id", help: "The broker's id."},
 	{name: "broker-defaults", help: "The defaults of all brokers."},
 	{name: "broker-logger", arg: "id", help: "The broker whose log levels are meant."},
@@ -34,7 +34,7 @@ var configsTool = tool{name: "kafka-configs.sh", does: "describe and change sett
 	{name: "describe", help: "List settings."},
 	{name: "entity-default", help: "Stands in place of an --entity-name, for the defaults."},
 	{name: "entity-name", many: true, arg: "name", help: "The name. The first belongs to the first --entity-type, and the second to the second."},
-	{name: "entity-type", many: true, arg: "type", help: "topics, groups, clients, users, brokers, broker-loggers or ips."},
+	{name: "entity-type", many: true, arg: "type", help: "topics, groups, clients, users, brokers, broker-loggers, ips or client-metrics."},
 	{name: "force", help: "Ask nothing."},
 	{name: "group", arg: "id", help: "The group (Kafka 4)."},
 	{name: "ip", arg: "address", help: "The address."},
@@ -79,6 +79,9 @@ func (a *arguments) entities() (out []entity, _ error) {
 			out = append(out, named(strings.TrimSuffix(option, "-defaults")+"s", a.value(option)))
 		}
 	}
+	if a.has(subscriptionKind) {
+		out = append(out, named(subscriptionKind, a.value(subscriptionKind)))
+	}
 	switch {
 	case len(out) == 0:
 		return nil, says("At least one entity type must be specified")
@@ -113,13 +116,11 @@ func checkConfigOptions(a *arguments) error {
 
 func (e entity) check(alters bool) error {
 	_, errID := strconv.ParseInt(deref(e.name), 10, 32)
-	hasDefault := e.kind != "topics" && e.kind != "groups" && e.kind != "broker-loggers"
+	hasDefault := e.kind != "topics" && e.kind != "groups" && e.kind != "broker-loggers" && e.kind != subscriptionKind
 	switch {
 	case !slices.Contains(entityKinds, e.kind) && e.kind != "groups":
 		return says("Invalid entity type %s, the entity type must be one of %s with a --bootstrap-server or --bootstrap-controller argument",
 			e.kind, strings.Join(entityKinds, ", ")+byRelease("", ", groups"))
-	case e.kind == "client-metrics":
-		return says("klamm does not support the entity type client-metrics. %s", onlyKRaft)
 	case e.name != nil && strings.HasPrefix(e.kind, "broker") && errID != nil:
 		return says("The entity name for %s must be a valid integer broker id, but it is: %s", e.kind, *e.name)
 	case e.name != nil:
@@ -235,7 +236,7 @@ func alterConfigs(c *call, entities []entity) error {
 	}
 	first := entities[0]
 	switch first.kind {
-	case "topics", "groups", "brokers", "broker-loggers":
+	case "topics", "groups", "brokers", "broker-loggers", subscriptionKind:
 		err = alterResource(c, first, add, del)
 	default:
 		err = alterClients(c, entities, add, del)
@@ -253,14 +254,15 @@ func alterConfigs(c *call, entities []entity) error {
 }
 
 var resourceTypes = map[string]kmsg.ConfigResourceType{"topics": kmsg.ConfigResourceTypeTopic, "groups": kmsg.ConfigResourceTypeGroupConfig,
-	"brokers": kmsg.ConfigResourceTypeBroker, "broker-loggers": kmsg.ConfigResourceTypeBrokerLogger}
+	"brokers": kmsg.ConfigResourceTypeBroker, "broker-loggers": kmsg.ConfigResourceTypeBrokerLogger,
+	subscriptionKind: kmsg.ConfigResourceTypeClientMetrics}
 
 func alterResource(c *call, e entity, add map[string]string, del []string) error {
 	name, existing, text := deref(e.name), del, "Invalid config(s): %s"
 	if e.kind == "broker-loggers" {
 		existing, text = slices.Concat(del, slices.Sorted(maps.Keys(add))), "Invalid broker logger(s): %s"
 	}
-	if len(existing) > 0 && e.kind != "groups" { // Kafka 4 removes a setting that is not set without complaint
+	if len(existing) > 0 && e.kind != "groups" && e.kind != subscriptionKind { // Kafka 4 removes a setting that is not set without complaint
 		present, err := describeResource(c, e.kind, name, e.kind == "broker-loggers")
 		if err != nil {
 			return err
@@ -312,6 +314,8 @@ func describeConfigs(c *call, entities []entity) error {
 		return describeResources(c, entities[0])
 	case "groups":
 		return describeGroupConfigs(c, entities[0].name)
+	case subscriptionKind:
+		return describeSubscriptionConfigs(c, entities[0].name)
 	}
 	if err := describeQuotas(c, entities); err != nil {
 		return err
@@ -387,8 +391,8 @@ func printResource(c *call, kind, name string) error {
 				v = *s.Value
 			}
 			source := s.Source.String()
-			if s.Source == kmsg.ConfigSourceGroupConfig {
-				source = "DYNAMIC_GROUP_CONFIG"
+			if s.Source == kmsg.ConfigSourceGroupConfig || s.Source == kmsg.ConfigSourceClientMetricsConfig {
+				source = "DYNAMIC_" + source
 			}
 			synonyms = append(synonyms, fmt.Sprintf("%s:%s=%s", source, s.Name, v))
 		}
@@ -405,7 +409,8 @@ func describeResource(c *call, kind, name string, all bool) ([]kmsg.DescribeConf
 	res.ResourceType, res.ResourceName = resourceTypes[kind], name
 	req.Resources = append(req.Resources, res)
 	own := map[string]kmsg.ConfigSource{"topics": kmsg.ConfigSourceDynamicTopicConfig, "groups": kmsg.ConfigSourceGroupConfig,
-		"brokers": kmsg.ConfigSourceDynamicBrokerConfig, "broker-loggers": kmsg.ConfigSourceDynamicBrokerLoggerConfig}[kind]
+		"brokers": kmsg.ConfigSourceDynamicBrokerConfig, "broker-loggers": kmsg.ConfigSourceDynamicBrokerLoggerConfig,
+		subscriptionKind: kmsg.ConfigSourceClientMetricsConfig}[kind]
 	if kind == "brokers" && name == "" {
 		own = kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}

@@ -25,21 +25,23 @@ func formerStateContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), formerStateTimeout)
 }
 
-// formerSettings has the settings of topics and groups before a request, by resourceKey. Unknown ones are missing.
+// formerSettings has the stored settings before a request, by resourceKey. Unknown ones are missing.
 type formerSettings map[string]map[string]string
 
-// settingsBefore reads the settings of those of n resources that are topics or groups which the client may change.
+// settingsBefore reads the stored settings of those of n resources that the client may change.
 func (b *Broker) settingsBefore(r *wire.Request, n int, resource func(i int) (kmsg.ConfigResourceType, string)) formerSettings {
-	var names, groups []string
+	var names, groups, subscriptions []string
 	for i := range n {
 		switch kind, name := resource(i); {
 		case kind == kmsg.ConfigResourceTypeTopic && b.Allows(r, acl.AlterConfigs, acl.Topic, name):
 			names = append(names, name)
 		case kind == kmsg.ConfigResourceTypeGroupConfig && name != "" && b.Allows(r, acl.AlterConfigs, acl.Group, name):
 			groups = append(groups, name)
+		case kind == kmsg.ConfigResourceTypeClientMetrics && name != "" && b.Allows(r, acl.AlterConfigs, acl.Cluster, acl.ClusterName):
+			subscriptions = append(subscriptions, name)
 		}
 	}
-	if len(names)+len(groups) == 0 {
+	if len(names)+len(groups)+len(subscriptions) == 0 {
 		return nil
 	}
 	ctx, cancel := formerStateContext()
@@ -51,12 +53,17 @@ func (b *Broker) settingsBefore(r *wire.Request, n int, resource func(i int) (km
 			before[resourceKey(kmsg.ConfigResourceTypeTopic, name)] = settings
 		}
 	}
-	for id, stored := range b.Settings.GroupSettings(ctx, groups) {
+	before.add(kmsg.ConfigResourceTypeGroupConfig, b.Settings.GroupSettings(ctx, groups))
+	before.add(kmsg.ConfigResourceTypeClientMetrics, b.Settings.SubscriptionSettings(ctx, subscriptions))
+	return before
+}
+
+func (f formerSettings) add(kind kmsg.ConfigResourceType, byName map[string]map[string]string) {
+	for name, stored := range byName {
 		settings := map[string]string{} // nil would be unknown
 		maps.Copy(settings, stored)
-		before[resourceKey(kmsg.ConfigResourceTypeGroupConfig, id)] = settings
+		f[resourceKey(kind, name)] = settings
 	}
-	return before
 }
 
 // keptTopics returns the ids of those topics that the client may delete, and that then go to the trash.

@@ -117,12 +117,12 @@ func withCode(items []Item, code int16) []Item {
 	return items
 }
 
-// ownSettings returns the settings that are set for a topic, a group, this broker, or all brokers. Secrets have no
+// ownSettings returns the settings that are set for a resource. Of brokers, only this one is known. Secrets have no
 // value. It returns nil if they are not known. The caller must not change the result.
 func (b *Broker) ownSettings(former formerSettings, kind kmsg.ConfigResourceType, name string) map[string]string {
 	var entries []config.Entry
 	switch {
-	case kind == kmsg.ConfigResourceTypeTopic, kind == kmsg.ConfigResourceTypeGroupConfig:
+	case kind == kmsg.ConfigResourceTypeTopic, kind == kmsg.ConfigResourceTypeGroupConfig, kind == kmsg.ConfigResourceTypeClientMetrics:
 		return former[resourceKey(kind, name)]
 	case kind == kmsg.ConfigResourceTypeBroker && name == "":
 		entries = b.Config.DescribeClusterDefault(nil)
@@ -151,6 +151,8 @@ func (b *Broker) settingChanges(former formerSettings, kind kmsg.ConfigResourceT
 		thing, address = "all brokers", "brokers"
 	case kind == kmsg.ConfigResourceTypeGroupConfig:
 		thing, address = "group "+name, ""
+	case kind == kmsg.ConfigResourceTypeClientMetrics:
+		thing, address = "client metrics subscription "+name, ""
 	case kind != kmsg.ConfigResourceTypeBroker:
 		thing, address = "log levels of broker "+name, ""
 	}
@@ -169,7 +171,7 @@ func (b *Broker) settingChanges(former formerSettings, kind kmsg.ConfigResourceT
 			item.What = fmt.Sprintf("set %s=%s of %s", c.key, shownValue(c.key, *c.value), thing)
 		}
 		was, had := before[c.key]
-		if c.value == nil && !had && (address != "" || kind == kmsg.ConfigResourceTypeGroupConfig) && before != nil {
+		if c.value == nil && !had && kind != kmsg.ConfigResourceTypeBrokerLogger && before != nil {
 			continue // the setting does not exist
 		}
 		switch {
@@ -187,7 +189,9 @@ func (b *Broker) settingChanges(former formerSettings, kind kmsg.ConfigResourceT
 // isSecret reports whether the value of a setting must not be reported. That includes values of unknown settings.
 func isSecret(key string) bool {
 	_, ofTopics := config.LookupTopic(key)
-	if _, ofGroups := config.LookupGroup(key); ofTopics || ofGroups {
+	_, ofGroups := config.LookupGroup(key)
+	_, ofSubscriptions := config.LookupSubscription(key)
+	if ofTopics || ofGroups || ofSubscriptions {
 		return false
 	}
 	d, known := config.LookupBroker(key)
