@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
 	"klamm/internal/tools/ops"
@@ -151,5 +153,33 @@ func TestRemainsAreFoundInAnEncryptedBucket(t *testing.T) {
 			w.fail(unreported, "the test's own search does not see the records in the bucket")
 		}
 		people.finishErasure(allDeleted, gone)
+	})
+}
+
+func TestTheBackupGetsWholePointsOverSlowLinksWhileTransactionsCommit(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		w.newTopic("orders")
+		for i := range 20 {
+			w.launch("transactional producer", func(ctx context.Context) (err error) {
+				client := w.client(kgo.TransactionalID(fmt.Sprint("busy-", i)))
+				defer client.Close()
+				for err == nil && wait.Sleep(ctx, aWhile(time.Second)) {
+					err = cmp.Or(client.BeginTransaction(), client.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr(),
+						client.EndTransaction(ctx, kgo.TryCommit))
+				}
+				return err
+			})
+		}
+		slow := w.controller()
+		for _, peer := range slow.peers() {
+			w.net.Slow(slow.host(), peer, slowLinkMax)
+		}
+		w.sleep(10 * time.Second)
+		began := time.Now()
+		w.awaitPoint()
+		w.awaitPoint()
+		if took := time.Since(began); took > 90*time.Second {
+			w.fail(stuck, "two restore points took %v, with one round every 15 seconds", took)
+		}
 	})
 }

@@ -64,6 +64,7 @@ type Coordinator struct {
 	tasks    tasks
 	counters counters
 	gate     commitGate
+	lastCut  atomic.Int64 // the duration of the last Pause
 
 	polls struct {
 		sync.Mutex

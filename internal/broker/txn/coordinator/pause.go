@@ -9,8 +9,18 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// pauseMax is the longest time for which a backup delays a commit.
-const pauseMax = time.Second
+// A backup delays a commit for at most usualPause. Over slow links a cut takes longer, and a busy coordinator would never
+// be quiet for a whole one. So it then allows up to longestPause.
+const usualPause, longestPause = time.Second, 8 * time.Second
+
+// pauseAfter returns the limit of a pause from the time that the last cut has taken. If that was too long for any pause,
+// a broker is silent, and delaying commits would not help.
+func pauseAfter(lastCut time.Duration) time.Duration {
+	if lastCut <= usualPause || lastCut > longestPause {
+		return usualPause
+	}
+	return min(2*lastCut, longestPause)
+}
 
 // commitGate delays requests to commit.
 type commitGate struct {
@@ -43,6 +53,7 @@ func (g *commitGate) setClosed(closed bool) {
 // written. The proof is that a shard had none under way, and has sent none since.
 type Pause struct {
 	c     *Coordinator
+	began time.Time
 	timer *time.Timer
 	quiet map[*ids]commitState
 }
@@ -53,11 +64,13 @@ type commitState struct {
 	markers     int64
 }
 
-// PauseCommits delays new commits, and waits for the markers of running ones. After pauseMax commits go on in any case.
+// PauseCommits delays new commits, and waits for the markers of running ones. After a limit, commits go on in any case.
 func (c *Coordinator) PauseCommits(ctx context.Context) *Pause {
 	c.gate.setClosed(true)
-	p := &Pause{c: c, timer: time.AfterFunc(pauseMax, func() { c.gate.setClosed(false) }), quiet: map[*ids]commitState{}}
-	ctx, cancel := context.WithTimeout(ctx, pauseMax)
+	limit := pauseAfter(time.Duration(c.lastCut.Load()))
+	p := &Pause{c: c, began: time.Now(), timer: time.AfterFunc(limit, func() { c.gate.setClosed(false) }),
+		quiet: map[*ids]commitState{}}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, s := range c.shards.Machines() {
 		log, epoch := c.o.Replicas.SettledLog(s.TP()) // the shard keeps its epoch when the ISR changes
@@ -93,6 +106,7 @@ func (s *ids) commitState(ctx context.Context) commitState {
 // End lets commits go on. It returns the partitions of __transaction_state, with their leader epochs, whose
 // transactions have had no commit marker under way since PauseCommits returned.
 func (p *Pause) End() map[int32]cluster.LeaderEpoch {
+	p.c.lastCut.Store(int64(time.Since(p.began)))
 	quiet := map[int32]cluster.LeaderEpoch{}
 	for _, s := range p.c.shards.Machines() {
 		if then, ok := p.quiet[s]; ok && then.markers == s.commitMarkers.Load() {
