@@ -9,12 +9,12 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// A backup delays a commit for at most usualPause. Over slow links a cut takes longer, and a busy coordinator would never
-// be quiet for a whole one. So it then allows up to longestPause.
+// A backup delays a commit for at most usualPause. Over slow links a cut takes longer, and a busy coordinator would
+// never be quiet for a whole one. So it then allows up to longestPause.
 const usualPause, longestPause = time.Second, 8 * time.Second
 
-// pauseAfter returns the limit of a pause from the time that the last cut has taken. If that was too long for any pause,
-// a broker is silent, and delaying commits would not help.
+// pauseAfter returns the limit of a pause from the time that the last cut has taken. If that was too long for any
+// pause, a broker is silent, and delaying commits would not help.
 func pauseAfter(lastCut time.Duration) time.Duration {
 	if lastCut <= usualPause || lastCut > longestPause {
 		return usualPause
