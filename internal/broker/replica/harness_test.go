@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -87,6 +88,7 @@ type brokerOptions struct {
 	dial       func(ctx context.Context, broker cluster.BrokerID) (Conn, error)
 	disk       *vfs.Mem // kept from an earlier broker
 	disk2      *vfs.Mem // makes a second log dir
+	disk2Path  string   // default: /disk2
 	moveRate   func() int64
 	selector   string // replica.selector.class
 }
@@ -105,7 +107,7 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 		dirs = append(dirs, commitlog.DirSpec{Path: "/disk2", Err: fs.ErrPermission})
 	}
 	if o.disk2 != nil {
-		dirs = append(dirs, commitlog.DirSpec{Path: "/disk2", FS: o.disk2})
+		dirs = append(dirs, commitlog.DirSpec{Path: cmp.Or(o.disk2Path, "/disk2"), FS: o.disk2})
 	}
 	lc := configtest.LogConfig()
 	if o.logConfig != nil {

@@ -287,13 +287,13 @@ func (w *logDirMoves) gauges() (moving int, maxLag int64, failed int) {
 // ReplicaLogDir names the desired log dir of a replica.
 type ReplicaLogDir struct {
 	TP  cluster.TopicPartition
-	Dir string // absolute path, as in log.dirs
+	Dir string // as in log.dirs, or its absolute path
 }
 
 // AlterReplicaLogDirs starts to move replicas to other log dirs of this broker and returns one error code for each
 // (KIP-113, Kafka: ReplicaManager.alterReplicaLogDirs). It cancels a move to a different dir, also if the replica
 // already is in the desired one. For a partition that is not hosted here it stores the dir for a later replica and
-// returns REPLICA_NOT_AVAILABLE.
+// returns REPLICA_NOT_AVAILABLE, or UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist.
 func (m *Manager) AlterReplicaLogDirs(want []ReplicaLogDir) []cluster.ErrorCode {
 	codes := make([]cluster.ErrorCode, len(want))
 	m.control.Lock()
@@ -311,6 +311,7 @@ func (m *Manager) alterReplicaLogDirLocked(r ReplicaLogDir) (cluster.ErrorCode, 
 	if cluster.ValidateTopicName(r.TP.Topic) != nil || !commitlog.MaxMovableName(r.TP) {
 		return cluster.InvalidTopicException, errors.New("the topic name is invalid, or too long for the directory of a copy")
 	}
+	r.Dir = m.logs.DirNamed(r.Dir)
 	if err := m.logs.CheckDir(r.Dir); err != nil {
 		return commitlog.Code(err), err
 	}
@@ -326,10 +327,14 @@ func (m *Manager) alterReplicaLogDirLocked(r ReplicaLogDir) (cluster.ErrorCode, 
 		return cluster.InvalidReplicaAssignment, errors.New("the log dir is in cordoned.log.dirs")
 	}
 	if log == nil {
-		if !m.logs.PreferDir(r.TP, r.Dir) {
-			return cluster.ReplicaNotAvailable, errors.New("this broker has no such replica, and cannot remember the log dir for it, because it does so for too many others")
+		code := cluster.ReplicaNotAvailable
+		if p == nil && !m.Exists(m.metadata.Image(), r.TP) {
+			code = cluster.UnknownTopicOrPartition
 		}
-		return cluster.ReplicaNotAvailable, errors.New("this broker has no such replica; if it gets one, it will use that log dir")
+		if !m.logs.PreferDir(r.TP, r.Dir) {
+			return code, errors.New("this broker has no such replica, and cannot remember the log dir for it, because it does so for too many others")
+		}
+		return code, errors.New("this broker has no such replica; if it gets one, it will use that log dir")
 	}
 	return m.moveLogLocked(p, log, r.Dir)
 }

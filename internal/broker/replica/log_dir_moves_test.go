@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"math"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
@@ -167,6 +169,11 @@ func TestAnswersToMovesThatCannotBe(t *testing.T) {
 	b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem()})
 	b.alive(1)
 	b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}})
+	known := kmsg.NewPtrUpdateMetadataRequest()
+	known.Version, known.ControllerEpoch, known.BrokerEpoch = 8, 1, -1
+	known.TopicStates = []kmsg.UpdateMetadataRequestTopicState{{Topic: "elsewhere",
+		PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 2, Replicas: []int32{2}, ISR: []int32{2}}}}}
+	b.HandleUpdateMetadata(known)
 	absent := cluster.TopicPartition{Topic: "absent", Partition: 3}
 	long := cluster.TopicPartition{Topic: strings.Repeat("n", 230), Partition: 0}
 	for _, tt := range []struct {
@@ -177,7 +184,8 @@ func TestAnswersToMovesThatCannotBe(t *testing.T) {
 		{"/nowhere", moving, cluster.LogDirNotFound},
 		{"/disk2", long, cluster.InvalidTopicException},
 		{"/disk2", cluster.TopicPartition{Topic: "../etc"}, cluster.InvalidTopicException},
-		{"/disk2", absent, cluster.ReplicaNotAvailable},
+		{"/disk2", cluster.TopicPartition{Topic: "elsewhere"}, cluster.ReplicaNotAvailable},
+		{"/disk2", absent, cluster.UnknownTopicOrPartition},
 		{"/disk1", moving, cluster.None},
 	} {
 		if codes := b.moveTo(tt.dir, tt.tp); codes[0] != tt.want {
@@ -193,6 +201,25 @@ func TestAnswersToMovesThatCannotBe(t *testing.T) {
 	offline.lead(leadState{topic: "t", leader: 1, isr: []int32{1}, isNew: true})
 	if codes := offline.moveTo("/disk2", moving); codes[0] != cluster.KafkaStorageError {
 		t.Errorf("to an offline dir: %v", codes)
+	}
+}
+
+func TestARelativeLogDirIsFoundByItsAbsolutePath(t *testing.T) {
+	b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem(), disk2Path: "data/2"})
+	b.alive(1)
+	abs, err := filepath.Abs("data/2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if codes := b.moveTo(abs, moving); codes[0] != cluster.UnknownTopicOrPartition {
+		t.Errorf("a move before the topic exists: %v", codes)
+	}
+	b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}, isNew: true})
+	b.wantPlaces("data/2 t-0")
+	for _, dir := range []string{abs, "data/2"} {
+		if codes := b.moveTo(dir, moving); codes[0] != cluster.None {
+			t.Errorf("a move to %s: %v", dir, codes)
+		}
 	}
 }
 

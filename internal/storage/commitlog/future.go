@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"klamm/internal/protocol/cluster"
@@ -54,6 +55,17 @@ func (m *Manager) CheckDir(path string) error {
 		return ErrDirUnknown
 	}
 	return d.usable()
+}
+
+// DirNamed returns the log dir that a client means by a path. Kafka's clients name a dir by its absolute path, also if
+// log.dirs has a relative one (Kafka: LogManager). Any other path is returned as it is.
+func (m *Manager) DirNamed(path string) string {
+	for _, d := range m.dirs {
+		if abs, err := filepath.Abs(d.path); err == nil && abs == path {
+			return d.path
+		}
+	}
+	return path
 }
 
 // PreferDir stores the dir in which to create a partition's log, until the process ends. It does not affect an existing
