@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -214,8 +215,10 @@ func (m *Manager) altered(a *Alteration, n *configNode) (map[string]string, clus
 		return settings, internaltopic.Check(a.Name, internaltopic.Settings{Before: n.settings, After: settings}, m.HasRegistry)
 	case err == nil:
 		return settings, cluster.APIError{}
+	case m.Config.Broker().ZooKeeper.Connect == "":
+		return nil, cluster.APIError{Code: err.Code, Message: cmp.Or(err.Kafka4Message, err.Message)}
 	case isTopic && err.Code == cluster.InvalidConfig && strings.HasPrefix(err.Message, "Invalid value "):
-		// Kafka: a ConfigException gets this prefix, other exceptions do not.
+		// Kafka on ZooKeeper: a ConfigException gets this prefix, other exceptions do not.
 		resource := fmt.Sprintf("ConfigResource(type=TOPIC, name='%s')", a.Name)
 		return nil, cluster.Errorf(err.Code, "Invalid config value for resource %s: %s", resource, err.Message)
 	default:

@@ -31,18 +31,26 @@ type Change struct {
 type Error struct {
 	Code    cluster.ErrorCode
 	Message string
+	// Kafka4Message replaces Message outside ZooKeeper. It is empty unless Kafka 4 has other words than Kafka 3.9.
+	Kafka4Message string
 }
 
 // Error returns the message.
 func (e *Error) Error() string { return e.Message }
 
 func refuse(code cluster.ErrorCode, format string, args ...any) *Error {
-	return &Error{code, fmt.Sprintf(format, args...)}
+	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+// refuseKeys returns a refusal that lists keys. Kafka 3.9 prints a set of Scala, and Kafka 4 one of Java.
+func refuseKeys(reason string, keys []string) *Error {
+	list := strings.Join(keys, ", ")
+	return &Error{Code: cluster.InvalidRequest, Message: reason + ": Set(" + list + ")", Kafka4Message: reason + ": [" + list + "]"}
 }
 
 // ValidateTopic checks the complete settings of a topic, for its creation or for AlterConfigs, and returns them. Errors
-// are INVALID_CONFIG. For AlterConfigs, Kafka adds the prefix "Invalid config value for resource ...: " to those that
-// begin with "Invalid value".
+// are INVALID_CONFIG. For AlterConfigs, Kafka on ZooKeeper adds the prefix "Invalid config value for resource ...: " to
+// those that begin with "Invalid value".
 func (d *Dynamic) ValidateTopic(overrides map[string]*string) (map[string]string, *Error) {
 	var null []string
 	set := map[string]string{}
@@ -206,12 +214,11 @@ func validateDynamic(set map[string]string, perBroker bool) *Error {
 			single = append(single, k)
 		}
 	}
-	scalaSet := func(list []string) string { return "Set(" + strings.Join(list, ", ") + ")" }
 	if len(fixed) > 0 {
-		return refuse(cluster.InvalidRequest, "Cannot update these configs dynamically: %s", scalaSet(fixed))
+		return refuseKeys("Cannot update these configs dynamically", fixed)
 	}
 	if len(plain) > 0 {
-		return refuse(cluster.InvalidRequest, "These security configs can be dynamically updated only per-listener using the listener prefix: %s", scalaSet(plain))
+		return refuseKeys("These security configs can be dynamically updated only per-listener using the listener prefix", plain)
 	}
 	if len(unable) > 0 {
 		return refuse(cluster.InvalidRequest, "klamm cannot change these configs while it runs: %s. Set them in the file and restart", strings.Join(unable, ", "))
@@ -224,7 +231,7 @@ func validateDynamic(set map[string]string, perBroker bool) *Error {
 		}
 	}
 	if len(single) > 0 {
-		return refuse(cluster.InvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: %s", scalaSet(single))
+		return refuseKeys("Cannot update these configs at default cluster level, broker id must be specified", single)
 	}
 	return nil
 }
@@ -316,7 +323,9 @@ func listValue(set map[string]string, c Change, lookup func(string) (*Definition
 	}
 	verb := map[Op]string{Append: "append", Subtract: "subtract"}[c.Op]
 	if def.Type != List {
-		return nil, refuse(cluster.InvalidConfig, "Config value %s is not allowed for config key: %s", verb, c.Name)
+		err := refuse(cluster.InvalidConfig, "Config value %s is not allowed for config key: %s", verb, c.Name)
+		err.Kafka4Message = fmt.Sprintf("Can't %s to key %s because its type is not LIST.", strings.ToUpper(verb), c.Name)
+		return nil, err
 	}
 	text, isSet := set[c.Name]
 	if !isSet {

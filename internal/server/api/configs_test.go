@@ -79,7 +79,9 @@ func TestIncrementalAlterConfigsRefusals(t *testing.T) {
 		{"a path as topic", []kmsg.IncrementalAlterConfigsRequestResource{changes(topicResource, "../brokers/0", set("retention.ms", "1"))},
 			[]string{"UNKNOWN_TOPIC_OR_PARTITION The topic '../brokers/0' does not exist."}},
 		{"a bad value", []kmsg.IncrementalAlterConfigsRequestResource{changes(topicResource, "t", set("segment.bytes", "1"))},
-			[]string{"INVALID_CONFIG Invalid config value for resource ConfigResource(type=TOPIC, name='t'): Invalid value 1 for configuration segment.bytes: Value must be at least 14"}},
+			[]string{"INVALID_CONFIG Invalid value 1 for configuration segment.bytes: Value must be at least 14"}},
+		{"an addition to a number", []kmsg.IncrementalAlterConfigsRequestResource{changes(topicResource, "t", configOp{"segment.ms", 2, new("1")})},
+			[]string{"INVALID_CONFIG Can't APPEND to key segment.ms because its type is not LIST."}},
 		{"an unknown key", []kmsg.IncrementalAlterConfigsRequestResource{changes(topicResource, "t", set("nope", "1"))},
 			[]string{"INVALID_CONFIG Unknown topic config name: nope"}},
 		{"another broker", []kmsg.IncrementalAlterConfigsRequestResource{changes(brokerResource, "2", set("log.cleaner.threads", "1"))},
@@ -87,7 +89,7 @@ func TestIncrementalAlterConfigsRefusals(t *testing.T) {
 		{"a broker that is no number", []kmsg.IncrementalAlterConfigsRequestResource{changes(brokerResource, "x", set("log.cleaner.threads", "1"))},
 			[]string{"INVALID_REQUEST Node id must be an integer, but it is: x"}},
 		{"a setting that needs a restart", []kmsg.IncrementalAlterConfigsRequestResource{changes(brokerResource, "0", set("zookeeper.connect", "x"))},
-			[]string{"INVALID_REQUEST Cannot update these configs dynamically: Set(zookeeper.connect)"}},
+			[]string{"INVALID_REQUEST Cannot update these configs dynamically: [zookeeper.connect]"}},
 		{"a kind that is not served", []kmsg.IncrementalAlterConfigsRequestResource{changes(99, "y")},
 			[]string{"INVALID_REQUEST Unknown resource type 99"}},
 	} {
@@ -102,6 +104,21 @@ func TestIncrementalAlterConfigsRefusals(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOnZooKeeperSettingsAreRefusedInTheWordsOfKafka39(t *testing.T) {
+	inBubble(t, besideKafka(), func(b *testBroker) {
+		b.topic("t", []cluster.BrokerID{0})
+		b.topic("u", []cluster.BrokerID{0})
+		same(t, []string{
+			"INVALID_CONFIG Invalid config value for resource ConfigResource(type=TOPIC, name='t'): " +
+				"Invalid value 1 for configuration segment.bytes: Value must be at least 14",
+			"INVALID_CONFIG Config value append is not allowed for config key: segment.ms",
+			"INVALID_REQUEST Cannot update these configs dynamically: Set(zookeeper.connect)",
+		}, b.alter(1, changes(topicResource, "t", set("segment.bytes", "1")),
+			changes(topicResource, "u", configOp{"segment.ms", 2, new("1")}),
+			changes(brokerResource, "0", set("zookeeper.connect", "x"))))
+	})
 }
 
 // configChanges returns the entities of the notifications, in order.

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -57,11 +58,28 @@ func (h *Handlers) handleElectLeaders(_ context.Context, r *wire.Request) {
 		if result.Err != cluster.None {
 			elections = failedElections(asked.Partitions, cluster.APIError{Code: result.Err})
 		}
+		if !h.d.LikeKafka39 {
+			wordLikeKafka4(elections, h.d.Cache.Image())
+		}
 		if req.Topics == nil {
 			elections = slices.DeleteFunc(elections, func(e controller.PartitionElection) bool { return e.Err == cluster.ElectionNotNeeded })
 		}
 		h.awaitElected(elections, deadline, func() { r.Respond(electLeadersResponse(req, elections), 0) })
 	})
+}
+
+// wordLikeKafka4 gives failed elections the messages of Kafka 4's ReplicationControlManager.
+func wordLikeKafka4(elections []controller.PartitionElection, im *metadata.Image) {
+	for i, e := range elections {
+		switch _, exists := im.Topic(e.Topic); {
+		case e.Err == cluster.UnknownTopicOrPartition && exists:
+			elections[i].Message = "No such partition as " + e.TopicPartition.String()
+		case e.Err == cluster.UnknownTopicOrPartition:
+			elections[i].Message = "No such topic as " + e.Topic
+		case e.Err == cluster.PreferredLeaderNotAvailable: // the controller's message can have the reason
+			elections[i].Message = strings.TrimSpace("The preferred leader was not available. " + e.Message)
+		}
+	}
 }
 
 // failedElections returns the same error for each partition.

@@ -72,6 +72,26 @@ func TestElectLeadersAnswersWhenTheMetadataShowsTheLeaders(t *testing.T) {
 	}
 }
 
+func TestFailedElectionsHaveTheMessagesOfKafka4(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.topic("a", []cluster.BrokerID{0})
+		for _, c := range []struct {
+			topic     string
+			partition int32
+			code      cluster.ErrorCode
+			want      string
+		}{
+			{"a", 0, cluster.PreferredLeaderNotAvailable, "The preferred leader was not available."},
+			{"a", 1, cluster.UnknownTopicOrPartition, "No such partition as a-1"},
+			{"b", 0, cluster.UnknownTopicOrPartition, "No such topic as b"},
+		} {
+			b.ctl.elections.codes = map[cluster.TopicPartition]cluster.ErrorCode{{Topic: c.topic, Partition: c.partition}: c.code}
+			req := &kmsg.ElectLeadersRequest{Topics: []kmsg.ElectLeadersRequestTopic{{Topic: c.topic, Partitions: []int32{c.partition}}}}
+			same(t, c.want, text(b.do(2, req).(*kmsg.ElectLeadersResponse).Topics[0].Partitions[0].ErrorMessage))
+		}
+	})
+}
+
 func TestElectLeadersRefusesTypesThatDoNotExist(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		req := kmsg.NewPtrElectLeadersRequest()
