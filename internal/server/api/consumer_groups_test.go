@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 )
 
 func consumerJoin(id, member string, topics ...string) *kmsg.ConsumerGroupHeartbeatRequest {
@@ -112,6 +113,14 @@ func TestBadHeartbeatsOfConsumersMakeNoGroup(t *testing.T) {
 			}
 			b.wantCode("the group after "+name, b.describeConsumers(1, "g").ErrorCode, cluster.GroupIDNotFound)
 		}
+	})
+}
+
+func TestConsumerGroupsThatAreTurnedOffGetAnError(t *testing.T) {
+	inGroupBubble(t, func(b *testBroker) {
+		b.h.d.NewGroups = func() wire.Offers { return wire.ShareGroups }
+		b.wantCode("join", b.consumerBeat(1, consumerJoin("g", "m", "t")).ErrorCode, cluster.UnsupportedVersion)
+		b.wantCode("describe", b.describeConsumers(1, "g").ErrorCode, cluster.UnsupportedVersion)
 	})
 }
 

@@ -3,6 +3,10 @@ package api
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/group/consumer"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 )
 
@@ -21,14 +25,32 @@ func (a *servedAPI) needs() (o wire.Offers) {
 	return o
 }
 
-// gated returns a handler that refuses a request which this broker has never offered, as wire refuses unknown ones.
+// gated returns a handler that refuses a request which this broker has never offered.
 func (h *Handlers) gated(needs wire.Offers, handle handler) handler {
 	return func(ctx context.Context, r *wire.Request) {
 		if !h.d.NewGroups().Has(needs) {
-			r.Close("this kind of group is not offered; klamm doctor says why", nil)
+			refuseUnoffered(r)
 			return
 		}
 		handle(ctx, r)
+	}
+}
+
+// refuseUnoffered returns UNSUPPORTED_VERSION to the requests of consumer groups, as KafkaApis does while they are
+// turned off. Others are refused as wire refuses unknown ones.
+func refuseUnoffered(r *wire.Request) {
+	off := cluster.APIError{Code: cluster.UnsupportedVersion}
+	switch req := r.Msg.(type) {
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		r.Respond(consumerHeartbeatAnswer(req, &consumer.HeartbeatResult{Err: off}), 0)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
+		for _, id := range once(req.Groups) {
+			resp.Groups = append(resp.Groups, describedConsumerGroup(&consumer.Description{Group: id, Err: off}))
+		}
+		r.Respond(resp, 0)
+	default:
+		r.Close("this kind of group is not offered; klamm doctor says why", nil)
 	}
 }
 
