@@ -34,6 +34,9 @@ type Scope uint8
 const (
 	AllListeners    Scope = iota
 	InterBrokerOnly       // only on listeners marked InterBroker
+	// RefusedToClients is InterBrokerOnly, except that other listeners do not close the connection. They pass the
+	// request on within the limits of clients, and the handler must refuse it.
+	RefusedToClients
 )
 
 // API is an entry of the table: the broker supports versions Min to Max of a key.
@@ -155,6 +158,11 @@ func (t *APITable) Range(key int16, interBroker bool) (minVersion, maxVersion in
 	return t.apis[key].Min, t.apis[key].Max, true
 }
 
+// isBetweenBrokers reports whether a key is one of the brokers' own, and has arrived on a listener that serves those.
+func (t *APITable) isBetweenBrokers(key int16, interBroker bool) bool {
+	return interBroker && t.apis[key].Scope != AllListeners
+}
+
 // APIs lists the supported versions that are not withheld, by key.
 func (t *APITable) APIs(interBroker bool) []API {
 	out := t.all(interBroker)
@@ -168,7 +176,7 @@ func (t *APITable) APIs(interBroker bool) []API {
 func (t *APITable) all(interBroker bool) []API {
 	var out []API
 	for key := range t.apis {
-		if _, _, ok := t.Range(int16(key), interBroker); ok {
+		if t.served[key] && (interBroker || t.apis[key].Scope == AllListeners) {
 			out = append(out, t.apis[key])
 		}
 	}

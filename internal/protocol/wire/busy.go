@@ -59,5 +59,5 @@ func (r *Request) quotaActive() bool {
 	if r.Key == keySASLHandshake || r.Key == keySASLAuthenticate {
 		return false // the client is not known yet; Kafka does not count this time, either
 	}
-	return s.cfg.Quota != nil && s.cfg.Quota.Active() && s.cfg.API.apis[r.Key].Scope != InterBrokerOnly
+	return s.cfg.Quota != nil && s.cfg.Quota.Active() && !s.cfg.API.isBetweenBrokers(r.Key, r.Conn.listener.InterBroker)
 }

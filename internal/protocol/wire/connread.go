@@ -365,7 +365,7 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 		proof := bytes.Clone(h.proof)
 		c.proof.Store(&proof)
 	}
-	betweenBrokers := c.srv.cfg.API.apis[h.key].Scope == InterBrokerOnly
+	betweenBrokers := c.srv.cfg.API.isBetweenBrokers(h.key, c.listener.InterBroker)
 	cost, err := weighRequest(msg, body, betweenBrokers)
 	if err != nil {
 		return nil, err

@@ -71,7 +71,7 @@ var (
 )
 
 // betweenBrokers serves requests of brokers and controllers, which need CLUSTER_ACTION (CVE-2018-1288). Package wire
-// accepts them on inter-broker listeners only.
+// accepts them on inter-broker listeners only, except for those that handleShareState refuses itself.
 func (h *Handlers) betweenBrokers(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
 	return func(ctx context.Context, r *wire.Request) {
 		allowed := h.allowedOnCluster(r, acl.ClusterAction)

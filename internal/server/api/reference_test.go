@@ -20,11 +20,11 @@ func requestTables(h *Handlers) string {
 	}
 	all := wire.Features{OffersWithheld: true, Offers: wire.ConsumerGroups | wire.ShareGroups}
 	var b strings.Builder
-	for i, scope := range []wire.Scope{wire.AllListeners, wire.InterBrokerOnly} {
+	for i, onAll := range []bool{true, false} {
 		fmt.Fprintf(&b, "\n## %s\n\n", []string{"On all listeners", "Only between brokers"}[i])
 		b.WriteString("| key | request | on etcd | on ZooKeeper | beside Kafka's brokers |\n|--:|---|---|---|---|\n")
 		for _, a := range h.d.Table.Offered(true, all) {
-			if a.Scope == scope {
+			if onAll == (a.Scope == wire.AllListeners) {
 				fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", a.Key, wire.APIName(a.Key), versionsOf(a.Key, h.d.Table, all),
 					versionsOf(a.Key, onZooKeeper.Table, all), versionsOf(a.Key, onZooKeeper.Table, wire.Features{}))
 			}

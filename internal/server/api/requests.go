@@ -46,7 +46,10 @@ const (
 func (a *servedAPI) has(t traits) bool { return a.traits&t != 0 }
 
 func (a *servedAPI) scope() wire.Scope {
-	if a.has(ofBrokers) {
+	switch {
+	case a.has(ofBrokers) && a.has(ofShareGroups): // Kafka serves these on all listeners, so its clients expect a response
+		return wire.RefusedToClients
+	case a.has(ofBrokers):
 		return wire.InterBrokerOnly
 	}
 	return wire.AllListeners

@@ -370,8 +370,26 @@ func TestShareRequestsNeedTheirPermissions(t *testing.T) {
 			return []int16{found[0].ErrorCode, found[1].ErrorCode, q.doOn(q.inner(), 1, summary).(*kmsg.ReadShareGroupStateSummaryResponse).Topics[0].Partitions[0].ErrorCode}
 		}
 		same(t, []int16{31, 31, 31}, codes())
+		ofClient := q.do(1, summary).(*kmsg.ReadShareGroupStateSummaryResponse).Topics[0].Partitions[0]
+		q.wantCode("on a listener for clients", ofClient.ErrorCode, cluster.ClusterAuthorizationFailed)
 		q.grant(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 		same(t, []int16{0, 42, 0}, codes())
+	})
+}
+
+func TestClientsCannotChangeShareState(t *testing.T) {
+	inQueueBubble(t, nil, func(q queue) {
+		q.add(1, 1)
+		req := &kmsg.InitializeShareGroupStateRequest{GroupID: "g", Topics: []kmsg.InitializeShareGroupStateRequestTopic{{
+			TopicID: q.id, Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{{StateEpoch: 2, StartOffset: 2}}}}}
+		resp := q.do(0, req).(*kmsg.InitializeShareGroupStateResponse)
+		q.wantCode("on a listener for clients", resp.Topics[0].Partitions[0].ErrorCode, cluster.InvalidRequest)
+		q.worker("a").wantFetch("0-1*1", 2)
+		for _, a := range q.h.d.Table.APIs(false) {
+			if a.Key == req.Key() {
+				t.Error("clients are offered the request")
+			}
+		}
 	})
 }
 

@@ -16,8 +16,15 @@ import (
 // ReadShareGroupStateSummary, keys 83-87. They need CLUSTER_ACTION. Group coordinators and the leaders of partitions
 // send them to the share coordinator of a group's partition; see state.Op. Errors are per partition.
 //
+// Kafka serves them on all listeners. klamm returns INVALID_REQUEST except on the inter-broker listener, because they
+// can make a group skip records, and without an authorizer every client has CLUSTER_ACTION.
+//
 //	v1  of 85 and 87: the number of finished records after the start offset, which the coordinator counts itself
 func (h *Handlers) handleShareState(_ context.Context, r *wire.Request) {
+	if !r.Conn.InterBroker() {
+		r.Respond(refusedShareState(r.Msg, cluster.InvalidRequest), 0)
+		return
+	}
 	all := sharecoordinator.DecodeRequest(r.Msg)
 	sharecoordinator.AskAll(h.d.ShareState.Ask, len(all), func(i int) state.Request { return all[i] }, func(results []state.Result) {
 		for i := range results {
