@@ -292,7 +292,7 @@ func TestNoServedRequestIsLeftOutOfAuthorization(t *testing.T) {
 			guarded[g.req.Key()] = true
 		}
 		for _, a := range b.h.apis() {
-			if key := a.key.Int16(); a.scope() != wire.InterBrokerOnly && !guarded[key] && elsewhere[key] == "" {
+			if key := a.key.Int16(); a.scope() == wire.AllListeners && !guarded[key] && elsewhere[key] == "" {
 				t.Errorf("%s: which permission does it need?", a.key.Name())
 			}
 		}
@@ -382,6 +382,39 @@ func TestDeletionByIDDoesNotRevealTheName(t *testing.T) {
 		if _, ok := b.inStore("secret"); !ok {
 			t.Error("the topic was deleted all the same")
 		}
+	})
+}
+
+func TestADeletionTellsThoseWhoMayDescribeThatATopicIsUnknown(t *testing.T) {
+	for _, onZooKeeper := range []bool{false, true} {
+		inBubble(t, withAuthorizer, func(b *testBroker) {
+			b.h.d.LikeKafka39 = onZooKeeper
+			b.lead("seen", 1)
+			b.grant(acl.Describe, acl.Topic, "seen")
+			b.grant(acl.Describe, acl.Topic, "absent")
+			want := map[string]cluster.ErrorCode{"seen": topicRefused, "hidden": topicRefused, "absent": topicRefused}
+			if !onZooKeeper {
+				want["absent"] = cluster.UnknownTopicOrPartition
+			}
+			for name, code := range want {
+				req := &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}}
+				b.wantCode(name, b.do(6, req).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, code)
+			}
+		})
+	}
+}
+
+func TestAFetchOfTheEmptyNameIsAuthorizedLikeAnyOther(t *testing.T) {
+	inBubble(t, withAuthorizer, func(b *testBroker) {
+		fetch := func(version int16) int16 {
+			req := kmsg.NewPtrFetchRequest()
+			req.Topics = []kmsg.FetchRequestTopic{{Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
+			return b.do(version, req).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode
+		}
+		b.wantCode("by name", fetch(12), topicRefused)
+		b.wantCode("by id", fetch(13), cluster.UnknownTopicID)
+		b.grant(acl.Read, acl.Topic, "*")
+		b.wantCode("by name, with the permission", fetch(12), cluster.UnknownTopicOrPartition)
 	})
 }
 

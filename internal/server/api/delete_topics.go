@@ -15,8 +15,8 @@ import (
 // DeleteTopics, key 20, versions 0-6.
 //
 // Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs DELETE on each
-// topic, whether it exists or not. For a topic that is named by its id, the answer contains the name only if the client
-// has DESCRIBE.
+// topic, but DESCRIBE is enough to learn that one does not exist. For a topic that is named by its id, the answer
+// contains the name only if the client has DESCRIBE.
 //
 // The answer comes when the topics have left this broker's metadata, which is before their data is deleted. After the
 // timeout the others are answered with REQUEST_TIMED_OUT, and their deletion continues. A timeout of 0 or less answers
@@ -166,8 +166,18 @@ func (h *Handlers) deletionOf(r *wire.Request, t kmsg.DeleteTopicsRequestTopic) 
 		d.Name, d.Err = "", cluster.APIError{Code: cluster.TopicAuthorizationFailed}
 	case !h.allowed(r, acl.Delete, acl.Topic, d.Name):
 		d.Err = cluster.APIError{Code: cluster.TopicAuthorizationFailed}
+		if !byID && h.mayLearnAbsence(r, d.Name) {
+			d.Err.Code = cluster.UnknownTopicOrPartition
+		}
 	}
 	return d
+}
+
+// mayLearnAbsence reports whether a topic does not exist, and a client that may not delete it is told so (Kafka:
+// ControllerApis.deleteTopics). Kafka on ZooKeeper does not tell.
+func (h *Handlers) mayLearnAbsence(r *wire.Request, topic string) bool {
+	_, exists := h.d.Cache.Image().Topic(topic)
+	return !exists && !h.d.LikeKafka39 && h.allowedQuietly(r, acl.Describe, acl.Topic, topic)
 }
 
 func (h *Handlers) resolveDeletion(t kmsg.DeleteTopicsRequestTopic) *topics.Deletion {

@@ -102,12 +102,13 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	topic, mayRead := "", sender != senders.Client
 	for i := range f.partitions {
 		p := f.partitions[i]
-		if replicaID < 0 && p.TP.Topic != topic {
+		isUnknownID := p.TP.Topic == "" && req.Version >= 13
+		if replicaID < 0 && !isUnknownID && (p.TP.Topic != topic || topic == "") {
 			topic = p.TP.Topic
 			mayRead = h.allowed(r, acl.Read, acl.Topic, topic)
 		}
 		switch {
-		case p.TP.Topic == "":
+		case isUnknownID:
 			f.results[i] = fetchError(cluster.UnknownTopicID)
 		case !mayRead:
 			f.results[i] = fetchError(cluster.TopicAuthorizationFailed)
