@@ -101,6 +101,9 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 		// give up its partitions, which others may have now.
 		_, err = g.identify(e.MemberID, e.InstanceID)
 	}
+	if a.before != nil && a.instance == "" { // a static member stays one (Kafka: maybeUpdateInstanceId)
+		a.instance = a.before.instance
+	}
 	if err == nil {
 		err = g.check(&a)
 	}

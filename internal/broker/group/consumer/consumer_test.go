@@ -474,6 +474,18 @@ func TestWithoutMigrationOnlyKnownClassicMembersJoin(t *testing.T) {
 	}
 }
 
+func TestAClassicMemberThatOmitsItsInstanceIDStaysStatic(t *testing.T) {
+	s := newStory(t)
+	s.send(joining("new", "t"))
+	e := classicJoin("", "t")
+	e.InstanceID = "i"
+	first := result[group.JoinResult](s, e)
+	again := result[group.JoinResult](s, classicJoin(first.MemberID, "t"))
+	if d := s.describe(); again.Err != cluster.None || again.Generation != first.Generation || d.Members[1].InstanceID != "i" {
+		t.Errorf("after %+v and %+v: %+v", first, again, d)
+	}
+}
+
 func TestAClassicMemberGetsItsIDBeforeItsSubscriptionCounts(t *testing.T) {
 	s := newStory(t)
 	s.pair()
