@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
+	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -39,7 +40,7 @@ func parseSubscription(metadata []byte) (s kmsg.ConsumerMemberMetadata, ok bool)
 
 // classicProfile returns the profile of a classic member with the fields of its subscription.
 func classicProfile(p profile, s *kmsg.ConsumerMemberMetadata) profile {
-	p.names, p.rack = sortNames(s.Topics), or(s.Rack, "")
+	p.names, p.rack = sortNames(s.Topics), epochs.Or(s.Rack, "")
 	return p
 }
 
@@ -69,7 +70,7 @@ func (g *Group) supports(p group.Protocol) bool { return g.supporters[p.Name] ==
 // admitsClassic reports whether the migration policy lets a classic member join (Kafka:
 // throwIfClassicMemberCannotJoinConsumerGroup). Unlike in Kafka, one that is in the group already may go on.
 func (g *Group) admitsClassic(id string) bool {
-	m := g.members[id]
+	m := g.Members[id]
 	return g.cfg.Upgrade || g.cfg.Downgrade || m != nil && m.isClassic()
 }
 
@@ -84,7 +85,7 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 		return fail(cluster.InconsistentGroupProtocol, "")
 	}
 	s, ok := parseSubscription(e.Protocols[0].Metadata)
-	a := arrival{id: e.MemberID, before: g.members[e.MemberID], joins: true, profile: classicProfile(profile{
+	a := arrival{id: e.MemberID, before: g.Members[e.MemberID], joins: true, profile: classicProfile(profile{
 		instance: e.InstanceID, clientID: e.ClientID, clientHost: e.ClientHost, rebalanceTimeoutMs: int32(e.RebalanceTimeoutMs),
 		sessionTimeoutMs: int32(e.SessionTimeoutMs), protocols: e.Protocols}, &s)}
 	var err *cluster.APIError
@@ -95,11 +96,11 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 	case !ok: // as in Kafka, a member gets its id whatever its subscription is
 		return fail(cluster.InconsistentGroupProtocol, "")
 	case e.MemberID == "":
-		a.id, a.before = e.NewMemberID, g.static[e.InstanceID]
+		a.id, a.before = e.NewMemberID, g.Static[e.InstanceID]
 	case e.InstanceID != "" || len(owned) > 0:
 		// Unknown ids are accepted, because those of MEMBER_ID_REQUIRED are not kept. But a member that was removed must
 		// give up its partitions, which others may have now.
-		_, err = g.identify(e.MemberID, e.InstanceID)
+		_, err = g.Identify(e.MemberID, e.InstanceID)
 	}
 	if a.before != nil && a.instance == "" { // a static member stays one (Kafka: maybeUpdateInstanceId)
 		a.instance = a.before.instance
@@ -130,7 +131,7 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 
 // inGeneration returns the classic member that sent a request, after checking its generation.
 func (g *Group) inGeneration(id, instance string, generation int32) (*member, cluster.ErrorCode) {
-	switch m, err := g.identify(id, instance); {
+	switch m, err := g.Identify(id, instance); {
 	case err != nil:
 		return nil, err.Code
 	case !m.isClassic():
@@ -153,7 +154,7 @@ func (g *Group) classicSync(e *group.Sync) group.SyncResult {
 		return group.SyncResult{Err: cluster.RebalanceInProgress}
 	}
 	if g.keepAlive(m); m.state != unrevoked {
-		m.dueAt = 0
+		m.DueAt = 0
 	}
 	if !g.holdsWithheld(m, m.resets.Proof) {
 		m.resets.Synced(g.LatestReset())
@@ -183,7 +184,7 @@ func (g *Group) classicHeartbeat(e *group.Heartbeat) cluster.ErrorCode {
 	if !g.mustJoin(m) && !g.mustJoinForReset(m) {
 		return cluster.None
 	}
-	if m.dueAt == 0 {
+	if m.DueAt == 0 {
 		g.setDue(m)
 	}
 	return cluster.RebalanceInProgress
@@ -201,19 +202,7 @@ func (g *Group) mustJoin(m *member) bool {
 
 // classicLeave also serves operators, who can remove members of both protocols.
 func (g *Group) classicLeave(e group.Leave) group.LeaveResult {
-	r := group.LeaveResult{Members: make([]cluster.ErrorCode, len(e.Members))}
-	var leaving []*member
-	found := map[*member]bool{}
-	for i, who := range e.Members {
-		if static := g.static[who.InstanceID]; who.MemberID == "" && static != nil {
-			who.MemberID = static.id
-		}
-		if m, err := g.identify(who.MemberID, who.InstanceID); err != nil {
-			r.Members[i] = err.Code
-		} else if !found[m] {
-			leaving, found[m] = append(leaving, m), true
-		}
-	}
+	leaving, r := g.Leaving(e)
 	if len(leaving) > 0 {
 		g.dismiss("member "+leaving[0].id+" left", leaving...)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
+	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/fuzz"
 )
@@ -130,7 +131,7 @@ func TestAMemberThatWaitsIsToldToComeBackSoon(t *testing.T) {
 	s.want(joining("a", "t"), "2: t0 t1 t2 t3")
 	s.want(joining("b", "t"), "2:")
 	s.wantGroup("consumer Assigning 2")
-	if a, b := s.told["a"].IntervalMs, s.told["b"].IntervalMs; a != 5000 || b != waitingIntervalMs {
+	if a, b := s.told["a"].IntervalMs, s.told["b"].IntervalMs; a != 5000 || b != epochs.WaitingIntervalMs {
 		t.Errorf("intervals of %d and %d ms", a, b)
 	}
 	s.advance(1000)
@@ -350,7 +351,7 @@ func TestAStoredGroupGoesOnFromEpochOne(t *testing.T) {
 	s := newStory(t)
 	s.send(joining("a", "t"))
 	g := s.kind.find("g")
-	m := g.members["a"]
+	m := g.Members["a"]
 	g.epoch, g.assignmentEpoch, m.epoch = 1, 1, 1
 	for i := range m.assigned {
 		m.assigned[i].since = 1

@@ -8,13 +8,14 @@ import (
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
 	"klamm/internal/broker/group/classic"
+	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 )
 
 // upgraded returns a consumer group with the members of a classic one. It is not installed yet; see begin.
 func (k *kind) upgraded(home *group.Group) (*Group, *cluster.APIError) {
 	cannot := func(why string) (*Group, *cluster.APIError) {
-		return nil, refuse(cluster.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", home.ID(), why)
+		return nil, epochs.Refuse(cluster.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", home.ID(), why)
 	}
 	switch s := home.Status(); {
 	case !k.cfg.Upgrade:
@@ -70,7 +71,7 @@ func (k *kind) upgraded(home *group.Group) (*Group, *cluster.APIError) {
 // REBALANCE_IN_PROGRESS.
 func (g *Group) begin() {
 	g.install()
-	members := g.sorted()
+	members := g.Sorted()
 	if len(members) == 0 {
 		return
 	}
@@ -92,10 +93,10 @@ func (g *Group) begin() {
 
 // downgrade replaces a group that has only classic members with a classic one, if it may. It reports whether it has.
 func (g *Group) downgrade(reason string) bool {
-	if !g.cfg.Downgrade || g.classics == 0 || g.classics < len(g.members) || g.classics > g.cfg.Classic.MaxSize {
+	if !g.cfg.Downgrade || g.classics == 0 || g.classics < len(g.Members) || g.classics > g.cfg.Classic.MaxSize {
 		return false
 	}
-	members := g.sorted()
+	members := g.Sorted()
 	common := slices.IndexFunc(members[0].protocols, g.supports)
 	if common < 0 {
 		return false

@@ -40,7 +40,7 @@ func (k *kind) describe(id string) Description {
 		return Description{Err: *k.notFound(id), Group: id}
 	}
 	d := Description{Group: id, State: g.state(), Epoch: g.epoch, AssignmentEpoch: g.assignmentEpoch, Assignor: g.assignor()}
-	for _, m := range g.sorted() {
+	for _, m := range g.Sorted() {
 		d.Members = append(d.Members, MemberDescription{MemberID: m.id, InstanceID: m.instance, Rack: m.rack,
 			ClientID: m.clientID, ClientHost: m.clientHost, Epoch: m.epoch, Classic: m.isClassic(), Topics: m.names, Regex: m.regex,
 			Assigned: k.named(partitionsOf(m.assigned)), Target: k.named(m.target)})

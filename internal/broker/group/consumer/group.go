@@ -1,32 +1,30 @@
 package consumer
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
 	"klamm/internal/broker/group/classic"
+	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 )
 
 // Group is the membership of a consumer group. It implements group.Membership.
 type Group struct {
 	*kind
+	epochs.Roster[*member]
 	id   string
 	home *group.Group // nil until the group is installed
 
 	epoch           int32
 	epochHash       int64 // of the topics, when the epoch began
 	assignmentEpoch int32
-	assignedAt      group.Time // or when the last member left; negative if unknown
-	members         map[string]*member
+	assignedAt      group.Time  // or when the last member left; negative if unknown
 	leavers         []leaver    // the latest first
 	reported        group.State // in the last StateChange
 
 	// Indexes of the members, with which a heartbeat need not look at the other ones.
-	static     map[string]*member       // by instance id
 	holders    map[assign.Partition]int // members that have or revoke a partition; 1, unless the log was inconsistent
 	votes      map[string]int           // members that prefer an assignor
 	supporters map[string]int           // classic members that list a protocol
@@ -43,15 +41,20 @@ type member struct {
 	profile
 	target []assign.Partition // sorted
 	progress
+	epochs.Deadlines
 
 	topics      *subscription           // its names, and the topics of its pattern that it may describe
 	mayDescribe func(topic string) bool // nil until its first heartbeat at this coordinator
 	unknown     bool                    // during a load: it has no record of its profile
 	namesFirst  bool                    // during its join: it gets only the topics that it names
 	settledAt   int32                   // the group epoch at which it had all of its target, and nothing else
-	deadline    group.Time              // end of its session
-	dueAt       group.Time              // when it must have revoked, or have joined or synced again; 0 if it owes nothing
 	resets      classic.Progress        // members of the consumer protocol only have its Proof
+}
+
+// Standing implements epochs.Member.
+func (m *member) Standing() epochs.Standing {
+	return epochs.Standing{ID: m.id, Instance: m.instance, Epoch: m.epoch, PreviousEpoch: m.previousEpoch,
+		Classic: m.isClassic()}
 }
 
 // profile is what a member has told about itself.
@@ -115,7 +118,7 @@ func (k *kind) newGroup(id string) *Group {
 
 // reset replaces the maps of a group without members. It may stay for days, and a map does not shrink.
 func (g *Group) reset() {
-	g.members, g.static, g.holders = map[string]*member{}, map[string]*member{}, map[assign.Partition]int{}
+	g.Roster, g.holders = epochs.NewRoster[*member](g.Host, group.Consumer, g.id), map[assign.Partition]int{}
 	g.votes, g.supporters = map[string]int{}, map[string]int{}
 	g.subscriptions = newSubscriptions()
 }
@@ -128,7 +131,7 @@ func (g *Group) install() {
 
 // add enters a member in the group and its indexes. It writes no record.
 func (g *Group) add(m *member) {
-	g.members[m.id] = m
+	g.Members[m.id] = m
 	g.countProfile(m, 1)
 	g.countProgress(m, 1)
 	g.hold(&m.progress, 1)
@@ -139,7 +142,7 @@ func (g *Group) add(m *member) {
 func (g *Group) remove(m *member) {
 	g.home.NoteGone(m.reader())
 	g.home.Write(g.memberTombstones(m.id)...)
-	delete(g.members, m.id)
+	delete(g.Members, m.id)
 	g.countProfile(m, -1)
 	g.countProgress(m, -1)
 	g.hold(&m.progress, -1)
@@ -151,20 +154,16 @@ func (g *Group) remove(m *member) {
 // countProfile adds a member's profile to the indexes (by is 1), or takes it out (-1).
 func (g *Group) countProfile(m *member, by int) {
 	g.bytes += by * m.profile.memory()
-	if m.instance != "" && by > 0 {
-		g.static[m.instance] = m
-	} else if g.static[m.instance] == m {
-		delete(g.static, m.instance)
-	}
+	g.CountStatic(m, by)
 	if m.assignor != "" {
-		count(g.votes, m.assignor, by)
+		epochs.Count(g.votes, m.assignor, by)
 	}
 	if m.isClassic() {
 		g.classics += by
 	}
 	for i, p := range m.protocols {
 		if slices.IndexFunc(m.protocols, func(o group.Protocol) bool { return o.Name == p.Name }) == i {
-			count(g.supporters, p.Name, by)
+			epochs.Count(g.supporters, p.Name, by)
 		}
 	}
 }
@@ -181,29 +180,15 @@ func (g *Group) isBehind(m *member) bool { return m.state != stable || m.epoch !
 func (g *Group) hold(p *progress, by int) {
 	for _, partitions := range [][]held{p.assigned, p.revoking} {
 		for _, h := range partitions {
-			count(g.holders, h.Partition, by)
+			epochs.Count(g.holders, h.Partition, by)
 		}
 		g.bytes += by * len(partitions) * heldBytes
 	}
 }
 
-// count changes a counter, and removes it at 0.
-func count[K comparable](counters map[K]int, key K, by int) {
-	if counters[key] += by; counters[key] == 0 {
-		delete(counters, key)
-	}
-}
-
-// sorted returns the members by id.
-func (g *Group) sorted() []*member {
-	all := slices.AppendSeq(make([]*member, 0, len(g.members)), maps.Values(g.members))
-	slices.SortFunc(all, func(a, b *member) int { return cmp.Compare(a.id, b.id) })
-	return all
-}
-
 func (g *Group) state() group.State {
 	switch {
-	case len(g.members) == 0:
+	case len(g.Members) == 0:
 		return group.Empty
 	case g.epoch > g.assignmentEpoch:
 		return group.Assigning
@@ -217,7 +202,7 @@ func (g *Group) state() group.State {
 func (g *Group) report(reason string) {
 	if now := g.state(); reason != "" || now != g.reported {
 		g.Emit(group.StateChange{Group: g.id, Type: group.Consumer, From: g.reported, To: now, Generation: g.epoch,
-			Members: len(g.members), Reason: reason})
+			Members: len(g.Members), Reason: reason})
 		g.reported = now
 	}
 }
@@ -225,7 +210,7 @@ func (g *Group) report(reason string) {
 // Status implements group.Membership.
 func (g *Group) Status() group.Status {
 	return group.Status{Type: group.Consumer, ProtocolType: group.ConsumerProtocol, State: g.state(), Since: g.assignedAt,
-		Epoch: g.epoch, Members: len(g.members)}
+		Epoch: g.epoch, Members: len(g.Members)}
 }
 
 // Memory implements group.Membership.

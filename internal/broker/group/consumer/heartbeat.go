@@ -7,12 +7,9 @@ import (
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
 	"klamm/internal/broker/group/classic"
+	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 )
-
-// waitingIntervalMs is the heartbeat interval of a member that waits for partitions or for an assignment. With the
-// usual one, free partitions would stand still for seconds.
-const waitingIntervalMs = 500
 
 // heartbeat changes nothing if it returns an error.
 func (k *kind) heartbeat(e *Heartbeat) HeartbeatResult {
@@ -39,7 +36,7 @@ func (k *kind) stay(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 		return HeartbeatResult{}, err
 	}
 	slices.SortFunc(e.Owned, assign.Partition.Compare)
-	m, err := g.sender(e)
+	m, err := g.Sender(e.MemberID, e.instance(), e.Epoch, func(m *member) bool { return m.hasAll(e.Owned) })
 	if err != nil {
 		return HeartbeatResult{}, err
 	}
@@ -75,7 +72,7 @@ func (k *kind) stay(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 		r.Assignment = partitionsOf(m.assigned)
 	}
 	if m.state != unrevoked && (g.isBehind(m) || g.epoch > g.assignmentEpoch) {
-		r.IntervalMs = min(r.IntervalMs, waitingIntervalMs)
+		r.IntervalMs = min(r.IntervalMs, epochs.WaitingIntervalMs)
 	}
 	return r, nil
 }
@@ -92,7 +89,7 @@ func (k *kind) groupFor(e *Heartbeat) (*Group, *cluster.APIError) {
 	case e.Epoch != JoinEpoch:
 		// The group may have become classic when this member's session ended. Kafka's GROUP_ID_NOT_FOUND would end the
 		// client, whereas this makes it join again.
-		return nil, unknownMember(e.MemberID, e.Group)
+		return nil, epochs.UnknownMember(e.MemberID, e.Group)
 	case home == nil || home.Status().State == group.Empty:
 		g := k.newGroup(e.Group)
 		if len(e.Topics) > 0 { // in Kafka, a first member that names no topics stays at the initial epoch
@@ -101,56 +98,6 @@ func (k *kind) groupFor(e *Heartbeat) (*Group, *cluster.APIError) {
 		return g, nil
 	}
 	return k.upgraded(home)
-}
-
-func unknownMember(member, id string) *cluster.APIError {
-	return refuse(cluster.UnknownMemberID, "Member %s is not a member of group %s.", member, id)
-}
-
-// identify returns the member with an id, after checking its instance id, which may be empty.
-func (g *Group) identify(id, instance string) (*member, *cluster.APIError) {
-	m := g.members[id]
-	switch static := g.static[instance]; {
-	case instance != "" && static == nil:
-		return nil, refuse(cluster.UnknownMemberID, "Instance id %s is unknown.", instance)
-	case instance != "" && static != m:
-		return nil, refuse(cluster.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", id, instance, static.id)
-	case m == nil:
-		return nil, unknownMember(id, g.id)
-	}
-	return m, nil
-}
-
-// sender returns the member that sent a heartbeat, or the static member that it replaces. It returns nil for a new one.
-func (g *Group) sender(e *Heartbeat) (*member, *cluster.APIError) {
-	if e.Epoch == JoinEpoch {
-		m, static := g.members[e.MemberID], g.static[e.instance()]
-		if static == nil || static == m {
-			return m, nil
-		}
-		if m != nil || static.epoch != PauseEpoch && !static.isClassic() {
-			return nil, refuse(cluster.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
-				e.MemberID, static.instance, static.id)
-		}
-		return static, nil
-	}
-	m, err := g.identify(e.MemberID, e.instance())
-	switch {
-	case err != nil:
-		return nil, err
-	case m.isClassic():
-		return nil, unknownMember(m.id, g.id)
-	case e.Epoch > m.epoch:
-		return nil, fenced("greater", e.Epoch, m.epoch)
-	case e.Epoch < m.epoch && (e.Epoch != m.previousEpoch || !m.hasAll(e.Owned)):
-		return nil, fenced("smaller", e.Epoch, m.epoch)
-	}
-	return m, nil
-}
-
-func fenced(how string, given, known int32) *cluster.APIError {
-	return refuse(cluster.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one known by the group coordinator (%d). "+
-		"The member must abandon all its partitions and rejoin.", how, given, known)
 }
 
 // hasAll reports whether there is a list, and all of its partitions are assigned to the member.
@@ -169,7 +116,7 @@ func (e *Heartbeat) profile(before *member) (p profile) {
 	if e.Epoch == JoinEpoch { // it has told all that it wants, and may be another process
 		p = profile{instance: p.instance}
 	}
-	p.instance, p.rack, p.regex, p.assignor = or(e.InstanceID, p.instance), or(e.Rack, p.rack), or(e.Regex, p.regex), or(e.Assignor, p.assignor)
+	p.instance, p.rack, p.regex, p.assignor = epochs.Or(e.InstanceID, p.instance), epochs.Or(e.Rack, p.rack), epochs.Or(e.Regex, p.regex), epochs.Or(e.Assignor, p.assignor)
 	p.clientID, p.clientHost = e.ClientID, e.ClientHost
 	if e.RebalanceTimeoutMs != -1 {
 		p.rebalanceTimeoutMs = e.RebalanceTimeoutMs
@@ -195,8 +142,8 @@ type arrival struct {
 // check decides whether the group can take an arrival.
 func (g *Group) check(a *arrival) (err *cluster.APIError) {
 	m := a.before
-	if m == nil && len(g.members) >= g.cfg.MaxSize {
-		return refuse(cluster.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", g.cfg.MaxSize)
+	if m == nil && len(g.Members) >= g.cfg.MaxSize {
+		return epochs.Refuse(cluster.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", g.cfg.MaxSize)
 	}
 	if a.pattern, err = g.patternFor(a.regex); err != nil {
 		return err
@@ -206,12 +153,12 @@ func (g *Group) check(a *arrival) (err *cluster.APIError) {
 	}
 	r := g.profileRecord(a.id, &a.profile)
 	if size := len(r.Key) + len(r.Value); size > g.RecordBytesMax() {
-		return refuse(cluster.UnknownServerError, "The subscription has %d bytes, which is above max.message.bytes of topic %s. Subscribe with a pattern, or raise the setting.",
+		return epochs.Refuse(cluster.UnknownServerError, "The subscription has %d bytes, which is above max.message.bytes of topic %s. Subscribe with a pattern, or raise the setting.",
 			size, cluster.GroupOffsetsTopic)
 	}
 	grows := m != nil && (a.memory()+namesMemory(a.names) > m.memory()+namesMemory(m.names) || a.regex != m.regex && a.regex != "")
 	if m == nil && !g.HasRoom(group.NewMember) || grows && !g.HasRoom(group.LargerMember) {
-		return refuse(cluster.PolicyViolation, "The broker has no memory for more members; see klamm.state.memory.max.")
+		return epochs.NoRoom()
 	}
 	return nil
 }
@@ -271,8 +218,7 @@ func (g *Group) follow(m *member, p *pattern) bool {
 // rename gives the place of a static member to its next process. The caller writes the new records.
 func (g *Group) rename(m *member, id string) {
 	g.home.Write(g.memberTombstones(m.id)...)
-	delete(g.members, m.id)
+	g.Rename(m, id)
 	g.bytes += len(id) - len(m.id)
-	m.id, m.deadline, m.dueAt = id, 0, 0 // the running timers have the old name
-	g.members[id] = m
+	m.id = id
 }

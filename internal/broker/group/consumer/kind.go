@@ -13,10 +13,9 @@
 package consumer
 
 import (
-	"fmt"
-
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/classic"
+	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -58,7 +57,7 @@ func (k *kind) Handle(ev group.Event) bool {
 	case group.Join, group.Sync, group.Heartbeat, group.Leave:
 		r := ev.(group.Request)
 		g := k.find(r.GroupID())
-		if g == nil || len(g.members) == 0 {
+		if g == nil || len(g.Members) == 0 {
 			return false
 		}
 		k.Answer(r, g.serveClassic(r))
@@ -74,15 +73,7 @@ func (k *kind) find(id string) *Group {
 	return g
 }
 
-// refuse returns an error for a client.
-func refuse(code cluster.ErrorCode, format string, args ...any) *cluster.APIError {
-	return &cluster.APIError{Code: code, Message: fmt.Sprintf(format, args...)}
-}
-
 // notFound returns the error for an id that has no consumer group.
 func (k *kind) notFound(id string) *cluster.APIError {
-	if k.Find(id) == nil {
-		return refuse(cluster.GroupIDNotFound, "Group %s not found.", id)
-	}
-	return refuse(cluster.GroupIDNotFound, "Group %s is not a consumer group.", id)
+	return epochs.NotFound(k.Host, group.Consumer, id)
 }

@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
+	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -12,13 +13,13 @@ import (
 func (k *kind) leave(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 	g := k.find(e.Group)
 	// franz-go does not repeat its instance id here.
-	if e.Epoch == PauseEpoch && e.InstanceID == nil && (g == nil || g.members[e.MemberID] == nil || g.members[e.MemberID].instance == "") {
-		return HeartbeatResult{}, invalid("InstanceId can't be null.")
+	if e.Epoch == PauseEpoch && e.InstanceID == nil && (g == nil || g.Members[e.MemberID] == nil || g.Members[e.MemberID].instance == "") {
+		return HeartbeatResult{}, epochs.Invalid("InstanceId can't be null.")
 	}
 	if g == nil {
 		return HeartbeatResult{}, k.notFound(e.Group)
 	}
-	m, err := g.identify(e.MemberID, e.instance())
+	m, err := g.Identify(e.MemberID, e.instance())
 	if err != nil {
 		return HeartbeatResult{}, err
 	}
@@ -27,7 +28,7 @@ func (k *kind) leave(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 		g.dismiss("member "+m.id+" left", m)
 	case m.epoch != PauseEpoch:
 		g.setProgress(m, m.paused(PauseEpoch))
-		m.dueAt = 0
+		m.DueAt = 0
 		g.prove(m)
 		g.keepAlive(m)
 		g.report("")
@@ -82,7 +83,7 @@ func (g *Group) dismiss(reason string, members ...*member) {
 		return
 	}
 	g.nextEpoch()
-	if len(g.members) == 0 {
+	if len(g.Members) == 0 {
 		g.reset()
 		g.assignTargets() // its record has the time from which the offsets expire
 	}
@@ -90,49 +91,21 @@ func (g *Group) dismiss(reason string, members ...*member) {
 	g.home.MaybeForget()
 }
 
-// keepAlive starts the session of a member again. A running timer checks the new deadline when it fires, so a heartbeat
-// needs no timer.
+// keepAlive starts the session of a member again.
 func (g *Group) keepAlive(m *member) {
 	timeout := int64(m.sessionTimeoutMs)
 	if !m.isClassic() {
 		timeout = g.cfg.Settings(g.id).SessionTimeoutMs
 	}
-	at := g.Now() + group.Time(timeout)
-	if m.deadline == 0 || m.deadline > at {
-		g.startTimer(group.TimerMember, m, at)
-	}
-	m.deadline = at
+	g.KeepAlive(m, timeout)
 }
 
 // setDue gives a member its rebalance timeout for what it must do next.
-func (g *Group) setDue(m *member) {
-	m.dueAt = g.Now() + group.Time(max(m.rebalanceTimeoutMs, 1))
-	g.startTimer(group.TimerRebalance, m, m.dueAt)
-}
-
-func (g *Group) startTimer(kind group.TimerKind, m *member, at group.Time) {
-	g.Emit(group.StartTimer{Timer: group.Timer{Kind: kind, Group: g.id, Member: m.id}, At: at})
-}
+func (g *Group) setDue(m *member) { g.SetDue(m, m.rebalanceTimeoutMs) }
 
 // Timer implements group.Membership.
 func (g *Group) Timer(t group.Timer) {
-	if !g.Needs(t) {
-		return
+	if m, reason := g.Expired(t); reason != "" {
+		g.dismiss(reason, m)
 	}
-	m := g.members[t.Member]
-	at, reason := m.deadline, "the session of member "+m.id+" has expired"
-	if t.Kind == group.TimerRebalance {
-		at, reason = m.dueAt, "member "+m.id+" did not follow the assignment within its rebalance timeout (max.poll.interval.ms)"
-	}
-	if g.Now() < at {
-		g.startTimer(t.Kind, m, at)
-		return
-	}
-	g.dismiss(reason, m)
-}
-
-// Needs implements group.Membership.
-func (g *Group) Needs(t group.Timer) bool {
-	m := g.members[t.Member]
-	return m != nil && (t.Kind == group.TimerMember || t.Kind == group.TimerRebalance && m.dueAt != 0)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/codec"
 )
 
 // A load only collects the last value of each key, in any order, because compaction leaves no order to rely on. Loaded
@@ -34,11 +35,11 @@ func (k *kind) Load(recordType int16, r group.LoadRecord) {
 		}
 		return
 	}
-	v := &reader{kbin.Reader{Src: r.Value}}
+	v := reader{codec.NewReader(r.Value)}
 	if v.Int16() != 0 {
 		return
 	}
-	apply := v.value(recordType, name)
+	apply := v.value(recordType, name, k.Shift())
 	if !v.Ok() {
 		return
 	}
@@ -50,7 +51,7 @@ func (k *kind) Load(recordType int16, r group.LoadRecord) {
 }
 
 func (g *Group) loadTombstone(recordType int16, name string) {
-	switch m := g.members[name]; {
+	switch m := g.Members[name]; {
 	case recordType == epochType:
 		g.home.SetMembers(nil)
 	case recordType == assignmentType:
@@ -59,7 +60,7 @@ func (g *Group) loadTombstone(recordType int16, name string) {
 		delete(g.patterns, name)
 	case m == nil:
 	case recordType == profileType:
-		delete(g.members, name)
+		delete(g.Members, name)
 	case recordType == targetType:
 		m.target = nil
 	case recordType == progressType:
@@ -69,28 +70,24 @@ func (g *Group) loadTombstone(recordType int16, name string) {
 
 // loaded returns a member during a load, which it creates if needed.
 func (g *Group) loaded(id string) *member {
-	if g.members[id] == nil {
-		g.members[id] = &member{id: id, unknown: true}
+	if g.Members[id] == nil {
+		g.Members[id] = &member{id: id, unknown: true}
 	}
-	return g.members[id]
+	return g.Members[id]
 }
 
 // reader reads the value of a record.
-type reader struct{ kbin.Reader }
+type reader struct{ *codec.Reader }
 
 // value reads a value, and returns the function that applies it.
-func (r *reader) value(recordType int16, name string) func(*Group) {
+func (r reader) value(recordType int16, name string, shift group.Time) func(*Group) {
 	switch recordType {
 	case epochType:
-		epoch, hash := r.Int32(), r.tag().Int64()
+		epoch, hash := r.Int32(), r.Tag().Int64()
 		return func(g *Group) { g.epoch, g.epochHash = epoch, hash }
 	case assignmentType:
-		epoch, at := r.Int32(), r.tag().Int64()
-		return func(g *Group) {
-			if g.assignmentEpoch, g.assignedAt = epoch, -1; at > 0 {
-				g.assignedAt = group.Time(at) - g.Shift()
-			}
-		}
+		epoch, at := r.Assignment(shift)
+		return func(g *Group) { g.assignmentEpoch, g.assignedAt = epoch, at }
 	case profileType:
 		p := r.profile()
 		return func(g *Group) { m := g.loaded(name); m.profile, m.unknown = p, false }
@@ -106,34 +103,16 @@ func (r *reader) value(recordType int16, name string) func(*Group) {
 	return func(g *Group) { g.patterns[name] = &pattern{topics: topics, stored: true} }
 }
 
-// tag reads the end of a struct, and returns the tagged field 0. That is empty if it is missing, and then yields zeros.
-func (r *reader) tag() *reader {
-	field := &reader{}
-	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
-		if tag, data := r.Uvarint(), r.Span(int(r.Uvarint())); tag == 0 {
-			field.Src = data
-		}
-	}
-	return field
-}
+func (r reader) names() []string { return sortNames(r.Strings()) }
 
-func (r *reader) optional() string { return or(r.CompactNullableString(), "") }
-
-func (r *reader) names() (names []string) {
-	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-		names = append(names, r.CompactString())
-	}
-	return sortNames(names)
-}
-
-func (r *reader) profile() profile {
-	p := profile{instance: r.optional(), rack: r.optional(), clientID: r.CompactString(), clientHost: r.CompactString(),
-		names: r.names(), regex: r.optional(), rebalanceTimeoutMs: r.Int32(), assignor: r.optional()}
-	if classic := r.tag(); classic.Int8() > 0 {
+func (r reader) profile() profile {
+	p := profile{instance: r.Optional(), rack: r.Optional(), clientID: r.CompactString(), clientHost: r.CompactString(),
+		names: r.names(), regex: r.Optional(), rebalanceTimeoutMs: r.Int32(), assignor: r.Optional()}
+	if classic := r.Tag(); classic.Int8() > 0 {
 		p.sessionTimeoutMs = classic.Int32()
 		for n := min(classic.CompactArrayLen(), protocolsMax); n > 0 && classic.Ok(); n-- {
 			p.protocols = append(p.protocols, group.Protocol{Name: classic.CompactString(), Metadata: bytes.Clone(classic.CompactBytes())})
-			classic.tag()
+			classic.Tag()
 		}
 	}
 	return p
@@ -143,7 +122,7 @@ func (r *reader) profile() profile {
 const protocolsMax = 100
 
 // partitions returns a sorted set. epoch is for records of Kafka before 4.3, which have none for each partition.
-func (r *reader) partitions(epoch int32) (all []held) {
+func (r reader) partitions(epoch int32) (all []held) {
 	for topics := r.CompactArrayLen(); topics > 0 && r.Ok(); topics-- {
 		h, first := held{since: epoch}, len(all)
 		h.Topic = r.Uuid()
@@ -151,9 +130,9 @@ func (r *reader) partitions(epoch int32) (all []held) {
 			h.Index = r.Int32()
 			all = append(all, h)
 		}
-		if epochs := r.tag(); int(epochs.CompactArrayLen()) == len(all)-first {
+		if since := r.Tag(); int(since.CompactArrayLen()) == len(all)-first {
 			for i := range all[first:] {
-				all[first+i].since = epochs.Int32()
+				all[first+i].since = since.Int32()
 			}
 		}
 	}
@@ -168,7 +147,7 @@ func sortHeld(all []held) []held {
 
 // Loaded implements group.Membership. Each member has a whole session to send a heartbeat.
 func (g *Group) Loaded() {
-	members, stored := g.sorted(), g.patterns
+	members, stored := g.Sorted(), g.patterns
 	g.reset()
 	g.epoch = max(g.epoch, g.assignmentEpoch)
 	for _, m := range members {

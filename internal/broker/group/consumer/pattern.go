@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/re2"
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -42,11 +43,11 @@ const (
 func newPattern(text string) (*pattern, *cluster.APIError) {
 	p := &pattern{text: text}
 	if len(text) > patternSizeMax {
-		return p, refuse(cluster.InvalidRegularExpression, "SubscribedTopicRegex is longer than %d bytes.", patternSizeMax)
+		return p, epochs.Refuse(cluster.InvalidRegularExpression, "SubscribedTopicRegex is longer than %d bytes.", patternSizeMax)
 	}
 	re, size, err := re2.CompileWhole(text, patternSizeMax)
 	if fault, ok := errors.AsType[*syntax.Error](err); ok {
-		return p, refuse(cluster.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %s.", text, fault.Code)
+		return p, epochs.Refuse(cluster.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %s.", text, fault.Code)
 	}
 	p.re, p.bytes = re, size*patternStepBytes
 	return p, nil
@@ -123,7 +124,7 @@ func (g *Group) refreshPattern(p *pattern) (changed bool) {
 	}
 	p.checked, p.checkedAt = true, g.Now()
 	var all []string
-	for _, m := range g.members {
+	for _, m := range g.Members {
 		if m.regex == p.text {
 			visible := p.visibleTo(m)
 			changed, all = g.subscribe(m, visible) || changed, union(all, visible)

@@ -134,7 +134,7 @@ func (g *Group) reconcile(m *member, owned []assign.Partition) bool {
 	if changed || next.epoch != m.epoch || next.state != m.state || len(m.revoking) > 0 {
 		g.setProgress(m, next)
 	}
-	m.settledAt, m.dueAt = g.epoch, 0
+	m.settledAt, m.DueAt = g.epoch, 0
 	return changed
 }
 

@@ -7,10 +7,10 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
+	"klamm/internal/broker/group/codec"
 )
 
-// The types of records. A key is the type and one or two strings. A value is the version 0 and fields in the flexible
-// encoding. The comments have the names of Kafka's schemas, after ConsumerGroup.
+// The types of records. The comments have the names of Kafka's schemas, after ConsumerGroup.
 const (
 	epochType      = 3  // Metadata
 	topicsType     = 4  // PartitionMetadata, of which Kafka has only written tombstones since 4.1
@@ -23,89 +23,46 @@ const (
 
 // key returns the key of a record of the group. name is a member id or a pattern, for the types that have one.
 func (g *Group) key(recordType int16, name ...string) []byte {
-	b := kbin.AppendString(kbin.AppendInt16(make([]byte, 0, 64), recordType), g.id)
-	for _, s := range name {
-		b = kbin.AppendString(b, s)
-	}
-	return b
-}
-
-// newValue returns the beginning of a value.
-func newValue(size int) []byte { return make([]byte, 2, 32+size) }
-
-// appendTag ends a struct whose only tagged field has the number 0. The field is left out if it is nil.
-func appendTag(b, field []byte) []byte {
-	if field == nil {
-		return append(b, 0)
-	}
-	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(field))), field...)
-}
-
-// int64Field returns a tagged field with the default 0.
-func int64Field(v int64) []byte {
-	if v == 0 {
-		return nil
-	}
-	return kbin.AppendInt64(nil, v)
-}
-
-// appendOptional appends a string that is null if it is empty.
-func appendOptional(b []byte, s string) []byte {
-	if s == "" {
-		return kbin.AppendCompactNullableString(b, nil)
-	}
-	return kbin.AppendCompactString(b, s)
-}
-
-func appendNames(b []byte, names []string) []byte {
-	b = kbin.AppendCompactArrayLen(b, len(names))
-	for _, name := range names {
-		b = kbin.AppendCompactString(b, name)
-	}
-	return b
+	return codec.Key(recordType, g.id, name...)
 }
 
 func (g *Group) epochRecord() group.Record {
-	return group.Record{Key: g.key(epochType), Value: appendTag(kbin.AppendInt32(newValue(0), g.epoch), int64Field(g.epochHash))}
+	return group.Record{Key: g.key(epochType), Value: codec.AppendTags(kbin.AppendInt32(codec.NewValue(0), g.epoch), codec.Int64Field(g.epochHash))}
 }
 
 func (g *Group) assignmentRecord() group.Record {
-	var at int64
-	if g.assignedAt >= 0 {
-		at = int64(g.assignedAt + g.Shift())
-	}
-	return group.Record{Key: g.key(assignmentType), Value: appendTag(kbin.AppendInt32(newValue(0), g.assignmentEpoch), int64Field(at))}
+	return group.Record{Key: g.key(assignmentType), Value: codec.AssignmentValue(g.assignmentEpoch, g.assignedAt, g.Shift())}
 }
 
 func (g *Group) profileRecord(id string, p *profile) group.Record {
-	b := appendOptional(appendOptional(newValue(128), p.instance), p.rack)
+	b := codec.AppendOptional(codec.AppendOptional(codec.NewValue(128), p.instance), p.rack)
 	b = kbin.AppendCompactString(kbin.AppendCompactString(b, p.clientID), p.clientHost)
-	b = kbin.AppendCompactString(appendNames(b, p.names), p.regex)
-	b = appendOptional(kbin.AppendInt32(b, p.rebalanceTimeoutMs), p.assignor)
+	b = kbin.AppendCompactString(codec.AppendStrings(b, p.names), p.regex)
+	b = codec.AppendOptional(kbin.AppendInt32(b, p.rebalanceTimeoutMs), p.assignor)
 	var classic []byte
 	if p.isClassic() {
 		classic = kbin.AppendInt32([]byte{1}, p.sessionTimeoutMs) // 1: the struct is not null
 		classic = kbin.AppendCompactArrayLen(classic, len(p.protocols))
 		for _, protocol := range p.protocols {
-			classic = appendTag(kbin.AppendCompactBytes(kbin.AppendCompactString(classic, protocol.Name), protocol.Metadata), nil)
+			classic = codec.AppendTags(kbin.AppendCompactBytes(kbin.AppendCompactString(classic, protocol.Name), protocol.Metadata))
 		}
-		classic = appendTag(classic, nil)
+		classic = codec.AppendTags(classic)
 	}
-	return group.Record{Key: g.key(profileType, id), Value: appendTag(b, classic)}
+	return group.Record{Key: g.key(profileType, id), Value: codec.AppendTags(b, classic)}
 }
 
 func (g *Group) targetRecord(m *member) group.Record {
-	b := appendPartitions(newValue(8*len(m.target)), m.target, nil)
-	return group.Record{Key: g.key(targetType, m.id), Value: appendTag(b, nil)}
+	b := appendPartitions(codec.NewValue(8*len(m.target)), m.target, nil)
+	return group.Record{Key: g.key(targetType, m.id), Value: codec.AppendTags(b)}
 }
 
 func (g *Group) progressRecord(m *member) group.Record {
-	b := kbin.AppendInt32(kbin.AppendInt32(newValue(32*len(m.assigned)), m.epoch), m.previousEpoch)
+	b := kbin.AppendInt32(kbin.AppendInt32(codec.NewValue(32*len(m.assigned)), m.epoch), m.previousEpoch)
 	b = kbin.AppendInt8(b, int8(m.state))
 	for _, partitions := range [][]held{m.assigned, m.revoking} {
 		b = appendPartitions(b, partitionsOf(partitions), partitions)
 	}
-	return group.Record{Key: g.key(progressType, m.id), Value: appendTag(b, nil)}
+	return group.Record{Key: g.key(progressType, m.id), Value: codec.AppendTags(b)}
 }
 
 // appendPartitions appends sorted partitions by topic. epochs is parallel to them, or nil.
@@ -135,15 +92,15 @@ func appendPartitions(b []byte, partitions []assign.Partition, epochs []held) []
 			}
 			epochs = epochs[n:]
 		}
-		b, partitions = appendTag(b, field), partitions[n:]
+		b, partitions = codec.AppendTags(b, field), partitions[n:]
 	}
 	return b
 }
 
 // patternRecord has 0 as the version of the metadata, so that Kafka would match the pattern again.
 func (g *Group) patternRecord(p *pattern) group.Record {
-	b := kbin.AppendInt64(kbin.AppendInt64(appendNames(newValue(0), p.topics), 0), int64(g.Now()+g.Shift()))
-	return group.Record{Key: g.key(patternType, p.text), Value: appendTag(b, nil)}
+	b := kbin.AppendInt64(kbin.AppendInt64(codec.AppendStrings(codec.NewValue(0), p.topics), 0), int64(g.Now()+g.Shift()))
+	return group.Record{Key: g.key(patternType, p.text), Value: codec.AppendTags(b)}
 }
 
 // memberTombstones has the order that Kafka's loader demands.
@@ -158,7 +115,7 @@ func (g *Group) Tombstones() (all []group.Record) {
 			all = append(all, group.Record{Key: g.key(recordType, name)})
 		}
 	}
-	members := sortedKeys(g.members)
+	members := sortedKeys(g.Members)
 	add(progressType, members)
 	add(targetType, members)
 	all = append(all, group.Record{Key: g.key(assignmentType)})

@@ -1,21 +1,20 @@
 package consumer
 
 import (
-	"math"
 	"slices"
 	"strings"
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
+	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 )
 
 // The epochs of a Heartbeat with a meaning of their own.
 const (
-	JoinEpoch  = 0
-	LeaveEpoch = -1
-	// PauseEpoch is sent by a static member that stops. Its partitions wait for it until its session ends.
-	PauseEpoch = -2
+	JoinEpoch  = epochs.Join
+	LeaveEpoch = epochs.Leave
+	PauseEpoch = epochs.Pause
 )
 
 // Heartbeat joins a group, stays in it or leaves it. A field that is nil means "as before". The core keeps and reorders
@@ -56,40 +55,25 @@ func (e Heartbeat) ReplyToken() group.Token { return e.Token }
 
 // Refusal implements group.KindRequest.
 func (e Heartbeat) Refusal(code cluster.ErrorCode) any {
-	if code == cluster.InvalidGroupID {
-		return HeartbeatResult{Err: *invalid("GroupId can't be empty.")}
-	}
-	return HeartbeatResult{Err: cluster.APIError{Code: code}}
-}
-
-func invalid(message string) *cluster.APIError {
-	return &cluster.APIError{Code: cluster.InvalidRequest, Message: message}
+	return HeartbeatResult{Err: epochs.Refusal(code)}
 }
 
 // check returns the first fault of the request that does not depend on its group. The messages are Kafka's.
 func (e *Heartbeat) check(assignors []string) *cluster.APIError {
-	isBlank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+	if err := epochs.CheckNames(e.Group, e.MemberID, e.InstanceID, e.Rack); err != nil {
+		return err
+	}
 	switch {
-	case isBlank(&e.MemberID):
-		return invalid("MemberId can't be empty.")
-	case isBlank(&e.Group):
-		return invalid("GroupId can't be empty.")
-	case len(e.MemberID) > math.MaxInt16 || len(e.Group) > math.MaxInt16: // the limit of a key
-		return invalid("GroupId and MemberId can't be longer than 32767 bytes.")
-	case isBlank(e.InstanceID):
-		return invalid("InstanceId can't be empty.")
-	case isBlank(e.Rack):
-		return invalid("RackId can't be empty.")
 	case e.Epoch == JoinEpoch && e.RebalanceTimeoutMs == -1:
-		return invalid("RebalanceTimeoutMs must be provided in first request.")
+		return epochs.Invalid("RebalanceTimeoutMs must be provided in first request.")
 	case e.Epoch == JoinEpoch && (e.Owned == nil || len(e.Owned) > 0):
-		return invalid("TopicPartitions must be empty when (re-)joining.")
+		return epochs.Invalid("TopicPartitions must be empty when (re-)joining.")
 	case e.Epoch == JoinEpoch && e.Topics == nil && e.Regex == nil:
-		return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
+		return epochs.Invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 	case e.Epoch < PauseEpoch:
-		return invalid("MemberEpoch is invalid.")
+		return epochs.Invalid("MemberEpoch is invalid.")
 	case e.Assignor != nil && !slices.Contains(assignors, *e.Assignor):
-		return refuse(cluster.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
+		return epochs.Refuse(cluster.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
 			*e.Assignor, strings.Join(assignors, ", "))
 	}
 	return nil
@@ -101,14 +85,7 @@ func (e *Heartbeat) isFull() bool {
 }
 
 // instance returns the instance id, or "".
-func (e *Heartbeat) instance() string { return or(e.InstanceID, "") }
-
-func or(given *string, before string) string {
-	if given == nil {
-		return before
-	}
-	return *given
-}
+func (e *Heartbeat) instance() string { return epochs.Or(e.InstanceID, "") }
 
 // Describe reads a consumer group. Result: Description.
 type Describe struct {

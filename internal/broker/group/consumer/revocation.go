@@ -19,7 +19,7 @@ func (g *Group) CanRevoke() bool { return true }
 // Revoke implements group.Revoker. Members that have none of the partitions owe nothing, and the others learn of the
 // reset with their next heartbeats.
 func (g *Group) Revoke(string) {
-	for _, m := range g.sorted() {
+	for _, m := range g.Sorted() {
 		g.prove(m)
 	}
 }
@@ -27,7 +27,7 @@ func (g *Group) Revoke(string) {
 // Readers implements group.Revoker.
 func (g *Group) Readers() iter.Seq[group.Reader] {
 	return func(yield func(group.Reader) bool) {
-		for _, m := range g.members {
+		for _, m := range g.Members {
 			if !yield(m.reader()) {
 				return
 			}
@@ -42,7 +42,7 @@ func (m *member) reader() group.Reader {
 
 // Proof implements group.Revoker.
 func (g *Group) Proof(id string) group.ResetNumber {
-	if m := g.members[id]; m != nil {
+	if m := g.Members[id]; m != nil {
 		return m.resets.Proof
 	}
 	return 0

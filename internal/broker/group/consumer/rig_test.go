@@ -175,11 +175,11 @@ func (g *Group) Check() error {
 	want.assignmentEpoch = g.assignmentEpoch
 	users, targets := map[*subscription]int{}, map[assign.Partition]bool{}
 	patternUsers := map[string]int{}
-	for id, m := range g.members {
+	for id, m := range g.Members {
 		want.add(m)
 		users[m.topics]++
 		patternUsers[m.regex]++
-		if id != m.id || m.epoch > g.epoch || m.deadline == 0 || m.state == unrevoked && m.dueAt == 0 {
+		if id != m.id || m.epoch > g.epoch || m.SessionEnd == 0 || m.state == unrevoked && m.DueAt == 0 {
 			return fmt.Errorf("member %s is %+v at epoch %d", id, m, g.epoch)
 		}
 		for _, p := range m.target {
@@ -208,8 +208,8 @@ func (g *Group) Check() error {
 		return fmt.Errorf("%d subscriptions with the hash %d, want %d and %d", len(g.distinct), g.hash, len(users), want.hash)
 	case slices.ContainsFunc(slices.Collect(maps.Values(g.holders)), func(n int) bool { return n != 1 }):
 		return fmt.Errorf("a partition has several holders: %v", g.holders)
-	case !maps.Equal(want.holders, g.holders) || !maps.Equal(want.static, g.static):
-		return fmt.Errorf("holders %v and static members %v, want %v and %v", g.holders, g.static, want.holders, want.static)
+	case !maps.Equal(want.holders, g.holders) || !maps.Equal(want.Static, g.Static):
+		return fmt.Errorf("holders %v and static members %v, want %v and %v", g.holders, g.Static, want.holders, want.Static)
 	case !maps.Equal(want.votes, g.votes) || !maps.Equal(want.supporters, g.supporters) || want.classics != g.classics:
 		return fmt.Errorf("counts %v, %v and %d, want %v, %v and %d", g.votes, g.supporters, g.classics, want.votes, want.supporters, want.classics)
 	case want.behind != g.behind || want.bytes != g.bytes:

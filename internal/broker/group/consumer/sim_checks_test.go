@@ -11,6 +11,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
+	"klamm/internal/broker/group/codec"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -75,7 +76,7 @@ func (w *world) noteStored(records []group.Record) {
 		if binary.BigEndian.Uint16(r.Key) != progressType || r.Value == nil {
 			continue
 		}
-		key, v := kbin.Reader{Src: r.Key[2:]}, reader{kbin.Reader{Src: r.Value[2:]}}
+		key, v := kbin.Reader{Src: r.Key[2:]}, reader{codec.NewReader(r.Value[2:])}
 		_, id, epoch, _, _ := key.String(), key.String(), v.Int32(), v.Int32(), v.Int8()
 		w.stored[fmt.Sprint(id, epoch)], w.stored[fmt.Sprint(id, epoch, partitionsOf(v.partitions(0)))] = true, true
 	}
@@ -114,7 +115,7 @@ func (w *world) beforeLoad() func() {
 
 func storedState(g *Group) map[string]any {
 	state := map[string]any{"": []int64{int64(g.epoch), g.epochHash, int64(g.assignmentEpoch), int64(g.assignedAt), int64(g.state())}}
-	for id, m := range g.members {
+	for id, m := range g.Members {
 		state[id] = []any{m.profile, m.target, m.progress}
 	}
 	for text, p := range g.patterns {

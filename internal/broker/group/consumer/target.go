@@ -39,7 +39,7 @@ func (g *Group) advance(reason string, atOnce bool) string {
 	}
 	// The pause lets many joins share one assignment. A member that is alone need not wait for others.
 	since := g.Now() - g.assignedAt
-	if atOnce || len(g.members) == 1 || since < 0 || since >= group.Time(g.cfg.Settings(g.id).AssignmentIntervalMs) {
+	if atOnce || len(g.Members) == 1 || since < 0 || since >= group.Time(g.cfg.Settings(g.id).AssignmentIntervalMs) {
 		g.assignTargets()
 	}
 	return reason
@@ -47,7 +47,7 @@ func (g *Group) advance(reason string, atOnce bool) string {
 
 // assignTargets computes the target assignment for the group epoch, and writes what has changed.
 func (g *Group) assignTargets() {
-	members := g.sorted()
+	members := g.Sorted()
 	for i, share := range assign.ByName[g.assignor()](g.input(members)) {
 		if m := members[i]; !slices.Equal(m.target, share) {
 			g.bytes += (len(share) - len(m.target)) * targetBytes
