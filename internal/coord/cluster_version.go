@@ -34,7 +34,7 @@ const (
 	VersionMerge = 6
 	// VersionResets has resets of running groups, merges of whole batches, and merges of topics that were created on
 	// purpose. It also has losses by a leader change, fills that keep the records after a hole, undeclared settings of
-	// topics, ACLs for names with a slash, subscriptions to client metrics, and the schema registry.
+	// topics, ACLs for names with a slash, subscriptions to client metrics, the schema registry, and streams groups.
 	VersionResets = 7
 )
 

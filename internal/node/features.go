@@ -25,6 +25,9 @@ func (b *coordinators) derivedFeatures() map[string]int16 {
 	if offered.Has(wire.ConsumerGroups) {
 		levels["group.version"] = 1
 	}
+	if offered.Has(wire.StreamsGroups) {
+		levels["streams.version"] = 1
+	}
 	if offered.Has(wire.ShareGroups) {
 		levels["share.version"] = 1
 		if b.isLikeKafka4() {

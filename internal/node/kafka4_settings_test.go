@@ -41,7 +41,7 @@ func TestSettingsOfKafka4WorkOrAreRefusedByName(t *testing.T) {
 	s.Start(1)
 	s.AwaitFinding("security-check-missing", true)
 	for setting, text := range map[string]string{
-		"group.streams.assignment.interval.ms=5":          "klamm has no streams groups",
+		"group.streams.assignors=sticky":                  "klamm loads no Java classes",
 		"retention.ms=5":                                  "use log.retention.ms",
 		"log.retention.byte=5":                            "did you mean log.retention.bytes",
 		"group.coordinator.cached.buffer.max.bytes=60000": "Completed",

@@ -19,20 +19,27 @@ func (b *state) kafkaBeside() lifecycle.KafkaBeside {
 
 // offeredGroups returns the new kinds of groups that clients are told of now.
 func (b *state) offeredGroups() wire.Offers {
-	return b.enabledGroups(b.version.Now().AllowsNewGroups())
+	v := b.version.Now()
+	return b.enabledGroups(v.AllowsNewGroups(), v.Usable())
 }
 
 // servedGroups returns the new kinds of groups that clients may have been told of.
-func (b *state) servedGroups() wire.Offers { return b.enabledGroups(b.version.AllowedNewGroups()) }
+func (b *state) servedGroups() wire.Offers {
+	return b.enabledGroups(b.version.AllowedNewGroups(), b.version.Now().Stored.Version)
+}
 
-func (b *state) enabledGroups(allowed bool) wire.Offers {
-	switch {
-	case !allowed:
+func (b *state) enabledGroups(allowed bool, version int32) wire.Offers {
+	if !allowed {
 		return 0
-	case b.cfg.ConsumerGroups.Enabled:
-		return wire.ConsumerGroups | wire.ShareGroups
 	}
-	return wire.ShareGroups
+	offers := wire.ShareGroups
+	if b.cfg.ConsumerGroups.Enabled {
+		offers |= wire.ConsumerGroups
+	}
+	if b.cfg.StreamsGroups.Enabled && version >= coord.VersionResets { // earlier releases skip their records
+		offers |= wire.StreamsGroups
+	}
+	return offers
 }
 
 // newGroups returns what this broker offers, and why it does not offer more.

@@ -93,7 +93,6 @@ func checkAccountedFor(t *testing.T, kind string, fact []string) {
 		known = strings.Contains(less, ": ") || less == "" && (defined || config.IsReadAtStart(key))
 	case "group":
 		_, known = config.LookupGroup(key)
-		known = known || strings.HasPrefix(key, "streams.") // refused with that reason
 	}
 	if !known && !isInternal {
 		t.Errorf("the %s key %s has no effect, and no reason in gaps.go", kind, key)

@@ -79,7 +79,7 @@ func (c *Core) handleDeleteOffsets(e DeleteOffsets) {
 	case g == nil || g.Status().Type == Share:
 		c.reply(e.Token, DeleteOffsetsResult{Err: cluster.GroupIDNotFound})
 		return
-	case g.Status().State != Empty && g.Status().ProtocolType != ConsumerProtocol:
+	case g.Status().State != Empty && !g.Status().knowsTopics():
 		c.reply(e.Token, DeleteOffsetsResult{Err: cluster.NonEmptyGroup})
 		return
 	}

@@ -80,7 +80,7 @@ func (c *Core) keepStarts(e PartitionsDeleted) {
 	var starts []DroppedOffset
 	for _, name := range sortedKeys(c.groups) {
 		g := c.groups[name]
-		if s := g.Status(); s.Members == 0 || s.Epoch == 0 || s.ProtocolType != ConsumerProtocol || !g.hasOffsets() {
+		if s := g.Status(); s.Members == 0 || s.Epoch == 0 || !s.knowsTopics() || !g.hasOffsets() {
 			continue
 		}
 		for _, tp := range e.Partitions {

@@ -33,7 +33,7 @@ func (c *Core) expireOffsets(behind Time) {
 func (c *Core) expired(g *Group, behind Time) (tps []cluster.TopicPartition) {
 	s := g.Status()
 	sinceEmpty := s.State == Empty && s.ProtocolType != ""
-	if s.State == PreparingRebalance || s.State == CompletingRebalance || s.State != Empty && s.ProtocolType != ConsumerProtocol {
+	if s.State == PreparingRebalance || s.State == CompletingRebalance || s.State != Empty && !s.knowsTopics() {
 		return nil // the subscriptions are unknown
 	}
 	now := c.now + min(c.shift, 0, -behind) // if the clock was ahead when the term began, it is right now

@@ -5,7 +5,8 @@ import "klamm/internal/protocol/cluster"
 // State is a group's state (Kafka: GroupState).
 type State uint8
 
-// Group states. Only classic groups prepare and complete a rebalance, and only consumer groups assign and reconcile.
+// Group states. Only classic groups prepare and complete a rebalance, and only consumer groups and streams groups
+// assign and reconcile.
 const (
 	Empty State = iota
 	PreparingRebalance
@@ -14,12 +15,14 @@ const (
 	Dead
 	Assigning
 	Reconciling
+	NotReady // the topics of a streams group are missing or wrong
 	stateCount
 )
 
 // String returns the protocol's name of the state.
 func (s State) String() string {
-	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling"}[s]
+	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning",
+		"Reconciling", "NotReady"}[s]
 }
 
 // ConsumerProtocol is the protocol type of consumers, whose metadata the coordinator can parse (Kafka:
@@ -135,7 +138,7 @@ func (g *Group) MaybeForget() {
 	case c.unusedBytes >= unusedBytesMax:
 		c.appendAll(c.maybeEnd(g))
 	default:
-		c.unusedBytes += unusedGroupBytes + len(g.id) + len(s.ProtocolType)
+		c.unusedBytes += unusedGroupBytes + len(g.id) + len(s.ProtocolType) + s.Kept
 	}
 }
 

@@ -10,6 +10,7 @@ const (
 	Classic  Type = "classic"
 	Consumer Type = "consumer"
 	Share    Type = "share"
+	Streams  Type = "streams"
 )
 
 // Kind runs the groups of one Type in one Core. It reaches the core through its Host.
@@ -64,7 +65,12 @@ type Status struct {
 	Members      int
 	// InUse keeps an Empty group without offsets from being removed, unless a client deletes it.
 	InUse bool
+	// Kept is the memory besides Membership.Memory, which stays when the members are gone.
+	Kept int
 }
+
+// knowsTopics reports whether Membership.Reads can tell the topics of the members.
+func (s Status) knowsTopics() bool { return s.ProtocolType == ConsumerProtocol || s.Type == Streams }
 
 // KindEvent is embedded in the events that a kind defines.
 type KindEvent struct{}

@@ -80,7 +80,7 @@ func offsetMemory(tp cluster.TopicPartition, v offset) int {
 // memory returns the size of a group from its counts, so that a request costs the same in a group of any size.
 func (g *Group) memory() Size {
 	status := g.Status()
-	own := groupBytes + len(g.id) + len(status.ProtocolType)
+	own := groupBytes + len(g.id) + len(status.ProtocolType) + status.Kept
 	s := Size{Offsets: g.bytes + len(g.inFlight)*offsetBytes + len(g.txn)*stagingBytes}
 	if status.Members == 0 && !status.InUse {
 		s.Offsets += own

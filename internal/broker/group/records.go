@@ -40,8 +40,7 @@ func offsetTombstone(group string, tp cluster.TopicPartition) Record {
 	return Record{Key: offsetKey(group, tp)}
 }
 
-// load applies one record of the log. Later records replace earlier ones. It ignores unknown types of records, such as
-// those of streams groups.
+// load applies one record of the log. Later records replace earlier ones. It ignores unknown types of records.
 func (c *Core) load(r LoadRecord) {
 	if len(r.Key) < 2 {
 		return

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"klamm/internal/coord"
@@ -136,12 +137,24 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 	m.settleCreations(ctx, writing, groups)
 }
 
+// CreateNew is Create for a request that cannot restore a topic.
+func (m *Manager) CreateNew(ctx context.Context, items []*Creation, charge Charge) {
+	for _, c := range items {
+		if _, restores := c.restores(); restores && !c.Err.Failed() {
+			c.Err = cluster.Errorf(cluster.InvalidConfig, "Only CreateTopics takes %s. Use klamm topic restore.", restoreKey)
+		}
+	}
+	m.Create(ctx, items, false, charge)
+}
+
 // RequireSetting returns an error if a running broker would ignore a setting. It could then delete a protected topic
 // for good, or skip a dead letter.
 func RequireSetting(ctx context.Context, gate *coord.VersionGate, key string) cluster.APIError {
 	switch {
 	case config.IsTopicKeyOfKafka4(key), key == config.DeadLetterTopicKey, key == config.BucketCopyKey:
 		return gate.Require(ctx, coord.VersionKafka4, key)
+	case strings.HasPrefix(key, "streams."):
+		return gate.Require(ctx, coord.VersionResets, key)
 	case config.IsOwnTopicKey(key), key == config.ProtectedTopicsKey:
 		return gate.Require(ctx, coord.VersionTrash, key)
 	}

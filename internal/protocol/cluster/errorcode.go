@@ -135,6 +135,7 @@ const (
 	FencedStateEpoch                   ErrorCode = 124
 	InvalidRegularExpression           ErrorCode = 128
 	RebootstrapRequired                ErrorCode = 129
+	StreamsInvalidTopology             ErrorCode = 130
 	ShareSessionLimitReached           ErrorCode = 133
 )
 
@@ -267,6 +268,7 @@ var errorNames = map[ErrorCode]string{
 	FencedStateEpoch:                   "FENCED_STATE_EPOCH",
 	InvalidRegularExpression:           "INVALID_REGULAR_EXPRESSION",
 	RebootstrapRequired:                "REBOOTSTRAP_REQUIRED",
+	StreamsInvalidTopology:             "STREAMS_INVALID_TOPOLOGY",
 	ShareSessionLimitReached:           "SHARE_SESSION_LIMIT_REACHED",
 }
 

@@ -144,6 +144,7 @@ type Broker struct {
 	GroupMaxSize                  int           `key:"group.max.size" default:"2147483647" min:"1" doc:"Maximum number of members of a classic group."`
 	ConsumerGroups                ConsumerGroups
 	ShareGroups                   ShareGroups
+	StreamsGroups                 StreamsGroups
 	ShareState                    ShareState
 
 	// Transactions.

@@ -137,7 +137,8 @@ func (d *Definition) set(words string) {
 }
 
 // checks are the validators that the tag check names.
-var checks = map[string]validator{"protocolVersion": protocolVersion, "throttledReplicas": throttledReplicas, "topicPatterns": topicPatterns, "offsetReset": offsetReset}
+var checks = map[string]validator{"protocolVersion": protocolVersion, "throttledReplicas": throttledReplicas, "topicPatterns": topicPatterns, "offsetReset": offsetReset,
+	"distinctWords": distinctWords}
 
 func validatorOf(tag reflect.StructTag) validator {
 	least, hasMin := tag.Lookup("min")

@@ -50,7 +50,7 @@ func TestTheDefaultsOfKafka4AreNamedAndNeedNoConsent(t *testing.T) {
 			t.Error(d)
 		}
 	}
-	if both[2].Key != "log.message.timestamp.after.max.ms" {
+	if both[1].Key != "log.message.timestamp.after.max.ms" {
 		t.Error(both)
 	}
 }

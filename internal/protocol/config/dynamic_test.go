@@ -119,7 +119,8 @@ func TestBrokersAreDescribedLayerByLayer(t *testing.T) {
 		t.Errorf("cluster default:\n%s", got)
 	}
 	all := d.DescribeBroker(nil)
-	if n := len(BrokerKeys()); len(all) < n-15 || slices.ContainsFunc(all, func(e Entry) bool { return e.Name == "unstable.api.versions.enable" }) {
+	n := len(slices.DeleteFunc(slices.Clone(BrokerKeys()), func(d *Definition) bool { return d.Internal }))
+	if len(all) < n || slices.ContainsFunc(all, func(e Entry) bool { return e.Name == "unstable.api.versions.enable" }) {
 		t.Errorf("%d keys of %d described, or an internal one", len(all), n)
 	}
 	for _, c := range []struct {

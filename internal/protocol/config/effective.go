@@ -14,10 +14,9 @@ type Effective map[string]string
 
 // kafka4Defaults has the defaults of Kafka 4.4 that are not klamm's.
 var kafka4Defaults = map[string]string{
-	"broker.session.timeout.ms":             "9000",
-	"group.coordinator.rebalance.protocols": "classic,consumer,streams",
-	"log.message.timestamp.after.max.ms":    "3600000",
-	"num.recovery.threads.per.data.dir":     "2",
+	"broker.session.timeout.ms":          "9000",
+	"log.message.timestamp.after.max.ms": "3600000",
+	"num.recovery.threads.per.data.dir":  "2",
 }
 
 // removedInKafka4 has the keys of Kafka 3.9 that have an effect in klamm, and that Kafka 4 ignores.

@@ -19,7 +19,7 @@ type gap struct {
 
 // gaps are compared with the keys of Kafka 3.9.1 and 4.4 in interop/config. The first match counts.
 var gaps = []gap{
-	{"klamm has no streams groups", false, "group.streams.*"},
+	{"streams groups have no warm-up tasks, as in Kafka 4.4", true, "group.streams.*.warmup.replicas"},
 	{noRemoteStorage + ", and refuses to turn it on", true, "remote.* follower.fetch.last.tiered.offset.enable"},
 	{"klamm has no controllers of KRaft", false, "process.roles controller.listener.names controller.quorum.* metadata.* " +
 		"broker.heartbeat.interval.ms early.start.listeners eligible.leader.replicas.enable " +
@@ -27,7 +27,8 @@ var gaps = []gap{
 	{"klamm has neither JMX nor client metrics; Prometheus reads /metrics", false,
 		"metric.reporters metrics.* kafka.metrics.* auto.include.jmx.reporter telemetry.max.bytes"},
 	{"klamm loads no Java classes", false,
-		"*.policy.class.name client.quota.callback.class group.share.assignors " + jwtValidatorKey},
+		"*.policy.class.name client.quota.callback.class group.share.assignors group.streams.assignors " +
+			"group.streams.topology.description.plugin.class " + jwtValidatorKey},
 	{"klamm has no two-phase commit", false, "transaction.two.phase.commit.enable"},
 	{"brokers get their tokens with client credentials or from a file", false, "sasl.oauthbearer.assertion.*"},
 	{"klamm does not check whether ZooKeeper's certificate is revoked", false,

@@ -29,6 +29,15 @@ type Group struct {
 	ShareReadCommitted           bool          `key:"share.isolation.level" default:"read_uncommitted" oneof:"read_committed,read_uncommitted" true:"read_committed" is:"string" doc:"With read_committed, a share group gets only the records of committed transactions, and those outside of transactions."`
 	ShareRenewAcknowledgeEnable  bool          `key:"share.renew.acknowledge.enable" default:"true" doc:"Whether members of a share group may renew their locks."`
 
+	StreamsSessionTimeout        time.Duration `key:"streams.session.timeout.ms" default:"45000" min:"1" broker:"group.streams.session.timeout.ms" doc:"How long a streams group waits for a silent member before it removes it."`
+	StreamsHeartbeatInterval     time.Duration `key:"streams.heartbeat.interval.ms" default:"5000" min:"1" broker:"group.streams.heartbeat.interval.ms" doc:"Heartbeat interval of the members of a streams group."`
+	StreamsAssignmentInterval    time.Duration `key:"streams.assignment.interval.ms" default:"1000" min:"0" broker:"group.streams.assignment.interval.ms" doc:"Shortest time between two assignments of a streams group."`
+	StreamsInitialDelay          time.Duration `key:"streams.initial.rebalance.delay.ms" default:"3000" min:"0" broker:"group.streams.initial.rebalance.delay.ms" doc:"How long the first assignment of an empty streams group waits for more members."`
+	StreamsStandbys              int           `key:"streams.num.standby.replicas" default:"0" min:"0" broker:"group.streams.num.standby.replicas" doc:"Number of standbys of each task with state. A streams group ignores the application's num.standby.replicas."`
+	StreamsRequiredTags          []string      `key:"streams.rack.aware.assignment.tags" default:"" check:"distinctWords" broker:"group.streams.rack.aware.assignment.tags" doc:"Client tags that the members of a streams group are reminded to set. As in Kafka 4.4, the assignor does not use them."`
+	StreamsTaskOffsetInterval    time.Duration `key:"streams.task.offset.interval.ms" default:"60000" min:"1" broker:"group.streams.task.offset.interval.ms" is:"internal" doc:"How often the members of a streams group report the offsets of their state."`
+	StreamsAcceptableRecoveryLag int64         `key:"streams.acceptable.recovery.lag" default:"10000" min:"0" is:"internal" doc:"Lag in records up to which the members of a streams group count a copy of state as caught up."`
+
 	DeadLetterTopic        string `key:"errors.deadletterqueue.topic.name" default:"" doc:"Topic for the records that a share group rejects or that use up their deliveries."`
 	DeadLettersCopyRecords bool   `key:"errors.deadletterqueue.copy.record.enable" default:"false" doc:"Whether dead letters have the key and value of their record, besides the headers that locate it."`
 
@@ -59,11 +68,25 @@ func offsetReset(name string, v any) (string, string) {
 	return "", ""
 }
 
+func distinctWords(_ string, v any) (string, string) {
+	words := v.([]string)
+	if slices.Contains(words, "") || len(slices.Compact(slices.Sorted(slices.Values(words)))) < len(words) {
+		return strings.Join(words, ","), "The entries must be distinct, and none may be empty."
+	}
+	return "", ""
+}
+
+// As in Kafka, the key has no default, and is described with the assignor in use.
+const streamsAssignorKey, streamsAssignor = "streams.assignor.name", "sticky"
+
 var groupSettings, groupFields = declared[Group]()
 
 // groupDefinitions are the keys of groups, sorted by name.
 var groupDefinitions = byName(append([]*Definition{
 	def("share.assignment.interval.ms", Int, "1000", Medium, atLeast(0), "Has no effect: klamm assigns the partitions of a share group at once."),
+	{Name: streamsAssignorKey, Type: String, Importance: Medium, Doc: "Assignor of a streams group. The only one is sticky."},
+	internal(def("streams.num.warmup.replicas", Int, "2", Medium, atLeast(0), "Has no effect: streams groups have no warm-up tasks.")),
+	internal(def("streams.assignor.offload.enable", Boolean, "true", Medium, nil, "Has no effect: klamm assigns the tasks of a streams group within a heartbeat.")),
 }, groupSettings...))
 
 var groupIndex = indexByName(groupDefinitions)
@@ -80,27 +103,36 @@ func LookupGroup(name string) (*Definition, bool) {
 // limitKeys returns the broker's keys for the smallest and the largest value of a group's key that has a default there.
 func limitKeys(d *Definition) (least, most string) {
 	kind, rest, _ := strings.Cut(d.Name, ".")
+	rest = strings.TrimPrefix(rest, "num.")
 	return "group." + kind + ".min." + rest, "group." + kind + ".max." + rest
 }
 
 // clamp returns the allowed value that is nearest to v, and the limits. These always admit the broker's own value.
 func (b *Broker) clamp(d *Definition, v any) (nearest any, least, most int64) {
-	if len(d.brokerKeys) == 0 {
+	number, isNumber := v.(int64)
+	if len(d.brokerKeys) == 0 || !isNumber {
 		return v, 0, 0
 	}
 	minKey, maxKey := limitKeys(d)
 	usual := b.values[d.brokerKeys[0]].(int64)
-	least, most = min(b.values[minKey].(int64), usual), max(b.values[maxKey].(int64), usual)
-	return min(max(v.(int64), least), most), least, most
+	least, _ = b.values[minKey].(int64)
+	most, hasMax := b.values[maxKey].(int64)
+	if !hasMax {
+		most = math.MaxInt32
+	}
+	least, most = min(least, usual), max(most, usual)
+	return min(max(number, least), most), least, most
 }
 
 // group returns the configuration of a group with the given settings. They may come from a broker with other limits
 // or of another release, so it replaces those that are not valid, and returns a warning for each.
 func (b *Broker) group(overrides map[string]string) (*Group, []Warning) {
-	g := &Group{values: map[string]any{}}
+	g := &Group{values: map[string]any{streamsAssignorKey: streamsAssignor}}
 	var warnings []Warning
 	for _, d := range groupDefinitions {
-		g.values[d.Name] = d.mustParse(d.Default)
+		if d.HasDefault {
+			g.values[d.Name] = d.mustParse(d.Default)
+		}
 		if len(d.brokerKeys) > 0 {
 			g.values[d.Name] = b.values[d.brokerKeys[0]]
 		}
@@ -114,7 +146,8 @@ func (b *Broker) group(overrides map[string]string) (*Group, []Warning) {
 			continue
 		}
 		nearest, least, most := b.clamp(d, v)
-		if g.values[d.Name] = nearest; nearest != v {
+		g.values[d.Name] = nearest
+		if _, isNumber := v.(int64); isNumber && nearest != v {
 			warnings = append(warnings, Warning{d.Name, fmt.Sprintf("using %v, because this broker allows %d to %d", nearest, least, most)})
 		}
 	}
@@ -158,7 +191,7 @@ func (d *Dynamic) AlterGroup(current map[string]string, changes []Change) (map[s
 		}
 	}
 	g, _ := b.group(set)
-	for _, kind := range []string{"consumer", "share"} {
+	for _, kind := range []string{"consumer", "share", "streams"} {
 		session, heartbeat := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
 		if set[session]+set[heartbeat] != "" && g.values[session].(int64) <= g.values[heartbeat].(int64) {
 			return nil, refuse(cluster.InvalidConfig, "%s must be greater than %s", session, heartbeat)
@@ -173,8 +206,6 @@ const groupValueMax = 249 // the longest name of a topic
 func (b *Broker) checkGroupSetting(key, text string) *Error {
 	d := groupIndex[key]
 	switch {
-	case d == nil && strings.HasPrefix(key, "streams."):
-		return refuse(cluster.InvalidConfig, "Unknown group config name: %s. klamm has no streams groups.", key)
 	case d == nil:
 		return refuse(cluster.InvalidConfig, "Unknown group config name: %s", key)
 	case len(text) > groupValueMax:
@@ -189,7 +220,11 @@ func (b *Broker) checkGroupSetting(key, text string) *Error {
 			return refuse(cluster.InvalidConfig, "%s: %s", key, err)
 		}
 	}
-	if nearest, least, most := b.clamp(d, v); nearest != v {
+	if key == streamsAssignorKey && v != streamsAssignor {
+		return refuse(cluster.InvalidConfig, "%s '%s' is not a registered task assignor. Registered assignors are: [sticky].", key, v)
+	}
+	nearest, least, most := b.clamp(d, v)
+	if _, isNumber := v.(int64); isNumber && nearest != v {
 		return refuse(cluster.InvalidConfig, "%s must be in the range %d to %d inclusive.", key, least, most)
 	}
 	return nil
@@ -200,11 +235,12 @@ func (d *Dynamic) DescribeGroupWith(overrides map[string]string, keys []string) 
 	s := d.current.Load()
 	g, _ := s.effective.group(overrides)
 	for _, def := range groupDefinitions {
-		if !wanted(keys, def.Name) {
+		text, set := overrides[def.Name]
+		if !wanted(keys, def.Name) || def.Internal && !set {
 			continue
 		}
 		e := Entry{Name: def.Name, Value: new(render(g.values[def.Name])), Type: def.Type, Doc: def.Doc, Source: DefaultConfig}
-		if text, set := overrides[def.Name]; set {
+		if set {
 			e.Synonyms = append(e.Synonyms, Synonym{def.Name, &text, DynamicGroup})
 		}
 		if len(def.brokerKeys) > 0 {

@@ -13,7 +13,7 @@ import (
 // ConsumerGroups has the broker's settings for groups of the consumer protocol (KIP-848). Those that a group can
 // override are in Group.
 type ConsumerGroups struct {
-	Enabled              bool          `key:"group.coordinator.rebalance.protocols" default:"classic,consumer" oneof:"consumer,classic,share,unknown" true:"consumer" is:"list own" doc:"Without consumer, this broker does not offer the consumer group protocol. Classic groups and share groups do not depend on it."`
+	Enabled              bool          `key:"group.coordinator.rebalance.protocols" default:"classic,consumer,streams" oneof:"consumer,classic,share,streams,unknown" true:"consumer" is:"list own" doc:"Without consumer or streams, this broker does not offer that group protocol. Classic groups and share groups do not depend on it."`
 	MaxSize              int           `key:"group.consumer.max.size" default:"2147483647" min:"1" doc:"Maximum number of members of a consumer group."`
 	Assignors            []string      `key:"group.consumer.assignors" default:"uniform,range" is:"kafka4" doc:"Assignors that members of consumer groups can ask for: uniform, range. The first is the default."`
 	RegexRefreshInterval time.Duration `key:"group.consumer.regex.refresh.interval.ms" default:"600000" min:"10000" is:"kafka4 internal" doc:"How often the patterns of consumer groups are matched again, for changed ACLs."`
@@ -28,6 +28,12 @@ type ShareGroups struct {
 
 	DeadLetterPrefix        string `key:"errors.deadletterqueue.topic.name.prefix" default:"dlq." is:"cluster-wide kafka4" doc:"Prefix that the names of dead letter topics must have. It may be empty."`
 	CreatesDeadLetterTopics bool   `key:"errors.deadletterqueue.auto.create.topics.enable" default:"false" is:"cluster-wide kafka4" doc:"Whether a missing dead letter topic is created at its first use."`
+}
+
+// StreamsGroups has the broker's settings for streams groups (KIP-1071). Those that a group can override are in Group.
+type StreamsGroups struct {
+	Enabled bool `key:"group.coordinator.rebalance.protocols" true:"streams"`
+	MaxSize int  `key:"group.streams.max.size" default:"2147483647" min:"1" is:"kafka4" doc:"Maximum number of members of a streams group. Each thread of an application is one."`
 }
 
 // The keys that connect a share group with its dead letter topic.
@@ -91,6 +97,22 @@ var groupKeys = []*Definition{
 	kafka4(def("group.share.partition.max.record.locks", Int, "2000", Medium, between(100, "10000"), "Maximum number of locked records of a partition in a share group.")),
 	kafka4(def("group.share.min.partition.max.record.locks", Int, "100", Medium, between(100, "2000"), "Smallest limit of locked records a share group may set.")),
 	kafka4(def("group.share.max.partition.max.record.locks", Int, "4000", Medium, between(2000, "10000"), "Largest limit of locked records a share group may set.")),
+
+	kafka4(def("group.streams.session.timeout.ms", Int, "45000", Medium, atLeast(1), "Session timeout of members of streams groups.")),
+	kafka4(def("group.streams.min.session.timeout.ms", Int, "45000", Medium, atLeast(1), "Smallest session timeout a streams group may set.")),
+	kafka4(def("group.streams.max.session.timeout.ms", Int, "60000", Medium, atLeast(1), "Largest session timeout a streams group may set.")),
+	kafka4(def("group.streams.heartbeat.interval.ms", Int, "5000", Medium, atLeast(1), "Heartbeat interval given to members of streams groups.")),
+	kafka4(def("group.streams.min.heartbeat.interval.ms", Int, "5000", Medium, atLeast(1), "Smallest heartbeat interval a streams group may set.")),
+	kafka4(def("group.streams.max.heartbeat.interval.ms", Int, "15000", Medium, atLeast(1), "Largest heartbeat interval a streams group may set.")),
+	kafka4(def("group.streams.assignment.interval.ms", Int, "1000", Medium, atLeast(0), "Shortest time between two assignments of a streams group.")),
+	kafka4(def("group.streams.min.assignment.interval.ms", Int, "0", Medium, atLeast(0), "Smallest assignment interval a streams group may set.")),
+	kafka4(def("group.streams.max.assignment.interval.ms", Int, "15000", Medium, atLeast(0), "Largest assignment interval a streams group may set.")),
+	kafka4(def("group.streams.initial.rebalance.delay.ms", Int, "3000", Medium, atLeast(0), "How long the first assignment of an empty streams group waits for more members.")),
+	kafka4(def("group.streams.num.standby.replicas", Int, "0", Medium, atLeast(0), "Number of standbys of each task with state in a streams group.")),
+	kafka4(def("group.streams.max.standby.replicas", Int, "2", Medium, atLeast(0), "Largest number of standbys a streams group may set.")),
+	kafka4(def("group.streams.rack.aware.assignment.tags", List, "", Medium, distinctWords, "Client tags that the members of streams groups are reminded to set. As in Kafka 4.4, the assignor does not use them.")),
+	kafka4(internal(def("group.streams.task.offset.interval.ms", Int, "60000", Medium, atLeast(1), "How often the members of streams groups report the offsets of their state."))),
+	kafka4(internal(def("group.streams.min.task.offset.interval.ms", Int, "15000", Medium, atLeast(1), "Smallest interval of those reports a streams group may set."))),
 
 	kafka4(def("group.share.assignment.interval.ms", Int, "1000", Medium, atLeast(0), "Shortest time between two assignments of a share group.")),
 	kafka4(def("group.share.assignors", List, "simple", Medium, nil, "Assignor of share groups.")),

@@ -248,7 +248,7 @@ func (t *translation) members(key string, voters []EtcdMember, own controllerLis
 // kraftPrefixes begin the keys that only KRaft or later releases of Kafka have.
 var kraftPrefixes = []string{
 	rolesKey, controllersKey, "controller.quorum.", "controller.performance.", "metadata.log.", "metadata.max.", "sasl.mechanism.controller.protocol",
-	"early.start.listeners", "group.streams.", "inter.broker.protocol.version",
+	"early.start.listeners", "inter.broker.protocol.version",
 }
 
 func isKRaftKey(key string) bool {
@@ -263,10 +263,5 @@ func (t *translation) dropKRaftKeys() {
 			dropped = append(dropped, key)
 		}
 	}
-	t.notes = append(t.notes, "left out, because they are for KRaft or streams groups: "+strings.Join(dropped, ", "))
-	const protocolsKey = "group.coordinator.rebalance.protocols"
-	if list := splitEntries(t.text(protocolsKey)); slices.Contains(list, "streams") {
-		list = slices.DeleteFunc(list, func(p string) bool { return p == "streams" })
-		t.set(protocolsKey, strings.Join(list, ","), "its value with streams")
-	}
+	t.notes = append(t.notes, "left out, because they are for KRaft: "+strings.Join(dropped, ", "))
 }

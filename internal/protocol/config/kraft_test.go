@@ -52,7 +52,7 @@ func TestTheVariablesOfKafkasImagesStartTheBrokerThatWasMeant(t *testing.T) {
 	}{
 		"Testcontainers": {"KAFKA_", testcontainers, "broker.id=1 listeners=PLAINTEXT://0.0.0.0:9092,BROKER://0.0.0.0:9093 etcd.cluster="},
 		"Quarkus": {"KAFKA_", testcontainers + "GROUP_COORDINATOR_REBALANCE_PROTOCOLS=classic,consumer,share,streams SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR=1",
-			"group.coordinator.rebalance.protocols=classic,consumer,share"},
+			"group.coordinator.rebalance.protocols=classic,consumer,share,streams"},
 		"a list that ends with a comma": {"KAFKA_", "LISTENERS=PLAINTEXT://:9092, ADVERTISED_LISTENERS=PLAINTEXT://k:9092,", "broker.id=1"},
 		"only an id":                    {"KAFKA_", "NODE_ID=2", "broker.id=2 listeners=PLAINTEXT://127.0.0.1:9092 etcd.data.dir=klamm-data/etcd"},
 		"Confluent with ZooKeeper": {"KAFKA_", `BROKER_ID=1 ZOOKEEPER_CONNECT=zk:2181 ADVERTISED_LISTENERS=PLAINTEXT://127.0.0.1:29092,HOST://127.0.0.1:9092

@@ -64,6 +64,7 @@ type Offers uint8
 const (
 	ConsumerGroups Offers = 1 << iota // KIP-848
 	ShareGroups                       // KIP-932
+	StreamsGroups                     // KIP-1071
 )
 
 // Has reports whether o has all of some.

@@ -127,7 +127,11 @@ func guardedGroupRequests() []guardedRequest {
 	fetch.Groups = []kmsg.OffsetFetchRequestGroup{{Group: guardedGroup}}
 	consumers := kmsg.NewPtrConsumerGroupDescribeRequest()
 	consumers.Groups = []string{guardedGroup}
+	applications := kmsg.NewPtrStreamsGroupDescribeRequest()
+	applications.Groups = []string{guardedGroup}
 	return []guardedRequest{
+		{1, streamsJoin(guardedGroup, "m"), acl.Read, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode }},
+		{1, applications, acl.Describe, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.StreamsGroupDescribeResponse).Groups[0].ErrorCode }},
 		{1, consumerJoin(guardedGroup, "m"), acl.Read, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode }},
 		{1, consumers, acl.Describe, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.ConsumerGroupDescribeResponse).Groups[0].ErrorCode }},
 		{4, find, acl.Describe, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode }},

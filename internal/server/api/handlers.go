@@ -192,7 +192,7 @@ func (h *Handlers) FetchSessions() replica.FetchSessionStats { return h.sessions
 // New returns the handlers and enters the served versions in d.Table. It starts no goroutine.
 func New(d Deps) *Handlers {
 	if d.NewGroups == nil {
-		d.NewGroups = func() wire.Offers { return wire.ConsumerGroups | wire.ShareGroups }
+		d.NewGroups = func() wire.Offers { return wire.ConsumerGroups | wire.ShareGroups | wire.StreamsGroups }
 	}
 	h := &Handlers{
 		rejections: newRejections(), d: d,

@@ -27,7 +27,7 @@ func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.ListGroupsRequest)
 	seesAll := h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName)
 	wanted := map[group.Type]bool{}
-	for _, t := range []group.Type{group.Classic, group.Consumer, group.Share} {
+	for _, t := range []group.Type{group.Classic, group.Consumer, group.Share, group.Streams} {
 		isSame := func(name string) bool { return strings.EqualFold(name, string(t)) }
 		wanted[t] = len(req.TypesFilter) == 0 || slices.ContainsFunc(req.TypesFilter, isSame)
 	}

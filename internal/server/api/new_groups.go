@@ -10,7 +10,7 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// The requests of consumer groups and share groups are only listed in ApiVersions while the cluster allows them. A
+// The requests of consumer, share and streams groups are only listed in ApiVersions while the cluster allows them. A
 // broker that has offered them goes on serving them: when one of Kafka's brokers joins, the members of such groups keep
 // working for as long as their connections last.
 
@@ -21,6 +21,9 @@ func (a *servedAPI) needs() (o wire.Offers) {
 	}
 	if a.has(ofShareGroups) {
 		o |= wire.ShareGroups
+	}
+	if a.has(ofStreamsGroups) {
+		o |= wire.StreamsGroups
 	}
 	return o
 }

@@ -23,7 +23,7 @@ type servedAPI struct {
 }
 
 // traits are the costs and needs of a request.
-type traits uint8
+type traits uint16
 
 const (
 	// ofBrokers requests are only served on inter-broker listeners, and need CLUSTER_ACTION.
@@ -36,9 +36,10 @@ const (
 	surveys
 	// listsReplicas requests wait for the memory of an answer about all replicas, which a worker must not do.
 	listsReplicas
-	// ofConsumerGroups and ofShareGroups requests are only offered while the cluster allows these groups.
+	// Requests of these three kinds of groups are only offered while the cluster allows them.
 	ofConsumerGroups
 	ofShareGroups
+	ofStreamsGroups
 	// forwarded requests are only served by the controller, see forwarding.go.
 	forwarded
 )
@@ -71,6 +72,8 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.SyncGroup, 0, 5, hasNone, 0, h.handleSyncGroup, nil},
 		{kmsg.ConsumerGroupHeartbeat, 0, 1, hasEffect, ofConsumerGroups, h.handleConsumerGroupHeartbeat, nil},
 		{kmsg.ConsumerGroupDescribe, 0, 1, hasNone, ofConsumerGroups, h.handleConsumerGroupDescribe, nil},
+		{kmsg.StreamsGroupHeartbeat, 0, 1, hasEffect, ofStreamsGroups, h.handleStreamsGroupHeartbeat, nil},
+		{kmsg.StreamsGroupDescribe, 0, 1, hasNone, ofStreamsGroups, h.handleStreamsGroupDescribe, nil},
 		{kmsg.DescribeGroups, 0, 6, hasNone, 0, h.handleDescribeGroups, nil},
 		{kmsg.ListGroups, 0, 5, hasNone, surveys, h.handleListGroups, nil},
 		{kmsg.DeleteGroups, 0, 3, hasEffect, 0, h.handleDeleteGroups, auditing.GroupsDeleted},

@@ -21,7 +21,7 @@ type membership struct {
 	isAssigned    bool // it has got an assignment of the classic protocol
 }
 
-// The member epochs with which a member of a consumer or share group joins and leaves.
+// The member epochs with which a member of a consumer, share or streams group joins and leaves.
 const joinEpoch, leaveEpoch = 0, -1
 
 // membershipOf returns the zero value for other requests.
@@ -52,6 +52,10 @@ func membershipOf(r *wire.Request, resp wire.Response) membership {
 		return m
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		code := resp.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code),
+			joins: req.MemberEpoch == joinEpoch, leaves: req.MemberEpoch <= leaveEpoch}
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		code := resp.(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode
 		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code),
 			joins: req.MemberEpoch == joinEpoch, leaves: req.MemberEpoch <= leaveEpoch}
 	case *kmsg.ShareGroupHeartbeatRequest:

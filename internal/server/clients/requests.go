@@ -186,7 +186,8 @@ func NoteDenial(r *wire.Request, op acl.Operation, t acl.ResourceType, name stri
 }
 
 // firstRequests are those with which a producer or a consumer begins. They only need DESCRIBE.
-var firstRequests = []kmsg.Key{kmsg.Metadata, kmsg.FindCoordinator, kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat}
+var firstRequests = []kmsg.Key{kmsg.Metadata, kmsg.FindCoordinator, kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat,
+	kmsg.StreamsGroupHeartbeat}
 
 // namesTopics reports whether a request has the names of the topics that it concerns. Others have ids, or get their
 // topics from a group.
@@ -200,7 +201,7 @@ func namesTopics(r *wire.Request) bool {
 		return r.Version < 10
 	case *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatRequest, *kmsg.ListOffsetsRequest,
 		*kmsg.CreateTopicsRequest, *kmsg.CreatePartitionsRequest, *kmsg.AddPartitionsToTxnRequest,
-		*kmsg.DescribeConfigsRequest, *kmsg.DescribeTopicPartitionsRequest:
+		*kmsg.DescribeConfigsRequest, *kmsg.DescribeTopicPartitionsRequest, *kmsg.StreamsGroupHeartbeatRequest:
 		return true
 	}
 	return false

@@ -1,4 +1,4 @@
-// Package assign has the assignors of consumer groups, which distribute partitions among members. They are pure
+// Package assign has the assignors, which distribute partitions or tasks among the members of a group. They are pure
 // functions of sorted input, so all coordinators decide alike, and they cannot fail.
 package assign
 

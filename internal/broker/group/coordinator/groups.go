@@ -39,7 +39,9 @@ type groups struct {
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
-	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig(), consumer.New(c.consumerConfig()), c.shareKind(), classic.New(c.classicConfig())),
+	core := group.New(c.coreConfig(), consumer.New(c.consumerConfig()), c.shareKind(), c.streamsKind(),
+		classic.New(c.classicConfig()))
+	g := &groups{Shard: s, c: c, core: core,
 		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec), heldCommits: map[committer]bool{}}
 	g.core.SetRoom(g.hasRoom)
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
@@ -173,12 +175,14 @@ func (s *groups) keepOffsets(e group.OffsetsDropped) {
 
 // note logs and counts changes of groups. Groups that only store offsets are logged at the debug level.
 func (s *groups) note(e group.StateChange) {
-	level := slog.LevelInfo
+	level, hasEpochs := slog.LevelInfo, e.Type == group.Consumer || e.Type == group.Streams
 	switch {
-	case e.Type == group.Consumer && e.To != group.Dead && e.Reason != "": // a new group epoch
+	case hasEpochs && e.To != group.Dead && e.Reason != "": // a new group epoch
 		s.c.counters.rebalances.Add(1)
-		s.c.counters.consumerEpochs.Add(1)
-	case e.Type == group.Consumer && e.To != group.Stable && e.To != group.Dead:
+		if e.Type == group.Consumer {
+			s.c.counters.consumerEpochs.Add(1)
+		}
+	case hasEpochs && e.To != group.Stable && e.To != group.Dead:
 		level = slog.LevelDebug
 	case e.To == group.CompletingRebalance:
 		s.c.counters.rebalances.Add(1)

@@ -9,8 +9,8 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
-// isOfNewGroup reports whether a key belongs to a consumer group or a share group. Offsets and classic groups have the
-// types up to 2.
+// isOfNewGroup reports whether a key belongs to a consumer, share or streams group. Offsets and classic groups have
+// the types up to 2.
 func isOfNewGroup(key []byte) bool { return len(key) >= 2 && binary.BigEndian.Uint16(key) > 2 }
 
 // noteKey tells the broker of each record of a new kind of group.

@@ -1,0 +1,80 @@
+package streams
+
+import (
+	"iter"
+	"slices"
+
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/epochs"
+	"klamm/internal/protocol/cluster"
+)
+
+// A reset of positions works as in a consumer group, but with whole tasks: a member gives up each active task that
+// reads one of the partitions, proves that with a further heartbeat, and gets it back. Standbys have no positions.
+
+// CanRevoke implements group.Revoker.
+func (g *Group) CanRevoke() bool { return true }
+
+// Revoke implements group.Revoker. Members that have none of the tasks owe nothing, and the others learn of the reset
+// with their next heartbeats.
+func (g *Group) Revoke(string) {
+	for _, m := range g.Sorted() {
+		g.prove(m)
+	}
+}
+
+// Readers implements group.Revoker.
+func (g *Group) Readers() iter.Seq[group.Reader] {
+	return func(yield func(group.Reader) bool) {
+		for _, m := range g.Members {
+			if !yield(m.reader()) {
+				return
+			}
+		}
+	}
+}
+
+func (m *member) reader() group.Reader {
+	who := group.WaitingMember{MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
+	return group.Reader{WaitingMember: who, Proof: m.proof, Applied: m.proof}
+}
+
+// Proof implements group.Revoker.
+func (g *Group) Proof(id string) group.ResetNumber {
+	if m := g.Members[id]; m != nil {
+		return m.proof
+	}
+	return 0
+}
+
+// Reset implements group.Membership. Revoke does all that is needed.
+func (g *Group) Reset(_ group.Reset, stored func(cluster.ErrorCode)) { stored(cluster.None) }
+
+// prove raises the proof of a member if it has no position that a reset has outdated.
+func (g *Group) prove(m *member) {
+	if m.proof == g.LatestReset() {
+		return
+	}
+	isWithheld := func(h held) bool { return g.isWithheld(h, m.proof) }
+	if m.epoch == epochs.Pause || !g.home.MayWithhold() || len(m.revoking) == 0 && !slices.ContainsFunc(m.assigned, isWithheld) {
+		m.proof = g.LatestReset()
+	}
+}
+
+// isWithheld reports whether a member with a proof must not have a task.
+func (g *Group) isWithheld(h held, proof group.ResetNumber) bool {
+	i, isKnown := g.topology.index[h.Subtopology]
+	if !isKnown || h.role != Active || !g.home.MayWithhold() {
+		return false
+	}
+	return slices.ContainsFunc(g.topology.inputs[i], func(topic string) bool {
+		return g.home.Withholds(proof, cluster.TopicPartition{Topic: topic, Partition: h.Partition})
+	})
+}
+
+// available returns those of the wanted tasks that no reset keeps from a member, and whether these are all.
+func (g *Group) available(m *member, wanted []held) (_ []held, isAll bool) {
+	n := len(wanted)
+	wanted = slices.DeleteFunc(wanted, func(h held) bool { return g.isWithheld(h, m.proof) })
+	return wanted, len(wanted) == n
+}
