@@ -14,7 +14,7 @@ func TestKafkaFeaturesToolIsAnswered(t *testing.T) {
 	eachRelease(t, func(t *testing.T, k kafkaTools) {
 		const class = "org.apache.kafka.tools.FeatureCommand"
 		out := k.run("", class, "--bootstrap-server", k.b.Addr, "describe").ok(t)
-		if !strings.Contains(out, "group.version") || !strings.Contains(out, "share.version") || strings.Contains(out, "streams.version") {
+		if !strings.Contains(out, "group.version") || !strings.Contains(out, "share.version") || !strings.Contains(out, "streams.version") {
 			t.Errorf("describe:\n%s", out)
 		}
 		r := k.run("", class, "--bootstrap-server", k.b.Addr, "upgrade", "--feature", "no.such.feature=1")

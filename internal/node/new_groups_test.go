@@ -18,7 +18,8 @@ func TestNewGroupsAreOfferedAtOnceOrTheDoctorSaysWhyNot(t *testing.T) {
 	dir := t.TempDir()
 	for _, step := range []struct{ key, value, want, why string }{
 		{"klamm.cluster.version.max", "3", "false [transaction.version]", "the cluster's version is below"},
-		{"klamm.cluster.version.max", "0", "true [group.version metadata.version share.version transaction.version]", ""},
+		{"klamm.cluster.version.max", "6", "true [group.version metadata.version share.version transaction.version]", ""},
+		{"klamm.cluster.version.max", "0", "true [group.version metadata.version share.version streams.version transaction.version]", ""},
 		{"group.coordinator.rebalance.protocols", "classic", "true [metadata.version share.version transaction.version]", "lacks consumer"},
 	} {
 		b := testbroker.Start(t, testbroker.Config(t, dir, map[string]string{step.key: step.value}))
@@ -31,6 +32,10 @@ func TestNewGroupsAreOfferedAtOnceOrTheDoctorSaysWhyNot(t *testing.T) {
 			features = append(features, f.Name)
 		}
 		listed := slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.ListConfigResources.Int16() })
+		hasStreams := slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.StreamsGroupHeartbeat.Int16() })
+		if hasStreams != slices.Contains(features, "streams.version") {
+			t.Errorf("%s=%s: StreamsGroupHeartbeat is offered: %v", step.key, step.value, hasStreams)
+		}
 		if got := fmt.Sprint(listed, features); got != step.want {
 			t.Errorf("%s=%s: %s, want %s", step.key, step.value, got, step.want)
 		}

@@ -123,11 +123,8 @@ func (m *member) memory() int {
 		(len(m.target)+len(m.offsets)+len(m.endOffsets))*targetBytes
 }
 
-// firstEpoch is that of a group before its first member, as in Kafka. So no member has the epoch of a join.
-const firstEpoch = 1
-
 func (k *kind) newGroup(id string) *Group {
-	g := &Group{kind: k, id: id, epoch: firstEpoch, assignmentEpoch: firstEpoch, assignedAt: -1,
+	g := &Group{kind: k, id: id, epoch: group.InitialEpoch, assignmentEpoch: group.InitialEpoch, assignedAt: -1,
 		basis: basis{validated: notValidated}}
 	g.reset()
 	return g

@@ -52,7 +52,7 @@ func (g *Group) loadTombstone(recordType int16, name string) {
 	case recordType == epochType:
 		g.home.SetMembers(nil)
 	case recordType == assignmentType:
-		g.assignmentEpoch, g.assignedAt = firstEpoch, -1
+		g.assignmentEpoch, g.assignedAt = group.InitialEpoch, -1
 	case recordType == topologyType:
 		g.topology = nil
 	case m == nil:
