@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/memory"
 	"klamm/internal/base/wait"
+	"klamm/internal/broker/telemetry"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -106,12 +107,13 @@ func maxPartitions() int { return int(min(memory.Own()/partitionMemory, math.Max
 
 // clientLimits watches the limits on clients.
 type clientLimits struct {
-	server   *wire.Server
-	memory   *budget.Budget
-	state    *budget.State
-	logs     *commitlog.Manager
-	handlers *api.Handlers
-	log      *slog.Logger
+	server    *wire.Server
+	memory    *budget.Budget
+	state     *budget.State
+	logs      *commitlog.Manager
+	handlers  *api.Handlers
+	telemetry *telemetry.Table
+	log       *slog.Logger
 
 	refused atomic.Bool // the state's limit has refused a request since the check before the last
 }
@@ -151,6 +153,7 @@ var stateRemedies = [budget.Kinds]string{
 	budget.Members:          "Stop unused consumers.",
 	budget.TransactionalIDs: "Reuse transactional ids, or lower transactional.id.expiration.ms.",
 	budget.Schemas:          "Delete unused subjects with klamm schema delete --permanent.",
+	budget.ClientMetrics:    "Turn client metrics off with klamm client metrics off.",
 }
 
 func stateLimit(s *budget.State, hasRefused bool) klammapi.Limit {
@@ -168,13 +171,15 @@ func stateLimit(s *budget.State, hasRefused bool) klammapi.Limit {
 	}
 }
 
-// watch counts the producers. It logs a line when a limit comes near, when it is reached, and when that has ended.
+// watch counts the producers, and frees old metrics of clients. It logs a line when a limit comes near, when it is
+// reached, and when that has ended.
 func (c *clientLimits) watch(ctx context.Context) error {
 	producers := keptProducers{logs: c.logs, state: c.state, started: time.Now(), log: c.log}
 	producers.check()
 	before, refusals := map[string]klammapi.Limit{}, int64(0)
 	wait.Every(ctx, limitCheckInterval, func(time.Time) {
 		producers.check()
+		c.telemetry.Expire(time.Now())
 		n := c.state.Refusals()
 		c.refused.Store(n > refusals)
 		refusals = n

@@ -47,6 +47,9 @@ func (b *service) wireFeatures() wire.Features {
 	stored, epoch := b.features.Now()
 	txns := b.transactionVersion()
 	f := wire.Features{FinalizedEpoch: int64(epoch) + txns.Epoch + 1, OffersWithheld: !txns.Mixed, Offers: b.offeredGroups()}
+	if len(b.dynamic.Subscriptions()) > 0 {
+		f.Offers |= wire.ClientMetrics
+	}
 	derived := b.derivedFeatures()
 	for _, name := range slices.Sorted(maps.Keys(derived)) {
 		s := kmsg.NewApiVersionsResponseSupportedFeature()

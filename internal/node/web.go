@@ -193,6 +193,7 @@ func (b *service) metrics() prometheus.Gatherer {
 		metrics.Handlers(b.handlers.Conversions, b.handlers.AutoCreatedTotal),
 		metrics.Rejections(b.handlers.RejectedBatches),
 		metrics.Clients(b.admin.OwnClients),
+		metrics.Reported(b.telemetry),
 		metrics.Tasks(b.failures),
 		metrics.Bucket(func() *klammapi.Bucket { return b.backup.Status(func(string) bool { return false }) }),
 		metrics.FetchSessions(b.handlers.FetchSessions),

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/server/admin"
+	"klamm/internal/web/metrics"
 )
 
 // The web address has no login. A client has the permissions of User:ANONYMOUS at its address.
@@ -45,6 +46,22 @@ func TestTheWebAddressFollowsTheAccessRules(t *testing.T) {
 			if body := rec.Body.String(); rec.Code != http.StatusOK || strings.Contains(body, "secret") != seesAll {
 				t.Errorf("%s, everything allowed: %v, status %d:\n%s", path, seesAll, rec.Code, body)
 			}
+		}
+	}
+}
+
+func TestOnlyThoseWhoSeeAllClientsSeeWhatTheyReport(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: metrics.ReportedPrefix + "test"}, []string{"client_id"})
+	g.WithLabelValues("secret").Set(1)
+	registry.MustRegister(g)
+	for granted, sees := range map[acl.Operation]bool{acl.Describe: true, acl.DescribeConfigs: false} {
+		s := &Server{o: Options{Metrics: registry}}
+		s.access.allows = func(_, _ string, op acl.Operation, _ acl.ResourceType, _ string) bool { return op == granted }
+		rec := httptest.NewRecorder()
+		s.serveMetrics(rec, httptest.NewRequest(http.MethodGet, "/metrics", http.NoBody))
+		if strings.Contains(rec.Body.String(), "secret") != sees {
+			t.Errorf("with %v on the cluster: %s", granted, rec.Body)
 		}
 	}
 }

@@ -11,11 +11,13 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"klamm/internal/security/acl"
+	"klamm/internal/web/metrics"
 )
 
 // serveMetrics omits the metrics of topics and groups that the client may not describe. The metrics of quotas have
 // names of users and client ids. They need the permission for DescribeClientQuotas. The software of clients needs the
-// permission to describe the cluster, like the list of connections. A client with web.metrics.token gets all.
+// permission to describe the cluster, like the list of connections, and so does what they report. A client with
+// web.metrics.token gets all.
 func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 	token, hasToken := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	seesAll := hasToken && s.o.MetricsToken != ""
@@ -49,6 +51,12 @@ func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 		}
 		lags := 0
 		for _, f := range families {
+			if strings.HasPrefix(f.GetName(), metrics.ReportedPrefix) { // their labels are not those of quotas
+				if !seesCluster {
+					f.Metric = nil
+				}
+				continue
+			}
 			all := len(f.Metric)
 			f.Metric = slices.DeleteFunc(f.Metric, hidden)
 			if f.GetName() == "kafka_consumergroup_lag_sum" {

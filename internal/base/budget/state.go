@@ -16,12 +16,13 @@ const (
 	Members                      // of groups, with their metadata and assignments
 	TransactionalIDs             // with their transactions
 	Schemas                      // of the schema registry
+	ClientMetrics                // the last values that instances of clients have pushed
 	Kinds                        // the number of kinds
 )
 
 // String returns the name of the kind in logs and metrics.
 func (k Kind) String() string {
-	return [...]string{"producers", "offsets", "members", "transactions", "schemas"}[k]
+	return [...]string{"producers", "offsets", "members", "transactions", "schemas", "client metrics"}[k]
 }
 
 // State limits the memory of the state that outlives requests. It keeps no account of single items: their owners report

@@ -81,6 +81,7 @@ type Broker struct {
 	SocketSendBufferBytes                int            `key:"socket.send.buffer.bytes" default:"102400" is:"high" doc:"Send buffer of a connection. Unless this is set, or with -1, the system sizes it."`
 	SocketReceiveBufferBytes             int            `key:"socket.receive.buffer.bytes" default:"102400" is:"high" doc:"Receive buffer of a connection. Unless this is set, or with -1, the system sizes it."`
 	SocketRequestMaxBytes                int            `key:"socket.request.max.bytes" default:"104857600" min:"1" is:"high" doc:"Largest request accepted."`
+	TelemetryMaxBytes                    int            `key:"telemetry.max.bytes" default:"1048576" min:"1" is:"low" doc:"Largest push of client metrics accepted, also after decompression."`
 	SocketConnectionSetupTimeout         time.Duration  `key:"socket.connection.setup.timeout.ms" default:"10000" is:"long" doc:"Timeout for connecting to another broker; it doubles with each failed attempt."`
 	SocketConnectionSetupTimeoutMax      time.Duration  `key:"socket.connection.setup.timeout.max.ms" default:"30000" is:"long" doc:"Upper limit of socket.connection.setup.timeout.ms after failed attempts."`
 	ConnectionsMaxIdle                   time.Duration  `key:"connections.max.idle.ms" default:"600000" is:"long" doc:"Idle time after which a connection is closed; negative for no limit."`

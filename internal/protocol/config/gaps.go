@@ -24,8 +24,8 @@ var gaps = []gap{
 	{"klamm has no controllers of KRaft", false, "process.roles controller.listener.names controller.quorum.* metadata.* " +
 		"broker.heartbeat.interval.ms early.start.listeners eligible.leader.replicas.enable " +
 		"initial.broker.registration.timeout.ms log.dir.failure.timeout.ms"},
-	{"klamm has neither JMX nor client metrics; Prometheus reads /metrics", false,
-		"metric.reporters metrics.* kafka.metrics.* auto.include.jmx.reporter telemetry.max.bytes"},
+	{"klamm has no JMX, and needs no plug-in for client metrics; Prometheus reads /metrics", false,
+		"metric.reporters metrics.* kafka.metrics.* auto.include.jmx.reporter"},
 	{"klamm loads no Java classes", false,
 		"*.policy.class.name client.quota.callback.class group.share.assignors group.streams.assignors " +
 			"group.streams.topology.description.plugin.class " + jwtValidatorKey},

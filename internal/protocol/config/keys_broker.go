@@ -29,5 +29,4 @@ var brokerKeys = []*Definition{
 	def("queued.max.requests", Int, "500", High, atLeast(1), "Number of unanswered requests at which the broker stops reading more."),
 	def("replica.socket.receive.buffer.bytes", Int, "65536", High, nil, "Receive buffer of a follower's connection."),
 	def("socket.listen.backlog.size", Int, "50", Medium, atLeast(1), "Connections that may wait to be accepted."),
-	def("telemetry.max.bytes", Int, "1048576", Low, atLeast(1), "Largest push of client metrics accepted."),
 }

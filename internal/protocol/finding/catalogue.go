@@ -134,7 +134,7 @@ func catalogue() []kind {
 		{"store-outside-volume", from{brokers: {Warning}}, "`etcd.data.dir` is not set, and its default is not on the volume of the log dir"},
 		{"store-unprotected", from{brokers: {Warning}}, "the members of `etcd.cluster` have no TLS, although clients must identify themselves"},
 		{"client-failing", from{brokers: {Info, Warning}},
-			"[an application fails](../guide/clients.md). A warning if its batches are rejected, or its requests denied, for five minutes"},
+			"[an application fails](../guide/clients.md). A warning if its records are rejected or given up, or its requests denied, for five minutes"},
 		{"limit-near", from{brokers: {Warning}}, "a broker uses 80 % of a [limit](../guide/limits.md)"},
 		{"limit-reached", from{brokers: {Warning}}, "clients wait because of such a limit, or were refused a moment ago"},
 		{"tombstones-held", from{brokers: {Warning}},

@@ -30,6 +30,8 @@ func (j clientJudge) explain(r *klammapi.ClientReport, s klammapi.Symptom) (what
 		return j.explainMissing(s)
 	case klammapi.Rejected:
 		return explainRejection(s)
+	case klammapi.GivesUp:
+		return explainGivingUp(s)
 	case klammapi.Fenced:
 		return j.explainFencing(s)
 	case klammapi.LeavesGroup:
@@ -188,6 +190,13 @@ func explainRejection(s klammapi.Symptom) (string, steps) {
 	}
 	return what + because(s.Detail),
 		say("The client builds batches that the topic does not take. Check its compression, and update its library.")
+}
+
+func explainGivingUp(s klammapi.Symptom) (string, steps) {
+	return fmt.Sprintf("It reports that it has given up %s, after a timeout or a refusal.",
+			klammapi.Plural(int(s.Records), "record")),
+		say("Its log or the callback of send has the reason. After a timeout, check its network, and raise " +
+			"delivery.timeout.ms, or max.block.ms and buffer.memory.")
 }
 
 func (j clientJudge) explainFencing(s klammapi.Symptom) (string, steps) {

@@ -85,6 +85,7 @@ func joinReport(to *klammapi.ClientReport, r klammapi.ClientReport) {
 	to.Groups, to.Writes, to.Reads = union(to.Groups, r.Groups), union(to.Writes, r.Writes), union(to.Reads, r.Reads)
 	to.MoreTopics = to.MoreTopics || r.MoreTopics
 	to.Connections, to.In, to.Out = to.Connections+r.Connections, to.In+r.In, to.Out+r.Out
+	to.Reported = to.Reported.Join(r.Reported)
 	to.FirstSeen, to.LastSeen = max(to.FirstSeen, r.FirstSeen), latest(to.LastSeen, r.LastSeen)
 	to.Connected, to.Worked = latest(to.Connected, r.Connected), latest(to.Worked, r.Worked)
 	if r.Lookups != nil {
@@ -104,7 +105,7 @@ func joinReport(to *klammapi.ClientReport, r klammapi.ClientReport) {
 		if older.Last < newer.Last {
 			newer, older = older, newer
 		}
-		newer.Count += older.Count
+		newer.Count, newer.Records = newer.Count+older.Count, newer.Records+older.Records
 		newer.First, newer.Value = max(newer.First, older.First), max(newer.Value, older.Value)
 		newer.Hosts, newer.Looking = union(newer.Hosts, older.Hosts), newer.Looking && older.Looking
 		to.Symptoms[at] = newer
@@ -142,7 +143,8 @@ func (j clientJudge) problems(r *klammapi.ClientReport) []klammapi.Problem {
 			problems = append(problems, p)
 		}
 	}
-	if len(problems) == 0 { // a client with another problem has a reason to ask again and again
+	// A client with another problem has a reason to ask again and again. Records given up are only an effect.
+	if !slices.ContainsFunc(problems, func(p klammapi.Problem) bool { return p.Kind != klammapi.GivesUp }) {
 		problems = append(problems, j.unreachable(r)...)
 	}
 	kinds := klammapi.ProblemKinds()
@@ -208,7 +210,8 @@ func (j clientJudge) unreachable(r *klammapi.ClientReport) []klammapi.Problem {
 // isLasting reports whether a client has lost batches or was denied for so long that somebody should look. Other
 // problems are no warning, so that a port scanner raises no alert.
 func isLasting(p klammapi.Problem) bool {
-	return (p.Kind == klammapi.Rejected || p.Kind == klammapi.Denied) && (p.First-p.Last).Duration() >= lastingFrom
+	isSerious := p.Kind == klammapi.Rejected || p.Kind == klammapi.GivesUp || p.Kind == klammapi.Denied
+	return isSerious && (p.First-p.Last).Duration() >= lastingFrom
 }
 
 // clientsNamed is the number of clients that get a finding of their own, for each severity.
@@ -227,8 +230,11 @@ func (s State) clientFindings() (out []Finding) {
 		if at := slices.IndexFunc(c.Problems, isLasting); at >= 0 {
 			f.Severity, p = Warning, c.Problems[at]
 		}
-		if p.Kind == klammapi.Rejected {
+		switch p.Kind {
+		case klammapi.Rejected:
 			f.Means = "These records are not stored, and many producers do not report that."
+		case klammapi.GivesUp:
+			f.Means = "These records are lost, unless the application sends them again."
 		}
 		f.What = "C" + f.Subject[1:] + " has a problem. " + p.What
 		bySeverity[f.Severity] = append(bySeverity[f.Severity], f)

@@ -85,6 +85,8 @@ type ClientActivity struct {
 	LastSeen    Age   `json:"lastSeenMs"`
 	In          Bytes `json:"bytesInPerSecond"` // of records in the last minute
 	Out         Bytes `json:"bytesOutPerSecond"`
+	// Reported is empty unless the client pushes metrics.
+	Reported Reported `json:"reportedByClient,omitempty"`
 }
 
 // Seen returns the times and the connections in words.
@@ -134,6 +136,7 @@ const (
 	TopicMissing  ProblemKind = "topic-missing"
 	Unreachable   ProblemKind = "unreachable"
 	Rejected      ProblemKind = "rejected"
+	GivesUp       ProblemKind = "gives-up"
 	Fenced        ProblemKind = "fenced"
 	LeavesGroup   ProblemKind = "leaves-group"
 	Throttled     ProblemKind = "throttled"
@@ -141,8 +144,8 @@ const (
 
 // ProblemKinds returns all kinds in that order.
 func ProblemKinds() []ProblemKind {
-	return []ProblemKind{WrongProtocol, LoginFailed, Denied, TopicMissing, Unreachable, Rejected, Fenced, LeavesGroup,
-		Throttled}
+	return []ProblemKind{WrongProtocol, LoginFailed, Denied, TopicMissing, Unreachable, Rejected, GivesUp, Fenced,
+		LeavesGroup, Throttled}
 }
 
 // Cause tells the problems of a kind apart. It is also the problem in a few words.
@@ -176,6 +179,8 @@ const (
 	MayNotReach   Cause = "may not reach the brokers"
 	FencedByOther Cause = "fenced"
 	AboveItsQuota Cause = "throttled"
+
+	GivesUpRecords Cause = "gives up records"
 )
 
 // SymptomKey identifies a symptom of a client.
@@ -206,6 +211,8 @@ type Symptom struct {
 	Expired string `json:"expired,omitempty"`
 	// Value is the size of the largest rejected batch.
 	Value int64 `json:"value,omitempty"`
+	// Records is the number of those that the client has given up, by its own report.
+	Records int64 `json:"records,omitempty"`
 	// Setting and Limit are the setting of a topic that rejects, and its value. For a quota, Setting is the client as in
 	// `klamm quota set`.
 	Setting string  `json:"setting,omitempty"`

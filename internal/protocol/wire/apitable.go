@@ -60,11 +60,12 @@ type Features struct {
 // Offers is a set of things that a broker does not offer in every cluster.
 type Offers uint8
 
-// The kinds of groups that Kafka 4 has added.
+// The kinds of groups that Kafka 4 has added, and client metrics, which are offered while a subscription exists.
 const (
 	ConsumerGroups Offers = 1 << iota // KIP-848
 	ShareGroups                       // KIP-932
 	StreamsGroups                     // KIP-1071
+	ClientMetrics                     // KIP-714
 )
 
 // Has reports whether o has all of some.

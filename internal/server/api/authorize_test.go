@@ -289,6 +289,9 @@ func TestNoServedRequestIsLeftOutOfAuthorization(t *testing.T) {
 		kmsg.DescribeDelegationToken.Int16(): "shows what may be described",
 		kmsg.ListGroups.Int16():              "shows what may be described",
 		kmsg.ListTransactions.Int16():        "shows what may be described",
+
+		kmsg.GetTelemetrySubscriptions.Int16(): "open to all, as in Kafka",
+		kmsg.PushTelemetry.Int16():             "open to all; counts for the principal of the connection",
 	}
 	inBubble(t, withAuthorizer, func(b *testBroker) {
 		guarded := map[int16]bool{}

@@ -34,6 +34,7 @@ import (
 	"klamm/internal/broker/settings"
 	sharecoordinator "klamm/internal/broker/share/coordinator"
 	"klamm/internal/broker/share/leader"
+	"klamm/internal/broker/telemetry"
 	"klamm/internal/broker/topics"
 	"klamm/internal/broker/txn/producerid"
 	"klamm/internal/controller"
@@ -87,6 +88,7 @@ type Deps struct {
 	ProducerIDs    *producerid.Manager
 	Controller     Controller        // this broker's own controller module
 	Features       FinalizedFeatures // the finalized features as this broker knows them
+	Telemetry      *telemetry.Table  // takes the metrics that clients push
 	LogLevels      *loglevel.Levels  // of this broker
 	// Memory limits the memory of all clients together; nil for no limit.
 	Memory *budget.Budget
@@ -173,6 +175,7 @@ type Handlers struct {
 	controlLog  *loglevel.Limiter[string] // of refused requests in the controller's name
 
 	producerFetches producerFetches
+	pushDecoders    *wait.Turns
 
 	rejections                 *rejections
 	convertedUp, convertedDown atomic.Int64 // messages
@@ -224,6 +227,7 @@ func New(d Deps) *Handlers {
 	if d.Memory != nil {
 		h.sessions.CountIn(d.Memory)
 	}
+	h.pushDecoders = wait.NewTurns(pushDecodersMax)
 	h.deferral = newDeferral(h.adminLanes)
 	h.autoTopics = topics.NewAutoCreation(h.topics)
 	h.autoTopics.OnCreated = h.auditAutoCreation

@@ -25,6 +25,7 @@ import (
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/settings"
+	"klamm/internal/broker/telemetry"
 	txncoordinator "klamm/internal/broker/txn/coordinator"
 	"klamm/internal/broker/txn/producerid"
 	"klamm/internal/broker/txn/verifier"
@@ -136,7 +137,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 		Table: wire.NewAPITable(), LikeKafka39: properties["zookeeper.connect"] != "", Config: b.config, Cache: b.cache, Store: coord.Metered{Store: b.store},
 		Replicas: replicas, Groups: b.groups, Transactions: verify, TxnCoordinator: b.transactions, ProducerIDs: ids, Controller: b.ctl, Features: lifecycle.NewFinalizedFeatures(b.store, nil, log),
 		Memory: b.memory, State: b.state, Quotas: quotas, Settings: follower, LogLevels: loglevel.New(log.Handler(), slog.LevelInfo), Authorizer: newTestAuthorizer(t, ctx, b, log),
-		Shares: b.shares, ShareState: b.shareCoordinator,
+		Shares: b.shares, ShareState: b.shareCoordinator, Telemetry: telemetry.NewTable(b.state),
 		LikeKafka4: func() bool { return false }, DerivedFeatures: func() map[string]int16 { return nil },
 		EtcdMembers: func(context.Context) ([]klammapi.EtcdMember, error) { return nil, nil },
 	})

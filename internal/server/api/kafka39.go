@@ -1,6 +1,10 @@
 package api
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/wire"
+)
 
 // kafka39 has the highest versions that Kafka 3.9.1 offers in ZooKeeper mode, for requests that klamm serves in newer
 // versions; -1 for requests that it does not offer there. Measured with kafka-broker-api-versions.
@@ -20,7 +24,11 @@ var offsetsByID = map[kmsg.Key]int16{kmsg.OffsetCommit: 10, kmsg.OffsetFetch: 10
 
 // serve enters a request in the table of served versions.
 func (d *Deps) serve(a servedAPI) {
-	d.Table.OfferWith(a.key.Int16(), a.needs())
+	needs := a.needs()
+	if a.has(ofClientMetrics) {
+		needs |= wire.ClientMetrics
+	}
+	d.Table.OfferWith(a.key.Int16(), needs)
 	if first, ok := offsetsByID[a.key]; ok && !d.Config.Broker().InterBrokerProtocol.TopicIDs() {
 		a.max = first - 1 // later versions would hide the offsets of topics without ids
 	}

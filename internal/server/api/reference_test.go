@@ -18,7 +18,7 @@ func requestTables(h *Handlers) string {
 	for _, a := range h.apis() {
 		onZooKeeper.serve(a)
 	}
-	all := wire.Features{OffersWithheld: true, Offers: wire.ConsumerGroups | wire.ShareGroups | wire.StreamsGroups}
+	all := wire.Features{OffersWithheld: true, Offers: wire.ConsumerGroups | wire.ShareGroups | wire.StreamsGroups | wire.ClientMetrics}
 	var b strings.Builder
 	for i, onAll := range []bool{true, false} {
 		fmt.Fprintf(&b, "\n## %s\n\n", []string{"On all listeners", "Only between brokers"}[i])

@@ -42,6 +42,8 @@ const (
 	ofStreamsGroups
 	// forwarded requests are only served by the controller, see forwarding.go.
 	forwarded
+	// ofClientMetrics requests are only offered while a subscription exists, see telemetry.go.
+	ofClientMetrics
 )
 
 func (a *servedAPI) has(t traits) bool { return a.traits&t != 0 }
@@ -124,6 +126,8 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.ListPartitionReassignments, 0, 0, hasNone, surveys | forwarded, h.handleListPartitionReassignments, nil},
 		{kmsg.UnregisterBroker, 0, 0, administers, writes, h.handleUnregisterBroker, auditing.BrokerUnregistered},
 		{kmsg.DescribeQuorum, 0, 2, hasNone, 0, h.onWorker(h.handleDescribeQuorum), nil},
+		{kmsg.GetTelemetrySubscriptions, 0, 0, hasNone, local | ofClientMetrics, h.handleGetTelemetrySubscriptions, nil},
+		{kmsg.PushTelemetry, 0, 0, hasNone, local | ofClientMetrics, h.handlePushTelemetry, nil},
 
 		// Brokers send many of these over one connection, for different partitions. Epochs protect their order.
 		{kmsg.LeaderAndISR, 0, 7, hasNone, ofBrokers | local, h.controlInOrder(h.confirmed(h.handleLeaderAndISR)), nil},

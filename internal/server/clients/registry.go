@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/connlimit"
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/telemetry"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
@@ -23,6 +24,8 @@ type Options struct {
 	Config *config.Dynamic
 	Quotas *quota.Clients
 	Rules  *authorizer.Authorizer // nil without ACLs
+	// Telemetry has the last values that their instances have pushed.
+	Telemetry *telemetry.Table
 	// Certificates returns those that a listener uses and trusts now, or nil if it has no TLS.
 	Certificates func(listener string) []klammapi.Certificate
 }
@@ -94,6 +97,7 @@ func (g *Registry) Page(q klammapi.ClientsQuery, v Viewer) klammapi.ClientsPage 
 			page.Clients = append(page.Clients, report)
 		}
 	}
+	g.addGauges(page.Clients)
 	return page
 }
 
@@ -123,6 +127,9 @@ func (g *Registry) report(r *row, v Viewer, now moment) klammapi.ClientReport {
 		MoreTopics: r.topicsFull != 0, Connections: r.connections,
 		FirstSeen: now.ageOf(r.firstSeen), LastSeen: now.ageOf(moment(r.lastSeen.Load())),
 		In: r.in.perSecond(r.firstSeen, now), Out: r.out.perSecond(r.firstSeen, now),
+	}
+	if r.events != nil {
+		out.Reported = r.events.Values().Reported()
 	}
 	for _, s := range r.symptoms {
 		if !s.isReported(now) {
@@ -162,6 +169,8 @@ func (g *Registry) explain(key klammapi.ClientKey, s *symptom, to *klammapi.Symp
 		to.Value = s.size
 		to.Setting, to.Limit = s.limits.rejecting(s.Cause, s.size)
 		return s.limits == limitsOf(g.o.Config.LogConfig(s.Subject))
+	case klammapi.GivesUp:
+		to.Records = s.size
 	case klammapi.Throttled:
 		limit, by, isLimited := g.o.Quotas.LimitOf(s.quota, quotaClient(key.Principal, s.clientID))
 		to.Setting, to.Limit = entityOf(by), limit

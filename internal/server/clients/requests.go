@@ -26,6 +26,7 @@ func (w *watch) Answered(r *wire.Request, resp wire.Response, throttle time.Dura
 	}
 	switch resp := resp.(type) {
 	case nil, *kmsg.ProduceResponse: // see NoteProduce
+	case *kmsg.GetTelemetrySubscriptionsResponse, *kmsg.PushTelemetryResponse: // no work: the bootstrap server will do
 	case *wire.FetchResponse:
 		w.noteFetch(r, resp)
 	case *wire.ShareFetchResponse:

@@ -15,6 +15,7 @@ import (
 
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/telemetry"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/config"
@@ -44,7 +45,7 @@ func withRig(t *testing.T, test func(*rig)) {
 	credential := scram.SHA512.NewCredential("secret", 4096)
 	synctest.Test(t, func(t *testing.T) {
 		log, store := slog.New(slog.DiscardHandler), memstore.New().Client()
-		r := &rig{t: t, network: wiretest.NewNet(), Registry: New(Options{Topics: metadata.New(log),
+		r := &rig{t: t, network: wiretest.NewNet(), Registry: New(Options{Topics: metadata.New(log), Telemetry: telemetry.NewTable(nil),
 			Config: config.NewDynamic(config.Default()), Quotas: quota.NewClients(quota.DefaultWindows,
 				quota.DefaultWindows, time.Now()),
 			Rules: authorizer.New(authorizer.Options{Store: store, Log: log})})}

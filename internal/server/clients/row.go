@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/broker/telemetry"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -35,6 +36,7 @@ type seen struct {
 	in, out    rate
 	lookups    lookups
 	symptoms   symptoms
+	events     *telemetry.Counts // of all its pushes; nil before the first
 }
 
 // The limits of the lists.

@@ -18,6 +18,7 @@ const (
 	symptomBytesMax = 2000 // of all symptoms of a row
 	symptomBytes    = 320  // of one, without its texts
 	detailMax       = 300
+	recordsMax      = 1 << 50 // clients can invent them, and the sum over all brokers must not overflow
 
 	// Healthy clients leave their group or are fenced now and then, and one event can hit all instances at once. So these
 	// symptoms only count after some episodes. Occurrences within episodeGap are one episode.
@@ -41,7 +42,7 @@ type occurrence struct {
 	// The other fields tell whether the cause still exists.
 	operation acl.Operation    // that was denied
 	resource  acl.ResourceType // likewise
-	size      int64            // of a rejected batch
+	size      int64            // of a rejected batch, or the number of records given up
 	limits    topicLimits      // by which it was rejected
 	quota     quota.Kind       // that has throttled
 	rate      float64          // its limit
@@ -102,7 +103,9 @@ func (list *symptoms) add(o occurrence, now moment) {
 	if s.host != o.host {
 		s.otherHost = s.host
 	}
-	if s.limits == o.limits {
+	if o.Kind == klammapi.GivesUp {
+		o.size = min(o.size+s.size, recordsMax)
+	} else if s.limits == o.limits {
 		o.size = max(o.size, s.size)
 	}
 	o.looking, o.byID = o.looking && (s.looking || s.count == 0), o.byID && (s.byID || s.count == 0)

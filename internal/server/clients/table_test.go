@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/broker/telemetry"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -53,6 +54,7 @@ func TestFullTablesStayWithin16MiB(t *testing.T) {
 			for n := range all.most / 10 {
 				now := moment(n+1) * moment(time.Hour)
 				r := all.get(klammapi.ClientKey{Principal: name(n, principalMax), ID: name(n, clientIDMax)}, now)
+				r.events = &telemetry.Counts{}
 				for i := range 33 {
 					now += moment(topicIdle)
 					r.noteTopic(&r.writes, name(i, 249), now)

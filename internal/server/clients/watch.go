@@ -85,11 +85,7 @@ func (w *watch) lockRow(clientID string, now moment) *row {
 		w.row.mu.Unlock()
 	}
 	w.detach()
-	key := klammapi.ClientKey{Principal: clip(w.conn.Principal(), principalMax), ID: patternOf(clientID)}
-	if key.Principal == klammapi.AnonymousPrincipal {
-		key.Address = connlimit.Network(w.conn.RemoteHost())
-	}
-	row := lockedRow(w.g.admitted, key, now)
+	row := lockedRow(w.g.admitted, KeyOf(w.conn, clientID), now)
 	w.introduce(&row.seen, now)
 	row.connected = max(row.connected, now)
 	if !w.closed && !w.conn.IsForwarded() { // the client's own connection counts at the broker that forwards
@@ -97,6 +93,15 @@ func (w *watch) lockRow(clientID string, now moment) *row {
 		row.connections++
 	}
 	return row
+}
+
+// KeyOf returns the application that uses a client id on a connection.
+func KeyOf(conn *wire.Conn, clientID string) klammapi.ClientKey {
+	key := klammapi.ClientKey{Principal: clip(conn.Principal(), principalMax), ID: patternOf(clientID)}
+	if key.Principal == klammapi.AnonymousPrincipal {
+		key.Address = connlimit.Network(conn.RemoteHost())
+	}
+	return key
 }
 
 // principalMax is above the length of the subjects of ordinary certificates.

@@ -24,8 +24,10 @@ instances. Brokers, the console and klamm's own commands are left out.`,
 				f.String("topic", "", "only clients that write or read this topic, or fail to")
 			}},
 		{Path: "client describe", Args: "NAME", Min: 1, Max: 1, Short: "Show an application, why it fails, and the next step",
-			Long:    "NAME is a user, a client id or a host. It shows each client that has this name.",
+			Long: "NAME is a user, a client id or a host. It shows each client that has this name.\n" +
+				"After klamm client metrics on, it also shows what the client reports about itself.",
 			Example: "klamm client describe billing", Complete: clientNames, Run: describeClients},
+		clientMetricsCommand,
 	}
 }
 
@@ -157,6 +159,12 @@ func describeClient(c klammapi.Client) []string {
 		add("topics", "it uses more than these")
 	}
 	add("seen", c.Seen())
+	if len(c.Reported) > 0 {
+		lines = append(lines, "  reported by the client ("+ops.ReportedScope+"):")
+	}
+	for _, l := range c.Reported.Lines() {
+		lines = append(lines, fmt.Sprintf("    %-35s %s", l.Label+":", l.Value))
+	}
 	if len(c.Problems) == 0 {
 		return append(lines, ops.DescribeNoProblem(c))
 	}

@@ -17,6 +17,7 @@ type clientsPage struct {
 	Detailed    []klammapi.Client // those with a problem, or with the name
 	Others      []klammapi.Client
 	Notes       []string
+	Scope       string // of what clients report
 }
 
 // clientsDetailed limits the clients whose problems a page shows. A port scanner can cause hundreds.
@@ -27,7 +28,8 @@ func clients(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := clientsPage{Name: r.url.Query().Get("name"), Topic: r.url.Query().Get("topic"), Notes: ops.ClientNotes(all)}
+	p := clientsPage{Name: r.url.Query().Get("name"), Topic: r.url.Query().Get("topic"), Notes: ops.ClientNotes(all),
+		Scope: ops.ReportedScope}
 	if p.Topic != "" {
 		all.Clients = ops.ClientsOfTopic(all.Clients, p.Topic)
 	}

@@ -29,7 +29,9 @@ var clientMetricsTool = tool{name: "kafka-client-metrics.sh", does: "list, descr
 			"client_software_version, client_source_address and client_source_port."},
 		{name: "metrics", many: true, arg: "m1,m2", help: "Prefixes of the names of metrics, or * for all."},
 		{name: "name", arg: "name", help: "The subscription."},
-	}, notes: func() string { return "klamm stores subscriptions, and does not ask clients for their metrics." }}
+	}, notes: func() string {
+		return "klamm keeps a fixed set of metrics, and drops all others. klamm client metrics on subscribes to that set."
+	}}
 
 func checkClientMetricsOptions(a *arguments) error {
 	const oneAction = "Command must include exactly one action: --alter, --delete, --describe or --list."

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/testkit/manual"
 )
 
@@ -37,6 +38,11 @@ func TestGeneratedMetrics(t *testing.T) {
 				all.addCalls(d, known)
 			}
 		}
+	}
+	for _, m := range klammapi.ClientMetrics { // their names come from a table
+		name, help := reportedFamily(m)
+		kind := map[bool]string{false: "gauge", true: "counter"}[m.Unit == klammapi.Events]
+		all[name] = documented{kind, help, []string{"client_id", "user"}}
 	}
 	var b strings.Builder
 	for i, title := range []string{"klamm's own", "With Kafka's names"} {
