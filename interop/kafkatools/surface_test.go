@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
@@ -34,9 +35,16 @@ func listedRequests(t *testing.T) (names []string) {
 
 func TestEveryRequestAndACLOperationOfKafkaIsServedOrListed(t *testing.T) {
 	c := startCluster(t, script{brokers: "1"})
-	brokers, err := c.admin.ApiVersions(t.Context())
-	c.must(err)
-	served, missing := brokers.Sorted()[0], map[string]bool{}
+	runKlamm(t, "kafka-client-metrics", []string{"--bootstrap-server", c.addr, "--alter", "--name", "all", "--metrics", "*"}, "")
+	var served kadm.BrokerApiVersions
+	testcluster.Await(t, "the requests of client metrics are offered", func() (bool, string) {
+		brokers, err := c.admin.ApiVersions(t.Context())
+		c.must(err)
+		served = brokers.Sorted()[0]
+		_, ok := served.KeyMaxVersion(kmsg.PushTelemetry.Int16())
+		return ok, fmt.Sprint(served.Err)
+	})
+	missing := map[string]bool{}
 	for _, release := range []testcluster.Program{"3.9.1", "4.4.0"} {
 		out, err := exec.Command("java", append(testcluster.JavaOptions(testcluster.Jars(t, release)), "Surface.java")...).Output()
 		c.must(err)

@@ -1,10 +1,11 @@
+import java.time.Duration;
 import java.util.Map;
 import java.util.Scanner;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-// The producer of clients_order_test.go.
+// The producer of clients_order_test.go and clients_metrics_test.go.
 public class Batches {
     public static void main(String[] args) throws InterruptedException {
         Map<String, Object> settings = Map.of("bootstrap.servers", args[0], "batch.size", 0, "linger.ms", 0,
@@ -16,6 +17,10 @@ public class Batches {
                 while (!value.endsWith(" " + producer.partitionsFor(args[1]).get(0).leader().id())) {
                     Thread.sleep(10);
                 }
+                continue;
+            }
+            if (value.equals("instance-id")) {
+                System.out.println("instance " + producer.clientInstanceId(Duration.ofSeconds(30)));
                 continue;
             }
             if (value.startsWith("connect ")) {
