@@ -35,6 +35,7 @@ var allowedImports = map[string][]string{
 	"base/background":            {},
 	"base/hostport":              {},
 	"base/httpclient":            {},
+	"testkit/grouprig":           {"broker/group", "protocol/cluster"},
 	"testkit/growth":             {},
 	"base/spelling":              {},
 	"base/javatime":              {},

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/broker/group/epochs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/fuzz"
+	"klamm/internal/testkit/grouprig"
 )
 
 // story is a rig whose appends have their result at once. Topic t has four partitions.
@@ -30,21 +31,21 @@ func newStory(t testing.TB, changes ...func(*Config)) *story {
 		change(&cfg)
 	}
 	s := &story{rig: newRig(t, cfg), told: map[string]HeartbeatResult{}}
-	s.onAppend = func(a group.Append) {
+	s.OnAppend = func(a group.Append) {
 		if s.failure == cluster.None {
 			s.log = append(s.log, a.Records...)
 		}
-		s.step(group.Appended{Append: a.ID, Err: s.failure})
+		s.Step(group.Appended{Append: a.ID, Err: s.failure})
 	}
-	s.view = s.view.with("t", 4)
-	s.load(nil)
+	s.View = s.View.With("t", 4)
+	s.Load(nil)
 	return s
 }
 
 func result[R any](s *story, r group.Request) (out R) {
 	s.t.Helper()
-	s.ask(r, func(v any) { out = v.(R) })
-	if len(s.open) > 0 {
+	s.Ask(r, func(v any) { out = v.(R) })
+	if len(s.Open) > 0 {
 		s.t.Fatalf("%+v waits", r)
 	}
 	return out
@@ -67,7 +68,7 @@ func (s *story) send(e Heartbeat) string {
 	s.told[e.MemberID] = r
 	out := fmt.Sprint(r.Epoch, ":")
 	for _, p := range r.Assignment {
-		t, _ := s.view.ByID(p.Topic)
+		t, _ := s.View.ByID(p.Topic)
 		out += fmt.Sprint(" ", cmp.Or(t.Name, "?"), p.Index)
 	}
 	return out
@@ -134,7 +135,7 @@ func TestAMemberThatWaitsIsToldToComeBackSoon(t *testing.T) {
 	if a, b := s.told["a"].IntervalMs, s.told["b"].IntervalMs; a != 5000 || b != epochs.WaitingIntervalMs {
 		t.Errorf("intervals of %d and %d ms", a, b)
 	}
-	s.advance(1000)
+	s.Advance(1000)
 	s.want(s.beating("a"), "2: t0 t1")
 	s.want(s.beating("a"), "3: t0 t1")
 	if s.want(s.beating("b"), "3: t2 t3"); s.told["b"].IntervalMs != 5000 {
@@ -160,7 +161,7 @@ func TestWrongHeartbeatsChangeNothing(t *testing.T) {
 	s.wantRefusal(with(func(e *Heartbeat) { e.Regex = new("[") }), cluster.InvalidRegularExpression)
 	s.wantRefusal(with(func(e *Heartbeat) { e.Topics = []string{strings.Repeat("x", 2<<20)} }), cluster.UnknownServerError)
 	s.wantRefusal(joining("c", "t"), cluster.GroupMaxSizeReached)
-	s.core.SetRoom(func(group.Growth) bool { return false })
+	s.Core.SetRoom(func(group.Growth) bool { return false })
 	s.wantRefusal(with(func(e *Heartbeat) { e.Topics = []string{"t", "more"} }), cluster.PolicyViolation)
 	s.want(with(func(e *Heartbeat) { e.Epoch, e.Topics = 2, nil }), "3: t0 t1") // it has missed an answer
 	s.want(joining("b", "t"), "3: t2 t3")                                       // it joins again
@@ -175,13 +176,13 @@ func TestMembersThatDoNotFollowAreRemoved(t *testing.T) {
 	for range rebalanceMs / intervalMs {
 		s.want(silent, "2: t0 t1")
 		s.want(s.beating("b"), "3:")
-		s.advance(intervalMs)
+		s.Advance(intervalMs)
 	}
 	s.want(silent, "UNKNOWN_MEMBER_ID")
 	s.want(s.beating("b"), "4: t0 t1 t2 t3")
-	s.advance(sessionMs - 1)
+	s.Advance(sessionMs - 1)
 	s.wantGroup("consumer Stable 1")
-	s.advance(1)
+	s.Advance(1)
 	s.wantGroup("consumer Empty 0")
 }
 
@@ -196,7 +197,7 @@ func TestAStaticMemberReturnsToItsPartitions(t *testing.T) {
 	pause := static(s.beating("a"))
 	pause.Epoch = PauseEpoch
 	s.send(pause)
-	s.load(s.log)
+	s.Load(s.log)
 	s.want(static(joining("next", "t")), "2: t0 t1 t2 t3")
 	late := static(s.beating("a"))
 	late.Epoch = 2
@@ -244,7 +245,9 @@ func TestOffsetsAreFencedByPartition(t *testing.T) {
 
 // Kafka counts the retention from the commit, so a short stop costs the offsets of a quiet topic.
 func TestOffsetsStayForTheRetentionAfterTheLastMember(t *testing.T) {
-	s := newStory(t, func(c *Config) { c.Settings = func(string) Settings { return Settings{2 * retentionMs, 1, 0} } })
+	s := newStory(t, func(c *Config) {
+		c.Settings = func(string) Settings { return Settings{2 * grouprig.RetentionMs, 1, 0} }
+	})
 	s.want(joining("a", "t"), "2: t0 t1 t2 t3")
 	result[group.CommitResult](s, commit("a", 2, 0))
 	remove := group.DeleteOffsets{Group: "g", Partitions: []cluster.TopicPartition{{Topic: "t"}}}
@@ -254,15 +257,15 @@ func TestOffsetsStayForTheRetentionAfterTheLastMember(t *testing.T) {
 	if got := result[group.ErrorResult](s, group.DeleteGroup{Group: "g"}); got.Err != cluster.NonEmptyGroup {
 		t.Errorf("deleting the group: %v", got)
 	}
-	s.advance(retentionMs + 1)
-	s.step(group.ExpireOffsets{})
+	s.Advance(grouprig.RetentionMs + 1)
+	s.Step(group.ExpireOffsets{})
 	s.send(Heartbeat{Group: "g", MemberID: "a", Epoch: LeaveEpoch})
-	s.load(s.log)
-	s.advance(retentionMs - 1)
-	s.step(group.ExpireOffsets{})
+	s.Load(s.log)
+	s.Advance(grouprig.RetentionMs - 1)
+	s.Step(group.ExpireOffsets{})
 	s.wantGroup("consumer Empty 0")
-	s.advance(1)
-	s.step(group.ExpireOffsets{})
+	s.Advance(1)
+	s.Step(group.ExpireOffsets{})
 	s.wantGroup("")
 	last := map[string][]byte{}
 	for _, r := range s.log {
@@ -285,21 +288,21 @@ func TestAPatternFollowsTopicsAtOnceWithTheRightsOfEachMember(t *testing.T) {
 		}
 		return e
 	}
-	s.view = s.view.with("p-secret", 2).with("not-p-x", 1).with("p-x.y", 1)
+	s.View = s.View.With("p-secret", 2).With("not-p-x", 1).With("p-x.y", 1)
 	s.want(as(joining("a")), "1: p-secret0 p-secret1")
 	s.want(as(joining("b")), "2:")
-	s.view = s.view.with("p-new", 1)
+	s.View = s.View.With("p-new", 1)
 	s.want(as(s.beating("b")), "3: p-new0")
 	s.want(as(s.beating("a")), "3: p-secret0 p-secret1")
 
-	s.view = s.view.with("p-new", 0)
+	s.View = s.View.With("p-new", 0)
 	if d := s.describe(); len(d.Members[1].Assigned)+len(d.Members[1].Target) > 0 {
 		t.Errorf("a deleted topic is described: %+v", d)
 	}
 	s.want(as(s.beating("b")), "3:")
 	s.want(as(s.beating("b")), "4:")
 
-	secretAllowed, s.now = true, s.now+group.Time(s.cfg.RegexRefreshMs)
+	secretAllowed, s.Now = true, s.Now+group.Time(s.cfg.RegexRefreshMs)
 	s.want(as(s.beating("a")), "3: p-secret0")
 	s.want(as(s.beating("a")), "5: p-secret0")
 	s.want(as(s.beating("b")), "5: p-secret1")
@@ -307,7 +310,7 @@ func TestAPatternFollowsTopicsAtOnceWithTheRightsOfEachMember(t *testing.T) {
 
 func TestThePartitionsOfAPatternFollowThoseOfNames(t *testing.T) {
 	s := newStory(t)
-	s.view = s.view.with("u", 1)
+	s.View = s.View.With("u", 1)
 	e := joining("a", "u")
 	e.Regex = new("t")
 	s.want(e, "2: u0")
@@ -332,11 +335,11 @@ func TestALoadBeginsNoRebalance(t *testing.T) {
 	s.pair()
 	byPattern := joining("c")
 	byPattern.Regex = new("u.*")
-	s.view = s.view.with("u", 1)
+	s.View = s.View.With("u", 1)
 	s.want(byPattern, "4: u0")
 	s.want(s.beating("a"), "4: t0 t1")
 	s.want(s.beating("b"), "4: t2 t3")
-	s.load(s.log)
+	s.Load(s.log)
 	records := len(s.log)
 	for _, id := range []string{"a", "b", "c"} {
 		s.send(s.beating(id))
@@ -356,7 +359,7 @@ func TestAStoredGroupGoesOnFromEpochOne(t *testing.T) {
 	for i := range m.assigned {
 		m.assigned[i].since = 1
 	}
-	s.load(append(s.log, g.epochRecord(), g.assignmentRecord(), g.progressRecord(m)))
+	s.Load(append(s.log, g.epochRecord(), g.assignmentRecord(), g.progressRecord(m)))
 	e := s.beating("a")
 	e.Epoch = 1
 	s.want(e, "1: t0 t1 t2 t3")
@@ -382,11 +385,11 @@ func TestMembersStayAliveWhileNothingCanBeStored(t *testing.T) {
 	for range 3 * sessionMs / intervalMs {
 		s.want(s.beating("a"), "COORDINATOR_NOT_AVAILABLE")
 		s.want(s.beating("b"), "COORDINATOR_NOT_AVAILABLE")
-		s.advance(intervalMs)
+		s.Advance(intervalMs)
 	}
 	s.failure = cluster.None
-	s.advance(intervalMs)
-	s.load(s.log)
+	s.Advance(intervalMs)
+	s.Load(s.log)
 	s.want(s.beating("a"), "5: t0 t1")
 	s.wantGroup("consumer Reconciling 2")
 }
@@ -399,8 +402,8 @@ func classicJoin(member string, topics ...string) group.Join {
 
 // classicGroup makes a stable classic group, whose member "old" has all of t.
 func (s *story) classicGroup(join group.Join, userData []byte) {
-	s.ask(join, func(any) {})
-	s.advance(1)
+	s.Ask(join, func(any) {})
+	s.Advance(1)
 	a := kmsg.ConsumerMemberAssignment{UserData: userData, Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0, 1, 2, 3}}}}
 	result[group.SyncResult](s, group.Sync{Group: "g", MemberID: "old", Generation: 1, Assignments: []group.Assignment{{MemberID: "old", Data: a.AppendTo(nil)}}})
 	s.wantGroup("classic Stable 1")
@@ -428,11 +431,11 @@ func TestAGroupChangesItsProtocolWhileItRuns(t *testing.T) {
 
 	s.send(Heartbeat{Group: "g", MemberID: "new", Epoch: LeaveEpoch})
 	s.wantGroup("classic PreparingRebalance 1")
-	s.load(s.log)
+	s.Load(s.log)
 	s.wantGroup("classic PreparingRebalance 1") // or nobody would read t2 and t3
 
-	s.load(mixed)
-	s.advance(3000) // a classic member keeps its own session timeout
+	s.Load(mixed)
+	s.Advance(3000) // a classic member keeps its own session timeout
 	s.wantGroup("consumer Assigning 1")
 }
 
@@ -463,7 +466,7 @@ func TestWithoutMigrationOnlyKnownClassicMembersJoin(t *testing.T) {
 	s.classicGroup(classicJoin("", "t"), nil)
 	s.want(joining("new", "t"), "2:")
 	s.cfg.Upgrade, s.cfg.Downgrade = false, false
-	s.load(s.log)
+	s.Load(s.log)
 	for _, id := range []string{"", "stranger", "new"} {
 		got := result[group.JoinResult](s, classicJoin(id, "t"))
 		if got.Err != cluster.InconsistentGroupProtocol || got.MemberID != "" {
@@ -509,13 +512,13 @@ func TestTheLaterOfTwoGroupsInALogWins(t *testing.T) {
 	old.classicGroup(classicJoin("", "t"), nil)
 	modern.pair()
 	s := newStory(t)
-	s.load(slices.Concat(old.log, modern.log))
+	s.Load(slices.Concat(old.log, modern.log))
 	s.wantGroup("consumer Stable 2")
-	s.load(slices.Concat(old.log, modern.log, modern.kind.find("g").Tombstones()))
+	s.Load(slices.Concat(old.log, modern.log, modern.kind.find("g").Tombstones()))
 	s.wantGroup("")
-	s.load(slices.Concat(modern.log, old.log))
+	s.Load(slices.Concat(modern.log, old.log))
 	s.wantGroup("classic Stable 1")
-	s.load(slices.Concat(modern.log, s.log)) // the load has written the tombstones of the other one
+	s.Load(slices.Concat(modern.log, s.log)) // the load has written the tombstones of the other one
 	s.wantGroup("")
 }
 
@@ -532,25 +535,25 @@ func FuzzLoadRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(key)+len(value))
 		s := newStory(t)
-		s.checked = false // the record may contradict the others
-		s.load(append(slices.Clone(base.log), group.Record{Key: key, Value: value}))
+		s.Checked = false // the record may contradict the others
+		s.Load(append(slices.Clone(base.log), group.Record{Key: key, Value: value}))
 		s.send(joining("third", "t"))
-		s.ask(classicJoin("old", "t"), func(any) {})
+		s.Ask(classicJoin("old", "t"), func(any) {})
 		s.describe()
-		s.advance(sessionMs)
-		s.load(s.log)
+		s.Advance(sessionMs)
+		s.Load(s.log)
 	})
 }
 
 // BenchmarkAJoinToALargeGroup measures all work until a group of 1,000 members and 10,000 partitions is stable with one
 // more member. The step of the join is the longest for which another group of the coordinator's partition waits.
 func BenchmarkAJoinToALargeGroup(b *testing.B) {
-	s := newStory(b, func(c *Config) { c.Settings = func(string) Settings { return Settings{retentionMs, 5000, 0} } })
-	s.checked, s.onAppend = false, func(a group.Append) { s.step(group.Appended{Append: a.ID}) }
+	s := newStory(b, func(c *Config) { c.Settings = func(string) Settings { return Settings{grouprig.RetentionMs, 5000, 0} } })
+	s.Checked, s.OnAppend = false, func(a group.Append) { s.Step(group.Appended{Append: a.ID}) }
 	var topics, members []string
 	for i := range 100 {
 		topics = append(topics, fmt.Sprint("topic-", i))
-		s.view = s.view.with(topics[i], 100)
+		s.View = s.View.With(topics[i], 100)
 	}
 	beat := func(e Heartbeat) (changed bool) {
 		r := result[HeartbeatResult](s, e)

@@ -64,7 +64,7 @@ func (w *world) checkOneCommitter() {
 
 // No member gets a topic that it may not describe.
 func (w *world) newTicket(c *client, p assign.Partition) int {
-	if t, _ := w.view.ByID(p.Topic); t.Name == hiddenTopic && !c.classic && c.restricted {
+	if t, _ := w.View.ByID(p.Topic); t.Name == hiddenTopic && !c.classic && c.restricted {
 		w.t.Fatalf("%s has got %s", c.id, hiddenTopic)
 	}
 	w.tickets++
@@ -96,7 +96,7 @@ func (w *world) checkStored(answer any) {
 // A load of any compacted log yields the group as it was, if all of it was stored. The result checks that.
 func (w *world) beforeLoad() func() {
 	before := w.kind.find(simGroup)
-	if before == nil || len(w.unacked)+len(w.refused) > 0 || w.kind.Stalled(simGroup) != cluster.None {
+	if before == nil || w.log.IsBusy() || w.kind.Stalled(simGroup) != cluster.None {
 		return w.checkOffsets
 	}
 	want := storedState(before)
@@ -133,7 +133,7 @@ func (w *world) nextOffset() int64 {
 func (w *world) commit(e group.Commit, p assign.Partition, ticket int) bool {
 	var atOnce []cluster.ErrorCode // the result, if it comes without an append
 	appended := false
-	w.ask(e, func(v any) {
+	w.Ask(e, func(v any) {
 		if errs := v.(group.CommitResult).Errs; !appended {
 			atOnce = errs
 		} else if errs[0] == cluster.None {
@@ -161,8 +161,8 @@ func (w *world) commit(e group.Commit, p assign.Partition, ticket int) bool {
 // No acknowledged offset is lost while its topic exists.
 func (w *world) checkOffsets() {
 	for p, floor := range w.floors {
-		if t, exists := w.view.ByID(p.Topic); exists {
-			w.ask(group.FetchOffsets{Group: simGroup, Partitions: []cluster.TopicPartition{{Topic: t.Name, Partition: p.Index}}}, func(v any) {
+		if t, exists := w.View.ByID(p.Topic); exists {
+			w.Ask(group.FetchOffsets{Group: simGroup, Partitions: []cluster.TopicPartition{{Topic: t.Name, Partition: p.Index}}}, func(v any) {
 				if got := v.(group.FetchOffsetsResult).Offsets[0].Offset; got < floor {
 					w.t.Fatalf("%v was committed at %d and is at %d", p, floor, got)
 				}
@@ -179,7 +179,8 @@ func (w *world) checkSettled() {
 	}
 	g, _ := home.Members().(*Group)
 	read := 0
-	for _, t := range w.view.topics {
+	for _, name := range w.View.Names() {
+		t, _ := w.View.ByName(name)
 		subscribers := slices.DeleteFunc(slices.Clone(w.clients), func(c *client) bool { return !c.reads(t.Name) })
 		for i := range t.Partitions {
 			p := assign.Partition{Topic: t.ID, Index: i}

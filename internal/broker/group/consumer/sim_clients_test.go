@@ -12,6 +12,7 @@ import (
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/assign"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/grouprig"
 )
 
 // client is a consumer that follows the rules of its protocol.
@@ -40,7 +41,7 @@ type client struct {
 	keepsPositions     bool
 	mustJoin, mustSync bool
 	assignments        []group.Assignment // of the leader
-	led                *view              // the topics for which it has assigned
+	led                *grouprig.View     // the topics for which it has assigned
 }
 
 func (w *world) newClient(place int) *client {
@@ -74,7 +75,7 @@ func (c *client) reads(topic string) bool {
 	return slices.Contains(c.names, topic) || c.regex != "" && strings.HasPrefix(topic, "p-") && !(c.restricted && topic == hiddenTopic)
 }
 
-func (c *client) isRunning() bool { return !c.stopped && c.w.now >= c.frozenUntil }
+func (c *client) isRunning() bool { return !c.stopped && c.w.Now >= c.frozenUntil }
 
 // sorted never returns nil.
 func (c *client) sorted() []assign.Partition {
@@ -211,7 +212,7 @@ func (c *client) join() {
 	}
 	s := kmsg.ConsumerMemberMetadata{Version: 1, Topics: c.names}
 	for _, p := range c.sorted() {
-		if t, exists := c.w.view.ByID(p.Topic); exists {
+		if t, exists := c.w.View.ByID(p.Topic); exists {
 			s.OwnedPartitions = append(s.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: t.Name, Partitions: []int32{p.Index}})
 		}
 	}
@@ -236,8 +237,8 @@ func (c *client) join() {
 
 // lead deals the partitions to the members. One that another member still owns goes to nobody in this round.
 func (c *client) lead(r *group.JoinResult) {
-	if c.led = c.w.view; r.SkipAssignment {
-		c.led = &view{} // it cannot know for which topics and subscriptions its predecessor has assigned
+	if c.led = c.w.View; r.SkipAssignment {
+		c.led = &grouprig.View{} // it cannot know for which topics and subscriptions its predecessor has assigned
 		return
 	}
 	subscribers, owners := map[string][]int{}, map[cluster.TopicPartition]int{}
@@ -252,12 +253,13 @@ func (c *client) lead(r *group.JoinResult) {
 	}
 	shares := make([]kmsg.ConsumerMemberAssignment, len(r.Members))
 	for _, name := range sortedKeys(subscribers) {
-		for p := range c.led.topics[name].Partitions {
+		t, _ := c.led.ByName(name)
+		for p := range t.Partitions {
 			to := subscribers[name][int(p)%len(subscribers[name])]
 			if owner, owned := owners[cluster.TopicPartition{Topic: name, Partition: p}]; !owned || owner == to {
 				shares[to].Topics = append(shares[to].Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: []int32{p}})
 			} else {
-				c.led = &view{topics: c.led.topics} // another round must follow
+				c.led = new(*c.led) // another round must follow
 			}
 		}
 	}
@@ -268,12 +270,12 @@ func (c *client) lead(r *group.JoinResult) {
 
 func (c *client) sync() {
 	c.mustSync = false
-	known := c.w.view
+	known := c.w.View
 	c.send(group.Sync{Group: simGroup, MemberID: c.id, InstanceID: c.instance, Generation: c.epoch, Assignments: c.assignments}, func(v any) {
 		r, answered := v.(group.SyncResult)
 		var a kmsg.ConsumerMemberAssignment
 		// Names cannot tell a topic from its predecessor, so the model stays out of that race.
-		if c.failed(answered, r.Err) || a.ReadFrom(r.Assignment) != nil || known != c.w.view {
+		if c.failed(answered, r.Err) || a.ReadFrom(r.Assignment) != nil || known != c.w.View {
 			c.mustJoin = true
 			return
 		}
@@ -287,7 +289,7 @@ func (c *client) sync() {
 }
 
 func (c *client) classicHeartbeat() {
-	c.mustJoin = c.led != nil && c.led != c.w.view
+	c.mustJoin = c.led != nil && c.led != c.w.View
 	c.send(group.Heartbeat{Group: simGroup, MemberID: c.id, InstanceID: c.instance, Generation: c.epoch}, func(v any) {
 		r, answered := v.(group.ErrorResult)
 		c.failed(answered, r.Err)
@@ -296,7 +298,7 @@ func (c *client) classicHeartbeat() {
 
 // commitFor returns the client's commit for a partition, and false if it has no epoch or the topic is gone.
 func (c *client) commitFor(p assign.Partition, offset int64) (group.Commit, bool) {
-	t, exists := c.w.view.ByID(p.Topic)
+	t, exists := c.w.View.ByID(p.Topic)
 	o := group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: t.Name, Partition: p.Index}, TopicID: t.ID, Offset: offset,
 		Metadata: strconv.Itoa(c.origins[p]), CommitTimestamp: -1, ExpireTimestamp: -1}
 	return group.Commit{Group: simGroup, MemberID: c.id, InstanceID: c.instance, Generation: c.epoch, Offsets: []group.CommitOffset{o}},

@@ -27,26 +27,26 @@ func (c *client) dropPositions() {
 // fetchPositions fetches the offsets of the partitions in which the client has no position.
 func (c *client) fetchPositions() {
 	for _, p := range c.sorted() {
-		t, exists := c.w.view.ByID(p.Topic)
+		t, exists := c.w.View.ByID(p.Topic)
 		if _, has := c.origins[p]; has || !exists {
 			continue
 		}
 		e := group.FetchOffsets{Group: simGroup, Client: c.identity(),
 			Partitions: []cluster.TopicPartition{{Topic: t.Name, Partition: p.Index}}}
-		c.w.ask(e, func(v any) { c.origins[p] = originOf(v.(group.FetchOffsetsResult).Offsets[0].Metadata) })
+		c.w.Ask(e, func(v any) { c.origins[p] = originOf(v.(group.FetchOffsetsResult).Offsets[0].Metadata) })
 	}
 }
 
 // resetLive sets the offset of a partition while the group has members.
 func (w *world) resetLive(name string) {
-	t, exists := w.view.ByName(name)
+	t, exists := w.View.ByName(name)
 	if !exists || w.kind.Find(simGroup) == nil || w.kind.Find(simGroup).Status().Members == 0 {
 		return
 	}
 	p, number := assign.Partition{Topic: t.ID, Index: w.rnd.Int32N(t.Partitions)}, w.nextOffset()
 	o := group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: name, Partition: p.Index}, TopicID: t.ID,
 		Offset: number, Metadata: strconv.FormatInt(number, 10), CommitTimestamp: -1, ExpireTimestamp: -1}
-	w.ask(group.Commit{Group: simGroup, Generation: -1, Live: true, Offsets: []group.CommitOffset{o}}, func(v any) {
+	w.Ask(group.Commit{Group: simGroup, Generation: -1, Live: true, Offsets: []group.CommitOffset{o}}, func(v any) {
 		if v.(group.CommitResult).Errs[0] == cluster.None {
 			w.origins[p] = max(w.origins[p], int(number))
 			w.seen.resets++
@@ -68,12 +68,12 @@ func (w *world) isMember(c *client) bool {
 
 // withhold prepares the restore of a topic, and completes or abandons it if no member has a partition any more.
 func (w *world) withhold(name string) {
-	t, exists := w.view.ByName(name)
+	t, exists := w.View.ByName(name)
 	if !exists {
 		return
 	}
 	var result group.WithholdResult
-	w.ask(group.Withhold{Topic: name}, func(v any) { result = v.(group.WithholdResult) })
+	w.Ask(group.Withhold{Topic: name}, func(v any) { result = v.(group.WithholdResult) })
 	if len(result.Holding) > 0 {
 		w.withheld = name
 		return
@@ -87,7 +87,7 @@ func (w *world) withhold(name string) {
 	}
 	w.seen.withholds++
 	if w.withheld = ""; w.rnd.IntN(3) > 0 {
-		w.ask(group.ResetPositions{Restored: t}, func(any) {})
+		w.Ask(group.ResetPositions{Restored: t}, func(any) {})
 	}
 }
 
@@ -111,7 +111,7 @@ func (w *world) checkResetsFollowed() {
 		}
 	}
 	w.beat(1)
-	w.ask(group.DescribeReset{Group: simGroup}, func(v any) {
+	w.Ask(group.DescribeReset{Group: simGroup}, func(v any) {
 		if s := v.(group.ResetStatus); len(s.Waiting) > 0 {
 			w.t.Fatalf("the reset has not ended: %+v", s)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/grouprig"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -54,15 +55,10 @@ const hiddenTopic = "p-hidden"
 
 var simTopics = []string{"a", "b", "p-open", hiddenTopic}
 
-// batch is an append that is in the log.
-type batch struct {
-	id  group.AppendID
-	end int // of its records
-}
-
 type world struct {
 	*rig
 	checks
+	log     *grouprig.Log
 	rnd     *rand.Rand
 	faults  bool
 	mixed   bool // some clients are classic
@@ -72,11 +68,6 @@ type world struct {
 	withheld string
 	network  []func() // delivers a request or an answer
 
-	log       []group.Record
-	watermark int              // records that every later coordinator has
-	unacked   []batch          // in order
-	refused   []group.AppendID // not in the log
-	ends      []int            // of the batches above the watermark
 }
 
 func newWorld(t *testing.T, seed uint64, seen *counts) *world {
@@ -85,14 +76,15 @@ func newWorld(t *testing.T, seed uint64, seen *counts) *world {
 	cfg.Downgrade = seed%8 != 7
 	cfg.Settings = func(string) Settings { return Settings{sessionMs, intervalMs, int64(seed % 3 * 400)} }
 	w.rig = newRig(t, cfg)
-	w.onAppend = w.append
+	w.log = grouprig.NewLog(w.Rig, w.rnd, w.chance)
+	w.log.OnReplicated = w.noteStored
 	for _, name := range simTopics[:3] {
-		w.view = w.view.with(name, 1+w.rnd.Int32N(5))
+		w.View = w.View.With(name, 1+w.rnd.Int32N(5))
 	}
 	for i := range 2 + int(seed%5) {
 		w.clients = append(w.clients, w.newClient(i))
 	}
-	w.load(nil)
+	w.Load(nil)
 	return w
 }
 
@@ -106,11 +98,11 @@ func (w *world) act() {
 	case n < 60:
 		w.deliver()
 	case n < 78:
-		w.acknowledge()
+		w.log.Acknowledge()
 	case n < 88:
 		w.clients[i].commit()
 	case n < 97:
-		w.advance(group.Time(w.rnd.IntN(400)))
+		w.Advance(group.Time(w.rnd.IntN(400)))
 		w.withhold(w.withheld)
 	default:
 		w.rarely(i)
@@ -125,17 +117,17 @@ func (w *world) rarely(i int) {
 		c.stop(w.rnd.IntN(3) > 0)
 		w.clients[i] = w.newClient(i)
 	case 5:
-		c.frozenUntil = w.now + group.Time(w.rnd.IntN(2*sessionMs))
+		c.frozenUntil = w.Now + group.Time(w.rnd.IntN(2*sessionMs))
 	case 6:
 		c.subscribe()
 	case 7, 8:
 		w.changeTopic(simTopics[w.rnd.IntN(len(simTopics))])
 	case 9:
-		w.step(group.ExpireOffsets{})
+		w.Step(group.ExpireOffsets{})
 	case 10:
-		w.advance(group.Time(w.rnd.IntN(sessionMs)))
+		w.Advance(group.Time(w.rnd.IntN(sessionMs)))
 	case 11:
-		w.ask(group.Leave{Group: simGroup, Members: []group.MemberIdentity{{MemberID: c.id}}}, func(any) {}) // by an operator
+		w.Ask(group.Leave{Group: simGroup, Members: []group.MemberIdentity{{MemberID: c.id}}}, func(any) {}) // by an operator
 	case 12:
 		w.resetLive(simTopics[w.rnd.IntN(len(simTopics))])
 	case 13:
@@ -144,17 +136,17 @@ func (w *world) rarely(i int) {
 }
 
 func (w *world) changeTopic(name string) {
-	t, exists := w.view.ByName(name)
+	t, exists := w.View.ByName(name)
 	if !exists || t.Partitions < 8 && w.rnd.IntN(2) == 0 {
-		w.view = w.view.with(name, t.Partitions+1+w.rnd.Int32N(3))
+		w.View = w.View.With(name, t.Partitions+1+w.rnd.Int32N(3))
 		return
 	}
-	w.view = w.view.with(name, 0)
+	w.View = w.View.With(name, 0)
 	e := group.PartitionsDeleted{TopicIDs: map[string]cluster.TopicID{name: t.ID}}
 	for p := range t.Partitions {
 		e.Partitions = append(e.Partitions, cluster.TopicPartition{Topic: name, Partition: p})
 	}
-	w.step(e)
+	w.Step(e)
 }
 
 // send passes a request of a client through the network. done gets the answer, or nil if the client gives up.
@@ -171,9 +163,9 @@ func (w *world) send(r group.Request, done func(any)) {
 	case w.chance(40):
 		w.network = append(w.network, func() { done(nil) })
 	case canRepeat && w.chance(40): // it arrives after the client has given up
-		w.network = append(w.network, func() { w.ask(r, w.checkStored) }, func() { done(nil) })
+		w.network = append(w.network, func() { w.Ask(r, w.checkStored) }, func() { done(nil) })
 	default:
-		w.network = append(w.network, func() { w.ask(r, answer) })
+		w.network = append(w.network, func() { w.Ask(r, answer) })
 	}
 }
 
@@ -186,71 +178,15 @@ func (w *world) deliver() {
 	}
 }
 
-func (w *world) append(a group.Append) {
-	if w.chance(30) {
-		w.refused = append(w.refused, a.ID)
-		return
-	}
-	w.log = append(w.log, a.Records...)
-	w.unacked, w.ends = append(w.unacked, batch{a.ID, len(w.log)}), append(w.ends, len(w.log))
-}
-
-// acknowledge reports the result of the oldest append.
-func (w *world) acknowledge() {
-	var e group.Appended
-	switch {
-	case len(w.refused) > 0:
-		e, w.refused = group.Appended{Append: w.refused[0], Err: cluster.NotEnoughReplicas}, w.refused[1:]
-	case len(w.unacked) == 0:
-		return
-	case w.chance(30):
-		e, w.unacked = group.Appended{Append: w.unacked[0].id, Err: cluster.RequestTimedOut}, w.unacked[1:]
-	default:
-		w.replicate(w.unacked[0].end)
-		e, w.unacked = group.Appended{Append: w.unacked[0].id}, w.unacked[1:]
-	}
-	w.step(e)
-}
-
-func (w *world) replicate(end int) {
-	w.noteStored(w.log[w.watermark:end])
-	w.watermark = end
-	w.ends = slices.DeleteFunc(w.ends, func(e int) bool { return e <= end })
-}
-
-// moveCoordinator starts another core, on a log that may have lost its end and is compacted in part.
 func (w *world) moveCoordinator() {
 	if w.rnd.IntN(2) == 0 {
-		for len(w.unacked)+len(w.refused) > 0 {
-			w.acknowledge()
+		for w.log.IsBusy() {
+			w.log.Acknowledge()
 		}
 	}
 	compare := w.beforeLoad()
-	if n := w.rnd.IntN(len(w.ends) + 1); n > 0 {
-		w.replicate(w.ends[n-1])
-	}
-	w.log = w.compact(w.log[:w.watermark])
-	w.watermark, w.unacked, w.refused, w.ends = len(w.log), nil, nil, nil
-	w.load(slices.Clone(w.log))
+	w.log.Move()
 	compare()
-}
-
-// compact removes any of the records that a later one replaces, and tombstones that have nothing left to remove.
-// Those of resets stay, because a reset is much shorter than delete.retention.ms.
-func (w *world) compact(log []group.Record) (kept []group.Record) {
-	last, keptOne := map[string]int{}, map[string]bool{}
-	for i, r := range log {
-		last[string(r.Key)] = i
-	}
-	thoroughness := w.rnd.IntN(11)
-	for i, r := range log {
-		key := string(r.Key)
-		if (last[key] > i || r.Value == nil && r.Resets == nil) && (r.Value != nil || !keptOne[key]) && w.rnd.IntN(10) < thoroughness {
-			continue
-		}
-		kept, keptOne[key] = append(kept, r), true
-	}
-	return kept
 }
 
 // calmDown ends the faults, and gives the group time for the sessions of dead members. After that, a change of a topic
@@ -267,7 +203,7 @@ func (w *world) calmDown() {
 	w.beat(12)
 	w.checkSettled()
 	w.checkOffsets()
-	w.load(nil)
+	w.Load(nil)
 }
 
 // beat lets each client send a request in each interval.
@@ -275,12 +211,12 @@ func (w *world) beat(intervals int) {
 	for range intervals {
 		for _, c := range w.clients {
 			c.poll()
-			for len(w.network)+len(w.unacked)+len(w.refused) > 0 {
+			for len(w.network) > 0 || w.log.IsBusy() {
 				w.deliver()
-				w.acknowledge()
+				w.log.Acknowledge()
 			}
 			w.checkOneCommitter()
 		}
-		w.advance(intervalMs)
+		w.Advance(intervalMs)
 	}
 }
