@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/group/consumer"
+	"klamm/internal/broker/group/streams"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 )
@@ -39,8 +40,8 @@ func (h *Handlers) gated(needs wire.Offers, handle handler) handler {
 	}
 }
 
-// refuseUnoffered returns UNSUPPORTED_VERSION to the requests of consumer groups, as KafkaApis does while they are
-// turned off. Others are refused as wire refuses unknown ones.
+// refuseUnoffered returns UNSUPPORTED_VERSION to the requests of consumer groups and streams groups, as KafkaApis
+// does while they are turned off. Others are refused as wire refuses unknown ones.
 func refuseUnoffered(r *wire.Request) {
 	off := cluster.APIError{Code: cluster.UnsupportedVersion}
 	switch req := r.Msg.(type) {
@@ -50,6 +51,14 @@ func refuseUnoffered(r *wire.Request) {
 		resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 		for _, id := range once(req.Groups) {
 			resp.Groups = append(resp.Groups, describedConsumerGroup(&consumer.Description{Group: id, Err: off}))
+		}
+		r.Respond(resp, 0)
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		r.Respond(streamsHeartbeatAnswer(req, &streams.HeartbeatResult{Err: off}), 0)
+	case *kmsg.StreamsGroupDescribeRequest:
+		resp := req.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
+		for _, id := range once(req.Groups) {
+			resp.Groups = append(resp.Groups, describedStreamsGroup(&streams.Description{Group: id, Err: off}))
 		}
 		r.Respond(resp, 0)
 	default:

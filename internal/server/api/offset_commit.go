@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/streams"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -70,7 +71,7 @@ func (h *Handlers) handleOffsetCommit(ctx context.Context, r *wire.Request) {
 				c.explainRefusal(c.Offsets[i])
 			}
 		}
-		r.Respond(resp, 0)
+		c.respond(resp)
 	})
 }
 
@@ -81,6 +82,7 @@ type offsetCommit struct {
 	r       *wire.Request
 	refused cluster.ErrorCode // for all partitions; None if the client may commit offsets of the group
 	codes   []*int16          // the places in the response for the codes of Offsets
+	missing []*int16          // those for partitions that do not exist
 }
 
 func (c *offsetCommit) checkGroup() {
@@ -110,6 +112,9 @@ func (c *offsetCommit) checkTopic(name string, id cluster.TopicID, byID bool) (s
 func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code *int16) {
 	if refused = c.h.checkExists(o.TopicPartition, refused); refused != cluster.None {
 		*code = int16(refused)
+		if refused == cluster.UnknownTopicOrPartition || refused == cluster.UnknownTopicID {
+			c.missing = append(c.missing, code)
+		}
 		return
 	}
 	if o.TopicID.IsZero() {
@@ -131,10 +136,30 @@ func (h *Handlers) checkExists(tp cluster.TopicPartition, refused cluster.ErrorC
 	return refused
 }
 
+// respond sends the response. A member of a streams group does not get the usual error for a deleted topic: Java would
+// repeat the commit for minutes, and the thread could not give up its tasks, for which an undo may wait. As in a reset,
+// its transaction must abort, and other offsets of the topic are discarded.
+func (c *offsetCommit) respond(resp wire.Response) {
+	if c.missing == nil || c.Generation <= 0 {
+		c.r.Respond(resp, 0)
+		return
+	}
+	askGroup(c.h.d.Groups, c.r.Conn.Client(), streams.Exists{Group: c.Group}, func(exists bool) {
+		code := cluster.None
+		if c.Txn != nil {
+			code = cluster.IllegalGeneration
+		}
+		for i := 0; exists && i < len(c.missing); i++ {
+			*c.missing[i] = int16(code)
+		}
+		c.r.Respond(resp, 0)
+	})
+}
+
 // proceeds reports whether there are offsets for the coordinator. If not, it has answered the request.
 func (c *offsetCommit) proceeds(resp wire.Response) bool {
 	if len(c.Offsets) == 0 {
-		c.r.Respond(resp, 0)
+		c.respond(resp)
 		return false
 	}
 	return true

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 )
 
 type subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
@@ -68,12 +69,63 @@ func TestAStreamsThreadLivesInEveryVersion(t *testing.T) {
 			}
 			b.wantCode("commit", commit(2), cluster.None)
 			b.wantCode("commit from before the task", commit(1), cluster.StaleMemberEpoch)
+			gone := commitRequest(id, "deleted", 5)
+			gone.MemberID, gone.Generation = "m", 2
+			b.wantCode("commit for a deleted topic", b.do(9, gone).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, cluster.None)
+			inTxn := kmsg.NewPtrTxnOffsetCommitRequest()
+			inTxn.TransactionalID, inTxn.Group, inTxn.MemberID, inTxn.Generation = "txn", id, "m", 2
+			inTxn.Topics = []kmsg.TxnOffsetCommitRequestTopic{{TopicID: [16]byte{9}, Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
+			aborted := b.do(6, inTxn).(*kmsg.TxnOffsetCommitResponse)
+			b.wantCode("the same in a transaction", aborted.Topics[0].Partitions[0].ErrorCode, cluster.IllegalGeneration)
 
 			beat.MemberEpoch = -1
 			if left := b.streamsBeat(v, beat); left.ErrorCode != 0 || left.MemberEpoch != -1 || b.describeStreams(v, id).State != "Empty" {
 				t.Errorf("v%d: left with %+v", v, left)
 			}
 		}
+	})
+}
+
+func TestInternalTopicsOfAStreamsGroupAreCreatedAsItsClientAsks(t *testing.T) {
+	inGroupBubble(t, func(b *testBroker) {
+		told := audited(b)
+		join := func(id string, changelog kmsg.TopicInfo) string {
+			changelog.Topic = id + "-changelog"
+			resp := b.streamsBeat(1, streamsJoin(id, "m", subtopology{SubtopologyID: "0", SourceTopics: []string{"t"},
+				StateChangelogTopics: []kmsg.TopicInfo{changelog}}))
+			return resp.Status[len(resp.Status)-1].StatusDetail
+		}
+		with := func(key, value string) kmsg.TopicInfo {
+			return kmsg.TopicInfo{Configs: []kmsg.TopicInfoConfig{{Key: key, Value: value}}}
+		}
+		same(t, "Internal topics are missing: app-changelog", join("app", with("cleanup.policy", "compact")))
+		same(t, []string{"create topic app-changelog for a streams group | klamm topic delete app-changelog"}, whats(told))
+		stored, _ := b.inStore("app-changelog")
+		same(t, 2, len(stored.Partitions))
+		same(t, map[string]string{"cleanup.policy": "compact"}, b.storedConfig("topics", "app-changelog"))
+
+		for id, c := range map[string]struct {
+			changelog kmsg.TopicInfo
+			want      string
+		}{
+			"replicas": {kmsg.TopicInfo{ReplicationFactor: 9}, "eplication factor"},
+			"setting":  {with("retention.ms", "x"), "retention.ms"},
+			"restore":  {with("trash.restore", "latest"), "Only CreateTopics"},
+		} {
+			got := join(id, c.changelog)
+			_, isStored := b.inStore(id + "-changelog")
+			if isStored || !strings.Contains(got, "; Creation failed: ") || !strings.Contains(got, c.want) {
+				t.Errorf("%s: %s", id, got)
+			}
+		}
+	})
+}
+
+func TestStreamsGroupsThatAreTurnedOffGetAnError(t *testing.T) {
+	inGroupBubble(t, func(b *testBroker) {
+		b.h.d.NewGroups = func() wire.Offers { return wire.ConsumerGroups }
+		b.wantCode("join", b.streamsBeat(1, streamsJoin("g", "m")).ErrorCode, cluster.UnsupportedVersion)
+		b.wantCode("describe", b.describeStreams(1, "g").ErrorCode, cluster.UnsupportedVersion)
 	})
 }
 

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -26,13 +27,32 @@ import (
 func (h *Handlers) runErrand(ctx context.Context, r *wire.Request, res *streams.HeartbeatResult) {
 	req := r.Msg.(*kmsg.StreamsGroupHeartbeatRequest)
 	mutations := h.mutationQuota(r, 0)
-	report := streams.Report{Group: req.Group, Failure: h.createForGroup(ctx, r, res.Errand.Create, mutations)}
+	report := streams.Report{Group: req.Group, Errand: res.Errand}
+	if res.Errand.LookFor != nil {
+		report.InTrash, report.IsUnsettled = h.lookInTrash(ctx, res.Errand.LookFor)
+	} else {
+		report.Failure = h.createForGroup(ctx, r, res.Errand.Create, mutations)
+	}
 	for i, s := range res.Statuses {
 		res.Statuses[i] = s.With(report.Failure)
 	}
 	askGroup(h.d.Groups, r.Conn.Client(), report, func(group.ErrorResult) { // without it, the group repeats the errand
 		r.Respond(streamsHeartbeatAnswer(req, res), mutations.Throttle(time.Now()))
 	})
+}
+
+// lookInTrash returns the topics that wait for an undo, unless that is not known yet.
+func (h *Handlers) lookInTrash(ctx context.Context, all []group.Topic) (names []string, isUnsettled bool) {
+	ids := make(map[string]cluster.TopicID, len(all))
+	for _, t := range all {
+		ids[t.Name] = t.ID
+	}
+	names, err := h.topics.AwaitingUndo(ctx, ids)
+	if err != nil && !errors.Is(err, topics.ErrUnsettled) {
+		h.d.Log.Warn("a streams group has no tasks, because the coordination store does not tell whether its topics are "+
+			"in the trash", "err", err)
+	}
+	return names, err != nil
 }
 
 // createForGroup creates internal topics. It returns why some were refused, or "".

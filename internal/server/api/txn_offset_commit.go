@@ -63,7 +63,7 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 			}
 			*out = int16(code)
 		}
-		r.Respond(resp, 0)
+		c.respond(resp)
 	}
 	h.verifyOffsets(r, req, txn, func(code cluster.ErrorCode) {
 		if code != cluster.None {

@@ -26,6 +26,25 @@ func (e Describe) Refusal(code cluster.ErrorCode) any {
 	return Description{Err: cluster.APIError{Code: code}, Group: e.Group}
 }
 
+// Exists asks whether an id belongs to a streams group. Result: bool.
+type Exists struct {
+	group.KindEvent
+	Token group.Token
+	Group string
+}
+
+// GroupID implements group.Request.
+func (e Exists) GroupID() string { return e.Group }
+
+// WithToken implements group.Request.
+func (e Exists) WithToken(t group.Token) group.Request { e.Token = t; return e }
+
+// ReplyToken implements group.KindRequest.
+func (e Exists) ReplyToken() group.Token { return e.Token }
+
+// Refusal implements group.KindRequest.
+func (e Exists) Refusal(cluster.ErrorCode) any { return false }
+
 // Description is the result of Describe. Its slices must not be changed.
 type Description struct {
 	Err                    cluster.APIError
@@ -35,6 +54,7 @@ type Description struct {
 	// Topology is sorted. While the group is ready, its internal topics have their numbers of partitions.
 	Topology Topology
 	Statuses []Status            // that all members get
+	InTrash  []string            // the deleted topics for whose undo the members wait
 	Members  []MemberDescription // sorted by id
 }
 
@@ -60,6 +80,9 @@ func (k *kind) describe(id string) Description {
 	if len(g.Members) > 0 {
 		d.Statuses = g.statuses()
 	}
+	if len(g.Members) > 0 && g.plan != nil {
+		d.InTrash = g.plan.inTrash
+	}
 	for _, m := range g.Sorted() {
 		d.Members = append(d.Members, MemberDescription{MemberID: m.id, InstanceID: m.instance, Rack: m.rack,
 			ClientID: m.clientID, ClientHost: m.clientHost, Epoch: m.epoch, TopologyEpoch: m.topologyEpoch,
@@ -70,7 +93,7 @@ func (k *kind) describe(id string) Description {
 }
 
 func (g *Group) describeTopology() Topology {
-	t, p := Topology{Epoch: g.topology.Epoch}, g.planFor(g.topology)
+	t, p := Topology{Epoch: g.topology.Epoch}, g.planFor(g.topology, true)
 	for _, s := range g.topology.sorted {
 		c := s.canonical()
 		for _, topics := range [][]InternalTopic{c.Changelogs, c.RepartitionSources} {

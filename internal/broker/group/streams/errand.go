@@ -11,7 +11,12 @@ import (
 // Errand is work that needs the coordination store, or the rights of a client. A group gives it to one heartbeat at a
 // time, whose handler does it and sends a Report.
 type Errand struct {
-	Create []InternalTopic // must not be changed
+	// It has one of these lists, which must not be changed.
+	Create []InternalTopic
+	// LookFor has topics that may be in the trash. Each has the id that its name has in the metadata, if any.
+	LookFor []group.Topic
+
+	hash int64 // of its plan
 }
 
 // Report has the outcome of an Errand. Result: group.ErrorResult.
@@ -19,7 +24,12 @@ type Report struct {
 	group.KindEvent
 	Token   group.Token
 	Group   string
+	Errand  *Errand
 	Failure string // why topics were not created; "" if all exist now
+	// InTrash has the deleted topics whose names are free, or belong to auto-created topics.
+	InTrash []string
+	// IsUnsettled is set if the store cannot tell yet, or is ahead of the metadata.
+	IsUnsettled bool
 }
 
 // GroupID implements group.Request.
@@ -36,8 +46,9 @@ func (e Report) Refusal(code cluster.ErrorCode) any { return group.ErrorResult{E
 
 // errands is the state of a group's errands.
 type errands struct {
-	errandAt group.Time // of the next one
-	refusal  string     // the Failure of the last one
+	errandAt   group.Time // of the next one
+	errandHash int64      // of the plan that they are for
+	refusal    string     // the Failure of the last one
 }
 
 const (
@@ -49,26 +60,32 @@ const (
 
 // nextErrand returns an errand if one is due. After a refusal, or without a report, that is two heartbeats later.
 func (g *Group) nextErrand() *Errand {
-	missing := g.plan.missing
-	if missing == nil {
-		g.errands = errands{}
-		return nil
+	p := g.plan
+	if p.hash != g.errandHash || p.missing == nil && p.doubted == nil {
+		g.errands = errands{errandHash: p.hash}
 	}
-	if g.Now() < g.errandAt {
+	if p.missing == nil && p.doubted == nil || g.Now() < g.errandAt {
 		return nil
 	}
 	g.errandAt = g.Now() + 2*group.Time(g.settings().HeartbeatIntervalMs)
-	return &Errand{Create: missing[:min(len(missing), createdMax)]}
+	return &Errand{Create: p.missing[:min(len(p.missing), createdMax)], LookFor: p.doubted, hash: p.hash}
 }
+
+// errandSoon leaves the metadata a moment before the next errand.
+func (g *Group) errandSoon() { g.errandAt = min(g.errandAt, g.Now()+epochs.WaitingIntervalMs) }
 
 func (k *kind) takeReport(e *Report) group.ErrorResult {
 	g := k.find(e.Group)
 	if g == nil || len(g.Members) == 0 {
 		return group.ErrorResult{Err: cluster.GroupIDNotFound}
 	}
+	if e.Errand.LookFor != nil {
+		g.takeLook(e)
+		return group.ErrorResult{}
+	}
 	g.refusal = strings.Clone(strings.ToValidUTF8(e.Failure[:min(len(e.Failure), refusalMax)], ""))
-	if e.Failure == "" { // the metadata needs a moment
-		g.errandAt = min(g.errandAt, g.Now()+epochs.WaitingIntervalMs)
+	if e.Failure == "" {
+		g.errandSoon()
 	}
 	return group.ErrorResult{}
 }

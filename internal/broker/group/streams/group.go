@@ -31,6 +31,7 @@ type Group struct {
 	endpointEpoch int32       // changes with the partitions of the endpoints
 	reported      group.State // in the last StateChange
 	errands
+	history
 
 	// Indexes of the members, with which a heartbeat need not look at the other ones. The counters include tasks that
 	// are being revoked.
@@ -156,6 +157,7 @@ func (g *Group) remove(m *member) {
 	delete(g.Members, m.id)
 	g.count(m, -1)
 	g.moveEndpoint(m)
+	g.noteLeaver(m.id)
 }
 
 // count adds a member to the indexes (by is 1), or takes it out (-1). Each change of a member is between the two.

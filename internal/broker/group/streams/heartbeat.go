@@ -151,7 +151,7 @@ func (g *Group) check(a *arrival) (err *cluster.APIError) {
 	if isNew && !g.HasRoom(group.NewMember) || grows && !g.HasRoom(group.LargerMember) {
 		return epochs.NoRoom()
 	}
-	a.plan = g.planFor(a.topology)
+	a.plan = g.planFor(a.topology, g.continues(a))
 	if a.plan.err != nil {
 		return a.plan.err
 	}
@@ -209,6 +209,9 @@ func (g *Group) takeTopology(a *arrival) {
 	if g.home == nil {
 		g.install()
 	}
+	if !g.continues(a) {
+		g.history = history{}
+	}
 	if a.topology != g.topology {
 		for _, m := range g.Sorted() { // they have paused, and their tasks mean something else now
 			g.remove(m)
@@ -221,6 +224,9 @@ func (g *Group) takeTopology(a *arrival) {
 		g.startsAt, g.assignedAt = g.Now()+group.Time(g.settings().InitialDelayMs), -1
 	}
 	g.plan, g.version = a.plan, g.Topics().Version()
+	if g.plan.isReady() {
+		g.lastReady, g.isForgotten = g.plan, false
+	}
 }
 
 // admit applies the profile of an arrival. It returns the member, and the reason for a new group epoch or "".

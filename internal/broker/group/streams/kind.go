@@ -54,6 +54,8 @@ func (k *kind) Handle(ev group.Event) bool {
 		k.Answer(e, k.heartbeat(&e))
 	case Describe:
 		k.Answer(e, k.describe(e.Group))
+	case Exists:
+		k.Reply(e.Token, k.find(e.Group) != nil)
 	case Report:
 		k.Reply(e.Token, k.takeReport(&e))
 	case group.Leave:

@@ -206,5 +206,5 @@ func (g *Group) Loaded() {
 			g.SetDue(m, m.rebalanceTimeoutMs)
 		}
 	}
-	g.reported = g.state()
+	g.reported, g.isForgotten = g.state(), len(g.Members) > 0
 }

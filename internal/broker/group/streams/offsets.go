@@ -1,6 +1,8 @@
 package streams
 
 import (
+	"slices"
+
 	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
 )
@@ -14,8 +16,15 @@ func (g *Group) Reads(topic string) bool {
 	return isRead
 }
 
-// CheckCommit implements group.Membership.
-func (g *Group) CheckCommit(e *group.Commit) cluster.ErrorCode { return g.MayCommit(e, g.heldSince) }
+// CheckCommit implements group.Membership. A member may read an auto-created topic before its next heartbeat. Such a
+// transaction must abort, because the records come again after the merge.
+func (g *Group) CheckCommit(e *group.Commit) cluster.ErrorCode {
+	code := g.MayCommit(e, g.heldSince)
+	if code == cluster.None && e.Txn != nil && e.Generation >= 0 && slices.ContainsFunc(e.Offsets, g.isOfOtherTopic) {
+		return cluster.IllegalGeneration
+	}
+	return code
+}
 
 // CheckFetch implements group.Membership.
 func (g *Group) CheckFetch(e *group.FetchOffsets) cluster.ErrorCode {

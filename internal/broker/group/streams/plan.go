@@ -29,6 +29,12 @@ type plan struct {
 	partitions map[string]int32 // that each topic has, or must have
 	tasks      []int32          // of each of topology.sorted
 	total      int
+	ids        []cluster.TopicID // of topology.topics; zero for a missing one
+
+	// Only a plan from guard has these.
+	doubted   []group.Topic
+	inTrash   []string
+	otherwise *plan // if none is in the trash
 }
 
 func (p *plan) isReady() bool { return p.err == nil && p.status == nil }
@@ -62,6 +68,10 @@ type planner struct {
 // newPlan returns the tasks of a topology, or the reason why it has none.
 func newPlan(t *topology, view group.Topics, recordBytesMax int) *plan {
 	p := &planner{t, &plan{hash: t.hashIn(view), partitions: map[string]int32{}}, view, recordBytesMax, map[string]int32{}}
+	for _, name := range t.topics {
+		topic, _ := view.ByName(name)
+		p.ids = append(p.ids, topic.ID)
+	}
 	for _, step := range []func(){p.findSources, p.sizeRepartitions, p.copartition, p.countTasks, p.findInternal} {
 		if p.isReady() {
 			step()

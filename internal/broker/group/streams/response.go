@@ -39,14 +39,14 @@ func (p *profile) hasTag(key string) bool {
 func (g *Group) waitsBriefly(m *member) bool {
 	if !g.plan.isReady() {
 		// Kafka Streams counts its patience with missing sources in heartbeat intervals.
-		return g.plan.missing != nil && g.refusal == ""
+		return g.plan.missing != nil && g.refusal == "" || g.plan.doubted != nil && g.plan.inTrash == nil
 	}
 	return m.state != unrevoked && (g.isBehind(m) || g.epoch > g.assignmentEpoch)
 }
 
 // statuses returns those that all members get.
 func (g *Group) statuses() (all []Status) {
-	if g.epoch > g.assignmentEpoch {
+	if g.epoch > g.assignmentEpoch && (g.plan == nil || g.plan.doubted == nil) {
 		all = append(all, Status{AssignmentDelayed, g.delay()})
 	}
 	if g.plan != nil && g.plan.status != nil {

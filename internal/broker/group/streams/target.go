@@ -10,13 +10,17 @@ import (
 	"klamm/internal/broker/group/assign"
 )
 
-// planFor returns the plan of a topology for the present topics. Only requests may call it; see group.Topics.
-func (g *Group) planFor(t *topology) *plan {
+// planFor returns the plan of a topology for the present topics. Only requests may call it; see group.Topics. continues
+// is set unless an application starts.
+func (g *Group) planFor(t *topology, continues bool) *plan {
 	view := g.Topics()
-	if t == g.topology && g.plan != nil && (view.Version() == g.version || t.hashIn(view) == g.plan.hash) {
+	switch {
+	case !continues:
+		return newPlan(t, view, g.RecordBytesMax())
+	case g.plan != nil && (view.Version() == g.version || t.hashIn(view) == g.plan.hash):
 		return g.plan
 	}
-	return newPlan(t, view, g.RecordBytesMax())
+	return g.guard(newPlan(t, view, g.RecordBytesMax()))
 }
 
 // nextEpoch begins a group epoch.
