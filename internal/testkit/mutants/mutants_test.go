@@ -29,6 +29,7 @@ var coreTests = map[string][]string{
 	"broker/group/classic":   {"broker/group/classic"},
 	"broker/group/consumer":  {"broker/group/consumer"},
 	"broker/group/share":     {"broker/group/share"},
+	"broker/group/streams":   {"broker/group/streams"},
 	"broker/lifecycle":       {"broker/lifecycle"},
 	"recovery/bucket":        {"recovery/bucket"},
 	"recovery/merge":         {"recovery/merge", "recovery"},
