@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -169,6 +170,12 @@ func (g *mixedGroup) checkDeletion(b *broker) {
 // checkGroupRecords checks that Kafka's classes read the broker's records and write the same bytes, and that a core
 // understands the records of Kafka's coordinator.
 func checkGroupRecords(t *testing.T, b *broker) {
+	checkKafkasRecords(t, compareGroupRecords(t, b, "consumer", 1, 2, 3, 5, 6, 7, 8, 16))
+}
+
+// compareGroupRecords passes the broker's records, which must have values of the given types, through Kafka's classes.
+// It returns the records that Kafka's coordinator makes for a group of a type.
+func compareGroupRecords(t *testing.T, b *broker, groupType string, want ...byte) []string {
 	cl := client(t, b, kgo.ConsumeTopics(cluster.GroupOffsetsTopic), kgo.KeepControlRecords())
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -192,31 +199,20 @@ func checkGroupRecords(t *testing.T, b *broker) {
 			}
 		})
 	}
-	if len(types) != 8 {
-		t.Errorf("the log has values of the types %v, want 1, 2, 3, 5, 6, 7, 8 and 16", types)
+	if got := slices.Sorted(maps.Keys(types)); !slices.Equal(got, want) {
+		t.Errorf("the log has values of the types %v, want %v", got, want)
 	}
-	args := append(testcluster.JavaOptions(testcluster.Installed(t, "KAFKA_JARS_4_4_0")), filepath.Join("testdata", "GroupRecords.java"))
+	args := append(testcluster.JavaOptions(testcluster.Installed(t, "KAFKA_JARS_4_4_0")), filepath.Join("testdata", "GroupRecords.java"), groupType)
 	theirs := strings.Split(strings.TrimSpace(commandInput(t, strings.Join(ours, "\n"), "java", args...).ok(t)), "\n")
 	for i, line := range ours {
 		if line != theirs[i] {
 			t.Fatalf("klamm writes %s, and Kafka %s", line, theirs[i])
 		}
 	}
-	checkKafkasRecords(t, theirs[len(ours):])
+	return theirs[len(ours):]
 }
 
-// topicNine is a cluster with the topic of GroupRecords.java.
-type topicNine struct{ group.Topics }
-
-var nine = group.Topic{Name: "t", ID: cluster.TopicID{15: 9}, Partitions: 3}
-
-func (topicNine) ByName(name string) (group.Topic, bool)      { return nine, name == nine.Name }
-func (topicNine) ByID(id cluster.TopicID) (group.Topic, bool) { return nine, id == nine.ID }
-
-func checkKafkasRecords(t *testing.T, lines []string) {
-	core := group.New(group.Config{}, consumer.New(consumer.Config{Assignors: []string{"uniform", "range"},
-		Settings: func(string) consumer.Settings { return consumer.Settings{SessionTimeoutMs: 45_000} }}), classic.New(classic.Config{}))
-	core.SetTopics(topicNine{})
+func loadLines(t *testing.T, core *group.Core, lines []string) {
 	for _, line := range lines {
 		var r group.LoadRecord
 		if _, err := fmt.Sscanf(line, "%x %x", &r.Key, &r.Value); err != nil {
@@ -224,6 +220,22 @@ func checkKafkasRecords(t *testing.T, lines []string) {
 		}
 		core.Step(0, r)
 	}
+}
+
+// topicNine is a cluster with the topic of GroupRecords.java.
+type topicNine struct{ group.Topics }
+
+var nine = group.Topic{Name: "t", ID: cluster.TopicID{15: 9}, Partitions: 3}
+
+func (topicNine) Version() uint64                             { return 1 }
+func (topicNine) ByName(name string) (group.Topic, bool)      { return nine, name == nine.Name }
+func (topicNine) ByID(id cluster.TopicID) (group.Topic, bool) { return nine, id == nine.ID }
+
+func checkKafkasRecords(t *testing.T, lines []string) {
+	core := group.New(group.Config{}, consumer.New(consumer.Config{Assignors: []string{"uniform", "range"},
+		Settings: func(string) consumer.Settings { return consumer.Settings{SessionTimeoutMs: 45_000} }}), classic.New(classic.Config{}))
+	core.SetTopics(topicNine{})
+	loadLines(t, core, lines)
 	got := fmt.Sprint(core.Step(0, group.Loaded{}), "\n")
 	d := core.Step(0, consumer.Describe{Group: "g"})[0].(group.Reply).Value.(consumer.Description)
 	got += fmt.Sprintln(d.State, d.Epoch, d.AssignmentEpoch, d.Assignor)
