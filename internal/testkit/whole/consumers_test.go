@@ -24,11 +24,12 @@ const (
 	latestGroup    // see latestPromise
 	keepingGroup   // see member
 	processorGroup // see process
+	streamsGroup   // see thread
 	groupTypes
 )
 
 func (t *topic) group(g groupType) string {
-	return t.name + "-" + [...]string{"classic", "consumer", "share", "latest", "keeping", "processor"}[g]
+	return t.name + "-" + [...]string{"classic", "consumer", "share", "latest", "keeping", "processor", "streams"}[g]
 }
 
 func (t *topic) groups() []groupType {
@@ -52,6 +53,8 @@ func (t *topic) startGroup(g groupType) {
 	switch g {
 	case keepingGroup:
 		program = t.consumeAsOtherClients
+	case streamsGroup:
+		program = func(ctx context.Context) error { return t.runThread(ctx, 20*time.Second+rand.N(2*time.Minute)) }
 	case processorGroup:
 		if t.outputs == nil {
 			t.outputs = t.w.newTopic("outputs-of-" + t.name)

@@ -55,7 +55,7 @@ func (m *member) read(ctx context.Context, p int32) error {
 		return err
 	}
 	for _, r := range got.Records {
-		m.t.deliver(keepingGroup, r)
+		m.t.deliver(m.kind, r)
 	}
 	if len(got.Records) > 0 {
 		m.log("has read %v", describeRead(got.Records))

@@ -50,6 +50,7 @@ const (
 type member struct {
 	habits
 	t      *topic
+	kind   groupType
 	client *kgo.Client
 
 	id         string
@@ -76,7 +77,7 @@ func (t *topic) startMember(h habits) {
 }
 
 func (t *topic) runMember(ctx context.Context, h habits) error {
-	m := &member{habits: h, t: t, generation: noGeneration, mustJoin: true, positions: map[int32]int64{}}
+	m := &member{habits: h, t: t, kind: keepingGroup, generation: noGeneration, mustJoin: true, positions: map[int32]int64{}}
 	m.client = t.w.client(t.w.dialerOf(memberHost), kgo.ClientID("member"), withoutTopicIDs(), kgo.RequestRetries(0))
 	defer m.client.Close()
 	defer m.leave()
@@ -98,7 +99,7 @@ func (t *topic) runMember(ctx context.Context, h habits) error {
 	return nil
 }
 
-func (m *member) group() string { return m.t.group(keepingGroup) }
+func (m *member) group() string { return m.t.group(m.kind) }
 
 func (m *member) log(format string, args ...any) {
 	m.t.w.detail("%s %q/%d "+format, append([]any{m.group(), m.id, m.generation}, args...)...)

@@ -18,7 +18,8 @@ const baseSettings = `
 	log.cleaner.backoff.ms=5000 log.cleaner.dedupe.buffer.size=1048576
 	group.initial.rebalance.delay.ms=0 group.share.delivery.count.limit=10 group.share.record.lock.duration.ms=15000
 	group.consumer.min.session.timeout.ms=12000 group.consumer.session.timeout.ms=12000
-	group.share.min.session.timeout.ms=12000 group.share.session.timeout.ms=12000`
+	group.share.min.session.timeout.ms=12000 group.share.session.timeout.ms=12000
+	group.streams.min.session.timeout.ms=12000 group.streams.session.timeout.ms=12000`
 
 const singleSettings = `
 	default.replication.factor=1 min.insync.replicas=1 offsets.topic.replication.factor=1
@@ -109,6 +110,7 @@ var choices = []choice{
 	{name: "processor", setting: ofGroup(processorGroup)},
 	{name: "latest", setting: ofGroup(latestGroup)},
 	{name: "kept-positions", setting: ofGroup(keepingGroup)},
+	{name: "streams", setting: ofGroup(streamsGroup)},
 	{name: "lasting-producer", setting: func(p *plan) { p.hasLastingProducer = true }},
 	{name: "acks-1", setting: func(p *plan) { p.hasLeaderAcks = true }},
 	{name: "bursts", setting: func(p *plan) { p.hasBursts = true }},
