@@ -68,18 +68,14 @@ func NewRegistry(o RegistryOptions) (*Registry, error) {
 func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
 	client, err := r.admit(req)
 	if err != nil {
-		resp := registry.ResponseOf(err)
-		if resp.Status == http.StatusUnauthorized {
-			rw.Header().Set("WWW-Authenticate", `Basic realm="klamm", charset="UTF-8"`)
-		}
-		writeRegistryResponse(rw, resp)
+		refuse(rw, req, err)
 		return
 	}
 	memory := r.o.Memory.Client(client.Name())
 	defer memory.GiveAllAndClose()
-	body, err := readRegistryBody(rw, req, memory)
+	body, err := readRegistryBody(req, memory)
 	if err != nil {
-		writeRegistryResponse(rw, registry.ResponseOf(err))
+		refuse(rw, req, err)
 		return
 	}
 	method := req.Method
@@ -135,27 +131,37 @@ const (
 var errNoMemory = errors.New("the memory for requests is used up")
 
 // readRegistryBody reads a body of any media type, because people who use curl often leave that out.
-func readRegistryBody(rw http.ResponseWriter, req *http.Request, memory *budget.Account) ([]byte, error) {
-	tooLarge := registry.Errorf(http.StatusRequestEntityTooLarge, "The body has more than %d bytes.", registry.BodyMax)
+func readRegistryBody(req *http.Request, memory *budget.Account) (body []byte, _ error) {
 	if req.ContentLength > registry.BodyMax {
-		return nil, tooLarge
+		return nil, registry.ErrBodyTooLarge
 	}
-	var body []byte
-	for in, piece := http.MaxBytesReader(rw, req.Body, registry.BodyMax), int64(smallBody); ; piece *= 2 {
-		more, err := io.ReadAll(io.LimitReader(in, piece))
-		if _, is := errors.AsType[*http.MaxBytesError](err); is {
-			return nil, tooLarge
-		}
+	for piece := int64(smallBody); len(body) <= registry.BodyMax; piece *= 2 {
+		more, err := io.ReadAll(io.LimitReader(req.Body, piece))
 		if err != nil {
 			return nil, registry.Errorf(http.StatusBadRequest, "Cannot read the body: %v.", err)
 		}
 		if body = append(body, more...); int64(len(more)) < piece {
-			return body, nil
+			return body, nil // Do checks its size
 		}
 		if !memory.Take(bodyCost * 2 * piece) {
 			return nil, errNoMemory
 		}
 	}
+	return nil, registry.ErrBodyTooLarge
+}
+
+// discardMax limits what is read of a refused body.
+const discardMax = 16 * registry.BodyMax
+
+// refuse answers with an error. It reads the body first, because a client that is still sending would only see that its
+// connection is reset.
+func refuse(rw http.ResponseWriter, req *http.Request, err error) {
+	_, _ = io.CopyN(io.Discard, req.Body, discardMax)
+	resp := registry.ResponseOf(err)
+	if resp.Status == http.StatusUnauthorized {
+		rw.Header().Set("WWW-Authenticate", `Basic realm="klamm", charset="UTF-8"`)
+	}
+	writeRegistryResponse(rw, resp)
 }
 
 func writeRegistryResponse(rw http.ResponseWriter, resp klammapi.RegistryResponse) {

@@ -13,12 +13,11 @@ import (
 	"unicode/utf8"
 
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/schema"
 )
 
 const (
-	// BodyMax limits the body of a request. Escapes can make a schema much longer there.
-	BodyMax = 4 * schema.MaxBytes
+	// BodyMax limits the body of a request. Escapes can make a schema of schema.MaxBytes much longer there.
+	BodyMax = 4 << 20
 	// subjectMax limits the bytes of a subject's name.
 	subjectMax = 1000
 )

@@ -48,6 +48,9 @@ func Errorf(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
 
+// ErrBodyTooLarge refuses a body above BodyMax.
+var ErrBodyTooLarge error = &Error{http.StatusRequestEntityTooLarge, "The body has more than 4 MiB."}
+
 func unsupported(feature string) error {
 	return Errorf(NotPermitted, "klamm's schema registry does not support %s.", feature)
 }

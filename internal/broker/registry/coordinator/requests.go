@@ -53,8 +53,7 @@ const undoMethod = "klamm undo"
 func (c *Coordinator) Do(ctx context.Context, from Client, r klammapi.RegistryRequest) klammapi.RegistryResponse {
 	switch {
 	case len(r.Body) > registry.BodyMax:
-		return registry.ResponseOf(registry.Errorf(http.StatusRequestEntityTooLarge, "The body has more than %d bytes.",
-			registry.BodyMax))
+		return registry.ResponseOf(registry.ErrBodyTooLarge)
 	case r.Method == undoMethod:
 		r.Method = ""
 	}
