@@ -45,11 +45,18 @@ func describe(r kraft.Resource) string {
 
 func (d *decision) adaptToKafka() {
 	im := d.Image
-	// klamm writes the records of these levels without finalizing them. Kafka 4.0 does not know share.version.
+	// klamm writes the records of these levels without finalizing them. Kafka 4.0 knows neither share.version
+	// nor streams.version.
 	im.Features = map[string]int16{kraft.MetadataVersion: metadataVersion39, transactionVersion: 2, groupVersion: 1}
 	if im.Topics[cluster.ShareStateTopic] != nil {
 		im.Features[shareVersion] = 1
 		d.Notes = append(d.Notes, "share groups were used, so the cluster needs Kafka 4.2 or later")
+	}
+	for _, r := range d.reports {
+		for _, group := range r.StreamsGroups {
+			im.Features[streamsVersion] = 1
+			d.notes.add("there are streams groups, so the cluster needs Kafka 4.2 or later", "%s", group)
+		}
 	}
 	for owner, values := range im.Configs {
 		for _, key := range slices.Sorted(maps.Keys(values)) {
@@ -152,11 +159,6 @@ func (d *decision) adaptToKlamm() {
 				kraft.Unset(im.Quotas, e, key)
 				d.notes.add("quotas that klamm cannot keep are left out", "%s of %q", key, e.User.Name+e.Client.Name+e.IP.Name)
 			}
-		}
-	}
-	for _, r := range d.reports {
-		for _, group := range r.StreamsGroups {
-			d.notes.add("klamm has no streams groups. Their offsets and topics stay; start these applications with group.protocol=classic", "%s", group)
 		}
 	}
 }

@@ -140,6 +140,8 @@ func TestDecisions(t *testing.T) {
 			c.setting(kraft.BrokerResource, "", "log.trash.retention.ms", "1")
 			c.nodes[coord.TopicSettingsPath("t")] = coord.EncodeTopicSettings(coord.TopicSettings{TopicID: topicID, Config: map[string]string{"deletion.protection": "true"}})
 		}, "settings map[{2 t}:map[message.timestamp.after.max.ms:6 message.timestamp.before.max.ms:5 segment.bytes:1048576]]|deletion.protection of topic t|log.trash.retention.ms of all brokers"},
+		{"streams groups", ToKRaft, func(c *stopped) { c.reports[1].StreamsGroups = []string{"app"} },
+			"streams.version:1|Kafka 4.2 or later: app"},
 		{"Kafka 4.0 can start", ToKRaft, func(*stopped) {}, "features map[group.version:1 metadata.version:21 transaction.version:2]"},
 		{"share groups", ToKRaft, func(c *stopped) { c.Topics[cluster.ShareStateTopic] = &kraft.Topic{ID: cluster.TopicID{2}} }, "share.version:1|Kafka 4.2"},
 
@@ -176,8 +178,8 @@ func TestDecisions(t *testing.T) {
 			c.setting(kraft.GroupResource, "g", "share.isolation.level", "read_committed")
 			c.setting(kraft.MetricsResource, "m", "interval.ms", "1000")
 			c.setting(kraft.MetricsResource, "m", "match", "client_id=(?!a).*")
-			c.reports[0].StreamsGroups = []string{"app"}
-		}, "settings map[{32 g}:map[share.isolation.level:read_committed]]|a/b|left out: m (Illegal client matching pattern|replicas of group g|group.protocol=classic: app"},
+			c.setting(kraft.GroupResource, "g", "of.a.later.release", "1")
+		}, "settings map[{32 g}:map[share.isolation.level:read_committed streams.num.standby.replicas:1]]|a/b|left out: m (Illegal client matching pattern|release of group g"},
 	} {
 		for _, direction := range []Direction{ToKRaft, FromKRaft} {
 			if c.direction != both && c.direction != direction {

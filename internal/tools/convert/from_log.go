@@ -10,7 +10,7 @@ import (
 // knownFeatures has the highest level of each feature in Kafka 4.4. Later ones may store what klamm would misread.
 var knownFeatures = map[string]int16{
 	kraft.MetadataVersion: kraft.MetadataVersionOf44,
-	"kraft.version":       1, transactionVersion: 2, groupVersion: 1, shareVersion: 2, "streams.version": 1,
+	"kraft.version":       1, transactionVersion: 2, groupVersion: 1, shareVersion: 2, streamsVersion: 1,
 	"eligible.leader.replicas.version": 1,
 }
 
@@ -18,6 +18,7 @@ const (
 	transactionVersion = "transaction.version"
 	groupVersion       = "group.version"
 	shareVersion       = "share.version"
+	streamsVersion     = "streams.version"
 )
 
 // StateOfLog returns the state of a controller's metadata log. voters are those of its configuration.

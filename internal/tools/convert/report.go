@@ -63,7 +63,7 @@ type Report struct {
 	// Clean is set if all log dirs have the mark of a clean stop.
 	Clean    bool
 	Replicas []Replica
-	// StreamsGroups are those in the broker's partitions of the offsets topic.
+	// StreamsGroups are those in the broker's partitions of the offsets topic, on the way to Kafka.
 	StreamsGroups []string
 	// State is nil if the node has no copy and reaches no store.
 	State *State

@@ -266,14 +266,17 @@ func TestTheSurveyTellsLostReplicasFromEmptyOnes(t *testing.T) {
 }
 
 func TestTheSurveyFindsStreamsGroups(t *testing.T) {
-	d, b := newDisks(t, convert.FromKRaft), record.NewBuilder(record.BuilderOptions{})
+	d, b := newDisks(t, convert.ToKRaft), record.NewBuilder(record.BuilderOptions{})
 	b.Append(0, []byte("\x00\x11\x00\x03app"), []byte{0})
 	b.Append(0, []byte("\x00\x11\x00\x04gone"), []byte{0})
 	b.Append(0, []byte("\x00\x02\x00\x07classic"), []byte{0})
 	b.Append(0, []byte("\x00\x11\x00\x04gone"), nil)
+	b.Append(0, []byte("\x00\x02\x00\x03app"), nil)
+	b.Append(0, []byte("\x00\x11\x00\x06former"), []byte{0})
+	b.Append(0, []byte("\x00\x02\x00\x06former"), []byte{0})
 	batch, _ := b.Build()
 	put(t, d[0], "__consumer_offsets-3/00000000000000000000.log", string(batch))
-	if r, err := d.node(t, convert.FromKRaft, nil).Survey(); err != nil || fmt.Sprint(r.StreamsGroups) != "[app]" {
+	if r, err := d.node(t, convert.ToKRaft, nil).Survey(); err != nil || fmt.Sprint(r.StreamsGroups) != "[app]" {
 		t.Error(r.StreamsGroups, err)
 	}
 }

@@ -2,7 +2,6 @@ package inplace
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -11,12 +10,10 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/kraft"
-	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/tools/convert"
 )
@@ -156,7 +153,7 @@ func (n *Node) surveyLogs(d *dir, r *convert.Report, inUse map[cluster.TopicPart
 			delete(listed, p.TopicPartition)
 		}
 		r.Replicas = append(r.Replicas, p.Replica)
-		if p.Place == convert.InUse && p.Topic == cluster.GroupOffsetsTopic && n.Direction == convert.FromKRaft {
+		if p.Place == convert.InUse && p.Topic == cluster.GroupOffsetsTopic && n.Direction == convert.ToKRaft {
 			r.StreamsGroups = append(r.StreamsGroups, streamsGroups(d, p.name)...)
 		}
 	}
@@ -253,34 +250,4 @@ func replay(d *dir) (*kraft.Replay, error) {
 		err = readFile(d, names[i], func(r io.Reader) error { return log.Segment(r, i == len(names)-1) })
 	}
 	return log, err
-}
-
-// streamsGroupKey is the type of the record that each streams group has in the offsets topic. The group's id follows.
-const streamsGroupKey = 17
-
-// streamsGroups returns the streams groups in a partition of the offsets topic. They are only named, so a log that
-// cannot be read is named in their place.
-func streamsGroups(d *dir, log string) []string {
-	groups := map[string]bool{}
-	note := func(r *record.Record) error {
-		if len(r.Key) >= 4 && binary.BigEndian.Uint16(r.Key) == streamsGroupKey {
-			if id := strings.ToValidUTF8(string(r.Key[4:]), "?"); r.Value == nil {
-				delete(groups, id)
-			} else {
-				groups[id] = true
-			}
-		}
-		return nil
-	}
-	names, _, err := segments(d, log)
-	for i := 0; i < len(names) && err == nil; i++ {
-		err = readFile(d, names[i], func(r io.Reader) error {
-			_, err := kraft.Batches(r, func(b record.Batch) error { return b.ForEach(0, note) })
-			return err
-		})
-	}
-	if err != nil {
-		groups[fmt.Sprintf("any in the unreadable %s", log)] = true
-	}
-	return slices.Collect(maps.Keys(groups))
 }
