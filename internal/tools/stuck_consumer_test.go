@@ -3,6 +3,7 @@ package tools_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,14 +30,18 @@ type stuckRig struct {
 	processed []string // the values of partition 0
 }
 
-func newStuckRig(t *testing.T) *stuckRig {
+func newStuckRig(t *testing.T) *stuckRig { return newStuckRigWith(t, nil) }
+
+func newStuckRigWith(t *testing.T, more map[string]string) *stuckRig {
 	r := &stuckRig{T: t}
-	cfg := testbroker.Config(t, t.TempDir(), map[string]string{
+	settings := map[string]string{
 		"num.partitions": "2", "transaction.state.log.num.partitions": "1",
 		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 		"group.consumer.heartbeat.interval.ms": "100", "group.consumer.min.heartbeat.interval.ms": "100",
 		"web.access": "full",
-	})
+	}
+	maps.Copy(settings, more)
+	cfg := testbroker.Config(t, t.TempDir(), settings)
 	r.Broker = testbroker.StartWith(t, node.Options{Config: cfg,
 		SampleGroups: func(sample func(context.Context)) { r.sample = sample }})
 	r.producer = r.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))

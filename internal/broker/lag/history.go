@@ -29,7 +29,8 @@ type History struct {
 	reader Reader
 	mu     struct {
 		sync.Mutex
-		groups map[string]*progress
+		groups  map[string]*progress
+		unready []unready // in the last sample
 	}
 }
 
@@ -52,6 +53,17 @@ func (h *History) Sample(ctx context.Context) {
 		h.reader.inspect(ctx, groups, resting)
 	}
 	h.add(groups, complete)
+	h.sampleUnready(ctx)
+}
+
+// sampleUnready notes the groups that are not ready. They may have no offsets yet, and so no progress.
+func (h *History) sampleUnready(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	all := h.reader.unready(ctx, h.reader.list(ctx).Groups)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.mu.unready = all
 }
 
 // resting returns the offsets with a lag that running groups have not changed since the last sample, by the index of
@@ -119,16 +131,24 @@ func (h *History) Trends(q klammapi.TrendQuery, seesGroup, seesTopic func(string
 	return out
 }
 
-// AddCommits adds the groups that run without members to a result of Trends. It asks the coordinator, because a
-// consumer may have started since the last sample.
-func (h *History) AddCommits(ctx context.Context, trends map[string]klammapi.GroupTrend, seesGroup func(string) bool) {
+// AddPresent adds the groups that run without members, and those that are not ready, to a result of Trends. It asks the
+// coordinator, because a consumer may have started since the last sample.
+func (h *History) AddPresent(ctx context.Context, trends map[string]klammapi.GroupTrend, seesGroup, seesTopic func(string) bool) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	for _, g := range h.reader.list(ctx).Groups {
+	listed := h.reader.list(ctx).Groups
+	for _, g := range listed {
 		if age := committedOf(g); age > 0 && seesGroup(g.Group) {
 			t := trends[g.Group]
 			t.Committed = age
 			trends[g.Group] = t
+		}
+	}
+	for _, u := range h.reader.unready(ctx, listed) {
+		if u.seenBy(seesGroup, seesTopic) {
+			t := trends[u.name]
+			t.NotReady = u.reason
+			trends[u.name] = t
 		}
 	}
 }
@@ -165,8 +185,8 @@ func (h *History) moved(name string, offsets []Offset) map[cluster.TopicPartitio
 	return moved
 }
 
-// Behind returns the groups that had unread records in the last sample, the furthest behind first. It needs the same
-// permissions as Trends.
+// Behind returns the groups that had unread records or were not ready in the last sample, the furthest behind first. It
+// needs the same permissions as Trends.
 func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []klammapi.Group) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -180,6 +200,16 @@ func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []klammapi
 			g.Falling, g.Stuck = p.falling, slices.Clone(p.rests.stuck)
 		}
 		out = append(out, g)
+	}
+	for _, u := range h.mu.unready {
+		if !u.seenBy(seesGroup, seesTopic) {
+			continue
+		}
+		i := slices.IndexFunc(out, func(g klammapi.Group) bool { return g.Name == u.name })
+		if i < 0 {
+			i, out = len(out), append(out, klammapi.Group{Name: u.name, Members: u.members})
+		}
+		out[i].NotReady = u.reason
 	}
 	slices.SortFunc(out, func(a, b klammapi.Group) int {
 		return cmp.Or(cmp.Compare(b.Behind, a.Behind), cmp.Compare(a.Name, b.Name))

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/consumer"
+	"klamm/internal/broker/group/streams"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 )
@@ -27,6 +28,8 @@ func (r Reader) inspect(ctx context.Context, groups []Group, resting map[int][]k
 		case g.Members == 0:
 		case g.Type == group.Consumer:
 			descriptions[i] = r.ask(consumer.Describe{Group: g.Name})
+		case g.Type == group.Streams:
+			descriptions[i] = r.ask(streams.Describe{Group: g.Name})
 		default:
 			descriptions[i] = r.ask(group.Describe{Group: g.Name})
 		}
@@ -38,13 +41,13 @@ func (r Reader) inspect(ctx context.Context, groups []Group, resting map[int][]k
 			groups[i].ahead[p] = ahead[p]
 		}
 		if description, isAsked := descriptions[i]; isAsked {
-			groups[i].owners = ownersIn(await(ctx, description))
+			groups[i].owners = ownersIn(await(ctx, description), groups[i].Offsets)
 		}
 	}
 }
 
 // ownersIn returns the member of each partition in the description of a group, or nil if it does not show them.
-func ownersIn(description any) map[cluster.TopicPartition]string {
+func ownersIn(description any, offsets []Offset) map[cluster.TopicPartition]string {
 	owners := map[cluster.TopicPartition]string{}
 	add := func(member, topic string, partitions []int32) {
 		for _, p := range partitions {
@@ -52,6 +55,8 @@ func ownersIn(description any) map[cluster.TopicPartition]string {
 		}
 	}
 	switch d := description.(type) {
+	case streams.Description:
+		return taskOwners(&d, offsets)
 	case consumer.Description:
 		for _, m := range d.Members {
 			for _, t := range m.Assigned {

@@ -149,6 +149,8 @@ func catalogue() []kind {
 			"topics whose retention in the store is an earlier one than before, as in a restored backup. Brokers neither delete nor compact their records until you set it again"},
 		{"group-without-members", from{brokers: {Warning}},
 			"more than 10,000 records wait for a group without members, and no consumer with `assign()` has committed for 15 minutes"},
+		{"group-not-ready", from{brokers: {Warning}},
+			"the members of a [streams group](../guide/groups.md#streams-groups) have no tasks: a topic is missing, is in the trash, cannot be created, or has the wrong number of partitions"},
 		{"group-stuck", from{brokers: {Warning}},
 			"a running group [stands at a record](../guide/groups.md#why-is-my-consumer-stuck), such as a poison record"},
 		{"group-waits-for-transaction", from{brokers: {Warning}},

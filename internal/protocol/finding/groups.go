@@ -19,6 +19,10 @@ func (s State) groupFindings() (out []Finding) {
 				Means: fmt.Sprintf("%s records wait in %s.", g.Behind, g.SomeTopics()), Ends: "It ends when the group's consumers run again, or the group is deleted.",
 				Next: shell.Command("klamm group describe", g.Name)})
 		}
+		if g.NotReady.Stays() { // this is why it is stuck or falls behind
+			out = append(out, notReadyFinding(g))
+			continue
+		}
 		stuck := stuckFindings(g)
 		out = append(out, stuck...)
 		if f := g.Falling; f != nil {

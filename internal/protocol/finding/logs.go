@@ -27,7 +27,7 @@ func heldFindings(h klammapi.HeldTopics) (out []Finding) {
 	return out
 }
 
-func notedFindings(n klammapi.NotedLogs) (out []Finding) {
+func notedFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding) {
 	subject := fmt.Sprintf("broker %d", n.Broker)
 	if len(n.Lost.First) > 0 {
 		out = append(out, Finding{Code: "records-lost", Severity: Error, Subject: subject, Evidence: n.Lost.First,
@@ -55,7 +55,7 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 				"retention.bytes. Correct the producer first, because the next step refuses such records.",
 			Next: shell.Command("klamm topic alter", topic, "message.timestamp.after.max.ms=3600000")})
 	}
-	out = slices.Concat(out, lossFindings(n), holdFindings(n))
+	out = slices.Concat(out, lossFindings(n, groups), holdFindings(n))
 	for _, e := range n.Unread {
 		out = append(out, Finding{Code: "unread-records-hidden", Severity: Warning, Subject: "undo entry " + e.ID,
 			What:  fmt.Sprintf("A change by %s has hidden records that %s had not read: %s.", e.By, klammapi.Plural(len(e.Unread), "group"), e.What),

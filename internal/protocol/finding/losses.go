@@ -21,7 +21,7 @@ func tornTransactions(causes []string) string {
 	return "Any transaction from the time of the lost records can be incomplete, even a committed one."
 }
 
-func lossFindings(n klammapi.NotedLogs) (out []Finding) {
+func lossFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding) {
 	if s := n.LostEnds; s.Count > 0 {
 		f := Finding{Code: "records-lost", Severity: Warning, Subject: "cluster", Evidence: s.First,
 			What: fmt.Sprintf("The last records of %s may be lost", klammapi.Plural(s.Count, "partition")),
@@ -39,7 +39,7 @@ func lossFindings(n klammapi.NotedLogs) (out []Finding) {
 			f.Means = "New records have their offsets. Beside Kafka's brokers, you must reset the groups that were further, " +
 				"and end hanging transactions: klamm txn hanging --older 1m"
 		}
-		f.Means = tornTransactions(s.Causes) + " " + f.Means
+		f.Means = tornTransactions(s.Causes) + " " + f.Means + stateAhead(s.First, groups)
 		out = append(out, f)
 	}
 	if s := n.Unreplicated; s.Count > 0 {
@@ -55,9 +55,10 @@ func lossFindings(n klammapi.NotedLogs) (out []Finding) {
 	}
 	if s := n.RestoredEnds; s.Count > 0 {
 		out = append(out, Finding{Code: "records-after-point", Severity: Info, Subject: "cluster", Evidence: s.First,
-			What:  fmt.Sprintf("The backup has restored %s up to a restore point.", klammapi.Plural(s.Count, "partition")),
-			Means: "Any later records are lost, and new ones have their offsets. An application that stores its own offsets must go back.",
-			Ends:  lossEnds, Next: "klamm partition losses"})
+			What: fmt.Sprintf("The backup has restored %s up to a restore point.", klammapi.Plural(s.Count, "partition")),
+			Means: "Any later records are lost, and new ones have their offsets. An application that stores its own offsets must go back." +
+				stateAhead(s.First, groups),
+			Ends: lossEnds, Next: "klamm partition losses"})
 	}
 	if late := n.LateTransactions; late.Count > 0 {
 		out = append(out, Finding{Code: "transaction-open-too-long", Severity: Error, Subject: fmt.Sprint("broker ", n.Broker),

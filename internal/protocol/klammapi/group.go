@@ -15,7 +15,7 @@ type Group struct {
 	Behind  Count    `json:"behind" col:"LAG,piped=BEHIND"`                    // records; -1 if not known
 	Age     Age      `json:"ageMs,omitempty" col:"TIME-LAG,drop=2,piped=TIME"` // of the oldest unread record
 	Broker  int32    `json:"coordinator" col:"COORDINATOR,wide"`
-	Type    string   `json:"type" col:"TYPE,wide"` // classic, consumer or share
+	Type    string   `json:"type" col:"TYPE,wide"` // classic, consumer, share or streams
 	// Next and End are the committed and the end offsets, summed over the partitions with a commit.
 	Next Count `json:"next"`
 	End  Count `json:"end"`
@@ -23,6 +23,8 @@ type Group struct {
 	Falling *Falling `json:"falling,omitempty"`
 	// Stuck has the partitions that are stuck, the longest first.
 	Stuck []Verdict `json:"stuck,omitempty"`
+	// NotReady is the reason why a streams group has no tasks, if its coordinator has told it.
+	NotReady *NotReady `json:"notReady,omitempty"`
 	// Committed is the age of the last commit of a group without members, up to RunningFor. Otherwise it is 0.
 	Committed Age `json:"committedMs,omitempty"`
 	OutOfRange
@@ -82,8 +84,9 @@ type GroupTrend struct {
 	Read    []float64 `json:"read,omitempty"`   // records a second, like Arrive
 	Arrive  []float64 `json:"arrive,omitempty"`
 	Falling *Falling  `json:"falling,omitempty"` // nil if it keeps up
-	// Committed and Stuck are as in Group.
+	// Committed, NotReady and Stuck are as in Group.
 	Committed Age       `json:"committedMs,omitempty"`
+	NotReady  *NotReady `json:"notReady,omitempty"`
 	Stuck     []Verdict `json:"stuck,omitempty"`
 	Rests     []Rest    `json:"rests,omitempty"`
 }

@@ -146,7 +146,7 @@ func (s *Server) groupTrends(r *request) (any, error) {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want an object with the field groups"}
 	}
 	trends := s.Trends.Trends(q, r.SeesGroup, r.Sees)
-	s.Trends.AddCommits(r, trends, r.SeesGroup)
+	s.Trends.AddPresent(r, trends, r.SeesGroup, r.Sees)
 	s.Trends.DropMoved(r, trends)
 	return trends, nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,6 +47,9 @@ func showGroup(in *input) (*result, error) {
 	}
 	r := &result{data: g, head: []string{head}, rows: g.Offsets}
 	r.head = append(r.head, in.groupReasons(g)...)
+	if g.HasTasks() {
+		r.head = append(r.head, taskLines(g.Consumers)...)
+	}
 	if g.SettingsError != "" {
 		r.head = append(r.head, "  settings  unknown: "+g.SettingsError)
 	}
@@ -62,6 +66,22 @@ func showGroup(in *input) (*result, error) {
 		r.rows = rows
 	}
 	return r, nil
+}
+
+// taskLines returns a line for each member of a streams group.
+func taskLines(members []ops.Member) (lines []string) {
+	for _, m := range members {
+		var roles []string
+		if m.Active != "" {
+			roles = append(roles, "active "+m.Active)
+		}
+		if m.Standby != "" {
+			roles = append(roles, "standby "+m.Standby)
+		}
+		tasks := cmp.Or(strings.Join(roles, "; "), "no tasks")
+		lines = append(lines, fmt.Sprintf("  member    %s (%s): %s", m.Name, m.Host, tasks))
+	}
+	return lines
 }
 
 // groupReasons returns the lines that say why a group is behind. A pipe gets at most one, as programs expect, and the

@@ -131,9 +131,11 @@ func (r *request) addTrends(rows []groupRow) {
 
 // groupsSentence counts the groups, and those with a problem.
 func groupsSentence(all []ops.Group) string {
-	stuck, falling, idle := 0, 0, 0
+	unready, stuck, falling, idle := 0, 0, 0, 0
 	for _, g := range all {
 		switch {
+		case g.NotReady.Stays():
+			unready++
 		case len(g.Stuck) > 0:
 			stuck++
 		case g.Falling != nil:
@@ -143,6 +145,9 @@ func groupsSentence(all []ops.Group) string {
 		}
 	}
 	text := ops.Plural(len(all), "group") + "."
+	if unready > 0 {
+		text += " " + counted(unready, "is", "are") + " not ready."
+	}
 	if stuck > 0 {
 		text += " " + counted(stuck, "is", "are") + " stuck."
 	}

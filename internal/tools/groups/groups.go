@@ -24,6 +24,7 @@ const (
 	Classic  Type = "classic"
 	Consumer Type = "consumer" // KIP-848
 	Share    Type = "share"    // KIP-932
+	Streams  Type = "streams"  // KIP-1071
 )
 
 // TypeOf returns the type in an answer to ListGroups. Brokers before Kafka 3.8 do not send it.
@@ -44,6 +45,8 @@ type Group struct {
 	Members            []Member
 	Coordinator        kadm.BrokerDetail // only set by Describe
 	Err                error
+	// Topology is only set in groups of the type Streams.
+	Topology []Subtopology
 }
 
 // Member is a member of a group.
@@ -52,14 +55,17 @@ type Member struct {
 	InstanceID *string
 	ClientID   string
 	Host       string
-	Topics     []string // that it has subscribed to by name
-	Assigned   []Partitions
+	Topics     []string     // that it has subscribed to by name
+	Assigned   []Partitions // in a streams group those of its active tasks, which only Describe sets
 	// HasUserData is set if the assignor of a classic group has sent the member more than its partitions.
 	HasUserData bool
 	// The following fields are only set in groups of the type Consumer.
 	Epoch     int32
 	Target    []Partitions
 	IsClassic bool // it still uses the classic protocol
+	// The following fields are only set in groups of the type Streams.
+	Process         string
+	Active, Standby []Tasks
 }
 
 // Partitions are some partitions of a topic.
@@ -80,6 +86,8 @@ func Request(t Type, names []string) kmsg.Request {
 		return &kmsg.ConsumerGroupDescribeRequest{Groups: names}
 	case Share:
 		return &kmsg.ShareGroupDescribeRequest{GroupIDs: names}
+	case Streams:
+		return &kmsg.StreamsGroupDescribeRequest{Groups: names}
 	}
 	return &kmsg.DescribeGroupsRequest{Groups: names}
 }
@@ -98,6 +106,10 @@ func In(answer kmsg.Response) (out []Group) {
 	case *kmsg.ShareGroupDescribeResponse:
 		for _, g := range resp.Groups {
 			out = append(out, ofShare(g))
+		}
+	case *kmsg.StreamsGroupDescribeResponse:
+		for _, g := range resp.Groups {
+			out = append(out, ofStreams(g))
 		}
 	}
 	return out
@@ -164,14 +176,18 @@ func Describe(ctx context.Context, client *kgo.Client, names ...string) (map[str
 	}
 	for _, broker := range slices.Sorted(maps.Keys(absent)) {
 		names := absent[broker]
-		for _, t := range []Type{Consumer, Share} {
+		for _, t := range []Type{Consumer, Share, Streams} {
 			if len(names) > 0 {
 				names = describeAs(ctx, client.Broker(int(broker)), t, names, out)
 			}
 		}
 	}
-	for _, g := range out {
+	for name, g := range out {
 		slices.SortFunc(g.Members, byInstance)
+		if g.Type == Streams && g.Err == nil {
+			g.Err = g.assignInputs(ctx, client)
+			out[name] = g
+		}
 	}
 	return out, err
 }

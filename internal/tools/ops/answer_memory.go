@@ -47,7 +47,8 @@ type answerMemory struct {
 }
 
 // aboutGroups are the requests for the list of groups.
-var aboutGroups = []kmsg.Key{kmsg.ListGroups, kmsg.DescribeGroups, kmsg.OffsetFetch, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets}
+var aboutGroups = []kmsg.Key{kmsg.ListGroups, kmsg.DescribeGroups, kmsg.OffsetFetch, kmsg.ConsumerGroupDescribe,
+	kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.StreamsGroupDescribe}
 
 // OnBrokerRead implements kgo.HookBrokerRead. kgo calls it before it decodes an answer.
 func (m *answerMemory) OnBrokerRead(_ kgo.BrokerMetadata, key int16, size int, _, _ time.Duration, _ error) {

@@ -258,7 +258,7 @@ func (l *groupList) readBatch(ctx context.Context, at shelf, names []string) err
 
 // readingsOf returns the topics in which a group has commits, and those that its members want or are assigned.
 func readingsOf(d groups.Group, offsets groupCommits) []reading {
-	topics := slices.Collect(maps.Keys(offsets.byTopic))
+	topics := slices.AppendSeq(d.Inputs(), maps.Keys(offsets.byTopic))
 	for _, m := range d.Members {
 		topics = append(topics, m.Topics...)
 		for _, t := range m.Assigned {

@@ -83,8 +83,11 @@ func (c *Client) typeToJoin(ctx context.Context, r GroupRead) (groups.Type, erro
 	kind = cmp.Or(groups.Type(r.Type), kind)
 	heartbeat, known := heartbeats[kind]
 	switch {
+	case exists && present.Type == groups.Streams:
+		return "", &Error{Kind: Usage, Text: r.Group + " is a streams group, which only its application can join",
+			Next: "Choose another group."}
 	case !known:
-		return "", &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a type of group", kind),
+		return "", &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a type of group that a consumer can join", kind),
 			Next: "Write classic, consumer or share."}
 	case exists && (kind == groups.Share) != (present.Type == groups.Share):
 		return "", &Error{Kind: Usage, Text: fmt.Sprintf("%s is a %s group", r.Group, present.Type),

@@ -48,7 +48,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 // GroupReport is the output of `group show`.
 type GroupReport struct {
 	Name        string        `json:"name" col:"GROUP,name"`
-	Type        string        `json:"type"` // classic, consumer or share
+	Type        string        `json:"type"` // classic, consumer, share or streams
 	State       string        `json:"state"`
 	Protocol    string        `json:"protocol"`
 	Coordinator int32         `json:"coordinator"`
@@ -59,6 +59,10 @@ type GroupReport struct {
 	Consumers   []Member      `json:"-"`
 	Trend       GroupTrend    `json:"-"`
 	klammapi.OutOfRange
+
+	// Only streams groups have the following fields.
+	Threads  []Thread           `json:"threads,omitempty"`
+	NotReady *klammapi.NotReady `json:"notReady,omitempty"` // nil if it is ready, or its coordinator gives no reason
 
 	// Only DescribeGroup sets the following fields.
 	Reset         *ResetProgress       `json:"reset,omitempty"`         // while members have yet to follow one
@@ -77,6 +81,8 @@ type Member struct {
 	Host   string
 	Reads  string // the assigned partitions, such as "orders 0 to 5"
 	Behind Count  // records in these partitions
+	// Active and Standby are the tasks in a streams group, such as "0_0 to 0_5".
+	Active, Standby string
 }
 
 // Kind returns the type of a group in words. It returns "" for a classic group, which needs no mention.
@@ -112,6 +118,7 @@ func membersOf(l groupLag) []Member {
 	for _, m := range l.Members {
 		var x Member
 		x.Name, x.Host = nameOf(m)
+		x.Active, x.Standby = tasksText(m.Active), tasksText(m.Standby)
 		var topics []string
 		for _, t := range m.Assigned {
 			topics = append(topics, t.Topic+" "+spans(t.Partitions))
@@ -132,7 +139,9 @@ func membersOf(l groupLag) []Member {
 }
 
 // spans returns numbers in short form: "0 to 5, 8".
-func spans(numbers []int32) string {
+func spans(numbers []int32) string { return prefixedSpans("", numbers) }
+
+func prefixedSpans(prefix string, numbers []int32) string {
 	numbers = slices.Sorted(slices.Values(numbers))
 	var out []string
 	for i := 0; i < len(numbers); {
@@ -140,9 +149,9 @@ func spans(numbers []int32) string {
 		for end+1 < len(numbers) && numbers[end+1] == numbers[end]+1 {
 			end++
 		}
-		text := fmt.Sprint(numbers[i])
+		text := fmt.Sprint(prefix, numbers[i])
 		if end > i {
-			text = fmt.Sprintf("%d to %d", numbers[i], numbers[end])
+			text = fmt.Sprintf("%s to %s%d", text, prefix, numbers[end])
 		}
 		out = append(out, text)
 		i = end + 1
@@ -189,6 +198,12 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 	}
 	r.Missed = c.CountRecords(ctx, removed).Records
 	r.Trend = c.Trends(ctx, []Group{{Name: name, Broker: r.Coordinator}}, true)[name]
+	if l.Type == groups.Streams {
+		r.Threads = threadsOf(l.Members)
+	}
+	if r.State == notReady {
+		r.NotReady = r.Trend.NotReady
+	}
 	return r, nil
 }
 
@@ -239,6 +254,10 @@ func (g *GroupReport) Furthest() (most GroupOffset) {
 // sign of one.
 func (g *GroupReport) Why() string {
 	switch {
+	case g.NotReady != nil:
+		return strings.TrimSpace(g.NotReady.Why() + " " + g.NotReady.Advice())
+	case g.State == notReady:
+		return "Its topics are not ready, so its members have no tasks. The application's log has the reason."
 	case g.Reset != nil:
 		return "A reset of its offsets waits for " + g.Reset.WaitsFor() + "."
 	case g.Beyond > 0:

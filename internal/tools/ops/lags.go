@@ -43,7 +43,7 @@ func (c *Client) lagOf(ctx context.Context, name string) (l groupLag, err error)
 	if l.Group, err = c.describeGroup(ctx, name); err != nil || l.Err != nil {
 		return l, err
 	}
-	named := namedByMembers(l.Members)
+	named := namedByMembers(l.Members) + len(l.Inputs())
 	if err := c.answers.pages.add(ctx, partitionLagCost*named); err != nil {
 		return l, err
 	}
@@ -58,7 +58,7 @@ func (c *Client) lagOf(ctx context.Context, name string) (l groupLag, err error)
 	if l.fetchErr != nil {
 		return l, nil
 	}
-	offsets = withUncommitted(offsets, l.Members)
+	offsets = withUncommitted(offsets, l.Group)
 	read := offsets.Partitions()
 	read.MergeTopics(slices.Collect(maps.Keys(offsets)))
 	b, err := c.boundsOfTopics(ctx, read.Topics())
@@ -76,16 +76,20 @@ func (c *Client) lagOf(ctx context.Context, name string) (l groupLag, err error)
 }
 
 // withUncommitted adds the topics that members want, and their partitions without an offset.
-func withUncommitted(offsets kadm.OffsetResponses, members []groups.Member) kadm.OffsetResponses {
+func withUncommitted(offsets kadm.OffsetResponses, g groups.Group) kadm.OffsetResponses {
 	if offsets == nil {
 		offsets = kadm.OffsetResponses{}
 	}
-	for _, m := range members {
-		for _, topic := range m.Topics {
+	want := func(topics []string) {
+		for _, topic := range topics {
 			if offsets[topic] == nil {
 				offsets[topic] = map[int32]kadm.OffsetResponse{}
 			}
 		}
+	}
+	want(g.Inputs())
+	for _, m := range g.Members {
+		want(m.Topics)
 		for _, t := range m.Assigned {
 			for _, p := range t.Partitions {
 				if _, ok := offsets.Lookup(t.Topic, p); !ok {

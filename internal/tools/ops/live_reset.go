@@ -31,7 +31,7 @@ var plainAssignors = []string{"sticky", "cooperative-sticky"}
 func whyNotLive(g groups.Group) string {
 	hasUserData := func(m groups.Member) bool { return m.HasUserData }
 	switch {
-	case len(g.Members) == 0:
+	case len(g.Members) == 0, g.Type == groups.Streams:
 		return ""
 	case g.Type == groups.Share:
 		return "it is a share group"

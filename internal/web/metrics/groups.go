@@ -17,6 +17,7 @@ var statesByType = map[group.Type][]group.State{
 	group.Classic:  groupStates,
 	group.Consumer: {group.Empty, group.Assigning, group.Reconciling, group.Stable, group.Dead},
 	group.Share:    {group.Empty, group.Stable, group.Dead},
+	group.Streams:  {group.Empty, group.NotReady, group.Assigning, group.Reconciling, group.Stable, group.Dead},
 }
 
 // Groups covers the group coordinator.
@@ -61,4 +62,5 @@ func (e emitter) groupTypes(m *coordinator.Metrics) {
 		e.gauge(p+"group_count", "groups of this type that this broker coordinates", float64(total), "protocol", string(t))
 	}
 	e.counter(p+"consumer_group_rebalance_count", "epochs that consumer groups have begun", float64(m.ConsumerRebalances))
+	e.counter(p+"streams_group_rebalance_count", "epochs that streams groups have begun", float64(m.StreamsRebalances))
 }

@@ -181,6 +181,8 @@ func (s *groups) note(e group.StateChange) {
 		s.c.counters.rebalances.Add(1)
 		if e.Type == group.Consumer {
 			s.c.counters.consumerEpochs.Add(1)
+		} else {
+			s.c.counters.streamsEpochs.Add(1)
 		}
 	case hasEpochs && e.To != group.Stable && e.To != group.Dead:
 		level = slog.LevelDebug

@@ -21,6 +21,7 @@ type Metrics struct {
 	LoadTimeMax        time.Duration
 	Rebalances         int64 // generations and group epochs that have begun
 	ConsumerRebalances int64 // those of consumer groups
+	StreamsRebalances  int64 // those of streams groups
 	// RecordsAppended counts stored offsets, group records and tombstones. AppendsFailed counts batches.
 	RecordsAppended int64
 	AppendsFailed   int64
@@ -30,6 +31,7 @@ type counters struct {
 	appends        shard.AppendCounts
 	rebalances     atomic.Int64
 	consumerEpochs atomic.Int64
+	streamsEpochs  atomic.Int64
 }
 
 // Metrics collects the metrics of all shards. It omits those that do not respond before the context ends.
@@ -37,7 +39,8 @@ func (c *Coordinator) Metrics(ctx context.Context) Metrics {
 	k := &c.counters
 	loads := c.shards.LoadStats()
 	m := Metrics{Groups: map[group.Type]map[group.State]int{}, Loads: loads.Loads, LoadsFailed: loads.Failed, LoadTime: loads.Time, LoadTimeMax: loads.TimeMax,
-		Rebalances: k.rebalances.Load(), ConsumerRebalances: k.consumerEpochs.Load(), RecordsAppended: k.appends.Records.Load(), AppendsFailed: k.appends.Failed.Load()}
+		Rebalances: k.rebalances.Load(), ConsumerRebalances: k.consumerEpochs.Load(), StreamsRebalances: k.streamsEpochs.Load(),
+		RecordsAppended: k.appends.Records.Load(), AppendsFailed: k.appends.Failed.Load()}
 	shards := c.shards.Machines()
 	m.Partitions = len(shards)
 	answers := make(chan group.Stats, len(shards))
