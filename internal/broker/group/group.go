@@ -37,8 +37,8 @@ type Group struct {
 	gone    bool       // removed from the core
 	counted Size       // as the core has counted it
 	touched bool       // in this step
-	// displaced is a membership whose records precede those of another type in the log, without tombstones.
-	displaced Membership
+
+	displaced *displacement // only during a load
 
 	committed
 }
@@ -83,7 +83,7 @@ func (g *Group) SetMembers(m Membership) {
 		g.Write(old.Tombstones()...)
 		old.Close(cluster.RebalanceInProgress)
 	case m != nil && old.Status().Type != Classic:
-		g.displaced = old
+		g.displaced = &displacement{old: old, since: map[string]laterRecord{}}
 	}
 }
 

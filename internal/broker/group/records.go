@@ -53,6 +53,7 @@ func (c *Core) load(r LoadRecord) {
 	for _, k := range c.kinds {
 		k.Load(recordType, r)
 	}
+	c.noteDisplacing(r)
 }
 
 func (c *Core) loadOffset(r LoadRecord) {
@@ -115,10 +116,8 @@ func (c *Core) finishLoading() {
 	c.touchAll()
 	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]
-		if g.displaced != nil && g.displaced.Status().Type != g.Status().Type {
-			g.Write(g.displaced.Tombstones()...) // or they would return when the group is deleted
-		}
-		if g.displaced = nil; g.members != nil {
+		g.removeDisplaced()
+		if g.members != nil {
 			g.members.Loaded()
 		}
 		g.MaybeForget()

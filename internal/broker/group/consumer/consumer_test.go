@@ -3,6 +3,7 @@ package consumer
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -518,8 +519,14 @@ func TestTheLaterOfTwoGroupsInALogWins(t *testing.T) {
 	s.wantGroup("")
 	s.Load(slices.Concat(modern.log, old.log))
 	s.wantGroup("classic Stable 1")
-	s.Load(slices.Concat(modern.log, s.log)) // the load has written the tombstones of the other one
+	written := slices.Clone(s.log) // the tombstones of the other one, between those of the group and its record
+	if n := len(written); written[0].Value != nil || !reflect.DeepEqual(written[n-1], old.log[len(old.log)-1]) {
+		t.Fatalf("the load has written %v", written)
+	}
+	s.Load(slices.Concat(modern.log, written[:len(written)-1]))
 	s.wantGroup("")
+	s.Load(slices.Concat(modern.log, old.log, written))
+	s.wantGroup("classic Stable 1")
 }
 
 // FuzzLoadRecord adds an arbitrary record to a log. The core must not panic, and must serve the group afterwards.
