@@ -79,7 +79,7 @@ func TestWordsWithoutACommandLeadSomewhere(t *testing.T) {
 		"backup":                         "klamm cluster restore URL",
 		"backup status --help":           "newest restore point",
 		"help kafka":                     "kafka-topics.sh",
-		"kafka-streams-groups.sh --list": "klamm has no streams groups",
+		"kafka-streams-groups.sh --list": "klamm group list",
 		"connect-standalone --help":      "Kafka's own distribution",
 		"topic craete t --partitions 3":  "Did you mean klamm topic create?",
 	} {

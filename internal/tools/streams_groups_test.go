@@ -141,9 +141,10 @@ func TestAStreamsGroupIsResetAndDeletedWithUndo(t *testing.T) {
 	r.output("group delete g --yes", 1)
 	leave()
 	r.AwaitOutput(t, "group describe g", `g, empty, 0 members.*\(streams group\)`)
+	r.AwaitOutput(t, "kafka-consumer-groups --reset-offsets --group g --topic t:0 --to-offset 1 --execute", "g t 0 1")
 	undo := func(text string) {
 		t.Helper()
-		_, command, _ := strings.Cut(text, "Undo: klamm ")
+		_, command, _ := strings.Cut(text[strings.Index(text, "Undo"):], ": klamm ")
 		r.output(strings.ReplaceAll(strings.Split(command, "\n")[0], "'", "")+" --yes", 0)
 	}
 	text := r.output("group reset-offsets g --to-offset 2 --execute", 0)
@@ -181,4 +182,16 @@ func TestAStreamsGroupThatStaysNotReadyIsAFinding(t *testing.T) {
 	if _, page := r.Get(t, "/api/v1/findings"); r.findings() != "" || strings.Contains(page, "group-not-ready") {
 		t.Error(r.findings(), page)
 	}
+}
+
+func TestTheFindingAboutATopicInTheTrashNamesItsUndo(t *testing.T) {
+	r := newStreamsRig(t)
+	r.output("topic create small -p 1", 0)
+	r.produce(0, "a")
+	r.runThread("first", counting)
+	r.AwaitOutput(t, "group describe g", "active 0_0 to 0_1")
+	r.output("topic delete t --yes", 0)
+	r.awaitFinding("group-not-ready", "these topics were deleted: t.", "\nklamm undo t\n")
+	r.output("undo t --yes", 0)
+	r.AwaitOutput(t, "group describe g", "g, stable(?s:.*)active 0_0 to 0_1")
 }

@@ -25,9 +25,10 @@ const missesMax = 4
 // History keeps the progress of groups in the last hour, so that the console has charts when it is opened. It is safe
 // for concurrent use.
 type History struct {
-	read   func(context.Context) (groups []Group, complete bool)
-	reader Reader
-	mu     struct {
+	read        func(context.Context) (groups []Group, complete bool)
+	readUnready func(context.Context) []unready
+	reader      Reader
+	mu          struct {
 		sync.Mutex
 		groups  map[string]*progress
 		unready []unready // in the last sample
@@ -37,7 +38,8 @@ type History struct {
 // NewHistory returns an empty History.
 func NewHistory(r Reader) *History {
 	read := func(ctx context.Context) ([]Group, bool) { return r.read(ctx, groupsKept, offsetsRead) }
-	return &History{read: read, reader: r}
+	readUnready := func(ctx context.Context) []unready { return r.unready(ctx, r.list(ctx).Groups) }
+	return &History{read: read, readUnready: readUnready, reader: r}
 }
 
 // Run takes samples until ctx ends.
@@ -60,7 +62,7 @@ func (h *History) Sample(ctx context.Context) {
 func (h *History) sampleUnready(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	all := h.reader.unready(ctx, h.reader.list(ctx).Groups)
+	all := h.readUnready(ctx)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.mu.unready = all

@@ -88,7 +88,7 @@ func TestTheHistoryHasTheLastHourOfThePresentGroups(t *testing.T) {
 				return []Group{{Name: "g", Offsets: []Offset{at("t", 0, 0, n)}}, {Name: "moved", Offsets: []Offset{at("t", 0, 0, n)}}}, true
 			}
 			return []Group{{Name: "g", Offsets: []Offset{at("t", 0, 0, n)}}}, true
-		}}
+		}, readUnready: func(context.Context) []unready { return nil }}
 		go func() { _ = h.Run(t.Context()) }()
 		time.Sleep(2*time.Hour + time.Second) // fake time
 		for rates, values := range map[bool]int{true: 120, false: 30} {
@@ -164,6 +164,19 @@ func TestAGroupWithoutMembersIsJudgedAtItsCommits(t *testing.T) {
 			if (i >= 40 || c.want == nil) && !cmp.Equal(got, c.want) {
 				t.Fatalf("%s: sample %d has the findings %q, want %q", name, i, got, c.want)
 			}
+		}
+	}
+}
+
+func TestTheReasonOfAnUnreadyGroupNeedsAllItsTopics(t *testing.T) {
+	h := &History{readUnready: func(context.Context) []unready {
+		return []unready{{name: "g", topics: []string{"in", "secret"}, reason: &klammapi.NotReady{Cause: klammapi.SourceMissing}}}
+	}}
+	h.sampleUnready(t.Context())
+	for hidden, want := range map[string]int{"": 1, "g": 0, "secret": 0} {
+		sees := func(name string) bool { return name != hidden }
+		if got := h.Behind(sees, sees); len(got) != want {
+			t.Errorf("without %q: %+v", hidden, got)
 		}
 	}
 }

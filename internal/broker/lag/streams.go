@@ -48,6 +48,8 @@ func reasonOf(d *streams.Description) *klammapi.NotReady {
 	n := &klammapi.NotReady{Cause: klammapi.Preparing, Detail: d.Statuses[0].Detail}
 	for _, s := range d.Statuses {
 		switch {
+		case s.Code == streams.AssignmentDelayed && len(d.InTrash) > 0:
+			n.Cause, n.Detail, n.Topics = klammapi.TopicInTrash, s.Detail, d.InTrash[:min(len(d.InTrash), topicsNamedMax)]
 		case s.Code == streams.MissingSourceTopics:
 			n.Cause, n.Detail = klammapi.SourceMissing, s.Detail
 		case s.Code == streams.IncorrectlyPartitionedTopics:

@@ -32,7 +32,7 @@ func TestALostChangelogNamesItsApplication(t *testing.T) {
 		"old-store-changelog":    "",
 	} {
 		lost := klammapi.SummaryOf([]klammapi.Loss{{Topic: topic, Partition: 3}}, func(klammapi.Loss) bool { return true })
-		found := State{Groups: groups, Noted: []klammapi.NotedLogs{{LostEnds: lost}}}.Findings()
+		found := lossFindings(klammapi.NotedLogs{LostEnds: lost}, groups)
 		if _, got, _ := strings.Cut(found[0].Means, "stop all instances of "); got != want {
 			t.Errorf("%s: %s", topic, found[0].Means)
 		}

@@ -170,7 +170,8 @@ func listGroups(c *call) error {
 	return nil
 }
 
-// describedGroups returns consumer groups of both protocols. One that does not exist has the state Dead.
+// describedGroups returns consumer groups of both protocols. One that does not exist has the state Dead. As with
+// Kafka's tool, the offsets of a streams group can be reset.
 func (c *call) describedGroups(names []string) (map[string]groups.Group, error) {
 	errorIn := func(all map[string]groups.Group) (err error) {
 		for _, g := range all {
@@ -187,6 +188,7 @@ func (c *call) describedGroups(names []string) (map[string]groups.Group, error) 
 		switch {
 		case !answered:
 			g.Err = cmp.Or(err, errNoAnswer)
+		case g.Type == groups.Streams && c.has("reset-offsets"):
 		case g.Err == nil && !isConsumerGroup(g.ProtocolType):
 			g.Err = illegalArgument("GroupId %s is not a consumer group (%s).", name, g.ProtocolType)
 		}
