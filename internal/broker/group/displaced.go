@@ -40,8 +40,8 @@ func (c *Core) noteDisplacing(r LoadRecord) {
 }
 
 // removeDisplaced writes the tombstones of a displaced membership, which would otherwise return when the group is
-// deleted. Kafka 4.4 cannot load a partition in which they meet a group of another type. So that group is removed before
-// them, and written again after them.
+// deleted. Kafka 4.4 cannot load a partition in which they meet a group of another type. So that group is removed
+// before them, and written again after them.
 func (g *Group) removeDisplaced() {
 	d := g.displaced
 	g.displaced = nil

@@ -20,7 +20,8 @@ func (c *Client) Trends(ctx context.Context, groups []Group, rates bool) map[str
 	return c.askTrends(ctx, groups, q)
 }
 
-// addFalling marks the groups that fall behind, are stuck or are not ready, and those with a lag that run without members.
+// addFalling marks the groups that fall behind, are stuck or are not ready, and those with a lag that run without
+// members.
 func (c *Client) addFalling(ctx context.Context, groups []Group) {
 	cannotFall := func(g Group) bool { return g.Behind <= 0 && g.State != notReady }
 	trends := c.askTrends(ctx, slices.DeleteFunc(slices.Clone(groups), cannotFall), TrendQuery{})
