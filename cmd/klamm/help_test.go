@@ -76,12 +76,12 @@ func TestTheHelpFitsOneScreenAndLeadsToEveryCommand(t *testing.T) {
 
 func TestWordsWithoutACommandLeadSomewhere(t *testing.T) {
 	for line, want := range map[string]string{
-		"backup":                         "klamm cluster restore URL",
-		"backup status --help":           "newest restore point",
-		"help kafka":                     "kafka-topics.sh",
-		"kafka-streams-groups.sh --list": "klamm group list",
-		"connect-standalone --help":      "Kafka's own distribution",
-		"topic craete t --partitions 3":  "Did you mean klamm topic create?",
+		"backup":                        "klamm cluster restore URL",
+		"backup status --help":          "newest restore point",
+		"help kafka":                    "kafka-topics.sh",
+		"kafka-jmx.sh --help":           "klamm has no JMX",
+		"connect-standalone --help":     "Kafka's own distribution",
+		"topic craete t --partitions 3": "Did you mean klamm topic create?",
 	} {
 		var out strings.Builder
 		run(strings.Fields(line), &out, &out)

@@ -112,6 +112,8 @@ func TestTheToolsShowAStreamsGroup(t *testing.T) {
 	}
 
 	r.AwaitOutput(t, "group list -o wide", `g +stable +2 +small, ?t .* streams`)
+	r.AwaitOutput(t, "kafka-streams-groups --describe --group g", `g small 0 0\s+g t 0 0\s+g t 1 3`)
+	r.wants(r.Tool(t, "streams-groups.sh --delete --group g", ""), "--delete", "klamm group delete")
 	r.wants(r.output("topic describe t", 0), "g, 2 members")
 	r.wants(r.output("topic delete t --dry-run", 0), "1 with members; g has 3 records")
 	r.wants(r.output("consume t --group g", 2), "g is a streams group")

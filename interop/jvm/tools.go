@@ -50,6 +50,7 @@ func Kafka4Class(script string) string {
 	added := map[string]string{
 		"kafka-groups":                 tools + "GroupsCommand",
 		"kafka-share-groups":           tools + "consumer.group.ShareGroupCommand",
+		"kafka-streams-groups":         tools + "streams.StreamsGroupCommand",
 		"kafka-console-share-consumer": tools + "consumer.ConsoleShareConsumer",
 	}
 	class := cmp.Or(added[script], ToolClasses[script])

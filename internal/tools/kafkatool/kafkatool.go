@@ -44,7 +44,7 @@ type tool struct {
 func tools() []tool {
 	return []tool{topicsCommand, configsTool, groupsTool, allGroupsTool, shareGroupsTool, getOffsetsTool, electionTool, deleteRecordsTool, logDirsTool, apiVersionsTool, aclsTool,
 		reassignTool, consoleProducerTool, consoleConsumerTool, consoleShareConsumerTool, transactionsTool, clusterTool,
-		dumpLogTool, producerPerfTool, consumerPerfTool, tokensTool, featuresTool, quorumTool, clientMetricsTool}
+		dumpLogTool, producerPerfTool, consumerPerfTool, tokensTool, featuresTool, quorumTool, clientMetricsTool, streamsGroupsTool}
 }
 
 // Names returns the names of the tools with their descriptions.

@@ -26,7 +26,6 @@ var missing = map[string]string{
 	"kafka-server-start":   "Run: klamm serve server.properties",
 	"kafka-server-stop":    "Stop the service, or send SIGTERM to the broker.",
 	"kafka-storage":        "It is a tool for KRaft, which klamm does not use. klamm serve prepares its directories by itself.",
-	"kafka-streams-groups": "Run it from Kafka's own distribution or image, or see: klamm group list",
 	"zookeeper-shell":      "Run it from Kafka's own distribution or image.",
 }
 

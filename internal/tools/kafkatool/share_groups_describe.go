@@ -77,13 +77,18 @@ func describeShareGroups(c *call) error {
 
 // printShareTable prints rows after an empty line. The columns from verbose to before end need --verbose.
 func (c *call) printShareTable(least []int, verbose, end int, rows [][]any) {
+	c.printf("\n")
+	c.printVerboseColumns(least, verbose, end, rows)
+}
+
+// printVerboseColumns is printShareTable without the empty line.
+func (c *call) printVerboseColumns(least []int, verbose, end int, rows [][]any) {
 	if !c.has("verbose") {
 		least = slices.Delete(least, verbose, end)
 		for i := range rows {
 			rows[i] = slices.Delete(rows[i], verbose, end)
 		}
 	}
-	c.printf("\n")
 	c.printColumns(least, rows)
 }
 
