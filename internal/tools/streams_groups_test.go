@@ -116,6 +116,7 @@ func TestTheToolsShowAStreamsGroup(t *testing.T) {
 	r.wants(r.Tool(t, "streams-groups.sh --delete --group g", ""), "--delete", "klamm group delete")
 	r.wants(r.output("topic describe t", 0), "g, 2 members")
 	r.wants(r.output("topic delete t --dry-run", 0), "1 with members; g has 3 records")
+	r.wants(r.output("topic delete g-store-changelog --dry-run", 0), "1 group, 1 with members")
 	r.wants(r.output("consume t --group g", 2), "g is a streams group")
 	r.AwaitPage(t, "/groups/g", "streams group", "Standby tasks", "&lt;second&gt;", "streams.num.standby.replicas")
 	r.AwaitPage(t, "/metrics", `streams_group_count{state="Stable"} 1`, `group_count{protocol="streams"} 1`)

@@ -46,6 +46,7 @@ type listedGroup struct {
 	coordinator int32
 	members     int
 	readings    []reading // by topic
+	changelogs  []string  // of a streams group, which reads them without offsets
 	err         error     // the members or the offsets are not known
 }
 
@@ -53,6 +54,9 @@ func (g *listedGroup) cost() int {
 	n := groupCost + len(g.name)
 	for _, r := range g.readings {
 		n += readingCost + len(r.topic) + commitCost*len(r.commits)
+	}
+	for _, topic := range g.changelogs {
+		n += commitCost + len(topic)
 	}
 	return n
 }
@@ -184,13 +188,13 @@ func (l *groupList) fit(limit int) bool {
 	}
 	var entries []entry
 	for i := range l.groups {
-		if g := &l.groups[i]; len(g.readings) > 0 {
+		if g := &l.groups[i]; len(g.readings)+len(g.changelogs) > 0 {
 			entries = append(entries, entry{g, g.cost()})
 		}
 	}
 	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(b.cost, a.cost) })
 	for _, e := range entries {
-		e.group.readings, e.group.err = nil, errGroupTooLarge
+		e.group.readings, e.group.changelogs, e.group.err = nil, nil, errGroupTooLarge
 		if l.cost -= e.cost - e.group.cost(); l.cost <= limit*7/8 { // not every further group needs a sort
 			return true
 		}
@@ -248,6 +252,9 @@ func (l *groupList) readBatch(ctx context.Context, at shelf, names []string) err
 		g := listedGroup{name: d.Name, kind: at.kind, coordinator: at.broker, state: d.State, members: len(d.Members), err: cmp.Or(d.Err, kerr.ErrorForCode(o.code))}
 		if g.err == nil {
 			g.readings = readingsOf(d, o)
+			for _, s := range d.Topology {
+				g.changelogs = append(g.changelogs, s.Changelogs...)
+			}
 		}
 		if err := l.add(ctx, g); err != nil {
 			return err

@@ -407,6 +407,8 @@ func (c *Client) readers(ctx context.Context, topic string) (readers []Reader, a
 			r := g.readings[at]
 			readers = append(readers, Reader{Group: g.name, Members: g.members, Behind: Count(r.behind),
 				Age: ages.oldest(r.unread), OutOfRange: r.OutOfRange, commits: r.commits})
+		} else if slices.Contains(g.changelogs, topic) {
+			readers = append(readers, Reader{Group: g.name, Members: g.members})
 		}
 	}
 	slices.SortStableFunc(readers, func(a, b Reader) int { return cmp.Compare(b.Behind, a.Behind) })
