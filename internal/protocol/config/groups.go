@@ -110,7 +110,7 @@ var groupKeys = []*Definition{
 	kafka4(def("group.streams.initial.rebalance.delay.ms", Int, "3000", Medium, atLeast(0), "How long the first assignment of an empty streams group waits for more members.")),
 	kafka4(def("group.streams.num.standby.replicas", Int, "0", Medium, atLeast(0), "Number of standbys of each task with state in a streams group.")),
 	kafka4(def("group.streams.max.standby.replicas", Int, "2", Medium, atLeast(0), "Largest number of standbys a streams group may set.")),
-	kafka4(def("group.streams.rack.aware.assignment.tags", List, "", Medium, distinctWords, "Client tags that the members of streams groups are reminded to set. As in Kafka 4.4, the assignor does not use them.")),
+	kafka4(def("group.streams.rack.aware.assignment.tags", List, "", Low, distinctWords, "Client tags that the members of streams groups are reminded to set. As in Kafka 4.4, the assignor does not use them.")),
 	kafka4(internal(def("group.streams.task.offset.interval.ms", Int, "60000", Medium, atLeast(1), "How often the members of streams groups report the offsets of their state."))),
 	kafka4(internal(def("group.streams.min.task.offset.interval.ms", Int, "15000", Medium, atLeast(1), "Smallest interval of those reports a streams group may set."))),
 

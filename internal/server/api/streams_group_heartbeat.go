@@ -159,7 +159,8 @@ func tasksAnswered(tasks []streams.TaskIDs) []kmsg.TaskIDs {
 	return out
 }
 
-func streamsHeartbeatAnswer(req *kmsg.StreamsGroupHeartbeatRequest, res *streams.HeartbeatResult) *kmsg.StreamsGroupHeartbeatResponse {
+func streamsHeartbeatAnswer(req *kmsg.StreamsGroupHeartbeatRequest,
+	res *streams.HeartbeatResult) *kmsg.StreamsGroupHeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 	resp.ErrorCode, resp.ErrorMessage = int16(res.Err.Code), nullable(res.Err.Message)
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = res.MemberID, res.Epoch, res.IntervalMs

@@ -91,7 +91,8 @@ func (l *Log) compact(log []group.Record) (kept []group.Record) {
 	thoroughness := l.rnd.IntN(11)
 	for i, r := range log {
 		key := string(r.Key)
-		if (last[key] > i || r.Value == nil && r.Resets == nil) && (r.Value != nil || !keptOne[key]) && l.rnd.IntN(10) < thoroughness {
+		if (last[key] > i || r.Value == nil && r.Resets == nil) && (r.Value != nil || !keptOne[key]) &&
+			l.rnd.IntN(10) < thoroughness {
 			continue
 		}
 		kept, keptOne[key] = append(kept, r), true

@@ -21,14 +21,16 @@ type counter struct {
 	position int // in the queue
 }
 
-func (c *counter) moveTo(position int) { c.position = position }
+// MoveTo is for the queue.
+func (c *counter) MoveTo(position int) { c.position = position }
 
 type thread struct {
 	counter
 	process *process
 }
 
-func (m *thread) compare(o *thread) int {
+// Compare orders members by their tasks.
+func (m *thread) Compare(o *thread) int {
 	return cmp.Or(cmp.Compare(m.load, o.load), cmp.Compare(m.index, o.index))
 }
 
@@ -38,8 +40,8 @@ type process struct {
 	isFull  bool // all its members have their quota
 }
 
-// compare orders processes by their tasks per member.
-func (p *process) compare(o *process) int {
+// Compare orders processes by their tasks per member.
+func (p *process) Compare(o *process) int {
 	switch {
 	case p.isFull == o.isFull:
 		return cmp.Or(cmp.Compare(int64(p.load)*int64(len(o.threads)), int64(o.load)*int64(len(p.threads))),
@@ -113,7 +115,7 @@ func (l *loads) searchFrom(position int, without []*thread) *process {
 		return l.processes[position]
 	}
 	left, right := l.searchFrom(2*position+1, without), l.searchFrom(2*position+2, without)
-	if left == nil || right != nil && right.compare(left) < 0 {
+	if left == nil || right != nil && right.Compare(left) < 0 {
 		return right
 	}
 	return left
@@ -121,21 +123,21 @@ func (l *loads) searchFrom(position int, without []*thread) *process {
 
 // queue is a heap whose entries know their positions. It implements heap.Interface.
 type queue[T interface {
-	compare(T) int
-	moveTo(int)
+	Compare(T) int
+	MoveTo(int)
 }] []T
 
 func (q queue[T]) Len() int           { return len(q) }
-func (q queue[T]) Less(i, j int) bool { return q[i].compare(q[j]) < 0 }
+func (q queue[T]) Less(i, j int) bool { return q[i].Compare(q[j]) < 0 }
 
 func (q queue[T]) Swap(i, j int) {
 	q[i], q[j] = q[j], q[i]
-	q[i].moveTo(i)
-	q[j].moveTo(j)
+	q[i].MoveTo(i)
+	q[j].MoveTo(j)
 }
 
 func (q *queue[T]) Push(entry any) {
-	entry.(T).moveTo(len(*q))
+	entry.(T).MoveTo(len(*q))
 	*q = append(*q, entry.(T))
 }
 

@@ -36,7 +36,7 @@ type Standing struct {
 type Member interface {
 	comparable
 	Standing() Standing
-	deadlines() *Deadlines
+	Times() *Deadlines
 }
 
 // Roster has the members of one group. Its kind enters and removes them.
@@ -75,7 +75,7 @@ func (r *Roster[M]) CountStatic(m M, by int) {
 func (r *Roster[M]) Rename(m M, id string) {
 	delete(r.Members, m.Standing().ID)
 	r.Members[id] = m
-	*m.deadlines() = Deadlines{} // the running timers have the old name
+	*m.Times() = Deadlines{} // the running timers have the old name
 }
 
 // Identify returns the member with an id, after checking its instance id, which may be empty.

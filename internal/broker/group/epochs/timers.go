@@ -8,12 +8,13 @@ type Deadlines struct {
 	DueAt      group.Time // when it must have revoked, or have joined or synced again; 0 if it owes nothing
 }
 
-func (d *Deadlines) deadlines() *Deadlines { return d }
+// Times implements that method of Member.
+func (d *Deadlines) Times() *Deadlines { return d }
 
 // KeepAlive starts the session of a member again. A running timer checks the new deadline when it fires, so a heartbeat
 // needs no timer.
 func (r *Roster[M]) KeepAlive(m M, timeoutMs int64) {
-	d, at := m.deadlines(), r.host.Now()+group.Time(timeoutMs)
+	d, at := m.Times(), r.host.Now()+group.Time(timeoutMs)
 	if d.SessionEnd == 0 || d.SessionEnd > at {
 		r.startTimer(group.TimerMember, m, at)
 	}
@@ -22,7 +23,7 @@ func (r *Roster[M]) KeepAlive(m M, timeoutMs int64) {
 
 // SetDue gives a member its rebalance timeout for what it must do next.
 func (r *Roster[M]) SetDue(m M, timeoutMs int32) {
-	d := m.deadlines()
+	d := m.Times()
 	d.DueAt = r.host.Now() + group.Time(max(timeoutMs, 1))
 	r.startTimer(group.TimerRebalance, m, d.DueAt)
 }
@@ -37,9 +38,9 @@ func (r *Roster[M]) Expired(t group.Timer) (m M, reason string) {
 		return m, ""
 	}
 	m = r.Members[t.Member]
-	at, reason := m.deadlines().SessionEnd, "the session of member "+t.Member+" has expired"
+	at, reason := m.Times().SessionEnd, "the session of member "+t.Member+" has expired"
 	if t.Kind == group.TimerRebalance {
-		at = m.deadlines().DueAt
+		at = m.Times().DueAt
 		reason = "member " + t.Member + " did not follow the assignment within its rebalance timeout (max.poll.interval.ms)"
 	}
 	if r.host.Now() < at {
@@ -52,5 +53,5 @@ func (r *Roster[M]) Expired(t group.Timer) (m M, reason string) {
 // Needs implements that method of group.Membership.
 func (r *Roster[M]) Needs(t group.Timer) bool {
 	m, found := r.Members[t.Member]
-	return found && (t.Kind == group.TimerMember || t.Kind == group.TimerRebalance && m.deadlines().DueAt != 0)
+	return found && (t.Kind == group.TimerMember || t.Kind == group.TimerRebalance && m.Times().DueAt != 0)
 }
