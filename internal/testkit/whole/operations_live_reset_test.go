@@ -17,7 +17,7 @@ const resetIsIgnored violationKind = "a group does not read again from where it 
 // resetRunningGroup moves one of the groups to a random record of each partition. That is forward if it lags.
 func (t *topic) resetRunningGroup() {
 	// A share group has no positions, and one with latest has no promise for older records.
-	groups := slices.DeleteFunc(t.groups(), func(g groupType) bool { return g == shareGroup || g == latestGroup || g == streamsGroup })
+	groups := slices.DeleteFunc(t.groups(), func(g groupType) bool { return g == shareGroup || g == latestGroup })
 	g := oneOf(groups)
 	var again [][]*kgo.Record
 	for _, records := range t.check().partitions {

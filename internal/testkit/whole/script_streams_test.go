@@ -67,3 +67,12 @@ func TestAStreamsGroupSkipsNothingAfterItsSourceHasLostItsEnd(t *testing.T) {
 		})
 	}
 }
+
+func TestAStreamsGroupFollowsALiveReset(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(40)
+		orders.startLastingThread()
+		orders.resetToMiddle(streamsGroup)
+	})
+}
