@@ -16,6 +16,7 @@ import (
 // BROKER ROLE NAME TOPIC..., where NAME is a group or a transactional id. These are the roles:
 //
 //	eager, cooperative, consumer   a member with that rebalance protocol, and otherwise the client's defaults
+//	streams                        a member of a streams group
 //	committed                      a member that reads committed records from the start
 //	idempotent, transactional      a producer of rising numbers
 //	batches                        a new consumer with assign() for each batch, whose offsets one producer commits

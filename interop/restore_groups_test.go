@@ -59,6 +59,7 @@ func clientKinds(t *testing.T) []clientKind {
 	all := []string{"eager", "cooperative", "consumer"}
 	accidents := []string{stepDeletion, stepStandIn, stepPowerCut}
 	kafkaPython := "PYTHONPATH=" + testcluster.Installed(t, "INTEROP_KAFKA_PYTHON")
+	streams := javaLibrary(t, "KAFKA_STREAMS_JARS", "StreamsApplication")
 	inGo := buildGoClient(t, "./application")
 	return []clientKind{
 		{name: "java", library: javaLibrary(t, "KAFKA_JARS_4_4_0", "Application"), protocols: all},
@@ -73,8 +74,8 @@ func clientKinds(t *testing.T) []clientKind {
 			endsIn: accidents, ignoresStandIn: true, deliversBuffer: true},
 		{name: "platformatic", library: nodeLibrary(t, "@platformatic/kafka"), protocols: all[2:],
 			endsIn: accidents, ignoresStandIn: true, restartsAfterMerge: true, deliversBuffer: true},
-		{name: "streams", library: javaLibrary(t, "KAFKA_STREAMS_JARS", "StreamsApplication"), protocols: all[1:2],
-			endsIn: []string{stepDeletion, stepStandIn}, isStreams: true},
+		{name: "streams", library: streams, protocols: all[1:2], endsIn: []string{stepDeletion, stepStandIn}, isStreams: true},
+		{name: "streams", library: streams, protocols: []string{"streams"}, ignoresStandIn: true},
 	}
 }
 
@@ -389,6 +390,9 @@ func (s *shop) awaitMembers() {
 	s.await("is stable with two members", s.groups, func(g *runningGroup) bool {
 		described, err := kadm.NewClient(s.client).DescribeGroups(s.t.Context(), g.id)
 		if d := described[g.id]; err == nil && d.State == "Stable" && len(d.Members) == 2 {
+			return true
+		}
+		if d := describeStreamsGroup(s.t, s.client, g.id); d.State == "Stable" && len(d.Members) == 2 {
 			return true
 		}
 		newer, err := kadm.NewClient(s.client).DescribeConsumerGroups(s.t.Context(), g.id)

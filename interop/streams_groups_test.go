@@ -185,12 +185,16 @@ func (c *counter) whileWriting(do func()) {
 	writer.Wait()
 }
 
-// describe asks each broker, because franz-go does not find the coordinator for this request.
-func (c *counter) describe() (d kmsg.StreamsGroupDescribeResponseGroup) {
+func (c *counter) describe() kmsg.StreamsGroupDescribeResponseGroup {
+	return describeStreamsGroup(c.t, c.client, counterGroup)
+}
+
+// describeStreamsGroup asks each broker, because franz-go does not find the coordinator for this request.
+func describeStreamsGroup(t *testing.T, cl *kgo.Client, id string) (d kmsg.StreamsGroupDescribeResponseGroup) {
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
-	req.Groups = []string{counterGroup}
-	for _, b := range c.client.SeedBrokers() {
-		resp, err := req.RequestWith(c.t.Context(), b)
+	req.Groups = []string{id}
+	for _, b := range cl.SeedBrokers() {
+		resp, err := req.RequestWith(t.Context(), b)
 		if err == nil && resp.Groups[0].ErrorCode == 0 {
 			return resp.Groups[0]
 		}

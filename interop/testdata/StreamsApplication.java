@@ -13,6 +13,7 @@ public class StreamsApplication {
         var settings = new Properties();
         settings.put("bootstrap.servers", args[0]);
         settings.put("application.id", args[2]);
+        settings.put("group.protocol", args[1].equals("streams") ? "streams" : "classic");
         settings.put("state.dir", "state");
         settings.put("commit.interval.ms", 5000); // each step of the test would wait for the default of 30 s
         var builder = new StreamsBuilder();
