@@ -301,7 +301,8 @@ func TestRecordsThatAnEarlierReleaseHasSkippedDoNotReturn(t *testing.T) {
 			for _, g := range result[group.ListResult](s, group.List{}).Groups {
 				got += string(g.Type)
 			}
-			if got != want || s.log[len(s.log)-1].Value != nil {
+			isRemoval := func(r group.Record) bool { return r.Value == nil && slices.Equal(r.Key, codec.Key(epochType, "g")) }
+			if got != want || !slices.ContainsFunc(s.log, isRemoval) {
 				t.Errorf("the group is %q, want %q and tombstones", got, want)
 			}
 		}
