@@ -224,10 +224,17 @@ func (b *Broker) checkGroupSetting(key, text string) *Error {
 		return refuse(cluster.InvalidConfig, "%s '%s' is not a registered task assignor. Registered assignors are: [sticky].", key, v)
 	}
 	nearest, least, most := b.clamp(d, v)
-	if _, isNumber := v.(int64); isNumber && nearest != v {
-		return refuse(cluster.InvalidConfig, "%s must be in the range %d to %d inclusive.", key, least, most)
+	if _, isNumber := v.(int64); !isNumber || nearest == v {
+		return nil
 	}
-	return nil
+	// Kafka's GroupConfig only names the limits that the broker has a key for.
+	switch minKey, maxKey := limitKeys(d); {
+	case b.values[minKey] == nil:
+		return refuse(cluster.InvalidConfig, "%s must be less than or equal to %d", key, most)
+	case b.values[maxKey] == nil:
+		return refuse(cluster.InvalidConfig, "%s must be greater than or equal to %d", key, least)
+	}
+	return refuse(cluster.InvalidConfig, "%s must be in the range %d to %d inclusive.", key, least, most)
 }
 
 // DescribeGroupWith describes the named keys of a group that has the given settings, or all when keys is empty.

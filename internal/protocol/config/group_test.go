@@ -36,7 +36,8 @@ func TestSettingsOfGroupsAreChecked(t *testing.T) {
 		"share.auto.offset.reset=by_duration:P99999999999D": "",
 		"consumer.session.timeout.ms=x":                     "Not a number of type INT",
 		"retention.ms=1":                                    "Unknown group config name: retention.ms",
-		"streams.num.standby.replicas=3":                    "must be in the range 0 to 2",
+		"streams.num.standby.replicas=3":                    "must be less than or equal to 2",
+		"streams.task.offset.interval.ms=1":                 "must be greater than or equal to 15000",
 		"streams.assignor.name=range":                       "not a registered task assignor",
 	} {
 		key, value, _ := strings.Cut(setting, "=")
