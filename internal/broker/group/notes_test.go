@@ -42,6 +42,27 @@ func TestACoreIsUnloadedWhileAReceiptIsWritten(t *testing.T) {
 	}
 }
 
+// The broker has read the restore from the store before the controller's last word about the deletion arrives.
+func TestARestoredOffsetThatADeletionOvertakesIsNotStored(t *testing.T) {
+	tp := cluster.TopicPartition{Topic: "t"}
+	offset := CommitOffset{TopicPartition: tp, TopicID: cluster.TopicID{1}, Offset: 7, ExpireTimestamp: -1}
+	restore := Commit{Group: "g", Generation: -1, Offsets: []CommitOffset{offset}, Restored: true}
+	c := New(Config{})
+	c.Step(100, Loaded{})
+	result := func(a Append) cluster.ErrorCode {
+		return c.Step(100, Appended{Append: a.ID})[0].(Reply).Value.(CommitResult).Errs[0]
+	}
+	first := c.Step(100, restore)[0].(Append)
+	tombstone := c.Step(100, PartitionsDeleted{Partitions: []cluster.TopicPartition{tp}})[0].(Append)
+	if code := result(first); code != cluster.UnstableOffsetCommit {
+		t.Errorf("the restore before the tombstone gets %v", code)
+	}
+	c.Step(100, Appended{Append: tombstone.ID})
+	if code := result(c.Step(100, restore)[0].(Append)); code != cluster.None {
+		t.Errorf("the next restore gets %v", code)
+	}
+}
+
 func loadEvents(a Append) (out []Event) {
 	for _, r := range a.Records {
 		out = append(out, LoadRecord{r.Key, r.Value, r.Note, nil, a.Txn})

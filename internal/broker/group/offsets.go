@@ -262,7 +262,13 @@ func (c *Core) handleCommit(e Commit) {
 			if mayReset {
 				result.noteReplaced(g, e.Offsets[i], len(written)-n)
 			}
-			c.settle(g, e.Offsets[i].TopicPartition, values[n], e.Txn, code)
+			tp := e.Offsets[i].TopicPartition
+			// A broker can hear of a deletion after it has read the restore from the store. The saved offset is then
+			// the only copy, so it must not count as stored.
+			if e.Restored && code == cluster.None && g.isTakenBack(tp, values[n]) {
+				errs[i] = cluster.UnstableOffsetCommit
+			}
+			c.settle(g, tp, values[n], e.Txn, code)
 		}
 		if resetsMembers && code == cluster.None {
 			Host{c}.Answer(e, result) // when the reset is stored, too
@@ -329,9 +335,14 @@ func (r *CommitResult) noteReplaced(g *Group, o CommitOffset, left int) {
 	}
 }
 
+// isTakenBack reports whether a tombstone follows an offset that is in flight.
+func (o *committed) isTakenBack(tp cluster.TopicPartition, v offset) bool {
+	return v.order <= o.removed[tp]
+}
+
 // settle processes the result of an offset's append.
 func (c *Core) settle(g *Group, tp cluster.TopicPartition, v offset, txn *Producer, code cluster.ErrorCode) {
-	takenBack := v.order <= g.removed[tp]
+	takenBack := g.isTakenBack(tp, v)
 	if n := g.inFlight[tp]; n > 1 {
 		g.inFlight[tp] = n - 1
 	} else {
