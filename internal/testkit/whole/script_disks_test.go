@@ -67,6 +67,9 @@ func TestFullDisksRefuseOnlyNewRecords(t *testing.T) {
 			orders.checkRefusesRecords()
 			orders.awaitGroups()
 			w.awaitFinding("disk-full")
+			// Until the completion of the transaction is written, a new coordinator repeats its markers. A full replica
+			// that misses one stays outside the ISR until it has room.
+			w.sleep(3 * time.Second)
 			w.cause("restart", (*world).restartOne)
 			orders.checkParkedOffset()
 			free()
