@@ -263,7 +263,7 @@ func (c *Core) handleCommit(e Commit) {
 				result.noteReplaced(g, e.Offsets[i], len(written)-n)
 			}
 			tp := e.Offsets[i].TopicPartition
-			// A broker can hear of a deletion after it has read the restore from the store. The saved offset is then
+			// A broker can learn of a deletion after it has read the restore from the store. The saved offset is then
 			// the only copy, so it must not count as stored.
 			if e.Restored && code == cluster.None && g.isTakenBack(tp, values[n]) {
 				errs[i] = cluster.UnstableOffsetCommit
