@@ -280,7 +280,15 @@ func TestTheImageHasASchemaRegistry(t *testing.T) {
 	t.Parallel()
 	box := run(t, spec{Env: []string{"KAFKA_SCHEMA_REGISTRY_LISTEN=0.0.0.0:8081"}})
 	box.awaitHealthy(t)
-	box.want(t, `"id":1`, "curl", "-s", "localhost:8081/subjects/a/versions", "-d", `{"schema":"\"int\""}`)
+	host := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
+	resp, err := host.Post("http://"+box.Address+":8081/subjects/a/versions", "application/json",
+		strings.NewReader(`{"schema":"\"int\""}`))
+	must(t, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if must(t, err); !strings.Contains(string(body), `"id":1`) {
+		t.Errorf("the registry answers %s: %s", resp.Status, body)
+	}
 }
 
 // The image of 0.2.0 had the entry point /klamm and the command serve.
