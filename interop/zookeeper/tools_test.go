@@ -210,9 +210,9 @@ func (c *cluster) awaitRules(n int) {
 // controllers.
 var notServed = []string{"Envelope(58)"}
 
-// ofNewGroups matches the lines of the APIs for consumer groups and share groups, which klamm offers while no Kafka
+// ofNewGroups matches the lines of the APIs for consumer, share and streams groups, which klamm offers while no Kafka
 // broker is registered.
-var ofNewGroups = regexp.MustCompile(`\t\w+\((6[89]|74|7[6-9]|8[3-7]|9[0-2])\): .*\n`)
+var ofNewGroups = regexp.MustCompile(`\t\w+\((6[89]|74|7[6-9]|8[3-9]|9[0-2])\): .*\n`)
 
 // lastAPI matches the end of a list of APIs whose last lines may have been removed.
 var lastAPI = regexp.MustCompile(`,\n\)`)
