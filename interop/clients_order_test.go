@@ -61,7 +61,8 @@ type batchScene struct {
 
 func TestNoBatchOfAClientOvertakesARefusedOne(t *testing.T) {
 	clients := batchClients(t)
-	c := newTrio(t, "min.insync.replicas=3", "log.trash.disk.percent=100", "auto.leader.rebalance.enable=false")
+	c := newTrio(t, "min.insync.replicas=3", "log.trash.disk.percent=100", "auto.leader.rebalance.enable=false",
+		"auto.create.topics.enable=false") // a running producer could take the name before the restore
 	var proxies []*produceProxy
 	for _, b := range c.brokers {
 		addr := testport.Address(t)
