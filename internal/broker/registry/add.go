@@ -34,8 +34,8 @@ func (r *request) lookUp() (any, error) {
 	return r.describe(v)
 }
 
-// add adds a version to a subject. Serializers send their schema at each start, so one that the subject has is only
-// looked up: that writes nothing, works in each mode, and needs no more than the right to read it.
+// add adds a version to a subject. Serializers register their schema at each start, so a schema that the subject
+// already has is a lookup. It writes nothing, works in every mode, and needs only read permission.
 func (r *request) add() (any, error) {
 	what := "add a version to subject " + r.subject
 	versions, err := r.readable(false)

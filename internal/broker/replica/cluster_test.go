@@ -407,7 +407,7 @@ type memConn struct {
 }
 
 func (c *testCluster) dial(from, to cluster.BrokerID) (Conn, error) {
-	time.Sleep(time.Duration(c.handshake.Load()))
+	time.Sleep(time.Duration(c.handshake.Load())) // in the simulated time of synctest
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b := c.brokers[to]

@@ -38,7 +38,7 @@ func PlanFor(subscriptions map[string]*config.Subscription, client *config.Selec
 	case slices.Contains(p.Metrics, "*"):
 		p.Metrics = []string{"*"}
 	case len(p.Metrics) > 0:
-		// librdkafka 2.5.0 aborts its process if it is asked for metrics, and has none of them.
+		// librdkafka 2.5.0 aborts its process if it supports no metric of the subscription.
 		p.Metrics = append(p.Metrics, klammapi.ClientMetricPrefix+klammapi.ProducerConnections,
 			klammapi.ClientMetricPrefix+klammapi.ConsumerConnections)
 		slices.Sort(p.Metrics)

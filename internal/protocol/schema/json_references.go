@@ -174,7 +174,7 @@ func (k *jsonKeywords) readDraft() {
 	case "json-schema.org/draft/2020-12/schema":
 		k.draft = jsonDraft2020
 	default:
-		k.flawAt(v, "%q is none of the drafts 4, 6, 7, 2019-09 and 2020-12; use one such as %q", clipped(v.text()),
+		k.flawAt(v, "%q is not draft 4, 6, 7, 2019-09 or 2020-12; use one such as %q", clipped(v.text()),
 			"http://json-schema.org/draft-07/schema#")
 	}
 }

@@ -78,7 +78,7 @@ func TestJSONErrorsNameTheirPlace(t *testing.T) {
 		`{"required":true}`:                   "at /required: it must be an array",
 		`{"exclusiveMinimum":true}`:           "at /exclusiveMinimum: as a boolean it needs minimum",
 		`{"pattern":"(a"}`:                    "at /pattern: the pattern is not a regular expression",
-		`{"$schema":"http://x/y"}`:            "at /$schema: \"http://x/y\" is none of the drafts",
+		`{"$schema":"http://x/y"}`:            "at /$schema: \"http://x/y\" is not draft 4, 6, 7, 2019-09 or 2020-12",
 		`{"items":{"$ref":"#/$defs/a"}}`:      `at /items/$ref: there is no schema at "#/$defs/a"`,
 		`{"$ref":"#"}`:                        "at /$ref: it leads into a cycle",
 		`{"anyOf":[{"not":{"$ref":"#"}}]}`:    "at /anyOf/0/not/$ref: it leads into a cycle",

@@ -104,7 +104,7 @@ func (l *loads) endQuota() {
 	heap.Init(&l.processes)
 }
 
-// leastLoadedWithout returns the least loaded process that has none of the members, or nil.
+// leastLoadedWithout returns the least loaded process that runs no thread in members, or nil.
 func (l *loads) leastLoadedWithout(members []*thread) *process { return l.searchFrom(0, members) }
 
 func (l *loads) searchFrom(position int, without []*thread) *process {

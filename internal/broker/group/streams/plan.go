@@ -39,7 +39,7 @@ type plan struct {
 
 func (p *plan) isReady() bool { return p.err == nil && p.status == nil }
 
-// hashIn changes with the ids and sizes of the topics. It is 0 if none of them exists.
+// hashIn returns a hash of the ids and partition counts of the topics, or 0 if no topic exists.
 func (t *topology) hashIn(view group.Topics) int64 {
 	h, isEmpty := fnv.New64a(), true
 	var b []byte

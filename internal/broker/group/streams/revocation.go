@@ -15,8 +15,8 @@ import (
 // CanRevoke implements group.Revoker.
 func (g *Group) CanRevoke() bool { return true }
 
-// Revoke implements group.Revoker. Members that have none of the tasks owe nothing, and the others learn of the reset
-// with their next heartbeats.
+// Revoke implements group.Revoker. A member without an affected task has nothing to revoke. The others learn of the
+// reset with their next heartbeats.
 func (g *Group) Revoke(string) {
 	for _, m := range g.Sorted() {
 		g.prove(m)

@@ -14,6 +14,8 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
+// These tests run in synctest, so a sleep only advances simulated time.
+
 // brokers registers brokers in a store.
 type brokers struct {
 	t     *testing.T
