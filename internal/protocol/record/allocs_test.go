@@ -16,8 +16,7 @@ func TestValidationAllocatesNothing(t *testing.T) {
 			}
 			Assign(raw, 0, 1, -1)
 		})
-		// pierrec's lz4 reader starts each frame with a few objects of its own, whatever the number of records.
-		if limit := map[Codec]float64{LZ4: 6, Gzip: 1}[c]; allocs > limit {
+		if limit := map[Codec]float64{Gzip: 1}[c]; allocs > limit {
 			t.Errorf("%s: %v allocations for 200 records", c, allocs)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 )
 
@@ -19,13 +20,14 @@ type BuilderOptions struct {
 	Idempotent    bool
 	Transactional bool
 	Control       bool
+	// Buffer may be nil. The Builder uses its memory as long as that is large enough, so the batch may alias it.
+	Buffer []byte
 }
 
 // Builder builds a batch of the broker's own records. Only one goroutine may use it.
 type Builder struct {
 	o             BuilderOptions
-	records       []byte // encoded, uncompressed
-	body          []byte // buffer for one record
+	raw           []byte // room for the header, and the uncompressed records; nil until the first Grow
 	count         int32
 	lastDelta     int32
 	baseTimestamp int64
@@ -38,7 +40,12 @@ func NewBuilder(o BuilderOptions) *Builder {
 }
 
 // Grow makes room for records of n more bytes.
-func (b *Builder) Grow(n int) { b.records = slices.Grow(b.records, n) }
+func (b *Builder) Grow(n int) {
+	if b.raw == nil {
+		b.raw = slices.Grow(b.o.Buffer[:0], HeaderSize+n)[:HeaderSize]
+	}
+	b.raw = slices.Grow(b.raw, n)
+}
 
 // Append adds a record at the next offset. A nil key or value is null.
 func (b *Builder) Append(timestampMs int64, key, value []byte, headers ...Header) {
@@ -64,25 +71,43 @@ func (b *Builder) AppendAt(offset, timestampMs int64, key, value []byte, headers
 	b.lastDelta = int32(delta)
 	b.count++
 
-	b.body = appendRecordBody(b.body[:0], timestampMs-b.baseTimestamp, delta, key, value, headers)
-	b.records = appendBytes(b.records, b.body)
+	size := bytesSize(len(key)) + bytesSize(len(value)) + varintSize(int64(len(headers)))
+	for _, h := range headers {
+		size += bytesSize(len(h.Key)) + bytesSize(len(h.Value))
+	}
+	b.Grow(recordStartMax + size)
+	raw := appendRecordStart(b.raw, timestampMs-b.baseTimestamp, delta, size)
+	raw = appendBytes(raw, key)
+	raw = appendBytes(raw, value)
+	raw = binary.AppendVarint(raw, int64(len(headers)))
+	for _, h := range headers {
+		raw = binary.AppendVarint(raw, int64(len(h.Key)))
+		raw = append(raw, h.Key...)
+		raw = appendBytes(raw, h.Value)
+	}
+	b.raw = raw
 }
 
-// appendRecordBody appends a record without its length.
-func appendRecordBody(dst []byte, timestampDelta, offsetDelta int64, key, value []byte, headers []Header) []byte {
+// recordStartMax is the most that appendRecordStart appends.
+const recordStartMax = binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64 + binary.MaxVarintLen32
+
+// appendRecordStart appends the fields of a record before its key. The key, the value and the headers have contentSize
+// bytes.
+func appendRecordStart(dst []byte, timestampDelta, offsetDelta int64, contentSize int) []byte {
+	dst = binary.AppendVarint(dst, int64(1+varintSize(timestampDelta)+varintSize(offsetDelta)+contentSize))
 	dst = append(dst, 0) // record attributes
 	dst = binary.AppendVarint(dst, timestampDelta)
-	dst = binary.AppendVarint(dst, offsetDelta)
-	dst = appendBytes(dst, key)
-	dst = appendBytes(dst, value)
-	dst = binary.AppendVarint(dst, int64(len(headers)))
-	for _, h := range headers {
-		dst = binary.AppendVarint(dst, int64(len(h.Key)))
-		dst = append(dst, h.Key...)
-		dst = appendBytes(dst, h.Value)
-	}
-	return dst
+	return binary.AppendVarint(dst, offsetDelta)
 }
+
+// varintSize returns the number of bytes that binary.AppendVarint appends.
+func varintSize(v int64) int {
+	zigzag := uint64(v<<1) ^ uint64(v>>63)
+	return (bits.Len64(zigzag|1) + 6) / 7
+}
+
+// bytesSize returns the encoded size of a field of n bytes. Null has the size of an empty field.
+func bytesSize(n int) int { return varintSize(int64(n)) + n }
 
 func appendBytes(dst, v []byte) []byte {
 	if v == nil {
@@ -100,10 +125,7 @@ func (b *Builder) SetLastSequence(last int32) { b.o.BaseSequence = last - b.last
 
 // Build returns the batch. The Builder must not be used afterwards.
 func (b *Builder) Build() ([]byte, error) {
-	raw, err := Compress(make([]byte, HeaderSize, HeaderSize+len(b.records)), b.records, b.o.Compression)
-	if err != nil {
-		return nil, fmt.Errorf("compress a batch: %w", err)
-	}
+	b.Grow(0)
 	h := BatchHeader{
 		BaseOffset: b.o.BaseOffset, PartitionLeaderEpoch: b.o.LeaderEpoch, Magic: currentMagic,
 		Attributes: Attributes(b.o.Compression.Codec), LastOffsetDelta: b.lastDelta,
@@ -122,7 +144,19 @@ func (b *Builder) Build() ([]byte, error) {
 	if b.o.Control {
 		h.Attributes |= flagControl
 	}
-	putHeader(raw, &h)
+	return finishBatch(b.raw, &h, b.o.Compression)
+}
+
+// finishBatch returns the batch for raw, which has room for the header and then the uncompressed records.
+func finishBatch(raw []byte, h *BatchHeader, c Compression) ([]byte, error) {
+	if c.Codec != None {
+		packed, err := Compress(make([]byte, HeaderSize), raw[HeaderSize:], c)
+		if err != nil {
+			return nil, fmt.Errorf("compress a batch: %w", err)
+		}
+		raw = packed
+	}
+	putHeader(raw, h)
 	return raw, nil
 }
 

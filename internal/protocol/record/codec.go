@@ -219,6 +219,9 @@ func (r *lz4Reader) close() {
 }
 
 func unlz4(dst, src []byte, limit int) ([]byte, error) {
+	if out, ok := decodeLZ4Frame(dst, src, limit); ok {
+		return out, nil
+	}
 	r := openLZ4(src)
 	defer r.close()
 	return readAll(dst, r.z, limit)

@@ -47,13 +47,13 @@ func xxHash32(b []byte) uint32 {
 	h := xxPrime5
 	if len(b) >= 16 {
 		var seed uint32 // a variable, because the initial values overflow
-		lanes := [4]uint32{seed + xxPrime1 + xxPrime2, seed + xxPrime2, seed, seed - xxPrime1}
-		for ; len(b) >= 16; b = b[16:] {
-			for i := range lanes {
-				lanes[i] = bits.RotateLeft32(lanes[i]+binary.LittleEndian.Uint32(b[4*i:])*xxPrime2, 13) * xxPrime1
-			}
+		v1, v2, v3, v4 := seed+xxPrime1+xxPrime2, seed+xxPrime2, seed, seed-xxPrime1
+		for i := 0; i < len(b)-15; i += 16 {
+			s := b[i : i+16 : i+16]
+			v1, v2, v3, v4 = xxRound(v1, s[0:]), xxRound(v2, s[4:]), xxRound(v3, s[8:]), xxRound(v4, s[12:])
 		}
-		h = bits.RotateLeft32(lanes[0], 1) + bits.RotateLeft32(lanes[1], 7) + bits.RotateLeft32(lanes[2], 12) + bits.RotateLeft32(lanes[3], 18)
+		b = b[len(b)&^15:]
+		h = bits.RotateLeft32(v1, 1) + bits.RotateLeft32(v2, 7) + bits.RotateLeft32(v3, 12) + bits.RotateLeft32(v4, 18)
 	}
 	h += size
 	for ; len(b) >= 4; b = b[4:] {
@@ -65,4 +65,8 @@ func xxHash32(b []byte) uint32 {
 	h = (h ^ h>>15) * xxPrime2
 	h = (h ^ h>>13) * xxPrime3
 	return h ^ h>>16
+}
+
+func xxRound(lane uint32, b []byte) uint32 {
+	return bits.RotateLeft32(lane+binary.LittleEndian.Uint32(b)*xxPrime2, 13) * xxPrime1
 }

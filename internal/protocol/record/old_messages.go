@@ -81,7 +81,7 @@ func (c *logConverter) add(raw []byte) error {
 		}
 		return c.addSet(offset, m)
 	}
-	if b := c.builder; b != nil && (b.Len() >= convertedRecords || len(b.records)+len(m.value) > convertedBytes) {
+	if b := c.builder; b != nil && (b.Len() >= convertedRecords || len(b.raw)-HeaderSize+len(m.value) > convertedBytes) {
 		if err := c.flush(); err != nil {
 			return err
 		}

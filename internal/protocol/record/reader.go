@@ -27,7 +27,8 @@ type Record struct {
 	offsetDelta int32
 	numHeaders  int32
 	headers     []byte
-	isSkimmed   bool // the key and the value are missing; see Reader.keepMax
+	content     []byte // the encoded key, value and headers
+	isSkimmed   bool   // the key and the value are missing; see Reader.keepMax
 }
 
 // Headers decodes the headers. Their values alias the record.
@@ -253,6 +254,7 @@ func parseRecord(b []byte, h *BatchHeader, rec *Record, strict bool) (size int, 
 	p.byte() // record attributes, which are unused so far and ignored by Kafka
 	timestampDelta := p.varlong()
 	rec.offsetDelta = p.varint()
+	rec.content = p.b
 	rec.Key = p.bytes()
 	rec.Value = p.bytes()
 	rec.numHeaders = p.varint()

@@ -8,17 +8,17 @@ import (
 // NoDeleteHorizon stands for a delete horizon that is not set.
 const NoDeleteHorizon int64 = -1
 
-// Subset is a selection of the records of a batch. It has copies of them, because the memory for decompression is
-// reused.
+// Subset is a selection of the records of a batch. It is valid as long as the bytes of the batch are.
 type Subset struct {
 	header  BatchHeader
-	records []copiedRecord
+	records []selected
 }
 
-type copiedRecord struct {
-	offset, timestamp int64
-	key, value        []byte
-	headers           []Header
+// selected is a record of a Subset. Only its timestamp may need another encoding.
+type selected struct {
+	timestamp   int64
+	offsetDelta int32
+	content     []byte // see Record
 }
 
 // Select returns the records for which keep returns true. The error has the code MESSAGE_TOO_LARGE if the batch
@@ -29,14 +29,11 @@ func (b Batch) Select(keep func(*Record) bool) (Subset, error) {
 		if !keep(r) {
 			return nil
 		}
-		headers, err := r.Headers()
-		if err != nil {
-			return err
+		content := r.content
+		if b.Codec() != None { // the memory for decompression is reused
+			content = bytes.Clone(content)
 		}
-		for i := range headers {
-			headers[i].Value = bytes.Clone(headers[i].Value)
-		}
-		s.records = append(s.records, copiedRecord{r.Offset, r.Timestamp, bytes.Clone(r.Key), bytes.Clone(r.Value), headers})
+		s.records = append(s.records, selected{r.Timestamp, r.offsetDelta, content})
 		return nil
 	})
 	return s, err
@@ -53,23 +50,20 @@ func (s Subset) Build(deleteHorizonMs int64) ([]byte, error) {
 	if deleteHorizonMs >= 0 {
 		h.BaseTimestamp, h.Attributes = deleteHorizonMs, h.Attributes|flagDeleteHorizon
 	}
-	var records, body []byte
-	largest := NoTimestamp
+	size, largest := HeaderSize, NoTimestamp
 	for _, r := range s.records {
-		largest = max(largest, r.timestamp)
-		body = appendRecordBody(body[:0], r.timestamp-h.BaseTimestamp, r.offset-h.BaseOffset, r.key, r.value, r.headers)
-		records = appendBytes(records, body)
+		size, largest = size+recordStartMax+len(r.content), max(largest, r.timestamp)
+	}
+	raw := make([]byte, HeaderSize, size)
+	for _, r := range s.records {
+		raw = appendRecordStart(raw, r.timestamp-h.BaseTimestamp, int64(r.offsetDelta), len(r.content))
+		raw = append(raw, r.content...)
 	}
 	if h.TimestampType() != LogAppendTime {
 		h.MaxTimestamp = largest
 	}
 	h.NumRecords = int32(len(s.records))
-	raw, err := Compress(make([]byte, HeaderSize), records, Compression{Codec: h.Codec()})
-	if err != nil {
-		return nil, err
-	}
-	putHeader(raw, &h)
-	return raw, nil
+	return finishBatch(raw, &h, Compression{Codec: h.Codec()})
 }
 
 // Emptied returns the batch without records. It keeps its offsets and the producer's state (Kafka:

@@ -63,10 +63,11 @@ func ValidateProduce(b []byte, o *ProduceOptions) (ProduceInfo, error) {
 	if err := checkBatch(&batch, o); err != nil {
 		return ProduceInfo{}, err
 	}
-	maxTimestamp, deltaOfMax, err := checkRecords(batch, o)
+	found, err := checkRecords(&batch, o)
 	if err != nil {
 		return ProduceInfo{}, err
 	}
+	maxTimestamp, deltaOfMax := found.timestamp, found.index
 	if o.TimestampType == LogAppendTime {
 		maxTimestamp, deltaOfMax = o.NowMs, 0
 	}
@@ -158,40 +159,54 @@ func checkClientBatch(b *Batch, o *ProduceOptions) error {
 	return nil
 }
 
-// checkRecords checks all records. It returns the largest timestamp and the index of its record.
-func checkRecords(b Batch, o *ProduceOptions) (maxTimestamp int64, deltaOfMax int32, err error) {
+// checkRecords checks all records.
+func checkRecords(b *Batch, o *ProduceOptions) (newest, error) {
 	r := readerPool.Get().(*Reader)
 	defer func() {
 		r.Close()
 		r.pace = nil
 		readerPool.Put(r)
 	}()
+	if err := r.resetToValidate(b, o); err != nil {
+		return newest{}, o.reject(Code(err), "%s in topic partition %s", err, o.TopicPartition)
+	}
+	if r.stream == nil {
+		if found, ok := acceptRecords(r.data, &b.BatchHeader, o); ok {
+			return found, nil
+		}
+	}
+	return checkEachRecord(r, b, o)
+}
+
+// resetToValidate starts reading a produced batch.
+func (r *Reader) resetToValidate(b *Batch, o *ProduceOptions) error {
 	most := o.MaxDecompressed
 	if most == 0 && o.Compacted {
 		most = DefaultMaxDecompressed // the cleaner holds the whole batch in memory
 	}
 	r.keepMax, r.pace, r.strict = wholeMax, o.Pace, true
-	if err := r.Reset(b, most); err != nil {
-		return 0, 0, o.reject(Code(err), "%s in topic partition %s", err, o.TopicPartition)
-	}
-	maxTimestamp = NoTimestamp
+	return r.Reset(*b, most)
+}
+
+// checkEachRecord checks the records that r reads, and describes the invalid ones.
+func checkEachRecord(r *Reader, b *Batch, o *ProduceOptions) (newest, error) {
+	found := newest{timestamp: NoTimestamp}
 	var faults recordFaults
-	var index int32
-	for ; r.Next(); index++ {
-		if msg, code := validateRecord(&r.rec, &b, index, o); code != cluster.None {
+	for index := int32(0); r.Next(); index++ {
+		if msg, code := validateRecord(&r.rec, b, index, o); code != cluster.None {
 			faults.add(index, code, msg)
 		}
-		if r.rec.Timestamp > maxTimestamp {
-			maxTimestamp, deltaOfMax = r.rec.Timestamp, index
+		if r.rec.Timestamp > found.timestamp {
+			found = newest{r.rec.Timestamp, index}
 		}
 	}
 	if r.err != nil {
-		return 0, 0, o.reject(Code(r.err), "%s in topic partition %s", r.err, o.TopicPartition)
+		return newest{}, o.reject(Code(r.err), "%s in topic partition %s", r.err, o.TopicPartition)
 	}
 	if len(faults.records) > 0 {
-		return 0, 0, faults.asError()
+		return newest{}, faults.asError()
 	}
-	return maxTimestamp, deltaOfMax, nil
+	return found, nil
 }
 
 // validateRecord returns a code other than None if the record must be refused.
