@@ -38,15 +38,17 @@ func NewSteadyOf(wall func() int64) Steady {
 }
 
 // Millis returns the clock's time in milliseconds since 1970.
-func (s Steady) Millis() int64 {
-	return s.base.UnixMilli() + s.skewMs + time.Since(s.base).Milliseconds()
+func (s Steady) Millis() int64 { return s.millisAfter(time.Since(s.base)) }
+
+func (s Steady) millisAfter(d time.Duration) int64 {
+	return s.base.UnixMilli() + s.skewMs + d.Milliseconds()
 }
 
 // Shift returns how far the wall clock was moved since the clock was made, in milliseconds. It is 0 for corrections of
 // less than a second.
 func (s Steady) Shift() int64 {
-	now := s.Millis()
-	if by := s.Wall(now) - now; by <= -1000 || by >= 1000 {
+	now := time.Now()
+	if by := s.local.wallAt(now) - s.millisAfter(now.Sub(s.base)); by <= -1000 || by >= 1000 {
 		return by
 	}
 	return 0

@@ -279,7 +279,7 @@ func (c *Core) stats() Stats {
 		}
 		s.Groups[status.Type][status.State]++
 		s.Members += status.Members
-		s.Offsets += len(g.offsets)
+		s.Offsets += g.offsets.numStored
 	}
 	return s
 }

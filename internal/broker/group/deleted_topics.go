@@ -24,7 +24,7 @@ func (c *Core) Committed() []CommittedPartition {
 		last[p] = max(last[p], o.committed)
 	}
 	for _, g := range c.groups {
-		for tp := range g.offsets {
+		for tp := range g.offsets.partitions() {
 			note(g, tp)
 		}
 		for _, staged := range g.txn {
@@ -43,7 +43,7 @@ func (c *Core) Committed() []CommittedPartition {
 
 // newest returns the offset of a partition with the last record, also if its transaction is open.
 func (o *committed) newest(tp cluster.TopicPartition) offset {
-	last := o.offsets[tp]
+	last := o.offsets.of(tp)
 	for _, pending := range o.txn {
 		for _, v := range pending[tp] {
 			if v.order > last.order {
@@ -85,7 +85,7 @@ func (c *Core) keepStarts(e PartitionsDeleted) {
 		}
 		for _, tp := range e.Partitions {
 			start := offset{topicID: e.TopicIDs[tp.Topic], leaderEpoch: -1, committed: NeverCommitted - c.shift, expires: -1}
-			if _, has := g.offsets[tp]; has || start.topicID.IsZero() || !g.members.Reads(tp.Topic) {
+			if _, has := g.offsets.lookup(tp); has || start.topicID.IsZero() || !g.members.Reads(tp.Topic) {
 				continue
 			}
 			starts = append(starts, c.dropped(name, tp, start))
@@ -104,7 +104,7 @@ func (c *Core) keepStarts(e PartitionsDeleted) {
 func (c *Core) removeReplaced(e TopicsReplaced) {
 	c.removeOffsets(nil, func(g *Group) []cluster.TopicPartition {
 		return slices.DeleteFunc(g.partitions(), func(tp cluster.TopicPartition) bool {
-			return g.inFlight[tp] > 0 || !e.outdates(tp.Topic, g.newest(tp).shifted(c.shift))
+			return g.offsets.isInFlight(tp) || !e.outdates(tp.Topic, g.newest(tp).shifted(c.shift))
 		})
 	})
 }
@@ -129,7 +129,7 @@ func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(
 	for _, name := range sortedKeys(c.groups) {
 		g := c.groups[name]
 		for _, tp := range selected(g) {
-			o, has := g.offsets[tp]
+			o, has := g.offsets.lookup(tp)
 			if !has && !g.undecided(tp) {
 				continue
 			}

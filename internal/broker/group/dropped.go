@@ -98,7 +98,7 @@ func (c *Core) loadTombstoneNote(group string, tp cluster.TopicPartition, note [
 	if g := c.groups[group]; g != nil {
 		c.keepOrphans(g, tp, id)
 		// The log can have a later offset than the tombstone, if the result of an append or a marker was on its way.
-		if stored, isStored := g.offsets[tp]; isStored {
+		if stored, isStored := g.offsets.lookup(tp); isStored {
 			o, has = stored, true
 		}
 	}
@@ -112,7 +112,7 @@ func (c *Core) loadTombstoneNote(group string, tp cluster.TopicPartition, note [
 func (c *Core) keepOrphans(g *Group, tp cluster.TopicPartition, topicID cluster.TopicID) {
 	for producer, pending := range g.txn {
 		for _, v := range pending[tp] {
-			if v.topicID = cmp.Or(v.topicID, topicID); v.order >= g.offsets[tp].order {
+			if v.topicID = cmp.Or(v.topicID, topicID); v.order >= g.offsets.of(tp).order {
 				c.orphans[producer] = append(c.orphans[producer], orphan{v, g.id, tp})
 			}
 		}
@@ -160,7 +160,7 @@ func (c *Core) removeOrphans(producer int64, selected func(staged) bool) (remove
 
 // accepts reports whether a restored offset may be stored. It only replaces an earlier one that was restored, too.
 func (o *committed) accepts(restored CommitOffset) bool {
-	old, has := o.offsets[restored.TopicPartition]
+	old, has := o.offsets.lookup(restored.TopicPartition)
 	isLater := cmp.Or(cmp.Compare(Time(restored.CommitTimestamp), old.restoredFrom), cmp.Compare(restored.Offset, old.offset)) > 0
 	return !has || old.restoredFrom != 0 && isLater
 }

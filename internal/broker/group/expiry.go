@@ -20,7 +20,7 @@ func (c *Core) expireOffsets(behind Time) {
 	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]
 		for _, tp := range c.expired(g, behind) {
-			g.drop(tp)
+			g.offsets.remove(tp, c.nextAppend)
 			records = append(records, offsetTombstone(id, tp))
 		}
 		records = append(records, c.maybeEnd(g)...)
@@ -37,7 +37,7 @@ func (c *Core) expired(g *Group, behind Time) (tps []cluster.TopicPartition) {
 		return nil // the subscriptions are unknown
 	}
 	now := c.now + min(c.shift, 0, -behind) // if the clock was ahead when the term began, it is right now
-	for tp, o := range g.offsets {
+	for tp, o := range g.offsets.all() {
 		base := o.committed
 		if sinceEmpty {
 			base = max(base, s.Since)
@@ -119,7 +119,7 @@ func (c *Core) repeatOwed() (records []Record) {
 			if g.undecided(*o.tp) {
 				continue
 			}
-			_, again = g.offsets[*o.tp]
+			_, again = g.offsets.lookup(*o.tp)
 		} else {
 			again = g != nil
 		}

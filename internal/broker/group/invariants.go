@@ -19,10 +19,10 @@ func (c *Core) Check() error {
 }
 
 func (g *Group) check() error {
-	bytes := 0
-	for tp, o := range g.offsets {
-		bytes += offsetMemory(tp, o)
+	if err := g.offsets.check(); err != nil {
+		return err
 	}
+	bytes := 0
 	for producer, staged := range g.txn {
 		if _, found := g.c.staged[producer][g.id]; !found {
 			return fmt.Errorf("a marker of producer %d would not find its offsets", producer)
@@ -33,11 +33,31 @@ func (g *Group) check() error {
 			}
 		}
 	}
-	if bytes != g.bytes {
-		return fmt.Errorf("counts %d bytes of offsets, but has %d", g.bytes, bytes)
+	if bytes != g.stagedBytes {
+		return fmt.Errorf("counts %d bytes of staged offsets, but has %d", g.stagedBytes, bytes)
 	}
 	if m, ok := g.members.(interface{ Check() error }); ok {
 		return m.Check()
+	}
+	return nil
+}
+
+func (t *offsetTable) check() error {
+	var stored, appending, bytes int
+	for tp, e := range t.entries {
+		if e.inFlight < 0 || e.inFlight == 0 && !e.isStored {
+			return fmt.Errorf("%s has an entry with %+v", tp, *e)
+		}
+		if e.isStored {
+			stored, bytes = stored+1, bytes+offsetMemory(tp, e.offset)
+		}
+		if e.inFlight > 0 {
+			appending++
+		}
+	}
+	if stored != t.numStored || appending != t.appending || bytes != t.bytes {
+		return fmt.Errorf("counts %d offsets of %d bytes and %d in flight, but has %d of %d and %d",
+			t.numStored, t.bytes, t.appending, stored, bytes, appending)
 	}
 	return nil
 }

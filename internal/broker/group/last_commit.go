@@ -12,7 +12,7 @@ type lastCommit struct {
 // sinceOwnCommit returns the time since a group without members has committed. It returns 0 if the group has members,
 // or if the last commit was from one.
 func (g *Group) sinceOwnCommit(now Time, members int) Time {
-	if members > 0 || g.last.isNoSign || len(g.offsets) == 0 {
+	if members > 0 || g.last.isNoSign || g.offsets.numStored == 0 {
 		return 0
 	}
 	return max(now-g.last.at, g.last.at-now, 1) // a client can choose a time in the future

@@ -1,10 +1,6 @@
 package group
 
-import (
-	"maps"
-
-	"klamm/internal/protocol/cluster"
-)
+import "klamm/internal/protocol/cluster"
 
 // The approximate memory of the parts of a group, without names and metadata.
 const (
@@ -46,14 +42,15 @@ func (c *Core) SetRoom(has func(Growth) bool) { c.room = has }
 func (c *Core) hasRoom(g Growth) bool { return c.room == nil || c.room(g) }
 
 // hasRoomToCommit reports whether the commit only replaces offsets, or may add some. A transaction may replace them,
-// too, so a partition can have two.
-func (c *Core) hasRoomToCommit(g *Group, e *Commit) bool {
-	for _, o := range e.Offsets {
-		old, has := g.offsets[o.TopicPartition]
+// too, so a partition can have two. entries are those of the commit's offsets.
+func (c *Core) hasRoomToCommit(g *Group, e *Commit, entries []*offsetEntry) bool {
+	for i := range e.Offsets {
+		o := &e.Offsets[i]
+		old, has := entries[i].stored()
 		if has && len(o.Metadata) <= len(old.metadata)+metadataSlack(old.metadata) && (e.Txn == nil || !g.stagedByOthers(e.Txn.ID, o.TopicPartition)) {
 			continue
 		}
-		if len(g.offsets)+g.Status().Members == 0 {
+		if g.offsets.numStored+g.Status().Members == 0 {
 			return c.hasRoom(NewGroup)
 		}
 		return c.hasRoom(MoreOffsets)
@@ -81,7 +78,7 @@ func offsetMemory(tp cluster.TopicPartition, v offset) int {
 func (g *Group) memory() Size {
 	status := g.Status()
 	own := groupBytes + len(g.id) + len(status.ProtocolType) + status.Kept
-	s := Size{Offsets: g.bytes + len(g.inFlight)*offsetBytes + len(g.txn)*stagingBytes}
+	s := Size{Offsets: g.offsets.bytes + g.stagedBytes + g.offsets.appending*offsetBytes + len(g.txn)*stagingBytes}
 	if status.Members == 0 && !status.InUse {
 		s.Offsets += own
 		return s
@@ -109,7 +106,7 @@ func (c *Core) recount() {
 	for _, g := range c.touched {
 		var now Size
 		if c.groups[g.id] == g {
-			g.shrink()
+			g.offsets.shrink()
 			now = g.memory()
 		}
 		c.size.Offsets += now.Offsets - g.counted.Offsets
@@ -117,12 +114,4 @@ func (c *Core) recount() {
 		g.counted, g.touched = now, false
 	}
 	c.touched = nil
-}
-
-// shrink replaces maps that have lost most of their entries, because a map keeps its memory.
-func (o *committed) shrink() {
-	n := max(len(o.offsets), len(o.inFlight))
-	if o.most = max(o.most, n); o.most > 2*n+8 {
-		o.offsets, o.inFlight, o.most = maps.Collect(maps.All(o.offsets)), maps.Collect(maps.All(o.inFlight)), n
-	}
 }

@@ -16,7 +16,7 @@ import (
 //
 // A receipt is a tombstone for a topic name that is not valid, so it removes nothing.
 
-// appendOffsetNote returns nil for an offset whose topic id is not known.
+// appendOffsetNote appends nothing for an offset whose topic id is not known.
 func appendOffsetNote(b []byte, o offset) []byte {
 	switch {
 	case o.restoredFrom != 0:
@@ -24,7 +24,7 @@ func appendOffsetNote(b []byte, o offset) []byte {
 	case !o.topicID.IsZero():
 		return append(b, o.topicID[:]...)
 	}
-	return nil
+	return b
 }
 
 // withNote returns the offset with the content of its record's note.

@@ -22,18 +22,35 @@ func appendOffsetKey(b []byte, group string, tp cluster.TopicPartition) []byte {
 }
 
 func offsetRecord(group string, tp cluster.TopicPartition, o offset) Record {
+	_, r := appendOffsetRecord(make([]byte, 0, offsetRecordSize(group, tp.Topic, o.metadata)), group, tp, o)
+	return r
+}
+
+// offsetRecordSize returns the most bytes that appendOffsetRecord appends.
+func offsetRecordSize(group, topic, metadata string) int {
+	const numbersAndNote = 64
+	return len(group) + len(topic) + len(metadata) + numbersAndNote
+}
+
+// appendOffsetRecord appends the key, the value and the note of a record to b.
+func appendOffsetRecord(b []byte, group string, tp cluster.TopicPartition, o offset) ([]byte, Record) {
 	v := kmsg.NewOffsetCommitValue()
 	v.Version, v.Offset, v.LeaderEpoch, v.Metadata = 3, o.offset, o.leaderEpoch, o.metadata
 	v.CommitTimestamp = int64(o.committed)
 	if o.expires >= 0 {
 		v.Version, v.ExpireTimestamp = 1, int64(o.expires)
 	}
-	// One allocation has the key, the value and the note.
-	const numbersAndNote = 64
-	b := appendOffsetKey(make([]byte, 0, len(group)+len(tp.Topic)+len(o.metadata)+numbersAndNote), group, tp)
 	key := len(b)
+	b = appendOffsetKey(b, group, tp)
+	value := len(b)
 	b = v.AppendTo(b)
-	return Record{Key: b[:key:key], Value: b[key:len(b):len(b)], Note: appendOffsetNote(b[len(b):], o)}
+	note := len(b)
+	b = appendOffsetNote(b, o)
+	r := Record{Key: b[key:value:value], Value: b[value:note:note]}
+	if note < len(b) {
+		r.Note = b[note:len(b):len(b)]
+	}
+	return b, r
 }
 
 func offsetTombstone(group string, tp cluster.TopicPartition) Record {

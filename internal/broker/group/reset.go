@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"klamm/internal/protocol/cluster"
@@ -147,8 +146,8 @@ func (c *Core) resetsOf(e *ResetPositions) map[string]*commonReset {
 
 // beyond returns the committed offsets that must be lowered, sorted.
 func (g *Group) beyond(ends map[cluster.TopicPartition]cluster.LostEnd) (all []LoweredOffset) {
-	for _, tp := range slices.SortedFunc(maps.Keys(g.offsets), cluster.TopicPartition.Compare) {
-		if o := g.offsets[tp]; o.isBeyond(tp, ends) {
+	for _, tp := range slices.SortedFunc(g.offsets.partitions(), cluster.TopicPartition.Compare) {
+		if o := g.offsets.of(tp); o.isBeyond(tp, ends) {
 			all = append(all, LoweredOffset{g.id, tp, o.offset, ends[tp].End})
 		}
 	}
@@ -162,8 +161,8 @@ func (o offset) isBeyond(tp cluster.TopicPartition, ends map[cluster.TopicPartit
 
 // mayCommitBeyond reports whether an undecided commit may be beyond a lost end.
 func (o *committed) mayCommitBeyond(ends map[cluster.TopicPartition]cluster.LostEnd) bool {
-	for tp := range o.inFlight {
-		if _, isLost := ends[tp]; isLost {
+	for tp, e := range o.offsets.entries {
+		if _, isLost := ends[tp]; isLost && e.inFlight > 0 {
 			return true
 		}
 	}
@@ -180,13 +179,14 @@ func (o *committed) mayCommitBeyond(ends map[cluster.TopicPartition]cluster.Lost
 // lower commits a lower offset.
 func (c *Core) lower(g *Group, o LoweredOffset, stored func(cluster.ErrorCode)) {
 	tp := o.TopicPartition
-	v := g.offsets[tp]
+	e := g.offsets.open(tp)
+	v := e.offset
 	v.offset, v.leaderEpoch = cluster.WithinLog(v.offset, v.leaderEpoch, o.To)
 	v.order = c.nextAppend + 1
-	g.inFlight[tp]++
+	g.offsets.beginAppend(e)
 	c.append([]Record{offsetRecord(g.id, tp, v.shifted(c.shift))}, func(code cluster.ErrorCode) {
 		c.touch(g)
-		c.settle(g, tp, v, nil, code)
+		c.settle(g, tp, e, v, nil, code)
 		stored(code)
 	})
 }

@@ -35,7 +35,7 @@ func TestAResetWaitsForATransactionWithAnOffsetBeyondTheEnd(t *testing.T) {
 		t.Fatalf("during the transaction: %+v", got)
 	}
 	c.Step(0, TxnEnded{ProducerID: 7, Commit: true})
-	got, now := settle(c, 0, reset).(ResetResult), c.groups["ahead"].offsets[tp]
+	got, now := settle(c, 0, reset).(ResetResult), c.groups["ahead"].offsets.of(tp)
 	if !slices.Equal(got.Lowered, []LoweredOffset{{"ahead", tp, 150, 100}}) || now.offset != 100 || now.leaderEpoch != -1 {
 		t.Errorf("after it: %+v, and the offset is %+v", got, now)
 	}

@@ -261,7 +261,7 @@ func (g *Group) takePart(resets map[string]*commonReset) {
 			}
 		}
 	} else if g.Status().Members == 0 {
-		for tp := range g.offsets {
+		for tp := range g.offsets.partitions() {
 			if r := resets[tp.Topic]; r != nil && !r.withholds {
 				topics[tp.Topic] = true
 			}

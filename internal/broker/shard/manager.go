@@ -209,8 +209,11 @@ func (m *Manager[M]) Machines() []M {
 // Kafka's Utils.abs, modulo n.
 func PartitionOf(key string, n int) int32 {
 	var hash int32
-	for _, unit := range utf16.Encode([]rune(key)) {
-		hash = 31*hash + int32(unit)
+	var units [2]uint16
+	for _, r := range key {
+		for _, unit := range utf16.AppendRune(units[:0], r) {
+			hash = 31*hash + int32(unit)
+		}
 	}
 	positive := int64(hash)
 	switch {

@@ -47,10 +47,16 @@ func (k *KeyStats) countError(code int16) {
 	counts[code].Add(1)
 }
 
-// countErrors counts the error codes of a response. Produce and Fetch do without reflection, because they are frequent.
+// countErrors counts the error codes of a response. The most frequent ones do without reflection.
 func (k *KeyStats) countErrors(resp Response) {
 	switch resp := resp.(type) {
 	case *kmsg.ProduceResponse:
+		for t := range resp.Topics {
+			for p := range resp.Topics[t].Partitions {
+				k.countCode(resp.Topics[t].Partitions[p].ErrorCode)
+			}
+		}
+	case *kmsg.OffsetCommitResponse:
 		for t := range resp.Topics {
 			for p := range resp.Topics[t].Partitions {
 				k.countCode(resp.Topics[t].Partitions[p].ErrorCode)

@@ -116,10 +116,16 @@ func (cs *committers) note(r *Request, commit group.Commit, result group.CommitR
 	}
 	var offsets []group.FetchedOffset
 	var owners []*committer
-	for _, o := range result.Replaced {
-		c, isFirst := cs.moveLocked(committerKey{r.Conn, commit.Group, o.Topic}, o.Partition, result.Rewinds, now)
+	var seen *committer // of the topic; nil if there is none
+	for i := range result.Replaced {
+		o := &result.Replaced[i]
+		k := committerKey{r.Conn, commit.Group, o.Topic}
+		if seen == nil || o.Topic != result.Replaced[i-1].Topic {
+			seen = cs.seen[k]
+		}
+		c, isFirst := cs.moveLocked(k, seen, o.Partition, result.Rewinds, now)
 		if isFirst || result.Rewinds {
-			offsets, owners = append(offsets, o), append(owners, c)
+			offsets, owners = append(offsets, *o), append(owners, c)
 		}
 	}
 	if len(offsets) == 0 {
@@ -139,9 +145,11 @@ func (cs *committers) note(r *Request, commit group.Commit, result group.CommitR
 	cs.queueLocked(x)
 }
 
-// moveLocked counts a changed offset, and reports whether it is the committer's first one for the partition.
-func (cs *committers) moveLocked(k committerKey, partition int32, rewinds bool, now time.Time) (*committer, bool) {
-	c, known := cs.seen[k]
+// moveLocked counts a changed offset, and reports whether it is the committer's first one for the partition. c is
+// cs.seen[k].
+func (cs *committers) moveLocked(k committerKey, c *committer, partition int32, rewinds bool,
+	now time.Time) (*committer, bool) {
+	known := c != nil
 	if !known {
 		c = &committer{moves: map[int32]int{}}
 	}
@@ -160,8 +168,11 @@ func (cs *committers) moveLocked(k committerKey, partition int32, rewinds bool, 
 	if c.reset != nil {
 		c.reset.movedOn = true
 	}
+	if c.reads {
+		return c, false
+	}
 	c.moves[partition]++
-	if !c.reads && c.moves[partition] >= readsAfter {
+	if c.moves[partition] >= readsAfter {
 		c.reads = true
 		cs.foundReaderLocked(c.reset)
 	}

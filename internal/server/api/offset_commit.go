@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -10,6 +9,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/streams"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -49,8 +49,7 @@ func (h *Handlers) handleOffsetCommit(ctx context.Context, r *wire.Request) {
 		t.Topic, refused = c.checkTopic(t.Topic, t.TopicID, req.Version >= 10)
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
-		if known, ok := h.d.Cache.Image().Topic(t.Topic); ok && refused == cluster.None {
-			t.TopicID = cmp.Or(t.TopicID, known.ID) // so that c.add need not look it up for each partition
+		if known := c.topicNamed(t.Topic); known != nil && refused == cluster.None {
 			n := min(len(t.Partitions), len(known.Partitions))
 			c.Offsets, c.codes = slices.Grow(c.Offsets, n), slices.Grow(c.codes, n)
 		}
@@ -83,6 +82,19 @@ type offsetCommit struct {
 	refused cluster.ErrorCode // for all partitions; None if the client may commit offsets of the group
 	codes   []*int16          // the places in the response for the codes of Offsets
 	missing []*int16          // those for partitions that do not exist
+
+	// What is the same for many offsets is looked up once.
+	topic     *metadata.Topic // the last result of topicNamed
+	positions *positions      // of the connection; nil until checkPosition needs them
+	checkedAt int64           // when it did, by clock.Nanos
+}
+
+// topicNamed returns a topic of this broker's metadata, or nil.
+func (c *offsetCommit) topicNamed(name string) *metadata.Topic {
+	if c.topic == nil || c.topic.Name != name {
+		c.topic, _ = c.h.d.Cache.Image().Topic(name)
+	}
+	return c.topic
 }
 
 func (c *offsetCommit) checkGroup() {
@@ -110,17 +122,25 @@ func (c *offsetCommit) checkTopic(name string, id cluster.TopicID, byID bool) (s
 
 // add adds an offset to the commit, or sets the error of its partition in the response.
 func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code *int16) {
-	if refused = c.h.checkExists(o.TopicPartition, refused); refused != cluster.None {
+	topic, isAnnounced := c.topicNamed(o.Topic), false
+	if topic != nil {
+		_, isAnnounced = topic.Partition(o.Partition)
+	}
+	if !isAnnounced {
+		refused = c.h.checkExists(o.TopicPartition, refused)
+		topic = c.topicNamed(o.Topic) // it may have been announced since
+	}
+	if refused != cluster.None {
 		*code = int16(refused)
 		if refused == cluster.UnknownTopicOrPartition || refused == cluster.UnknownTopicID {
 			c.missing = append(c.missing, code)
 		}
 		return
 	}
-	if o.TopicID.IsZero() {
-		o.TopicID = c.h.d.Cache.Image().TopicID(o.Topic)
+	if topic != nil && o.TopicID.IsZero() {
+		o.TopicID = topic.ID
 	}
-	if c.Generation < 0 && !c.checkPosition(&o) {
+	if topic != nil && c.Generation < 0 && !c.checkPosition(topic, &o) {
 		*code = int16(cluster.IllegalGeneration)
 		c.explainRefusal(o)
 		return

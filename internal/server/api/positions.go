@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/base/clock"
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -28,7 +29,7 @@ type Restores interface {
 // positions is what a connection has shown of the origin of its positions.
 type positions struct {
 	mu sync.Mutex
-	of map[cluster.TopicPartition]position
+	of map[cluster.TopicPartition]*position
 	// fetchedAll stands for position.isFetched in all partitions.
 	fetchedAll bool
 	isWarned   bool
@@ -48,7 +49,7 @@ type positionsKey struct{}
 func positionsOf(conn *wire.Conn) *positions {
 	v, known := conn.Values.Load(positionsKey{})
 	if !known {
-		v, _ = conn.Values.LoadOrStore(positionsKey{}, &positions{of: map[cluster.TopicPartition]position{}})
+		v, _ = conn.Values.LoadOrStore(positionsKey{}, &positions{of: map[cluster.TopicPartition]*position{}})
 	}
 	return v.(*positions)
 }
@@ -58,27 +59,35 @@ func (p *positions) setLocked(tp cluster.TopicPartition, to position) bool {
 	if _, known := p.of[tp]; !known && len(p.of) >= positionsMax {
 		return false
 	}
-	p.of[tp] = to
+	p.of[tp] = &to
 	return true
 }
 
-// checkPosition looks at an offset without membership, and reports whether it may go to the coordinator.
-func (c *offsetCommit) checkPosition(o *group.CommitOffset) bool {
-	topic, exists := c.h.d.Cache.Image().Topic(o.Topic)
-	if !exists {
-		return true
+// checkPosition looks at an offset without membership, and reports whether it may go to the coordinator. topic is that
+// of the offset.
+func (c *offsetCommit) checkPosition(topic *metadata.Topic, o *group.CommitOffset) bool {
+	if c.positions == nil {
+		c.positions, c.checkedAt = positionsOf(c.r.Conn), clock.Nanos()
 	}
-	tp, p := cluster.TopicPartition{Topic: topic.Name, Partition: o.Partition}, positionsOf(c.r.Conn)
+	tp, p := cluster.TopicPartition{Topic: topic.Name, Partition: o.Partition}, c.positions
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	last := p.of[tp]
+	var last position
+	known := p.of[tp]
+	if known != nil {
+		last = *known
+	}
 	isOfOtherTopic := !last.topicID.IsZero() && last.topicID != topic.ID && topic.MayBeRestored()
 	// A producer never fetches offsets. Its consumer does, on another connection.
 	fetch := producerFetch{c.Group, c.Client.Host, topic.ID, o.Partition}
 	if isOfOtherTopic && (c.Txn == nil || c.h.producerFetches.at(fetch) <= last.committedAt) {
 		return false
 	}
-	p.setLocked(tp, position{topic.ID, clock.Nanos(), last.isFetched})
+	if known != nil {
+		known.topicID, known.committedAt = topic.ID, c.checkedAt
+	} else {
+		p.setLocked(tp, position{topicID: topic.ID, committedAt: c.checkedAt})
+	}
 	// The restore has ended the transactions of the lost cluster.
 	if c.Txn == nil && !c.ByOperator && !last.isFetched && !p.fetchedAll && c.h.d.Restores != nil {
 		lost := c.h.d.Restores.Restored(tp, o.TopicID)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"sync"
 	"time"
 
 	"klamm/internal/base/clock"
@@ -198,9 +199,11 @@ func (s *groups) note(e group.StateChange) {
 
 // append writes records as one batch, waits for all in-sync replicas and posts the result.
 func (s *groups) append(a group.Append) {
-	batch, err := s.batch(a, true)
+	buf := batchBuffers.Get().(*[usualBatchBytes]byte)
+	defer batchBuffers.Put(buf) // Replicas.Append does not keep the batch
+	batch, err := s.batch(a, true, buf[:])
 	if len(batch) > s.c.o.Config.LogConfig(cluster.GroupOffsetsTopic).MaxMessageBytes {
-		batch, err = s.batch(a, false) // a commit that fits into Kafka's log must not fail
+		batch, err = s.batch(a, false, buf[:]) // a commit that fits into Kafka's log must not fail
 	}
 	if err != nil {
 		s.Log().Error("cannot build a batch of group records", "err", err)
@@ -226,8 +229,14 @@ const (
 	resetsHeader = "klamm.resets"
 )
 
-func (s *groups) batch(a group.Append, withNotes bool) ([]byte, error) {
-	o := record.BuilderOptions{Compression: record.Compression{Codec: s.codec}}
+// usualBatchBytes is enough for the offsets of several hundred partitions.
+const usualBatchBytes = 64 << 10
+
+var batchBuffers = sync.Pool{New: func() any { return new([usualBatchBytes]byte) }}
+
+// batch builds the batch of an append, in buf if it fits.
+func (s *groups) batch(a group.Append, withNotes bool, buf []byte) ([]byte, error) {
+	o := record.BuilderOptions{Compression: record.Compression{Codec: s.codec}, Buffer: buf}
 	if a.Txn != nil {
 		o.Transactional, o.ProducerID, o.ProducerEpoch = true, a.Txn.ID, a.Txn.Epoch
 	}
