@@ -86,9 +86,10 @@ func TestAClientThatDoesNotReadHoldsLittleOfTheKernelsMemory(t *testing.T) {
 	}
 }
 
-func TestOnlyAFastAndLongLinkMayQueueMore(t *testing.T) {
-	for l, want := range map[link]int{{}: unsentMin, {50 * time.Microsecond, 1e9}: unsentMin,
-		{100 * time.Millisecond, 1e5}: unsentMin, {20 * time.Millisecond, 1e8}: 4e6} {
+func TestOnlyAFastOrLongLinkMayQueueMore(t *testing.T) {
+	for l, want := range map[link]int{{}: unsentMin, {50 * time.Microsecond, 1e8}: unsentMin,
+		{100 * time.Millisecond, 1e5}: unsentMin, {20 * time.Millisecond, 1e8}: 4e6,
+		{50 * time.Microsecond, 1e9}: 2e6} {
 		if got := l.unsentMax(); got != want {
 			t.Errorf("%+v: %d bytes, want %d", l, got, want)
 		}

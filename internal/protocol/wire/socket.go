@@ -8,8 +8,12 @@ import (
 
 // A fixed send buffer limits a connection to its size for each round trip, so the system sizes it unless it is
 // configured. But the system would queue megabytes for each client that does not read. So the bytes that are not in
-// flight have a limit: unsentMin, or what the client has lately received in two round trips.
-const unsentMin = 256 << 10
+// flight have a limit: unsentMin, or what the client has lately received in two round trips, but at least in
+// unsentTime. The writer would otherwise wake up thousands of times a second for a fast client nearby.
+const (
+	unsentMin  = 256 << 10
+	unsentTime = 2 * time.Millisecond
+)
 
 // sizeBuffers applies the limits to a new connection. All of this is optional, and errors are ignored.
 func (c *Conn) sizeBuffers(socket *net.TCPConn, l *Limits) {
@@ -39,7 +43,7 @@ type link struct {
 }
 
 func (l link) unsentMax() int {
-	return int(min(max(2*l.roundTrip.Seconds()*l.bytesPerSecond, unsentMin), math.MaxInt32))
+	return int(min(max(max(2*l.roundTrip, unsentTime).Seconds()*l.bytesPerSecond, unsentMin), math.MaxInt32))
 }
 
 // socketOf returns the socket of a connection that this process has opened, or nil.
