@@ -1,0 +1,25 @@
+package main
+
+import (
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// While any goroutine runs, Go's monitor thread sleeps for 20 µs at a time, which Linux extends by the thread's timer
+// slack. Those wake-ups take a tenth of a busy broker's CPU in a virtual machine, and interrupt its requests. No
+// response waits for a timer that is so short, so a larger slack is cheaper.
+const (
+	defaultTimerSlack = 50 * time.Microsecond // of Linux
+	timerSlack        = 300 * time.Microsecond
+)
+
+// relaxTimers raises the timer slack of all threads, unless the user has set one, as systemd's TimerSlackNSec= does.
+// Later threads inherit it. It has no effect in a build with cgo.
+func relaxTimers() {
+	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	if err == nil && time.Duration(slack) == defaultTimerSlack {
+		_, _, _ = syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0)
+	}
+}
