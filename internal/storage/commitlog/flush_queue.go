@@ -20,6 +20,10 @@ const (
 	flushesAtOnce = 32
 	// flushRetry is the pause after a failure that leaves the log online, such as too many open files.
 	flushRetry = 100 * time.Millisecond
+	// A fast disk would sync for nearly each message of a steady stream, which costs more CPU than the messages. So if
+	// some bytes arrive during a flush, but fewer than flushWorthBytes, the next one begins flushInterval after it. That
+	// delays neither a single producer that waits for each response, nor one with full batches, nor any on a slow disk.
+	flushInterval, flushWorthBytes = time.Millisecond, 16_000
 )
 
 // AwaitsFlush reports whether flush.messages forbids confirming the records below an offset yet: to a producer, by the
@@ -144,7 +148,9 @@ func (q *flushQueue) serve(ctx context.Context) {
 }
 
 func (o *flushOrder) run(ctx context.Context) {
-	l := o.log
+	l, began := o.log, time.Now()
+	active := l.active()
+	size := active.size.Load()
 	if l.usable() == nil {
 		err := l.ioError(l.flushTo(o.offset))
 		l.report(flushTask, err)
@@ -152,7 +158,11 @@ func (o *flushOrder) run(ctx context.Context) {
 			wait.Sleep(ctx, flushRetry)
 		}
 	}
+	arrived := active.size.Load() - size // before the responses can cause more
 	if notify := l.m.onFlush.Load(); notify != nil {
 		(*notify)(l.tp)
+	}
+	if arrived > 0 && arrived < flushWorthBytes {
+		wait.Sleep(ctx, flushInterval-time.Since(began))
 	}
 }
