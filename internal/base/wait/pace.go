@@ -17,6 +17,9 @@ const (
 type Pace struct {
 	share float64
 	since time.Time // of the present slice
+	// overslept is the time by which pauses have lasted too long, at most paceSlice. Later ones are shorter for it.
+	// Without that, the work would get much less than its share, because timers are late.
+	overslept time.Duration
 }
 
 // NewPace returns a Pace for work that begins now. With a share of 1 or more, it never pauses.
@@ -25,8 +28,12 @@ func NewPace(share float64) *Pace { return &Pace{share: share, since: time.Now()
 // Pause is called after each step of the work. It returns false if ctx has ended.
 func (p *Pace) Pause(ctx context.Context) bool {
 	if worked := time.Since(p.since); worked >= paceSlice && p.share < 1 {
-		Sleep(ctx, min(time.Duration(float64(worked)/p.share)-worked, pacePauseMax))
+		pause, began := min(time.Duration(float64(worked)/p.share)-worked, pacePauseMax)-p.overslept, time.Now()
+		if pause > 0 {
+			Sleep(ctx, pause)
+		}
 		p.since = time.Now()
+		p.overslept = min(max(p.since.Sub(began)-pause, 0), paceSlice)
 	}
 	return ctx.Err() == nil
 }
