@@ -36,6 +36,7 @@ var (
 type connReader struct {
 	c       *Conn
 	buf     *bufio.Reader // reads from the connReader itself
+	length  [4]byte       // of the present frame; a local variable would be allocated
 	trusted int           // bytes that a frame may allocate before it arrives
 	current *Request      // the request in the handler, for logging a panic
 	hasTurn bool          // see turns
@@ -110,11 +111,10 @@ func (in *connReader) next() (*buffer, error) {
 	if err := in.awaitUnmuted(); err != nil {
 		return nil, err
 	}
-	var length [4]byte
-	if _, err := io.ReadFull(in.buf, length[:]); err != nil {
+	if _, err := io.ReadFull(in.buf, in.length[:]); err != nil {
 		return nil, err
 	}
-	n := int(int32(binary.BigEndian.Uint32(length[:])))
+	n := int(int32(binary.BigEndian.Uint32(in.length[:])))
 	limit, least := c.srv.limits.Load().RequestMaxBytes, headerFixedBytes
 	if !c.authenticated() {
 		limit = min(limit, unauthenticatedMaxBytes)
@@ -123,7 +123,7 @@ func (in *connReader) next() (*buffer, error) {
 		least = 0
 	}
 	if n < least || n > limit {
-		return nil, &violation{reason: "illegal frame length", err: frameLengthError(length, n, limit), key: -1}
+		return nil, &violation{reason: "illegal frame length", err: frameLengthError(in.length, n, limit), key: -1}
 	}
 	if in.buf.Buffered() < n {
 		c.expectFrame(n)

@@ -54,8 +54,13 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		InternalTopicsAllowed: h.mayChangeInternalTopics(r),
 	}
 	im := h.d.Cache.Image()
+	partitions := 0
+	for i := range req.Topics {
+		partitions += len(req.Topics[i].Partitions)
+	}
+	a.Partitions = make([]replica.AppendPartition, 0, partitions)
 	// where[i] is the place in the answer for a.Partitions[i].
-	var where []produceSlot
+	where := make([]produceSlot, 0, partitions)
 	hasTransaction := false
 	resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
 	for ti := range req.Topics {
