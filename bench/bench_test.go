@@ -90,6 +90,9 @@ func TestThePageHasEveryTableAndWhatFollowsFromThem(t *testing.T) {
 	if !strings.Contains(page, notAhead(ratiosOf(page))) || readText(picturePath) != string(picture(ratiosOf(page))) {
 		t.Error("the picture or the rows where klamm is not ahead differ from the tables: run make bench")
 	}
+	if text := summary(page); !strings.Contains(page, text) || strings.Count(text, "**") != 2*len(mainRows) {
+		t.Errorf("the page must begin with all %d main rows, and the tables have these:\n%s", len(mainRows), text)
+	}
 }
 
 func TestOtherWorkMakesTheMachineBusy(t *testing.T) {

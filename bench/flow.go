@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sys/unix"
 )
 
 // A flow is a producer with a fixed rate and without linger, and its consumer.
@@ -22,6 +23,9 @@ type flow struct {
 	length    time.Duration // 0 for turnTime
 	// beside may be nil. It begins with the flow, which lasts at least until it ends.
 	beside func(context.Context) error
+	// exact makes each record leave by itself. The timers of a Go program without other work wait for whole
+	// milliseconds.
+	exact bool
 }
 
 // send calls one for each record when it is due, and returns their number.
@@ -35,6 +39,9 @@ func (f flow) send(ctx context.Context, one func(i int, due time.Time)) (n int, 
 	least := int(float64(f.perSecond) * cmp.Or(f.length, turnTime).Seconds())
 	for began := time.Now(); ctx.Err() == nil && (n < least || len(ended) == 0); n++ {
 		due := began.Add(time.Duration(n) * time.Second / time.Duration(f.perSecond))
+		if f.exact {
+			_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(max(time.Until(due), 0)))), nil) // a signal ends it early
+		}
 		time.Sleep(time.Until(due))
 		one(n, due)
 	}

@@ -15,11 +15,32 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
-	"time"
+
+	"klamm/internal/protocol/record"
 )
 
 // The system "limit" shows what the machine can do. Its server moves the bytes of records between a file and a socket,
-// by sendfile or by Go's TLS, and does nothing else. A request is a number of bytes: to read, or if negative to append.
+// and does only what no broker can leave out. Each connection begins with a limitOrder.
+
+// A limitOrder says what all requests of a connection ask for.
+type limitOrder struct {
+	Job limitJob
+	// Bytes is the size of each response of readJob, and of each batch or message of the other jobs.
+	Bytes int32
+	// A request of appendJob has Batches with the Codec. They go to one of the Files after the other.
+	Batches, Files int32
+	Codec          record.Codec
+	Sync           bool // of publishJob: a message is confirmed and passed on when it is durable
+}
+
+type limitJob int8
+
+const (
+	readJob    limitJob = iota // sends stored bytes, by sendfile or by Go's TLS
+	appendJob                  // see limit_produce.go
+	publishJob                 // see limit_messages.go
+	pollJob
+)
 
 const limitFile = storedTopic + "-0/records.log"
 
@@ -48,7 +69,7 @@ func serveLimit(dir, firstPort, key string) error {
 	if err != nil {
 		return err
 	}
-	failed := make(chan error)
+	failed, server := make(chan error), &limitServer{dir: dir}
 	for _, l := range []net.Listener{plain, secure} {
 		go func() {
 			for {
@@ -57,7 +78,7 @@ func serveLimit(dir, firstPort, key string) error {
 					failed <- err
 					return
 				}
-				fmt.Println(serveBytes(conn, path), conn.Close())
+				go func() { fmt.Println(server.serve(conn), conn.Close()) }()
 			}
 		}()
 	}
@@ -81,52 +102,76 @@ func writeLimitFile(path string) error {
 	return err
 }
 
-func serveBytes(conn net.Conn, path string) error {
+type limitServer struct {
+	dir   string
+	topic plainTopic
+}
+
+// serve returns when the client has closed the connection.
+func (s *limitServer) serve(conn net.Conn) error {
+	in := bufio.NewReader(conn)
+	var order limitOrder
+	if err := binary.Read(in, binary.BigEndian, &order); err != nil {
+		return err
+	}
+	switch order.Job {
+	case appendJob:
+		return serveAppends(conn, in, s.dir, order)
+	case publishJob:
+		return s.topic.servePublisher(conn, in, s.dir, order)
+	case pollJob:
+		return s.topic.servePolls(conn, in)
+	}
+	return serveReads(conn, in, filepath.Join(s.dir, limitFile), order)
+}
+
+func serveReads(conn net.Conn, in *bufio.Reader, path string, order limitOrder) error {
 	stored, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer stored.Close()
-	appended, err := os.Create(path + ".new")
-	if err != nil {
-		return err
-	}
-	defer appended.Close()
-	defer os.Remove(appended.Name())
-	in, buf := bufio.NewReader(conn), make([]byte, 256<<10)
-	for err == nil {
-		var n int64
-		if err = binary.Read(in, binary.BigEndian, &n); n >= 0 && err == nil {
-			_, err = io.CopyBuffer(conn, io.LimitReader(stored, n), buf)
-		} else if err == nil {
-			if _, err = io.ReadFull(in, buf[:-n]); err == nil {
-				_, err = appended.Write(buf[:-n])
-			}
+	for buf := make([]byte, 256<<10); ; {
+		if _, err := in.ReadByte(); err != nil {
+			return err
+		}
+		if _, err := io.CopyBuffer(conn, io.LimitReader(stored, int64(order.Bytes)), buf); err != nil {
+			return err
 		}
 	}
+}
+
+// oneByte is a request or a response without content.
+var oneByte = []byte{0}
+
+// dialLimit opens a connection to the limit, which the end of ctx closes. moved counts its bytes.
+func (c *cluster) dialLimit(ctx context.Context, r route, moved *atomic.Int64, order limitOrder) (net.Conn, error) {
+	conn, err := c.dialer(r, moved)(ctx, "tcp", c.seed(r))
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	return conn, binary.Write(conn, binary.BigEndian, order)
+}
+
+// exchange sends a request, and reads a response of the size of the buffer.
+func exchange(conn net.Conn, request, response []byte) error {
+	if _, err := conn.Write(request); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(conn, response)
 	return err
 }
 
-// transfer reads from the limit in responses of n bytes, or appends -n bytes at a time. It counts bytes.
-func (c *cluster) transfer(ctx context.Context, r route, n int64) (usage, error) {
+// transfer reads from the limit in responses of n bytes. It counts bytes.
+func (c *cluster) transfer(ctx context.Context, r route, n int32) (usage, error) {
 	var moved atomic.Int64
-	conn, err := c.dialer(r, &moved)(ctx, "tcp", c.seed(r))
-	if err != nil {
-		return usage{}, err
-	}
-	defer conn.Close()
-	request, response := binary.BigEndian.AppendUint64(nil, uint64(n)), make([]byte, max(n, 0))
-	request = append(request, bytes.Join(kibEvents(), nil)[:max(-n, 0)]...)
 	return c.during(ctx, r, moved.Load, func(ctx context.Context) error {
-		defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
-		for range storedRecords * kib / max(n, -n) {
-			if _, err := conn.Write(request); err != nil {
-				return err
-			}
-			if _, err := io.ReadFull(conn, response); err != nil {
-				return err
-			}
+		conn, err := c.dialLimit(ctx, r, &moved, limitOrder{Job: readJob, Bytes: n})
+		response := make([]byte, n)
+		for left := storedRecords * kib / n; left > 0 && err == nil; left-- {
+			err = exchange(conn, oneByte, response)
 		}
-		return nil
+		return err
 	})
 }

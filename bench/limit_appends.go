@@ -24,6 +24,21 @@ func (c *cluster) appendPlainly(ctx context.Context, f flow, segment int64) (lat
 	defer os.RemoveAll(dir)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+	logs, closeLogs := newPlainLogs(dir, lastingPartitions*c.layout.brokers, segment, fail)
+	_, err = f.send(ctx, func(i int, due time.Time) {
+		for replica := range c.layout.brokers {
+			if err := logs[(i*c.layout.brokers+replica)%len(logs)].append(f.values[i%len(f.values)]); err != nil {
+				fail(err)
+			}
+		}
+		latencies = append(latencies, ms(time.Since(due)))
+	})
+	closeLogs()
+	return latencies, cmp.Or(err, context.Cause(ctx))
+}
+
+// newPlainLogs returns n empty logs, and a function that closes them. fail gets the errors of their background work.
+func newPlainLogs(dir string, n int, segment int64, fail func(error)) (_ []plainLog, closeAll func()) {
 	later := make(chan func() error, 1<<16)
 	var background sync.WaitGroup
 	background.Go(func() {
@@ -33,21 +48,16 @@ func (c *cluster) appendPlainly(ctx context.Context, f flow, segment int64) (lat
 			}
 		}
 	})
-	logs := slices.Repeat([]plainLog{{dir: dir, segment: segment, later: later}}, lastingPartitions*c.layout.brokers)
-	_, err = f.send(ctx, func(i int, due time.Time) {
-		for replica := range c.layout.brokers {
-			if err := logs[(i*c.layout.brokers+replica)%len(logs)].append(f.values[i%len(f.values)]); err != nil {
-				fail(err)
+	logs := slices.Repeat([]plainLog{{dir: dir, segment: segment, later: later}}, n)
+	return logs, func() {
+		for _, l := range logs {
+			if l.active != nil {
+				later <- l.active.Close
 			}
 		}
-		latencies = append(latencies, ms(time.Since(due)))
-	})
-	for _, l := range logs {
-		later <- l.active.Close
+		close(later)
+		background.Wait()
 	}
-	close(later)
-	background.Wait()
-	return latencies, cmp.Or(err, context.Cause(ctx))
 }
 
 // A plainLog writes back each MiB, syncs a full segment, and then removes the one before. No append waits for that.

@@ -47,6 +47,9 @@ func writePage(parts map[string]string) error {
 	if page, err = withPart(page, "not ahead", notAhead(ratiosOf(page))); err != nil {
 		return err
 	}
+	if page, err = withPart(page, "summary", summary(page)); err != nil {
+		return err
+	}
 	return errors.Join(os.WriteFile(pagePath, []byte(page), 0o644), os.WriteFile(picturePath, picture(ratiosOf(page)), 0o644))
 }
 
@@ -59,6 +62,9 @@ type ratio struct {
 var ratioRow = regexp.MustCompile(`^\| ([^|]+), [^|,]+ \|.*\| \*\*([0-9.]+)\*\* \|`)
 
 func ratiosOf(page string) (all []ratio) {
+	if from, to, err := part(page, "summary"); err == nil { // it repeats other rows
+		page = page[:from] + page[to:]
+	}
 	section := ""
 	for line := range strings.Lines(page) {
 		if heading, ok := strings.CutPrefix(line, "## "); ok {
@@ -81,6 +87,35 @@ func notAhead(all []ratio) string {
 		if !r.isAhead() {
 			text += fmt.Sprintf("| %s | %s | %.1f |\n", r.section, r.name, r.value)
 		}
+	}
+	return text
+}
+
+// mainRows are the rows that matter most: the part with each one, its name there, and its name in the summary.
+var mainRows = [][3]string{
+	{"lasting", "60 MB/s: p99, ms", "p99 of an acknowledgement at a lasting 60 MB/s, ms"},
+	{"replicated", "20 MB/s: p99, ms", "the same with three replicas at 20 MB/s, ms"},
+	{"records", "produce 1 KiB: CPU per KiB, µs", "CPU to produce a record of 1 KiB, µs"},
+	{"records", "produce 1 KiB with lz4: CPU per record, µs", "the same with lz4, µs"},
+	{"records", "consume: CPU per KiB, µs", "CPU to consume 1 KiB, µs"},
+	{"records", "5,000 messages a second: CPU per message, µs", "CPU for a single message and its consumer, µs"},
+	{"records", "RSS after these loads, MiB", "memory after load, MiB"},
+	{"start", "start, until a record is acknowledged, ms", "start, until a record is acknowledged, ms"},
+	{"control", "kill -9 of the controller: each has taken a record, ms", "failover of 1,000 partitions after kill -9, ms"},
+	{"lasting", "a purge of 5 GB: its own time, s", "removal of a deleted topic of 5 GB beside producers, s"},
+}
+
+// summary returns a table with the medians of mainRows.
+func summary(page string) string {
+	text := "|  | klamm | Kafka 4.4 | ratio |\n| --- | --: | --: | --: |\n"
+	for _, r := range mainRows {
+		from, to, _ := part(page, r[0])
+		_, row, found := strings.Cut(page[from:to], "\n| "+r[1]+" | ")
+		if !found { // the test of the page reports that
+			continue
+		}
+		cells := strings.SplitN(row, " |", 4)
+		text += fmt.Sprintf("| %s | %s | %s |%s |\n", r[2], strings.Fields(cells[0])[0], strings.Fields(cells[1])[0], cells[2])
 	}
 	return text
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -17,9 +18,13 @@ import (
 // In the loads of this file, the work for each request counts more than the bytes.
 
 // steady produces messages of 100 bytes at a fixed rate and without linger, while a consumer reads them.
-func steady(what string, r route, topic string, perSecond int) work {
-	return func(ctx context.Context, c *cluster) error {
-		u, latencies, err := c.stream(ctx, flow{route: r, topic: topic, values: smallEvents(), perSecond: perSecond})
+func steady(name, what, topic string) load {
+	turn := func(ctx context.Context, c *cluster) error {
+		stream := c.stream
+		if c.isLimit {
+			stream = c.streamPlainly
+		}
+		u, latencies, err := stream(ctx, flow{topic: topic, values: smallEvents(), perSecond: 5000})
 		if err != nil {
 			return err
 		}
@@ -27,6 +32,10 @@ func steady(what string, r route, topic string, perSecond int) work {
 		c.addLatency(what, latencies)
 		return nil
 	}
+	if topic == wideFlushedTopic { // the limit has one file
+		return load{name: name, turn: turn}
+	}
+	return load{name: name, turn: turn, limit: turn}
 }
 
 func (c *cluster) addLatency(what string, latencies []float64) {
@@ -88,22 +97,37 @@ func (c *cluster) repeat(n int, do func(client int) error) (usage, error) {
 	return stop(), err
 }
 
-// commits lets 30 groups commit the offsets of 100 partitions.
-func commits(ctx context.Context, c *cluster) error {
-	groups := numbered("committing", 30)
+const committers = 30
+
+// commits lets each of the committers commit the offsets of n partitions for its own group.
+func commits(what string, n int32) load {
+	turn := func(ctx context.Context, c *cluster) error {
+		commit := c.commit
+		if c.isLimit {
+			commit = c.commitPlainly
+		}
+		u, err := commit(ctx, n)
+		c.add(what+": CPU", "µs", u.microsEach())
+		return err
+	}
+	return load{name: fmt.Sprint("commit-", n), turn: turn, limit: turn}
+}
+
+func (c *cluster) commit(ctx context.Context, n int32) (usage, error) {
+	groups := numbered("committing", committers)
 	var clients []*kgo.Client
 	for range groups {
 		cl, err := rawClient(c.seed(direct))
 		if err != nil {
-			return err
+			return usage{}, err
 		}
 		defer cl.Close()
 		clients = append(clients, cl)
 	}
 	var offset atomic.Int64
-	u, err := c.repeat(len(groups), func(i int) error {
+	return c.repeat(len(groups), func(i int) error {
 		topic, at := kmsg.OffsetCommitRequestTopic{Topic: wideTopic}, offset.Add(1)
-		for p := range int32(100) {
+		for p := range n {
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: at})
 		}
 		req := kmsg.NewPtrOffsetCommitRequest()
@@ -119,6 +143,4 @@ func commits(ctx context.Context, c *cluster) error {
 			return true, err
 		})
 	})
-	c.add("commit 100 offsets: CPU", "µs", u.microsEach())
-	return err
 }

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"math"
 	"path/filepath"
 	"slices"
 
@@ -30,20 +29,25 @@ var recordSuite = suite{name: "records", layout: layout{brokers: 1, tls: true, s
 	systems: []system{klamm, kafka4, limit}, setUp: setUpRecords,
 	loads: []load{
 		producing{what: "produce 1 KiB", rate: true}.load("produce"),
-		producing{what: "produce 100 B", small: true}.load("produce-small"),
+		producing{what: "produce 100 B", small: true, rate: true}.load("produce-small"),
 		producing{what: "produce 1 KiB with lz4", codec: kgo.Lz4Compression()}.load("produce-lz4"),
+		producing{what: "produce 1 KiB with zstd", codec: kgo.ZstdCompression()}.load("produce-zstd"),
 		producing{what: "produce 1 KiB over TLS", route: secured, rate: true}.load("produce-tls"),
 		consuming{what: "consume", rate: true}.load("consume"),
 		consuming{what: "consume in fetches of 16 KiB", small: true}.load("consume-small"),
 		consuming{what: "consume over TLS", route: secured, rate: true}.load("consume-tls"),
 		consuming{what: "consume from disk", cold: true, rate: true}.load("consume-cold"),
-		{name: "steady-5000", turn: steady("5,000 messages a second", direct, steadyTopic, 5000)},
-		{name: "steady-fsync", turn: steady("5,000 messages a second with fsync", direct, flushedTopic, 5000)},
-		{name: "steady-fsync-wide", turn: steady("fsync in 100 partitions", direct, wideFlushedTopic, 5000)},
+		steady("steady-5000", "5,000 messages a second", steadyTopic),
+		steady("steady-fsync", "5,000 messages a second with fsync", flushedTopic),
+		steady("steady-fsync-wide", "fsync in 100 partitions", wideFlushedTopic),
 		{name: "steady-beside-disk", turn: besideDiskReads},
-		{name: "commit", turn: commits},
+		commits("commit 1 offset", 1),
+		commits("commit 100 offsets", 100),
 		{name: "transactions", turn: transactions(direct)},
 		{name: "memory", turn: memoryAfterLoads, cold: true},
+		// These come last, because their partitions stay.
+		producing{what: "produce 100 B to 100 partitions", small: true, spread: 100}.load("produce-100"),
+		producing{what: "produce 100 B to 2,000 partitions", small: true, spread: 2000}.load("produce-2000"),
 	}}
 
 // largeBuffers is for replication, which would stall as on no real network: Kafka's receive buffers hold about one
@@ -93,49 +97,6 @@ func (c *cluster) addBytes(what string, r route, rate bool, u usage) {
 	}
 }
 
-// producing is one producer at full speed.
-type producing struct {
-	what        string
-	route       route
-	codec       kgo.CompressionCodec
-	small, rate bool
-}
-
-func (p producing) load(name string) load {
-	l := load{name: name, turn: p.turn}
-	if p.rate && p.route.roundTrip == 0 {
-		l.limit = func(ctx context.Context, c *cluster) error {
-			u, err := c.transfer(ctx, p.route, -(batchBytes - kib/2))
-			c.addBytes(p.what, p.route, true, u)
-			return err
-		}
-	}
-	return l
-}
-
-func (p producing) turn(ctx context.Context, c *cluster) error {
-	spec, values := topicSpec{partitions: partitions}, kibEvents()
-	if p.route.roundTrip > 0 {
-		spec = unreplicated
-	}
-	if p.small {
-		values = smallEvents()
-	}
-	return c.withTopic(ctx, spec, func(topic string) error {
-		a := c.app(p.route, kgo.ProducerBatchCompression(p.codec))
-		defer a.Close()
-		work := func(ctx context.Context) error { return a.produce(ctx, topic, values, math.MaxInt) }
-		if p.rate {
-			u, err := c.during(ctx, p.route, func() int64 { return kib * a.acknowledged.Load() }, work)
-			c.addBytes(p.what, p.route, true, u)
-			return err
-		}
-		u, err := c.during(ctx, p.route, a.acknowledged.Load, work)
-		c.add(p.what+": CPU per record", "µs", u.microsEach())
-		return err
-	})
-}
-
 // consuming is one consumer at full speed.
 type consuming struct {
 	what              string
@@ -157,7 +118,7 @@ func (r consuming) turn(ctx context.Context, c *cluster) (err error) {
 	}
 	var u usage
 	if c.isLimit {
-		u, err = c.transfer(ctx, r.route, int64(fetch))
+		u, err = c.transfer(ctx, r.route, fetch)
 	} else {
 		a := c.app(r.route, kgo.ConsumeTopics(topic), kgo.FetchMaxPartitionBytes(min(fetch, 1<<20)))
 		defer a.Close()

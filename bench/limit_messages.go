@@ -1,0 +1,152 @@
+//go:build linux
+
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+)
+
+// A plainTopic is the limit of steady messages, for one producer and one consumer. It appends each message to a file,
+// confirms it, and sends it from memory in response to the consumer's next poll.
+type plainTopic struct {
+	mu       sync.Mutex
+	unsent   []byte
+	consumer net.Conn // nil unless a poll waits
+}
+
+func (t *plainTopic) servePublisher(conn net.Conn, in io.Reader, dir string, order limitOrder) error {
+	f, err := os.CreateTemp(dir, "")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	message := make([]byte, order.Bytes)
+	confirm := func(messages int) error {
+		_, err := conn.Write(make([]byte, messages))
+		return cmp.Or(err, t.change(func() { t.unsent = append(t.unsent, make([]byte, messages*len(message))...) }))
+	}
+	unsynced := make(chan struct{}, 1<<16)
+	var syncing errgroup.Group
+	syncing.Go(func() error {
+		defer conn.Close()
+		for range unsynced {
+			others := len(unsynced) // they share the sync
+			for range others {
+				<-unsynced
+			}
+			if err := unix.Fdatasync(int(f.Fd())); err != nil {
+				return err
+			}
+			if err := confirm(1 + others); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	for err == nil {
+		if _, err = io.ReadFull(in, message); err != nil {
+			break
+		}
+		if _, err = f.Write(message); err != nil {
+			break
+		}
+		if order.Sync {
+			unsynced <- struct{}{}
+		} else {
+			err = confirm(1)
+		}
+	}
+	close(unsynced)
+	return cmp.Or(syncing.Wait(), err)
+}
+
+func (t *plainTopic) servePolls(conn net.Conn, in *bufio.Reader) error {
+	for {
+		if _, err := in.ReadByte(); err != nil {
+			return cmp.Or(t.change(func() { t.consumer = nil }), err)
+		}
+		if err := t.change(func() { t.consumer = conn }); err != nil {
+			return err
+		}
+	}
+}
+
+// change calls f with the lock, and then answers a poll if it can.
+func (t *plainTopic) change(f func()) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f()
+	if t.consumer == nil || len(t.unsent) == 0 {
+		return nil
+	}
+	_, err := t.consumer.Write(t.unsent)
+	t.consumer, t.unsent = nil, t.unsent[:0]
+	return err
+}
+
+// streamPlainly is the limit of stream.
+func (c *cluster) streamPlainly(ctx context.Context, f flow) (usage, []float64, error) {
+	order := limitOrder{Job: publishJob, Bytes: int32(len(f.values[0])), Sync: f.topic == flushedTopic}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	producer, err := c.dialLimit(ctx, f.route, new(atomic.Int64), order)
+	if err != nil {
+		return usage{}, nil, err
+	}
+	consumer, err := c.dialLimit(ctx, f.route, new(atomic.Int64), limitOrder{Job: pollJob})
+	if err != nil {
+		return usage{}, nil, err
+	}
+	go func() { fail(poll(consumer)) }()
+
+	var latencies []float64
+	var acknowledged atomic.Int64
+	inFlight := make(chan time.Time, 1<<16) // when each message was due
+	var confirmations errgroup.Group
+	confirmations.Go(func() error {
+		in := bufio.NewReader(producer)
+		for due := range inFlight {
+			if _, err := in.ReadByte(); err != nil {
+				return err
+			}
+			latencies = append(latencies, ms(time.Since(due)))
+			acknowledged.Add(1)
+		}
+		return nil
+	})
+	f.exact = true
+	stop := c.meter(acknowledged.Load)
+	_, err = f.send(ctx, func(i int, due time.Time) {
+		inFlight <- due
+		if _, err := producer.Write(f.values[i%len(f.values)]); err != nil {
+			fail(err)
+		}
+	})
+	close(inFlight)
+	err = cmp.Or(err, confirmations.Wait())
+	return stop(), latencies, err
+}
+
+// poll asks for messages until the connection fails.
+func poll(conn net.Conn) error {
+	for buf := make([]byte, 1<<20); ; {
+		if _, err := conn.Write(oneByte); err != nil {
+			return err
+		}
+		if _, err := conn.Read(buf); err != nil {
+			return err
+		}
+	}
+}
