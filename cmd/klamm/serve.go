@@ -101,6 +101,7 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 	if o.check {
 		return o.checkSettings(in, file)
 	}
+	relaxTimers()
 	surviveClosedOutput()
 	levels := newLoggers(in.Stderr, *o)
 	log := levels.Logger(loglevel.Root)
@@ -138,7 +139,6 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 			image.Announce(in.Stdout, cfg)
 		}
 		go tuneCollector(ctx)
-		relaxTimers()
 		time.AfterFunc(time.Second, startup.End)                           // the first clients need not wait for a collection
 		_ = in.Print(cli.Data(running{at.Bootstrap, at.Web, at.Registry})) // the broker also serves without a reader of its output
 	}

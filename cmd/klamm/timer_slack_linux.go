@@ -8,8 +8,8 @@ import (
 )
 
 // While any goroutine runs, Go's monitor thread sleeps for 20 µs at a time, which Linux extends by the thread's timer
-// slack. Those wake-ups take a tenth of a busy broker's CPU in a virtual machine, and interrupt its requests. No
-// response waits for a timer that is so short, so a larger slack is cheaper.
+// slack. Those wake-ups take a tenth of a busy broker's CPU in a virtual machine, and interrupt its requests. The
+// broker's own timers have a millisecond or more, and need not be so exact.
 const (
 	defaultTimerSlack = 50 * time.Microsecond // of Linux
 	timerSlack        = 300 * time.Microsecond
@@ -17,6 +17,8 @@ const (
 
 // relaxTimers raises the timer slack of all threads, unless the user has set one, as systemd's TimerSlackNSec= does.
 // Later threads inherit it. It has no effect in a build with cgo.
+//
+// It must run before the broker uses a disk: all goroutines stand still until each thread has left its system call.
 func relaxTimers() {
 	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	if err == nil && time.Duration(slack) == defaultTimerSlack {
