@@ -28,3 +28,17 @@ func TestPacedWorkGetsItsShareOfTheTime(t *testing.T) {
 		})
 	}
 }
+
+func TestLaterPausesMakeUpForOneThatWasTooLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pace, began := NewPace(0.8), time.Now()
+		pace.overslept = 600 * time.Microsecond // simulated timers are never late
+		for range 4 {
+			time.Sleep(time.Millisecond)
+			pace.Pause(t.Context())
+		}
+		if got, want := time.Since(began), 5*time.Millisecond-600*time.Microsecond; got != want {
+			t.Errorf("the work takes %v, want %v", got, want)
+		}
+	})
+}

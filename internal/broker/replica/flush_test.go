@@ -31,6 +31,7 @@ func (b *testBroker) holdSyncs() (begun *atomic.Int32, release func()) {
 		}
 	}
 	return begun, func() {
+		pass(time.Millisecond) // after a faster sync, the next one would wait for more batches
 		close(released)
 		synctest.Wait()
 	}
