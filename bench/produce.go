@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,8 +57,8 @@ func (p producing) turn(ctx context.Context, c *cluster) error {
 	switch {
 	case p.route.roundTrip > 0:
 		return c.withTopic(ctx, unreplicated, measure)
-	case p.spread == 0:
-		return c.withTopic(ctx, topicSpec{partitions: partitions}, measure)
+	case p.spread < 1000:
+		return c.withTopic(ctx, topicSpec{partitions: cmp.Or(p.spread, partitions)}, measure)
 	}
 	// All turns share the topic, because the creation of so many partitions would take longer than a turn.
 	topic := fmt.Sprint(appPrefix, "spread-", p.spread)

@@ -30,6 +30,7 @@ var recordSuite = suite{name: "records", layout: layout{brokers: 1, tls: true, s
 	loads: []load{
 		producing{what: "produce 1 KiB", rate: true}.load("produce"),
 		producing{what: "produce 100 B", small: true, rate: true}.load("produce-small"),
+		producing{what: "produce 100 B to 100 partitions", small: true, spread: 100}.load("produce-100"),
 		producing{what: "produce 1 KiB with lz4", codec: kgo.Lz4Compression()}.load("produce-lz4"),
 		producing{what: "produce 1 KiB with zstd", codec: kgo.ZstdCompression()}.load("produce-zstd"),
 		producing{what: "produce 1 KiB over TLS", route: secured, rate: true}.load("produce-tls"),
@@ -45,8 +46,7 @@ var recordSuite = suite{name: "records", layout: layout{brokers: 1, tls: true, s
 		commits("commit 100 offsets", 100),
 		{name: "transactions", turn: transactions(direct)},
 		{name: "memory", turn: memoryAfterLoads, cold: true},
-		// These come last, because their partitions stay.
-		producing{what: "produce 100 B to 100 partitions", small: true, spread: 100}.load("produce-100"),
+		// This comes last, because its partitions stay.
 		producing{what: "produce 100 B to 2,000 partitions", small: true, spread: 2000}.load("produce-2000"),
 	}}
 
