@@ -116,7 +116,7 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 	}
 	m, reason := g.admit(&a)
 	if a.before == nil {
-		m.resets.Proof = g.home.FirstProof(m.reader().WaitingMember)
+		m.resets.Proof = g.home.FirstProof(m.Reader().WaitingMember)
 	}
 	m.resets.Joined(g.home, e.Protocols)
 	reason = g.advance(reason, true) // it would have to join again for a later assignment

@@ -140,7 +140,7 @@ func (g *Group) add(m *member) {
 
 // remove takes a member out of the group, and writes its tombstones.
 func (g *Group) remove(m *member) {
-	g.home.NoteGone(m.reader())
+	g.home.NoteGone(m.Reader())
 	g.home.Write(g.memberTombstones(m.id)...)
 	delete(g.Members, m.id)
 	g.countProfile(m, -1)

@@ -39,12 +39,17 @@ type Settings struct {
 
 type kind struct {
 	group.Host
-	cfg Config
+	cfg    Config
+	loader *epochs.Loader[Group]
 }
 
 // New returns the kind of consumer groups.
 func New(cfg Config) group.NewKind {
-	return func(h group.Host) group.Kind { return &kind{h, cfg} }
+	return func(h group.Host) group.Kind {
+		k := &kind{Host: h, cfg: cfg}
+		k.loader = k.newLoader()
+		return k
+	}
 }
 
 // Handle implements group.Kind.

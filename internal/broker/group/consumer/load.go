@@ -4,50 +4,29 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kbin"
-
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/codec"
+	"klamm/internal/broker/group/epochs"
 )
 
-// A load only collects the last value of each key, in any order, because compaction leaves no order to rely on. Loaded
-// then builds the indexes.
+// Load implements group.Kind.
+func (k *kind) Load(recordType int16, r group.LoadRecord) { k.loader.Load(recordType, r) }
 
-// Load implements group.Kind. It skips a record that it cannot read.
-func (k *kind) Load(recordType int16, r group.LoadRecord) {
-	key := kbin.Reader{Src: r.Key[2:]}
-	var id, name string
-	switch recordType {
-	case epochType, assignmentType:
-		id = key.String()
-	case profileType, targetType, progressType, patternType:
-		id, name = key.String(), key.String()
-	default:
-		return
+func (k *kind) newLoader() *epochs.Loader[Group] {
+	return &epochs.Loader[Group]{
+		GroupTypes: []int16{epochType, assignmentType},
+		NamedTypes: []int16{profileType, targetType, progressType, patternType},
+		Find:       k.find,
+		Create: func(id string) *Group {
+			g := k.newGroup(id)
+			g.install()
+			return g
+		},
+		Read: func(value *codec.Reader, recordType int16, name string) func(*Group) {
+			return reader{value}.value(recordType, name, k.Shift())
+		},
+		Tombstone: (*Group).loadTombstone,
 	}
-	if !key.Ok() {
-		return
-	}
-	g := k.find(id)
-	if r.Value == nil {
-		if g != nil {
-			g.loadTombstone(recordType, name)
-		}
-		return
-	}
-	v := reader{codec.NewReader(r.Value)}
-	if v.Int16() != 0 {
-		return
-	}
-	apply := v.value(recordType, name, k.Shift())
-	if !v.Ok() {
-		return
-	}
-	if g == nil {
-		g = k.newGroup(id)
-		g.install()
-	}
-	apply(g)
 }
 
 func (g *Group) loadTombstone(recordType int16, name string) {

@@ -1,7 +1,6 @@
 package consumer
 
 import (
-	"iter"
 	"slices"
 
 	"klamm/internal/broker/group"
@@ -13,8 +12,7 @@ import (
 // then waits for them as if that one still held them. Its proof is a further heartbeat, so the response that takes them
 // away is never the one that returns them. A classic member has the proof of classic.Progress.
 
-// CanRevoke implements group.Revoker.
-func (g *Group) CanRevoke() bool { return true }
+var _ group.Revoker = (*Group)(nil) // with the methods of its roster
 
 // Revoke implements group.Revoker. Members that have none of the partitions owe nothing, and the others learn of the
 // reset with their next heartbeats.
@@ -24,32 +22,11 @@ func (g *Group) Revoke(string) {
 	}
 }
 
-// Readers implements group.Revoker.
-func (g *Group) Readers() iter.Seq[group.Reader] {
-	return func(yield func(group.Reader) bool) {
-		for _, m := range g.Members {
-			if !yield(m.reader()) {
-				return
-			}
-		}
-	}
-}
-
-func (m *member) reader() group.Reader {
+// Reader implements epochs.Member.
+func (m *member) Reader() group.Reader {
 	who := group.WaitingMember{MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
 	return group.Reader{WaitingMember: who, Proof: m.resets.Proof, Applied: m.resets.Applied()}
 }
-
-// Proof implements group.Revoker.
-func (g *Group) Proof(id string) group.ResetNumber {
-	if m := g.Members[id]; m != nil {
-		return m.resets.Proof
-	}
-	return 0
-}
-
-// Reset implements group.Membership. Revoke does all that is needed.
-func (g *Group) Reset(_ group.Reset, stored func(cluster.ErrorCode)) { stored(cluster.None) }
 
 // prove raises the proof of a member of the consumer protocol if it has no position that a reset has outdated.
 func (g *Group) prove(m *member) {

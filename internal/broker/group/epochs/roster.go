@@ -1,6 +1,6 @@
 // Package epochs has what consumer groups and streams groups share. In both, the coordinator assigns the work, and a
 // member only sends heartbeats with the epoch that it has reached. This package identifies and fences such members,
-// keeps the places of static ones, runs their timers, and decides whether they may commit.
+// keeps the places of static ones, runs their timers, loads their records, and decides whether they may commit.
 package epochs
 
 import (
@@ -37,6 +37,7 @@ type Member interface {
 	comparable
 	Standing() Standing
 	Times() *Deadlines
+	Reader() group.Reader
 }
 
 // Roster has the members of one group. Its kind enters and removes them.

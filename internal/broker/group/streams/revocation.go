@@ -1,7 +1,6 @@
 package streams
 
 import (
-	"iter"
 	"slices"
 
 	"klamm/internal/broker/group"
@@ -12,8 +11,7 @@ import (
 // A reset of positions works as in a consumer group, but with whole tasks: a member gives up each active task that
 // reads one of the partitions, proves that with a further heartbeat, and gets it back. Standbys have no positions.
 
-// CanRevoke implements group.Revoker.
-func (g *Group) CanRevoke() bool { return true }
+var _ group.Revoker = (*Group)(nil) // with the methods of its roster
 
 // Revoke implements group.Revoker. A member without an affected task has nothing to revoke. The others learn of the
 // reset with their next heartbeats.
@@ -23,32 +21,11 @@ func (g *Group) Revoke(string) {
 	}
 }
 
-// Readers implements group.Revoker.
-func (g *Group) Readers() iter.Seq[group.Reader] {
-	return func(yield func(group.Reader) bool) {
-		for _, m := range g.Members {
-			if !yield(m.reader()) {
-				return
-			}
-		}
-	}
-}
-
-func (m *member) reader() group.Reader {
+// Reader implements epochs.Member.
+func (m *member) Reader() group.Reader {
 	who := group.WaitingMember{MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
 	return group.Reader{WaitingMember: who, Proof: m.proof, Applied: m.proof}
 }
-
-// Proof implements group.Revoker.
-func (g *Group) Proof(id string) group.ResetNumber {
-	if m := g.Members[id]; m != nil {
-		return m.proof
-	}
-	return 0
-}
-
-// Reset implements group.Membership. Revoke does all that is needed.
-func (g *Group) Reset(_ group.Reset, stored func(cluster.ErrorCode)) { stored(cluster.None) }
 
 // prove raises the proof of a member if it has no position that a reset has outdated.
 func (g *Group) prove(m *member) {
