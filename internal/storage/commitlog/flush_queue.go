@@ -21,8 +21,9 @@ const (
 	// flushRetry is the pause after a failure that leaves the log online, such as too many open files.
 	flushRetry = 100 * time.Millisecond
 	// A fast disk would sync for nearly each message of a steady stream, which costs more CPU than the messages. So if
-	// some bytes arrive during a flush, but fewer than flushWorthBytes, the next one begins flushInterval after it. That
-	// delays neither a single producer that waits for each response, nor one with full batches, nor any on a slow disk.
+	// some bytes arrive during a flush, but fewer than flushWorthBytes, the next one begins flushInterval after its
+	// start. That delays neither a single producer that waits for each response, nor one with full batches, nor any on a
+	// slow disk.
 	flushInterval, flushWorthBytes = time.Millisecond, 16_000
 )
 
