@@ -98,7 +98,7 @@ var allowedImports = map[string][]string{
 	"broker/group/share":         {"protocol/cluster", "broker/group", "broker/share/state"},
 	"broker/group/assign":        {"protocol/cluster"},
 	"broker/group/codec":         {"broker/group"},
-	"broker/group/epochs":        {"protocol/cluster", "broker/group"},
+	"broker/group/epochs":        {"protocol/cluster", "broker/group", "broker/group/codec"},
 	"broker/group/consumer":      {"base/re2", "protocol/cluster", "broker/group", "broker/group/assign", "broker/group/classic", "broker/group/codec", "broker/group/epochs"},
 	"broker/group/streams":       {"protocol/cluster", "broker/group", "broker/group/assign", "broker/group/codec", "broker/group/epochs"},
 	"broker/group/coordinator":   {"broker/group/streams", "base/budget", "protocol/cluster", "protocol/record", "protocol/config", "broker/metadata", "storage/commitlog", "broker/replica", "broker/group", "broker/group/consumer", "broker/group/classic", "broker/group/share", "broker/share/state", "broker/shard", "storage/producer"},
