@@ -53,7 +53,8 @@ func TestARepeatedPartitionIsCommittedOnce(t *testing.T) {
 		c.Step(0, Appended{Append: a.ID})
 		c.Step(0, TxnEnded{ProducerID: 7, Commit: true})
 		if g := c.groups["g"]; len(a.Records) != 1 || g.offsets.of(tp).offset != 2 || g.offsets.appending > 0 {
-			t.Errorf("%d records, offset %d, in flight %v; want one record with the last offset", len(a.Records), g.offsets.of(tp).offset, g.offsets.appending)
+			t.Errorf("%d records, offset %d, in flight %v; want one record with the last offset",
+				len(a.Records), g.offsets.of(tp).offset, g.offsets.appending)
 		}
 		a = c.Step(0, e)[0].(Append)
 		got := c.Step(0, Appended{a.ID, cluster.NotCoordinator})[0].(Reply).Value.(CommitResult)
