@@ -115,7 +115,7 @@ func TestKafkaReadsTheRecordsOfShareGroupsAndTheReverse(t *testing.T) {
 		"(groupId='g', memberId='m') ShareGroupMemberMetadataValue(rackId='r', clientId='c', clientHost='/h', subscribedTopicNames=[t])",
 		"ShareGroupMetadataValue(epoch=2, ", "(assignmentEpoch=2, assignmentTimestamp=12345)",
 		"ShareGroupTargetAssignmentMemberValue(topicPartitions=[TopicPartition(topicId=" + id + ", partitions=[0, 1])])",
-		"(memberEpoch=2, previousMemberEpoch=0, state=0, assignedPartitions=[TopicPartitions(topicId=" + id + ", partitions=[0, 1])])",
+		"(memberEpoch=3, previousMemberEpoch=0, state=0, assignedPartitions=[TopicPartitions(topicId=" + id + ", partitions=[0, 1])])",
 		"initializingTopics=[TopicPartitionsInfo(topicId=" + id + ", topicName='t', partitions=[0, 1])], initializedTopics=[], deletingTopics=[]",
 		"initializedTopics=[TopicPartitionsInfo(", "deletingTopics=[TopicInfo(topicId=" + id + ", topicName='t')]", "ShareGroupMetadataKey(groupId='g') null",
 	} {
