@@ -132,6 +132,9 @@ func (s *storeCopies) bytes(broker int, pattern string) (sum int64) {
 	}
 	for _, name := range names {
 		info, err := os.Stat(name)
+		if os.IsNotExist(err) { // a running broker has set it aside since the listing
+			continue
+		}
 		if err != nil {
 			s.t.Fatal(err)
 		}
