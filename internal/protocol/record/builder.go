@@ -4,8 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/bits"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // BuilderOptions are the header fields of a new batch.
@@ -71,7 +72,7 @@ func (b *Builder) AppendAt(offset, timestampMs int64, key, value []byte, headers
 	b.lastDelta = int32(delta)
 	b.count++
 
-	size := bytesSize(len(key)) + bytesSize(len(value)) + varintSize(int64(len(headers)))
+	size := bytesSize(len(key)) + bytesSize(len(value)) + kbin.VarlongLen(int64(len(headers)))
 	for _, h := range headers {
 		size += bytesSize(len(h.Key)) + bytesSize(len(h.Value))
 	}
@@ -94,20 +95,14 @@ const recordStartMax = binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64 + binar
 // appendRecordStart appends the fields of a record before its key. The key, the value and the headers have contentSize
 // bytes.
 func appendRecordStart(dst []byte, timestampDelta, offsetDelta int64, contentSize int) []byte {
-	dst = binary.AppendVarint(dst, int64(1+varintSize(timestampDelta)+varintSize(offsetDelta)+contentSize))
+	dst = binary.AppendVarint(dst, int64(1+kbin.VarlongLen(timestampDelta)+kbin.VarlongLen(offsetDelta)+contentSize))
 	dst = append(dst, 0) // record attributes
 	dst = binary.AppendVarint(dst, timestampDelta)
 	return binary.AppendVarint(dst, offsetDelta)
 }
 
-// varintSize returns the number of bytes that binary.AppendVarint appends.
-func varintSize(v int64) int {
-	zigzag := uint64(v<<1) ^ uint64(v>>63)
-	return (bits.Len64(zigzag|1) + 6) / 7
-}
-
 // bytesSize returns the encoded size of a field of n bytes. Null has the size of an empty field.
-func bytesSize(n int) int { return varintSize(int64(n)) + n }
+func bytesSize(n int) int { return kbin.VarlongLen(int64(n)) + n }
 
 func appendBytes(dst, v []byte) []byte {
 	if v == nil {
