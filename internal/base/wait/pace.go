@@ -29,9 +29,7 @@ func NewPace(share float64) *Pace { return &Pace{share: share, since: time.Now()
 func (p *Pace) Pause(ctx context.Context) bool {
 	if worked := time.Since(p.since); worked >= paceSlice && p.share < 1 {
 		pause, began := min(time.Duration(float64(worked)/p.share)-worked, pacePauseMax)-p.overslept, time.Now()
-		if pause > 0 {
-			Sleep(ctx, pause)
-		}
+		Sleep(ctx, pause)
 		p.since = time.Now()
 		p.overslept = min(max(p.since.Sub(began)-pause, 0), paceSlice)
 	}

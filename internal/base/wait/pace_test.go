@@ -34,7 +34,7 @@ func TestLaterPausesMakeUpForOneThatWasTooLong(t *testing.T) {
 		pace, began := NewPace(0.8), time.Now()
 		pace.overslept = 600 * time.Microsecond // simulated timers are never late
 		for range 4 {
-			time.Sleep(time.Millisecond)
+			time.Sleep(time.Millisecond) // simulated time, which stands for a step of the work
 			pace.Pause(t.Context())
 		}
 		if got, want := time.Since(began), 5*time.Millisecond-600*time.Microsecond; got != want {

@@ -101,7 +101,8 @@ func (c *Core) handleCommit(e Commit) {
 	})
 }
 
-// checkOffset reports whether an offset of a commit is to be written. If not, code is the answer for it.
+// checkOffset reports whether to store an offset of a commit. If not, it also returns the error code for the partition,
+// which is None if the offset is discarded without an error.
 func (c *Core) checkOffset(g *Group, e *Commit, o *CommitOffset) (code cluster.ErrorCode, isAccepted bool) {
 	switch {
 	case e.Restored && !g.accepts(*o):
