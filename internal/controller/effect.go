@@ -410,6 +410,8 @@ const AnyCzxid int64 = -1
 type Transition struct {
 	cluster.TopicPartition
 	Replica cluster.BrokerID
+	// Strategy is that of an election, also of a failed one. It is 0 for all other transitions.
+	Strategy ElectionStrategy
 	// From and To are the names of the states.
 	From, To string
 	// State is the partition's new leadership if an election or initialisation changed it.

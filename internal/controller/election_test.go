@@ -230,6 +230,9 @@ func (e recoveryCase) check(t *testing.T) bool {
 	if err := r.do(elect); err != nil {
 		t.Fatal(err)
 	}
+	if got := effectsOf[Transitions](r); len(got) != 1 || got[0].Records[0].Strategy != e.strategy {
+		t.Errorf("%+v: the transitions are %+v", e, got)
+	}
 	if p.state != OnlinePartition {
 		if !p.leadership.Equal(old) {
 			t.Errorf("%+v: no leader, and now %s", e, p.leadership)

@@ -63,6 +63,10 @@ type ReplicaDeletion struct {
 type DeletionExplanation struct {
 	TopicRef
 	Phase DeletionPhase
+	// Ineligible is set while the topic is ineligible for deletion, see topicDeletionManager.
+	Ineligible bool
+	// Reassignments is the number of partitions whose reassignment the deletion has cancelled.
+	Reassignments int
 	// QueuedAt is when this controller queued the topic. The driver replaces it by the creation of the marker, if the
 	// store keeps that time.
 	QueuedAt  Time
@@ -88,7 +92,7 @@ func (c *Core) Deletions() []DeletionExplanation {
 
 func (c *Core) explain(d *topicDeletion) DeletionExplanation {
 	e := DeletionExplanation{
-		TopicRef: TopicRef{Name: d.name}, Phase: DeletionQueued,
+		TopicRef: TopicRef{Name: d.name}, Phase: DeletionQueued, Ineligible: d.ineligible,
 		QueuedAt: d.queuedAt, Attempts: d.attempts, LastError: d.lastError, RetryAt: d.retryAt,
 	}
 	inProgress := false
@@ -97,6 +101,11 @@ func (c *Core) explain(d *topicDeletion) DeletionExplanation {
 		inProgress = d.topic.replicas[ReplicaDeletionStarted] > 0
 		for _, r := range d.topic.allReplicas() {
 			e.Replicas = append(e.Replicas, c.explainReplica(d, r))
+		}
+		for _, p := range d.topic.partitions {
+			if p.assignment.BeingReassigned() {
+				e.Reassignments++
+			}
 		}
 	}
 	type key struct {

@@ -432,7 +432,7 @@ func (c *Core) decideByLogs(ps []*partitionContext, s ElectionStrategy) (able []
 		choice := chooseByLogs(view)
 		p.recovery.outcome = choice
 		if choice.Leader == cluster.NoBroker {
-			c.partitionFailed(p, OnlinePartition, string(choice.Reason))
+			c.electionFailed(p, s, string(choice.Reason))
 			continue
 		}
 		recipients := filter(p.assignment.Replicas, func(id cluster.BrokerID) bool { return c.ctx.isReplicaOnline(p, id) })

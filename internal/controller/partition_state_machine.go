@@ -101,6 +101,18 @@ func (c *Core) partitionFailed(p *partitionContext, to PartitionState, why strin
 	})
 }
 
+// markElected is markPartition after an election.
+func (c *Core) markElected(p *partitionContext, s ElectionStrategy) {
+	c.markPartition(p, OnlinePartition)
+	c.transitions[len(c.transitions)-1].Strategy = s
+}
+
+// electionFailed is partitionFailed for an election.
+func (c *Core) electionFailed(p *partitionContext, s ElectionStrategy, why string) {
+	c.partitionFailed(p, OnlinePartition, why)
+	c.transitions[len(c.transitions)-1].Strategy = s
+}
+
 // initialise writes the first state of new partitions. The leader is the first online replica, the ISR are the online
 // replicas, and all epochs are 0. Partitions of restored topics get the state that the restoration decided, even if no
 // replica is online. It returns the partitions whose state node exists and has a leader that is not online. They are
@@ -190,14 +202,14 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 	if err := c.refreshISRs(ps); err != nil {
 		return 0, err
 	}
-	remaining, err := c.readMissingLeadership(ps)
+	remaining, err := c.readMissingLeadership(ps, s)
 	if err != nil {
 		return 0, err
 	}
 	for round := 0; len(remaining) > 0; round++ {
 		if round == maxConflictRounds {
 			for _, p := range remaining {
-				c.partitionFailed(p, OnlinePartition, "another writer keeps changing the state node")
+				c.electionFailed(p, s, "another writer keeps changing the state node")
 			}
 			c.armPartitionRetry()
 			return n, nil
@@ -238,13 +250,13 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 				}
 				c.countUnclean(p, decided[i])
 				b.addLeaderAndISR(p, decided[i].Recipients, false)
-				c.markPartition(p, OnlinePartition)
+				c.markElected(p, s)
 				n++
 			case ItemConflict:
 				p.leadership = &r.State
 				remaining = append(remaining, p)
 			default:
-				c.partitionFailed(p, OnlinePartition, itemError("write the elected state", r))
+				c.electionFailed(p, s, itemError("write the elected state", r))
 				c.retryIfTransient(r)
 			}
 		}
@@ -254,7 +266,7 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 }
 
 // readMissingLeadership reads unknown leaderships and removes the partitions that have none.
-func (c *Core) readMissingLeadership(ps []*partitionContext) ([]*partitionContext, error) {
+func (c *Core) readMissingLeadership(ps []*partitionContext, s ElectionStrategy) ([]*partitionContext, error) {
 	var missing []*partitionContext
 	var tps []cluster.TopicPartition
 	for _, p := range ps {
@@ -274,7 +286,7 @@ func (c *Core) readMissingLeadership(ps []*partitionContext) ([]*partitionContex
 		if r := results[i]; r.Status == ItemOK {
 			p.leadership = &r.State
 		} else {
-			c.partitionFailed(p, OnlinePartition, itemError("read the state", r))
+			c.electionFailed(p, s, itemError("read the state", r))
 			c.retryIfTransient(r)
 		}
 	}
@@ -310,11 +322,11 @@ func (c *Core) decide(ps []*partitionContext, s ElectionStrategy) ([]*partitionC
 	decided = slices.Grow(decided, len(ps))
 	for _, p := range ps {
 		if p.leadership.ControllerEpoch > c.ctx.epoch {
-			c.partitionFailed(p, OnlinePartition, "state node was written by a later controller")
+			c.electionFailed(p, s, "state node was written by a later controller")
 			continue
 		}
 		if p.recovery != nil { // its ISR does not show which replica has all records
-			c.partitionFailed(p, OnlinePartition, "the logs of its replicas are being compared")
+			c.electionFailed(p, s, "the logs of its replicas are being compared")
 			continue
 		}
 		view := c.candidates(p, s)
@@ -323,7 +335,7 @@ func (c *Core) decide(ps []*partitionContext, s ElectionStrategy) ([]*partitionC
 		}
 		e, ok := electLeader(s, view)
 		if !ok {
-			c.partitionFailed(p, OnlinePartition, noLeaderReason(s, allowed[p.Topic]))
+			c.electionFailed(p, s, noLeaderReason(s, allowed[p.Topic]))
 			continue
 		}
 		able, decided = append(able, p), append(decided, e)

@@ -111,6 +111,9 @@ func (l *stateChangeLog) writeOne(c *stateChanges, t *controller.Transition) {
 		r.AddAttrs(slog.Int("replica", int(t.Replica)))
 	}
 	r.AddAttrs(slog.String("from", t.From), slog.String("to", t.To), slog.Int("controller_epoch", int(c.epoch)))
+	if t.Strategy != 0 {
+		r.AddAttrs(slog.String("strategy", t.Strategy.String()))
+	}
 	if t.State != nil {
 		r.AddAttrs(slog.Int("leader", int(t.State.Leader)), slog.Int("leader_epoch", int(t.State.LeaderEpoch)),
 			slog.Any("isr", t.State.ISR), slog.Int("partition_epoch", int(t.State.PartitionEpoch)))

@@ -126,6 +126,8 @@ type History struct {
 	Records []*Record // of all topics, the oldest first
 	Dropped Cause     // the last one that has lost records; zero for none
 	Counts  []controller.StateCounts
+	// Deletions are the queued ones of all topics. Their times are those of the core.
+	Deletions []controller.DeletionExplanation
 }
 
 // History returns the history with the counts of a topic, or of all topics for "". It waits for the event in progress.
@@ -135,7 +137,7 @@ func (d *Driver) History(ctx context.Context, topic string) (History, error) {
 	err := d.query(ctx, func(c *controller.Core) {
 		h := &d.own.transitions
 		out = History{Epoch: c.Epoch(), Since: h.since, Last: h.causes, Records: slices.Clone(h.records),
-			Dropped: h.dropped, Counts: c.StateCounts(topic)}
+			Dropped: h.dropped, Counts: c.StateCounts(topic), Deletions: c.Deletions()}
 	})
 	if err != nil {
 		return History{}, fmt.Errorf("list transitions: %w", err)

@@ -34,6 +34,37 @@ type Transitions struct {
 	Events     []HandledEvent `json:"events"` // the oldest first
 	Partitions StateMachine   `json:"partitionStates"`
 	Replicas   StateMachine   `json:"replicaStates"`
+	Queued     []QueuedTopic  `json:"queuedForDeletion,omitempty"` // by name
+}
+
+// QueuedTopic is the state of a topic that is queued for deletion. Unlike ReplicaDeletionIneligible, which a replica
+// leaves at once, the ineligibility of a topic lasts as long as its deletion waits.
+type QueuedTopic struct {
+	Topic    string   `json:"topic"`
+	Eligible bool     `json:"eligible"`
+	Reasons  []string `json:"reasons,omitempty"` // why it is ineligible
+	// CancelledReassignments counts the partitions that were being reassigned when the deletion began.
+	CancelledReassignments int `json:"cancelledReassignments,omitempty"`
+}
+
+// String describes the state in sentences.
+func (q QueuedTopic) String() string {
+	text := "Topic " + q.Topic + " is queued for deletion, and "
+	switch {
+	case q.Eligible:
+		text += "eligible."
+	case len(q.Reasons) == 0:
+		text += "ineligible until its next attempt."
+	default:
+		text += "ineligible: " + strings.Join(q.Reasons, "; ") + "."
+	}
+	switch n := q.CancelledReassignments; {
+	case n == 1:
+		text += " The deletion has cancelled the reassignment of 1 partition."
+	case n > 1:
+		text += fmt.Sprintf(" The deletion has cancelled the reassignments of %d partitions.", n)
+	}
+	return text
 }
 
 // Gap returns a sentence about what is missing before the first event, or "". clock formats a time.
@@ -103,7 +134,8 @@ type Step struct {
 	Brokers    []int32     `json:"brokers,omitempty"` // of the replica, or those that get the request
 	From       string      `json:"from,omitempty"`
 	To         string      `json:"to,omitempty"`
-	Error      string      `json:"error,omitempty"` // why the transition did not take place
+	Strategy   string      `json:"strategy,omitempty"` // of an election, under Kafka's name
+	Error      string      `json:"error,omitempty"`    // why the transition did not take place
 	Request    string      `json:"request,omitempty"`
 	Delete     bool        `json:"delete,omitempty"` // the request deletes the replica, or the topic's metadata
 	Leadership *Leadership `json:"leadership,omitempty"`
@@ -146,6 +178,9 @@ func (s Step) Action() string {
 			noun = "brokers"
 		}
 		text = fmt.Sprintf("%s to %s %s", s.Request, noun, withCommas(s.Brokers))
+	}
+	if s.Strategy != "" {
+		text += " by strategy " + s.Strategy
 	}
 	switch l := s.Leadership; {
 	case s.Error != "":

@@ -58,8 +58,25 @@ func transitionsView(h driver.History, q klammapi.TransitionsQuery, sees func(to
 	if h.Dropped.Number > q.After {
 		view.DroppedUntil = h.Dropped.At.UTC()
 	}
+	for _, d := range h.Deletions {
+		if selected(d.Name) {
+			view.Queued = append(view.Queued, queuedView(d))
+		}
+	}
 	view.Events, view.Truncated = newestEvents(h.Records, q, selected)
 	return view
+}
+
+func queuedView(d controller.DeletionExplanation) klammapi.QueuedTopic {
+	v := klammapi.QueuedTopic{Topic: d.Name, Eligible: !d.Ineligible, CancelledReassignments: d.Reassignments}
+	for _, r := range d.Reasons {
+		// A deletion that goes well waits for these, too.
+		isProgress := r.Kind == controller.WaitingForReply || r.Kind == controller.CachesNotCleared
+		if d.Ineligible && !isProgress {
+			v.Reasons = append(v.Reasons, reasonView(r).String())
+		}
+	}
+	return v
 }
 
 type machineState[S any] interface {
@@ -189,11 +206,13 @@ func areAlike(a, b *klammapi.Step) bool {
 	x, y := a.Leadership, b.Leadership
 	sameLeadership := x == y || x != nil && y != nil && x.Leader == y.Leader && slices.Equal(x.ISR, y.ISR)
 	return sameLeadership && a.Topic == b.Topic && slices.Equal(a.Brokers, b.Brokers) &&
-		a.From == b.From && a.To == b.To && a.Error == b.Error && a.Request == b.Request && a.Delete == b.Delete
+		a.From == b.From && a.To == b.To && a.Strategy == b.Strategy && a.Error == b.Error &&
+		a.Request == b.Request && a.Delete == b.Delete
 }
 
 func transitionStep(t controller.Transition) klammapi.Step {
-	step := klammapi.Step{Kind: klammapi.PartitionStep, Topic: t.Topic, From: t.From, To: t.To, Error: t.Err}
+	step := klammapi.Step{Kind: klammapi.PartitionStep, Topic: t.Topic, From: t.From, To: t.To, Error: t.Err,
+		Strategy: t.Strategy.String()}
 	if t.Replica != cluster.NoBroker {
 		step.Kind, step.Brokers = klammapi.ReplicaStep, []int32{int32(t.Replica)}
 	}

@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -83,5 +84,39 @@ func TestTransitionsSayWhatIsMissing(t *testing.T) {
 		if got != want {
 			t.Errorf("%+v: %s, want %s", q, got, want)
 		}
+	}
+}
+
+func TestElectionsOfDifferentStrategiesAreDifferentSteps(t *testing.T) {
+	var elections controller.Transitions
+	for p, s := range []controller.ElectionStrategy{controller.ControlledShutdownStrategy, controller.PreferredReplicaStrategy} {
+		elections.Records = append(elections.Records, controller.Transition{
+			TopicPartition: cluster.TopicPartition{Topic: "a", Partition: int32(p)}, Replica: cluster.NoBroker, Strategy: s,
+			From: "OnlinePartition", To: "OnlinePartition", State: &cluster.LeaderAndISR{Leader: 1, ISR: []cluster.BrokerID{1}}})
+	}
+	h := driver.History{Records: []*driver.Record{{Cause: &driver.Cause{Number: 1}, Effect: elections}}}
+	var got []string
+	for _, s := range transitionsView(h, klammapi.TransitionsQuery{}, func(string) bool { return true }).Events[0].Steps {
+		got = append(got, s.Action())
+	}
+	want := []string{"OnlinePartition -> OnlinePartition by strategy ControlledShutdown (leader 1, ISR 1)",
+		"OnlinePartition -> OnlinePartition by strategy PreferredReplica (leader 1, ISR 1)"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestTransitionsSayWhyATopicIsIneligibleForDeletion(t *testing.T) {
+	reasons := []controller.DeletionReason{{Kind: controller.WaitingForReply, Broker: 1}, {Kind: controller.BrokerOffline, Broker: 3}}
+	h := driver.History{Deletions: []controller.DeletionExplanation{
+		{TopicRef: controller.TopicRef{Name: "blocked"}, Ineligible: true, Reasons: reasons},
+		{TopicRef: controller.TopicRef{Name: "moved"}, Reassignments: 2, Reasons: reasons[:1]},
+		{TopicRef: controller.TopicRef{Name: "secret"}},
+	}}
+	v := transitionsView(h, klammapi.TransitionsQuery{}, func(topic string) bool { return topic != "secret" })
+	const want = "[Topic blocked is queued for deletion, and ineligible: broker 3: broker is down. " +
+		"Topic moved is queued for deletion, and eligible. The deletion has cancelled the reassignments of 2 partitions.]"
+	if got := fmt.Sprint(v.Queued); got != want {
+		t.Errorf("got %s", got)
 	}
 }

@@ -110,6 +110,9 @@ func (in *input) transitionsResult(t *klammapi.Transitions, notes []string) *res
 		now = "no partitions"
 	}
 	lines = append(lines, fold("Now: "+now+".", in.Width)...)
+	for _, q := range t.Queued {
+		lines = append(lines, fold(q.String(), in.Width)...)
+	}
 	return Text(t, strings.Join(lines, "\n")+"\n", names...)
 }
 

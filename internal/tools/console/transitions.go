@@ -12,16 +12,19 @@ import (
 const (
 	transitionsPath = "/transitions"
 	stepsShown      = 300
+	queuedShown     = 10
 )
 
 type transitionsView struct {
-	Topic    string // "" for all
-	Problem  string // why the controller's answer is missing
-	Notes    string // where the history begins
-	Unknown  bool   // the controller does not have the topic
-	Machines []machineDrawing
-	Events   []klammapi.HandledEvent // the newest first
-	Marked   *klammapi.HandledEvent  // the one whose arrows are marked, or nil
+	Topic      string // "" for all
+	Problem    string // why the controller's answer is missing
+	Notes      string // where the history begins
+	Unknown    bool   // the controller does not have the topic
+	Machines   []machineDrawing
+	Queued     []klammapi.QueuedTopic // the first ones
+	MoreQueued int
+	Events     []klammapi.HandledEvent // the newest first
+	Marked     *klammapi.HandledEvent  // the one whose arrows are marked, or nil
 }
 
 // EventAddress returns the page that marks the arrows of an event, or "" if it has none.
@@ -73,6 +76,8 @@ func transitionsPage(r *request) (any, error) {
 	p.Notes = t.Gap(clock) + " " + t.Beginning(clock)
 	p.Unknown = p.Topic != "" && t.Partitions.String() == ""
 	p.Machines = []machineDrawing{drawMachine("Partitions", t.Partitions), drawMachine("Replicas", t.Replicas)}
+	p.Queued = t.Queued[:min(len(t.Queued), queuedShown)]
+	p.MoreQueued = len(t.Queued) - len(p.Queued)
 	p.Events = t.Events
 	slices.Reverse(p.Events)
 	p.mark(r.query("event"))
