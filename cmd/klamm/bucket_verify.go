@@ -13,11 +13,11 @@ import (
 
 func verifyCommand() cli.Command {
 	var access bucketAccess
-	return cli.Command{Path: "bucket verify", Args: "URL", Min: 1, Max: 1, Offline: true,
+	return cli.Command{Path: "backup verify", Args: "URL", Min: 1, Max: 1, Offline: true,
 		Short: "Read a whole backup, and fail on any damage",
 		Long: `It needs no cluster and writes nothing. It downloads each object of each restore point once,
 and checks every batch of the newest ones.`,
-		Example: "klamm bucket verify file:///mnt/backup",
+		Example: "klamm backup verify file:///mnt/backup",
 		Flags:   access.define,
 		Run: func(in *cli.Input) (*cli.Result, error) {
 			store, err := access.open(in.Args()[0])
@@ -28,7 +28,7 @@ and checks every batch of the newest ones.`,
 		}}
 }
 
-// verified is the result of bucket verify, for programs.
+// verified is the result of backup verify, for programs.
 type verified struct {
 	ClusterID string    `json:"clusterId,omitempty" col:",name"`
 	Oldest    time.Time `json:"oldest"`
@@ -67,7 +67,7 @@ func verifyBucket(in *cli.Input, store *archive.Bucket) (*cli.Result, error) {
 		return cli.Data(v), fmt.Errorf("the backup is damaged in %s; docs/guide/backup.md says how to repair it",
 			klammapi.Plural(len(r.Damage), "place"))
 	case r.Whole == nil:
-		return cli.Data(v), errors.New("the backup has no whole restore point; see `klamm bucket status`")
+		return cli.Data(v), errors.New("the backup has no whole restore point; see `klamm backup status`")
 	}
 	if _, err := restore.ReadState(ctx, store, r.Whole); err != nil {
 		return nil, err

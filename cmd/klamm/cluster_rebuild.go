@@ -87,7 +87,7 @@ func (c *stateCommand) restoreFromBucket(ctx context.Context) error {
 	}
 	if err == nil && !c.dryRun {
 		fmt.Fprintln(c.stdout, "The cluster only reads the bucket, and its retention is paused. Unless this is a "+
-			"rehearsal, end that when the brokers run: klamm bucket adopt")
+			"rehearsal, end that when the brokers run: klamm backup adopt")
 	}
 	return err
 }

@@ -36,7 +36,7 @@ use --dry-run without --config.
 
 With a URL as in bucket.url, or the directory of a backup, the cluster gets its records and
 committed offsets, too, also on fewer brokers. The command first checks the objects, the free
-space and the brokers' defaults. The cluster only reads the bucket until klamm bucket adopt.
+space and the brokers' defaults. The cluster only reads the bucket until klamm backup adopt.
 docs/guide/restore.md has the steps.`, Example: "klamm cluster restore state.backup" + config}),
 		stateRow((*stateCommand).recover, cli.Command{Path: "cluster recover", Short: "Continue with one etcd member after the quorum is lost",
 			Long: `It makes the etcd member of this broker the only one, if the quorum of the members is

@@ -58,7 +58,7 @@ func TestTheHelpFitsOneScreenAndLeadsToEveryCommand(t *testing.T) {
 	if strings.Count(help, "\n") > 23 || cli.FoldHelp(help, 80) != help {
 		t.Errorf("it does not fit 80 by 24:\n%s", help)
 	}
-	named := []string{"bucket", "links", "man", "version"} // under another name, or only in the long list
+	named := []string{"links", "man", "version"} // only in the long list
 	for _, m := range regexp.MustCompile(`(?m)^  (.+?)  `).FindAllStringSubmatch(help, -1) {
 		named = append(named, strings.Split(m[1], ", ")...)
 	}
@@ -77,7 +77,7 @@ func TestTheHelpFitsOneScreenAndLeadsToEveryCommand(t *testing.T) {
 func TestWordsWithoutACommandLeadSomewhere(t *testing.T) {
 	for line, want := range map[string]string{
 		"backup":                        "klamm cluster restore URL",
-		"backup status --help":          "newest restore point",
+		"bucket status --help":          "newest restore point",
 		"help kafka":                    "kafka-topics.sh",
 		"kafka-jmx.sh --help":           "klamm has no JMX",
 		"connect-standalone --help":     "Kafka's own distribution",

@@ -173,13 +173,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The newest whole restore point is {{ $value | humanizeDuration }} old"
-          description: Later records have no backup. `klamm bucket status` names the cause.
+          description: Later records have no backup. `klamm backup status` names the cause.
       - alert: KlammBackupDamaged
         expr: max by (job, namespace, cluster) (klamm_bucket_damaged_objects) > 0
         labels: {severity: warning}
         annotations:
           summary: Restore points need objects that cannot be read
-          description: A restore of these points would fail. `klamm bucket status` says whether the newest one is broken.
+          description: A restore of these points would fail. `klamm backup status` says whether the newest one is broken.
       - alert: KlammBrokersDiffer
         expr: max by (job, namespace, cluster, code) (klamm_findings{code=~"defaults-.*|clocks?-.*"}) > 0
         for: 15m

@@ -172,7 +172,7 @@ func TestMetadataFromBeforeTheFirstPointCanAdoptTheBucket(t *testing.T) {
 	_, err := s.Engine.Client().Multi(t.Context(), coord.Delete(coord.BucketPath, coord.AnyVersion))
 	s.Check(err)
 	s.Start(1)
-	s.awaitStatus("the advice", func(b *klammapi.Bucket) bool { return strings.Contains(b.Error, "klamm bucket adopt") })
+	s.awaitStatus("the advice", func(b *klammapi.Bucket) bool { return strings.Contains(b.Error, "klamm backup adopt") })
 	tools := s.Ops()
 	s.Await("the adoption", func() bool { return tools.AdoptBucket(t.Context()) == nil })
 	if got := s.point().Topics["t"].Partitions[0]; got.End != 3 {

@@ -35,7 +35,7 @@ func TestTheChartRestoresAClusterWithoutItsVolumes(t *testing.T) {
 		testcluster.Await(t, "the bucket has a later point", func() (bool, string) {
 			var status struct{ Point time.Time }
 			_, c := l.find("klamm-0")
-			out, _ := c.exec(t.Context(), "klamm", "bucket", "status", "-o", "json")
+			out, _ := c.exec(t.Context(), "klamm", "backup", "status", "-o", "json")
 			return json.Unmarshal([]byte(out), &status) == nil && status.Point.After(now), out
 		})
 	}

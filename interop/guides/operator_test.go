@@ -104,7 +104,7 @@ func (o *operator) wantFailure(command, cause string) string {
 }
 
 // watched has the commands that a reader repeats until they show what the guide does. All others must work at once.
-var watched = []string{"klamm doctor", "klamm bucket status"}
+var watched = []string{"klamm doctor", "klamm backup status"}
 
 func (o *operator) runExample(e manual.Example) (out string) {
 	o.t.Helper()

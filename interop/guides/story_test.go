@@ -244,7 +244,7 @@ func (s *story) loseAllHosts() {
 func (s *story) awaitRestorePoint() {
 	now := time.Now()
 	testcluster.Await(s.t, "the backup has a new restore point", func() (bool, string) {
-		out, _ := s.try("klamm bucket status -o json")
+		out, _ := s.try("klamm backup status -o json")
 		var status klammapi.Bucket
 		return json.Unmarshal([]byte(out), &status) == nil && status.Point.After(now), out
 	})

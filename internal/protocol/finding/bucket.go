@@ -32,13 +32,13 @@ func lateFindings(b *klammapi.Bucket) []Finding {
 		return []Finding{{Code: "backup-not-adopted", Severity: Warning, Subject: "cluster",
 			What:  "This cluster was restored from a bucket, and only reads it.",
 			Means: "New records have no backup, and retention is paused.",
-			Ends:  "That is right for a rehearsal. Otherwise adopt the bucket.", Next: "klamm bucket adopt"}}
+			Ends:  "That is right for a rehearsal. Otherwise adopt the bucket.", Next: "klamm backup adopt"}}
 	case !b.IsLate():
 		return nil
 	}
 	f := Finding{Code: "backup-late", Severity: Warning, Subject: "cluster", What: "The backup has no whole restore point.",
 		Means: "If the cluster is lost, the records without a backup are lost with it. Clients notice nothing.",
-		Ends:  "The controller keeps trying.", Next: "klamm bucket status"}
+		Ends:  "The controller keeps trying.", Next: "klamm backup status"}
 	if !b.Point.IsZero() {
 		f.What = fmt.Sprintf("The newest whole restore point is %s old.", b.Age)
 	}

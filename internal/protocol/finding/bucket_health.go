@@ -25,13 +25,13 @@ func BucketHealthFindings(b *klammapi.Bucket) (out []Finding) {
 		out = append(out, Finding{Code: "backup-keys-differ", Severity: Warning, Subject: "cluster",
 			What:  "The brokers do not have the same keys for the backup: " + b.KeyError + ".",
 			Means: "A broker without the right keys can neither upload nor restore.",
-			Ends:  "It ends when the files are equal. Brokers read them again without a restart.", Next: "klamm bucket status"})
+			Ends:  "It ends when the files are equal. Brokers read them again without a restart.", Next: "klamm backup status"})
 	}
 	if b.LogDir != "" {
 		out = append(out, Finding{Code: "backup-on-log-disk", Severity: Warning, Subject: "cluster",
 			What:  "The backup's directory shares a disk with the log dir " + b.LogDir + ".",
 			Means: "If that disk fails, the backup is lost with the logs.",
-			Ends:  "Check that the share is mounted, or name another disk in bucket.url.", Next: "klamm bucket status"})
+			Ends:  "Check that the share is mounted, or name another disk in bucket.url.", Next: "klamm backup status"})
 	}
 	return out
 }
@@ -62,7 +62,7 @@ func bucketDamage(b *klammapi.Bucket) Finding {
 
 func verifyCommand(b *klammapi.Bucket) string {
 	if b.KeyID != "" {
-		return shell.Command("klamm bucket verify", b.URL, shell.Option("--key-file", "FILE"))
+		return shell.Command("klamm backup verify", b.URL, shell.Option("--key-file", "FILE"))
 	}
-	return shell.Command("klamm bucket verify", b.URL)
+	return shell.Command("klamm backup verify", b.URL)
 }

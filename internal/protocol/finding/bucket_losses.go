@@ -17,7 +17,7 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 	}
 	f := Finding{Code: "records-only-in-backup", Severity: Warning, Subject: "cluster",
 		Means: fmt.Sprintf("The bucket keeps %s for them, with all topics of that time.", klammapi.Plural(len(kept), "restore point")),
-		Ends:  "When you have restored the records, or do not need them, end that with klamm bucket release."}
+		Ends:  "When you have restored the records, or do not need them, end that with klamm backup release."}
 	partitions, example, hasUnread, upTo := 0, "", false, ""
 	for _, k := range kept {
 		partitions, hasUnread = partitions+k.Partitions, hasUnread || k.Partitions == 0
@@ -31,7 +31,7 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 				hasUnread = true
 			} else if f.Next == "" && !cluster.IsInternalTopic(l.Topic) {
 				example = ", such as " + l.String()
-				f.Next = shell.Command("klamm bucket restore", l.Topic, "retention.ms=forever", shell.Option("--at", at),
+				f.Next = shell.Command("klamm backup restore", l.Topic, "retention.ms=forever", shell.Option("--at", at),
 					shell.Option("--as", l.Topic+"-lost"))
 			}
 		}
@@ -45,6 +45,6 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 		f.Means += " One of these points could not be read. A restore from it needs the missing or damaged file in " +
 			"points/ back, and until then nothing expires."
 	}
-	f.Next = cmp.Or(f.Next, "klamm bucket release --dry-run")
+	f.Next = cmp.Or(f.Next, "klamm backup release --dry-run")
 	return []Finding{f}
 }

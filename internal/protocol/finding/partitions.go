@@ -52,7 +52,7 @@ func (s State) leaderlessFinding(partitions int) Finding {
 		f.Means = "No broker that is here is known to have all records. klamm partition list --offline has the reasons."
 		f.Ends = "It ends by itself when a complete replica returns. If those are lost, take the records from the backup. " +
 			"An unclean election alone would continue without them."
-		f.Next = "klamm bucket fill --dry-run"
+		f.Next = "klamm backup fill --dry-run"
 	}
 	return f
 }

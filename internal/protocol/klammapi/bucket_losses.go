@@ -66,7 +66,7 @@ type BucketRelease struct {
 
 // PruneWaitsForRelease is why a prune neither begins nor ends beside a kept point.
 const PruneWaitsForRelease = "a restore point has the only copy of records that the cluster has lost; " +
-	"restore them as `klamm bucket status` says, and then run `klamm bucket release`"
+	"restore them as `klamm backup status` says, and then run `klamm backup release`"
 
 // BucketFill asks for the records of partitions without a leader.
 type BucketFill struct {
@@ -89,7 +89,7 @@ type OfflineReplica struct {
 }
 
 // FillAdvice goes before any advice to elect uncleanly, if the cluster has a backup.
-const FillAdvice = "If the complete replicas are lost, take the records from the backup: klamm bucket fill"
+const FillAdvice = "If the complete replicas are lost, take the records from the backup: klamm backup fill"
 
 // HasPoint reports whether there is a backup with a restore point. b may be nil.
 func (b *Bucket) HasPoint() bool { return b != nil && !(b.Point.IsZero() && b.Partial.IsZero()) }

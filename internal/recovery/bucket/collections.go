@@ -130,7 +130,7 @@ func (c *collector) collect(ctx context.Context, pruneIsStuck bool) {
 		checkErr, err = err, nil
 	}
 	if lost > 0 {
-		c.o.Log.Error("objects of the backup cannot be read, copying their records again; see `klamm bucket status`",
+		c.o.Log.Error("objects of the backup cannot be read, copying their records again; see `klamm backup status`",
 			"url", c.url, "objects", lost)
 	}
 	if lost > 0 || c.last.roundsFail { // there may be room now

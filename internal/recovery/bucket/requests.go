@@ -67,7 +67,7 @@ func (s *Service) Status(sees func(topic string) bool) *klammapi.Bucket {
 }
 
 // ErrNoPoint is the result of Newest before the first round.
-var ErrNoPoint = notFound("the backup has no restore point yet; see `klamm bucket status`")
+var ErrNoPoint = notFound("the backup has no restore point yet; see `klamm backup status`")
 
 // Newest returns the newest point that the cluster has confirmed.
 func (s *Service) Newest(ctx context.Context) (*archive.Point, error) {

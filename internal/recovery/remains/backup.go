@@ -130,8 +130,8 @@ func (s *search) addFromBackup(where string, err error) {
 		s.addFailure(wholeBackup, err)
 	case s.exists:
 		s.add(klammapi.InBackup, where, "When no log has the records, erase them with all earlier restore points: "+
-			shell.Command("klamm bucket prune", s.Topic))
+			shell.Command("klamm backup prune", s.Topic))
 	default:
-		s.add(klammapi.InBackup, where, "Erase the topic with all earlier restore points: klamm bucket prune")
+		s.add(klammapi.InBackup, where, "Erase the topic with all earlier restore points: klamm backup prune")
 	}
 }

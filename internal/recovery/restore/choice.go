@@ -45,7 +45,7 @@ func NewestPoint(ctx context.Context, b *archive.Bucket, at time.Time) (*archive
 func skipClaims(ctx context.Context, b *archive.Bucket, p *archive.Point) (_ *archive.Point, err error) {
 	for kept := p.Kept; p.State == ""; p.Kept = kept {
 		if len(p.Topics) == 0 || len(p.Before) == 0 {
-			return nil, notFound("the backup has begun at %s, and has no restore point since; see `klamm bucket status`, "+
+			return nil, notFound("the backup has begun at %s, and has no restore point since; see `klamm backup status`, "+
 				"or choose an earlier one with --at", klammapi.PointTime(p.Key.Time()))
 		}
 		if p, err = archive.Load(ctx, b, p.Before[0]); err != nil {
@@ -126,7 +126,7 @@ func (s *Restorer) checkChoice(ctx context.Context, q klammapi.BucketRestore, p 
 		err = s.checkNotEmptied(ctx, choice, p, name)
 	}
 	if klammapi.StatusOf(err) == http.StatusUnprocessableEntity {
-		err = refuse("%v. Add your choice to `%s`", err, shell.Command("klamm bucket restore", q.Topic))
+		err = refuse("%v. Add your choice to `%s`", err, shell.Command("klamm backup restore", q.Topic))
 	}
 	return notes, err
 }

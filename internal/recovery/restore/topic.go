@@ -202,7 +202,7 @@ func hadRecords(p archive.Partition) bool { return p.End > 0 }
 func (s *Restorer) place(ctx context.Context, plan *restorePlan, factor int,
 	settings map[string]string) ([][]cluster.BrokerID, error) {
 	if running := s.o.Downloads.list(func(topic string) bool { return topic == plan.Name }); len(running) > 0 {
-		return nil, refuse("%s is being restored already; see `klamm bucket status`, or cancel that with `%s`", plan.Name,
+		return nil, refuse("%s is being restored already; see `klamm backup status`, or cancel that with `%s`", plan.Name,
 			shell.Command("klamm trash purge", running[0].TopicID))
 	}
 	c := &topics.Creation{NewTopic: topics.NewTopic{Name: plan.Name, Partitions: int32(plan.Partitions),

@@ -234,7 +234,7 @@ func (s *Downloads) downloadTopic(ctx context.Context, td *topicDownload, turn *
 		case errors.Is(err, objstore.ErrArchived):
 			s.noteProblem(td, fmt.Errorf("%w. The restore then continues, or cancel it with `%s`", err, purge), true)
 		case archive.IsLost(err):
-			skip := shell.Command("klamm bucket restore", t.Source.Topic, shell.Option("--as", t.Topic),
+			skip := shell.Command("klamm backup restore", t.Source.Topic, shell.Option("--as", t.Topic),
 				shell.Option("--skip-damaged"))
 			s.noteProblem(td, fmt.Errorf("%w. Put the object back, go on without its records with `%s`, or cancel this "+
 				"restore with `%s`", err, skip, purge), true)

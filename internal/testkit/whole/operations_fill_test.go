@@ -70,7 +70,7 @@ func (w *world) awaitOffline() {
 	w.awaitFinding("no-leader")
 }
 
-// fill takes the steps of `klamm bucket fill` until each partition has a leader.
+// fill takes the steps of `klamm backup fill` until each partition has a leader.
 func (w *world) fill() { w.fillWith(klammapi.BucketFill{}) }
 
 func (w *world) fillWith(q klammapi.BucketFill) { w.fillBeside(-1, q) }

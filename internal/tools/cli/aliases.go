@@ -13,7 +13,7 @@ import (
 var nounAliases = map[string][]string{
 	"acl": {"acls"}, "broker": {"brokers"}, "config": {"configs"}, "context": {"contexts"}, "deletion": {"deletions"},
 	"group": {"groups"}, "log": {"logs"}, "partition": {"partitions"}, "quota": {"quotas"}, "topic": {"topics"},
-	"client": {"clients"}, "txn": {"transaction", "transactions"}, "user": {"users"}, "bucket": {"backup"},
+	"client": {"clients"}, "txn": {"transaction", "transactions"}, "user": {"users"}, "backup": {"bucket"},
 	"schema": {"schemas"},
 }
 

@@ -16,16 +16,16 @@ import (
 
 func bucketCommands() []Command {
 	return []Command{
-		{Path: "bucket status", Short: "Show the age of the newest restore point, and what delays the next one",
+		{Path: "backup status", Short: "Show the age of the newest restore point, and what delays the next one",
 			Long: "It exits with 1 if three restore points are missing, or if a check finds damage or cannot run. " +
 				"docs/guide/backup.md describes the backup.",
-			Example: "klamm bucket status", Run: showBucket},
-		{Path: "bucket restore", Args: "TOPIC|ID [KEY=VALUE...]", Min: 1, Max: -1,
+			Example: "klamm backup status", Run: showBucket},
+		{Path: "backup restore", Args: "TOPIC|ID [KEY=VALUE...]", Min: 1, Max: -1,
 			Short: "Bring a topic back from the backup, also after a purge",
 			Long: "The topic gets its records at their offsets, its settings and the committed offsets of groups, from the " +
 				"newest restore point that has it. It appears when all its replicas are downloaded. Settings in the " +
 				"arguments replace those that it had.",
-			Example: "klamm bucket restore orders --at 13:00 --as orders-1300 --wait", Changes: true, Run: restoreFromBucket,
+			Example: "klamm backup restore orders --at 13:00 --as orders-1300 --wait", Changes: true, Run: restoreFromBucket,
 			Flags: func(f *pflag.FlagSet) {
 				PointFlags(f)
 				f.String("as", "", "restore it with another name")
@@ -139,7 +139,7 @@ func restoreCopy(in *input, q klammapi.BucketRestore, wait bool) (*result, error
 		return nil, err
 	}
 	if !wait {
-		return said(t, "Restoring %s. Progress: klamm bucket status --watch", what), nil
+		return said(t, "Restoring %s. Progress: klamm backup status --watch", what), nil
 	}
 	err = in.client.AwaitBucketRestore(in.untimed, t, in.showProgress(describeDownload))
 	return done(said(t, "Restored %s. See it: %s", what, shell.Command("klamm topic describe", t.Name)), err)

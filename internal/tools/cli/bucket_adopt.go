@@ -6,13 +6,13 @@ import (
 )
 
 func adoptCommand() Command {
-	return Command{Path: "bucket adopt", Short: "Make a restored cluster the writer of its bucket",
+	return Command{Path: "backup adopt", Short: "Make a restored cluster the writer of its bucket",
 		Long: "Until then the cluster only reads the bucket, and its retention is paused. Do not run it in a rehearsal. " +
-			"It names the records and topics that only the bucket has, and keeps them until `klamm bucket release`.",
-		Example: "klamm bucket adopt", Changes: true, Run: adoptBucket}
+			"It names the records and topics that only the bucket has, and keeps them until `klamm backup release`.",
+		Example: "klamm backup adopt", Changes: true, Run: adoptBucket}
 }
 
-// adoption is the output of `klamm bucket adopt`.
+// adoption is the output of `klamm backup adopt`.
 type adoption struct {
 	klammapi.Bucket
 	klammapi.BucketAdoption
@@ -45,7 +45,7 @@ func adoptBucket(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return said(adoption{*now, plan}, "This cluster now writes its backup to %s. See it: klamm bucket status", b.URL), nil
+	return said(adoption{*now, plan}, "This cluster now writes its backup to %s. See it: klamm backup status", b.URL), nil
 }
 
 func (in *input) noteAdoption(plan klammapi.BucketAdoption) {

@@ -12,11 +12,11 @@ import (
 )
 
 func fillCommand() Command {
-	return Command{Path: "bucket fill", Args: "[TOPIC]", Max: 1, Complete: topicNames, Changes: true, Run: fillFromBucket,
+	return Command{Path: "backup fill", Args: "[TOPIC]", Max: 1, Complete: topicNames, Changes: true, Run: fillFromBucket,
 		Short: "Fill partitions without a leader from the backup, and elect leaders",
 		Long: "Use it if the complete replicas are lost. The running replicas download what they lack, and an unclean " +
 			"election follows. Only records after the backup are lost. Without a topic, committed offsets return, too.",
-		Example: "klamm bucket fill --dry-run",
+		Example: "klamm backup fill --dry-run",
 		Flags:   func(f *pflag.FlagSet) { f.Bool("skip-damaged", false, skipDamagedUsage) }}
 }
 
@@ -30,7 +30,7 @@ func fillFromBucket(in *input) (*result, error) {
 		return nil, err
 	}
 	if len(plan) == 0 {
-		return said(plan, "Each partition has a leader. For records that are lost already, see: klamm bucket status"), nil
+		return said(plan, "Each partition has a leader. For records that are lost already, see: klamm backup status"), nil
 	}
 	sum := summarizeFill(plan)
 	if sum.partitions == 0 {

@@ -7,7 +7,7 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-// describeHealth returns the lines of bucket status about the cluster's checks.
+// describeHealth returns the lines of backup status about the cluster's checks.
 func describeHealth(b *klammapi.Bucket) (lines []string) {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if !b.Measured.IsZero() {

@@ -18,14 +18,14 @@ import (
 // BucketLister lists the backup at a URL, for which package cli lacks the parts.
 type BucketLister func(in *Input, url string, q klammapi.BucketQuery) (*klammapi.BucketList, error)
 
-// BucketListCommand returns `bucket list`. urlFlags defines the options of listURL.
+// BucketListCommand returns `backup list`. urlFlags defines the options of listURL.
 func BucketListCommand(urlFlags func(*pflag.FlagSet), listURL BucketLister) Command {
-	return Command{Path: "bucket list", Args: "[URL] [TOPIC|ID]", Max: 2, Local: true, Repeats: true,
+	return Command{Path: "backup list", Args: "[URL] [TOPIC|ID]", Max: 2, Local: true, Repeats: true,
 		Short: "List the topics of the backup, or the restore points of one",
 		Long: "With a URL it needs no cluster. For a topic it shows every point after which records were deleted or " +
 			"lost, and a sample of the others. START and END are the sums of the partitions' offsets, which --at and " +
 			"-o json show one by one. Through a cluster it needs ALTER on that, because it reads all restore points.",
-		Example: "klamm bucket list\nklamm bucket list orders\nklamm bucket list file:///mnt/backup orders --at 13:00",
+		Example: "klamm backup list\nklamm backup list orders\nklamm backup list file:///mnt/backup orders --at 13:00",
 		Flags: func(f *pflag.FlagSet) {
 			f.String("at", "", "show the partitions in the topic's newest restore point up to this time")
 			f.Bool("all", false, "show every restore point after which the topic has changed")
@@ -72,7 +72,7 @@ func listBucket(in *input, listURL BucketLister) (_ *result, err error) {
 func listOwnBucket(in *input, q klammapi.BucketQuery) (*klammapi.BucketList, error) {
 	client, disconnect, err := in.Connect()
 	if err != nil {
-		in.note("Without a cluster, name its bucket.url: klamm bucket list URL")
+		in.note("Without a cluster, name its bucket.url: klamm backup list URL")
 		return nil, err
 	}
 	defer disconnect()
@@ -101,7 +101,7 @@ func showBucketList(l *klammapi.BucketList, q klammapi.BucketQuery) *result {
 		}
 	}
 	if n := len(l.Unreadable); n > 0 {
-		r.tail = append(r.tail, fmt.Sprintf("The list lacks %s from %s to %s. See: klamm bucket verify URL",
+		r.tail = append(r.tail, fmt.Sprintf("The list lacks %s from %s to %s. See: klamm backup verify URL",
 			ops.Plural(n, "unreadable restore point"), PointTime(l.Unreadable[0]), PointTime(l.Unreadable[n-1])))
 	}
 	return r

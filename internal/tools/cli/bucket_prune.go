@@ -10,11 +10,11 @@ import (
 )
 
 func pruneCommand() Command {
-	return Command{Path: "bucket prune", Args: "[TOPIC...]", Max: -1, Short: "Erase deleted topics and all earlier restore points",
+	return Command{Path: "backup prune", Args: "[TOPIC...]", Max: -1, Short: "Erase deleted topics and all earlier restore points",
 		Long: "The brokers write a new restore point, and delete all others. Topics in the arguments are first copied " +
 			"again, without the records that their logs have deleted. It then says what remains of those. " +
 			"With log.trash.locked, the brokers refuse this.",
-		Example: "klamm bucket prune", Changes: true, Run: pruneBucket,
+		Example: "klamm backup prune", Changes: true, Run: pruneBucket,
 		Flags: func(f *pflag.FlagSet) {
 			f.Bool("all", false, "copy all topics again, as after a change of the key")
 			f.Bool("cancel", false, "end a prune that is still uploading, and keep the restore points")
@@ -67,15 +67,15 @@ func describePrune(b *klammapi.Bucket) string {
 	case b.PruneError != "":
 		return "Earlier restore points are being removed: " + b.PruneError + "."
 	case b.Unpruned.Bytes > 0:
-		return fmt.Sprintf("A prune has up to %s left to upload. To cancel it: klamm bucket prune --cancel", b.Unpruned.Bytes)
+		return fmt.Sprintf("A prune has up to %s left to upload. To cancel it: klamm backup prune --cancel", b.Unpruned.Bytes)
 	}
 	return "Earlier restore points are being removed."
 }
 
 func releaseCommand() Command {
-	return Command{Path: "bucket release", Short: "Let the restore points expire that are kept for lost records",
+	return Command{Path: "backup release", Short: "Let the restore points expire that are kept for lost records",
 		Long:    "If a log loses records that the backup has, the last restore point with them stays until this command.",
-		Example: "klamm bucket release --dry-run", Changes: true, Run: releasePoints}
+		Example: "klamm backup release --dry-run", Changes: true, Run: releasePoints}
 }
 
 func releasePoints(in *input) (*result, error) {

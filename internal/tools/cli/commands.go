@@ -15,7 +15,7 @@ var nounHelp = map[string]string{
 	"topic":      "Create, show, change and delete topics",
 	"trash":      "List and restore deleted topics",
 	"undo":       "Bring back a deleted topic, its records, a group's offsets, or ACLs",
-	"bucket":     "Check the continuous backup, and restore topics from it",
+	"backup":     "Check the continuous backup, and restore topics from it",
 	"deletion":   "Show deletions of topics that run or wait, and the reasons",
 	"schema":     "Show, add and delete the schemas of the schema registry",
 	"group":      "Show consumer groups and their lag, and reset their offsets",
@@ -37,11 +37,11 @@ var nounHelp = map[string]string{
 
 // nounLong is the help of the nouns that need more than their line of nounHelp.
 var nounLong = map[string]string{
-	"bucket": `Check the continuous backup, and restore topics from it.
+	"backup": `Check the continuous backup, and restore topics from it.
 
 With the setting bucket.url, the brokers copy records, offsets and metadata to S3
 or a directory all the time. docs/guide/backup.md shows how to turn that on.
-klamm backup and klamm bucket are the same command. Related ones:
+Related commands:
 
   klamm cluster restore URL      restore a whole cluster from the backup
   klamm cluster backup FILE      save only the metadata, without records

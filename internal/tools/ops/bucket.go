@@ -91,7 +91,7 @@ func (c *Client) BeginBucketRestore(ctx context.Context, q klammapi.BucketRestor
 
 const bucketPoll = 200 * time.Millisecond
 
-const brokersGoOn = "the brokers go on, and klamm bucket status shows how far they are"
+const brokersGoOn = "the brokers go on, and klamm backup status shows how far they are"
 
 // pollBucket calls check until it is done. It bears errors of the cluster for a minute, as in an election.
 // afterwards says what happens if it gives up.
@@ -185,7 +185,7 @@ func (c *Client) AwaitPruned(ctx context.Context) error {
 		}
 		if b.Pruning && cause != "" {
 			return true, &Error{Kind: Partial, Text: "the bucket is not pruned yet: " + cause,
-				Next: "The controller keeps trying. See: klamm bucket status"}
+				Next: "The controller keeps trying. See: klamm backup status"}
 		}
 		if b.Pruning {
 			return false, nil
@@ -231,8 +231,8 @@ func (c *Client) TopicInBucket(ctx context.Context, name, id string) []string {
 	if left == "" {
 		return nil
 	}
-	return []string{left + " Bring it back: " + shell.Command("klamm bucket restore", id),
-		"Erase it there, with all earlier restore points: klamm bucket prune"}
+	return []string{left + " Bring it back: " + shell.Command("klamm backup restore", id),
+		"Erase it there, with all earlier restore points: klamm backup prune"}
 }
 
 // recordsInBucket is TopicInBucket for purged records.
@@ -241,5 +241,5 @@ func (c *Client) recordsInBucket(ctx context.Context, topic string) []string {
 	if left == "" {
 		return nil
 	}
-	return []string{left + " Erase them there, with all earlier restore points: " + shell.Command("klamm bucket prune", topic)}
+	return []string{left + " Erase them there, with all earlier restore points: " + shell.Command("klamm backup prune", topic)}
 }

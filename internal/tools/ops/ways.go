@@ -69,7 +69,7 @@ func BucketRestoreCommand(q klammapi.BucketRestore) string {
 	if q.As != "" {
 		args = append(args, shell.Option("--as", q.As))
 	}
-	return shell.Command("klamm bucket restore", args...)
+	return shell.Command("klamm backup restore", args...)
 }
 
 // WaySources has the responses of all sources.
@@ -117,7 +117,7 @@ func trashWay(d DeletedTopic, from WaySource) Way {
 	case FromDeletion:
 		w.Command = klammapi.UndoCommand(d.TopicID)
 	case FromDownload:
-		w.What, w.Command = "restore topic "+d.Topic, "klamm bucket status"
+		w.What, w.Command = "restore topic "+d.Topic, "klamm backup status"
 	default:
 		w.NameTaken, w.Command = d.NameTaken, shell.Command("klamm trash restore", d.TopicID)
 	}

@@ -29,7 +29,7 @@ func TestTheBestWayBack(t *testing.T) {
 		"an earlier change":           {WaySources{Trash: trash, Undo: entry("t", 9)}, "", "take trash a"},
 		"a later change":              {WaySources{Trash: trash, Undo: entry("t", 11)}, "", "take undo u"},
 		"a change of all topics":      {WaySources{Undo: entry("", 11)}, "", "Undo it for all: klamm undo apply u"},
-		"a download":                  {WaySources{Trash: trash, Backup: download}, "", "klamm bucket status"},
+		"a download":                  {WaySources{Trash: trash, Backup: download}, "", "klamm backup status"},
 		"a final deletion":            {WaySources{Deletions: []Deletion{{Topic: "t"}}}, "", "klamm deletion why t"},
 		"the bucket is down":          {WaySources{Trash: trash}, FromBackup, "take trash a"},
 		"only the bucket may have it": {WaySources{}, FromBackup, "not known without the backup"},

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/checks.sh"
 settings=/etc/klamm/server.properties
 files_of_root() { find /var/lib/klamm /mnt/backup /dev/shm -mindepth 1 -user root; }
-is_backed_up() { klamm bucket list file:///mnt/backup payments -o json | jq -e "any(.points[]; .end == $1)"; }
+is_backed_up() { klamm backup list file:///mnt/backup payments -o json | jq -e "any(.points[]; .end == $1)"; }
 
 step "a broker under root leaves its logs, its store and its backup to klamm"
 systemctl stop klamm

@@ -37,7 +37,7 @@ func (w *Writer) MakeRoom(ctx context.Context, head *archive.Point) error {
 	case node.Prune == nil:
 		return errNoPrune
 	case len(undeletable(head, node)) > 0:
-		return errors.New("the prune waits for `klamm bucket release`")
+		return errors.New("the prune waits for `klamm backup release`")
 	}
 	prune := *node.Prune
 	c, err := w.newCollection(ctx, head)

@@ -17,7 +17,7 @@ import (
 // as long as the bucket has its newest point, and no later one that it does not know.
 
 // ErrRebuilt is the result of a round in a restored cluster.
-var ErrRebuilt = errors.New("this cluster was restored from the bucket, and only reads it until `klamm bucket adopt`")
+var ErrRebuilt = errors.New("this cluster was restored from the bucket, and only reads it until `klamm backup adopt`")
 
 var errOvertaken = errors.New("another controller has written a restore point meanwhile")
 
@@ -51,7 +51,7 @@ func (w *Writer) checkOwner(ctx context.Context) (node coord.Bucket, isNew bool,
 	switch {
 	case last == "" && node.Point != "" && node.URL == w.URL && !hasLater:
 		return node, false, fmt.Errorf("the bucket has lost the newest restore point, %s; mount or repair it, "+
-			"or continue without it with `klamm bucket adopt`", node.Point)
+			"or continue without it with `klamm backup adopt`", node.Point)
 	case len(keys) == 0:
 		return node, last == "", nil
 	}
@@ -64,7 +64,7 @@ func (w *Writer) checkOwner(ctx context.Context) (node coord.Bucket, isNew bool,
 	}
 	return node, false, fmt.Errorf("the bucket has a restore point of %s that this cluster does not know: a restored "+
 		"cluster has taken over, or the coordination store was set back. If this is the cluster in use, run "+
-		"`klamm bucket adopt`, which names and keeps the records that only the bucket has", other.Time().Format(time.RFC3339))
+		"`klamm backup adopt`, which names and keeps the records that only the bucket has", other.Time().Format(time.RFC3339))
 }
 
 // checkRelated returns an error unless the last readable one of some points is from the past of this cluster, or from
