@@ -123,7 +123,7 @@ authorization: export KLAMM_AUTHORIZATION_REQUESTS = 100000
 authorization:
 	$(INTEROP) -count=1 -timeout 0 -v -run TestBothKindsAuthorizeTheSame ./interop/zookeeper
 
-# The long form of the attacks of one client on a broker that serves another (docs/guide/limits.md). KLAMM_ATTACK_KEY and KLAMM_ATTACK_CROWD choose one.
+# The long form of the attacks of one client on a broker that serves another (docs/reference/limits.md). KLAMM_ATTACK_KEY and KLAMM_ATTACK_CROWD choose one.
 attack:
 	KLAMM_ATTACK=long go test -tags interop -count=1 -timeout 120m -v -run 'TestNoRequestTakesABrokerDown|TestACrowdDoesNotCostTheOthers|TestSlowSenders|TestLastingStateIsLimited|DoNotTakeABrokerDown' ./interop
 

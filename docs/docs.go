@@ -3,7 +3,20 @@ package docs
 
 import "embed"
 
+// Index is the page that lists all others in their order.
+const Index = "README.md"
+
 // Pages has the Markdown files, such as guide/backup.md.
 //
-//go:embed guide/*.md reference/*.md internals/*.md
+//go:embed README.md guide/*.md reference/*.md internals/*.md
 var Pages embed.FS
+
+// Images has the pictures of the pages, such as images/cluster.svg.
+//
+//go:embed images
+var Images embed.FS
+
+// Moved has a line for each released page or section that has another address now.
+//
+//go:embed moved.txt
+var Moved string

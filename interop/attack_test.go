@@ -29,7 +29,7 @@ import (
 )
 
 // The attacks come from one client with a login, and with permissions for its own topic and group. Meanwhile another
-// client produces and consumes. The broker may use attackMemory (docs/guide/limits.md).
+// client produces and consumes. The broker may use attackMemory (docs/reference/limits.md).
 const (
 	attackMemory = 768 << 20
 	attackerHost = "127.0.0.66" // another address, so that limits by address distinguish the clients

@@ -172,7 +172,7 @@ func (l *traffic) cutBetween(n network, a, b, way int) {
 		l.strike(linkFault(name, lose, n.heal), victim)
 	} else {
 		// A controller elects the preferred leaders five seconds after its own election. If no broker has noticed the
-		// cut by then, the lag time starts again (docs/guide/recovery.md). The limit of strike is for the cut alone.
+		// cut by then, the lag time starts again (docs/internals/durability.md). The limit of strike is for the cut alone.
 		l.c.electPreferredLeaders(l.topic, probeTopic)
 		l.awaitProgress()
 		l.strike(lagFault(name, lose, n.heal), victim)

@@ -11,7 +11,7 @@ import (
 )
 
 // The machine of broker 3 is lost permanently. Its member is replaced by one with another address and empty
-// directories, as in docs/guide/cluster.md, while producers continue. Afterwards the cluster tolerates the loss of
+// directories, as in docs/reference/etcd.md, while producers continue. Afterwards the cluster tolerates the loss of
 // another broker.
 func TestADeadMemberIsReplaced(t *testing.T) {
 	t.Parallel()

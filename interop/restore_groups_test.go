@@ -37,7 +37,7 @@ var (
 	isPowerCut = regexp.MustCompile(isBrokerDown.String() + `|lost records; the client consumed to offset`)
 )
 
-// clientKind is a client with its limits. The table of clients in docs/guide/topics.md states the same.
+// clientKind is a client with its limits. The table of clients in docs/reference/clients.md states the same.
 type clientKind struct {
 	name      string
 	library   library

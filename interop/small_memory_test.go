@@ -84,7 +84,7 @@ func TestASmallBrokerStaysWithinItsMemory(t *testing.T) {
 	await("the compaction", func() bool { return b.Log.Contains("compacted a log") }) // its first pass fills the buffer
 	measure("the compaction", backgroundMiB)
 
-	run("bucket restore events --as restored --wait --yes")
+	run("backup restore events --as restored --wait --yes")
 	measure("the restore", backgroundMiB)
 
 	run("topic delete events --yes")

@@ -33,7 +33,7 @@ type trio struct {
 // trioPartitions is the number of partitions in a trio's topics.
 const trioPartitions = 4
 
-// trioSession is the shortest session timeout for which the promise of docs/guide/recovery.md is valid. A broker
+// trioSession is the shortest session timeout for which the promise of docs/guide/concepts.md is valid. A broker
 // subtracts a second for delays of etcd.
 const (
 	trioSession = 3 * time.Second

@@ -30,7 +30,7 @@ fail() {
 }
 
 dpkg --force-confmiss --install klamm.deb
-for file in man/man1/klamm.1.gz bash-completion/completions/klamm doc/klamm/NOTICES doc/klamm/docs/guide/recovery.md; do
+for file in man/man1/klamm.1.gz bash-completion/completions/klamm doc/klamm/NOTICES doc/klamm/docs/guide/runbook.md; do
 	[ -s /usr/share/$file ] || fail "the package lacks /usr/share/$file"
 done
 [[ $(klamm version) == "klamm $(dpkg-query -W -f '${Version}' klamm) "* ]] || fail "the package and $(klamm version) have different versions"

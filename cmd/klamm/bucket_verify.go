@@ -64,7 +64,7 @@ func verifyBucket(in *cli.Input, store *archive.Bucket) (*cli.Result, error) {
 	}
 	switch {
 	case len(r.Damage) > 0:
-		return cli.Data(v), fmt.Errorf("the backup is damaged in %s; docs/guide/backup.md says how to repair it",
+		return cli.Data(v), fmt.Errorf("the backup is damaged in %s; docs/reference/backup.md#checks-and-repairs says how to repair it",
 			klammapi.Plural(len(r.Damage), "place"))
 	case r.Whole == nil:
 		return cli.Data(v), errors.New("the backup has no whole restore point; see `klamm backup status`")

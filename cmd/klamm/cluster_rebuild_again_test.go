@@ -54,7 +54,7 @@ func testRepeatedRestore(t *testing.T, emptiesStore bool) {
 
 	damage(1)
 	restore := "cluster restore " + backup + " --config " + file
-	wantOutput(t, 0, "bucket adopt", restore)
+	wantOutput(t, 0, "backup adopt", restore)
 	cfg, _, err := config.Load(file, nil, nil)
 	check(err)
 	err = node.Run(t.Context(), node.Options{Config: cfg, Log: slog.New(slog.DiscardHandler)})

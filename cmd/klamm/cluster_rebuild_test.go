@@ -58,7 +58,7 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 		}
 	}
 	useKey("1")
-	verify := "bucket verify " + url + " --key-file " + keys
+	verify := "backup verify " + url + " --key-file " + keys
 	configure := func(logs, etcd string) string {
 		file := filepath.Join(dir, logs+"-"+etcd)
 		text := fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:0\nweb.listen=\nlog.dirs=%s/log-%s\netcd.data.dir=%[1]s/etcd-%[3]s\n"+
@@ -68,7 +68,7 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 		}
 		return file
 	}
-	wantOutput(t, 1, "no backup of klamm", "bucket verify "+url)
+	wantOutput(t, 1, "no backup of klamm", "backup verify "+url)
 	addr, stop := startBroker(t, configure("old", "old"))
 	wantOutput(t, 0, "Created", "topic create t -b "+addr)
 	produce := "kafka-producer-perf-test --topic t --num-records 3 --throughput -1 --record-size 9 --bootstrap-server " + addr
@@ -81,18 +81,18 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 		return json.Unmarshal(out.Bytes(), &status) == nil && status.Point.After(written), out.String()
 	})
 	wantOutput(t, 0, "3 records", produce)
-	wantOutput(t, 0, "t current 1", "bucket list -b "+addr)
-	wantOutput(t, 0, `"ends": [ 3 ]`, "bucket list t -o json -b "+addr)
-	wantOutput(t, 3, "no restore point has the topic", "bucket list other -b "+addr)
+	wantOutput(t, 0, "t current 1", "backup list -b "+addr)
+	wantOutput(t, 0, `"ends": [ 3 ]`, "backup list t -o json -b "+addr)
+	wantOutput(t, 3, "no restore point has the topic", "backup list other -b "+addr)
 	stop()
 	wantOutput(t, 0, "No damage", verify)
-	wantOutput(t, 1, "--key-file", "bucket verify "+url)
+	wantOutput(t, 1, "--key-file", "backup verify "+url)
 	list := strings.Replace(verify, "verify", "list", 1)
 	wantOutput(t, 0, "POINT START END", list+" t")
 	wantOutput(t, 0, "0 0 3 this point", fmt.Sprint(list, " t --at ", status.Point.UnixMilli()))
 	wantOutput(t, 3, "no restore point has the topic", list+" other")
 	wantOutput(t, 2, "need a topic", list+" --all")
-	wantOutput(t, 1, "--key-file", "bucket list "+url)
+	wantOutput(t, 1, "--key-file", "backup list "+url)
 
 	restore := fmt.Sprint("cluster restore ", url, " --at ", status.Point.UnixMilli(), " --config ")
 	wantOutput(t, 1, "--state-only", restore+configure("old", "new"))
@@ -103,7 +103,7 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 	wantOutput(t, 1, "wrong or missing key", restore+configure("new", "new")+" --skip-damaged")
 	useKey("1")
 	wantOutput(t, 0, "Dry run", restore+configure("new", "new")+" --dry-run")
-	wantOutput(t, 0, "bucket adopt", restore+configure("new", "new"))
+	wantOutput(t, 0, "backup adopt", restore+configure("new", "new"))
 	cfg, _, err := config.Load(configure("old", "new"), nil, nil)
 	if err == nil {
 		err = node.Run(t.Context(), node.Options{Config: cfg, Log: slog.New(slog.DiscardHandler)})
@@ -111,7 +111,7 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "not from this restore point") {
 		t.Fatalf("a start with the old logs: %v", err)
 	}
-	wantOutput(t, 0, "bucket adopt", restore+configure("old", "state")+" --state-only")
+	wantOutput(t, 0, "backup adopt", restore+configure("old", "state")+" --state-only")
 	for file, end := range map[string]string{configure("new", "new"): "t:0:3", configure("old", "state"): "t:0:6"} {
 		addr, stop = startBroker(t, file)
 		testcluster.Await(t, "the log ends at "+end, func() (bool, string) {

@@ -27,7 +27,7 @@ func stateCommands() []cli.Command {
 	return []cli.Command{
 		stateRow((*stateCommand).backup, cli.Command{Path: "cluster backup", Args: "FILE", Short: "Write the cluster metadata to a file",
 			Long: `The metadata is topics, leaders, settings, users and ACLs, but no records. Brokers may
-run. The file has password hashes, so only its owner can read it. docs/guide/restore.md
+run. The file has password hashes, so only its owner can read it. docs/guide/backup.md
 has the steps.`, Example: "klamm cluster backup state.backup" + config}),
 		stateRow((*stateCommand).restore, cli.Command{Path: "cluster restore", Args: "FILE|URL", Short: "Restore a cluster from a bucket, or its metadata from a file",
 			Long: `All brokers must be stopped, and the store must be empty. With --dry-run it checks the
@@ -37,7 +37,7 @@ use --dry-run without --config.
 With a URL as in bucket.url, or the directory of a backup, the cluster gets its records and
 committed offsets, too, also on fewer brokers. The command first checks the objects, the free
 space and the brokers' defaults. The cluster only reads the bucket until klamm backup adopt.
-docs/guide/restore.md has the steps.`, Example: "klamm cluster restore state.backup" + config}),
+docs/guide/backup.md has the steps.`, Example: "klamm cluster restore state.backup" + config}),
 		stateRow((*stateCommand).recover, cli.Command{Path: "cluster recover", Short: "Continue with one etcd member after the quorum is lost",
 			Long: `It makes the etcd member of this broker the only one, if the quorum of the members is
 lost permanently. The broker must be stopped. With --dry-run it works on a copy, and
@@ -236,7 +236,7 @@ func (c *stateCommand) restoreState(ctx context.Context, b migrate.Backup) error
 	fmt.Fprintln(c.stdout, "The backup has the undo entries of its time. Later deletions of records, offsets and ACLs "+
 		"have none, so hidden records go at the next retention check.")
 	if len(c.config.Etcd.Cluster) > 1 {
-		fmt.Fprintln(c.stdout, "This is the first member of a new etcd cluster. Start this broker with only itself in etcd.cluster. Then add the others: docs/guide/restore.md")
+		fmt.Fprintln(c.stdout, "This is the first member of a new etcd cluster. Start this broker with only itself in etcd.cluster. Then add the others: docs/reference/etcd.md#grow-from-one-member-to-three")
 	} else {
 		fmt.Fprintln(c.stdout, "Start the brokers now.")
 	}

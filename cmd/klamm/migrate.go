@@ -23,7 +23,7 @@ func migrateCommand() cli.Command {
 	return cli.Command{Path: "migrate", Args: "zookeeper-to-etcd|etcd-to-zookeeper", Min: 1, Max: 1,
 		Short: "Migrate a stopped cluster from or to KRaft, or between ZooKeeper and etcd",
 		Long: `Between ZooKeeper and etcd, it copies the metadata and compares both sides.
-docs/guide/leave-zookeeper.md describes all steps of a migration.
+docs/guide/zookeeper.md describes all steps of a migration.
 
 All brokers must be stopped: the command fails while a broker is registered or is the
 controller. The target must be empty, or have a part of the same metadata, as after an

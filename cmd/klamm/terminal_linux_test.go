@@ -170,7 +170,7 @@ func exits(ts *testscript.TestScript, columns int, args []string) {
 	cmd.Env = []string{"KLAMM_BROKERS=" + ts.Getenv("KLAMM_BROKERS"), "XDG_CONFIG_HOME=" + ts.Getenv("XDG_CONFIG_HOME"), "NO_COLOR=" + ts.Getenv("NO_COLOR")}
 	var out []byte
 	if columns > 0 {
-		out = onTerminal(ts, cmd, columns, answer+"\n")
+		out = onTerminal(ts.Check, cmd, columns, answer+"\n")
 	} else {
 		if answers {
 			cmd.Args = append(cmd.Args, "--yes")
@@ -207,26 +207,26 @@ var targetLine = regexp.MustCompile(`^In (context|the cluster at) .*:\r?\n`)
 var questionEnds = regexp.MustCompile("((?:\\[y/N\\]|confirm:|orders-eu\\?)(?:\x1b\\[0m)?) ")
 
 // onTerminal runs a command on a new pseudo-terminal without echo, and returns its output.
-func onTerminal(ts *testscript.TestScript, cmd *exec.Cmd, columns int, typed string) []byte {
+func onTerminal(check func(error), cmd *exec.Cmd, columns int, typed string) []byte {
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	ts.Check(err)
+	check(err)
 	defer func() { _ = screen.Close() }()
 	fd := int(screen.Fd())
-	ts.Check(unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
-	ts.Check(unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 50, Col: uint16(columns)}))
+	check(unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
+	check(unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 50, Col: uint16(columns)}))
 	modes, err := unix.IoctlGetTermios(fd, unix.TCGETS)
-	ts.Check(err)
+	check(err)
 	modes.Lflag &^= unix.ECHO
-	ts.Check(unix.IoctlSetTermios(fd, unix.TCSETS, modes))
+	check(unix.IoctlSetTermios(fd, unix.TCSETS, modes))
 	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	ts.Check(err)
+	check(err)
 	tty, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	ts.Check(err)
+	check(err)
 	_, err = screen.WriteString(typed)
-	ts.Check(err)
+	check(err)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
-	ts.Check(cmd.Start())
-	ts.Check(tty.Close())
+	check(cmd.Start())
+	check(tty.Close())
 	out := &output{cmd: cmd}
 	_, _ = io.Copy(out, screen) // ends with EIO when the process has ended
 	_ = cmd.Wait()              // the caller checks the exit code

@@ -63,7 +63,7 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 	// These examples return an error here, because the thing does not exist, or exists already, or because the answer
 	// is no. The sessions run these commands.
 	refused := []string{"txn abort --producer", "deletion why", "deletion finish", "trash restore", "trash purge", "broker forget", "log move", "topic create", "user create", "acl check", "context add",
-		"reassign plan --without", "broker decommission", "engine move", "undo orders", "undo apply", "undo purge", "bucket"}
+		"reassign plan --without", "broker decommission", "engine move", "undo orders", "undo apply", "undo purge", "backup"}
 	for _, e := range cli.Examples() {
 		args, line := e.Args, strings.Join(e.Args, " ")
 		if e.Changes {

@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. Copy the file and name it under rule_files in prometheus.yml.
+# runbook_url is a path below any broker's console; docs/guide/monitoring.md says how to make it a link.
 # Clusters must differ in one of the labels job, namespace and cluster.
 groups:
   - name: klamm
@@ -12,6 +13,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-broker-does-not-respond
           summary: "No broker of {{ $labels.job }} responds"
           description: They are down, or still wait for their quorum; /readyz has the reason. An expired certificate also fails the scrape.
       - alert: KlammNoController
@@ -19,6 +21,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: docs/guide/runbook.md#there-is-no-controller-or-no-quorum
           summary: No broker is the controller
           description: Topics cannot be created or deleted, and partitions of a broker that fails get no new leader. `klamm doctor` shows the reason.
       - alert: KlammPartitionsOffline
@@ -26,6 +29,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-partition-has-no-leader
           summary: "{{ $value }} partitions cannot be read or written"
           description: No broker that is here is known to have all records. `klamm partition list --offline` names them.
       - alert: KlammBelowMinISR
@@ -33,6 +37,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
+          runbook_url: docs/guide/runbook.md#partitions-are-under-replicated
           summary: "{{ $value }} partitions refuse producers with acks=all"
           description: Their ISR is smaller than min.insync.replicas. `klamm partition list --under-replicated` names them.
       - alert: KlammCopiesBehind
@@ -40,6 +45,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#partitions-are-under-replicated
           summary: "{{ $value }} partitions are under-replicated"
           description: A broker is away or too slow. `klamm doctor` names it.
       - alert: KlammBrokerDown
@@ -47,6 +53,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-broker-is-down
           summary: "{{ $labels.instance }} does not answer"
           description: >-
             `klamm doctor` names the broker, and leads to the steps that start, replace or remove it. If it finds
@@ -55,6 +62,7 @@ groups:
         expr: kafka_log_logmanager_offlinelogdirectorycount > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-disk-has-errors
           summary: "{{ $labels.instance }} has a failed log dir"
           description: Repair the disk and restart the broker. `klamm log dirs` names the directory.
       - alert: KlammDiskNearlyFull
@@ -62,6 +70,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-disk-fills-up
           summary: "{{ $labels.dir }} at {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
           description: &largest >-
             Delete topics or records, shorten a retention, or add space. The largest topics:
@@ -73,24 +82,28 @@ groups:
         for: 20m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-disk-fills-up
           summary: "{{ $labels.dir }} at {{ $labels.instance }} is full in {{ $value | humanizeDuration }}"
           description: *largest
       - alert: KlammDiskFull
         expr: klamm_volume_full > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: docs/guide/runbook.md#the-disk-is-full
           summary: "{{ $labels.dir }} at {{ $labels.instance }} is full, and takes no new records"
           description: *largest
       - alert: KlammDiskHangs
         expr: klamm_volume_hung > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-disk-hangs
           summary: "{{ $labels.dir }} at {{ $labels.instance }} completes no write"
           description: Other brokers take its partitions where they can. Check the device and the kernel's log.
       - alert: KlammStateFull
         expr: klamm_coordination_disk_full > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: docs/guide/runbook.md#etcd-is-full
           summary: "The disk of the cluster metadata is nearly full at {{ $labels.instance }}"
           description: Free some space. Until then the cluster refuses changes, or continues without this etcd member; /readyz of the broker says which. Clients can still write records.
       - alert: KlammProducersSlow
@@ -98,6 +111,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#producers-are-slow
           summary: "Producers wait {{ $value }} ms at {{ $labels.instance }}"
           description: kafka_network_requestmetrics_localtimems is the disk, remotetimems the other brokers, requestqueuetimems a busy broker.
       - alert: KlammDeletionWaits
@@ -105,6 +119,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-deletion-waits
           summary: "{{ $value }} deletions of topics wait"
           description: "`klamm deletion list` shows the reasons."
       - alert: KlammTaskFailing
@@ -112,12 +127,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-background-task-fails
           summary: "A background task fails: {{ $labels.task }}"
           description: "`klamm doctor` names the partition and the error."
       - alert: KlammBatchesRejected
         expr: sum by (job, namespace, cluster, reason) (increase(klamm_rejected_batches_total{reason=~"CORRUPT_MESSAGE|INVALID_RECORD|INVALID_TIMESTAMP|MESSAGE_TOO_LARGE|UNSUPPORTED_COMPRESSION_TYPE"}[10m])) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-client-fails
           summary: "Brokers reject batches with {{ $labels.reason }}"
           description: Their producers may drop the records. The brokers' logs name the topic and the client in "rejected a batch".
       - alert: KlammCertificateExpires
@@ -125,15 +142,19 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-certificate-expires
           summary: &certificate "{{ $labels.subject }} for {{ $labels.use }} at {{ $labels.instance }} ends at {{ $value | humanizeTimestamp }}"
-          description: &renew Renew it as in docs/guide/rotation.md. That needs no restart.
+          description: &renew Renew it as in docs/guide/certificates.md. That needs no restart.
       # It fires in the last tenth of the warning's time, because afterwards Prometheus may be refused, too.
       - alert: KlammCertificateEnds
         expr: >-
           klamm_certificate_expiry_timestamp_seconds{role!="trusted"}
           < time() + (klamm_certificate_expiry_timestamp_seconds - klamm_certificate_due_timestamp_seconds) / 10
         labels: {severity: critical}
-        annotations: {summary: *certificate, description: *renew}
+        annotations:
+          runbook_url: docs/guide/runbook.md#a-certificate-expires
+          summary: *certificate
+          description: *renew
       # This series outlasts a change of the coordinator.
       - record: klamm:consumer_lag
         expr: max by (job, namespace, cluster, consumergroup, topic) (kafka_consumergroup_lag_sum)
@@ -142,6 +163,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-group-does-not-keep-up
           summary: "The lag of group {{ $labels.consumergroup }} on {{ $labels.topic }} keeps growing"
           description: Its consumers are down, stuck or too slow. `klamm group describe GROUP` has the partitions and the members.
       # Offsets and logs come from different scrapes, so each comparison takes an older value on one side.
@@ -156,6 +178,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-group-misses-records
           summary: "Group {{ $labels.consumergroup }} misses records of {{ $labels.topic }}"
           description: Its committed offset is before the start of a log, or beyond the end. `klamm doctor` says which.
       - alert: KlammConsumerLagHidden
@@ -163,6 +186,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-group-does-not-keep-up
           summary: ACLs hide consumer lag from Prometheus
           description: Alerts about these groups cannot fire. Give Prometheus web.metrics.token, as in docs/guide/monitoring.md.
       - alert: KlammBackupLate
@@ -172,12 +196,14 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#the-backup-is-late-or-damaged
           summary: "The newest whole restore point is {{ $value | humanizeDuration }} old"
           description: Later records have no backup. `klamm backup status` names the cause.
       - alert: KlammBackupDamaged
         expr: max by (job, namespace, cluster) (klamm_bucket_damaged_objects) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#the-backup-is-late-or-damaged
           summary: Restore points need objects that cannot be read
           description: A restore of these points would fail. `klamm backup status` says whether the newest one is broken.
       - alert: KlammBrokersDiffer
@@ -185,6 +211,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md#settings-or-clocks-are-wrong
           summary: "The clocks or defaults of the brokers do not agree: {{ $labels.code }}"
           description: Records are kept longer meanwhile, so disks may fill. `klamm doctor` names the brokers and the values.
       - alert: KlammTransactionOpenTooLong
@@ -192,6 +219,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: docs/guide/runbook.md#a-transaction-stays-open
           summary: A transaction has outlived the longest timeout
           description: Consumers with read_committed get no later records. `klamm doctor` names the partition and the command.
       - alert: KlammFinding
@@ -199,6 +227,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md
           summary: "klamm doctor finds {{ $labels.code }}"
           description: "`klamm doctor` shows the effects and the next step."
       # All warnings but those with an alert above.
@@ -209,5 +238,6 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: docs/guide/runbook.md
           summary: "klamm doctor finds {{ $labels.code }}"
           description: "`klamm doctor` shows the effects and the next step."

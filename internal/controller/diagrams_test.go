@@ -10,16 +10,21 @@ import (
 
 func TestGeneratedStateMachines(t *testing.T) {
 	manual.Check(t, "internals/state-machines.md",
-		diagram("Partitions", validPreviousPartitionStates[:])+diagram("Replicas", validPreviousReplicaStates[:]))
+		machineSection("Partition", validPreviousPartitionStates[:])+machineSection("Replica", validPreviousReplicaStates[:]))
 }
 
-func diagram[State ~uint8](title string, previous [][]State) string {
+// machineSection returns the table of a machine, below the picture that a test of the console draws.
+func machineSection[State ~uint8](noun string, previous [][]State) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "## %s\n\n```mermaid\nstateDiagram-v2\n    [*] --> %v\n", title, State(0))
+	fmt.Fprintf(&b, "## %ss\n\n![The states of a %s, with an arrow for each valid transition](../images/%[2]s-states.svg)\n\n",
+		noun, strings.ToLower(noun))
+	b.WriteString("| state | valid previous states |\n|---|---|\n")
 	for to, all := range previous {
+		var names []string
 		for _, from := range all {
-			fmt.Fprintf(&b, "    %v --> %v\n", from, State(to))
+			names = append(names, fmt.Sprint(from))
 		}
+		fmt.Fprintf(&b, "| %v | %s |\n", State(to), strings.Join(names, ", "))
 	}
-	return b.String() + "```\n\n"
+	return b.String() + "\n"
 }

@@ -31,6 +31,6 @@ func TestAnEmptyDirectoryOnlyGetsABackupIfItIsNewOrAdopted(t *testing.T) {
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		t.Fatalf("the bare mount point has %v: %v", entries, err)
 	}
-	s.klamm("bucket adopt --yes", 0, "now writes")
+	s.klamm("backup adopt --yes", 0, "now writes")
 	awaitPoint()
 }

@@ -29,16 +29,16 @@ func TestABackupThatCannotBeReadIsNotHealthy(t *testing.T) {
 	s.refuseReadsOf(archive.Tails, "AccessDenied")
 	s.Start(1)
 	s.AwaitFinding("backup-unchecked", true)
-	s.klamm("bucket status", 1, "AccessDenied")
+	s.klamm("backup status", 1, "AccessDenied")
 
 	s.refuseReadsOf(object, "InvalidObjectState")
 	s.awaitStatus("the repair", func(b *klammapi.Bucket) bool { return b.Damaged == 1 && b.DamagedInNewest == 0 })
 	s.AwaitFinding("backup-damaged", true)
-	s.klamm("bucket status", 1, object)
+	s.klamm("backup status", 1, object)
 	s.First().AwaitPage(t, "/metrics", "klamm_bucket_damaged_objects 1")
-	s.klamm("bucket restore t --as back --wait --yes", 0, "Restored")
-	s.klamm("bucket prune --yes", 0, "Removed all")
-	s.klamm("bucket status", 0, "has found no damage")
+	s.klamm("backup restore t --as back --wait --yes", 0, "Restored")
+	s.klamm("backup prune --yes", 0, "Removed all")
+	s.klamm("backup status", 0, "has found no damage")
 }
 
 func TestABackupOnTheDiskOfTheLogsIsAWarning(t *testing.T) {
@@ -46,5 +46,5 @@ func TestABackupOnTheDiskOfTheLogsIsAWarning(t *testing.T) {
 	s.Settings = map[string]string{"bucket.url": "file://" + t.TempDir(), "bucket.interval.ms": "100"}
 	s.Start(1)
 	s.AwaitFinding("backup-on-log-disk", true)
-	s.klamm("bucket status", 0, "shares a disk")
+	s.klamm("backup status", 0, "shares a disk")
 }

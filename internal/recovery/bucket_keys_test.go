@@ -68,7 +68,7 @@ func TestAnEncryptedBackupRestoresATopicAndACluster(t *testing.T) {
 			t.Errorf("%s without a key: %v", key, err)
 		}
 	}
-	s.klamm("bucket restore t --as back --wait --yes", 0, "Restored")
+	s.klamm("backup restore t --as back --wait --yes", 0, "Restored")
 	s.wantRecords("back", want...)
 	r := s.rebuilt(p, coord.Rebuild{}, 1)
 	r.Start(1)
@@ -87,8 +87,8 @@ func TestABackupWithAWrongKeyChangesNothing(t *testing.T) {
 	s.useKeys("keys", newBucketKey)
 	s.awaitRoundError("add that key")
 	before := s.allObjects()
-	s.klamm("bucket restore t --as back --skip-damaged --yes", 1, "add that key")
-	s.klamm("bucket adopt --yes", 1, "add that key")
+	s.klamm("backup restore t --as back --skip-damaged --yes", 1, "add that key")
+	s.klamm("backup adopt --yes", 1, "add that key")
 	s.Stop(1)
 	s.Settings["bucket.key.file"], s.Settings["bucket.history.ms"] = "", "0"
 	s.Start(1)
@@ -112,7 +112,7 @@ func TestOneBrokerWithAnotherKeyIsNamed(t *testing.T) {
 	s.useKeys("second", newBucketKey)
 	s.Start(2)
 	s.AwaitFinding("backup-keys-differ", true)
-	s.klamm("bucket restore t --as back --yes", 1, "broker 2 has the keys")
+	s.klamm("backup restore t --as back --yes", 1, "broker 2 has the keys")
 	s.Create("other", []int32{2})
 	s.awaitRoundError("broker 2: wrong or missing key")
 
@@ -156,11 +156,11 @@ func TestVersion2OfObjectsWaitsForTheCluster(t *testing.T) {
 	s.Start(1)
 	s.Produce("t", 0)
 	s.wantContinued(p)
-	s.klamm("bucket restore t --as back --wait --yes", 0, "Restored")
+	s.klamm("backup restore t --as back --wait --yes", 0, "Restored")
 	s.WantEnds("back", 6)
 }
 
-// These are the steps of docs/guide/backup-encryption.md.
+// These are the steps of docs/reference/backup-encryption.md.
 func TestABackupIsEncryptedLaterAndChangesItsKey(t *testing.T) {
 	s := newBucketSite(t, 1)
 	s.Create("t", []int32{1})
@@ -174,7 +174,7 @@ func TestABackupIsEncryptedLaterAndChangesItsKey(t *testing.T) {
 		s.useKeys("keys", lines...)
 		s.awaitStatus("the new key", func(b *klammapi.Bucket) bool { return b.KeyID == s.store.Format().Key.String() })
 		s.wantContinued(p)
-		s.klamm("bucket prune --all --yes", 0, "Removed all")
+		s.klamm("backup prune --all --yes", 0, "Removed all")
 		s.useKeys("keys", lines[0])
 		for _, key := range s.allObjects() {
 			s.Check(archive.VerifyObject(t.Context(), s.store, key, archive.Extent{}))

@@ -87,12 +87,12 @@ func TestTheDoctorOffersTheBackupAfterALostDisk(t *testing.T) {
 	s, records, _ := newSiteWithLostDisk(t)
 	state, err := s.Ops().Examine(t.Context())
 	s.Check(err)
-	if findings := fmt.Sprint(state.Findings()); !strings.Contains(findings, "bucket fill") || strings.Contains(findings, "--unclean") {
+	if findings := fmt.Sprint(state.Findings()); !strings.Contains(findings, "backup fill") || strings.Contains(findings, "--unclean") {
 		t.Errorf("the doctor says: %s", findings)
 	}
-	s.klamm("partition elect --unclean --dry-run", 0, "bucket fill")
-	s.klamm("bucket fill --dry-run", 0, "offsets 0 to 3")
-	s.klamm("bucket fill --yes", 0, "elected leaders")
+	s.klamm("partition elect --unclean --dry-run", 0, "backup fill")
+	s.klamm("backup fill --dry-run", 0, "offsets 0 to 3")
+	s.klamm("backup fill --yes", 0, "elected leaders")
 	for range 2 {
 		s.wantRecords("t", records...)
 		s.wantCommitted("t", 2)
@@ -127,7 +127,7 @@ func TestHalfAFillIsNotElectedAfterARestart(t *testing.T) {
 	if rest, err := s.Ops().PlanFill(t.Context(), q); err != nil || rest[0].Bytes >= plan[0].Bytes {
 		t.Errorf("%+v is left of %+v: %v", rest, plan, err)
 	}
-	s.klamm("bucket fill --yes", 0, "elected leaders")
+	s.klamm("backup fill --yes", 0, "elected leaders")
 	s.wantRecords("t", records...)
 }
 
@@ -141,14 +141,14 @@ func TestAnUncleanElectionDoesNotEmptyTheBackup(t *testing.T) {
 		}
 	}
 	s.AwaitFinding("records-only-in-backup", true)
-	s.klamm("bucket status", 0, "bucket restore t retention.ms=forever --at "+at)
-	s.klamm("bucket prune --yes", 1, "bucket release")
-	s.klamm("bucket restore t --as back --yes", 1, "--at "+at+" has offsets 0 to 3 of t-0")
-	s.klamm("bucket restore t --as back --yes --wait --at "+at, 0, "Restored")
+	s.klamm("backup status", 0, "backup restore t retention.ms=forever --at "+at)
+	s.klamm("backup prune --yes", 1, "backup release")
+	s.klamm("backup restore t --as back --yes", 1, "--at "+at+" has offsets 0 to 3 of t-0")
+	s.klamm("backup restore t --as back --yes --wait --at "+at, 0, "Restored")
 	s.wantRecords("back", records...)
-	s.klamm("bucket release --yes", 0, "Released")
+	s.klamm("backup release --yes", 0, "Released")
 	s.AwaitFinding("records-only-in-backup", false)
-	s.klamm("bucket prune --yes", 0, "Removed all")
+	s.klamm("backup prune --yes", 0, "Removed all")
 }
 
 func TestThePointBeforeALostSegmentIsKept(t *testing.T) {
@@ -175,7 +175,7 @@ func TestAPartitionOfALostBrokerIsFilledOnAnother(t *testing.T) {
 	s.point()
 	s.Stop(2)
 	s.partialPoint(1)
-	s.klamm("bucket fill --yes", 1, "Start broker 2")
+	s.klamm("backup fill --yes", 1, "Start broker 2")
 	_, err := s.Admin().AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {1}}})
 	s.Check(err)
 	tools := s.Ops()
@@ -183,7 +183,7 @@ func TestAPartitionOfALostBrokerIsFilledOnAnother(t *testing.T) {
 		plan, err := tools.PlanFill(t.Context(), klammapi.BucketFill{})
 		return err == nil && len(plan[0].Brokers) > 0
 	})
-	s.klamm("bucket fill --yes", 0, "elected leaders")
+	s.klamm("backup fill --yes", 0, "elected leaders")
 	s.WantEnds("t", 3)
 }
 
@@ -198,16 +198,16 @@ func TestEachPartitionIsRestoredWithItsNewestCopy(t *testing.T) {
 	s.Stop(2)
 	s.write("t", 0, "late")
 	s.partialPoint(1)
-	s.klamm("bucket restore t --as plain --wait --yes", 0, "t-1 is as of")
+	s.klamm("backup restore t --as plain --wait --yes", 0, "t-1 is as of")
 	s.WantEnds("plain", 4, 3)
 
 	s.Check(producer.BeginTransaction())
 	s.Check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
 	s.Check(producer.EndTransaction(t.Context(), kgo.TryCommit))
 	s.partialPoint(1)
-	s.klamm("bucket restore t --as torn --yes", 1, "transactions of t-0 may be torn")
-	s.klamm("bucket restore plain --as other --dry-run", 0, "Would restore")
-	s.klamm("bucket restore t --as torn --partial --wait --yes", 0, "Restored")
+	s.klamm("backup restore t --as torn --yes", 1, "transactions of t-0 may be torn")
+	s.klamm("backup restore plain --as other --dry-run", 0, "Would restore")
+	s.klamm("backup restore t --as torn --partial --wait --yes", 0, "Restored")
 	s.WantEnds("torn", 6, 3)
 }
 
@@ -218,7 +218,7 @@ func TestAPruneCanBeCancelled(t *testing.T) {
 	arrived, release := s.holdRequests(http.MethodPut, archive.Tails)
 	s.Check(s.Ops().PruneBucket(t.Context(), klammapi.BucketPrune{All: true}))
 	<-arrived
-	s.klamm("bucket prune --cancel", 0, "Cancelled")
+	s.klamm("backup prune --cancel", 0, "Cancelled")
 	release()
 	if p := s.point(); p.PrunedBelow != 0 || s.load(before.Key.Time()).Key != before.Key || s.Ops().AwaitPruned(t.Context()) == nil {
 		t.Errorf("the prune has succeeded: %+v", p.Head)

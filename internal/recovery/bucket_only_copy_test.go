@@ -31,12 +31,12 @@ func TestAnAdoptionNamesWhatASnapshotLacks(t *testing.T) {
 	for range 5 {
 		s.write("t", 0, "other")
 	}
-	s.klamm("bucket adopt --dry-run", 0, "offsets 0 to 2 of late-0\n  offsets 3 to 5 of t-0\n")
+	s.klamm("backup adopt --dry-run", 0, "offsets 0 to 2 of late-0\n  offsets 3 to 5 of t-0\n")
 	tools := s.Ops()
 	s.Await("the adoption", func() bool { return tools.AdoptBucket(t.Context()) == nil })
-	s.klamm("bucket restore t --as u --yes", 1, "has offsets 3 to 5 of t-0")
+	s.klamm("backup restore t --as u --yes", 1, "has offsets 3 to 5 of t-0")
 	s.AwaitFinding("records-only-in-backup", true)
-	s.klamm("bucket restore late --wait --yes", 0, "Restored")
+	s.klamm("backup restore late --wait --yes", 0, "Restored")
 	s.WantEnds("late", 3)
 }
 
@@ -57,12 +57,12 @@ func TestAFillDoesNotTakeAnUnknownCopyForAnEmptyOne(t *testing.T) {
 	s.Start(1)
 	s.awaitRefusals()
 	s.partialPoint(1)
-	s.klamm("bucket fill --yes", 1, "the backup of t-0 is unknown")
+	s.klamm("backup fill --yes", 1, "the backup of t-0 is unknown")
 	for key, data := range sound {
 		s.Check(s.store.Put(t.Context(), key, data))
 	}
 	s.partialPoint(1)
-	s.klamm("bucket fill --yes", 0, "elected leaders")
+	s.klamm("backup fill --yes", 0, "elected leaders")
 	s.WantEnds("t", 3)
 }
 
@@ -85,7 +85,7 @@ func TestAFillClosesAHoleBeforeLaterRecords(t *testing.T) {
 				plan, err := tools.PlanFill(t.Context(), klammapi.BucketFill{Topic: "t"})
 				return err == nil && len(plan) == 1 && len(plan[0].Brokers) == 2
 			})
-			s.klamm("bucket fill --yes", 0, "elected leaders")
+			s.klamm("backup fill --yes", 0, "elected leaders")
 			s.wantRecords("t", want...)
 			if p := s.point(); len(p.Kept) > 0 {
 				t.Errorf("it keeps %+v", p.Kept)

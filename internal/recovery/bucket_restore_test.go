@@ -55,7 +55,7 @@ func TestADownloadWaitsForTheBucketAndContinuesAfterARestart(t *testing.T) {
 	r := s.rebuilt(p, coord.Rebuild{SkipDamaged: true}, 1)
 
 	s.failObject(extents[len(extents)-1].Object, tests3.Page(http.StatusNotFound, "404 page not found"))
-	s.klamm("bucket restore t --as copy --skip-damaged --yes", 0, "Restoring copy")
+	s.klamm("backup restore t --as copy --skip-damaged --yes", 0, "Restoring copy")
 	starting := testbroker.Begin(t, node.Options{Config: testbroker.Config(t, r.Home(1), r.Settings), Coordination: testbroker.Coordination(r.Engine.Client())})
 	s.awaitStatus("the cause", func(b *klammapi.Bucket) bool {
 		d := b.Downloads[0]
@@ -91,11 +91,11 @@ func TestCompactedValuesStayGoneAfterARestore(t *testing.T) {
 	s.Stop(1, 2)
 	s.Settings["log.cleaner.enable"] = "false"
 	s.Start(1, 2)
-	s.klamm(fmt.Sprint("bucket restore table --as early --wait --yes --at ", early.Key.Time().UnixMilli()), 0, "Restored")
+	s.klamm(fmt.Sprint("backup restore table --as early --wait --yes --at ", early.Key.Time().UnixMilli()), 0, "Restored")
 	if got := s.committedRecords("early"); len(got) != 10 {
 		t.Errorf("a log that was not compacted returns as %v", got)
 	}
-	s.klamm(fmt.Sprint("bucket restore table --as copy --wait --yes --at ", p.Key.Time().UnixMilli()), 0, "Restored")
+	s.klamm(fmt.Sprint("backup restore table --as copy --wait --yes --at ", p.Key.Time().UnixMilli()), 0, "Restored")
 	s.wantRecords("copy", "77", "88", "9end") // the last one replaces 7, but compaction had not reached it
 	r := s.rebuilt(p, coord.Rebuild{}, 1, 2)
 	r.Start(1, 2)
@@ -133,12 +133,12 @@ func TestARestoreChecksFirst(t *testing.T) {
 	s.ToolPrints("configs --alter --user admin --add-config SCRAM-SHA-512=[password=former]", "Completed")
 	s.AwaitFinding("backup-skips-topic", true)
 	p := s.point()
-	s.klamm("bucket status", 0, "not copied: vault")
+	s.klamm("backup status", 0, "not copied: vault")
 	s.Stop(1)
 	delete(s.Settings, "log.retention.hours")
 	s.Settings["log.trash.disk.percent"], s.Settings["bucket.interval.ms"] = "100", "3600000"
 	s.Start(1)
-	restore := fmt.Sprint("bucket restore t --as copy --dry-run --at ", p.Key.Time().UnixMilli())
+	restore := fmt.Sprint("backup restore t --as copy --dry-run --at ", p.Key.Time().UnixMilli())
 	s.klamm(restore, 0, "It gets retention.ms=2592000000")
 	s.Check(s.store.Delete(t.Context(), string(p.Topics["t"].Partitions[0].Extents[0].Object)))
 	s.klamm(restore, 1, "of t-0")

@@ -163,7 +163,7 @@ func TestAClusterIsRebuiltOnFewerBrokers(t *testing.T) {
 	r.Start(1, 2)
 	r.ToolPrints("producer-perf-test --topic t --num-records 3 --throughput -1 --record-size 1 --transactional-id x", "3 records")
 	r.AwaitFinding("backup-not-adopted", true)
-	r.klamm("bucket prune --yes", 1, "only reads it")
+	r.klamm("backup prune --yes", 1, "only reads it")
 	s.point() // the original still owns the bucket
 }
 
@@ -179,8 +179,8 @@ func TestARebuiltClusterKeepsExpiredRecordsUntilItAdoptsTheBucket(t *testing.T) 
 	s.Stop(1)
 	s.Settings["log.retention.ms"], s.Settings["bucket.interval.ms"] = "3600000", "3600000"
 	r.Start(1)
-	r.klamm("bucket adopt --yes", 1, "another cluster wrote a restore point")
-	r.klamm("topic truncate t --purge --yes", 0, "bucket prune t")
+	r.klamm("backup adopt --yes", 1, "another cluster wrote a restore point")
+	r.klamm("topic truncate t --purge --yes", 0, "backup prune t")
 	r.klamm("topic set old retention.ms=1 --purge --yes", 0, "") // this runs a retention check
 	r.awaitStart("old", 0)
 	r.Stop(1)
@@ -225,8 +225,8 @@ func TestAPurgedTopicReturnsFromTheBucket(t *testing.T) {
 	want := s.writeTransactions("t")
 	s.point()
 	s.First().AwaitPage(t, "/metrics", "klamm_bucket_point_age_seconds")
-	s.klamm("bucket restore t --yes", 1, "--as NAME")
-	s.klamm(fmt.Sprint("bucket restore t --as early --wait --yes --at ", early.UnixMilli()), 0, "Restored early")
+	s.klamm("backup restore t --yes", 1, "--as NAME")
+	s.klamm(fmt.Sprint("backup restore t --as early --wait --yes --at ", early.UnixMilli()), 0, "Restored early")
 	s.WantEnds("early", 3)
 	s.Delete("t")
 	s.klamm("trash purge t --yes", 0, "The bucket still has t for")
@@ -239,8 +239,8 @@ func TestAPurgedTopicReturnsFromTheBucket(t *testing.T) {
 		}
 		server.ServeHTTP(w, r)
 	})
-	s.klamm("bucket restore t retention.ms=forever --yes", 0, "Restoring t")
-	s.klamm("bucket restore t --yes", 1, "being restored already")
+	s.klamm("backup restore t retention.ms=forever --yes", 0, "Restoring t")
+	s.klamm("backup restore t --yes", 1, "being restored already")
 	s.Stop(1, 2)
 	s.s3.Inject(nil)
 	s.Start(2, 1)
@@ -258,10 +258,10 @@ func TestAPurgedTopicReturnsFromTheBucket(t *testing.T) {
 	s.WantEnds("t", 16)
 
 	s.point()
-	s.klamm("topic delete t --purge --yes", 0, "bucket prune")
+	s.klamm("topic delete t --purge --yes", 0, "backup prune")
 	s.point()
-	s.klamm("bucket prune --yes", 0, "Removed all")
-	s.klamm("bucket restore t --yes", 3, "no restore point")
+	s.klamm("backup prune --yes", 0, "Removed all")
+	s.klamm("backup restore t --yes", 3, "no restore point")
 }
 
 func TestDamageIsNamedAndCanBeSkipped(t *testing.T) {
@@ -273,11 +273,11 @@ func TestDamageIsNamedAndCanBeSkipped(t *testing.T) {
 	for _, e := range first {
 		s.Check(s.store.Put(t.Context(), string(e.Object), make([]byte, 1000)))
 	}
-	s.klamm("bucket restore t --as broken --wait --yes", 1, "offsets 0 to")
+	s.klamm("backup restore t --as broken --wait --yes", 1, "offsets 0 to")
 	s.klamm("trash purge broken --yes", 0, "Removed")
 	s.awaitStatus("the job ends", func(b *klammapi.Bucket) bool { return len(b.Downloads) == 0 })
-	s.klamm("bucket restore t --as rest --wait --yes", 1, "bucket restore t --as rest --skip-damaged")
-	s.klamm("bucket restore t --as rest --skip-damaged --wait --yes", 0, "continues the restore")
+	s.klamm("backup restore t --as rest --wait --yes", 1, "backup restore t --as rest --skip-damaged")
+	s.klamm("backup restore t --as rest --skip-damaged --wait --yes", 0, "continues the restore")
 	s.wantRecords("rest", "3end")
 	if left := s.dirs(1, "broken*"); len(left) > 0 {
 		t.Errorf("%v is left", left)
@@ -293,7 +293,7 @@ func TestAnOutageOfTheBucketStopsNeitherClientsNorRetention(t *testing.T) {
 	s.point()
 	s.s3.Inject(tests3.Refuse(http.StatusForbidden, "SignatureDoesNotMatch"))
 	s.AwaitFinding("backup-late", true)
-	s.klamm("bucket status", 1, "refuses the credentials")
+	s.klamm("backup status", 1, "refuses the credentials")
 	s.First().AwaitPage(t, "/api/v1/findings", "backup-late")
 
 	back := make(chan struct{})
@@ -413,7 +413,7 @@ func TestThePrintedTimeOfAPointSelectsIt(t *testing.T) {
 	s.Create("t", []int32{1})
 	printed := cli.PointTime(s.point().Key.Time())
 	s.point()
-	s.klamm("bucket restore t --as copy --dry-run --at "+printed, 0, "restore point of "+printed)
+	s.klamm("backup restore t --as copy --dry-run --at "+printed, 0, "restore point of "+printed)
 }
 
 func TestCompressionCanBeTurnedOff(t *testing.T) {

@@ -19,7 +19,7 @@ func TestATopicUnderAnotherNameDropsNoRecordAsADuplicate(t *testing.T) {
 	}
 	write("t", 3)
 	s.point()
-	s.klamm("bucket restore t --as b --wait --yes", 0, "Restored b")
+	s.klamm("backup restore t --as b --wait --yes", 0, "Restored b")
 	write("b", 5)
 	s.WantEnds("b", 11)
 

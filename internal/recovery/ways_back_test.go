@@ -52,14 +52,14 @@ func TestUndoFindsTheLastRestorePointWithPurgedRecords(t *testing.T) {
 	s.klamm("topic truncate t --purge --yes", 0, "")
 	s.point()
 	s.point()
-	s.klamm("bucket restore t --as u --dry-run", 1, "is the last with records")
-	s.klamm("bucket restore t --as u --dry-run --at "+cli.PointTime(time.Now()), 0, "Its records were deleted before this restore point")
+	s.klamm("backup restore t --as u --dry-run", 1, "is the last with records")
+	s.klamm("backup restore t --as u --dry-run --at "+cli.PointTime(time.Now()), 0, "Its records were deleted before this restore point")
 	_, errs := s.First().Command(t, "", "undo t --yes", 1)
-	options := regexp.MustCompile(`bucket restore (.*)`).FindStringSubmatch(errs)
+	options := regexp.MustCompile(`backup restore (.*)`).FindStringSubmatch(errs)
 	if options == nil {
 		t.Fatalf("no command in %s", errs)
 	}
-	s.klamm("bucket restore --yes --wait "+options[1], 0, "Restored t-restored")
+	s.klamm("backup restore --yes --wait "+options[1], 0, "Restored t-restored")
 	s.WantEnds("t-restored", 6)
 	s.awaitStart("t-restored", 0)
 

@@ -41,7 +41,7 @@ func TestALostMachineIsReplacedFromTheAlertOn(t *testing.T) {
 
 	// The guide has the offered command, and the steps that this prints.
 	s.install("new3")
-	examples := manual.Examples(t, "guide/cluster.md", "Replace a lost machine")
+	examples := manual.Examples(t, "guide/runbook.md", "Replace a lost machine")
 	if filled := strings.NewReplacer("DIR", "prod", "NEW", "new3"+domain).Replace(offered[0]); examples[1].Command != filled {
 		t.Errorf("the guide has %q, and not %q", examples[1].Command, filled)
 	}

@@ -40,6 +40,8 @@ type screen struct {
 
 	mu   sync.Mutex
 	text string
+	// isEnough reports whether to press Ctrl-C. It is nil for a command that ends by itself, and after the key.
+	isEnough func(text string) bool
 }
 
 func (s *screen) Write(p []byte) (int, error) {
@@ -51,6 +53,9 @@ func (s *screen) Write(p []byte) (int, error) {
 		fmt.Fprintln(s.keyboard, "y")
 	case strings.HasSuffix(s.text, "empty to generate one: "):
 		fmt.Fprintln(s.keyboard)
+	case s.isEnough != nil && s.isEnough(s.text):
+		s.isEnough = nil
+		fmt.Fprint(s.keyboard, "\x03")
 	}
 	return len(p), nil
 }
@@ -61,14 +66,21 @@ func (s *screen) String() string {
 	return s.text
 }
 
-// try runs a command in a terminal. The functions that it defines stay for later ones.
+// try runs a command in a terminal. The functions and variables that it defines stay for later ones.
 func (o *operator) try(command string) (string, error) {
 	o.t.Helper()
-	o.laptop.Write(".command", "source ./.functions", command, "declare -f >"+o.laptop.Dir+"/.functions")
+	return o.tryUntil(command, nil)
+}
+
+// tryUntil is try for a command that runs until Ctrl-C.
+func (o *operator) tryUntil(command string, isEnough func(output string) bool) (string, error) {
+	o.t.Helper()
+	o.laptop.Write(".command", "source ./.functions", command,
+		"{ declare -f; export -p | grep -v PWD=; } >"+o.laptop.Dir+"/.functions")
 	cmd := o.laptop.Command("script", "--quiet", "--return", "--command", "bash -eo pipefail .command", os.DevNull)
 	keyboard, err := cmd.StdinPipe()
 	must(o.t, err)
-	out := &screen{keyboard: keyboard}
+	out := &screen{keyboard: keyboard, isEnough: isEnough}
 	cmd.Stdout, cmd.Stderr = out, out
 	must(o.t, cmd.Start())
 	ended := make(chan error, 1)

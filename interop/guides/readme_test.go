@@ -18,7 +18,7 @@ func TestTheExampleOfTheReadme(t *testing.T) {
 	laptop.AwaitOutput("Ctrl-C")
 
 	const build = `go() { install -D "$0" bin/klamm; }; `
-	example := manual.Examples(t, "../README.md", "klamm")[0].Command
+	example := manual.Examples(t, "../README.md", "Undo a deletion")[0].Command
 	out, err := laptop.Command("bash", "-ec", build+example, testcluster.Binary()).CombinedOutput()
 	want := "Wrote 15 records to orders.\n"
 	for n := range 15 {

@@ -77,8 +77,8 @@ const invoices = 400
 
 // keepRecordsLonger also writes records that any broker with the default retention would delete.
 func (s *story) keepRecordsLonger() {
-	s.follow("cluster.md", "Change a setting")
-	s.follow("cluster.md", "Which value counts")
+	s.follow("maintenance.md", "Change a setting")
+	s.follow("maintenance.md", "Which value counts")
 	s.runExample(manual.Example{Command: "klamm doctor", Shown: []string{"setting-not-applied [brokers 1,2,3]"}})
 	s.rollingRestart()
 	s.stopAtAFaultyFile()
@@ -116,7 +116,7 @@ func (s *story) stopAtAFaultyFile() {
 
 // rollingRestart counts the rounds, because the loop also ends without an error if it has no brokers.
 func (s *story) rollingRestart() {
-	out := s.follow("cluster.md", "Rolling restart")
+	out := s.follow("maintenance.md", "Rolling restart")
 	if n := strings.Count(out, "The cluster is healthy"); n != len(s.hosts) {
 		s.t.Fatalf("the loop has restarted %d of %d brokers", n, len(s.hosts))
 	}
@@ -132,12 +132,13 @@ func (s *story) turnOnTheBackup() {
 // doEverydayWork runs the first examples of the guides that no other chapter has.
 func (s *story) doEverydayWork() {
 	for _, section := range [][2]string{
-		{"concepts.md", "Concepts"}, {"tools.md", "The command line"}, {"sizing.md", "Sizing and capacity planning"},
-		{"topics.md", "Deleting and restoring topics"}, {"groups.md", "Consumer lag"}, {"monitoring.md", "klamm doctor"},
-		{"security.md", "Access for an application"}, {"quotas.md", "Client quotas"}, {"limits.md", "Limits for clients"},
-		{"integrations.md", "Topics and ACLs from git"}, {"disks.md", "Disks"}, {"etcd.md", "etcd and its quorum"},
-		{"s3.md", "S3 and directories"}, {"backup-encryption.md", "Encrypt the backup"},
-		{"restore.md", "Restore from a backup"},
+		{"concepts.md", "Concepts"}, {"tools.md", "Records and the command line"},
+		{"cluster.md", "Sizing and capacity planning"}, {"undo.md", "Deleted topics"}, {"groups.md", "Consumer lag"},
+		{"monitoring.md", "klamm doctor"}, {"security.md", "Access for an application"},
+		{"security.md", "Quotas and limits"}, {"runbook.md", "A limit is near"},
+		{"integrations.md", "Topics and ACLs from git"}, {"cluster.md", "Disks"}, {"cluster.md", "etcd and its quorum"},
+		{"../reference/s3.md", "S3 and directories"}, {"backup.md", "Monitor and verify it"},
+		{"backup.md", "Restore a topic"},
 	} {
 		s.follow(section[0], section[1])
 	}
@@ -154,21 +155,21 @@ func (s *story) surviveACrash() {
 	h := s.hosts["kafka3"+domain]
 	h.Kill()
 	s.apps.awaitProgress()
-	s.follow("recovery.md", "Troubleshooting and recovery")
+	s.follow("runbook.md", "Runbook: troubleshooting and recovery")
 	s.takeAdviceOfAllAlerts()
 	s.start(h)
 }
 
 func (s *story) addABroker() {
 	s.install("kafka4")
-	s.follow("cluster.md", "Add a broker")
-	s.follow("reassignment.md", "Rebalance partitions and racks")
+	s.follow("maintenance.md", "Add a broker")
+	s.follow("maintenance.md", "Rebalance partitions")
 }
 
 func (s *story) deleteAndUndo() { s.follow("undo.md", "Undo") }
 
 func (s *story) renewCertificates() {
-	s.follow("rotation.md", "Renew the certificates")
+	s.follow("certificates.md", "Renew the certificates")
 	s.wantCertificatesOfFolder()
 }
 
@@ -182,11 +183,11 @@ func (s *story) wantCertificatesOfFolder() {
 
 func (s *story) replaceTheCA() {
 	s.run("rm prod/ca.key")
-	s.follow("rotation.md", "Replace the CA")
+	s.follow("certificates.md", "Replace the CA")
 	s.run("ssh kafka3" + domain + " sudo systemctl restart klamm") // new connections must work half way, too
 	s.run("klamm cluster health --wait --timeout 2m")
 	s.restartApplicationsWith("ssl.truststore.certificates")
-	s.follow("rotation.md", "Switch to the new CA")
+	s.follow("certificates.md", "Switch to the new CA")
 	s.wantCertificatesOfFolder()
 	s.rollingRestart()
 }
@@ -204,13 +205,13 @@ var generatedPassword = regexp.MustCompile(`\b[a-z2-7]{26}\b`)
 
 // resetTheAdmin leaves a password that only the backup can bring to other hosts.
 func (s *story) resetTheAdmin() {
-	password := generatedPassword.FindString(s.follow("rotation.md", "A lost password of admin"))
+	password := generatedPassword.FindString(s.follow("certificates.md", "A lost password of admin"))
 	s.run(`sed -i 's/password="[^"]*"/password="` + password + `"/' prod/admin.properties`)
 }
 
 // decommission removes a broker that has an etcd member, and is the first address of every client.
 func (s *story) decommission() {
-	s.follow("cluster.md", "Decommission a broker")
+	s.follow("maintenance.md", "Decommission a broker")
 	s.lose("kafka1")
 	s.rollingRestart()
 }
@@ -223,15 +224,15 @@ func (s *story) loseAllHosts() {
 	s.lose("kafka2", "kafka3", "kafka4")
 	s.apps.stop()
 	s.install("new2", "new3", "new4")
-	s.follow("restore.md", "Prepare the hosts")
-	printed := restoreForOthers.FindStringSubmatch(s.follow("restore.md", "Restore the metadata"))
+	s.follow("backup.md", "Prepare the hosts")
+	printed := restoreForOthers.FindStringSubmatch(s.follow("backup.md", "Restore the metadata"))
 	if printed == nil {
 		s.t.Fatal("the restore has printed no command for the other hosts")
 	}
 	for _, name := range []string{"new3", "new4"} {
 		s.run(fmt.Sprintf("ssh %s %q", name+domain, "sudo "+printed[0]))
 	}
-	s.follow("restore.md", "Start the brokers")
+	s.follow("backup.md", "Start the brokers")
 
 	point, err := time.Parse(time.RFC3339Nano, printed[1])
 	must(s.t, err)

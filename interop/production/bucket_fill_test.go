@@ -47,12 +47,12 @@ func TestAClusterLosesAllLogDirsAndIsFilledFromItsBackup(t *testing.T) {
 	}
 	testcluster.Await(c, "all brokers have refused to lead", func() (bool, string) {
 		var plan []ops.Fillable
-		out, _ := c.try("bucket fill --dry-run -o json")
+		out, _ := c.try("backup fill --dry-run -o json")
 		lacksBroker := func(p ops.Fillable) bool { return len(p.Away) > 0 }
 		return json.Unmarshal([]byte(out), &plan) == nil && len(plan) > 0 && !slices.ContainsFunc(plan, lacksBroker), out
 	})
-	c.refuses("bucket fill --yes -b "+c.Addrs()[0]+" --command-config "+c.ClientConfig(app), "cluster")
-	c.run("bucket fill --yes")
+	c.refuses("backup fill --yes -b "+c.Addrs()[0]+" --command-config "+c.ClientConfig(app), "cluster")
+	c.run("backup fill --yes")
 	for _, m := range c.Machines {
 		m.AwaitInSync()
 	}

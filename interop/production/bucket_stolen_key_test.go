@@ -24,7 +24,7 @@ import (
 // startVersionedBucket starts MinIO on loopback, with the rule and the policy of the guide for accessKey. It returns
 // the server's address.
 func startVersionedBucket(t *testing.T) string {
-	guide, err := os.ReadFile("../../docs/guide/stolen-key.md")
+	guide, err := os.ReadFile("../../docs/reference/stolen-key.md")
 	blocks := regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(string(guide), -1)
 	if len(blocks) != 2 {
 		t.Fatalf("the guide has %d blocks of JSON: %v", len(blocks), err)
@@ -115,7 +115,7 @@ func TestAClusterReturnsAfterItsKeyHasDestroyedTheBackup(t *testing.T) {
 	old.run("topic create keep")
 	old.run("produce keep precious")
 	awaitPoint(t, old.try)
-	old.run("bucket prune --yes") // the brokers' own deletions work, and leave delete markers
+	old.run("backup prune --yes") // the brokers' own deletions work, and leave delete markers
 	past := urlOf(oldPrefix) + "&versions-at=" + time.Now().Format(time.RFC3339Nano)
 	awaitPoint(t, old.try)
 	old.run("topic delete keep --purge --yes")
@@ -129,16 +129,16 @@ func TestAClusterReturnsAfterItsKeyHasDestroyedTheBackup(t *testing.T) {
 	offline(true, "cluster", "restore", past, "--config", restored.Config())
 	restored.Start()
 	restored.awaitRecord("keep", "precious")
-	if out, err := restored.try("bucket adopt --yes"); err == nil || !strings.Contains(out, "new prefix") {
+	if out, err := restored.try("backup adopt --yes"); err == nil || !strings.Contains(out, "new prefix") {
 		t.Fatalf("the adoption of the destroyed backup: %v\n%s", err, out)
 	}
 	restored.Stop()
 	restored.Set("bucket.url=" + urlOf("prod-2"))
 	restored.Start()
 	restored.awaitRecord("keep", "precious")
-	restored.run("bucket adopt --yes")
+	restored.run("backup adopt --yes")
 	awaitPoint(t, restored.try)
 	offline(true, "bucket", "verify", urlOf("prod-2"))
-	restored.run("bucket restore keep --as again --wait --yes")
+	restored.run("backup restore keep --as again --wait --yes")
 	restored.awaitRecord("again", "precious")
 }

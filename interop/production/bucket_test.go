@@ -211,7 +211,7 @@ func awaitPoint(t testing.TB, klamm func(line string) (string, error)) {
 	now := time.Now()
 	testcluster.Await(t, "the bucket has a later whole point", func() (bool, string) {
 		var status klammapi.Bucket
-		out, _ := klamm("bucket status -o json")
+		out, _ := klamm("backup status -o json")
 		return json.Unmarshal([]byte(out), &status) == nil && status.Point.After(now), out
 	})
 }
@@ -227,12 +227,12 @@ func TestARestoreThatDoesNotFitLeavesTheTrashAlone(t *testing.T) {
 	s.run("topic delete keep --yes")
 	s.disk.Fill(60 * mib) // the copy fits on the disk, but not below log.trash.disk.percent
 
-	const restore = "bucket restore big --as copy --wait --yes"
+	const restore = "backup restore big --as copy --wait --yes"
 	if out, err := s.try(restore); err == nil || !strings.Contains(out, "there is room for") {
 		t.Fatalf("klamm %s: %v\n%s", restore, err, out)
 	}
 	s.run("topic delete big --purge --yes")
-	s.run("bucket restore big --wait --yes")
+	s.run("backup restore big --wait --yes")
 	s.run("trash restore keep")
 	s.wantToWork()
 }
@@ -255,8 +255,8 @@ func TestAClusterLosesAllDisksUnderTransactionalLoad(t *testing.T) {
 	committed := c.committedOffsets("shop.billing")
 	c.createTopic(transfersTopic)
 	c.awaitPoint() // a new SeaweedFS delays its first writes
-	c.refuses("bucket restore shop.orders --as shop.x --yes -b "+c.Addrs()[0]+" --command-config "+c.ClientConfig(app), "cluster")
-	c.refuses("bucket list -b "+c.Addrs()[0]+" --command-config "+c.ClientConfig(app), "cluster")
+	c.refuses("backup restore shop.orders --as shop.x --yes -b "+c.Addrs()[0]+" --command-config "+c.ClientConfig(app), "cluster")
+	c.refuses("backup list -b "+c.Addrs()[0]+" --command-config "+c.ClientConfig(app), "cluster")
 
 	ledger, writers := &transfers{all: map[string]transfer{}}, sync.WaitGroup{}
 	ctx, stop := context.WithCancel(t.Context())
@@ -282,10 +282,10 @@ func TestAClusterLosesAllDisksUnderTransactionalLoad(t *testing.T) {
 	store, err := objstore.Open(direct, keys)
 	c.must(err)
 	point := ledger.checkPoints(c, store)
-	c.run("bucket verify " + direct + " --credentials " + keys)
+	c.run("backup verify " + direct + " --credentials " + keys)
 	wrong := c.operator.Write("wrong", "aws_access_key_id="+accessKey, "aws_secret_access_key=wrong")
-	c.refuses("bucket verify "+direct+" --credentials "+wrong, "refuses the credentials")
-	c.refuses("bucket verify "+strings.Replace(direct, "backups", "other", 1)+" --credentials "+keys, "does not exist")
+	c.refuses("backup verify "+direct+" --credentials "+wrong, "refuses the credentials")
+	c.refuses("backup verify "+strings.Replace(direct, "backups", "other", 1)+" --credentials "+keys, "does not exist")
 	c.rebuild(proxied, point)
 
 	ledger.check(c, point, c.readTransfers())
@@ -293,11 +293,11 @@ func TestAClusterLosesAllDisksUnderTransactionalLoad(t *testing.T) {
 	if got := c.committedOffsets("shop.billing"); got != committed {
 		t.Errorf("the group has %s, and had %s", got, committed)
 	}
-	c.await("bucket adopt --yes", "now writes")
+	c.await("backup adopt --yes", "now writes")
 	c.awaitPoint()
 	c.run("topic delete shop.orders --purge --yes")
-	c.await("bucket restore shop.orders --dry-run", "Would restore")
-	c.run("bucket restore shop.orders --wait --yes")
+	c.await("backup restore shop.orders --dry-run", "Would restore")
+	c.run("backup restore shop.orders --wait --yes")
 	f.verify()
 	for _, m := range c.Machines {
 		if m.Log.Contains(accessKey) || m.Log.Contains(secretKey) {

@@ -188,7 +188,7 @@ func TestTheBrokersPasswordIsReplacedUnderLoad(t *testing.T) {
 	c.shell("echo old | klamm user create broker")
 	c.refuses("user password broker", "would lock out")
 
-	steps := manual.Examples(t, "guide/rotation.md", "The brokers' password")
+	steps := manual.Examples(t, "guide/certificates.md", "The brokers' password")
 	c.shell("echo new | " + steps[0].Command)
 	for _, m := range c.Machines {
 		c.refuses("user delete broker --yes", "would lock out")

@@ -39,7 +39,8 @@ func build(t *testing.T, commit string) string {
 	return filepath.Join(dir, "klamm")
 }
 
-// The steps are those of docs/guide/upgrade.md. A producer writes all the time, and each record is read once, in order.
+// The steps are those of docs/guide/maintenance.md. A producer writes all the time, and each record is read once,
+// in order.
 func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
 	for release, source := range sources {
 		t.Run(release, func(t *testing.T) {

@@ -11,7 +11,7 @@ const pages = ['/', '/brokers', '/brokers/1', '/topics', '/topics/new', '/topics
   '/topics/orders?tab=access', '/topics/orders?tab=timeline', '/topics/orders/delete', '/groups', '/groups/billing', '/groups/billing/seek?to=now', '/deletions', '/undo?name=orders', '/controller', '/moves', '/moves/plan',
   '/access', '/access?who=checkout&may=write&kind=topic&name=orders', '/deletions?protect=pay*', '/topics/orders?partition=1&from=oldest', '/audit', '/more',
   '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1', '/selected/delete?topic=orders&topic=email-outbox', '/transactions', '/moves/elect', '/moves/balance', '/brokers/1/remove', '/topics/nothing-of-this-name',
-  '/transitions?topic=orders', '/nothing-of-this-name', '/docs', '/docs/guide/export.md', '/topics/orders/truncate?before=all',
+  '/transitions?topic=orders', '/nothing-of-this-name', '/docs', '/docs/guide/concepts.md', '/docs/reference/export.md', '/docs?q=rack+awareness', '/topics/orders/truncate?before=all',
   '/schemas', '/schemas/payments-value', '/topics/payments?value={}'];
 // axe-core is slow, so it checks only these pages a second time, in the dark on a phone.
 const colourful = ['/', '/topics/orders', '/groups/billing', '/deletions', '/controller', '/audit', '/schemas/payments-value'];

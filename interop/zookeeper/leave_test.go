@@ -18,7 +18,7 @@ import (
 	"klamm/internal/testkit/testport"
 )
 
-// TestTheGuideForLeavingZooKeeper takes the steps of docs/guide/leave-zookeeper.md and their way back, under load. In
+// TestTheGuideForLeavingZooKeeper takes the steps of docs/guide/zookeeper.md and their way back, under load. In
 // between, Kafka's brokers start on the ZooKeeper that was left. Each release has its own ZooKeeper, from 3.5 on.
 func TestTheGuideForLeavingZooKeeper(t *testing.T) {
 	for _, p := range []peer{{release: kafka241, protocol: "2.4"}, {release: kafka282, protocol: "2.8"}, {release: kafka, protocol: "3.9"}} {

@@ -10,7 +10,7 @@ import (
 )
 
 // RestoreHelp is the page about stores that were restored from a backup.
-const RestoreHelp = "docs/guide/recovery.md"
+const RestoreHelp = "docs/guide/runbook.md#when-the-metadata-is-older-than-the-records"
 
 // keepUnknown marks the log of a partition that the store does not know, or knows with another topic id, although no
 // controller has recorded its deletion. It is a leftover, or newer than a store that was restored from a backup, so

@@ -132,7 +132,7 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 	}
 	if e.dir.kind == loneKind && e.dir.hasData() && len(g.config.Peers) > 1 {
 		return fmt.Errorf("it contains the metadata of a cluster whose only etcd member is this broker. To make it the first of several members: "+
-			"start this broker with etcd.cluster=%s only, and add the others one by one, as in docs/guide/etcd.md#grow-from-one-member-to-three",
+			"start this broker with etcd.cluster=%s only, and add the others one by one, as in docs/reference/etcd.md#grow-from-one-member-to-three",
 			g.config.Self)
 	}
 	if g.config.Replace && !e.dir.hasData() {

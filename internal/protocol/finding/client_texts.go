@@ -66,7 +66,7 @@ func explainProtocol(s klammapi.Symptom) (string, steps) {
 	listener := subjectOf(s)
 	setProtocol := say("Set security.protocol=%s in the client, or give it the port of another listener.", s.Wanted)
 	if s.Expired != "" {
-		return "Its TLS handshake fails" + because(s.Expired), say("Renew that certificate as in docs/guide/rotation.md.")
+		return "Its TLS handshake fails" + because(s.Expired), say("Renew that certificate as in docs/guide/certificates.md.")
 	}
 	switch s.Cause {
 	case klammapi.UsesTLS:

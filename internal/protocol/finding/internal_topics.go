@@ -46,7 +46,7 @@ func (s State) changedInternalFindings(topic string) (out []Finding) {
 				klammapi.Plural(misplaced, t.Key)),
 			Means: fmt.Sprintf("The topic holds %s. Their clients begin as new ones, and may skip or repeat records.", t.State),
 			Ends:  "Partitions cannot be removed. It ends when that state has expired, or with the topics that it is about.",
-			Next:  `Follow "An internal topic was changed" in the guide to recovery.`})
+			Next:  "Follow docs/reference/failures.md#an-internal-topic-was-changed."})
 	}
 	return out
 }

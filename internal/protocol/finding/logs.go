@@ -40,7 +40,7 @@ func notedFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding
 			What:  fmt.Sprintf("Broker %d cannot use the files of %s.", n.Broker, klammapi.Plural(n.Failed.Count, "replica")),
 			Means: "Such a replica is offline, and so is its partition unless another replica can lead.",
 			Ends: "It does not end by itself. Check the disk and the kernel's log, and restart the broker. " +
-				"If the error returns, replicate the partition afresh as docs/guide/recovery.md describes.",
+				"If the error returns, replicate the partition afresh as the runbook describes.",
 			Next: "klamm partition list --offline"})
 	}
 	if len(n.Blocked.First) > 0 {
@@ -68,7 +68,7 @@ func notedFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding
 		out = append(out, Finding{Code: "store-was-older", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("The coordination store was older than the logs of broker %d: %s.", n.Broker, n.OlderStore),
 			Means: "A backup was restored, or the configuration names a former store. Any later topics and settings are missing, but no log was deleted. If this is the wrong store, stop all brokers and correct their configuration.",
-			Ends:  "The broker has raised the leader epochs, and reports this for a day or until its restart. See docs/guide/recovery.md.",
+			Ends:  "The broker has raised the leader epochs, and reports this for a day or until its restart.",
 			Next:  "klamm topic list"})
 	}
 	if len(n.Stray.First) > 0 {
@@ -82,7 +82,7 @@ func notedFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding
 		out = append(out, Finding{Code: "kept-logs", Severity: Warning, Subject: subject, Evidence: n.Kept.First,
 			What:  fmt.Sprintf("Broker %d keeps %s outside of the cluster's partitions.", n.Broker, klammapi.Plural(n.Kept.Count, "log")),
 			Means: "The coordination store was older than the disks, or a log was lost during a reassignment. They may have records that no other replica has.",
-			Ends:  "It ends when you use the logs again as docs/guide/recovery.md describes, or stop the broker and remove them.",
+			Ends:  "It ends when you use the logs again as docs/reference/failures.md#use-a-kept-log-again describes, or stop the broker and remove them.",
 			Next:  shell.Command("klamm log dump", n.Kept.First[0].Where)})
 	}
 	if len(n.Cut.First) > 0 {

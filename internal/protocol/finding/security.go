@@ -14,7 +14,7 @@ import (
 const CheckStoreTLS = "Check the certificates and CAs for the store on both sides, and etcd.tls.allowed.names. " +
 	"The log of the other side has its reason."
 
-const renewCertificates = "Replace the files as in docs/guide/rotation.md. That needs no restart."
+const renewCertificates = "Replace the files as in docs/guide/certificates.md. That needs no restart."
 
 // IsTLSError reports whether the text of an error comes from TLS, and so from a server that runs.
 func IsTLSError(text string) bool {
@@ -38,7 +38,7 @@ func (s State) securityFindings() (out []Finding) {
 				Code: "broker-password-stale", Severity: Error, Subject: fmt.Sprint("broker ", b.ID),
 				What:  fmt.Sprintf("Broker %d authenticates as User:%s with a password that the cluster no longer has.", b.ID, b.StaleLogin),
 				Means: "Its open connections work, but new ones to other brokers fail. A broker that restarts stays out.",
-				Ends:  "Set the password of its sasl.jaas.config again, and then rotate it as in docs/guide/rotation.md.",
+				Ends:  "Set the password of its sasl.jaas.config again, and then rotate it as in docs/guide/certificates.md#the-brokers-password.",
 				Next:  shell.Command("klamm user password", b.StaleLogin),
 			})
 		}

@@ -107,7 +107,7 @@ func notesOnUsers(n bucket.Nodes, cfg *config.Broker) (notes []string) {
 		if users[coord.SanitizeName(name)][scram.SHA512.Name] != initial[name] {
 			notes = append(notes, fmt.Sprintf("Users and passwords come from the backup, so the initial password "+
 				"for %s will not work. Put that of the lost cluster into admin.properties, or set a new one: "+
-				"docs/guide/restore.md#prepare-the-hosts", name))
+				"docs/guide/backup.md#prepare-the-hosts", name))
 		}
 	}
 	return notes

@@ -77,7 +77,7 @@ func (w *Watch) Look() {
 		last := w.logged[c.String()]
 		if c.Due && time.Since(last) >= 24*time.Hour {
 			last = time.Now()
-			w.Log.Warn("a certificate must be renewed; see docs/guide/rotation.md", "reason", c.String())
+			w.Log.Warn("a certificate must be renewed; see docs/guide/certificates.md", "reason", c.String())
 		}
 		logged[c.String()] = last
 	}

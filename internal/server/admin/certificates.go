@@ -7,7 +7,7 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-const renew = "renew the certificate as in docs/guide/rotation.md; that needs no restart"
+const renew = "renew the certificate as in docs/guide/certificates.md; that needs no restart"
 
 // Blaming adds an expired certificate to a problem, if it keeps the broker from the others or from the store.
 func (h Health) Blaming(certificates []klammapi.Certificate) Health {

@@ -65,7 +65,17 @@ func reporterOf(image *metadata.Image, topic string) cluster.BrokerID {
 // findings answers for the partitions and deletions of the whole cluster, and for the rest as far as this broker knows.
 func (s *Server) findings(r *request) (any, error) {
 	found := s.examiner.examine(r, scope{whole: true, throttle: r.SeesCluster, files: r.SeesCluster, topic: r.Sees, held: r.Sees, group: r.SeesGroup})
-	return append([]finding.Finding{}, found...), nil
+	listed := make([]listedFinding, len(found))
+	for i, f := range found {
+		listed[i] = listedFinding{f, f.Runbook()}
+	}
+	return listed, nil
+}
+
+// listedFinding is a finding in the HTTP API.
+type listedFinding struct {
+	finding.Finding
+	Runbook string `json:"runbook"`
 }
 
 func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {

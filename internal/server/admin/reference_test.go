@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"klamm/internal/controller/driver"
-	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/testkit/manual"
 )
@@ -20,7 +19,7 @@ var responses = map[string]any{
 	"/version":                 klammapi.ClusterVersion{},
 	"/controller":              driver.Status{},
 	"/losses":                  []klammapi.Loss{},
-	"/findings":                []finding.Finding{},
+	"/findings":                []listedFinding{},
 	"/topics":                  []topicView{},
 	"/topics/{topic}":          topicView{},
 	"/transactions/open":       []openTransactionView{},

@@ -57,7 +57,7 @@ func (h *Handlers) checkBrokersLogin(ctx context.Context, user string, set map[s
 		}
 	}
 	return cluster.Errorf(cluster.PolicyViolation, "this would lock out %s, whose inter-broker principal is this user. "+
-		"Let the brokers authenticate as another user first, as in docs/guide/rotation.md", users.Named())
+		"Let the brokers authenticate as another user first, as in docs/guide/certificates.md#the-brokers-password", users.Named())
 }
 
 // brokersLoggingInAs returns the registered klamm brokers with a SCRAM user.

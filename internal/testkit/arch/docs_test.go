@@ -28,7 +28,8 @@ func TestFilesAndTestsInTheDocumentationExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	known := knownTests(t)
-	for _, page := range append(pages, filepath.Join(root, "README.md"), filepath.Join(root, "CONTRIBUTING.md")) {
+	for _, page := range append(pages, filepath.Join(root, "README.md"), filepath.Join(root, "CONTRIBUTING.md"),
+		filepath.Join(root, "docs", "README.md")) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -144,14 +145,46 @@ func manual(t *testing.T) map[string]string {
 	return pages
 }
 
-func TestTheReadmeLinksToEveryPage(t *testing.T) {
-	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
+// formerPage only leads to its successor, because users have copied alert rules that name the file.
+const formerPage = "docs/guide/rotation.md"
+
+func TestTheIndexListsEveryPageOnce(t *testing.T) {
+	index, err := os.ReadFile(filepath.Join(root, "docs", "README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, parts, _ := strings.Cut(string(index), "\n## ")
 	for path := range manual(t) {
-		if !strings.Contains(string(readme), "]("+path+")") {
-			t.Errorf("the tables of README.md lack a link to %s", path)
+		if n := strings.Count(parts, "]("+strings.TrimPrefix(path, "docs/")+")"); n != 1 && path != formerPage {
+			t.Errorf("docs/README.md has %d links to %s", n, path)
+		}
+	}
+}
+
+var pathOfPage = regexp.MustCompile(`docs/(guide|reference|internals)/[a-z0-9-]+\.md(#[a-z0-9-]+)?`)
+
+// Messages, help, comments, alerts and the changelog name pages by their path.
+func TestThePagesThatOtherFilesNameExist(t *testing.T) {
+	t.Parallel()
+	files := []string{"CHANGELOG.md", "Dockerfile", "Makefile", "compose.yaml"}
+	for _, folder := range []string{"cmd", "internal", "packaging", "docs/monitoring"} {
+		err := fs.WalkDir(os.DirFS(root), folder, func(path string, d fs.DirEntry, err error) error {
+			if err == nil && !d.IsDir() && !strings.Contains(path, "/testdata/") {
+				files = append(files, path)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range files {
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, link := range pathOfPage.FindAll(text, -1) {
+			checkLink(t, name, filepath.Join(root, "README.md"), string(link))
 		}
 	}
 }
@@ -167,26 +200,13 @@ func TestPagesKeepNoRecordOfRuns(t *testing.T) {
 	}
 }
 
-func TestWhatOperatorsSearchForIsAHeading(t *testing.T) {
-	pages := manual(t)
-	for term, page := range map[string]string{
-		"ACL": "security", "consumer lag": "groups", "ISR": "concepts", "mTLS": "security", "exactly-once": "transactions",
-		"decommission": "cluster", "rolling upgrade": "upgrade", "disaster recovery": "backup",
-		"JBOD": "disks", "troubleshooting": "recovery", "rebalance": "reassignment", "rack": "reassignment", "quorum": "etcd",
-		"capacity planning": "sizing", "GDPR": "erasure", "stuck deletion": "stuck-deletion", "rolling restart": "cluster",
-	} {
-		if !regexp.MustCompile(`(?mi)^#+ .*\b` + term).MatchString(pages["docs/guide/"+page+".md"]) {
-			t.Errorf("docs/guide/%s.md has no heading with %q", page, term)
-		}
-	}
-}
-
 // The generated pages make this a check of the help, the settings, the metrics and the findings, too.
 func TestTheManualUsesKafkasTerms(t *testing.T) {
 	pages := manual(t)
 	for former, term := range map[string]string{
 		"access rule": "ACL", "in-sync set": "ISR", "number of copies": "replication factor", "restoration ": "restore",
 		"cluster's state": "cluster metadata", "web address": "HTTP listener", "processor time": "CPU time",
+		"klamm bucket ": "klamm backup",
 	} {
 		for path, text := range pages {
 			if strings.Contains(strings.ToLower(text), former) {

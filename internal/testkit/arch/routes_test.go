@@ -21,7 +21,7 @@ func TestTheRoutesThroughTheCodeExist(t *testing.T) {
 }
 
 func TestTheCounterpartsOfKafkasDeletionExist(t *testing.T) {
-	const path = "docs/guide/stuck-deletion.md"
+	const path = "docs/internals/deletion.md"
 	page, err := os.ReadFile(filepath.Join(root, path))
 	if err != nil {
 		t.Fatal(err)

@@ -82,3 +82,16 @@ func withoutFigures(text string) string {
 	text = figures.ReplaceAllString(strings.Join(strings.Fields(text), " "), "#")
 	return plural.ReplaceAllString(text, "")
 }
+
+// sourceFile matches a code block whose first line is a comment with the name of its file.
+var sourceFile = regexp.MustCompile("(?ms)^```[a-z]+\n((?:#|//) ([\\w/]+\\.\\w+)\n.*?)^```$")
+
+// Files returns the programs of a page by the names of their files.
+func Files(t testing.TB, page string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	for _, m := range sourceFile.FindAllStringSubmatch(Read(t, page), -1) {
+		files[m[2]] = m[1]
+	}
+	return files
+}

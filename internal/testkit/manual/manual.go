@@ -42,6 +42,19 @@ func Check(t testing.TB, page, want string) {
 	}
 }
 
+// CheckFile is Check for a file that is generated as a whole, such as a picture.
+func CheckFile(t testing.TB, name, want string) {
+	t.Helper()
+	if os.Getenv("KLAMM_DOCS") == "write" {
+		if err := os.WriteFile(pathOf(t, name), []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if Read(t, name) != want {
+		t.Errorf("docs/%s differs from the code: run make docs", name)
+	}
+}
+
 func pathOf(t testing.TB, page string) string {
 	dir, err := os.Getwd()
 	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {

@@ -17,7 +17,7 @@ import (
 	"klamm/internal/testkit/simtime"
 )
 
-// The operations follow the steps in docs/guide/cluster.md, and edit no file that these do not name.
+// The operations follow the steps in docs/reference/etcd.md, and edit no file that these do not name.
 
 // withoutMember is a broker that is decommissioned after its member was removed.
 const withoutMember = 99

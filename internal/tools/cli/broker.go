@@ -88,7 +88,7 @@ func stepsForDownBroker(id int32, r ops.Remedies) []string {
 	}
 	if r.OnlyInSync > 0 {
 		lines = append(lines, fmt.Sprintf("It is the only in-sync replica of %s, so keep its disks if you can: see "+
-			"docs/guide/recovery.md#a-partition-has-no-leader.", ops.Plural(r.OnlyInSync, "partition")))
+			"docs/guide/runbook.md#a-partition-has-no-leader.", ops.Plural(r.OnlyInSync, "partition")))
 	}
 	switch {
 	case r.InitHost != "":
@@ -96,10 +96,10 @@ func stepsForDownBroker(id int32, r ops.Remedies) []string {
 			"  "+shell.Command("klamm cluster init DIR", shell.Option("--replace", r.InitHost+"=NEW")))
 	case r.HasMember:
 		lines = append(lines, fmt.Sprintf("If its machine or its disk is lost, start a broker with broker.id=%d, empty "+
-			"directories, its own address in etcd.cluster, and etcd.member.replace=true: see docs/guide/etcd.md#replace-a-lost-machine.", id))
+			"directories, its own address in etcd.cluster, and etcd.member.replace=true: see docs/reference/etcd.md#replace-a-lost-machine.", id))
 	default:
 		lines = append(lines, fmt.Sprintf("If its machine or its disk is lost, start a broker with broker.id=%d and empty "+
-			"log dirs, as in docs/guide/cluster.md#replace-a-lost-machine.", id))
+			"log dirs, as in docs/guide/runbook.md#replace-a-lost-machine.", id))
 	}
 	if r.CanDecommission {
 		effect := "To do without it, and move its replicas to the other brokers"

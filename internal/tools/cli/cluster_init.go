@@ -23,7 +23,7 @@ certificates.md and rotation.md.
 
 To replace lost machines, name them with --replace, also if a name stays. The new ones keep
 the brokers' ids and settings, the CA and the admin, and all files get the new addresses in
-etcd.cluster. If all machines are lost, see docs/guide/restore.md.`
+etcd.cluster. If all machines are lost, see docs/guide/backup.md#restore-a-cluster.`
 
 func initCommand() Command {
 	var o provision.Options
@@ -77,7 +77,7 @@ func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) 
 		lines = append(lines, "Copy the changed folders to their brokers. New certificates need no restart.")
 	}
 	if o.NewCA {
-		lines = append(lines, "Give clients the new ca.pem. Then continue with --renew, as in docs/guide/rotation.md.")
+		lines = append(lines, "Give clients the new ca.pem. Then continue with --renew, as in docs/guide/certificates.md#switch-to-the-new-ca.")
 	}
 	i := slices.IndexFunc(plan.Brokers, func(b provision.Broker) bool { return b.State == "new" })
 	if i < 0 {
@@ -118,7 +118,7 @@ func stepsAfterReplacement(dir string, plan *provision.Plan) (lines []string) {
 			"  "+shell.Command("klamm cluster health --wait --timeout 24h", shell.Option("--command-config", admin)))
 	case provision.QuorumLost:
 		lines = append(lines, "Without the former hosts, etcd has no quorum, and new brokers cannot join it. Recover it "+
-			"first, as in docs/guide/recovery.md#the-etcd-quorum-is-lost-for-good. Then start them one by one.")
+			"first, as in docs/guide/runbook.md#the-etcd-quorum-is-lost-for-good. Then start them one by one.")
 	case provision.MetadataLost:
 		lines = append(lines, "No etcd member is left. Restore the cluster on a new host, with its file, before any broker starts:",
 			"  "+shell.Command("klamm cluster restore", "URL", shell.Option("--config", "/etc/klamm/server.properties")))

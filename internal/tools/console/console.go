@@ -179,6 +179,7 @@ func (s *Server) routes() {
 		s.mux.Handle(pattern, h)
 	}
 	handle("GET /console/{file}", http.HandlerFunc(s.serveAsset))
+	handle(manualImagePattern, http.HandlerFunc(serveManualImage))
 	handle("GET /login", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.loginPage(w, r, http.StatusOK, r.FormValue("to"), "") }))
 	handle("POST /login", s.site.sameSite(http.HandlerFunc(s.login)))
 	handle("POST "+linkPath, s.site.sameSite(http.HandlerFunc(s.makeLink)))

@@ -21,7 +21,7 @@ var pageHits = []hit{{"Overview", "page", "/"}, {"Brokers", "page", "/brokers"},
 
 const hitsShown = 9
 
-// serveFind returns the things with a text in their name, for the search dialog.
+// serveFind returns the things with a text in their name, and then sections of the manual, for the search dialog.
 func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	se := s.sessions.of(r)
 	if se == nil {
@@ -78,15 +78,16 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	found := ranked(append(all, lost...), asked)
-	for _, h := range found[:min(len(found), hitsShown)] {
-		fmt.Fprintf(w, `<li><a href="%s">%s<small>%s</small></a>`, template.HTMLEscapeString(h.address), template.HTMLEscapeString(h.name), h.kind)
-		if strings.HasPrefix(h.kind, "docs/") {
-			fmt.Fprintf(w, `<a class="link" href="/%s">Read</a>`, h.kind)
-		}
-		fmt.Fprint(w, "</li>")
+	hasName := len(found) > 0
+	if len(found) < hitsShown {
+		found = append(found, manualHits(asked)...)
 	}
-	if len(found) == 0 && len(unasked) > 0 {
-		fmt.Fprintf(w, `<li class="empty">Nothing matches so far. %s</li>`, template.HTMLEscapeString(unasked[0].String()))
+	for _, h := range found[:min(len(found), hitsShown)] {
+		fmt.Fprintf(w, `<li><a href="%s">%s<small>%s</small></a></li>`,
+			template.HTMLEscapeString(h.address), template.HTMLEscapeString(h.name), h.kind)
+	}
+	if !hasName && len(unasked) > 0 {
+		fmt.Fprintf(w, `<li class="empty">No name matches so far. %s</li>`, template.HTMLEscapeString(unasked[0].String()))
 	} else if len(found) == 0 {
 		fmt.Fprint(w, `<li class="empty">Nothing matches.</li>`)
 	}

@@ -1,14 +1,13 @@
 package console
 
 import (
-	"bytes"
 	"fmt"
 	"html/template"
-	"io/fs"
+	"net/http"
 	"path"
+	"slices"
 	"strings"
-
-	"github.com/russross/blackfriday/v2"
+	"sync"
 
 	"klamm/docs"
 	"klamm/internal/base/lazy"
@@ -23,37 +22,52 @@ func linkManual(v any) template.HTML {
 	return template.HTML(manualPath().ReplaceAllString(text, `<a class="link" href="/$0">$0</a>`))
 }
 
-// manualText is a page of the manual.
-type manualText struct {
-	Title string
-	Body  template.HTML
+// manualView is a page of the manual, or the result of a search in it.
+type manualView struct {
+	Title          string
+	Body           template.HTML
+	Previous, Next *manualEntry // among the guides
+	Moved          []movedSection
+	Query          string
+	Results        []manualResult
 }
 
-func titleOf(markdown []byte) string {
-	_, rest, _ := bytes.Cut(markdown, []byte("# "))
-	title, _, _ := bytes.Cut(rest, []byte("\n"))
-	return string(title)
+// manualEntry is a link of the index.
+type manualEntry struct {
+	Page        string // such as guide/backup.md
+	Title       string
+	description string
 }
 
-func manualIndex(*request) (any, error) {
-	index := []byte("# Manual\n")
-	for _, part := range []string{"guide", "reference", "internals"} {
-		index = fmt.Appendf(index, "\n## %s\n\n", capital(part))
-		names, _ := fs.Glob(docs.Pages, part+"/*") // the pattern is valid
-		for _, name := range names {
-			text, _ := docs.Pages.ReadFile(name) // it is embedded
-			index = fmt.Appendf(index, "- [%s](%s)\n", titleOf(text), name)
-		}
+var indexLink = lazy.Regexp(`\[([^]]+)\]\(([a-z]+/[a-z0-9-]+\.md)\)(?:: (.*))?`)
+
+// manualEntries returns the pages in the order of the index.
+var manualEntries = sync.OnceValue(func() (entries []manualEntry) {
+	index, _ := docs.Pages.ReadFile(docs.Index) // it is embedded
+	_, parts, _ := strings.Cut(string(index), "\n## ")
+	for _, m := range indexLink().FindAllStringSubmatch(parts, -1) {
+		entries = append(entries, manualEntry{Page: m[2], Title: m[1], description: m[3]})
 	}
-	return renderManual(".", index), nil
+	return entries
+})
+
+const resultsShown = 20
+
+func manualIndex(r *request) (any, error) {
+	query := strings.TrimSpace(r.query("q"))
+	if query == "" {
+		return viewOfPage(docs.Index), nil
+	}
+	results := searchManual(query)
+	return manualView{Title: "Search the manual", Query: query, Results: results[:min(len(results), resultsShown)]}, nil
 }
 
 func manualPage(r *request) (any, error) {
-	text, err := docs.Pages.ReadFile(r.path("part") + "/" + r.path("page"))
-	if err != nil {
+	v := viewOfPage(r.path("part") + "/" + r.path("page"))
+	if v.Body == "" && v.Moved == nil {
 		return noPage(r)
 	}
-	return renderManual(r.path("part"), text), nil
+	return v, nil
 }
 
 func noPage(*request) (any, error) {
@@ -61,52 +75,46 @@ func noPage(*request) (any, error) {
 		Next: "Search for a topic, a group or a subject above."}
 }
 
-// renderManual renders a page in a folder of the manual. Links to other files of the source tree become text.
-func renderManual(folder string, markdown []byte) manualText {
-	const extensions = blackfriday.Tables | blackfriday.FencedCode | blackfriday.NoIntraEmphasis
-	page := blackfriday.New(blackfriday.WithExtensions(extensions)).Parse(markdown)
-	html := blackfriday.NewHTMLRenderer(blackfriday.HTMLRendererParameters{Flags: blackfriday.SkipHTML | blackfriday.SkipImages})
-	var out strings.Builder
-	page.Walk(func(n *blackfriday.Node, entering bool) blackfriday.WalkStatus {
-		switch {
-		case n.Type == blackfriday.Heading:
-			n.HeadingID = anchorOf(n)
-		case n.Type == blackfriday.Code && n.Parent.Type == blackfriday.TableCell:
-			n.Literal = bytes.ReplaceAll(n.Literal, []byte(`\|`), []byte("|"))
-		case n.Type == blackfriday.Link:
-			if entering {
-				n.Destination = []byte(manualLink(folder, string(n.Destination)))
-			}
-			if len(n.Destination) == 0 {
-				return blackfriday.GoToNext
-			}
+// viewOfPage returns a page. It has no body if the manual lacks the page.
+func viewOfPage(page string) manualView {
+	v := manualView{Title: "This page has moved", Moved: movedFrom(page)}
+	markdown, err := docs.Pages.ReadFile(page)
+	if err != nil {
+		return v
+	}
+	v.Title, v.Body = titleOf(markdown), renderManual(path.Dir(page), markdown)
+	isNoGuide := func(e manualEntry) bool { return path.Dir(e.Page) != "guide" }
+	guides := slices.DeleteFunc(slices.Clone(manualEntries()), isNoGuide)
+	at := slices.IndexFunc(guides, func(e manualEntry) bool { return e.Page == page })
+	if at > 0 {
+		v.Previous = &guides[at-1]
+	}
+	if at >= 0 && at+1 < len(guides) {
+		v.Next = &guides[at+1]
+	}
+	return v
+}
+
+// movedSection leads from a released address to the present one. A redirect could not do that, because a browser
+// does not send the anchor, and the sections of one page have gone to several. So the former page has an element with
+// the anchor, and the script follows its link.
+type movedSection struct {
+	Anchor string // "" for the page itself
+	To     string // a page, with or without an anchor
+}
+
+func movedFrom(page string) (moved []movedSection) {
+	for line := range strings.Lines(docs.Moved) {
+		from, to, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if name, anchor, _ := strings.Cut(from, "#"); name == page {
+			moved = append(moved, movedSection{anchor, to})
 		}
-		return html.RenderNode(&out, n, entering)
-	})
-	scrollable := strings.NewReplacer("<table>", `<table tabindex="0">`, "<pre>", `<pre tabindex="0">`)
-	return manualText{titleOf(markdown), template.HTML(scrollable.Replace(out.String()))}
+	}
+	return moved
 }
 
-// manualLink returns the address for a link of the manual, or "" if the console does not have its target.
-func manualLink(folder, target string) string {
-	file, _, _ := strings.Cut(target, "#")
-	if file == "" || strings.Contains(file, "://") {
-		return target
-	}
-	if info, err := fs.Stat(docs.Pages, path.Join(folder, file)); err != nil || info.IsDir() {
-		return ""
-	}
-	return path.Join("/docs", folder, target)
-}
+const manualImagePattern = "GET /docs/images/{file}"
 
-var notInAnchor = lazy.Regexp(`[^\w -]`)
-
-// anchorOf returns the id that GitHub gives a heading, because the manual's links use that.
-func anchorOf(heading *blackfriday.Node) string {
-	var text []byte
-	heading.Walk(func(n *blackfriday.Node, _ bool) blackfriday.WalkStatus {
-		text = append(text, n.Literal...)
-		return blackfriday.GoToNext
-	})
-	return strings.ReplaceAll(notInAnchor().ReplaceAllString(strings.ToLower(string(text)), ""), " ", "-")
+func serveManualImage(w http.ResponseWriter, r *http.Request) {
+	http.ServeFileFS(w, r, docs.Images, "images/"+r.PathValue("file"))
 }

@@ -155,7 +155,7 @@ func (v *view) directories(d *LogDir) []finding.Finding {
 			What:     fmt.Sprintf("Log dir %s of broker %d has %s that the broker keeps, although the store does not assign them to it.", d.Path, d.Broker, count(len(kept), "log")),
 			Evidence: kept,
 			Means:    "When the broker started, the store was older than these logs or did not know their topics. They may hold records that no other replica has.",
-			Next:     "docs/guide/recovery.md describes how to use such a log again. If the data is not needed, stop the broker and remove the directories.",
+			Next:     "docs/reference/failures.md#use-a-kept-log-again describes how to use such a log again. If the data is not needed, stop the broker and remove the directories.",
 		})
 	}
 	if younger != nil {
@@ -164,7 +164,7 @@ func (v *view) directories(d *LogDir) []finding.Finding {
 			What:     fmt.Sprintf("The store is older than %s in log dir %s of broker %d.", count(len(younger)/2, "log"), d.Path, d.Broker),
 			Evidence: younger,
 			Means:    "A controller writes a leader epoch to the store before it informs brokers. So a backup of the store was restored, or the cluster no longer uses this store.",
-			Next:     "Make sure that the cluster should use this store. Then klamm's brokers raise the epochs at their next start. See docs/guide/recovery.md.",
+			Next:     "Make sure that the cluster should use this store. Then klamm's brokers raise the epochs at their next start.",
 		})
 	}
 	if former != nil {

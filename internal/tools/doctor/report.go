@@ -69,6 +69,7 @@ type Entry struct {
 	Evidence []finding.Evidence `json:"evidence,omitempty"`
 	Why      string             `json:"why"`
 	Next     string             `json:"next"`
+	Runbook  string             `json:"runbook"`
 	Repair   []finding.Repair   `json:"repair,omitempty"`
 }
 
@@ -76,7 +77,8 @@ type Entry struct {
 func (r Report) Document() Document {
 	d := Document{r, []Entry{}}
 	for _, f := range r.Findings {
-		d.Findings = append(d.Findings, Entry{f.Code, f.Severity, f.Subject, f.What, f.Evidence, f.Why(), f.Next, f.Repair})
+		d.Findings = append(d.Findings,
+			Entry{f.Code, f.Severity, f.Subject, f.What, f.Evidence, f.Why(), f.Next, f.Runbook(), f.Repair})
 	}
 	return d
 }
@@ -113,7 +115,7 @@ func (r Report) WriteText(w io.Writer, columns int) error {
 	return err
 }
 
-// writeFinding writes a finding. It leaves out the reason if the previous finding has the same.
+// writeFinding writes a finding. It leaves out the reason and the runbook if the previous finding has the same.
 func writeFinding(p *page, f finding.Finding, sameWhy bool) {
 	p.heading(f.Severity, fmt.Sprintf("%s [%s]", f.Code, f.Subject))
 	p.paragraph(indent, f.What)
@@ -131,6 +133,9 @@ func writeFinding(p *page, f finding.Finding, sameWhy bool) {
 		p.command(indent+"next: ", f.Next)
 	} else {
 		p.paragraph(indent+"next: ", f.Next)
+	}
+	if !sameWhy {
+		p.command(indent+"see:  ", f.Runbook())
 	}
 }
 

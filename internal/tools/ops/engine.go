@@ -63,7 +63,7 @@ func (c *Client) Engines(ctx context.Context) (*Engines, error) {
 	case found:
 		return out, nil
 	case !slices.ContainsFunc(errs, func(err error) bool { return !isNotKlamm(err) && !NotFound.Is(err) }):
-		return nil, &Error{Kind: Failed, Text: "all brokers run Kafka or an older klamm", Next: "Replace them first: docs/guide/leave-zookeeper.md"}
+		return nil, &Error{Kind: Failed, Text: "all brokers run Kafka or an older klamm", Next: "Replace them first: docs/guide/zookeeper.md"}
 	}
 	return nil, cmp.Or(errs...)
 }

@@ -59,7 +59,7 @@ func TestABrokerCanStopIfEtcdKeepsItsMajority(t *testing.T) {
 
 func TestTheFindingsOfHealthExist(t *testing.T) {
 	for _, code := range unhealthy {
-		if !strings.Contains(finding.Reference(), "| `"+code+"` |") {
+		if !strings.Contains(finding.Reference(), "| [`"+code+"`]") {
 			t.Errorf("there is no finding %s", code)
 		}
 	}

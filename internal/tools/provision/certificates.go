@@ -83,7 +83,7 @@ func (p *Plan) addOwnCA(hosts []string) (err error) {
 		p.peerIssuer, err = certs.ReadIdentity(p.path(keyFile))
 	}
 	if err != nil {
-		return fmt.Errorf("%w. Put the cluster's CA back, or replace it as in docs/guide/rotation.md", err)
+		return fmt.Errorf("%w. Put the cluster's CA back, or replace it as in docs/guide/certificates.md#replace-the-ca", err)
 	}
 	if p.IsNew || p.o.NewCA {
 		p.add(keyFile, p.peerIssuer.PEM(), secret)

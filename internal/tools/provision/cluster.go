@@ -289,6 +289,6 @@ func (p *Plan) addWarnings() {
 		p.warn("two hosts cannot survive the loss of one, because etcd needs a quorum. Use three hosts for production")
 	case p.state.Founders < 3 && grows && len(p.replaced) == 0:
 		p.warn("the cluster began with fewer than three hosts, so it still has one etcd member and its first replication " +
-			"factors. If it has not run yet, use an empty folder. Otherwise see docs/guide/etcd.md#grow-from-one-member-to-three")
+			"factors. If it has not run yet, use an empty folder. Otherwise see docs/reference/etcd.md#grow-from-one-member-to-three")
 	}
 }

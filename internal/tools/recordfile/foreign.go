@@ -10,7 +10,7 @@ import (
 	"klamm/internal/protocol/record"
 )
 
-const convertIt = "; convert it with jq as in docs/guide/export.md#files-of-other-tools"
+const convertIt = "; convert it with jq as in docs/reference/export.md#files-of-other-tools"
 
 // checkStart returns an error if the first bytes of a file are those of a binary format.
 func checkStart(name string, start []byte) error {

@@ -46,7 +46,7 @@ code_block() {
 
 # drop_in NAME TEXT gives the unit the drop-in of the installed manual that contains the text.
 drop_in() {
-	code_block /usr/share/doc/klamm/docs/guide/systemd.md "$2" |
+	code_block /usr/share/doc/klamm/docs/reference/systemd.md "$2" |
 		install -D -m 644 /dev/stdin "/etc/systemd/system/klamm.service.d/$1.conf"
 	systemctl daemon-reload
 }
