@@ -186,11 +186,13 @@ func exits(ts *testscript.TestScript, columns int, args []string) {
 	if colours.Match(out) && (columns == 0 || ts.Getenv("NO_COLOR") != "") {
 		ts.Fatalf("the output has colours: %q", out)
 	}
-	// Records, plans and commands must stay on one line, so that people can copy them.
+	// Records, plans, commands and links must stay on one line, so that people can copy them.
 	isData := slices.Contains(args, "consume") || slices.Contains(args, "dump") || slices.Contains(args, "json")
 	for line := range strings.Lines(colours.ReplaceAllString(questionEnds.ReplaceAllString(string(out), "$1\n"), "")) {
 		line = strings.TrimRight(line, "\r\n")
-		if columns > 0 && utf8.RuneCountInString(line) > columns && !isData && !strings.HasPrefix(strings.TrimSpace(line), "klamm ") {
+		text := strings.TrimSpace(line)
+		isCopied := isData || strings.HasPrefix(text, "klamm ") || strings.HasPrefix(text, "see:  docs/")
+		if columns > 0 && utf8.RuneCountInString(line) > columns && !isCopied {
 			ts.Fatalf("a line is wider than %d columns:\n%s", columns, line)
 		}
 	}

@@ -53,7 +53,8 @@ func (p *page) paragraph(label, text string) {
 	p.wrap(label, words, min(cmp.Or(p.columns, paragraphWidth), paragraphWidth))
 }
 
-// command writes one line of any length. If it were folded and pasted, a shell would run a name on the second line.
+// command writes one line of any length, also for a link. If a command were folded and pasted, a shell would run a name
+// on the second line.
 func (p *page) command(label, text string) { p.WriteString(label + shell.Clean(text) + "\n") }
 
 // wrap writes words in indented lines, with the label before the first.
