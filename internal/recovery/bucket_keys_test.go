@@ -147,7 +147,7 @@ func TestVersion2OfObjectsWaitsForTheCluster(t *testing.T) {
 	p := s.point()
 	s.Stop(1)
 	for _, key := range s.allObjects() {
-		if object, err := s.store.Get(t.Context(), string(key)); !bytes.HasPrefix(object, []byte("klamm backup 1\n")) {
+		if object, err := s.store.Get(t.Context(), string(key)); !bytes.HasPrefix(object, []byte("klamm bucket 1\n")) {
 			t.Errorf("%s is %.20q, %v", key, object, err)
 		}
 	}

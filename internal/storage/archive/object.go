@@ -22,7 +22,7 @@ import (
 // Later versions must keep both, because only the checksum tells them from damage. In version 2, the id of its key
 // follows the line.
 const (
-	headerPrefix      = "klamm backup "
+	headerPrefix      = "klamm bucket "
 	plainHeader       = headerPrefix + "1\n"
 	framedHeader      = headerPrefix + "2\n"
 	framedHeaderBytes = len(framedHeader) + len(KeyID{})

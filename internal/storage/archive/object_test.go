@@ -100,7 +100,7 @@ func TestAPointWithFramesHasVersion2(t *testing.T) {
 	_, s, p := writeSampleIn(t, true, "")
 	s.Format = func() Format { return Format{} }
 	must(t, p.Put(t.Context(), s, p))
-	if object, _ := s.Get(t.Context(), string(p.Key)); !bytes.HasPrefix(object, []byte("klamm backup 2\n")) {
+	if object, _ := s.Get(t.Context(), string(p.Key)); !bytes.HasPrefix(object, []byte("klamm bucket 2\n")) {
 		t.Errorf("got %q", object)
 	}
 }

@@ -206,7 +206,7 @@ func TestTheManualUsesKafkasTerms(t *testing.T) {
 	for former, term := range map[string]string{
 		"access rule": "ACL", "in-sync set": "ISR", "number of copies": "replication factor", "restoration ": "restore",
 		"cluster's state": "cluster metadata", "web address": "HTTP listener", "processor time": "CPU time",
-		"klamm bucket ": "klamm backup",
+		"klamm bucket status": "klamm backup", "klamm bucket restore": "klamm backup",
 	} {
 		for path, text := range pages {
 			if strings.Contains(strings.ToLower(text), former) {

@@ -89,7 +89,7 @@ func TestAnEmptiedBucketIsNotFilledUnasked(t *testing.T) {
 
 func TestALaterFormatStopsTheWriter(t *testing.T) {
 	s, _, p := newCalm(t)
-	s.bucket[string(p.Key)] = []byte("klamm backup 3\n\xc4\x26\xaf\x92") // with its checksum
+	s.bucket[string(p.Key)] = []byte("klamm bucket 3\n\xc4\x26\xaf\x92") // with its checksum
 	s.refuses(s.newWriter(), p, "version 3")
 }
 
