@@ -68,7 +68,10 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 				b.End, time.UnixMilli(b.TimestampMs).UTC().Format(time.RFC3339)))
 		}
 		if held, tp := n.Logs.Retainer().HeldTombstones(l), l.TopicPartition(); held > 0 && sees(tp.Topic) {
-			p, _ := image.Partition(tp)
+			p, exists := image.Partition(tp)
+			if !exists { // its topic is being deleted, or the broker has just started
+				continue
+			}
 			behind := slices.IndexFunc(p.Replicas, func(id cluster.BrokerID) bool { return !slices.Contains(p.ISR, id) })
 			if behind >= 0 && p.Leader == n.Broker {
 				out.Tombstones.Add(tp.String(), fmt.Sprintf("%d tombstones and markers wait for broker %d", held, p.Replicas[behind]))

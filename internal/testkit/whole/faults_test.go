@@ -355,7 +355,10 @@ func (w *world) cutLink() {
 
 // slowDownLink delays the packets from one broker to the others for good, so that its followers lag in each fault.
 func (w *world) slowDownLink() {
-	m, delay := oneOf(w.brokers()), 100*time.Millisecond+rand.N(slowLinkMax-100*time.Millisecond)
+	w.slowDownLinksOf(oneOf(w.brokers()), 100*time.Millisecond+rand.N(slowLinkMax-100*time.Millisecond))
+}
+
+func (w *world) slowDownLinksOf(m *machine, delay time.Duration) {
 	w.note("  the packets of broker %d to the others take %v", m.id, delay)
 	for _, peer := range m.peers() {
 		w.net.Slow(m.host(), peer, delay)

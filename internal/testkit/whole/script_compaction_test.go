@@ -78,6 +78,27 @@ func TestAReplicaThatWasAwayServesNoDeletedKey(t *testing.T) {
 	})
 }
 
+// A broker learns of a deletion before it is told to remove the logs. The slow link widens that gap.
+func TestTheDoctorWorksWhileATopicWithHeldTombstonesIsDeleted(t *testing.T) {
+	simulate(t, with("compact"), func(w *world) {
+		people := w.newTopic("people")
+		secrets := people.produce(4)
+		w.broker(3).shutDown()
+		people.deleteKeys(secrets...)
+		people.outlastTombstones()
+		w.awaitFinding("tombstones-held")
+		w.slowDownLinksOf(w.controller(), slowLinkMax)
+		w.together(people.delete, func() {
+			for end := time.Now().Add(3 * time.Second); time.Now().Before(end); {
+				w.command("ask the brokers for their logs", func(ctx context.Context, tools *ops.Client) error {
+					_, err := tools.Examine(ctx)
+					return err
+				})
+			}
+		})
+	})
+}
+
 func TestAReplicaThatWasAwayServesNoAbortedRecord(t *testing.T) {
 	p := with("compact")
 	p.brokerSettings += " producer.id.expiration.ms=3000 producer.id.expiration.check.interval.ms=1000"
