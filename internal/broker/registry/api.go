@@ -29,6 +29,8 @@ type Outcome struct {
 	Change   *Change
 	// Denied is set if the ACLs have refused a change.
 	Denied *Denial
+	// LacksID is set if the response says that no schema has an id or a GUID. Only the present leader may say so.
+	LacksID bool
 }
 
 // Change is what a request has to write.
@@ -135,7 +137,8 @@ func (s *State) Handle(ctx context.Context, q klammapi.RegistryRequest, allows C
 func outcomeOf(value any, err error) Outcome {
 	if err != nil {
 		denial, _ := errors.AsType[*Denial](err)
-		return Outcome{Response: ResponseOf(err), Denied: denial}
+		_, lacksID := errors.AsType[unknownID](err)
+		return Outcome{Response: ResponseOf(err), Denied: denial, LacksID: lacksID}
 	}
 	if change, ok := value.(*Change); ok {
 		return Outcome{Change: change}

@@ -48,6 +48,12 @@ func Errorf(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
 
+// unknownID marks the error for an id or a GUID that no schema has.
+type unknownID struct{ error }
+
+// Unwrap returns the *Error.
+func (e unknownID) Unwrap() error { return e.error }
+
 // ErrBodyTooLarge refuses a body above BodyMax.
 var ErrBodyTooLarge error = &Error{http.StatusRequestEntityTooLarge, "The body has more than 4 MiB."}
 

@@ -212,7 +212,7 @@ func (r *request) usesOf(id int32, name string) ([]place, error) {
 	uses, _ := r.uses.Get(id)
 	switch {
 	case len(uses) == 0:
-		return nil, Errorf(schemaNotFound, "Schema %.40s not found.", name)
+		return nil, unknownID{Errorf(schemaNotFound, "Schema %.40s not found.", name)}
 	case !r.mayRead(uses...):
 		return nil, Errorf(forbidden, "For schema %s, you need an ACL that allows %v on the topic of one of its subjects.",
 			name, acl.Describe)

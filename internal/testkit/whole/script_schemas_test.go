@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"klamm/internal/protocol/cluster"
 )
 
 // addNewSchemas adds some schemas, and returns the id of the last.
@@ -73,5 +75,27 @@ func TestADeletedSubjectReturnsThroughKills(t *testing.T) {
 		w.startSchemaAdders()
 		w.together(func() { w.causeFaults(end) }, func() { orders.operate(end) })
 		w.finish()
+	})
+}
+
+// The broker has its session again, but the controller's requests do not reach it.
+func TestAFormerLeaderDoesNotDenyASchemaOfItsSuccessor(t *testing.T) {
+	simulate(t, with("schemas"), func(w *world) {
+		w.addNewSchemas(1)
+		w.awaitRecovery()
+		schemas := &topic{w: w, name: cluster.SchemasTopic}
+		former := w.broker(schemas.states()[0].Leader)
+		reconnect := former.cutLinks(former.peers()...)
+		former.process.Load().store.Disconnect()
+		w.sleep(30 * time.Second)
+		w.addNewSchemas(1)
+		former.process.Load().store.Reconnect()
+		newest := w.schemas.all()[1]
+		for range 30 { // any broker gets the request
+			w.sleep(100 * time.Millisecond)
+			_ = w.checkSchema(w.ctx, newest) // it fails the test itself, and the former leader may refuse
+		}
+		reconnect()
+		w.checkSchemas()
 	})
 }

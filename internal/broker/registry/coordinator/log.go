@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"klamm/internal/base/chunk"
 	"klamm/internal/broker/registry"
 	"klamm/internal/broker/replica"
+	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
@@ -78,6 +80,23 @@ func (c *Coordinator) follow(ctx context.Context, mayLoad bool) (*view, error) {
 			"skipped_records", stats.Skipped, "duration", time.Since(began).Round(time.Millisecond))
 	}
 	return v, nil
+}
+
+// confirmTerm returns an error unless the store still names this broker as the leader in a term. A former leader that
+// has not heard of its successor lacks the newest schemas. Its other responses are only late. But a consumer takes an
+// id from a record, and gives that record up if the schema is not found.
+func (c *Coordinator) confirmTerm(ctx context.Context, t term) error {
+	ctx, cancel := context.WithTimeout(ctx, waitMax)
+	defer cancel()
+	var reads coord.Reads
+	state := reads.PartitionState(partition)
+	if err := cmp.Or(reads.Do(ctx, c.o.Store), state.Err); err != nil {
+		return fmt.Errorf("it lacks that schema, and needs the coordination store to be sure that it has all: %w", err)
+	}
+	if state.Value.Leader != c.o.Broker || state.Value.LeaderEpoch != t.epoch {
+		return errNoLeader
+	}
+	return nil
 }
 
 // read returns the successor of a view that has all records below end.

@@ -183,6 +183,8 @@ func (c *Coordinator) serve(ctx context.Context, q call) (klammapi.RegistryRespo
 	}
 	out := c.decide(ctx, v, q)
 	switch {
+	case out.LacksID:
+		return out.Response, c.confirmTerm(ctx, v.term)
 	case out.Change == nil:
 		return out.Response, nil
 	case q.DryRun:
