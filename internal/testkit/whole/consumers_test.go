@@ -142,14 +142,23 @@ func (t *topic) awaitGroups() {
 	}
 }
 
-// awaitGroup waits until a group has got the records from before a time.
+// awaitGroup waits until a group has got the records from before a time. A group that still gets some has more time:
+// after many crashes, a share group gets each record in a poll of its own.
 func (t *topic) awaitGroup(g groupType, before time.Time) {
-	t.w.await(skipped, "group "+t.group(g), func(context.Context) error {
+	unread := func() error {
 		if g == latestGroup {
 			return t.ledger.unreadOf(g, before, t.latest.covers)
 		}
 		return t.ledger.unread(g, before)
-	})
+	}
+	for first := unread(); first != nil; first = unread() {
+		t.w.await(skipped, "group "+t.group(g), func(context.Context) error {
+			if now := unread(); now != nil && now.Error() == first.Error() {
+				return now
+			}
+			return nil
+		})
+	}
 	if g == processorGroup {
 		t.awaitOutputs(before)
 	}

@@ -116,7 +116,7 @@ func (w *world) awaitSilentDoctor() (findings []finding.Finding) {
 		}
 		findings = state.Findings()
 		for _, f := range findings {
-			if !isJustified[f.Code] && !w.explainsByLeaderAcks(f) {
+			if !isJustified[f.Code] && !w.explainsByLeaderAcks(f) && !w.explainsByLatest(f) {
 				return fmt.Errorf("%s of %s: %s %v", f.Code, f.Subject, f.What, f.Evidence)
 			}
 		}

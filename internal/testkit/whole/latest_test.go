@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/protocol/finding"
 )
 
 // resetTime is enough for the members of a group to give up their positions in a log that has lost its end.
@@ -60,4 +62,15 @@ func (w *world) lapseLatest() {
 	for _, t := range w.allTopics() {
 		t.latest.lapse(resetTime)
 	}
+}
+
+// explainsByLatest reports whether a finding is true of a group with auto.offset.reset=latest. If records after its
+// offset were deleted, it goes to the log end, and commits nothing until a further record comes.
+func (w *world) explainsByLatest(f finding.Finding) (may bool) {
+	for _, t := range w.allTopics() {
+		if f.Code == "group-missed-records" && f.Subject == "group "+t.group(latestGroup) {
+			t.ledger.each(func(e *entry) { may = may || e.fate == deleted && !e.readBy[latestGroup] })
+		}
+	}
+	return may
 }

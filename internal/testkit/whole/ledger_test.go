@@ -50,8 +50,9 @@ type entry struct {
 	successor   int // the number of the next record with its key, or 0
 
 	outcome       outcome
-	confirmedAt   time.Time
-	at            position // by its acknowledgement
+	confirmedAt   time.Time // by its acknowledgement, or earlier by a read
+	answeredAt    time.Time // of its acknowledgement
+	at            position  // by its acknowledgement
 	fate          fate
 	fateAt        time.Time
 	mayHaveMoved  bool // a stand-in or an uncleanly elected replica may have it at another position
@@ -90,6 +91,8 @@ func (e *entry) become(f fate) {
 // ledger has all records that were sent to one topic name. It is the model with which reads are compared.
 type ledger struct {
 	clock func(time.Time) string
+	// origin is in each record, because another topic can have one with the same number and timestamp.
+	origin string
 
 	mu        sync.Mutex
 	entries   []*entry // by number
@@ -124,7 +127,7 @@ func (l *ledger) newRecord(producer int) *kgo.Record {
 	e := &entry{number: len(l.entries), producer: producer, sentAt: time.Now(), outcome: unconfirmed, at: nowhere, fate: kept}
 	l.entries = append(l.entries, e)
 	return &kgo.Record{Key: fmt.Append(nil, "customer-", e.number), Value: valueOf(e.number),
-		Headers: []kgo.RecordHeader{{Key: "number", Value: fmt.Append(nil, e.number)}}}
+		Headers: []kgo.RecordHeader{{Key: "number", Value: fmt.Append(nil, e.number)}, {Key: "of", Value: []byte(l.origin)}}}
 }
 
 func valueOf(number int) []byte {
@@ -196,13 +199,13 @@ func (l *ledger) acknowledge(records ...*kgo.Record) {
 	for _, r := range records {
 		l.change(func(e *entry) {
 			e.confirm()
-			e.at = position{r.Partition, r.Offset}
+			e.at, e.answeredAt = position{r.Partition, r.Offset}, time.Now()
 		}, r)
 	}
 }
 
 func (l *ledger) clone() *ledger {
-	c := &ledger{clock: l.clock, compacted: l.compacted, producers: l.newProducer()}
+	c := &ledger{clock: l.clock, origin: l.origin, compacted: l.compacted, producers: l.newProducer()}
 	c.wasResized.Store(l.wasResized.Load())
 	l.each(func(e *entry) { c.entries = append(c.entries, new(*e)) })
 	return c

@@ -149,15 +149,17 @@ func (t *topic) filesWith(records []*kgo.Record) (found []string) {
 	return found
 }
 
-// hasRecord reads batches as far as there are any, since producers compress them. Other topics have the same values, at
-// other times.
+// hasRecord reads batches as far as there are any, since producers compress them. Other topics have the same values,
+// with another origin.
 func hasRecord(data []byte, records []*kgo.Record) (has bool) {
 	_ = archive.EachBatch(data, func(b record.Batch) error {
 		return b.ForEach(record.DefaultMaxDecompressed, func(r *record.Record) error {
+			headers, err := r.Headers()
 			has = has || slices.ContainsFunc(records, func(x *kgo.Record) bool {
-				return x.Timestamp.UnixMilli() == r.Timestamp && bytes.Equal(x.Key, r.Key) && bytes.Equal(x.Value, r.Value)
+				return x.Timestamp.UnixMilli() == r.Timestamp && bytes.Equal(x.Key, r.Key) && bytes.Equal(x.Value, r.Value) &&
+					(len(headers) < 2 || bytes.Equal(x.Headers[1].Value, headers[1].Value))
 			})
-			return nil
+			return err
 		})
 	})
 	return has

@@ -103,6 +103,7 @@ func (t *topic) restoreWith(how ops.Restore) {
 	}
 	t.awaitWrites()
 	t.trashedAt.Store(nil)
+	defer t.trashedBefore.set(deletedAt)
 	lacksReplica := func(p partitionState) bool { return len(p.Replicas) < t.w.plan.replicationFactor() }
 	if t.w.lastDamage.after(deletedAt) && slices.ContainsFunc(t.states(), lacksReplica) {
 		t.reassign() // no broker was running that could replace a forgotten one
@@ -111,14 +112,27 @@ func (t *topic) restoreWith(how ops.Restore) {
 		return
 	}
 	t.lastRestore.set(time.Now())
+	t.mayHaveRepeated(deletedAt)
 	t.mayProcessAgain(deletedAt)
 	t.latest.lapse(0)
 	t.ledger.eachSince(deletedAt, func(e *entry) {
 		e.mayHaveMoved = true
-		e.mayBeTwice = e.mayBeTwice || e.isSentByName && t.w.lastUnrest.after(deletedAt)
 		if how.Swap || t.w.lastBlackout.after(deletedAt) {
 			e.become(doubtful)
 		}
+	})
+}
+
+// mayHaveRepeated allows the duplicates of a merge that docs/reference/trash.md names. They are records for which the
+// lasting producer had no response at the deletion, even if a consumer had read them. A merge leaves their repetition
+// out, unless a fault has met them or the merge, or they were sent before an earlier deletion.
+func (t *topic) mayHaveRepeated(deletedAt time.Time) {
+	t.ledger.each(func(e *entry) {
+		if !e.isSentByName || !e.answeredAt.IsZero() && !e.answeredAt.After(deletedAt) {
+			return
+		}
+		isTroubled := t.w.lastUnrest.after(deletedAt) || t.w.lastUnrest.after(e.sentAt) || t.trashedBefore.after(e.sentAt)
+		e.mayHaveMoved, e.mayBeTwice = true, e.mayBeTwice || isTroubled
 	})
 }
 

@@ -104,7 +104,8 @@ func (k *killer) heal() {
 
 // newIncarnation creates a topic whose setting and offsets differ from those of the former ones with its name.
 func (w *world) newIncarnation(name string, formerIDs ...cluster.TopicID) *topic {
-	t := &topic{w: w, name: name, ledger: &ledger{clock: w.clock}, parked: parkedOffset{offset: -1}, formerIDs: formerIDs}
+	t := &topic{w: w, name: name, ledger: &ledger{clock: w.clock, origin: name}, parked: parkedOffset{offset: -1},
+		formerIDs: formerIDs}
 	t.create()
 	t.produce(20 + 100*len(formerIDs))
 	t.checkParkedOffset()

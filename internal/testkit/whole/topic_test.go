@@ -41,13 +41,14 @@ type topic struct {
 	latest         latestPromise
 	merge          atomic.Pointer[watchedMerge] // nil unless a restore is running
 	mergeAppends   chan *machine                // see interruptMerge
+	trashedBefore  moment                       // the last deletion that was taken back
 	lastRestore    moment                       // in place of a stand-in
 	lastTruncation moment                       // by a follower
 }
 
 // newTopic creates a topic with two partitions. Its applications do not run yet.
 func (w *world) newTopic(name string) *topic {
-	t := &topic{w: w, name: name, ledger: &ledger{clock: w.clock}, parked: parkedOffset{offset: -1}}
+	t := &topic{w: w, name: name, ledger: &ledger{clock: w.clock, origin: name}, parked: parkedOffset{offset: -1}}
 	t.ledger.compacted, t.hasOldTransactions = w.plan.compacts(), w.plan.hasOldTransactions
 	t.mergeAppends = make(chan *machine)
 	w.addTopic(t)
