@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 
 	"klamm/internal/coord/etcdmember/rules"
+	"klamm/internal/coord/etcdstore"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver"
@@ -76,6 +78,36 @@ func (e *Engine) correctAddress(ctx context.Context) error {
 		return fmt.Errorf("change the address of this etcd member from %s to %s: %w", me.Addr(), c.Self.Addr, err)
 	}
 	return nil
+}
+
+// announceAddress is correctAddress for a member that is still starting, through the others. It cannot catch up by
+// itself if it needs a snapshot, because the leader sends that to the listed address. The caller repeats it.
+func (e *Engine) announceAddress(ctx context.Context) {
+	c, peers := e.group.config, e.peersNow()
+	isOutdated := func(l rules.List) bool {
+		me, isListed := l.ByID(e.id())
+		return isListed && me.URL != c.url()
+	}
+	if answers, _ := e.group.links.ask(ctx, peers); !slices.ContainsFunc(answers, isOutdated) {
+		return
+	}
+	client, err := etcdstore.NewRemote(e.clientOf(peers))
+	if err != nil {
+		return
+	}
+	defer func() { _ = client.Close() }() // its requests have ended
+	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
+	defer cancel()
+	resp, err := client.MemberList(ctx)
+	if err != nil || resp.Header.GetClusterId() != uint64(e.server.Cluster().ID()) {
+		return // without a quorum, the members find each other by their configuration
+	}
+	_, err = client.MemberUpdate(ctx, e.id(), []string{c.url()})
+	if err != nil {
+		e.log.Warn("cannot send the new address of this etcd member to the others yet, retrying", "to", c.Self.Addr, "err", err)
+		return
+	}
+	e.log.Info("sent the new address of this etcd member to the others", "to", c.Self.Addr)
 }
 
 // takeAddress gives this member an address that etcd still lists for another one, as after a swap. The other one gets

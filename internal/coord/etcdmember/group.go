@@ -231,6 +231,7 @@ func (e *Engine) awaitMajority(ctx context.Context) error {
 		if e.isUnlisted(ctx) {
 			return e.removedError()
 		}
+		e.announceAddress(ctx)
 		if missing := e.group.links.missing(ctx, e.peersNow()); len(missing) > 0 {
 			e.log.Warn("waiting for a quorum of the etcd members", "missing", wait.Explain(ctx, strings.Join(missing, "; ")))
 		} else {

@@ -137,3 +137,17 @@ func TestTheOnlyMemberStaysUntilItsOwnBrokerHasNotedTheSuccessor(t *testing.T) {
 		w.handOver(w.broker(1), w.broker(2))
 	})
 }
+
+// The leader sends a snapshot to the listed address, and the others run with their former files.
+func TestAMemberThatIsFarBehindReturnsAtANewAddress(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
+		m := w.broker(1)
+		m.restart(m.stop, func() {
+			time.Sleep(5 * time.Second)
+			w.broker(2).writeMuch()
+			w.broker(2).writeMuch()
+			m.port++
+			m.updateFile()
+		})
+	})
+}
