@@ -5,6 +5,8 @@ package interop
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,7 +17,7 @@ import (
 	"klamm/internal/testkit/testcluster"
 )
 
-// A broker with 256 MiB does its background work in three quarters of them, which leaves room for the requests of
+// A broker with 256 MiB does each background task in three quarters of them, which leaves room for the requests of
 // clients. The peaks include the mapped pages of the binary.
 func TestASmallBrokerStaysWithinItsMemory(t *testing.T) {
 	const memoryMiB, backgroundMiB, keys, events = 256, 192, 3_500_000, 400_000
@@ -81,7 +83,9 @@ func TestASmallBrokerStaysWithinItsMemory(t *testing.T) {
 	measure("the backup", backgroundMiB)
 
 	run("topic alter users cleanup.policy=compact min.cleanable.dirty.ratio=0.01 --purge --yes")
-	await("the compaction", func() bool { return b.Log.Contains("compacted a log") }) // its first pass fills the buffer
+	// It takes several passes, whose buffer would count for the restore, too. The last ends at the active segment.
+	lastPass := regexp.MustCompile(`"compacted a log" partition=users-0 offset=3[2-5]\d{5} `)
+	await("the compaction", func() bool { return slices.ContainsFunc(b.Log.Lines(), lastPass.MatchString) })
 	measure("the compaction", backgroundMiB)
 
 	run("backup restore events --as restored --wait --yes")
