@@ -91,23 +91,15 @@ func (e *Engine) announceAddress(ctx context.Context) {
 	if answers, _ := e.group.links.ask(ctx, peers); !slices.ContainsFunc(answers, isOutdated) {
 		return
 	}
-	client, err := etcdstore.NewRemote(e.clientOf(peers))
-	if err != nil {
-		return
-	}
-	defer func() { _ = client.Close() }() // its requests have ended
-	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
-	defer cancel()
-	resp, err := client.MemberList(ctx)
-	if err != nil || resp.Header.GetClusterId() != uint64(e.server.Cluster().ID()) {
-		return // without a quorum, the members find each other by their configuration
-	}
-	_, err = client.MemberUpdate(ctx, e.id(), []string{c.url()})
-	if err != nil {
-		e.log.Warn("cannot send the new address of this etcd member to the others yet, retrying", "to", c.Self.Addr, "err", err)
-		return
-	}
-	e.log.Info("sent the new address of this etcd member to the others", "to", c.Self.Addr)
+	// Without a quorum, the members find each other by their configuration.
+	e.withQuorum(ctx, peers, func(ctx context.Context, client etcdstore.Remote, _ rules.List) {
+		if _, err := client.MemberUpdate(ctx, e.id(), []string{c.url()}); err != nil {
+			e.log.Warn("cannot send the new address of this etcd member to the others yet, retrying",
+				"to", c.Self.Addr, "err", err)
+			return
+		}
+		e.log.Info("sent the new address of this etcd member to the others", "to", c.Self.Addr)
+	})
 }
 
 // takeAddress gives this member an address that etcd still lists for another one, as after a swap. The other one gets

@@ -41,19 +41,29 @@ func (e *Engine) isUnlisted(ctx context.Context) bool {
 	if len(newer) == 0 {
 		return false
 	}
-	client, err := etcdstore.NewRemote(e.clientOf(newer))
+	var unlisted bool
+	e.withQuorum(ctx, newer, func(_ context.Context, _ etcdstore.Remote, list rules.List) {
+		_, isListed := list.ByID(e.id())
+		unlisted = !isListed
+	})
+	return unlisted
+}
+
+// withQuorum calls use with a client of peers and their list of members, if they answer for a quorum of this member's
+// cluster. One timeout covers that check and the requests of use.
+func (e *Engine) withQuorum(ctx context.Context, peers []Peer, use func(context.Context, etcdstore.Remote, rules.List)) {
+	client, err := etcdstore.NewRemote(e.clientOf(peers))
 	if err != nil {
-		return false
+		return
 	}
-	defer func() { _ = client.Close() }() // only read
+	defer func() { _ = client.Close() }() // its requests have ended
 	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
 	defer cancel()
 	resp, err := client.MemberList(ctx)
 	if err != nil || resp.Header.GetClusterId() != uint64(e.server.Cluster().ID()) {
-		return false
+		return
 	}
-	_, isListed := listOfClient(resp.Members).ByID(e.id())
-	return !isListed
+	use(ctx, client, listOfClient(resp.Members))
 }
 
 func (e *Engine) removedError() error {
