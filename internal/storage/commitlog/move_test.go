@@ -227,8 +227,11 @@ func TestACopyThatStartsAfterItsLogIsMadeAgain(t *testing.T) {
 	mv := b.startMove(l)
 	_, _, err := mv.Step(1 << 20)
 	mv.to.MaybeIncrementHighWatermark(3)
-	if err = errors.Join(err, mv.to.MaybeIncrementLogStartOffset(2, "test")); err != nil {
+	if err = errors.Join(err, mv.to.dropBelow(2)); err != nil {
 		t.Fatal(err)
+	}
+	if floor := mv.to.Floor(); floor != 2 {
+		t.Fatalf("the copy's floor is %d, want 2", floor)
 	}
 	if mv, err = NewMove(l, mv.to); err == nil {
 		err = mv.Finish()
