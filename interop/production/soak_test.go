@@ -5,6 +5,7 @@ package production
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/testkit/testcluster"
 )
 
@@ -46,6 +48,7 @@ type soak struct {
 	*cluster
 	orders, customers *feed
 	console           *testcluster.Browser
+	historyIsFull     bool
 }
 
 func TestSoak(t *testing.T) {
@@ -62,6 +65,7 @@ func TestSoak(t *testing.T) {
 	used, etcd := usage{}, c.etcd(c.Machines[0])
 	cycles, restarts, rarely := time.Tick(cycleEvery), time.Tick(restartEvery), time.Tick(rarelyEvery)
 	for n, end := 0, time.Now().Add(*soakTime); n == 0 || time.Now().Before(end); n++ {
+		s.fillHistory(n)
 		s.cycle(n)
 		live.awaitProgress()
 		used.sampleBroker(c, c.Machines[0])
@@ -110,6 +114,22 @@ func (s *soak) cycle(n int) {
 	s.customers.write(20)
 	for _, page := range []string{"/", "/topics/shop.orders", "/groups"} {
 		s.console.Await(page, "Sign out")
+	}
+}
+
+// fillHistory creates and deletes a large topic, until the controller's history of transitions is at its limit. The
+// cycles alone would take half an hour for that, and the controller's heap would seem to leak meanwhile.
+func (s *soak) fillHistory(n int) {
+	if s.historyIsFull {
+		return
+	}
+	name := fmt.Sprint("shop.wide-", n)
+	s.run("topic create " + name + " --partitions 100")
+	s.run("topic delete " + name + " -y")
+	var history klammapi.Transitions
+	s.must(json.Unmarshal([]byte(s.run("controller transitions --last 1 --output json")), &history))
+	if s.historyIsFull = !history.DroppedUntil.IsZero(); s.historyIsFull {
+		s.Logf("the controller's history is full in cycle %d", n)
 	}
 }
 
