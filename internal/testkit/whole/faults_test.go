@@ -275,7 +275,15 @@ func (w *world) failDisk() {
 	w.outage()
 	oneOf([]func(){m.kill, m.shutDown})()
 	m.allDisks()[i].set(diskWorks)
+	w.noteUnreachedCopy(m.allDisks()[i])
 	m.start()
+}
+
+// noteUnreachedCopy allows kept logs if a failed disk has the copy of a move. A deletion of the replica cannot reach it.
+func (w *world) noteUnreachedCopy(d *disk) {
+	if d.hasMovingCopy() {
+		w.mayKeepLogs.Store(true)
+	}
 }
 
 // loseWriteBack lets a disk refuse the pages that the kernel writes back, as a full thin volume does. The broker is
@@ -292,9 +300,7 @@ func (w *world) loseWriteBack() {
 		oneOf([]func(){m.kill, m.shutDown})()
 		files.RefuseWriteBack(false)
 		w.mayLoseWrites(m.allDisks())
-		if m.allDisks()[i].hasMovingCopy() {
-			w.mayKeepLogs.Store(true) // a deletion of the replica cannot reach its copy in a failed log dir
-		}
+		w.noteUnreachedCopy(m.allDisks()[i])
 		if rand.N(3) == 0 {
 			w.note("  the lost pages leave the cache")
 			files.DropCaches()
