@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -95,6 +96,9 @@ func (t *topic) purgeAndDownload() {
 	t.withoutConsumers(func() {
 		t.delete()
 		t.purge()
+		if rand.N(4) == 0 {
+			t.w.sleep(90 * time.Second) // longer than the time between two collections of the bucket
+		}
 		if !t.download(t.id) {
 			t.createAgain()
 			return
