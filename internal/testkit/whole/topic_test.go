@@ -67,6 +67,7 @@ func (t *topic) settings() map[string]string { return pairs(baseTopicSettings, t
 
 // create ends when a new topic has the name. Producers may be quicker.
 func (t *topic) create() {
+	began := time.Now()
 	t.w.once(func() {
 		t.w.command("create "+t.name, func(ctx context.Context, tools *ops.Client) error {
 			wanted := ops.NewTopic{Name: t.name, Partitions: 2, Copies: t.w.plan.replicationFactor(), Settings: t.settings()}
@@ -83,7 +84,23 @@ func (t *topic) create() {
 	})
 	t.trashedAt.Store(nil)
 	if t.w.plan.autoCreates() {
-		t.purgeRecords() // or a later change would share the undo entry of these settings
+		t.endUndoEntries(began) // or a later change would share the undo entry of these settings
+	}
+}
+
+// endUndoEntries purges the records until no change since a time is open. One purge is not enough for a new topic,
+// because the broker that gets it may not know that topic yet.
+func (t *topic) endUndoEntries(since time.Time) {
+	isOpen := func(e ops.UndoEntry) bool {
+		return e.OfRecords() && e.Topic == t.name && e.State == "open" && !e.At.Before(since.Truncate(time.Millisecond))
+	}
+	for remains := true; remains; {
+		t.purgeRecords()
+		t.w.command("list the changes of "+t.name, func(ctx context.Context, tools *ops.Client) error {
+			list, err := tools.UndoEntries(ctx, klammapi.UndoRequest{})
+			remains = slices.ContainsFunc(list.Entries, isOpen)
+			return err
+		})
 	}
 }
 
