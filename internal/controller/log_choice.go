@@ -11,6 +11,8 @@ type replicaView struct {
 	ID     cluster.BrokerID
 	InSync bool
 	Online bool
+	// Refused is set if the replica was in the ISR until it refused to lead, in the present search for a leader.
+	Refused bool
 	// Eligible is set if nothing was committed since the replica left the ISR.
 	Eligible bool
 	// Stopped is set if the broker has shut down cleanly, or may have. The last broker of a cluster has no controller
@@ -241,8 +243,8 @@ func choose(r replicaView, unclean bool) logChoice {
 	return logChoice{Leader: r.ID, ISR: []cluster.BrokerID{r.ID}, Chosen: true, Unclean: unclean}
 }
 
-// mostComplete returns the replica with the longest log. Among equal ones it prefers a member of the ISR, then a
-// member that still has records, which an undo may need, then a complete one, and then the first.
+// mostComplete returns the replica with the longest log. Among equal ones it prefers a member of the ISR that still has
+// records, which an undo may need, then any member, then a complete one, and then the first.
 func mostComplete(rs []replicaView) replicaView {
 	best := rs[0]
 	for _, r := range rs[1:] {
@@ -250,14 +252,22 @@ func mostComplete(rs []replicaView) replicaView {
 		case r.Log == nil:
 		case best.Log == nil || !best.Log.Has(*r.Log):
 			best = r
-		case r.Log.Has(*best.Log) && r.InSync && !best.InSync:
+		case !r.Log.Has(*best.Log), best.keepsRecordsUnlike(r):
+		case r.keepsRecordsUnlike(best):
 			best = r
-		case r.Log.Has(*best.Log) && r.InSync && best.Log.Epoch == cluster.NoLeaderEpoch && r.Log.Epoch > best.Log.Epoch:
+		case r.InSync && !best.InSync:
 			best = r
-		case r.Log.Has(*best.Log) && r.InSync && r.Log.Epoch == best.Log.Epoch && r.missing() == cluster.NothingMissing &&
+		case r.InSync && r.Log.Epoch == best.Log.Epoch && r.missing() == cluster.NothingMissing &&
 			best.missing() != cluster.NothingMissing:
 			best = r
 		}
 	}
 	return best
+}
+
+// keepsRecordsUnlike reports whether r is a member of the ISR with records, and o has none. A leader that has refused
+// counts as a member, because after a power cut of all brokers each leader refuses. Any other replica may have missed
+// a deletion of records, or have records that were never committed.
+func (r replicaView) keepsRecordsUnlike(o replicaView) bool {
+	return (r.InSync || r.Refused) && r.Log.Epoch != cluster.NoLeaderEpoch && o.Log.Epoch == cluster.NoLeaderEpoch
 }

@@ -158,3 +158,33 @@ func TestAMemberWithItsHiddenRecordsLeadsAfterAPowerCutOfAll(t *testing.T) {
 		t.Errorf("the choice is %+v, want broker 2", choice)
 	}
 }
+
+// The last leader refuses to lead after a power cut, and leaves the ISR for that. It may be the only one that still has
+// the records for an undo.
+func TestTheLastLeaderWithItsHiddenRecordsLeadsAfterAPowerCutOfAll(t *testing.T) {
+	for _, c := range []struct {
+		name                        string
+		leader, withRecords, wanted cluster.BrokerID
+	}{
+		{"it is first in the assignment", 1, 1, 1},
+		{"it is last in the assignment", 3, 3, 3},
+		{"a member has the records", 1, 3, 3},
+		{"only a replica that was not in sync has them", 1, 2, 3},
+	} {
+		r := newRig(t, 1, 2, 3)
+		p := r.topic("t", ids(1, 2, 3), &cluster.LeaderAndISR{Leader: c.leader, LeaderEpoch: 5, ISR: ids(1, 3)})
+		p.state = OnlinePartition
+		for _, id := range p.assignment.Replicas {
+			r.c.markReplica(replicaRef{p, id}, OnlineReplica)
+			log := &cluster.ReplicaLog{Missing: cluster.EndMissing, Epoch: cluster.NoLeaderEpoch, End: 10}
+			if id == c.withRecords {
+				log.Epoch = 5
+			}
+			p.replica(id).answered, p.replica(id).log = true, log
+		}
+		err := r.do(func() error { return r.c.handleLogReports(c.leader, []logReport{{p, true}}) })
+		if err != nil || p.leadership.Leader != c.wanted {
+			t.Errorf("%s: the leader is %d, %v; want %d", c.name, p.leadership.Leader, err, c.wanted)
+		}
+	}
+}

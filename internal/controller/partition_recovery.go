@@ -27,6 +27,8 @@ type recovery struct {
 	minISR int
 	// unasked is set if the state without a leader could not be written, so that the replicas were not asked.
 	unasked bool
+	// refused has the brokers that have refused to lead.
+	refused []cluster.BrokerID
 }
 
 // stoppedWaitMs is the further time for which an eligible replica waits for a last leader that has stopped cleanly. The
@@ -143,6 +145,7 @@ func (c *Core) beginRecovery(id cluster.BrokerID, ps []*partitionContext) error 
 		if p.recovery == nil {
 			p.recovery = c.newRecovery()
 		}
+		p.recovery.refused = append(without(p.recovery.refused, id), id)
 	}
 	results, err := c.setStates(writes)
 	if err != nil {
@@ -452,6 +455,7 @@ func (c *Core) logView(p *partitionContext) logView {
 	eligible := c.eligibleReplicas(p)
 	for _, id := range p.assignment.Replicas {
 		r := replicaView{ID: id, InSync: slices.Contains(p.leadership.ISR, id), Online: c.ctx.isReplicaOnline(p, id), Left: leftAt(p.leadership, id)}
+		r.Refused = p.recovery != nil && slices.Contains(p.recovery.refused, id)
 		r.Eligible = slices.Contains(eligible, id)
 		r.Stopped = !c.ctx.isLive(id) && !c.ctx.crashed[id]
 		if known := p.replica(id); known != nil {
