@@ -19,6 +19,9 @@ func (t *topic) resetRunningGroup() {
 	// A share group has no positions, and one with latest has no promise for older records.
 	groups := slices.DeleteFunc(t.groups(), func(g groupType) bool { return g == shareGroup || g == latestGroup })
 	g := oneOf(groups)
+	if g == processorGroup { // for the records that are written meanwhile, also during the check
+		defer t.mayProcessAgain(time.Now())
+	}
 	var again [][]*kgo.Record
 	for _, records := range t.check().partitions {
 		n := rand.N(len(records))
@@ -39,9 +42,6 @@ func (t *topic) readAgain(g groupType, partitions [][]*kgo.Record) {
 	var steps []ops.SeekStep
 	for _, records := range partitions {
 		steps = append(steps, ops.SeekStep{Topic: t.name, Partition: records[0].Partition, Next: ops.Count(records[0].Offset)})
-	}
-	if g == processorGroup { // for the records that are written meanwhile
-		defer t.mayProcessAgain(began)
 	}
 	t.resetLive(g, steps)
 	t.w.await(resetIsIgnored, "group "+t.group(g), func(context.Context) error {
