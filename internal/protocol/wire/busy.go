@@ -19,9 +19,11 @@ type RequestQuota struct {
 type busyTime struct {
 	charged  bool
 	throttle time.Duration
-	queued   bool         // the handler has passed the request to a worker; owned by the reader
-	from     time.Time    // when a worker took it; if zero, Received counts
-	nanos    atomic.Int64 // 0 while the handler runs
+
+	// The reader can still be in the handler while another goroutine queues the request, or a worker has it.
+	queued atomic.Bool               // the request has been passed to a worker
+	from   atomic.Pointer[time.Time] // when a worker took it; if nil, Received counts
+	nanos  atomic.Int64              // 0 while the handler runs
 }
 
 // handled notes that the handler has returned. The time until the response counts as waiting.
@@ -47,11 +49,13 @@ func (r *Request) ChargeTime() time.Duration {
 	return r.busy.throttle
 }
 
-func (r *Request) busySoFar() time.Duration {
-	if r.busy.from.IsZero() {
-		return time.Since(r.Received)
+func (r *Request) busySoFar() time.Duration { return time.Since(r.busySince()) }
+
+func (r *Request) busySince() time.Time {
+	if from := r.busy.from.Load(); from != nil {
+		return *from
 	}
-	return time.Since(r.busy.from)
+	return r.Received
 }
 
 func (r *Request) quotaActive() bool {

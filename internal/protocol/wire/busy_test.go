@@ -74,6 +74,32 @@ func TestTheTimeOfARequestIsChargedWithoutItsWaiting(t *testing.T) {
 	})
 }
 
+func TestTheTimeOnAWorkerIsChargedAlsoIfAnotherGoroutineQueuesTheRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var charged atomic.Int64
+		var active atomic.Bool
+		active.Store(true)
+		h := start(t, func(_ context.Context, r *Request) {
+			time.AfterFunc(time.Second, func() {
+				r.Work().Queue()(func() {
+					time.Sleep(5 * time.Millisecond)
+					respondEmpty(r)
+				})
+			})
+		}, withQuota(&active, func(_ *Request, busy time.Duration) time.Duration {
+			charged.Add(int64(busy))
+			return 0
+		}))
+		p := h.dial()
+		p.send(metadataFrame(1))
+		p.correlations(1)
+		if got := time.Duration(charged.Load()); got != 5*time.Millisecond {
+			t.Errorf("charged %v, want 5ms", got)
+		}
+		h.end()
+	})
+}
+
 func TestAClientOverItsRequestQuotaIsAnsweredAtOnceAndMuted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var active atomic.Bool

@@ -346,7 +346,7 @@ func (c *Conn) handle(r *Request) {
 		c.mu.Unlock()
 	}
 	c.srv.cfg.Handler(c.ctx, r)
-	if !r.busy.queued {
+	if !r.busy.queued.Load() {
 		r.handled()
 	}
 	if sendsNow {
@@ -385,7 +385,7 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 		return nil, err
 	}
 	if c.in.hasTurn {
-		r.busy.from = time.Now() // do not charge the wait to the client
+		r.busy.from.Store(new(time.Now())) // do not charge the wait to the client
 	}
 	r.account, r.counted = account, int64(cost)
 	r.cost = max(cost, r.Size)

@@ -145,10 +145,7 @@ func (k *KeyStats) Times() *RequestTimes { return k.byPhase.Load() }
 // client does not wait for that.
 func (r *Request) noteAnswer(now time.Time) {
 	total := now.Sub(r.Received)
-	queued := time.Duration(0)
-	if !r.busy.from.IsZero() {
-		queued = r.busy.from.Sub(r.Received)
-	}
+	queued := r.busySince().Sub(r.Received)
 	local := time.Duration(r.busy.nanos.Load())
 	if local == 0 || local > total-queued { // the handler responded before it returned
 		local = total - queued

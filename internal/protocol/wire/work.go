@@ -10,7 +10,7 @@ import (
 )
 
 // Work gives the handler of a request its memory and its processor time. Memory is reserved until the response. Await,
-// Turn, LongTurn, Pause and Queue may only be called by the handler, on the connection's reader.
+// Turn, LongTurn and Pause may only be called by the handler, on the connection's reader.
 type Work struct{ r *Request }
 
 // Work returns the memory and the processor time of the request.
@@ -89,7 +89,7 @@ func (w Work) Pause() (resume func()) {
 			r.Conn.takeTurn()
 		}
 		if !r.answered.Load() {
-			r.busy.from = time.Now().Add(-before)
+			r.busy.from.Store(new(time.Now().Add(-before)))
 		}
 	}
 }
@@ -98,9 +98,10 @@ func (w Work) Pause() (resume func()) {
 // counts for the client's quota.
 func (w Work) Queue() (run func(handle func())) {
 	r := w.r
-	r.busy.queued = true
+	r.busy.queued.Store(true)
 	return func(handle func()) {
-		r.busy.from = time.Now()
+		r.busy.from.Store(new(time.Now()))
+		r.busy.nanos.Store(0) // the handler may have returned before it was known that the request needs a worker
 		handle()
 		r.handled()
 	}
