@@ -209,8 +209,9 @@ func (m *Manager) noteUnplaced(loaded, deleted []*Log) {
 	}
 }
 
-// keepOrphan ends the move of a log that is gone, and renames the copy to "<topic>-<p>.<uuid>-stray". If the log is lost,
-// the copy may be all that is left of the records. The move would truncate it to the empty log that replaces the lost one.
+// keepOrphan ends the move of a log that is gone, and renames the copy to "<topic>-<p>.<uuid>-stray". If the log is
+// lost, the copy may be all that is left of the records. The move would truncate it to the empty log that replaces the
+// lost one.
 func (m *Manager) keepOrphan(f *Log) error {
 	m.log.Warn("setting the partial copy of a move aside: its log was lost, or deleted while this log dir was offline",
 		"partition", f.tp.String(), "dir", f.dir.path, "end", f.LogEndOffset())

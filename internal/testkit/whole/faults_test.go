@@ -279,7 +279,7 @@ func (w *world) failDisk() {
 	m.start()
 }
 
-// noteUnreachedCopy allows kept logs if a failed disk has the copy of a move. A deletion of the replica cannot reach it.
+// noteUnreachedCopy allows kept logs if a failed disk has the copy of a move. No deletion can reach it there.
 func (w *world) noteUnreachedCopy(d *disk) {
 	if d.hasMovingCopy() {
 		w.mayKeepLogs.Store(true)
