@@ -64,6 +64,7 @@ func replaceLeader(ctx context.Context, v voter, crashed uint64, pauses ...time.
 	if leader != crashed || v.step(ctx, raftpb.MsgForgetLeader) != nil {
 		return
 	}
+	isFirstPoll := true
 	for _, pause := range pauses {
 		for end := time.Now().Add(pause); time.Now().Before(end); {
 			if !wait.Sleep(ctx, leaderPoll) {
@@ -71,6 +72,10 @@ func replaceLeader(ctx context.Context, v voter, crashed uint64, pauses ...time.
 			}
 			if _, term := v.leadership(); term != began {
 				return
+			}
+			if isFirstPoll { // a last message of the leader that was on its way may have made it known again
+				isFirstPoll = false
+				_ = v.step(ctx, raftpb.MsgForgetLeader)
 			}
 		}
 		// Raft reports nothing during a write. So a leader that is still known does not end the attempts.

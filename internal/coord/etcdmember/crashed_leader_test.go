@@ -41,6 +41,7 @@ type scriptedNode struct {
 	lead, term uint64
 	leaderRuns bool // its heartbeat follows at once
 	wins       bool // a majority grants pre-votes
+	inFlight   bool // its last message arrives after it has been forgotten
 	campaigns  int
 }
 
@@ -48,6 +49,8 @@ func (n *scriptedNode) leadership() (leader, term uint64) { return n.lead, n.ter
 
 func (n *scriptedNode) step(_ context.Context, kind raftpb.MessageType) error {
 	switch {
+	case kind == raftpb.MsgForgetLeader && n.inFlight:
+		n.inFlight = false
 	case kind == raftpb.MsgForgetLeader && !n.leaderRuns:
 		n.lead = raft.None
 	case kind == raftpb.MsgHup:
@@ -66,6 +69,7 @@ func TestAMemberOnlyCampaignsUntilAnElectionHasBegun(t *testing.T) {
 	}{
 		"the first campaign succeeds": {scriptedNode{lead: 7, wins: true}, 1},
 		"the others are late":         {scriptedNode{lead: 7}, 2},
+		"a message is in flight":      {scriptedNode{lead: 7, inFlight: true, wins: true}, 1},
 		"the leader runs":             {scriptedNode{lead: 7, leaderRuns: true}, 0},
 		"there is a new leader":       {scriptedNode{lead: 8}, 0},
 	} {
