@@ -157,7 +157,7 @@ func (m *memberListener) answerPeer(w http.ResponseWriter, r *http.Request) {
 
 // serveClients starts to serve clients, including those that have connected before.
 func (m *memberListener) serveClients(s *etcdserver.EtcdServer) {
-	m.clients = v3rpc.Server(s, nil, refuseStatusIfRemoved(s),
+	m.clients = v3rpc.Server(s, nil, refuseStatusIfRemoved(s), grpc.ChainUnaryInterceptor(endChangesWithTheirCallers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}))
 	m.running.Go(func() { _ = m.clients.Serve(m.forGRPC) })
