@@ -73,7 +73,7 @@ func keepIfListed(c MemberConfig, members rules.List) (bool, error) {
 		return true, nil
 	}
 	c.Log.Warn("setting the data of a removed etcd member aside", "to", filepath.Join(c.Dir, leftName))
-	return false, SetAside(c.Dir)
+	return false, setRemovedAside(c.Dir)
 }
 
 // checkDir returns an error if a member cannot use a directory.

@@ -89,6 +89,16 @@ func (e *Engine) initialMembers(ctx context.Context) (initial types.URLsMap, fre
 		case rules.AwaitFounders:
 			notice("there is no etcd data here: waiting for the other members. A new cluster begins only when enough of them have none either",
 				"dir", c.Dir, "needed", n.FoundersNeeded(), "missing", strings.Join(unknown, ", "))
+		case rules.RefuseUnlisted:
+			isListed, err := e.isListedByQuorum(ctx)
+			switch {
+			case err != nil:
+				notice("the etcd members that answer do not list this one, waiting for a quorum to confirm that", "err", err)
+			case !isListed && hadRemovedMember(c.Dir):
+				return nil, false, e.removedError()
+			case !isListed:
+				return nil, false, c.refusal(step, members)
+			}
 		default:
 			return nil, false, c.refusal(step, members)
 		}
@@ -125,6 +135,21 @@ func (e *Engine) agreedMembers(ctx context.Context) (rules.List, error) {
 			return nil, fmt.Errorf("wait until the other etcd members agree about this one: %w", ctx.Err())
 		}
 	}
+}
+
+// isListedByQuorum asks the leader whether this member was added. All peers that answer by themselves can be behind.
+func (e *Engine) isListedByQuorum(ctx context.Context) (_ bool, err error) {
+	c := e.group.config
+	m, err := OpenMembership(ctx, e.clientOf(c.others()))
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, m.Close()) }()
+	ctx, cancel := context.WithTimeout(ctx, groupTryTimeout)
+	defer cancel()
+	members, err := m.members(ctx)
+	_, isListed := members.ByURL(c.url())
+	return isListed, err
 }
 
 func (c MemberConfig) others() []Peer {

@@ -14,6 +14,24 @@ import (
 // itself.
 const leftName = "left"
 
+// removedName is a file among the data of a member whose removal a quorum has confirmed. It moves to leftName with that
+// data. So a broker that stops before it has a new member still knows that it was removed, and not just never added.
+const removedName = "member/removed"
+
+// setRemovedAside is SetAside for such data.
+func setRemovedAside(dir string) error {
+	if err := os.WriteFile(filepath.Join(dir, removedName), nil, 0o600); err != nil {
+		return err
+	}
+	return SetAside(dir)
+}
+
+// hadRemovedMember reports whether the data that was last set aside is that of a removed member.
+func hadRemovedMember(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, leftName, removedName))
+	return err == nil
+}
+
 // SetAside empties the directory of a member that is not running, so that it can become a member of a new cluster. The
 // data moves to a directory inside it, in place of earlier data there. It is safe to repeat.
 func SetAside(dir string) (err error) {

@@ -1,6 +1,7 @@
 package etcdmember
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -8,17 +9,39 @@ import (
 	"sync/atomic"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+	"google.golang.org/grpc"
 
 	"klamm/internal/testkit/testport"
 )
 
+// quorumList answers a client's request for the members, which needs a quorum.
+type quorumList struct {
+	pb.UnimplementedClusterServer
+	members []*membership.Member
+}
+
+func (q quorumList) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	resp := &pb.MemberListResponse{}
+	for _, m := range q.members {
+		resp.Members = append(resp.Members, &pb.Member{ID: uint64(m.ID), PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
+	}
+	return resp, nil
+}
+
 // listingPeer returns the address of a peer that answers with the first list of members once, and then with the later.
 func listingPeer(t *testing.T, first, later []*membership.Member) string {
 	var asked atomic.Bool
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	clients := grpc.NewServer()
+	pb.RegisterClusterServer(clients, quorumList{members: later})
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 2 {
+			clients.ServeHTTP(w, r)
+			return
+		}
 		if r.URL.Path == "/version" {
 			_ = json.NewEncoder(w).Encode(version.Versions{Cluster: version.Version})
 			return
@@ -29,6 +52,10 @@ func listingPeer(t *testing.T, first, later []*membership.Member) string {
 		}
 		_ = json.NewEncoder(w).Encode(list)
 	}))
+	server.Config.Protocols = new(http.Protocols)
+	server.Config.Protocols.SetHTTP1(true)
+	server.Config.Protocols.SetUnencryptedHTTP2(true)
+	server.Start()
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().String()
 }

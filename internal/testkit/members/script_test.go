@@ -1,12 +1,18 @@
 package members
 
 import (
+	"context"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/stores"
+	"klamm/internal/testkit/simtime"
 )
 
 // Without help, the others would wait for at least half a second.
@@ -149,5 +155,44 @@ func TestAMemberThatIsFarBehindReturnsAtANewAddress(t *testing.T) {
 			m.port++
 			m.updateFile()
 		})
+	})
+}
+
+func TestAnAddedMemberStartsAlthoughItOnlyReachesOneThatIsBehind(t *testing.T) {
+	simulate(t, setup{brokers: 4, members: 3}, func(w *world) {
+		time.Sleep(10 * time.Second) // etcd adds no member to a cluster that has just formed
+		m, leader := w.broker(4), w.leader()
+		behind := slices.DeleteFunc(w.members(), func(o *machine) bool { return o == leader })[0]
+		others := slices.DeleteFunc(w.members(), func(o *machine) bool { return o == behind })
+		var cuts sync.WaitGroup
+		cuts.Go(func() { behind.cutOff(8*time.Second, others...) })
+		w.must(w.ask(func(ctx context.Context, ms *etcdmember.Membership) error {
+			ms.SetEndpoints([]string{"http://" + leader.entry().Addr})
+			return ms.Add(ctx, stores.MemberOf(m.entry()))
+		}))
+		m.isMember = true
+		cuts.Go(func() { m.cutOff(8*time.Second, others...) })
+		m.restart(m.stop, m.updateFile)
+		cuts.Wait()
+	})
+}
+
+// Its file still names its former member, whose data it sets aside before it adds the new one.
+func TestARemovedMemberThatStopsWhileItJoinsAgainIsAClient(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 3}, func(w *world) {
+		m := w.broker(3)
+		w.remove(m)
+		time.Sleep(500 * time.Millisecond) // too short for the broker to note the new list
+		// While its port is taken, the broker gets no further than to set the data aside.
+		port, err := w.net.Listen(m.entry().Addr)
+		w.must(err)
+		roster := m.process.host.Now().Roster
+		simtime.Enter(m.String(), m.process)
+		w.must(roster.Join(m.id, klammapi.Succession{Leaving: withoutMember, Address: m.entry().Addr}))
+		simtime.Enter("operator", terminal{w: w})
+		time.Sleep(50 * time.Millisecond)
+		_, err = os.Stat(filepath.Join(m.etcdDir(), "left"))
+		w.must(err)
+		m.restart(m.stop, func() { w.must(port.Close()) })
 	})
 }
