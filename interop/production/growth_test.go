@@ -83,19 +83,24 @@ func (u usage) add(name string, noise, value float64) {
 
 func (u usage) sampleBroker(c *cluster, m *testcluster.Machine) {
 	_, page := m.Get("/metrics")
-	for name, noise := range watchedMetrics {
+	metric := func(name string) (sum float64) {
 		lines := regexp.MustCompile(`(?m)^`+name+`(?:\{.*\})? (\S+)`).FindAllStringSubmatch(page, -1)
 		if lines == nil {
 			c.Fatalf("%s lacks the metric %s", m.Name, name)
 		}
-		var sum float64
 		for _, line := range lines {
 			value, err := strconv.ParseFloat(line[1], 64)
 			c.must(err)
 			sum += value
 		}
-		u.add(m.Name+": "+name, noise, sum)
+		return sum
 	}
+	for name, noise := range watchedMetrics {
+		u.add(m.Name+": "+name, noise, metric(name))
+	}
+	// The file keeps the size of its peak, so a leak could fill its unused pages unseen.
+	inUse := metric("klamm_coordination_database_bytes") - metric("klamm_coordination_database_unused_bytes")
+	u.add(m.Name+": used bytes of etcd's database", 256<<10, inUse)
 	var volume syscall.Statfs_t
 	c.must(syscall.Statfs(m.Volume.Path, &volume))
 	u.add(m.Name+": bytes on the volume", 32<<20, float64(volume.Blocks-volume.Bfree)*float64(volume.Bsize))
