@@ -184,15 +184,17 @@ func (f *follower) look() (err error) {
 // adopt uses a list of members, notes it, and then confirms it to those who want to remove a member.
 func (f *follower) adopt(ctx context.Context, present []config.EtcdMember) error {
 	e := f.etcd()
-	if !slices.Equal(present, e.Cluster) {
-		e.Cluster = present
+	isNew := !slices.Equal(present, e.Cluster)
+	e.Cluster = present
+	urls := memberClients(e, f.owner.Log).Endpoints
+	if isNew {
 		f.mu.Lock()
 		f.mu.etcd = e
 		f.mu.Unlock()
-		urls := memberClients(e, f.owner.Log).Endpoints
-		f.redirect(urls)
 		f.members.SetEndpoints(urls)
 	}
+	// Also without a change: the store may have become a client since the last one, with a guess of the addresses.
+	f.redirect(urls)
 	if !slices.Equal(present, f.noted) {
 		err := f.remember(settingOf(present))
 		f.owner.Failures.Note(notingMembers, err)

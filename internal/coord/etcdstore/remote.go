@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -247,6 +248,13 @@ type Remote struct{ *clientv3.Client }
 
 // Close closes the connections.
 func (r Remote) Close() error { return ignoreCanceled(r.Client.Close()) }
+
+// SetEndpoints replaces the addresses of the members. It does nothing if they are the same.
+func (r Remote) SetEndpoints(urls ...string) {
+	if !slices.Equal(urls, r.Endpoints()) {
+		r.Client.SetEndpoints(urls...)
+	}
+}
 
 // Do implements Backend.
 func (r Remote) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
