@@ -69,7 +69,11 @@ func (w *world) lapseLatest() {
 func (w *world) explainsByLatest(f finding.Finding) (may bool) {
 	for _, t := range w.allTopics() {
 		if f.Code == "group-missed-records" && f.Subject == "group "+t.group(latestGroup) {
-			t.ledger.each(func(e *entry) { may = may || e.fate == deleted && !e.readBy[latestGroup] })
+			t.ledger.each(func(e *entry) {
+				// An undo cannot bring back hidden records that a power cut of all replicas has taken.
+				isGone := e.fate == deleted || e.wasHidden && e.fate == doubtful
+				may = may || isGone && !e.readBy[latestGroup]
+			})
 		}
 	}
 	return may
