@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 )
@@ -144,6 +145,13 @@ func TestARollbackAfterAKillIsNoticed(t *testing.T) {
 			w.write(0, 2, 1)
 		}, firstPartition},
 		"to before a partition existed": {func(w endsBroker) { w.write(endsLogs, 1, 1) }, everyPartition},
+		"to before a log was downloaded": {func(w endsBroker) {
+			o := Staging{TopicPartition: tp("restored", 0), ID: cluster.TopicID{9}, Config: config.Default().LogDefaults}
+			s, err := w.Stage(w.t.Context(), o, w.Manager.dirs[0].path)
+			w.check(err)
+			w.check(s.Append(w.t.Context(), keyedBatch(0, nil, "k")))
+			w.check(s.Hold())
+		}, everyPartition},
 		"to before a topic was deleted and created again": {func(w endsBroker) {
 			w.Delete([]cluster.TopicPartition{tp("t", 0)})
 			w.write(0, 1, 1) // the old log reaches further

@@ -251,6 +251,21 @@ func (d *logDir) leave(tps []cluster.TopicPartition) error {
 	return nil
 }
 
+// lengthenRegister repeats a line of the register, whose size then shows a rollback of the dir to an earlier moment. It
+// is for records that neither the register nor the table of ends knows yet.
+func (d *logDir) lengthenRegister() error {
+	r := &d.register
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.start.Boot == "" { // such a system has no table of ends
+		return nil
+	}
+	if err := r.add(d, logfile.BootLine(r.start.Boot), 1, false); err != nil {
+		return d.ioError(fmt.Errorf("write %s: %w", logfile.Replicas, err))
+	}
+	return nil
+}
+
 // syncRegister makes the register durable.
 func (d *logDir) syncRegister() error {
 	r := &d.register

@@ -326,7 +326,7 @@ func (s *Staged) Hold() error {
 	}
 	report, name := l.Report(), l.heldDirName()
 	l.release()
-	if err := cmp.Or(l.rename(name), l.dir.fs.SyncDir(".")); err != nil {
+	if err := cmp.Or(l.rename(name), l.dir.fs.SyncDir("."), l.dir.lengthenRegister()); err != nil {
 		return err
 	}
 	held, _ := parseHeldName(name)
