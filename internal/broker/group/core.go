@@ -14,7 +14,7 @@ import (
 type Config struct {
 	OffsetMetadataMax  int        // offset.metadata.max.bytes
 	OffsetsRetentionMs int64      // offsets.retention.minutes
-	BatchBytesMax      func() int // max.message.bytes of the topic; nil for its default
+	BatchBytesMax      func() int // that the log accepts; nil for the default of max.message.bytes
 }
 
 // Core holds the groups of one partition of __consumer_offsets. Only one goroutine may use it.

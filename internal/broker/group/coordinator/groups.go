@@ -52,7 +52,13 @@ func (c *Coordinator) newGroups(s *shard.Shard) *groups {
 func (c *Coordinator) coreConfig() group.Config {
 	b := c.o.Config.Broker()
 	return group.Config{OffsetMetadataMax: b.OffsetMetadataMaxBytes, OffsetsRetentionMs: b.OffsetsRetention.Milliseconds(),
-		BatchBytesMax: func() int { return c.o.Config.LogConfig(cluster.GroupOffsetsTopic).MaxMessageBytes }}
+		BatchBytesMax: c.batchBytesMax}
+}
+
+// batchBytesMax returns the size of the largest batch that the log accepts.
+func (c *Coordinator) batchBytesMax() int {
+	cfg := c.o.Config.LogConfig(cluster.GroupOffsetsTopic)
+	return min(cfg.MaxMessageBytes, cfg.SegmentBytes)
 }
 
 func (c *Coordinator) classicConfig() classic.Config {
@@ -202,7 +208,7 @@ func (s *groups) append(a group.Append) {
 	buf := batchBuffers.Get().(*[usualBatchBytes]byte)
 	defer batchBuffers.Put(buf) // Replicas.Append does not keep the batch
 	batch, err := s.batch(a, true, buf[:])
-	if len(batch) > s.c.o.Config.LogConfig(cluster.GroupOffsetsTopic).MaxMessageBytes {
+	if len(batch) > s.c.batchBytesMax() {
 		batch, err = s.batch(a, false, buf[:]) // a commit that fits into Kafka's log must not fail
 	}
 	if err != nil {

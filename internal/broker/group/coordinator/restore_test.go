@@ -121,7 +121,14 @@ func TestARestoredOffsetIgnoresTheLimitForMetadata(t *testing.T) {
 }
 
 func TestRestoredOffsetsNeedNotFitIntoOneBatch(t *testing.T) {
-	inBubble(t, nil, func(b *testBroker) {
+	t.Run("with the defaults", func(t *testing.T) { restoreManyOffsets(t, nil) })
+	t.Run("with segments below max.message.bytes", func(t *testing.T) {
+		restoreManyOffsets(t, map[string]string{"log.segment.bytes": "100000"})
+	})
+}
+
+func restoreManyOffsets(t *testing.T, settings map[string]string) {
+	inBubble(t, settings, func(b *testBroker) {
 		b.lead([]int32{1})
 		offsets := make([]group.DroppedOffset, 600)
 		for i := range offsets {
