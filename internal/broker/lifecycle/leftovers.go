@@ -57,13 +57,14 @@ func (l *Leftovers) RemoveAtStart(ctx context.Context) error {
 	if err := l.remove(ctx); err != nil {
 		l.b.Log.Warn("cannot remove the replicas of deleted topics, retrying", "err", err, "pause", leftoversEvery)
 	}
-	if err := l.removeUnassigned(ctx); err != nil {
+	if err := l.removeUnassigned(ctx, l.b.Logs.Logs()); err != nil {
 		l.b.Log.Warn("cannot read which replicas were moved to other brokers; their files stay until the next start", "err", err)
 	}
 	return ctx.Err()
 }
 
-// Run checks the records whenever they change, and all replicas after each new registration, until ctx ends.
+// Run checks the records whenever they change, and all replicas after each new registration, until ctx ends. At least
+// once a minute it also checks the replicas that the metadata has on other brokers.
 func (l *Leftovers) Run(ctx context.Context) error {
 	root := coord.LeftoversOfPath(l.b.ID)
 	w := l.b.Store.NewWatcher()
@@ -78,8 +79,13 @@ func (l *Leftovers) Run(ctx context.Context) error {
 		if renewed, err := l.await(ctx, w); err != nil {
 			return nil
 		} else if renewed {
-			if err := l.removeUnassigned(ctx); err != nil && ctx.Err() == nil {
+			if err := l.removeUnassigned(ctx, l.b.Logs.Logs()); err != nil && ctx.Err() == nil {
 				l.b.Log.Warn("cannot read which replicas were moved to other brokers; their files stay until this broker registers or starts again", "err", err)
+			}
+		} else if moved := l.replicas.MovedAway(); len(moved) > 0 {
+			if err := l.removeUnassigned(ctx, moved); err != nil && ctx.Err() == nil {
+				l.b.Log.Warn("cannot remove replicas that were moved to other brokers, retrying", "err", err,
+					"pause", leftoversEvery)
 			}
 		}
 	}
@@ -186,12 +192,13 @@ func (l *Leftovers) isWanted(ctx context.Context, r coord.Leftover) (there, want
 // (rollback.StoreWitness) and logs of unknown topics and partitions stay.
 //
 // It runs before the broker handles the first request of a controller, and after the broker registered again. By then
-// the broker rejects requests that were sent to its former registration.
-func (l *Leftovers) removeUnassigned(ctx context.Context) error {
+// the broker rejects requests that were sent to its former registration. At other times it only gets logs that a
+// controller's metadata has moved away, too.
+func (l *Leftovers) removeUnassigned(ctx context.Context, among []*commitlog.Log) error {
 	defer l.countKept()
 	logs := map[string][]*commitlog.Log{}
 	partitions := map[string][]int32{}
-	for _, log := range l.b.Logs.Logs() {
+	for _, log := range among {
 		if tp := log.TopicPartition(); !log.TopicID().IsZero() {
 			logs[tp.Topic], partitions[tp.Topic] = append(logs[tp.Topic], log), append(partitions[tp.Topic], tp.Partition)
 		}
@@ -226,7 +233,7 @@ func (l *Leftovers) removeUnassigned(ctx context.Context) error {
 			continue
 		}
 		n, err := l.replicas.RemoveLeftovers(name, t.ID, moved, before[name])
-		l.b.Log.Info("removed replicas that were moved to other brokers while this one was away", "topic", name, "replicas", n)
+		l.b.Log.Info("removed replicas that were moved to other brokers while this one was away or out of reach", "topic", name, "replicas", n)
 		errs = append(errs, err)
 	}
 	errs = append(errs, l.trashFormerNames(ctx, strangers, topics))

@@ -101,7 +101,7 @@ func TestOnlyTheLogOfAnUnknownTopicIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := leftoversOf(t, store, logs)
-	if err := l.removeUnassigned(t.Context()); err != nil {
+	if err := l.removeUnassigned(t.Context(), l.b.Logs.Logs()); err != nil {
 		t.Fatal(err)
 	}
 	var there, kept []int32

@@ -3,8 +3,10 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
 )
 
 // ErrMayLieOffline reports that a replica may be in a log dir that is offline.
@@ -25,6 +27,24 @@ func (m *Manager) Hosted(topic string, partitions []int32) Hosted {
 		}
 	}
 	return out
+}
+
+// MovedAway returns the logs of hosted replicas that the metadata has on other brokers only, in a later leader epoch.
+// The requests that remove a replica are lost if their controller ends first, and its successor does not know of them.
+func (m *Manager) MovedAway() (logs []*commitlog.Log) {
+	image := m.metadata.Image()
+	online, _ := m.online()
+	for _, p := range online {
+		_, epoch := p.leadership()
+		known, isKnown := image.Partition(p.tp)
+		if !isKnown || known.LeaderEpoch <= epoch || slices.Contains(known.Replicas, m.cfg.ID) {
+			continue
+		}
+		if log, has := m.logs.Get(p.tp); has && !log.Kept() && log.TopicID() == image.TopicID(p.tp.Topic) {
+			logs = append(logs, log)
+		}
+	}
+	return logs
 }
 
 // TopicID returns the topic id of the partition's log on this broker. It is zero if there is no log, or if the log has

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
 )
@@ -63,6 +65,36 @@ func TestAMovedReplicaGoesUnlessItWasGivenBack(t *testing.T) {
 	}
 	if _, state := b.Partition(tp); state != HostedNone {
 		t.Errorf("the replica is %v", state)
+	}
+}
+
+func TestOnlyLaterMetadataOfTheSameTopicMovesAReplicaAway(t *testing.T) {
+	id := cluster.TopicID{1}
+	for name, test := range map[string]struct {
+		id       cluster.TopicID
+		epoch    int32
+		replicas []int32
+		want     int
+	}{
+		"a later epoch on other brokers": {id, 6, []int32{2, 3}, 1},
+		"a later epoch with this broker": {id, 6, []int32{2, 1}, 0},
+		"an earlier epoch":               {id, 4, []int32{2, 3}, 0},
+		"another topic of the name":      {cluster.TopicID{2}, 6, []int32{2, 3}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newTestBroker(t, brokerOptions{})
+			b.alive(1)
+			b.lead(leadState{topic: "t", id: id, leader: 1, isr: []int32{1}, le: 5, isNew: true})
+			req := kmsg.NewPtrUpdateMetadataRequest()
+			req.Version, req.ControllerEpoch, req.BrokerEpoch = 8, 1, -1
+			req.TopicStates = []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", TopicID: test.id,
+				PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{
+					{Leader: 2, LeaderEpoch: test.epoch, Replicas: test.replicas}}}}
+			b.HandleUpdateMetadata(req)
+			if got := len(b.MovedAway()); got != test.want {
+				t.Errorf("%d replicas are moved away, want %d", got, test.want)
+			}
+		})
 	}
 }
 

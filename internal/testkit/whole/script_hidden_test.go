@@ -37,6 +37,35 @@ func TestAllReplicasHaveTheRecordsOfAnUndoAfterAPowerCut(t *testing.T) {
 	})
 }
 
+// The requests that remove the leader's replica end with their controller (W20). An undo waits while two brokers lead.
+func TestALeaderThatHasMissedItsRemovalGivesUpItsReplica(t *testing.T) {
+	simulate(t, with("four-brokers"), func(w *world) {
+		orders, controller, began := w.newTopic("orders"), w.controller(), time.Now()
+		others := slices.DeleteFunc(w.brokers(), func(m *machine) bool { return m == controller })
+		removed := others[0]
+		orders.moveTo(removed.id, others[1].id, others[2].id)
+		orders.elect()
+		orders.produce(100)
+		gone := orders.truncateAll()
+
+		repair := w.net.Cut(controller.host(), removed.host())
+		remaining := []int32{others[1].id, others[2].id}
+		orders.assign(map[int32][]int32{0: remaining, 1: remaining})
+		w.sleep(time.Second)
+		controller.kill()
+		repair()
+		controller.start()
+		w.awaitRecovery()
+
+		orders.undoRecords(began)
+		orders.unhide(gone)
+		orders.check()
+		orders.delete()
+		w.emptyTrash()
+		w.awaitEmptyDisks()
+	})
+}
+
 // The former leader reads the entries before it learns that it no longer leads.
 func TestAFormerLeaderKeepsTheRecordsOfAnUndoThatItHasMissed(t *testing.T) {
 	simulate(t, plan{}, func(w *world) {
