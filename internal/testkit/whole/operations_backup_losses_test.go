@@ -148,6 +148,13 @@ func (t *topic) loseSegmentsAndFill() {
 		point := w.awaitPoint()
 		t.produce(6)
 		all[0].kill()
+		if w.plan.hasOldTransactions { // a commit whose marker is not written yet can lack its proof
+			t.ledger.eachSince(point, func(e *entry) {
+				if e.transaction != nil && e.fate == kept {
+					e.become(unsynced)
+				}
+			})
+		}
 		if !t.ledger.compacted { // otherwise a segment may have grown beyond the point
 			point = time.Now()
 		}

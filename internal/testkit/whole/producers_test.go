@@ -191,7 +191,8 @@ func (t *topic) produce(n int) (records []*kgo.Record) {
 func (t *topic) send(records ...*kgo.Record) {
 	ctx, cancel := context.WithTimeout(t.w.ctx, patience)
 	defer cancel()
-	if err := t.producer(ctx).ProduceSync(ctx, records...).FirstErr(); err != nil {
+	client := t.producer(ctx, kgo.UnknownTopicRetries(-1)) // a broker with a slow link learns of a new topic late
+	if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		t.w.fail(stuck, "produce to %s: %v", t.name, err)
 	}
 	t.ledger.acknowledge(records...)
