@@ -265,7 +265,7 @@ func (w *world) rollBackDisks() {
 		}
 	}
 	w.sleep(aWhile(20 * time.Second))
-	w.mayKeepLogs.Store(true) // those that the store has forgotten since
+	w.mayKeepLogs.Store(true)  // those that the store has forgotten since
 	w.inPowerCut.Store(isCopy) // the broker cannot tell a copy from a power cut
 	defer w.inPowerCut.Store(false)
 	w.restartWith(m, older)
