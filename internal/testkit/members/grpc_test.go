@@ -2,6 +2,7 @@ package members
 
 import (
 	"runtime"
+	"time"
 
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/balancer/roundrobin"
@@ -32,7 +33,10 @@ type yieldingPicker struct {
 
 func (p *yieldingPicker) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	p.picks++
-	if p.picks%2000 == 0 {
+	switch {
+	case p.picks%20_000 == 0: // that goroutine may wait for the network
+		time.Sleep(time.Millisecond)
+	case p.picks%2000 == 0:
 		runtime.Gosched()
 	}
 	return p.Picker.Pick(info)

@@ -30,6 +30,9 @@ func simSync() bool
 
 // The conditions keep the rest of each function alive, which could otherwise be inlined.
 var systemEdits = []edit{
+	// etcd's loop for slow watchers pauses for as long as its last round took, which is no time here.
+	after("time/tick.go", "func (t *Ticker) Reset(d Duration) {", "if d == 0 { d = 1 }"),
+
 	replace("net/dial.go", "\n\t// Shadow the nettrace",
 		"if c, err := simDial(ctx, address); c != nil || err != nil { return c, err }\n\t// Shadow the nettrace"),
 	after("net/dial.go", "Listen(ctx context.Context, network, address string) (Listener, error) {",
