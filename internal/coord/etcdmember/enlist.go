@@ -21,8 +21,9 @@ const withdrawTimeout = healthyAfter + groupTryTimeout
 // it continues an attempt that was interrupted. c.Peers is not used.
 //
 // If the member of the broker leaving does not answer, it is removed first, because etcd adds no member to a cluster
-// that would then lack a majority. A successor that cannot join withdraws, so that another one can be chosen. With
-// NoBroker, the entry stays for the next attempt.
+// that would then lack a majority. One that the quorum needs has just confirmed the list, so it is only late. A
+// successor that cannot join withdraws, so that another one can be chosen. With NoBroker, the entry stays for the next
+// attempt.
 func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.BrokerID) (_ *Engine, err error) {
 	if err := canServe(c.TLS, hostOf(c.Self.Addr)); err != nil {
 		return nil, err
@@ -44,7 +45,7 @@ func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.
 	c.Peers, c.Former = []Peer{c.Self}, true
 	for _, o := range members {
 		switch p := (Peer{cluster.BrokerID(brokerOf(o.Name)), o.Addr()}); {
-		case o.Name == (Peer{Broker: leaving}).name() && m.ask(ctx, o).Err != nil:
+		case o.Name == (Peer{Broker: leaving}).name() && members.HasQuorumWithout(o.ID) && m.ask(ctx, o).Err != nil:
 			if _, err := m.Remove(ctx, o.Name); err != nil {
 				return nil, errors.Join(err, c.Listener.Close())
 			}

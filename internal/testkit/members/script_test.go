@@ -196,3 +196,19 @@ func TestARemovedMemberThatStopsWhileItJoinsAgainIsAClient(t *testing.T) {
 		m.restart(m.stop, func() { w.must(port.Close()) })
 	})
 }
+
+// A successor first removes a member that does not respond, but not one without which there is no quorum.
+func TestASuccessorJoinsAlthoughTheOnlyMemberRespondsLate(t *testing.T) {
+	for delay := time.Millisecond; delay < 8*time.Millisecond; delay += 500 * time.Microsecond {
+		simulate(t, setup{brokers: 2, members: 1}, func(w *world) {
+			var cut sync.WaitGroup
+			cut.Go(func() {
+				time.Sleep(delay)
+				w.broker(1).cutOff(1200*time.Millisecond, w.broker(2))
+			})
+			w.isStrict = true
+			w.handOver(w.broker(1), w.broker(2))
+			cut.Wait()
+		})
+	}
+}
