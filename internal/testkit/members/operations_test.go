@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/stores"
 	"klamm/internal/testkit/simtime"
@@ -164,7 +165,23 @@ func (w *world) guideAbsentBrokers(since time.Time) {
 		isEdited := !slices.Equal(m.file, m.process.config.Etcd.Cluster)
 		if (isEdited || !m.process.hasSessionSince(since)) && !w.findsMember(m.config()) {
 			w.note("broker %v has missed the change of the members", m)
-			m.restart(m.stop, m.updateFile)
+			m.restart(m.stop, m.updateFile, m.outdateNote)
+		}
+	}
+}
+
+// outdateNote adds a former member to a file that is right again without an edit, because the note still replaces it.
+func (m *machine) outdateNote() {
+	if m.w.findsMember(m.config()) {
+		return
+	}
+	noted, err := stores.AtItsStore(m.config())
+	m.w.must(err)
+	for _, former := range noted.Etcd.Cluster {
+		isNamed := slices.ContainsFunc(m.file, func(e config.EtcdMember) bool { return e.ID == former.ID })
+		if former.ID != m.id && !isNamed {
+			m.file = append(m.file, former)
+			return
 		}
 	}
 }
