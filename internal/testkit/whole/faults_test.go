@@ -180,6 +180,12 @@ func (w *world) blackOut(meanwhile func()) {
 	w.lastDamage.set(time.Now())
 }
 
+func (w *world) hadBlackout(from, to time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.blackouts, func(at time.Time) bool { return at.After(from) && at.Before(to) })
+}
+
 func (w *world) noteBlackout() {
 	now := time.Now()
 	w.lastBlackout.set(now)

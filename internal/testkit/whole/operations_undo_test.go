@@ -156,8 +156,13 @@ func (t *topic) misconfigureAndUndo() {
 		mistakes = append(mistakes, "cleanup.policy=compact")
 	}
 	t.awaitWrites() // compaction only waits in partitions that have records
-	t.alter(oneOf(mistakes))
-	if t.meanwhile() && t.undoRecords(began) {
+	mistake := oneOf(mistakes)
+	t.alter(mistake)
+	changed := time.Now()
+	isUndone := t.meanwhile() && t.undoRecords(began)
+	// A power cut of all can take these records again.
+	mayBeCompacted := mistake == "cleanup.policy=compact" && t.w.hadBlackout(began, changed.Add(unsyncedFor))
+	if isUndone && !mayBeCompacted {
 		t.ledger.each(func(e *entry) { e.wasHidden = true })
 		t.latest.lapse(0)
 		t.doubtGivenUp(began)
