@@ -40,7 +40,8 @@ func TestReadersFollowAppendsAndRetention(t *testing.T) {
 			}
 		}
 	})
-	for i := range appends {
+	// The appends can take less time than the retention's goroutine waits for a core.
+	for i := 0; i < appends || l.LogStartOffset() == 0 && i < 100*appends; i++ {
 		mustAppend(t, l, batchOf(1+i%3, 100, nowMs))
 		if i%4 == 0 {
 			l.MaybeIncrementHighWatermark(l.LogEndOffset() - 1)
