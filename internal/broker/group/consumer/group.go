@@ -49,6 +49,7 @@ type member struct {
 	namesFirst  bool                    // during its join: it gets only the topics that it names
 	settledAt   int32                   // the group epoch at which it had all of its target, and nothing else
 	resets      classic.Progress        // members of the consumer protocol only have its Proof
+	mayHaveMore bool                    // than its assignment; see epochs.Roster.FenceForReset
 }
 
 // Standing implements epochs.Member.

@@ -46,6 +46,9 @@ func (k *kind) stay(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 		}
 		return HeartbeatResult{}, &cluster.APIError{Code: code}
 	}
+	if err := g.checkOwned(m, e.Owned); err != nil {
+		return HeartbeatResult{}, err
+	}
 	a := arrival{id: e.MemberID, before: m, joins: e.Epoch == JoinEpoch, profile: e.profile(m), mayDescribe: e.MayDescribe}
 	if err := g.check(&a); err != nil {
 		return HeartbeatResult{}, err

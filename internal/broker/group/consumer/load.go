@@ -140,6 +140,7 @@ func (g *Group) Loaded() {
 		if !m.isClassic() || m.state != unreleased { // otherwise it may be a new member that owes its proof
 			m.resets.Proof = group.ProofAtLoad
 		}
+		m.mayHaveMore = !m.isClassic() && m.state == unreleased
 		g.add(m)
 		p, _ := g.patternFor(m.regex)
 		var matched []string

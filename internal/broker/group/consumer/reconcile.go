@@ -146,6 +146,7 @@ func (g *Group) setProgress(m *member, next progress) {
 	}
 	g.countProgress(m, -1)
 	m.progress = next
+	m.mayHaveMore = m.mayHaveMore && next.state != stable
 	g.countProgress(m, 1)
 	g.home.Write(g.progressRecord(m))
 }

@@ -30,7 +30,7 @@ func (m *member) Reader() group.Reader {
 
 // prove raises the proof of a member of the consumer protocol if it has no position that a reset has outdated.
 func (g *Group) prove(m *member) {
-	if m.isClassic() || m.resets.Proof == g.LatestReset() {
+	if m.isClassic() || m.resets.Proof == g.LatestReset() || g.mayHoldUnassigned(m) {
 		return
 	}
 	if m.epoch == PauseEpoch || !g.home.MayWithhold() || len(m.revoking) == 0 && !g.holdsWithheld(m, m.resets.Proof) {
@@ -38,12 +38,36 @@ func (g *Group) prove(m *member) {
 	}
 }
 
+// mayHoldUnassigned reports whether a member may have a position that a reset has outdated, in a partition that its
+// assignment lacks.
+func (g *Group) mayHoldUnassigned(m *member) bool {
+	return m.mayHaveMore && g.home.MayWithhold() &&
+		slices.ContainsFunc(m.target, func(p assign.Partition) bool { return g.mayBeWithheld(p, m.resets.Proof) })
+}
+
+// checkOwned compares the assignment of a member, which may be nil, with the partitions that it reports.
+func (g *Group) checkOwned(m *member, owned []assign.Partition) *cluster.APIError {
+	switch {
+	case m == nil || !m.mayHaveMore:
+	case m.hasAll(owned):
+		m.mayHaveMore = false
+	case g.mayHoldUnassigned(m):
+		return g.FenceForReset()
+	}
+	return nil
+}
+
 // holdsWithheld reports whether a partition is assigned to a member that it must not have with a proof.
 func (g *Group) holdsWithheld(m *member, proof group.ResetNumber) bool {
 	return g.home.MayWithhold() && slices.ContainsFunc(m.assigned, func(h held) bool {
-		// Clients keep positions by name. A topic that the group no longer knows may have had that of a reset.
-		return g.topicIDs[h.Topic] == nil || g.isWithheld(h.Partition, proof)
+		return g.mayBeWithheld(h.Partition, proof)
 	})
+}
+
+// mayBeWithheld is isWithheld for any topic. Clients keep positions by name, and a topic that the group does not know
+// may have had that of a reset.
+func (g *Group) mayBeWithheld(p assign.Partition, proof group.ResetNumber) bool {
+	return g.topicIDs[p.Topic] == nil || g.isWithheld(p, proof)
 }
 
 // isWithheld reports whether a member with a proof must not have a partition of a topic that the group subscribes to.

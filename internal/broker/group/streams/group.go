@@ -72,6 +72,7 @@ type member struct {
 	isMistaken          bool         // it has reported other tasks than it has
 	settledAt           int32        // the group epoch at which it had all of its target, and nothing else
 	proof               group.ResetNumber
+	mayHaveMore         bool // than its assignment; see epochs.Roster.FenceForReset
 }
 
 // Standing implements epochs.Member.

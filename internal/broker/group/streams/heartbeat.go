@@ -56,6 +56,9 @@ func (k *kind) stay(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 		}
 		return HeartbeatResult{}, &cluster.APIError{Code: code}
 	}
+	if err := g.checkOwned(a.before, a.owned); err != nil {
+		return HeartbeatResult{}, err
+	}
 	if err := g.check(a); err != nil {
 		return HeartbeatResult{}, err
 	}

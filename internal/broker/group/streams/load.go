@@ -179,6 +179,7 @@ func (g *Group) Loaded() {
 			g.epoch = max(g.epoch, m.epoch+1)
 		}
 		m.proof = group.ProofAtLoad
+		m.mayHaveMore = m.state == unreleased
 		g.add(m)
 		g.mostTasks += len(m.target)
 		g.moveEndpoint(m)

@@ -132,6 +132,7 @@ func (g *Group) setProgress(m *member, next progress) {
 	}
 	g.count(m, -1)
 	m.progress = next
+	m.mayHaveMore = m.mayHaveMore && next.state != stable
 	g.count(m, 1)
 	g.home.Write(g.progressRecord(m))
 }

@@ -29,13 +29,32 @@ func (m *member) Reader() group.Reader {
 
 // prove raises the proof of a member if it has no position that a reset has outdated.
 func (g *Group) prove(m *member) {
-	if m.proof == g.LatestReset() {
+	if m.proof == g.LatestReset() || g.mayHoldUnassigned(m) {
 		return
 	}
 	isWithheld := func(h held) bool { return g.isWithheld(h, m.proof) }
 	if m.epoch == epochs.Pause || !g.home.MayWithhold() || len(m.revoking) == 0 && !slices.ContainsFunc(m.assigned, isWithheld) {
 		m.proof = g.LatestReset()
 	}
+}
+
+// mayHoldUnassigned reports whether a member may have a position that a reset has outdated, in a task that its
+// assignment lacks.
+func (g *Group) mayHoldUnassigned(m *member) bool {
+	isWithheld := func(h held) bool { return g.isWithheld(h, m.proof) }
+	return m.mayHaveMore && slices.ContainsFunc(m.target, isWithheld)
+}
+
+// checkOwned compares the assignment of a member, which may be nil, with the tasks that it reports.
+func (g *Group) checkOwned(m *member, owned []held) *cluster.APIError {
+	switch {
+	case m == nil || !m.mayHaveMore:
+	case m.hasAll(owned):
+		m.mayHaveMore = false
+	case g.mayHoldUnassigned(m):
+		return g.FenceForReset()
+	}
+	return nil
 }
 
 // isWithheld reports whether a member with a proof must not have a task.
