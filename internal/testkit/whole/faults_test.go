@@ -274,6 +274,9 @@ func (w *world) rollBackDisks() {
 	w.mayKeepLogs.Store(true)  // those that the store has forgotten since
 	w.inPowerCut.Store(isCopy) // the broker cannot tell a copy from a power cut
 	defer w.inPowerCut.Store(false)
+	if isCopy {
+		m.noteLoneReplica()
+	}
 	w.restartWith(m, older)
 }
 
