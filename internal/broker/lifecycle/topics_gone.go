@@ -25,49 +25,40 @@ type Topics struct {
 	trash coord.TrashCache
 }
 
-// Gone returns the topics that do not exist. The caller asks only about topics that are missing from this broker's
-// metadata.
+// Fates returns the topics that are gone, and the ids of those that exist and can be read. It leaves out a topic of
+// which a restored store proves nothing; see storeDoubt.
 //
-// A topic with a deletion marker is gone as soon as the broker has any metadata: the controller has removed it from
-// there. Until then it may be one whose deletion the controller is about to reject.
-func (t *Topics) Gone(ctx context.Context, topics map[string]cluster.TopicCommits) (gone []string, err error) {
+// Gone only holds for topics that are missing from this broker's metadata. One with a deletion marker is gone as soon
+// as the broker has any metadata: the controller has removed it from there. Until then it may be one whose deletion the
+// controller is about to reject.
+func (t *Topics) Fates(ctx context.Context, topics map[string]cluster.TopicCommits) (cluster.TopicFates, error) {
 	var reads coord.Reads
 	names := slices.Sorted(maps.Keys(topics))
-	nodes, markers := make([]*coord.Found[coord.Topic], len(names)), make([]*coord.Found[coord.DeletionMarker], len(names))
+	nodes := make([]*coord.Found[coord.Topic], len(names))
+	markers := make([]*coord.Found[coord.DeletionMarker], len(names))
 	for i, name := range names {
-		nodes[i], markers[i] = reads.Topic(name), reads.DeletionMarker(name)
+		markers[i], nodes[i] = reads.DeletionMarker(name), reads.Topic(name)
 	}
 	if err := reads.Do(ctx, t.Store); err != nil {
-		return nil, fmt.Errorf("read topics: %w", err)
+		return cluster.TopicFates{}, fmt.Errorf("read topics: %w", err)
 	}
 	doubt, err := readStoreDoubt(ctx, t.Store, topics)
 	if err != nil {
-		return nil, fmt.Errorf("read whether the store was restored: %w", err)
+		return cluster.TopicFates{}, fmt.Errorf("read whether the store was restored: %w", err)
 	}
 	informed := t.Known.Image().TopicCount() > 0
+	fates := cluster.TopicFates{IDs: map[string]cluster.TopicID{}}
 	for i, name := range names {
-		if !nodes[i].Exists() && !doubt.hidesTopic(topics[name], cluster.TopicID{}) || informed && markers[i].Err == nil {
-			gone = append(gone, name)
+		n := nodes[i]
+		if !n.Exists() && !doubt.hidesTopic(topics[name], cluster.TopicID{}) || informed && markers[i].Err == nil {
+			fates.Gone = append(fates.Gone, name)
 		}
-	}
-	return gone, nil
-}
-
-// IDs returns the ids of those topics that exist and can be read. It leaves out a topic that may be older than the
-// offsets with its name; see storeDoubt.
-func (t *Topics) IDs(ctx context.Context, topics map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error) {
-	nodes, doubt, err := readWithDoubt(ctx, t.Store, topics)
-	if err != nil {
-		return nil, err
-	}
-	ids := make(map[string]cluster.TopicID, len(nodes))
-	for name, n := range nodes {
 		// A later commit is no proof here: it may be one for the present topic.
 		if n.Err == nil && !(doubt.concerns(n) && doubt.hidesTopic(cluster.TopicCommits{IDs: topics[name].IDs}, n.Value.ID)) {
-			ids[name] = n.Value.ID
+			fates.IDs[name] = n.Value.ID
 		}
 	}
-	return ids, nil
+	return fates, nil
 }
 
 func readWithDoubt(ctx context.Context, s coord.Store, topics map[string]cluster.TopicCommits) (map[string]*coord.Found[coord.Topic], storeDoubt, error) {

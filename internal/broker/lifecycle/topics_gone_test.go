@@ -32,9 +32,9 @@ func TestTopicsAreGoneWithoutTheirNodeOrWithAMarker(t *testing.T) {
 	}
 	want := func(gone ...string) {
 		t.Helper()
-		got, err := topics.Gone(t.Context(), commitsFor(cluster.TopicID{9}, 0, "lives", "going", "gone"))
-		if err != nil || !slices.Equal(got, gone) {
-			t.Errorf("gone: %v, %v, want %v", got, err, gone)
+		got, err := topics.Fates(t.Context(), commitsFor(cluster.TopicID{9}, 0, "lives", "going", "gone"))
+		if err != nil || !slices.Equal(got.Gone, gone) {
+			t.Errorf("gone: %v, %v, want %v", got.Gone, err, gone)
 		}
 	}
 	want("gone")
@@ -82,19 +82,20 @@ func TestPredecessorsAreDeletedTopicsWhoseNamesAreInUse(t *testing.T) {
 	if _, err := store.Multi(t.Context(), ops...); err != nil {
 		t.Fatal(err)
 	}
-	p := Topics{Store: store}
+	p := Topics{Store: store, Known: metadata.New(slog.New(slog.DiscardHandler))}
 	asked := []string{"again", "back", "going", "gone", "other"}
 	if got, err := p.Replaced(t.Context(), asked); err != nil || !maps.Equal(got, map[string]int64{"again": 30}) {
 		t.Errorf("got %v, %v", got, err)
 	}
-	if got, err := (&Topics{Store: store}).IDs(t.Context(), commitsFor(cluster.TopicID{9}, 0, "again", "gone")); err != nil || !maps.Equal(got, map[string]cluster.TopicID{"again": {2}}) {
-		t.Errorf("ids: %v, %v", got, err)
+	fates, err := p.Fates(t.Context(), commitsFor(cluster.TopicID{9}, 0, "again", "gone"))
+	if err != nil || !maps.Equal(fates.IDs, map[string]cluster.TopicID{"again": {2}}) {
+		t.Errorf("ids: %v, %v", fates.IDs, err)
 	}
 	if err := coord.EnsurePath(t.Context(), store, coord.RestoredPath, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := (&Topics{Store: store}).IDs(t.Context(), commitsFor(cluster.TopicID{9}, 0, asked...)); err != nil || len(got) > 0 {
-		t.Errorf("ids in a restored store: %v, %v", got, err)
+	if got, err := p.Fates(t.Context(), commitsFor(cluster.TopicID{9}, 0, asked...)); err != nil || len(got.IDs) > 0 {
+		t.Errorf("ids in a restored store: %v, %v", got.IDs, err)
 	}
 	if got, err := p.Replaced(t.Context(), asked); err != nil || len(got) > 0 {
 		t.Errorf("in a restored store: %v, %v", got, err)
@@ -127,10 +128,10 @@ func TestTheDoubtAboutARestoredStoreHasLimits(t *testing.T) {
 		want := func(when string, id cluster.TopicID, lastMs int64, want ...string) {
 			t.Helper()
 			commits := commitsFor(id, lastMs, "absent", "of-the-backup", "younger")
-			got, err := topics.Gone(t.Context(), commits)
-			ids, idsErr := topics.IDs(t.Context(), commits)
-			if got = append(got, slices.Sorted(maps.Keys(ids))...); err != nil || idsErr != nil || !slices.Equal(got, want) {
-				t.Errorf("%s: %v, want %v; %v, %v", when, got, want, err, idsErr)
+			fates, err := topics.Fates(t.Context(), commits)
+			got := append(fates.Gone, slices.Sorted(maps.Keys(fates.IDs))...)
+			if err != nil || !slices.Equal(got, want) {
+				t.Errorf("%s: %v, want %v; %v", when, got, want, err)
 			}
 		}
 		want("committed before the restoration", unknown, at-1, "younger")

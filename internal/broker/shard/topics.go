@@ -10,12 +10,11 @@ import (
 // name. The answers come from the coordination store, and an error means that they are unknown. All methods may block
 // until ctx ends. lifecycle.Topics implements it.
 type Topics interface {
-	// IDs returns the ids of those topics that exist.
-	IDs(ctx context.Context, topics map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error)
+	// Fates returns which of the topics are gone, and the ids of those that exist. Both come from one read, so that a
+	// topic that is created meanwhile counts as one or the other.
+	Fates(ctx context.Context, topics map[string]cluster.TopicCommits) (cluster.TopicFates, error)
 	// Creations returns the ids and creation times of those topics that exist.
 	Creations(ctx context.Context, topics []string) (map[string]cluster.TopicCreation, error)
-	// Gone returns those of the topics that do not exist or are being deleted.
-	Gone(ctx context.Context, topics map[string]cluster.TopicCommits) ([]string, error)
 	// IsGone reports whether the topic with this id was deleted; with a zero id, whether no topic has the name.
 	IsGone(ctx context.Context, topic string, id cluster.TopicID) (bool, error)
 	// HasReplicas reports whether a broker may still have replicas of a deleted topic.

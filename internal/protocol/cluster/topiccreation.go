@@ -14,3 +14,10 @@ type TopicCommits struct {
 	IDs    []TopicID // of their topics, each once; zero for offsets without one
 	LastMs int64     // time of day; the last commit was not earlier
 }
+
+// TopicFates is what the coordination store has under the names of some topics. A name about which the store proves
+// nothing is in neither field.
+type TopicFates struct {
+	IDs  map[string]TopicID // of the topics that exist
+	Gone []string           // sorted; the topics that do not exist or are being deleted
+}

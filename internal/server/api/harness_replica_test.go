@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/lifecycle"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -145,10 +146,13 @@ func produceRequest(topic string, acks int16, records []byte) *kmsg.ProduceReque
 // liveTopics takes no topic for deleted, because many tests announce topics that the store does not have.
 type liveTopics struct{ *lifecycle.Topics }
 
-func (b *testBroker) storedTopics() liveTopics { return liveTopics{&lifecycle.Topics{Store: b.store}} }
+func (b *testBroker) storedTopics() liveTopics {
+	return liveTopics{&lifecycle.Topics{Store: b.store, Known: metadata.New(slog.New(slog.DiscardHandler))}}
+}
 
-func (liveTopics) Gone(context.Context, map[string]cluster.TopicCommits) ([]string, error) {
-	return nil, nil
+func (l liveTopics) Fates(ctx context.Context, topics map[string]cluster.TopicCommits) (cluster.TopicFates, error) {
+	fates, err := l.Topics.Fates(ctx, topics)
+	return cluster.TopicFates{IDs: fates.IDs}, err
 }
 
 func (liveTopics) IsGone(context.Context, string, cluster.TopicID) (bool, error) { return false, nil }

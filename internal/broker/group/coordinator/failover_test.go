@@ -20,7 +20,12 @@ func (b *testBroker) createTopic(id byte) {
 	state := topicState("t", 1, 2)
 	state.TopicID = cluster.TopicID{id}
 	b.announce(state)
-	b.ids = func() (map[string]cluster.TopicID, error) { return map[string]cluster.TopicID{"t": {id}}, nil }
+	b.ids = storedID(id)
+}
+
+// storedID is the response of a store in which topic t has this id.
+func storedID(id byte) func() (map[string]cluster.TopicID, error) {
+	return func() (map[string]cluster.TopicID, error) { return map[string]cluster.TopicID{"t": {id}}, nil }
 }
 
 // failOver starts the next coordinator. The offsets that the last one has dropped are lost.
@@ -78,6 +83,21 @@ func TestOffsetsKnowTheirTopicIfItsNameIsFree(t *testing.T) {
 	})
 }
 
+// The load asked the store twice. The first response had no topic with another id, and the second no missing topic. So
+// the new topic got the offsets, and the group skipped its first records.
+func TestOffsetsKnowTheirTopicIfItsNameIsUsedAgainDuringTheLoad(t *testing.T) {
+	withOffset(t, func(b *testBroker) {
+		b.follow()
+		b.deleteTopic()
+		b.ids, b.gone = nil, func(topics []string) ([]string, error) { return topics, nil }
+		b.afterRead = func() { b.gone, b.ids = nil, storedID(2) }
+		b.lead([]int32{1})
+		b.createTopic(2)
+		b.wantCommitted("g", -1)
+		b.wantDropped("g 1 7")
+	})
+}
+
 // The controller's clock is an hour ahead.
 func TestOffsetsOfThePresentTopicStayWhateverTheClocksSay(t *testing.T) {
 	withOffset(t, func(b *testBroker) {
@@ -92,7 +112,7 @@ func TestOffsetsOfThePresentTopicStayIfTheMetadataIsOld(t *testing.T) {
 	withOffset(t, func(b *testBroker) {
 		b.follow()
 		b.createTopic(9)
-		b.ids = func() (map[string]cluster.TopicID, error) { return map[string]cluster.TopicID{"t": {1}}, nil }
+		b.ids = storedID(1)
 		b.lead([]int32{1})
 		b.wantCommitted("g", 7)
 		b.createTopic(1)

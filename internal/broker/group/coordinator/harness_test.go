@@ -29,23 +29,24 @@ import (
 // one partition, unless the test sets another number.
 type testBroker struct {
 	*Coordinator
-	t        *testing.T
-	ctx      context.Context
-	replicas *replica.Manager
-	logs     *commitlog.Manager
-	cache    *metadata.Cache
-	disk     *brokenDisk
-	files    *vfs.Mem
-	logged   *logLines
-	gone     func(topics []string) ([]string, error)    // the coordination store's answer; nil: all topics exist
-	replaced map[string]int64                           // the store's answer about topics that were created again
-	ids      func() (map[string]cluster.TopicID, error) // the store's answer about the ids of topics; nil: it has none
-	dropped  chan []group.DroppedOffset                 // the offsets of deleted topics, if the test makes the channel
-	saving   chan func()                                // reports that they are saved, if the test makes the channel; otherwise they are saved at once
-	expired  atomic.Bool                                // this broker's session
-	cancel   context.CancelFunc
-	running  sync.WaitGroup
-	epoch    int32 // leader epoch of the last lead or follow
+	t         *testing.T
+	ctx       context.Context
+	replicas  *replica.Manager
+	logs      *commitlog.Manager
+	cache     *metadata.Cache
+	disk      *brokenDisk
+	files     *vfs.Mem
+	logged    *logLines
+	gone      func(topics []string) ([]string, error)    // the coordination store's answer; nil: all topics exist
+	replaced  map[string]int64                           // the store's answer about topics that were created again
+	ids       func() (map[string]cluster.TopicID, error) // the store's answer about the ids of topics; nil: it has none
+	afterRead func()                                     // changes the store after a read of gone or ids
+	dropped   chan []group.DroppedOffset                 // the offsets of deleted topics, if the test makes the channel
+	saving    chan func()                                // reports that they are saved, if the test makes the channel; otherwise they are saved at once
+	expired   atomic.Bool                                // this broker's session
+	cancel    context.CancelFunc
+	running   sync.WaitGroup
+	epoch     int32 // leader epoch of the last lead or follow
 }
 
 var offsetsTopic = cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic}
@@ -332,18 +333,17 @@ type storedTopics struct {
 	b *testBroker
 }
 
-func (s storedTopics) Gone(_ context.Context, topics map[string]cluster.TopicCommits) ([]string, error) {
-	if s.b.gone == nil {
-		return nil, nil
+func (s storedTopics) Fates(_ context.Context, topics map[string]cluster.TopicCommits) (f cluster.TopicFates, err error) {
+	if s.b.afterRead != nil {
+		defer s.b.afterRead()
 	}
-	return s.b.gone(slices.Sorted(maps.Keys(topics)))
-}
-
-func (s storedTopics) IDs(context.Context, map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error) {
-	if s.b.ids == nil {
-		return nil, nil
+	if s.b.gone != nil {
+		f.Gone, err = s.b.gone(slices.Sorted(maps.Keys(topics)))
 	}
-	return s.b.ids()
+	if s.b.ids != nil && err == nil {
+		f.IDs, err = s.b.ids()
+	}
+	return f, err
 }
 
 func (s storedTopics) Replaced(context.Context, []string) (map[string]int64, error) {

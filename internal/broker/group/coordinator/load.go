@@ -23,11 +23,11 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 	if err := run(func() { committed = s.core.Committed() }); err != nil {
 		return err
 	}
-	ids, err := s.presentIDs(ctx, committed)
+	gone, ids, err := s.deletedUnseen(ctx, committed)
 	if err != nil {
 		return err
 	}
-	gone, replaced := s.deletedUnseen(ctx, committed), s.replacedUnseen(ctx, committed)
+	replaced := s.replacedUnseen(ctx, committed)
 	return run(func() {
 		for _, e := range s.ended {
 			s.step(e)
@@ -42,32 +42,56 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 	})
 }
 
-// presentIDs returns the ids in the store of those topics whose offsets have an id that the metadata does not confirm.
-// If the metadata has another id, either the metadata or the offsets are old. Only the store knows which, so the load
-// fails without its answer.
-func (s *groups) presentIDs(ctx context.Context, committed []group.CommittedPartition) (map[string]cluster.TopicID, error) {
+// deletedUnseen asks the store about the topics whose offsets the metadata does not confirm. They may have been deleted
+// while no broker coordinated these groups, or a power cut may have taken the tombstones. A new topic of the same name
+// would get their offsets. (Kafka keeps them.) The metadata alone is not sufficient, because a broker may lead before
+// it knows all topics.
+//
+// It returns the partitions of topics that are gone, and the present ids of the other topics. If the metadata has
+// another id than an offset, either the metadata or the offset is old. Only the store knows which, so the load fails
+// without its response.
+func (s *groups) deletedUnseen(ctx context.Context, committed []group.CommittedPartition) (
+	gone []cluster.TopicPartition, ids map[string]cluster.TopicID, err error) {
 	im := s.c.o.Cache.Image()
 	names, disputed := map[string]bool{}, ""
 	for _, p := range committed {
-		if known := im.TopicID(p.Topic); !p.TopicID.IsZero() && p.TopicID != known {
-			if names[p.Topic] = true; !known.IsZero() {
+		if _, known := im.Topic(p.Topic); !known {
+			names[p.Topic] = true
+		}
+		if id := im.TopicID(p.Topic); !p.TopicID.IsZero() && p.TopicID != id {
+			names[p.Topic] = true
+			if !id.IsZero() {
 				disputed = p.Topic
 			}
 		}
 	}
 	if len(names) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
 	defer cancel()
-	ids, err := s.c.o.Topics.IDs(ctx, commitsOf(committed, names))
+	fates, err := s.c.o.Topics.Fates(ctx, commitsOf(committed, names))
 	switch {
 	case err != nil && disputed != "":
-		return nil, fmt.Errorf("find out whether the committed offsets of %s belong to an earlier topic with that name: %w", disputed, err)
+		return nil, nil, fmt.Errorf("find out whether the committed offsets of %s belong to an earlier topic with that name: %w",
+			disputed, err)
 	case err != nil:
-		s.Log().Warn(unknownPredecessors, "err", err)
+		s.Log().Warn("cannot read from the coordination store which topics exist; keeping the committed offsets of deleted "+
+			"topics until this partition's groups load again", "err", err)
+		return nil, nil, nil
 	}
-	return ids, nil
+	// The deletion of a topic that the metadata has is still to arrive, and may be rejected.
+	deleted := slices.DeleteFunc(fates.Gone, func(name string) bool { _, known := im.Topic(name); return known })
+	for _, p := range committed {
+		if _, isDeleted := slices.BinarySearch(deleted, p.Topic); isDeleted {
+			gone = append(gone, p.TopicPartition)
+		}
+	}
+	if len(gone) > 0 {
+		s.Log().Info("removed the committed offsets of topics that were deleted while no broker coordinated the groups",
+			"topics", deleted)
+	}
+	return gone, fates.IDs, nil
 }
 
 // commitsOf describes the offsets of the topics that are keys of names.
@@ -120,42 +144,6 @@ func (s *groups) replacedUnseen(ctx context.Context, committed []group.Committed
 
 // topicsGoneTimeout limits the wait for the coordination store during a load, because the load can end without it.
 const topicsGoneTimeout = 2 * time.Second
-
-// deletedUnseen returns those of the partitions whose topics were deleted while no broker coordinated these groups,
-// because the partition had no leader or its leader died at the same time. Otherwise a new topic of the same name would
-// get their offsets. (Kafka keeps them.) The metadata alone is not sufficient, because a broker may lead before it
-// knows all topics.
-func (s *groups) deletedUnseen(ctx context.Context, committed []group.CommittedPartition) (gone []cluster.TopicPartition) {
-	im := s.c.o.Cache.Image()
-	asked := map[string]bool{} // maps a topic to whether it is deleted
-	for _, tp := range committed {
-		if _, known := im.Topic(tp.Topic); !known {
-			asked[tp.Topic] = false
-		}
-	}
-	if len(asked) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
-	defer cancel()
-	names, err := s.c.o.Topics.Gone(ctx, commitsOf(committed, asked))
-	if err != nil {
-		s.Log().Warn("cannot read from the coordination store which topics exist; keeping the committed offsets of deleted topics until this partition's groups load again", "err", err)
-		return nil
-	}
-	for _, name := range names {
-		asked[name] = true
-	}
-	for _, tp := range committed {
-		if asked[tp.Topic] {
-			gone = append(gone, tp.TopicPartition)
-		}
-	}
-	if len(gone) > 0 {
-		s.Log().Info("removed the committed offsets of topics that were deleted while no broker coordinated the groups", "topics", names)
-	}
-	return gone
-}
 
 // Load implements shard.Machine.
 func (s *groups) Load(b record.Batch, from int64) error {
