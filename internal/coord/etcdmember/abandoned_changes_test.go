@@ -5,8 +5,10 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 )
 
@@ -23,4 +25,35 @@ func TestAChangeOfTheMembersEndsWithItsCallerAlthoughItsHandlerHangs(t *testing.
 			t.Errorf("got %v, want the error of the context", err)
 		}
 	})
+}
+
+func TestEachChangeByTheLocalClientEndsWithItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := localCluster{clientv3.NewClusterFromClusterClient(pb.NewClusterClient(hangingConn{t: t}), nil)}
+		urls := []string{"http://127.0.0.1:2380"}
+		for name, change := range map[string]func(context.Context) (any, error){
+			"add":         func(ctx context.Context) (any, error) { return c.MemberAdd(ctx, urls) },
+			"add learner": func(ctx context.Context) (any, error) { return c.MemberAddAsLearner(ctx, urls) },
+			"promote":     func(ctx context.Context) (any, error) { return c.MemberPromote(ctx, 1) },
+			"update":      func(ctx context.Context) (any, error) { return c.MemberUpdate(ctx, 1, urls) },
+			"remove":      func(ctx context.Context) (any, error) { return c.MemberRemove(ctx, 1) },
+		} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if _, err := change(ctx); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s: got %v, want the error of the context", name, err)
+			}
+			cancel()
+		}
+	})
+}
+
+// hangingConn ignores the context of a request, and responds when the test has ended.
+type hangingConn struct {
+	grpc.ClientConnInterface
+	t *testing.T
+}
+
+func (c hangingConn) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
+	<-c.t.Context().Done()
+	return errors.New("the test has ended")
 }

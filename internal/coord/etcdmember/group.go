@@ -160,6 +160,7 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 	}
 	g.listener.serveClients(e.server)
 	e.client = v3client.New(e.server)
+	e.client.Cluster = localCluster{e.client.Cluster}
 	if err := e.correctAddress(ctx); err != nil {
 		return err
 	}
