@@ -92,8 +92,11 @@ func (r AlterPartition) detail() string {
 //
 // In v0 the last refusals are answered with success and the known state, see refusal.
 //
-// All partitions of the request are then announced to all brokers. The leader epoch does not change. Topics queued for
-// deletion are not refused (Kafka: processAlterPartition).
+// The partitions with a new state are then announced to all brokers. The leader epoch does not change. Topics queued
+// for deletion are not refused (Kafka: processAlterPartition).
+//
+// Kafka also announces the others. But a leader repeats a refused change, as after each fetch of a follower whose broker
+// is shutting down. The announcements would pile up for a slow broker, and delay its real changes.
 //
 // A sender with outdated information is corrected. In Kafka it retries in vain until the next leader epoch:
 //
@@ -156,13 +159,14 @@ func (c *Core) handleAlterPartition(ev AlterPartition) error {
 	if err != nil {
 		return err
 	}
+	var changed []*partitionContext
 	for i, p := range able {
 		switch r := results[i]; r.Status {
 		case ItemOK:
-			p.leadership = &r.State
+			p.leadership, changed = &r.State, append(changed, p)
 			answers[i].State = r.State
 		case ItemConflict:
-			p.leadership = &r.State
+			p.leadership, changed = &r.State, append(changed, p)
 			*answers[i] = AlterPartitionPartitionResult{Partition: p.Partition, Err: cluster.InvalidUpdateVersion}
 			behind.conflicted(p, writes[i].State, ev.Broker)
 		default:
@@ -172,8 +176,8 @@ func (c *Core) handleAlterPartition(ev AlterPartition) error {
 	if err := c.acceptResignations(resigned, ev.Broker); err != nil {
 		return err
 	}
-	if len(asked) > 0 {
-		c.sendUpdateMetadata(c.ctx.brokerIDs(), asked...)
+	if len(changed) > 0 {
+		c.sendUpdateMetadata(c.ctx.brokerIDs(), changed...)
 	}
 	c.reply(result)
 	if err := c.putRight(behind, ev.Broker); err != nil {
