@@ -60,6 +60,19 @@ func (p *Partition) hasLostRecordsLocked(id cluster.BrokerID, endOffset int64) b
 	return endOffset < p.mu.log.HighWatermark() && contains(p.mu.isr.committed, id)
 }
 
+// hasUnassignedMemberLocked reports whether the ISR has a replica that is not assigned. At the end of a reassignment,
+// the leader gets the target before the removed replicas have left the ISR. They fetch no more. But the store still
+// assigns them, so if the controller fails now, the next one can elect them. No record may be acknowledged without
+// them until they have left. (Kafka's leader ignores them.) The caller holds mu at least for reading.
+func (p *Partition) hasUnassignedMemberLocked() bool {
+	for _, id := range p.mu.isr.committed {
+		if !contains(p.mu.assignment.Replicas, id) {
+			return true
+		}
+	}
+	return false
+}
+
 // expandISR proposes the follower for the ISR if the conditions still hold.
 func (p *Partition) expandISR(id cluster.BrokerID, endOffset int64) {
 	p.mu.Lock()
@@ -84,7 +97,8 @@ func (p *Partition) checkISR(now time.Time) {
 	if p.advanceHighWatermarkLocked(now) {
 		defer p.env.highWatermarkMoved(p.tp) // runs after the locks below are released
 	}
-	led := p.isLeaderLocked() && (len(p.mu.assignment.Replicas) > 1 || len(p.mu.isr.eligible) > 0)
+	hasOthers := len(p.mu.assignment.Replicas) > 1 || len(p.mu.isr.committed) > 1 || len(p.mu.isr.eligible) > 0
+	led := p.isLeaderLocked() && hasOthers
 	act := led && (p.mu.isr.pending != nil && p.mu.isr.pending.parked || p.mu.isr.pending == nil && len(p.laggingLocked(now)) > 0)
 	p.mu.RUnlock()
 	if !act {

@@ -119,6 +119,52 @@ func TestFetchesOfAnEarlierRegistrationDoNotHoldTheHighWatermark(t *testing.T) {
 	})
 }
 
+// At the end of a reassignment the leader gets the target before the removed replica has left the ISR. It acknowledged
+// records without that replica, which the next controller could still elect.
+func TestAMemberOutsideTheAssignmentHoldsTheHighWatermark(t *testing.T) {
+	target := []int32{1, 2}
+	for name, leave := range map[string]func(*testBroker){
+		"the controller removes it": func(b *testBroker) {
+			b.lead(leadState{topic: "t", leader: 1, le: 1, pe: 1, isr: target, replicas: target})
+		},
+		"the leader removes it": func(b *testBroker) { time.Sleep(b.env.lagMax * 3 / 4) }, // fake time
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := &scriptedController{}
+			c.answers = append(c.answers, answerAll(cluster.None))
+			withBroker(t, brokerOptions{controller: c}, func(t *testing.T, b *testBroker) {
+				b.alive(1, 2, 3)
+				b.lead(leadState{topic: "t", leader: 1, isr: []int32{1, 2, 3}, replicas: target, isNew: true})
+				b.produce(1, tpT, "a")
+				b.follow(2, tpT, 1)
+				if hw := b.state(tpT).HighWatermark; hw != 0 {
+					t.Errorf("the high watermark is %d, although broker 3 has no record", hw)
+				}
+				leave(b)
+				synctest.Wait()
+				if s := b.state(tpT); s.HighWatermark != 1 || len(s.ISR) != 2 {
+					t.Errorf("high watermark %d with the ISR %v, want 1 without broker 3", s.HighWatermark, s.ISR)
+				}
+			})
+		})
+	}
+}
+
+func TestTheOnlyAssignedReplicaRemovesAnotherMemberFromTheISR(t *testing.T) {
+	c := &scriptedController{}
+	c.answers = append(c.answers, answerAll(cluster.None))
+	withBroker(t, brokerOptions{controller: c}, func(t *testing.T, b *testBroker) {
+		b.alive(1, 2)
+		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1, 2}, replicas: []int32{1}, isNew: true})
+		b.produce(1, tpT, "a")
+		before := b.state(tpT).HighWatermark
+		time.Sleep(b.env.lagMax) // fake time
+		if s := b.state(tpT); before != 0 || s.HighWatermark != 1 || len(s.ISR) != 1 {
+			t.Errorf("the high watermark was %d, and is %d with the ISR %v", before, s.HighWatermark, s.ISR)
+		}
+	})
+}
+
 func TestISRExpandsAndShrinks(t *testing.T) {
 	c := &scriptedController{}
 	for range 2 {

@@ -207,14 +207,14 @@ func (p *Partition) minISRLocked() int {
 // advanceHighWatermarkLocked moves the high watermark to the smallest log end offset among the members of the maximal
 // ISR and the live followers that have caught up and are about to join. Without the latter, the only follower of a
 // leader that is alone in the ISR might never reach the watermark. The high watermark does not move while the ISR is
-// smaller than min.insync.replicas or replicas are eligible, and it never goes back. It waits for the flush that
-// flush.messages requires. The caller holds mu at least for reading.
+// smaller than min.insync.replicas or has an unassigned member, or replicas are eligible, and it never goes back. It
+// waits for the flush that flush.messages requires. The caller holds mu at least for reading.
 func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
 	if len(p.mu.isr.eligible) > 0 {
 		p.reviewEligibleLocked()
 		return false
 	}
-	if !p.isLeaderLocked() || len(p.mu.isr.committed) < p.minISRLocked() {
+	if !p.isLeaderLocked() || len(p.mu.isr.committed) < p.minISRLocked() || p.hasUnassignedMemberLocked() {
 		return false
 	}
 	end := p.mu.log.LogEndOffset()
