@@ -8,9 +8,14 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// A leadership is in doubt while this broker has no session with the coordination store and no other in-sync replica
+// A leadership is in doubt once this broker has no session with the coordination store and no other in-sync replica
 // fetches from it. The other brokers may have elected another leader, and this broker cannot know. Its clients then get
 // NOT_LEADER_OR_FOLLOWER and look for another leader.
+//
+// The doubt ends when the controller names the leader, or when an in-sync follower has fetched for a while. One fetch is
+// no proof: when a network partition ends, those from before it arrive. Nor is a new session, because the controller's
+// request comes later. A former leader that served then would lack records, and tell consumers that their offsets are
+// out of range. They would follow auto.offset.reset, and skip or repeat records.
 //
 // Kafka's leader holds such requests until they time out, as long as its own metadata names it. It also accepts records
 // with acks 0 and 1 that are truncated later.
@@ -50,13 +55,21 @@ func (m *Manager) runDoubts(ctx context.Context) {
 // doubt checks all leaderships and returns the number of doubtful ones. It wakes the requests of partitions that have
 // become doubtful.
 func (m *Manager) doubt(lost bool, now time.Time) (doubted int) {
+	silence := silenceFactor * m.cfg.ReplicaFetchWaitMax
 	online, _ := m.online()
 	for _, p := range online {
-		doubtful := lost && p.unheard(now, silenceFactor*m.cfg.ReplicaFetchWaitMax)
+		was := p.doubtful.Load()
+		unheard := (lost || was) && p.unheard(now, silence)
+		if unheard {
+			p.lastUnheard = now
+		}
+		// One fetch counts as heard for the time of silence, and for the time that it waits.
+		doubtful := unheard || was && now.Sub(p.lastUnheard) <= 2*silence
 		if doubtful {
 			doubted++
 		}
-		if was := p.doubtful.Swap(doubtful); doubtful && !was {
+		// If the controller has ended the doubt meanwhile, that stands.
+		if p.doubtful.CompareAndSwap(was, doubtful) && doubtful && !was {
 			m.wakeAll(p.tp)
 		}
 	}

@@ -81,13 +81,20 @@ func TestALeaderWithoutSessionAndFollowersSendsClientsAway(t *testing.T) {
 		if diff := cmp.Diff(allAnswer(cluster.NotLeaderOrFollower), b.asked()); diff != "" {
 			t.Errorf("in doubt (-want +got):\n%s", diff)
 		}
-		// A follower is never refused, because its fetch ends the doubt.
+		// A follower is never refused, because its fetches end the doubt.
 		if r, _ := b.follow(2, tpT, 1).result(); r.Err != cluster.None {
 			t.Errorf("follower: %v", r.Err)
 		}
-		b.pass(doubtEvery)
+		// This one may have been sent before a network partition, and the follower may have another leader by now.
+		for range 2 * doubtAfter / doubtEvery {
+			b.pass(doubtEvery)
+			if diff := cmp.Diff(allAnswer(cluster.NotLeaderOrFollower), b.asked()); diff != "" {
+				t.Fatalf("after a single fetch (-want +got):\n%s", diff)
+			}
+		}
+		b.pass(2*doubtAfter, 2)
 		if diff := cmp.Diff(allAnswer(cluster.None), b.asked()); diff != "" {
-			t.Errorf("after a follower's fetch (-want +got):\n%s", diff)
+			t.Errorf("while a follower fetches (-want +got):\n%s", diff)
 		}
 	})
 }
@@ -106,9 +113,14 @@ func TestALeadershipIsOnlyInDoubtWithoutASessionAndFollowers(t *testing.T) {
 		{name: "no session, one in sync fetches", isr: []int32{1, 2, 3}, followers: []cluster.BrokerID{3}},
 		{name: "a session", session: true, isr: []int32{1, 2}},
 		{name: "alone in the ISR", isr: []int32{1}},
-		{name: "a new session", isr: []int32{1, 2}, then: func(b *testBroker, session *atomic.Bool) {
+		{name: "a new session, but no word of the controller", isr: []int32{1, 2}, want: cluster.NotLeaderOrFollower,
+			then: func(b *testBroker, session *atomic.Bool) {
+				session.Store(true)
+				b.pass(2 * doubtAfter)
+			}},
+		{name: "a new session, and a follower fetches", isr: []int32{1, 2}, then: func(b *testBroker, session *atomic.Bool) {
 			session.Store(true)
-			b.pass(doubtEvery)
+			b.pass(2*doubtAfter, 2)
 		}},
 		{name: "a controller says it leads", isr: []int32{1, 2}, then: func(b *testBroker, _ *atomic.Bool) {
 			b.lead(leadState{topic: "t", leader: 1, le: 1, pe: 1, isr: []int32{1, 2}, replicas: []int32{1, 2, 3}})

@@ -48,6 +48,8 @@ type Partition struct {
 	stoppedIn *cluster.BrokerEpoch
 	// doubtful is set if clients must look for another leader; see doubt.go.
 	doubtful atomic.Bool
+	// lastUnheard is the last check that found no follower of a doubtful leadership. Only Manager.runDoubts uses it.
+	lastUnheard time.Time
 	// startAwaited is set if eligible replicas delay a change of the log start offset; see eligible.go.
 	startAwaited atomic.Bool
 	// followerFull is set if a member of the ISR may be full; see room.go. It changes while followers is held.
