@@ -62,13 +62,29 @@ func (c *storeClient) OpenSession(ctx context.Context, ttl time.Duration) (coord
 	if err != nil {
 		return nil, err
 	}
-	return storeSession{opened, c}, nil
+	alive, end := context.WithCancel(context.Background())
+	go func() {
+		defer end()
+		select {
+		case <-opened.Done():
+		case <-alive.Done():
+		}
+	}()
+	return storeSession{opened, c, alive.Done(), end}, nil
 }
 
-// storeSession cannot be closed without a connection.
+// storeSession is closed like a session of etcd or ZooKeeper. It always ends for its broker, but its nodes only go if
+// there is a connection.
 type storeSession struct {
 	coord.Session
 	client *storeClient
+	done   <-chan struct{}
+	end    func()
 }
 
-func (s storeSession) Close(ctx context.Context) error { return s.client.EndSession(ctx, s.ID(), nil) }
+func (s storeSession) Done() <-chan struct{} { return s.done }
+
+func (s storeSession) Close(ctx context.Context) error {
+	s.end()
+	return s.client.EndSession(ctx, s.ID(), nil)
+}
