@@ -38,6 +38,19 @@ func (l *Log) listSegments() {
 	}
 }
 
+// syncSegmentList makes the list durable, if the log has one.
+func (l *Log) syncSegmentList() error {
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	if l.segmentList == "" {
+		return nil
+	}
+	if err := l.syncFile(l.segmentList); err != nil {
+		return err
+	}
+	return l.dir.fs.SyncDir(*l.name.Load())
+}
+
 // unlist durably removes segments from the list, and gives them a new state.
 func (l *Log) unlist(segments []*segment, state listing) error {
 	l.saving.Lock()

@@ -324,6 +324,11 @@ func (s *Staged) Hold() error {
 	if err := l.flushRest(); err != nil {
 		return err
 	}
+	// Once the log has its name, no checkpoint has its recovery point at first. Only the list then shows after a power
+	// cut that the gaps between its segments are no loss.
+	if err := l.syncSegmentList(); err != nil {
+		return err
+	}
 	report, name := l.Report(), l.heldDirName()
 	l.release()
 	if err := cmp.Or(l.rename(name), l.dir.fs.SyncDir("."), l.dir.lengthenRegister()); err != nil {

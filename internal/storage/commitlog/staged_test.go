@@ -103,6 +103,32 @@ func TestAStagedLogContinuesAfterAPowerCut(t *testing.T) {
 	}
 }
 
+// The recovery point is only in the held directory's name until the next checkpoint. Without it and without the segment
+// list, the gaps of compaction looked like lost segments on all replicas, and the partition had no leader.
+func TestTheGapsOfAStagedLogAreNoLossAfterAPowerCut(t *testing.T) {
+	t.Parallel()
+	cfg := *config.Default().LogDefaults
+	cfg.SegmentBytes, cfg.Compact = 100, true
+	o := Staging{TopicPartition: cluster.TopicPartition{Topic: "t"}, ID: cluster.TopicID{1}, Config: &cfg, Class: volume.Produce}
+	disk := vfs.NewMem()
+	m := openForStaging(t, DirSpec{FS: disk}, &cfg)
+	s, err := m.Stage(t.Context(), o, "d")
+	for _, base := range []int64{0, 10, 20, 30} {
+		err = errors.Join(err, s.Append(t.Context(), keyedBatch(base, []byte("v"), fmt.Sprint(base))))
+	}
+	err = errors.Join(err, s.Hold())
+	l, openErr := m.GetOrCreate(o.TopicPartition, o.ID, true)
+	if err := errors.Join(err, openErr, m.RecordReplicas([]*Log{l}), disk.SyncDir(".")); err != nil {
+		t.Fatal(err)
+	}
+	for seed := range uint64(20) {
+		l, _ := openForStaging(t, DirSpec{FS: disk.CrashClone(seed)}, &cfg).Get(o.TopicPartition)
+		if l.HasLostSegments() || l.LogEndOffset() != 31 {
+			t.Fatalf("seed %d: the log ends at %d, and has the holes %v", seed, l.LogEndOffset(), l.Holes())
+		}
+	}
+}
+
 func TestAStagedLogIsCompactedBeforeItsDiskIsFull(t *testing.T) {
 	t.Parallel()
 	const size, keys = 40 << 20, 100 // each key has 220 KiB, and is written twice
