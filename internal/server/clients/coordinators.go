@@ -19,6 +19,9 @@ type membership struct {
 	joins, leaves bool
 	reason        *string
 	isAssigned    bool // it has got an assignment of the classic protocol
+	// mayWait is set for the requests of a rebalance. They also get UNKNOWN_MEMBER_ID if their member leaves meanwhile,
+	// so only its next join shows a removal.
+	mayWait bool
 }
 
 // The member epochs with which a member of a consumer, share or streams group joins and leaves.
@@ -30,10 +33,11 @@ func membershipOf(r *wire.Request, resp wire.Response) membership {
 	case *kmsg.JoinGroupRequest:
 		code := resp.(*kmsg.JoinGroupResponse).ErrorCode
 		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code),
-			joins: req.MemberID == ""}
+			joins: req.MemberID == "", mayWait: true}
 	case *kmsg.SyncGroupRequest:
 		code := resp.(*kmsg.SyncGroupResponse).ErrorCode
-		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code), isAssigned: code == 0}
+		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code),
+			isAssigned: code == 0, mayWait: true}
 	case *kmsg.HeartbeatRequest:
 		code := resp.(*kmsg.HeartbeatResponse).ErrorCode
 		return membership{group: req.Group, instance: req.InstanceID, code: cluster.ErrorCode(code)}
@@ -91,7 +95,7 @@ func (w *watch) noteMember(r *wire.Request, resp wire.Response) {
 			o.Kind, o.Cause, o.detail, w.memberOf = klammapi.Fenced, klammapi.FencedByOther, *m.instance, ""
 		case m.joins && w.left == group:
 			o.Cause, o.detail, w.left = klammapi.LeavesAndReturns, w.reason, ""
-		case m.code == cluster.UnknownMemberID && w.left != group, m.joins && w.memberOf == group:
+		case m.code == cluster.UnknownMemberID && !m.mayWait && w.left != group, m.joins && w.memberOf == group:
 			o.Cause, w.memberOf = klammapi.Removed, ""
 		case m.isAssigned:
 			w.memberOf = group

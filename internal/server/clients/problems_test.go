@@ -262,6 +262,28 @@ func TestOnlyAMemberThatReturnsAgainAndAgainIsAProblem(t *testing.T) {
 	})
 }
 
+// A member that stops during a rebalance leaves on another connection. Its waiting request then gets UNKNOWN_MEMBER_ID.
+func TestARefusedRebalanceIsOnlyARemovalIfItsMemberJoinsAgain(t *testing.T) {
+	sync := &kmsg.SyncGroupRequest{Version: 5, Group: "g", MemberID: "m"}
+	refuse := func(r *rig) *wire.ClientConn {
+		r.pass(4 * time.Minute)
+		conn := r.connect("shop", "reader")
+		r.exchange(conn, sync, &kmsg.SyncGroupResponse{})
+		r.exchange(conn, sync, &kmsg.SyncGroupResponse{ErrorCode: int16(cluster.UnknownMemberID)})
+		return conn
+	}
+	withRig(t, func(r *rig) {
+		for range 3 {
+			refuse(r)
+		}
+		r.wantNoProblem("after members have stopped")
+		for range 3 {
+			r.exchange(refuse(r), &kmsg.JoinGroupRequest{Version: 8, Group: "g"}, &kmsg.JoinGroupResponse{})
+		}
+		r.wantProblem("removed from group g")
+	})
+}
+
 func TestInstancesThatFenceEachOtherAreAProblem(t *testing.T) {
 	for want, exchange := range map[string]func(*rig, *wire.ClientConn){
 		"transactional id tx": func(r *rig, conn *wire.ClientConn) {
