@@ -95,8 +95,8 @@ func (r AlterPartition) detail() string {
 // The partitions with a new state are then announced to all brokers. The leader epoch does not change. Topics queued
 // for deletion are not refused (Kafka: processAlterPartition).
 //
-// Kafka also announces the others. But a leader repeats a refused change, as after each fetch of a follower whose broker
-// is shutting down. The announcements would pile up for a slow broker, and delay its real changes.
+// Kafka also announces the others. But a leader repeats a refused change, as after each fetch of a follower whose
+// broker is shutting down. The announcements would pile up for a slow broker, and delay its real changes.
 //
 // A sender with outdated information is corrected. In Kafka it retries in vain until the next leader epoch:
 //

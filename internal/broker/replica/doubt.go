@@ -12,10 +12,10 @@ import (
 // fetches from it. The other brokers may have elected another leader, and this broker cannot know. Its clients then get
 // NOT_LEADER_OR_FOLLOWER and look for another leader.
 //
-// The doubt ends when the controller names the leader, or when an in-sync follower has fetched for a while. One fetch is
-// no proof: when a network partition ends, those from before it arrive. Nor is a new session, because the controller's
-// request comes later. A former leader that served then would lack records, and tell consumers that their offsets are
-// out of range. They would follow auto.offset.reset, and skip or repeat records.
+// The doubt ends when the controller names the leader, or when an in-sync follower has fetched for a while. One fetch
+// is no proof: when a network partition ends, those from before it arrive. Nor is a new session, because the
+// controller's request comes later. A former leader that served then would lack records, and tell consumers that their
+// offsets are out of range. They would follow auto.offset.reset, and skip or repeat records.
 //
 // Kafka's leader holds such requests until they time out, as long as its own metadata names it. It also accepts records
 // with acks 0 and 1 that are truncated later.
