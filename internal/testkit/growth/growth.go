@@ -28,7 +28,7 @@ func Flat(t *testing.T, others int, prepare func(others int) (change func(round 
 	}
 }
 
-// allocated returns the median, which ignores the growth of a map and the work of other goroutines.
+// allocated returns the bytes of a typical round.
 func allocated(change func(round int)) uint64 {
 	var bytes [rounds]uint64
 	var before, after runtime.MemStats
@@ -39,7 +39,7 @@ func allocated(change func(round int)) uint64 {
 		bytes[round] = after.TotalAlloc - before.TotalAlloc
 	}
 	slices.Sort(bytes[:])
-	return bytes[rounds/2]
+	return bytes[typicalRank]
 }
 
 // CPUTime returns the CPU time of this process. It exposes quadratic work that allocates nothing, and unlike a clock it
