@@ -79,6 +79,16 @@ func (u *unannounced) topicName(id cluster.TopicID) (string, bool) {
 	return name, ok
 }
 
+// topicID returns zero for an unknown topic.
+func (u *unannounced) topicID(name string) (id cluster.TopicID) {
+	u.RLock()
+	defer u.RUnlock()
+	if t := u.topics[name]; t != nil {
+		id = t.id
+	}
+	return id
+}
+
 // Exists reports whether the partition exists according to the metadata image, or because the controller has assigned
 // it to this broker.
 func (m *Manager) Exists(im *metadata.Image, tp cluster.TopicPartition) bool {
@@ -101,4 +111,15 @@ func (m *Manager) TopicName(im *metadata.Image, id cluster.TopicID) (string, boo
 		return name, true
 	}
 	return m.metadata.Image().TopicName(id)
+}
+
+// IDOfTopic returns the id of a topic, from the same sources as Exists. It is zero if there is none.
+func (m *Manager) IDOfTopic(im *metadata.Image, name string) cluster.TopicID {
+	if id := im.TopicID(name); !id.IsZero() {
+		return id
+	}
+	if id := m.unannounced.topicID(name); !id.IsZero() {
+		return id
+	}
+	return m.metadata.Image().TopicID(name)
 }

@@ -249,6 +249,17 @@ func TestFetchOfMissingPartitionsAndOffsets(t *testing.T) {
 	})
 }
 
+// A transaction took such a partition without its topic's id. If the topic was then deleted, the commit marker was not
+// saved, and the restored topic lacked the committed records.
+func TestATransactionKnowsTheIDOfATopicBeforeItIsAnnounced(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.ctl.announces.Store(false)
+		id := b.topic("new", []cluster.BrokerID{0})
+		b.sendLeadership("new", id, 1, [][]cluster.BrokerID{{0}})
+		same(t, id, b.h.txnPartition(cluster.TopicPartition{Topic: "new"}).TopicID)
+	})
+}
+
 // A leader serves a new topic from LeaderAndIsr on, before it gets UpdateMetadata, because other brokers may already
 // have sent clients to it. When the topic's deletion is announced, the topic is unknown, although its log still exists.
 func TestANewTopicIsServedBeforeItIsAnnounced(t *testing.T) {

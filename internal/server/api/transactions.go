@@ -30,9 +30,10 @@ func transactionCode(code cluster.ErrorCode, version, fenced, abortable int16) i
 	return int16(code)
 }
 
-// txnPartition returns a partition with its topic's id in this broker's metadata.
+// txnPartition returns a partition with its topic's id, as this broker knows it. Without the id, the coordinator could
+// not save the transaction's marker if the topic is deleted.
 func (h *Handlers) txnPartition(tp cluster.TopicPartition) txn.Partition {
-	return txn.Partition{TopicPartition: tp, TopicID: h.d.Cache.Image().TopicID(tp.Topic)}
+	return txn.Partition{TopicPartition: tp, TopicID: h.d.Replicas.IDOfTopic(h.d.Cache.Image(), tp.Topic)}
 }
 
 // afterAll returns a function whose nth call calls done. If n is 0, afterAll itself calls done.
