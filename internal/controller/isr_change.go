@@ -163,10 +163,12 @@ func (c *Core) handleAlterPartition(ev AlterPartition) error {
 	for i, p := range able {
 		switch r := results[i]; r.Status {
 		case ItemOK:
-			p.leadership, changed = &r.State, append(changed, p)
+			p.leadership = &r.State
+			changed = append(changed, p)
 			answers[i].State = r.State
 		case ItemConflict:
-			p.leadership, changed = &r.State, append(changed, p)
+			p.leadership = &r.State
+			changed = append(changed, p)
 			*answers[i] = AlterPartitionPartitionResult{Partition: p.Partition, Err: cluster.InvalidUpdateVersion}
 			behind.conflicted(p, writes[i].State, ev.Broker)
 		default:

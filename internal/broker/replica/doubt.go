@@ -63,7 +63,7 @@ func (m *Manager) doubt(lost bool, now time.Time) (doubted int) {
 		if unheard {
 			p.lastUnheard = now
 		}
-		// One fetch counts as heard for the time of silence, and for the time that it waits.
+		// A single fetch keeps unheard false for silence plus its maximum wait. Twice silence needs further fetches.
 		doubtful := unheard || was && now.Sub(p.lastUnheard) <= 2*silence
 		if doubtful {
 			doubted++

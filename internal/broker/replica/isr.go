@@ -60,10 +60,11 @@ func (p *Partition) hasLostRecordsLocked(id cluster.BrokerID, endOffset int64) b
 	return endOffset < p.mu.log.HighWatermark() && contains(p.mu.isr.committed, id)
 }
 
-// hasUnassignedMemberLocked reports whether the ISR has a replica that is not assigned. At the end of a reassignment,
-// the leader gets the target before the removed replicas have left the ISR. They fetch no more. But the store still
-// assigns them, so if the controller fails now, the next one can elect them. No record may be acknowledged without
-// them until they have left. (Kafka's leader ignores them.) The caller holds mu at least for reading.
+// hasUnassignedMemberLocked reports whether the ISR contains a replica that is not in the assignment. At the end of a
+// reassignment, the leader receives the target replicas before the controller shrinks the ISR. The removed replicas
+// have stopped fetching, but the store still lists them in the assignment and the ISR, so a new controller can elect
+// one. The high watermark must therefore wait until they have left the ISR. (Kafka's leader ignores them.) The caller
+// holds mu at least for reading.
 func (p *Partition) hasUnassignedMemberLocked() bool {
 	for _, id := range p.mu.isr.committed {
 		if !contains(p.mu.assignment.Replicas, id) {

@@ -46,7 +46,7 @@ func TestABatchThatTimesOutIsSplit(t *testing.T) {
 				t.Fatalf("partition %d: %+v, %v", i, item, err)
 			}
 		}
-		time.Sleep(piecesLast)
+		time.Sleep(piecesLast) // advances synctest's clock
 		if n := runner.Pieces.of(2200); n != 2200 {
 			t.Errorf("long after the last timeout a call has %d of 2200 nodes", n)
 		}

@@ -73,7 +73,7 @@ func TestTheVersionIsTwoWhileAllBrokersKnowIt(t *testing.T) {
 		finders := map[string]*Finder{}
 		step := func(what string, wait time.Duration, level int16) {
 			t.Helper()
-			time.Sleep(wait)
+			time.Sleep(wait) // advances synctest's clock
 			synctest.Wait()
 			for name, f := range finders {
 				s := f.Now()
@@ -128,15 +128,15 @@ func TestAStoreThatDoesNotAnswerChangesNothing(t *testing.T) {
 		client := engine.Client()
 		f := New(client, func(_, _ State) {}, slog.New(slog.DiscardHandler))
 		go func() { _ = f.Run(ctx) }()
-		time.Sleep(2 * time.Minute)
+		time.Sleep(2 * time.Minute) // advances synctest's clock
 		client.Disconnect()
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // advances synctest's clock
 		if s := f.Now(); s.Level != 2 {
 			t.Errorf("without a connection: %+v", s)
 		}
 		b.join(2, nil)
 		client.Reconnect()
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // advances synctest's clock
 		if s := f.Now(); s.Level != 0 {
 			t.Errorf("after a broker of Kafka came meanwhile: %+v", s)
 		}
