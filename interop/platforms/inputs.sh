@@ -1,8 +1,8 @@
 # shellcheck shell=bash disable=SC2154 # run.sh sets inputs and work
 # The guest has no network and is too slow to compile, so these functions prepare its inputs on the host.
 
-old_release=0.5.0
-old_commit=da4020bd
+old_release=0.6.0
+old_commit=d324d901
 
 # copy_source copies the working tree, without what git ignores, to a folder.
 copy_source() {

@@ -27,7 +27,7 @@ var sources = map[string]struct {
 	version int
 }{
 	"0.1.0": {"25d9a0a", 1}, "0.2.0": {"306c88c8", 3}, "0.3.0": {"c12f2550", 4}, "0.4.0": {"f64d8b20", 5},
-	"0.5.0": {"da4020bd", 6},
+	"0.5.0": {"da4020bd", 6}, "0.6.0": {"d324d901", 7},
 }
 
 func build(t *testing.T, commit string) string {
