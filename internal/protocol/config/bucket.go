@@ -24,7 +24,7 @@ const BucketCopyKey = "bucket.copy"
 // checkBucket hides the values in its faults, because a likely mistake is a secret in them.
 func (c *checker) checkBucket() {
 	refuse := func(key, reason string) {
-		c.faults = append(c.faults, Fault{key, "[hidden]", true, c.sources[key], reason})
+		c.faults = append(c.faults, Fault{key, "[hidden]", true, c.sources[key], reason, nil})
 	}
 	if url := c.text("bucket.url"); url != "" {
 		if l, err := objurl.Parse(url); err != nil {

@@ -21,12 +21,15 @@ type checker struct {
 	missingChecks map[string]string // see Broker.MissingChecks
 }
 
-func (c *checker) fault(key, format string, args ...any) {
+func (c *checker) fault(key, format string, args ...any) { c.need(nil, key, format, args...) }
+
+// need records a fault that some lines would end.
+func (c *checker) need(lines []string, key, format string, args ...any) {
 	v, set := c.set[key]
 	if secret(key) && !slices.Contains(pluginKeys, key) {
 		v = "[hidden]"
 	}
-	c.faults = append(c.faults, Fault{key, v, set, c.sources[key], fmt.Sprintf(format, args...)})
+	c.faults = append(c.faults, Fault{key, v, set, c.sources[key], fmt.Sprintf(format, args...), lines})
 }
 
 // text returns the effective value of a String key, trimmed. It is empty if the value is null or invalid.

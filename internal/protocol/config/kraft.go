@@ -66,7 +66,7 @@ func (t *translation) fill(key, value, from string) {
 
 func (t *translation) fault(key, format string, args ...any) {
 	v, set := t.settings[key]
-	t.faults = append(t.faults, Fault{key, v.value, set, v.source, fmt.Sprintf(format, args...)})
+	t.faults = append(t.faults, Fault{key, v.value, set, v.source, fmt.Sprintf(format, args...), nil})
 }
 
 // kraft translates the keys of KRaft. The broker is an ordinary one afterwards.

@@ -21,6 +21,9 @@ type Fault struct {
 	Set     bool   // false: the fault is about the default
 	Source  string // place of the value, such as "server.properties:12"; "" if it does not matter
 	Problem string // the reason and the allowed values
+	// Lines are settings, as "key=value", that end the fault without changing what the broker does. Problem names the
+	// alternatives.
+	Lines []string
 }
 
 // String returns key, value, source and problem on one line.
@@ -38,7 +41,19 @@ func (f Fault) String() string {
 // Faults are all errors in a configuration, in the order in which they were found.
 type Faults struct{ List []Fault }
 
-// Error lists all faults, one on a line.
+// Lines returns the Lines of all faults, each once.
+func (f *Faults) Lines() (lines []string) {
+	for _, x := range f.List {
+		for _, line := range x.Lines {
+			if !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
+		}
+	}
+	return lines
+}
+
+// Error lists all faults, one on a line, and then their Lines.
 func (f *Faults) Error() string {
 	var b strings.Builder
 	noun := "faults"
@@ -48,6 +63,9 @@ func (f *Faults) Error() string {
 	fmt.Fprintf(&b, "%d %s in the configuration:", len(f.List), noun)
 	for _, x := range f.List {
 		b.WriteString("\n  " + x.String())
+	}
+	if lines := f.Lines(); len(lines) > 0 {
+		b.WriteString("\nTo run it as it is, add these lines to the configuration:\n  " + strings.Join(lines, "\n  "))
 	}
 	return b.String()
 }
