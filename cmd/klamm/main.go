@@ -87,7 +87,7 @@ func resolvePlural(args []string) []string {
 }
 
 // release is the number of this release. It is also the first heading of CHANGELOG.md.
-const release = "0.6.0"
+const release = "0.7.0"
 
 // stamp is the commit and its time, for builds in which Go does not record them. make build and git archive set it.
 var stamp = "$Format:%H,%cI$"

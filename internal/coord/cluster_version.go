@@ -36,6 +36,8 @@ const (
 	// purpose. It also has losses by a leader change, fills that keep the records after a hole, undeclared settings of
 	// topics, ACLs for names with a slash, subscriptions to client metrics, the schema registry, and streams groups.
 	VersionResets = 7
+	// VersionSafeDefaults has the safe defaults that need all brokers.
+	VersionSafeDefaults = 8
 )
 
 // ReleaseOf returns the number of the first release that supports a version.
@@ -53,6 +55,8 @@ func ReleaseOf(version int32) string {
 		return "0.5.0"
 	case version == VersionResets:
 		return "0.6.0"
+	case version == VersionSafeDefaults:
+		return "0.7.0"
 	}
 	return "a later release"
 }

@@ -94,7 +94,7 @@ func LeftoverPath(id cluster.BrokerID, topic cluster.TopicID) string {
 
 // KlammVersion is the version of the agreements between klamm brokers in this release. A release that adds
 // a format or a request which older ones would misread raises it; see ClusterVersionPath.
-const KlammVersion = VersionResets
+const KlammVersion = VersionSafeDefaults
 
 // KlammRegistration is the part that a klamm broker adds to its registration. Kafka ignores it.
 type KlammRegistration struct {

@@ -1,6 +1,6 @@
 # docs/guide/kubernetes.md describes the chart.
 
-# Required: the image that you have built with `make image` and pushed, such as registry.example.net/klamm:0.6.0.
+# Required: the image that you have built with `make image` and pushed, such as registry.example.net/klamm:0.7.0.
 image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
