@@ -149,6 +149,8 @@ func (c *cluster) configOf(b *broker) []string {
 	// Leaders stay where they are, because their moves would disturb a measurement.
 	config := []string{"log.dirs=" + b.data, "inter.broker.listener.name=BROKER", "auto.leader.rebalance.enable=false",
 		"advertised.listeners=" + listeners(loopback, peerHost), "auto.create.topics.enable=false"}
+	// This is Kafka's default, so both sides do the same work. The rows with fsync set flush.messages on their topics.
+	config = append(config, "log.flush.interval.messages=9223372036854775807")
 	for _, topic := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic"} {
 		config = append(config, fmt.Sprint(topic, ".replication.factor=", c.layout.brokers))
 	}

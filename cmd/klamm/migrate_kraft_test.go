@@ -88,8 +88,12 @@ func TestABrokerGoesToKRaftAndBack(t *testing.T) {
 	unchanged(func() {
 		expect(0, "to-kraft --dry-run", "1 topics", "log.message.timestamp.after.max.ms", "would be refused", "Dry run")
 	})
-	unchanged(func() { expect(1, "to-kraft", "which can weaken retention", "--accept log.retention.ms") })
 	consent = " --accept log.retention.ms"
+	unchanged(func() { expect(1, "to-kraft", "log.flush.interval.messages changes from 1 to", "weaken durability") })
+	consent = " --accept log.flush.interval.messages"
+	const both = " --accept log.flush.interval.messages,log.retention.ms"
+	unchanged(func() { expect(1, "to-kraft", "which can weaken retention", both) })
+	consent = both
 	unchanged(func() { expect(0, "to-kraft", "is migrated"); expect(0, "to-kraft --undo", "is undone") })
 
 	reports := " " + filepath.Join(dir, "reports")

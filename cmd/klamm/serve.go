@@ -52,7 +52,7 @@ func ownKeys() string {
 	var b strings.Builder
 	b.WriteString("klamm's own keys, and Kafka's with another default:\n")
 	for _, d := range config.BrokerKeys() {
-		if !d.Own {
+		if !d.Own && d.KafkaDefault == "" {
 			continue
 		}
 		title := "  " + d.Name

@@ -238,6 +238,7 @@ func (o DevOptions) configs() ([]*config.Broker, error) {
 		"group.initial.rebalance.delay.ms":         "0",
 		"controlled.shutdown.enable":               "false",  // all stop together
 		"log.trash.retention.ms":                   "600000", // short, because test suites delete many topics
+		"log.flush.interval.messages":              config.NoSyncs,
 		"web.access":                               "full",
 		"web.cluster.name":                         "klamm dev",
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"strings"
@@ -15,6 +16,18 @@ import (
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
+
+func TestADevClusterOnlySyncsIfItIsAskedTo(t *testing.T) {
+	for want, settings := range map[int64]map[string]string{math.MaxInt64: nil, 1: {"log.flush.interval.messages": "1"}} {
+		configs, err := node.DevConfigs(node.DevOptions{Brokers: 1, Dir: t.TempDir(), Settings: settings, Log: quietLog()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := configs[0].LogDefaults.FlushMessages; got != want {
+			t.Errorf("with %v, flush.messages is %d", settings, got)
+		}
+	}
+}
 
 // The first broker's web address shows deletions, whichever broker is the controller.
 func TestADevClusterShowsDeletionsWhicheverBrokerControls(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/node"
+	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
@@ -50,10 +51,19 @@ func smaller(a, b uint64) uint64 { return min(a, b) }
 // The reads of a request are its first 4 KiB, its rest, and the one that finds the socket empty. A fetch also reads
 // the header of its first batch.
 func TestTheMostFrequentRequestsStayCheap(t *testing.T) {
+	t.Run("with syncs", func(t *testing.T) { checkCosts(t, true) })
+	t.Run("without syncs", func(t *testing.T) { checkCosts(t, false) })
+}
+
+func checkCosts(t *testing.T, syncs bool) {
+	settings := map[string]string{}
+	if !syncs {
+		settings["log.flush.interval.messages"] = config.NoSyncs
+	}
 	var otherFileCalls atomic.Uint64
 	machine := node.RealMachine()
 	machine.Disks = countedDisks{machine.Disks, &otherFileCalls}
-	b := testbroker.StartWith(t, node.Options{Config: testbroker.Config(t, t.TempDir(), nil), Machine: machine,
+	b := testbroker.StartWith(t, node.Options{Config: testbroker.Config(t, t.TempDir(), settings), Machine: machine,
 		Coordination: testbroker.Coordination(memstore.New().Client())})
 	cl := b.Client(t)
 	adm := kadm.NewClient(cl)
@@ -68,20 +78,25 @@ func TestTheMostFrequentRequestsStayCheap(t *testing.T) {
 	})
 	cl.Close()
 
+	oneSync := cost{9, 500, 0, 0, 1}
 	// A fetch reads what the produce before it has written.
 	for _, c := range []struct {
 		name    string
 		request func(i int) kmsg.Request
 		limit   cost
+		ofSyncs cost // comes on top
 	}{
-		{"produce 1 record", produceOf(t, "single", 1, 1), cost{22, 1650, 2, 2, 0}},
-		{"fetch 1 record", fetchOf("single", 1), cost{31, 2750, 4, 1, 0}},
-		{"produce 600 records", produceOf(t, "batched", 1, 600), cost{22, 1650, 3, 2, 0}},
-		{"fetch 600 records", fetchOf("batched", 600), cost{39, 3100, 5, 3, 0}},
-		{"produce to 100 partitions", produceOf(t, "wide", 100, 1), cost{31, 63_000, 3, 101, 0}},
-		{"commit 1 offset", commitOf("single", 1), cost{58, 4100, 2, 2, 0}},
-		{"commit 100 offsets", commitOf("wide", 100), cost{58, 73_000, 2, 2, 0}},
+		{"produce 1 record", produceOf(t, "single", 1, 1), cost{22, 1650, 2, 2, 0}, oneSync},
+		{"fetch 1 record", fetchOf("single", 1), cost{31, 2750, 4, 1, 0}, cost{}},
+		{"produce 600 records", produceOf(t, "batched", 1, 600), cost{22, 1650, 3, 2, 0}, oneSync},
+		{"fetch 600 records", fetchOf("batched", 600), cost{39, 3100, 5, 3, 0}, cost{}},
+		{"produce to 100 partitions", produceOf(t, "wide", 100, 1), cost{31, 63_000, 3, 101, 0}, cost{340, 35_000, 0, 0, 100}},
+		{"commit 1 offset", commitOf("single", 1), cost{58, 4100, 2, 2, 0}, oneSync},
+		{"commit 100 offsets", commitOf("wide", 100), cost{58, 73_000, 2, 2, 0}, oneSync},
 	} {
+		if syncs {
+			c.limit = c.limit.combine(c.ofSyncs, func(a, b uint64) uint64 { return a + b })
+		}
 		got := costOf(t, b.Addr, c.request, &otherFileCalls)
 		if got.combine(c.limit, smaller) != got {
 			t.Errorf("%s costs %+v, and the limit is %+v", c.name, got, c.limit)

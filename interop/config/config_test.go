@@ -4,6 +4,7 @@
 package config
 
 import (
+	"cmp"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -130,7 +131,7 @@ func compareKeys(t *testing.T, kind string, want [][]string, ours []*config.Defi
 		}
 		def := `\N`
 		if d.HasDefault {
-			def = d.Default
+			def = cmp.Or(d.KafkaDefault, d.Default)
 		}
 		got := []string{name, d.Type.String(), def, d.Importance.String(), strconv.FormatBool(d.Internal)}
 		if d.Own {

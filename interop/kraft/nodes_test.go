@@ -179,6 +179,9 @@ func (c *cluster) run(exit int, args ...string) string {
 func (c *cluster) migrateNode(n *node, exit int, direction string, more ...string) string {
 	c.Helper()
 	args := []string{"migrate", direction, "--kafka-config", n.kafkaConfig}
+	if direction == "to-kraft" {
+		args = append(args, "--accept", "log.flush.interval.messages")
+	}
 	if n.klammConfig != "" {
 		args = append(args, "--config", n.klammConfig)
 	}

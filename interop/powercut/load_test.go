@@ -11,7 +11,8 @@ import (
 	"klamm/internal/testkit/testcluster"
 )
 
-const syncEachBatch = "log.flush.interval.messages=1"
+// noSyncs is Kafka's default, with which a power cut takes the last records.
+const noSyncs = "log.flush.interval.messages=9223372036854775807"
 
 func TestNoPowerCutLosesWhatIsPromised(t *testing.T) {
 	t.Parallel()
@@ -20,10 +21,10 @@ func TestNoPowerCutLosesWhatIsPromised(t *testing.T) {
 		brokers, cut int
 		settings     string
 	}{
-		{"single-synced", 1, 1, syncEachBatch},
-		{"all-synced", 3, 3, syncEachBatch},
-		{"one-of-three-synced", 3, 1, syncEachBatch},
-		{"one-of-three-defaults", 3, 1, ""},
+		{"single-synced", 1, 1, ""},
+		{"all-synced", 3, 3, ""},
+		{"one-of-three-synced", 3, 1, ""},
+		{"one-of-three-without-syncs", 3, 1, noSyncs},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			onEachFileSystem(t, tc.brokers, tc.settings, func(c *cluster) {
@@ -40,7 +41,7 @@ func TestTheClusterIsConsistentAfterItHasLostItsLastRecords(t *testing.T) {
 	t.Parallel()
 	for name, brokers := range map[string]int{"single": 1, "all": 3} {
 		t.Run(name, func(t *testing.T) {
-			onEachFileSystem(t, brokers, "", func(c *cluster) {
+			onEachFileSystem(t, brokers, noSyncs, func(c *cluster) {
 				if lost := c.cutUnder(c.startApplications(false), brokers); lost == 0 {
 					c.Fatal("the power cuts have lost nothing. Has another program run sync?")
 				}

@@ -80,7 +80,7 @@ func (c *cluster) orphanTransaction() {
 }
 
 func TestATransactionEndsThatItsCoordinatorHasLost(t *testing.T) {
-	onEachFileSystem(t, 1, "", func(c *cluster) {
+	onEachFileSystem(t, 1, noSyncs, func(c *cluster) {
 		c.orphanTransaction()
 		c.wantValues(c.read("orders"), "one", "two")
 		c.transact("three")
@@ -89,7 +89,7 @@ func TestATransactionEndsThatItsCoordinatorHasLost(t *testing.T) {
 }
 
 func TestTheNextTransactionDoesNotCommitALostOne(t *testing.T) {
-	onEachFileSystem(t, 1, "", func(c *cluster) {
+	onEachFileSystem(t, 1, noSyncs, func(c *cluster) {
 		c.orphanTransaction()
 		c.transact("three")
 		c.wantValues(c.read("orders"), "one", "two", "three")
@@ -97,7 +97,7 @@ func TestTheNextTransactionDoesNotCommitALostOne(t *testing.T) {
 }
 
 func TestAGroupWhoseCommitHasOutlivedItsRecordsSkipsNothing(t *testing.T) {
-	onEachFileSystem(t, 1, "", func(c *cluster) {
+	onEachFileSystem(t, 1, noSyncs, func(c *cluster) {
 		c.run("topic create orders -p 1")
 		c.write("orders", numbered("durable", 100)...)
 		c.commit(100)
@@ -116,7 +116,7 @@ func TestAGroupWhoseCommitHasOutlivedItsRecordsSkipsNothing(t *testing.T) {
 }
 
 func TestTheOffsetsOfARestoredTopicAreDurable(t *testing.T) {
-	onEachFileSystem(t, 1, "", func(c *cluster) {
+	onEachFileSystem(t, 1, noSyncs, func(c *cluster) {
 		c.run("topic create orders -p 1")
 		values := numbered("", 100)
 		c.write("orders", values...)
@@ -145,7 +145,7 @@ func hasText(disk, topic, text string) bool {
 }
 
 func TestFlushMsHoldsRightAfterAStart(t *testing.T) {
-	onEachFileSystem(t, 1, "log.initial.task.delay.ms=3600000", func(c *cluster) {
+	onEachFileSystem(t, 1, noSyncs+" log.initial.task.delay.ms=3600000", func(c *cluster) {
 		c.run("topic create orders -p 1 flush.ms=1000")
 		client := c.client()
 		ctx, cancel := context.WithTimeout(c.Context(), 10*time.Second) // the kernel writes after 30 seconds

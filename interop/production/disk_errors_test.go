@@ -31,6 +31,9 @@ type thin struct {
 // noCheckpoints keeps the broker from noticing a failed disk by its own periodic syncs.
 var noCheckpoints = []string{"replica.high.watermark.checkpoint.interval.ms=3600000", "log.initial.task.delay.ms=3600000"}
 
+// noSyncs also lets it acknowledge records that the volume will refuse.
+var noSyncs = append(noCheckpoints, "log.flush.interval.messages=9223372036854775807")
+
 func startThin(t *testing.T, fileSystem string, partitions int, settings ...string) *thin {
 	s := &thin{partitions: partitions,
 		single: &single{t: t, Broker: testcluster.NewBroker(t, "log.dirs=volume/log", "etcd.data.dir=etcd")}}
@@ -135,7 +138,7 @@ func TestRecordsOutlastAFailedSyncAndARestart(t *testing.T) {
 		s.Kill()
 		s.disk.GrowPool()
 		s.wantAllAfterRestart()
-	}, append(noCheckpoints, "log.flush.interval.messages=1")...)
+	}, noCheckpoints...)
 }
 
 func TestRecordsOutlastAKillBeforeTheirErrorIsSeen(t *testing.T) {
@@ -143,7 +146,7 @@ func TestRecordsOutlastAKillBeforeTheirErrorIsSeen(t *testing.T) {
 		s.loseWrites()
 		s.Kill()
 		s.wantAllAfterRestart()
-	}, noCheckpoints...)
+	}, noSyncs...)
 }
 
 func TestAStopHidesNoLostWrite(t *testing.T) {
@@ -153,7 +156,7 @@ func TestAStopHidesNoLostWrite(t *testing.T) {
 			s.t.Error("the stop has succeeded")
 		}
 		s.wantAllAfterRestart()
-	}, noCheckpoints...)
+	}, noSyncs...)
 }
 
 func TestABadBlockInAFetchTakesItsReplicaOffline(t *testing.T) {

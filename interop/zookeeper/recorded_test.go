@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/protocol/config"
 	"klamm/internal/testkit/testcluster"
 )
 
@@ -106,6 +107,16 @@ func (s *shell) run(release, command string) (stdout, stderr string, exit int) {
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
 }
 
+// withSaferDefaults replaces those of Kafka's defaults in a recording that klamm does not have.
+func withSaferDefaults(text string) string {
+	for _, d := range slices.Concat(config.TopicKeys(), config.BrokerKeys()) {
+		if d.KafkaDefault != "" {
+			text = strings.ReplaceAll(text, d.Name+"="+d.KafkaDefault, d.Name+"="+d.Default)
+		}
+	}
+	return text
+}
+
 // replay runs the steps that the recording of a release has. Exactly those in different must have another output.
 func (s *shell) replay(release string, different ...string) {
 	recorded, equal := readRecording(s.c.T, release), 0
@@ -131,6 +142,9 @@ func (s *shell) replay(release string, different ...string) {
 			lines = slices.Insert(lines, 0, fmt.Sprint("rc=", exit))
 		}
 		got := strings.Join(lines, "\n")
+		if s.brokers[0].Program == klamm {
+			want = withSaferDefaults(want)
+		}
 		if got == want {
 			equal++
 		}

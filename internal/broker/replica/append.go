@@ -115,6 +115,7 @@ type appended struct {
 	hwMoved   bool
 	acksLeft  bool
 	unflushed bool // the records had to wait for a flush
+	isAlone   bool // the ISR had no other member
 }
 
 // explainedMax is the number of refused records of a request that the results describe. A request can have thousands of
@@ -344,7 +345,7 @@ func (p *Partition) appendChecked(part *AppendPartition, log *commitlog.Log, mov
 		return info, note, commitlog.Code(err), err
 	}
 	note = appended{p: p, base: info.FirstOffset, end: info.LastOffset + 1, ledSince: p.mu.ledSince}
-	note.unflushed = log.AwaitsFlush(note.end)
+	note.unflushed, note.isAlone = log.AwaitsFlush(note.end), p.mu.isr.maximalSize() == 1
 	note.hwMoved = p.advanceHighWatermarkLocked(time.Now())
 	return info, note, cluster.None, nil
 }
@@ -396,7 +397,8 @@ func (m *Manager) waitForAcks(req *AppendRequest, results []AppendResult, notes 
 		if note.acksLeft {
 			op.open = append(op.open, openAck{appended: note, at: i})
 		}
-		if note.unflushed { // Kafka's timeout does not include the flush, so a client may send 0
+		// In Kafka the timeout only concerns the wait for followers, so a client that expects none may send 0.
+		if note.unflushed && (req.Acks == 1 || note.isAlone) {
 			timeout = max(timeout, flushTimeout)
 		}
 	}

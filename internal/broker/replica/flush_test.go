@@ -107,6 +107,20 @@ func TestFollowersDoNotCommitWhatTheirLeaderHasNotSynced(t *testing.T) {
 	})
 }
 
+func TestASyncDoesNotLengthenTheWaitForFollowers(t *testing.T) {
+	withBroker(t, flushesEachBatch, func(t *testing.T, b *testBroker) {
+		b.alive(1, 2)
+		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1, 2}, isNew: true})
+		var produced answer[AppendResult]
+		b.Append(AppendRequest{Acks: -1, Timeout: time.Second,
+			Partitions: []AppendPartition{{TP: tpT, Records: testBatch("a")}}}, produced.set)
+		pass(time.Second)
+		if r, done := produced.result(); !done || r.Err != cluster.RequestTimedOut {
+			t.Errorf("after its timeout, the request is answered: %v, with %v", done, r.Err)
+		}
+	})
+}
+
 func TestAFormerLeaderConfirmsNothingBeforeItsSync(t *testing.T) {
 	withBroker(t, flushesEachBatch, func(t *testing.T, b *testBroker) {
 		b.alive(1, 2)

@@ -17,6 +17,7 @@ import (
 //
 //	key      the name in server.properties, or of the topic's setting
 //	default  the value as it would stand in the file; without the tag the setting is null unless set
+//	kafka    Kafka's default, where klamm has a safer one
 //	min, max the bounds of a number
 //	oneof    the words that are allowed, separated by commas
 //	check    a validator by its name in checks
@@ -73,6 +74,7 @@ func declare(f reflect.StructField, defs []*Definition, fields []field) ([]*Defi
 func definitionOf(f reflect.StructField) *Definition {
 	d := &Definition{Name: f.Tag.Get("key"), Type: typeOfField(f.Type), Importance: Medium, Doc: f.Tag.Get("doc"), check: validatorOf(f.Tag)}
 	d.Default, d.HasDefault = f.Tag.Lookup("default")
+	d.KafkaDefault = f.Tag.Get("kafka")
 	d.set(f.Tag.Get("is"))
 	d.brokerKeys, d.brokerIs = strings.Fields(f.Tag.Get("broker")), f.Tag.Get("broker-is")
 	return d

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+var withoutSyncs = map[string]string{"log.flush.interval.messages": NoSyncs}
+
 func TestDifferencesBetweenKlammAndKafka4(t *testing.T) {
 	const secured = "listeners=IN://:9092\nlistener.security.protocol.map=IN:"
 	for _, c := range []struct{ klamm, kafka, want string }{
@@ -21,6 +23,7 @@ func TestDifferencesBetweenKlammAndKafka4(t *testing.T) {
 		{"listeners=PLAINTEXT://127.0.0.1:9092", "listeners=PLAINTEXT://localhost:9092", "localhost:9092"},
 		{"min.insync.replicas=2", "", "from 2 to 1, which can weaken durability"},
 		{"log.flush.interval.messages=1", "", "durability"},
+		{"log.flush.interval.messages=1", "log.flush.interval.messages=1", ""},
 		{"", "unclean.leader.election.enable=TRUE", "durability"},
 		{"log.retention.hours=-1", "", "log.retention.ms changes from -1 to 604800000, which can weaken retention"},
 		{"", "log.retention.bytes=1073741824", "retention"},
@@ -35,7 +38,7 @@ func TestDifferencesBetweenKlammAndKafka4(t *testing.T) {
 	} {
 		klamm, _ := ParseProperties(c.klamm)
 		kafka, _ := ParseProperties(c.kafka)
-		got := Differences(EffectiveInKlamm(kafka4Defaults, klamm), EffectiveInKafka4(kafka))
+		got := Differences(EffectiveInKlamm(kafka4Defaults, withoutSyncs, klamm), EffectiveInKafka4(kafka))
 		if len(got) != min(len(c.want), 1) || c.want != "" && !strings.HasSuffix(got[0].String(), c.want) {
 			t.Errorf("%q and %q: got %v, want %q", c.klamm, c.kafka, got, c.want)
 		}
@@ -43,7 +46,7 @@ func TestDifferencesBetweenKlammAndKafka4(t *testing.T) {
 }
 
 func TestTheDefaultsOfKafka4AreNamedAndNeedNoConsent(t *testing.T) {
-	klamm, kafka := EffectiveInKlamm(), EffectiveInKafka4()
+	klamm, kafka := EffectiveInKlamm(withoutSyncs), EffectiveInKafka4()
 	both := append(Differences(klamm, kafka), Differences(kafka, klamm)...)
 	for _, d := range both {
 		if d.Weakens != "" || len(both) != 2*len(kafka4Defaults) {

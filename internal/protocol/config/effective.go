@@ -12,7 +12,7 @@ import (
 // only place the node and the cluster's metadata, because these differ between klamm and Kafka 4 on purpose.
 type Effective map[string]string
 
-// kafka4Defaults has the defaults of Kafka 4.4 that are not klamm's.
+// kafka4Defaults has the defaults of Kafka 4.4 that are not klamm's, besides those in Definition.KafkaDefault.
 var kafka4Defaults = map[string]string{
 	"broker.session.timeout.ms":          "9000",
 	"log.message.timestamp.after.max.ms": "3600000",
@@ -63,7 +63,13 @@ func EffectiveInKlamm(layers ...map[string]string) Effective {
 
 // EffectiveInKafka4 is EffectiveInKlamm for Kafka 4.4.
 func EffectiveInKafka4(layers ...map[string]string) Effective {
-	return effective(append([]map[string]string{kafka4Defaults}, layers...), isInKafka4)
+	defaults := map[string]string{}
+	for _, d := range brokerDefinitions {
+		if d.KafkaDefault != "" {
+			defaults[d.Name] = d.KafkaDefault
+		}
+	}
+	return effective(append([]map[string]string{defaults, kafka4Defaults}, layers...), isInKafka4)
 }
 
 func isInKafka4(key string) bool {

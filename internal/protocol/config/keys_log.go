@@ -7,7 +7,7 @@ var logKeys = []*Definition{
 	clusterWide(def("log.cleaner.threads", Int, "1", Medium, atLeast(0), "Number of threads that compact logs.")),
 	def("log.dir", String, "/tmp/kafka-logs", High, nil, "Folder of the logs if log.dirs is not set."),
 	null("log.dirs", String, High, nil, "Folders of the logs, separated by commas. Each partition is in one of them."),
-	clusterWide(null("log.flush.interval.ms", Long, High, nil, "Time after which a log is flushed to disk; log.flush.scheduler.interval.ms if not set.")),
+	clusterWide(null("log.flush.interval.ms", Long, High, nil, "Time after which a log is synced to disk; log.flush.scheduler.interval.ms if not set. It only matters if log.flush.interval.messages is above 1.")),
 	def("log.message.format.version", String, "3.0-IV1", Medium, protocolVersion, "Ignored since 3.0: batches are always written in the newest format."),
 	def("log.retention.hours", Int, "168", High, nil, "Age after which segments are deleted, if neither log.retention.ms nor log.retention.minutes is set."),
 	null("log.retention.minutes", Int, High, nil, "Age after which segments are deleted, if log.retention.ms is not set."),

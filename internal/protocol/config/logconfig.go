@@ -22,8 +22,8 @@ type LogConfig struct {
 	SegmentJitterMs                      time.Duration        `key:"segment.jitter.ms" default:"0" min:"0" is:"long" broker:"log.roll.jitter.ms log.roll.jitter.hours" doc:"Maximum random reduction of segment.ms, so that not all segments roll at the same time."`
 	SegmentIndexBytes                    int                  `key:"segment.index.bytes" default:"10485760" min:"4" broker:"log.index.size.max.bytes" doc:"Maximum size of an index file."`
 	IndexIntervalBytes                   int                  `key:"index.interval.bytes" default:"4096" min:"0" broker:"log.index.interval.bytes" doc:"Bytes between two entries of the offset index."`
-	FlushMessages                        int64                `key:"flush.messages" default:"9223372036854775807" min:"1" broker:"log.flush.interval.messages" broker-is:"high" doc:"Number of records after which the log is flushed to disk. Replication usually makes this unnecessary."`
-	FlushMs                              time.Duration        `key:"flush.ms" default:"9223372036854775807" min:"0" is:"long" broker:"log.flush.interval.ms log.flush.scheduler.interval.ms" doc:"Time after which the log is flushed to disk. Replication usually makes this unnecessary."`
+	FlushMessages                        int64                `key:"flush.messages" default:"1" kafka:"9223372036854775807" min:"1" broker:"log.flush.interval.messages" broker-is:"high" doc:"Number of records after which the log is synced to disk. With 1, each replica syncs a batch before it confirms it. With more, a power cut can lose acknowledged records."`
+	FlushMs                              time.Duration        `key:"flush.ms" default:"9223372036854775807" min:"0" is:"long" broker:"log.flush.interval.ms log.flush.scheduler.interval.ms" doc:"Time after which the log is synced to disk. It only matters if flush.messages is above 1."`
 	RetentionBytes                       int64                `key:"retention.bytes" default:"-1" broker:"log.retention.bytes" broker-is:"high" doc:"Size of a partition above which its oldest segments are deleted; -1 for no limit."`
 	RetentionMs                          time.Duration        `key:"retention.ms" default:"604800000" min:"-1" is:"long" broker:"log.retention.ms log.retention.minutes log.retention.hours" doc:"Age after which segments are deleted; -1 for no limit."`
 	FileDeleteDelay                      time.Duration        `key:"file.delete.delay.ms" default:"60000" min:"0" is:"long" broker:"log.segment.delete.delay.ms" broker-is:"high" doc:"Delay between the removal of a segment from the log and the deletion of its files."`
@@ -52,6 +52,9 @@ type LogConfig struct {
 	held                                 bool                 // see Dynamic.HoldTopic
 	defaultsHeld                         bool                 // see Dynamic.HoldDefaults
 }
+
+// NoSyncs is the value of flush.messages with which records reach the disk when the kernel writes them, as in Kafka.
+const NoSyncs = "9223372036854775807"
 
 // Forever is the duration that values in milliseconds beyond Go's range become: about 292 years.
 const Forever = time.Duration(math.MaxInt64)

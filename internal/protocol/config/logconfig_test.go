@@ -23,7 +23,7 @@ func TestTheDefaultTopicIsKafkas(t *testing.T) {
 		{"retention.ms", c.RetentionMs, 7 * 24 * time.Hour},
 		{"retention.bytes", c.RetentionBytes, int64(Unlimited)},
 		{"flush.ms", c.FlushMs, Forever},
-		{"flush.messages", c.FlushMessages, int64(math.MaxInt64)},
+		{"flush.messages", c.FlushMessages, int64(1)},
 		{"file.delete.delay.ms", c.FileDeleteDelay, time.Minute},
 		{"max.message.bytes", c.MaxMessageBytes, 1048588},
 		{"cleanup.policy", [2]bool{c.Delete, c.Compact}, [2]bool{true, false}},

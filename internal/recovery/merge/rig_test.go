@@ -16,6 +16,7 @@ import (
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/producer"
@@ -39,7 +40,7 @@ func withRig(t *testing.T, test func(rig)) {
 		r, log := rig{t: t}, slog.New(slog.DiscardHandler)
 		cfg, cache := config.Default().WithID(1), metadata.New(log)
 		logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: []commitlog.DirSpec{{Path: "/data", FS: vfs.NewMem()}},
-			BrokerID: 1, ClusterID: "c", Log: log, LogConfig: config.NewDynamic(cfg).LogConfig})
+			BrokerID: 1, ClusterID: "c", Log: log, LogConfig: func(string) *config.LogConfig { return configtest.LogConfig() }})
 		r.check(err)
 		defer func() { r.check(logs.Close(context.Background())) }()
 		replicas, err := replica.New(replica.Options{Config: cfg, Logs: logs, Metadata: cache, Log: log, Controller: noController{},

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"klamm/internal/protocol/config"
 )
 
 // baseSettings are those of the manual's promises, with few partitions and with timers that fit into a run.
@@ -29,6 +31,7 @@ const singleSettings = `
 const (
 	baseTopicSettings  = "segment.ms=10000 min.cleanable.dirty.ratio=0.01 delete.retention.ms=10000"
 	tombstoneRetention = 10 * time.Second
+	noSyncs            = "log.flush.interval.messages=" + config.NoSyncs
 )
 
 // choices is the list from which each seed draws.
@@ -92,7 +95,7 @@ var choices = []choice{
 	{name: "bucket-locked", fault: (*world).lockBucket},
 
 	{name: "auto-create", setting: ofBrokers("auto.create.topics.enable=true")},
-	{name: "sync-each-batch", setting: ofBrokers("log.flush.interval.messages=1")},
+	{name: "no-syncs", setting: ofBrokers(noSyncs)},
 	{name: "strict-trash", setting: ofBrokers("log.trash.disk.percent=85")},
 	{name: "short-timeouts", setting: ofBrokers("replica.lag.time.max.ms=5000 log.disk.hang.timeout.ms=3000 " +
 		"leader.imbalance.check.interval.seconds=10")},
@@ -184,6 +187,12 @@ func (p plan) brisk() plan {
 	return p
 }
 
+// withoutSyncs returns the plan with Kafka's default, for a script whose power cut must be able to take records.
+func (p plan) withoutSyncs() plan {
+	ofBrokers(noSyncs)(&p)
+	return p
+}
+
 // pause returns the time for which an application waits in this plan.
 func (p plan) pause(usual time.Duration) time.Duration {
 	if p.isBrisk {
@@ -225,9 +234,8 @@ func (p plan) compacts() bool { return strings.Contains(p.topicSettings, "compac
 func (p plan) autoCreates() bool {
 	return pairs(p.brokerSettings)["auto.create.topics.enable"] == "true"
 }
-func (p plan) syncsEachBatch() bool {
-	return pairs(p.brokerSettings)["log.flush.interval.messages"] == "1"
-}
+
+func (p plan) syncsEachBatch() bool { return !strings.Contains(p.brokerSettings, noSyncs) }
 
 // pairs parses settings. A later one replaces an earlier one.
 func pairs(texts ...string) map[string]string {

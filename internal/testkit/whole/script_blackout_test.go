@@ -15,6 +15,7 @@ import (
 
 // prepareBlackout returns a power cut of all machines that loses the writes to one topic from now on, and no others.
 func (w *world) prepareBlackout(topic string) func(*world) {
+	w.needNoSyncs()
 	sizes := map[string]int64{}
 	w.eachSegment(topic, func(key string, f vfs.File) { sizes[key] = must(f.Size()) })
 	return func(w *world) {
@@ -46,7 +47,7 @@ func (w *world) eachSegment(topic string, do func(key string, f vfs.File)) {
 const oneSegment = "segment.ms=86400000"
 
 func TestABlackoutCommitsNoOpenTransaction(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		shop := orders.transactionalProducer(w.ctx)
 		must(0, errors.Join(shop.begin(w.ctx), shop.end(w.ctx, kgo.TryCommit)))
@@ -60,7 +61,7 @@ func TestABlackoutCommitsNoOpenTransaction(t *testing.T) {
 }
 
 func TestAGroupSkipsNothingAfterABlackout(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.startConsumers()
 		orders.produce(100)
@@ -76,7 +77,7 @@ func TestAGroupSkipsNothingAfterABlackout(t *testing.T) {
 }
 
 func TestAGroupSkipsNothingIfAFaultHitsTheRecoveryFromABlackout(t *testing.T) {
-	simulate(t, with("one-broker", "kept-positions"), func(w *world) {
+	simulate(t, with("one-broker", "kept-positions").withoutSyncs(), func(w *world) {
 		w.newTopic("orders").startApplications()
 		for range 2 {
 			w.sleep(10 * time.Second)
@@ -90,7 +91,7 @@ func TestAGroupSkipsNothingIfAFaultHitsTheRecoveryFromABlackout(t *testing.T) {
 }
 
 func TestTheDoctorReportsWhatABlackoutHasLost(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(100)
 		blackout := w.prepareBlackout("orders")
@@ -102,7 +103,7 @@ func TestTheDoctorReportsWhatABlackoutHasLost(t *testing.T) {
 }
 
 func TestRestoredOffsetsSurviveABlackout(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.commit()
 		orders.delete()
@@ -116,7 +117,7 @@ func TestRestoredOffsetsSurviveABlackout(t *testing.T) {
 
 // Producers wait for the merge, so it must not wait for records that cannot return.
 func TestAMergeEndsIfABlackoutHasTakenTheWholeStandIn(t *testing.T) {
-	simulate(t, with("one-broker", "auto-create"), func(w *world) {
+	simulate(t, with("one-broker", "auto-create").withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		orders.delete()

@@ -17,7 +17,7 @@ import (
 
 // The bucket fails twice, because a download saves its progress with the first batches after a pause.
 func TestADownloadContinuesAfterAPowerCut(t *testing.T) {
-	simulate(t, plan{brokers: 1, brokerSettings: singleSettings}, func(w *world) {
+	simulate(t, plan{brokers: 1, brokerSettings: singleSettings}.withoutSyncs(), func(w *world) {
 		orders, m := w.newTopic("orders"), w.broker(1)
 		for range 25 {
 			orders.produce(6)
@@ -90,7 +90,7 @@ func TestARestoreAvoidsAHungDiskAndRefusesAFullOne(t *testing.T) {
 
 // The leader loses power before any follower has fetched from it.
 func TestAPowerCutAtTheEndOfADownloadIsNoLoss(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{}.withoutSyncs(), func(w *world) {
 		for _, records := range []int{20, 0} {
 			orders := w.newTopic(fmt.Sprint("orders", records))
 			orders.produce(records)

@@ -52,7 +52,7 @@ func TestTheFollowerThatStoppedLastReplacesALostLeader(t *testing.T) {
 
 // The follower leaves the ISR at once, and the silent leader stays registered until its session ends.
 func TestAFollowerThatDiesWithItsLeaderReplacesIt(t *testing.T) {
-	simulate(t, plan{topicSettings: "min.insync.replicas=1"}, func(w *world) {
+	simulate(t, plan{topicSettings: "min.insync.replicas=1"}.withoutSyncs(), func(w *world) {
 		orders, controller := w.newTopic("orders"), w.controller()
 		others := slices.DeleteFunc(w.shuffledBrokers(), func(m *machine) bool { return m == controller })
 		leader, follower := others[0], others[1]

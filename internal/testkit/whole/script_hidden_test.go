@@ -12,7 +12,7 @@ import (
 )
 
 func TestAllReplicasHaveTheRecordsOfAnUndoAfterAPowerCut(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders, victim, began := w.newTopic("orders"), w.broker(2), time.Now()
 		orders.produce(100)
 		// The starts are at the ends of batches. A follower copies a batch with its hidden records anyway.

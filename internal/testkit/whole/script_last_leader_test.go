@@ -126,7 +126,7 @@ func (w *world) awaitLostOffsets(want int) {
 }
 
 func TestAPowerCutCostsNoNewCopyOfALogThatHasItsTombstones(t *testing.T) {
-	simulate(t, with("compact"), func(w *world) {
+	simulate(t, with("compact").withoutSyncs(), func(w *world) {
 		people := w.newTopic("people")
 		secrets := people.produce(8)
 		w.sleep(time.Minute)

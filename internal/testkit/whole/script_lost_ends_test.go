@@ -45,7 +45,7 @@ func (t *topic) mustSurvive(records []*kgo.Record) {
 
 // The coordinator still has the commit's markers to write, and the partitions end in the transaction before it.
 func TestALostAbortMarkerIsNotReplacedByALaterCommit(t *testing.T) {
-	inBothVersions(t, plan{}, func(w *world, orders *topic) {
+	inBothVersions(t, plan{}.withoutSyncs(), func(w *world, orders *topic) {
 		shop := orders.transactionalProducer(w.ctx)
 		must(0, shop.begin(w.ctx))
 		blackout := w.prepareBlackout(orders.name)
@@ -58,7 +58,7 @@ func TestALostAbortMarkerIsNotReplacedByALaterCommit(t *testing.T) {
 
 // The coordinator ends at a commit whose markers it would send again.
 func TestAnOldCommitDoesNotEndALaterTransaction(t *testing.T) {
-	inBothVersions(t, plan{}, func(w *world, orders *topic) {
+	inBothVersions(t, plan{}.withoutSyncs(), func(w *world, orders *topic) {
 		shop := orders.transactionalProducer(w.ctx)
 		shop.run(kgo.TryCommit)
 		blackout := w.prepareBlackout(cluster.TransactionStateTopic)
@@ -70,7 +70,7 @@ func TestAnOldCommitDoesNotEndALaterTransaction(t *testing.T) {
 
 // The partitions have later epochs of the producer than the coordinator.
 func TestAProducerContinuesAfterItsCoordinatorHasLostEpochs(t *testing.T) {
-	inBothVersions(t, with("one-broker"), func(w *world, orders *topic) {
+	inBothVersions(t, with("one-broker").withoutSyncs(), func(w *world, orders *topic) {
 		orders.transactionalProducer(w.ctx).run(kgo.TryCommit)
 		blackout := w.prepareBlackout(cluster.TransactionStateTopic)
 		for range 5 {
@@ -82,7 +82,7 @@ func TestAProducerContinuesAfterItsCoordinatorHasLostEpochs(t *testing.T) {
 }
 
 func TestABlackoutKeepsACommitWhoseMarkerItHasLost(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		shop := orders.transactionalProducer(w.ctx)
 		must(0, shop.begin(w.ctx))
@@ -236,7 +236,7 @@ func (t *topic) checkLateCommit(prepareLoss func() (lose func())) {
 }
 
 func TestAMemberCannotCommitAPositionFromBeforeABlackout(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.checkLateCommit(func() func() {
 			blackout := w.prepareBlackout("orders")
@@ -247,7 +247,7 @@ func TestAMemberCannotCommitAPositionFromBeforeABlackout(t *testing.T) {
 
 // franz-go kept its partitions if the response to a JoinGroup told it of its removal, and committed former positions.
 func TestACooperativeMemberThatRejoinsAfterABlackoutLosesItsPartitions(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		blackout := w.prepareBlackout("orders")
 		orders.produce(50)
@@ -284,7 +284,7 @@ func TestAMemberCannotCommitAPositionFromBeforeARebuild(t *testing.T) {
 }
 
 func TestLoweredOffsetsSurviveASecondBlackout(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.commit()
 		end, blackout := orders.parked.offset, w.prepareBlackout("orders")
@@ -302,7 +302,7 @@ func TestLoweredOffsetsSurviveASecondBlackout(t *testing.T) {
 }
 
 func TestOffsetsInTheTrashAreLoweredToo(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(50)
 		orders.commit()
@@ -318,7 +318,7 @@ func TestOffsetsInTheTrashAreLoweredToo(t *testing.T) {
 }
 
 func TestOffsetsInAnUndoEntryAreLoweredToo(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.commit()
 		end, blackout, began := orders.parked.offset, w.prepareBlackout("orders"), time.Now()
@@ -335,7 +335,7 @@ func TestOffsetsInAnUndoEntryAreLoweredToo(t *testing.T) {
 }
 
 func TestAMergeEndsIfTheCoordinatorHasLostATransactionOfTheStandIn(t *testing.T) {
-	simulate(t, with("one-broker", "auto-create"), func(w *world) {
+	simulate(t, with("one-broker", "auto-create").withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		orders.delete()
@@ -351,7 +351,7 @@ func TestAMergeEndsIfTheCoordinatorHasLostATransactionOfTheStandIn(t *testing.T)
 
 // The last in-sync replica is elected although it has lost power, because it has a record that was never committed.
 func TestAPowerCutIsNoLossIfAnEligibleReplicaProvesThat(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		w.broker(2).shutDown()
@@ -369,7 +369,7 @@ func TestAPowerCutIsNoLossIfAnEligibleReplicaProvesThat(t *testing.T) {
 }
 
 func TestATopicThatWasDeletedWithOneReplicaInSyncSurvivesItsPowerCut(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(50)
 		w.broker(2).shutDown()
@@ -385,7 +385,7 @@ func TestATopicThatWasDeletedWithOneReplicaInSyncSurvivesItsPowerCut(t *testing.
 }
 
 func TestADismissedLossStaysInTheList(t *testing.T) {
-	simulate(t, with("one-broker"), func(w *world) {
+	simulate(t, with("one-broker").withoutSyncs(), func(w *world) {
 		w.newTopic("orders").produce(10)
 		w.cause("blackout", (*world).cutPowerOfAll)
 		w.cause("restart", (*world).restartOne)

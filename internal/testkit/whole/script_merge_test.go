@@ -16,7 +16,7 @@ func (t *topic) deleteForStandIn(records int) {
 }
 
 func TestAMergeThatIsInterruptedAfterAnAppendHasEachRecordOnce(t *testing.T) {
-	simulate(t, with("auto-create"), func(w *world) {
+	simulate(t, with("auto-create").withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		killController := func(w *world) {

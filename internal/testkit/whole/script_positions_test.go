@@ -60,7 +60,7 @@ func TestACooperativeMemberGetsNoFatalErrorAfterAMerge(t *testing.T) {
 func cutPowerUnderMember(t *testing.T, h habits, away time.Duration) {
 	p := with("one-broker")
 	p.topicSettings = oneSegment
-	simulate(t, p, func(w *world) {
+	simulate(t, p.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(100)
 		blackout := w.prepareBlackout("orders")
@@ -113,7 +113,7 @@ func TestARemovedMemberContinuesAtItsPositionWithoutAReset(t *testing.T) {
 func TestAConsumerWithoutMembershipCannotCommitAPositionInALostEnd(t *testing.T) {
 	p := with("one-broker")
 	p.topicSettings = oneSegment
-	simulate(t, p, func(w *world) {
+	simulate(t, p.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.commit()
 		blackout := w.prepareBlackout("orders")

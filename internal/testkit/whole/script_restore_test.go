@@ -38,7 +38,7 @@ func (m *machine) tearSegments(topic string) {
 
 // An open transaction holds the merge while the broker from which it reads loses the rest of the stand-in.
 func TestAMergeNoticesThatItsSourceHasLostRecords(t *testing.T) {
-	simulate(t, with("auto-create"), func(w *world) {
+	simulate(t, with("auto-create").withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		orders.delete()

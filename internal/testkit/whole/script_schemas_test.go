@@ -61,7 +61,7 @@ func TestAnIDAfterTheRestorePointIsNotUsedAgain(t *testing.T) {
 }
 
 func TestASchemaOutlivesAPowerCutOfAllMachines(t *testing.T) {
-	simulate(t, with("schemas"), func(w *world) {
+	simulate(t, with("schemas").withoutSyncs(), func(w *world) {
 		w.holdWriteBack()
 		w.addNewSchemas(3)
 		w.loseUnsynced()

@@ -51,7 +51,7 @@ func TestAStreamsGroupSkipsNothingAfterItsSourceHasLostItsEnd(t *testing.T) {
 		p := with("one-broker")
 		p.topicSettings = oneSegment
 		t.Run(away.String(), func(t *testing.T) {
-			simulate(t, p, func(w *world) {
+			simulate(t, p.withoutSyncs(), func(w *world) {
 				orders := w.newTopic("orders")
 				orders.produce(100)
 				blackout := w.prepareBlackout("orders")

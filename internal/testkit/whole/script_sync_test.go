@@ -14,8 +14,16 @@ import (
 
 // holdWriteBack makes all writes so far durable. Later ones only become so if a broker syncs them.
 func (w *world) holdWriteBack() {
+	w.needNoSyncs()
 	w.sleep(unsyncedFor)
 	w.holdsWriteBack.Store(true)
+}
+
+// needNoSyncs keeps a script from passing only because its power cut has nothing to take.
+func (w *world) needNoSyncs() {
+	if w.plan.syncsEachBatch() {
+		panic("this script needs plan.withoutSyncs")
+	}
 }
 
 // loseUnsynced is a power cut of all machines that leaves nothing of what was not synced.
@@ -37,7 +45,7 @@ func (w *world) loseUnsynced() {
 
 // Only the leader syncs. So the election must find its log, also if it has left the ISR since.
 func TestRestoredOffsetsSurviveAFailoverAndABlackout(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.commit()
 		orders.delete()
@@ -57,7 +65,7 @@ func TestRestoredOffsetsSurviveAFailoverAndABlackout(t *testing.T) {
 }
 
 func TestASavedMarkerSurvivesABlackout(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		shop := orders.transactionalProducer(w.ctx)
 		must(0, shop.begin(w.ctx))
@@ -74,7 +82,7 @@ func TestASavedMarkerSurvivesABlackout(t *testing.T) {
 func TestMergedRecordsSurviveABlackout(t *testing.T) {
 	p := with("auto-create")
 	p.topicSettings = oneSegment
-	simulate(t, p, func(w *world) {
+	simulate(t, p.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		orders.delete()
@@ -88,7 +96,7 @@ func TestMergedRecordsSurviveABlackout(t *testing.T) {
 }
 
 func TestTheUndoOfAGroupsDeletionSurvivesABlackout(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.commit()
 		w.deleteGroupAndUndoLater(orders.parkedGroup())
@@ -98,7 +106,7 @@ func TestTheUndoOfAGroupsDeletionSurvivesABlackout(t *testing.T) {
 }
 
 func TestTheUndoOfAShareGroupsDeletionSurvivesABlackout(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{}.withoutSyncs(), func(w *world) {
 		r := w.newTopic("orders").newReceipts(shareGroup)
 		r.readNewRecords()
 		w.deleteGroupAndUndoLater(r.group)
@@ -120,7 +128,7 @@ func (w *world) deleteGroupAndUndoLater(group string) {
 // The log start offset is durable at once, so the snapshots after it must be, too.
 func TestPrunedShareStateSurvivesABlackout(t *testing.T) {
 	const pruning = "share.coordinator.state.topic.prune.interval.ms=90000 log.retention.check.interval.ms=3600000"
-	simulate(t, plan{brokerSettings: pruning}, func(w *world) {
+	simulate(t, plan{brokerSettings: pruning}.withoutSyncs(), func(w *world) {
 		r := w.newTopic("orders").newReceipts(shareGroup)
 		r.readNewRecords()
 		w.holdWriteBack()
@@ -131,7 +139,7 @@ func TestPrunedShareStateSurvivesABlackout(t *testing.T) {
 }
 
 func TestReassignedRecordsSurviveABlackout(t *testing.T) {
-	simulate(t, plan{topicSettings: oneSegment + " min.insync.replicas=1"}, func(w *world) {
+	simulate(t, plan{topicSettings: oneSegment + " min.insync.replicas=1"}.withoutSyncs(), func(w *world) {
 		orders := w.newTopic("orders")
 		orders.moveTo(1)
 		orders.produce(100)
@@ -142,12 +150,12 @@ func TestReassignedRecordsSurviveABlackout(t *testing.T) {
 	})
 }
 
-func TestOneSettingKeepsAllThatIsAcknowledged(t *testing.T) {
-	simulate(t, with("sync-each-batch", "compact-internal"), cutPowerAfterReceipts)
+func TestTheDefaultsKeepAllThatIsAcknowledged(t *testing.T) {
+	simulate(t, with("compact-internal"), cutPowerAfterReceipts)
 }
 
-func TestOneSettingKeepsAllThatOneBrokerHasAcknowledged(t *testing.T) {
-	simulate(t, with("sync-each-batch", "one-broker"), cutPowerAfterReceipts)
+func TestTheDefaultsKeepAllThatOneBrokerHasAcknowledged(t *testing.T) {
+	simulate(t, with("one-broker"), cutPowerAfterReceipts)
 }
 
 // cutPowerAfterReceipts cuts the power of all machines at the moment when a group of each kind gets a response.
@@ -172,11 +180,11 @@ func cutPowerAfterReceipts(w *world) {
 
 // A sync takes about as long as a response, so an early acknowledgement only shows if the sync is late.
 func TestNothingIsAcknowledgedWhileSyncsHang(t *testing.T) {
-	simulate(t, with("sync-each-batch"), cutPowerWhileSyncsHang)
+	simulate(t, plan{}, cutPowerWhileSyncsHang)
 }
 
 func TestOneBrokerAcknowledgesNothingWhileSyncsHang(t *testing.T) {
-	simulate(t, with("sync-each-batch", "one-broker"), cutPowerWhileSyncsHang)
+	simulate(t, with("one-broker"), cutPowerWhileSyncsHang)
 }
 
 func cutPowerWhileSyncsHang(w *world) {
@@ -192,4 +200,26 @@ func cutPowerWhileSyncsHang(w *world) {
 		w.cause("blackout", (*world).loseUnsynced)
 	}
 	w.finish()
+}
+
+// With syncs a broker meets the error before it acknowledges anything.
+func TestAStartWritesAgainWhatItsDiskHasLost(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
+		orders, m := w.newTopic("orders"), w.broker(1)
+		orders.produce(10)
+		w.holdWriteBack()
+		orders.produce(10)
+		w.cause("lost-write-back", func(w *world) {
+			m.kill()
+			for _, d := range m.allDisks() {
+				d.files.RefuseWriteBack(true)
+				d.files.SyncUnseen()
+				d.files.RefuseWriteBack(false)
+			}
+			w.mayLoseWrites(m.allDisks())
+			m.start()
+		})
+		w.cause("blackout", (*world).loseUnsynced)
+		orders.check()
+	})
 }
