@@ -52,10 +52,49 @@ func TestTheOldestDeletedTopicsGiveWayToNewPartitions(t *testing.T) {
 
 	_, err := s.Admin().CreateTopic(t.Context(), 7, 1, nil, "t6")
 	s.Check(err)
-	s.awaitTrash("t6", "t8", "t9") // it may have been deleted by mistake
-
 	s.restore(ops.Restore{Topic: "t9"}) // above the limit, and at no cost for the next restore
-	s.awaitTrash("t6", "t8")
+	s.awaitTrash("t6", "t7", "t8")
+}
+
+// The older topic shows when the trash has judged the creations, because only the last one needs its room.
+func TestTopicsThatReplaceDeletedOnesPurgeNothing(t *testing.T) {
+	s := newSite(t)
+	s.Settings = map[string]string{"klamm.partitions.max": "100"}
+	s.Start(1)
+	s.createAndDelete("older", 39)
+	var names []string
+	for i := range 9 {
+		names = append(names, fmt.Sprint("t", i))
+	}
+	create := func(partitions int32, names ...string) {
+		for _, name := range names {
+			_, err := s.Admin().CreateTopic(t.Context(), partitions, 1, nil, name)
+			s.Check(err)
+		}
+	}
+	create(10, names...)
+	for _, name := range names {
+		s.Delete(name)
+	}
+	create(10, names...)
+	create(1, "new")
+	s.awaitTrash(names...)
+}
+
+// The allowance for replaced topics is 40, and each deletion counts as 10. The trash has room for 40 more.
+func TestANameThatIsUsedAgainAndAgainDoesNotFillTheTrash(t *testing.T) {
+	s := newSite(t)
+	s.Settings = map[string]string{"klamm.partitions.max": "20"}
+	s.Start(1)
+	s.createAndDelete("mistake", 9)
+	_, err := s.Admin().CreateTopic(t.Context(), 1, 1, nil, "mistake")
+	s.Check(err)
+	for range 12 {
+		s.createAndDelete("test", 9)
+	}
+	_, err = s.Admin().CreateTopic(t.Context(), 9, 1, nil, "test")
+	s.Check(err)
+	s.awaitTrash(append([]string{"mistake"}, slices.Repeat([]string{"test"}, 7)...)...)
 }
 
 func TestProtectedAndDisplacedTopicsKeepTheirRoomInTheTrash(t *testing.T) {

@@ -1,6 +1,7 @@
 package trash
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -26,9 +27,11 @@ type share struct {
 	staying int // of the topics that never give way
 }
 
-// shareOf counts one more partition than the topic had, because its nodes in the store take memory, too.
+// sizeOf counts one more partition than the topic had, because its nodes in the store take memory, too.
+func sizeOf(topic coord.TrashNode) int { return 1 + len(topic.Partitions) }
+
 func (t *Trash) shareOf(topic coord.TrashNode) share {
-	size := 1 + len(topic.Partitions)
+	size := sizeOf(topic)
 	if t.yieldsRoom(topic) {
 		return share{all: size}
 	}
@@ -114,14 +117,19 @@ func (t *Trash) yieldRoom(ctx context.Context, topics []coord.TrashNode) error {
 		_, isLive := image.TopicByID(topic.TopicID)
 		return isLive && !isRestored(topic) // its deletion is under way, and it must not count twice
 	})
-	replaced := latestDeletions(topics, wanted.topics)
+	replaced := replacedTopics(topics, wanted.limit, func(name string) bool {
+		_, isLive := image.Topic(name)
+		return isLive || wanted.topics[name]
+	})
 	var yielding []coord.TrashNode
 	var candidates []retention.Candidate
 	used := 0
 	for _, topic := range topics {
 		s := t.shareOf(topic)
-		used += s.all
-		if s.staying == 0 && replaced[topic.Topic] != topic.TopicID {
+		if s.staying > 0 {
+			used += s.all
+		} else if !replaced[topic.TopicID] {
+			used += s.all
 			yielding, candidates = append(yielding, topic), append(candidates, candidateOf(topic, int64(s.all)))
 		}
 	}
@@ -134,13 +142,25 @@ func (t *Trash) yieldRoom(ctx context.Context, topics []coord.TrashNode) error {
 	return nil
 }
 
-// latestDeletions returns the id of the last deleted topic of some names. Such a topic does not give way to its own
-// successor, which clients and declarative tools create within moments of a deletion by mistake.
-func latestDeletions(topics []coord.TrashNode, names map[string]bool) map[string]cluster.TopicID {
-	ids, deletedMs := map[string]cluster.TopicID{}, map[string]int64{}
-	for _, topic := range topics {
-		if names[topic.Topic] && !isRestored(topic) && topic.DeletedMs >= deletedMs[topic.Topic] {
-			ids[topic.Topic], deletedMs[topic.Topic] = topic.TopicID, topic.DeletedMs
+// replacedTopics returns the deleted topics that take no room, because another topic has their name. Clients and
+// declarative tools create such a successor within moments of a deletion by mistake. It gets the room that the deleted
+// topic had, so the accident purges neither that topic nor any other.
+//
+// They have an allowance of their own, which is enough for a deletion of all topics at the limit. Only names that are
+// used again and again exceed it. The last deletion of each name comes first, so one such name displaces no other.
+func replacedTopics(topics []coord.TrashNode, limit int, isTaken func(name string) bool) map[cluster.TopicID]bool {
+	topics = slices.DeleteFunc(slices.Clone(topics), func(t coord.TrashNode) bool { return isRestored(t) || !isTaken(t.Topic) })
+	slices.SortFunc(topics, func(a, b coord.TrashNode) int { return cmp.Compare(b.DeletedMs, a.DeletedMs) })
+	later, seen := map[cluster.TopicID]int{}, map[string]int{} // later counts the later deletions of a topic's name
+	for _, t := range topics {
+		later[t.TopicID] = seen[t.Topic]
+		seen[t.Topic]++
+	}
+	slices.SortStableFunc(topics, func(a, b coord.TrashNode) int { return later[a.TopicID] - later[b.TopicID] })
+	ids, allowance := map[cluster.TopicID]bool{}, 2*int64(limit)
+	for _, t := range topics {
+		if allowance -= int64(sizeOf(t)); allowance >= 0 {
+			ids[t.TopicID] = true
 		}
 	}
 	return ids
