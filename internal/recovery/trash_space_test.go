@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -96,10 +97,31 @@ func TestNoRestorationIsPromisedOnAFullDisk(t *testing.T) {
 	if err := errors.Join(testbroker.CreateTopic(t, adm, "t", nil), r.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
-	const warning = "may be removed for good at once"
-	if _, page, _ := testbroker.Get(t, r.Web+"/topics/t/delete"); !strings.Contains(page, warning) || !strings.Contains(page, "Type its name") {
-		t.Errorf("the preview does not warn: %s", testbroker.MainPart(page))
+	const warning = "has no room to keep the records for an undo"
+	for _, line := range []string{"topic delete t", "topic truncate t", "topic set t retention.ms=0", "config set brokers log.retention.ms=1"} {
+		if _, said := r.Command(t, "", line+" --yes", 1); !strings.Contains(said, warning) || !strings.Contains(said, "--purge") {
+			t.Errorf("%s says %s", line, said)
+		}
 	}
+	r.Command(t, "", "topic set t retention.ms=30d --yes", 0)
+	browser := r.Browser(t)
+	browser.Shows(browser.Get("/topics/t/delete"), warning, "Type its name", "Delete for good")
+	browser.Shows(browser.Get("/topics/t/truncate?before=all"), warning, "Delete for good")
+	browser.Shows(browser.Get("/settings?of=topic/t&key=retention.ms&value=0"), warning, "Change for good")
+	for path, form := range map[string]url.Values{ // of previews from before the disk was full
+		"/topics/t/delete":   {"name": {"t"}},
+		"/selected/delete":   {"topic": {"t"}, "confirm": {"delete 1"}},
+		"/topics/t/truncate": {"confirm": {"t"}, "offsets": {"1"}},
+		"/settings":          {"of": {"topic/t"}, "key": {"retention.ms"}, "value": {"0"}, "confirm": {"retention.ms"}},
+	} {
+		browser.Shows(browser.Post(path, form), warning, "open the preview again")
+	}
+	r.ReadValues(t, "t", 1)
+
+	r.Command(t, "", "topic protect t", 0) // nobody can purge its records, but the disk needs a way out
+	r.Command(t, "", "topic truncate t --purge --yes", 0)
+	r.Command(t, "", "topic unprotect t --yes", 0)
+	browser.Shows(browser.Post("/topics/t/delete", url.Values{"name": {"t"}, "final": {"true"}}), "Deleted t")
 }
 
 func (s *site) setBrokers(key, value string) {

@@ -18,6 +18,8 @@ import (
 
 const gib = 1 << 30
 
+const trashLimit = "log.trash.disk.percent=85"
+
 // ofOneGiB replaces the usual size, which is too small for XFS.
 func ofOneGiB(mount mounter) mounter {
 	return func(t testing.TB, path string, _ int64) *testcluster.Disk { return mount(t, path, gib) }
@@ -59,6 +61,26 @@ func TestOnePercentTooMuchCostsOneDeletedTopic(t *testing.T) {
 		s.disk.Fill(s.disk.Usage().Capacity() * 14 / 100)
 		s.Await("df shows the purge", func() (bool, string) { return s.disk.Usage().UsedPercent() < 85, "" })
 		s.wantInTrash(5)
+	}, trashLimit)
+}
+
+// The finding shows that the broker has judged the disk.
+func TestTheTrashStaysWhileNoWriteNeedsItsSpace(t *testing.T) {
+	onEachFileSystem(t, func(s *single) {
+		s.write("old0", 30*mib)
+		s.write("clicks", 30*mib)
+		s.disk.Sync()
+		s.disk.Fill(s.disk.Usage().Capacity() * 12 / 100)
+		s.run("topic delete old0 --yes")
+		s.run("topic truncate clicks --yes")
+		s.awaitFinding("disk-nearly-full")
+		if out, _ := s.try("doctor --pause 1ms"); strings.Contains(out, "gives-way") {
+			s.t.Errorf("the disk needs the space:\n%s", out)
+		}
+		s.run("undo clicks --yes")
+		s.wantInTrash(1)
+		s.write("new", 80*mib)
+		s.awaitTrash(false, "old0")
 	})
 }
 
@@ -81,7 +103,7 @@ func TestSpaceBeyondTheEndsOfSegmentsIsFree(t *testing.T) {
 		s.wantInTrash(1)
 		write(before.Capacity() * 8 / 100)
 		s.awaitTrash(false, "old0")
-	})
+	}, trashLimit)
 }
 
 func TestADeletionCuresEachFileSystem(t *testing.T) {
@@ -93,7 +115,7 @@ func TestADeletionCuresEachFileSystem(t *testing.T) {
 			s.t.Error("producers have taken the floor and the reserve")
 		}
 		s.t.Logf("%d MiB are free", s.disk.Usage().Usable/mib)
-		s.run("topic delete clicks --yes")
+		s.deleteByClient("clicks")
 		s.awaitTrash(false, "clicks")
 		awaitFull(s.Broker, false)
 	})
@@ -116,6 +138,7 @@ func TestAStartOnAFullDiskDoesNotEmptyTheTrash(t *testing.T) {
 func TestTheTrashStaysIfASnapshotKeepsItsSpace(t *testing.T) {
 	t.Parallel()
 	s := startSingle(t, ofOneGiB(testcluster.NewBtrfs))
+	s.run("config set brokers " + trashLimit + " --yes")
 	s.fillTrash()
 	s.btrfs("subvolume snapshot volume volume/snapshot")
 	s.disk.Fill(s.disk.Usage().Capacity() * 14 / 100)
@@ -163,6 +186,6 @@ func TestFirstWritesDoNotTakeTheLastInode(t *testing.T) {
 	s.awaitFinding("inodes")
 	s.Stop()
 	s.Start()
-	s.run("topic delete wide --yes")
+	s.run("topic delete wide --purge --yes")
 	s.wantToWork()
 }

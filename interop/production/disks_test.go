@@ -141,9 +141,9 @@ func TestEveryRemedyWorksWhenAllDisksAreFull(t *testing.T) {
 		command, undo string
 		lastByte      bool
 	}{
-		{"topic truncate shop.clicks --yes", "", false},
-		{"topic set shop.clicks retention.ms=1 --yes", "topic set shop.clicks retention.ms=7d --yes", false},
-		{"topic delete shop.clicks --yes", "topic create shop.clicks -p 3", true},
+		{"topic truncate shop.clicks --purge --yes", "", false},
+		{"topic set shop.clicks retention.ms=1 --purge --yes", "topic set shop.clicks retention.ms=7d --yes", false},
+		{"topic delete shop.clicks --purge --yes", "topic create shop.clicks -p 3", true},
 	} {
 		t.Log(remedy.command)
 		c.fillAll("shop.clicks")

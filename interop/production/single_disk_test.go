@@ -156,7 +156,7 @@ func TestABrokerWorksBesideAProgramThatKeepsFillingItsDisk(t *testing.T) {
 			s.must(err)
 			s.must(results[0].Err)
 		}
-		s.run("topic delete clicks --yes")
+		s.deleteByClient("clicks")
 		s.awaitTrash(false, "clicks")
 		stop()
 		program.Wait()
@@ -174,7 +174,7 @@ func TestADiskWithoutInodesIsFull(t *testing.T) {
 		}
 		awaitFull(s.Broker, true)
 		s.awaitFinding("inodes")
-		s.run("topic delete clicks --yes")
+		s.deleteByClient("clicks")
 		s.awaitTrash(false, "clicks")
 		s.must(os.RemoveAll(dir))
 	})
@@ -183,7 +183,7 @@ func TestADiskWithoutInodesIsFull(t *testing.T) {
 func TestCompactionFreesAFullDisk(t *testing.T) {
 	onEachDisk(t, func(s *single) {
 		s.write("prices", singleBytes)
-		s.run("topic set prices cleanup.policy=compact --yes")
+		s.run("topic set prices cleanup.policy=compact --purge --yes")
 		awaitFull(s.Broker, false)
 	}, "log.cleaner.backoff.ms=100")
 }
@@ -202,7 +202,10 @@ func TestTheTrashGivesWayButNotInVain(t *testing.T) {
 		if out := s.run("topic delete keep --yes"); !strings.Contains(out, "trash restore keep") {
 			s.t.Errorf("the deletion offers no undo:\n%s", out)
 		}
-		s.run("topic delete new --yes")
+		if out, _ := s.try("topic delete new --yes"); !strings.Contains(out, "add --purge") {
+			s.t.Errorf("the deletion is not refused:\n%s", out)
+		}
+		s.deleteByClient("new")
 		s.awaitTrash(false, "new")
 		s.run("trash restore keep")
 
@@ -211,9 +214,18 @@ func TestTheTrashGivesWayButNotInVain(t *testing.T) {
 		s.run("config set brokers log.trash.disk.percent=85 --yes")
 		s.Await("the space of the purged topic is free", func() (bool, string) { return s.disk.Usage().Usable > 125*mib, "" })
 		s.disk.Fill(s.disk.Usage().Capacity() * 12 / 100)
-		s.run("topic delete tiny --yes")
+		s.deleteByClient("tiny")
 		s.awaitTrash(false, "tiny")
 	})
+}
+
+// deleteByClient deletes a topic as any client does, without asking whether the disk has room for it.
+func (s *single) deleteByClient(topic string) {
+	s.t.Helper()
+	admin := kadm.NewClient(s.client())
+	defer admin.Close()
+	_, err := admin.DeleteTopic(s.t.Context(), topic)
+	s.must(err)
 }
 
 // leaveNothing stops the broker, and leaves its disk as 0.3.0 did at worst: without a reserve or a free byte.

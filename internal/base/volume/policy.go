@@ -23,10 +23,8 @@ const (
 type Settings struct {
 	// Floor is the free space below which a volume is full. If it is negative, it follows from the volume's size.
 	Floor int64
-	// TrashPercent is the use from which the trash gives way. Unless TrashStrict is set, a trash stays that is too small
-	// to make a difference.
+	// TrashPercent is the use from which the trash gives way, even if no write needs the space.
 	TrashPercent float64
-	TrashStrict  bool
 	// HangTimeout is the time without a completed write after which a volume hangs; 0 for never.
 	HangTimeout time.Duration
 }
@@ -39,6 +37,8 @@ type Facts struct {
 	Speculative int64
 	// Pending is the space of removed files that does not show in Usable yet.
 	Pending int64
+	// Written is the number of bytes that the volume has admitted in the last few seconds.
+	Written int64
 	// Withheld is set if a purge has freed nothing, as under a snapshot, and no space has returned since.
 	Withheld bool
 
@@ -137,16 +137,15 @@ func judgeUsable(f Facts, s Settings) Verdict {
 	}
 
 	aboveLimit := int64(float64(size)*(1-s.TrashPercent/100)) - f.Usable
-	v.Shortfall = max(aboveLimit, near-free, 0)
+	// A purge is final, so the trash waits until the volume is short. But fast producers would get from there to the
+	// floor before a purge has freed anything. They get a lead, whose limit keeps a burst from emptying the trash.
+	lead := min(f.Written, size/50)
+	v.Shortfall = max(aboveLimit, near-free, v.Floor+lead-free, 0)
 	if v.Short {
 		v.Shortfall = max(v.Shortfall, 1)
 	}
-	switch {
-	case s.TrashStrict && aboveLimit > 0, fewInodes:
-	case v.Short:
+	if aboveLimit <= 0 && !fewInodes {
 		v.TrashSpared = trifle
-	default:
-		v.TrashSpared = f.Usable / 10
 	}
 	v.TrashExcess = max(min(v.Shortfall, f.Trash-v.TrashSpared), 0)
 	v.Crowded = v.Shortfall > 0 || free < max(size/4, 512*mib)

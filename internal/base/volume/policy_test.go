@@ -11,7 +11,7 @@ import (
 
 const gib = 1 << 30
 
-var defaults = Settings{Floor: -1, TrashPercent: 85}
+var defaults = Settings{Floor: -1, TrashPercent: 100}
 
 func disk(size, free, logs, trash int64) Facts {
 	u := vfs.Usage{Total: size, Usable: free}
@@ -65,7 +65,7 @@ func TestAHigherClassNeverHasLessRoom(t *testing.T) {
 		size := mib + r.Int64N(1<<(20+r.IntN(25)))
 		f := disk(size, r.Int64N(size)>>r.IntN(12), r.Int64N(size), r.Int64N(size))
 		f.Reserve, f.WasFull = r.Int64N(f.Reserve+1), r.IntN(2) == 0
-		s := Settings{Floor: r.Int64N(1<<r.IntN(63)) - 1, TrashPercent: float64(1 + r.IntN(100)), TrashStrict: r.IntN(2) == 0}
+		s := Settings{Floor: r.Int64N(1<<r.IntN(63)) - 1, TrashPercent: float64(1 + r.IntN(100))}
 		v := Judge(f, s)
 		ordered := slices.IsSorted(v.Room[:]) && v.Room[Copy] >= 0 && v.Room[Internal] <= f.Available()
 		if !ordered || v.Full != (v.Room[Produce] == 0) || v.Full && f.Trash > trifle && v.TrashExcess == 0 {
@@ -80,13 +80,40 @@ func TestTheRoomOfTheTrash(t *testing.T) {
 		facts Facts
 		want  int64
 	}{
-		"up to the limit":         {disk(100*gib, 40*gib, 55*gib, 5*gib), 15 * gib},
-		"above the limit":         {disk(100*gib, 20*gib, 75*gib, 5*gib), 0},
-		"what a laptop can spare": {disk(100*gib, 11*gib, 0, 0), gib},
-		"of an unknown size":      {Facts{Usage: unknown}, Unlimited},
+		"up to the limit":    {disk(100*gib, 40*gib, 55*gib, 5*gib), 15 * gib},
+		"above the limit":    {disk(100*gib, 20*gib, 75*gib, 5*gib), 0},
+		"of an unknown size": {Facts{Usage: unknown}, Unlimited},
 	} {
 		if got := TrashRoom(c.facts, settings); got != c.want {
 			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestTheTrashOnlyGivesWayToWritesThatWouldSoonFillTheVolume(t *testing.T) {
+	for name, c := range map[string]struct {
+		size, free, written, want int64
+	}{
+		"at 88 %":                     {gib, 125 * mib, 30 * mib, 0},
+		"at 99 % of a large volume":   {1000 * gib, 10 * gib, 100 * mib, 0},
+		"the same, with fast writers": {1000 * gib, 10 * gib, 10 * gib, 512 * mib},
+		"after a burst":               {1000 * gib, 30 * gib, 100 * gib, 0},
+		"near the floor":              {gib, 60 * mib, 0, 4 * mib},
+	} {
+		f := disk(c.size, c.free, c.size/2, c.size/10)
+		f.Written = c.written
+		if got := Judge(f, defaults).TrashExcess; got != c.want {
+			t.Errorf("%s: the trash has to free %d bytes, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyRecentWritesCount(t *testing.T) {
+	var p pace
+	for second := range int64(60) {
+		written := p.add(time.Unix(second, 0), min(second, 30))
+		if second >= 5 && second <= 30 && (written < 5 || written > 10) || second >= 40 && written != 0 {
+			t.Errorf("after %d s: %d bytes", second, written)
 		}
 	}
 }

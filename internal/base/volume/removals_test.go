@@ -12,7 +12,7 @@ import (
 // lateDisk is 86 % full, and has a large trash. Only the test changes its free space.
 func lateDisk() (*Volume, *vfs.Usage) {
 	u := &vfs.Usage{Total: 10 * gib, Usable: 10 * gib * 14 / 100, FreesLate: true}
-	v := New("/data", func() (vfs.Usage, error) { return *u, nil }, func() Settings { return defaults })
+	v := New("/data", func() (vfs.Usage, error) { return *u, nil }, func() Settings { return Settings{Floor: -1, TrashPercent: 85} })
 	v.SetContents(Contents{Trash: 5 * gib})
 	v.Refresh()
 	return v, u

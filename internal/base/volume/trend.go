@@ -36,3 +36,17 @@ func (t *trend) add(now time.Time, available, room int64) (fullIn time.Duration,
 	}
 	return time.Duration(left), elapsed >= trendWindow
 }
+
+// pace has the bytes that a volume had admitted at two recent times, a trendStep apart.
+type pace struct {
+	at           time.Time // of newer
+	older, newer int64
+}
+
+// add notes the bytes that the volume has admitted since its start, and returns Facts.Written.
+func (p *pace) add(now time.Time, admitted int64) int64 {
+	if now.Sub(p.at) >= trendStep {
+		*p = pace{now, p.newer, admitted}
+	}
+	return admitted - p.older
+}

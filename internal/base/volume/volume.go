@@ -41,6 +41,7 @@ type Volume struct {
 
 	mu          sync.Mutex // held during a reading
 	trend       trend
+	pace        pace
 	trendFrom   time.Time // zero without background work
 	guarded     []vfs.FS
 	speculation speculation
@@ -137,6 +138,7 @@ func (v *Volume) Refresh() Status {
 	defer v.mu.Unlock()
 	r, was := &reading{admitted: v.admitted.Load(), expectedFiles: v.expectedFiles.Load()}, v.Status()
 	r.Facts = v.measure()
+	r.Written = v.pace.add(time.Now(), r.admitted)
 	r.Verdict = Judge(r.Facts, v.settings())
 	if r.Total > 0 && !v.trendFrom.IsZero() && time.Now().After(v.trendFrom) {
 		r.FullIn, r.Sustained = v.trend.add(time.Now(), r.Available()-r.Speculative, r.Room[Produce])

@@ -316,7 +316,7 @@ func (v *creationValidator) findDeleted(name, wanted string) (*restoration, clus
 			what = "name '" + name + "'"
 		}
 		return nil, cluster.Errorf(cluster.InvalidConfig, "No deleted topic with the %s can be restored: its time is over, it was purged, "+
-			"a disk was fuller than log.trash.disk.percent allows, or log.trash.retention.ms was 0 when it was deleted.", what)
+			"a disk needed its space, or log.trash.retention.ms was 0 when it was deleted.", what)
 	}
 	last := all.latest[name]
 	followsOther := t.Source != nil || last != nil && last.TopicID != t.TopicID

@@ -65,7 +65,7 @@ type Broker struct {
 	ProtectedTopics                    []string      `key:"deletion.protection.topics" default:"" check:"topicPatterns" is:"high own cluster-wide" doc:"Topics that nobody can delete: names, or patterns with * such as payments*. A topic's own deletion.protection takes precedence."`
 	TopicDeletionOfflineReplicas       string        `key:"topic.deletion.offline.replicas" default:"auto" oneof:"auto,complete,wait" is:"own" doc:"Whether a topic's deletion waits for offline brokers. complete: no, they remove their replicas when they return. wait: yes, as Kafka does. auto: complete if all replicas are on klamm brokers, else wait."`
 	TrashRetention                     time.Duration `key:"log.trash.retention.ms" default:"86400000" min:"0" is:"long high own cluster-wide" doc:"How long a deletion, a shorter retention or an offset reset can be undone. The data stays on disk for that time; 0 removes it at once."`
-	TrashDiskPercent                   int           `key:"log.trash.disk.percent" default:"85" min:"1" max:"100" is:"high own cluster-wide" doc:"How full a disk may be, in percent, before deleted topics and hidden records are removed from it, the oldest first. Unless this is set, they may still take a tenth of the free space. Other topics are never removed."`
+	TrashDiskPercent                   int           `key:"log.trash.disk.percent" default:"100" min:"1" max:"100" is:"high own cluster-wide" doc:"How full a disk may be, in percent, before deleted topics and hidden records are removed from it, the oldest first. With 100, that only happens when writes would soon fill the disk. Other topics are never removed."`
 	DiskFloor                          int64         `key:"log.disk.floor.bytes" default:"-1" min:"-1" is:"high own cluster-wide" doc:"The free space at which a disk is full: producers get a retriable error, and everything else continues. -1: 2 percent of the disk, from 32 to 512 MiB, but at most a sixteenth of it."`
 	DiskHangTimeout                    time.Duration `key:"log.disk.hang.timeout.ms" default:"15000" min:"0" is:"high own cluster-wide" doc:"How long a disk may complete no write before the broker gives up its leaderships and the controller. 0: for any time."`
 	TrashLocked                        bool          `key:"log.trash.locked" default:"false" is:"high own" doc:"Whether users are prevented from purging deleted topics and undo entries, and from setting log.trash.retention.ms below the value in this file. klamm still removes them from a full disk."`
@@ -199,10 +199,7 @@ func (b *Broker) Get(key string) (string, bool) {
 
 // VolumeSettings returns the settings for the owners of the broker's volumes.
 func (b *Broker) VolumeSettings() volume.Settings {
-	_, strict := b.explicit["log.trash.disk.percent"]
-	return volume.Settings{
-		Floor: b.DiskFloor, TrashPercent: float64(b.TrashDiskPercent), TrashStrict: strict, HangTimeout: b.DiskHangTimeout,
-	}
+	return volume.Settings{Floor: b.DiskFloor, TrashPercent: float64(b.TrashDiskPercent), HangTimeout: b.DiskHangTimeout}
 }
 
 // Explicit returns a copy of the settings that were set explicitly.

@@ -73,7 +73,7 @@ func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 		out = append(out, Finding{Code: "reassignment-waits-for-space", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("%s has no room for the replicas that move to it: %s.", disk, klammapi.Some(v.Waiting)),
 			Means: "They wait, so that the disk keeps space for new records. The present replicas stay.",
-			Ends:  "It ends when the disk has more space, or with `klamm reassign cancel`.", Next: "klamm reassign status"})
+			Ends:  "It ends when the disk has more space, as after a purge in `klamm undo list`, or with `klamm reassign cancel`.", Next: "klamm reassign status"})
 	}
 	return out
 }

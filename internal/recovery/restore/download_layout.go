@@ -128,7 +128,7 @@ func awaitLayout(ctx context.Context, logs *commitlog.Manager, class volume.Clas
 		case class != volume.Copy:
 			return plan, fmt.Errorf("%w. Grow the disk, or add one to log.dirs", err)
 		case time.Now().After(deadline):
-			return plan, fmt.Errorf("%w. Free space or raise log.trash.disk.percent before the next restore", err)
+			return plan, fmt.Errorf("%w. Free some space before the next restore", err)
 		}
 		for _, v := range logs.Volumes() {
 			if logs.HurryRemovals(v) {

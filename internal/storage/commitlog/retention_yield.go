@@ -26,9 +26,9 @@ func (r *Retainer) relieve(ctx context.Context, v *volume.Volume) {
 		}
 	}
 	// Without the store, the volume only takes what it needs to work, whatever the limit of the trash is.
-	settings := v.Settings()
-	settings.TrashPercent = 100
-	s := volume.Judge(v.Refresh().Facts, settings)
+	facts, settings := v.Refresh().Facts, v.Settings()
+	facts.Written, settings.TrashPercent = 0, 100
+	s := volume.Judge(facts, settings)
 	floors := map[*retentionCheck]int64{}
 	for _, i := range retention.Choose(candidates, retention.Need{Pressure: PressureOf(s), Bytes: s.Shortfall}) {
 		floors[owners[i]] = candidates[i].End

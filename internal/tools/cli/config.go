@@ -109,25 +109,30 @@ func changeConfig(in *input, set map[string]string, unset []string) (*result, er
 
 // changeSettings changes settings. If brokers would delete records because of that, it asks first.
 func changeSettings(in *input, t ops.Configurable, set map[string]string, unset []string) (*result, error) {
-	var changes []ops.Change
-	var loss string
-	var err error
-	if in.dryRun || !in.yes {
-		if changes, loss, err = in.client.PreviewSettings(in, t, set, unset); err != nil {
-			return nil, err
-		}
-	}
 	name, noun := t.String(), "config"
 	if t.Topic != "" {
 		name, noun = t.Topic, "topic"
 	}
 	var outlook ops.Outlook
+	var purges bool
+	var err error
 	if slices.ContainsFunc(slices.AppendSeq(slices.Clone(unset), maps.Keys(set)), config.IsRetentionKey) {
-		if outlook, err = in.outlook(t.Topic); err != nil {
+		if outlook, purges, err = in.outlook(t.Topic); err != nil {
+			return nil, err
+		}
+	}
+	var changes []ops.Change
+	var loss string
+	noRoom := in.checkRoom(outlook)
+	if in.dryRun || !in.yes || noRoom != nil {
+		if changes, loss, err = in.client.PreviewSettings(in, t, set, unset); err != nil {
 			return nil, err
 		}
 	}
 	if _, sets := set["trash.retention.ms"]; loss != "" && outlook.Kept > 0 && !sets {
+		if noRoom != nil {
+			return nil, noRoom
+		}
 		loss += " " + outlook.ForRecords()
 	}
 	if loss != "" {
@@ -148,7 +153,7 @@ func changeSettings(in *input, t ops.Configurable, set map[string]string, unset 
 		e = in.client.EntrySince(in, outlook, "settings", "")
 	}
 	r := changed(in, changes, noun, name, e != nil)
-	if e != nil && in.on("purge") {
+	if e != nil && purges {
 		return in.purged(r, klammapi.UndoRequest{ID: e.ID})
 	}
 	return in.withUndo(r, e), nil

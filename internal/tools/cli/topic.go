@@ -66,7 +66,7 @@ func topicCommands() []Command {
 			Long:    "First the size and the groups of each topic are shown. With a pattern, the command always asks, even if it matches only one topic.\nA pattern never matches internal topics.",
 			Example: "klamm topic delete orders", Changes: true, Complete: topicNames, Run: deleteTopics,
 			Flags: func(f *pflag.FlagSet) {
-				f.Bool("purge", false, "do not keep the topics in the trash")
+				f.Bool("purge", false, "do not keep the topics in the trash; needed if a disk has no room for them")
 				f.Bool("if-exists", false, "skip topics that do not exist")
 			}},
 	}
@@ -315,13 +315,15 @@ func truncateTopic(in *input) (*result, error) {
 		return nil, err
 	}
 	in.noteTime(when)
-	outlook, err := in.outlook(name)
+	outlook, purges, err := in.outlook(name)
 	if err != nil {
 		return nil, err
 	}
-	purges := in.on("purge") && outlook.On
 	if len(ranges) == 0 && !purges {
 		return said(0, "%s has no such records. Nothing has changed.", name), nil
+	}
+	if err := in.checkRoom(outlook); err != nil {
+		return nil, err
 	}
 	records := int64(in.client.CountRecords(in, ranges).Records)
 	what := fmt.Sprintf("%s of %s", ops.Plural(int(records), "record"), name)

@@ -26,6 +26,9 @@ func deleteTopics(in *input) (*result, error) {
 	}
 	restorable := in.client.Restorable(in, all)
 	purge := in.on("purge") && (restorable.For > 0 || restorable.Unknown != nil)
+	if len(restorable.Full) > 0 && !purge {
+		return nil, needsPurge(restorable.Full)
+	}
 	if purge {
 		restorable = ops.Restorable{Why: "--purge skips the trash"}
 	}
@@ -43,7 +46,7 @@ func deleteTopics(in *input) (*result, error) {
 		return nil, err
 	}
 	r := said(gone, "Deleted %s.", strings.Join(gone, ", "))
-	if restorable.For > 0 && len(restorable.Full) == 0 && !slices.Contains(restorable.Final, gone[0]) {
+	if restorable.For > 0 && !slices.Contains(restorable.Final, gone[0]) {
 		command := in.wayBack(gone[0], shell.Command("klamm trash restore", gone[0]))
 		r.tail = []string{fmt.Sprintf("Undo, for %s: %s", ops.Duration(restorable.For), command)}
 	}

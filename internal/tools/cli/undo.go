@@ -193,15 +193,35 @@ func purgeFlag(f *pflag.FlagSet) {
 	f.Bool("purge", false, "free the space of deleted records now; this and earlier deletions in the topic cannot be undone")
 }
 
-// outlook asks what becomes of the records that a command hides. It fails if the brokers would refuse --purge.
-func (in *input) outlook(topic string) (o ops.Outlook, err error) {
+// needsPurge refuses a deletion that a full disk would make final.
+func needsPurge(full ops.Brokers) error {
+	return &ops.Error{Kind: ops.Failed, Text: "nothing was deleted, because " + ops.NoRoomText(full),
+		Next: "To delete them for good, add --purge. To keep the way back, free some space first: klamm doctor"}
+}
+
+// outlook asks what becomes of the records that a command hides. purges is set if the command has to purge them. It
+// fails if the brokers would refuse --purge.
+func (in *input) outlook(topic string) (o ops.Outlook, purges bool, err error) {
 	if o = in.client.Outlook(in, topic); !in.on("purge") {
-		return o, nil
+		return o, false, nil
 	}
-	if o.Kept = 0; o.On && topic != "" {
-		_, err = in.client.PurgeUndo(in, klammapi.UndoRequest{Topic: topic, DryRun: true})
+	if o.Kept = 0; !o.On || topic == "" {
+		return o, o.On, nil
 	}
-	return o, err
+	_, err = in.client.PurgeUndo(in, klammapi.UndoRequest{Topic: topic, DryRun: true})
+	// Neither a protection nor log.trash.locked may close the way out of a full disk, which takes what it needs.
+	if ops.Denied.Is(err) && len(in.client.WithoutRoom(in, topic)) > 0 {
+		return o, false, nil
+	}
+	return o, true, err
+}
+
+// checkRoom fails if a command is about to hide records that a disk has no room to keep.
+func (in *input) checkRoom(o ops.Outlook) error {
+	if full := in.client.NoRoomFor(in, o); len(full) > 0 {
+		return needsPurge(full)
+	}
+	return nil
 }
 
 // purged purges after a change, and adds what is still on a disk to its result.

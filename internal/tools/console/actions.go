@@ -211,7 +211,7 @@ func deleteTopic(r *request, form url.Values) (string, string, error) {
 	if form.Get("name") != name {
 		return "", "", errors.New("the typed name is different")
 	}
-	said, err := r.deleteTopics([]string{name})
+	said, err := r.deleteTopics([]string{name}, form)
 	return said, "/deletions", err
 }
 

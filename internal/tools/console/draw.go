@@ -332,7 +332,7 @@ func disk(b brokerCard, limit float64) template.HTML {
 func drawVolume(v klammapi.Volume, limit float64) template.HTML {
 	used, trash := v.UsedPercent(), 100*float64(v.Trash)/float64(max(v.Total, 1))
 	mark := ""
-	if limit > 0 {
+	if limit > 0 && limit < 100 {
 		mark = fmt.Sprintf(`<path class="limit" d="M%.1f 0V6" vector-effect="non-scaling-stroke"/>`, limit)
 	}
 	return template.HTML(fmt.Sprintf(`<svg class="meter" viewBox="0 0 100 6" preserveAspectRatio="none" role="img" aria-label="%.0f %% full, %.0f %% deleted topics"><rect width="100" height="6"/><rect class="part" width="%.2f" height="6"/><rect class="trash" x="%.2f" width="%.2f" height="6"/>%s</svg>`,

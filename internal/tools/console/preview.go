@@ -30,6 +30,30 @@ type preview struct {
 
 type fact struct{ Label, Text string }
 
+// finalField is in the form of a preview that has said that a disk has no room for an undo.
+const finalField = "final"
+
+// warnOfNoRoom makes the person agree that a change is final, if the disks of some brokers cannot keep its records.
+func (p *preview) warnOfNoRoom(full ops.Brokers) {
+	if len(full) == 0 {
+		return
+	}
+	p.Loss = strings.TrimSpace(p.Loss + " This deletes for good, because " + ops.NoRoomText(full) + ".")
+	p.Button, p.Command = p.Button+" for good", p.Command+" --purge"
+	p.Fields.Set(finalField, "true")
+}
+
+// checkRoom refuses the form of a preview that has promised an undo, if a disk has filled up since.
+func checkRoom(form url.Values, withoutRoom func() ops.Brokers) error {
+	if form.Has(finalField) {
+		return nil
+	}
+	if full := withoutRoom(); len(full) > 0 {
+		return fmt.Errorf("nothing was deleted, because %s. To delete them for good, open the preview again", ops.NoRoomText(full))
+	}
+	return nil
+}
+
 // settingsAddress returns the page with the settings of a topic or broker.
 func settingsAddress(t ops.Configurable) string {
 	switch {
@@ -72,7 +96,9 @@ func previewSetting(r *request) (any, error) {
 	}
 	if loss != "" {
 		p.Lead, p.Loss, p.Confirm = "This change deletes records.", loss, c.Key
-		if outlook := r.client.Outlook(r, t.Topic); outlook.Kept > 0 {
+		outlook := r.client.Outlook(r, t.Topic)
+		full := r.client.NoRoomFor(r, outlook)
+		if p.warnOfNoRoom(full); outlook.Kept > 0 && len(full) == 0 {
 			p.Warnings = append(p.Warnings, outlook.ForRecords())
 		}
 	}
@@ -97,6 +123,9 @@ func changeSetting(r *request, form url.Values) (string, string, error) {
 	var outlook ops.Outlook
 	if loss != "" {
 		outlook = r.client.Outlook(r, t.Topic)
+	}
+	if err := checkRoom(form, func() ops.Brokers { return r.client.NoRoomFor(r, outlook) }); err != nil {
+		return "", "", err
 	}
 	if _, err := r.client.ChangeSettings(r, t, set, unset, false); err != nil {
 		return "", "", err

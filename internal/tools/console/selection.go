@@ -74,8 +74,10 @@ func previewDeleteSelected(r *request) (any, error) {
 		return p, nil
 	}
 	p.Title, p.Confirm = "Delete "+ops.Plural(len(deleted), "topic")+"?", deletionWords(deleted)
-	p.Lead = r.client.Restorable(r, deleted).Text("them")
+	restorable := r.client.Restorable(r, deleted)
+	p.Lead = restorable.Text("them")
 	p.Command, p.Action, p.Fields = shell.Command("klamm topic delete", deleted), "/selected/delete", url.Values{"topic": deleted}
+	p.warnOfNoRoom(restorable.Full)
 	return p, nil
 }
 
@@ -89,12 +91,15 @@ func deleteSelected(r *request, form url.Values) (string, string, error) {
 	if form.Get("confirm") != deletionWords(topics) {
 		return "", "", errors.New("the typed words are different")
 	}
-	said, err := r.deleteTopics(topics)
+	said, err := r.deleteTopics(topics, form)
 	return said, "/deletions", err
 }
 
 // deleteTopics deletes topics and describes the outcome. It only returns an error if no topic is gone.
-func (r *request) deleteTopics(topics []string) (said string, err error) {
+func (r *request) deleteTopics(topics []string, form url.Values) (said string, err error) {
+	if err := checkRoom(form, func() ops.Brokers { return r.client.Restorable(r, topics).Full }); err != nil {
+		return "", err
+	}
 	ids := map[string]string{}
 	for _, name := range topics {
 		ids[name], _ = r.client.TopicID(r, name) // the deletion reports the error

@@ -32,10 +32,15 @@ func previewTruncate(r *request) (_ any, err error) {
 		return p, nil
 	}
 	p.Title = "Delete " + ops.Plural(int(r.client.CountRecords(r, ranges).Records), "record") + " of " + name + "?"
-	p.Lead = "Consumers that have not read them skip them. " + r.client.Outlook(r, name).ForTruncation()
+	outlook := r.client.Outlook(r, name)
+	full := r.client.NoRoomFor(r, outlook)
+	if p.Lead = "Consumers that have not read them skip them."; len(full) == 0 {
+		p.Lead += " " + outlook.ForTruncation()
+	}
 	p.Confirm, p.Button, p.Command = name, "Delete", shell.Command("klamm topic truncate", args...)
 	// With the offsets in the form, records that arrive after the preview stay.
 	p.Action, p.Fields = r.url.EscapedPath(), url.Values{"offsets": {placesText(before, len(before))}}
+	p.warnOfNoRoom(full)
 	return p, nil
 }
 
@@ -53,6 +58,9 @@ func truncate(r *request, form url.Values) (string, string, error) {
 		return "", "", errors.New("the offsets do not fit the topic. Open the preview again")
 	}
 	outlook := r.client.Outlook(r, name)
+	if err := checkRoom(form, func() ops.Brokers { return r.client.NoRoomFor(r, outlook) }); err != nil {
+		return "", "", err
+	}
 	if _, err := r.client.TruncateTopic(r, name, before); err != nil {
 		return "", "", err
 	}

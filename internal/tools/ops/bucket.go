@@ -138,7 +138,7 @@ func (c *Client) AwaitBucketRestore(ctx context.Context, t *klammapi.BucketTopic
 			return false, nil
 		}
 		return true, &Error{Kind: Failed, Text: "the restore of " + t.Name + " has ended without the topic",
-			Next: "Somebody has purged it, or a disk was fuller than log.trash.disk.percent. See: klamm audit"}
+			Next: "Somebody has purged it, or a disk needed its space. See: klamm audit"}
 	})
 }
 

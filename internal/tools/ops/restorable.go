@@ -26,7 +26,7 @@ type Restorable struct {
 	// Lost has the partitions, such as orders-3, that only have in-sync copies on brokers of Apache Kafka. These keep no
 	// data of deleted topics.
 	Lost []string
-	// Full has the brokers with a copy of the topics and a disk that is fuller than log.trash.disk.percent allows.
+	// Full has the brokers with a copy of the topics and a disk that has no room to keep them.
 	Full Brokers
 }
 
@@ -70,18 +70,35 @@ func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
 	return r
 }
 
+// WithoutRoom returns the brokers whose disks have no room to keep deleted records of some topics, or with none, of any
+// topic. An undo could then not bring them back.
+func (c *Client) WithoutRoom(ctx context.Context, topics ...string) Brokers {
+	var klamm KlammBrokers
+	now, err := c.Cluster(ctx)
+	if err != nil || c.Ask(ctx, "/brokers", &klamm) != nil {
+		return nil
+	}
+	details, err := c.adm.ListTopics(ctx, topics...)
+	if err != nil {
+		return nil
+	}
+	return c.fullBrokers(ctx, details, slices.DeleteFunc(klamm.IDs, func(id int32) bool { return !slices.Contains(now.Brokers, id) }))
+}
+
+// NoRoomText says why a deletion would be final.
+func NoRoomText(full Brokers) string {
+	return "a disk of " + full.Named() + " has no room to keep the records for an undo"
+}
+
 // disksTimeout keeps a silent broker from delaying a deletion for long.
 const disksTimeout = 2 * time.Second
 
 // fullBrokers returns those of some brokers that have a copy of the topics, and remove deleted topics from a disk now.
-// It returns none if the user may not see the disks or the limit.
+// It returns none if the user may not see the disks.
 func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids []int32) (full Brokers) {
 	ctx, cancel := context.WithTimeout(ctx, disksTimeout)
 	defer cancel()
-	limit := c.TrashRules(ctx).Percent
-	if limit == 0 {
-		return nil
-	}
+	limit := c.TrashRules(ctx).Percent // only brokers before 0.4.0 do not judge their volumes themselves
 	hasCopy := map[int32]bool{}
 	details.EachPartition(func(p kadm.PartitionDetail) {
 		for _, id := range p.Replicas {
@@ -96,7 +113,7 @@ func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids
 	}
 	c.addStatus(ctx, brokers)
 	for _, b := range brokers {
-		if len(b.Volumes) == 0 && b.FullestDisk() >= limit || c.purgesAtOnce(ctx, b, details) {
+		if len(b.Volumes) == 0 && limit > 0 && b.FullestDisk() >= limit || c.purgesAtOnce(ctx, b, details) {
 			full = append(full, b.ID)
 		}
 	}
@@ -147,6 +164,8 @@ func (r Restorable) Text(them string) string {
 		return fmt.Sprintf("You cannot restore %s: %s.", them, r.Why)
 	case r.For == 0:
 		return "You cannot restore " + them + "."
+	case len(r.Full) > 0:
+		return fmt.Sprintf("You cannot count on restoring %s: %s.", them, NoRoomText(r.Full))
 	}
 	text := fmt.Sprintf("You can restore %s for %s", them, Duration(r.For))
 	if len(r.Final) > 0 {
@@ -154,9 +173,6 @@ func (r Restorable) Text(them string) string {
 	}
 	if len(r.Lost) > 0 {
 		text += fmt.Sprintf(". The records of %s are lost: no klamm broker is in sync there, and brokers of Apache Kafka keep no deleted topics", klammapi.Some(r.Lost))
-	}
-	if len(r.Full) > 0 {
-		text += fmt.Sprintf(". But the records may be removed for good at once: a disk is fuller than log.trash.disk.percent allows (broker %s)", r.Full)
 	}
 	return text + "."
 }

@@ -156,6 +156,17 @@ func (c *Client) Outlook(ctx context.Context, topic string) Outlook {
 	return Outlook{time.Duration(list.KeptMs) * time.Millisecond, err == nil && list.Off == "", topic, list.Entries}
 }
 
+// NoRoomFor returns the brokers whose disks cannot keep the records for the time that an outlook promises.
+func (c *Client) NoRoomFor(ctx context.Context, o Outlook) Brokers {
+	switch {
+	case o.Kept == 0:
+		return nil
+	case o.topic == "":
+		return c.WithoutRoom(ctx)
+	}
+	return c.WithoutRoom(ctx, o.topic)
+}
+
 // HasEntries reports whether earlier changes can be undone.
 func (o Outlook) HasEntries() bool { return len(o.before) > 0 }
 
