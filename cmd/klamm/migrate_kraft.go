@@ -153,6 +153,8 @@ func (m *kraftMigration) loadConfigs(env []string) (err error) {
 	}
 	if m.klamm = m.klamm.WithID(m.kafka.ID); m.direction == convert.ToKRaft { // the other direction begins a new store
 		m.klamm, err = stores.AtItsStore(m.klamm)
+	} else if err = m.klamm.Refusals(); err != nil {
+		err = fmt.Errorf("klamm would not start with its configuration (--config): %w", err)
 	}
 	return err
 }

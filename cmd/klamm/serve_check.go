@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -21,8 +20,6 @@ import (
 // checked is the result of `serve --check` for settings with which a broker starts.
 type checked struct {
 	File string `json:"file,omitempty"`
-	// MissingChecks are the settings that lack a security check, each with the reason.
-	MissingChecks map[string]string `json:"missingChecks"`
 	Warnings      []string          `json:"warnings"`
 }
 
@@ -48,14 +45,8 @@ func (o *serveOptions) checkSettings(in *cli.Input, file string) (*cli.Result, e
 	for _, s := range config.NewDynamic(cfg).Report().Overridden {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("%s has no effect, because %s has precedence", s.PlacedSetting, s.By))
 	}
-	// Whether this prevents a start depends on the release that created the cluster. That is in the cluster metadata,
-	// which the check does not read.
-	if fault := cfg.Etcd.Unprotected; fault != "" {
-		c.Warnings = append(c.Warnings, "unless an early release has created the cluster, the broker will not start: "+fault)
-	}
-	c.MissingChecks = cfg.MissingChecks()
 	verdict := fmt.Sprintf("The settings in %s are valid", name)
-	if n := len(c.Warnings) + len(c.MissingChecks); n > 0 {
+	if n := len(c.Warnings); n > 0 {
 		verdict += ", with " + ops.Plural(n, "remark")
 	}
 	return cli.Text(c, c.lines()+verdict+".\n"), nil
@@ -63,16 +54,13 @@ func (o *serveOptions) checkSettings(in *cli.Input, file string) (*cli.Result, e
 
 func (c checked) lines() string {
 	var b strings.Builder
-	for _, key := range slices.Sorted(maps.Keys(c.MissingChecks)) {
-		fmt.Fprintf(&b, "error: a security check is missing: %s: %s\n", key, c.MissingChecks[key])
-	}
 	for _, w := range c.Warnings {
 		fmt.Fprintf(&b, "warning: %s\n", w)
 	}
 	return shell.CleanLines(b.String())
 }
 
-// warningCollector is a slog.Handler that keeps warnings as sentences. The logged errors are the missing checks.
+// warningCollector is a slog.Handler that keeps warnings as sentences.
 type warningCollector struct {
 	to    *[]string
 	attrs []slog.Attr

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/protocol/config"
 	"klamm/internal/security/users"
 	"klamm/internal/storage/archive"
+	"klamm/internal/stores"
 	"klamm/internal/web"
 )
 
@@ -19,7 +20,7 @@ import (
 // and no socket, so it can run beside the broker. Warnings go to log.
 func Check(c *config.Broker, log *slog.Logger) error {
 	a := &access{cfg: c, log: log, failures: &background.Failures{}, users: users.New()}
-	errs := []error{a.secureListeners(idleParts{})}
+	errs := []error{refusals(c), a.secureListeners(idleParts{})}
 	if t := (etcdstore.TLS{CA: c.Etcd.CAFile, Cert: c.Etcd.CertFile, Key: c.Etcd.KeyFile}); t.IsOn() &&
 		len(c.Etcd.Cluster)+len(c.Etcd.Endpoints) > 0 {
 		_, err := t.Client()
@@ -36,6 +37,14 @@ func Check(c *config.Broker, log *slog.Logger) error {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// refusals returns the reasons against a start with a valid configuration, at the store that the broker has moved to.
+func refusals(c *config.Broker) error {
+	if at, err := stores.AtItsStore(c); err == nil { // the start reports the error
+		c = at
+	}
+	return c.Refusals()
 }
 
 // starter runs the parts of a broker.

@@ -15,9 +15,6 @@ import (
 func (b *state) coordination() *stores.Connection { return b.stores.Now() }
 
 func (b *state) openCoordination(ctx context.Context) error {
-	if err := b.refuseNewUnprotected(ctx); err != nil {
-		return err
-	}
 	var err error
 	owner := stores.Owner{Config: b.cfg, Log: b.log, Failures: b.failures, Volumes: b.volumes, Former: b.hasKnownAStore()}
 	options := stores.Options{Owner: owner, Dirs: b.dirs, Given: b.opts.Coordination}
@@ -54,21 +51,5 @@ func (b *state) openCoordination(ctx context.Context) error {
 	}
 	b.stores.Follow(b.cfg.ID)
 	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.kafkaBeside(), b.log)
-	if fault := b.coordination().Config.Etcd.Unprotected; err == nil && fault != "" {
-		if b.version.Now().Stored.CreatedWith != 0 {
-			return fmt.Errorf("etcd.cluster: %s", fault)
-		}
-		b.log.Warn("the etcd members have no TLS; the broker only starts because an earlier release created the cluster", "fault", fault)
-	}
 	return err
-}
-
-// refuseNewUnprotected keeps a broker from creating a cluster that it would refuse. If there is a cluster already, its
-// version decides.
-func (b *state) refuseNewUnprotected(ctx context.Context) error {
-	e := b.cfg.Etcd
-	if e.Unprotected == "" || b.hasKnownAStore() || stores.HoldsEtcd(b.cfg.EtcdDataDir) || stores.AnyMemberRuns(ctx, e) {
-		return nil
-	}
-	return fmt.Errorf("etcd.cluster: %s", e.Unprotected)
 }

@@ -22,13 +22,19 @@ func (b *state) loadConfigs(ctx context.Context) error {
 	b.quotas.follow(b.dynamic, b.cfg.ID)
 	b.dynamic.OnBroker(func(_ []string, now *config.Broker) { b.access.followCertificates(now) })
 	b.dynamic.CheckBroker(b.access.checkCertificates)
-	b.dynamic.OnBroker(func(_ []string, now *config.Broker) { b.access.followStoredSASL(now) })
-	b.dynamic.CheckBroker(b.access.checkStoredSASL)
 	b.settings = settings.NewFollower(settings.FollowerOptions{Log: b.log, BrokerID: b.cfg.ID, Store: b.store, Config: b.dynamic,
 		Quotas: b.quotas.clients, Connections: b.quotas.connections, Users: b.access.users})
 	if err := b.settings.LoadAll(ctx); err != nil {
 		return fmt.Errorf("load configs: %w", err)
 	}
+	if err := b.dynamic.Refusals(); err != nil {
+		return err
+	}
+	b.dynamic.OnBroker(func([]string, *config.Broker) { // beside Kafka, whose tools can write to ZooKeeper
+		if err := b.dynamic.Refusals(); err != nil {
+			b.log.Error("a dynamic setting asks for a check that is not made, and will prevent the next start", "err", err)
+		}
+	})
 	b.limitMemory()
 	return nil
 }

@@ -37,9 +37,7 @@ func TestACordonedLogDirGetsNoNewReplicas(t *testing.T) {
 
 func TestSettingsOfKafka4WorkOrAreRefusedByName(t *testing.T) {
 	s := testbroker.NewCluster(t)
-	s.Settings = map[string]string{"listener.name.x.oauthbearer.sasl.oauthbearer.jwt.validator.class": "com.example.Strict"}
 	s.Start(1)
-	s.AwaitFinding("security-check-missing", true)
 	for setting, text := range map[string]string{
 		"group.streams.assignors=sticky":                  "klamm loads no Java classes",
 		"retention.ms=5":                                  "use log.retention.ms",

@@ -23,8 +23,7 @@ type loginCheck struct {
 }
 
 func (a *access) status() klammapi.Security {
-	return klammapi.Security{Certificates: a.watch.Certificates(), StaleLogin: a.staleLogin(),
-		MissingChecks: a.missingChecks()}
+	return klammapi.Security{Certificates: a.watch.Certificates(), StaleLogin: a.staleLogin()}
 }
 
 // staleLogin returns the SCRAM user of this broker if the cluster has another password for it, and otherwise "".

@@ -68,7 +68,7 @@ func (s *Host) Follow(id cluster.BrokerID) {
 // Status returns what this broker knows about its etcd.
 func (s *Host) Status() klammapi.StoreStatus {
 	c := s.Now()
-	out := klammapi.StoreStatus{Full: c.Full != nil && c.Full(), SteppedAside: c.SteppedAside != nil && c.SteppedAside(), Unprotected: c.Config.Etcd.Unprotected != ""}
+	out := klammapi.StoreStatus{Full: c.Full != nil && c.Full(), SteppedAside: c.SteppedAside != nil && c.SteppedAside()}
 	engine := s.Agent.Known()
 	if out.Move = engine.Move; engine.Setting != engine.Configured {
 		out.Setting = engine.Setting
@@ -112,8 +112,8 @@ func (s *Host) Check(to move.Place) error {
 	switch {
 	case err != nil:
 		return err
-	case c.Etcd.Unprotected != "":
-		return fmt.Errorf("%s. The migration takes these keys with --set", c.Etcd.Unprotected)
+	case c.Refusals() != nil:
+		return fmt.Errorf("%w\nThe migration takes these keys with --set", c.Refusals())
 	case !to.IsSingle() && !slices.Contains(to.Members(), s.id.Load()):
 		return nil
 	case HoldsEtcd(c.EtcdDataDir):

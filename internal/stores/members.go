@@ -95,7 +95,3 @@ func peersOf(e config.Etcd) (peers []etcdmember.Peer) {
 	return peers
 }
 
-// AnyMemberRuns reports whether a member of etcd.cluster responds.
-func AnyMemberRuns(ctx context.Context, e config.Etcd) bool {
-	return etcdmember.AnyMemberRuns(ctx, peersOf(e), etcdTLS(e))
-}

@@ -158,7 +158,8 @@ func startWithLogins(t *testing.T, p *identityProvider, more ...map[string]strin
 		"inter.broker.listener.name": "PLAINTEXT", "listener.name.sso.sasl.enabled.mechanisms": "OAUTHBEARER,PLAIN",
 		"listener.name.sso.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_anna="anna's secret";`,
 		"sasl.oauthbearer.jwks.endpoint.url":       p.URL + "/keys", "sasl.oauthbearer.expected.audience": "kafka",
-		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
+		"sasl.oauthbearer.expected.issuer": p.URL,
+		"authorizer.class.name":            "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
 		"web.oidc.issuer": p.URL, "web.oidc.client.id": "console",
 	}, testbroker.Settings(more...))))
 	adm := kadm.NewClient(r.Client(t))

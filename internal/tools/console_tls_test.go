@@ -36,7 +36,8 @@ func TestTheConsoleWorksOverTLSOrSaysWhyItIsOff(t *testing.T) {
 	} {
 		r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
 			"listeners": "SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", "ssl.client.auth": clientAuth,
-			"ssl.keystore.location": testcluster.NewCA(t).Issue("broker", testport.Host).KeyStore, // and no trust store
+			"ssl.keystore.location":      testcluster.NewCA(t).Issue("broker", testport.Host).KeyStore, // and no trust store
+			"klamm.ssl.allow.system.cas": "true",
 		}))
 		testcluster.NewBrowser(t, r.Web, nil).Await("/", want)
 	}

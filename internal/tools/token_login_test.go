@@ -37,7 +37,7 @@ func TestToolsLogInWithTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	token := func(user, audience string) string {
-		text, err := jwt.Signed(signer).Claims(map[string]any{"sub": user, "aud": audience, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}).Serialize()
+		text, err := jwt.Signed(signer).Claims(map[string]any{"sub": user, "iss": "sso", "aud": audience, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}).Serialize()
 		if err != nil {
 			t.Error(err)
 		}
@@ -71,7 +71,8 @@ func TestToolsLogInWithTokens(t *testing.T) {
 		"listener.name.sso.oauthbearer.sasl.login.callback.handler.class": "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
 		"listener.name.sso.oauthbearer.sasl.jaas.config":                  `org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId="broker" clientSecret="secret";`,
 		"sasl.oauthbearer.jwks.endpoint.url":                              write("keys.json", keys), "sasl.oauthbearer.expected.audience": "kafka",
-		"schema.registry.listen": "127.0.0.1:0", "offsets.topic.replication.factor": "1",
+		"sasl.oauthbearer.expected.issuer": "sso",
+		"schema.registry.listen":           "127.0.0.1:0", "offsets.topic.replication.factor": "1",
 	}))
 	for audience, isValid := range map[string]bool{"kafka": true, "mail": false} {
 		registry, err := sr.NewClient(sr.URLs(r.Registry), sr.BearerToken(token("app", audience)))

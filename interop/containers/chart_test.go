@@ -104,6 +104,7 @@ func TestTheChartRefusesWrongValuesWithTheReason(t *testing.T) {
 		"external: {type: LoadBalancer}": "external.host",
 
 		"bucket: {restoreFrom: 's3://b?versions-at=x'}":              "needs bucket.restoreAt",
+		"bucket: {url: 's3://b'}\nsasl: {enabled: true}":             "bucket.withoutEncryption=true",
 		"serviceAccount: {create: false, annotations: {a: b}}":       "create=true",
 		"config: {log.flush.interval.messages: 9223372036854775807}": "into quotes",
 		"monitor: {enabled: true}\nnetworkPolicy: {enabled: true}":   "networkPolicy.web",
@@ -169,6 +170,8 @@ func TestTheChartGivesBrokersAndTheirRestoreAccessToTheBucket(t *testing.T) {
 	for values, counts := range map[string]map[string]int{
 		others: {"mountPath: /etc/klamm/bucket-access": 2, "mountPath: /etc/klamm/bucket-key": 2, "AWS_ACCESS_KEY_ID_FILE": 2,
 			"bucket.key.file=/etc/klamm/bucket-key/keys": 1, "role-arn": 1, `serviceAccountName: "own"`: 1},
+		"bucket: {url: 's3://b'}": {"bucket.without.encryption=true": 1},
+		"bucket: {url: 's3://b', withoutEncryption: true}\nsasl: {enabled: true}":            {"bucket.without.encryption=true": 1},
 		"serviceAccount: {create: false, name: x}\nrackLabel: a":                             {"kind: ServiceAccount\n": 0, `ServiceAccount, name: "x"`: 1},
 		"serviceAccount: null\nbucket: null":                                                 {"kind: ServiceAccount\n": 1}, // the values of 0.3.0
 		"bucket: {url: 's3://b/new', restoreFrom: 's3://b/old?versions-at=x', restoreAt: x}": {`restore, "s3://b/old`: 1},

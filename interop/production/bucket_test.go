@@ -195,7 +195,7 @@ func (c *cluster) readTransfers() map[string]map[int32]int64 {
 func (c *cluster) backUpToS3() (direct, proxied string) {
 	direct, proxied = c.startS3()
 	for _, m := range c.Machines {
-		m.Set("bucket.url="+proxied, "bucket.interval.ms=200")
+		m.Set("bucket.url="+proxied, "bucket.interval.ms=200", "bucket.without.encryption=true")
 		m.Env = append(m.Env, "AWS_ACCESS_KEY_ID="+accessKey, "AWS_SECRET_ACCESS_KEY="+secretKey, "SSL_CERT_FILE="+c.CA.CertFile)
 	}
 	return direct, proxied

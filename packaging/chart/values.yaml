@@ -25,6 +25,7 @@ bucket:
   secret: "" # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; running brokers follow a change
   instanceCredentials: false # true uses the role of the pod or the node instead; see serviceAccount
   keySecret: "" # with the file of bucket.key.file under the name "keys"; encrypts the backup
+  withoutEncryption: false # true accepts a backup in clear, although clients must authenticate
   # A past time such as 2026-12-17T14:30:00Z: brokers with empty volumes restore the cluster as it was then. Remove it afterwards.
   restoreAt: ""
   restoreFrom: "" # a URL with versions-at, which restoreAt then reads in the place of url

@@ -174,7 +174,17 @@ func (d *Dynamic) validateBroker(set map[string]string, perBroker bool) *Error {
 	} else {
 		next.all = set
 	}
+	isStored := func(key string) bool { was, has := stored[key]; return has && was == set[key] }
+	if ignored := slices.DeleteFunc(next.static.ignoredSecurity(set), isStored); len(ignored) > 0 {
+		return refuseFixed(ignored)
+	}
 	effective, faults := next.overlay()
+	if faults == nil {
+		isOld := func(f Fault) bool { return hasFault(d.Broker().refusals, f) }
+		if added := slices.DeleteFunc(slices.Clone(effective.refusals), isOld); len(added) > 0 {
+			faults = &Faults{added}
+		}
+	}
 	if faults != nil {
 		f := faults.List[0]
 		return refuse(cluster.InvalidRequest, "Invalid value %s for configuration %s: %s", f.Value, f.Key, f.Problem)
@@ -221,7 +231,7 @@ func validateDynamic(set map[string]string, perBroker bool) *Error {
 		return refuseKeys("These security configs can be dynamically updated only per-listener using the listener prefix", plain)
 	}
 	if len(unable) > 0 {
-		return refuse(cluster.InvalidRequest, "klamm cannot change these configs while it runs: %s. Set them in the file and restart", strings.Join(unable, ", "))
+		return refuseFixed(unable)
 	}
 	for _, k := range slices.Sorted(maps.Keys(set)) {
 		if def := brokerDefinition(k); def != nil {
@@ -234,6 +244,11 @@ func validateDynamic(set map[string]string, perBroker bool) *Error {
 		return refuseKeys("Cannot update these configs at default cluster level, broker id must be specified", single)
 	}
 	return nil
+}
+
+func refuseFixed(keys []string) *Error {
+	return refuse(cluster.InvalidRequest, "klamm cannot change these configs while it runs: %s. Set them in the file and restart",
+		strings.Join(keys, ", "))
 }
 
 // listenerOnly are keys that Kafka changes for one listener only (Kafka: SslConfigs.RECONFIGURABLE_CONFIGS).

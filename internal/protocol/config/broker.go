@@ -172,7 +172,7 @@ type Broker struct {
 	FollowerReplicationThrottledRate       int64         `key:"follower.replication.throttled.rate" default:"9223372036854775807" min:"0" is:"running" doc:"Maximum bytes per second that this broker fetches as a follower, for throttled replicas."`
 	ReplicaAlterLogDirsIOMaxBytesPerSecond int64         `key:"replica.alter.log.dirs.io.max.bytes.per.second" default:"9223372036854775807" min:"0" is:"running" doc:"Maximum bytes per second that move between log dirs."`
 
-	missingChecks map[string]string
+	refusals      []Fault               // see Refusals
 	explicit      map[string]string     // the settings that are not defaults, as text
 	groupDefaults *Group                // of groups without settings of their own
 	internalLogs  map[string]*LogConfig // like LogDefaults, by internal topic

@@ -18,18 +18,22 @@ type checker struct {
 	faults  []Fault
 	doubts  []Warning
 
-	missingChecks map[string]string // see Broker.MissingChecks
+	refusals []Fault // see Broker.Refusals
 }
 
 func (c *checker) fault(key, format string, args ...any) { c.need(nil, key, format, args...) }
 
 // need records a fault that some lines would end.
 func (c *checker) need(lines []string, key, format string, args ...any) {
+	c.faults = append(c.faults, c.newFault(lines, key, format, args...))
+}
+
+func (c *checker) newFault(lines []string, key, format string, args ...any) Fault {
 	v, set := c.set[key]
 	if secret(key) && !slices.Contains(pluginKeys, key) {
 		v = "[hidden]"
 	}
-	c.faults = append(c.faults, Fault{key, v, set, c.sources[key], fmt.Sprintf(format, args...), lines})
+	return Fault{key, v, set, c.sources[key], fmt.Sprintf(format, args...), lines}
 }
 
 // text returns the effective value of a String key, trimmed. It is empty if the value is null or invalid.
@@ -62,13 +66,16 @@ func (c *checker) run() *Broker {
 	c.checkWebSite()
 	c.checkOIDC(b)
 	c.checkMasks()
-	c.checkBucket()
+	c.checkBucket(b)
 	c.checkLogDirs(b)
 	c.checkEtcd(b)
 	c.checkZooKeeper()
 	c.checkRelations()
 	c.checkAssignors()
-	b.topic = topicBase(c.values)
+	if c.sources != nil { // dynamic settings have checkUndefined
+		c.refuseMisspelled(b)
+	}
+	b.topic, b.refusals = topicBase(c.values), c.refusals
 	return b
 }
 

@@ -40,6 +40,8 @@ type brokerState struct {
 	held      bool              // see HoldDefaults
 	peers     Peers
 	effective *Broker
+
+	storedAll, storedMine map[string]string // all and mine, with the settings that klamm cannot apply
 }
 
 // NewDynamic returns a Dynamic with the settings of the file.
@@ -164,12 +166,12 @@ func held(of *LogConfig) *LogConfig {
 // returns a warning for each: a broker of another version may have stored them.
 func (d *Dynamic) ApplyBroker(stored map[string]string) []Warning {
 	overrides, warnings := d.decodePasswords(stored)
-	return append(warnings, d.applyBroker(func(s *brokerState) { s.mine = overrides })...)
+	return append(warnings, d.applyBroker(func(s *brokerState) { s.mine, s.storedMine = overrides, overrides })...)
 }
 
 // ApplyClusterDefault replaces the settings of all brokers, like ApplyBroker.
 func (d *Dynamic) ApplyClusterDefault(overrides map[string]string) []Warning {
-	return d.applyBroker(func(s *brokerState) { s.all = overrides })
+	return d.applyBroker(func(s *brokerState) { s.all, s.storedAll = overrides, overrides })
 }
 
 // HoldDefaults sets whether stored settings of brokers are unknown. They may keep records longer than the file does.

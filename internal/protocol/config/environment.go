@@ -54,8 +54,8 @@ func (t *translation) addEnvironment(env []string) {
 		case prefix == "CLUSTER_ID", !isKey && notSettings().MatchString(name):
 		case isKey:
 			t.settings[known] = setting{value, "environment " + name}
-		case prefix != "KLAMM_" && (listenerKey().MatchString(key) || strings.HasPrefix(key, providersKey) ||
-			isKRaftKey(key) || gapOf(key) != nil || IsReadAtStart(key)):
+		case listenerKey().MatchString(key), guardedKeyFor(key) != "", prefix != "KLAMM_" &&
+			(strings.HasPrefix(key, providersKey) || isKRaftKey(key) || gapOf(key) != nil || IsReadAtStart(key)):
 			t.settings[key] = setting{value, "environment " + name}
 		default:
 			t.doubts = append(t.doubts, Warning{key, ignoredVariable + fmt.Sprintf("%s is ignored: there is no key %s%s", name, key, hint(key))})

@@ -33,9 +33,6 @@ type Etcd struct {
 	// Rejoin is Replace for the voters of a Kafka 4 configuration that does not set it. As in Kafka, a majority of them
 	// can begin a new cluster.
 	Rejoin bool
-	// Unprotected describes the fault if the members have no TLS although clients must identify themselves, and
-	// etcd.without.tls is not set. Only a cluster of an earlier release may start with it, which the broker decides.
-	Unprotected string
 }
 
 // EtcdMember is a broker that runs a member of the etcd cluster. Other members and clients reach it at one address.
@@ -133,8 +130,9 @@ func (c *checker) checkEtcd(b *Broker) {
 		c.fault("etcd.tls.ca", "members of etcd.cluster prove to each other who they are: set all of etcd.tls.ca, etcd.tls.cert and etcd.tls.key, or none")
 	case members && ca == "" && c.values["etcd.without.tls"] != true:
 		if what := c.demandsIdentity(b); what != "" {
-			b.Etcd.Unprotected = fmt.Sprintf("%s, but without TLS, everybody who can reach the port of an etcd member can change everything, including users and ACLs. "+
-				"Set etcd.tls.ca, etcd.tls.cert and etcd.tls.key (`klamm cluster certificates` makes them), or etcd.without.tls=true if nobody else reaches that port", what)
+			c.refuseStart("etcd.without.tls", "etcd.cluster", "%s, but without TLS, everybody who can reach the port of an etcd "+
+				"member can change everything, including users and ACLs. On all brokers, set etcd.tls.ca, etcd.tls.cert and "+
+				"etcd.tls.key (`klamm cluster certificates` makes them), or etcd.without.tls=true if nobody else reaches that port", what)
 		}
 	}
 	user, password := c.text("etcd.user"), c.text("etcd.password")

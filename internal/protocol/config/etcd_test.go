@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -76,12 +77,12 @@ func TestThePasswordOfEtcdIsNotShown(t *testing.T) {
 
 func TestMembersMayRunWithoutTLSWhereThatIsSaid(t *testing.T) {
 	c, _, err := FromProperties(map[string]string{"broker.id": "1", "etcd.cluster": "1@a:1", "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "etcd.without.tls": "true"})
-	if err != nil || c.Etcd.Unprotected != "" {
+	if err != nil || c.Refusals() != nil {
 		t.Errorf("refused: %v", err)
 	}
 }
 
-func TestMembersWithoutTLSAreNotedIfClientsMustIdentifyThemselves(t *testing.T) {
+func TestMembersWithoutTLSAreRefusedIfClientsMustIdentifyThemselves(t *testing.T) {
 	for want, props := range map[string]map[string]string{
 		"authorizer.class.name is set": {"etcd.cluster": "1@a:1", "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"},
 		"demands authentication": {"etcd.cluster": "1@127.0.0.1:1", "listeners": "SASL_PLAINTEXT://:9092", "security.inter.broker.protocol": "SASL_PLAINTEXT",
@@ -92,7 +93,7 @@ func TestMembersWithoutTLSAreNotedIfClientsMustIdentifyThemselves(t *testing.T) 
 		if err != nil {
 			t.Fatal(err)
 		}
-		if fault := c.Etcd.Unprotected; !strings.Contains(fault, want) || !strings.Contains(fault, "klamm cluster certificates") {
+		if fault := fmt.Sprint(c.Refusals()); !strings.Contains(fault, want) || !strings.Contains(fault, "klamm cluster certificates") {
 			t.Errorf("%q does not say %q", fault, want)
 		}
 	}

@@ -148,8 +148,8 @@ func (c *checker) findIgnoredTokenOptions(k listenerKeys, s *SASL) {
 	if len(others) > 0 {
 		c.doubt(key, "klamm ignores these options of %s: %s", key, describeOptions(others))
 	}
-	for name, value := range c.set {
-		if o, known := tokenOptions[name]; known && isCheckProperty(name) && o.isMissing(value, k, s.OAuth) {
+	for _, name := range slices.Sorted(maps.Keys(c.set)) {
+		if o, known := tokenOptions[name]; known && isCheckProperty(name) && o.isMissing(c.set[name], k, s.OAuth) {
 			c.missing(name, "klamm ignores Strimzi's option %s, also as the variable %s. %s",
 				describeOptions([]string{name}), strimziVariable(name), next)
 		}

@@ -179,8 +179,10 @@ func (t *translation) quorum(own controllerListener, roles []string) {
 	isVoter := slices.ContainsFunc(voters, func(m EtcdMember) bool { return fmt.Sprint(m.ID) == id })
 	secured := own.Protocol != "PLAINTEXT"
 	decided := t.given("etcd.tls.ca") || t.given("etcd.without.tls")
-	// A single voter that others cannot reach, or only with a login that etcd does not have, needs no port.
-	alone := len(voters) == 1 && (isLoopback(hostOf(voters[0].Addr)) || secured && !decided || isVoter && len(roles) == 0)
+	// A single voter that others cannot reach, or only with a login that etcd does not have, needs no port. Nor does it
+	// open one that would be a way around the logins of its clients.
+	alone := len(voters) == 1 && (isLoopback(hostOf(voters[0].Addr)) || isVoter && len(roles) == 0 ||
+		!decided && (secured || isVoter && t.demandsIdentity()))
 	switch {
 	case t.faults != nil, len(voters) == 0 && len(roles) == 0:
 	case len(voters) == 0 && !slices.Contains(roles, "controller"):
@@ -197,6 +199,15 @@ func (t *translation) quorum(own controllerListener, roles []string) {
 	default:
 		t.members(key, voters, own, isVoter)
 	}
+}
+
+// demandsIdentity reports whether clients must identify themselves, also by the variables of an image.
+func (t *translation) demandsIdentity() bool {
+	whole := *t
+	whole.settings = maps.Clone(t.settings)
+	whole.images()
+	c := whole.checker()
+	return c.demandsIdentity(c.run()) != ""
 }
 
 func hostOf(addr string) string {
@@ -238,10 +249,6 @@ func (t *translation) members(key string, voters []EtcdMember, own controllerLis
 	t.rejoins = !t.given("etcd.member.replace")
 	if isVoter && own.Port != 0 {
 		t.fill("etcd.listen", own.Address(), "listener "+own.Name)
-	}
-	// Whoever reaches a controller without a login can change everything in Kafka, too.
-	if own.Name != "" && own.Protocol == "PLAINTEXT" && !t.given("etcd.tls.ca") {
-		t.fill("etcd.without.tls", "true", "the protocol PLAINTEXT of listener "+own.Name)
 	}
 }
 

@@ -64,7 +64,6 @@ func TestTheVariablesOfKafkasImagesStartTheBrokerThatWasMeant(t *testing.T) {
 		"a broker beside the voters": {"KAFKA_", "PROCESS_ROLES=broker NODE_ID=1004 CONTROLLER_QUORUM_VOTERS=1@k1:9093", "broker.id=1004 etcd.cluster=1@k1:9093 etcd.listen="},
 		"voters without roles":       {"KAFKA_", "NODE_ID=2 CONTROLLER_QUORUM_VOTERS=1@k1:9093,2@k2:9093,3@k3:9093", "etcd.cluster=1@k1:9093,2@k2:9093,3@k3:9093"},
 		"an etcd of one's own":       {"KAFKA_", threeNodes + "+KLAMM_ETCD_ENDPOINTS=e:2379", "etcd.cluster= etcd.endpoints=e:2379"},
-		"KRaft's authorizer":         {"KAFKA_", threeNodes + "AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "etcd.without.tls=true"},
 		"the folder of secrets": {"KAFKA_", `ADVERTISED_LISTENERS=SSL://k:9093 SECURITY_INTER_BROKER_PROTOCOL=SSL SSL_KEYSTORE_FILENAME=k.jks SSL_KEYSTORE_CREDENTIALS=creds
 			SSL_KEY_CREDENTIALS=creds SSL_TRUSTSTORE_FILENAME=t.jks`,
 			"ssl.keystore.location=/etc/kafka/secrets/k.jks ssl.keystore.password=geheim ssl.key.password=geheim ssl.truststore.location=/etc/kafka/secrets/t.jks"},

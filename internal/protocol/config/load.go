@@ -66,6 +66,7 @@ func (f *Faults) Error() string {
 	}
 	if lines := f.Lines(); len(lines) > 0 {
 		b.WriteString("\nTo run it as it is, add these lines to the configuration:\n  " + strings.Join(lines, "\n  "))
+		b.WriteString("\nThen check it with klamm serve --check") // commands end an error with a full stop
 	}
 	return b.String()
 }
@@ -126,7 +127,7 @@ func FromProperties(props map[string]string) (*Broker, []Warning, error) {
 // precedence over the file and Kafka's defaults. If path is empty, the settings of Default replace the file. In a
 // cluster of at least three brokers, internal topics still have Kafka's number of replicas. env has entries
 // "NAME=value", of which KAFKA_*, KLAMM_* and CLUSTER_ID are used. The error is a *Faults with all errors in the
-// configuration, or the reason why the file cannot be read.
+// configuration, or the reason why the file cannot be read. A broker must also ask Broker.Refusals.
 // The keys of KRaft and the variables of Kafka's images are translated, and Broker.Translated has the changes.
 func Load(path string, overrides, env []string) (*Broker, []Warning, error) {
 	return load(path, overrides, env, thisMachine())
@@ -175,6 +176,8 @@ func load(path string, overrides, env []string, on machine) (*Broker, []Warning,
 	b, more, err := t.build(clusterID)
 	if found, ok := err.(*Faults); ok {
 		faults = append(faults, found.List...)
+	} else if len(faults) > 0 {
+		faults = append(faults, b.refusals...)
 	}
 	warnings := slices.Concat(t.doubts, secrets, more)
 	if len(faults) > 0 {
@@ -238,15 +241,20 @@ var listenerKey = lazy.Regexp(`^listener\.name\.[^.]+\.(.+)$`)
 // pluginKeys belong to Kafka's own plugins, not to its table of keys.
 var pluginKeys = []string{superUsersKey, allowEveryoneIfNoACLKey, "zookeeper.client.cnxn.socket", allowedURLsKey, krb5FileProperty}
 
-// build parses and checks everything and reports all faults at once.
-func (s settings) build(clusterID string) (*Broker, []Warning, error) {
+func (s settings) checker() *checker {
 	c := &checker{set: map[string]string{}, sources: map[string]string{}}
 	for k, v := range s {
 		c.set[k], c.sources[k] = v.value, v.source
 	}
+	return c
+}
+
+// build parses and checks everything and reports all faults at once.
+func (s settings) build(clusterID string) (*Broker, []Warning, error) {
+	c := s.checker()
 	b := c.run()
 	if len(c.faults) > 0 {
-		return nil, c.warnings(false), &Faults{c.faults}
+		return nil, c.warnings(false), &Faults{slices.Concat(c.faults, c.refusals)}
 	}
 	b.fill()
 	b.ClusterID = clusterID

@@ -3,13 +3,12 @@ package config
 import (
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 )
 
-// This file finds the security checks that Kafka would make with a configuration, and klamm does not. Kafka refuses to
-// start without some of them. klamm must start, because its earlier releases did, so it reports them.
+// This file finds the security checks that a configuration asks for, and that klamm would not make. A broker does not
+// start without them.
 
 // System properties of Java that ask for a check. They come from KAFKA_OPTS.
 const (
@@ -24,52 +23,21 @@ const (
 	anyIssuerKey   = "sasl.oauthbearer.allow.unverified.issuer"
 )
 
-// MissingChecks returns the security checks that Kafka would make with these settings, and klamm does not. The key is
-// the setting to change. The value says what is not checked and what to do, and has no secrets.
-func (b *Broker) MissingChecks() map[string]string { return maps.Clone(b.missingChecks) }
+// systemCAsKey lets a listener without a trust store accept the client certificates of the system's CAs, as Kafka does.
+const systemCAsKey = "klamm.ssl.allow.system.cas"
 
-// IgnoredSASL returns the sorted keys of the dynamic settings that would change how the listeners authenticate clients.
-// b is the configuration of the start, and effective has the dynamic settings, too.
-func (b *Broker) IgnoredSASL(effective *Broker) []string {
-	differs := func(l Endpoint) bool {
-		return !reflect.DeepEqual(b.Security[l.Name].SASL, effective.Security[l.Name].SASL)
-	}
-	if !slices.ContainsFunc(b.Listeners, differs) {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(effective.explicit)), func(key string) bool {
-		isSASL := matchesAny("sasl.* listener.name.*.sasl.* *connections.max.reauth.ms", key)
-		return !isSASL || effective.explicit[key] == b.explicit[key]
-	})
-}
-
-// missing records a missing check. Several listeners can share a key.
-func (c *checker) missing(key, format string, args ...any) {
-	switch before, reason := c.missingChecks[key], fmt.Sprintf(format, args...); {
-	case before == "":
-		c.missingChecks[key] = reason
-	case !strings.Contains(before, reason):
-		c.missingChecks[key] = before + ". Also, " + reason
-	}
-	c.used[key] = true // a warning that it has no effect would only repeat the error
-}
+// missing records a missing check that has no waiver.
+func (c *checker) missing(key, format string, args ...any) { c.refuseStart("", key, format, args...) }
 
 // findMissingChecks runs after the listeners were read.
 func (c *checker) findMissingChecks(b *Broker) {
-	c.missingChecks = map[string]string{}
-	b.missingChecks = c.missingChecks
-	for key, value := range c.set {
-		switch value = strings.TrimSpace(value); {
+	for _, key := range slices.Sorted(maps.Keys(c.set)) {
+		switch {
 		case isCheckProperty(key), key == anyAudienceKey, key == anyIssuerKey:
 			c.used[key] = true
 		case key == "zookeeper.ssl.crl.enable" || key == "zookeeper.ssl.ocsp.enable":
 			if c.values[key] == true && c.text("zookeeper.connect") != "" {
 				c.missing(key, "%s. Replace the CA if a key is stolen, and remove the setting", gapOf(key).reason)
-			}
-		case strings.HasSuffix(key, jwtValidatorKey):
-			if value != "" && !strings.HasPrefix(value, "org.apache.kafka.common.security.oauthbearer.") {
-				c.missing(key, "%s. It checks the signature, times, issuer and audience of a token. "+
-					"Remove the setting if that is enough", gapOf(jwtValidatorKey).reason)
 			}
 		}
 	}
@@ -100,13 +68,18 @@ func isCheckProperty(name string) bool {
 var tls13Suites = []string{"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"}
 
 func (c *checker) findMissingTLSChecks(k listenerKeys, t *TLS) {
+	if t.ClientAuth != "none" && t.TrustStore.Location == "" && t.Trusted == "" && c.values[systemCAsKey] != true {
+		key, _ := k.find("ssl.client.auth")
+		c.refuseStart(systemCAsKey, key, "listener %s has no trust store, so it would accept the client certificates of every "+
+			"public CA. Set ssl.truststore.location to the CAs of your clients, or set %s=true", k.listener, systemCAsKey)
+	}
 	key, algorithm := k.find("ssl.trustmanager.algorithm")
 	if !slices.Contains([]string{"", "PKIX", "SUNPKIX", "SUNX509", "X509", "X.509"}, upperTrimmed(algorithm)) {
 		c.missing(key, "klamm loads no Java security providers, and accepts every valid certificate of a trusted CA. "+
 			"Limit the trust store or ssl.principal.mapping.rules, and remove the setting")
 	}
 	if upperTrimmed(c.set[revocationProperty]) == "TRUE" && t.Revoked == "" {
-		c.missing(revocationProperty, "klamm fetches no CRLs and asks no OCSP responder, so it accepts revoked "+
+		c.missing(revocationProperty, "klamm fetches no CRLs and asks no OCSP responder, so it would accept revoked "+
 			"certificates. Set klamm.ssl.crl.location to a file with the CRLs")
 	}
 	// This is only a warning, because TLS 1.3 has no weak suites.
@@ -131,6 +104,11 @@ func (c *checker) findMissingSASLChecks(k listenerKeys, s *SASL) {
 		c.requireClaim(k, s.OAuth.Issuer != "", issuerKey, anyIssuerKey,
 			"tokens of every issuer that signs with the same keys", "the claim iss of your provider's tokens")
 		c.findIgnoredTokenOptions(k, s)
+		key, class := k.find(jwtValidatorKey)
+		if class = strings.TrimSpace(class); class != "" && !strings.HasPrefix(class, "org.apache.kafka.common.security.oauthbearer.") {
+			c.missing(key, "%s. It checks the signature, times, issuer and audience of a token. "+
+				"Remove the setting if that is enough", gapOf(jwtValidatorKey).reason)
+		}
 		allowed, isRestricted := c.set[allowedURLsKey]
 		if isRestricted && s.Token != nil && !slices.Contains(splitEntries(allowed), s.Token.URL) {
 			c.missing(allowedURLsKey, "it does not have %s, but the broker gets its own tokens there. "+
@@ -152,7 +130,7 @@ func (c *checker) requireClaim(k listenerKeys, isChecked bool, key, waiver, acce
 	case upperTrimmed(waived) == "TRUE":
 		c.doubt(waiverName, "listener %s accepts %s, because of %s=true", k.listener, accepted, waiverName)
 	default:
-		c.missing(name, "it has no value, so listener %s accepts %s. Set it to %s, or set %s=true if that is intended",
+		c.refuseStart(waiver, name, "it has no value, so listener %s would accept %s. Set it to %s, or set %s=true if that is intended",
 			k.listener, accepted, wanted, waiver)
 	}
 }

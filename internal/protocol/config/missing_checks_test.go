@@ -58,6 +58,12 @@ func TestNoSecurityCheckIsDroppedInSilence(t *testing.T) {
 			warning: "ignores these options of " + own + "plain.sasl.jaas.config: oauth.check.audience"},
 		"a listener's principal builder": {settings: []string{own + "principal.builder.class=com.example.Builder"},
 			missing: map[string][]string{own + "principal.builder.class": {"default principals"}}},
+		"a validator of one's own": {settings: []string{own + "oauthbearer." + jwtValidatorKey + "=com.example.Strict"},
+			missing: map[string][]string{own + "oauthbearer." + jwtValidatorKey: {"no Java classes"}}},
+		"certificates without a trust store": {settings: []string{own + "ssl.client.auth=required"},
+			missing: map[string][]string{own + "ssl.client.auth": {"every public CA"}}},
+		"certificates with the JVM's trust store": {settings: []string{own + "ssl.client.auth=required"},
+			env: []string{"KAFKA_OPTS=-Djavax.net.ssl.trustStore=/ca.jks"}},
 		"a provider's trust manager": {settings: []string{"ssl.trustmanager.algorithm=Spiffe"},
 			missing: map[string][]string{"ssl.trustmanager.algorithm": {"security providers"}}},
 		"revocation by the JVM": {env: []string{"KAFKA_OPTS=-D" + revocationProperty + "=true"},
@@ -79,10 +85,10 @@ func TestNoSecurityCheckIsDroppedInSilence(t *testing.T) {
 			audienceKey + "=kafka", issuerKey + "=https://sso",
 		}, c.settings...), c.env, machine{})
 		if err != nil {
-			t.Errorf("%s: the broker does not start: %v", fact, err)
+			t.Errorf("%s: the settings are not valid: %v", fact, err)
 			continue
 		}
-		got := b.MissingChecks()
+		got := problemsByKey(b.refusals)
 		if !slices.Equal(slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(c.missing))) {
 			t.Errorf("%s: missing are %q, want %q", fact, got, c.missing)
 		}
@@ -102,13 +108,21 @@ func TestNoSecurityCheckIsDroppedInSilence(t *testing.T) {
 	}
 }
 
+func problemsByKey(faults []Fault) map[string]string {
+	problems := map[string]string{}
+	for _, f := range faults {
+		problems[f.Key] += f.String()
+	}
+	return problems
+}
+
 func TestAListenerWithOnlyAJWKSLacksTwoChecks(t *testing.T) {
 	b, _, err := FromProperties(over(map[string]string{"sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", jwksKey: "https://a/keys"}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := []string{"listener.name.sasl_ssl." + audienceKey, "listener.name.sasl_ssl." + issuerKey}
-	if got := slices.Sorted(maps.Keys(b.MissingChecks())); !slices.Equal(got, want) {
+	if got := slices.Sorted(maps.Keys(problemsByKey(b.refusals))); !slices.Equal(got, want) {
 		t.Errorf("missing are %v, want %v", got, want)
 	}
 }

@@ -260,7 +260,10 @@ func CheckElsewhere(path string) (warnings []Warning, _ error) {
 	if _, err := file.addFile(path); err != nil {
 		return nil, err
 	}
-	_, all, err := Load(path, nil, nil)
+	b, all, err := Load(path, nil, nil)
+	if err == nil {
+		err = b.Refusals()
+	}
 	for _, w := range all {
 		if w.UnknownKey() != nil && showable(w.Key) != "" {
 			warnings = append(warnings, w)

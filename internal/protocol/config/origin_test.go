@@ -50,11 +50,11 @@ func TestTheReportHasTheSettingsThatDoNotCount(t *testing.T) {
 		"a file of Kafka 4": {file: "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n" +
 			"controller.quorum.voters=1@localhost:9093\nlisteners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093"},
 
-		"unknown keys": {file: "log.retention.hour=1\nacme.plugin.size=1\nretention.ms=1\nhunter2", env: []string{"KAFKA_NUM_PARTITONS=2"},
+		"unknown keys": {file: "log.roll.hour=1\nacme.plugin.size=1\nsegment.bytes=1\nhunter2", env: []string{"KAFKA_NUM_PARTITONS=2"},
 			want: []string{`unknown "num.partitons" in environment KAFKA_NUM_PARTITONS num.partitions`,
 				`unknown "acme.plugin.size" in server.properties:2`, `unknown "" in server.properties:4`,
-				`unknown "log.retention.hour" in server.properties:1 log.retention.hours`,
-				`unknown "retention.ms" in server.properties:3 log.retention.ms`}},
+				`unknown "log.roll.hour" in server.properties:1 log.roll.hours`,
+				`unknown "segment.bytes" in server.properties:3 log.segment.bytes`}},
 		"a misspelling beside the right key": {file: "num.partitons=2\nnum.partitions=2",
 			want: []string{`unknown "num.partitons" in server.properties:1`}},
 		"a corrected misspelling": {file: "num.partitons=2", edited: "num.partitions=2",

@@ -49,8 +49,7 @@ func runbookSections() map[string][]string {
 			"defaults-differ", "defaults-unreadable", "clocks-differ", "clock-jumped", "clock-not-compared",
 			"mixed-releases", "way-back-closed", "store-outside-volume", "store-setting-outdated"},
 		"a-certificate-expires": {"certificate-expires", "certificate-expired"},
-		"the-cluster-is-not-secure": {
-			"security-check-missing", "store-unprotected", "broker-password-stale", "acls-ignored"},
+		"the-cluster-is-not-secure": {"broker-password-stale", "acls-ignored"},
 		"the-backup-is-late-or-damaged": {
 			"backup-late", "backup-unchecked", "backup-damaged", "backup-keys-differ", "backup-not-adopted",
 			"backup-on-log-disk", "backup-skips-topic"},

@@ -2,7 +2,6 @@ package finding
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -24,15 +23,6 @@ func IsTLSError(text string) bool {
 func (s State) securityFindings() (out []Finding) {
 	for _, b := range s.Brokers {
 		out = append(out, certificateFindings(b)...)
-		for _, key := range slices.Sorted(maps.Keys(b.MissingChecks)) {
-			out = append(out, Finding{
-				Code: "security-check-missing", Severity: Error, Subject: fmt.Sprint("broker ", b.ID),
-				What:  fmt.Sprintf("Broker %d lacks a security check. %s: %s.", b.ID, key, b.MissingChecks[key]),
-				Means: "The broker may accept certificates or tokens that this check would refuse.",
-				Ends:  "It does not end by itself.",
-				Next:  "Correct the broker's file, and restart it. See \"Missing checks\" in docs/reference/security.md.",
-			})
-		}
 		if b.StaleLogin != "" {
 			out = append(out, Finding{
 				Code: "broker-password-stale", Severity: Error, Subject: fmt.Sprint("broker ", b.ID),

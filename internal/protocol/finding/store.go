@@ -30,11 +30,6 @@ func (s State) storeFindings() []Finding {
 			Ends: "It does not end by itself. Run etcdctl compact, etcdctl defrag and etcdctl alarm disarm, and start etcd with --auto-compaction-retention=1h.",
 			Next: "etcdctl endpoint status"})
 	}
-	if s.anyStore(func(store klammapi.StoreStatus) bool { return store.Unprotected }) {
-		out = append(out, Finding{Code: "store-unprotected", Severity: Warning, Subject: "cluster", What: "Clients must identify themselves, but the etcd members have no TLS.",
-			Means: "Everybody who can reach the port of a member can change everything, including users and ACLs.",
-			Ends:  "It does not end by itself. Set etcd.tls.*, or etcd.without.tls=true if nobody else reaches that port.", Next: "klamm cluster certificates --help"})
-	}
 	return out
 }
 

@@ -126,8 +126,6 @@ type Security struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// StaleLogin is the SCRAM user with which the broker logs in to others, if the cluster has another password for it.
 	StaleLogin string `json:"staleLogin,omitempty"`
-	// MissingChecks are the security checks that the broker does not make: the setting to change, and the reason.
-	MissingChecks map[string]string `json:"missingChecks,omitempty"`
 }
 
 // ChangedInternalTopic is an internal topic that is not as its coordinator assumes.
@@ -151,8 +149,6 @@ type StoreStatus struct {
 	Full  bool   `json:"full,omitempty"`  // etcd rejects changes, or SteppedAside is set
 	// SteppedAside reports that the broker's member has stopped because of its full disk.
 	SteppedAside bool `json:"steppedAside,omitempty"`
-	// Unprotected reports that the members have no TLS, although clients of the brokers must identify themselves.
-	Unprotected bool `json:"unprotected,omitempty"`
 	// OffVolume reports that etcd.data.dir is not set, and that its default is outside the volume of the log dir.
 	OffVolume bool `json:"offVolume,omitempty"`
 	// Move is a move to another store that is under way.

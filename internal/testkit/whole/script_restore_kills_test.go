@@ -17,7 +17,8 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-const withACLs = "authorizer.class.name=kafka.security.authorizer.AclAuthorizer allow.everyone.if.no.acl.found=true"
+const withACLs = "authorizer.class.name=kafka.security.authorizer.AclAuthorizer allow.everyone.if.no.acl.found=true " +
+	"bucket.without.encryption=true"
 
 // Each round deletes a topic, restores it in one of three ways, and purges it, with a kill at each of these steps.
 func TestTopicsAreRestoredAndPurgedDuringKills(t *testing.T) {

@@ -96,7 +96,9 @@ func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) 
 		fmt.Sprintf("The console is at https://%s. The user admin has its password in %s.",
 			net.JoinHostPort(first.Host, "8080"), admin),
 		"If your browser does not know the certificate, see docs/guide/certificates.md#browsers.",
-		fmt.Sprintf("Keep %s private, and keep a copy: new brokers and renewals need its ca.key.", o.Dir))
+		fmt.Sprintf("Keep %s private, and keep a copy: new brokers and renewals need its ca.key.", o.Dir),
+		fmt.Sprintf("Keep a copy of %s outside the cluster: nobody can restore its backup without it.",
+			filepath.Join(o.Dir, provision.BackupKeyFile)))
 }
 
 // stepsAfterReplacement depends on the etcd members that are left, because a new broker needs their quorum.

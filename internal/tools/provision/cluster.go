@@ -40,7 +40,7 @@ const (
 // settingsFile is in the folder of each host.
 const settingsFile = "server.properties"
 
-var ownFiles = []string{AdminFile, stateFile, caFile, keyFile, formerFile, companyFile, tokenFile, PrometheusFile}
+var ownFiles = []string{AdminFile, stateFile, caFile, keyFile, formerFile, companyFile, tokenFile, PrometheusFile, BackupKeyFile}
 
 // Options describe a cluster, or a change of it.
 type Options struct {
@@ -68,6 +68,8 @@ type state struct {
 	// NoAutoCreation is not set in the clusters of releases before 0.5.0. Their new hosts must be like the others.
 	NoAutoCreation bool     `json:"no_auto_creation,omitempty"`
 	BootstrapNames []string `json:"bootstrap_names,omitempty"`
+	// HasBackupKey is not set in the clusters of releases before 0.7.0, which may have a backup in clear.
+	HasBackupKey bool `json:"has_backup_key,omitempty"`
 }
 
 func (s *state) id(host string) int { return slices.Index(s.Hosts, host) + 1 }
@@ -97,6 +99,7 @@ type Plan struct {
 	replaced    map[string]string // the former hosts, by the new ones
 	hosts       []string          // that get a folder
 	token       string
+	backupKey   []byte // of a new cluster
 	inheritance inheritance
 	authorities
 }
@@ -164,7 +167,7 @@ func (p *Plan) readState(hosts int) error {
 			return fmt.Errorf("%s has no %s: name the folder that klamm cluster init has written", p.o.Dir, stateFile)
 		}
 		dir, err := filepath.Abs(p.o.Dir)
-		p.state = state{Version: 1, Name: filepath.Base(dir), Founders: hosts, NoAutoCreation: true}
+		p.state = state{Version: 1, Name: filepath.Base(dir), Founders: hosts, NoAutoCreation: true, HasBackupKey: true}
 		return cmp.Or(err, checkEmpty(p.o.Dir))
 	}
 	if err != nil {
@@ -226,6 +229,7 @@ func (p *Plan) addShared(hosts []string) error {
 		}
 		p.state.Admin = scram.SHA512.NewCredential(admin.Password, scram.SHA512.MinIterations).String()
 		p.add(AdminFile, admin.java(), secret)
+		p.addBackupKey()
 	} else if err := p.updateAdmin(hosts); err != nil {
 		return err
 	}
@@ -264,6 +268,7 @@ func (p *Plan) addBroker(host string) error {
 		}
 		b.State = "new"
 		p.inheritFiles(host, edits)
+		p.giveBackupKey(host, edits)
 		text := p.afterReplacement(host, edits.applyTo(p.state.serverProperties(host)))
 		p.warnOfFormerMembers(host, text)
 		p.add(settings, text, secret) // the operator may add passwords

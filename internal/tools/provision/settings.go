@@ -37,6 +37,9 @@ func (s *state) serverProperties(host string) []byte {
 	if s.NoAutoCreation {
 		template += "auto.create.topics.enable=false\n"
 	}
+	if s.HasBackupKey {
+		template += backupKeyLine
+	}
 	return []byte(strings.NewReplacer(
 		"@ID@", strconv.Itoa(s.id(host)), "@HOST@", inAddress(host), "@NAME@", notPlain().ReplaceAllString(s.Name, "-"),
 		// A name may lead to loopback on its own machine, and an address may be that of a NAT.

@@ -36,6 +36,8 @@
 {{- $_ := set $own $key $value }}
 {{- end }}
 {{- if ($v.bucket).instanceCredentials }}{{ $_ := set $own "bucket.credentials" "instance" }}{{ end }}
+{{- /* The brokers' own listener always demands certificates, so checks.yaml decides whether a key is needed. */}}
+{{- if not ($v.bucket).keySecret }}{{ $_ := set $own "bucket.without.encryption" true }}{{ end }}
 {{- end }}
 {{- if ($v.bucket).keySecret }}{{ $_ := set $own "bucket.key.file" "/etc/klamm/bucket-key/keys" }}{{ end }}
 {{- if not (include "klamm.console" .) }}{{ $_ := set $own "web.console" "off" }}{{ end }}

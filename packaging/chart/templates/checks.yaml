@@ -22,3 +22,7 @@
 {{- if and ($v.bucket).restoreFrom (not ($v.bucket).restoreAt) }}
 {{- fail "bucket.restoreFrom needs bucket.restoreAt, or the brokers would start an empty cluster" }}
 {{- end }}
+{{- $hasKey := or ($v.bucket).keySecret (get $v.config "bucket.key.file") }}
+{{- if and ($v.bucket).url (or $v.sasl.enabled (eq $v.tls.clientAuth "required") $v.authorization.enabled) (not $hasKey) (not ($v.bucket).withoutEncryption) }}
+{{- fail "everybody who can read the bucket would get all records and password hashes: set bucket.keySecret, as in docs/reference/backup-encryption.md, or accept it with bucket.withoutEncryption=true" }}
+{{- end }}
