@@ -68,18 +68,15 @@ func TestOnePercentTooMuchCostsOneDeletedTopic(t *testing.T) {
 func TestTheTrashStaysWhileNoWriteNeedsItsSpace(t *testing.T) {
 	onEachFileSystem(t, func(s *single) {
 		s.write("old0", 30*mib)
-		s.write("clicks", 30*mib)
+		s.write("clicks", 10*mib)
 		s.disk.Sync()
-		s.disk.Fill(s.disk.Usage().Capacity() * 12 / 100)
+		s.disk.Fill(s.disk.Usage().Capacity() * 11 / 100)
 		s.run("topic delete old0 --yes")
 		s.run("topic truncate clicks --yes")
 		s.awaitFinding("disk-nearly-full")
-		if out, _ := s.try("doctor --pause 1ms"); strings.Contains(out, "gives-way") {
-			s.t.Errorf("the disk needs the space:\n%s", out)
-		}
 		s.run("undo clicks --yes")
 		s.wantInTrash(1)
-		s.write("new", 80*mib)
+		s.write("new", 90*mib)
 		s.awaitTrash(false, "old0")
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"time"
 )
 
 // OpKind names a file-system operation.
@@ -129,6 +130,14 @@ func (f *Fault) RemoveAll(name string) error {
 // Rename implements FS. The Injector gets an OpRename.
 func (f *Fault) Rename(oldName, newName string) error {
 	return f.do(Op{Kind: OpRename, Name: oldName, NewName: newName}, func() error { return f.fs.Rename(oldName, newName) })
+}
+
+// SetModTime implements FS. It changes no content and no name, so the Injector gets an OpStat.
+func (f *Fault) SetModTime(name string, t time.Time) error {
+	if err := f.check(Op{Kind: OpStat, Name: name}); err != nil {
+		return err
+	}
+	return f.fs.SetModTime(name, t)
 }
 
 // Stat implements FS. The Injector gets an OpStat.

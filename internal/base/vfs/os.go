@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"klamm/internal/base/ownership"
 )
@@ -132,6 +133,9 @@ func (o *OS) Stat(name string) (fs.FileInfo, error) {
 	fi, err := o.root.Stat(name)
 	return fi, o.full(err)
 }
+
+// SetModTime implements FS.
+func (o *OS) SetModTime(name string, t time.Time) error { return o.full(o.root.Chtimes(name, t, t)) }
 
 // ReadDir lists a directory sorted by name.
 func (o *OS) ReadDir(name string) ([]fs.DirEntry, error) {

@@ -16,6 +16,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"time"
 )
 
 // FS is a directory tree. Safe for concurrent use.
@@ -33,6 +34,8 @@ type FS interface {
 	// Rename replaces a file of the new name atomically.
 	Rename(oldName, newName string) error
 	Stat(name string) (fs.FileInfo, error)
+	// SetModTime changes the modification time of a file. A power cut can bring the former one back.
+	SetModTime(name string, t time.Time) error
 	// ReadDir lists a directory sorted by name.
 	ReadDir(name string) ([]fs.DirEntry, error)
 	// SyncDir makes the creates, removes and renames done inside a directory durable.

@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -215,7 +216,7 @@ func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchRespo
 		if err := p.checkOriginLocked(got.RecordBatches); err != nil && !hasTombstones {
 			return info, err
 		}
-		if info, err = p.appendFetchedLocked(got.RecordBatches, got.LogStartOffset); err != nil {
+		if info, err = p.appendFetchedLocked(got); err != nil {
 			return info, err
 		}
 	}
@@ -232,14 +233,14 @@ func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchRespo
 
 // appendFetchedLocked appends fetched records. The leader's log can start inside a batch. A log that ends there begins
 // again with that batch: it is empty, or it has diverged among records that the leader has deleted.
-func (p *Partition) appendFetchedLocked(records []byte, leaderStart int64) (commitlog.AppendInfo, error) {
-	log := p.mu.log
+func (p *Partition) appendFetchedLocked(got *kmsg.FetchResponseTopicPartition) (commitlog.AppendInfo, error) {
+	log, records := p.mu.log, got.RecordBatches
 	end := log.LogEndOffset()
 	h, err := record.ParseHeader(records)
-	if err == nil && h.BaseOffset < end && end <= h.LastOffset() && end <= max(log.Floor(), leaderStart) {
+	if err == nil && h.BaseOffset < end && end <= h.LastOffset() && end <= max(log.Floor(), got.LogStartOffset) {
 		if err := log.TruncateFullyAndStartAt(h.BaseOffset); err != nil {
 			return commitlog.AppendInfo{}, err
 		}
 	}
-	return log.AppendAsFollower(records)
+	return log.AppendCopy(records, wire.AppendTime(&got.UnknownTags))
 }

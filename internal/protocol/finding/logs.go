@@ -3,7 +3,6 @@ package finding
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"klamm/internal/base/shell"
@@ -42,18 +41,6 @@ func notedFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding
 			Ends: "It does not end by itself. Check the disk and the kernel's log, and restart the broker. " +
 				"If the error returns, replicate the partition afresh as the runbook describes.",
 			Next: "klamm partition list --offline"})
-	}
-	if len(n.Blocked.First) > 0 {
-		first := n.Blocked.First[0].Where
-		topic := first[:max(0, strings.LastIndexByte(first, '-'))]
-		out = append(out, Finding{Code: "retention-blocked", Severity: Warning, Subject: subject, Evidence: n.Blocked.First,
-			What: fmt.Sprintf("On broker %d, a timestamp in the future blocks the retention of %s, such as %s.",
-				n.Broker, klammapi.Plural(n.Blocked.Count, "partition"), first),
-			Means: "No later record expires by age before that time, so the disk may become full. " +
-				"The usual cause is a producer that has a wrong clock, or sends microseconds.",
-			Ends: "When the records before that offset may go, delete them with kafka-delete-records.sh, or set " +
-				"retention.bytes. Correct the producer first, because the next step refuses such records.",
-			Next: shell.Command("klamm topic alter", topic, "message.timestamp.after.max.ms=3600000")})
 	}
 	out = slices.Concat(out, lossFindings(n, groups), holdFindings(n))
 	for _, e := range n.Unread {

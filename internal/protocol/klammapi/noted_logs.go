@@ -9,8 +9,6 @@ type NotedLogs struct {
 	Stray  NotedDirs `json:"stray"` // other logs without an assignment
 	// Failed are the replicas that are offline because of their own files, with the errors.
 	Failed NotedDirs `json:"failed,omitzero"`
-	// Blocked are the partitions whose retention waits for a timestamp in the future.
-	Blocked NotedDirs `json:"blocked,omitzero"`
 	// Tombstones are the partitions that keep theirs for a replica outside the ISR.
 	Tombstones NotedDirs `json:"tombstones,omitzero"`
 	// Endangered are the changes whose hidden records give way to a full disk, the oldest first.

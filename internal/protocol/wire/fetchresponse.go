@@ -85,6 +85,8 @@ type FetchTopic struct {
 type FetchPartition struct {
 	kmsg.FetchResponseTopicPartition
 	Records RecordSource
+	// AppendTime, if set, is sent in a tagged field of klamm; see appendTimeTag.
+	AppendTime int64
 }
 
 // NewFetchPartition returns a partition with the protocol's defaults and no records.
@@ -291,7 +293,7 @@ func (e *fetchEncoder) partitionTags(p *FetchPartition) {
 	leader := p.CurrentLeader.LeaderID != -1 || p.CurrentLeader.LeaderEpoch != -1
 	snapshot := p.SnapshotID.EndOffset != -1 || p.SnapshotID.Epoch != -1
 	count := byte(0)
-	for _, present := range []bool{diverging, leader, snapshot} {
+	for _, present := range []bool{diverging, leader, snapshot, p.AppendTime != 0} {
 		if present {
 			count++
 		}
@@ -314,6 +316,10 @@ func (e *fetchEncoder) partitionTags(p *FetchPartition) {
 		e.int64(p.SnapshotID.EndOffset)
 		e.int32(p.SnapshotID.Epoch)
 		e.noTags()
+	}
+	if p.AppendTime != 0 {
+		e.dst = append(binary.AppendUvarint(e.dst, uint64(appendTimeTag)), 8)
+		e.int64(p.AppendTime)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sort"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -36,6 +37,9 @@ type downloader struct {
 	point       *archive.Point
 	class       volume.Class // of the disk space that the logs may take
 	skipDamaged bool
+	// keepsAges is set if records get the age that they had at the point, so that a whole cluster needs no more space
+	// than it did. Otherwise their retention begins again, because somebody has asked for just these records.
+	keepsAges bool
 	*progress
 }
 
@@ -53,8 +57,23 @@ type replicaCopy struct {
 }
 
 func (d *downloader) staging(r replicaCopy) commitlog.Staging {
-	return commitlog.Staging{TopicPartition: r.tp, ID: r.id, Config: r.cfg, Source: string(d.point.Key), Start: r.Start,
+	s := commitlog.Staging{TopicPartition: r.tp, ID: r.id, Config: r.cfg, Source: string(d.point.Key), Start: r.Start,
 		Compacted: min(r.Compacted, r.End), Class: d.class}
+	if d.keepsAges {
+		since := max(time.Since(d.point.Key.Time()).Milliseconds(), 0)
+		s.AppendTime = func(end int64) int64 { return copiedBy(r.Extents, end, d.point.Key.Time().UnixMilli()) + since }
+	}
+	return s
+}
+
+// copiedBy returns a time at which the records below an offset existed. An extent that was joined from several has the
+// time of the first one, so only the next extent limits its records.
+func copiedBy(extents []archive.Extent, end, pointMs int64) int64 {
+	i := sort.Search(len(extents), func(i int) bool { return extents[i].To >= end })
+	if i+1 >= len(extents) {
+		return pointMs
+	}
+	return max(extents[i].CopiedMs, extents[i+1].CopiedMs)
 }
 
 // copyFrom returns the part of a copy from an offset on.

@@ -84,7 +84,7 @@ func (o RebuildOptions) download(ctx context.Context, a RebuildAttempt, p *progr
 		return err
 	}
 	d := &downloader{log: o.Log, logs: o.Logs, bucket: patient(source, p), class: volume.Produce,
-		skipDamaged: a.SkipDamaged, progress: p}
+		skipDamaged: a.SkipDamaged, keepsAges: true, progress: p}
 	d.point, err = archive.Load(ctx, d.bucket, a.Point)
 	if err != nil {
 		return err

@@ -151,7 +151,7 @@ func (s *Restorer) planRestore(ctx context.Context, q klammapi.BucketRestore) (p
 		plan.Notes = append(plan.Notes, "It gets a new topic id. Restart clients that then report UNKNOWN_TOPIC_ID.")
 	}
 	if r := s.o.Config.Broker().LogConfig(settings).Retention(); r.Delete && r.Ms >= 0 && q.Settings["retention.ms"] == "" {
-		plan.Notes = append(plan.Notes, fmt.Sprintf("Its retention deletes records that are older than %s. To keep "+
+		plan.Notes = append(plan.Notes, fmt.Sprintf("Its retention deletes the records %s after the restore. To keep "+
 			"them, restore it with retention.ms=forever.", klammapi.Age(max(r.Ms, 1))))
 	}
 	plan.trashed = coord.TrashedTopic{Topic: plan.Name, Marker: 1, Config: settings,

@@ -63,10 +63,6 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 		}
 	}
 	for _, l := range n.Logs.Logs() {
-		if b, ok := n.Logs.Retainer().Block(l); ok && sees(l.TopicPartition().Topic) {
-			out.Blocked.Add(l.TopicPartition().String(), fmt.Sprintf("a record before offset %d has the time %s",
-				b.End, time.UnixMilli(b.TimestampMs).UTC().Format(time.RFC3339)))
-		}
 		if held, tp := n.Logs.Retainer().HeldTombstones(l), l.TopicPartition(); held > 0 && sees(tp.Topic) {
 			p, exists := image.Partition(tp)
 			if !exists { // its topic is being deleted, or the broker has just started

@@ -15,11 +15,10 @@ const explainTimeout = 500 * time.Millisecond
 
 // standingTexts leaves out the standings that need no explanation.
 var standingTexts = map[retention.Standing]string{
-	retention.Small:         "Without the oldest segment, the log would be smaller than retention.bytes.",
-	retention.Young:         "The oldest segment only expires with its newest record.",
-	retention.FromTheFuture: "The oldest segment has a timestamp in the future, and keeps all later segments, too.",
-	retention.Unreplicated:  "The oldest segment has expired, but has records above the high watermark.",
-	retention.Due:           "The oldest segment has expired, and waits for the next retention check.",
+	retention.Small:        "Without the oldest segment, the log would be smaller than retention.bytes.",
+	retention.Young:        "The oldest segment only expires with its newest record.",
+	retention.Unreplicated: "The oldest segment has expired, but has records above the high watermark.",
+	retention.Due:          "The oldest segment has expired, and waits for the next retention check.",
 }
 
 // retentionReasons says why this broker's replicas of a topic still have their records.

@@ -304,6 +304,12 @@ func (f *fetchAnswer) partition(resp *wire.FetchResponse, p *replica.FetchPartit
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = res.HighWatermark, res.LastStableOffset, res.LogStartOffset
 	out.PreferredReadReplica = int32(res.PreferredReadReplica)
 	out.Records = res.Records
+	if r, ok := res.Records.(interface{ AppendTime() int64 }); ok && !f.limited {
+		// For new records, a follower's own clock is as good, and saves it a system call.
+		if ms := r.AppendTime(); time.Since(time.UnixMilli(ms)) > time.Second {
+			out.AppendTime = ms
+		}
+	}
 	if res.AbortedTxns != nil {
 		out.AbortedTransactions = make([]kmsg.FetchResponseTopicPartitionAbortedTransaction, len(res.AbortedTxns))
 		for i, t := range res.AbortedTxns {

@@ -166,7 +166,7 @@ func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
 		return AppendInfo{}, ErrNewProducer
 	}
 	l.noteEpoch(o.LeaderEpoch, first)
-	if err := l.writeLocked(b, first, next, info.MaxTimestamp, cfg); err != nil {
+	if err := l.writeLocked(b, first, next, info.MaxTimestamp, 0, cfg); err != nil {
 		return AppendInfo{}, l.ioError(err)
 	}
 	if o.LeaderAcks {
@@ -239,13 +239,17 @@ func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup *producer.Batch, e
 	return nil, nil
 }
 
-// writeLocked writes checked batches and makes them visible to readers. The caller holds mu.
-func (l *Log) writeLocked(b []byte, first, next, maxTimestamp int64, cfg *config.LogConfig) error {
+// writeLocked writes checked batches and makes them visible to readers. For appendedMs, see AppendCopy. The caller
+// holds mu.
+func (l *Log) writeLocked(b []byte, first, next, maxTimestamp, appendedMs int64, cfg *config.LogConfig) error {
 	if err := l.materialize(); err != nil {
 		return err
 	}
 	s, now := l.active(), time.Now().UnixMilli()
-	roll, err := s.shouldRoll(len(b), next-1, maxTimestamp, now, cfg)
+	if appendedMs <= 0 || appendedMs > now {
+		appendedMs = now
+	}
+	roll, err := s.shouldRoll(len(b), next-1, maxTimestamp, appendedMs, cfg)
 	if err != nil {
 		return err
 	}
@@ -269,8 +273,15 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp int64, cfg *config
 			return err
 		}
 	}
+	if appendedMs < now && s.size.Load() > 0 {
+		appendedMs = max(appendedMs, s.appendedMs.Load())
+	}
+	s.noteAppend(appendedMs)
 	if err := s.append(b, cfg.IndexIntervalBytes); err != nil {
 		return err
+	}
+	if appendedMs < now {
+		s.setAppendTime(appendedMs)
 	}
 	p.Commit(l.m.steady.Millis(), clock.Millis)
 	if err := p.EndTxns(s.aborted.append); err != nil {
@@ -342,7 +353,10 @@ func (l *Log) noteGap() error {
 // AppendAsFollower appends a leader's batches with their offsets and epochs. It ignores a partial batch at the end of
 // b, because a fetch ends at its size limit. It returns an *UnexpectedOffsetError if b starts before the end of the
 // log.
-func (l *Log) AppendAsFollower(b []byte) (AppendInfo, error) {
+func (l *Log) AppendAsFollower(b []byte) (AppendInfo, error) { return l.AppendCopy(b, 0) }
+
+// AppendCopy is AppendAsFollower for batches whose retention has begun at an earlier time. 0 stands for now.
+func (l *Log) AppendCopy(b []byte, appendedMs int64) (AppendInfo, error) {
 	if err := l.usable(); err != nil {
 		return AppendInfo{}, err
 	}
@@ -373,7 +387,7 @@ func (l *Log) AppendAsFollower(b []byte) (AppendInfo, error) {
 		return AppendInfo{}, &UnexpectedOffsetError{l.tp, out.FirstOffset, out.LastOffset, next}
 	}
 	for len(whole) > 0 {
-		n, err := l.appendRun(whole, cfg)
+		n, err := l.appendRun(whole, appendedMs, cfg)
 		if err != nil {
 			return AppendInfo{}, l.ioError(refusal(err))
 		}
@@ -419,7 +433,7 @@ func (l *Log) analyzeFetched(b []byte) (out AppendInfo, whole []byte, err error)
 // appendRun writes the batches that fit into one segment, at least one, and returns their size. (Kafka refuses a fetch
 // larger than segment.bytes. No follower could then copy from a leader with segments smaller than
 // replica.fetch.max.bytes.)
-func (l *Log) appendRun(b []byte, cfg *config.LogConfig) (int, error) {
+func (l *Log) appendRun(b []byte, appendedMs int64, cfg *config.LogConfig) (int, error) {
 	l.producers.Begin()
 	n, first, next, maxTimestamp, end := 0, int64(-1), int64(0), int64(-1), l.LogEndOffset()
 	gap := false
@@ -458,5 +472,5 @@ func (l *Log) appendRun(b []byte, cfg *config.LogConfig) (int, error) {
 			return 0, err
 		}
 	}
-	return n, l.writeLocked(b[:n], first, next, maxTimestamp, cfg)
+	return n, l.writeLocked(b[:n], first, next, maxTimestamp, appendedMs, cfg)
 }

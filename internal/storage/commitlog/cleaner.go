@@ -218,6 +218,7 @@ func firstDirty(l *Log) int64 {
 func (job *cleanJob) limit(lagMs int64) error {
 	list := *job.log.segments.Load()
 	job.ratio, job.overdue = 0, false
+	numbers := numbersOf(list, job.nowMs)
 	var clean, dirty int64
 	for i, s := range list[:len(list)-1] {
 		if list[i+1].base <= job.dirty {
@@ -227,11 +228,7 @@ func (job *cleanJob) limit(lagMs int64) error {
 		if s.base >= job.upper {
 			break
 		}
-		largest, err := s.largestTimestamp()
-		if err != nil {
-			return err
-		}
-		if lagMs > 0 && largest > job.nowMs-lagMs {
+		if lagMs > 0 && numbers[i].NewestMs > job.nowMs-lagMs {
 			job.upper = min(job.upper, s.base)
 			break
 		}

@@ -38,6 +38,8 @@ type loader struct {
 	l     *Log
 	at    loadState
 	files map[string]int64 // names and sizes; -1 for checkpoints and the like
+	// modifiedMs has the modification times of the segments, by their bases.
+	modifiedMs map[int64]int64
 	// recoveredFrom is the base of the first segment that recovery rebuilt.
 	recoveredFrom int64
 	stopped       bool                // original value of at.clean, which loading clears if it has to recover
@@ -114,6 +116,7 @@ func (l *Log) load(at loadState) error {
 
 // list reads the directory and removes files that a crash has left unfinished.
 func (ld *loader) list() error {
+	ld.modifiedMs = map[int64]int64{}
 	entries, err := ld.l.dir.fs.ReadDir(*ld.l.name.Load())
 	if err != nil {
 		return err
@@ -158,7 +161,7 @@ func (ld *loader) list() error {
 			continue
 		}
 		size := int64(-1)
-		if _, _, ok := logfile.ParseName(name); ok { // the sizes of checkpoints are not needed
+		if base, suffix, ok := logfile.ParseName(name); ok { // the sizes of checkpoints are not needed
 			fi, err := e.Info()
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
@@ -167,6 +170,9 @@ func (ld *loader) list() error {
 				return err
 			}
 			size = fi.Size()
+			if strings.HasPrefix(suffix, logfile.LogSuffix) { // also a ".swap"
+				ld.modifiedMs[base] = max(ld.modifiedMs[base], fi.ModTime().UnixMilli())
+			}
 		}
 		ld.files[name] = size
 	}
@@ -312,6 +318,7 @@ func (ld *loader) openSegments() error {
 		case logfile.LogSuffix:
 			s := l.newSegment(offset)
 			s.size.Store(ld.files[name])
+			s.appendedMs.Store(ld.modifiedMs[offset])
 			s.written.size.Store(ld.files[name]) // see rewriteLost
 			list = append(list, s)
 		}
@@ -375,7 +382,7 @@ func (ld *loader) openIndexes(s *segment) error {
 		return fmt.Errorf("index %s points to byte %d of a log of %d bytes", s.path(logfile.IndexSuffix), e.val, s.size.Load())
 	}
 	if last, ok := s.times.last(); ok {
-		s.maxTimestamp, s.maxTimestampAt, s.unchecked = last.key, s.base+int64(last.val), true
+		s.maxTimestamp, s.maxTimestampAt = last.key, s.base+int64(last.val)
 		s.unconfirmed.Store(true)
 	} else if s.offsets.count() > 0 && s.size.Load() > 0 {
 		if s.times.count() == 0 {

@@ -143,12 +143,12 @@ func (mv *Move) Step(limit int) (n int, done bool, err error) {
 	if err := mv.follow(); err != nil {
 		return 0, false, err
 	}
-	n, done, err = mv.read(limit)
+	n, appendedMs, done, err := mv.read(limit)
 	if err != nil || n == 0 {
 		return 0, done, err
 	}
 	cuts := mv.from.truncations.Load()
-	err = mv.append(mv.buf[:n])
+	err = mv.append(mv.buf[:n], appendedMs)
 	if Code(err) == cluster.CorruptMessage && mv.from.truncations.Load() != cuts {
 		return 0, false, nil // the bytes changed during the read
 	}
@@ -165,35 +165,35 @@ func (mv *Move) Step(limit int) (n int, done bool, err error) {
 
 // read reads the next batches into buf. If the log was truncated, or retention has deleted the records after the end of
 // the copy, it returns no bytes, and done is false.
-func (mv *Move) read(limit int) (n int, done bool, err error) {
+func (mv *Move) read(limit int) (n int, appendedMs int64, done bool, err error) {
 	r, err := mv.from.Read(mv.to.LogEndOffset(), ReadOptions{MaxBytes: limit, Isolation: LogEnd, MinOneMessage: true, Hidden: true})
 	if Code(err) == cluster.OffsetOutOfRange {
-		return 0, false, nil
+		return 0, 0, false, nil
 	}
 	if err != nil {
-		return 0, false, err
+		return 0, 0, false, err
 	}
 	defer r.Records.Release()
 	if n = r.Records.Len(); n == 0 {
-		return 0, true, nil
+		return 0, 0, true, nil
 	}
 	if cap(mv.buf) < n {
 		mv.buf = make([]byte, n)
 	}
 	_, err = r.Records.ReadInto(mv.buf[:n])
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return 0, false, nil
+		return 0, 0, false, nil
 	}
-	return n, false, err
+	return n, r.Records.AppendTime(), false, err
 }
 
-func (mv *Move) append(b []byte) error {
-	_, err := mv.to.AppendAsFollower(b)
+func (mv *Move) append(b []byte, appendedMs int64) error {
+	_, err := mv.to.AppendCopy(b, appendedMs)
 	var unexpected *UnexpectedOffsetError
 	if errors.As(err, &unexpected) && mv.to.Floor() == unexpected.Next {
 		// The log starts inside its first batch.
 		if err = mv.to.TruncateFullyAndStartAt(unexpected.First); err == nil {
-			_, err = mv.to.AppendAsFollower(b)
+			_, err = mv.to.AppendCopy(b, appendedMs)
 		}
 	}
 	return err

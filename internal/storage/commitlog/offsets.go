@@ -47,11 +47,8 @@ func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, 
 	}
 	for {
 		l.mu.Lock()
-		view, err := l.timestampView()
+		view := l.timestampView()
 		l.mu.Unlock()
-		if err != nil {
-			return found, false, l.ioError(err)
-		}
 		if ts == MaxTimestamp {
 			found, ok, err = l.maxTimestampRecord(view, pace)
 		} else {
@@ -67,22 +64,18 @@ func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, 
 // segmentTimes is a segment with its largest timestamp and size at one moment.
 type segmentTimes struct {
 	seg          *segment
-	max, largest int64 // largest is the file's modification time if no record has a timestamp
+	max, largest int64 // largest is the append time if no record has a timestamp
 	maxAt        int64
 	size         int64
 }
 
-func (l *Log) timestampView() ([]segmentTimes, error) {
+func (l *Log) timestampView() []segmentTimes {
 	list := l.visibleSegments()
 	out := make([]segmentTimes, 0, len(list))
 	for _, s := range list {
-		largest, err := s.largestTimestamp()
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, segmentTimes{s, s.maxTimestamp, largest, s.maxTimestampAt, s.size.Load()})
+		out = append(out, segmentTimes{s, s.maxTimestamp, s.largestTimestamp(), s.maxTimestampAt, s.size.Load()})
 	}
-	return out, nil
+	return out
 }
 
 // searchTimestamp searches each segment that may have the record. (Kafka only searches the first one, whose record may

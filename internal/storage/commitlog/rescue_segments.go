@@ -23,7 +23,7 @@ type RescueTerms struct {
 	Holds     []retention.Hold
 }
 
-// rescueLog is a log that is not loaded. The age of a segment is that of its file until its turn comes.
+// rescueLog is a log that is not loaded. The timestamps of a segment are only read when its turn comes.
 type rescueLog struct {
 	rescueDir
 	retention.Log
@@ -91,8 +91,7 @@ func (d rescueDir) segments() (list []retention.Segment, _ error) {
 			if err != nil {
 				return nil, err
 			}
-			list = append(list, retention.Segment{Base: base, Bytes: info.Size(), NewestMs: info.ModTime().UnixMilli(),
-				Unchecked: true})
+			list = append(list, retention.Segment{Base: base, Bytes: info.Size(), NewestMs: info.ModTime().UnixMilli()})
 		}
 	}
 	return list, nil
@@ -112,7 +111,7 @@ func (l *rescueLog) judgeOldest() (bool, error) {
 	if isLast {
 		l.End = end
 	}
-	s.NewestMs, s.Unchecked = newest, newest < 0
+	s.NewestMs = retention.Newest(s.NewestMs, newest, l.NowMs)
 	return retention.Judge(l.Log, l.holds).Yield >= end, nil
 }
 

@@ -38,10 +38,16 @@ func TestWhatARescueRemoves(t *testing.T) {
 	defer func() { _ = dir.Close() }()
 	for _, files := range []map[string][]byte{goes, stays} {
 		for name, data := range files {
-			if err := errors.Join(dir.MkdirAll(path.Dir(name), vfs.DirPerm), vfs.WriteFile(dir, name, data)); err != nil {
+			err := errors.Join(dir.MkdirAll(path.Dir(name), vfs.DirPerm), vfs.WriteFile(dir, name, data),
+				dir.SetModTime(name, time.Now().Add(-2*time.Hour)))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
+	}
+	stays["imported-0"+segment] = old
+	if err := errors.Join(dir.Mkdir("imported-0", vfs.DirPerm), vfs.WriteFile(dir, "imported-0"+segment, old)); err != nil {
+		t.Fatal(err)
 	}
 	open := func() (*Rescue, error) {
 		return NewRescue(dirs, func() bool { return false }, slog.New(slog.DiscardHandler))
@@ -84,7 +90,7 @@ func TestARescueTakesTheOldestSegmentsAndProtectedTopicsLast(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			<-time.After(time.Minute)
+			<-time.After(2 * time.Hour)
 		}
 		enough := func() bool {
 			_, err := disk.Stat(segment("older"))

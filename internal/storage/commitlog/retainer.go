@@ -210,11 +210,11 @@ func (r *Retainer) Measure(ctx context.Context, logs []*Log) error {
 		return err
 	}
 	for _, c := range checks {
-		err := cmp.Or(c.checkAges(), c.judge(func(n retention.Log, v retention.Verdict) error {
+		err := c.judge(func(n retention.Log, v retention.Verdict) error {
 			n.Segments = n.Segments[v.Segments:]
 			c.log.retained.forUndo.Store(keptForUndoOf(n, v))
 			return nil
-		}))
+		})
 		if err != nil {
 			c.log.report(retentionTask, err)
 		}
@@ -225,15 +225,6 @@ func (r *Retainer) Measure(ctx context.Context, logs []*Log) error {
 // KeptForUndo returns what a log only has for an undo, as of its last check or measurement.
 func (r *Retainer) KeptForUndo(l *Log) KeptForUndo {
 	return *cmp.Or(l.retained.forUndo.Load(), &KeptForUndo{})
-}
-
-// Block returns what the last check of a log has found, if that still applies.
-func (r *Retainer) Block(l *Log) (RetentionBlock, bool) {
-	b, cfg := l.retained.block.Load(), l.cfg.Load()
-	if b == nil || b.End <= l.LogStartOffset() || !cfg.Delete || cfg.RetentionMs < 0 {
-		return RetentionBlock{}, false
-	}
-	return *b, true
 }
 
 // HeldTombstones returns the number of tombstones and transaction markers that the last compaction of a log has kept

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -29,7 +30,6 @@ type retentionCheck struct {
 type retained struct {
 	erasure    atomic.Pointer[erasure]
 	forUndo    atomic.Pointer[KeptForUndo]
-	block      atomic.Pointer[RetentionBlock]
 	tombstones atomic.Int64 // see Retainer.HeldTombstones
 }
 
@@ -75,32 +75,21 @@ func (c *retentionCheck) holds() []retention.Hold {
 }
 
 // numbers describes the log. The caller holds its mutex.
-func (c *retentionCheck) numbers() (retention.Log, error) {
+func (c *retentionCheck) numbers() retention.Log {
 	l, list := c.log, *c.log.segments.Load()
 	n := retention.Log{
-		Segments: make([]retention.Segment, len(list)),
+		Segments: numbersOf(list, c.nowMs),
 		Floor:    l.Floor(), Start: min(c.start, l.start.Load()), HighWatermark: l.HighWatermark(), End: l.LogEndOffset(),
 		Settings: c.cfg.Retention(), NowMs: c.nowMs, Pressure: PressureOf(l.dir.volume.Status().Verdict),
 		Overdue: c.overdue, Erases: c.Erases,
 	}
-	for i, s := range list {
-		newest, err := s.largestTimestamp()
-		if err != nil {
-			return n, err
-		}
-		if s.unchecked {
-			newest = max(newest, s.writtenMs)
-		}
-		n.Segments[i] = retention.Segment{Base: s.base, Bytes: s.size.Load(), NewestMs: newest,
-			Unchecked: s.unchecked && s.writtenMs == 0}
-	}
 	if slices.ContainsFunc(c.Holds, func(h retention.Hold) bool { return h.ChangedMs != 0 }) {
 		n.FirstMs = firstTimestampOf(list)
 	}
-	return n, nil
+	return n
 }
 
-// firstTimestampOf returns the time of the first batch, or 0 if that cannot be read.
+// firstTimestampOf returns the time of the first batch, or 0 if that cannot be read. It is never after the append.
 func firstTimestampOf(list []*segment) int64 {
 	for _, s := range list {
 		if s.size.Load() == 0 {
@@ -109,7 +98,7 @@ func firstTimestampOf(list []*segment) int64 {
 		if s.loadFirstTimestamp() != nil {
 			return 0
 		}
-		return s.firstTimestamp
+		return min(s.firstTimestamp, cmp.Or(s.begunMs, s.appendedMs.Load()))
 	}
 	return math.MaxInt64
 }
@@ -121,30 +110,12 @@ func (c *retentionCheck) judge(act func(retention.Log, retention.Verdict) error)
 	if !c.isValid() {
 		return nil
 	}
-	n, err := c.numbers()
-	if err == nil {
-		err = act(n, retention.Judge(n, c.holds()))
-	}
-	return c.log.ioError(err)
-}
-
-// checkAges prepares the segments that the log's retention time, or that of a hold, would delete.
-func (c *retentionCheck) checkAges() error {
-	for _, h := range append([]retention.Hold{{Retention: c.cfg.Retention()}}, c.Holds...) {
-		if r := h.Retention; r.Delete && r.Ms >= 0 {
-			if err := checkTimestamps(c.log, c.nowMs-r.Ms); err != nil {
-				return c.log.ioError(err)
-			}
-		}
-	}
-	return nil
+	n := c.numbers()
+	return c.log.ioError(act(n, retention.Judge(n, c.holds())))
 }
 
 // run deletes the segments that may go, and returns the verdict. That is zero if the check could not act.
 func (c *retentionCheck) run() (verdict retention.Verdict, err error) {
-	if err := c.checkAges(); err != nil {
-		return verdict, err
-	}
 	l := c.log
 	err = c.judge(func(n retention.Log, v retention.Verdict) error {
 		l.raiseFloor(min(v.Floor, n.Start))
@@ -159,7 +130,7 @@ func (c *retentionCheck) run() (verdict retention.Verdict, err error) {
 		}
 		n.Segments = n.Segments[v.Segments:]
 		l.retained.forUndo.Store(keptForUndoOf(n, v))
-		return c.noteBlock(n)
+		return nil
 	})
 	return verdict, err
 }
@@ -190,33 +161,4 @@ func keptForUndoOf(n retention.Log, v retention.Verdict) *KeptForUndo {
 		return nil
 	}
 	return new(s)
-}
-
-// RetentionBlock is a timestamp in the future in the oldest segment of a log. Segments expire in order, so it keeps all
-// later ones, too.
-type RetentionBlock struct {
-	TimestampMs int64
-	End         int64 // the offset after the segment
-}
-
-// noteBlock looks for a RetentionBlock among the segments that are left.
-func (c *retentionCheck) noteBlock(n retention.Log) error {
-	l, standing := c.log, retention.Empty
-	if len(n.Segments) > 0 {
-		n.Start = l.start.Load()
-		standing, _ = n.Oldest()
-	}
-	if standing != retention.FromTheFuture {
-		l.retained.block.Store(nil)
-		return nil
-	}
-	if l.VisibleSegments() == 1 && !l.kept.Load() && !l.HasLostSegments() { // new records must not be deleted with it
-		if _, err := l.rollLocked(l.LogEndOffset()); err != nil {
-			return err
-		}
-	}
-	if list := l.visibleSegments(); len(list) > 1 {
-		l.retained.block.Store(&RetentionBlock{list[0].maxTimestamp, list[1].base})
-	}
-	return nil
 }

@@ -51,7 +51,9 @@ func (r rewrite) fill() error {
 	if _, err := out.file(logfile.LogSuffix, true); err != nil {
 		return err
 	}
+	var appendedMs int64
 	for _, s := range r.group {
+		appendedMs = max(appendedMs, s.appendedMs.Load())
 		err := s.scan(func(b record.Batch) error {
 			if err := r.pace(len(b.Raw)); err != nil {
 				return err
@@ -72,6 +74,7 @@ func (r rewrite) fill() error {
 			return err
 		}
 	}
+	out.setAppendTime(appendedMs)
 	return errors.Join(out.seal(), out.sync(true))
 }
 

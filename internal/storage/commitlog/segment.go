@@ -26,8 +26,9 @@ type segment struct {
 	log  *Log
 	base int64
 	size atomic.Int64 // bytes of complete batches in the .log file
-	// createdMs is the time when the segment was created or loaded by this process. Retention and rolling use it for
-	// segments without timestamps.
+	// appendedMs is the time of its last append, on whichever replica that was; see append_time.go.
+	appendedMs atomic.Int64
+	// createdMs is the time when the segment was created or loaded by this process.
 	createdMs int64
 	opened    int64 // the same by clock.Nanos
 	jitterMs  int64
@@ -43,8 +44,7 @@ type segment struct {
 	maxTimestamp    int64 // largest timestamp so far; -1 if there is none
 	maxTimestampAt  int64 // last offset of the batch with that timestamp
 	firstTimestamp  int64 // of the first batch, for rolling by time; noFirstTimestamp until it is read
-	unchecked       bool  // maxTimestamp was read from the time index, see checkTimestamps
-	writtenMs       int64 // of the file of an unchecked segment; 0 until it is read
+	begunMs         int64 // the time of its first append; 0 if that was before the load
 	bytesSinceIndex int
 	synced          atomic.Bool // sealed by a roll, and durable with its indexes
 	wrongIndex      atomic.Bool // the indexes contradict the batches and will be rebuilt
@@ -68,6 +68,7 @@ func newSegment(l *Log, base int64) *segment {
 	s.offsets = index{width: logfile.OffsetEntryWidth, name: logfile.IndexSuffix, seg: s}
 	s.times = index{width: logfile.TimeEntryWidth, name: logfile.TimeIndexSuffix, seg: s}
 	s.aborted.seg = s
+	s.appendedMs.Store(s.createdMs)
 	return s
 }
 
@@ -325,7 +326,6 @@ func (s *segment) forgetIndexes() {
 	s.offsets.reset()
 	s.times.reset()
 	s.maxTimestamp, s.maxTimestampAt, s.bytesSinceIndex, s.firstTimestamp = -1, s.base, 0, noFirstTimestamp
-	s.unchecked = false
 }
 
 // fits reports whether an offset can be stored relative to the base.
@@ -333,8 +333,9 @@ func (s *segment) fits(offset int64) bool {
 	return offset-s.base >= 0 && offset-s.base <= math.MaxInt32
 }
 
-// shouldRoll reports whether n more bytes up to lastOffset require a new segment (Kafka: LogSegment.shouldRoll).
-func (s *segment) shouldRoll(n int, lastOffset, maxTimestamp, nowMs int64, cfg *config.LogConfig) (bool, error) {
+// shouldRoll reports whether n more bytes up to lastOffset require a new segment (Kafka: LogSegment.shouldRoll). Unlike
+// in Kafka, the append times count, too. A segment that never rolls would never expire.
+func (s *segment) shouldRoll(n int, lastOffset, maxTimestamp, appendMs int64, cfg *config.LogConfig) (bool, error) {
 	size := s.size.Load()
 	if size > int64(cfg.SegmentBytes-n) || s.offsets.full(cfg.SegmentIndexBytes) || s.times.full(cfg.SegmentIndexBytes) || !s.fits(lastOffset) {
 		return true, nil
@@ -345,9 +346,9 @@ func (s *segment) shouldRoll(n int, lastOffset, maxTimestamp, nowMs int64, cfg *
 	if err := s.loadFirstTimestamp(); err != nil {
 		return false, err
 	}
-	waited := nowMs - s.createdMs
+	waited := appendMs - s.firstAppendTime()
 	if s.firstTimestamp >= 0 {
-		waited = maxTimestamp - s.firstTimestamp
+		waited = max(waited, maxTimestamp-s.firstTimestamp)
 	}
 	return waited > max(cfg.SegmentAge().Milliseconds(), 0)-s.jitterMs, nil
 }
@@ -373,19 +374,12 @@ func (s *segment) loadFirstTimestamp() error {
 	return nil
 }
 
-// largestTimestamp returns the largest timestamp of the records, or the file's modification time if no record has one.
-func (s *segment) largestTimestamp() (int64, error) {
+// largestTimestamp returns the largest timestamp of the records, or the append time if no record has one.
+func (s *segment) largestTimestamp() int64 {
 	if s.maxTimestamp >= 0 {
-		return s.maxTimestamp, nil
+		return s.maxTimestamp
 	}
-	if s.size.Load() == 0 {
-		return s.createdMs, nil
-	}
-	fi, err := s.log.dir.fs.Stat(s.path(logfile.LogSuffix))
-	if err != nil {
-		return 0, err
-	}
-	return fi.ModTime().UnixMilli(), nil
+	return s.appendedMs.Load()
 }
 
 // find returns the first batch whose last offset is at or after the given one, among the first upTo bytes. found is

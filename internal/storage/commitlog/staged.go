@@ -33,6 +33,8 @@ type Staging struct {
 	// Compacted is the offset below which the log is compacted, whatever its settings are.
 	Compacted int64
 	Class     volume.Class // of its writes
+	// AppendTime, if set, returns the time from which the retention of the records below an offset counts.
+	AppendTime func(end int64) int64
 }
 
 func (s Staging) sourceHash() int64 {
@@ -132,14 +134,15 @@ func (s *Staged) Append(ctx context.Context, batches []byte) error {
 		if err != nil {
 			return err
 		}
+		last := first
 		for len(batches)-len(rest) < stagedStep {
 			b, after, err := record.NextBatch(rest)
 			if err != nil || s.isCompacted(b) != s.isCompacted(first) {
 				break
 			}
-			rest = after
+			last, rest = b, after
 		}
-		if err := s.write(ctx, first, batches[:len(batches)-len(rest)]); err != nil {
+		if err := s.write(ctx, first, last, batches[:len(batches)-len(rest)]); err != nil {
 			return err
 		}
 		batches = rest
@@ -149,7 +152,7 @@ func (s *Staged) Append(ctx context.Context, batches []byte) error {
 
 func (s *Staged) isCompacted(b record.Batch) bool { return b.NextOffset() <= s.o.Compacted }
 
-func (s *Staged) write(ctx context.Context, first record.Batch, batches []byte) error {
+func (s *Staged) write(ctx context.Context, first, last record.Batch, batches []byte) error {
 	err := s.admit(ctx, len(batches))
 	switch {
 	case err != nil:
@@ -164,7 +167,11 @@ func (s *Staged) write(ctx context.Context, first record.Batch, batches []byte) 
 	if s.isCompacted(first) {
 		s.dirty += int64(len(batches))
 	}
-	_, err = s.l.AppendAsFollower(batches)
+	var appendedMs int64
+	if s.o.AppendTime != nil {
+		appendedMs = s.o.AppendTime(last.NextOffset())
+	}
+	_, err = s.l.AppendCopy(batches, appendedMs)
 	s.l.MaybeIncrementHighWatermark(s.End()) // otherwise the log remembers each transaction
 	return err
 }

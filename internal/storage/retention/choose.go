@@ -17,7 +17,7 @@ type Candidate struct {
 	Rank
 	Topic string
 	Bytes int64
-	// End is the offset after a segment. NewestMs is the largest timestamp below it, so that the segments of a log go in
+	// End is the offset after a segment. NewestMs is the latest of the segments below it, so that the segments of a log go in
 	// their order.
 	End, NewestMs int64
 }

@@ -9,7 +9,7 @@ import (
 type Explanation struct {
 	// Holds are those that make a difference now.
 	Holds []Effect
-	// Oldest is what the settings say about the oldest visible segment. ExpiresMs is set with Young and FromTheFuture.
+	// Oldest is what the settings say about the oldest visible segment. ExpiresMs is set with Young.
 	Oldest    Standing
 	ExpiresMs int64
 }
@@ -29,13 +29,12 @@ type Standing string
 
 // The standings.
 const (
-	Empty         Standing = "empty"
-	Unlimited     Standing = "unlimited"        // neither time nor size deletes
-	Small         Standing = "below-size"       // only the size deletes, and the log is within it
-	Young         Standing = "not-expired"      // its newest record is within the retention time
-	FromTheFuture Standing = "future-timestamp" // segments expire in order, so it keeps all later ones, too
-	Unreplicated  Standing = "unreplicated"     // expired, but above the high watermark
-	Due           Standing = "expired"          // it waits for a hold or for the next check
+	Empty        Standing = "empty"
+	Unlimited    Standing = "unlimited"    // neither time nor size deletes
+	Small        Standing = "below-size"   // only the size deletes, and the log is within it
+	Young        Standing = "not-expired"  // its newest record is within the retention time
+	Unreplicated Standing = "unreplicated" // expired, but above the high watermark
+	Due          Standing = "expired"      // it waits for a hold or for the next check
 )
 
 // Explain returns the reasons behind the verdict of Judge.
@@ -71,8 +70,6 @@ func (e *Effect) add(l Log, fewer, more []Hold) {
 	e.Tombstones = e.Tombstones || before.RemovesTombstones && after.Allowed && !after.RemovesTombstones
 }
 
-const hourMs = 60 * 60 * 1000
-
 // Oldest returns the standing of the oldest visible segment, and the time at which it expires.
 func (l Log) Oldest() (_ Standing, expiresMs int64) {
 	i, r := l.indexOf(l.Start), l.Settings
@@ -91,10 +88,6 @@ func (l Log) Oldest() (_ Standing, expiresMs int64) {
 		return Unreplicated, 0
 	case r.Ms < 0:
 		return Small, 0
-	case expiresMs < l.NowMs: // the next check reads its timestamps
-		return Due, 0
-	case newest > l.NowMs+max(hourMs, r.Ms/10): // more than a producer in the wrong time zone causes
-		return FromTheFuture, expiresMs
 	}
 	return Young, expiresMs
 }

@@ -14,9 +14,22 @@ import (
 // Segment is a segment as numbers.
 type Segment struct {
 	Base, Bytes int64
-	NewestMs    int64 // the largest timestamp
-	// Unchecked is set if only the time index, which may be damaged, says so. The segment does not expire by time.
-	Unchecked bool
+	NewestMs    int64 // from which its age counts; see Newest
+}
+
+const hourMs = 60 * 60 * 1000
+
+// IsFuture reports whether a time is further ahead of another than clocks differ.
+func IsFuture(ms, ofMs int64) bool { return ms-hourMs > ofMs }
+
+// Newest returns the time from which the age of a segment counts: that of its last append. Its largest timestamp can
+// only make it younger, which protects it from a wrong time of its file. One in the future would keep it for ever, and
+// all later segments with it.
+func Newest(appendedMs, timestampMs, nowMs int64) int64 {
+	if IsFuture(timestampMs, nowMs) {
+		return appendedMs
+	}
+	return max(appendedMs, timestampMs)
 }
 
 // Log is a log as numbers.
@@ -133,7 +146,7 @@ func (l Log) firstUnexpired(i int, holds []Hold) int {
 		left -= s.Bytes
 		isNew := i == len(l.Segments)-1 && s.Bytes == 0
 		tooLarge := r.Bytes >= 0 && left >= r.Bytes
-		tooOld := r.Ms >= 0 && !s.Unchecked && nowMs-s.NewestMs > r.Ms
+		tooOld := r.Ms >= 0 && nowMs-s.NewestMs > r.Ms
 		if isNew || l.HighWatermark < l.baseOf(i+1) || !tooLarge && !tooOld {
 			break
 		}

@@ -132,13 +132,12 @@ func TestCompactionWaitsForAnUndoOnlyWithOlderRecords(t *testing.T) {
 
 func TestTheStandingOfTheOldestSegment(t *testing.T) {
 	for want, change := range map[Standing]func(*Log){
-		Due:           func(*Log) {},
-		Empty:         func(l *Log) { l.Start = l.End },
-		Unlimited:     func(l *Log) { l.Settings.Ms = -1 },
-		Small:         func(l *Log) { l.Settings.Ms, l.Settings.Bytes = -1, 750 },
-		Young:         func(l *Log) { l.Settings.Ms = math.MaxInt64 },
-		FromTheFuture: func(l *Log) { l.Segments[2].NewestMs = math.MaxInt64 },
-		Unreplicated:  func(l *Log) { l.HighWatermark = 25 },
+		Due:          func(*Log) {},
+		Empty:        func(l *Log) { l.Start = l.End },
+		Unlimited:    func(l *Log) { l.Settings.Ms = -1 },
+		Small:        func(l *Log) { l.Settings.Ms, l.Settings.Bytes = -1, 750 },
+		Young:        func(l *Log) { l.Settings.Ms = math.MaxInt64 },
+		Unreplicated: func(l *Log) { l.HighWatermark = 25 },
 	} {
 		l := sample()
 		change(&l)

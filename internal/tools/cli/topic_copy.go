@@ -17,7 +17,7 @@ const copyLong = `It copies the committed records that FROM has at the start, wi
 klamm consume does. TO must exist, and may be FROM. The command counts the records and asks, unless you add --yes.
 
 If both topics have as many partitions, records keep theirs. Otherwise their keys choose one, by the partitioner that
-fits the keys in TO, or else by Java's. The copies get new timestamps, so that retention does not delete them at once.
+fits the keys in TO, or else by Java's. The copies get new timestamps.
 
 A copy that stops prints the command that continues it.`
 

@@ -18,7 +18,7 @@ func trashCommands() []Command {
 			Long: "A name selects the last topic with this name. Applications can keep running, and groups continue at their old offsets. " +
 				"If clients have auto-created the name meanwhile, their records are appended after a question. " +
 				"On a terminal, this is also offered for a topic that was created on purpose with as many partitions. " +
-				"Settings replace those that the topic had. Records age in the trash, so a longer retention.ms keeps the oldest ones.",
+				"Settings replace those that the topic had. Records do not age in the trash.",
 			Example: "klamm trash restore orders",
 			Changes: true, Complete: deletedNames, Run: restoreTopic,
 			Flags: func(f *pflag.FlagSet) {
@@ -107,22 +107,10 @@ func (in *input) confirmRestore(t *ops.Restored) error {
 	if in.yes {
 		return nil
 	}
-	for _, line := range restoreNotes(t, true) {
+	for _, line := range t.Warnings() {
 		in.note("%s", line)
 	}
 	return in.confirm("Restore " + t.Name + " from the trash?")
-}
-
-// restoreNotes returns the sentences below the preview or the result of a restore.
-func restoreNotes(t *ops.Restored, dry bool) []string {
-	if t.Expiry == "" {
-		return t.Warnings()
-	}
-	keep := "To keep them, run this now: " + shell.Command("klamm topic alter", t.Name, "retention.ms=forever")
-	if dry {
-		keep = "To keep them, add a longer retention to `klamm trash restore`: retention.ms=forever"
-	}
-	return append(t.Warnings(), t.Expiry, keep)
 }
 
 func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
@@ -161,7 +149,7 @@ func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 	if len(t.Swapped) == 1 {
 		r.head = append(r.head, "The topic that had the name is in the trash, with id "+t.Swapped[0]+".")
 	}
-	r.head = append(r.head, restoreNotes(t, in.dryRun)...)
+	r.head = append(r.head, t.Warnings()...)
 	return r, nil
 }
 

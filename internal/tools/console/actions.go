@@ -270,7 +270,7 @@ func (r *request) restore(asked ops.Restore, name string) (said, next string, er
 		r.undo.Preview = "/trash/" + swapped // that page swaps them again
 	}
 	said = fmt.Sprintf("Restored %s with %s.", t.Name, ops.Plural(t.Partitions, "partition"))
-	said = strings.Join(append([]string{said}, restoreNotes(t, "now")...), " ")
+	said = strings.Join(append([]string{said}, t.Warnings()...), " ")
 	return said, topicAddress(t.Name), nil
 }
 

@@ -30,16 +30,8 @@ func trash(r *request) (any, error) {
 		p.Notes = []string{sentence(err)}
 		return p, nil
 	}
-	p.Notes, p.Merges = restoreNotes(t, "right after the restore"), t.Merge != nil && t.Merge.OnPurpose
+	p.Notes, p.Merges = t.Warnings(), t.Merge != nil && t.Merge.OnPurpose
 	return p, nil
-}
-
-// restoreNotes returns the sentences of the preview or the result of a restore.
-func restoreNotes(t *ops.Restored, when string) []string {
-	if t.Expiry == "" {
-		return t.Warnings()
-	}
-	return append(t.Warnings(), t.Expiry+" To keep them, raise retention.ms "+when+".")
 }
 
 // deleted returns a deleted topic by its id, or the latest one with a name.

@@ -31,6 +31,7 @@ type Import struct {
 	batchBytes int
 	producer   *kmsg.InitProducerIDResponse // nil before the first batch
 	sequences  map[int32]int32
+	byAppend   bool // the retention of the brokers counts from the append
 	batch      []*recordfile.Record
 	bytes      int // of batch, at most
 }
@@ -44,8 +45,13 @@ func (c *Client) Import(ctx context.Context, topic string, codec record.Codec, t
 	if !(&TopicReport{allowed: leaders.topic.AuthorizedOperations}).Allows("write") {
 		return nil, refused("write to", "topic "+topic, kerr.TopicAuthorizationFailed, "")
 	}
-	return &Import{leaders: leaders, codec: codec, batchBytes: batchBytes(leaders.settings), sequences: map[int32]int32{}}, nil
+	v, _ := c.ClusterVersion(ctx) // Kafka has none
+	return &Import{leaders: leaders, codec: codec, batchBytes: batchBytes(leaders.settings), sequences: map[int32]int32{},
+		byAppend: v.Version >= appendTimeVersion}, nil
 }
+
+// appendTimeVersion is the cluster version from which no broker of klamm deletes records by their timestamps.
+const appendTimeVersion = 8
 
 // Partitions returns the number of partitions.
 func (im *Import) Partitions() int { return len(im.leaders.topic.Partitions) }
@@ -54,7 +60,7 @@ func (im *Import) Partitions() int { return len(im.leaders.topic.Partitions) }
 func (im *Import) RetainedFrom(now time.Time) int64 {
 	settings := im.leaders.settings
 	retention, err := strconv.ParseInt(settings["retention.ms"], 10, 64)
-	if err != nil || retention < 0 || !strings.Contains(settings["cleanup.policy"], "delete") ||
+	if im.byAppend || err != nil || retention < 0 || !strings.Contains(settings["cleanup.policy"], "delete") ||
 		settings["message.timestamp.type"] == "LogAppendTime" {
 		return 0
 	}

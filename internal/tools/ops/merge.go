@@ -93,7 +93,6 @@ func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *Dele
 		return t, nil
 	}
 	if r.Confirm != nil {
-		t.Expiry = expiry(d, t.retention, time.Now())
 		if err := r.Confirm(t); err != nil {
 			return nil, err
 		}

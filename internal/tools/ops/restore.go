@@ -42,8 +42,6 @@ type Restore struct {
 // Restored is a restored topic.
 type Restored struct {
 	Topic
-	// Expiry warns of records whose retention has passed in the trash. It is empty if there are none.
-	Expiry string `json:"expiry,omitempty"`
 	// Incomplete are the partitions that may lack records, because disks or brokers were lost.
 	Incomplete []int32 `json:"incomplete,omitempty"`
 	// Swapped has the id of the topic that a swap has deleted.
@@ -93,26 +91,6 @@ func (t *Restored) Warnings() (out []string) {
 // Note returns the sentence that names the lost partitions, without its full stop.
 func (l TrashLoss) Note() string { return cluster.IncompleteNote(l.Lost) }
 
-// expiryNoticed is the time in the trash from which the loss of the oldest records is worth a warning.
-const expiryNoticed = time.Minute
-
-// expiry returns the warning for a topic with this retention. The topic held the records of one retention at most, so
-// the time in the trash limits the loss.
-func expiry(d *DeletedTopic, retention time.Duration, now time.Time) string {
-	switch away := now.Sub(d.DeletedAt); {
-	case retention < 0 || d.Bytes == 0 && len(d.On) > 0: // without reports the size is not known
-		return ""
-	case !d.OldestAt.IsZero() && now.Sub(d.OldestAt) < retention:
-		return ""
-	case away >= retention:
-		return fmt.Sprintf("All its records are older than its retention.ms of %s. The brokers remove them at their next check.", Duration(retention))
-	case away >= expiryNoticed:
-		return fmt.Sprintf("Its records have aged by %s in the trash. The brokers remove those older than its retention.ms of %s at their next check.",
-			Duration(away), Duration(retention))
-	}
-	return ""
-}
-
 // retentionOf returns the age at which a topic with these settings removes records, or a negative one.
 func retentionOf(settings map[string]kadm.Config) time.Duration {
 	policy, age := settings["cleanup.policy"], settings["retention.ms"]
@@ -157,7 +135,6 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 		t, err = c.swap(ctx, r, request, dry)
 	}
 	if err == nil && d != nil {
-		t.Expiry = expiry(d, t.retention, time.Now())
 		t.isStandIn = d.AutoCreated && d.Topic == name && !r.Swap && slices.ContainsFunc(deleted, func(other DeletedTopic) bool {
 			return other.Topic == name && other.Merged == nil && other.DeletedAt.Before(d.DeletedAt)
 		})
