@@ -149,7 +149,7 @@ func (c *clientLimits) now() []klammapi.Limit {
 // stateRemedies has the way to free each kind of state.
 var stateRemedies = [budget.Kinds]string{
 	budget.Producers:        "Reuse producers, or lower producer.id.expiration.ms.",
-	budget.Offsets:          "Delete unused groups with klamm group delete, or lower offsets.retention.minutes.",
+	budget.Offsets:          "Delete unused groups with klamm group delete, or set a short offsets.retention.minutes.",
 	budget.Members:          "Stop unused consumers.",
 	budget.TransactionalIDs: "Reuse transactional ids, or lower transactional.id.expiration.ms.",
 	budget.Schemas:          "Delete unused subjects with klamm schema delete --permanent.",

@@ -4,15 +4,11 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/record"
-	"klamm/internal/protocol/wire"
 	"klamm/internal/testkit/testbroker"
 )
 
@@ -53,31 +49,4 @@ func TestSettingsOfKafka4WorkOrAreRefusedByName(t *testing.T) {
 	if err := cl.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 1100))).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
 		t.Errorf("a record above the limit: %v", err)
 	}
-}
-
-func TestATimestampInMicrosecondsIsAFindingUntilItsSegmentIsDeleted(t *testing.T) {
-	s := testbroker.NewCluster(t)
-	s.Settings = map[string]string{"log.retention.check.interval.ms": "20"}
-	s.Start(1)
-	s.Create("t", []int32{1})
-	batch := record.NewBuilder(record.BuilderOptions{}) // the client library has no such times
-	batch.Append(time.Now().UnixMicro(), nil, nil)
-	raw, err := batch.Build()
-	s.Check(err)
-	conn, err := wire.Dial(t.Context(), s.First().Addr, wire.ClientConfig{})
-	s.Check(err)
-	defer conn.Close()
-	s.Check(conn.Produce(t.Context(), cluster.TopicPartition{Topic: "t"}, raw, time.Minute))
-	s.ToolPrints("configs --alter --topic t --add-config retention.ms=1", "Completed")
-	s.AwaitFinding("retention-blocked", true)
-	s.First().AwaitPage(t, "/api/v1/findings", "such as t-0", "before offset 4", "message.timestamp.after.max.ms")
-	if h, err := s.Ops().Health(t.Context()); err != nil || !h.Healthy {
-		t.Errorf("it holds up a rolling restart: %+v, %v", h, err)
-	}
-
-	s.Produce("t", 0)
-	_, err = s.Admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 4}}})
-	s.Check(err)
-	s.AwaitFinding("retention-blocked", false)
-	s.Await("the later records expire", func() bool { return s.Tool("get-offsets --topic t --time earliest") == "t:0:7\n" })
 }

@@ -1,12 +1,19 @@
 package node
 
 import (
+	"context"
+	"fmt"
+	"time"
+
 	"klamm/internal/broker/group/coordinator"
+	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/settings"
 	"klamm/internal/broker/topics"
 	txncoordinator "klamm/internal/broker/txn/coordinator"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 // The parts of the broker do not import recovery. Each declares in its own recovery.go what it asks, and this file says
@@ -33,6 +40,13 @@ func (b *storage) groupRecovery() coordinator.Recovery {
 		AwaitsRestore: b.trash.AwaitsRestore,
 		AwaitsLostEnd: b.losses.AwaitsReset,
 		EndSince:      b.losses.EndSince,
+		Floors: func(ctx context.Context, partitions []cluster.TopicPartition) map[cluster.TopicPartition]int64 {
+			return lag.Reader{Topics: b.cache, Peers: b.network()}.Floors(ctx, b.cfg.ID, partitions)
+		},
+		OffsetsGaveWay: func(groups []string) {
+			b.later.noteChange(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", b.cfg.ID),
+				What: "remove old offsets of idle groups for good, because klamm.state.memory.max is near: " + klammapi.Some(groups)})
+		},
 	}
 }
 

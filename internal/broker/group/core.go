@@ -14,6 +14,7 @@ import (
 type Config struct {
 	OffsetMetadataMax  int        // offset.metadata.max.bytes
 	OffsetsRetentionMs int64      // offsets.retention.minutes
+	KeepsOverdue       bool       // offsets outlast that time while their group could continue there
 	BatchBytesMax      func() int // that the log accepts; nil for the default of max.message.bytes
 }
 
@@ -98,8 +99,10 @@ func (noTopics) Names() []string                    { return nil }
 // the wall clock. Records contain times of day, because later coordinators on other machines compare them with theirs.
 func (c *Core) SetShift(by Time) { c.shift = by }
 
-// SetOffsetsRetention replaces Config.OffsetsRetentionMs, which also depends on the other brokers.
-func (c *Core) SetOffsetsRetention(ms int64) { c.cfg.OffsetsRetentionMs = ms }
+// SetOffsetsRetention replaces Config.OffsetsRetentionMs and KeepsOverdue, which also depend on the other brokers.
+func (c *Core) SetOffsetsRetention(ms int64, keepsOverdue bool) {
+	c.cfg.OffsetsRetentionMs, c.cfg.KeepsOverdue = ms, keepsOverdue
+}
 
 // Step processes one event and returns its effects, in order. The caller owns the slice.
 func (c *Core) Step(now Time, ev Event) []Effect {
@@ -164,7 +167,7 @@ func (c *Core) handle(ev Event) {
 	case OffsetsSaved:
 		c.handleSaved(e.TopicID)
 	case ExpireOffsets:
-		c.expireOffsets(e.Behind)
+		c.expireOffsets(e)
 		c.reviewAll()
 	case TimerFired:
 		c.handleTimer(e.Timer)

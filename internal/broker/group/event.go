@@ -185,7 +185,13 @@ type (
 
 	// ExpireOffsets removes expired offsets and groups. The runtime sends it every offsets.retention.check.interval.ms.
 	// Behind is the difference to a clock that shows an earlier time, because the time of day may be wrong.
-	ExpireOffsets struct{ Behind Time }
+	ExpireOffsets struct {
+		Behind Time
+		// With Config.KeepsOverdue, offsets only go if they are below the floor of their partition, or if the memory of
+		// their group is needed. A partition without a floor keeps its offsets.
+		Floors    map[cluster.TopicPartition]int64
+		Displaced map[string]bool // by group id
+	}
 
 	// TimerFired reports that a timer has fired. Late and repeated events are harmless.
 	TimerFired struct{ Timer Timer }

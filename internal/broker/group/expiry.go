@@ -2,6 +2,7 @@ package group
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,13 +14,16 @@ import (
 // expireOffsets follows KIP-211. A group with members keeps the offsets of its subscribed topics. An empty group keeps
 // all offsets for the retention time after it became empty. Offsets without a group are kept for the retention time
 // after their commit. A group without members and offsets is removed.
-func (c *Core) expireOffsets(behind Time) {
+//
+// Kafka removes such an offset even if its topic keeps records for longer, and the group then skips or repeats them.
+// With Config.KeepsOverdue, it stays until its partition has moved past it. A consumer would then reset it anyway.
+func (c *Core) expireOffsets(e ExpireOffsets) {
 	c.unusedBytes = 0
 	c.touchAll()
 	records := c.repeatOwed()
 	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]
-		for _, tp := range c.expired(g, behind) {
+		for _, tp := range c.expired(g, e) {
 			g.offsets.remove(tp, c.nextAppend)
 			records = append(records, offsetTombstone(id, tp))
 		}
@@ -28,15 +32,31 @@ func (c *Core) expireOffsets(behind Time) {
 	c.appendAll(records)
 }
 
-// expired lists the expired offsets. For an empty group, Kafka only counts the time since it became empty. klamm also
-// considers later commits, which only operators make, so that offsets set by hand do not expire a minute later.
-func (c *Core) expired(g *Group, behind Time) (tps []cluster.TopicPartition) {
+// expired lists the offsets of a group that go now.
+func (c *Core) expired(g *Group, e ExpireOffsets) (tps []cluster.TopicPartition) {
+	c.eachOverdue(g, c.now, e.Behind, func(tp cluster.TopicPartition, o offset, _ Time) {
+		floor, isKnown := e.Floors[tp]
+		if !c.keeps(o) || isKnown && o.offset < floor || e.Displaced[g.id] {
+			tps = append(tps, tp)
+		}
+	})
+	slices.SortFunc(tps, cluster.TopicPartition.Compare)
+	return tps
+}
+
+// keeps reports whether an overdue offset waits for its records. An expiry that the client has chosen counts.
+func (c *Core) keeps(o offset) bool { return c.cfg.KeepsOverdue && o.expires < 0 }
+
+// eachOverdue visits the offsets whose retention time is over, with their ages. For an empty group, Kafka only counts
+// the time since it became empty. klamm also considers later commits, which only operators make, so that offsets set by
+// hand do not expire a minute later.
+func (c *Core) eachOverdue(g *Group, now, behind Time, visit func(cluster.TopicPartition, offset, Time)) {
 	s := g.Status()
 	sinceEmpty := s.State == Empty && s.ProtocolType != ""
 	if s.State == PreparingRebalance || s.State == CompletingRebalance || s.State != Empty && !s.knowsTopics() {
-		return nil // the subscriptions are unknown
+		return // the subscriptions are unknown
 	}
-	now := c.now + min(c.shift, 0, -behind) // if the clock was ahead when the term began, it is right now
+	now += min(c.shift, 0, -behind) // if the clock was ahead when the term began, it is right now
 	for tp, o := range g.offsets.all() {
 		base := o.committed
 		if sinceEmpty {
@@ -47,11 +67,39 @@ func (c *Core) expired(g *Group, behind Time) (tps []cluster.TopicPartition) {
 			over = now >= o.expires
 		}
 		if over && (s.State == Empty || !g.members.Reads(tp.Topic)) && !g.undecided(tp) {
-			tps = append(tps, tp)
+			visit(tp, o, now-base)
 		}
 	}
-	slices.SortFunc(tps, cluster.TopicPartition.Compare)
-	return tps
+}
+
+// Overdue describes the offsets that a group only has because of Config.KeepsOverdue.
+type Overdue struct {
+	Group string
+	Age   Time // of the youngest
+	Bytes int  // that their removal frees
+}
+
+// Overdue returns the groups with such offsets, and adds their partitions to a set. For behind, see ExpireOffsets.
+func (c *Core) Overdue(now, behind Time, partitions map[cluster.TopicPartition]bool) (all []Overdue) {
+	if c.loading {
+		return nil
+	}
+	for _, g := range c.groups {
+		x, count := Overdue{Group: g.id, Age: math.MaxInt64}, 0
+		c.eachOverdue(g, now, behind, func(tp cluster.TopicPartition, o offset, age Time) {
+			if c.keeps(o) {
+				partitions[tp], count = true, count+1
+				x.Age, x.Bytes = min(x.Age, age), x.Bytes+offsetMemory(tp, o)
+			}
+		})
+		if count == g.offsets.numStored {
+			x.Bytes = g.counted.Offsets
+		}
+		if count > 0 {
+			all = append(all, x)
+		}
+	}
+	return all
 }
 
 // maybeEnd removes an empty group without offsets. It returns tombstones for the caller to write.

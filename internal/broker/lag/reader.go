@@ -198,7 +198,7 @@ func (r Reader) fillEnds(ctx context.Context, groups []Group, timestamp int64) {
 		}
 	}
 	for leader, partitions := range elsewhere {
-		r.askLeader(ctx, leader, partitions, timestamp, ends)
+		r.askLeader(ctx, leader, consumerID, partitions, timestamp, ends)
 	}
 	for _, g := range groups {
 		for i, o := range g.Offsets {
@@ -207,13 +207,39 @@ func (r Reader) fillEnds(ctx context.Context, groups []Group, timestamp int64) {
 	}
 }
 
-// askLeader reads end offsets from another broker. Partitions without an answer keep -1.
-func (r Reader) askLeader(ctx context.Context, leader cluster.BrokerID, partitions []cluster.TopicPartition,
+// floorsTogether limits the partitions in one request of Floors.
+const floorsTogether = 10_000
+
+// Floors asks the leaders of partitions for the first offsets that they have, including hidden records. Only a broker
+// gets these, so it names itself. The result lacks the partitions without an answer.
+func (r Reader) Floors(ctx context.Context, self cluster.BrokerID, partitions []cluster.TopicPartition) map[cluster.TopicPartition]int64 {
+	floors, byLeader := map[cluster.TopicPartition]int64{}, map[cluster.BrokerID][]cluster.TopicPartition{}
+	image := r.Topics.Image()
+	for _, tp := range partitions {
+		if p, ok := image.Partition(tp); ok && p.Leader != cluster.NoBroker {
+			byLeader[p.Leader] = append(byLeader[p.Leader], tp)
+		}
+	}
+	for leader, all := range byLeader {
+		for some := range slices.Chunk(all, floorsTogether) {
+			ctx, cancel := context.WithTimeout(ctx, readTimeout)
+			r.askLeader(ctx, leader, self, some, commitlog.EarliestTimestamp, floors)
+			cancel()
+		}
+	}
+	return floors
+}
+
+// consumerID is the replica id of a client.
+const consumerID = -1
+
+// askLeader adds the offsets that a broker lists to ends.
+func (r Reader) askLeader(ctx context.Context, leader, replica cluster.BrokerID, partitions []cluster.TopicPartition,
 	timestamp int64, ends map[cluster.TopicPartition]int64) {
 	client := r.Peers.NewClient()
 	defer client.Close()
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 2, -1 // every broker of a cluster knows version 2
+	req.Version, req.ReplicaID = 2, int32(replica) // every broker of a cluster knows version 2
 	var topics cluster.Grouped[kmsg.ListOffsetsRequestTopic]
 	for _, tp := range partitions {
 		t := topics.Topic(tp.Topic, func() kmsg.ListOffsetsRequestTopic { return kmsg.ListOffsetsRequestTopic{Topic: tp.Topic} })

@@ -11,6 +11,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +65,12 @@ func New(o Options) *Coordinator {
 }
 
 // Run runs the shards until the context ends. It then replies to all waiting requests. It must be called once.
-func (c *Coordinator) Run(ctx context.Context) error { return c.shards.Run(ctx) }
+func (c *Coordinator) Run(ctx context.Context) error {
+	var overdue sync.WaitGroup
+	defer overdue.Wait()
+	overdue.Go(func() { c.serveOverdue(ctx) })
+	return c.shards.Run(ctx)
+}
 
 // partitionsRemoved removes the committed offsets of the partitions. It does not block.
 func (c *Coordinator) partitionsRemoved(changes metadata.Changes) {

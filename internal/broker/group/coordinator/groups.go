@@ -52,7 +52,13 @@ func (c *Coordinator) newGroups(s *shard.Shard) *groups {
 func (c *Coordinator) coreConfig() group.Config {
 	b := c.o.Config.Broker()
 	return group.Config{OffsetMetadataMax: b.OffsetMetadataMaxBytes, OffsetsRetentionMs: b.OffsetsRetention.Milliseconds(),
-		BatchBytesMax: c.batchBytesMax}
+		KeepsOverdue: b.KeepsOffsetsForRecords(), BatchBytesMax: c.batchBytesMax}
+}
+
+// offsetsRetention returns the arguments of group.Core.SetOffsetsRetention.
+func (c *Coordinator) offsetsRetention() (ms int64, keepsOverdue bool) {
+	b := c.o.Config.Broker()
+	return b.OffsetsRetention.Milliseconds(), b.KeepsOffsetsForRecords()
 }
 
 // batchBytesMax returns the size of the largest batch that the log accepts.
@@ -122,9 +128,13 @@ func (s *groups) RunTimers() time.Duration {
 }
 
 // Tick implements shard.Machine.
-func (s *groups) Tick() {
-	s.core.SetOffsetsRetention(s.c.o.Config.Broker().OffsetsRetention.Milliseconds())
-	s.step(group.ExpireOffsets{Behind: group.Time(s.BehindMs())})
+func (s *groups) Tick() { s.expire(group.ExpireOffsets{}) }
+
+// expire runs a round of expiry with the present settings and clocks.
+func (s *groups) expire(e group.ExpireOffsets) {
+	s.core.SetOffsetsRetention(s.c.offsetsRetention())
+	e.Behind = group.Time(s.BehindMs())
+	s.step(e)
 }
 
 // Keys implements shard.Machine.

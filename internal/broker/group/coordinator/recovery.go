@@ -1,12 +1,14 @@
 package coordinator
 
 import (
+	"context"
+
 	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
 )
 
-// Recovery is all that the group coordinator asks of the packages in internal/recovery. The functions run on a shard's
-// goroutine, and must not block. A nil one answers as in a cluster without any accident.
+// Recovery is all that the group coordinator asks of the packages in internal/recovery. Except for the last two, the
+// functions run on a shard's goroutine, and must not block. A nil one answers as in a cluster without any accident.
 type Recovery struct {
 	// KeepOffsets receives the offsets that are removed with a topic, and their partition of __consumer_offsets. The log
 	// keeps them until it calls saved, on any goroutine.
@@ -26,6 +28,13 @@ type Recovery struct {
 	// EndSince is asked before offsets come back from the trash. If a partition has lost its end since a time of day, it
 	// returns the lowest end at which the partition has continued.
 	EndSince func(id cluster.TopicID, partition int32, ms int64) (end int64, lost bool)
+
+	// Floors is asked before overdue offsets expire. It returns the offsets below which partitions have no records, not
+	// even hidden ones that an undo could bring back. It leaves out the partitions whose leaders do not say.
+	Floors func(context.Context, []cluster.TopicPartition) map[cluster.TopicPartition]int64
+
+	// OffsetsGaveWay reports the groups that have lost overdue offsets to klamm.state.memory.max, the oldest first.
+	OffsetsGaveWay func(groups []string)
 }
 
 // complete returns r without nil functions.
@@ -44,6 +53,12 @@ func (r Recovery) complete() Recovery {
 	}
 	if r.EndSince == nil {
 		r.EndSince = func(cluster.TopicID, int32, int64) (int64, bool) { return 0, false }
+	}
+	if r.Floors == nil {
+		r.Floors = func(context.Context, []cluster.TopicPartition) map[cluster.TopicPartition]int64 { return nil }
+	}
+	if r.OffsetsGaveWay == nil {
+		r.OffsetsGaveWay = func([]string) {}
 	}
 	return r
 }
