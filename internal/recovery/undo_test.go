@@ -223,6 +223,7 @@ func (s *site) writeOld(topic, settings string, keys int) {
 
 func TestAPolicyThatAToolHasResetIsUndone(t *testing.T) {
 	s := newUndoSite(t, 1)
+	s.First().Command(t, "", "config set brokers log.retention.ms=1 --purge --yes", 0)
 	s.writeOld("t", "--config cleanup.policy=compact", 10)
 	_, err := s.Admin().AlterTopicConfigsState(t.Context(),
 		[]kadm.AlterConfig{{Name: "max.message.bytes", Value: kadm.StringPtr("2000000")}}, "t")

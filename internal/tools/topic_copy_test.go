@@ -145,7 +145,7 @@ func TestACopySelectsWhatConsumePrints(t *testing.T) {
 		u.wantSame(u.records(to, "%k %s"), want)
 	}
 	u.wantSame(u.records("to0 --until 1h", "%s"), nil) // the timestamps are new
-	u.run("topic copy from to0 --keep-timestamps --dry-run", 0, "may soon delete 300 records")
+	u.run("topic copy from to0 --keep-timestamps --dry-run", 0, "The copies keep their timestamps")
 	u.run("topic copy from to0 --filter 'm > 1' --dry-run", 0, "No record of from matches, of 300", "the field m")
 	u.run("topic copy from from --yes", 0, "Copied 300 records")
 	u.run("topic copy from nosuch --yes", 3, "nosuch")
