@@ -77,7 +77,8 @@ func notedFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding
 			What: fmt.Sprintf("Broker %d keeps %s of records that recovery cut off its logs.", n.Broker, klammapi.Plural(n.Cut.Count, "set")),
 			Means: "After a crash or damage, a log ends at its first invalid batch. The broker copies later records again if another replica has them. " +
 				"A follower also cuts off records that its new leader lacks. The file about.txt in each directory has the reason.",
-			Ends: "It ends after 7 days, when the broker removes them.",
+			Ends: "It ends when you remove the directories. The broker does so after 7 days, or for acknowledged records " +
+				"after the retention of their topic.",
 			Next: shell.Command("klamm log dump", n.Cut.First[0].Where)}
 		if n.OnlyCopy {
 			f.Severity, f.Means = Warning, "Some of their partitions have no other replica, so consumers do not get these records. Produce them again, or copy them to a safe place."

@@ -135,3 +135,19 @@ func TestTheCompactionLagCountsFromTheAppend(t *testing.T) {
 		})
 	}
 }
+
+func TestAcknowledgedRecordsThatAreSetAsideStayForTheirRetention(t *testing.T) {
+	b := weekly(t)
+	a := &SetAside{log: b.log("t", 0), Since: time.Now(), Bytes: 100, acknowledged: logfile.Acknowledged{End: 3}}
+	for _, c := range []struct {
+		retention, age time.Duration
+		want           bool
+	}{
+		{oneDay, 6 * oneDay, false}, {oneDay, 8 * oneDay, true}, {30 * oneDay, 29 * oneDay, false},
+		{30 * oneDay, 31 * oneDay, true}, {-1, 3650 * oneDay, false},
+	} {
+		if b.cfg.RetentionMs = c.retention; a.hasExpired(a.Since.Add(c.age)) != c.want {
+			t.Errorf("with a retention of %v, after %v: want expired=%v", c.retention, c.age, c.want)
+		}
+	}
+}

@@ -27,11 +27,12 @@ import (
 //
 // A leader that gives up lost segments creates such a directory with logfile.LostPrefix. It only holds logfile.About.
 const (
-	// AsideAge is the time for which records that were set aside are kept.
+	// AsideAge is the time for which records that were set aside are kept at least; see SetAside.hasExpired.
 	AsideAge = 7 * 24 * time.Hour
 	// AsideCount is the maximum number of sets of records in one log dir.
 	AsideCount = 1000
-	// AsideShare is the divisor of the volume's size that yields their maximum size in one log dir.
+	// AsideShare is the divisor of the volume's size that yields their maximum size in one log dir, if the volume is
+	// crowded.
 	AsideShare = 10
 )
 
@@ -262,10 +263,21 @@ func (m *Manager) SetAside() []*SetAside {
 	return out
 }
 
+// hasExpired reports whether the time of a set is over. Acknowledged records may have no other copy, and their producer
+// counts on the retention of their topic.
+func (s *SetAside) hasExpired(now time.Time) bool {
+	age := now.Sub(s.Since)
+	if s.acknowledged.End == 0 || s.Bytes == 0 {
+		return age > AsideAge
+	}
+	r := s.log.Config().Retention()
+	return r.Delete && r.Ms >= 0 && age > AsideAge && age.Milliseconds() > r.Ms
+}
+
 // trimAside removes the sets of records that exceed the limits.
 func (m *Manager) trimAside(d *logDir, p *pacer, now time.Time) {
 	room := int64(-1)
-	if u := d.volume.Refresh(); u.Total > 0 {
+	if u := d.volume.Refresh(); u.Total > 0 && u.Crowded {
 		room = u.Total / AsideShare
 	}
 	d.aside.Lock()
@@ -274,7 +286,7 @@ func (m *Manager) trimAside(d *logDir, p *pacer, now time.Time) {
 	slices.SortFunc(list, func(a, b *SetAside) int { return b.Since.Compare(a.Since) }) // newest first
 	sum, kept := int64(0), list[:0]
 	for _, a := range list {
-		if sum += a.Bytes; now.Sub(a.Since) > AsideAge || len(kept) >= AsideCount || room >= 0 && sum > room && len(kept) > 0 {
+		if sum += a.Bytes; a.hasExpired(now) || len(kept) >= AsideCount || room >= 0 && sum > room && len(kept) > 0 {
 			excess = append(excess, a)
 			continue
 		}

@@ -105,7 +105,7 @@ func cutRecords(d *LogDir) []finding.Finding {
 		What:     fmt.Sprintf("Log dir %s keeps records that recovery cut off %s.", d.Path, either(len(seen), "a log", "logs, "+strconv.Itoa(len(seen))+" times")),
 		Evidence: seen,
 		Means: "After a crash or damage, a log ends at its first invalid batch. Later records were copied again if another replica had them. With a single replica they are " +
-			"only here, and are removed after 7 days.",
+			"only here, and may be removed after 7 days.",
 		Next: "Show the records with klamm log dump DIRECTORY. If the topic lacks them, produce them again, or copy the directory to a safe place.",
 	}}
 }
