@@ -44,7 +44,7 @@ func TestABrokerIsRemovedAndGetsItsShareAgain(t *testing.T) {
 			t.Fatalf("want %v copies: %+v, %v", copies, b, err)
 		}
 	}
-	balance := func() (*ops.Balance, error) { return c.PlanBalance(ctx) }
+	balance := func() (*ops.Balance, error) { return c.PlanBalance(ctx, 0) }
 	_, err = c.CreateTopic(ctx, ops.NewTopic{Name: "old", Partitions: 6, Copies: 2}, false)
 	must(err)
 	settle(balance, 4, 4, 4)

@@ -69,7 +69,7 @@ func TestTheConsoleRemovesABrokerAndBalancesTheCluster(t *testing.T) {
 	await("Started to reassign", press("/moves/balance"))
 	await("Finish balancing", open("/moves"))
 	await("The cluster is balanced.", press("/moves/balance"))
-	if b, err := c.PlanBalance(t.Context()); err != nil || b.Throttled || b.Shares[2].Copies != 4 {
+	if b, err := c.PlanBalance(t.Context(), 0); err != nil || b.Throttled || b.Shares[2].Copies != 4 {
 		t.Errorf("after the balance: %+v, %v", b, err)
 	}
 }

@@ -22,7 +22,7 @@ func TestAClusterGetsItsRacksOneBrokerAtATime(t *testing.T) {
 		return tools.Ask(t.Context(), "/topics-at-risk", &risks) == nil && risks.Racks.Misplaced["close"] == 1
 	})
 
-	balance, err := tools.PlanBalance(t.Context())
+	balance, err := tools.PlanBalance(t.Context(), 0)
 	s.Check(err)
 	s.Check(tools.StartBalance(t.Context(), balance, 0))
 	s.Await("the reassignments have ended", func() bool {

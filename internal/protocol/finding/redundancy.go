@@ -24,7 +24,8 @@ func (s State) redundancyFindings() (out []Finding) {
 	}
 	plan := fmt.Sprintf("klamm reassign plan TOPIC --replication-factor %d", min(3, len(s.Brokers)))
 	add(s.AtRisk.OneReplica, "replication factor", "a single replica",
-		"A partition is offline while its broker is down, and is lost with its disk.", plan)
+		"A partition is offline while its broker is down, and is lost with its disk.",
+		fmt.Sprintf("klamm cluster balance --replication-factor %d --wait", min(3, len(s.Brokers))))
 	add(s.AtRisk.NoSpare, "min.insync.replicas", "a min.insync.replicas that needs all replicas",
 		"Producers with acks=all are refused while one of the replicas is down, as in a restart.", "Lower min.insync.replicas, or add replicas: "+plan)
 	return out

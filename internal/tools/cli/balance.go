@@ -21,13 +21,18 @@ func balanceCommands() []Command {
 	const repeat = "The reassignments continue if the command is interrupted. Run it again to complete what is left."
 	return []Command{
 		{Path: "cluster balance", Short: "Spread partitions, leaders and bytes evenly over the brokers and racks", Example: "klamm cluster balance --wait",
-			Long: "First it shows the share of each broker before and after. " + repeat, Changes: true, Flags: moves, Run: balanceCluster},
+			Long: "First it shows the share of each broker before and after. " + repeat, Changes: true, Run: balanceCluster,
+			Flags: func(f *pflag.FlagSet) {
+				moves(f)
+				f.IntP("replication-factor", "r", 0, "add replicas to all partitions that have fewer than this")
+			}},
 		{Path: "broker decommission", Args: "BROKER", Min: 1, Max: 1, Short: "Reassign all replicas of a broker, so that it can stop for good", Example: "klamm broker decommission 4 --wait",
 			Long:    "The broker gets no new replicas, and its replicas move to the others. If it has an etcd member, another broker starts one in its place. " + repeat,
 			Changes: true, Complete: brokerIDs, Run: removeBroker,
 			Flags: func(f *pflag.FlagSet) {
 				moves(f)
 				f.Bool("fewer-racks", false, "accept that partitions are in fewer racks afterwards")
+				f.Bool("fewer-replicas", false, "lower the replication factors that the other brokers are too few for")
 				f.String("successor", "", "the broker that takes over the etcd member, as `BROKER` or BROKER@HOST:PORT")
 				f.Bool("cancel", false, "let the broker get new replicas again")
 			}},
@@ -85,7 +90,8 @@ func (in *input) agree(r *result, question string) error {
 }
 
 func balanceCluster(in *input) (*result, error) {
-	b, err := in.client.PlanBalance(in)
+	factor := in.num("replication-factor")
+	b, err := in.client.PlanBalance(in, factor)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +117,10 @@ func balanceCluster(in *input) (*result, error) {
 	if err := in.client.StartBalance(in, b, rate); err != nil {
 		return nil, err
 	}
-	const again = "klamm cluster balance --wait"
+	again := "klamm cluster balance --wait"
+	if factor > 0 {
+		again += fmt.Sprint(" --replication-factor ", factor)
+	}
 	if ended, err := in.followMoves(b, again); err != nil || !ended {
 		return done(movesRun(b, again), err)
 	}
@@ -182,7 +191,8 @@ func removeBroker(in *input) (*result, error) {
 	if in.on("cancel") {
 		return cancelRemoval(in, id)
 	}
-	options := ops.RetirementOptions{FewerRacks: in.on("fewer-racks"), Successor: in.str("successor")}
+	options := ops.RetirementOptions{FewerRacks: in.on("fewer-racks"), FewerReplicas: in.on("fewer-replicas"),
+		Successor: in.str("successor")}
 	plan := func() (*ops.Retirement, error) { return in.client.PlanRetirement(in, id, options) }
 	first, err := plan()
 	if err != nil {
@@ -203,6 +213,9 @@ func removeBroker(in *input) (*result, error) {
 		}
 	}
 	again := fmt.Sprintf("klamm broker decommission %d --wait", id)
+	if options.FewerReplicas {
+		again += " --fewer-replicas"
+	}
 	if first.Successor != nil && options.Successor != "" {
 		again += fmt.Sprintf(" --successor %d@%s", first.Successor.Broker, first.Successor.Address)
 	}
@@ -263,6 +276,15 @@ func (in *input) awaitSuccessor(s *ops.Succession, again string) error {
 
 func previewRemoval(b *ops.Retirement, rate int64) *result {
 	r := preview(b, &b.Balance, rate)
+	fewer := 0
+	for _, m := range b.Plan.Partitions {
+		if len(m.Replicas) < len(m.From) {
+			fewer++
+		}
+	}
+	if fewer > 0 {
+		r.tail = append(r.tail, fmt.Sprintf("Lowers the replication factor of %s.", ops.Plural(fewer, "partition")))
+	}
 	if len(b.Deleted) > 0 {
 		r.tail = append(r.tail, fmt.Sprintf("Its replicas of deleted topics do not move: %s. Partitions without another replica cannot be restored once it has stopped.", klammapi.Some(b.Deleted)))
 	}

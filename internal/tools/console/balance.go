@@ -73,7 +73,7 @@ func (p *balancePage) Warnings() (out []string) {
 
 func previewBalance(r *request) (any, error) {
 	p := balancePage{Address: balancePath, Command: "klamm cluster balance --wait"}
-	b, err := r.client.PlanBalance(r)
+	b, err := r.client.PlanBalance(r, 0)
 	if err == nil {
 		p.Balance = *b
 	}
@@ -135,7 +135,7 @@ func followBalance(r *request, b *ops.Balance) (running string, err error) {
 }
 
 func balance(r *request, form url.Values) (string, string, error) {
-	b, err := r.client.PlanBalance(r)
+	b, err := r.client.PlanBalance(r, 0)
 	if err != nil {
 		return "", "", err
 	}

@@ -35,9 +35,10 @@ func (b *Balance) IsDone() bool {
 }
 
 // PlanBalance returns the moves that spread each topic, the leaders and the bytes over the brokers and their racks. It
-// changes nothing. It returns an error if a broker is down, or if a disk is too small for the plan.
-func (c *Client) PlanBalance(ctx context.Context) (*Balance, error) {
-	return c.planBalance(ctx, Target{})
+// raises replication factors below factor, which may be 0. It changes nothing. It returns an error if a broker is down,
+// or if a disk is too small for the plan.
+func (c *Client) PlanBalance(ctx context.Context, factor int) (*Balance, error) {
+	return c.planBalance(ctx, Target{AtLeast: factor})
 }
 
 func (c *Client) planBalance(ctx context.Context, t Target) (*Balance, error) {

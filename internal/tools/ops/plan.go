@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +17,10 @@ type Target struct {
 	Without []int32  // brokers that keep no copies
 	Copies  int      // copies of each partition; 0: as now
 	Least   bool     // move only the necessary replicas, and do not spread the rest
+	// AtLeast raises the replication factor of the partitions that have a lower one.
+	AtLeast int
+	// MayShrink lowers the replication factor of the partitions for which too few brokers are left.
+	MayShrink bool
 }
 
 // Share is a broker's part of the planned topics, before and after a plan. Leads counts preferred leaderships.
@@ -80,6 +85,8 @@ func (c *Client) planMoves(ctx context.Context, m kadm.Metadata, t Target) (*Pla
 	return plan, err
 }
 
+var errTooFewBrokers = errors.New("too few brokers for the replication factor")
+
 // planOf gives the state of a cluster to the planner.
 func planOf(live kadm.BrokerDetails, topics kadm.TopicDetails, sizes partitionSizes, t Target) (*Plan, error) {
 	var sites []site
@@ -96,13 +103,17 @@ func planOf(live kadm.BrokerDetails, topics kadm.TopicDetails, sizes partitionSi
 	most := 0
 	for _, topic := range topics.Sorted() {
 		for _, p := range topic.Partitions.Sorted() {
-			copies := cmp.Or(t.Copies, len(p.Replicas))
+			copies := max(cmp.Or(t.Copies, len(p.Replicas)), t.AtLeast)
+			if t.MayShrink {
+				copies = min(copies, max(len(sites), 1))
+			}
 			parts = append(parts, placing{topic.Topic, p.Replicas, copies, max(sizes.of(topic.Topic, p.Partition), 0)})
 			numbers, most = append(numbers, p.Partition), max(most, copies)
 		}
 	}
 	if most > len(sites) {
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("%d replicas need %d brokers, and %d would be left", most, most, len(sites))}
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("%d replicas need %d brokers, and %d would be left", most, most, len(sites)),
+			Cause: errTooFewBrokers}
 	}
 	plan := &Plan{Version: 1, Partitions: []Move{}}
 	for i, to := range place(sites, parts, t.Least) {

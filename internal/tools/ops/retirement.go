@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -56,8 +57,10 @@ type Retirement struct {
 
 // RetirementOptions are the choices of the operator.
 type RetirementOptions struct {
-	FewerRacks bool   // partitions may be in fewer racks afterwards
-	Successor  string // for the etcd member, as id or id@host:port; "" for any
+	FewerRacks bool // partitions may be in fewer racks afterwards
+	// FewerReplicas lowers the replication factors that the other brokers are too few for.
+	FewerReplicas bool
+	Successor     string // for the etcd member, as id or id@host:port; "" for any
 }
 
 // PlanRetirement returns the effects of removing a broker, and changes nothing. It returns an error if the other
@@ -85,9 +88,13 @@ func (c *Client) PlanRetirement(ctx context.Context, id int32, o RetirementOptio
 	if len(staying) == 0 {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no broker would be left without broker %d", id)}
 	}
-	b, err := c.planBalance(ctx, Target{Without: []int32{id}, Least: true})
+	b, err := c.planBalance(ctx, Target{Without: []int32{id}, Least: true, MayShrink: o.FewerReplicas})
 	if err != nil && isDown {
 		return nil, orReplace(err, id)
+	}
+	if e, ok := err.(*Error); ok && e.Cause == errTooFewBrokers {
+		e.Next = "Add a broker first, or lower the replication factors: " +
+			shell.Command("klamm broker decommission", id, shell.Option("--fewer-replicas"))
 	}
 	if err != nil {
 		return nil, err
