@@ -6,11 +6,6 @@ x-broker: &broker
 x-environment: &environment
   KAFKA_LISTENERS: PLAINTEXT://0.0.0.0:9092
   KAFKA_LOG_DIRS: /data/log
-  KAFKA_DEFAULT_REPLICATION_FACTOR: 3
-  KAFKA_MIN_INSYNC_REPLICAS: 2
-  KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 3
-  KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: 3
-  KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 2
   KLAMM_ETCD_CLUSTER: 1@kafka1:2380,2@kafka2:2380,3@kafka3:2380
   KLAMM_ETCD_DATA_DIR: /data/etcd
   KLAMM_WEB_LISTEN: 0.0.0.0:8080
@@ -19,13 +14,13 @@ services:
     <<: *broker
     build: . # only here, because builds of one tag at the same time can fail
     environment: {<<: *environment, KAFKA_BROKER_ID: 1, KAFKA_ADVERTISED_LISTENERS: "PLAINTEXT://kafka1:9092"}
-    volumes: ["kafka1:/data"]
+    volumes: ["kafka1:/data", "/dev/shm:/dev/shm"]
   kafka2:
     <<: *broker
     environment: {<<: *environment, KAFKA_BROKER_ID: 2, KAFKA_ADVERTISED_LISTENERS: "PLAINTEXT://kafka2:9092"}
-    volumes: ["kafka2:/data"]
+    volumes: ["kafka2:/data", "/dev/shm:/dev/shm"]
   kafka3:
     <<: *broker
     environment: {<<: *environment, KAFKA_BROKER_ID: 3, KAFKA_ADVERTISED_LISTENERS: "PLAINTEXT://kafka3:9092"}
-    volumes: ["kafka3:/data"]
+    volumes: ["kafka3:/data", "/dev/shm:/dev/shm"]
 volumes: {kafka1: {}, kafka2: {}, kafka3: {}}

@@ -55,15 +55,13 @@ type composition struct {
 	Volumes map[string]struct{} `json:"volumes"`
 }
 
-// placed has the directories and the numbers of copies in a broker's environment.
+// placed has the addresses and directories in a broker's environment.
 type placed struct {
-	ID                                          cluster.BrokerID
-	Listens, Advertises                         string
-	LogDirs                                     []string
-	EtcdDataDir, Web                            string
-	Members                                     string
-	Replicas, OffsetsReplicas, TransactionState int16
-	InSync, TransactionStateInSync              int
+	ID                  cluster.BrokerID
+	Listens, Advertises string
+	LogDirs             []string
+	EtcdDataDir, Web    string
+	Members             string
 }
 
 func TestTheComposedBrokersAreThreeOfOneCluster(t *testing.T) {
@@ -92,16 +90,20 @@ func TestTheComposedBrokersAreThreeOfOneCluster(t *testing.T) {
 		}
 		want := placed{
 			ID: id, Listens: "PLAINTEXT://0.0.0.0:9092", Advertises: "PLAINTEXT://" + name + ":9092", LogDirs: []string{"/data/log"}, EtcdDataDir: "/data/etcd", Web: "0.0.0.0:8080",
-			Members: "[1@kafka1:2380 2@kafka2:2380 3@kafka3:2380]", Replicas: 3, OffsetsReplicas: 3, TransactionState: 3, InSync: 2, TransactionStateInSync: 2,
+			Members: "[1@kafka1:2380 2@kafka2:2380 3@kafka3:2380]",
 		}
 		if d := cmp.Diff(want, placed{
 			ID: got.ID, Listens: fmt.Sprint(got.Listeners[0]), Advertises: fmt.Sprint(got.AdvertisedListeners[0]), LogDirs: got.LogDirs, EtcdDataDir: got.EtcdDataDir, Web: got.WebListen,
-			Members: fmt.Sprint(got.Etcd.Cluster), Replicas: got.DefaultReplicationFactor, OffsetsReplicas: got.OffsetsTopicReplicationFactor,
-			TransactionState: got.TransactionStateLogReplicationFactor, InSync: got.MinInSyncReplicas, TransactionStateInSync: got.TransactionStateLogMinISR,
+			Members: fmt.Sprint(got.Etcd.Cluster),
 		}); d != "" {
 			t.Errorf("%s (want -, got +)\n%s", name, d)
 		}
-		if _, there := c.Volumes[name]; !there || !slices.Equal(service.Volumes, []string{name + ":" + image["VOLUME"][0]}) {
+		for key := range got.Explicit() { // the defaults replicate
+			if strings.Contains(key, "replica") || strings.HasSuffix(key, ".isr") {
+				t.Errorf("%s sets %s", name, key)
+			}
+		}
+		if _, there := c.Volumes[name]; !there || !slices.Equal(service.Volumes, []string{name + ":" + image["VOLUME"][0], "/dev/shm:/dev/shm"}) {
 			t.Errorf("%s has the volumes %q, the image %q", name, service.Volumes, image["VOLUME"])
 		}
 	}

@@ -124,11 +124,6 @@ func (m *migration) run(ctx context.Context) (err error) {
 	if len(source.Nodes) == 0 {
 		return fmt.Errorf("%s is empty: check the address and the chroot, or the directory", from.Name)
 	}
-	if m.options.toEtcd && m.etcd != nil && !m.remoteEtcd() && !m.options.verify {
-		if err := stores.CheckEtcdDir(m.etcd); err != nil {
-			return err
-		}
-	}
 	if m.options.dryRun {
 		return m.preview(ctx, source)
 	}

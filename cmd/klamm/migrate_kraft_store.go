@@ -118,7 +118,7 @@ func (m *kraftMigration) checkStoreIsEmpty(ctx context.Context, state string) er
 		if stores.HoldsEtcd(c.EtcdDataDir) {
 			return convert.Refuse("etcd.data.dir=%s has an earlier state. Move it away", c.EtcdDataDir)
 		}
-		return stores.CheckEtcdDir(c)
+		return nil
 	}
 	to, err := stores.OpenState(ctx, c, etcdWait, m.log)
 	if stores.NoChroot(err) {

@@ -38,7 +38,8 @@ const serveLong = `It runs until SIGTERM, SIGINT or SIGHUP; a second signal exit
 standard error.
 
 The keys of the file have the same meaning as in Kafka. The default is broker.id=1,
-listeners=PLAINTEXT://127.0.0.1:9092, log.dirs=./klamm-data/log.
+listeners=PLAINTEXT://127.0.0.1:9092, log.dirs=./klamm-data/log. A file that names
+advertised.listeners, ZooKeeper or a quorum listens on all addresses by default.
 
 Environment: KAFKA_LOG_RETENTION_MS sets log.retention.ms, and so on, as in
 Kafka's container image. It has priority over the file.

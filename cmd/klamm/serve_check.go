@@ -19,8 +19,8 @@ import (
 
 // checked is the result of `serve --check` for settings with which a broker starts.
 type checked struct {
-	File string `json:"file,omitempty"`
-	Warnings      []string          `json:"warnings"`
+	File     string   `json:"file,omitempty"`
+	Warnings []string `json:"warnings"`
 }
 
 // checkSettings judges a file with the overrides and this process's environment, and starts nothing.
@@ -45,6 +45,7 @@ func (o *serveOptions) checkSettings(in *cli.Input, file string) (*cli.Result, e
 	for _, s := range config.NewDynamic(cfg).Report().Overridden {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("%s has no effect, because %s has precedence", s.PlacedSetting, s.By))
 	}
+	c.Warnings = append(c.Warnings, cfg.Advice()...)
 	verdict := fmt.Sprintf("The settings in %s are valid", name)
 	if n := len(c.Warnings); n > 0 {
 		verdict += ", with " + ops.Plural(n, "remark")

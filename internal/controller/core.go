@@ -105,7 +105,7 @@ func (cfg Config) withDefaults() Config {
 		cfg.MinInSyncReplicas = 1
 	}
 	if cfg.Eligibility == nil {
-		cfg.Eligibility = func(string) Eligibility { return Eligibility{} }
+		cfg.Eligibility = func(string) Eligibility { return Eligibility{MinISR: func(int) int { return 0 }} }
 	}
 	if cfg.StoreBatchMax <= 0 {
 		cfg.StoreBatchMax = 10_000

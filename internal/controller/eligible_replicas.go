@@ -19,8 +19,8 @@ import (
 type Eligibility struct {
 	// Enabled is set if all brokers obey the list.
 	Enabled bool
-	// MinISR is min.insync.replicas as this broker would apply it.
-	MinISR int
+	// MinISR returns min.insync.replicas as this broker would apply it to a partition with a replication factor.
+	MinISR func(replicas int) int
 	// KafkaMayReturn is set if Kafka's brokers can use the coordination store.
 	KafkaMayReturn bool
 }
@@ -56,7 +56,8 @@ func (c *Core) eligibleWith(p *partitionContext, isr []cluster.BrokerID) []clust
 	othersMayBeDead := slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool {
 		return slices.Contains(p.returned, id) || len(isr) == 1 && !c.ctx.shuttingDown[id]
 	})
-	if len(p.leadership.Eligible) > 0 || othersMayBeDead || len(isr) < c.cfg.Eligibility(p.Topic).MinISR {
+	minISR := c.cfg.Eligibility(p.Topic).MinISR(p.assignment.ReplicationFactor())
+	if len(p.leadership.Eligible) > 0 || othersMayBeDead || len(isr) < minISR {
 		return slices.Concat(p.leadership.Eligible, leaving)
 	}
 	return nil

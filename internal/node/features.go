@@ -87,7 +87,11 @@ func (b *state) hasEligibleReplicas() bool {
 
 func (b *control) eligibility(topic string) controller.Eligibility {
 	return controller.Eligibility{
-		Enabled: b.hasEligibleReplicas(), MinISR: b.dynamic.LogConfig(topic).MinInSyncReplicas,
+		Enabled: b.hasEligibleReplicas(), MinISR: func(replicas int) int { return b.minISR(topic, replicas) },
 		KafkaMayReturn: b.version.KafkaMayReturn(),
 	}
+}
+
+func (b *state) minISR(topic string, replicas int) int {
+	return b.dynamic.MinISR(b.dynamic.LogConfig(topic), replicas)
 }

@@ -183,7 +183,7 @@ func (b *service) metrics() prometheus.Gatherer {
 		metrics.Logs(b.logs),
 		metrics.Leftovers(b.leftovers.ToRemove, b.leftovers.Kept),
 		metrics.Partitions(metrics.PartitionOptions{Broker: b.cfg.ID, Topics: b.cache, Logs: b.logs,
-			MinISR: func(topic string) int { return b.dynamic.LogConfig(topic).MinInSyncReplicas }}),
+			MinISR: b.minISR}),
 		metrics.Groups(b.groups),
 		metrics.Lag(b.lagReader()),
 		metrics.Transactions(b.txns),

@@ -75,7 +75,7 @@ func (s *Host) Status() klammapi.StoreStatus {
 	}
 	switch {
 	case c.Stopped != nil:
-		out.Place, out.OffVolume = klammapi.StoreHere, c.offVolume
+		out.Place = klammapi.StoreHere
 	case len(c.Config.Etcd.Endpoints) > 0:
 		out.Place = klammapi.StoreExternal
 	case len(c.Config.Etcd.Cluster) > 0:
@@ -119,7 +119,7 @@ func (s *Host) Check(to move.Place) error {
 	case HoldsEtcd(c.EtcdDataDir):
 		return fmt.Errorf("its etcd.data.dir, %s, has other contents; move them away", c.EtcdDataDir)
 	}
-	return CheckEtcdDir(c)
+	return nil
 }
 
 // Open implements mover.Host.
@@ -146,7 +146,6 @@ func (s *Host) Open(ctx context.Context, p move.Place, isTarget bool) (*mover.Co
 	}
 	c := *opened
 	c.Config = cfg
-	c.offVolume = c.Database != nil && CheckEtcdDir(cfg) != nil
 	return &mover.Connection{Store: c.Store, Place: p, Close: c.Close, Details: &c}, nil
 }
 

@@ -2,23 +2,10 @@ package stores
 
 import (
 	"fmt"
-	"path/filepath"
 
-	"klamm/internal/base/volume"
 	"klamm/internal/coord/migrate/move"
 	"klamm/internal/protocol/config"
 )
-
-// CheckEtcdDir returns an error if etcd.data.dir is not set, and its default is not on the volume of the first log dir.
-// That happens if the log dir is the root of a volume. In a container, the metadata would be lost with the container.
-func CheckEtcdDir(c *config.Broker) error {
-	if c.Explicit()["etcd.data.dir"] != "" || volume.Same(c.EtcdDataDir, c.LogDirs[0]) {
-		return nil
-	}
-	return fmt.Errorf("etcd.data.dir is not set, and its default %s is outside the volume of %s. Set it to a directory "+
-		"that lasts as long as the records, such as %s", c.EtcdDataDir, c.LogDirs[0],
-		filepath.Join(c.LogDirs[0], config.EtcdInLogDir))
-}
 
 // Differences names what changes for this broker with another store. All other settings stay as they are.
 func (s *Host) Differences(to move.Place) (notes []string) {

@@ -268,9 +268,6 @@ func (r *Roster) start(self config.EtcdMember, leaving cluster.BrokerID, mayAdd 
 func (r *Roster) enlist(self config.EtcdMember, leaving cluster.BrokerID, mayAdd bool) error {
 	ctx, cancel := context.WithTimeout(r.life, enlistTimeout)
 	defer cancel()
-	if err := CheckEtcdDir(r.owner.Config); err != nil && !HoldsEtcd(r.owner.Config.EtcdDataDir) {
-		return err
-	}
 	if err := r.replaceMember(nil); err != nil {
 		return err
 	}

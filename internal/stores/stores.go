@@ -52,7 +52,6 @@ type Connection struct {
 
 	Roster *Roster // nil without etcd.cluster
 
-	offVolume bool // see klammapi.StoreStatus
 }
 
 // ErrInUse reports that another process uses the directory of the embedded etcd.

@@ -11,10 +11,11 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-// A file for one broker that leaves out these settings has Kafka's default of three replicas.
+// The file of one broker may be a copy of a cluster's.
 func TestTheDoctorSaysWhyOneBrokerServesNoGroupsAndTransactions(t *testing.T) {
 	t.Parallel()
-	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"offsets.topic.replication.factor": "3"}))
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{
+		"offsets.topic.replication.factor": "3", "transaction.state.log.replication.factor": "3"}))
 	tools, err := ops.Open(t.Context(), []string{r.Addr})
 	if err != nil {
 		t.Fatal(err)

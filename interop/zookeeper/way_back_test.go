@@ -120,21 +120,17 @@ func TestAMoveKeepsTheMetadataOnTheVolumeAndTheLeftTreeIsABackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, b := startOneWithARecord(t, "log.dirs="+mounted)
-	restart := func(setting string) { c.stop(0); b.Set(setting); b.Start() }
-	move := "engine move --to etcd --yes -b " + b.Addr
-	c.prints(1, "etcd.data.dir is not set", move+" --dry-run")
-	c.prints(1, "etcd.data.dir is not set", move)
-	restart("etcd.data.dir=" + mounted + "-etcd")
-	c.prints(0, "Moved", move)
-	restart("etcd.data.dir=") // as after a move by release 0.3.0
-	c.prints(1, "outside the volume", "doctor -b "+b.Addr)
-
+	c.prints(0, "Moved", "engine move --to etcd --yes -b "+b.Addr)
 	c.stop(0)
-	c.check(os.RemoveAll(mounted + "-etcd"))
+	inside := filepath.Join(mounted, "__cluster_metadata")
+	if _, err := os.Stat(filepath.Join(inside, "member")); err != nil {
+		t.Fatalf("the metadata is not on the volume: %v", err)
+	}
+
+	c.check(os.RemoveAll(inside))
 	backup := filepath.Join(c.dir, "left.backup")
 	c.prints(1, "cluster backup --left", "migrate zookeeper-to-etcd --etcd-data-dir "+c.dir+"/etcd --zookeeper "+c.zk)
 	c.prints(0, "Written", "cluster backup --left "+backup+" --config "+b.Config())
-	b.Set("etcd.data.dir=" + mounted + "/__cluster_metadata")
 	c.prints(0, "verified", "cluster restore "+backup+" --config "+b.Config())
 	b.Start()
 	c.joinWithNewProtocol("billing")

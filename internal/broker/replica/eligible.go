@@ -27,6 +27,7 @@ func (p *Partition) eligibleWithLocked(isr []cluster.BrokerID) []cluster.BrokerI
 // setISRLocked adopts a stored state. The caller holds mu for writing.
 func (p *Partition) setISRLocked(isr, eligible []cluster.BrokerID) {
 	p.mu.isr = isrState{committed: isr, eligible: eligible}
+	p.noteISRLocked(len(isr))
 	p.startAwaited.Store(false) // whoever still waits sets it again
 }
 

@@ -95,6 +95,7 @@ func (p *Partition) expandISR(id cluster.BrokerID, endOffset int64) {
 // stopped fetching, or because min.insync.replicas was lowered. (Kafka waits for the next append or fetch.)
 func (p *Partition) checkISR(now time.Time) {
 	p.mu.RLock()
+	p.noteFollowedISRLocked()
 	if p.advanceHighWatermarkLocked(now) {
 		defer p.env.highWatermarkMoved(p.tp) // runs after the locks below are released
 	}

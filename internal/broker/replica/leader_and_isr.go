@@ -191,6 +191,7 @@ func (m *Manager) decide(s *step, kraft bool) (decision, cluster.ErrorCode) {
 		log = p.Log()
 	} else {
 		p = newPartition(s.tp, &m.env, nil)
+		p.awaitsFullISR.Store(m.isUpgraded && !s.isNew)
 	}
 	if log == nil {
 		log, _ = m.logs.Get(s.tp)

@@ -66,6 +66,10 @@ type Options struct {
 	Undoes func() bool
 	// HasEligible reports whether all brokers know eligible replicas. It may be nil, and must not block.
 	HasEligible func() bool
+	// MinISR is config.Dynamic.MinISR. If it is nil, the default does not depend on the replicas.
+	MinISR func(c *config.LogConfig, replicas int) int
+	// IsUpgraded is set if the broker's last start was one of a release before 0.7.0.
+	IsUpgraded bool
 	// OwnsSchemas reports whether klamm's registry is the only writer of _schemas. It may be nil, and must not block.
 	OwnsSchemas func() bool
 }
@@ -73,6 +77,7 @@ type Options struct {
 // Manager manages all partitions of this broker. It is safe for concurrent use.
 type Manager struct {
 	ownsSchemas func() bool // may be nil
+	isUpgraded  bool        // Options.IsUpgraded
 
 	cfg         *config.Broker
 	versions    Versions
@@ -178,9 +183,10 @@ func New(o Options) (*Manager, error) {
 		awaitsMerge:        m.recovery.AwaitsMerge,
 		undoes:             func() bool { return o.Undoes != nil && o.Undoes() },
 		hasEligible:        func() bool { return o.HasEligible != nil && o.HasEligible() },
+		minISR:             o.MinISR,
 		highWatermarkMoved: m.wakeAll,
 	}
-	m.ownsSchemas = o.OwnsSchemas
+	m.ownsSchemas, m.isUpgraded = o.OwnsSchemas, o.IsUpgraded
 	o.Logs.OnFlush(m.afterFlush)
 	m.fetchers = newFetcherManager(m, o.Dial)
 	m.moves = newLogDirMoves(m, cmp.Or(o.Config.NumReplicaAlterLogDirsThreads, len(o.Logs.Dirs())), o.LogDirMoveRate)

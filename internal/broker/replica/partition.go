@@ -9,6 +9,7 @@ import (
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -52,6 +53,8 @@ type Partition struct {
 	lastUnheard time.Time
 	// startAwaited is set if eligible replicas delay a change of the log start offset; see eligible.go.
 	startAwaited atomic.Bool
+	// awaitsFullISR is set while the default min.insync.replicas does not apply yet; see min_isr.go.
+	awaitsFullISR atomic.Bool
 	// followerFull is set if a member of the ISR may be full; see room.go. It changes while followers is held.
 	followerFull atomic.Bool
 	// behindSince is the time of the monotonic clock since which a follower has lacked records that its leader has
@@ -86,6 +89,8 @@ type environment struct {
 	rackAware   bool
 	undoes      func() bool // see Options.Undoes
 	hasEligible func() bool // see Options.HasEligible
+	// minISR is Options.MinISR.
+	minISR func(c *config.LogConfig, replicas int) int
 	// awaitsMerge is Recovery.AwaitsMerge.
 	awaitsMerge func(topic string, id cluster.TopicID) bool
 	// highWatermarkMoved is called without locks when a high watermark has advanced outside an append, or when the
@@ -198,12 +203,6 @@ func (p *Partition) noteLastAcksLocked() {
 	if from := max(log.HighWatermark(), p.mu.epochStart); from < log.LogEndOffset() {
 		log.NoteUnacked(commitlog.Unacked{From: from, LeaderEpoch: p.mu.leaderEpoch})
 	}
-}
-
-// minISRLocked returns min.insync.replicas, but at most the number of replicas, because a larger value can never be
-// reached.
-func (p *Partition) minISRLocked() int {
-	return min(p.mu.log.Config().MinInSyncReplicas, max(len(p.mu.assignment.Replicas), 1))
 }
 
 // advanceHighWatermarkLocked moves the high watermark to the smallest log end offset among the members of the maximal

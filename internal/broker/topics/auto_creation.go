@@ -57,8 +57,9 @@ type AutoCreation struct {
 
 // refusal records the log lines about a topic that cannot be created.
 type refusal struct {
-	logged time.Time
-	since  int // refusals since the last log line
+	logged   time.Time
+	since    int // refusals since the last log line
+	replicas int // that the topic would have had
 }
 
 // NewAutoCreation returns an AutoCreation that creates topics with m.
@@ -95,7 +96,7 @@ func (a *AutoCreation) Create(ctx context.Context, client Client, names []string
 		case c.Err.Code == cluster.TopicAlreadyExists, c.Err.Code == cluster.RequestTimedOut:
 			codes[c.Name] = cluster.LeaderNotAvailable
 		default:
-			a.noteRefusal(client, c.Name, c.Err)
+			a.noteRefusal(client, c)
 			codes[c.Name] = c.Err.Code
 		}
 	}
@@ -116,7 +117,8 @@ func (a *AutoCreation) begin(names []string, codes map[string]cluster.ErrorCode)
 			codes[name] = cluster.UnknownTopicOrPartition
 		default:
 			a.inFlight[name] = true
-			c := &Creation{NewTopic: a.newTopic(name)}
+			c := &Creation{NewTopic: NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1,
+				Essential: cluster.IsInternalTopic(name)}}
 			c.inherits, c.origin.AutoCreated = !c.Essential, !c.Essential && a.topics.Recovery.Merges()
 			items = append(items, c)
 		}
@@ -147,8 +149,9 @@ func (a *AutoCreation) note(client Client, topic string) {
 }
 
 // noteRefusal logs that a topic could not be created for a client, once per topic and refusalInterval.
-func (a *AutoCreation) noteRefusal(client Client, topic string, e cluster.APIError) {
-	silent, due := a.refusalDue(topic, time.Now())
+func (a *AutoCreation) noteRefusal(client Client, c *Creation) {
+	topic, e, replicas := c.Name, c.Err, int(c.ReplicationFactor)
+	silent, due := a.refusalDue(topic, replicas, time.Now())
 	if !due {
 		return
 	}
@@ -156,7 +159,7 @@ func (a *AutoCreation) noteRefusal(client Client, topic string, e cluster.APIErr
 	if silent > 0 {
 		attrs = append(attrs, "refused_before", silent)
 	}
-	if lack, ok := a.lackOfBrokers(topic); ok {
+	if lack, ok := a.lackOfBrokers(topic, replicas); ok {
 		a.Log.Warn("could not create an internal topic: start more brokers, or set a lower replication factor",
 			append(attrs, "key", lack.Setting, "value", lack.Replicas, "live_brokers", lack.Brokers)...)
 		return
@@ -171,11 +174,11 @@ type LackOfBrokers struct {
 	Replicas, Brokers int
 }
 
-// lackOfBrokers reports whether an internal topic needs more brokers than are live.
-func (a *AutoCreation) lackOfBrokers(topic string) (LackOfBrokers, bool) {
-	key := internalTopics[topic].replicationFactorKey
-	lack := LackOfBrokers{Topic: topic, Setting: key, Replicas: int(a.newTopic(topic).ReplicationFactor), Brokers: len(a.topics.Cache.Image().Brokers())}
-	return lack, key != "" && lack.Replicas > lack.Brokers
+// lackOfBrokers reports whether the topic of a coordinator needs more brokers than are live.
+func (a *AutoCreation) lackOfBrokers(topic string, replicas int) (LackOfBrokers, bool) {
+	lack := LackOfBrokers{Topic: topic, Setting: internalTopics[topic].factorKey, Replicas: replicas,
+		Brokers: len(a.topics.Cache.Image().Brokers())}
+	return lack, cluster.IsInternalTopic(topic) && lack.Replicas > lack.Brokers
 }
 
 // LacksOfBrokers returns the internal topics that clients have needed, and for which there are still too few brokers.
@@ -184,20 +187,22 @@ func (a *AutoCreation) LacksOfBrokers() (out []LackOfBrokers) {
 	defer a.mu.Unlock()
 	for _, topic := range slices.Sorted(maps.Keys(internalTopics)) {
 		_, exists := a.topics.Cache.Image().Partition(cluster.TopicPartition{Topic: topic})
-		if lack, ok := a.lackOfBrokers(topic); ok && !exists && a.refused[topic] != nil {
-			out = append(out, lack)
+		if last := a.refused[topic]; last != nil && !exists {
+			if lack, ok := a.lackOfBrokers(topic, last.replicas); ok {
+				out = append(out, lack)
+			}
 		}
 	}
 	return out
 }
 
 // refusalDue reports whether a refusal should be logged, and how many refusals since the last log line were not.
-func (a *AutoCreation) refusalDue(topic string, now time.Time) (silent int, due bool) {
+func (a *AutoCreation) refusalDue(topic string, replicas int, now time.Time) (silent int, due bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	last := a.refused[topic]
 	if last != nil && now.Sub(last.logged) < refusalInterval {
-		last.since++
+		last.since, last.replicas = last.since+1, replicas
 		return 0, false
 	}
 	if last != nil {
@@ -205,14 +210,6 @@ func (a *AutoCreation) refusalDue(topic string, now time.Time) (silent int, due 
 	} else if len(a.refused) >= autoCreatedKept {
 		clear(a.refused) // this only logs some of the next refusals earlier
 	}
-	a.refused[topic] = &refusal{logged: now}
+	a.refused[topic] = &refusal{logged: now, replicas: replicas}
 	return silent, true
-}
-
-// newTopic returns a topic with the broker's defaults, or an internal topic.
-func (a *AutoCreation) newTopic(name string) NewTopic {
-	if cluster.IsInternalTopic(name) {
-		return a.topics.withLayout(NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1, Essential: true})
-	}
-	return NewTopic{Name: name, Partitions: -1, ReplicationFactor: a.topics.Config.Broker().DefaultReplicationFactor}
 }

@@ -17,7 +17,7 @@ import (
 type NewTopic struct {
 	Name              string
 	Partitions        int32 // -1 for num.partitions
-	ReplicationFactor int16 // -1 for default.replication.factor
+	ReplicationFactor int16 // -1 for default.replication.factor, or for the setting of a topic that brokers keep
 	// Assignment has the replicas of each partition if the client chose them; Partitions and ReplicationFactor are then
 	// -1.
 	Assignment map[int32][]cluster.BrokerID

@@ -42,7 +42,9 @@ func (v *creationValidator) validate(ctx context.Context, c *Creation) cluster.A
 	if (c.Partitions != -1 || c.ReplicationFactor != -1) && len(c.Assignment) > 0 {
 		return cluster.Errorf(cluster.InvalidRequest, "Both numPartitions or replicationFactor and replicasAssignments were set. Both cannot be used at the same time.")
 	}
-	c.NewTopic = v.manager.withLayout(c.NewTopic)
+	if e := v.fillDefaults(&c.NewTopic); e.Failed() {
+		return e
+	}
 	if !c.charged {
 		c.charged = true
 		if e := chargeAssignment(ctx, int(c.Partitions)); e.Failed() {
@@ -81,14 +83,10 @@ func (v *creationValidator) assign(c *Creation) cluster.APIError {
 		return cluster.APIError{}
 	}
 	c.Replicas = map[int32][]cluster.BrokerID{}
-	defaults := v.manager.Config.Broker()
-	partitions, rf := int(c.Partitions), int(c.ReplicationFactor)
+	partitions := int(c.Partitions)
 	if partitions == -1 {
-		partitions = defaults.NumPartitions
+		partitions = v.manager.Config.Broker().NumPartitions
 		v.manager.noteDefault(c, partitions)
-	}
-	if rf == -1 {
-		rf = int(defaults.DefaultReplicationFactor)
 	}
 	if v.assigned+partitions > maxPartitionsPerRequest {
 		return tooManyInRequest
@@ -96,7 +94,7 @@ func (v *creationValidator) assign(c *Creation) cluster.APIError {
 	if e := v.room.precheck(partitions, c.priority()); e.Failed() {
 		return e
 	}
-	lists, e := v.members.assign(partitions, rf, cluster.RandomStart)
+	lists, e := v.members.assign(partitions, int(c.ReplicationFactor), cluster.RandomStart)
 	for p, replicas := range lists {
 		c.Replicas[int32(p)] = replicas
 	}

@@ -5,41 +5,63 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/internaltopic"
+	"klamm/internal/protocol/klammapi"
 )
 
-// internalTopics has a row for the topic of each coordinator.
+// internalTopics has a row for each topic that the brokers keep for themselves.
 var internalTopics = map[string]struct {
-	replicationFactorKey string
-	layout               func(*config.Broker, *metadata.Image) layout
+	factorKey string // the setting of its replication factor
+	minISRKey string // the setting of its min.insync.replicas, if it has one of its own
+	// layout is nil if the topic is no coordinator's. Its creator then names its partitions and settings.
+	layout func(*config.Broker) layout
 }{
-	cluster.GroupOffsetsTopic:     {"offsets.topic.replication.factor", offsetsLayout},
-	cluster.TransactionStateTopic: {"transaction.state.log.replication.factor", transactionStateLayout},
-	cluster.ShareStateTopic:       {"share.coordinator.state.topic.replication.factor", shareStateLayout},
+	cluster.GroupOffsetsTopic:     {config.OffsetsFactorKey, "", offsetsLayout},
+	cluster.TransactionStateTopic: {config.TransactionFactorKey, config.TransactionMinISRKey, transactionStateLayout},
+	cluster.ShareStateTopic:       {config.ShareStateFactorKey, config.ShareStateMinISRKey, shareStateLayout},
+	cluster.SchemasTopic:          {factorKey: config.OffsetsFactorKey},
+	klammapi.AuditTopic:           {factorKey: config.OffsetsFactorKey},
 }
 
-// layout is how an internal topic is created.
+// layout is how the topic of a coordinator is created.
 type layout struct {
 	partitions int
-	replicas   int16
 	settings   map[string]any // besides the required ones
 }
 
-// withLayout fills in what the creation of an internal topic leaves open. It returns other topics unchanged.
-func (m *Manager) withLayout(t NewTopic) NewTopic {
-	row, isInternal := internalTopics[t.Name]
-	if !isInternal {
-		return t
+// fillDefaults fills in the replication factor that a creation leaves open, and the layout of a coordinator's topic.
+func (v *creationValidator) fillDefaults(t *NewTopic) cluster.APIError {
+	row := internalTopics[t.Name]
+	isOpen := t.ReplicationFactor == -1 && len(t.Assignment) == 0
+	if row.factorKey == "" || row.layout == nil && !t.Essential { // a client may keep its own _schemas
+		row.factorKey = config.DefaultFactorKey
 	}
-	l, settings := row.layout(m.Config.Broker(), m.Cache.Image()), internaltopic.Of(t.Name).Complete(nil)
+	if isOpen {
+		factor, e := v.factor(row.factorKey)
+		if e.Failed() {
+			return e
+		}
+		t.ReplicationFactor = int16(factor)
+	}
+	if row.layout == nil {
+		return cluster.APIError{}
+	}
+	dynamic := v.manager.Config
+	l, settings := row.layout(dynamic.Broker()), internaltopic.Of(t.Name).Complete(nil)
 	if t.Partitions == -1 && len(t.Assignment) == 0 {
 		t.Partitions = int32(l.partitions)
 	}
-	if t.ReplicationFactor == -1 && len(t.Assignment) == 0 { // min.insync.replicas only suits these replicas
-		t.ReplicationFactor = l.replicas
+	if isOpen { // min.insync.replicas only suits these replicas
+		replicas := int(t.ReplicationFactor)
+		switch {
+		case row.minISRKey == "":
+		case dynamic.FollowsCluster(row.minISRKey) && replicas < config.SafeReplicas:
+			delete(l.settings, config.MinISRKey) // the default then rises with the replicas
+		case t.Name == cluster.ShareStateTopic && replicas < dynamic.Broker().Factor(row.factorKey):
+			l.settings[config.MinISRKey] = min(dynamic.Broker().ShareState.MinISR, max(replicas-1, 1)) // one may still fail
+		}
 		for key, value := range l.settings {
 			settings[key] = fmt.Sprint(value)
 		}
@@ -50,39 +72,44 @@ func (m *Manager) withLayout(t NewTopic) NewTopic {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		t.Settings = append(t.Settings, Setting{key, new(settings[key])})
 	}
-	return t
+	return cluster.APIError{}
 }
 
-func offsetsLayout(b *config.Broker, _ *metadata.Image) layout {
-	return layout{b.OffsetsTopicNumPartitions, b.OffsetsTopicReplicationFactor, map[string]any{
+// factor returns the replication factor for which a setting asks.
+func (v *creationValidator) factor(key string) (int, cluster.APIError) {
+	dynamic := v.manager.Config
+	if dynamic.FollowsCluster(key) {
+		return v.members.defaultFactor()
+	}
+	factor := dynamic.Broker().Factor(key)
+	if key != config.ShareStateFactorKey {
+		return factor, cluster.APIError{}
+	}
+	// The files of small clusters seldom name __share_group_state. The live brokers may be few because others are down,
+	// so the replicas of __consumer_offsets count as brokers, too.
+	brokers, e := v.factor(config.OffsetsFactorKey)
+	if p, ok := v.image.Partition(cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic}); ok {
+		brokers = len(p.Replicas)
+	}
+	return min(factor, max(brokers, len(v.image.Brokers()))), e
+}
+
+func offsetsLayout(b *config.Broker) layout {
+	return layout{b.OffsetsTopicNumPartitions, map[string]any{
 		"compression.type": "producer", "segment.bytes": b.OffsetsTopicSegmentBytes,
 	}}
 }
 
-func transactionStateLayout(b *config.Broker, _ *metadata.Image) layout {
-	return layout{b.TransactionStateLogNumPartitions, b.TransactionStateLogReplicationFactor, map[string]any{
+func transactionStateLayout(b *config.Broker) layout {
+	return layout{b.TransactionStateLogNumPartitions, map[string]any{
 		"compression.type": "uncompressed", "unclean.leader.election.enable": false,
-		"min.insync.replicas": b.TransactionStateLogMinISR, "segment.bytes": b.TransactionStateLogSegmentBytes,
+		config.MinISRKey: b.TransactionStateLogMinISR, "segment.bytes": b.TransactionStateLogSegmentBytes,
 	}}
 }
 
-func shareStateLayout(b *config.Broker, im *metadata.Image) layout {
-	replicas, minISR := shareStateReplicas(b, im), b.ShareState.MinISR
-	if replicas < b.ShareState.ReplicationFactor { // one broker may still fail
-		minISR = min(minISR, max(int(replicas)-1, 1))
-	}
-	return layout{b.ShareState.NumPartitions, replicas, map[string]any{
-		"compression.type":    "producer",
-		"min.insync.replicas": minISR, "segment.bytes": b.ShareState.SegmentBytes, "unclean.leader.election.enable": false,
+func shareStateLayout(b *config.Broker) layout {
+	return layout{b.ShareState.NumPartitions, map[string]any{
+		"compression.type": "producer", "unclean.leader.election.enable": false,
+		config.MinISRKey: b.ShareState.MinISR, "segment.bytes": b.ShareState.SegmentBytes,
 	}}
-}
-
-// shareStateReplicas returns the replication factor of __share_group_state, which small clusters need not set. The live
-// brokers may be few because others are down. So the replicas of __consumer_offsets count as brokers, too.
-func shareStateReplicas(b *config.Broker, im *metadata.Image) int16 {
-	brokers := int(b.OffsetsTopicReplicationFactor)
-	if p, ok := im.Partition(cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic}); ok {
-		brokers = len(p.Replicas)
-	}
-	return int16(min(int(b.ShareState.ReplicationFactor), max(brokers, len(im.Brokers()))))
 }

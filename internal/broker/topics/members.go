@@ -1,12 +1,15 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"sync"
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 )
 
 // Stopped returns the members of the cluster that are not live, sorted by id. It returns none while the cluster has the
@@ -25,13 +28,59 @@ type members struct {
 	live    []cluster.BrokerRack
 	stopped func() ([]cluster.Broker, error)
 	retired func() ([]cluster.BrokerID, error)
+	awaited func() ([]cluster.BrokerID, error) // see Manager.awaited
 }
 
 func (m *Manager) newMembers(ctx context.Context, live []cluster.BrokerRack) *members {
 	b := &members{manager: m, live: live}
 	b.stopped = sync.OnceValues(func() ([]cluster.Broker, error) { return m.Stopped(ctx, b.isLive) })
 	b.retired = sync.OnceValues(func() ([]cluster.BrokerID, error) { return coord.ReadRetired(ctx, m.Store) })
+	b.awaited = sync.OnceValues(func() ([]cluster.BrokerID, error) { return m.awaited(ctx) })
 	return b
+}
+
+// awaited returns the brokers of etcd.cluster that have never started.
+func (m *Manager) awaited(ctx context.Context) (ids []cluster.BrokerID, err error) {
+	voters := m.Config.Broker().Etcd.Cluster
+	if len(voters) < 2 {
+		return nil, nil
+	}
+	started, err := coord.List(ctx, m.Store, coord.KlammBrokersPath)
+	for _, v := range voters {
+		if !slices.Contains(started, strconv.Itoa(int(v.ID))) {
+			ids = append(ids, v.ID)
+		}
+	}
+	return ids, err
+}
+
+// open returns the live brokers that are not retired.
+func (b *members) open() ([]cluster.BrokerRack, error) {
+	retired, err := b.retired()
+	return withoutBrokers(b.live, retired), err
+}
+
+func withoutBrokers(all []cluster.BrokerRack, ids []cluster.BrokerID) []cluster.BrokerRack {
+	return slices.DeleteFunc(slices.Clone(all), func(b cluster.BrokerRack) bool { return slices.Contains(ids, b.ID) })
+}
+
+// defaultFactor returns the replication factor that suits the cluster. A topic keeps its factor, so it must not depend
+// on the moment of the creation. Stopped brokers count, and so do those of etcd.cluster that have yet to start. These
+// cannot get replicas, so the creation fails until then.
+func (b *members) defaultFactor() (int, cluster.APIError) {
+	open, err := b.open()
+	if err == nil && len(open) >= config.SafeReplicas {
+		return config.SafeReplicas, cluster.APIError{}
+	}
+	retired, _ := b.retired()
+	stopped, stoppedErr := b.stopped()
+	awaited, awaitedErr := b.awaited()
+	if err = cmp.Or(err, stoppedErr, awaitedErr); err != nil {
+		b.manager.Log.Error("cannot count the brokers for a replication factor", "err", err)
+		return 0, coord.APIError(err)
+	}
+	awaited = slices.DeleteFunc(slices.Clone(awaited), b.isLive)
+	return config.DefaultFactor(len(open) + len(withoutBrokers(racksOf(stopped), retired)) + len(awaited)), cluster.APIError{}
 }
 
 func (b *members) isLive(id cluster.BrokerID) bool {
@@ -41,8 +90,7 @@ func (b *members) isLive(id cluster.BrokerID) bool {
 // assign is cluster.AssignWithStopped without the retired brokers.
 func (b *members) assign(partitions, factor int, at cluster.AssignmentStart) ([][]cluster.BrokerID, cluster.APIError) {
 	retired, err := b.retired()
-	isRetired := func(b cluster.BrokerRack) bool { return slices.Contains(retired, b.ID) }
-	open := slices.DeleteFunc(slices.Clone(b.live), isRetired)
+	open := withoutBrokers(b.live, retired)
 	var stopped []cluster.Broker
 	if err == nil && cluster.MayNeedStopped(open, factor) {
 		stopped, err = b.stopped()
@@ -54,10 +102,15 @@ func (b *members) assign(partitions, factor int, at cluster.AssignmentStart) ([]
 	if len(open) > 0 && at.Index > 0 {
 		at.Index %= len(open)
 	}
-	spare := slices.DeleteFunc(racksOf(stopped), isRetired)
+	spare := withoutBrokers(racksOf(stopped), retired)
 	lists, e := cluster.AssignWithStopped(open, spare, partitions, factor, at, b.manager.Intn)
 	if e.Code == cluster.InvalidReplicationFactor && len(open) < len(b.live) {
 		e.Message += " These brokers are being removed and get no replicas: " + joinIDs(retired) + "."
+	}
+	if e.Code == cluster.InvalidReplicationFactor && factor > 0 {
+		if awaited, err := b.awaited(); err == nil && len(awaited) > 0 {
+			e.Message += " These brokers of etcd.cluster have never started: " + joinIDs(awaited) + "."
+		}
 	}
 	return lists, e
 }

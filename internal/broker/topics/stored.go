@@ -104,3 +104,11 @@ func settingsWrites(topic string, s coord.TopicSettings, old *coord.Found[coord.
 	}
 	return []coord.Op{write, coord.Set(coord.OwnTopicConfigsPath, nil, coord.AnyVersion)}
 }
+
+// ReplicationFactor returns the most replicas that a partition has, without those that a reassignment is adding.
+func (t *Stored) ReplicationFactor() (factor int) {
+	for _, a := range t.Topic.Partitions {
+		factor = max(factor, a.ReplicationFactor())
+	}
+	return factor
+}

@@ -153,7 +153,7 @@ func isLoopback(addr string) bool {
 // they would be lost with the container. Data that is already in /data stays in use.
 func (s *sources) placeData(hasFile bool, in container) {
 	logDir, _, _ := strings.Cut(cmp.Or(s.text("log.dirs"), s.text("log.dir")), ",")
-	if !hasFile && s.text("log.dirs") == "" && !in.exists(dataDir+"/klamm-data/log") {
+	if s.text("log.dirs") == "" && !in.exists(dataDir+"/klamm-data/log") {
 		if logDir == "" {
 			logDir = in.mountedLogDir()
 		}
@@ -162,8 +162,12 @@ func (s *sources) placeData(hasFile bool, in container) {
 		}
 	}
 	isElsewhere := path.IsAbs(logDir) && !isBelow(logDir, dataDir)
-	if isElsewhere && !hasFile && s.text("process.roles") == "" && s.text("etcd.data.dir") == "" && s.text("zookeeper.connect") == "" &&
-		s.text("etcd.endpoints") == "" && !in.hasOwnState() {
+	switch {
+	case !isElsewhere || hasFile || s.text("process.roles") != "" || s.text("etcd.data.dir") != "" ||
+		s.text("zookeeper.connect") != "" || s.text("etcd.endpoints") != "":
+	case in.hasOwnState():
+		s.set("etcd.data.dir", "klamm-data/etcd", "where the cluster has begun")
+	default:
 		s.set("etcd.data.dir", path.Join(strings.TrimSpace(logDir), config.EtcdInLogDir), "on the volume of the records")
 	}
 }

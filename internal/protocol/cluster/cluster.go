@@ -156,6 +156,9 @@ func (a ReplicaAssignment) Equal(o ReplicaAssignment) bool {
 // BeingReassigned reports whether replicas are being added or removed.
 func (a ReplicaAssignment) BeingReassigned() bool { return len(a.Adding) > 0 || len(a.Removing) > 0 }
 
+// ReplicationFactor returns the number of replicas, without those that are being added.
+func (a ReplicaAssignment) ReplicationFactor() int { return len(a.Replicas) - len(a.Adding) }
+
 // Endpoint is one advertised address of a broker.
 type Endpoint struct {
 	Listener         string // listener name, e.g. "PLAINTEXT" or "INTERNAL"

@@ -22,7 +22,7 @@ type Broker struct {
 	BrokerCrashDetection     bool             `key:"broker.crash.detection.enable" default:"true" is:"own" doc:"Whether brokers replace a peer at once when its connection closes and its port refuses. With false, this broker suspects no peer and is only replaced when its session ends."`
 	ClusterVersionMax        int32            `key:"klamm.cluster.version.max" default:"0" min:"0" is:"own" doc:"Highest version to which this broker raises the cluster; 0: no limit. Set the present version on all brokers before an upgrade to keep the way back open."`
 	InitialUsers             string           `key:"klamm.initial.users.file" default:"" is:"own" doc:"File with the SCRAM-SHA-512 credentials that a cluster without any user gets at a broker's start. klamm cluster init writes it."`
-	EtcdDataDir              string           `key:"etcd.data.dir" default:"" is:"own" doc:"Folder of the embedded etcd. Empty: the first log dir's path with -etcd appended."`
+	EtcdDataDir              string           `key:"etcd.data.dir" default:"" is:"own" doc:"Folder of the embedded etcd. Empty: klamm-data/etcd with the default log dir or without a file, else the first log dir's path with -etcd appended. If that is not on the log dir's volume, __cluster_metadata in the log dir."`
 	Etcd                     Etcd             // the other keys of etcd
 	ZooKeeper                ZooKeeper        // zookeeper.*
 	WebListen                string           `key:"web.listen" default:"127.0.0.1:8080" is:"own" doc:"Address of the console, health checks, metrics and API; empty turns them off."`
@@ -54,7 +54,7 @@ type Broker struct {
 	AutoCreateTopicsEnable      bool  `key:"auto.create.topics.enable" default:"true" is:"high" doc:"Whether a client's metadata request for an unknown topic creates it."`
 	DeleteTopicEnable           bool  `key:"delete.topic.enable" default:"true" is:"high cluster-wide" doc:"Whether topics can be deleted. Deletions that have started are completed."`
 	NumPartitions               int   `key:"num.partitions" default:"1" min:"1" doc:"Partitions of a new topic if the request gives no number."`
-	DefaultReplicationFactor    int16 `key:"default.replication.factor" default:"1" doc:"Replicas of a new topic's partitions if the request gives no number."`
+	DefaultReplicationFactor    int16 `key:"default.replication.factor" default:"1" doc:"Replicas of a new topic's partitions if the request gives no number. Unless it is set, it is the number of brokers, up to 3."`
 	MinInSyncReplicas           int   `key:"min.insync.replicas"`
 	UncleanLeaderElectionEnable bool  `key:"unclean.leader.election.enable"`
 
@@ -131,7 +131,7 @@ type Broker struct {
 
 	// Offsets and groups.
 	OffsetsTopicNumPartitions     int           `key:"offsets.topic.num.partitions" default:"50" min:"1" is:"high" doc:"Partitions of the offsets topic. Do not change it after the topic was created."`
-	OffsetsTopicReplicationFactor int16         `key:"offsets.topic.replication.factor" default:"3" min:"1" is:"short high" doc:"Replicas of the offsets topic."`
+	OffsetsTopicReplicationFactor int16         `key:"offsets.topic.replication.factor" default:"3" min:"1" is:"short high" doc:"Replicas of the offsets topic. Unless it is set, it is the number of brokers, up to 3, and grows with the cluster."`
 	OffsetsTopicSegmentBytes      int           `key:"offsets.topic.segment.bytes" default:"104857600" min:"1" is:"high" doc:"Segment size of the offsets topic. Small segments load faster."`
 	OffsetsTopicCompressionCodec  int           `key:"offsets.topic.compression.codec" default:"0" is:"high" doc:"Compression of the offsets topic: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."`
 	OffsetsRetention              time.Duration `key:"offsets.retention.minutes" default:"10080" min:"1" is:"high" doc:"How long the offsets of an empty group are kept, in minutes."`
@@ -150,8 +150,8 @@ type Broker struct {
 
 	// Transactions.
 	TransactionStateLogNumPartitions     int           `key:"transaction.state.log.num.partitions" default:"50" min:"1" is:"high" doc:"Partitions of the transaction topic. Do not change it after the topic was created."`
-	TransactionStateLogReplicationFactor int16         `key:"transaction.state.log.replication.factor" default:"3" min:"1" is:"short high" doc:"Replicas of the transaction topic."`
-	TransactionStateLogMinISR            int           `key:"transaction.state.log.min.isr" default:"2" min:"1" is:"high" doc:"min.insync.replicas of the transaction topic."`
+	TransactionStateLogReplicationFactor int16         `key:"transaction.state.log.replication.factor" default:"3" min:"1" is:"short high" doc:"Replicas of the transaction topic. Unless it is set, it is the number of brokers, up to 3, and grows with the cluster."`
+	TransactionStateLogMinISR            int           `key:"transaction.state.log.min.isr" default:"2" min:"1" is:"high" doc:"min.insync.replicas of the transaction topic. The default is 1 with fewer than three replicas."`
 	TransactionStateLogSegmentBytes      int           `key:"transaction.state.log.segment.bytes" default:"104857600" min:"1" is:"high" doc:"Segment size of the transaction topic. Small segments load faster."`
 	TransactionStateLogLoadBufferSize    int           `key:"transaction.state.log.load.buffer.size" default:"5242880" min:"1" is:"high" doc:"Bytes read at a time when a transaction coordinator loads its state. The default is less with under 1 GiB of memory."`
 	TransactionMaxTimeout                time.Duration `key:"transaction.max.timeout.ms" default:"900000" min:"1" is:"high" doc:"Maximum transaction timeout of producers."`
@@ -208,6 +208,9 @@ func (b *Broker) Explicit() map[string]string { return maps.Clone(b.explicit) }
 // LogConfig returns the configuration of a topic with the given settings on this broker.
 func (b *Broker) LogConfig(overrides map[string]string) *LogConfig {
 	c := buildLogConfig(effectiveTopic(b.topic, overrides), overrides)
+	_, ofBroker := b.explicit[MinISRKey]
+	_, ofTopic := overrides[MinISRKey]
+	c.hasDefaultMinISR = !ofBroker && !ofTopic
 	b.kept.applyTo(c)
 	if b.defaultsHeld {
 		c.Delete, c.Compact, c.defaultsHeld = false, false, true

@@ -181,9 +181,7 @@ func (c *checker) checkLogDirs(b *Broker) {
 	}
 	b.LogDirs = dirs
 	if c.text("etcd.data.dir") == "" {
-		// The folder is beside the log dir, because Kafka would take a folder inside for a partition's. It has the log dir's
-		// name, because the parent may hold the log dirs of several brokers.
-		c.values["etcd.data.dir"] = filepath.Clean(dirs[0]) + "-etcd"
+		c.values["etcd.data.dir"] = etcdBeside(dirs[0])
 	}
 	if slices.ContainsFunc(dirs, func(d string) bool { return filepath.Clean(d) == filepath.Clean(c.text("etcd.data.dir")) }) {
 		c.fault("etcd.data.dir", "must not be one of log.dirs")

@@ -17,6 +17,7 @@ import (
 // but the functions of OnTopic and OnBroker see changes in order only if one goroutine makes all calls.
 type Dynamic struct {
 	id        cluster.BrokerID
+	onlyKlamm func() bool // see FollowCluster; nil for Kafka's defaults
 	current   atomic.Pointer[brokerState]
 	described atomic.Pointer[describedState]
 	topics    sync.Map // topic to *LogConfig, of topics with settings of their own
@@ -277,6 +278,9 @@ func differences(a, b *Broker) []string {
 				out = append(out, d.Name)
 			}
 		}
+	}
+	if a.LogDefaults.hasDefaultMinISR != b.LogDefaults.hasDefaultMinISR { // a 1 that is set lowers the default
+		out = append(out, MinISRKey)
 	}
 	if a.defaultsHeld != b.defaultsHeld {
 		out = append(out, "log.cleanup.policy", "unclean.leader.election.enable")

@@ -57,7 +57,7 @@ func (s ShareGroups) CheckDeadLetterTopic(name string) error {
 // ShareState has the settings of __share_group_state and its coordinator.
 type ShareState struct {
 	NumPartitions     int           `key:"share.coordinator.state.topic.num.partitions" default:"50" min:"1" is:"high kafka4" doc:"Partitions of the topic for the state of share groups. Do not change it after the topic was created."`
-	ReplicationFactor int16         `key:"share.coordinator.state.topic.replication.factor" default:"3" min:"1" is:"short high kafka4" doc:"Replicas of the topic for the state of share groups, at most as many as there are brokers."`
+	ReplicationFactor int16         `key:"share.coordinator.state.topic.replication.factor" default:"3" min:"1" is:"short high kafka4" doc:"Replicas of the topic for the state of share groups, at most as many as there are brokers. Unless it is set, it grows with the cluster."`
 	MinISR            int           `key:"share.coordinator.state.topic.min.isr" default:"2" min:"1" is:"short high kafka4" doc:"min.insync.replicas of the topic for the state of share groups."`
 	SegmentBytes      int           `key:"share.coordinator.state.topic.segment.bytes" default:"104857600" min:"1" is:"high kafka4" doc:"Segment size of the topic for the state of share groups."`
 	LoadBufferSize    int           `key:"share.coordinator.load.buffer.size" default:"5242880" min:"1" is:"high kafka4" doc:"Bytes read at a time when a share coordinator loads its state. The default is less with under 1 GiB of memory."`

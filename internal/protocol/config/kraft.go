@@ -18,6 +18,7 @@ type machine struct {
 	isContainer bool
 	read        func(path string) (string, error)
 	exists      func(path string) bool
+	sameVolume  func(a, b string) bool // of two folders, which need not exist yet
 }
 
 // translation turns a configuration of Kafka 4 or of one of Kafka's images into one of klamm. It reads files
@@ -72,7 +73,7 @@ func (t *translation) fault(key, format string, args ...any) {
 // kraft translates the keys of KRaft. The broker is an ordinary one afterwards.
 func (t *translation) kraft() {
 	if _, set := t.settings["node.id"]; set && t.settings["broker.id"].source == "" {
-		delete(t.settings, "broker.id") // the default without a file
+		delete(t.settings, "broker.id") // the default
 	}
 	roles := splitEntries(t.text(rolesKey))
 	t.deriveListeners(roles)

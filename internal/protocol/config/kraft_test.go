@@ -15,7 +15,7 @@ func container() machine {
 		"/bitnami/kafka/config/certs/kafka.keystore.pem": "CHAIN", "/bitnami/kafka/config/certs/kafka.keystore.key": "geheim",
 	}
 	exists := func(path string) bool { _, ok := files[path]; return ok }
-	return machine{name: "box", isContainer: true, exists: exists, read: func(path string) (string, error) {
+	return machine{name: "box", isContainer: true, exists: exists, sameVolume: machineWith().sameVolume, read: func(path string) (string, error) {
 		if !exists(path) {
 			return "", fmt.Errorf("%s: %w", path, fs.ErrNotExist)
 		}
@@ -119,7 +119,7 @@ inter.broker.listener.name=PLAINTEXT
 advertised.listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093
 controller.listener.names=CONTROLLER
 log.dirs=/data
-share.coordinator.state.topic.min.isr=1`), nil, nil, machine{})
+share.coordinator.state.topic.min.isr=1`), nil, nil, machineWith())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ share.coordinator.state.topic.min.isr=1`), nil, nil, machine{})
 }
 
 func TestAnAdvertisedListenerDoesNotMoveOneThatWorks(t *testing.T) {
-	b, _, err := load("", nil, []string{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092"}, machine{})
+	b, _, err := load("", nil, []string{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092"}, machineWith())
 	if err != nil || b.Listeners[0].Address() != "127.0.0.1:9092" {
 		t.Errorf("outside a container: %+v, %v", b, err)
 	}

@@ -27,7 +27,7 @@ func TestAPodsIPv6AddressNeedsNoBracketsInAnySetting(t *testing.T) {
 	b, _, err := load("", []string{"process.roles=broker,controller", "node.id=1", "controller.listener.names=CONTROLLER",
 		"listeners=PLAINTEXT://:::9092,CONTROLLER://fd00::7:9093", "advertised.listeners=PLAINTEXT://fd00::7:9092",
 		"controller.quorum.voters=1@fd00::7:9093,2@fd00::8:9093,3@fd00::9:9093", "web.listen=fd00::7:8080",
-		"etcd.listen=:::9093"}, nil, machine{})
+		"etcd.listen=:::9093"}, nil, machineWith())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/base/textfile"
+	"klamm/internal/base/volume"
 )
 
 // Fault is one error in a configuration.
@@ -92,28 +93,6 @@ func unknownKey(key string) Warning {
 	return Warning{key, fmt.Sprintf("unknown key %s is ignored%s", key, hint(key))}
 }
 
-// The defaults of a broker that was started without a file, where they are not Kafka's.
-var noFileDefaults = map[string]string{
-	"broker.id":                        "1",
-	"listeners":                        "PLAINTEXT://127.0.0.1:9092",
-	"log.dirs":                         "klamm-data/log",
-	"etcd.data.dir":                    "klamm-data/etcd",
-	"offsets.topic.replication.factor": "1",
-	"transaction.state.log.replication.factor": "1",
-	"transaction.state.log.min.isr":            "1",
-	"group.initial.rebalance.delay.ms":         "0",
-}
-
-// Default is the configuration of `klamm serve` without a file: broker 1 on PLAINTEXT://127.0.0.1:9092, data in
-// ./klamm-data, one replica of the internal topics, and groups that do not wait for more members.
-func Default() *Broker {
-	b, _, err := FromProperties(noFileDefaults)
-	if err != nil {
-		panic("config: defaults: " + err.Error())
-	}
-	return b
-}
-
 // FromProperties returns the configuration for settings, with Kafka's defaults for the others. The error is a *Faults.
 func FromProperties(props map[string]string) (*Broker, []Warning, error) {
 	s := settings{}
@@ -124,8 +103,7 @@ func FromProperties(props map[string]string) (*Broker, []Warning, error) {
 }
 
 // Load returns the configuration of a broker. Overrides ("key=value") have precedence over the environment, which has
-// precedence over the file and Kafka's defaults. If path is empty, the settings of Default replace the file. In a
-// cluster of at least three brokers, internal topics still have Kafka's number of replicas. env has entries
+// precedence over the file and the defaults; see defaults.go. path is empty without a file. env has entries
 // "NAME=value", of which KAFKA_*, KLAMM_* and CLUSTER_ID are used. The error is a *Faults with all errors in the
 // configuration, or the reason why the file cannot be read. A broker must also ask Broker.Refusals.
 // The keys of KRaft and the variables of Kafka's images are translated, and Broker.Translated has the changes.
@@ -134,7 +112,8 @@ func Load(path string, overrides, env []string) (*Broker, []Warning, error) {
 }
 
 func thisMachine() machine {
-	m := machine{read: textfile.Read, exists: func(path string) bool { _, err := os.Stat(path); return err == nil }}
+	m := machine{read: textfile.Read, sameVolume: volume.Same,
+		exists: func(path string) bool { _, err := os.Stat(path); return err == nil }}
 	m.name, _ = os.Hostname() // without a name, no voter has it
 	m.isContainer = m.exists("/.dockerenv") || m.exists("/run/.containerenv") || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 	return m
@@ -142,13 +121,11 @@ func thisMachine() machine {
 
 func load(path string, overrides, env []string, on machine) (*Broker, []Warning, error) {
 	t := &translation{settings: settings{}, machine: on, hasFile: path != ""}
-	if path == "" {
-		for k, v := range noFileDefaults {
-			t.settings[k] = setting{value: v}
+	if path != "" {
+		doubts, err := t.addFile(path)
+		if err != nil {
+			return nil, nil, err
 		}
-	} else if doubts, err := t.addFile(path); err != nil {
-		return nil, nil, err
-	} else {
 		t.doubts = append(doubts, openSecret(path, t.settings)...)
 	}
 	inFile := maps.Clone(t.settings)
@@ -165,14 +142,12 @@ func load(path string, overrides, env []string, on machine) (*Broker, []Warning,
 	from := newOrigin(path, inFile, t.settings)
 	unresolved, secrets := t.resolve()
 	clusterID := t.clusterID()
+	faults = append(faults, t.addDefaults()...)
 	if t.kraft(); t.faults != nil { // other faults would only follow from these
 		return nil, t.doubts, &Faults{slices.Concat(faults, unresolved, t.faults)}
 	}
 	t.images()
-	if path == "" {
-		t.replicate()
-	}
-	faults = slices.Concat(faults, unresolved, t.faults, t.addSystemProperties(t.systemProperties(env)))
+	faults = slices.Concat(faults, t.placeEtcd(), unresolved, t.faults, t.addSystemProperties(t.systemProperties(env)))
 	b, more, err := t.build(clusterID)
 	if found, ok := err.(*Faults); ok {
 		faults = append(faults, found.List...)
@@ -186,19 +161,6 @@ func load(path string, overrides, env []string, on machine) (*Broker, []Warning,
 	from.noteUnknown(warnings)
 	b.Translated, b.Etcd.Rejoin, b.ScramUsers, b.origin = t.notes, t.rejoins, t.scramUsers, from
 	return b, warnings, nil
-}
-
-// replicate restores Kafka's defaults for the internal topics if the broker belongs to a cluster of at least three.
-// With one replica, groups and transactions would stop with the broker that has it.
-func (s settings) replicate() {
-	if strings.Count(s["etcd.cluster"].value, ",") < 2 {
-		return
-	}
-	for _, key := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"} {
-		if s[key].source == "" { // not set by the user
-			delete(s, key)
-		}
-	}
 }
 
 // setting is the value of a key and its source.

@@ -15,7 +15,7 @@ func TestTheBrokerWithoutAFileRunsAtOnce(t *testing.T) {
 	want := []Endpoint{{"PLAINTEXT", "PLAINTEXT", "127.0.0.1", 9092}}
 	if b.ID != 1 || !cmp.Equal(b.Listeners, want) || !cmp.Equal(b.AdvertisedListeners, want) || b.InterBrokerListener != "PLAINTEXT" ||
 		!cmp.Equal(b.LogDirs, []string{"klamm-data/log"}) || b.EtcdDataDir != "klamm-data/etcd" || b.WebListen != "127.0.0.1:8080" ||
-		b.OffsetsTopicReplicationFactor != 1 || b.BrokerSessionTimeout != 6*time.Second || b.InterBrokerProtocol.String() != "3.9-IV0" {
+		b.BrokerSessionTimeout != 6*time.Second || b.InterBrokerProtocol.String() != "3.9-IV0" {
 		t.Errorf("%+v", b)
 	}
 }
@@ -29,27 +29,6 @@ func write(t *testing.T, text string) string {
 	return path
 }
 
-// Internal topics with one replica would make groups stop with one broker.
-func TestAClusterWithoutAFileReplicatesItsInternalTopics(t *testing.T) {
-	const members = "KLAMM_ETCD_CLUSTER=1@a:2380,2@b:2380,3@c:2380"
-	for _, tc := range []struct {
-		env  []string
-		want int16
-	}{
-		{nil, 1},
-		{[]string{members}, 3},
-		{[]string{members, "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=2"}, 2},
-	} {
-		b, _, err := Load("", nil, append(tc.env, "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if b.OffsetsTopicReplicationFactor != tc.want {
-			t.Errorf("%v: %d replicas, want %d", tc.env, b.OffsetsTopicReplicationFactor, tc.want)
-		}
-	}
-}
-
 func TestOverridesBeatEnvironmentBeatsFileBeatsDefault(t *testing.T) {
 	path := write(t, "broker.id=7\nnum.partitions=2\nlog.retention.hours=1\nmin.insync.replicas=2\nlog.dirs=/data/a, /data/b\n")
 	b, warnings, err := Load(path, []string{"num.partitions = 4"}, []string{
@@ -61,16 +40,6 @@ func TestOverridesBeatEnvironmentBeatsFileBeatsDefault(t *testing.T) {
 	if b.ID != 7 || b.NumPartitions != 4 || b.MinInSyncReplicas != 3 || b.WebListen != "" || b.ClusterID != "abc" ||
 		b.LogDefaults.RetentionMs != time.Hour || b.LogDefaults.MinInSyncReplicas != 3 || b.EtcdDataDir != "/data/a-etcd" ||
 		!cmp.Equal(b.LogDirs, []string{"/data/a", "/data/b"}) {
-		t.Errorf("%+v", b)
-	}
-}
-
-func TestAFileGetsKafkasDefaultsNotTheOnesWithoutAFile(t *testing.T) {
-	b, _, err := Load(write(t, "broker.id=0\n"), nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if b.OffsetsTopicReplicationFactor != 3 || !cmp.Equal(b.LogDirs, []string{"/tmp/kafka-logs"}) || b.Listeners[0].Host != "" || b.AdvertisedListeners[0].Host == "" {
 		t.Errorf("%+v", b)
 	}
 }

@@ -36,7 +36,7 @@ type LogConfig struct {
 	MaxMessageBytes                      int                  `key:"max.message.bytes" default:"1048588" min:"0" broker:"message.max.bytes" broker-is:"high" doc:"Maximum size of a record batch, after compression."`
 	MaxDecompressedMessageBytes          int                  `key:"max.decompressed.message.bytes" default:"2147483639" min:"1" max:"2147483639" is:"kafka4" broker:"max.decompressed.message.bytes" doc:"Maximum size of one record in a compressed batch of a producer, after decompression."`
 	TakesDeadLetters                     bool                 `key:"errors.deadletterqueue.group.enable" default:"false" is:"kafka4" doc:"Whether share groups may use the topic as their dead letter topic."`
-	MinInSyncReplicas                    int                  `key:"min.insync.replicas" default:"1" min:"1" broker:"min.insync.replicas" broker-is:"high" doc:"Minimum number of in-sync replicas for a produce with acks=all."`
+	MinInSyncReplicas                    int                  `key:"min.insync.replicas" default:"1" min:"1" broker:"min.insync.replicas" broker-is:"high" doc:"Minimum number of in-sync replicas for a produce with acks=all. Unless it is set, it is 2 for partitions with three or more replicas."`
 	UncleanLeaderElectionEnable          bool                 `key:"unclean.leader.election.enable" default:"false" broker:"unclean.leader.election.enable" broker-is:"high" doc:"Whether a replica outside the ISR can become leader if no other is available. Records may be lost."`
 	Preallocate                          bool                 `key:"preallocate" default:"false" broker:"log.preallocate" doc:"Whether Kafka gives a new segment its full size when it creates it."`
 	CompressionType                      string               `key:"compression.type" default:"producer" oneof:"uncompressed,zstd,lz4,snappy,gzip,producer" broker:"compression.type" broker-is:"high" doc:"Compression of stored batches; producer keeps the compression that each batch was sent with."`
@@ -49,6 +49,7 @@ type LogConfig struct {
 	CompressionLevel                     int                  // of CompressionType, as record.Compression counts
 	Overrides                            map[string]string    // the topic's own settings as they were given
 	Others                               *Retention           // what the defaults of other brokers keep, if that is more
+	hasDefaultMinISR                     bool                 // neither the topic nor the broker sets MinInSyncReplicas; see Dynamic.MinISR
 	held                                 bool                 // see Dynamic.HoldTopic
 	defaultsHeld                         bool                 // see Dynamic.HoldDefaults
 }

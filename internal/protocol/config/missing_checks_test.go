@@ -83,7 +83,7 @@ func TestNoSecurityCheckIsDroppedInSilence(t *testing.T) {
 			"listeners=PLAINTEXT://h:1,SSO://h:2", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSO:SASL_SSL",
 			"ssl.keystore.location=/key.pem", own + "sasl.enabled.mechanisms=OAUTHBEARER", jwksKey + "=https://sso/keys",
 			audienceKey + "=kafka", issuerKey + "=https://sso",
-		}, c.settings...), c.env, machine{})
+		}, c.settings...), c.env, machineWith())
 		if err != nil {
 			t.Errorf("%s: the settings are not valid: %v", fact, err)
 			continue

@@ -37,7 +37,7 @@ func TestAllRefusalsComeAtOnceAndTheirLinesEndThem(t *testing.T) {
 		t.Errorf("with the lines: %v", left)
 	}
 	for _, other := range []string{"num.partitions=six", "no value"} {
-		_, _, err := load("", append(settings, other), nil, machine{})
+		_, _, err := load("", append(settings, other), nil, machineWith())
 		if found, _ := errors.AsType[*Faults](err); found == nil || !slices.Equal(found.Lines(), lines) {
 			t.Errorf("beside the fault %s: %v", other, err)
 		}
@@ -109,7 +109,7 @@ func TestNoDynamicSettingGetsAroundACheck(t *testing.T) {
 	const auth, store = "listener.name.internal.ssl.client.auth", "listener.name.internal.ssl.truststore.location"
 	const reauth = "listener.name.client1.scram-sha-512.connections.max.reauth.ms"
 	start := func(more ...string) *Dynamic {
-		b, _, err := load("", slices.Concat(twoListeners, []string{auth + "=requested", store + "=/ca.pem"}, more), nil, machine{})
+		b, _, err := load("", slices.Concat(twoListeners, []string{auth + "=requested", store + "=/ca.pem"}, more), nil, machineWith())
 		if err != nil {
 			t.Fatal(err)
 		}

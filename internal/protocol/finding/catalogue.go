@@ -129,7 +129,6 @@ func catalogue() []kind {
 		{"store-moves", from{brokers: {Info}, tree: {Warning}}, "the cluster metadata is [migrating to another store](../guide/zookeeper.md)"},
 		{"store-move-stuck", from{brokers: {Warning, Error}}, "that migration makes no progress. An error if no leader can be elected meanwhile"},
 		{"store-setting-outdated", from{brokers: {Info}}, "the file of a broker names a store that the cluster has left, or former etcd members"},
-		{"store-outside-volume", from{brokers: {Warning}}, "`etcd.data.dir` is not set, and its default is not on the volume of the log dir"},
 		{"client-failing", from{brokers: {Info, Warning}},
 			"[an application fails](../guide/clients.md). A warning if its records are rejected or given up, or its requests denied, for five minutes"},
 		{"limit-near", from{brokers: {Warning}}, "a broker uses 80 % of a [limit](../reference/limits.md#how-limits-work)"},

@@ -16,13 +16,6 @@ func (s State) engineFindings() (out []Finding) {
 		if store.Move != nil && (move == nil || store.Move.Stuck) {
 			move = store.Move
 		}
-		if store.OffVolume {
-			out = append(out, Finding{Code: "store-outside-volume", Severity: Warning, Subject: fmt.Sprint("broker ", b.ID),
-				What:  fmt.Sprintf("The etcd data of broker %d is outside the volume of its log dir.", b.ID),
-				Means: "If only that volume is kept, as with a container, the broker loses the cluster's metadata.",
-				Ends:  "It ends when etcd.data.dir is set. Stop the broker and move the directory first, unless it is safe where it is.",
-				Next:  fmt.Sprintf("klamm config describe broker/%d", b.ID)})
-		}
 		if store.Setting != "" {
 			outdated, setting = append(outdated, b.ID), store.Setting
 		}

@@ -47,8 +47,8 @@ func runbookSections() map[string][]string {
 		"settings-or-clocks-are-wrong": {
 			"setting-invalid", "setting-ignored", "setting-overridden", "setting-not-applied", "settings-unknown",
 			"defaults-differ", "defaults-unreadable", "clocks-differ", "clock-jumped", "clock-not-compared",
-			"mixed-releases", "way-back-closed", "store-outside-volume", "store-setting-outdated"},
-		"a-certificate-expires": {"certificate-expires", "certificate-expired"},
+			"mixed-releases", "way-back-closed", "store-setting-outdated"},
+		"a-certificate-expires":     {"certificate-expires", "certificate-expired"},
 		"the-cluster-is-not-secure": {"broker-password-stale", "acls-ignored"},
 		"the-backup-is-late-or-damaged": {
 			"backup-late", "backup-unchecked", "backup-damaged", "backup-keys-differ", "backup-not-adopted",

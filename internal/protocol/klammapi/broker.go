@@ -149,8 +149,6 @@ type StoreStatus struct {
 	Full  bool   `json:"full,omitempty"`  // etcd rejects changes, or SteppedAside is set
 	// SteppedAside reports that the broker's member has stopped because of its full disk.
 	SteppedAside bool `json:"steppedAside,omitempty"`
-	// OffVolume reports that etcd.data.dir is not set, and that its default is outside the volume of the log dir.
-	OffVolume bool `json:"offVolume,omitempty"`
 	// Move is a move to another store that is under way.
 	Move *RunningMove `json:"move,omitempty"`
 	// Setting is the line for server.properties if the broker's file names a store or members that it no longer uses.

@@ -27,7 +27,7 @@ func (s *Server) topicsAtRisk(ctx context.Context, sees func(topic string) bool)
 		for _, p := range t.Partitions {
 			fewest = min(fewest, len(p.Replicas))
 		}
-		out.Add(t.Name, fewest, s.Config.LogConfig(t.Name).MinInSyncReplicas)
+		out.Add(t.Name, fewest, s.Config.MinISR(s.Config.LogConfig(t.Name), fewest))
 	}
 	return out
 }
@@ -48,13 +48,13 @@ func (s *Server) rackRisks(ctx context.Context, image *metadata.Image, sees func
 		if !sees(t.Name) {
 			continue
 		}
-		minISR := s.Config.LogConfig(t.Name).MinInSyncReplicas
+		settings := s.Config.LogConfig(t.Name)
 		for _, p := range t.Partitions {
 			replicas = replicas[:0]
 			for _, id := range p.Replicas {
 				replicas = append(replicas, int32(id))
 			}
-			racks.AddPartition(t.Name, replicas, len(p.ISR), minISR)
+			racks.AddPartition(t.Name, replicas, len(p.ISR), s.Config.MinISR(settings, len(replicas)))
 		}
 	}
 	return racks.Risks

@@ -172,7 +172,9 @@ func (h *Handlers) createTopicsResponse(r *wire.Request, request *createTopics) 
 			t.NumPartitions, t.ReplicationFactor, t.ConfigErrorCode = -1, -1, int16(configError)
 			t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		} else if req.Version >= 5 {
-			t.Configs = createdConfigs(shownTo(r, h.d.Config.DescribeTopicWith(c.Name, c.Own, nil), c.Own))
+			entries := h.d.Config.DescribeTopicWith(c.Name, c.Own, nil)
+			h.d.Config.DescribeReplication(entries, int(t.ReplicationFactor))
+			t.Configs = createdConfigs(shownTo(r, entries, c.Own))
 			if code := take(r, len(t.Configs)*createdConfigBytes, cluster.RequestTimedOut); code != cluster.None {
 				t.ConfigErrorCode, t.Configs = int16(code), []kmsg.CreateTopicsResponseTopicConfig{}
 			}

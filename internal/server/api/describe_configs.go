@@ -140,6 +140,7 @@ func (h *Handlers) describeTopicConfigs(r *wire.Request, res *kmsg.DescribeConfi
 		return nil, cluster.APIError{Code: cluster.UnknownServerError}
 	}
 	entries := h.d.Config.DescribeTopicWith(res.ResourceName, settings, askedKeys(res))
+	h.d.Config.DescribeReplication(entries, t.ReplicationFactor())
 	if h.d.LikeKafka39 && len(res.ConfigNames) == 0 { // the list looks like that of the Kafka brokers beside this one
 		entries = slices.DeleteFunc(entries, func(e config.Entry) bool {
 			return e.IsDefault() && (config.IsOwnTopicKey(e.Name) || config.IsTopicKeyOfKafka4(e.Name))
@@ -185,7 +186,10 @@ func (h *Handlers) describeBrokerConfigs(res *kmsg.DescribeConfigsRequestResourc
 	if e := h.checkDescribedBroker(res.ResourceName, " or empty string,"); e.Failed() {
 		return nil, e
 	}
-	return h.d.Config.DescribeBroker(askedKeys(res)), cluster.APIError{}
+	// The peers include stopped brokers. The store is not asked, because operators need this response while it is down.
+	entries, brokers := h.d.Config.DescribeBroker(askedKeys(res)), len(h.d.Config.Peers())+1
+	h.d.Config.DescribeReplication(entries, config.DefaultFactor(max(brokers, len(h.d.Cache.Image().Brokers()))))
+	return entries, cluster.APIError{}
 }
 
 // checkDescribedBroker requires this broker's id. alternative is added to the message after the expected id.

@@ -119,7 +119,7 @@ var allowedImports = map[string][]string{
 	"coord/migrate/mover":        {"protocol/cluster", "protocol/klammapi", "coord", "coord/migrate", "coord/migrate/move", "coord/relay"},
 	"coord/relay":                {"coord"},
 	"broker/replica":             {"protocol/internaltopic", "base/volume", "base/background", "base/budget", "protocol/cluster", "protocol/record", "protocol/wire", "broker/metadata", "storage/commitlog", "protocol/config", "base/quota", "storage/producer"},
-	"broker/topics":              {"protocol/internaltopic", "protocol/cluster", "controller", "protocol/config", "coord", "broker/metadata"},
+	"broker/topics":              {"protocol/internaltopic", "protocol/cluster", "controller", "protocol/config", "protocol/klammapi", "coord", "broker/metadata"},
 	"broker/peers":               {"base/background", "broker/settings", "coord", "protocol/cluster", "protocol/config", "protocol/klammapi", "protocol/wire"},
 	"broker/settings":            {"protocol/internaltopic", "protocol/cluster", "protocol/config", "coord", "base/quota", "broker/topics", "security/scram", "security/users"},
 	"server/api/senders":         {"base/loglevel", "broker/metadata", "broker/replica", "coord", "protocol/cluster", "protocol/wire"},

@@ -12,7 +12,8 @@ import (
 
 func (n *Node) eligibility(string) controller.Eligibility {
 	return controller.Eligibility{
-		Enabled: !n.w.opts.NoEligible, MinISR: n.w.minISR(n.id), KafkaMayReturn: n.w.opts.OnZooKeeper,
+		Enabled: !n.w.opts.NoEligible, KafkaMayReturn: n.w.opts.OnZooKeeper,
+		MinISR: func(int) int { return n.w.minISR(n.id) },
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// baseSettings are those of the manual's promises, with few partitions and with timers that fit into a run.
+// baseSettings are the defaults, with few partitions and with timers that fit into a run.
 const baseSettings = `
-	default.replication.factor=3 min.insync.replicas=2 auto.create.topics.enable=false web.listen=
+	auto.create.topics.enable=false web.listen=
 	etcd.data.dir=/simulated/etcd bucket.url=` + bucketURL + ` bucket.interval.ms=15000 bucket.history.ms=600000
 	offsets.topic.num.partitions=2 transaction.state.log.num.partitions=2 share.coordinator.state.topic.num.partitions=2
 	log.initial.task.delay.ms=2000 log.retention.check.interval.ms=5000 log.segment.delete.delay.ms=5000
@@ -22,11 +22,6 @@ const baseSettings = `
 	group.consumer.min.session.timeout.ms=12000 group.consumer.session.timeout.ms=12000
 	group.share.min.session.timeout.ms=12000 group.share.session.timeout.ms=12000
 	group.streams.min.session.timeout.ms=12000 group.streams.session.timeout.ms=12000`
-
-const singleSettings = `
-	default.replication.factor=1 min.insync.replicas=1 offsets.topic.replication.factor=1
-	transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1
-	share.coordinator.state.topic.replication.factor=1 share.coordinator.state.topic.min.isr=1`
 
 const (
 	baseTopicSettings  = "segment.ms=10000 min.cleanable.dirty.ratio=0.01 delete.retention.ms=10000"
@@ -106,7 +101,7 @@ var choices = []choice{
 	{name: "late-space", setting: func(p *plan) { p.freesLate = true }},
 	{name: "store-slow", setting: func(p *plan) { p.hasSlowStore = true }},
 	{name: "store-flaky", setting: func(p *plan) { p.hasFlakyStore = true }},
-	{name: "one-broker", setting: func(p *plan) { p.brokers, p.brokerSettings = 1, p.brokerSettings+singleSettings }},
+	{name: "one-broker", setting: func(p *plan) { p.brokers = 1 }},
 	{name: "four-brokers", setting: func(p *plan) { p.brokers = 4 }, needsPeers: true},
 	{name: "two-topics", setting: func(p *plan) { p.topics = 2 }},
 	{name: "two-members", setting: func(p *plan) { p.members = 2 }},

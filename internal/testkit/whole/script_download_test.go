@@ -17,7 +17,7 @@ import (
 
 // The bucket fails twice, because a download saves its progress with the first batches after a pause.
 func TestADownloadContinuesAfterAPowerCut(t *testing.T) {
-	simulate(t, plan{brokers: 1, brokerSettings: singleSettings}.withoutSyncs(), func(w *world) {
+	simulate(t, plan{brokers: 1}.withoutSyncs(), func(w *world) {
 		orders, m := w.newTopic("orders"), w.broker(1)
 		for range 25 {
 			orders.produce(6)

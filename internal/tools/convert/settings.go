@@ -37,7 +37,13 @@ func ofController(settings map[string]string) map[string]string {
 // ForReport returns Report.Settings.
 func (s Settings) ForReport() map[string]string {
 	if s.Direction == ToKRaft {
-		return ofController(config.EffectiveInKlamm(s.Klamm))
+		settings := ofController(config.EffectiveInKlamm(s.Klamm))
+		for key := range config.ReplicationDefaults(1) { // the reader knows the size of the cluster
+			if _, isSet := s.Klamm[key]; !isSet {
+				delete(settings, key)
+			}
+		}
+		return settings
 	}
 	return ofController(s.Kafka)
 }
@@ -47,8 +53,15 @@ func (s Settings) ForReport() map[string]string {
 func (s Settings) Differences(p *Plan, reports []Report) (out []config.Difference) {
 	forAll := p.Image.Configs[kraft.Resource{Type: kraft.BrokerResource}]
 	own := p.Image.Configs[kraft.Resource{Type: kraft.BrokerResource, Name: fmt.Sprint(s.Node.ID)}]
+	brokers := 0
+	for _, r := range reports {
+		if r.IsBroker {
+			brokers++
+		}
+	}
+	replication := config.ReplicationDefaults(brokers)
 	compare := func(klamm, kafka map[string]string, keep func(map[string]string) map[string]string) {
-		before, after := config.EffectiveInKlamm(klamm, forAll, own), config.EffectiveInKafka4(kafka, forAll, own)
+		before, after := config.EffectiveInKlamm(replication, klamm, forAll, own), config.EffectiveInKafka4(kafka, forAll, own)
 		if s.Direction == FromKRaft {
 			before, after = after, before
 		}

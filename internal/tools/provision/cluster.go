@@ -259,7 +259,11 @@ func (p *Plan) addBroker(host string) error {
 	b := Broker{p.state.id(host), host, p.path(folder), "unchanged", expires.UTC().Format(time.DateOnly)}
 	settings := filepath.Join(folder, settingsFile)
 	if file, err := os.ReadFile(p.path(settings)); err == nil {
-		p.add(settings, p.afterReplacement(host, file), secret)
+		grown := p.afterGrowth(file)
+		if len(grown) < len(file) {
+			p.warn("the file of %s no longer holds the replication factors at %d. Deploy it, and restart that broker", host, p.state.Founders)
+		}
+		p.add(settings, p.afterReplacement(host, grown), secret)
 	}
 	if !exists(p.path(settings)) {
 		edits, err := p.inheritanceFor(host)
@@ -293,7 +297,7 @@ func (p *Plan) addWarnings() {
 	case len(p.Brokers) == 2:
 		p.warn("two hosts cannot survive the loss of one, because etcd needs a quorum. Use three hosts for production")
 	case p.state.Founders < 3 && grows && len(p.replaced) == 0:
-		p.warn("the cluster began with fewer than three hosts, so it still has one etcd member and its first replication " +
-			"factors. If it has not run yet, use an empty folder. Otherwise see docs/reference/etcd.md#grow-from-one-member-to-three")
+		p.warn("the cluster began with fewer than three hosts, so it still has one etcd member, and its topics " +
+			"keep their replicas. If it has not run yet, use an empty folder. Otherwise see docs/reference/etcd.md#grow-from-one-member-to-three")
 	}
 }

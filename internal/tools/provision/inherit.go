@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -26,9 +27,14 @@ type hostSettings struct {
 }
 
 func (p *Plan) readSettings(host string) (hostSettings, error) {
-	now, _, err := config.ReadProperties(p.path(folderOf(host), settingsFile))
+	path := p.path(folderOf(host), settingsFile)
+	now, _, err := config.ReadProperties(path)
 	if err != nil {
 		return hostSettings{}, err
+	}
+	if file, err := os.ReadFile(path); err == nil && len(p.afterGrowth(file)) < len(file) {
+		removed, _ := config.ParseProperties(replicationLines(p.state.Founders, 1))
+		maps.DeleteFunc(now, func(key, value string) bool { return value != "" && removed[key] == value })
 	}
 	first, _ := config.ParseProperties(string(p.before.serverProperties(host))) // the template is valid
 	return hostSettings{host, now, first}, nil

@@ -64,3 +64,28 @@ func TestASecondHostDoesNotGetTheAddressesOfTheFirst(t *testing.T) {
 	renewal.Hosts = append(renewal.Hosts, "three")
 	wantRefusal(t, renewal, "needs the settings of the others")
 }
+
+func TestTheFactorsOfASingleHostGoWhenTheClusterGrows(t *testing.T) {
+	for name, c := range map[string]struct {
+		lines string
+		stay  bool
+	}{
+		"as release 0.6.0 wrote them": {replicationLines(1, 1), false},
+		"saved on Windows":            {strings.ReplaceAll(replicationLines(1, 1), "\n", "\r\n"), false},
+		"of the operator":             {"default.replication.factor=1\n", true},
+	} {
+		dir := t.TempDir()
+		run(t, options(dir, "a"))
+		file, err := os.ReadFile(filepath.Join(dir, "a", settingsFile))
+		must(t, err)
+		must(t, os.WriteFile(filepath.Join(dir, "a", settingsFile), append(file, c.lines...), secret))
+		run(t, options(dir, "a,b,c"))
+		for _, host := range []string{"a", "b", "c"} {
+			settings, _, err := config.ReadProperties(filepath.Join(dir, host, settingsFile))
+			must(t, err)
+			if _, isSet := settings[config.DefaultFactorKey]; isSet != c.stay || settings[config.OffsetsFactorKey] != "" {
+				t.Errorf("%s: %s has %v", name, host, settings)
+			}
+		}
+	}
+}

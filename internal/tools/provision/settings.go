@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"bytes"
 	"cmp"
 	_ "embed"
 	"encoding/json"
@@ -22,18 +23,42 @@ var serverTemplate string
 // notPlain matches the characters of a folder's name that a properties file may read as something else.
 var notPlain = lazy.Regexp(`[^\w.-]`)
 
+// replicationLines spells the defaults out. Only a min.insync.replicas that is set proves to the controller that two
+// replicas have all records between them, which it needs after a restore of the metadata.
+func replicationLines(replicas, minISR int) string {
+	return fmt.Sprintf(`# Keep these equal on all brokers.
+default.replication.factor=%[1]d
+offsets.topic.replication.factor=%[1]d
+transaction.state.log.replication.factor=%[1]d
+min.insync.replicas=%[2]d
+transaction.state.log.min.isr=%[2]d
+share.coordinator.state.topic.min.isr=%[2]d
+`, replicas, minISR)
+}
+
+// afterGrowth removes the replication factors that releases before 0.7.0 wrote for one or two hosts, once the cluster
+// has more. The defaults follow its size. If the operator has edited one of those lines, all stay.
+func (p *Plan) afterGrowth(file []byte) []byte {
+	if founders := p.state.Founders; founders < 3 && len(p.hosts) > founders {
+		lines := replicationLines(founders, 1)
+		for _, block := range []string{lines, strings.ReplaceAll(lines, "\n", "\r\n")} {
+			file = bytes.Replace(file, []byte(block), nil, 1)
+		}
+	}
+	return file
+}
+
 // serverProperties returns the first configuration of a broker.
 func (s *state) serverProperties(host string) []byte {
-	replicas, members, minISR := s.Founders, 1, 1 // a second member would only be a second way to lose the quorum
+	members, template := 1, serverTemplate // a second member would only be a second way to lose the quorum
 	if s.Founders >= 3 {
-		replicas, members, minISR = 3, 3, 2
+		members, template = 3, template+"\n"+replicationLines(3, 2)
 	}
 	voters := addresses(s.Hosts[:members], "2380")
 	for i, addr := range voters {
 		voters[i] = fmt.Sprint(i+1, "@", addr)
 	}
 	inAddress := func(host string) string { return strings.TrimSuffix(net.JoinHostPort(host, ""), ":") }
-	template := serverTemplate
 	if s.NoAutoCreation {
 		template += "auto.create.topics.enable=false\n"
 	}
@@ -44,7 +69,7 @@ func (s *state) serverProperties(host string) []byte {
 		"@ID@", strconv.Itoa(s.id(host)), "@HOST@", inAddress(host), "@NAME@", notPlain().ReplaceAllString(s.Name, "-"),
 		// A name may lead to loopback on its own machine, and an address may be that of a NAT.
 		"@BIND@", inAddress(cmp.Or(loopbackOf(host), "0.0.0.0")),
-		"@MEMBERS@", strings.Join(voters, ","), "@REPLICAS@", strconv.Itoa(replicas), "@MIN_ISR@", strconv.Itoa(minISR),
+		"@MEMBERS@", strings.Join(voters, ","),
 	).Replace(template))
 }
 

@@ -15,7 +15,7 @@ type PartitionOptions struct {
 	Broker cluster.BrokerID // this one
 	Topics *metadata.Cache
 	Logs   *commitlog.Manager
-	MinISR func(topic string) int
+	MinISR func(topic string, replicas int) int
 }
 
 // Partitions covers the size and offsets of each replica here, and the replication of each partition that this broker
@@ -46,7 +46,7 @@ func (e emitter) partitions(o PartitionOptions) {
 				e.gauge("kafka_log_log_numlogsegments", "number of segments", float64(log.VisibleSegments()), labels...)
 			}
 			if leads {
-				e.replication(p, o.MinISR(topic.Name), labels)
+				e.replication(p, o.MinISR(topic.Name, len(p.Replicas)), labels)
 				if here {
 					e.gauge("kafka_topic_partition_current_offset", "offset of the next record that consumers may read", float64(log.HighWatermark()), labels...)
 					e.gauge("kafka_topic_partition_oldest_offset", "offset of the first record", float64(log.LogStartOffset()), labels...)

@@ -33,7 +33,7 @@ func BenchmarkScrapeOfPartitions(b *testing.B) {
 			}
 			cache := metadata.New(slog.New(slog.DiscardHandler))
 			cache.Apply(update)
-			page := promhttp.HandlerFor(New(Partitions(PartitionOptions{Broker: 1, Topics: cache, Logs: logs, MinISR: func(string) int { return 1 }})), promhttp.HandlerOpts{})
+			page := promhttp.HandlerFor(New(Partitions(PartitionOptions{Broker: 1, Topics: cache, Logs: logs, MinISR: func(string, int) int { return 1 }})), promhttp.HandlerOpts{})
 			b.ReportAllocs()
 			for b.Loop() {
 				page.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", http.NoBody))

@@ -24,8 +24,8 @@ import (
 // createTopic creates _schemas, with the replicas that __consumer_offsets gets. It stays protected if the registry is
 // turned off.
 func (c *Coordinator) createTopic(ctx context.Context) error {
-	replicas := c.o.Config.Broker().OffsetsTopicReplicationFactor
-	if live := len(c.o.Topics.Image().Brokers()); live < int(replicas) {
+	replicas, live := int(c.o.Config.Broker().OffsetsTopicReplicationFactor), len(c.o.Topics.Image().Brokers())
+	if live < replicas && !c.o.Config.FollowsCluster(config.OffsetsFactorKey) {
 		return fmt.Errorf("topic %s needs %d brokers, by offsets.topic.replication.factor, and %d are running",
 			cluster.SchemasTopic, replicas, live)
 	}
@@ -36,7 +36,7 @@ func (c *Coordinator) createTopic(ctx context.Context) error {
 	if err := reads.Do(ctx, c.o.Store); err != nil || stored.Exists() {
 		return err // the controller has not announced it yet
 	}
-	err := c.o.CreateTopic(ctx, topics.NewTopic{Name: cluster.SchemasTopic, Partitions: 1, ReplicationFactor: replicas,
+	err := c.o.CreateTopic(ctx, topics.NewTopic{Name: cluster.SchemasTopic, Partitions: 1, ReplicationFactor: -1,
 		Essential: true, Settings: []topics.Setting{
 			{Name: "cleanup.policy", Value: new("compact")},
 			{Name: "max.message.bytes", Value: new(strconv.Itoa(2 * registry.BodyMax))},
