@@ -44,9 +44,9 @@ grep -qx StartLimitIntervalSec=0 $unit || fail "systemd would give up on a broke
 # By systemd.exec(5), ProtectSystem=strict makes /tmp read-only, unless PrivateTmp gives it a life of one run.
 tmp=ro
 if grep -q ^PrivateTmp= $unit; then tmp=rw; fi
-echo broker.id=1 >/etc/klamm/short.properties
+echo log.dirs=/tmp/kafka-logs >/etc/klamm/short.properties
 refusal=$(unshare --mount sh -c "mount -t tmpfs -o $tmp none /tmp && timeout 20 klamm serve /etc/klamm/short.properties" 2>&1 || true)
-[[ $refusal == */tmp/kafka-logs*/var/lib/klamm* ]] || fail "without log.dirs, the unit's broker says: $refusal"
+[[ $refusal == */tmp/kafka-logs*/var/lib/klamm* ]] || fail "with a log dir in /tmp, the unit's broker says: $refusal"
 
 start_unit() {
 	(cd / && exec setpriv --reuid "$user" --regid "$user" --init-groups "${start[@]}") &
@@ -80,5 +80,6 @@ wait $broker
 
 dpkg --purge klamm
 [ ! -e /usr/bin/klamm ] || fail "the removal has left the program"
+[ ! -e /etc/klamm/server.properties ] || fail "the purge has left the settings"
 [ -d /var/lib/klamm/log/orders-0 ] || fail "the removal has deleted records"
 echo "the package works"

@@ -41,8 +41,9 @@ resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# Whether brokers must run on different nodes (required), should (preferred), or need not (none).
-antiAffinity: preferred
+# Whether brokers must run on different nodes (required), should (preferred), or need not (none). Brokers on one
+# node fail together. For a trial on a single node, use preferred.
+antiAffinity: required
 # The label of the nodes that is a broker's rack, such as topology.kubernetes.io/zone. The pods may then read nodes.
 rackLabel: ""
 

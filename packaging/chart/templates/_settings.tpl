@@ -44,18 +44,19 @@
 {{- if include "klamm.registry" . }}{{ $_ := set $own "schema.registry.listen" "0.0.0.0:8081" }}{{ end }}
 {{- if $v.rackLabel }}{{ $_ := set $own "broker.rack" "${directory:/etc/klamm/rack:rack}" }}{{ end }}
 
-{{- $copies := min 3 $v.members }}
-{{- $inSync := min 2 $v.members }}
-{{- $all := dict
-  "default.replication.factor" $copies
-  "offsets.topic.replication.factor" $copies
-  "transaction.state.log.replication.factor" $copies
-  "share.coordinator.state.topic.replication.factor" $copies
-  "min.insync.replicas" $inSync
-  "transaction.state.log.min.isr" $inSync
-  "share.coordinator.state.topic.min.isr" $inSync
-  "etcd.member.replace" (gt (int $v.members) 1)
-}}
+{{- $all := dict "etcd.member.replace" (gt (int $v.members) 1) }}
+{{- /* With one member, the defaults follow the number of brokers. */}}
+{{- if gt (int $v.members) 1 }}
+{{- $all = merge $all (dict
+  "default.replication.factor" 3
+  "offsets.topic.replication.factor" 3
+  "transaction.state.log.replication.factor" 3
+  "share.coordinator.state.topic.replication.factor" 3
+  "min.insync.replicas" 2
+  "transaction.state.log.min.isr" 2
+  "share.coordinator.state.topic.min.isr" 2
+) }}
+{{- end }}
 {{- if $v.tls.secret }}
 {{- $_ := set $all "web.tls.cert" "/etc/klamm/tls/tls.crt" }}
 {{- $_ := set $all "web.tls.key" "/etc/klamm/tls/tls.key" }}

@@ -9,8 +9,15 @@ the disruption budget does not apply to it. A refusal here comes before helm has
 {{- $force := printf "To upgrade anyway, add --set forceRevision=%d" .Release.Revision }}
 {{- $before := include "klamm.replicasBefore" . | int }}
 {{- $down := list }}
+{{- $podOn := dict }}
 {{- range until (min $before .Values.replicas | int) }}
 {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}
+{{- with dig "spec" "nodeName" "" $pod }}
+{{- if and (hasKey $podOn .) (eq $.Values.antiAffinity "required") }}
+{{- fail (printf "%s and %s share the node %s, so a stopped one may find no node that antiAffinity: required allows. To leave them there, add --set antiAffinity=preferred. %s" (get $podOn .) $pod.metadata.name . $force) }}
+{{- end }}
+{{- $_ := set $podOn . $pod.metadata.name }}
+{{- end }}
 {{- $isReady := false }}
 {{- range dig "status" "conditions" list $pod }}
 {{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}{{ $isReady = true }}{{ end }}
