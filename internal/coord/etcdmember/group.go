@@ -149,14 +149,9 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 		return hosts
 	}
 	g.listener.names.joined.Store(&joined)
-	g.listener.names.readAge(ctx, e.server)
 	g.listener.servePeers(e.server, e.upkeep)
 	if err := e.awaitMajority(ctx); err != nil {
 		return err
-	}
-	if g.listener.names.readAge(ctx, e.server); g.listener.names.acceptsAll() && g.config.TLS.IsOn() { // a new member has the data now
-		e.log.Warn("the etcd member accepts every certificate of etcd.tls.ca, because klamm 0.1.0 created this cluster. If that CA also issues certificates " +
-			"to others, they can change everything. Set etcd.tls.allowed.names to the names of tools and of brokers without a member, or to a member's host")
 	}
 	g.listener.serveClients(e.server)
 	e.client = v3client.New(e.server)

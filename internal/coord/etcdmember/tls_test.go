@@ -200,38 +200,22 @@ func TestANewAuthorityNeedsNoRestart(t *testing.T) {
 	}
 }
 
-func TestAClusterOfTheFirstReleaseAcceptsOtherNamesUntilSomeAreListed(t *testing.T) {
+func TestAClusterOfTheFirstReleaseRefusesOtherNames(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		firstRelease bool
-		allowed      []string
-		served       bool
-	}{
-		"created by 0.1.0":        {firstRelease: true, served: true},
-		"created by 0.1.0, named": {firstRelease: true, allowed: []string{"tool"}},
-		"created later":           {},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			g, ours := newGroup(t, 1), newAuthority(t)
-			g.tls, g.allowed = ours.files("member"), c.allowed
-			g.start(0)
-			s := g.members[0].store
-			if c.firstRelease {
-				if err := coord.EnsurePath(t.Context(), s, coord.KlammBrokersPath, nil); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if err := coord.EnsurePersistentPaths(t.Context(), s); err != nil {
-				t.Fatal(err)
-			}
-			g.stop(0)
-			g.start(0)
-			other := ours.Issue("broker-4").Pair.Leaf
-			err := g.members[0].group.listener.names.verify(tls.ConnectionState{PeerCertificates: []*x509.Certificate{other}})
-			if (err == nil) != c.served {
-				t.Errorf("the certificate of a broker without a member: %v", err)
-			}
-		})
+	g, ours := newGroup(t, 1), newAuthority(t)
+	g.tls = ours.files("member")
+	g.start(0)
+	s := g.members[0].store
+	if err := coord.EnsurePath(t.Context(), s, coord.KlammBrokersPath, nil); err != nil { // before the others, as 0.1.0 did
+		t.Fatal(err)
+	}
+	if err := coord.EnsurePersistentPaths(t.Context(), s); err != nil {
+		t.Fatal(err)
+	}
+	g.stop(0)
+	g.start(0)
+	client := ours.Issue("application").Pair.Leaf
+	if g.members[0].group.listener.names.verify(tls.ConnectionState{PeerCertificates: []*x509.Certificate{client}}) == nil {
+		t.Error("any certificate of the CA is accepted")
 	}
 }

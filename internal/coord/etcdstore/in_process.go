@@ -6,8 +6,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
-
-	"klamm/internal/coord"
 )
 
 // InProcess is the Backend for a member in this process.
@@ -30,16 +28,6 @@ func (p InProcess) Subscribe(ctx context.Context) (Feed, error) {
 
 // Close closes the client.
 func (p InProcess) Close() error { return ignoreCanceled(p.Client.Close()) }
-
-// ReadCopy reads a node from a member's own copy of the tree, which needs no quorum and may be behind. It returns the
-// zero Node if there is none.
-func ReadCopy(ctx context.Context, kv mvcc.KV, path string) (coord.Node, error) {
-	found, err := kv.Range(ctx, []byte(nodeKey(path)), nil, mvcc.RangeOptions{})
-	if err != nil || len(found.KVs) == 0 {
-		return coord.Node{}, err
-	}
-	return nodeOf(path, found.KVs[0]), nil
-}
 
 // memberFeed is the watch stream of the member in this process. Unlike clientv3's watcher it has no goroutines and no
 // global state, so it works in a synctest bubble.

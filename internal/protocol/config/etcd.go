@@ -135,6 +135,10 @@ func (c *checker) checkEtcd(b *Broker) {
 				"etcd.tls.key (`klamm cluster certificates` makes them), or etcd.without.tls=true if nobody else reaches that port", what)
 		}
 	}
+	if what := c.demandsIdentity(b); what != "" && slices.ContainsFunc(b.Etcd.Endpoints, isInClear) && c.values["etcd.without.tls"] != true {
+		c.refuseStart("etcd.without.tls", "etcd.endpoints", "%s, but without TLS, everybody on the network path to etcd can read "+
+			"and change everything, including users and ACLs. Set etcd.tls.ca, or etcd.without.tls=true if nobody else is there", what)
+	}
 	user, password := c.text("etcd.user"), c.text("etcd.password")
 	if (user != "" || password != "") && len(endpoints) == 0 {
 		c.fault("etcd.user", "users are for etcd.endpoints only; members of etcd.cluster know their clients by etcd.tls.*")
@@ -145,6 +149,12 @@ func (c *checker) checkEtcd(b *Broker) {
 	if n := c.num("broker.session.timeout.ms"); !c.bad["broker.session.timeout.ms"] && n < 1000 {
 		c.fault("broker.session.timeout.ms", "must be 1000 or more: etcd grants no shorter sessions, since one must outlast an election there")
 	}
+}
+
+// isInClear reports whether the URL of an endpoint leads to another machine without TLS.
+func isInClear(endpoint string) bool {
+	addr, isPlain := strings.CutPrefix(endpoint, "http://")
+	return isPlain && !isLoopback(hostOf(addr))
 }
 
 func (c *checker) parseEtcdCluster(b *Broker) {

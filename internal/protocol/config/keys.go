@@ -7,7 +7,7 @@ import "slices"
 var ownKeys = []*Definition{
 	own(def("etcd.cluster", List, "", High, nil, "Brokers that run a member of the etcd cluster: id@host:port for each, with the same value on all brokers. Empty: this broker has an etcd of its own.")),
 	own(def("etcd.endpoints", List, "", High, nil, "Addresses of an external etcd: host:port, or https://host:port for TLS.")),
-	own(def("etcd.without.tls", Boolean, "false", Medium, nil, "Permits members of etcd.cluster without TLS although listeners require authentication or certificates, or an authorizer is set.")),
+	own(def("etcd.without.tls", Boolean, "false", Medium, nil, "Permits etcd.cluster, or etcd.endpoints on other machines, without TLS although listeners require authentication or certificates, or an authorizer is set.")),
 	own(def(clearBackupKey, Boolean, "false", Medium, nil, "Permits a bucket.url without bucket.key.file although listeners require authentication or certificates, or an authorizer is set.")),
 	own(def(systemCAsKey, Boolean, "false", Medium, nil, "Permits ssl.client.auth without a trust store. The listener then accepts client certificates of every CA that the system trusts.")),
 	own(def(ignoreStoredKey, Boolean, "false", Medium, nil, "Permits a start although the cluster metadata has dynamic SASL or TLS settings that the listeners do not apply.")),

@@ -160,3 +160,14 @@ func TestVotersOpenNoWayAroundTheLoginsOfClients(t *testing.T) {
 		}
 	}
 }
+
+func TestAnExternalEtcdNeedsTLSIfClientsMustAuthenticate(t *testing.T) {
+	for settings, isRefused := range map[string]bool{
+		"etcd.endpoints=e:2379": true, "etcd.endpoints=https://e:2379": false, "etcd.endpoints=127.0.0.1:2379": false,
+		"etcd.endpoints=e:2379 etcd.tls.ca=/ca.pem": false, "etcd.endpoints=e:2379 etcd.without.tls=true": false,
+	} {
+		if got := refusalsOf(t, "", slices.Concat(twoListeners, strings.Fields(settings)), nil); (got.List != nil) != isRefused {
+			t.Errorf("%s: %v", settings, got)
+		}
+	}
+}
