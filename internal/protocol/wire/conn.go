@@ -44,6 +44,8 @@ type Conn struct {
 	ctx    context.Context // ends when the connection is closed; passed to the Handler
 	cancel context.CancelFunc
 
+	certificateWithdrawn func() error // see Listener.TLSWithdrawal; valid once greeted is set
+
 	software   atomic.Pointer[[2]string]
 	identity   atomic.Pointer[Identity] // nil until the client is authenticated
 	origin     atomic.Pointer[Origin]   // see ActFor

@@ -18,6 +18,8 @@ type Identity struct {
 	Principal string    // "Type:name"
 	Token     bool      // authenticated with a delegation token (KIP-48)
 	Expires   time.Time // end of the token or credential; zero if there is none
+	// Withdrawn, if set, returns an error once the credential has been deleted. It is called for each request.
+	Withdrawn func() error
 }
 
 // SASL describes how the clients of a listener authenticate. It is shared and never changes.
@@ -88,8 +90,34 @@ func (c *Conn) gate(h *header) *violation {
 		return &violation{reason: "request during a repeated authentication", key: h.key, version: h.version}
 	case !s.sessionEnd.IsZero() && time.Now().After(s.sessionEnd):
 		return &violation{reason: "the client did not repeat its authentication in time", key: h.key, version: h.version}
+	default:
+		if err := c.loginWithdrawn(); err != nil {
+			return &violation{reason: reasonWithdrawn, err: err, key: h.key, version: h.version}
+		}
 	}
 	return nil
+}
+
+const reasonWithdrawn = "the client's credential was withdrawn"
+
+// loginWithdrawn returns an error if the client's password or delegation token no longer exists. A broker keeps its
+// connections: it has proved that it can read the store, where it could create any user, and replication must not stop
+// because somebody has deleted the wrong one.
+func (c *Conn) loginWithdrawn() error {
+	if who := c.identity.Load(); who != nil && who.Withdrawn != nil && !c.fromBroker.Load() {
+		return who.Withdrawn()
+	}
+	return nil
+}
+
+// withdrawn is loginWithdrawn, and also checks the client's certificate. Only the sweep calls it.
+func (c *Conn) withdrawn() error {
+	if c.greeted.Load() && c.certificateWithdrawn != nil {
+		if err := c.certificateWithdrawn(); err != nil {
+			return err
+		}
+	}
+	return c.loginWithdrawn()
 }
 
 // answerHandshake handles the choice of a mechanism (Kafka: SaslServerAuthenticator.handleHandshakeRequest).

@@ -30,6 +30,9 @@ type Listener struct {
 	SASL *SASL
 	// TLSPrincipal, if set, returns the principal of a TLS connection without SASL. "" means anonymous.
 	TLSPrincipal func(tls.ConnectionState) (string, error)
+	// TLSWithdrawal, if set, returns nil or a function that has an error once the client's certificate is no longer
+	// accepted. The connection is then closed.
+	TLSWithdrawal func(tls.ConnectionState) func() error
 	// TLSExplain, if set, adds the cause to the error of a TLS handshake, for the log.
 	TLSExplain func(error) error
 	// Principal, if set, is the principal of all connections. It is for a listener that only this process can reach.

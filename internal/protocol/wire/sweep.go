@@ -24,7 +24,7 @@ const (
 	holdGrace = 10 * time.Second
 )
 
-// sweep closes connections that take too long, until ctx ends.
+// sweep closes connections that take too long, or whose credential was withdrawn, until ctx ends.
 func (s *Server) sweep(ctx context.Context) {
 	wait.Every(ctx, sweepInterval, func(now time.Time) {
 		login, short := s.limits.Load().LoginTimeout, s.budget.LongestWait() > holdGrace
@@ -32,6 +32,9 @@ func (s *Server) sweep(ctx context.Context) {
 			if reason := c.overdue(now, login, short); reason != "" && c.ctx.Err() == nil {
 				s.stats.ConnectionsOverdue.Add(1)
 				c.logClose(reason, nil, -1, 0, "")
+				c.close()
+			} else if err := c.withdrawn(); err != nil && c.ctx.Err() == nil {
+				c.logClose(reasonWithdrawn, err, -1, 0, "")
 				c.close()
 			}
 		}

@@ -30,6 +30,9 @@ func (c *Conn) handshakeTLS() error {
 		}
 		return &violation{reason: reasonHandshake, err: err, key: -1}
 	}
+	if c.listener.TLSWithdrawal != nil {
+		c.certificateWithdrawn = c.listener.TLSWithdrawal(nc.ConnectionState())
+	}
 	if c.listener.TLSPrincipal == nil || c.listener.SASL != nil {
 		return nil
 	}

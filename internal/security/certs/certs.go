@@ -48,6 +48,7 @@ type Source struct {
 // material is made from the files.
 type material struct {
 	server, client *tls.Config
+	trusted        []*x509.Certificate // nil for those of the system
 	revoked        revocations
 	needed         []klammapi.Certificate
 }
@@ -197,7 +198,7 @@ func read(cfg *config.TLS, warn func(string)) (*material, error) {
 	if revoked != nil {
 		server.VerifyConnection = revoked.check
 	}
-	return &material{server, client, revoked, needed(chainsIn(keys), trusted, time.Now())}, nil
+	return &material{server, client, trusted, revoked, needed(chainsIn(keys), trusted, time.Now())}, nil
 }
 
 // verifyChain verifies a server's certificate without its name.

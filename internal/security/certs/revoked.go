@@ -74,7 +74,9 @@ func (r revocations) checkChains(chains [][]*x509.Certificate) error {
 func (r revocations) checkChain(chain []*x509.Certificate) error {
 	for i, c := range chain[:len(chain)-1] {
 		for _, list := range r[string(c.RawIssuer)] {
-			if list.CheckSignatureFrom(chain[i+1]) != nil {
+			// CheckSignatureFrom would also skip the list of a CA without the key usage cRLSign, and one with SHA-1. To
+			// ignore a revocation in silence is worse than to follow such a list.
+			if chain[i+1].CheckSignature(list.SignatureAlgorithm, list.RawTBSRevocationList, list.Signature) != nil {
 				continue // of another authority with the same name
 			}
 			for _, e := range list.RevokedCertificateEntries {

@@ -26,6 +26,7 @@ type Token struct {
 	Owner      string // principal
 	Credential scram.Credential
 	Expires    time.Time
+	Withdrawn  func() error // see wire.Identity
 }
 
 // Options describes the authentication of a listener.
@@ -35,6 +36,8 @@ type Options struct {
 	Passwords map[string]string
 	// Users returns the SCRAM credential of a user.
 	Users func(m *scram.Mechanism, user string) (scram.Credential, bool)
+	// Withdrawal returns wire.Identity.Withdrawn for the present credential of a user. It may be nil.
+	Withdrawal func(m *scram.Mechanism, user string) func() error
 	// Tokens returns the delegation token with an id. It is nil if there are no delegation tokens.
 	Tokens func(m *scram.Mechanism, id string) (Token, bool)
 	// Bearer checks a token of OAUTHBEARER.

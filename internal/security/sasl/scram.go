@@ -15,12 +15,17 @@ type scramExchange struct {
 	o      *Options
 	server *scram.Server
 	token  Token // when the client authenticates with one
+
+	withdrawn func() error // of a user's credential
 }
 
 func newScramExchange(m *scram.Mechanism, o *Options, pepper []byte) *scramExchange {
 	e := &scramExchange{m: m, o: o}
 	e.server = m.NewServer(func(user string, token bool) (scram.Credential, bool) {
 		if !token {
+			if o.Withdrawal != nil { // first, so that a deletion during the exchange counts
+				e.withdrawn = o.Withdrawal(m, user)
+			}
 			return o.Users(m, user)
 		}
 		if o.Tokens == nil {
@@ -47,9 +52,9 @@ func (e *scramExchange) Step(token []byte) ([]byte, *wire.Identity, error) {
 		if !e.token.Expires.After(time.Now()) {
 			return nil, nil, &Refusal{"Authentication failed: the delegation token is expired", fmt.Errorf("token %q", user)}
 		}
-		return answer, &wire.Identity{Principal: e.token.Owner, Token: true, Expires: e.token.Expires}, nil
+		return answer, &wire.Identity{Principal: e.token.Owner, Token: true, Expires: e.token.Expires, Withdrawn: e.token.Withdrawn}, nil
 	}
-	return answer, &wire.Identity{Principal: userPrincipal(user)}, nil
+	return answer, &wire.Identity{Principal: userPrincipal(user), Withdrawn: e.withdrawn}, nil
 }
 
 // causeOf returns the cause of a failed exchange.

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"klamm/internal/base/background"
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 	"klamm/internal/coord/notify"
 	"klamm/internal/security/sasl"
@@ -75,7 +76,9 @@ type Manager struct {
 		// Any client can ask for these, so they need no search through all tokens.
 		bySecret  map[[sha512.Size]byte]*entry // by digest, so that the time of a lookup reveals nothing
 		requested map[string]int               // by requester
+		orphans   map[string]bool              // the ids of tokens whose owner was deleted
 	}
+	orphaned wait.Signal // wakes Run for them
 	// refreshing is a lock that is held while nodes are read and applied, so that older content never replaces newer
 	// content. It is a channel because it is held during IO.
 	refreshing chan struct{}
@@ -89,7 +92,8 @@ type entry struct {
 
 // New returns a manager without tokens. Load reads them.
 func New(o Options, store coord.Store) *Manager {
-	m := &Manager{o: o, store: store, refreshing: make(chan struct{}, 1)}
+	m := &Manager{o: o, store: store, refreshing: make(chan struct{}, 1), orphaned: wait.NewSignal()}
+	m.mu.orphans = map[string]bool{}
 	m.mu.byID, m.mu.bySecret, m.mu.requested = map[string]*entry{}, map[[sha512.Size]byte]*entry{}, map[string]int{}
 	return m
 }
@@ -173,6 +177,8 @@ func (m *Manager) put(id string, e *entry) {
 	if e != nil {
 		m.mu.byID[id], m.mu.bySecret[sha512.Sum512(e.HMAC)] = e, e
 		m.mu.requested[e.Requester]++
+	} else {
+		delete(m.mu.orphans, id)
 	}
 }
 
@@ -209,13 +215,14 @@ func (m *Manager) Lookup(mechanism *scram.Mechanism, id string) (sasl.Token, boo
 		return sasl.Token{}, false
 	}
 	m.mu.RLock()
-	e := m.mu.byID[id]
+	e, isOrphan := m.mu.byID[id], m.mu.orphans[id]
 	m.mu.RUnlock()
-	if e == nil {
+	if e == nil || isOrphan {
 		return sasl.Token{}, false
 	}
 	expires := min(e.ExpiryTimestampMs, e.MaxTimestampMs)
-	return sasl.Token{Owner: e.Owner, Credential: e.credentials[mechanism.Code-1](), Expires: time.UnixMilli(expires)}, true
+	return sasl.Token{Owner: e.Owner, Credential: e.credentials[mechanism.Code-1](), Expires: time.UnixMilli(expires),
+		Withdrawn: func() error { return m.withdrawn(id) }}, true
 }
 
 // List returns the tokens that a function selects, sorted by id.
@@ -368,8 +375,15 @@ func (m *Manager) Run(ctx context.Context) error {
 	go func() { ended <- changes.Run(ctx, m.store) }()
 	ticker := time.NewTicker(m.o.CheckEvery)
 	defer ticker.Stop()
+	var retry <-chan time.Time
 	for {
 		select {
+		case <-retry:
+			m.orphaned.Set()
+		case <-m.orphaned:
+			if !m.removeOrphans(ctx) {
+				retry = time.After(orphanPause)
+			}
 		case err := <-ended:
 			return err
 		case <-ticker.C:

@@ -119,6 +119,7 @@ var requests = []row{
 	{kafka, klammapi.ClientsPath, anyClient, (*Server).applications, "applications, and what fails for them"},
 	{kafka, "/connections", describesCluster, (*Server).clients, "open connections by client"},
 	{kafka, "/quotas", describesCluster, (*Server).quotaUses, "the clients under a quota"},
+	{kafka, klammapi.AuthorizerPath, describesCluster, (*Server).authorizer, "whether resources without ACLs are closed"},
 	{kafka, "/rule-uses", describesCluster, (*Server).ruleUses, "the last uses of an ACL"},
 	{kafka, "/audit", anyClient, (*Server).changes, "the changes that clients made through this broker"},
 }
@@ -172,7 +173,7 @@ type transport uint8
 
 const (
 	kafka transport = 1 << iota // a klammapi.Request on a connection with a login
-	web                         // GET below /api/v1, with the rights of User:ANONYMOUS
+	web                         // GET below /api/v1, with the rights of its visitor
 	both  = kafka | web
 )
 

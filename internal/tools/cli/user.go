@@ -17,6 +17,12 @@ const createUserLong = `The password is read from the terminal, or from the firs
 --producer and --consumer add the ACLs of kafka-acls.sh's options of these names. A name that ends in * is a prefix.
 With --client-config, a generated password goes into the files instead.`
 
+const deleteUserLong = `The brokers close the user's connections within seconds, and remove its delegation tokens.
+klamm undo brings the ACLs back, but not the password.
+
+Quotas stay. So do ACLs whose removal could let somebody in: those that deny, and with
+allow.everyone.if.no.acl.found=true the last ones of a resource.`
+
 func userCommands() []Command {
 	return []Command{
 		{Path: "user list", Short: "List users with a password", Example: "klamm user list", Run: func(in *input) (*result, error) {
@@ -36,28 +42,53 @@ func userCommands() []Command {
 			}},
 		{Path: "user password", Args: "NAME", Min: 1, Max: 1, Short: "Change the password of a user, for all its mechanisms",
 			Example: "klamm user password billing", Changes: true, Complete: userNames, Run: changePassword, Flags: defineClientConfig},
-		{Path: "user delete", Args: "NAME", Min: 1, Max: 1, Short: "Delete the passwords of a user; its ACLs remain", Example: "klamm user delete billing", Changes: true, Complete: userNames,
-			Run: func(in *input) (*result, error) {
-				if _, err := in.client.User(in, in.args[0]); err != nil {
-					return nil, err
-				}
-				connected := ""
-				clients, _ := in.client.Clients(in) // the deletion does not depend on them
-				if text := ops.DescribeConnections(clients.Clients, "User:"+in.args[0]); text != "" {
-					connected = text + " "
-				}
-				if in.dryRun {
-					return said(in.args[0], "Would delete the passwords of User:%s. %sNothing has changed.", in.args[0], connected), nil
-				}
-				if err := in.confirm("User:" + in.args[0] + " will no longer be able to authenticate. " + connected + "Continue?"); err != nil {
-					return nil, err
-				}
-				if err := in.client.DeleteUser(in, in.args[0]); err != nil { // also if one mechanism is left
-					return nil, err
-				}
-				return said(in.args[0], "User:%s can no longer authenticate.", in.args[0]), nil
+		{Path: "user delete", Args: "NAME", Min: 1, Max: 1, Short: "Delete a user with its ACLs, and close its connections",
+			Long: deleteUserLong, Example: "klamm user delete billing", Changes: true, Complete: userNames, Run: deleteUser,
+			Flags: func(f *pflag.FlagSet) {
+				f.Bool("keep-acls", false, "only delete the passwords, as for a principal that now has a certificate")
 			}},
 	}
+}
+
+func deleteUser(in *input) (*result, error) {
+	name := in.args[0]
+	if _, err := in.client.User(in, name); err != nil {
+		return nil, err
+	}
+	plan := ops.UserDeletion{User: name}
+	if !in.on("keep-acls") {
+		var err error
+		if plan, err = in.client.PlanUserDeletion(in, name); err != nil {
+			return nil, err
+		}
+	}
+	var acls, connected string
+	if n := len(plan.Removed); n > 0 {
+		acls = " and " + ops.Plural(n, "ACL")
+	}
+	clients, _ := in.client.Clients(in) // the deletion does not depend on them
+	if text := ops.DescribeConnections(clients.Clients, "User:"+name); text != "" {
+		connected = text + " "
+	}
+	if in.dryRun {
+		r := said(name, "Would delete the passwords%s of User:%s. %sNothing has changed.", acls, name, connected)
+		r.head = append(plan.Kept(), r.head...)
+		return r, nil
+	}
+	question := fmt.Sprintf("User:%s loses its passwords%s, and its connections are closed. %sContinue?", name, acls, connected)
+	if err := in.confirm(question); err != nil {
+		return nil, err
+	}
+	entry, err := in.client.ApplyUserDeletion(in, plan)
+	if err != nil {
+		return nil, err
+	}
+	r := said(name, "User:%s can no longer authenticate, and the brokers close its connections.", name)
+	if n := len(plan.Removed); n > 0 {
+		r.head = append(r.head, "Removed "+ops.Plural(n, "ACL")+".")
+	}
+	r.head = append(r.head, plan.Kept()...)
+	return in.withUndo(r, entry), nil
 }
 
 func userNames(in *input) []string {

@@ -123,8 +123,16 @@ func changePassword(r *request, form url.Values) (string, string, error) {
 
 func previewDeleteUser(r *request) (any, error) {
 	p, name, err := r.previewOfUser(deleteUserPath, "klamm user delete")
+	if err != nil {
+		return nil, err
+	}
+	plan, err := r.client.PlanUserDeletion(r, name)
+	p.Warnings = append(p.Warnings, plan.Kept()...)
+	if n := len(plan.Removed); n > 0 {
+		p.Facts = append(p.Facts, fact{"Also deleted", ops.Plural(n, "ACL")})
+	}
 	p.Title, p.Button = "Delete user "+name+"?", "Delete"
-	p.Lead = "The user can no longer authenticate with a password. This cannot be undone. ACLs and quotas stay, and apply to a new user of that name."
+	p.Lead = "The user loses its passwords and delegation tokens for good, and its connections are closed. Quotas stay."
 	clients, _ := r.client.Clients(r) // the deletion does not depend on them
 	if connected := ops.DescribeConnections(clients.Clients, "User:"+name); connected != "" {
 		p.Lead += " " + connected
@@ -134,5 +142,17 @@ func previewDeleteUser(r *request) (any, error) {
 
 func deleteUser(r *request, form url.Values) (string, string, error) {
 	name := form.Get("name")
-	return "Deleted user " + name + ".", "/access", r.client.DeleteUser(r, name)
+	plan, err := r.client.PlanUserDeletion(r, name)
+	if err != nil {
+		return "", "", err
+	}
+	entry, err := r.client.ApplyUserDeletion(r, plan)
+	if entry != nil {
+		r.undo = note{Preview: entryAddress(entry.ID, "apply")}
+	}
+	said := "Deleted user " + name + "."
+	if n := len(plan.Removed); n > 0 {
+		said += " Deleted " + ops.Plural(n, "ACL") + " with it."
+	}
+	return said, "/access", err
 }

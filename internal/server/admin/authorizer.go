@@ -1,0 +1,8 @@
+package admin
+
+import "klamm/internal/protocol/klammapi"
+
+func (s *Server) authorizer(*request) (any, error) {
+	a := s.Config.Broker().Authorizer
+	return klammapi.Authorizer{DeniesByDefault: a.Enabled && !a.AllowEveryoneIfNoACL}, nil
+}
