@@ -15,12 +15,15 @@ import (
 	"klamm/internal/protocol/config"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
+	"klamm/internal/web"
 )
 
 // checked is the result of `serve --check` for settings with which a broker starts.
 type checked struct {
 	File     string   `json:"file,omitempty"`
 	Warnings []string `json:"warnings"`
+	// Openings are no faults, but a scraper or a script that has worked with an earlier release may need their lines.
+	Openings []web.Opening `json:"openings,omitempty"`
 }
 
 // checkSettings judges a file with the overrides and this process's environment, and starts nothing.
@@ -35,6 +38,7 @@ func (o *serveOptions) checkSettings(in *cli.Input, file string) (*cli.Result, e
 		c.Warnings = append(c.Warnings, w.String())
 	}
 	if err == nil {
+		c.Openings = node.Openings(cfg)
 		err = node.Check(cfg, slog.New(warningCollector{to: &c.Warnings}))
 	}
 	if err != nil {
@@ -57,6 +61,9 @@ func (c checked) lines() string {
 	var b strings.Builder
 	for _, w := range c.Warnings {
 		fmt.Fprintf(&b, "warning: %s\n", w)
+	}
+	for _, o := range c.Openings {
+		fmt.Fprintf(&b, "note: %s. To do without that, add:\n  %s\n", o.Closed, o.Line)
 	}
 	return shell.CleanLines(b.String())
 }

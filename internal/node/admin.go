@@ -41,6 +41,7 @@ func (b *service) adminOptions() admin.Options {
 		Config:     b.dynamic,
 		Memory:     b.memory,
 		Store:      b.store,
+		Peers:      b.network(),
 		Topics:     b.cache,
 		Logs:       b.logs,
 		Volumes:    b.volumes,

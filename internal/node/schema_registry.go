@@ -76,7 +76,7 @@ func (b *service) startRegistry() error {
 		r, err := web.NewRegistry(web.RegistryOptions{
 			Log: b.log, Do: b.registry.Do, IsUp: func() bool { return !b.opts.dev.wasKilled() },
 			At: address.Addr().AddrPort().Addr().Unmap(), Listeners: b.describeListeners(), CertFile: b.cfg.WebSite.CertFile,
-			KeyFile: b.cfg.WebSite.KeyFile, Hosts: b.cfg.WebHosts, Memory: b.memory,
+			KeyFile: b.cfg.WebSite.KeyFile, Open: b.cfg.WebSite.RegistryOpen, Hosts: b.cfg.WebHosts, Memory: b.memory,
 		})
 		if err != nil {
 			return err

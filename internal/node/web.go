@@ -83,7 +83,9 @@ func (b *state) consoleURL() string {
 		return strings.TrimSuffix(site.URL, "/")
 	case b.opts.dev != nil && b.opts.dev.web != nil:
 		return b.opts.dev.consoleURL(site.CertFile != "")
-	case site.CertFile != "" && !b.webListener.Addr().(*net.TCPAddr).IP.IsLoopback():
+	}
+	site, at := b.cfg.WebSite, b.webListener.Addr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+	if !at.IsLoopback() && (site.CertFile != "" || web.HasTLS(b.describeListeners(), at) && !site.WithoutTLS) {
 		return "https://" + b.webAdvertised()
 	}
 	return ""
@@ -120,6 +122,7 @@ func (b *service) startWeb() error {
 		Address: b.webAddress, Log: b.log, Hosts: b.cfg.WebHosts, Pprof: b.opts.Pprof,
 		Health: b.admin.Health, CaughtUp: b.admin.CaughtUp, Metrics: b.metrics(), Admin: b.admin,
 		Console: b.consoleClient(), Memory: b.memory, MetricsToken: b.cfg.WebSite.MetricsToken,
+		Open: b.cfg.WebSite.Open, WithoutTLS: b.cfg.WebSite.WithoutTLS,
 	}
 	if b.access.rules != nil {
 		o.Allows = b.access.rules.Allows
@@ -262,7 +265,7 @@ func (b *entrance) describeForConsole(l boundListener) web.Listener {
 	if s.certs != nil {
 		interBroker := b.access.listeners[b.cfg.InterBrokerListener].certs
 		out.TLS = func(host string) *tls.Config { return s.certs.Visitor(host, interBroker) }
-		out.ServerTLS, out.PrincipalOf = s.certs.Server(), s.mapper.Principal
+		out.ServerTLS, out.PrincipalOf, out.Withdrawal = s.certs.Server(), s.mapper.Principal, s.certs.Withdrawal
 		out.NeedsCertificate = b.cfg.Security[l.name].TLS.ClientAuth == "required"
 	}
 	return out

@@ -9,9 +9,7 @@ import (
 	"strings"
 
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
-	"klamm/internal/server/admin"
 )
 
 // Authorizer reports whether the access rules allow an operation to a principal on a host.
@@ -85,21 +83,22 @@ func (a access) forHosts(next http.Handler) http.Handler {
 	})
 }
 
-// mayDescribe reports whether the answer to a request may contain a name. The web API has no login, so a client sees
-// what User:ANONYMOUS may describe.
+// mayDescribe reports whether the answer to a request may contain a name. Its visitor sees what the ACLs let
+// its principal describe.
 func (a access) mayDescribe(r *http.Request, kind acl.ResourceType, name string) bool {
 	return a.may(r, acl.Describe, kind, name)
 }
 
 func (a access) may(r *http.Request, op acl.Operation, kind acl.ResourceType, name string) bool {
-	if a.allows == nil {
-		return true
+	v := visitorOf(r)
+	if a.allows == nil || v.principal == "" {
+		return v.principal != ""
 	}
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		return false
 	}
-	return a.allows(wire.AnonymousPrincipal, host, op, kind, name)
+	return a.allows(v.principal, host, op, kind, name)
 }
 
 // call returns a request of the web API with the rights of its client. The API only reads.
@@ -113,6 +112,5 @@ func (a access) call(r *http.Request) klammapi.Call {
 		SeesGroup:       sees(acl.Group),
 		SeesTransaction: sees(acl.TransactionalID),
 		SeesCluster:     a.mayDescribe(r, acl.Cluster, acl.ClusterName),
-		Forwarded:       r.Header.Get(admin.ForwardedHeader) != "",
 	}
 }

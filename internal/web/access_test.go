@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -15,13 +16,20 @@ import (
 	"klamm/internal/web/metrics"
 )
 
-// The web address has no login. A client has the permissions of User:ANONYMOUS at its address.
+// fromThisMachine returns a request without a login, which has the permissions of User:ANONYMOUS.
+func fromThisMachine(path string) *http.Request {
+	ctx := context.WithValue(context.Background(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv6loopback})
+	return httptest.NewRequestWithContext(ctx, http.MethodGet, path, http.NoBody)
+}
+
 func TestTheWebAddressFollowsTheAccessRules(t *testing.T) {
 	metrics := prometheus.NewRegistry()
-	for _, label := range []string{"topic", "consumergroup", "user", "clientId", "client_id", "client_software_name"} {
+	for _, label := range []string{"topic", "consumergroup", "user", "clientId", "client_id", "client_software_name", "client"} {
 		g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "test_" + label}, []string{label})
 		g.WithLabelValues("secret").Set(1)
-		g.WithLabelValues("public").Set(1)
+		if label != "client" { // a limit has one
+			g.WithLabelValues("public").Set(1)
+		}
 		metrics.MustRegister(g)
 	}
 	route := admin.Route{Get: func(_ context.Context, c klammapi.Call) (any, error) {
@@ -40,9 +48,10 @@ func TestTheWebAddressFollowsTheAccessRules(t *testing.T) {
 		s.access.allows = func(_, _ string, _ acl.Operation, kind acl.ResourceType, name string) bool {
 			return seesAll || kind != acl.Cluster && name != "secret"
 		}
-		for path, serve := range map[string]http.HandlerFunc{"/metrics": s.serveMetrics, "/readyz": s.probes()["/readyz"], "/api/v1/names": s.json(route)} {
+		for path, serve := range map[string]http.HandlerFunc{"/metrics": s.forScrapers(s.serveMetrics), "/readyz": s.probes()["/readyz"],
+			"/api/v1/names": s.forVisitors(s.json(route))} {
 			rec := httptest.NewRecorder()
-			serve(rec, httptest.NewRequest(http.MethodGet, path, http.NoBody))
+			serve(rec, fromThisMachine(path))
 			if body := rec.Body.String(); rec.Code != http.StatusOK || strings.Contains(body, "secret") != seesAll {
 				t.Errorf("%s, everything allowed: %v, status %d:\n%s", path, seesAll, rec.Code, body)
 			}
@@ -59,7 +68,7 @@ func TestOnlyThoseWhoSeeAllClientsSeeWhatTheyReport(t *testing.T) {
 		s := &Server{o: Options{Metrics: registry}}
 		s.access.allows = func(_, _ string, op acl.Operation, _ acl.ResourceType, _ string) bool { return op == granted }
 		rec := httptest.NewRecorder()
-		s.serveMetrics(rec, httptest.NewRequest(http.MethodGet, "/metrics", http.NoBody))
+		s.forScrapers(s.serveMetrics)(rec, fromThisMachine("/metrics"))
 		if strings.Contains(rec.Body.String(), "secret") != sees {
 			t.Errorf("with %v on the cluster: %s", granted, rec.Body)
 		}

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
@@ -27,7 +28,8 @@ type AddressOptions struct {
 // while a Server runs.
 type Address struct {
 	o           AddressOptions
-	certificate *certificate // nil without TLS
+	certificate *certificate         // nil without web.tls.cert
+	gate        atomic.Pointer[gate] // of the Server; nil before it runs
 	http        *http.Server
 	routes      atomic.Pointer[http.Handler] // of the Server; nil before it runs
 	ended       chan struct{}
@@ -46,9 +48,18 @@ func Open(o AddressOptions) (*Address, error) {
 	a.http = newHTTPServer(http.HandlerFunc(a.serve), o.Log)
 	go func() {
 		defer close(a.ended)
-		a.err = a.certificate.serve(a.http, connlimit.New(o.Listener, connectionsMax, perAddressMax))
+		limited := connlimit.New(o.Listener, connectionsMax, perAddressMax)
+		a.err = serveBoth(a.http, limited, &tls.Config{GetConfigForClient: a.tlsConfig})
 	}()
 	return a, nil
+}
+
+// tlsConfig returns nil if there is no certificate, which fails the handshake.
+func (a *Address) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if g := a.gate.Load(); g != nil {
+		return g.serverTLS(hello, a.certificate)
+	}
+	return a.certificate.config(), nil
 }
 
 func newHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {

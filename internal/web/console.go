@@ -43,7 +43,7 @@ func (s *Server) isShared() bool { return !s.access.loopback || s.o.Console.URL 
 // whyNoConsole returns the reason why the console is off, or "".
 func (s *Server) whyNoConsole() string {
 	const next = ". Add a listener with SCRAM, PLAIN or OAUTHBEARER"
-	switch l := s.listener; {
+	switch l := s.gate.used; {
 	case s.o.Console.Off:
 		return "the broker has web.console=off"
 	case l.NeedsCertificate:
@@ -58,7 +58,7 @@ func (s *Server) whyNoConsole() string {
 
 // newConsole returns nil if the console is off.
 func (s *Server) newConsole() (*console.Server, error) {
-	c, l, addr := s.o.Console, s.listener, s.o.Address.o.Listener.Addr().String()
+	c, l, addr := s.o.Console, s.gate.used, s.o.Address.o.Listener.Addr().String()
 	if reason := s.whyNoConsole(); reason != "" {
 		s.o.Log.Info("the console is off: "+reason, "web", addr)
 		return nil, nil
@@ -89,7 +89,7 @@ func (s *Server) warnOfAnonymousConsole(addr string) {
 		what += ", and change topics and groups"
 	}
 	s.o.Log.Warn("the console has no login: "+who+" can "+what+". web.console=off leaves only metrics, probes and the API",
-		"web", addr, "listener", s.listener.Name)
+		"web", addr, "listener", s.gate.used.Name)
 }
 
 // logIn opens a client of this broker for a user. It tries all mechanisms, because a user may have a password for only

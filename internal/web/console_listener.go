@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,7 +13,7 @@ import (
 )
 
 // The console is a client on the broker's machine, so it reaches listeners that its visitors may not. This file decides
-// which listener it uses, and who may use that listener through it.
+// which listener it uses. The gate of every HTTP port follows the same one.
 
 // Listener is a listener of the broker for Kafka's protocol.
 type Listener struct {
@@ -29,9 +28,10 @@ type Listener struct {
 	TLS              func(host string) *tls.Config // makes the configuration of a client; nil without TLS
 	NeedsCertificate bool                          // ssl.client.auth=required, which the console cannot fulfil
 
-	// The schema registry authenticates its clients with these. They are nil without TLS or SASL.
+	// A gate authenticates its clients with these. They are nil without TLS or SASL.
 	ServerTLS   *tls.Config
 	PrincipalOf func(tls.ConnectionState) (string, error)
+	Withdrawal  func(tls.ConnectionState) func() error // see wire.Listener.TLSWithdrawal
 	Login       *wire.SASL
 }
 
@@ -61,6 +61,11 @@ func (l Listener) dialAddress() string {
 	return l.Bound.String()
 }
 
+// HasTLS reports whether the listener that an HTTP port at an address follows has TLS.
+func HasTLS(listeners []Listener, at netip.Addr) bool {
+	return consoleListener(listeners, at).TLS != nil
+}
+
 // consoleListener returns the listener for a console at the address web. One with SASL always comes first, and the
 // brokers' own never replaces one that demands certificates: only a firewall may protect the others.
 func consoleListener(listeners []Listener, web netip.Addr) Listener {
@@ -84,21 +89,4 @@ func consoleListener(listeners []Listener, web netip.Addr) Listener {
 		}
 	}
 	return best
-}
-
-// forClientsOf refuses visitors who could not connect to the console's listener themselves, or to one with the same
-// rights. It goes by the address that they have connected to. Their own is a loopback address behind a sidecar.
-func forClientsOf(used Listener, all []Listener, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-		at := local.AddrPort().Addr().Unmap()
-		isEqual := func(l Listener) bool { return used.isAnonymous() && l.isAnonymous() && l.isAt(at) }
-		if !used.isAt(at) && !slices.ContainsFunc(all, isEqual) {
-			http.Error(rw, fmt.Sprintf("the console is closed at %s, because the Kafka listener %s is not bound to that address. "+
-				"Use the listener's address or an SSH tunnel. To give its rights to everybody who can connect here, "+
-				"set web.console=open on the broker", at, used.Name), http.StatusForbidden)
-			return
-		}
-		next.ServeHTTP(rw, r)
-	})
 }

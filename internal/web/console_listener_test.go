@@ -57,7 +57,7 @@ func TestTheConsoleGivesNoRightsOfAClosedListener(t *testing.T) {
 				slices.Reverse(all)
 				used := consoleListener(all, netip.IPv6Unspecified())
 				servedAt := slices.DeleteFunc([]string{local, inner, outer}, func(at string) bool {
-					return statusAt(at, forClientsOf(used, all, http.HandlerFunc(serveAlive))) != http.StatusOK
+					return statusAt(at, gate{used: used, all: all}.forClients(http.HandlerFunc(serveAlive))) != http.StatusOK
 				})
 				if used.Name != c.used || !slices.Equal(servedAt, c.servedAt) {
 					t.Errorf("%s, beginning with %s: the console uses %s at %v", c.listeners, all[0].Name, used.Name, servedAt)

@@ -28,10 +28,6 @@ type DevAddress struct {
 func NewDevAddress(a *Address, dev devcontrol.Cluster, hosts []string, c Console) (*DevAddress, error) {
 	at := a.o.Listener.Addr().(*net.TCPAddr)
 	d := &DevAddress{address: a, cluster: dev, loopback: at.IP.IsLoopback(), brokers: map[int32]http.Handler{}}
-	if !d.loopback {
-		a.o.Log.Warn("the HTTP listener is open to the network without authentication: everybody who can connect can "+
-			"read topic names and metrics, and with web.console=open use the console", "address", at.String())
-	}
 	d.noBroker = http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { notReady(rw, a.o.Starting()) })
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", d.serveByBroker)
@@ -61,7 +57,7 @@ func (d *DevAddress) guarded(pages http.Handler, hosts []string, c Console) http
 		pages = withTLSOnly(pages)
 	}
 	if !c.Open {
-		pages = forClientsOf(Listener{Name: "PLAINTEXT"}, nil, pages)
+		pages = gate{used: Listener{Name: "PLAINTEXT"}}.forClients(pages)
 	}
 	return names.forHosts(names.forOurHosts(pages))
 }
@@ -73,6 +69,7 @@ func (d *DevAddress) Add(s *Server) (run func(context.Context) error) {
 	if here.whyNoConsole() != "" {
 		here.Console = nil
 	}
+	d.address.gate.Store(&here.gate)
 	routes, id := recovering(s.o.Log, here.routes()), int32(s.o.Admin.Broker.ID)
 	d.mu.Lock()
 	defer d.mu.Unlock()

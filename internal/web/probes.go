@@ -44,6 +44,11 @@ func (s *Server) probe(passed string, check func() admin.Health) http.HandlerFun
 			return
 		}
 		fmt.Fprintln(rw, passed)
+		if len(h.Notes) > 0 {
+			r.Header.Del("Authorization") // a probe never waits for a login
+			v, _ := s.admit(r, openAPI)
+			r = v.making(r)
+		}
 		for _, note := range h.Notes {
 			if note.WithoutNames != "" && !s.access.mayDescribe(r, acl.Cluster, acl.ClusterName) {
 				note.Text = note.WithoutNames

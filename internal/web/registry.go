@@ -27,25 +27,25 @@ type RegistryOptions struct {
 	Listeners []Listener
 	// CertFile and KeyFile are web.tls.cert and web.tls.key; "" for none.
 	CertFile, KeyFile string
+	Open              bool           // schema.registry.open
 	Hosts             []string       // web.hosts
 	Memory            *budget.Budget // of all clients
 }
 
-// Registry is a broker's end of the schema registry's REST API. It admits clients as the Kafka listener does that the
-// console would use: with its users, tokens and certificates.
+// Registry is a broker's end of the schema registry's REST API. Its gate admits clients as a Kafka listener does: with
+// its users, tokens and certificates.
 type Registry struct {
-	o        RegistryOptions
-	listener Listener
-	tls      *tls.Config // nil without TLS
-	logins   *logins
-	handler  http.Handler
+	o       RegistryOptions
+	gate    gate
+	tls     *tls.Config // nil without TLS
+	handler http.Handler
 }
 
 // NewRegistry returns a Registry, which answers once it is added to a RegistryAddress.
 func NewRegistry(o RegistryOptions) (*Registry, error) {
-	r := &Registry{o: o, listener: consoleListener(o.Listeners, o.At)}
-	r.tls, r.logins = r.listener.ServerTLS, newLogins(r.listener.Login, o.Log)
-	if o.CertFile != "" && !r.listener.NeedsCertificate {
+	r := &Registry{o: o, gate: newGate(o.Listeners, o.At, o.Log)}
+	r.tls = r.gate.used.ServerTLS
+	if o.CertFile != "" && !r.gate.used.NeedsCertificate {
 		c, err := openCertificate(o.CertFile, o.KeyFile, o.Log)
 		if err != nil {
 			return nil, err
@@ -54,8 +54,8 @@ func NewRegistry(o RegistryOptions) (*Registry, error) {
 	}
 	r.handler = recovering(o.Log, http.HandlerFunc(r.serve))
 	switch {
-	case o.At.IsLoopback():
-	case r.listener.isAnonymous():
+	case o.At.IsLoopback(), !o.Open && r.gate.used.Bound.Addr().IsLoopback():
+	case r.gate.used.isAnonymous():
 		o.Log.Warn("the schema registry is open to the network without authentication: everybody who can connect has the "+
 			"permissions of User:ANONYMOUS. It asks for logins if a listener has SASL", "address", o.At)
 	case r.tls == nil:
@@ -93,16 +93,26 @@ func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
 func (r *Registry) admit(req *http.Request) (coordinator.Client, error) {
 	from, _ := netip.ParseAddrPort(req.RemoteAddr)
 	client := coordinator.Client{Host: from.Addr().Unmap().String(), ID: loglevel.Clip(req.UserAgent(), 100)}
-	mayBePlain := r.tls == nil || from.Addr().IsLoopback() && !r.listener.NeedsCertificate
-	if req.TLS == nil && !mayBePlain {
+	if err := r.gate.checkReach(req, "this schema registry", "schema.registry.open=true"); err != nil && !r.o.Open {
+		return client, asRegistryError(err)
+	}
+	if r.tls != nil && isExposed(req) {
 		return client, registry.Errorf(http.StatusForbidden, "This schema registry needs TLS. Use https:// in its URL.")
 	}
 	if err := r.checkBrowser(req); err != nil {
 		return client, err
 	}
 	var err error
-	client.Principal, err = r.principal(req, client.Host)
-	return client, err
+	client.Principal, err = r.gate.identify(req)
+	return client, asRegistryError(err)
+}
+
+// asRegistryError turns a refusal of the gate into sentences.
+func asRegistryError(err error) error {
+	if refused, ok := errors.AsType[*klammapi.Refusal](err); ok {
+		return registry.Errorf(registry.Code(refused.Status), "%s%s.", strings.ToUpper(refused.Text[:1]), refused.Text[1:])
+	}
+	return err
 }
 
 // checkBrowser keeps the pages of other sites from using the registry through a visitor's browser, directly or by DNS
@@ -114,7 +124,7 @@ func (r *Registry) checkBrowser(req *http.Request) error {
 	names := access{hosts: r.o.Hosts}
 	isBrowser := req.Header.Get("Origin") != "" || strings.HasPrefix(req.UserAgent(), "Mozilla/")
 	isKnown := names.isOurs(req.Host) || len(names.hosts) > 0 && names.answersTo(req.Host)
-	if isBrowser && !isKnown && r.listener.isAnonymous() {
+	if isBrowser && !isKnown && r.gate.used.isAnonymous() {
 		return registry.Errorf(http.StatusMisdirectedRequest, "The schema registry needs no login, so it only answers browsers "+
 			"for names that it knows. Use the address of the machine, or add %s to web.hosts.", hostOf(req.Host))
 	}
@@ -158,9 +168,7 @@ const discardMax = 16 * registry.BodyMax
 func refuse(rw http.ResponseWriter, req *http.Request, err error) {
 	_, _ = io.CopyN(io.Discard, req.Body, discardMax)
 	resp := registry.ResponseOf(err)
-	if resp.Status == http.StatusUnauthorized {
-		rw.Header().Set("WWW-Authenticate", `Basic realm="klamm", charset="UTF-8"`)
-	}
+	challenge(rw, resp.Status)
 	writeRegistryResponse(rw, resp)
 }
 

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"crypto/subtle"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,19 +16,13 @@ import (
 // serveMetrics omits the metrics of topics and groups that the client may not describe. The metrics of quotas have
 // names of users and client ids. They need the permission for DescribeClientQuotas. The software of clients needs the
 // permission to describe the cluster, like the list of connections, and so does what they report. A client with
-// web.metrics.token gets all.
+// web.metrics.token gets all, and a stranger no name.
 func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
-	token, hasToken := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	seesAll := hasToken && s.o.MetricsToken != ""
-	if seesAll && subtle.ConstantTimeCompare([]byte(token), []byte(s.o.MetricsToken)) != 1 {
-		rw.Header().Set("WWW-Authenticate", "Bearer")
-		http.Error(rw, "the token is not web.metrics.token of this broker", http.StatusUnauthorized)
-		return
-	}
+	v := visitorOf(r)
 	gather := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := s.o.Metrics.Gather()
 		countBuilt(rw, memoryOf(families))
-		if s.access.allows == nil || seesAll {
+		if v.hasToken || v.principal != "" && s.access.allows == nil {
 			return append(families, hiddenLag(0)), err
 		}
 		seesQuotas := s.access.may(r, acl.DescribeConfigs, acl.Cluster, acl.ClusterName)
@@ -57,6 +50,9 @@ func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 				}
 				continue
 			}
+			if !seesCluster {
+				withoutClients(f)
+			}
 			all := len(f.Metric)
 			f.Metric = slices.DeleteFunc(f.Metric, hidden)
 			if f.GetName() == "kafka_consumergroup_lag_sum" {
@@ -67,6 +63,17 @@ func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 		return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return len(f.Metric) == 0 }), err
 	})
 	promhttp.HandlerFor(gather, promhttp.HandlerOpts{DisableCompression: true}).ServeHTTP(rw, r)
+}
+
+// withoutClients empties the label that names the client which has reached a limit. The series stays, for its alert.
+func withoutClients(f *dto.MetricFamily) {
+	for _, m := range f.Metric {
+		for i, l := range m.Label {
+			if l.GetName() == "client" {
+				m.Label[i] = &dto.LabelPair{Name: l.Name, Value: new("")}
+			}
+		}
+	}
 }
 
 // memoryOf returns the approximate bytes of gathered metrics.
@@ -82,7 +89,7 @@ func memoryOf(families []*dto.MetricFamily) (n int) {
 func hiddenLag(series int) *dto.MetricFamily {
 	return &dto.MetricFamily{
 		Name: new("klamm_metrics_lag_denied"), Type: dto.MetricType_GAUGE.Enum(),
-		Help:   new("pairs of a group and a topic whose consumer lag the ACLs hide from this client"),
+		Help:   new("pairs of a group and a topic whose consumer lag this client may not see"),
 		Metric: []*dto.Metric{{Gauge: &dto.Gauge{Value: new(float64(series))}}},
 	}
 }

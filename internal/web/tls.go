@@ -6,16 +6,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/soheilhy/cmux"
 )
 
-// With a certificate, the web address serves HTTPS and plain HTTP on the same port. So probes, Prometheus, other
-// brokers and earlier releases need no change. What they read has no login, so TLS would hide it from nobody who can
-// connect. The console has passwords and cookies, and is served to other machines only with TLS.
+// The web address serves HTTPS and plain HTTP on the same port, so that probes and scrapers without credentials need no
+// certificate. Its gate decides what other machines get without TLS.
 
 // certificateCheck is the shortest time between two readings of the certificate's files.
 const certificateCheck = 5 * time.Second
@@ -62,15 +60,11 @@ func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return c.current, nil
 }
 
-// serve serves a listener until the server is closed.
-func (c *certificate) serve(srv *http.Server, l net.Listener) error {
-	if c == nil {
-		return srv.Serve(l)
-	}
-	return serveBoth(srv, l, c.config())
-}
-
+// config returns nil for a nil certificate.
 func (c *certificate) config() *tls.Config {
+	if c == nil {
+		return nil
+	}
 	return &tls.Config{GetCertificate: c.get, MinVersion: tls.VersionTLS12}
 }
 
@@ -97,18 +91,17 @@ type sharedListener struct {
 // Close implements net.Listener.
 func (l sharedListener) Close() error { return l.close() }
 
-// withTLSOnly leads browsers on other machines from plain HTTP to HTTPS. A proxy or a tunnel on this machine needs no
-// TLS.
+// withTLSOnly leads browsers on other machines from plain HTTP to HTTPS.
 func withTLSOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		from, _ := netip.ParseAddrPort(r.RemoteAddr)
 		switch {
-		case r.TLS != nil || from.Addr().IsLoopback():
+		case !isExposed(r):
 			next.ServeHTTP(rw, r)
 		case r.Method == http.MethodGet && r.Header.Get("X-Forwarded-Proto") == "": // a proxy would ask the same way again
 			http.Redirect(rw, r, "https://"+r.Host+r.URL.RequestURI(), http.StatusTemporaryRedirect)
 		default:
-			http.Error(rw, "the console needs TLS, because web.tls.cert is set; use https:// to connect to the broker", http.StatusForbidden)
+			http.Error(rw, "the console needs TLS, because its Kafka listener has it or web.tls.cert is set; use https:// to "+
+				"connect to the broker. For a proxy that cannot, see docs/reference/console.md#tls", http.StatusForbidden)
 		}
 	})
 }

@@ -39,13 +39,15 @@ type Options struct {
 	Console          Console
 	Memory           *budget.Budget // of all clients
 	MetricsToken     string         // web.metrics.token
+	Open             []string       // web.open
+	WithoutTLS       bool           // web.without.tls
 }
 
 // Server serves the web address of one broker. Only people who use the console can change the cluster through it.
 type Server struct {
-	o        Options
-	access   access
-	listener Listener // that the console uses
+	o      Options
+	access access
+	gate   gate
 	// Console is nil if it is off. It has to run while the Server runs.
 	Console *console.Server
 }
@@ -57,13 +59,15 @@ func New(o Options) (*Server, error) {
 	if o.Pprof && !s.access.loopback {
 		return nil, fmt.Errorf("--pprof exposes the memory of the process, so web.listen must be a loopback address, not %s", at)
 	}
-	if !s.access.loopback {
-		o.Log.Warn("the HTTP listener is open to the network without authentication: everybody who can connect can read topic names and metrics", "address", at.String())
+	s.gate = newGate(o.Console.Listeners, at.AddrPort().Addr().Unmap(), o.Log)
+	o.Address.gate.Store(&s.gate)
+	if !s.access.loopback && len(o.Open) > 0 {
+		o.Log.Warn("web.open is set: everybody who can connect reads what User:ANONYMOUS may describe, such as the names of topics",
+			"address", at.String(), "open", strings.Join(o.Open, ","))
 	}
 	if public, err := url.Parse(o.Console.URL); err == nil {
 		s.access.proxy = hostOf(public.Host)
 	}
-	s.listener = consoleListener(o.Console.Listeners, at.AddrPort().Addr().Unmap())
 	var err error
 	if s.Console, err = s.newConsole(); err != nil {
 		return nil, err
@@ -91,9 +95,9 @@ func (s *Server) routes() http.Handler {
 	for path, probe := range s.probes() { // also below the path of web.url
 		mux.HandleFunc("GET "+path, probe)
 	}
-	mux.HandleFunc("GET /metrics", answers.limited(wait.NewTurns(1), s.serveMetrics))
+	mux.HandleFunc("GET /metrics", s.forScrapers(answers.limited(wait.NewTurns(1), s.serveMetrics)))
 	for _, route := range s.o.Admin.Routes() {
-		mux.HandleFunc("GET "+apiRoot+route.Path, limited(s.json(route)))
+		mux.HandleFunc("GET "+apiRoot+route.Path, s.forVisitors(limited(s.json(route))))
 	}
 	mux.HandleFunc("GET /api/v1/{$}", s.serveIndex)
 	var all http.Handler = mux
@@ -101,14 +105,14 @@ func (s *Server) routes() http.Handler {
 		mux.HandleFunc("GET /{$}", s.serveIndex)
 	} else {
 		pages := formsOnly(s.Console)
-		if !s.listener.SASL {
+		if !s.gate.used.SASL {
 			pages = s.access.forOurHosts(pages)
 		}
-		if s.o.Address.certificate != nil {
+		if s.o.Address.certificate != nil || s.gate.used.TLS != nil && !s.o.WithoutTLS {
 			pages = withTLSOnly(pages)
 		}
 		if !s.o.Console.Open {
-			pages = forClientsOf(s.listener, s.o.Console.Listeners, pages)
+			pages = s.gate.forClients(pages)
 		}
 		all = withNotFoundPage(mux, pages)
 		streams := newStreams().limited(pages)
@@ -121,10 +125,10 @@ func (s *Server) routes() http.Handler {
 		}
 	}
 	if s.o.Pprof {
-		mux.HandleFunc("GET /debug/pprof/", untimed(pprof.Index))
-		mux.HandleFunc("GET /debug/pprof/profile", untimed(pprof.Profile))
-		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-		mux.HandleFunc("GET /debug/pprof/trace", untimed(pprof.Trace))
+		mux.HandleFunc("GET /debug/pprof/", s.forOperators(untimed(pprof.Index)))
+		mux.HandleFunc("GET /debug/pprof/profile", s.forOperators(untimed(pprof.Profile)))
+		mux.HandleFunc("GET /debug/pprof/symbol", s.forOperators(pprof.Symbol))
+		mux.HandleFunc("GET /debug/pprof/trace", s.forOperators(untimed(pprof.Trace)))
 	}
 	if s.Console != nil && s.Console.Path() != "" {
 		all = withoutPath(s.Console.Path(), mux, all)

@@ -60,7 +60,7 @@ func TestTheAPIServerAcceptsTheChart(t *testing.T) {
 	}
 	var settings struct{ Data map[string]string }
 	must(t, k.call("GET", inDefault+"configmaps/others-klamm", nil, &settings))
-	for _, line := range []string{"log.retention.ms=604800000", "auto.create.topics.enable=false", `web.mask=a\\b`, "min.insync.replicas=1", "etcd.member.replace=false",
+	for _, line := range []string{"log.retention.ms=604800000", "auto.create.topics.enable=false", `web.mask=a\\b`, "etcd.member.replace=false",
 		"bucket.url=s3://backups/prod?region=a", "bucket.history.ms=604800000"} {
 		if !strings.Contains(settings.Data["server.properties"], line+"\n") {
 			t.Errorf("no %s in\n%s", line, settings.Data["server.properties"])
@@ -72,12 +72,13 @@ func TestTheAPIServerAcceptsTheChart(t *testing.T) {
 		Spec struct{ Template any }
 		Data map[string]string
 	}) {
-		must(t, errors.Join(k.call("GET", "/apis/apps/v1/namespaces/default/statefulsets/everything-klamm", nil, &s), k.call("GET", inDefault+"secrets/everything-klamm-cluster", nil, &s)))
+		must(t, errors.Join(k.call("GET", "/apis/apps/v1/namespaces/default/statefulsets/everything-klamm", nil, &s), k.call("GET", inDefault+"secrets/everything-klamm-cluster", nil, &s),
+			k.call("GET", inDefault+"secrets/everything-klamm-metrics", nil, &s)))
 		return s
 	}
 	before := state()
 	k.mustHelm(everything+"replicas: 5", "upgrade", "everything", "--no-hooks")
-	if d := cmp.Diff(before, state()); d != "" || len(before.Data) != 3 {
+	if d := cmp.Diff(before, state()); d != "" || len(before.Data) != 4 {
 		t.Error(len(before.Data), d)
 	}
 	plan := k.mustHelm(everything+"replicas: 3", "upgrade", "everything", "--dry-run=server")
@@ -131,6 +132,26 @@ func TestTheMonitorSelectsTheWebPortOfTheBrokers(t *testing.T) {
 	}
 }
 
+func TestTheMonitorHasTheTokenAndTheTLSThatTheBrokersNeed(t *testing.T) {
+	t.Parallel()
+	k := &kubernetes{t: t, dir: t.TempDir()}
+	const sasl = "sasl: {enabled: true}\n"
+	for values, want := range map[string][3]int{ // the uses of the chart's secret and of another, and HTTPS
+		"monitor: {enabled: true}":                                {},
+		"monitor: {enabled: true}\ntls: {secret: s}":              {0, 0, 1},
+		sasl + "monitor: {enabled: true}\ntls: {secret: s}":       {3, 0, 1},
+		sasl + "monitor: {enabled: true, tokenSecret: mine}":      {0, 2, 0},
+		sasl + "config: {web.metrics.token: x}":                   {},
+		sasl + "env: [{name: KLAMM_WEB_METRICS_TOKEN, value: x}]": {},
+	} {
+		out := k.mustHelm(values, "template", "k")
+		got := [3]int{strings.Count(out, "k-klamm-metrics"), strings.Count(out, `"mine"`), strings.Count(out, "scheme: https")}
+		if got != want {
+			t.Errorf("%s: got %v, want %v", values, got, want)
+		}
+	}
+}
+
 func TestTheChartSecuresTheConsoleOrTurnsItOff(t *testing.T) {
 	t.Parallel()
 	k := &kubernetes{t: t, dir: t.TempDir()}
@@ -140,7 +161,7 @@ func TestTheChartSecuresTheConsoleOrTurnsItOff(t *testing.T) {
 		"console: {enabled: false}":          "web.console=off",
 		"tls: {secret: s}":                   "web.tls.cert=/etc/klamm/tls/tls.crt web.tls.key=/etc/klamm/tls/tls.key",
 
-		"tls: {secret: s}\nconfig: {web.tls.cert: '', web.tls.key: ''}": "web.tls.cert= web.tls.key=",
+		"tls: {secret: s}\nconfig: {web.tls.cert: '', web.tls.key: '', web.without.tls: true}": "web.tls.cert= web.tls.key=",
 	} {
 		got := regexp.MustCompile(`web\.(console|tls)\S*`).FindAllString(k.mustHelm(values, "template"), -1)
 		if strings.Join(got, " ") != want {

@@ -64,8 +64,6 @@ topic grow shop.back 6 -y
 topic show shop.back => 6 partitions
 deletion list =>
 deletion leftovers =>
-deletion list --web kafka1.$DOMAIN:8080 =>
-deletion list --web kafka2.$DOMAIN:8080 =>
 acl check shop write topic shop.orders =>
 user list => shop
 quota set user=shop produce=100MB/s -y

@@ -89,6 +89,8 @@ monitor:
   enabled: false
   interval: 30s
   labels: {}
+  tokenSecret: "" # with web.metrics.token under the name "token". Empty: the chart makes one if clients must authenticate
+  tlsConfig: {} # of the PodMonitor, with tls.secret. Empty: its ca.crt, and the name of a broker
 
 scaling:
   balance: true # give new brokers their share of the partitions

@@ -22,5 +22,4 @@ type Call struct {
 	ClientID  string
 	// FromBroker is set if the connection is from a broker. The functions above are then nil.
 	FromBroker bool
-	Forwarded  bool // another broker has sent it for its client, so it is not forwarded again
 }

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/peers"
 	"klamm/internal/broker/registry/coordinator"
 	"klamm/internal/broker/replica"
 	"klamm/internal/controller/driver"
@@ -40,6 +41,7 @@ type Options struct {
 	Config       *config.Dynamic
 	Memory       *budget.Budget // of all clients
 	Store        coord.Store
+	Peers        peers.Network
 	Topics       *metadata.Cache
 	Logs         *commitlog.Manager
 	Volumes      *volume.Set

@@ -2,14 +2,12 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"time"
 
-	"klamm/internal/base/httpclient"
 	"klamm/internal/base/wait"
 	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
@@ -19,18 +17,14 @@ import (
 )
 
 const (
-	// ForwardedHeader marks a request that another broker has forwarded. It is not forwarded again.
-	ForwardedHeader = "Klamm-Forwarded"
-	forwardTimeout  = 5 * time.Second
+	forwardTimeout = 5 * time.Second
 	// A request waits for an election for electionWait, and asks again after each electionPause.
 	electionWait, electionPause = 5 * time.Second, 50 * time.Millisecond
-	// deletionsBytesMax limits the controller's answer. Each replica takes a few hundred bytes.
-	deletionsBytesMax = 64 << 20
 )
 
 // isLocal reports whether this broker must not forward the request. Clients with Kafka's protocol ask the controller
 // directly.
-func (r *request) isLocal() bool { return r.over == kafka || r.Forwarded }
+func (r *request) isLocal() bool { return r.over == kafka }
 
 func (s *Server) deletions(r *request) (any, error) { return s.awaitDeletions(r) }
 
@@ -47,7 +41,7 @@ func (s *Server) awaitDeletions(r *request) ([]klammapi.Deletion, error) {
 }
 
 // deletionsOf returns the running and waiting deletions of the topics that pass sees. Only the controller knows them.
-// Other brokers forward the question to its web address, unless the question was forwarded to them.
+// Other brokers forward the question to it, unless the question was forwarded to them.
 func (s *Server) deletionsOf(ctx context.Context, forwarded bool, sees func(topic string) bool) ([]klammapi.Deletion, error) {
 	all, err := s.allDeletions(ctx, forwarded)
 	return slices.DeleteFunc(all, func(d klammapi.Deletion) bool { return !sees(d.Topic) }), err
@@ -99,61 +93,32 @@ func (s *Server) askController(ctx context.Context, forwarded bool) ([]klammapi.
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
-	addr, err := s.webAddressOf(ctx, id)
-	if err != nil {
-		return nil, err
+	client := s.Peers.NewClient()
+	defer client.Close()
+	out := []klammapi.Deletion{}
+	switch err := client.Call(ctx, id, "/deletions", nil, &out); {
+	case err == nil:
+		return out, nil
+	case klammapi.StatusOf(err) == http.StatusServiceUnavailable:
+		return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable,
+			Text: fmt.Sprintf("broker %d is busy, or is not the controller at the moment; try again", id)}
+	case s.runsKafka(ctx, id):
+		return nil, &klammapi.Refusal{Status: http.StatusConflict,
+			Text: fmt.Sprintf("broker %d, the controller, runs Kafka, which does not describe its deletions", id)}
+	default:
+		return nil, &klammapi.Refusal{Status: http.StatusBadGateway,
+			Text: fmt.Sprintf("broker %d, the controller, gave no usable answer: %v; ask it directly", id, err)}
 	}
-	out, err := fetchDeletions(ctx, addr)
-	if errors.Is(err, errUnavailable) {
-		return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: fmt.Sprintf("broker %d is busy, or is not the controller at the moment; try again", id)}
-	}
-	if err != nil {
-		return nil, &klammapi.Refusal{Status: http.StatusBadGateway, Text: fmt.Sprintf("broker %d, the controller, gave no usable answer on %s: %v; ask it directly, or set its web.listen to an address that other brokers can reach", id, addr, err)}
-	}
-	return out, nil
 }
 
-// webAddressOf reads the web address from a broker's registration.
-func (s *Server) webAddressOf(ctx context.Context, id cluster.BrokerID) (string, error) {
+// runsKafka reports whether the registration of a broker is that of Kafka.
+func (s *Server) runsKafka(ctx context.Context, id cluster.BrokerID) bool {
 	node, err := s.Store.Get(ctx, coord.BrokerPath(id))
 	if err != nil {
-		return "", fmt.Errorf("find the HTTP listener of broker %d: %w", id, err)
+		return false
 	}
 	reg, err := coord.DecodeBroker(node.Data)
-	if err != nil {
-		return "", fmt.Errorf("find the HTTP listener of broker %d: %w", id, err)
-	}
-	if reg.Klamm == nil || reg.Klamm.Web == "" {
-		return "", &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("broker %d, the controller, has no HTTP listener: it runs Kafka, or its web.listen is empty", id)}
-	}
-	return reg.Klamm.Web, nil
-}
-
-var errUnavailable = errors.New("the HTTP listener cannot answer at the moment")
-
-func fetchDeletions(ctx context.Context, addr string) ([]klammapi.Deletion, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/api/v1/deletions", http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set(ForwardedHeader, "1")
-	resp, err := (&http.Client{Transport: httpclient.Direct(nil)}).Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode == http.StatusServiceUnavailable {
-		return nil, errUnavailable
-	}
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("status %s", resp.Status)
-	}
-	out := []klammapi.Deletion{}
-	err = json.NewDecoder(http.MaxBytesReader(nil, resp.Body, deletionsBytesMax)).Decode(&out)
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return nil, fmt.Errorf("its list of deletions has more than %d MiB", deletionsBytesMax>>20)
-	}
-	return out, err
+	return err == nil && reg.Klamm == nil
 }
 
 // finishDeletion asks the controller to end a deletion without the offline replicas of a broker.

@@ -65,12 +65,13 @@ func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, body
 		r.Respond(&klammapi.Response{Status: 413, Body: []byte(`{"error":"the request is too large for this broker"}`)}, 0)
 		return
 	}
+	isBroker := r.Conn.FromBroker() // it reads all names in the store, and filters them for its own client
 	status, json := h.d.Own.Answer(ctx, klammapi.Call{
 		Path: req.Path, Body: req.Body, Principal: r.Conn.Principal(), Client: r.Conn.RemoteHost(), ClientID: r.ClientID,
 		Listener:        r.Conn.Listener(),
 		SeesCluster:     h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName),
 		SeesChange:      func(c *klammapi.Change) bool { return h.seesChange(r, c) },
-		Sees:            func(topic string) bool { return h.allowedQuietly(r, acl.Describe, acl.Topic, topic) },
+		Sees:            func(topic string) bool { return isBroker || h.allowedQuietly(r, acl.Describe, acl.Topic, topic) },
 		SeesGroup:       func(group string) bool { return h.allowedQuietly(r, acl.Describe, acl.Group, group) },
 		SeesTransaction: func(id string) bool { return h.allowedQuietly(r, acl.Describe, acl.TransactionalID, id) },
 		Deletes:         func(topic string) bool { return h.allowed(r, acl.Delete, acl.Topic, topic) },

@@ -127,6 +127,10 @@ env:
   - {name: AWS_ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_ACCESS_KEY_ID}}}
   - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_SECRET_ACCESS_KEY}}}
   {{- end }}
+  {{- /* It is not in server.properties, which also reaches the pods of the former revision, without this secret. */}}
+  {{- with include "klamm.metricsSecret" . }}
+  - {name: KLAMM_WEB_METRICS_TOKEN, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: token}}}
+  {{- end }}
   {{- with $v.env }}{{ toYaml . | nindent 2 }}{{ end }}
 resources: {{ toJson $v.resources }}
 volumeMounts:

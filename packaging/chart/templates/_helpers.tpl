@@ -95,3 +95,15 @@ resources:
 - name: cluster
   secret: {secretName: {{ .Values.clusterSecret | default (printf "%s-cluster" (include "klamm.name" .)) | quote }}, defaultMode: 288}
 {{- end -}}
+
+{{/* The secret with web.metrics.token. Empty if the metrics need no token, or if config or env has one. */}}
+{{- define "klamm.metricsSecret" -}}
+{{- $v := .Values -}}
+{{- $hasOwn := hasKey $v.config "web.metrics.token" -}}
+{{- range $v.env }}{{ if hasSuffix "_WEB_METRICS_TOKEN" .name }}{{ $hasOwn = true }}{{ end }}{{ end -}}
+{{- if $v.monitor.tokenSecret -}}
+{{ $v.monitor.tokenSecret }}
+{{- else if and (not $hasOwn) (or $v.sasl.enabled (eq $v.tls.clientAuth "required") $v.authorization.enabled) -}}
+{{ include "klamm.name" . }}-metrics
+{{- end -}}
+{{- end -}}

@@ -26,3 +26,7 @@
 {{- if and ($v.bucket).url (or $v.sasl.enabled (eq $v.tls.clientAuth "required") $v.authorization.enabled) (not $hasKey) (not ($v.bucket).withoutEncryption) }}
 {{- fail "everybody who can read the bucket would get all records and password hashes: set bucket.keySecret, as in docs/reference/backup-encryption.md, or accept it with bucket.withoutEncryption=true" }}
 {{- end }}
+{{- $endsTLS := and $v.tls.secret (hasKey $v.config "web.tls.cert") (not (get $v.config "web.tls.cert")) }}
+{{- if and $endsTLS (include "klamm.console" .) (not (hasKey $v.config "web.without.tls")) }}
+{{- fail "without web.tls.cert, the console has the TLS of clients: for an ingress that needs plain HTTP, add web.without.tls: true to config" }}
+{{- end }}

@@ -9,5 +9,20 @@ spec:
   selector:
     matchLabels: {{- include "klamm.selector" . | nindent 6 }}
   podMetricsEndpoints:
-    - {port: web, path: /metrics, interval: {{ .Values.monitor.interval }}}
+    - port: web
+      path: /metrics
+      interval: {{ .Values.monitor.interval }}
+      {{- with include "klamm.metricsSecret" . }}
+      authorization: {credentials: {name: {{ quote . }}, key: token}}
+      {{- end }}
+      {{- if and .Values.tls.secret (ne (toString (get .Values.config "web.without.tls")) "true") }}
+      {{- /* Prometheus connects to the address of a pod. ACME issuers write no ca.crt, and need none. */}}
+      {{- $tls := dict "serverName" (printf "%s-0.%s" (include "klamm.name" .) (include "klamm.domain" .)) }}
+      {{- $secret := lookup "v1" "Secret" .Release.Namespace .Values.tls.secret }}
+      {{- if or (not $secret) (dig "data" "ca.crt" "" $secret) }}
+      {{- $_ := set $tls "ca" (dict "secret" (dict "name" .Values.tls.secret "key" "ca.crt")) }}
+      {{- end }}
+      scheme: https
+      tlsConfig: {{ .Values.monitor.tlsConfig | default $tls | toJson }}
+      {{- end }}
 {{- end }}

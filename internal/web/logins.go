@@ -11,27 +11,9 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/broker/registry"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/sasl"
 )
-
-// principal authenticates a request.
-func (r *Registry) principal(req *http.Request, host string) (string, error) {
-	switch {
-	case r.listener.Login != nil:
-		return r.logins.check(req, host)
-	case req.TLS != nil && r.listener.PrincipalOf != nil:
-		principal, err := r.listener.PrincipalOf(*req.TLS)
-		if err != nil {
-			return "", registry.Errorf(http.StatusForbidden, "Your certificate has no principal: %v.", err)
-		}
-		if principal != "" {
-			return principal, nil
-		}
-	}
-	return wire.AnonymousPrincipal, nil
-}
 
 const (
 	// loginKept is the time for which a password or a token is not checked again. SCRAM takes milliseconds.
@@ -56,18 +38,18 @@ func newLogins(server *wire.SASL, log *slog.Logger) *logins {
 	return &logins{server: server, log: log, turns: wait.NewTurns(2), valid: map[[sha256.Size]byte]wire.Identity{}}
 }
 
-// check returns the principal of a request from a host.
-func (l *logins) check(req *http.Request, host string) (string, error) {
-	header := req.Header.Get("Authorization")
+// check returns the principal of a request.
+func (l *logins) check(req *http.Request) (string, error) {
+	header, host := req.Header.Get("Authorization"), hostOf(req.RemoteAddr)
 	if header == "" {
-		return "", registry.Errorf(http.StatusUnauthorized, "This schema registry needs a login. Send the user and the password "+
-			"that you have for Kafka, as with basic.auth.user.info, or your token.")
+		return "", refusal(http.StatusUnauthorized, "this needs a login. Send the user and the password that you have for "+
+			"Kafka, as with curl -u or basic.auth.user.info, or your token")
 	}
 	key := sha256.Sum256([]byte(header))
 	l.mu.Lock()
 	known := l.valid[key]
 	l.mu.Unlock()
-	if time.Now().Before(known.Expires) {
+	if time.Now().Before(known.Expires) && (known.Withdrawn == nil || known.Withdrawn() == nil) {
 		return known.Principal, nil
 	}
 	who, err := l.verify(req, host)
@@ -112,12 +94,12 @@ func (l *logins) refuse(ctx context.Context, host string, cause error) error {
 	}
 	l.mu.Unlock()
 	if isDue {
-		l.log.Warn("a login to the schema registry has failed", "remote", host, "err", cause)
+		l.log.Warn("a login over HTTP has failed", "remote", host, "err", cause)
 	}
 	wait.Sleep(ctx, l.server.FailureDelay)
 	if errors.Is(cause, sasl.ErrNoMechanism) {
-		return registry.Errorf(http.StatusUnauthorized, "This kind of login is not accepted. The broker offers %s.",
+		return refusal(http.StatusUnauthorized, "this kind of login is not accepted. The broker offers %s",
 			strings.Join(l.server.Mechanisms, ", "))
 	}
-	return registry.Errorf(http.StatusUnauthorized, "The user, the password or the token is wrong.")
+	return refusal(http.StatusUnauthorized, "the user, the password or the token is wrong")
 }
