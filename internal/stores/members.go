@@ -94,4 +94,3 @@ func peersOf(e config.Etcd) (peers []etcdmember.Peer) {
 	}
 	return peers
 }
-
