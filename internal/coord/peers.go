@@ -3,7 +3,6 @@ package coord
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"klamm/internal/protocol/cluster"
 )
@@ -17,12 +16,8 @@ type Peer struct {
 }
 
 // ReadPeers returns the other brokers that have stored their shared settings, also those that are down. It leaves out
-// those that were forgotten, that have stopped after their retirement, or that run Kafka again.
+// those that were forgotten, as at the end of a decommission, and those that run Kafka again.
 func ReadPeers(ctx context.Context, s Store, self cluster.BrokerID) (map[cluster.BrokerID]Peer, error) {
-	retired, err := ReadRetired(ctx, s)
-	if err != nil {
-		return nil, err
-	}
 	var reads Reads
 	known, err := readKlammBrokers(ctx, s, &reads)
 	if err != nil {
@@ -40,7 +35,6 @@ func ReadPeers(ctx context.Context, s Store, self cluster.BrokerID) (map[cluster
 	for id, b := range known {
 		switch r := registrations[id]; {
 		case !b.Exists(), b.Err == nil && (b.Value.Shared == nil || b.Value.Forgotten):
-		case !r.Exists() && slices.Contains(retired, id):
 		case r.Err == nil && r.Value.Klamm == nil:
 		default:
 			peers[id] = Peer{b.Value.Shared, r.Stat.Czxid, r.Value.Endpoints}

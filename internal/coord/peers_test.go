@@ -20,7 +20,7 @@ func TestWhichBrokersHaveASay(t *testing.T) {
 		"down":             {node: member, has: true},
 		"damaged":          {node: []byte("{"), has: true},
 		"being retired":    {node: member, registration: klamm, retired: true, has: true},
-		"retired":          {node: member, retired: true},
+		"retired":          {node: member, retired: true, has: true},
 		"forgotten":        {node: coord.EncodeKlammBroker(coord.KlammBroker{Shared: shared, Forgotten: true})},
 		"an older release": {node: coord.EncodeKlammBroker(coord.KlammBroker{}), registration: klamm},
 		"Kafka again":      {node: member, registration: coord.EncodeBroker(coord.BrokerNode{})},

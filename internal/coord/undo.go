@@ -103,6 +103,10 @@ type UndoEntry struct {
 	Live bool `json:"live,omitempty"`
 	// Routine is set if a reset has turned out to be the first commits of consumers. Lists leave it out.
 	Routine bool `json:"routine,omitempty"`
+	// Unasked is set if a broker's start or removal has made the change. FormerHistoryMs is the longer bucket.history.ms
+	// that it has ended. An earlier release drops both, and the entry then still keeps its records.
+	Unasked         bool  `json:"unasked,omitempty"`
+	FormerHistoryMs int64 `json:"former_history_ms,omitempty"`
 	// Before and After have the stored values of the settings that an undo puts back; null for none. The undo then
 	// removes them. Former is the retention that was in force.
 	Before map[string]*string `json:"before,omitempty"`

@@ -68,7 +68,7 @@ var readTask = background.Task{Name: "comparison with the other brokers",
 func (s *Service) Run(ctx context.Context) error {
 	w := s.o.Store.NewWatcher()
 	defer w.Close()
-	for _, path := range []string{coord.KlammBrokersPath, coord.BrokerIDsPath, coord.RetiredPath} {
+	for _, path := range []string{coord.KlammBrokersPath, coord.BrokerIDsPath} {
 		w.Add(path, coord.WatchChildren)
 	}
 	for watched := map[string]bool{}; ; {

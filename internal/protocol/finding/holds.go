@@ -3,6 +3,7 @@ package finding
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
@@ -19,6 +20,15 @@ func holdFindings(n klammapi.NotedLogs) (out []Finding) {
 				"but tombstones and transaction markers add up, so the disk may become full.",
 			Ends: "It ends when all replicas are in the ISR. If a broker will not return, decommission it.",
 			Next: "klamm broker list"})
+	}
+	if e := n.Unasked; e != nil {
+		out = append(out, Finding{Code: "retention-shortened", Severity: Warning, Subject: "undo entry " + e.ID,
+			What: "The brokers' defaults keep less than before, after this: " + e.What + ".",
+			Means: fmt.Sprintf("What only the former defaults keep is removed for good at %s. Correcting the files does not "+
+				"bring hidden records back.", e.Until.UTC().Format(time.RFC3339)),
+			Ends: "Undo a mistake before then. If the change was meant, wait, or free its space: " +
+				shell.Command("klamm undo purge", e.ID),
+			Next: shell.Command("klamm undo apply", e.ID, shell.Option("--dry-run"))})
 	}
 	if len(n.Endangered) > 0 {
 		e := n.Endangered[0]

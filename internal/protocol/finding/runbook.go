@@ -31,7 +31,6 @@ func runbookSections() map[string][]string {
 		"the-backup-has-the-lost-records":  {"records-only-in-backup"},
 		"a-disk-fills-up":                  {"disk-nearly-full", "undo-gives-way", "trash-gives-way"},
 		"the-disk-is-full":                 {"disk-full"},
-		"timestamps-in-the-future":         {"retention-blocked"},
 		"a-disk-hangs":                     {"disk-hangs"},
 		"a-disk-has-errors":                {"log-dir-failed", "replica-failed"},
 		"directories-are-left-over":        {"stray-replicas", "stray-directories", "deleted-directories"},
@@ -46,7 +45,7 @@ func runbookSections() map[string][]string {
 		"a-limit-is-near": {"limit-near", "limit-reached"},
 		"settings-or-clocks-are-wrong": {
 			"setting-invalid", "setting-ignored", "setting-overridden", "setting-not-applied", "settings-unknown",
-			"defaults-differ", "defaults-unreadable", "clocks-differ", "clock-jumped", "clock-not-compared",
+			"defaults-differ", "retention-shortened", "defaults-unreadable", "clocks-differ", "clock-jumped", "clock-not-compared",
 			"mixed-releases", "way-back-closed", "store-setting-outdated"},
 		"a-certificate-expires":     {"certificate-expires", "certificate-expired"},
 		"the-cluster-is-not-secure": {"broker-password-stale", "acls-ignored"},

@@ -15,6 +15,8 @@ type NotedLogs struct {
 	Endangered []UndoEntry `json:"endangered,omitempty"`
 	// Unread are the changes that have hidden records from groups. Only the controller's broker reports them.
 	Unread []UndoEntry `json:"unread,omitempty"`
+	// Unasked is a shorter default retention from a broker's start or removal, from the same broker.
+	Unasked *UndoEntry `json:"unasked,omitempty"`
 	// LostEnds are the partitions that may have lost their last records, and RestoredEnds those from the backup. Only the
 	// controller's broker reports them.
 	LostEnds     LossSummary `json:"lostEnds,omitzero"`

@@ -23,7 +23,7 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
-// Options configures a Service. All fields are required.
+// Options configures a Service. Fields are required unless their comment says otherwise.
 type Options struct {
 	Log       *slog.Logger
 	Broker    cluster.BrokerID
@@ -43,6 +43,8 @@ type Options struct {
 	IsController func() bool
 	IsSupported  func() bool // reports whether all brokers can take part
 	Versions     func() coord.Versions
+	// FormerHistory returns a longer bucket.history.ms whose change can still be undone, or 0. It may be nil.
+	FormerHistory func() time.Duration
 }
 
 // Service is one broker's part in writing the backup. It is safe for concurrent use.
@@ -75,9 +77,19 @@ func New(a *Access, o Options) *Service {
 		ClusterID: o.ClusterID, URL: a.url, Bucket: a.objects, Store: a.store, Cluster: &s.brokers,
 		Now: o.Logs.Clock().Now, Random: rand.Uint64, Interval: a.cfg.Interval,
 		SavesRecopies: func() bool { return o.Versions().Usable() >= coord.VersionMerge },
-		Horizon:       func() time.Time { return time.UnixMilli(o.Logs.AgeMillis()).Add(-a.History()) },
+		Horizon:       s.horizon,
 	}
 	return s
+}
+
+// horizon returns the time before which restore points expire. It reads the setting first, because an undo entry is
+// older than its change.
+func (s *Service) horizon() time.Time {
+	history := s.History()
+	if s.o.FormerHistory != nil {
+		history = max(history, s.o.FormerHistory())
+	}
+	return time.UnixMilli(s.o.Logs.AgeMillis()).Add(-history)
 }
 
 // Run follows the coordination store until ctx ends. On the controller's broker it also writes and collects.

@@ -166,6 +166,10 @@ func (s *Service) limitsOf(v view, e entry, after map[string]string) (notes []st
 	if e.Former != nil && s.keepsLess(entity, after, *e.Former) {
 		notes = append(notes, "The brokers' default retention is shorter than it was, and still applies to these records.")
 	}
+	if e.FormerHistoryMs > s.o.Config.Broker().Bucket.History.Milliseconds() {
+		notes = append(notes, fmt.Sprintf("Older restore points only stay while this entry lasts. Put %s=%d back into the "+
+			"files of the brokers.", config.HistoryKey, e.FormerHistoryMs))
+	}
 	cfg := s.o.Config.LogConfig(entity.Name)
 	if e.Former != nil && cfg.Retention().CompactsMore(*e.Former) &&
 		cfg.MaxCompactionLag.Milliseconds() < e.UntilMs {

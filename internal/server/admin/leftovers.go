@@ -47,7 +47,7 @@ func (s *Server) forgetLeftovers(r *request) (any, error) {
 	} else if !errors.Is(err, coord.ErrNoNode) {
 		return nil, err
 	}
-	if err := errors.Join(coord.ForgetInTrash(r, s.Store, id), coord.ForgetKlammBroker(r, s.Store, id)); err != nil {
+	if err := errors.Join(coord.ForgetInTrash(r, s.Store, id), s.Undo.Forget(r.forUndo(), id)); err != nil {
 		return nil, err
 	}
 	notes, err := coord.List(r, s.Store, coord.LeftoversOfPath(id))

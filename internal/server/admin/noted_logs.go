@@ -112,6 +112,6 @@ func (s *Server) noted(sees, seesGroup func(string) bool) klammapi.NotedLogs {
 	caller := func(_ acl.Operation, t acl.ResourceType, name string) bool {
 		return t == acl.Cluster || t == acl.Topic && sees(name) || t == acl.Group && seesGroup(name)
 	}
-	out.Unread, out.Endangered = s.Undo.Unread(caller), s.Undo.Endangered(caller)
+	out.Unread, out.Endangered, out.Unasked = s.Undo.Unread(caller), s.Undo.Endangered(caller), s.Undo.Unasked(caller)
 	return out
 }

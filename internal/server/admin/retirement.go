@@ -112,5 +112,5 @@ func (s *Server) dismiss(r *request) (any, error) {
 			return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: err.Error()}
 		}
 	}
-	return done{}, coord.ForgetKlammBroker(r, s.Store, id)
+	return done{}, s.Undo.Forget(r.forUndo(), id)
 }

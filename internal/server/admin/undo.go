@@ -17,14 +17,18 @@ func (r *request) allows(op acl.Operation, t acl.ResourceType, name string) bool
 	return r.Allows(kmsg.ACLOperation(op), kmsg.ACLResourceType(t), name)
 }
 
+// forUndo returns a context whose undo entries name the client.
+func (r *request) forUndo() context.Context {
+	return undo.WithRequest(r, &undo.Request{By: r.Principal, From: r.Client, Client: r.ClientID})
+}
+
 type undoStep[T any] func(*undo.Service, context.Context, undo.Caller, klammapi.UndoRequest) (T, error)
 
 func (step undoStep[T]) run(s *Server, r *request) (q klammapi.UndoRequest, result T, err error) {
 	if len(r.Body) > 0 && json.Unmarshal(r.Body, &q) != nil {
 		return q, result, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want an object with the field id or topic"}
 	}
-	ctx := undo.WithRequest(r, &undo.Request{By: r.Principal, From: r.Client, Client: r.ClientID})
-	result, err = step(s.Undo, ctx, r.allows, q)
+	result, err = step(s.Undo, r.forUndo(), r.allows, q)
 	return q, result, err
 }
 

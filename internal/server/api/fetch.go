@@ -306,7 +306,7 @@ func (f *fetchAnswer) partition(resp *wire.FetchResponse, p *replica.FetchPartit
 	out.Records = res.Records
 	if r, ok := res.Records.(interface{ AppendTime() int64 }); ok && !f.limited {
 		// For new records, a follower's own clock is as good, and saves it a system call.
-		if ms := r.AppendTime(); time.Since(time.UnixMilli(ms)) > time.Second {
+		if ms := r.AppendTime(); ms < time.Now().Add(-time.Second).UnixMilli() {
 			out.AppendTime = ms
 		}
 	}

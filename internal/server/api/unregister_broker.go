@@ -35,5 +35,8 @@ func (h *Handlers) unregister(ctx context.Context, id cluster.BrokerID) cluster.
 		return cluster.Errorf(cluster.InvalidRequest,
 			"Broker %d is running. Stop it first, or run: klamm broker decommission %d", id, id)
 	}
-	return coord.APIError(coord.ForgetKlammBroker(ctx, h.d.Store, id))
+	if h.d.Undo == nil {
+		return coord.APIError(coord.ForgetKlammBroker(ctx, h.d.Store, id))
+	}
+	return coord.APIError(h.d.Undo.Forget(ctx, id))
 }

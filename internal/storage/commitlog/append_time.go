@@ -56,14 +56,15 @@ func numbersOf(list []*segment, nowMs int64) []retention.Segment {
 	return out
 }
 
-// rejuvenate takes a time off the age of all records. Nobody could read them in the trash, so that time does not count.
-func (l *Log) rejuvenate(byMs int64) {
+// resumeAging gives all records the age that they had when they went into the trash, where nobody could read them. That
+// may have been before a restart, so only the wall clock can tell.
+func (l *Log) resumeAging(pausedMs int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	nowMs := time.Now().UnixMilli()
 	for _, s := range *l.segments.Load() {
-		if was := s.appendedMs.Load(); byMs > 0 && was < nowMs {
-			s.setAppendTime(min(was+byMs, nowMs))
+		if was := s.appendedMs.Load(); max(was, pausedMs) < nowMs {
+			s.setAppendTime(nowMs - max(pausedMs-was, 0))
 		}
 	}
 }

@@ -319,7 +319,7 @@ func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 		err = l.Release()
 	}
 	if err == nil {
-		l.rejuvenate(time.Now().UnixMilli() - x.held.sinceMs)
+		l.resumeAging(x.held.sinceMs)
 		m.mu.Lock()
 		l.cfg.Store(m.configLocked(tp.Topic)) // a load takes time
 		m.addLocked(l)

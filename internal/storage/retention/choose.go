@@ -17,8 +17,8 @@ type Candidate struct {
 	Rank
 	Topic string
 	Bytes int64
-	// End is the offset after a segment. NewestMs is the latest of the segments below it, so that the segments of a log go in
-	// their order.
+	// End is the offset after a segment. NewestMs is the latest of the segments below it, so that those of a log go
+	// in their order.
 	End, NewestMs int64
 }
 

@@ -178,7 +178,8 @@ func forgetBroker(in *input) (*result, error) {
 		r.head = append(r.head, fmt.Sprintf("Broker %d no longer has to remove its files of %s.", id, ops.Plural(n, "topic")))
 	}
 	if f.IsMember {
-		r.head = append(r.head, fmt.Sprintf("The defaults and the clock of broker %d no longer keep records on the others.", id))
+		r.head = append(r.head, fmt.Sprintf("The defaults and the clock of broker %d no longer keep records on the others. "+
+			"If its defaults keep more, klamm undo list has the way back.", id))
 	}
 	if f.HoldsVersion {
 		r.head = append(r.head, fmt.Sprintf("The cluster's version no longer waits for broker %d.", id))
