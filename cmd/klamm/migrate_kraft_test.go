@@ -86,7 +86,7 @@ func TestABrokerGoesToKRaftAndBack(t *testing.T) {
 		t.Errorf("without Kafka's file: %s", out)
 	}
 	unchanged(func() {
-		expect(0, "to-kraft --dry-run", "1 topics", "log.message.timestamp.after.max.ms", "would be refused", "Dry run")
+		expect(0, "to-kraft --dry-run", "1 topics", "num.recovery.threads.per.data.dir", "would be refused", "Dry run")
 	})
 	consent = " --accept log.retention.ms"
 	unchanged(func() { expect(1, "to-kraft", "log.flush.interval.messages changes from 1 to", "weaken durability") })

@@ -1,11 +1,13 @@
 package node_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testbroker"
@@ -42,4 +44,41 @@ func TestOldTimestampsDoNotShortenTheRetention(t *testing.T) {
 	}
 	s.Await("a retention check", func() bool { return s.Tool("get-offsets --topic short --time earliest") == "short:0:1\n" })
 	s.ToolPrints("get-offsets --topic imported --time earliest", "imported:0:0")
+}
+
+func TestFutureTimestampsAreRefusedUnlessATopicHadThemOrASettingAllowsThem(t *testing.T) {
+	s := testbroker.NewCluster(t)
+	s.Settings = map[string]string{"klamm.cluster.version.max": "7"}
+	s.Start(1)
+	write := func(topic string, ahead time.Duration) error {
+		r := &kgo.Record{Topic: topic, Timestamp: time.Now().Add(ahead)}
+		return s.First().Client(t).ProduceSync(t.Context(), r).FirstErr()
+	}
+	const key = "message.timestamp.after.max.ms"
+	for _, topic := range []string{"plain", "scheduled", "own " + key + "=3d", "older message.timestamp.difference.max.ms=3d"} {
+		s.First().Command(t, "", "topic create "+topic, 0)
+	}
+	s.First().AwaitOutput(t, "kafka-configs --describe --all --topic plain", key+"=9223372036854775807 ")
+	s.Check(errors.Join(write("plain", 0), write("scheduled", 48*time.Hour)))
+
+	s.Stop(1)
+	s.Settings = nil
+	s.Start(1)
+	s.Check(write("scheduled", 48*time.Hour))
+	s.First().AwaitOutput(t, "kafka-configs --describe --all --topic plain", key+"=3600000 ")
+	if err := write("plain", 2*time.Hour); !errors.Is(err, kerr.InvalidTimestamp) {
+		t.Errorf("a timestamp that is two hours ahead: %v", err)
+	}
+	s.Check(errors.Join(write("plain", 50*time.Minute), write("scheduled", 48*time.Hour), write("own", 48*time.Hour),
+		write("older", 48*time.Hour)))
+	s.First().AwaitOutput(t, "audit", "of topic scheduled, because it has timestamps in the future")
+}
+
+func TestANewClusterRefusesFutureTimestampsAtOnce(t *testing.T) {
+	s := testbroker.NewCluster(t, 1)
+	s.Create("t", []int32{1})
+	r := &kgo.Record{Topic: "t", Timestamp: time.Now().Add(2 * time.Hour)}
+	if err := s.First().Client(t).ProduceSync(t.Context(), r).FirstErr(); !errors.Is(err, kerr.InvalidTimestamp) {
+		t.Error(err)
+	}
 }

@@ -26,6 +26,8 @@ type ClusterVersion struct {
 	log   *slog.Logger
 	now   atomic.Pointer[coord.Versions]
 
+	// Found is the stored version before this broker could raise it, or 0.
+	Found int32
 	// OnRegistry is called when Now().HasRegistry has changed. It may be set before Run.
 	OnRegistry func()
 
@@ -42,6 +44,16 @@ func OpenClusterVersion(ctx context.Context, store coord.Store, limit int32, kaf
 		limit = coord.KlammVersion
 	}
 	c := &ClusterVersion{store: store, limit: limit, log: log, kafka: kafka, sawNewGroup: wait.NewSignal()}
+	err := coord.Retry(ctx, func() error {
+		var reads coord.Reads
+		stored := coord.Read(&reads, coord.ClusterVersionPath, coord.DecodeClusterVersion)
+		err := reads.Do(ctx, store)
+		c.Found = stored.Value.Version // Refresh reports a damaged node
+		return err
+	})
+	if err != nil {
+		return c, err
+	}
 	return c, c.Refresh(ctx)
 }
 

@@ -134,7 +134,7 @@ type Broker struct {
 	OffsetsTopicReplicationFactor int16         `key:"offsets.topic.replication.factor" default:"3" min:"1" is:"short high" doc:"Replicas of the offsets topic. Unless it is set, it is the number of brokers, up to 3, and grows with the cluster."`
 	OffsetsTopicSegmentBytes      int           `key:"offsets.topic.segment.bytes" default:"104857600" min:"1" is:"high" doc:"Segment size of the offsets topic. Small segments load faster."`
 	OffsetsTopicCompressionCodec  int           `key:"offsets.topic.compression.codec" default:"0" is:"high" doc:"Compression of the offsets topic: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."`
-	OffsetsRetention              time.Duration `key:"offsets.retention.minutes" default:"10080" min:"1" is:"high" doc:"How long the offsets of an empty group are kept, in minutes."`
+	OffsetsRetention              time.Duration `key:"offsets.retention.minutes" default:"10080" min:"1" is:"high" doc:"How long the offsets of an empty group are kept, in minutes. Unless this is set, they also stay until their partition has moved past them."`
 	OffsetsRetentionCheckInterval time.Duration `key:"offsets.retention.check.interval.ms" default:"600000" min:"1" is:"long high" doc:"How often expired offsets are removed."`
 	OffsetMetadataMaxBytes        int           `key:"offset.metadata.max.bytes" default:"4096" is:"high" doc:"Maximum size of the metadata of a committed offset."`
 	OffsetCommitTimeout           time.Duration `key:"offsets.commit.timeout.ms" default:"5000" min:"1" is:"high" doc:"Maximum wait for the replication of an offset commit."`
@@ -207,7 +207,11 @@ func (b *Broker) Explicit() map[string]string { return maps.Clone(b.explicit) }
 
 // LogConfig returns the configuration of a topic with the given settings on this broker.
 func (b *Broker) LogConfig(overrides map[string]string) *LogConfig {
-	c := buildLogConfig(effectiveTopic(b.topic, overrides), overrides)
+	values := effectiveTopic(b.topic, overrides)
+	if !b.sets(FutureLimitKey, overrides) && b.sets(timestampDistanceKey, overrides) {
+		values[FutureLimitKey] = values[timestampDistanceKey]
+	}
+	c := buildLogConfig(values, overrides)
 	_, ofBroker := b.explicit[MinISRKey]
 	_, ofTopic := overrides[MinISRKey]
 	c.hasDefaultMinISR = !ofBroker && !ofTopic

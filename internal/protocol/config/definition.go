@@ -77,7 +77,8 @@ type Definition struct {
 	Own        bool       // klamm's own key, or one whose default differs from Kafka's
 	Kafka4     bool       // declared as in Kafka 4.4, because Kafka 3.9 lacks it or differs
 	Doc        string
-	// KafkaDefault is the default of Kafka 3.9 and 4.4, where klamm has a safer one. Otherwise it is "".
+	// KafkaDefault is the default of Kafka 3.9, where klamm has a safer one. Otherwise it is "". Kafka 4.4 has it, too,
+	// unless kafka4Defaults has the key.
 	KafkaDefault string
 
 	check      validator

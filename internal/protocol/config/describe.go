@@ -204,7 +204,9 @@ func (s *brokerState) layers(name string, hidden bool) []Synonym {
 		}
 	}
 	for _, k := range names {
-		if def := brokerDefinition(k); def != nil && def.Name == k && def.HasDefault {
+		if k == brokersFutureLimitKey && s.liftsFutureLimit {
+			add(k, NoFutureLimit, DefaultConfig)
+		} else if def := brokerDefinition(k); def != nil && def.Name == k && def.HasDefault {
 			add(k, render(def.mustParse(def.Default)), DefaultConfig)
 		}
 	}

@@ -49,11 +49,11 @@ func TestTheDefaultsOfKafka4AreNamedAndNeedNoConsent(t *testing.T) {
 	klamm, kafka := EffectiveInKlamm(withoutSyncs), EffectiveInKafka4()
 	both := append(Differences(klamm, kafka), Differences(kafka, klamm)...)
 	for _, d := range both {
-		if d.Weakens != "" || len(both) != 2*len(kafka4Defaults) {
+		if d.Weakens != "" || d.Key == "log.message.timestamp.after.max.ms" {
 			t.Error(d)
 		}
 	}
-	if both[1].Key != "log.message.timestamp.after.max.ms" {
+	if len(both) != 2*(len(kafka4Defaults)-1) {
 		t.Error(both)
 	}
 }

@@ -35,12 +35,13 @@ type Dynamic struct {
 
 // brokerState is an immutable snapshot of the settings of brokers.
 type brokerState struct {
-	static    *Broker
-	all       map[string]string // cluster-wide
-	mine      map[string]string // of this broker
-	held      bool              // see HoldDefaults
-	peers     Peers
-	effective *Broker
+	static           *Broker
+	all              map[string]string // cluster-wide
+	mine             map[string]string // of this broker
+	held             bool              // see HoldDefaults
+	peers            Peers
+	liftsFutureLimit bool
+	effective        *Broker
 
 	storedAll, storedMine map[string]string // all and mine, with the settings that klamm cannot apply
 }
@@ -259,6 +260,9 @@ func (s *brokerState) overlay() (*Broker, *Faults) {
 	b.ClusterID, b.ID = s.static.ClusterID, s.static.ID
 	b.AdvertisedListeners = s.static.AdvertisedListeners
 	b.explicit = set
+	if s.liftsFutureLimit {
+		b.liftFutureLimit()
+	}
 	b.keepFor(s.peers, sharedIn(s.all))
 	if s.held {
 		b.defaultsHeld, b.UncleanLeaderElectionEnable = true, false

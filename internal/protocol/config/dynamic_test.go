@@ -50,6 +50,7 @@ func lines(entries []Entry) string {
 // The text is the output of kafka-configs.sh 3.9.1 for a topic with two settings of its own.
 func TestATopicIsDescribedWithKafkasSynonyms(t *testing.T) {
 	d := dynamic(t, nil)
+	d.LiftFutureLimit(true)
 	d.ApplyTopic("T-a", map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "3600000"})
 	want := `cleanup.policy=compact,delete sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:cleanup.policy=compact,delete, DEFAULT_CONFIG:log.cleanup.policy=delete}
 compression.gzip.level=-1 sensitive=false synonyms={DEFAULT_CONFIG:compression.gzip.level=-1}

@@ -12,7 +12,7 @@ import (
 // only place the node and the cluster's metadata, because these differ between klamm and Kafka 4 on purpose.
 type Effective map[string]string
 
-// kafka4Defaults has the defaults of Kafka 4.4 that are not klamm's, besides those in Definition.KafkaDefault.
+// kafka4Defaults has the defaults of Kafka 4.4 that are not those of Kafka 3.9.
 var kafka4Defaults = map[string]string{
 	"broker.session.timeout.ms":          "9000",
 	"log.message.timestamp.after.max.ms": "3600000",

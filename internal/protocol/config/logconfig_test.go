@@ -1,7 +1,6 @@
 package config
 
 import (
-	"math"
 	"testing"
 	"time"
 
@@ -27,7 +26,7 @@ func TestTheDefaultTopicIsKafkas(t *testing.T) {
 		{"file.delete.delay.ms", c.FileDeleteDelay, time.Minute},
 		{"max.message.bytes", c.MaxMessageBytes, 1048588},
 		{"cleanup.policy", [2]bool{c.Delete, c.Compact}, [2]bool{true, false}},
-		{"message.timestamp.after.max.ms", c.TimestampAfterMaxMs, int64(math.MaxInt64)},
+		{"message.timestamp.after.max.ms", c.TimestampAfterMaxMs, int64(3600000)},
 		{"min.insync.replicas", c.MinInSyncReplicas, 1},
 	} {
 		if x.got != x.want {
@@ -37,10 +36,10 @@ func TestTheDefaultTopicIsKafkas(t *testing.T) {
 }
 
 func TestTopicSettingsWinAndBrokenOnesAreIgnored(t *testing.T) {
-	c := buildLogConfig(effectiveTopic(topicDefaults(), map[string]string{
+	c := dynamic(t, nil).Broker().LogConfig(map[string]string{
 		"cleanup.policy": "compact, delete", "retention.ms": "-1", "segment.bytes": "1", "nope": "1",
 		"message.timestamp.type": "LogAppendTime", "message.timestamp.difference.max.ms": "5",
-	}), nil)
+	})
 	if !c.Delete || !c.Compact || c.RetentionMs >= 0 || c.SegmentBytes != 1<<30 || c.MessageTimestampType != record.LogAppendTime ||
 		c.TimestampBeforeMaxMs != 5 || c.TimestampAfterMaxMs != 5 {
 		t.Errorf("%+v", c)

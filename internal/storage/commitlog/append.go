@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"time"
 
 	"klamm/internal/base/clock"
@@ -115,6 +116,9 @@ func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
 		TopicPartition: l.tp, Origin: o.Origin, APIVersion: o.APIVersion, MaxMessageBytes: cfg.MaxMessageBytes, Compacted: cfg.Compact,
 		TimestampType: cfg.MessageTimestampType, NowMs: now, MaxRecordBytes: cfg.MaxDecompressedMessageBytes,
 		TimestampBeforeMaxMs: cfg.TimestampBeforeMaxMs, TimestampAfterMaxMs: cfg.TimestampAfterMaxMs, Pace: o.Pace,
+	}
+	if o.Origin == Coordinator { // its time may be that of other brokers, or from before a step of the clock
+		opts.TimestampAfterMaxMs = math.MaxInt64
 	}
 	info, err := record.ValidateProduce(b, &opts)
 	if err != nil {

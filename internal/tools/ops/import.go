@@ -118,6 +118,9 @@ func (im *Import) write(ctx context.Context, batch []*recordfile.Record) error {
 	if errors.Is(err, kerr.MessageTooLarge) {
 		message = "the record is larger than its max.message.bytes; raise that, or use --compression"
 	}
+	if errors.Is(err, kerr.InvalidTimestamp) {
+		message = "the record's timestamp is beyond its message.timestamp.after.max.ms or message.timestamp.before.max.ms; raise that"
+	}
 	return refused("write to", "topic "+im.leaders.topic.Topic, err, message)
 }
 
