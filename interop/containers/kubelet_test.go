@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/testkit/testcluster"
 )
 
 // These types have the fields of Kubernetes' objects that the chart uses.
@@ -35,9 +36,9 @@ type (
 		}
 	}
 	podContainer struct {
-		Name string
-		Args []string
-		Env  []struct {
+		Name, Image string
+		Args        []string
+		Env         []struct {
 			Name, Value string
 			ValueFrom   struct{ FieldRef struct{ FieldPath string } }
 		}
@@ -74,6 +75,7 @@ type (
 type kubelet struct {
 	*kubernetes
 	hosts      string      // the file of all containers
+	images     sync.Map    // from the name of an image to its testcluster.Program, unless that is this tree's
 	skipsHooks atomic.Bool // as when all nodes are lost
 
 	mu      sync.Mutex
@@ -266,6 +268,9 @@ func (l *kubelet) specOf(r *runningPod, c podContainer, volumes map[string]strin
 	}
 	s := spec{Hostname: r.Metadata.Name, Address: r.address, ReadOnly: c.SecurityContext.ReadOnlyRootFilesystem, Command: instruction("ENTRYPOINT"),
 		Env: []string{"KUBERNETES_SERVICE_HOST=" + gateway, "KUBERNETES_SERVICE_PORT=6443"}, Mounts: []mount{{From: l.hosts, To: "/etc/hosts"}}}
+	if program, ok := l.images.Load(c.Image); ok {
+		s.Program = program.(testcluster.Program)
+	}
 	for _, e := range c.Env {
 		values[e.Name] = expand(e.Value) + fields[e.ValueFrom.FieldRef.FieldPath]
 		s.Env = append(s.Env, e.Name+"="+values[e.Name])

@@ -3,6 +3,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
@@ -31,6 +32,7 @@ const (
 
 // kubernetes is a real API server in the network of the tests. Tests that start one cannot run in parallel.
 type kubernetes struct {
+	chart  string // the folder for helm; "" for that of this tree
 	t      *testing.T
 	dir    string
 	client *http.Client
@@ -136,7 +138,7 @@ func (k *kubernetes) call(method, path string, body, result any) error {
 func (k *kubernetes) helm(values string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(k.t.Context(), 2*patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program(k.t, "helm"), append(args, chart, "--values", "-")...)
+	cmd := exec.CommandContext(ctx, program(k.t, "helm"), append(args, cmp.Or(k.chart, chart), "--values", "-")...)
 	cmd.Env = []string{"HOME=" + k.dir, "KUBECONFIG=" + filepath.Join(k.dir, "kubeconfig")}
 	if cmd.Stdin = strings.NewReader(values); !strings.Contains(values, "image:") {
 		cmd.Args = append(cmd.Args, "--set", "image=registry.example.net/klamm")

@@ -4,6 +4,7 @@ package containers
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -69,9 +71,9 @@ func instruction(name string) (list []string) {
 // basePrograms stand in for the base system. They are all that the scripts of the image and of the modules call.
 var basePrograms = []string{"bash", "sleep", "sed", "hostname", "cut"}
 
-// baseFiles returns klamm, the programs of the base system and their libraries, by their paths in the image.
+// baseFiles returns the programs of the base system, and their libraries and klamm's, by their paths in the image.
 var baseFiles = sync.OnceValues(func() (map[string]string, error) {
-	files, programs := map[string]string{"/klamm": testcluster.Binary()}, []string{testcluster.Binary()}
+	files, programs := map[string]string{}, []string{testcluster.Binary()}
 	for _, name := range basePrograms {
 		path, err := exec.LookPath(name)
 		if err != nil {
@@ -94,6 +96,7 @@ type mount struct {
 
 // spec describes a container.
 type spec struct {
+	Program           testcluster.Program // the image's klamm; "" for that of this tree
 	Hostname, Address string
 	Command, Env      []string // Command includes the entry point
 	Mounts            []mount
@@ -129,7 +132,9 @@ func startContainer(s spec) (*container, error) {
 	if err != nil {
 		return nil, err
 	}
-	if out, err := exec.Command(testcluster.Binary(), "image", "files", s.Root).CombinedOutput(); err != nil {
+	klamm := cmp.Or(s.Program, testcluster.Klamm).Binary()
+	s.Mounts = append(slices.Clone(s.Mounts), mount{From: klamm, To: "/klamm"})
+	if out, err := exec.Command(klamm, "image", "files", s.Root).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("write the image's files: %w: %s", err, out)
 	}
 	for to, from := range base {

@@ -74,3 +74,22 @@ func TestTheChartsUpgradesStopNoBrokerThatIsNeeded(t *testing.T) {
 	must(t, k.setReady("klamm-0", "True"))
 	k.mustHelm(values+"replicas: 5\nimage: corrected", "upgrade", "klamm")
 }
+
+// Before release 0.7.0, pods could share a node by default. Their volumes may keep them there.
+func TestAnUpgradeDoesNotStrandPodsThatShareANode(t *testing.T) {
+	k := startKubernetes(t)
+	k.startControllers()
+	k.mustHelm("antiAffinity: preferred", "install", "klamm")
+	for i, node := range []string{"node-0", "node-1", "node-0"} {
+		name := fmt.Sprint("klamm-", i)
+		testcluster.AwaitNil(t, name+" has a node", func() error {
+			return k.call("POST", inDefault+"pods/"+name+"/binding",
+				fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": %q}}`, name, node), nil)
+		})
+		must(t, k.setReady(name, "True"))
+	}
+	if out, err := k.helm("image: next", "upgrade", "klamm"); err == nil || !strings.Contains(out, "--set antiAffinity=preferred") {
+		t.Fatalf("%v: %s", err, out)
+	}
+	k.mustHelm("image: next\nantiAffinity: preferred", "upgrade", "klamm")
+}

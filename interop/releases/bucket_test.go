@@ -30,7 +30,7 @@ func (b *broker) savedOrders() []archive.Extent {
 
 // The recorded bucket cannot show this, because any release copies its old tails again.
 func TestABackupInVersion1ContinuesWithoutANewUpload(t *testing.T) {
-	old := testcluster.Program(build(t, sources["0.4.0"].commit))
+	old := testcluster.Releases["0.4.0"].Build(t)
 	b := newBroker(t, old, 1, "klamm.cluster.version.max=5")
 	b.useBucket()
 	var saved []archive.Extent

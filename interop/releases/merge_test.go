@@ -76,7 +76,7 @@ func (b *broker) wantKeys(topic string, keys map[string]int, most int) {
 
 // An open transaction holds the merge of the earlier release half way.
 func TestAStandInAndAMergeOfAnEarlierReleaseLoseNoRecord(t *testing.T) {
-	old := testcluster.Program(build(t, sources[routingRelease].commit))
+	old := testcluster.Releases[routingRelease].Build(t)
 	for _, partitions := range []int{1, 5} {
 		t.Run(fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
 			b := newBroker(t, old, 1, fmt.Sprint("num.partitions=", partitions))
@@ -112,13 +112,13 @@ func TestAStandInAndAMergeOfAnEarlierReleaseLoseNoRecord(t *testing.T) {
 
 // Each release is the controller once. The other one leads some partitions, and gives the commands.
 func TestMergesWorkDuringAnUpgrade(t *testing.T) {
-	old := testcluster.Program(build(t, sources[routingRelease].commit))
+	old := testcluster.Releases[routingRelease].Build(t)
 	for name, programs := range map[string][3]testcluster.Program{
 		"earlier controller": {testcluster.Klamm, old, old},
 		"present controller": {old, testcluster.Klamm, testcluster.Klamm},
 	} {
 		t.Run(name, func(t *testing.T) {
-			brokers := threeBrokers(t, programs, fmt.Sprint("klamm.cluster.version.max=", sources[routingRelease].version))
+			brokers := threeBrokers(t, programs, fmt.Sprint("klamm.cluster.version.max=", testcluster.Releases[routingRelease].Version))
 			b, keys := brokers[0], map[string]int{}
 			_, admin := brokers[1].client()
 			b.Stop()
@@ -146,8 +146,8 @@ func TestHowLongProducersWaitForAMerge(t *testing.T) {
 		for _, batchBytes := range []int32{16 << 10, 1000_000} {
 			t.Run(fmt.Sprintf("%s, batches of %d bytes", release, batchBytes), func(t *testing.T) {
 				program := testcluster.Klamm
-				if source, isReleased := sources[release]; isReleased {
-					program = testcluster.Program(build(t, source.commit))
+				if source, isReleased := testcluster.Releases[release]; isReleased {
+					program = source.Build(t)
 				}
 				b := threeBrokers(t, [3]testcluster.Program{program, program, program})[0]
 				b.mustRun("topic create orders -p 6")

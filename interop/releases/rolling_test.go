@@ -5,8 +5,6 @@ package releases
 import (
 	"context"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -21,30 +19,12 @@ import (
 	"klamm/internal/testkit/testport"
 )
 
-// sources has the commit of each release, and the version of its clusters.
-var sources = map[string]struct {
-	commit  string
-	version int
-}{
-	"0.1.0": {"25d9a0a", 1}, "0.2.0": {"306c88c8", 3}, "0.3.0": {"c12f2550", 4}, "0.4.0": {"f64d8b20", 5},
-	"0.5.0": {"da4020bd", 6}, "0.6.0": {"d324d901", 7},
-}
-
-func build(t *testing.T, commit string) string {
-	dir := t.TempDir()
-	cmd := exec.Command("bash", "-ec", `git -C ../.. archive "$1" | tar -x -C "$2"; cd "$2"; go build -o klamm ./cmd/klamm`, "build", commit, dir)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
-	return filepath.Join(dir, "klamm")
-}
-
 // The steps are those of docs/guide/maintenance.md. A producer writes all the time, and each record is read once,
 // in order.
 func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
-	for release, source := range sources {
+	for release, source := range testcluster.Releases {
 		t.Run(release, func(t *testing.T) {
-			old := testcluster.Program(build(t, source.commit))
+			old := source.Build(t)
 			var members []string
 			for id := range 3 {
 				members = append(members, fmt.Sprintf("%d@%s", id+1, testport.Address(t)))
@@ -52,7 +32,7 @@ func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
 			var brokers []*broker
 			for id := range 3 {
 				b := newBroker(t, old, id+1, "etcd.cluster="+strings.Join(members, ","), "etcd.without.tls=true",
-					fmt.Sprint("klamm.cluster.version.max=", max(source.version, coord.VersionTrash)),
+					fmt.Sprint("klamm.cluster.version.max=", max(source.Version, coord.VersionTrash)),
 					"offsets.topic.replication.factor=3", "min.insync.replicas=2")
 				b.Launch()
 				brokers = append(brokers, b)
@@ -85,7 +65,7 @@ func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
 					before := written.Load()
 					b.eventually("all replicas are in sync and take records", func() bool { return written.Load() > before+60 && inSync(t, admin) })
 					if b == one && binary == testcluster.Klamm {
-						if source.version < coord.KlammVersion {
+						if source.Version < coord.KlammVersion {
 							one.wantIn("doctor", "An older release of klamm", "runs on brokers 2")
 						}
 						one.wantIn("cluster version", "need klamm "+release)

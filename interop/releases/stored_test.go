@@ -115,7 +115,7 @@ func (b *broker) fill(release string) {
 // releases returns the numbers of the recorded releases.
 func releases(t *testing.T) (numbers []string) {
 	entries, err := os.ReadDir("testdata")
-	if err != nil || len(entries) < len(sources) {
+	if err != nil || len(entries) < len(testcluster.Releases) {
 		t.Fatalf("%d releases: %v", len(entries), err)
 	}
 	for _, e := range entries {

@@ -14,7 +14,7 @@ check_records() {
 step "helm install, under the restricted standard for pods"
 kubectl label namespace default pod-security.kubernetes.io/enforce=restricted
 # Four brokers and a job must fit on the guest's one core.
-helm install klamm packaging/chart --set image=klamm,resources.requests.cpu=100m --wait --timeout 10m
+helm install klamm packaging/chart --set image=klamm,antiAffinity=preferred,resources.requests.cpu=100m --wait --timeout 10m
 kubectl get pods
 in_pod 0 topic create orders -p 4
 seq 100 | kubectl exec -i klamm-0 -- env -i /klamm produce orders -b klamm:9092 # a client of the service
