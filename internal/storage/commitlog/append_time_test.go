@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,7 +15,7 @@ const oneDay = 24 * time.Hour
 // weekly returns a broker with two dirs that keeps records for seven days, in segments of one day.
 func weekly(t *testing.T) *broker {
 	b := newBroker(t, vfs.NewMem(), vfs.NewMem())
-	b.cfg.RetentionMs, b.cfg.SegmentMs = 7*oneDay, oneDay
+	b.cfg.RetentionMs, b.cfg.SegmentMs, b.cfg.TimestampAfterMaxMs = 7*oneDay, oneDay, math.MaxInt64
 	return b.open()
 }
 
