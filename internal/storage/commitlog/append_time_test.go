@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +14,7 @@ const oneDay = 24 * time.Hour
 // weekly returns a broker with two dirs that keeps records for seven days, in segments of one day.
 func weekly(t *testing.T) *broker {
 	b := newBroker(t, vfs.NewMem(), vfs.NewMem())
-	b.cfg.RetentionMs, b.cfg.SegmentMs, b.cfg.TimestampAfterMaxMs = 7*oneDay, oneDay, math.MaxInt64
+	b.cfg.RetentionMs, b.cfg.SegmentMs = 7*oneDay, oneDay
 	return b.open()
 }
 
