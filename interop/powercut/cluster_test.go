@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 }
 
 // baseSettings have few partitions and short timers, and change nothing about flushes.
-const baseSettings = `log.dirs=volume/log etcd.data.dir=volume/etcd auto.create.topics.enable=false
+const baseSettings = `auto.create.topics.enable=false
 	offsets.topic.num.partitions=2 transaction.state.log.num.partitions=2 share.coordinator.state.topic.num.partitions=2
 	group.initial.rebalance.delay.ms=0 group.share.delivery.count.limit=10 group.share.record.lock.duration.ms=15000
 	group.consumer.min.session.timeout.ms=10000 group.consumer.session.timeout.ms=10000
@@ -51,14 +51,19 @@ type machine struct {
 
 // onEachFileSystem runs a test with a new cluster on each.
 func onEachFileSystem(t *testing.T, brokers int, settings string, test func(*cluster)) {
+	onBareClusters(t, brokers, append(settingsOf(brokers), strings.Fields(settings)...), test)
+}
+
+// onBareClusters is onEachFileSystem for brokers that otherwise only know their disk and each other.
+func onBareClusters(t *testing.T, brokers int, settings []string, test func(*cluster)) {
 	t.Parallel()
 	kinds := map[string]func(testing.TB, string, int64) *testcluster.Disk{"ext4": testcluster.NewExt4, "xfs": testcluster.NewXFS}
 	for name, mount := range kinds {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, shared := &cluster{T: t}, settingsOf(t, brokers)
+			c, shared := &cluster{T: t}, placesOf(t, brokers)
 			for i := range brokers {
-				b := testcluster.NewBroker(t, slices.Concat(shared, strings.Fields(settings))...)
+				b := testcluster.NewBroker(t, slices.Concat(shared, settings)...)
 				b.Set(fmt.Sprint("broker.id=", i+1))
 				b.Enter = testcluster.AfterABoot()
 				c.machines = append(c.machines, machine{b, mount(t, filepath.Join(b.Dir, "volume"), 1<<30)})
@@ -71,7 +76,7 @@ func onEachFileSystem(t *testing.T, brokers int, settings string, test func(*clu
 }
 
 // settingsOf returns the settings of a cluster with replicas on all its brokers.
-func settingsOf(t *testing.T, brokers int) []string {
+func settingsOf(brokers int) []string {
 	all := strings.Fields(baseSettings)
 	for _, of := range []string{"default", "offsets.topic", "transaction.state.log"} {
 		all = append(all, fmt.Sprint(of, ".replication.factor=", brokers))
@@ -79,11 +84,20 @@ func settingsOf(t *testing.T, brokers int) []string {
 	if brokers == 1 {
 		return append(all, "transaction.state.log.min.isr=1")
 	}
+	return append(all, "min.insync.replicas=2")
+}
+
+// placesOf returns the settings that say where a cluster is.
+func placesOf(t *testing.T, brokers int) []string {
+	all := []string{"log.dirs=volume/log", "etcd.data.dir=volume/etcd"}
+	if brokers == 1 {
+		return all
+	}
 	var members []string
 	for i := range brokers {
 		members = append(members, fmt.Sprint(i+1, "@", testport.Address(t)))
 	}
-	return append(all, "min.insync.replicas=2", "etcd.cluster="+strings.Join(members, ","))
+	return append(all, "etcd.cluster="+strings.Join(members, ","))
 }
 
 func (c *cluster) must(err error) {
@@ -210,6 +224,12 @@ func (c *cluster) send(client *kgo.Client, topic string, values ...string) {
 // read returns the values up to the present end of a topic, with read_committed. It fails if a transaction hangs.
 func (c *cluster) read(topic string, options ...kgo.Opt) (values []string) {
 	c.Helper()
+	c.readEach(topic, func(r *kgo.Record) { values = append(values, string(r.Value)) }, options...)
+	return values
+}
+
+func (c *cluster) readEach(topic string, take func(*kgo.Record), options ...kgo.Opt) {
+	c.Helper()
 	ends := map[int32]int64{}
 	testcluster.AwaitNil(c, "the ends of "+topic+" are known", func() error {
 		listed, err := c.admin.ListEndOffsets(c.Context(), topic)
@@ -224,7 +244,7 @@ func (c *cluster) read(topic string, options ...kgo.Opt) (values []string) {
 		defer cancel()
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			if !r.Attrs.IsControl() {
-				values = append(values, string(r.Value))
+				take(r)
 			}
 			if r.Offset+1 >= ends[r.Partition] {
 				delete(ends, r.Partition)
@@ -232,5 +252,4 @@ func (c *cluster) read(topic string, options ...kgo.Opt) (values []string) {
 		})
 		return len(ends) == 0, fmt.Sprint("by partition, it lacks these: ", ends)
 	})
-	return values
 }
