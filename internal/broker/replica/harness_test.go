@@ -91,6 +91,7 @@ type brokerOptions struct {
 	disk2Path  string   // default: /disk2
 	moveRate   func() int64
 	selector   string // replica.selector.class
+	bootID     string
 }
 
 func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
@@ -115,13 +116,19 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 	}
 	b.config.Store(lc)
 	logs, err := commitlog.Open(context.Background(), commitlog.Options{
-		Dirs: dirs, BrokerID: b.id, ClusterID: "test", LogConfig: func(string) *config.LogConfig { return b.config.Load() },
+		Dirs: dirs, BrokerID: b.id, ClusterID: "test", BootID: o.bootID,
+		LogConfig:    func(string) *config.LogConfig { return b.config.Load() },
 		OnDirFailure: func(dir string, err error) { b.OnLogDirFailure(dir, err) },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.logs = logs
+	if o.bootID != "" {
+		if _, err := logs.JudgeStart(nil); err != nil {
+			t.Fatal(err)
+		}
+	}
 	if o.controller == nil {
 		o.controller = b
 	}

@@ -20,7 +20,9 @@ func (m *Manager) enterLosses(steps []step) error {
 		if !s.leads(m.cfg.ID) || stays {
 			continue
 		}
-		if cause, formerEnd := s.log.Loss(s.election()); cause != "" {
+		// A machine that loses power after the installation of a release boots into it. Earlier ones did not sync by default.
+		hasSynced := s.log.Config().FlushMessages == 1 && !m.isUpgraded
+		if cause, formerEnd := s.log.Loss(s.election(), hasSynced); cause != "" {
 			ends = append(ends, cluster.LostEnd{TopicPartition: s.tp, TopicID: s.log.TopicID(), Cause: cause,
 				Epoch: s.leaderEpoch, End: max(s.log.LogEndOffset(), s.log.PurgedBelow(s.purge)), FormerEnd: formerEnd})
 		}

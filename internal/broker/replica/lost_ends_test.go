@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/producer"
@@ -55,6 +56,28 @@ func TestALeaderEntersALossBeforeItLeads(t *testing.T) {
 			t.Errorf("entered %#v, want %#v", register.entered, want)
 		}
 	})
+}
+
+func TestAPowerCutIsOnlyALossIfTheReleaseBeforeItDidNotSync(t *testing.T) {
+	t.Parallel()
+	for _, isUpgraded := range []bool{false, true} {
+		o, state := flushesEachBatch, leadState{topic: "t", leader: 1, isr: []int32{1}, isNew: true}
+		o.disk, o.bootID = vfs.NewMem(), "first"
+		withBroker(t, o, func(_ *testing.T, b *testBroker) {
+			b.lead(state)
+			b.wantAcknowledged(1, b.produce(1, tpT, "a"))
+			o.disk, o.bootID = o.disk.SyncedClone(), "second"
+		})
+		withBroker(t, o, func(t *testing.T, b *testBroker) {
+			register := &fakeLostEnds{}
+			b.isUpgraded, b.recovery.EnterLostEnds = isUpgraded, register.Enter
+			state.le, state.isNew = 1, false
+			b.lead(state)
+			if hasLoss := len(register.entered) > 0; hasLoss != isUpgraded {
+				t.Errorf("after an upgrade: %v; the losses are %v", isUpgraded, register.entered)
+			}
+		})
+	}
 }
 
 func TestOnlyItsOwnMarkerEndsAnOpenTransaction(t *testing.T) {

@@ -36,14 +36,15 @@ func (s shortening) evidence(f integrity.Facts) integrity.Facts {
 }
 
 // Loss returns why the partition may lose its last records if this log begins to lead, or "". See cluster.LostEnd.
-func (l *Log) Loss(election cluster.Election) (cause cluster.LossCause, formerEnd int64) {
+// hasSynced is set if each batch was synced before it was confirmed, until the broker's last stop.
+func (l *Log) Loss(election cluster.Election, hasSynced bool) (cause cluster.LossCause, formerEnd int64) {
 	f := l.dir.shortening.evidence(l.facts())
 	if f.FormerEnd > l.LogEndOffset() {
 		formerEnd = f.FormerEnd
 	} else if f.Hole || l.HiddenGapEnd() > 0 {
 		f.Short = false // it is not the end that is missing
 	}
-	return integrity.Loss(f, election, l.Config().FlushMessages == 1), formerEnd
+	return integrity.Loss(f, election, hasSynced), formerEnd
 }
 
 // noteShortening creates or removes logfile.Shortened, before the verdicts of this start are stored.

@@ -20,7 +20,7 @@ func TestOnlyADoubtFromALossStaysOneAcrossStarts(t *testing.T) {
 		b.kill()
 		b.start().expect(cluster.EndMissing)
 		l := b.log("t", 0)
-		if got, _ := l.Loss(cluster.MostComplete); got != want {
+		if got, _ := l.Loss(cluster.MostComplete, false); got != want {
 			t.Errorf("the loss is %q, want %q", got, want)
 		}
 		if err := b.SetComplete([]*Log{l}); err != nil {
@@ -41,7 +41,7 @@ func TestTheDirOfAKilledKafkaIsInDoubtButNoLoss(t *testing.T) {
 	b.remove(func(name string) bool { return name == logfile.Replicas })
 	b.known = nil
 	b.start().expect(cluster.EndMissing)
-	if got, _ := b.log("t", 0).Loss(cluster.MostComplete); got != "" {
+	if got, _ := b.log("t", 0).Loss(cluster.MostComplete, false); got != "" {
 		t.Errorf("the loss is %q", got)
 	}
 }

@@ -85,7 +85,7 @@ func TestWritesThatTheCacheHasLostTooAreALoss(t *testing.T) {
 	w.kill()
 	w.start()
 	l := w.log("t", 0)
-	if cause, end := l.Loss(cluster.FromISR); cause == "" || end != 5 || l.LogEndOffset() != 3 {
+	if cause, end := l.Loss(cluster.FromISR, false); cause == "" || end != 5 || l.LogEndOffset() != 3 {
 		t.Errorf("the log ends at %d, and has ended at %d: %q", l.LogEndOffset(), end, cause)
 	}
 }
