@@ -115,7 +115,7 @@ func chooseByLogs(v logView) logChoice {
 //
 //	the store was put back to an earlier state    the most complete of all leads, once all are here, or as many as
 //	                                              have each acknowledged record by min.insync.replicas
-//	an in-sync replica is here and complete       it leads, and all complete ones are in the ISR
+//	an in-sync replica is here and complete       the longest such log leads, and all are in the ISR
 //	a broker has not answered, and is not late    wait for the answer
 //	an eligible replica is here and complete      it leads when absent in-sync replicas are late, unless one that is
 //	                                              here has a longer log. Those may have records with acks=1. One that has
@@ -169,7 +169,7 @@ func chooseByLogEnds(v logView) logChoice {
 	quorum := len(sound) > 0 && v.MinISR > 0 && len(sound)+v.MinISR > len(v.Replicas)
 	switch {
 	case len(complete) > 0 && !v.Restored:
-		return logChoice{Leader: complete[0], ISR: complete}
+		return logChoice{Leader: longestOf(complete, members), ISR: complete}
 	case len(silent) > 0:
 		return waitFor(waitsForAnswers, silent)
 	case len(eligible) > 0 && mayReturn && !v.Unclean:
@@ -199,6 +199,21 @@ func chooseByLogEnds(v logView) logChoice {
 		return choose(mostComplete(sound), false)
 	}
 	return waitFor(waitsForConsent, nil)
+}
+
+// longestOf returns the first of some complete replicas, unless another one has reported a longer log. Its further
+// records may have been acknowledged with acks=1.
+func longestOf(complete []cluster.BrokerID, members []replicaView) cluster.BrokerID {
+	var best replicaView
+	for _, r := range members {
+		switch {
+		case r.ID == complete[0]:
+			best = r
+		case slices.Contains(complete, r.ID) && r.Log != nil && best.Log != nil && r.Log.End > best.Log.End && r.Log.Has(*best.Log):
+			best = r
+		}
+	}
+	return best.ID
 }
 
 // chooseEligible elects a complete eligible replica, or a member of the ISR whose log continues its log. The former is

@@ -33,6 +33,7 @@ func TestChoicesByLogsFollowTheirTable(t *testing.T) {
 		reason waitReason
 	}{
 		{"a complete member leads", logView{Replicas: []replicaView{member(1, log(end, 5, 50)), member(2, log(none, 5, 100)), away(3, true)}}, 2, ""},
+		{"a longer complete log has records with acks=1", logView{Replicas: []replicaView{member(1, log(none, 5, 50)), member(2, log(none, 5, 52)), away(3, true)}}, 2, ""},
 		{"a broker has not answered", logView{Replicas: []replicaView{member(1, log(end, 5, 50)), {ID: 2, InSync: true, Online: true}}}, -1, waitsForAnswers},
 		{"a member is away", logView{Late: true, Replicas: []replicaView{member(1, log(end, 5, 50)), away(2, true)}}, -1, waitsForMembers},
 		{"a member is away for a while after a kill", logView{Replicas: []replicaView{member(1, log(unproven, 5, 50)), away(2, true)}}, -1, waitsForMembers},
