@@ -71,6 +71,11 @@ type controllerContext struct {
 	askAgainArmed bool
 	// deletionTimerAt is when TimerDeletionRetry will fire; 0 if it is not running.
 	deletionTimerAt Time
+
+	// These fields are for handover.go. handoverTimerAt is when TimerHandover will fire; 0 if it is not running.
+	handoverWaits   []*handoverWait
+	lastHandover    HandoverID
+	handoverTimerAt Time
 }
 
 // topicContext is one incarnation of a topic.
@@ -126,6 +131,10 @@ type partitionContext struct {
 	electedAt cluster.LeaderEpoch
 	// stateWatched reports whether the state node is watched (leader_written_isr.go).
 	stateWatched bool
+	// handover is set while the leader is asked to hand over. endIsPostponed is set while the reassignment waits for
+	// that, or for its next attempt.
+	handover       *handover
+	endIsPostponed bool
 }
 
 // replicaContext is one replica.

@@ -18,6 +18,7 @@
 //   - PartitionLeaderElectionAlgorithms: election.go; requested elections and the balance of leaders:
 //     leader_election.go
 //   - reassignments: reassignment.go; UpdateFeatures: features.go
+//   - the step before a leader that works is replaced, which Kafka lacks: handover.go
 //   - ControllerBrokerRequestBatch: request_batch.go
 //   - TopicDeletionManager, DeletionClient: topic_deletion_manager.go, deletion_client.go
 package controller
@@ -239,7 +240,13 @@ func (c *Core) dispatch(ev Event) {
 	if a, ok := Preempted(ev); ok {
 		c.unanswered = &a
 	}
-	c.settle(ev, c.handle(ev))
+	c.conclude(ev, c.handle(ev))
+	c.endHandoverWaits()
+}
+
+// conclude takes the result of an event's handler.
+func (c *Core) conclude(ev Event, err error) {
+	c.settle(ev, err)
 	if c.unanswered != nil { // W3: every request is answered
 		c.emit(*c.unanswered)
 		c.unanswered = nil
@@ -261,7 +268,12 @@ func (c *Core) handle(ev Event) error {
 	if k.handle == nil {
 		panic(fmt.Sprintf("controller: unknown event %T", ev))
 	}
-	if err := k.handle(c, ev); err != nil {
+	return c.followUp(k.handle(c, ev))
+}
+
+// followUp does the work that any handler can leave, unless it has failed.
+func (c *Core) followUp(err error) error {
+	if err != nil {
 		return err
 	}
 	if err := c.replaceUnconfirmedLeaders(); err != nil {

@@ -101,6 +101,8 @@ const (
 	TimerIncompleteReplicas
 	// TimerLeaderBalance checks the balance of leaders.
 	TimerLeaderBalance
+	// TimerHandover asks leaders again whether they can be replaced, and ends the wait for them.
+	TimerHandover
 )
 
 // Watches. The driver turns each into the named event. Watches are persistent.
@@ -193,6 +195,9 @@ type LeaderAndISRPartition struct {
 	// were given up.
 	Chosen  bool
 	Grounds cluster.Election // only with Chosen
+	// Handover tells the leader to acknowledge only records that its whole ISR has, until it gets the partition without
+	// it. It is 0 for none.
+	Handover HandoverID
 }
 
 // MetadataUpdate is the body of UpdateMetadata: the whole set of live brokers and a delta of partitions.

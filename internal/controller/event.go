@@ -134,6 +134,9 @@ type PartitionError struct {
 	// Log is the end of the replica's log, from brokers that report it. They do so in answers to LeaderAndIsr, for
 	// partitions without a leader and for those that they refuse to lead because records may be missing.
 	Log *cluster.ReplicaLog
+	// ISRIsBehind answers LeaderAndISRPartition.Handover: a member of the ISR lacks records that the leader has
+	// acknowledged.
+	ISRIsBehind bool
 }
 
 // Asked is a request to the controller. It is answered by exactly one Answer with its token, whatever happens to the

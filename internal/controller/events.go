@@ -90,6 +90,7 @@ func eventKinds() []*eventKind {
 		timer(TimerPartitionRecovery, "PartitionRecovery", StateBrokerChange, (*Core).recoverLate),
 		timer(TimerIncompleteReplicas, "IncompleteReplicas", StateAlterPartitionReassignment, (*Core).askIncompleteAgain),
 		timer(TimerLeaderBalance, "AutoPreferredReplicaLeaderElection", StateAutoLeaderBalance, (*Core).balanceLeaders),
+		timer(TimerHandover, "Handover", StateManualLeaderBalance, (*Core).askLeadersAgain),
 	}
 }
 

@@ -177,6 +177,7 @@ func (c *Core) resign(reason string) {
 	if c.ctx == nil {
 		return
 	}
+	c.refuseHandoverWaits()
 	c.ctx = nil
 	c.emit(Resigned{reason})
 	c.setActiveController(cluster.NoBroker)

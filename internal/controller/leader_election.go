@@ -62,16 +62,22 @@ func (r ElectLeaders) detail() string { return aboutPartitions(len(r.Partitions)
 //	unclean: led by a replica that is online             ELECTION_NOT_NEEDED
 //	no leadership (W3: Kafka never answers), or the
 //	  strategy finds nobody                              PREFERRED_LEADER_NOT_AVAILABLE, ELIGIBLE_LEADERS_NOT_AVAILABLE
+//	the leader has not handed over in time               PREFERRED_LEADER_NOT_AVAILABLE
 //	the state could not be written                       UNKNOWN_SERVER_ERROR
 //
 // A broker that is not the controller answers NOT_CONTROLLER (Kafka: ReplicaLeaderElection).
 func (c *Core) handleElectLeaders(ev ElectLeaders) error {
-	results, err := c.electByRequest(ev.Partitions, ev.Type, electionByRequest)
-	if err != nil {
+	elect := func() error {
+		results, err := c.electByRequest(ev.Partitions, ev.Type, electionByRequest)
+		if err == nil {
+			c.reply(ElectLeadersResult{Partitions: results})
+		}
 		return err
 	}
-	c.reply(ElectLeadersResult{Partitions: results})
-	return nil
+	if ev.Type == UncleanElection {
+		return elect()
+	}
+	return c.afterHandover(c.toPrefer(ev.Partitions), handoverWait{then: elect, answer: c.unanswered})
 }
 
 func (c *Core) electByRequest(tps []cluster.TopicPartition, kind ElectionType, by electionTrigger) ([]PartitionElection, error) {
@@ -133,6 +139,9 @@ func (c *Core) electionOutcome(p *partitionContext, kind ElectionType, s Electio
 	view := c.candidates(p, s)
 	view.UncleanAllowed = true
 	if _, possible := electLeader(s, view); possible && s != OfflineStrategy {
+		if kind == PreferredElection && c.needsHandover(p) {
+			return noLeaderCode(kind), fmt.Sprintf("Broker %d keeps partition %s, because %s. Try again later.", p.leadership.Leader, p, putOffReason)
+		}
 		return cluster.UnknownServerError, fmt.Sprintf("The state of partition %s could not be written.", p)
 	}
 	return noLeaderCode(kind), fmt.Sprintf("Failed to elect leader for partition %s under strategy %s", p, s)
@@ -167,6 +176,11 @@ func (c *Core) electFromNode() error {
 	if r.Err != "" {
 		c.note(Warn, "removed a request for preferred replica elections that cannot be decoded", "", r.Err)
 	}
+	return c.afterHandover(c.toPrefer(r.Partitions), handoverWait{then: func() error { return c.electAndRemoveNode(r) },
+		owed: PreferredReplicaElection{}})
+}
+
+func (c *Core) electAndRemoveNode(r PreferredElectionRead) error {
 	results, err := c.electByRequest(r.Partitions, PreferredElection, electionByNode)
 	if err != nil {
 		return err
@@ -230,8 +244,10 @@ func (c *Core) balanceLeadersOf(id cluster.BrokerID, cutOff []cluster.BrokerID) 
 		return nil
 	}
 	c.noteBroker(Info, "moving leaderships to preferred replicas", id, led.String())
-	_, err := c.electByRequest(led.movable, PreferredElection, electionAuto)
-	return err
+	return c.afterHandover(c.toPrefer(led.movable), handoverWait{then: func() error {
+		_, err := c.electByRequest(led.movable, PreferredElection, electionAuto)
+		return err
+	}})
 }
 
 // imbalance is about the partitions whose preferred replica is on one broker.

@@ -55,6 +55,7 @@ func (c *Core) handleLeaderAndISRReply(ev LeaderAndISRReply) error {
 		return nil
 	}
 	c.noteConfirmed(ev.Request)
+	c.noteHandovers(ev)
 	ids := make(map[string]TopicRef, len(ev.Request.Topics))
 	for _, t := range ev.Request.Topics {
 		ids[t.Name] = t.TopicRef

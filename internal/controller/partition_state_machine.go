@@ -245,6 +245,7 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 					p.grounds = decided[i].grounds()
 				}
 				p.forgetLogReports()
+				p.handover = nil
 				if p.isReassigned() {
 					c.ctx.electedInMove = append(c.ctx.electedInMove, p)
 				}
@@ -336,6 +337,10 @@ func (c *Core) decide(ps []*partitionContext, s ElectionStrategy) ([]*partitionC
 		e, ok := electLeader(s, view)
 		if !ok {
 			c.electionFailed(p, s, noLeaderReason(s, allowed[p.Topic]))
+			continue
+		}
+		if (s == PreferredReplicaStrategy || s == ReassignStrategy) && c.needsHandover(p) {
+			c.electionFailed(p, s, putOffReason)
 			continue
 		}
 		able, decided = append(able, p), append(decided, e)

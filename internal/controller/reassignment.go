@@ -105,10 +105,21 @@ func (r AlterPartitionReassignments) detail() string { return aboutPartitions(le
 //	the state cannot be read                                         UNKNOWN_SERVER_ERROR
 //	no member of the ISR would be left (Kafka loses the data)        INVALID_REPLICA_ASSIGNMENT
 //	a replica to delete may have the only complete log               INVALID_REPLICA_ASSIGNMENT
+//	a replica to delete leads, and has not handed over in time       REQUEST_TIMED_OUT
 //	the topic node or the state could not be written                 UNKNOWN_SERVER_ERROR
 //
 // The answer comes once the reassignments have begun. A broker that is not the controller answers NOT_CONTROLLER.
 func (c *Core) handleAlterPartitionReassignments(ev AlterPartitionReassignments) error {
+	var leaving []*partitionContext
+	for _, r := range ev.Partitions {
+		if p := c.ctx.partition(r.TopicPartition); p.dropsLeader(r.Target) {
+			leaving = append(leaving, p)
+		}
+	}
+	return c.afterHandover(leaving, handoverWait{then: func() error { return c.alterReassignments(ev) }, answer: c.unanswered})
+}
+
+func (c *Core) alterReassignments(ev AlterPartitionReassignments) error {
 	asked := map[cluster.TopicPartition]PartitionReassignment{} // the last entry for a partition counts
 	var order []cluster.TopicPartition
 	for _, r := range ev.Partitions {
@@ -201,6 +212,9 @@ func (c *Core) settleTarget(r *reassignment, current cluster.ReplicaAssignment, 
 		}
 		if id, found := c.neededReplica(r.p, difference(current.Replicas, r.to.Replicas), r.to.Replicas); found && r.err == cluster.None {
 			r.fail(cluster.InvalidReplicaAssignment, "Broker %d may have the only complete log of partition %s. Try again when the other replicas are in sync.", id, r.p)
+		}
+		if r.err == cluster.None && r.p.dropsLeader(target) && c.needsHandover(r.p) {
+			r.fail(cluster.RequestTimedOut, "Broker %d keeps partition %s, because %s. Try again later.", r.p.leadership.Leader, r.p, putOffReason)
 		}
 	}
 }
@@ -572,8 +586,9 @@ func (c *Core) bumpLeaderEpochs(ps []*partitionContext) (bumped []*partitionCont
 
 // completeReassignments is phase B.
 func (c *Core) completeReassignments(ps []*partitionContext) error {
-	if len(ps) == 0 {
-		return nil
+	ps, err := c.completeAfterHandover(ps)
+	if err != nil || len(ps) == 0 {
+		return err
 	}
 	former := map[*partitionContext]cluster.ReplicaAssignment{}
 	var toElect, toTell []*partitionContext

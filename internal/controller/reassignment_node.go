@@ -113,6 +113,25 @@ func (c *Core) handlePartitionReassignment(PartitionReassignmentChange) error {
 		c.note(Warn, "removed a request for reassignments that cannot be decoded", "", r.Err)
 		return c.removeFromReassignNode(func(ReassignmentTarget) bool { return true })
 	}
+	var leaving []*partitionContext
+	for _, t := range r.Targets {
+		if p := c.ctx.partition(t.TopicPartition); p.dropsLeader(t.Replicas) {
+			leaving = append(leaving, p)
+		}
+	}
+	if !slices.ContainsFunc(leaving, c.needsHandover) {
+		return c.reassignFromNode(r)
+	}
+	return c.afterHandover(leaving, handoverWait{owed: PartitionReassignmentChange{}, then: func() error {
+		r, err := query[ReassignmentsRead](c, ReadReassignments{}) // a request may have replaced entries meanwhile
+		if err != nil {
+			return err
+		}
+		return c.reassignFromNode(r)
+	}})
+}
+
+func (c *Core) reassignFromNode(r ReassignmentsRead) error {
 	tps := make([]cluster.TopicPartition, len(r.Targets))
 	for i, t := range r.Targets {
 		tps[i] = t.TopicPartition

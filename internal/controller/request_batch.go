@@ -53,15 +53,26 @@ func (b *requestBatch) addLeaderAndISR(p *partitionContext, to []cluster.BrokerI
 		return
 	}
 	for _, id := range to {
-		if _, known := b.c.ctx.brokers[id]; !known {
-			continue
-		}
-		if b.lisr[id] == nil {
-			b.lisr[id] = map[*partitionContext]lisrEntry{}
-		}
-		b.lisr[id][p] = lisrEntry{p.leadership, p.assignment, isNew || b.lisr[id][p].isNew}
+		b.addLeadership(p, id, isNew)
 	}
 	b.addUpdateMetadata(b.c.ctx.brokerIDs(), p)
+}
+
+// repeatToLeader sends a leader the state that it has, to begin or end a handover. The metadata stays as it is.
+func (b *requestBatch) repeatToLeader(p *partitionContext) {
+	if p.leadership != nil {
+		b.addLeadership(p, p.leadership.Leader, false)
+	}
+}
+
+func (b *requestBatch) addLeadership(p *partitionContext, id cluster.BrokerID, isNew bool) {
+	if _, known := b.c.ctx.brokers[id]; !known {
+		return
+	}
+	if b.lisr[id] == nil {
+		b.lisr[id] = map[*partitionContext]lisrEntry{}
+	}
+	b.lisr[id][p] = lisrEntry{p.leadership, p.assignment, isNew || b.lisr[id][p].isNew}
 }
 
 // addStopReplica makes a broker stop a replica. If the topic is queued for deletion or gone, or the partition has no
@@ -134,8 +145,12 @@ func (b *requestBatch) leaderAndISR(id cluster.BrokerID, entries map[*partitionC
 	for p := range groupByTopic(entries, &e.Topics, func(ref TopicRef) LeaderAndISRTopic { return LeaderAndISRTopic{TopicRef: ref} }) {
 		entry := entries[p]
 		t := &e.Topics[len(e.Topics)-1]
+		var handover HandoverID
+		if p.handover != nil && entry.state.Leader == id {
+			handover = p.handover.id
+		}
 		t.Partitions = append(t.Partitions, LeaderAndISRPartition{p.Partition, *entry.state, entry.assignment, entry.isNew,
-			p.isChosen(entry.state), p.grounds})
+			p.isChosen(entry.state), p.grounds, handover})
 		leads[entry.state.Leader] = true
 		if entry.state.Leader == id && b.c.ctx.unreachable[id] {
 			b.c.ctx.leadersUnconfirmed = true

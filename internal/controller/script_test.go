@@ -69,7 +69,7 @@ func (s *script) run(d *datadriven.TestData) string {
 
 func settles(d *datadriven.TestData) bool {
 	switch d.Cmd {
-	case "explain", "metrics", "leftovers", "leader", "run-until", "fault", "fail-deletions":
+	case "explain", "metrics", "leftovers", "leader", "run-until", "fault", "fail-deletions", "slow-followers":
 		return false
 	}
 	return !d.HasArg("nosettle")
@@ -148,6 +148,8 @@ func (s *script) command(d *datadriven.TestData) {
 		w.FailDir(s.id(d), s.num(d, "dir"))
 	case "fail-deletions":
 		w.FailDeletions(s.num(d, "percent"))
+	case "slow-followers":
+		w.SlowDownFollowers(s.num(d, "percent"))
 	case "fault":
 		w.FaultNext(s.str(d, "op"), s.str(d, "how"))
 	case "run-until":

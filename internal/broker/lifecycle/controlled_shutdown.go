@@ -25,6 +25,10 @@ const controlledShutdownPause = 100 * time.Millisecond
 // followers. Fetches wait for one replica.fetch.wait.max.ms at most, 500 ms by default.
 const loneFetches = 3
 
+// shutdownHandover limits the wait for followers before the first request. Slow ones leave the ISR earlier, so it only
+// ends the wait if that change cannot be stored.
+const shutdownHandover = 10 * time.Second
+
 // ControlledShutdown moves this broker's leaderships to other brokers before it stops, so that clients are not
 // interrupted.
 type ControlledShutdown struct {
@@ -34,8 +38,10 @@ type ControlledShutdown struct {
 	Cluster      *metadata.Cache
 	// LastFetch returns the time of the last fetch from a follower.
 	LastFetch func() time.Time
-	Longest   time.Duration // limit for the duration of Run
-	Log       *slog.Logger
+	// HandOver is replica.Manager.HandOver.
+	HandOver func(context.Context) error
+	Longest  time.Duration // limit for the duration of Run
+	Log      *slog.Logger
 }
 
 // Run asks the controller to move the leaderships (Kafka: KafkaServer.controlledShutdown). It asks again while
@@ -46,11 +52,15 @@ func (s ControlledShutdown) Run(ctx context.Context) {
 		s.Log.Info("no other broker is registered, so leaderships stay here")
 		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, s.Longest)
+	defer cancel()
+	if err := handOver(ctx, s.HandOver, shutdownHandover); err != nil {
+		s.Log.Warn("followers in the ISR still lack records that were acknowledged with acks=1; these are lost if such a "+
+			"follower is elected", "waited", shutdownHandover)
+	}
 	began := time.Now()
 	tries, last := movingTime(s.Config, s.Longest)
 	end := began.Add(tries)
-	ctx, cancel := context.WithTimeout(ctx, s.Longest)
-	defer cancel()
 	for pause := controlledShutdownPause; ; pause = min(2*pause, s.Config.ControlledShutdownRetryBackoff) {
 		remaining, err := s.ask(ctx, last-time.Since(began))
 		if err == nil && remaining == 0 {
@@ -75,6 +85,12 @@ func (s ControlledShutdown) Run(ctx context.Context) {
 			return // the broker is no longer registered, so it leads nothing
 		}
 	}
+}
+
+func handOver(ctx context.Context, do func(context.Context) error, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return do(ctx)
 }
 
 // movingTime returns the time after which Run sends no more requests, and the time after which the last one ends.

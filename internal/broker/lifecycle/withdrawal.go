@@ -17,6 +17,8 @@ const (
 	withdrawalPoll = 250 * time.Millisecond
 	// withdrawalTimeout limits one attempt. It is also the pause between requests while the broker still leads.
 	withdrawalTimeout = 5 * time.Second
+	// withdrawalHandover is the time that followers get to fetch the records that were acknowledged with acks=1.
+	withdrawalHandover = time.Second
 	// electionHeadStart is the time that other brokers get to become the controller.
 	electionHeadStart = 2 * time.Second
 	// resignEvery keeps the controller from moving all the time if all brokers hang.
@@ -36,6 +38,7 @@ type Withdrawal struct {
 	// Steady reports whether no disk hangs, or has done so a short time ago.
 	Steady   func() bool
 	Replicas interface {
+		HandOver(context.Context) error
 		Withdraw(led []cluster.TopicPartition)
 		EndWithdrawal()
 	}
@@ -77,6 +80,7 @@ func (w *Withdrawal) YieldElection(ctx context.Context) {
 
 func (w *Withdrawal) stayAway(ctx context.Context) {
 	var a absence
+	_ = handOver(ctx, w.Replicas.HandOver, withdrawalHandover) // a partition on the disk that hangs may never finish
 	unsteady, failing := time.Now(), false
 	for !w.Steady() || time.Since(unsteady) < uncleanPatience && slices.ContainsFunc(a.led, w.risksUncleanElection) {
 		if !w.Steady() {

@@ -116,6 +116,8 @@ type appended struct {
 	acksLeft  bool
 	unflushed bool // the records had to wait for a flush
 	isAlone   bool // the ISR had no other member
+	// handsOver is set if the records wait for the ISR although they have acks=1; see handover.go.
+	handsOver bool
 }
 
 // explainedMax is the number of refused records of a request that the results describe. A request can have thousands of
@@ -123,7 +125,8 @@ type appended struct {
 const explainedMax = 1000
 
 // Append appends to the logs and calls done when the requested acks have arrived. done receives one result per
-// partition, in the order of the request. It may run before Append returns.
+// partition, in the order of the request. It may run before Append returns. With acks 1, Append can block for
+// handoverPause.
 func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 	results := make([]AppendResult, len(req.Partitions))
 	if req.Acks < -1 || req.Acks > 1 {
@@ -132,6 +135,9 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 		}
 		done(results)
 		return
+	}
+	if req.Acks == 1 {
+		m.awaitHandovers(&req)
 	}
 	var few [4]appended
 	notes := few[:0:len(few)]
@@ -148,8 +154,8 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 		if explained += len(results[i].RecordErrors); explained > explainedMax {
 			results[i].RecordErrors, results[i].ErrMessage = nil, ""
 		}
-		if req.Acks == -1 && note.p != nil || req.Acks == 1 && note.unflushed {
-			if code, reached := note.p.acked(req.Acks, note.end, note.ledSince); !reached {
+		if req.Acks == -1 && note.p != nil || req.Acks == 1 && (note.unflushed || note.handsOver) {
+			if code, reached := note.acked(req.Acks); !reached {
 				note.acksLeft = true
 				waiting++
 			} else if code != cluster.None {
@@ -339,22 +345,27 @@ func (p *Partition) appendChecked(part *AppendPartition, log *commitlog.Log, mov
 	if p.mayOvertakeLocked(part) {
 		return info, note, errOvertakes.Code, errOvertakes
 	}
-	o.LeaderEpoch, o.LeaderAcks = p.mu.leaderEpoch, acks == 1
+	// In a handover the high watermark covers what is acknowledged, unless it stands.
+	o.LeaderEpoch = p.mu.leaderEpoch
+	o.LeaderAcks = acks == 1 && (!p.handsOverLocked() || len(p.mu.isr.committed) < p.minISRLocked())
 	info, err = log.AppendChecked(checked, *o)
 	if err != nil {
 		return info, note, commitlog.Code(err), err
 	}
 	note = appended{p: p, base: info.FirstOffset, end: info.LastOffset + 1, ledSince: p.mu.ledSince}
 	note.unflushed, note.isAlone = log.AwaitsFlush(note.end), p.mu.isr.maximalSize() == 1
-	note.hwMoved = p.advanceHighWatermarkLocked(time.Now())
+	now := time.Now()
+	note.handsOver = acks == 1 && !p.promiseLocked(note.end, now)
+	note.hwMoved = p.advanceHighWatermarkLocked(now)
 	return info, note, cluster.None, nil
 }
 
 // acked reports whether all in-sync replicas have the records before the offset, and returns the error code for a
 // request with acks -1. Enough replicas must be in sync now, too, because the ISR may have shrunk since the append. If
 // this broker lost the leadership and won it again in the meantime, the log may hold other records at these offsets.
-// (Kafka only checks the present leader.) With acks 1, only this replica counts.
-func (p *Partition) acked(acks int16, end int64, ledSince cluster.LeaderEpoch) (code cluster.ErrorCode, reached bool) {
+// (Kafka only checks the present leader.) With acks 1, only this replica counts, except in a handover.
+func (a *appended) acked(acks int16) (code cluster.ErrorCode, reached bool) {
+	p, end, ledSince := a.p, a.end, a.ledSince
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	switch {
@@ -362,6 +373,8 @@ func (p *Partition) acked(acks int16, end int64, ledSince cluster.LeaderEpoch) (
 		return cluster.None, true
 	case !p.servesClientsLocked(), p.mu.ledSince != ledSince:
 		return cluster.NotLeaderOrFollower, true
+	case a.handsOver && !p.promiseLocked(end, time.Now()):
+		return cluster.None, false
 	case acks == 1:
 		return cluster.None, !p.mu.log.AwaitsFlush(end)
 	case p.mu.log.HighWatermark() < end:
@@ -398,7 +411,7 @@ func (m *Manager) waitForAcks(req *AppendRequest, results []AppendResult, notes 
 			op.open = append(op.open, openAck{appended: note, at: i})
 		}
 		// In Kafka the timeout only concerns the wait for followers, so a client that expects none may send 0.
-		if note.unflushed && (req.Acks == 1 || note.isAlone) {
+		if req.Acks == 1 || note.unflushed && note.isAlone {
 			timeout = max(timeout, flushTimeout)
 		}
 	}
@@ -423,7 +436,7 @@ func (op *produceOp) checkOne(ack *openAck) {
 	// Look the partition up in the map, which determines the error for clients of a stopped partition.
 	_, code := op.m.lookup(ack.p.tp)
 	if code != cluster.KafkaStorageError && !op.m.hasWithdrawnFrom(ack.p.tp) { // a bad disk can hold the partition's lock
-		own, reached := ack.p.acked(op.acks, ack.end, ack.ledSince)
+		own, reached := ack.acked(op.acks)
 		if !reached {
 			return // if the partition has left the map, it is closed next
 		}

@@ -147,6 +147,7 @@ func (m *Manager) Fetch(req FetchRequest, done func([]FetchResult)) (hurry func(
 			m.wakeAll(mv.tp)
 		} else {
 			m.deletes.wake(mv.tp)
+			m.produces.wake(mv.tp)
 		}
 	}
 	return hurry
@@ -160,7 +161,8 @@ func (m *Manager) AnswerFetches() {
 	m.changes.expireAll()
 }
 
-// watermarkMove names a partition whose high or low watermark moved because of a follower's fetch.
+// watermarkMove names a partition whose high or low watermark moved because of a follower's fetch, or that is
+// handed over.
 type watermarkMove struct {
 	tp   cluster.TopicPartition
 	high bool
@@ -236,7 +238,8 @@ func (m *Manager) readOne(req *FetchRequest, part *FetchPartition, r *FetchResul
 		m.counters.followerFetches.Add(1)
 		fetch.now = now
 		high, low := p.noteFollowerFetch(fetch)
-		if high >= 0 || low {
+		// In a handover, producers can wait for this fetch although the high watermark stands.
+		if high >= 0 || low || p.askedToHandOver.Load() || m.env.handsOverAll.Load() {
 			*moved = append(*moved, watermarkMove{part.TP, high >= 0})
 		}
 		r.HighWatermark = max(r.HighWatermark, high)

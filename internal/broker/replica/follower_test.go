@@ -370,7 +370,7 @@ func TestBrokersReportSilentLeadersToTheController(t *testing.T) {
 func TestAStoppingBrokerOnlyFollowsAsAMemberOfTheISR(t *testing.T) {
 	withBroker(t, brokerOptions{}, func(t *testing.T, b *testBroker) {
 		b.alive(1, 2)
-		b.BeginHandover()
+		b.BeginShutdown()
 		for want, isr := range [][]int32{{2}, {1, 2}} {
 			b.lead(leadState{topic: "t", partition: int32(want), leader: 2, isr: isr, replicas: []int32{1, 2}, isNew: true})
 			synctest.Wait()

@@ -50,6 +50,7 @@ func (s *isrState) maximalSize() int {
 // records that were committed under the previous leader. The caller holds mu at least for reading.
 func (p *Partition) mayExpandLocked(id cluster.BrokerID, endOffset int64) bool {
 	return p.isLeaderLocked() && p.mu.isr.pending == nil && !contains(p.mu.isr.committed, id) &&
+		!p.lacksPromisedLocked(endOffset) &&
 		endOffset >= p.mu.log.HighWatermark() && endOffset >= p.mu.epochStart && p.env.metadata.Image().HasBroker(id)
 }
 

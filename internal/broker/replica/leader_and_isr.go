@@ -38,6 +38,7 @@ func (m *Manager) HandleLeaderAndISR(req *kmsg.LeaderAndISRRequest, on ControlCo
 		m.log.Error("cannot begin to lead without the coordination store, so the controller must repeat its request", "err", err)
 		return nil
 	}
+	change.wake = append(change.wake, m.applyHandovers(states)...)
 	m.checkpointing.Store(true)
 	m.control.Unlock()
 	for _, tp := range change.wake {
@@ -48,9 +49,9 @@ func (m *Manager) HandleLeaderAndISR(req *kmsg.LeaderAndISRRequest, on ControlCo
 	return leaderAndISRResponse(req, states, codes, cluster.None)
 }
 
-// BeginHandover announces a controlled shutdown. The broker then does not begin to follow partitions whose ISR it has
+// BeginShutdown announces a controlled shutdown. The broker then does not begin to follow partitions whose ISR it has
 // left. Their leaders would take it for a follower that is about to join, and wait for it after its end.
-func (m *Manager) BeginHandover() { m.handsOver.Store(true) }
+func (m *Manager) BeginShutdown() { m.isStopping.Store(true) }
 
 // transitions lists the partitions of the request, in order.
 func transitions(req *kmsg.LeaderAndISRRequest) []transition {
@@ -97,6 +98,7 @@ func newTransition(topic string, id cluster.TopicID, p *kmsg.LeaderAndISRRequest
 		chosen:     chosen(p),
 		recovering: cluster.LeaderRecoveryState(p.LeaderRecoveryState) == cluster.Recovering,
 		grounds:    groundsOf(p),
+		handover:   wire.HasHandover(&p.UnknownTags),
 	}
 }
 
@@ -368,7 +370,7 @@ func (m *Manager) finishStepsLocked(steps []step, codes []cluster.ErrorCode) con
 			if (s.out.changed || s.out.newEpoch) && cluster.IsInternalTopic(s.tp.Topic) {
 				elected = append(elected, PartitionEpoch{s.tp, s.leaderEpoch})
 			}
-		case m.handsOver.Load() && !contains(s.isr, m.cfg.ID):
+		case m.isStopping.Load() && !contains(s.isr, m.cfg.ID):
 		case s.out.changed:
 			change.followers++
 			follow = append(follow, followStart{tp: s.tp, leader: s.leader, epoch: s.leaderEpoch, id: s.topicID, p: s.p, inSync: contains(s.isr, m.cfg.ID)})
@@ -424,6 +426,9 @@ func leaderAndISRResponse(req *kmsg.LeaderAndISRRequest, states []transition, co
 		if states[i].answer != nil {
 			p.UnknownTags.Set(cluster.ReplicaLogTag, cluster.EncodeReplicaLog(*states[i].answer))
 			p.UnknownTags.Set(cluster.ReplicaProofTag, cluster.EncodeReplicaProof(*states[i].answer))
+		}
+		if states[i].isAhead {
+			p.UnknownTags.Set(cluster.HandoverTag, nil)
 		}
 		if req.Version < 5 {
 			p.Topic = states[i].tp.Topic

@@ -24,6 +24,8 @@ type transition struct {
 	recovering           bool // the leader recovery state of an unclean election
 	grounds              cluster.Election
 	purge                cluster.Purge // see findPurges
+	// handover is set if the controller is about to replace the leader. isAhead is the answer; see handover.go.
+	handover, isAhead bool
 	// answer describes the log in the response. It may be nil.
 	answer *cluster.ReplicaLog
 }
@@ -90,6 +92,9 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 func (p *Partition) resetFollowersLocked(now time.Time, newLeader bool) {
 	p.followers.Lock()
 	defer p.followers.Unlock()
+	if newLeader {
+		p.followers.promised = 0
+	}
 	for i := range p.followers.list {
 		f := &p.followers.list[i]
 		f.reset(now, p.mu.epochStart, newLeader, contains(p.mu.isr.committed, f.id))

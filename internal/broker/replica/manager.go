@@ -130,8 +130,9 @@ type Manager struct {
 	checkpointing atomic.Bool
 	// someIncomplete is set if a replica here lacks records, or did so earlier.
 	someIncomplete atomic.Bool
-	leaving        atomic.Bool // fetches return at once instead of waiting
-	handsOver      atomic.Bool // see BeginHandover
+	leaving        atomic.Bool               // fetches return at once instead of waiting
+	isStopping     atomic.Bool               // see BeginShutdown
+	pausedUntil    atomic.Pointer[time.Time] // see awaitHandovers
 	// withdrawn is set while a disk hangs. It has the partitions with other replicas that this broker still leads.
 	withdrawn atomic.Pointer[map[cluster.TopicPartition]bool]
 

@@ -55,6 +55,8 @@ type Partition struct {
 	startAwaited atomic.Bool
 	// awaitsFullISR is set while the default min.insync.replicas does not apply yet; see min_isr.go.
 	awaitsFullISR atomic.Bool
+	// askedToHandOver is set while the controller is about to replace this leader; see handover.go.
+	askedToHandOver atomic.Bool
 	// followerFull is set if a member of the ISR may be full; see room.go. It changes while followers is held.
 	followerFull atomic.Bool
 	// behindSince is the time of the monotonic clock since which a follower has lacked records that its leader has
@@ -72,6 +74,8 @@ type Partition struct {
 	followers struct {
 		sync.Mutex
 		list []followerState
+		// promised is the offset before which this leadership acknowledges records with acks=1, or 0.
+		promised int64
 	}
 }
 
@@ -91,6 +95,8 @@ type environment struct {
 	hasEligible func() bool // see Options.HasEligible
 	// minISR is Options.MinISR.
 	minISR func(c *config.LogConfig, replicas int) int
+	// handsOverAll is set by Manager.HandOver.
+	handsOverAll atomic.Bool
 	// awaitsMerge is Recovery.AwaitsMerge.
 	awaitsMerge func(topic string, id cluster.TopicID) bool
 	// highWatermarkMoved is called without locks when a high watermark has advanced outside an append, or when the
@@ -218,25 +224,29 @@ func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
 	if !p.isLeaderLocked() || len(p.mu.isr.committed) < p.minISRLocked() || p.hasUnassignedMemberLocked() {
 		return false
 	}
-	end := p.mu.log.LogEndOffset()
-	hw := end
-	if len(p.mu.assignment.Replicas) > 1 {
-		image := p.env.metadata.Image()
-		p.followers.Lock()
-		for i := range p.followers.list {
-			f := &p.followers.list[i]
-			if f.endOffset < hw && (p.mu.isr.inMaximal(f.id) ||
-				!f.full && f.caughtUp(end, now, p.env.lagMax) && image.HasBroker(f.id)) {
-				hw = f.endOffset
-			}
-		}
-		p.followers.Unlock()
-	}
+	p.followers.Lock()
+	hw := p.followersEndLocked(now)
+	p.followers.Unlock()
 	if p.mu.log.AwaitsFlush(hw) {
 		hw = min(hw, p.mu.log.RecoveryPoint())
 	}
 	_, advanced := p.mu.log.MaybeIncrementHighWatermark(hw)
 	return advanced
+}
+
+// followersEndLocked returns the smallest log end offset among the leader, the maximal ISR and the followers that are
+// about to join it, or -1 if one is unknown. The caller holds mu at least for reading, and followers.
+func (p *Partition) followersEndLocked(now time.Time) int64 {
+	end, image := p.mu.log.LogEndOffset(), p.env.metadata.Image()
+	least := end
+	for i := range p.followers.list {
+		f := &p.followers.list[i]
+		if f.endOffset < least && (p.mu.isr.inMaximal(f.id) ||
+			!f.full && f.caughtUp(end, now, p.env.lagMax) && image.HasBroker(f.id)) {
+			least = f.endOffset
+		}
+	}
+	return least
 }
 
 // lowWatermarkLocked returns the smallest log start offset of this leader and the followers that are live or can

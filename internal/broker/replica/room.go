@@ -151,8 +151,9 @@ func (p *Partition) mayProposeLocked(isr []cluster.BrokerID) bool {
 	}
 	p.followers.Lock()
 	defer p.followers.Unlock()
-	unheard := func(f followerState) bool { return f.endOffset < 0 && contains(isr, f.id) } // it may be full, too
-	return !slices.ContainsFunc(p.followers.list, unheard)
+	// A follower that has not fetched yet may be full, too. Its end offset is -1.
+	isBehind := func(f followerState) bool { return f.endOffset < p.followers.promised && contains(isr, f.id) }
+	return !slices.ContainsFunc(p.followers.list, isBehind)
 }
 
 // resigns reports whether the leader asks the controller to elect another member of the ISR.

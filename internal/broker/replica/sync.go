@@ -58,7 +58,7 @@ func (m *Manager) syncOne(ctx context.Context, tp cluster.TopicPartition) error 
 	return notLeader
 }
 
-// flushTimeout is the least time that a produce request waits if it waits for no follower, but for a flush.
+// flushTimeout is the least time that a produce request waits if its client expects no wait for followers.
 const flushTimeout = 10 * time.Second
 
 // afterFlush commits the records that have waited for a flush, and wakes their producers.

@@ -14,8 +14,11 @@ func (m *Manager) Withdraw(led []cluster.TopicPartition) {
 	m.withdrawn.Store(&kept)
 }
 
-// EndWithdrawal takes Withdraw back.
-func (m *Manager) EndWithdrawal() { m.withdrawn.Store(nil) }
+// EndWithdrawal takes Withdraw and HandOver back.
+func (m *Manager) EndWithdrawal() {
+	m.withdrawn.Store(nil)
+	m.env.handsOverAll.Store(m.isStopping.Load())
+}
 
 func (m *Manager) hasWithdrawnFrom(tp cluster.TopicPartition) bool {
 	kept := m.withdrawn.Load()

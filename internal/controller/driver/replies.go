@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 )
 
 // reply maps the topic ids of version 5 and later to the names in the request. It leaves out unknown ids (Kafka skips
@@ -14,7 +15,8 @@ func (r *leaderAndISR) reply(resp kmsg.Response) controller.Event {
 	ev := controller.LeaderAndISRReply{Request: r.effect, Err: cluster.ErrorCode(answer.ErrorCode)}
 	add := func(topic string, p kmsg.LeaderAndISRResponseTopicPartition) {
 		tp := cluster.TopicPartition{Topic: topic, Partition: p.Partition}
-		ev.Partitions = append(ev.Partitions, controller.PartitionError{TopicPartition: tp, Err: cluster.ErrorCode(p.ErrorCode), Log: replicaLog(&p)})
+		ev.Partitions = append(ev.Partitions, controller.PartitionError{TopicPartition: tp, Err: cluster.ErrorCode(p.ErrorCode), Log: replicaLog(&p),
+			ISRIsBehind: wire.HasHandover(&p.UnknownTags)})
 	}
 	if answer.Version < 5 {
 		for _, p := range answer.Partitions {

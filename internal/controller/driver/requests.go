@@ -118,6 +118,9 @@ func leaderAndISRState(topic string, p *controller.LeaderAndISRPartition, v Vers
 	if p.Chosen {
 		s.UnknownTags.Set(cluster.ChosenLeaderTag, []byte{byte(p.Grounds)})
 	}
+	if p.Handover != 0 {
+		s.UnknownTags.Set(cluster.HandoverTag, nil)
+	}
 	if v.LeaderRecoveryState {
 		s.LeaderRecoveryState = int8(p.State.Recovery)
 	}

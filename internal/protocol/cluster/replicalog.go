@@ -94,6 +94,9 @@ const (
 	ChosenLeaderTag uint32 = 10_102
 	// ReplicaProofTag, beside ReplicaLogTag, carries CompleteTo and MinISR. Earlier releases neither send nor read it.
 	ReplicaProofTag uint32 = 10_110
+	// HandoverTag, in a partition of the request, tells the leader to acknowledge only records that its whole ISR has. In
+	// the response it says that the ISR still lacks earlier ones. It has no value. Releases before 0.7.0 ignore it.
+	HandoverTag uint32 = 10_111
 )
 
 const replicaLogSize = 1 + 4 + 8

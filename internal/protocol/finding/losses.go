@@ -49,7 +49,7 @@ func lossFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding)
 		}
 		out = append(out, Finding{Code: "records-lost", Severity: Warning, Subject: "cluster", Evidence: s.First,
 			What: fmt.Sprintf("New leaders of %s %s acknowledged records.", klammapi.Plural(s.Count, "partition"), lack),
-			Means: "With acks=1, a change of the leader loses what was not replicated yet. Use acks=all to prevent that. " +
+			Means: "With acks=1, a leader that fails loses what was not replicated yet. Use acks=all to prevent that. " +
 				"The finding records-set-aside shows which of the records the former leaders still have.",
 			Ends: lossEnds, Next: "klamm partition losses"})
 	}

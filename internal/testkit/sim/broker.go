@@ -52,6 +52,7 @@ type hosted struct {
 	proposed *proposal // the ISR that the leader has proposed, or nil
 	// outOfSync is set if the broker was not in the ISR when it began to follow.
 	outOfSync bool
+	handover  handoverState
 }
 
 func (b *broker) forgetMemory() {
@@ -99,7 +100,7 @@ func (n *Node) handle(req controller.Effect, on connection) controller.Event {
 					p.Chosen = p.Chosen || p.State.Recovery == cluster.Recovering // as for real brokers
 					answer := controller.PartitionError{TopicPartition: tp, Err: n.leaderAndISR(tp, t.ID, p)}
 					if answer.Err != cluster.InconsistentTopicID {
-						answer.Log = n.logReport(tp, p)
+						answer.Log, answer.ISRIsBehind = n.logReport(tp, p), n.handOver(tp, p)
 					}
 					r.Partitions = append(r.Partitions, answer)
 				}

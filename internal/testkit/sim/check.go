@@ -27,6 +27,8 @@ type checks struct {
 	acked    map[stray][]cluster.LeaderEpoch
 	restored map[stray]bool // replicas that a broker brought back with an old disk
 	members  memberships    // see check_waiting.go
+	// unreached has the brokers that a controller has once found unreachable.
+	unreached map[cluster.BrokerID]bool
 	// writers has the process whose writes were applied, by controller epoch.
 	writers map[cluster.ControllerEpoch]*controller.Core
 }
@@ -51,7 +53,8 @@ func newChecks(w *World) *checks {
 		touchedByHand: map[string]bool{}, uncleanTopics: map[string]bool{}, handedOut: map[int64]bool{}, lastID: -1, strays: map[stray]bool{}, restored: map[stray]bool{}, acked: map[stray][]cluster.LeaderEpoch{},
 		members: memberships{acked: map[stray][]cluster.LeaderEpoch{}, until: map[stray]cluster.LeaderEpoch{},
 			premature: map[election]string{}, unnoted: map[cluster.TopicPartition]bool{}},
-		writers: map[cluster.ControllerEpoch]*controller.Core{}, sizes: map[topicSize]bool{}}
+		writers: map[cluster.ControllerEpoch]*controller.Core{}, sizes: map[topicSize]bool{},
+		unreached: map[cluster.BrokerID]bool{}}
 }
 
 func (k *checks) created(name string, t *topicNode) {
@@ -83,6 +86,7 @@ func (k *checks) state(tp cluster.TopicPartition, t *topicNode, old *cluster.Lea
 		k.electing(tp, t.id, waitedFor)
 	}
 	k.leader(tp, t, old, s)
+	k.handedOver(tp, t, old, s)
 	k.staysEligible(tp, t, old, s)
 	k.counted(tp, old, s)
 	k.noteMembers(tp, t, old, s)
@@ -114,6 +118,7 @@ func (w *World) Final() {
 		k.disk(n)
 		k.trashDirs(n)
 		k.cache(n)
+		k.noHandoverIsLeft(n)
 	}
 	k.finalMetrics()
 }

@@ -61,6 +61,8 @@ func TestEveryCheckerCanFail(t *testing.T) {
 			w.store.putState(tp, state(-1, 4, 1, 2))
 			w.checks.noNeedlessWait()
 		}, "broker 1 is provably complete"},
+		{"a leader that works hands over", func(w *World) { w.checks.state(tp, w.store.topics["a"], &old, state(2, 4, 1, 2)) }, "without a handover"},
+		{"a handover ends", func(w *World) { w.nodes[1].hosted[tp].handover = handedOver; w.Final() }, "still hands a-0 over"},
 		{"a topic keeps its id", func(w *World) { w.checks.topicID("a", w.TopicID("a"), cluster.TopicID{9}) }, "changes its id"},
 		{"wanted topics exist", func(w *World) { delete(w.store.topics, "a"); w.Final() }, "exists: false, wanted: true"},
 		{"configurations go with their topic", func(w *World) { w.SetUnclean("ghost", true); w.Final() }, "configuration of topic ghost is left"},

@@ -256,7 +256,7 @@ func (n *Node) dropLink(id cluster.BrokerID) {
 
 // giveUp tells the controller that a broker leaves its requests unanswered.
 func (n *Node) giveUp(on *Node) {
-	n.gaveUp[on.id] = true
+	n.gaveUp[on.id], n.w.checks.unreached[on.id] = true, true
 	n.enqueue(controller.BrokerUnreachable{Broker: on.id, BrokerEpoch: targetOf(n.links[on.id][0]).BrokerEpoch, Reason: "no answer"})
 }
 

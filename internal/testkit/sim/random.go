@@ -39,7 +39,7 @@ func (w *World) Run(s Schedule) {
 	w.rng = rand.New(rand.NewPCG(s.Seed, 1))
 	w.faults = faults{
 		storeUnavailable: w.rng.IntN(6), storeLost: w.rng.IntN(6), replyLost: w.rng.IntN(10), zombie: w.rng.IntN(60),
-		deleteFails: w.rng.IntN(10), itemFails: w.rng.IntN(4),
+		deleteFails: w.rng.IntN(10), itemFails: w.rng.IntN(4), behind: []int{0, 50, 90}[s.Seed%3],
 	}
 	if s.Quiet {
 		w.faults = faults{}

@@ -23,6 +23,10 @@ func elections() []scenario {
 		{name: "the node of old tools names a partition that never had a leader", opts: four, before: inTurn(creates("a", brokers(2, 1)), dies(4), creates("b", brokers(4))), acts: does(func(w *World) {
 			w.RequestPreferredElection(partition("a", 0), partition("b", 0), partition("none", 0))
 		}, starts(4))},
+		{name: "a preferred election waits for slow followers", opts: four, before: inTurn(moved, lags(60)),
+			acts: does(elects(controller.PreferredElection, partition("a", 0), partition("b", 0)))},
+		{name: "a preferred election is put off", opts: four, before: inTurn(moved, lags(100)),
+			acts: does(elects(controller.PreferredElection, partition("a", 0), partition("b", 0)))},
 		{name: "the preferred leader is dead", opts: four, before: inTurn(creates("a", brokers(4, 2)), dies(4)), acts: does(elects(controller.PreferredElection, partition("a", 0)), starts(4))},
 		{name: "elections are asked for twice", opts: four, before: moved, acts: does(all(
 			func(w *World) { w.RequestPreferredElection(partition("a", 0)) }, elects(controller.PreferredElection, partition("a", 0), partition("b", 0))))},
@@ -63,6 +67,8 @@ func elections() []scenario {
 	}
 }
 
+func lags(percent int) func(*World) { return func(w *World) { w.SlowDownFollowers(percent) } }
+
 // isInSync returns an expectation: the ISR of a partition has exactly these members, in any order.
 func isInSync(topic string, n int32, isr ...cluster.BrokerID) func(w *World) string {
 	return func(w *World) string {
@@ -85,6 +91,12 @@ func reassignments() []scenario {
 		{name: "a partition moves", opts: four, before: topic, acts: does(reassigns("a", 0, 3, 4), catchesUp), expect: isOn("a", 0, 3, 4)},
 		{name: "a partition gets more replicas", opts: four, before: topic, acts: does(reassigns("a", 0, 1, 2, 3, 4), catchesUp), expect: isOn("a", 0, 1, 2, 3, 4)},
 		{name: "a partition gets fewer replicas", opts: four, before: topic, acts: does(reassigns("a", 0, 2)), expect: isOn("a", 0, 2)},
+		{name: "a reassignment waits for slow followers", opts: four, before: inTurn(topic, lags(90)),
+			acts: does(reassigns("a", 0, 3, 4), catchesUp), expect: isOn("a", 0, 3, 4)},
+		{name: "a reassignment is cancelled while an added replica leads", opts: four, before: inTurn(topic, dies(4), func(w *World) {
+			w.RequestReassignment(controller.ReassignmentTarget{TopicPartition: partition("a", 0), Replicas: brokers(3, 4)})
+		}, catchesUp, elects(controller.PreferredElection, partition("a", 0))), acts: does(reassigns("a", 0), starts(4)), after: reassigns("a", 0, 1, 2),
+			expect: isOn("a", 0, 1, 2)},
 		{name: "replicas change their order", opts: four, before: topic, acts: does(reassigns("a", 0, 2, 1)), expect: isOn("a", 0, 2, 1)},
 		{name: "a reassignment is replaced", opts: four, before: topic, acts: does(reassigns("a", 0, 3, 4), reassigns("a", 0, 4, 2), catchesUp), expect: isOn("a", 0, 4, 2)},
 		{name: "a reassignment is cancelled", opts: four, before: topic, acts: does(reassigns("a", 0, 3, 4), reassigns("a", 0)), expect: isOn("a", 0, 1, 2)},

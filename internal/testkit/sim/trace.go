@@ -54,13 +54,17 @@ func formatRequest(ev controller.Asked) string {
 func timerName(t controller.TimerID) string {
 	return map[controller.TimerID]string{controller.TimerElection: "election", controller.TimerDeletionRetry: "deletion-retry",
 		controller.TimerPartitionRetry: "partition-retry", controller.TimerPartitionRecovery: "partition-recovery",
-		controller.TimerIncompleteReplicas: "incomplete-replicas", controller.TimerLeaderBalance: "leader-balance"}[t]
+		controller.TimerIncompleteReplicas: "incomplete-replicas", controller.TimerLeaderBalance: "leader-balance",
+		controller.TimerHandover: "handover"}[t]
 }
 
 func formatErrors(top cluster.ErrorCode, ps []controller.PartitionError) string {
 	s := top.String()
 	for _, p := range ps {
 		s += fmt.Sprintf(" %s:%s", p.TopicPartition, p.Err)
+		if p.ISRIsBehind {
+			s += "(ISR is behind)"
+		}
 	}
 	return s
 }
@@ -151,6 +155,9 @@ func FormatEffect(e controller.Effect) string {
 				s += fmt.Sprintf(" %s-%d{%s replicas=%s", t.Name, p.Partition, p.State, formatAssignment(p.Assignment))
 				if p.IsNew {
 					s += " new"
+				}
+				if p.Handover != 0 {
+					s += fmt.Sprint(" handover=", p.Handover)
 				}
 				s += "}"
 			}

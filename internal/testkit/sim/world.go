@@ -106,7 +106,7 @@ type World struct {
 
 // faults are probabilities in per cent.
 type faults struct {
-	storeUnavailable, storeLost, itemFails, replyLost, zombie, deleteFails, breaks int
+	storeUnavailable, storeLost, itemFails, replyLost, zombie, deleteFails, breaks, behind int
 }
 
 // flight is a request that arrives late, from a controller to a broker or from a leader to a controller.

@@ -16,15 +16,21 @@ import (
 // unsyncedFor is the time whose writes a power cut of all machines may lose, by the manual.
 const unsyncedFor = 35 * time.Second
 
+// gentleFaults make no leader fail, so they may lose no record with acks=1.
+var gentleFaults = []string{"restart", "full-disks", "lost-responses", "bucket-down", "bucket-full", "bucket-locked"}
+
 // cause runs a fault, and waits until the cluster has recovered. The promises are for one fault at a time.
 func (w *world) cause(name string, fault func(*world)) {
-	w.calmly(func() { w.hit(name, fault) })
+	w.gently(func() { w.hit(name, fault) })
 }
 
 // hit does the same for a caller that holds calm.
 func (w *world) hit(name string, fault func(*world)) {
 	w.note("fault: %s", name)
 	w.faults.Add(1)
+	if !slices.Contains(gentleFaults, name) {
+		w.mayFailLeaders()
+	}
 	w.mayHitAgain = w.plan.hasSecondFaults && rand.N(2) == 0
 	fault(w)
 	w.recoverFromFault()
@@ -40,6 +46,7 @@ func (w *world) recoverFromFault(more ...func(*world)) {
 		w.note("  a second fault")
 		w.faults.Add(1)
 		w.reach(secondFault)
+		w.mayFailLeaders()
 		harmless := []func(*world){(*world).killOne, (*world).killOne, (*world).killAll}
 		if !w.isAnyStarting() { // a start that loses the store ends the process
 			harmless = append(harmless, (*world).stopStore)
@@ -345,6 +352,7 @@ func (w *world) fillDisks() {
 	}
 	w.outage()
 	if rand.N(4) == 0 {
+		w.mayFailLeaders()
 		w.killOne()
 		w.outage()
 	}

@@ -97,7 +97,7 @@ func (t *topic) replaceBroker() {
 	defer w.resizing.Unlock()
 	w.awaitLeftTrash()
 	old := oneOf(w.brokers())
-	w.calmly(func() {
+	w.gently(func() {
 		w.addMachine().start()
 		w.awaitRecovery()
 	})
@@ -114,7 +114,7 @@ func (t *topic) replaceBroker() {
 		})
 	}
 	decommission()
-	w.calmly(func() {
+	w.gently(func() {
 		decommission() // a topic may have been restored since
 		old.shutDown()
 		w.removeMachine(old)

@@ -21,6 +21,8 @@ import (
 // delete names the topic by its id, so that a second attempt cannot hit a stand-in.
 func (t *topic) delete() {
 	t.trashedAt.Store(new(time.Now()))
+	t.lastDeletion.set(time.Now().Add(time.Hour))
+	defer func() { t.lastDeletion.set(time.Now()) }()
 	t.formerIDs = append(t.formerIDs, t.id)
 	attempts := 0
 	t.w.once(func() {

@@ -20,21 +20,22 @@ const replicationTime = 5 * time.Second
 
 // produceWithLeaderAck writes with acks=1. It repeats no record, so none may be there twice.
 //
-// A change of the leader may lose such a record. So it only counts as confirmed once a reader has got it, or if the
-// cluster was at rest around its write.
+// A leader that fails may lose such a record. So it only counts as confirmed once a reader has got it, or if no leader
+// can have failed around its write. A deletion counts as such a fault, because the restore does not wait for that
+// leader.
 func (t *topic) produceWithLeaderAck(ctx context.Context) error {
 	w := t.w
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	client, id := t.leaderAckProducer(ctx), t.ledger.newProducer()
-	for wait.Sleep(ctx, aWhile(3*time.Second)) {
+	for wait.Sleep(ctx, aWhile(time.Second)) {
 		r, restSince := t.ledger.newRecord(id), time.Now().Add(-replicationTime)
 		if err := t.sendWithLeaderAck(ctx, client, r); err != nil {
 			return err
 		}
 		w.tasks.Go(func() {
 			w.sleep(replicationTime)
-			if !w.lastUnrest.after(restSince) && !w.lastLeaderChange.after(restSince) {
+			if !w.lastLeaderFault.after(restSince) && !t.lastDeletion.after(restSince) {
 				t.ledger.acknowledge(r)
 			}
 		})

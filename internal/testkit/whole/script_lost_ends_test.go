@@ -312,6 +312,7 @@ func TestOffsetsInTheTrashAreLoweredToo(t *testing.T) {
 		tearLastBatch := func(_ string, f vfs.File) { must(0, f.Truncate(must(f.Size())-1)) }
 		w.blackOut(func() { w.eachSegment("orders", tearLastBatch) })
 		orders.restore()
+		w.sleep(5 * time.Second) // the coordinator learns of the loss when a leader has entered it
 		orders.parked = parkedOffset{orders.parked.offset - 1, time.Now()}
 		orders.checkParkedOffset()
 	})

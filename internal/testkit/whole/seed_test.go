@@ -42,7 +42,7 @@ func (w *world) causeFaults(end time.Time) {
 	for len(w.plan.faults) > 0 && time.Now().Before(end) {
 		w.sleep(aWhile(10 * time.Second))
 		target, c := w.awaitSteps(rand.N(6)), oneOf(w.plan.faults)
-		w.calmly(func() {
+		w.gently(func() {
 			w.target = target
 			w.hit(c.name, c.fault)
 		})

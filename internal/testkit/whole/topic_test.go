@@ -41,9 +41,10 @@ type topic struct {
 	latest         latestPromise
 	merge          atomic.Pointer[watchedMerge] // nil unless a restore is running
 	mergeAppends   chan *machine                // see interruptMerge
-	trashedBefore  moment                       // the last deletion that was taken back
-	lastRestore    moment                       // in place of a stand-in
-	lastTruncation moment                       // by a follower
+	lastDeletion   moment
+	trashedBefore  moment // the last deletion that was taken back
+	lastRestore    moment // in place of a stand-in
+	lastTruncation moment // by a follower
 }
 
 // newTopic creates a topic with two partitions. Its applications do not run yet.

@@ -13,7 +13,7 @@ func lossesCommand() Command {
 	return Command{Path: "partition losses", Args: "[TOPIC]", Max: 1, Complete: topicNames, Run: listLosses,
 		Short: "List the partitions that may have lost their last records",
 		Long: "They are from the last 30 days, after a power cut, an unclean election, a restore of the cluster, " +
-			"or a change of the leader with acks=1.",
+			"or the failure of a leader with acks=1.",
 		Example: "klamm partition losses",
 		Flags: func(f *pflag.FlagSet) {
 			f.Bool("all", false, "also list internal topics without a known loss")
