@@ -46,23 +46,13 @@ func sourceOf(p testcluster.Program, name string) string {
 
 func upgradeClusterInit(t *testing.T, old testcluster.Program) {
 	m, dir := newMachines(t, old), filepath.Join(t.TempDir(), "prod")
-	out, err := exec.Command(old.Binary(), "cluster", "init", dir, "--hosts", strings.Join(machineNames, ",")).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	m.initCluster(old, dir, machineNames...)
 	backup := volume(t)
-	for i, name := range machineNames {
-		appendLines(t, filepath.Join(dir, name, "server.properties"), "bucket.url=file:///backup")
-		m.install(i, filepath.Join(dir, name))
-		m.specs[i].Mounts = append(m.specs[i].Mounts, mount{From: backup, To: "/backup"}, mount{From: dir, To: "/prod"})
+	for i := range m.specs {
+		appendLines(t, m.files[i], "bucket.url=file:///backup")
+		m.specs[i].Mounts = append(m.specs[i].Mounts, mount{From: backup, To: "/backup"})
 	}
-	must(t, exec.Command("chown", "-R", fmt.Sprint(imageUser), dir).Run())
-	m.options = []string{"--command-config", "/prod/admin.properties"}
-	admin, _, err := config.ReadProperties(filepath.Join(dir, "admin.properties"))
-	must(t, err)
-	_, password, _ := strings.Cut(admin["sasl.jaas.config"], `password="`)
-	m.trust = trustOf(t, filepath.Join(dir, "ca.pem"))
-	added := m.upgrade(kgo.SASL(scram.Auth{User: "admin", Pass: strings.TrimSuffix(password, `";`)}.AsSha512Mechanism()))
+	added := m.upgrade()
 	if want := []string{"bucket.without.encryption=true"}; !slices.Equal(added, want) {
 		t.Errorf("the check has asked for %q, want %q", added, want)
 	}
@@ -139,6 +129,7 @@ type machines struct {
 	files   []string    // server.properties of each, on the host; "" for none
 	options []string    // of commands
 	trust   *tls.Config // nil without TLS
+	login   []kgo.Opt
 	renew   func(*spec) // the changes of the upgrade besides the program; may be nil
 }
 
@@ -158,6 +149,24 @@ func (m *machines) install(i int, dir string) {
 	s := &m.specs[i]
 	s.Command, m.files[i] = []string{"klamm", "serve", "/etc/klamm/server.properties"}, filepath.Join(dir, "server.properties")
 	s.Mounts = append(s.Mounts, mount{From: dir, To: "/etc/klamm"}, mount{From: volume(m.t), To: "/var/lib/klamm"})
+}
+
+// initCluster runs klamm cluster init for the first machines, and deploys their folders.
+func (m *machines) initCluster(program testcluster.Program, dir string, hosts ...string) {
+	out, err := exec.Command(program.Binary(), "cluster", "init", dir, "--hosts", strings.Join(hosts, ",")).CombinedOutput()
+	m.t.Logf("%s", out)
+	must(m.t, errors.Join(err, exec.Command("chown", "-R", fmt.Sprint(imageUser), dir).Run()))
+	for i, name := range hosts {
+		if m.files[i] == "" {
+			m.install(i, filepath.Join(dir, name))
+			m.specs[i].Mounts = append(m.specs[i].Mounts, mount{From: dir, To: "/prod"})
+		}
+	}
+	admin, _, err := config.ReadProperties(filepath.Join(dir, "admin.properties"))
+	must(m.t, err)
+	_, password, _ := strings.Cut(admin["sasl.jaas.config"], `password="`)
+	m.login = []kgo.Opt{kgo.SASL(scram.Auth{User: "admin", Pass: strings.TrimSuffix(password, `";`)}.AsSha512Mechanism())}
+	m.options, m.trust = []string{"--command-config", "/prod/admin.properties"}, trustOf(m.t, filepath.Join(dir, "ca.pem"))
 }
 
 // klamm runs a command against a machine's broker.
@@ -198,19 +207,25 @@ func (m *machines) check(i int) []string {
 	return slices.Collect(strings.FieldsSeq(lines))
 }
 
-func (m *machines) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	host, port, _ := net.SplitHostPort(addr)
-	addr = net.JoinHostPort(m.specs[slices.Index(machineNames, host)].Address, port)
-	d := &net.Dialer{Timeout: 5 * time.Second}
-	if m.trust == nil {
-		return d.DialContext(ctx, network, addr)
+func (m *machines) clientOptions() []kgo.Opt {
+	addresses, trust := map[string]string{}, m.trust
+	for _, s := range m.specs {
+		addresses[s.Hostname] = s.Address
 	}
-	return (&tls.Dialer{NetDialer: d, Config: &tls.Config{RootCAs: m.trust.RootCAs, ServerName: host}}).DialContext(ctx, network, addr)
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		host, port, _ := net.SplitHostPort(addr)
+		addr, d := net.JoinHostPort(addresses[host], port), &net.Dialer{Timeout: 5 * time.Second}
+		if trust == nil {
+			return d.DialContext(ctx, network, addr)
+		}
+		return (&tls.Dialer{NetDialer: d, Config: &tls.Config{RootCAs: trust.RootCAs, ServerName: host}}).DialContext(ctx, network, addr)
+	}
+	return append([]kgo.Opt{kgo.Dialer(dial), kgo.SeedBrokers("kafka1:9092", "kafka2:9092")}, m.login...)
 }
 
 // upgrade starts the cluster and an application, and replaces one broker after the other. It returns the lines that the
 // files have needed.
-func (m *machines) upgrade(options ...kgo.Opt) (added []string) {
+func (m *machines) upgrade() (added []string) {
 	for _, s := range m.specs {
 		m.boxes = append(m.boxes, run(m.t, s))
 	}
@@ -220,7 +235,7 @@ func (m *machines) upgrade(options ...kgo.Opt) (added []string) {
 	timeout := []string{"--wait", "--timeout", patience.String()}
 	m.klamm(0, append([]string{"cluster", "health"}, timeout...)...)
 	m.klamm(0, "topic", "create", "orders", "-p", fmt.Sprint(partitions))
-	app := startApplication(m.t, append(options, kgo.Dialer(m.dial), kgo.SeedBrokers("kafka1:9092", "kafka2:9092"))...)
+	app := startApplication(m.t, m.clientOptions()...)
 	for i := range m.specs {
 		if added = m.check(i); added != nil {
 			appendLines(m.t, m.files[i], added...)

@@ -259,9 +259,9 @@ func (p *Plan) addBroker(host string) error {
 	b := Broker{p.state.id(host), host, p.path(folder), "unchanged", expires.UTC().Format(time.DateOnly)}
 	settings := filepath.Join(folder, settingsFile)
 	if file, err := os.ReadFile(p.path(settings)); err == nil {
-		grown := p.afterGrowth(file)
-		if len(grown) < len(file) {
-			p.warn("the file of %s no longer holds the replication factors at %d. Deploy it, and restart that broker", host, p.state.Founders)
+		grown := p.withMembers(host, p.withoutFirstFactors(file))
+		if !bytes.Equal(grown, file) {
+			p.warn("the settings of %s have changed for the larger cluster. Deploy them, and restart that broker", host)
 		}
 		p.add(settings, p.afterReplacement(host, grown), secret)
 	}
@@ -273,7 +273,7 @@ func (p *Plan) addBroker(host string) error {
 		b.State = "new"
 		p.inheritFiles(host, edits)
 		p.giveBackupKey(host, edits)
-		text := p.afterReplacement(host, edits.applyTo(p.state.serverProperties(host)))
+		text := p.afterReplacement(host, p.withMembers(host, edits.applyTo(p.state.serverProperties(host))))
 		p.warnOfFormerMembers(host, text)
 		p.add(settings, text, secret) // the operator may add passwords
 	} else if len(p.Files) > before {
@@ -296,8 +296,11 @@ func (p *Plan) addWarnings() {
 		p.warn("a single host has no replicas, and cannot survive its loss. Use three hosts for production")
 	case len(p.Brokers) == 2:
 		p.warn("two hosts cannot survive the loss of one, because etcd needs a quorum. Use three hosts for production")
-	case p.state.Founders < 3 && grows && len(p.replaced) == 0:
-		p.warn("the cluster began with fewer than three hosts, so it still has one etcd member, and its topics " +
-			"keep their replicas. If it has not run yet, use an empty folder. Otherwise see docs/reference/etcd.md#grow-from-one-member-to-three")
+	case p.addsMembers():
+		p.warn("your topics keep their replicas. When all brokers run, give them three: " +
+			"klamm cluster balance --replication-factor 3 --wait")
+	case p.state.Founders < 3 && grows && len(p.replaced) == 0 && p.hasOneMember():
+		p.warn("the cluster has one etcd member, and cannot survive the loss of its host. " +
+			"See docs/reference/etcd.md#grow-from-one-member-to-three")
 	}
 }

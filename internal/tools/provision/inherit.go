@@ -32,7 +32,7 @@ func (p *Plan) readSettings(host string) (hostSettings, error) {
 	if err != nil {
 		return hostSettings{}, err
 	}
-	if file, err := os.ReadFile(path); err == nil && len(p.afterGrowth(file)) < len(file) {
+	if file, err := os.ReadFile(path); err == nil && len(p.withoutFirstFactors(file)) < len(file) {
 		removed, _ := config.ParseProperties(replicationLines(p.state.Founders, 1))
 		maps.DeleteFunc(now, func(key, value string) bool { return value != "" && removed[key] == value })
 	}

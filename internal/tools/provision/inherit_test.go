@@ -89,3 +89,20 @@ func TestTheFactorsOfASingleHostGoWhenTheClusterGrows(t *testing.T) {
 		}
 	}
 }
+
+func TestTheThirdHostBringsThreeEtcdMembers(t *testing.T) {
+	dir := t.TempDir()
+	run(t, options(dir, "a"))
+	const one, three = "1@a:2380", "1@a:2380,2@b:2380,3@c:2380"
+	for _, step := range []struct{ hosts, members string }{{"a,b", one}, {"a,b,c", three}, {"a,b,c,d", three}} {
+		run(t, options(dir, step.hosts))
+		for host := range strings.SplitSeq(step.hosts, ",") {
+			c, _, err := config.Load(filepath.Join(dir, host, settingsFile), nil, nil)
+			must(t, err)
+			joins := step.members == three && (host == "b" || host == "c")
+			if got, _ := c.Get(membersKey); got != step.members || c.Etcd.Replace != joins {
+				t.Errorf("with %s, %s has the members %s, and adds its own: %t", step.hosts, host, got, c.Etcd.Replace)
+			}
+		}
+	}
+}

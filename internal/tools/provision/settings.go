@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"bytes"
 	"cmp"
 	_ "embed"
 	"encoding/json"
@@ -36,16 +35,13 @@ share.coordinator.state.topic.min.isr=%[2]d
 `, replicas, minISR)
 }
 
-// afterGrowth removes the replication factors that releases before 0.7.0 wrote for one or two hosts, once the cluster
-// has more. The defaults follow its size. If the operator has edited one of those lines, all stay.
-func (p *Plan) afterGrowth(file []byte) []byte {
-	if founders := p.state.Founders; founders < 3 && len(p.hosts) > founders {
-		lines := replicationLines(founders, 1)
-		for _, block := range []string{lines, strings.ReplaceAll(lines, "\n", "\r\n")} {
-			file = bytes.Replace(file, []byte(block), nil, 1)
-		}
+// members returns the etcd.cluster of the first n hosts.
+func (s *state) members(n int) string {
+	voters := addresses(s.Hosts[:n], "2380")
+	for i, addr := range voters {
+		voters[i] = fmt.Sprint(i+1, "@", addr)
 	}
-	return file
+	return strings.Join(voters, ",")
 }
 
 // serverProperties returns the first configuration of a broker.
@@ -53,10 +49,6 @@ func (s *state) serverProperties(host string) []byte {
 	members, template := 1, serverTemplate // a second member would only be a second way to lose the quorum
 	if s.Founders >= 3 {
 		members, template = 3, template+"\n"+replicationLines(3, 2)
-	}
-	voters := addresses(s.Hosts[:members], "2380")
-	for i, addr := range voters {
-		voters[i] = fmt.Sprint(i+1, "@", addr)
 	}
 	inAddress := func(host string) string { return strings.TrimSuffix(net.JoinHostPort(host, ""), ":") }
 	if s.NoAutoCreation {
@@ -69,7 +61,7 @@ func (s *state) serverProperties(host string) []byte {
 		"@ID@", strconv.Itoa(s.id(host)), "@HOST@", inAddress(host), "@NAME@", notPlain().ReplaceAllString(s.Name, "-"),
 		// A name may lead to loopback on its own machine, and an address may be that of a NAT.
 		"@BIND@", inAddress(cmp.Or(loopbackOf(host), "0.0.0.0")),
-		"@MEMBERS@", strings.Join(voters, ","),
+		"@MEMBERS@", s.members(members),
 	).Replace(template))
 }
 
