@@ -168,9 +168,30 @@ func TestPeersKeepOffsetsAndTheTrashForTheLongestTime(t *testing.T) {
 	})
 }
 
+// undoShorterDefault waits until a topic's records are hidden, and brings them back after a loss of all processes.
+func (t *topic) undoShorterDefault(since time.Time) {
+	t.awaitExpiry()
+	t.w.awaitFinding("retention-shortened")
+	t.w.cause("kill-all", (*world).killAll)
+	t.w.undo("the default", since, ops.UndoEntry.OfRecords)
+	t.w.sleep(30 * time.Second)
+	t.checkReplicas()
+}
+
+func TestAllBrokersStartWithAShorterRetentionAtOnce(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders, began := w.newTopic("orders"), time.Now()
+		orders.produce(100)
+		w.eachBroker(func(m *machine) { m.settings = "log.retention.ms=1000" })
+		w.cause("kill-all", (*world).killAll)
+		orders.undoShorterDefault(began)
+	})
+}
+
 func TestARollingChangeTakesEffectWhenAllPeersHaveIt(t *testing.T) {
 	simulate(t, plan{}, func(w *world) {
-		orders := w.newTopic("orders")
+		orders, began := w.newTopic("orders"), time.Now()
+		orders.produce(10)
 		w.eachBroker(func(m *machine) {
 			w.sleep(30 * time.Second)
 			orders.checkReplicas()
@@ -183,14 +204,14 @@ func TestARollingChangeTakesEffectWhenAllPeersHaveIt(t *testing.T) {
 				return err
 			})
 		})
-		orders.awaitExpiry()
+		orders.undoShorterDefault(began)
 		w.awaitSilentDoctor()
 	})
 }
 
 func TestPeersThatAreDownCountUntilTheyAreForgotten(t *testing.T) {
 	simulate(t, plan{brokerSettings: "log.retention.ms=1000"}, func(w *world) {
-		orders, m := w.newTopic("orders"), w.addMachine()
+		orders, m, began := w.newTopic("orders"), w.addMachine(), time.Now()
 		m.settings = "log.retention.ms=-1"
 		m.start()
 		w.awaitRecovery()
@@ -207,7 +228,7 @@ func TestPeersThatAreDownCountUntilTheyAreForgotten(t *testing.T) {
 			}
 			return tools.Forget(ctx, removal)
 		})
-		orders.awaitExpiry()
+		orders.undoShorterDefault(began)
 		w.awaitSilentDoctor()
 	})
 }
