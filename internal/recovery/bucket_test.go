@@ -305,7 +305,7 @@ func TestAnOutageOfTheBucketStopsNeitherClientsNorRetention(t *testing.T) {
 		}
 	})
 	s.writeTransactions("t")
-	s.writeOld("old", "", 10)
+	s.writeOld("old", "--config retention.ms=1", 10)
 	s.Await("retention deletes the files", func() bool { return len(s.dirs(1, "old-0/*000.log")) == 0 })
 	close(back)
 	if got := s.point().Topics["t"].Partitions[0]; got.Start != 4 || got.End != 12 {

@@ -154,7 +154,7 @@ func TestAStartWithAShorterHistoryKeepsTheRestorePoints(t *testing.T) {
 	if !isThere() {
 		t.Fatal("the point is gone")
 	}
-	id := s.awaitEntries("start broker 1, which changes bucket.history.ms from 172800000 to 0")[0]
+	id := s.awaitEntries("start broker 1, which changes bucket.history.ms from 172800000 to 0: the settings")[0]
 	s.klamm("undo apply "+id+" --dry-run", 0, "Put bucket.history.ms=172800000 back")
 	s.klamm("undo purge "+id+" --yes", 0, "")
 	s.Await("the point expires", func() bool { return !isThere() })
