@@ -5,6 +5,7 @@ package production
 import (
 	"encoding/json"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -126,7 +127,8 @@ func TestTheConsole(t *testing.T) {
 		for _, id := range []string{"1", "2", "3"} {
 			b.Await("/brokers/"+id, "volume/log")
 		}
-		b.Await("/api/v1/deletions", "[") // only the controller has them
+		api := "https://" + url.UserPassword(testcluster.Admin, testcluster.Password).String() + "@" + m.HostName + ":8080"
+		testcluster.NewBrowser(t, api, c.CA.Client()).Await("/api/v1/deletions", "[") // only the controller has them
 	}
 	c.signIn(c.Machines[0]).VisitEveryKindOfPage()
 }

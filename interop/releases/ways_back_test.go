@@ -29,7 +29,7 @@ func (b *broker) bucketURL() string { return "file://" + filepath.Join(b.Dir, bu
 // useBucket turns the backup on. Its restore points do not expire.
 func (b *broker) useBucket() {
 	b.must(os.MkdirAll(filepath.Join(b.Dir, bucketDir), 0o755))
-	b.Set("bucket.url="+b.bucketURL(), "bucket.interval.ms=1000", endlessHistory)
+	b.Set("bucket.url="+b.bucketURL(), "bucket.interval.ms=1000", "bucket.without.encryption=true", endlessHistory)
 }
 
 // awaitPoint waits for a restore point that has all changes so far.
