@@ -22,8 +22,8 @@ func (p *Plan) withoutFirstFactors(file []byte) []byte {
 	return file
 }
 
-// addsMembers reports whether this run brings the third host of a cluster whose first host has the only etcd member. The
-// records of three replicas would be useless without that host's metadata.
+// addsMembers reports whether this run brings the third host of a cluster whose first host has the only etcd member.
+// The records of three replicas would be useless without that host's metadata.
 func (p *Plan) addsMembers() bool {
 	s := &p.state
 	if s.Founders >= 3 || len(p.replaced) > 0 || len(p.hosts) < 3 || !slices.Equal(p.hosts[:3], s.Hosts[:3]) ||
