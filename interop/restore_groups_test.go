@@ -103,6 +103,7 @@ func startShop(t *testing.T, setting string, partitions ...int32) *shop {
 	b := newBroker(t, "broker.id=1", setting, "log.trash.disk.percent=100", "offsets.topic.num.partitions=1",
 		"offsets.topic.replication.factor=1")
 	b.Enter = testcluster.AfterABoot()
+	b.Set("log.flush.interval.messages=9223372036854775807") // or no power cut could take records
 	b.Start()
 	s := &shop{t: t, broker: b}
 	s.klamm("topic", "create", shopTopic, "--partitions", "3")

@@ -69,7 +69,9 @@ type partitionHandover struct {
 func (c *Core) lasts(h partitionHandover) bool { return h.p.handover == h.handover && !c.isGone(h.p) }
 
 // isGone reports whether the topic of a partition from an earlier event has been deleted or replaced.
-func (c *Core) isGone(p *partitionContext) bool { return c.ctx.partition(p.TopicPartition) != p || p.forgotten() }
+func (c *Core) isGone(p *partitionContext) bool {
+	return c.ctx.partition(p.TopicPartition) != p || p.forgotten()
+}
 
 // needsHandover reports whether the partition has a working leader whose replacement could lose records.
 func (c *Core) needsHandover(p *partitionContext) bool {
