@@ -95,6 +95,7 @@ func TestRollingRestartsAndReassignmentsLoseNoRecordWithAcks1(t *testing.T) {
 	t.Parallel()
 	const partitions = 12
 	c := startTrio(t)
+	c.timeouts = []kgo.Opt{kgo.RequestTimeoutOverhead(10 * time.Second), kgo.ProduceRequestTimeout(10 * time.Second)} // its defaults
 	run := func(line string) string {
 		t.Helper()
 		return command(t, testcluster.Binary(), append(strings.Fields(line), "-b", strings.Join(c.addresses(), ","))...).ok(t)
