@@ -41,7 +41,7 @@ func newBucketSite(t *testing.T, ids ...int32) *bucketSite {
 	s := &bucketSite{site: newUndoSite(t), s3: tests3.Start(t)}
 	maps.Copy(s.Settings, map[string]string{"bucket.url": s.s3.URL, "bucket.credentials": s.s3.Credentials,
 		"bucket.without.encryption": "true",
-		"bucket.interval.ms": "100", "offsets.topic.replication.factor": fmt.Sprint(len(ids)),
+		"bucket.interval.ms":        "100", "offsets.topic.replication.factor": fmt.Sprint(len(ids)),
 		"transaction.state.log.replication.factor": fmt.Sprint(len(ids))})
 	var err error
 	s.store, err = archive.Open(s.s3.URL, s.s3.Credentials, "")
