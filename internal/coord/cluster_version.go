@@ -36,7 +36,7 @@ const (
 	// purpose. It also has losses by a leader change, fills that keep the records after a hole, undeclared settings of
 	// topics, ACLs for names with a slash, subscriptions to client metrics, the schema registry, and streams groups.
 	VersionResets = 7
-	// VersionSafeDefaults has the safe defaults that need all brokers.
+	// VersionSafeDefaults has the default limit for timestamps in the future.
 	VersionSafeDefaults = 8
 )
 
