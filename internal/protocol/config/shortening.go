@@ -48,7 +48,7 @@ func (s *brokerState) shortening(was Shared, now ...Shared) (out Shortening) {
 			value, has := values[k.name]
 			return isKnown && has && k.keepsLess(value, former)
 		})
-		if at >= 0 && (IsRetentionKey(k.name) || k.name == HistoryKey && was["bucket.url"] != "") {
+		if at >= 0 && (IsRetentionKey(k.name) || k.name == HistoryKey && was["bucket.url"] != "" && now[at]["bucket.url"] != "") {
 			out.Changes = append(out.Changes, Changed{k.name, k.ofTopics, former, now[at][k.name], true})
 		}
 	}
