@@ -123,11 +123,15 @@ func (s *single) awaitTrash(has bool, topic string) {
 
 func TestEveryRemedyWorksOnASingleBroker(t *testing.T) {
 	onEachDisk(t, func(s *single) {
-		for i, remedy := range []string{"delete %s", "delete %s --purge", "truncate %s", "set %s retention.bytes=1MB"} {
+		for i, remedy := range []string{"", "delete %s", "truncate %s", "set %s retention.bytes=1MB"} {
 			topic := fmt.Sprint("clicks", i)
 			s.write(topic, singleBytes)
 			s.disk.Fill(0)
-			s.run("topic " + fmt.Sprintf(remedy, topic) + " --yes")
+			if remedy == "" {
+				s.deleteByClient(topic)
+			} else {
+				s.run("topic " + fmt.Sprintf(remedy, topic) + " --purge --yes")
+			}
 			awaitFull(s.Broker, false)
 		}
 	})
