@@ -44,7 +44,7 @@ func TestAPartitionWaitsForALastLeaderThatHasStoppedCleanly(t *testing.T) {
 }
 
 func TestTheWaitForALastLeaderIsShortIfItHasCrashed(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{brokerSettings: "min.insync.replicas=2"}, func(w *world) {
 		orders, controller := w.newTopic("orders"), w.controller()
 		others := slices.DeleteFunc(w.shuffledBrokers(), func(m *machine) bool { return m == controller })
 		last, eligible := others[0], others[1]

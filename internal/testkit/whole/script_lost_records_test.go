@@ -48,7 +48,7 @@ func (t *topic) checkStaysOffline() {
 func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) { loseEachDiskWhileStopped(t, "") }
 
 func TestAStoppedClusterWithoutEligibleReplicasSurvivesALostDisk(t *testing.T) {
-	loseEachDiskWhileStopped(t, "klamm.cluster.version.max=5")
+	loseEachDiskWhileStopped(t, "klamm.cluster.version.max=5 min.insync.replicas=2")
 }
 
 func loseEachDiskWhileStopped(t *testing.T, brokerSettings string) {
@@ -72,7 +72,7 @@ func loseEachDiskWhileStopped(t *testing.T, brokerSettings string) {
 
 // Without eligible replicas, the controller's own min.insync.replicas would prove that the two others have all records.
 func TestRecordsThatOneBrokerWasAllowedToAcceptAloneAreNotGivenUp(t *testing.T) {
-	simulate(t, plan{brokerSettings: "klamm.cluster.version.max=5"}, func(w *world) {
+	simulate(t, plan{brokerSettings: "klamm.cluster.version.max=5 min.insync.replicas=2"}, func(w *world) {
 		orders, last := w.newTopic("orders"), w.broker(1)
 		orders.produce(100)
 		w.request("lower the minimum of broker 1", func(ctx context.Context, client *kgo.Client) error {

@@ -16,7 +16,7 @@ import (
 
 // Retention waits for no follower, so the replica stays eligible.
 func TestAnEligibleReplicaBringsBackNoPurgedRecord(t *testing.T) {
-	simulate(t, plan{}, func(w *world) {
+	simulate(t, plan{brokerSettings: "min.insync.replicas=2"}, func(w *world) {
 		people := w.newTopic("people")
 		people.moveTo(1, 2)
 		gone := people.produce(20)
