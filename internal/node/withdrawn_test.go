@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/rand"
 	"crypto/tls"
@@ -25,6 +26,7 @@ import (
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
+	"klamm/internal/tools/ops"
 )
 
 // reachesAll reports whether a client gets responses from brokers 1 and 2. If a connection was closed, it tries the
@@ -176,5 +178,39 @@ func TestARevokedCertificateOrARemovedCAEndsItsConnections(t *testing.T) {
 	}
 	if err := kept.Ping(t.Context()); err != nil || handshakes.Load() != before {
 		t.Errorf("another connection was closed: %v\n%s", err, r.Log)
+	}
+}
+
+func TestKlammsConsumersEndWithTheirUser(t *testing.T) {
+	s := logins{Cluster: testbroker.NewCluster(t)}
+	b := testbroker.Start(t, testbroker.Config(t, s.Dir, map[string]string{"listeners": "SASL_PLAINTEXT://127.0.0.1:0",
+		"security.inter.broker.protocol": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+		"sasl.mechanism.inter.broker.protocol":                        "SCRAM-SHA-512",
+		"listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config": testbroker.ScramLogin}))
+	s.Brokers[1] = b
+	admin := b.Client(t, kgo.SASL(scram.Auth{User: "broker", Pass: "b"}.AsSha512Mechanism()), kgo.AllowAutoTopicCreation())
+	s.admin = kadm.NewClient(admin)
+	s.Check(admin.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	login := kgo.SASL(s.setPassword("al", "1").AsSha512Mechanism())
+	s.Await("al can log in", func() bool { return b.Client(t, login).Ping(t.Context()) == nil })
+
+	tools, ended := b.Ops(t, login), make(chan error, 2)
+	var read atomic.Int32
+	go func() {
+		follow := ops.Read{Topic: "orders", Partition: -1, Offset: -1, Follow: true}
+		ended <- tools.Consume(t.Context(), follow, func(*ops.Record) bool { return read.Add(1) > 0 })
+	}()
+	go func() {
+		member := ops.GroupRead{Topic: "orders", Group: "g", FromBeginning: true, Warn: func(error) {}}
+		ended <- tools.ConsumeInGroup(t.Context(), member, func(all []*ops.Record) error { read.Add(int32(len(all))); return nil })
+	}()
+	s.Await("both have read the record", func() bool { return read.Load() == 2 })
+	res, err := s.admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "al", Mechanism: kadm.ScramSha512}}, nil)
+	s.Check(cmp.Or(err, res.Error()))
+	s.Await("both have ended", func() bool { return len(ended) == 2 })
+	for range 2 {
+		if err := <-ended; !ops.Denied.Is(err) {
+			t.Errorf("a consumer has ended with %v", err)
+		}
 	}
 }

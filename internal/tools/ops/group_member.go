@@ -45,12 +45,15 @@ func (c *Client) ConsumeInGroup(ctx context.Context, r GroupRead, use func([]*Re
 	}
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	opts := append(r.options(kind), kgo.WithContext(life), readsLargeBatches)
+	login := watchLogin(ctx)
+	defer login.stop(nil)
+	opts := append(r.options(kind), kgo.WithContext(life), kgo.WithHooks(login), readsLargeBatches)
 	client, err := kgo.NewClient(c.silent.options(opts...)...)
 	if err != nil {
 		return err
 	}
-	err = r.poll(ctx, client, kind, use)
+	err = r.poll(login.ctx, client, kind, use)
+	err = cmp.Or(login.refusal(c), err)
 
 	defer time.AfterFunc(leaveTimeout, end).Stop()
 	defer client.Close()

@@ -217,7 +217,9 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 			at[p] = kgo.NewOffset().At(o)
 		}
 	}
-	opts := c.silent.options(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}),
+	login := watchLogin(ctx)
+	defer login.stop(nil)
+	opts := c.silent.options(kgo.WithHooks(login), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}),
 		kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepControlRecords(), readsLargeBatches)
 	if r.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -227,13 +229,11 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 		return err
 	}
 	defer client.Close()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	adding, ctx := errgroup.WithContext(ctx)
+	adding, ctx := errgroup.WithContext(login.ctx)
 	adding.Go(func() error { return c.addWhenLed(ctx, client, r, leaderless) })
 	err = c.poll(ctx, client, r, from, until, yield)
-	stop()
-	return cmp.Or(adding.Wait(), err)
+	login.stop(nil)
+	return cmp.Or(login.refusal(c), adding.Wait(), err)
 }
 
 func (c *Client) detailFor(ctx context.Context, r Read) (kadm.TopicDetail, error) {
