@@ -130,6 +130,10 @@ func (c *cluster) configureKafka(more ...string) {
 				own = append(own, "process.roles=broker,controller", fmt.Sprintf("listeners=PLAINTEXT://%s,SASL_PLAINTEXT://%s,CONTROLLER://%s", n.plain, n.sasl, n.quorum))
 			}
 		}
+		own = append(own, fmt.Sprint("default.replication.factor=", len(c.brokers)))
+		if len(c.brokers) == 3 {
+			own = append(own, "min.insync.replicas=2")
+		}
 		n.kafkaConfig = n.Write("kafka.properties", append(own, fmt.Sprint("node.id=", n.id), "controller.quorum.voters="+quorumOf(c.controllers),
 			"controller.listener.names=CONTROLLER", "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "broker.heartbeat.interval.ms=500",
