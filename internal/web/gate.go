@@ -98,8 +98,8 @@ func (g gate) identify(r *http.Request) (string, error) {
 	return wire.AnonymousPrincipal, nil
 }
 
-// serverTLS returns the TLS of the web address: the listener's, with the certificate of web.tls.cert if there is one.
-// It returns nil if neither has any. A client certificate is optional, because probes and scrapers have none.
+// serverTLS returns the TLS of the HTTP listener: the Kafka listener's, with the certificate of web.tls.cert if there
+// is one. It returns nil if neither has any. A client certificate is optional, because probes and scrapers have none.
 func (g gate) serverTLS(hello *tls.ClientHelloInfo, own *certificate) (*tls.Config, error) {
 	if g.used.ServerTLS == nil {
 		return own.config(), nil

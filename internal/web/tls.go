@@ -12,8 +12,8 @@ import (
 	"github.com/soheilhy/cmux"
 )
 
-// The web address serves HTTPS and plain HTTP on the same port, so that probes and scrapers without credentials need no
-// certificate. Its gate decides what other machines get without TLS.
+// The HTTP listener serves HTTPS and plain HTTP on the same port, so that probes and scrapers without credentials need
+// no certificate. Its gate decides what other machines get without TLS.
 
 // certificateCheck is the shortest time between two readings of the certificate's files.
 const certificateCheck = 5 * time.Second
