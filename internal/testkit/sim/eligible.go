@@ -53,5 +53,8 @@ func (w *World) passRecoveryWait() {
 		return
 	}
 	end := w.now + 10_000
+	if slices.ContainsFunc(w.sorted, func(n *Node) bool { return n.stopping }) {
+		end += 25_000 // a last leader that shuts down cleanly gets that much longer
+	}
 	w.SettleUntil(func() bool { return w.now > end && len(w.progressUpTo(1)) == 0 })
 }
