@@ -149,8 +149,10 @@ func TestPartitionsWithoutFollowersDoNotStopTheLoadOfOthers(t *testing.T) {
 		lead(2, alone, leads)
 		for p := range int32(partitions) { // broker 1 never fetches these records
 			part := replica.AppendPartition{TP: cluster.TopicPartition{Topic: cluster.TransactionStateTopic, Partition: p}, Records: batch(t, record.BuilderOptions{}, "v")}
+			answer := make(chan cluster.ErrorCode, 1) // comes after the sync
 			b.h.d.Replicas.Append(replica.AppendRequest{Acks: 1, Origin: record.Coordinator, InternalTopicsAllowed: true, Partitions: []replica.AppendPartition{part}},
-				func(r []replica.AppendResult) { b.wantCode("append", int16(r[0].Err), cluster.None) })
+				func(r []replica.AppendResult) { answer <- r[0].Err })
+			b.wantCode("append", int16(<-answer), cluster.None)
 		}
 		lead(3, follows, follows)
 		lead(4, follows, leads)
