@@ -74,7 +74,7 @@ func (w *world) finish() {
 	w.emptyTrash()
 	loss := ""
 	for _, t := range w.allTopics() {
-		loss = cmp.Or(loss, t.ledger.lostInBlackout())
+		loss = cmp.Or(loss, t.ledger.reportedLoss())
 	}
 	findings := w.awaitSilentDoctor()
 	w.awaitHealthyClients()

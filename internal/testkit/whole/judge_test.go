@@ -34,6 +34,10 @@ func (l *ledger) see(r *kgo.Record) *violation {
 		return l.violation(lost, e, "has the value %q at %v", r.Value, at)
 	}
 	e.confirm()
+	e.readAt = at
+	if e.answeredAt.IsZero() {
+		e.producerID = r.ProducerID
+	}
 	for _, number := range e.transaction {
 		l.entries[number].confirm()
 	}
@@ -73,8 +77,7 @@ func (l *ledger) judge(v view) *violation {
 		case !isThere:
 		case e.successor != 0 && hasNext && nextAt.partition != at.partition && !l.wasResized.Load():
 			return l.violation(splitKey, e, "is at %v, and the next record of its key at %v", at, nextAt)
-		case l.compacted && next.isTombstone && !hasNext && isDue(next) && !next.mayHaveMoved &&
-			next.at.partition == at.partition:
+		case l.compacted && next.isTombstone && !hasNext && isDue(next) && next.at.partition == at.partition:
 			return l.violation(revivedKey, e, "is at %v without its tombstone, %s", at, l.describe(next))
 		case e.fate != kept && e.fateAt.Before(v.began):
 			e.become(kept)
@@ -85,7 +88,6 @@ func (l *ledger) judge(v view) *violation {
 
 // judgePartition checks the records that are there, and adds them to found. It needs mu.
 func (l *ledger) judgePartition(records []*kgo.Record, found map[int]position) *violation {
-	last := map[int]int{} // by producer
 	for _, r := range records {
 		if broken := l.see(r); broken != nil {
 			return broken
@@ -93,19 +95,54 @@ func (l *ledger) judgePartition(records []*kgo.Record, found map[int]position) *
 		e, at := l.entries[numberOf(r)], position{r.Partition, r.Offset}
 		first, isTwice := found[e.number]
 		found[e.number] = at
+		// Its first copy may be deleted or compacted, while the second one stays.
+		isRepeat := isTwice || e.placedAt != nowhere && e.placedAt.offset < at.offset
 		switch {
-		case e.mayBeTwice:
+		case e.mayBeTwice && isRepeat:
 		case isTwice:
 			return l.violation(doubled, e, "is at %v and at %v", first, at)
 		case e.fate == deleted:
 			return l.violation(revived, e, "is at %v", at)
-		case e.mayHaveMoved || e.at == nowhere:
-		case e.at != at:
+		case !l.mayBeAt(e, at):
 			return l.violation(misplaced, e, "is at %v", at)
-		case e.number < last[e.producer]:
-			return l.violation(misplaced, e, "follows record %d of its producer", last[e.producer])
 		default:
-			last[e.producer] = e.number
+			e.placedAt = at
+		}
+	}
+	return l.judgeOrder(records)
+}
+
+// mayBeAt reports whether a position agrees with the response to a record, and with earlier views. It needs mu.
+func (l *ledger) mayBeAt(e *entry, at position) bool {
+	switch {
+	case e.fate == kept && e.placedAt != nowhere && e.placedAt != at: // after a loss, its producer may send it again
+		return false
+	case e.at == nowhere:
+		return true
+	case e.mayBeMerged:
+		return e.at.partition == at.partition || l.wasResized.Load()
+	}
+	return e.at == at
+}
+
+// judgeOrder checks that a record precedes the later ones of its producer, and all that were sent after its response.
+// That needs no offsets, so it also holds across a merge: the old records come first, then those of the stand-in in
+// their order, and then the new ones. It needs mu.
+func (l *ledger) judgeOrder(records []*kgo.Record) *violation {
+	last, newest := map[int]int{}, &entry{} // the first is by producer
+	for _, r := range records {
+		e, at := l.entries[numberOf(r)], position{r.Partition, r.Offset}
+		switch {
+		case e.mayBeMerged && e.at != nowhere && e.at.partition != at.partition: // several partitions have become one
+			continue
+		case e.number < last[e.producer]:
+			return l.violation(misplaced, e, "is at %v, behind record %d of its producer", at, last[e.producer])
+		case !e.answeredAt.IsZero() && e.answeredAt.Before(newest.sentAt):
+			return l.violation(misplaced, e, "is at %v, behind %s, which was sent after its response", at, l.describe(newest))
+		}
+		last[e.producer] = e.number
+		if e.sentAt.After(newest.sentAt) {
+			newest = e
 		}
 	}
 	return nil
@@ -129,16 +166,6 @@ func (l *ledger) unreadOf(group groupType, before time.Time, counts func(*entry)
 		}
 	})
 	return err
-}
-
-// lostInBlackout describes a confirmed record that no view has had since a power cut, or returns "".
-func (l *ledger) lostInBlackout() (text string) {
-	l.each(func(e *entry) {
-		if e.fate == unsynced && e.outcome == confirmed && !l.mayBeCompacted(e) {
-			text = l.describe(e)
-		}
-	})
-	return text
 }
 
 // keepsAny reports whether a record from before a time must be there.

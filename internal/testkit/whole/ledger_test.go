@@ -51,11 +51,15 @@ type entry struct {
 
 	outcome       outcome
 	confirmedAt   time.Time // by its acknowledgement, or earlier by a read
-	answeredAt    time.Time // of its acknowledgement
-	at            position  // by its acknowledgement
+	answeredAt    time.Time // of its write
+	at            position  // by the response to its write
+	readAt        position  // by the last reader, who may have read a stand-in
+	placedAt      position  // of its first copy, by a view
+	producerID    int64     // by a response or a reader
 	fate          fate
 	fateAt        time.Time
-	mayHaveMoved  bool // a stand-in or an uncleanly elected replica may have it at another position
+	mayBeMerged   bool // a stand-in may have acknowledged it, so only a view can tell its offset
+	isReported    bool // it is lost, and a report has named it
 	wasHidden     bool // groups may have gone past it
 	wasInDoubt    bool // it has had another fate than kept
 	mayBeTwice    bool // its producer may have sent it to two topics of the name
@@ -63,11 +67,11 @@ type entry struct {
 	mayBePassedBy [groupTypes]bool // an operator has reset the group to a later record
 	committedBy   [groupTypes]bool // only set by scripts in which it must not come again
 
-	isSentByName   bool // its producer goes on with the next topic of the name
-	isLeaderAck    bool // its acknowledgement does not confirm it
-	input          *int // the number of the record whose output it is
-	isReprocessed  bool // a reset has asked the processor to read it again
-	mayLoseOffsets bool // the processor may be moved back before its input
+	retry          *retry // set if its producer may send it to the next topic of the name
+	isLeaderAck    bool   // its acknowledgement does not confirm it
+	input          *int   // the number of the record whose output it is
+	isReprocessed  bool   // a reset has asked the processor to read it again
+	mayLoseOffsets bool   // the processor may be moved back before its input
 }
 
 func (e *entry) confirmedBefore(t time.Time) bool {
@@ -78,6 +82,14 @@ func (e *entry) confirm() {
 	if e.outcome != confirmed {
 		e.outcome, e.confirmedAt = confirmed, time.Now()
 	}
+}
+
+// place returns its position in the present topic of the name, or nowhere if that is not known.
+func (e *entry) place() position {
+	if e.mayBeMerged {
+		return e.placedAt
+	}
+	return e.at
 }
 
 // become changes the fate. Only an undo ends a deletion, so that is left to its caller.
@@ -124,7 +136,8 @@ func (l *ledger) newProducer() int {
 func (l *ledger) newRecord(producer int) *kgo.Record {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e := &entry{number: len(l.entries), producer: producer, sentAt: time.Now(), outcome: unconfirmed, at: nowhere, fate: kept}
+	e := &entry{number: len(l.entries), producer: producer, sentAt: time.Now(), outcome: unconfirmed, fate: kept,
+		at: nowhere, readAt: nowhere, placedAt: nowhere}
 	l.entries = append(l.entries, e)
 	return &kgo.Record{Key: fmt.Append(nil, "customer-", e.number), Value: valueOf(e.number),
 		Headers: []kgo.RecordHeader{{Key: "number", Value: fmt.Append(nil, e.number)}, {Key: "of", Value: []byte(l.origin)}}}
@@ -194,14 +207,21 @@ func (l *ledger) mayLoseSince(t time.Time) {
 	})
 }
 
-// acknowledge notes the response to a record, or the commit of a transaction.
-func (l *ledger) acknowledge(records ...*kgo.Record) {
+// answer notes the responses to writes. They do not confirm a record in a transaction, or one with acks=1.
+func (l *ledger) answer(records ...*kgo.Record) {
 	for _, r := range records {
 		l.change(func(e *entry) {
-			e.confirm()
-			e.at, e.answeredAt = position{r.Partition, r.Offset}, time.Now()
+			if e.answeredAt.IsZero() {
+				e.at, e.producerID, e.answeredAt = position{r.Partition, r.Offset}, r.ProducerID, time.Now()
+			}
 		}, r)
 	}
+}
+
+// acknowledge notes the response to a record, or the commit of a transaction.
+func (l *ledger) acknowledge(records ...*kgo.Record) {
+	l.answer(records...)
+	l.change((*entry).confirm, records...)
 }
 
 func (l *ledger) clone() *ledger {

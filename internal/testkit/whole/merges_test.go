@@ -1,7 +1,9 @@
 package whole
 
 import (
+	"context"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -10,6 +12,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/tools/ops"
 )
 
 // markerBytes is the size of a batch with the marker of a transaction.
@@ -26,6 +29,49 @@ type watchedMerge struct {
 func (t *topic) watchMerge() (stop func()) {
 	t.merge.Store(&watchedMerge{name: t.name, id: t.id})
 	return func() { t.merge.Store(nil) }
+}
+
+// noteMerge follows a restore that began at a time, and may have replaced a stand-in.
+func (t *topic) noteMerge(deletedAt, began time.Time) {
+	incomplete := t.incompleteSince(deletedAt)
+	t.ledger.each(func(e *entry) {
+		isRetried := e.retry != nil && (e.retry.endedAt.IsZero() || !e.retry.endedAt.Before(deletedAt))
+		if e.confirmedBefore(deletedAt) && !isRetried { // a reader can get a record before its producer has a response
+			return
+		}
+		e.mayBeMerged = true
+		e.mayBeTwice = e.mayBeTwice || isRetried && t.mayMissRepeat(e, began)
+		isNamed := func(at position) bool { return slices.Contains(incomplete, at.partition) }
+		if e.fate == unsynced && len(incomplete) > 0 && e.isAtAny(isNamed) {
+			e.become(doubtful)
+		}
+	})
+}
+
+// mayMissRepeat reports whether docs/reference/trash.md allows a merge to keep both copies of a record that was sent
+// again. The merge needs the last leader's word that the first one got no acknowledgement.
+func (t *topic) mayMissRepeat(e *entry, restoreBegan time.Time) bool {
+	mayLackResponse := e.retry.metFault || e.retry.endedAt.IsZero() && t.w.lastUnrest.after(e.sentAt)
+	mayLackLeader := t.w.lastStart.after(e.sentAt) || t.w.lastUnrest.after(restoreBegan)
+	return mayLackResponse || mayLackLeader || t.trashedBefore.after(e.sentAt)
+}
+
+// incompleteSince returns the partitions of which the result of a merge says that they may lack records. It only asks
+// if a power cut may have taken some.
+func (t *topic) incompleteSince(deletedAt time.Time) (partitions []int32) {
+	if !t.w.lastBlackout.after(deletedAt) {
+		return nil
+	}
+	t.w.command("read the result of the merge of "+t.name, func(ctx context.Context, tools *ops.Client) error {
+		all, err := tools.DeletedTopics(ctx)
+		for _, d := range all {
+			if d.Merged != nil && d.Merged.Into == t.id.String() && d.DeletedAt.After(deletedAt) {
+				partitions = append(partitions, d.Merged.Incomplete...)
+			}
+		}
+		return err
+	})
+	return partitions
 }
 
 // isCopying reports whether the restored topic has its name, and still waits for the records of the stand-in.

@@ -53,9 +53,9 @@ func (t *topic) checkParkedOffset() {
 	}
 	t.ledger.each(func(e *entry) {
 		// A restore has not yet noted which records it has moved.
-		mayBeInStandIn := t.mayHaveStandIn() && t.trashedAt.Load() != nil || e.mayHaveMoved
+		mayBeInStandIn := t.mayHaveStandIn() && t.trashedAt.Load() != nil
 		isLater := e.sentAt.After(t.lastCommit.ended) && e.outcome == confirmed && e.fate == kept && !mayBeInStandIn
-		if isLater && e.at.partition == 0 && e.at.offset < got {
+		if isLater && e.place().partition == 0 && e.place().offset < got {
 			t.w.fail(skipped, "%s has offset %d, beyond the later %s", t.parkedGroup(), got, t.ledger.describe(e))
 		}
 	})

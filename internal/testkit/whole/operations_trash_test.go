@@ -68,7 +68,7 @@ func (t *topic) isInTrash(ctx context.Context, tools *ops.Client) (bool, error) 
 func (t *topic) restore() { t.restoreWith(ops.Restore{Merge: t.isRecreated.Load()}) }
 
 func (t *topic) restoreWith(how ops.Restore) {
-	deletedAt, isFinal := *t.trashedAt.Load(), false
+	deletedAt, began, isFinal := *t.trashedAt.Load(), time.Now(), false
 	how.Topic = t.id.String()
 	defer t.watchMerge()()
 	t.w.once(func() {
@@ -114,28 +114,12 @@ func (t *topic) restoreWith(how ops.Restore) {
 		return
 	}
 	t.lastRestore.set(time.Now())
-	t.mayHaveRepeated(deletedAt)
+	t.noteMerge(deletedAt, began)
 	t.mayProcessAgain(deletedAt)
 	t.latest.lapse(0)
-	t.ledger.eachSince(deletedAt, func(e *entry) {
-		e.mayHaveMoved = true
-		if how.Swap || t.w.lastBlackout.after(deletedAt) {
-			e.become(doubtful)
-		}
-	})
-}
-
-// mayHaveRepeated allows the duplicates of a merge that docs/reference/trash.md names. They are records for which the
-// lasting producer had no response at the deletion, even if a consumer had read them. A merge leaves their repetition
-// out, unless a fault has met them or the merge, or they were sent before an earlier deletion.
-func (t *topic) mayHaveRepeated(deletedAt time.Time) {
-	t.ledger.each(func(e *entry) {
-		if !e.isSentByName || !e.answeredAt.IsZero() && !e.answeredAt.After(deletedAt) {
-			return
-		}
-		isTroubled := t.w.lastUnrest.after(deletedAt) || t.w.lastUnrest.after(e.sentAt) || t.trashedBefore.after(e.sentAt)
-		e.mayHaveMoved, e.mayBeTwice = true, e.mayBeTwice || isTroubled
-	})
+	if how.Swap {
+		t.ledger.doubtSince(deletedAt)
+	}
 }
 
 // startOver follows a deletion that has become final while consumers ran. They may have committed their old positions

@@ -26,11 +26,6 @@ func (w *world) loseAllBut(behind *machine, missed func()) {
 	goneAt := time.Now()
 	missed()
 	starts := w.killAllBut(behind)
-	for _, t := range w.allTopics() {
-		t.ledger.each(func(e *entry) { // as a leader it may have appended a batch that its successor got again
-			e.mayHaveMoved = e.mayHaveMoved || !e.sentAt.After(goneAt) && !e.confirmedBefore(goneAt)
-		})
-	}
 	w.noteBlackout() // the same records may be lost
 	behind.start()
 	w.command("elect uncleanly", func(ctx context.Context, tools *ops.Client) error {
@@ -43,6 +38,13 @@ func (w *world) loseAllBut(behind *machine, missed func()) {
 		}
 		return err
 	})
+	for _, t := range w.allTopics() {
+		t.ledger.each(func(e *entry) { // as a leader it may have appended a batch that its successor got again
+			if !e.sentAt.After(goneAt) && !e.answeredAt.Before(goneAt) {
+				e.at = nowhere
+			}
+		})
+	}
 	w.inTurn(starts)
 	w.awaitRecovery()
 	w.lapseLatest()

@@ -37,7 +37,7 @@ func (t *topic) truncateAt(starts map[int32]int64, gone []*kgo.Record) {
 	if t.w.lastBlackout.after(began) { // other records may have got the offsets
 		t.ledger.doubtSince(began)
 		t.ledger.eachSince(began, func(e *entry) {
-			e.wasHidden = e.wasHidden || e.at == nowhere || e.mayHaveMoved || e.at.offset < starts[e.at.partition]
+			e.wasHidden = e.wasHidden || e.place() == nowhere || e.place().offset < starts[e.place().partition]
 		})
 	}
 }
@@ -95,8 +95,8 @@ func (t *topic) givenUp(since time.Time) map[int32]int64 {
 func (t *topic) doubtGivenUp(since time.Time) {
 	floors := t.givenUp(since)
 	t.ledger.each(func(e *entry) {
-		isAnywhere := e.at == nowhere || e.mayHaveMoved
-		if e.fate != deleted && (len(floors) > 0 && isAnywhere || !isAnywhere && e.at.offset < floors[e.at.partition]) {
+		at := e.place()
+		if e.fate != deleted && (len(floors) > 0 && at == nowhere || at != nowhere && at.offset < floors[at.partition]) {
 			e.become(doubtful)
 		}
 	})

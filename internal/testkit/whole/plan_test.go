@@ -11,7 +11,8 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// baseSettings are the defaults, with few partitions and with timers that fit into a run.
+// baseSettings are the defaults, with few partitions and with timers that fit into a run. Auto-creation is a choice,
+// because most scripts want no stand-in.
 const baseSettings = `
 	auto.create.topics.enable=false web.listen=
 	etcd.data.dir=/simulated/etcd bucket.url=` + bucketURL + ` bucket.interval.ms=15000 bucket.history.ms=600000
@@ -82,7 +83,7 @@ var choices = []choice{
 	{name: "cut-link", fault: (*world).cutLink, needsPeers: true},
 	{name: "lost-responses", fault: (*world).loseResponses},
 	{name: "wrong-clock", fault: (*world).missetClock, needsPeers: true},
-	{name: "other-default", fault: (*world).missetDefault, needsPeers: true},
+	{name: "other-default", isTuning: true, fault: (*world).missetDefault, needsPeers: true},
 	{name: "store-down", fault: (*world).stopStore},
 	{name: "store-lossy", fault: (*world).loseStoreResponses},
 	{name: "bucket-down", fault: (*world).stopBucket},
@@ -90,14 +91,14 @@ var choices = []choice{
 	{name: "bucket-locked", fault: (*world).lockBucket},
 
 	{name: "auto-create", setting: ofBrokers("auto.create.topics.enable=true")},
-	{name: "no-syncs", setting: ofBrokers(noSyncs)},
-	{name: "strict-trash", setting: ofBrokers("log.trash.disk.percent=85")},
-	{name: "short-timeouts", setting: ofBrokers("replica.lag.time.max.ms=5000 log.disk.hang.timeout.ms=3000 " +
+	{name: "no-syncs", isTuning: true, setting: ofBrokers(noSyncs)},
+	{name: "strict-trash", isTuning: true, setting: ofBrokers("log.trash.disk.percent=85")},
+	{name: "short-timeouts", isTuning: true, setting: ofBrokers("replica.lag.time.max.ms=5000 log.disk.hang.timeout.ms=3000 " +
 		"leader.imbalance.check.interval.seconds=10")},
-	{name: "compact-internal", setting: ofBrokers("offsets.topic.segment.bytes=4096 transaction.state.log.segment.bytes=4096")},
-	{name: "compact", setting: func(p *plan) { p.topicSettings += " cleanup.policy=compact,delete" }},
+	{name: "compact-internal", isTuning: true, setting: ofBrokers("offsets.topic.segment.bytes=4096 transaction.state.log.segment.bytes=4096")},
+	{name: "compact", isTuning: true, setting: func(p *plan) { p.topicSettings += " cleanup.policy=compact,delete" }},
 	{name: "old-transactions", setting: func(p *plan) { p.hasOldTransactions = true }},
-	{name: "encrypted", setting: func(p *plan) { p.isEncrypted = true }},
+	{name: "encrypted", isTuning: true, setting: func(p *plan) { p.isEncrypted = true }},
 	{name: "late-space", setting: func(p *plan) { p.freesLate = true }},
 	{name: "store-slow", setting: func(p *plan) { p.hasSlowStore = true }},
 	{name: "store-flaky", setting: func(p *plan) { p.hasFlakyStore = true }},
@@ -124,7 +125,16 @@ type choice struct {
 	isExclusive bool // no other operation may run beside it
 	fault       func(*world)
 	setting     func(*plan)
+	isTuning    bool // it gives brokers or topics other settings than the defaults
 	needsPeers  bool // it is not for a single broker
+}
+
+// sixths is the chance of a setting in a seed that may have it.
+func (c choice) sixths() int {
+	if c.isTuning {
+		return 3
+	}
+	return 2
 }
 
 func ofBrokers(settings string) func(*plan) {
@@ -198,22 +208,26 @@ func (p plan) pause(usual time.Duration) time.Duration {
 
 // draw returns the names of a seed's choices. They are few, so that the same ones meet many times. Each seed has
 // an undo, which is klamm's main job.
+//
+// Even seeds have the default settings, as most clusters do: they auto-create topics, and draw no tuning. Odd seeds make
+// up for that.
 func draw(seed uint64) (names []string) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	operations, faults := 1+rng.IntN(3), 1<<rng.IntN(4)
 	undo := []string{"restore", "restore", "merge-created", "undo-truncation", "undo-setting"}[rng.IntN(5)]
 	resetsLive := rng.IntN(4) == 0
-	isSingle := rng.IntN(6) == 0
+	isSingle, hasDefaults := rng.IntN(6) == 0, seed%2 == 0
 	for _, i := range rng.Perm(len(choices)) {
 		switch c := choices[i]; {
 		case c.name == undo, c.name == "one-broker" && isSingle, c.name == "live-reset" && resetsLive:
-		case c.name == "one-broker", c.needsPeers && isSingle:
+		case c.name == "auto-create" && hasDefaults:
+		case c.name == "one-broker", c.needsPeers && isSingle, c.isTuning && hasDefaults:
 			continue
 		case c.operation != nil && operations > 0:
 			operations--
 		case c.fault != nil && faults > 0:
 			faults--
-		case c.setting != nil && rng.IntN(3) == 0:
+		case c.setting != nil && rng.IntN(6) < c.sixths():
 		default:
 			continue
 		}

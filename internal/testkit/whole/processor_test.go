@@ -144,7 +144,7 @@ func (t *topic) checkOutputs(before time.Time) (missing error) {
 		}
 	})
 	t.ledger.each(func(e *entry) {
-		mayRepeat := e.wasHidden || e.wasInDoubt || e.mayHaveMoved || e.isReprocessed
+		mayRepeat := e.wasHidden || e.wasInDoubt || e.mayBeMerged || e.isReprocessed
 		if len(certain[e.number]) > 1 && !mayRepeat {
 			t.w.fail(processedTwice, "%s has the outputs %v", t.ledger.describe(e), certain[e.number])
 		}

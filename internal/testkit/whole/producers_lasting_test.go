@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,13 +24,28 @@ type lastingProducer struct {
 	partitions  int
 	refreshedAt time.Time
 	changeable  []*kgo.Record // the acknowledged records whose keys it may change, the oldest first
+	requests    atomic.Int64  // with records
+}
+
+// retry describes a record that the lasting producer has sent more than once, or is still sending.
+type retry struct {
+	endedAt  time.Time // with a response or an error
+	metFault bool      // before that
+}
+
+// OnBrokerWrite implements kgo.HookBrokerWrite.
+func (p *lastingProducer) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Produce.Int16() {
+		p.requests.Add(1)
+	}
 }
 
 func (t *topic) newLastingProducer() *lastingProducer { return &lastingProducer{t: t} }
 
 // connect returns a client that ends with ctx, and its number in the ledger.
 func (p *lastingProducer) connect(ctx context.Context) (*kgo.Client, int) {
-	return p.t.producer(ctx, withoutTopicIDs(), kgo.RecordPartitioner(kgo.ManualPartitioner())), p.t.ledger.newProducer()
+	client := p.t.producer(ctx, withoutTopicIDs(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.WithHooks(p))
+	return client, p.t.ledger.newProducer()
 }
 
 // run writes new keys, and changes or deletes old ones. Its metadata and its keys outlast a failed record.
@@ -78,8 +94,16 @@ func (p *lastingProducer) refresh(ctx context.Context, client *kgo.Client) error
 func (p *lastingProducer) send(ctx context.Context, client *kgo.Client, r *kgo.Record) error {
 	t := p.t
 	r.Partition = int32(kgo.StickyKeyPartitioner(nil).ForTopic(t.name).Partition(r, p.partitions))
-	t.ledger.change(func(e *entry) { e.isSentByName = true }, r)
-	if err := client.ProduceSync(ctx, r).FirstErr(); err != nil {
+	t.ledger.change(func(e *entry) { e.retry = &retry{} }, r)
+	before := p.requests.Load()
+	err := client.ProduceSync(ctx, r).FirstErr()
+	t.ledger.change(func(e *entry) {
+		e.retry = nil
+		if p.requests.Load() > before+1 {
+			e.retry = &retry{time.Now(), t.w.lastUnrest.after(e.sentAt)}
+		}
+	}, r)
+	if err != nil {
 		return err
 	}
 	t.ledger.acknowledge(r)

@@ -53,7 +53,7 @@ func (t *topic) sendWithLeaderAck(ctx context.Context, client *kgo.Client, r *kg
 	if err := client.ProduceSync(ctx, r).FirstErr(); err != nil {
 		return err
 	}
-	t.ledger.change(func(e *entry) { e.at = position{r.Partition, r.Offset} }, r)
+	t.ledger.answer(r)
 	return nil
 }
 
@@ -66,7 +66,7 @@ func (t *topic) checkLostLeaderAcks() {
 			return
 		}
 		t.w.reach(leaderAckIsLost)
-		if !t.w.lastDamage.after(e.sentAt) && !e.mayHaveMoved && !e.wasHidden {
+		if !t.w.lastDamage.after(e.sentAt) && !e.mayBeMerged && !e.wasHidden {
 			lost = append(lost, e.at)
 		}
 	})

@@ -163,7 +163,11 @@ func (p *transactionalProducer) begin(ctx context.Context) error {
 	}
 	p.records = p.t.ledger.newTransaction(p.id, 3)
 	p.t.w.detail("%s: the transaction of record %d begins", p.t.name, numberOf(p.records[0]))
-	return p.client.ProduceSync(ctx, p.records...).FirstErr()
+	if err := p.client.ProduceSync(ctx, p.records...).FirstErr(); err != nil {
+		return err
+	}
+	p.t.ledger.answer(p.records...)
+	return nil
 }
 
 func (p *transactionalProducer) end(ctx context.Context, commit kgo.TransactionEndTry) error {

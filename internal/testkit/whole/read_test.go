@@ -41,6 +41,7 @@ func (t *topic) checkViews(withFollowers bool) view {
 			}
 		}
 	}
+	t.checkLossesAreNamed(views[0].began)
 	return views[0]
 }
 

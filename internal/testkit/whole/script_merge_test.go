@@ -2,6 +2,7 @@ package whole
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -70,6 +71,23 @@ func TestATopicThatWasCreatedOnPurposeIsMergedWhileItsApplicationsRun(t *testing
 		orders.produce(20)
 		w.sleep(10 * time.Second)
 		orders.restore()
+		w.finish()
+	})
+}
+
+func TestTheRecordsThatABlackoutTakesFromAStandInAreReported(t *testing.T) {
+	simulate(t, with("auto-create").withoutSyncs(), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(10)
+		orders.deleteForStandIn(20)
+		w.sleep(2 * unsyncedFor) // these must stay
+		blackout := w.prepareBlackout("orders")
+		orders.produce(20)
+		w.cause("blackout", blackout)
+		orders.restore()
+		if got := len(slices.Concat(orders.check().partitions...)); got >= 50 {
+			w.fail(stuck, "the power cut has left %d records", got)
+		}
 		w.finish()
 	})
 }
