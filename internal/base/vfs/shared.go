@@ -22,6 +22,8 @@ type Shared interface {
 	Read(name string) ([]int64, error)
 	// Extend adds at least one page of zeros to an array, and returns the new part. It creates a missing array.
 	Extend(name string) ([]atomic.Int64, error)
+	// Rename gives an array the name of another one, which it replaces in one step. Its parts stay usable.
+	Rename(from, to string) error
 	// Remove removes an array, if it exists. Its parts stay usable.
 	Remove(name string) error
 }
@@ -77,6 +79,11 @@ func (d SharedDir) Extend(name string) ([]atomic.Int64, error) {
 	return unsafe.Slice((*atomic.Int64)(unsafe.Pointer(&page[0])), len(page)/8), nil
 }
 
+// Rename implements Shared.
+func (d SharedDir) Rename(from, to string) error {
+	return os.Rename(filepath.Join(string(d), from), filepath.Join(string(d), to))
+}
+
 // Remove implements Shared.
 func (d SharedDir) Remove(name string) error {
 	if err := os.Remove(filepath.Join(string(d), name)); !errors.Is(err, fs.ErrNotExist) {
@@ -122,6 +129,18 @@ func (m *MemShared) Extend(name string) ([]atomic.Int64, error) {
 	page := make([]atomic.Int64, 16)
 	m.arrays[name] = append(m.arrays[name], page)
 	return page, nil
+}
+
+// Rename implements Shared.
+func (m *MemShared) Rename(from, to string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.arrays[from] == nil {
+		return fs.ErrNotExist
+	}
+	m.arrays[to] = m.arrays[from]
+	delete(m.arrays, from)
+	return nil
 }
 
 // Remove implements Shared.

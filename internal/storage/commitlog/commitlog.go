@@ -86,6 +86,8 @@ type Options struct {
 	BootID string
 	// Witness lets a dir remember its last start that the witness knows, however many starts are interrupted.
 	Witness Witness
+	// AwaitsVerdicts is set by a caller that uses no log before JudgeStart. A Close before that keeps the evidence.
+	AwaitsVerdicts bool
 	// Shared keeps the ends of the logs, so that a start after a kill notices missing records. If it is nil, the same
 	// boot counts as proof that there are none.
 	Shared vfs.Shared

@@ -1,20 +1,21 @@
 package commitlog
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/storage/integrity"
 )
 
 // A log dir whose volume was rolled back by a moment looks like that of a killed process. So the end of each log is
 // also kept in shared memory, which survives the process and is not part of the volume. It is stored before a record is
 // acknowledged. The next start compares the logs with it. Without that memory, a kill counts as a power cut.
-// A clean shutdown writes the same table into its mark.
+// A clean shutdown writes the same table into its mark. ends_former.go has what a start does with either.
 
 // An entry of a table of ends has these numbers. The first entry of a table names the start instead of a partition.
 const (
@@ -25,12 +26,23 @@ const (
 	endWords   = 4    // divides the size of a page
 )
 
-// endRegister is the size of the register in the first entry, or 0. A replica that was created or deleted after a
-// snapshot may leave no other sign of a rollback.
-const endRegister = 1
+// The first entry has the hash of the start's name in endKey, or 0 if the table is not valid. Then it has these numbers.
+const (
+	// endRegister is the size of the register, or 0. A replica that was created or deleted after a snapshot may leave no
+	// other sign of a rollback.
+	endRegister = iota + 1
+	endFlags
+	endHeir // hash of the name of a later start that has not judged the logs yet, or 0; see inheritEnds
+)
 
-// endFailed is 1 in the first entry after a storage error, which the disk itself may be unable to store.
-const endFailed = 2
+// The bits of endFlags.
+const (
+	// afterStorageError is set after an error that the disk itself may be unable to store.
+	afterStorageError = 1 << iota
+	// mayLackReplicas is set if the register may lack replicas with records. Their doubts cannot be stored before a
+	// controller has named them.
+	mayLackReplicas
+)
 
 type endEntry [endWords]atomic.Int64
 
@@ -39,6 +51,10 @@ type endTable struct {
 	mu     sync.Mutex // guards the fields below; a leaf lock
 	header *endEntry  // nil while the table is not in use
 	free   []*endEntry
+	// inherited has the entries from the previous start that no log has taken over, by their keys. heading is the first
+	// entry of that table, until startEnds.
+	inherited map[int64]*endEntry
+	heading   *endEntry
 }
 
 func endKeyOf(parts ...any) int64 {
@@ -55,7 +71,7 @@ func (d *logDir) endsName() string {
 // tableOfEnds returns a table with the present ends of logs.
 func (d *logDir) tableOfEnds(logs []*Log) []int64 {
 	table := make([]int64, endWords, endWords*(1+len(logs)))
-	table[endKey] = endKeyOf(d.history.Start)
+	table[endKey], table[endFlags] = endKeyOf(d.history.Start), d.doubtFlags()
 	for _, l := range logs {
 		if epoch, end := l.LastRecord(); end > 0 && !l.future.Load() {
 			entry := [endWords]int64{endKey: endKeyOf(l.tp), endOffset: end, endEpoch: l.getLeaderAcks().withEpoch(epoch, end)}
@@ -63,66 +79,6 @@ func (d *logDir) tableOfEnds(logs []*Log) []int64 {
 		}
 	}
 	return table
-}
-
-// checkEnds compares the logs with the table of the previous start, and notes which ones are too short.
-func (d *logDir) checkEnds(logs []*Log) integrity.Ends {
-	table := d.endsAtStop
-	d.endsAtStop = nil
-	if d.history.Clean && table == nil || !d.history.Clean && d.m.o.Shared == nil {
-		return integrity.EndsNotKept
-	}
-	if !d.history.Clean {
-		table, _ = d.m.o.Shared.Read(d.endsName()) // a table that cannot be read is lost
-	}
-	if d.compareEnds(table, logs) {
-		return integrity.EndsKnown
-	}
-	return integrity.EndsLost
-}
-
-// formerEntries returns the entries of a table by their keys. ok is false if it is not that of the previous start.
-func (d *logDir) formerEntries(table []int64) (entries map[int64][]int64, ok bool) {
-	if len(table) < endWords || len(table)%endWords != 0 || table[endKey] != endKeyOf(d.history.Before) {
-		return nil, false
-	}
-	entries = map[int64][]int64{}
-	for entry := range slices.Chunk(table[endWords:], endWords) {
-		if entry[endKey] != 0 {
-			entries[entry[endKey]] = entry
-		}
-	}
-	return entries, true
-}
-
-// compareEnds notes which logs end before their entries in a table. It returns false if the table is not that of the
-// previous start, or if the dir does not know all replicas that it had then.
-func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
-	entries, ok := d.formerEntries(table)
-	if !ok {
-		return false
-	}
-	for _, l := range slices.Concat(logs, d.unplaced) {
-		key := endKeyOf(l.tp)
-		entry := entries[key]
-		if entry != nil {
-			l.setLeaderAcks(leaderAcksIn(entry[endEpoch], entry[endOffset]))
-		}
-		if entry != nil && !l.reaches(entry[endOffset], cluster.LeaderEpoch(entry[endEpoch])) {
-			d.m.log.Warn("a log lacks records that it had when the broker stopped; it leads again after catching up, or if no other replica has more",
-				"partition", l.tp.String(), "dir", d.path, "offset", l.LogEndOffset(), "before", entry[endOffset])
-			l.learn(endedAt(entry[endOffset]))
-		}
-		delete(entries, key)
-	}
-	d.register.mu.Lock()
-	defer d.register.mu.Unlock()
-	for tp, held := range d.register.held {
-		if held.Missing != cluster.NothingMissing {
-			delete(entries, endKeyOf(tp)) // its missing directory is known already
-		}
-	}
-	return len(entries) == 0 && d.register.sizeFound >= table[endRegister]
 }
 
 // reaches reports whether the log has the record before an offset, from this leader epoch.
@@ -134,14 +90,21 @@ func (l *Log) reaches(end int64, epoch cluster.LeaderEpoch) bool {
 	return epoch == cluster.NoLeaderEpoch || !known || end <= l.Floor() || found == epoch
 }
 
-// startEnds replaces the dir's table. The marks of compareEnds must be durable before.
+// doubtFlags returns mayLackReplicas while a doubt about the dir has not reached all its replicas.
+func (d *logDir) doubtFlags() int64 {
+	if d.isInDoubt() && !d.m.named.Load() {
+		return mayLackReplicas
+	}
+	return 0
+}
+
+// startEnds puts the present ends into the inherited table. The verdicts must be durable before. The table stays valid
+// after each step, because until the first append both ends of a log lead to the same verdict.
 func (d *logDir) startEnds() {
 	t := &d.ends
 	t.mu.Lock()
-	if err := d.m.o.Shared.Remove(d.endsName()); err != nil {
-		d.giveUpEndsLocked(err)
-	} else {
-		t.header = d.takeEndLocked()
+	if t.header, t.heading = t.heading, nil; t.header != nil {
+		t.header[endFlags].Store(d.doubtFlags())
 	}
 	t.mu.Unlock()
 	for _, l := range d.m.logsIn(d) {
@@ -150,12 +113,27 @@ func (d *logDir) startEnds() {
 		l.mu.Unlock()
 	}
 	d.register.mu.Lock()
-	d.noteRegisterSize(d.register.size)
-	d.register.mu.Unlock()
+	defer d.register.mu.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.header != nil {
-		t.header[endKey].Store(endKeyOf(d.history.Start)) // only a complete table is valid
+	for _, entry := range t.inherited {
+		entry[endKey].Store(0)
+		t.free = append(t.free, entry)
+	}
+	if t.inherited = nil; t.header != nil {
+		t.header[endRegister].Store(0) // that of the former name
+		t.header[endKey].Store(endKeyOf(d.history.Start))
+		t.header[endHeir].Store(0)
+		t.header[endRegister].Store(d.register.size)
+	}
+}
+
+// noteNamed is called when the register has the replicas that a controller has named.
+func (d *logDir) noteNamed() {
+	d.ends.mu.Lock()
+	defer d.ends.mu.Unlock()
+	if d.ends.header != nil {
+		d.ends.header[endFlags].And(^mayLackReplicas)
 	}
 }
 
@@ -173,18 +151,16 @@ func (d *logDir) noteStorageError() {
 	d.ends.mu.Lock()
 	defer d.ends.mu.Unlock()
 	if d.ends.header != nil {
-		d.ends.header[endFailed].Store(1)
+		d.ends.header[endFlags].Or(afterStorageError)
 	}
 }
 
-// takeEndLocked returns a free entry, or nil if there is no memory.
-func (d *logDir) takeEndLocked() *endEntry {
-	t := &d.ends
+// takeLocked returns a free entry of the table with that name.
+func (t *endTable) takeLocked(shared vfs.Shared, name string) (*endEntry, error) {
 	if len(t.free) == 0 {
-		page, err := d.m.o.Shared.Extend(d.endsName())
+		page, err := shared.Extend(name)
 		if err != nil {
-			d.giveUpEndsLocked(err)
-			return nil
+			return nil, err
 		}
 		for words := range slices.Chunk(page, endWords) {
 			t.free = append(t.free, (*endEntry)(words))
@@ -192,25 +168,27 @@ func (d *logDir) takeEndLocked() *endEntry {
 	}
 	entry := t.free[0]
 	t.free = t.free[1:]
-	return entry
+	return entry, nil
 }
 
 // giveUpEndsLocked makes the table invalid, because it would lack a log.
 func (d *logDir) giveUpEndsLocked(err error) {
 	d.m.log.Warn("cannot keep the ends of the logs in shared memory; after a kill, this broker's replicas will count as incomplete until they have caught up. "+
 		"Give it a writable /dev/shm with free space", "dir", d.path, "err", err)
-	if t := &d.ends; t.header != nil {
-		t.header[endKey].Store(0)
-		t.header = nil
+	t := &d.ends
+	if first := cmp.Or(t.header, t.heading); first != nil {
+		first[endHeir].Store(0)
+		first[endKey].Store(0)
 	}
+	t.header, t.heading = nil, nil
 }
 
 // removeEnds removes the table after a clean shutdown, whose mark has the ends.
 func (d *logDir) removeEnds() {
 	d.ends.mu.Lock()
 	defer d.ends.mu.Unlock()
-	if d.ends.header != nil {
-		d.ends.header = nil
+	if t := &d.ends; t.header != nil || t.heading != nil {
+		t.header, t.heading = nil, nil
 		_ = d.m.o.Shared.Remove(d.endsName()) // the next start replaces a table that is left
 	}
 }
@@ -232,15 +210,22 @@ func (l *Log) takeEndEntry() bool {
 	t := &l.dir.ends
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.header != nil {
-		l.endEntry = l.dir.takeEndLocked()
+	if t.header == nil {
+		return false
 	}
-	if l.endEntry == nil {
+	key := endKeyOf(l.tp)
+	if l.endEntry = t.inherited[key]; l.endEntry != nil {
+		delete(t.inherited, key)
+		return true
+	}
+	var err error
+	if l.endEntry, err = t.takeLocked(l.m.o.Shared, l.dir.endsName()); err != nil {
+		l.dir.giveUpEndsLocked(err)
 		return false
 	}
 	l.endEntry[endOffset].Store(0)
 	l.endEntry[endWritten].Store(0)
-	l.endEntry[endKey].Store(endKeyOf(l.tp))
+	l.endEntry[endKey].Store(key)
 	return true
 }
 

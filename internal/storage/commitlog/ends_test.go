@@ -105,6 +105,7 @@ func TestARestorationThatFailsLeavesNoEnd(t *testing.T) {
 	}))
 	b.o.Shared = &vfs.MemShared{}
 	d := b.Manager.dirs[0]
+	d.inheritEnds()
 	d.startEnds()
 	mustAppend(t, b.log("t", 0), batchOf(3, 10, nowMs))
 	b.deleteTopicOf(tp("t", 0))
@@ -119,6 +120,7 @@ func TestARestorationThatFailsLeavesNoEnd(t *testing.T) {
 func TestALogThatIsReadInTheTrashHasNoEnd(t *testing.T) {
 	b := holding(t, vfs.NewMem())
 	b.o.Shared = &vfs.MemShared{}
+	b.Manager.dirs[0].inheritEnds()
 	b.Manager.dirs[0].startEnds()
 	mustAppend(t, b.log("t", 0), batchOf(3, 10, nowMs))
 	b.deleteTopicOf(tp("t", 0))

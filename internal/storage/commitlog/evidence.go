@@ -26,9 +26,8 @@ const replacedPrefix = "replaced:"
 // It returns the names to store outside of the log dirs. They include those of missing dirs until SettledStart, because
 // a start that ends before a controller has named the replicas must leave the evidence to the next one.
 //
-// The broker calls it once, before it registers. A dir is unknown to the witness if the last start ended before its
-// name was stored. It then counts as an older copy. That causes some replication, but loses no record. It does not
-// count as missing, which would take partitions offline that were created while their only broker was down.
+// The broker calls it once, before it registers. However many starts end before that, or before their names are stored,
+// the verdicts are the same.
 func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 	var now Witness
 	var errs []error
@@ -39,13 +38,16 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 		if !d.online() {
 			continue
 		}
-		if err := d.judge(known); err != nil {
-			errs = append(errs, err)
-			if !d.online() {
-				continue
-			}
-		} else if m.o.Shared != nil {
+		err := d.judge(known)
+		if errs = append(errs, err); !d.online() {
+			continue
+		}
+		if d.former = nil; err == nil {
 			d.startEnds()
+		} else { // the dir is used without durable verdicts
+			d.ends.mu.Lock()
+			d.giveUpEndsLocked(err)
+			d.ends.mu.Unlock()
 		}
 		gone = slices.DeleteFunc(gone, func(name string) bool { return strings.TrimPrefix(name, replacedPrefix) == d.history.Witnessed })
 		now, start.Dir = append(now, d.history.Start), integrity.Worst(start.Dir, d.facts)
@@ -72,7 +74,7 @@ func (d *logDir) judge(known Witness) error {
 		Stop: h.stop(),
 		Ends: d.checkEnds(logs),
 		// A dir without a name whose logs exist was filled by hand, perhaps from an old backup.
-		OlderCopy: known != nil && !slices.Contains(known, h.Before) && (h.Before != "" || len(logs) > 0),
+		OlderCopy: known != nil && !slices.Contains(known, h.Witnessed) && (h.Before != "" || len(logs) > 0),
 	}
 	if v := integrity.Judge(integrity.Facts{Dir: d.facts}); v.Missing >= cluster.EndMissing {
 		d.m.log.Warn("the last records of a log dir may be missing: its replicas lead again after catching up, or if no other replica has more",
@@ -81,7 +83,7 @@ func (d *logDir) judge(known Witness) error {
 	for _, l := range logs {
 		l.learn(func(f *integrity.Facts) { f.Dir = d.facts })
 	}
-	if err := d.noteShortening(known, logs); err != nil {
+	if err := d.noteShortening(logs); err != nil {
 		return d.ioError(err)
 	}
 	if err := d.judgeHeld(); err != nil {
@@ -92,6 +94,11 @@ func (d *logDir) judge(known Witness) error {
 		return err
 	}
 	return d.checkpointShortenedLogs()
+}
+
+// isInDoubt reports whether each replica that the dir had at the start may lack records.
+func (d *logDir) isInDoubt() bool {
+	return integrity.Lasting(integrity.Facts{Dir: d.facts}) != cluster.NothingMissing
 }
 
 // checkpointShortenedLogs stores the offsets that loading has lowered, for the reasons of Log.lowerCheckpoints and
@@ -167,7 +174,7 @@ func (d *logDir) noteVerdicts(logs []*Log) error {
 // judgeHeld adds the facts about the dir to its held directories. A doubt goes into their names, so that it lasts and
 // concerns no directory that is deleted later.
 func (d *logDir) judgeHeld() error {
-	inDoubt := integrity.Lasting(integrity.Facts{Dir: d.facts}) != cluster.NothingMissing
+	inDoubt := d.isInDoubt()
 	var marked []*removal
 	held := d.m.Held()
 	d.m.removal.mu.Lock()

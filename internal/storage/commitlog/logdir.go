@@ -38,8 +38,8 @@ type logDir struct {
 	shortening shortening    // likewise
 	led        leaderships
 
-	// endsAtStop is the table of ends from the mark of a clean shutdown, until the dir is judged. Kafka writes none.
-	endsAtStop []int64
+	// former has the ends of the logs at the last stop. It is nil once the dir is judged.
+	former *formerEnds
 
 	// unplaced has logs of partitions that are in another dir, too. They keep their entries in the checkpoints, because
 	// a person may remove the other one. It is written while the dir is opened.

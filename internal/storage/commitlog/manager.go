@@ -405,6 +405,12 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 			l.release()
 		}
 	}()
+	// A start that ends before its verdicts leaves the evidence as it has found it: the ends, the checkpoints, and a mark
+	// only if there was one.
+	isUnjudged := m.o.AwaitsVerdicts && d.former != nil
+	if isUnjudged && !d.history.Clean {
+		return nil
+	}
 	sound := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return l.broken.Load() != nil })
 	few := len(sound) < manyLogs
 	if err := forEachLog(ctx, sound, "close", func(l *Log) error { return l.complete(few) }); err != nil {
@@ -414,6 +420,9 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 	if err := flushCompleted(ctx, d, sound); err != nil {
 		d.noteStorageError()
 		return err
+	}
+	if isUnjudged {
+		return d.writeCleanMark(d.former.table(d.history.Start))
 	}
 	for _, l := range sound {
 		l.listSegments()
@@ -425,11 +434,7 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 	if slices.ContainsFunc(logs, func(l *Log) bool { return l.broken.Load() != nil && (l.brokeInUse.Load() || !d.history.Clean) }) {
 		return nil // a log that has failed, or could not be loaded after a crash, still needs recovery
 	}
-	if err := d.writeCleanMark(sound); err != nil {
-		return err
-	}
-	d.removeEnds()
-	return nil
+	return d.writeCleanMark(d.tableOfEnds(sound))
 }
 
 // flushCompleted makes the logs durable.

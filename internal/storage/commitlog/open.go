@@ -175,12 +175,9 @@ func (m *Manager) orOffline(d *logDir, err error) error {
 // loadDir loads all logs of a dir.
 func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 	began := time.Now()
-	clean, err := d.takeCleanMark()
-	if err != nil {
-		return m.orOffline(d, err)
-	}
+	clean := d.history.Clean
 	if clean {
-		if err := d.wasClean(); err != nil {
+		if err := d.removeCleanMark(); err != nil {
 			return m.orOffline(d, err)
 		}
 	}

@@ -35,12 +35,7 @@ func (d *logDir) examineCache(logs []unloadedLog) {
 		}
 		return
 	}
-	var table []int64
-	if d.m.o.Shared != nil {
-		table, _ = d.m.o.Shared.Read(d.endsName()) // a table that cannot be read proves nothing
-	}
-	entries, isLast := d.formerEntries(table)
-	failed, many := len(table) >= endWords && table[endFailed] != 0, len(logs) >= manyLogs
+	failed, many := d.former.flags&afterStorageError != 0, len(logs) >= manyLogs
 	if failed || many {
 		// Each comparison would wait for the write-back of its file. The sync also takes an error that nobody has seen,
 		// which would otherwise fail the next clean stop.
@@ -53,8 +48,8 @@ func (d *logDir) examineCache(logs []unloadedLog) {
 	}
 	for i, u := range logs {
 		cache := &logs[i].at.cache
-		cache.onlyRecords = many && (isLast || table == nil) // an interrupted start may have taken the error
-		if entry := entries[endKeyOf(u.tp)]; entry != nil {
+		cache.onlyRecords = many && !d.former.followsStart // an interrupted start may have taken the error
+		if entry := d.former.entries[endKeyOf(u.tp)]; entry != nil {
 			cache.written = writtenMark(entry[endWritten])
 		}
 	}

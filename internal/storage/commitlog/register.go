@@ -33,8 +33,6 @@ type register struct {
 	file  vfs.File
 	size  int64
 	lines int // number of lines in the file
-	// sizeFound is the size of the file that the previous start has left.
-	sizeFound int64
 	// unfinished is set if the last rewrite has failed, for instance because of too many open files.
 	unfinished bool
 }
@@ -65,11 +63,11 @@ type DirHistory struct {
 	// NoReboot is set if nothing points to another boot of the machine. A PowerCut then only means that the dir is a
 	// copy, that Kafka has used it, or that its first start was interrupted.
 	NoReboot bool
-	// Start is a random name of this start. Before is the name of the dir's previous start, or "" if unknown. If a
-	// witness has stored another name than Before for that start, the dir was replaced by an older copy.
+	// Start is a random name of this start. Before is the name of the dir's previous start, or "" if unknown.
 	Start, Before string
 	// Witnessed is the same as Before, unless that start ended before the witness had its name. It is then the earlier
-	// start of this dir that the witness has.
+	// start of this dir that the witness has: no record was acknowledged since, because a broker stores its names before
+	// it serves. If the witness lacks this name, the dir was replaced by an older copy.
 	Witnessed string
 
 	rebooted bool // the dir was last used in another boot of the machine
@@ -90,9 +88,13 @@ func (d *logDir) openRegister(isNew bool) error {
 		d.m.log.Warn("a log dir's list of replicas is damaged; assuming that replicas without records are complete until the controller names them",
 			"dir", d.path, "file", logfile.Replicas, "lines", damaged)
 	}
+	isClean, marked, err := d.readCleanMark()
+	if err != nil {
+		return err
+	}
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // crypto/rand.Read never fails
-	r.held, r.sizeFound = held, int64(len(data))
+	r.held = held
 	witnessed := last.ID
 	if slices.Contains(d.m.o.Witness, last.Before) && !slices.Contains(d.m.o.Witness, last.ID) {
 		witnessed = last.Before
@@ -101,10 +103,13 @@ func (d *logDir) openRegister(isNew bool) error {
 	// power cut.
 	r.start = logfile.RegisterStart{ID: hex.EncodeToString(id[:]), Before: witnessed, Boot: last.Boot, Whole: last.Whole || isNew && len(data) == 0}
 	lastBoot, _, _ := strings.Cut(last.Boot, "/")
-	d.history = DirHistory{New: isNew, Start: r.start.ID, Before: last.ID, Witnessed: witnessed,
+	d.history = DirHistory{New: isNew, Clean: isClean, Start: r.start.ID, Before: last.ID, Witnessed: witnessed,
 		rebooted: d.m.o.BootID != "" && lastBoot != "" && lastBoot != d.m.o.BootID,
 		NoReboot: d.m.o.BootID != "" && (lastBoot == d.m.o.BootID || lastBoot == "" && damaged == 0),
-		PowerCut: !isNew && (last.Boot == "" || last.Boot != d.boot())}
+		PowerCut: !isNew && !isClean && (last.Boot == "" || last.Boot != d.boot())}
+	former := d.findEnds(marked, int64(len(data)))
+	d.former = &former
+	d.inheritEnds()
 	return r.rewrite(d)
 }
 
@@ -126,14 +131,6 @@ func (r *register) noteBoot(d *logDir) error {
 		return r.add(d, logfile.BootLine(boot), 1, false)
 	}
 	return nil
-}
-
-// wasClean records that the last shutdown was clean.
-func (d *logDir) wasClean() error {
-	d.history.Clean, d.history.PowerCut = true, false
-	d.register.mu.Lock()
-	defer d.register.mu.Unlock()
-	return d.register.noteBoot(d)
 }
 
 // rewrite replaces the file with one without outdated lines. The caller holds mu.
@@ -335,7 +332,6 @@ func (m *Manager) MayLieOffline(tp cluster.TopicPartition) bool {
 // distinguished from one that was lost with its log dir (see Log.Complete). The call is cheap for logs that are already
 // recorded. The error names a log dir that has failed.
 func (m *Manager) RecordReplicas(logs []*Log) error {
-	m.named.Store(true)
 	var errs []error
 	for _, d := range m.dirs {
 		var here []*Log
@@ -346,6 +342,11 @@ func (m *Manager) RecordReplicas(logs []*Log) error {
 		}
 		if len(here) > 0 {
 			errs = append(errs, d.enter(here))
+		}
+	}
+	if !m.named.Swap(true) {
+		for _, d := range m.dirs {
+			d.noteNamed()
 		}
 	}
 	return errors.Join(errs...)

@@ -10,22 +10,17 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// Some doubts are only a precaution, such as those after an interrupted start. They cost a comparison of the replicas.
+// Some doubts are only a precaution, such as those after the crash of a container. They cost a comparison of the replicas.
 // A loss also aborts transactions, so this file tells the two apart.
 
 // shortening has the facts about a log dir that integrity.Judge does not need.
 type shortening struct {
-	// interrupted is set if the dir only counts as an older copy because its last start ended before the registration.
-	interrupted bool
-	noReboot    bool // see DirHistory
-	noted       bool // logfile.Shortened exists
+	noReboot bool // see DirHistory
+	noted    bool // logfile.Shortened exists
 }
 
 // evidence replaces the facts that are a precaution by a lost table of ends, which is a doubt and no loss.
 func (s shortening) evidence(f integrity.Facts) integrity.Facts {
-	if f.Dir.OlderCopy && s.interrupted {
-		f.Dir.OlderCopy, f.Dir.Ends = false, integrity.EndsLost
-	}
 	if f.Dir.Stop == integrity.PowerCut && s.noReboot {
 		f.Dir.Stop, f.Dir.Ends = integrity.Killed, integrity.EndsLost
 	}
@@ -48,9 +43,9 @@ func (l *Log) Loss(election cluster.Election, hasSynced bool) (cause cluster.Los
 }
 
 // noteShortening creates or removes logfile.Shortened, before the verdicts of this start are stored.
-func (d *logDir) noteShortening(known Witness, logs []*Log) error {
+func (d *logDir) noteShortening(logs []*Log) error {
 	s := &d.shortening
-	*s = shortening{interrupted: slices.Contains(known, d.history.Witnessed), noReboot: d.history.NoReboot}
+	*s = shortening{noReboot: d.history.NoReboot}
 	s.noted = integrity.Loss(s.evidence(integrity.Facts{Dir: d.facts}), cluster.FromISR, false) != "" ||
 		slices.ContainsFunc(logs, func(l *Log) bool { return l.foundFacts().FormerEnd > 0 })
 	_, err := d.fs.Stat(logfile.Shortened)

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"testing"
 
+	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
 )
@@ -12,6 +13,7 @@ func TestOnlyADoubtFromALossStaysOneAcrossStarts(t *testing.T) {
 	b.written()
 	interruptTwoStarts := func(want cluster.LossCause) {
 		t.Helper()
+		b.opts.Shared = new(vfs.MemShared) // as after the crash of a container
 		for range 2 {
 			b.kill()
 			b.opts.Witness = b.known

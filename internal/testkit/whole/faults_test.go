@@ -135,11 +135,6 @@ func (w *world) isAnyStarting() bool {
 }
 
 func (w *world) killAll() {
-	// An interrupted start loses the table of ends. If the remaining replica has had a power cut, none can prove that it
-	// has all records, and the doctor says so. None may be missing.
-	if w.inPowerCut.Load() && w.isAnyStarting() {
-		w.mayLackProof.Store(true)
-	}
 	starts := w.killAllBut(nil)
 	w.outage()
 	w.inTurn(starts)
@@ -163,8 +158,6 @@ func (w *world) damage(m *machine, hit func() (start func())) {
 }
 
 func (w *world) cutPowerOfOne() {
-	w.inPowerCut.Store(true)
-	defer w.inPowerCut.Store(false)
 	m := w.anyBroker()
 	w.damage(m, m.cutPower)
 }
@@ -278,11 +271,9 @@ func (w *world) rollBackDisks() {
 		}
 	}
 	w.sleep(aWhile(20 * time.Second))
-	w.mayKeepLogs.Store(true)  // those that the store has forgotten since
-	w.inPowerCut.Store(isCopy) // the broker cannot tell a copy from a power cut
-	defer w.inPowerCut.Store(false)
+	w.mayKeepLogs.Store(true) // those that the store has forgotten since
 	if isCopy {
-		m.noteLoneReplica()
+		m.noteLoneReplica() // the broker cannot tell a copy from a power cut
 	}
 	w.restartWith(m, older)
 }
