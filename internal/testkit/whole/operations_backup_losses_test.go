@@ -148,12 +148,8 @@ func (t *topic) loseSegmentsAndFill() {
 		point := w.awaitPoint()
 		t.produce(6)
 		all[0].kill()
-		if w.plan.hasOldTransactions { // a commit whose marker is not written yet can lack its proof
-			t.ledger.eachSince(point, func(e *entry) {
-				if e.transaction != nil && e.fate == kept {
-					e.become(unsynced)
-				}
-			})
+		if w.plan.hasOldTransactions {
+			t.mayAbortLastCommit(point)
 		}
 		if !t.ledger.compacted { // otherwise a segment may have grown beyond the point
 			point = time.Now()
@@ -172,6 +168,22 @@ func (t *topic) loseSegmentsAndFill() {
 		w.sleep(30 * time.Second)
 		w.fillWithInterruption()
 		w.recoverFromFill()
+	})
+}
+
+// mayAbortLastCommit allows the loss of the one commit that may lack its markers: a producer only begins its next
+// transaction after them. The election after a fill is unclean, and an epoch with an abort proves no commit.
+func (t *topic) mayAbortLastCommit(since time.Time) {
+	last := map[int][]int{} // by producer
+	t.ledger.eachSince(since, func(e *entry) {
+		if e.transaction != nil && e.outcome != notCommitted {
+			last[e.producer] = e.transaction
+		}
+	})
+	t.ledger.eachSince(since, func(e *entry) {
+		if slices.Contains(last[e.producer], e.number) && e.fate == kept {
+			e.become(unsynced)
+		}
 	})
 }
 
