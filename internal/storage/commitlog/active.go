@@ -62,7 +62,7 @@ func (l *Log) hasWork() bool {
 // hasFlushPending reports whether the log has records that flushIfDue applies to.
 func (l *Log) hasFlushPending() bool {
 	cfg, end := l.cfg.Load(), l.LogEndOffset()
-	return cfg.FlushMs != config.Forever && l.RecoveryPoint() < end || l.hasFlushMessages(end, cfg)
+	return cfg.FlushMs != config.Forever && l.RecoveryPoint() < end || l.needsFlush(end, cfg)
 }
 
 // activate adds the log to activeLogs. The caller holds mu.

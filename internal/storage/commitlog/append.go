@@ -276,6 +276,7 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp, appendedMs int64,
 		if _, err := s.file(logfile.TxnIndexSuffix, true); err != nil {
 			return err
 		}
+		l.abortEnd.Store(next)
 	}
 	if appendedMs < now && s.size.Load() > 0 {
 		appendedMs = max(appendedMs, s.appendedMs.Load())

@@ -19,9 +19,14 @@ func (l *Log) Flush() error {
 	return l.ioError(l.flushTo(l.LogEndOffset()))
 }
 
-// hasFlushMessages reports whether flush.messages records before an offset are not durable.
-func (l *Log) hasFlushMessages(end int64, cfg *config.LogConfig) bool {
-	return cfg.FlushMessages > 0 && end-l.recovery.Load() >= cfg.FlushMessages
+// needsFlush reports whether the records before an offset must be durable before anybody confirms them, and are not.
+//
+// Whatever flush.messages is, that holds up to an abort marker. Its coordinator forgets the abort once the marker is
+// confirmed. Before transaction.version 2, the producer's next commit has the same epoch, and would end the aborted
+// records if a power cut had taken their marker.
+func (l *Log) needsFlush(end int64, cfg *config.LogConfig) bool {
+	durable := l.recovery.Load()
+	return cfg.FlushMessages > 0 && end-durable >= cfg.FlushMessages || durable < min(end, l.abortEnd.Load())
 }
 
 // flushIfDue applies flush.ms. It also applies flush.messages to records for which nobody waits, as after a kill or a

@@ -27,10 +27,10 @@ const (
 	flushInterval, flushWorthBytes = time.Millisecond, 16_000
 )
 
-// AwaitsFlush reports whether flush.messages forbids confirming the records below an offset yet: to a producer, by the
-// high watermark or to a leader. It then orders a flush, whose end OnFlush reports.
+// AwaitsFlush reports whether flush.messages or an abort marker forbids confirming the records below an offset yet: to
+// a producer, by the high watermark or to a leader. It then orders a flush, whose end OnFlush reports.
 func (l *Log) AwaitsFlush(end int64) bool {
-	if !l.hasFlushMessages(end, l.cfg.Load()) {
+	if !l.needsFlush(end, l.cfg.Load()) {
 		return false
 	}
 	l.orderFlush(end)
@@ -42,7 +42,7 @@ func (l *Log) AwaitsFlush(end int64) bool {
 func FlushDue(ctx context.Context, logs []*Log) {
 	var orders []*flushOrder
 	for _, l := range logs {
-		if end := l.LogEndOffset(); l.hasFlushMessages(end, l.cfg.Load()) {
+		if end := l.LogEndOffset(); l.needsFlush(end, l.cfg.Load()) {
 			orders = append(orders, l.orderFlush(end))
 		}
 	}

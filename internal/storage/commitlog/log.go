@@ -49,6 +49,7 @@ type Log struct {
 	floor    atomic.Int64 // the first offset that followers see; see hidden.go
 	hidden   hiddenState
 	recovery atomic.Int64 // the recovery point: all records below are durable
+	abortEnd atomic.Int64 // no abort marker from this offset on needs a flush; see needsFlush
 	unstable atomic.Int64 // first unstable offset; -1 if there is none
 	epochs   epochCache
 	endEntry *endEntry // see noteEnd; guarded by mu

@@ -201,8 +201,8 @@ func (l *Log) hasSpaceForCopy(segments []*segment, lost []logfile.ListedSegment)
 	return need <= l.dir.volume.Refresh().Room[volume.Produce]/2
 }
 
-// GiveUpLostSegments continues without the records of lost segments. Readers skip them. It does nothing if no segment
-// is lost.
+// GiveUpLostSegments continues without the records of lost segments. Readers skip them, and the transactions that may
+// have ended there are aborted. It does nothing if no segment is lost.
 func (l *Log) GiveUpLostSegments() error {
 	if err := l.GiveUpHiddenGap(); err != nil {
 		return err
@@ -221,7 +221,10 @@ func (l *Log) GiveUpLostSegments() error {
 		if err := l.noteLoss(lost); err != nil { // on a full disk, the partition is more important than the note
 			l.m.log.Warn("cannot write a note about lost segments, so klamm doctor will not report them", "partition", l.tp.String(), "err", err)
 		}
-		return l.noteGap()
+		if err := l.noteGap(); err != nil {
+			return err
+		}
+		return l.abortAtHoles()
 	})
 }
 

@@ -201,5 +201,8 @@ func (ld *loader) replay(s *segment, b record.Batch) error {
 	if err := p.replay(b); err != nil {
 		return fmt.Errorf("%w: %w", errCorrupt, err)
 	}
+	if p.Aborts() {
+		ld.l.abortEnd.Store(max(ld.l.abortEnd.Load(), b.NextOffset()))
+	}
 	return p.EndTxns(s.aborted.append)
 }

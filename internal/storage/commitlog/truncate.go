@@ -93,6 +93,7 @@ func (l *Log) lowerCheckpoints(offset int64) error {
 	l.compacting.Store(min(l.compacting.Load(), offset))
 	wasFlushed, wasCleaned := l.recovery.Load() > offset, l.cleaned.Load() > offset
 	l.recovery.Store(min(l.recovery.Load(), offset))
+	l.abortEnd.Store(min(l.abortEnd.Load(), offset))
 	l.cleaned.Store(min(l.cleaned.Load(), offset))
 	l.marks.cut = min(l.marks.cut, offset)
 	l.marks.Unlock()

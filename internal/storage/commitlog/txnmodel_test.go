@@ -106,7 +106,7 @@ func (m *txnModel) sequence(producer int64) (n int32) {
 
 // readCommitted reads like a client: in pieces, without the transactions that are listed as aborted. The value of a
 // record is its offset.
-func readCommitted(rt *rapid.T, l *Log, from int64, pieceBytes int) (out []int64) {
+func readCommitted(rt fataler, l *Log, from int64, pieceBytes int) (out []int64) {
 	for from < l.LastStableOffset() {
 		r, err := l.Read(from, ReadOptions{MaxBytes: pieceBytes, Isolation: TxnCommitted, MinOneMessage: true})
 		if err != nil {

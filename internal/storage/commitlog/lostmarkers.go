@@ -1,0 +1,146 @@
+package commitlog
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/producer"
+)
+
+// A transaction that is open where a hole begins may have its abort marker in that hole. Without the marker, its
+// records would count as committed: here because the lost segment had their entry in the transaction index, and in each
+// copy because the producer's next marker would end them. Before transaction.version 2, nothing in the log tells that
+// marker from their own.
+//
+// So a log that gives up a hole aborts these transactions. Only a marker in the hole itself reaches followers, backups
+// and consumers before the producer's next records. The markers take the last offsets of the hole, so that a follower
+// with a part of it gets them, too. They are in a file with the name of the lost one, which replaces them if it is put
+// back.
+
+// abortAtHoles aborts the transactions that may have ended in lost segments. It can be repeated after a crash. The
+// caller has called lockSegments.
+func (l *Log) abortAtHoles() error {
+	holes := slices.CompactFunc(l.Holes(), func(a, b cluster.OffsetRange) bool { return a.To == b.To })
+	if len(holes) == 0 {
+		return nil
+	}
+	for _, h := range holes {
+		if err := l.abortAt(h); err != nil {
+			return err
+		}
+	}
+	if err := l.rebuildProducers(l.LogEndOffset()); err != nil {
+		return err
+	}
+	l.producers.Replicated(l.HighWatermark())
+	l.updateUnstable()
+	return nil
+}
+
+func (l *Log) abortAt(hole cluster.OffsetRange) error {
+	if err := l.rebuildProducers(hole.From); err != nil {
+		return err
+	}
+	list := *l.segments.Load()
+	s, free, hasMarkers := l.newSegment(hole.From), hole, false
+	if i := floorSegment(list, hole.From); i >= 0 && list[i].base == hole.From { // it is only too short
+		s = list[i]
+		err := s.headers(0, s.size.Load(), func(at batchAt) bool {
+			free.From, hasMarkers = at.header.NextOffset(), hasMarkers || at.header.IsControl()
+			return true
+		})
+		if err != nil && record.Code(err) == cluster.UnknownServerError { // reads report a damaged batch
+			return err
+		}
+		if err := l.replaySegment(s, hole.To); err != nil {
+			return err
+		}
+	}
+	open := slices.DeleteFunc(l.producers.All(), func(p producer.State) bool { return p.CurrentTxnStartOffset < 0 })
+	if len(open) == 0 && !hasMarkers { // markers may be from an interrupted attempt
+		return nil
+	}
+	free.To = min(free.To, s.base+math.MaxInt32)
+	if err := l.insertMarkers(s, l.abortMarkers(open, free)); err != nil {
+		return err
+	}
+	return l.findAbortedFrom(hole.From)
+}
+
+// abortMarkers returns the markers for some producers at the end of free offsets, as far as these suffice.
+func (l *Log) abortMarkers(open []producer.State, free cluster.OffsetRange) (batches []byte) {
+	offset := free.To
+	for _, p := range open {
+		log := l.m.log.With("partition", l.tp.String(), "producer_id", p.ProducerID, "first_offset", p.CurrentTxnStartOffset)
+		if offset--; offset < free.From {
+			log.Warn("a transaction may have ended in a lost segment, which has no offset left for a marker. " +
+				"It gets the outcome of its producer's next marker")
+			continue
+		}
+		log.Warn("aborting a transaction that may have ended in a lost segment")
+		m := record.EndTxnMarker{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Type: record.Abort,
+			CoordinatorEpoch: max(p.CoordinatorEpoch, 0), TimestampMs: p.LastTimestamp}
+		b := m.Batch()
+		epoch, _ := l.epochAt(offset)
+		record.Assign(b, offset, int32(epoch), -1)
+		batches = append(b, batches...)
+	}
+	return batches
+}
+
+// insertMarkers durably appends batches to a lost segment, and adds it to the log if it is missing.
+func (l *Log) insertMarkers(s *segment, batches []byte) error {
+	if len(batches) == 0 {
+		return nil
+	}
+	// A start would take a file that has grown beyond its entry for the one that was lost.
+	lost := slices.Clone(l.lostEntries())
+	lost[slices.IndexFunc(lost, func(e logfile.ListedSegment) bool { return e.Base == s.base })].Size += int64(len(batches))
+	if err := l.keepLost(lost); err != nil {
+		return err
+	}
+	if err := s.append(batches, l.cfg.Load().IndexIntervalBytes); err != nil {
+		return err
+	}
+	list := *l.segments.Load()
+	i := floorSegment(list, s.base)
+	s.setAppendTime(list[i+1].appendedMs.Load()) // it must not hold up retention
+	if !slices.Contains(list, s) {
+		l.setSegments(slices.Insert(slices.Clone(list), i+1, s))
+	}
+	l.names.change()
+	return cmp.Or(s.seal(), s.sync(true), l.syncNames())
+}
+
+// findAbortedFrom durably builds the transaction indexes and the snapshots from an offset on again, as a copy of the
+// batches would have them.
+func (l *Log) findAbortedFrom(offset int64) error {
+	if err := l.removeSnapshots(func(o int64) bool { return o > offset }); err != nil {
+		return err
+	}
+	list := *l.segments.Load()
+	for i, s := range list {
+		if s.base < offset {
+			continue
+		}
+		ld := &loader{l: l, files: map[string]int64{}}
+		if n := len(s.aborted.entries); n > 0 {
+			ld.files[logfile.Name(s.base, logfile.TxnIndexSuffix)] = int64(n) * abortedEntrySize
+		}
+		if err := cmp.Or(ld.findAborted(s), s.syncIndexes(false)); err != nil {
+			return err
+		}
+		if i < len(list)-1 {
+			l.producers.mapEnd = list[i+1].base
+			if err := l.takeSnapshot(); err != nil {
+				return err
+			}
+		}
+	}
+	l.names.change()
+	return cmp.Or(l.saveCheckpoints(true), l.syncNames())
+}
