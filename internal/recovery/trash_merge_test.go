@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
+	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -93,6 +94,13 @@ func (a *accident) begin(id string, r *kgo.Record) *kgo.Client {
 	a.Check(producer.BeginTransaction())
 	a.Check(producer.ProduceSync(a.Context(), r).FirstErr())
 	return producer
+}
+
+// holdAborts keeps the coordinators from saving the outcomes of transactions in the trash, until the result is called.
+func (a *accident) holdAborts() (release func()) {
+	return a.failStores(func(c memstore.Call) bool {
+		return slices.ContainsFunc(c.Ops, func(op coord.Op) bool { return coord.IsTrashedMarker(path.Base(op.Path)) })
+	})
 }
 
 func (a *accident) bringBack(r ops.Restore) *ops.Restored {
@@ -472,7 +480,7 @@ func TestTheNextControllerFinishesAMergeAfterEachStep(t *testing.T) {
 	}
 }
 
-func TestAMergeWaitsForOpenTransactionsAndKeepsProducersOut(t *testing.T) {
+func TestAMergeKeepsProducersOutUntilItHasAbortedOpenTransactions(t *testing.T) {
 	a := newAccident(t, 1)
 	a.Delete("t")
 	a.write(a.producer(), 10)
@@ -482,6 +490,9 @@ func TestAMergeWaitsForOpenTransactionsAndKeepsProducersOut(t *testing.T) {
 	a.beginMerge()
 	a.awaitWaiting("coordination store")
 	a.Check(commits.EndTransaction(t.Context(), kgo.TryCommit))
+	a.Check(commits.BeginTransaction())
+	a.Check(commits.ProduceSync(t.Context(), &kgo.Record{Topic: "other"}).FirstErr()) // so the commit has its marker
+	allowAborts := a.holdAborts()
 	allowRestore()
 	a.awaitWaiting("still open")
 
@@ -494,10 +505,11 @@ func TestAMergeWaitsForOpenTransactionsAndKeepsProducersOut(t *testing.T) {
 	if !errors.Is(err, kerr.PolicyViolation) || !errors.Is(grown.Error(), kerr.PolicyViolation) {
 		t.Errorf("a deletion gets %v, and more partitions %v", err, grown.Error())
 	}
-	var ended sync.Once
-	a.bringBack(ops.Restore{Progress: func(klammapi.RunningMerge) { // the command finds the running merge
-		ended.Do(func() { a.Check(aborts.EndTransaction(t.Context(), kgo.TryAbort)) })
-	}})
+	a.bringBack(ops.Restore{Progress: func(klammapi.RunningMerge) { allowAborts() }}) // it finds the running merge
+	if aborts.EndTransaction(t.Context(), kgo.TryCommit) == nil {
+		t.Error("a transaction commits without its record")
+	}
+	a.Check(commits.EndTransaction(t.Context(), kgo.TryCommit)) // it has not written to the stand-in
 	a.wantWhole()
 }
 
@@ -505,9 +517,11 @@ func TestASwapEndsAMergeThatWaits(t *testing.T) {
 	a := newAccident(t, 1)
 	a.Delete("t")
 	a.begin("hangs", kgo.StringRecord("open"))
+	allowAborts := a.holdAborts()
 	a.beginMerge()
 	a.awaitWaiting("still open")
 	restored := a.bringBack(ops.Restore{Swap: true})
+	allowAborts()
 	a.wantWhole()
 	a.restore(ops.Restore{Topic: restored.Swapped[0], As: "newer"})
 	if got := a.First().ReadValues(t, "newer", 1); !strings.HasSuffix(got[0], " open") {

@@ -169,6 +169,7 @@ func TestAFullDiskSparesTheRecordsThatAStoppedMergeLeaves(t *testing.T) {
 	a.Check(a.producer().ProduceSync(t.Context(), &kgo.Record{Topic: "other", Value: make([]byte, 900_000)}).FirstErr())
 	a.Delete("t")
 	a.begin("hangs", &kgo.Record{Value: make([]byte, 900_000)})
+	a.holdAborts()
 	a.beginMerge()
 	a.awaitWaiting("still open")
 	a.setBrokers("log.disk.floor.bytes", "1000000000000000")

@@ -97,7 +97,8 @@ func (c *cluster) wantOnceAndInOrder(topic string, acked, placed []string) {
 	}
 }
 
-// An open transaction in the second partition of the stand-in holds the merge half way.
+// An open transaction in the second partition of the stand-in holds the merge half way, because its coordinator
+// cannot write the abort.
 func TestAMergeContinuesAfterEachBrokerWasKilled(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "auto.create.topics.enable=true", fmt.Sprint("num.partitions=", partitions))
@@ -113,6 +114,7 @@ func TestAMergeContinuesAfterEachBrokerWasKilled(t *testing.T) {
 	orders.writers = []*writer{c.franzWriter()}
 	orders.write(3000)
 	orders.flush()
+	c.run("topic alter __transaction_state max.message.bytes=1 -y")
 
 	for _, m := range c.Machines {
 		testcluster.Await(t, "the merge waits for the transaction", func() (bool, string) {
@@ -125,7 +127,7 @@ func TestAMergeContinuesAfterEachBrokerWasKilled(t *testing.T) {
 	}
 	orders.writers = []*writer{c.franzWriter()}
 	orders.write(10)
-	c.must(open.EndTransaction(t.Context(), kgo.TryAbort))
+	c.run("topic unset __transaction_state max.message.bytes -y")
 	c.await("trash restore shop.orders", "Appended 45,000 records")
 	orders.flush()
 	orders.verify()

@@ -101,7 +101,6 @@ func TestAStandInAndAMergeOfAnEarlierReleaseLoseNoRecord(t *testing.T) {
 			b.Stop()
 			b.Program = testcluster.Klamm
 			b.Start()
-			b.must(open.EndTransaction(t.Context(), kgo.TryAbort))
 			b.wantIn("trash restore begun", "Appended 6,100 records")
 			b.wantKeys("begun", keys["begun"], 2)
 			b.wantIn("trash restore left --yes", "Appended 6,000 records", "a key may be in two partitions")

@@ -59,7 +59,7 @@ func (s *script) endWith(p ProducerResult, version int16, commit bool) ProducerR
 }
 
 func (s *script) verdict(p ProducerResult, beforeLoss bool) Verdict {
-	return s.ask(Judge{Transactions: []Open{{topicT(0), p.ProducerID, p.Epoch, beforeLoss}}}).(JudgeResult).Verdicts[0]
+	return s.ask(Judge{Transactions: []Open{{topicT(0), p.ProducerID, p.Epoch, beforeLoss, false}}}).(JudgeResult).Verdicts[0]
 }
 
 func newProducerScript(t *testing.T) (*script, ProducerResult) {

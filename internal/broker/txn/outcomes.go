@@ -66,6 +66,8 @@ type Open struct {
 	Epoch      int16
 	// BeforeLoss is set if the partition's log may have lost its end since the transaction began.
 	BeforeLoss bool
+	// InStandIn is set by a merge, whose question also aborts the transaction; see stand_in.go.
+	InStandIn bool
 }
 
 // Verdict tells a leader what to do with an Open transaction.
@@ -84,6 +86,9 @@ func (c *Core) judge(r Judge) JudgeResult {
 	asked := map[int64][]int{}
 	for i, o := range r.Transactions {
 		asked[o.ProducerID] = append(asked[o.ProducerID], i)
+		if o.InStandIn {
+			c.abortInStandIn(o)
+		}
 	}
 	result := JudgeResult{Verdicts: make([]Verdict, len(r.Transactions))}
 	owners := make([]*entry, len(r.Transactions))
@@ -108,7 +113,7 @@ func (c *Core) judgeOne(e *entry, o Open) Verdict {
 	switch {
 	case o.ProducerID == e.previousID:
 		committed = e.outcomes.previous
-	case o.ProducerID != e.producerID, e.writing, e.takingID, !o.BeforeLoss && e.mayInclude(o.Partition):
+	case o.ProducerID != e.producerID, e.writing, e.takingID, !o.BeforeLoss && e.mayEnd(o):
 		return Undecided
 	case !o.BeforeLoss && !e.isRetired():
 		return MustAbort // the partition has had all markers, so these records were in no transaction

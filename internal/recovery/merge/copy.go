@@ -105,7 +105,7 @@ func (c *copier) copyPartition(ctx context.Context, from, to int32, at *position
 		q.Plan.RetriedFrom = nil // one check is enough
 		*at, q.After, q.Read.Offset, q.Plan.Retried[from] = resp.At, resp.At, resp.Next, resp.Retried
 		if producer := resp.OpenProducer; producer != nil {
-			open := txn.Open{ProducerID: *producer, Epoch: resp.OpenEpoch, Partition: txn.Partition{
+			open := txn.Open{ProducerID: *producer, Epoch: resp.OpenEpoch, InStandIn: true, Partition: txn.Partition{
 				TopicPartition: cluster.TopicPartition{Topic: c.name, Partition: from}, TopicID: standIn.TopicID}}
 			if q.Read.Commits[*producer], err = c.awaitOutcome(ctx, standIn, open); err != nil {
 				return err

@@ -18,17 +18,17 @@ import (
 const (
 	// outcomePoll is the pause between two reads of a saved marker.
 	outcomePoll = 100 * time.Millisecond
-	// pollsPerVerdict is the number of these reads after which the coordinators are asked whether one will come.
-	pollsPerVerdict = 20
+	// pollsPerVerdict is the number of these reads after which the coordinators are asked again.
+	pollsPerVerdict = 10
 )
 
 // awaitOutcome reports whether a transaction commits that was open when the stand-in was deleted. Its coordinator saves
-// the marker in the trash.
+// the marker in the trash. Without one, the transaction is aborted, because the restored topic has the name by now.
 func (j *job) awaitOutcome(ctx context.Context, standIn deletedTopic, open txn.Open) (commits bool, _ error) {
-	isOpen := fmt.Errorf("a transaction of producer %d is still open in the newer topic; it ends at its timeout "+
-		"at the latest", open.ProducerID)
+	isOpen := fmt.Errorf("a transaction of producer %d is still open in the newer topic, and its coordinator has not "+
+		"aborted it yet", open.ProducerID)
 	node := coord.TrashedMarkerPath(standIn.TrashedTopic, open.ProducerID)
-	for polls := 1; ; polls++ {
+	for polls := 0; ; polls++ {
 		var reads coord.Reads
 		marker, r := reads.TrashedMarker(standIn.TopicID, path.Base(node)), reads.Reservation(j.name)
 		if err := reads.Do(ctx, j.o.Store); err != nil {
@@ -43,7 +43,7 @@ func (j *job) awaitOutcome(ctx context.Context, standIn deletedTopic, open txn.O
 			return marker.Value.Commit && cluster.MarkerCanEnd(marker.Value.Epoch, open.Epoch), marker.Err
 		}
 		if polls%pollsPerVerdict == 0 {
-			if err := j.abortOrphan(ctx, node, standIn, open); err != nil {
+			if err := j.abort(ctx, node, standIn, open); err != nil {
 				return false, err
 			}
 		}
@@ -54,9 +54,10 @@ func (j *job) awaitOutcome(ctx context.Context, standIn deletedTopic, open txn.O
 	}
 }
 
-// abortOrphan saves an abort marker for a transaction that no coordinator will end, as after a power cut. A commit is
-// not possible, because the marker counts for all partitions, which may end in different transactions.
-func (j *job) abortOrphan(ctx context.Context, node string, standIn deletedTopic, open txn.Open) error {
+// abort asks the coordinators to abort the transactions of the stand-in. For one that no coordinator will end, as after a
+// power cut, it saves the marker itself. That cannot be a commit, because the marker counts for all partitions, which
+// may end in different transactions.
+func (j *job) abort(ctx context.Context, node string, standIn deletedTopic, open txn.Open) error {
 	if verdicts, _ := j.o.Judge(ctx, []txn.Open{open}); verdicts[0] == txn.Undecided { // so it is after an error
 		return nil
 	}

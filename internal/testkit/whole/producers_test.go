@@ -148,7 +148,11 @@ type transactionalProducer struct {
 }
 
 func (t *topic) transactionalProducer(ctx context.Context) *transactionalProducer {
-	opts := []kgo.Opt{kgo.TransactionalID(t.name), kgo.TransactionTimeout(15 * time.Second)}
+	return t.namedProducer(ctx, t.name, 15*time.Second)
+}
+
+func (t *topic) namedProducer(ctx context.Context, id string, timeout time.Duration) *transactionalProducer {
+	opts := []kgo.Opt{kgo.TransactionalID(id), kgo.TransactionTimeout(timeout)}
 	if t.hasOldTransactions {
 		opts = append(opts, kgo.MaxVersions(kversion.V3_7_0()))
 	}

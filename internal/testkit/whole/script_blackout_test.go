@@ -121,7 +121,7 @@ func TestAMergeEndsIfABlackoutHasTakenTheWholeStandIn(t *testing.T) {
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		orders.delete()
-		must(0, orders.transactionalProducer(w.ctx).begin(w.ctx)) // it holds the merge
+		release := orders.holdMerge()
 		w.together(orders.restore, func() {
 			w.sleep(3 * time.Second)
 			w.eachBroker((*machine).syncDisks)
@@ -132,6 +132,7 @@ func TestAMergeEndsIfABlackoutHasTakenTheWholeStandIn(t *testing.T) {
 					}
 				})
 			})
+			release()
 		})
 		orders.check()
 	})

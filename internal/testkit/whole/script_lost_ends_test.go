@@ -340,11 +340,12 @@ func TestAMergeEndsIfTheCoordinatorHasLostATransactionOfTheStandIn(t *testing.T)
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		orders.delete()
-		must(0, orders.transactionalProducer(w.ctx).begin(w.ctx)) // it holds the merge
+		release := orders.holdMerge()
 		w.together(orders.restore, func() {
 			w.sleep(3 * time.Second)
 			w.eachBroker((*machine).syncDisks)
 			w.cutPowerOfAll()
+			release()
 		})
 		orders.check()
 	})

@@ -2,11 +2,14 @@ package whole
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/protocol/cluster"
 )
 
 // deleteForStandIn deletes the topic, and lets a producer write records to a stand-in.
@@ -90,4 +93,41 @@ func TestTheRecordsThatABlackoutTakesFromAStandInAreReported(t *testing.T) {
 		}
 		w.finish()
 	})
+}
+
+// The restored topic has the name, so these transactions could only abort. Producers must not wait for their timeout.
+func TestAMergeAbortsTheOpenTransactionsOfTheStandIn(t *testing.T) {
+	for _, p := range []plan{with("auto-create"), with("auto-create", "old-transactions")} {
+		simulate(t, p, func(w *world) {
+			orders := w.newTopic("orders")
+			orders.produce(10)
+			orders.deleteForStandIn(10)
+			var open []*transactionalProducer
+			for i := range 40 {
+				open = append(open, orders.namedProducer(w.ctx, fmt.Sprint("shop-", i), 15*time.Minute))
+				must(0, open[i].begin(w.ctx))
+			}
+			orders.produce(10)
+			began := time.Now()
+			orders.restore()
+			if took := time.Since(began); took > 3*time.Second {
+				w.fail(stuck, "the merge takes %v of simulated time", took)
+			}
+			for _, shop := range open {
+				if shop.client.EndTransaction(w.ctx, kgo.TryCommit) == nil {
+					w.fail(torn, "a producer commits records that the merge has left out")
+				}
+			}
+			w.finish()
+		})
+	}
+}
+
+// holdMerge opens a transaction in the stand-in that its coordinator cannot abort, until the result is called.
+func (t *topic) holdMerge() (release func()) {
+	must(0, t.transactionalProducer(t.w.ctx).begin(t.w.ctx))
+	state := &topic{w: t.w, name: cluster.TransactionStateTopic}
+	state.alter("max.message.bytes=1")
+	t.w.sleep(time.Second)
+	return func() { state.alter("max.message.bytes=1048588") }
 }

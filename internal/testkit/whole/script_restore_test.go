@@ -42,8 +42,7 @@ func TestAMergeNoticesThatItsSourceHasLostRecords(t *testing.T) {
 		orders := w.newTopic("orders")
 		orders.produce(10)
 		orders.delete()
-		shop := orders.transactionalProducer(w.ctx)
-		must(0, shop.begin(w.ctx))
+		release := orders.holdMerge()
 		orders.produce(10)
 		source := w.broker(orders.states()[0].Leader)
 		for w.controller() == source {
@@ -52,6 +51,7 @@ func TestAMergeNoticesThatItsSourceHasLostRecords(t *testing.T) {
 		w.together(orders.restore, func() {
 			w.sleep(3 * time.Second)
 			source.tearSegments("orders")
+			release()
 		})
 		w.finish()
 	})

@@ -284,10 +284,10 @@ func (t *Restored) mergeNotes() (notes []string) {
 		return []string{"Its restore has begun already, and the brokers continue it."}
 	case m.OnPurpose:
 		notes = append(notes, fmt.Sprintf("Somebody has created %s again, and it has %s. The restore deletes that topic, and "+
-			"appends its records, except aborted ones.", t.Name, t.Replaced), waitNote(m.Bytes))
+			"appends its records, except aborted ones.", t.Name, t.Replaced), abortNote, waitNote(m.Bytes))
 	default:
 		notes = append(notes, fmt.Sprintf("Clients have auto-created %s again, and written %s to it. The restore appends them, "+
-			"except aborted ones.", t.Name, t.Replaced), waitNote(m.Bytes))
+			"except aborted ones.", t.Name, t.Replaced), abortNote, waitNote(m.Bytes))
 	}
 	if len(m.settings) > 0 {
 		notes = append(notes, "The settings of the deleted topic apply to all records: "+strings.Join(m.settings, "; ")+".")
@@ -307,6 +307,8 @@ func (t *Restored) mergeNotes() (notes []string) {
 }
 
 const restartNote = "Restart consumers that assign their partitions themselves, and clients that report UNKNOWN_TOPIC_ID."
+
+const abortNote = "It aborts the transactions that are open in that topic, and their producers get the errors of a timeout."
 
 // mergeRate is the number of bytes that a merge copies in a second on a small machine.
 const mergeRate = 100e6
