@@ -50,6 +50,8 @@ type Cache struct {
 	applyMu sync.Mutex // held during an update
 	image   atomic.Pointer[Image]
 	waiters waiters
+
+	registrations registrations
 }
 
 // New returns an empty cache: no broker, no topic, no controller, generation 0.
@@ -57,6 +59,7 @@ func New(log *slog.Logger) *Cache {
 	c := &Cache{log: log}
 	c.image.Store(&Image{controller: cluster.NoBroker, names: new(lazyList[string]), sorted: new(lazyList[*Topic])})
 	c.waiters.init()
+	c.registrations.live = map[cluster.BrokerID]registration{}
 	return c
 }
 
@@ -83,6 +86,7 @@ func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) Changes {
 		u.applyTopic(t)
 	}
 	c.image.Store(u.next)
+	c.registrations.endAbsent(u.next)
 	c.waiters.touched(u.changes.Topics)
 	return u.changes
 }

@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -21,7 +19,8 @@ import (
 type Network struct {
 	// Address returns the inter-broker listener of a live broker. For any other it returns an error.
 	Address func(cluster.BrokerID) (string, error)
-	Dial    func(ctx context.Context, addr string) (*wire.ClientConn, error)
+	// Dial returns a connection that fails when its broker leaves the cluster, because a lost host closes none.
+	Dial func(ctx context.Context, addr string) (*wire.ClientConn, error)
 }
 
 // NewClient returns a Client without connections. The caller must close it.
@@ -35,8 +34,8 @@ func (n Network) NewClient() *Client {
 // Later calls use it again. The peer may have died unnoticed meanwhile, which costs one failed call. So a caller that
 // does not repeat its calls takes a new Client each time.
 //
-// A call ends with its context, or when its broker leaves the cluster, because a lost host closes no connection. The
-// Client repeats nothing: after an error, the broker may or may not have handled the request.
+// A call ends with its context or its connection. The Client repeats nothing: after an error, the broker may or may not
+// have handled the request.
 type Client struct {
 	network Network
 
@@ -101,8 +100,6 @@ func (c *Client) Send(ctx context.Context, to cluster.BrokerID, req kmsg.Request
 	if err != nil {
 		return nil, fmt.Errorf("broker %d %w: %w", to, ErrUnreachable, err)
 	}
-	ctx, stop := c.whileAt(ctx, to, addr)
-	defer stop()
 	idle := c.idleTo(to, addr)
 	conn, err := idle.Get(func() (*wire.ClientConn, error) { return c.network.Dial(ctx, addr) })
 	if err != nil {
@@ -116,27 +113,6 @@ func (c *Client) Send(ctx context.Context, to cluster.BrokerID, req kmsg.Request
 	}
 	c.keep(to, idle, conn)
 	return resp, nil
-}
-
-// liveCheck is the time between two looks at the address of a broker that has not responded yet.
-const liveCheck = time.Second
-
-// whileAt returns a context that also ends when a broker is no longer live at an address.
-func (c *Client) whileAt(ctx context.Context, id cluster.BrokerID, addr string) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var watch sync.WaitGroup
-	watch.Go(func() {
-		wait.Every(ctx, liveCheck, func(time.Time) {
-			now, err := c.network.Address(id)
-			if err != nil || now != addr {
-				cancel()
-			}
-		})
-	})
-	return ctx, func() {
-		cancel()
-		watch.Wait()
-	}
 }
 
 // idleTo returns the idle connections to a broker. It closes those to a former address.

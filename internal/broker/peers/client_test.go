@@ -23,7 +23,8 @@ import (
 // remote is broker 2 at the other end of pipes.
 type remote struct {
 	// answer returns the response to a request, or nil to stay silent.
-	answer func(klammapi.Request) *klammapi.Response
+	answer       func(klammapi.Request) *klammapi.Response
+	registration context.Context
 
 	mu     sync.Mutex
 	addr   string   // "" while it is not live
@@ -56,7 +57,7 @@ func (r *remote) newClient() *Client {
 			return r.addr, nil
 		},
 		Dial: func(ctx context.Context, addr string) (*wire.ClientConn, error) {
-			return wire.Dial(ctx, addr, wire.ClientConfig{Dial: r.accept})
+			return wire.Dial(ctx, addr, wire.ClientConfig{Dial: r.accept, Lifetime: func(string) context.Context { return r.registration }})
 		},
 	}.NewClient()
 }
@@ -106,7 +107,7 @@ func respond(status int16, body string) *klammapi.Response {
 // inBubble runs a test with a live broker at the address "a", and checks that no connection outlives the Client.
 func inBubble(t *testing.T, answer func(klammapi.Request) *klammapi.Response, test func(*testing.T, *remote, *Client)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &remote{answer: answer, addr: "a"}
+		r := &remote{answer: answer, addr: "a", registration: t.Context()}
 		c := r.newClient()
 		test(t, r, c)
 		c.Close()
@@ -190,22 +191,26 @@ func beginSilentCall(ctx context.Context, c *Client) <-chan error {
 	return ended
 }
 
-func TestACallEndsWhenItsBrokerLeavesOrMoves(t *testing.T) {
-	for _, addr := range []string{"", "b"} {
-		inBubble(t, answerUnlessSilent, func(t *testing.T, r *remote, c *Client) {
-			ended := beginSilentCall(t.Context(), c)
-			select {
-			case err := <-ended:
-				t.Fatalf("a call to a live broker has ended: %v", err)
-			case <-time.After(time.Hour):
-			}
-			r.moveTo(addr)
-			left := time.Now()
-			if err := <-ended; err == nil || time.Since(left) > liveCheck {
-				t.Errorf("address %q: %v after %v", addr, err, time.Since(left))
-			}
-		})
-	}
+func TestACallEndsWithTheRegistrationOfItsBroker(t *testing.T) {
+	inBubble(t, answerUnlessSilent, func(t *testing.T, r *remote, c *Client) {
+		registration, end := context.WithCancelCause(t.Context())
+		r.registration = registration
+		ended := beginSilentCall(t.Context(), c)
+		mustCall(t, c)
+		select {
+		case err := <-ended:
+			t.Fatalf("a call to a live broker has ended: %v", err)
+		case <-time.After(time.Hour):
+		}
+		gone := errors.New("it is gone")
+		end(gone)
+		if err := <-ended; !errors.Is(err, gone) {
+			t.Errorf("the call has ended with %v", err)
+		}
+		if err := c.Call(t.Context(), 2, "/x", nil, new(int)); !errors.Is(err, gone) || r.connections() != "[a a] 0" {
+			t.Errorf("the next call: %v, with the connections %s", err, r.connections())
+		}
+	})
 }
 
 func TestACallWaitsForNoOtherAndUsesAnIdleConnection(t *testing.T) {

@@ -23,6 +23,8 @@ type ClientConfig struct {
 	Login            LoginFunc // nil without SASL
 	// Proof, if set, returns the proof of this broker for new connections.
 	Proof func() []byte
+	// Lifetime, if set, returns a context whose end makes a connection to an address fail, also during Dial.
+	Lifetime func(addr string) context.Context
 }
 
 // LoginFunc authenticates a connection to addr with the given round trips. It returns the lifetime of the
@@ -72,14 +74,20 @@ func Dial(ctx context.Context, addr string, cfg ClientConfig) (*ClientConn, erro
 	if cfg.Software == ([2]string{}) {
 		cfg.Software = [2]string{"klamm", unknownSoftware}
 	}
-	nc, err := cfg.Dial(ctx, addr)
+	lifetime := context.Background()
+	if cfg.Lifetime != nil {
+		lifetime = cfg.Lifetime(addr)
+	}
+	nc, err := dialWithin(ctx, lifetime, cfg.Dial, addr)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
 	c := &ClientConn{cfg: cfg, nc: nc, addr: addr, writing: make(chan struct{}, 1), done: make(chan struct{}), ended: make(chan struct{}),
 		unread: make(chan *responseReader, 1), idle: wait.NewSignal()}
+	stop := context.AfterFunc(lifetime, func() { c.fail(context.Cause(lifetime)) })
 	go func() {
 		defer close(c.ended)
+		defer stop() // read only returns after a failure
 		c.read()
 	}()
 	if cfg.Login != nil {

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"time"
@@ -17,6 +18,21 @@ func DialTCP(ctx context.Context, addr string) (net.Conn, error) {
 		var d net.Dialer
 		return d.DialContext(ctx, "tcp", addr)
 	})
+}
+
+// dialWithin also gives up at the end of a second context, and returns its cause.
+func dialWithin(ctx, lifetime context.Context, dial DialFunc, addr string) (net.Conn, error) {
+	if err := context.Cause(lifetime); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(lifetime, cancel)()
+	nc, err := dial(ctx, addr)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(lifetime), err)
+	}
+	return nc, nil
 }
 
 // redialEvery is the time between two further attempts of dialAgain, and the timeout of each.

@@ -258,3 +258,28 @@ func TestAnUndoBringsBackWhatPeersKeptForOneBroker(t *testing.T) {
 		orders.checkReplicas()
 	})
 }
+
+// The followers' requests to the former process would only time out after 30 seconds.
+func TestWritesContinueWhenABrokerLeadsAgainAfterTheLossOfItsHost(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		w.eachBroker(func(m *machine) { // one of them is the controller
+			orders.moveTo(m.id, m.id%3+1, (m.id+1)%3+1)
+			orders.elect()
+			orders.transactionalProducer(w.ctx).run(kgo.TryCommit)
+			w.sleep(time.Second)
+			lost := time.Now()
+			w.net.Lose(m.host())
+			m.kill()
+			m.start()
+			w.sleep(8 * time.Second) // beyond its session
+			w.awaitRecovery()
+			orders.elect()
+			orders.transactionalProducer(w.ctx).run(kgo.TryCommit)
+			orders.check()
+			if took := time.Since(lost); took > 20*time.Second {
+				w.fail(stuck, "a transaction is readable %v after broker %d has lost its host", took, m.id)
+			}
+		})
+	})
+}

@@ -25,7 +25,19 @@ func (n *Net) changeCuts(l link, by int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.cuts[l] += by
-	n.changeStreams(l, func(s *stream) { s.cut = n.mu.cuts[l] > 0 })
+	n.changeStreams(l, func(s *stream) { s.cut = s.lost || n.mu.cuts[l] > 0 })
+}
+
+// Lose stops the packets of a host's open connections for ever, as if it had got another address. Their other ends
+// never learn of a Reset.
+func (n *Net) Lose(host string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, c := range n.mu.conns {
+		if c.local.host == host || c.remote.host == host {
+			c.in.change(func(s *stream) { s.cut, s.lost = true, true })
+		}
+	}
 }
 
 // Slow adds a time to the Delay of all later packets from one host to another.

@@ -211,6 +211,7 @@ type stream struct {
 	buf           []byte
 	packets       []packet // the end of buf
 	cut           bool
+	lost          bool          // it stays cut
 	slow          time.Duration // added to each delay
 	writerGone    bool
 	readerGone    bool
