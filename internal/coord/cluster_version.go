@@ -36,7 +36,7 @@ const (
 	// purpose. It also has losses by a leader change, fills that keep the records after a hole, undeclared settings of
 	// topics, ACLs for names with a slash, subscriptions to client metrics, the schema registry, and streams groups.
 	VersionResets = 7
-	// VersionSafeDefaults has the default limit for timestamps in the future.
+	// VersionSafeDefaults has the default limit for timestamps in the future, and log start offsets in the store.
 	VersionSafeDefaults = 8
 )
 
@@ -213,6 +213,11 @@ func (v Versions) HasEligibleReplicas() bool { return v.Usable() >= VersionMerge
 
 // HasBucketFrames reports whether all brokers read version 2 of the backup's objects.
 func (v Versions) HasBucketFrames() bool { return v.Usable() >= VersionMerge }
+
+// HasStoredStarts reports whether all leaders store the log start offsets that requests set.
+func (v Versions) HasStoredStarts() bool {
+	return v.Usable() >= VersionSafeDefaults && len(v.Kafka) == 0
+}
 
 // HasPartialUndo reports whether an undo entry can give up a part of its records.
 func (v Versions) HasPartialUndo() bool { return v.Usable() >= VersionMerge }

@@ -24,6 +24,30 @@ type UndoSubject struct {
 	Entries []UndoEntry `json:"entries"`           // the oldest first
 	// Erasure stays as long as its topic, for replicas that return late. It needs VersionMerge.
 	Erasure *Erasure `json:"erasure,omitempty"`
+	// Starts stays as long, and needs Versions.HasStoredStarts.
+	Starts *LogStarts `json:"log_starts,omitempty"`
+}
+
+// LogStarts has the log start offsets that requests have last given to the partitions of a topic. It is immutable.
+type LogStarts struct {
+	Offsets []int64 `json:"offsets"`
+	// Epochs has the leader epoch in which each offset was stored, or -1 for a partition without one.
+	Epochs []cluster.LeaderEpoch `json:"epochs"`
+	// Undone is set once an undo has stored one of them.
+	Undone bool `json:"undone,omitempty"`
+}
+
+// Of returns the start of a partition for a leader of that epoch. A store that was put back to an earlier state may
+// have missed an undo, so its starts do not count. s may be nil.
+func (s *LogStarts) Of(partition int32, leaderEpoch cluster.LeaderEpoch) (_ cluster.Purge, ok bool) {
+	if s == nil || int(partition) >= min(len(s.Offsets), len(s.Epochs)) {
+		return cluster.Purge{}, false
+	}
+	epoch := s.Epochs[partition]
+	if epoch < 0 || PutBackSince(epoch, leaderEpoch) {
+		return cluster.Purge{}, false
+	}
+	return cluster.Purge{Start: s.Offsets[partition], Epoch: epoch}, true
 }
 
 // Erasure is the last purge of a topic's records that a person has asked for. It is immutable.

@@ -57,8 +57,8 @@ func (c *cycles) awaitsMerge(topic string, id cluster.TopicID) bool {
 }
 
 // Replicas and undo: the undo moves the starts of leaders, and a replica asks for its purges before it leads.
-func (c *cycles) purges(reread bool) (func(cluster.TopicID, int32) cluster.Purge, error) {
-	return c.undo.Purges(reread)
+func (c *cycles) storedStarts(reread bool) (replica.StoredStarts, error) {
+	return c.undo.StoredStarts(reread)
 }
 
 // Replicas and the schema registry: the registry appends to its topic, whose leader then refuses other writers.

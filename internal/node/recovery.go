@@ -27,7 +27,7 @@ func (b *storage) replicaRecovery() replica.Recovery {
 	return replica.Recovery{
 		AwaitsMarkers: b.later.awaitsMarkers,
 		AwaitsMerge:   b.later.awaitsMerge,
-		Purges:        b.later.purges,
+		StoredStarts:  b.later.storedStarts,
 		EnterLostEnds: b.losses.Enter,
 		LatestLostEnd: b.losses.Latest,
 	}

@@ -184,7 +184,7 @@ func (op *deleteRecordsOp) checkOne(d *openDelete) {
 	case p != d.p:
 		result.Err = cluster.NotLeaderOrFollower
 	default:
-		low, led := p.awaitLowWatermark(d.target)
+		low, led := p.lowWatermark()
 		if led && low < d.target {
 			return
 		}
@@ -197,17 +197,14 @@ func (op *deleteRecordsOp) checkOne(d *openDelete) {
 	op.results[d.at] = result
 }
 
-// awaitLowWatermark returns the low watermark. If it is below a target, the eligible replicas are released.
-func (p *Partition) awaitLowWatermark(target int64) (low int64, led bool) {
+// lowWatermark returns the low watermark of a partition that this broker leads.
+func (p *Partition) lowWatermark() (low int64, led bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if !p.servesClientsLocked() {
 		return -1, false
 	}
-	if low = p.lowWatermarkLocked(); low < target {
-		p.awaitStartLocked()
-	}
-	return low, true
+	return p.lowWatermarkLocked(), true
 }
 
 func (op *deleteRecordsOp) complete(bool) {
@@ -219,17 +216,15 @@ func (op *deleteRecordsOp) complete(bool) {
 	op.done(op.results)
 }
 
-// AwaitStart returns the replicas that must have the start of a leader's log before a change of it lasts: the ISR,
-// those about to join it, and the eligible ones. It has the latter released, so a later call leaves them out.
-func (m *Manager) AwaitStart(tp cluster.TopicPartition) []cluster.BrokerID {
+// InSync returns the ISR of a partition that this broker leads, with a replica that is about to join it.
+func (m *Manager) InSync(tp cluster.TopicPartition) []cluster.BrokerID {
 	p, state := m.Partition(tp)
 	if state != HostedOnline {
 		return nil
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	p.awaitStartLocked()
 	return slices.DeleteFunc(slices.Clone(p.mu.assignment.Replicas), func(id cluster.BrokerID) bool {
-		return !p.mu.isr.canLead(id)
+		return !p.mu.isr.inMaximal(id)
 	})
 }

@@ -13,9 +13,9 @@
 //   - Writes: append.go, batch_order.go, commit.go, transactions.go, delete_records.go, sync.go.
 //   - Reads: fetch.go, fetch_session*.go, deliver.go, closest.go, list_offsets.go, epochs.go, changes.go,
 //     idle_follower.go, and purgatory.go for requests that wait.
-//   - Following a leader: fetcher*.go, follower_session.go, truncation.go, compacted_copy.go, hidden_gap.go.
+//   - Following a leader: fetcher*.go, follower_session.go, truncation.go, compacted_copy.go.
 //   - Disks: log_dirs.go, log_dir_moves.go, room.go, withdrawal.go.
-//   - Lost, purged and restored records: missing_records.go, lost_ends.go, cuts.go, purges.go, merge_gate.go.
+//   - Lost, purged and restored records: missing_records.go, lost_ends.go, cuts.go, stored_starts.go, merge_gate.go.
 //
 // Locks, in the order in which they may be taken:
 //

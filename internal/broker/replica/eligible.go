@@ -8,11 +8,11 @@ import (
 
 // The controller may elect the eligible replicas of a partition although they are outside the ISR. So a leader commits
 // nothing while its state lists any. It releases them, by a change of the state, when its ISR is large enough to
-// commit records, or when they would miss a deletion of records or an undo.
+// commit records.
 
 // keepsEligibleLocked reports whether the replicas outside an ISR can remain eligible. The caller holds mu.
 func (p *Partition) keepsEligibleLocked(isr []cluster.BrokerID) bool {
-	return len(isr) < p.minISRLocked() && !p.startAwaited.Load() && p.env.hasEligible()
+	return len(isr) < p.minISRLocked() && p.env.hasEligible()
 }
 
 // eligibleWithLocked returns the eligible replicas to propose with an ISR. The caller holds mu.
@@ -28,7 +28,6 @@ func (p *Partition) eligibleWithLocked(isr []cluster.BrokerID) []cluster.BrokerI
 func (p *Partition) setISRLocked(isr, eligible []cluster.BrokerID) {
 	p.mu.isr = isrState{committed: isr, eligible: eligible}
 	p.noteISRLocked(len(isr))
-	p.startAwaited.Store(false) // whoever still waits sets it again
 }
 
 func (p *Partition) mustReleaseLocked() bool {
@@ -40,15 +39,6 @@ func (p *Partition) mustReleaseLocked() bool {
 func (p *Partition) reviewEligibleLocked() {
 	if p.mustReleaseLocked() {
 		p.env.isr.releaseSoon(p)
-	}
-}
-
-// awaitStartLocked notes that a request waits until each replica that can lead has the log start offset. The caller
-// holds mu at least for reading.
-func (p *Partition) awaitStartLocked() {
-	if len(p.mu.isr.eligible) > 0 {
-		p.startAwaited.Store(true)
-		p.reviewEligibleLocked()
 	}
 }
 

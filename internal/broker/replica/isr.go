@@ -32,11 +32,6 @@ func (s *isrState) inMaximal(id cluster.BrokerID) bool {
 	return contains(s.committed, id) || s.pending != nil && s.pending.added == id
 }
 
-// canLead reports whether a clean election may choose the broker.
-func (s *isrState) canLead(id cluster.BrokerID) bool {
-	return s.inMaximal(id) || contains(s.eligible, id)
-}
-
 // maximalSize is the number of members of the maximal ISR.
 func (s *isrState) maximalSize() int {
 	if s.pending != nil && s.pending.added != cluster.NoBroker {

@@ -152,7 +152,7 @@ func (m *Manager) applyLeaderAndISRLocked(states []transition, codes []cluster.E
 		s.orphan = s.leader != m.cfg.ID && !image.HasBroker(s.leader)
 		m.openLog(s)
 	})
-	if err := m.findPurges(steps); err != nil {
+	if err := m.findStarts(steps); err != nil {
 		return controlChange{}, err
 	}
 	if err := m.enterLosses(steps); err != nil {

@@ -23,7 +23,7 @@ type transition struct {
 	chosen, comparesLogs bool
 	recovering           bool // the leader recovery state of an unclean election
 	grounds              cluster.Election
-	purge                cluster.Purge // see findPurges
+	start                cluster.StoredStart // see findStarts
 	// handover is set if the controller is about to replace the leader. isAhead is the answer; see handover.go.
 	handover, isAhead bool
 	// answer describes the log in the response. It may be nil.
@@ -56,7 +56,7 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 	}
 	newLeader, newEpoch := !p.isLeaderLocked(), t.leaderEpoch > p.mu.leaderEpoch
 	if newLeader {
-		if err := log.StartAfter(t.purge); err != nil {
+		if err := log.TakeStart(t.start); err != nil {
 			return outcome{}, err
 		}
 		log.DoubtStart() // when this leadership ends, what an earlier leader has sent confirms nothing

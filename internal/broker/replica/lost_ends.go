@@ -24,7 +24,7 @@ func (m *Manager) enterLosses(steps []step) error {
 		hasSynced := s.log.Config().FlushMessages == 1 && !m.isUpgraded
 		if cause, formerEnd := s.log.Loss(s.election(), hasSynced); cause != "" {
 			ends = append(ends, cluster.LostEnd{TopicPartition: s.tp, TopicID: s.log.TopicID(), Cause: cause,
-				Epoch: s.leaderEpoch, End: max(s.log.LogEndOffset(), s.log.PurgedBelow(s.purge)), FormerEnd: formerEnd})
+				Epoch: s.leaderEpoch, End: max(s.log.LogEndOffset(), s.log.PurgedBelow(s.start.Purged)), FormerEnd: formerEnd})
 		}
 	}
 	if len(ends) == 0 {

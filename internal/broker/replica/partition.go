@@ -51,8 +51,6 @@ type Partition struct {
 	doubtful atomic.Bool
 	// lastUnheard is the last check that found no follower of a doubtful leadership. Only Manager.runDoubts uses it.
 	lastUnheard time.Time
-	// startAwaited is set if eligible replicas delay a change of the log start offset; see eligible.go.
-	startAwaited atomic.Bool
 	// awaitsFullISR is set while the default min.insync.replicas does not apply yet; see min_isr.go.
 	awaitsFullISR atomic.Bool
 	// askedToHandOver is set while the controller is about to replace this leader; see handover.go.
@@ -249,8 +247,8 @@ func (p *Partition) followersEndLocked(now time.Time) int64 {
 	return least
 }
 
-// lowWatermarkLocked returns the smallest log start offset of this leader and the followers that are live or can
-// lead, or -1 while one of them has not reported its own.
+// lowWatermarkLocked returns the smallest log start offset of this leader and the followers that are live or in
+// the ISR, or -1 while one of them has not reported its own.
 func (p *Partition) lowWatermarkLocked() int64 {
 	low := p.mu.log.LogStartOffset()
 	image := p.env.metadata.Image()
@@ -260,8 +258,8 @@ func (p *Partition) lowWatermarkLocked() int64 {
 		f := &p.followers.list[i]
 		// A new replica that still copies hidden records shows none, and may take hours.
 		copiesHidden := f.startOffset > 0 && f.startOffset == f.endOffset && !p.mu.isr.inMaximal(f.id) && p.env.undoes()
-		canLead := p.mu.isr.canLead(f.id) && p.env.hasEligible() // a dead member may be about to become eligible
-		if f.startOffset < low && (canLead || image.HasBroker(f.id) && !copiesHidden) {
+		isMember := p.mu.isr.inMaximal(f.id) && p.env.hasEligible() // a dead one may return without having left the ISR
+		if f.startOffset < low && (isMember || image.HasBroker(f.id) && !copiesHidden) {
 			low = f.startOffset
 		}
 	}

@@ -14,10 +14,9 @@ type Recovery struct {
 	// refuse producers, because the records of its stand-in come first. It may wait briefly for the store.
 	AwaitsMerge func(topic string, id cluster.TopicID) bool
 
-	// Purges is called before this broker leads partitions. It returns a function with the last purge of each. With
-	// reread, that has all purges that were stored before the call. Otherwise it may lack those of the last moments, and
-	// the call neither blocks nor fails.
-	Purges func(reread bool) (func(cluster.TopicID, int32) cluster.Purge, error)
+	// StoredStarts is called before this broker leads partitions. With reread, the result has all that was stored before
+	// the call. Otherwise it may lack the last moments, and the call neither blocks nor fails.
+	StoredStarts func(reread bool) (StoredStarts, error)
 
 	// EnterLostEnds is called before this broker leads with logs that may lack acknowledged records. It returns when
 	// that is stored, and LatestLostEnd knows it. After an error, the broker does not lead.
@@ -36,9 +35,9 @@ func (r Recovery) complete() Recovery {
 	if r.AwaitsMerge == nil {
 		r.AwaitsMerge = func(string, cluster.TopicID) bool { return false }
 	}
-	if r.Purges == nil {
-		none := func(cluster.TopicID, int32) cluster.Purge { return cluster.Purge{} }
-		r.Purges = func(bool) (func(cluster.TopicID, int32) cluster.Purge, error) { return none, nil }
+	if r.StoredStarts == nil {
+		none := func(cluster.TopicID, int32, cluster.LeaderEpoch) cluster.StoredStart { return cluster.StoredStart{} }
+		r.StoredStarts = func(bool) (StoredStarts, error) { return none, nil }
 	}
 	if r.EnterLostEnds == nil {
 		r.EnterLostEnds = func([]cluster.LostEnd) error { return nil }

@@ -106,15 +106,6 @@ func (f *fetcher) truncateDue(ctx context.Context) error {
 			ask, epochs = append(ask, part), append(epochs, part.epoch)
 			continue
 		}
-		if log.HiddenGapEnd() > 0 {
-			resolved, err := f.resolveHiddenGap(ctx, part)
-			if err != nil {
-				return err
-			}
-			if !resolved {
-				continue
-			}
-		}
 		if epoch, known := log.LatestEpoch(); known {
 			ask, epochs = append(ask, part), append(epochs, epoch)
 			continue

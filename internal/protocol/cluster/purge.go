@@ -7,3 +7,13 @@ type Purge struct {
 	// lost log end has given them lower offsets.
 	Epoch LeaderEpoch
 }
+
+// StoredStart is what the coordination store says about the log start offset of a partition. A replica may have missed
+// it. The zero value says nothing.
+type StoredStart struct {
+	Purged Purge
+	// Deleted is the result of the last DeleteRecords or undo. Its records may only be hidden.
+	Deleted Purge
+	// IsExact is set if an undo may have lowered that start, so that a replica can also hide too much.
+	IsExact bool
+}

@@ -266,7 +266,12 @@ func (s *Service) Show(ctx context.Context, c Caller, q klammapi.UndoRequest) (p
 		return progress, err
 	}
 	var logs []*commitlog.Log
-	for p, target := range v.targets(e) {
+	targets := v.targets(e)
+	inSync, err := s.storeUndoneStarts(ctx, v, targets)
+	if err != nil {
+		return progress, err
+	}
+	for p, target := range targets {
 		if _, exists := s.o.Topics.Image().TopicName(p.topic); exists {
 			progress.Partitions++
 		}
@@ -275,10 +280,11 @@ func (s *Service) Show(ctx context.Context, c Caller, q klammapi.UndoRequest) (p
 			continue
 		}
 		tp, before := l.TopicPartition(), l.LogStartOffset()
-		r := klammapi.UndoReplica{Partition: tp.String(), Leads: s.o.Replicas.Leads(tp) && l.Show(target) == nil}
+		isr, leads := inSync[l]
+		r := klammapi.UndoReplica{Partition: tp.String(), Leads: leads && l.Show(target) == nil}
 		if r.Leads {
 			s.o.Replicas.StartMoved(tp)
-			for _, id := range s.o.Replicas.AwaitStart(tp) {
+			for _, id := range isr {
 				r.ISR = append(r.ISR, int32(id))
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -24,27 +23,6 @@ func (s *Service) Erasure(ctx context.Context, id cluster.TopicID) (*coord.Erasu
 }
 
 func (s *Service) hasErasures() bool { return s.o.Versions().Usable() >= coord.VersionMerge }
-
-// purgesTimeout limits the read for which an election waits. After a start it may have to load all entries.
-const purgesTimeout = 10 * time.Second
-
-// Purges implements replica.Recovery.Purges.
-func (s *Service) Purges(reread bool) (_ func(cluster.TopicID, int32) cluster.Purge, err error) {
-	v := s.journal.known()
-	if reread {
-		ctx, cancel := context.WithTimeout(context.Background(), purgesTimeout)
-		defer cancel()
-		v, err = s.journal.read(ctx)
-	}
-	return v.purgeOf, err
-}
-
-func (v view) purgeOf(id cluster.TopicID, partition int32) cluster.Purge {
-	if of := v.subjects[topicSubject(id).name]; of != nil {
-		return of.Erasure.Purge(partition)
-	}
-	return cluster.Purge{}
-}
 
 // copyErasure returns a copy for a number of partitions. e may be nil.
 func copyErasure(e *coord.Erasure, partitions int) *coord.Erasure {
@@ -100,7 +78,7 @@ func (s *Service) followErasure(ctx context.Context, of *subject) (err error) {
 			continue
 		}
 		if s.o.Replicas.Leads(l.TopicPartition()) {
-			err = cmp.Or(err, s.hidePurged(l, e.Purge(index)))
+			err = cmp.Or(err, s.hideBelow(l, e.Purge(index)))
 			if awaitsNote(e, index, l.LogStartOffset()) {
 				unnoted = append(unnoted, l)
 			}
@@ -112,21 +90,11 @@ func (s *Service) followErasure(ctx context.Context, of *subject) (err error) {
 	return cmp.Or(err, s.noteErasure(ctx, of, unnoted))
 }
 
-// hidePurged raises the start of a leader that was elected while its predecessor noted a purge.
-func (s *Service) hidePurged(l *commitlog.Log, p cluster.Purge) error {
-	start := min(l.PurgedBelow(p), l.HighWatermark())
-	if start <= l.LogStartOffset() {
-		return nil
-	}
-	defer s.o.Replicas.StartMoved(l.TopicPartition())
-	return l.MaybeIncrementLogStartOffset(start, "purge")
-}
-
-// endErasures removes those of topics that are gone for good.
-func (s *Service) endErasures(ctx context.Context, v view) error {
+// forgetPurgedTopics removes the erasures and the starts of topics that are gone for good.
+func (s *Service) forgetPurgedTopics(ctx context.Context, v view) error {
 	var stored map[cluster.TopicID]string
 	for _, of := range v.subjects {
-		if of.Erasure == nil || of.damage != nil || len(of.Entries) > 0 {
+		if of.isEmpty() || of.damage != nil || len(of.Entries) > 0 {
 			continue
 		}
 		n, err := s.partitionsOf(ctx, of.topicID())
@@ -134,7 +102,7 @@ func (s *Service) endErasures(ctx context.Context, v view) error {
 			stored, err = coord.TopicNamesByID(ctx, s.o.Store)
 		}
 		if err == nil && n == 0 && stored[of.topicID()] == "" {
-			err = s.journal.updateOne(ctx, of, func(d *draft) error { d.Erasure = nil; return nil })
+			err = s.journal.updateOne(ctx, of, func(d *draft) error { d.Erasure, d.Starts = nil, nil; return nil })
 		}
 		if err != nil {
 			return err

@@ -27,7 +27,7 @@ func (b *broker) entries() view {
 func (b *broker) wantPurged(v view, start int64) {
 	b.w.Helper()
 	b.w.must(b.followErasures(b.w.Context(), v))
-	got := b.entries().purgeOf(simID, 0)
+	got := b.entries().storedStart(simID, 0, 0).Purged
 	b.w.want(got.Start == start, "the purge is %+v, want the start %d", got, start)
 }
 

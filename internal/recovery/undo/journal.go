@@ -178,7 +178,7 @@ func (s *subject) draft() *draft {
 }
 
 func (d *draft) hasChanged() bool {
-	return (d.data != nil || len(d.Entries) > 0) && !bytes.Equal(coord.EncodeUndoSubject(d.UndoSubject), d.data)
+	return (d.data != nil || len(d.Entries) > 0 || d.Starts != nil) && !bytes.Equal(coord.EncodeUndoSubject(d.UndoSubject), d.data)
 }
 
 func newStamp() coord.Op { return coord.Set(coord.UndoPath, []byte(rand.Text()), coord.AnyVersion) }
@@ -291,12 +291,13 @@ func (s *subject) needsParts(id string) bool {
 }
 
 func (d *draft) givesUpParts(before *subject) bool {
-	return len(d.Entries) == 0 || slices.ContainsFunc(before.Entries, func(e coord.UndoEntry) bool {
+	isCleared := len(d.Entries) == 0 && (len(before.Entries) > 0 || d.isEmpty())
+	return isCleared || slices.ContainsFunc(before.Entries, func(e coord.UndoEntry) bool {
 		return e.Parts > 0 && !e.HasEnded() && !d.needsParts(e.ID)
 	})
 }
 
-func (s *subject) isEmpty() bool { return len(s.Entries) == 0 && s.Erasure == nil }
+func (s *subject) isEmpty() bool { return len(s.Entries) == 0 && s.Erasure == nil && s.Starts == nil }
 
 // sweep removes the parts that no entry needs, and an empty subject. A part is never older than its entry.
 func (j *journal) sweep(ctx context.Context, s *subject) error {

@@ -208,7 +208,8 @@ func (s *Service) hide(ctx context.Context, expired []commitlog.Expired) error {
 		logs[i] = x.Log
 		s.o.Replicas.StartMoved(x.Log.TopicPartition())
 	}
-	return s.o.Logs.SaveLogStarts(logs) // the former retention may be back before the next checkpoint
+	// The former retention may be back before the next checkpoint.
+	return cmp.Or(s.o.Logs.SaveLogStarts(logs), s.storeHiddenStarts(ctx, v, logs))
 }
 
 // saveStarts writes one part for each subject at a time.

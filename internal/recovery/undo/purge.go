@@ -118,7 +118,7 @@ func (s *Service) purgeEarlier(ctx context.Context, topics map[string]cluster.To
 	}
 	v, err := s.journal.read(ctx)
 	if err != nil {
-		v, unknown = s.journal.known(), err // a cluster without undo deletes records without the store
+		v, unknown = s.journal.known(), err // without entries, nothing has to end
 	}
 	failed := map[string]error{}
 	for topic, id := range topics {

@@ -209,8 +209,8 @@ func startOf(l *commitlog.Log) coord.UndoItem {
 	return coord.UndoItem{TopicID: l.TopicID().String(), Partition: l.TopicPartition().Partition, Offset: l.LogStartOffset()}
 }
 
-// DeleteRecords writes the entries for a request, and then calls proceed with a code for each partition. That must
-// move the starts of those without an error before it returns. An offset of -1 in parts is replaced.
+// DeleteRecords stores the entries and the starts for a request, and then calls proceed with a code for each partition.
+// That must move the starts of those without an error before it returns. An offset of -1 in parts is replaced.
 func (s *Service) DeleteRecords(ctx context.Context, parts []replica.DeleteRecordsPartition,
 	proceed func([]cluster.ErrorCode)) {
 	codes := make([]cluster.ErrorCode, len(parts))
@@ -220,7 +220,7 @@ func (s *Service) DeleteRecords(ctx context.Context, parts []replica.DeleteRecor
 	}
 	s.starts.RLock()
 	defer s.starts.RUnlock()
-	logs, losing := make([]*commitlog.Log, len(parts)), map[string][]*commitlog.Log{}
+	logs, losing := make([]*commitlog.Log, len(parts)), map[string][]newStart{}
 	for i, p := range parts {
 		if cluster.IsInternalTopic(p.TP.Topic) {
 			continue
@@ -229,7 +229,7 @@ func (s *Service) DeleteRecords(ctx context.Context, parts []replica.DeleteRecor
 		var l *commitlog.Log
 		l, parts[i].Offset, codes[i] = s.o.Replicas.CheckDeleteRecords(p)
 		if codes[i] == cluster.None && parts[i].Offset > l.LogStartOffset() {
-			logs[i], losing[p.TP.Topic] = l, append(losing[p.TP.Topic], l)
+			logs[i], losing[p.TP.Topic] = l, append(losing[p.TP.Topic], startAt(l, parts[i].Offset))
 		}
 	}
 	failed := s.saveDeletions(ctx, losing)
@@ -246,21 +246,21 @@ func (s *Service) DeleteRecords(ctx context.Context, parts []replica.DeleteRecor
 	proceed(codes)
 }
 
-// saveDeletions returns the topics whose entries could not be written.
-func (s *Service) saveDeletions(ctx context.Context, losing map[string][]*commitlog.Log) map[string]bool {
+// saveDeletions returns the topics whose entries or starts could not be written.
+func (s *Service) saveDeletions(ctx context.Context, losing map[string][]newStart) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout*time.Duration(1+len(losing)/500))
 	defer cancel()
 	ids, failed := map[string]cluster.TopicID{}, map[string]bool{}
-	for topic, logs := range losing {
-		if id := logs[0].TopicID(); s.isOn() && !id.IsZero() {
+	for topic, starts := range losing {
+		if id := starts[0].log.TopicID(); s.isOn() && !id.IsZero() {
 			ids[topic] = id
 		}
 	}
 	own, err := s.ownSettings(ctx, ids)
 	var changes []*change
-	final := map[string]cluster.TopicID{}
-	for topic, logs := range losing {
-		if isStreamsCleanup(RequestOf(ctx).Client, topic, logs[0].Config()) && own[topic][topicRetentionKey] == "" {
+	final, moves := map[string]cluster.TopicID{}, map[string]*move{}
+	for topic, starts := range losing {
+		if isStreamsCleanup(RequestOf(ctx).Client, topic, starts[0].log.Config()) && own[topic][topicRetentionKey] == "" {
 			continue
 		}
 		RequestOf(ctx).note(Target{Topic: topic}, Outcome{})
@@ -268,6 +268,7 @@ func (s *Service) saveDeletions(ctx context.Context, losing map[string][]*commit
 		if ids[topic].IsZero() {
 			continue
 		}
+		moves[topic] = &move{starts: starts}
 		if kept <= 0 {
 			if !s.o.Locked && !s.isProtected(topic, own[topic]) {
 				final[topic] = ids[topic]
@@ -280,8 +281,8 @@ func (s *Service) saveDeletions(ctx context.Context, losing map[string][]*commit
 		c := &change{subject: topicSubject(ids[topic]), target: Target{Topic: topic},
 			entry: s.newEntry(ctx, coord.UndoRecords, "delete records of topic "+topic, kept)}
 		c.entry.Topic = topic
-		for _, l := range logs {
-			c.items = append(c.items, startOf(l))
+		for _, start := range starts {
+			c.items = append(c.items, startOf(start.log))
 		}
 		changes = append(changes, c)
 	}
@@ -291,9 +292,17 @@ func (s *Service) saveDeletions(ctx context.Context, losing map[string][]*commit
 	s.save(ctx, changes...)
 	for _, c := range changes {
 		failed[c.target.Topic], err = c.err != nil, cmp.Or(err, c.err)
+		moves[c.target.Topic].entry = c.entry.ID
+	}
+	maps.DeleteFunc(moves, func(topic string, _ *move) bool { return failed[topic] })
+	s.storeStarts(ctx, moves)
+	for topic, m := range moves {
+		if m.err != nil {
+			failed[topic], err = true, m.err
+		}
 	}
 	if err != nil && len(failed) > 0 {
-		s.o.Log.Warn("cannot write the undo entry for DeleteRecords; only a full disk deletes without it", "err", err)
+		s.o.Log.Warn("cannot write DeleteRecords to the coordination store; only a full disk deletes without that", "err", err)
 	}
 	return failed
 }

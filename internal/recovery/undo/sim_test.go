@@ -70,7 +70,7 @@ func (b *broker) StartMoved(cluster.TopicPartition) {}
 
 func (*broker) Sync(context.Context, ...cluster.TopicPartition) error { return nil }
 
-func (b *broker) AwaitStart(cluster.TopicPartition) (isr []cluster.BrokerID) {
+func (b *broker) InSync(cluster.TopicPartition) (isr []cluster.BrokerID) {
 	for _, o := range b.w.brokers {
 		if o.inSync {
 			isr = append(isr, o.id)
@@ -81,6 +81,11 @@ func (b *broker) AwaitStart(cluster.TopicPartition) (isr []cluster.BrokerID) {
 
 func (b *broker) CheckDeleteRecords(p replica.DeleteRecordsPartition) (*commitlog.Log, int64, cluster.ErrorCode) {
 	return b.log, p.Offset, cluster.None
+}
+
+// isEligible leaves out purges, since the simulation stores no erasures.
+func (b *broker) isEligible() bool {
+	return b.log.LogEndOffset() == int64(len(b.w.twin)) && b.w.purges == 0
 }
 
 // isFree reports whether a step that overtakes another one would not wait for that.
@@ -144,6 +149,19 @@ func (w *world) elect(b *broker) {
 	w.storeLeader(b.id, 0)
 }
 
+// electAbsent elects an eligible replica, which has all records and may have missed any change of the start.
+func (w *world) electAbsent(b *broker) {
+	defer func(calm bool) { w.calm = calm }(w.calm)
+	w.calm = true
+	startOf, err := b.StoredStarts(true)
+	w.must(err)
+	w.must(b.log.TakeStart(startOf(simID, 0, 0)))
+	for _, o := range w.brokers {
+		o.inSync = o == b
+	}
+	w.elect(b)
+}
+
 func (w *world) must(err error) {
 	w.Helper()
 	if err != nil {
@@ -163,7 +181,7 @@ func (b *broker) start() {
 	dynamic, cache := config.NewDynamic(config.Default()), metadata.New(log)
 	store := faultyStore{w.engine.Client(), w}
 	cache.Apply(&kmsg.UpdateMetadataRequest{Version: 8, TopicStates: []kmsg.UpdateMetadataRequestTopicState{{
-		Topic: "t", TopicID: simID, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{}}}}})
+		Topic: "t", TopicID: simID, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Replicas: []int32{0, 1, 2}}}}}})
 	b.disk = b.disk.Clone() // the lock stays with the killed process
 	logs, err := commitlog.Open(w.Context(), commitlog.Options{Dirs: []commitlog.DirSpec{{Path: "/data", FS: b.disk}},
 		BrokerID: b.id, ClusterID: "c", Log: log, LogConfig: func(topic string) *config.LogConfig {
@@ -180,7 +198,7 @@ func (b *broker) start() {
 	b.Service = New(Options{Log: log, Broker: b.id, Store: store, Config: dynamic, Topics: cache, Logs: logs, Replicas: b,
 		Settings: settings.NewFollower(settings.FollowerOptions{Log: log, BrokerID: b.id, Store: store, Config: dynamic}),
 		Versions: func() coord.Versions {
-			return coord.Versions{Stored: coord.ClusterVersion{Version: coord.VersionMerge}}
+			return coord.Versions{Stored: coord.ClusterVersion{Version: coord.KlammVersion}}
 		},
 		Retention: func() time.Duration { return time.Hour }, IsController: func() bool { return true },
 		Audit: func(klammapi.Change) {}})
@@ -394,6 +412,8 @@ func (w *world) step() {
 		{"purge", 1, true, b.purge},
 		{"give way", 1, true, b.giveWay},
 		{"elect", 2, isAlone && b.inSync, func() { w.elect(b) }},
+		{"elect an absent replica", 8, isAlone && !b.inSync && b.isEligible(), func() { w.electAbsent(b) }},
+		{"follow the store", 2, b.isFree(), func() { _ = b.followStarts(w.Context(), b.journal.known()) }},
 		{"kill", 1, isAlone, func() { b.inSync = !isFollower; b.start() }},
 		{"lose the disk", 1, isAlone && isFollower, func() { b.inSync, b.disk = false, vfs.NewMem(); b.start() }},
 	}

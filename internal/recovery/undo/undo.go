@@ -32,7 +32,7 @@ const storeTimeout = 3 * time.Second
 // Replicas is the part of replica.Manager that a Service uses.
 type Replicas interface {
 	Leads(cluster.TopicPartition) bool
-	AwaitStart(cluster.TopicPartition) []cluster.BrokerID
+	InSync(cluster.TopicPartition) []cluster.BrokerID
 	StartMoved(cluster.TopicPartition)
 	Sync(context.Context, ...cluster.TopicPartition) error
 	CheckDeleteRecords(replica.DeleteRecordsPartition) (*commitlog.Log, int64, cluster.ErrorCode)

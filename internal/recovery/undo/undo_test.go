@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/broker/replica"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
@@ -103,9 +104,11 @@ func TestAReplicaThatMissedAnUndoKeepsItsRecordsBeyondTheEntry(t *testing.T) {
 		w.must(b.undo(q.ID))
 		<-time.After(2 * rememberedFor)
 		_, err := b.upkeep(w.Context())
-		left, listErr := coord.List(w.Context(), b.o.Store, coord.UndoPath)
-		w.want(err == nil && listErr == nil && len(left) == 0, "the store still has %v: %v, %v", left, err, listErr)
+		left := b.entries().subjects[topicSubject(simID).name].Entries
+		w.want(err == nil && len(left) == 0, "the store still has %v: %v", left, err)
 		away.start()
+		away.retain()
+		w.electAbsent(away)
 		w.undoAll()
 	})
 }
@@ -198,4 +201,34 @@ func TestACompactionThatGivesWayEndsTheUndoOfOnlyItsTopic(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAFormerLeaderDeletesNoRecords(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
+		w.must(b.undo(q.ID))
+		w.storeLeader(1, 1)
+		w.deleteRecords(3)
+		stored := b.entries().storedStart(simID, 0, 1).Deleted.Start
+		w.want(b.log.LogStartOffset() == 0 && stored == 0, "the start is %d, and %d in the store", b.log.LogStartOffset(), stored)
+	})
+}
+
+func TestALeaderCompletesADeletionThatItsPredecessorHasStored(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
+		w.must(b.undo(q.ID))
+		b.DeleteRecords(w.user(), []replica.DeleteRecordsPartition{{TP: simTP, Offset: 3}}, func([]cluster.ErrorCode) {})
+		w.elect(w.brokers[1])
+		err := w.leader.followStarts(w.Context(), w.leader.entries())
+		w.want(err == nil && w.leader.log.LogStartOffset() == 3, "the start is %d: %v", w.leader.log.LogStartOffset(), err)
+		w.undoAll()
+	})
+}
+
+// The records may have been brought back since the backup.
+func TestTheStartsOfAnOlderStoreDoNotCount(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, _ klammapi.UndoRequest) {
+		raised := coord.PutBack(cluster.LeaderAndISR{}, coord.InLogs{}).LeaderEpoch
+		before, after := b.entries().storedStart(simID, 0, 1), b.entries().storedStart(simID, 0, raised)
+		w.want(before.Deleted.Start > 0 && after == cluster.StoredStart{}, "the store has %v, and then %v", before, after)
+	})
 }

@@ -79,9 +79,10 @@ func (s *Service) upkeep(ctx context.Context) (view, error) {
 	if err != nil {
 		return v, err
 	}
-	err = errors.Join(s.storeRemovals(ctx, v, removals), s.hideGivenUp(ctx, v), s.noteUnread(ctx, v), s.followErasures(ctx, v))
+	err = errors.Join(s.storeRemovals(ctx, v, removals), s.hideGivenUp(ctx, v), s.followStarts(ctx, v), s.noteUnread(ctx, v),
+		s.followErasures(ctx, v))
 	if s.o.IsController() {
-		err = errors.Join(err, s.endEntries(ctx, v), s.endErasures(ctx, v))
+		err = errors.Join(err, s.endEntries(ctx, v), s.forgetPurgedTopics(ctx, v))
 	}
 	return v, err
 }

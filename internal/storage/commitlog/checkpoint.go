@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -103,15 +104,28 @@ func (m *Manager) checkpointRecoveryPoints(d *logDir, logs []*Log) error {
 }
 
 // SaveLogStarts makes the start offsets of logs durable, with one write for each log dir, so that deleted records do
-// not return.
+// not return. It first syncs the records below them; see durableStart.
 func (m *Manager) SaveLogStarts(logs []*Log) error {
-	var errs []error
+	unsynced := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return l.durableStart() >= l.LogStartOffset() })
+	errs := []error{forEachLog(context.Background(), unsynced, "flush", (*Log).flushBelowStart)}
 	for _, d := range m.dirs {
 		if slices.ContainsFunc(logs, func(l *Log) bool { return l.dir == d }) {
 			errs = append(errs, d.usable(), m.checkpointLogStarts(d, m.logsIn(d)))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// flushBelowStart ignores a log that is deleted meanwhile.
+func (l *Log) flushBelowStart() error {
+	err := l.usable()
+	if err == nil {
+		err = l.ioError(l.flushTo(l.LogStartOffset()))
+	}
+	if l.gone.Load() {
+		return nil
+	}
+	return err
 }
 
 // checkpointLogStarts writes the start offsets that differ from the first segment's name, or whose name may not be
@@ -121,14 +135,11 @@ func (m *Manager) checkpointLogStarts(d *logDir, logs []*Log) error {
 		if next := l.emptied.Load(); next != noOffset {
 			return next, true
 		}
-		if l.HiddenGapEnd() > 0 {
-			return l.LogStartOffset(), true // it shows that the lost records were deleted ones
-		}
-		if lost := l.lostEntries(); len(lost) > 0 && lost[0].Base < (*l.segments.Load())[0].base {
+		start, first := l.durableStart(), l.FirstStoredOffset()
+		if lost := l.lostEntries(); len(lost) > 0 && lost[0].Base < first && start <= first {
 			return 0, false // the next start would take the lost records for deleted ones
 		}
-		start := l.LogStartOffset()
-		return start, start > (*l.segments.Load())[0].base || start > 0 && l.names.areUnsynced()
+		return start, start > first || start > 0 && l.names.areUnsynced()
 	})
 }
 

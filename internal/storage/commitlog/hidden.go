@@ -11,7 +11,8 @@ type hiddenState struct {
 	lowerings atomic.Int64 // counts the times that the start has fallen
 	// copied is set while the start comes from a leader. A replica that was away may have missed an undo.
 	copied atomic.Bool
-	gapEnd atomic.Int64 // see HiddenGapEnd
+	// loadedStart is the start that the log was loaded with. The recovery point of its checkpoint may be lower.
+	loadedStart atomic.Int64
 }
 
 // Floor returns the first offset that followers may read.
@@ -87,6 +88,12 @@ func (l *Log) HasLeadersStart() bool { return l.hidden.copied.Load() }
 // until the next CopyStart.
 func (l *Log) DoubtStart() { l.hidden.copied.Store(false) }
 
+// durableStart returns the start, as far as the records below it are durable. No higher one may be saved: a power cut
+// would leave a gap among the hidden records, which an undo would show.
+func (l *Log) durableStart() int64 {
+	return min(l.LogStartOffset(), max(l.recovery.Load(), l.hidden.loadedStart.Load(), l.FirstStoredOffset()))
+}
+
 // raiseFloor gives up the records below an offset that is not above the start. The caller holds mu.
 func (l *Log) raiseFloor(offset int64) {
 	if offset <= l.floor.Load() {
@@ -101,5 +108,6 @@ func (l *Log) raiseFloor(offset int64) {
 // loadStart sets the start of a log that is being loaded, and the floor below it.
 func (l *Log) loadStart(offset int64) {
 	l.start.Store(offset)
+	l.hidden.loadedStart.Store(offset)
 	l.floor.Store(min(offset, max(l.floor.Load(), l.FirstStoredOffset())))
 }

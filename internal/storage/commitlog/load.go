@@ -98,7 +98,6 @@ func (l *Log) load(at loadState) error {
 		ld.at.start = 0
 		l.loadStart((*l.segments.Load())[0].base)
 	} else if end < at.start {
-		// A client had deleted the records before the start, and a power cut has removed the end of the log.
 		if err := ld.skipToStart(end); err != nil {
 			return err
 		}
@@ -111,6 +110,25 @@ func (l *Log) load(at loadState) error {
 	for _, s := range *l.segments.Load() {
 		s.suspendFiles()
 	}
+	return nil
+}
+
+// skipToStart continues a log that ends before its start with an empty segment there, so that it would use no offset
+// twice as a leader. The records in between count as a lost segment. That happens after a crash while the log was
+// emptied, or after a power cut under a program that saves a start without a sync.
+func (ld *loader) skipToStart(end int64) error {
+	l := ld.l
+	if err := l.active().seal(); err != nil {
+		return err
+	}
+	s := l.newSegment(ld.at.start)
+	if err := l.makeSegmentFile(s); err != nil {
+		return err
+	}
+	l.setSegments(append(slices.Clone(*l.segments.Load()), s))
+	l.epochs.truncateFromEnd(end)
+	l.producers.mapEnd = s.base
+	ld.skipped = &logfile.ListedSegment{Base: end, Size: 1, Lost: true}
 	return nil
 }
 
@@ -325,11 +343,7 @@ func (ld *loader) openSegments() error {
 	}
 	l.savedStart = ld.at.start
 	if len(list) == 0 {
-		base := ld.at.start
-		if !ld.stopped {
-			base = 0 // the crash may have taken hidden records with their files
-		}
-		list = []*segment{l.newSegment(base)}
+		list = []*segment{l.newSegment(ld.at.start)}
 		// The checkpoint of log starts only has offsets that differ from the first segment's name, so that name must be
 		// durable.
 		if err := l.makeSegmentFile(list[0]); err != nil {

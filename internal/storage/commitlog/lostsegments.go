@@ -27,11 +27,11 @@ func (l *Log) lostEntries() []logfile.ListedSegment {
 	return nil
 }
 
-// Holes returns the offsets of the lost segments that other segments follow, without the hidden ones. A segment that is
-// too short still has the first of its offsets.
+// Holes returns the offsets of the lost segments that other segments follow. A segment that is too short still has the
+// first of its offsets.
 func (l *Log) Holes() (holes []cluster.OffsetRange) {
 	list := *l.segments.Load()
-	for _, e := range l.lostVisibleEntries() {
+	for _, e := range l.lostEntries() {
 		if next := floorSegment(list, e.Base) + 1; next < len(list) {
 			holes = append(holes, cluster.OffsetRange{From: e.Base, To: list[next].base})
 		}
@@ -44,7 +44,7 @@ func (l *Log) DeletedBelow() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	start := l.LogStartOffset()
-	if lost := l.lostVisibleEntries(); len(lost) > 0 && start == l.FirstStoredOffset() {
+	if lost := l.lostEntries(); len(lost) > 0 && start == l.FirstStoredOffset() {
 		return min(start, max(lost[0].Base, l.savedStart))
 	}
 	return start
@@ -100,9 +100,7 @@ func (ld *loader) checkSegments() error {
 	if ld.skipped != nil {
 		lost = append(lost, *ld.skipped)
 	}
-	if err := ld.noteLost(lost); err != nil {
-		return err
-	}
+	ld.noteLost(lost)
 	if len(entries) < l.Segments()-1 {
 		l.m.later(l)
 	}
@@ -120,24 +118,17 @@ func (ld *loader) checkSegments() error {
 }
 
 // noteLost gives the log its lost segments.
-func (ld *loader) noteLost(lost []logfile.ListedSegment) error {
+func (ld *loader) noteLost(lost []logfile.ListedSegment) {
 	if len(lost) == 0 {
-		return nil
+		return
 	}
 	l := ld.l
 	slices.SortStableFunc(lost, func(a, b logfile.ListedSegment) int { return cmp.Compare(a.Base, b.Base) })
 	lost = slices.CompactFunc(lost, func(a, b logfile.ListedSegment) bool { return a.Base == b.Base })
 	l.lostSegments.Store(&lost)
-	l.hidden.gapEnd.Store(ld.hiddenGapEnd(lost))
 	l.learn(isShort)
-	if visible := l.lostVisibleEntries(); len(visible) > 0 {
-		l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
-			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(visible), "file", logfile.Name(visible[0].Base, logfile.LogSuffix))
-	} else {
-		l.m.log.Warn("a log has lost deleted records. The replica copies them again if a leader keeps them for an undo",
-			"partition", l.tp.String(), "dir", l.dir.path, "from", lost[0].Base, "to", l.HiddenGapEnd())
-	}
-	return nil
+	l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
+		"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", logfile.Name(lost[0].Base, logfile.LogSuffix))
 }
 
 // matchSegments notes which segments are listed, and returns the entries of lost ones. outdated is set if an entry has
@@ -204,9 +195,6 @@ func (l *Log) hasSpaceForCopy(segments []*segment, lost []logfile.ListedSegment)
 // GiveUpLostSegments continues without the records of lost segments. Readers skip them, and the transactions that may
 // have ended there are aborted. It does nothing if no segment is lost.
 func (l *Log) GiveUpLostSegments() error {
-	if err := l.GiveUpHiddenGap(); err != nil {
-		return err
-	}
 	return l.resolveLostSegments(func(lost []logfile.ListedSegment) error {
 		list := *l.segments.Load()
 		for _, e := range lost {
@@ -279,7 +267,7 @@ func (l *Log) resolveLostSegments(resolve func(lost []logfile.ListedSegment) err
 	return l.ioError(l.keepLost(nil))
 }
 
-// keepLost durably forgets the lost segments, except for some that are not hidden. The caller holds mu.
+// keepLost durably replaces the lost segments. The caller holds mu.
 func (l *Log) keepLost(lost []logfile.ListedSegment) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
@@ -288,6 +276,5 @@ func (l *Log) keepLost(lost []logfile.ListedSegment) error {
 	} else {
 		l.lostSegments.Store(&lost)
 	}
-	defer l.hidden.gapEnd.Store(0) // the start stays in its checkpoint as long as the list has the gap
 	return l.replaceSegmentList()
 }

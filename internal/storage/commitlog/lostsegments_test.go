@@ -181,22 +181,54 @@ func TestASegmentWithDeletedRecordsIsNotLost(t *testing.T) {
 	}
 }
 
-// An undo could show the records, so the log is in doubt until it gives them up.
-func TestASegmentWithHiddenRecordsIsNoHole(t *testing.T) {
+// An undo could show the records.
+func TestASegmentWithHiddenRecordsIsLostLikeAnyOther(t *testing.T) {
 	b, bases := segmented(t)
-	if err := b.open().returned("t", 0).MaybeIncrementLogStartOffset(bases[1], "test"); err != nil {
+	start := bases[1] + 1
+	if err := b.open().returned("t", 0).MaybeIncrementLogStartOffset(start, "test"); err != nil {
 		t.Fatal(err)
 	}
 	b.close()
 	removeSegment(t, b, 0)
-	b.open().wantMissing(cluster.EndMissing)
-	if err := errors.Join(b.returned("t", 0).GiveUpHiddenGap(), b.SetComplete(b.Logs())); err != nil {
-		t.Fatal(err)
-	}
-	b.close()
 	for range 2 {
-		b.open().wantMissing(cluster.NothingMissing)
+		b.open().wantMissing(cluster.SegmentsMissing)
+		if got := b.returned("t", 0).LogStartOffset(); got != start {
+			t.Errorf("the start is %d, want %d", got, start)
+		}
 		b.close()
+	}
+}
+
+func TestAPowerCutLeavesTheRecordsBelowASavedStart(t *testing.T) {
+	saves := map[string]func(*broker) error{
+		"for a request": func(b *broker) error { return b.SaveLogStarts(b.Logs()) },
+		"in passing":    func(b *broker) error { return b.checkpointLogStarts(b.Manager.dirs[0], b.Logs()) },
+	}
+	for name, save := range saves {
+		for seed := range uint64(20) {
+			b := newBroker(t)
+			b.cfg.SegmentBytes, b.opts.Log = 1000, quiet
+			l := b.open().log("t", 0)
+			for range 40 {
+				mustAppend(t, l, batchOf(1, 100, nowMs))
+			}
+			l.MaybeIncrementHighWatermark(40)
+			if err := errors.Join(l.MaybeIncrementLogStartOffset(30, "test"), save(b)); err != nil {
+				t.Fatal(err)
+			}
+			b.powerCut(seed).open()
+			if err := save(b); err != nil { // the recovery point is lower now
+				t.Fatal(err)
+			}
+			l = b.kill().open().returned("t", 0)
+			start := l.LogStartOffset()
+			if err := l.Show(0); err != nil || start != 30 && name == "for a request" {
+				t.Fatalf("%s, seed %d: the start is %d: %v", name, seed, start, err)
+			}
+			if got := readAll(t, l, l.LogStartOffset()); start > 0 && !slices.Equal(got, offsets(0, l.LogEndOffset())) {
+				t.Errorf("%s, seed %d: an undo shows %v", name, seed, got)
+			}
+		}
 	}
 }
 

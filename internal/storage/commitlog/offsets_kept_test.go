@@ -130,8 +130,7 @@ func TestATruncationBelowTheStartLosesNoLaterRecord(t *testing.T) {
 	if err := l.MaybeIncrementLogStartOffset(9, "test"); err != nil {
 		t.Fatal(err)
 	}
-	d := b.dirOf(l.Dir())
-	if err := b.checkpointLogStarts(d, b.logsIn(d)); err != nil {
+	if err := b.SaveLogStarts([]*Log{l}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := l.TruncateTo(5); err != nil {

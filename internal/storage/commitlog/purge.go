@@ -11,9 +11,28 @@ func (l *Log) PurgedBelow(p cluster.Purge) int64 {
 	return min(p.Start, younger)
 }
 
-// StartAfter raises the start of a log that is about to lead, if it has missed a purge. A log that ends among the
-// purged records continues after them, so that no new record gets their offsets.
-func (l *Log) StartAfter(p cluster.Purge) error {
+// TakeStart gives a log that is about to lead the start that the store has.
+//
+// A log that ends among deleted records hides what it has, and continues at its end: an undo may still need these
+// records, and must show no gap.
+func (l *Log) TakeStart(stored cluster.StoredStart) (err error) {
+	switch start := min(l.PurgedBelow(stored.Deleted), l.LogEndOffset()); {
+	case start > l.LogStartOffset():
+		l.m.log.Info("raising the start of a log that has missed a deletion of records", "partition", l.tp.String(), "offset", start)
+		l.MaybeIncrementHighWatermark(start) // only committed records can be deleted
+		err = l.MaybeIncrementLogStartOffset(start, "client record deletion")
+	case stored.IsExact:
+		err = l.Show(max(start, l.PurgedBelow(stored.Purged)))
+	}
+	if err != nil {
+		return err
+	}
+	return l.startAfter(stored.Purged)
+}
+
+// startAfter raises the start of a log that has missed a purge. A log that ends among the purged records continues
+// after them, so that no new record gets their offsets.
+func (l *Log) startAfter(p cluster.Purge) error {
 	start := l.PurgedBelow(p)
 	if start <= l.LogStartOffset() {
 		return nil

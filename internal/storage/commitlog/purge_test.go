@@ -24,7 +24,7 @@ func TestAPurgeTakesNoRecordOfALaterEpoch(t *testing.T) {
 	} {
 		w.write(int32(i), 4, 3) // after three records of epoch 1
 		l := w.log("t", int32(i))
-		w.check(l.StartAfter(c.purge))
+		w.check(l.TakeStart(cluster.StoredStart{Purged: c.purge}))
 		got := readAll(t, l, l.LogStartOffset())
 		if !slices.Equal(got, offsets(c.start, c.end)) || l.LogEndOffset() != c.end {
 			t.Errorf("after %+v the log has %v and ends at %d, want %d to %d", c.purge, got, l.LogEndOffset(), c.start, c.end)

@@ -36,7 +36,7 @@ func (l *Log) Loss(election cluster.Election, hasSynced bool) (cause cluster.Los
 	f := l.dir.shortening.evidence(l.facts())
 	if f.FormerEnd > l.LogEndOffset() {
 		formerEnd = f.FormerEnd
-	} else if f.Hole || l.HiddenGapEnd() > 0 {
+	} else if f.Hole {
 		f.Short = false // it is not the end that is missing
 	}
 	return integrity.Loss(f, election, hasSynced), formerEnd

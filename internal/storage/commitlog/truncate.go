@@ -95,6 +95,7 @@ func (l *Log) lowerCheckpoints(offset int64) error {
 	l.recovery.Store(min(l.recovery.Load(), offset))
 	l.abortEnd.Store(min(l.abortEnd.Load(), offset))
 	l.cleaned.Store(min(l.cleaned.Load(), offset))
+	l.hidden.loadedStart.Store(min(l.hidden.loadedStart.Load(), offset))
 	l.marks.cut = min(l.marks.cut, offset)
 	l.marks.Unlock()
 	if wasCleaned {

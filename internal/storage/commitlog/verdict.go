@@ -54,9 +54,9 @@ func endedAt(offset int64) func(*integrity.Facts) {
 
 func (l *Log) facts() integrity.Facts {
 	f := l.foundFacts()
-	lost := l.lostVisibleEntries()
+	lost := l.lostEntries()
 	f.Hole = len(lost) > 0 && lost[0].Base < l.active().base // otherwise only the end is missing
-	f.HasRecords = l.LogEndOffset() > l.intactFloor()
+	f.HasRecords = l.LogEndOffset() > l.Floor()
 	if l.IsFilled() {
 		f.Files, f.HasRecords = integrity.Removed, false
 	}
@@ -96,7 +96,7 @@ func (m *Manager) SetComplete(logs []*Log) error {
 // no record.
 func (l *Log) LastRecord() (cluster.LeaderEpoch, int64) {
 	end := l.LogEndOffset()
-	if end == l.intactFloor() {
+	if end == l.Floor() {
 		return cluster.NoLeaderEpoch, end
 	}
 	epoch, _ := l.epochs.forOffset(end - 1)

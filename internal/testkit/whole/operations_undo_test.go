@@ -112,20 +112,18 @@ func (t *topic) meanwhile(more ...func()) bool {
 
 // unhide tells the ledger that an undo has brought records back.
 func (t *topic) unhide(records []*kgo.Record) {
-	t.ledger.change(func(e *entry) {
-		e.fate = kept
-		if t.w.lastBlackout.after(e.confirmedAt) {
-			e.become(doubtful)
-		}
-	}, records...)
+	t.ledger.change(func(e *entry) { e.fate = kept }, records...)
 }
 
 func (t *topic) truncateAndUndo() {
 	began := time.Now()
 	gone := t.truncate()
+	wasHit := t.w.lastBlackout.after(began) // the records are only durable when the deletion has succeeded
 	t.check()
 	if t.meanwhile(t.downloadCopy) && t.undoRecords(began) {
-		t.unhide(gone)
+		if t.unhide(gone); wasHit {
+			t.ledger.change(func(e *entry) { e.become(doubtful) }, gone...)
+		}
 		t.doubtGivenUp(began)
 	} else {
 		t.purgeAndCreate()

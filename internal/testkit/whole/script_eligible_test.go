@@ -71,34 +71,22 @@ func TestAFollowerThatDiesWithItsLeaderReplacesIt(t *testing.T) {
 	})
 }
 
-// As a leader, the follower would lose the records, or take back the deletion or the undo.
+// As a leader, the follower would lose the records.
 func TestAFollowerThatMissesAChangeIsNoLongerEligible(t *testing.T) {
 	simulate(t, plan{}, func(w *world) {
 		orders := w.newTopic("orders")
-		alone := func(change func()) {
-			w.broker(2).shutDown()
-			w.broker(3).shutDown()
-			orders.awaitAlone(3)
-			change()
-			w.replaceLeaderByFollowers()
-			orders.checkStaysOffline()
-			w.broker(1).start()
-			w.awaitRecovery()
-			orders.checkReplicas()
-		}
 		orders.produce(10)
-		began, read := time.Now(), orders.check().partitions
-		gone := []*kgo.Record{read[0][0], read[1][0]}
-		alone(func() { orders.truncateAt(map[int32]int64{0: gone[0].Offset + 1, 1: gone[1].Offset + 1}, gone) })
-		alone(func() {
-			orders.undoRecords(began)
-			orders.unhide(gone)
-		})
-		alone(func() {
-			orders.alter("min.insync.replicas=1")
-			orders.awaitWrites()
-			orders.alter("min.insync.replicas=2")
-		})
+		w.broker(2).shutDown()
+		w.broker(3).shutDown()
+		orders.awaitAlone(3)
+		orders.alter("min.insync.replicas=1")
+		orders.awaitWrites()
+		orders.alter("min.insync.replicas=2")
+		w.replaceLeaderByFollowers()
+		orders.checkStaysOffline()
+		w.broker(1).start()
+		w.awaitRecovery()
+		orders.checkReplicas()
 	})
 }
 

@@ -2,35 +2,19 @@ package whole
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"klamm/internal/base/vfs"
 )
 
-func TestAllReplicasHaveTheRecordsOfAnUndoAfterAPowerCut(t *testing.T) {
+func TestAnUndoBringsAllRecordsBackAfterAPowerCutOfAll(t *testing.T) {
 	simulate(t, plan{topicSettings: oneSegment}.withoutSyncs(), func(w *world) {
-		orders, victim, began := w.newTopic("orders"), w.broker(2), time.Now()
+		w.holdsWriteBack.Store(true)
+		orders, began := w.newTopic("orders"), time.Now()
 		orders.produce(100)
-		// The starts are at the ends of batches. A follower copies a batch with its hidden records anyway.
-		starts, gone := map[int32]int64{}, slices.Concat(orders.check().partitions...)
-		for _, r := range gone {
-			starts[r.Partition] = r.Offset + 1
-		}
-		orders.truncateAt(starts, gone)
-		w.cause("power-cut", func(w *world) {
-			victim.syncDisks() // the files and the start survive, and the records do not
-			boot := victim.cutPower()
-			w.eachSegment("orders", func(key string, f vfs.File) {
-				if strings.HasPrefix(key, victim.host()+"/") {
-					must(0, f.Truncate(0))
-				}
-			})
-			boot()
-		})
+		gone := orders.truncateAll()
+		w.cause("power-cut-all", (*world).cutPowerOfAll)
 		orders.undoRecords(began)
 		orders.unhide(gone)
 		w.finish()

@@ -2,6 +2,7 @@ package whole
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -39,6 +40,73 @@ func TestADivergedReplicaFollowsALeaderThatStartsInsideABatch(t *testing.T) {
 		orders.purgeRecords()
 		w.broker(1).start()
 		w.awaitRecovery()
+		orders.checkReplicas()
+	})
+}
+
+func TestAnEligibleReplicaTakesBackNeitherADeletionNorItsUndo(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		missed := func(change func()) {
+			w.broker(2).shutDown()
+			w.broker(3).shutDown()
+			orders.awaitAlone(3)
+			change()
+			w.replaceLeaderByFollowers()
+			orders.awaitSuccessorOf(1)
+			orders.check()
+			w.broker(1).start()
+			w.awaitRecovery()
+			orders.checkReplicas()
+		}
+		orders.produce(10)
+		began, read := time.Now(), orders.check().partitions
+		gone := []*kgo.Record{read[0][0], read[1][0]}
+		missed(func() { orders.truncateAt(map[int32]int64{0: gone[0].Offset + 1, 1: gone[1].Offset + 1}, gone) })
+		missed(func() {
+			orders.undoRecords(began)
+			orders.unhide(gone)
+		})
+	})
+}
+
+// The new leader's log ends before the start. The deletion must not take the records that follow the election.
+func TestAnUncleanLeaderBringsBackNoDeletedRecord(t *testing.T) {
+	for name, settings := range map[string]string{"hidden": "", "final": "trash.retention.ms=0"} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, plan{topicSettings: settings}, func(w *world) {
+				orders := w.newTopic("orders")
+				orders.produce(10)
+				w.loseAllBut(w.broker(3), func() {
+					orders.produce(40)
+					orders.truncateAll()
+				})
+				orders.produce(10)
+				orders.checkReplicas()
+				w.cause("kill-all", (*world).killAll)
+				orders.checkReplicas()
+			})
+		})
+	}
+}
+
+func TestAFillBringsBackNoDeletedRecord(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(20)
+		began, point := time.Now(), w.awaitPoint()
+		w.bucket.down.Store(true)
+		gone := orders.truncate()
+		w.loseDisksSince(point, w.brokers()...)
+		w.bucket.down.Store(false)
+		w.eachBroker((*machine).start)
+		w.awaitOffline()
+		w.fill()
+		w.awaitRecovery()
+		orders.checkReplicas()
+		orders.undoRecords(began)
+		orders.unhide(gone)
+		orders.ledger.mayLoseSince(point)
 		orders.checkReplicas()
 	})
 }

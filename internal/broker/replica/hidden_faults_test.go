@@ -47,7 +47,7 @@ func (c *testCluster) wantInSyncFollower(values []string) {
 	}
 }
 
-func TestAFollowerCopiesHiddenRecordsAgainAfterAPowerCut(t *testing.T) {
+func TestAFollowerHasItsHiddenRecordsAfterAPowerCut(t *testing.T) {
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withHiddenRecords(t, func(_ *testing.T, c *testCluster) {
@@ -58,20 +58,6 @@ func TestAFollowerCopiesHiddenRecordsAgainAfterAPowerCut(t *testing.T) {
 				c.undo()
 				c.wantInSyncFollower(hiddenAndVisible)
 			})
-		})
-	}
-}
-
-// Kafka's leaders have no hidden records, and neither have those of klamm after a purge.
-func TestAFollowerDoesWithoutHiddenRecordsThatItsLeaderLacks(t *testing.T) {
-	for seed := range uint64(30) {
-		withHiddenRecords(t, func(t *testing.T, c *testCluster) {
-			c.kill(2, "power", seed)
-			c.retain(1)
-			c.boot(2)
-			pass(2 * time.Second)
-			c.undo()
-			c.wantInSyncFollower([]string{"d"})
 		})
 	}
 }
