@@ -44,7 +44,7 @@ func Start(ctx context.Context, o Options) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.Agent, err = mover.Start(ctx, mover.Options{Host: s, Configured: placeOf(o.Config), Note: note, Log: o.Log})
+	s.Agent, err = s.startAgent(ctx, note)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func Of(c *mover.Connection) *Connection { return c.Details.(*Connection) }
 func (s *Host) Follow(id cluster.BrokerID) {
 	s.id.Store(int32(id))
 	s.changed.Set()
-	s.Now().Roster.follow(id, s.Agent.RememberMembers)
+	s.Now().Roster.follow(id, s.Agent)
 }
 
 // Status returns what this broker knows about its etcd.

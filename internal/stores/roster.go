@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
 	"klamm/internal/coord/etcdmember"
+	"klamm/internal/coord/migrate/mover"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
@@ -126,15 +127,15 @@ func (r *Roster) crashed(ctx context.Context, id cluster.BrokerID) {
 type follower struct {
 	*Roster
 	id               cluster.BrokerID
-	remember         func(members string) error // for the broker's next start
+	note             *mover.Agent // keeps the members for the broker's next start
 	members          *etcdmember.Membership
 	noted, confirmed []config.EtcdMember
 }
 
 // follow starts to follow etcd's list. The broker's id may have been generated after the roster was made.
-func (r *Roster) follow(id cluster.BrokerID, remember func(members string) error) {
+func (r *Roster) follow(id cluster.BrokerID, note *mover.Agent) {
 	if r != nil {
-		f := &follower{Roster: r, id: id, remember: remember, noted: r.etcd().Cluster}
+		f := &follower{Roster: r, id: id, note: note, noted: r.etcd().Cluster}
 		r.following.Do(func() { r.work.Go(f.run) })
 	}
 }
@@ -143,12 +144,21 @@ func (f *follower) run() {
 	for ; f.life.Err() == nil; wait.Sleep(f.life, rosterPoll) {
 		if err := f.look(); err != nil { // the broker's session reports a store that does not respond
 			f.owner.Log.Debug("cannot follow the etcd members", "err", err)
+			f.returnToFile()
 		}
 	}
 	f.owner.Failures.Note(notingMembers, nil)
 	f.owner.Failures.Note(startingMember, nil)
 	if f.members != nil {
 		_ = f.members.Close() // nothing waits for it
+	}
+}
+
+// returnToFile lets the next look ask the members in the broker's file, if the noted ones have left.
+func (f *follower) returnToFile() {
+	if e := f.etcd(); f.members != nil && f.owner.isOutdated(f.life, e, f.note.Fingerprint()) {
+		e.Cluster = f.owner.inFile
+		f.members.SetEndpoints(memberClients(e, f.owner.Log).Endpoints)
 	}
 }
 
@@ -196,7 +206,11 @@ func (f *follower) adopt(ctx context.Context, present []config.EtcdMember) error
 	// Also without a change: the store may have become a client since the last one, with a guess of the addresses.
 	f.redirect(urls)
 	if !slices.Equal(present, f.noted) {
-		err := f.remember(settingOf(present))
+		fingerprint, err := f.members.EnsureFingerprint(ctx)
+		if err != nil {
+			return err
+		}
+		err = f.note.RememberMembers(settingOf(present), fingerprint)
 		f.owner.Failures.Note(notingMembers, err)
 		if err != nil {
 			f.noted = nil

@@ -89,5 +89,9 @@ func (w *world) checkNotes(since time.Time) {
 func (w *world) findsMember(file *config.Broker) bool {
 	c, err := stores.AtItsStore(file)
 	w.must(err)
-	return slices.ContainsFunc(w.members(), func(m *machine) bool { return slices.Contains(c.Etcd.Cluster, m.entry()) })
+	return w.namesMember(c.Etcd.Cluster)
+}
+
+func (w *world) namesMember(setting []config.EtcdMember) bool {
+	return slices.ContainsFunc(w.members(), func(m *machine) bool { return slices.Contains(setting, m.entry()) })
 }

@@ -12,7 +12,6 @@ import (
 
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/stores"
 	"klamm/internal/testkit/simtime"
@@ -163,25 +162,10 @@ func (w *world) restartThoseAside() {
 func (w *world) guideAbsentBrokers(since time.Time) {
 	for _, m := range w.machines {
 		isEdited := !slices.Equal(m.file, m.process.config.Etcd.Cluster)
-		if (isEdited || !m.process.hasSessionSince(since)) && !w.findsMember(m.config()) {
+		findsMember := w.findsMember(m.config()) || !isEdited && w.namesMember(m.file)
+		if (isEdited || !m.process.hasSessionSince(since)) && !findsMember {
 			w.note("broker %v has missed the change of the members", m)
-			m.restart(m.stop, m.updateFile, m.outdateNote)
-		}
-	}
-}
-
-// outdateNote adds a former member to a file that is right again without an edit, because the note still replaces it.
-func (m *machine) outdateNote() {
-	if m.w.findsMember(m.config()) {
-		return
-	}
-	noted, err := stores.AtItsStore(m.config())
-	m.w.must(err)
-	for _, former := range noted.Etcd.Cluster {
-		isNamed := slices.ContainsFunc(m.file, func(e config.EtcdMember) bool { return e.ID == former.ID })
-		if former.ID != m.id && !isNamed {
-			m.file = append(m.file, former)
-			return
+			m.restart(m.stop, m.updateFile)
 		}
 	}
 }

@@ -212,3 +212,46 @@ func TestASuccessorJoinsAlthoughTheOnlyMemberRespondsLate(t *testing.T) {
 		})
 	}
 }
+
+// The file of broker 3 names broker 1 all the time, and its note names broker 2.
+func TestABrokerFindsMembersThatHaveChangedBackWhileItWasAway(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 1}, func(w *world) {
+		first, second, m := w.broker(1), w.broker(2), w.broker(3)
+		w.handOver(first, second)
+		time.Sleep(5 * time.Second) // until all have noted the removal
+		m.restart(m.stop, func() { w.handOver(second, first) })
+		w.check()
+
+		w.handOver(first, second)
+		time.Sleep(5 * time.Second) // until all have noted the removal
+		var cut sync.WaitGroup
+		cut.Go(func() { m.cutOff(time.Minute, first, second) })
+		time.Sleep(2 * sessionTimeout)
+		w.handOver(second, first)
+		cut.Wait()
+	})
+}
+
+// Broker 1 founds another etcd at the address in the file of broker 3, with the same cluster id as the first one.
+func TestABrokerIgnoresAnotherEtcdAtTheAddressInItsFile(t *testing.T) {
+	simulate(t, setup{brokers: 3, members: 1}, func(w *world) {
+		first, second, m := w.broker(1), w.broker(2), w.broker(3)
+		w.handOver(first, second)
+		time.Sleep(5 * time.Second) // until all have noted the removal
+		acknowledged := w.acknowledged
+		second.restart(second.stop, func() {
+			m.stop()
+			first.restart(first.stop, func() { w.must(os.RemoveAll(first.dir)); first.hasRun = false })
+			m.start()
+			time.Sleep(time.Minute)
+			if first.process.host == nil || m.process.host != nil {
+				w.fail("broker 1 has %v, and broker 3 has %v", first.process.problem, m.process.problem)
+			}
+			first.stop()
+			w.must(os.RemoveAll(first.dir))
+		})
+		w.acknowledged = acknowledged // without the writes to the other etcd
+		first.updateFile()
+		first.start()
+	})
+}

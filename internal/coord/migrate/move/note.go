@@ -13,6 +13,8 @@ type Note struct {
 	// Here is the store that counted when the broker last looked.
 	Here       Place `json:"here"`
 	Generation int   `json:"generation"` // of its record
+	// Fingerprint identifies the etcd if Here has the members that the broker has last seen there.
+	Fingerprint string `json:"fingerprint,omitempty"`
 	// Outdated has the addresses in the configuration for which Here is used instead.
 	Outdated []string `json:"outdated,omitempty"`
 	// Joined is a move whose end the broker has not seen. Its target may count by now.
@@ -24,7 +26,7 @@ type Note struct {
 // stopped.
 func (n Note) Under(configured Place) Note {
 	if n.Here == nil || configured.Address() != n.Here.Address() && !slices.Contains(n.Outdated, configured.Address()) {
-		n.Here, n.Joined = configured, nil
+		n.Here, n.Joined, n.Fingerprint = configured, nil, ""
 	}
 	return n
 }
@@ -32,7 +34,8 @@ func (n Note) Under(configured Place) Note {
 // At returns the note of a broker that has found the state in a store.
 func (n Note) At(here, configured Place) Note {
 	outdated := append(slices.Clone(n.Outdated), configured.Address())
-	if n.Here != nil {
+	if n.Here != nil && n.Here.Address() != here.Address() {
+		n.Fingerprint = ""
 		outdated = append(outdated, n.Here.Address())
 	}
 	slices.Sort(outdated)

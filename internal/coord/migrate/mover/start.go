@@ -189,8 +189,16 @@ func (a *Agent) saveLocked(n move.Note) error {
 	return err
 }
 
-// RememberMembers notes a new value of etcd.cluster for the present store. The next start uses it.
-func (a *Agent) RememberMembers(members string) error {
+// Fingerprint returns the last one of RememberMembers, also from before the start, or "".
+func (a *Agent) Fingerprint() string {
+	a.noting.Lock()
+	defer a.noting.Unlock()
+	return a.note.Fingerprint
+}
+
+// RememberMembers notes a new value of etcd.cluster for the present store, and the fingerprint of that etcd. The next
+// start uses them.
+func (a *Agent) RememberMembers(members, fingerprint string) error {
 	a.noting.Lock()
 	defer a.noting.Unlock()
 	p := maps.Clone(a.place())
@@ -200,7 +208,7 @@ func (a *Agent) RememberMembers(members string) error {
 	p[move.MembersKey] = members
 	a.here.Store(&p)
 	n := a.note.At(p, a.o.Configured)
-	n.Joined = a.note.Joined
+	n.Joined, n.Fingerprint = a.note.Joined, fingerprint
 	return a.saveLocked(n)
 }
 
