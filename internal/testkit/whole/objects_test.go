@@ -31,10 +31,12 @@ type objects struct {
 	quota int // it refuses writes beyond this size; 0 for no limit
 
 	history backupHistory
+	// points gets a value right after the write of a point, if somebody waits for that.
+	points chan struct{}
 }
 
 func newObjects() *objects {
-	return &objects{byKey: map[string][]byte{},
+	return &objects{byKey: map[string][]byte{}, points: make(chan struct{}),
 		history: backupHistory{written: map[string][]byte{}, spoiled: map[string]bool{}}}
 }
 
@@ -78,9 +80,19 @@ func (c bucketClient) Put(ctx context.Context, key string, data []byte) error {
 			refusal = syscall.EDQUOT
 		} else {
 			c.byKey[key], c.history.written[key] = append([]byte{}, data...), slices.Clone(data)
+			c.announce(archive.Key(key))
 		}
 	})
 	return cmp.Or(err, refusal)
+}
+
+func (o *objects) announce(key archive.Key) {
+	if key.In(archive.Points) {
+		select {
+		case o.points <- struct{}{}:
+		default:
+		}
+	}
 }
 
 func (c bucketClient) Delete(ctx context.Context, key string) error {

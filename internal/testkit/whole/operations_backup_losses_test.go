@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/coord"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/tools/ops"
@@ -78,42 +79,55 @@ func (t *topic) returnToSnapshot() {
 	})
 }
 
-// spoilPoint removes or changes one of the last points. 0 is the newest.
-func (w *world) spoilPoint(age int, removes bool) {
+// spoiling describes the damage to a point, and the restart of all brokers after it.
+type spoiling struct {
+	age         int  // of the point; 0 is the newest
+	removes     bool // otherwise a byte is changed
+	losesDisks  bool
+	interrupted bool // the brokers end before they have confirmed the newest point
+}
+
+func (w *world) spoilPoint(s spoiling) {
 	points := w.bucket.past().points()
-	key := string(points[len(points)-1-age])
-	w.note("  %s is spoiled, by removal: %v", key, removes)
+	key := string(points[len(points)-1-s.age])
+	w.note("  %s is spoiled, by removal: %v", key, s.removes)
+	node := must(coord.ReadBucket(w.ctx, w.store.engine.Client()))
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
 	w.bucket.history.spoiled[key] = true
-	if data := w.bucket.byKey[key]; removes {
+	if data := w.bucket.byKey[key]; s.removes {
 		delete(w.bucket.byKey, key)
+		if slices.Contains(node.Tried, key) { // nothing tells that from a write that has failed
+			delete(w.bucket.history.written, key)
+		}
 	} else {
 		data[len(data)/2]++
 	}
 }
 
-// restartWithSpoiledPoint restarts all brokers, with or without their disks, after spoilPoint.
-func (w *world) restartWithSpoiledPoint(age int, removes, losesDisks bool) {
+func (w *world) restartWithSpoiledPoint(s spoiling) {
 	w.calmly(func() {
 		readable := w.awaitPoint()
-		for range age + 1 {
+		for range s.age + 1 {
 			w.awaitPoint()
 		}
+		if s.interrupted {
+			<-w.bucket.points
+		}
 		w.eachBroker((*machine).kill)
-		if losesDisks {
+		if s.losesDisks {
 			w.loseDisksSince(readable, w.brokers()...)
 		}
 		w.sleep(2 * time.Second) // for writes on their way
-		w.spoilPoint(age, removes)
+		w.spoilPoint(s)
 		w.eachBroker((*machine).start)
-		if losesDisks {
+		if s.losesDisks {
 			w.awaitOffline()
 		}
-		if removes && age <= 1 { // the newest one may be unconfirmed
+		if s.removes && s.age <= 1 { // the newest one may be unconfirmed
 			w.adopt()
 		}
-		if losesDisks {
+		if s.losesDisks {
 			w.fillWith(klammapi.BucketFill{SkipDamaged: true}) // the copy of an empty partition is unknown
 			w.reach(fillFallsBack)
 			w.recoverFromFill()
@@ -125,7 +139,10 @@ func (w *world) restartWithSpoiledPoint(age int, removes, losesDisks bool) {
 	})
 }
 
-func (t *topic) spoilPoints() { t.w.restartWithSpoiledPoint(rand.N(3), rand.N(2) == 0, rand.N(3) > 0) }
+func (t *topic) spoilPoints() {
+	t.w.restartWithSpoiledPoint(spoiling{age: rand.N(3), removes: rand.N(2) == 0, losesDisks: rand.N(3) > 0,
+		interrupted: rand.N(3) == 0})
+}
 
 // loseSegmentsAndFill leaves one broker its disks, but for a segment of each partition. Together with the backup, it
 // has all records.

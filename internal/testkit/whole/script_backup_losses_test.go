@@ -38,11 +38,21 @@ func TestAnAdoptionKeepsNothingIfOnlyTheStoreWasSetBack(t *testing.T) {
 func TestAFillFallsBackToAReadablePoint(t *testing.T) {
 	simulate(t, with("one-broker"), func(w *world) {
 		w.newTopic("orders").startApplications()
-		w.restartWithSpoiledPoint(1, false, false) // this must keep nothing
-		w.restartWithSpoiledPoint(2, true, true)
-		w.restartWithSpoiledPoint(0, true, true)
+		w.restartWithSpoiledPoint(spoiling{age: 1}) // this must keep nothing
+		w.restartWithSpoiledPoint(spoiling{age: 2, removes: true, losesDisks: true})
+		w.restartWithSpoiledPoint(spoiling{removes: true, losesDisks: true})
 		w.finish()
 	})
+}
+
+func TestTheNewestPointIsKeptIfItIsUnreadableAndWasNeverConfirmed(t *testing.T) {
+	for _, s := range []spoiling{{age: 2}, {age: 1, removes: true}, {age: 0}} {
+		simulate(t, with("one-broker"), func(w *world) {
+			w.newTopic("orders").startProducers()
+			s.losesDisks, s.interrupted = true, true
+			w.restartWithSpoiledPoint(s)
+		})
+	}
 }
 
 func TestAFillClosesHolesAndKeepsTheLaterRecords(t *testing.T) {

@@ -69,9 +69,14 @@ func (w *Writer) planAdoption(ctx context.Context, allow func(other archive.Key)
 	a.claim = &archive.Point{Topics: a.base.Topics, Gone: a.base.Gone, Head: archive.Head{Whole: a.base.Whole,
 		PrunedBelow: a.base.PrunedBelow, Kept: keptInNode(node, a.base.Kept), Unread: a.base.Unread}}
 	if a.other != "" {
-		err = w.succeed(ctx, a)
+		return a, w.succeed(ctx, a)
 	}
-	return a, err
+	if a.base.IsSubstitute() { // after the claim, the node names no unconfirmed point
+		later, unread, err := w.loadUnconfirmed(ctx, node.Tried)
+		a.claim.Unread = cmp.Or(unread, later.Key, a.claim.Unread)
+		return a, err
+	}
+	return a, nil
 }
 
 // succeed gives the claim what must stay of the former owner's points.

@@ -3,7 +3,10 @@ package round
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
 
+	"klamm/internal/base/objstore"
 	"klamm/internal/coord"
 	"klamm/internal/storage/archive"
 )
@@ -19,9 +22,36 @@ func LoadCopies(ctx context.Context, b *archive.Bucket, key archive.Key) (*archi
 		Head: archive.Head{ClusterID: p.ClusterID, Whole: p.Whole, PrunedBelow: p.PrunedBelow, Kept: p.Kept,
 			Unread: p.Unread}}
 	if isShort {
-		substitute.Unread = cmp.Or(p.Unread, key)
+		for tp := range p.All() { // a claim names an earlier unread point for all its copies
+			t := p.Topics[tp.Topic]
+			t.Partitions[tp.Partition].Unread = p.Copy(tp, t.ID).Unread
+		}
+		substitute.Unread = key
 	}
 	return substitute, nil
+}
+
+// loadUnconfirmed looks at the points that were tried since the base, each of which has looked at the one before. It
+// returns the last one with a state, which is empty if there is none. unread is a later one that is in the bucket and
+// cannot be read, or empty.
+func (w *Writer) loadUnconfirmed(ctx context.Context, tried []string) (_ laterPoint, unread archive.Key, _ error) {
+	for _, name := range slices.Backward(tried) {
+		key := archive.Key(name)
+		p, err := archive.Load(ctx, w.Bucket, key)
+		if err == nil && p.State != "" {
+			return laterPoint{*p, p.TopicNames()}, unread, nil
+		}
+		if archive.IsUnreadable(err) { // its write may have failed, or its chain may be lost
+			if err = archive.Exists(ctx, w.Bucket, key); errors.Is(err, objstore.ErrNotFound) {
+				continue
+			}
+			unread = cmp.Or(unread, key)
+		}
+		if err != nil && !archive.IsUnreadable(err) {
+			return laterPoint{}, "", err
+		}
+	}
+	return laterPoint{}, unread, nil
 }
 
 // loadBase returns the point that the next one continues, or its substitute.

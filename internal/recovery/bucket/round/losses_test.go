@@ -128,6 +128,31 @@ func TestAPointThatWasNeverConfirmedIsKeptForItsRecords(t *testing.T) {
 	s.wantKept(s.whole(w), "events 5-23 ")
 }
 
+func TestBothOfTwoPointsThatBecomeUnreadableInTurnAreKept(t *testing.T) {
+	s, w, _ := newCalm(t)
+	l := s.log("events")
+	var want []archive.Key
+	for range 2 {
+		l.addMany(20, "precious")
+		link := s.whole(w).Key
+		want = append(want, s.whole(w).Key)
+		delete(s.bucket, string(link))
+		l.elect(cluster.NoBroker)
+		s.round(s.newWriter()) // the second time, the copies fall back to this point
+		w = s.newWriter()
+		l.elect(0)
+		l.loseFrom(3)
+		l.lostIn = l.Epoch
+	}
+	var got []archive.Key
+	for _, k := range s.whole(w).Kept {
+		got = append(got, k.Point)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("it keeps %v, want %v", got, want)
+	}
+}
+
 func TestALowerEpochInACompactedLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		then func(*modelLog)

@@ -22,6 +22,8 @@ type copying struct {
 	later  map[archive.Key]laterPoint
 	// unconfirmed is the last point since base that is in the bucket, or an empty one.
 	unconfirmed laterPoint
+	// unread is the newest point that cannot be read and may have more records than base, or empty.
+	unread archive.Key
 
 	topics  map[string]archive.Topic
 	updates map[cluster.BrokerID][]*update
@@ -61,10 +63,12 @@ func (c *copying) plan(ctx context.Context, tried []string) (err error) {
 	c.topics = make(map[string]archive.Topic, len(c.cut.Topics))
 	c.updates, c.losses, c.later = map[cluster.BrokerID][]*update{}, losses{}, map[archive.Key]laterPoint{}
 	c.names = c.base.TopicNames()
-	for i := len(tried) - 1; i >= 0 && c.unconfirmed.Key == ""; i-- { // each has looked at the one before
-		if c.unconfirmed, err = c.loadLater(ctx, archive.Key(tried[i])); err != nil {
-			return err
-		}
+	if c.unconfirmed, c.unread, err = c.loadUnconfirmed(ctx, tried); err != nil {
+		return err
+	}
+	if c.base.IsSubstitute() { // it stands for a point whose records an unconfirmed one has, too
+		c.base = new(*c.base)
+		c.unread, c.base.Unread = cmp.Or(c.unread, c.base.Unread), ""
 	}
 	for _, t := range c.cut.Topics {
 		source, name, err := c.lastPointOf(ctx, &t)
@@ -74,6 +78,9 @@ func (c *copying) plan(ctx context.Context, tried []string) (err error) {
 		copies := make([]archive.Partition, len(t.Leaders))
 		for n, leader := range t.Leaders {
 			last, in := source.Copy(cluster.TopicPartition{Topic: name, Partition: int32(n)}, t.ID), source.Restorable()
+			if source == c.base {
+				c.markUnread(&t, n, &last)
+			}
 			unread, err := c.loadLater(ctx, last.Unread)
 			if err != nil {
 				return err
@@ -87,6 +94,18 @@ func (c *copying) plan(ctx context.Context, tried []string) (err error) {
 		c.topics[t.Name] = archive.Topic{ID: t.ID, Partitions: copies}
 	}
 	return nil
+}
+
+// markUnread lets a copy name the newest point that cannot be read. It has room for one, so an earlier one is kept at
+// once, unless the log shows that it has lost nothing.
+func (c *copying) markUnread(t *Topic, n int, last *archive.Partition) {
+	if c.unread == "" || t.Name == cluster.TransactionStateTopic { // no point has its records
+		return
+	}
+	if m := c.cut.mark(t, n); m == nil || m.mayHaveLostSince(*last) {
+		c.losses.addUnread(*last, newLoss(cluster.TopicPartition{Topic: t.Name, Partition: int32(n)}, t.ID.String()))
+	}
+	last.Unread = c.unread
 }
 
 // lastPointOf returns the point with the last copy of a topic, and its name there. A topic that returns from the trash
