@@ -143,18 +143,29 @@ func (d *downloader) run(ctx context.Context, replicas []replicaCopy) error {
 	return g.Wait()
 }
 
-func (d *downloader) read(ctx context.Context, tp cluster.TopicPartition, p archive.Partition,
+// target is what gets the batches of a copy.
+type target interface {
+	// AbortsIn returns abort markers for the transactions that may have ended among lost batches.
+	AbortsIn(lost cluster.OffsetRange, epoch cluster.LeaderEpoch) []byte
+}
+
+// read passes the batches of a copy to visit, which gives them to log. A skipped object may have had abort markers, so
+// visit gets some in its place.
+func (d *downloader) read(ctx context.Context, tp cluster.TopicPartition, p archive.Partition, log target,
 	visit func([]byte) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	var skip func(error)
-	if d.skipDamaged {
-		skip = func(err error) {
-			d.log.Error("restoring a partition without some records, as --skip-damaged allows", "err", err)
-		}
+	if !d.skipDamaged {
+		return p.Read(ctx, d.bucket, tp, nil, visit)
 	}
-	return p.Read(ctx, d.bucket, tp, skip, visit)
+	return p.Read(ctx, d.bucket, tp, func(e archive.Extent, err error) error {
+		d.log.Error("restoring a partition without some records, as --skip-damaged allows", "err", err)
+		if e.NoMarkers {
+			return nil
+		}
+		return visit(log.AbortsIn(cluster.OffsetRange{From: e.From, To: min(e.To, p.End)}, e.Epoch))
+	}, visit)
 }
 
 // complete writes the rest of a log, and makes it a held directory. Each step finds nothing to do if an earlier attempt
@@ -181,7 +192,7 @@ func (d *downloader) appendCopy(ctx context.Context, log *commitlog.Staged, r re
 	rest, saved := copyFrom(r.Partition, log.End()), time.Now()
 	left := archive.Bytes(rest.Extents)
 	var writeErr error
-	err := d.read(ctx, r.tp, rest, func(batches []byte) error {
+	err := d.read(ctx, r.tp, rest, log, func(batches []byte) error {
 		writeErr = log.Append(ctx, batches)
 		if writeErr == nil && time.Since(saved) >= saveEvery {
 			writeErr = log.Save()

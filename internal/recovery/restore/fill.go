@@ -270,7 +270,7 @@ func (d *downloader) fillReplica(ctx context.Context, r offlineReplica) error {
 	if err != nil {
 		return err
 	}
-	err = d.read(ctx, r.saved.tp, missing, func(batches []byte) error {
+	err = d.read(ctx, r.saved.tp, missing, r.log, func(batches []byte) error {
 		defer d.add(int64(len(batches)))
 		return log.Append(ctx, batches)
 	})

@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/base/volume"
 	"klamm/internal/broker/replica"
+	"klamm/internal/protocol/record"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/logfile"
@@ -103,6 +104,28 @@ func TestAFillClosesAHoleAndKeepsTheRecordsBeyondTheCopy(t *testing.T) {
 
 	r.must(r.fill(r.offline(log, saved), false))
 	r.wantLog("o0 c0 c0 o0 o0")
+}
+
+// The later commit has the same epoch, and would end the first transaction, too.
+func TestASkippedObjectAbortsTheTransactionsThatMayHaveEndedInIt(t *testing.T) {
+	for lost, want := range map[int]string{1: "t1 abort t1 t1 commit", 3: "t1 commit t1 - commit"} {
+		r := newRig(t)
+		var saved archive.Partition
+		for offset, isMarker := range []bool{false, true, false, false, true} {
+			b := record.NewBuilder(record.BuilderOptions{Transactional: true, ProducerID: 7})
+			b.Append(1, nil, []byte("t"))
+			batch, err := b.Build()
+			r.must(err)
+			if isMarker {
+				batch = record.EndTxnMarker{ProducerID: 7, Type: record.Commit}.Batch()
+			}
+			record.Assign(batch, int64(offset), 1, -1)
+			r.upload(&saved, batch)
+		}
+		r.lose(saved.Extents[lost])
+		r.must(r.fill(r.offline(r.newLog(first, topicID, ""), saved), true))
+		r.wantLog(want)
+	}
 }
 
 func TestAFillGivesUpNoRecordForAnObjectThatIsMissing(t *testing.T) {

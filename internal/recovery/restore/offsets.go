@@ -80,6 +80,14 @@ func (o *offsets) endTransaction(b record.Batch) error {
 	return err
 }
 
+// AbortsIn implements target. The markers are never stored, so they need no offsets.
+func (o *offsets) AbortsIn(cluster.OffsetRange, cluster.LeaderEpoch) (batches []byte) {
+	for id := range o.open {
+		batches = append(batches, record.EndTxnMarker{ProducerID: id, Type: record.Abort}.Batch()...)
+	}
+	return batches
+}
+
 // parseCommit skips the same records as a coordinator: those of other types, and those that it cannot read.
 func parseCommit(r *record.Record) (c commit, ok bool) {
 	k := kmsg.NewOffsetCommitKey()

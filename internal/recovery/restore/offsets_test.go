@@ -14,8 +14,8 @@ import (
 	"klamm/internal/storage/archive"
 )
 
-// replayLog replays words: an offset, "-" for a tombstone, either after "txn:", "commit", "abort", or "other:" before
-// an offset of an earlier topic with the name.
+// replayLog replays words: an offset, "-" for a tombstone, either after "txn:", "commit", "abort", "skipped" for a
+// lost object, or "other:" before an offset of an earlier topic with the name.
 func replayLog(t *testing.T, words string) *offsets {
 	o, key := newOffsets("t"), (&kmsg.OffsetCommitKey{Version: 1, Group: "g", Topic: "t"}).AppendTo(nil)
 	for at, word := range strings.Fields(words) {
@@ -32,6 +32,9 @@ func replayLog(t *testing.T, words string) *offsets {
 		if end, ok := map[string]record.ControlType{"commit": record.Commit, "abort": record.Abort}[word]; ok {
 			batch = record.EndTxnMarker{Type: end}.Batch()
 		}
+		if word == "skipped" {
+			batch = o.AbortsIn(cluster.OffsetRange{}, 0)
+		}
 		if err := errors.Join(err, o.replay(batch)); err != nil {
 			t.Fatal(err)
 		}
@@ -45,7 +48,7 @@ func TestTheOffsetsOfAPointAreThoseThatACoordinatorWouldLoad(t *testing.T) {
 	for log, want := range map[string]string{
 		"1 2": "2", "1 -": "", "9": "5", "other:3": "",
 		"1 txn:2": "1", "txn:2 commit": "2", "1 txn:2 abort commit": "1",
-		"txn:2 3 commit": "3", "txn:2 - commit": "", "1 txn:2 txn:- commit": "1",
+		"txn:2 3 commit": "3", "txn:2 - commit": "", "1 txn:2 txn:- commit": "1", "1 txn:2 skipped commit": "1",
 	} {
 		got := ""
 		for _, o := range replayLog(t, log).forTrash(point) {

@@ -284,7 +284,7 @@ func (d *downloader) saveOffsets(ctx context.Context, store coord.Store, t coord
 	for n, saved := range d.point.Topics[cluster.GroupOffsetsTopic].Partitions {
 		tp := cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: int32(n)}
 		offsets := newOffsets(t.Source.Topic)
-		if err := d.read(ctx, tp, saved, offsets.replay); err != nil {
+		if err := d.read(ctx, tp, saved, offsets, offsets.replay); err != nil {
 			return err
 		}
 		for _, write := range trash.OffsetWrites(t.TopicID, tp.Partition, offsets.forTrash(d.point)) {

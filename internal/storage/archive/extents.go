@@ -134,30 +134,33 @@ func (e Extent) read(ctx context.Context, s objstore.Store, keys *Keyring) (*[]b
 }
 
 // Read passes the batches of a partition to visit, in order, from the one with its start offset on. visit must not
-// retain them. If skip is not nil, it gets the errors of missing and damaged extents, and the read goes on.
-func (p Partition) Read(ctx context.Context, s *Bucket, tp cluster.TopicPartition, skip func(error),
+// retain them. If skip is not nil, it gets the missing and damaged extents in their turn, and the read goes on.
+func (p Partition) Read(ctx context.Context, s *Bucket, tp cluster.TopicPartition, skip func(Extent, error) error,
 	visit func([]byte) error) error {
 	keys, err := s.Keys()
 	if err != nil {
 		return err
 	}
-	get := func(ctx context.Context, e Extent) (*[]byte, error) {
+	type content struct {
+		buf  *[]byte
+		lost error
+	}
+	get := func(ctx context.Context, e Extent) (content, error) {
 		buf, err := e.read(ctx, s, keys)
 		if IsLost(err) && skip != nil {
-			skip(e.lost(tp, err))
-			return nil, nil
+			return content{lost: e.lost(tp, err)}, nil
 		}
 		if err != nil {
-			return nil, e.lost(tp, err)
+			return content{}, e.lost(tp, err)
 		}
-		return buf, nil
+		return content{buf: buf}, nil
 	}
-	return inOrder(ctx, p.Extents, func(e Extent) int { return int(e.Size) }, get, func(e Extent, buf *[]byte) error {
-		if buf == nil {
-			return nil
+	return inOrder(ctx, p.Extents, func(e Extent) int { return int(e.Size) }, get, func(e Extent, c content) error {
+		if c.lost != nil {
+			return skip(e, c.lost)
 		}
-		defer releaseBuffer(buf)
-		for batches := *buf; len(batches) > 0; {
+		defer releaseBuffer(c.buf)
+		for batches := *c.buf; len(batches) > 0; {
 			b, rest, err := record.NextBatch(batches)
 			if err != nil {
 				return e.lost(tp, damaged(e.Object, err))

@@ -52,7 +52,7 @@ func batchOf(t *testing.T, codec record.Codec, value []byte) []byte {
 }
 
 func readAll(t *testing.T, s *Bucket, extents ...Extent) (all []byte, err error) {
-	skip := func(err error) { t.Errorf("an extent is skipped: %v", err) }
+	skip := func(_ Extent, err error) error { t.Errorf("an extent is skipped: %v", err); return nil }
 	err = Partition{Extents: extents}.Read(t.Context(), s, cluster.TopicPartition{}, skip, func(batches []byte) error {
 		all = append(all, batches...)
 		return nil

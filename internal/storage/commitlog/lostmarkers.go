@@ -13,7 +13,7 @@ import (
 
 // A transaction that is open where a hole begins may have its abort marker in that hole. Without the marker, its
 // records would count as committed: here because the lost segment had their entry in the transaction index, and in each
-// copy because the producer's next marker would end them. Before transaction.version 2, nothing in the log tells that
+// copy because the producer's next marker would end them. Before transaction.version 2, the log cannot distinguish that
 // marker from their own.
 //
 // So a log that gives up a hole aborts these transactions. Only a marker in the hole itself reaches followers, backups
@@ -60,32 +60,46 @@ func (l *Log) abortAt(hole cluster.OffsetRange) error {
 			return err
 		}
 	}
-	open := slices.DeleteFunc(l.producers.All(), func(p producer.State) bool { return p.CurrentTxnStartOffset < 0 })
+	open := withOpenTxn(l.producers.All())
 	if len(open) == 0 && !hasMarkers { // markers may be from an interrupted attempt
 		return nil
 	}
 	free.To = min(free.To, s.base+math.MaxInt32)
-	if err := l.insertMarkers(s, l.abortMarkers(open, free)); err != nil {
+	epoch, _ := l.epochAt(free.To - 1)
+	if err := l.insertMarkers(s, l.abortMarkers(open, free, epoch)); err != nil {
 		return err
 	}
 	return l.findAbortedFrom(hole.From)
 }
 
+// AbortsIn returns the markers that the log needs instead of lost batches, which would have been its next ones. epoch
+// is that of the last one.
+func (l *Log) AbortsIn(lost cluster.OffsetRange, epoch cluster.LeaderEpoch) []byte {
+	lost.From = max(lost.From, l.LogEndOffset())
+	if lost.IsEmpty() {
+		return nil
+	}
+	return l.abortMarkers(withOpenTxn(l.ActiveProducers()), lost, epoch)
+}
+
+func withOpenTxn(all []producer.State) []producer.State {
+	return slices.DeleteFunc(all, func(p producer.State) bool { return p.CurrentTxnStartOffset < 0 })
+}
+
 // abortMarkers returns the markers for some producers at the end of free offsets, as far as these suffice.
-func (l *Log) abortMarkers(open []producer.State, free cluster.OffsetRange) (batches []byte) {
+func (l *Log) abortMarkers(open []producer.State, free cluster.OffsetRange, epoch cluster.LeaderEpoch) (batches []byte) {
 	offset := free.To
 	for _, p := range open {
 		log := l.m.log.With("partition", l.tp.String(), "producer_id", p.ProducerID, "first_offset", p.CurrentTxnStartOffset)
 		if offset--; offset < free.From {
-			log.Warn("a transaction may have ended in a lost segment, which has no offset left for a marker. " +
+			log.Warn("a transaction may have ended among lost records, which leave no offset for a marker. " +
 				"It gets the outcome of its producer's next marker")
 			continue
 		}
-		log.Warn("aborting a transaction that may have ended in a lost segment")
+		log.Warn("aborting a transaction that may have ended among lost records")
 		m := record.EndTxnMarker{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Type: record.Abort,
 			CoordinatorEpoch: max(p.CoordinatorEpoch, 0), TimestampMs: p.LastTimestamp}
 		b := m.Batch()
-		epoch, _ := l.epochAt(offset)
 		record.Assign(b, offset, int32(epoch), -1)
 		batches = append(b, batches...)
 	}

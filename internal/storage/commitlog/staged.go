@@ -320,6 +320,11 @@ func (s *Staged) End() int64 { return s.l.LogEndOffset() }
 // Producers returns the producers of the batches so far.
 func (s *Staged) Producers() []producer.State { return s.l.ActiveProducers() }
 
+// AbortsIn is Log.AbortsIn.
+func (s *Staged) AbortsIn(lost cluster.OffsetRange, epoch cluster.LeaderEpoch) []byte {
+	return s.l.AbortsIn(lost, epoch)
+}
+
 // Hold makes the log durable, and gives it the name of a held directory.
 func (s *Staged) Hold() error {
 	l := s.l
