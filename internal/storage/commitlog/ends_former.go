@@ -141,6 +141,14 @@ func (d *logDir) checkEnds(logs []*Log) integrity.Ends {
 		}
 		delete(entries, key)
 	}
+	for _, l := range d.m.liveLogs() { // those that have just moved to another dir
+		if len(entries) == 0 {
+			break
+		}
+		if entry := entries[endKeyOf(l.tp)]; entry != nil && l.reaches(entry[endOffset], cluster.LeaderEpoch(entry[endEpoch])) {
+			delete(entries, entry[endKey])
+		}
+	}
 	d.register.mu.Lock()
 	defer d.register.mu.Unlock()
 	for tp, held := range d.register.held {

@@ -1,7 +1,9 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"strconv"
 	"time"
 
@@ -51,16 +53,19 @@ func readMetaOf(fsys vfs.FS) (m logfile.MetaProperties, found bool, err error) {
 }
 
 // ReadMeta reads meta.properties of all dirs before the manager opens, to determine the stored broker id and cluster
-// id. It skips dirs that are offline or have no file. found is false if no dir has one. It returns a *MetaMismatchError
-// if two dirs disagree, or if a file has the KRaft version 1.
+// id. It skips dirs that are offline or have no file, and those that cannot be read if another one has the file. found
+// is false if no dir has one. It returns a *MetaMismatchError if two dirs disagree, or if a file has the KRaft version 1.
 func ReadMeta(dirs []DirSpec) (m logfile.MetaProperties, found bool, err error) {
 	m.BrokerID = cluster.NoBroker
+	var unread error
 	for _, d := range dirs {
 		if d.FS == nil {
 			continue
 		}
 		one, there, err := readMetaOf(d.FS)
-		if err != nil {
+		if pe := new(fs.PathError); errors.As(err, &pe) { // Open takes that dir offline
+			unread = err
+		} else if err != nil {
 			return m, false, err
 		}
 		if !there {
@@ -74,7 +79,10 @@ func ReadMeta(dirs []DirSpec) (m logfile.MetaProperties, found bool, err error) 
 			return m, false, err
 		}
 	}
-	return m, found, nil
+	if !found {
+		return m, false, unread
+	}
+	return m, true, nil
 }
 
 // metaMustMatch compares the file with the expected values. Absent values match any.

@@ -15,7 +15,7 @@ import (
 //
 //	it has caught up with a leader, or leads    no doubt is left                 SetComplete
 //	one of its files has failed                 its last records may be missing  breakDown
-//	it is in two log dirs                       the same                         keepBoth
+//	it is in two log dirs                       the same                         noteLoser, keepBoth
 //	it replaces the log of another topic        its files are lost               SetLost
 //	it gets records from the backup             the same                         Fill
 //	it moves to another log dir                 the copy takes the facts         takeOver

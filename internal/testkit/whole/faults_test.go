@@ -258,8 +258,7 @@ func (d *disk) hasMovingCopy() bool {
 	return slices.ContainsFunc(must(d.files.ReadDir(".")), isMoving)
 }
 
-// rollBackDisks starts a broker with a snapshot or an older copy of its log dirs. If only one of them went back, a
-// replica could be in both, which a person has to resolve.
+// rollBackDisks starts a broker with a snapshot or an older copy of its log dirs.
 func (w *world) rollBackDisks() {
 	m, isCopy := w.anyBroker(), rand.N(2) == 0
 	w.note("  the disks of broker %d are saved, as a copy: %v", m.id, isCopy)
@@ -283,16 +282,14 @@ func (w *world) failDisk() {
 	m.allDisks()[i].set(diskFails)
 	w.outage()
 	oneOf([]func(){m.kill, m.shutDown})()
-	m.allDisks()[i].set(diskWorks)
-	w.noteUnreachedCopy(m.allDisks()[i])
-	m.start()
-}
-
-// noteUnreachedCopy allows kept logs if a failed disk has the copy of a move. No deletion can reach it there.
-func (w *world) noteUnreachedCopy(d *disk) {
-	if d.hasMovingCopy() {
-		w.mayKeepLogs.Store(true)
+	if rand.N(3) == 0 {
+		w.note("  the disk still fails")
+		m.start()
+		w.outage()
+		oneOf([]func(){m.kill, m.shutDown})()
 	}
+	m.allDisks()[i].set(diskWorks)
+	m.start()
 }
 
 // loseWriteBack lets a disk refuse the pages that the kernel writes back, as a full thin volume does. The broker is
@@ -309,7 +306,6 @@ func (w *world) loseWriteBack() {
 		oneOf([]func(){m.kill, m.shutDown})()
 		files.RefuseWriteBack(false)
 		w.mayLoseWrites(m.allDisks())
-		w.noteUnreachedCopy(m.allDisks()[i])
 		if rand.N(3) == 0 {
 			w.note("  the lost pages leave the cache")
 			files.DropCaches()

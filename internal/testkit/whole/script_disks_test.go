@@ -158,3 +158,24 @@ func TestTheTrashGivesWayOnlyAboveItsLimit(t *testing.T) {
 		w.awaitEmptyDisks()
 	})
 }
+
+func TestABrokerStartsWithADiskThatStillFails(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders, m := w.newTopic("orders"), w.broker(1)
+		orders.produce(100)
+		m.allDisks()[0].set(diskFails)
+		m.kill()
+		m.start()
+		w.await(notRecovered, "the start of broker 1", func(context.Context) error {
+			if !m.process.Load().ready.Load() {
+				return errors.New("it is not ready")
+			}
+			return nil
+		})
+		orders.produce(100)
+		m.shutDown()
+		m.allDisks()[0].set(diskWorks)
+		m.start()
+		w.finish()
+	})
+}
