@@ -30,6 +30,8 @@ type Loss struct {
 	ReportOnly bool `json:"report_only,omitempty"`
 	// Pending has the partitions of the coordinators' topics that have not done their part.
 	Pending map[string][]int32 `json:"pending,omitempty"`
+	// ProgressMs is when the last of the others has done its part. Releases before 0.7.0 do not set it.
+	ProgressMs int64 `json:"progress,omitempty"`
 	// Repairs are the first things that the reconciliation has changed.
 	Repairs   []Repair `json:"repairs,omitempty"`
 	Dismissed bool     `json:"dismissed,omitempty"` // an operator has seen it

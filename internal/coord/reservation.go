@@ -42,6 +42,10 @@ type MergePlan struct {
 	Partitioner string `json:"partitioner,omitempty"`
 	// Starts are the log start offsets of the restored topic. Those that are 0 are left out.
 	Starts map[int32]int64 `json:"starts,omitempty"`
+	// StandInEnds are the log end offsets of the stand-in, and Trimmed has its partitions that do not begin at 0. Releases
+	// before 0.7.0 set neither.
+	StandInEnds map[int32]int64 `json:"stand_in_ends,omitempty"`
+	Trimmed     []int32         `json:"trimmed,omitempty"`
 	// Unacked has, for partitions of the stand-in, the offset from which no batch was acknowledged with acks=all.
 	Unacked map[int32]int64 `json:"unacked,omitempty"`
 	// Retried has, by partition, the fingerprints of such batches in the restored topic. Their producers may have sent

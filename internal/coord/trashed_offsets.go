@@ -37,6 +37,8 @@ type TrashedOffset struct {
 	Metadata    string `json:"metadata,omitempty"`
 	CommittedMs int64  `json:"committed"`
 	ExpiresMs   int64  `json:"expires"`
+	// FromStart is set if the group is known to have read all records before the offset.
+	FromStart bool `json:"from_start,omitempty"`
 }
 
 // MaxBytes returns an upper bound of the offset's size in a node.
@@ -115,4 +117,18 @@ func ScanTrashedOffsets(ctx context.Context, s Store, id cluster.TopicID, from f
 		}
 	}
 	return nil
+}
+
+// ReadTrashedOffsets returns the offsets of ScanTrashedOffsets by group and partition. Of several, the last commit counts.
+func ReadTrashedOffsets(ctx context.Context, s Store, id cluster.TopicID, from func(partition int32) bool) (
+	map[string]map[int32]TrashedOffset, error) {
+	byGroup := map[string]map[int32]TrashedOffset{}
+	return byGroup, ScanTrashedOffsets(ctx, s, id, from, func(o TrashedOffset) {
+		if byGroup[o.Group] == nil {
+			byGroup[o.Group] = map[int32]TrashedOffset{}
+		}
+		if old, has := byGroup[o.Group][o.Partition]; !has || o.CommittedMs > old.CommittedMs {
+			byGroup[o.Group][o.Partition] = o
+		}
+	})
 }

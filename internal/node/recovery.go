@@ -39,6 +39,9 @@ func (b *storage) groupRecovery() coordinator.Recovery {
 		NoteLoad:      b.trash.NoteLoad,
 		AwaitsRestore: b.trash.AwaitsRestore,
 		AwaitsLostEnd: b.losses.AwaitsReset,
+		Causes:        []coordinator.CauseSource{b.trash, b.losses},
+		KnowsRestores: b.trash.KnowsRestores,
+		IsRestoring:   b.trash.IsRestoring,
 		EndSince:      b.losses.EndSince,
 		Floors: func(ctx context.Context, partitions []cluster.TopicPartition) map[cluster.TopicPartition]int64 {
 			return lag.Reader{Topics: b.cache, Peers: b.network()}.Floors(ctx, b.cfg.ID, partitions)
@@ -59,6 +62,7 @@ func (b *service) topicRecovery() topics.Recovery {
 		StayingPartitions: b.trash.StayingPartitions,
 		MakeRoom:          b.trash.MakeRoom,
 		ChosenPartitions:  b.trash.ChosenPartitions,
+		IsLastOfName:      b.trash.IsLastOfName,
 		Merges:            b.hasMerges,
 		WholeMerges:       b.hasWholeMerges,
 		CheckCopy:         b.merges.CheckCopy,

@@ -156,7 +156,7 @@ func TestARestoreWaitsUntilNoMemberHasTheReplacedTopic(t *testing.T) {
 				}
 				a.write(a.producer(), 10) // producers do not wait, and the member's commits count
 				a.Check(a.commit(cl, member, generation, 8))
-				a.wantOffsets(cl, 8, -1, -1)
+				a.wantOffsets(cl, 8, 0, 0) // the member begins at the start of the stand-in
 
 				leave := kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: member}}}
 				_, err = leave.RequestWith(t.Context(), cl)
@@ -179,7 +179,7 @@ func TestARestoreWaitsUntilNoMemberHasTheReplacedTopic(t *testing.T) {
 	}
 }
 
-func TestAPlainRestoreKeepsTheMembers(t *testing.T) {
+func TestAPlainRestoreKeepsTheMembersAndResetsTheirPositions(t *testing.T) {
 	a := newAccident(t, 1)
 	cl := a.consumer()
 	member, generation := joins["classic"](a, cl)
@@ -189,7 +189,7 @@ func TestAPlainRestoreKeepsTheMembers(t *testing.T) {
 	a.Delete("t")
 	a.bringBack(ops.Restore{})
 	a.Check(a.commit(cl, member, generation, 5))
-	a.wantOffsets(cl, 5, 2, 0) // with auto.offset.reset=latest, it would skip new records where it had no offset
+	a.wantOffsets(cl, 4, 2, 0) // with auto.offset.reset=latest, it would skip new records where it had no offset
 }
 
 func TestAConsumerWithoutMembershipMustFetchItsOffsetsAfterAMerge(t *testing.T) {

@@ -54,6 +54,7 @@ func (g *Group) Delete(t Token) {
 		c.reply(t, ErrorResult{cluster.NonEmptyGroup})
 		return
 	}
+	c.forgetResets(g.id)
 	var records []Record
 	for _, tp := range g.partitions() {
 		records = append(records, offsetTombstone(g.id, tp))

@@ -51,18 +51,29 @@ func (c *Core) handleCommit(e Commit) {
 	}
 	errs := make([]cluster.ErrorCode, len(e.Offsets))
 	accepted := make([]int, 0, len(e.Offsets)) // indexes in the request
+	result, hasResets := CommitResult{Errs: errs}, g.MayWithhold()
 	for i := range e.Offsets {
-		var isAccepted bool
+		var isStale, isAccepted bool
+		if hasResets {
+			isStale, errs[i] = g.checkPosition(&e, &e.Offsets[i])
+		}
+		if isStale {
+			result.NeedsFetch = g.revoker() == nil
+			continue
+		}
 		if errs[i], isAccepted = c.checkOffset(g, &e, &e.Offsets[i]); isAccepted {
 			accepted = append(accepted, i)
 		}
 	}
 	if len(accepted) == 0 {
-		c.reply(e.Token, CommitResult{Errs: errs})
+		c.reply(e.Token, result)
 		g.MaybeForget()
 		return
 	}
 	written := lastOfEach(e.Offsets, accepted)
+	if hasResets && e.ByOperator && !e.Live {
+		c.noteCurrent(g.id, anyClient, false, partitionsAt(e.Offsets, written))
+	}
 	at := commitTime{c.now, c.shift, c.nextAppend + 1}
 	records := c.beginAppends(g, &e, at, written, entries)
 	g.last.isNoSign = e.Generation >= 0 || e.Restored
@@ -77,7 +88,6 @@ func (c *Core) handleCommit(e Commit) {
 		for _, i := range accepted {
 			errs[i] = codeOfClient
 		}
-		result := CommitResult{Errs: errs}
 		mayReset := code == cluster.None && e.Generation < 0 && e.Txn == nil && !e.Restored
 		for n, i := range written {
 			o := &e.Offsets[i]
@@ -109,11 +119,6 @@ func (c *Core) checkOffset(g *Group, e *Commit, o *CommitOffset) (code cluster.E
 		return cluster.None, false
 	case e.Restored && g.undecided(o.TopicPartition):
 		return cluster.UnstableOffsetCommit, false // it is only needed if that commit fails
-	case o.DoubtedBeyond != nil && g.offsets.of(o.TopicPartition).offset <= o.DoubtedBeyond.End:
-		return cluster.IllegalGeneration, false
-	}
-	if isOutdated, code := g.checkPosition(e, o); isOutdated {
-		return code, false
 	}
 	if !e.Restored && javaLength(o.Metadata) > c.cfg.OffsetMetadataMax { // a restored one was accepted before
 		return cluster.OffsetMetadataTooLarge, false
@@ -168,6 +173,14 @@ func lastOfEach(offsets []CommitOffset, indexes []int) []int {
 		last[offsets[i].TopicPartition] = i
 	}
 	return slices.Sorted(maps.Values(last))
+}
+
+func partitionsAt(offsets []CommitOffset, indexes []int) []cluster.TopicPartition {
+	partitions := make([]cluster.TopicPartition, len(indexes))
+	for n, i := range indexes {
+		partitions[n] = offsets[i].TopicPartition
+	}
+	return partitions
 }
 
 // mayRepeat is false for the usual commit, which names each topic once, and each of its partitions once.

@@ -51,11 +51,11 @@ type Core struct {
 	senders senders
 
 	// The resets of positions; see revocation.go.
-	lastReset    ResetNumber
-	resets       map[string]*groupResets   // by group id
-	common       map[string][]*commonReset // by topic
-	commonUntil  Time                      // when the last of these ends
-	senderStates map[sender]senderState    // until then
+	lastReset ResetNumber
+	resets    map[string]*groupResets // by group id
+	withheld  map[string]withholding  // by topic
+	stored    Causes
+	fetches   fetches
 
 	size    Size
 	touched []*Group // in this step
@@ -69,7 +69,8 @@ func New(cfg Config, kinds ...NewKind) *Core {
 		appends: map[AppendID]func(cluster.ErrorCode){}, journals: map[string]*journal{},
 		staged: map[int64]map[string]struct{}{}, orphans: map[int64][]orphan{}, owed: map[string]owed{},
 		unsaved: map[cluster.TopicID]int{}, found: map[cluster.TopicID][]DroppedOffset{},
-		lastReset: unfinishedAtLoad, resets: map[string]*groupResets{}, common: map[string][]*commonReset{}}
+		lastReset: unfinishedAtLoad, resets: map[string]*groupResets{}, withheld: map[string]withholding{},
+		stored: noCauses{}, fetches: fetches{byGroup: map[string]map[string]*fetchedSince{}}}
 	for _, newKind := range kinds {
 		c.kinds = append(c.kinds, newKind(Host{c}))
 	}
@@ -80,7 +81,7 @@ func New(cfg Config, kinds ...NewKind) *Core {
 // of partitions that were deleted in the meantime, because that is not part of the records.
 func (c *Core) Again() *Core {
 	n := New(c.cfg, c.newKinds...)
-	n.deleted, n.room = c.deleted, c.room
+	n.deleted, n.room, n.stored = c.deleted, c.room, c.stored
 	return n
 }
 
@@ -252,7 +253,8 @@ func (c *Core) unload() {
 	clear(c.unsaved)
 	clear(c.found)
 	clear(c.resets)
-	clear(c.common)
+	clear(c.withheld)
+	c.fetches.forget(func(*fetchedSince) bool { return true })
 }
 
 func (c *Core) handleTimer(t Timer) {

@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"klamm/internal/protocol/cluster"
@@ -80,10 +81,13 @@ func (c *Core) keepStarts(e PartitionsDeleted) {
 	var starts []DroppedOffset
 	for _, name := range sortedKeys(c.groups) {
 		g := c.groups[name]
-		if s := g.Status(); s.Members == 0 || s.Epoch == 0 || !s.knowsTopics() || !g.hasOffsets() {
+		if s := g.Status(); s.Members == 0 || s.Epoch == 0 || !s.knowsTopics() {
 			continue
 		}
 		for _, tp := range e.Partitions {
+			if !g.hasOffsets() && !g.hadOffsets(tp.Topic) {
+				continue
+			}
 			start := offset{topicID: e.TopicIDs[tp.Topic], leaderEpoch: -1, committed: NeverCommitted - c.shift, expires: -1}
 			if _, has := g.offsets.lookup(tp); has || start.topicID.IsZero() || !g.members.Reads(tp.Topic) {
 				continue
@@ -127,7 +131,8 @@ func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(
 	var dropped []DroppedOffset
 	c.touchAll()
 	for _, name := range sortedKeys(c.groups) {
-		g := c.groups[name]
+		g, ids, committed := c.groups[name], map[string]cluster.TopicID{}, map[string]bool{}
+		maps.Copy(ids, topicIDs)
 		for _, tp := range selected(g) {
 			o, has := g.offsets.lookup(tp)
 			if !has && !g.undecided(tp) {
@@ -136,12 +141,16 @@ func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(
 			o.topicID = cmp.Or(o.topicID, g.newest(tp).topicID, topicIDs[tp.Topic])
 			var value []byte
 			if has {
-				dropped, value = append(dropped, c.dropped(name, tp, o)), offsetRecord(name, tp, o.shifted(c.shift)).Value
+				d := c.dropped(name, tp, o)
+				d.FromStart = g.readsFromStart(tp)
+				dropped, value = append(dropped, d), offsetRecord(name, tp, o.shifted(c.shift)).Value
 			}
+			ids[tp.Topic], committed[tp.Topic] = o.topicID, true
 			c.keepOrphans(g, tp, o.topicID)
 			g.forget(tp, c.nextAppend)
 			records = append(records, droppingTombstone(name, tp, o.topicID, value))
 		}
+		g.resetDeleted(ids, committed)
 	}
 	c.appendAll(records)
 	c.dropOffsets(dropped)

@@ -21,7 +21,7 @@ type orphan struct {
 
 func (c *Core) dropped(group string, tp cluster.TopicPartition, o offset) DroppedOffset {
 	o = o.shifted(c.shift)
-	return DroppedOffset{group, CommitOffset{TopicPartition: tp, TopicID: o.topicID, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
+	return DroppedOffset{Group: group, CommitOffset: CommitOffset{TopicPartition: tp, TopicID: o.topicID, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
 		CommitTimestamp: int64(o.committed), ExpireTimestamp: int64(o.expires)}}
 }
 

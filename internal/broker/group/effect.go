@@ -50,6 +50,8 @@ type OffsetsDropped struct {
 type DroppedOffset struct {
 	Group string
 	CommitOffset
+	// FromStart is set if the group is known to have read all records before the offset.
+	FromStart bool
 }
 
 func (OffsetsDropped) effect() {}
@@ -125,6 +127,8 @@ type (
 		// Replaced has the offsets that a commit without membership has changed. Rewinds is set if it lowered one.
 		Replaced []FetchedOffset
 		Rewinds  bool
+		// NeedsFetch is set if offsets were refused because the sender has not fetched them since a reset.
+		NeedsFetch bool
 	}
 
 	// FetchOffsetsResult is the result of FetchOffsets.

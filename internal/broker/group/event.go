@@ -128,6 +128,7 @@ type (
 		// RequireStable returns UNSTABLE_OFFSET_COMMIT for partitions with undecided commits: offsets of an open
 		// transaction (KIP-447), or an append in progress.
 		RequireStable bool
+		ByOperator    bool // as in Commit
 		Client        Client
 	}
 
@@ -267,9 +268,6 @@ type CommitOffset struct {
 	// means none.
 	CommitTimestamp int64
 	ExpireTimestamp int64
-	// DoubtedBeyond is set if the offset may be a position in records that a restore has lost. It is then refused,
-	// unless the group has already passed that end.
-	DoubtedBeyond *cluster.LostEnd
 }
 
 func (Join) event()              {}

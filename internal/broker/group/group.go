@@ -38,6 +38,9 @@ type Group struct {
 	counted Size       // as the core has counted it
 	touched bool       // in this step
 
+	// doubtsNewMembers is set when a Cause has kept a partition from a new member.
+	doubtsNewMembers bool
+
 	displaced *displacement // only during a load
 
 	committed

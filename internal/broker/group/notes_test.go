@@ -9,7 +9,7 @@ import (
 
 // Compaction has removed the record of the offset before the offset was saved.
 func TestATombstoneIsEnoughToSaveAnOffset(t *testing.T) {
-	want := DroppedOffset{"g", CommitOffset{TopicPartition: cluster.TopicPartition{Topic: "t", Partition: 3}, TopicID: cluster.TopicID{1},
+	want := DroppedOffset{Group: "g", CommitOffset: CommitOffset{TopicPartition: cluster.TopicPartition{Topic: "t", Partition: 3}, TopicID: cluster.TopicID{1},
 		Offset: 7, LeaderEpoch: 2, Metadata: "m", CommitTimestamp: 50, ExpireTimestamp: -1}}
 	first := New(Config{OffsetMetadataMax: 10})
 	first.Step(100, Loaded{})
@@ -33,7 +33,7 @@ func TestACoreIsUnloadedWhileAReceiptIsWritten(t *testing.T) {
 	c.Step(100, Loaded{})
 	stored := c.Step(100, Commit{Group: "g", Generation: -1, Offsets: []CommitOffset{offset}})[0].(Append)
 	c.Step(100, Appended{Append: stored.ID})
-	c.Step(100, PartitionsDeleted{Partitions: []cluster.TopicPartition{offset.TopicPartition}})
+	settle(c, 100, PartitionsDeleted{Partitions: []cluster.TopicPartition{offset.TopicPartition}})
 	if effects := c.Step(100, OffsetsSaved{TopicID: offset.TopicID}); len(effects) != 1 {
 		t.Fatalf("the core has the effects %+v instead of a receipt", effects)
 	}

@@ -205,9 +205,6 @@ func (c *Core) fetchOffsets(e FetchOffsets) FetchOffsetsResult {
 			return FetchOffsetsResult{Err: code}
 		}
 	}
-	if g.mustWaitForTopic(&e) {
-		return FetchOffsetsResult{Err: cluster.CoordinatorLoadInProgress}
-	}
 	parts := e.Partitions
 	if e.All {
 		parts = nil

@@ -79,7 +79,7 @@ func (c *Core) loadOffset(r LoadRecord) {
 		return
 	}
 	if r.Resets != nil {
-		c.loadResets(k.Group, k.Topic, r.Resets)
+		c.loadBeside(k.Group, k.Topic, r.Resets)
 		return
 	}
 	tp := cluster.TopicPartition{Topic: k.Topic, Partition: k.Partition}

@@ -2,6 +2,8 @@ package group
 
 import (
 	"cmp"
+	"maps"
+	"math"
 	"slices"
 
 	"klamm/internal/protocol/cluster"
@@ -16,10 +18,14 @@ type ResetPositions struct {
 	Token Token
 	// Ends has partitions whose logs have lost their ends. Committed offsets beyond them are lowered.
 	Ends map[cluster.TopicPartition]cluster.LostEnd
-	// Restored, if it has a name, is a topic that has its name back from another one. The offsets of that other topic
-	// are removed. StandIn is its id if its records are appended to the restored one.
+	// Restored, if it has a name, is back from the trash. The offsets of another topic with the name are removed.
 	Restored Topic
-	StandIn  cluster.TopicID
+	// IsSameTopic is set if no other topic has had the name since, so that positions in it are still right.
+	IsSameTopic bool
+	// StandIn is the id of the other topic if its records are appended to the restored one. Starts then has the log
+	// start offsets of the restored topic, and StandInEnds the log end offsets of the other, as far as they are known.
+	StandIn             cluster.TopicID
+	Starts, StandInEnds map[int32]int64
 }
 
 // ResetResult is the result of ResetPositions. Without an error, the next coordinator would continue the reset. After
@@ -27,7 +33,6 @@ type ResetPositions struct {
 type ResetResult struct {
 	Err     cluster.ErrorCode
 	Lowered []LoweredOffset // also after an error
-	Running []string        // the groups whose members read one of the topics
 }
 
 // LoweredOffset is a committed offset that was beyond the end of its log.
@@ -87,14 +92,11 @@ func (c *Core) handleReset(e ResetPositions) {
 				done(code)
 			})
 		}
-		if g.Status().Members > 0 && slices.ContainsFunc(summary.Topics, g.members.Reads) {
-			result.Running = append(result.Running, id)
-		}
 		if g.members != nil {
 			waiting++
 			g.members.Reset(summary, done)
 		}
-		g.takePart(resets)
+		g.takePart(summary.Topics, resets)
 		waiting++
 		c.whenStored(id, done)
 	}
@@ -117,31 +119,49 @@ func (c *Core) prepareReset(e *ResetPositions) cluster.ErrorCode {
 	return cluster.None
 }
 
-// resetsOf begins the resets of a request, and returns them by topic.
-func (c *Core) resetsOf(e *ResetPositions) map[string]*commonReset {
-	resets := map[string]*commonReset{}
+// resetsOf returns the resets of a request, by topic.
+func (c *Core) resetsOf(e *ResetPositions) map[string]reset {
+	resets, number := map[string]reset{}, c.nextReset()
 	for tp, lost := range e.Ends {
-		if resets[tp.Topic] == nil {
-			resets[tp.Topic] = &commonReset{ends: map[int32]cluster.LostEnd{}}
+		if resets[tp.Topic].stale == nil {
+			resets[tp.Topic] = reset{kind: outdated, number: number, stale: map[int32]Stale{}}
 		}
-		resets[tp.Topic].ends[tp.Partition] = lost
+		resets[tp.Topic].stale[tp.Partition] = StaleBeyond(lost)
 	}
-	if name := e.Restored.Name; name != "" {
-		resets[name] = &commonReset{}
-	}
-	c.lastReset++
 	for name, r := range resets {
-		r.number, r.until = c.lastReset, c.now+returnMs
-		if topic, _ := c.topics.ByName(name); len(r.ends) != int(topic.Partitions) {
-			r.partitions = sortedKeys(r.ends)
+		if topic, _ := c.topics.ByName(name); len(r.stale) != int(topic.Partitions) {
+			r.partitions = sortedKeys(r.stale)
+			resets[name] = r
 		}
-		// The proofs of members stay valid, because none has had a partition of the name since.
-		if withheld := c.withholding(name); withheld != nil && name == e.Restored.Name {
-			r.number, withheld.until = withheld.number, 0
-		}
-		c.addCommon(name, r)
 	}
+	if e.Restored.Name == "" {
+		return resets
+	}
+	r := reset{kind: outdated, number: number, stale: map[int32]Stale{}}
+	if e.IsSameTopic {
+		r.kind = dropped
+	}
+	if !e.StandIn.IsZero() {
+		r.starts = map[int32]int64{}
+		maps.Copy(r.starts, e.Starts)
+	}
+	for n, end := range e.StandInEnds {
+		r.stale[n] = StaleBetween(0, end)
+	}
+	resets[e.Restored.Name] = r
+	delete(c.withheld, e.Restored.Name)
 	return resets
+}
+
+// takePart gives the group the resets of those topics that its members read.
+func (g *Group) takePart(topics []string, resets map[string]reset) {
+	topics = slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !g.isReading(topic) })
+	for _, topic := range topics {
+		g.addReset(topic, resets[topic])
+	}
+	if len(topics) > 0 {
+		g.revoker().Revoke("a restore or a lost log end resets its positions in topic " + topics[0])
+	}
 }
 
 // beyond returns the committed offsets that must be lowered, sorted.
@@ -178,10 +198,14 @@ func (o *committed) mayCommitBeyond(ends map[cluster.TopicPartition]cluster.Lost
 
 // lower commits a lower offset.
 func (c *Core) lower(g *Group, o LoweredOffset, stored func(cluster.ErrorCode)) {
-	tp := o.TopicPartition
-	e := g.offsets.open(tp)
-	v := e.offset
+	v := g.offsets.of(o.TopicPartition)
 	v.offset, v.leaderEpoch = cluster.WithinLog(v.offset, v.leaderEpoch, o.To)
+	c.store(g, o.TopicPartition, v, stored)
+}
+
+// store commits an offset without a request.
+func (c *Core) store(g *Group, tp cluster.TopicPartition, v offset, stored func(cluster.ErrorCode)) {
+	e := g.offsets.open(tp)
 	v.order = c.nextAppend + 1
 	g.offsets.beginAppend(e)
 	c.append([]Record{offsetRecord(g.id, tp, v.shifted(c.shift))}, func(code cluster.ErrorCode) {
@@ -193,14 +217,26 @@ func (c *Core) lower(g *Group, o LoweredOffset, stored func(cluster.ErrorCode)) 
 
 // resetLive begins the reset for the offsets of a Commit with Live.
 func (g *Group) resetLive(offsets []CommitOffset, written []int) {
-	byTopic := map[string][]int32{}
+	c, byTopic := g.c, map[string]map[int32]Stale{}
 	for _, i := range written {
-		byTopic[offsets[i].Topic] = append(byTopic[offsets[i].Topic], offsets[i].Partition)
+		o := &offsets[i]
+		if byTopic[o.Topic] == nil {
+			byTopic[o.Topic] = map[int32]Stale{}
+		}
+		// Work in flight is beyond the last commit. After a move forward, it only does harm below the new offset.
+		switch was, has := g.offsets.lookup(o.TopicPartition); {
+		case !has:
+			byTopic[o.Topic][o.Partition] = StaleBetween(o.Offset+1, math.MaxInt64)
+		case o.Offset < was.offset:
+			byTopic[o.Topic][o.Partition] = StaleBetween(was.offset, math.MaxInt64)
+		default:
+			byTopic[o.Topic][o.Partition] = StaleBetween(was.offset, o.Offset-1)
+		}
 	}
-	g.c.lastReset++
+	r := reset{kind: outdated, number: c.nextReset(), at: max(c.now+c.shift, c.lastCause(g.id)+1)}
 	for _, topic := range sortedKeys(byTopic) {
-		slices.Sort(byTopic[topic])
-		g.addReset(topic, &reset{scope: scope{g.c.lastReset, byTopic[topic]}, fetched: map[int32]bool{}})
+		r.partitions, r.stale, r.unmoved = sortedKeys(byTopic[topic]), byTopic[topic], map[int32]CommitOffset{}
+		g.addReset(topic, r)
 	}
 	g.revoker().Revoke("an operator has reset its offsets")
 }

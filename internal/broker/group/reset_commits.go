@@ -1,143 +1,118 @@
 package group
 
 import (
+	"math"
 	"slices"
-	"strings"
 
 	"klamm/internal/protocol/cluster"
 )
 
-// A commit of an outdated position would undo a reset. An error is no help, because clients commit when they give up
-// partitions, and many throw it or end. So such a commit is acknowledged and discarded.
+// After a reset, a commit only counts if its offset cannot be a position from before it. Its sender must show that:
+//
+//   - A member has given up the partition, and the offset was fetched again. Its application may still finish records
+//     that it got before, so for drainMs the offset must also be one that it cannot have had then.
+//   - A client without membership has fetched the offset since the Cause (reset_fetches.go).
+//
+// A member's other commits are acknowledged and discarded, because clients commit when they give up partitions, and many
+// throw an error of that or end. The others get ILLEGAL_GENERATION: a transaction must not commit its records without
+// its offsets, and a consumer without membership only gets a new position at its restart.
 
-// Client identifies the sender of a request across its connections.
-type Client struct{ ID, Host string }
-
-func (m WaitingMember) client() Client {
-	return Client{m.ClientID, strings.TrimPrefix(m.ClientHost, "/")}
+// Stale has the positions that a reset may have outdated in a partition: those from First to Last, unless their leader
+// epoch is Epoch or later.
+type Stale struct {
+	First, Last int64
+	Epoch       cluster.LeaderEpoch
 }
 
-// sender is a client that uses a group without membership.
-type sender struct {
-	group string
-	Client
-}
+// StaleBetween returns the positions from first to last, with any leader epoch.
+func StaleBetween(first, last int64) Stale { return Stale{first, last, math.MaxInt32} }
 
-// senderState is what a sender has done during the common resets.
-type senderState struct {
-	fetchedAfter ResetNumber // the latest reset when it last fetched offsets
-	isLogged     bool        // one of its commits was discarded
-}
+// AllStale returns all positions.
+func AllStale() Stale { return StaleBetween(0, math.MaxInt64) }
 
-// senderStatesMax limits Core.senderStates. Further clients count as if they had fetched their offsets.
-const senderStatesMax = 10_000
+// StaleBeyond returns the positions that may be in the lost end of a log. Only a leader epoch from after the loss shows
+// that one is not. An older one shows nothing, because some clients always commit the one that they have fetched with
+// the offset.
+func StaleBeyond(lost cluster.LostEnd) Stale { return Stale{lost.End + 1, math.MaxInt64, lost.Epoch} }
 
-// CommitDiscarded reports the first commit of a client without membership that a reset has discarded. It requires no
-// action.
-type CommitDiscarded struct {
-	KindEffect
-	Group  string
-	Client Client
-	cluster.TopicPartition
-	Offset int64
+func (s Stale) has(o *CommitOffset) bool {
+	return s.First <= o.Offset && o.Offset <= s.Last && cluster.LeaderEpoch(o.LeaderEpoch) < s.Epoch
 }
 
 // checkPosition reports whether an offset may be a position from before a reset. If so, code is the answer for it.
-func (g *Group) checkPosition(e *Commit, o *CommitOffset) (isOutdated bool, code cluster.ErrorCode) {
-	if !g.MayWithhold() || e.Restored || e.Live || e.ByOperator {
+func (g *Group) checkPosition(e *Commit, o *CommitOffset) (isStale bool, code cluster.ErrorCode) {
+	if e.Restored || e.Live || e.ByOperator {
 		return false, cluster.None
 	}
 	switch revoker := g.revoker(); {
-	case revoker != nil && e.Txn != nil:
-		// The transaction must not commit its records without its offsets: they would be written a second time.
-		return g.isAheadOfReset(revoker, e, o), cluster.IllegalGeneration
+	case revoker != nil && e.Txn == nil:
+		return g.isStaleOfMember(revoker, e, o), cluster.None
 	case revoker != nil:
-		return g.isAheadOfReset(revoker, e, o), cluster.None
-	case e.Generation >= 0 || e.Txn != nil:
+		return g.isStaleOfMember(revoker, e, o), cluster.IllegalGeneration
+	case g.Status().Members > 0: // a reset removes these members
 		return false, cluster.None
-	case g.isFromAbsentMember(e, o): // aiokafka commits once more, without membership, when it learns of its removal
-		return true, cluster.UnknownMemberID
 	}
-	return g.mayBeInLostEnd(e, o), cluster.None
+	isUnfetched := func(cause Cause) bool { return cause.Stale.has(o) && !g.c.fetches.has(e, o.TopicPartition, cause) }
+	return slices.ContainsFunc(g.c.causes(g.id, o.TopicPartition), isUnfetched), cluster.IllegalGeneration
 }
 
-// isAheadOfReset reports whether the sender has not given up the partition yet, or nobody has fetched its new offset.
-// Applications that track offsets themselves also commit those of partitions that they have given up.
-func (g *Group) isAheadOfReset(revoker Revoker, e *Commit, o *CommitOffset) bool {
-	return slices.ContainsFunc(g.resetsIn(o.Topic), func(r *reset) bool {
-		owes := e.Generation >= 0 && revoker.Proof(e.MemberID) < r.number && r.covers(o.Partition)
-		return !r.keepsCommits && owes || r.awaitsFetch(o.Partition, g.c.now)
-	})
-}
-
-func (g *Group) isFromAbsentMember(e *Commit, o *CommitOffset) bool {
-	outdates := func(r *reset) bool { return !r.keepsCommits && r.covers(o.Partition) }
-	isSender := func(m absentMember) bool { return m.client() == e.Client && !m.hasFetched }
-	return slices.ContainsFunc(g.resetsIn(o.Topic), outdates) && slices.ContainsFunc(g.c.resets[g.id].absent, isSender)
-}
-
-// mayBeInLostEnd is for members that the coordinator has lost together with the end of its own log. They cannot be
-// told from consumers that assign their partitions themselves, whose positions are as doubtful.
-func (g *Group) mayBeInLostEnd(e *Commit, o *CommitOffset) bool {
-	c, from := g.c, sender{g.id, e.Client}
-	state := c.senderStates[from]
-	isDoubtful := func(r *commonReset) bool {
-		lost, isLost := r.ends[o.Partition]
-		return isLost && c.now < r.until && state.fetchedAfter < r.number && lost.MayHaveHad(o.TopicID, o.Offset, o.LeaderEpoch)
+func (g *Group) isStaleOfMember(revoker Revoker, e *Commit, o *CommitOffset) (isStale bool) {
+	now, proof := g.c.now, g.c.lastReset // old producers do not name their member
+	if e.Generation >= 0 {
+		proof = revoker.Proof(e.MemberID)
 	}
-	if !slices.ContainsFunc(c.common[o.Topic], isDoubtful) || !c.noteSender(from, senderState{state.fetchedAfter, true}) {
-		return false
-	}
-	if !state.isLogged {
-		discarded := CommitDiscarded{Group: g.id, Client: e.Client, TopicPartition: o.TopicPartition, Offset: o.Offset}
-		c.effects = append(c.effects, discarded)
-	}
-	return true
-}
-
-// noteSender reports whether there is room for the client.
-func (c *Core) noteSender(s sender, state senderState) bool {
-	if _, isKnown := c.senderStates[s]; !isKnown && len(c.senderStates) >= senderStatesMax {
-		return false
-	}
-	if c.senderStates == nil {
-		c.senderStates = map[sender]senderState{}
-	}
-	c.senderStates[s] = state
-	return true
-}
-
-// noteFetched lets the commits count again that a client makes for these offsets. Only its own fetch does that: tools
-// that watch consumer lag fetch offsets, too.
-func (c *Core) noteFetched(e *FetchOffsets, offsets []FetchedOffset) {
-	if c.now < c.commonUntil {
-		c.noteSender(sender{e.Group, e.Client}, senderState{fetchedAfter: c.lastReset})
-	}
-	all := c.resets[e.Group]
-	if all == nil {
-		return
-	}
-	var proof ResetNumber
-	for m := range c.groups[e.Group].readers() {
-		if m.client() == e.Client {
-			proof = max(proof, m.Proof)
-		}
-	}
-	concernsReset := false
-	for _, o := range offsets {
-		if o.Err != cluster.None {
+	for _, r := range g.resetsIn(o.Topic) {
+		if r.kind == withheld || !r.covers(o.Partition) || !r.reaches(now) {
 			continue
 		}
-		for _, r := range all.byTopic[o.Topic] {
-			concernsReset = true
-			if proof >= r.number && r.awaitsFetch(o.Partition, c.now) {
-				r.fetched[o.Partition] = true
+		delete(r.unmoved, o.Partition)
+		stale, isNarrow := r.stale[o.Partition]
+		switch {
+		case proof < r.number, r.awaitsFetch(o.Partition, now):
+			isStale = true
+		case r.kind != outdated || !r.isOpen(now) || e.Txn != nil: // a transaction ends before its next poll
+		case !isNarrow || stale.has(o):
+			isStale = true
+			if r.isUnmoved(o) {
+				r.unmoved[o.Partition] = *o
 			}
+			g.keepSomeOffset(*o, max(stale.First-1, r.starts[o.Partition]))
 		}
 	}
-	for i := range all.absent {
-		if m := &all.absent[i]; concernsReset && m.client() == e.Client {
-			m.hasFetched = true
+	return isStale || proof < ProofAtLoad && len(g.c.storedCauses(o.TopicPartition)) > 0
+}
+
+// keepSomeOffset stores a safe offset in place of a discarded one, if the group has none. With auto.offset.reset=latest,
+// it would skip records at its next start, although it has committed.
+func (g *Group) keepSomeOffset(discarded CommitOffset, safe int64) {
+	if _, has := g.offsets.lookup(discarded.TopicPartition); !has && !g.undecided(discarded.TopicPartition) {
+		discarded.Offset, discarded.LeaderEpoch = min(safe, discarded.Offset), int32(cluster.NoLeaderEpoch)
+		g.commitItself(&discarded)
+	}
+}
+
+func (g *Group) commitItself(o *CommitOffset) {
+	c := g.c
+	c.store(g, o.TopicPartition, commitTime{now: c.now, shift: c.shift}.toStore(o, false), func(cluster.ErrorCode) {})
+}
+
+// isUnmoved reports whether an offset is the very one from which an operator has moved the group back. Work in flight
+// would have gone beyond it. An application that repeats its last commit replaces it as soon as it reads again. So if it
+// is still the last commit at the end of drainMs, the group has read an idle partition again. That must count, because
+// librdkafka never sends a commit twice, and the consumer lag would stay until the next record.
+func (r *reset) isUnmoved(o *CommitOffset) bool {
+	stale := r.stale[o.Partition]
+	return r.unmoved != nil && o.Offset == stale.First && stale.Last == math.MaxInt64
+}
+
+// commitUnmoved stores those commits.
+func (c *Core) commitUnmoved(id string, r *reset) {
+	g := c.groups[id]
+	for _, n := range sortedKeys(r.unmoved) {
+		o := r.unmoved[n]
+		if topic, _ := c.topics.ByName(o.Topic); g.revoker() != nil && topic.ID == o.TopicID {
+			g.commitItself(&o)
 		}
 	}
+	r.unmoved = nil
 }

@@ -25,6 +25,9 @@ type ResetStatus struct {
 	Unfetched []cluster.TopicPartition
 	// Removed are the members that left or were removed before they gave up the partitions of the latest reset.
 	Removed []WaitingMember
+	// FromStart are the partitions that the group is known to have read from offset 0, after the deletion of an earlier
+	// topic with their name.
+	FromStart []cluster.TopicPartition
 	// SinceConsumerCommit is the age of the last commit if a consumer without membership has sent it, and 0 otherwise.
 	SinceConsumerCommit Time
 }
@@ -66,19 +69,17 @@ func (c *Core) describeReset(id string) (s ResetStatus) {
 		s.Waiting = delayed
 	}
 	slices.SortFunc(s.Waiting, func(a, b WaitingMember) int { return cmp.Compare(a.MemberID, b.MemberID) })
-	for _, m := range all.absent {
-		if m.number == all.latest {
-			s.Removed = append(s.Removed, m.WaitingMember)
-		}
-	}
+	s.Removed = slices.Clone(all.removed)
 	for _, name := range sortedKeys(all.byTopic) {
-		if g.revoker() == nil || !g.members.Reads(name) {
-			continue
-		}
 		topic, _ := c.topics.ByName(name)
 		for n := range topic.Partitions {
-			if slices.ContainsFunc(all.byTopic[name], func(r *reset) bool { return r.awaitsFetch(n, c.now) }) {
-				s.Unfetched = append(s.Unfetched, cluster.TopicPartition{Topic: name, Partition: n})
+			tp := cluster.TopicPartition{Topic: name, Partition: n}
+			awaitsFetch := func(r *reset) bool { return r.awaitsFetch(n, c.now) }
+			if g != nil && g.isReading(name) && slices.ContainsFunc(all.byTopic[name], awaitsFetch) {
+				s.Unfetched = append(s.Unfetched, tp)
+			}
+			if g != nil && g.readsFromStart(tp) {
+				s.FromStart = append(s.FromStart, tp)
 			}
 		}
 	}

@@ -19,28 +19,27 @@ import (
 //  3. It then gets its partitions back, and fetches their offsets.
 //  4. Until then, its commits for them do not count (reset_commits.go).
 //
-// A member that the coordinator has lost or removed returns as a new one, and may bring its positions along. So new
-// members owe the proof, too, for some time.
+// A member that the coordinator has lost or removed returns as a new one, and may bring its positions along. So a new
+// member of the classic protocol begins without any proof.
 
 // ResetNumber orders the resets of one Core. As a member's proof, it means that the member has dropped its positions
 // for all resets up to this one. The zero value has proved nothing.
 type ResetNumber uint64
 
 const (
-	// ProofAtLoad is the number of the loaded resets that all members had followed.
+	// ProofAtLoad is the number of each Cause, and of the loaded resets that all members had followed.
 	ProofAtLoad ResetNumber = 1 + iota
 	// unfinishedAtLoad is the number of the other loaded resets.
 	unfinishedAtLoad
 )
 
 const (
-	// returnMs is the time for which a reset applies to all new members, after the others have followed it.
-	returnMs = 60_000
-	// absenceMs is the further time for which it applies to the clients of members that went without proof. Their
-	// applications were blocked, and may be so for long.
-	absenceMs = 3_600_000
-	// absentMax limits such members for each group.
-	absentMax = 100
+	// drainMs is the time in which applications finish their work in flight, after all members have followed a reset.
+	drainMs = 60_000
+	// ReachMs is the time for which a client may still come with a position from before a reset.
+	ReachMs = 24 * 3_600_000
+	// removedMax limits groupResets.removed.
+	removedMax = 100
 	// reviewMs is the longest time between two searches for resets that have ended, while a group gets requests.
 	reviewMs = 1000
 )
@@ -67,47 +66,47 @@ type Reader struct {
 	IsJoining bool
 }
 
-// scope is the number and the partitions of a reset in one topic.
-type scope struct {
-	number     ResetNumber
-	partitions []int32 // sorted; nil for all
-}
+// resetKind says how wrong the positions from before a reset are. A later kind does all that an earlier one does.
+type resetKind int8
 
-func (s scope) covers(partition int32) bool {
-	_, found := slices.BinarySearch(s.partitions, partition)
-	return found || s.partitions == nil
-}
-
-// replaces reports whether s makes the other reset needless.
-func (s scope) replaces(other scope) bool {
-	return s.number >= other.number && slices.Equal(s.partitions, other.partitions)
-}
-
-// commonReset is a recent reset of all groups. Those that read its topic get their own reset at once. This one is for
-// groups that begin to read it later, or that a lost end of __consumer_offsets has taken. It is not stored.
-type commonReset struct {
-	scope
-	until     Time
-	withholds bool                      // it is a Withhold: even members with proof get no partitions
-	ends      map[int32]cluster.LostEnd // by partition, if the logs have lost them
-}
+const (
+	withheld resetKind = iota // they are still right; see Withhold
+	dropped                   // they are right in the topic that they are from, which was deleted or restored
+	outdated                  // they name other records than the group must get next
+)
 
 // reset is the reset of one group in one topic.
 type reset struct {
-	scope
-	// until is 0 until all members have followed it. It is then the end of the time for new members.
+	kind       resetKind
+	number     ResetNumber
+	partitions []int32 // sorted; nil for all
+	// until is 0 until all members have followed it. It is then the end of the time for work in flight.
 	until Time
-	// keepsCommits is set for a Withhold, after which the positions are still valid.
-	keepsCommits bool
-	// missedAt is when a member asked for offsets in the topic while that did not exist. It is 0 once the topic exists,
-	// and for all other resets.
-	missedAt Time
-	// fetched has the partitions whose offsets a member with proof has fetched. It is nil if that is not tracked,
-	// because members may have fetched them unseen.
+	// fetched has the partitions whose offsets a member with proof has fetched. It is nil if that is not known.
 	fetched map[int32]bool
+	// stale narrows the outdated positions of members in some partitions.
+	stale map[int32]Stale
+	// unmoved has the discarded commits that count at the end of the time for work in flight; see isUnmoved.
+	unmoved map[int32]CommitOffset
+	// at is the Cause.At of an operator's reset, of which the coordination store knows nothing. Otherwise it is 0.
+	at Time
+	lending
 }
 
+func (r *reset) covers(partition int32) bool {
+	_, found := slices.BinarySearch(r.partitions, partition)
+	return found || r.partitions == nil
+}
+
+// isOpen reports whether members have yet to follow the reset, or to finish their work in flight.
 func (r *reset) isOpen(now Time) bool { return r.until == 0 || now < r.until }
+
+// reaches reports whether a member without proof must follow the reset.
+func (r *reset) reaches(now Time) bool { return r.isOpen(now) || r.at != 0 && now < r.until+ReachMs }
+
+func (r *reset) hasEnded(now Time) bool {
+	return !r.reaches(now) && (r.deleted.IsZero() || now >= r.until+ReachMs)
+}
 
 func (r *reset) awaitsFetch(partition int32, now Time) bool {
 	return r.fetched != nil && r.covers(partition) && !r.fetched[partition] && r.isOpen(now)
@@ -115,20 +114,13 @@ func (r *reset) awaitsFetch(partition int32, now Time) bool {
 
 // groupResets has the resets of one group id. It can outlive its group.
 type groupResets struct {
-	byTopic map[string][]*reset
-	latest  ResetNumber
-	absent  []absentMember
+	byTopic map[string][]*reset // the oldest first
+	latest  ResetNumber         // of those that reach members
+	removed []WaitingMember     // without proof, since the last reset began
 
 	// The lowest proof of the members at the last review, and the time for the next one even if that is unchanged.
 	reviewed ResetNumber
 	reviewAt Time
-}
-
-// absentMember has left its group without proof.
-type absentMember struct {
-	WaitingMember
-	number     ResetNumber // the latest one at that time
-	hasFetched bool        // its client has fetched offsets since
 }
 
 // LeftWithoutProof reports a member that was removed, or has left, before it gave up the partitions of a reset. It
@@ -142,59 +134,38 @@ type LeftWithoutProof struct {
 // LatestReset returns the proof of a member that has no position which a reset so far has outdated.
 func (h Host) LatestReset() ResetNumber { return h.c.lastReset }
 
-// FirstProof returns the proof with which a new member begins, if its protocol lets it bring positions along.
-func (g *Group) FirstProof(m WaitingMember) ResetNumber {
-	c := g.c
-	if c.now < c.commonUntil {
-		return 0
-	}
-	if all := c.resets[g.id]; all != nil {
-		if slices.ContainsFunc(all.absent, func(a absentMember) bool { return a.client() == m.client() }) {
-			return 0
-		}
-		for _, resets := range all.byTopic {
-			if slices.ContainsFunc(resets, func(r *reset) bool { return r.isOpen(c.now) }) {
-				return 0
-			}
-		}
-	}
-	return c.lastReset
+// MayWithhold reports whether Withholds can be true for any member.
+func (g *Group) MayWithhold() bool {
+	return g.c.resets[g.id] != nil || len(g.c.withheld) > 0 || g.c.hasCauses()
 }
 
-// MayWithhold reports whether Withholds can be true for any member.
-func (g *Group) MayWithhold() bool { return g.c.now < g.c.commonUntil || g.c.resets[g.id] != nil }
-
-// Withholds reports whether a member with a proof must not have a partition. The group then has the reset that says so.
+// Withholds reports whether a member with a proof must not have a partition.
 func (g *Group) Withholds(proof ResetNumber, tp cluster.TopicPartition) bool {
-	c, withholds := g.c, false
-	for _, common := range c.common[tp.Topic] {
-		if c.now < common.until && common.covers(tp.Partition) && (common.withholds || proof < common.number) {
-			withholds = true
-			if !slices.ContainsFunc(g.resetsIn(tp.Topic), func(r *reset) bool { return r.replaces(common.scope) }) {
-				g.addReset(tp.Topic, &reset{scope: common.scope, keepsCommits: common.withholds})
-			}
-		}
+	if proof < ProofAtLoad && len(g.c.storedCauses(tp)) > 0 {
+		g.doubtsNewMembers = true
+		return true
 	}
-	isOwed := func(r *reset) bool { return proof < r.number && r.covers(tp.Partition) }
-	return withholds || slices.ContainsFunc(g.resetsIn(tp.Topic), isOwed) || g.AwaitsTopic(tp.Topic)
+	isOwed := func(r *reset) bool { return proof < r.number && r.covers(tp.Partition) && r.reaches(g.c.now) }
+	return slices.ContainsFunc(g.resetsIn(tp.Topic), isOwed) || g.AwaitsTopic(tp.Topic)
+}
+
+// AwaitsTopic reports whether no member may have a partition of a topic, whatever it has proved. That includes a deleted
+// topic, which the leader of a classic group may still assign: a member would find no offsets there, and follow
+// auto.offset.reset when the name has a topic again.
+func (g *Group) AwaitsTopic(topic string) bool {
+	isDeletion := func(r *reset) bool { return !r.deleted.IsZero() }
+	return g.c.isWithheld(topic) || slices.ContainsFunc(g.resetsIn(topic), isDeletion) && g.c.isMissing(topic)
+}
+
+func (c *Core) isMissing(topic string) bool {
+	_, exists := c.topics.ByName(topic)
+	return !exists
 }
 
 // Owes reports whether a member with a proof has yet to follow a reset of the group.
 func (g *Group) Owes(proof ResetNumber) bool {
 	all := g.c.resets[g.id]
-	return all != nil && proof < all.latest
-}
-
-// HasWithheldTopic reports whether a Withhold keeps partitions from the group. A rebalance would not return them.
-func (g *Group) HasWithheldTopic() bool {
-	if all := g.c.resets[g.id]; all != nil {
-		for topic := range all.byTopic {
-			if g.c.withholding(topic) != nil {
-				return true
-			}
-		}
-	}
-	return false
+	return all != nil && proof < all.latest || proof < ProofAtLoad && g.doubtsNewMembers && g.c.hasCauses()
 }
 
 // NoteGone must be called for each member that leaves or is removed.
@@ -203,10 +174,9 @@ func (g *Group) NoteGone(m Reader) {
 	if all == nil || m.Proof >= all.latest {
 		return
 	}
-	if len(all.absent) == absentMax {
-		all.absent = all.absent[1:]
+	if len(all.removed) < removedMax {
+		all.removed = append(all.removed, m.WaitingMember)
 	}
-	all.absent = append(all.absent, absentMember{WaitingMember: m.WaitingMember, number: all.latest})
 	g.c.effects = append(g.c.effects, LeftWithoutProof{Group: g.id, WaitingMember: m.WaitingMember})
 }
 
@@ -227,6 +197,9 @@ func (g *Group) readers() iter.Seq[Reader] {
 	return func(func(Reader) bool) {}
 }
 
+// isReading reports whether members that follow resets read a topic.
+func (g *Group) isReading(topic string) bool { return g.revoker() != nil && g.members.Reads(topic) }
+
 func (g *Group) resetsIn(topic string) []*reset {
 	if all := g.c.resets[g.id]; all != nil {
 		return all.byTopic[topic]
@@ -234,58 +207,23 @@ func (g *Group) resetsIn(topic string) []*reset {
 	return nil
 }
 
-// withholding returns the Withhold that is in force for a topic, or nil.
-func (c *Core) withholding(topic string) *commonReset {
-	for _, r := range c.common[topic] {
-		if r.withholds && c.now < r.until {
-			return r
-		}
-	}
-	return nil
+func (c *Core) nextReset() ResetNumber {
+	c.lastReset++
+	return c.lastReset
 }
 
-func (c *Core) addCommon(topic string, r *commonReset) {
-	isNeedless := func(old *commonReset) bool { return c.now >= old.until }
-	c.common[topic] = append(slices.DeleteFunc(c.common[topic], isNeedless), r)
-	c.commonUntil = max(c.commonUntil, r.until)
-}
-
-// takePart gives the group those of the resets that concern it: the topics that its members read, or else those in
-// which it has offsets. Its members may have been lost with the end of __consumer_offsets.
-func (g *Group) takePart(resets map[string]*commonReset) {
-	revoker, topics := g.revoker(), map[string]bool{}
-	if revoker != nil {
-		for topic := range resets {
-			if g.members.Reads(topic) {
-				topics[topic] = true
-			}
-		}
-	} else if g.Status().Members == 0 {
-		for tp := range g.offsets.partitions() {
-			if r := resets[tp.Topic]; r != nil && !r.withholds {
-				topics[tp.Topic] = true
-			}
-		}
+// addReset begins a reset. The caller must then call Revoker.Revoke, if there are members.
+func (g *Group) addReset(topic string, r reset) {
+	if r.kind != withheld {
+		r.fetched = map[int32]bool{}
 	}
-	names := sortedKeys(topics)
-	for _, topic := range names {
-		own := &reset{scope: resets[topic].scope, keepsCommits: resets[topic].withholds}
-		if !own.keepsCommits {
-			own.fetched = map[int32]bool{}
-		}
-		g.addReset(topic, own)
-	}
-	if revoker != nil && len(names) > 0 {
-		revoker.Revoke("a restore or a lost log end resets its positions in topic " + names[0])
-	}
-}
-
-func (g *Group) addReset(topic string, r *reset) {
 	all := g.c.openResets(g.id)
-	// A Withhold replaces no other reset, because the commits that this one discards would count again.
-	isNeedless := func(old *reset) bool { return r.replaces(old.scope) && (old.keepsCommits || !r.keepsCommits) }
-	all.byTopic[topic] = append(slices.DeleteFunc(all.byTopic[topic], isNeedless), r)
-	all.latest, all.reviewAt = max(all.latest, r.number), 0
+	all.byTopic[topic] = append(slices.DeleteFunc(all.byTopic[topic], func(old *reset) bool {
+		// The positions that an open reset has outdated may be others.
+		isNeedless := old.kind < outdated || !old.isOpen(g.c.now) && (old.at == 0 || r.at != 0)
+		return isNeedless && old.kind <= r.kind && (r.partitions == nil || slices.Equal(old.partitions, r.partitions))
+	}), &r)
+	all.latest, all.removed, all.reviewAt = max(all.latest, r.number), nil, 0
 	g.c.touch(g)
 	g.c.storeResets(g.id, topic)
 }
@@ -311,34 +249,25 @@ func (c *Core) review(id string) {
 		return
 	}
 	all.reviewed, all.reviewAt, all.latest = lowest, c.now+reviewMs, 0
-	kept := Time(0)
-	if len(all.absent) > 0 {
-		kept = absenceMs
-	}
 	for _, topic := range sortedKeys(all.byTopic) {
-		isFollowed := func(r *reset) bool { return r.number <= lowest && c.withholding(topic) == nil }
 		changed := false
 		for _, r := range all.byTopic[topic] {
-			if r.until == 0 && isFollowed(r) {
-				r.until, changed = c.now+returnMs, true
+			if r.until == 0 && r.number <= lowest && !c.isWithheld(topic) {
+				r.until, changed = c.now+drainMs, true
 			}
-			if r.missedAt != 0 && (!c.isMissing(topic) || c.groups[id].revoker() == nil) {
-				r.missedAt = 0
+			if !r.isOpen(c.now) {
+				c.commitUnmoved(id, r)
+			}
+			if r.reaches(c.now) {
+				all.latest = max(all.latest, r.number)
 			}
 		}
+		all.byTopic[topic] = slices.DeleteFunc(all.byTopic[topic], func(r *reset) bool { return r.hasEnded(c.now) })
 		if changed {
 			c.storeResets(id, topic)
 		}
-		hasEnded := func(r *reset) bool { return isFollowed(r) && r.missedAt == 0 && c.now >= r.until+kept }
-		left := slices.DeleteFunc(all.byTopic[topic], hasEnded)
-		for _, r := range left {
-			all.latest = max(all.latest, r.number)
-		}
-		all.byTopic[topic] = left
-		if len(left) == 0 {
-			delete(all.byTopic, topic)
-		}
 	}
+	maps.DeleteFunc(all.byTopic, func(_ string, left []*reset) bool { return len(left) == 0 })
 	if len(all.byTopic) == 0 {
 		delete(c.resets, id)
 	}
@@ -349,10 +278,6 @@ func (c *Core) reviewAll() {
 	for _, id := range sortedKeys(c.resets) {
 		c.review(id)
 	}
-	if c.now >= c.commonUntil {
-		c.senderStates = nil
-	}
-	maps.DeleteFunc(c.common, func(_ string, resets []*commonReset) bool {
-		return !slices.ContainsFunc(resets, func(r *commonReset) bool { return c.now < r.until })
-	})
+	maps.DeleteFunc(c.withheld, func(_ string, w withholding) bool { return c.now >= w.until })
+	c.fetches.forget(func(f *fetchedSince) bool { return c.now >= f.until })
 }

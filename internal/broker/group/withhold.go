@@ -7,8 +7,8 @@ import (
 )
 
 // Withhold makes the members of all groups give up the partitions of a topic, because its name is about to pass to
-// another one. They get them back with the ResetPositions for that one, or WithholdMs after the last Withhold. Until
-// then their commits count. Result: WithholdResult.
+// another one. They get them back at the end of the restore, or WithholdMs after the last Withhold. Until then their
+// commits count. Result: WithholdResult.
 type Withhold struct {
 	KindEvent
 	Token Token
@@ -17,6 +17,10 @@ type Withhold struct {
 
 // WithholdMs is the time for which a Withhold lasts. So a restore that is given up leaves no group without partitions.
 const WithholdMs = 15_000
+
+// patienceMs limits the wait for members while no topic has the name, because its producers wait, too. A member that is
+// later may get old records again, but skips none.
+const patienceMs = 10_000
 
 // WithholdResult is the result of Withhold.
 type WithholdResult struct {
@@ -36,25 +40,52 @@ func (e Withhold) ReplyToken() Token { return e.Token }
 // Refusal implements KindRequest.
 func (Withhold) Refusal(code cluster.ErrorCode) any { return WithholdResult{Err: code} }
 
-func (c *Core) withhold(topic string) (result WithholdResult) {
-	r := c.withholding(topic)
-	if r == nil {
-		c.lastReset++
-		r = &commonReset{scope: scope{number: c.lastReset}, withholds: true, until: c.now + WithholdMs}
-		c.addCommon(topic, r)
-		c.touchAll()
-		for _, id := range sortedKeys(c.groups) {
-			c.groups[id].takePart(map[string]*commonReset{topic: r})
+// withholding is a Withhold that is in force, or has just ended.
+type withholding struct {
+	number       ResetNumber
+	began, until Time
+}
+
+// isWithheld reports whether a restore keeps a topic from all members. The coordination store takes over from the
+// Withhold when the restore has begun.
+func (c *Core) isWithheld(topic string) bool {
+	return c.now < c.withheld[topic].until || c.stored.IsRestoring(topic)
+}
+
+// HasWithheldTopic reports whether a restore keeps partitions from the group. A rebalance would not return them.
+func (g *Group) HasWithheldTopic() bool {
+	if all := g.c.resets[g.id]; all != nil {
+		for topic := range all.byTopic {
+			if g.c.isWithheld(topic) {
+				return true
+			}
 		}
 	}
-	r.until = c.now + WithholdMs
-	c.commonUntil = max(c.commonUntil, r.until)
-	for _, id := range sortedKeys(c.resets) {
-		if !slices.ContainsFunc(c.resets[id].byTopic[topic], func(own *reset) bool { return own.number == r.number }) {
+	return false
+}
+
+func (c *Core) withhold(topic string) (result WithholdResult) {
+	w := c.withheld[topic]
+	begins := c.now >= w.until
+	if begins {
+		w = withholding{number: c.nextReset(), began: c.now}
+	}
+	w.until = c.now + WithholdMs
+	c.withheld[topic] = w
+	if c.isMissing(topic) && c.now >= w.began+patienceMs {
+		return result
+	}
+	for _, id := range sortedKeys(c.groups) {
+		g := c.groups[id]
+		if begins && g.isReading(topic) {
+			g.addReset(topic, reset{kind: withheld, number: w.number})
+			g.revoker().Revoke("a restore replaces topic " + topic)
+		}
+		if !slices.ContainsFunc(g.resetsIn(topic), func(r *reset) bool { return r.number == w.number }) {
 			continue
 		}
-		for m := range c.groups[id].readers() {
-			if m.Applied < r.number {
+		for m := range g.readers() {
+			if m.Applied < w.number {
 				result.Holding = append(result.Holding, id)
 				break
 			}

@@ -221,5 +221,8 @@ func (im *Image) RestoredInPlaceOf(id cluster.TopicID) (name string, ok bool) {
 	return name, exists && t.MayBeRestored()
 }
 
+// Round changes with the controller and with this broker's registration. Within one round, it misses no update.
+func (im *Image) Round() uint64 { return im.round }
+
 // MayBeRestored is false for a topic that has never returned from the trash.
 func (t *Topic) MayBeRestored() bool { return t.Partitions[0].LeaderEpoch >= cluster.RestorationRise }

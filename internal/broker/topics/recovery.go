@@ -21,6 +21,9 @@ type Recovery struct {
 	// somebody had chosen for topics in the trash.
 	ChosenPartitions func(ctx context.Context, names []string) (map[string]int, error)
 
+	// IsLastOfName is asked at a restore. It reports whether it is certain that no other topic has had the name since.
+	IsLastOfName func(name string, id cluster.TopicID) bool
+
 	// Merges reports whether all brokers take part in a merge, and WholeMerges whether they all copy batches whole.
 	Merges, WholeMerges func() bool
 
@@ -42,6 +45,9 @@ func (r Recovery) complete() Recovery {
 	}
 	if r.ChosenPartitions == nil {
 		r.ChosenPartitions = func(context.Context, []string) (map[string]int, error) { return nil, nil }
+	}
+	if r.IsLastOfName == nil {
+		r.IsLastOfName = func(string, cluster.TopicID) bool { return false }
 	}
 	if r.Merges == nil {
 		r.Merges = func() bool { return false }

@@ -175,18 +175,16 @@ func (m *Manager) beginMerge(ctx context.Context, c *Creation, topic coord.Trash
 
 const trashRetentionKey = "trash.retention.ms"
 
-// replacementWrites returns the writes that a restoration needs if another topic has had the name.
-func (m *Manager) replacementWrites(v *creationValidator, r *restoration, present *Stored) (ops []coord.Op) {
-	var rejoin coord.Rejoin
+// resetWrites returns the writes with which a restoration resets the positions of groups, and ends a swap.
+func (m *Manager) resetWrites(v *creationValidator, r *restoration, present *Stored) (ops []coord.Op) {
+	rejoin := coord.Rejoin{AtMs: time.Now().UnixMilli(), IsSameTopic: r.isSameTopic}
 	reservation := present.reservation
 	switch merge := reservation.Value.Merge; {
 	case merge != nil:
-		rejoin.StandIn, rejoin.Starts = reservation.Value.Replaces, merge.Plan.Starts
+		rejoin.StandIn, rejoin.Starts, rejoin.StandInEnds = reservation.Value.Replaces, merge.Plan.Starts, merge.Plan.StandInEnds
 		ops = append(ops, coord.CheckSame(reservation.Path, reservation.Stat))
 	case reservation.WasRead():
 		ops = append(ops, coord.Delete(reservation.Path, reservation.Stat.Version))
-	case !r.followsOther:
-		return nil
 	}
 	offsets, hasGroups := v.image.Topic(cluster.GroupOffsetsTopic)
 	if !hasGroups || !m.Recovery.Merges() {

@@ -120,9 +120,8 @@ type restoration struct {
 	forMerge bool
 	// inPieces leaves the state nodes to the controller.
 	inPieces bool
-	// followsOther is set if the last deleted topic with the new name is another one. It always is for a topic from the
-	// bucket, whose original may have had more records.
-	followsOther bool
+	// isSameTopic is that of coord.Rejoin.
+	isSameTopic bool
 	// awaitsLeaders refuses an election without the report of the last leader, if that is live.
 	awaitsLeaders bool
 	// holder has the leaders of the partitions with records.
@@ -206,8 +205,11 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		restored := coord.Topic{ID: c.ID, Partitions: r.assignments}
 		c.Err = m.Recovery.CheckCopy(ctx, Copy{Name: c.Name, From: present.Topic, To: restored})
 	}
+	// Nobody has a position of it under a new name. The original of a topic from the bucket may have had more records.
+	r.isSameTopic = !present.reservation.WasRead() &&
+		(c.Name != r.topic.Topic || r.topic.Source == nil && m.Recovery.IsLastOfName(c.Name, c.ID))
 	if !c.Err.Failed() && c.beginsReplacement(r, present, v.validateOnly) {
-		c.Err = m.awaitRevocation(ctx, c)
+		c.Err = m.awaitRevocation(ctx, c, present)
 	}
 	if !c.Err.Failed() && c.has(swapKey, swapBegins) {
 		c.Err = m.beginSwap(ctx, c, present)
@@ -222,7 +224,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	}
 	c.origin.AutoCreated = r.topic.AutoCreated && r.topic.Topic == c.Name && r.topic.Merged == nil
 	c.origin.DefaultPartitions = r.topic.DefaultPartitions
-	return append(r.writes(c, present), m.replacementWrites(v, r, present)...)
+	return append(r.writes(c, present), m.resetWrites(v, r, present)...)
 }
 
 // checkRestoredSize limits the work of a request. Its first topic may have any number of partitions.
@@ -318,9 +320,7 @@ func (v *creationValidator) findDeleted(name, wanted string) (*restoration, clus
 		return nil, cluster.Errorf(cluster.InvalidConfig, "No deleted topic with the %s can be restored: its time is over, it was purged, "+
 			"a disk needed its space, or log.trash.retention.ms was 0 when it was deleted.", what)
 	}
-	last := all.latest[name]
-	followsOther := t.Source != nil || last != nil && last.TopicID != t.TopicID
-	return &restoration{topic: *t, followsOther: followsOther}, cluster.APIError{}
+	return &restoration{topic: *t}, cluster.APIError{}
 }
 
 // onlyKlamm reports whether all running brokers run klamm. The controller of a Kafka broker would initialise partitions

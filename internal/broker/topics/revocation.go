@@ -27,16 +27,19 @@ func (c *Creation) beginsReplacement(r *restoration, present *Stored, validateOn
 	case validateOnly:
 		return false
 	}
-	return c.merges(present) || r.followsOther && !present.reservation.WasRead()
+	return c.merges(present) || !r.isSameTopic && !present.reservation.WasRead()
 }
 
 // awaitRevocation returns an error while a member may still have a partition of the topic with the name. It then marks
 // the item for another attempt.
-func (m *Manager) awaitRevocation(ctx context.Context, c *Creation) cluster.APIError {
+func (m *Manager) awaitRevocation(ctx context.Context, c *Creation, present *Stored) cluster.APIError {
 	if !m.Recovery.Merges() {
 		return cluster.APIError{}
 	}
 	holding, err := m.Recovery.Withhold(ctx, c.Name)
+	if !present.Exists { // producers wait, and the reset that follows keeps groups from skipping records
+		err = nil
+	}
 	c.awaitsGroups = err != nil || len(holding) > 0
 	switch {
 	case err != nil:

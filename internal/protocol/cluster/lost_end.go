@@ -27,13 +27,6 @@ type LostEnd struct {
 // IsOf reports whether the loss may concern the topic with an id, which has the loss's name.
 func (l LostEnd) IsOf(id TopicID) bool { return id.IsZero() || l.TopicID.IsZero() || id == l.TopicID }
 
-// MayHaveHad reports whether a consumer's position may be one in the lost records. Only a leader epoch from after the
-// loss shows that it is not. An older one shows nothing, because some clients always commit the one that they have
-// fetched with the offset.
-func (l LostEnd) MayHaveHad(id TopicID, offset int64, leaderEpoch int32) bool {
-	return l.IsOf(id) && offset > l.End && LeaderEpoch(leaderEpoch) < l.Epoch
-}
-
 // WithinLog returns a committed offset and its leader epoch for a log that has continued at end. An offset beyond that
 // is lowered, and loses its leader epoch, which is that of a lost record.
 func WithinLog(offset int64, leaderEpoch int32, end int64) (int64, int32) {

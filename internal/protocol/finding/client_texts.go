@@ -36,6 +36,8 @@ func (j clientJudge) explain(r *klammapi.ClientReport, s klammapi.Symptom) (what
 		return j.explainFencing(s)
 	case klammapi.LeavesGroup:
 		return explainLeaving(s)
+	case klammapi.StalePosition:
+		return explainStalePosition(s)
 	case klammapi.Throttled:
 		return explainThrottle(s)
 	}
@@ -231,6 +233,17 @@ func explainLeaving(s klammapi.Symptom) (string, steps) {
 	}
 	return what + "." + effect,
 		say("It usually takes too long between two polls. Raise max.poll.interval.ms, or process fewer records at a time.")
+}
+
+func explainStalePosition(s klammapi.Symptom) (string, steps) {
+	what := "Its commits for " + subjectOf(s) + " are refused. It is no member, and has not fetched the offsets since " +
+		"a restore, a lost log end or a reset, so it may be skipping records."
+	next := say("Restart it, so that it continues at the committed offsets.")
+	if s.Subject != "" {
+		next = append(next, steps{{Text: "If it stores its offsets elsewhere, correct them there, and accept its commits:",
+			Command: shell.Command("klamm group reset-offsets", s.Subject, shell.Option("--shift-by", "0"))}}...)
+	}
+	return what, next
 }
 
 func explainThrottle(s klammapi.Symptom) (string, steps) {

@@ -207,10 +207,11 @@ func (j clientJudge) unreachable(r *klammapi.ClientReport) []klammapi.Problem {
 			"client reaches, and restart the broker.", address, listener)}}
 }
 
-// isLasting reports whether a client has lost batches or was denied for so long that somebody should look. Other
-// problems are no warning, so that a port scanner raises no alert.
+// isLasting reports whether a client has lost batches or commits, or was denied, for so long that somebody should look.
+// Other problems are no warning, so that a port scanner raises no alert.
 func isLasting(p klammapi.Problem) bool {
-	isSerious := p.Kind == klammapi.Rejected || p.Kind == klammapi.GivesUp || p.Kind == klammapi.Denied
+	isSerious := p.Kind == klammapi.Rejected || p.Kind == klammapi.GivesUp || p.Kind == klammapi.Denied ||
+		p.Kind == klammapi.StalePosition
 	return isSerious && (p.First-p.Last).Duration() >= lastingFrom
 }
 
@@ -233,6 +234,8 @@ func (s State) clientFindings() (out []Finding) {
 		switch p.Kind {
 		case klammapi.Rejected:
 			f.Means = "These records are not stored, and many producers do not report that."
+		case klammapi.StalePosition:
+			f.Means = "It may skip records until its restart. Its group keeps the offsets from which it gets them then."
 		case klammapi.GivesUp:
 			f.Means = "These records are lost, unless the application sends them again."
 		}

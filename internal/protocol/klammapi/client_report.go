@@ -139,13 +139,14 @@ const (
 	GivesUp       ProblemKind = "gives-up"
 	Fenced        ProblemKind = "fenced"
 	LeavesGroup   ProblemKind = "leaves-group"
+	StalePosition ProblemKind = "stale-position"
 	Throttled     ProblemKind = "throttled"
 )
 
 // ProblemKinds returns all kinds in that order.
 func ProblemKinds() []ProblemKind {
 	return []ProblemKind{WrongProtocol, LoginFailed, Denied, TopicMissing, Unreachable, Rejected, GivesUp, Fenced,
-		LeavesGroup, Throttled}
+		LeavesGroup, StalePosition, Throttled}
 }
 
 // Cause tells the problems of a kind apart. It is also the problem in a few words.
@@ -181,6 +182,7 @@ const (
 	AboveItsQuota Cause = "throttled"
 
 	GivesUpRecords Cause = "gives up records"
+	CommitsRefused Cause = "commits refused"
 )
 
 // SymptomKey identifies a symptom of a client.

@@ -203,6 +203,7 @@ func (r *Register) noteProgress(ctx context.Context, name string, done []cluster
 		return nil
 	}
 	return r.change(ctx, name, func(l *coord.Loss) {
+		l.ProgressMs = r.o.Clock.Stamp()
 		for topic, partitions := range l.Pending {
 			l.Pending[topic] = slices.DeleteFunc(partitions, func(n int32) bool {
 				return slices.Contains(done, cluster.TopicPartition{Topic: topic, Partition: n})

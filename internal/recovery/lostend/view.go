@@ -2,8 +2,10 @@ package lostend
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
+	"klamm/internal/broker/group"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 )
@@ -19,6 +21,18 @@ type loss struct {
 
 func (l *loss) awaits(coordinator cluster.TopicPartition) bool {
 	return slices.Contains(l.Pending[coordinator.Topic], coordinator.Partition)
+}
+
+// causeOf returns one of its ends as the cause of a reset. Its reach begins with the coordinators' work, because AtMs
+// may be that of an old restore point.
+func (l *loss) causeOf(e cluster.LostEnd) group.Cause {
+	cause := group.Cause{At: group.Time(l.AtMs), Until: math.MaxInt64, Stale: group.StaleBeyond(e)}
+	if l.Dismissed && e.Cause == cluster.FromBackup {
+		cause.Until = 0
+	} else if len(l.Pending[cluster.GroupOffsetsTopic]) == 0 {
+		cause.Until = group.Time(max(l.AtMs, l.ProgressMs) + group.ReachMs)
+	}
+	return cause
 }
 
 // partitionKey identifies a partition under any name of its topic, if that has an id.
@@ -50,7 +64,7 @@ type view struct {
 	// ofTransactions is the latest loss in __transaction_state, after which any partition may have a transaction that no
 	// coordinator ends. It may be nil.
 	ofTransactions *loss
-	hasRestores    bool // a partition has come back from the backup
+	lastCause      group.Cause // has the highest times
 }
 
 func newView(losses []*loss) *view {
@@ -70,7 +84,8 @@ func (v *view) add(l *loss) {
 	for i, e := range l.ends {
 		key := keyOf(e.TopicPartition, e.TopicID)
 		v.ends[key], l.topics[e.Topic] = append(v.ends[key], end{&l.ends[i], l}), true
-		v.hasRestores = v.hasRestores || e.Cause == cluster.FromBackup
+		cause := l.causeOf(e)
+		v.lastCause.At, v.lastCause.Until = max(v.lastCause.At, cause.At), max(v.lastCause.Until, cause.Until)
 		if e.Topic == cluster.TransactionStateTopic {
 			v.ofTransactions = l
 			v.inDoubt[e.Partition] = v.inDoubt[e.Partition] || l.awaits(e.TopicPartition)
@@ -112,17 +127,18 @@ func (r *Register) Latest(tp cluster.TopicPartition, id cluster.TopicID) *cluste
 	return e.LostEnd
 }
 
-// HasRestores reports whether Restored may find anything.
-func (r *Register) HasRestores() bool { return r.view.Load().hasRestores }
+// LastCause implements coordinator.CauseSource.
+func (r *Register) LastCause() (at, until group.Time) {
+	last := &r.view.Load().lastCause
+	return last.At, last.Until
+}
 
-// Restored returns the end at which a partition has come back from the backup, as long as that is a finding, or nil.
-func (r *Register) Restored(tp cluster.TopicPartition, id cluster.TopicID) *cluster.LostEnd {
-	for _, e := range slices.Backward(r.view.Load().ends[keyOf(tp, id)]) {
-		if e.Cause == cluster.FromBackup && r.isReported(e.loss) {
-			return e.LostEnd
-		}
+// Causes implements coordinator.CauseSource.
+func (r *Register) Causes(tp cluster.TopicPartition, id cluster.TopicID) (all []group.Cause) {
+	for _, e := range r.view.Load().ends[keyOf(tp, id)] {
+		all = append(all, e.loss.causeOf(*e.LostEnd))
 	}
-	return nil
+	return all
 }
 
 // InDoubt reports whether a partition of __transaction_state has lost its end, and has not been reconciled.

@@ -19,13 +19,15 @@ type chosenIndex struct {
 	sync.Mutex
 	byName map[string][]cluster.TopicID // the latest deletion last; nil before the first check
 	names  map[cluster.TopicID]string
-	// removed has the topics that have just left the metadata. Clients are quicker than the next check.
+	// removed has the last topic of each name that has left the metadata, until a check finds it outside the trash.
+	// Clients are quicker than the next check.
 	removed map[string]removal
 }
 
 type removal struct {
-	id cluster.TopicID
-	at int64 // by clock.Nanos
+	id    cluster.TopicID
+	at    int64  // by clock.Nanos
+	round uint64 // of the metadata
 }
 
 // passesOn reports whether an auto-created topic gets the number of partitions of a deleted one.
@@ -42,7 +44,7 @@ func (t *Trash) NoteRemovals(changes metadata.Changes) {
 		x.removed = map[string]removal{}
 	}
 	for name, id := range changes.RemovedIDs {
-		x.removed[name] = removal{id, clock.Nanos()}
+		x.removed[name] = removal{id, clock.Nanos(), t.o.Topics.Image().Round()}
 	}
 }
 
@@ -52,7 +54,11 @@ func (x *chosenIndex) replace(began int64, topics []coord.TrashNode) {
 	defer x.Unlock()
 	x.byName, x.names = map[string][]cluster.TopicID{}, map[cluster.TopicID]string{}
 	x.addLocked(topics)
-	maps.DeleteFunc(x.removed, func(_ string, r removal) bool { return r.at < began })
+	isDeleted := map[cluster.TopicID]bool{}
+	for _, t := range topics {
+		isDeleted[t.TopicID] = !isRestored(t)
+	}
+	maps.DeleteFunc(x.removed, func(_ string, r removal) bool { return r.at < began && !isDeleted[r.id] })
 }
 
 // update takes the result of a check of some topics. An id without a node has left the trash.

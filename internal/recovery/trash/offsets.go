@@ -84,7 +84,7 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 		for _, o := range list.offsets {
 			if id, known := ownerOf(o, topics); known {
 				byTopic[id] = append(byTopic[id], coord.TrashedOffset{Group: o.Group, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch,
-					Metadata: o.Metadata, CommittedMs: o.CommitTimestamp, ExpiresMs: o.ExpireTimestamp})
+					Metadata: o.Metadata, CommittedMs: o.CommitTimestamp, ExpiresMs: o.ExpireTimestamp, FromStart: o.FromStart})
 			} else if !o.TopicID.IsZero() {
 				others = append(others, o)
 			}

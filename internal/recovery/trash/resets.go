@@ -1,7 +1,6 @@
 package trash
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,16 +8,20 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unicode/utf8"
 
+	"klamm/internal/base/chunk"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/cluster"
 )
 
-// If another topic has had the name of a restored one, each coordinator resets the positions of its groups, and then
-// removes its partitions from the topic's coord.Rejoin. Until then its groups can neither commit nor fetch offsets of
-// the topic, and the saved ones stay in the store.
+// After a restore, each coordinator resets the positions of its groups, and then removes its partitions from the topic's
+// coord.Rejoin. Until then its groups can neither commit nor fetch offsets of the topic, and the saved ones stay in the
+// store.
+
+// readerBytesMax limits coord.Rejoin.Readers. Further groups get the records of the stand-in again.
+const readerBytesMax = 2 << 20
 
 // resetPositions does this broker's part for the groups of all restored topics.
 func (t *Trash) resetPositions(ctx context.Context, restored []*restoredTopic) (errs error) {
@@ -43,6 +46,10 @@ func (t *Trash) resetGroups(ctx context.Context, topic *restoredTopic, node *coo
 	if node.Err != nil {
 		return fmt.Errorf("read %s: %w", node.Path, node.Err)
 	}
+	if cause := causeOf(node.Value); t.o.IsController() && int64(cause.Until) < t.o.Logs.AgeMillis() {
+		_, err := t.o.Store.Multi(ctx, coord.Delete(node.Path, coord.AnyVersion))
+		return err
+	}
 	mine := slices.DeleteFunc(slices.Clone(node.Value.Partitions), t.leaveToOthers)
 	if len(mine) == 0 || topic.name == "" {
 		return nil
@@ -54,29 +61,29 @@ func (t *Trash) resetGroups(ctx context.Context, topic *restoredTopic, node *coo
 	if !t.awaitAnnounced(ctx, topic) {
 		return errOffsetsWait // members that joined now could get the other topic again
 	}
-	e := group.ResetPositions{StandIn: node.Value.StandIn,
-		Restored: group.Topic{Name: topic.name, ID: topic.id, Partitions: int32(len(stored.Partitions))}}
-	results, errs := make([]group.ResetResult, len(mine)), make([]error, len(mine))
+	rejoin := node.Value
+	e := group.ResetPositions{Restored: group.Topic{Name: topic.name, ID: topic.id, Partitions: int32(len(stored.Partitions))},
+		IsSameTopic: rejoin.IsSameTopic, StandIn: rejoin.StandIn, Starts: rejoin.Starts, StandInEnds: rejoin.StandInEnds}
+	errs := make([]error, len(mine))
 	var running sync.WaitGroup
 	for i, partition := range mine {
-		running.Go(func() { results[i], errs[i] = t.o.ResetPositions(ctx, partition, e) })
+		running.Go(func() { _, errs[i] = t.o.ResetPositions(ctx, partition, e) })
 	}
 	running.Wait()
 	var done []int32
 	var failure error
 	for i, partition := range mine {
-		err := errs[i]
-		if err != nil {
-			err = fmt.Errorf("%w: %w", errOffsetsWait, err)
-		} else if !e.StandIn.IsZero() {
-			err = t.startReaders(ctx, partition, e, node.Value.Starts, results[i].Running)
-		}
-		if err == nil {
+		if errs[i] == nil {
 			done = append(done, partition)
+		} else {
+			failure = fmt.Errorf("%w: %w", errOffsetsWait, errs[i])
 		}
-		failure = cmp.Or(failure, err)
 	}
-	return errors.Join(failure, t.noteRejoined(ctx, node.Path, done))
+	readers, err := t.meetReaders(ctx, e, done)
+	if err != nil {
+		return err
+	}
+	return errors.Join(failure, t.noteRejoined(ctx, node.Path, done, readers))
 }
 
 // awaitAnnounced waits briefly until the metadata has a restored topic, and reports whether it does.
@@ -88,57 +95,53 @@ func (t *Trash) awaitAnnounced(ctx context.Context, topic *restoredTopic) bool {
 	return announced
 }
 
-// startReaders saves the log start offset for each partition in which a group that reads the topic has no offset. With
-// auto.offset.reset=latest, it would skip the appended records there. These are the groups with offsets in the
-// stand-in, and the running ones with offsets in the restored topic. A group that never commits gets none.
-func (t *Trash) startReaders(ctx context.Context, partition int32, e group.ResetPositions, starts map[int32]int64,
-	running []string) error {
-	readers, err := t.savedPartitions(ctx, e.StandIn, partition)
-	if err != nil || len(readers)+len(running) == 0 {
-		return err
+// meetReaders looks at the groups with offsets in the stand-in, for some partitions of __consumer_offsets. Where one has
+// no offset in the restored topic, it saves the log start offset: with auto.offset.reset=latest, the group would skip the
+// appended records. It returns those that the merge may move.
+func (t *Trash) meetReaders(ctx context.Context, e group.ResetPositions, partitions []int32) (
+	readers []coord.StandInReader, _ error) {
+	if e.StandIn.IsZero() {
+		return nil, nil
 	}
-	saved, err := t.savedPartitions(ctx, e.Restored.ID, partition)
-	if err != nil {
-		return err
-	}
-	for _, name := range running {
-		if saved[name] != nil {
-			readers[name] = nil
+	for _, partition := range partitions {
+		isOwn := func(p int32) bool { return p == partition }
+		newer, err := coord.ReadTrashedOffsets(ctx, t.o.Store, e.StandIn, isOwn)
+		if err != nil {
+			return nil, err
 		}
-	}
-	var offsets []coord.TrashedOffset
-	for _, name := range slices.Sorted(maps.Keys(readers)) {
-		for n := range e.Restored.Partitions {
-			if !saved[name][n] { // with the earliest time, it gives way to the offset of a transaction that is still open
-				offsets = append(offsets, coord.TrashedOffset{Group: name, Partition: n, Offset: starts[n], LeaderEpoch: -1,
-					CommittedMs: group.NeverCommitted, ExpiresMs: -1})
+		if len(newer) == 0 {
+			continue
+		}
+		saved, err := coord.ReadTrashedOffsets(ctx, t.o.Store, e.Restored.ID, isOwn)
+		if err != nil {
+			return nil, err
+		}
+		var starts []coord.TrashedOffset
+		for _, name := range slices.Sorted(maps.Keys(newer)) {
+			for n := range e.Restored.Partitions {
+				old, hasOld := saved[name][n]
+				if !hasOld { // with the earliest time, it gives way to the offset of a transaction that is still open
+					starts = append(starts, coord.TrashedOffset{Group: name, Partition: n, Offset: e.Starts[n], LeaderEpoch: -1,
+						CommittedMs: group.NeverCommitted, ExpiresMs: -1})
+				}
+				if o := newer[name][n]; o.FromStart && utf8.ValidString(o.Group+o.Metadata) { // JSON would change them
+					readers = append(readers, coord.StandInReader{TrashedOffset: o, Saved: max(old.Offset, e.Starts[n]),
+						Coordinator: partition})
+				}
+			}
+		}
+		for _, op := range OffsetWrites(e.Restored.ID, partition, starts) {
+			if _, err := t.o.Store.Multi(ctx, op); err != nil {
+				return nil, err
 			}
 		}
 	}
-	for _, op := range OffsetWrites(e.Restored.ID, partition, offsets) {
-		if _, err := t.o.Store.Multi(ctx, op); err != nil {
-			return err
-		}
-	}
-	return nil
+	return readers, nil
 }
 
-// savedPartitions returns, by group, the partitions of a topic that have saved offsets from one partition of
-// __consumer_offsets.
-func (t *Trash) savedPartitions(ctx context.Context, id cluster.TopicID, partition int32) (map[string]map[int32]bool, error) {
-	byGroup := map[string]map[int32]bool{}
-	err := coord.ScanTrashedOffsets(ctx, t.o.Store, id, func(p int32) bool { return p == partition }, func(o coord.TrashedOffset) {
-		if byGroup[o.Group] == nil {
-			byGroup[o.Group] = map[int32]bool{}
-		}
-		byGroup[o.Group][o.Partition] = true
-	})
-	return byGroup, err
-}
-
-// noteRejoined removes partitions from a coord.Rejoin, and the node with the last one. It retries after a conflict with
-// another broker, because the next check would reset the positions again.
-func (t *Trash) noteRejoined(ctx context.Context, path string, done []int32) error {
+// noteRejoined removes partitions from a coord.Rejoin, and adds their readers. It retries after a conflict with another
+// broker, because the next check would reset the positions again.
+func (t *Trash) noteRejoined(ctx context.Context, path string, done []int32, readers []coord.StandInReader) error {
 	for len(done) > 0 {
 		var reads coord.Reads
 		node := reads.Rejoin(path)
@@ -147,8 +150,12 @@ func (t *Trash) noteRejoined(ctx context.Context, path string, done []int32) err
 		}
 		left := node.Value
 		left.Partitions = slices.DeleteFunc(left.Partitions, func(n int32) bool { return slices.Contains(done, n) })
+		left.DoneMs = t.o.Logs.Clock().Stamp()
+		if parts := chunk.BySize(append(left.Readers, readers...), readerBytesMax, coord.StandInReader.MaxBytes); len(parts) > 0 {
+			left.Readers = parts[0]
+		}
 		op := coord.Set(path, coord.EncodeRejoin(left), node.Stat.Version)
-		if len(left.Partitions) == 0 {
+		if len(left.Partitions) == 0 && left.IsSameTopic { // it is no group.Cause
 			op = coord.Delete(path, node.Stat.Version)
 		}
 		if _, err := t.o.Store.Multi(ctx, op, coord.AnnounceTrash()); !coord.IsConflict(err) {

@@ -213,13 +213,13 @@ func (t *Trash) look(ctx context.Context) error {
 	dropped, leaders := t.dropped.take(), t.o.Topics.Image() // both must be older than the nodes
 	held := t.o.Logs.Held()                                  // read first, since a topic has its node before any of its replicas is deleted
 	topics, damaged, err := t.cache.Read(ctx, t.o.Store)
-	var restored []*restoredTopic
-	if err == nil {
-		restored, err = t.readRestored(ctx, topics, damaged)
-	}
 	var reserved map[string]coord.Reservation
 	if err == nil {
 		reserved, err = coord.ReadReservations(ctx, t.o.Store)
+	}
+	var restored []*restoredTopic
+	if err == nil { // after the reservations, because a merge saves offsets before it ends
+		restored, err = t.readRestored(ctx, topics, damaged)
 	}
 	var store storeState
 	if err == nil && len(held)+len(topics) > 0 {

@@ -34,13 +34,15 @@ type view struct {
 
 	// withoutDeleted caches a metadata image that contains no deleted topic, so requests need not search the trash.
 	withoutDeleted atomic.Pointer[metadata.Image]
-	doubted        atomic.Bool // a request waits for a later confirmedAt
+	lastCause      atomic.Pointer[group.Cause] // has the highest times; nil before the first check
+	doubted        atomic.Bool                 // a request waits for a later confirmedAt
 }
 
 // arrival is a restored topic, with the partitions of __consumer_offsets that have work left.
 type arrival struct {
 	name            string
 	offsets, rejoin map[int32]bool
+	causes          []group.Cause
 }
 
 // publish replaces the view with the result of a check of all topics.
@@ -52,9 +54,14 @@ func (t *Trash) publish(began int64, topics []coord.TrashNode, restored []*resto
 			deleted[topic.TopicID] = topic.Topic
 		}
 	}
+	var last group.Cause
 	for _, topic := range restored {
-		if topic.name != "" {
-			arrivals[topic.id] = t.arrivalOf(topic)
+		if topic.name == "" {
+			continue
+		}
+		arrivals[topic.id] = t.arrivalOf(topic)
+		for _, cause := range arrivals[topic.id].causes {
+			last.At, last.Until = max(last.At, cause.At), max(last.Until, cause.Until)
 		}
 	}
 	v := &t.view
@@ -62,6 +69,7 @@ func (t *Trash) publish(began int64, topics []coord.TrashNode, restored []*resto
 	v.isRead, v.version, v.readAt, v.confirmedAt = true, t.cache.Version(), began, began
 	v.deleted, v.restored, v.reserved = deleted, arrivals, reserved
 	v.withoutDeleted.Store(nil)
+	v.lastCause.Store(&last)
 	v.Unlock()
 	if len(reserved) > 0 {
 		t.hasReservations.Set()
@@ -79,6 +87,9 @@ func (t *Trash) arrivalOf(topic *restoredTopic) *arrival {
 	for _, r := range topic.rejoins {
 		for _, partition := range r.Value.Partitions {
 			a.rejoin[partition] = true
+		}
+		if !r.Value.IsSameTopic {
+			a.causes = append(a.causes, causeOf(r.Value))
 		}
 	}
 	return a

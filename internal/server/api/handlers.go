@@ -106,8 +106,6 @@ type Deps struct {
 	Tokens *token.Manager
 	// Own is optional.
 	Own OwnRequests
-	// Restores is optional.
-	Restores Restores
 	// TopicRecovery and SettingRecovery are optional. They are passed to the managers of topics and settings.
 	TopicRecovery   topics.Recovery
 	SettingRecovery settings.Recovery
@@ -174,8 +172,7 @@ type Handlers struct {
 	audit       *auditing.Broker
 	controlLog  *loglevel.Limiter[string] // of refused requests in the controller's name
 
-	producerFetches producerFetches
-	pushDecoders    *wait.Turns
+	pushDecoders *wait.Turns
 
 	rejections                 *rejections
 	convertedUp, convertedDown atomic.Int64 // messages

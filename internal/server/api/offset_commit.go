@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,6 +15,7 @@ import (
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
+	"klamm/internal/server/clients"
 )
 
 // OffsetCommit, key 8, versions 1-10. It needs READ on the group and on each topic. Version 0, which stores offsets in
@@ -66,12 +68,24 @@ func (h *Handlers) handleOffsetCommit(ctx context.Context, r *wire.Request) {
 	c.commit(ctx, func(res group.CommitResult) {
 		for i, code := range res.Errs {
 			*c.codes[i] = int16(code)
-			if code == cluster.IllegalGeneration && c.Offsets[i].DoubtedBeyond != nil {
-				c.explainRefusal(c.Offsets[i])
-			}
+		}
+		if res.NeedsFetch {
+			clients.NoteStalePosition(r, req.Group)
 		}
 		c.respond(resp)
 	})
+}
+
+// senderOf identifies the sender of a request for the coordinator.
+func senderOf(r *wire.Request) group.Client {
+	return group.Client{ID: r.ClientID, Host: r.Conn.RemoteHost()}
+}
+
+// isOperator recognizes klamm's tools and Kafka's admin client. Their commits are offset resets, and they have no
+// positions.
+func isOperator(r *wire.Request) bool {
+	software, _ := r.Conn.ClientSoftware()
+	return software == klammapi.Software || strings.HasPrefix(r.ClientID, "adminclient-")
 }
 
 // offsetCommit collects the offsets that a client may commit, with or without a transaction.
@@ -83,10 +97,7 @@ type offsetCommit struct {
 	codes   []*int16          // the places in the response for the codes of Offsets
 	missing []*int16          // those for partitions that do not exist
 
-	// What is the same for many offsets is looked up once.
-	topic     *metadata.Topic // the last result of topicNamed
-	positions *positions      // of the connection; nil until checkPosition needs them
-	checkedAt int64           // when it did, by clock.Nanos
+	topic *metadata.Topic // the last result of topicNamed
 }
 
 // topicNamed returns a topic of this broker's metadata, or nil.
@@ -139,11 +150,6 @@ func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code
 	}
 	if topic != nil && o.TopicID.IsZero() {
 		o.TopicID = topic.ID
-	}
-	if topic != nil && c.Generation < 0 && !c.checkPosition(topic, &o) {
-		*code = int16(cluster.IllegalGeneration)
-		c.explainRefusal(o)
-		return
 	}
 	c.Offsets, c.codes = append(c.Offsets, o), append(c.codes, code)
 }

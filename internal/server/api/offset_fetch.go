@@ -148,7 +148,7 @@ func (g *groupFetch) addIDs(im *metadata.Image, resp *kmsg.OffsetFetchResponseGr
 // askedOffsets returns the request to the group coordinator, for the topics that the client may DESCRIBE.
 func (h *Handlers) askedOffsets(r *wire.Request, g *groupFetch, requireStable bool) group.Request {
 	e := group.FetchOffsets{Group: g.group.Group, All: g.group.Topics == nil, RequireStable: requireStable,
-		MemberID: text(g.group.MemberID), MemberEpoch: g.group.MemberEpoch, Client: senderOf(r)}
+		MemberID: text(g.group.MemberID), MemberEpoch: g.group.MemberEpoch, Client: senderOf(r), ByOperator: isOperator(r)}
 	// Kafka also refuses an empty id with epoch -1, but that is what a program sends that has no null strings.
 	e.ClaimsMember = g.group.MemberID != nil && g.group.MemberEpoch >= 0
 	asked := 0
@@ -167,7 +167,6 @@ func (h *Handlers) askedOffsets(r *wire.Request, g *groupFetch, requireStable bo
 	if len(e.Partitions) > 1 {
 		e.Partitions = once(e.Partitions)
 	}
-	h.notePositionsFetched(r.Conn, &e)
 	return e
 }
 

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
+	"klamm/internal/server/clients"
 	"klamm/internal/storage/producer"
 )
 
@@ -70,7 +71,12 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 			answer(code)
 			return
 		}
-		askGroup(h.d.Groups, r.Conn.Client(), c.Commit, func(res group.CommitResult) { answer(res.Errs...) })
+		askGroup(h.d.Groups, r.Conn.Client(), c.Commit, func(res group.CommitResult) {
+			if res.NeedsFetch {
+				clients.NoteStalePosition(r, req.Group)
+			}
+			answer(res.Errs...)
+		})
 	})
 }
 

@@ -106,6 +106,14 @@ func (w *watch) noteMember(r *wire.Request, resp wire.Response) {
 	})
 }
 
+// NoteStalePosition notes that a commit was refused, because its sender has not fetched the offsets since a reset.
+func NoteStalePosition(r *wire.Request, group string) {
+	if w := watchOf(r); w != nil {
+		w.fail(r, occurrence{SymptomKey: klammapi.SymptomKey{Kind: klammapi.StalePosition, Cause: klammapi.CommitsRefused,
+			Resource: "group", Subject: group}})
+	}
+}
+
 // noteTransaction notes a producer that its coordinator has fenced.
 func (w *watch) noteTransaction(r *wire.Request, resp wire.Response) {
 	var id *string

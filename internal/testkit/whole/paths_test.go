@@ -40,7 +40,6 @@ var loggedPaths = []struct {
 }{
 	{"a merge aborts a transaction that no coordinator has", "aborted a transaction in the newer topic"},
 	{"a member leaves before it has followed a reset", "a member has left its group before it followed a reset"},
-	{"a commit without membership is discarded", "discarding commits without membership"},
 	{"a follower truncates below its high watermark", "truncating a log below its high watermark"},
 	{"a follower continues at its leader's start or end", "continuing at another offset"},
 	{"a follower copies a compacted log again", "copying a compacted log again"},

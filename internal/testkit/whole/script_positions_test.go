@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -120,7 +121,11 @@ func TestAConsumerWithoutMembershipCannotCommitAPositionInALostEnd(t *testing.T)
 		orders.produce(50)
 		w.cause("blackout", blackout)
 		orders.produce(80)
-		orders.commitFor(orders.parkedGroup(), orders.parked.offset+10)
+		w.request("commit a lost position", func(ctx context.Context, client *kgo.Client) error {
+			var offsets kadm.Offsets
+			offsets.AddOffset(orders.name, 0, orders.parked.offset+10, -1)
+			return except(kadm.NewClient(client).CommitAllOffsets(ctx, orders.parkedGroup(), offsets), kerr.IllegalGeneration)
+		})
 		orders.parked.writtenAt = time.Now()
 		orders.checkParkedOffset()
 	})

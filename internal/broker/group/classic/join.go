@@ -182,7 +182,6 @@ func (g *Group) joinMembers() (ms []group.JoinMember) {
 func (c *kind) addMember(g *Group, e group.Join, id string) {
 	m := &member{id: id, instance: e.InstanceID, clientID: e.ClientID, clientHost: e.ClientHost, sessionTimeoutMs: e.SessionTimeoutMs,
 		rebalanceTimeoutMs: e.RebalanceTimeoutMs, protocols: e.Protocols, isNew: true, join: &e}
-	m.resets.Proof = g.home.FirstProof(m.reader().WaitingMember)
 	if g.state == group.PreparingRebalance && g.generation == 0 {
 		g.newMemberAdded = true
 	}

@@ -63,13 +63,21 @@ func (g *Group) CanRevoke() bool {
 	return g.protocolType == group.ConsumerProtocol && g.supporters[streamsProtocol] == 0
 }
 
-// Revoke implements group.Revoker.
+// Revoke implements group.Revoker. A member whose present assignment lacks the partitions has taken the first two steps
+// of its proof.
 func (g *Group) Revoke(reason string) {
-	for m := range g.Readers() {
-		if g.home.Owes(m.Applied) {
+	for _, m := range g.inOrder() {
+		if !g.home.Owes(m.resets.Applied()) {
+			continue
+		}
+		_, holds := without(m.assignment, func(tp cluster.TopicPartition) bool { return g.home.Withholds(m.resets.Proof, tp) })
+		if holds || g.state != group.Stable || m.resets.applied == 0 {
 			g.kind.maybeRebalance(g, reason)
 			return
 		}
+		m.resets.Synced(g.kind.LatestReset())
+		m.resets.Heartbeat()
+		g.provisional = true
 	}
 }
 

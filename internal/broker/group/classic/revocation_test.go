@@ -15,9 +15,10 @@ import (
 // running is a group with one member, which leads and assigns both partitions of topic t to itself.
 type running struct {
 	*testing.T
-	core *group.Core
-	now  group.Time
-	log  []group.Event
+	core   *group.Core
+	now    group.Time
+	log    []group.Event
+	causes storedLoss
 	// The member.
 	id, instance, protocol string
 	generation             int32
@@ -36,6 +37,34 @@ func (v twoPartitions) ByName(name string) (group.Topic, bool) {
 }
 
 func (twoPartitions) Names() []string { return nil }
+
+// storedLoss is a store that has lostEnd from a time on, unless that is 0.
+type storedLoss struct{ at group.Time }
+
+func (s *storedLoss) Last() (at, until group.Time) {
+	if s.at == 0 {
+		return 0, 0
+	}
+	return s.at, s.at + group.ReachMs
+}
+
+func (s *storedLoss) Of(tp cluster.TopicPartition) []group.Cause {
+	at, until := s.Last()
+	if lost, isLost := lostEnd.Ends[tp]; isLost {
+		return []group.Cause{{At: at, Until: until, Stale: group.StaleBeyond(lost)}}
+	}
+	return nil
+}
+
+func (*storedLoss) IsRestoring(string) bool { return false }
+
+func (r *running) loseEnd() {
+	r.causes.at = r.now + 1
+	r.ask(lostEnd)
+}
+
+// drainMs is the time for work in flight.
+const drainMs = 60_000
 
 const resetRebalanceMs = 300_000
 
@@ -56,6 +85,7 @@ func newRunning(t *testing.T, instance, protocol string) *running {
 func (r *running) load() {
 	r.core = newRig(1e9, Config{MaxSessionTimeoutMs: 1e9, MaxSize: 10}).core
 	r.core.SetTopics(twoPartitions{})
+	r.core.SetCauses(&r.causes)
 	for _, e := range r.log {
 		r.ask(e)
 	}
@@ -170,7 +200,7 @@ func (r *running) status() group.ResetStatus {
 func TestACommitCountsAgainAfterTheRevocationAndAFetch(t *testing.T) {
 	for name, reset := range map[string]func(*running){
 		"live":     func(r *running) { r.resetLive(100) },
-		"lost end": func(r *running) { r.ask(lostEnd) },
+		"lost end": (*running).loseEnd,
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRunning(t, "", "range")
@@ -190,7 +220,10 @@ func TestACommitCountsAgainAfterTheRevocationAndAFetch(t *testing.T) {
 				t.Errorf("before the fetch: %+v", s)
 			}
 			r.fetch(application, 0)
-			r.wantCommit(0, 101, cluster.None, 101)
+			r.wantCommit(0, 99, cluster.None, 99)
+			r.wantCommit(0, 151, cluster.None, 99) // work in flight
+			r.now += drainMs
+			r.wantCommit(0, 151, cluster.None, 151)
 			if s := r.status(); len(s.Waiting)+len(s.Unfetched)+len(s.Removed) > 0 {
 				t.Errorf("at the end: %+v", s)
 			}
@@ -226,10 +259,35 @@ func TestAResetOutlastsItsCoordinator(t *testing.T) {
 	r.follow()
 	r.load() // it does not repeat a reset that has ended
 	r.wantHeartbeat(cluster.None)
+	r.wantCommit(0, 151, cluster.None, 100)
+	r.now += drainMs
 	r.wantCommit(0, 101, cluster.None, 101)
 }
 
-func TestNewMembersFollowAResetForAMinute(t *testing.T) {
+func TestTheFormerOffsetOnlyCountsIfItIsTheLastCommitOfTheWorkInFlight(t *testing.T) {
+	for last, want := range map[int64]int64{150: 150, 151: 100, 120: 120} {
+		r := newRunning(t, "", "range")
+		r.resetLive(100)
+		r.follow()
+		r.wantCommit(0, 150, cluster.None, 100)
+		r.ask(group.Commit{Group: "g", MemberID: r.id, Generation: r.generation, Offsets: offsets(0, last)})
+		r.now += drainMs
+		r.wantHeartbeat(cluster.None)
+		if got := r.fetch(application, 0); got != want {
+			t.Errorf("after a commit of %d the offset is %d, want %d", last, got, want)
+		}
+	}
+}
+
+func TestAfterAResetForwardOnlyLowerCommitsAreDiscarded(t *testing.T) {
+	r := newRunning(t, "", "range")
+	r.resetLive(200)
+	r.follow()
+	r.wantCommit(0, 199, cluster.None, 200)
+	r.wantCommit(0, 201, cluster.None, 201)
+}
+
+func TestNewMembersFollowAResetForADay(t *testing.T) {
 	r := newRunning(t, "", "range")
 	restart := func() {
 		r.ask(group.Leave{Group: "g", Members: []group.MemberIdentity{{MemberID: r.id}}})
@@ -237,14 +295,14 @@ func TestNewMembersFollowAResetForAMinute(t *testing.T) {
 	}
 	r.resetLive(100)
 	r.follow()
-	r.now += 59_000
+	r.now += group.ReachMs
 	r.load()
 	restart()
 	r.wantAssigned(1)
 	r.load() // it must not leave the member without the partition
 	r.wantHeartbeat(cluster.RebalanceInProgress)
 	r.follow()
-	r.now += 2000
+	r.now += drainMs
 	restart()
 	r.wantAssigned(0, 1)
 }
@@ -253,9 +311,11 @@ func TestMembersThatTheCoordinatorHasLostFollowAReset(t *testing.T) {
 	r := newRunning(t, "", "range")
 	r.log, r.id = nil, ""
 	r.load()
-	r.ask(lostEnd)
+	r.loseEnd()
+	r.now += group.ReachMs / 2
+	r.load()
 	late := group.Commit{Generation: -1, Client: application, Offsets: offsets(0, 150)}
-	r.want(late, cluster.None, -1)
+	r.want(late, cluster.IllegalGeneration, -1)
 	r.follow()
 	r.wantCommit(0, 120, cluster.None, 120)
 }
@@ -263,17 +323,20 @@ func TestMembersThatTheCoordinatorHasLostFollowAReset(t *testing.T) {
 func TestCommitsWithoutMembershipAfterALostEnd(t *testing.T) {
 	r := newRunning(t, "", "range")
 	r.ask(group.Leave{Group: "g", Members: []group.MemberIdentity{{MemberID: r.id}}})
-	r.ask(lostEnd)
+	r.loseEnd()
 	commit := func(offset int64) group.Commit {
 		return group.Commit{Generation: -1, Client: application, Offsets: offsets(0, offset)}
 	}
-	r.want(commit(150), cluster.None, 100)
+	r.want(commit(150), cluster.IllegalGeneration, 100)
 	r.want(commit(90), cluster.None, 90)
 	ofNewRecord, byOperator, other := commit(101), commit(102), commit(103)
 	ofNewRecord.Offsets[0].LeaderEpoch, byOperator.ByOperator, other.Client.ID = 5, true, "other"
 	r.want(ofNewRecord, cluster.None, 101)
-	r.want(byOperator, cluster.None, 102)
+	r.fetch(other.Client, 1)
+	r.want(other, cluster.IllegalGeneration, 101)
 	r.fetch(other.Client, 0)
+	r.now += group.ReachMs / 2
+	r.load()
 	r.want(other, cluster.None, 103)
 	ofNewGroup := group.Commit{Group: "new", Generation: -1, Client: application, Offsets: offsets(0, 150)}
 	r.ask(group.FetchOffsets{Group: "new", Client: application, All: true})
@@ -281,9 +344,13 @@ func TestCommitsWithoutMembershipAfterALostEnd(t *testing.T) {
 	if got := r.ask(group.FetchOffsets{Group: "new", All: true}).(group.FetchOffsetsResult); len(got.Offsets) != 1 {
 		t.Errorf("after a fetch that has found no offsets, a commit leaves %+v", got)
 	}
-	r.want(commit(150), cluster.None, 103)
-	r.now += 60_000
+	r.want(commit(150), cluster.IllegalGeneration, 103)
+	r.want(byOperator, cluster.None, 102)
 	r.want(commit(150), cluster.None, 150)
+	r.loseEnd()
+	r.want(other, cluster.IllegalGeneration, 100)
+	r.now += group.ReachMs + 1
+	r.want(other, cluster.None, 103)
 }
 
 func TestABlockedMemberIsRemovedAndFollowsWhenItReturns(t *testing.T) {
@@ -297,7 +364,7 @@ func TestABlockedMemberIsRemovedAndFollowsWhenItReturns(t *testing.T) {
 		}
 		r.now += 30 * 60_000
 		r.wantHeartbeat(cluster.UnknownMemberID)
-		r.want(group.Commit{Generation: -1, Client: application, Offsets: offsets(0, 151)}, cluster.UnknownMemberID, 100)
+		r.want(group.Commit{Generation: -1, Client: application, Offsets: offsets(0, 151)}, cluster.IllegalGeneration, 100)
 		r.id = ""
 		r.follow()
 	}
@@ -347,7 +414,7 @@ func TestKafkaStreamsIsRemovedInstead(t *testing.T) {
 	if got := r.ask(group.Withhold{Topic: "t"}).(group.WithholdResult).Holding; len(got) > 0 {
 		t.Errorf("a restore waits for %v", got)
 	}
-	r.ask(lostEnd)
+	r.loseEnd()
 	r.load()
 	r.wantCommit(0, 151, cluster.UnknownMemberID, 100)
 	r.id = ""
@@ -380,27 +447,43 @@ func TestAReaderWithoutAnOffsetGetsTheLogStartAtADeletion(t *testing.T) {
 	}
 }
 
-func TestAMemberGivesUpADeletedTopicBeforeItHasAPositionThere(t *testing.T) {
+// nextTopic is a view in which another topic has the name t.
+type nextTopic struct{ twoPartitions }
+
+func (nextTopic) ByName(name string) (group.Topic, bool) {
+	return group.Topic{Name: "t", ID: cluster.TopicID{9}, Partitions: 2}, name == "t"
+}
+
+func TestMembersGiveUpADeletedTopicAndBeginAtTheStartOfTheNext(t *testing.T) {
 	r := newRunning(t, "", "cooperative-sticky")
 	r.core.SetTopics(twoPartitions{isDeleted: true})
-	r.fetch(group.Client{ID: "lag exporter", Host: "h"}, 1)
-	r.wantHeartbeat(cluster.None)
-	r.now++
-	fetch := group.FetchOffsets{Group: "g", Client: application, Partitions: []cluster.TopicPartition{{Topic: "t"}}}
-	if got := r.ask(fetch).(group.FetchOffsetsResult); got.Err != cluster.CoordinatorLoadInProgress {
-		t.Fatalf("the member gets %+v", got)
-	}
+	r.ask(group.PartitionsDeleted{TopicIDs: map[string]cluster.TopicID{"t": topicT.ID},
+		Partitions: []cluster.TopicPartition{{Topic: "t"}, {Topic: "t", Partition: 1}}})
 	r.wantHeartbeat(cluster.RebalanceInProgress)
 	r.wantAssigned()
 	r.wantHeartbeat(cluster.RebalanceInProgress)
 	r.wantAssigned()
 	for range 3 { // it does not rebalance again and again
-		r.now += 60_000
-		r.fetch(application, 1)
+		r.now += drainMs
 		r.wantHeartbeat(cluster.None)
 	}
-	r.core.SetTopics(twoPartitions{})
+	r.core.SetTopics(nextTopic{})
 	r.wantHeartbeat(cluster.RebalanceInProgress)
 	r.wantAssigned(0, 1)
+	if member, tool := r.fetch(application, 1), r.fetch(group.Client{ID: "lag exporter"}, 0); member != 0 || tool != -1 {
+		t.Errorf("the member gets offset %d, and a tool %d", member, tool)
+	}
+	r.load()
+	if got := r.status().FromStart; !slices.Equal(got, []cluster.TopicPartition{{Topic: "t", Partition: 1}}) {
+		t.Errorf("the group reads %v from the start", got)
+	}
+}
+
+func TestATopicThatWasNeverDeletedHoldsUpNoMember(t *testing.T) {
+	r := newRunning(t, "", "range")
+	r.core.SetTopics(twoPartitions{isDeleted: true})
+	if got := r.fetch(application, 1); got != -1 {
+		t.Errorf("the member gets offset %d", got)
+	}
 	r.wantHeartbeat(cluster.None)
 }

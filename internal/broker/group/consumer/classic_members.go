@@ -115,9 +115,6 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 		return fail(code, e.MemberID)
 	}
 	m, reason := g.admit(&a)
-	if a.before == nil {
-		m.resets.Proof = g.home.FirstProof(m.Reader().WaitingMember)
-	}
 	m.resets.Joined(g.home, e.Protocols)
 	reason = g.advance(reason, true) // it would have to join again for a later assignment
 	m.namesFirst = false

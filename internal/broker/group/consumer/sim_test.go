@@ -198,6 +198,7 @@ func (w *world) calmDown() {
 	}
 	w.beat(2*sessionMs/intervalMs + 15)
 	w.checkSettled()
+	w.beat(60_000/intervalMs + 1) // the time for work in flight
 	w.checkResetsFollowed()
 	w.changeTopic(simTopics[w.rnd.IntN(len(simTopics))])
 	w.beat(12)

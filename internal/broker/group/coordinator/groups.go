@@ -45,6 +45,7 @@ func (c *Coordinator) newGroups(s *shard.Shard) *groups {
 	g := &groups{Shard: s, c: c, core: core,
 		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec), heldCommits: map[committer]bool{}}
 	g.core.SetRoom(g.hasRoom)
+	g.core.SetCauses(causes{g})
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
 	return g
 }
@@ -172,10 +173,6 @@ func (s *groups) step(ev group.Event) {
 		case group.LeftWithoutProof:
 			s.Log().Warn("a member has left its group before it followed a reset of its positions; if its application is "+
 				"blocked, restart it", "group", e.Group, "member", e.MemberID, "client", e.ClientID, "host", e.ClientHost)
-		case group.CommitDiscarded:
-			s.Log().Warn("discarding commits without membership for up to a minute, because they may be positions in a lost "+
-				"log end. Restart the consumer if it assigns its partitions itself", "group", e.Group,
-				"partition", e.TopicPartition.String(), "offset", e.Offset, "client", e.Client.ID, "host", e.Client.Host)
 		case classic.MemberTooLarge:
 			s.noteTooLarge(e)
 		case share.InitializeState, share.DeleteState, share.DescribeState:

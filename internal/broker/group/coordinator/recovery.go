@@ -25,6 +25,15 @@ type Recovery struct {
 	// __consumer_offsets still need a ResetPositions for a lost end of a topic, or of any topic if that is "".
 	AwaitsLostEnd func(partition int32, topic string) bool
 
+	// Causes has the restores and lost log ends whose resets are in force. KnowsRestores is asked before a join, which
+	// waits until they have been read.
+	Causes        []CauseSource
+	KnowsRestores func() bool
+
+	// IsRestoring is asked before a member gets a partition of a topic. It reports whether a restore may still change
+	// the offsets there for the groups of a partition of __consumer_offsets.
+	IsRestoring func(partition int32, topic string) bool
+
 	// EndSince is asked before offsets come back from the trash. If a partition has lost its end since a time of day, it
 	// returns the lowest end at which the partition has continued.
 	EndSince func(id cluster.TopicID, partition int32, ms int64) (end int64, lost bool)
@@ -50,6 +59,12 @@ func (r Recovery) complete() Recovery {
 	}
 	if r.AwaitsLostEnd == nil {
 		r.AwaitsLostEnd = func(int32, string) bool { return false }
+	}
+	if r.KnowsRestores == nil {
+		r.KnowsRestores = func() bool { return true }
+	}
+	if r.IsRestoring == nil {
+		r.IsRestoring = func(int32, string) bool { return false }
 	}
 	if r.EndSince == nil {
 		r.EndSince = func(cluster.TopicID, int32, int64) (int64, bool) { return 0, false }

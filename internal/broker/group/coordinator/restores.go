@@ -69,6 +69,8 @@ func (s *groups) mustWait(r heldRequest) bool {
 	case group.Commit:
 		return !e.Restored && (s.heldCommits[r.committer()] ||
 			slices.ContainsFunc(e.Offsets, func(o group.CommitOffset) bool { return awaits(o.Topic) }))
+	case group.Join: // a new member may owe its proof
+		return !s.c.o.Recovery.KnowsRestores()
 	case share.Heartbeat: // it would give a topic that is new to the group its start offsets
 		return s.c.o.Recovery.AwaitsRestore(q)
 	}
