@@ -188,7 +188,7 @@ func TestARestoreAppendsTheRecordsOfTheAutoCreatedTopic(t *testing.T) {
 
 	preview, err := a.Ops().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, true)
 	a.Check(err)
-	for _, want := range []string{"52 records", "Producers wait about 1 s", "twice"} {
+	for _, want := range []string{"52 records", "Producers wait about 1 s"} {
 		if text := strings.Join(preview.Warnings(), " "); !strings.Contains(text, want) {
 			t.Errorf("the preview lacks %q: %s", want, text)
 		}

@@ -19,6 +19,7 @@ const (
 	MergeStepPath     = "/merge/step"
 	MergeReadPath     = "/merge/read"
 	MergeAppendPath   = "/merge/append"
+	MergeLocatePath   = "/merge/locate"
 	MergeWithholdPath = "/merge/withhold" // also for a swap
 
 	// A broker takes the requests of the schema registry to the leader of _schemas, which asks the coordinator of a group

@@ -22,6 +22,8 @@ type ResetProgress struct {
 	Unfetched []string `json:"unfetched,omitempty"`
 	// Removed are the members that left or were removed before they gave up the partitions.
 	Removed []ResetMember `json:"removed,omitempty"`
+	// FromStart are the partitions that the group is known to have read from offset 0. A merge does not repeat those.
+	FromStart []string `json:"fromStart,omitempty"`
 	// ConsumerCommitted is the time since a consumer without membership has committed, or 0. No reset reaches it.
 	ConsumerCommitted Age `json:"consumerCommittedMs,omitempty"`
 }

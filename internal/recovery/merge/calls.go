@@ -36,6 +36,11 @@ func (s *Service) ServeAppend(ctx context.Context, body []byte) ([]byte, error) 
 	return peers.ServeWithBatches(ctx, body, s.answerAppend)
 }
 
+// ServeLocate returns the offsets at which groups continue that have read the stand-in.
+func (s *Service) ServeLocate(ctx context.Context, body []byte) ([]byte, error) {
+	return peers.Serve(ctx, body, s.answerLocate)
+}
+
 // ServeWithhold takes the partitions of a topic from the groups that are coordinated here.
 func (s *Service) ServeWithhold(ctx context.Context, body []byte) ([]byte, error) {
 	return peers.Serve(ctx, body, func(_ context.Context, topic string) ([]string, error) { return s.o.Withhold(topic) })

@@ -102,6 +102,9 @@ func (j *job) step(ctx context.Context) (done bool, _ error) {
 		return false, j.restore(ctx, r.Value)
 	}
 	result, err := j.copy(ctx, r.Value, len(present.Topic.Partitions))
+	if err == nil {
+		err = j.moveReaders(ctx, r.Value)
+	}
 	if err != nil {
 		return false, err
 	}

@@ -23,7 +23,8 @@ func (j *job) plan(ctx context.Context, r reservation) error {
 		return err
 	}
 	return j.storePlan(ctx, r, coord.MergePlan{Starts: topic.Starts, Unacked: standIn.Unacked,
-		Retried: topic.UnackedBatches, RetriedFrom: topic.Unacked})
+		Retried: topic.UnackedBatches, RetriedFrom: topic.Unacked, StandInEnds: standIn.ends,
+		Trimmed: slices.Sorted(maps.Keys(standIn.Starts))})
 }
 
 // startOver takes over a merge for which release 0.5.0 has planned to move keyed records to other partitions. The
@@ -95,6 +96,7 @@ func (j *job) survey(ctx context.Context, id cluster.TopicID) (survey, error) {
 	requests := map[cluster.BrokerID]*surveyRequest{}
 	for _, n := range slices.Sorted(maps.Keys(topic.Holder)) {
 		broker := topic.Holder[n].Broker
+		all.ends[n] = topic.Holder[n].End
 		if requests[broker] == nil {
 			requests[broker] = &surveyRequest{TopicID: id, LeaderEpochs: map[int32]cluster.LeaderEpoch{}}
 		}

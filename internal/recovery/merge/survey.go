@@ -18,10 +18,13 @@ type survey struct {
 	Starts         map[int32]int64
 	Unacked        map[int32]int64
 	UnackedBatches map[int32][]string // their fingerprints
+
+	ends map[int32]int64 // of the logs, which the store has
 }
 
 func newSurvey() survey {
-	return survey{Starts: map[int32]int64{}, Unacked: map[int32]int64{}, UnackedBatches: map[int32][]string{}}
+	return survey{Starts: map[int32]int64{}, Unacked: map[int32]int64{}, UnackedBatches: map[int32][]string{},
+		ends: map[int32]int64{}}
 }
 
 func (s *Service) answerSurvey(_ context.Context, q surveyRequest) (survey, error) {

@@ -87,6 +87,7 @@ var requests = []row{
 	{kafka, "/brokers/{broker}/leftovers", altersCluster, (*Server).forgetLeftovers, "forget broker {broker}"},
 	{both, "/trash", anyClient, (*Server).deletedTopics, "deleted topics that can be restored"},
 	{kafka, "/trash/groups", anyClient, (*Server).groupsInTrash, "the groups that get offsets back with a deleted topic"},
+	{kafka, "/trash/offsets/{id}", anyClient, (*Server).trashedOffsets, "where these groups stand in one of them"},
 	{kafka, "/trash/purge", deletesTopic, (*Server).purge, "remove a deleted topic for good"},
 
 	{kafka, "/trash/keys/{id}", deletesTopic, (*Server).keyPlacement, "nothing; the tools of 0.5.0 ask before a merge"},
@@ -142,6 +143,7 @@ var mergeRequests = []row{
 	{kafka, klammapi.MergeStepPath, isBroker, mergeHandler((*merge.Service).ServeStep), "copy the next batches"},
 	{kafka, klammapi.MergeReadPath, isBroker, mergeHandler((*merge.Service).ServeRead), "batches of a stand-in"},
 	{kafka, klammapi.MergeAppendPath, isBroker, mergeHandler((*merge.Service).ServeAppend), "append such batches"},
+	{kafka, klammapi.MergeLocatePath, isBroker, mergeHandler((*merge.Service).ServeLocate), "where groups continue"},
 	{kafka, klammapi.MergeWithholdPath, isBroker, mergeHandler((*merge.Service).ServeWithhold), "take a topic from groups"},
 	{kafka, klammapi.VerdictsPath, isBroker, (*Server).verdicts, "the outcomes of open transactions"},
 }

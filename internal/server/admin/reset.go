@@ -38,12 +38,17 @@ func (s *Server) resetProgress(r *request) (any, error) {
 	if age := klammapi.Age(status.SinceConsumerCommit); int64(age) <= klammapi.RunningFor.Milliseconds() {
 		out.ConsumerCommitted = age
 	}
-	for _, tp := range status.Unfetched {
+	out.Unfetched, out.FromStart = r.seenPartitions(status.Unfetched), r.seenPartitions(status.FromStart)
+	return out, nil
+}
+
+func (r *request) seenPartitions(partitions []cluster.TopicPartition) (names []string) {
+	for _, tp := range partitions {
 		if r.Sees(tp.Topic) {
-			out.Unfetched = append(out.Unfetched, tp.String())
+			names = append(names, tp.String())
 		}
 	}
-	return out, nil
+	return names
 }
 
 func resetMembers(members []group.WaitingMember) (out []klammapi.ResetMember) {

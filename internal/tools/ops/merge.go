@@ -86,6 +86,8 @@ func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *Dele
 	}
 	m.Partitions, m.Bytes, m.Keys = len(use.Partitions), max(use.Bytes, 0), &klammapi.KeyPlacement{}
 	t.ID, t.Partitions, t.Replaced, t.Merge = d.TopicID, d.Partitions, &use.Stored, m
+	readers := c.newerReaders(ctx, use)
+	t.setRepeats(r.saved, readers)
 	if m.OnPurpose {
 		m.settings = c.settingChanges(ctx, t)
 	}
@@ -107,6 +109,8 @@ func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *Dele
 	if t.Merge.Result == nil {
 		return nil, cmp.Or(refusal, notMerged(t))
 	}
+	c.updateReaders(ctx, m.StandInID, readers)
+	t.setRepeats(r.saved, readers)
 	return t, nil
 }
 
@@ -298,10 +302,6 @@ func (t *Restored) mergeNotes() (notes []string) {
 	}
 	if t.isCompacted {
 		notes = append(notes, "The topic is compacted, so newer records without a key only stay until the next compaction.")
-	}
-	notes = append(notes, "Groups continue where they were at the deletion, so they may read the newer records twice.")
-	if m.OnPurpose {
-		notes = append(notes, "Groups that have only read the newer topic begin at the oldest record.")
 	}
 	return append(notes, restartNote)
 }

@@ -37,6 +37,8 @@ type Restore struct {
 	ConfirmSwap func(*Restored) error
 	// Waits, if set, gets the reason now and then while members of groups are slow to give up the replaced topic.
 	Waits func(reason string)
+
+	saved *klammapi.TrashedOffsets // nil if they are not known
 }
 
 // Restored is a restored topic.
@@ -50,7 +52,10 @@ type Restored struct {
 	Replaced *klammapi.RecordCount `json:"replaced,omitempty"`
 	// Merge is set if the records of that topic are appended.
 	Merge *Merge `json:"merge,omitempty"`
+	// Repeats are the groups that get records which they may not want.
+	Repeats []Repeat `json:"repeats,omitempty"`
 
+	deletedAt   time.Time
 	retention   time.Duration // after which records are removed; negative for never, or if it is not known
 	settings    map[string]kadm.Config
 	isCompacted bool
@@ -81,6 +86,7 @@ func (t *Restored) Warnings() (out []string) {
 	if t.Merge != nil {
 		out = append(out, t.mergeNotes()...)
 	}
+	out = append(out, t.repeatNotes()...)
 	if t.isStandIn {
 		out = append(out, "This topic was auto-created itself, and the trash has an earlier topic of the name. Restore that one, "+
 			"too: "+shell.Command("klamm trash restore", t.Name))
@@ -121,6 +127,9 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 	}
 	request := restoreRequest(name, which, r.Settings)
 	request.waits = r.Waits
+	if d != nil {
+		r.saved = c.trashedOffsets(ctx, d.TopicID)
+	}
 	var t *Restored
 	if d != nil && d.Topic == name && !r.Swap {
 		t, err = c.restoreOrMerge(ctx, r, request, d, dry)
@@ -133,6 +142,9 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 	}
 	if r.Swap && errors.Is(err, kerr.TopicAlreadyExists) {
 		t, err = c.swap(ctx, r, request, dry)
+	}
+	if err == nil && t.Merge == nil {
+		t.setRepeats(r.saved, nil)
 	}
 	if err == nil && d != nil {
 		t.isStandIn = d.AutoCreated && d.Topic == name && !r.Swap && slices.ContainsFunc(deleted, func(other DeletedTopic) bool {
@@ -248,6 +260,7 @@ func (c *Client) swap(ctx context.Context, r Restore, request NewTopic, dry bool
 		replaced = &use.Stored
 	}
 	t.Replaced, t.isSwap = replaced, true
+	t.setRepeats(r.saved, nil)
 	if dry {
 		return t, nil
 	}

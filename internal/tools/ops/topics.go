@@ -231,6 +231,7 @@ type Reader struct {
 	Age     Age    `json:"ageMs,omitempty"` // of the oldest of them
 	klammapi.OutOfRange
 	commits []commit
+	isShare bool
 }
 
 // HasRead reports whether the group has committed an offset behind a record.
@@ -406,7 +407,7 @@ func (c *Client) readers(ctx context.Context, topic string) (readers []Reader, a
 		if at := slices.IndexFunc(g.readings, func(r reading) bool { return r.topic == topic }); at >= 0 {
 			r := g.readings[at]
 			readers = append(readers, Reader{Group: g.name, Members: g.members, Behind: Count(r.behind),
-				Age: ages.oldest(r.unread), OutOfRange: r.OutOfRange, commits: r.commits})
+				Age: ages.oldest(r.unread), OutOfRange: r.OutOfRange, commits: r.commits, isShare: r.told != nil})
 		} else if slices.Contains(g.changelogs, topic) {
 			readers = append(readers, Reader{Group: g.name, Members: g.members})
 		}
