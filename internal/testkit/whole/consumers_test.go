@@ -67,17 +67,6 @@ func (t *topic) startGroup(g groupType) {
 	}
 }
 
-// withoutConsumers runs a step that puts another topic under the name. As with Kafka, running consumers would use
-// their old positions in it.
-func (t *topic) withoutConsumers(step func()) {
-	var ran bool
-	t.w.once(func() { ran = t.consumers.stop() })
-	step()
-	if ran {
-		t.startConsumers()
-	}
-}
-
 // consume is a member that ends after a time, so that the next depends on the committed offsets. It commits without
 // leader epochs, as applications do that commit by hand.
 func (t *topic) consume(ctx context.Context, g groupType, lifetime time.Duration) error {
@@ -120,8 +109,13 @@ func (t *topic) consume(ctx context.Context, g groupType, lifetime time.Duration
 	return nil
 }
 
-// deliver notes that a group has got a record.
+// deliver notes that a member has fetched and processed a record.
 func (t *topic) deliver(g groupType, r *kgo.Record) {
+	t.checkIsNew(g, r)
+	t.noteRead(g, r)
+}
+
+func (t *topic) noteRead(g groupType, r *kgo.Record) {
 	if broken := t.ledger.deliver(g, r); broken != nil {
 		t.w.fail(broken.kind, "group %s: %s", t.group(g), broken.text)
 	}

@@ -55,7 +55,12 @@ func (m *member) read(ctx context.Context, p int32) error {
 		return err
 	}
 	for _, r := range got.Records {
-		m.t.deliver(m.kind, r)
+		if m.t.checkIsNew(m.kind, r); !m.hasWorker {
+			m.t.noteRead(m.kind, r)
+		}
+	}
+	if m.hasWorker {
+		next = m.worker.take(got.Records, next)
 	}
 	if len(got.Records) > 0 {
 		m.log("has read %v", describeRead(got.Records))
@@ -71,6 +76,7 @@ func (m *member) fetchOffset(ctx context.Context, leader *kgo.Broker, p int32) e
 		return err
 	}
 	m.log("gets the offset %v", position{p, offset})
+	m.worker.know(map[int32]int64{p: offset})
 	if offset < 0 {
 		return m.seekToStart(ctx, leader, p)
 	}
@@ -98,13 +104,17 @@ func (m *member) seekToStart(ctx context.Context, leader *kgo.Broker, p int32) e
 
 // commit sends all positions, also unchanged ones, as enable.auto.commit does.
 func (m *member) commit(ctx context.Context) error {
-	if len(m.positions) == 0 {
+	positions := m.positions
+	if m.hasWorker {
+		positions = m.worker.due()
+	}
+	if len(positions) == 0 {
 		return nil
 	}
 	offsets := kmsg.OffsetCommitRequestTopic{Topic: m.t.name}
-	for _, p := range slices.Sorted(maps.Keys(m.positions)) {
+	for _, p := range slices.Sorted(maps.Keys(positions)) {
 		offsets.Partitions = append(offsets.Partitions,
-			kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: m.positions[p], LeaderEpoch: -1})
+			kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: positions[p], LeaderEpoch: -1})
 	}
 	req := kmsg.OffsetCommitRequest{Group: m.group(), Generation: m.generation, MemberID: m.id,
 		Topics: []kmsg.OffsetCommitRequestTopic{offsets}}
@@ -114,6 +124,9 @@ func (m *member) commit(ctx context.Context) error {
 	}
 	for _, p := range resp.Topics[0].Partitions {
 		err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+	}
+	if err == nil {
+		m.worker.know(positions)
 	}
 	return err
 }

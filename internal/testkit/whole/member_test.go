@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,12 +30,15 @@ type habits struct {
 	discardsAssignments bool
 	// listsOwned names its partitions in a JoinGroup, also as a new member.
 	listsOwned bool
+	// hasWorker hands the records to a worker, so that it has work in flight.
+	hasWorker bool
 }
 
 var (
 	kafkaPython     = habits{keepsPositions: true, discardsAssignments: true}
 	aiokafka        = habits{commitsAfterRemoval: true}
 	cooperativeJava = habits{keepsPositions: true, listsOwned: true}
+	librdkafka      = habits{hasWorker: true}
 	bothPythons     = habits{keepsPositions: true, discardsAssignments: true, commitsAfterRemoval: true}
 )
 
@@ -52,6 +56,7 @@ type member struct {
 	t      *topic
 	kind   groupType
 	client *kgo.Client
+	worker *worker // idle without hasWorker
 
 	id         string
 	generation int32
@@ -67,7 +72,7 @@ type member struct {
 func (t *topic) consumeAsOtherClients(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second+rand.N(2*time.Minute))
 	defer cancel()
-	return t.runMember(ctx, oneOf([]habits{kafkaPython, aiokafka, cooperativeJava, bothPythons}))
+	return t.runMember(ctx, oneOf([]habits{kafkaPython, aiokafka, cooperativeJava, bothPythons, librdkafka, librdkafka}))
 }
 
 // startMember starts a member that runs until the consumers are stopped.
@@ -81,6 +86,10 @@ func (t *topic) runMember(ctx context.Context, h habits) error {
 	m.client = t.w.client(t.w.dialerOf(memberHost), kgo.ClientID("member"), withoutTopicIDs(), kgo.RequestRetries(0))
 	defer m.client.Close()
 	defer m.leave()
+	m.worker = newWorker()
+	var working sync.WaitGroup
+	defer working.Wait()
+	working.Go(func() { m.worker.run(ctx, func(r *kgo.Record) { t.noteRead(m.kind, r) }) })
 	var lastBeat time.Time
 	for wait.Sleep(ctx, rand.N(time.Second)) {
 		var err error
@@ -141,6 +150,7 @@ func (m *member) rejoin(ctx context.Context) error {
 	}
 	if !m.keepsPositions {
 		m.owned, m.positions = nil, map[int32]int64{}
+		m.worker.revoke()
 	}
 	isNew := m.generation == noGeneration
 	joined, err := m.join(ctx)

@@ -93,23 +93,21 @@ func (t *topic) purgeAndDownload() {
 		t.w.once(func() { t.producers.stop() })
 	}
 	point := t.w.awaitPoint()
-	t.withoutConsumers(func() {
-		t.delete()
-		t.purge()
-		if rand.N(4) == 0 {
-			t.w.sleep(90 * time.Second) // longer than the time between two collections of the bucket
-		}
-		if !t.download(t.id) {
-			t.createAgain()
-			return
-		}
-		t.checkParkedOffset()
-		t.awaitWrites()
-		t.trashedAt.Store(nil)
-		t.ledger.doubtSince(point)
-		t.mayProcessAgain(point)
-		t.latest.lapse(0)
-	})
+	t.delete()
+	t.purge()
+	if rand.N(4) == 0 {
+		t.w.sleep(90 * time.Second) // longer than the time between two collections of the bucket
+	}
+	if !t.download(t.id) {
+		t.createAgain()
+		return
+	}
+	t.checkParkedOffset()
+	t.awaitWrites()
+	t.trashedAt.Store(nil)
+	t.ledger.doubtSince(point)
+	t.mayProcessAgain(point)
+	t.latest.lapse(0)
 }
 
 // downloadCopy restores the topic beside itself.

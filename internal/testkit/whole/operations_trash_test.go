@@ -24,21 +24,23 @@ func (t *topic) delete() {
 	t.lastDeletion.set(time.Now().Add(time.Hour))
 	defer func() { t.lastDeletion.set(time.Now()) }()
 	t.formerIDs = append(t.formerIDs, t.id)
+	t.w.once(func() { t.deleteID(t.id) })
+}
+
+func (t *topic) deleteID(id cluster.TopicID) {
 	attempts := 0
-	t.w.once(func() {
-		t.w.request("delete "+t.name, func(ctx context.Context, client *kgo.Client) error {
-			attempts++
-			req := kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.id}}, TimeoutMillis: 2000}
-			resp, err := req.RequestWith(ctx, client)
-			if err != nil {
-				return err
-			}
-			err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-			if attempts > 1 {
-				return except(err, kerr.UnknownTopicID)
-			}
+	t.w.request("delete "+t.name, func(ctx context.Context, client *kgo.Client) error {
+		attempts++
+		req := kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}, TimeoutMillis: 2000}
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil {
 			return err
-		})
+		}
+		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+		if attempts > 1 {
+			return except(err, kerr.UnknownTopicID)
+		}
+		return err
 	})
 }
 
@@ -67,15 +69,16 @@ func (t *topic) isInTrash(ctx context.Context, tools *ops.Client) (bool, error) 
 // restore brings the deleted topic back, with the records of its stand-in if there is one.
 func (t *topic) restore() { t.restoreWith(ops.Restore{Merge: t.isRecreated.Load()}) }
 
-func (t *topic) restoreWith(how ops.Restore) {
+func (t *topic) restoreWith(how ops.Restore) (result *ops.Restored) {
 	deletedAt, began, isFinal := *t.trashedAt.Load(), time.Now(), false
 	how.Topic = t.id.String()
 	defer t.watchMerge()()
+	t.settleBeforeRestore(deletedAt)
 	t.w.once(func() {
 		t.w.command("restore "+t.name, func(ctx context.Context, tools *ops.Client) error {
 			inTrash, err := t.isInTrash(ctx, tools)
 			if inTrash {
-				_, err = tools.RestoreTopic(ctx, how, false)
+				result, err = tools.RestoreTopic(ctx, how, false)
 			}
 			isEmpty := strings.Contains(fmt.Sprint(err), "No broker has the records")
 			if isEmpty && t.w.lastBlackout.isSet() && !t.ledger.keepsAny(deletedAt) {
@@ -100,9 +103,10 @@ func (t *topic) restoreWith(how ops.Restore) {
 	})
 	if isFinal {
 		t.purge()
-		t.startOver()
-		return
+		t.createAgain()
+		return result
 	}
+	t.settleAfterRestore(deletedAt, began, result)
 	t.awaitWrites()
 	t.trashedAt.Store(nil)
 	defer t.trashedBefore.set(deletedAt)
@@ -111,24 +115,15 @@ func (t *topic) restoreWith(how ops.Restore) {
 		t.reassign() // no broker was running that could replace a forgotten one
 	}
 	if !t.mayHaveStandIn() {
-		return
+		return result
 	}
 	t.lastRestore.set(time.Now())
 	t.noteMerge(deletedAt, began)
 	t.mayProcessAgain(deletedAt)
-	t.latest.lapse(0)
 	if how.Swap {
 		t.ledger.doubtSince(deletedAt)
 	}
-}
-
-// startOver follows a deletion that has become final while consumers ran. They may have committed their old positions
-// for a stand-in, so that goes, too.
-func (t *topic) startOver() {
-	t.withoutConsumers(func() {
-		t.createAgain()
-		t.purgeAndCreate()
-	})
+	return result
 }
 
 // createAgain gives the name of a topic that is gone for good to a new one.
@@ -148,11 +143,13 @@ func (t *topic) createAgain() {
 	t.latest.lapse(0)
 }
 
-func (t *topic) purge() {
+func (t *topic) purge() { t.purgeID(t.id.String()) }
+
+func (t *topic) purgeID(id string) {
 	t.w.command("purge "+t.name, func(ctx context.Context, tools *ops.Client) error {
-		inTrash, err := t.isInTrash(ctx, tools)
-		if inTrash {
-			_, err = tools.PurgeTopic(ctx, t.id.String(), false)
+		all, err := tools.DeletedTopics(ctx)
+		if slices.ContainsFunc(all, func(d ops.DeletedTopic) bool { return d.TopicID == id }) {
+			_, err = tools.PurgeTopic(ctx, id, false)
 		}
 		return err
 	})
@@ -201,6 +198,31 @@ func (t *topic) createStandIn() {
 
 func (t *topic) mayHaveStandIn() bool { return t.w.plan.autoCreates() || t.isRecreated.Load() }
 
+// deletePurgeOtherAndRestore leaves no trace of the topic that had the name in between.
+func (t *topic) deletePurgeOtherAndRestore() {
+	t.delete()
+	t.isRecreated.Store(true)
+	defer t.isRecreated.Store(false)
+	t.createStandIn()
+	t.w.sleep(aWhile(40 * time.Second))
+	t.purgeStandIn()
+	t.restore()
+	t.ledger.doubtSince(t.trashedBefore.get())
+}
+
+// purgeStandIn deletes and purges the topic that has the name now. Producers may create the next one.
+func (t *topic) purgeStandIn() {
+	var id string
+	t.w.once(func() {
+		t.w.command("find the other "+t.name, func(ctx context.Context, tools *ops.Client) (err error) {
+			id, err = tools.TopicID(ctx, t.name)
+			return err
+		})
+		t.deleteID(must(cluster.ParseTopicID(id)))
+		t.purgeID(id)
+	})
+}
+
 // deleteAndSwap leaves the records of a stand-in in the trash.
 func (t *topic) deleteAndSwap() {
 	t.delete()
@@ -209,27 +231,23 @@ func (t *topic) deleteAndSwap() {
 }
 
 func (t *topic) purgeAndCreate() {
-	t.withoutConsumers(func() {
-		t.delete()
-		t.w.sleep(aWhile(10 * time.Second))
-		t.purge()
-		t.createAgain()
-	})
+	t.delete()
+	t.w.sleep(aWhile(10 * time.Second))
+	t.purge()
+	t.createAgain()
 }
 
 func (t *topic) expireAndCreate() {
 	t.alter("trash.retention.ms=10000")
-	t.withoutConsumers(func() {
-		t.delete()
-		t.w.command("see "+t.name+" expire", func(ctx context.Context, tools *ops.Client) error {
-			inTrash, err := t.isInTrash(ctx, tools)
-			if inTrash {
-				return errors.New("it is in the trash")
-			}
-			return err
-		})
-		t.createAgain()
+	t.delete()
+	t.w.command("see "+t.name+" expire", func(ctx context.Context, tools *ops.Client) error {
+		inTrash, err := t.isInTrash(ctx, tools)
+		if inTrash {
+			return errors.New("it is in the trash")
+		}
+		return err
 	})
+	t.createAgain()
 }
 
 // noteLoneReplica is called at a power cut. The trash has no eligible replicas. So if the broker was a partition's

@@ -35,6 +35,7 @@ var choices = []choice{
 	{name: "restore", operation: (*topic).deleteAndRestore},
 	{name: "swap", operation: (*topic).deleteAndSwap},
 	{name: "merge-created", operation: (*topic).deleteCreateAndMerge},
+	{name: "purge-other", operation: (*topic).deletePurgeOtherAndRestore},
 	{name: "purge", operation: (*topic).purgeAndCreate},
 	{name: "expire", operation: (*topic).expireAndCreate},
 	{name: "undo-truncation", operation: (*topic).truncateAndUndo},

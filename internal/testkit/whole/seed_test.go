@@ -26,6 +26,8 @@ func TestSeed(t *testing.T) {
 		actors := []func(){func() { w.causeFaults(end) }}
 		for _, name := range []string{"orders", "payments"}[:cmp.Or(p.topics, 1)] {
 			topic := w.newTopic(name)
+			topic.produce(10)
+			topic.settled.startedAt = time.Now()
 			topic.startApplications()
 			topic.commit()
 			actors = append(actors, func() { topic.operate(end) })
@@ -88,6 +90,11 @@ func (t *topic) perform(c choice) {
 	defer lock.Unlock()
 	t.w.note("operation: %s of %s", c.name, t.name)
 	t.w.operations.Add(1)
+	for _, each := range t.w.allTopics() {
+		if each == t || c.isExclusive {
+			each.settled.change(func() { each.settled.records = nil })
+		}
+	}
 	c.operation(t)
 	if rand.N(2) == 0 {
 		t.checkViews(rand.N(2) == 0)

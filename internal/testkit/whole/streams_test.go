@@ -46,7 +46,7 @@ func threadVersions() *kversion.Versions {
 func (t *topic) runThread(ctx context.Context, lifetime time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, lifetime)
 	defer cancel()
-	m := &thread{member: member{t: t, kind: streamsGroup, id: fmt.Sprint("thread-", rand.Int()), assignedOf: -1,
+	m := &thread{member: member{worker: newWorker(), t: t, kind: streamsGroup, id: fmt.Sprint("thread-", rand.Int()), assignedOf: -1,
 		positions: map[int32]int64{}}}
 	m.client = t.w.client(t.w.dialerOf(memberHost), kgo.ClientID("thread"), kgo.MaxVersions(threadVersions()), kgo.RequestRetries(0))
 	defer m.client.Close()

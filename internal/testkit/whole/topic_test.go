@@ -39,6 +39,7 @@ type topic struct {
 	outputs        *topic // of the processor, if there is one
 	isOutput       bool
 	latest         latestPromise
+	settled        settled
 	merge          atomic.Pointer[watchedMerge] // nil unless a restore is running
 	mergeAppends   chan *machine                // see interruptMerge
 	lastDeletion   moment

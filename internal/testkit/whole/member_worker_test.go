@@ -1,0 +1,80 @@
+package whole
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/base/wait"
+)
+
+const (
+	workerQueue = 150
+	workPerItem = 100 * time.Millisecond
+)
+
+// worker takes the records of a member from a queue, and stores the offset of each when it is done. Nobody drains the
+// queue at a revocation. The rules are those of librdkafka with enable.auto.offset.store=false.
+type worker struct {
+	queue chan *kgo.Record
+
+	mu sync.Mutex
+	// known has the owned partitions, each with the last offset that was fetched or committed.
+	known, stored map[int32]int64
+}
+
+func newWorker() *worker {
+	return &worker{queue: make(chan *kgo.Record, workerQueue), known: map[int32]int64{}, stored: map[int32]int64{}}
+}
+
+func (k *worker) run(ctx context.Context, process func(*kgo.Record)) {
+	for wait.Sleep(ctx, workPerItem) {
+		select {
+		case <-ctx.Done():
+		case r := <-k.queue:
+			process(r)
+			k.mu.Lock()
+			if _, isOwned := k.known[r.Partition]; isOwned {
+				k.stored[r.Partition] = r.Offset + 1
+			}
+			k.mu.Unlock()
+		}
+	}
+}
+
+// take queues the records that fit, and returns the position after them.
+func (k *worker) take(records []*kgo.Record, next int64) int64 {
+	for _, r := range records {
+		select {
+		case k.queue <- r:
+		default:
+			return r.Offset
+		}
+	}
+	return next
+}
+
+// due returns the offsets to commit: those above the known ones.
+func (k *worker) due() map[int32]int64 {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	due := maps.Clone(k.stored)
+	maps.DeleteFunc(due, func(p int32, offset int64) bool { return offset <= k.known[p] })
+	return due
+}
+
+func (k *worker) know(offsets map[int32]int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	maps.Copy(k.known, offsets)
+}
+
+func (k *worker) revoke() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	clear(k.known)
+	clear(k.stored)
+}

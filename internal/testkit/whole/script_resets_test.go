@@ -1,0 +1,298 @@
+package whole
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/tools/ops"
+)
+
+// deleteBehindGroup deletes a topic whose stopped group has committed 20 records, and returns the 200 after them.
+func deleteBehindGroup(orders *topic, h habits) (unread []*kgo.Record) {
+	orders.produce(20)
+	orders.startMember(h)
+	orders.awaitCommits()
+	orders.consumers.stop()
+	unread = orders.produce(200)
+	orders.delete()
+	orders.awaitUnlisted()
+	return unread
+}
+
+func TestAGroupSkipsNothingAfterTheOtherTopicWasPurged(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		unread := deleteBehindGroup(orders, kafkaPython)
+		orders.createStandIn()
+		newer := orders.produce(100)
+		orders.startMember(kafkaPython)
+		orders.awaitRead(newer)
+		orders.purgeStandIn()
+		orders.restore()
+		orders.ledger.change(func(e *entry) { e.become(deleted) }, newer...)
+		orders.awaitRead(unread)
+	})
+}
+
+func TestAMemberThatAMergeHasWaitedOutCommitsNoPositionOfTheStandIn(t *testing.T) {
+	simulate(t, with("auto-create", "one-broker"), func(w *world) {
+		orders := w.newTopic("orders")
+		unread := deleteBehindGroup(orders, aiokafka)
+		newer := orders.produce(100)
+		orders.startMember(aiokafka)
+		orders.awaitRead(newer)
+		repair := w.broker(1).cutLinks(memberHost)
+		orders.restore()
+		w.sleep(2 * time.Minute)
+		w.cause("kill", (*world).killOne)
+		repair()
+		orders.awaitRead(unread)
+	})
+}
+
+func TestAMemberSkipsNothingInTheNextTopicOfTheName(t *testing.T) {
+	simulate(t, with("auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(20)
+		orders.startMember(kafkaPython)
+		orders.awaitCommits()
+		orders.deleteForStandIn(100)
+		orders.awaitGroup(keepingGroup, time.Now())
+		orders.restore()
+	})
+}
+
+func TestWorkInFlightDoesNotTakeALiveResetBack(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		orders := w.newTopic("orders")
+		all := orders.produce(1000)
+		orders.startMember(librdkafka)
+		orders.awaitRead(all[:1])
+		w.sleep(40 * time.Second)
+		group, was := orders.group(keepingGroup), orders.offsetOf(orders.group(keepingGroup))
+		orders.resetLive(keepingGroup, []ops.SeekStep{{Topic: orders.name}, {Topic: orders.name, Partition: 1}})
+		for range 30 {
+			if got := orders.offsetOf(group); got >= was {
+				w.fail(resetIsIgnored, "%s had offset %d, and has %d", group, was, got)
+			}
+			w.sleep(time.Second)
+		}
+	})
+}
+
+// librdkafka does not repeat the commit that the coordinator has discarded.
+func TestTheLagOfAnIdleTopicEndsAfterALiveReset(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(40)
+		orders.startMember(librdkafka)
+		orders.awaitCommits()
+		group, end := orders.group(keepingGroup), orders.offsetOf(orders.group(keepingGroup))
+		orders.resetLive(keepingGroup, []ops.SeekStep{{Topic: orders.name}})
+		w.await(stuck, group, func(context.Context) error {
+			if got := orders.offsetOf(group); got != end || end <= 0 {
+				return fmt.Errorf("it has offset %d, want %d", got, end)
+			}
+			return nil
+		})
+	})
+}
+
+func TestAConsumerWithAssignIsRefusedOnAnyConnectionUntilItFetches(t *testing.T) {
+	simulate(t, with("auto-create", "one-broker"), func(w *world) {
+		const group = "billing"
+		orders := w.newTopic("orders")
+		// commit connects anew each time.
+		commit := func(client string, offset int64, fetches bool, want error) {
+			cl := w.client(kgo.ClientID(client))
+			defer cl.Close()
+			w.await(wrongOffset, fmt.Sprint("the commit of ", offset), func(ctx context.Context) error {
+				if fetches {
+					_, err := committedOffset(ctx, cl, group, orders.name, 0)
+					return err
+				}
+				var offsets kadm.Offsets
+				offsets.AddOffset(orders.name, 0, offset, -1)
+				if err := kadm.NewClient(cl).CommitAllOffsets(ctx, group, offsets); !errors.Is(err, want) {
+					return fmt.Errorf("it gets %v, want %v", err, want)
+				}
+				return nil
+			})
+		}
+		orders.produce(100)
+		commit("old", 5, false, nil)
+		orders.deleteForStandIn(60)
+		commit("old", 20, false, nil)
+		orders.restore()
+		commit("restarted", 0, true, nil)
+		w.sleep(time.Hour)
+		w.cause("kill", (*world).killOne)
+		for range 70 {
+			commit("old", 21, false, kerr.IllegalGeneration)
+			w.sleep(5 * time.Second)
+		}
+		commit("restarted", 6, false, nil)
+		w.await(unreported, "the doctor", w.withTools(func(ctx context.Context, tools *ops.Client) error {
+			state, err := tools.Examine(ctx)
+			if err == nil && !strings.Contains(fmt.Sprint(state.Findings()), "Its commits for group billing are refused") {
+				return fmt.Errorf("it finds %v", state.Findings())
+			}
+			return err
+		}))
+		w.command("accept its commits", func(ctx context.Context, tools *ops.Client) error {
+			return tools.Seek(ctx, group, []ops.SeekStep{{Topic: orders.name, Was: 6, Next: 6}})
+		})
+		commit("old", 7, false, nil)
+	})
+}
+
+func TestAConsumerWithAssignContinuesAfterAPlainUndo(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(100)
+		orders.commitFor("billing", 5)
+		orders.deleteAndRestore()
+		orders.commitFor("billing", 6)
+	})
+}
+
+func TestAGroupThatHadKeptUpGetsEachRecordOfAMergeOnce(t *testing.T) {
+	simulate(t, with("auto-create"), func(w *world) {
+		for name, g := range map[string]groupType{"orders": keepingGroup, "payments": processorGroup} {
+			orders := w.newTopic(name)
+			awaitCommits := func() {
+				orders.awaitGroup(g, time.Now())
+				w.sleep(20 * time.Second)
+			}
+			orders.produce(50)
+			orders.startGroup(g)
+			awaitCommits()
+			orders.delete()
+			orders.awaitUnlisted()
+			w.sleep(10 * time.Second)
+			orders.produce(50)
+			awaitCommits()
+			orders.ledger.each(func(e *entry) { e.committedBy[g] = true })
+			orders.restore()
+			orders.produce(50)
+			awaitCommits()
+		}
+	})
+}
+
+// restoreAndWant restores a topic, and wants a sentence in the preview and in the result.
+func (t *topic) restoreAndWant(sentence string) {
+	t.w.command("preview the restore", func(ctx context.Context, tools *ops.Client) error {
+		preview, err := tools.RestoreTopic(ctx, ops.Restore{Topic: t.name}, true)
+		if err == nil && !strings.Contains(strings.Join(preview.Warnings(), " "), sentence) {
+			t.w.fail(unreported, "the preview lacks %q: %q", sentence, preview.Warnings())
+		}
+		return err
+	})
+	if result := t.restoreWith(ops.Restore{}); !strings.Contains(strings.Join(result.Warnings(), " "), sentence) {
+		t.w.fail(unreported, "the result lacks %q: %q", sentence, result.Warnings())
+	}
+}
+
+func TestARestoreNamesAGroupThatGetsNewerRecordsAgain(t *testing.T) {
+	simulate(t, with("auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		unread := deleteBehindGroup(orders, aiokafka)
+		newer := orders.produce(100)
+		orders.startMember(aiokafka)
+		orders.awaitRead(newer)
+		w.sleep(2 * heartbeatInterval)
+		orders.restoreAndWant("Group orders-keeping gets up to 100 newer records again")
+		orders.awaitRead(unread)
+	})
+}
+
+func TestARestoreNamesAGroupThatGetsOldRecords(t *testing.T) {
+	simulate(t, with("auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(300)
+		orders.deleteForStandIn(10)
+		w.launch("a member", func(ctx context.Context) error { return orders.consume(ctx, latestGroup, time.Hour) })
+		w.sleep(10 * time.Second)
+		orders.produce(10)
+		w.sleep(10 * time.Second)
+		orders.restoreAndWant("Group orders-latest has no committed offset in the deleted topic, so it gets 300 old " +
+			"records. To skip them after the restore: klamm group reset-offsets orders-latest --topic orders --to-datetime ")
+	})
+}
+
+// A dead member of another group makes the merge withhold the topic for long.
+func TestAGroupThatNeverCommitsSkipsNothingWhileAMergeWaits(t *testing.T) {
+	simulate(t, with("auto-create", "one-broker"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(10)
+		orders.deleteForStandIn(10)
+		orders.startMember(aiokafka)
+		got := make(chan int, 10_000)
+		w.launch("a member that never commits", func(ctx context.Context) error {
+			client := w.client(withoutTopicIDs(), kgo.ClientID("board"), kgo.ConsumerGroup("board"), kgo.ConsumeTopics(orders.name),
+				kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+			defer client.Close()
+			for ctx.Err() == nil {
+				client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got <- numberOf(r) })
+			}
+			return nil
+		})
+		w.sleep(10 * time.Second)
+		w.broker(1).cutLinks(memberHost)
+		var meanwhile []*kgo.Record
+		w.together(func() { orders.restoreAndWant("Group board has no committed offset") }, func() {
+			w.sleep(7 * time.Second)
+			meanwhile = orders.produce(20)
+		})
+		w.await(skipped, "group board", func(context.Context) error {
+			for len(got) > 0 {
+				number := <-got
+				meanwhile = slices.DeleteFunc(meanwhile, func(r *kgo.Record) bool { return numberOf(r) == number })
+			}
+			if len(meanwhile) > 0 {
+				return fmt.Errorf("it lacks %v", describeRead(meanwhile))
+			}
+			return nil
+		})
+		if offset := orders.offsetOf("board"); offset >= 0 {
+			w.fail(wrongOffset, "group board has offset %d, where it would begin at each restart", offset)
+		}
+	})
+}
+
+func TestAGroupThatABlackoutHasTakenSkipsNothingWithTheNextCoordinator(t *testing.T) {
+	p := with("one-broker")
+	p.topicSettings = oneSegment
+	simulate(t, p.withoutSyncs(), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(100)
+		blackout := w.prepareBlackout("orders")
+		orders.produce(50)
+		orders.startMember(habits{keepsPositions: true})
+		orders.awaitCommits()
+		repair := w.broker(1).cutLinks(memberHost)
+		w.sleep(beyondSession)
+		w.command("lose the group", func(ctx context.Context, _ *ops.Client) error {
+			client := w.client()
+			defer client.Close()
+			resp, err := kadm.NewClient(client).DeleteGroup(ctx, orders.group(keepingGroup))
+			return errors.Join(err, resp.Err)
+		})
+		w.cause("blackout", blackout)
+		orders.produce(80)
+		w.sleep(2 * time.Minute)
+		w.cause("kill", (*world).killOne)
+		repair()
+		orders.awaitGroup(keepingGroup, time.Now())
+	})
+}
