@@ -266,7 +266,14 @@ func (d *downloader) fillReplica(ctx context.Context, r offlineReplica) error {
 	missing, restarts := r.missing()
 	staging := d.staging(r.saved)
 	staging.Start = min(max(staging.Start, r.log.DeletedBelow()), r.saved.End)
-	log, err := r.log.Fill(staging, restarts, r.rest, r.guard)
+	how := commitlog.Continue
+	switch {
+	case restarts && r.log.IsFilled() && !d.skipDamaged:
+		how = commitlog.DiscardAll
+	case restarts:
+		how = commitlog.SetAsideAll
+	}
+	log, err := r.log.Fill(staging, how, r.rest, r.guard)
 	if err != nil {
 		return err
 	}

@@ -45,9 +45,20 @@ func (l *Log) EpochAt(offset int64) cluster.LeaderEpoch {
 
 const replacedByBackup = "the replica was filled from the backup"
 
-// Fill begins a Filling. With restarts, the log first sets all its records aside. rest is nil, or has the records that
-// are to follow those of the backup.
-func (l *Log) Fill(o Staging, restarts bool, rest *Rest, guard func(step func() error) error) (*Filling, error) {
+// Replacement is what a Filling does with the records that the log has.
+type Replacement uint8
+
+const (
+	// Continue keeps those that the backup has, too.
+	Continue Replacement = iota
+	// SetAsideAll begins with an empty log, and keeps them on the disk for a while.
+	SetAsideAll
+	// DiscardAll is for those that an interrupted Filling has copied from the same backup.
+	DiscardAll
+)
+
+// Fill begins a Filling. rest is nil, or has the records that are to follow those of the backup.
+func (l *Log) Fill(o Staging, how Replacement, rest *Rest, guard func(step func() error) error) (*Filling, error) {
 	return &Filling{staged: Staged{l: l, o: o}, guard: guard, rest: rest}, guard(func() error {
 		if err := l.markFilled(); err != nil {
 			return err
@@ -55,10 +66,10 @@ func (l *Log) Fill(o Staging, restarts bool, rest *Rest, guard func(step func() 
 		if err := l.saveRest(rest); err != nil {
 			return err
 		}
-		if err := l.TruncateAtLostSegment(); err != nil || !restarts {
+		if err := l.TruncateAtLostSegment(); err != nil || how == Continue {
 			return err
 		}
-		return l.TruncateForNewCopy(replacedByBackup, true)
+		return l.TruncateForNewCopy(replacedByBackup, how == SetAsideAll)
 	})
 }
 

@@ -26,7 +26,7 @@ func backupOfSegmented(t *testing.T, below int64) (batches []byte, end int64) {
 }
 
 func beginFill(t *testing.T, l *Log, rest *Rest) *Filling {
-	f, err := l.Fill(Staging{Start: l.DeletedBelow()}, false, rest, func(step func() error) error { return step() })
+	f, err := l.Fill(Staging{Start: l.DeletedBelow()}, Continue, rest, func(step func() error) error { return step() })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,6 @@ func (w *world) fillWithInterruption() {
 		interrupted.kill()
 		interrupted.start()
 	})
-	w.mayCutRecords.Store(true) // the second attempt can set the first copy aside
 }
 
 func (w *world) recoverFromFill() {

@@ -2,11 +2,13 @@ package whole
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -107,5 +109,30 @@ func TestAFillWaitsForAReplicaOfItsPlanThatRestarts(t *testing.T) {
 		})
 		w.awaitRecovery()
 		orders.checkReplicas()
+	})
+}
+
+// The second attempt begins again, because the backup has gaps. What it replaces has come from the backup.
+func TestAnInterruptedFillSetsNothingAside(t *testing.T) {
+	simulate(t, with("compact", "one-broker"), func(w *world) {
+		orders, victim := w.newTopic("orders"), w.broker(1)
+		w.bucket.down.Store(true)
+		orders.deleteKeys(orders.produce(50)[:10]...)
+		orders.outlastTombstones()
+		w.bucket.down.Store(false)
+		w.loseDisksSince(w.awaitPoint(), w.brokers()...)
+		w.eachBroker((*machine).start)
+		w.awaitOffline()
+		w.together(func() { w.fillBeside(victim.id, klammapi.BucketFill{}) }, func() {
+			for hasRecords := false; !hasRecords; w.sleep(50 * time.Microsecond) {
+				w.eachSegment("orders", func(key string, f vfs.File) {
+					hasRecords = hasRecords || strings.HasPrefix(key, victim.host()+"/") && must(f.Size()) > 0
+				})
+			}
+			victim.kill()
+			victim.start()
+		})
+		w.recoverFromFill()
+		w.finish()
 	})
 }
