@@ -143,3 +143,23 @@ func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 		}
 	}
 }
+
+// Java's consumer would ignore the stand-in's metadata after it had fetched the epoch of the deleted topic.
+func TestAnOffsetLosesALeaderEpochThatOnlyTheDeletedTopicHad(t *testing.T) {
+	a := newAccident(t, 1)
+	stored := func(epoch int32) int32 {
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 0, 7, epoch)
+		adm := a.Admin()
+		a.Check(adm.CommitAllOffsets(t.Context(), "billing", offsets))
+		fetched, err := adm.FetchOffsets(t.Context(), "billing")
+		a.Check(err)
+		return fetched["t"][0].LeaderEpoch
+	}
+	first := stored(15) // as in Kafka
+	a.Delete("t")
+	a.write(a.producer(), 10)
+	if former, own := stored(15), stored(0); first != 15 || former != -1 || own != 0 {
+		t.Errorf("the epochs 15, 15 and 0 are stored as %d, %d and %d", first, former, own)
+	}
+}

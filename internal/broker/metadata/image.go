@@ -70,6 +70,7 @@ type Image struct {
 	topics          cowmap.Map[string, *Topic]
 	ids             cowmap.Map[cluster.TopicID, string]
 	former          cowmap.Map[cluster.TopicID, string] // the names of the topics that were deleted last
+	lastFormer      cowmap.Map[string, cluster.TopicID] // the last of these for each name
 	formerOrder     []cluster.TopicID
 	names           *lazyList[string] // shared by images with the same names
 	sorted          *lazyList[*Topic]
@@ -211,6 +212,13 @@ func (im *Image) Partition(tp cluster.TopicPartition) (*Partition, bool) {
 		return nil, false
 	}
 	return t.Partition(tp.Partition)
+}
+
+// FollowsOther reports whether another topic has had the name of this one. It only knows the deletions that this broker
+// has seen.
+func (im *Image) FollowsOther(t *Topic) bool {
+	id, wasDeleted := im.lastFormer.Get(t.Name)
+	return wasDeleted && id != t.ID
 }
 
 // RestoredInPlaceOf returns the name of a deleted topic, if a restored one has that name now. It only knows the

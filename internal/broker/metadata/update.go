@@ -19,7 +19,7 @@ type update struct {
 func newUpdate(prev *Image) *update {
 	next := *prev
 	next.topics, next.ids, next.sorted = prev.topics.Next(), prev.ids.Next(), new(lazyList[*Topic])
-	next.former = prev.former.Next()
+	next.former, next.lastFormer = prev.former.Next(), prev.lastFormer.Next()
 	next.generation++
 	return &update{next: &next}
 }
@@ -190,10 +190,15 @@ const formerMax = 10_000
 func (u *update) noteFormer(id cluster.TopicID, name string) {
 	im := u.next
 	if len(im.formerOrder) == formerMax {
+		oldest, _ := im.former.Get(im.formerOrder[0])
+		if last, _ := im.lastFormer.Get(oldest); last == im.formerOrder[0] {
+			im.lastFormer.Delete(oldest)
+		}
 		im.former.Delete(im.formerOrder[0])
 		im.formerOrder = im.formerOrder[1:]
 	}
 	im.former.Set(id, name)
+	im.lastFormer.Set(name, id)
 	im.formerOrder = append(im.formerOrder, id) // only the latest image is ever updated
 }
 

@@ -151,7 +151,21 @@ func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code
 	if topic != nil && o.TopicID.IsZero() {
 		o.TopicID = topic.ID
 	}
+	if topic != nil && c.hasFormerEpoch(topic, &o) {
+		o.LeaderEpoch = int32(cluster.NoLeaderEpoch)
+	}
 	c.Offsets, c.codes = append(c.Offsets, o), append(c.codes, code)
+}
+
+// hasFormerEpoch reports whether the leader epoch of an offset seems to be that of a deleted topic with the same name.
+//
+// Members commit their positions when they give up a deleted topic, and the next one may have the name by then. Java's
+// consumer fetches that offset again, and ignores all metadata with a lower epoch. So it has no leader to ask, gets no
+// error, and stands still until metadata.max.age.ms, even if the deleted topic returns. The offset itself stays, because
+// this broker may only be late to learn of an election.
+func (c *offsetCommit) hasFormerEpoch(topic *metadata.Topic, o *group.CommitOffset) bool {
+	p, exists := topic.Partition(o.Partition)
+	return exists && o.LeaderEpoch > int32(p.LeaderEpoch) && c.h.d.Cache.Image().FollowsOther(topic)
 }
 
 // checkExists returns refused, or the error of a partition that does not exist.
