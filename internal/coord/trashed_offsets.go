@@ -119,7 +119,8 @@ func ScanTrashedOffsets(ctx context.Context, s Store, id cluster.TopicID, from f
 	return nil
 }
 
-// ReadTrashedOffsets returns the offsets of ScanTrashedOffsets by group and partition. Of several, the last commit counts.
+// ReadTrashedOffsets returns the offsets of ScanTrashedOffsets by group and partition. Of several, the last commit
+// counts.
 func ReadTrashedOffsets(ctx context.Context, s Store, id cluster.TopicID, from func(partition int32) bool) (
 	map[string]map[int32]TrashedOffset, error) {
 	byGroup := map[string]map[int32]TrashedOffset{}

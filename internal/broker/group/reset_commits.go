@@ -13,9 +13,9 @@ import (
 //     that it got before, so for drainMs the offset must also be one that it cannot have had then.
 //   - A client without membership has fetched the offset since the Cause (reset_fetches.go).
 //
-// A member's other commits are acknowledged and discarded, because clients commit when they give up partitions, and many
-// throw an error of that or end. The others get ILLEGAL_GENERATION: a transaction must not commit its records without
-// its offsets, and a consumer without membership only gets a new position at its restart.
+// A member's other commits are acknowledged and discarded, because clients commit when they give up partitions, and
+// many throw an error of that or end. The others get ILLEGAL_GENERATION: a transaction must not commit its records
+// without its offsets, and a consumer without membership only gets a new position at its restart.
 
 // Stale has the positions that a reset may have outdated in a partition: those from First to Last, unless their leader
 // epoch is Epoch or later.
@@ -82,24 +82,26 @@ func (g *Group) isStaleOfMember(revoker Revoker, e *Commit, o *CommitOffset) (is
 	return isStale || proof < ProofAtLoad && len(g.c.storedCauses(o.TopicPartition)) > 0
 }
 
-// keepSomeOffset stores a safe offset in place of a discarded one, if the group has none. With auto.offset.reset=latest,
-// it would skip records at its next start, although it has committed.
+// keepSomeOffset stores a safe offset in place of a discarded one, if the group has none. With
+// auto.offset.reset=latest, it would skip records at its next start, although it has committed. The offset counts as a
+// restored one, so that one from the trash replaces it.
 func (g *Group) keepSomeOffset(discarded CommitOffset, safe int64) {
 	if _, has := g.offsets.lookup(discarded.TopicPartition); !has && !g.undecided(discarded.TopicPartition) {
 		discarded.Offset, discarded.LeaderEpoch = min(safe, discarded.Offset), int32(cluster.NoLeaderEpoch)
-		g.commitItself(&discarded)
+		discarded.CommitTimestamp = NeverCommitted
+		g.commitItself(&discarded, true)
 	}
 }
 
-func (g *Group) commitItself(o *CommitOffset) {
+func (g *Group) commitItself(o *CommitOffset, isRestored bool) {
 	c := g.c
-	c.store(g, o.TopicPartition, commitTime{now: c.now, shift: c.shift}.toStore(o, false), func(cluster.ErrorCode) {})
+	c.store(g, o.TopicPartition, commitTime{now: c.now, shift: c.shift}.toStore(o, isRestored), func(cluster.ErrorCode) {})
 }
 
 // isUnmoved reports whether an offset is the very one from which an operator has moved the group back. Work in flight
-// would have gone beyond it. An application that repeats its last commit replaces it as soon as it reads again. So if it
-// is still the last commit at the end of drainMs, the group has read an idle partition again. That must count, because
-// librdkafka never sends a commit twice, and the consumer lag would stay until the next record.
+// would have gone beyond it. An application that repeats its last commit replaces it as soon as it reads again. So if
+// it is still the last commit at the end of drainMs, the group has read an idle partition again. That must count,
+// because librdkafka never sends a commit twice, and the consumer lag would stay until the next record.
 func (r *reset) isUnmoved(o *CommitOffset) bool {
 	stale := r.stale[o.Partition]
 	return r.unmoved != nil && o.Offset == stale.First && stale.Last == math.MaxInt64
@@ -111,7 +113,7 @@ func (c *Core) commitUnmoved(id string, r *reset) {
 	for _, n := range sortedKeys(r.unmoved) {
 		o := r.unmoved[n]
 		if topic, _ := c.topics.ByName(o.Topic); g.revoker() != nil && topic.ID == o.TopicID {
-			g.commitItself(&o)
+			g.commitItself(&o, false)
 		}
 	}
 	r.unmoved = nil

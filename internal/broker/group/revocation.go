@@ -149,8 +149,8 @@ func (g *Group) Withholds(proof ResetNumber, tp cluster.TopicPartition) bool {
 	return slices.ContainsFunc(g.resetsIn(tp.Topic), isOwed) || g.AwaitsTopic(tp.Topic)
 }
 
-// AwaitsTopic reports whether no member may have a partition of a topic, whatever it has proved. That includes a deleted
-// topic, which the leader of a classic group may still assign: a member would find no offsets there, and follow
+// AwaitsTopic reports whether no member may have a partition of a topic, whatever it has proved. That includes a
+// deleted topic, which the leader of a classic group may still assign: a member would find no offsets there, and follow
 // auto.offset.reset when the name has a topic again.
 func (g *Group) AwaitsTopic(topic string) bool {
 	isDeletion := func(r *reset) bool { return !r.deleted.IsZero() }

@@ -18,8 +18,8 @@ import (
 )
 
 // A group that had read all of the restored topic, and the stand-in from its start, continues behind the copies of what
-// it has read. One offset cannot say that for any other group, so those get the records of the stand-in again. No member
-// has a partition of the topic until the merge ends.
+// it has read. One offset cannot say that for any other group, so those get the records of the stand-in again. No
+// member has a partition of the topic until the merge ends.
 
 const (
 	// coordinatorsWait limits the wait for the coordinators to name these groups, because producers wait, too.

@@ -55,8 +55,8 @@ func (t *Trash) IsRestoring(partition int32, name string) bool {
 	return v.deleted[topic.ID] != "" || v.reserved[name].Needs(topic.ID) || a != nil && a.rejoin[partition]
 }
 
-// IsLastOfName reports whether it is certain that no other topic has had the name of a deleted one since. The store does
-// not tell, because the other topic may be purged. But a deletion only ends when each live broker has seen it.
+// IsLastOfName reports whether it is certain that no other topic has had the name of a deleted one since. The store
+// does not tell, because the other topic may be purged. But a deletion only ends when each live broker has seen it.
 func (t *Trash) IsLastOfName(name string, id cluster.TopicID) bool {
 	t.chosen.Lock()
 	defer t.chosen.Unlock()

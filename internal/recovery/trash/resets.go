@@ -16,9 +16,9 @@ import (
 	"klamm/internal/coord"
 )
 
-// After a restore, each coordinator resets the positions of its groups, and then removes its partitions from the topic's
-// coord.Rejoin. Until then its groups can neither commit nor fetch offsets of the topic, and the saved ones stay in the
-// store.
+// After a restore, each coordinator resets the positions of its groups, and then removes its partitions from the
+// topic's coord.Rejoin. Until then its groups can neither commit nor fetch offsets of the topic, and the saved ones
+// stay in the store.
 
 // readerBytesMax limits coord.Rejoin.Readers. Further groups get the records of the stand-in again.
 const readerBytesMax = 2 << 20
@@ -95,9 +95,9 @@ func (t *Trash) awaitAnnounced(ctx context.Context, topic *restoredTopic) bool {
 	return announced
 }
 
-// meetReaders looks at the groups with offsets in the stand-in, for some partitions of __consumer_offsets. Where one has
-// no offset in the restored topic, it saves the log start offset: with auto.offset.reset=latest, the group would skip the
-// appended records. It returns those that the merge may move.
+// meetReaders looks at the groups with offsets in the stand-in, for some partitions of __consumer_offsets. Where one
+// has no offset in the restored topic, it saves the log start offset: with auto.offset.reset=latest, the group would
+// skip the appended records. It returns those that the merge may move.
 func (t *Trash) meetReaders(ctx context.Context, e group.ResetPositions, partitions []int32) (
 	readers []coord.StandInReader, _ error) {
 	if e.StandIn.IsZero() {

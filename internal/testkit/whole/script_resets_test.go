@@ -111,7 +111,7 @@ func TestAConsumerWithAssignIsRefusedOnAnyConnectionUntilItFetches(t *testing.T)
 	simulate(t, with("auto-create", "one-broker"), func(w *world) {
 		const group = "billing"
 		orders := w.newTopic("orders")
-		// commit connects anew each time.
+		// commit has a new connection each time.
 		commit := func(client string, offset int64, fetches bool, want error) {
 			cl := w.client(kgo.ClientID(client))
 			defer cl.Close()

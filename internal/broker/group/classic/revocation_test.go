@@ -279,6 +279,19 @@ func TestTheFormerOffsetOnlyCountsIfItIsTheLastCommitOfTheWorkInFlight(t *testin
 	}
 }
 
+func TestADiscardedFirstCommitLeavesASafeOffsetThatASavedOneReplaces(t *testing.T) {
+	r := newRunning(t, "", "range")
+	r.ask(group.ResetPositions{Restored: topicT})
+	r.wantAssigned()
+	r.wantHeartbeat(cluster.RebalanceInProgress)
+	r.wantAssigned(0, 1)
+	r.fetch(application, 1)
+	r.wantCommit(1, 70, cluster.None, 0)
+	saved := offsets(1, 31)
+	saved[0].CommitTimestamp = 1000
+	r.want(group.Commit{Generation: -1, Restored: true, Offsets: saved}, cluster.None, 31)
+}
+
 func TestAfterAResetForwardOnlyLowerCommitsAreDiscarded(t *testing.T) {
 	r := newRunning(t, "", "range")
 	r.resetLive(200)
