@@ -446,6 +446,22 @@ func TestTwoRestoresBringBackATopicWithTwoStandIns(t *testing.T) {
 	a.wantWhole()
 }
 
+func TestThePreviewOfAMergeNamesTheProducersThatFailRecords(t *testing.T) {
+	a := newAccident(t, 1)
+	a.Create("other", []int32{1})
+	a.Delete("t")
+	python := kgo.SoftwareNameAndVersion("confluent-kafka-python", "2.16.1-rdkafka-2.16.1")
+	a.write(a.producer(kgo.ClientID("shop"), python), 1)
+	a.write(a.producer(kgo.ClientID("billing")), 1)
+	a.Check(a.producer(kgo.ClientID("mail"), python).ProduceSync(t.Context(), &kgo.Record{Topic: "other"}).FirstErr())
+	preview, err := a.Ops().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, true)
+	a.Check(err)
+	text := strings.Join(preview.Warnings(), " ")
+	if !strings.Contains(text, "again: shop") || strings.Contains(text, "billing") || strings.Contains(text, "mail") {
+		t.Errorf("the preview says: %s", text)
+	}
+}
+
 func TestTheNextControllerFinishesAMergeAfterEachStep(t *testing.T) {
 	t.Parallel()
 	for step, fails := range map[string]func(memstore.Call) bool{

@@ -37,6 +37,7 @@ type Merge struct {
 	Result     *klammapi.Merged       `json:"result,omitempty"` // nil in a preview
 
 	settings []string // the changes for a topic that was created on purpose
+	failing  []string // the producers that may fail records
 }
 
 // restoreOrMerge restores a deleted topic under its own name, which clients may auto-create at any moment.
@@ -88,6 +89,7 @@ func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *Dele
 	t.ID, t.Partitions, t.Replaced, t.Merge = d.TopicID, d.Partitions, &use.Stored, m
 	readers := c.newerReaders(ctx, use)
 	t.setRepeats(r.saved, readers)
+	m.failing = c.failingProducers(ctx, d.Topic)
 	if m.OnPurpose {
 		m.settings = c.settingChanges(ctx, t)
 	}
@@ -142,6 +144,23 @@ func (c *Client) settingChanges(ctx context.Context, t *Restored) (changes []str
 	}
 	slices.Sort(changes)
 	return changes
+}
+
+// failingProducers returns the names of the applications that write to a topic with librdkafka. It fails records instead
+// of retrying them while the name changes its topic. The list lacks the clients that the user may not see.
+func (c *Client) failingProducers(ctx context.Context, topic string) (names []string) {
+	ctx, cancel := c.soon(ctx)
+	defer cancel()
+	all, _ := c.Clients(ctx) // a restore must not depend on them
+	isLibrdkafka := func(software string) bool {
+		return strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka")
+	}
+	for _, client := range all.Clients {
+		if slices.Contains(client.Writes, topic) && slices.ContainsFunc(client.Software, isLibrdkafka) {
+			names = append(names, client.Name())
+		}
+	}
+	return names
 }
 
 // useOfReplaced describes the topic that has a name. Each of its partitions must have a leader, because a restore that
@@ -292,6 +311,10 @@ func (t *Restored) mergeNotes() (notes []string) {
 	default:
 		notes = append(notes, fmt.Sprintf("Clients have auto-created %s again, and written %s to it. The restore appends them, "+
 			"except aborted ones.", t.Name, t.Replaced), abortNote, waitNote(m.Bytes))
+	}
+	if len(m.failing) > 0 {
+		notes = append(notes, "Producers with librdkafka can fail records around the deletion and the restore. Check their "+
+			"delivery reports, and send those records again: "+klammapi.Some(m.failing)+".")
 	}
 	if len(m.settings) > 0 {
 		notes = append(notes, "The settings of the deleted topic apply to all records: "+strings.Join(m.settings, "; ")+".")
