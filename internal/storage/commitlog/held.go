@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
@@ -18,6 +19,9 @@ func (m *Manager) prepareHold(tps []cluster.TopicPartition) (logs []*Log) {
 	for _, tp := range tps {
 		l, there := m.Get(tp)
 		if !there {
+			l, there = m.openDoubted(tp)
+		}
+		if !there {
 			continue
 		}
 		if logs = append(logs, l); !l.Complete() {
@@ -29,6 +33,20 @@ func (m *Manager) prepareHold(tps []cluster.TopicPartition) (logs []*Log) {
 		}
 	}
 	return logs
+}
+
+// openDoubted opens a replica in doubt that only a register knows. A power cut may have taken its directory, and no
+// controller names a replica to a starting broker once its topic is being deleted.
+func (m *Manager) openDoubted(tp cluster.TopicPartition) (*Log, bool) {
+	_, entry, _ := m.home(tp, cluster.TopicID{})
+	isHeld := func(h HeldLog) bool { return h.Partition == tp.Partition }
+	if entry.ID.IsZero() || entry.Missing == cluster.NothingMissing || slices.ContainsFunc(m.Held(entry.ID), isHeld) {
+		return nil, false
+	}
+	if _, err := m.findOrAdd(tp, entry.ID, false); err != nil {
+		return nil, false // its dir has just failed, and keeps the entry
+	}
+	return m.Get(tp)
 }
 
 // noteHeld remembers the ends of logs that were just deleted, so that Examine need not load them.

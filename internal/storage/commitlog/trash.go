@@ -82,8 +82,8 @@ type HeldLog struct {
 // DeleteForTopic does the same as Delete for replicas of deleted topics, but their directories stay until LetGo. Logs
 // without a topic id or without a directory are not held.
 func (m *Manager) DeleteForTopic(tps []cluster.TopicPartition) map[cluster.TopicPartition]error {
-	ids := m.topicIDsOf(tps)
 	logs := m.prepareHold(tps)
+	ids := m.topicIDsOf(tps)
 	failed := m.deleteAll(tps, true)
 	m.noteHeld(logs)
 	m.removal.mu.Lock()

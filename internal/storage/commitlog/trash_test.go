@@ -354,3 +354,17 @@ func TestAHeldLogIsLoadedWhileTheRegisterChanges(t *testing.T) {
 		t.Errorf("%+v, %v", report, err)
 	}
 }
+
+// A controller that finds a topic queued for deletion sends only StopReplica, so the log is never opened.
+func TestADoubtThatOnlyTheRegisterHasGoesIntoTheTrash(t *testing.T) {
+	b := newWitnessed(t)
+	b.unwritten("t", 1)
+	b.kill()
+	b.opts.BootID = "two"
+	b.start().deleteTopicOf(tp("t", 0))
+	b.close()
+	b.start().expect(cluster.EndMissing)
+	if cause, _ := b.log("t", 0).Loss(cluster.FromISR, false); cause != cluster.PowerCut {
+		t.Errorf("the loss is %q", cause)
+	}
+}
