@@ -21,29 +21,31 @@ import (
 // with a part of it gets them, too. They are in a file with the name of the lost one, which replaces them if it is put
 // back.
 
-// abortAtHoles aborts the transactions that may have ended in lost segments. It can be repeated after a crash. The
-// caller has called lockSegments.
-func (l *Log) abortAtHoles() error {
+// abortAtHoles aborts the transactions that may have ended in lost segments, and returns their producers. It can be
+// repeated after a crash. The caller has called lockSegments.
+func (l *Log) abortAtHoles() (aborted []producer.State, _ error) {
 	holes := slices.CompactFunc(l.Holes(), func(a, b cluster.OffsetRange) bool { return a.To == b.To })
 	if len(holes) == 0 {
-		return nil
+		return nil, nil
 	}
 	for _, h := range holes {
-		if err := l.abortAt(h); err != nil {
-			return err
+		some, err := l.abortAt(h)
+		if err != nil {
+			return nil, err
 		}
+		aborted = append(aborted, some...)
 	}
 	if err := l.rebuildProducers(l.LogEndOffset()); err != nil {
-		return err
+		return nil, err
 	}
 	l.producers.Replicated(l.HighWatermark())
 	l.updateUnstable()
-	return nil
+	return aborted, nil
 }
 
-func (l *Log) abortAt(hole cluster.OffsetRange) error {
+func (l *Log) abortAt(hole cluster.OffsetRange) ([]producer.State, error) {
 	if err := l.rebuildProducers(hole.From); err != nil {
-		return err
+		return nil, err
 	}
 	list := *l.segments.Load()
 	s, free, hasMarkers := l.newSegment(hole.From), hole, false
@@ -54,22 +56,22 @@ func (l *Log) abortAt(hole cluster.OffsetRange) error {
 			return true
 		})
 		if err != nil && record.Code(err) == cluster.UnknownServerError { // reads report a damaged batch
-			return err
+			return nil, err
 		}
 		if err := l.replaySegment(s, hole.To); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	open := withOpenTxn(l.producers.All())
 	if len(open) == 0 && !hasMarkers { // markers may be from an interrupted attempt
-		return nil
+		return nil, nil
 	}
 	free.To = min(free.To, s.base+math.MaxInt32)
 	epoch, _ := l.epochAt(free.To - 1)
 	if err := l.insertMarkers(s, l.abortMarkers(open, free, epoch)); err != nil {
-		return err
+		return nil, err
 	}
-	return l.findAbortedFrom(hole.From)
+	return open[:min(int64(len(open)), max(free.To-free.From, 0))], l.findAbortedFrom(hole.From)
 }
 
 // AbortsIn returns the markers that the log needs instead of lost batches, which would have been its next ones. epoch

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -87,6 +88,11 @@ func TestALeaderAbortsTheTransactionsThatMayHaveEndedInALostSegment(t *testing.T
 			}
 			wantCommitted(t, b.open().giveUp(), 8)
 			l := b.kill().powerCut(1).open().returned("t", 0)
+			note := b.SetAside()[slices.IndexFunc(b.SetAside(), (*SetAside).Lost)]
+			about, err := vfs.ReadFile(b.dirs[0], "t-0/"+note.name+"/"+logfile.About)
+			if !strings.Contains(string(about), "aborted: producer 2 from offset 1\n") {
+				t.Errorf("the note is %q (%v)", about, err)
+			}
 			if wantCommitted(t, l, 8); l.HasLostSegments() {
 				t.Error("the segment counts as lost again")
 			}

@@ -9,6 +9,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/producer"
 )
 
 // A segment is lost if the segment list has it, and its file is missing or has another size at a start. It is also
@@ -206,18 +207,22 @@ func (l *Log) GiveUpLostSegments() error {
 		}
 		l.m.log.Error("leading a partition without its lost segments: consumers skip their records. If you have a backup, stop the broker and put the files back",
 			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", logfile.Name(lost[0].Base, logfile.LogSuffix))
-		if err := l.noteLoss(lost); err != nil { // on a full disk, the partition is more important than the note
-			l.m.log.Warn("cannot write a note about lost segments, so klamm doctor will not report them", "partition", l.tp.String(), "err", err)
-		}
 		if err := l.noteGap(); err != nil {
 			return err
 		}
-		return l.abortAtHoles()
+		aborted, err := l.abortAtHoles()
+		if err != nil {
+			return err
+		}
+		if err := l.noteLoss(lost, aborted); err != nil { // on a full disk, the partition is more important than the note
+			l.m.log.Warn("cannot write a note about lost segments, so klamm doctor will not report them", "partition", l.tp.String(), "err", err)
+		}
+		return nil
 	})
 }
 
 // noteLoss describes lost segments in a directory of the log. Afterwards their gaps look like those of compaction.
-func (l *Log) noteLoss(lost []logfile.ListedSegment) error {
+func (l *Log) noteLoss(lost []logfile.ListedSegment, aborted []producer.State) error {
 	a, err := l.newAside(logfile.LostPrefix, lost[0].Base)
 	if err != nil {
 		return err
@@ -226,7 +231,11 @@ func (l *Log) noteLoss(lost []logfile.ListedSegment) error {
 	if next := floorSegment(list, lost[len(lost)-1].Base) + 1; next < len(list) {
 		end = list[next].base
 	}
-	return a.finish(logfile.AboutLost(len(lost), a.Offset, end))
+	about := logfile.AboutLost(len(lost), a.Offset, end)
+	for _, p := range aborted {
+		about += logfile.AboutAborted(p.ProducerID, p.CurrentTxnStartOffset)
+	}
+	return a.finish(about)
 }
 
 // dropTornBatch removes an incomplete batch from the end of a segment, because readers could not get past it.

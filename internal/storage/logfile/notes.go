@@ -55,6 +55,11 @@ func AboutLost(segments int, offset, nextIntact int64) string {
 	return fmt.Sprintf("segments: %d\noffset: %d\nnext intact offset: %d\n", segments, offset, nextIntact)
 }
 
+// AboutAborted returns a line that follows AboutLost for each transaction that may have ended in the lost segments.
+func AboutAborted(producerID, firstOffset int64) string {
+	return fmt.Sprintf("aborted: producer %d from offset %d\n", producerID, firstOffset)
+}
+
 // ParseAbout returns the numbers in About. Missing or damaged ones are 0.
 func ParseAbout(data []byte) (offset int64, records int, size int64, a Acknowledged) {
 	targets := map[string]any{"offset": &offset, "records": &records, "bytes": &size,

@@ -11,7 +11,7 @@ import (
 )
 
 // checkLossesAreNamed follows a view that began at a time. `klamm partition losses` must name each confirmed record
-// that a loss of log ends has taken.
+// that a loss of log ends has taken, and the note of a leader each one that a lost segment has taken.
 func (t *topic) checkLossesAreNamed(began time.Time) {
 	l := t.ledger
 	var missing []*entry
@@ -32,7 +32,7 @@ func (t *topic) checkLossesAreNamed(began time.Time) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, e := range missing {
-			if e.isReported = slices.ContainsFunc(all, e.isNamedBy); !e.isReported {
+			if e.isReported = slices.ContainsFunc(all, e.isNamedBy) || t.hasNoteAbout(e); !e.isReported {
 				return fmt.Errorf("%s of %s, last read at %v, is not among %v", l.describe(e), t.name, e.readAt, all)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"klamm/internal/base/vfs"
@@ -202,6 +203,42 @@ func (t *topic) mayAbortLastCommit(since time.Time) {
 			e.become(unsynced)
 		}
 	})
+}
+
+// hasNoteAbout reports whether the note of a leader about lost segments names a record, or its transaction.
+func (t *topic) hasNoteAbout(e *entry) bool {
+	return e.isAtAny(func(at position) bool {
+		for _, about := range t.notesOfLostSegments(at.partition) {
+			var segments, from, to, producer int64
+			must(fmt.Sscanf(about, "segments: %d\noffset: %d\nnext intact offset: %d", &segments, &from, &to))
+			if from <= at.offset && at.offset < to {
+				return true
+			}
+			for line := range strings.Lines(about) {
+				n, _ := fmt.Sscanf(line, "aborted: producer %d from offset %d", &producer, &from)
+				if n == 2 && e.transaction != nil && producer == e.producerID && from <= at.offset && at.offset < to {
+					return true
+				}
+			}
+		}
+		return false
+	})
+}
+
+func (t *topic) notesOfLostSegments(partition int32) (all []string) {
+	dir := fmt.Sprint(t.name, "-", partition)
+	for _, m := range t.w.brokers() {
+		for _, d := range m.allDisks() {
+			entries, _ := d.files.ReadDir(dir) // at most one disk has it
+			for _, e := range entries {
+				about, _ := vfs.ReadFile(d.files, path.Join(dir, e.Name(), logfile.About))
+				if strings.HasPrefix(e.Name(), logfile.LostPrefix) && len(about) > 0 {
+					all = append(all, string(about))
+				}
+			}
+		}
+	}
+	return all
 }
 
 // isListed reports whether a start would miss a segment. It leaves its list while compaction replaces it.

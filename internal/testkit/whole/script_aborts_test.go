@@ -29,8 +29,16 @@ func TestAPowerCutInTheTrashCommitsNoAbortedRecord(t *testing.T) {
 	})
 }
 
-// The backup has a transaction as open. Its abort marker is in a lost segment, and a commit of its producer follows.
 func TestAFillCommitsNoRecordWhoseAbortMarkerIsInAHole(t *testing.T) {
+	fillWithAMarkerInAHole(t, kgo.TryAbort)
+}
+
+func TestALeaderNamesTheCommitThatItAbortsAtAHole(t *testing.T) {
+	fillWithAMarkerInAHole(t, kgo.TryCommit)
+}
+
+// The backup has a transaction as open. Its marker is in a lost segment, and a commit of its producer follows.
+func fillWithAMarkerInAHole(t *testing.T, outcome kgo.TransactionEndTry) {
 	simulate(t, plan{}, func(w *world) {
 		orders, survivor := w.newTopic("orders"), w.broker(1)
 		shop := &transactionalProducer{t: orders, id: orders.ledger.newProducer(), client: orders.producer(w.ctx,
@@ -39,7 +47,7 @@ func TestAFillCommitsNoRecordWhoseAbortMarkerIsInAHole(t *testing.T) {
 		point := w.awaitPoint()
 		w.bucket.down.Store(true)
 		w.sleep(11 * time.Second) // beyond segment.ms
-		must(0, shop.end(w.ctx, kgo.TryAbort))
+		must(0, shop.end(w.ctx, outcome))
 		w.sleep(11 * time.Second)
 		for range 3 {
 			shop.run(kgo.TryCommit)
