@@ -131,3 +131,19 @@ func (t *topic) holdMerge() (release func()) {
 	t.w.sleep(time.Second)
 	return func() { state.alter("max.message.bytes=1048588") }
 }
+
+// The trash has no eligible replicas, but a synced log needs no other proof.
+func TestAPowerCutOfTheLastReplicaOfADeletedTopicIsNoLoss(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(10)
+		w.broker(2).kill()
+		w.broker(3).kill()
+		w.sleep(time.Minute) // they leave the ISR
+		orders.delete()
+		w.inTurn([]func(){w.broker(1).cutPower(), w.broker(2).start, w.broker(3).start})
+		w.awaitRecovery()
+		orders.restore()
+		w.finish()
+	})
+}
