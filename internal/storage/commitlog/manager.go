@@ -171,7 +171,9 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 	if isNew {
 		best.led.forget(tp)
 	} else {
-		l.learn(func(f *integrity.Facts) { *f = m.factsWithoutFiles(replicaID{id, tp.Partition}, home, held, whole) })
+		l.learn(func(f *integrity.Facts) {
+			*f = m.factsWithoutFiles(logfile.Replica{ID: id, Partition: tp.Partition}, home, held, whole)
+		})
 	}
 	m.addLocked(l)
 	return l, nil

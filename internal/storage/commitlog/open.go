@@ -40,7 +40,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 		m.log.Warn("the clock of this machine was set forward. If it is wrong, set it back within a day: until then no records are deleted earlier because of it", "step", step)
 	})
 	m.files.max, m.files.open = o.MaxOpenFiles, map[*segmentFile]struct{}{}
-	m.untraced.start.Dirs, m.untraced.deleted = integrity.DirsNotCompared, map[replicaID]cluster.MissingRecords{}
+	m.untraced.start.Dirs, m.untraced.deleted = integrity.DirsNotCompared, map[logfile.Replica]cluster.MissingRecords{}
 	m.retainer.m, m.retainer.erasures = m, wait.NewSignal()
 	m.queue.init()
 	m.removal.init()

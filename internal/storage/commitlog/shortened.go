@@ -1,7 +1,8 @@
 package commitlog
 
 import (
-	"errors"
+	"bytes"
+	"maps"
 	"slices"
 
 	"klamm/internal/base/vfs"
@@ -17,6 +18,8 @@ import (
 type shortening struct {
 	noReboot bool // see DirHistory
 	noted    bool // logfile.Shortened exists
+	// short has the replicas in that file: an earlier start has found that they lack records, whether synced or not.
+	short map[logfile.Replica]bool
 }
 
 // evidence replaces the facts that are a precaution by a lost table of ends, which is a doubt and no loss.
@@ -34,6 +37,7 @@ func (s shortening) evidence(f integrity.Facts) integrity.Facts {
 // hasSynced is set if each batch was synced before it was confirmed, until the broker's last stop.
 func (l *Log) Loss(election cluster.Election, hasSynced bool) (cause cluster.LossCause, formerEnd int64) {
 	f := l.dir.shortening.evidence(l.facts())
+	f.Short = f.Short || f.Noted != cluster.NothingMissing && l.dir.shortening.short[l.replica()]
 	if f.FormerEnd > l.LogEndOffset() {
 		formerEnd = f.FormerEnd
 	} else if f.Hole {
@@ -42,38 +46,62 @@ func (l *Log) Loss(election cluster.Election, hasSynced bool) (cause cluster.Los
 	return integrity.Loss(f, election, hasSynced), formerEnd
 }
 
-// noteShortening creates or removes logfile.Shortened, before the verdicts of this start are stored.
-func (d *logDir) noteShortening(logs []*Log) error {
-	s := &d.shortening
-	*s = shortening{noReboot: d.history.NoReboot}
-	s.noted = integrity.Loss(s.evidence(integrity.Facts{Dir: d.facts}), cluster.FromISR, false) != "" ||
-		slices.ContainsFunc(logs, func(l *Log) bool { return l.foundFacts().FormerEnd > 0 })
-	_, err := d.fs.Stat(logfile.Shortened)
-	switch {
-	case isNotExist(err) && s.noted:
-		return errors.Join(vfs.WriteFile(d.fs, logfile.Shortened, nil), d.fs.SyncDir("."))
-	case err != nil:
-		return removeIfThere(err)
-	case s.noted || d.hasStoredDoubts():
-		s.noted = true
-		return nil
-	}
-	return d.fs.Remove(logfile.Shortened)
+func (l *Log) replica() logfile.Replica {
+	return logfile.Replica{ID: l.TopicID(), Partition: l.tp.Partition}
 }
 
-func (d *logDir) hasStoredDoubts() bool {
-	held := d.m.Held()
+// noteShortening writes or removes logfile.Shortened, before the verdicts of this start are stored.
+func (d *logDir) noteShortening(logs []*Log) error {
+	stored, err := vfs.ReadFile(d.fs, logfile.Shortened)
+	if removeIfThere(err) != nil {
+		return err
+	}
+	exists, doubts := err == nil, d.storedDoubts()
+	s := &d.shortening
+	*s = shortening{noReboot: d.history.NoReboot, short: map[logfile.Replica]bool{}}
+	for _, r := range logfile.DecodeReplicas(stored) {
+		if doubts[r] {
+			s.short[r] = true
+		}
+	}
+	for r := range doubts {
+		if d.facts.OlderCopy {
+			s.short[r] = true
+		}
+	}
+	for _, l := range logs {
+		if l.foundFacts().FormerEnd > 0 {
+			s.short[l.replica()] = true
+		}
+	}
+	s.noted = len(s.short) > 0 || integrity.Loss(s.evidence(integrity.Facts{Dir: d.facts}), cluster.FromISR, false) != "" ||
+		exists && slices.Contains(slices.Collect(maps.Values(doubts)), true)
+	switch data := logfile.EncodeReplicas(slices.Collect(maps.Keys(s.short))); {
+	case s.noted && (!exists || !bytes.Equal(data, stored)):
+		return vfs.WriteFileAtomic(d.fs, logfile.Shortened, data)
+	case !s.noted && exists:
+		return d.fs.Remove(logfile.Shortened)
+	}
+	return nil
+}
+
+// storedDoubts reports for each replica in the register or in the trash whether it has a stored doubt.
+func (d *logDir) storedDoubts() map[logfile.Replica]bool {
+	doubts, held := map[logfile.Replica]bool{}, d.m.Held()
+	note := func(r logfile.Replica, m cluster.MissingRecords) {
+		doubts[r] = doubts[r] || m != cluster.NothingMissing
+	}
 	d.m.removal.mu.Lock()
-	inTrash := slices.ContainsFunc(held, func(h HeldLog) bool {
-		return h.of.dir == d && h.of.held != nil && h.of.held.facts.Noted != cluster.NothingMissing
-	})
+	for _, h := range held {
+		if h.of.dir == d && h.of.held != nil {
+			note(logfile.Replica{ID: h.TopicID, Partition: h.Partition}, h.of.held.facts.Noted)
+		}
+	}
 	d.m.removal.mu.Unlock()
 	d.register.mu.Lock()
 	defer d.register.mu.Unlock()
-	for _, entry := range d.register.held {
-		if entry.Missing != cluster.NothingMissing {
-			return true
-		}
+	for tp, entry := range d.register.held {
+		note(logfile.Replica{ID: entry.ID, Partition: tp.Partition}, entry.Missing)
 	}
-	return inTrash
+	return doubts
 }

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"slices"
 	"testing"
 
 	"klamm/internal/base/vfs"
@@ -45,5 +46,39 @@ func TestTheDirOfAKilledKafkaIsInDoubtButNoLoss(t *testing.T) {
 	b.start().expect(cluster.EndMissing)
 	if got, _ := b.log("t", 0).Loss(cluster.MostComplete, false); got != "" {
 		t.Errorf("the loss is %q", got)
+	}
+}
+
+// A stored doubt alone is no loss for a log that syncs each batch.
+func TestASyncedLogThatIsTooShortStaysALossAcrossStarts(t *testing.T) {
+	w := newEndsBroker(t)
+	rollBack := w.snapshot()
+	w.write(0, 1, 1)
+	rollBack()
+	wantLosses := func(want ...int32) {
+		t.Helper()
+		var got []int32
+		for _, l := range w.Logs() {
+			if cause, _ := l.Loss(cluster.FromISR, true); cause != "" {
+				got = append(got, l.tp.Partition)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the partitions %v report a loss, want %v", got, want)
+		}
+	}
+	for _, boot := range []string{"one", "one", "two", "two"} {
+		w.opts.BootID = boot
+		w.start()
+		wantLosses(0)
+		w.kill()
+	}
+	w.start()
+	w.check(w.SetComplete(w.Logs()))
+	w.opts.BootID = "three"
+	for range 2 {
+		w.kill()
+		w.start()
+		wantLosses()
 	}
 }

@@ -110,28 +110,22 @@ type untraced struct {
 	start integrity.Facts
 	// deleted has the verdicts about replicas without a directory whose topics were deleted in this run. They leave no
 	// trace, but may be restored. Complete ones are only listed while the start has doubts.
-	deleted map[replicaID]cluster.MissingRecords
-}
-
-// replicaID identifies a replica under any name of its topic.
-type replicaID struct {
-	topic     cluster.TopicID
-	partition int32
+	deleted map[logfile.Replica]cluster.MissingRecords
 }
 
 // noteDeleted remembers the verdict about a replica without a directory, whose topic is deleted.
 func (u *untraced) noteDeleted(l *Log) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	id, missing := replicaID{l.TopicID(), l.tp.Partition}, integrity.Lasting(l.foundFacts())
-	if id.topic.IsZero() || missing == cluster.NothingMissing && u.start == (integrity.Facts{}) {
+	id, missing := l.replica(), integrity.Lasting(l.foundFacts())
+	if id.ID.IsZero() || missing == cluster.NothingMissing && u.start == (integrity.Facts{}) {
 		delete(u.deleted, id)
 		return
 	}
 	u.deleted[id] = missing
 }
 
-func (u *untraced) facts(id replicaID, wholeRegisters bool) integrity.Facts {
+func (u *untraced) facts(id logfile.Replica, wholeRegisters bool) integrity.Facts {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if missing, known := u.deleted[id]; known {
@@ -149,18 +143,18 @@ func (m *Manager) EndDoubts() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.start = integrity.Facts{}
-	maps.DeleteFunc(u.deleted, func(_ replicaID, missing cluster.MissingRecords) bool { return missing == cluster.NothingMissing })
+	maps.DeleteFunc(u.deleted, func(_ logfile.Replica, missing cluster.MissingRecords) bool { return missing == cluster.NothingMissing })
 }
 
 // MissingWithoutFiles returns which records the replica of a deleted topic may lack, if it has no held directory.
 func (m *Manager) MissingWithoutFiles(id cluster.TopicID, partition int32) cluster.MissingRecords {
 	_, _, whole := m.home(cluster.TopicPartition{}, id)
-	return integrity.Judge(m.untraced.facts(replicaID{id, partition}, whole)).Missing
+	return integrity.Judge(m.untraced.facts(logfile.Replica{ID: id, Partition: partition}, whole)).Missing
 }
 
 // factsWithoutFiles returns the facts about a replica that is not new and has no directory. The last arguments are the
 // results of Manager.home.
-func (m *Manager) factsWithoutFiles(id replicaID, home *logDir, entry logfile.Registered, whole bool) integrity.Facts {
+func (m *Manager) factsWithoutFiles(id logfile.Replica, home *logDir, entry logfile.Registered, whole bool) integrity.Facts {
 	if home == nil {
 		return m.untraced.facts(id, whole)
 	}

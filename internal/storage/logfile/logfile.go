@@ -19,8 +19,8 @@ const (
 	Replicas = ".klamm_replicas"
 	// Leaderships tells how far logs are known to be complete; see Leadership.
 	Leaderships = ".klamm_leaderships"
-	// Shortened is an empty file. It says that the stored doubts about replicas come from a power cut or from missing
-	// records, and are not just a precaution.
+	// Shortened says that the stored doubts about replicas come from a power cut or from missing records, and are not
+	// just a precaution. It lists the replicas that are known to lack records; see EncodeReplicas.
 	Shortened = ".klamm_shortened"
 	// Store has the latest change of the coordination store that the broker has seen.
 	Store = ".klamm_store"
