@@ -123,8 +123,8 @@ func addStart(moves map[string]*move, n newStart, isUndo bool) {
 // storeUndoneStarts precedes an undo in the logs that this broker leads. It returns the ISR of each log in which the
 // undo may go on. The caller holds starts.
 //
-// The command waits until these ISRs have the start. So a partition with all its replicas in sync needs no write, unless
-// the store has another start. That matters for the undo of a default, which can concern every topic.
+// The command waits until these ISRs have the start. So a partition with all its replicas in sync needs no write,
+// unless the store has another start. That matters for the undo of a default, which can concern every topic.
 func (s *Service) storeUndoneStarts(ctx context.Context, v view,
 	targets map[partition]int64) (map[*commitlog.Log][]cluster.BrokerID, error) {
 	inSync, moves := map[*commitlog.Log][]cluster.BrokerID{}, map[string]*move{}

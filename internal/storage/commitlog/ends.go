@@ -26,7 +26,8 @@ const (
 	endWords   = 4    // divides the size of a page
 )
 
-// The first entry has the hash of the start's name in endKey, or 0 if the table is not valid. Then it has these numbers.
+// The first entry has the hash of the start's name in endKey, or 0 if the table is not valid. Then it has these
+// numbers.
 const (
 	// endRegister is the size of the register, or 0. A replica that was created or deleted after a snapshot may leave no
 	// other sign of a rollback.

@@ -54,7 +54,8 @@ func readMetaOf(fsys vfs.FS) (m logfile.MetaProperties, found bool, err error) {
 
 // ReadMeta reads meta.properties of all dirs before the manager opens, to determine the stored broker id and cluster
 // id. It skips dirs that are offline or have no file, and those that cannot be read if another one has the file. found
-// is false if no dir has one. It returns a *MetaMismatchError if two dirs disagree, or if a file has the KRaft version 1.
+// is false if no dir has one. It returns a *MetaMismatchError if two dirs disagree, or if a file has the KRaft version
+// 1.
 func ReadMeta(dirs []DirSpec) (m logfile.MetaProperties, found bool, err error) {
 	m.BrokerID = cluster.NoBroker
 	var unread error

@@ -191,8 +191,8 @@ func (m *Manager) place(l *Log) (loser, rival *Log) {
 }
 
 // chooseLoser selects the log to delete if a partition has two. That is the log of a deleted topic, if a dir was
-// offline while the topic was deleted and another one of the same name created. Otherwise it is the one with the earlier
-// last record, or else the one that was moved away. It returns nil if the two may belong to different topics.
+// offline while the topic was deleted and another one of the same name created. Otherwise it is the one with the
+// earlier last record, or else the one that was moved away. It returns nil if the two may belong to different topics.
 func (m *Manager) chooseLoser(l, other *Log) *Log {
 	deleted := func(l *Log) bool {
 		return !l.TopicID().IsZero() && m.o.Deleted(l.tp, l.TopicID())

@@ -11,8 +11,8 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// Some doubts are only a precaution, such as those after the crash of a container. They cost a comparison of the replicas.
-// A loss also aborts transactions, so this file tells the two apart.
+// Some doubts are only a precaution, such as those after the crash of a container. They cost a comparison of the
+// replicas. A loss also aborts transactions, so this file tells the two apart.
 
 // shortening has the facts about a log dir that integrity.Judge does not need.
 type shortening struct {
