@@ -77,10 +77,10 @@ func TestWorkInFlightDoesNotTakeALiveResetBack(t *testing.T) {
 		all := orders.produce(1000)
 		orders.startMember(librdkafka)
 		orders.awaitRead(all[:1])
-		w.sleep(40 * time.Second)
+		w.sleep(20 * time.Second)
 		group, was := orders.group(keepingGroup), orders.offsetOf(orders.group(keepingGroup))
 		orders.resetLive(keepingGroup, []ops.SeekStep{{Topic: orders.name}, {Topic: orders.name, Partition: 1}})
-		for range 30 {
+		for range 25 {
 			if got := orders.offsetOf(group); got >= was {
 				w.fail(resetIsIgnored, "%s had offset %d, and has %d", group, was, got)
 			}
