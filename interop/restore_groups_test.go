@@ -167,6 +167,7 @@ func (s *shop) cutPower() expectation {
 		s.write(300, 0)
 		s.write(10, 1, 2)
 	})
+	s.isDraining = true
 	return expectation{from: first, errors: isPowerCut}
 }
 
@@ -205,6 +206,7 @@ func (s *shop) resetBack() expectation {
 		}
 	}
 	s.reset(offsets.String())
+	s.isDraining = true
 	return expectation{from: first}
 }
 
@@ -254,6 +256,8 @@ type shop struct {
 	groups []*runningGroup
 	client *kgo.Client
 	next   int // the number of the next record
+	// isDraining is set after a reset for which commits may be work in flight.
+	isDraining bool
 }
 
 // runningGroup is a group with what its members have reported in the present step.
@@ -426,6 +430,11 @@ func (s *shop) awaitReading(groups []*runningGroup, partitions ...int32) {
 func (s *shop) catchUp(partitions ...int32) {
 	s.t.Helper()
 	s.awaitReading(s.groups, partitions...)
+	if s.isDraining { // most clients do not repeat a commit that the coordinator has discarded
+		<-time.After(time.Minute)
+		s.isDraining = false
+		s.awaitReading(s.groups, partitions...)
+	}
 	ends := s.ends()
 	s.await("commits all records", s.groups, func(g *runningGroup) bool {
 		committed, err := kadm.NewClient(s.client).FetchOffsets(s.t.Context(), g.id)
