@@ -53,7 +53,28 @@ func (g *Group) checkPosition(e *Commit, o *CommitOffset) (isStale bool, code cl
 		return false, cluster.None
 	}
 	isUnfetched := func(cause Cause) bool { return cause.Stale.has(o) && !g.c.fetches.has(e, o.TopicPartition, cause) }
-	return slices.ContainsFunc(g.c.causes(g.id, o.TopicPartition), isUnfetched), cluster.IllegalGeneration
+	isStale = slices.ContainsFunc(g.c.causes(g.id, o.TopicPartition), isUnfetched)
+	return isStale && !g.admitStranger(o.TopicPartition), cluster.IllegalGeneration
+}
+
+// admitStranger lets all commits of a group count that has never met a restored topic, nor the one that it has
+// replaced. A lost end proves nothing of the kind, because it may have taken the group's own records.
+func (g *Group) admitStranger(tp cluster.TopicPartition) (isAdmitted bool) {
+	isLoss := func(cause Cause) bool { return cause.Stale != AllStale() }
+	if slices.ContainsFunc(g.c.storedCauses(tp), isLoss) || len(g.resetsIn(tp.Topic)) > 0 || g.hasOffsetsIn(tp.Topic) {
+		return false
+	}
+	topic, _ := g.c.topics.ByName(tp.Topic)
+	partitions := make([]cluster.TopicPartition, topic.Partitions)
+	for n := range partitions {
+		partitions[n] = cluster.TopicPartition{Topic: tp.Topic, Partition: int32(n)}
+	}
+	g.c.noteCurrent(g.id, anyClient, false, partitions)
+	return true
+}
+
+func (g *Group) hasOffsetsIn(topic string) bool {
+	return slices.ContainsFunc(g.partitions(), func(tp cluster.TopicPartition) bool { return tp.Topic == topic })
 }
 
 func (g *Group) isStaleOfMember(revoker Revoker, e *Commit, o *CommitOffset) (isStale bool) {

@@ -89,8 +89,8 @@ func (c Client) key() string {
 	return c.Host + " " + hex.EncodeToString(sum[:8])
 }
 
-// anyClient is the key for the partitions whose offsets an operator has set. That is the way out for an application
-// that never fetches its offsets.
+// anyClient is the key for the partitions in which all commits of a group count: it is new there, or an operator has
+// set its offsets. That is the way out for an application that never fetches them.
 const anyClient = "*"
 
 // fetchedSince has the offsets that a client without membership has fetched, each with the last Cause.At at that time.

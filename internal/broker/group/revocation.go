@@ -104,9 +104,7 @@ func (r *reset) isOpen(now Time) bool { return r.until == 0 || now < r.until }
 // reaches reports whether a member without proof must follow the reset.
 func (r *reset) reaches(now Time) bool { return r.isOpen(now) || r.at != 0 && now < r.until+ReachMs }
 
-func (r *reset) hasEnded(now Time) bool {
-	return !r.reaches(now) && (r.deleted.IsZero() || now >= r.until+ReachMs)
-}
+func (r *reset) hasEnded(now Time) bool { return r.until != 0 && now >= r.until+ReachMs }
 
 func (r *reset) awaitsFetch(partition int32, now Time) bool {
 	return r.fetched != nil && r.covers(partition) && !r.fetched[partition] && r.isOpen(now)

@@ -241,7 +241,8 @@ func explainStalePosition(s klammapi.Symptom) (string, steps) {
 	next := say("Restart it, so that it continues at the committed offsets.")
 	if s.Subject != "" {
 		next = append(next, steps{{Text: "If it stores its offsets elsewhere, correct them there, and accept its commits:",
-			Command: shell.Command("klamm group reset-offsets", s.Subject, shell.Option("--shift-by", "0"))}}...)
+			Command: shell.Command("klamm group reset-offsets", s.Subject, shell.Option("--topic", "TOPIC"),
+				shell.Option("--to-earliest"))}}...)
 	}
 	return what, next
 }

@@ -134,6 +134,8 @@ func TestAConsumerWithAssignIsRefusedOnAnyConnectionUntilItFetches(t *testing.T)
 		commit("old", 20, false, nil)
 		orders.restore()
 		commit("restarted", 0, true, nil)
+		orders.commitFor("a new group", 1)
+		orders.commitFor("a new group", 2)
 		w.sleep(time.Hour)
 		w.cause("kill", (*world).killOne)
 		for range 70 {
@@ -169,21 +171,29 @@ func TestAGroupThatHadKeptUpGetsEachRecordOfAMergeOnce(t *testing.T) {
 	simulate(t, with("auto-create"), func(w *world) {
 		for name, g := range map[string]groupType{"orders": keepingGroup, "payments": processorGroup} {
 			orders := w.newTopic(name)
+			write := func() { // it leaves markers and aborted records at the ends of the logs
+				orders.produce(50)
+				p := orders.transactionalProducer(w.ctx)
+				defer p.client.Close()
+				for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
+					must(0, errors.Join(p.begin(w.ctx), p.end(w.ctx, commit)))
+				}
+			}
 			awaitCommits := func() {
 				orders.awaitGroup(g, time.Now())
 				w.sleep(20 * time.Second)
 			}
-			orders.produce(50)
+			write()
 			orders.startGroup(g)
 			awaitCommits()
 			orders.delete()
 			orders.awaitUnlisted()
 			w.sleep(10 * time.Second)
-			orders.produce(50)
+			write()
 			awaitCommits()
 			orders.ledger.each(func(e *entry) { e.committedBy[g] = true })
 			orders.restore()
-			orders.produce(50)
+			write()
 			awaitCommits()
 		}
 	})
@@ -226,7 +236,7 @@ func TestARestoreNamesAGroupThatGetsOldRecords(t *testing.T) {
 		orders.produce(10)
 		w.sleep(10 * time.Second)
 		orders.restoreAndWant("Group orders-latest has no committed offset in the deleted topic, so it gets 300 old " +
-			"records. To skip them after the restore: klamm group reset-offsets orders-latest --topic orders --to-datetime ")
+			"records. To skip them, stop it for the restore, and then run: klamm group reset-offsets orders-latest ")
 	})
 }
 

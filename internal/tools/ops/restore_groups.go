@@ -145,8 +145,9 @@ func (t *Restored) oldRecordsNote(r Repeat) string {
 		return note + " To prevent that, stop it until the restore has ended."
 	}
 	since := t.deletedAt.UTC().Format("2006-01-02T15:04:05.000Z07:00")
-	return note + " To skip them after the restore: " + shell.Command("klamm group reset-offsets", r.Group,
-		shell.Option("--topic", topic), shell.Option("--to-datetime", since), shell.Option("--live"))
+	return note + " To skip them, stop it for the restore, and then run: " +
+		shell.Command("klamm group reset-offsets", r.Group, shell.Option("--topic", topic),
+			shell.Option("--to-datetime", since), shell.Option("--live"))
 }
 
 func againNote(r Repeat) string {
