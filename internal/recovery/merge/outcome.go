@@ -54,8 +54,8 @@ func (j *job) awaitOutcome(ctx context.Context, standIn deletedTopic, open txn.O
 	}
 }
 
-// abort asks the coordinators to abort the transactions of the stand-in. For one that no coordinator will end, as after a
-// power cut, it saves the marker itself. That cannot be a commit, because the marker counts for all partitions, which
+// abort asks the coordinators to abort the transactions of the stand-in. For one that no coordinator will end, as after
+// a power cut, it saves the marker itself. That cannot be a commit, because the marker counts for all partitions, which
 // may end in different transactions.
 func (j *job) abort(ctx context.Context, node string, standIn deletedTopic, open txn.Open) error {
 	if verdicts, _ := j.o.Judge(ctx, []txn.Open{open}); verdicts[0] == txn.Undecided { // so it is after an error

@@ -161,8 +161,8 @@ func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code
 //
 // Members commit their positions when they give up a deleted topic, and the next one may have the name by then. Java's
 // consumer fetches that offset again, and ignores all metadata with a lower epoch. So it has no leader to ask, gets no
-// error, and stands still until metadata.max.age.ms, even if the deleted topic returns. The offset itself stays, because
-// this broker may only be late to learn of an election.
+// error, and stands still until metadata.max.age.ms, even if the deleted topic returns. The offset itself stays,
+// because this broker may only be late to learn of an election.
 func (c *offsetCommit) hasFormerEpoch(topic *metadata.Topic, o *group.CommitOffset) bool {
 	p, exists := topic.Partition(o.Partition)
 	return exists && o.LeaderEpoch > int32(p.LeaderEpoch) && c.h.d.Cache.Image().FollowsOther(topic)

@@ -210,8 +210,8 @@ func (p plan) pause(usual time.Duration) time.Duration {
 // draw returns the names of a seed's choices. They are few, so that the same ones meet many times. Each seed has
 // an undo, which is klamm's main job.
 //
-// Even seeds have the default settings, as most clusters do: they auto-create topics, and draw no tuning. Odd seeds make
-// up for that.
+// Even seeds have the default settings, as most clusters do: they auto-create topics, and draw no tuning. Odd seeds
+// make up for that.
 func draw(seed uint64) (names []string) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	operations, faults := 1+rng.IntN(3), 1<<rng.IntN(4)

@@ -146,8 +146,8 @@ func (c *Client) settingChanges(ctx context.Context, t *Restored) (changes []str
 	return changes
 }
 
-// failingProducers returns the names of the applications that write to a topic with librdkafka. It fails records instead
-// of retrying them while the name changes its topic. The list lacks the clients that the user may not see.
+// failingProducers returns the names of the applications that write to a topic with librdkafka. It fails records
+// instead of retrying them while the name changes its topic. The list lacks the clients that the user may not see.
 func (c *Client) failingProducers(ctx context.Context, topic string) (names []string) {
 	ctx, cancel := c.soon(ctx)
 	defer cancel()
