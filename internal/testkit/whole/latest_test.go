@@ -12,6 +12,9 @@ import (
 // resetTime is enough for the members of a group to give up their positions in a log that has lost its end.
 const resetTime = 30 * time.Second
 
+// discardTime is enough for that, and for the minute in which their commits may not be stored.
+const discardTime = resetTime + time.Minute
+
 // latestPromise says which records a group with auto.offset.reset=latest must get: those that are sent to a partition
 // after the group has committed there. An offset that may have left the log ends the promise until the next commit.
 type latestPromise struct {
@@ -55,6 +58,12 @@ func (t *topic) noteLatestCommit(records []*kgo.Record) {
 	for _, r := range records {
 		t.ledger.change(func(e *entry) { t.latest.begin(r.Partition, e.sentAt) }, r)
 	}
+}
+
+// lapseAtNewStart follows a deletion of records. Soon after a restore, a commit may be acknowledged without being
+// stored, so it does not show that the group's offset is in the log again.
+func (t *topic) lapseAtNewStart() {
+	t.latest.lapse(max(time.Until(t.lastReturn.get().Add(discardTime)), 0))
 }
 
 // lapseLatest follows the recovery from a fault that may have taken the ends of logs.

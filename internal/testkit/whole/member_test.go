@@ -89,7 +89,7 @@ func (t *topic) runMember(ctx context.Context, h habits) error {
 	m.worker = newWorker()
 	var working sync.WaitGroup
 	defer working.Wait()
-	working.Go(func() { m.worker.run(ctx, func(r *kgo.Record) { t.noteRead(m.kind, r) }) })
+	working.Go(func() { m.worker.run(ctx, m.finish) })
 	var lastBeat time.Time
 	for wait.Sleep(ctx, rand.N(time.Second)) {
 		var err error

@@ -30,19 +30,27 @@ func newWorker() *worker {
 	return &worker{queue: make(chan *kgo.Record, workerQueue), known: map[int32]int64{}, stored: map[int32]int64{}}
 }
 
-func (k *worker) run(ctx context.Context, process func(*kgo.Record)) {
+func (k *worker) run(ctx context.Context, process func(*kgo.Record) (stores bool)) {
 	for wait.Sleep(ctx, workPerItem) {
 		select {
 		case <-ctx.Done():
 		case r := <-k.queue:
-			process(r)
+			stores := process(r)
 			k.mu.Lock()
-			if _, isOwned := k.known[r.Partition]; isOwned {
+			if _, isOwned := k.known[r.Partition]; isOwned && stores {
 				k.stored[r.Partition] = r.Offset + 1
 			}
 			k.mu.Unlock()
 		}
 	}
+}
+
+// finish processes a record of the worker. As in Kafka, the application itself must keep the offsets of a topic that is
+// gone for good away from the next one of the name.
+func (m *member) finish(r *kgo.Record) (stores bool) {
+	m.t.noteRead(m.kind, r)
+	m.t.ledger.change(func(e *entry) { stores = !m.t.lastFinal.after(e.sentAt) }, r)
+	return stores
 }
 
 // take queues the records that fit, and returns the position after them.

@@ -106,6 +106,7 @@ func (t *topic) restoreWith(how ops.Restore) (result *ops.Restored) {
 		t.createAgain()
 		return result
 	}
+	t.lastReturn.set(time.Now())
 	t.settleAfterRestore(deletedAt, began, result)
 	t.awaitWrites()
 	t.trashedAt.Store(nil)
@@ -129,6 +130,7 @@ func (t *topic) restoreWith(how ops.Restore) (result *ops.Restored) {
 // createAgain gives the name of a topic that is gone for good to a new one.
 func (t *topic) createAgain() {
 	deletedAt := *t.trashedAt.Load()
+	t.lastFinal.set(t.lastDeletion.get())
 	t.ledger.wasResized.Store(true)
 	t.create()
 	t.awaitWrites()
@@ -221,6 +223,7 @@ func (t *topic) purgeStandIn() {
 		t.deleteID(must(cluster.ParseTopicID(id)))
 		t.purgeID(id)
 	})
+	t.latest.lapse(resetTime) // the group may have had no other offsets
 }
 
 // deleteAndSwap leaves the records of a stand-in in the trash.
@@ -230,8 +233,13 @@ func (t *topic) deleteAndSwap() {
 	t.restoreWith(ops.Restore{Swap: true})
 }
 
-func (t *topic) purgeAndCreate() {
+func (t *topic) deleteForGood() {
+	t.lastFinal.set(time.Now().Add(time.Hour))
 	t.delete()
+}
+
+func (t *topic) purgeAndCreate() {
+	t.deleteForGood()
 	t.w.sleep(aWhile(10 * time.Second))
 	t.purge()
 	t.createAgain()
@@ -239,7 +247,7 @@ func (t *topic) purgeAndCreate() {
 
 func (t *topic) expireAndCreate() {
 	t.alter("trash.retention.ms=10000")
-	t.delete()
+	t.deleteForGood()
 	t.w.command("see "+t.name+" expire", func(ctx context.Context, tools *ops.Client) error {
 		inTrash, err := t.isInTrash(ctx, tools)
 		if inTrash {

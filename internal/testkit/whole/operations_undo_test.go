@@ -33,7 +33,7 @@ func (t *topic) truncateAt(starts map[int32]int64, gone []*kgo.Record) {
 		})
 	})
 	t.ledger.change(func(e *entry) { e.fate, e.wasHidden = deleted, true }, gone...)
-	t.latest.lapse(0)
+	t.lapseAtNewStart()
 	if t.w.lastBlackout.after(began) { // other records may have got the offsets
 		t.ledger.doubtSince(began)
 		t.ledger.eachSince(began, func(e *entry) {
@@ -162,7 +162,7 @@ func (t *topic) misconfigureAndUndo() {
 	mayBeCompacted := mistake == "cleanup.policy=compact" && t.w.hadBlackout(began, changed.Add(unsyncedFor))
 	if isUndone && !mayBeCompacted {
 		t.ledger.each(func(e *entry) { e.wasHidden = true })
-		t.latest.lapse(0)
+		t.lapseAtNewStart()
 		t.doubtGivenUp(began)
 	} else {
 		t.purgeAndCreate()

@@ -20,6 +20,9 @@ type settled struct {
 	mu      sync.Mutex
 	since   time.Time // the deletion
 	records map[groupType]map[int]bool
+	// mayHavePositions is set if members may have had partitions at restoreBegan, and no merge has waited for them.
+	mayHavePositions bool
+	restoreBegan     time.Time
 	// startedAt is when the groups have first run. The one with latest may only get earlier records if isWarned is set.
 	startedAt time.Time
 	isWarned  bool
@@ -51,7 +54,8 @@ func (t *topic) settle(id cluster.TopicID, at func(*entry) position, counts func
 // settleBeforeRestore takes the offsets of the deleted topic.
 func (t *topic) settleBeforeRestore(deletedAt time.Time) {
 	t.settled.change(func() {
-		t.settled.since, t.settled.records = deletedAt, map[groupType]map[int]bool{}
+		t.settled.since, t.settled.restoreBegan, t.settled.records = deletedAt, time.Now(), map[groupType]map[int]bool{}
+		t.settled.mayHavePositions = t.mayHaveStandIn() || time.Since(t.lastDeletion.get()) < 2*heartbeatInterval
 		for g := range groupTypes {
 			t.settled.records[g] = map[int]bool{}
 		}
@@ -79,12 +83,21 @@ func (t *topic) settleAfterRestore(deletedAt, began time.Time, result *ops.Resto
 	if result == nil || result.Merge == nil {
 		return
 	}
+	t.settled.change(func() { t.settled.mayHavePositions = false })
 	t.settle(must(cluster.ParseTopicID(result.Merge.StandInID)), func(e *entry) position {
 		if !e.sentAt.After(t.lastDeletion.get()) || !e.confirmedBefore(began) {
 			return nowhere
 		}
 		return e.at
 	}, func(g groupType) bool { return !names(g, "gets up to") })
+}
+
+// mayMissRevocation reports whether a member may still have a position from the time in the trash. While the name is
+// free, a restore waits for no coordinator and no member that a fault holds up. It needs settled.mu.
+func (t *topic) mayMissRevocation() bool {
+	s := &t.settled
+	isRecent := !t.lastReturn.after(s.restoreBegan) || time.Since(t.lastReturn.get()) < 2*heartbeatInterval
+	return s.mayHavePositions && isRecent && t.w.lastUnrest.after(s.restoreBegan)
 }
 
 // checkIsNew is called when a member has fetched a record.
@@ -94,7 +107,7 @@ func (t *topic) checkIsNew(g groupType, r *kgo.Record) {
 	s, at := &t.settled, position{r.Partition, r.Offset}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.records[g][e.number] && !t.w.lostBetween(s.since, time.Now()) {
+	if s.records[g][e.number] && !t.w.lostBetween(s.since, time.Now()) && !t.mayMissRevocation() {
 		t.w.fail(repeated, "group %s gets %s at %v after a restore", t.group(g), t.ledger.describe(&e), at)
 	}
 	// The result of a restore comes after its first records.

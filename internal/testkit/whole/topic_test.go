@@ -45,6 +45,8 @@ type topic struct {
 	lastDeletion   moment
 	trashedBefore  moment // the last deletion that was taken back
 	lastRestore    moment // in place of a stand-in
+	lastReturn     moment // by any restore
+	lastFinal      moment // a deletion that nobody undoes
 	lastTruncation moment // by a follower
 }
 
