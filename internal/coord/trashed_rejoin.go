@@ -18,11 +18,14 @@ type Rejoin struct {
 	DoneMs int64 `json:"done,omitempty"`
 	// IsSameTopic is set if no other topic has had the name since the deletion. It is not set if that is unknown.
 	IsSameTopic bool `json:"same_topic,omitempty"`
+	// IsSwap is set if the restore has deleted the topic that had the name.
+	IsSwap bool `json:"swap,omitempty"`
+	// Starts has the log start offsets above 0, after a swap or in a merge.
+	Starts map[int32]int64 `json:"starts,omitempty"`
 
 	// StandIn is the topic whose records are appended to the restored one, or zero. The other fields need it.
 	StandIn cluster.TopicID `json:"-"`
-	// Starts and StandInEnds are those of the MergePlan.
-	Starts      map[int32]int64 `json:"starts,omitempty"`
+	// StandInEnds are those of the MergePlan.
 	StandInEnds map[int32]int64 `json:"stand_in_ends,omitempty"`
 	// Readers are added by the coordinators.
 	Readers []StandInReader `json:"readers,omitempty"`

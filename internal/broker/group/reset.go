@@ -22,8 +22,10 @@ type ResetPositions struct {
 	Restored Topic
 	// IsSameTopic is set if no other topic has had the name since, so that positions in it are still right.
 	IsSameTopic bool
-	// StandIn is the id of the other topic if its records are appended to the restored one. Starts then has the log
-	// start offsets of the restored topic, and StandInEnds the log end offsets of the other, as far as they are known.
+	// IsSwap is set if the other topic was in use until the restore, and its records are not appended.
+	IsSwap bool
+	// StandIn is the id of the other topic if its records are appended to the restored one. StandInEnds has its log end
+	// offsets, as far as they are known. Starts has the log start offsets of the restored topic, also after a swap.
 	StandIn             cluster.TopicID
 	Starts, StandInEnds map[int32]int64
 }
@@ -96,7 +98,7 @@ func (c *Core) handleReset(e ResetPositions) {
 			waiting++
 			g.members.Reset(summary, done)
 		}
-		g.takePart(summary.Topics, resets)
+		g.takePart(summary.Topics, resets, e.IsSwap)
 		waiting++
 		c.whenStored(id, done)
 	}
@@ -141,7 +143,7 @@ func (c *Core) resetsOf(e *ResetPositions) map[string]reset {
 	if e.IsSameTopic {
 		r.kind = dropped
 	}
-	if !e.StandIn.IsZero() {
+	if e.IsSwap || !e.StandIn.IsZero() {
 		r.starts = map[int32]int64{}
 		maps.Copy(r.starts, e.Starts)
 	}
@@ -154,10 +156,14 @@ func (c *Core) resetsOf(e *ResetPositions) map[string]reset {
 }
 
 // takePart gives the group the resets of those topics that its members read.
-func (g *Group) takePart(topics []string, resets map[string]reset) {
+func (g *Group) takePart(topics []string, resets map[string]reset, isSwap bool) {
 	topics = slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !g.isReading(topic) })
 	for _, topic := range topics {
-		g.addReset(topic, resets[topic])
+		r := resets[topic]
+		if isSwap && !g.hadOffsets(topic) { // it does not commit, so it skips records in each rebalance
+			r.starts = nil
+		}
+		g.addReset(topic, r)
 	}
 	if len(topics) > 0 {
 		g.revoker().Revoke("a restore or a lost log end resets its positions in topic " + topics[0])

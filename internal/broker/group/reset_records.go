@@ -83,7 +83,7 @@ func (c *Core) loadResets(id, topic string, stored []storedReset) {
 		if s.Until != 0 {
 			r.number, r.until = ProofAtLoad, min(s.Until-c.shift, c.now+drainMs) // the former clock may have been ahead
 		} else if r.kind != withheld {
-			r.fetched = map[int32]bool{}
+			r.fetched, r.deletedAt = map[int32]bool{}, c.now
 		}
 		resets = append(resets, r)
 	}

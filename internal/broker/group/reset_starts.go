@@ -15,6 +15,8 @@ type lending struct {
 	// deleted is the topic whose deletion is the reason for the reset, or zero. If the group had offsets there, it is
 	// lent the start of the next topic with the name, for ReachMs.
 	deleted cluster.TopicID
+	// deletedAt is when this coordinator has learnt of that deletion, or has loaded its unfinished reset.
+	deletedAt Time
 	// starts is nil if nothing is lent. Offsets that are 0 are left out.
 	starts map[int32]int64
 	// lent has the partitions of that next topic whose start a member has got, sorted. Only there does a committed
@@ -53,7 +55,7 @@ func (g *Group) hadOffsets(topic string) bool {
 func (g *Group) resetDeleted(ids map[string]cluster.TopicID, committed map[string]bool) {
 	var revoked string
 	for _, topic := range sortedKeys(ids) {
-		r := reset{kind: dropped, lending: lending{deleted: ids[topic]}}
+		r := reset{kind: dropped, lending: lending{deleted: ids[topic], deletedAt: g.c.now}}
 		if committed[topic] || g.hadOffsets(topic) {
 			r.starts = map[int32]int64{}
 		}

@@ -8,7 +8,7 @@ import (
 
 // Withhold makes the members of all groups give up the partitions of a topic, because its name is about to pass to
 // another one. They get them back at the end of the restore, or WithholdMs after the last Withhold. Until then their
-// commits count. Result: WithholdResult.
+// commits count. If no topic has the name, the last deletion has done that. Result: WithholdResult.
 type Withhold struct {
 	KindEvent
 	Token Token
@@ -18,8 +18,8 @@ type Withhold struct {
 // WithholdMs is the time for which a Withhold lasts. So a restore that is given up leaves no group without partitions.
 const WithholdMs = 15_000
 
-// patienceMs limits the wait for members while no topic has the name, because its producers wait, too. A member that is
-// later may get old records again, but skips none.
+// patienceMs is the time after a deletion for which a restore under the free name waits for members, because producers
+// wait, too. A member that is later may get old records again, but skips none.
 const patienceMs = 10_000
 
 // WithholdResult is the result of Withhold.
@@ -42,8 +42,8 @@ func (Withhold) Refusal(code cluster.ErrorCode) any { return WithholdResult{Err:
 
 // withholding is a Withhold that is in force, or has just ended.
 type withholding struct {
-	number       ResetNumber
-	began, until Time
+	number ResetNumber
+	until  Time
 }
 
 // isWithheld reports whether a restore keeps a topic from all members. The coordination store takes over from the
@@ -65,31 +65,45 @@ func (g *Group) HasWithheldTopic() bool {
 }
 
 func (c *Core) withhold(topic string) (result WithholdResult) {
+	isAwaited := func(r *reset) bool { return c.now < r.deletedAt+patienceMs }
+	if !c.isMissing(topic) {
+		number := c.extendWithholding(topic)
+		isAwaited = func(r *reset) bool { return r.number == number }
+	}
+	for id, all := range c.resets {
+		holds := func(r *reset) bool { return isAwaited(r) && !c.groups[id].hasApplied(r) }
+		if slices.ContainsFunc(all.byTopic[topic], holds) {
+			result.Holding = append(result.Holding, id)
+		}
+	}
+	slices.Sort(result.Holding)
+	return result
+}
+
+// extendWithholding returns the number of its resets.
+func (c *Core) extendWithholding(topic string) ResetNumber {
 	w := c.withheld[topic]
 	begins := c.now >= w.until
 	if begins {
-		w = withholding{number: c.nextReset(), began: c.now}
+		w.number = c.nextReset()
 	}
 	w.until = c.now + WithholdMs
 	c.withheld[topic] = w
-	if c.isMissing(topic) && c.now >= w.began+patienceMs {
-		return result
-	}
 	for _, id := range sortedKeys(c.groups) {
-		g := c.groups[id]
-		if begins && g.isReading(topic) {
+		if g := c.groups[id]; begins && g.isReading(topic) {
 			g.addReset(topic, reset{kind: withheld, number: w.number})
 			g.revoker().Revoke("a restore replaces topic " + topic)
 		}
-		if !slices.ContainsFunc(g.resetsIn(topic), func(r *reset) bool { return r.number == w.number }) {
-			continue
-		}
-		for m := range g.readers() {
-			if m.Applied < w.number {
-				result.Holding = append(result.Holding, id)
-				break
-			}
+	}
+	return w.number
+}
+
+// hasApplied reports whether all members seem to have given up the partitions of a reset. g may be nil.
+func (g *Group) hasApplied(r *reset) bool {
+	for m := range g.readers() {
+		if m.Applied < r.number {
+			return false
 		}
 	}
-	return result
+	return true
 }

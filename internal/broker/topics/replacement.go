@@ -184,6 +184,7 @@ func (m *Manager) resetWrites(v *creationValidator, r *restoration, present *Sto
 		rejoin.StandIn, rejoin.Starts, rejoin.StandInEnds = reservation.Value.Replaces, merge.Plan.Starts, merge.Plan.StandInEnds
 		ops = append(ops, coord.CheckSame(reservation.Path, reservation.Stat))
 	case reservation.WasRead():
+		rejoin.IsSwap, rejoin.Starts = true, r.starts
 		ops = append(ops, coord.Delete(reservation.Path, reservation.Stat.Version))
 	}
 	offsets, hasGroups := v.image.Topic(cluster.GroupOffsetsTopic)

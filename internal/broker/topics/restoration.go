@@ -126,6 +126,8 @@ type restoration struct {
 	awaitsLeaders bool
 	// holder has the leaders of the partitions with records.
 	holder map[int32]Holder
+	// starts has the highest log start offset that a replica has reported, unless that is 0.
+	starts map[int32]int64
 }
 
 // restore validates the restoration of a topic and returns the writes for it. It marks an item if its error may pass by
@@ -208,7 +210,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	// Nobody has a position of it under a new name. The original of a topic from the bucket may have had more records.
 	r.isSameTopic = !present.reservation.WasRead() &&
 		(c.Name != r.topic.Topic || r.topic.Source == nil && m.Recovery.IsLastOfName(c.Name, c.ID))
-	if !c.Err.Failed() && c.beginsReplacement(r, present, v.validateOnly) {
+	if !c.Err.Failed() && c.takesName(present, v.validateOnly) {
 		c.Err = m.awaitRevocation(ctx, c, present)
 	}
 	if !c.Err.Failed() && c.has(swapKey, swapBegins) {

@@ -121,7 +121,12 @@ func (r *restoration) findReplicas(ctx context.Context, log *slog.Logger, store 
 func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.BrokerRack, retired []cluster.BrokerID) (e cluster.APIError, again bool) {
 	r.states, r.assignments = map[int32]cluster.LeaderAndISR{}, map[int32]cluster.ReplicaAssignment{}
 	minISR, _ := strconv.Atoi(r.topic.Config["min.insync.replicas"]) // the brokers' setting may have changed since
-	r.holder = map[int32]Holder{}
+	r.holder, r.starts = map[int32]Holder{}, map[int32]int64{}
+	for _, h := range holders {
+		for n, start := range h.report.Starts {
+			r.starts[n] = max(r.starts[n], start)
+		}
+	}
 	hadRecords, twice := false, slices.Concat(open, open)
 	ids := make([]cluster.BrokerID, len(twice))
 	for i, b := range twice {

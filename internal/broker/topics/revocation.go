@@ -10,8 +10,9 @@ import (
 )
 
 // Consumers keep their positions by the name of a topic. If that passes to a restored topic while a member has a
-// partition, it reads old records from its position in the other one. So the members give up the topic first, and the
-// restore waits for that. Nothing is stored meanwhile: if its client gives up, they get their partitions back.
+// partition, it reads old records: from its position in the other topic, or by auto.offset.reset if it has found no
+// offsets while the name was free. So the members give up the topic first, and the restore waits for that. Nothing is
+// stored meanwhile: if its client gives up, they get their partitions back.
 
 // revocationPoll is the pause between two attempts of such a restore.
 const revocationPoll = 250 * time.Millisecond
@@ -19,15 +20,15 @@ const revocationPoll = 250 * time.Millisecond
 // namedGroupsMax limits the groups in a message.
 const namedGroupsMax = 3
 
-// beginsReplacement reports whether a restoration is the first step that takes a name from another topic.
-func (c *Creation) beginsReplacement(r *restoration, present *Stored, validateOnly bool) bool {
+// takesName reports whether a restoration is the first step that gives its topic the name.
+func (c *Creation) takesName(present *Stored, validateOnly bool) bool {
 	switch {
 	case c.has(swapKey, swapBegins):
 		return true
 	case validateOnly:
 		return false
 	}
-	return c.merges(present) || !r.isSameTopic && !present.reservation.WasRead()
+	return c.merges(present) || !present.reservation.WasRead()
 }
 
 // awaitRevocation returns an error while a member may still have a partition of the topic with the name. It then marks

@@ -1,6 +1,7 @@
 package merge
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -15,7 +16,8 @@ import (
 const withholdTimeout = 2 * time.Second
 
 // Withhold passes a group.Withhold to all group coordinators, and returns the groups whose members may still have a
-// partition of the topic, sorted. It leaves out coordinators that are offline or run an earlier release.
+// partition of the topic, sorted. It leaves out coordinators that are offline or run an earlier release. With an error,
+// it returns the groups of the other coordinators.
 func (s *Service) Withhold(ctx context.Context, topic string) (holding []string, _ error) {
 	im := s.o.Topics.Image()
 	offsets, hasGroups := im.Topic(cluster.GroupOffsetsTopic)
@@ -38,10 +40,5 @@ func (s *Service) Withhold(ctx context.Context, topic string) (holding []string,
 		requests.Go(func() { errs[i] = client.Call(ctx, broker, klammapi.MergeWithholdPath, topic, &groups[i]) })
 	}
 	requests.Wait()
-	for _, err := range errs {
-		if err != nil && !peers.IsNotServed(err) {
-			return nil, err
-		}
-	}
-	return slices.Sorted(slices.Values(slices.Concat(groups...))), nil
+	return slices.Sorted(slices.Values(slices.Concat(groups...))), cmp.Or(slices.DeleteFunc(errs, peers.IsNotServed)...)
 }

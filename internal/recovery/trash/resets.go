@@ -63,7 +63,8 @@ func (t *Trash) resetGroups(ctx context.Context, topic *restoredTopic, node *coo
 	}
 	rejoin := node.Value
 	e := group.ResetPositions{Restored: group.Topic{Name: topic.name, ID: topic.id, Partitions: int32(len(stored.Partitions))},
-		IsSameTopic: rejoin.IsSameTopic, StandIn: rejoin.StandIn, Starts: rejoin.Starts, StandInEnds: rejoin.StandInEnds}
+		IsSameTopic: rejoin.IsSameTopic, IsSwap: rejoin.IsSwap, Starts: rejoin.Starts, StandIn: rejoin.StandIn,
+		StandInEnds: rejoin.StandInEnds}
 	errs := make([]error, len(mine))
 	var running sync.WaitGroup
 	for i, partition := range mine {

@@ -200,15 +200,16 @@ func TestAGroupThatHadKeptUpGetsEachRecordOfAMergeOnce(t *testing.T) {
 }
 
 // restoreAndWant restores a topic, and wants a sentence in the preview and in the result.
-func (t *topic) restoreAndWant(sentence string) {
+func (t *topic) restoreAndWant(how ops.Restore, sentence string) {
+	how.Topic = t.name
 	t.w.command("preview the restore", func(ctx context.Context, tools *ops.Client) error {
-		preview, err := tools.RestoreTopic(ctx, ops.Restore{Topic: t.name}, true)
+		preview, err := tools.RestoreTopic(ctx, how, true)
 		if err == nil && !strings.Contains(strings.Join(preview.Warnings(), " "), sentence) {
 			t.w.fail(unreported, "the preview lacks %q: %q", sentence, preview.Warnings())
 		}
 		return err
 	})
-	if result := t.restoreWith(ops.Restore{}); !strings.Contains(strings.Join(result.Warnings(), " "), sentence) {
+	if result := t.restoreWith(how); !strings.Contains(strings.Join(result.Warnings(), " "), sentence) {
 		t.w.fail(unreported, "the result lacks %q: %q", sentence, result.Warnings())
 	}
 }
@@ -221,7 +222,7 @@ func TestARestoreNamesAGroupThatGetsNewerRecordsAgain(t *testing.T) {
 		orders.startMember(aiokafka)
 		orders.awaitRead(newer)
 		w.sleep(2 * heartbeatInterval)
-		orders.restoreAndWant("Group orders-keeping gets up to 100 newer records again")
+		orders.restoreAndWant(ops.Restore{}, "Group orders-keeping gets up to 100 newer records again")
 		orders.awaitRead(unread)
 	})
 }
@@ -235,8 +236,52 @@ func TestARestoreNamesAGroupThatGetsOldRecords(t *testing.T) {
 		w.sleep(10 * time.Second)
 		orders.produce(10)
 		w.sleep(10 * time.Second)
-		orders.restoreAndWant("Group orders-latest has no committed offset in the deleted topic, so it gets 300 old " +
-			"records. To skip them, stop it for the restore, and then run: klamm group reset-offsets orders-latest ")
+		orders.restoreAndWant(ops.Restore{}, "Group orders-latest has no committed offset in the deleted topic, so it "+
+			"gets 300 old records. To skip them, stop it for the restore, and then run: klamm group reset-offsets ")
+	})
+}
+
+func TestAGroupThatHasOnlyReadTheSwappedTopicSkipsNoNewRecord(t *testing.T) {
+	simulate(t, with("auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(300)
+		orders.truncate()
+		orders.deleteForStandIn(10)
+		w.launch("a member", func(ctx context.Context) error {
+			for ctx.Err() == nil { // franz-go needs a restart for another topic id
+				_ = orders.consume(ctx, latestGroup, 25*time.Second) // it returns no error
+			}
+			return nil
+		})
+		w.sleep(10 * time.Second)
+		orders.produce(50)
+		w.sleep(10 * time.Second)
+		orders.restoreAndWant(ops.Restore{Swap: true}, "Group orders-latest has no committed offset in the deleted topic")
+		orders.produce(20)
+		orders.awaitGroup(latestGroup, time.Now())
+	})
+}
+
+// A member that still has its partitions may have found no offsets, and would begin at the start of the log.
+func TestAnUndoWaitsForMembersOnlyRightAfterTheDeletion(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		for _, pause := range []time.Duration{0, 6 * time.Second, 11 * time.Second} {
+			orders := w.newTopic(fmt.Sprint("orders-", pause))
+			orders.produce(50)
+			orders.startMember(aiokafka)
+			orders.awaitCommits()
+			repair := w.broker(1).cutLinks(memberHost)
+			orders.delete()
+			w.sleep(pause)
+			began, want := time.Now(), max(10*time.Second-pause, 0)
+			orders.restore()
+			if took := time.Since(began); (took - want).Abs() > time.Second {
+				w.fail(stuck, "%v after the deletion, the undo takes %v instead of %v", pause, took, want)
+			}
+			repair()
+			orders.awaitRead(orders.produce(10))
+			orders.consumers.stop()
+		}
 	})
 }
 
@@ -260,7 +305,7 @@ func TestAGroupThatNeverCommitsSkipsNothingWhileAMergeWaits(t *testing.T) {
 		w.sleep(10 * time.Second)
 		w.broker(1).cutLinks(memberHost)
 		var meanwhile []*kgo.Record
-		w.together(func() { orders.restoreAndWant("Group board has no committed offset") }, func() {
+		w.together(func() { orders.restoreAndWant(ops.Restore{}, "Group board has no committed offset") }, func() {
 			w.sleep(7 * time.Second)
 			meanwhile = orders.produce(20)
 		})

@@ -143,7 +143,7 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 	if r.Swap && errors.Is(err, kerr.TopicAlreadyExists) {
 		t, err = c.swap(ctx, r, request, dry)
 	}
-	if err == nil && t.Merge == nil {
+	if err == nil && t.Merge == nil && !t.isSwap {
 		t.setRepeats(r.saved, nil)
 	}
 	if err == nil && d != nil {
@@ -256,11 +256,12 @@ func (c *Client) swap(ctx context.Context, r Restore, request NewTopic, dry bool
 		return nil, err
 	}
 	var replaced *klammapi.RecordCount
+	var readers map[string]newerReader
 	if use, err := c.useOfReplaced(ctx, name); err == nil { // a topic without a leader can be swapped, too
-		replaced = &use.Stored
+		replaced, readers = &use.Stored, swappedReaders(use)
 	}
 	t.Replaced, t.isSwap = replaced, true
-	t.setRepeats(r.saved, nil)
+	t.setRepeats(r.saved, readers)
 	if dry {
 		return t, nil
 	}
@@ -273,6 +274,7 @@ func (c *Client) swap(ctx context.Context, r Restore, request NewTopic, dry bool
 		return nil, err
 	}
 	t.Replaced, t.isSwap = replaced, true
+	t.setRepeats(r.saved, readers)
 	return t, nil
 }
 

@@ -29,7 +29,7 @@ type Repeat struct {
 // repeatsMax limits the groups that get a sentence each. JSON has all.
 const repeatsMax = 10
 
-// newerReader is a group of the topic that a merge appends.
+// newerReader is a group of the topic that a merge appends, or that a swap replaces.
 type newerReader struct {
 	klammapi.TrashedGroup // only Read and FromStart
 	isShare               bool
@@ -63,6 +63,17 @@ func (c *Client) newerReaders(ctx context.Context, use *TopicUse) map[string]new
 			}
 		}
 		readers[reader.Group] = r
+	}
+	return readers
+}
+
+// swappedReaders returns the groups with offsets in a topic that a swap replaces. None of its records comes again.
+func swappedReaders(use *TopicUse) map[string]newerReader {
+	readers := map[string]newerReader{}
+	for _, reader := range use.Readers {
+		if len(reader.commits) > 0 && !reader.isShare {
+			readers[reader.Group] = newerReader{TrashedGroup: klammapi.TrashedGroup{Read: map[int32]int64{0: 0}}}
+		}
 	}
 	return readers
 }
