@@ -81,7 +81,7 @@ func (m *Manager) RemoveLeftovers(topic string, id cluster.TopicID, partitions [
 			if m.logs.HasOfflineDir() {
 				errs = append(errs, fmt.Errorf("%s: %w", tp, ErrMayLieOffline))
 			}
-		case known && state == HostedOffline, !known && (state == HostedOffline || m.logs.MayLieOffline(tp)):
+		case known && state == HostedOffline, !known && (state == HostedOffline || m.logs.MayLieOffline(tp, id)):
 			errs = append(errs, fmt.Errorf("%s: %w", tp, ErrMayLieOffline))
 		case known:
 			stops = append(stops, stop{tp: tp, epoch: cluster.LeaderEpochDuringDelete, delete: true, topicGone: before == nil, p: p})

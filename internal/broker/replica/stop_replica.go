@@ -94,7 +94,7 @@ func (m *Manager) decideStop(s *stop) cluster.ErrorCode {
 	default:
 		// The topic may have been deleted while this broker was away, so remove any log of the partition. Kafka returns
 		// NONE even if the replica may be in an offline log dir. The deletion would then end with data left behind.
-		if _, known := m.logs.Get(s.tp); s.delete && !known && m.logs.MayLieOffline(s.tp) {
+		if _, known := m.logs.Get(s.tp); s.delete && !known && m.logs.MayLieOffline(s.tp, cluster.TopicID{}) {
 			return cluster.KafkaStorageError
 		}
 		return cluster.None

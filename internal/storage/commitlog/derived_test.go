@@ -329,7 +329,7 @@ func TestAPartitionThatCannotBeLoadedIsOfflineAlone(t *testing.T) {
 		return nil
 	})
 	b.open()
-	if _, err := b.again("t", 0); Code(err) != cluster.KafkaStorageError || !b.MayLieOffline(tp("t", 0)) {
+	if _, err := b.again("t", 0); Code(err) != cluster.KafkaStorageError || !b.MayLieOffline(tp("t", 0), testID) {
 		t.Errorf("the partition that cannot be read: %v", err)
 	}
 	if l, err := b.again("t", 1); err != nil || l.LogEndOffset() != 3 {

@@ -48,7 +48,7 @@ func (m *Manager) placeLoaded() error {
 		if ok && (differ(f, l) || f.broken.Load() != nil) {
 			doomed = append(doomed, f) // the log itself exists, and this copy is of a deleted topic's log or cannot be loaded
 		}
-		if !ok && !m.MayLieOffline(f.tp) {
+		if !ok && !m.MayLieOffline(f.tp, cluster.TopicID{}) {
 			if err := m.endOrphan(f); err != nil {
 				return m.orOffline(f.dir, err)
 			}

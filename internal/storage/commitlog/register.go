@@ -312,8 +312,9 @@ func (m *Manager) home(tp cluster.TopicPartition, id cluster.TopicID) (d *logDir
 }
 
 // MayLieOffline reports whether a partition without a log here has one that could not be loaded, or may have one in an
-// offline log dir. The latter is not possible if an online dir lists the replica, which then was never written.
-func (m *Manager) MayLieOffline(tp cluster.TopicPartition) bool {
+// offline log dir. The latter is not possible if an online dir lists the replica, which then was never written. The
+// replica of another topic of the same name does not count. A zero id stands for any topic.
+func (m *Manager) MayLieOffline(tp cluster.TopicPartition, id cluster.TopicID) bool {
 	m.mu.RLock()
 	l := m.logs[tp]
 	m.mu.RUnlock()
@@ -323,7 +324,7 @@ func (m *Manager) MayLieOffline(tp cluster.TopicPartition) bool {
 	if !m.HasOfflineDir() {
 		return false
 	}
-	d, _, _ := m.home(tp, cluster.TopicID{})
+	d, _, _ := m.home(tp, id)
 	return d == nil
 }
 

@@ -58,8 +58,11 @@ func TestAFailedLogDirConcernsOnlyItsOwnReplicasWithoutRecords(t *testing.T) {
 		if dir != good && Code(err) != cluster.KafkaStorageError {
 			t.Errorf("partition %d of the broken dir: %v", p, err)
 		}
-		if got := b.MayLieOffline(tp("t", p)); got != (dir != good) {
+		if got := b.MayLieOffline(tp("t", p), testID); got != (dir != good) {
 			t.Errorf("partition %d may lie in the broken dir: %v", p, got)
+		}
+		if !b.MayLieOffline(tp("t", p), cluster.TopicID{9}) {
+			t.Errorf("partition %d of another topic of the name cannot lie in the broken dir", p)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -31,5 +32,29 @@ func TestAPurgeRemovesAReplicaThatWasMovedAwayBeforeARestore(t *testing.T) {
 		w.awaitRecovery()
 		w.awaitEmptyDisks()
 		w.awaitSilentDoctor()
+	})
+}
+
+// The other log dir lists the later topic's replica, which has no records yet. That says nothing about the earlier one.
+func TestALeftoverInAFailedDirOutlastsAStartWithALaterTopic(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders, m := w.newTopic("orders"), w.broker(3)
+		orders.produce(100)
+		m.allDisks()[0].set(diskFails)
+		orders.produce(20)
+		orders.delete()
+		orders.isRecreated.Store(true)
+		orders.createStandIn()
+		w.sleep(10 * time.Second)
+		m.shutDown()
+		m.start()
+		w.sleep(10 * time.Second)
+		orders.produce(20)
+		m.shutDown()
+		m.allDisks()[0].set(diskWorks)
+		m.start()
+		w.awaitRecovery()
+		orders.restore()
+		w.finish()
 	})
 }
