@@ -190,7 +190,7 @@ func (s *Service) hide(ctx context.Context, expired []commitlog.Expired) error {
 			if e.Kind != coord.UndoSettings || !e.IsPending() {
 				continue
 			}
-			if _, isCause := e.former(x.Log.Config()); e.of.Broker != "" && (isFinal || !isCause) {
+			if e.of.Broker != "" && (isFinal || !e.hasEffect(x.Log.Config())) {
 				continue
 			}
 			if starts[e.of] == nil {

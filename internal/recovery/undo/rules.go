@@ -289,6 +289,13 @@ func (e entry) former(cfg *config.LogConfig) (r config.Retention, ok bool) {
 	return r, cfg.Retention().KeepsLess(r)
 }
 
+// hasEffect reports whether the cluster keeps less of a topic than before the change. A shorter default of this broker
+// has no effect while those of others keep as much as before.
+func (e entry) hasEffect(cfg *config.LogConfig) bool {
+	former, keeps := e.former(cfg)
+	return keeps && (cfg.Others == nil || cfg.Others.KeepsLess(former))
+}
+
 // terms returns what a partition has to keep, with one hold for each entry that concerns it.
 func (t topicState) terms(p partition, cfg *config.LogConfig) commitlog.Terms {
 	terms := commitlog.Terms{Erases: t.erases}

@@ -209,6 +209,23 @@ func TestARollingChangeTakesEffectWhenAllPeersHaveIt(t *testing.T) {
 	})
 }
 
+// The peers keep the default from taking effect, so its entry has no part in what the topic's own setting hides.
+func TestADefaultThatPeersOverruleIsNotBlamedForHiddenRecords(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders, m, began := w.newTopic("orders"), w.broker(3), time.Now()
+		orders.produce(100)
+		m.reconfigure("log.retention.bytes=1")
+		m.leadAll()
+		orders.alter("retention.ms=1")
+		orders.awaitExpiry()
+		orders.undoRecords(began)
+		m.reconfigure("")
+		w.sleep(time.Minute) // for the upkeep of the entries
+		orders.checkReplicas()
+		w.awaitSilentDoctor()
+	})
+}
+
 func TestPeersThatAreDownCountUntilTheyAreForgotten(t *testing.T) {
 	simulate(t, plan{brokerSettings: "log.retention.ms=1000"}, func(w *world) {
 		orders, m, began := w.newTopic("orders"), w.addMachine(), time.Now()
