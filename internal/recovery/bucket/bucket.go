@@ -38,6 +38,8 @@ type Options struct {
 	PauseCommits func(context.Context) (end func() map[int32]cluster.LeaderEpoch)
 	// AwaitsMarkers reports whether a partition from the trash still lacks markers of its transactions.
 	AwaitsMarkers func(id cluster.TopicID, partition int32) bool
+	// AwaitsOffsets reports whether a partition of __consumer_offsets still lacks offsets from the trash.
+	AwaitsOffsets func(partition int32) bool
 	// Downloads describes the topics that are being restored, for the status.
 	Downloads    func(sees func(topic string) bool) []klammapi.BucketDownload
 	IsController func() bool

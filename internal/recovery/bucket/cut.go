@@ -78,6 +78,14 @@ func (s *Service) takeStep(ctx context.Context, req round.CutRequest) (marks []r
 	return marks, nil
 }
 
+// awaitsTrash reports whether a restore has yet to append to a log. No point has the trash, so one with this log as it
+// is would pass for complete without these markers or offsets.
+func (s *Service) awaitsTrash(log *commitlog.Log) bool {
+	tp := log.TopicPartition()
+	return s.o.AwaitsMarkers(log.TopicID(), tp.Partition) ||
+		tp.Topic == cluster.GroupOffsetsTopic && s.o.AwaitsOffsets(tp.Partition)
+}
+
 func (s *Service) appendMarks(marks []round.Mark, step round.Step) []round.Mark {
 	holes := map[cluster.TopicPartition]*commitlog.SetAside{}
 	for _, note := range s.o.Logs.SetAside() {
@@ -92,7 +100,7 @@ func (s *Service) appendMarks(marks []round.Mark, step round.Step) []round.Mark 
 		}
 		log, epoch := s.o.SettledLog(tp)
 		// A log that has lost segments must not replace the copy that has them.
-		if log == nil || log.HasLostSegments() || s.o.AwaitsMarkers(log.TopicID(), tp.Partition) {
+		if log == nil || log.HasLostSegments() || s.awaitsTrash(log) {
 			if note := holes[tp]; note != nil { // the present leader may have copied the log with the hole
 				id := round.Leadership{TopicPartition: tp, TopicID: local.TopicID().String(), Epoch: cluster.NoLeaderEpoch}
 				marks = append(marks, round.Mark{Leadership: id, Start: local.LogStartOffset(), Hole: note.Offset,

@@ -66,6 +66,14 @@ func TestALogThatMayLackRecordsGetsNoMark(t *testing.T) {
 	}
 }
 
+func TestOffsetsGetNoMarkWhileThoseOfARestoredTopicAreInTheTrash(t *testing.T) {
+	r := newRig(t, nil)
+	r.o.AwaitsOffsets = func(int32) bool { return true }
+	r.produce("t")
+	r.produce(cluster.GroupOffsetsTopic)
+	r.wantMarks(func() {}, "t-0 3 0-1", coordinatorMark)
+}
+
 func TestOnlyTheNextStepOfTheLatestCutIsTaken(t *testing.T) {
 	r := newRig(t, nil)
 	for i, c := range []struct {

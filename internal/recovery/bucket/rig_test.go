@@ -58,6 +58,7 @@ func newRig(t *testing.T, change func(*config.Broker, *coord.Bucket)) *rig {
 		},
 		PauseCommits:  r.pauseCommits,
 		AwaitsMarkers: func(cluster.TopicID, int32) bool { return false },
+		AwaitsOffsets: func(int32) bool { return false },
 		IsController:  func() bool { return true },
 		IsSupported:   func() bool { return true },
 		Versions: func() coord.Versions {

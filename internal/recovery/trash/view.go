@@ -182,6 +182,19 @@ func (t *Trash) awaitsArrivalLocked(id cluster.TopicID, q group.RestoreQuery) bo
 	return a.rejoin[q.Partition] || q.ReadsOffsets && a.offsets[q.Partition]
 }
 
+// AwaitsOffsets reports whether a partition of __consumer_offsets may still lack the saved offsets of a restored topic.
+func (t *Trash) AwaitsOffsets(partition int32) bool {
+	im, v := t.o.Topics.Image(), &t.view
+	v.RLock()
+	defer v.RUnlock()
+	for id, a := range v.restored {
+		if a.offsets[partition] && im.TopicID(a.name) == id {
+			return true
+		}
+	}
+	return v.hasDeletedLocked(im)
+}
+
 // isUnconfirmedLocked reports whether the view may lack a restore from before a request, and then has it confirmed.
 func (t *Trash) isUnconfirmedLocked(q group.RestoreQuery) bool {
 	if t.view.confirmedAt > q.AskedAt {
