@@ -60,6 +60,7 @@ func (w *world) undo(what string, since time.Time, matches func(ops.UndoEntry) b
 
 // undoRecords takes back the changes of the topic. It returns false if a full disk has made them final.
 func (t *topic) undoRecords(since time.Time) (undone bool) {
+	t.settled.change(func() { t.settled.records = nil }) // a group whose offset is hidden follows auto.offset.reset
 	t.w.undo("the changes of "+t.name, since, func(e ops.UndoEntry) bool { return e.OfRecords() && e.Topic == t.name })
 	undone = true
 	if t.w.lastFullDisk.after(since) {
