@@ -20,7 +20,7 @@ type Rejoin struct {
 	IsSameTopic bool `json:"same_topic,omitempty"`
 	// IsSwap is set if the restore has deleted the topic that had the name.
 	IsSwap bool `json:"swap,omitempty"`
-	// Starts has the log start offsets above 0, after a swap or in a merge.
+	// Starts has the log start offsets above 0.
 	Starts map[int32]int64 `json:"starts,omitempty"`
 
 	// StandIn is the topic whose records are appended to the restored one, or zero. The other fields need it.

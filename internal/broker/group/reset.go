@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 
@@ -25,7 +24,7 @@ type ResetPositions struct {
 	// IsSwap is set if the other topic was in use until the restore, and its records are not appended.
 	IsSwap bool
 	// StandIn is the id of the other topic if its records are appended to the restored one. StandInEnds has its log end
-	// offsets, as far as they are known. Starts has the log start offsets of the restored topic, also after a swap.
+	// offsets, as far as they are known. Starts has the log start offsets of any restored topic.
 	StandIn             cluster.TopicID
 	Starts, StandInEnds map[int32]int64
 }
@@ -143,10 +142,7 @@ func (c *Core) resetsOf(e *ResetPositions) map[string]reset {
 	if e.IsSameTopic {
 		r.kind = dropped
 	}
-	if e.IsSwap || !e.StandIn.IsZero() {
-		r.starts = map[int32]int64{}
-		maps.Copy(r.starts, e.Starts)
-	}
+	r.starts, r.lends = e.Starts, !e.StandIn.IsZero()
 	for n, end := range e.StandInEnds {
 		r.stale[n] = StaleBetween(0, end)
 	}
@@ -160,9 +156,7 @@ func (g *Group) takePart(topics []string, resets map[string]reset, isSwap bool) 
 	topics = slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !g.isReading(topic) })
 	for _, topic := range topics {
 		r := resets[topic]
-		if isSwap && !g.hadOffsets(topic) { // it does not commit, so it skips records in each rebalance
-			r.starts = nil
-		}
+		r.lends = r.lends || isSwap && g.hadOffsets(topic) // other groups skip records in each rebalance
 		g.addReset(topic, r)
 	}
 	if len(topics) > 0 {

@@ -97,21 +97,25 @@ func (g *Group) isStaleOfMember(revoker Revoker, e *Commit, o *CommitOffset) (is
 			if r.isUnmoved(o) {
 				r.unmoved[o.Partition] = *o
 			}
-			g.keepSomeOffset(*o, max(stale.First-1, r.starts[o.Partition]))
+			g.keepSomeOffset(*o, stale.First-1, r.starts[o.Partition])
 		}
 	}
 	return isStale || proof < ProofAtLoad && len(g.c.storedCauses(o.TopicPartition)) > 0
 }
 
-// keepSomeOffset stores a safe offset in place of a discarded one, if the group has none. With
-// auto.offset.reset=latest, it would skip records at its next start, although it has committed. The offset counts as a
-// restored one, so that one from the trash replaces it.
-func (g *Group) keepSomeOffset(discarded CommitOffset, safe int64) {
-	if _, has := g.offsets.lookup(discarded.TopicPartition); !has && !g.undecided(discarded.TopicPartition) {
-		discarded.Offset, discarded.LeaderEpoch = min(safe, discarded.Offset), int32(cluster.NoLeaderEpoch)
-		discarded.CommitTimestamp = NeverCommitted
-		g.commitItself(&discarded, true)
+// keepSomeOffset stores a safe offset in place of a discarded one, if the group has none from the log's start on. With
+// auto.offset.reset=latest, it would skip records at its next start, although it has committed. A first offset counts
+// as a restored one, so that one from the trash replaces it.
+func (g *Group) keepSomeOffset(discarded CommitOffset, safe, start int64) {
+	stored, has := g.offsets.lookup(discarded.TopicPartition)
+	if has && (stored.offset >= start || discarded.Offset < start) || g.undecided(discarded.TopicPartition) {
+		return
 	}
+	discarded.Offset, discarded.LeaderEpoch = min(max(safe, start), discarded.Offset), int32(cluster.NoLeaderEpoch)
+	if !has {
+		discarded.CommitTimestamp = NeverCommitted
+	}
+	g.commitItself(&discarded, !has)
 }
 
 func (g *Group) commitItself(o *CommitOffset, isRestored bool) {

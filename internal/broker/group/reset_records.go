@@ -18,28 +18,26 @@ const (
 type storedReset struct {
 	Partitions []int32 `json:"partitions,omitempty"` // all if it is left out
 	// Until is reset.until as a time of day.
-	Until        Time             `json:"until,omitempty"`
-	KeepsCommits bool             `json:"keeps_commits,omitempty"`
-	Outdated     bool             `json:"outdated,omitempty"`
-	At           Time             `json:"at,omitempty"`
-	Deleted      []byte           `json:"deleted,omitempty"`
-	Starts       *map[int32]int64 `json:"starts,omitempty"`
-	Lent         []int32          `json:"lent,omitempty"`
+	Until        Time            `json:"until,omitempty"`
+	KeepsCommits bool            `json:"keeps_commits,omitempty"`
+	Outdated     bool            `json:"outdated,omitempty"`
+	At           Time            `json:"at,omitempty"`
+	Deleted      []byte          `json:"deleted,omitempty"`
+	Starts       map[int32]int64 `json:"starts,omitempty"`
+	Lends        bool            `json:"lends,omitempty"`
+	Lent         []int32         `json:"lent,omitempty"`
 }
 
 func (c *Core) storeResets(id, topic string) {
 	var stored []storedReset
 	for _, r := range c.resets[id].byTopic[topic] {
 		s := storedReset{Partitions: r.partitions, KeepsCommits: r.kind == withheld, Outdated: r.kind == outdated,
-			At: r.at, Lent: r.lent}
+			At: r.at, Starts: r.starts, Lends: r.lends, Lent: r.lent}
 		if r.until != 0 {
 			s.Until = r.until + c.shift
 		}
 		if !r.deleted.IsZero() {
 			s.Deleted = r.deleted[:]
-		}
-		if r.starts != nil {
-			s.Starts = &r.starts
 		}
 		stored = append(stored, s)
 	}
@@ -70,15 +68,13 @@ func (c *Core) loadBeside(id, keyTopic string, data []byte) {
 func (c *Core) loadResets(id, topic string, stored []storedReset) {
 	var resets []*reset
 	for _, s := range stored {
-		r := &reset{kind: dropped, number: unfinishedAtLoad, partitions: s.Partitions, at: s.At, lending: lending{lent: s.Lent}}
+		r := &reset{kind: dropped, number: unfinishedAtLoad, partitions: s.Partitions, at: s.At,
+			lending: lending{starts: s.Starts, lends: s.Lends, lent: s.Lent}}
 		copy(r.deleted[:], s.Deleted)
 		if s.KeepsCommits {
 			r.kind = withheld
 		} else if s.Outdated {
 			r.kind = outdated
-		}
-		if s.Starts != nil {
-			r.starts = *s.Starts
 		}
 		if s.Until != 0 {
 			r.number, r.until = ProofAtLoad, min(s.Until-c.shift, c.now+drainMs) // the former clock may have been ahead

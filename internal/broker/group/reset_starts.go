@@ -17,8 +17,9 @@ type lending struct {
 	deleted cluster.TopicID
 	// deletedAt is when this coordinator has learnt of that deletion, or has loaded its unfinished reset.
 	deletedAt Time
-	// starts is nil if nothing is lent. Offsets that are 0 are left out.
+	// starts has the log start offsets of a restored topic, unless they are 0. Members only get them if lends is set.
 	starts map[int32]int64
+	lends  bool
 	// lent has the partitions of that next topic whose start a member has got, sorted. Only there does a committed
 	// offset prove that the group has read all records before it, which a merge needs to know.
 	lent []int32
@@ -27,7 +28,7 @@ type lending struct {
 // lend fills in an offset that the group lacks, if a reset has one.
 func (g *Group) lend(r *reset, o *FetchedOffset) {
 	topic, exists := g.c.topics.ByName(o.Topic)
-	if r.starts == nil || !exists || topic.ID == r.deleted || r.deleted.IsZero() && !r.isOpen(g.c.now) {
+	if !r.lends || !exists || topic.ID == r.deleted || r.deleted.IsZero() && !r.isOpen(g.c.now) {
 		return
 	}
 	o.Offset = r.starts[o.Partition]
@@ -47,7 +48,7 @@ func (g *Group) readsFromStart(tp cluster.TopicPartition) bool {
 
 // hadOffsets reports whether the group has recently lost offsets with an earlier topic of a name.
 func (g *Group) hadOffsets(topic string) bool {
-	return slices.ContainsFunc(g.resetsIn(topic), func(r *reset) bool { return !r.deleted.IsZero() && r.starts != nil })
+	return slices.ContainsFunc(g.resetsIn(topic), func(r *reset) bool { return !r.deleted.IsZero() && r.lends })
 }
 
 // resetDeleted makes the members give up deleted topics, because clients keep their positions by name. They would skip
@@ -56,12 +57,10 @@ func (g *Group) resetDeleted(ids map[string]cluster.TopicID, committed map[strin
 	var revoked string
 	for _, topic := range sortedKeys(ids) {
 		r := reset{kind: dropped, lending: lending{deleted: ids[topic], deletedAt: g.c.now}}
-		if committed[topic] || g.hadOffsets(topic) {
-			r.starts = map[int32]int64{}
-		}
+		r.lends = committed[topic] || g.hadOffsets(topic)
 		for _, old := range g.resetsIn(topic) {
 			if old.deleted.IsZero() {
-				old.starts = nil // they are those of the deleted topic
+				old.starts, old.lends = nil, false // they are those of the deleted topic
 			}
 		}
 		if g.isReading(topic) {
@@ -69,7 +68,7 @@ func (g *Group) resetDeleted(ids map[string]cluster.TopicID, committed map[strin
 		} else {
 			r.until = g.c.now // nobody owes anything
 		}
-		if !r.deleted.IsZero() && (r.number != 0 || r.starts != nil) {
+		if !r.deleted.IsZero() && (r.number != 0 || r.lends) {
 			g.addReset(topic, r)
 		}
 	}

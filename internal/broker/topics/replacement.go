@@ -177,14 +177,14 @@ const trashRetentionKey = "trash.retention.ms"
 
 // resetWrites returns the writes with which a restoration resets the positions of groups, and ends a swap.
 func (m *Manager) resetWrites(v *creationValidator, r *restoration, present *Stored) (ops []coord.Op) {
-	rejoin := coord.Rejoin{AtMs: time.Now().UnixMilli(), IsSameTopic: r.isSameTopic}
+	rejoin := coord.Rejoin{AtMs: time.Now().UnixMilli(), IsSameTopic: r.isSameTopic, Starts: r.starts}
 	reservation := present.reservation
 	switch merge := reservation.Value.Merge; {
 	case merge != nil:
 		rejoin.StandIn, rejoin.Starts, rejoin.StandInEnds = reservation.Value.Replaces, merge.Plan.Starts, merge.Plan.StandInEnds
 		ops = append(ops, coord.CheckSame(reservation.Path, reservation.Stat))
 	case reservation.WasRead():
-		rejoin.IsSwap, rejoin.Starts = true, r.starts
+		rejoin.IsSwap = true
 		ops = append(ops, coord.Delete(reservation.Path, reservation.Stat.Version))
 	}
 	offsets, hasGroups := v.image.Topic(cluster.GroupOffsetsTopic)

@@ -262,6 +262,30 @@ func TestAGroupThatHasOnlyReadTheSwappedTopicSkipsNoNewRecord(t *testing.T) {
 	})
 }
 
+func TestAGroupBelowTheRestoredLogSkipsNothingThatFollowsADiscardedCommit(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		orders := w.newTopic("orders")
+		gone := orders.produce(100)
+		orders.commitFor(orders.group(latestGroup), 1)
+		orders.truncateAt(map[int32]int64{0: 10}, slices.DeleteFunc(gone, func(r *kgo.Record) bool {
+			return r.Partition != 0 || r.Offset >= 10
+		}))
+		member := w.launch("a member", func(ctx context.Context) error { return orders.consume(ctx, latestGroup, time.Hour) })
+		w.sleep(5 * time.Second)
+		orders.delete()
+		orders.createStandIn()
+		orders.purgeStandIn()
+		orders.restore()
+		w.sleep(20 * time.Second)
+		orders.produce(20)
+		w.sleep(10 * time.Second)
+		member.stop()
+		if offset := orders.offsetOf(orders.group(latestGroup)); offset < 10 {
+			w.fail(skipped, "the group has committed, and still has offset %d before the log", offset)
+		}
+	})
+}
+
 // A member that still has its partitions may have found no offsets, and would begin at the start of the log.
 func TestAnUndoWaitsForMembersOnlyRightAfterTheDeletion(t *testing.T) {
 	simulate(t, with("one-broker"), func(w *world) {
