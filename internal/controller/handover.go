@@ -9,6 +9,7 @@ import (
 // A leader acknowledges records with acks=1 before its followers have them, so its successor may lack some. In a crash
 // that is the producer's risk. But the controller also replaces leaders that work: in a preferred election, and when a
 // reassignment ends or is cancelled. A handover comes before each of these. (Kafka has none, and loses the records.)
+// It also comes before a deletion, because a restoration may have to elect a follower.
 //
 //  1. The controller repeats LeaderAndIsr to the leader, with the mark Handover. From then on the leader only
 //     acknowledges records that its whole ISR has (see package replica).
@@ -229,6 +230,37 @@ func (c *Core) toPrefer(tps []cluster.TopicPartition) []*partitionContext {
 func (p *partitionContext) dropsLeader(target []cluster.BrokerID) bool {
 	return p != nil && p.leadership != nil && !p.forgotten() && slices.Contains(p.assignment.Adding, p.leadership.Leader) &&
 		!slices.Contains(target, p.leadership.Leader)
+}
+
+// enqueueAfterHandover queues topics for deletion when their leaders have handed over, or their time is over. A
+// deletion stops the followers, and the leader's broker may be down when the topic is restored. Until it is queued, the
+// topic is like any other, so its leaders can be replaced.
+func (c *Core) enqueueAfterHandover(markers []Marker) error {
+	var ps []*partitionContext
+	var newest int64
+	for _, k := range markers {
+		newest = max(newest, k.Czxid)
+		if t := c.ctx.topics[k.Topic]; t != nil && t.deletion == nil && c.tdm().isRestorable(t, k.Trash) {
+			ps = append(ps, t.partitions...)
+		}
+	}
+	ps = slices.DeleteFunc(ps, func(p *partitionContext) bool {
+		return p.leadership == nil || len(p.assignment.Replicas) < 2 || c.ctx.silent[p.leadership.Leader]
+	})
+	if !slices.ContainsFunc(ps, c.needsHandover) {
+		return c.tdm().enqueue(markers)
+	}
+	return c.afterHandover(ps, handoverWait{owed: TopicDeletion{}, then: func() error {
+		late := slices.DeleteFunc(ps, func(p *partitionContext) bool { return c.isGone(p) || !c.needsHandover(p) })
+		if len(late) > 0 {
+			c.note(Warn, "a deletion goes on, although "+putOffReason, late[0].Topic,
+				aboutPartitions(len(late))+", among them "+late[0].String())
+		}
+		// Markers may have gone meanwhile. Newer ones have their own event.
+		return c.withMarkers(func(markers []Marker) error {
+			return c.tdm().enqueue(slices.DeleteFunc(markers, func(k Marker) bool { return k.Czxid > newest }))
+		})
+	}})
 }
 
 // completeAfterHandover postpones the end of those reassignments whose leader has to hand over, and returns the others.

@@ -13,6 +13,7 @@ import (
 //
 // A deletion has these steps:
 //
+//   - If the topic can be restored, its leaders hand over (see handover.go).
 //   - The topic is queued. Its partitions become NonExistentPartition, and the brokers forget it.
 //   - Each replica becomes OfflineReplica, then ReplicaDeletionStarted, and by the broker's answer Successful or
 //     Ineligible.
@@ -608,6 +609,11 @@ func topicsOf(rs []replicaRef) []*topicContext {
 
 // handleTopicDeletion reads the markers and queues new topics (Kafka: processTopicDeletion).
 func (c *Core) handleTopicDeletion(TopicDeletion) error {
+	return c.withMarkers(c.enqueueAfterHandover)
+}
+
+// withMarkers calls f with the markers of known topics, unless deletion is disabled. It removes the other markers.
+func (c *Core) withMarkers(f func([]Marker) error) error {
 	r, err := query[MarkersRead](c, ReadDeletionMarkers{})
 	if err != nil {
 		return err
@@ -631,7 +637,7 @@ func (c *Core) handleTopicDeletion(TopicDeletion) error {
 	if _, err := c.tdm().client.deleteMarkers(void); err != nil {
 		return err
 	}
-	return c.tdm().enqueue(known)
+	return f(known)
 }
 
 // handleTopicDeletionEnable applies delete.topic.enable (KIP-688; Kafka reads it only at start). Queued deletions

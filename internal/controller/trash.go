@@ -55,7 +55,7 @@ func (m topicDeletionManager) recordDeleted(ds []*topicDeletion) ([]*topicDeleti
 	var fresh []*topicDeletion
 	var ps []*partitionContext
 	for _, d := range ds {
-		if !d.recorded && !d.started && !d.topic.ID.IsZero() && m.trashRetention(d) > 0 {
+		if !d.recorded && !d.started && m.isRestorable(d.topic, d.trash) {
 			fresh, ps = append(fresh, d), append(ps, d.topic.partitions...)
 		}
 	}
@@ -84,12 +84,17 @@ func (m topicDeletionManager) recordDeleted(ds []*topicDeletion) ([]*topicDeleti
 	return withoutThose(ds, failed), err
 }
 
+// isRestorable reports whether the deletion of a topic puts it into the trash.
+func (m topicDeletionManager) isRestorable(t *topicContext, own *TopicTrash) bool {
+	return !t.ID.IsZero() && m.trashRetention(t, own) > 0
+}
+
 // trashRetention returns how long a topic can be restored. It ignores a setting that an earlier topic of the name left
 // behind.
-func (m topicDeletionManager) trashRetention(d *topicDeletion) int64 {
+func (m topicDeletionManager) trashRetention(t *topicContext, own *TopicTrash) int64 {
 	all := m.c.cfg.TrashRetentionMs
-	switch own := d.trash; {
-	case own == nil, !own.ID.IsZero() && own.ID != d.topic.ID:
+	switch {
+	case own == nil, !own.ID.IsZero() && own.ID != t.ID:
 		return all
 	case m.c.cfg.TrashLocked:
 		return max(own.Ms, all)
@@ -99,7 +104,8 @@ func (m topicDeletionManager) trashRetention(d *topicDeletion) int64 {
 }
 
 func (m topicDeletionManager) deletedTopic(d *topicDeletion) DeletedTopic {
-	t := DeletedTopic{TopicRef: d.topic.TopicRef, Marker: d.markerCzxid, At: m.c.now, Until: m.c.now + Time(min(m.trashRetention(d), longestTrashMs))}
+	until := m.c.now + Time(min(m.trashRetention(d.topic, d.trash), longestTrashMs))
+	t := DeletedTopic{TopicRef: d.topic.TopicRef, Marker: d.markerCzxid, At: m.c.now, Until: until}
 	for _, p := range d.topic.partitions {
 		one := DeletedPartition{p.Partition, cluster.DeletedPartition{Replicas: p.assignment.Replicas, Leader: cluster.NoBroker}}
 		s := p.leadership

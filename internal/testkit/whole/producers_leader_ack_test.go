@@ -21,8 +21,8 @@ const replicationTime = 5 * time.Second
 // produceWithLeaderAck writes with acks=1. It repeats no record, so none may be there twice.
 //
 // A leader that fails may lose such a record. So it only counts as confirmed once a reader has got it, or if no leader
-// can have failed around its write. A deletion counts as such a fault, because the restore does not wait for that
-// leader.
+// can have failed around its write. A deletion counts as such a fault, because its handover may not end, and
+// the restore does not wait for that leader.
 func (t *topic) produceWithLeaderAck(ctx context.Context) error {
 	w := t.w
 	ctx, cancel := context.WithCancel(ctx)

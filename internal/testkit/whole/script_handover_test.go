@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/broker/topics"
 )
 
 // In these scripts no leader fails, so each record with acks=1 counts from its response on.
@@ -153,5 +154,54 @@ func TestAHandoverLosesNothingIfItsControllerIsKilled(t *testing.T) {
 			w.awaitRecovery()
 			orders.moveTo(1, 2, 3)
 		}
+	})
+}
+
+// keepControllerOff moves the controller if it is on a broker.
+func (t *topic) keepControllerOff(id int32) {
+	for t.w.controller().id == id {
+		t.moveController()
+	}
+}
+
+// awaitMarker returns when the topic that has the name is marked for deletion, or gone.
+func (t *topic) awaitMarker() {
+	for {
+		found, _ := topics.Read(t.w.ctx, t.w.store.engine.Client(), []string{t.name}) // fails only at the end
+		if found[t.name] == nil || found[t.name].Marked {
+			return
+		}
+		t.w.sleep(10 * time.Millisecond)
+	}
+}
+
+func TestARestoreWithoutTheLastLeaderLosesNoRecordWithAcks1(t *testing.T) {
+	handingOver(t, plan{}, func(w *world, orders *topic) {
+		orders.keepControllerOff(1)
+		orders.delete()
+		w.broker(1).shutDown()
+		orders.restore()
+		w.broker(1).start()
+	})
+}
+
+// The leader stops while the merge deletes the stand-in, so the merge copies from a follower.
+func TestAMergeWithoutTheLastLeaderLosesNoRecordWithAcks1(t *testing.T) {
+	simulate(t, with("auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(10)
+		orders.deleteForStandIn(10)
+		orders.moveTo(1, 2, 3)
+		orders.keepControllerOff(1)
+		orders.electUntilLedBy(1)
+		w.slowDownLinksOf(w.broker(1), 300*time.Millisecond)
+		orders.startBusyLeaderAcks()
+		w.sleep(3 * time.Second)
+		w.together(orders.restore, func() {
+			orders.awaitMarker()
+			w.broker(1).shutDown()
+		})
+		w.broker(1).start()
+		w.finish()
 	})
 }
