@@ -33,6 +33,9 @@ func (t *topic) truncateAt(starts map[int32]int64, gone []*kgo.Record) {
 		})
 	})
 	t.ledger.change(func(e *entry) { e.fate, e.wasHidden = deleted, true }, gone...)
+	t.ledger.each(func(e *entry) { // one that its leader has lost would be deleted now, so that needs no report
+		e.wasHidden = e.wasHidden || e.isLeaderAck && e.outcome != confirmed && e.at.offset < starts[e.at.partition]
+	})
 	t.lapseAtNewStart()
 	if t.w.lastBlackout.after(began) { // other records may have got the offsets
 		t.ledger.doubtSince(began)
