@@ -21,6 +21,9 @@ type orphan struct {
 
 func (c *Core) dropped(group string, tp cluster.TopicPartition, o offset) DroppedOffset {
 	o = o.shifted(c.shift)
+	if o.restoredFrom == NeverCommitted { // it must still give way to a real one that is on its way from the trash
+		o.committed = NeverCommitted
+	}
 	return DroppedOffset{Group: group, CommitOffset: CommitOffset{TopicPartition: tp, TopicID: o.topicID, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
 		CommitTimestamp: int64(o.committed), ExpireTimestamp: int64(o.expires)}}
 }

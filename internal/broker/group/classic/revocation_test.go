@@ -436,7 +436,20 @@ func TestKafkaStreamsIsRemovedInstead(t *testing.T) {
 }
 
 func TestAReaderWithoutAnOffsetGetsTheLogStartAtADeletion(t *testing.T) {
-	r := newRunning(t, "", "range")
+	wantSavedStart(t, newRunning(t, "", "range"))
+}
+
+// With the time of its restore, it would replace a real offset that is still in the trash.
+func TestARestoredLogStartIsNoCommitAtTheNextDeletion(t *testing.T) {
+	r, start := newRunning(t, "", "range"), offsets(1, 0)
+	start[0].CommitTimestamp = group.NeverCommitted
+	r.want(group.Commit{Generation: -1, Restored: true, Offsets: start}, cluster.None, 0)
+	wantSavedStart(t, r)
+}
+
+// wantSavedStart deletes topic t, in whose partition 1 the group has not committed.
+func wantSavedStart(t *testing.T, r *running) {
+	t.Helper()
 	deleted := group.PartitionsDeleted{TopicIDs: map[string]cluster.TopicID{"t": topicT.ID, "u": {2}},
 		Partitions: []cluster.TopicPartition{{Topic: "t"}, {Topic: "t", Partition: 1}, {Topic: "u"}}}
 	dropped := func(effects []group.Effect) (all []string) {
