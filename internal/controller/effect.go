@@ -59,6 +59,8 @@ type (
 
 	// CancelTimer stops a timer. A TimerFired that is already queued may still arrive; it does no harm.
 	CancelTimer struct{ Timer TimerID }
+	// Continued says that the next effects are the rest of an earlier event, which has waited. It is only for people.
+	Continued struct{ Event Event }
 
 	// Answer answers the request that was Asked with the token.
 	Answer struct {
@@ -440,6 +442,7 @@ func (Note) effect()               {}
 func (Transitions) effect()        {}
 func (StartTimer) effect()         {}
 func (CancelTimer) effect()        {}
+func (Continued) effect()          {}
 func (Answer) effect()             {}
 func (Watch) effect()              {}
 func (Unwatch) effect()            {}

@@ -164,6 +164,9 @@ func (c *Core) endHandoverWaits() {
 		w := c.ctx.handoverWaits[i]
 		c.ctx.handoverWaits = slices.Delete(c.ctx.handoverWaits, i, i+1)
 		c.unanswered = w.answer
+		if w.owed != nil {
+			c.emit(Continued{w.owed})
+		}
 		c.conclude(w.owed, c.followUp(w.then()))
 		if c.ctx != nil {
 			c.releaseLeaders(w)

@@ -41,6 +41,7 @@ func (d *Driver) carryOut(effects []controller.Effect) *controller.Store {
 			d.history.drop(e.Topics)
 		case controller.DeletionsRefused:
 			d.refusals.notify(e.Markers)
+		case controller.Continued: // only the history needs it
 		case controller.Note:
 			d.note(e)
 		case controller.Transitions:

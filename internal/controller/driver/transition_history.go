@@ -58,6 +58,8 @@ func (h *transitionHistory) note(effect controller.Effect) {
 	switch e := effect.(type) {
 	case controller.Elected:
 		h.since = time.Now()
+	case controller.Continued:
+		h.setEvent(e.Event)
 	case controller.Transitions:
 		entries = len(e.Records)
 	case controller.SendLeaderAndISR:

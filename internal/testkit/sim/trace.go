@@ -198,6 +198,9 @@ func FormatEffect(e controller.Effect) string {
 		return fmt.Sprintf("start timer %s in %d ms", timerName(e.Timer), e.AfterMs)
 	case controller.CancelTimer:
 		return "cancel timer " + timerName(e.Timer)
+	case controller.Continued:
+		name, _ := controller.Describe(e.Event)
+		return name + " continues"
 	case controller.StartSender:
 		return fmt.Sprintf("start sender %d (epoch %d)", e.Broker.ID, e.Broker.Epoch)
 	case controller.StopSender:
