@@ -14,8 +14,9 @@ import (
 var ErrUnsettled = errors.New("a topic is changing")
 
 // AwaitingUndo returns the sorted names that have a topic in the trash, and either none outside or an auto-created one.
-// ids has the id that each name has in the caller's metadata, or zero.
-func (m *Manager) AwaitingUndo(ctx context.Context, ids map[string]cluster.TopicID) ([]string, error) {
+// ids has the id that each name has in the caller's metadata, or zero. former has that of the deleted topic, or zero
+// for any of the name.
+func (m *Manager) AwaitingUndo(ctx context.Context, ids, former map[string]cluster.TopicID) ([]string, error) {
 	names := slices.Sorted(maps.Keys(ids))
 	vacant, err := m.vacant(ctx, names, ids)
 	if err != nil || len(vacant) == 0 {
@@ -24,7 +25,8 @@ func (m *Manager) AwaitingUndo(ctx context.Context, ids map[string]cluster.Topic
 	inTrash := map[string]bool{}
 	err = coord.ScanTrash(ctx, m.Store, func(deleted []coord.TrashNode) error {
 		for _, t := range deleted {
-			if vacant[t.Topic] && t.RestoredAs == "" && !t.Purging && t.Merged == nil {
+			isMeant := former[t.Topic].IsZero() || former[t.Topic] == t.TopicID
+			if vacant[t.Topic] && isMeant && t.RestoredAs == "" && !t.Purging && t.Merged == nil {
 				inTrash[t.Topic] = true
 			}
 		}

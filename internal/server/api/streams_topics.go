@@ -42,12 +42,12 @@ func (h *Handlers) runErrand(ctx context.Context, r *wire.Request, res *streams.
 }
 
 // lookInTrash returns the topics that wait for an undo, unless that is not known yet.
-func (h *Handlers) lookInTrash(ctx context.Context, all []group.Topic) (names []string, isUnsettled bool) {
-	ids := make(map[string]cluster.TopicID, len(all))
+func (h *Handlers) lookInTrash(ctx context.Context, all []streams.Doubted) (names []string, isUnsettled bool) {
+	ids, former := map[string]cluster.TopicID{}, map[string]cluster.TopicID{}
 	for _, t := range all {
-		ids[t.Name] = t.ID
+		ids[t.Name], former[t.Name] = t.Present, t.Former
 	}
-	names, err := h.topics.AwaitingUndo(ctx, ids)
+	names, err := h.topics.AwaitingUndo(ctx, ids, former)
 	if err != nil && !errors.Is(err, topics.ErrUnsettled) {
 		h.d.Log.Warn("a streams group has no tasks, because the coordination store does not tell whether its topics are "+
 			"in the trash", "err", err)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"klamm/internal/tools/ops"
 )
 
 // streamsCommitTime is enough for a thread to have a heartbeat, and to commit with the next one.
@@ -43,6 +45,21 @@ func TestAStreamsGroupWaitsForTheUndoOfItsSourceBesideAStandIn(t *testing.T) {
 			orders.awaitGroup(streamsGroup, time.Now())
 			w.sleep(streamsCommitTime)
 		}
+	})
+}
+
+func TestAStreamsGroupWaitsForNoEarlierTopicOfTheName(t *testing.T) {
+	simulate(t, with("auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(10)
+		orders.deleteForStandIn(10)
+		orders.restoreWith(ops.Restore{Swap: true}) // the stand-in stays in the trash
+		orders.startLastingThread()
+		orders.deleteForStandIn(10)
+		orders.purge()
+		orders.createAgain()
+		orders.produce(10)
+		orders.awaitGroup(streamsGroup, time.Now())
 	})
 }
 

@@ -12,11 +12,17 @@ import (
 // time, whose handler does it and sends a Report.
 type Errand struct {
 	// It has one of these lists, which must not be changed.
-	Create []InternalTopic
-	// LookFor has topics that may be in the trash. Each has the id that its name has in the metadata, if any.
-	LookFor []group.Topic
+	Create  []InternalTopic
+	LookFor []Doubted
 
 	hash int64 // of its plan
+}
+
+// Doubted is a topic of a group that may be in the trash.
+type Doubted struct {
+	Name string
+	// Present is the id that the name has in the metadata, and Former that of the group's topic. Either may be zero.
+	Present, Former cluster.TopicID
 }
 
 // Report has the outcome of an Errand. Result: group.ErrorResult.

@@ -32,7 +32,7 @@ type plan struct {
 	ids        []cluster.TopicID // of topology.topics; zero for a missing one
 
 	// Only a plan from guard has these.
-	doubted   []group.Topic
+	doubted   []Doubted
 	inTrash   []string
 	otherwise *plan // if none is in the trash
 }

@@ -41,10 +41,14 @@ func (g *Group) continues(a *arrival) bool {
 // guard returns a plan without tasks in place of p, if a topic of the group may be in the trash.
 func (g *Group) guard(p *plan) *plan {
 	isUnchanged := p.hash == g.basis.hash && g.basis.validated != notValidated
-	var doubted []group.Topic
+	var doubted []Doubted
 	for i, name := range g.topology.topics {
 		if g.isForgotten && !isUnchanged || g.lastReady != nil && g.lastReady.ids[i] != p.ids[i] {
-			doubted = append(doubted, group.Topic{Name: name, ID: p.ids[i]})
+			d := Doubted{Name: name, Present: p.ids[i]}
+			if g.lastReady != nil {
+				d.Former = g.lastReady.ids[i]
+			}
+			doubted = append(doubted, d)
 		}
 	}
 	if doubted == nil {
