@@ -60,15 +60,16 @@ func (t *topic) noteLatestCommit(records []*kgo.Record) {
 	}
 }
 
-// lapseAtNewStart follows a deletion of records. Soon after a restore, a commit may be acknowledged without being
-// stored, so it does not show that the group's offset is in the log again.
+// lapseAtNewStart follows a deletion of records. Soon after a restore or a lost end, a commit may be acknowledged
+// without being stored, so it does not show that the group's offset is in the log again.
 func (t *topic) lapseAtNewStart() {
-	t.latest.lapse(max(time.Until(t.lastReturn.get().Add(discardTime)), 0))
+	t.latest.lapse(max(time.Until(t.lastReset.get().Add(discardTime)), 0))
 }
 
 // lapseLatest follows the recovery from a fault that may have taken the ends of logs.
 func (w *world) lapseLatest() {
 	for _, t := range w.allTopics() {
+		t.lastReset.set(time.Now())
 		t.latest.lapse(resetTime)
 	}
 }

@@ -102,7 +102,7 @@ func (t *topic) purgeAndDownload() {
 		t.createAgain()
 		return
 	}
-	t.lastReturn.set(time.Now())
+	t.lastReset.set(time.Now())
 	t.checkParkedOffset()
 	t.awaitWrites()
 	t.trashedAt.Store(nil)

@@ -106,7 +106,7 @@ func (t *topic) restoreWith(how ops.Restore) (result *ops.Restored) {
 		t.createAgain()
 		return result
 	}
-	t.lastReturn.set(time.Now())
+	t.lastReset.set(time.Now())
 	t.settleAfterRestore(deletedAt, began, result)
 	t.awaitWrites()
 	t.trashedAt.Store(nil)

@@ -39,7 +39,7 @@ var loggedPaths = []struct {
 	message string
 }{
 	{"a merge aborts a transaction that no coordinator has", "aborted a transaction in the newer topic"},
-	{"a member leaves before it has followed a reset", "a member has left its group before it followed a reset"},
+	{memberLeavesEarly, "a member has left its group before it followed a reset"},
 	{"a follower truncates below its high watermark", "truncating a log below its high watermark"},
 	{"a follower continues at its leader's start or end", "continuing at another offset"},
 	{"a follower copies a compacted log again", "copying a compacted log again"},
@@ -53,6 +53,8 @@ var loggedPaths = []struct {
 	{"an undo entry gives way in part", "an undo will not bring back the oldest records"},
 	{"a hung disk gives up its leaderships", "gave up the leaderships that other brokers can take"},
 }
+
+const memberLeavesEarly rarePath = "a member leaves before it has followed a reset"
 
 func (j *journal) reach(p rarePath) {
 	j.detail("rare path: %s", p)

@@ -20,9 +20,10 @@ type settled struct {
 	mu      sync.Mutex
 	since   time.Time // the deletion
 	records map[groupType]map[int]bool
-	// mayHavePositions is set if members may have had partitions at restoreBegan, and no merge has waited for them.
+	// mayHavePositions is set if members may have had partitions at restoreBegan, and no merge has waited for all.
 	mayHavePositions bool
 	restoreBegan     time.Time
+	leavers          int // timesReached(memberLeavesEarly) at restoreBegan
 	// startedAt is when the groups have first run. The one with latest may only get earlier records if isWarned is set.
 	startedAt time.Time
 	isWarned  bool
@@ -55,6 +56,7 @@ func (t *topic) settle(id cluster.TopicID, at func(*entry) position, counts func
 func (t *topic) settleBeforeRestore(deletedAt time.Time) {
 	t.settled.change(func() {
 		t.settled.since, t.settled.restoreBegan, t.settled.records = deletedAt, time.Now(), map[groupType]map[int]bool{}
+		t.settled.leavers = t.w.timesReached(memberLeavesEarly)
 		t.settled.mayHavePositions = t.mayHaveStandIn() || time.Since(t.lastDeletion.get()) < 2*heartbeatInterval
 		for g := range groupTypes {
 			t.settled.records[g] = map[int]bool{}
@@ -83,7 +85,8 @@ func (t *topic) settleAfterRestore(deletedAt, began time.Time, result *ops.Resto
 	if result == nil || result.Merge == nil {
 		return
 	}
-	t.settled.change(func() { t.settled.mayHavePositions = false })
+	// A member whose session has expired reads on until its next heartbeat.
+	t.settled.change(func() { t.settled.mayHavePositions = t.w.timesReached(memberLeavesEarly) > t.settled.leavers })
 	t.settle(must(cluster.ParseTopicID(result.Merge.StandInID)), func(e *entry) position {
 		if !e.sentAt.After(t.lastDeletion.get()) || !e.confirmedBefore(began) {
 			return nowhere
@@ -96,7 +99,7 @@ func (t *topic) settleAfterRestore(deletedAt, began time.Time, result *ops.Resto
 // free, a restore waits for no coordinator and no member that a fault holds up. It needs settled.mu.
 func (t *topic) mayMissRevocation() bool {
 	s := &t.settled
-	isRecent := !t.lastReturn.after(s.restoreBegan) || time.Since(t.lastReturn.get()) < 2*heartbeatInterval
+	isRecent := !t.lastReset.after(s.restoreBegan) || time.Since(t.lastReset.get()) < 2*heartbeatInterval
 	return s.mayHavePositions && isRecent && t.w.lastUnrest.after(s.restoreBegan)
 }
 

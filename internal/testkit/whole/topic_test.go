@@ -45,7 +45,7 @@ type topic struct {
 	lastDeletion   moment
 	trashedBefore  moment // the last deletion that was taken back
 	lastRestore    moment // in place of a stand-in
-	lastReturn     moment // by any restore
+	lastReset      moment // of positions, by any restore or a lost end
 	lastFinal      moment // a deletion that nobody undoes
 	lastTruncation moment // by a follower
 }
