@@ -1,7 +1,7 @@
 # klamm in place of Kafka's images: `docker build -t klamm .`, or `make image`. docs/guide/containers.md describes it.
 # It needs Docker 25 or later, for the health check's --start-interval.
-# go.sum pins the modules. Change the release and its digest when `make vulncheck` names a later one.
-ARG GO=docker.io/library/golang:1.26.10@sha256:672c944cfd07599b5f1bb179869270cdc94c6254e41db4d431259693cb286b82
+# go.sum pins the modules. Change the release of Go when `make vulncheck` names a later one.
+ARG GO=docker.io/library/golang:1.27.5
 ARG BASE=debian:12-slim
 
 FROM ${GO} AS build

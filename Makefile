@@ -1,6 +1,6 @@
 # Every target works in a clean checkout. docs/internals/testing.md describes the tests.
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
-NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
 
 .PHONY: build install dist image check docs vulncheck record-release bench
 .PHONY: release-check platforms interop whole members stress mutants soak sim sim-transactions disasters fuzz chaos attack authorization
@@ -55,7 +55,7 @@ docs:
 
 # Known vulnerabilities in code that klamm calls, with the installed release of Go. VULNDB can be a file:// copy of the database.
 vulncheck:
-	go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(if $(VULNDB),-db $(VULNDB)) ./cmd/klamm
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db $(VULNDB)) ./cmd/klamm
 
 # Whole clusters in simulated time: new seeds for TIME, or else SEEDS (such as 1-20) and the scripted tests that match
 # SCRIPTS. REPEAT runs each that often, and FLAGS go to the test.

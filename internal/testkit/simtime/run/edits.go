@@ -7,7 +7,7 @@ import (
 )
 
 // knownRelease is the release of Go for which the edits were written.
-const knownRelease = "go1.26"
+const knownRelease = "go1.27"
 
 var (
 	//go:embed runtime.go.txt
@@ -46,8 +46,14 @@ func replace(file, old, new string) edit { return edit{file, 1, old, new} }
 func before(file, old, code string) edit { return replace(file, old, code+"; "+old) }
 func after(file, old, code string) edit  { return replace(file, old, old+"; "+code) }
 
+const (
+	mapsDir = "internal/runtime/maps/"
+	// hashOfKey is for the maps with keys of eight bytes, which hash them inline. Such a key may be a pointer.
+	hashOfKey = "hashOf(typ, abi.NoEscape(unsafe.Pointer(&key)), m.seed)"
+)
+
 func hasher(file string, count int) edit {
-	return edit{"internal/runtime/maps/" + file, count, "typ.Hasher(", "hashOf(typ,"}
+	return edit{mapsDir + file, count, "typ.Hasher(", "hashOf(typ,"}
 }
 
 // edits keep all line numbers, and leave alone what other packages can inline. So the export data stays the same, and
@@ -86,7 +92,8 @@ var edits = []edit{
 	replace("runtime/time.go", "t.rand = cheaprand()", "t.rand = simOrder()"),
 	after("runtime/rand.go", "func rand() uint64 {", "if gp := getg(); gp == gp.m.curg { return simRand() }"),
 	after("runtime/rand.go", "func maps_rand() uint64 {", "return simMapRand()"),
-	replace("runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = bootstrapRand()"),
+	replace("runtime/rand.go", "mp.cheaprand = uint32(rand())", "mp.cheaprand = uint32(bootstrapRand())"),
+	replace("runtime/rand.go", "mp.cheaprand64 = rand()", "mp.cheaprand64 = bootstrapRand()"),
 
 	// A select starts its timers in the order in which it polls, instead of that of the channels' addresses.
 	replace("runtime/select.go", "\tblockTimerChan(c)", ""),
@@ -94,13 +101,14 @@ var edits = []edit{
 		"for _, i := range pollorder { if c := scases[i].c; c.timer != nil { blockTimerChan(c) } }"),
 
 	// Hashes depend neither on the process, nor on the processor, nor on addresses.
-	after("runtime/alg.go", "func alginit() {", "for i := range hashkey { hashkey[i] = uintptr(simNext(&sim.outside)) }; return"),
+	after(mapsDir+"runtime_alg.go", "func AlgInit() {",
+		"for i := range hashkey { hashkey[i] = uintptr(i+1) * 0x9e3779b97f4a7c15 }; return"),
 	replace("runtime/alg.go", "if t.TFlag&abi.TFlagRegularMemory != 0 {",
 		"if simIsPointer(t) { return simHashPointer(p, h) }; if t.TFlag&abi.TFlagRegularMemory != 0 && !t.Pointers() {"),
 	replace("runtime/mheap.go", "case _KindSpecialBubble:", "case _KindSpecialBubble, simKindIdentity:"),
 	hasher("map.go", 5),
 	hasher("table.go", 4),
-	hasher("runtime.go", 3),
-	hasher("runtime_fast32.go", 4),
-	hasher("runtime_fast64.go", 4),
+	hasher("runtime.go", 2),
+	{mapsDir + "runtime_fast64.go", 2, "memHash64Fallback(key, m.seed)", hashOfKey},
+	replace(mapsDir+"runtime_fast64.go", "memHash64Fallback(uint64((uintptr)(key)), m.seed)", hashOfKey),
 }
