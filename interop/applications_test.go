@@ -34,12 +34,8 @@ func javaLibrary(t *testing.T, jarsVariable, class string) library {
 	return program("java", "-Xmx200M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classes+":"+jars+"/*", class)
 }
 
-func pythonLibrary(t *testing.T, name string, env ...string) library {
-	python, script := testcluster.Installed(t, "INTEROP_PYTHON"), testdataPath(t, "application_"+name+".py")
-	return func(n *testcluster.Node, args ...string) {
-		n.Env = env
-		program(python, "-u", script)(n, args...)
-	}
+func pythonLibrary(t *testing.T, name string) library {
+	return program(testcluster.Installed(t, "INTEROP_PYTHON"), "-u", testdataPath(t, "application_"+name+".py"))
 }
 
 func nodeLibrary(t *testing.T, name string) library {

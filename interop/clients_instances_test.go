@@ -85,8 +85,7 @@ func startClientLibraries(t *testing.T) []clientLibrary {
 		{javaClient, `^Java 4\.4\.0$`, startInstanceHost(t, java...).run},
 		{librdkafka, `^confluent-kafka-python 2\.\S+$`, startInstanceHost(t, python, script, librdkafka).run},
 		{franzGo, `^franz-go( \S+)?$`, runFranzGo}, // a test's binary may lack the versions of modules
-		{kafkaPython, `^kafka-python 3\.\S+$`, startInstanceHost(t, "env",
-			"PYTHONPATH="+testcluster.Installed(t, "INTEROP_KAFKA_PYTHON"), python, script, kafkaPython).run},
+		{kafkaPython, `^kafka-python 3\.\S+$`, startInstanceHost(t, python, script, kafkaPython).run},
 		{kafkaJS, `^$`, startInstanceHost(t, "node", testdataPath(t, "instances.mjs"), // it does not send its name
 			testcluster.Installed(t, "INTEROP_NODE_MODULES")).run},
 	}

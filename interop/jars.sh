@@ -4,11 +4,21 @@
 set -euo pipefail
 cache=${KLAMM_CACHE:-$HOME/.cache/klamm}
 
+require() { # NAME RELEASE COMMAND...: fails unless the first version that the command prints is that release or a later one
+  local found=''
+  if [[ $("${@:3}" 2>/dev/null) =~ [0-9]+(\.[0-9]+)* ]]; then found=${BASH_REMATCH[0]}; fi
+  if ! printf '%s\n' "$2" "$found" | sort -CV; then
+    echo "The tests need $1 $2, but \"${*:3}\" reports ${found:-no version}." >&2
+    return 1
+  fi
+}
+
 dep() { echo "<dependency><groupId>$1</groupId><artifactId>$2</artifactId><version>$3</version></dependency>"; }
 
 fetch() { # FOLDER DEPENDENCIES: fetches jars once and prints their folder
   local dir=$cache/$1
   if [ ! -f "$dir/ok" ]; then
+    require Maven 3.10 mvn -B --version || return
     mkdir -p "$dir"
     cat >"$dir/pom.xml" <<POM
 <project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>

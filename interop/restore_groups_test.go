@@ -58,13 +58,12 @@ type clientKind struct {
 func clientKinds(t *testing.T) []clientKind {
 	all := []string{"eager", "cooperative", "consumer"}
 	accidents := []string{stepDeletion, stepStandIn, stepPowerCut}
-	kafkaPython := "PYTHONPATH=" + testcluster.Installed(t, "INTEROP_KAFKA_PYTHON")
 	streams := javaLibrary(t, "KAFKA_STREAMS_JARS", "StreamsApplication")
 	inGo := buildGoClient(t, "./application")
 	return []clientKind{
 		{name: "java", library: javaLibrary(t, "KAFKA_JARS_4_4_0", "Application"), protocols: all},
 		{name: "librdkafka", library: pythonLibrary(t, "confluent"), protocols: all},
-		{name: "kafka-python", library: pythonLibrary(t, "kafkapython", kafkaPython), protocols: all[:2]},
+		{name: "kafka-python", library: pythonLibrary(t, "kafkapython"), protocols: all[:2]},
 		{name: "aiokafka", library: pythonLibrary(t, "aiokafka"), protocols: all[:1]},
 		{name: "franz-go", library: program(inGo, "franz-go"), protocols: all, ignoresStandIn: true},
 		{name: "sarama", library: program(inGo, "sarama"), protocols: all[:2]},

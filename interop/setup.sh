@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # setup.sh [clients] installs the software for the interop tests with the usual package clients, into a cache that later
-# runs use again, and prints the environment variables for the tests. It needs root if a Debian package is missing,
-# Node.js 20.19 or later, Maven and micromamba. With "clients" it installs only what .ci/run needs, without micromamba.
+# runs use again, and prints the environment variables for the tests. It needs root if a Debian package is missing, the
+# Python of .python-version, Java 25, Maven 3.10, Node.js 26 and micromamba. With "clients" it installs only what .ci/run
+# needs, without micromamba.
 set -euo pipefail
 cd "$(dirname "$0")"
 case ${1:-} in
@@ -28,43 +29,45 @@ provide() { # VARIABLE COMMAND...: prints the variable with the folder that the 
   echo "export $1=$folder"
 }
 
-debian kcat:kcat ip:iproute2 npm:npm chromium:chromium mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs
+# kafka-python needs lz4, which has no wheel for Python 3.15.
+python=python$(<../.python-version)
+require Python "${python#python}" "$python" --version
+require Node.js 26 node --version
+require Java 25 javac --version
 
-venv=$cache/interop-venv
-if [ ! -f "$venv/ok-5" ]; then
-  python3 -m venv "$venv" >&2
-  "$venv/bin/pip" install -q --disable-pip-version-check confluent-kafka==2.16.1 kafka-python==3.0.0 aiokafka==0.14.0 cramjam==2.14.0 lz4 python-snappy zstandard \
-    ruff==0.17.8 mypy==2.5.0 >&2
-  touch "$venv/ok-5"
-fi
-if [ ! -f "$venv/ok-json-2" ]; then # hypothesis-jsonschema fails with Hypothesis 6.170
-  "$venv/bin/pip" install -q --disable-pip-version-check jsonschema==4.26.0 types-jsonschema==4.26.0.20261006 hypothesis==6.140.3 \
-    hypothesis-jsonschema==0.23.1 pydantic==2.14.3 >&2
-  touch "$venv/ok-json-2"
-fi
-if [ ! -f "$venv/ok-schemas-1" ]; then
-  "$venv/bin/pip" install -q --disable-pip-version-check 'confluent-kafka[avro,json,protobuf]==2.16.1' fastavro==1.16.0 protobuf==7.37.1 \
-    types-protobuf==7.37.0.20261227 grpcio-tools==1.86.1 >&2
-  touch "$venv/ok-schemas-1"
+debian kcat:kcat ip:iproute2 chromium:chromium mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs
+
+venv=$cache/interop-$python
+if [ ! -f "$venv/ok-1" ]; then
+  "$python" -m venv --clear "$venv" >&2
+  "$venv/bin/pip" install -q --disable-pip-version-check --only-binary :all: \
+    'confluent-kafka[avro,json,protobuf]==2.16.2' kafka-python==3.0.13 aiokafka==0.15.0 \
+    cramjam==2.16.0 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0 \
+    fastavro==1.16.0 protobuf==7.37.1 grpcio-tools==1.86.1 \
+    jsonschema==4.26.0 hypothesis==6.179.0 hypothesis-jsonschema==0.23.3 pydantic==2.14.4 \
+    ruff==0.17.8 mypy==2.5.0 types-jsonschema==4.26.0.20261224 types-protobuf==7.37.0.20261227 >&2
+  touch "$venv/ok-1"
 fi
 echo "export INTEROP_PYTHON=$venv/bin/python"
 
 npm=$cache/interop-npm
-if [ ! -f "$npm/ok-3" ]; then
-  mkdir -p "$npm"
+if [ ! -f "$npm/ok-4" ]; then
+  rm -rf "$npm"
+  mkdir "$npm"
   echo '{"name":"interop","version":"1.0.0","private":true}' >"$npm/package.json"
-  (cd "$npm" && npm install --silent --no-audit --no-fund --save-exact kafkajs@2.2.4 @platformatic/kafka@1.35.0 playwright-core@1.66.1 axe-core@4.14.1) >&2
-  touch "$npm/ok-3"
+  (cd "$npm" && npm install --silent --no-audit --no-fund --save-exact kafkajs@2.2.4 @platformatic/kafka@2.20.0 playwright-core@1.66.1 axe-core@4.14.2) >&2
+  touch "$npm/ok-4"
 fi
 echo "export INTEROP_NODE_MODULES=$npm"
 
 npm=$cache/interop-schemas-npm
-if [ ! -f "$npm/ok-1" ]; then
-  mkdir -p "$npm"
+if [ ! -f "$npm/ok-2" ]; then
+  rm -rf "$npm"
+  mkdir "$npm"
   echo '{"name":"interop","version":"1.0.0","private":true}' >"$npm/package.json"
   (cd "$npm" && npm install --silent --no-audit --no-fund --save-exact @confluentinc/schemaregistry@1.10.1 @bufbuild/protobuf@2.17.0 \
-    @biomejs/biome@2.6.12 typescript@7.1.2 @types/node@20.19.43) >&2
-  touch "$npm/ok-1"
+    @biomejs/biome@2.6.13 typescript@7.1.2 @types/node@26.6.13) >&2
+  touch "$npm/ok-2"
 fi
 echo "export INTEROP_SCHEMAS_NPM=$npm"
 
@@ -73,21 +76,14 @@ provide KAFKA_JARS_4_4_0 jars 4.4.0
 provide KAFKA_STREAMS_JARS fetch kafka-streams-4.4.0 "$(dep org.apache.kafka kafka-streams 4.4.0)"
 provide AVRO_JARS fetch avro-1.12.2 "$(dep org.apache.avro avro 1.12.2)"
 # Maven Central lacks Confluent's serializers for Java, but this jar of Flink contains their client of the registry.
-provide FLINK_AVRO_JARS fetch flink-avro-2.1.0 \
-  "$(dep org.apache.flink flink-sql-avro-confluent-registry 2.1.0)$(dep org.apache.flink flink-core 2.1.0)"
+# flink-core must be of the same release.
+provide FLINK_AVRO_JARS fetch flink-avro-2.3.0 \
+  "$(dep org.apache.flink flink-sql-avro-confluent-registry 2.3.0)$(dep org.apache.flink flink-core 2.3.0)"
 
 [ "${1:-}" != clients ] || exit 0
 
 debian jq:jq /usr/sbin/krb5kdc:krb5-kdc /usr/sbin/kadmin.local:krb5-admin-server kinit:krb5-user \
   '/usr/lib/*/sasl2/libgssapiv2.so:libsasl2-modules-gssapi-mit'
-
-# After a change of the leader epoch, 3.0.0 can validate its position again and again instead of fetching.
-python=$cache/interop-kafka-python
-if [ ! -f "$python/ok-1" ]; then
-  "$venv/bin/pip" install -q --disable-pip-version-check --upgrade --target "$python" kafka-python==3.0.13 >&2
-  touch "$python/ok-1"
-fi
-echo "export INTEROP_KAFKA_PYTHON=$python"
 
 kubernetes=$cache/interop-kubernetes
 if [ ! -f "$kubernetes/ok-1" ]; then

@@ -32,7 +32,7 @@ await consumer.close(true)
 
 assert.ok((await admin.listGroups()).has('platformatic-group'))
 const described = await admin.describeGroups({ groups: ['platformatic-group'] })
-assert.equal(described.get('platformatic-group').state, 'EMPTY')
+assert.equal(described.get('platformatic-group').state, 'Empty')
 await admin.deleteGroups({ groups: ['platformatic-group'] })
 await admin.deleteTopics({ topics: [topic] })
 await admin.close()

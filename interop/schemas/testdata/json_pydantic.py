@@ -45,7 +45,7 @@ class OldOrder(Closed):
     note: str
     payment: Annotated[Card | Invoice, Field(discriminator="method")]
     labels: dict[str, int] = {}
-    parts: list["OldOrder"] = []
+    parts: list[OldOrder] = []
 
 
 class Order(Closed):
@@ -58,7 +58,7 @@ class Order(Closed):
     note: str | None = None
     payment: Annotated[Cash | Card | Invoice, Field(discriminator="method")] | None
     labels: dict[str, int | str] = {}
-    parts: list["Order"] = []
+    parts: list[Order] = []
     position: tuple[float, float] | None = None
 
 
