@@ -20,7 +20,7 @@ func JSON(name, text string, v any) error {
 			return Errorf(name, LineAt(text, len(strings.TrimRight(text, " \t\n"))),
 				"the JSON ends too early: a closing bracket or quote is missing")
 		}
-		at := max(int(e.Offset)-1, 0)
+		at := FaultAt(text, e)
 		return Errorf(name, LineAt(text, at), "not valid JSON: %s", syntaxCause(text[:at], text[at:], e.Error()))
 	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
@@ -36,13 +36,19 @@ func JSON(name, text string, v any) error {
 	return nil
 }
 
+// FaultAt returns the offset of the character at which JSON has become invalid.
+func FaultAt(text string, e *json.SyntaxError) int {
+	_, size := utf8.DecodeLastRuneInString(text[:e.Offset])
+	return int(e.Offset) - size
+}
+
 // syntaxCause explains the fault between before and rest.
 func syntaxCause(before, rest, message string) string {
 	r, _ := utf8.DecodeRuneInString(rest)
 	switch {
-	case strings.Contains(message, "in string escape"):
+	case strings.Contains(message, "escape sequence"):
 		return `a backslash in a string must be written as \\`
-	case strings.Contains(message, "in string literal"):
+	case strings.HasSuffix(message, " in string"):
 		return "a string has a line break or a tab in it, or lacks its closing quote"
 	case strings.Contains(message, "after top-level value"):
 		return "more text follows its end"

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"klamm/internal/base/textfile"
 )
 
 // maxStoredAvroDepth is the limit of the Go library, up to which the schemas of other registries can be decoded.
@@ -31,7 +33,7 @@ func readAvroJSON(text string, strictness Strictness) (tree any, err error) {
 	in.UseNumber()
 	err = in.Decode(&tree)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return nil, errorAtOffset(text, int(syntax.Offset)-1, "invalid JSON: %v", err)
+		return nil, errorAtOffset(text, textfile.FaultAt(string(data), syntax), "invalid JSON: %v", err)
 	}
 	if err == io.EOF {
 		return nil, errors.New("the schema is empty")

@@ -181,7 +181,7 @@ func (r *jsonReader) checkSyntax() error {
 	case strings.HasPrefix(e.Error(), "unexpected end"):
 		at = len(strings.TrimRight(r.text, " \t\r\n"))
 	default:
-		at = max(int(e.Offset)-1, 0)
+		at = textfile.FaultAt(r.text, e)
 	}
 	// textfile explains the usual mistakes, but names no column.
 	return r.errorf(at, "%v", errors.Unwrap(textfile.JSON("", r.text, new(json.RawMessage))))
