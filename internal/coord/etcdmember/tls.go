@@ -44,10 +44,6 @@ func peerTransport(t etcdstore.TLS, dialTimeout, silence time.Duration) (*http.T
 	if err != nil {
 		return nil, t.Unreadable(err)
 	}
-	if silence > 0 {
-		dial := rt.Dial //lint:ignore SA1019 etcd sets its timeouts only there, and net/http prefers DialContext
-		rt.DialContext = func(_ context.Context, network, addr string) (net.Conn, error) { return dial(network, addr) }
-	}
 	if !t.IsOn() {
 		return rt, nil
 	}
