@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,7 +20,14 @@ import (
 )
 
 // errSilent is the reason why the client does not connect to a broker.
-var errSilent = errors.New("the broker does not answer")
+var errSilent error = silentError{}
+
+type silentError struct{}
+
+func (silentError) Error() string { return "the broker does not answer" }
+
+// Is makes kgo take the error for a permanent one. It would otherwise dial that leader again and again for seconds.
+func (silentError) Is(target error) bool { return target == syscall.EPERM }
 
 // timedOut reports whether a request failed because a broker did not answer in time.
 func timedOut(err error) bool {
