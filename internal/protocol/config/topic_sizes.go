@@ -2,6 +2,7 @@ package config
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -25,9 +26,10 @@ func CheckTopicSizes(values, present map[string]string, partitions int) *Error {
 		switch most := throttledPerPartition * (partitions + 1); {
 		case topicIndex[key] == nil: // the validation refuses it
 		case strings.HasSuffix(key, ".throttled.replicas"):
-			if len(v) > max(most*throttledEntryBytes, len(present[key])) || strings.Count(v, ",") > max(most-1, strings.Count(present[key], ",")) {
+			size := min(most*throttledEntryBytes, math.MaxInt16) // Kafka's protocol has no longer strings
+			if len(v) > max(size, len(present[key])) || strings.Count(v, ",") > max(most-1, strings.Count(present[key], ",")) {
 				return refuse(cluster.InvalidConfig, "%s may have %d entries and %d bytes for this topic. List each replica once, or use * for all.",
-					key, most, most*throttledEntryBytes)
+					key, most, size)
 			}
 		case len(v) > max(topicValueMax, len(present[key])):
 			return refuse(cluster.InvalidConfig, "The value of %s has %d bytes. Use at most %d.", key, len(v), topicValueMax)

@@ -327,7 +327,11 @@ func (c *ClientConn) send(ctx context.Context, req kmsg.Request) (*call, error) 
 func (c *ClientConn) write(ctx context.Context, req kmsg.Request) (*call, error) {
 	out := getBuffer(512)
 	defer out.release()
-	out.b = AppendRequest(out.b, req, 0, &c.cfg.ClientID)
+	frame := AppendRequest(out.b, req, 0, &c.cfg.ClientID)
+	if frame == nil {
+		return nil, fmt.Errorf("encode %s: %w", APIName(req.Key()), errLongName)
+	}
+	out.b = frame
 	p, isProduce := req.(*kmsg.ProduceRequest)
 	cl, err := c.register(req.Key(), !isProduce || p.Acks != 0)
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"reflect"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -12,23 +14,58 @@ import (
 var ErrMalformed = errors.New("malformed message")
 
 // AppendRequestBody appends req in its version, without a header. It resets tagged fields of req that the version does
-// not have.
+// not have. It returns nil if a string is longer than Kafka's protocol allows.
 func AppendRequestBody(dst []byte, req kmsg.Request) []byte {
 	fitRequest(req)
 	start := len(dst)
 	dst = req.AppendTo(dst)
-	if isStopReplicaV4(req) {
+	if dst != nil && isStopReplicaV4(req) {
 		swapStopReplicaV4(dst[start:], false)
 	}
 	return dst
 }
 
 // AppendResponseBody appends resp in its version, without a header. It resets tagged fields of resp that the version
-// does not have.
+// does not have, and strings that no client can read.
 func AppendResponseBody(dst []byte, resp kmsg.Response) []byte {
 	fitResponse(resp)
+	if out := resp.AppendTo(dst); out != nil {
+		return out
+	}
+	shorten(reflect.ValueOf(resp), "")
 	return resp.AppendTo(dst)
 }
+
+// shorten ends the strings above nameMax in a field of a response. A message that repeats a long name is cut. Any other
+// nullable string becomes null, because a part of a setting would pass for its value.
+func shorten(v reflect.Value, field string) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		if s, isString := v.Interface().(*string); isString && s != nil && len(*s) > nameMax {
+			if v.SetZero(); field == "ErrorMessage" {
+				v.Set(reflect.ValueOf(new(cut(*s))))
+			}
+			return
+		}
+		shorten(v.Elem(), field)
+	case reflect.String:
+		if v.Len() > nameMax {
+			v.SetString(cut(v.String()))
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			shorten(v.Index(i), field)
+		}
+	case reflect.Struct:
+		for f, value := range v.Fields() {
+			if f.IsExported() {
+				shorten(value, f.Name)
+			}
+		}
+	}
+}
+
+func cut(s string) string { return strings.ToValidUTF8(s[:nameMax], "") }
 
 // DecodeRequestBody decodes a body in the version set in req. Byte slices of req alias body, strings do not. The size
 // of body limits the allocated memory, whatever lengths the message claims.
@@ -63,12 +100,14 @@ func DecodeResponseBody(resp kmsg.Response, body []byte) error {
 	return nil
 }
 
-// AppendRequest appends a complete request frame: length, header, body. A nil clientID is sent as null.
+// AppendRequest appends a complete request frame: length, header, body. A nil clientID is sent as null. It
+// returns nil if AppendRequestBody does.
 func AppendRequest(dst []byte, req kmsg.Request, correlationID int32, clientID *string) []byte {
 	start := len(dst)
 	dst = appendHeader(dst, req, correlationID, clientID)
-	dst = AppendRequestBody(dst, req)
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
+	if dst = AppendRequestBody(dst, req); dst != nil {
+		binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
+	}
 	return dst
 }
 

@@ -174,3 +174,22 @@ func TestALongClientIDIsCut(t *testing.T) {
 		t.Errorf("%d bytes of the client id are used, %v", len(h.clientID), err)
 	}
 }
+
+// kmsg encodes no message with such a string.
+func TestAStringAboveTheProtocolsLimitBreaksNoFrame(t *testing.T) {
+	long := strings.Repeat("é", nameMax)
+	resp := &kmsg.DescribeConfigsResponse{Version: 4, Resources: []kmsg.DescribeConfigsResponseResource{{
+		ErrorMessage: &long, ResourceName: "t", Configs: []kmsg.DescribeConfigsResponseResourceConfig{
+			{Name: "long", Value: &long}, {Name: "short", Value: new("1")}}}}}
+	got := &kmsg.DescribeConfigsResponse{Version: 4}
+	if err := DecodeResponseBody(got, AppendResponse(nil, resp, 1)[9:]); err != nil {
+		t.Fatal(err)
+	}
+	r := got.Resources[0]
+	if *r.ErrorMessage != long[:nameMax-1] || r.Configs[0].Value != nil || *r.Configs[1].Value != "1" {
+		t.Errorf("the message has %d bytes, and the settings are %+v", len(*r.ErrorMessage), r.Configs)
+	}
+	if frame := AppendRequest(nil, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: long}, 1, nil); frame != nil {
+		t.Errorf("a request has %d bytes", len(frame))
+	}
+}

@@ -49,8 +49,8 @@ func checkEntries(n int) error {
 
 var errLongName = fmt.Errorf("a string has more than %d bytes", nameMax)
 
-// hasSettings reports whether a request has values of settings. They may be longer than nameMax, such as the list of
-// the throttled replicas of a large topic.
+// hasSettings reports whether a request has values of settings. One above nameMax, such as the list of the
+// throttled replicas of a large topic, gets an error that says what to do.
 func hasSettings(key int16) bool {
 	return slices.Contains([]kmsg.Key{kmsg.CreateTopics, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs}, kmsg.Key(key))
 }

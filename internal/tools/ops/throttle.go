@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,8 +58,16 @@ func (t Throttled) Topics() []string { return slices.Sorted(maps.Keys(t.leaders)
 
 // Settings returns the changes that throttle the replicas of a topic.
 func (t Throttled) Settings(topic string) []kadm.AlterConfig {
-	leaders, followers := strings.Join(t.leaders[topic], ","), strings.Join(t.followers[topic], ",")
+	leaders, followers := replicaList(t.leaders[topic]), replicaList(t.followers[topic])
 	return []kadm.AlterConfig{{Op: kadm.SetConfig, Name: leaderReplicasKey, Value: &leaders}, {Op: kadm.SetConfig, Name: followerReplicasKey, Value: &followers}}
+}
+
+// replicaList returns "*" for a list that Kafka's protocol cannot carry. A throttle spares in-sync replicas anyway.
+func replicaList(replicas []string) string {
+	if list := strings.Join(replicas, ","); len(list) <= math.MaxInt16 {
+		return list
+	}
+	return "*"
 }
 
 // ThrottlePlan limits the copying of a plan that starts next to a rate in bytes a second, for each broker. The

@@ -31,3 +31,13 @@ func TestAThrottleKeepsTheReplicasOfRunningMoves(t *testing.T) {
 		t.Errorf("leaders %s, followers %s", *s[0].Value, *s[1].Value)
 	}
 }
+
+func TestAListOfReplicasThatNoRequestCanCarryBecomesAWildcard(t *testing.T) {
+	th := ThrottledOf(nil)
+	for n := range int32(2000) {
+		th.Add("orders", n, []int32{1, 2, 3}, []int32{1, 2, 4})
+	}
+	if s := th.Settings("orders"); *s[0].Value != "*" || (*s[1].Value)[:8] != "0:4,1:4," {
+		t.Errorf("the leaders are %.20s, and the followers %.20s", *s[0].Value, *s[1].Value)
+	}
+}

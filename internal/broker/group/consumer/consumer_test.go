@@ -160,7 +160,11 @@ func TestWrongHeartbeatsChangeNothing(t *testing.T) {
 	s.wantRefusal(with(func(e *Heartbeat) { e.MemberID, e.Epoch = "c", LeaveEpoch }), cluster.UnknownMemberID)
 	s.wantRefusal(with(func(e *Heartbeat) { e.InstanceID = new("i") }), cluster.UnknownMemberID)
 	s.wantRefusal(with(func(e *Heartbeat) { e.Regex = new("[") }), cluster.InvalidRegularExpression)
-	s.wantRefusal(with(func(e *Heartbeat) { e.Topics = []string{strings.Repeat("x", 2<<20)} }), cluster.UnknownServerError)
+	s.wantRefusal(with(func(e *Heartbeat) {
+		for i := range 70 { // the longest names that a request can have
+			e.Topics = append(e.Topics, fmt.Sprintf("%032767d", i))
+		}
+	}), cluster.UnknownServerError)
 	s.wantRefusal(joining("c", "t"), cluster.GroupMaxSizeReached)
 	s.Core.SetRoom(func(group.Growth) bool { return false })
 	s.wantRefusal(with(func(e *Heartbeat) { e.Topics = []string{"t", "more"} }), cluster.PolicyViolation)
