@@ -299,7 +299,7 @@ func TestAnUndoWaitsForMembersOnlyRightAfterTheDeletion(t *testing.T) {
 			w.sleep(pause)
 			began, want := time.Now(), max(10*time.Second-pause, 0)
 			orders.restore()
-			if took := time.Since(began); (took - want).Abs() > time.Second {
+			if took := orders.lastReset.get().Sub(began); (took - want).Abs() > time.Second {
 				w.fail(stuck, "%v after the deletion, the undo takes %v instead of %v", pause, took, want)
 			}
 			repair()
