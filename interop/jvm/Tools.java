@@ -7,12 +7,17 @@ import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.io.OutputStream;
 import java.io.PrintStream;
+import java.lang.classfile.ClassFile;
+import java.lang.classfile.ClassTransform;
+import java.lang.classfile.instruction.InvokeInstruction;
+import java.lang.constant.ClassDesc;
+import java.lang.invoke.MethodHandles;
 import java.lang.reflect.InvocationTargetException;
-import java.security.Permission;
 import java.text.ParseException;
 import java.text.SimpleDateFormat;
 import java.time.Duration;
 import java.util.Map;
+import net.sourceforge.argparse4j.internal.HelpScreenException;
 import org.apache.kafka.common.utils.Exit;
 import org.apache.kafka.common.utils.Utils;
 
@@ -70,6 +75,23 @@ public class Tools {
         throw new Ended();
     }
 
+    /** argparse4j calls System.exit. This defines its parser with Kafka's Exit in its place, before a tool loads the original. */
+    static void redirectExitsOfArgparse() throws Exception {
+        byte[] original;
+        try (InputStream file = HelpScreenException.class.getResourceAsStream("ArgumentParserImpl.class")) {
+            original = file.readAllBytes();
+        }
+        ClassTransform redirect = ClassTransform.transformingMethodBodies((code, element) -> {
+            if (element instanceof InvokeInstruction call && call.owner().asInternalName().equals("java/lang/System") && call.name().equalsString("exit")) {
+                code.invokestatic(ClassDesc.of(Exit.class.getName()), "exit", call.typeSymbol());
+            } else {
+                code.with(element);
+            }
+        });
+        ClassFile files = ClassFile.of();
+        MethodHandles.privateLookupIn(HelpScreenException.class, MethodHandles.lookup()).defineClass(files.transformClass(files.parse(original), redirect));
+    }
+
     /** Prints for each argument what Kafka's tools make of it, or "refused". The first argument names the parser. */
     public static final class Times {
         public static void main(String[] args) {
@@ -87,22 +109,13 @@ public class Tools {
         }
     }
 
-    @SuppressWarnings("removal")
     public static void main(String[] none) throws Exception {
         PrintStream answers = System.out;
         System.setOut(new PrintStream(out, true));
         System.setErr(new PrintStream(err, true));
         Exit.setExitProcedure((code, message) -> end(code));
         Exit.setHaltProcedure((code, message) -> end(code));
-        try { // argparse4j exits by itself
-            System.setSecurityManager(new SecurityManager() {
-                @Override public void checkPermission(Permission permission) {}
-                @Override public void checkPermission(Permission permission, Object context) {}
-                @Override public void checkExit(int code) { if (ended == null) end(code); }
-            });
-        } catch (UnsupportedOperationException e) {
-            // From Java 18 on this needs -Djava.security.manager=allow, and Java 24 has no such manager.
-        }
+        redirectExitsOfArgparse();
         ObjectMapper json = new ObjectMapper();
         BufferedReader steps = new BufferedReader(new InputStreamReader(System.in));
         Input in = new Input();

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { testcluster.Main(m) }
 func startJava(t *testing.T) *jvm.Tools { return startJavaOf(t, "3.9.1") }
 
 func startJavaOf(t *testing.T, release testcluster.Program) *jvm.Tools {
-	return jvm.StartTools(t, testcluster.Jars(t, release), "-Djava.security.manager=allow", "-Duser.language=en", "-Duser.country=US")
+	return jvm.StartTools(t, testcluster.Jars(t, release), "-Duser.language=en", "-Duser.country=US")
 }
 
 func runKlamm(t *testing.T, tool string, args []string, stdin string) jvm.Result {
