@@ -34,6 +34,7 @@ POM
 
 jars() { # RELEASE: Apache Kafka's own jars
   local logging='' tools=''
+  # The logger must be of the same release as Kafka's slf4j-api.
   case $1 in 2.* | 3.*) logging=$(dep org.slf4j slf4j-reload4j 1.7.36) ;; esac
   case $1 in 2.*) ;; *) tools=$(dep org.apache.kafka kafka-tools "$1") ;; esac
   fetch "kafka-$1" "$(dep org.apache.kafka kafka_2.13 "$1")$tools$logging"

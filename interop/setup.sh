@@ -123,11 +123,13 @@ fi
 echo "export INTEROP_PROMETHEUS=$prometheus/usr/bin"
 
 classes() { # VERSION: keeps the classes that a broker and its ZooKeeper load, so that their JVMs start in half the time (testcluster.JavaOptions)
-  local dir=$cache/kafka-$1
-  if [ ! -f "$dir/classes.jsa" ]; then
+  local dir=$cache/kafka-$1 jvm
+  jvm=$(java --version) # a JVM ignores the archive of another one
+  if [ "$(cat "$dir/classes.jvm" 2>/dev/null)" != "$jvm" ]; then
     java -XX:TieredStopAtLevel=1 -XX:ArchiveClassesAtExit="$dir/classes.part" -cp "$dir/lib/*" testdata/Archive.java >"$dir/classes.log" 2>&1 ||
       { tail -n 20 "$dir/classes.log" >&2; return 1; }
     mv "$dir/classes.part" "$dir/classes.jsa"
+    echo "$jvm" >"$dir/classes.jvm"
   fi
 }
 
@@ -145,5 +147,7 @@ provide KAFKA_CLIENTS_0_10 clients 0.10.2.2
 provide KAFKA_CLIENTS_1_1 clients 1.1.1
 provide KAFKA_CLIENTS_2_4 clients 2.4.1
 provide MIRRORMAKER_JARS fetch kafka-4.3.2-mirror "$(dep org.apache.kafka connect-mirror 4.3.2)"
-provide ZOOKEEPER_JARS_3_9_5 fetch zookeeper-3.9.5 \
-  "$(dep org.apache.zookeeper zookeeper 3.9.5)$(dep io.dropwizard.metrics metrics-core 4.1.12.1)$(dep org.xerial.snappy snappy-java 1.1.10.5)"
+for release in 3.9.5 3.10.0; do
+  provide "ZOOKEEPER_JARS_${release//./_}" fetch "zookeeper-$release-server" \
+    "$(dep org.apache.zookeeper zookeeper $release)$(dep io.dropwizard.metrics metrics-core 4.2.40)$(dep org.xerial.snappy snappy-java 1.1.10.13)"
+done

@@ -16,7 +16,7 @@ import (
 	"klamm/internal/testkit/testcluster"
 )
 
-// TestConformance runs the tests of all engines against real servers: the newest of each minor release from 3.5 to 3.9,
+// TestConformance runs the tests of all engines against real servers: the newest of each minor release from 3.5 to 3.10,
 // or the one that comes with Kafka (none came with 3.7). Only the oldest and the newest get the large tests. These test
 // klamm's windows and frames, which do not depend on the release.
 func TestConformance(t *testing.T) {
@@ -26,7 +26,8 @@ func TestConformance(t *testing.T) {
 		small bool
 	}{
 		"3.5.9": {jars: "KAFKA_JARS_2_8_2"}, "3.6.4": {jars: "KAFKA_JARS_3_4_1", small: true},
-		"3.8.4": {jars: "KAFKA_JARS_3_9_1", small: true}, "3.9.5": {jars: "ZOOKEEPER_JARS_3_9_5"},
+		"3.8.4": {jars: "KAFKA_JARS_3_9_1", small: true}, "3.9.5": {jars: "ZOOKEEPER_JARS_3_9_5", small: true},
+		"3.10.0": {jars: "ZOOKEEPER_JARS_3_10_0"},
 	} {
 		t.Run(release, func(t *testing.T) {
 			conform(t, startServerOf(t, testcluster.Installed(t, server.jars), ""), server.small)
