@@ -3,12 +3,28 @@
 import json
 import sys
 import warnings
+from collections.abc import Iterator
+from fractions import Fraction
 from typing import Any
 
 from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis.errors import HypothesisException
 from hypothesis_jsonschema import from_schema
-from jsonschema.validators import validator_for
+from jsonschema import ValidationError
+from jsonschema.validators import (
+    Draft4Validator,
+    Draft6Validator,
+    Draft7Validator,
+    Draft201909Validator,
+    Draft202012Validator,
+    validator_for,
+)
+
+
+def multiple_of(validator: Any, divisor: float, instance: Any, _schema: Any) -> Iterator[ValidationError]:
+    """Divides exactly. jsonschema divides floats, so every large number is a multiple of 1.5 for it."""
+    if validator.is_type(instance, "number") and Fraction(str(instance)) % Fraction(str(divisor)):
+        yield ValidationError(f"{instance} is no multiple of {divisor}")
 
 
 def generate(schema: dict[str, Any], number: int) -> list[str]:
@@ -30,6 +46,8 @@ def generate(schema: dict[str, Any], number: int) -> list[str]:
 
 def main() -> None:
     warnings.simplefilter("ignore")
+    for draft in Draft4Validator, Draft6Validator, Draft7Validator, Draft201909Validator, Draft202012Validator:
+        draft.VALIDATORS["multipleOf"] = multiple_of  # in place, since each $schema selects its class anew
     for line in sys.stdin:
         question = json.loads(line)
         documents = question["Documents"]
