@@ -298,10 +298,15 @@ func TestAnUndoWaitsForMembersOnlyRightAfterTheDeletion(t *testing.T) {
 			orders.delete()
 			w.sleep(pause)
 			began, want := time.Now(), max(10*time.Second-pause, 0)
-			orders.restore()
-			if took := orders.lastReset.get().Sub(began); (took - want).Abs() > time.Second {
+			w.command("undo", func(ctx context.Context, tools *ops.Client) error {
+				_, err := tools.RestoreTopic(ctx, ops.Restore{Topic: orders.name}, false)
+				return err
+			})
+			// The member's session can end before the wait does, by the time since its last heartbeat.
+			if took := time.Since(began); took < want-heartbeatInterval || took > want+time.Second {
 				w.fail(stuck, "%v after the deletion, the undo takes %v instead of %v", pause, took, want)
 			}
+			orders.restore() // it only tells the model
 			repair()
 			orders.awaitRead(orders.produce(10))
 			orders.consumers.stop()
