@@ -155,13 +155,13 @@ func TestCertificatesOfClientsWorkAsInKafka(t *testing.T) {
 		"a root without the CA flag": {below(spec{subject: name("no flag"), extensions: "subjectKeyIdentifier=hash"}), neither},
 		"an untrusted root":          {spec{issuer: untrusted}, neither},
 		"MD5":                        {spec{options: "-md5"}, neither},
+		"SHA-224":                    {spec{options: "-sha224"}, neither},
 		"an end in the past":         {spec{options: "-days -1"}, neither},
 		"only serverAuth":            {spec{extensions: "extendedKeyUsage=serverAuth"}, neither},
 		"a critical extension":       {spec{extensions: "1.2.3.4=critical,DER:0500"}, neither},
 		"no digitalSignature":        {spec{extensions: "keyUsage=keyEncipherment"}, onlyKlamm},
 
 		"SHA-1":                    {spec{options: "-sha1"}, onlyKafka},
-		"SHA-224":                  {spec{options: "-sha224"}, onlyKafka},
 		"RSA-PSS with a long salt": {spec{options: "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:max"}, onlyKafka},
 		"a printable underscore":   {spec{subject: asn1Text(asn1.TagPrintableString, "a_b")}, onlyKafka},
 		"a root with Ed448":        {below(spec{subject: name("ed448"), extensions: isCA, key: "-algorithm ED448"}), onlyKafka},
@@ -186,15 +186,12 @@ func TestCertificatesOfClientsWorkAsInKafka(t *testing.T) {
 		w.compare("a certificate with "+fact, "MTLS", c.want, p.login(p.issue(c.spec), ca.Client()))
 	}
 	w.compare("a certificate that is trusted itself", "MTLS", both, p.login(selfSigned, ca.Client()))
-	for _, c := range []struct {
-		subject      asn1.RawValue
-		klamm, kafka string
-	}{
-		{asn1Text(asn1.TagBMPString, "\x00a\x00b"), "User:CN=ab", `User:CN=\00a\00b`},
-		{asn1Text(asn1.TagT61String, "j\xf6rg"), "User:CN=jörg", "User:CN=j\ufffdrg"},
+	for want, subject := range map[string]asn1.RawValue{
+		"User:CN=ab":   asn1Text(asn1.TagBMPString, "\x00a\x00b"),
+		"User:CN=jörg": asn1Text(asn1.TagT61String, "j\xf6rg"),
 	} {
-		login := p.login(p.issue(spec{subject: c.subject, issuer: root}), ca.Client())
-		for b, want := range map[*broker]string{w.klamm: c.klamm, w.kafka: c.kafka} {
+		login := p.login(p.issue(spec{subject: subject, issuer: root}), ca.Client())
+		for _, b := range []*broker{w.klamm, w.kafka} {
 			if got, err := principal(t.Context(), w.addrs[b]["MTLS"], login); got != want {
 				t.Errorf("%s: the principal is %q, %v; want %q", b.Name, got, err, want)
 			}
@@ -217,7 +214,7 @@ func TestNamesInCertificatesOfBrokersWorkAsInJava(t *testing.T) {
 		{ca.Issue("a", "kafka-*.cluster.test"), both},
 		{ca.Issue("*-1.cluster.test"), both},
 		{ca.Issue(host, "10.0.0.1"), both},
-		{ca.Issue("a", "kafka-1.*.test"), onlyKafka},
+		{ca.Issue("a", "kafka-1.*.test"), neither},
 		{ca.Issue(host, "other.test"), neither},
 		{ca.Issue("a", "zk-*.cluster.test"), neither},
 		{ca.Issue("a", "kafka-*.test"), neither},
