@@ -24,9 +24,7 @@ func init() {
 }
 
 // replaceTransports gives a server that has not started klamm's transports to its peers, and opens existing streams
-// again. These transports read renewed TLS files, and close silent streams. etcd intends to do the latter. But in 3.7
-// transport.NewTimeoutTransport sets the timeouts in http.Transport.Dial, and net/http prefers DialContext, which is
-// also set.
+// again. These transports read renewed TLS files, and close silent streams.
 func replaceTransports(s *etcdserver.EtcdServer, in internals, files etcdstore.TLS, peers *addresses) error {
 	t := in.peers
 	for theirs, silence := range map[*http.Transport]time.Duration{in.streams: peerSilence, in.pipelines: 0, in.forwards: 0} {
