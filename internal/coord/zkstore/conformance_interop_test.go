@@ -16,9 +16,9 @@ import (
 	"klamm/internal/testkit/testcluster"
 )
 
-// TestConformance runs the tests of all engines against real servers: the newest of each minor release from 3.5 to 3.10,
-// or the one that comes with Kafka (none came with 3.7). Only the oldest and the newest get the large tests. These test
-// klamm's windows and frames, which do not depend on the release.
+// TestConformance runs the tests of all engines against real servers: the newest of each minor release from 3.5 to
+// 3.10, or the one that comes with Kafka (none came with 3.7). Only the oldest and the newest get the large tests.
+// These test klamm's windows and frames, which do not depend on the release.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	for release, server := range map[string]struct {

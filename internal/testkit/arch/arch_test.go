@@ -247,7 +247,7 @@ var forbiddenImports = map[string][]string{
 }
 
 // rootEntries are the only names allowed in the root folder.
-var rootEntries = []string{".ci", ".dockerignore", ".git", ".gitattributes", ".gitignore", "CHANGELOG.md", "CONTRIBUTING.md", "Dockerfile", "LICENSE", "Makefile", "README.md", "bench", "bin", "cmd", "compose.yaml", "dist", "docs", "go.mod", "go.sum", "internal", "interop", "klamm-data", "klammtest", "packaging"}
+var rootEntries = []string{".ci", ".dockerignore", ".git", ".gitattributes", ".gitignore", ".python-version", "CHANGELOG.md", "CONTRIBUTING.md", "Dockerfile", "LICENSE", "Makefile", "README.md", "bench", "bin", "cmd", "compose.yaml", "dist", "docs", "go.mod", "go.sum", "internal", "interop", "klamm-data", "klammtest", "packaging"}
 
 // The wall clock can be set by hours at any moment. A duration is the difference of two time.Time values that come from
 // time.Now, or of two readings of package clock; never of numbers of the wall clock.
