@@ -92,11 +92,8 @@ func (m *Manager) decideStop(s *stop) cluster.ErrorCode {
 		}
 		return cluster.None
 	default:
-		// The topic may have been deleted while this broker was away, so remove any log of the partition. Kafka returns
-		// NONE even if the replica may be in an offline log dir. The deletion would then end with data left behind.
-		if _, known := m.logs.Get(s.tp); s.delete && !known && m.logs.MayLieOffline(s.tp, cluster.TopicID{}) {
-			return cluster.KafkaStorageError
-		}
+		// The topic may have been deleted while this broker was away, so remove any log of the partition. That fails if
+		// it may be in an offline log dir. Kafka returns NONE, and the deletion then ends with data left behind.
 		return cluster.None
 	}
 }

@@ -9,8 +9,8 @@ import (
 // after the delete delay. The directory of a log that is marked by Keep is renamed to "<topic>-<p>.<uuid>-stray" and
 // stays. The renames are durable when Delete returns.
 //
-// The result has the partitions whose rename failed. Their logs remain in use. A partition without a log is not an
-// error here. The caller checks HasOfflineDir, since the replica may be in a failed dir.
+// The result has the partitions whose rename failed. Their logs remain in use. A partition without a log only fails
+// if it may have one in an offline dir. No caller can check that before, because a dir can fail at any time.
 //
 // The copy of a log that moves to another dir is deleted first. After a crash in between, the log still exists and is
 // deleted when the controller repeats its request. In the other order the copy would remain alone.
@@ -26,6 +26,10 @@ func (m *Manager) deleteAll(tps []cluster.TopicPartition, hold bool) map[cluster
 		m.mu.RLock()
 		logs := [...]*Log{m.futures[tp], m.logs[tp]}
 		m.mu.RUnlock()
+		if logs[1] == nil && m.MayLieOffline(tp, cluster.TopicID{}) {
+			failed[tp] = refuse(cluster.KafkaStorageError, "The replica may be in a log dir that is offline.")
+			continue
+		}
 		for _, l := range logs {
 			if l == nil {
 				continue

@@ -64,6 +64,9 @@ func TestAFailedLogDirConcernsOnlyItsOwnReplicasWithoutRecords(t *testing.T) {
 		if !b.MayLieOffline(tp("t", p), cluster.TopicID{9}) {
 			t.Errorf("partition %d of another topic of the name cannot lie in the broken dir", p)
 		}
+		if err := b.DeleteForTopic([]cluster.TopicPartition{tp("t", p)})[tp("t", p)]; (err == nil) != (dir == good) {
+			t.Errorf("the deletion of partition %d in %s returns %v", p, dir, err)
+		}
 	}
 }
 
