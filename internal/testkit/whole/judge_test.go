@@ -95,8 +95,8 @@ func (l *ledger) judgePartition(records []*kgo.Record, found map[int]position) *
 		e, at := l.entries[numberOf(r)], position{r.Partition, r.Offset}
 		first, isTwice := found[e.number]
 		found[e.number] = at
-		// Its first copy may be deleted or compacted, while the second one stays.
-		isRepeat := isTwice || e.placedAt != nowhere && e.placedAt.offset < at.offset
+		// Its first copy may be deleted or compacted, while the second one stays. Each replica compacts by itself.
+		isRepeat := isTwice || e.placedAt != nowhere && e.placedAt != at && (e.placedAt.offset < at.offset || l.compacted)
 		switch {
 		case e.mayBeTwice && isRepeat:
 		case isTwice:
