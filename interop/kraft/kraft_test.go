@@ -191,7 +191,10 @@ func (c *cluster) compare(im *kraft.Image, release testcluster.Program, program 
 		c.must(err)
 		source = append(source, string(text))
 	}
-	options := append(testcluster.JavaOptions(testcluster.Jars(c, release)), c.brokers[0].Write(program, source...))
+	// Java finds resources beside a source file, so a broker's log4j.properties must not be there.
+	file := filepath.Join(c.TempDir(), program)
+	c.must(os.WriteFile(file, []byte(strings.Join(source, "\n")), 0o600))
+	options := append(testcluster.JavaOptions(testcluster.Jars(c, release)), file)
 	cmd := exec.Command("java", append(options, args...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr, cmd.Env = &stderr, testcluster.Env()
@@ -202,7 +205,9 @@ func (c *cluster) compare(im *kraft.Image, release testcluster.Program, program 
 	var theirs [][]byte
 	for _, line := range strings.Fields(string(out)) {
 		value, err := hex.DecodeString(line)
-		c.must(err)
+		if err != nil {
+			c.Fatalf("%s prints more than records: %.1000s", program, out)
+		}
 		theirs = append(theirs, value)
 	}
 	sorted := func(records [][]byte) (lines []string) {
