@@ -148,7 +148,8 @@ func (s *Restorer) planRestore(ctx context.Context, q klammapi.BucketRestore) (p
 	}
 	plan.Notes = append(plan.Notes, lost...)
 	if plan.Name == name {
-		plan.Notes = append(plan.Notes, "It gets a new topic id. Restart clients that then report UNKNOWN_TOPIC_ID.")
+		plan.Notes = append(plan.Notes, "It gets a new topic id. Restart clients that then report UNKNOWN_TOPIC_ID.",
+			"A group that has committed only after this point may get all its records, also with auto.offset.reset=latest.")
 	}
 	if r := s.o.Config.Broker().LogConfig(settings).Retention(); r.Delete && r.Ms >= 0 && q.Settings["retention.ms"] == "" {
 		plan.Notes = append(plan.Notes, fmt.Sprintf("Its retention deletes the records %s after the restore. To keep "+

@@ -52,6 +52,9 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 				return err
 			}
 			plan = next
+			if strings.Contains(strings.Join(plan.Notes, " "), "also with auto.offset.reset=latest") {
+				t.settled.change(func() { t.settled.isWarned = true })
+			}
 			return tools.BeginBucketRestore(ctx, request, plan)
 		})
 	})
