@@ -388,10 +388,12 @@ func (b *testBroker) commitInTxn(id string, pid, offset int64) {
 // endTxn appends a marker and reports it to the coordinator.
 func (b *testBroker) endTxn(pid int64, decision record.ControlType) {
 	marker := record.EndTxnMarker{ProducerID: pid, ProducerEpoch: 3, Type: decision, TimestampMs: time.Now().UnixMilli()}
+	appended := make(chan cluster.ErrorCode, 1)
 	b.replicas.Append(replica.AppendRequest{Acks: -1, Timeout: second, Origin: record.Coordinator, InternalTopicsAllowed: true,
 		Partitions: []replica.AppendPartition{{TP: offsetsTopic, Records: marker.Batch()}}}, func(r []replica.AppendResult) {
-		b.wantCode("marker", r[0].Err, cluster.None)
+		appended <- r[0].Err
 	})
+	b.wantCode("marker", <-appended, cluster.None) // its sync may wait for a timer
 	done := make(chan struct{})
 	b.EndTxn(0, group.TxnEnded{ProducerID: pid, Commit: decision == record.Commit}, func() { close(done) })
 	<-done
