@@ -97,7 +97,7 @@ func (t *Trash) awaitAnnounced(ctx context.Context, topic *restoredTopic) bool {
 }
 
 // meetReaders looks at the groups with offsets in the stand-in, for some partitions of __consumer_offsets. Where one
-// has no offset in the restored topic, it saves the log start offset: with auto.offset.reset=latest, the group would
+// has no offset within the restored log, it saves the log start offset: with auto.offset.reset=latest, the group would
 // skip the appended records. It returns those that the merge may move.
 func (t *Trash) meetReaders(ctx context.Context, e group.ResetPositions, partitions []int32) (
 	readers []coord.StandInReader, _ error) {
@@ -124,6 +124,9 @@ func (t *Trash) meetReaders(ctx context.Context, e group.ResetPositions, partiti
 				if !hasOld { // with the earliest time, it gives way to the offset of a transaction that is still open
 					starts = append(starts, coord.TrashedOffset{Group: name, Partition: n, Offset: e.Starts[n], LeaderEpoch: -1,
 						CommittedMs: group.NeverCommitted, ExpiresMs: -1})
+				} else if old.Offset < e.Starts[n] && old.CommittedMs != group.NeverCommitted {
+					old.Offset, old.LeaderEpoch, old.CommittedMs = e.Starts[n], -1, old.CommittedMs+1
+					starts = append(starts, old)
 				}
 				if o := newer[name][n]; o.FromStart && utf8.ValidString(o.Group+o.Metadata) { // JSON would change them
 					readers = append(readers, coord.StandInReader{TrashedOffset: o, Saved: max(old.Offset, e.Starts[n]),

@@ -286,6 +286,23 @@ func TestAGroupBelowTheRestoredLogSkipsNothingThatFollowsADiscardedCommit(t *tes
 	})
 }
 
+func TestAMergeBringsAnOffsetBelowTheRestoredLogToItsStart(t *testing.T) {
+	simulate(t, with("auto-create", "one-broker"), func(w *world) {
+		orders := w.newTopic("orders")
+		gone := orders.produce(100)
+		orders.commitFor("late", 1)
+		orders.truncateAt(map[int32]int64{0: 10}, slices.DeleteFunc(gone, func(r *kgo.Record) bool {
+			return r.Partition != 0 || r.Offset >= 10
+		}))
+		orders.deleteForStandIn(20)
+		orders.commitFor("late", 2)
+		orders.restore()
+		if offset := orders.offsetOf("late"); offset != 10 {
+			w.fail(skipped, "the group has offset %d, so with latest it would skip the appended records", offset)
+		}
+	})
+}
+
 // A member that still has its partitions may have found no offsets, and would begin at the start of the log.
 func TestAnUndoWaitsForMembersOnlyRightAfterTheDeletion(t *testing.T) {
 	simulate(t, with("one-broker"), func(w *world) {
