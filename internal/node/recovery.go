@@ -46,6 +46,9 @@ func (b *storage) groupRecovery() coordinator.Recovery {
 		Floors: func(ctx context.Context, partitions []cluster.TopicPartition) map[cluster.TopicPartition]int64 {
 			return lag.Reader{Topics: b.cache, Peers: b.network()}.Floors(ctx, b.cfg.ID, partitions)
 		},
+		Starts: func(ctx context.Context, partitions []cluster.TopicPartition) map[cluster.TopicPartition]int64 {
+			return lag.Reader{Topics: b.cache, Peers: b.network()}.Starts(ctx, partitions)
+		},
 		OffsetsGaveWay: func(groups []string) {
 			b.later.noteChange(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", b.cfg.ID),
 				What: "remove old offsets of idle groups for good, because klamm.state.memory.max is near: " + klammapi.Some(groups)})

@@ -144,6 +144,9 @@ type (
 		LeaderEpoch int32
 		Metadata    string
 		Err         cluster.ErrorCode
+		// MayBeBehind is set for a member if a reset may have discarded later commits. The offset must then be raised
+		// to the log start offset.
+		MayBeBehind bool
 	}
 
 	// Description is the result of Describe. The state is Dead for an unknown group, and for one that is not classic.

@@ -103,6 +103,15 @@ func (g *Group) isStaleOfMember(revoker Revoker, e *Commit, o *CommitOffset) (is
 	return isStale || proof < ProofAtLoad && len(g.c.storedCauses(o.TopicPartition)) > 0
 }
 
+// mayHaveDiscarded reports whether the group has an offset, and a reset may have discarded a later commit.
+func (g *Group) mayHaveDiscarded(r *reset, tp cluster.TopicPartition) bool {
+	o, has := g.offsets.lookup(tp)
+	if o.restoredFrom != 0 {
+		o.committed = o.restoredFrom - g.c.shift
+	}
+	return has && r.kind == outdated && r.covers(tp.Partition) && (r.until == 0 || o.committed < r.until)
+}
+
 // keepSomeOffset stores a safe offset in place of a discarded one, if the group has none from the log's start on. With
 // auto.offset.reset=latest, it would skip records at its next start, although it has committed. A first offset counts
 // as a restored one, so that one from the trash replaces it.

@@ -195,6 +195,7 @@ func (g *Group) noteMemberFetch(proof ResetNumber, o *FetchedOffset) {
 		if proof >= r.number && r.awaitsFetch(o.Partition, g.c.now) {
 			r.fetched[o.Partition] = true
 		}
+		o.MayBeBehind = o.MayBeBehind || g.mayHaveDiscarded(r, o.TopicPartition)
 	}
 	for _, r := range slices.Backward(resets) {
 		if proof >= r.number && o.Offset < 0 {

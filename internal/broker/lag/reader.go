@@ -230,6 +230,11 @@ func (r Reader) Floors(ctx context.Context, self cluster.BrokerID, partitions []
 	return floors
 }
 
+// Starts is like Floors for the log start offsets, which is what a consumer gets.
+func (r Reader) Starts(ctx context.Context, partitions []cluster.TopicPartition) map[cluster.TopicPartition]int64 {
+	return r.Floors(ctx, consumerID, partitions)
+}
+
 // consumerID is the replica id of a client.
 const consumerID = -1
 

@@ -12,9 +12,6 @@ import (
 // resetTime is enough for the members of a group to give up their positions in a log that has lost its end.
 const resetTime = 30 * time.Second
 
-// discardTime is enough for that, and for the minute in which their commits may not be stored.
-const discardTime = resetTime + time.Minute
-
 // latestPromise says which records a group with auto.offset.reset=latest must get: those that are sent to a partition
 // after the group has committed there. An offset that may have left the log ends the promise until the next commit.
 type latestPromise struct {
@@ -60,16 +57,9 @@ func (t *topic) noteLatestCommit(records []*kgo.Record) {
 	}
 }
 
-// lapseAtNewStart follows a deletion of records. Soon after a restore or a lost end, a commit may be acknowledged
-// without being stored, so it does not show that the group's offset is in the log again.
-func (t *topic) lapseAtNewStart() {
-	t.latest.lapse(max(time.Until(t.lastReset.get().Add(discardTime)), 0))
-}
-
 // lapseLatest follows the recovery from a fault that may have taken the ends of logs.
 func (w *world) lapseLatest() {
 	for _, t := range w.allTopics() {
-		t.lastReset.set(time.Now())
 		t.latest.lapse(resetTime)
 	}
 }

@@ -105,7 +105,6 @@ func (t *topic) purgeAndDownload() {
 		t.createAgain()
 		return
 	}
-	t.lastReset.set(time.Now())
 	t.checkParkedOffset()
 	t.awaitWrites()
 	t.trashedAt.Store(nil)

@@ -36,7 +36,7 @@ func (t *topic) truncateAt(starts map[int32]int64, gone []*kgo.Record) {
 	t.ledger.each(func(e *entry) { // one that its leader has lost would be deleted now, so that needs no report
 		e.wasHidden = e.wasHidden || e.isLeaderAck && e.outcome != confirmed && e.at.offset < starts[e.at.partition]
 	})
-	t.lapseAtNewStart()
+	t.latest.lapse(0)
 	if t.w.lastBlackout.after(began) { // other records may have got the offsets
 		t.ledger.doubtSince(began)
 		t.ledger.eachSince(began, func(e *entry) {
@@ -166,7 +166,7 @@ func (t *topic) misconfigureAndUndo() {
 	mayBeCompacted := mistake == "cleanup.policy=compact" && t.w.hadBlackout(began, changed.Add(unsyncedFor))
 	if isUndone && !mayBeCompacted {
 		t.ledger.each(func(e *entry) { e.wasHidden = true })
-		t.lapseAtNewStart()
+		t.latest.lapse(0)
 		t.doubtGivenUp(began)
 	} else {
 		t.purgeAndCreate()

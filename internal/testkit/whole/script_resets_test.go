@@ -286,6 +286,38 @@ func TestAGroupBelowTheRestoredLogSkipsNothingThatFollowsADiscardedCommit(t *tes
 	})
 }
 
+func TestAGroupSkipsNothingIfRecordsAreDeletedWhileItsCommitsAreDiscarded(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders := w.newTopic("orders")
+		start := func() application {
+			member := w.launch("a member", func(ctx context.Context) error { return orders.consume(ctx, latestGroup, time.Hour) })
+			w.sleep(7 * time.Second)
+			return member
+		}
+		read := func() {
+			orders.produce(40)
+			w.sleep(7 * time.Second)
+		}
+		member := start()
+		read()
+		orders.delete()
+		orders.createStandIn()
+		orders.purgeStandIn()
+		orders.restore()
+		w.sleep(10 * time.Second)
+		read()
+		orders.truncateAll()
+		read()
+		member.stop()
+		orders.latest.begin(0, time.Now())
+		orders.latest.begin(1, time.Now())
+		w.sleep(time.Second)
+		orders.produce(40)
+		start()
+		orders.awaitGroup(latestGroup, time.Now())
+	})
+}
+
 func TestAMergeBringsAnOffsetBelowTheRestoredLogToItsStart(t *testing.T) {
 	simulate(t, with("auto-create", "one-broker"), func(w *world) {
 		orders := w.newTopic("orders")

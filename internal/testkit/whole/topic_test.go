@@ -45,7 +45,7 @@ type topic struct {
 	lastDeletion   moment
 	trashedBefore  moment // the last deletion that was taken back
 	lastRestore    moment // in place of a stand-in
-	lastReset      moment // of positions, by any restore or a lost end
+	lastReset      moment // of positions, by any restore from the trash
 	lastFinal      moment // a deletion that nobody undoes
 	lastTruncation moment // by a follower
 }

@@ -159,6 +159,9 @@ func (c *Coordinator) Ask(client string, r group.Request, done func(any)) {
 		s.askInPieces(client, commit, done)
 		return
 	}
+	if _, isFetch := r.(group.FetchOffsets); isFetch {
+		done = c.raisingOffsets(done)
+	}
 	s.ask(client, r, done)
 }
 

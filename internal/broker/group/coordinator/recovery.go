@@ -42,6 +42,10 @@ type Recovery struct {
 	// even hidden ones that an undo could bring back. It leaves out the partitions whose leaders do not say.
 	Floors func(context.Context, []cluster.TopicPartition) map[cluster.TopicPartition]int64
 
+	// Starts is asked before a member gets an offset that may be behind its commits. It returns log start offsets, and
+	// leaves out the same partitions.
+	Starts func(context.Context, []cluster.TopicPartition) map[cluster.TopicPartition]int64
+
 	// OffsetsGaveWay reports the groups that have lost overdue offsets to klamm.state.memory.max, the oldest first.
 	OffsetsGaveWay func(groups []string)
 }
@@ -71,6 +75,9 @@ func (r Recovery) complete() Recovery {
 	}
 	if r.Floors == nil {
 		r.Floors = func(context.Context, []cluster.TopicPartition) map[cluster.TopicPartition]int64 { return nil }
+	}
+	if r.Starts == nil {
+		r.Starts = func(context.Context, []cluster.TopicPartition) map[cluster.TopicPartition]int64 { return nil }
 	}
 	if r.OffsetsGaveWay == nil {
 		r.OffsetsGaveWay = func([]string) {}
