@@ -30,8 +30,8 @@ func Jars(t testing.TB, release Program) string {
 // JavaOptions returns the class path for a directory of jars, and options for a JVM that runs for seconds. If
 // interop/setup.sh has stored a class archive beside the directory, the JVM loads its classes from that.
 func JavaOptions(jars string) []string {
-	// The JVM's own warnings would be in the standard output, which tests parse.
-	options := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xlog:disable", "-cp", filepath.Join(jars, "*")}
+	options := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xlog:cds=off", "-Xlog:cds+dynamic=off",
+		"-cp", filepath.Join(jars, "*")}
 	archive := filepath.Join(filepath.Dir(jars), "classes.jsa")
 	if _, err := os.Stat(archive); err == nil {
 		options = append(options, "-XX:SharedArchiveFile="+archive)
