@@ -124,7 +124,7 @@ func TestTheAlarmOfAMemberThatIsGoneIsShownAndLifted(t *testing.T) {
 				err = m.Defragment(t.Context())
 			default:
 				for len(g.members[0].server.Alarms()) > 0 && t.Context().Err() == nil {
-					time.Sleep(10 * time.Millisecond)
+					time.Sleep(10 * time.Millisecond) // a poll: etcd has no watch for its alarms
 				}
 			}
 			if err != nil {

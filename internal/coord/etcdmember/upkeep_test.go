@@ -55,7 +55,7 @@ func TestMembersAreDefragmentedInTurnAndTheLeaderLast(t *testing.T) {
 			if t.Context().Err() != nil {
 				t.Fatal(what)
 			}
-			time.Sleep(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond) // a poll: etcd gives no signal for these states
 		}
 	}
 	until("all databases have unused space", func() bool {

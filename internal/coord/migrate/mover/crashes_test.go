@@ -16,6 +16,7 @@ import (
 	"klamm/internal/testkit/testsize"
 )
 
+// simulate runs a test in simulated time, so the sleeps in this file take no real time and always end alike.
 func simulate(t *testing.T, name string, run func(*world)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
