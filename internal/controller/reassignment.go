@@ -370,8 +370,8 @@ func isNotOffline(r replicaRef) bool {
 }
 
 // deleteReplicas makes brokers delete offline replicas that are no longer assigned. It does not wait for the answers. A
-// broker that has not confirmed is asked again when it next registers. For an absent klamm broker the replicas are
-// recorded in the store (W20: in Kafka they stay for ever). A broker that cannot delete them now looks for unassigned
+// broker that has not confirmed is asked again when it next registers. The offline replicas of klamm's brokers are
+// recorded in the store (W20: in Kafka they stay for ever). A broker that cannot delete others now looks for unassigned
 // replicas at its next start.
 func (c *Core) deleteReplicas(rs []replicaRef) error {
 	if err := c.leaveReplicas(rs); err != nil {
@@ -405,7 +405,7 @@ func (c *Core) deleteAgain(ids []cluster.BrokerID) {
 	b.send()
 }
 
-// leaveReplicas records the replicas that absent klamm brokers must remove.
+// leaveReplicas records the replicas that klamm brokers must remove later, because they or their log dirs are offline.
 func (c *Core) leaveReplicas(rs []replicaRef) error {
 	type key struct {
 		broker cluster.BrokerID
@@ -414,7 +414,7 @@ func (c *Core) leaveReplicas(rs []replicaRef) error {
 	at := map[key]int{}
 	var records []Leftover
 	for _, r := range rs {
-		if _, registered := c.ctx.brokers[r.id]; registered || !c.ctx.klamm[r.id] || r.topic.ID.IsZero() {
+		if c.ctx.isReplicaOnlineOrShuttingDown(r.partitionContext, r.id) || !c.ctx.klamm[r.id] || r.topic.ID.IsZero() {
 			continue
 		}
 		k := key{r.id, r.topic.TopicRef}

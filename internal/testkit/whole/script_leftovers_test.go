@@ -58,3 +58,27 @@ func TestALeftoverInAFailedDirOutlastsAStartWithALaterTopic(t *testing.T) {
 		w.finish()
 	})
 }
+
+func TestAReplicaThatWasMovedOutOfAFailedDirGivesWayToALaterTopic(t *testing.T) {
+	for disk := range 2 { // one of them has the replica
+		t.Run(fmt.Sprint(disk), func(t *testing.T) {
+			simulate(t, plan{}, func(w *world) {
+				orders, m := w.newTopic("orders"), w.broker(3)
+				orders.produce(100)
+				m.allDisks()[disk].set(diskFails)
+				orders.produce(20)
+				w.sleep(5 * time.Second)
+				orders.moveTo(1, 2)
+				w.sleep(5 * time.Second)
+				orders.delete()
+				orders.isRecreated.Store(true)
+				orders.createStandIn()
+				orders.produce(20)
+				m.shutDown()
+				m.allDisks()[disk].set(diskWorks)
+				m.start()
+				w.awaitRecovery()
+			})
+		})
+	}
+}
