@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,9 @@ type avroSchema struct {
 	flaw     error     // the reason why root is nil
 	text     string
 	compiled func() ([]*avro.Schema, error)
+
+	identity     Identity
+	identityOnce sync.Once
 }
 
 // avroType is a type, or the use of a named type.
@@ -86,7 +90,7 @@ func isAvroPrimitive(name string) bool {
 	return slices.Contains([]string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}, name)
 }
 
-func parseAvro(text string, references []Source, strictness Strictness) (Schema, error) {
+func parseAvro(text string, references []Source, strictness Strictness, flaws *Flaws) (Schema, error) {
 	sources := append(slices.Clip(references), Source{Text: text})
 	trees := make([]any, len(sources))
 	for i, source := range sources {
@@ -95,7 +99,7 @@ func parseAvro(text string, references []Source, strictness Strictness) (Schema,
 			return nil, inSource(i, references, err)
 		}
 	}
-	p := avroParser{named: map[avroName]*avroType{}, open: map[avroName]bool{}}
+	p := avroParser{named: map[avroName]*avroType{}, open: map[avroName]bool{}, flaws: flaws}
 	roots := make([]*avroType, len(sources))
 	for i, tree := range trees {
 		var err error
@@ -203,4 +207,35 @@ func (s *avroSchema) Normalized() string {
 		return s.text
 	}
 	return avroPrinter{sorted: true}.print(s.root)
+}
+
+func (s *avroSchema) Identity() Identity {
+	s.identityOnce.Do(func() {
+		s.identity.normalized = digestOf(s.Normalized())
+		if s.root != nil {
+			s.identity.whole = digestOf(avroPrinter{sorted: true, defined: map[*avroType]bool{}}.print(s.root))
+		}
+	})
+	return s.identity
+}
+
+// Resolved returns the text of an Avro schema with its references filled in.
+func Resolved(s Schema) (string, error) {
+	a, ok := s.(*avroSchema)
+	if !ok || a.root == nil {
+		return "", cmp.Or(Incomparable(s), fmt.Errorf("the schema is not of type %s", Avro))
+	}
+	return avroPrinter{defined: map[*avroType]bool{}}.print(a.root), nil
+}
+
+func (s *avroSchema) HasRecord(name string) bool {
+	return s.root != nil && s.root.definition().name.String() == name
+}
+
+// Incomparable returns the reason if no version can be compared with a schema, although its records can be decoded.
+func Incomparable(s Schema) error {
+	if a, ok := s.(*avroSchema); ok {
+		return a.flaw
+	}
+	return nil
 }

@@ -20,9 +20,9 @@ func (p *avroParser) checkDefaults() error {
 		case p.steps > maxSteps:
 			return d.at.errorf("the default takes too long to check, or contains itself; use a simpler one")
 		case f.value == nil:
-			return d.at.errorf(`the default null does not fit %s; put the type in a union with "null"`, f.typ.describe())
+			p.flaw(d.at, `the default null does not fit %s; put the type in a union with "null"`, f.typ.describe())
 		default:
-			return d.at.errorf("the default %s does not fit %s", avroValueText(f.value), f.typ.describe())
+			p.flaw(d.at, "the default %s does not fit %s", avroValueText(f.value), f.typ.describe())
 		}
 	}
 	return nil

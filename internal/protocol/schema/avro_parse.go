@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -19,6 +20,7 @@ type avroParser struct {
 	open     map[avroName]bool // the records whose fields are being parsed
 	steps    int               // for the defaults
 	exceeded bool              // the error is that of a limit
+	flaws    *Flaws
 
 	// These are for the present text.
 	strict   bool
@@ -44,14 +46,21 @@ func (p *avroParser) parse(tree any, strictness Strictness) (*avroType, error) {
 		case !p.resolve(f.use, f.space):
 			return nil, f.at.errorf("the type %s is not defined; define it, or add a reference to its subject",
 				quoted(name.String()))
-		case p.strict && f.use.target.name.space != avroNameIn(f.space, name.short).space:
-			return nil, f.at.errorf("the type %s is not defined in the namespace %s; give both types a namespace",
+		case f.use.target.name.space != avroNameIn(f.space, name.short).space:
+			p.flaw(f.at, "the type %s is not defined in the namespace %s; give both types a namespace",
 				quoted(name.String()), quoted(f.space))
-		case p.strict: // Java accepts it since 1.12, but other languages do not
-			return nil, f.at.errorf("the type %s is used before its definition; define it here", quoted(name.String()))
+		default: // Java accepts it since 1.12, but other languages do not
+			p.flaw(f.at, "the type %s is used before its definition; define it here", quoted(name.String()))
 		}
 	}
 	return root, p.checkDefaults()
+}
+
+// flaw notes a mistake that only a new schema is refused for.
+func (p *avroParser) flaw(at *fieldPath, format string, args ...any) {
+	if p.strict && !p.flaws.isFull() {
+		p.flaws.add(at.errorf(format, args...))
+	}
 }
 
 // typ parses a type that occurs in a namespace.
@@ -71,8 +80,8 @@ func (p *avroParser) use(name, space string, at *fieldPath) (*avroType, error) {
 	if isAvroPrimitive(name) {
 		return &avroType{kind: name}, nil
 	}
-	if p.strict && strings.HasPrefix(name, ".") {
-		return nil, at.errorf("the type %s begins with a dot; remove that", quoted(name))
+	if strings.HasPrefix(name, ".") {
+		p.flaw(at, "the type %s begins with a dot; remove that", quoted(name))
 	}
 	t := &avroType{name: avroName{short: name}} // as it is written
 	if !p.resolve(t, space) {
@@ -166,7 +175,7 @@ func (p *avroParser) definition(t *avroType, o map[string]any, space string, at 
 	if at == nil {
 		at = at.field(t.name.short)
 	}
-	earlier := p.named[t.name]
+	earlier, isInside := p.named[t.name], p.open[t.name]
 	if earlier == nil {
 		p.named[t.name] = t
 	}
@@ -188,10 +197,26 @@ func (p *avroParser) definition(t *avroType, o map[string]any, space string, at 
 	switch {
 	case err != nil || earlier == nil:
 		return t, err
-	case t.class() != "record" && earlier.kind == t.kind && earlier.size == t.size && slices.Equal(earlier.symbols, t.symbols):
-		return &avroType{name: avroName{short: t.name.String()}, target: earlier}, nil // Java accepts such a repetition
+	case isInside:
+		return nil, at.errorf("the type %s is defined inside itself; write only its name here", quoted(t.name.String()))
+	case !isRepetition(t, earlier):
+		return nil, at.errorf("the type %s is defined twice, in different ways; make both the same, or rename one",
+			quoted(t.name.String()))
 	}
-	return nil, at.errorf("the type %s is defined twice; write only its name here", quoted(t.name.String()))
+	return &avroType{name: avroName{short: t.name.String()}, target: earlier}, nil
+}
+
+// isRepetition reports whether a definition says the same as an earlier one of its name, apart from docs and aliases.
+// Java takes both for one type. Avro's IDL writes a shared type into the file of each record that uses it.
+func isRepetition(t, earlier *avroType) bool {
+	if t.class() != "record" {
+		return earlier.kind == t.kind && earlier.size == t.size && slices.Equal(earlier.symbols, t.symbols)
+	}
+	shallow := avroPrinter{shallow: true}
+	return earlier.class() == "record" && slices.EqualFunc(t.fields, earlier.fields, func(a, b avroField) bool {
+		a.doc, a.aliases, b.doc, b.aliases = nil, nil, nil, nil
+		return bytes.Equal(shallow.field(nil, &a, ""), shallow.field(nil, &b, ""))
+	})
 }
 
 // names reads the name and the aliases of a type.
@@ -231,7 +256,8 @@ func (p *avroParser) checkFullName(what string, name avroName, at *fieldPath) er
 	if name.space != "" && p.strict {
 		for part := range strings.SplitSeq(name.space, ".") {
 			if !isAvroName(part) {
-				return at.errorf("the namespace %s is invalid; between its dots, %s", quoted(name.space), avroNameRule)
+				// It has no path, because all inner types inherit it.
+				p.flaw(nil, "the namespace %s is invalid; between its dots, %s", quoted(name.space), avroNameRule)
 			}
 		}
 	}
@@ -241,8 +267,12 @@ func (p *avroParser) checkFullName(what string, name avroName, at *fieldPath) er
 const avroNameRule = "use letters, digits and _, and no digit at the start"
 
 func (p *avroParser) checkName(what, name string, at *fieldPath) error {
-	if name == "" || p.strict && !isAvroName(name) {
-		return at.errorf("the %s %s is invalid; %s", what, quoted(name), avroNameRule)
+	const invalid = "the %s %s is invalid; " + avroNameRule
+	if name == "" {
+		return at.errorf(invalid, what, quoted(name))
+	}
+	if p.strict && !isAvroName(name) {
+		p.flaw(at, invalid, what, quoted(name))
 	}
 	return nil
 }
@@ -303,9 +333,7 @@ func (p *avroParser) enum(t *avroType, o map[string]any, at *fieldPath) error {
 	}
 	maps.DeleteFunc(t.props, func(key string, _ any) bool { return key == "default" })
 	if t.fallback = avroText(o, "default"); t.fallback != nil && !seen[*t.fallback] {
-		if p.strict {
-			return at.errorf("the default %s is no symbol of the enum %s", quoted(*t.fallback), quoted(t.name.short))
-		}
+		p.flaw(at, "the default %s is no symbol of the enum %s", quoted(*t.fallback), quoted(t.name.short))
 		t.fallback = nil
 	}
 	return nil

@@ -78,7 +78,7 @@ func TestAvroErrorsNameTheirPlace(t *testing.T) {
 		in(`["int",{"type":"int","logicalType":"date"}]`):            `R.f: the union has "int" twice`,
 		in(`[["int"]]`):     "R.f: a union contains a union",
 		in(`7`):             "R.f: 7 is not a type",
-		in(avroRecord("R")): `R.f: the type "R" is defined twice`,
+		in(avroRecord("R")): `R.f: the type "R" is defined inside itself`,
 		in(`{"type":"fixed","name":"F","size":-1}`):                    `R.f: the fixed "F" needs "size"`,
 		in(`{"type":"enum","name":"E","symbols":["A","A"]}`):           `R.f: the enum "E" has the symbol "A" twice`,
 		in(`{"type":"enum","name":"E","symbols":["A"],"default":"B"}`): `R.f: the default "B" is no symbol`,
@@ -284,4 +284,33 @@ func FuzzAvro(f *testing.F) {
 // withoutAmbiguity removes the one problem that a schema can have with itself.
 func withoutAmbiguity(problems []Problem) []Problem {
 	return slices.DeleteFunc(problems, func(p Problem) bool { return strings.Contains(p.Reason, "match both") })
+}
+
+func TestTwoReferencesMayDefineTheSameRecord(t *testing.T) {
+	event := func(name, cents string) Source {
+		return Source{name, `{"type":"record","name":"` + name + `","fields":[{"name":"total","type":{"type":"record",` +
+			`"name":"Money","doc":"in ` + name + `","fields":[{"name":"cents","type":"` + cents + `"},` +
+			`{"name":"unit","type":{"type":"enum","name":"Unit","symbols":["EUR"]}}]}}]}`}
+	}
+	s := mustParse(t, Avro, `["Placed","Paid"]`, event("Placed", "long"), event("Paid", "long"))
+	if _, err := CompiledAvro(s); err != nil {
+		t.Error(err)
+	}
+	_, err := Parse(Avro, `["Placed","Paid"]`, []Source{event("Placed", "long"), event("Paid", "int")}, New)
+	wantError(t, "two kinds of money", err, `reference "Paid": Paid.total: the type "Money" is defined twice, in different ways`)
+}
+
+func TestAGeneratedAvroClassIsItsSchemaWithReferences(t *testing.T) {
+	const address = `{"type":"record","name":"Address","namespace":"geo","fields":[{"name":"zip","type":"string"}]}`
+	customer := func(first string) string {
+		return `{"type":"record","name":"Customer","namespace":"shop","fields":[{"name":"home","type":` + first +
+			`},{"name":"work","type":["null","geo.Address"]}]}`
+	}
+	stored := mustParse(t, Avro, customer(`"geo.Address"`), Source{"geo.Address", address}).Identity()
+	if !mustParse(t, Avro, customer(address)).Identity().IsWhole(stored) {
+		t.Error("the class is another schema")
+	}
+	if mustParse(t, Avro, customer(strings.Replace(address, "string", "int", 1))).Identity().IsWhole(stored) {
+		t.Error("a class with another address is the same")
+	}
 }

@@ -14,12 +14,23 @@ type avroPrinter struct {
 	sorted     bool // also sort aliases
 	forRecords bool // leave out aliases, and the defaults and decimals that are invalid
 	noDefaults bool
+	shallow    bool // print only the names of named types
+	// defined makes the printer define each named type at its first use, also those of references, as generated code
+	// has them. It has the types that are printed already.
+	defined map[*avroType]bool
 }
 
 func (p avroPrinter) print(t *avroType) string { return string(p.typ(nil, t, "")) }
 
 // typ appends a type that occurs in a namespace.
 func (p avroPrinter) typ(b []byte, t *avroType, space string) []byte {
+	switch d := t.definition(); {
+	case !d.isNamed():
+	case p.shallow, p.defined[d]:
+		t = &avroType{target: d}
+	case p.defined != nil:
+		t, p.defined[d] = d, true
+	}
 	switch {
 	case t.target != nil:
 		return appendAvroString(b, t.useIn(space))

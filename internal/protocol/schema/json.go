@@ -9,14 +9,19 @@ import (
 // jsonSchema is a parsed JSON Schema.
 type jsonSchema struct {
 	text, normalized string
+	title            string
 	root             *jsonNode
 }
 
 func (s *jsonSchema) Text() string       { return s.text }
 func (s *jsonSchema) Normalized() string { return s.normalized }
+func (s *jsonSchema) Identity() Identity { return Identity{normalized: digestOf(s.normalized)} }
 
-func parseJSONSchema(text string, references []Source, strictness Strictness) (Schema, error) {
+func (s *jsonSchema) HasRecord(name string) bool { return name == s.title }
+
+func parseJSONSchema(text string, references []Source, strictness Strictness, flaws *Flaws) (Schema, error) {
 	c := newJSONCompiler()
+	c.flaws = flaws
 	for _, r := range references {
 		// A reference is in the registry already, so its flaws are not the fault of this schema.
 		_, err := c.addDocument(r.Name, r.Text, Stored)
@@ -32,7 +37,11 @@ func parseJSONSchema(text string, references []Source, strictness Strictness) (S
 	if err != nil {
 		return nil, err
 	}
-	return &jsonSchema{text: v.spell(jsonAsWritten), normalized: v.spell(jsonSorted), root: c.nodes[v]}, nil
+	s := &jsonSchema{text: v.spell(jsonAsWritten), normalized: v.spell(jsonSorted), root: c.nodes[v]}
+	if title := v.member("title"); title != nil && title.kind == jsonString {
+		s.title = title.text()
+	}
+	return s, nil
 }
 
 // Validate returns an error if the JSON document is not valid under s, which must be a JSON Schema. The error names

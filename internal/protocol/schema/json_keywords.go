@@ -147,7 +147,7 @@ func (k *jsonKeywords) pattern(v *jsonValue, source string) *jsonPattern {
 		return p
 	}
 	k.patterns[source] = &jsonPattern{source: source}
-	if k.document.strictness == New && k.err == nil {
+	if k.document.strictness == New && k.err == nil && k.patternTime <= jsonPatternTime {
 		start := time.Now()
 		_, err := compileJSONPattern(source)
 		k.patternTime += time.Since(start)
@@ -155,7 +155,8 @@ func (k *jsonKeywords) pattern(v *jsonValue, source string) *jsonPattern {
 		case err != nil:
 			k.flawAt(v, "the pattern is not a regular expression that klamm can use: %v", err)
 		case k.patternTime > jsonPatternTime:
-			k.flawAt(v, "the patterns up to this one take more than %v to compile; use fewer or simpler ones", jsonPatternTime)
+			k.fail(k.jsonResource, v, "the patterns up to this one take more than %v to compile; use fewer or simpler ones",
+				jsonPatternTime)
 		}
 	}
 	return k.patterns[source]

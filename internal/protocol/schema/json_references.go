@@ -13,6 +13,7 @@ const jsonMaxURIBytes = 1 << 10
 
 // jsonCompiler turns a schema and its references into nodes, and links them.
 type jsonCompiler struct {
+	flaws       *Flaws
 	nodes       map[*jsonValue]*jsonNode
 	resources   map[*jsonValue]*jsonResource // by their roots
 	patterns    map[string]*jsonPattern
@@ -73,10 +74,10 @@ func (c *jsonCompiler) fail(r *jsonResource, v *jsonValue, format string, args .
 	}
 }
 
-// flaw is like fail, but lets a stored schema pass.
+// flaw notes a mistake that only a new schema is refused for.
 func (c *jsonCompiler) flaw(r *jsonResource, v *jsonValue, format string, args ...any) {
-	if r.document.strictness == New {
-		c.fail(r, v, format, args...)
+	if r.document.strictness == New && c.err == nil && !c.flaws.isFull() {
+		c.flaws.add(v.errorf(format, args...))
 	}
 }
 
@@ -156,6 +157,8 @@ func (k *jsonKeywords) identify(n *jsonNode) {
 	}
 }
 
+// readDraft reads $schema. Like Confluent's registry, it keeps the default draft for a dialect that it does not know,
+// such as Snowplow's.
 func (k *jsonKeywords) readDraft() {
 	v := k.get("$schema", jsonDraft4, jsonString)
 	if v == nil {
@@ -173,9 +176,6 @@ func (k *jsonKeywords) readDraft() {
 		k.draft = jsonDraft2019
 	case "json-schema.org/draft/2020-12/schema":
 		k.draft = jsonDraft2020
-	default:
-		k.flawAt(v, "%q is not draft 4, 6, 7, 2019-09 or 2020-12; use one such as %q", clipped(v.text()),
-			"http://json-schema.org/draft-07/schema#")
 	}
 }
 

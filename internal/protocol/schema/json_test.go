@@ -78,7 +78,6 @@ func TestJSONErrorsNameTheirPlace(t *testing.T) {
 		`{"required":true}`:                   "at /required: it must be an array",
 		`{"exclusiveMinimum":true}`:           "at /exclusiveMinimum: as a boolean it needs minimum",
 		`{"pattern":"(a"}`:                    "at /pattern: the pattern is not a regular expression",
-		`{"$schema":"http://x/y"}`:            "at /$schema: \"http://x/y\" is not draft 4, 6, 7, 2019-09 or 2020-12",
 		`{"items":{"$ref":"#/$defs/a"}}`:      `at /items/$ref: there is no schema at "#/$defs/a"`,
 		`{"$ref":"#"}`:                        "at /$ref: it leads into a cycle",
 		`{"anyOf":[{"not":{"$ref":"#"}}]}`:    "at /anyOf/0/not/$ref: it leads into a cycle",
@@ -174,5 +173,13 @@ func TestJSONReferenceIsNotReadFromAFile(t *testing.T) {
 	for _, address := range []string{path, "file://" + path} {
 		_, err := Parse(JSON, fmt.Sprintf(`{"$ref":%q}`, address), nil, New)
 		wantJSONError(t, address, err, "is not among the references")
+	}
+}
+
+func TestAnUnknownDialectIsDraft7(t *testing.T) {
+	s := mustParse(t, JSON, `{"$schema":"http://iglucentral.com/schemas/com.snowplowanalytics.self-desc/schema/jsonschema/1-0-0#",
+		"self":{"vendor":"shop"},"if":{"type":"string"},"then":{"minLength":2}}`)
+	if Validate(s, []byte(`"ab"`)) != nil || Validate(s, []byte(`"a"`)) == nil {
+		t.Error("the keyword if has no effect")
 	}
 }

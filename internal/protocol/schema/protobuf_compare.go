@@ -13,7 +13,7 @@ func (s *protobufSchema) problems(writer Schema) []Problem {
 	if !ok {
 		return otherType()
 	}
-	r, w := s.file(), other.file()
+	r, w := s.File, other.File
 	c := protobufComparison{reader: r, writer: w, compared: map[[2]protoreflect.FullName]bool{}}
 	if r.Package() != w.Package() {
 		c.report(nil, "the package is %q in the writer and %q in the reader", w.Package(), r.Package())
@@ -38,7 +38,7 @@ func (c *protobufComparison) messages(readers, writers protoreflect.MessageDescr
 	for i := range writers.Len() {
 		w := writers.Get(i)
 		switch r, at := byName[w.Name()], at.field(string(w.Name())); {
-		case w.IsMapEntry(): // it is compared with its field
+		case !IsRecordType(w): // the entry of a map is compared with its field
 		case r == nil:
 			c.report(at, "the reader lacks this message of the writer")
 		default:
@@ -50,7 +50,7 @@ func (c *protobufComparison) messages(readers, writers protoreflect.MessageDescr
 
 func (c *protobufComparison) message(r, w protoreflect.MessageDescriptor, at *fieldPath) {
 	pair := [2]protoreflect.FullName{r.FullName(), w.FullName()}
-	if c.compared[pair] || !c.enter() {
+	if r == w || c.compared[pair] || !c.enter() { // versions with the same references share their messages
 		return
 	}
 	defer c.leave()
@@ -147,7 +147,7 @@ func (c *protobufComparison) field(r, w protoreflect.FieldDescriptor, at *fieldP
 	}
 	rm, wm := r.Message(), w.Message()
 	switch {
-	case wireGroup(r.Kind()) != wireGroup(w.Kind()), rm != nil && !r.IsMap() && !w.IsMap() && !c.isSameMessage(rm, wm):
+	case wireGroup(r.Kind()) != wireGroup(w.Kind()), rm != nil && !r.IsMap() && !w.IsMap() && !isSameMessage(rm, wm):
 		c.report(at, "field %d has %s in the writer, which the reader's %s cannot read",
 			r.Number(), describeField(w), describeField(r))
 	case rm == nil:
@@ -160,12 +160,13 @@ func isIn(m protoreflect.MessageDescriptor, file protoreflect.FileDescriptor) bo
 	return m.ParentFile().Path() == file.Path()
 }
 
-// isSameMessage compares names. A change of the schema's package is reported once, and not for each field.
-func (c *protobufComparison) isSameMessage(r, w protoreflect.MessageDescriptor) bool {
+// isSameMessage compares names without their packages. An imported message may move to another package, such as from
+// shop.v1 to shop.v2, and its fields are compared. A change of the schema's own package is reported once.
+func isSameMessage(r, w protoreflect.MessageDescriptor) bool {
 	local := func(m protoreflect.MessageDescriptor) string {
 		return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
 	}
-	return r.FullName() == w.FullName() || isIn(r, c.reader) && isIn(w, c.writer) && local(r) == local(w)
+	return r.FullName() == w.FullName() || local(r) == local(w)
 }
 
 // isNumber reports whether a list of the field's type can be packed.

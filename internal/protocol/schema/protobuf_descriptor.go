@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
@@ -18,7 +19,15 @@ func Serialized(s Schema) (encoded string, ok bool) {
 	if !ok {
 		return "", false
 	}
-	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(p.file()))
+	file := protodesc.ToFileDescriptorProto(p.File)
+	walk(file, func(part protoreflect.Message) {
+		for field, v := range part.Range {
+			if field.Kind() == protoreflect.StringKind && !field.IsList() {
+				part.Set(field, protoreflect.ValueOfString(withHyphens(v.String())))
+			}
+		}
+	})
+	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(file)
 	return base64.StdEncoding.EncodeToString(data), err == nil
 }
 
@@ -48,12 +57,30 @@ func readDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error
 		return nil, err
 	}
 	file := new(descriptorpb.FileDescriptorProto)
-	if err := proto.Unmarshal(data, file); err != nil {
+	// Custom options stay bytes until the schema and its references give them a meaning. The default resolver has the
+	// extensions of klamm's libraries, and etcd's have the numbers with which a company begins its own.
+	if err := (proto.UnmarshalOptions{Resolver: new(protoregistry.Types)}).Unmarshal(data, file); err != nil {
 		return nil, errNoDescriptor(err)
 	}
 	file.Name, file.SourceCodeInfo = &name, nil
-	putWrittenFirst(file.MessageType)
+	walk(file, func(part protoreflect.Message) {
+		// Generated code leaves out the usual JSON name, and the compiler would take that for an empty one.
+		if f, ok := part.Interface().(*descriptorpb.FieldDescriptorProto); ok && f.JsonName == nil {
+			f.JsonName = new(jsonName(f.GetName()))
+		}
+	})
 	return file, nil
+}
+
+// jsonName returns the name that a field has in JSON unless it chooses another: sent_at becomes sentAt.
+func jsonName(field string) string {
+	words := strings.Split(field, "_")
+	for i, word := range words[1:] {
+		if word != "" {
+			words[1+i] = strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return strings.Join(words, "")
 }
 
 // checkDescriptorLimits is checkProtobufLimits for a descriptor. It reads the bytes, because decoding multiplies them.

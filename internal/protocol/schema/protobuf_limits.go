@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/types/descriptorpb"
-
-	"klamm/internal/base/lazy"
 )
 
 // MaxProtobufName is the most bytes of a name in a Protobuf schema, without its package and the messages around it.
@@ -21,23 +19,13 @@ const (
 	maxTokens      = 50_000
 )
 
-// protobufToken matches a comment, a string, a name or a sign.
-var protobufToken = lazy.Regexp(`(?s)//[^\n]*|/\*.*?(?:\*/|$)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?|[\w.]+|\S`)
-
 // checkProtobufLimits returns an error if a text exceeds a limit. It subtracts its tokens from left.
 func checkProtobufLimits(text string, left *int) error {
 	if isDescriptor(text) {
 		return checkDescriptorLimits(text, left)
 	}
 	depth, statement := 0, 0
-	for end := 0; ; {
-		at := protobufToken().FindStringIndex(text[end:])
-		if at == nil {
-			return nil
-		}
-		start := end + at[0]
-		end += at[1]
-		token := text[start:end]
+	for start, token := range protobufTokens(text) {
 		switch token {
 		case "{", "[", "<":
 			depth++
@@ -62,6 +50,7 @@ func checkProtobufLimits(text string, left *int) error {
 			}
 		}
 	}
+	return nil
 }
 
 // checkProtobufName checks the length of a name, which may have dots.

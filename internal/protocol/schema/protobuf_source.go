@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -12,129 +13,114 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-const mapEntryMark = "MAP_ENTRY" // as long as the name, so that errors have the right columns
+// The parser refuses the option map_entry, with which Java's client writes maps, and hyphens in names, which Kafka
+// Connect takes from the name of a database. So they get other spellings.
+const (
+	mapEntryMark = "MAP_ENTRY" // as long as the name, so that errors have the right columns
+	hyphenMark   = "__0x2D__"
+)
 
-// keptOptions are the options that decoding or a valid file may depend on.
-var keptOptions = []string{"allow_alias", "default", "features", "json_name"}
+func withHyphens(s string) string { return strings.ReplaceAll(s, hyphenMark, "-") }
 
-// readProtobuf parses the text of a file. Without keepsOptions, it drops all options but keptOptions.
-func readProtobuf(name, text string, keepsOptions bool) (found protocompile.SearchResult, err error) {
-	original := text
-	if strings.Contains(text, "map_entry") {
-		text = protobufToken().ReplaceAllStringFunc(text, markMapEntry())
-	}
+// readText parses the text of a file. Without keepsOptions, it drops the options that decoding does not depend on.
+func (c *protobufCompiler) readText(name, text string, keepsOptions bool) (found protocompile.SearchResult,
+	file *descriptorpb.FileDescriptorProto, _ error) {
+	hasEntries := false
+	text = replaceTokens(text, func(previous, token string) string {
+		switch {
+		case token == "map_entry" && previous == "option":
+			hasEntries = true
+			return mapEntryMark
+		case isNameToken(token) && strings.Contains(token, "-"):
+			if !c.flaws.isFull() {
+				c.flaws = append(c.flaws, flaw{fmt.Errorf("the name %s has a hyphen; use _, or in Kafka Connect set "+
+					"scrub.invalid.names=true for the converter", quoted(token)), "a hyphen"})
+			}
+			return strings.ReplaceAll(token, "-", hyphenMark)
+		}
+		return token
+	})
 	firstError := reporter.NewHandler(nil)
 	tree, err := parser.Parse(name, strings.NewReader(text), firstError)
 	if err != nil {
-		return found, err
+		return found, nil, err
 	}
 	parsed, err := parser.ResultFromAST(tree, true, firstError)
 	if err != nil {
-		return found, err
+		return found, nil, err
 	}
-	file := parsed.FileDescriptorProto()
-	putWrittenFirst(file.MessageType)
-	restoreMaps(file.MessageType)
+	file = parsed.FileDescriptorProto()
+	mapsFirst := putWrittenFirst(file.MessageType)
+	restoreMaps(file.MessageType, takeMark)
+	if name == c.own {
+		if c.mapsFirst = mapsFirst; !keepsOptions {
+			c.written = proto.CloneOf(file)
+		}
+	}
 	if !keepsOptions {
-		dropOptions(file.ProtoReflect())
+		dropWrittenOptions(file)
 	}
-	if text != original { // with the syntax tree, which has the positions for errors, the compiler refuses such maps
-		return protocompile.SearchResult{Proto: file}, nil
+	if hasEntries { // with the syntax tree, which has the positions for errors, the compiler refuses such maps
+		return protocompile.SearchResult{Proto: file}, file, nil
 	}
-	return protocompile.SearchResult{ParseResult: parsed}, nil
+	return protocompile.SearchResult{ParseResult: parsed}, file, nil
 }
 
-// markMapEntry returns a function that replaces the tokens of a text. Confluent's registry stored maps as messages with
-// the option map_entry until 2024. The parser refuses it, so it gets another name meanwhile.
-func markMapEntry() func(token string) string {
-	var previous string
-	return func(token string) string {
-		if token == "map_entry" && previous == "option" {
-			token = mapEntryMark
-		}
-		previous = token
-		return token
-	}
-}
-
-// putWrittenFirst moves the messages that the parser has added for maps behind the others. The position in a record
-// only counts the messages in the text (Confluent: ProtobufSchema.toMessageName).
-func putWrittenFirst(messages []*descriptorpb.DescriptorProto) {
+// putWrittenFirst moves the messages that the parser has added for maps behind the others, because a position in a text
+// only counts the messages that are written there. It reports whether one has moved.
+func putWrittenFirst(messages []*descriptorpb.DescriptorProto) (moved bool) {
 	for _, m := range messages {
-		var written, added []*descriptorpb.DescriptorProto
-		for _, nested := range m.NestedType {
-			if nested.GetOptions().GetMapEntry() {
-				added = append(added, nested)
-			} else {
-				written = append(written, nested)
-			}
-		}
-		putWrittenFirst(written)
-		m.NestedType = append(written, added...)
+		here, inside := putEntriesLast(m), putWrittenFirst(m.NestedType)
+		moved = moved || here || inside
 	}
+	return moved
 }
 
-// restoreMaps makes maps of the fields whose type has mapEntryMark and the name that a compiler would give it. Other
-// such fields stay lists of keys and values.
-func restoreMaps(messages []*descriptorpb.DescriptorProto) {
+// takeMark removes mapEntryMark from the options of a message, and reports whether it was there.
+func takeMark(m *descriptorpb.DescriptorProto) bool {
 	isMark := func(o *descriptorpb.UninterpretedOption) bool {
 		return o.Name[0].GetNamePart() == mapEntryMark && o.GetIdentifierValue() == "true"
 	}
+	if !slices.ContainsFunc(m.GetOptions().GetUninterpretedOption(), isMark) {
+		return false
+	}
+	m.Options.UninterpretedOption = slices.DeleteFunc(m.Options.UninterpretedOption, isMark)
+	return true
+}
+
+// restoreMaps makes maps of the fields whose type is marked, and has the name and the fields that a compiler would give
+// an entry. Other such fields stay lists of keys and values.
+func restoreMaps(messages []*descriptorpb.DescriptorProto, isMarked func(*descriptorpb.DescriptorProto) bool) {
 	for _, m := range messages {
 		marked := map[string]*descriptorpb.DescriptorProto{}
 		for _, nested := range m.NestedType {
-			if !slices.ContainsFunc(nested.GetOptions().GetUninterpretedOption(), isMark) {
-				continue
-			}
-			nested.Options.UninterpretedOption = slices.DeleteFunc(nested.Options.UninterpretedOption, isMark)
-			f := nested.Field
-			if len(f) == 2 && f[0].GetNumber() == 1 && f[1].GetNumber() == 2 && isMapKey(f[0]) && !isRepeated(f[1]) {
+			if f := nested.Field; isMarked(nested) && len(f) == 2 && f[0].GetName() == "key" && f[0].GetNumber() == 1 &&
+				f[1].GetName() == "value" && f[1].GetNumber() == 2 && isMapKey(f[0]) && !isRepeated(f[1]) {
 				marked[nested.GetName()] = nested
 			}
 		}
 		for _, f := range m.Field {
-			name, camel := shortName(f.GetTypeName()), f.GetJsonName()
+			name, camel := shortName(f.GetTypeName()), jsonName(f.GetName())
 			entry := marked[name]
 			if entry != nil && isRepeated(f) && camel != "" && name == strings.ToUpper(camel[:1])+camel[1:]+"Entry" {
-				entry.Options.MapEntry = proto.Bool(true)
+				if entry.Options == nil {
+					entry.Options = new(descriptorpb.MessageOptions)
+				}
+				entry.Options.MapEntry = new(true)
 			}
 		}
-		restoreMaps(m.NestedType)
+		restoreMaps(m.NestedType, isMarked)
 	}
 }
+
+func isAny(*descriptorpb.DescriptorProto) bool { return true }
 
 func isRepeated(f *descriptorpb.FieldDescriptorProto) bool {
 	return f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED
 }
 
 func isMapKey(f *descriptorpb.FieldDescriptorProto) bool {
-	others := []protoreflect.Kind{protoreflect.DoubleKind, protoreflect.FloatKind, protoreflect.BytesKind, protoreflect.GroupKind}
+	others := []protoreflect.Kind{protoreflect.DoubleKind, protoreflect.FloatKind, protoreflect.BytesKind,
+		protoreflect.GroupKind, protoreflect.MessageKind, protoreflect.EnumKind}
 	return f.Type != nil && !isRepeated(f) && !slices.Contains(others, protoreflect.Kind(f.GetType()))
-}
-
-// dropOptions removes all but keptOptions from a part of a parsed file.
-func dropOptions(part protoreflect.Message) {
-	part.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case field.Name() == "uninterpreted_option":
-			options, kept := v.List(), 0
-			for i := range options.Len() {
-				name := options.Get(i).Message().Interface().(*descriptorpb.UninterpretedOption).Name
-				isExtension := slices.ContainsFunc(name, (*descriptorpb.UninterpretedOption_NamePart).GetIsExtension)
-				if !isExtension && slices.Contains(keptOptions, name[0].GetNamePart()) {
-					options.Set(kept, options.Get(i))
-					kept++
-				}
-			}
-			options.Truncate(kept)
-		case field.Message() == nil:
-		case field.IsList():
-			for i := range v.List().Len() {
-				dropOptions(v.List().Get(i).Message())
-			}
-		default:
-			dropOptions(v.Message())
-		}
-		return true
-	})
 }

@@ -8,9 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/bufbuild/protocompile"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -83,6 +85,42 @@ func inBase64(t testing.TB, file *descriptorpb.FileDescriptorProto) string {
 	return base64.StdEncoding.EncodeToString(data)
 }
 
+// asGenerated returns a descriptor as protoc puts it into generated code: without the usual JSON names.
+func asGenerated(t testing.TB, encoded string) string {
+	data, _ := base64.StdEncoding.DecodeString(encoded)
+	file := new(descriptorpb.FileDescriptorProto)
+	if err := (proto.UnmarshalOptions{Resolver: new(protoregistry.Types)}).Unmarshal(data, file); err != nil {
+		t.Fatal(err)
+	}
+	walk(file, func(part protoreflect.Message) {
+		if f, ok := part.Interface().(*descriptorpb.FieldDescriptorProto); ok && f.GetJsonName() == jsonName(f.GetName()) {
+			f.JsonName = nil
+		}
+	})
+	return inBase64(t, file)
+}
+
+// generated returns the descriptor that protoc generates for a text, with the entry of each map at its field's place.
+// interop/schemas has the tests with protoc itself.
+func generated(t testing.TB, text string, references ...Source) string {
+	texts := map[string]string{"own.proto": text}
+	for _, r := range references {
+		texts[r.Name] = r.Text
+	}
+	texts[metaFile], _ = builtIn(metaFile)
+	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(
+		&protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(texts)})}
+	files, err := compiler.Compile(t.Context(), "own.proto")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return asGenerated(t, inBase64(t, protodesc.ToFileDescriptorProto(files[0])))
+}
+
+func isSame(a, stored Schema) bool {
+	return a.Identity().Is(stored.Identity()) && a.Identity().HasPositionsOf(stored.Identity())
+}
+
 func TestProtobufHasOneSpelling(t *testing.T) {
 	for _, text := range []string{orderProto, orderText, "\uFEFF" + strings.ReplaceAll(orderProto, "\n", "\r\n")} {
 		if got := mustParse(t, Protobuf, text).Text(); got != orderText {
@@ -96,8 +134,11 @@ func TestADescriptorIsTheSameSchemaAsItsText(t *testing.T) {
 		s := mustParse(t, Protobuf, text)
 		checkText(t, Protobuf, s)
 		encoded, _ := Serialized(s)
-		if got := mustParse(t, Protobuf, encoded).Text(); got != s.Text() {
-			t.Errorf("got\n%s\nwant\n%s", got, s.Text())
+		for _, encoded := range []string{encoded, asGenerated(t, encoded)} {
+			got := mustParse(t, Protobuf, encoded)
+			if got.Text() != s.Text() && OtherText(got) != s.Text() || !isSame(got, s) {
+				t.Errorf("got\n%s\nwant\n%s", got.Text(), s.Text())
+			}
 		}
 	}
 	if _, ok := Serialized(mustParse(t, Avro, `"int"`)); ok {
@@ -114,8 +155,8 @@ func TestClientsMayRegisterTheFilesOfProtobufItself(t *testing.T) {
 	}
 	encoded, _ := Serialized(mustParse(t, Protobuf, orderProto))
 	for _, text := range []string{orderProto, encoded} {
-		if got := mustParse(t, Protobuf, text, references...).Text(); got != orderText {
-			t.Errorf("got\n%s", got)
+		if got, want := mustParse(t, Protobuf, text, references...).Text(), mustParse(t, Protobuf, text).Text(); got != want {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}
 }
@@ -136,7 +177,7 @@ func TestProtobufKeepsThePositionsOfMessages(t *testing.T) {
 	for text, want := range map[string]string{
 		proto3 + `message M { message Z {} map<string, M> a = 1; message B {} }`: "Z B AEntry",
 		proto3 + `message M { repeated AEntry a = 1; message AEntry { option map_entry = true; string key = 1; M value = 2; }
-			message B {} }`: "AEntry B",
+			message B {} }`: "AEntryPlaceholder B AEntry",
 		`message M { message Z {} optional group Y = 2 {} message X {} oneof o { group W = 1 {} } }`: "Z Y X W",
 	} {
 		s := mustParse(t, Protobuf, text)
@@ -266,6 +307,12 @@ func TestProtobufComparesTheMessagesOfReferences(t *testing.T) {
 		return mustParse(t, Protobuf, proto3+`import "card.proto"; message Order { Card card = 1; }`,
 			Source{"card.proto", proto3 + "message Card { Card next = 1; " + typ + " number = 2; }"})
 	}
+	in := func(pkg, typ string) Schema {
+		return mustParse(t, Protobuf, proto3+`import "card.proto"; message Order { `+pkg+`.Card card = 1; }`,
+			Source{"card.proto", proto3 + "package " + pkg + "; message Card { " + typ + " number = 2; }"})
+	}
+	wantProblems(t, "another package", Problems(in("c.v2", "int64"), in("c.v1", "int32")))
+	wantProblems(t, "that with a change", Problems(in("c.v2", "string"), in("c.v1", "int32")), "Order.card.number: field 2")
 	wantProblems(t, "wider", Problems(with("int64"), with("int32")))
 	wantProblems(t, "changed", Problems(with("string"), with("int32")), "Order.card.number: field 2 has int32")
 }

@@ -3,6 +3,7 @@ package schema
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/jhump/protoreflect/v2/protoprint"
@@ -11,67 +12,81 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// printProtobuf prints a file from its descriptor, so that a text and a descriptor give the same result. That has no
-// comments. With sorted, it also sorts all that has no meaningful order. Messages keep theirs: records name positions.
-func printProtobuf(file linker.File, sorted bool) (text string, err error) {
+// protobufForm is a way to print a file. Each form leaves out more than the one before.
+type protobufForm uint8
+
+const (
+	asWritten   protobufForm = iota
+	sorted                   // in all that has no meaningful order; messages keep theirs
+	unplaced                 // without placeholders
+	outline                  // without what Confluent's registry drops from a descriptor
+	bareOutline              // without what Karapace drops
+)
+
+// print prints a file from its descriptor, so that a text and a descriptor give the same result. That has no comments.
+func (f protobufFile) print(form protobufForm) (text string, err error) {
 	defer catchPanic(&err)
-	d := protodesc.ToFileDescriptorProto(file)
-	if sorted {
+	d := f.descriptor()
+	if form >= outline {
+		reduceToOutline(d, form)
+	}
+	if form >= unplaced {
+		skipEntries(d.MessageType)
+	}
+	if form >= sorted {
 		sortFile(d)
 	}
 	d.SourceCodeInfo = new(descriptorpb.SourceCodeInfo)
 	for i, m := range d.MessageType {
-		keepPositions(m, []int32{fileMessages, int32(i)}, d.SourceCodeInfo)
+		keepPositions(m, f.mapsFirst || form >= sorted, []int32{fileMessages, int32(i)}, d.SourceCodeInfo)
 	}
-	rebuilt, err := protodesc.NewFile(d, linker.ResolverFromFile(file))
+	rebuilt, err := protodesc.NewFile(d, linker.ResolverFromFile(f.File))
 	if err != nil {
 		return "", err
 	}
 	// The printer's relative names can mean another type than the descriptor does.
 	printer := protoprint.Printer{Compact: true, ForceFullyQualifiedNames: true}
-	return printer.PrintProtoToString(rebuilt)
+	if text, err = printer.PrintProtoToString(rebuilt); err != nil {
+		return "", err
+	}
+	return replaceTokens(text, func(previous, token string) string {
+		if !isNameToken(token) {
+			return withoutPlus(previous, token)
+		}
+		if previous == "[" { // an extension inside an option, where no parser takes the leading dot
+			token = strings.TrimPrefix(token, ".")
+		}
+		return withHyphens(token)
+	}), nil
 }
 
-// The numbers of fields in descriptor.proto, of which the paths of source locations consist.
-const fileMessages, messageFields, messageMessages = 4, 2, 3
-
-// keepPositions makes the printer keep the order of the messages in m, which is at path. It would print the groups
-// first and leave out the entries of maps.
-func keepPositions(m *descriptorpb.DescriptorProto, path []int32, info *descriptorpb.SourceCodeInfo) {
-	isWritten, positions := false, map[string]int{}
-	for i, nested := range slices.Backward(m.NestedType) {
-		positions[nested.GetName()] = i
-		if !nested.GetOptions().GetMapEntry() {
-			isWritten = true
-		} else if isWritten { // so the text had this entry as a message, see putWrittenFirst
-			nested.Options.MapEntry = nil
-			name := []*descriptorpb.UninterpretedOption_NamePart{{NamePart: new("map_entry"), IsExtension: new(false)}}
-			nested.Options.UninterpretedOption = []*descriptorpb.UninterpretedOption{{Name: name, IdentifierValue: new("true")}}
-		}
-		keepPositions(nested, append(slices.Clip(path), messageMessages, int32(i)), info)
+// OtherText returns the Text that a schema would have if its maps and its nested messages had changed places. That is
+// the same schema with the same positions. It returns "" if there is none.
+func OtherText(s Schema) string {
+	p, ok := s.(*protobufSchema)
+	if !ok || !strings.Contains(p.Text(), "map<") {
+		return ""
 	}
-	if !slices.ContainsFunc(m.Field, isGroup) {
-		return
-	}
-	locate := func(list int32, i, line int) {
-		info.Location = append(info.Location, &descriptorpb.SourceCodeInfo_Location{
-			Path: append(slices.Clip(path), list, int32(i)), Span: []int32{int32(line), 1, 2},
-		})
-	}
-	line := 0
-	for i, f := range m.Field {
-		if isGroup(f) {
-			line = max(line, positions[shortName(f.GetTypeName())]+1)
-		}
-		locate(messageFields, i, line)
-	}
-	for i := range m.NestedType {
-		locate(messageMessages, i, i+1)
-	}
+	other := p.protobufFile
+	other.mapsFirst = !other.mapsFirst
+	text, _ := other.print(asWritten) // without it, the schema gets a further id
+	return text
 }
 
-func isGroup(f *descriptorpb.FieldDescriptorProto) bool {
-	return f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP
+// ReadableProtobuf returns a stored text in a spelling that Java's parser, Square's Wire, can read. That takes no plus
+// sign in an exponent, and other registries and klamm 0.6.0 have stored such numbers.
+func ReadableProtobuf(text string) string {
+	if !strings.Contains(text, "e+") {
+		return text
+	}
+	return replaceTokens(text, withoutPlus)
+}
+
+func withoutPlus(_, token string) string {
+	if isNumberToken(token) {
+		return strings.Replace(token, "+", "", 1)
+	}
+	return token
 }
 
 func sortFile(d *descriptorpb.FileDescriptorProto) {

@@ -34,6 +34,11 @@ type Schema interface {
 	Text() string
 	// Normalized is like Text, but also the same for all spellings that only differ in an order without meaning.
 	Normalized() string
+	// Identity returns what the spellings of the schema have in common.
+	Identity() Identity
+	// HasRecord reports whether a serializer may call its records by a name: the full name of an Avro type or of a
+	// Protobuf message, or the title of a JSON Schema.
+	HasRecord(name string) bool
 	// problems implements Problems for a writer of the same type.
 	problems(writer Schema) []Problem
 }
@@ -44,43 +49,72 @@ type Strictness uint8
 const (
 	// New refuses all that the format forbids. It is for a schema that a client adds.
 	New Strictness = iota
-	// Stored also accepts the flaws that other registries let pass, such as a default that does not fit its type.
+	// Stored also accepts Flaws.
 	Stored
 )
 
-// Parse parses a schema. Each of the references must come after its own ones. An error names its position.
-func Parse(t Type, text string, references []Source, strictness Strictness) (s Schema, err error) {
-	size := len(text)
-	for _, r := range references {
-		size += len(r.Text)
-	}
-	switch {
-	case size > MaxBytes:
-		return nil, fmt.Errorf("the schema and its references have %d bytes, and the limit is %d", size, MaxBytes)
-	case len(references) > MaxReferences:
-		return nil, fmt.Errorf("the schema has %d references, and the limit is %d", len(references), MaxReferences)
-	}
-	if s, err = parse(t, text, references, strictness); err != nil || strictness == Stored {
-		return s, err
-	}
-	// A registry stores Text, and must be able to parse it again.
-	if size += len(s.Text()) - len(text); size > MaxBytes {
-		return nil, fmt.Errorf("the formatted schema and its references have %d bytes, and the limit is %d", size, MaxBytes)
-	}
-	return s, nil
+// Input is a schema to parse.
+type Input struct {
+	Type       Type
+	Text       string
+	References []Source // each after its own ones
+	Strictness Strictness
+	// SkipsEntries says that the client leaves the entries of Protobuf's maps out of a message's position, even where
+	// Text has them as messages. protobuf_positions.go explains that.
+	SkipsEntries bool
 }
 
-func parse(t Type, text string, references []Source, strictness Strictness) (s Schema, err error) {
-	defer catchPanic(&err)
-	switch t {
-	case Avro:
-		return parseAvro(text, references, strictness)
-	case Protobuf:
-		return parseProtobuf(text, references, strictness)
-	case JSON:
-		return parseJSONSchema(text, references, strictness)
+// Parse parses a schema. Each of the references must come after its own ones. An error names its position.
+func Parse(t Type, text string, references []Source, strictness Strictness) (Schema, error) {
+	return Input{Type: t, Text: text, References: references, Strictness: strictness}.parse(compileImports)
+}
+
+// size returns the bytes of the text and its references.
+func (in Input) size() int { return len(in.Text) + sizeOf(in.References) }
+
+func sizeOf(sources []Source) (bytes int) {
+	for _, s := range sources {
+		bytes += len(s.Text)
 	}
-	return nil, fmt.Errorf("unknown schema type %q; use AVRO, PROTOBUF or JSON", t)
+	return bytes
+}
+
+// parse parses the schema. compile compiles the references of Protobuf.
+func (in Input) parse(compile func([]Source) (*protobufImports, error)) (s Schema, err error) {
+	defer catchPanic(&err)
+	switch {
+	case in.size() > MaxBytes:
+		return nil, fmt.Errorf("the schema and its references have %d bytes, and the limit is %d", in.size(), MaxBytes)
+	case len(in.References) > MaxReferences:
+		return nil, fmt.Errorf("the schema has %d references, and the limit is %d", len(in.References), MaxReferences)
+	}
+	var flaws Flaws
+	switch in.Type {
+	case Avro:
+		s, err = parseAvro(in.Text, in.References, in.Strictness, &flaws)
+	case Protobuf:
+		s, err = parseProtobuf(in, compile, &flaws)
+	case JSON:
+		s, err = parseJSONSchema(in.Text, in.References, in.Strictness, &flaws)
+	default:
+		err = fmt.Errorf("unknown schema type %q; use AVRO, PROTOBUF or JSON", in.Type)
+	}
+	switch {
+	case in.Strictness == Stored:
+		return s, err
+	case flaws.isFull(), err != nil && len(flaws) > 0: // the flaw came first, and may be the cause
+		return nil, flaws[0].error
+	case err != nil:
+		return nil, err
+	}
+	// A registry stores Text, and must be able to parse it again.
+	if size := len(s.Text()) + sizeOf(in.References); size > MaxBytes {
+		return nil, fmt.Errorf("the formatted schema and its references have %d bytes, and the limit is %d", size, MaxBytes)
+	}
+	if len(flaws) > 0 {
+		return nil, flaws
+	}
+	return s, nil
 }
 
 // catchPanic is deferred, and turns a panic into an error. A mistake in a parser must not end a broker.

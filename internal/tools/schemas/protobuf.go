@@ -45,7 +45,7 @@ func messageOf(messages protoreflect.MessageDescriptors, data []byte) (protorefl
 	}
 	var message protoreflect.MessageDescriptor
 	for _, i := range position {
-		if i < 0 || i >= messages.Len() || messages.Get(i).IsMapEntry() {
+		if i < 0 || i >= messages.Len() || !parser.IsRecordType(messages.Get(i)) {
 			return nil, nil, fmt.Errorf("it has no message at position %v", position)
 		}
 		message, messages = messages.Get(i), messages.Get(i).Messages()

@@ -17,6 +17,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	parser "klamm/internal/protocol/schema"
 )
 
 // protobufFiller converts a document to a message. It is the inverse of protobufWriter. Like protojson, it also takes
@@ -332,7 +334,7 @@ func (p *protobufFiller) pack(m protoreflect.Message, object map[string]any) err
 // messagesOf returns the messages of a file and those within them, in the order of the file.
 func messagesOf(messages protoreflect.MessageDescriptors, parent []int) (all []placedMessage) {
 	for i := range messages.Len() {
-		if m := messages.Get(i); !m.IsMapEntry() {
+		if m := messages.Get(i); parser.IsRecordType(m) {
 			position := append(slices.Clip(parent), i)
 			all = append(append(all, placedMessage{m, position}), messagesOf(m.Messages(), position)...)
 		}

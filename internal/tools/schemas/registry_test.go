@@ -114,7 +114,7 @@ func TestHostileSchemasAreRefusedWithLittleMemory(t *testing.T) {
 		"long message":      {sr.TypeProtobuf, `syntax = "proto3"; message ` + long + `{` + strings.Repeat("int32 a = 1;", 10_000) + "}", "\x00"},
 		"deep messages":     {sr.TypeProtobuf, `syntax = "proto3";` + strings.Repeat("message M{", 80_000) + strings.Repeat("}", 80_000), "\x00"},
 		"deep options":      {sr.TypeProtobuf, `syntax = "proto3"; option a = {` + strings.Repeat("a{", 40_000) + strings.Repeat("}", 40_001) + ";", "\x00"},
-		"a local file":      {sr.TypeProtobuf, `syntax = "proto3"; import "registry.go"; message M {}`, "\x00"},
+		"a local file":      {sr.TypeProtobuf, `syntax = "proto3"; import "registry.go"; message M { Registry r = 1; }`, "\x00"},
 	} {
 		r, _ := serve(t, sr.Schema{Type: c.kind, Schema: c.schema})
 		var before, after runtime.MemStats
