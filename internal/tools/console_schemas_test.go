@@ -85,7 +85,7 @@ func startWithACLs(t *testing.T, setting, value string) (as func(name string) (u
 		"sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.enabled.mechanisms": "PLAIN", "super.users": "User:admin",
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "web.access": "full", setting: value,
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required ` +
-			`username="admin" password="p" user_admin="p" user_anna="p" user_bert="p";`,
+			`username="admin" password="p" user_admin="p" user_anna="p" user_bert="p" user_carl="p";`,
 	}))
 	as = func(name string) (user, *testbroker.Browser) {
 		u := userOf(t, strings.TrimPrefix(r.Listeners, "SASL_PLAINTEXT://"))
@@ -124,13 +124,21 @@ func TestEachPersonHasTheSchemasThatTheACLsAllow(t *testing.T) {
 	anna.run("schema compatibility --set none", 4, " acl allow User:anna alter-configs cluster")
 
 	bert, bertsConsole := as("bert")
-	bert.prints("consume retries", "\x00\x00\x00\x00\x01\xce\x49\n")
-	bert.atTerminal("").run("consume retries", 0, "looks as if it had a schema")
+	bert.prints("consume retries", `{"total":4711}`+"\n")
 	bert.run("schema show orders-value", 4, " acl allow User:bert describe topic orders")
 	bert.prints("schema list -o name", "")
-	lacks(t, bertsConsole.Shows(bertsConsole.Get("/topics/retries"), "00 00 00 00 01 ce 49"), "4711")
+	bertsConsole.Shows(bertsConsole.Get("/topics/retries"), "4711")
 	lacks(t, bertsConsole.Get("/schemas")+bertsConsole.Get("/find?q=orders"), "orders-value<")
 	lacks(t, bertsConsole.Shows(bertsConsole.Get("/schemas/orders-value"), "do not have the permission"), "&#34;total")
+
+	admin.run("acl deny carl describe topic orders", 0)
+	admin.run("acl allow carl read topic retries", 0)
+	carl, carlsConsole := as("carl")
+	if !testcluster.Poll(t, func() bool { return strings.Contains(carlsConsole.Get("/topics"), "retries") }) {
+		t.Fatal("the ACLs do not apply")
+	}
+	carl.run("consume retries", 7, "an ACL denies you Describe")
+	lacks(t, carlsConsole.Shows(carlsConsole.Get("/topics/retries"), "00 00 00 00 01 ce 49"), "4711")
 }
 
 func TestUnderACLsAnotherRegistryShowsOnlyTheSubjectsOfVisibleTopics(t *testing.T) {

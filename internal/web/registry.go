@@ -1,6 +1,8 @@
 package web
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/loglevel"
@@ -20,7 +23,7 @@ import (
 // RegistryOptions configures a Registry.
 type RegistryOptions struct {
 	Log *slog.Logger
-	Do  func(context.Context, coordinator.Client, klammapi.RegistryRequest) klammapi.RegistryResponse
+	Do  func(context.Context, coordinator.Client, klammapi.RegistryRequest, coordinator.Reserve) klammapi.RegistryResponse
 	// IsUp reports whether the broker can still reach the others.
 	IsUp      func() bool
 	At        netip.Addr // of schema.registry.listen
@@ -73,7 +76,8 @@ func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
 	}
 	memory := r.o.Memory.Client(client.Name())
 	defer memory.GiveAllAndClose()
-	body, err := readRegistryBody(req, memory)
+	reserve := reserveFor(req, memory)
+	body, err := readRegistryBody(req, reserve)
 	if err != nil {
 		refuse(rw, req, err)
 		return
@@ -82,17 +86,15 @@ func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	resp := r.o.Do(req.Context(), client, klammapi.RegistryRequest{Method: method, URI: req.URL.RequestURI(), Body: body})
-	if len(resp.Body) > smallBody && !memory.Take(int64(len(resp.Body))) { // a slow reader keeps it
-		resp = registry.ResponseOf(errNoMemory)
-	}
-	writeRegistryResponse(rw, resp)
+	q := klammapi.RegistryRequest{Method: method, URI: req.URL.RequestURI(), Body: body}
+	writeRegistryResponse(rw, r.o.Do(req.Context(), client, q, reserve))
 }
 
 // admit returns the client of a request.
 func (r *Registry) admit(req *http.Request) (coordinator.Client, error) {
 	from, _ := netip.ParseAddrPort(req.RemoteAddr)
-	client := coordinator.Client{Host: from.Addr().Unmap().String(), ID: loglevel.Clip(req.UserAgent(), 100)}
+	software := cmp.Or(req.Header.Get("Confluent-Client-Version"), req.UserAgent())
+	client := coordinator.Client{Host: from.Addr().Unmap().String(), ID: loglevel.Clip(software, 100)}
 	if err := r.gate.checkReach(req, "this schema registry", "schema.registry.open=true"); err != nil && !r.o.Open {
 		return client, asRegistryError(err)
 	}
@@ -133,31 +135,46 @@ func (r *Registry) checkBrowser(req *http.Request) error {
 
 const (
 	// smallBody is the size up to which the limit of connections also limits the memory.
-	smallBody = 16 << 10
+	smallBody = coordinator.SmallResponse
 	// bodyCost is the memory of a byte in a body, with its copies while it is decoded and forwarded.
 	bodyCost = 8
+	// memoryWait is the time for which a request waits for memory.
+	memoryWait = 15 * time.Second
 )
 
-var errNoMemory = errors.New("the memory for requests is used up")
+// reserveFor returns the function with which a request waits for memory. One that needs more than any client may have
+// takes the most, so that the limits of the registry hold on a small broker, too.
+func reserveFor(req *http.Request, memory *budget.Account) coordinator.Reserve {
+	return func(bytes int) error {
+		return memory.Wait(req.Context(), min(int64(bytes), memory.Most()-memory.Used()), memoryWait)
+	}
+}
 
-// readRegistryBody reads a body of any media type, because people who use curl often leave that out.
-func readRegistryBody(req *http.Request, memory *budget.Account) (body []byte, _ error) {
+// readRegistryBody reads a body of any media type, because people who use curl often leave that out. It reserves all
+// memory at once: requests that had a part each would wait for each other.
+func readRegistryBody(req *http.Request, reserve coordinator.Reserve) ([]byte, error) {
 	if req.ContentLength > registry.BodyMax {
 		return nil, registry.ErrBodyTooLarge
 	}
-	for piece := int64(smallBody); len(body) <= registry.BodyMax; piece *= 2 {
-		more, err := io.ReadAll(io.LimitReader(req.Body, piece))
-		if err != nil {
-			return nil, registry.Errorf(http.StatusBadRequest, "Cannot read the body: %v.", err)
+	var body bytes.Buffer
+	_, err := io.CopyN(&body, req.Body, smallBody)
+	if err == nil {
+		size := req.ContentLength
+		if size < 0 {
+			size = registry.BodyMax
 		}
-		if body = append(body, more...); int64(len(more)) < piece {
-			return body, nil // Do checks its size
+		if err := reserve(bodyCost * int(size)); err != nil {
+			return nil, err
 		}
-		if !memory.Take(bodyCost * 2 * piece) {
-			return nil, errNoMemory
-		}
+		_, err = io.CopyN(&body, req.Body, registry.BodyMax+1-smallBody)
 	}
-	return nil, registry.ErrBodyTooLarge
+	switch err {
+	case nil:
+		return nil, registry.ErrBodyTooLarge
+	case io.EOF:
+		return body.Bytes(), nil
+	}
+	return nil, registry.Errorf(http.StatusBadRequest, "Cannot read the body: %v.", err)
 }
 
 // discardMax limits what is read of a refused body.

@@ -181,14 +181,17 @@ func (a *Account) Used() int64 { return a.used.Load() }
 func (a *Account) Waits() bool { return a.waitingCalls.Load() > 0 }
 
 // CanHold reports whether the account could have n bytes while all others are idle.
-func (a *Account) CanHold(n int64) bool {
+func (a *Account) CanHold(n int64) bool { return n <= a.Most() }
+
+// Most returns the bytes that the account could have while all others are idle.
+func (a *Account) Most() int64 {
 	switch most := a.b.Max(); {
 	case a.mayOverdraw:
-		return n <= a.b.largest.Load()
+		return a.b.largest.Load()
 	case a.client == &a.b.strangers:
-		return n <= max(most/16, least)
+		return max(most/16, least)
 	default:
-		return n <= max(most/3, Little)
+		return max(most/3, Little)
 	}
 }
 

@@ -2,13 +2,23 @@ package registry
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
+	"klamm/internal/protocol/schema"
 	"klamm/internal/security/acl"
 )
 
-// Caller reports whether the ACLs allow an operation to the client of a request.
-type Caller func(acl.Operation, acl.ResourceType, string) bool
+// ACLs are those of the client of a request.
+type ACLs interface {
+	Allows(op acl.Operation, kind acl.ResourceType, name string) bool
+	// AllowsAnyTopic reports whether they allow an operation on at least one topic.
+	AllowsAnyTopic(op acl.Operation) bool
+	// Denies reports whether an ACL with DENY refuses an operation on a topic.
+	Denies(op acl.Operation, topic string) bool
+	// Names reports whether anybody has an ACL for a topic by its name or by a prefix.
+	Names(topic string) bool
+}
 
 // TopicOf returns the topic whose ACLs a subject has: T for T-key and T-value, and otherwise one with its own name.
 func TopicOf(subject string) string {
@@ -36,10 +46,14 @@ func (r *request) require(op acl.Operation) error {
 	if r.subject == "" {
 		kind, name = acl.Cluster, acl.ClusterName
 	}
-	if r.allows(op, kind, name) {
+	if r.ACLs.Allows(op, kind, name) || op == acl.Describe && r.describesAsDerived(r.subject) {
 		return nil
 	}
-	return Errorf(forbidden, "For %s, you need an ACL that allows %v on %v %s.", scopeOf(r.subject), op, kind, name)
+	var other string
+	if d := derivationOf(r.subject); d.topic != "" && (op == acl.Describe || op == acl.Write) {
+		other = " Under TopicRecordNameStrategy, one on topic " + d.topic + " is enough."
+	}
+	return Errorf(forbidden, "For %s, you need an ACL that allows %v on %v %s.%s", scopeOf(r.subject), op, kind, name, other)
 }
 
 // requireFor is require for a change.
@@ -58,30 +72,93 @@ func scopeOf(subject string) string {
 	return "subject " + subject
 }
 
+// describes reports whether the client may list a subject.
 func (r *request) describes(subject string) bool {
-	return r.allows(acl.Describe, acl.Topic, TopicOf(subject))
+	return r.ACLs.Allows(acl.Describe, acl.Topic, TopicOf(subject))
 }
 
-// mayRead reports whether the client may read one of some versions. That is also so if it may read a schema that refers
-// to one, because that is useless without them.
-func (r *request) mayRead(versions ...place) bool {
-	var seen map[place]bool
-	for len(versions) > 0 {
-		for _, p := range versions {
-			if r.describes(p.Subject) {
+// derivation says how a serializer may have made the name of a subject, other than by TopicNameStrategy. Nobody grants
+// such names, so they get their ACLs from topics. That only lets clients read and add, and only if the name really is
+// that of the schema: a subject that people have named keeps its own ACLs.
+type derivation struct {
+	topic    string // for TopicRecordNameStrategy
+	record   string // for that, and for RecordNameStrategy
+	isImport bool   // the subject is the path of a .proto file
+}
+
+func derivationOf(subject string) derivation {
+	switch hyphen := strings.LastIndexByte(subject, '-'); { // the name of a record has none
+	case TopicOf(subject) != subject:
+		return derivation{}
+	case strings.HasSuffix(subject, ".proto"):
+		return derivation{isImport: true}
+	case hyphen > 0:
+		return derivation{topic: subject[:hyphen], record: subject[hyphen+1:]}
+	}
+	return derivation{record: subject}
+}
+
+// allowsAsDerived reports whether an operation is allowed on a subject because a serializer derives its name, from its
+// latest version and from some further schemas. All topics share the subject of a record's name or of an import, until
+// an ACL gives it an owner.
+func (r *request) allowsAsDerived(op acl.Operation, subject string, schemas ...*content) bool {
+	d := derivationOf(subject)
+	switch {
+	case d == derivation{}:
+		return false
+	case d.topic != "":
+		if !r.ACLs.Allows(op, acl.Topic, d.topic) || r.ACLs.Denies(op, subject) {
+			return false
+		}
+	case r.ACLs.Names(subject):
+		return false
+	case !r.ACLs.AllowsAnyTopic(acl.Write) && (op != acl.Describe || !r.ACLs.AllowsAnyTopic(acl.Read)):
+		return false
+	}
+	if v := pick(r.versionsOf(subject, true), latest); v != nil {
+		schemas = append(schemas, v.content)
+	}
+	return !slices.ContainsFunc(schemas, func(c *content) bool {
+		if d.isImport {
+			return c.schemaType != schema.Protobuf
+		}
+		parsed, err := r.parse(c, schema.Stored)
+		return err != nil || !parsed.HasRecord(d.record)
+	})
+}
+
+func (r *request) describesAsDerived(subject string) bool {
+	return r.allowsAsDerived(acl.Describe, subject)
+}
+
+// maySee reports whether the client may know that a version exists.
+func (r *request) maySee(p place) bool {
+	return r.describes(p.Subject) || r.describesAsDerived(p.Subject)
+}
+
+// mayDecode reports whether the client may read the schema of one of some versions by its id. Records are copied to
+// other topics, such as those for dead letters, and the registry cannot tell where an id occurs. So that is allowed to
+// all who may read any topic, unless an ACL denies it.
+func (r *request) mayDecode(versions ...place) bool {
+	isOpen := func(p place) bool { return !r.ACLs.Denies(acl.Describe, TopicOf(p.Subject)) }
+	return slices.ContainsFunc(versions, func(p place) bool { return r.describes(p.Subject) }) ||
+		slices.ContainsFunc(versions, isOpen) && r.ACLs.AllowsAnyTopic(acl.Read) || slices.ContainsFunc(versions, r.maySee)
+}
+
+// mayRead reports whether the client may read a version by its number. That is also so if it may decode a schema that
+// refers to it, because that is useless without it.
+func (r *request) mayRead(p place) bool { return r.maySee(p) || r.isNeeded(p) }
+
+// isNeeded reports whether a schema that the client may decode refers to a version, directly or not.
+func (r *request) isNeeded(p place) bool {
+	seen := map[place]bool{}
+	for next := []place{p}; len(next) > 0; next = next[1:] {
+		if referrers, _ := r.referrers.Get(next[0]); !seen[next[0]] && len(referrers) > 0 {
+			if r.mayDecode(referrers...) {
 				return true
 			}
+			seen[next[0]], next = true, append(next, referrers...)
 		}
-		if seen == nil {
-			seen = map[place]bool{}
-		}
-		var next []place
-		for _, p := range versions {
-			if referrers, _ := r.referrers.Get(p); !seen[p] {
-				seen[p], next = true, append(next, referrers...)
-			}
-		}
-		versions = next
 	}
 	return false
 }
@@ -94,7 +171,7 @@ func (r *request) readable(withDeleted bool) (versions []*version, _ error) {
 		return all, nil
 	}
 	for _, v := range all {
-		if r.mayRead(v.place) {
+		if r.isNeeded(v.place) {
 			versions = append(versions, v)
 		}
 	}

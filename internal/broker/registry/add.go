@@ -24,7 +24,7 @@ func (r *request) lookUp() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := r.find(c, versions)
+	v, err := r.find(c, versions, nearest)
 	if err != nil {
 		return nil, err
 	}
@@ -46,8 +46,16 @@ func (r *request) add() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	refused := r.requireFor(what, acl.Write)
+	if refused != nil && c.id == 0 && r.allowsAsDerived(acl.Write, r.subject, c.content) {
+		refused = nil
+	}
 	if c.id == 0 {
-		known, err := r.find(c, versions)
+		want := same
+		if refused != nil || r.checkWritable() != nil {
+			want = nearest
+		}
+		known, err := r.find(c, versions, want)
 		if err != nil {
 			return nil, err
 		}
@@ -55,7 +63,7 @@ func (r *request) add() (any, error) {
 			return r.describe(known)
 		}
 	}
-	if err := cmp.Or(r.requireFor(what, acl.Write), r.checkWritable()); err != nil {
+	if err := cmp.Or(refused, r.checkWritable()); err != nil {
 		return nil, err
 	}
 	switch isImport := r.mode() == importMode; {
@@ -88,9 +96,13 @@ func (r *request) addNew(c *candidate) (any, error) {
 		text = c.parsed.Normalized()
 	}
 	v.content = newContent(c.schemaType, text, c.references)
-	v.id = r.idOf(v.content)
+	if v.id = r.idOf(v.content); v.id == 0 && !r.normalizes() {
+		if v.id = r.idOf(newContent(c.schemaType, schema.OtherText(c.parsed), c.references)); v.id != 0 {
+			v.content = r.contentOf(v.id)
+		}
+	}
 	if v.id == 0 {
-		earlier, err := r.find(c, r.versionsOf(r.subject, true)) // a softly deleted version keeps its id
+		earlier, err := r.find(c, r.versionsOf(r.subject, true), same) // a softly deleted version keeps its id
 		if err != nil {
 			return nil, err
 		}
@@ -107,13 +119,14 @@ func (r *request) addImported(c *candidate) (any, error) {
 	if err := r.parseCandidate(c, schema.Stored); err != nil {
 		return nil, err
 	}
-	v := &version{place: place{r.subject, cmp.Or(c.number, r.nextNumber(r.subject))}, id: c.id, content: c.content}
+	v := &version{place: place{r.subject, cmp.Or(c.number, r.nextNumber(r.subject))}, id: c.id,
+		content: newContent(c.schemaType, c.text, c.references)}
 	if isDescriptor := c.schemaType == schema.Protobuf && !strings.ContainsAny(c.text, ";{"); isDescriptor {
 		v.content = newContent(c.schemaType, c.parsed.Text(), c.references)
 	}
 	if named := r.contentOf(c.id); named != nil {
-		same, err := r.find(c, []*version{{content: named}})
-		if same == nil {
+		found, err := r.find(c, []*version{{content: named}}, same)
+		if found == nil {
 			return nil, cmp.Or(err, Errorf(NotPermitted, "The id %d names another schema, and an id never names two.", c.id))
 		}
 		v.content = named

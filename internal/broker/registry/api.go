@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/schema"
 )
 
 const (
@@ -31,6 +33,8 @@ type Outcome struct {
 	Denied *Denial
 	// LacksID is set if the response says that no schema has an id or a GUID. Only the present leader may say so.
 	LacksID bool
+	// Needs is the memory for the response, if that is more than Caller.Room. Then there is no Response.
+	Needs int
 }
 
 // Change is what a request has to write.
@@ -57,34 +61,74 @@ func writes(records []Record, response any) func(int32) ([]Record, klammapi.Regi
 type plain string
 
 func respond(value any) klammapi.RegistryResponse {
-	if text, ok := value.(plain); ok {
-		return klammapi.RegistryResponse{Status: http.StatusOK, Body: []byte(text)}
+	switch value := value.(type) {
+	case plain:
+		return klammapi.RegistryResponse{Status: http.StatusOK, Body: []byte(value)}
+	case json.RawMessage:
+		return klammapi.RegistryResponse{Status: http.StatusOK, Body: value}
 	}
 	return klammapi.RegistryResponse{Status: http.StatusOK, Body: marshal(value)}
+}
+
+// Caller is what a request needs beside the State.
+type Caller struct {
+	ACLs  ACLs
+	Agent string // the client's name for its software
+	// Room is the memory that the client has for the response to a GET; 0 for any amount.
+	Room   int
+	Parsed *schema.Cache
+	// Turn waits for a turn, and returns the function that ends it. It returns nil if the request ends first.
+	Turn func(Work) (end func())
 }
 
 // request is a request that is being handled.
 type request struct {
 	*State
+	Caller
 	ctx     context.Context // ends long comparisons
-	allows  Caller
+	hasTurn bool
 	query   url.Values
 	body    []byte
 	subject string // "" if the path has none
-	arg     string // the other argument in the path
+	arg     string // the other arguments in the path, joined by slashes
 }
 
 // Handle handles a request of the REST API. Apart from the end of ctx, the result only depends on its arguments.
-func (s *State) Handle(ctx context.Context, q klammapi.RegistryRequest, allows Caller) Outcome {
-	r := &request{State: s, ctx: ctx, allows: allows, body: q.Body}
+func (s *State) Handle(ctx context.Context, q klammapi.RegistryRequest, from Caller) Outcome {
+	if q.Method != http.MethodGet { // the memory for its body suffices
+		from.Room = 0
+	}
+	r := &request{State: s, Caller: from, ctx: ctx, body: q.Body}
 	handle, err := r.route(q.Method, q.URI)
 	if err != nil {
 		return outcomeOf(nil, err)
 	}
-	return outcomeOf(handle(r))
+	value, err := handle(r)
+	if err != nil && ctx.Err() != nil { // a schema that was not parsed may be the reason
+		err = errBusy
+	}
+	return outcomeOf(value, err)
+}
+
+var errBusy = errors.New("it has run out of time for this request")
+
+// needsRoom is the error of a request that would exceed Caller.Room.
+type needsRoom int
+
+func (n needsRoom) Error() string { return fmt.Sprintf("the response needs %d bytes", int(n)) }
+
+// need must be called before a large response is built, with its size.
+func (r *request) need(bytes int) error {
+	if r.Room > 0 && bytes > r.Room {
+		return needsRoom(bytes)
+	}
+	return nil
 }
 
 func outcomeOf(value any, err error) Outcome {
+	if n, ok := errors.AsType[needsRoom](err); ok {
+		return Outcome{Needs: int(n)}
+	}
 	if err != nil {
 		denial, _ := errors.AsType[*Denial](err)
 		_, lacksID := errors.AsType[unknownID](err)
@@ -136,7 +180,7 @@ func match(pattern string, parts []string) (subject, arg string, ok bool) {
 		case "{subject}":
 			subject = part
 		case "{}":
-			arg = part
+			arg = strings.TrimPrefix(arg+"/"+part, "/")
 		case part:
 		default:
 			return "", "", false

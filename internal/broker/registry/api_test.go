@@ -10,7 +10,6 @@ import (
 
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/schema"
-	"klamm/internal/security/acl"
 )
 
 func TestASchemaHasOneIDInAllSpellingsAndSubjects(t *testing.T) {
@@ -111,7 +110,7 @@ func TestBadInputGetsItsReasonAndChangesNothing(t *testing.T) {
 		{"GET /contexts/eu/subjects", "", "42205", "contexts"},
 		{"GET /exporters", "", "42205", "exporters"},
 		{"GET /dek-registry/v1/keks", "", "42205", "encryption keys"},
-		{"GET /associations/resources/-/orders", "", "404", "no path"},
+		{"GET /associations/resources/-/orders", "", "40401", "no association"},
 		{"PUT /subjects", "", "405", "GET"},
 		{"GET /subjects/money/versions/first", "", "42202", "latest"},
 		{"GET /subjects/money/versions/2", "", "40402", "Version 2"},
@@ -119,6 +118,7 @@ func TestBadInputGetsItsReasonAndChangesNothing(t *testing.T) {
 		{"GET /schemas/ids/4294967297", "", "40403", "not found"},
 		{"GET /schemas/guids/x", "", "40403", "not found"},
 		{"PUT /config", `{"compatibility":"SOME"}`, "42203", "FULL_TRANSITIVE"},
+		{"PUT /config", `{"compatibility":"FULL","compatibilityPolicy":"LENIENT"}`, "42205", "compatibilityPolicy=LENIENT"},
 		{"PUT /config/money", `{"alias":"other"}`, "42205", "alias"},
 		{"GET /config/money", "", "40408", "global"},
 		{"PUT /mode", `{"mode":"FORWARD"}`, "42204", "READONLY"},
@@ -139,7 +139,7 @@ func TestAComparisonEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	q := klammapi.RegistryRequest{Method: "POST", URI: "/subjects/orders-value/versions", Body: []byte(body(order(optional("a"))))}
-	if out := r.state.Handle(ctx, q, r.allows); out.Change != nil || out.Response.Status != http.StatusServiceUnavailable {
+	if out := r.state.Handle(ctx, q, r.caller()); out.Change != nil || out.Response.Status != http.StatusServiceUnavailable {
 		t.Errorf("got %+v", out)
 	}
 }
@@ -201,57 +201,4 @@ func TestAnImportKeepsIDsAndNeverGivesOneTwice(t *testing.T) {
 	r.want("GET /subjects/orders-value/versions", "", "[1,3]")
 	r.want(addToOrders, body(`"long"`), `"version":3,"id":17`)
 	r.want(addToOrders, body(`"double"`), `"version":4,"id":18`)
-}
-
-// only returns a Caller with some ACLs, such as "WRITE orders". Each includes DESCRIBE.
-func only(rules ...string) Caller {
-	return func(op acl.Operation, _ acl.ResourceType, name string) bool {
-		return slices.ContainsFunc(rules, func(rule string) bool {
-			granted, resource, _ := strings.Cut(rule, " ")
-			return resource == name && (op == acl.Describe || strings.EqualFold(granted, op.String()))
-		})
-	}
-}
-
-func TestASubjectHasTheACLsOfItsTopic(t *testing.T) {
-	r := newRig(t)
-	r.want("POST /subjects/money/versions", body(money), `"id":1`)
-	r.want("POST /subjects/money/versions", body(strings.Replace(money, "}", `,"doc":"secret"}`, 1)), `"id":2`)
-	r.want(addToOrders, body(order(moneyField), usesMoney), `"id":3`)
-	r.want("POST /subjects/pay-key/versions", body(`"int"`), `"id":4`)
-
-	r.allows = only("READ orders")
-	r.want("GET /subjects", "", `["orders-value"]`)
-	r.want("GET /schemas/ids/3", "", "200")
-	r.want("GET /subjects/money/versions/1", "", "200")
-	r.want("POST /subjects/money/versions", body(money), `"id":1`)
-	r.want(addToOrders, body(order(moneyField), usesMoney), `"id":3`)
-	for _, request := range []string{"GET /subjects/money/versions/2", "GET /subjects/money/versions/latest",
-		"GET /subjects/money/versions", "GET /schemas/ids/2", "GET /schemas/ids/4/versions", "GET /subjects/none/versions/1",
-		"GET /config/pay-key", "POST /subjects/pay-key", "POST /compatibility/subjects/pay-key/versions",
-		"POST /compatibility/subjects/money/versions/1", "GET /schemas/guids/" + hashOf(`"int"`, nil).String()} {
-		r.want(request, body(`"int"`), "40301")
-	}
-	if r.denied != nil {
-		t.Errorf("reads count as refused changes: %q", r.denied)
-	}
-	next := body(order(moneyField, optional("a")), usesMoney)
-	for _, c := range []struct{ request, body, needs string }{
-		{addToOrders, next, "WRITE orders"},
-		{"POST /subjects/new/versions", body(`"int"`), "WRITE new"},
-		{"PUT /config/orders-value", `{"compatibility":"NONE"}`, "AlterConfigs orders"},
-		{"PUT /mode/orders-value", `{"mode":"READWRITE"}`, "AlterConfigs orders"},
-		{"PUT /config", `{"compatibility":"NONE"}`, "AlterConfigs " + acl.ClusterName},
-		{"DELETE /subjects/orders-value/versions/2", "", "DELETE orders"},
-		{"DELETE /subjects/orders-value", "", "DELETE orders"},
-	} {
-		r.allows, r.denied = only("READ orders"), nil
-		if r.want(c.request, c.body, "40301"); len(r.denied) != 1 {
-			t.Errorf("%s: the audit gets %q", c.request, r.denied)
-		}
-		r.allows = only(c.needs)
-		r.want(c.request, c.body, "200")
-	}
-	r.allows = only("WRITE pay")
-	r.want("POST /subjects/pay-value/versions", body(order(moneyField), usesMoney), "42201", "ACLs")
 }

@@ -2,29 +2,47 @@ package registry
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"klamm/internal/base/cowmap"
+	"klamm/internal/protocol/schema"
 )
 
 // Next returns the successor of a State, to which records can be applied until others can read it.
 func (s *State) Next() *State {
 	return &State{subjects: s.subjects.Next(), uses: s.uses.Next(), ids: s.ids.Next(), referrers: s.referrers.Next(),
-		settings: s.settings.Next(), stats: s.stats}
+		settings: s.settings.Next(), associations: s.associations.Next(), skipped: s.skipped.Next(), stats: s.stats}
 }
 
 // Apply applies the next record of the log, and keeps no part of it. It neither parses a schema nor checks a rule,
 // because compaction may have removed the records that made this one valid.
 func (s *State) Apply(r Record) {
-	var key recordKey
-	if json.Unmarshal(r.Key, &key) != nil || !s.apply(key, r) {
-		s.stats.Skipped++
+	if len(r.Value) == 0 { // Karapace's tombstone
+		r.Value = nil
+	}
+	err := s.apply(r)
+	if err == nil && s.skipped.Len() == 0 {
+		return
+	}
+	key := fmt.Sprintf("%.300s", r.Key)
+	if _, known := s.skipped.Get(key); known {
+		s.skipped.Delete(key)
+		s.stats.Bytes -= entryBytes
+	}
+	if err != nil && r.Value != nil {
+		s.skipped.Set(key, fmt.Sprintf("%.200v", err))
+		s.stats.Bytes += entryBytes
 	}
 }
 
-func (s *State) apply(key recordKey, r Record) (understood bool) {
+func (s *State) apply(r Record) error {
+	var key recordKey
+	if json.Unmarshal(r.Key, &key) != nil {
+		return errors.New("its key is not that of a registry")
+	}
 	var subject string
 	if key.Subject != nil {
 		subject = *key.Subject
@@ -34,25 +52,31 @@ func (s *State) apply(key recordKey, r Record) (understood bool) {
 		return s.applyVersion(place{subject, key.Version}, r)
 	case configKey, modeKey:
 		return s.applySetting(settingKey{key.Type, subject}, r)
+	case associationKey:
+		return s.applyAssociation(r)
 	case deleteSubjectKey:
-		return r.Value == nil || s.applyDeletion(subject, r.Value)
+		if r.Value != nil {
+			return s.applyDeletion(subject, r.Value)
+		}
 	case clearSubjectKey:
 		if r.Value != nil {
 			s.applyClearing(subject)
 		}
-		return true
+	case contextKey, noopKey: // a context only matters by its subjects
+	default:
+		return fmt.Errorf("klamm does not know the key type %q", key.Type)
 	}
-	return key.Type == noopKey
+	return nil
 }
 
-func (s *State) applyVersion(at place, r Record) bool {
+func (s *State) applyVersion(at place, r Record) error {
 	if r.Value == nil {
 		s.remove(at)
-		return true
+		return nil
 	}
 	v, err := decodeVersion(at, r.Value)
 	if err != nil {
-		return false
+		return err
 	}
 	old := s.at(at)
 	if old != nil {
@@ -60,14 +84,14 @@ func (s *State) applyVersion(at place, r Record) bool {
 	}
 	v.spellings = v.spellings.with(r.Key, at.key(), old != nil)
 	s.put(v)
-	return true
+	return nil
 }
 
 // applyDeletion applies the record with which other registries delete the versions of a subject up to a number.
-func (s *State) applyDeletion(subject string, value []byte) bool {
+func (s *State) applyDeletion(subject string, value []byte) error {
 	var last place
-	if json.Unmarshal(value, &last) != nil {
-		return false
+	if err := json.Unmarshal(value, &last); err != nil {
+		return err
 	}
 	all := slices.Clone(s.versionsOf(subject, true))
 	for i, v := range all {
@@ -78,7 +102,7 @@ func (s *State) applyDeletion(subject string, value []byte) bool {
 	if len(all) > 0 {
 		s.subjects.Set(subject, all)
 	}
-	return true
+	return nil
 }
 
 func (v *version) withDeleted(deleted bool) *version {
@@ -102,10 +126,12 @@ func (s *State) applyClearing(subject string) {
 	}
 }
 
-func (s *State) applySetting(key settingKey, r Record) bool {
+func (s *State) applySetting(key settingKey, r Record) error {
 	next := &setting{}
-	if r.Value != nil && json.Unmarshal(r.Value, &next.fields) != nil {
-		return false
+	if r.Value != nil {
+		if err := json.Unmarshal(r.Value, &next.fields); err != nil {
+			return err
+		}
 	}
 	old, known := s.settings.Get(key)
 	if known {
@@ -114,12 +140,12 @@ func (s *State) applySetting(key settingKey, r Record) bool {
 	}
 	if r.Value == nil {
 		s.settings.Delete(key)
-		return true
+		return nil
 	}
 	next.spellings = next.spellings.with(r.Key, key.key(), known)
 	s.settings.Set(key, next)
 	s.countSetting(key, next, 1)
-	return true
+	return nil
 }
 
 // put adds or replaces a version.
@@ -210,6 +236,9 @@ func sizeOf(object fields) (bytes int) {
 
 func (s *State) countVersion(v *version, sign int) {
 	size := entryBytes + len(v.Subject) + len(v.text) + sizeOf(v.extra)
+	if v.schemaType == schema.Protobuf { // for its descriptor
+		size += len(v.text)
+	}
 	for _, r := range v.references {
 		size += entryBytes/4 + len(r.Name) + len(r.Subject)
 	}

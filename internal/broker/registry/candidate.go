@@ -2,8 +2,6 @@ package registry
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 	"strings"
 
 	"klamm/internal/protocol/schema"
@@ -45,8 +43,17 @@ func (r *request) candidate() (*candidate, error) {
 			return nil, err
 		}
 	}
-	return &candidate{content: newContent(schemaType, body.Schema, body.References), id: max(body.ID, 0),
-		number: max(body.Version, 0)}, nil
+	c := &candidate{content: newContent(schemaType, body.Schema, body.References), id: max(body.ID, 0),
+		number: max(body.Version, 0)}
+	c.skipsEntries = schemaType == schema.Protobuf && r.skipsEntries()
+	return c, nil
+}
+
+// skipsEntries is schema.Input.SkipsEntries for the client. Java says so by normalize=true; a subject's setting of that
+// name does not change how it counts. Confluent's client for JavaScript sends the same descriptor as Python, so only
+// its name tells. Its older releases have that of their HTTP library.
+func (r *request) skipsEntries() bool {
+	return r.flag("normalize") || strings.HasPrefix(r.Agent, "javascript/") || strings.HasPrefix(r.Agent, "axios/")
 }
 
 // checkReference checks a client's reference, and replaces latest by its number.
@@ -70,83 +77,4 @@ func (r *request) checkReference(ref *reference, want schema.Type) (err error) {
 	}
 	ref.Version = v.Version
 	return nil
-}
-
-// parse parses a schema with its direct and indirect references.
-func (r *request) parse(c *content, strictness schema.Strictness) (schema.Schema, error) {
-	if err := r.ctx.Err(); err != nil {
-		return nil, err
-	}
-	var sources []schema.Source
-	seen := map[string]bool{}
-	var add func(references []reference) error
-	add = func(references []reference) error {
-		for _, ref := range references {
-			if seen[ref.Name] {
-				continue
-			}
-			seen[ref.Name] = true
-			v := r.at(ref.place)
-			switch {
-			case v == nil:
-				return fmt.Errorf("its reference %s names %v, which does not exist", ref.Name, ref.place)
-			case len(seen) > schema.MaxReferences:
-				return fmt.Errorf("it has more than %d direct and indirect references", schema.MaxReferences)
-			}
-			if err := add(v.references); err != nil {
-				return err
-			}
-			sources = append(sources, schema.Source{Name: ref.Name, Text: v.text})
-		}
-		return nil
-	}
-	if err := add(c.references); err != nil {
-		return nil, err
-	}
-	return schema.Parse(c.schemaType, c.text, sources, strictness)
-}
-
-// parseCandidate sets c.parsed.
-func (r *request) parseCandidate(c *candidate, strictness schema.Strictness) (err error) {
-	if c.parsed, err = r.parse(c.content, strictness); err != nil {
-		return cmp.Or(r.ctx.Err(), Errorf(invalidSchema, "Invalid %.20s schema: %v.", c.schemaType, err))
-	}
-	return nil
-}
-
-// normalizedHash returns the hash that all spellings of a schema share.
-func normalizedHash(parsed schema.Schema, references []reference) guid {
-	byName := func(a, b reference) int { return strings.Compare(a.Name, b.Name) }
-	return hashOf(parsed.Normalized(), slices.SortedFunc(slices.Values(references), byName))
-}
-
-// find returns the last of some versions that has the candidate's schema in any spelling, or nil.
-func (r *request) find(c *candidate, versions []*version) (*version, error) {
-	for _, v := range slices.Backward(versions) {
-		if v.equal(c.content) {
-			return v, nil
-		}
-	}
-	if c.parsed == nil { // a schema that another registry has let pass must still be found
-		if err := r.parseCandidate(c, schema.Stored); err != nil {
-			return nil, err
-		}
-	}
-	want := normalizedHash(c.parsed, c.references)
-	for _, v := range slices.Backward(versions) {
-		if v.schemaType != c.schemaType {
-			continue
-		}
-		if v.normalized.Load() == nil {
-			parsed, err := r.parse(v.content, schema.Stored)
-			if err != nil {
-				continue // it equals no schema that can be parsed
-			}
-			v.normalized.Store(new(normalizedHash(parsed, v.references)))
-		}
-		if *v.normalized.Load() == want {
-			return v, nil
-		}
-	}
-	return nil, r.ctx.Err()
 }

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,8 +37,20 @@ func (r *request) comparedVersions() []*version {
 
 // judge parses a schema as a new one, and returns a message for each of its problems with the last of some versions
 // that it is not compatible with.
-func (r *request) judge(c *candidate, versions []*version) ([]string, error) {
-	if err := r.parseCandidate(c, schema.New); err != nil {
+func (r *request) judge(c *candidate, versions []*version) (problems []string, _ error) {
+	if err := r.checkSettings(); err != nil {
+		return nil, err
+	}
+	// Each step takes a turn of its own, so that the checks of other clients get theirs in between.
+	step := func(do func() error) error {
+		end, err := r.begin(Check)
+		if err != nil {
+			return err
+		}
+		defer end()
+		return cmp.Or(do(), r.ctx.Err())
+	}
+	if err := step(func() error { return r.validate(c) }); err != nil {
 		return nil, err
 	}
 	l := r.level()
@@ -45,11 +58,35 @@ func (r *request) judge(c *candidate, versions []*version) ([]string, error) {
 		return nil, nil
 	}
 	for _, v := range slices.Backward(versions) {
-		if problems := r.compare(c, v, l); len(problems) > 0 || r.ctx.Err() != nil {
-			return problems, r.ctx.Err()
+		err := step(func() error {
+			problems = r.compare(c, v, l)
+			return nil
+		})
+		if len(problems) > 0 || err != nil {
+			return problems, err
 		}
 	}
 	return nil, nil
+}
+
+// validate parses a schema as a new one. It may keep the flaws of the subject's latest version, which another registry
+// has let pass. Otherwise its application could not add a field.
+func (r *request) validate(c *candidate) (err error) {
+	c.parsed, err = r.parse(c.content, schema.New)
+	if flaws, ok := errors.AsType[schema.Flaws](err); ok {
+		var earlier schema.Flaws
+		if v := pick(r.versionsOf(r.subject, false), latest); v != nil {
+			_, err := r.parse(v.content, schema.New)
+			earlier, _ = errors.AsType[schema.Flaws](err)
+		}
+		if err = flaws.Beyond(earlier); err == nil || !r.isOn(validateField, true) {
+			c.parsed, err = r.parse(c.content, schema.Stored)
+		}
+	}
+	if err != nil {
+		return r.invalid(c, err)
+	}
+	return nil
 }
 
 func (r *request) compare(c *candidate, v *version, l level) (problems []string) {
@@ -102,7 +139,7 @@ func (r *request) testSubject() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if known, err := r.find(c, r.versionsOf(r.subject, false)); known != nil || err != nil {
+	if known, err := r.find(c, r.versionsOf(r.subject, false), same); known != nil || err != nil {
 		return r.verdict(nil, err)
 	}
 	return r.verdict(r.judge(c, r.comparedVersions()))

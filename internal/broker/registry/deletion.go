@@ -79,6 +79,11 @@ func (r *request) deleting(versions []*version, what string, response any) (any,
 		if err := r.checkUnreferenced(v, versions, d.Permanent); err != nil {
 			return nil, err
 		}
+		// The id stays with the version that comes first in the log, and a deletion would change that.
+		if rival := r.rivalOf(v); rival != nil {
+			return nil, Errorf(NotPermitted, "Cannot delete %v, because %s has its id %d for another schema. Delete that "+
+				"version permanently first.", v.place, r.nameOf(rival.place), v.id)
+		}
 		if d.Permanent {
 			d.save(saved{v.Version, v.id, new(v.record()), r.guidsOfReferences(v)})
 			records = append(records, v.spellings.tombstones(v.key())...)
@@ -110,16 +115,21 @@ func (r *request) checkUnreferenced(v *version, deleted []*version, permanent bo
 		if p.Subject == v.Subject && goesWithIt || r.at(p).deleted && !permanent {
 			continue
 		}
-		referrer, how := "a schema that you may not read", ""
-		if r.mayRead(p) {
-			referrer = p.String()
-		}
+		referrer, how := r.nameOf(p), ""
 		if permanent {
 			how = " permanently"
 		}
 		return Errorf(referenceExists, "Cannot delete %v, because %s refers to it. Delete that%s first.", v.place, referrer, how)
 	}
 	return nil
+}
+
+// nameOf names a version in a message, if the client may know it.
+func (r *request) nameOf(p place) string {
+	if r.maySee(p) {
+		return p.String()
+	}
+	return "a schema that you may not read"
 }
 
 // guidsOfReferences has "" for a reference that does not exist.

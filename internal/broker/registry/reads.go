@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"net/http"
@@ -32,16 +33,42 @@ type described struct {
 // describe returns a version in the format that the request asks for.
 func (r *request) describe(v *version) (described, error) {
 	d := described{Subject: v.Subject, Version: v.Version, ID: v.id, GUID: v.guid().String(), Type: namedType(v.schemaType),
-		References: v.references, Metadata: v.extra["metadata"], Schema: v.text, Deleted: v.deleted}
-	if v.schemaType != schema.Protobuf || r.query.Get("format") != "serialized" {
-		return d, nil
+		References: v.references, Metadata: v.extra["metadata"], Deleted: v.deleted}
+	var err error
+	if d.Schema, err = r.textOf(v.content); err != nil {
+		return d, Errorf(invalidSchema, "Cannot give %v the format %s: %v.", v.place, r.query.Get("format"), err)
 	}
-	parsed, err := r.parse(v.content, schema.Stored)
-	if err != nil {
-		return d, Errorf(invalidSchema, "Cannot serialize %v: %v.", v.place, err)
+	return d, r.need(d.size())
+}
+
+func (r *request) textOf(c *content) (string, error) {
+	switch format := r.query.Get("format"); {
+	case c.schemaType == schema.Protobuf && format == "serialized":
+		d := r.derive(c)
+		return d.serialized, d.err
+	case c.schemaType == schema.Protobuf:
+		return schema.ReadableProtobuf(c.text), nil
+	case c.schemaType == schema.Avro && format == "resolved" && len(c.references) > 0:
+		parsed, err := r.parse(c, schema.Stored)
+		if err != nil {
+			return "", err
+		}
+		return schema.Resolved(parsed)
 	}
-	d.Schema, _ = schema.Serialized(parsed)
-	return d, nil
+	return c.text, nil
+}
+
+// size returns about the bytes of its JSON.
+func (d described) size() int {
+	const fixed, perReference = 150, 50
+	n := fixed + len(d.Subject) + len(d.Metadata) + len(d.Schema)
+	for _, escaped := range []string{`"`, `\`, "\n"} {
+		n += strings.Count(d.Schema, escaped)
+	}
+	for _, ref := range d.References {
+		n += perReference + len(ref.Name) + len(ref.Subject)
+	}
+	return n
 }
 
 func listTypes(*request) (any, error) {
@@ -71,10 +98,15 @@ func (r *request) visibleSubjects() (subjects []string) {
 
 func (r *request) listSubjects() (any, error) {
 	onlyDeleted, withDeleted := r.flag("deletedOnly"), r.flag("deleted")
-	return page(r, slices.DeleteFunc(r.visibleSubjects(), func(subject string) bool {
+	subjects := page(r, slices.DeleteFunc(r.visibleSubjects(), func(subject string) bool {
 		isLive := len(r.versionsOf(subject, false)) > 0
 		return isLive == onlyDeleted && (onlyDeleted || !withDeleted)
-	})), nil
+	}))
+	size := 0
+	for _, subject := range subjects {
+		size += len(subject) + len(`"",`)
+	}
+	return subjects, r.need(size)
 }
 
 func (r *request) listSchemas() (any, error) {
@@ -86,19 +118,39 @@ func (r *request) listSchemas() (any, error) {
 		}
 		versions = append(versions, some...)
 	}
-	list, size := []described{}, 0
-	for _, v := range page(r, versions) {
-		if size += len(v.text); size > listedMax {
-			return nil, Errorf(http.StatusUnprocessableEntity, "These schemas have more than %d MiB. Ask for fewer with "+
-				"subjectPrefix, or with offset and limit.", listedMax>>20)
-		}
+	versions = page(r, versions)
+	// The first pass only measures, so that the client can wait for the memory before it is used.
+	room, size, texts := r.Room, 0, 0
+	r.Room = 0
+	for _, v := range versions {
 		d, err := r.describe(v)
 		if err = cmp.Or(err, r.ctx.Err()); err != nil {
 			return nil, err
 		}
-		list = append(list, d)
+		if size, texts = size+d.size(), texts+len(d.Schema); texts > listedMax {
+			return nil, Errorf(http.StatusUnprocessableEntity, "These schemas have more than %d MiB. Ask for fewer with "+
+				"subjectPrefix, or with offset and limit.", listedMax>>20)
+		}
 	}
-	return list, nil
+	r.Room = room
+	if err := r.need(size); err != nil {
+		return nil, err
+	}
+	list := bytes.NewBuffer(make([]byte, 0, size+len("[]")))
+	out := newEncoder(list)
+	list.WriteByte('[')
+	for i, v := range versions {
+		if i > 0 {
+			list.WriteByte(',')
+		}
+		d, err := r.describe(v)
+		if err = cmp.Or(err, out.Encode(d)); err != nil {
+			return nil, err
+		}
+		list.Truncate(list.Len() - len("\n"))
+	}
+	list.WriteByte(']')
+	return json.RawMessage(list.Bytes()), nil
 }
 
 func (r *request) noSubject() error {
@@ -178,6 +230,11 @@ func (r *request) describeVersion() (described, error) {
 	if err != nil {
 		return described{}, err
 	}
+	// A producer takes the id of the latest version. Decoders only need the others for their texts.
+	if number, _ := r.number(); number == latest && !r.ownsID(v) {
+		return described{}, Errorf(versionNotFound, "The latest version of subject '%s' has the id %d, which names another "+
+			"schema. Add its schema again, which gives it a new id.", r.subject, v.id)
+	}
 	return r.describe(v)
 }
 
@@ -196,7 +253,7 @@ func (r *request) listReferrers() (any, error) {
 	var ids []int32
 	referrers, _ := r.referrers.Get(v.place)
 	for _, p := range referrers {
-		if referrer := r.at(p); !referrer.deleted && r.mayRead(p) {
+		if referrer := r.at(p); !referrer.deleted && r.mayDecode(p) {
 			ids = append(ids, referrer.id)
 		}
 	}
@@ -204,7 +261,7 @@ func (r *request) listReferrers() (any, error) {
 	return page(r, slices.Compact(ids)), nil
 }
 
-// usesOf returns the versions with an id, if the client may read one of them.
+// usesOf returns the versions with an id, if the client may read its schema.
 func (r *request) usesOf(id int32, name string) ([]place, error) {
 	if hasContext(strings.TrimPrefix(r.query.Get("subject"), ":.:")) {
 		return nil, unsupported("contexts")
@@ -213,9 +270,12 @@ func (r *request) usesOf(id int32, name string) ([]place, error) {
 	switch {
 	case len(uses) == 0:
 		return nil, unknownID{Errorf(schemaNotFound, "Schema %.40s not found.", name)}
-	case !r.mayRead(uses...):
-		return nil, Errorf(forbidden, "For schema %s, you need an ACL that allows %v on the topic of one of its subjects.",
-			name, acl.Describe)
+	case r.mayDecode(uses...), slices.ContainsFunc(uses, r.isNeeded):
+	case r.ACLs.AllowsAnyTopic(acl.Read):
+		return nil, Errorf(forbidden, "For schema %s, an ACL denies you %v on the topics of its subjects.", name, acl.Describe)
+	default:
+		return nil, Errorf(forbidden, "For schema %s, you need an ACL that allows %v on any topic, or %v on the topic of one "+
+			"of its subjects.", name, acl.Read, acl.Describe)
 	}
 	return uses, nil
 }
@@ -252,7 +312,7 @@ func (r *request) showIDText() (any, error) {
 func (r *request) visibleUses() ([]place, error) {
 	uses, err := r.usesInPath()
 	uses = slices.DeleteFunc(slices.Clone(uses), func(p place) bool {
-		return r.at(p).deleted && !r.flag("deleted") || !r.mayRead(p)
+		return r.at(p).deleted && !r.flag("deleted") || !r.mayRead(p) || !r.ownsID(r.at(p))
 	})
 	slices.SortFunc(uses, place.compare)
 	return uses, err
@@ -277,11 +337,19 @@ func (r *request) usesOfGUID() (byID [][]place, _ error) {
 	g, _ := parseGUID(r.arg)
 	ids, _ := r.ids.Get(g)
 	_, failed := r.usesOf(0, r.arg)
+	exact := 0
 	for _, id := range slices.Sorted(slices.Values(ids)) {
-		if uses, err := r.usesOf(id, r.arg); err == nil {
-			byID = append(byID, uses)
-		} else {
+		uses, err := r.usesOf(id, r.arg)
+		if err != nil {
 			failed = err
+			continue
+		}
+		// The versions with an id can differ in their metadata, or even in their schemas.
+		if at := slices.IndexFunc(uses, func(p place) bool { return r.at(p).guid() == g }); at >= 0 {
+			byID = slices.Insert(byID, exact, uses[at:])
+			exact++
+		} else if r.at(uses[0]).hash == g {
+			byID = append(byID, uses)
 		}
 	}
 	if byID == nil {
@@ -306,7 +374,9 @@ func (r *request) listIDsOfGUID() (any, error) {
 	byID, err := r.usesOfGUID()
 	var ids []contextID
 	for _, uses := range byID {
-		ids = append(ids, contextID{".", r.at(uses[0]).id})
+		if v := r.at(uses[0]); r.ownsID(v) {
+			ids = append(ids, contextID{".", v.id})
+		}
 	}
-	return ids, err
+	return page(r, ids), err
 }

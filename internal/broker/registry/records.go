@@ -30,6 +30,8 @@ const (
 	modeKey          keyType = "MODE"
 	deleteSubjectKey keyType = "DELETE_SUBJECT"
 	clearSubjectKey  keyType = "CLEAR_SUBJECT"
+	associationKey   keyType = "ASSOC"
+	contextKey       keyType = "CONTEXT"
 	noopKey          keyType = "NOOP"
 )
 
@@ -43,12 +45,17 @@ type recordKey struct {
 
 func (p place) key() []byte { return marshal(recordKey{schemaKey, &p.Subject, p.Version, 1}) }
 
-// marshal encodes a value that cannot fail. Like other registries, it leaves <, > and & as they are.
+// newEncoder returns an encoder that leaves <, > and & as they are, like other registries.
+func newEncoder(to *bytes.Buffer) *json.Encoder {
+	out := json.NewEncoder(to)
+	out.SetEscapeHTML(false)
+	return out
+}
+
+// marshal encodes a value that cannot fail.
 func marshal(v any) []byte {
 	var text bytes.Buffer
-	out := json.NewEncoder(&text)
-	out.SetEscapeHTML(false)
-	_ = out.Encode(v)
+	_ = newEncoder(&text).Encode(v)
 	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 }
 
@@ -140,20 +147,44 @@ func decodeVersion(at place, value []byte) (*version, error) {
 	v := &version{place: at, id: known.ID, deleted: known.Deleted,
 		content: newContent(cmp.Or(known.Type, schema.Avro), known.Schema, known.References)}
 	if len(all) > 0 {
-		v.extra = maps.Clone(all) // without the room of the other fields
+		v.setExtra(maps.Clone(all)) // without the room of the other fields
 	}
 	return v, nil
 }
 
-// guid returns the GUID that another registry has stored, or else the hash.
-func (v *version) guid() guid {
-	var stored string
-	if raw, ok := v.extra["guid"]; ok && json.Unmarshal(raw, &stored) == nil {
-		if g, ok := parseGUID(stored); ok {
-			return g
+// guid returns the GUID that records may have in their header.
+func (v *version) guid() guid { return *cmp.Or(v.otherGUID, &v.hash) }
+
+// setExtra sets the further fields of a version's record, on which its GUID depends.
+func (v *version) setExtra(extra fields) {
+	v.extra, v.otherGUID = extra, nil
+	var (
+		sum      []byte // in base64
+		spelled  string
+		metadata *struct {
+			Tags       map[string][]string
+			Properties map[string]string
+			Sensitive  []string
 		}
+	)
+	switch {
+	case json.Unmarshal(extra["md5"], &sum) == nil && len(sum) == len(guid{}):
+		v.otherGUID = new(guid(sum))
+	case json.Unmarshal(extra["guid"], &spelled) == nil && spelled != "":
+		if g, ok := parseGUID(spelled); ok {
+			v.otherGUID = &g
+		}
+	case json.Unmarshal(extra["metadata"], &metadata) == nil && metadata != nil:
+		more := []string{"\x01"}
+		for _, path := range slices.Sorted(maps.Keys(metadata.Tags)) {
+			more = append(append(more, path), slices.Sorted(slices.Values(metadata.Tags[path]))...)
+		}
+		for _, name := range slices.Sorted(maps.Keys(metadata.Properties)) {
+			more = append(more, name, metadata.Properties[name])
+		}
+		more = append(more, slices.Sorted(slices.Values(metadata.Sensitive))...)
+		v.otherGUID = new(hashOf(v.text, v.references, []byte(strings.Join(more, ""))...))
 	}
-	return v.hash
 }
 
 func parseGUID(text string) (g guid, ok bool) {
@@ -182,10 +213,15 @@ type setting struct {
 }
 
 // text returns a field that is a string, or "". The setting may be nil.
-func (s *setting) text(name string) (text string) {
-	if s != nil {
-		_ = json.Unmarshal(s.fields[name], &text) // another type counts as absent
+func (s *setting) text(name string) string {
+	if s == nil {
+		return ""
 	}
+	return textOf(s.fields[name])
+}
+
+func textOf(value json.RawMessage) (text string) {
+	_ = json.Unmarshal(value, &text) // another type counts as absent
 	return text
 }
 

@@ -29,7 +29,10 @@ type State struct {
 	ids       cowmap.Map[guid, []int32]
 	referrers cowmap.Map[place, []place]
 	settings  cowmap.Map[settingKey, *setting]
-	stats     Stats
+	// associations are by the key of their record, and skipped has the reasons for the records that were not understood.
+	associations cowmap.Map[string, association]
+	skipped      cowmap.Map[string, string]
+	stats        Stats
 }
 
 // Stats are the figures of a State.
@@ -46,7 +49,7 @@ type Stats struct {
 // Stats returns the figures.
 func (s *State) Stats() Stats {
 	stats := s.stats
-	stats.Subjects = s.subjects.Len()
+	stats.Subjects, stats.Skipped = s.subjects.Len(), s.skipped.Len()
 	return stats
 }
 
@@ -75,7 +78,8 @@ type version struct {
 	id      int32
 	deleted bool // softly: its id still names the schema
 	*content
-	extra     fields // that klamm does not interpret; nil for none
+	extra     fields // that klamm does not write; nil for none
+	otherGUID *guid  // nil if its GUID is the hash of its content
 	spellings spellings
 }
 
@@ -88,8 +92,10 @@ type content struct {
 	text       string
 	references []reference
 	hash       guid
-	// normalized is the hash with the normalized text, once a request has needed it.
-	normalized atomic.Pointer[guid]
+	// skipsEntries is only set for the schema of a client, as in schema.Input.
+	skipsEntries bool
+	derived      atomic.Pointer[derived] // nil until a request has needed it
+	examined     atomic.Pointer[error]   // nil until Examine has parsed it
 }
 
 func newContent(t schema.Type, text string, references []reference) *content {
@@ -105,12 +111,13 @@ func (c *content) equal(other *content) bool {
 type guid [md5.Size]byte
 
 // hashOf returns the GUID of a schema, which the API defines by MD5.
-func hashOf(text string, references []reference) guid {
+func hashOf(text string, references []reference, more ...byte) guid {
 	h := md5.New()
 	_, _ = io.WriteString(h, text) // a hash never fails
 	for _, r := range references {
 		h.Write(binary.BigEndian.AppendUint32([]byte(r.Name+r.Subject), uint32(r.Version)))
 	}
+	h.Write(more)
 	return guid(h.Sum(nil))
 }
 

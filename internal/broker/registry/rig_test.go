@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/schema"
 	"klamm/internal/security/acl"
 )
 
@@ -17,14 +18,53 @@ type rig struct {
 	state     *State
 	log       []Record
 	highest   int32
-	allows    Caller
+	allows    registryACLs
+	agent     string
+	parsed    *schema.Cache
+	turns     [2]int            // by Work
 	deletions map[string][]byte // the joined Deletion.Saved, by subject
 	denied    []string
 }
 
 func newRig(t testing.TB) *rig {
-	return &rig{TB: t, state: &State{}, deletions: map[string][]byte{},
-		allows: func(acl.Operation, acl.ResourceType, string) bool { return true }}
+	return &rig{TB: t, state: &State{}, deletions: map[string][]byte{}, parsed: schema.NewCache(16 << 20)}
+}
+
+// registryACLs are a client's ACLs, such as "WRITE orders" or "DENY pay". Each that allows includes DESCRIBE, and
+// "OTHERS money" is that of another user. nil allows everything.
+type registryACLs []string
+
+func only(rules ...string) registryACLs { return append(registryACLs{}, rules...) }
+
+func (a registryACLs) has(matches func(granted, resource string) bool) bool {
+	return slices.ContainsFunc(a, func(rule string) bool {
+		granted, resource, _ := strings.Cut(rule, " ")
+		return matches(granted, resource)
+	})
+}
+
+func (a registryACLs) Allows(op acl.Operation, _ acl.ResourceType, name string) bool {
+	return a == nil || !a.Denies(op, name) && a.has(func(granted, resource string) bool {
+		return resource == name && granted != "OTHERS" && (op == acl.Describe || strings.EqualFold(granted, op.String()))
+	})
+}
+
+func (a registryACLs) AllowsAnyTopic(op acl.Operation) bool {
+	return a == nil || a.has(func(granted, _ string) bool { return strings.EqualFold(granted, op.String()) })
+}
+
+func (a registryACLs) Denies(_ acl.Operation, topic string) bool {
+	return slices.Contains(a, "DENY "+topic)
+}
+
+func (a registryACLs) Names(topic string) bool {
+	return a.has(func(_, resource string) bool { return resource == topic })
+}
+
+func (r *rig) caller() Caller {
+	return Caller{ACLs: r.allows, Agent: r.agent, Parsed: r.parsed, Turn: func(work Work) func() {
+		return func() { r.turns[work]++ }
+	}}
 }
 
 func (r *rig) append(records ...Record) {
@@ -67,7 +107,7 @@ func (r *rig) complete(out Outcome) klammapi.RegistryResponse {
 // send sends a request such as "GET /subjects".
 func (r *rig) send(request, body string) klammapi.RegistryResponse {
 	method, uri, _ := strings.Cut(request, " ")
-	return r.complete(r.state.Handle(r.Context(), klammapi.RegistryRequest{Method: method, URI: uri, Body: []byte(body)}, r.allows))
+	return r.complete(r.state.Handle(r.Context(), klammapi.RegistryRequest{Method: method, URI: uri, Body: []byte(body)}, r.caller()))
 }
 
 // want checks that the status and the body of a response, joined by a space, have some texts.

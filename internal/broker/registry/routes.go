@@ -32,6 +32,8 @@ var routes = []route{
 	{"POST", "compatibility/subjects/{subject}/versions", (*request).testSubject},
 	{"POST", "compatibility/subjects/{subject}/versions/{}", (*request).testVersion},
 
+	{"GET", "associations/resources/{}/{}", (*request).listAssociations},
+
 	{"GET", "config", (*request).showConfig},
 	{"PUT", "config", (*request).setConfig},
 	{"DELETE", "config", (*request).deleteConfig},
@@ -46,6 +48,6 @@ var routes = []route{
 	{"DELETE", "mode/{subject}", (*request).deleteMode},
 }
 
-// missingFeatures names the features of other registries by the first part of their paths. Serializers ask for
-// /associations before they use the name of the topic, and only go on after a 404. So it is not in this list.
+// missingFeatures names the features of other registries by the first part of their paths. /associations is not in
+// this list, because serializers only go on after a 404.
 var missingFeatures = map[string]string{"contexts": "contexts", "exporters": "exporters", "dek-registry": "encryption keys"}

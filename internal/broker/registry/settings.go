@@ -2,11 +2,13 @@ package registry
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/security/acl"
 )
 
@@ -17,14 +19,20 @@ const (
 	readWriteMode mode = "READWRITE"
 	readOnlyMode  mode = "READONLY"
 	importMode    mode = "IMPORT"
+	// overrideMode is a global mode of Confluent's registry. It is READONLY, also for subjects with a mode of their own.
+	overrideMode mode = "READONLY_OVERRIDE"
 )
 
 // The fields of the records.
 const (
 	levelField     = "compatibilityLevel"
 	normalizeField = "normalize"
+	validateField  = "validateNewSchemas"
 	modeField      = "mode"
 )
+
+// allContexts is the subject under which Confluent's registry keeps the settings that all contexts inherit.
+const allContexts = ":.__GLOBAL:"
 
 // own returns a setting of the request's subject, or the global one if it has none. It may be nil.
 func (r *request) own(kind keyType) *setting {
@@ -32,30 +40,75 @@ func (r *request) own(kind keyType) *setting {
 	return s
 }
 
-// global returns a global setting, or nil.
-func (r *request) global(kind keyType) *setting {
-	s, _ := r.settings.Get(settingKey{kind: kind})
-	return s
+// scopes returns the subjects whose settings apply to that of the request, in the order in which they count.
+func (r *request) scopes() []string { return []string{r.subject, "", allContexts} }
+
+// field returns the value that a field of the settings has for the request's subject, or nil.
+func (r *request) field(kind keyType, name string) json.RawMessage {
+	for _, subject := range r.scopes() {
+		if s, ok := r.settings.Get(settingKey{kind, subject}); ok && !slices.Contains([]string{"", "null", `""`}, string(s.fields[name])) {
+			return s.fields[name]
+		}
+	}
+	return nil
+}
+
+func (r *request) isOn(name string, byDefault bool) bool {
+	if value := r.field(configKey, name); value != nil {
+		return string(value) == "true"
+	}
+	return byDefault
 }
 
 func (r *request) level() level {
-	return cmp.Or(level(r.own(configKey).text(levelField)), level(r.global(configKey).text(levelField)), defaultLevel)
+	return cmp.Or(level(textOf(r.field(configKey, levelField))), defaultLevel)
 }
 
 func (r *request) mode() mode {
-	return cmp.Or(mode(r.own(modeKey).text(modeField)), mode(r.global(modeKey).text(modeField)), readWriteMode)
+	global, _ := r.settings.Get(settingKey{kind: modeKey})
+	switch {
+	case global.text(modeField) == string(overrideMode):
+		return overrideMode
+	case r.own(modeKey) == nil && r.subject != "" && r.isFrozen():
+		return readOnlyMode
+	}
+	return cmp.Or(mode(textOf(r.field(modeKey, modeField))), readWriteMode)
 }
 
 // normalizes reports whether new versions are stored in their normalized spelling.
-func (r *request) normalizes() bool { return r.flag("normalize") || r.configuredNormalize() }
+func (r *request) normalizes() bool { return r.flag("normalize") || r.isOn(normalizeField, false) }
 
-func (r *request) configuredNormalize() bool {
-	for _, s := range []*setting{r.own(configKey), r.global(configKey)} {
-		if s != nil && s.fields[normalizeField] != nil && string(s.fields[normalizeField]) != "null" {
-			return string(s.fields[normalizeField]) == "true"
+// lackedSetting returns a setting of other registries that decides about new versions, and that klamm lacks, or "".
+func lackedSetting(config fields) string {
+	if policy := textOf(config["compatibilityPolicy"]); policy != "" && !strings.EqualFold(policy, "STRICT") {
+		return fmt.Sprintf("compatibilityPolicy=%.40s", policy)
+	}
+	return firstUsed(config, "compatibilityGroup", "defaultMetadata", "overrideMetadata", "validateFields")
+}
+
+// checkSettings refuses a new version that klamm would judge or store differently than the subject's settings say.
+// Applications that add nothing are not affected by such settings, so the registry keeps serving them.
+func (r *request) checkSettings() error {
+	for _, subject := range r.scopes() {
+		s, _ := r.settings.Get(settingKey{configKey, subject})
+		if subject == allContexts {
+			subject = ""
+		}
+		if s != nil && lackedSetting(s.fields) != "" {
+			return Errorf(NotPermitted, "klamm's schema registry does not support the setting %s, which another registry has "+
+				"stored for %s. %s.", lackedSetting(s.fields), scopeOf(subject), removal(subject))
 		}
 	}
-	return false
+	return nil
+}
+
+// removal says how to remove the settings of a subject, or the global ones for "".
+func removal(subject string) string {
+	command := "klamm schema compatibility"
+	if subject != "" {
+		command = shell.Command(command, subject)
+	}
+	return "Note its level, run " + command + " --set default, and set the level again"
 }
 
 // checkWritable refuses changes in the mode READONLY, and in stored modes that klamm does not know.
@@ -83,10 +136,16 @@ func (r *request) mayShow(kind keyType, missing Code) error {
 type shownConfig struct {
 	Level     level `json:"compatibilityLevel"`
 	Normalize bool  `json:"normalize,omitempty"`
+	// Validate is nil unless it is set.
+	Validate json.RawMessage `json:"validateNewSchemas,omitempty"`
+}
+
+func (r *request) config() shownConfig {
+	return shownConfig{r.level(), r.isOn(normalizeField, false), r.field(configKey, validateField)}
 }
 
 func (r *request) showConfig() (any, error) {
-	return shownConfig{r.level(), r.configuredNormalize()}, r.mayShow(configKey, levelNotConfigured)
+	return r.config(), r.mayShow(configKey, levelNotConfigured)
 }
 
 func (r *request) setConfig() (any, error) {
@@ -97,21 +156,23 @@ func (r *request) setConfig() (any, error) {
 	var body struct {
 		Level     level `json:"compatibility,omitempty"`
 		Normalize *bool `json:"normalize,omitempty"`
+		Validate  *bool `json:"validateNewSchemas,omitempty"`
 	}
 	all, err := r.decodeBody(&body, `{"compatibility":"FULL"}`)
 	if err != nil {
 		return nil, err
 	}
-	if name := firstUsed(all, "alias", "compatibilityGroup", "defaultMetadata", "overrideMetadata", "defaultRuleSet",
-		"overrideRuleSet"); name != "" {
+	if name := cmp.Or(firstUsed(all, "alias", "defaultRuleSet", "overrideRuleSet"), lackedSetting(all)); name != "" {
 		return nil, unsupported("the setting " + name)
 	}
 	changed := fields{}
-	if body.Normalize != nil {
-		changed[normalizeField] = marshal(*body.Normalize)
-		what = fmt.Sprintf("set normalize=%t for %s", *body.Normalize, scopeOf(r.subject))
+	for _, name := range []string{validateField, normalizeField} {
+		if on := map[string]*bool{normalizeField: body.Normalize, validateField: body.Validate}[name]; on != nil {
+			changed[name] = marshal(*on)
+			what = fmt.Sprintf("set %s=%t for %s", name, *on, scopeOf(r.subject))
+		}
 	}
-	if body.Level != "" || body.Normalize == nil {
+	if body.Level != "" || len(changed) == 0 {
 		body.Level = level(strings.ToUpper(string(body.Level)))
 		if !slices.Contains(levels, body.Level) {
 			return nil, Errorf(invalidLevel, `The field "compatibility" must be one of %v.`, levels)
@@ -138,10 +199,18 @@ func (r *request) setting(kind keyType, changed fields, what string, response an
 
 // unsetting returns the change that removes a setting. Without one, the global settings have their defaults already.
 func (r *request) unsetting(kind keyType, what string, response any) (any, error) {
-	old := r.own(kind)
+	subjects := []string{r.subject}
+	if r.subject == "" {
+		subjects = append(subjects, allContexts)
+	}
+	var records []Record
+	for _, subject := range subjects {
+		if old, ok := r.settings.Get(settingKey{kind, subject}); ok {
+			records = append(records, old.spellings.tombstones(settingKey{kind, subject}.key())...)
+		}
+	}
 	switch {
-	case old != nil:
-		records := old.spellings.tombstones(settingKey{kind, r.subject}.key())
+	case records != nil:
 		return &Change{Subject: r.subject, What: what, Complete: writes(records, response)}, nil
 	case r.subject == "":
 		return response, nil
@@ -154,7 +223,7 @@ func (r *request) deleteConfig() (any, error) {
 	if err := cmp.Or(r.requireFor(what, acl.AlterConfigs), r.checkWritable()); err != nil {
 		return nil, err
 	}
-	return r.unsetting(configKey, fmt.Sprint(what, ", which was ", r.level()), shownConfig{r.level(), r.configuredNormalize()})
+	return r.unsetting(configKey, fmt.Sprint(what, ", which was ", r.level()), r.config())
 }
 
 type shownMode struct {

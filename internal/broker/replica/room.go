@@ -47,12 +47,23 @@ func (r fullReplicas) decide() (takes bool, isr []cluster.BrokerID) {
 	return !isFull(r.leader), withRoom
 }
 
-// recordClass returns the priority of the partition's records.
+// recordClass returns the priority of the partition's records. The space below the floor is for the offsets and the
+// transactions of all clients. So it is not for schemas, with which one client could fill it.
 func (p *Partition) recordClass() volume.Class {
-	if cluster.IsInternalTopic(p.tp.Topic) {
+	if cluster.IsInternalTopic(p.tp.Topic) && p.tp.Topic != cluster.SchemasTopic {
 		return volume.Internal
 	}
 	return volume.Produce
+}
+
+// CheckRoom returns the error that a producer would get from this leader because of a full or hung disk. Like a produce
+// request, it makes full replicas leave the ISR.
+func (m *Manager) CheckRoom(tp cluster.TopicPartition, log *commitlog.Log) error {
+	p, state := m.Partition(tp)
+	if state != HostedOnline {
+		return nil // the append fails for that reason
+	}
+	return p.admit(log.Volume(), record.Client, 0)
 }
 
 // admit returns an error if the replicas have no room for n bytes. The caller holds no lock.

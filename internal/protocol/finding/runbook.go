@@ -35,6 +35,7 @@ func runbookSections() map[string][]string {
 		"a-disk-has-errors":                {"log-dir-failed", "replica-failed"},
 		"directories-are-left-over":        {"stray-replicas", "stray-directories", "deleted-directories"},
 		"a-background-task-fails":          {"task-failing"},
+		"a-schema-does-not-work":           {"schemas-unusable", "schemas-unexamined"},
 		"a-client-fails":                   {"client-failing"},
 		"a-group-does-not-keep-up": {
 			"group-without-members", "group-stuck", "group-falls-behind", "group-not-ready"},

@@ -67,7 +67,7 @@ func (s State) FindingsWithInfo() []Finding {
 		s.redundancyFindings(), s.rackFindings(), s.groupFindings(), s.comparisonFindings(), s.settingFindings(),
 		s.clientFindings())
 	for _, n := range s.Noted {
-		out = slices.Concat(out, notedFindings(n, s.Groups), taskFindings(n))
+		out = slices.Concat(out, notedFindings(n, s.Groups), taskFindings(n), schemaFindings(n))
 	}
 	slices.SortStableFunc(out, func(a, b Finding) int { return a.Severity.Compare(b.Severity) })
 	return out

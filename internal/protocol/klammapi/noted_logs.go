@@ -31,6 +31,10 @@ type NotedLogs struct {
 	OnlyCopy bool `json:"onlyCopy"`
 	// Tasks are the kinds of background tasks that have given up or keep failing.
 	Tasks []FailingTask `json:"tasks,omitempty"`
+	// Schemas are the records of _schemas that do not work as they did in another registry, and UnexaminedSchemas counts
+	// the versions of which that is not known yet. Only the leader of that topic reports them.
+	Schemas           NotedDirs `json:"schemas,omitzero"`
+	UnexaminedSchemas int       `json:"unexaminedSchemas,omitempty"`
 	// Comparison has the clocks and defaults that differ between brokers.
 	Comparison Comparison `json:"comparison,omitzero"`
 	// Settings has those of the broker that do not count as they were written.

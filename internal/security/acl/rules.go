@@ -162,6 +162,16 @@ func (r *Rules) Patterns() []Pattern { return r.patterns.Keys() }
 // Len returns the number of patterns that have rules.
 func (r *Rules) Len() int { return r.patterns.Len() }
 
+// Names reports whether a literal or a prefixed pattern, other than the wildcard, applies to a resource.
+func (r *Rules) Names(t ResourceType, name string) bool {
+	for _, n := range r.lengths[t] {
+		if n.bytes <= len(name) && r.of(Pattern{t, name[:n.bytes], Prefixed}) != nil {
+			return true
+		}
+	}
+	return r.of(Pattern{t, name, Literal}) != nil
+}
+
 // Verdict is the result of a decision.
 type Verdict uint8
 

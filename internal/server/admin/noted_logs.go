@@ -109,6 +109,7 @@ func (s *Server) noted(sees, seesGroup func(string) bool) klammapi.NotedLogs {
 	out := s.Notes.Report(sees)
 	out.Comparison, out.Settings = s.Comparison(), s.Config.Report()
 	s.noteLosses(&out, sees, seesGroup)
+	out.Schemas, out.UnexaminedSchemas = s.Registry.Troubles(sees)
 	caller := func(_ acl.Operation, t acl.ResourceType, name string) bool {
 		return t == acl.Cluster || t == acl.Topic && sees(name) || t == acl.Group && seesGroup(name)
 	}

@@ -20,7 +20,7 @@ func (s *Server) schemaRegistry(r *request) (any, error) {
 	if json.Unmarshal(r.Body, &q) != nil {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want an object with the fields method and uri"}
 	}
-	return s.Registry.Do(r, coordinator.Client{Principal: r.Principal, Host: r.Client, ID: r.ClientID}, q), nil
+	return s.Registry.Do(r, coordinator.Client{Principal: r.Principal, Host: r.Client, ID: r.ClientID}, q, func(int) error { return nil }), nil
 }
 
 func (s *Server) forwardedToRegistry(r *request) (any, error) {

@@ -2,6 +2,8 @@ package whole
 
 import (
 	"context"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +20,33 @@ func (w *world) addNewSchemas(n int) (id int) {
 		})
 	}
 	return id
+}
+
+func TestSchemasLeaveTheReserveOfAFullDiskToOffsets(t *testing.T) {
+	simulate(t, with("schemas"), func(w *world) {
+		id := w.addNewSchemas(1)
+		w.awaitRecovery()
+		free := w.fillUp(1<<20, w.brokers()...)
+		w.awaitFinding("disk-full")
+		_, err := w.addSchema(w.ctx, "orders-value", w.schemas.newSchema())
+		if !hasCode(err, http.StatusServiceUnavailable) || !strings.Contains(err.Error(), "The disk of broker") {
+			w.fail(stuck, "a new schema below the floor: %v", err)
+		}
+		w.checkSchemas()
+		free()
+		if next := w.addNewSchemas(1); next != id+1 {
+			w.fail(idReused, "the refusal has used ids: %d follows %d", next, id)
+		}
+
+		// The others go on without the full broker, whether it is the leader or not.
+		for _, m := range w.brokers() {
+			free := w.fillUp(1<<20, m)
+			w.awaitFinding("disk-full")
+			w.addNewSchemas(2)
+			free()
+			w.awaitRecovery()
+		}
+	})
 }
 
 func TestAnIDThatAnUncleanElectionLosesIsNotUsedAgain(t *testing.T) {

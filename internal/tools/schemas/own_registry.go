@@ -70,7 +70,8 @@ func (r *Registry) decodeUnasked(ctx context.Context, f Field, reserve func(int)
 		}
 	}
 	switch {
-	case err == nil, expected, f.header != nil, noMemory != nil, isUnavailable(err):
+	// The registry only denies an id that it has.
+	case err == nil, expected, f.header != nil, noMemory != nil, isUnavailable(err), statusOf(err) == http.StatusForbidden:
 		return decoded, description, err
 	case statusOf(err) == http.StatusNotFound, errors.Is(err, errFlooded):
 		return f.data, "", nil

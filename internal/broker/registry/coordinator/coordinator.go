@@ -30,6 +30,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/schema"
 	"klamm/internal/security/authorizer"
 )
 
@@ -70,17 +71,26 @@ type Coordinator struct {
 
 	view             atomic.Pointer[view] // nil unless this broker has loaded the log as its leader
 	reading, writing *wait.Turns          // one each
-	parsing          *wait.Turns
+	// parsing and checking limit the two kinds of registry.Work.
+	parsing, checking *wait.Turns
+	parsed            *schema.Cache
 
 	owns    atomic.Bool           // see Owns
 	problem atomic.Pointer[error] // of the last upkeep; nil for none
 	noted   notedID               // owned by Run
+
+	examined atomic.Pointer[examined] // nil before the first
 }
+
+// parsedMax limits the cache of parsed schemas on a large machine.
+const parsedMax = 64 << 20
 
 // New returns a Coordinator. It does nothing while the registry is off.
 func New(o Options) *Coordinator {
+	cores := max(1, runtime.GOMAXPROCS(0)/2)
 	return &Coordinator{o: o, peers: o.Peers.NewClient(), wake: wait.NewSignal(), reading: wait.NewTurns(1),
-		writing: wait.NewTurns(1), parsing: wait.NewTurns(max(2, runtime.GOMAXPROCS(0)/2))}
+		writing: wait.NewTurns(1), parsing: wait.NewTurns(cores), checking: wait.NewTurns(cores),
+		parsed: schema.NewCache(int(min(o.Memory.Max()/4, parsedMax)))}
 }
 
 // IsOn is Options.IsOn.
@@ -180,12 +190,14 @@ func (c *Coordinator) upkeep(ctx context.Context) error {
 		c.owns.Store(false)
 		return v.unsupported
 	}
+	defer c.examine(ctx, v.state)
 	return errors.Join(c.claim(ctx), c.noteHighestID(ctx, v))
 }
 
 // resign gives up the state and the topic.
 func (c *Coordinator) resign() {
 	c.owns.Store(false)
+	c.examined.Store(nil)
 	if c.view.Swap(nil) != nil {
 		c.o.Memory.Set(budget.Schemas, 0)
 	}

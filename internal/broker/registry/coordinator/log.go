@@ -238,6 +238,9 @@ func errorOf(o replica.CommitOutcome, code cluster.ErrorCode) error {
 	switch {
 	case o == replica.Committed:
 		return nil
+	case code == cluster.KafkaStorageError:
+		return fmt.Errorf("%w, because a disk with topic %s is full or has failed; see klamm doctor", errUncertain,
+			cluster.SchemasTopic)
 	case o == replica.LeadershipEnded:
 		return errLeaderChanged
 	case code == cluster.NotLeaderOrFollower:

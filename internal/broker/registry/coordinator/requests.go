@@ -16,7 +16,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
-	"klamm/internal/security/acl"
+	"klamm/internal/storage/commitlog"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 type Client struct {
 	Principal string `json:"principal"`
 	Host      string `json:"host"`
-	ID        string `json:"id,omitempty"` // the client id, or the User-Agent
+	ID        string `json:"id,omitempty"` // the client id, or the name of an HTTP client's software
 }
 
 // call is a request on its way to the leader.
@@ -43,21 +43,49 @@ type call struct {
 	// Subject and DryRun are set for the method undoMethod, whose body has the deletions.
 	Subject string `json:"subject,omitempty"`
 	DryRun  bool   `json:"dryRun,omitempty"`
+	Room    int    `json:"room,omitempty"` // as in registry.Caller
 	body    []byte
 }
+
+// needsRoom is the error of a call whose response is larger than its Room.
+type needsRoom int
+
+// Error names the size.
+func (n needsRoom) Error() string {
+	return fmt.Sprintf("the response needs %d bytes of memory", int(n))
+}
+
+// SmallResponse is the size up to which a response needs no Reserve.
+const SmallResponse = 16 << 10
+
+// Reserve waits until a client has some more bytes of memory.
+type Reserve func(bytes int) error
 
 // undoMethod is no method of HTTP, whose names have no space.
 const undoMethod = "klamm undo"
 
-// Do handles a request of the REST API.
-func (c *Coordinator) Do(ctx context.Context, from Client, r klammapi.RegistryRequest) klammapi.RegistryResponse {
+// Do handles a request of the REST API. A large response is only built once reserve has returned.
+func (c *Coordinator) Do(ctx context.Context, from Client, r klammapi.RegistryRequest, reserve Reserve) klammapi.RegistryResponse {
 	switch {
 	case len(r.Body) > registry.BodyMax:
 		return registry.ResponseOf(registry.ErrBodyTooLarge)
 	case r.Method == undoMethod:
 		r.Method = ""
 	}
-	return c.route(ctx, call{Client: from, Method: r.Method, URI: r.URI, body: r.Body})
+	q := call{Client: from, Method: r.Method, URI: r.URI, Room: SmallResponse, body: r.Body}
+	for {
+		resp, err := c.route(ctx, q)
+		if needs, ok := errors.AsType[needsRoom](err); ok {
+			more := int(needs+needs/32) - q.Room // the registry may grow meanwhile
+			if q.Room, err = q.Room+more, reserve(more); err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			return registry.ResponseOf(err)
+		}
+		return resp
+	}
 }
 
 // Restore undoes deletions, see registry.State.Restore. Its error is a *klammapi.Refusal.
@@ -67,7 +95,10 @@ func (c *Coordinator) Restore(ctx context.Context, subject string, deletions []b
 		return result, &klammapi.Refusal{Status: http.StatusUnprocessableEntity,
 			Text: "the schema registry is off. Set schema.registry.listen, and repeat the command"}
 	}
-	resp := c.route(ctx, call{Method: undoMethod, Subject: subject, DryRun: dryRun, body: deletions})
+	resp, err := c.route(ctx, call{Method: undoMethod, Subject: subject, DryRun: dryRun, body: deletions})
+	if err != nil {
+		resp = registry.ResponseOf(err)
+	}
 	if resp.Status == http.StatusOK {
 		return result, json.Unmarshal(resp.Body, &result)
 	}
@@ -78,15 +109,15 @@ func (c *Coordinator) Restore(ctx context.Context, subject string, deletions []b
 
 // route takes a call to the leader, and waits a while for one. It repeats a call with an uncertain outcome unless that
 // is a deletion: a second one would fail, or delete the version before "latest".
-func (c *Coordinator) route(ctx context.Context, q call) klammapi.RegistryResponse {
+func (c *Coordinator) route(ctx context.Context, q call) (klammapi.RegistryResponse, error) {
 	for began := time.Now(); ; {
 		resp, err := c.attempt(ctx, q)
-		if err == nil {
-			return resp
+		if _, isLarge := errors.AsType[needsRoom](err); err == nil || isLarge {
+			return resp, err
 		}
 		isFinal := errors.Is(err, errUncertain) && q.Method == http.MethodDelete
 		if _, lasts := errors.AsType[lasting](err); lasts || isFinal || time.Since(began) >= waitMax || !wait.Sleep(ctx, retryPause) {
-			return registry.ResponseOf(err)
+			return resp, err
 		}
 	}
 }
@@ -117,6 +148,8 @@ func (c *Coordinator) waitsFor(reason error) error {
 type forwarded struct {
 	Status int    `json:"status"`
 	Undo   string `json:"undo,omitempty"`
+	// Needs is the Room that the call needs, if it has less.
+	Needs needsRoom `json:"needs,omitempty"`
 	// Waits is the reason if the call may be repeated. Uncertain says that it may have had its effect.
 	Waits     string `json:"waits,omitempty"`
 	Uncertain bool   `json:"uncertain,omitempty"`
@@ -140,6 +173,8 @@ func (c *Coordinator) forward(ctx context.Context, leader cluster.BrokerID, q ca
 		return klammapi.RegistryResponse{}, fmt.Errorf("%w, because %w", errUncertain, err)
 	case err != nil:
 		return klammapi.RegistryResponse{}, err
+	case head.Needs > 0:
+		return klammapi.RegistryResponse{}, head.Needs
 	case head.Waits != "":
 		return klammapi.RegistryResponse{}, remoteError{head}
 	}
@@ -163,6 +198,9 @@ func (c *Coordinator) ServeForwarded(ctx context.Context, body []byte) ([]byte, 
 		if _, lasts := errors.AsType[lasting](err); lasts {
 			resp, err = registry.ResponseOf(err), nil
 		}
+		if needs, ok := errors.AsType[needsRoom](err); ok {
+			return forwarded{Needs: needs}, nil, nil
+		}
 		if err != nil {
 			return forwarded{Waits: err.Error(), Uncertain: errors.Is(err, errUncertain)}, nil, nil
 		}
@@ -183,6 +221,8 @@ func (c *Coordinator) serve(ctx context.Context, q call) (klammapi.RegistryRespo
 	}
 	out := c.decide(ctx, v, q)
 	switch {
+	case out.Needs > 0:
+		return klammapi.RegistryResponse{}, needsRoom(out.Needs)
 	case out.LacksID:
 		return out.Response, c.confirmTerm(ctx, v.term)
 	case out.Change == nil:
@@ -205,16 +245,7 @@ func (c *Coordinator) decide(ctx context.Context, v *view, q call) registry.Outc
 	if q.Method == undoMethod {
 		return v.state.Restore(q.Subject, q.body)
 	}
-	if q.Method == http.MethodPost { // it may parse and compare schemas
-		if !c.parsing.Take(ctx, q.Client.Name()) {
-			return registry.Outcome{Response: registry.ResponseOf(errors.New("it is busy with other schemas"))}
-		}
-		defer c.parsing.Give()
-	}
-	allows := func(op acl.Operation, kind acl.ResourceType, name string) bool {
-		return c.o.Rules == nil || c.o.Rules.Allows(q.Client.Principal, q.Client.Host, op, kind, name)
-	}
-	out := v.state.Handle(ctx, klammapi.RegistryRequest{Method: q.Method, URI: q.URI, Body: q.body}, allows)
+	out := v.state.Handle(ctx, klammapi.RegistryRequest{Method: q.Method, URI: q.URI, Body: q.body}, c.callerOf(ctx, q))
 	if d := out.Denied; d != nil {
 		change := q.Client.change(d.Subject, d.What)
 		change.Refused = d.Error()
@@ -243,6 +274,11 @@ func (c *Coordinator) write(ctx context.Context, q call, decidedOn *view, out re
 	if change.Grows && !c.o.Memory.Admits(q.Client.Name(), budget.Schemas, false) {
 		return none, registry.Errorf(registry.NotPermitted, "Broker %d has reached klamm.state.memory.max. Delete unused "+
 			"subjects permanently, or raise it. See: klamm doctor", c.o.Broker)
+	}
+	if change.Deletion == nil { // that may use the space below the floor, like a transaction marker
+		if full, ok := errors.AsType[*commitlog.Error](c.o.Replicas.CheckRoom(partition, v.term.log)); ok {
+			return none, registry.Errorf(http.StatusServiceUnavailable, "The schema registry cannot store this. %s", full.Message)
+		}
 	}
 	id, undo, err := c.prepare(ctx, q.Client, v, change)
 	if err != nil {
