@@ -73,22 +73,61 @@ func BenchmarkRegistry(b *testing.B) {
 			second := testbroker.Settings(withRegistry, map[string]string{"broker.id": "2"})
 			other := testbroker.StartOn(b, testbroker.Config(b, b.TempDir(), second), store.Client())
 			b.Run("leader", func(b *testing.B) {
-				lookUp(b, leader.Registry, n)
+				lookUp(b, leader.Registry, n, "")
 				b.ReportMetric(took.Seconds(), "s-to-load")
 				b.ReportMetric(grown, "MiB")
 			})
-			b.Run("other broker", func(b *testing.B) { lookUp(b, other.Registry, n) })
+			b.Run("other broker", func(b *testing.B) { lookUp(b, other.Registry, n, "") })
 		})
 	}
 }
 
-func lookUp(b *testing.B, url string, ids int) {
+// protobufBody returns the body for a file of about 70 bytes for each message.
+func protobufBody(name, imports string, messages int, references string) string {
+	text := `syntax = "proto3"; ` + imports
+	for i := range messages {
+		text += fmt.Sprintf("message %s%d { string code = 1; int64 total = 2; repeated string tags = 3; }\n", name, i)
+	}
+	return fmt.Sprintf(`{"schemaType":"PROTOBUF","references":[%s],"schema":%q}`, references, text)
+}
+
+// BenchmarkRegistryProtobuf measures lookups of a schema as text and as a descriptor, and a check against 50 versions
+// that import 36 KB.
+func BenchmarkRegistryProtobuf(b *testing.B) {
+	for _, messages := range []int{100, 1000} {
+		b.Run(fmt.Sprint(messages, " messages"), func(b *testing.B) {
+			api := caller{TB: b, url: testbroker.Start(b, testbroker.Config(b, b.TempDir(), withRegistry)).Registry}
+			api.want("POST /subjects/a/versions", protobufBody("M", "", messages, ""), `"id":1`)
+			b.Run("text", func(b *testing.B) { lookUp(b, api.url, 1, "") })
+			b.Run("serialized", func(b *testing.B) { lookUp(b, api.url, 1, "?format=serialized") })
+		})
+	}
+	b.Run("check", func(b *testing.B) {
+		api := caller{TB: b, url: testbroker.Start(b, testbroker.Config(b, b.TempDir(), withRegistry)).Registry}
+		api.want("POST /subjects/shared/versions", protobufBody("Shared", "", 500, ""), "200")
+		api.want("PUT /config", `{"compatibility":"FULL_TRANSITIVE"}`, "200")
+		n := 0
+		next := func() string {
+			n++
+			uses := fmt.Sprintf(`import "shared.proto"; message Order { Shared0 a = 1; int32 b = %d; }`, 1+n)
+			return protobufBody("M", uses, 10, `{"name":"shared.proto","subject":"shared","version":1}`)
+		}
+		for range 50 {
+			api.want("POST /subjects/a/versions", next(), "200")
+		}
+		for b.Loop() {
+			api.want("POST /compatibility/subjects/a/versions", next(), `"is_compatible":true`)
+		}
+	})
+}
+
+func lookUp(b *testing.B, url string, ids int, query string) {
 	transport := &http.Transport{MaxIdleConnsPerHost: 16}
 	defer transport.CloseIdleConnections()
 	b.SetParallelism(max(16/runtime.GOMAXPROCS(0), 1))
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			req, _ := http.NewRequest(http.MethodGet, fmt.Sprint(url, "/schemas/ids/", 1+rand.N(ids)), nil)
+			req, _ := http.NewRequest(http.MethodGet, fmt.Sprint(url, "/schemas/ids/", 1+rand.N(ids), query), nil)
 			resp, err := transport.RoundTrip(req)
 			if err != nil || resp.StatusCode != http.StatusOK {
 				b.Error(resp, err)
