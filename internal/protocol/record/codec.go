@@ -110,7 +110,7 @@ func decompress(dst, src []byte, c Codec, maxBytes int, strict bool) ([]byte, er
 	case Snappy:
 		out, err = unsnappy(dst, src, limit, strict)
 	case LZ4:
-		out, err = unlz4(dst, src, limit)
+		out, err = unlz4(dst, src, limit, strict)
 	case Zstd:
 		out, err = unzstd(dst, src, limit)
 	default:
@@ -218,9 +218,16 @@ func (r *lz4Reader) close() {
 	}
 }
 
-func unlz4(dst, src []byte, limit int) ([]byte, error) {
-	if out, ok := decodeLZ4Frame(dst, src, limit); ok {
+// unlz4 decodes a frame, which must have passed checkLZ4Frame if strict is set. It checks all blocks before it returns
+// errTooLarge, so a stream that follows need not.
+func unlz4(dst, src []byte, limit int, strict bool) ([]byte, error) {
+	if out, ok := decodeLZ4Frame(dst, src, limit, strict); ok {
 		return out, nil
+	}
+	if strict {
+		if err := checkLZ4Blocks(src); err != nil {
+			return dst, err
+		}
 	}
 	r := openLZ4(src)
 	defer r.close()

@@ -28,6 +28,7 @@ const (
 	lz4BlockChecksum   = 0x10
 	lz4ContentSize     = 0x08
 	lz4ContentChecksum = 0x04
+	lz4Dictionary      = 0x01
 
 	lz4BlockSizeBits = 0x70 // in the byte after the flags
 	lz4Uncompressed  = 1 << 31

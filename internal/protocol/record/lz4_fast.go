@@ -8,18 +8,18 @@ import (
 
 // decodeLZ4Frame appends the content of a usual frame to dst, if that fits into its capacity and a total length of
 // limit. The library's Reader would copy each block twice, and allocate for each frame. In all other cases it returns
-// false, and that Reader decides. FuzzFastLZ4 holds both to the same results.
-func decodeLZ4Frame(dst, src []byte, limit int) ([]byte, bool) {
+// false, and that Reader decides. FuzzFastLZ4 holds both to the same results. If strict is set, it only accepts what
+// checkLZ4Blocks accepts.
+func decodeLZ4Frame(dst, src []byte, limit int, strict bool) ([]byte, bool) {
 	if checkLZ4Frame(src) != nil { // so the blocks lie within src, and only a checksum follows them
 		return nil, false
 	}
-	const descriptorEnd = lz4MagicSize + 2
-	flags, sizeCode := src[lz4MagicSize], src[lz4MagicSize+1]>>4
-	isUsual := flags&(lz4BlockChecksum|lz4ContentSize) == 0 && sizeCode >= 4
+	frame, flags, descriptorEnd, blockMax := src, src[lz4MagicSize], lz4DescriptorEnd(src), lz4BlockMax(src)
+	isUsual := flags&lz4BlockChecksum == 0 && blockMax >= 64<<10
 	if !isUsual || src[descriptorEnd] != byte(xxHash32(src[lz4MagicSize:descriptorEnd])>>8) {
 		return nil, false
 	}
-	start, blockMax := len(dst), 1<<(8+2*sizeCode)
+	start := len(dst)
 	for src = src[descriptorEnd+1:]; binary.LittleEndian.Uint32(src) != 0; {
 		header := binary.LittleEndian.Uint32(src)
 		block := src[4:][:header&^lz4Uncompressed]
@@ -28,12 +28,16 @@ func decodeLZ4Frame(dst, src []byte, limit int) ([]byte, bool) {
 		if !ok || len(block) > blockMax {
 			return nil, false
 		}
+		if strict && header&lz4Uncompressed == 0 && !hasSafeLZ4End(block, dst[len(dst):len(dst)+n], blockMax) &&
+			checkLZ4Block(block, blockMax) != nil {
+			return nil, false
+		}
 		dst = dst[:len(dst)+n]
 	}
 	if flags&lz4ContentChecksum != 0 && binary.LittleEndian.Uint32(src[4:]) != xxHash32(dst[start:]) {
 		return nil, false
 	}
-	return dst, true
+	return dst, flags&lz4ContentSize == 0 || binary.LittleEndian.Uint64(frame[lz4MagicSize+2:]) == uint64(len(dst)-start)
 }
 
 // decodeLZ4Block writes the content of a block to the beginning of room. It returns false unless there is any.

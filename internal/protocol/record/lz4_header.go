@@ -10,19 +10,28 @@ import (
 // byte.
 const lz4MagicSize = 4
 
+// lz4DescriptorEnd returns the position of the descriptor's checksum.
+func lz4DescriptorEnd(frame []byte) int {
+	end := lz4MagicSize + 2
+	if frame[lz4MagicSize]&lz4ContentSize != 0 {
+		end += 8
+	}
+	if frame[lz4MagicSize]&lz4Dictionary != 0 {
+		end += 4
+	}
+	return end
+}
+
+// lz4BlockMax returns the most content that a block of the frame may have.
+func lz4BlockMax(frame []byte) int { return 1 << (8 + 2*(frame[lz4MagicSize+1]&lz4BlockSizeBits>>4)) }
+
 // setLZ4HeaderChecksum writes the checksum of an LZ4 frame's descriptor. Kafka's clients before 0.10 include the magic
 // number in it. Messages of magic 0 require that (broken), and all others forbid it (KAFKA-3160).
 func setLZ4HeaderChecksum(frame []byte, broken bool) {
 	if len(frame) <= lz4MagicSize {
 		return
 	}
-	end := lz4MagicSize + 2
-	if flags := frame[lz4MagicSize]; flags&0x08 != 0 {
-		end += 8
-	}
-	if flags := frame[lz4MagicSize]; flags&0x01 != 0 {
-		end += 4
-	}
+	end := lz4DescriptorEnd(frame)
 	if end >= len(frame) {
 		return
 	}

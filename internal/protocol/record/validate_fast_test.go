@@ -115,12 +115,15 @@ func forEachChangedByte(b []byte, from int, f func(changed []byte)) {
 func bothLZ4Decoders(t *testing.T, frame, room []byte, limit int) bool {
 	beyond := room[min(limit, len(room)):min(limit+64, len(room))]
 	before := bytes.Clone(beyond)
-	got, ok := decodeLZ4Frame(room[:0], frame, limit)
+	got, ok := decodeLZ4Frame(room[:0], frame, limit, false)
 	if !bytes.Equal(beyond, before) {
 		t.Fatalf("the fast decoder writes beyond %d bytes for %x", limit, frame)
 	}
 	if !ok {
 		return false
+	}
+	if _, ok := decodeLZ4Frame(make([]byte, 0, len(got)), frame, limit, true); ok != (checkLZ4Blocks(frame) == nil) {
+		t.Fatalf("from a producer, the fast decoder accepts %x: %v, but the check says %v", frame, ok, checkLZ4Blocks(frame))
 	}
 	r := openLZ4(frame)
 	defer r.close()
@@ -143,9 +146,10 @@ func lz4Frame(t testing.TB, content []byte, opts ...lz4.Option) []byte {
 	return frame.Bytes()
 }
 
-// lz4Frames returns the frames of Java and librdkafka, and those of franz-go.
+// lz4Frames returns the frames of Java and librdkafka, those of franz-go, and those with a size.
 func lz4Frames(t testing.TB, content []byte) [][]byte {
-	return [][]byte{lz4Frame(t, content, lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)), lz4Frame(t, content)}
+	return [][]byte{lz4Frame(t, content, lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)), lz4Frame(t, content),
+		lz4Frame(t, content, lz4.SizeOption(uint64(len(content))))}
 }
 
 func FuzzFastLZ4(f *testing.F) {

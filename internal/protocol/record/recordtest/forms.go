@@ -119,10 +119,23 @@ func lz4Forms(plain []byte) []Form {
 		}
 		return slices.Concat(whole[:4], descriptor, whole[6:])
 	}
+	// ending has one match, which copies from the first record, and then some literals.
+	ending := func(literals int) []byte {
+		const match = 8
+		at := len(plain) - literals - match
+		block := slices.Concat([]byte{0xf0 | (match - 4), byte(at - 15)}, plain[:at], []byte{byte(len(plain) / Count), 0})
+		if literals > 0 {
+			block = slices.Concat(block, []byte{byte(literals << 4)}, plain[at+match:])
+		}
+		return slices.Concat(whole[:7], binary.LittleEndian.AppendUint32(nil, uint32(len(block))), block, make([]byte, 4))
+	}
 	return []Form{
 		{"lz4", record.LZ4, whole, true},
 		{"lz4 with checksums and a size", record.LZ4, with(lz4.ChecksumOption(true), lz4.BlockChecksumOption(true), lz4.SizeOption(uint64(len(plain)))), true},
 		{"lz4 with blocks of 4 MiB", record.LZ4, with(lz4.BlockSizeOption(lz4.Block4Mb)), true},
+		{"lz4 that ends with 5 literals", record.LZ4, ending(5), true},
+		{"lz4 that ends with 4 literals", record.LZ4, ending(4), false},
+		{"lz4 that ends with a match", record.LZ4, ending(0), false},
 		{"lz4 in the legacy format", record.LZ4, with(lz4.LegacyOption(true)), false},
 		{"lz4 with dependent blocks", record.LZ4, described(0x40, 0x40), false},
 		{"lz4 with a reserved bit", record.LZ4, described(0x60, 0x41), false},
