@@ -128,7 +128,7 @@ func (s *thin) wantAllAfterRestart() {
 }
 
 func TestRecordsOutlastAFailedSyncAndARestart(t *testing.T) {
-	onThinVolumes(t, 1, func(s *thin) {
+	test := func(s *thin) {
 		s.disk.ExhaustPool()
 		client := s.client(kgo.DisableIdempotentWrite(), kgo.RecordRetries(1))
 		if client.ProduceSync(s.t.Context(), s.order(s.acked)).FirstErr() == nil {
@@ -138,7 +138,9 @@ func TestRecordsOutlastAFailedSyncAndARestart(t *testing.T) {
 		s.Kill()
 		s.disk.GrowPool()
 		s.wantAllAfterRestart()
-	}, noCheckpoints...)
+	}
+	onThinVolumes(t, 1, test, noCheckpoints...)
+	t.Run("ext4,data=journal", func(t *testing.T) { test(startThin(t, "ext4,data=journal", 1, noCheckpoints...)) })
 }
 
 func TestRecordsOutlastAKillBeforeTheirErrorIsSeen(t *testing.T) {
@@ -147,6 +149,17 @@ func TestRecordsOutlastAKillBeforeTheirErrorIsSeen(t *testing.T) {
 		s.Kill()
 		s.wantAllAfterRestart()
 	}, noSyncs...)
+}
+
+// With data=journal, O_DIRECT reads the cache, too. The lost records cannot be found and written again, so recovery
+// must cut them off. Otherwise they would be a hole before all later ones.
+func TestLostWritesLeaveNoHoleWhereTheCacheCannotBeBypassed(t *testing.T) {
+	s := startThin(t, "ext4,data=journal", 1, noSyncs...)
+	stored := s.acked
+	s.loseWrites()
+	s.Kill()
+	s.acked = stored
+	s.wantAllAfterRestart()
 }
 
 func TestAStopHidesNoLostWrite(t *testing.T) {

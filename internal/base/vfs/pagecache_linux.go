@@ -57,6 +57,9 @@ func (f osFile) awaitWriteBack() error {
 func (f osFile) readDisk(b []byte, off int64) (n int, err error) {
 	clear(b) // Btrfs reads from its cache after all if the buffer's memory was never touched
 	err = call(f.File, "read", func(fd int) error {
+		if ignoresDirect(fd) {
+			return errors.ErrUnsupported
+		}
 		if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_DIRECT); err != nil {
 			return errors.ErrUnsupported
 		}
@@ -71,6 +74,14 @@ func (f osFile) readDisk(b []byte, off int64) (n int, err error) {
 		return readErr
 	})
 	return max(n, 0), err
+}
+
+// ignoresDirect reports whether a file is known to be read from the cache in spite of O_DIRECT, as on ext4 with
+// data=journal. From Linux 6.1 on, statx reports an alignment of 0 then. Btrfs reports no alignment at all.
+func ignoresDirect(fd int) bool {
+	var st unix.Statx_t
+	err := unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN, &st)
+	return err == nil && st.Mask&unix.STATX_DIOALIGN != 0 && st.Dio_offset_align == 0
 }
 
 func (f osFile) dropCache() {

@@ -15,10 +15,12 @@ import (
 
 const thinBytes = 320 << 20
 
-// NewThin mounts "ext4", "xfs" or "btrfs" on a thin volume: a loop device whose blocks come from a pool.
+// NewThin mounts "ext4", "xfs" or "btrfs" on a thin volume: a loop device whose blocks come from a pool. Options
+// for the mount may follow, as in "ext4,data=journal".
 func NewThin(t testing.TB, path, fileSystem string) *Disk {
 	t.Helper()
-	d := &Disk{Path: path, t: t, options: "loop", pool: NewTmpfs(t, path+".pool", thinBytes+1<<20)}
+	fileSystem, options, _ := strings.Cut(fileSystem, ",")
+	d := &Disk{Path: path, t: t, options: "loop," + options, pool: NewTmpfs(t, path+".pool", thinBytes+1<<20)}
 	mkfs := map[string]string{"ext4": makeExt4, "xfs": "mkfs.xfs -q", "btrfs": "mkfs.btrfs -q"}[fileSystem]
 	d.run("truncate", "--size", fmt.Sprint(thinBytes), d.thinImage())
 	d.run(append(strings.Fields(mkfs), d.thinImage())...)
