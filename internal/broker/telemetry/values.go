@@ -35,6 +35,15 @@ func (v *Values) Join(other Values) {
 	}
 }
 
+// DropUnmeasured removes what a client with a software name pushes without having measured it. librdkafka, under the
+// many names of its bindings, pushes an idle ratio of 0 for a time without samples, such as one long poll. Java's 0 is
+// true: it counts whole milliseconds.
+func (v *Values) DropUnmeasured(software string) {
+	if i := indexOf[klammapi.ClientMetricPrefix+klammapi.PollIdleRatio]; v.of[i] == 0 && software != "apache-kafka-java" {
+		v.has &^= 1 << i
+	}
+}
+
 // gauges returns the values that are no events.
 func (v Values) gauges() Values {
 	v.has &^= eventBits

@@ -63,6 +63,8 @@ func (h *Handlers) handlePushTelemetry(ctx context.Context, r *wire.Request) {
 	if code == cluster.None && len(push.Plan.Metrics) > 0 {
 		var values telemetry.Values
 		values, code = h.decodePush(ctx, r, maxBytes)
+		software, _ := r.Conn.ClientSoftware()
+		values.DropUnmeasured(software)
 		h.d.Telemetry.Keep(push, values) // also after a fault, so that the next attempt has to wait
 		clients.NotePush(r, values)
 	}

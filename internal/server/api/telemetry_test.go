@@ -69,3 +69,23 @@ func TestABadPushGetsAnErrorAndFreesItsMemory(t *testing.T) {
 		same(t, cluster.ThrottlingQuotaExceeded, b.push(good))
 	})
 }
+
+func TestOnlyJavaMeansAnIdleRatioOfZero(t *testing.T) {
+	for _, c := range []struct {
+		software string
+		ratio    float64
+		isKept   bool
+	}{{"librdkafka", 0, false}, {"confluent-kafka-python", 0, false}, {"librdkafka", 1e-6, true}, {"apache-kafka-java", 0, true}} {
+		inBubble(t, nil, func(b *testBroker) {
+			b.config.ApplySubscription("s", map[string]string{"metrics": "*"})
+			b.do(3, &kmsg.ApiVersionsRequest{ClientSoftwareName: c.software, ClientSoftwareVersion: "1"})
+			payload := telemetrytest.Payload(telemetrytest.Gauge(klammapi.PollIdleRatio, c.ratio))
+			same(t, cluster.None, b.push(b.newPush(record.None, payload)))
+			key := klammapi.ClientKey{Principal: klammapi.AnonymousPrincipal, Address: "127.0.0.1", ID: "tester"}
+			gauges := b.h.d.Telemetry.Gauges([]klammapi.ClientKey{key})[key]
+			if _, isKept := gauges.Reported()[klammapi.PollIdleRatio]; isKept != c.isKept {
+				t.Errorf("%v from %s is kept: %v", c.ratio, c.software, isKept)
+			}
+		})
+	}
+}
