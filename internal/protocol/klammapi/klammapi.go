@@ -18,6 +18,16 @@ const (
 	ToolVersion = "1"
 )
 
+// The limits for the bodies that clients send.
+const (
+	// BodyMax limits the body of a Request.
+	BodyMax = 1 << 20
+	// RegistryBodyMax limits the body of a RegistryRequest, as over HTTP. The Request around it may be larger.
+	RegistryBodyMax = 4 << 20
+	// SchemaMax limits the text of a schema in that body.
+	SchemaMax = 1 << 20
+)
+
 // Request asks for the resource at a path. Version 0: the path as a string, the body as bytes.
 type Request struct {
 	Version int16

@@ -2,9 +2,13 @@ package api
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/budget"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
@@ -47,22 +51,27 @@ func (h *Handlers) addOwn() {
 	h.d.Table.ServeOwn()
 }
 
-const (
-	ownBodyMax = 1 << 20
-	// ownBodyCost is the most memory that a byte of JSON takes while it is decoded, as in a list of empty objects.
-	ownBodyCost = 32
-)
+// ownBodyCost is the most memory that a byte of JSON takes while it is decoded, as in a list of empty objects.
+const ownBodyCost = 32
 
 // handleOwn serves klamm's own requests, version 0. The answer has the topics that the client may DESCRIBE.
 func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
-	h.answerOwn(ctx, r, ownBodyMax, ownBodyCost)
+	h.answerOwn(ctx, r, klammapi.BodyMax, ownBodyCost)
 }
 
 // answerOwn is handleOwn with the limit and the cost of the body.
 func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, bodyCost int) {
 	req := r.Msg.(*klammapi.Request)
-	if len(req.Body) > bodyMax || r.Work().Take(bodyCost*len(req.Body)) != nil {
-		r.Respond(&klammapi.Response{Status: 413, Body: []byte(`{"error":"the request is too large for this broker"}`)}, 0)
+	if len(req.Body) > bodyMax {
+		refuseOwn(r, http.StatusRequestEntityTooLarge, fmt.Sprintf(
+			"the request has %d bytes, and a broker takes at most %d MiB: ask for less at once", len(req.Body), bodyMax>>20))
+		return
+	}
+	if err := r.Work().Take(bodyCost * len(req.Body)); errors.Is(err, budget.ErrTooMuch) {
+		refuseOwn(r, http.StatusRequestEntityTooLarge, err.Error()+": raise that setting")
+		return
+	} else if err != nil {
+		refuseOwn(r, http.StatusServiceUnavailable, err.Error()+": try again")
 		return
 	}
 	isBroker := r.Conn.FromBroker() // it reads all names in the store, and filters them for its own client
@@ -81,9 +90,15 @@ func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, body
 		},
 	})
 	if err := r.Work().Take(len(json)); err != nil {
-		status, json = 503, []byte(`{"error":"`+err.Error()+`"}`)
+		refuseOwn(r, http.StatusServiceUnavailable, err.Error())
+		return
 	}
 	r.Respond(&klammapi.Response{Status: int16(status), Body: json}, 0)
+}
+
+func refuseOwn(r *wire.Request, status int, reason string) {
+	status, body := klammapi.Answer(nil, &klammapi.Refusal{Status: status, Text: reason})
+	r.Respond(&klammapi.Response{Status: int16(status), Body: body}, 0)
 }
 
 // searchWorkers limits the memory and the disk reads of searches.
@@ -112,7 +127,7 @@ func (h *Handlers) answerOwnOfBroker(ctx context.Context, r *wire.Request) {
 }
 
 // The body for the schema registry is mostly one string, in base64.
-const registryBodyMax, registryBodyCost = 6 << 20, 8
+const registryBodyMax, registryBodyCost = klammapi.RegistryBodyMax * 3 / 2, 8
 
 // seesChange reports whether a client may see a change of the audit: with DESCRIBE on the cluster all changes, and
 // otherwise those of topics if it could also read the changed data with other requests.

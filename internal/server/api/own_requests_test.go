@@ -2,11 +2,14 @@ package api
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/registry"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/schema"
 	"klamm/internal/security/acl"
 )
 
@@ -75,6 +78,33 @@ func TestTheAuditRevealsNoMoreThanOtherRequests(t *testing.T) {
 			b.do(0, &klammapi.Request{Path: "/audit"})
 			same(t, step.want, seen)
 		}
+	})
+}
+
+func TestALargeOwnRequestIsCountedOrRefusedWithTheReason(t *testing.T) {
+	same(t, registry.BodyMax, klammapi.RegistryBodyMax)
+	same(t, schema.MaxBytes, klammapi.SchemaMax)
+	inBubble(t, nil, func(b *testBroker) {
+		var used int64
+		b.h.d.Own = ownFunc(func(klammapi.Call) (int, []byte) {
+			used = b.memory.Used()
+			return 200, nil
+		})
+		b.h.d.Table.ServeOwn()
+		b.h.addOwn()
+		ask := func(size int, status int16, reason string) {
+			t.Helper()
+			got := b.do(0, &klammapi.Request{Path: "/x", Body: make([]byte, size)}).(*klammapi.Response)
+			if got.Status != status || !strings.Contains(string(got.Body), reason) {
+				t.Errorf("%d bytes: status %d, %s", size, got.Status, got.Body)
+			}
+			same(t, int64(0), b.usedMemory())
+		}
+		ask(klammapi.BodyMax, 200, "")
+		same(t, true, used >= (1+ownBodyCost)*klammapi.BodyMax)
+		ask(klammapi.BodyMax+1, 413, "at most 1 MiB")
+		b.setMemory(16 << 20)
+		ask(klammapi.BodyMax, 413, "klamm.client.memory.max")
 	})
 }
 

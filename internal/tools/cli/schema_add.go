@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"io"
@@ -13,6 +14,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/textfile"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -100,6 +102,10 @@ func (in *input) readSchema(path string) (s sr.Schema, err error) {
 		return s, usage("%s is empty", path)
 	case s.Type == sr.TypeJSON && in.str("type") == "" && isAvroRecord(s.Schema):
 		return s, usageNext("Add --type avro.", "%s has the extension of JSON Schema, but an Avro record in it", path)
+	}
+	// The indentation of schema show can double the size. Smaller files keep their lines, which errors name.
+	if compact := new(bytes.Buffer); len(s.Schema) > klammapi.SchemaMax && json.Compact(compact, []byte(s.Schema)) == nil {
+		s.Schema = compact.String()
 	}
 	return s, nil
 }

@@ -60,7 +60,8 @@ var actions = map[string]action{
 	growPath:                    growTopic,
 }
 
-const maxForm = 2 << 20
+// maxForm has room for a record of 1 MiB, of which a browser may send each byte as three.
+const maxForm = 4 << 20
 
 // changing serves a change. It refuses the change unless web.access allows it, logs it with the user, and answers with
 // a redirect.
@@ -130,7 +131,13 @@ func readForm(w http.ResponseWriter, r *http.Request, m *ops.Meter) bool {
 		return false
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
-	if err := r.ParseForm(); err != nil {
+	err := r.ParseForm()
+	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
+		http.Error(w, fmt.Sprintf("Nothing was changed. This form has more than %d MiB. Use the command line for it.",
+			maxForm>>20), http.StatusRequestEntityTooLarge)
+		return false
+	}
+	if err != nil {
 		http.Error(w, "This form cannot be read.", http.StatusBadRequest)
 		return false
 	}

@@ -49,15 +49,36 @@ func (c *Client) askTrends(ctx context.Context, groups []Group, q TrendQuery) ma
 	for _, g := range groups {
 		coordinators[g.Broker] = true
 	}
-	body, _ := json.Marshal(q) // strings have no errors
+	brokers := slices.Collect(maps.Keys(coordinators))
 	out, mu := map[string]GroupTrend{}, sync.Mutex{}
-	c.askEach(ctx, slices.Collect(maps.Keys(coordinators)), klammapi.Request{Path: "/trends", Body: body}, func(_ int32, answer func(any) error) {
-		var some map[string]GroupTrend
-		if answer(&some) == nil {
+	for _, q.Groups = range inRequests(q.Groups) {
+		body, _ := json.Marshal(q) // strings have no errors
+		c.askEach(ctx, brokers, klammapi.Request{Path: "/trends", Body: body}, func(_ int32, answer func(any) error) {
+			var some map[string]GroupTrend
+			if answer(&some) != nil {
+				return
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			maps.Copy(out, some)
-		}
-	})
+			for name, trend := range some { // groups with problems are in all answers, but have their series in one
+				if _, isKnown := out[name]; !isKnown || slices.Contains(q.Groups, name) {
+					out[name] = trend
+				}
+			}
+		})
+	}
 	return out
+}
+
+// inRequests divides names into lists that fit into a request, even if JSON takes six bytes for each of theirs. No
+// names are one empty list.
+func inRequests(names []string) (lists [][]string) {
+	start, size := 0, 0
+	for i, name := range names {
+		cost := 6*len(name) + len(`"",`)
+		if size += cost; size > klammapi.BodyMax/2 {
+			lists, start, size = append(lists, names[start:i]), i, cost
+		}
+	}
+	return append(lists, names[start:])
 }

@@ -1,6 +1,8 @@
 package ops
 
 import (
+	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,5 +33,18 @@ func TestAGroupWithoutAVerdictSaysWhy(t *testing.T) {
 		if got := g.Why(); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestAllNamesOfGroupsFitIntoRequests(t *testing.T) {
+	names := append(slices.Repeat([]string{"billing"}, 200_000), slices.Repeat([]string{strings.Repeat("<", 32767)}, 10)...)
+	lists := inRequests(names)
+	for _, list := range lists {
+		if body, _ := json.Marshal(TrendQuery{Groups: list}); len(list) == 0 || len(body) > klammapi.BodyMax {
+			t.Errorf("%d names take %d bytes", len(list), len(body))
+		}
+	}
+	if !slices.Equal(slices.Concat(lists...), names) || len(inRequests(nil)) != 1 {
+		t.Error("names are missing, or nothing is asked without any")
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -43,6 +45,14 @@ func (t *registryTransport) RoundTrip(req *http.Request) (_ *http.Response, err 
 		if asked.Body, err = io.ReadAll(req.Body); err != nil {
 			return nil, err
 		}
+		// The library escapes <, > and & for HTML, which can make a legal schema too long.
+		_ = (*jsontext.Value)(&asked.Body).Format() // an empty body stays as it is
+	}
+	// A broker closes the connection at a request that it cannot hold, which would not tell the reason.
+	if len(asked.Body) > klammapi.RegistryBodyMax {
+		return nil, &Error{Kind: Failed, Next: "Make the schema smaller.", Text: fmt.Sprintf(
+			"the request has %d bytes, but the schema registry takes at most %d MiB, with a schema of at most %d MiB",
+			len(asked.Body), klammapi.RegistryBodyMax>>20, klammapi.SchemaMax>>20)}
 	}
 	offAt := t.offAt.Load()
 	if offAt != nil && time.Since(*offAt) < offKept {

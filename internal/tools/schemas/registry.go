@@ -24,6 +24,7 @@ const (
 	maxSchemaBytes = 1 << 20 // of the text of a schema with its references, and of all schemas in the cache
 	minSchemaBytes = 1 << 10 // that an entry of the cache counts as
 	maxReferences  = 100
+	maxAnswer      = 8 << 20  // the bytes of a response with one schema, in which JSON can write six bytes for one
 	maxList        = 32 << 20 // the bytes of a response that lists subjects or schemas
 	maxKnown       = 256      // ids, and subjects, that a Registry remembers
 	entryCost      = 400      // the memory for one of them
@@ -70,7 +71,7 @@ func newRegistry(name string, compiled *Cache, transport http.RoundTripper, time
 		client, _ := sr.NewClient(append(slices.Clip(opts), sr.UserAgent("klamm"), sr.HTTPClient(web))...) // it has a URL
 		return client
 	}
-	return &Registry{client: open(2*maxSchemaBytes, timeout), api: open(maxList, 0), name: name, compiled: compiled,
+	return &Registry{client: open(maxAnswer, timeout), api: open(maxList, 0), name: name, compiled: compiled,
 		busy: make(chan struct{}, 1), known: map[reference]digest{}, subjects: map[string]bool{},
 		failed: map[reference]error{}, failures: map[string]int{}}
 }
