@@ -14,7 +14,8 @@ func (b *service) adminOptions() admin.Options {
 	c := b.cfg
 	self := admin.Broker{ID: c.ID, Epoch: b.registration.Epoch, Registered: b.registration.Alive, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
 		Web: b.webAdvertised(), ConsoleURL: b.consoleURL(), ConsoleOff: b.cfg.WebSite.Console == "off",
-		APIs: func() []wire.API { return b.table.Offered(true, b.wireFeatures()) }}
+		RegistryURL: b.advertisedRegistry,
+		APIs:        func() []wire.API { return b.table.Offered(true, b.wireFeatures()) }}
 	for _, l := range b.bound {
 		self.Listeners = append(self.Listeners, admin.Listener{Name: l.name, Protocol: l.protocol, Bound: l.net.Addr().String(), Advertised: l.advertised.Addr()})
 	}

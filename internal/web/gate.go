@@ -36,6 +36,11 @@ func newGate(all []Listener, at netip.Addr, log *slog.Logger) gate {
 	return g
 }
 
+// InheritsTLS reports whether a port that is bound to an address has the TLS of a Kafka listener.
+func InheritsTLS(all []Listener, at netip.Addr) bool {
+	return consoleListener(all, at).ServerTLS != nil
+}
+
 func refusal(status int, format string, args ...any) error {
 	return &klammapi.Refusal{Status: status, Text: fmt.Sprintf(format, args...)}
 }

@@ -73,7 +73,7 @@ func TestASecureClusterOnOneMachine(t *testing.T) {
 			c.await(fmt.Sprintf("%s -b %s --command-config %s.properties", line, host, user), want)
 		}
 	}
-	c.run("cluster init prod --hosts " + strings.Join(hosts, ","))
+	c.run("cluster init prod --registry --hosts " + strings.Join(hosts, ","))
 	for _, host := range hosts {
 		serve(host)
 	}
@@ -99,6 +99,16 @@ func TestASecureClusterOnOneMachine(t *testing.T) {
 		if out := c.shell(reader); !strings.Contains(out, "hello") {
 			t.Errorf("%s prints %s", reader, out)
 		}
+	}
+	c.shell(`echo '"long"' | klamm schema add orders-key - --type avro`)
+	const readSchema = `from confluent_kafka.schema_registry import SchemaRegistryClient
+lines = open("billing/schema-registry.properties", encoding="utf-8").read().splitlines()
+settings = dict(line.split("=", 1) for line in lines if not line.startswith("#"))
+for url in settings["url"].split(","):
+    print(SchemaRegistryClient(settings | {"url": url}).get_latest_version("orders-key").schema.schema_str)`
+	out, err := c.operator.Command(testcluster.Installed(t, "INTEROP_PYTHON"), "-c", readSchema).CombinedOutput()
+	if err != nil || strings.Count(string(out), `"long"`) != len(hosts) {
+		t.Errorf("Python reads the schema from each broker: %v\n%s", err, out)
 	}
 
 	c.shell("echo 'global: {scrape_interval: 1s}' >> prod/prometheus.yml")

@@ -24,8 +24,10 @@ type Broker struct {
 	Web        string // the web address for other brokers; "" for none
 	ConsoleURL string // its address in browsers; "" for plain HTTP at Web
 	ConsoleOff bool
-	Listeners  []Listener
-	APIs       func() []wire.API // as ApiVersions lists them
+	// RegistryURL returns the URL of schema.registry.listen for the clients of a listener, or "" without that setting.
+	RegistryURL func(listener string) string
+	Listeners   []Listener
+	APIs        func() []wire.API // as ApiVersions lists them
 }
 
 // Listener describes a listener of the broker. Its JSON names are a contract with users of the web API.
@@ -122,6 +124,10 @@ func (s *Server) consoleAddress(*request) (any, error) {
 		return map[string]string{"address": "", "url": ""}, nil
 	}
 	return map[string]string{"address": s.Broker.Web, "url": s.Broker.ConsoleURL}, nil
+}
+
+func (s *Server) registryURL(r *request) (any, error) {
+	return klammapi.RegistryURL{URL: s.Broker.RegistryURL(r.Listener)}, nil
 }
 
 func (s *Server) etcdMembers(r *request) (any, error) { return s.Coordination.Members(r) }

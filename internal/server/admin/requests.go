@@ -29,6 +29,7 @@ var requests = []row{
 	{kafka, klammapi.ReadinessPath, anyClient, (*Server).readiness, "why this broker does not serve clients"},
 	{kafka, klammapi.ClockPath, anyClient, (*Server).readClock, "the time on this broker"},
 	{kafka, "/console", anyClient, (*Server).consoleAddress, "the HTTP listener of this broker"},
+	{kafka, klammapi.RegistryURLPath, anyClient, (*Server).registryURL, "the schema registry of this broker"},
 	{kafka, "/etcd-members", describesCluster, (*Server).etcdMembers, "the members of etcd.cluster"},
 	{kafka, "/history", anyClient, (*Server).history, "the traffic of the last hour"},
 	{kafka, "/trends", anyClient, (*Server).groupTrends, "the last hour of the groups that are coordinated here"},

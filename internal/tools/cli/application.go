@@ -16,6 +16,7 @@ import (
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/provision"
+	"klamm/internal/tools/schemas"
 )
 
 // This file has the options with which the commands for users give an application its ACLs and its settings.
@@ -28,7 +29,7 @@ func defineApplication(f *pflag.FlagSet) {
 }
 
 func defineClientConfig(f *pflag.FlagSet) {
-	f.String("client-config", "", "write settings for Java and librdkafka into this folder")
+	f.String("client-config", "", "write settings for Java, librdkafka and the schema registry into this folder")
 }
 
 var topicPattern = lazy.Regexp(`^(\*|[a-zA-Z0-9._][a-zA-Z0-9._-]{0,248}\*?)$`)
@@ -102,8 +103,29 @@ func newClientConfig(in *input, sha256 bool) (*clientConfig, error) {
 		i := strings.LastIndexByte(b.Address, ':') // an IPv6 address has no brackets there
 		c.Brokers = append(c.Brokers, net.JoinHostPort(b.Address[:i], b.Address[i+1:]))
 	}
+	if c.Registries, err = in.registryURLs(c.User); err != nil {
+		return nil, err
+	}
 	c.dir, err = filepath.Abs(in.str("client-config"))
 	return c, cmp.Or(err, provision.CheckValue("user", c.User), provision.CheckValue("path", c.dir), c.CheckDir(c.dir))
+}
+
+// registryURLs returns the URLs of the cluster's schema registry for a user. If there is one without them, it says why.
+func (in *input) registryURLs(user string) ([]string, error) {
+	const lacks = "klamm: the client settings lack the schema registry, because "
+	urls, err := in.client.RegistryURLs(in)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(urls) == 0:
+		if isOn, _ := in.client.Registry(schemas.NewCache()).IsOn(in); isOn {
+			in.note(lacks + "no broker has told its URL, which takes klamm 0.7.0. Add it as in docs/guide/schemas.md.")
+		}
+	case strings.Contains(user, ":"):
+		in.note(lacks + "a login over HTTP cannot have a colon in its name. If the application needs it, choose another name.")
+		return nil, nil
+	}
+	return urls, nil
 }
 
 func (in *input) ownLogin() (config.Client, error) {
@@ -134,5 +156,9 @@ func (c *clientConfig) write(r *result, data map[string]string) error {
 	}
 	data["java"], data["librdkafka"] = filepath.Join(c.dir, provision.JavaFile), filepath.Join(c.dir, provision.LibrdkafkaFile)
 	r.head = append(r.head, "For Java and klamm: "+data["java"], "For librdkafka and kcat: "+data["librdkafka"])
+	if len(c.Registries) > 0 {
+		data["registry"] = filepath.Join(c.dir, provision.RegistryFile)
+		r.head = append(r.head, "For Python's SchemaRegistryClient: "+data["registry"])
+	}
 	return nil
 }

@@ -17,6 +17,9 @@ import (
 const initLong = `It writes a folder for each broker, admin.properties for you, and prometheus.yml. The
 cluster has TLS, SCRAM, ACLs that deny by default, and three replicas.
 
+--registry adds the schema registry on port 8081 of each broker, also in an existing cluster.
+Later hosts get it, too.
+
 To add a broker, run it again with one more host. It checks and keeps your edits of
 server.properties, and only replaces keys with --renew. See docs/guide/cluster.md,
 certificates.md and rotation.md.
@@ -32,12 +35,13 @@ func initCommand() Command {
 	return Command{
 		Path: "cluster init", Args: "DIR", Min: 1, Max: 1, Offline: true,
 		Short: "Write the files of a secure cluster", Long: initLong,
-		Example: "klamm cluster init prod --hosts kafka1,kafka2,kafka3\nklamm cluster init prod --renew",
+		Example: "klamm cluster init prod --hosts kafka1,kafka2,kafka3 --registry\nklamm cluster init prod --renew",
 		Flags: func(f *pflag.FlagSet) {
 			f.StringSliceVar(&o.Hosts, "hosts", nil, "names or addresses at which clients and brokers reach the machines")
 			f.StringSliceVar(&o.BootstrapNames, "bootstrap-name", nil,
 				"names for all brokers' certificates, such as that of a load balancer; later runs keep them, and none removes them")
 			f.StringSliceVar(&o.Replace, "replace", nil, "new machines for former ones, as in kafka1=new1,kafka2=new2")
+			f.BoolVar(&o.Registry, "registry", false, "run the schema registry on all brokers; later runs keep it")
 			f.BoolVar(&o.Renew, "renew", false, "replace the keys and certificates of all brokers")
 			f.BoolVar(&o.NewCA, "new-ca", false, "begin to replace the cluster's own CA")
 			f.IntVar(&days, "days", 730, "life of new certificates")
@@ -60,6 +64,10 @@ func initCommand() Command {
 			}
 			for _, warning := range plan.Warnings {
 				in.note("klamm: warning: %s.", warning)
+			}
+			if len(plan.GetRegistry) > 0 && !dryRun {
+				in.note("The schema registry starts when you restart these brokers with their new files, one by one: %s.",
+					strings.Join(plan.GetRegistry, ", "))
 			}
 			if dryRun || len(plan.Files) == 0 && plan.Loss == provision.NoLoss {
 				return &result{data: plan.Brokers, tail: []string{"Nothing has changed."}}, nil
@@ -91,8 +99,12 @@ func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) 
 	if !plan.IsNew {
 		return append(lines, "Then give it partitions: klamm cluster balance --wait")
 	}
-	return append(lines, "Then connect:",
-		"  "+shell.Command("klamm context add", plan.Name(), shell.Option("--command-config", admin)),
+	lines = append(lines, "Then connect:",
+		"  "+shell.Command("klamm context add", plan.Name(), shell.Option("--command-config", admin)))
+	if url := plan.RegistryURL(first.Host); url != "" {
+		lines = append(lines, "The schema registry is at "+url+", and likewise on the other hosts.")
+	}
+	return append(lines,
 		fmt.Sprintf("The console is at https://%s. The user admin has its password in %s.",
 			net.JoinHostPort(first.Host, "8080"), admin),
 		"If your browser does not know the certificate, see docs/guide/certificates.md#browsers.",

@@ -17,6 +17,7 @@ import (
 // Client has the settings of an application that logs in with SCRAM.
 type Client struct {
 	Brokers        []string
+	Registries     []string // the URLs of the schema registry, which takes the same login
 	TLS            bool
 	CAs            []*x509.Certificate // none for those of the system
 	AnyHost        bool                // the names in the brokers' certificates are not checked
@@ -28,11 +29,15 @@ type Client struct {
 const (
 	JavaFile       = "java.properties"
 	LibrdkafkaFile = "librdkafka.properties"
+	RegistryFile   = "schema-registry.properties" // librdkafka refuses the keys that it does not know
 )
 
 // Files returns the settings for a directory, whose path is absolute.
 func (c Client) Files(dir string) []File {
 	files := []File{{JavaFile, c.java(), secret}, {LibrdkafkaFile, c.librdkafka(filepath.Join(dir, caFile)), secret}}
+	if len(c.Registries) > 0 {
+		files = append(files, File{RegistryFile, c.registry(filepath.Join(dir, caFile)), secret})
+	}
 	if c.CAs != nil {
 		files = append(files, File{caFile, certs.EncodePEM(c.CAs), public})
 	}
@@ -76,6 +81,33 @@ func (c Client) java() []byte {
 	}
 	if c.AnyHost {
 		lines = append(lines, "ssl.endpoint.identification.algorithm=")
+	}
+	if len(c.Registries) > 0 {
+		lines = append(lines, c.javaRegistry()...)
+	}
+	return []byte(strings.Join(lines, "\n") + "\n")
+}
+
+// javaRegistry repeats the TLS settings, because the serializers only read them with their own prefix.
+func (c Client) javaRegistry() []string {
+	const prefix = "schema.registry."
+	lines := []string{"", "# For Confluent's serializers.", prefix + "url=" + strings.Join(c.Registries, ","),
+		"basic.auth.credentials.source=USER_INFO", "basic.auth.user.info=" + escapeProperty(c.User+":"+c.Password)}
+	if c.CAs != nil {
+		lines = append(lines, prefix+"ssl.truststore.type=PEM", prefix+trustLine(c.CAs))
+	}
+	if c.AnyHost {
+		lines = append(lines, prefix+"ssl.endpoint.identification.algorithm=")
+	}
+	return lines
+}
+
+// registry has no escapes, like the file for librdkafka beside which applications read it.
+func (c Client) registry(ca string) []byte {
+	lines := []string{"# For the SchemaRegistryClient of Confluent's library for Python.",
+		"url=" + strings.Join(c.Registries, ","), "basic.auth.user.info=" + c.User + ":" + c.Password}
+	if c.CAs != nil {
+		lines = append(lines, "ssl.ca.location="+ca)
 	}
 	return []byte(strings.Join(lines, "\n") + "\n")
 }

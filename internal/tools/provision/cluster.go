@@ -50,6 +50,8 @@ type Options struct {
 	Life    time.Duration // of new certificates
 	Renew   bool          // replace the keys and certificates of all brokers
 	NewCA   bool          // begin to replace the cluster's own CA
+	// Registry turns the schema registry on, also for the hosts that have a folder. Without it, it stays as it is.
+	Registry bool
 	// BootstrapNames lead to any broker, so all server certificates have them. Without any, the former ones stay.
 	BootstrapNames []string
 
@@ -70,6 +72,7 @@ type state struct {
 	BootstrapNames []string `json:"bootstrap_names,omitempty"`
 	// HasBackupKey is not set in the clusters of releases before 0.7.0, which may have a backup in clear.
 	HasBackupKey bool `json:"has_backup_key,omitempty"`
+	HasRegistry  bool `json:"has_registry,omitempty"`
 }
 
 func (s *state) id(host string) int { return slices.Index(s.Hosts, host) + 1 }
@@ -92,6 +95,8 @@ type Plan struct {
 	// Inherited are the edited settings that new hosts take from the others.
 	Inherited []string
 	Loss      Loss
+	// GetRegistry are the hosts whose settings get the schema registry now.
+	GetRegistry []string
 
 	o           Options
 	state       state
@@ -115,6 +120,7 @@ func NewPlan(o Options) (*Plan, error) {
 		return nil, err
 	}
 	p.before = p.state
+	p.state.HasRegistry = p.state.HasRegistry || o.Registry
 	if err := p.setBootstrapNames(); err != nil {
 		return nil, err
 	}
@@ -128,6 +134,9 @@ func NewPlan(o Options) (*Plan, error) {
 	}
 	p.hosts = hosts
 	if err := p.checkSettings(hosts); err != nil {
+		return nil, err
+	}
+	if err := p.checkRegistryPort(hosts); err != nil {
 		return nil, err
 	}
 	if err := p.readInheritance(hosts); err != nil {
@@ -263,7 +272,11 @@ func (p *Plan) addBroker(host string) error {
 		if !bytes.Equal(grown, file) {
 			p.warn("the settings of %s have changed for the larger cluster. Deploy them, and restart that broker", host)
 		}
-		p.add(settings, p.afterReplacement(host, grown), secret)
+		text := p.afterReplacement(host, grown)
+		if p.lacksRegistry(text) {
+			text, p.GetRegistry = withRegistry(host, text), append(p.GetRegistry, host)
+		}
+		p.add(settings, text, secret)
 	}
 	if !exists(p.path(settings)) {
 		edits, err := p.inheritanceFor(host)
@@ -274,6 +287,9 @@ func (p *Plan) addBroker(host string) error {
 		p.inheritFiles(host, edits)
 		p.giveBackupKey(host, edits)
 		text := p.afterReplacement(host, p.withMembers(host, edits.applyTo(p.state.serverProperties(host))))
+		if p.lacksRegistry(text) { // the others had removed it
+			text = withRegistry(host, text)
+		}
 		p.warnOfFormerMembers(host, text)
 		p.add(settings, text, secret) // the operator may add passwords
 	} else if len(p.Files) > before {

@@ -115,7 +115,7 @@ func (h hostSettings) describesMachine(key string) bool {
 	switch key {
 	case "broker.id", "node.id", "broker.rack", "cordoned.log.dirs":
 		return true
-	case "listeners", "etcd.listen", "web.listen":
+	case "listeners", "etcd.listen", "web.listen", registryKey:
 		return strings.Contains(h.now[key], h.host) || loopbackOf(h.host) != ""
 	}
 	return strings.Contains(key, "advertise")

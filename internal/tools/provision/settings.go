@@ -50,20 +50,26 @@ func (s *state) serverProperties(host string) []byte {
 	if s.Founders >= 3 {
 		members, template = 3, template+"\n"+replicationLines(3, 2)
 	}
-	inAddress := func(host string) string { return strings.TrimSuffix(net.JoinHostPort(host, ""), ":") }
 	if s.NoAutoCreation {
 		template += "auto.create.topics.enable=false\n"
 	}
 	if s.HasBackupKey {
 		template += backupKeyLine
 	}
+	if s.HasRegistry {
+		template += registryLines(host)
+	}
 	return []byte(strings.NewReplacer(
 		"@ID@", strconv.Itoa(s.id(host)), "@HOST@", inAddress(host), "@NAME@", notPlain().ReplaceAllString(s.Name, "-"),
-		// A name may lead to loopback on its own machine, and an address may be that of a NAT.
-		"@BIND@", inAddress(cmp.Or(loopbackOf(host), "0.0.0.0")),
-		"@MEMBERS@", s.members(members),
+		"@BIND@", bindAddress(host), "@MEMBERS@", s.members(members),
 	).Replace(template))
 }
+
+func inAddress(host string) string { return strings.TrimSuffix(net.JoinHostPort(host, ""), ":") }
+
+// bindAddress is not the host itself. A name may lead to loopback on its own machine, and an address may be that of a
+// NAT.
+func bindAddress(host string) string { return inAddress(cmp.Or(loopbackOf(host), "0.0.0.0")) }
 
 const prometheusTemplate = `# klamm cluster init writes this file again. Copy the job into the configuration of your Prometheus,
 # and ca.pem and metrics.token beside that. docs/guide/monitoring.md has the alerts.
