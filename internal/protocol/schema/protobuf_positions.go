@@ -124,10 +124,22 @@ func keepPositions(m *descriptorpb.DescriptorProto, mapsFirst bool, path []int32
 	}
 	switch {
 	case slices.ContainsFunc(m.Field, isGroup):
+		lineOf := func(group *descriptorpb.FieldDescriptorProto) int {
+			return positions[shortName(group.GetTypeName())] + 1
+		}
+		oneofs := map[int32]int{} // a oneof is printed whole, so it goes to the place of its first group
+		for _, f := range slices.Backward(m.Field) {
+			if isGroup(f) && f.OneofIndex != nil {
+				oneofs[f.GetOneofIndex()] = lineOf(f)
+			}
+		}
 		line := 0
 		for i, f := range m.Field {
+			if f.OneofIndex != nil {
+				line = max(line, oneofs[f.GetOneofIndex()])
+			}
 			if isGroup(f) {
-				line = max(line, positions[shortName(f.GetTypeName())]+1)
+				line = max(line, lineOf(f))
 			}
 			locate(messageFields, i, line)
 		}

@@ -179,6 +179,7 @@ func TestProtobufKeepsThePositionsOfMessages(t *testing.T) {
 		proto3 + `message M { repeated AEntry a = 1; message AEntry { option map_entry = true; string key = 1; M value = 2; }
 			message B {} }`: "AEntryPlaceholder B AEntry",
 		`message M { message Z {} optional group Y = 2 {} message X {} oneof o { group W = 1 {} } }`: "Z Y X W",
+		generated(t, `message M { map<bool, M> a = 1; oneof o { bool b = 2; group W = 3 {} } }`):     "AEntryPlaceholder W AEntry",
 	} {
 		s := mustParse(t, Protobuf, text)
 		for _, text := range []string{s.Text(), s.Normalized()} {
