@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # setup.sh [clients] installs the software for the interop tests with the usual package clients, into a cache that later
 # runs use again, and prints the environment variables for the tests. It needs root if a Debian package is missing, the
-# Python of .python-version, Java 25, Maven 3.10, Node.js 26 and micromamba. With "clients" it installs only what .ci/run
-# needs, without micromamba.
+# Python of .python-version, Go, Java 25, Maven 3.10, Node.js 26 and micromamba. With "clients" it installs only what
+# .ci/run needs, without micromamba.
 set -euo pipefail
 cd "$(dirname "$0")"
 case ${1:-} in
@@ -43,7 +43,7 @@ if [ ! -f "$venv/ok-1" ]; then
   "$venv/bin/pip" install -q --disable-pip-version-check --only-binary :all: \
     'confluent-kafka[avro,json,protobuf]==2.16.2' kafka-python==3.0.13 aiokafka==0.15.0 \
     cramjam==2.16.0 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0 \
-    fastavro==1.16.0 protobuf==7.37.1 grpcio-tools==1.86.1 \
+    fastavro==1.16.0 protobuf==7.37.1 \
     jsonschema==4.26.0 hypothesis==6.179.0 hypothesis-jsonschema==0.23.3 pydantic==2.14.4 \
     ruff==0.17.8 mypy==2.5.0 types-jsonschema==4.26.0.20261224 types-protobuf==7.37.0.20261227 >&2
   touch "$venv/ok-1"
@@ -61,13 +61,13 @@ fi
 echo "export INTEROP_NODE_MODULES=$npm"
 
 npm=$cache/interop-schemas-npm
-if [ ! -f "$npm/ok-2" ]; then
+if [ ! -f "$npm/ok-3" ]; then
   rm -rf "$npm"
   mkdir "$npm"
   echo '{"name":"interop","version":"1.0.0","private":true}' >"$npm/package.json"
   (cd "$npm" && npm install --silent --no-audit --no-fund --save-exact @confluentinc/schemaregistry@1.10.1 @bufbuild/protobuf@2.17.0 \
-    @biomejs/biome@2.6.13 typescript@7.1.2 @types/node@26.6.13) >&2
-  touch "$npm/ok-2"
+    @bufbuild/protoc-gen-es@2.17.0 @biomejs/biome@2.6.13 typescript@7.1.2 @types/node@26.6.13) >&2
+  touch "$npm/ok-3"
 fi
 echo "export INTEROP_SCHEMAS_NPM=$npm"
 
@@ -79,6 +79,27 @@ provide AVRO_JARS fetch avro-1.12.2 "$(dep org.apache.avro avro 1.12.2)"
 # flink-core must be of the same release.
 provide FLINK_AVRO_JARS fetch flink-avro-2.3.0 \
   "$(dep org.apache.flink flink-sql-avro-confluent-registry 2.3.0)$(dep org.apache.flink flink-core 2.3.0)"
+protobuf=4.37.1 # Java's runtime refuses the code of a later protoc, and so does Python's
+provide GENERATOR_JARS fetch "generators-1.12.2-$protobuf-7.2.2" \
+  "$(dep org.apache.avro avro-compiler 1.12.2)$(dep org.apache.avro avro-idl 1.12.2)
+  $(dep com.google.protobuf protobuf-java-util $protobuf)$(dep com.squareup.wire wire-schema-jvm 7.2.2)"
+
+protoc=$cache/interop-protoc-$protobuf
+if [ ! -f "$protoc/ok-1" ]; then
+  machine=$(uname -m)
+  program="<dependency><groupId>com.google.protobuf</groupId><artifactId>protoc</artifactId><version>$protobuf</version>
+    <type>exe</type><classifier>linux-${machine/aarch64/aarch_64}</classifier></dependency>"
+  files=$(fetch "protoc-$protobuf" "$program$(dep com.google.protobuf protobuf-java $protobuf)")
+  install -D "$files"/protoc-*.exe "$protoc/bin/protoc"
+  # Of Confluent's clients, only that for Go comes with the source of its options.
+  module=github.com/confluentinc/confluent-kafka-go/v2
+  go -C schemas/testdata/confluentgo mod download $module
+  confluent=$(go -C schemas/testdata/confluentgo list -m -f '{{.Dir}}' $module)
+  install -D -m 644 "$confluent/schemaregistry/confluent/meta.proto" "$protoc/include/confluent/meta.proto"
+  (cd "$protoc/include" && jar xf "$files/protobuf-java-$protobuf.jar" google/protobuf)
+  touch "$protoc/ok-1"
+fi
+echo "export INTEROP_PROTOC=$protoc"
 
 [ "${1:-}" != clients ] || exit 0
 

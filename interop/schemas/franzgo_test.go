@@ -3,138 +3,281 @@
 package schemas
 
 import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/bufbuild/protocompile"
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"klamm/internal/testkit/testcluster"
 )
 
-// franzGo registers texts, also of Protobuf. Its package sr only frames records, so other libraries encode them.
-var franzGo = client{name: "go", ask: func(t *testing.T, r request) response {
-	registry, err := sr.NewClient(sr.URLs(r.Registry))
-	must(t, err)
-	if r.Data != nil {
-		return response{Record: readInGo(t, registry, r)}
+// franzGo has no generated code. It registers the texts of the files, also of Protobuf, and decodes with the schemas
+// that the registry returns. Its package sr only frames records, so other libraries encode them.
+var franzGo = client{name: "franz-go", entries: notCounted, ask: func(t *testing.T, r request) response {
+	act := writeInGo
+	if r.Action == "read" {
+		act = readInGo
 	}
-	data, err := writeInGo(t, registry, r)
+	answer, err := act(t, registryOf(t, r), r)
 	if refusal, ok := errors.AsType[*sr.ResponseError](err); ok {
-		return response{Status: refusal.StatusCode, Error: refusal.Message}
+		return response{Code: refusal.ErrorCode, Error: refusal.Message}
+	} else if err != nil {
+		return response{Error: err.Error()}
 	}
-	must(t, err)
-	return response{Data: data}
+	return answer
 }}
 
-func writeInGo(t *testing.T, registry *sr.Client, r request) ([]byte, error) {
-	var kind sr.SchemaType
-	must(t, kind.UnmarshalText([]byte(r.Type)))
-	customer, err := registry.CreateSchema(t.Context(), r.ReferenceName, sr.Schema{Type: kind, Schema: r.Reference})
-	if err != nil {
-		return nil, err
+func registryOf(t *testing.T, r request) *sr.Client {
+	transport := new(http.Transport)
+	t.Cleanup(transport.CloseIdleConnections)
+	options := []sr.ClientOpt{sr.URLs(r.Registry), sr.HTTPClient(&http.Client{Transport: transport})}
+	if r.User != "" {
+		certificate, err := os.ReadFile(r.Authority)
+		must(t, err)
+		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(certificate)
+		options = append(options, sr.BasicAuth(r.User, r.Password))
 	}
-	references := []sr.SchemaReference{{Name: r.ReferenceName, Subject: customer.Subject, Version: customer.Version}}
-	order, err := registry.CreateSchema(t.Context(), r.Topic+"-value",
-		sr.Schema{Type: kind, Schema: r.Schema, References: references})
-	if err != nil {
-		return nil, err
+	registry, err := sr.NewClient(options...)
+	must(t, err)
+	return registry
+}
+
+// registerInGo registers or looks up the text of a request with its references, and returns its id.
+func registerInGo(t *testing.T, registry *sr.Client, r request) (int, error) {
+	ctx := t.Context()
+	if r.Normalize {
+		ctx = sr.WithParams(ctx, sr.Normalize)
 	}
-	data, position := []byte(jsonText(r.Record)), []int(nil)
-	switch kind {
-	case sr.TypeAvro:
-		s := compileAvro(t, r.Reference, r.Schema)
+	var register func(subject, file, text string, references []reference) (sr.SubjectSchema, error)
+	register = func(subject, file, text string, references []reference) (sr.SubjectSchema, error) {
+		if r.Type == "PROTOBUF" {
+			text, references = read(t, "protobuf/"+file), importsOf(compileProtobuf(t, file))
+		}
+		s := sr.Schema{Schema: text}
+		must(t, s.Type.UnmarshalText([]byte(r.Type)))
+		for _, reference := range references {
+			version, err := register(reference.Name, reference.Name, reference.Schema, nil)
+			if err != nil {
+				return version, err
+			}
+			s.References = append(s.References,
+				sr.SchemaReference{Name: reference.Name, Subject: version.Subject, Version: version.Version})
+		}
+		if r.LookUp {
+			return registry.LookupSchema(ctx, subject, s)
+		}
+		return registry.CreateSchema(ctx, subject, s)
+	}
+	version, err := register(r.Subject, r.File, r.Schema, r.References)
+	return version.ID, err
+}
+
+func writeInGo(t *testing.T, registry *sr.Client, r request) (response, error) {
+	id, err := registerInGo(t, registry, r)
+	if err != nil {
+		return response{}, err
+	}
+	data, indexes := []byte(jsonText(r.Record)), []int(nil)
+	switch r.Type {
+	case "AVRO":
+		var texts []string
+		for _, reference := range r.References {
+			texts = append(texts, reference.Schema)
+		}
+		var s *avro.Schema
+		if s, err = compileAvro(append(texts, r.Schema)); err != nil {
+			return response{}, err
+		}
+		if strings.HasPrefix(r.Schema, "[") {
+			data = []byte(jsonText(object{r.Message: r.Record}))
+		}
 		var value any
 		must(t, s.DecodeJSON(data, &value))
 		data, err = s.Encode(value)
-	case sr.TypeProtobuf:
-		descriptor := linkProtobuf(t, descriptorsOf(t, r)).Messages().ByName("Order")
+	case "PROTOBUF":
+		var descriptor protoreflect.MessageDescriptor
+		descriptor, indexes = findMessage(compileProtobuf(t, r.File), r.Message)
 		message := dynamicpb.NewMessage(descriptor)
 		must(t, protojson.Unmarshal(data, message))
-		position = []int{descriptor.Index()}
 		data, err = proto.Marshal(message)
 	}
 	must(t, err)
-	header, err := new(sr.ConfluentHeader).AppendEncode(nil, order.ID, position)
-	return append(header, data...), err
+	header, err := new(sr.ConfluentHeader).AppendEncode(nil, id, indexes)
+	return response{Data: append(header, data...)}, err
 }
 
-// readInGo decodes with the schemas that the registry returns.
-func readInGo(t *testing.T, registry *sr.Client, r request) (record object) {
+func readInGo(t *testing.T, registry *sr.Client, r request) (answer response, err error) {
 	var header sr.ConfluentHeader
 	id, data, err := header.DecodeID(r.Data)
 	must(t, err)
 	ctx := sr.WithParams(t.Context(), sr.Format("serialized"))
-	order, err := registry.SchemaByID(ctx, id)
-	must(t, err)
-	var names, texts []string // of the references, and then of the order
-	for _, reference := range order.References {
-		s, err := registry.SchemaByVersion(ctx, reference.Subject, reference.Version)
-		must(t, err)
-		names, texts = append(names, reference.Name), append(texts, s.Schema.Schema)
+	s, err := registry.SchemaByID(ctx, id)
+	if err != nil {
+		return answer, err
 	}
-	names, texts = append(names, "order.proto"), append(texts, order.Schema)
+	names, texts, err := fetchReferences(ctx, registry, s)
+	if err != nil {
+		return answer, err
+	}
+	names, texts = append(names, "record.proto"), append(texts, s.Schema)
 
-	switch order.Type {
+	switch s.Type {
 	case sr.TypeAvro:
-		var value any
-		_, err = compileAvro(t, texts...).Decode(data, &value)
-		data = []byte(jsonText(value))
+		data, err = decodeAvro(texts, data)
 	case sr.TypeProtobuf:
-		files := slices.DeleteFunc(descriptorsOf(t, r), func(f *descriptorpb.FileDescriptorProto) bool {
-			return f.GetPackage() == "shop" || slices.Contains(names, f.GetName())
-		})
-		for i, text := range texts {
-			encoded, err := base64.StdEncoding.DecodeString(text)
-			must(t, err)
-			file := new(descriptorpb.FileDescriptorProto)
-			must(t, proto.Unmarshal(encoded, file))
-			file.Name, files = &names[i], append(files, file)
-		}
-		var position []int
-		position, data, err = header.DecodeIndex(data, 1)
-		must(t, err)
-		message := dynamicpb.NewMessage(linkProtobuf(t, files).Messages().Get(position[0]))
-		must(t, proto.Unmarshal(data, message))
-		data, err = protojson.Marshal(message)
+		answer.Message, data, err = decodeProtobuf(linkProtobuf(t, names, texts), data)
 	}
-	must(t, err)
-	must(t, json.Unmarshal(data, &record))
-	return record
+	if err == nil {
+		err = json.Unmarshal(data, &answer.Record)
+	}
+	return answer, err
+}
+
+// fetchReferences returns the direct and indirect references of a schema, each after its own.
+func fetchReferences(ctx context.Context, registry *sr.Client, s sr.Schema) (names, texts []string, err error) {
+	for _, reference := range s.References {
+		version, err := registry.SchemaByVersion(ctx, reference.Subject, reference.Version)
+		if err != nil {
+			return nil, nil, err
+		}
+		ownNames, ownTexts, err := fetchReferences(ctx, registry, version.Schema)
+		if err != nil {
+			return nil, nil, err
+		}
+		names = append(append(names, ownNames...), reference.Name)
+		texts = append(append(texts, ownTexts...), version.Schema.Schema)
+	}
+	return names, texts, nil
 }
 
 // compileAvro compiles the last text. The others are its references.
-func compileAvro(t *testing.T, texts ...string) (s *avro.Schema) {
+func compileAvro(texts []string) (s *avro.Schema, err error) {
 	var cache avro.SchemaCache
 	for _, text := range texts {
-		var err error
-		s, err = cache.Parse(text)
-		must(t, err)
+		if s, err = cache.Parse(text); err != nil {
+			return nil, err
+		}
 	}
-	return s
+	return s, nil
 }
 
-func descriptorsOf(t *testing.T, r request) []*descriptorpb.FileDescriptorProto {
-	data, err := os.ReadFile(r.Descriptors)
-	must(t, err)
-	var set descriptorpb.FileDescriptorSet
-	must(t, proto.Unmarshal(data, &set))
-	return set.File
+func decodeAvro(texts []string, data []byte) (record []byte, err error) {
+	s, err := compileAvro(texts)
+	if err != nil {
+		return nil, err
+	}
+	var value any
+	_, err = s.Decode(data, &value)
+	return []byte(jsonText(value)), err
 }
 
-// linkProtobuf returns the last file. The others are its imports.
-func linkProtobuf(t *testing.T, files []*descriptorpb.FileDescriptorProto) protoreflect.FileDescriptor {
-	linked, err := protodesc.NewFiles(&descriptorpb.FileDescriptorSet{File: files})
+// compileProtobuf compiles a file in testdata, or one of Google or Confluent.
+func compileProtobuf(t *testing.T, file string) protoreflect.FileDescriptor {
+	sources := []string{"testdata/protobuf", testcluster.Installed(t, "INTEROP_PROTOC") + "/include"}
+	compiler := protocompile.Compiler{Resolver: protocompile.CompositeResolver{
+		protocompile.WithStandardImports(protocompile.CompositeResolver{}),
+		&protocompile.SourceResolver{ImportPaths: sources},
+	}}
+	files, err := compiler.Compile(t.Context(), file)
 	must(t, err)
-	file, err := linked.FindFileByPath(files[len(files)-1].GetName())
-	must(t, err)
-	return file
+	return files[0]
+}
+
+// importsOf returns the imports that need a reference.
+func importsOf(file protoreflect.FileDescriptor) (references []reference) {
+	for i := range file.Imports().Len() {
+		path := file.Imports().Get(i).Path()
+		if !strings.HasPrefix(path, "google/") && !strings.HasPrefix(path, "confluent/") {
+			references = append(references, reference{Name: path})
+		}
+	}
+	return references
+}
+
+// findMessage returns a message with its indexes. Users of sr state those themselves, by counting the messages in their
+// file, so the entries of maps do not count.
+func findMessage(file protoreflect.FileDescriptor, name string) (found protoreflect.MessageDescriptor, indexes []int) {
+	messages := file.Messages()
+	for part := range strings.SplitSeq(strings.TrimPrefix(name, string(file.Package())+"."), ".") {
+		found = messages.ByName(protoreflect.Name(part))
+		index := 0
+		for i := range found.Index() {
+			if !messages.Get(i).IsMapEntry() {
+				index++
+			}
+		}
+		indexes, messages = append(indexes, index), found.Messages()
+	}
+	return found, indexes
+}
+
+// linkProtobuf returns the last of some serialized descriptors. The others are its references.
+func linkProtobuf(t *testing.T, names, texts []string) protoreflect.FileDescriptor {
+	var files protoregistry.Files
+	var link func(name string) protoreflect.FileDescriptor
+	link = func(name string) protoreflect.FileDescriptor {
+		if file, err := files.FindFileByPath(name); err == nil {
+			return file
+		}
+		descriptor := new(descriptorpb.FileDescriptorProto)
+		if i := slices.Index(names, name); i >= 0 {
+			encoded, err := base64.StdEncoding.DecodeString(texts[i])
+			must(t, err)
+			must(t, proto.Unmarshal(encoded, descriptor))
+			descriptor.Name = &name
+		} else {
+			descriptor = protodesc.ToFileDescriptorProto(compileProtobuf(t, name))
+		}
+		for _, imported := range descriptor.Dependency {
+			link(imported)
+		}
+		file, err := protodesc.NewFile(descriptor, &files)
+		must(t, err)
+		must(t, files.RegisterFile(file))
+		return file
+	}
+	return link(names[len(names)-1])
+}
+
+// decodeProtobuf finds a record's message in the descriptor, where the entries of maps count.
+func decodeProtobuf(file protoreflect.FileDescriptor, data []byte) (name string, record []byte, err error) {
+	indexes, data, err := new(sr.ConfluentHeader).DecodeIndex(data, 0)
+	if err != nil {
+		return "", nil, err
+	}
+	var descriptor protoreflect.MessageDescriptor
+	messages := file.Messages()
+	for _, index := range indexes {
+		if index >= messages.Len() {
+			return "", nil, fmt.Errorf("no message has the indexes %v", indexes)
+		}
+		descriptor = messages.Get(index)
+		messages = descriptor.Messages()
+	}
+	message := dynamicpb.NewMessage(descriptor)
+	if err := proto.Unmarshal(data, message); err != nil {
+		return "", nil, err
+	}
+	record, err = protojson.MarshalOptions{UseProtoNames: true}.Marshal(message)
+	return string(descriptor.FullName()), record, err
 }
