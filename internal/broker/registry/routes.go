@@ -46,6 +46,8 @@ var routes = []route{
 	{"GET", "mode/{subject}", (*request).showMode},
 	{"PUT", "mode/{subject}", (*request).setMode},
 	{"DELETE", "mode/{subject}", (*request).deleteMode},
+
+	{"POST", "import", (*request).importPart},
 }
 
 // missingFeatures names the features of other registries by the first part of their paths. /associations is not in
