@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -60,6 +62,10 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 	if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), &kgo.Record{Topic: "payments"}).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
+	empty := http.NewServeMux() // stands for the other registry of an example
+	empty.HandleFunc("/subjects", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "[]") })
+	other := httptest.NewServer(empty)
+	defer other.Close()
 	// These examples return an error here, because the thing does not exist, or exists already, or because the answer
 	// is no. The sessions run these commands.
 	refused := []string{"txn abort --producer", "deletion why", "deletion finish", "trash restore", "trash purge", "broker forget", "log move", "topic create", "user create", "acl check", "context add",
@@ -73,6 +79,9 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 			continue
 		}
 		args = slices.DeleteFunc(slices.Clone(args), func(a string) bool { return a == "--watch" })
+		if at := slices.Index(args, "http://registry:8081"); at >= 0 {
+			args[at] = other.URL
+		}
 		t.Run(strings.ReplaceAll(line, "/", "_"), func(t *testing.T) {
 			for _, width := range testsize.Pick([]int{0, 60}, []int{0, 60, 100, 160}) {
 				code, out, errs := run(width, nil, args...)

@@ -12,7 +12,7 @@ import (
 
 // notSettings are variables that are not settings of the broker. Kafka's scripts and images and klamm's commands use
 // them.
-var notSettings = lazy.Regexp(`^KLAMM_(BROKERS|CONTEXT|PASSWORD|REGISTRY|KAFKA_TOOLS)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|` +
+var notSettings = lazy.Regexp(`^KLAMM_(BROKERS|CONTEXT|PASSWORD|REGISTRY|SOURCE_LOGIN|KAFKA_TOOLS)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|` +
 	`DEBUG.*|MODE|GID|UID|USER|DATA|SCALA_VERSION|ENABLE_KRAFT|SKIP_KRAFT_STORAGE_INIT|CLIENT_LISTENER_NAME|CONTROLLER_(USER|PASSWORD))$`)
 
 // imageVariables are the variables from which the images of Apache, Confluent and Bitnami make settings.

@@ -106,7 +106,7 @@ var allowedImports = map[string][]string{
 	"broker/shard":               {"base/background", "protocol/cluster", "protocol/record", "storage/commitlog", "broker/replica"},
 	"tools/clientprops":          {"base/httpclient", "base/textfile", "protocol/config", "security/certs", "security/kerberos"},
 	"tools/groups":               {},
-	"tools/ops":                  {"protocol/config", "protocol/internaltopic", "base/httpclient", "tools/groups", "base/textfile", "protocol/finding", "base/budget", "protocol/cluster", "protocol/klammapi", "tools/producer", "tools/recordfile", "protocol/record", "security/acl", "base/spelling", "tools/schemas"},
+	"tools/ops":                  {"protocol/config", "protocol/internaltopic", "base/httpclient", "tools/groups", "base/textfile", "protocol/finding", "base/budget", "protocol/cluster", "protocol/klammapi", "tools/producer", "tools/recordfile", "protocol/record", "security/acl", "base/spelling", "tools/schemas", "protocol/schema", "base/chunk"},
 	"tools/schemas":              {"protocol/schema", "base/spelling"},
 	"tools/console":              {"base/httpclient", "protocol/config", "protocol/finding", "base/budget", "base/connlimit", "protocol/klammapi", "tools/ops", "tools/recordfile", "tools/schemas", "protocol/devcontrol"},
 	"tools/cli":                  {"tools/kafkatool", "base/objurl", "protocol/finding", "base/textfile", "tools/clientprops", "protocol/config", "protocol/klammapi", "tools/ops", "tools/provision", "security/certs", "tools/schemas", "base/spelling", "tools/recordfile", "protocol/record", "protocol/devcontrol", "base/hostport"},

@@ -64,6 +64,7 @@ func schemaCommands() []Command {
 				f.String("set", "", "the new level, or default")
 				registryFlag(f)
 			}},
+		importSchemasCommand(),
 	}
 }
 
