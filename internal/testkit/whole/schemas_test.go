@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/base/wait"
@@ -26,6 +27,7 @@ const (
 type schemaLedger struct {
 	adders   applications
 	deleting sync.Map // the texts that an operation deletes for a while
+	imports  atomic.Int32
 
 	mu      sync.Mutex
 	written int // schemas that were made up
@@ -193,14 +195,51 @@ func (w *world) checkSchemas() {
 	}
 }
 
-// deleteSubjectAndUndo deletes a subject with two versions, softly or permanently, and brings it back.
-func (t *topic) deleteSubjectAndUndo() {
-	w, subject := t.w, fmt.Sprint(t.name, t.ledger.newProducer(), "-value")
-	var ids []int
-	for range 2 {
-		text := w.schemas.newSchema()
-		w.schemas.deleting.Store(text, true)
-		defer w.schemas.deleting.Delete(text)
+// otherRegistry has the responses of a registry by their paths.
+type otherRegistry map[string]any
+
+func (o otherRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp := &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(must(json.Marshal(o[req.URL.Path]))))}
+	if o[req.URL.Path] == nil {
+		resp.StatusCode = http.StatusNotFound
+	}
+	return resp, nil
+}
+
+// importSubject copies a subject with two versions from another registry, and returns their ids.
+func (w *world) importSubject(subject string, texts []string) (ids []int) {
+	// No application has reached these ids, although each restore skips some.
+	first := int(w.schemas.imports.Add(1)) * 5_000_000
+	other := otherRegistry{"/subjects": []string{subject}, "/subjects/" + subject + "/versions": []int{1, 2}}
+	for i, text := range texts {
+		version := map[string]any{"subject": subject, "version": i + 1, "id": first + i, "schema": text}
+		other[fmt.Sprint("/subjects/", subject, "/versions/", i+1)], other[fmt.Sprint("/schemas/ids/", first+i)] = version, version
+		ids = append(ids, first+i)
+	}
+	source := must(ops.RegistryAt("http://other", other))
+	w.once(func() {
+		w.command("import "+subject, func(ctx context.Context, tools *ops.Client) error {
+			registry := tools.Registry(nil)
+			plan, err := registry.PlanImport(ctx, source, ops.SchemaImportOptions{Timeout: 30 * time.Second,
+				Progress: func(string, int, int) {}})
+			if err != nil {
+				return err
+			}
+			if len(plan.Refused) > 0 {
+				w.fail(idReused, "the import of %s is refused: %v", subject, plan.Refused)
+			}
+			return registry.Import(ctx, plan)
+		})
+	})
+	for i, id := range ids {
+		w.noteSchema(id, texts[i])
+	}
+	return ids
+}
+
+// addSubject adds a subject with some versions as an application does, and returns their ids.
+func (w *world) addSubject(subject string, texts []string) (ids []int) {
+	for _, text := range texts {
 		w.once(func() {
 			w.await(stuck, "add a version to "+subject, func(ctx context.Context) error {
 				id, err := w.addSchema(ctx, subject, text)
@@ -211,6 +250,23 @@ func (t *topic) deleteSubjectAndUndo() {
 			})
 		})
 	}
+	return ids
+}
+
+// deleteSubjectAndUndo adds or imports a subject with two versions, deletes it softly or permanently, and brings it
+// back.
+func (t *topic) deleteSubjectAndUndo() {
+	w, subject := t.w, fmt.Sprint(t.name, t.ledger.newProducer(), "-value")
+	texts := []string{w.schemas.newSchema(), w.schemas.newSchema()}
+	for _, text := range texts {
+		w.schemas.deleting.Store(text, true)
+		defer w.schemas.deleting.Delete(text)
+	}
+	create := w.addSubject
+	if rand.N(3) == 0 {
+		create = w.importSubject
+	}
+	ids := create(subject, texts)
 	for _, query := range []string{"", "?permanent=true"}[:1+rand.N(2)] {
 		w.once(func() {
 			w.await(stuck, "delete "+subject+query, func(ctx context.Context) error {
