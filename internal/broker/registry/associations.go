@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"klamm/internal/security/acl"
 )
 
 // association ties the keys or the values of a topic to a subject. Confluent's registry makes them, and its serializers
@@ -63,6 +65,17 @@ func (r *request) listAssociations() (any, error) {
 		return cmp.Or(cmp.Compare(a.ResourceNamespace, b.ResourceNamespace), cmp.Compare(a.AssociationType, b.AssociationType))
 	})
 	return page(r, list), nil
+}
+
+// listAssociationsOfSubject lets the import of this registry into another one name them.
+func (r *request) listAssociationsOfSubject() (any, error) {
+	var list []association
+	for _, key := range slices.Sorted(slices.Values(r.associations.Keys())) {
+		if a, _ := r.associations.Get(key); a.Subject == r.subject && len(r.versionsOf(a.Subject, false)) > 0 {
+			list = append(list, a)
+		}
+	}
+	return page(r, list), r.require(acl.Describe)
 }
 
 // isFrozen reports whether an association freezes the request's subject.

@@ -142,8 +142,11 @@ func TestSerializersGetTheAssociationsOfAnotherRegistry(t *testing.T) {
 	r.want(fmt.Sprintf(asks, "c1", "value"), "", "200")
 	r.want(fmt.Sprintf(asks, "c2", "value"), "", "404")
 	r.want(fmt.Sprintf(asks, "-", "key"), "", "404")
+	r.want("GET /associations/subjects/events", "", `200 [{"subject":"events",`)
+	r.want("GET /associations/subjects/other", "", "200 []")
 	r.allows = only("WRITE pay")
 	r.want(fmt.Sprintf(asks, "-", "value"), "", "404")
+	r.want("GET /associations/subjects/events", "", "403")
 	r.allows = nil
 	r.want("POST /subjects/events/versions", body(`"long"`), "42205", "READONLY")
 	r.want("PUT /mode/events", `{"mode":"READWRITE"}`, "200")

@@ -33,6 +33,7 @@ var routes = []route{
 	{"POST", "compatibility/subjects/{subject}/versions/{}", (*request).testVersion},
 
 	{"GET", "associations/resources/{}/{}", (*request).listAssociations},
+	{"GET", "associations/subjects/{subject}", (*request).listAssociationsOfSubject},
 
 	{"GET", "config", (*request).showConfig},
 	{"PUT", "config", (*request).setConfig},
