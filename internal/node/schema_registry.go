@@ -90,7 +90,7 @@ func (b *service) startRegistry() error {
 // _schemas can only be created while they all run.
 func (b *service) awaitRegistry(ctx context.Context) error {
 	if b.opts.Together > 0 && b.registryAddress != nil {
-		b.registry.Do(ctx, coordinator.Client{}, klammapi.RegistryRequest{Method: http.MethodGet, URI: "/"}, nil)
+		b.registry.Do(ctx, coordinator.Client{}, klammapi.RegistryRequest{Method: http.MethodGet, URI: "/"}, coordinator.Receiver{})
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ import (
 // RegistryOptions configures a Registry.
 type RegistryOptions struct {
 	Log *slog.Logger
-	Do  func(context.Context, coordinator.Client, klammapi.RegistryRequest, coordinator.Reserve) klammapi.RegistryResponse
+	Do  func(context.Context, coordinator.Client, klammapi.RegistryRequest, coordinator.Receiver) klammapi.RegistryResponse
 	// IsUp reports whether the broker can still reach the others.
 	IsUp      func() bool
 	At        netip.Addr // of schema.registry.listen
@@ -77,7 +77,7 @@ func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
 	memory := r.o.Memory.Client(client.Name())
 	defer memory.GiveAllAndClose()
 	reserve := reserveFor(req, memory)
-	body, err := readRegistryBody(req, reserve)
+	body, err := readRegistryBody(rw, req, reserve)
 	if err != nil {
 		refuse(rw, req, err)
 		return
@@ -87,7 +87,24 @@ func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
 		method = http.MethodGet
 	}
 	q := klammapi.RegistryRequest{Method: method, URI: req.URL.RequestURI(), Body: body}
-	writeRegistryResponse(rw, r.o.Do(req.Context(), client, q, reserve))
+	hasBegun := false
+	resp := r.o.Do(req.Context(), client, q, coordinator.Receiver{
+		Reserve: func(bytes int) error { return reserve(responseCost * bytes) },
+		Piece: func(body []byte) error {
+			hasBegun = true
+			rw.Header().Set("Content-Type", registryMediaType)
+			_, err := rw.Write(body)
+			return err
+		},
+	})
+	switch {
+	case !hasBegun:
+		writeRegistryResponse(rw, resp)
+	case resp.Status == http.StatusOK:
+		_, _ = rw.Write(resp.Body) // the client has gone
+	default:
+		panic(http.ErrAbortHandler) // the client must not take the pieces for the whole
+	}
 }
 
 // admit returns the client of a request.
@@ -138,13 +155,15 @@ const (
 	smallBody = coordinator.SmallResponse
 	// bodyCost is the memory of a byte in a body, with its copies while it is decoded and forwarded.
 	bodyCost = 8
+	// responseCost is the same for a response, which may come from the leader in a frame.
+	responseCost = 2
 	// memoryWait is the time for which a request waits for memory.
 	memoryWait = 15 * time.Second
 )
 
 // reserveFor returns the function with which a request waits for memory. One that needs more than any client may have
 // takes the most, so that the limits of the registry hold on a small broker, too.
-func reserveFor(req *http.Request, memory *budget.Account) coordinator.Reserve {
+func reserveFor(req *http.Request, memory *budget.Account) func(bytes int) error {
 	return func(bytes int) error {
 		return memory.Wait(req.Context(), min(int64(bytes), memory.Most()-memory.Used()), memoryWait)
 	}
@@ -152,7 +171,7 @@ func reserveFor(req *http.Request, memory *budget.Account) coordinator.Reserve {
 
 // readRegistryBody reads a body of any media type, because people who use curl often leave that out. It reserves all
 // memory at once: requests that had a part each would wait for each other.
-func readRegistryBody(req *http.Request, reserve coordinator.Reserve) ([]byte, error) {
+func readRegistryBody(rw http.ResponseWriter, req *http.Request, reserve func(int) error) ([]byte, error) {
 	if req.ContentLength > registry.BodyMax {
 		return nil, registry.ErrBodyTooLarge
 	}
@@ -163,8 +182,10 @@ func readRegistryBody(req *http.Request, reserve coordinator.Reserve) ([]byte, e
 		if size < 0 {
 			size = registry.BodyMax
 		}
-		if err := reserve(bodyCost * int(size)); err != nil {
-			return nil, err
+		refused := reserve(bodyCost * int(size))
+		_ = http.NewResponseController(rw).SetReadDeadline(time.Now().Add(bodyTime)) // the wait is not the client's fault
+		if refused != nil {
+			return nil, refused
 		}
 		_, err = io.CopyN(&body, req.Body, registry.BodyMax+1-smallBody)
 	}
@@ -189,8 +210,10 @@ func refuse(rw http.ResponseWriter, req *http.Request, err error) {
 	writeRegistryResponse(rw, resp)
 }
 
+const registryMediaType = "application/vnd.schemaregistry.v1+json"
+
 func writeRegistryResponse(rw http.ResponseWriter, resp klammapi.RegistryResponse) {
-	rw.Header().Set("Content-Type", "application/vnd.schemaregistry.v1+json")
+	rw.Header().Set("Content-Type", registryMediaType)
 	if resp.Undo != "" {
 		rw.Header().Set("Klamm-Undo", resp.Undo)
 	}

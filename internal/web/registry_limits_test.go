@@ -27,6 +27,7 @@ func TestRequestsOfTheRegistryWaitForMemory(t *testing.T) {
 	for _, b := range c.Brokers {
 		api := caller{TB: t, url: b.Registry}
 		for range 6 {
+			clients.Go(func() { b.Command(t, "", "schema list", 0) })
 			clients.Go(func() { api.want("GET /schemas", "", `"size\":1}"}]`) })
 			clients.Go(func() { api.want("POST /subjects/s0/versions", large(0), `"id":1`) })
 		}

@@ -217,9 +217,6 @@ func (a applications) testProtobuf(t *testing.T, modes []mode) {
 					if m.lookUp && slices.Contains(writer.ownIDs, "PROTOBUF") {
 						continue // nobody has registered its references
 					}
-					if sample.file == "refund.proto" && writer.name == "confluent-go" {
-						continue // it sends the reference of a public import twice, which makes another schema
-					}
 					t.Run(sample.file+"/"+writer.name, func(t *testing.T) { a.exchange(t, s, sample, m, writer) })
 				}
 			}

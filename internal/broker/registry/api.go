@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -64,8 +65,8 @@ func respond(value any) klammapi.RegistryResponse {
 	switch value := value.(type) {
 	case plain:
 		return klammapi.RegistryResponse{Status: http.StatusOK, Body: []byte(value)}
-	case json.RawMessage:
-		return klammapi.RegistryResponse{Status: http.StatusOK, Body: value}
+	case klammapi.RegistryResponse:
+		return value
 	}
 	return klammapi.RegistryResponse{Status: http.StatusOK, Body: marshal(value)}
 }
@@ -75,8 +76,10 @@ type Caller struct {
 	ACLs  ACLs
 	Agent string // the client's name for its software
 	// Room is the memory that the client has for the response to a GET; 0 for any amount.
-	Room   int
-	Parsed *schema.Cache
+	Room int
+	// TakesPieces allows a response with a Rest.
+	TakesPieces bool
+	Parsed      *schema.Cache
 	// Turn waits for a turn, and returns the function that ends it. It returns nil if the request ends first.
 	Turn func(Work) (end func())
 }
@@ -216,15 +219,21 @@ func (r *request) flag(name string) bool { return strings.EqualFold(r.query.Get(
 
 // page returns the part of a list that offset and limit select. It is never nil.
 func page[T any](r *request, list []T) []T {
-	offset, _ := strconv.Atoi(r.query.Get("offset"))
-	list = list[min(max(offset, 0), len(list)):]
-	if limit, err := strconv.Atoi(r.query.Get("limit")); err == nil && limit >= 0 {
-		list = list[:min(limit, len(list))]
-	}
-	if list == nil {
+	offset, limit := r.window()
+	if list = list[min(offset, len(list)):]; list == nil {
 		return []T{}
 	}
-	return list
+	return list[:min(limit, len(list))]
+}
+
+// window returns the parameters offset and limit.
+func (r *request) window() (offset, limit int) {
+	offset, _ = strconv.Atoi(r.query.Get("offset"))
+	limit, err := strconv.Atoi(r.query.Get("limit"))
+	if err != nil || limit < 0 {
+		limit = math.MaxInt32
+	}
+	return max(offset, 0), limit
 }
 
 // decodeBody decodes the body, and returns its fields. want is an example.

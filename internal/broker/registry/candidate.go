@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"klamm/internal/protocol/schema"
@@ -42,6 +43,13 @@ func (r *request) candidate() (*candidate, error) {
 		if err := r.checkReference(&body.References[i], schemaType); err != nil {
 			return nil, err
 		}
+	}
+	if body.ID <= 0 { // Confluent's serializer for Go sends a public import twice. An import keeps its GUID
+		seen := map[reference]bool{}
+		body.References = slices.DeleteFunc(body.References, func(ref reference) (repeated bool) {
+			repeated, seen[ref] = seen[ref], true
+			return repeated
+		})
 	}
 	c := &candidate{content: newContent(schemaType, body.Schema, body.References), id: max(body.ID, 0),
 		number: max(body.Version, 0)}

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"slices"
-	"strings"
 
 	"klamm/internal/protocol/schema"
 )
@@ -60,10 +59,12 @@ func (r *request) find(c *candidate, versions []*version, want likeness) (*versi
 	return near, r.ctx.Err()
 }
 
+// haveSameReferences ignores their order, and repetitions.
 func haveSameReferences(a, b *content) bool {
-	byName := func(a, b reference) int { return strings.Compare(a.Name, b.Name) }
-	return slices.Equal(slices.SortedFunc(slices.Values(a.references), byName),
-		slices.SortedFunc(slices.Values(b.references), byName))
+	lacks := func(c *content) func(reference) bool {
+		return func(ref reference) bool { return !slices.Contains(c.references, ref) }
+	}
+	return !slices.ContainsFunc(a.references, lacks(b)) && !slices.ContainsFunc(b.references, lacks(a))
 }
 
 // ownsID reports whether the id of a version names its schema. Other registries have given ids twice. Then the first

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -46,6 +47,16 @@ func TestAnIDHasThePositionsThatItsClientWrites(t *testing.T) {
 	}
 }
 
+func TestARepeatedReferenceCountsOnce(t *testing.T) {
+	const ref = `{"name":"Money","subject":"money","version":1}`
+	twice := body(order(moneyField), `"references":[`+ref+","+ref+"]")
+	r := newRig(t)
+	r.write(versionKey("money", 1), body(money, `"id":1`), versionKey("old", 1), `{"id":2,`+twice[1:])
+	r.want("POST /subjects/old/versions", twice, `"version":1,"id":2`)
+	r.want(addToOrders, body(order(moneyField), usesMoney), `"id":3`)
+	r.want("POST /subjects/new/versions", twice, `"id":3`)
+}
+
 func TestAStoredNumberIsServedAsJavaReadsIt(t *testing.T) {
 	r := newRig(t)
 	r.write(versionKey("a", 1), body(`message M { optional double a = 1 [default = 1e+06]; }`, `"id":1`, protobuf))
@@ -73,6 +84,26 @@ func TestAStoredSchemaIsParsedOnceAndALookupNeedsNoCheck(t *testing.T) {
 	r.turns = [2]int{}
 	if requests(); r.turns != [2]int{} {
 		t.Errorf("the turns for the same requests: %v", r.turns)
+	}
+}
+
+func TestThePiecesOfAListAreTheWholeList(t *testing.T) {
+	r := newRig(t)
+	for i := range 30 {
+		doc := strings.Repeat("x", pieceBytes/(1+i%4))
+		r.write(versionKey(fmt.Sprint("s,", i/3), 1+i%3), body(`{"type":"int","doc":"`+doc+`"}`, fmt.Sprintf(`"id":%d`, 1+i)))
+	}
+	for _, uri := range []string{"/schemas", "/schemas?offset=4&limit=11", "/schemas?latestOnly=true&offset=1",
+		"/schemas?subjectPrefix=s,3"} {
+		from, pieces := r.caller(), []string{}
+		from.TakesPieces = true
+		for next := uri; next != ""; {
+			resp := r.state.Handle(t.Context(), klammapi.RegistryRequest{Method: http.MethodGet, URI: next}, from).Response
+			pieces, next = append(pieces, string(resp.Body)), resp.Rest
+		}
+		if whole := r.send("GET "+uri, "").Body; strings.Join(pieces, "") != string(whole) || len(pieces) < 2 || !json.Valid(whole) {
+			t.Errorf("%s: %d pieces differ from the whole", uri, len(pieces))
+		}
 	}
 }
 

@@ -1,10 +1,7 @@
 package registry
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/json"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,9 +9,6 @@ import (
 	"klamm/internal/protocol/schema"
 	"klamm/internal/security/acl"
 )
-
-// listedMax limits the bytes of the schemas in one response.
-const listedMax = 32 << 20
 
 // described is a version in a response.
 type described struct {
@@ -30,15 +24,24 @@ type described struct {
 	MaxID      int32           `json:"maxId,omitempty"`
 }
 
-// describe returns a version in the format that the request asks for.
+// describe returns a version as the whole response.
 func (r *request) describe(v *version) (described, error) {
+	d, err := r.inFormat(v)
+	if err != nil {
+		return d, err
+	}
+	return d, r.need(d.size())
+}
+
+// inFormat returns a version in the format that the request asks for.
+func (r *request) inFormat(v *version) (described, error) {
 	d := described{Subject: v.Subject, Version: v.Version, ID: v.id, GUID: v.guid().String(), Type: namedType(v.schemaType),
 		References: v.references, Metadata: v.extra["metadata"], Deleted: v.deleted}
 	var err error
 	if d.Schema, err = r.textOf(v.content); err != nil {
 		return d, Errorf(invalidSchema, "Cannot give %v the format %s: %v.", v.place, r.query.Get("format"), err)
 	}
-	return d, r.need(d.size())
+	return d, nil
 }
 
 func (r *request) textOf(c *content) (string, error) {
@@ -73,84 +76,6 @@ func (d described) size() int {
 
 func listTypes(*request) (any, error) {
 	return []schema.Type{schema.JSON, schema.Protobuf, schema.Avro}, nil
-}
-
-// selected returns the versions of a subject that deleted and deletedOnly select.
-func (r *request) selected(subject string) []*version {
-	if r.flag("deletedOnly") {
-		return slices.DeleteFunc(slices.Clone(r.versionsOf(subject, true)), func(v *version) bool { return !v.deleted })
-	}
-	return r.versionsOf(subject, r.flag("deleted"))
-}
-
-// visibleSubjects returns the subjects with subjectPrefix that the client may describe, sorted.
-func (r *request) visibleSubjects() (subjects []string) {
-	// Java's client asks for the subjects of all contexts.
-	prefix := strings.TrimPrefix(strings.TrimPrefix(r.query.Get("subjectPrefix"), ":*:"), ":.:")
-	for subject := range r.subjects.All() {
-		if strings.HasPrefix(subject, prefix) && r.describes(subject) {
-			subjects = append(subjects, subject)
-		}
-	}
-	slices.Sort(subjects)
-	return subjects
-}
-
-func (r *request) listSubjects() (any, error) {
-	onlyDeleted, withDeleted := r.flag("deletedOnly"), r.flag("deleted")
-	subjects := page(r, slices.DeleteFunc(r.visibleSubjects(), func(subject string) bool {
-		isLive := len(r.versionsOf(subject, false)) > 0
-		return isLive == onlyDeleted && (onlyDeleted || !withDeleted)
-	}))
-	size := 0
-	for _, subject := range subjects {
-		size += len(subject) + len(`"",`)
-	}
-	return subjects, r.need(size)
-}
-
-func (r *request) listSchemas() (any, error) {
-	var versions []*version
-	for _, subject := range r.visibleSubjects() {
-		some := r.selected(subject)
-		if r.flag("latestOnly") && len(some) > 0 {
-			some = some[len(some)-1:]
-		}
-		versions = append(versions, some...)
-	}
-	versions = page(r, versions)
-	// The first pass only measures, so that the client can wait for the memory before it is used.
-	room, size, texts := r.Room, 0, 0
-	r.Room = 0
-	for _, v := range versions {
-		d, err := r.describe(v)
-		if err = cmp.Or(err, r.ctx.Err()); err != nil {
-			return nil, err
-		}
-		if size, texts = size+d.size(), texts+len(d.Schema); texts > listedMax {
-			return nil, Errorf(http.StatusUnprocessableEntity, "These schemas have more than %d MiB. Ask for fewer with "+
-				"subjectPrefix, or with offset and limit.", listedMax>>20)
-		}
-	}
-	r.Room = room
-	if err := r.need(size); err != nil {
-		return nil, err
-	}
-	list := bytes.NewBuffer(make([]byte, 0, size+len("[]")))
-	out := newEncoder(list)
-	list.WriteByte('[')
-	for i, v := range versions {
-		if i > 0 {
-			list.WriteByte(',')
-		}
-		d, err := r.describe(v)
-		if err = cmp.Or(err, out.Encode(d)); err != nil {
-			return nil, err
-		}
-		list.Truncate(list.Len() - len("\n"))
-	}
-	list.WriteByte(']')
-	return json.RawMessage(list.Bytes()), nil
 }
 
 func (r *request) noSubject() error {

@@ -33,6 +33,7 @@ type State struct {
 	associations cowmap.Map[string, association]
 	skipped      cowmap.Map[string, string]
 	stats        Stats
+	sorted       atomic.Pointer[[]string] // the subjects, once a list has needed them
 }
 
 // Stats are the figures of a State.

@@ -16,7 +16,9 @@ type Call struct {
 	SeesChange func(*Change) bool
 	Alters     func() bool // reports whether it may ALTER the cluster
 	// Allows checks any other permission. It is nil at the HTTP listener.
-	Allows    func(kmsg.ACLOperation, kmsg.ACLResourceType, string) bool
+	Allows func(kmsg.ACLOperation, kmsg.ACLResourceType, string) bool
+	// Reserve waits for the memory of a large response, before it is built. Only the schema registry may call it.
+	Reserve   func(bytes int) error
 	Principal string
 	Client    string // address
 	ClientID  string

@@ -18,4 +18,6 @@ type RegistryResponse struct {
 	Body   []byte `json:"body"`
 	// Undo is the id of the entry that takes a deletion back, if there is one.
 	Undo string `json:"undo,omitempty"`
+	// Rest is the URI whose response continues Body, if that is only a piece. The tools get no pieces.
+	Rest string `json:"-"`
 }

@@ -45,6 +45,13 @@ func (w Work) Await(n int) bool {
 	return err == nil
 }
 
+// Wait waits for n bytes of an estimate, or for all that a request may have. The request must have paused. It returns
+// the bytes that it has reserved.
+func (w Work) Wait(n int) (int, error) {
+	n = min(n, int(w.r.account.Most()-w.r.held()))
+	return n, w.reserve(n, memoryTimeout)
+}
+
 func (w Work) reserve(n int, timeout time.Duration) error {
 	r := w.r
 	err := r.Conn.reserve(r.account, int64(n), r.held(), timeout)

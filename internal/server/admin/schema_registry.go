@@ -11,6 +11,9 @@ import (
 var errNoRegistry = &klammapi.Refusal{Status: http.StatusNotFound,
 	Text: "the schema registry is off. Set schema.registry.listen in the broker's file, or run klamm dev --registry"}
 
+// responseCost is the memory of a byte in the registry's response, with its copies in base64 and in the frame.
+const responseCost = 4
+
 // schemaRegistry serves a request of the registry's REST API, which checks the ACLs itself.
 func (s *Server) schemaRegistry(r *request) (any, error) {
 	if !s.Registry.IsOn() {
@@ -20,7 +23,8 @@ func (s *Server) schemaRegistry(r *request) (any, error) {
 	if json.Unmarshal(r.Body, &q) != nil {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want an object with the fields method and uri"}
 	}
-	return s.Registry.Do(r, coordinator.Client{Principal: r.Principal, Host: r.Client, ID: r.ClientID}, q, func(int) error { return nil }), nil
+	to := coordinator.Receiver{Reserve: func(bytes int) error { return r.Reserve(responseCost * bytes) }}
+	return s.Registry.Do(r, coordinator.Client{Principal: r.Principal, Host: r.Client, ID: r.ClientID}, q, to), nil
 }
 
 func (s *Server) forwardedToRegistry(r *request) (any, error) {

@@ -74,10 +74,19 @@ func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, body
 		refuseOwn(r, http.StatusServiceUnavailable, err.Error()+": try again")
 		return
 	}
+	reserved := 0
+	reserve := func(bytes int) error {
+		n, err := r.Work().Wait(bytes)
+		if err == nil {
+			reserved += n
+		}
+		return err
+	}
 	isBroker := r.Conn.FromBroker() // it reads all names in the store, and filters them for its own client
 	status, json := h.d.Own.Answer(ctx, klammapi.Call{
 		Path: req.Path, Body: req.Body, Principal: r.Conn.Principal(), Client: r.Conn.RemoteHost(), ClientID: r.ClientID,
 		Listener:        r.Conn.Listener(),
+		Reserve:         reserve,
 		SeesCluster:     h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName),
 		SeesChange:      func(c *klammapi.Change) bool { return h.seesChange(r, c) },
 		Sees:            func(topic string) bool { return isBroker || h.allowedQuietly(r, acl.Describe, acl.Topic, topic) },
@@ -89,7 +98,7 @@ func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, body
 			return h.allowedQuietly(r, acl.Operation(op), acl.ResourceType(t), name)
 		},
 	})
-	if err := r.Work().Take(len(json)); err != nil {
+	if err := r.Work().Take(max(len(json)-reserved, 0)); err != nil {
 		refuseOwn(r, http.StatusServiceUnavailable, err.Error())
 		return
 	}

@@ -19,7 +19,7 @@ func (c *Coordinator) callerOf(ctx context.Context, q call) registry.Caller {
 		return turns.Give
 	}
 	return registry.Caller{ACLs: clientACLs{c.o.Rules, q.Client.Principal, q.Client.Host}, Agent: q.Client.ID, Room: q.Room,
-		Parsed: c.parsed, Turn: turn}
+		TakesPieces: q.TakesPieces, Parsed: c.parsed, Turn: turn}
 }
 
 // clientACLs implements registry.ACLs.

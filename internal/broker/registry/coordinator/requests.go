@@ -43,8 +43,10 @@ type call struct {
 	// Subject and DryRun are set for the method undoMethod, whose body has the deletions.
 	Subject string `json:"subject,omitempty"`
 	DryRun  bool   `json:"dryRun,omitempty"`
-	Room    int    `json:"room,omitempty"` // as in registry.Caller
-	body    []byte
+	// Room and TakesPieces are those of registry.Caller.
+	Room        int  `json:"room,omitempty"`
+	TakesPieces bool `json:"takesPieces,omitempty"`
+	body        []byte
 }
 
 // needsRoom is the error of a call whose response is larger than its Room.
@@ -55,36 +57,43 @@ func (n needsRoom) Error() string {
 	return fmt.Sprintf("the response needs %d bytes of memory", int(n))
 }
 
-// SmallResponse is the size up to which a response needs no Reserve.
+// SmallResponse is the size up to which a response needs no Receiver.Reserve.
 const SmallResponse = 16 << 10
 
-// Reserve waits until a client has some more bytes of memory.
-type Reserve func(bytes int) error
+// Receiver takes a large response.
+type Receiver struct {
+	// Reserve waits until the client has some more bytes of memory. The response is only built after that.
+	Reserve func(bytes int) error
+	// Piece takes the beginning of a successful response, in pieces. Do then returns the end of the body, or an error
+	// that can no longer be sent. If it is nil, Do returns the whole body.
+	Piece func(body []byte) error
+}
 
 // undoMethod is no method of HTTP, whose names have no space.
 const undoMethod = "klamm undo"
 
-// Do handles a request of the REST API. A large response is only built once reserve has returned.
-func (c *Coordinator) Do(ctx context.Context, from Client, r klammapi.RegistryRequest, reserve Reserve) klammapi.RegistryResponse {
+// Do handles a request of the REST API.
+func (c *Coordinator) Do(ctx context.Context, from Client, r klammapi.RegistryRequest, to Receiver) klammapi.RegistryResponse {
 	switch {
 	case len(r.Body) > registry.BodyMax:
 		return registry.ResponseOf(registry.ErrBodyTooLarge)
 	case r.Method == undoMethod:
 		r.Method = ""
 	}
-	q := call{Client: from, Method: r.Method, URI: r.URI, Room: SmallResponse, body: r.Body}
+	q := call{Client: from, Method: r.Method, URI: r.URI, Room: SmallResponse, TakesPieces: to.Piece != nil, body: r.Body}
 	for {
 		resp, err := c.route(ctx, q)
 		if needs, ok := errors.AsType[needsRoom](err); ok {
 			more := int(needs+needs/32) - q.Room // the registry may grow meanwhile
-			if q.Room, err = q.Room+more, reserve(more); err == nil {
-				continue
-			}
+			q.Room, err = q.Room+more, to.Reserve(more)
+		} else if err == nil && resp.Rest != "" {
+			q.URI, err = resp.Rest, to.Piece(resp.Body)
+		} else if err == nil {
+			return resp
 		}
 		if err != nil {
 			return registry.ResponseOf(err)
 		}
-		return resp
 	}
 }
 
@@ -148,6 +157,7 @@ func (c *Coordinator) waitsFor(reason error) error {
 type forwarded struct {
 	Status int    `json:"status"`
 	Undo   string `json:"undo,omitempty"`
+	Rest   string `json:"rest,omitempty"`
 	// Needs is the Room that the call needs, if it has less.
 	Needs needsRoom `json:"needs,omitempty"`
 	// Waits is the reason if the call may be repeated. Uncertain says that it may have had its effect.
@@ -178,7 +188,7 @@ func (c *Coordinator) forward(ctx context.Context, leader cluster.BrokerID, q ca
 	case head.Waits != "":
 		return klammapi.RegistryResponse{}, remoteError{head}
 	}
-	return klammapi.RegistryResponse{Status: head.Status, Body: body, Undo: head.Undo}, nil
+	return klammapi.RegistryResponse{Status: head.Status, Body: body, Undo: head.Undo, Rest: head.Rest}, nil
 }
 
 // remoteError is the error of serve on another broker.
@@ -204,7 +214,7 @@ func (c *Coordinator) ServeForwarded(ctx context.Context, body []byte) ([]byte, 
 		if err != nil {
 			return forwarded{Waits: err.Error(), Uncertain: errors.Is(err, errUncertain)}, nil, nil
 		}
-		return forwarded{Status: resp.Status, Undo: resp.Undo}, resp.Body, nil
+		return forwarded{Status: resp.Status, Undo: resp.Undo, Rest: resp.Rest}, resp.Body, nil
 	})
 }
 
