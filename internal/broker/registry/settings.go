@@ -46,7 +46,8 @@ func (r *request) scopes() []string { return []string{r.subject, "", allContexts
 // field returns the value that a field of the settings has for the request's subject, or nil.
 func (r *request) field(kind keyType, name string) json.RawMessage {
 	for _, subject := range r.scopes() {
-		if s, ok := r.settings.Get(settingKey{kind, subject}); ok && !slices.Contains([]string{"", "null", `""`}, string(s.fields[name])) {
+		s, ok := r.settings.Get(settingKey{kind, subject})
+		if ok && !slices.Contains([]string{"", "null", `""`}, string(s.fields[name])) {
 			return s.fields[name]
 		}
 	}
@@ -166,12 +167,13 @@ func (r *request) setConfig() (any, error) {
 		return nil, unsupported("the setting " + name)
 	}
 	changed := fields{}
-	for _, name := range []string{validateField, normalizeField} {
-		if on := map[string]*bool{normalizeField: body.Normalize, validateField: body.Validate}[name]; on != nil {
-			changed[name] = marshal(*on)
-			what = fmt.Sprintf("set %s=%t for %s", name, *on, scopeOf(r.subject))
+	set := func(name string, on *bool) {
+		if on != nil {
+			changed[name], what = marshal(*on), fmt.Sprintf("set %s=%t for %s", name, *on, scopeOf(r.subject))
 		}
 	}
+	set(validateField, body.Validate)
+	set(normalizeField, body.Normalize)
 	if body.Level != "" || len(changed) == 0 {
 		body.Level = level(strings.ToUpper(string(body.Level)))
 		if !slices.Contains(levels, body.Level) {

@@ -55,11 +55,13 @@ func (c *Cache) Parse(in Input, begin func() (end func(), _ error)) (Schema, err
 	}
 	size := in.size()
 	s, err := in.parse(func(references []Source) (*protobufImports, error) {
-		size = len(in.Text)
 		known, ok := c.entries.Get(importsKey)
 		if !ok {
 			known.imports, known.err = compileImports(references)
 			c.entries.Add(importsKey, known, bytesPerEntry+bytesPerByte*sizeOf(references))
+		}
+		if _, isCounted := c.entries.Get(importsKey); isCounted { // or they exceed the whole cache
+			size = len(in.Text)
 		}
 		return known.imports, known.err
 	})

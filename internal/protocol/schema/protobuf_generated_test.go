@@ -61,7 +61,8 @@ func TestEachReaderFindsANestedMessageAtTheWritersPosition(t *testing.T) {
 		var served descriptorpb.FileDescriptorProto
 		encoded, _ := Serialized(s)
 		data, _ := base64.StdEncoding.DecodeString(encoded)
-		if err := proto.Unmarshal(data, &served); err != nil || !strings.HasPrefix(c.want, served.MessageType[0].NestedType[0].GetName()+" ") {
+		err = proto.Unmarshal(data, &served)
+		if err != nil || !strings.HasPrefix(c.want, served.MessageType[0].NestedType[0].GetName()+" ") {
 			t.Errorf("%s: the descriptor is %v, %v", name, &served, err)
 		}
 		if id := s.Identity(); !id.Is(plain.Identity()) || id.HasPositionsOf(plain.Identity()) != (c.want == skipped) {

@@ -87,7 +87,9 @@ func (a *Authorizer) AllowsAny(principal, host string, op acl.Operation, t acl.R
 }
 
 // Names reports whether anybody has an ACL for a resource by its name or by a prefix, and not only by the wildcard.
-func (a *Authorizer) Names(t acl.ResourceType, name string) bool { return a.rules.Load().Names(t, name) }
+func (a *Authorizer) Names(t acl.ResourceType, name string) bool {
+	return a.rules.Load().Names(t, name)
+}
 
 // Find returns the rules that a filter matches.
 func (a *Authorizer) Find(f acl.Filter) []acl.Binding { return a.rules.Load().Find(f) }

@@ -32,6 +32,7 @@ func TestSchemasLeaveTheReserveOfAFullDiskToOffsets(t *testing.T) {
 		if !hasCode(err, http.StatusServiceUnavailable) || !strings.Contains(err.Error(), "The disk of broker") {
 			w.fail(stuck, "a new schema below the floor: %v", err)
 		}
+		w.cause("restart", (*world).restartOne)
 		w.checkSchemas()
 		free()
 		if next := w.addNewSchemas(1); next != id+1 {
