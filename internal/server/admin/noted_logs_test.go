@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/broker/registry/coordinator"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -39,7 +40,7 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 	check(l.Keep())
 	x := &examiner{status: func(func(string) bool) klammapi.BrokerStatus { return klammapi.UnknownStatus() },
 		server: New(Options{Broker: Broker{ID: 2}, Topics: twoTopics(), Config: config.NewDynamic(config.Default()),
-			Comparison: func() klammapi.Comparison { return klammapi.Comparison{} },
+			Comparison: func() klammapi.Comparison { return klammapi.Comparison{} }, Registry: new(coordinator.Coordinator),
 			Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
 				TimeoutMax: 15 * time.Minute,
 				Transactions: func() []replica.OpenTransaction {
