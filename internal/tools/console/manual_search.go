@@ -126,6 +126,9 @@ func (q manualQuery) score(s *manualSection) int {
 	switch {
 	case q.countWhole(searchable(s.Heading)) > 0:
 		score += 60
+		if len(strings.Fields(s.Heading)) == len(q.words) { // it is about nothing else
+			score++
+		}
 	case q.countWhole(s.headingWords) > 0:
 		score += 40
 	case len(q.phrase) > len(" abc") && q.isIn(s.headingWords):
