@@ -76,7 +76,7 @@ func OtherText(s Schema) string {
 // ReadableProtobuf returns a stored text in a spelling that Java's parser, Square's Wire, can read. That takes no plus
 // sign in an exponent, and other registries and klamm 0.6.0 have stored such numbers.
 func ReadableProtobuf(text string) string {
-	if !strings.Contains(text, "e+") {
+	if !strings.Contains(text, "+") || !strings.Contains(text, "e+") { // the search for one byte is much faster
 		return text
 	}
 	return replaceTokens(text, withoutPlus)
