@@ -155,6 +155,7 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: a, instance: "1", dir: /data, severity: warning}
             exp_annotations:
+              runbook_url: docs/guide/runbook.md#a-disk-fills-up
               summary: /data at 1 is 96% full
               description: "Delete topics or records, shorten a retention, or add space. The largest topics: orders (90B) "
 
