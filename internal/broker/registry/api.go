@@ -20,7 +20,7 @@ import (
 
 const (
 	// BodyMax limits the body of a request. Escapes can make a schema of schema.MaxBytes much longer there.
-	BodyMax = 4 << 20
+	BodyMax = klammapi.RegistryBodyMax
 	// subjectMax limits the bytes of a subject's name.
 	subjectMax = 1000
 )
@@ -115,21 +115,24 @@ func (s *State) Handle(ctx context.Context, q klammapi.RegistryRequest, from Cal
 
 var errBusy = errors.New("it has run out of time for this request")
 
-// needsRoom is the error of a request that would exceed Caller.Room.
-type needsRoom int
+// NeedsRoom is the error of a request whose response would exceed Caller.Room. It has the bytes of that response.
+type NeedsRoom int
 
-func (n needsRoom) Error() string { return fmt.Sprintf("the response needs %d bytes", int(n)) }
+// Error names the size.
+func (n NeedsRoom) Error() string {
+	return fmt.Sprintf("the response needs %d bytes of memory", int(n))
+}
 
 // need must be called before a large response is built, with its size.
 func (r *request) need(bytes int) error {
 	if r.Room > 0 && bytes > r.Room {
-		return needsRoom(bytes)
+		return NeedsRoom(bytes)
 	}
 	return nil
 }
 
 func outcomeOf(value any, err error) Outcome {
-	if n, ok := errors.AsType[needsRoom](err); ok {
+	if n, ok := errors.AsType[NeedsRoom](err); ok {
 		return Outcome{Needs: int(n)}
 	}
 	if err != nil {

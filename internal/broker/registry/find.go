@@ -19,17 +19,21 @@ const (
 
 // find returns the last of some versions that has the candidate's schema in any spelling, or nil.
 func (r *request) find(c *candidate, versions []*version, want likeness) (*version, error) {
+	var verbatim *version
 	for _, v := range slices.Backward(versions) {
-		// The same Protobuf text has other positions for a client that skips entries.
-		if v.equal(c.content) && !c.skipsEntries && r.ownsID(v) {
-			return v, nil
+		if v.equal(c.content) && r.ownsID(v) {
+			verbatim = v
+			break
 		}
+	}
+	// The same Protobuf text has other positions for a client that skips entries.
+	if verbatim != nil && !c.skipsEntries {
+		return verbatim, nil
 	}
 	if c.parsed == nil { // a schema that another registry has let pass must still be found
 		if err := r.parseCandidate(c, schema.Stored); err != nil {
-			at := slices.IndexFunc(versions, func(v *version) bool { return v.equal(c.content) && r.ownsID(v) })
-			if at >= 0 {
-				return versions[at], nil
+			if verbatim != nil {
+				return verbatim, nil
 			}
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"klamm/internal/base/chunk"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -72,13 +73,9 @@ func (c *Client) askTrends(ctx context.Context, groups []Group, q TrendQuery) ma
 
 // inRequests divides names into lists that fit into a request, even if JSON takes six bytes for each of theirs. No
 // names are one empty list.
-func inRequests(names []string) (lists [][]string) {
-	start, size := 0, 0
-	for i, name := range names {
-		cost := 6*len(name) + len(`"",`)
-		if size += cost; size > klammapi.BodyMax/2 {
-			lists, start, size = append(lists, names[start:i]), i, cost
-		}
+func inRequests(names []string) [][]string {
+	if len(names) == 0 {
+		return [][]string{names}
 	}
-	return append(lists, names[start:])
+	return chunk.BySize(names, klammapi.BodyMax/2, func(name string) int { return 6*len(name) + len(`"",`) })
 }

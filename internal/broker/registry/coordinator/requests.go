@@ -49,14 +49,6 @@ type call struct {
 	body        []byte
 }
 
-// needsRoom is the error of a call whose response is larger than its Room.
-type needsRoom int
-
-// Error names the size.
-func (n needsRoom) Error() string {
-	return fmt.Sprintf("the response needs %d bytes of memory", int(n))
-}
-
 // SmallResponse is the size up to which a response needs no Receiver.Reserve.
 const SmallResponse = 16 << 10
 
@@ -83,7 +75,7 @@ func (c *Coordinator) Do(ctx context.Context, from Client, r klammapi.RegistryRe
 	q := call{Client: from, Method: r.Method, URI: r.URI, Room: SmallResponse, TakesPieces: to.Piece != nil, body: r.Body}
 	for {
 		resp, err := c.route(ctx, q)
-		if needs, ok := errors.AsType[needsRoom](err); ok {
+		if needs, ok := errors.AsType[registry.NeedsRoom](err); ok {
 			more := int(needs+needs/32) - q.Room // the registry may grow meanwhile
 			q.Room, err = q.Room+more, to.Reserve(more)
 		} else if err == nil && resp.Rest != "" {
@@ -121,7 +113,7 @@ func (c *Coordinator) Restore(ctx context.Context, subject string, deletions []b
 func (c *Coordinator) route(ctx context.Context, q call) (klammapi.RegistryResponse, error) {
 	for began := time.Now(); ; {
 		resp, err := c.attempt(ctx, q)
-		if _, isLarge := errors.AsType[needsRoom](err); err == nil || isLarge {
+		if _, isLarge := errors.AsType[registry.NeedsRoom](err); err == nil || isLarge {
 			return resp, err
 		}
 		isFinal := errors.Is(err, errUncertain) && q.Method == http.MethodDelete
@@ -159,7 +151,7 @@ type forwarded struct {
 	Undo   string `json:"undo,omitempty"`
 	Rest   string `json:"rest,omitempty"`
 	// Needs is the Room that the call needs, if it has less.
-	Needs needsRoom `json:"needs,omitempty"`
+	Needs registry.NeedsRoom `json:"needs,omitempty"`
 	// Waits is the reason if the call may be repeated. Uncertain says that it may have had its effect.
 	Waits     string `json:"waits,omitempty"`
 	Uncertain bool   `json:"uncertain,omitempty"`
@@ -208,7 +200,7 @@ func (c *Coordinator) ServeForwarded(ctx context.Context, body []byte) ([]byte, 
 		if _, lasts := errors.AsType[lasting](err); lasts {
 			resp, err = registry.ResponseOf(err), nil
 		}
-		if needs, ok := errors.AsType[needsRoom](err); ok {
+		if needs, ok := errors.AsType[registry.NeedsRoom](err); ok {
 			return forwarded{Needs: needs}, nil, nil
 		}
 		if err != nil {
@@ -232,7 +224,7 @@ func (c *Coordinator) serve(ctx context.Context, q call) (klammapi.RegistryRespo
 	out := c.decide(ctx, v, q)
 	switch {
 	case out.Needs > 0:
-		return klammapi.RegistryResponse{}, needsRoom(out.Needs)
+		return klammapi.RegistryResponse{}, registry.NeedsRoom(out.Needs)
 	case out.LacksID:
 		return out.Response, c.confirmTerm(ctx, v.term)
 	case out.Change == nil:
