@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/testkit/testcluster"
 )
 
@@ -96,8 +96,8 @@ func (x *target) readingCrowds() []*crowd {
 		{name: "metadata of all topics", connections: 20, frames: always(&kmsg.MetadataRequest{Version: 12})},
 		{name: "sizes of all logs", connections: 20, frames: always(&kmsg.DescribeLogDirsRequest{Version: 4})},
 		{name: "lists of groups", connections: 20, frames: always(&kmsg.ListGroupsRequest{Version: 4})},
-		{name: "lists of the trash", connections: 20, frames: always(&klammapi.Request{Path: "/trash"})},
-		{name: "lists of the audit", connections: 20, frames: always(&klammapi.Request{Path: "/audit"})},
+		{name: "lists of the trash", connections: 20, frames: always(&wire.OwnRequest{Path: "/trash"})},
+		{name: "lists of the audit", connections: 20, frames: always(&wire.OwnRequest{Path: "/audit"})},
 		{name: "deletions of unknown topics", connections: 20, frames: always(&kmsg.DeleteTopicsRequest{Version: 4, TopicNames: numbered("mallory-unknown-%d", 0, 2000)})},
 		{name: "metrics", connections: 20, act: load("/metrics", "/api/v1/topics")},
 		{name: "pages of the console", connections: 20, act: load("/", "/groups", "/topics/mallory-wide?tab=partitions", "/moves/plan?copies=1")},

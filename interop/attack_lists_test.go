@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/testkit/testcluster"
 )
 
@@ -67,7 +67,7 @@ func TestListsDoNotTakeABrokerDown(t *testing.T) {
 			for _, path := range listedResources {
 				var all sync.WaitGroup
 				for range connections {
-					all.Go(func() { x.ask(20*time.Second, encoded(&klammapi.Request{Path: path})) })
+					all.Go(func() { x.ask(20*time.Second, encoded(&wire.OwnRequest{Path: path})) })
 				}
 				all.Wait()
 				x.wantUnharmed("the request " + path)

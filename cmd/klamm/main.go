@@ -46,6 +46,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	ctx := context.Background()
 	env := cli.OSEnv()
 	env.Stdout, env.Stderr, env.Observe, env.OwnBroker = stdout, stderr, observe, image.OwnBroker
+	env.InsteadOf = kafkatool.InsteadOf
 	if len(args) > 0 && args[0] == "image" { // for the scripts of the container image, so not in the help
 		return image.Main(ctx, args[1:], slices.Collect(maps.Keys(kafkatool.Names())), func(args []string) int { return run(args, stdout, stderr) }, stdout, stderr)
 	}

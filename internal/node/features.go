@@ -9,7 +9,7 @@ import (
 	"klamm/internal/broker/txn/version"
 	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
-	"klamm/internal/protocol/kraft"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 )
 
@@ -35,7 +35,7 @@ func (b *coordinators) derivedFeatures() map[string]int16 {
 		}
 	}
 	if b.cfg.ZooKeeper.Connect == "" && b.isLikeKafka4() { // tools take Kafka's release from it
-		levels[kraft.MetadataVersion] = kraft.MetadataVersionOf44
+		levels[cluster.MetadataVersion] = cluster.MetadataVersionOf44
 	}
 	return levels
 }
@@ -54,7 +54,7 @@ func (b *service) wireFeatures() wire.Features {
 	for _, name := range slices.Sorted(maps.Keys(derived)) {
 		s := kmsg.NewApiVersionsResponseSupportedFeature()
 		s.Name, s.MinVersion, s.MaxVersion = name, 0, derived[name]
-		if name == kraft.MetadataVersion { // it has no level 0
+		if name == cluster.MetadataVersion { // it has no level 0
 			s.MinVersion = s.MaxVersion
 		}
 		f.Supported = append(f.Supported, s)

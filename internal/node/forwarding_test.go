@@ -91,8 +91,8 @@ func TestForwardingFollowsTheControllerAndOnlyBrokersMayForward(t *testing.T) {
 	conn, err := wire.Dial(t.Context(), s.First().Addr, wire.ClientConfig{})
 	s.Check(err)
 	defer conn.Close()
-	resp, err := conn.Request(t.Context(), &klammapi.Request{Path: "/act-for", Body: []byte(`{"principal":"User:admin"}`)})
-	if err != nil || resp.(*klammapi.Response).Status != http.StatusForbidden {
+	resp, err := conn.Request(t.Context(), &wire.OwnRequest{Path: "/act-for", Body: []byte(`{"principal":"User:admin"}`)})
+	if err != nil || resp.(*wire.OwnResponse).Status != http.StatusForbidden {
 		t.Errorf("a client names another one: %+v, %v", resp, err)
 	}
 }

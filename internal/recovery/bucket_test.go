@@ -363,9 +363,9 @@ func TestACoordinatorOnlyVouchesForACutWithoutCommitMarkers(t *testing.T) {
 				meanwhile()
 			}
 			resp, err := conn.Request(t.Context(),
-				&klammapi.Request{Path: klammapi.RoundPrefix + "cut", Body: fmt.Appendf(nil, `{"Step":%d}`, step)})
+				&wire.OwnRequest{Path: klammapi.RoundPrefix + "cut", Body: fmt.Appendf(nil, `{"Step":%d}`, step)})
 			s.Check(err)
-			is = bytes.Contains(resp.(*klammapi.Response).Body, []byte(cluster.TransactionStateTopic))
+			is = bytes.Contains(resp.(*wire.OwnResponse).Body, []byte(cluster.TransactionStateTopic))
 		}
 		return is
 	}

@@ -49,7 +49,7 @@ func FuzzWebAndOwnRequests(f *testing.F) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if isOwn {
-			askOwn(ctx, t, r, &klammapi.Request{Path: path, Body: []byte(body)})
+			askOwn(ctx, t, r, &wire.OwnRequest{Path: path, Body: []byte(body)})
 		} else {
 			askWeb(ctx, t, r, path)
 		}
@@ -76,7 +76,7 @@ func startWithRecords(t testing.TB, properties map[string]string) *testbroker.Br
 	return r
 }
 
-func askOwn(ctx context.Context, t *testing.T, r *testbroker.Broker, req *klammapi.Request) {
+func askOwn(ctx context.Context, t *testing.T, r *testbroker.Broker, req *wire.OwnRequest) {
 	if len(req.Path) > math.MaxInt16 {
 		return // it cannot be encoded
 	}
@@ -86,7 +86,7 @@ func askOwn(ctx context.Context, t *testing.T, r *testbroker.Broker, req *klamma
 	}
 	defer conn.Close()
 	resp, err := conn.Request(ctx, req)
-	if err != nil || !json.Valid(resp.(*klammapi.Response).Body) {
+	if err != nil || !json.Valid(resp.(*wire.OwnResponse).Body) {
 		t.Errorf("the answer is %+v, %v", resp, err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/wire"
 )
 
 // A gate has the one rule of the HTTP ports: other machines get no more there than a Kafka listener gives them. The
@@ -100,7 +100,7 @@ func (g gate) identify(r *http.Request) (string, error) {
 			return principal, nil
 		}
 	}
-	return wire.AnonymousPrincipal, nil
+	return cluster.AnonymousPrincipal, nil
 }
 
 // serverTLS returns the TLS of the HTTP listener: the Kafka listener's, with the certificate of web.tls.cert if there

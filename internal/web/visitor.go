@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/wire"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/security/acl"
 )
 
@@ -59,7 +59,7 @@ func (s *Server) admit(r *http.Request, part string) (visitor, error) {
 	}
 	hasLogin := s.gate.logins != nil && r.Header.Get("Authorization") != ""
 	if err != nil && (slices.Contains(s.o.Open, part) || s.isLocal(r) && !hasLogin) {
-		return visitor{principal: wire.AnonymousPrincipal}, nil
+		return visitor{principal: cluster.AnonymousPrincipal}, nil
 	}
 	return v, err
 }

@@ -63,11 +63,11 @@ func (c *Client) CallWithBatches(ctx context.Context, to cluster.BrokerID, path 
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.Send(ctx, to, &klammapi.Request{Path: path, Body: body})
+	resp, err := c.Send(ctx, to, &wire.OwnRequest{Path: path, Body: body})
 	if err != nil {
 		return nil, err
 	}
-	own := resp.(*klammapi.Response)
+	own := resp.(*wire.OwnResponse)
 	if own.Status != http.StatusOK {
 		return nil, refusalOf(to, own)
 	}
@@ -79,7 +79,7 @@ func (c *Client) CallWithBatches(ctx context.Context, to cluster.BrokerID, path 
 }
 
 // refusalOf returns the error in a response. Its reason is JSON, or text for the requests of a merge.
-func refusalOf(from cluster.BrokerID, resp *klammapi.Response) error {
+func refusalOf(from cluster.BrokerID, resp *wire.OwnResponse) error {
 	var reason struct{ Error string }
 	if json.Unmarshal(resp.Body, &reason) != nil {
 		reason.Error = string(resp.Body)

@@ -16,14 +16,13 @@ import (
 	"time"
 
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 
 // remote is broker 2 at the other end of pipes.
 type remote struct {
 	// answer returns the response to a request, or nil to stay silent.
-	answer       func(klammapi.Request) *klammapi.Response
+	answer       func(wire.OwnRequest) *wire.OwnResponse
 	registration context.Context
 
 	mu     sync.Mutex
@@ -87,7 +86,7 @@ func (r *remote) serve(conn net.Conn) error {
 	if _, err := io.ReadFull(conn, frame); err != nil {
 		return err
 	}
-	var req klammapi.Request
+	var req wire.OwnRequest
 	if err := req.ReadFrom(frame[10:]); err != nil {
 		return err
 	}
@@ -100,12 +99,12 @@ func (r *remote) serve(conn net.Conn) error {
 	return err
 }
 
-func respond(status int16, body string) *klammapi.Response {
-	return &klammapi.Response{Status: status, Body: []byte(body)}
+func respond(status int16, body string) *wire.OwnResponse {
+	return &wire.OwnResponse{Status: status, Body: []byte(body)}
 }
 
 // inBubble runs a test with a live broker at the address "a", and checks that no connection outlives the Client.
-func inBubble(t *testing.T, answer func(klammapi.Request) *klammapi.Response, test func(*testing.T, *remote, *Client)) {
+func inBubble(t *testing.T, answer func(wire.OwnRequest) *wire.OwnResponse, test func(*testing.T, *remote, *Client)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &remote{answer: answer, addr: "a", registration: t.Context()}
 		c := r.newClient()
@@ -122,7 +121,7 @@ func TestBatchesTravelBehindTheJSON(t *testing.T) {
 		return s + s, bytes.Repeat(batches, 2), nil
 	}
 	var sent []string
-	answer := func(req klammapi.Request) *klammapi.Response {
+	answer := func(req wire.OwnRequest) *wire.OwnResponse {
 		sent = append(sent, string(req.Body))
 		body, err := ServeWithBatches(context.Background(), req.Body, double)
 		if err != nil {
@@ -147,7 +146,7 @@ func TestBatchesTravelBehindTheJSON(t *testing.T) {
 
 func TestTheResponsesOfRelease050AreUnderstood(t *testing.T) {
 	for _, c := range []struct {
-		response  *klammapi.Response
+		response  *wire.OwnResponse
 		want      string
 		notServed bool
 	}{
@@ -159,7 +158,7 @@ func TestTheResponsesOfRelease050AreUnderstood(t *testing.T) {
 		{respond(404, `{"error":"no resource"}`), "0 broker 2: no resource", true},
 		{respond(200, ""), `0 broker 2: unexpected response "": unexpected end of JSON input`, false},
 	} {
-		inBubble(t, func(klammapi.Request) *klammapi.Response { return c.response }, func(t *testing.T, _ *remote, client *Client) {
+		inBubble(t, func(wire.OwnRequest) *wire.OwnResponse { return c.response }, func(t *testing.T, _ *remote, client *Client) {
 			var n int
 			err := client.Call(t.Context(), 2, "/x", nil, &n)
 			if got := fmt.Sprint(n, err); got != c.want || IsNotServed(err) != c.notServed {
@@ -170,7 +169,7 @@ func TestTheResponsesOfRelease050AreUnderstood(t *testing.T) {
 }
 
 // answerUnlessSilent answers all paths but /silent.
-func answerUnlessSilent(req klammapi.Request) *klammapi.Response {
+func answerUnlessSilent(req wire.OwnRequest) *wire.OwnResponse {
 	if req.Path == "/silent" {
 		return nil
 	}

@@ -157,7 +157,7 @@ func TestInventedInstancesKeepTheBoundsAndOnlyDisplaceTheirOwn(t *testing.T) {
 		"instance ids": func(int) klammapi.ClientKey { return keyOf("eve", "a") },
 		"client ids":   func(n int) klammapi.ClientKey { return keyOf("eve"+long+long+long, fmt.Sprint(long, n)) },
 		"addresses": func(n int) klammapi.ClientKey {
-			return klammapi.ClientKey{Principal: klammapi.AnonymousPrincipal, Address: fmt.Sprint("10.", n/2), ID: fmt.Sprint(n)}
+			return klammapi.ClientKey{Principal: cluster.AnonymousPrincipal, Address: fmt.Sprint("10.", n/2), ID: fmt.Sprint(n)}
 		},
 	} {
 		before, memory := heapBytes(), budget.NewState(1<<30)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/protocol/cluster"
 )
 
 // ClientsPath returns a ClientsPage for a ClientsQuery.
@@ -42,7 +43,7 @@ func (k ClientKey) SortKey() string { return k.Principal + "\x00" + k.Address + 
 
 // User returns the name of the user for commands, or "" if the client has none.
 func (k ClientKey) User() string {
-	if k.Principal == AnonymousPrincipal {
+	if k.Principal == cluster.AnonymousPrincipal {
 		return ""
 	}
 	return strings.TrimPrefix(k.Principal, "User:")
@@ -66,9 +67,6 @@ func (k ClientKey) Name() string {
 	}
 	return name
 }
-
-// AnonymousPrincipal is that of clients without authentication.
-const AnonymousPrincipal = "User:ANONYMOUS"
 
 // ClientActivity is what an application does. Its lists have the latest names, sorted.
 type ClientActivity struct {

@@ -21,7 +21,7 @@ var topicID = UUID{1, 2, 3}
 
 func TestASnapshotHasTheWholeImage(t *testing.T) {
 	im := NewImage()
-	im.Features = map[string]int16{"group.version": 1, MetadataVersion: 21}
+	im.Features = map[string]int16{"group.version": 1, cluster.MetadataVersion: 21}
 	im.Topics["t"] = &Topic{ID: topicID, Partitions: map[int32]*Partition{}}
 	for n := range int32(20_000) { // several batches
 		im.Topics["t"].Partitions[n] = &Partition{Replicas: ids{1, 2}, ISR: ids{2}, Leader: 2, LeaderEpoch: 7, Epoch: 9, Recovery: cluster.LeaderRecoveryState(n % 2)}
@@ -43,7 +43,7 @@ func TestASnapshotHasTheWholeImage(t *testing.T) {
 	if diff := cmp.Diff(im, r.Image, cmpopts.EquateEmpty()); diff != "" {
 		t.Error(diff)
 	}
-	if !bytes.Contains(im.Records()[0], []byte(MetadataVersion)) {
+	if !bytes.Contains(im.Records()[0], []byte(cluster.MetadataVersion)) {
 		t.Errorf("the first record is %q", im.Records()[0])
 	}
 	if err := NewReplay().Snapshot(bytes.NewReader(file[:len(file)-1]), Position{3, 100}); err == nil {

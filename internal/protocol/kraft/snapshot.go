@@ -11,12 +11,6 @@ import (
 	"klamm/internal/protocol/record"
 )
 
-// MetadataVersion is the feature that decides the versions of all records. A snapshot begins with it.
-const MetadataVersion = "metadata.version"
-
-// MetadataVersionOf44 is its level in a new cluster of Kafka 4.4: 4.4-IV2.
-const MetadataVersionOf44 = 33
-
 // snapshotBatch is the size from which a batch of a snapshot takes no more records. Kafka reads up to 8 MiB.
 const snapshotBatch = 256 << 10
 
@@ -118,11 +112,11 @@ func (e QuotaEntity) appendTo(b []byte) []byte {
 // own migration from ZooKeeper: brokers report them at their start.
 func (im *Image) Records() [][]byte {
 	var v values
-	if level, set := im.Features[MetadataVersion]; set {
-		v.add(featureLevel, MetadataVersion, level)
+	if level, set := im.Features[cluster.MetadataVersion]; set {
+		v.add(featureLevel, cluster.MetadataVersion, level)
 	}
 	for _, name := range slices.Sorted(maps.Keys(im.Features)) {
-		if name != MetadataVersion {
+		if name != cluster.MetadataVersion {
 			v.add(featureLevel, name, im.Features[name])
 		}
 	}

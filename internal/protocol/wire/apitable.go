@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 const (
@@ -203,8 +202,8 @@ func (t *APITable) apiVersions(req *kmsg.ApiVersionsRequest, interBroker bool, f
 	if req.Version < 3 {
 		return resp
 	}
-	if t.own && req.ClientSoftwareName == klammapi.Software {
-		resp.ApiKeys = append(resp.ApiKeys, apiVersionsKey(API{Key: klammapi.Key}))
+	if t.own && req.ClientSoftwareName == OwnSoftware {
+		resp.ApiKeys = append(resp.ApiKeys, apiVersionsKey(API{Key: OwnAPIKey}))
 	}
 	for _, f := range features.Supported {
 		// Clients before v4 fail on a feature that starts at level 0, so the response omits such features

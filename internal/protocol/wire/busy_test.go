@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire/wiretest"
 )
 
@@ -186,7 +185,7 @@ func TestKlammsOwnRequestsAreChargedLikeKafkas(t *testing.T) {
 		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.API.ServeOwn() },
 			withQuota(&active, func(*Request, time.Duration) time.Duration { charged.Add(1); return 0 }))
 		p := h.dial()
-		p.send(AppendRequest(nil, &klammapi.Request{Path: "/trash"}, 7, &testClientID))
+		p.send(AppendRequest(nil, &OwnRequest{Path: "/trash"}, 7, &testClientID))
 		if got := p.correlations(1); got[0] != 7 || charged.Load() != 1 {
 			t.Errorf("answer %d, charged %d times", got[0], charged.Load())
 		}

@@ -15,11 +15,8 @@ import (
 	"klamm/internal/base/connlimit"
 	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/cluster"
 )
-
-// AnonymousPrincipal is the principal of clients without authentication.
-const AnonymousPrincipal = klammapi.AnonymousPrincipal
 
 const unknownSoftware = "unknown"
 
@@ -144,7 +141,7 @@ func (c *Conn) ClientSoftware() (name, version string) {
 	return unknownSoftware, unknownSoftware
 }
 
-// Principal returns the client's principal. It is AnonymousPrincipal for clients without authentication.
+// Principal returns the client's principal. It is cluster.AnonymousPrincipal for clients without authentication.
 func (c *Conn) Principal() string {
 	if o := c.origin.Load(); o != nil {
 		return o.Principal
@@ -152,7 +149,7 @@ func (c *Conn) Principal() string {
 	if who := c.identity.Load(); who != nil {
 		return who.Principal
 	}
-	return AnonymousPrincipal
+	return cluster.AnonymousPrincipal
 }
 
 // ByToken reports whether the client has authenticated with a delegation token.

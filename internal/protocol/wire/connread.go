@@ -17,7 +17,6 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
 )
 
 const (
@@ -281,7 +280,7 @@ func (c *Conn) dispatch(frame *buffer) error {
 		return v
 	}
 	table := c.srv.cfg.API
-	if h.key == klammapi.Key && table.own {
+	if h.key == OwnAPIKey && table.own {
 		return c.dispatchOwn(h, frame, received)
 	}
 	lo, hi, ok := table.Range(h.key, c.listener.InterBroker)

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire/wiretest"
 )
 
@@ -139,7 +140,7 @@ func TestRequestsKnowTheirConnection(t *testing.T) {
 		p.send(metadataFrame(42))
 		p.correlations(1)
 		c := got.Conn
-		if c.Listener() != "PLAINTEXT" || c.InterBroker() || c.RemoteHost() != "192.0.2.7" || c.LocalAddr().String() != testAddr || c.Principal() != AnonymousPrincipal {
+		if c.Listener() != "PLAINTEXT" || c.InterBroker() || c.RemoteHost() != "192.0.2.7" || c.LocalAddr().String() != testAddr || c.Principal() != cluster.AnonymousPrincipal {
 			t.Errorf("connection is %s %v %s %v %s", c.Listener(), c.InterBroker(), c.RemoteHost(), c.LocalAddr(), c.Principal())
 		}
 		if got.CorrelationID != 42 || got.ClientID != testClientID || got.Version != 12 || got.Size != len(metadataFrame(42))-4 {

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/clock"
 	"klamm/internal/base/connlimit"
+	"klamm/internal/protocol/cluster"
 )
 
 const (
@@ -61,7 +62,7 @@ func (c *Conn) memory() *budget.Account { return c.account.Load() }
 // Client returns the name of the client for limits: the principal, or the address or IPv6 network of an anonymous
 // client.
 func (c *Conn) Client() string {
-	if name := c.Principal(); name != AnonymousPrincipal {
+	if name := c.Principal(); name != cluster.AnonymousPrincipal {
 		return name
 	}
 	if o := c.origin.Load(); o != nil {

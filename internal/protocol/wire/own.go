@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"klamm/internal/protocol/klammapi"
 )
 
-// KeyOwn is the Request.Key of klamm's own requests, whose key in the protocol is klammapi.Key. It follows Kafka's
+// KeyOwn is the Request.Key of klamm's own requests, whose key in the protocol is OwnAPIKey. It follows Kafka's
 // keys, so that tables indexed by key can include it.
 const KeyOwn int16 = kmsg.MaxKey + 1
 
@@ -22,7 +20,7 @@ func (t *APITable) ServeOwn() { t.own = true }
 
 // tableKey returns the key of an API in tables.
 func tableKey(key int16) int16 {
-	if key == klammapi.Key {
+	if key == OwnAPIKey {
 		return KeyOwn
 	}
 	return key
@@ -45,7 +43,7 @@ func (c *Conn) dispatchOwn(h header, frame *buffer, received time.Time) error {
 
 // decodeOwn returns a request with a copy of the body, whose memory is reserved until the response.
 func (c *Conn) decodeOwn(h header, frame *buffer) (*Request, error) {
-	msg := &klammapi.Request{}
+	msg := &OwnRequest{}
 	body, err := parseHeaderRest(&h, frame.b, false)
 	switch {
 	case err != nil:

@@ -10,6 +10,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // request is a call with the arguments in its path.
@@ -43,7 +44,7 @@ func (s *Server) Answer(ctx context.Context, c klammapi.Call) (status int, body 
 		return klammapi.Answer(nil, noResource(c.Path))
 	}
 	answer, err := s.serve(row, &request{ctx, c, kafka, args})
-	if whole, ok := answer.(*klammapi.Response); ok && err == nil {
+	if whole, ok := answer.(*wire.OwnResponse); ok && err == nil {
 		return int(whole.Status), whole.Body
 	}
 	return klammapi.Answer(answer, err)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/recovery/merge"
 )
@@ -22,7 +22,7 @@ func mergeHandler(serve func(*merge.Service, context.Context, []byte) ([]byte, e
 	return func(s *Server, r *request) (any, error) {
 		body, err := serve(s.Merges, r, r.Body)
 		if err != nil {
-			return &klammapi.Response{Status: http.StatusServiceUnavailable, Body: []byte(err.Error())}, nil
+			return &wire.OwnResponse{Status: http.StatusServiceUnavailable, Body: []byte(err.Error())}, nil
 		}
 		return respond(body, nil)
 	}
@@ -33,5 +33,5 @@ func (s *Server) verdicts(r *request) (any, error) {
 }
 
 func respond(body []byte, err error) (any, error) {
-	return &klammapi.Response{Status: http.StatusOK, Body: body}, err
+	return &wire.OwnResponse{Status: http.StatusOK, Body: body}, err
 }

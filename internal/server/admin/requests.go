@@ -158,7 +158,7 @@ var registryLeaderRequests = []row{
 	{kafka, klammapi.RegistryWritersPath, isBroker, (*Server).registryWriters, "the instances of another registry"},
 }
 
-// handler returns a value for JSON, or a whole *klammapi.Response.
+// handler returns a value for JSON, or a whole *wire.OwnResponse.
 type handler = func(*Server, *request) (any, error)
 
 // row describes a request.
@@ -175,7 +175,7 @@ type row struct {
 type transport uint8
 
 const (
-	kafka transport = 1 << iota // a klammapi.Request on a connection with a login
+	kafka transport = 1 << iota // a wire.OwnRequest on a connection with a login
 	web                         // GET below /api/v1, with the rights of its visitor
 	both  = kafka | web
 )

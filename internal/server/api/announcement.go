@@ -24,7 +24,7 @@ func (a *servedAPI) needsAnnouncement(r *wire.Request) bool {
 		return req.ReplicaID < 0 || !r.Conn.InterBroker()
 	case *kmsg.OffsetForLeaderEpochRequest:
 		return req.ReplicaID < 0 || !r.Conn.InterBroker()
-	case *klammapi.Request:
+	case *wire.OwnRequest:
 		return req.Path != klammapi.ReadinessPath && req.Path != klammapi.ClockPath
 	}
 	return !a.has(local)

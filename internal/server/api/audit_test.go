@@ -113,7 +113,7 @@ func TestRepeatedEntriesAreAuditedOnce(t *testing.T) {
 		replace.Resources[0].Configs = slices.Repeat([]kmsg.AlterConfigsRequestResourceConfig{{Name: "k", Value: pointer("v")}}, times)
 		commit := commitRequest("g", "t", 1)
 		commit.Topics = slices.Repeat(commit.Topics, times)
-		b.do(3, &kmsg.ApiVersionsRequest{ClientSoftwareName: klammapi.Software, ClientSoftwareVersion: "1"})
+		b.do(3, &kmsg.ApiVersionsRequest{ClientSoftwareName: wire.OwnSoftware, ClientSoftwareVersion: "1"})
 		for req, want := range map[kmsg.Request]int{alter: times, replace: times, commit: 1} {
 			count(kmsg.Key(req.Key()))
 			if b.do(1, req); items != want {

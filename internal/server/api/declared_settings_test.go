@@ -11,11 +11,12 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // asKlammTool sends the requests of f as klamm's command line does.
 func (b *testBroker) asKlammTool(f func()) {
-	b.do(3, &kmsg.ApiVersionsRequest{ClientSoftwareName: klammapi.Software, ClientSoftwareVersion: klammapi.ToolVersion})
+	b.do(3, &kmsg.ApiVersionsRequest{ClientSoftwareName: wire.OwnSoftware, ClientSoftwareVersion: klammapi.ToolVersion})
 	f()
 	b.do(3, &kmsg.ApiVersionsRequest{ClientSoftwareName: "sarama", ClientSoftwareVersion: "1"})
 }

@@ -27,7 +27,7 @@ import (
 func (h *Handlers) tokenRefusal(r *wire.Request) cluster.ErrorCode {
 	protocol := r.Conn.SecurityProtocol()
 	switch {
-	case r.Conn.ByToken(), protocol == "PLAINTEXT", protocol == "SSL" && r.Conn.Principal() == wire.AnonymousPrincipal:
+	case r.Conn.ByToken(), protocol == "PLAINTEXT", protocol == "SSL" && r.Conn.Principal() == cluster.AnonymousPrincipal:
 		return cluster.DelegationTokenRequestNotAllowed
 	case h.d.Tokens == nil:
 		return cluster.DelegationTokenAuthDisabled

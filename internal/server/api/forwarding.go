@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 
@@ -97,9 +96,9 @@ func nameOrigin(ctx context.Context, to *wire.ClientConn, o wire.Origin) error {
 	if err != nil {
 		return err
 	}
-	resp, err := to.Request(ctx, &klammapi.Request{Path: actForPath, Body: body})
-	if err == nil && resp.(*klammapi.Response).Status != http.StatusOK {
-		err = fmt.Errorf("it responds %s", resp.(*klammapi.Response).Body)
+	resp, err := to.Request(ctx, &wire.OwnRequest{Path: actForPath, Body: body})
+	if err == nil && resp.(*wire.OwnResponse).Status != http.StatusOK {
+		err = fmt.Errorf("it responds %s", resp.(*wire.OwnResponse).Body)
 	}
 	return err
 }
@@ -108,10 +107,10 @@ func nameOrigin(ctx context.Context, to *wire.ClientConn, o wire.Origin) error {
 func (h *Handlers) handleActFor(r *wire.Request) {
 	var o wire.Origin
 	isBroker := h.senders.HasBrokerRights(r) && r.Conn.FromBroker()
-	if !isBroker || json.Unmarshal(r.Msg.(*klammapi.Request).Body, &o) != nil {
-		r.Respond(&klammapi.Response{Status: http.StatusForbidden, Body: []byte(`{"error":"only brokers forward requests"}`)}, 0)
+	if !isBroker || json.Unmarshal(r.Msg.(*wire.OwnRequest).Body, &o) != nil {
+		r.Respond(&wire.OwnResponse{Status: http.StatusForbidden, Body: []byte(`{"error":"only brokers forward requests"}`)}, 0)
 		return
 	}
 	r.Conn.ActFor(o)
-	r.Respond(&klammapi.Response{Status: http.StatusOK}, 0)
+	r.Respond(&wire.OwnResponse{Status: http.StatusOK}, 0)
 }

@@ -85,7 +85,7 @@ func senderOf(r *wire.Request) group.Client {
 // positions.
 func isOperator(r *wire.Request) bool {
 	software, _ := r.Conn.ClientSoftware()
-	return software == klammapi.Software || strings.HasPrefix(r.ClientID, "adminclient-")
+	return software == wire.OwnSoftware || strings.HasPrefix(r.ClientID, "adminclient-")
 }
 
 // offsetCommit collects the offsets that a client may commit, with or without a transaction.

@@ -26,7 +26,7 @@ type OwnRequests interface {
 func (h *Handlers) addOwn() {
 	onWorker := h.onWorker(h.handleOwn)
 	h.add(servedAPI{key: kmsg.Key(wire.KeyOwn), effect: hasNone, handle: func(ctx context.Context, r *wire.Request) {
-		path := r.Msg.(*klammapi.Request).Path
+		path := r.Msg.(*wire.OwnRequest).Path
 		if path == actForPath {
 			h.handleActFor(r)
 			return
@@ -61,7 +61,7 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 
 // answerOwn is handleOwn with the limit and the cost of the body.
 func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, bodyCost int) {
-	req := r.Msg.(*klammapi.Request)
+	req := r.Msg.(*wire.OwnRequest)
 	if len(req.Body) > bodyMax {
 		refuseOwn(r, http.StatusRequestEntityTooLarge, fmt.Sprintf(
 			"the request has %d bytes, and a broker takes at most %d MiB: ask for less at once", len(req.Body), bodyMax>>20))
@@ -102,12 +102,12 @@ func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, body
 		refuseOwn(r, http.StatusServiceUnavailable, err.Error())
 		return
 	}
-	r.Respond(&klammapi.Response{Status: int16(status), Body: json}, 0)
+	r.Respond(&wire.OwnResponse{Status: int16(status), Body: json}, 0)
 }
 
 func refuseOwn(r *wire.Request, status int, reason string) {
 	status, body := klammapi.Answer(nil, &klammapi.Refusal{Status: status, Text: reason})
-	r.Respond(&klammapi.Response{Status: int16(status), Body: body}, 0)
+	r.Respond(&wire.OwnResponse{Status: int16(status), Body: body}, 0)
 }
 
 // searchWorkers limits the memory and the disk reads of searches.
@@ -130,9 +130,9 @@ func (h *Handlers) handleBroker(workers *lanes, r *wire.Request) {
 }
 
 func (h *Handlers) answerOwnOfBroker(ctx context.Context, r *wire.Request) {
-	req := r.Msg.(*klammapi.Request)
+	req := r.Msg.(*wire.OwnRequest)
 	status, body := h.d.Own.Answer(ctx, klammapi.Call{Path: req.Path, Body: req.Body, FromBroker: true})
-	r.Respond(&klammapi.Response{Status: int16(status), Body: body}, 0)
+	r.Respond(&wire.OwnResponse{Status: int16(status), Body: body}, 0)
 }
 
 // The body for the schema registry is mostly one string, in base64.

@@ -10,18 +10,19 @@ import (
 	"klamm/internal/broker/registry"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/schema"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
 )
 
 func TestOnlyKlammsClientsSeeItsOwnRequests(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.h.d.Table.ServeOwn()
-		for software, want := range map[string]bool{klammapi.Software: true, "librdkafka": false} {
+		for software, want := range map[string]bool{wire.OwnSoftware: true, "librdkafka": false} {
 			req := kmsg.NewPtrApiVersionsRequest()
 			req.ClientSoftwareName, req.ClientSoftwareVersion = software, "1"
 			told := false
 			for _, k := range b.do(3, req).(*kmsg.ApiVersionsResponse).ApiKeys {
-				told = told || k.ApiKey == klammapi.Key
+				told = told || k.ApiKey == wire.OwnAPIKey
 			}
 			if told != want {
 				t.Errorf("client %s sees the request: %v", software, told)
@@ -41,8 +42,8 @@ func TestOwnRequestsFollowTheClientsPermissions(t *testing.T) {
 		})
 		b.h.d.Table.ServeOwn()
 		b.h.addOwn()
-		got := b.do(0, &klammapi.Request{Path: "/x"}).(*klammapi.Response)
-		same(t, klammapi.Response{Status: 404, Body: []byte("/x")}, *got)
+		got := b.do(0, &wire.OwnRequest{Path: "/x"}).(*wire.OwnResponse)
+		same(t, wire.OwnResponse{Status: 404, Body: []byte("/x")}, *got)
 	})
 }
 
@@ -75,7 +76,7 @@ func TestTheAuditRevealsNoMoreThanOtherRequests(t *testing.T) {
 			{acl.Describe, acl.Cluster, acl.ClusterName, []string{"delete topic t", "set a=b", "move offsets", "add a rule", "set a password"}},
 		} {
 			b.grant(step.op, step.kind, step.name)
-			b.do(0, &klammapi.Request{Path: "/audit"})
+			b.do(0, &wire.OwnRequest{Path: "/audit"})
 			same(t, step.want, seen)
 		}
 	})
@@ -94,7 +95,7 @@ func TestALargeOwnRequestIsCountedOrRefusedWithTheReason(t *testing.T) {
 		b.h.addOwn()
 		ask := func(size int, status int16, reason string) {
 			t.Helper()
-			got := b.do(0, &klammapi.Request{Path: "/x", Body: make([]byte, size)}).(*klammapi.Response)
+			got := b.do(0, &wire.OwnRequest{Path: "/x", Body: make([]byte, size)}).(*wire.OwnResponse)
 			if got.Status != status || !strings.Contains(string(got.Body), reason) {
 				t.Errorf("%d bytes: status %d, %s", size, got.Status, got.Body)
 			}

@@ -81,7 +81,7 @@ func TestOnlyJavaMeansAnIdleRatioOfZero(t *testing.T) {
 			b.do(3, &kmsg.ApiVersionsRequest{ClientSoftwareName: c.software, ClientSoftwareVersion: "1"})
 			payload := telemetrytest.Payload(telemetrytest.Gauge(klammapi.PollIdleRatio, c.ratio))
 			same(t, cluster.None, b.push(b.newPush(record.None, payload)))
-			key := klammapi.ClientKey{Principal: klammapi.AnonymousPrincipal, Address: "127.0.0.1", ID: "tester"}
+			key := klammapi.ClientKey{Principal: cluster.AnonymousPrincipal, Address: "127.0.0.1", ID: "tester"}
 			gauges := b.h.d.Telemetry.Gauges([]klammapi.ClientKey{key})[key]
 			if _, isKept := gauges.Reported()[klammapi.PollIdleRatio]; isKept != c.isKept {
 				t.Errorf("%v from %s is kept: %v", c.ratio, c.software, isKept)

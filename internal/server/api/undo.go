@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"klamm/internal/broker/group"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/recovery/undo"
 )
@@ -50,7 +49,7 @@ func (c *offsetCommit) commit(ctx context.Context, done func(group.CommitResult)
 		askGroup(h.d.Groups, r.Conn.Client(), c.Commit, done)
 		return
 	}
-	if software, _ := r.Conn.ClientSoftware(); software == klammapi.Software || c.Live {
+	if software, _ := r.Conn.ClientSoftware(); software == wire.OwnSoftware || c.Live {
 		changeGroup(ctx, h, r, c.Commit, done)
 		return
 	}

@@ -148,7 +148,7 @@ func TestAViewerSeesNoMoreThanItsACLsAllow(t *testing.T) {
 		}{
 			"its own user":    {Viewer{Principal: "User:shop"}, 1, "topic named", "secret|orders|may not do everything"},
 			"another user":    {Viewer{Principal: "User:billing"}, 0, "", "till"},
-			"another address": {Viewer{Principal: klammapi.AnonymousPrincipal, Host: "192.0.2.7"}, 0, "", "anonymous"},
+			"another address": {Viewer{Principal: cluster.AnonymousPrincipal, Host: "192.0.2.7"}, 0, "", "anonymous"},
 			"a cluster's viewer": {Viewer{Principal: "User:mira", SeesCluster: true}, 2, "you may not describe",
 				"named|secret|orders"},
 		} {

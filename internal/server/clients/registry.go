@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/telemetry"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
@@ -61,7 +62,7 @@ func Everyone() Viewer {
 
 // owns reports whether a row is of the viewer's principal. Anonymous clients have nothing in common but their address.
 func (v Viewer) owns(key klammapi.ClientKey) bool {
-	if key.Principal == klammapi.AnonymousPrincipal && key.Address != connlimit.Network(v.Host) {
+	if key.Principal == cluster.AnonymousPrincipal && key.Address != connlimit.Network(v.Host) {
 		return false
 	}
 	return key.Principal != "" && key.Principal == v.Principal

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/connlimit"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
@@ -40,7 +41,7 @@ func watchOf(r *wire.Request) *watch {
 // a person, or in the log.
 func (w *watch) isLeftOut() bool {
 	software, _ := w.conn.ClientSoftware()
-	return w.ofBroker || software == klammapi.Software || w.conn.ClaimsBroker() && !w.conn.IsForwarded()
+	return w.ofBroker || software == wire.OwnSoftware || w.conn.ClaimsBroker() && !w.conn.IsForwarded()
 }
 
 // with calls note with the locked row of a request's client, unless that is left out.
@@ -98,7 +99,7 @@ func (w *watch) lockRow(clientID string, now moment) *row {
 // KeyOf returns the application that uses a client id on a connection.
 func KeyOf(conn *wire.Conn, clientID string) klammapi.ClientKey {
 	key := klammapi.ClientKey{Principal: clip(conn.Principal(), principalMax), ID: patternOf(clientID)}
-	if key.Principal == klammapi.AnonymousPrincipal {
+	if key.Principal == cluster.AnonymousPrincipal {
 		key.Address = connlimit.Network(conn.RemoteHost())
 	}
 	return key

@@ -22,7 +22,6 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
-	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
 )
 
@@ -39,8 +38,17 @@ type Env struct {
 	ConfigDir      string         // holds contexts.yaml
 	OwnBroker      func() string  // returns the broker of this container, or ""; may be nil
 	Observe        func(data any) // receives the data of a command before it is written; nil outside tests
+	// InsteadOf returns the next step for one of Kafka's scripts that klamm lacks, and "" for other names. May be nil.
+	InsteadOf func(name string) string
 
 	root *cobra.Command // the parser of this run, which has its options
+}
+
+func (e Env) insteadOf(name string) string {
+	if e.InsteadOf == nil {
+		return ""
+	}
+	return e.InsteadOf(name)
 }
 
 // OSEnv returns the environment of this process.
@@ -134,7 +142,7 @@ func (e exit) Error() string { return fmt.Sprint("exit code ", int(e)) }
 // Main runs a command and returns its exit code. more are the rows that need packages above this one.
 func Main(ctx context.Context, args []string, env Env, version string, more ...Command) int {
 	root := tree(env, version, more)
-	if len(args) > 0 && kafkatool.InsteadOf(args[0]) != "" {
+	if len(args) > 0 && env.insteadOf(args[0]) != "" {
 		args = args[:1] // also --help gets the next step
 	}
 	root.SetArgs(listPlural(root, joinDurations(root, args)))
@@ -269,7 +277,7 @@ func tree(env Env, version string, more []Command) *cobra.Command {
 	foldHelpOf(root, env.Width)
 	root.SetVersionTemplate("klamm {{.Version}}\n")
 	root.CompletionOptions.HiddenDefaultCmd = false
-	unknown := unknownVerb("klamm")
+	unknown := env.unknownVerb("klamm")
 	root.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			return unknown(cmd, args)
@@ -279,7 +287,7 @@ func tree(env Env, version string, more []Command) *cobra.Command {
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if words := cmd.Flags().Args(); len(words) > 0 && cmd.HasSubCommands() && cmd.Example == "" {
-			return unknownVerb(cmd.CommandPath())(cmd, words) // the option belongs to a command that does not exist
+			return env.unknownVerb(cmd.CommandPath())(cmd, words) // the option belongs to a command that does not exist
 		}
 		return optionError(cmd.CommandPath(), cmd.Flags(), err)
 	})
@@ -297,18 +305,18 @@ func tree(env Env, version string, more []Command) *cobra.Command {
 	root.SetCompletionCommandGroupID(ownGroup)
 	nouns := map[string]*cobra.Command{}
 	for _, c := range append(commands(), more...) {
-		place(root, nouns, c.Path, c.build(env, &g))
+		env.place(root, nouns, c.Path, c.build(env, &g))
 	}
 	addHelpTopics(root, env.Width)
 	root.InitDefaultCompletionCmd()
 	if shells, _, err := root.Find([]string{"completion"}); err == nil {
-		shells.Args, shells.RunE = cobra.ArbitraryArgs, unknownVerb("klamm completion")
+		shells.Args, shells.RunE = cobra.ArbitraryArgs, env.unknownVerb("klamm completion")
 	}
 	return root
 }
 
 // place adds a command below its noun, which it creates if necessary.
-func place(root *cobra.Command, nouns map[string]*cobra.Command, path string, cmd *cobra.Command) {
+func (e Env) place(root *cobra.Command, nouns map[string]*cobra.Command, path string, cmd *cobra.Command) {
 	noun, _, nested := strings.Cut(path, " ")
 	if !nested {
 		cmd.GroupID = cmp.Or(cmd.GroupID, ownGroup)
@@ -318,7 +326,7 @@ func place(root *cobra.Command, nouns map[string]*cobra.Command, path string, cm
 	}
 	if nouns[noun] == nil {
 		nouns[noun] = &cobra.Command{Use: noun, GroupID: ownGroup, Short: nounHelp[noun], Aliases: nounAliases[noun], Args: cobra.ArbitraryArgs,
-			Long: nounLong[noun], RunE: unknownVerb("klamm " + noun)}
+			Long: nounLong[noun], RunE: e.unknownVerb("klamm " + noun)}
 		root.AddCommand(nouns[noun])
 	}
 	nouns[noun].AddCommand(cmd)
@@ -331,12 +339,12 @@ const (
 )
 
 // unknownVerb shows the help for a noun without a verb. For an unknown verb, it suggests the nearest one.
-func unknownVerb(name string) func(*cobra.Command, []string) error {
+func (e Env) unknownVerb(name string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		if next := kafkatool.InsteadOf(args[0]); next != "" {
+		if next := e.insteadOf(args[0]); next != "" {
 			return usageNext(next, "klamm does not have Kafka's %s", args[0])
 		}
 		var verbs []string

@@ -47,7 +47,7 @@ func (d *decision) adaptToKafka() {
 	im := d.Image
 	// klamm writes the records of these levels without finalizing them. Kafka 4.0 knows neither share.version
 	// nor streams.version.
-	im.Features = map[string]int16{kraft.MetadataVersion: metadataVersion39, transactionVersion: 2, groupVersion: 1}
+	im.Features = map[string]int16{cluster.MetadataVersion: metadataVersion39, transactionVersion: 2, groupVersion: 1}
 	if im.Topics[cluster.ShareStateTopic] != nil {
 		im.Features[shareVersion] = 1
 		d.Notes = append(d.Notes, "share groups were used, so the cluster needs Kafka 4.2 or later")

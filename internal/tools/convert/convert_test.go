@@ -36,7 +36,7 @@ type stopped struct {
 func newStopped(direction Direction) *stopped {
 	c := &stopped{direction: direction, Image: kraft.NewImage(), nodes: tree{},
 		Partition: &kraft.Partition{Replicas: ids{1, 2, 3}, ISR: ids{1, 2, 3}, Leader: 2, LeaderEpoch: 5}}
-	c.Features[kraft.MetadataVersion], c.Topics["t"] = 33, &kraft.Topic{ID: topicID, Partitions: map[int32]*kraft.Partition{0: c.Partition}}
+	c.Features[cluster.MetadataVersion], c.Topics["t"] = 33, &kraft.Topic{ID: topicID, Partitions: map[int32]*kraft.Partition{0: c.Partition}}
 	for id := range cluster.BrokerID(3) {
 		c.reports = append(c.reports, Report{Direction: direction, Node: id + 1, ClusterID: "c", IsBroker: true, Quorum: ids{1, 2, 3}, Clean: true,
 			Replicas: []Replica{{TopicPartition: t0, ID: topicID, Epoch: 5}}})
@@ -154,7 +154,7 @@ func TestDecisions(t *testing.T) {
 		{"a reassignment", FromKRaft, func(c *stopped) { c.Adding = ids{3} }, "refused|being reassigned"},
 		{"a log dir is missing", FromKRaft, func(c *stopped) { c.LogDirs[3] = []kraft.UUID{{7}} }, "refused|broker 3"},
 		{"a controller would be a member of etcd", FromKRaft, func(c *stopped) { c.reports[2].IsBroker = false }, "refused|must be brokers|node 3"},
-		{"later features", FromKRaft, func(c *stopped) { c.Features[kraft.MetadataVersion], c.Features["x"] = 34, 1 }, "refused|metadata.version=34, x=1"},
+		{"later features", FromKRaft, func(c *stopped) { c.Features[cluster.MetadataVersion], c.Features["x"] = 34, 1 }, "refused|metadata.version=34, x=1"},
 		{"a migration from ZooKeeper", FromKRaft, func(c *stopped) { c.FromZooKeeper = true }, "refused|not finished"},
 		{"tiered storage", FromKRaft, func(c *stopped) { c.setting(kraft.TopicResource, "t", "remote.storage.enable", "true") }, "refused|tiered storage"},
 		{"a value that klamm would replace", FromKRaft, func(c *stopped) { c.setting(kraft.TopicResource, "t", "cleanup.policy", "keep") }, "refused|cleanup.policy"},

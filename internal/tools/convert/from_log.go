@@ -9,8 +9,8 @@ import (
 
 // knownFeatures has the highest level of each feature in Kafka 4.4. Later ones may store what klamm would misread.
 var knownFeatures = map[string]int16{
-	kraft.MetadataVersion: kraft.MetadataVersionOf44,
-	"kraft.version":       1, transactionVersion: 2, groupVersion: 1, shareVersion: 2, streamsVersion: 1,
+	cluster.MetadataVersion: cluster.MetadataVersionOf44,
+	"kraft.version":         1, transactionVersion: 2, groupVersion: 1, shareVersion: 2, streamsVersion: 1,
 	"eligible.leader.replicas.version": 1,
 }
 
@@ -48,7 +48,7 @@ func StateOfLog(log *kraft.Replay, voters []cluster.BrokerID) *State {
 	slices.SortFunc(s.Undecided, cluster.TopicPartition.Compare)
 	s.Snapshot, s.Refusals = im.Snapshot(0), refusals.lines()
 	switch {
-	case im.Features[kraft.MetadataVersion] == 0:
+	case im.Features[cluster.MetadataVersion] == 0:
 		s.Refusals = append(s.Refusals, "the metadata log is empty: Kafka has never run on these directories. Start klamm with empty ones")
 	case im.FromZooKeeper:
 		s.Refusals = append(s.Refusals, "Kafka's migration from ZooKeeper is not finished. Finish it or roll it back")

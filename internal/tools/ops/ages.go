@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // ages has the ages of records.
@@ -69,7 +70,7 @@ func (c *Client) agesOf(ctx context.Context, positions []Position) ages {
 	}
 	body, _ := json.Marshal(positions) // strings and numbers have no errors
 	out, mu := ages{}, sync.Mutex{}
-	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: "/ages", Body: body}, func(_ int32, answer func(any) error) {
+	c.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/ages", Body: body}, func(_ int32, answer func(any) error) {
 		var found []Age
 		if answer(&found) != nil || len(found) != len(positions) {
 			return

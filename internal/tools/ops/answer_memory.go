@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/budget"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // The pages of a session share their connections, and kgo does not tell which page an answer is for. So an answer
@@ -64,7 +64,7 @@ func (m *answerMemory) OnBrokerRead(_ kgo.BrokerMetadata, key int16, size int, _
 	case slices.Contains(aboutGroups, kind) && m.groups.isHeld():
 		used := int(meter.account.Used())
 		m.groups.addOrCancel(meter.share(used+size*answerCost, groupsShare) - used)
-	case key == klammapi.Key:
+	case key == wire.OwnAPIKey:
 		m.pages.addOrCancel(size * jsonCost)
 	default:
 		m.pages.addOrCancel(size * answerCost)

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Bucket returns the state of the backup, with the downloads of all brokers added up.
@@ -26,7 +27,7 @@ func (c *Client) Bucket(ctx context.Context) (*klammapi.Bucket, error) {
 	}
 	var mu sync.Mutex
 	others := slices.DeleteFunc(slices.Clone(cluster.Brokers), func(id int32) bool { return id == cluster.Controller })
-	c.askConcurrently(ctx, others, klammapi.Request{Path: "/bucket"}, func(id int32, answer func(any) error) {
+	c.askConcurrently(ctx, others, wire.OwnRequest{Path: "/bucket"}, func(id int32, answer func(any) error) {
 		var there klammapi.Bucket
 		err := answer(&there)
 		mu.Lock()
@@ -63,7 +64,7 @@ func (c *Client) askBucketOn(ctx context.Context, broker int32, path string, q, 
 	if err != nil {
 		return err
 	}
-	return c.ownRequest(ctx, broker, &klammapi.Request{Path: path, Body: body, WaitMs: int32(bucketWait.Milliseconds())}, into)
+	return c.ownRequest(ctx, broker, &wire.OwnRequest{Path: path, Body: body, WaitMs: int32(bucketWait.Milliseconds())}, into)
 }
 
 // ListBucket returns the topics of the backup, or the restore points of one.
@@ -74,7 +75,7 @@ func (c *Client) ListBucket(ctx context.Context, q klammapi.BucketQuery) (*klamm
 		return nil, err
 	}
 	list := new(klammapi.BucketList)
-	return list, c.ownRequest(ctx, -1, &klammapi.Request{Path: "/bucket/list", Body: body, WaitMs: waitMs}, list)
+	return list, c.ownRequest(ctx, -1, &wire.OwnRequest{Path: "/bucket/list", Body: body, WaitMs: waitMs}, list)
 }
 
 // PlanBucketRestore describes the restoration of a topic from the bucket.

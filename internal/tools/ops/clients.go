@@ -13,6 +13,7 @@ import (
 	"klamm/internal/base/spelling"
 	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // clientsTimeout limits the wait for all pages of one broker.
@@ -83,7 +84,7 @@ func (c *Client) clientPages(ctx context.Context, broker int32, q klammapi.Clien
 	for {
 		body, _ := json.Marshal(q) // a string and a bool have no errors
 		var page klammapi.ClientsPage
-		if err := c.ownRequest(ctx, broker, &klammapi.Request{Path: klammapi.ClientsPath, Body: body}, &page); err != nil {
+		if err := c.ownRequest(ctx, broker, &wire.OwnRequest{Path: klammapi.ClientsPath, Body: body}, &page); err != nil {
 			return all, err
 		}
 		page.Clients = append(all.Clients, page.Clients...)

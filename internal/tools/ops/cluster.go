@@ -10,11 +10,12 @@ import (
 	"strconv"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
-
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Cluster describes a cluster.
@@ -66,7 +67,7 @@ func (c *Client) withReadiness(ctx context.Context, err error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readinessTimeout)
 	defer cancel()
 	var s klammapi.Standing
-	if c.askSeed(ctx, &klammapi.Request{Path: klammapi.ReadinessPath}, &s) != nil || s.NotReady == "" {
+	if c.askSeed(ctx, &wire.OwnRequest{Path: klammapi.ReadinessPath}, &s) != nil || s.NotReady == "" {
 		return err
 	}
 	return &Error{Kind: e.Kind, Text: fmt.Sprintf("broker %d is not ready: %s", s.Broker, s.NotReady),

@@ -5,12 +5,13 @@ import (
 	"sync"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Connections returns the clients of brokers. It lacks brokers that do not answer soon, and those of Apache Kafka.
 func (c *Client) Connections(ctx context.Context, brokers ...int32) (out []Connections) {
 	var mu sync.Mutex
-	c.askEach(ctx, brokers, klammapi.Request{Path: "/connections"}, func(_ int32, answer func(any) error) {
+	c.askEach(ctx, brokers, wire.OwnRequest{Path: "/connections"}, func(_ int32, answer func(any) error) {
 		var some []Connections
 		if answer(&some) == nil {
 			mu.Lock()

@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // ControllerReport is the state of the controller.
@@ -74,5 +75,5 @@ func (c *Client) Transitions(ctx context.Context, q klammapi.TransitionsQuery) (
 		return nil, err
 	}
 	var t klammapi.Transitions
-	return &t, c.ownRequest(ctx, -1, &klammapi.Request{Path: klammapi.TransitionsPath, Body: body}, &t)
+	return &t, c.ownRequest(ctx, -1, &wire.OwnRequest{Path: klammapi.TransitionsPath, Body: body}, &t)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Counts returns the numbers of the partitions that the user may see. The caller must not change them.
@@ -18,7 +19,7 @@ func (c *Client) Counts(ctx context.Context) (*PartitionCounts, error) {
 	return c.counts.get(c.reuse, func() (*PartitionCounts, error) {
 		if c.forConsole() {
 			n := &PartitionCounts{}
-			return n, c.askSeed(ctx, &klammapi.Request{Path: "/partitions"}, n)
+			return n, c.askSeed(ctx, &wire.OwnRequest{Path: "/partitions"}, n)
 		}
 		all, err := c.allMetadata(ctx)
 		if err != nil {

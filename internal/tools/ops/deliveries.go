@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // addDeliveries asks the leaders of a share group's partitions about its records.
@@ -23,7 +24,7 @@ func (c *Client) addDeliveries(ctx context.Context, g *GroupReport) {
 	var all []klammapi.PartitionDeliveries
 	for some := range slices.Chunk(slices.Compact(topics), klammapi.PositionsMax) {
 		body, _ := json.Marshal(klammapi.DeliveriesQuery{Group: g.Name, Topics: some}) // strings have no errors
-		c.askEach(ctx, brokers, klammapi.Request{Path: "/deliveries", Body: body}, func(_ int32, answer func(any) error) {
+		c.askEach(ctx, brokers, wire.OwnRequest{Path: "/deliveries", Body: body}, func(_ int32, answer func(any) error) {
 			var found []klammapi.PartitionDeliveries
 			if answer(&found) != nil {
 				return

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // BrokerEngine is the coordination store of one broker.
@@ -84,12 +85,12 @@ func (c *Client) BeginMove(ctx context.Context, now *Engines, m klammapi.EngineM
 func (c *Client) askMove(ctx context.Context, now *Engines, path string, m klammapi.EngineMove) (plan klammapi.EnginePlan, _ error) {
 	body, err := json.Marshal(m)
 	if err == nil {
-		err = c.ownRequest(ctx, now.ask, &klammapi.Request{Path: path, Body: body}, &plan)
+		err = c.ownRequest(ctx, now.ask, &wire.OwnRequest{Path: path, Body: body}, &plan)
 	}
 	return plan, err
 }
 
 // AbortMove takes back the move to another coordination store that is under way.
 func (c *Client) AbortMove(ctx context.Context, now *Engines) error {
-	return c.ownRequest(ctx, now.ask, &klammapi.Request{Path: "/engine/abort", Body: []byte("{}")}, &struct{}{})
+	return c.ownRequest(ctx, now.ask, &wire.OwnRequest{Path: "/engine/abort", Body: []byte("{}")}, &struct{}{})
 }

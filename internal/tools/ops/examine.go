@@ -11,6 +11,7 @@ import (
 
 	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // askAnswering asks the brokers that are neither away nor silent for a resource. It leaves out those that fail, such as
@@ -23,7 +24,7 @@ func askAnswering[T any](ctx context.Context, c *Client, of []Broker, path strin
 		}
 	}
 	var mu sync.Mutex
-	c.askEach(ctx, ids, klammapi.Request{Path: path}, func(_ int32, answer func(any) error) {
+	c.askEach(ctx, ids, wire.OwnRequest{Path: path}, func(_ int32, answer func(any) error) {
 		var one T
 		if answer(&one) == nil {
 			mu.Lock()
@@ -113,7 +114,7 @@ func (c *Client) addPlacement(ctx context.Context, s *finding.State) error {
 // their settings, it only finds those that would be offline.
 func (c *Client) TopicsAtRisk(ctx context.Context) (out klammapi.TopicsAtRisk, err error) {
 	if c.forConsole() {
-		err = c.askSeed(ctx, &klammapi.Request{Path: "/topics-at-risk"}, &out)
+		err = c.askSeed(ctx, &wire.OwnRequest{Path: "/topics-at-risk"}, &out)
 		return out, err
 	}
 	parts, err := c.Partitions(ctx, "")

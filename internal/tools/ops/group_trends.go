@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/chunk"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Trends returns the last hour of groups by name, and which of them fall behind. It lacks the groups whose coordinators
@@ -54,7 +55,7 @@ func (c *Client) askTrends(ctx context.Context, groups []Group, q TrendQuery) ma
 	out, mu := map[string]GroupTrend{}, sync.Mutex{}
 	for _, q.Groups = range inRequests(q.Groups) {
 		body, _ := json.Marshal(q) // strings have no errors
-		c.askEach(ctx, brokers, klammapi.Request{Path: "/trends", Body: body}, func(_ int32, answer func(any) error) {
+		c.askEach(ctx, brokers, wire.OwnRequest{Path: "/trends", Body: body}, func(_ int32, answer func(any) error) {
 			var some map[string]GroupTrend
 			if answer(&some) != nil {
 				return

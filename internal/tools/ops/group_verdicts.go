@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Holdup is a partition in which a record waits for a group, or the group for a transaction.
@@ -132,7 +133,7 @@ func (c *Client) addAhead(ctx context.Context, readings []*klammapi.Reading) {
 	body, _ := json.Marshal(positions) // strings and numbers have no errors
 	var mu sync.Mutex
 	hasOlder := false
-	req := klammapi.Request{Path: klammapi.AheadPath, Body: body}
+	req := wire.OwnRequest{Path: klammapi.AheadPath, Body: body}
 	c.askEach(ctx, cluster.Brokers, req, func(_ int32, answer func(any) error) {
 		var found []*klammapi.Ahead
 		err := answer(&found)

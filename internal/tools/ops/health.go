@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // standingTimeout leaves a broker the second for which it waits for a frozen etcd member.
@@ -26,7 +27,7 @@ func (c *Client) Standings(ctx context.Context, of []Broker) []klammapi.Standing
 	defer cancel()
 	if c.forConsole() {
 		var own klammapi.Standing
-		if c.askSeed(ctx, &klammapi.Request{Path: "/standing"}, &own) != nil {
+		if c.askSeed(ctx, &wire.OwnRequest{Path: "/standing"}, &own) != nil {
 			return nil
 		}
 		return []klammapi.Standing{own}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // historyTimeout limits the wait for a broker's samples. The page is shown without late ones.
@@ -27,7 +28,7 @@ func (c *Client) Histories(ctx context.Context, brokers []int32) map[int32]Broke
 
 func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]BrokerHistory {
 	out, mu := map[int32]BrokerHistory{}, sync.Mutex{}
-	c.askEach(ctx, brokers, klammapi.Request{Path: "/history"}, func(id int32, answer func(any) error) {
+	c.askEach(ctx, brokers, wire.OwnRequest{Path: "/history"}, func(id int32, answer func(any) error) {
 		var h BrokerHistory
 		if answer(&h) == nil {
 			mu.Lock()
@@ -39,14 +40,14 @@ func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]Br
 }
 
 // askEach asks several brokers at once. It calls then for each answer, on a new goroutine.
-func (c *Client) askEach(ctx context.Context, brokers []int32, req klammapi.Request, then func(broker int32, answer func(into any) error)) {
+func (c *Client) askEach(ctx context.Context, brokers []int32, req wire.OwnRequest, then func(broker int32, answer func(into any) error)) {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 	c.askConcurrently(ctx, brokers, req, then)
 }
 
 // askConcurrently is askEach without its timeout.
-func (c *Client) askConcurrently(ctx context.Context, brokers []int32, req klammapi.Request,
+func (c *Client) askConcurrently(ctx context.Context, brokers []int32, req wire.OwnRequest,
 	then func(broker int32, answer func(into any) error)) {
 	var all sync.WaitGroup
 	for _, id := range brokers {
@@ -81,7 +82,7 @@ func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]k
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	limitWait := sync.OnceFunc(func() { time.AfterFunc(historyTimeout, cancel) })
-	c.askConcurrently(asking, cluster.Brokers, klammapi.Request{Path: q.Path()}, func(_ int32, answer func(any) error) {
+	c.askConcurrently(asking, cluster.Brokers, wire.OwnRequest{Path: q.Path()}, func(_ int32, answer func(any) error) {
 		defer limitWait()
 		var some []klammapi.Change
 		if answer(&some) == nil {

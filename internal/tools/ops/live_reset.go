@@ -16,6 +16,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/tools/groups"
 )
 
@@ -202,7 +203,7 @@ func LiveOffsets(steps []SeekStep) (before, after klammapi.Offsets) {
 
 func (c *Client) resetProgressAt(ctx context.Context, coordinator int32, group string) (p ResetProgress, _ error) {
 	body, _ := json.Marshal(klammapi.ResetQuery{Group: group}) // strings have no errors
-	err := c.ownRequest(ctx, coordinator, &klammapi.Request{Path: klammapi.ResetPath, Body: body}, &p.ResetProgress)
+	err := c.ownRequest(ctx, coordinator, &wire.OwnRequest{Path: klammapi.ResetPath, Body: body}, &p.ResetProgress)
 	return p, err
 }
 

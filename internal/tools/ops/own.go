@@ -20,27 +20,28 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // withOwnRequests lets a client send klamm's own requests, and lets brokers report whether they support them.
 func withOwnRequests() []kgo.Opt {
 	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(klammapi.Key, 0)
+	versions.SetMaxKeyVersion(wire.OwnAPIKey, 0)
 	// Later versions have topic ids. The client remembers their names, which a restoration can change.
 	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 9)
 	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 9)
-	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(klammapi.Software, klammapi.ToolVersion)}
+	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(wire.OwnSoftware, klammapi.ToolVersion)}
 }
 
 // Ask reads information from the controller that Kafka's protocol does not have. path is a path of the web API, such as
 // "/deletions".
 func (c *Client) Ask(ctx context.Context, path string, into any) error {
-	return c.ownRequest(ctx, -1, &klammapi.Request{Path: path}, into)
+	return c.ownRequest(ctx, -1, &wire.OwnRequest{Path: path}, into)
 }
 
 // AskBroker is Ask for one broker.
 func (c *Client) AskBroker(ctx context.Context, broker int32, path string, into any) error {
-	return c.ownRequest(ctx, broker, &klammapi.Request{Path: path}, into)
+	return c.ownRequest(ctx, broker, &wire.OwnRequest{Path: path}, into)
 }
 
 // errNotKlamm is the cause of the error if a broker does not support klamm's own requests.
@@ -131,12 +132,12 @@ func (c *Client) askVersions(ctx context.Context, broker int32) (*kmsg.ApiVersio
 // newHello returns the request for the versions that a broker supports.
 func newHello() *kmsg.ApiVersionsRequest {
 	hello := kmsg.NewPtrApiVersionsRequest()
-	hello.ClientSoftwareName, hello.ClientSoftwareVersion = klammapi.Software, klammapi.ToolVersion
+	hello.ClientSoftwareName, hello.ClientSoftwareVersion = wire.OwnSoftware, klammapi.ToolVersion
 	return hello
 }
 
 // ownRequest sends one of klamm's own requests to a broker, or to the controller if broker is negative.
-func (c *Client) ownRequest(ctx context.Context, broker int32, req *klammapi.Request, into any) error {
+func (c *Client) ownRequest(ctx context.Context, broker int32, req *wire.OwnRequest, into any) error {
 	isRead := len(req.Body) == 0
 	who, answer, lost, err := c.askOnce(ctx, broker, req)
 	// A controller can also die between the greeting and the request. A read may be repeated, a change may not.
@@ -151,7 +152,7 @@ func (c *Client) ownRequest(ctx context.Context, broker int32, req *klammapi.Req
 
 // decodeOwn decodes the answer to one of klamm's own requests. who names the broker in messages.
 func decodeOwn(answer kmsg.Response, who string, into any) error {
-	r := answer.(*klammapi.Response)
+	r := answer.(*wire.OwnResponse)
 	if r.Status == http.StatusOK {
 		return decodeJSON(r.Body, into)
 	}
@@ -177,7 +178,7 @@ func decodeJSON(body []byte, into any) error {
 }
 
 // askSeed sends one of klamm's own requests to the broker that the console belongs to.
-func (c *Client) askSeed(ctx context.Context, req *klammapi.Request, into any) error {
+func (c *Client) askSeed(ctx context.Context, req *wire.OwnRequest, into any) error {
 	answer, err := c.conn.SeedBrokers()[0].Request(ctx, req)
 	if err != nil {
 		return c.noAnswer("the broker of this console", err)
@@ -188,13 +189,13 @@ func (c *Client) askSeed(ctx context.Context, req *klammapi.Request, into any) e
 // Principal returns the client's principal at the first broker that it was opened with, which must run klamm.
 func (c *Client) Principal(ctx context.Context) (string, error) {
 	var me Identity
-	err := c.askSeed(ctx, &klammapi.Request{Path: "/identity"}, &me)
+	err := c.askSeed(ctx, &wire.OwnRequest{Path: "/identity"}, &me)
 	return me.Principal, err
 }
 
 // askOnce greets a broker, or the controller if broker is negative, and sends it one request. who names the broker in
 // messages. lost reports that the broker greeted back and then did not answer.
-func (c *Client) askOnce(ctx context.Context, broker int32, req *klammapi.Request) (who string, answer kmsg.Response, lost bool, err error) {
+func (c *Client) askOnce(ctx context.Context, broker int32, req *wire.OwnRequest) (who string, answer kmsg.Response, lost bool, err error) {
 	who = fmt.Sprintf("broker %d", broker)
 	var served *kmsg.ApiVersionsResponse
 	if broker < 0 {
@@ -205,7 +206,7 @@ func (c *Client) askOnce(ctx context.Context, broker int32, req *klammapi.Reques
 	} else if served, err = c.greet(ctx, broker); err != nil {
 		return who, nil, false, c.noAnswer(who, err)
 	}
-	if !slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == klammapi.Key }) {
+	if !slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == wire.OwnAPIKey }) {
 		return who, nil, false, &Error{Kind: Failed, Text: who + " runs Apache Kafka or an older klamm, which does not have this information", Next: "klamm doctor shows what Kafka's protocol reports.", Cause: errNotKlamm}
 	}
 	if answer, err = c.conn.Broker(int(broker)).Request(ctx, req); err != nil {
@@ -230,7 +231,7 @@ func (c *Client) change(ctx context.Context, path string, body any) error {
 		}
 	}
 	var done struct{}
-	return c.ownRequest(ctx, -1, &klammapi.Request{Path: path, Body: text}, &done)
+	return c.ownRequest(ctx, -1, &wire.OwnRequest{Path: path, Body: text}, &done)
 }
 
 // ConsoleAddress returns the address of a console, of the broker with the lowest id that has one.

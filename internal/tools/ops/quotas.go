@@ -15,6 +15,7 @@ import (
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Quota is the limits of a client.
@@ -87,7 +88,7 @@ func (c *Client) QuotaUses(ctx context.Context) []klammapi.QuotaUse {
 	}
 	type client struct{ key, user, id string }
 	most, mu := map[client]klammapi.QuotaUse{}, sync.Mutex{}
-	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: "/quotas"}, func(_ int32, answer func(any) error) {
+	c.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/quotas"}, func(_ int32, answer func(any) error) {
 		var some []klammapi.QuotaUse
 		if answer(&some) != nil {
 			return

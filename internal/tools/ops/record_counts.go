@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // rangesCounted limits the work of the brokers for one report.
@@ -43,7 +44,7 @@ func (c *Client) countEach(ctx context.Context, ranges []klammapi.OffsetRange) k
 	counts, mu := klammapi.RecordCounts{}, sync.Mutex{}
 	for some := range slices.Chunk(ranges[:min(len(ranges), rangesCounted)], klammapi.PositionsMax) {
 		body, _ := json.Marshal(some) // strings and numbers have no errors
-		req := klammapi.Request{Path: klammapi.RecordCountsPath, Body: body}
+		req := wire.OwnRequest{Path: klammapi.RecordCountsPath, Body: body}
 		c.askEach(ctx, cluster.Brokers, req, func(_ int32, answer func(any) error) {
 			var found []*klammapi.RecordCount
 			if answer(&found) == nil {

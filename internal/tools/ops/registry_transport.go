@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/tools/schemas"
 )
 
@@ -88,13 +89,13 @@ func (t *registryTransport) ask(ctx context.Context, asked klammapi.RegistryRequ
 		t.broker.Store(broker)
 	}
 	body, _ := json.Marshal(asked) // it has only strings and bytes
-	resp, err := broker.Request(ctx, &klammapi.Request{Path: klammapi.SchemaRegistryPath, Body: body,
+	resp, err := broker.Request(ctx, &wire.OwnRequest{Path: klammapi.SchemaRegistryPath, Body: body,
 		WaitMs: int32(registryWait.Milliseconds())})
 	if err != nil {
 		t.broker.Store(nil)
 		return answer, true, t.client.failed("ask the schema registry", err)
 	}
-	if resp.(*klammapi.Response).Status == http.StatusNotFound {
+	if resp.(*wire.OwnResponse).Status == http.StatusNotFound {
 		return answer, false, schemas.ErrOff
 	}
 	err = decodeOwn(resp, "the broker", &answer)
@@ -114,7 +115,7 @@ func (t *registryTransport) choose(ctx context.Context) (*kgo.Broker, error) {
 			first = cmp.Or(first, err)
 			continue
 		}
-		if !slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == klammapi.Key }) {
+		if !slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == wire.OwnAPIKey }) {
 			return nil, schemas.ErrOff
 		}
 		return broker, nil

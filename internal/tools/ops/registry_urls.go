@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // RegistryURLs returns the URLs of the cluster's own schema registry, for the listener that the client uses. It leaves
@@ -16,7 +17,7 @@ func (c *Client) RegistryURLs(ctx context.Context) (urls []string, err error) {
 	}
 	ctx, cancel := c.soon(ctx)
 	defer cancel()
-	answers, _ := answersOf[klammapi.RegistryURL](ctx, c, cluster.Brokers, klammapi.Request{Path: klammapi.RegistryURLPath})
+	answers, _ := answersOf[klammapi.RegistryURL](ctx, c, cluster.Brokers, wire.OwnRequest{Path: klammapi.RegistryURLPath})
 	for _, id := range cluster.Brokers {
 		if url := answers[id].URL; url != "" && !slices.Contains(urls, url) {
 			urls = append(urls, url)

@@ -13,6 +13,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Remains says where deleted records of a topic remain.
@@ -41,7 +42,7 @@ func (c *Client) Remains(ctx context.Context, topic string, q klammapi.RemainsRe
 		return nil, err
 	}
 	body, _ := json.Marshal(q) // it has no value that can fail
-	req := klammapi.Request{Path: klammapi.RemainsPrefix + topic, Body: body, WaitMs: int32(remainsWait.Milliseconds())}
+	req := wire.OwnRequest{Path: klammapi.RemainsPrefix + topic, Body: body, WaitMs: int32(remainsWait.Milliseconds())}
 	answers, errs := answersOf[klammapi.BrokerRemains](ctx, c, now.Brokers, req)
 	if len(answers) == 0 && len(errs) > 0 {
 		return nil, errs[now.Brokers[0]]

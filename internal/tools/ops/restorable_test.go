@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 func TestPartitionsWithoutAKlammBrokerInSyncCannotBeRestored(t *testing.T) {
@@ -76,7 +76,7 @@ func startController(t *testing.T, own func(net.Conn)) string {
 	versions := kmsg.NewPtrApiVersionsResponse()
 	versions.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 3, MaxVersion: 1}, {ApiKey: 18}}
 	if own != nil {
-		versions.ApiKeys = append(versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: klammapi.Key})
+		versions.ApiKeys = append(versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: wire.OwnAPIKey})
 	}
 	refusal := *versions
 	refusal.ErrorCode = kerr.UnsupportedVersion.Code
@@ -97,7 +97,7 @@ func startController(t *testing.T, own func(net.Conn)) string {
 			answer := append([]byte(nil), request[4:8]...) // the correlation id
 			key, version := binary.BigEndian.Uint16(request), binary.BigEndian.Uint16(request[2:])
 			switch {
-			case int16(key) == klammapi.Key:
+			case int16(key) == wire.OwnAPIKey:
 				own(conn)
 				continue
 			case key == 3:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // RetentionReasons asks the in-sync replicas of a topic why they still have its records. It leaves out brokers that
@@ -24,7 +25,7 @@ func (c *Client) RetentionReasons(ctx context.Context, topic string, partitions 
 		}
 	}
 	all := klammapi.RetentionReasons{}
-	req := klammapi.Request{Path: "/topics/" + topic + "/retention"}
+	req := wire.OwnRequest{Path: "/topics/" + topic + "/retention"}
 	answers, _ := answersOf[klammapi.RetentionReasons](ctx, c, slices.Sorted(maps.Keys(brokers)), req)
 	for _, some := range answers {
 		for _, r := range some {

@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Retired returns the brokers that get no new copies, because they are being removed or were removed.
@@ -163,7 +164,7 @@ func (c *Client) FinishRetirement(ctx context.Context, r *Retirement) error {
 	if len(r.Plan.Partitions) > 0 || r.Moving > 0 {
 		return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is not empty yet", r.Broker), Next: "Progress: klamm reassign status"}
 	}
-	req := &klammapi.Request{Path: fmt.Sprintf("/brokers/%d/dismiss", r.Broker), Body: []byte("{}"), WaitMs: dismissWaitMs}
+	req := &wire.OwnRequest{Path: fmt.Sprintf("/brokers/%d/dismiss", r.Broker), Body: []byte("{}"), WaitMs: dismissWaitMs}
 	return c.ownRequest(ctx, -1, req, &struct{}{})
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // RuleUses asks brokers who has used a rule. Known is 0 if one of them does not answer.
@@ -18,7 +19,7 @@ func (c *Client) RuleUses(ctx context.Context, rule Rule, brokers []int32) RuleU
 	body, _ := json.Marshal(binding) // strings and numbers
 	all := RuleUses{Ago: map[string]time.Duration{}, Known: klammapi.UsePeriod}
 	var mu sync.Mutex
-	c.askEach(ctx, brokers, klammapi.Request{Path: "/rule-uses", Body: body}, func(_ int32, answer func(any) error) {
+	c.askEach(ctx, brokers, wire.OwnRequest{Path: "/rule-uses", Body: body}, func(_ int32, answer func(any) error) {
 		var some RuleUses
 		_ = answer(&some) // Known stays 0
 		mu.Lock()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // SelectTopics lets the broker of the console select topics. So a page costs the same in a large cluster.
@@ -14,5 +14,5 @@ func (c *Client) SelectTopics(ctx context.Context, q TopicQuery) (*TopicSelectio
 		return nil, err
 	}
 	out := &TopicSelection{}
-	return out, c.askSeed(ctx, &klammapi.Request{Path: "/topics", Body: body}, out)
+	return out, c.askSeed(ctx, &wire.OwnRequest{Path: "/topics", Body: body}, out)
 }

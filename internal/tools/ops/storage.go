@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Storage asks a broker for its summary. Those of Apache Kafka send a list of all their logs instead.
@@ -39,6 +39,6 @@ func (c *Client) Storage(ctx context.Context, broker int32) (s Storage, err erro
 
 // WaitingFor returns the partitions that wait for a broker. It asks the broker of the console.
 func (c *Client) WaitingFor(ctx context.Context, broker int32) (w Waiting, err error) {
-	err = c.askSeed(ctx, &klammapi.Request{Path: fmt.Sprint("/waiting/", broker)}, &w)
+	err = c.askSeed(ctx, &wire.OwnRequest{Path: fmt.Sprint("/waiting/", broker)}, &w)
 	return w, err
 }

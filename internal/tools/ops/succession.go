@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // Succession names the broker that starts an etcd member in place of a broker that is removed.
@@ -94,7 +95,7 @@ func (c *Client) StartSuccession(ctx context.Context, s *Succession) error {
 	if err != nil {
 		return err
 	}
-	return c.ownRequest(ctx, s.Broker, &klammapi.Request{Path: "/etcd-members/join", Body: body}, &struct{}{})
+	return c.ownRequest(ctx, s.Broker, &wire.OwnRequest{Path: "/etcd-members/join", Body: body}, &struct{}{})
 }
 
 // SuccessorVotes reports whether the member of StartSuccession votes. If it does not, waits is its state. The error is

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // LargestTopics returns all topics with records, the largest first.
@@ -39,7 +39,7 @@ func (c *Client) ledSizes(ctx context.Context) (total TopicSizes, complete bool)
 	}
 	var answers []TopicSizes
 	var mu sync.Mutex
-	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: "/sizes"}, func(_ int32, answer func(any) error) {
+	c.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/sizes"}, func(_ int32, answer func(any) error) {
 		var some TopicSizes
 		if answer(&some) == nil {
 			mu.Lock()

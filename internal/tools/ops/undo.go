@@ -15,6 +15,7 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // The values of undo requests.
@@ -23,9 +24,9 @@ type (
 	UndoResult = klammapi.UndoResult
 )
 
-func undoRequest(path string, q klammapi.UndoRequest) *klammapi.Request {
+func undoRequest(path string, q klammapi.UndoRequest) *wire.OwnRequest {
 	body, _ := json.Marshal(q) // it has no value that can fail
-	return &klammapi.Request{Path: path, Body: body}
+	return &wire.OwnRequest{Path: path, Body: body}
 }
 
 // undoStepTimeout limits the wait for one broker in a request to all.
@@ -43,7 +44,7 @@ func askAllUndo[T any](ctx context.Context, c *Client, path string, q klammapi.U
 }
 
 // answersOf returns the responses and the errors by broker.
-func answersOf[T any](ctx context.Context, c *Client, brokers []int32, req klammapi.Request) (map[int32]T, map[int32]error) {
+func answersOf[T any](ctx context.Context, c *Client, brokers []int32, req wire.OwnRequest) (map[int32]T, map[int32]error) {
 	answers, errs := map[int32]T{}, map[int32]error{}
 	var mu sync.Mutex
 	c.askConcurrently(ctx, brokers, req, func(id int32, answer func(any) error) {

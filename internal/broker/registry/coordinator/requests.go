@@ -15,7 +15,6 @@ import (
 	"klamm/internal/broker/registry"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -314,7 +313,7 @@ func (c *Coordinator) prepare(ctx context.Context, from Client, v *view, change 
 
 // Name returns the name under which the client shares memory and turns with others, as wire.Conn.Client does.
 func (from Client) Name() string {
-	if from.Principal == wire.AnonymousPrincipal {
+	if from.Principal == cluster.AnonymousPrincipal {
 		return connlimit.Network(from.Host)
 	}
 	return from.Principal

@@ -49,7 +49,7 @@ func OffsetsMoved(b *Broker, r *wire.Request) func(wire.Response) []Item {
 	req := r.Msg.(*kmsg.OffsetCommitRequest)
 	software, _ := r.Conn.ClientSoftware()
 	isLive := req.MemberID == klammapi.LiveResetMember
-	if req.Generation >= 0 || software != klammapi.Software && !isLive {
+	if req.Generation >= 0 || software != wire.OwnSoftware && !isLive {
 		return nil
 	}
 	before := b.committedBefore(r, req)

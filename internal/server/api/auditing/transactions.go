@@ -14,7 +14,7 @@ import (
 // IsFromTool reports whether the client identifies itself as one of klamm's tools.
 func IsFromTool(r *wire.Request) bool {
 	software, version := r.Conn.ClientSoftware()
-	return software == klammapi.Software && version == klammapi.ToolVersion
+	return software == wire.OwnSoftware && version == klammapi.ToolVersion
 }
 
 // ProducerFenced reports that one of klamm's tools aborts a transaction by taking over its id. It ignores producers,

@@ -1,0 +1,4 @@
+package cluster
+
+// AnonymousPrincipal is the principal of clients without authentication.
+const AnonymousPrincipal = "User:ANONYMOUS"
