@@ -12,7 +12,7 @@ import (
 	"testing"
 	"unicode"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/stores"
 	"klamm/interop/etcdserver"
 )

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/security/certs"
 	"klamm/internal/testkit/testport"
 )

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/tools/cli"
 )

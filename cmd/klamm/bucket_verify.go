@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/tools/cli"

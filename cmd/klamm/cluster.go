@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/textfile"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"

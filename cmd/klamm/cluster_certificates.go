@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/security/certs"
 )
 

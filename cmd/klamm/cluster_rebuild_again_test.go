@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/node"
-	"klamm/internal/protocol/config"
 	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/testcluster"

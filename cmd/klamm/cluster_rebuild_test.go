@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/node"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/testkit/testcluster"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"klamm/internal/base/objurl"
 	"klamm/internal/base/shell"
+	"klamm/internal/config"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/config"
 	"klamm/internal/node"
-	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 )
 

@@ -20,8 +20,8 @@ import (
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/shell"
 	"klamm/internal/base/tcpport"
+	"klamm/internal/klammapi/devcontrol"
 	"klamm/internal/node"
-	"klamm/internal/protocol/devcontrol"
 	"klamm/internal/tools/cli"
 )
 

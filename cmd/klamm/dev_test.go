@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/klammapi/devcontrol"
 	"klamm/internal/node"
-	"klamm/internal/protocol/devcontrol"
 )
 
 type noBrokers struct{ devcontrol.Cluster }

@@ -17,12 +17,12 @@ import (
 
 	"klamm/internal/base/hostport"
 	"klamm/internal/base/textfile"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/finding"
+	"klamm/internal/compat/zkdoctor"
+	"klamm/internal/config"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/clientprops"
-	"klamm/internal/tools/doctor"
 )
 
 func doctorCommand() cli.Command {
@@ -75,7 +75,7 @@ func (o *doctorOptions) define(f *pflag.FlagSet) {
 	f.StringVar(&o.config, "config", "", "a broker's server.properties, for zookeeper.*")
 	f.StringVar(&o.logDirs, "log-dirs", "", "also examine these log dirs on this machine, for directories that should be gone")
 	f.DurationVar(&o.pause, "pause", 2*time.Second, "the pause between the two checks")
-	f.DurationVar(&o.grace, "deletion-grace", doctor.DefaultDeletionGrace, "a deletion without a visible obstacle is stuck when it is older")
+	f.DurationVar(&o.grace, "deletion-grace", zkdoctor.DefaultDeletionGrace, "a deletion without a visible obstacle is stuck when it is older")
 	f.BoolVar(&o.yes, "yes", false, "repair without asking; needed in a pipe")
 }
 
@@ -147,16 +147,16 @@ func (o *doctorOptions) run(in *cli.Input) (*cli.Result, error) {
 	if err != nil {
 		return nil, cli.Usage(err)
 	}
-	examine := func() (doctor.Report, error) {
-		observed, err := doctor.Observe(in, c.Store, o.pause, ask, progress(in.Stderr, "reading"))
+	examine := func() (zkdoctor.Report, error) {
+		observed, err := zkdoctor.Observe(in, c.Store, o.pause, ask, progress(in.Stderr, "reading"))
 		if err != nil {
-			return doctor.Report{}, err
+			return zkdoctor.Report{}, err
 		}
 		observed.DeletionGrace = o.grace
 		if o.logDirs != "" {
-			observed.LogDirs = doctor.ReadLogDirs(strings.Split(o.logDirs, ","))
+			observed.LogDirs = zkdoctor.ReadLogDirs(strings.Split(o.logDirs, ","))
 		}
-		return doctor.NewReport(c.Name, observed), nil
+		return zkdoctor.NewReport(c.Name, observed), nil
 	}
 	if !o.repair {
 		return nil, showReports(in, examine)
@@ -169,7 +169,7 @@ func (o *doctorOptions) run(in *cli.Input) (*cli.Result, error) {
 }
 
 // showReports prints a report and returns the exit code of its worst finding, or repeats that with --watch.
-func showReports(in *cli.Input, examine func() (doctor.Report, error)) error {
+func showReports(in *cli.Input, examine func() (zkdoctor.Report, error)) error {
 	var worst finding.Severity
 	err := in.Repeat(func() (*cli.Result, error) {
 		report, err := examine()
@@ -194,7 +194,7 @@ func showReports(in *cli.Input, examine func() (doctor.Report, error)) error {
 }
 
 // brokersToAsk returns a function that asks the brokers, or nil without bootstrap servers.
-func brokersToAsk(bootstrap, commandConfig string) (func(context.Context) (*doctor.Answers, error), error) {
+func brokersToAsk(bootstrap, commandConfig string) (func(context.Context) (*zkdoctor.Answers, error), error) {
 	if bootstrap == "" {
 		return nil, nil
 	}
@@ -217,19 +217,19 @@ func brokersToAsk(bootstrap, commandConfig string) (func(context.Context) (*doct
 		}
 		client.Close()
 	}
-	return func(ctx context.Context) (*doctor.Answers, error) { return doctor.Ask(ctx, connect, servers) }, nil
+	return func(ctx context.Context) (*zkdoctor.Answers, error) { return zkdoctor.Ask(ctx, connect, servers) }, nil
 }
 
 // repair shows the plan, asks, and carries it out.
-func repair(ctx context.Context, c *stores.Connection, report doctor.Report, yes bool, env cli.Env) (int, error) {
+func repair(ctx context.Context, c *stores.Connection, report zkdoctor.Report, yes bool, env cli.Env) (int, error) {
 	stdout, stderr := env.Stdout, env.Stderr
-	plan := doctor.Plan(report.Findings)
+	plan := zkdoctor.Plan(report.Findings)
 	if len(plan) == 0 {
 		fmt.Fprintf(stdout, "%s: there is nothing to repair.\n", c.Name)
 		return 0, nil
 	}
 	fmt.Fprintf(stdout, "%s: the plan\n", c.Name)
-	doctor.WritePlan(stdout, plan)
+	zkdoctor.WritePlan(stdout, plan)
 	if !yes && !env.Interactive {
 		fmt.Fprintln(stdout, "Nothing was written.")
 		return 1, errors.New("repair needs a confirmation, and cannot ask without a terminal. Add --yes to confirm")
@@ -245,7 +245,7 @@ func repair(ctx context.Context, c *stores.Connection, report doctor.Report, yes
 			return 1, nil
 		}
 	}
-	done, err := doctor.Apply(ctx, c.Store, plan, slog.New(slog.NewTextHandler(stderr, nil)))
+	done, err := zkdoctor.Apply(ctx, c.Store, plan, slog.New(slog.NewTextHandler(stderr, nil)))
 	fmt.Fprintf(stdout, "%d of %d done.\n", done, len(plan))
 	if err != nil || done < len(plan) {
 		return 1, err

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/compat/zkdoctor"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/cli"
-	"klamm/internal/tools/doctor"
 	"klamm/internal/tools/ops"
 )
 
@@ -25,14 +25,14 @@ func doctorByBrokers(in *cli.Input, o *doctorOptions) error {
 		return cli.Exit(exitUnavailable, err)
 	}
 	defer disconnect()
-	return showReports(in, func() (doctor.Report, error) { return examineByBrokers(in, client, o) })
+	return showReports(in, func() (zkdoctor.Report, error) { return examineByBrokers(in, client, o) })
 }
 
 // examineByBrokers asks the brokers for problems.
-func examineByBrokers(ctx context.Context, client *ops.Client, o *doctorOptions) (doctor.Report, error) {
+func examineByBrokers(ctx context.Context, client *ops.Client, o *doctorOptions) (zkdoctor.Report, error) {
 	state, found, err := confirmed(ctx, o.pause, func() (finding.State, error) { return lookAt(ctx, client, o.Timeout) })
 	if err != nil {
-		return doctor.Report{}, err
+		return zkdoctor.Report{}, err
 	}
 	return reportOf(strings.Join(client.Brokers(), ","), state, found), nil
 }
@@ -71,8 +71,8 @@ func lookAt(ctx context.Context, client *ops.Client, timeout time.Duration) (fin
 }
 
 // reportOf returns the brokers' findings as a report.
-func reportOf(source string, s finding.State, found []finding.Finding) doctor.Report {
-	r := doctor.Report{Version: 1, Source: source, TakenAt: time.Now().UTC(), Asked: true, Brokers: []int32{}, Controller: "none", Findings: found}
+func reportOf(source string, s finding.State, found []finding.Finding) zkdoctor.Report {
+	r := zkdoctor.Report{Version: 1, Source: source, TakenAt: time.Now().UTC(), Asked: true, Brokers: []int32{}, Controller: "none", Findings: found}
 	r.Topics = s.Partitions.Topics + s.Partitions.Internal
 	for _, b := range s.Brokers {
 		if b.Address != klammapi.AwayAddress {

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/compat/zkdoctor"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/cli"
-	"klamm/internal/tools/doctor"
 	"klamm/internal/tools/ops"
 )
 
@@ -49,7 +49,7 @@ func TestAWatchingDoctorWritesOneObjectALine(t *testing.T) {
 		t.Fatal(code, reports)
 	}
 	for _, text := range reports {
-		var report doctor.Report
+		var report zkdoctor.Report
 		if err := json.Unmarshal([]byte(text), &report); err != nil || report.Version != 1 || strings.Count(text, "\n") != 1 {
 			t.Errorf("%v: %s", err, text)
 		}

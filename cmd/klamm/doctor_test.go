@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/finding"
+	"klamm/internal/compat/zkdoctor"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
-	"klamm/internal/tools/doctor"
 )
 
 func TestToolsExplainUsageErrors(t *testing.T) {
@@ -60,7 +60,7 @@ func TestToolsExplainUsageErrors(t *testing.T) {
 }
 
 func TestRepairOnlyAsksOnATerminal(t *testing.T) {
-	report := doctor.Report{Findings: []finding.Finding{{Repair: []finding.Repair{{Path: "/admin/delete_topics/never"}}}}}
+	report := zkdoctor.Report{Findings: []finding.Finding{{Repair: []finding.Repair{{Path: "/admin/delete_topics/never"}}}}}
 	for answer, interactive := range map[string]bool{"y\n": false, "n\n": true} {
 		var out strings.Builder
 		env := cli.Env{Stdin: strings.NewReader(answer), Stdout: &out, Stderr: &out, Interactive: interactive}

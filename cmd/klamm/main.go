@@ -14,10 +14,10 @@ import (
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/base/ownership"
+	"klamm/internal/compat/image"
+	"klamm/internal/compat/kafkatool"
 	"klamm/internal/node"
-	"klamm/internal/node/image"
 	"klamm/internal/tools/cli"
-	"klamm/internal/tools/kafkatool"
 )
 
 func main() {

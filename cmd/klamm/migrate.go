@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/config"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 )

@@ -17,12 +17,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/compat/convert"
+	"klamm/internal/compat/convert/inplace"
+	"klamm/internal/config"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
-	"klamm/internal/tools/convert"
-	"klamm/internal/tools/convert/inplace"
 )
 
 const kraftHelp = `

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/config"
-	"klamm/internal/tools/convert"
+	"klamm/internal/compat/convert"
+	"klamm/internal/config"
 )
 
 // loadSettings reads what Kafka runs with. Beside a file of its own, klamm's variables are not Kafka's.

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strconv"
 
+	"klamm/internal/compat/convert"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/coord/migrate/takeover"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
-	"klamm/internal/tools/convert"
 )
 
 // This file has klamm's side of a migration to or from KRaft: its store and its configuration.

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/config"
 	"klamm/internal/node"
-	"klamm/internal/protocol/config"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
 	"klamm/internal/web"

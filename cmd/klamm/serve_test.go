@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 func TestServeOptions(t *testing.T) {

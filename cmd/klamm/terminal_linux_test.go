@@ -27,9 +27,9 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/wait"
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/node"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/testkit/testsize"
 )

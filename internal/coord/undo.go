@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strconv"
 
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // UndoPath has a child for each UndoSubject. Every write of a child also gives this node new random data, so that one

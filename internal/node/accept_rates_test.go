@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 func TestAcceptRatesAreThoseOfTheListenerAndOfAll(t *testing.T) {

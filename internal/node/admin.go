@@ -4,8 +4,8 @@ import (
 	"context"
 	"net"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/server/admin"
 )

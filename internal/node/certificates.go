@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"reflect"
 
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/security/certs"
 	"klamm/internal/stores"

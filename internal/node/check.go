@@ -8,8 +8,8 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/objstore"
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdstore"
-	"klamm/internal/protocol/config"
 	"klamm/internal/security/users"
 	"klamm/internal/storage/archive"
 	"klamm/internal/stores"

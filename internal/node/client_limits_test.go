@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 func TestConnectionsLeaveFilesForLogs(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/config"
 	"klamm/internal/node"
-	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testport"

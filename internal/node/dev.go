@@ -16,9 +16,9 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/tcpport"
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/devcontrol"
+	"klamm/internal/klammapi/devcontrol"
 	"klamm/internal/server/admin"
 	"klamm/internal/stores"
 	"klamm/internal/web"

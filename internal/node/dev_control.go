@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/klammapi/devcontrol"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/devcontrol"
 )
 
 // settledCheck is the time between two checks whether all brokers know of a stop or a start.

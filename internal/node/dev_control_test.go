@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/devcontrol"
 	"klamm/internal/node"
-	"klamm/internal/protocol/devcontrol"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )

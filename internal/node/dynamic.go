@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/broker/settings"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/recovery/trash"
 )

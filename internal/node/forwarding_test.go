@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"

@@ -8,10 +8,10 @@ import (
 	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/settings"
+	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 )
 
 // The default limit for timestamps in the future begins when all brokers have it. Topics that have such timestamps by

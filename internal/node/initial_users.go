@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"klamm/internal/broker/settings"
+	"klamm/internal/config"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/config"
 	"klamm/internal/security/scram"
 )
 

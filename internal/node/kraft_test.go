@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/testkit/testbroker"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/config"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/protocol/config"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )

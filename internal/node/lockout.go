@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/security/scram"
 	"klamm/internal/server/admin"
 )

@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // A single node of KRaft never connects to its own listeners. So its configuration often does not allow that: the

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/testkit/testbroker"
 )
 

@@ -9,7 +9,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate/mover"
 	"klamm/internal/coord/relay"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/recovery/rollback"
 	"klamm/internal/stores"
 )

@@ -6,7 +6,7 @@ import (
 
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

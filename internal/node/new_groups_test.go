@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/finding"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )

@@ -4,7 +4,7 @@ import (
 	"os"
 	"syscall"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/commitlog"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/netip"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/web"
 )
 

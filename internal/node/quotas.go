@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"klamm/internal/base/quota"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // quotas holds the limits of this broker and their current use.

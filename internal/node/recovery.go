@@ -12,8 +12,8 @@ import (
 	"klamm/internal/broker/settings"
 	"klamm/internal/broker/topics"
 	txncoordinator "klamm/internal/broker/txn/coordinator"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // The parts of the broker do not import recovery. Each declares in its own recovery.go what it asks, and this file says

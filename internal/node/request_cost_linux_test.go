@@ -23,9 +23,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/config"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/node"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"

@@ -8,7 +8,7 @@ import (
 
 	"klamm/internal/broker/registry"
 	"klamm/internal/broker/registry/coordinator"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/recovery/undo"
 	"klamm/internal/web"
 )

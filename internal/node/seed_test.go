@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"klamm/internal/broker/topics"
+	"klamm/internal/config"
 	"klamm/internal/node"
-	"klamm/internal/protocol/config"
 )
 
 func TestABrokerThatIsAloneEndsIfItCannotCreateATopicOfItsSeed(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"klamm/internal/base/httpclient"
 	"klamm/internal/broker/lag"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/certs"
 	"klamm/internal/server/admin"
 	"klamm/internal/stores"

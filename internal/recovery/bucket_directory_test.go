@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestAnEmptyDirectoryOnlyGetsABackupIfItIsNewOrAdopted(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
 )
 

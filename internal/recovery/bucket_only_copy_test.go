@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/tests3"
 )

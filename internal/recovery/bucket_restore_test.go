@@ -14,8 +14,8 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/node"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/tests3"

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/protocol/finding"
+	"klamm/internal/compat/zkdoctor"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/testkit/testbroker"
-	"klamm/internal/tools/doctor"
 )
 
 // newSegmented returns a stopped cluster whose topic t has 100 records in several segments on each broker.
@@ -68,7 +68,7 @@ func TestTheOnlyReplicaLeadsWithoutALostSegment(t *testing.T) {
 		t.Errorf("/readyz does not report the loss:\n%s", body)
 	}
 	s.wantFinding("records-lost", finding.Error, "broker-1/t-0/lost-*")
-	for _, e := range doctor.ReadLogDirs([]string{filepath.Join(s.dir, "broker-1")})[0].Entries {
+	for _, e := range zkdoctor.ReadLogDirs([]string{filepath.Join(s.dir, "broker-1")})[0].Entries {
 		if want := e.Name == "t-0"; (len(e.Lost) == 1) != want {
 			t.Errorf("the doctor reads the losses %v in %s", e.Lost, e.Name)
 		}

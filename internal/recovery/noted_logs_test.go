@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/protocol/finding"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )

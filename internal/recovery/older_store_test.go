@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/compat/zkdoctor"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/node"
-	"klamm/internal/protocol/finding"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/tools/doctor"
 )
 
 // storeCopies is a dev cluster. Its etcd can be replaced by an older copy while all brokers are stopped.
@@ -180,8 +180,8 @@ func TestALogThatWasMovedHereAfterTheBackupOfTheStoreIsKept(t *testing.T) {
 	if got := s.bytes(2, "t-0"); got != want {
 		t.Errorf("broker 2 has %d bytes of the partition, had %d", got, want)
 	}
-	dirs := doctor.ReadLogDirs([]string{filepath.Join(s.dir, "broker-2")})
-	if !slices.ContainsFunc(dirs[0].Entries, func(e doctor.LogDirEntry) bool { return e.Name == "t-0" && e.Kept }) {
+	dirs := zkdoctor.ReadLogDirs([]string{filepath.Join(s.dir, "broker-2")})
+	if !slices.ContainsFunc(dirs[0].Entries, func(e zkdoctor.LogDirEntry) bool { return e.Name == "t-0" && e.Kept }) {
 		t.Errorf("the doctor does not see that the log is kept: %+v", dirs[0].Entries)
 	}
 	s.start() // and it stays so when the store has caught up

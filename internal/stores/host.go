@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/migrate/move"
 	"klamm/internal/coord/migrate/mover"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // This file compares etcd's list of members with values of etcd.cluster.

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/migrate/move"
-	"klamm/internal/protocol/config"
 )
 
 func TestABrokerAdoptsEtcdsListButKeepsAddressesThatWork(t *testing.T) {

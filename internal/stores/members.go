@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/etcdstore"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func etcdTLS(e config.Etcd) etcdstore.TLS {

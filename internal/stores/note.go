@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/config"
 	"klamm/internal/coord/migrate/move"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/logfile"
 )

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/migrate/move"
 	"klamm/internal/coord/migrate/mover"
-	"klamm/internal/protocol/config"
 )
 
 // The members can change, and change back while a broker is away. Its etcd.cluster is then right without an edit, and

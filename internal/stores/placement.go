@@ -3,8 +3,8 @@ package stores
 import (
 	"fmt"
 
+	"klamm/internal/config"
 	"klamm/internal/coord/migrate/move"
-	"klamm/internal/protocol/config"
 )
 
 // Differences names what changes for this broker with another store. All other settings stay as they are.

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // RecoverEtcd makes the etcd member of a broker the only member of its cluster; see etcdmember.Recover. It raises the

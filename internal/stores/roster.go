@@ -11,11 +11,11 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/migrate/mover"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 )
 
 const (

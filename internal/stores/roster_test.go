@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // A member can be removed just after its broker has adopted the list without it. The store takes no endpoints before.

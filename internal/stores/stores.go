@@ -11,13 +11,13 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/volume"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/etcdmember/rules"
 	"klamm/internal/coord/etcdstore"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Connection is an open connection to a coordination engine, which may run in this process.

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
 	"klamm/internal/coord/etcdstore"
-	"klamm/internal/protocol/config"
 )
 
 // OpenState connects a tool to the coordination store in a broker's configuration. The cluster may be

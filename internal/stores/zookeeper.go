@@ -8,10 +8,10 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"klamm/internal/config"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
 	"klamm/internal/coord/zkstore"
-	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
 )
 

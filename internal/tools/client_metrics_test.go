@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	push "klamm/internal/broker/telemetry/telemetrytest"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/compat/kafkatool"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/groups"
-	"klamm/internal/tools/kafkatool"
 )
 
 func TestKafkasToolsChangeSubscriptionsToClientMetrics(t *testing.T) {

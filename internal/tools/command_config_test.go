@@ -13,10 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/compat/kafkatool"
+	"klamm/internal/compat/zkdoctor"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/clientprops"
-	"klamm/internal/tools/doctor"
-	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
 )
 
@@ -55,7 +55,7 @@ func TestToolsConnectWithTheirClientProperties(t *testing.T) {
 			connect := func(addr string) (*kgo.Client, error) {
 				return kgo.NewClient(append(slices.Clone(opts), kgo.SeedBrokers(addr))...)
 			}
-			answers, err := doctor.Ask(t.Context(), connect, []string{addr})
+			answers, err := zkdoctor.Ask(t.Context(), connect, []string{addr})
 			if err != nil || len(answers.Brokers) != 1 || answers.Brokers[0].Err != "" || len(answers.Brokers[0].Topics) != 1 {
 				t.Errorf("the doctor gets %+v, %v", answers, err)
 			}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 	"klamm/internal/testkit/testbroker"
 )
 

@@ -20,10 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/compat/kafkatool"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/producer"
 )

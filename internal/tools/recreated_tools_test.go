@@ -7,9 +7,9 @@ import (
 	"sync"
 	"testing"
 
+	"klamm/internal/compat/kafkatool"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/tools/kafkatool"
 )
 
 func TestTheConsoleToolsOutliveTheRecreationOfTheirTopic(t *testing.T) {

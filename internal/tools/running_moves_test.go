@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/compat/kafkatool"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/testkit/testbroker"
-	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
 )
 

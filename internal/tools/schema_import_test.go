@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"

@@ -18,9 +18,9 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"klamm/internal/compat/kafkatool"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/clientprops"
-	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
 )
 

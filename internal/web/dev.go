@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"klamm/internal/protocol/devcontrol"
+	"klamm/internal/klammapi/devcontrol"
 	"klamm/internal/tools/console"
 )
 

@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // A gate has the one rule of the HTTP ports: other machines get no more there than a Kafka listener gives them. The

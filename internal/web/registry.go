@@ -17,7 +17,7 @@ import (
 	"klamm/internal/base/loglevel"
 	"klamm/internal/broker/registry"
 	"klamm/internal/broker/registry/coordinator"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // RegistryOptions configures a Registry.

@@ -19,7 +19,7 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/server/admin"
 	"klamm/internal/tools/console"
 )

@@ -3,7 +3,7 @@ package web_test
 import (
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/security/certs"
 	"klamm/internal/testkit/testcluster"
 )

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/security/certs"
 )
 

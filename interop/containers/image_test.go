@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"klamm/internal/compat/kafkatool"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/tools/kafkatool"
 )
 
 // published is the address of the host that leads to a container's listener. Nothing listens there.

@@ -26,8 +26,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/config"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/config"
 	"klamm/internal/testkit/testcluster"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/manual"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/tests3"

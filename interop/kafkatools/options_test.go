@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/compat/kafkatool"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/tools/kafkatool"
 	"klamm/interop/jvm"
 )
 

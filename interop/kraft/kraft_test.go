@@ -17,11 +17,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"klamm/internal/compat/convert"
+	"klamm/internal/compat/kraft"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/coord/zkstore"
-	"klamm/internal/protocol/kraft"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/tools/convert"
 	"klamm/interop/etcdserver"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/kraft"
+	"klamm/internal/compat/kraft"
 	"klamm/internal/protocol/record"
 	"klamm/internal/testkit/testcluster"
 )

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/security/certs"
 	"klamm/internal/testkit/manual"
 	"klamm/internal/testkit/testcluster"

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 	"klamm/internal/testkit/testcluster"
 )
 

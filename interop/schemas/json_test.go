@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 	"klamm/internal/testkit/jsongen"
 	"klamm/internal/testkit/testcluster"
 )

@@ -9,8 +9,8 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/group"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Limits of a History. Groups beyond them have none.

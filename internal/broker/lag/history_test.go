@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"klamm/internal/broker/group"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
 )
 
 func at(topic string, partition int32, next, end int) Offset {

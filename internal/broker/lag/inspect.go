@@ -11,8 +11,8 @@ import (
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/consumer"
 	"klamm/internal/broker/group/streams"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // inspect adds to groups what is ahead of their resting offsets, and who has their partitions. The keys of resting are

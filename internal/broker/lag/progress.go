@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Numbers of samples.

@@ -14,8 +14,8 @@ import (
 	"klamm/internal/broker/group/share"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/peers"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
 )
 

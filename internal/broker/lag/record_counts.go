@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // CountRecords asks the leaders for the numbers of records in ranges.

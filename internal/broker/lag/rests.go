@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"klamm/internal/broker/group"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Numbers of samples.

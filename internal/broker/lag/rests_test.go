@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
 )
 
 // sampleOf adds a group to a history as Sample does. One member has all partitions, and unless ahead is given, each

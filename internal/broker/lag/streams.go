@@ -6,8 +6,8 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/streams"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 const (

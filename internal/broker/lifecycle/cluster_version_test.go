@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 func TestNewGroupsWaitForEveryBrokerThatCouldCoordinateThem(t *testing.T) {

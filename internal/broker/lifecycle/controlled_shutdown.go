@@ -13,8 +13,8 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // controlledShutdownPause is the first pause between two requests. It doubles each time. Kafka waits for

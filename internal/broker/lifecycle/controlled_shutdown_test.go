@@ -13,7 +13,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // Whatever time an operator configures for moving leaderships, there is enough left for a clean stop.

@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/wire"
 )
 

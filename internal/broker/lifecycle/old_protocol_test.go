@@ -3,7 +3,7 @@ package lifecycle
 import (
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // A broker does not know the version of the readers of its registration and of its ControlledShutdown request. So only

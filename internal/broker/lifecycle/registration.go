@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // RegistrationOptions configures a Registration. All fields but StoreConfig are required.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Before the cluster moves to another coordination store, each broker registers there, too. So the first controller

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"slices"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Between brokers, the body of a request or a response is one line of JSON. Record batches may follow after a newline.

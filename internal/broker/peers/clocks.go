@@ -7,8 +7,8 @@ import (
 
 	"klamm/internal/base/clock"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 const (

@@ -17,10 +17,10 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/settings"
+	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

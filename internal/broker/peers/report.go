@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Report returns the result of the comparison, for the findings.

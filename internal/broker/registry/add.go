@@ -6,8 +6,8 @@ import (
 	"math"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/schema"
+	"klamm/internal/klammapi"
+	"klamm/internal/schema"
 	"klamm/internal/security/acl"
 )
 

@@ -14,8 +14,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/schema"
+	"klamm/internal/klammapi"
+	"klamm/internal/schema"
 )
 
 const (

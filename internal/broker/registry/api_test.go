@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/schema"
+	"klamm/internal/klammapi"
+	"klamm/internal/schema"
 )
 
 func TestASchemaHasOneIDInAllSpellingsAndSubjects(t *testing.T) {

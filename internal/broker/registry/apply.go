@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/cowmap"
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 )
 
 // Next returns the successor of a State, to which records can be applied until others can read it.

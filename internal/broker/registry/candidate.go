@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 )
 
 // candidate is the schema in the body of a request.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 	"klamm/internal/security/acl"
 )
 

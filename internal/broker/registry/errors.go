@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Code is the error_code of a response: an HTTP status, alone or with two more digits.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 )
 
 // Trouble is something that another registry has stored, and that does not work here as it did there.

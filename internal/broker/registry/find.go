@@ -3,7 +3,7 @@ package registry
 import (
 	"slices"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 )
 
 // likeness says how close a version must be to a client's schema.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 const protobuf = `"schemaType":"PROTOBUF"`

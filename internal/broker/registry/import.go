@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 )
 

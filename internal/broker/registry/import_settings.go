@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 )
 

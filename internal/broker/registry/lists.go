@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 const (

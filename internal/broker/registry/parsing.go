@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 )
 
 // Work is a kind of slow work. Each has turns of its own, so that the lookups of producers wait for no check.

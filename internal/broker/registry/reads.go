@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 	"klamm/internal/security/acl"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 )
 
 // The records of _schemas are those of Confluent's registry. docs/internals/formats.md describes them.

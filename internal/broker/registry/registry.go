@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/base/cowmap"
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 )
 
 // State is the content of _schemas up to some offset. It is immutable once others can read it, and the zero value is

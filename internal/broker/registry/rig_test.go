@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/schema"
+	"klamm/internal/klammapi"
+	"klamm/internal/schema"
 	"klamm/internal/security/acl"
 )
 

@@ -3,7 +3,7 @@ package replica
 import (
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

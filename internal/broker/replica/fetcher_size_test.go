@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 func TestTheFetchSizeFollowsTheLink(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 )
 

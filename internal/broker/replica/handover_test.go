@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/wire"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/commitlog/commitlogtest"

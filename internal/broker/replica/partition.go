@@ -8,8 +8,8 @@ import (
 
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 )
 

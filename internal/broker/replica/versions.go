@@ -1,6 +1,6 @@
 package replica
 
-import "klamm/internal/protocol/config"
+import "klamm/internal/config"
 
 // Versions holds the versions of the requests that this broker sends to others. They depend on
 // inter.broker.protocol.version.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 func TestVersionsFollowTheInterBrokerProtocol(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"klamm/internal/broker/topics"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/internaltopic"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"klamm/internal/base/quota"
 	"klamm/internal/base/wait"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/security/users"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"klamm/internal/base/quota"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/protocol/config"
 	"klamm/internal/security/users"
 )
 

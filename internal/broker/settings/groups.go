@@ -3,9 +3,9 @@ package settings
 import (
 	"context"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Groups returns the ids of the groups with settings of their own, sorted.

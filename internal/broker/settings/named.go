@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // This file has what the settings of groups and of subscriptions to client metrics share. Any text can be their name,

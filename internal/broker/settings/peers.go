@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strconv"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // The dynamic settings of other brokers take the same way as this broker's own. So an undo entry covers their changes.

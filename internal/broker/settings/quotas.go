@@ -9,9 +9,9 @@ import (
 	"strconv"
 
 	"klamm/internal/base/quota"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // QuotaChange sets or removes one quota.

@@ -11,9 +11,9 @@ import (
 	"errors"
 	"log/slog"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Entity names a config node by its path below /config, such as "topics" and "T", or "users" and "U/clients/C".

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Subscriptions returns the names of the subscriptions to client metrics, sorted.

@@ -10,8 +10,8 @@ import (
 	otlp "go.opentelemetry.io/proto/otlp/metrics/v1"
 
 	push "klamm/internal/broker/telemetry/telemetrytest"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/testkit/fuzz"
 )

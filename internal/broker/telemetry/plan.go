@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 )
 
 // A Plan tells one instance of a client what to push.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 )
 

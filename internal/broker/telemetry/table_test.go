@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 )
 
 var start = time.Unix(1e9, 0)

@@ -3,7 +3,7 @@ package telemetry
 import (
 	"iter"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Values has some metrics of klammapi.ClientMetrics. The zero value has none.

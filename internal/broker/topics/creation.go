@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // NewTopic is a topic as a client asks for it (Kafka: NewTopic).

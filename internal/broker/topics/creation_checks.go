@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"klamm/internal/broker/metadata"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/internaltopic"
 )
 

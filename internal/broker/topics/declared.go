@@ -4,9 +4,9 @@ import (
 	"context"
 	"maps"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Declare is config.Broker.Declare from coord.VersionResets on. Release 0.5.0 would refuse all changes of a topic that

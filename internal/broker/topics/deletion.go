@@ -8,9 +8,9 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/internaltopic"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"klamm/internal/broker/metadata"
+	"klamm/internal/config"
 	"klamm/internal/controller"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // A cluster that began with one broker has one replica of its offsets and transactions. Nobody thinks of these topics

@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/internaltopic"
-	"klamm/internal/protocol/klammapi"
 )
 
 // internalTopics has a row for each topic that the brokers keep for themselves.

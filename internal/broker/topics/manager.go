@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"klamm/internal/broker/metadata"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Options are the parts that a Manager works with. Fields are required unless their comment says otherwise.

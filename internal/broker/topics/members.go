@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"sync"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Stopped returns the members of the cluster that are not live, sorted by id. It returns none while the cluster has the

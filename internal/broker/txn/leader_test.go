@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
 )

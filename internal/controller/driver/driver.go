@@ -34,11 +34,11 @@ import (
 	"time"
 
 	"klamm/internal/base/clock"
+	"klamm/internal/config"
 	"klamm/internal/controller"
 	"klamm/internal/controller/storeops"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // ErrNotController is returned by calls that only the active controller can answer.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"klamm/internal/controller"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 const (

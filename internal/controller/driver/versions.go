@@ -1,6 +1,6 @@
 package driver
 
-import "klamm/internal/protocol/config"
+import "klamm/internal/config"
 
 // Versions are the parameters that follow from the inter.broker.protocol.version: the versions of the controller's
 // requests, which are sent without asking the broker, and the layout of /feature.

@@ -3,8 +3,8 @@ package driver
 import (
 	"testing"
 
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 func TestRequestVersionsFollowTheInterBrokerProtocolVersion(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"klamm/internal/coord/etcdstore"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Voters returns the brokers whose members vote, by whether they answer now. It needs no majority, because it uses this

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"klamm/internal/base/objstore"
+	"klamm/internal/config"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/retention"

@@ -7,8 +7,8 @@ import (
 
 	"klamm/internal/base/objurl"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/recovery/bucket/round"
 	"klamm/internal/storage/archive"

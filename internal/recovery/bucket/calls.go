@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"klamm/internal/broker/peers"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/bucket/round"
 )
 

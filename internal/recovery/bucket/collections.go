@@ -9,7 +9,7 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/recovery/bucket/round"
 	"klamm/internal/storage/archive"
 )

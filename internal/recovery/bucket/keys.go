@@ -12,8 +12,8 @@ import (
 	"klamm/internal/base/objstore"
 	"klamm/internal/broker/peers"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
 )
 

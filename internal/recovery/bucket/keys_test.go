@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/archive"
 )
 

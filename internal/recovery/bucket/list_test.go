@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"klamm/internal/base/objstore"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
 )
 

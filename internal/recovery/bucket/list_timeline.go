@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
 )
 

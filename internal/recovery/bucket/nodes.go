@@ -4,10 +4,10 @@ import (
 	"maps"
 	"strings"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Nodes has the data of the coordination store's nodes by path, as a restore point saves them.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/recovery/bucket/round"
 	"klamm/internal/storage/archive"
 )

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
 )
 

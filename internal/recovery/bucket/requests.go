@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
 )
 

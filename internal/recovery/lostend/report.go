@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // reportedFor is the time for which a loss is a finding.

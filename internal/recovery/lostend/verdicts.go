@@ -12,8 +12,8 @@ import (
 	"klamm/internal/broker/peers"
 	"klamm/internal/broker/txn"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // A log has no transactional ids, so a leader asks all coordinators.

@@ -12,8 +12,8 @@ import (
 
 	"klamm/internal/broker/txn"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // copiers is the number of partitions that are copied at the same time. While one waits for its followers, the others

@@ -15,8 +15,8 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // The pause after a step that has failed grows between these times. Most failures are short waits for the controller.

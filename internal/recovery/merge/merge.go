@@ -21,8 +21,8 @@ import (
 	"klamm/internal/broker/topics"
 	"klamm/internal/broker/txn"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/trash"
 	"klamm/internal/storage/commitlog"
 )

@@ -8,8 +8,8 @@ import (
 
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // plan stores the decisions of a merge. Both topics are in the trash.

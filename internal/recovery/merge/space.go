@@ -15,8 +15,8 @@ import (
 	"klamm/internal/broker/peers"
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // spaceTimeout limits the wait for a broker, because a client's request waits as well.

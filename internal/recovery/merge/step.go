@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // A stepRequest asks for the copy of the next batches from a partition of the stand-in. It has all the state of that

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"klamm/internal/broker/peers"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // withholdTimeout limits the wait for a coordinator, because the request that restores holds a worker meanwhile.

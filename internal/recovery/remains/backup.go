@@ -10,8 +10,8 @@ import (
 
 	"klamm/internal/base/objstore"
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
 )
 

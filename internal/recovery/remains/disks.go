@@ -10,7 +10,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/logfile"

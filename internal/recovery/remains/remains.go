@@ -15,8 +15,8 @@ import (
 	"klamm/internal/base/objstore"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/commitlog"
 )

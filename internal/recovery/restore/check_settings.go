@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/security/scram"
 	"klamm/internal/storage/archive"

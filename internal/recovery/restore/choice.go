@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"klamm/internal/broker/metadata"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/archive"
 )

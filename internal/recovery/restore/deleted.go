@@ -6,8 +6,8 @@ import (
 	"sort"
 	"strings"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 )

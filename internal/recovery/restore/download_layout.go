@@ -10,7 +10,7 @@ import (
 
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"
 )

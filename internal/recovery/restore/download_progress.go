@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // progress counts the bytes of a download. It is safe for concurrent use.

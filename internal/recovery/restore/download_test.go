@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"klamm/internal/base/volume"
+	"klamm/internal/config/configtest"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/storage/commitlog"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/volume"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"

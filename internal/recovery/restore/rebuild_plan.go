@@ -12,11 +12,11 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/recovery/bucket/round"
 	"klamm/internal/storage/archive"

@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func refuse(format string, args ...any) error {

@@ -9,10 +9,10 @@ import (
 
 	"klamm/internal/base/objstore"
 	"klamm/internal/base/vfs"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/commitlog"

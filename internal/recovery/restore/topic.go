@@ -14,11 +14,11 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/peers"
 	"klamm/internal/broker/topics"
+	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/internaltopic"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/storage/archive"
 )

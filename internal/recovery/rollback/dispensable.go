@@ -12,9 +12,9 @@ import (
 
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/settings"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/retention"
 )

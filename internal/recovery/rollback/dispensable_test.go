@@ -8,10 +8,10 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/lifecycle"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 )
 

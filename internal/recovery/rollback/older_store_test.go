@@ -6,11 +6,11 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/lifecycle"
+	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
 )

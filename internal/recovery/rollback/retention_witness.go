@@ -13,8 +13,8 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/settings"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/logfile"
 )
 

@@ -11,10 +11,10 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/settings"
+	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/security/users"
 	"klamm/internal/storage/commitlog"
 )

@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // A new controller leaves a marked topic out of its metadata even if it cannot write the node. It writes it later.

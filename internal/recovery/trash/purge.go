@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Purge is the request of a client to remove a deleted topic permanently before its retention ends. It contains the

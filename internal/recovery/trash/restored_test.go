@@ -11,10 +11,10 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 )
 

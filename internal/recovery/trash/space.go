@@ -9,8 +9,8 @@ import (
 
 	"klamm/internal/base/volume"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/retention"
 )

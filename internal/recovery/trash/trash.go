@@ -21,10 +21,10 @@ import (
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
+	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
 )
 

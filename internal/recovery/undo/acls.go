@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/broker/settings"
+	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/storage/commitlog"
 )

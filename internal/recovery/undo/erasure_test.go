@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // storeLeader writes the partition's state. The logs have leader epoch 0.

@@ -10,7 +10,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/logfile"

@@ -3,7 +3,7 @@ package undo
 import (
 	"maps"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // The decisions about the records that entries give up to a full disk. space.go has their IO.

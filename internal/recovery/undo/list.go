@@ -11,8 +11,8 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/broker/registry"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/storage/commitlog"
 )

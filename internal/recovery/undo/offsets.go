@@ -13,8 +13,8 @@ import (
 	"klamm/internal/broker/group/share"
 	"klamm/internal/broker/shard"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 )
 

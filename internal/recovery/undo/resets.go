@@ -7,7 +7,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // The entries for the offset resets of other programs, which are written after their commits.

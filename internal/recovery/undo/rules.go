@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/retention"
 )

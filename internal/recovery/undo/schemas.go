@@ -6,7 +6,7 @@ import (
 
 	"klamm/internal/broker/registry"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func schemasSubject(name string) *subject {

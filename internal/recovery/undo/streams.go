@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 var (

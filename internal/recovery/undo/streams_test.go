@@ -3,7 +3,7 @@ package undo
 import (
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 func TestOnlyKafkaStreamsDeletesRecordsWithoutAnEntry(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 )
 
 // The default retention also changes without a request for that: a broker starts with another file, or one is forgotten

@@ -18,10 +18,10 @@ import (
 	"klamm/internal/broker/registry"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/settings"
+	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/authorizer"
 	"klamm/internal/storage/commitlog"
 )

@@ -14,8 +14,8 @@ import (
 	"klamm/internal/broker/replica"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/storage/commitlog"
 )

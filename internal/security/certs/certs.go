@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"klamm/internal/base/background"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 )
 
 // checkInterval is the shortest time between two checks of the files for changes.

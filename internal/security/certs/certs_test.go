@@ -24,7 +24,7 @@ import (
 	"github.com/youmark/pkcs8"
 	"software.sslmate.com/src/go-pkcs12"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // authority is a CA of the test.

@@ -4,7 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // Client returns the configuration of a tool's connections to brokers. The key is optional, but brokers may require

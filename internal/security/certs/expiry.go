@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 )
 
 // bundleSize is the number of certificates above which a trust store counts as a bundle of public CAs. Some of those

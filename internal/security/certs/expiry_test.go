@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/testkit/testcluster"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/textfile"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // readAsPEM returns the blocks of a file in PEM or DER, in the strict form that Go's libraries need.

@@ -13,7 +13,7 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/testkit/fuzz"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // Peers describes how brokers use a listener among each other.

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"slices"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // Outside returns the configuration of HTTPS connections to servers outside the cluster. It trusts the system's CAs,

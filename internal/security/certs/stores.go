@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // store is the content of a key store or a trust store, in DER.

@@ -9,8 +9,8 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 )
 
 // Use is a purpose for which a broker has certificates. It has either a Source, or Stores that others read.

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // ages answers a list of positions with the age of each record. The age is 0 if this broker does not lead the

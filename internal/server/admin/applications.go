@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/server/clients"
 )
 

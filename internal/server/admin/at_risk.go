@@ -7,8 +7,8 @@ import (
 
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 func (s *Server) atRisk(r *request) (any, error) { return s.topicsAtRisk(r, r.Sees), nil }

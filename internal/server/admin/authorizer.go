@@ -1,6 +1,6 @@
 package admin
 
-import "klamm/internal/protocol/klammapi"
+import "klamm/internal/klammapi"
 
 func (s *Server) authorizer(*request) (any, error) {
 	a := s.Config.Broker().Authorizer

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/recovery/bucket"
 )
 

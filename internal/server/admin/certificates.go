@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 const renew = "renew the certificate as in docs/guide/certificates.md; that needs no restart"

@@ -4,7 +4,7 @@ import (
 	"math"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // changes returns the entries of the audit that the client may see: all, or those that the query in the path selects.

@@ -9,7 +9,7 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/quota"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // controllerStatus omits the details of events from a client that may not describe the cluster, and from the web API

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"klamm/internal/controller"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // deletionView returns a deletion as the web API, the console and the command line show it.

@@ -12,8 +12,8 @@ import (
 	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 const (

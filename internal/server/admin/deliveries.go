@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // deliveries reports on a share group in the partitions that this broker leads. Like DescribeShareGroupOffsets, it

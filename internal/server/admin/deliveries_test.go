@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestDeliveriesNeedDescribeOnTheGroupAndTheTopic(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Moves moves the cluster's state to another coordination store. Its methods return a *klammapi.Refusal if a request

@@ -9,9 +9,9 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
 )
 
 // findingsTimeout limits the time to ask the controller and the store. If they are busy, their findings come later.

@@ -11,8 +11,8 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // twoTopics returns a cache in which broker 1 is the controller, broker 2 leads "led", and "offline" has no leader.

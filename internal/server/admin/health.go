@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"klamm/internal/broker/lifecycle"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/commitlog"
 )
 

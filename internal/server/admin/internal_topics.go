@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/internaltopic"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Coordinator keeps its state in an internal topic.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // leftovers returns the replicas that absent brokers have to remove when they return.

@@ -1,8 +1,8 @@
 package admin
 
 import (
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 func (s *Server) losses(r *request) (any, error) { return s.Losses.List(r.Sees, r.SeesGroup), nil }

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // topicName returns the argument {topic} if it can be part of a path in the store.

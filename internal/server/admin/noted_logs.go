@@ -10,8 +10,8 @@ import (
 	"klamm/internal/base/background"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/storage/commitlog"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // ownSettingsTimeout limits the wait for the store, so that topics are also listed while it is down.

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // The limits of one request. Each batch can be a read from the disk.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"klamm/internal/controller/driver"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/manual"
 )
 

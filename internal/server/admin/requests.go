@@ -1,7 +1,7 @@
 package admin
 
 import (
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/recovery/bucket"
 	"klamm/internal/recovery/merge"
 	"klamm/internal/recovery/undo"

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"klamm/internal/broker/replica"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/server/audit"
 	"klamm/internal/storage/producer"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"klamm/internal/broker/group"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // resetProgress reports on a group that is coordinated here. Like DescribeGroups, it needs DESCRIBE on the group.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/retention"
 )

@@ -10,8 +10,8 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 func (s *Server) retired(r *request) (any, error) { return coord.ReadRetired(r, s.Store) }

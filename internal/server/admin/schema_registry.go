@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"klamm/internal/broker/registry/coordinator"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 var errNoRegistry = &klammapi.Refusal{Status: http.StatusNotFound,

@@ -8,8 +8,8 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // votersLife is how long the answers of the etcd members are used again, so that clients cannot flood them.

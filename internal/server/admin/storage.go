@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"klamm/internal/broker/metadata"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 type throttlesNode struct {

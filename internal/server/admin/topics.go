@@ -10,8 +10,8 @@ import (
 
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Limits of one query, which is compared with every topic.

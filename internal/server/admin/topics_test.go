@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/metadata"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // A page has the wanted topics first. Topics that the user may not see are neither shown nor counted.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"klamm/internal/broker/replica"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // openTransactionView is the transaction for which consumers of a partition with isolation.level=read_committed wait.

@@ -10,8 +10,8 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 func (s *Server) transitions(r *request) (any, error) {

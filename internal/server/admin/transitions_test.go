@@ -10,8 +10,8 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // historyOf has an event with each kind of effect for each topic, after a dropped event.

@@ -11,8 +11,8 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/trash"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // trashedOffsets says where the groups that the client may describe stand in a deleted topic.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func (s *Server) clusterVersion(r *request) (any, error) { return s.readVersion(r) }

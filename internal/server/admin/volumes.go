@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"klamm/internal/base/volume"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // largestTopics is the number of topics that the description of a volume names.

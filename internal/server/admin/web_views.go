@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"klamm/internal/broker/metadata"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // The views are the answers of the web API. Their JSON names are a contract with its users.

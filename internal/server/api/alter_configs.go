@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/protocol/wire"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"klamm/internal/broker/topics"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/recovery/undo"
 	"klamm/internal/server/api/auditing"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

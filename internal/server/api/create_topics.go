@@ -9,8 +9,8 @@ import (
 
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/topics"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
 	"klamm/internal/server/api/auditing"

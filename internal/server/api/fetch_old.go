@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 )

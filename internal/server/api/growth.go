@@ -6,10 +6,10 @@ import (
 
 	"klamm/internal/broker/settings"
 	"klamm/internal/broker/topics"
+	"klamm/internal/config"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // GrowInternalTopics starts the reassignments of topics.Manager.PlanGrowth, if this broker is the controller.

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/loglevel"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Log levels are the configs of the resource BROKER_LOGGER, whose name is this broker's id (KIP-412). DescribeConfigs

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/registry"
-	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/schema"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/schema"
 	"klamm/internal/security/acl"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/broker/telemetry/telemetrytest"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 )
 

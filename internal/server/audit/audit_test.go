@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // A flood of refusals does not hide changes or the refusals of other clients.

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"klamm/internal/base/vfs"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/logfile"
 )
 

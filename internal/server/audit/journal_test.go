@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"klamm/internal/base/vfs"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/logfile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/base/connlimit"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // This file ends the symptoms of TLS handshakes. A handshake has no client id, so the client can also be a broker or

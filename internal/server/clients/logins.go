@@ -6,7 +6,7 @@ import (
 	"net"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/sasl"
 )

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/certs"
 )

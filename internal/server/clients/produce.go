@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

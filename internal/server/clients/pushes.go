@@ -2,7 +2,7 @@ package clients
 
 import (
 	"klamm/internal/broker/telemetry"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"klamm/internal/broker/telemetry"
 	"klamm/internal/broker/telemetry/telemetrytest"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 )

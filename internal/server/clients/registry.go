@@ -12,9 +12,9 @@ import (
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/telemetry"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/security/authorizer"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/broker/telemetry"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // A row is one application. Its lists have limits in bytes, so that all rows together stay within 16 MiB whatever

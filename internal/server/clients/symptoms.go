@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/base/quota"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 const (

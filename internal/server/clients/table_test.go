@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/broker/telemetry"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 const second = moment(time.Second)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // activeLogs has the logs that may have to be settled or flushed by time. The work of each second visits only these, so

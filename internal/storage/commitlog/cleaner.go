@@ -10,7 +10,7 @@ import (
 
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/storage/compact"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/retention"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/compact"
 	"klamm/internal/storage/logfile"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/base/clock"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/storage/logfile"
 )
 

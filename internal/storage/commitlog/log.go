@@ -11,8 +11,8 @@ import (
 
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"

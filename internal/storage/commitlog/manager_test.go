@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/config/configtest"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config/configtest"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/testkit/testsize"
 )

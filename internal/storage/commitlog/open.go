@@ -20,8 +20,8 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/retention"

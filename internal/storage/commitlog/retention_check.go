@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/base/volume"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/storage/retention"
 )
 

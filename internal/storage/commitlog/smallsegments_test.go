@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 const eightDaysMs = 8 * 24 * 3600 * 1000

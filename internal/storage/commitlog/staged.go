@@ -12,8 +12,8 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/producer"

@@ -8,8 +8,8 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/logfile"
 )
 

@@ -3,7 +3,7 @@ package retention
 import (
 	"slices"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // Reason is why a log keeps records that its settings would remove. Tools show the values, so they must not change.

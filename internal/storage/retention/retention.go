@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sort"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // Segment is a segment as numbers.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // sample has ten segments with ten offsets and 100 bytes each. Two are hidden, and four more have expired.

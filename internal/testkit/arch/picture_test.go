@@ -49,7 +49,7 @@ func TestThePictureOfTheFoldersIsTrue(t *testing.T) {
 	}
 }
 
-// The tools are clients of a broker. What both need is in internal/protocol.
+// The tools are clients of a broker. What both need is in internal/protocol and internal/klammapi.
 func TestTheBrokerDoesNotImportItsClients(t *testing.T) {
 	for pkg, files := range packages(t) {
 		folder, _, _ := strings.Cut(pkg, "/")

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
-	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // machine has the files of a broker.

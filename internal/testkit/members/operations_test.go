@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"klamm/internal/coord/etcdmember"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/stores"
 	"klamm/internal/testkit/simtime"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"klamm/internal/coord/etcdmember"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/stores"
 	"klamm/internal/testkit/simtime"
 )

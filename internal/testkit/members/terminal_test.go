@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/coord/etcdmember"
-	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/wire/wiretest"
 	"klamm/internal/testkit/simtime"
 )

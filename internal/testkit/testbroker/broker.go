@@ -20,9 +20,9 @@ import (
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/node"
-	"klamm/internal/protocol/config"
 	"klamm/internal/stores"
 	"klamm/internal/testkit/testcluster"
 	_ "klamm/internal/testkit/testdisk" // brokers sync to the disk

@@ -18,8 +18,8 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/finding"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )

@@ -12,9 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/compat/kafkatool"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/cli"
-	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"klamm/internal/base/objstore"
 	"klamm/internal/base/vfs"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/logfile"

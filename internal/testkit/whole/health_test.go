@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/ops"
 )
 

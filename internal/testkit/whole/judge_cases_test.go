@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // mergedLedger has four records of partition 0. Two producers have written two each to a stand-in, one after the other.

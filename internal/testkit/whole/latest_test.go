@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/protocol/finding"
+	"klamm/internal/klammapi/finding"
 )
 
 // resetTime is enough for the members of a group to give up their positions in a log that has lost its end.

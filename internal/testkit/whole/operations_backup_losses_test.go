@@ -11,7 +11,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/tools/ops"
 )

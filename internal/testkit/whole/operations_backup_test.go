@@ -12,8 +12,8 @@ import (
 
 	"klamm/internal/base/objstore"
 	"klamm/internal/coord/migrate"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
 	"klamm/internal/tools/ops"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
 	"klamm/internal/tools/ops"
 )

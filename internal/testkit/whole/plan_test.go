@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // baseSettings are the defaults, with few partitions and with timers that fit into a run. Auto-creation is a choice,

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/storage/retention"
 	"klamm/internal/tools/ops"
 )

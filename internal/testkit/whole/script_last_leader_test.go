@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/protocol/finding"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 

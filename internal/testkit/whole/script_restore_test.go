@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

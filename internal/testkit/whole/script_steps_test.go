@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/finding"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/lazy"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/security/certs"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/ops"

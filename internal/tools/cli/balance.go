@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

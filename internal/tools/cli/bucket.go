@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

@@ -3,8 +3,8 @@ package cli
 import (
 	"fmt"
 
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 )
 
 // describeHealth returns the lines of backup status about the cluster's checks.

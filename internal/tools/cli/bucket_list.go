@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/objurl"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/protocol/devcontrol"
+	"klamm/internal/klammapi/devcontrol"
 	"klamm/internal/tools/ops"
 )
 

@@ -11,8 +11,8 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

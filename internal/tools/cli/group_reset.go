@@ -16,7 +16,7 @@ import (
 
 	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

@@ -3,7 +3,7 @@ package cli
 import (
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestPrintedCommandsActOnTheClusterThatWasNamed(t *testing.T) {

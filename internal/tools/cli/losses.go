@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func lossesCommand() Command {

@@ -14,7 +14,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/textfile"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

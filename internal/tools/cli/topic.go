@@ -13,8 +13,8 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

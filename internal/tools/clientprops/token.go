@@ -20,7 +20,7 @@ import (
 
 	"klamm/internal/base/httpclient"
 	"klamm/internal/base/textfile"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/security/certs"
 )
 

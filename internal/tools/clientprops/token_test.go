@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 func TestTokensOfAProvider(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"klamm/internal/base/shell"
 	pause "klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

@@ -3,8 +3,8 @@ package console
 import (
 	"slices"
 
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 

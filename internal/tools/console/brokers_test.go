@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestTheBrokersPageShowsTheBackupAndCertificatesOrThatTheyAreUnknown(t *testing.T) {

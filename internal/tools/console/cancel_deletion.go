@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"slices"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

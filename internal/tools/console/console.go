@@ -23,7 +23,7 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/httpclient"
 	turns "klamm/internal/base/wait" // the templates have a function wait
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

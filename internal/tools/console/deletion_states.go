@@ -3,7 +3,7 @@ package console
 import (
 	"slices"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // States lists the states of a broker's replicas with their numbers.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/protocol/devcontrol"
+	"klamm/internal/klammapi/devcontrol"
 )
 
 const devActionPath = "/dev/brokers/{broker}/{action}"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 

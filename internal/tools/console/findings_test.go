@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 

@@ -3,8 +3,8 @@ package console
 import (
 	"testing"
 
-	"klamm/internal/protocol/devcontrol"
-	"klamm/internal/protocol/finding"
+	"klamm/internal/klammapi/devcontrol"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 

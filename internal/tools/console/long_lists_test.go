@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/finding"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 

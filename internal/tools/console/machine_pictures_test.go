@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"klamm/internal/controller"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/manual"
 )
 

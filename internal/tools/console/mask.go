@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/schemas"
 )

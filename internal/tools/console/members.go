@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

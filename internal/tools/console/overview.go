@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 

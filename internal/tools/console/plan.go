@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

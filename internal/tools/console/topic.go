@@ -14,8 +14,8 @@ import (
 	"unicode/utf8"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 

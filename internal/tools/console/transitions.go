@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestTheChosenOrTheNewestEventMarksItsArrows(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // undoAddress returns the preview of the change that a command from the audit makes, or "" if there is none. The

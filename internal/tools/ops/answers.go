@@ -3,7 +3,7 @@ package ops
 import (
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // The values that brokers send. Operations return them unchanged, so their callers need not know which request has

@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestNoUndoHitsALaterTopicOfTheSameName(t *testing.T) {

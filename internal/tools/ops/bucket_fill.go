@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Fillable is a partition without a leader, beside its copy in the backup.

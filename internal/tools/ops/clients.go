@@ -11,8 +11,8 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 	"klamm/internal/protocol/wire"
 )
 

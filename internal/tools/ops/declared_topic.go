@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // This file has the checks of a script that creates the same topics in each run.

@@ -13,7 +13,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // deletionPause is the time after which DeleteTopics asks a klamm controller for the progress of deletions.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

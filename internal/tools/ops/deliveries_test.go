@@ -3,7 +3,7 @@ package ops
 import (
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestDeliveriesComeFromTheNewestLeaderOrAreUnknown(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/textfile"
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 )
 
 // Remedies says what can be done now about a broker that is down, besides starting it. What is not known to work is

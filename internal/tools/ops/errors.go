@@ -12,7 +12,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Kind is the outcome of an operation that failed. The command line converts it to an exit code, the web API to a

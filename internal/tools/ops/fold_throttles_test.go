@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestTheThrottlesOfOneUserAreOneLineOfTheAuditLog(t *testing.T) {

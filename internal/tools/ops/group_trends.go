@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"klamm/internal/base/chunk"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestTheReasonForALagFollowsTheLastMinutes(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/finding"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
+	"klamm/internal/klammapi/finding"
 )
 
 func TestABrokerCanStopIfEnoughOtherCopiesAreInSyncAndAnswer(t *testing.T) {

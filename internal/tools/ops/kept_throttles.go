@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // A balance uses the same settings for its throttle as operators do for theirs. So it leaves a note of their values in

@@ -15,7 +15,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/tools/groups"
 )

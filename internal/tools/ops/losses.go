@@ -3,7 +3,7 @@ package ops
 import (
 	"context"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Losses returns the partitions that may have lost their last records, the most serious first.

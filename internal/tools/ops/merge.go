@@ -14,8 +14,8 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // mergeKey lets a restore take the place of another topic, whose records the brokers then append. Its value is "true"

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/producer"
 )
 

@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 func rackRisksOf(sites []site, minISR int, partitions ...[]int32) klammapi.RackRisks {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

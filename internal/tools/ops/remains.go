@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func TestWhatNoResponseCoversIsUnknown(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Repeat is a group whose position in a restored topic is not known, so that it gets more records rather than too few.

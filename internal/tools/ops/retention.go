@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // retentionKeys are the settings of a topic that decide which records it keeps. Brokers have their defaults under the

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/schema"
+	"klamm/internal/klammapi"
+	"klamm/internal/schema"
 )
 
 // A broker judges each part of an import by its own state. This file has what needs the whole source.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // settingFields is a response to GET /config or GET /mode.

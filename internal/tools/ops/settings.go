@@ -16,7 +16,7 @@ import (
 	"klamm/internal/base/lazy"
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // Setting is a setting of a topic or of a broker, with its value in effect.

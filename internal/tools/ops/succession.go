@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Kafka's settings for throttled replicas (KIP-73): the rates of a broker, and the replicas of a topic to which they

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // PlanTruncation returns the offsets for TruncateTopic, and the records that it would delete: those before a time, or

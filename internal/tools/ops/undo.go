@@ -13,8 +13,8 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // UserDeletion says what becomes of the ACLs of a user that is deleted. They would apply to the next user of that name.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // WaySource is a place from which topics, records or offsets can return.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // WaysBack is what the sources have of a name. It has only topics and groups that the user may describe.

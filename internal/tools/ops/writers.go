@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // writersShown limits the clients in a report.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/storage/archive"
 )
 

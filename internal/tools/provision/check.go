@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // checkSettings judges the files that the operator may have edited, before they reach a broker or a new host inherits

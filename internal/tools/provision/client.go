@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf16"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/security/certs"
 )
 

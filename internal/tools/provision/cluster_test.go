@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 	"klamm/internal/security/certs"
 	"klamm/internal/testkit/testcluster"
 )

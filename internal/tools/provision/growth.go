@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // A cluster that began with one or two hosts must become as safe as one that began with three. So its files change when

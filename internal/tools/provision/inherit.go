@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // inheritance is what new hosts get from the edited files of the others. Without it, a new broker would lack the

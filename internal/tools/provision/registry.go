@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/textfile"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 const registryKey, registryPort = "schema.registry.listen", "8081"

@@ -12,7 +12,7 @@ import (
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/base/textfile"
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 // replace gives new hosts the ids of former ones, as Options.Replace asks. It returns all hosts that get a folder.

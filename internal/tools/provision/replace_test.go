@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/config"
+	"klamm/internal/config"
 )
 
 func TestOtherHostsKeepTheIDsTheSettingsAndTheAdmin(t *testing.T) {

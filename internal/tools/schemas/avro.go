@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/avro"
 
-	parser "klamm/internal/protocol/schema"
+	parser "klamm/internal/schema"
 )
 
 // parse parses the last source. The others are its references.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	parser "klamm/internal/protocol/schema"
+	parser "klamm/internal/schema"
 )
 
 // DocumentCost is the most memory that an Encoder needs for a byte of a document.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	parser "klamm/internal/protocol/schema"
+	parser "klamm/internal/schema"
 	"klamm/internal/testkit/fuzz"
 )
 

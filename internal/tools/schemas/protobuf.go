@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	parser "klamm/internal/protocol/schema"
+	parser "klamm/internal/schema"
 )
 
 const maxNesting = 100 // of messages in a record

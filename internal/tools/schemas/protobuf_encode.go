@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	parser "klamm/internal/protocol/schema"
+	parser "klamm/internal/schema"
 )
 
 // protobufFiller converts a document to a message. It is the inverse of protobufWriter. Like protojson, it also takes

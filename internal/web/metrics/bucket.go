@@ -1,6 +1,6 @@
 package metrics
 
-import "klamm/internal/protocol/klammapi"
+import "klamm/internal/klammapi"
 
 // Bucket covers the backup. status returns nil if there is none.
 func Bucket(status func() *klammapi.Bucket) Source {

@@ -1,6 +1,6 @@
 package metrics
 
-import "klamm/internal/protocol/klammapi"
+import "klamm/internal/klammapi"
 
 // Certificates covers the certificates that the broker depends on.
 func Certificates(list func() []klammapi.Certificate) Source {

@@ -3,7 +3,7 @@ package metrics
 import (
 	"slices"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Clients covers the applications that this broker has seen. Their names are no labels, because clients choose them.

@@ -2,7 +2,7 @@ package metrics
 
 import (
 	"klamm/internal/base/budget"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Limits covers the limits for clients, and the state that the broker keeps for them.

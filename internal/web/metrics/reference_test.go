@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/manual"
 )
 

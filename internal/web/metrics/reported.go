@@ -5,7 +5,7 @@ import (
 
 	"klamm/internal/broker/telemetry"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // ReportedPrefix begins the names of the metrics whose values come from clients.

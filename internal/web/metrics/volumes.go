@@ -3,7 +3,7 @@ package metrics
 import (
 	"math"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 // Volumes covers the file systems of the broker. The label "dir" is the first of its directories on each.

@@ -26,11 +26,11 @@ import (
 	"klamm/internal/broker/registry"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/topics"
+	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/schema"
+	"klamm/internal/schema"
 	"klamm/internal/security/authorizer"
 )
 

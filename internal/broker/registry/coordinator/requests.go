@@ -13,8 +13,8 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/peers"
 	"klamm/internal/broker/registry"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
 )
 

@@ -13,10 +13,10 @@ import (
 	"klamm/internal/broker/peers"
 	"klamm/internal/broker/registry"
 	"klamm/internal/broker/topics"
+	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 )
 
 // People may have run another registry on _schemas, and may do so again. This file decides when the topic is klamm's.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"klamm/internal/broker/registry"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // examinedBytes is the text that is parsed each upkeepEvery, which takes about a tenth of a core.

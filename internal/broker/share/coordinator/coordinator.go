@@ -17,8 +17,8 @@ import (
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/shard"
 	"klamm/internal/broker/share/state"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Options configure a Coordinator. All fields except State are required.

@@ -9,8 +9,8 @@ import (
 
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/topics"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/wire"
 )
 

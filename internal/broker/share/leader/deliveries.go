@@ -2,8 +2,8 @@ package leader
 
 import (
 	"klamm/internal/broker/share/state"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // Deliveries reports on a group in the partitions of a topic that this broker leads. It loads no share partition, and

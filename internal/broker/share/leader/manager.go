@@ -29,8 +29,8 @@ import (
 	"klamm/internal/broker/share"
 	"klamm/internal/broker/share/deadletter"
 	"klamm/internal/broker/share/state"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/share"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"

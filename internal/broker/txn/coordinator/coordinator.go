@@ -24,8 +24,8 @@ import (
 	"klamm/internal/broker/shard"
 	"klamm/internal/broker/txn"
 	"klamm/internal/broker/txn/producerid"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Options configure a Coordinator. All fields except State, Recovery and SharedWithKafka are required.

@@ -11,8 +11,8 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 )
 

@@ -18,8 +18,8 @@ import (
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/shard"
 	"klamm/internal/broker/txn"
+	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // metadataConn is a connection to a broker that has one answer. It is down if the answer is nil.

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
 )
 
 // Manager assigns producer ids from blocks that the controller allocates (Kafka: RPCProducerIdManager). With an older

@@ -15,7 +15,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate/move"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 )
 
 func refusal(text string) error {

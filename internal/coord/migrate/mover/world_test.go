@@ -17,8 +17,8 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/coord/migrate/move"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 )
 
 // The simulation runs the shipped agents, relays and copy in a synctest bubble, on two stores in memory. Its brokers

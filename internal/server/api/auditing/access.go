@@ -13,7 +13,7 @@ import (
 
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/settings"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/recovery/undo"
 	"klamm/internal/security/acl"

@@ -8,8 +8,8 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/broker/group"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/recovery/undo"
 )

@@ -9,8 +9,8 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/shell"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/recovery/undo"
 )

@@ -1,0 +1,38 @@
+package finding
+
+import (
+	"fmt"
+
+	"klamm/internal/klammapi"
+)
+
+// releaseFindings reports brokers with an older release than others, or than the cluster's version asks for.
+func (s State) releaseFindings() (out []Finding) {
+	newest := s.Version.Newest()
+	var running, away klammapi.Brokers
+	for _, b := range s.Version.Brokers {
+		switch {
+		case b.Supports >= max(newest.Supports, s.Version.Version):
+		case b.Running:
+			running = append(running, b.ID)
+		default:
+			away = append(away, b.ID)
+		}
+	}
+	release := newest.Release
+	if s.Version.Version > newest.Supports {
+		release = s.Version.Release
+	}
+	if len(running) > 0 {
+		out = append(out, Finding{Code: "mixed-releases", Severity: Warning, Subject: "cluster",
+			What:  fmt.Sprintf("An older release of klamm than %s runs on %s.", release, running.Named()),
+			Means: "The features and formats of the newer release wait until all brokers have it.",
+			Ends:  "It ends when all brokers are upgraded.", Next: "klamm cluster version"})
+	} else if len(away) > 0 && s.Version.Version < newest.Supports {
+		out = append(out, Finding{Code: "mixed-releases", Severity: Info, Subject: "cluster",
+			What:  fmt.Sprintf("The cluster's version waits for %s, last seen with an older release than %s.", away.Named(), release),
+			Means: "The features and formats of the newer release are not used yet.",
+			Ends:  "It ends when each has started with the newer release, or is given up.", Next: fmt.Sprintf("klamm broker describe %d", away[0])})
+	}
+	return out
+}

@@ -1,0 +1,27 @@
+package finding
+
+import (
+	"fmt"
+
+	"klamm/internal/klammapi"
+)
+
+// schemaFindings reports what another registry has left in _schemas that does not work in klamm's.
+func schemaFindings(n klammapi.NotedLogs) (out []Finding) {
+	const subject = "the schema registry"
+	if troubles := n.Schemas; len(troubles.First) > 0 {
+		out = append(out, Finding{Code: "schemas-unusable", Severity: Warning, Subject: subject, Evidence: troubles.First,
+			What: fmt.Sprintf("The schema registry cannot use %s of topic _schemas as another registry did.",
+				klammapi.Plural(troubles.Count, "record")),
+			Means: "An application may be unable to add its next version, or to find its schema.",
+			Ends:  "Take the step that each line names. A skipped record ends with a tombstone for its key.",
+			Next:  "klamm schema list --versions"})
+	}
+	if n.UnexaminedSchemas > 0 {
+		out = append(out, Finding{Code: "schemas-unexamined", Severity: Info, Subject: subject,
+			What:  fmt.Sprintf("The schema registry has not examined %s yet.", klammapi.Plural(n.UnexaminedSchemas, "version")),
+			Means: "It serves them, but does not know yet whether it can parse them.",
+			Ends:  "It examines about 30 MB in a minute.", Next: "klamm doctor"})
+	}
+	return out
+}
