@@ -15,8 +15,3 @@ var Pages embed.FS
 //
 //go:embed images
 var Images embed.FS
-
-// Moved has a line for each released page or section that has another address now.
-//
-//go:embed moved.txt
-var Moved string

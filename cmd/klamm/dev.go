@@ -211,9 +211,7 @@ func runCommand(ctx context.Context, command []string, c node.DevCluster) (int, 
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	// klamm's own commands must use this cluster, not the user's context with its brokers and its login.
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "KLAMM_CONTEXT=") || strings.HasPrefix(v, "KLAMM_WEB=")
-	})
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "KLAMM_CONTEXT=") })
 	for _, name := range []string{"BOOTSTRAP", "BOOTSTRAP_SERVERS", "KLAMM_BROKERS"} {
 		cmd.Env = append(cmd.Env, name+"="+c.BootstrapServers())
 	}

@@ -43,7 +43,7 @@ func TestWatchingTransitionsContinuesWithTheNextController(t *testing.T) {
 
 // startDevProcess runs klamm dev on free ports. The environment only names broker 1, as the default address does.
 func startDevProcess(t *testing.T, args ...string) (banner string, env []string) {
-	env = append(os.Environ(), "XDG_CONFIG_HOME="+t.TempDir(), "KLAMM_CONTEXT=", "KLAMM_WEB=")
+	env = append(os.Environ(), "XDG_CONFIG_HOME="+t.TempDir(), "KLAMM_CONTEXT=")
 	banner = startKlamm(t, env, append(args, "--port", "0", "--web", "127.0.0.1:0")...)("Ctrl-C")
 	_, addresses, _ := strings.Cut(banner, "bootstrap.servers=")
 	return banner, append(env, "KLAMM_BROKERS="+addresses[:strings.IndexAny(addresses, ",\n")])

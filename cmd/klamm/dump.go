@@ -18,9 +18,9 @@ import (
 	"klamm/internal/tools/cli"
 )
 
-func dumpCommands() []cli.Command {
+func dumpCommand() cli.Command {
 	var o dumpOptions
-	row := cli.Command{Path: "log dump", Args: "FILE|DIRECTORY...", Min: 1, Max: -1, Short: "Show the records in segment files, without a broker",
+	return cli.Command{Path: "log dump", Args: "FILE|DIRECTORY...", Min: 1, Max: -1, Short: "Show the records in segment files, without a broker",
 		Long: `For a directory, it shows all *.log files. This can be a partition's directory, or one
 that recovery set aside.
 
@@ -29,9 +29,6 @@ other formats of --output, each batch is one value, with keys and values in base
 
 Exit codes: 0 everything was read, 1 something could not be read, 2 wrong usage.`,
 		Example: "klamm log dump klamm-data/log/orders-0 --last 10", Offline: true, MayBeZero: []string{"last"}, Flags: o.define, Run: o.run}
-	old := row
-	old.Path, old.Hidden = "dump", true
-	return []cli.Command{row, old}
 }
 
 type dumpOptions struct {

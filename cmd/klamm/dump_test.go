@@ -35,7 +35,7 @@ func TestDumpShowsTheRecordsOfADirectoryAndWhereTheyEnd(t *testing.T) {
 	}
 	out.Reset()
 	want = `"records":[{"offset":40,"time":"1970-01-01T00:00:01Z","key":"aw==","value":"Zmlyc3QK"},{"offset":41,"time":"1970-01-01T00:00:02Z","key":null,"value":null}]}` + "\n"
-	if code := run([]string{"dump", "-o", "json", "--last", "0", dir}, &out, &errs); code != 0 || !strings.HasSuffix(out.String(), want) {
+	if code := run([]string{"log", "dump", "-o", "json", "--last", "0", dir}, &out, &errs); code != 0 || !strings.HasSuffix(out.String(), want) {
 		t.Errorf("as JSON: exit code %d: %s%s", code, &out, &errs)
 	}
 	if err := os.WriteFile(file, b[:len(b)-3], 0o644); err != nil {

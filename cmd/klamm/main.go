@@ -60,7 +60,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 // commands returns the rows of the table that run a broker, or open its files or its store. Package cli has the others.
 func commands() []cli.Command {
 	return slices.Concat([]cli.Command{serveCommand(), devCommand(), membersCommand(), doctorCommand(), migrateCommand(), verifyCommand()},
-		[]cli.Command{bucketListCommand()}, kraftCommands(), stateCommands(), dumpCommands(), cli.DevCommands())
+		[]cli.Command{bucketListCommand()}, kraftCommands(), stateCommands(), []cli.Command{dumpCommand()}, cli.DevCommands())
 }
 
 func kafkaTools(ctx context.Context, env cli.Env) (rows []cli.Command) {

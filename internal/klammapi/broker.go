@@ -15,11 +15,11 @@ type Broker struct {
 	ID          int32     `json:"id" col:"BROKER,name"`
 	Controller  bool      `json:"controller" col:"CONTROLLER"`
 	Address     string    `json:"address" col:"ADDRESS"`
-	LastAddress string    `json:"lastAddress,omitempty"`                          // of a broker that is down; "" if it is not known
-	Runs        string    `json:"runs,omitempty" col:"RELEASE,drop=4,piped=RUNS"` // "klamm 1.0" or "Kafka"; "" if it is not known
+	LastAddress string    `json:"lastAddress,omitempty"`               // of a broker that is down; "" if it is not known
+	Runs        string    `json:"runs,omitempty" col:"RELEASE,drop=4"` // "klamm 1.0" or "Kafka"; "" if it is not known
 	Rack        string    `json:"rack,omitempty" col:"RACK,drop=1"`
-	Leads       int       `json:"leads" col:"LEADERS,piped=LEADS"`
-	Copies      int       `json:"copies" col:"REPLICAS,piped=COPIES"`
+	Leads       int       `json:"leads" col:"LEADERS"`
+	Copies      int       `json:"copies" col:"REPLICAS"`
 	Bytes       Bytes     `json:"bytes" col:"SIZE"`
 	Free        Bytes     `json:"free" col:"FREE,drop=2"`
 	Total       Bytes     `json:"total" col:"DISKS,wide"`

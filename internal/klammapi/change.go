@@ -23,7 +23,7 @@ type Change struct {
 	// TopicID is the id that the topic had after the change; empty if it is unknown.
 	TopicID string `json:"topicId,omitempty"`
 	// Undo is the command that reverses the change; empty if there is none.
-	Undo string `json:"undo,omitempty" col:"UNDO,wide,command,piped=BACK"`
+	Undo string `json:"undo,omitempty" col:"UNDO,wide,command"`
 	// UndoID is the id of the change in `klamm undo list`, if it has an entry.
 	UndoID string `json:"undoId,omitempty"`
 	// Routine marks a change that a full audit log drops before others.

@@ -11,9 +11,9 @@ type Group struct {
 	Name    string   `json:"name" col:"GROUP,name"`
 	State   string   `json:"state" col:"STATE"` // in lower case: stable, empty, preparingrebalance, ...
 	Members int      `json:"members" col:"MEMBERS"`
-	Topics  []string `json:"topics" col:"TOPICS,drop=1,piped=READS"`
-	Behind  Count    `json:"behind" col:"LAG,piped=BEHIND"`                    // records; -1 if not known
-	Age     Age      `json:"ageMs,omitempty" col:"TIME-LAG,drop=2,piped=TIME"` // of the oldest unread record
+	Topics  []string `json:"topics" col:"TOPICS,drop=1"`
+	Behind  Count    `json:"behind" col:"LAG"`                      // records; -1 if not known
+	Age     Age      `json:"ageMs,omitempty" col:"TIME-LAG,drop=2"` // of the oldest unread record
 	Broker  int32    `json:"coordinator" col:"COORDINATOR,wide"`
 	Type    string   `json:"type" col:"TYPE,wide"` // classic, consumer, share or streams
 	// Next and End are the committed and the end offsets, summed over the partitions with a commit.

@@ -1,14 +1,5 @@
 package klammapi
 
-// KeyPlacement remains for programs of release 0.5.0, whose merges looked for the partitioner of a deleted topic. It is
-// always zero now, because records keep their partitions.
-type KeyPlacement struct {
-	Partitioner string `json:"partitioner,omitempty"`
-	Sampled     int    `json:"sampled"`
-	Explained   int    `json:"explained"`
-	Ambiguous   bool   `json:"ambiguous,omitempty"`
-}
-
 // RunningMerge is a restore that is appending the records of the topic that had its name.
 type RunningMerge struct {
 	TopicID   string `json:"topicId"`

@@ -4,23 +4,23 @@ import (
 	"cmp"
 	"strings"
 
-	"klamm/internal/base/shell"
-
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/base/shell"
 )
 
 // Rule is one access rule.
 type Rule struct {
-	Principal string `json:"principal" col:"PRINCIPAL,piped=WHO"`
+	Principal string `json:"principal" col:"PRINCIPAL"`
 	Deny      bool   `json:"deny"`
-	May       string `json:"-" col:"OPERATION,piped=MAY"`
+	May       string `json:"-" col:"OPERATION"`
 	Operation string `json:"operation"` // lower case: read, write, describe, all, ...
 	Kind      string `json:"kind"`      // topic, group, cluster, transactional-id, delegation-token, user
 	Name      string `json:"name"`
 	Prefix    bool   `json:"prefix"` // Name is the beginning of the names
-	On        string `json:"-" col:"RESOURCE,piped=ON"`
-	Host      string `json:"host" col:"HOST,drop=1,piped=FROM"` // "*": from everywhere
+	On        string `json:"-" col:"RESOURCE"`
+	Host      string `json:"host" col:"HOST,drop=1"` // "*": from everywhere
 }
 
 // Sentence returns the rule in words: "User:billing may read topic orders".

@@ -12,11 +12,11 @@ import (
 type Topic struct {
 	Name       string    `json:"name" col:"TOPIC,name"`
 	Partitions int       `json:"partitions" col:"PARTITIONS"`
-	Copies     int       `json:"copies" col:"REPLICAS,piped=COPIES"`
+	Copies     int       `json:"copies" col:"REPLICAS"`
 	Bytes      Bytes     `json:"bytes" col:"SIZE"` // of the largest copy of each partition; -1 if no broker reports it
 	Written    Rate      `json:"writtenPerSecond,omitempty" col:"WRITTEN,drop=1"`
 	Protected  bool      `json:"protected,omitempty"` // only set by SelectTopics
-	Behind     *Behind   `json:"behind,omitempty" col:"LAG,drop=2,piped=BEHIND"`
+	Behind     *Behind   `json:"behind,omitempty" col:"LAG,drop=2"`
 	Problems   *Problems `json:"problems,omitempty" col:"PROBLEM,bad,drop=3"`
 	Internal   bool      `json:"internal" col:"INTERNAL,wide"`
 	ID         string    `json:"id,omitempty" col:"ID,wide"`

@@ -119,7 +119,7 @@ func TestALiveResetAndItsUndoReachTheMembers(t *testing.T) {
 
 func TestALiveResetLeavesOutPartitionsWithUnknownPositions(t *testing.T) {
 	s := newLiveSite(t)
-	s.run("topic grow t 2 --yes", 0)
+	s.run("topic alter t --partitions 2 --yes", 0)
 	s.member(3)
 	s.run("group reset-offsets t --shift-by 1 --live --yes", 0, "in 1 partition.", `--to '{"t":{"0":3}}'`)
 	s.run(`group reset-offsets t --to {"t":{"0":-1}} --live --yes`, 0, "Nothing has changed.")

@@ -61,7 +61,7 @@ group seek shop.billing --to oldest -y
 trash list => shop.old
 trash restore shop.old --as shop.back -y
 consume shop.back => forgotten
-topic grow shop.back 6 -y
+topic alter shop.back --partitions 6 -y
 topic show shop.back => 6 partitions
 deletion list =>
 deletion leftovers =>

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/testkit/testcluster"
-
 	"sigs.k8s.io/yaml"
+
+	"klamm/internal/testkit/testcluster"
 )
 
 // A line of offered.txt is one of:
@@ -48,7 +48,6 @@ var (
 	listedCommand = regexp.MustCompile(`(?m)^  ([a-z][a-z.-]+) +[A-Z]`)
 	usedCommand   = regexp.MustCompile(`(?m)^(?:Usage:)? +klamm ((?:[a-z][a-z-]+ ?)+)`)
 	listedOption  = regexp.MustCompile(`(?m)^ *(?:-\w, )?(--[a-z][a-z.-]+)`)
-	listedAliases = regexp.MustCompile(`(?m)^Aliases:\n  (.*)`)
 	metricName    = regexp.MustCompile(`(?m)^# TYPE (\S+)`)
 	goDeclaration = regexp.MustCompile(`(?m)^(func .*|(type|const|var) \w+)`)
 )
@@ -121,7 +120,7 @@ func (b *broker) answers() map[string]bool {
 		}
 	}
 	for _, command := range jsonCommands {
-		out, _ := b.run(command + " -o json") // the first release has none of them
+		out, _ := b.run(command + " -o json") // the fields of a command that fails are missed
 		addFields(lines, "field "+command+" ", out)
 	}
 	ofBroker, err := admin.DescribeBrokerConfigs(b.Context(), 1)
@@ -134,7 +133,7 @@ func (b *broker) answers() map[string]bool {
 	for _, c := range ofTopic[0].Configs {
 		lines["setting topic "+c.Key] = true
 	}
-	ofGroup, _ := b.run("config show group/workers -o name") // releases before 0.3.0 have none
+	ofGroup, _ := b.run("config show group/workers -o name")
 	for name := range strings.FieldsSeq(ofGroup) {
 		lines["setting group "+name] = true
 	}
@@ -178,46 +177,18 @@ func TestWhatEachReleaseHasOfferedIsStillOffered(t *testing.T) {
 	for _, line := range b.offered() {
 		now[line] = true
 	}
-	for _, release := range releases(t) {
-		text, err := os.ReadFile(filepath.Join("testdata", release, "offered.txt"))
+	files, err := filepath.Glob("testdata/*/offered.txt") // only the releases whose programs must keep working have one
+	b.must(err)
+	if len(files) == 0 {
+		t.Fatal("no release has an offered.txt")
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
 		b.must(err)
 		for line := range strings.Lines(string(text)) {
-			if line = strings.TrimSpace(line); !now[line] && !b.acceptsUnlisted(line) {
-				t.Errorf("release %s has offered, and this one lacks: %s", release, line)
+			if line = strings.TrimSpace(line); !now[line] {
+				t.Errorf("%s has a line that this release lacks: %s", file, line)
 			}
-		}
-	}
-}
-
-var refusal = regexp.MustCompile(`is not a command|is not an option|not a recognized option|unknown (flag|option)|has no option`)
-
-// acceptsUnlisted reports whether a command or an option works although the help no longer lists it.
-func (b *broker) acceptsUnlisted(line string) bool {
-	args := strings.Fields(line)
-	switch args[0] {
-	case "command":
-		help, err := b.klamm(append(args[1:], "--help")...).Output()
-		if m := listedAliases.FindStringSubmatch(string(help)); m != nil && err == nil &&
-			slices.Contains(strings.Split(m[1], ", "), args[len(args)-1]) {
-			return true
-		}
-		return err == nil && slices.Contains(strings.FieldsFunc(string(help), func(r rune) bool { return strings.ContainsRune(" \n|[]", r) }), args[len(args)-1])
-	case "option":
-		out, _ := b.klamm(append(args[1:], "1", "--help")...).CombinedOutput()
-		return !refusal.Match(out)
-	}
-	return false
-}
-
-func TestAMissingCommandOrOptionWouldBeNoticed(t *testing.T) {
-	b := newBroker(t, testcluster.Klamm, 1)
-	for line, want := range map[string]bool{
-		"command deletion watch": true, "option deletion list --web": true, "command deletion nosuch": false, "command nosuch": false,
-		"command topic show": true, "command user show": false,
-		"option topic list --nosuch": false, "option kafka-topics.sh --nosuch": false, "option serve --nosuch": false,
-	} {
-		if got := b.acceptsUnlisted(line); got != want {
-			t.Errorf("%s: accepted is %t", line, got)
 		}
 	}
 }

@@ -44,18 +44,6 @@ func (s *Server) stopMerge(r *request) (any, error) {
 	return done{}, err
 }
 
-// keyPlacement serves the tools of release 0.5.0, which ask before each merge.
-func (s *Server) keyPlacement(r *request) (any, error) {
-	found, err := coord.ReadTrashNodes(r, s.Store, r.args["id"])
-	if err != nil {
-		return nil, err
-	}
-	if len(found) == 0 || !r.Deletes(found[0].Topic) {
-		return nil, &klammapi.Refusal{Status: http.StatusNotFound, Text: "no topic that you may delete has this id in the trash"}
-	}
-	return klammapi.KeyPlacement{}, nil
-}
-
 // addStandIns fills in the auto-created topics that have the names of deleted ones.
 func (s *Server) addStandIns(ctx context.Context, deleted []klammapi.DeletedTopic) error {
 	var reads coord.Reads

@@ -91,7 +91,6 @@ var requests = []row{
 	{kafka, "/trash/offsets/{id}", anyClient, (*Server).trashedOffsets, "where these groups stand in one of them"},
 	{kafka, "/trash/purge", deletesTopic, (*Server).purge, "remove a deleted topic for good"},
 
-	{kafka, "/trash/keys/{id}", deletesTopic, (*Server).keyPlacement, "nothing; the tools of 0.5.0 ask before a merge"},
 	{kafka, "/trash/merge/{topic}", describesTopic, (*Server).runningMerge, "the progress of a restore that copies records"},
 	{kafka, "/trash/stop-merge/{topic}", deletesTopic, (*Server).stopMerge, "finish such a restore without them"},
 	{kafka, "/undo", anyClient, undoHandler((*undo.Service).List), "changes that can be undone"},

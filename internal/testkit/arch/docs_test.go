@@ -145,9 +145,6 @@ func manual(t *testing.T) map[string]string {
 	return pages
 }
 
-// formerPage only leads to its successor, because users have copied alert rules that name the file.
-const formerPage = "docs/guide/rotation.md"
-
 func TestTheIndexListsEveryPageOnce(t *testing.T) {
 	index, err := os.ReadFile(filepath.Join(root, "docs", "README.md"))
 	if err != nil {
@@ -155,7 +152,7 @@ func TestTheIndexListsEveryPageOnce(t *testing.T) {
 	}
 	_, parts, _ := strings.Cut(string(index), "\n## ")
 	for path := range manual(t) {
-		if n := strings.Count(parts, "]("+strings.TrimPrefix(path, "docs/")+")"); n != 1 && path != formerPage {
+		if n := strings.Count(parts, "]("+strings.TrimPrefix(path, "docs/")+")"); n != 1 {
 			t.Errorf("docs/README.md has %d links to %s", n, path)
 		}
 	}

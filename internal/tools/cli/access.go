@@ -219,7 +219,7 @@ func checkRule(in *input) (*result, error) {
 // quotaRow is a quota with its effect.
 type quotaRow struct {
 	ops.Quota
-	Delay ops.Age `json:"delayMs,omitempty" col:"THROTTLE TIME,bad,drop=1,piped=ANSWERS DELAYED BY"`
+	Delay ops.Age `json:"delayMs,omitempty" col:"THROTTLE TIME,bad,drop=1"`
 }
 
 func listQuotas(in *input) (*result, error) {

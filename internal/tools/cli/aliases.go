@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Commands and options have the names of Kafka's tools. Their aliases are the names of rpk and of earlier releases.
+// Commands and options have the names of Kafka's tools. Their aliases are rpk's names, or words that people try first.
 
 var nounAliases = map[string][]string{
 	"acl": {"acls"}, "broker": {"brokers"}, "config": {"configs"}, "context": {"contexts"}, "deletion": {"deletions"},
@@ -47,6 +47,8 @@ var elsewhere = map[string]string{
 	"decommission":   "klamm broker decommission",
 	"delete-records": "klamm topic truncate",
 	"describe":       "klamm topic describe",
+	"dump":           "klamm log dump",
+	"grow":           "klamm topic alter --partitions",
 	"lag":            "klamm group list",
 	"logdirs":        "klamm log dirs",
 	"move":           "klamm reassign plan",

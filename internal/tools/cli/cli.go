@@ -86,7 +86,6 @@ type input struct {
 	flags      *pflag.FlagSet
 	globals
 	client *ops.Client
-	web    string // the URL to ask instead of client; see Command.ByWeb
 	secret string // the password of the login, if it is not from the client properties
 	reader *lines // of Stdin
 	pace   *pace  // kept between the repetitions of --watch

@@ -21,8 +21,8 @@ cluster has TLS, SCRAM, ACLs that deny by default, and three replicas.
 Later hosts get it, too.
 
 To add a broker, run it again with one more host. It checks and keeps your edits of
-server.properties, and only replaces keys with --renew. See docs/guide/cluster.md,
-certificates.md and rotation.md.
+server.properties, and only replaces keys with --renew. See docs/guide/cluster.md and
+certificates.md.
 
 To replace lost machines, name them with --replace, also if a name stays. The new ones keep
 the brokers' ids and settings, the CA and the admin, and all files get the new addresses in

@@ -31,12 +31,11 @@ type Command struct {
 	Untimed bool // the command runs until it ends or the user stops it, whatever --timeout says
 	Repeats bool // the command is Local, but takes --watch, and calls Input.Repeat
 	Waits   bool // the command is Local, because it calls Input.Connect until the cluster responds
-	ByWeb   bool // the command can ask a web address instead of a broker
 	// Offline commands run a broker, or work on its files or its store. They are Local and Untimed, take no options
 	// that name a cluster, and handle signals themselves.
 	Offline bool
 
-	Hidden    bool     // an old spelling that the help does not list
+	Hidden    bool     // a second place of a command, which the help does not list
 	MayBeZero []string // options that take "" or 0, which other commands refuse
 	UsageCode int      // the exit code for wrong usage, if it is not 2
 
@@ -68,9 +67,6 @@ func (c Command) build(env Env, g *globals) *cobra.Command {
 	if c.Offline {
 		c.Local, c.Untimed = true, true
 		refuseOptions(cmd, clusterOptions...)
-	}
-	if c.ByWeb {
-		defineWeb(cmd.Flags())
 	}
 	cmd.Annotations = map[string]string{}
 	if (!c.Local || c.Repeats || c.Waits) && !strings.HasPrefix(c.Path, "context ") {

@@ -64,10 +64,10 @@ func TestEveryExampleParses(t *testing.T) {
 
 func TestWrongUsageNamesAnExample(t *testing.T) {
 	var out, errs bytes.Buffer
-	if code := Main(context.Background(), []string{"topic", "grow", "orders"}, testEnv(&out, &errs), "test"); code != 2 {
+	if code := Main(context.Background(), []string{"topic", "add-partitions"}, testEnv(&out, &errs), "test"); code != 2 {
 		t.Errorf("exit code %d, want 2", code)
 	}
-	if !strings.Contains(errs.String(), "For example: klamm topic grow orders 24") || strings.Count(errs.String(), "\n") != 1 {
+	if !strings.Contains(errs.String(), "For example: klamm topic add-partitions orders --num 12") || strings.Count(errs.String(), "\n") != 1 {
 		t.Errorf("stderr: %q", errs.String())
 	}
 }

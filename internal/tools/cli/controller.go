@@ -32,7 +32,7 @@ func controllerCommands() []Command {
 type eventRow struct {
 	At     string `col:"AT"`
 	Name   string `col:"EVENT,name"`
-	Detail string `col:"DETAIL,drop=1,piped=OF"`
+	Detail string `col:"DETAIL,drop=1"`
 	Waited string `col:"WAITED,drop=2"`
 	Took   string `col:"TOOK"`
 }

@@ -15,11 +15,9 @@ import (
 func deletionCommands() []Command {
 	return []Command{
 		{Path: "deletion list", Short: "List deletions that run or wait, and the reasons", Example: "klamm deletion list --watch",
-			Long: "With --watch it also shows the progress of each broker. Below the table are replicas that brokers must remove when they, or their log dirs, are back.", ByWeb: true, Run: listDeletions},
-		{Path: "deletion watch", Short: "Repeat klamm deletion list", Example: "klamm deletion watch --interval 5s", Hidden: true,
-			Single: true, Untimed: true, ByWeb: true, Run: watchDeletions},
+			Long: "With --watch it also shows the progress of each broker. Below the table are replicas that brokers must remove when they, or their log dirs, are back.", Run: listDeletions},
 		{Path: "deletion why", Args: "TOPIC", Min: 1, Max: 1, Short: "Show why the deletion of a topic waits, for each broker", Example: "klamm deletion why orders",
-			Long: "With -o wide it lists each replica.", Complete: deletingNames, ByWeb: true, Run: whyDeletion},
+			Long: "With -o wide it lists each replica.", Complete: deletingNames, Run: whyDeletion},
 		{Path: "deletion finish", Args: "TOPIC", Min: 1, Max: 1, Short: "End a deletion without a broker that is down, or whose log dir has failed",
 			Long: "The name of the topic is free afterwards. The broker's replicas stay on its disk.", Example: "klamm deletion finish orders --without 5",
 			Changes: true, Complete: deletingNames, Run: finishDeletion,
@@ -78,11 +76,11 @@ func (in *input) progress(topic string, b ops.BrokerDeletion) progressRow {
 }
 
 func listDeletions(in *input) (*result, error) {
-	all, err := in.deletionSource().Deletions(in)
+	all, err := in.client.Deletions(in)
 	if err != nil {
 		return nil, err
 	}
-	left, err := in.deletionSource().Leftovers(in)
+	left, err := in.client.Leftovers(in)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +124,7 @@ type replicaRow struct {
 }
 
 func whyDeletion(in *input) (*result, error) {
-	d, err := in.deletionSource().Deletion(in, in.args[0])
+	d, err := in.client.Deletion(in, in.args[0])
 	if err != nil {
 		return nil, err
 	}

@@ -2,13 +2,8 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -62,23 +57,5 @@ func TestWatchTakesAnInterval(t *testing.T) {
 		if got := strings.Join(joinDurations(tree(Env{}, "test", nil), strings.Fields(text)), " "); got != want {
 			t.Errorf("%s became %s", text, got)
 		}
-	}
-}
-
-func TestTheOldWatchOfDeletionsRunsUntilItIsStopped(t *testing.T) {
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	var asked atomic.Int32
-	web := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/api/v1/deletions" && asked.Add(1) == 3 {
-			stop()
-		}
-		fmt.Fprint(rw, "[]")
-	}))
-	defer web.Close()
-	var out, errs bytes.Buffer
-	code := Main(ctx, []string{"deletion", "--interval", "1ms", "watch", "--web", web.URL}, testEnv(&out, &errs), "test")
-	if code != 0 || asked.Load() != 3 || out.String() != "No topic is being deleted.\n" {
-		t.Errorf("exit code %d after %d requests: %s%s", code, asked.Load(), &out, &errs)
 	}
 }

@@ -38,7 +38,7 @@ func engineCommands() []Command {
 type engineRow struct {
 	Broker int32  `col:"BROKER,name"`
 	Uses   string `col:"USES"`
-	File   string `col:"CONFIGURED,piped=ITS FILE NAMES"`
+	File   string `col:"CONFIGURED"`
 }
 
 func showEngine(in *input) (*result, error) {

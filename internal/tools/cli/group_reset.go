@@ -112,7 +112,7 @@ func resetScope(in *input) (map[string][]int32, error) {
 
 type seekRow struct {
 	ops.SeekStep
-	Effect string `json:"effect" col:"EFFECT,piped=THAT"`
+	Effect string `json:"effect" col:"EFFECT"`
 }
 
 func seekRows(steps []ops.SeekStep) []seekRow {

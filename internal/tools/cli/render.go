@@ -123,15 +123,12 @@ func (in *input) say(lines []string) {
 	}
 }
 
-// table returns rows as a table for this run. Programs get the headings and times that they were written against.
+// table returns rows as a table for this run. Only a terminal gets times with their zone.
 func (in *input) table(rows any) table {
 	t := tableOf(rows, in.output == "wide")
 	for i, c := range t.columns {
 		if in.Terminal && c.zoned != nil {
 			t.columns[i].cells = c.zoned
-		}
-		if !in.Terminal && c.piped != "" {
-			t.columns[i].head = c.piped
 		}
 	}
 	return t
@@ -184,7 +181,6 @@ const (
 type column struct {
 	zoned   []string // the cells for a terminal, if they are times
 	head    string
-	piped   string // the heading outside a terminal, if it differs
 	cells   []string
 	command bool // its values are commands to paste
 	bad     bool // any value in it is a problem
@@ -198,9 +194,9 @@ type table struct {
 	colour  bool
 }
 
-// colTag is a parsed field tag `col:"HEAD,wide,name,bad,command,drop=1,piped=FORMER HEAD"`.
+// colTag is a parsed field tag `col:"HEAD,wide,name,bad,command,drop=1"`.
 type colTag struct {
-	head, piped              string
+	head                     string
 	wide, name, bad, command bool
 	drop                     int
 }
@@ -223,8 +219,6 @@ func tagOf(f reflect.StructField) (colTag, bool) {
 			t.bad = true
 		case "command":
 			t.command = true
-		case "piped":
-			t.piped = value
 		case "drop":
 			t.drop, _ = strconv.Atoi(value)
 		}
@@ -244,7 +238,7 @@ func tableOf(rows any, wide bool) table {
 		if !ok || tag.wide && !wide {
 			continue
 		}
-		c := column{head: tag.head, piped: tag.piped, drop: tag.drop, bad: tag.bad, command: tag.command}
+		c := column{head: tag.head, drop: tag.drop, bad: tag.bad, command: tag.command}
 		filled := false
 		for i := range v.Len() {
 			text := cell(v.Index(i).FieldByIndex(f.Index))

@@ -86,11 +86,9 @@ func TestWideCharactersTakeTwoColumns(t *testing.T) {
 	}
 }
 
-func TestATerminalHasKafkasHeadingsAndAPipeTheReleasedOnes(t *testing.T) {
-	for terminal, want := range map[bool]string{
-		true:  "TOPIC PARTITION CURRENT-OFFSET LOG-END-OFFSET LAG",
-		false: "TOPIC PARTITION NEXT END BEHIND",
-	} {
+func TestATerminalAndAPipeHaveKafkasHeadings(t *testing.T) {
+	const want = "TOPIC PARTITION CURRENT-OFFSET LOG-END-OFFSET LAG"
+	for _, terminal := range []bool{true, false} {
 		in := &input{Env: Env{Terminal: terminal}}
 		if got := strings.Join(strings.Fields(in.lines([]ops.GroupOffset{{}})[0]), " "); got != want {
 			t.Errorf("terminal %t: %s, want %s", terminal, got, want)

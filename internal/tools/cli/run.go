@@ -23,10 +23,6 @@ func (in *input) execute(c Command) error {
 		in.Context = ctx
 	}
 	in.reader = newLines(in.Context, in.Stdin)
-	if c.ByWeb {
-		in.web = in.webAddress()
-		c.Local = in.web != ""
-	}
 	if !c.Local {
 		client, disconnect, err := in.Connect()
 		if err != nil {

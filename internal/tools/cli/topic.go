@@ -39,7 +39,6 @@ func topicCommands() []Command {
 				return changeSettings(in, ops.Configurable{Topic: in.args[0]}, nil, in.args[1:])
 			}},
 		addPartitionsCommand(),
-		growCommand(),
 		{Path: "topic truncate", Args: "TOPIC", Min: 1, Max: 1, Short: "Delete the oldest records of a topic, or all of them",
 			Long:    "All partitions need a leader. If one has none when the command starts, it deletes nothing.",
 			Example: "klamm topic truncate orders --before 7d", Changes: true, Complete: topicNames, Run: truncateTopic,

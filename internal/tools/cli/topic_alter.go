@@ -3,7 +3,6 @@ package cli
 import (
 	"math"
 	"slices"
-	"strconv"
 
 	"github.com/spf13/pflag"
 
@@ -31,20 +30,6 @@ func addPartitionsCommand() Command {
 			"partitions than before.",
 		Example: "klamm topic add-partitions orders --num 12", Changes: true, Complete: topicNames, Run: addPartitions,
 		Flags: func(f *pflag.FlagSet) { f.IntP("num", "n", 0, "the number of partitions to add (required)") }}
-}
-
-// growCommand is no alias of add-partitions, because its number is the total.
-func growCommand() Command {
-	const example = "klamm topic grow orders 24"
-	return Command{Path: "topic grow", Args: "TOPIC PARTITIONS", Min: 2, Max: 2, Example: example, Hidden: true,
-		Short: "The same as klamm topic alter --partitions", Changes: true, Complete: topicNames,
-		Run: func(in *input) (*result, error) {
-			total, err := strconv.ParseInt(in.args[1], 10, 32)
-			if err != nil {
-				return nil, usageNext("For example: "+example, "%q is not a number of partitions", in.args[1])
-			}
-			return growTopic(in, int(total))
-		}}
 }
 
 func alterTopic(in *input) (*result, error) {

@@ -27,7 +27,6 @@ type manualView struct {
 	Title          string
 	Body           template.HTML
 	Previous, Next *manualEntry // among the guides
-	Moved          []movedSection
 	Query          string
 	Results        []manualResult
 }
@@ -64,7 +63,7 @@ func manualIndex(r *request) (any, error) {
 
 func manualPage(r *request) (any, error) {
 	v := viewOfPage(r.path("part") + "/" + r.path("page"))
-	if v.Body == "" && v.Moved == nil {
+	if v.Body == "" {
 		return noPage(r)
 	}
 	return v, nil
@@ -77,12 +76,11 @@ func noPage(*request) (any, error) {
 
 // viewOfPage returns a page. It has no body if the manual lacks the page.
 func viewOfPage(page string) manualView {
-	v := manualView{Title: "This page has moved", Moved: movedFrom(page)}
 	markdown, err := docs.Pages.ReadFile(page)
 	if err != nil {
-		return v
+		return manualView{}
 	}
-	v.Title, v.Body = titleOf(markdown), renderManual(path.Dir(page), markdown)
+	v := manualView{Title: titleOf(markdown), Body: renderManual(path.Dir(page), markdown)}
 	isNoGuide := func(e manualEntry) bool { return path.Dir(e.Page) != "guide" }
 	guides := slices.DeleteFunc(slices.Clone(manualEntries()), isNoGuide)
 	at := slices.IndexFunc(guides, func(e manualEntry) bool { return e.Page == page })
@@ -93,24 +91,6 @@ func viewOfPage(page string) manualView {
 		v.Next = &guides[at+1]
 	}
 	return v
-}
-
-// movedSection leads from a released address to the present one. A redirect could not do that, because a browser
-// does not send the anchor, and the sections of one page have gone to several. So the former page has an element with
-// the anchor, and the script follows its link.
-type movedSection struct {
-	Anchor string // "" for the page itself
-	To     string // a page, with or without an anchor
-}
-
-func movedFrom(page string) (moved []movedSection) {
-	for line := range strings.Lines(docs.Moved) {
-		from, to, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if name, anchor, _ := strings.Cut(from, "#"); name == page {
-			moved = append(moved, movedSection{anchor, to})
-		}
-	}
-	return moved
 }
 
 const manualImagePattern = "GET /docs/images/{file}"

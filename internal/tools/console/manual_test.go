@@ -60,44 +60,6 @@ func TestTheDiagramsOfTheManualArePictures(t *testing.T) {
 	}
 }
 
-// arrival returns where a browser ends up that opens a section of the manual, or "".
-func arrival(address string) string {
-	page, anchor, _ := strings.Cut(address, "#")
-	v := viewOfPage(page)
-	if at := slices.IndexFunc(v.Moved, func(m movedSection) bool { return m.Anchor == anchor }); at >= 0 {
-		return arrival(v.Moved[at].To)
-	}
-	if v.Body == "" || anchor != "" && !strings.Contains(string(v.Body), ` id="`+anchor+`"`) {
-		return ""
-	}
-	return address
-}
-
-func TestReleasedLinksLeadToTheirSubject(t *testing.T) {
-	for line := range strings.Lines(docs.Moved) {
-		from, to, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if from != "#" && arrival(from) != to {
-			t.Errorf("%s does not lead to %s", from, to)
-		}
-	}
-	// The console and the alerts of 0.5.0 have these.
-	for from, want := range map[string]string{
-		"guide/rotation.md":                           "guide/certificates.md#renew-the-certificates",
-		"guide/recovery.md":                           "guide/runbook.md",
-		"guide/upgrade.md":                            "guide/maintenance.md#upgrade",
-		"guide/leave-zookeeper.md":                    "guide/zookeeper.md",
-		"guide/monitoring.md":                         "guide/monitoring.md",
-		"guide/etcd.md#grow-from-one-member-to-three": "reference/etcd.md#grow-from-one-member-to-three",
-		"guide/restore.md#prepare-the-hosts":          "guide/backup.md#prepare-the-hosts",
-		"guide/cluster.md#decommission-a-broker":      "guide/maintenance.md#decommission-a-broker",
-		"guide/certificates.md#browsers":              "guide/certificates.md#browsers",
-	} {
-		if got := arrival(from); got != want {
-			t.Errorf("%s leads to %q", from, got)
-		}
-	}
-}
-
 func TestTheGuidesFollowEachOtherAsInTheIndex(t *testing.T) {
 	first, second := viewOfPage("guide/start.md"), viewOfPage("guide/concepts.md")
 	if first.Previous != nil || first.Next.Page != "guide/concepts.md" || second.Previous.Page != "guide/start.md" {

@@ -146,8 +146,8 @@ type PartitionState struct {
 	Topic     string  `json:"topic" col:"TOPIC"`
 	Partition int32   `json:"partition" col:"PARTITION"`
 	Leader    int32   `json:"leader" col:"LEADER"`
-	Copies    Brokers `json:"copies" col:"REPLICAS,piped=COPIES"`
-	InSync    Brokers `json:"inSync" col:"ISR,piped=IN SYNC"`
+	Copies    Brokers `json:"copies" col:"REPLICAS"`
+	InSync    Brokers `json:"inSync" col:"ISR"`
 }
 
 // Partitions returns the partitions of a topic, or of all topics for "".

@@ -163,10 +163,10 @@ func prefixedSpans(prefix string, numbers []int32) string {
 type GroupOffset struct {
 	Topic     string `json:"topic" col:"TOPIC"`
 	Partition int32  `json:"partition" col:"PARTITION"`
-	Next      Count  `json:"next" col:"CURRENT-OFFSET,piped=NEXT"` // the committed offset; -1 without a commit
-	End       Count  `json:"end" col:"LOG-END-OFFSET,piped=END"`
-	Behind    Count  `json:"behind" col:"LAG,piped=BEHIND"`
-	Age       Age    `json:"ageMs,omitempty" col:"TIME-LAG,drop=2,piped=TIME"`
+	Next      Count  `json:"next" col:"CURRENT-OFFSET"` // the committed offset; -1 without a commit
+	End       Count  `json:"end" col:"LOG-END-OFFSET"`
+	Behind    Count  `json:"behind" col:"LAG"`
+	Age       Age    `json:"ageMs,omitempty" col:"TIME-LAG,drop=2"`
 	Member    string `json:"member,omitempty" col:"MEMBER,drop=1"`
 
 	Deliveries *klammapi.Deliveries `json:"deliveries,omitempty"` // only in share groups
@@ -349,8 +349,8 @@ type SeekTo struct {
 type SeekStep struct {
 	Topic     string `json:"topic" col:"TOPIC"`
 	Partition int32  `json:"partition" col:"PARTITION"`
-	Was       Count  `json:"was" col:"CURRENT-OFFSET,piped=NEXT"`
-	Next      Count  `json:"next" col:"NEW-OFFSET,piped=WOULD BE"`
+	Was       Count  `json:"was" col:"CURRENT-OFFSET"`
+	Next      Count  `json:"next" col:"NEW-OFFSET"`
 
 	// unnamed is set if the seek leaves the partition out. Even the same offset would make a share group forget its
 	// acknowledgements there, and members go back to it.

@@ -31,10 +31,9 @@ type Merge struct {
 	// OnPurpose is set if somebody had created that topic.
 	OnPurpose bool `json:"onPurpose,omitempty"`
 	// Partitions and Bytes are those of that topic before the merge. They are 0 if they are not known.
-	Partitions int                    `json:"partitions,omitempty"`
-	Bytes      Bytes                  `json:"bytes,omitempty"`
-	Keys       *klammapi.KeyPlacement `json:"keys,omitempty"`   // nil if the merge had begun before
-	Result     *klammapi.Merged       `json:"result,omitempty"` // nil in a preview
+	Partitions int              `json:"partitions,omitempty"`
+	Bytes      Bytes            `json:"bytes,omitempty"`
+	Result     *klammapi.Merged `json:"result,omitempty"` // nil in a preview
 
 	settings []string // the changes for a topic that was created on purpose
 	failing  []string // the producers that may fail records
@@ -85,7 +84,7 @@ func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *Dele
 	if err != nil {
 		return nil, err
 	}
-	m.Partitions, m.Bytes, m.Keys = len(use.Partitions), max(use.Bytes, 0), &klammapi.KeyPlacement{}
+	m.Partitions, m.Bytes = len(use.Partitions), max(use.Bytes, 0)
 	t.ID, t.Partitions, t.Replaced, t.Merge = d.TopicID, d.Partitions, &use.Stored, m
 	readers := c.newerReaders(ctx, use)
 	t.setRepeats(r.saved, readers)

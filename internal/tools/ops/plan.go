@@ -27,9 +27,9 @@ type Target struct {
 type Share struct {
 	Broker      int32  `json:"broker" col:"BROKER,name"`
 	Rack        string `json:"rack,omitempty" col:"RACK,drop=1"`
-	Copies      int    `json:"copies" col:"REPLICAS,piped=COPIES"`
+	Copies      int    `json:"copies" col:"REPLICAS"`
 	CopiesAfter int    `json:"copiesAfter" col:"AFTER"`
-	Leads       int    `json:"leads" col:"LEADERS,piped=LEADS"`
+	Leads       int    `json:"leads" col:"LEADERS"`
 	LeadsAfter  int    `json:"leadsAfter" col:"AFTER"`
 	Bytes       Bytes  `json:"bytes" col:"SIZE"` // -1 if the sizes are not known
 	BytesAfter  Bytes  `json:"bytesAfter" col:"AFTER"`

@@ -20,9 +20,9 @@ import (
 
 // Quota is the limits of a client.
 type Quota struct {
-	Who    string             `json:"who" col:"ENTITY,name,piped=WHO"` // user=billing, client-id=x, ip=10.0.0.1; the default is "user=*"
-	Limits map[string]float64 `json:"limits"`                          // by Kafka's keys
-	Shown  Limits             `json:"-" col:"QUOTAS,piped=LIMITS"`
+	Who    string             `json:"who" col:"ENTITY,name"` // user=billing, client-id=x, ip=10.0.0.1; the default is "user=*"
+	Limits map[string]float64 `json:"limits"`                // by Kafka's keys
+	Shown  Limits             `json:"-" col:"QUOTAS"`
 }
 
 // Limits is a set of limits in readable form.

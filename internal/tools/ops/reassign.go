@@ -214,10 +214,10 @@ func (c *Client) reassign(ctx context.Context, req kadm.AlterPartitionAssignment
 type Reassignment struct {
 	Topic     string  `json:"topic" col:"TOPIC"`
 	Partition int32   `json:"partition" col:"PARTITION"`
-	Copies    Brokers `json:"copies" col:"REPLICAS,piped=COPIES"`
+	Copies    Brokers `json:"copies" col:"REPLICAS"`
 	Adding    Brokers `json:"adding" col:"ADDING"`
 	Removing  Brokers `json:"removing" col:"REMOVING"`
-	InSync    Brokers `json:"inSync" col:"ISR,drop=1,piped=IN SYNC"`
+	InSync    Brokers `json:"inSync" col:"ISR,drop=1"`
 	Bytes     Bytes   `json:"bytes" col:"TO COPY,drop=2"` // for all added brokers; -1 if no broker reports it
 	Left      Bytes   `json:"left" col:"LEFT"`            // of Bytes
 	Waits     string  `json:"waits,omitempty" col:"WAITS FOR,bad,drop=3"`

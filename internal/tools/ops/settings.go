@@ -23,9 +23,9 @@ import (
 type Setting struct {
 	Key     string `json:"key" col:"KEY,name"`
 	Value   string `json:"value" col:"VALUE"`
-	Meaning string `json:"-" col:"READABLE,drop=2,piped=THAT IS"` // the value in readable form; "" if it is the same
-	Source  Source `json:"source" col:"SOURCE,piped=FROM"`
-	Before  string `json:"before,omitempty" col:"OVERRIDES,drop=1,piped=ELSE"` // the value that would apply without this one
+	Meaning string `json:"-" col:"READABLE,drop=2"` // the value in readable form; "" if it is the same
+	Source  Source `json:"source" col:"SOURCE"`
+	Before  string `json:"before,omitempty" col:"OVERRIDES,drop=1"` // the value that would apply without this one
 	// OverriddenBy is the broker's setting that counts instead, such as log.retention.ms for log.retention.hours.
 	OverriddenBy string `json:"overriddenBy,omitempty"`
 

@@ -245,10 +245,10 @@ type Partition struct {
 	Topic     string  `json:"topic" col:"TOPIC,wide"`
 	Partition int32   `json:"partition" col:"PARTITION"`
 	Leader    int32   `json:"leader" col:"LEADER"` // -1: none
-	Copies    Brokers `json:"copies" col:"REPLICAS,piped=COPIES"`
-	InSync    Brokers `json:"inSync" col:"ISR,piped=IN SYNC"`
-	First     Count   `json:"first" col:"LOG-START-OFFSET,piped=FIRST"`
-	Next      Count   `json:"next" col:"LOG-END-OFFSET,piped=NEXT"`
+	Copies    Brokers `json:"copies" col:"REPLICAS"`
+	InSync    Brokers `json:"inSync" col:"ISR"`
+	First     Count   `json:"first" col:"LOG-START-OFFSET"`
+	Next      Count   `json:"next" col:"LOG-END-OFFSET"`
 	Bytes     Bytes   `json:"bytes" col:"SIZE,drop=1"`
 }
 

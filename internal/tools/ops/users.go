@@ -13,7 +13,7 @@ import (
 // User is a user with SCRAM credentials.
 type User struct {
 	Name       string   `json:"name" col:"USER,name"`
-	Mechanisms []string `json:"mechanisms" col:"MECHANISMS,piped=LOGS IN BY"`
+	Mechanisms []string `json:"mechanisms" col:"MECHANISMS"`
 }
 
 // HasOnlySHA256 returns the argument with which SetPassword adds no mechanism to the user.

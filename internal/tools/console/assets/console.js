@@ -4,10 +4,6 @@ const $ = (s, e = document) => e.querySelector(s);
 const base = new URL('..', document.currentScript.src).pathname.slice(0, -1); // the path of web.url
 for (const early of document.querySelectorAll('.early')) early.remove(); // versions of a late page
 
-// A page or a section of the manual that has moved leads to its present place.
-const moved = [...document.querySelectorAll('.moved')].find(p => '#' + p.id === location.hash) || $('.moved[data-whole]');
-if (moved) location.replace($('a', moved).href);
-
 // Light or dark, as the person chose it here.
 const root = document.documentElement;
 root.classList.add('js');
