@@ -15,11 +15,11 @@ import (
 func (l *Log) saveAbortedCounts(durably bool) error {
 	var summaries map[int64]logfile.TxnSummary
 	for _, s := range *l.segments.Load() {
-		if summary := s.aborted.summary(); summary.Count > 0 {
+		if summary := s.TxnIndex().Summary(); summary.Count > 0 {
 			if summaries == nil {
 				summaries = map[int64]logfile.TxnSummary{}
 			}
-			summaries[s.base] = summary
+			summaries[s.Base()] = summary
 		}
 	}
 	saved := &l.abortedCounts

@@ -9,6 +9,7 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // A follower truncates the records that its leader lacks. Usually their producers have had no response, and send them
@@ -102,7 +103,7 @@ func (l *Log) keepAcknowledged(offset int64) error {
 	if err != nil {
 		return err
 	}
-	if err := l.unlist(c.rest, notListed); err != nil { // or a crash would make them lost segments
+	if err := l.unlist(c.rest, segment.NotListed); err != nil { // or a crash would make them lost segments
 		return err
 	}
 	list := *l.segments.Load()
@@ -137,16 +138,16 @@ func (l *Log) cutAt(offset int64) (c cutOff, hasPlainBatch bool, _ error) {
 	i := max(floorSegment(list, offset), 0)
 	c = cutOff{offset: offset, rest: list[i+1:]}
 	for _, s := range list[i:] {
-		size := s.size.Load()
-		first, found, err := s.find(max(offset, s.base), size)
+		size := s.Size()
+		first, found, err := s.Find(max(offset, s.Base()), size)
 		if err == nil && found {
-			err = s.headers(first.position, size, func(b batchAt) bool {
-				hasPlainBatch = !b.header.HasProducerID()
+			err = s.Headers(first.Position, size, func(b segment.BatchAt) bool {
+				hasPlainBatch = !b.Header.HasProducerID()
 				return !hasPlainBatch
 			})
 		}
 		if found && s == list[i] {
-			c.tail, c.from, c.size = s, first.position, size
+			c.tail, c.from, c.size = s, first.Position, size
 		}
 		if err != nil || hasPlainBatch {
 			return c, hasPlainBatch, err

@@ -253,13 +253,13 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp, appendedMs int64,
 	if appendedMs <= 0 || appendedMs > now {
 		appendedMs = now
 	}
-	roll, err := s.shouldRoll(len(b), next-1, maxTimestamp, appendedMs, cfg)
+	roll, err := s.ShouldRoll(len(b), next-1, maxTimestamp, appendedMs, cfg)
 	if err != nil {
 		return err
 	}
-	roll = roll || s.size.Load() >= l.dir.volume.FileMax()
+	roll = roll || s.Size() >= l.dir.volume.FileMax()
 	// A roll cannot wait if the index cannot store the offset. It need not wait before a large batch.
-	if roll && (!s.fits(next-1) || len(b) >= smallSegmentBytes || l.admitRollLocked(s)) {
+	if roll && (!s.Fits(next-1) || len(b) >= smallSegmentBytes || l.admitRollLocked(s)) {
 		if s, err = l.rollLocked(first); err != nil {
 			return err
 		}
@@ -269,32 +269,32 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp, appendedMs int64,
 	if p.Aborts() {
 		// Open the transaction index before the marker is written. If that failed afterwards, because of too many open
 		// files, the next batch would get the marker's offset.
-		if err := s.acquire(); err != nil {
-			return err
+		if !s.Acquire() {
+			return errLogGone
 		}
-		defer s.release()
-		if _, err := s.file(logfile.TxnIndexSuffix, true); err != nil {
+		defer s.Release()
+		if err := s.TxnIndex().Create(); err != nil {
 			return err
 		}
 		l.abortEnd.Store(next)
 	}
-	if appendedMs < now && s.size.Load() > 0 {
-		appendedMs = max(appendedMs, s.appendedMs.Load())
+	if appendedMs < now && s.Size() > 0 {
+		appendedMs = max(appendedMs, s.AppendTime())
 	}
-	s.noteAppend(appendedMs)
-	if err := s.append(b, cfg.IndexIntervalBytes); err != nil {
+	s.NoteAppend(appendedMs)
+	if err := appendTo(l, s, b, cfg.IndexIntervalBytes); err != nil {
 		return err
 	}
 	if appendedMs < now {
-		s.setAppendTime(appendedMs)
+		s.SetAppendTime(appendedMs)
 	}
 	p.Commit(l.m.steady.Millis(), clock.Millis)
-	if err := p.EndTxns(s.aborted.append); err != nil {
+	if err := p.EndTxns(s.TxnIndex().Append); err != nil {
 		return err
 	}
 	p.mapEnd = next
 	l.updateUnstable()
-	l.setEnd(OffsetMetadata{Offset: next, SegmentBase: s.base, Position: s.size.Load()})
+	l.setEnd(OffsetMetadata{Offset: next, SegmentBase: s.Base(), Position: s.Size()})
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -18,6 +19,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // Recovery keeps the records that it cuts off a log, and a truncation keeps acknowledged ones. They create a directory
@@ -60,11 +62,11 @@ func (s *SetAside) Lost() bool { return strings.HasPrefix(s.name, logfile.LostPr
 // cutOff is the part of a log that recovery is going to cut off.
 type cutOff struct {
 	why    string
-	offset int64      // new end of the log
-	tail   *segment   // the segment to truncate; nil if only whole segments are cut off
-	from   int64      // position in tail where the cut is
-	size   int64      // size of tail's file
-	rest   []*segment // later segments
+	offset int64              // new end of the log
+	tail   *segment.Segment   // the segment to truncate; nil if only whole segments are cut off
+	from   int64              // position in tail where the cut is
+	size   int64              // size of tail's file
+	rest   []*segment.Segment // later segments
 
 	acknowledged logfile.Acknowledged // if that is known
 }
@@ -132,7 +134,7 @@ func (a *SetAside) finish(about string) error {
 
 // copyTail copies the end of a segment into a segment file that is named after its first offset.
 func (a *SetAside) copyTail(c cutOff) error {
-	in, err := c.tail.file(logfile.LogSuffix, false)
+	in, err := c.tail.File()
 	if err != nil {
 		return err
 	}
@@ -147,7 +149,7 @@ func (a *SetAside) copyFrom(in vfs.File, c cutOff) error {
 		return err
 	}
 	content := false
-	buf := make([]byte, min(scanBuffer, c.size-c.from))
+	buf := make([]byte, min(copyBuffer, c.size-c.from))
 	for pos := c.from; pos < c.size && err == nil; pos += int64(len(buf)) {
 		n := 0
 		if n, err = readFull(in, buf[:min(int64(len(buf)), c.size-pos)], pos); err == nil {
@@ -167,12 +169,12 @@ func (a *SetAside) copyFrom(in vfs.File, c cutOff) error {
 }
 
 // count adds the size of a segment.
-func (a *SetAside) count(s *segment) error {
-	size := s.size.Load()
+func (a *SetAside) count(s *segment.Segment) error {
+	size := s.Size()
 	if size == 0 {
 		return nil
 	}
-	f, err := s.file(logfile.LogSuffix, false)
+	f, err := s.File()
 	if err != nil {
 		return err
 	}
@@ -186,12 +188,12 @@ func (a *SetAside) take(c cutOff) error {
 	l := a.log
 	for _, s := range slices.Backward(c.rest) { // in reverse, so that a crash in between leaves no hole
 		for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
-			name := logfile.Name(s.base, kind)
+			name := logfile.Name(s.Base(), kind)
 			if err := removeIfThere(l.dir.fs.Rename(l.path(name), l.path(path.Join(a.name, name)))); err != nil {
 				return err
 			}
 		}
-		s.drop()
+		s.Drop()
 	}
 	if a.isEmpty() {
 		return a.remove()
@@ -330,4 +332,16 @@ func (m *Manager) serveAside(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// copyBuffer is the number of bytes of a file that are copied at once.
+const copyBuffer = 256 << 10
+
+// readFull reads len(b) bytes, or fewer at the end of the file.
+func readFull(f vfs.File, b []byte, pos int64) (int, error) {
+	n, err := f.ReadAt(b, pos)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return n, err
 }

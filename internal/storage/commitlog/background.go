@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/segment"
 )
 
 // The leader-epoch and index files of a log may be written late, so that a burst of first appends or of new leaders
@@ -28,9 +29,15 @@ type workQueue struct {
 	failed   []*logDir
 	broken   []*Log
 	late     map[*Log]struct{}
-	repair   []*segment  // with wrong indexes
+	repair   []wrongIndexes
 	wake     wait.Signal // failed, broken or repair has grown
 	lateWake wait.Signal
+}
+
+// wrongIndexes is a segment that waits for its repair.
+type wrongIndexes struct {
+	log *Log
+	seg *segment.Segment
 }
 
 func (q *workQueue) init() {
@@ -54,18 +61,15 @@ func (m *Manager) later(l *Log) {
 }
 
 // repairLater schedules the repair of a segment whose indexes contradict its batches.
-func (m *Manager) repairLater(s *segment) {
-	if s.wrongIndex.Swap(true) {
-		return
-	}
-	m.log.Warn("an index contradicts its segment, rebuilding it; reads are slower until then", "partition", s.log.tp.String(), "dir", s.log.dir.path, "offset", s.base)
+func (m *Manager) repairLater(l *Log, s *segment.Segment) {
+	m.log.Warn("an index contradicts its segment, rebuilding it; reads are slower until then", "partition", l.tp.String(), "dir", l.dir.path, "offset", s.Base())
 	m.queue.mu.Lock()
-	m.queue.repair = append(m.queue.repair, s)
+	m.queue.repair = append(m.queue.repair, wrongIndexes{l, s})
 	m.queue.mu.Unlock()
 	m.queue.wake.Set()
 }
 
-func (q *workQueue) takeRepairs() []*segment {
+func (q *workQueue) takeRepairs() []wrongIndexes {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	repair := q.repair
@@ -106,7 +110,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	g.Go(func() error { cleaner{m}.serve(ctx); return nil })
 	g.Go(func() error { m.serveAside(ctx); return nil })
 	g.Go(func() error { m.serveSmallSegments(ctx); return nil })
-	g.Go(func() error { m.files.serveIdle(ctx); return nil })
+	g.Go(func() error { m.files.ServeIdle(ctx); return nil })
 	for _, d := range m.dirs {
 		g.Go(func() error { d.serveWriteBack(ctx); return nil })
 		g.Go(func() error { d.watchWrites(ctx); return nil })
@@ -169,8 +173,8 @@ func (m *Manager) serveQueue(ctx context.Context) {
 			m.leaveDir(d)
 		}
 		m.leaveLogs(broken)
-		for _, s := range m.queue.takeRepairs() {
-			s.log.reportFinal(indexTask, s.log.ioError(s.log.repair(s)))
+		for _, w := range m.queue.takeRepairs() {
+			w.log.reportFinal(indexTask, w.log.ioError(w.log.repair(w.seg)))
 		}
 	}
 }
@@ -194,7 +198,7 @@ func (m *Manager) leaveDir(d *logDir) {
 	m.log.Error("a log dir failed, its replicas are offline. Check the disk, then restart the broker", "dir", d.path, "logs", len(dropped), "errno", errno(cause), "err", cause)
 	for _, l := range dropped {
 		for _, s := range *l.segments.Load() {
-			s.drop()
+			s.Drop()
 		}
 	}
 	if err := d.closeHandles(); err != nil {

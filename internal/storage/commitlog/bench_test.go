@@ -211,3 +211,5 @@ func BenchmarkManyPartitions(b *testing.B) {
 		}
 	})
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)

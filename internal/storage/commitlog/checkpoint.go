@@ -229,7 +229,7 @@ func (m *Manager) dropOutdated(tp cluster.TopicPartition) error {
 		if !d.online() || !d.outdated.has(tp) {
 			continue
 		}
-		if err := m.withFreeFiles(func() error { return m.removeOutdated(d) }); err != nil && d.online() {
+		if err := m.files.WithFreeFiles(func() error { return m.removeOutdated(d) }); err != nil && d.online() {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/storage/compact"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/retention"
+	"klamm/internal/storage/segment"
 )
 
 // cleaner compacts the logs of a broker, as far as retention.Judge allows (Kafka: LogCleaner).
@@ -62,8 +63,8 @@ func (c cleaner) rollOverdue() {
 		if !cfg.Compact || dueMs <= 0 || l.uncleanable.Load() {
 			continue
 		}
-		err := rollIf(l, func(active *segment) bool {
-			firstMs := firstTimestampOf([]*segment{active})
+		err := rollIf(l, func(active *segment.Segment) bool {
+			firstMs := firstTimestampOf([]*segment.Segment{active})
 			return firstMs > 0 && firstMs < dueMs && l.admitRollLocked(active)
 		})
 		l.report(Compaction, l.ioError(err))
@@ -201,14 +202,14 @@ func newCleanJob(l *Log, cfg *config.LogConfig, nowMs int64) (cleanJob, error) {
 		return job, nil
 	}
 	job.erasure = pendingErasure(l)
-	job.upper = min(l.LastStableOffset(), l.active().base)
+	job.upper = min(l.LastStableOffset(), l.active().Base())
 	err := job.limit(cfg.MinCompactionLag.Milliseconds())
 	return job, err
 }
 
 // firstDirty returns the offset from which a log is not compacted yet.
 func firstDirty(l *Log) int64 {
-	if cleaned := l.cleaned.Load(); cleaned <= l.active().base {
+	if cleaned := l.cleaned.Load(); cleaned <= l.active().Base() {
 		return max(cleaned, l.Floor())
 	}
 	return l.Floor()
@@ -221,27 +222,28 @@ func (job *cleanJob) limit(lagMs int64) error {
 	numbers := numbersOf(list, job.nowMs)
 	var clean, dirty int64
 	for i, s := range list[:len(list)-1] {
-		if list[i+1].base <= job.dirty {
-			clean += s.size.Load()
+		if list[i+1].Base() <= job.dirty {
+			clean += s.Size()
 			continue
 		}
-		if s.base >= job.upper {
+		if s.Base() >= job.upper {
 			break
 		}
 		if lagMs > 0 && numbers[i].NewestMs > job.nowMs-lagMs {
-			job.upper = min(job.upper, s.base)
+			job.upper = min(job.upper, s.Base())
 			break
 		}
-		if err := s.loadFirstTimestamp(); err != nil {
+		first, err := s.FirstTimestamp()
+		if err != nil {
 			return err
 		}
-		if first := s.firstTimestamp; first > 0 && job.nowMs-first > job.cfg.MaxCompactionLag.Milliseconds() {
+		if first > 0 && job.nowMs-first > job.cfg.MaxCompactionLag.Milliseconds() {
 			job.overdue = true
 		}
-		dirty += s.size.Load()
+		dirty += s.Size()
 	}
 	// Use the start of a segment as the limit, because only whole segments are compacted.
-	job.upper = list[max(floorSegment(list, job.upper), 0)].base
+	job.upper = list[max(floorSegment(list, job.upper), 0)].Base()
 	if dirty > 0 {
 		job.ratio = float64(dirty) / float64(clean+dirty)
 	}
@@ -292,7 +294,7 @@ func (job cleanJob) run(ctx context.Context, dedupeBytes int64) error {
 		return err
 	}
 	l.compacting.Store(max(l.compacting.Load(), dirty.End()))
-	round := compact.NewRound(compact.Config{Dirty: dirty, Aborts: abortedFrom(l, list, list[0].base), Upper: job.upper,
+	round := compact.NewRound(compact.Config{Dirty: dirty, Aborts: abortedFrom(l, list, list[0].Base()), Upper: job.upper,
 		NowMs: l.m.AgeMillis(), RemovesTombstones: job.verdict.RemovesTombstones})
 	c := &compaction{log: l, cfg: l.cfg.Load(), round: round, pace: pace}
 	limits := *c.cfg // the copy of a group must fit beside it
@@ -326,23 +328,23 @@ func (job cleanJob) markCleaned(end int64) bool {
 
 // groupSegments joins neighbouring segments below an offset that fit into a single one (Kafka:
 // Cleaner.groupSegmentsBySize).
-func groupSegments(list []*segment, end int64, cfg *config.LogConfig) [][]*segment {
-	var groups [][]*segment
+func groupSegments(list []*segment.Segment, end int64, cfg *config.LogConfig) [][]*segment.Segment {
+	var groups [][]*segment.Segment
 	var size, offsets, times int64
 	for i, s := range list {
-		if s.base >= end || i == len(list)-1 {
+		if s.Base() >= end || i == len(list)-1 {
 			break
 		}
-		o, t := int64(s.offsets.count()*logfile.OffsetEntryWidth), int64(s.times.count()*logfile.TimeEntryWidth)
+		o, t := s.IndexSizes()
 		n := len(groups)
-		if n > 0 && size+s.size.Load() <= int64(cfg.SegmentBytes) && offsets+o <= int64(cfg.SegmentIndexBytes) &&
-			times+t <= int64(cfg.SegmentIndexBytes) && groups[n-1][0].fits(list[i+1].base-1) {
+		if n > 0 && size+s.Size() <= int64(cfg.SegmentBytes) && offsets+o <= int64(cfg.SegmentIndexBytes) &&
+			times+t <= int64(cfg.SegmentIndexBytes) && groups[n-1][0].Fits(list[i+1].Base()-1) {
 			groups[n-1] = append(groups[n-1], s)
-			size, offsets, times = size+s.size.Load(), offsets+o, times+t
+			size, offsets, times = size+s.Size(), offsets+o, times+t
 			continue
 		}
-		groups = append(groups, []*segment{s})
-		size, offsets, times = s.size.Load(), o, t
+		groups = append(groups, []*segment.Segment{s})
+		size, offsets, times = s.Size(), o, t
 	}
 	return groups
 }

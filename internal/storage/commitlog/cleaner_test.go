@@ -428,7 +428,7 @@ func TestTheCleanerKeepsToItsRate(t *testing.T) {
 			}
 		}
 		l.MaybeIncrementHighWatermark(l.LogEndOffset())
-		active, before, began := l.active().size.Load(), l.Size(), time.Now()
+		active, before, began := l.active().Size(), l.Size(), time.Now()
 		cleanOnce(t, b)
 		moved := 2*(before-active) + l.Size() - active // it reads twice, and writes what is left
 		if took := time.Since(began).Seconds(); moved == 0 || math.Abs(took-float64(moved)/rate) > 0.2 {
@@ -465,7 +465,7 @@ func TestRecordsThatReplaceLostOnesAreNeitherCompactedNorDurableAfterAKill(t *te
 	segments := *l.segments.Load()
 	b.close()
 	for _, s := range segments {
-		if err := b.dirs[0].Remove(s.path(logfile.LogSuffix)); err != nil {
+		if err := b.dirs[0].Remove(s.Path(logfile.LogSuffix)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -499,7 +499,7 @@ func TestRecordsThatReplaceThoseLostInTheTrashAreNeitherCompactedNorDurableAfter
 		b.deleteTopicOf(tp("t", 0))
 		b.close()
 		for _, s := range segments {
-			if err := b.dirs[0].Remove(s.path(logfile.LogSuffix)); err != nil {
+			if err := b.dirs[0].Remove(s.Path(logfile.LogSuffix)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -5,7 +5,8 @@
 // leader-epoch-checkpoint, partition.metadata and producer snapshots. A log dir holds those directories,
 // meta.properties, four offset checkpoints, .lock, and after a clean shutdown .kafka_cleanshutdown. These files equal
 // those of Kafka 3.9 byte for byte, so that each program can use the other's directories. Package logfile has the names
-// and formats, except those of transaction indexes (txnindex.go) and snapshots (package producer).
+// and formats, except those of transaction indexes and snapshots. Package segment reads and writes the files of one
+// segment, and package producer the snapshots.
 //
 // # Durability
 //
@@ -36,8 +37,8 @@
 //  3. Log.mu orders the appends, rolls, truncations and deletion of one log, and is held during their file writes.
 //     Retention and compaction give it up for their syncs and unlinks, and keep Log.reshaping.
 //  4. Log.saving orders the writes of the small files that follow the batches.
-//  5. segment.files guards the open files of a segment.
-//  6. index.mu, epochCache.mu and Log.marks are leaves.
+//  5. The locks of a segment, which segment.Segment lists. The holder of Log.mu is its writer.
+//  6. epochCache.mu and Log.marks are leaves.
 //
 // A move between log dirs takes 2 and 3 of the log, and then those of its copy. Manager.mu guards maps and queues, and
 // may be taken under 1 to 3. It is not held during IO, and only leaves are taken under it.

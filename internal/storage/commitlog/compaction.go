@@ -7,15 +7,15 @@ import (
 	"klamm/internal/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/compact"
-	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/producer"
+	"klamm/internal/storage/segment"
 )
 
 // readDirty reads the dirty part of a log until the keys have used up the memory limit.
-func (job cleanJob) readDirty(list []*segment, dedupeBytes int64, pace func(int) error) (*compact.Dirty, error) {
+func (job cleanJob) readDirty(list []*segment.Segment, dedupeBytes int64, pace func(int) error) (*compact.Dirty, error) {
 	d := compact.NewDirty(job.dirty, abortedFrom(job.log, list, job.dirty), dedupeBytes)
-	for i := max(floorSegment(list, job.dirty), 0); i < len(list) && list[i].base < job.upper; i++ {
-		err := list[i].scan(func(b record.Batch) error {
+	for i := max(floorSegment(list, job.dirty), 0); i < len(list) && list[i].Base() < job.upper; i++ {
+		err := scanSegment(list[i], func(b record.Batch) error {
 			if err := pace(len(b.Raw)); err != nil {
 				return err
 			}
@@ -27,41 +27,24 @@ func (job cleanJob) readDirty(list []*segment, dedupeBytes int64, pace func(int)
 		if err != nil {
 			return nil, err
 		}
-		d.ExtendTo(list[i+1].base)
+		d.ExtendTo(list[i+1].Base())
 	}
 	return d, nil
 }
 
 // abortedFrom lists the aborted transactions that end at or after an offset. The index of a transaction's marker lists
 // it, which may belong to a later segment than its records.
-func abortedFrom(l *Log, list []*segment, offset int64) (out []producer.Abort) {
+func abortedFrom(l *Log, list []*segment.Segment, offset int64) (out []producer.Abort) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range list {
-		for _, e := range s.aborted.entries {
+		for _, e := range s.TxnIndex().Entries() {
 			if e.Last >= offset {
 				out = append(out, e)
 			}
 		}
 	}
 	return out
-}
-
-// scan reads all batches of a segment that does not grow any more.
-func (s *segment) scan(fn func(record.Batch) error) error {
-	if s.size.Load() == 0 {
-		return nil
-	}
-	if err := s.acquire(); err != nil {
-		return errCleanAborted
-	}
-	defer s.release()
-	f, err := s.file(logfile.LogSuffix, false)
-	if err != nil {
-		return err
-	}
-	_, err = scanBatches(f, 0, s.size.Load(), true, func(_ int64, b record.Batch) error { return fn(b) })
-	return err
 }
 
 // compaction rewrites segments as a compact.Round decides.
@@ -76,11 +59,11 @@ type compaction struct {
 }
 
 // rewrite compacts a group of segments into one and replaces them.
-func (c *compaction) rewrite(group []*segment, truncations int64) error {
+func (c *compaction) rewrite(group []*segment.Segment, truncations int64) error {
 	c.log.mu.Lock()
 	producers := c.log.producers.Latest()
 	c.log.mu.Unlock()
-	out := newOutput(group[0])
+	out := group[0].NewCleaned()
 	filter := func(b record.Batch) ([]byte, error) {
 		res, err := c.round.Filter(b, producers, c.deleteHorizon())
 		if err != nil {
@@ -92,11 +75,11 @@ func (c *compaction) rewrite(group []*segment, truncations int64) error {
 			c.log.tombstones.noteRemoval(b.NextOffset())
 		}
 		if res.Abort != nil {
-			err = out.aborted.append(*res.Abort)
+			err = out.TxnIndex().Append(*res.Abort)
 		}
 		return res.Batch, err
 	}
-	return rewrite{group: group, out: out, filter: filter, pace: c.pace, truncations: truncations, leavesGaps: true}.run()
+	return rewrite{log: c.log, group: group, out: out, filter: filter, pace: c.pace, truncations: truncations, leavesGaps: true}.run()
 }
 
 // deleteHorizon returns the time after which a tombstone may go that is compacted now. The time of the round may be far

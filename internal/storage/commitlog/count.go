@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // Not every offset is a record: transaction markers have one, too, and compaction leaves gaps. A consumer that commits
@@ -24,20 +25,20 @@ func (l *Log) CountRecords(ctx context.Context, from, to int64, batches int) (n 
 		return to - from, false
 	}
 	list := *l.segments.Load()
-	if first := list[0].base; from < first {
+	if first := list[0].Base(); from < first {
 		n, from = max(min(to, l.removedMarkersFrom(first))-from, 0), first
 	}
 	exact = n == 0
 	for _, s := range list[floorSegment(list, from):] {
-		if from >= to || s.base >= to {
+		if from >= to || s.Base() >= to {
 			break
 		}
 		gaveUp := false
-		err := s.headersFrom(from, func(b batchAt) bool {
+		err := headersFrom(l, s, from, func(b segment.BatchAt) bool {
 			if gaveUp = batches <= 0 || ctx.Err() != nil; gaveUp {
 				return false
 			}
-			h := &b.header
+			h := &b.Header
 			if inside := min(h.NextOffset(), to) - max(h.BaseOffset, from); inside > 0 && !h.IsControl() {
 				records, offsets := int64(h.NumRecords), h.NextOffset()-h.BaseOffset
 				if h.BaseOffset < l.LogStartOffset() && !l.Config().Compact {
@@ -55,21 +56,21 @@ func (l *Log) CountRecords(ctx context.Context, from, to int64, batches int) (n 
 	return n, exact
 }
 
-// headersFrom is like headers, from the first batch that ends at or after an offset. It acquires the segment.
-func (s *segment) headersFrom(offset int64, fn func(batchAt) bool) error {
-	size := s.size.Load()
+// headersFrom is like Segment.Headers, from the first batch that ends at or after an offset. It acquires the segment.
+func headersFrom(l *Log, s *segment.Segment, offset int64, fn func(segment.BatchAt) bool) error {
+	size := s.Size()
 	if size == 0 {
 		return nil
 	}
-	if err := s.acquire(); err != nil {
-		return err
+	if !s.Acquire() {
+		return errLogGone
 	}
-	defer s.release()
-	first, found, err := s.find(max(offset, s.base), size)
+	defer s.Release()
+	first, found, err := s.Find(max(offset, s.Base()), size)
 	if err == nil && found {
-		err = s.headers(first.position, size, fn)
+		err = s.Headers(first.Position, size, fn)
 	}
-	return s.log.ioError(err)
+	return l.ioError(err)
 }
 
 // removedMarkersFrom returns the offset from which the log had only markers, up to the base of its first segment.
@@ -83,12 +84,12 @@ func (l *Log) removedMarkersFrom(base int64) int64 {
 
 // noteRemovedMarkers is called before the removal of the oldest segments, which end at an offset. It ignores errors,
 // because the removal may be what a full disk needs. The caller holds mu.
-func (l *Log) noteRemovedMarkers(list []*segment, end int64) {
+func (l *Log) noteRemovedMarkers(list []*segment.Segment, end int64) {
 	from := end
-	for from > max(list[0].base, end-MarkersInARow) && list[floorSegment(list, from-1)].hasMarkerAt(from-1) {
+	for from > max(list[0].Base(), end-MarkersInARow) && hasMarkerAt(l, list[floorSegment(list, from-1)], from-1) {
 		from--
 	}
-	if from == list[0].base {
+	if from == list[0].Base() {
 		from = l.removedMarkersFrom(from)
 	}
 	if from < end {
@@ -96,9 +97,9 @@ func (l *Log) noteRemovedMarkers(list []*segment, end int64) {
 	}
 }
 
-func (s *segment) hasMarkerAt(offset int64) (is bool) {
-	err := s.headersFrom(offset, func(b batchAt) bool {
-		is = b.header.IsControl() && b.header.BaseOffset == offset
+func hasMarkerAt(l *Log, s *segment.Segment, offset int64) (is bool) {
+	err := headersFrom(l, s, offset, func(b segment.BatchAt) bool {
+		is = b.Header.IsControl() && b.Header.BaseOffset == offset
 		return false
 	})
 	return err == nil && is

@@ -119,6 +119,7 @@ func TestACheckpointWithoutChecksumsRevealsALostTransactionIndex(t *testing.T) {
 	b := withTransactions(t)
 	name := "t-0/" + logfile.Name(0, logfile.TxnIndexSuffix)
 	want := contentsBelow(t, b.dirs[0], "t-0")[name]
+	const abortedEntrySize = 34
 	overwrite(t, b, "t-0/"+logfile.TxnSummaries, func([]byte) []byte { return fmt.Appendf(nil, "0\n1\n0 %d\n", len(want)/abortedEntrySize) })
 	overwrite(t, b, name, func([]byte) []byte { return nil })
 	b.open()

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // Delete deletes the logs of partitions. It renames each directory to "<topic>-<p>.<uuid>-delete", which is removed
@@ -135,7 +136,7 @@ func (l *Log) renameAwayLocked(hold bool) (onDisk bool, err error) {
 			l.onDisk.Store(false)
 		case err != nil:
 			l.gone.Store(false)
-			if !outOfFiles(err) && !l.dir.outlives(err) {
+			if !segment.OutOfFiles(err) && !l.dir.outlives(err) {
 				return false, l.dir.fail(err)
 			}
 			return false, &StorageError{Dir: l.dir.path, Err: err}
@@ -145,7 +146,7 @@ func (l *Log) renameAwayLocked(hold bool) (onDisk bool, err error) {
 	l.dropEnd()
 	l.leaveCheckpoints()
 	for _, s := range *l.segments.Load() {
-		s.drop()
+		s.Drop()
 	}
 	return l.onDisk.Load(), nil
 }

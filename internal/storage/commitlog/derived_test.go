@@ -141,7 +141,7 @@ func TestAMissingIndexDoesNotHaveDamageElsewhereCutTheLog(t *testing.T) {
 	for range 100 {
 		mustAppend(t, l, batchOf(1, 100, nowMs))
 	}
-	damaged, size := (*l.segments.Load())[3].base, l.Size()
+	damaged, size := (*l.segments.Load())[3].Base(), l.Size()
 	b.close()
 	damage(t, b.dirs[0], "t-0/"+logfile.Name(damaged, logfile.LogSuffix), func(f vfs.File, _ int64) error {
 		_, err := f.WriteAt([]byte{0xff}, 150)
@@ -158,7 +158,7 @@ func TestAMissingIndexDoesNotHaveDamageElsewhereCutTheLog(t *testing.T) {
 	if l.Size() != size {
 		t.Errorf("%d bytes, %d before", l.Size(), size)
 	}
-	if got := readAll(t, l, (*l.segments.Load())[4].base); len(got) == 0 || got[len(got)-1] != 99 {
+	if got := readAll(t, l, (*l.segments.Load())[4].Base()); len(got) == 0 || got[len(got)-1] != 99 {
 		t.Error(got)
 	}
 }
@@ -202,7 +202,7 @@ func TestRecordsThatRecoveryCutsAreKept(t *testing.T) {
 	}
 	b.kill()
 	second := (*l.segments.Load())[1]
-	damage(t, b.dirs[0], second.path(logfile.LogSuffix), func(f vfs.File, _ int64) error {
+	damage(t, b.dirs[0], second.Path(logfile.LogSuffix), func(f vfs.File, _ int64) error {
 		_, err := f.WriteAt([]byte{0xff}, 400)
 		return err
 	})

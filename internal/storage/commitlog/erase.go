@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/base/background"
+	"klamm/internal/storage/segment"
 )
 
 // Erasure asks a log to remove from its files now what it may lose anyway. It never raises the floor, and allows no
@@ -62,7 +63,7 @@ func (r *Retainer) Erasing(l *Log) string {
 		return "a replica has not caught up"
 	case cfg.Compact && !r.m.o.CleanerEnable:
 		return "log.cleaner.enable is off"
-	case cfg.Compact && l.LastStableOffset() < max(e.End, l.active().base):
+	case cfg.Compact && l.LastStableOffset() < max(e.End, l.active().Base()):
 		return "a transaction is open"
 	case cfg.Compact && cfg.MinCompactionLag > 0:
 		return "compaction waits for min.compaction.lag.ms"
@@ -118,24 +119,24 @@ func (e *erasure) trim(ctx context.Context) error {
 	l.rewriting.Lock()
 	defer l.rewriting.Unlock()
 	below, first := min(e.Start, l.Floor()), (*l.segments.Load())[0]
-	if first.base >= below || e.trimmed >= below {
+	if first.Base() >= below || e.trimmed >= below {
 		e.trimmed = max(e.trimmed, below)
 		return nil
 	}
 	has, err := hasRecordsBelow(first, below)
 	if err == nil && has {
-		err = rollIf(l, func(active *segment) bool { return active == first })
+		err = rollIf(l, func(active *segment.Segment) bool { return active == first })
 	}
 	switch list := *l.segments.Load(); {
 	case err != nil:
 		return err
-	case list[0] != first || len(list) > 1 && list[1].base <= l.Floor():
+	case list[0] != first || len(list) > 1 && list[1].Base() <= l.Floor():
 		return nil // the retention check removes whole segments
 	case !has:
-	case len(list) == 1 || l.HighWatermark() < list[1].base:
+	case len(list) == 1 || l.HighWatermark() < list[1].Base():
 		return nil // the high watermark has a position in the segment, which may also be truncated
 	default:
-		if err := trimSegment(ctx, first, below, e.truncations); err != nil {
+		if err := trimSegment(ctx, l, first, below, e.truncations); err != nil {
 			return err
 		}
 		l.m.log.Info("erased purged records from a segment", "partition", l.tp.String(), "offset", below)
@@ -152,8 +153,8 @@ func (e *erasure) needsCompaction() bool {
 // rollForCompaction ends the segment with the last records of the erasure, once the log has them.
 func (e *erasure) rollForCompaction() error {
 	l := e.log
-	return rollIf(l, func(active *segment) bool {
-		return l.m.o.CleanerEnable && e.needsCompaction() && active.base < e.End && l.LogEndOffset() >= e.End
+	return rollIf(l, func(active *segment.Segment) bool {
+		return l.m.o.CleanerEnable && e.needsCompaction() && active.Base() < e.End && l.LogEndOffset() >= e.End
 	})
 }
 
@@ -163,10 +164,10 @@ func (e *erasure) asksFor(job cleanJob) bool {
 }
 
 // rollIf rolls a log whose active segment has batches and meets a condition, which is called with the log's mutex.
-func rollIf(l *Log, due func(active *segment) bool) error {
+func rollIf(l *Log, due func(active *segment.Segment) bool) error {
 	l.lockSegments()
 	defer l.unlockSegments()
-	if l.usable() != nil || l.Kept() || l.HasLostSegments() || l.active().size.Load() == 0 || !due(l.active()) {
+	if l.usable() != nil || l.Kept() || l.HasLostSegments() || l.active().Size() == 0 || !due(l.active()) {
 		return nil
 	}
 	_, err := l.rollLocked(l.LogEndOffset())

@@ -36,14 +36,8 @@ func (e *Error) Error() string { return e.Message }
 // ErrInconsistentTopicID is returned if a log of the same name belongs to another topic id.
 var ErrInconsistentTopicID = &Error{Code: cluster.InconsistentTopicID, Message: "the log belongs to another topic id"}
 
-// errIndexMissing is returned for a segment that has bytes but lacks an index.
-var errIndexMissing = errors.New("the index is missing")
-
 // errLogGone is returned by operations on a log that was deleted or closed.
 var errLogGone = &Error{Code: cluster.UnknownTopicOrPartition, Message: "the log was deleted or closed"}
-
-// errSegmentRemoved marks the error of a read or sync whose segment was removed meanwhile. The disk is not at fault.
-var errSegmentRemoved = errors.New("the segment was removed")
 
 // Code returns the protocol code of any error of this package. It returns None for nil, and UnknownServerError for
 // errors of other packages.
@@ -83,10 +77,4 @@ func errno(err error) string {
 		return no.Error()
 	}
 	return ""
-}
-
-// outOfFiles reports whether the process or the system has too many open files. That is no error of the disk, and a
-// retry can succeed.
-func outOfFiles(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

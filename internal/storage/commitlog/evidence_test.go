@@ -99,7 +99,7 @@ func TestAStartReportsLogsThatMayLackRecords(t *testing.T) {
 func TestALogThatHasCaughtUpAfterALossIsCompleteAfterAKill(t *testing.T) {
 	losses := map[string]func(*witnessed, *Log) *Log{
 		"a power cut": func(b *witnessed, l *Log) *Log {
-			path := l.active().path(logfile.LogSuffix)
+			path := l.active().Path(logfile.LogSuffix)
 			b.kill()
 			if err := vfs.WriteFileAtomic(b.dirs[0], path, nil); err != nil {
 				b.t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // A Filling closes a hole as a follower does: it truncates the log there and appends, so that indexes, transactions and
@@ -107,7 +108,7 @@ func (l *Log) replaceFilled(write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(io.NewOffsetWriter(f, 0), scanBuffer)
+	w := bufio.NewWriterSize(io.NewOffsetWriter(f, 0), copyBuffer)
 	if err := errors.Join(write(w), w.Flush(), f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, l.dir.fs.Remove(name+".tmp"))
 	}
@@ -118,7 +119,7 @@ func (l *Log) replaceFilled(write func(io.Writer) error) error {
 func (l *Log) copyBatches(w io.Writer, from int64) error {
 	list := *l.segments.Load()
 	for _, s := range list[max(floorSegment(list, from), 0):] {
-		err := s.scan(func(b record.Batch) error {
+		err := scanSegment(s, func(b record.Batch) error {
 			if b.BaseOffset < from {
 				return nil
 			}
@@ -128,8 +129,8 @@ func (l *Log) copyBatches(w io.Writer, from int64) error {
 			_, err := w.Write(b.Raw)
 			return err
 		})
-		isShort := slices.ContainsFunc(l.lostEntries(), func(e logfile.ListedSegment) bool { return e.Base == s.base })
-		if err != nil && !(isShort && errors.Is(err, errCorrupt)) { // it may end inside a batch
+		isShort := slices.ContainsFunc(l.lostEntries(), func(e logfile.ListedSegment) bool { return e.Base == s.Base() })
+		if err != nil && !(isShort && errors.Is(err, segment.ErrCorrupt)) { // it may end inside a batch
 			return err
 		}
 	}
@@ -155,7 +156,7 @@ func (f *Filling) appendRest(ctx context.Context) error {
 		}
 		return err
 	}
-	_, err = scanBatches(file, f.rest.position, info.Size(), true, func(_ int64, b record.Batch) error {
+	_, err = segment.ScanFile(file, f.rest.position, info.Size(), true, func(_ int64, b record.Batch) error {
 		if err := passHoles(b.BaseOffset); err != nil {
 			return err
 		}

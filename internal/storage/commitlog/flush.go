@@ -9,6 +9,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/config"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // Flush makes all appended records durable.
@@ -57,13 +58,13 @@ func (l *Log) flushAsOf(offset, truncations int64) error {
 	i := max(floorSegment(list, from), 0)
 	// If the records of a segment were durable before it was sealed, because of a flush or the last shutdown, its
 	// indexes may still not be.
-	for i > 0 && !list[i-1].synced.Load() {
+	for i > 0 && !list[i-1].IsSynced() {
 		i--
 	}
-	if offset <= from && (i == len(list)-1 || list[i].synced.Load()) {
+	if offset <= from && (i == len(list)-1 || list[i].IsSynced()) {
 		return nil
 	}
-	for ; i < len(list) && list[i].base < offset; i++ {
+	for ; i < len(list) && list[i].Base() < offset; i++ {
 		if err := l.flushSegment(list[i], i < len(list)-1, from); err != nil {
 			return err
 		}
@@ -85,29 +86,29 @@ func (l *Log) flushAsOf(offset, truncations int64) error {
 	return nil
 }
 
-func (l *Log) flushSegment(s *segment, sealed bool, from int64) error {
+func (l *Log) flushSegment(s *segment.Segment, sealed bool, from int64) error {
 	// The flag of an active segment is from a flush that a truncation has overtaken.
-	if sealed && s.synced.Load() || s.size.Load() == 0 {
+	if sealed && s.IsSynced() || s.Size() == 0 {
 		return nil
 	}
-	if err := s.acquire(); err != nil {
+	if !s.Acquire() {
 		return l.usable() // a segment that retention or a truncation has deleted needs no flush
 	}
-	defer s.release()
-	err := s.sync(sealed)
-	if errors.Is(err, errSegmentRemoved) {
+	defer s.Release()
+	err := s.Sync(sealed)
+	if errors.Is(err, segment.ErrRemoved) {
 		return l.usable()
 	}
 	if err != nil {
 		return err
 	}
 	if sealed {
-		s.synced.Store(true)
+		s.SetSynced(true)
 	}
-	if s.base < from {
+	if s.Base() < from {
 		return nil
 	}
-	return l.syncFile(logfile.Name(s.base, logfile.SnapshotSuffix))
+	return l.syncFile(logfile.Name(s.Base(), logfile.SnapshotSuffix))
 }
 
 // syncFile syncs a file of the partition's directory if it exists.

@@ -151,7 +151,7 @@ func (q *flushQueue) serve(ctx context.Context) {
 func (o *flushOrder) run(ctx context.Context) {
 	l, began := o.log, time.Now()
 	active := l.active()
-	size := active.size.Load()
+	size := active.Size()
 	if l.usable() == nil {
 		err := l.ioError(l.flushTo(o.offset))
 		l.report(flushTask, err)
@@ -159,7 +159,7 @@ func (o *flushOrder) run(ctx context.Context) {
 			wait.Sleep(ctx, flushRetry)
 		}
 	}
-	arrived := active.size.Load() - size // before the responses can cause more
+	arrived := active.Size() - size // before the responses can cause more
 	if notify := l.m.onFlush.Load(); notify != nil {
 		(*notify)(l.tp)
 	}

@@ -101,14 +101,13 @@ func TestASegmentThatIsTruncatedDuringItsFlushIsFlushedAgain(t *testing.T) {
 	var meanwhile func()
 	syncs := 0
 	b := newBroker(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-		if op.Kind != vfs.OpSync || path.Ext(op.Name) != ".log" {
-			return nil
-		}
-		if f := meanwhile; f != nil {
+		if f := meanwhile; f != nil && path.Ext(op.Name) == ".snapshot" { // the first segment is synced
 			meanwhile = nil
 			f()
 		}
-		syncs++
+		if op.Kind == vfs.OpSync && path.Ext(op.Name) == ".log" {
+			syncs++
+		}
 		return nil
 	}))
 	b.cfg.SegmentBytes = 3000
@@ -117,16 +116,15 @@ func TestASegmentThatIsTruncatedDuringItsFlushIsFlushedAgain(t *testing.T) {
 		mustAppend(t, l, batchOf(1, 500, nowMs))
 	}
 	meanwhile = func() {
-		// The truncation would come right after the sync, where there is no file operation to wait for.
-		syncing := &(*l.segments.Load())[0].written.mu
-		syncing.Unlock()
-		defer syncing.Lock()
 		if _, err := l.TruncateTo(1); err != nil {
 			t.Error(err)
 		}
+		// The truncation would come between the sync and this step of the flush, where there is no file operation to
+		// wait for.
+		l.active().SetSynced(true)
 	}
-	if err := l.Flush(); err != nil {
-		t.Fatal(err)
+	if err := l.Flush(); err != nil || meanwhile != nil {
+		t.Fatalf("the flush was not interrupted, or has failed: %v", err)
 	}
 	mustAppend(t, l, batchOf(1, 10, nowMs))
 	syncs = 0

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 	"klamm/internal/testkit/growth"
 )
 
@@ -95,7 +96,7 @@ func TestAnIdleLogHasNoPeriodicWorkAndNoOpenFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := crowded(t, 20).run()
 		busy, _ := b.Get(tp("other-0", 0))
-		for range 2*idleFileAfter/time.Second + 1 {
+		for range 2*segment.IdleFileAfter/time.Second + 1 {
 			mustAppend(t, busy, batchOf(1, 10, time.Now().UnixMilli()))
 			time.Sleep(time.Second)
 		}

@@ -41,7 +41,7 @@ func (m *Manager) ReadHeld(h HeldLog) (*HeldReader, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range *l.segments.Load() {
-		for _, a := range s.aborted.entries {
+		for _, a := range s.TxnIndex().Entries() {
 			r.aborted[a.ProducerID] = append(r.aborted[a.ProducerID], a)
 		}
 	}

@@ -1,6 +1,10 @@
 package commitlog
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"klamm/internal/storage/segment"
+)
 
 // A log has two first offsets. Clients see the records from its start on, and followers those from its floor on. The
 // records in between are hidden: an undo shows them again by lowering the start, and moves no file. Only the retention
@@ -19,10 +23,10 @@ type hiddenState struct {
 func (l *Log) Floor() int64 { return l.floor.Load() }
 
 // FirstStoredOffset returns the base offset of the oldest segment, whose file also has records below the floor.
-func (l *Log) FirstStoredOffset() int64 { return (*l.segments.Load())[0].base }
+func (l *Log) FirstStoredOffset() int64 { return (*l.segments.Load())[0].Base() }
 
 // visibleSegments leaves out the segments that Kafka would remove at its next retention check.
-func (l *Log) visibleSegments() []*segment {
+func (l *Log) visibleSegments() []*segment.Segment {
 	list := *l.segments.Load()
 	return list[max(floorSegment(list, l.start.Load()), 0):]
 }
@@ -33,9 +37,9 @@ func (l *Log) VisibleSize() int64 { return sizeOf(l.visibleSegments()) }
 // VisibleSegments is Segments without the hidden ones.
 func (l *Log) VisibleSegments() int { return len(l.visibleSegments()) }
 
-func sizeOf(list []*segment) (sum int64) {
+func sizeOf(list []*segment.Segment) (sum int64) {
 	for _, s := range list {
-		sum += s.size.Load()
+		sum += s.Size()
 	}
 	return sum
 }

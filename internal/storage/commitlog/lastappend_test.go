@@ -38,7 +38,7 @@ func TestATruncatedLastAppendIsNotFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A reader may have looked up the end of the log before the truncation.
-	if place, found, err := l.active().placeOf(2, l.active().size.Load()); found || err != nil {
+	if place, found, err := l.active().PlaceOf(2, l.active().Size()); found || err != nil {
 		t.Errorf("found %v, %v", place, err)
 	}
 	mustAppend(t, l, batchOf(3, 500, nowMs))

@@ -15,6 +15,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // loadState is the information of a log dir about a log before it is loaded.
@@ -37,24 +38,23 @@ func (at loadState) isAheadOf(l *Log) bool {
 type loader struct {
 	l     *Log
 	at    loadState
-	files map[string]int64 // names and sizes; -1 for checkpoints and the like
+	files segment.FileSizes // names and sizes; -1 for checkpoints and the like
 	// modifiedMs has the modification times of the segments, by their bases.
 	modifiedMs map[int64]int64
 	// recoveredFrom is the base of the first segment that recovery rebuilt.
 	recoveredFrom int64
-	stopped       bool                // original value of at.clean, which loading clears if it has to recover
-	lastEpoch     cluster.LeaderEpoch // of the last batch after a clean shutdown, or NoLeaderEpoch
-	staleIndexes  []*segment          // segments with an unusable index that recovery does not rebuild
-	staleAborted  []*segment          // the same for the transaction index
-	beforeGaps    []beforeGap         // recovered segments that may have lost their last batches
-	rewritten     int                 // the number of files that the disk had lost writes to
+	stopped       bool               // original value of at.clean, which loading clears if it has to recover
+	staleIndexes  []*segment.Segment // segments with an unusable index that recovery does not rebuild
+	staleAborted  []*segment.Segment // the same for the transaction index
+	beforeGaps    []beforeGap        // recovered segments that may have lost their last batches
+	rewritten     int                // the number of files that the disk had lost writes to
 	// skipped stands for the records between the end and the start of a log. It is nil if there are none.
 	skipped *logfile.ListedSegment
 }
 
 // beforeGap is a segment whose records end before the next one begins.
 type beforeGap struct {
-	*segment
+	*segment.Segment
 	end int64
 }
 
@@ -63,7 +63,7 @@ type beforeGap struct {
 // setAside), and rebuilds indexes, leader epochs and producer state. If an index is missing or damaged, it is rebuilt
 // from its segment. That is no reason to doubt any record.
 func (l *Log) load(at loadState) error {
-	ld := &loader{l: l, at: at, stopped: at.clean, lastEpoch: cluster.NoLeaderEpoch}
+	ld := &loader{l: l, at: at, stopped: at.clean}
 	l.onDisk.Store(true)
 	if err := ld.list(); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (l *Log) load(at loadState) error {
 		l.m.log.Warn("ignoring a log start offset beyond the end of a cleanly closed log",
 			"partition", l.tp.String(), "start", at.start, "end", end, "file", logfile.LogStarts)
 		ld.at.start = 0
-		l.loadStart((*l.segments.Load())[0].base)
+		l.loadStart((*l.segments.Load())[0].Base())
 	} else if end < at.start {
 		if err := ld.skipToStart(end); err != nil {
 			return err
@@ -108,7 +108,7 @@ func (l *Log) load(at loadState) error {
 		return err
 	}
 	for _, s := range *l.segments.Load() {
-		s.suspendFiles()
+		s.SuspendFiles()
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (l *Log) load(at loadState) error {
 // emptied, or after a power cut under a program that saves a start without a sync.
 func (ld *loader) skipToStart(end int64) error {
 	l := ld.l
-	if err := l.active().seal(); err != nil {
+	if err := l.active().Seal(); err != nil {
 		return err
 	}
 	s := l.newSegment(ld.at.start)
@@ -127,7 +127,7 @@ func (ld *loader) skipToStart(end int64) error {
 	}
 	l.setSegments(append(slices.Clone(*l.segments.Load()), s))
 	l.epochs.truncateFromEnd(end)
-	l.producers.mapEnd = s.base
+	l.producers.mapEnd = s.Base()
 	ld.skipped = &logfile.ListedSegment{Base: end, Size: 1, Lost: true}
 	return nil
 }
@@ -267,11 +267,11 @@ func (ld *loader) nextOffset(name string, base, size int64) (int64, error) {
 	}
 	defer func() { _ = f.Close() }() // opened for reading
 	next := base
-	_, err = scanBatches(f, 0, size, false, func(_ int64, b record.Batch) error {
+	_, err = segment.ScanFile(f, 0, size, false, func(_ int64, b record.Batch) error {
 		next = b.NextOffset()
 		return nil
 	})
-	if errors.Is(err, errCorrupt) {
+	if errors.Is(err, segment.ErrCorrupt) {
 		err = nil
 	}
 	return next, err
@@ -318,7 +318,7 @@ func (ld *loader) openSegments() error {
 	if err != nil {
 		return err
 	}
-	var list []*segment
+	var list []*segment.Segment
 	for _, name := range slices.Sorted(maps.Keys(ld.files)) {
 		offset, suffix, ok := logfile.ParseName(name)
 		if !ok {
@@ -335,15 +335,13 @@ func (ld *loader) openSegments() error {
 			}
 		case logfile.LogSuffix:
 			s := l.newSegment(offset)
-			s.size.Store(ld.files[name])
-			s.appendedMs.Store(ld.modifiedMs[offset])
-			s.written.size.Store(ld.files[name]) // see rewriteLost
+			s.Adopt(ld.files[name], ld.modifiedMs[offset]) // rewriteLost has made sure that the disk has the bytes
 			list = append(list, s)
 		}
 	}
 	l.savedStart = ld.at.start
 	if len(list) == 0 {
-		list = []*segment{l.newSegment(ld.at.start)}
+		list = []*segment.Segment{l.newSegment(ld.at.start)}
 		// The checkpoint of log starts only has offsets that differ from the first segment's name, so that name must be
 		// durable.
 		if err := l.makeSegmentFile(list[0]); err != nil {
@@ -351,69 +349,34 @@ func (ld *loader) openSegments() error {
 		}
 	}
 	l.setSegments(list)
-	l.loadStart(max(ld.at.start, list[0].base))
+	l.loadStart(max(ld.at.start, list[0].Base()))
 	slices.Sort(l.producers.snapshots)
 	for _, s := range list[:ld.recoverFrom()] { // recovery builds the indexes of the others
-		ld.openIndexesOf(s, aborted[s.base])
+		ld.openIndexesOf(s, aborted[s.Base()])
 	}
 	return nil
 }
 
 // openIndexesOf opens the indexes of a segment, or notes that they have to be rebuilt. aborted is the stored summary
 // of its transaction index.
-func (ld *loader) openIndexesOf(s *segment, aborted logfile.TxnSummary) {
+func (ld *loader) openIndexesOf(s *segment.Segment, aborted logfile.TxnSummary) {
 	l := ld.l
-	if err := ld.openIndexes(s); err != nil {
-		if crashed := !ld.at.clean && errors.Is(err, errIndexMissing); !crashed {
-			l.m.log.Warn("an index is missing or damaged, rebuilding it from its segment", "partition", l.tp.String(), "offset", s.base, "err", err)
+	if err := s.LoadIndexes(ld.files, ld.at.clean); err != nil {
+		if crashed := !ld.at.clean && errors.Is(err, segment.ErrIndexMissing); !crashed {
+			l.m.log.Warn("an index is missing or damaged, rebuilding it from its segment", "partition", l.tp.String(), "offset", s.Base(), "err", err)
 		}
 		ld.staleIndexes = append(ld.staleIndexes, s)
 	}
-	if err := ld.openAborted(s, aborted); err != nil {
-		l.m.log.Warn("a transaction index is missing or damaged, rebuilding it from its segment", "partition", l.tp.String(), "offset", s.base, "err", err)
+	if err := s.TxnIndex().Load(ld.hasTxnIndex(s), aborted); err != nil {
+		l.m.log.Warn("a transaction index is missing or damaged, rebuilding it from its segment", "partition", l.tp.String(), "offset", s.Base(), "err", err)
 		ld.staleAborted = append(ld.staleAborted, s)
 	}
 }
 
-func (ld *loader) openIndexes(s *segment) error {
-	if s.size.Load() == 0 {
-		return nil
-	}
-	for _, x := range []*index{&s.offsets, &s.times} {
-		size, ok := ld.files[logfile.Name(s.base, x.name)]
-		if !ok {
-			return fmt.Errorf("%s: %w", s.path(x.name), errIndexMissing)
-		}
-		if size == 0 && x == &s.times && !ld.at.clean {
-			return fmt.Errorf("%s is empty: %w", s.path(x.name), errIndexMissing) // preallocated, or the log was deleted and restored
-		}
-		if err := x.load(size); err != nil {
-			return err
-		}
-		s.files.made[fileSlot(x.name)] = true
-	}
-	if e, ok := s.offsets.last(); ok && int64(e.val) >= s.size.Load() {
-		return fmt.Errorf("index %s points to byte %d of a log of %d bytes", s.path(logfile.IndexSuffix), e.val, s.size.Load())
-	}
-	if last, ok := s.times.last(); ok {
-		s.maxTimestamp, s.maxTimestampAt = last.key, s.base+int64(last.val)
-		s.unconfirmed.Store(true)
-	} else if s.offsets.count() > 0 && s.size.Load() > 0 {
-		if s.times.count() == 0 {
-			s.maxTimestamp = -1 // records without timestamps
-		}
-	}
-	return nil
-}
-
-// openAborted reads a segment's transaction index and compares it with its stored summary.
-func (ld *loader) openAborted(s *segment, saved logfile.TxnSummary) error {
-	if _, ok := ld.files[logfile.Name(s.base, logfile.TxnIndexSuffix)]; ok {
-		if err := s.aborted.load(); err != nil {
-			return err
-		}
-	}
-	return s.aborted.check(saved)
+// hasTxnIndex reports whether the directory has a transaction index for a segment.
+func (ld *loader) hasTxnIndex(s *segment.Segment) bool {
+	_, ok := ld.files[logfile.Name(s.Base(), logfile.TxnIndexSuffix)]
+	return ok
 }
 
 // recoverFrom returns the index of the first segment that recovery reads, or the number of segments if it reads none.
@@ -430,65 +393,44 @@ func (ld *loader) recoverFrom() int {
 func (ld *loader) rebuildIndexes() error {
 	for _, s := range ld.staleIndexes {
 		if err := ld.reindex(s); err != nil {
-			return fmt.Errorf("rebuild the indexes of %s/%s: %w", ld.l.dir.path, s.path(logfile.LogSuffix), err)
+			return fmt.Errorf("rebuild the indexes of %s/%s: %w", ld.l.dir.path, s.Path(logfile.LogSuffix), err)
 		}
 	}
 	for _, s := range ld.staleAborted {
 		if err := ld.findAborted(s); err != nil {
-			return fmt.Errorf("rebuild the transaction index of %s/%s: %w", ld.l.dir.path, s.path(logfile.LogSuffix), err)
+			return fmt.Errorf("rebuild the transaction index of %s/%s: %w", ld.l.dir.path, s.Path(logfile.LogSuffix), err)
 		}
 	}
 	return nil
 }
 
-// reindex builds a segment's indexes from the headers of its batches.
-func (ld *loader) reindex(s *segment) error {
-	s.forgetIndexes()
-	next, interval := s.base, ld.l.cfg.Load().IndexIntervalBytes
-	markers := false
-	var bad error
-	err := s.headers(0, s.size.Load(), func(at batchAt) bool {
-		if at.header.BaseOffset < next || !s.fits(at.header.LastOffset()) {
-			bad = fmt.Errorf("%w: offset %d after %d", errCorrupt, at.header.BaseOffset, next)
-		} else {
-			next = at.header.NextOffset()
-			markers = markers || at.header.IsControl()
-			bad = s.note(&at.header, at.position, interval)
-		}
-		return bad == nil
-	})
-	err = errors.Join(err, bad)
-	if err != nil && record.Code(err) == cluster.UnknownServerError && !errors.Is(err, errCorrupt) {
-		return err
+// reindex durably builds a segment's indexes from the headers of its batches.
+func (ld *loader) reindex(s *segment.Segment) error {
+	found, err := s.Reindex(ld.files, ld.l.cfg.Load().IndexIntervalBytes)
+	if found.Damage != nil {
+		ld.l.m.log.Error("a segment is damaged: its records from this offset on cannot be read. Check the disk", "partition", ld.l.tp.String(), "dir", ld.l.dir.path,
+			"offset", found.End, "err", found.Damage)
 	}
 	if err != nil {
-		ld.l.m.log.Error("a segment is damaged: its records from this offset on cannot be read. Check the disk", "partition", ld.l.tp.String(), "dir", ld.l.dir.path,
-			"offset", next, "err", err)
-	}
-	if markers && s.aborted.summary().Count == 0 && !slices.Contains(ld.staleAborted, s) {
-		ld.staleAborted = append(ld.staleAborted, s) // the cause of the missing indexes may have removed this one, too
-	}
-	if err := ld.finishIndexes(s); err != nil {
 		return err
 	}
+	if found.HasMarkers && s.TxnIndex().Summary().Count == 0 && !slices.Contains(ld.staleAborted, s) {
+		ld.staleAborted = append(ld.staleAborted, s) // the cause of the missing indexes may have removed this one, too
+	}
 	ld.l.names.change()
-	return errors.Join(s.seal(), s.sync(true))
+	return errors.Join(s.Seal(), s.Sync(true))
 }
 
 // findAborted builds a segment's transaction index from its batches and the producers' state before them.
-func (ld *loader) findAborted(s *segment) error {
-	if err := ld.resetAborted(s); err != nil {
+func (ld *loader) findAborted(s *segment.Segment) error {
+	if err := s.TxnIndex().Clear(ld.hasTxnIndex(s)); err != nil {
 		return err
 	}
-	if err := ld.l.rebuildProducers(max(s.base, ld.l.floor.Load())); err != nil {
+	if err := ld.l.rebuildProducers(max(s.Base(), ld.l.floor.Load())); err != nil {
 		return err
 	}
-	f, err := s.file(logfile.LogSuffix, false)
-	if err != nil {
-		return err
-	}
-	_, err = scanBatches(f, 0, s.size.Load(), false, func(_ int64, b record.Batch) error { return ld.replay(s, b) })
-	if errors.Is(err, errCorrupt) {
+	err := s.Scan(0, s.Size(), false, func(b record.Batch) error { return ld.replay(s, b) })
+	if errors.Is(err, segment.ErrCorrupt) {
 		return nil // reads report the damage, too
 	}
 	return err
@@ -500,61 +442,29 @@ func (ld *loader) findEnd() (int64, error) {
 	if err := ld.loadEpochs(); err != nil {
 		return 0, err
 	}
-	end, sane := int64(0), false
 	if ld.at.clean {
-		var err error
-		if end, sane, err = ld.readTail(l.active()); err != nil {
+		tail, err := l.active().LoadTail()
+		if err != nil {
 			return 0, err
 		}
-	}
-	if sane {
-		if err := ld.checkEpochs(end); err != nil {
-			return 0, err
+		if tail.IsWhole {
+			if err := ld.checkEpochs(tail); err != nil {
+				return 0, err
+			}
+			return tail.End, ld.loadProducers(tail.End)
 		}
-		return end, ld.loadProducers(end)
-	}
-	if ld.at.clean {
 		l.m.log.Warn("a log ends inside a batch after a clean shutdown, recovering its last segment", "partition", l.tp.String())
 		ld.at.clean = false
-		ld.at.recoveryPoint = min(ld.at.recoveryPoint, l.active().base)
+		ld.at.recoveryPoint = min(ld.at.recoveryPoint, l.active().Base())
 	}
 	return ld.recover()
 }
 
-// readTail reads the headers after the last index entry of the active segment. sane is false if the last batch does not
-// end at the end of the file.
-func (ld *loader) readTail(s *segment) (end int64, sane bool, err error) {
-	size := s.size.Load()
-	end = s.base
-	if size == 0 {
-		return end, true, nil
-	}
-	var from int64
-	if e, ok := s.offsets.last(); ok {
-		from = int64(e.val)
-	}
-	pos := from
-	err = s.headers(from, size, func(at batchAt) bool {
-		pos = at.position + int64(at.header.Size())
-		end = at.header.NextOffset()
-		ld.lastEpoch = cluster.LeaderEpoch(at.header.PartitionLeaderEpoch)
-		if at.header.MaxTimestamp > s.maxTimestamp {
-			s.maxTimestamp, s.maxTimestampAt = at.header.MaxTimestamp, at.header.LastOffset()
-		}
-		return true
-	})
-	if err != nil && record.Code(err) == cluster.UnknownServerError {
-		return 0, false, err
-	}
-	s.bytesSinceIndex = int(size - from)
-	return end, err == nil && pos == size, nil
-}
-
 // checkEpochs rebuilds the leader epochs if the file contradicts the last batch, for example because it belongs to
 // another partition. Followers would otherwise truncate their logs at wrong offsets.
-func (ld *loader) checkEpochs(end int64) error {
-	l := ld.l
-	if known, ok := l.epochs.forOffset(end - 1); ld.lastEpoch < 0 || end <= l.floor.Load() || ok && known == ld.lastEpoch {
+func (ld *loader) checkEpochs(tail segment.Tail) error {
+	l, end := ld.l, tail.End
+	if known, ok := l.epochs.forOffset(end - 1); tail.Epoch < 0 || end <= l.floor.Load() || ok && known == tail.Epoch {
 		return nil
 	}
 	l.m.log.Warn("leader-epoch-checkpoint contradicts the last batch, rebuilding it from the segments", "partition", l.tp.String(), "dir", l.dir.path)
@@ -584,11 +494,11 @@ func (ld *loader) loadEpochs() error {
 // rebuildEpochs reads the epochs from the headers of the batches that recovery does not read.
 func (ld *loader) rebuildEpochs() error {
 	for _, s := range *ld.l.segments.Load() {
-		if !ld.at.clean && s.base >= ld.at.recoveryPoint {
+		if !ld.at.clean && s.Base() >= ld.at.recoveryPoint {
 			return nil
 		}
-		err := s.headers(0, s.size.Load(), func(at batchAt) bool {
-			ld.noteEpoch(&at.header)
+		err := s.Headers(0, s.Size(), func(at segment.BatchAt) bool {
+			ld.noteEpoch(&at.Header)
 			return true
 		})
 		if err != nil && record.Code(err) == cluster.UnknownServerError {
@@ -621,7 +531,7 @@ func (ld *loader) loadProducers(end int64) error {
 func (l *Log) removeStraySnapshots(end int64) error {
 	bases := map[int64]bool{}
 	for _, s := range *l.segments.Load() {
-		bases[s.base] = true
+		bases[s.Base()] = true
 	}
 	newest := int64(-1)
 	for _, o := range l.producers.snapshots {
@@ -648,12 +558,12 @@ func (ld *loader) publish(end int64) {
 	l.metaSynced.Store(ld.at.clean)
 	l.epochs.truncateFromEnd(end)
 	l.epochs.truncateFromStart(l.floor.Load())
-	l.marks.end = OffsetMetadata{Offset: end, SegmentBase: active.base, Position: active.size.Load()}
+	l.marks.end = OffsetMetadata{Offset: end, SegmentBase: active.Base(), Position: active.Size()}
 	l.leaderAcks = leaderAcks{end: end, isBound: true}
 	l.marks.hw = OffsetMetadata{Position: -1}
 	l.setHighWatermarkLocked(ld.at.highWatermark) // also makes the recovered transactions below it stable
 	for _, s := range (*l.segments.Load())[:l.Segments()-1] {
-		s.synced.Store(ld.at.clean || s.base < ld.recoveredFrom)
+		s.SetSynced(ld.at.clean || s.Base() < ld.recoveredFrom)
 	}
 	l.flushedMs.Store(clock.Millis())
 	l.cleaned.Store(min(ld.at.cleaned, end))

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // OffsetMetadata is an offset and the position of its batch in the segment files.
@@ -40,11 +41,12 @@ type Log struct {
 	tp  cluster.TopicPartition
 	dir *logDir
 	m   *Manager
+	env segment.Env // shared by its segments
 
 	cfg      atomic.Pointer[config.LogConfig]
 	name     atomic.Pointer[string] // of the partition's directory in the log dir
 	topicID  atomic.Pointer[cluster.TopicID]
-	segments atomic.Pointer[[]*segment]
+	segments atomic.Pointer[[]*segment.Segment]
 	start    atomic.Int64 // the first offset that clients see
 	floor    atomic.Int64 // the first offset that followers see; see hidden.go
 	hidden   hiddenState
@@ -129,6 +131,7 @@ type Log struct {
 
 func newLog(m *Manager, dir *logDir, tp cluster.TopicPartition, id cluster.TopicID, cfg *config.LogConfig) *Log {
 	l := &Log{tp: tp, dir: dir, m: m, loadedEpoch: cluster.NoLeaderEpoch, isActive: true}
+	l.env = segment.Env{FS: dir.fs, LogDir: dir.path, Partition: tp, OpenFiles: m.files, Owner: segmentOwner{l}}
 	name := tp.String()
 	l.name.Store(&name)
 	l.cfg.Store(cfg)
@@ -137,17 +140,15 @@ func newLog(m *Manager, dir *logDir, tp cluster.TopicPartition, id cluster.Topic
 	l.marks.cut = noCut
 	l.emptied.Store(noOffset)
 	l.flushedMs.Store(clock.Millis())
-	l.setSegments([]*segment{l.newSegment(0)})
+	l.setSegments([]*segment.Segment{l.newSegment(0)})
 	return l
 }
 
-func (l *Log) newSegment(base int64) *segment {
-	s := newSegment(l, base)
-	s.jitterMs = l.cfg.Load().RandomSegmentJitter(rand.Uint64()).Milliseconds()
-	return s
+func (l *Log) newSegment(base int64) *segment.Segment {
+	return segment.New(&l.env, base, l.cfg.Load().RandomSegmentJitter(rand.Uint64()))
 }
 
-func (l *Log) setSegments(list []*segment) { l.segments.Store(&list) }
+func (l *Log) setSegments(list []*segment.Segment) { l.segments.Store(&list) }
 
 // lockSegments takes mu for work that removes, shortens or replaces segments, renames the directory, or must not see
 // such work half done. Its holder may call besideAppends.
@@ -170,14 +171,14 @@ func (l *Log) besideAppends(work func() error) error {
 }
 
 // active returns the segment that appends use.
-func (l *Log) active() *segment {
+func (l *Log) active() *segment.Segment {
 	list := *l.segments.Load()
 	return list[len(list)-1]
 }
 
 // floorSegment returns the index of the segment that contains an offset, or -1 if the offset is before the first one.
-func floorSegment(list []*segment, offset int64) int {
-	return sort.Search(len(list), func(i int) bool { return list[i].base > offset }) - 1
+func floorSegment(list []*segment.Segment, offset int64) int {
+	return sort.Search(len(list), func(i int) bool { return list[i].Base() > offset }) - 1
 }
 
 // path returns the path of a file in the partition's directory, relative to the log dir.
@@ -362,10 +363,10 @@ func (l *Log) ioError(err error) error {
 	if e := l.broken.Load(); e != nil {
 		return e
 	}
-	if errors.Is(err, errSegmentRemoved) {
+	if errors.Is(err, segment.ErrRemoved) {
 		return &StorageError{Dir: l.dir.path, Err: err} // a retry succeeds
 	}
-	if !outOfFiles(err) && l.dir.outlives(err) {
+	if !segment.OutOfFiles(err) && l.dir.outlives(err) {
 		return l.breakDown(err)
 	}
 	return l.dir.ioError(err)

@@ -70,8 +70,8 @@ func TestTheBackgroundMakesTheFilesThatCloseWants(t *testing.T) {
 	}
 	b.open()
 	l, _ = b.Get(tp("t", 0))
-	if s := l.active(); s.times.count() != 1 || s.maxTimestamp != nowMs {
-		t.Errorf("%d entries of the time index, largest timestamp %d", s.times.count(), s.maxTimestamp)
+	if s := l.active(); timeEntries(s) != 1 || s.MaxTimestamp() != nowMs {
+		t.Errorf("%d entries of the time index, largest timestamp %d", timeEntries(s), s.MaxTimestamp())
 	}
 }
 

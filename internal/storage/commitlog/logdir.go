@@ -12,6 +12,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // logDir is one log dir.
@@ -28,8 +29,8 @@ type logDir struct {
 	ahead atomic.Pointer[error]
 
 	flushes   *flushQueue
-	grown     chan *segment // for serveWriteBack
-	grownLogs grownLogs     // for watchWrites
+	grown     chan *segment.Segment // for serveWriteBack
+	grownLogs grownLogs             // for watchWrites
 
 	register   register
 	ends       endTable
@@ -92,7 +93,7 @@ func (d *logDir) fail(err error) *StorageError {
 
 // ioError calls fail, unless there are too many open files. That is no error of the disk, and a retry can succeed.
 func (d *logDir) ioError(err error) *StorageError {
-	if outOfFiles(err) { // (Kafka takes the dir offline.)
+	if segment.OutOfFiles(err) { // (Kafka takes the dir offline.)
 		return &StorageError{Dir: d.path, Err: err}
 	}
 	return d.fail(err)

@@ -47,7 +47,7 @@ func (l *Log) deleteOldest(n int) error {
 	}
 	list := *l.segments.Load()
 	_ = l.besideAppends(func() error { // old segments are rarely in the page cache
-		l.noteRemovedMarkers(list[:n], list[n].base)
+		l.noteRemovedMarkers(list[:n], list[n].Base())
 		return nil
 	})
 	return l.besideAppends(l.dropOldest(n))
@@ -56,7 +56,7 @@ func (l *Log) deleteOldest(n int) error {
 // dropOldest takes n segments out of the log, but not the active one. The result removes their files, and needs no mu.
 func (l *Log) dropOldest(n int) (removeFiles func() error) {
 	list := *l.segments.Load()
-	first := list[n].base
+	first := list[n].Base()
 	l.raiseStart(first, "retention")
 	l.raiseFloor(first)
 	l.setSegments(slices.Clone(list[n:]))

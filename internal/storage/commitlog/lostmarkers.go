@@ -9,6 +9,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/producer"
+	"klamm/internal/storage/segment"
 )
 
 // A transaction that is open where a hole begins may have its abort marker in that hole. Without the marker, its
@@ -49,10 +50,10 @@ func (l *Log) abortAt(hole cluster.OffsetRange) ([]producer.State, error) {
 	}
 	list := *l.segments.Load()
 	s, free, hasMarkers := l.newSegment(hole.From), hole, false
-	if i := floorSegment(list, hole.From); i >= 0 && list[i].base == hole.From { // it is only too short
+	if i := floorSegment(list, hole.From); i >= 0 && list[i].Base() == hole.From { // it is only too short
 		s = list[i]
-		err := s.headers(0, s.size.Load(), func(at batchAt) bool {
-			free.From, hasMarkers = at.header.NextOffset(), hasMarkers || at.header.IsControl()
+		err := s.Headers(0, s.Size(), func(at segment.BatchAt) bool {
+			free.From, hasMarkers = at.Header.NextOffset(), hasMarkers || at.Header.IsControl()
 			return true
 		})
 		if err != nil && record.Code(err) == cluster.UnknownServerError { // reads report a damaged batch
@@ -66,7 +67,7 @@ func (l *Log) abortAt(hole cluster.OffsetRange) ([]producer.State, error) {
 	if len(open) == 0 && !hasMarkers { // markers may be from an interrupted attempt
 		return nil, nil
 	}
-	free.To = min(free.To, s.base+math.MaxInt32)
+	free.To = min(free.To, s.Base()+math.MaxInt32)
 	epoch, _ := l.epochAt(free.To - 1)
 	if err := l.insertMarkers(s, l.abortMarkers(open, free, epoch)); err != nil {
 		return nil, err
@@ -109,27 +110,27 @@ func (l *Log) abortMarkers(open []producer.State, free cluster.OffsetRange, epoc
 }
 
 // insertMarkers durably appends batches to a lost segment, and adds it to the log if it is missing.
-func (l *Log) insertMarkers(s *segment, batches []byte) error {
+func (l *Log) insertMarkers(s *segment.Segment, batches []byte) error {
 	if len(batches) == 0 {
 		return nil
 	}
 	// A start would take a file that has grown beyond its entry for the one that was lost.
 	lost := slices.Clone(l.lostEntries())
-	lost[slices.IndexFunc(lost, func(e logfile.ListedSegment) bool { return e.Base == s.base })].Size += int64(len(batches))
+	lost[slices.IndexFunc(lost, func(e logfile.ListedSegment) bool { return e.Base == s.Base() })].Size += int64(len(batches))
 	if err := l.keepLost(lost); err != nil {
 		return err
 	}
-	if err := s.append(batches, l.cfg.Load().IndexIntervalBytes); err != nil {
+	if err := appendTo(l, s, batches, l.cfg.Load().IndexIntervalBytes); err != nil {
 		return err
 	}
 	list := *l.segments.Load()
-	i := floorSegment(list, s.base)
-	s.setAppendTime(list[i+1].appendedMs.Load()) // it must not hold up retention
+	i := floorSegment(list, s.Base())
+	s.SetAppendTime(list[i+1].AppendTime()) // it must not hold up retention
 	if !slices.Contains(list, s) {
 		l.setSegments(slices.Insert(slices.Clone(list), i+1, s))
 	}
 	l.names.change()
-	return cmp.Or(s.seal(), s.sync(true), l.syncNames())
+	return cmp.Or(s.Seal(), s.Sync(true), l.syncNames())
 }
 
 // findAbortedFrom durably builds the transaction indexes and the snapshots from an offset on again, as a copy of the
@@ -140,18 +141,18 @@ func (l *Log) findAbortedFrom(offset int64) error {
 	}
 	list := *l.segments.Load()
 	for i, s := range list {
-		if s.base < offset {
+		if s.Base() < offset {
 			continue
 		}
 		ld := &loader{l: l, files: map[string]int64{}}
-		if n := len(s.aborted.entries); n > 0 {
-			ld.files[logfile.Name(s.base, logfile.TxnIndexSuffix)] = int64(n) * abortedEntrySize
+		if len(s.TxnIndex().Entries()) > 0 {
+			ld.files[logfile.Name(s.Base(), logfile.TxnIndexSuffix)] = -1
 		}
-		if err := cmp.Or(ld.findAborted(s), s.syncIndexes(false)); err != nil {
+		if err := cmp.Or(ld.findAborted(s), s.TxnIndex().Sync()); err != nil {
 			return err
 		}
 		if i < len(list)-1 {
-			l.producers.mapEnd = list[i+1].base
+			l.producers.mapEnd = list[i+1].Base()
 			if err := l.takeSnapshot(); err != nil {
 				return err
 			}

@@ -54,7 +54,7 @@ func wantCommitted(t *testing.T, l *Log, want ...int64) {
 	t.Helper()
 	follower := newBroker(t).open().log("t", 0)
 	for _, s := range *l.segments.Load() {
-		if err := s.scan(func(b record.Batch) error { _, err := follower.AppendAsFollower(b.Raw); return err }); err != nil {
+		if err := scanSegment(s, func(b record.Batch) error { _, err := follower.AppendAsFollower(b.Raw); return err }); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/producer"
+	"klamm/internal/storage/segment"
 )
 
 // A segment is lost if the segment list has it, and its file is missing or has another size at a start. It is also
@@ -34,7 +35,7 @@ func (l *Log) Holes() (holes []cluster.OffsetRange) {
 	list := *l.segments.Load()
 	for _, e := range l.lostEntries() {
 		if next := floorSegment(list, e.Base) + 1; next < len(list) {
-			holes = append(holes, cluster.OffsetRange{From: e.Base, To: list[next].base})
+			holes = append(holes, cluster.OffsetRange{From: e.Base, To: list[next].Base()})
 		}
 	}
 	return holes
@@ -55,8 +56,8 @@ func (l *Log) DeletedBelow() int64 {
 func (l *Log) BytesAfterLoss() (sum int64) {
 	lost := l.lostEntries()
 	for _, s := range *l.segments.Load() {
-		if len(lost) > 0 && s.base >= lost[0].Base {
-			sum += s.size.Load()
+		if len(lost) > 0 && s.Base() >= lost[0].Base {
+			sum += s.Size()
 		}
 	}
 	return sum
@@ -93,9 +94,9 @@ func (ld *loader) checkSegments() error {
 	}
 	lost, outdated := ld.matchSegments(entries)
 	for _, s := range ld.beforeGaps {
-		explains := func(e logfile.ListedSegment) bool { return e.Base == s.base || e.Lost && e.Base == s.end }
+		explains := func(e logfile.ListedSegment) bool { return e.Base == s.Base() || e.Lost && e.Base == s.end }
 		if !slices.ContainsFunc(entries, explains) {
-			lost = append(lost, logfile.ListedSegment{Base: s.base, Size: s.size.Load() + 1, Lost: true})
+			lost = append(lost, logfile.ListedSegment{Base: s.Base(), Size: s.Size() + 1, Lost: true})
 		}
 	}
 	if ld.skipped != nil {
@@ -139,14 +140,14 @@ func (ld *loader) matchSegments(entries []logfile.ListedSegment) (lost []logfile
 	for _, e := range entries {
 		i := floorSegment(list, e.Base)
 		var size int64 = -1
-		if i >= 0 && list[i].base == e.Base {
-			size = list[i].size.Load()
+		if i >= 0 && list[i].Base() == e.Base {
+			size = list[i].Size()
 		}
 		switch {
 		case i == len(list)-1 && size >= e.Size: // it is the active segment again, and checkEnd has judged the log's end
 			outdated = true
 		case size == e.Size, size > e.Size && e.Lost:
-			list[i].listing = listed
+			list[i].Listing = segment.Listed
 		default:
 			lost = append(lost, logfile.ListedSegment{Base: e.Base, Size: max(e.Size, size+1), Lost: true})
 		}
@@ -182,10 +183,10 @@ func (l *Log) TruncateAtLostSegment() error {
 
 // hasSpaceForCopy reports whether a second copy of segments, together with the lost ones, takes at most half of the
 // volume's free space.
-func (l *Log) hasSpaceForCopy(segments []*segment, lost []logfile.ListedSegment) bool {
+func (l *Log) hasSpaceForCopy(segments []*segment.Segment, lost []logfile.ListedSegment) bool {
 	var need int64
 	for _, s := range segments {
-		need += s.size.Load()
+		need += s.Size()
 	}
 	for _, e := range lost {
 		need += e.Size
@@ -199,8 +200,8 @@ func (l *Log) GiveUpLostSegments() error {
 	return l.resolveLostSegments(func(lost []logfile.ListedSegment) error {
 		list := *l.segments.Load()
 		for _, e := range lost {
-			if i := floorSegment(list, e.Base); i >= 0 && list[i].base == e.Base {
-				if err := list[i].dropTornBatch(); err != nil {
+			if i := floorSegment(list, e.Base); i >= 0 && list[i].Base() == e.Base {
+				if err := dropTornBatch(l, list[i]); err != nil {
 					return err
 				}
 			}
@@ -229,7 +230,7 @@ func (l *Log) noteLoss(lost []logfile.ListedSegment, aborted []producer.State) e
 	}
 	list, end := *l.segments.Load(), l.LogEndOffset()
 	if next := floorSegment(list, lost[len(lost)-1].Base) + 1; next < len(list) {
-		end = list[next].base
+		end = list[next].Base()
 	}
 	about := logfile.AboutLost(len(lost), a.Offset, end)
 	for _, p := range aborted {
@@ -239,25 +240,25 @@ func (l *Log) noteLoss(lost []logfile.ListedSegment, aborted []producer.State) e
 }
 
 // dropTornBatch removes an incomplete batch from the end of a segment, because readers could not get past it.
-func (s *segment) dropTornBatch() error {
-	size, whole, next := s.size.Load(), int64(0), s.base
-	err := s.headers(0, size, func(at batchAt) bool {
-		if end := at.position + int64(at.header.Size()); end <= size {
-			whole, next = end, at.header.NextOffset()
+func dropTornBatch(l *Log, s *segment.Segment) error {
+	size, whole, next := s.Size(), int64(0), s.Base()
+	err := s.Headers(0, size, func(at segment.BatchAt) bool {
+		if end := at.Position + int64(at.Header.Size()); end <= size {
+			whole, next = end, at.Header.NextOffset()
 		}
 		return true
 	})
 	if err != nil && record.Code(err) == cluster.UnknownServerError || whole == size {
 		return err
 	}
-	if err := s.log.setAside(cutOff{why: "the segment ended inside a batch", offset: next, tail: s, from: whole, size: size}); err != nil {
+	if err := l.setAside(cutOff{why: "the segment ended inside a batch", offset: next, tail: s, from: whole, size: size}); err != nil {
 		return err
 	}
-	if err := s.truncateFile(whole); err != nil {
+	if err := s.TruncateFile(whole); err != nil {
 		return err
 	}
-	s.wrongIndex.Store(true)
-	return s.log.repairLocked(s)
+	s.DoubtIndexes()
+	return l.repairLocked(s)
 }
 
 // resolveLostSegments calls resolve with mu held, and then removes the lost segments from the list.

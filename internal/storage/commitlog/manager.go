@@ -21,6 +21,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // Manager manages all logs of a broker (Kafka: LogManager). Safe for concurrent use.
@@ -52,7 +53,7 @@ type Manager struct {
 	queue    workQueue
 	active   activeLogs
 	removal  removals
-	files    openFiles
+	files    *segment.OpenFiles
 	small    smallSegments
 	untraced untraced
 

@@ -269,7 +269,7 @@ func (l *Log) takeOver(from *Log, compacted int64) {
 	l.found.Store(from.found.Load())
 	if end := from.LogEndOffset(); l.LogEndOffset() < end { // it ends in a gap left by compaction, without records up to the log's end
 		s := l.active()
-		l.setEnd(OffsetMetadata{Offset: end, SegmentBase: s.base, Position: s.size.Load()})
+		l.setEnd(OffsetMetadata{Offset: end, SegmentBase: s.Base(), Position: s.Size()})
 	}
 	l.floor.Store(max(l.floor.Load(), from.floor.Load()))
 	l.start.Store(max(l.floor.Load(), from.start.Load()))
@@ -292,7 +292,7 @@ func (mv *Move) settle() error {
 		if err := to.materialize(); err != nil {
 			return err
 		}
-		if _, err := to.active().file(logfile.LogSuffix, true); err != nil {
+		if err := to.active().Create(); err != nil {
 			return err
 		}
 	}

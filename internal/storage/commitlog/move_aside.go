@@ -71,7 +71,7 @@ func copyFile(from, to *Log, name string) (err error) {
 			err = to.ioError(closeErr)
 		}
 	}()
-	buf := make([]byte, scanBuffer)
+	buf := make([]byte, copyBuffer)
 	for pos := int64(0); ; pos += int64(len(buf)) {
 		n, readErr := in.ReadAt(buf, pos)
 		if readErr != nil && readErr != io.EOF {

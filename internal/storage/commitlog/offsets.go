@@ -5,7 +5,7 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
-	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // The special timestamps of ListOffsets.
@@ -42,8 +42,10 @@ func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, 
 	case LatestTieredTimestamp: // there is no tiered storage
 		return TimestampOffset{-1, -1, cluster.NoLeaderEpoch}, true, nil
 	}
-	if err := l.confirmLargestTimestamps(); err != nil {
-		return found, false, l.ioError(err)
+	for _, s := range *l.segments.Load() {
+		if err := s.ConfirmMaxTimestamp(l.repair); err != nil {
+			return found, false, l.ioError(err)
+		}
 	}
 	for {
 		l.mu.Lock()
@@ -63,7 +65,7 @@ func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, 
 
 // segmentTimes is a segment with its largest timestamp and size at one moment.
 type segmentTimes struct {
-	seg          *segment
+	seg          *segment.Segment
 	max, largest int64 // largest is the append time if no record has a timestamp
 	maxAt        int64
 	size         int64
@@ -73,7 +75,7 @@ func (l *Log) timestampView() []segmentTimes {
 	list := l.visibleSegments()
 	out := make([]segmentTimes, 0, len(list))
 	for _, s := range list {
-		out = append(out, segmentTimes{s, s.maxTimestamp, s.largestTimestamp(), s.maxTimestampAt, s.size.Load()})
+		out = append(out, segmentTimes{s, s.MaxTimestamp(), s.LargestTimestamp(), s.MaxTimestampAt(), s.Size()})
 	}
 	return out
 }
@@ -83,7 +85,7 @@ func (l *Log) timestampView() []segmentTimes {
 func (l *Log) searchTimestamp(view []segmentTimes, ts int64, pace func()) (found TimestampOffset, ok bool, err error) {
 	start := l.start.Load()
 	for i, t := range view {
-		if t.largest < ts || i+1 < len(view) && view[i+1].seg.base <= start {
+		if t.largest < ts || i+1 < len(view) && view[i+1].seg.Base() <= start {
 			continue
 		}
 		if found, ok, err = t.search(ts, start, pace); ok || err != nil {
@@ -95,33 +97,30 @@ func (l *Log) searchTimestamp(view []segmentTimes, ts int64, pace func()) (found
 
 func (t segmentTimes) search(ts, start int64, pace func()) (found TimestampOffset, ok bool, err error) {
 	s := t.seg
-	if err := s.acquire(); err != nil {
-		return found, false, err
+	if !s.Acquire() {
+		return found, false, errLogGone
 	}
-	defer s.release()
+	defer s.Release()
 	from, err := t.searchStart(ts, start)
 	if err != nil {
 		return found, false, err
 	}
-	return s.firstRecord(from, t.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp >= ts && b.LastOffset() >= start },
+	return firstRecord(s, from, t.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp >= ts && b.LastOffset() >= start },
 		func(r *record.Record) bool { return r.Timestamp >= ts && r.Offset >= start })
 }
 
 // searchStart returns a position before which all records are older than ts or below the log's start.
 func (t segmentTimes) searchStart(ts, start int64) (from int64, err error) {
 	s := t.seg
-	e, ok, err := s.times.floor(ts)
-	if ok {
-		from, err = s.positionOfTime(e.key, s.base+int64(e.val))
-	}
-	if err != nil || start <= s.base {
+	from, err = s.PositionBefore(ts)
+	if err != nil || start <= s.Base() {
 		return from, err
 	}
-	first, found, err := s.find(start, s.size.Load())
+	first, found, err := s.Find(start, s.Size())
 	if !found {
 		return t.size, err
 	}
-	return max(from, first.position), err
+	return max(from, first.Position), err
 }
 
 func (l *Log) maxTimestampRecord(view []segmentTimes, pace func()) (found TimestampOffset, ok bool, err error) {
@@ -135,15 +134,15 @@ func (l *Log) maxTimestampRecord(view []segmentTimes, pace func()) (found Timest
 		return found, false, nil
 	}
 	s := best.seg
-	if err := s.acquire(); err != nil {
-		return found, false, err
+	if !s.Acquire() {
+		return found, false, errLogGone
 	}
-	defer s.release()
-	from, err := s.positionOfTime(best.max, best.maxAt)
+	defer s.Release()
+	from, err := s.PositionOfTime(best.max, best.maxAt)
 	if err != nil {
 		return found, false, err
 	}
-	return s.firstRecord(from, best.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp == best.max },
+	return firstRecord(s, from, best.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp == best.max },
 		func(r *record.Record) bool { return r.Timestamp == best.max })
 }
 
@@ -151,15 +150,11 @@ var errStop = errors.New("stop")
 
 // firstRecord returns the first record from a position on that matches, in a batch that matches. With LogAppendTime it
 // returns the first record of the batch. The caller has acquired the segment.
-func (s *segment) firstRecord(from, size int64, pace func(), inBatch func(*record.Batch) bool, match func(*record.Record) bool) (found TimestampOffset, ok bool, err error) {
+func firstRecord(s *segment.Segment, from, size int64, pace func(), inBatch func(*record.Batch) bool, match func(*record.Record) bool) (found TimestampOffset, ok bool, err error) {
 	if from >= size {
 		return found, false, nil // also for a log that was never written, which has no file
 	}
-	f, err := s.file(logfile.LogSuffix, false)
-	if err != nil {
-		return found, false, err
-	}
-	_, err = scanBatches(f, from, size, false, func(_ int64, b record.Batch) error {
+	err = s.Scan(from, size, false, func(b record.Batch) error {
 		if !inBatch(&b) {
 			return nil
 		}

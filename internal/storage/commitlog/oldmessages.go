@@ -125,7 +125,7 @@ func (ld *loader) convertSegment(name string) error {
 // convertFile copies a segment and converts its old messages. It copies everything from the first unreadable bytes on
 // unchanged. changed is false if there are no old messages.
 func convertFile(in, out vfs.File, size int64) (changed bool, err error) {
-	buf := make([]byte, scanBuffer)
+	buf := make([]byte, copyBuffer)
 	readable := true
 	for pos, at := int64(0), int64(0); pos < size; {
 		n, err := readFull(in, buf[:min(int64(len(buf)), size-pos)], pos)

@@ -24,6 +24,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // Open checks and writes meta.properties, and locks and loads all log dirs. It fails if a dir belongs to another
@@ -39,14 +40,14 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	m.age = clock.NewCompared(o.Clock, lastWrite(o.Dirs), func(step time.Duration) {
 		m.log.Warn("the clock of this machine was set forward. If it is wrong, set it back within a day: until then no records are deleted earlier because of it", "step", step)
 	})
-	m.files.max, m.files.open = o.MaxOpenFiles, map[*segmentFile]struct{}{}
+	m.files = segment.NewOpenFiles(o.MaxOpenFiles)
 	m.untraced.start.Dirs, m.untraced.deleted = integrity.DirsNotCompared, map[logfile.Replica]cluster.MissingRecords{}
 	m.retainer.m, m.retainer.erasures = m, wait.NewSignal()
 	m.queue.init()
 	m.removal.init()
 	for _, spec := range o.Dirs {
 		d := &logDir{m: m, path: spec.Path, fs: spec.FS, volume: spec.Volume,
-			flushes: newFlushQueue(), grown: make(chan *segment, writeBackBacklog)}
+			flushes: newFlushQueue(), grown: make(chan *segment.Segment, writeBackBacklog)}
 		if d.fs != nil && d.volume == nil {
 			d.volume = volume.New(d.path, d.fs.Usage, nil)
 			d.volume.Refresh()
@@ -311,7 +312,7 @@ func (m *Manager) readCheckpoint(d *logDir, name string) (offsets map[cluster.To
 // breakOff takes a log offline that could not be loaded. Its values in the checkpoints do not change.
 func (l *Log) breakOff(at loadState, err error) {
 	l.release()
-	l.setSegments([]*segment{l.newSegment(0)})
+	l.setSegments([]*segment.Segment{l.newSegment(0)})
 	l.loadStart(at.start)
 	l.recovery.Store(at.recoveryPoint)
 	l.cleaned.Store(at.cleaned)
@@ -329,7 +330,7 @@ func (m *Manager) loadLog(l *Log, at loadState) error {
 	}
 	if err != nil {
 		err = fmt.Errorf("load log %s/%s: %w", l.dir.path, *l.name.Load(), err)
-		if outOfFiles(err) || volumeError(err) || errors.Is(err, syscall.EIO) && !l.dir.outlives(err) {
+		if segment.OutOfFiles(err) || volumeError(err) || errors.Is(err, syscall.EIO) && !l.dir.outlives(err) {
 			return err
 		}
 		l.breakOff(at, err)

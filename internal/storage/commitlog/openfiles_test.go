@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/segment"
 )
 
 // countingFS counts the open files and records the maximum.
@@ -147,7 +148,7 @@ func TestFilesOfLogsAreClosedWhenThereAreTooMany(t *testing.T) {
 	b := newBroker(t, countingFS{vfs.NewMem(), count})
 	b.opts.Log, b.opts.MaxOpenFiles = quiet, most
 	b.open()
-	held, err := func() (*FileSlice, error) {
+	held, err := func() (*segment.Slice, error) {
 		mustAppend(t, b.log("held", 0), batchOf(1, 100, nowMs))
 		r, err := b.log("held", 0).Read(0, ReadOptions{MaxBytes: 1 << 20, Isolation: LogEnd})
 		return r.Records, err

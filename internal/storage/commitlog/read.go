@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/segment"
 )
 
 // Isolation limits the records that a read may return.
@@ -28,7 +29,7 @@ type ReadOptions struct {
 
 // ReadResult is the result of a read. The caller must release Records.
 type ReadResult struct {
-	Records *FileSlice     // never nil
+	Records *segment.Slice // never nil
 	Fetch   OffsetMetadata // the requested offset and the position of its batch
 	// MaxOffset is the upper limit at the time of the read.
 	MaxOffset                                       int64
@@ -40,7 +41,7 @@ type ReadResult struct {
 }
 
 // nothing is the slice of reads without records.
-var nothing FileSlice
+var nothing segment.Slice
 
 // Read locates the batches from an offset on. It does not read them: the slice does that, into the caller's buffer. For
 // an offset below the log's start or above its end the error is OFFSET_OUT_OF_RANGE. For an offset at or above the
@@ -121,25 +122,25 @@ func (l *Log) outOfRange(offset, start, end int64) error {
 
 // locate sets the position of a limit to the start of the batch that contains it, since no part of that batch may be
 // read.
-func (l *Log) locate(list []*segment, bound *OffsetMetadata) error {
+func (l *Log) locate(list []*segment.Segment, bound *OffsetMetadata) error {
 	for i := max(floorSegment(list, bound.Offset), 0); i < len(list); i++ {
 		s := list[i]
-		if err := s.acquire(); err != nil {
+		if !s.Acquire() {
 			return errStaleSegments
 		}
-		at, found, err := s.find(bound.Offset, s.size.Load())
-		s.release()
+		at, found, err := s.Find(bound.Offset, s.Size())
+		s.Release()
 		if err != nil {
 			return l.ioError(err)
 		}
 		if found {
-			bound.SegmentBase, bound.Position = s.base, at.position
+			bound.SegmentBase, bound.Position = s.Base(), at.Position
 			l.rememberBound(*bound)
 			return nil
 		}
 	}
 	last := list[len(list)-1]
-	bound.SegmentBase, bound.Position = last.base, last.size.Load()
+	bound.SegmentBase, bound.Position = last.Base(), last.Size()
 	return nil
 }
 
@@ -154,44 +155,44 @@ func (l *Log) rememberBound(bound OffsetMetadata) {
 
 // readFrom returns the slice from the first segment that has a batch at or after the offset. If compaction has removed
 // records, the segment of the offset itself may have no such batch.
-func (l *Log) readFrom(list []*segment, offset int64, bound OffsetMetadata, o ReadOptions, r *ReadResult) error {
-	for i := max(floorSegment(list, offset), 0); i < len(list) && list[i].base <= bound.SegmentBase; i++ {
+func (l *Log) readFrom(list []*segment.Segment, offset int64, bound OffsetMetadata, o ReadOptions, r *ReadResult) error {
+	for i := max(floorSegment(list, offset), 0); i < len(list) && list[i].Base() <= bound.SegmentBase; i++ {
 		s := list[i]
-		upTo := s.size.Load()
-		if s.base == bound.SegmentBase {
+		upTo := s.Size()
+		if s.Base() == bound.SegmentBase {
 			upTo = min(upTo, bound.Position)
 		}
-		if err := s.acquire(); err != nil {
+		if !s.Acquire() {
 			return errStaleSegments
 		}
-		at, found, err := s.placeOf(offset, upTo)
+		at, found, err := s.PlaceOf(offset, upTo)
 		if err != nil || !found {
-			s.release()
+			s.Release()
 			if err != nil {
 				return l.ioError(err)
 			}
 			continue
 		}
-		r.Fetch = OffsetMetadata{Offset: offset, SegmentBase: s.base, Position: at.position}
+		r.Fetch = OffsetMetadata{Offset: offset, SegmentBase: s.Base(), Position: at.Position}
 		want := max(o.MaxBytes, 0)
-		if want < at.size {
+		if want < at.Size {
 			r.FirstEntryIncomplete = !o.MinOneMessage
 			if o.MinOneMessage {
-				want = at.size
+				want = at.Size
 			}
 		}
-		n := int(min(int64(want), upTo-at.position))
+		n := int(min(int64(want), upTo-at.Position))
 		if o.Isolation == TxnCommitted {
-			if err := l.collectAborted(list[i:], offset, at.position+int64(n), r); err != nil {
-				s.release()
+			if err := l.collectAborted(list[i:], offset, at.Position+int64(n), r); err != nil {
+				s.Release()
 				return l.ioError(err)
 			}
 		}
 		if n == 0 {
-			s.release()
+			s.Release()
 			return nil
 		}
-		r.Records = &FileSlice{seg: s, position: at.position, length: n}
+		r.Records = s.Slice(at.Position, n)
 		return nil
 	}
 	return nil
@@ -199,27 +200,24 @@ func (l *Log) readFrom(list []*segment, offset int64, bound OffsetMetadata, o Re
 
 // collectAborted lists the aborted transactions with records between an offset and a position in the first segment of
 // list (Kafka: LocalLog.addAbortedTransactions).
-func (l *Log) collectAborted(list []*segment, offset, endPosition int64, r *ReadResult) error {
-	if !slices.ContainsFunc(list, func(s *segment) bool { return s.aborted.summary().Count > 0 }) {
+func (l *Log) collectAborted(list []*segment.Segment, offset, endPosition int64, r *ReadResult) error {
+	if !slices.ContainsFunc(list, func(s *segment.Segment) bool { return s.TxnIndex().Summary().Count > 0 }) {
 		return nil
 	}
 	upper := r.MaxOffset
-	e, ok, err := list[0].offsets.ceilVal(int32(min(endPosition, 1<<31-1)))
-	if ok {
-		ok, err = list[0].confirms(e)
-	}
+	after, ok, err := list[0].OffsetAfter(endPosition)
 	if err != nil {
 		return err
 	}
 	if ok {
-		upper = list[0].base + e.key
+		upper = after
 	} else if len(list) > 1 {
-		upper = list[1].base
+		upper = list[1].Base()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range list {
-		for _, a := range s.aborted.entries {
+		for _, a := range s.TxnIndex().Entries() {
 			if a.Last >= offset && a.First < upper {
 				r.Aborted = append(r.Aborted, AbortedTxn{a.ProducerID, a.First})
 			}
@@ -229,4 +227,10 @@ func (l *Log) collectAborted(list []*segment, offset, endPosition int64, r *Read
 		}
 	}
 	return nil
+}
+
+// AbortedTxn is an aborted transaction in a fetch response.
+type AbortedTxn struct {
+	ProducerID  int64
+	FirstOffset int64
 }

@@ -6,6 +6,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/producer"
+	"klamm/internal/storage/segment"
 )
 
 // recallFirst and recallMost limit how much of the log is read, in entries of the offset index: in the first step, and
@@ -38,39 +39,22 @@ func (l *Log) recallBatches(before int64) error {
 func (r *recall) done() bool { return r.left <= 0 || r.Done() }
 
 // readBack reads a segment's headers from its end, in steps of increasing size.
-func (r *recall) readBack(s *segment, before int64) error {
-	upTo, step := s.size.Load(), recallFirst
-	v := s.offsets.ownView()
-	defer v.close()
-	for next := s.offsets.count(); upTo > 0 && !r.done(); step *= 2 {
-		next = max(next-min(step, r.left), 0)
-		r.left -= step
-		from := int64(0)
-		if next > 0 {
-			e, err := v.entry(next)
-			if err != nil {
-				return err
-			}
-			if right, err := s.confirms(e); err != nil {
-				return err
-			} else if !right {
-				continue // the next step includes these batches
-			}
-			from = int64(e.val)
-		}
+func (r *recall) readBack(s *segment.Segment, before int64) error {
+	back := s.Backward()
+	defer back.Close()
+	for step := recallFirst; !back.Done() && !r.done(); step *= 2 {
 		var part []record.BatchHeader
-		if err := s.headers(from, upTo, func(at batchAt) bool {
-			if at.header.HasProducerID() && !at.header.IsControl() && at.header.BaseOffset < before {
-				part = append(part, at.header)
+		err := back.Step(min(step, r.left), func(at segment.BatchAt) {
+			if at.Header.HasProducerID() && !at.Header.IsControl() && at.Header.BaseOffset < before {
+				part = append(part, at.Header)
 			}
-			return true
-		}); err != nil {
+		})
+		if r.left -= step; err != nil {
 			return err
 		}
 		for _, h := range slices.Backward(part) {
 			r.Add(&h)
 		}
-		upTo = from
 	}
 	return nil
 }

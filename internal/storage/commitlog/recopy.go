@@ -14,11 +14,11 @@ func (l *Log) TruncateForNewCopy(why string, setAside bool) error {
 		return err
 	}
 	floor, list := l.Floor(), *l.segments.Load()
-	if err := l.lowerCheckpoints(list[0].base); err != nil {
+	if err := l.lowerCheckpoints(list[0].Base()); err != nil {
 		return l.ioError(err)
 	}
 	if setAside && l.hasSpaceForCopy(list, nil) {
-		if err := l.setAside(cutOff{why: why, offset: list[0].base, rest: list}); err != nil {
+		if err := l.setAside(cutOff{why: why, offset: list[0].Base(), rest: list}); err != nil {
 			return l.ioError(err)
 		}
 	}

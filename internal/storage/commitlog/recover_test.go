@@ -151,14 +151,14 @@ func TestTimestampsAreFoundAfterACrashAlthoughTheIndexFilesAreEmpty(t *testing.T
 	b.kill()
 	for _, s := range *l.segments.Load() {
 		for _, suffix := range []string{logfile.IndexSuffix, logfile.TimeIndexSuffix} {
-			damage(t, b.dirs[0], s.path(suffix), func(f vfs.File, _ int64) error { return f.Truncate(0) })
+			damage(t, b.dirs[0], s.Path(suffix), func(f vfs.File, _ int64) error { return f.Truncate(0) })
 		}
 	}
 	b.open()
 	l, _ = b.Get(tp("t", 0))
 	for i, s := range *l.segments.Load() {
-		if s.maxTimestamp < nowMs || s.times.count() == 0 && s != l.active() {
-			t.Errorf("segment %d: largest timestamp %d, %d entries of the time index", i, s.maxTimestamp, s.times.count())
+		if s.MaxTimestamp() < nowMs || timeEntries(s) == 0 && s != l.active() {
+			t.Errorf("segment %d: largest timestamp %d, %d entries of the time index", i, s.MaxTimestamp(), timeEntries(s))
 		}
 	}
 	if d := cmp.Diff(offsets(0, 80), readAll(t, l, 0)); d != "" {

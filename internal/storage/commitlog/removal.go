@@ -16,6 +16,7 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // PendingDelete is a directory that waits for its removal.
@@ -158,11 +159,11 @@ func (m *Manager) removeLater(d *logDir, name string) {
 }
 
 // unlinkLater queues the files of a dropped segment, which are already renamed.
-func (m *Manager) unlinkLater(l *Log, s *segment, delay time.Duration) {
+func (m *Manager) unlinkLater(l *Log, s *segment.Segment, delay time.Duration) {
 	now := time.Now()
 	x := &removal{dir: l.dir, log: l, since: now, due: now.Add(delay)}
 	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
-		x.files = append(x.files, logfile.Name(s.base, kind+logfile.DeletedSuffix))
+		x.files = append(x.files, logfile.Name(s.Base(), kind+logfile.DeletedSuffix))
 	}
 	m.removal.add(x)
 }

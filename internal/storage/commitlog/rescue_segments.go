@@ -14,6 +14,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/retention"
+	"klamm/internal/storage/segment"
 )
 
 // RescueTerms are what is known about a topic before the start.
@@ -135,11 +136,11 @@ func (d rescueDir) scan(base, size int64) (end, newest int64, err error) {
 	}
 	defer func() { _ = f.Close() }() // it was only read
 	end, newest = base, -1
-	whole, err := scanBatches(f, 0, size, true, func(_ int64, b record.Batch) error {
+	whole, err := segment.ScanFile(f, 0, size, true, func(_ int64, b record.Batch) error {
 		end, newest = b.NextOffset(), max(newest, b.MaxTimestamp)
 		return nil
 	})
-	if errors.Is(err, errCorrupt) && size-whole < tornMax {
+	if errors.Is(err, segment.ErrCorrupt) && size-whole < tornMax {
 		if _, why := (logfile.Segment{File: f, Size: size}).Summary(whole); errors.Is(why, logfile.ErrSegmentEnds) {
 			err = nil
 		}

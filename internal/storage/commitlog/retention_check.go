@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -9,6 +8,7 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/config"
 	"klamm/internal/storage/retention"
+	"klamm/internal/storage/segment"
 )
 
 // retentionCheck takes one log to retention.Judge, and carries out the verdict.
@@ -90,15 +90,16 @@ func (c *retentionCheck) numbers() retention.Log {
 }
 
 // firstTimestampOf returns the time of the first batch, or 0 if that cannot be read. It is never after the append.
-func firstTimestampOf(list []*segment) int64 {
+func firstTimestampOf(list []*segment.Segment) int64 {
 	for _, s := range list {
-		if s.size.Load() == 0 {
+		if s.Size() == 0 {
 			continue
 		}
-		if s.loadFirstTimestamp() != nil {
+		ms, err := s.FirstBatchTime()
+		if err != nil {
 			return 0
 		}
-		return min(s.firstTimestamp, cmp.Or(s.begunMs, s.appendedMs.Load()))
+		return ms
 	}
 	return math.MaxInt64
 }

@@ -70,7 +70,7 @@ func (c *retentionCheck) yield(floor int64) error {
 			return nil
 		}
 		count := max(floorSegment(*l.segments.Load(), floor), 0)
-		if floor == n.End && l.active().size.Load() > 0 {
+		if floor == n.End && l.active().Size() > 0 {
 			count = len(n.Segments)
 		}
 		l.m.log.Warn("deleting hidden or expired segments early, because a disk is nearly full",

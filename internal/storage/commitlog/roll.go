@@ -7,24 +7,25 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // rollLocked seals the active segment and starts a new one at an offset. The sealed one is flushed in the background.
 // The caller holds mu.
-func (l *Log) rollLocked(base int64) (*segment, error) {
+func (l *Log) rollLocked(base int64) (*segment.Segment, error) {
 	list := *l.segments.Load()
 	old := list[len(list)-1]
-	replaced := old.size.Load() == 0 // the new segment replaces an empty one, whose range may not include the offset
+	replaced := old.Size() == 0 // the new segment replaces an empty one, whose range may not include the offset
 	if replaced {
-		if old.base == base {
+		if old.Base() == base {
 			return old, nil
 		}
 		list = list[:len(list)-1]
 	} else {
-		if err := old.seal(); err != nil {
+		if err := old.Seal(); err != nil {
 			return nil, err
 		}
-		old.synced.Store(false) // see flushSegment
+		old.SetSynced(false) // see flushSegment
 		l.producers.mapEnd = base
 		if err := l.takeSnapshot(); err != nil {
 			return nil, err
@@ -32,7 +33,7 @@ func (l *Log) rollLocked(base int64) (*segment, error) {
 	}
 	s := l.newSegment(base)
 	if l.onDisk.Load() {
-		if _, err := s.file(logfile.LogSuffix, true); err != nil {
+		if err := s.Create(); err != nil {
 			return nil, err
 		}
 	}
@@ -40,7 +41,7 @@ func (l *Log) rollLocked(base int64) (*segment, error) {
 	l.touch(time.Now().UnixMilli())
 	l.setSegments(append(slices.Clone(list), s))
 	if replaced { // not before: a log without any segment would begin at 0 after a power cut
-		if err := l.discard([]*segment{old}); err != nil {
+		if err := l.discard([]*segment.Segment{old}); err != nil {
 			return nil, err
 		}
 	}
@@ -99,16 +100,16 @@ func (l *Log) saveLater() error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	s := l.active()
-	if !l.onDisk.Load() || l.gone.Load() || s.has(logfile.IndexSuffix) && s.has(logfile.TimeIndexSuffix) {
+	if !l.onDisk.Load() || l.gone.Load() || s.HasIndexes() {
 		return nil
 	}
 	l.names.change()
-	return s.makeIndexes()
+	return s.MakeIndexes()
 }
 
 // discard removes segments from use. Their files get the suffix ".deleted" and are deleted after file.delete.delay.ms.
-func (l *Log) discard(list []*segment) error {
-	if err := l.unlist(list, leaving); err != nil {
+func (l *Log) discard(list []*segment.Segment) error {
+	if err := l.unlist(list, segment.Leaving); err != nil {
 		return err
 	}
 	delay := l.cfg.Load().FileDeleteDelay
@@ -116,16 +117,16 @@ func (l *Log) discard(list []*segment) error {
 		switch {
 		case !l.onDisk.Load():
 		case l.staged: // it has no readers, and may need the space
-			if err := s.removeFiles(); err != nil {
+			if err := s.RemoveFiles(); err != nil {
 				return err
 			}
 		default:
-			if err := s.rename(logfile.DeletedSuffix); err != nil {
+			if err := s.Rename(logfile.DeletedSuffix); err != nil {
 				return err
 			}
 			l.m.unlinkLater(l, s, delay)
 		}
-		s.drop()
+		s.Drop()
 	}
 	l.names.change()
 	return nil
@@ -133,7 +134,7 @@ func (l *Log) discard(list []*segment) error {
 
 // discardDurably does the same for segments that must not return after a power cut. It begins with the last one, so
 // that a power cut in between leaves a shorter log and not one with a hole.
-func (l *Log) discardDurably(list []*segment) error {
+func (l *Log) discardDurably(list []*segment.Segment) error {
 	list = slices.Clone(list)
 	slices.Reverse(list)
 	if len(list) == 0 || !l.onDisk.Load() {
@@ -169,7 +170,7 @@ func (l *Log) complete(flushedAlone bool) error {
 // writeRest writes the data that appends have left in memory. The caller holds mu.
 func (l *Log) writeRest() error {
 	if l.touched {
-		if err := l.active().seal(); err != nil {
+		if err := l.active().Seal(); err != nil {
 			return err
 		}
 		l.names.change()
@@ -192,8 +193,8 @@ func (l *Log) flushRest() error {
 		return nil
 	}
 	if l.unsynced {
-		if s := l.active(); s.size.Load() > 0 {
-			if err := s.sync(true); err != nil {
+		if s := l.active(); s.Size() > 0 {
+			if err := s.Sync(true); err != nil {
 				return err
 			}
 		}
@@ -210,6 +211,6 @@ func (l *Log) flushRest() error {
 // release closes the files of a completed log.
 func (l *Log) release() {
 	for _, s := range *l.segments.Load() {
-		s.drop()
+		s.Drop()
 	}
 }

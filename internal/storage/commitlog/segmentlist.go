@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // The segment list is a file with the sealed and durable segments of a log. Without it, a lost segment would look like
@@ -13,15 +14,6 @@ import (
 // A segment enters the list after it is durable, and leaves it durably before it is changed or removed. A list that is
 // missing or damaged proves nothing, and is written again.
 
-// listing is the state of a segment in the segment list.
-type listing uint8
-
-const (
-	notListed listing = iota
-	listed
-	leaving // the segment is being removed, and must not be listed again
-)
-
 // listSegments adds the sealed segments below the recovery point to the list. If the file cannot be written, the next
 // call retries: no record depends on it.
 func (l *Log) listSegments() {
@@ -29,8 +21,8 @@ func (l *Log) listSegments() {
 	defer l.saving.Unlock()
 	list, durable := *l.segments.Load(), l.recovery.Load()
 	for i, s := range list[:len(list)-1] {
-		if s.listing == notListed && list[i+1].base <= durable {
-			s.listing, l.segmentListStale = listed, true
+		if s.Listing == segment.NotListed && list[i+1].Base() <= durable {
+			s.Listing, l.segmentListStale = segment.Listed, true
 		}
 	}
 	if l.segmentListStale {
@@ -52,13 +44,13 @@ func (l *Log) syncSegmentList() error {
 }
 
 // unlist durably removes segments from the list, and gives them a new state.
-func (l *Log) unlist(segments []*segment, state listing) error {
+func (l *Log) unlist(segments []*segment.Segment, state segment.Listing) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	changed := false
 	for _, s := range segments {
-		changed = changed || s.listing == listed
-		s.listing = state
+		changed = changed || s.Listing == segment.Listed
+		s.Listing = state
 	}
 	if !changed {
 		return nil
@@ -90,8 +82,8 @@ func (l *Log) writeSegmentList() error {
 	lost := l.lostEntries()
 	entries := slices.Clone(lost)
 	for _, s := range *l.segments.Load() {
-		if s.listing == listed && !slices.ContainsFunc(lost, func(e logfile.ListedSegment) bool { return e.Base == s.base }) {
-			entries = append(entries, logfile.ListedSegment{Base: s.base, Size: s.size.Load()})
+		if s.Listing == segment.Listed && !slices.ContainsFunc(lost, func(e logfile.ListedSegment) bool { return e.Base == s.Base() }) {
+			entries = append(entries, logfile.ListedSegment{Base: s.Base(), Size: s.Size()})
 		}
 	}
 	if len(entries) == 0 {
@@ -101,7 +93,7 @@ func (l *Log) writeSegmentList() error {
 	if len(lost) > 0 {
 		write = vfs.WriteFileSync // the list may be the only evidence
 	}
-	name := max(l.segmentList, logfile.SegmentListName(l.active().base))
+	name := max(l.segmentList, logfile.SegmentListName(l.active().Base()))
 	if err := write(l.dir.fs, l.path(name+".tmp"), logfile.EncodeSegmentList(l.TopicID(), l.tp.Partition, entries)); err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ func (l *Log) settleLocked(now time.Time) (names []string, err error) {
 	}
 	l.settled = min(l.settled+1, settleDoublings)
 	end := l.LogEndOffset()
-	base := l.active().base
+	base := l.active().Base()
 	names = []string{
 		logfile.Name(base, logfile.LogSuffix), logfile.Name(base, logfile.IndexSuffix), logfile.Name(base, logfile.TimeIndexSuffix), logfile.Name(end, logfile.SnapshotSuffix), logfile.LeaderEpochs,
 		logfile.PartitionMeta,

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // journal lists the operations on a file system while it is on.
@@ -262,7 +263,7 @@ func checkAfterCrash(t *testing.T, fsys vfs.FS, promised int64) {
 	if d := cmp.Diff(want, l.ActiveProducers()); d != "" {
 		t.Errorf("producers after a clean stop (-before +after):\n%s", d)
 	}
-	if at := l.active().maxTimestamp; at != nowMs+end {
+	if at := l.active().MaxTimestamp(); at != nowMs+end {
 		t.Errorf("largest timestamp %d, want %d", at-nowMs, end)
 	}
 }
@@ -446,8 +447,8 @@ func TestRecoveryRightsTheFilesOfASettledLog(t *testing.T) {
 			_, err := f.WriteAt(make([]byte, 4*logfile.OffsetEntryWidth), size)
 			return err
 		}},
-		{"more entries than are held in memory", 2*tailEntries + 10, logfile.TimeIndexSuffix, func(f vfs.File, size int64) error {
-			_, err := f.WriteAt(make([]byte, tailEntries*logfile.TimeEntryWidth), size)
+		{"more entries than are held in memory", 2*segment.TailEntries + 10, logfile.TimeIndexSuffix, func(f vfs.File, size int64) error {
+			_, err := f.WriteAt(make([]byte, segment.TailEntries*logfile.TimeEntryWidth), size)
 			return err
 		}},
 	} {

@@ -8,6 +8,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
 	"klamm/internal/storage/producer"
+	"klamm/internal/storage/segment"
 )
 
 // A producer can start a segment with every batch: with timestamps that are segment.ms apart, or with small settings of
@@ -64,12 +65,12 @@ func (m *Manager) SmallSegments() SmallSegments {
 
 // admitRollLocked reports whether the active segment may be rolled now, and counts it if it is small. The caller holds
 // mu.
-func (l *Log) admitRollLocked(s *segment) bool {
-	size, most, small := s.size.Load(), int64(l.m.o.MaxSmallSegments), &l.m.small
+func (l *Log) admitRollLocked(s *segment.Segment) bool {
+	size, most, small := s.Size(), int64(l.m.o.MaxSmallSegments), &l.m.small
 	if size == 0 || size >= smallSegmentBytes {
 		return true
 	}
-	if most > 0 && clock.Nanos()-s.opened < int64(postponeMax) {
+	if most > 0 && s.Age() < postponeMax {
 		if n := int64(l.producers.Len()); n > fewProducers && size < n*producer.SnapshotEntrySize {
 			return false
 		}
@@ -97,7 +98,7 @@ func (m *Manager) recountSmallSegments() {
 	for _, l := range m.liveLogs() {
 		list := *l.segments.Load()
 		for _, s := range list[:len(list)-1] {
-			if s.size.Load() < smallSegmentBytes {
+			if s.Size() < smallSegmentBytes {
 				n++
 			}
 		}

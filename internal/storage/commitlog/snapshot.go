@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/producer"
+	"klamm/internal/storage/segment"
 )
 
 // takeSnapshot writes the state as of mapEnd, without a sync. The caller holds l.mu.
@@ -104,7 +105,7 @@ func (l *Log) loadSnapshot(upTo int64) error {
 			p.mapEnd, p.snapEnd = offset, offset
 			return nil
 		}
-		if !errors.Is(err, errCorrupt) {
+		if !errors.Is(err, segment.ErrCorrupt) {
 			return err
 		}
 		l.m.log.Warn("removed a damaged producer snapshot", "partition", l.tp.String(), "offset", offset, "err", err)
@@ -120,7 +121,7 @@ func (l *Log) readSnapshot(offset int64) error {
 	name := l.path(logfile.Name(offset, logfile.SnapshotSuffix))
 	data, err := vfs.ReadFile(l.dir.fs, name)
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w: %w", errCorrupt, err)
+		return fmt.Errorf("%w: %w", segment.ErrCorrupt, err)
 	}
 	if err != nil {
 		return err
@@ -129,7 +130,7 @@ func (l *Log) readSnapshot(offset int64) error {
 	o := producer.LoadOptions{WallMs: now, MonotonicMs: clock.Millis(), SeenMs: l.m.Millis(),
 		EarliestMs: min(now, l.m.AgeMillis()), ExpiryMs: l.m.producerExpiry().Milliseconds()}
 	if err := l.producers.Load(data, o, l.epochs.forOffset); err != nil {
-		return fmt.Errorf("%w: snapshot %s: %w", errCorrupt, name, err)
+		return fmt.Errorf("%w: snapshot %s: %w", segment.ErrCorrupt, name, err)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/producer"
+	"klamm/internal/storage/segment"
 )
 
 // StagedAtOnce is the number of Staged logs that a caller may fill at a time. They share the memory of one compaction.
@@ -253,16 +254,16 @@ func (s *Staged) cleanableEnd() (int64, error) {
 	list := *s.l.segments.Load()
 	i, stable := max(floorSegment(list, s.o.Compacted), 0), max(floorSegment(list, s.l.LastStableOffset()), 0)
 	if stable <= i {
-		return list[stable].base, nil
+		return list[stable].Base(), nil
 	}
-	if err := list[i].acquire(); err != nil {
-		return 0, err
+	if !list[i].Acquire() {
+		return 0, errLogGone
 	}
-	defer list[i].release()
-	end := list[i].base
-	err := list[i].headers(0, list[i].size.Load(), func(first batchAt) bool {
-		if first.header.NextOffset() <= s.o.Compacted {
-			end = list[i+1].base
+	defer list[i].Release()
+	end := list[i].Base()
+	err := list[i].Headers(0, list[i].Size(), func(first segment.BatchAt) bool {
+		if first.Header.NextOffset() <= s.o.Compacted {
+			end = list[i+1].Base()
 		}
 		return false
 	})
@@ -284,8 +285,8 @@ func (s *Staged) Save() error {
 
 // Scan passes each batch to visit.
 func (s *Staged) Scan(visit func(batch []byte) error) error {
-	for _, segment := range *s.l.segments.Load() {
-		if err := segment.scan(func(b record.Batch) error { return visit(b.Raw) }); err != nil {
+	for _, seg := range *s.l.segments.Load() {
+		if err := scanSegment(seg, func(b record.Batch) error { return visit(b.Raw) }); err != nil {
 			return err
 		}
 	}

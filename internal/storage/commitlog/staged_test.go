@@ -91,7 +91,7 @@ func TestAStagedLogContinuesAfterAPowerCut(t *testing.T) {
 		check(err)
 		var got []int64
 		for _, s := range *l.segments.Load() {
-			check(s.scan(func(b record.Batch) error {
+			check(scanSegment(s, func(b record.Batch) error {
 				return b.ForEach(0, func(r *record.Record) error { got = append(got, r.Offset); return nil })
 			}))
 		}

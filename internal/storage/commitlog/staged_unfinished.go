@@ -125,7 +125,7 @@ func (u unfinishedLog) load(l *Log) error {
 	if err := l.load(loadState{recoveryPoint: u.End, pointKnown: true, highWatermark: u.End}); err != nil {
 		return err
 	}
-	if l.LogEndOffset() != u.End || l.active().size.Load() != u.Position || l.HasLostSegments() {
+	if l.LogEndOffset() != u.End || l.active().Size() != u.Position || l.HasLostSegments() {
 		return fmt.Errorf("%s lacks records below offset %d", u.name, u.End)
 	}
 	return nil

@@ -6,13 +6,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
+	"klamm/internal/storage/segment"
 )
 
 func TestSegmentsAreWrittenBackInWholeSteps(t *testing.T) {
@@ -66,7 +66,7 @@ func TestAppendsDoNotWaitForTheSyncsAndUnlinksOfOtherWork(t *testing.T) {
 			}
 			appended, value := map[string]string{}, strings.Repeat("v", b.cfg.SegmentBytes/2)
 			meanwhile = func(op vfs.Op) {
-				if !l.isUnlocked() {
+				if !isUnlocked(l) {
 					t.Errorf("clients wait for the %s of %s", op.Kind, op.Name)
 					return
 				}
@@ -91,18 +91,26 @@ func TestAppendsDoNotWaitForTheSyncsAndUnlinksOfOtherWork(t *testing.T) {
 }
 
 // isUnlocked reports whether the locks of appends and reads are free.
-func (l *Log) isUnlocked() bool {
-	locks := []*sync.Mutex{&l.mu}
-	for _, s := range *l.segments.Load() {
-		locks = append(locks, &s.files.Mutex)
+func isUnlocked(l *Log) bool {
+	if !l.mu.TryLock() {
+		return false
 	}
-	for _, lock := range locks {
-		if !lock.TryLock() {
-			return false
+	l.mu.Unlock()
+	acquired := make(chan struct{})
+	go func() {
+		defer close(acquired)
+		for _, s := range *l.segments.Load() {
+			if s.Acquire() {
+				s.Release()
+			}
 		}
-		lock.Unlock()
+	}()
+	select {
+	case <-acquired:
+		return true
+	case <-time.After(10 * time.Second): // the caller holds the lock of a segment
+		return false
 	}
-	return true
 }
 
 // cachingDisk has a reserve file, and counts the attempts to sync it.
@@ -129,11 +137,11 @@ func TestTheCacheOfTheDiskIsEmptiedBySizeAndTime(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			d := &logDir{volume: v, grown: make(chan *segment)}
+			d := &logDir{volume: v, grown: make(chan *segment.Segment)}
 			go d.serveWriteBack(t.Context())
 			for range 4 * cacheSteps {
 				advance(pause)
-				d.grown <- &segment{}
+				d.grown <- &segment.Segment{}
 				synctest.Wait()
 			}
 			if syncs != want {

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/compact"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // This file lists and reads what the disks really have, whatever the Manager knows of it. Files are renamed meanwhile,
@@ -108,8 +109,8 @@ func (d StoredDir) filesIn(dir string) (files []StoredFile, _ error) {
 		f := StoredFile{Path: name, Base: base, Aside: dir != d.Name, fs: d.fs, limit: math.MaxInt64,
 			Deleted: strings.HasSuffix(suffix, logfile.DeletedSuffix)}
 		if d.Log != nil && !f.Aside && suffix == logfile.LogSuffix {
-			if active := d.Log.active(); active.base == base {
-				f.limit = active.size.Load()
+			if active := d.Log.active(); active.Base() == base {
+				f.limit = active.Size()
 			}
 		}
 		files = append(files, f)
@@ -128,16 +129,16 @@ func (f StoredFile) Scan(visit func(record.Batch) error) error {
 	if err != nil {
 		return err
 	}
-	_, err = scanBatches(file, 0, min(size, f.limit), true, func(_ int64, b record.Batch) error { return visit(b) })
+	_, err = segment.ScanFile(file, 0, min(size, f.limit), true, func(_ int64, b record.Batch) error { return visit(b) })
 	return err
 }
 
 // ScanLog calls visit for each batch of a log. aborted means nothing for a marker.
 func ScanLog(l *Log, visit func(b record.Batch, aborted bool) error) error {
 	list := *l.segments.Load()
-	txns := compact.NewTxns(abortedFrom(l, list, list[0].base))
+	txns := compact.NewTxns(abortedFrom(l, list, list[0].Base()))
 	for _, s := range list {
-		err := s.scan(func(b record.Batch) error {
+		err := scanSegment(s, func(b record.Batch) error {
 			aborted, err := txns.Observe(b)
 			if err != nil {
 				return err
@@ -145,7 +146,7 @@ func ScanLog(l *Log, visit func(b record.Batch, aborted bool) error) error {
 			return visit(b, aborted)
 		})
 		if errors.Is(err, errCleanAborted) {
-			return fmt.Errorf("segment %d of %s: %w", s.base, l.tp, fs.ErrNotExist)
+			return fmt.Errorf("segment %d of %s: %w", s.Base(), l.tp, fs.ErrNotExist)
 		}
 		if err != nil {
 			return err

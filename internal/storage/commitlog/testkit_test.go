@@ -15,8 +15,9 @@ import (
 	"klamm/internal/config/configtest"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/producer"
-
+	"klamm/internal/storage/segment"
 	_ "klamm/internal/testkit/testdisk" // tests start brokers and logs, which sync to the disk
 )
 
@@ -260,3 +261,9 @@ func advance(d time.Duration) {
 }
 
 func textLog(w io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(w, nil)) }
+
+// timeEntries returns the number of entries in a segment's time index.
+func timeEntries(s *segment.Segment) int64 {
+	_, size := s.IndexSizes()
+	return size / logfile.TimeEntryWidth
+}

@@ -283,7 +283,7 @@ func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error 
 	defer x.held.loading.Unlock()
 	err := m.dropOutdated(tp)
 	if err == nil {
-		err = m.withFreeFiles(func() error { return m.loadHeld(x, tp) })
+		err = m.files.WithFreeFiles(func() error { return m.loadHeld(x, tp) })
 	}
 	if err != nil {
 		m.removal.putBack(x)
@@ -351,7 +351,7 @@ func (m *Manager) giveName(l *Log, at loadState) error {
 			return err
 		}
 	}
-	if l.LogStartOffset() > (*l.segments.Load())[0].base {
+	if l.LogStartOffset() > (*l.segments.Load())[0].Base() {
 		if err := m.checkpointLogStarts(l.dir, m.logsIn(l.dir)); err != nil {
 			return err
 		}

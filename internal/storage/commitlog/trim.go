@@ -7,32 +7,32 @@ import (
 	"errors"
 
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/segment"
 )
 
 // trimSegment rewrites a sealed segment without its records below an offset. All batch headers and markers stay. So the
 // log gets no gap, and a recovery or a follower finds the same producers, transactions and leader epochs as before.
-func trimSegment(ctx context.Context, s *segment, below, truncations int64) error {
-	l := s.log
+func trimSegment(ctx context.Context, l *Log, s *segment.Segment, below, truncations int64) error {
 	// After a crash, clients must not be offered the emptied batches, and the next segment must be there.
 	if err := cmp.Or(l.m.SaveLogStarts([]*Log{l}), flushSealed(l)); err != nil {
 		return err
 	}
-	out, aborted := newOutput(s), abortedFrom(l, []*segment{s}, s.base)
+	out, aborted := s.NewCleaned(), abortedFrom(l, []*segment.Segment{s}, s.Base())
 	filter := func(b record.Batch) ([]byte, error) {
 		for ; len(aborted) > 0 && aborted[0].Last <= b.LastOffset(); aborted = aborted[1:] {
-			if err := out.aborted.append(aborted[0]); err != nil {
+			if err := out.TxnIndex().Append(aborted[0]); err != nil {
 				return nil, err
 			}
 		}
 		return b.Trim(below)
 	}
-	return rewrite{group: []*segment{s}, out: out, filter: filter, pace: newCleanerPace(ctx, l), truncations: truncations}.run()
+	return rewrite{log: l, group: []*segment.Segment{s}, out: out, filter: filter, pace: newCleanerPace(ctx, l), truncations: truncations}.run()
 }
 
 // hasRecordsBelow reports whether trimSegment would change a segment.
-func hasRecordsBelow(s *segment, offset int64) (has bool, _ error) {
+func hasRecordsBelow(s *segment.Segment, offset int64) (has bool, _ error) {
 	stop := errors.New("the answer is known")
-	err := s.scan(func(b record.Batch) error {
+	err := scanSegment(s, func(b record.Batch) error {
 		kept, err := b.Trim(offset)
 		has = !bytes.Equal(kept, b.Raw)
 		if err == nil && (has || b.NextOffset() >= offset) {

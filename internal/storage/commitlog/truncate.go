@@ -7,8 +7,8 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
-	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/producer"
+	"klamm/internal/storage/segment"
 )
 
 // TruncateTo removes every record at or after an offset. It reports whether there was any (Kafka:
@@ -57,7 +57,7 @@ func (l *Log) truncateLocked(n int, offset int64) error {
 	}
 	l.touch(time.Now().UnixMilli())
 	l.setSegments(slices.Clone(list[:n]))
-	if err := l.unlist(list[n-1:], notListed); err != nil {
+	if err := l.unlist(list[n-1:], segment.NotListed); err != nil {
 		return err
 	}
 	// The removal of the later segments must be durable before this one is truncated. Otherwise a power cut in between
@@ -65,10 +65,10 @@ func (l *Log) truncateLocked(n int, offset int64) error {
 	if err := l.discardDurably(list[n:]); err != nil {
 		return err
 	}
-	if err := last.truncateTo(offset); err != nil {
+	if err := last.TruncateTo(offset, l.repairLocked); err != nil {
 		return err
 	}
-	l.lowerEnd(OffsetMetadata{Offset: offset, SegmentBase: last.base, Position: last.size.Load()})
+	l.lowerEnd(OffsetMetadata{Offset: offset, SegmentBase: last.Base(), Position: last.Size()})
 	if err := l.removeSnapshots(func(o int64) bool { return o > offset }); err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (l *Log) restartLocked(offset int64) error {
 		return err
 	}
 	l.touch(time.Now().UnixMilli())
-	if offset < old[0].base {
+	if offset < old[0].Base() {
 		if err := l.forgetRemovedMarkers(); err != nil {
 			return err
 		}
@@ -161,7 +161,7 @@ func (l *Log) restartLocked(offset int64) error {
 	if err := l.makeSegmentFile(s); err != nil {
 		return err
 	}
-	l.setSegments([]*segment{s})
+	l.setSegments([]*segment.Segment{s})
 	l.start.Store(offset)
 	l.floor.Store(offset)
 	l.hidden.lowerings.Add(1)
@@ -191,11 +191,11 @@ func (l *Log) announceStart(offset int64) error {
 }
 
 // makeSegmentFile durably creates the file of an empty segment, if the log has files.
-func (l *Log) makeSegmentFile(s *segment) error {
+func (l *Log) makeSegmentFile(s *segment.Segment) error {
 	if !l.onDisk.Load() {
 		return nil
 	}
-	if _, err := s.file(logfile.LogSuffix, true); err != nil {
+	if err := s.Create(); err != nil {
 		return err
 	}
 	l.names.change()
@@ -226,7 +226,7 @@ func (l *Log) rebuildProducers(offset int64) error {
 	}
 	p := &l.producers
 	list := *l.segments.Load()
-	for i := max(floorSegment(list, p.mapEnd), 0); i < len(list) && list[i].base < offset && p.mapEnd < offset; i++ {
+	for i := max(floorSegment(list, p.mapEnd), 0); i < len(list) && list[i].Base() < offset && p.mapEnd < offset; i++ {
 		if err := l.replaySegment(list[i], offset); err != nil {
 			return err
 		}
@@ -235,17 +235,13 @@ func (l *Log) rebuildProducers(offset int64) error {
 	return l.recallBatches(offset)
 }
 
-func (l *Log) replaySegment(s *segment, below int64) error {
-	size := s.size.Load()
-	from, found, err := s.find(l.producers.mapEnd, size)
+func (l *Log) replaySegment(s *segment.Segment, below int64) error {
+	size := s.Size()
+	from, found, err := s.Find(l.producers.mapEnd, size)
 	if err != nil || !found {
 		return err
 	}
-	f, err := s.file(logfile.LogSuffix, false)
-	if err != nil {
-		return err
-	}
-	_, err = scanBatches(f, from.position, size, false, func(_ int64, b record.Batch) error {
+	err = s.Scan(from.Position, size, false, func(b record.Batch) error {
 		if b.BaseOffset >= below || b.NextOffset() <= l.producers.mapEnd {
 			return nil
 		}
@@ -254,7 +250,7 @@ func (l *Log) replaySegment(s *segment, below int64) error {
 		}
 		return l.producers.EndTxns(func(producer.Abort) error { return nil }) // the segment's index has it
 	})
-	if errors.Is(err, errCorrupt) {
+	if errors.Is(err, segment.ErrCorrupt) {
 		l.m.log.Error("a segment that was already flushed is damaged. Check the disk", "partition", l.tp.String(), "dir", l.dir.path, "offset", l.producers.mapEnd, "err", err)
 		return nil
 	}

@@ -39,8 +39,8 @@ func TestALostTransactionIndexIsBuiltAgain(t *testing.T) {
 	}
 	indexes := func(b *broker) (out []string) {
 		for _, s := range *b.log("t", 0).segments.Load() {
-			if s.aborted.summary().Count > 0 {
-				out = append(out, "t-0/"+logfile.Name(s.base, logfile.TxnIndexSuffix))
+			if s.TxnIndex().Summary().Count > 0 {
+				out = append(out, "t-0/"+logfile.Name(s.Base(), logfile.TxnIndexSuffix))
 			}
 		}
 		return out
@@ -111,7 +111,7 @@ func TestAllIndexesAreBuiltAgain(t *testing.T) {
 		}
 	}
 	b.open()
-	if got := (*b.log("t", 0).segments.Load())[0].aborted.entries; len(got) != 1 || got[0].ProducerID != 1 {
+	if got := (*b.log("t", 0).segments.Load())[0].TxnIndex().Entries(); len(got) != 1 || got[0].ProducerID != 1 {
 		t.Errorf("aborted transactions %v", got)
 	}
 }

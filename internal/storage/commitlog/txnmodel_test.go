@@ -244,8 +244,8 @@ func TestReadersGetWholeTransactions(t *testing.T) {
 			},
 			"erase": func(rt *rapid.T) {
 				erased = rapid.Int64Range(erased, m.hw).Draw(rt, "erased")
-				for list := *l.segments.Load(); len(list) > 1 && list[0].base < erased && list[1].base <= m.hw; list = list[1:] {
-					if err := trimSegment(context.Background(), list[0], erased, l.truncations.Load()); err != nil {
+				for list := *l.segments.Load(); len(list) > 1 && list[0].Base() < erased && list[1].Base() <= m.hw; list = list[1:] {
+					if err := trimSegment(context.Background(), l, list[0], erased, l.truncations.Load()); err != nil {
 						rt.Fatal(err)
 					}
 				}

@@ -55,7 +55,7 @@ func endedAt(offset int64) func(*integrity.Facts) {
 func (l *Log) facts() integrity.Facts {
 	f := l.foundFacts()
 	lost := l.lostEntries()
-	f.Hole = len(lost) > 0 && lost[0].Base < l.active().base // otherwise only the end is missing
+	f.Hole = len(lost) > 0 && lost[0].Base < l.active().Base() // otherwise only the end is missing
 	f.HasRecords = l.LogEndOffset() > l.Floor()
 	if l.IsFilled() {
 		f.Files, f.HasRecords = integrity.Removed, false

@@ -4,8 +4,7 @@ import (
 	"context"
 	"time"
 
-	"klamm/internal/base/vfs"
-	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // Linux leaves written pages in memory for half a minute, or until a sync. It then fills the disk's queue with all of
@@ -22,13 +21,13 @@ const (
 	cacheSteps, cacheInterval = 8, 200 * time.Millisecond
 )
 
-// noteGrowth schedules a write-back if the segment has completed a step.
-func (s *segment) noteGrowth(from, to int64) {
-	if from/writeBackStep == to/writeBackStep {
+// noteGrowth schedules a write-back if a segment has completed a step since it had a size.
+func (d *logDir) noteGrowth(s *segment.Segment, from int64) {
+	if from/writeBackStep == s.Size()/writeBackStep {
 		return
 	}
 	select {
-	case s.log.dir.grown <- s:
+	case d.grown <- s:
 	default:
 	}
 }
@@ -39,7 +38,8 @@ func (d *logDir) serveWriteBack(ctx context.Context) {
 	for {
 		select {
 		case s := <-d.grown:
-			s.writeBack()
+			// Leave out the incomplete step: on some disks, an append to a page waits while that is being written.
+			s.WriteBack(s.Size() / writeBackStep * writeBackStep)
 		case <-ctx.Done():
 			return
 		}
@@ -48,18 +48,5 @@ func (d *logDir) serveWriteBack(ctx context.Context) {
 			d.volume.FlushCache()
 			steps, emptied = 0, time.Now()
 		}
-	}
-}
-
-// writeBack leaves out the incomplete step: on some disks, an append to a page waits while that is being written. It
-// ignores errors, since the next append or sync gets them.
-func (s *segment) writeBack() {
-	size := s.size.Load() / writeBackStep * writeBackStep
-	if size == 0 || s.acquire() != nil {
-		return
-	}
-	defer s.release()
-	if f, err := s.heldFile(logfile.LogSuffix); err == nil {
-		vfs.WriteBack(f, size)
 	}
 }

@@ -2,117 +2,26 @@ package commitlog
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
-	"klamm/internal/protocol/record"
-	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
-// Only the disk's answer proves that bytes are on it, and the system gives that answer once (see package vfs). So each
-// segment knows how many of its bytes are written: the disk has taken them without an error. They need not be durable.
-// Every sync of a segment goes through askDisk, which raises that number. Recovery compares the later bytes with the
-// disk (recover_cache.go).
-
-// writtenBytes is what the disk has answered about a segment.
-type writtenBytes struct {
-	// mu is held while the disk is asked. Of two syncs at once only one would get an error, and the other would succeed.
-	mu  sync.Mutex
-	err error // the disk's refusal, which no later sync can take back; guarded by mu
-
-	size      atomic.Int64 // the bytes below it are written
-	issued    atomic.Int64 // the end of the last write
-	unwatched atomic.Int64 // the value of issued when the .log file was last closed
-}
-
-// truncate forgets the bytes from a position on. The caller holds mu.
-func (w *writtenBytes) truncate(size int64) {
-	for _, n := range []*atomic.Int64{&w.size, &w.issued, &w.unwatched} {
-		n.Store(min(n.Load(), size))
-	}
-}
-
-// askDisk calls ask, which waits for the write-back of the .log file, and returns nil if the segment's bytes so far are
-// written. The caller has acquired the segment.
-func (s *segment) askDisk(ask func(*segmentFile) error) error {
-	w := &s.written
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.err != nil {
-		return w.err
-	}
-	f, err := s.file(logfile.LogSuffix, false)
-	if err != nil {
-		return err
-	}
-	size := s.size.Load()
-	if err = ask(f.(*segmentFile)); err == nil {
-		size = min(size, s.size.Load()) // ask may truncate
-		err = s.checkUnwatched(f, size)
-	}
-	if err == nil {
-		w.size.Store(size)
-	} else if !outOfFiles(err) {
-		w.err = err
-	}
-	return err
-}
-
-// checkUnwatched reads the new batches if their file was closed before they were written. The system may then have
-// forgotten their error, but only together with their cached pages. So the read shows what the sync could not report.
-func (s *segment) checkUnwatched(f vfs.File, end int64) error {
-	from, next := s.written.size.Load(), s.base
-	if from >= min(end, s.written.unwatched.Load()) {
-		return nil
-	}
-	at, err := scanBatches(f, from, end, true, func(_ int64, b record.Batch) error {
-		if b.BaseOffset < next { // the checksum leaves the offset out
-			return errCorrupt
-		}
-		next = b.NextOffset()
-		return nil
-	})
-	if errors.Is(err, errCorrupt) {
-		return s.lostBytesError(at)
-	}
-	return err
-}
-
-// checkSize is for a read that has met the end of the file. It returns nil if a truncation explains that.
-func (s *segment) checkSize(f vfs.File) error {
-	s.written.mu.Lock() // truncations hold it
-	defer s.written.mu.Unlock()
-	want := s.size.Load()
-	size, err := f.Size()
-	if err == nil && size < want {
-		return s.lostBytesError(size)
-	}
-	return err
-}
-
-func (s *segment) lostBytesError(at int64) error {
-	name := s.log.path(logfile.Name(s.base, logfile.LogSuffix))
-	return fmt.Errorf("%s/%s lacks what was written to it, from byte %d on", s.log.dir.path, name, at)
-}
-
-// unwritten returns the number of bytes that the disk has not answered for.
-func (s *segment) unwritten() int64 { return max(s.size.Load()-s.written.size.Load(), 0) }
+// Each segment knows how many of its bytes the disk has taken without an error (segment.Segment.Written). The table of
+// ends carries that through a kill, so that recovery only compares the later bytes with the disk (recover_cache.go).
 
 // unwrittenSegments returns the segments from the first one with such bytes on, and at least the active one.
-func (l *Log) unwrittenSegments() []*segment {
+func (l *Log) unwrittenSegments() []*segment.Segment {
 	list := *l.segments.Load()
 	i := len(list) - 1
-	for i > 0 && !list[i-1].synced.Load() {
+	for i > 0 && !list[i-1].IsSynced() {
 		i--
 	}
-	for i < len(list)-1 && list[i].unwritten() == 0 {
+	for i < len(list)-1 && list[i].Unwritten() == 0 {
 		i++
 	}
 	return list[i:]
@@ -133,7 +42,7 @@ func (m writtenMark) isIn(base int64) bool { return m == markAt(base, m.position
 
 func (l *Log) writtenMark() writtenMark {
 	s := l.unwrittenSegments()[0]
-	return markAt(s.base, s.written.size.Load())
+	return markAt(s.Base(), s.Written())
 }
 
 // A log without flush.messages may get no sync for days. So the disk is also asked in the background. That finds an
@@ -184,7 +93,7 @@ func (d *logDir) watchWrites(ctx context.Context) {
 			if l.usable() != nil {
 				continue
 			}
-			isDue := round%askAllEvery == 0 || l.active().unwritten() >= writeBackStep
+			isDue := round%askAllEvery == 0 || l.active().Unwritten() >= writeBackStep
 			if !isDue || l.future.Load() || l.ioError(l.awaitWritten()) != nil { // a Move syncs its copy itself
 				d.grownLogs.add(l)
 			}
@@ -195,16 +104,7 @@ func (d *logDir) watchWrites(ctx context.Context) {
 // awaitWritten waits until the present bytes of the log are written, and notes that in the table of ends.
 func (l *Log) awaitWritten() error {
 	for _, s := range l.unwrittenSegments() {
-		if s.unwritten() == 0 || s.acquire() != nil {
-			continue
-		}
-		wasIdle := s.written.unwatched.Load() == s.written.issued.Load()
-		err := s.askDisk((*segmentFile).awaitWriteBack)
-		s.release()
-		if wasIdle {
-			s.suspendFiles()
-		}
-		if err != nil {
+		if err := s.AwaitWritten(); err != nil {
 			return err
 		}
 	}

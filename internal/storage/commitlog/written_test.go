@@ -14,6 +14,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/segment"
 )
 
 // loseWriteBack lets the kernel write its pages back while the disks refuse them.
@@ -48,7 +49,7 @@ func TestAStartWritesAgainWhatTheDiskHasLost(t *testing.T) {
 			w.opts.Shared = &vfs.MemShared{}
 		},
 		"the kill comes during a sync": func(w endsBroker) {
-			_, _ = w.log("t", 0).active().sync(true), w.dirs[0].SyncAll()
+			_, _ = w.log("t", 0).active().Sync(true), w.dirs[0].SyncAll()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -155,8 +156,8 @@ func TestLostWritesInTheTrashAreWrittenAgain(t *testing.T) {
 
 func TestNoSyncSucceedsAfterALostWrite(t *testing.T) {
 	for name, takeError := range map[string]func(*Log, *vfs.Mem){
-		"another sync has got the error": func(l *Log, _ *vfs.Mem) { _ = l.active().sync(false) },
-		"the file has left the cache":    func(l *Log, disk *vfs.Mem) { l.m.files.suspendIdle(); disk.DropCaches() },
+		"another sync has got the error": func(l *Log, _ *vfs.Mem) { _ = l.active().Sync(false) },
+		"the file has left the cache":    func(l *Log, disk *vfs.Mem) { l.m.files.SuspendIdle(); disk.DropCaches() },
 	} {
 		disk := vfs.NewMem()
 		b := newBroker(t, disk)
@@ -223,18 +224,21 @@ func TestOnlyTheFailureOfItsFileEndsTheLogOfAReader(t *testing.T) {
 		}},
 		"the removal of the segment": {meanwhile: func(l *Log) error {
 			s := l.active()
-			return errors.Join(l.discard([]*segment{s}), s.removeFiles())
+			return errors.Join(l.discard([]*segment.Segment{s}), s.RemoveFiles())
 		}},
 		"the file has lost its end": {isOffline: true, meanwhile: func(l *Log) error {
-			f, err := l.dir.fs.OpenFile(l.active().path(logfile.LogSuffix), os.O_RDWR, 0)
+			f, err := l.dir.fs.OpenFile(l.active().Path(logfile.LogSuffix), os.O_RDWR, 0)
 			return errors.Join(err, f.Truncate(100), f.Close())
 		}},
 	} {
 		w := newEndsBroker(t)
 		l := w.log("t", 0)
-		w.files.suspendIdle()
-		slice := FileSlice{seg: l.active(), length: int(l.Size())} // of a reader that has not opened the file yet
-		w.check(errors.Join(slice.seg.acquire(), c.meanwhile(l)))
+		w.files.SuspendIdle()
+		slice := l.active().Slice(0, int(l.Size())) // of a reader that has not opened the file yet
+		if !l.active().Acquire() {
+			t.Fatal("the segment was dropped")
+		}
+		w.check(c.meanwhile(l))
 		_, err := slice.ReadInto(make([]byte, slice.Len()))
 		slice.Release()
 		if isOffline := l.broken.Load() != nil || w.HasOfflineDir(); isOffline != c.isOffline {

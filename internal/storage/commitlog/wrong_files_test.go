@@ -35,7 +35,7 @@ func segmented(t *testing.T) (b *broker, bases []int64) {
 		t.Fatal(err)
 	}
 	for _, s := range *l.segments.Load() {
-		bases = append(bases, s.base)
+		bases = append(bases, s.Base())
 	}
 	if len(bases) < 3 {
 		t.Fatalf("only %d segments", len(bases))
@@ -81,7 +81,7 @@ func TestAWrongTimeIndexCostsNoRecord(t *testing.T) {
 				t.Error(d)
 			}
 			for _, s := range b.queue.takeRepairs() {
-				if err := l.repair(s); err != nil {
+				if err := l.repair(s.seg); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -123,7 +123,7 @@ func TestAWrongOffsetIndexHidesNoRecord(t *testing.T) {
 	if len(repairs) != 1 {
 		t.Fatalf("%d segments to repair", len(repairs))
 	}
-	if err := l.repair(repairs[0]); err != nil {
+	if err := l.repair(repairs[0].seg); err != nil {
 		t.Fatal(err)
 	}
 	readAll(t, l, bases[1]+9)

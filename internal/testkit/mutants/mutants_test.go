@@ -60,6 +60,7 @@ var coreTests = map[string][]string{
 	"storage/commitlog":      {"storage/commitlog", "broker/txn"},
 	"storage/integrity":      {"storage/integrity"},
 	"storage/producer":       {"storage/producer", "storage/commitlog", "broker/txn"},
+	"storage/segment":        {"storage/segment", "storage/commitlog"},
 	"tools/clientprops":      {"tools/clientprops"},
 	"tools/console":          {"tools/console"},
 	"compat/kafkatool":       {"compat/kafkatool", "tools"},

@@ -15,6 +15,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/segment"
 )
 
 const (
@@ -65,7 +66,7 @@ func (p *partition) acquireLocked(log *commitlog.Log, w share.Want, maxBytes int
 	if found.Records == nil {
 		return a, found
 	}
-	s := scan{file: found.Records.(*commitlog.FileSlice), aborted: found.AbortedTxns}
+	s := scan{file: found.Records.(*segment.Slice), aborted: found.AbortedTxns}
 	slices.SortFunc(s.aborted, func(a, b commitlog.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	if a = p.core.Acquire(from, s.batches, w, p.config()); a.Records > 0 {
 		found.Records = s.between(a.Ranges[0].First, a.Ranges[len(a.Ranges)-1].Last)
@@ -81,7 +82,7 @@ func (p *partition) acquireLocked(log *commitlog.Log, w share.Want, maxBytes int
 
 // scan reads the headers of the batches in a part of a log.
 type scan struct {
-	file     *commitlog.FileSlice
+	file     *segment.Slice
 	aborted  []commitlog.AbortedTxn // that have not begun yet, by first offset
 	aborting map[int64]bool         // the producers whose present transactions are aborted
 	seen     []place                // of the batches with records
@@ -150,7 +151,7 @@ func (s *scan) between(first, last int64) wire.RecordSource {
 // section is a part of a slice of a log. It implements wire.FileSource.
 type section struct {
 	*io.SectionReader
-	file *commitlog.FileSlice
+	file *segment.Slice
 }
 
 func (s section) Len() int { return int(s.Size()) }

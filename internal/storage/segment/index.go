@@ -1,4 +1,4 @@
-package commitlog
+package segment
 
 import (
 	"bytes"
@@ -19,21 +19,21 @@ type indexEntry struct {
 	val int32
 }
 
-// tailEntries is the number of new entries that are held in memory before they are written to the file. Recovery
+// TailEntries is the number of new entries that are held in memory before they are written to the file. Recovery
 // rebuilds those that a crash loses: it starts at the recovery point, and the indexes of a segment are durable before
 // the recovery point passes it.
-const tailEntries = 512
+const TailEntries = 512
 
 // searchBlock is the number of entries that a search reads at once when the range is that small.
 const searchBlock = 256
 
-// index is one of the two sparse indexes of a segment. Only the holder of the log's mutex may append, truncate and
+// index is one of the two sparse indexes of a segment. Only the segment's writer may append, truncate and
 // save. Any goroutine may look up entries.
 type index struct {
 	width int    // bytes per entry: 8 or 12
 	name  string // file suffix
-	seg   *segment
-	// outdated is set if the file has other bytes than the stored entries. Only the holder of the log's mutex uses it.
+	seg   *Segment
+	// outdated is set if the file has other bytes than the stored entries. Only the segment's writer uses it.
 	outdated bool
 
 	mu     sync.Mutex   // guards the fields below; not held during IO
@@ -91,15 +91,15 @@ func (x *index) append(e indexEntry) error {
 	x.final = e
 	n := len(x.tail)
 	x.mu.Unlock()
-	if n >= tailEntries {
-		if err := x.spill(); !outOfFiles(err) {
+	if n >= TailEntries {
+		if err := x.spill(); !OutOfFiles(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// spill writes the tail to the file, and creates the file if necessary. Only the holder of the log's mutex changes tail
+// spill writes the tail to the file, and creates the file if necessary. Only the segment's writer changes tail
 // and stored, so the method may read them without mu.
 func (x *index) spill() error {
 	if len(x.tail) == 0 && !x.outdated && x.seg.has(x.name) {
@@ -181,7 +181,7 @@ func (v *indexView) close() {
 
 func (v *indexView) open() (vfs.File, error) {
 	if v.own {
-		return v.x.seg.log.dir.fs.OpenFile(v.x.seg.path(v.x.name), os.O_RDONLY, 0)
+		return v.x.seg.env.FS.OpenFile(v.x.seg.Path(v.x.name), os.O_RDONLY, 0)
 	}
 	return v.x.seg.file(v.x.name, false)
 }
@@ -351,7 +351,7 @@ func (x *index) truncateBelow(rel int64) error {
 
 // load adopts a file of the given size. After an error the index is corrupt or unreadable, and has to be rebuilt.
 func (x *index) load(size int64) error {
-	name := x.seg.path(x.name)
+	name := x.seg.Path(x.name)
 	if size%int64(x.width) != 0 {
 		return fmt.Errorf("index %s: %d bytes are no multiple of %d", name, size, x.width)
 	}

@@ -1,14 +1,16 @@
-package commitlog
+package segment
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"math"
 	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"klamm/internal/base/vfs"
@@ -16,9 +18,9 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// openFiles limits the number of open segment files. If there are too many, it closes those that have been unused for
+// OpenFiles limits the number of open segment files. If there are too many, it closes those that have been unused for
 // the longest time, and the next use opens them again. Files in use stay open, so the limit may be exceeded briefly.
-type openFiles struct {
+type OpenFiles struct {
 	max   int          // 0: no limit
 	clock atomic.Int64 // counts openings and searches for idle files; files store its value at their last use
 
@@ -40,9 +42,13 @@ type FileUse struct {
 	Reached bool // files were closed recently to open others
 }
 
-// OpenFiles returns the present use of segment files.
-func (m *Manager) OpenFiles() FileUse {
-	t := &m.files
+// NewOpenFiles returns the limit for all segments of a broker. 0 means no limit.
+func NewOpenFiles(limit int) *OpenFiles {
+	return &OpenFiles{max: limit, open: map[*segmentFile]struct{}{}}
+}
+
+// Use returns the present use of segment files.
+func (t *OpenFiles) Use() FileUse {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return FileUse{Open: len(t.open), Max: t.max, Reached: !t.evicted.IsZero() && time.Since(t.evicted) < reachedFor}
@@ -50,7 +56,7 @@ func (m *Manager) OpenFiles() FileUse {
 
 // add registers an opened file, and closes others if there are too many. The caller holds the lock of the file's
 // segment.
-func (t *openFiles) add(f *segmentFile) {
+func (t *OpenFiles) add(f *segmentFile) {
 	f.used.Store(t.clock.Add(1))
 	t.mu.Lock()
 	t.open[f] = struct{}{}
@@ -82,21 +88,21 @@ func (t *openFiles) add(f *segmentFile) {
 	}
 }
 
-// idleFileAfter is the least time after which an unused file is closed. It is closed within twice that time.
-const idleFileAfter = 30 * time.Second
+// IdleFileAfter is the least time after which an unused file is closed. It is closed within twice that time.
+const IdleFileAfter = 30 * time.Second
 
-// serveIdle closes the files that are not used any more, until ctx ends.
-func (t *openFiles) serveIdle(ctx context.Context) {
-	for since := t.clock.Add(1); wait.Sleep(ctx, idleFileAfter); since = t.clock.Add(1) {
+// ServeIdle closes the files that are not used any more, until ctx ends.
+func (t *OpenFiles) ServeIdle(ctx context.Context) {
+	for since := t.clock.Add(1); wait.Sleep(ctx, IdleFileAfter); since = t.clock.Add(1) {
 		t.suspendUnusedSince(since)
 	}
 }
 
-// suspendIdle closes all files that are not in use.
-func (t *openFiles) suspendIdle() { t.suspendUnusedSince(math.MaxInt64) }
+// SuspendIdle closes all files that are not in use.
+func (t *OpenFiles) SuspendIdle() { t.suspendUnusedSince(math.MaxInt64) }
 
 // suspendUnusedSince closes the files whose last use was before a value of the clock.
-func (t *openFiles) suspendUnusedSince(since int64) {
+func (t *OpenFiles) suspendUnusedSince(since int64) {
 	t.mu.Lock()
 	open := slices.Collect(maps.Keys(t.open))
 	t.mu.Unlock()
@@ -107,20 +113,7 @@ func (t *openFiles) suspendUnusedSince(since int64) {
 	}
 }
 
-// outOfFilesRetries limits the attempts after closing idle files. New connections can take the free descriptors first.
-const outOfFilesRetries = 3
-
-// withFreeFiles calls work, and again after closing idle files if there are too many open ones.
-func (m *Manager) withFreeFiles(work func() error) error {
-	err := work()
-	for try := 0; outOfFiles(err) && try < outOfFilesRetries; try++ {
-		m.files.suspendIdle()
-		err = work()
-	}
-	return err
-}
-
-func (t *openFiles) remove(f *segmentFile) {
+func (t *OpenFiles) remove(f *segmentFile) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.open, f)
@@ -128,7 +121,7 @@ func (t *openFiles) remove(f *segmentFile) {
 
 // segmentFile is a segment's file that may be closed while it is unused.
 type segmentFile struct {
-	seg    *segment
+	seg    *Segment
 	suffix string
 	used   atomic.Int64
 
@@ -156,7 +149,7 @@ func (h *segmentFile) suspend() bool {
 	}
 	_ = h.f.Close() // checkUnwatched finds a write that fails
 	h.f = nil
-	h.seg.log.m.files.remove(h)
+	h.seg.env.OpenFiles.remove(h)
 	return true
 }
 
@@ -176,19 +169,19 @@ func (h *segmentFile) resumeLocked() error {
 	if h.f != nil {
 		return nil
 	}
-	f, err := h.seg.log.dir.fs.OpenFile(h.seg.path(h.suffix), os.O_RDWR, 0)
+	f, err := h.seg.env.FS.OpenFile(h.seg.Path(h.suffix), os.O_RDWR, 0)
 	if err != nil {
 		return h.seg.openErrorLocked(err)
 	}
 	h.f = f
-	h.seg.log.m.files.add(h)
+	h.seg.env.OpenFiles.add(h)
 	return nil
 }
 
 // begin returns the open file, which stays open until end. The caller must not hold the segment's lock, unless the file
 // is known to be open.
 func (h *segmentFile) begin() (vfs.File, error) {
-	h.used.Store(h.seg.log.m.files.clock.Load())
+	h.used.Store(h.seg.env.OpenFiles.clock.Load())
 	return h.open()
 }
 
@@ -280,7 +273,7 @@ func (h *segmentFile) Close() error {
 	}
 	f := h.f
 	h.f = nil
-	h.seg.log.m.files.remove(h)
+	h.seg.env.OpenFiles.remove(h)
 	return f.Close()
 }
 
@@ -292,4 +285,23 @@ func (h *segmentFile) held() (vfs.File, error) {
 	}
 	h.end()
 	return f, nil
+}
+
+// outOfFilesRetries limits the attempts after closing idle files. New connections can take the free descriptors first.
+const outOfFilesRetries = 3
+
+// WithFreeFiles calls work, and again after closing idle files if there are too many open ones.
+func (t *OpenFiles) WithFreeFiles(work func() error) error {
+	err := work()
+	for try := 0; OutOfFiles(err) && try < outOfFilesRetries; try++ {
+		t.SuspendIdle()
+		err = work()
+	}
+	return err
+}
+
+// OutOfFiles reports whether the process or the system has too many open files. That is no error of the disk, and a
+// retry can succeed.
+func OutOfFiles(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

@@ -1,4 +1,4 @@
-package commitlog
+package segment
 
 import (
 	"fmt"
@@ -9,21 +9,27 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// FileSlice is a range of a segment's file, as returned by a fetch. It holds complete batches, except that the size
+// Slice is a range of a segment's file, as returned by a fetch. It holds complete batches, except that the size
 // limit of the fetch may cut the last one. It keeps the file open until Release, so the bytes remain readable after
-// retention, truncation or deletion has removed the segment. Only one goroutine may call ReadInto at a time.
-type FileSlice struct {
-	seg      *segment // nil if empty
+// retention, truncation or deletion has removed the segment. Only one goroutine may call ReadInto at a time. The zero
+// value is empty.
+type Slice struct {
+	seg      *Segment // nil if empty
 	position int64
 	length   int
 	released atomic.Bool
 }
 
+// Slice returns a range of the batches. The caller has acquired the segment, and leaves the release to the slice.
+func (s *Segment) Slice(position int64, length int) *Slice {
+	return &Slice{seg: s, position: position, length: length}
+}
+
 // Len returns the number of bytes.
-func (s *FileSlice) Len() int { return s.length }
+func (s *Slice) Len() int { return s.length }
 
 // ReadInto copies the whole slice into dst, which must hold Len bytes.
-func (s *FileSlice) ReadInto(dst []byte) (int, error) {
+func (s *Slice) ReadInto(dst []byte) (int, error) {
 	if s.length == 0 {
 		return 0, nil
 	}
@@ -31,7 +37,7 @@ func (s *FileSlice) ReadInto(dst []byte) (int, error) {
 }
 
 // ReadAt reads from an offset within the slice.
-func (s *FileSlice) ReadAt(dst []byte, off int64) (int, error) {
+func (s *Slice) ReadAt(dst []byte, off int64) (int, error) {
 	if off >= int64(s.length) {
 		return 0, io.EOF
 	}
@@ -39,7 +45,7 @@ func (s *FileSlice) ReadAt(dst []byte, off int64) (int, error) {
 	dst = dst[:min(int64(whole), int64(s.length)-off)]
 	f, err := s.seg.file(logfile.LogSuffix, false)
 	if err != nil {
-		return 0, s.seg.log.ioError(err)
+		return 0, s.seg.env.Owner.ReportError(err)
 	}
 	n, err := f.ReadAt(dst, s.position+off)
 	switch {
@@ -49,16 +55,16 @@ func (s *FileSlice) ReadAt(dst []byte, off int64) (int, error) {
 		return n, io.EOF
 	case err == nil || err == io.EOF:
 		if err := s.seg.checkSize(f); err != nil {
-			return n, s.seg.log.ioError(err)
+			return n, s.seg.env.Owner.ReportError(err)
 		}
-		return n, fmt.Errorf("read %s at %d: %w", s.seg.log.tp, s.position+off, io.ErrUnexpectedEOF)
+		return n, fmt.Errorf("read %s at %d: %w", s.seg.env.Partition, s.position+off, io.ErrUnexpectedEOF)
 	}
-	return n, s.seg.log.ioError(err)
+	return n, s.seg.env.Owner.ReportError(err)
 }
 
 // File returns the operating system's file that holds the slice, and the slice's position in it, for sending without a
 // copy. ok is false if there is none. If the reason is an error, ReadInto returns it.
-func (s *FileSlice) File() (file syscall.Conn, position int64, ok bool) {
+func (s *Slice) File() (file syscall.Conn, position int64, ok bool) {
 	if s.length == 0 {
 		return nil, 0, false
 	}
@@ -71,8 +77,11 @@ func (s *FileSlice) File() (file syscall.Conn, position int64, ok bool) {
 }
 
 // Release allows the segment's file to be closed. It may be called more than once.
-func (s *FileSlice) Release() {
+func (s *Slice) Release() {
 	if s.seg != nil && !s.released.Swap(true) {
-		s.seg.release()
+		s.seg.Release()
 	}
 }
+
+// AppendTime returns a time at which all records of the slice had been appended. The slice must not be empty.
+func (s *Slice) AppendTime() int64 { return s.seg.appendedMs.Load() }

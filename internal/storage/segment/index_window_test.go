@@ -1,4 +1,4 @@
-package commitlog
+package segment
 
 import (
 	"math/rand/v2"
@@ -7,18 +7,11 @@ import (
 )
 
 func TestLookupsThroughTheWindowEqualThoseInAList(t *testing.T) {
-	b := newBroker(t)
-	b.open()
-	defer b.close()
-	l := b.log("t", 0)
-	mustAppend(t, l, batchOf(1, 10, nowMs))
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	x, random := &l.active().offsets, rand.New(rand.NewPCG(1, 1))
+	x, random := &newOwner(t, 0).filled(0, 1).offsets, rand.New(rand.NewPCG(1, 1))
 	var list []indexEntry
 	key, hits := int64(0), 0
 	for round := range int32(200) {
-		for len(list) < 3*tailEntries {
+		for len(list) < 3*TailEntries {
 			last, _ := x.last()
 			list = append(list, indexEntry{last.key + 1 + random.Int64N(5), round})
 			if err := x.append(list[len(list)-1]); err != nil {

@@ -1,4 +1,4 @@
-package commitlog
+package segment
 
 import (
 	"errors"
@@ -11,10 +11,10 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// batchAt is a batch's header and the position of the batch in its segment.
-type batchAt struct {
-	header   record.BatchHeader
-	position int64
+// BatchAt is a batch's header and the position of the batch in its segment.
+type BatchAt struct {
+	Header   record.BatchHeader
+	Position int64
 }
 
 // headerChunk is the number of bytes that are read at once to find headers. It is the default index interval.
@@ -22,10 +22,10 @@ const headerChunk = 4096
 
 var headerChunks = sync.Pool{New: func() any { return new([headerChunk]byte) }}
 
-// headers calls fn for the batches that start at or after from and before upTo, until fn returns false. It reads only
+// Headers calls fn for the batches that start at or after from and before upTo, until fn returns false. It reads only
 // the headers and trusts them, because all bytes below upTo were validated when they were written or recovered. The
 // caller has acquired the segment.
-func (s *segment) headers(from, upTo int64, fn func(batchAt) bool) error {
+func (s *Segment) Headers(from, upTo int64, fn func(BatchAt) bool) error {
 	if from >= upTo {
 		return nil
 	}
@@ -48,9 +48,9 @@ func (s *segment) headers(from, upTo int64, fn func(batchAt) bool) error {
 		}
 		h, err := record.ParseHeader(chunk[pos-start : n])
 		if err != nil {
-			return fmt.Errorf("batch at byte %d of %s: %w", pos, s.path(logfile.LogSuffix), err)
+			return fmt.Errorf("batch at byte %d of %s: %w", pos, s.Path(logfile.LogSuffix), err)
 		}
-		if !fn(batchAt{h, pos}) {
+		if !fn(BatchAt{h, pos}) {
 			return nil
 		}
 		pos += int64(h.Size())
@@ -58,21 +58,31 @@ func (s *segment) headers(from, upTo int64, fn func(batchAt) bool) error {
 	return nil
 }
 
+// Scan is ScanFile for the segment's bytes from one position to another. The caller has acquired the segment.
+func (s *Segment) Scan(from, upTo int64, verify bool, fn func(record.Batch) error) error {
+	f, err := s.File()
+	if err != nil {
+		return err
+	}
+	_, err = ScanFile(f, from, upTo, verify, func(_ int64, b record.Batch) error { return fn(b) })
+	return err
+}
+
 // scanBuffer is the initial size of the buffer for whole batches. It grows for larger ones.
 const scanBuffer = 256 << 10
 
-// errCorrupt ends a scan at bytes that are not a valid batch. Use errors.Is to match it.
-var errCorrupt = errors.New("corrupt batch")
+// ErrCorrupt ends a scan at bytes that are not a valid batch. Use errors.Is to match it.
+var ErrCorrupt = errors.New("corrupt batch")
 
-// scanBatches calls fn for every complete batch from a position to the end of the file. It verifies checksums if verify
-// is set. It returns the position after the last good batch. A partial or corrupt batch ends the scan with errCorrupt.
+// ScanFile calls fn for every complete batch from a position to the end of the file. It verifies checksums if verify
+// is set. It returns the position after the last good batch. A partial or corrupt batch ends the scan with ErrCorrupt.
 // The raw bytes of a batch are only valid until fn returns.
-func scanBatches(f vfs.File, from, end int64, verify bool, fn func(pos int64, b record.Batch) error) (int64, error) {
+func ScanFile(f vfs.File, from, end int64, verify bool, fn func(pos int64, b record.Batch) error) (int64, error) {
 	buf := make([]byte, min(scanBuffer, max(end-from, record.HeaderSize)))
 	pos := from
 	for pos < end {
-		n, err := readFull(f, buf[:min(int64(len(buf)), end-pos)], pos)
-		if err != nil {
+		n, err := f.ReadAt(buf[:min(int64(len(buf)), end-pos)], pos)
+		if err != nil && !errors.Is(err, io.EOF) {
 			return pos, err
 		}
 		rest := buf[:n]
@@ -85,7 +95,7 @@ func scanBatches(f vfs.File, from, end int64, verify bool, fn func(pos int64, b 
 				err = b.Validate()
 			}
 			if err != nil {
-				return pos, fmt.Errorf("%w at byte %d: %w", errCorrupt, pos, err)
+				return pos, fmt.Errorf("%w at byte %d: %w", ErrCorrupt, pos, err)
 			}
 			if err := fn(pos, b); err != nil {
 				return pos, err
@@ -103,18 +113,9 @@ func scanBatches(f vfs.File, from, end int64, verify bool, fn func(pos int64, b 
 			}
 		}
 		if int64(n) >= end-pos || want > end-pos { // never allocate more than the rest of the file
-			return pos, fmt.Errorf("%w at byte %d: the file ends inside it", errCorrupt, pos)
+			return pos, fmt.Errorf("%w at byte %d: the file ends inside it", ErrCorrupt, pos)
 		}
 		buf = make([]byte, max(want, int64(len(buf))*2))
 	}
 	return pos, nil
-}
-
-// readFull reads len(b) bytes, or fewer at the end of the file.
-func readFull(f vfs.File, b []byte, pos int64) (int, error) {
-	n, err := f.ReadAt(b, pos)
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return n, err
 }

@@ -1,4 +1,4 @@
-package commitlog
+package segment
 
 import (
 	"encoding/binary"
@@ -11,22 +11,16 @@ import (
 	"klamm/internal/storage/producer"
 )
 
-// AbortedTxn is an aborted transaction in a fetch response.
-type AbortedTxn struct {
-	ProducerID  int64
-	FirstOffset int64
-}
-
 // abortedEntrySize is the size of an entry of a transaction index: version int16 (0), and the four int64 of a
 // producer.Abort. All are big-endian.
 const abortedEntrySize = 34
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// txnIndex lists the aborted transactions that end in one segment. It is held in memory, since there are few. The log's
-// mutex guards it. Published entries never change, so readers may keep a slice of them.
-type txnIndex struct {
-	seg     *segment
+// TxnIndex lists the aborted transactions that end in one segment. It is held in memory, since there are few. All
+// methods but Summary and Sync are for the segment's writer.
+type TxnIndex struct {
+	seg     *Segment
 	entries []producer.Abort
 	current atomic.Pointer[logfile.TxnSummary] // summarizes entries for readers that do not hold the mutex
 }
@@ -39,7 +33,11 @@ func summaryWith(s logfile.TxnSummary, entries ...producer.Abort) logfile.TxnSum
 	return s
 }
 
-func (t *txnIndex) summary() logfile.TxnSummary {
+// Entries returns the transactions in the order of their markers. They never change, so the caller may keep the slice.
+func (t *TxnIndex) Entries() []producer.Abort { return t.entries }
+
+// Summary returns the number of entries and their checksum, which the file itself lacks.
+func (t *TxnIndex) Summary() logfile.TxnSummary {
 	if s := t.current.Load(); s != nil {
 		return *s
 	}
@@ -47,15 +45,15 @@ func (t *txnIndex) summary() logfile.TxnSummary {
 }
 
 // set replaces the entries in memory.
-func (t *txnIndex) set(entries []producer.Abort) {
+func (t *TxnIndex) set(entries []producer.Abort) {
 	summary := summaryWith(logfile.TxnSummary{}, entries...)
 	t.entries = entries
 	t.current.Store(&summary)
 }
 
 // check returns an error unless the index begins with the entries of an earlier summary.
-func (t *txnIndex) check(saved logfile.TxnSummary) error {
-	found := t.summary()
+func (t *TxnIndex) check(saved logfile.TxnSummary) error {
+	found := t.Summary()
 	if found.Count < saved.Count {
 		return fmt.Errorf("it lists %d aborted transactions instead of %d", found.Count, saved.Count)
 	}
@@ -93,7 +91,14 @@ func decodeAborted(data []byte) ([]producer.Abort, error) {
 	return out, nil
 }
 
-func (t *txnIndex) append(e producer.Abort) error {
+// Create opens the file, and creates it if necessary. While the segment stays acquired, Append needs no descriptor.
+func (t *TxnIndex) Create() error {
+	_, err := t.seg.file(logfile.TxnIndexSuffix, true)
+	return err
+}
+
+// Append adds a transaction, and writes it to the file without a sync.
+func (t *TxnIndex) Append(e producer.Abort) error {
 	f, err := t.seg.file(logfile.TxnIndexSuffix, true)
 	if err != nil {
 		return err
@@ -101,14 +106,14 @@ func (t *txnIndex) append(e producer.Abort) error {
 	if _, err := f.WriteAt(encodeAborted(e), int64(len(t.entries))*abortedEntrySize); err != nil {
 		return err
 	}
-	summary := summaryWith(t.summary(), e)
+	summary := summaryWith(t.Summary(), e)
 	t.entries = append(t.entries, e)
 	t.current.Store(&summary)
 	return nil
 }
 
 // truncateTo removes the transactions that end at or after an offset.
-func (t *txnIndex) truncateTo(offset int64) error {
+func (t *TxnIndex) truncateTo(offset int64) error {
 	for i, e := range t.entries {
 		if e.Last < offset {
 			continue
@@ -123,9 +128,47 @@ func (t *txnIndex) truncateTo(offset int64) error {
 	return nil
 }
 
-// load reads the index file.
-func (t *txnIndex) load() error {
-	data, err := vfs.ReadFile(t.seg.log.dir.fs, t.seg.path(logfile.TxnIndexSuffix))
+// Clear removes all entries before they are built again, also from the file if that exists.
+func (t *TxnIndex) Clear(exists bool) error {
+	t.set(nil)
+	if !exists {
+		return nil
+	}
+	f, err := t.seg.file(logfile.TxnIndexSuffix, true)
+	if err != nil {
+		return err
+	}
+	return f.Truncate(0)
+}
+
+// Sync makes the file durable, if there is one.
+func (t *TxnIndex) Sync() error {
+	s := t.seg
+	if s.noTxnIndex.Load() && !s.has(logfile.TxnIndexSuffix) {
+		return nil
+	}
+	if f, err := s.file(logfile.TxnIndexSuffix, false); err == nil {
+		return f.Sync()
+	} else if !isNotExist(err) {
+		return err
+	}
+	s.noTxnIndex.Store(true)
+	return nil
+}
+
+// Load reads the file if it exists, and compares the entries with a Summary from before the start. After an error they
+// have to be built again.
+func (t *TxnIndex) Load(exists bool, saved logfile.TxnSummary) error {
+	if exists {
+		if err := t.read(); err != nil {
+			return err
+		}
+	}
+	return t.check(saved)
+}
+
+func (t *TxnIndex) read() error {
+	data, err := vfs.ReadFile(t.seg.env.FS, t.seg.Path(logfile.TxnIndexSuffix))
 	if err != nil {
 		return err
 	}
@@ -138,7 +181,7 @@ func (t *txnIndex) load() error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("transaction index %s: %w", t.seg.path(logfile.TxnIndexSuffix), err)
+		return fmt.Errorf("transaction index %s: %w", t.seg.Path(logfile.TxnIndexSuffix), err)
 	}
 	t.set(entries)
 	return nil
