@@ -241,7 +241,7 @@ func (d *downloader) checkFill(ctx context.Context, replicas []offlineReplica) e
 	needs, total := map[*volume.Volume]int64{}, int64(0)
 	for _, r := range replicas {
 		missing, _ := r.missing()
-		needs[r.log.Volume()] += max(needOf(missing).Bytes-r.log.BytesAfterLoss(), 0)
+		needs[r.log.Volume()] += max(needOf(missing).Bytes-commitlog.BytesAfterLoss(r.log), 0)
 		extents = appendExtents(extents, r.saved.tp, missing)
 		total += archive.Bytes(missing.Extents)
 	}
@@ -265,7 +265,7 @@ func (d *downloader) fillReplica(ctx context.Context, r offlineReplica) error {
 	}
 	missing, restarts := r.missing()
 	staging := d.staging(r.saved)
-	staging.Start = min(max(staging.Start, r.log.DeletedBelow()), r.saved.End)
+	staging.Start = min(max(staging.Start, commitlog.DeletedBelow(r.log)), r.saved.End)
 	how := commitlog.Continue
 	switch {
 	case restarts && r.log.IsFilled() && !d.skipDamaged:
@@ -273,7 +273,7 @@ func (d *downloader) fillReplica(ctx context.Context, r offlineReplica) error {
 	case restarts:
 		how = commitlog.SetAsideAll
 	}
-	log, err := r.log.Fill(staging, how, r.rest, r.guard)
+	log, err := commitlog.Fill(r.log, staging, how, r.rest, r.guard)
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func (r *offlineReplica) compare(p archive.Partition) error {
 		r.lacksRecords = log.Epoch == cluster.NoLeaderEpoch && log.End < p.End
 		return nil
 	}
-	rest, err := r.log.SavedRest()
+	rest, err := commitlog.SavedRest(r.log)
 	switch {
 	case err != nil:
 		return err
@@ -60,8 +60,8 @@ func (r *offlineReplica) closeHolesBelow(offset int64) {
 	c := round.Compare(r.saved.Partition, round.Log{Start: r.log.LogStartOffset(), End: r.log.LogEndOffset(),
 		Epochs: r.log.Epochs(), Holes: r.log.Holes()})
 	end := min(offset, c.SharedEnd)
-	r.lacksRecords = max(c.Lost.From, r.log.DeletedBelow()) < end && (r.savesRest || end >= r.log.LogEndOffset())
-	r.rest, r.saved.Partition = r.log.RestFrom(end), copyBelow(r.saved.Partition, end)
+	r.lacksRecords = max(c.Lost.From, commitlog.DeletedBelow(r.log)) < end && (r.savesRest || end >= r.log.LogEndOffset())
+	r.rest, r.saved.Partition = commitlog.RestFrom(r.log, end), copyBelow(r.saved.Partition, end)
 }
 
 // copyBelow returns the part of a copy before an offset. Its last extent may reach further.
@@ -76,7 +76,7 @@ func copyBelow(p archive.Partition, offset int64) archive.Partition {
 // missing returns the part of the copy to download. restarts is set if that replaces the records of the log: the copy
 // may lack their tombstones.
 func (r offlineReplica) missing() (_ archive.Partition, restarts bool) {
-	all := copyFrom(r.saved.Partition, r.log.DeletedBelow())
+	all := copyFrom(r.saved.Partition, commitlog.DeletedBelow(r.log))
 	later := all
 	if shared := round.Compare(all, round.Log{End: r.log.IntactEnd(), Epochs: r.log.Epochs()}).Shared; len(shared) > 0 {
 		later = copyFrom(all, shared[len(shared)-1].To)

@@ -11,8 +11,15 @@ import (
 // logfile.TxnSummaries a damaged or lost index would not be noticed, and readers of committed records would get aborted
 // ones. If the file disagrees with the indexes, they are rebuilt from the segments.
 
-// saveAbortedCounts writes the file if it is outdated. The caller holds saving.
-func (l *Log) saveAbortedCounts(durably bool) error {
+// abortedCounts is the contents of that file. Log.saving guards it.
+type abortedCounts struct {
+	summaries map[int64]logfile.TxnSummary // by the bases of the segments
+	synced    bool                         // the file is durable
+	damaged   bool                         // the file could not be decoded, and is written even if no summary has changed
+}
+
+// save writes the file if it is outdated. The caller holds saving.
+func (saved *abortedCounts) save(l *Log, durably bool) error {
 	var summaries map[int64]logfile.TxnSummary
 	for _, s := range *l.segments.Load() {
 		if summary := s.TxnIndex().Summary(); summary.Count > 0 {
@@ -22,7 +29,6 @@ func (l *Log) saveAbortedCounts(durably bool) error {
 			summaries[s.Base()] = summary
 		}
 	}
-	saved := &l.abortedCounts
 	if !saved.damaged && maps.Equal(summaries, saved.summaries) && (saved.synced || !durably || len(summaries) == 0) {
 		return nil
 	}

@@ -67,7 +67,7 @@ func (l *Log) keepAcknowledged(offset int64) error {
 	if max(l.leaderAcks.end, l.HighWatermark()) <= offset || l.future.Load() {
 		return nil
 	}
-	c, hasPlainBatch, err := l.cutAt(offset)
+	c, hasPlainBatch, err := cutAt(*l.segments.Load(), offset)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (l *Log) keepAcknowledged(offset int64) error {
 	if err := l.lowerCheckpoints(offset); err != nil {
 		return err
 	}
-	a, err := l.prepareAside(c)
+	a, err := prepareAside(l, c)
 	if errors.Is(err, syscall.ENOSPC) { // the truncation frees space, and must not fail for the lack of it
 		l.m.log.Error("truncating records that may have been acknowledged, without space for a copy or a note",
 			"partition", l.tp.String(), "offset", offset, "end", l.LogEndOffset(), "dir", l.dir.path)
@@ -103,7 +103,7 @@ func (l *Log) keepAcknowledged(offset int64) error {
 	if err != nil {
 		return err
 	}
-	if err := l.unlist(c.rest, segment.NotListed); err != nil { // or a crash would make them lost segments
+	if err := l.segmentList.unlist(c.rest, segment.NotListed); err != nil { // or a crash would make them lost segments
 		return err
 	}
 	list := *l.segments.Load()
@@ -131,10 +131,9 @@ func (l *Log) UnreplicatedAcks() (_ cluster.LostEnd, has bool) {
 		End: hw}, !acks.isBound && acks.end > hw
 }
 
-// cutAt returns the part of the log from an offset on. hasPlainBatch is set if that has a batch without a producer id.
+// cutAt returns the part of a log from an offset on. hasPlainBatch is set if that has a batch without a producer id.
 // Only those can have acks=1, because idempotent producers need acks=all.
-func (l *Log) cutAt(offset int64) (c cutOff, hasPlainBatch bool, _ error) {
-	list := *l.segments.Load()
+func cutAt(list []*segment.Segment, offset int64) (c cutOff, hasPlainBatch bool, _ error) {
 	i := max(floorSegment(list, offset), 0)
 	c = cutOff{offset: offset, rest: list[i+1:]}
 	for _, s := range list[i:] {

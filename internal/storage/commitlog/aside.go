@@ -72,8 +72,8 @@ type cutOff struct {
 }
 
 // setAside copies the cut part of a segment, and moves the segments after it. It does not change the log in memory.
-func (l *Log) setAside(c cutOff) error {
-	a, err := l.prepareAside(c)
+func setAside(l *Log, c cutOff) error {
+	a, err := prepareAside(l, c)
 	if err != nil {
 		return err
 	}
@@ -81,8 +81,8 @@ func (l *Log) setAside(c cutOff) error {
 }
 
 // prepareAside does the part of setAside that leaves the log's files alone. So it can be repeated after an error.
-func (l *Log) prepareAside(c cutOff) (*SetAside, error) {
-	a, err := l.newAside(logfile.CutPrefix, c.offset)
+func prepareAside(l *Log, c cutOff) (*SetAside, error) {
+	a, err := newAside(l, logfile.CutPrefix, c.offset)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (a *SetAside) remove() error {
 }
 
 // newAside creates an empty directory for the records from an offset on.
-func (l *Log) newAside(prefix string, offset int64) (*SetAside, error) {
+func newAside(l *Log, prefix string, offset int64) (*SetAside, error) {
 	for now := time.Now(); ; now = now.Add(time.Nanosecond) { // the clock may not have moved since the last one
 		a := &SetAside{log: l, name: logfile.NoteDirName(prefix, now), Since: now, Offset: offset}
 		if err := l.dir.fs.Mkdir(l.path(a.name), vfs.DirPerm); !errors.Is(err, fs.ErrExist) {

@@ -136,7 +136,7 @@ func (m *Manager) checkpointLogStarts(d *logDir, logs []*Log) error {
 			return next, true
 		}
 		start, first := l.durableStart(), l.FirstStoredOffset()
-		if lost := l.lostEntries(); len(lost) > 0 && lost[0].Base < first && start <= first {
+		if lost := l.segmentList.lost(); len(lost) > 0 && lost[0].Base < first && start <= first {
 			return 0, false // the next start would take the lost records for deleted ones
 		}
 		return start, start > first || start > 0 && l.names.areUnsynced()

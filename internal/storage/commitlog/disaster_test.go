@@ -214,7 +214,7 @@ func (h *history) check(t *testing.T, when string, end int64, disks ...vfs.FS) {
 		return
 	}
 	if l.HasLostSegments() && !h.hasGaps {
-		t.Fatalf("%s: segments %v count as lost", when, l.lostEntries())
+		t.Fatalf("%s: segments %v count as lost", when, l.segmentList.lost())
 	}
 	if l.LogEndOffset() < end || l.LogStartOffset() < h.start {
 		t.Fatalf("%s: a log from %d to %d, want %d to %d", when, l.LogStartOffset(), l.LogEndOffset(), h.start, end)

@@ -202,7 +202,7 @@ func (l *Log) noteEnd(end int64) {
 		return
 	}
 	epoch, _ := l.epochs.forOffset(end - 1)
-	l.endEntry[endWritten].Store(int64(l.writtenMark()))
+	l.endEntry[endWritten].Store(int64(writtenMarkOf(*l.segments.Load())))
 	l.endEntry[endOffset].Store(end)
 	l.endEntry[endEpoch].Store(l.leaderAcks.withEpoch(epoch, end))
 }

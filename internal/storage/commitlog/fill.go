@@ -28,7 +28,7 @@ func (l *Log) IsFilled() bool { return l.filled.Load() }
 
 // IntactEnd returns the offset of the first lost segment, or else the log end offset.
 func (l *Log) IntactEnd() int64 {
-	if lost := l.lostEntries(); len(lost) > 0 {
+	if lost := l.segmentList.lost(); len(lost) > 0 {
 		return min(lost[0].Base, l.LogEndOffset())
 	}
 	return l.LogEndOffset()
@@ -58,12 +58,13 @@ const (
 )
 
 // Fill begins a Filling. rest is nil, or has the records that are to follow those of the backup.
-func (l *Log) Fill(o Staging, how Replacement, rest *Rest, guard func(step func() error) error) (*Filling, error) {
-	return &Filling{staged: Staged{l: l, o: o}, guard: guard, rest: rest}, guard(func() error {
-		if err := l.markFilled(); err != nil {
+func Fill(l *Log, o Staging, how Replacement, rest *Rest, guard func(step func() error) error) (*Filling, error) {
+	f := &Filling{staged: Staged{l: l, o: o}, guard: guard, rest: rest}
+	return f, guard(func() error {
+		if err := f.mark(); err != nil {
 			return err
 		}
-		if err := l.saveRest(rest); err != nil {
+		if err := f.saveRest(); err != nil {
 			return err
 		}
 		if err := l.TruncateAtLostSegment(); err != nil || how == Continue {
@@ -73,7 +74,8 @@ func (l *Log) Fill(o Staging, how Replacement, rest *Rest, guard func(step func(
 	})
 }
 
-func (l *Log) markFilled() error {
+func (f *Filling) mark() error {
+	l := f.staged.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
@@ -87,8 +89,8 @@ func (l *Log) markFilled() error {
 	return l.ioError(l.markDurably(logfile.Filled))
 }
 
-func (l *Log) unmarkFilled() error {
-	if err := l.setRestAside(); err != nil {
+func unmarkFilled(l *Log) error {
+	if err := setRestAside(l); err != nil {
 		l.m.log.Error("cannot set aside the records that an unfinished fill has taken out of a log",
 			"partition", l.tp.String(), "dir", l.dir.path, "err", err)
 	}

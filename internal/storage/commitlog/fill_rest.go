@@ -37,15 +37,15 @@ type Rest struct {
 func (r *Rest) IsSaved() bool { return r.position > 0 }
 
 // RestFrom returns the Rest for Fill.
-func (l *Log) RestFrom(offset int64) *Rest {
+func RestFrom(l *Log, offset int64) *Rest {
 	r := &Rest{From: offset, Holes: slices.DeleteFunc(l.Holes(), func(h cluster.OffsetRange) bool { return h.To <= offset })}
 	r.Epoch, r.End = l.LastRecord()
 	return r
 }
 
 // SavedRest returns the Rest of an interrupted Filling, or nil if the log reaches as far without one.
-func (l *Log) SavedRest() (*Rest, error) {
-	r, err := l.readRest()
+func SavedRest(l *Log) (*Rest, error) {
+	r, err := readRest(l)
 	epoch, end := l.LastRecord()
 	if r == nil || (cluster.ReplicaLog{Epoch: epoch, End: end}).Has(cluster.ReplicaLog{Epoch: r.Epoch, End: r.End}) {
 		return nil, err
@@ -54,7 +54,7 @@ func (l *Log) SavedRest() (*Rest, error) {
 }
 
 // readRest returns the Rest in the file, or nil.
-func (l *Log) readRest() (*Rest, error) {
+func readRest(l *Log) (*Rest, error) {
 	if !l.IsFilled() {
 		return nil, nil
 	}
@@ -76,14 +76,15 @@ func (l *Log) readRest() (*Rest, error) {
 
 // LastRecordWithRest is LastRecord after the Filling. The election that follows one goes by earlier reports.
 func (l *Log) LastRecordWithRest() (cluster.LeaderEpoch, int64) {
-	if r, _ := l.SavedRest(); r != nil { // the Filling reports an error
+	if r, _ := SavedRest(l); r != nil { // the Filling reports an error
 		return r.Epoch, r.End
 	}
 	return l.LastRecord()
 }
 
-// saveRest durably replaces the file, unless it has these records. r may be nil.
-func (l *Log) saveRest(r *Rest) error {
+// saveRest durably replaces the file, unless it has the records of the rest already.
+func (f *Filling) saveRest() error {
+	r := f.rest
 	if r == nil || r.IsSaved() {
 		return nil
 	}
@@ -91,32 +92,34 @@ func (l *Log) saveRest(r *Rest) error {
 	if err != nil {
 		return err
 	}
-	err = l.replaceFilled(func(w io.Writer) error {
+	err = f.replaceFile(func(w io.Writer) error {
 		_, err := w.Write(head)
-		return errors.Join(err, l.copyBatches(w, r.From))
+		return errors.Join(err, f.copyBatches(w, r.From))
 	})
 	if err != nil {
-		return fmt.Errorf("save the records of %s from offset %d on, which the backup lacks: %w", l.tp, r.From, err)
+		return fmt.Errorf("save the records of %s from offset %d on, which the backup lacks: %w", f.staged.l.tp, r.From, err)
 	}
 	r.position = int64(len(head))
 	return nil
 }
 
-func (l *Log) replaceFilled(write func(io.Writer) error) error {
+func (f *Filling) replaceFile(write func(io.Writer) error) error {
+	l := f.staged.l
 	name := l.path(logfile.Filled)
-	f, err := l.dir.fs.OpenFile(name+".tmp", os.O_RDWR|os.O_CREATE|os.O_TRUNC, vfs.FilePerm)
+	file, err := l.dir.fs.OpenFile(name+".tmp", os.O_RDWR|os.O_CREATE|os.O_TRUNC, vfs.FilePerm)
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(io.NewOffsetWriter(f, 0), copyBuffer)
-	if err := errors.Join(write(w), w.Flush(), f.Sync(), f.Close()); err != nil {
+	w := bufio.NewWriterSize(io.NewOffsetWriter(file, 0), copyBuffer)
+	if err := errors.Join(write(w), w.Flush(), file.Sync(), file.Close()); err != nil {
 		return errors.Join(err, l.dir.fs.Remove(name+".tmp"))
 	}
 	return errors.Join(l.dir.fs.Rename(name+".tmp", name), l.dir.fs.SyncDir(*l.name.Load()))
 }
 
 // copyBatches writes the batches from an offset on.
-func (l *Log) copyBatches(w io.Writer, from int64) error {
+func (f *Filling) copyBatches(w io.Writer, from int64) error {
+	l := f.staged.l
 	list := *l.segments.Load()
 	for _, s := range list[max(floorSegment(list, from), 0):] {
 		err := scanSegment(s, func(b record.Batch) error {
@@ -129,7 +132,7 @@ func (l *Log) copyBatches(w io.Writer, from int64) error {
 			_, err := w.Write(b.Raw)
 			return err
 		})
-		isShort := slices.ContainsFunc(l.lostEntries(), func(e logfile.ListedSegment) bool { return e.Base == s.Base() })
+		isShort := slices.ContainsFunc(l.segmentList.lost(), func(e logfile.ListedSegment) bool { return e.Base == s.Base() })
 		if err != nil && !(isShort && errors.Is(err, segment.ErrCorrupt)) { // it may end inside a batch
 			return err
 		}
@@ -168,12 +171,12 @@ func (f *Filling) appendRest(ctx context.Context) error {
 	if err := errors.Join(passHoles(f.rest.End), s.SkipTo(f.rest.End), s.Save()); err != nil {
 		return err
 	}
-	return l.replaceFilled(func(io.Writer) error { return nil })
+	return f.replaceFile(func(io.Writer) error { return nil })
 }
 
 // setRestAside keeps the saved records of a Filling that an election has ended. No other replica may have them.
-func (l *Log) setRestAside() error {
-	r, err := l.readRest()
+func setRestAside(l *Log) error {
+	r, err := readRest(l)
 	if r == nil || r.From >= r.End {
 		return err
 	}
@@ -186,7 +189,7 @@ func (l *Log) setRestAside() error {
 	if err != nil {
 		return err
 	}
-	a, err := l.newAside(logfile.CutPrefix, r.From)
+	a, err := newAside(l, logfile.CutPrefix, r.From)
 	if err != nil {
 		return err
 	}
@@ -204,7 +207,7 @@ func (f *Filling) leaveHole(to int64) error {
 		return nil
 	}
 	l.mu.Lock()
-	err := l.keepLost(append(slices.Clone(l.lostEntries()), logfile.ListedSegment{Base: from, Size: 1, Lost: true}))
+	err := l.segmentList.setLost(append(slices.Clone(l.segmentList.lost()), logfile.ListedSegment{Base: from, Size: 1, Lost: true}))
 	l.mu.Unlock()
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func backupOfSegmented(t *testing.T, below int64) (batches []byte, end int64) {
 }
 
 func beginFill(t *testing.T, l *Log, rest *Rest) *Filling {
-	f, err := l.Fill(Staging{Start: l.DeletedBelow()}, Continue, rest, func(step func() error) error { return step() })
+	f, err := Fill(l, Staging{Start: DeletedBelow(l)}, Continue, rest, func(step func() error) error { return step() })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,9 +38,9 @@ func TestTheRecordsAfterTheBackupOutlastAPowerCutDuringAFill(t *testing.T) {
 		l := b.returned("t", 0)
 		end := l.LogEndOffset()
 		batches, copied := backupOfSegmented(t, to+5)
-		beginFill(t, l, l.RestFrom(copied))
+		beginFill(t, l, RestFrom(l, copied))
 		l = b.powerCut(uint64(from)).open().returned("t", 0)
-		rest, err := l.SavedRest()
+		rest, err := SavedRest(l)
 		if r := l.Report(); err != nil || r.End != end || r.Missing < cluster.AllMissing {
 			t.Fatalf("it reports %v: %v", r, err)
 		}
@@ -61,7 +61,7 @@ func TestThePartOfAHoleThatTheBackupLacksStaysLost(t *testing.T) {
 	l := b.open().returned("t", 0)
 	batches, copied := backupOfSegmented(t, bases[1]+5)
 	want := append(offsets(0, copied), offsets(bases[2], l.LogEndOffset())...)
-	f := beginFill(t, l, l.RestFrom(copied))
+	f := beginFill(t, l, RestFrom(l, copied))
 	if err := errors.Join(f.Append(t.Context(), batches), f.Finish(t.Context(), copied)); err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestAnElectionDuringAFillSetsTheRecordsAfterTheBackupAside(t *testing.T) {
 	b, bases := segmented(t)
 	removeSegment(t, b, bases[1])
 	l := b.open().returned("t", 0)
-	rest := l.RestFrom(bases[3])
+	rest := RestFrom(l, bases[3])
 	beginFill(t, l, rest)
 	if err := b.SetComplete([]*Log{l}); err != nil {
 		t.Fatal(err)

@@ -82,7 +82,7 @@ func (l *Log) flushAsOf(offset, truncations int64) error {
 		l.recovery.Store(max(l.recovery.Load(), offset))
 	}
 	l.marks.Unlock()
-	l.listSegments()
+	l.segmentList.update()
 	return nil
 }
 

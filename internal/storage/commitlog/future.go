@@ -138,13 +138,6 @@ func (m *Manager) DropFuture(tp cluster.TopicPartition) error {
 // own dir were lost, the entry would pass for a replica without records.
 func (l *Log) unregister() error { return l.dir.leave([]cluster.TopicPartition{l.tp}) }
 
-// markMovedHere creates logfile.MovedHere durably. It exists from just before the copy gets the partition's name until
-// the old directory has lost it. After a crash in between, the start finds both directories. (Kafka refuses to start
-// then.)
-func (l *Log) markMovedHere() error {
-	return l.markDurably(logfile.MovedHere)
-}
-
 func (l *Log) unmarkMovedHere() error {
 	if err := removeIfThere(l.dir.fs.Remove(l.path(logfile.MovedHere))); err != nil {
 		return err

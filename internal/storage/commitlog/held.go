@@ -59,7 +59,7 @@ func (m *Manager) noteHeld(logs []*Log) {
 		m.removal.mu.Lock()
 		for _, x := range m.removal.held[l.TopicID()][l.tp.Partition] {
 			if x.name == *l.name.Load() {
-				x.held.report, x.held.unacked, x.held.written = &report, l.unacked.Load(), l.writtenMark()
+				x.held.report, x.held.unacked, x.held.written = &report, l.unacked.Load(), writtenMarkOf(*l.segments.Load())
 			}
 		}
 		m.removal.mu.Unlock()

@@ -62,7 +62,7 @@ type beforeGap struct {
 // segment. Otherwise it checks every batch from the recovery point on, cuts the log at the first bad one (see
 // setAside), and rebuilds indexes, leader epochs and producer state. If an index is missing or damaged, it is rebuilt
 // from its segment. That is no reason to doubt any record.
-func (l *Log) load(at loadState) error {
+func load(l *Log, at loadState) error {
 	ld := &loader{l: l, at: at, stopped: at.clean}
 	l.onDisk.Store(true)
 	if err := ld.list(); err != nil {
@@ -426,7 +426,7 @@ func (ld *loader) findAborted(s *segment.Segment) error {
 	if err := s.TxnIndex().Clear(ld.hasTxnIndex(s)); err != nil {
 		return err
 	}
-	if err := ld.l.rebuildProducers(max(s.Base(), ld.l.floor.Load())); err != nil {
+	if err := ld.l.producers.rebuild(max(s.Base(), ld.l.floor.Load())); err != nil {
 		return err
 	}
 	err := s.Scan(0, s.Size(), false, func(b record.Batch) error { return ld.replay(s, b) })
@@ -517,29 +517,14 @@ func (ld *loader) noteEpoch(h *record.BatchHeader) {
 // loadProducers restores the producers after a clean shutdown, which leaves a snapshot if there are any.
 func (ld *loader) loadProducers(end int64) error {
 	l := ld.l
-	if err := l.removeStraySnapshots(end); err != nil {
+	if err := l.producers.removeStraySnapshots(end); err != nil {
 		return err
 	}
 	if len(l.producers.snapshots) == 0 {
 		l.producers.reset(end)
 		return nil
 	}
-	return l.rebuildProducers(end)
-}
-
-// removeStraySnapshots keeps the newest snapshot at or below the end, and those at the start of a segment.
-func (l *Log) removeStraySnapshots(end int64) error {
-	bases := map[int64]bool{}
-	for _, s := range *l.segments.Load() {
-		bases[s.Base()] = true
-	}
-	newest := int64(-1)
-	for _, o := range l.producers.snapshots {
-		if o <= end {
-			newest = max(newest, o)
-		}
-	}
-	return l.removeSnapshots(func(o int64) bool { return o > end || o != newest && !bases[o] })
+	return l.producers.rebuild(end)
 }
 
 // publish sets the offsets of the loaded log.

@@ -48,32 +48,32 @@ type Log struct {
 	topicID  atomic.Pointer[cluster.TopicID]
 	segments atomic.Pointer[[]*segment.Segment]
 	start    atomic.Int64 // the first offset that clients see
-	floor    atomic.Int64 // the first offset that followers see; see hidden.go
+	floor    atomic.Int64 // the first offset that followers see; an undo can lower start to it
 	hidden   hiddenState
 	recovery atomic.Int64 // the recovery point: all records below are durable
-	abortEnd atomic.Int64 // no abort marker from this offset on needs a flush; see needsFlush
+	abortEnd atomic.Int64 // the offset after the last abort marker, up to which a flush precedes any confirmation
 	unstable atomic.Int64 // first unstable offset; -1 if there is none
 	epochs   epochCache
-	endEntry *endEntry // see noteEnd; guarded by mu
+	endEntry *endEntry // the log's entry in its dir's table of ends, or nil; guarded by mu
 	// leaderAcks tells a truncation which records it must keep. Guarded by mu.
 	leaderAcks leaderAcks
 	// gone is set, while mu is held, when the log is deleted or closed. All later operations return errLogGone.
 	gone atomic.Bool
 	// future is true for the copy of a log that moves to this dir. Only the Move writes and flushes it.
 	future atomic.Bool
-	staged bool // see Staged
+	staged bool // the log is a download that no replica uses yet
 	// truncations is the number of truncations. A flush that overlaps with one does not raise the recovery point.
 	truncations atomic.Int64
 	flushedMs   atomic.Int64
 	cleaned     atomic.Int64 // all records below are compacted
-	compacting  atomic.Int64 // see CompactedBelow
+	compacting  atomic.Int64 // the end of the records for whose sake the latest compaction removes older ones
 	tombstones  tombstoneHistory
 	rewriting   sync.Mutex  // held during a compaction or an erasure; taken first
-	reshaping   sync.Mutex  // see lockSegments; taken before mu
-	filled      atomic.Bool // see Filling
+	reshaping   sync.Mutex  // held while segments are removed, shortened or replaced; taken before mu
+	filled      atomic.Bool // a Filling has begun since the log was last complete
 	uncleanable atomic.Bool // compaction failed
 	retained    retained
-	unacked     atomic.Pointer[Unacked] // see NoteUnacked
+	unacked     atomic.Pointer[Unacked] // the end that its last leader has not acknowledged, noted before a deletion; or nil
 	// found has the facts that cast doubt on the log (verdict.go), or is nil. The value is immutable.
 	found atomic.Pointer[integrity.Facts]
 	// broken is the reason why the log could not be loaded, or an error of one of its files. The log is then offline
@@ -81,24 +81,17 @@ type Log struct {
 	broken     atomic.Pointer[StorageError]
 	brokeInUse atomic.Bool  // the log was loaded before
 	emptied    atomic.Int64 // the log start while the log is being emptied, otherwise noOffset
-	kept       atomic.Bool  // see Keep
-	hasGrown   atomic.Bool  // see grownLogs
-	// checkpointed tells whether the checkpoints of the dir have the log; see leaveCheckpoints.
+	kept       atomic.Bool  // logfile.Keep exists, so no record is ever removed
+	hasGrown   atomic.Bool  // the log is in its dir's grownLogs
+	// checkpointed tells whether the checkpoints of the dir have the log, which must then leave them when it is deleted.
 	checkpointed atomic.Int32
 
 	owedFiles owedFiles
 
-	onDisk atomic.Bool // the partition's directory exists; set while mu is held
-	saving sync.Mutex  // held while a checkpoint or an empty index file is written in the background; taken after mu
-	// abortedCounts is the contents of logfile.TxnSummaries. Guarded by saving.
-	abortedCounts struct {
-		summaries       map[int64]logfile.TxnSummary
-		synced, damaged bool
-	}
-	segmentList      string // the last name of the segment list, or "". Guarded by saving
-	segmentListStale bool   // the segment list has to be written. Guarded by saving
-	// lostSegments is nil unless segments were missing when the log was loaded.
-	lostSegments atomic.Pointer[[]logfile.ListedSegment]
+	onDisk        atomic.Bool // the partition's directory exists; set while mu is held
+	saving        sync.Mutex  // held while a checkpoint or an empty index file is written in the background; taken after mu
+	abortedCounts abortedCounts
+	segmentList   segmentList
 
 	names      fileNames
 	metaSynced atomic.Bool // partition.metadata and the directory's own name are durable
@@ -132,6 +125,7 @@ type Log struct {
 func newLog(m *Manager, dir *logDir, tp cluster.TopicPartition, id cluster.TopicID, cfg *config.LogConfig) *Log {
 	l := &Log{tp: tp, dir: dir, m: m, loadedEpoch: cluster.NoLeaderEpoch, isActive: true}
 	l.env = segment.Env{FS: dir.fs, LogDir: dir.path, Partition: tp, OpenFiles: m.files, Owner: segmentOwner{l}}
+	l.segmentList.log, l.producers.log = l, l
 	name := tp.String()
 	l.name.Store(&name)
 	l.cfg.Store(cfg)

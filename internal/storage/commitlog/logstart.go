@@ -65,6 +65,6 @@ func (l *Log) dropOldest(n int) (removeFiles func() error) {
 		if err := l.discard(list[:n]); err != nil {
 			return err
 		}
-		return l.unlinkSnapshots(snapshots)
+		return l.producers.unlinkSnapshots(snapshots)
 	}
 }

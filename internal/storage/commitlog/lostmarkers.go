@@ -24,19 +24,19 @@ import (
 
 // abortAtHoles aborts the transactions that may have ended in lost segments, and returns their producers. It can be
 // repeated after a crash. The caller has called lockSegments.
-func (l *Log) abortAtHoles() (aborted []producer.State, _ error) {
+func abortAtHoles(l *Log) (aborted []producer.State, _ error) {
 	holes := slices.CompactFunc(l.Holes(), func(a, b cluster.OffsetRange) bool { return a.To == b.To })
 	if len(holes) == 0 {
 		return nil, nil
 	}
 	for _, h := range holes {
-		some, err := l.abortAt(h)
+		some, err := abortAt(l, h)
 		if err != nil {
 			return nil, err
 		}
 		aborted = append(aborted, some...)
 	}
-	if err := l.rebuildProducers(l.LogEndOffset()); err != nil {
+	if err := l.producers.rebuild(l.LogEndOffset()); err != nil {
 		return nil, err
 	}
 	l.producers.Replicated(l.HighWatermark())
@@ -44,8 +44,8 @@ func (l *Log) abortAtHoles() (aborted []producer.State, _ error) {
 	return aborted, nil
 }
 
-func (l *Log) abortAt(hole cluster.OffsetRange) ([]producer.State, error) {
-	if err := l.rebuildProducers(hole.From); err != nil {
+func abortAt(l *Log, hole cluster.OffsetRange) ([]producer.State, error) {
+	if err := l.producers.rebuild(hole.From); err != nil {
 		return nil, err
 	}
 	list := *l.segments.Load()
@@ -59,7 +59,7 @@ func (l *Log) abortAt(hole cluster.OffsetRange) ([]producer.State, error) {
 		if err != nil && record.Code(err) == cluster.UnknownServerError { // reads report a damaged batch
 			return nil, err
 		}
-		if err := l.replaySegment(s, hole.To); err != nil {
+		if err := l.producers.replaySegment(s, hole.To); err != nil {
 			return nil, err
 		}
 	}
@@ -69,10 +69,10 @@ func (l *Log) abortAt(hole cluster.OffsetRange) ([]producer.State, error) {
 	}
 	free.To = min(free.To, s.Base()+math.MaxInt32)
 	epoch, _ := l.epochAt(free.To - 1)
-	if err := l.insertMarkers(s, l.abortMarkers(open, free, epoch)); err != nil {
+	if err := insertMarkers(l, s, abortMarkers(l, open, free, epoch)); err != nil {
 		return nil, err
 	}
-	return open[:min(int64(len(open)), max(free.To-free.From, 0))], l.findAbortedFrom(hole.From)
+	return open[:min(int64(len(open)), max(free.To-free.From, 0))], findAbortedFrom(l, hole.From)
 }
 
 // AbortsIn returns the markers that the log needs instead of lost batches, which would have been its next ones. epoch
@@ -82,7 +82,7 @@ func (l *Log) AbortsIn(lost cluster.OffsetRange, epoch cluster.LeaderEpoch) []by
 	if lost.IsEmpty() {
 		return nil
 	}
-	return l.abortMarkers(withOpenTxn(l.ActiveProducers()), lost, epoch)
+	return abortMarkers(l, withOpenTxn(l.ActiveProducers()), lost, epoch)
 }
 
 func withOpenTxn(all []producer.State) []producer.State {
@@ -90,7 +90,7 @@ func withOpenTxn(all []producer.State) []producer.State {
 }
 
 // abortMarkers returns the markers for some producers at the end of free offsets, as far as these suffice.
-func (l *Log) abortMarkers(open []producer.State, free cluster.OffsetRange, epoch cluster.LeaderEpoch) (batches []byte) {
+func abortMarkers(l *Log, open []producer.State, free cluster.OffsetRange, epoch cluster.LeaderEpoch) (batches []byte) {
 	offset := free.To
 	for _, p := range open {
 		log := l.m.log.With("partition", l.tp.String(), "producer_id", p.ProducerID, "first_offset", p.CurrentTxnStartOffset)
@@ -110,14 +110,14 @@ func (l *Log) abortMarkers(open []producer.State, free cluster.OffsetRange, epoc
 }
 
 // insertMarkers durably appends batches to a lost segment, and adds it to the log if it is missing.
-func (l *Log) insertMarkers(s *segment.Segment, batches []byte) error {
+func insertMarkers(l *Log, s *segment.Segment, batches []byte) error {
 	if len(batches) == 0 {
 		return nil
 	}
 	// A start would take a file that has grown beyond its entry for the one that was lost.
-	lost := slices.Clone(l.lostEntries())
+	lost := slices.Clone(l.segmentList.lost())
 	lost[slices.IndexFunc(lost, func(e logfile.ListedSegment) bool { return e.Base == s.Base() })].Size += int64(len(batches))
-	if err := l.keepLost(lost); err != nil {
+	if err := l.segmentList.setLost(lost); err != nil {
 		return err
 	}
 	if err := appendTo(l, s, batches, l.cfg.Load().IndexIntervalBytes); err != nil {
@@ -135,8 +135,8 @@ func (l *Log) insertMarkers(s *segment.Segment, batches []byte) error {
 
 // findAbortedFrom durably builds the transaction indexes and the snapshots from an offset on again, as a copy of the
 // batches would have them.
-func (l *Log) findAbortedFrom(offset int64) error {
-	if err := l.removeSnapshots(func(o int64) bool { return o > offset }); err != nil {
+func findAbortedFrom(l *Log, offset int64) error {
+	if err := l.producers.removeSnapshots(func(o int64) bool { return o > offset }); err != nil {
 		return err
 	}
 	list := *l.segments.Load()
@@ -153,7 +153,7 @@ func (l *Log) findAbortedFrom(offset int64) error {
 		}
 		if i < len(list)-1 {
 			l.producers.mapEnd = list[i+1].Base()
-			if err := l.takeSnapshot(); err != nil {
+			if err := l.producers.takeSnapshot(); err != nil {
 				return err
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
@@ -19,21 +18,13 @@ import (
 // TruncateAtLostSegment, and a leader calls GiveUpLostSegments.
 
 // HasLostSegments reports whether the log has lost segments.
-func (l *Log) HasLostSegments() bool { return l.lostSegments.Load() != nil }
-
-// lostEntries returns the lost segments, sorted by base offset.
-func (l *Log) lostEntries() []logfile.ListedSegment {
-	if lost := l.lostSegments.Load(); lost != nil {
-		return *lost
-	}
-	return nil
-}
+func (l *Log) HasLostSegments() bool { return l.segmentList.missing.Load() != nil }
 
 // Holes returns the offsets of the lost segments that other segments follow. A segment that is too short still has the
 // first of its offsets.
 func (l *Log) Holes() (holes []cluster.OffsetRange) {
 	list := *l.segments.Load()
-	for _, e := range l.lostEntries() {
+	for _, e := range l.segmentList.lost() {
 		if next := floorSegment(list, e.Base) + 1; next < len(list) {
 			holes = append(holes, cluster.OffsetRange{From: e.Base, To: list[next].Base()})
 		}
@@ -42,19 +33,19 @@ func (l *Log) Holes() (holes []cluster.OffsetRange) {
 }
 
 // DeletedBelow returns the log start offset that the log would have with its lost segments.
-func (l *Log) DeletedBelow() int64 {
+func DeletedBelow(l *Log) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	start := l.LogStartOffset()
-	if lost := l.lostEntries(); len(lost) > 0 && start == l.FirstStoredOffset() {
+	if lost := l.segmentList.lost(); len(lost) > 0 && start == l.FirstStoredOffset() {
 		return min(start, max(lost[0].Base, l.savedStart))
 	}
 	return start
 }
 
 // BytesAfterLoss returns the size of the segments that TruncateAtLostSegment frees if space is short.
-func (l *Log) BytesAfterLoss() (sum int64) {
-	lost := l.lostEntries()
+func BytesAfterLoss(l *Log) (sum int64) {
+	lost := l.segmentList.lost()
 	for _, s := range *l.segments.Load() {
 		if len(lost) > 0 && s.Base() >= lost[0].Base {
 			sum += s.Size()
@@ -69,26 +60,17 @@ func (ld *loader) foundSegmentList(name string) error {
 	if _, err := l.dir.readOwn(l.path(name)); removeIfThere(err) != nil {
 		return err // before a recovery changes the log
 	}
-	older := min(l.segmentList, name)
-	if l.segmentList = max(l.segmentList, name); older == "" || older == l.segmentList {
+	older := min(l.segmentList.name, name)
+	if l.segmentList.name = max(l.segmentList.name, name); older == "" || older == l.segmentList.name {
 		return nil
 	}
 	return ld.remove(older)
 }
 
-// readSegmentList returns the entries of the segment list.
-func (l *Log) readSegmentList() ([]logfile.ListedSegment, error) {
-	if l.segmentList == "" {
-		return nil, nil
-	}
-	data, err := vfs.ReadFile(l.dir.fs, l.path(l.segmentList))
-	return logfile.DecodeSegmentList(l.TopicID(), l.tp.Partition, data), removeIfThere(err)
-}
-
 // checkSegments compares the segments of a loaded log with their list.
 func (ld *loader) checkSegments() error {
 	l := ld.l
-	entries, err := l.readSegmentList()
+	entries, err := l.segmentList.read()
 	if err != nil {
 		return err
 	}
@@ -109,13 +91,13 @@ func (ld *loader) checkSegments() error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	if outdated {
-		return l.replaceSegmentList()
+		return l.segmentList.replace()
 	}
 	if !l.HasLostSegments() {
 		return nil
 	}
 	// If the disk is full, the former list stays.
-	l.segmentListStale = l.writeSegmentList() != nil
+	l.segmentList.isStale = l.segmentList.write() != nil
 	return l.dir.fs.SyncDir(*l.name.Load())
 }
 
@@ -127,7 +109,7 @@ func (ld *loader) noteLost(lost []logfile.ListedSegment) {
 	l := ld.l
 	slices.SortStableFunc(lost, func(a, b logfile.ListedSegment) int { return cmp.Compare(a.Base, b.Base) })
 	lost = slices.CompactFunc(lost, func(a, b logfile.ListedSegment) bool { return a.Base == b.Base })
-	l.lostSegments.Store(&lost)
+	l.segmentList.missing.Store(&lost)
 	l.learn(isShort)
 	l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
 		"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", logfile.Name(lost[0].Base, logfile.LogSuffix))
@@ -169,8 +151,8 @@ func (l *Log) TruncateAtLostSegment() error {
 		if err := l.lowerCheckpoints(offset); err != nil {
 			return err
 		}
-		if l.hasSpaceForCopy(list[keep:], lost) {
-			if err := l.setAside(cutOff{why: "segment " + logfile.Name(offset, logfile.LogSuffix) + " was missing or too short", offset: offset, rest: list[keep:]}); err != nil {
+		if l.dir.hasSpaceForCopy(list[keep:], lost) {
+			if err := setAside(l, cutOff{why: "segment " + logfile.Name(offset, logfile.LogSuffix) + " was missing or too short", offset: offset, rest: list[keep:]}); err != nil {
 				return err
 			}
 		}
@@ -183,7 +165,7 @@ func (l *Log) TruncateAtLostSegment() error {
 
 // hasSpaceForCopy reports whether a second copy of segments, together with the lost ones, takes at most half of the
 // volume's free space.
-func (l *Log) hasSpaceForCopy(segments []*segment.Segment, lost []logfile.ListedSegment) bool {
+func (d *logDir) hasSpaceForCopy(segments []*segment.Segment, lost []logfile.ListedSegment) bool {
 	var need int64
 	for _, s := range segments {
 		need += s.Size()
@@ -191,7 +173,7 @@ func (l *Log) hasSpaceForCopy(segments []*segment.Segment, lost []logfile.Listed
 	for _, e := range lost {
 		need += e.Size
 	}
-	return need <= l.dir.volume.Refresh().Room[volume.Produce]/2
+	return need <= d.volume.Refresh().Room[volume.Produce]/2
 }
 
 // GiveUpLostSegments continues without the records of lost segments. Readers skip them, and the transactions that may
@@ -211,11 +193,11 @@ func (l *Log) GiveUpLostSegments() error {
 		if err := l.noteGap(); err != nil {
 			return err
 		}
-		aborted, err := l.abortAtHoles()
+		aborted, err := abortAtHoles(l)
 		if err != nil {
 			return err
 		}
-		if err := l.noteLoss(lost, aborted); err != nil { // on a full disk, the partition is more important than the note
+		if err := noteLoss(l, lost, aborted); err != nil { // on a full disk, the partition is more important than the note
 			l.m.log.Warn("cannot write a note about lost segments, so klamm doctor will not report them", "partition", l.tp.String(), "err", err)
 		}
 		return nil
@@ -223,8 +205,8 @@ func (l *Log) GiveUpLostSegments() error {
 }
 
 // noteLoss describes lost segments in a directory of the log. Afterwards their gaps look like those of compaction.
-func (l *Log) noteLoss(lost []logfile.ListedSegment, aborted []producer.State) error {
-	a, err := l.newAside(logfile.LostPrefix, lost[0].Base)
+func noteLoss(l *Log, lost []logfile.ListedSegment, aborted []producer.State) error {
+	a, err := newAside(l, logfile.LostPrefix, lost[0].Base)
 	if err != nil {
 		return err
 	}
@@ -251,7 +233,7 @@ func dropTornBatch(l *Log, s *segment.Segment) error {
 	if err != nil && record.Code(err) == cluster.UnknownServerError || whole == size {
 		return err
 	}
-	if err := l.setAside(cutOff{why: "the segment ended inside a batch", offset: next, tail: s, from: whole, size: size}); err != nil {
+	if err := setAside(l, cutOff{why: "the segment ended inside a batch", offset: next, tail: s, from: whole, size: size}); err != nil {
 		return err
 	}
 	if err := s.TruncateFile(whole); err != nil {
@@ -271,20 +253,8 @@ func (l *Log) resolveLostSegments(resolve func(lost []logfile.ListedSegment) err
 	if err := l.usable(); err != nil || !l.HasLostSegments() {
 		return err
 	}
-	if err := resolve(l.lostEntries()); err != nil {
+	if err := resolve(l.segmentList.lost()); err != nil {
 		return l.ioError(err)
 	}
-	return l.ioError(l.keepLost(nil))
-}
-
-// keepLost durably replaces the lost segments. The caller holds mu.
-func (l *Log) keepLost(lost []logfile.ListedSegment) error {
-	l.saving.Lock()
-	defer l.saving.Unlock()
-	if len(lost) == 0 {
-		l.lostSegments.Store(nil)
-	} else {
-		l.lostSegments.Store(&lost)
-	}
-	return l.replaceSegmentList()
+	return l.ioError(l.segmentList.setLost(nil))
 }

@@ -428,7 +428,7 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 		return d.writeCleanMark(d.former.table(d.history.Start))
 	}
 	for _, l := range sound {
-		l.listSegments()
+		l.segmentList.update()
 	}
 	d.writeLeaderships()
 	if err := errors.Join(m.checkpointAll(d, logs), d.setWhole()); err != nil {

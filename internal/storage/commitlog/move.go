@@ -43,7 +43,7 @@ func NewMove(from, to *Log) (*Move, error) {
 		return nil, err
 	}
 	mv := &Move{from: from, to: to, compacted: from.cleaned.Load(), carried: map[*SetAside]bool{}}
-	from.takeCut()
+	mv.takeCut()
 	if err := mv.align(); err != nil {
 		return nil, err
 	}
@@ -56,8 +56,9 @@ func NewMove(from, to *Log) (*Move, error) {
 // Behind returns the number of offsets that the copy lacks.
 func (mv *Move) Behind() int64 { return max(mv.from.LogEndOffset()-mv.to.LogEndOffset(), 0) }
 
-// takeCut returns and resets the lowest truncation. It waits for a running truncation.
-func (l *Log) takeCut() int64 {
+// takeCut returns and resets the log's lowest truncation. It waits for a running truncation.
+func (mv *Move) takeCut() int64 {
+	l := mv.from
 	l.lockSegments()
 	defer l.unlockSegments()
 	l.marks.Lock()
@@ -104,7 +105,7 @@ func (mv *Move) align() error {
 // follow applies truncations and a new start of the log to the copy.
 func (mv *Move) follow() error {
 	from, to := mv.from, mv.to
-	if cut := from.takeCut(); cut < to.LogEndOffset() {
+	if cut := mv.takeCut(); cut < to.LogEndOffset() {
 		if _, err := to.TruncateTo(cut); err != nil {
 			return err
 		}
@@ -119,11 +120,12 @@ func (mv *Move) follow() error {
 	if start <= to.Floor() {
 		return nil
 	}
-	return to.dropBelow(start)
+	return mv.dropBelow(start)
 }
 
-// dropBelow raises the floor of a copy, and deletes the segments before it.
-func (l *Log) dropBelow(floor int64) error {
+// dropBelow raises the floor of the copy, and deletes the segments before it.
+func (mv *Move) dropBelow(floor int64) error {
+	l := mv.to
 	if err := l.MaybeIncrementLogStartOffset(floor, "the log that is moved starts there"); err != nil {
 		return err
 	}
@@ -238,7 +240,7 @@ func (mv *Move) swap() error {
 	if err := errors.Join(from.usable(), to.usable()); err != nil {
 		return err
 	}
-	to.takeOver(from, mv.compacted)
+	mv.takeOver()
 	if err := to.dir.enter([]*Log{to}); err != nil {
 		return err
 	}
@@ -263,26 +265,27 @@ func (mv *Move) swap() error {
 	return nil
 }
 
-// takeOver copies the state that cannot be read from the batches. The caller holds mu of both logs.
-func (l *Log) takeOver(from *Log, compacted int64) {
-	l.topicID.Store(from.topicID.Load())
-	l.found.Store(from.found.Load())
-	if end := from.LogEndOffset(); l.LogEndOffset() < end { // it ends in a gap left by compaction, without records up to the log's end
-		s := l.active()
-		l.setEnd(OffsetMetadata{Offset: end, SegmentBase: s.Base(), Position: s.Size()})
+// takeOver gives the copy the state that cannot be read from the batches. The caller holds mu of both logs.
+func (mv *Move) takeOver() {
+	from, to := mv.from, mv.to
+	to.topicID.Store(from.topicID.Load())
+	to.found.Store(from.found.Load())
+	if end := from.LogEndOffset(); to.LogEndOffset() < end { // it ends in a gap left by compaction, without records up to the log's end
+		s := to.active()
+		to.setEnd(OffsetMetadata{Offset: end, SegmentBase: s.Base(), Position: s.Size()})
 	}
-	l.floor.Store(max(l.floor.Load(), from.floor.Load()))
-	l.start.Store(max(l.floor.Load(), from.start.Load()))
-	l.hidden.copied.Store(from.hidden.copied.Load())
-	l.epochs.copyOf(&from.epochs)
-	l.leaderAcks = from.leaderAcks
-	l.noteEnd(l.LogEndOffset())
-	p := &l.producers
+	to.floor.Store(max(to.floor.Load(), from.floor.Load()))
+	to.start.Store(max(to.floor.Load(), from.start.Load()))
+	to.hidden.copied.Store(from.hidden.copied.Load())
+	to.epochs.copyOf(&from.epochs)
+	to.leaderAcks = from.leaderAcks
+	to.noteEnd(to.LogEndOffset())
+	p := &to.producers
 	p.Table = from.producers.Clone() // with the guards of batches that wait for their coordinator
-	p.mapEnd, p.snapEnd = l.LogEndOffset(), -1
-	l.cleaned.Store(min(compacted, from.cleaned.Load()))
-	l.tombstones.knownFrom.Store(l.LogEndOffset())
-	l.setHighWatermarkLocked(from.HighWatermark())
+	p.mapEnd, p.snapEnd = to.LogEndOffset(), -1
+	to.cleaned.Store(min(mv.compacted, from.cleaned.Load()))
+	to.tombstones.knownFrom.Store(to.LogEndOffset())
+	to.setHighWatermarkLocked(from.HighWatermark())
 }
 
 // settle makes the copy durable, with its files, checkpoints and logfile.MovedHere. The caller holds mu of both logs.
@@ -306,7 +309,7 @@ func (mv *Move) settle() error {
 		return err
 	}
 	if to.producers.Len() > 0 || len(to.producers.snapshots) > 0 {
-		if err := to.takeSnapshot(); err != nil {
+		if err := to.producers.takeSnapshot(); err != nil {
 			return err
 		}
 		if err := to.syncFile(logfile.Name(to.producers.mapEnd, logfile.SnapshotSuffix)); err != nil {
@@ -323,7 +326,7 @@ func (mv *Move) settle() error {
 	if err := m.checkpointAll(to.dir, m.logsIn(to.dir)); err != nil {
 		return err
 	}
-	return to.markMovedHere()
+	return to.markDurably(logfile.MovedHere)
 }
 
 // rename renames the log's directory. The caller holds mu.

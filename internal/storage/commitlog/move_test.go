@@ -227,7 +227,7 @@ func TestACopyThatStartsAfterItsLogIsMadeAgain(t *testing.T) {
 	mv := b.startMove(l)
 	_, _, err := mv.Step(1 << 20)
 	mv.to.MaybeIncrementHighWatermark(3)
-	if err = errors.Join(err, mv.to.dropBelow(2)); err != nil {
+	if err = errors.Join(err, mv.dropBelow(2)); err != nil {
 		t.Fatal(err)
 	}
 	if floor := mv.to.Floor(); floor != 2 {

@@ -49,12 +49,12 @@ func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, 
 	}
 	for {
 		l.mu.Lock()
-		view := l.timestampView()
+		view := timesOf(l.visibleSegments())
 		l.mu.Unlock()
 		if ts == MaxTimestamp {
-			found, ok, err = l.maxTimestampRecord(view, pace)
+			found, ok, err = maxTimestampRecord(view, pace)
 		} else {
-			found, ok, err = l.searchTimestamp(view, ts, pace)
+			found, ok, err = searchTimestamp(view, ts, l.start.Load(), pace)
 		}
 		if err == errLogGone && l.usable() == nil {
 			continue // a segment was replaced or deleted in the meantime
@@ -71,8 +71,8 @@ type segmentTimes struct {
 	size         int64
 }
 
-func (l *Log) timestampView() []segmentTimes {
-	list := l.visibleSegments()
+// timesOf needs the log's mutex.
+func timesOf(list []*segment.Segment) []segmentTimes {
 	out := make([]segmentTimes, 0, len(list))
 	for _, s := range list {
 		out = append(out, segmentTimes{s, s.MaxTimestamp(), s.LargestTimestamp(), s.MaxTimestampAt(), s.Size()})
@@ -82,8 +82,7 @@ func (l *Log) timestampView() []segmentTimes {
 
 // searchTimestamp searches each segment that may have the record. (Kafka only searches the first one, whose record may
 // be below the log's start.)
-func (l *Log) searchTimestamp(view []segmentTimes, ts int64, pace func()) (found TimestampOffset, ok bool, err error) {
-	start := l.start.Load()
+func searchTimestamp(view []segmentTimes, ts, start int64, pace func()) (found TimestampOffset, ok bool, err error) {
 	for i, t := range view {
 		if t.largest < ts || i+1 < len(view) && view[i+1].seg.Base() <= start {
 			continue
@@ -123,7 +122,7 @@ func (t segmentTimes) searchStart(ts, start int64) (from int64, err error) {
 	return max(from, first.Position), err
 }
 
-func (l *Log) maxTimestampRecord(view []segmentTimes, pace func()) (found TimestampOffset, ok bool, err error) {
+func maxTimestampRecord(view []segmentTimes, pace func()) (found TimestampOffset, ok bool, err error) {
 	best := view[0]
 	for _, t := range view[1:] {
 		if t.max > best.max {

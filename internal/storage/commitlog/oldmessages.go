@@ -71,9 +71,9 @@ func hasOldMessage(f vfs.File, pos, size int64) (bool, error) {
 
 // convertOldMessages replaces the segments by ones with the same records in the present format. A crash leaves some of
 // them converted.
-func (l *Log) convertOldMessages() error {
+func convertOldMessages(l *Log) error {
 	l.release()
-	l.producers, l.epochs.entries = producerState{}, nil // load reads them again
+	l.producers, l.epochs.entries = producerState{log: l}, nil // load reads them again
 	ld := &loader{l: l}
 	if err := ld.list(); err != nil {
 		return err

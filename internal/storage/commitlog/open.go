@@ -310,7 +310,7 @@ func (m *Manager) readCheckpoint(d *logDir, name string) (offsets map[cluster.To
 }
 
 // breakOff takes a log offline that could not be loaded. Its values in the checkpoints do not change.
-func (l *Log) breakOff(at loadState, err error) {
+func breakOff(l *Log, at loadState, err error) {
 	l.release()
 	l.setSegments([]*segment.Segment{l.newSegment(0)})
 	l.loadStart(at.start)
@@ -322,10 +322,10 @@ func (l *Log) breakOff(at loadState, err error) {
 }
 
 func (m *Manager) loadLog(l *Log, at loadState) error {
-	err := l.load(at)
+	err := load(l, at)
 	if errors.Is(err, errOldMessages) {
-		if err = l.convertOldMessages(); err == nil {
-			err = l.load(at)
+		if err = convertOldMessages(l); err == nil {
+			err = load(l, at)
 		}
 	}
 	if err != nil {
@@ -333,7 +333,7 @@ func (m *Manager) loadLog(l *Log, at loadState) error {
 		if segment.OutOfFiles(err) || volumeError(err) || errors.Is(err, syscall.EIO) && !l.dir.outlives(err) {
 			return err
 		}
-		l.breakOff(at, err)
+		breakOff(l, at, err)
 		m.log.Error("cannot load a partition, it is offline on this broker. Repair its directory, or remove it to copy the partition from another replica, and restart the broker",
 			"partition", l.tp.String(), "dir", l.dir.path, "errno", errno(err), "err", err)
 	} else if at.isAheadOf(l) {

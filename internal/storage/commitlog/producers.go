@@ -2,18 +2,21 @@ package commitlog
 
 import (
 	"bytes"
+	"errors"
 	"time"
 
 	"klamm/internal/base/clock"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/producer"
+	"klamm/internal/storage/segment"
 )
 
 // producerState is the table of a log's producers, with its position in the log and its snapshot files. The log's mutex
 // guards it.
 type producerState struct {
 	producer.Table
+	log       *Log
 	mapEnd    int64   // the table includes all batches below this offset
 	snapEnd   int64   // offset of the newest snapshot
 	snapshots []int64 // offsets of the snapshot files, ascending
@@ -37,6 +40,45 @@ func (p *producerState) replay(b record.Batch) error {
 	}
 	p.Commit(time.Now().UnixMilli(), clock.Millis)
 	return nil
+}
+
+// rebuild restores the producers' state as of an offset from the newest earlier snapshot and the batches after
+// it (Kafka: UnifiedLog.rebuildProducerState). The caller holds mu, or is loading the log.
+func (p *producerState) rebuild(offset int64) error {
+	if err := p.loadSnapshot(offset); err != nil {
+		return err
+	}
+	list := *p.log.segments.Load()
+	for i := max(floorSegment(list, p.mapEnd), 0); i < len(list) && list[i].Base() < offset && p.mapEnd < offset; i++ {
+		if err := p.replaySegment(list[i], offset); err != nil {
+			return err
+		}
+	}
+	p.mapEnd = offset
+	return p.recallBatches(offset)
+}
+
+func (p *producerState) replaySegment(s *segment.Segment, below int64) error {
+	l := p.log
+	size := s.Size()
+	from, found, err := s.Find(p.mapEnd, size)
+	if err != nil || !found {
+		return err
+	}
+	err = s.Scan(from.Position, size, false, func(b record.Batch) error {
+		if b.BaseOffset >= below || b.NextOffset() <= p.mapEnd {
+			return nil
+		}
+		if err := p.replay(b); err != nil {
+			return err
+		}
+		return p.EndTxns(func(producer.Abort) error { return nil }) // the segment's index has it
+	})
+	if errors.Is(err, segment.ErrCorrupt) {
+		l.m.log.Error("a segment that was already flushed is damaged. Check the disk", "partition", l.tp.String(), "dir", l.dir.path, "offset", p.mapEnd, "err", err)
+		return nil
+	}
+	return err
 }
 
 // ActiveProducers lists the producers that the log has state for, sorted by id.

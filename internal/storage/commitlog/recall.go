@@ -24,9 +24,9 @@ type recall struct {
 
 // recallBatches completes the last batches of the producers as of an offset. The caller holds mu, or is loading the
 // log.
-func (l *Log) recallBatches(before int64) error {
-	r := recall{l.producers.Recall(), recallMost}
-	list := *l.segments.Load()
+func (p *producerState) recallBatches(before int64) error {
+	r := recall{p.Recall(), recallMost}
+	list := *p.log.segments.Load()
 	for i := floorSegment(list, before-1); i >= 0 && !r.done(); i-- {
 		if err := r.readBack(list[i], before); err != nil && record.Code(err) == cluster.UnknownServerError {
 			return err

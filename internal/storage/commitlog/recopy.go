@@ -1,9 +1,9 @@
 package commitlog
 
 // TruncateForNewCopy empties a follower's log, which compaction may have made different from its leader's. The log is
-// no longer Complete. With setAside, the records stay on the disk for a while if there is space, because the leader may
+// no longer Complete. With keepsRecords, they are set aside for a while if there is space, because the leader may
 // have lost some of them.
-func (l *Log) TruncateForNewCopy(why string, setAside bool) error {
+func (l *Log) TruncateForNewCopy(why string, keepsRecords bool) error {
 	l.lockSegments()
 	defer l.unlockSegments()
 	if err := l.usable(); err != nil {
@@ -17,8 +17,8 @@ func (l *Log) TruncateForNewCopy(why string, setAside bool) error {
 	if err := l.lowerCheckpoints(list[0].Base()); err != nil {
 		return l.ioError(err)
 	}
-	if setAside && l.hasSpaceForCopy(list, nil) {
-		if err := l.setAside(cutOff{why: why, offset: list[0].Base(), rest: list}); err != nil {
+	if keepsRecords && l.dir.hasSpaceForCopy(list, nil) {
+		if err := setAside(l, cutOff{why: why, offset: list[0].Base(), rest: list}); err != nil {
 			return l.ioError(err)
 		}
 	}

@@ -23,7 +23,7 @@ func (ld *loader) recover() (int64, error) {
 	ld.recoveredFrom = base
 	// Do not trust later snapshots: they may not have reached the disk before the crash.
 	doubtful := l.producers.setAsideSnapshots(base)
-	if err := l.rebuildProducers(max(base, l.floor.Load())); err != nil {
+	if err := l.producers.rebuild(max(base, l.floor.Load())); err != nil {
 		return 0, err
 	}
 	end := base
@@ -42,7 +42,7 @@ func (ld *loader) recover() (int64, error) {
 				ld.beforeGaps = append(ld.beforeGaps, beforeGap{list[i-1], end})
 			}
 			l.producers.mapEnd = s.Base()
-			if err := l.takeSnapshot(); err != nil {
+			if err := l.producers.takeSnapshot(); err != nil {
 				return 0, err
 			}
 		}
@@ -65,7 +65,7 @@ func (ld *loader) recover() (int64, error) {
 		}
 	}
 	l.producers.mapEnd = end
-	if err := l.confirmSnapshots(doubtful); err != nil {
+	if err := l.producers.confirmSnapshots(doubtful); err != nil {
 		return 0, err
 	}
 	l.m.log.Debug("recovered a log", "partition", l.tp.String(), "from", ld.at.recoveryPoint, "to", end, "duration", time.Since(began))
@@ -83,7 +83,7 @@ func (ld *loader) hole(end int64, s *segment.Segment) bool {
 
 // cut sets a part of the log aside and removes it from the log, which keeps the first segments.
 func (ld *loader) cut(list []*segment.Segment, keep int, c cutOff) error {
-	if err := ld.l.setAside(c); err != nil && !(errors.Is(err, syscall.ENOSPC) && c.isTorn()) {
+	if err := setAside(ld.l, c); err != nil && !(errors.Is(err, syscall.ENOSPC) && c.isTorn()) {
 		return err
 	}
 	ld.l.setSegments(list[:keep:keep])

@@ -111,15 +111,15 @@ func (r rewrite) swapIn() (placed bool, err error) {
 	}
 	snapshots := l.producers.forgetSnapshots(func(o int64) bool { return gone[o] })
 	return true, l.besideAppends(func() error {
-		l.listSegments()
-		return errors.Join(l.unlinkSnapshots(snapshots), l.dir.fs.SyncDir(*l.name.Load()))
+		l.segmentList.update()
+		return errors.Join(l.producers.unlinkSnapshots(snapshots), l.dir.fs.SyncDir(*l.name.Load()))
 	})
 }
 
 // commit gives the output the name with which a start prefers it to its sources.
 func (r rewrite) commit() error {
 	l := r.log
-	if err := l.unlist(r.group, segment.Leaving); err != nil {
+	if err := l.segmentList.unlist(r.group, segment.Leaving); err != nil {
 		return err
 	}
 	if err := r.out.Rename(logfile.SwapSuffix); err != nil {

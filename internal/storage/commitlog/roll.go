@@ -27,7 +27,7 @@ func (l *Log) rollLocked(base int64) (*segment.Segment, error) {
 		}
 		old.SetSynced(false) // see flushSegment
 		l.producers.mapEnd = base
-		if err := l.takeSnapshot(); err != nil {
+		if err := l.producers.takeSnapshot(); err != nil {
 			return nil, err
 		}
 	}
@@ -58,7 +58,7 @@ func (l *Log) saveCheckpoints(durably bool) error {
 	if !l.onDisk.Load() {
 		return nil
 	}
-	if err := l.saveAbortedCounts(durably); err != nil {
+	if err := l.abortedCounts.save(l, durably); err != nil {
 		return err
 	}
 	return l.saveEpochs(durably)
@@ -96,7 +96,7 @@ func (l *Log) saveLater() error {
 	if err := l.saveCheckpoints(l.recovery.Load() > 0); err != nil {
 		return err
 	}
-	l.listSegments()
+	l.segmentList.update()
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	s := l.active()
@@ -109,7 +109,7 @@ func (l *Log) saveLater() error {
 
 // discard removes segments from use. Their files get the suffix ".deleted" and are deleted after file.delete.delay.ms.
 func (l *Log) discard(list []*segment.Segment) error {
-	if err := l.unlist(list, segment.Leaving); err != nil {
+	if err := l.segmentList.unlist(list, segment.Leaving); err != nil {
 		return err
 	}
 	delay := l.cfg.Load().FileDeleteDelay
@@ -175,7 +175,7 @@ func (l *Log) writeRest() error {
 		}
 		l.names.change()
 		if l.producers.Len() > 0 || len(l.producers.snapshots) > 0 {
-			if err := l.takeSnapshot(); err != nil {
+			if err := l.producers.takeSnapshot(); err != nil {
 				return err
 			}
 		}

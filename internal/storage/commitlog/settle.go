@@ -78,7 +78,7 @@ func (l *Log) settleLocked(now time.Time) (names []string, err error) {
 	if err := l.writeRest(); err != nil {
 		return names, err
 	}
-	return names, l.removeStraySnapshots(end)
+	return names, l.producers.removeStraySnapshots(end)
 }
 
 // writeBack asks the system to start writing files to disk. That does not make them durable, but reduces the time of

@@ -15,10 +15,10 @@ import (
 	"klamm/internal/storage/segment"
 )
 
-// takeSnapshot writes the state as of mapEnd, without a sync. The caller holds l.mu.
-func (l *Log) takeSnapshot() error {
+// takeSnapshot writes the state as of mapEnd, without a sync. The caller holds the log's mutex.
+func (p *producerState) takeSnapshot() error {
+	l := p.log
 	l.owedFiles.set(l.dir.volume, 0)
-	p := &l.producers
 	if p.mapEnd <= p.snapEnd && slices.Contains(p.snapshots, p.mapEnd) {
 		return nil
 	}
@@ -34,8 +34,8 @@ func (l *Log) takeSnapshot() error {
 }
 
 // removeSnapshots deletes the snapshot files whose offset matches.
-func (l *Log) removeSnapshots(match func(offset int64) bool) error {
-	return l.unlinkSnapshots(l.producers.forgetSnapshots(match))
+func (p *producerState) removeSnapshots(match func(offset int64) bool) error {
+	return p.unlinkSnapshots(p.forgetSnapshots(match))
 }
 
 // forgetSnapshots removes the snapshots whose offset matches from the list, and returns them. The caller holds mu.
@@ -49,10 +49,10 @@ func (p *producerState) forgetSnapshots(match func(offset int64) bool) (offsets 
 	return offsets
 }
 
-func (l *Log) unlinkSnapshots(offsets []int64) error {
+func (p *producerState) unlinkSnapshots(offsets []int64) error {
 	var errs []error
 	for _, offset := range offsets {
-		errs = append(errs, removeIfThere(l.dir.fs.Remove(l.path(logfile.Name(offset, logfile.SnapshotSuffix)))))
+		errs = append(errs, removeIfThere(p.log.dir.fs.Remove(p.log.path(logfile.Name(offset, logfile.SnapshotSuffix)))))
 	}
 	return errors.Join(errs...)
 }
@@ -67,8 +67,8 @@ func (p *producerState) setAsideSnapshots(after int64) []int64 {
 
 // confirmSnapshots handles the snapshots that were set aside. It keeps the one at the present offset if it equals the
 // present state. It removes the others, unless they were written again in the meantime.
-func (l *Log) confirmSnapshots(aside []int64) error {
-	p := &l.producers
+func (p *producerState) confirmSnapshots(aside []int64) error {
+	l := p.log
 	var errs []error
 	for _, offset := range aside {
 		name := l.path(logfile.Name(offset, logfile.SnapshotSuffix))
@@ -90,8 +90,8 @@ func (l *Log) confirmSnapshots(aside []int64) error {
 
 // loadSnapshot sets the state to the newest readable snapshot at or below an offset, or clears it if there is none. It
 // removes unreadable snapshots, because the batches have the same information.
-func (l *Log) loadSnapshot(upTo int64) error {
-	p := &l.producers
+func (p *producerState) loadSnapshot(upTo int64) error {
+	l := p.log
 	start := l.floor.Load()
 	p.reset(start)
 	p.snapEnd = start
@@ -100,7 +100,7 @@ func (l *Log) loadSnapshot(upTo int64) error {
 		if offset > upTo || offset <= start {
 			continue
 		}
-		err := l.readSnapshot(offset)
+		err := p.readSnapshot(offset)
 		if err == nil {
 			p.mapEnd, p.snapEnd = offset, offset
 			return nil
@@ -109,7 +109,7 @@ func (l *Log) loadSnapshot(upTo int64) error {
 			return err
 		}
 		l.m.log.Warn("removed a damaged producer snapshot", "partition", l.tp.String(), "offset", offset, "err", err)
-		if err := l.removeSnapshots(func(o int64) bool { return o == offset }); err != nil {
+		if err := p.removeSnapshots(func(o int64) bool { return o == offset }); err != nil {
 			return err
 		}
 	}
@@ -117,7 +117,8 @@ func (l *Log) loadSnapshot(upTo int64) error {
 }
 
 // readSnapshot fills the empty table of producers from a snapshot.
-func (l *Log) readSnapshot(offset int64) error {
+func (p *producerState) readSnapshot(offset int64) error {
+	l := p.log
 	name := l.path(logfile.Name(offset, logfile.SnapshotSuffix))
 	data, err := vfs.ReadFile(l.dir.fs, name)
 	if errors.Is(err, os.ErrNotExist) {
@@ -129,8 +130,23 @@ func (l *Log) readSnapshot(offset int64) error {
 	now := time.Now().UnixMilli()
 	o := producer.LoadOptions{WallMs: now, MonotonicMs: clock.Millis(), SeenMs: l.m.Millis(),
 		EarliestMs: min(now, l.m.AgeMillis()), ExpiryMs: l.m.producerExpiry().Milliseconds()}
-	if err := l.producers.Load(data, o, l.epochs.forOffset); err != nil {
+	if err := p.Load(data, o, l.epochs.forOffset); err != nil {
 		return fmt.Errorf("%w: snapshot %s: %w", segment.ErrCorrupt, name, err)
 	}
 	return nil
+}
+
+// removeStraySnapshots keeps the newest snapshot at or below the end, and those at the start of a segment.
+func (p *producerState) removeStraySnapshots(end int64) error {
+	bases := map[int64]bool{}
+	for _, s := range *p.log.segments.Load() {
+		bases[s.Base()] = true
+	}
+	newest := int64(-1)
+	for _, o := range p.snapshots {
+		if o <= end {
+			newest = max(newest, o)
+		}
+	}
+	return p.removeSnapshots(func(o int64) bool { return o > end || o != newest && !bases[o] })
 }

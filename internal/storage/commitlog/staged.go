@@ -339,7 +339,7 @@ func (s *Staged) Hold() error {
 	}
 	// Once the log has its name, no checkpoint has its recovery point at first. Only the list then shows after a power
 	// cut that the gaps between its segments are no loss.
-	if err := l.syncSegmentList(); err != nil {
+	if err := l.segmentList.sync(); err != nil {
 		return err
 	}
 	report, name := l.Report(), l.heldDirName()

@@ -122,7 +122,7 @@ func (u unfinishedLog) load(l *Log) error {
 	if err := u.cutUnsaved(); err != nil {
 		return err
 	}
-	if err := l.load(loadState{recoveryPoint: u.End, pointKnown: true, highWatermark: u.End}); err != nil {
+	if err := load(l, loadState{recoveryPoint: u.End, pointKnown: true, highWatermark: u.End}); err != nil {
 		return err
 	}
 	if l.LogEndOffset() != u.End || l.active().Size() != u.Position || l.HasLostSegments() {

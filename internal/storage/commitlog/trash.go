@@ -303,11 +303,11 @@ func (m *Manager) openHeld(x *removal, held *heldName, tp cluster.TopicPartition
 	m.removal.mu.Lock()
 	at.cache = cacheState{written: held.written, onlyRecords: held.written != 0}
 	m.removal.mu.Unlock()
-	if err := l.load(at); err != nil {
+	if err := load(l, at); err != nil {
 		return l, err
 	}
 	m.removal.mu.Lock()
-	held.written = l.writtenMark()
+	held.written = writtenMarkOf(*l.segments.Load())
 	m.removal.mu.Unlock()
 	return l, nil
 }

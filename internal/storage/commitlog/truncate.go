@@ -1,13 +1,10 @@
 package commitlog
 
 import (
-	"errors"
 	"slices"
 	"time"
 
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/record"
-	"klamm/internal/storage/producer"
 	"klamm/internal/storage/segment"
 )
 
@@ -57,7 +54,7 @@ func (l *Log) truncateLocked(n int, offset int64) error {
 	}
 	l.touch(time.Now().UnixMilli())
 	l.setSegments(slices.Clone(list[:n]))
-	if err := l.unlist(list[n-1:], segment.NotListed); err != nil {
+	if err := l.segmentList.unlist(list[n-1:], segment.NotListed); err != nil {
 		return err
 	}
 	// The removal of the later segments must be durable before this one is truncated. Otherwise a power cut in between
@@ -69,12 +66,12 @@ func (l *Log) truncateLocked(n int, offset int64) error {
 		return err
 	}
 	l.lowerEnd(OffsetMetadata{Offset: offset, SegmentBase: last.Base(), Position: last.Size()})
-	if err := l.removeSnapshots(func(o int64) bool { return o > offset }); err != nil {
+	if err := l.producers.removeSnapshots(func(o int64) bool { return o > offset }); err != nil {
 		return err
 	}
 	l.epochs.truncateFromEnd(offset)
 	l.m.later(l)
-	if err := l.rebuildProducers(offset); err != nil {
+	if err := l.producers.rebuild(offset); err != nil {
 		return err
 	}
 	l.producers.Replicated(l.HighWatermark()) // it may not move again, and readers would wait for ever
@@ -177,7 +174,7 @@ func (l *Log) restartLocked(offset int64) error {
 	l.producers.reset(offset)
 	l.producers.snapEnd = 0
 	l.unstable.Store(-1)
-	return l.removeSnapshots(func(int64) bool { return true })
+	return l.producers.removeSnapshots(func(int64) bool { return true })
 }
 
 // announceStart durably records the start of the log after it is emptied.
@@ -216,43 +213,4 @@ func (l *Log) lowerStart(offset int64) error {
 		return nil
 	}
 	return l.m.checkpointLogStarts(l.dir, l.m.logsIn(l.dir))
-}
-
-// rebuildProducers restores the producers' state as of an offset from the newest earlier snapshot and the batches after
-// it (Kafka: UnifiedLog.rebuildProducerState). The caller holds mu, or is loading the log.
-func (l *Log) rebuildProducers(offset int64) error {
-	if err := l.loadSnapshot(offset); err != nil {
-		return err
-	}
-	p := &l.producers
-	list := *l.segments.Load()
-	for i := max(floorSegment(list, p.mapEnd), 0); i < len(list) && list[i].Base() < offset && p.mapEnd < offset; i++ {
-		if err := l.replaySegment(list[i], offset); err != nil {
-			return err
-		}
-	}
-	p.mapEnd = offset
-	return l.recallBatches(offset)
-}
-
-func (l *Log) replaySegment(s *segment.Segment, below int64) error {
-	size := s.Size()
-	from, found, err := s.Find(l.producers.mapEnd, size)
-	if err != nil || !found {
-		return err
-	}
-	err = s.Scan(from.Position, size, false, func(b record.Batch) error {
-		if b.BaseOffset >= below || b.NextOffset() <= l.producers.mapEnd {
-			return nil
-		}
-		if err := l.producers.replay(b); err != nil {
-			return err
-		}
-		return l.producers.EndTxns(func(producer.Abort) error { return nil }) // the segment's index has it
-	})
-	if errors.Is(err, segment.ErrCorrupt) {
-		l.m.log.Error("a segment that was already flushed is damaged. Check the disk", "partition", l.tp.String(), "dir", l.dir.path, "offset", l.producers.mapEnd, "err", err)
-		return nil
-	}
-	return err
 }

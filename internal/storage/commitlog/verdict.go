@@ -54,7 +54,7 @@ func endedAt(offset int64) func(*integrity.Facts) {
 
 func (l *Log) facts() integrity.Facts {
 	f := l.foundFacts()
-	lost := l.lostEntries()
+	lost := l.segmentList.lost()
 	f.Hole = len(lost) > 0 && lost[0].Base < l.active().Base() // otherwise only the end is missing
 	f.HasRecords = l.LogEndOffset() > l.Floor()
 	if l.IsFilled() {
@@ -87,7 +87,7 @@ func (m *Manager) SetComplete(logs []*Log) error {
 	var err error
 	for _, l := range logs {
 		l.found.Store(nil)
-		err = cmp.Or(err, l.unmarkFilled())
+		err = cmp.Or(err, unmarkFilled(l))
 	}
 	return cmp.Or(err, m.RecordReplicas(logs))
 }

@@ -14,9 +14,8 @@ import (
 // Each segment knows how many of its bytes the disk has taken without an error (segment.Segment.Written). The table of
 // ends carries that through a kill, so that recovery only compares the later bytes with the disk (recover_cache.go).
 
-// unwrittenSegments returns the segments from the first one with such bytes on, and at least the active one.
-func (l *Log) unwrittenSegments() []*segment.Segment {
-	list := *l.segments.Load()
+// unwrittenSegments returns the segments from the first one with unwritten bytes on, and at least the active one.
+func unwrittenSegments(list []*segment.Segment) []*segment.Segment {
 	i := len(list) - 1
 	for i > 0 && !list[i-1].IsSynced() {
 		i--
@@ -40,8 +39,8 @@ func markAt(base, position int64) writtenMark {
 func (m writtenMark) position() int64      { return int64(uint32(m)) }
 func (m writtenMark) isIn(base int64) bool { return m == markAt(base, m.position()) }
 
-func (l *Log) writtenMark() writtenMark {
-	s := l.unwrittenSegments()[0]
+func writtenMarkOf(list []*segment.Segment) writtenMark {
+	s := unwrittenSegments(list)[0]
 	return markAt(s.Base(), s.Written())
 }
 
@@ -103,7 +102,7 @@ func (d *logDir) watchWrites(ctx context.Context) {
 
 // awaitWritten waits until the present bytes of the log are written, and notes that in the table of ends.
 func (l *Log) awaitWritten() error {
-	for _, s := range l.unwrittenSegments() {
+	for _, s := range unwrittenSegments(*l.segments.Load()) {
 		if err := s.AwaitWritten(); err != nil {
 			return err
 		}
