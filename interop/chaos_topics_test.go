@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/upset"
@@ -164,7 +165,7 @@ func (x *topicChaos) delete(id cluster.TopicID, s *subject) {
 	x.retry("delete "+s.name, func(ctx context.Context) error {
 		_, failure := x.adm.DeleteTopic(ctx, s.name)
 		deleted, err := x.tools.DeletedTopics(ctx)
-		if !slices.ContainsFunc(deleted, func(d ops.DeletedTopic) bool { return d.TopicID == id.String() }) {
+		if !slices.ContainsFunc(deleted, func(d klammapi.DeletedTopic) bool { return d.TopicID == id.String() }) {
 			return errors.Join(errors.New("it is not in the trash"), failure, err)
 		}
 		return nil
@@ -244,7 +245,7 @@ func (x *topicChaos) forget() {
 func (x *topicChaos) takeBackup() {
 	x.retry("deletions end", func(ctx context.Context) error {
 		all, err := x.tools.Deletions(ctx)
-		if slices.ContainsFunc(all, func(d ops.Deletion) bool { return d.EndedAt == nil }) {
+		if slices.ContainsFunc(all, func(d klammapi.Deletion) bool { return d.EndedAt == nil }) {
 			return errors.New("a deletion is running")
 		}
 		return err

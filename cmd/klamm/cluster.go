@@ -13,9 +13,9 @@ import (
 
 	"klamm/internal/base/textfile"
 	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
-	"klamm/internal/tools/ops"
 )
 
 func membersCommand() cli.Command {
@@ -140,7 +140,7 @@ func (o *clusterOptions) etcd() (config.Etcd, error) {
 }
 
 // changeMembers makes the change that words name, if any, and returns the members.
-func changeMembers(ctx context.Context, words []string, e config.Etcd, said io.Writer) (members []ops.EtcdMember, err error) {
+func changeMembers(ctx context.Context, words []string, e config.Etcd, said io.Writer) (members []klammapi.EtcdMember, err error) {
 	if words[0] != "defragment" { // takes longer for databases of several GB
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, clusterTimeout)

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testport"
-	"klamm/internal/tools/ops"
 )
 
 // brokerWith runs a broker with more settings until the test ends, and returns its address.
@@ -29,7 +29,7 @@ func TestABrokerListsTheMembersOfItsEtcd(t *testing.T) {
 	broker := brokerWith(t, "listeners=PLAINTEXT://127.0.0.1:0\netcd.cluster=1@"+member)
 	for _, source := range []string{"--brokers=" + broker, "--endpoints=" + member} {
 		out := command(t, 0, "cluster", "members", "-o", "json", source)
-		var got []ops.EtcdMember
+		var got []klammapi.EtcdMember
 		if err := json.Unmarshal([]byte(out), &got); err != nil || len(got) != 1 {
 			t.Fatal(source, err, out)
 		}

@@ -11,11 +11,10 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/cli"
-	"klamm/internal/tools/ops"
 )
 
 func TestTheReportOfTheBrokersReadsBack(t *testing.T) {
-	report := reportOf("a:1", finding.State{Partitions: &ops.PartitionCounts{}, Brokers: []ops.Broker{{ID: 1, Controller: true}}},
+	report := reportOf("a:1", finding.State{Partitions: &klammapi.PartitionCounts{}, Brokers: []klammapi.Broker{{ID: 1, Controller: true}}},
 		[]finding.Finding{{Code: "broker-down", Severity: finding.Warning, Subject: "broker 5", What: "<5> is away.", Next: "klamm broker describe 5"}})
 	text, err := json.Marshal(report.Document())
 	if want := `"findings":[{"code":"broker-down","severity":"warning","subject":"broker 5","what":`; err != nil || !strings.Contains(string(text), want) {
@@ -57,10 +56,10 @@ func TestAWatchingDoctorWritesOneObjectALine(t *testing.T) {
 }
 
 func TestTheDoctorReportsAFaultThatChangesItsForm(t *testing.T) {
-	with := func(b ops.Broker) finding.State {
-		return finding.State{Brokers: []ops.Broker{{ID: 1, Controller: true}, b}}
+	with := func(b klammapi.Broker) finding.State {
+		return finding.State{Brokers: []klammapi.Broker{{ID: 1, Controller: true}, b}}
 	}
-	well, silent, failed := with(ops.Broker{ID: 2}), with(ops.Broker{ID: 2, Silent: true}), with(ops.Broker{ID: 2, Dirs: "/disk"})
+	well, silent, failed := with(klammapi.Broker{ID: 2}), with(klammapi.Broker{ID: 2, Silent: true}), with(klammapi.Broker{ID: 2, Dirs: "/disk"})
 	for name, c := range map[string]struct {
 		checks []finding.State
 		want   string

@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/node"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
@@ -52,7 +53,7 @@ func (o *serveOptions) checkSettings(in *cli.Input, file string) (*cli.Result, e
 	c.Warnings = append(c.Warnings, cfg.Advice()...)
 	verdict := fmt.Sprintf("The settings in %s are valid", name)
 	if n := len(c.Warnings); n > 0 {
-		verdict += ", with " + ops.Plural(n, "remark")
+		verdict += ", with " + klammapi.Plural(n, "remark")
 	}
 	return cli.Text(c, c.lines()+verdict+".\n"), nil
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
@@ -31,7 +32,7 @@ func TestChangesAreWrittenToTheAuditTopic(t *testing.T) {
 		t.Fatal("there is no audit topic")
 	}
 	var got klammapi.Change
-	err = c.Consume(t.Context(), ops.Read{Topic: klammapi.AuditTopic, Partition: -1, Offset: -1, Follow: true}, func(rec *ops.Record) bool {
+	err = c.Consume(t.Context(), ops.Read{Topic: klammapi.AuditTopic, Partition: -1, Offset: -1, Follow: true}, func(rec *kgo.Record) bool {
 		if err := json.Unmarshal(rec.Value, &got); err != nil {
 			t.Error(err)
 		}

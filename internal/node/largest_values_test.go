@@ -18,8 +18,8 @@ import (
 
 	"klamm/internal/config"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
-	"klamm/internal/tools/ops"
 )
 
 var durationOrSize = regexp.MustCompile(`\.(ms|seconds|minutes|hours|bytes|size|rate|memory\.max|window\.num|messages)$|\.bytes\.`)
@@ -77,7 +77,7 @@ func useTopic(t *testing.T, r *testbroker.Broker, name string, settings map[stri
 	check("commit offsets", member.CommitUncommittedOffsets(ctx))
 	member.Close()
 	testbroker.DeleteTopic(t, adm, name)
-	var trash []ops.DeletedTopic
+	var trash []klammapi.DeletedTopic
 	status, body := r.Get(t, "/api/v1/trash")
 	if err := json.Unmarshal([]byte(body), &trash); err != nil || len(trash) != 1 || trash[0].Until.Before(time.Now().AddDate(290, 0, 0)) {
 		t.Fatalf("the trash with %v: %d %s", settings, status, body)

@@ -198,11 +198,11 @@ func TestKlammsConsumersEndWithTheirUser(t *testing.T) {
 	var read atomic.Int32
 	go func() {
 		follow := ops.Read{Topic: "orders", Partition: -1, Offset: -1, Follow: true}
-		ended <- tools.Consume(t.Context(), follow, func(*ops.Record) bool { return read.Add(1) > 0 })
+		ended <- tools.Consume(t.Context(), follow, func(*kgo.Record) bool { return read.Add(1) > 0 })
 	}()
 	go func() {
 		member := ops.GroupRead{Topic: "orders", Group: "g", FromBeginning: true, Warn: func(error) {}}
-		ended <- tools.ConsumeInGroup(t.Context(), member, func(all []*ops.Record) error { read.Add(int32(len(all))); return nil })
+		ended <- tools.ConsumeInGroup(t.Context(), member, func(all []*kgo.Record) error { read.Add(int32(len(all))); return nil })
 	}()
 	s.Await("both have read the record", func() bool { return read.Load() == 2 })
 	res, err := s.admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "al", Mechanism: kadm.ScramSha512}}, nil)

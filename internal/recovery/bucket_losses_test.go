@@ -47,7 +47,7 @@ func (s *bucketSite) awaitRefusals() {
 	tools := s.Ops()
 	s.Await("all partitions are offline", func() bool {
 		all, _ := tools.Partitions(s.Context(), "")
-		waiting := slices.DeleteFunc(tools.Recoveries(s.Context()), func(r ops.Recovery) bool {
+		waiting := slices.DeleteFunc(tools.Recoveries(s.Context()), func(r klammapi.Recovery) bool {
 			return !strings.Contains(r.String(), "has lost its log")
 		})
 		isLed := func(p ops.PartitionState) bool { return p.Leader >= 0 }

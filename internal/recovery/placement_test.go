@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -15,7 +16,7 @@ func TestATopicThatWasDeletedDuringAReassignmentHasItsReplicationFactorAgain(t *
 	s.Create("orders", []int32{1, 2})
 	s.Stop(2)
 	tools, ctx := s.Ops(), t.Context()
-	plan := &ops.Plan{Partitions: []ops.Move{{Topic: "orders", From: ops.Brokers{1, 2}, Replicas: ops.Brokers{3, 2}}}}
+	plan := &ops.Plan{Partitions: []ops.Move{{Topic: "orders", From: klammapi.Brokers{1, 2}, Replicas: klammapi.Brokers{3, 2}}}}
 	_, err := tools.StartPlan(ctx, plan)
 	s.Check(err)
 	const throttled = "follower.replication.throttled.replicas"

@@ -45,7 +45,7 @@ func (s *site) awaitEntries(want ...string) (ids []string) {
 	return ids
 }
 
-func (s *site) undo(id string) *ops.UndoResult {
+func (s *site) undo(id string) *klammapi.UndoResult {
 	s.Helper()
 	r, err := s.Ops().Undo(s.Context(), id, false)
 	s.Check(err)

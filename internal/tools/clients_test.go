@@ -19,7 +19,6 @@ import (
 	"klamm/internal/klammapi/finding"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/tools/ops"
 )
 
 func TestTheToolsSayWhyAClientFailsUntilItsNextStepHasRun(t *testing.T) {
@@ -91,7 +90,7 @@ func TestAUserSeesOnlyItsOwnClientsInTheConsole(t *testing.T) {
 	}
 	s.Shows(s.Get("/clients?"+url.Values{"name": {id}}.Encode()), "klamm acl allow User:anna write topic orders")
 
-	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "all", Kind: "cluster",
+	s.check(s.admin.AddRules(t.Context(), []klammapi.Rule{{Principal: "User:anna", Operation: "all", Kind: "cluster",
 		Name: "kafka-cluster"}}))
 	preview := "/access/users/delete?" + url.Values{"name": {"anna"}}.Encode()
 	if !testcluster.Poll(t, func() bool { return strings.Contains(s.Get(preview), "It is connected now") }) {

@@ -35,7 +35,7 @@ func TestTheConsoleReadsEachOfTheNewestRecordsOnce(t *testing.T) {
 	defer c.Close()
 	c.ForConsole(time.Second)
 	seen := map[[2]int64]int{}
-	err = c.Consume(t.Context(), ops.Read{Topic: "large", Partition: -1, Offset: -1, Last: 50}, func(rec *ops.Record) bool {
+	err = c.Consume(t.Context(), ops.Read{Topic: "large", Partition: -1, Offset: -1, Last: 50}, func(rec *kgo.Record) bool {
 		at := [2]int64{int64(rec.Partition), rec.Offset}
 		if seen[at]++; seen[at] > 1 {
 			t.Errorf("offset %d of partition %d is read twice", rec.Offset, rec.Partition)
@@ -73,7 +73,7 @@ func TestAReadOfTheConsoleFollowsItsPartition(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var seen []int64
-	err = c.Consume(ctx, ops.Read{Topic: "t", Partition: -1, Offset: -1, Follow: true}, func(rec *ops.Record) bool {
+	err = c.Consume(ctx, ops.Read{Topic: "t", Partition: -1, Offset: -1, Follow: true}, func(rec *kgo.Record) bool {
 		switch seen = append(seen, rec.Offset); rec.Offset {
 		case 0: // the response ends at offset 3
 			if _, err := admin.DeleteRecords(ctx, kadm.Offsets{"t": {0: {Topic: "t", At: 8}}}); err != nil {

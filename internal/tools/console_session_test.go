@@ -63,7 +63,7 @@ func signIn(t *testing.T) *signedIn {
 	t.Cleanup(registry.Close)
 	registry.SeedSchema("orders-value", 1, 1, sr.Schema{Schema: `{"type":"record","name":"Order","fields":[{"name":"card","type":"string"},{"name":"total","type":"int"}]}`})
 	s.check(p.Close(t.Context()))
-	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "read", Kind: "topic", Name: "orders"},
+	s.check(s.admin.AddRules(t.Context(), []klammapi.Rule{{Principal: "User:anna", Operation: "read", Kind: "topic", Name: "orders"},
 		{Principal: "User:anna", Operation: "alter-configs", Kind: "cluster", Name: "kafka-cluster"}}))
 	s.check(s.admin.SetPassword(t.Context(), "anna", "first", false))
 	s.console, err = console.New(console.Options{NeedsLogin: true, Changes: true, Masks: []string{"ord*:card"}, Registry: registry.URL(), Log: slog.New(slog.DiscardHandler), Now: time.Now,
@@ -114,7 +114,7 @@ func TestAReaderSeesNoMaskedFieldsAndNoWorkingButtons(t *testing.T) {
 	if page := s.Get("/topics/orders?filter=visa4"); !strings.Contains(page, "none matches") {
 		t.Errorf("a filter reveals the field: %s", testbroker.MainPart(page))
 	}
-	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "alter", Kind: "topic", Name: "orders"}}))
+	s.check(s.admin.AddRules(t.Context(), []klammapi.Rule{{Principal: "User:anna", Operation: "alter", Kind: "topic", Name: "orders"}}))
 	if !testcluster.Poll(t, func() bool { return strings.Contains(s.Get("/topics/orders"), "visa4111") }) {
 		t.Error("a user who may alter the topic does not see the field")
 	}
@@ -162,7 +162,7 @@ func TestTheConsoleNamesTheUsersOfARuleBeforeItsRemoval(t *testing.T) {
 	if page := s.Get(removal + "orders"); !strings.Contains(page, "Not all brokers report") {
 		t.Errorf("without DESCRIBE on the cluster: %s", testbroker.MainPart(page))
 	}
-	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "describe", Kind: "cluster", Name: "kafka-cluster"},
+	s.check(s.admin.AddRules(t.Context(), []klammapi.Rule{{Principal: "User:anna", Operation: "describe", Kind: "cluster", Name: "kafka-cluster"},
 		{Principal: "User:anna", Operation: "read", Kind: "topic", Name: "other"}}))
 	s.Get("/topics/orders")
 	for topic, want := range map[string]string{"orders": "It was last used by anna just now.", "other": "Nobody has used it since"} {
@@ -174,7 +174,7 @@ func TestTheConsoleNamesTheUsersOfARuleBeforeItsRemoval(t *testing.T) {
 
 func TestUnknownSizesDoNotCountAsNoLoss(t *testing.T) {
 	s := signIn(t) // anna may not describe the cluster, so she gets no sizes
-	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "alter-configs", Kind: "topic", Name: "orders"}}))
+	s.check(s.admin.AddRules(t.Context(), []klammapi.Rule{{Principal: "User:anna", Operation: "alter-configs", Kind: "topic", Name: "orders"}}))
 	page := s.Post("/settings", url.Values{"of": {"topic/orders"}, "key": {"retention.bytes"}, "value": {"1"}})
 	if !strings.Contains(page, "The brokers may delete records because of this change.") {
 		t.Errorf("no warning in %s", testbroker.MainPart(page))

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
@@ -39,7 +40,7 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 	grow, bo := url.Values{"partitions": {"4"}}, url.Values{"name": {"bo"}}
 	has(s.Post("/topics/orders/grow", grow), "Not done")
 	has(s.Post("/access/users/password", bo), "Not done")
-	s.check(s.admin.AddRules(ctx, []ops.Rule{{Principal: "User:anna", Operation: "all", Kind: "topic", Name: "*"}, {Principal: "User:anna", Operation: "all", Kind: "group", Name: "*"},
+	s.check(s.admin.AddRules(ctx, []klammapi.Rule{{Principal: "User:anna", Operation: "all", Kind: "topic", Name: "*"}, {Principal: "User:anna", Operation: "all", Kind: "group", Name: "*"},
 		{Principal: "User:anna", Operation: "all", Kind: "cluster", Name: "kafka-cluster"}}))
 
 	shows("/topics/orders/grow?partitions=4", "Add 3 partitions to orders?")

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/cli"
@@ -30,7 +32,7 @@ func TestAConsumerInAGroupCommitsWhatItHasPrintedAndNoMore(t *testing.T) {
 			run("consume t --group g --format %o, --max-messages 1 --group-type "+kind, 0, "^0,$")
 
 			err := s.Ops().ConsumeInGroup(t.Context(), ops.GroupRead{Topic: "t", Group: "g", Warn: func(error) {}},
-				func([]*ops.Record) error { return io.ErrClosedPipe })
+				func([]*kgo.Record) error { return io.ErrClosedPipe })
 			if err != io.ErrClosedPipe {
 				t.Fatalf("with a closed output: %v", err)
 			}

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
@@ -59,7 +61,7 @@ func TestRecordsAreReadBesideNamedBrokersThatAreLost(t *testing.T) {
 	defer c.Close()
 	for range 10 {
 		var values []string
-		err := c.Consume(t.Context(), ops.Read{Topic: "orders", Partition: -1}, func(rec *ops.Record) bool {
+		err := c.Consume(t.Context(), ops.Read{Topic: "orders", Partition: -1}, func(rec *kgo.Record) bool {
 			values = append(values, string(rec.Value))
 			return true
 		})

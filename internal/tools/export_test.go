@@ -165,7 +165,7 @@ func TestConsumeAndExportReadABatchAbove100MiB(t *testing.T) {
 	defer client.Close()
 
 	consumed, exported := 0, 0
-	err = client.Consume(t.Context(), ops.Read{Topic: "t", Partition: -1, Offset: -1}, func(r *ops.Record) bool {
+	err = client.Consume(t.Context(), ops.Read{Topic: "t", Partition: -1, Offset: -1}, func(r *kgo.Record) bool {
 		consumed += len(r.Value)
 		return true
 	})

@@ -106,7 +106,7 @@ func TestFollowingATopicSkipsTheOldRecordsOfAPartitionThatReturns(t *testing.T) 
 			var reading atomic.Bool
 			readers.Go(func() {
 				var last string
-				err := client.Consume(ctx, r, func(rec *ops.Record) bool {
+				err := client.Consume(ctx, r, func(rec *kgo.Record) bool {
 					reading.Store(true)
 					last = string(rec.Value)
 					return rec.Partition == 0

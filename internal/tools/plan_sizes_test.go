@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
@@ -48,11 +49,11 @@ func TestTheLeastPlanOnlyAsksForTheSizesOfNewCopies(t *testing.T) {
 		if !testcluster.Poll(t, isKnown) {
 			t.Fatal(err)
 		}
-		var toCopy ops.Bytes
+		var toCopy klammapi.Bytes
 		for _, m := range plan.Partitions {
 			toCopy += m.Bytes
 		}
-		if toCopy != ops.Bytes(added*batchSize) || added == 0 && answers.Load() > 0 {
+		if toCopy != klammapi.Bytes(added*batchSize) || added == 0 && answers.Load() > 0 {
 			t.Errorf("%d new copies need %d bytes and %d answers with sizes", added, toCopy, answers.Load())
 		}
 	}

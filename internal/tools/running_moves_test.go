@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/compat/kafkatool"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
 )
@@ -37,7 +38,7 @@ func TestTheToolsSeeARunningMove(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if rate := c.LeftThrottle(t.Context(), []ops.Broker{{ID: 1, Throttle: 5}}); rate != 0 {
+	if rate := c.LeftThrottle(t.Context(), []klammapi.Broker{{ID: 1, Throttle: 5}}); rate != 0 {
 		t.Error("the throttle of the move counts as left over")
 	}
 	if n, err := c.CancelReassignments(t.Context(), "orders"); n != 1 || err != nil {

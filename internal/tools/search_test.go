@@ -74,7 +74,7 @@ func TestAScanThatPassesOverRecordsFindsAndCountsEachOnce(t *testing.T) {
 	userOf(t, r.Addr).run("topic create t -p 3 retention.ms=-1", 0)
 	records := numbered(9000, 3, 0)
 	writeRecords(t, r, "t", records...)
-	isWanted := func(rec *ops.Record) bool { return rec.Offset%1300 < 2 }
+	isWanted := func(rec *kgo.Record) bool { return rec.Offset%1300 < 2 }
 	var want []int64
 	for _, rec := range records {
 		if isWanted(rec) {
@@ -86,10 +86,10 @@ func TestAScanThatPassesOverRecordsFindsAndCountsEachOnce(t *testing.T) {
 		var found []int64
 		checked, meter := 0, client.Meter()
 		scan := &ops.Scan{Read: ops.Read{Topic: "t", Partition: -1, Offset: -1, Meter: meter}, Backward: backward, Expected: 5000, Left: 1,
-			Unwanted:   func(rec *ops.Record) bool { return !isWanted(rec) },
+			Unwanted:   func(rec *kgo.Record) bool { return !isWanted(rec) },
 			PassedOver: func(n int) bool { checked += n; return checked%2 == 0 }}
 		for scan.Left > 0 {
-			err := client.Scan(t.Context(), scan, func(rec *ops.Record) bool {
+			err := client.Scan(t.Context(), scan, func(rec *kgo.Record) bool {
 				checked, found = checked+1, append(found, rec.Timestamp.Unix())
 				return len(found)%5 > 0
 			})

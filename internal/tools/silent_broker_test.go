@@ -18,6 +18,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
@@ -104,7 +105,7 @@ func showEachGroup(ctx context.Context, t *testing.T, c *ops.Client) {
 	if groups, err := c.Groups(ctx, ""); err != nil || len(groups) != 8 || groups[0].Behind != -1 {
 		t.Fatalf("the groups are %+v, with error %v", groups, err)
 	}
-	if silent := c.Silent(time.Time{}); !slices.Equal(silent, ops.Brokers{2}) {
+	if silent := c.Silent(time.Time{}); !slices.Equal(silent, klammapi.Brokers{2}) {
 		t.Errorf("the silent brokers are %v", silent)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
@@ -141,7 +142,7 @@ func TestACopySelectsWhatConsumePrints(t *testing.T) {
 		to := fmt.Sprint("to", i)
 		u.run("topic create -p 3 "+to, 0)
 		want := u.records("from "+options, "%k %s")
-		u.atTerminal("y\n").run("topic copy from "+to+" "+options, 0, "Copy "+ops.Plural(len(want), "record"), "Copied ")
+		u.atTerminal("y\n").run("topic copy from "+to+" "+options, 0, "Copy "+klammapi.Plural(len(want), "record"), "Copied ")
 		u.wantSame(u.records(to, "%k %s"), want)
 	}
 	u.wantSame(u.records("to0 --until 1h", "%s"), nil) // the timestamps are new
@@ -271,7 +272,7 @@ func TestACopyNamesThePermissionThatItLacks(t *testing.T) {
 	u.run("topic copy vault orders"+anna, 4, "User:anna read topic vault")
 	u.run("topic copy orders orders --dry-run"+anna, 4, "User:anna write topic orders")
 	u.run("topic copy orders vault"+anna, 4, "User:anna write topic vault")
-	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "write", Kind: "topic", Name: "vault"}}))
+	s.check(s.admin.AddRules(t.Context(), []klammapi.Rule{{Principal: "User:anna", Operation: "write", Kind: "topic", Name: "vault"}}))
 	u.run("topic copy orders vault"+anna, 0, "Copied 2 records")
 	u.run("topic copy vault vault"+anna, 4, "User:anna read topic vault", "Copied 0 records")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	core "klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
@@ -88,10 +89,10 @@ func mix(t *testing.T, p peer) {
 func (c *cluster) listsGroups(l *load) {
 	c.Helper()
 	const groups = 20
-	want := map[string]ops.Count{}
+	want := map[string]klammapi.Count{}
 	for next := range int64(groups) {
 		name := fmt.Sprint("listed-", next)
-		want[name] = ops.Count(int64(l.next) - next)
+		want[name] = klammapi.Count(int64(l.next) - next)
 		var offsets kadm.Offsets
 		offsets.AddOffset(l.topic, 0, next, -1)
 		testcluster.Await(c, name+" has an offset", func() (bool, string) {
@@ -106,7 +107,7 @@ func (c *cluster) listsGroups(l *load) {
 	defer tools.Close()
 	testcluster.Await(c, "the list has the lag of each group", func() (bool, string) {
 		listed, err := tools.Groups(c.Context(), "listed-*")
-		got := map[string]ops.Count{}
+		got := map[string]klammapi.Count{}
 		for _, g := range listed {
 			got[g.Name] = g.Behind
 		}

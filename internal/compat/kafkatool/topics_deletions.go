@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"klamm/internal/base/httpclient"
-	"klamm/internal/tools/ops"
+	"klamm/internal/klammapi"
 )
 
 // withDeletions runs --list or --describe. With --web, it then names the topics that are being deleted, which the
@@ -42,8 +42,8 @@ func (t *topicsTool) deletionLines() (lines []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	var deletions []ops.Deletion
-	var leftovers []ops.Leftover
+	var deletions []klammapi.Deletion
+	var leftovers []klammapi.Leftover
 	if err := t.askWeb("/api/v1/deletions", &deletions); err != nil {
 		return nil, err
 	}

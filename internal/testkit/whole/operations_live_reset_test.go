@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -41,7 +42,7 @@ func (t *topic) readAgain(g groupType, partitions [][]*kgo.Record) {
 	}, all...)
 	var steps []ops.SeekStep
 	for _, records := range partitions {
-		steps = append(steps, ops.SeekStep{Topic: t.name, Partition: records[0].Partition, Next: ops.Count(records[0].Offset)})
+		steps = append(steps, ops.SeekStep{Topic: t.name, Partition: records[0].Partition, Next: klammapi.Count(records[0].Offset)})
 	}
 	t.resetLive(g, steps)
 	t.w.await(resetIsIgnored, "group "+t.group(g), func(context.Context) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -94,7 +95,7 @@ func (t *topic) deleteGroupAndUndo() {
 		})
 	})
 	t.w.sleep(aWhile(20 * time.Second))
-	t.w.undo("the deletion of "+t.parkedGroup(), began, func(e ops.UndoEntry) bool {
+	t.w.undo("the deletion of "+t.parkedGroup(), began, func(e klammapi.UndoEntry) bool {
 		return e.Kind == "offsets" && e.Group == t.parkedGroup()
 	})
 }
@@ -105,12 +106,12 @@ func (t *topic) resetGroupAndUndo() {
 	began := time.Now()
 	t.w.once(func() {
 		t.w.command("reset "+t.parkedGroup(), func(ctx context.Context, tools *ops.Client) error {
-			return tools.Seek(ctx, t.parkedGroup(), []ops.SeekStep{{Topic: t.name, Was: ops.Count(t.parked.offset), Next: 0}})
+			return tools.Seek(ctx, t.parkedGroup(), []ops.SeekStep{{Topic: t.name, Was: klammapi.Count(t.parked.offset), Next: 0}})
 		})
 	})
 	t.w.sleep(aWhile(20 * time.Second))
 	reset := time.Now() // an undo makes an entry, too
-	t.w.undo("the reset of "+t.parkedGroup(), began, func(e ops.UndoEntry) bool {
+	t.w.undo("the reset of "+t.parkedGroup(), began, func(e klammapi.UndoEntry) bool {
 		return e.Kind == "reset" && e.Group == t.parkedGroup() && e.At.Before(reset) && e.Client == "klamm"
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/tools/ops"
 )
@@ -63,7 +64,7 @@ func (t *topic) awaitUnlisted() {
 
 func (t *topic) isInTrash(ctx context.Context, tools *ops.Client) (bool, error) {
 	all, err := tools.DeletedTopics(ctx)
-	return slices.ContainsFunc(all, func(d ops.DeletedTopic) bool { return d.TopicID == t.id.String() }), err
+	return slices.ContainsFunc(all, func(d klammapi.DeletedTopic) bool { return d.TopicID == t.id.String() }), err
 }
 
 // restore brings the deleted topic back, with the records of its stand-in if there is one.
@@ -150,7 +151,7 @@ func (t *topic) purge() { t.purgeID(t.id.String()) }
 func (t *topic) purgeID(id string) {
 	t.w.command("purge "+t.name, func(ctx context.Context, tools *ops.Client) error {
 		all, err := tools.DeletedTopics(ctx)
-		if slices.ContainsFunc(all, func(d ops.DeletedTopic) bool { return d.TopicID == id }) {
+		if slices.ContainsFunc(all, func(d klammapi.DeletedTopic) bool { return d.TopicID == id }) {
 			_, err = tools.PurgeTopic(ctx, id, false)
 		}
 		return err

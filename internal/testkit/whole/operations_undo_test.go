@@ -46,7 +46,7 @@ func (t *topic) truncateAt(starts map[int32]int64, gone []*kgo.Record) {
 }
 
 // undo takes back the open changes since a time that match.
-func (w *world) undo(what string, since time.Time, matches func(ops.UndoEntry) bool) {
+func (w *world) undo(what string, since time.Time, matches func(klammapi.UndoEntry) bool) {
 	w.once(func() {
 		w.command("undo "+what, func(ctx context.Context, tools *ops.Client) error {
 			list, err := tools.UndoEntries(ctx, klammapi.UndoRequest{})
@@ -64,7 +64,7 @@ func (w *world) undo(what string, since time.Time, matches func(ops.UndoEntry) b
 // undoRecords takes back the changes of the topic. It returns false if a full disk has made them final.
 func (t *topic) undoRecords(since time.Time) (undone bool) {
 	t.settled.change(func() { t.settled.records = nil }) // a group whose offset is hidden follows auto.offset.reset
-	t.w.undo("the changes of "+t.name, since, func(e ops.UndoEntry) bool { return e.OfRecords() && e.Topic == t.name })
+	t.w.undo("the changes of "+t.name, since, func(e klammapi.UndoEntry) bool { return e.OfRecords() && e.Topic == t.name })
 	undone = true
 	if t.w.lastFullDisk.after(since) {
 		t.w.calmly(func() {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -279,7 +280,7 @@ func (t *topic) deleteSubjectAndUndo() {
 		})
 	}
 	w.sleep(aWhile(20 * time.Second))
-	w.undo("the deletion of "+subject, time.Time{}, func(e ops.UndoEntry) bool { return e.Subject == subject })
+	w.undo("the deletion of "+subject, time.Time{}, func(e klammapi.UndoEntry) bool { return e.Subject == subject })
 	w.await(stuck, "list the versions of "+subject, func(ctx context.Context) error {
 		var versions []struct{ ID int }
 		err := w.askRegistry(ctx, http.MethodGet, "/schemas?subjectPrefix="+subject, "", &versions)

@@ -49,7 +49,7 @@ func withWrongRetention(t *testing.T, script func(w *world, clicks, payments *to
 
 // undoAllBut undoes the one change, and checks that a topic lacks only the records that its result names.
 func (t *topic) undoAllBut(atLeast, atMost int64) {
-	var result *ops.UndoResult
+	var result *klammapi.UndoResult
 	t.w.command("undo the change", func(ctx context.Context, tools *ops.Client) error {
 		list, err := tools.UndoEntries(ctx, klammapi.UndoRequest{})
 		if err != nil || len(list.Entries) != 1 || len(list.Entries[0].Lost) == 0 {

@@ -329,7 +329,7 @@ func TestOffsetsInAnUndoEntryAreLoweredToo(t *testing.T) {
 			return err
 		})
 		w.cause("blackout", blackout)
-		w.undo("its deletion", began, func(e ops.UndoEntry) bool { return e.Kind == "offsets" })
+		w.undo("its deletion", began, func(e klammapi.UndoEntry) bool { return e.Kind == "offsets" })
 		orders.parked = parkedOffset{end, time.Now()}
 		orders.checkParkedOffset()
 	})

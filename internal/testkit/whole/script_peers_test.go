@@ -173,7 +173,7 @@ func (t *topic) undoShorterDefault(since time.Time) {
 	t.awaitExpiry()
 	t.w.awaitFinding("retention-shortened")
 	t.w.cause("kill-all", (*world).killAll)
-	t.w.undo("the default", since, ops.UndoEntry.OfRecords)
+	t.w.undo("the default", since, klammapi.UndoEntry.OfRecords)
 	t.w.sleep(30 * time.Second)
 	t.checkReplicas()
 }
@@ -270,7 +270,7 @@ func TestAnUndoBringsBackWhatPeersKeptForOneBroker(t *testing.T) {
 		orders.checkReplicas()
 		w.setDefault(3, "log.retention.ms=1000")
 		orders.awaitExpiry()
-		w.undo("the default", began, ops.UndoEntry.OfRecords)
+		w.undo("the default", began, klammapi.UndoEntry.OfRecords)
 		w.sleep(30 * time.Second)
 		orders.checkReplicas()
 	})

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/klammapi"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"klamm/internal/tools/ops"
 )
 
 // holdWriteBack makes all writes so far durable. Later ones only become so if a broker syncs them.
@@ -122,7 +122,7 @@ func (w *world) deleteGroupAndUndoLater(group string) {
 		return cmp.Or(err, resp.Err)
 	})
 	w.holdWriteBack()
-	w.undo("the deletion of "+group, began, func(e ops.UndoEntry) bool { return e.Kind == "offsets" })
+	w.undo("the deletion of "+group, began, func(e klammapi.UndoEntry) bool { return e.Kind == "offsets" })
 }
 
 // The log start offset is durable at once, so the snapshots after it must be, too.

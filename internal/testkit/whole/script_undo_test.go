@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -75,7 +76,7 @@ func TestAGroupWhoseDeletionTimedOutComesBack(t *testing.T) {
 			_, err := kadm.NewClient(client).DeleteGroup(ctx, orders.parkedGroup())
 			return except(err, kerr.GroupIDNotFound)
 		})
-		w.undo("the deletion", began, func(e ops.UndoEntry) bool { return e.Kind == "offsets" })
+		w.undo("the deletion", began, func(e klammapi.UndoEntry) bool { return e.Kind == "offsets" })
 		orders.checkParkedOffset()
 	})
 }

@@ -95,7 +95,7 @@ func (t *topic) create() {
 // endUndoEntries purges the records until no change since a time is open. One purge is not enough for a new topic,
 // because the broker that gets it may not know that topic yet.
 func (t *topic) endUndoEntries(since time.Time) {
-	isOpen := func(e ops.UndoEntry) bool {
+	isOpen := func(e klammapi.UndoEntry) bool {
 		return e.OfRecords() && e.Topic == t.name && e.State == "open" && !e.At.Before(since.Truncate(time.Millisecond))
 	}
 	for remains := true; remains; {

@@ -83,7 +83,7 @@ func principal(who string) string {
 }
 
 // ruleArguments reads WHO OPERATION,... KIND NAME and the options.
-func ruleArguments(in *input, deny bool) ([]ops.Rule, error) {
+func ruleArguments(in *input, deny bool) ([]klammapi.Rule, error) {
 	switch options := in.given(aclOptions...); {
 	case len(in.args) == 0:
 		return aclsOfOptions(in)
@@ -92,7 +92,7 @@ func ruleArguments(in *input, deny bool) ([]ops.Rule, error) {
 	case len(in.args) < 3:
 		return nil, usageNext("For example: billing read topic orders", "the arguments are WHO OPERATION,... KIND NAME")
 	}
-	base := ops.Rule{Principal: principal(in.args[0]), Deny: deny, Kind: in.args[2], Host: in.str("host")}
+	base := klammapi.Rule{Principal: principal(in.args[0]), Deny: deny, Kind: in.args[2], Host: in.str("host")}
 	switch {
 	case base.Kind == "cluster":
 		base.Name = "kafka-cluster"
@@ -105,7 +105,7 @@ func ruleArguments(in *input, deny bool) ([]ops.Rule, error) {
 	if err != nil {
 		return nil, err
 	}
-	var rules []ops.Rule
+	var rules []klammapi.Rule
 	for _, op := range operations {
 		r := base
 		r.Operation = op
@@ -113,7 +113,7 @@ func ruleArguments(in *input, deny bool) ([]ops.Rule, error) {
 	}
 	if in.flags.Lookup("group") != nil {
 		for _, g := range in.list("group") {
-			r := ops.Rule{Principal: base.Principal, Deny: deny, Operation: "read", Kind: "group", Host: base.Host}
+			r := klammapi.Rule{Principal: base.Principal, Deny: deny, Operation: "read", Kind: "group", Host: base.Host}
 			r.Name, r.Prefix = namePattern(g)
 			rules = append(rules, r)
 		}
@@ -136,7 +136,7 @@ func addRules(in *input, deny bool) (*result, error) {
 	return in.addRules(rules)
 }
 
-func (in *input) addRules(rules []ops.Rule) (*result, error) {
+func (in *input) addRules(rules []klammapi.Rule) (*result, error) {
 	r := &result{data: rules, rows: []struct{}{}}
 	for _, rule := range rules {
 		r.head = append(r.head, strings.TrimSpace(rule.Sentence()+". "+ops.RuleWarning(rule)))
@@ -153,11 +153,11 @@ func removeRules(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	var deny []ops.Rule
+	var deny []klammapi.Rule
 	if len(in.args) > 0 { // unlike the options, they do not say which of the two is meant
 		deny, _ = ruleArguments(in, true)
 	}
-	rules := map[string][]ops.Rule{"": slices.Concat(allow, deny), "allow": allow, "deny": deny}[in.str("only")]
+	rules := map[string][]klammapi.Rule{"": slices.Concat(allow, deny), "allow": allow, "deny": deny}[in.str("only")]
 	if rules == nil {
 		return nil, usageNext("Write allow or deny.", "--only %q is not a kind of ACL", in.str("only"))
 	}
@@ -175,9 +175,9 @@ func removeRules(in *input) (*result, error) {
 			Next: "See the present ACLs: " + shell.Command("klamm acl list", rules[0].Principal)}
 	}
 	if in.dryRun {
-		return said(rules, "Would remove %s. Nothing has changed.", ops.Plural(n, "ACL")), nil
+		return said(rules, "Would remove %s. Nothing has changed.", klammapi.Plural(n, "ACL")), nil
 	}
-	return in.withUndo(said(n, "Removed %s.", ops.Plural(n, "ACL")), in.client.EntrySince(in, outlook, "acls", "")), nil
+	return in.withUndo(said(n, "Removed %s.", klammapi.Plural(n, "ACL")), in.client.EntrySince(in, outlook, "acls", "")), nil
 }
 
 func checkRule(in *input) (*result, error) {
@@ -219,7 +219,7 @@ func checkRule(in *input) (*result, error) {
 // quotaRow is a quota with its effect.
 type quotaRow struct {
 	ops.Quota
-	Delay ops.Age `json:"delayMs,omitempty" col:"THROTTLE TIME,bad,drop=1"`
+	Delay klammapi.Age `json:"delayMs,omitempty" col:"THROTTLE TIME,bad,drop=1"`
 }
 
 func listQuotas(in *input) (*result, error) {
@@ -232,7 +232,7 @@ func listQuotas(in *input) (*result, error) {
 		rows[i].Quota = q
 		for key := range q.Limits {
 			if use := q.Use(key, quotas, uses); use != nil {
-				rows[i].Delay = max(rows[i].Delay, ops.Age(use.Throttle.Milliseconds()))
+				rows[i].Delay = max(rows[i].Delay, klammapi.Age(use.Throttle.Milliseconds()))
 			}
 		}
 	}

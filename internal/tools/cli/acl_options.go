@@ -3,9 +3,9 @@ package cli
 import (
 	"strings"
 
-	"github.com/spf13/pflag"
+	"klamm/internal/klammapi"
 
-	"klamm/internal/tools/ops"
+	"github.com/spf13/pflag"
 )
 
 const aclLong = `The options are those of kafka-acls.sh and rpk: they name one ACL for each principal, host, operation and
@@ -33,7 +33,7 @@ func aclFlags(f *pflag.FlagSet) {
 
 // aclsOfOptions returns the ACLs that aclFlags name. A missing part is an error and no wildcard, so that a forgotten
 // option neither grants nor deletes too much.
-func aclsOfOptions(in *input) (acls []ops.Rule, _ error) {
+func aclsOfOptions(in *input) (acls []klammapi.Rule, _ error) {
 	resources, err := aclResources(in)
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func aclsOfOptions(in *input) (acls []ops.Rule, _ error) {
 }
 
 // aclGrantees returns ACLs that only have a principal, a host and a permission.
-func aclGrantees(in *input) (acls []ops.Rule, _ error) {
+func aclGrantees(in *input) (acls []klammapi.Rule, _ error) {
 	if in.flags.Changed("only") {
 		return nil, usageNext("Use --allow-principal or --deny-principal.", "--only is for the form with arguments")
 	}
@@ -74,7 +74,7 @@ func aclGrantees(in *input) (acls []ops.Rule, _ error) {
 				if who == "" || host == "" {
 					return nil, usage("--%s-principal or --%[1]s-host is empty", permission)
 				}
-				acls = append(acls, ops.Rule{Principal: principal(who), Host: host, Deny: permission == "deny"})
+				acls = append(acls, klammapi.Rule{Principal: principal(who), Host: host, Deny: permission == "deny"})
 			}
 		}
 	}
@@ -82,7 +82,7 @@ func aclGrantees(in *input) (acls []ops.Rule, _ error) {
 }
 
 // aclResources returns ACLs that only have a resource.
-func aclResources(in *input) (acls []ops.Rule, _ error) {
+func aclResources(in *input) (acls []klammapi.Rule, _ error) {
 	pattern := strings.ToLower(in.str("resource-pattern-type"))
 	if pattern != "literal" && pattern != "prefixed" {
 		return nil, usage("--resource-pattern-type %q: want literal or prefixed", pattern)
@@ -93,11 +93,11 @@ func aclResources(in *input) (acls []ops.Rule, _ error) {
 				return nil, usageNext("Remove the *, and add --resource-pattern-type prefixed.",
 					"--%s %q would only match a name that ends in *", kind, name)
 			}
-			acls = append(acls, ops.Rule{Kind: kind, Name: name, Prefix: pattern == "prefixed"})
+			acls = append(acls, klammapi.Rule{Kind: kind, Name: name, Prefix: pattern == "prefixed"})
 		}
 	}
 	if in.on("cluster") {
-		acls = append(acls, ops.Rule{Kind: "cluster", Name: "kafka-cluster"})
+		acls = append(acls, klammapi.Rule{Kind: "cluster", Name: "kafka-cluster"})
 	}
 	return acls, nil
 }

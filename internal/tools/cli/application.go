@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/config"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/certs"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/ops"
@@ -35,13 +36,13 @@ func defineClientConfig(f *pflag.FlagSet) {
 var topicPattern = lazy.Regexp(`^(\*|[a-zA-Z0-9._][a-zA-Z0-9._-]{0,248}\*?)$`)
 
 // applicationACLs returns the ACLs of the options. READ and WRITE imply DESCRIBE.
-func applicationACLs(in *input) (acls []ops.Rule, err error) {
+func applicationACLs(in *input) (acls []klammapi.Rule, err error) {
 	allow := func(operation, kind string, names []string) {
 		for _, name := range names {
 			if name == "" || kind == "topic" && !topicPattern().MatchString(name) {
 				err = usageNext("For example: --producer orders --consumer 'shop.*'", "%q is not the name of a %s", name, kind)
 			}
-			acl := ops.Rule{Principal: "User:" + in.args[0], Operation: operation, Kind: kind, Host: "*"}
+			acl := klammapi.Rule{Principal: "User:" + in.args[0], Operation: operation, Kind: kind, Host: "*"}
 			acl.Name, acl.Prefix = namePattern(name)
 			acls = append(acls, acl)
 		}
@@ -99,7 +100,7 @@ func newClientConfig(in *input, sha256 bool) (*clientConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, b := range slices.DeleteFunc(brokers, ops.Broker.Away) {
+	for _, b := range slices.DeleteFunc(brokers, klammapi.Broker.Away) {
 		i := strings.LastIndexByte(b.Address, ':') // an IPv6 address has no brackets there
 		c.Brokers = append(c.Brokers, net.JoinHostPort(b.Address[:i], b.Address[i+1:]))
 	}

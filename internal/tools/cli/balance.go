@@ -16,7 +16,7 @@ import (
 func balanceCommands() []Command {
 	moves := func(f *pflag.FlagSet) {
 		f.Bool("wait", false, "show the progress until the reassignments have ended, then end the throttle")
-		f.String("throttle", "", fmt.Sprintf("bytes a second that each broker copies, or off (default: that of running reassignments, or %s)", ops.Bytes(ops.DefaultThrottle)))
+		f.String("throttle", "", fmt.Sprintf("bytes a second that each broker copies, or off (default: that of running reassignments, or %s)", klammapi.Bytes(ops.DefaultThrottle)))
 	}
 	const repeat = "The reassignments continue if the command is interrupted. Run it again to complete what is left."
 	return []Command{
@@ -66,13 +66,13 @@ func (in *input) rateFor(b *ops.Balance) (int64, error) {
 func preview(data any, b *ops.Balance, rate int64) *result {
 	r := &result{data: data, rows: b.Shares}
 	if b.Moving > 0 {
-		r.tail = append(r.tail, fmt.Sprintf("Already moving: %s. The table counts them as moved.", ops.Plural(b.Moving, "partition")))
+		r.tail = append(r.tail, fmt.Sprintf("Already moving: %s. The table counts them as moved.", klammapi.Plural(b.Moving, "partition")))
 	}
 	switch n := len(b.Plan.Partitions); {
 	case n > 0 && rate > 0:
-		r.tail = append(r.tail, fmt.Sprintf("Changes %s and copies %s, at most %s/s for each broker.", ops.Plural(n, "partition"), b.Bytes, ops.Bytes(rate)))
+		r.tail = append(r.tail, fmt.Sprintf("Changes %s and copies %s, at most %s/s for each broker.", klammapi.Plural(n, "partition"), b.Bytes, klammapi.Bytes(rate)))
 	case n > 0:
-		r.tail = append(r.tail, fmt.Sprintf("Changes %s and copies %s, without a throttle.", ops.Plural(n, "partition"), b.Bytes))
+		r.tail = append(r.tail, fmt.Sprintf("Changes %s and copies %s, without a throttle.", klammapi.Plural(n, "partition"), b.Bytes))
 	case b.Moving == 0 && !b.IsDone():
 		r.tail = append(r.tail, "No partition has to move. Lets the preferred leaders lead, and ends the throttle of the reassignments.")
 	}
@@ -254,7 +254,7 @@ func removeBroker(in *input) (*result, error) {
 }
 
 // awaitSuccessor lets a broker start an etcd member, and waits until it votes.
-func (in *input) awaitSuccessor(s *ops.Succession, again string) error {
+func (in *input) awaitSuccessor(s *klammapi.Succession, again string) error {
 	in.restartTimeout()
 	if err := in.client.StartSuccession(in, s); err != nil {
 		return err
@@ -283,7 +283,7 @@ func previewRemoval(b *ops.Retirement, rate int64) *result {
 		}
 	}
 	if fewer > 0 {
-		r.tail = append(r.tail, fmt.Sprintf("Lowers the replication factor of %s.", ops.Plural(fewer, "partition")))
+		r.tail = append(r.tail, fmt.Sprintf("Lowers the replication factor of %s.", klammapi.Plural(fewer, "partition")))
 	}
 	if len(b.Deleted) > 0 {
 		r.tail = append(r.tail, fmt.Sprintf("Its replicas of deleted topics do not move: %s. Partitions without another replica cannot be restored once it has stopped.", klammapi.Some(b.Deleted)))

@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -55,7 +56,7 @@ func showBroker(in *input) (*result, error) {
 	}
 	r := &result{data: b, rows: b.LogDirs}
 	if b.Away() {
-		head := fmt.Sprintf("Broker %d is down. It has replicas of %s.", id, ops.Plural(b.Copies, "partition"))
+		head := fmt.Sprintf("Broker %d is down. It has replicas of %s.", id, klammapi.Plural(b.Copies, "partition"))
 		if b.LastAddress != "" {
 			head += " Its last address was " + b.LastAddress + "."
 		}
@@ -69,9 +70,9 @@ func showBroker(in *input) (*result, error) {
 	if b.Controller {
 		head += ", controller"
 	}
-	r.head = []string{head, fmt.Sprintf("  leads %s, has replicas of %s", ops.Plural(b.Leads, "partition"), ops.Plural(b.Copies, "partition"))}
+	r.head = []string{head, fmt.Sprintf("  leads %s, has replicas of %s", klammapi.Plural(b.Leads, "partition"), klammapi.Plural(b.Copies, "partition"))}
 	if b.Behind > 0 {
-		r.head = append(r.head, fmt.Sprintf("  not in the ISR of %s: klamm partition list --under-replicated", ops.Plural(b.Behind, "partition")))
+		r.head = append(r.head, fmt.Sprintf("  not in the ISR of %s: klamm partition list --under-replicated", klammapi.Plural(b.Behind, "partition")))
 	}
 	if retired, _ := in.client.Retired(in); slices.Contains(retired, id) { // the report does not depend on it
 		r.head = append(r.head, fmt.Sprintf("  is being decommissioned and gets no new replicas; to continue: klamm broker decommission %d --wait", id))
@@ -88,7 +89,7 @@ func stepsForDownBroker(id int32, r ops.Remedies) []string {
 	}
 	if r.OnlyInSync > 0 {
 		lines = append(lines, fmt.Sprintf("It is the only in-sync replica of %s, so keep its disks if you can: see "+
-			"docs/guide/runbook.md#a-partition-has-no-leader.", ops.Plural(r.OnlyInSync, "partition")))
+			"docs/guide/runbook.md#a-partition-has-no-leader.", klammapi.Plural(r.OnlyInSync, "partition")))
 	}
 	switch {
 	case r.InitHost != "":
@@ -172,10 +173,10 @@ func forgetBroker(in *input) (*result, error) {
 	}
 	r := &result{data: f, rows: []struct{}{}}
 	if n := len(f.Plan.Partitions); n > 0 {
-		r.head = append(r.head, fmt.Sprintf("%s will move from broker %d to other brokers, %s to copy.", ops.Plural(n, "partition"), id, f.Bytes))
+		r.head = append(r.head, fmt.Sprintf("%s will move from broker %d to other brokers, %s to copy.", klammapi.Plural(n, "partition"), id, f.Bytes))
 	}
 	if n := len(f.Leftovers); n > 0 {
-		r.head = append(r.head, fmt.Sprintf("Broker %d no longer has to remove its files of %s.", id, ops.Plural(n, "topic")))
+		r.head = append(r.head, fmt.Sprintf("Broker %d no longer has to remove its files of %s.", id, klammapi.Plural(n, "topic")))
 	}
 	if f.IsMember {
 		r.head = append(r.head, fmt.Sprintf("The defaults and the clock of broker %d no longer keep records on the others. "+
@@ -196,14 +197,14 @@ func forgetBroker(in *input) (*result, error) {
 		r.head = append(r.head, fmt.Sprintf("The deleted topic %s can then be restored without broker %d. %s.", d.Topic, id, d.Note()))
 	}
 	if n := len(whole); n > 0 {
-		r.head = append(r.head, fmt.Sprintf("%s in the trash will be restored without broker %d, with all records: %s.", ops.Plural(n, "topic"), id, strings.Join(whole[:min(n, lostShown)], ", ")))
+		r.head = append(r.head, fmt.Sprintf("%s in the trash will be restored without broker %d, with all records: %s.", klammapi.Plural(n, "topic"), id, strings.Join(whole[:min(n, lostShown)], ", ")))
 	}
 	if len(r.head) == 0 {
 		r.head = append(r.head, fmt.Sprintf("All replicas are already moving away from broker %d. Progress: klamm reassign status", id))
 	}
 	if n := len(f.Lost); n > 0 {
 		r.head = append(r.head, fmt.Sprintf("Only this broker has all records of %s: %s. They have no leader until another replica is elected (klamm partition elect --unclean), or permanently if there is none.",
-			ops.Plural(n, "partition"), strings.Join(f.Lost[:min(n, lostShown)], ", ")))
+			klammapi.Plural(n, "partition"), strings.Join(f.Lost[:min(n, lostShown)], ", ")))
 	}
 	if in.dryRun {
 		r.tail = []string{"Nothing has changed."}

@@ -67,18 +67,18 @@ func showBucket(in *input) (*result, error) {
 		return nil, err
 	}
 	r := said(b, "Backup to %s: a restore point every %s, kept for %s.", b.URL,
-		ops.Duration(time.Duration(b.IntervalMs)*time.Millisecond), ops.Duration(time.Duration(b.HistoryMs)*time.Millisecond))
+		klammapi.Duration(time.Duration(b.IntervalMs)*time.Millisecond), klammapi.Duration(time.Duration(b.HistoryMs)*time.Millisecond))
 	add := func(format string, args ...any) { r.head = append(r.head, fmt.Sprintf(format, args...)) }
 	if b.Point.IsZero() {
 		add("There is no whole restore point yet.")
 	} else {
 		add("The newest whole restore point is of %s, %s ago.", PointTime(b.Point), b.Age)
 	}
-	add("The copy has %s in %s.", b.Bytes, ops.Plural(b.Partitions, "partition"))
+	add("The copy has %s in %s.", b.Bytes, klammapi.Plural(b.Partitions, "partition"))
 	r.head = append(r.head, describeHealth(b)...)
 	if b.Behind > 0 {
 		add("The point of %s is partial. It lags for %s, such as %s. A partition needs a leader, and a first copy "+
-			"takes time.", PointTime(b.Partial), ops.Plural(b.Behind, "partition"), cmp.Or(b.FirstBehind, "one that ACLs hide"))
+			"takes time.", PointTime(b.Partial), klammapi.Plural(b.Behind, "partition"), cmp.Or(b.FirstBehind, "one that ACLs hide"))
 	}
 	if b.Error != "" && !b.IsLate() {
 		add("The last round has failed: %s.", b.Error)
@@ -125,7 +125,7 @@ func restoreCopy(in *input, q klammapi.BucketRestore, wait bool) (*result, error
 		return nil, err
 	}
 	what := fmt.Sprintf("%s from the restore point of %s, with %s and %s", t.Name, PointTime(t.Point),
-		ops.Plural(t.Partitions, "partition"), t.Bytes)
+		klammapi.Plural(t.Partitions, "partition"), t.Bytes)
 	for _, note := range t.Notes {
 		in.note("%s", note)
 	}

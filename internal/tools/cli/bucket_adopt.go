@@ -73,7 +73,7 @@ func (in *input) noteKept(kept klammapi.BucketKept) {
 		has = "may have"
 	}
 	in.note("The restore point of %s %s the only copy of records of %s:", PointTime(kept.Point), has,
-		ops.Plural(kept.Partitions, "partition"))
+		klammapi.Plural(kept.Partitions, "partition"))
 	for i, loss := range kept.Losses {
 		if i < most || loss.TopicID != kept.Losses[i-1].TopicID {
 			in.note("  %s", loss)

@@ -43,7 +43,7 @@ func fillFromBucket(in *input) (*result, error) {
 		in.note("The restore point of %s cannot be read, and may have later records. If you can put the missing or "+
 			"damaged file in points/ back, do that first. See: klamm doctor", PointTime(plan[i].Unread))
 	}
-	partitions := ops.Plural(sum.partitions, "partition")
+	partitions := klammapi.Plural(sum.partitions, "partition")
 	if in.dryRun {
 		return &result{data: plan, rows: sum.shown, tail: []string{fmt.Sprintf("Would download %s, and elect leaders for %s. "+
 			"Nothing has changed.", sum.bytes, partitions)}}, nil
@@ -65,8 +65,8 @@ func fillFromBucket(in *input) (*result, error) {
 
 type fillSummary struct {
 	partitions int
-	bytes      ops.Bytes
-	away       ops.Brokers
+	bytes      klammapi.Bytes
+	away       klammapi.Brokers
 	shown      []ops.Fillable // without the many empty partitions of internal topics
 	stranded   []ops.Fillable // without a running replica
 }
@@ -92,7 +92,7 @@ func (s fillSummary) strandedError(kind ops.Kind) error {
 	}
 	first := s.stranded[0]
 	return &ops.Error{Kind: kind,
-		Text: fmt.Sprintf("no running broker has a replica of %s, such as %s", ops.Plural(len(s.stranded), "partition"), first.Name),
+		Text: fmt.Sprintf("no running broker has a replica of %s, such as %s", klammapi.Plural(len(s.stranded), "partition"), first.Name),
 		Next: fmt.Sprintf("Start %s, if necessary on a new machine with empty log dirs. Then repeat this command.", first.Away.Named())}
 }
 

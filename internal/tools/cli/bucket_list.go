@@ -102,7 +102,7 @@ func showBucketList(l *klammapi.BucketList, q klammapi.BucketQuery) *result {
 	}
 	if n := len(l.Unreadable); n > 0 {
 		r.tail = append(r.tail, fmt.Sprintf("The list lacks %s from %s to %s. See: klamm backup verify URL",
-			ops.Plural(n, "unreadable restore point"), PointTime(l.Unreadable[0]), PointTime(l.Unreadable[n-1])))
+			klammapi.Plural(n, "unreadable restore point"), PointTime(l.Unreadable[0]), PointTime(l.Unreadable[n-1])))
 	}
 	return r
 }
@@ -172,7 +172,7 @@ func describeDrop(d klammapi.BucketDrop) string {
 // notesOnPoints names the worst drop, because retention can cause hundreds of others.
 func notesOnPoints(l *klammapi.BucketList) (notes []string) {
 	if l.Omitted > 0 {
-		notes = append(notes, fmt.Sprintf("--all adds %s after which the topic has only grown.", ops.Plural(l.Omitted, "point")))
+		notes = append(notes, fmt.Sprintf("--all adds %s after which the topic has only grown.", klammapi.Plural(l.Omitted, "point")))
 	}
 	p := slices.MaxFunc(l.Points, func(a, b klammapi.BucketPoint) int {
 		return cmp.Or(cmp.Compare(a.Then.Lost, b.Then.Lost), cmp.Compare(a.Then.Deleted, b.Then.Deleted))

@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/ops"
 )
 
 func pruneCommand() Command {
@@ -89,7 +88,7 @@ func releasePoints(in *input) (*result, error) {
 	for _, kept := range b.Kept {
 		in.noteKept(kept)
 	}
-	points := ops.Plural(len(b.Kept), "restore point")
+	points := klammapi.Plural(len(b.Kept), "restore point")
 	if in.dryRun {
 		return said(b, "Would release %s. Nothing has changed.", points), nil
 	}

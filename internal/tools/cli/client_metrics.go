@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -77,7 +78,7 @@ func describeSubscriptions(all []ops.Subscription) *result {
 	state, rows := stateOfClientMetrics(all), []subscriptionRow{}
 	for _, s := range all {
 		ms, _ := strconv.Atoi(s.IntervalMs) // the broker has checked it
-		row := subscriptionRow{Name: s.Name, Interval: ops.Duration(time.Duration(ms) * time.Millisecond),
+		row := subscriptionRow{Name: s.Name, Interval: klammapi.Duration(time.Duration(ms) * time.Millisecond),
 			Match: cmp.Or(s.Match, "all"), Metrics: cmp.Or(s.Metrics, "-")}
 		if s.HasFixedSet() {
 			row.Metrics = "those that klamm shows"

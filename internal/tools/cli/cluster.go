@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -64,7 +65,7 @@ const recoveriesNoted = 10
 // noteRecoveries explains why partitions of a topic, or of all, wait for a more complete replica.
 func (in *input) noteRecoveries(topic string) {
 	in.noteBackup()
-	all := slices.DeleteFunc(in.client.Recoveries(in), func(r ops.Recovery) bool { return topic != "" && r.Topic != topic })
+	all := slices.DeleteFunc(in.client.Recoveries(in), func(r klammapi.Recovery) bool { return topic != "" && r.Topic != topic })
 	for _, r := range all[:min(len(all), recoveriesNoted)] {
 		in.note("%s", r)
 	}
@@ -96,7 +97,7 @@ func electLeaders(in *input) (*result, error) {
 		return &result{data: parts, tail: []string{"Nothing has changed."}}, nil
 	}
 	if unclean {
-		if err := in.confirmLoss(fmt.Sprintf("Elect replicas that may lack records for %s? The missing records are lost.", ops.Plural(len(parts), "partition")), cmp.Or(topic, "all")); err != nil {
+		if err := in.confirmLoss(fmt.Sprintf("Elect replicas that may lack records for %s? The missing records are lost.", klammapi.Plural(len(parts), "partition")), cmp.Or(topic, "all")); err != nil {
 			return nil, err
 		}
 	}
@@ -104,7 +105,7 @@ func electLeaders(in *input) (*result, error) {
 	if err == nil {
 		err = in.waitingForPreferred(topic)
 	}
-	return said(moved, "%s: %d have a new leader.", ops.Plural(len(parts), "partition"), moved), err
+	return said(moved, "%s: %d have a new leader.", klammapi.Plural(len(parts), "partition"), moved), err
 }
 
 // waitingForPreferred returns an error if a preferred election has left out partitions, because their preferred brokers
@@ -114,7 +115,7 @@ func (in *input) waitingForPreferred(topic string) error {
 		return nil
 	}
 	parts, err := in.client.Partitions(in, topic)
-	var brokers ops.Brokers
+	var brokers klammapi.Brokers
 	for _, p := range parts {
 		if len(p.Copies) > 0 && (p.Leader < 0 || !slices.Contains(p.InSync, p.Copies[0])) {
 			brokers = append(brokers, p.Copies[0])
@@ -123,7 +124,7 @@ func (in *input) waitingForPreferred(topic string) error {
 	if err != nil || len(brokers) == 0 {
 		return err
 	}
-	waiting := ops.Plural(len(brokers), "partition")
+	waiting := klammapi.Plural(len(brokers), "partition")
 	slices.Sort(brokers)
 	return &ops.Error{Kind: ops.Partial, Text: fmt.Sprintf("%s must wait until broker %s is in sync", waiting, slices.Compact(brokers)), Next: "See them: klamm partition list --under-replicated"}
 }
@@ -143,12 +144,12 @@ func showCluster(in *input) (*result, error) {
 	} else {
 		add("controller", "broker %d", c.Controller)
 	}
-	add("topics", "%s with %s", ops.Plural(c.Topics, "topic"), ops.Plural(c.Partitions, "partition"))
+	add("topics", "%s with %s", klammapi.Plural(c.Topics, "topic"), klammapi.Plural(c.Partitions, "partition"))
 	if c.Bytes >= 0 {
 		add("size", "%s, all replicas counted", c.Bytes)
 	}
 	if c.Problems > 0 {
-		add("problem", "%s with problems: klamm doctor", ops.Plural(c.Problems, "partition"))
+		add("problem", "%s with problems: klamm doctor", klammapi.Plural(c.Problems, "partition"))
 	}
 	return r, nil
 }

@@ -148,7 +148,7 @@ func changeSettings(in *input, t ops.Configurable, set map[string]string, unset 
 			return nil, err
 		}
 	}
-	var e *ops.UndoEntry
+	var e *klammapi.UndoEntry
 	if !in.dryRun {
 		e = in.client.EntrySince(in, outlook, "settings", "")
 	}

@@ -10,8 +10,10 @@ import (
 	"syscall"
 
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -95,7 +97,7 @@ func consume(in *input) (*result, error) {
 		return nil, err
 	}
 	if filter.IsNarrowed() {
-		read.Among = func(r *ops.Record) bool { return filter.InScope(decoder.withKey(r)) }
+		read.Among = func(r *kgo.Record) bool { return filter.InScope(decoder.withKey(r)) }
 	}
 	out := bufio.NewWriterSize(in.Stdout, 64<<10)
 	marks := newMarks(in)
@@ -104,7 +106,7 @@ func consume(in *input) (*result, error) {
 		return nil, err
 	}
 	limit, looked, shown := in.num("max-messages"), 0, 0
-	err = in.client.Consume(in, read, func(r *ops.Record) bool {
+	err = in.client.Consume(in, read, func(r *kgo.Record) bool {
 		decoder.decode(r)
 		matches := filter.Matches(r)
 		if looked++; read.Follow && looked == doubtsAfter {
@@ -126,7 +128,7 @@ func consume(in *input) (*result, error) {
 		err = cmp.Or(flushErr, decoder.err())
 	}
 	if err == nil && skipped > 0 {
-		err = &ops.Error{Kind: ops.Partial, Text: fmt.Sprintf("could not read %s of %s: no leader answers", ops.Plural(skipped, "partition"), read.Topic),
+		err = &ops.Error{Kind: ops.Partial, Text: fmt.Sprintf("could not read %s of %s: no leader answers", klammapi.Plural(skipped, "partition"), read.Topic),
 			Next: "See the leaders: " + shell.Command("klamm partition list", read.Topic)}
 	}
 	if err == nil && in.Terminal && shown == 0 {
@@ -147,9 +149,9 @@ func (in *input) noteNoRecord(read ops.Read, filter *ops.Filter, looked int) {
 	in.noteTime(filter.Until)
 	switch {
 	case looked > 0 && read.Last > 0:
-		in.note("No record of %s matches, of the newest %s. Leave out --last to search all.", read.Topic, ops.Plural(looked, "record"))
+		in.note("No record of %s matches, of the newest %s. Leave out --last to search all.", read.Topic, klammapi.Plural(looked, "record"))
 	case looked > 0:
-		in.note("No record of %s matches, of %s.", read.Topic, ops.Plural(looked, "record"))
+		in.note("No record of %s matches, of %s.", read.Topic, klammapi.Plural(looked, "record"))
 	case filter.IsNarrowed():
 		in.note("No record of %s matches.", read.Topic)
 	default:
@@ -172,7 +174,7 @@ func newMarks(in *input) *marks {
 	return &marks{in: in, outcomes: in.client.Outcomes(in.args[0])}
 }
 
-func (m *marks) of(r *ops.Record) ops.Visibility {
+func (m *marks) of(r *kgo.Record) ops.Visibility {
 	if m.outcomes == nil {
 		return ops.Visible
 	}
@@ -186,7 +188,7 @@ func (m *marks) of(r *ops.Record) ops.Visibility {
 // summarize also serves the formats that have no place for a mark.
 func (m *marks) summarize() {
 	if m.aborted > 0 {
-		m.in.note("The output has %s of aborted transactions. --read-committed leaves such records out.", ops.Plural(m.aborted, "record"))
+		m.in.note("The output has %s of aborted transactions. --read-committed leaves such records out.", klammapi.Plural(m.aborted, "record"))
 	}
 }
 
@@ -227,7 +229,7 @@ func consumeInGroup(in *input) error {
 	}
 	marks := newMarks(in)
 	defer marks.summarize()
-	err := in.client.ConsumeInGroup(in, read, func(records []*ops.Record) error {
+	err := in.client.ConsumeInGroup(in, read, func(records []*kgo.Record) error {
 		for _, r := range records {
 			decoder.decode(r)
 			write(r, marks.of(r))

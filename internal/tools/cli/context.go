@@ -24,6 +24,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/base/textfile"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/ops"
 )
@@ -384,7 +385,7 @@ func addContext(in *input) (*result, error) {
 	if becomesCurrent {
 		all.Current = name
 	}
-	r := said(name, "Context %s reaches %s of cluster %s.", name, ops.Plural(len(info.Brokers), "broker"), info.ID)
+	r := said(name, "Context %s reaches %s of cluster %s.", name, klammapi.Plural(len(info.Brokers), "broker"), info.ID)
 	if all.Current != name {
 		r.head[0] += " Use it with: " + shell.Command("klamm context use", name)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/tools/ops"
+	"klamm/internal/klammapi"
 )
 
 func controllerCommands() []Command {
@@ -92,7 +92,7 @@ func waiting(events int) string {
 	if events == 0 {
 		return "Its event queue is empty"
 	}
-	return "Its event queue has " + ops.Plural(events, "event")
+	return "Its event queue has " + klammapi.Plural(events, "event")
 }
 
 func moveController(in *input) (*result, error) {

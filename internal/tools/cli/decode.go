@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/schemas"
 )
@@ -29,7 +32,7 @@ func newDecoder(in *input) (*decoder, error) {
 }
 
 // decode is replace for klamm consume. It reports the first error at once, because --follow does not end.
-func (d *decoder) decode(r *ops.Record) {
+func (d *decoder) decode(r *kgo.Record) {
 	switch err := d.replace(r); {
 	case isFailure(err):
 		if d.failed++; d.failed == 1 {
@@ -49,7 +52,7 @@ func isFailure(err error) bool {
 }
 
 // replace replaces the key and the value, as far as it can decode them.
-func (d *decoder) replace(r *ops.Record) error {
+func (d *decoder) replace(r *kgo.Record) error {
 	if d.registry == nil {
 		return nil
 	}
@@ -63,7 +66,7 @@ func (d *decoder) replace(r *ops.Record) error {
 }
 
 // withKey returns a record with its decoded key, and leaves r as it is. A key that cannot be decoded stays.
-func (d *decoder) withKey(r *ops.Record) *ops.Record {
+func (d *decoder) withKey(r *kgo.Record) *kgo.Record {
 	if d.registry == nil {
 		return r
 	}
@@ -76,6 +79,6 @@ func (d *decoder) err() error {
 	if d.failed == 0 {
 		return nil
 	}
-	return &ops.Error{Kind: ops.Partial, Text: "could not decode " + ops.Plural(d.failed, "record"),
+	return &ops.Error{Kind: ops.Partial, Text: "could not decode " + klammapi.Plural(d.failed, "record"),
 		Next: "The filter and the output got the stored bytes, as they do for all records with --raw."}
 }

@@ -66,11 +66,11 @@ type progressRow struct {
 	Replicas string `col:"REPLICA STATE,drop=1"`
 }
 
-func (in *input) age(since time.Time) string { return ops.Duration(max(0, in.Now().Sub(since))) }
+func (in *input) age(since time.Time) string { return klammapi.Duration(max(0, in.Now().Sub(since))) }
 
 func ofAll(n, all int) string { return fmt.Sprintf("%d of %d", n, all) }
 
-func (in *input) progress(topic string, b ops.BrokerDeletion) progressRow {
+func (in *input) progress(topic string, b klammapi.BrokerDeletion) progressRow {
 	state := cmp.Or(klammapi.Obstacle(b.WaitsFor), "done")
 	return progressRow{topic, b.Broker, ofAll(b.Gone, b.All), in.age(b.Since), b.Attempts, b.LastError, state, b.State}
 }
@@ -87,7 +87,7 @@ func listDeletions(in *input) (*result, error) {
 	return in.deletions(all, left), nil
 }
 
-func (in *input) deletions(all []ops.Deletion, left []ops.Leftover) *result {
+func (in *input) deletions(all []klammapi.Deletion, left []klammapi.Leftover) *result {
 	rows := []deletionRow{}
 	var progress []progressRow
 	for i := range all {
@@ -108,7 +108,7 @@ func (in *input) deletions(all []ops.Deletion, left []ops.Leftover) *result {
 	}
 	for _, l := range left {
 		r.tail = append(r.tail, fmt.Sprintf("When broker %d and its log dirs are back, it removes %s of %s, deleted or moved away %s ago.",
-			l.Broker, ops.Plural(len(l.Partitions), "replica"), l.Topic, in.age(l.Since)))
+			l.Broker, klammapi.Plural(len(l.Partitions), "replica"), l.Topic, in.age(l.Since)))
 	}
 	return r
 }
@@ -165,15 +165,15 @@ func finishDeletion(in *input) (*result, error) {
 }
 
 // ended describes a completed deletion.
-func (in *input) ended(d *ops.Deletion) *result {
+func (in *input) ended(d *klammapi.Deletion) *result {
 	text := fmt.Sprintf("%s was deleted %s ago", d.Topic, in.age(*d.EndedAt))
 	if d.By != "" {
 		text += " by " + d.By
 	}
-	return said(d, "%s. It took %s.", text, ops.Duration(d.EndedAt.Sub(d.QueuedAt)))
+	return said(d, "%s. It took %s.", text, klammapi.Duration(d.EndedAt.Sub(d.QueuedAt)))
 }
 
-func (in *input) explain(d *ops.Deletion) *result {
+func (in *input) explain(d *klammapi.Deletion) *result {
 	if d.EndedAt != nil {
 		return in.ended(d)
 	}
@@ -181,7 +181,7 @@ func (in *input) explain(d *ops.Deletion) *result {
 	for _, reason := range d.Reasons {
 		r.head = append(r.head, "  waits for  "+reason.String(), "  ends with  "+reason.LiftedBy)
 		if reason.RetryAt != nil {
-			r.head = append(r.head, "             by itself in "+ops.Duration(max(0, reason.RetryAt.Sub(in.Now())).Round(time.Second)))
+			r.head = append(r.head, "             by itself in "+klammapi.Duration(max(0, reason.RetryAt.Sub(in.Now())).Round(time.Second)))
 		}
 	}
 	for _, id := range d.Absent() {

@@ -48,7 +48,7 @@ func showEngine(in *input) (*result, error) {
 	}
 	r := &result{data: e, head: []string{fmt.Sprintf("The cluster metadata is in %s.", e.Store)}, tail: advice(e)}
 	if e.Generation > 0 {
-		r.head = append(r.head, fmt.Sprintf("It has moved %s, last from %s.", ops.Plural(e.Generation, "time"), e.Previous))
+		r.head = append(r.head, fmt.Sprintf("It has moved %s, last from %s.", klammapi.Plural(e.Generation, "time"), e.Previous))
 	}
 	switch last := e.Last; {
 	case e.Move != nil:
@@ -90,7 +90,7 @@ func progressOf(m *klammapi.RunningMove) string {
 
 // advice returns what is left to do after a move.
 func advice(e *ops.Engines) (lines []string) {
-	var outdated, restart ops.Brokers
+	var outdated, restart klammapi.Brokers
 	remove := ""
 	for _, b := range e.Brokers {
 		if b.Problem != "" || b.Generation < e.Generation {
@@ -201,7 +201,7 @@ func moveEngine(in *input) (*result, error) {
 		return nil, err
 	}
 	last, r := e.Last, &result{data: e, rows: []struct{}{}}
-	size := fmt.Sprintf("%s with %s", ops.Plural(last.Nodes, "node"), last.Bytes)
+	size := fmt.Sprintf("%s with %s", klammapi.Plural(last.Nodes, "node"), last.Bytes)
 	switch {
 	case last.Reason != "":
 		return nil, &ops.Error{Kind: ops.Failed, Text: "not moved: " + last.Reason, Next: fmt.Sprintf("The cluster goes on with %s.", e.Store)}
@@ -211,7 +211,7 @@ func moveEngine(in *input) (*result, error) {
 		return r, nil
 	}
 	r.head = []string{fmt.Sprintf("Moved %s to %s.", size, e.Store),
-		fmt.Sprintf("The copy took %d ms. The metadata was frozen for %d ms, for the last %s.", last.CopyMs, last.FrozenMs, ops.Plural(last.Changed, "change")),
+		fmt.Sprintf("The copy took %d ms. The metadata was frozen for %d ms, for the last %s.", last.CopyMs, last.FrozenMs, klammapi.Plural(last.Changed, "change")),
 		fmt.Sprintf("The cluster no longer uses %s.", e.Previous)}
 	if before != e.Engine.Engine {
 		r.head[2] += " To go back: " + shell.Command("klamm engine move", shell.Option("--to", before))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -41,7 +42,7 @@ func showGroup(in *input) (*result, error) {
 		return nil, err
 	}
 	lag := behindText(g.Behind, g.Beyond, g.Age)
-	head := fmt.Sprintf("%s, %s, %s, %s", g.Name, g.State, ops.Plural(g.Members, "member"), lag)
+	head := fmt.Sprintf("%s, %s, %s, %s", g.Name, g.State, klammapi.Plural(g.Members, "member"), lag)
 	if kind := g.Kind(); kind != "" {
 		head += " (" + kind + ")"
 	}
@@ -107,7 +108,7 @@ func (in *input) groupReasons(g *ops.GroupReport) (lines []string) {
 	}
 	if g.MoreHoldups > 0 {
 		lines = append(lines, fmt.Sprintf("            And %s, which -o json shows.",
-			ops.Plural(g.MoreHoldups, "more partition")))
+			klammapi.Plural(g.MoreHoldups, "more partition")))
 	}
 	if in.Terminal || len(lines) == 0 {
 		return lines
@@ -126,9 +127,9 @@ var deliverySettings = []string{"share.delivery.count.limit", "share.record.lock
 // shareRow is a partition of a share group. Its own columns come last, because scripts count the others.
 type shareRow struct {
 	ops.GroupOffset
-	InFlight    ops.Count `col:"IN-FLIGHT"`
-	Redelivered ops.Count `col:"REDELIVERED"`
-	Archived    ops.Count `col:"ARCHIVED"`
+	InFlight    klammapi.Count `col:"IN-FLIGHT"`
+	Redelivered klammapi.Count `col:"REDELIVERED"`
+	Archived    klammapi.Count `col:"ARCHIVED"`
 }
 
 func groupThenTopics(in *input) []string {

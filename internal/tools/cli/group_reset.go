@@ -182,7 +182,7 @@ func seekGroup(in *input) (*result, error) {
 	}
 	back := cmp.Or(in.str("save"), ops.OffsetsBefore(steps).String())
 	return &result{data: seekRows(steps), tail: []string{
-		fmt.Sprintf("Reset the offsets of %s in %s.", group, ops.Plural(len(steps), "partition")),
+		fmt.Sprintf("Reset the offsets of %s in %s.", group, klammapi.Plural(len(steps), "partition")),
 		"Undo: " + ops.SeekCommand(group, back),
 	}}, nil
 }
@@ -196,7 +196,7 @@ func (in *input) finishLiveReset(group string, steps []ops.SeekStep) (*result, e
 		return r, nil
 	}
 	notes, err := in.awaitReset(group)
-	first := fmt.Sprintf("Reset the offsets of %s in %s.", group, ops.Plural(after.Len(), "partition"))
+	first := fmt.Sprintf("Reset the offsets of %s in %s.", group, klammapi.Plural(after.Len(), "partition"))
 	r.tail = append([]string{first}, notes...)
 	if len(before) > 0 {
 		r.tail = append(r.tail, "Undo: "+klammapi.LiveSeekCommand(group, before.String()))
@@ -244,10 +244,10 @@ func (in *input) awaitNoMembers(group string) error {
 		}
 		if g.Members != shown {
 			shown = g.Members
-			in.note("Waiting for %s of %s to stop. Ctrl-C ends the wait.", ops.Plural(shown, "member"), group)
+			in.note("Waiting for %s of %s to stop. Ctrl-C ends the wait.", klammapi.Plural(shown, "member"), group)
 		}
 		if !wait.Sleep(in, time.Second) {
-			return &ops.Error{Kind: ops.TimedOut, Text: fmt.Sprintf("group %s still has %s", group, ops.Plural(shown, "member")), Next: "Nothing was changed."}
+			return &ops.Error{Kind: ops.TimedOut, Text: fmt.Sprintf("group %s still has %s", group, klammapi.Plural(shown, "member")), Next: "Nothing was changed."}
 		}
 		if !in.flags.Changed("timeout") {
 			in.restartTimeout()

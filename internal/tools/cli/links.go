@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -17,7 +18,7 @@ func linkTools(in *input) (*result, error) {
 	if len(taken) > 0 {
 		in.note("These names belong to other files, and have no link: %s.", strings.Join(taken, ", "))
 	}
-	return done(said(n, "Created %s in %s. Put it before Kafka's own tools in PATH.", ops.Plural(n, "link"), in.args[0]), err)
+	return done(said(n, "Created %s in %s. Put it before Kafka's own tools in PATH.", klammapi.Plural(n, "link"), in.args[0]), err)
 }
 
 // createLinks creates the missing links and returns their number. Each tool has Apache's name, and Confluent's without

@@ -3,9 +3,9 @@ package cli
 import (
 	"fmt"
 
-	"github.com/spf13/pflag"
+	"klamm/internal/klammapi"
 
-	"klamm/internal/tools/ops"
+	"github.com/spf13/pflag"
 )
 
 func logCommands() []Command {
@@ -57,9 +57,9 @@ func moveLog(in *input) (*result, error) {
 	case n == 0:
 		return said(n, "Broker %d has no such partition of %s in another directory. Nothing has changed.", broker, topic), nil
 	case in.dryRun:
-		return said(n, "Would move %s of %s. Nothing has changed.", ops.Plural(n, "partition"), topic), nil
+		return said(n, "Would move %s of %s. Nothing has changed.", klammapi.Plural(n, "partition"), topic), nil
 	}
-	return said(n, "Moving %s of %s to %s. Progress: klamm log dirs %d", ops.Plural(n, "partition"), topic, dir, broker), nil
+	return said(n, "Moving %s of %s to %s. Progress: klamm log dirs %d", klammapi.Plural(n, "partition"), topic, dir, broker), nil
 }
 
 // brokerID reads the id of a broker.

@@ -31,7 +31,7 @@ func TestRecordsAsJSONReadBack(t *testing.T) {
 		{[]byte{0xff}, map[string]any{"base64": "/w=="}},
 	} {
 		out.Reset()
-		write(&ops.Record{Topic: "orders", Partition: 7, Offset: 1 << 60, Timestamp: at, Key: []byte("c-1"), Value: c.value,
+		write(&kgo.Record{Topic: "orders", Partition: 7, Offset: 1 << 60, Timestamp: at, Key: []byte("c-1"), Value: c.value,
 			Headers: []kgo.RecordHeader{{Key: "source", Value: []byte("test")}}}, ops.Visible)
 		want := jsonRecord{Topic: "orders", Partition: 7, Offset: 1 << 60, Time: at, Key: "c-1", Value: c.want, Headers: map[string]string{"source": "test"}}
 		want.Tombstone = c.value == nil
@@ -51,11 +51,11 @@ func TestDifferentRecordsPrintDifferently(t *testing.T) {
 		fields = append(fields, []byte(s))
 	}
 	key := []byte("k")
-	records := []*ops.Record{{Key: []byte(`{"a": 1}`)}}
+	records := []*kgo.Record{{Key: []byte(`{"a": 1}`)}}
 	for _, b := range fields {
-		records = append(records, &ops.Record{Key: b}, &ops.Record{Key: key, Value: b},
-			&ops.Record{Headers: []kgo.RecordHeader{{Key: "h", Value: b}}},
-			&ops.Record{Headers: []kgo.RecordHeader{{Key: "h", Value: b}, {Key: "h", Value: key}}})
+		records = append(records, &kgo.Record{Key: b}, &kgo.Record{Key: key, Value: b},
+			&kgo.Record{Headers: []kgo.RecordHeader{{Key: "h", Value: b}}},
+			&kgo.Record{Headers: []kgo.RecordHeader{{Key: "h", Value: b}, {Key: "h", Value: key}}})
 	}
 	seen := map[string]bool{}
 	for _, r := range records {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -86,7 +87,7 @@ func previewProduce(in *input, headers []kgo.RecordHeader) (*result, error) {
 		return nil, err
 	}
 	err := eachRecord(in, headers, func(int, *kgo.Record) { n++ })
-	return done(said(map[string]any{"topic": topic, "records": n}, "Would write %s to %s. Nothing has changed.", ops.Plural(n, "record"), topic), err)
+	return done(said(map[string]any{"topic": topic, "records": n}, "Would write %s to %s. Nothing has changed.", klammapi.Plural(n, "record"), topic), err)
 }
 
 // eachRecord calls use with the record of the arguments, or with a record for each line of the input.
@@ -196,7 +197,7 @@ func (o *outcomes) report(topic string, err error) (*result, error) {
 	}
 	if err != nil && o.mu.count > 0 {
 		if o.mu.count == o.sent { // the input has failed
-			err = ops.InPart(err, "wrote %s, then stopped", ops.Plural(o.sent, "record"))
+			err = ops.InPart(err, "wrote %s, then stopped", klammapi.Plural(o.sent, "record"))
 		} else {
 			err = ops.InPart(err, "%d of %d records were written; the first failure is in line %d", o.mu.count, o.sent, o.mu.line)
 		}
@@ -205,11 +206,11 @@ func (o *outcomes) report(topic string, err error) (*result, error) {
 		return nil, err
 	}
 	if o.mu.count > outcomesShown {
-		return said(map[string]any{"topic": topic, "records": o.mu.count}, "Wrote %s to %s.", ops.Plural(o.mu.count, "record"), topic), nil
+		return said(map[string]any{"topic": topic, "records": o.mu.count}, "Wrote %s to %s.", klammapi.Plural(o.mu.count, "record"), topic), nil
 	}
 	r := &result{data: append([]produced{}, o.mu.written...), rows: []struct{}{}}
 	for _, w := range o.mu.written {
-		r.head = append(r.head, fmt.Sprintf("%s %d at %s", w.Topic, w.Partition, ops.Count(w.Offset)))
+		r.head = append(r.head, fmt.Sprintf("%s %d at %s", w.Topic, w.Partition, klammapi.Count(w.Offset)))
 	}
 	return r, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -53,10 +54,10 @@ func cancelReassignment(in *input) (*result, error) {
 		}
 	}
 	if in.dryRun {
-		return &result{data: moving, tail: []string{fmt.Sprintf("Would cancel the reassignments of %s. Nothing has changed.", ops.Plural(len(moving), "partition"))}}, nil
+		return &result{data: moving, tail: []string{fmt.Sprintf("Would cancel the reassignments of %s. Nothing has changed.", klammapi.Plural(len(moving), "partition"))}}, nil
 	}
 	n, err := in.client.CancelReassignments(in, topic)
-	return done(said(n, "Cancelled the reassignments of %s.", ops.Plural(n, "partition")), err)
+	return done(said(n, "Cancelled the reassignments of %s.", klammapi.Plural(n, "partition")), err)
 }
 
 func throttleReassignment(in *input) (*result, error) {
@@ -71,9 +72,9 @@ func throttleReassignment(in *input) (*result, error) {
 		return nil, err
 	}
 	if in.dryRun {
-		return said(rate, "Would let each broker copy at most %s/s for running reassignments. Nothing has changed.", ops.Bytes(rate)), nil
+		return said(rate, "Would let each broker copy at most %s/s for running reassignments. Nothing has changed.", klammapi.Bytes(rate)), nil
 	}
-	return done(said(rate, "Each broker copies at most %s/s. When the reassignments have ended: klamm reassign throttle off", ops.Bytes(rate)), in.client.ThrottleMoves(in, rate))
+	return done(said(rate, "Each broker copies at most %s/s. When the reassignments have ended: klamm reassign throttle off", klammapi.Bytes(rate)), in.client.ThrottleMoves(in, rate))
 }
 
 func reassignmentStatus(in *input) (*result, error) {
@@ -91,7 +92,7 @@ func reassignmentStatus(in *input) (*result, error) {
 }
 
 func (in *input) progressOfMoves(moving []ops.Reassignment) string {
-	var left, all ops.Bytes
+	var left, all klammapi.Bytes
 	for _, m := range moving {
 		left, all = left+max(m.Left, 0), all+max(m.Bytes, 0)
 	}
@@ -100,24 +101,24 @@ func (in *input) progressOfMoves(moving []ops.Reassignment) string {
 
 // pace measures the speed of the moves between repetitions of --watch.
 type pace struct {
-	began       time.Time // time of the first measurement
-	partitions  int       // number of moving partitions at that time
-	left        ops.Bytes // bytes left at that time
-	largestLeft ops.Bytes
+	began       time.Time      // time of the first measurement
+	partitions  int            // number of moving partitions at that time
+	left        klammapi.Bytes // bytes left at that time
+	largestLeft klammapi.Bytes
 }
 
 const barWidth = 20
 
 // line returns the progress. After the first measurement it also has the remaining time at the present speed.
-func (p *pace) line(partitions int, left, all ops.Bytes, now time.Time) string {
+func (p *pace) line(partitions int, left, all klammapi.Bytes, now time.Time) string {
 	if p.began.IsZero() {
 		p.began, p.partitions, p.left = now, partitions, left
 	}
 	p.partitions = max(p.partitions, partitions)
 	p.largestLeft = max(p.largestLeft, all)
-	text := ops.Plural(partitions, "partition") + " moving"
+	text := klammapi.Plural(partitions, "partition") + " moving"
 	if done := p.partitions - partitions; done > 0 {
-		text = fmt.Sprintf("%d of %s moved", done, ops.Plural(p.partitions, "partition"))
+		text = fmt.Sprintf("%d of %s moved", done, klammapi.Plural(p.partitions, "partition"))
 	}
 	if p.largestLeft > 0 {
 		full := int(barWidth * (p.largestLeft - left) / p.largestLeft)
@@ -126,7 +127,7 @@ func (p *pace) line(partitions int, left, all ops.Bytes, now time.Time) string {
 	text += fmt.Sprintf("  %s left", left)
 	took, copied := now.Sub(p.began), p.left-left
 	if took > 0 && copied > 0 && left > 0 {
-		text += ", " + ops.Duration(time.Duration(float64(took)*float64(left)/float64(copied)).Round(time.Second))
+		text += ", " + klammapi.Duration(time.Duration(float64(took)*float64(left)/float64(copied)).Round(time.Second))
 	}
 	return text
 }
@@ -162,15 +163,15 @@ func planReassignment(in *input) (*result, error) {
 	if err := shares.Print(&result{data: plan.Shares}); err != nil {
 		return nil, err
 	}
-	in.note("Moves %s, copies %s.%s Nothing has changed. Next: klamm reassign start FILE", ops.Plural(len(plan.Partitions), "partition"), bytes, estimate(bytes))
+	in.note("Moves %s, copies %s.%s Nothing has changed. Next: klamm reassign start FILE", klammapi.Plural(len(plan.Partitions), "partition"), bytes, estimate(bytes))
 	return nil, nil
 }
 
 // assumedSpeed is the number of bytes a second with which a plan estimates its duration.
-const assumedSpeed ops.Bytes = 100e6
+const assumedSpeed klammapi.Bytes = 100e6
 
 // estimate returns a sentence with a leading space about the time to copy some bytes, or "" for less than a second.
-func estimate(bytes ops.Bytes) string {
+func estimate(bytes klammapi.Bytes) string {
 	takes := time.Duration(bytes/assumedSpeed) * time.Second
 	if takes <= 0 {
 		return ""
@@ -180,7 +181,7 @@ func estimate(bytes ops.Bytes) string {
 			takes = takes.Round(unit)
 		}
 	}
-	return fmt.Sprintf(" Takes about %s at %s/s.", ops.Duration(takes), assumedSpeed)
+	return fmt.Sprintf(" Takes about %s at %s/s.", klammapi.Duration(takes), assumedSpeed)
 }
 
 func startReassignment(in *input) (*result, error) {
@@ -218,9 +219,9 @@ func startReassignment(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := said(plan, "Moving %s. Progress: klamm reassign status --watch", ops.Plural(len(plan.Partitions), "partition"))
+	r := said(plan, "Moving %s. Progress: klamm reassign status --watch", klammapi.Plural(len(plan.Partitions), "partition"))
 	if rate > 0 {
-		r.head = append(r.head, fmt.Sprintf("Each broker copies at most %s/s. When the reassignments have ended: klamm reassign throttle off", ops.Bytes(rate)))
+		r.head = append(r.head, fmt.Sprintf("Each broker copies at most %s/s. When the reassignments have ended: klamm reassign throttle off", klammapi.Bytes(rate)))
 	}
 	if file := in.str("save"); file != "" {
 		text, err := json.MarshalIndent(back, "", "  ")

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/tools/ops"
+	"klamm/internal/klammapi"
 )
 
 // Each repetition of --watch knows the earlier progress.
@@ -14,7 +14,7 @@ func TestMovesShowTheirDuration(t *testing.T) {
 	for _, c := range []struct {
 		after      time.Duration
 		partitions int
-		left       ops.Bytes
+		left       klammapi.Bytes
 		want       string
 	}{
 		{0, 4, 100e9, "4 partitions moving  ────────────────────  100 GB left"},

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -39,7 +40,7 @@ type jsonHeader struct {
 	Value any `json:"value"`
 }
 
-func recordAsJSON(r *ops.Record) jsonRecord {
+func recordAsJSON(r *kgo.Record) jsonRecord {
 	out := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(),
 		Key: payload(r.Key), Value: payload(r.Value), Tombstone: r.Value == nil, Headers: map[string]string{}}
 	// For partitioners and compaction, white space makes another key.
@@ -88,14 +89,14 @@ func textOrBase64(b []byte) any {
 }
 
 // recordWriter returns the function that prints a record. Only the lines for people show its visibility.
-func recordWriter(in *input, w io.Writer) (func(*ops.Record, ops.Visibility), error) {
+func recordWriter(in *input, w io.Writer) (func(*kgo.Record, ops.Visibility), error) {
 	if format := in.str("format"); format != "" {
 		f, err := kgo.NewRecordFormatter(kcatFormat(format))
 		if err != nil {
 			return nil, usage("--format %q: %v", format, err)
 		}
 		var buf []byte
-		return func(r *ops.Record, _ ops.Visibility) {
+		return func(r *kgo.Record, _ ops.Visibility) {
 			buf = f.AppendRecord(buf[:0], r)
 			_, _ = w.Write(buf) // the writer keeps its error
 		}, nil
@@ -114,19 +115,19 @@ func recordWriter(in *input, w io.Writer) (func(*ops.Record, ops.Visibility), er
 				return err
 			}
 		}
-		return func(r *ops.Record, _ ops.Visibility) {
+		return func(r *kgo.Record, _ ops.Visibility) {
 			_ = encode(recordAsJSON(r)) // the writer keeps its error
 		}, nil
 	}
 	if !in.Terminal && in.output == "table" {
 		// Programs need the unchanged values.
-		return func(r *ops.Record, _ ops.Visibility) {
+		return func(r *kgo.Record, _ ops.Visibility) {
 			_, _ = w.Write(r.Value) // the writer keeps its error
 			_, _ = w.Write([]byte{'\n'})
 		}, nil
 	}
-	return func(r *ops.Record, visibility ops.Visibility) {
-		line := fmt.Sprintf("%s  %d %s  ", r.Timestamp.Local().Format("15:04:05.000 MST"), r.Partition, ops.Count(r.Offset))
+	return func(r *kgo.Record, visibility ops.Visibility) {
+		line := fmt.Sprintf("%s  %d %s  ", r.Timestamp.Local().Format("15:04:05.000 MST"), r.Partition, klammapi.Count(r.Offset))
 		if visibility != ops.Visible {
 			line += "(" + string(visibility) + ")  "
 		}

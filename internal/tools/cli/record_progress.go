@@ -5,9 +5,9 @@ import (
 	"os"
 	"time"
 
-	"golang.org/x/term"
+	"klamm/internal/klammapi"
 
-	"klamm/internal/tools/ops"
+	"golang.org/x/term"
 )
 
 // recordProgress shows a number of records on the standard error: in one line of a terminal, and otherwise in a new
@@ -35,7 +35,7 @@ func (p *recordProgress) show(verb string, records int, passed, all int64) {
 		return
 	}
 	p.last = now
-	text := fmt.Sprintf("%s %s so far", verb, ops.Plural(records, "record"))
+	text := fmt.Sprintf("%s %s so far", verb, klammapi.Plural(records, "record"))
 	if all > 0 {
 		text += fmt.Sprintf(" (%d%%)", min(100*passed/all, 100))
 	}

@@ -7,11 +7,12 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
-var wideTopics = []ops.Topic{
-	{Name: "orders", Partitions: 12, Copies: 3, Bytes: 2_500_000_000_000, Behind: &ops.Behind{Group: "billing-export", Records: 257_740}, Problems: &ops.Problems{NotInSync: 7}},
+var wideTopics = []klammapi.Topic{
+	{Name: "orders", Partitions: 12, Copies: 3, Bytes: 2_500_000_000_000, Behind: &klammapi.Behind{Group: "billing-export", Records: 257_740}, Problems: &klammapi.Problems{NotInSync: 7}},
 	{Name: "orders-dlq", Partitions: 1, Copies: 3, Bytes: 1_200_000},
 }
 
@@ -59,7 +60,7 @@ size        1.2 MB
 
 func TestCellsThatCannotBeDroppedAreCut(t *testing.T) {
 	var out strings.Builder
-	table := tableOf([]ops.Topic{{Name: strings.Repeat("long-", 30), Partitions: 1, Copies: 1}}, false)
+	table := tableOf([]klammapi.Topic{{Name: strings.Repeat("long-", 30), Partitions: 1, Copies: 1}}, false)
 	table.write(&out, 70)
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if n := len([]rune(lines[1])); n > 70 || !strings.Contains(lines[1], "…") {

@@ -149,7 +149,7 @@ func deleteSchema(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	what := fmt.Sprintf("subject %s with %s", d.Subject, ops.Plural(len(d.Versions), "version"))
+	what := fmt.Sprintf("subject %s with %s", d.Subject, klammapi.Plural(len(d.Versions), "version"))
 	if in.num("version") > 0 {
 		what = fmt.Sprintf("version %d of %s", d.Versions[0], d.Subject)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/schemas"
 )
@@ -54,7 +55,7 @@ func importSchemas(in *input) (*result, error) {
 		return importResult(p, source, false), nil
 	case len(p.Replaced) > 0 && !in.yes:
 		in.note("The import changes what klamm has:\n- %s", strings.Join(p.Replaced, "\n- "))
-		if err := in.confirm("Import with " + ops.Plural(len(p.Replaced), "such change") + "?"); err != nil {
+		if err := in.confirm("Import with " + klammapi.Plural(len(p.Replaced), "such change") + "?"); err != nil {
 			return nil, err
 		}
 	}
@@ -91,9 +92,9 @@ func (in *input) importSource() (*ops.Registry, error) {
 
 // importResult describes an import that is done, or only planned.
 func importResult(p *ops.SchemaImport, source *ops.Registry, isDone bool) *result {
-	r := said(p, "Read %s with %s from %s.", ops.Plural(p.Subjects, "subject"), ops.Plural(p.Versions, "version"), source)
+	r := said(p, "Read %s with %s from %s.", klammapi.Plural(p.Subjects, "subject"), klammapi.Plural(p.Versions, "version"), source)
 	add := func(format string, args ...any) { r.head = append(r.head, fmt.Sprintf(format, args...)) }
-	added := ops.Plural(p.AddedVersions, "version") + " and " + ops.Plural(p.AddedSettings, "setting")
+	added := klammapi.Plural(p.AddedVersions, "version") + " and " + klammapi.Plural(p.AddedSettings, "setting")
 	changes := "Would also:"
 	switch isIdle := p.AddedVersions+p.AddedSettings+len(p.Replaced) == 0; {
 	case isIdle && len(p.Refused) > 0:
@@ -117,7 +118,7 @@ func importResult(p *ops.SchemaImport, source *ops.Registry, isDone bool) *resul
 	}
 	if p.Unlisted > 0 {
 		add("The source has %s that no subject lists. They decode records as deleted versions of subject %s.",
-			ops.Plural(p.Unlisted, "id"), ops.UnlistedSubject)
+			klammapi.Plural(p.Unlisted, "id"), ops.UnlistedSubject)
 	}
 	if p.SourceMode != "" && p.SourceMode != "READWRITE" {
 		add("The source has the mode %s. klamm's registry keeps its own.", p.SourceMode)
@@ -126,7 +127,7 @@ func importResult(p *ops.SchemaImport, source *ops.Registry, isDone bool) *resul
 		add("As in the source, the mode of these subjects refuses new schemas: %s.", firstOf(p.Locked))
 	}
 	if len(p.OnlyHere) > 0 {
-		add("klamm keeps %s that the source lacks: %s.", ops.Plural(len(p.OnlyHere), "version"), firstOf(p.OnlyHere))
+		add("klamm keeps %s that the source lacks: %s.", klammapi.Plural(len(p.OnlyHere), "version"), firstOf(p.OnlyHere))
 	}
 	r.head = appendRemarks(r.head, "klamm serves these as they are, but cannot parse them:", p.Unparsed)
 	r.head = appendRemarks(r.head, "klamm cannot take these:", p.Refused)

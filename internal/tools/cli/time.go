@@ -3,6 +3,7 @@ package cli
 import (
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -32,5 +33,5 @@ func (in *input) noteTime(t time.Time) {
 	if distance < 0 {
 		distance, side = -distance, "from now"
 	}
-	in.note("The time is %s, %s %s.", ops.ZonedTime(t.Local()), ops.Duration(distance.Round(time.Second)), side)
+	in.note("The time is %s, %s %s.", ops.ZonedTime(t.Local()), klammapi.Duration(distance.Round(time.Second)), side)
 }

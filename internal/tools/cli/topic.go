@@ -87,7 +87,7 @@ func listTopics(in *input) (*result, error) {
 		return nil, err
 	}
 	if onlyBehind {
-		topics = slices.DeleteFunc(topics, func(t ops.Topic) bool { return t.Behind == nil })
+		topics = slices.DeleteFunc(topics, func(t klammapi.Topic) bool { return t.Behind == nil })
 	}
 	r := &result{data: topics}
 	switch {
@@ -135,7 +135,7 @@ func showTopic(in *input) (*result, error) {
 			label = ""
 		}
 		lag := behindText(reader.Behind, reader.Beyond, reader.Age)
-		add(label, fmt.Sprintf("%s, %s, %s", reader.Group, ops.Plural(reader.Members, "member"), lag))
+		add(label, fmt.Sprintf("%s, %s, %s", reader.Group, klammapi.Plural(reader.Members, "member"), lag))
 	}
 	if t.LacksReaders {
 		add("not known", "some groups cannot be read now, see klamm group list")
@@ -154,7 +154,7 @@ func showTopic(in *input) (*result, error) {
 }
 
 // writtenBy describes the last write and the clients that write.
-func (in *input) writtenBy(writers []ops.Writer) string {
+func (in *input) writtenBy(writers []klammapi.Writer) string {
 	names := make([]string, len(writers))
 	for i, w := range writers {
 		names[i] = ops.WriterName(w)
@@ -162,7 +162,7 @@ func (in *input) writtenBy(writers []ops.Writer) string {
 	return fmt.Sprintf("%s ago, by %s", in.age(writers[0].At), strings.Join(names, ", "))
 }
 
-func behindText(n, beyond ops.Count, age ops.Age) string {
+func behindText(n, beyond klammapi.Count, age klammapi.Age) string {
 	switch {
 	case n < 0:
 		return "lag not known"
@@ -194,10 +194,10 @@ func problems(parts []ops.Partition) string {
 	}
 	var all []string
 	if leaderless > 0 {
-		all = append(all, ops.Plural(leaderless, "partition")+" offline: clients cannot read or write there")
+		all = append(all, klammapi.Plural(leaderless, "partition")+" offline: clients cannot read or write there")
 	}
 	for _, b := range slices.Sorted(maps.Keys(missing)) {
-		all = append(all, fmt.Sprintf("broker %d is not in the ISR of %s", b, ops.Plural(missing[b], "partition")))
+		all = append(all, fmt.Sprintf("broker %d is not in the ISR of %s", b, klammapi.Plural(missing[b], "partition")))
 	}
 	return strings.Join(all, "; ")
 }
@@ -230,7 +230,7 @@ func rawSettings(args []string) (map[string]string, error) {
 }
 
 func shapeOf(partitions, replicas int) string {
-	return fmt.Sprintf("%s, replication factor %d", ops.Plural(partitions, "partition"), replicas)
+	return fmt.Sprintf("%s, replication factor %d", klammapi.Plural(partitions, "partition"), replicas)
 }
 
 // withSettingHint adds the next step if a broker refuses a setting.
@@ -325,7 +325,7 @@ func truncateTopic(in *input) (*result, error) {
 		return nil, err
 	}
 	records := int64(in.client.CountRecords(in, ranges).Records)
-	what := fmt.Sprintf("%s of %s", ops.Plural(int(records), "record"), name)
+	what := fmt.Sprintf("%s of %s", klammapi.Plural(int(records), "record"), name)
 	if in.dryRun {
 		return said(records, "Would delete %s. Nothing has changed. %s", what, outlook.ForTruncation()), nil
 	}
@@ -388,7 +388,7 @@ func unprotectTopic(in *input) (*result, error) {
 	case in.dryRun:
 		return said(p, "Would end the protection of %s. Nothing has changed.", p.Topic), nil
 	case p.Until != nil:
-		return said(p, "%s can be deleted for %s, until %s. Then it is protected again.", p.Topic, ops.Duration(pause), p.Until.Local().Format(zonedClock)), nil
+		return said(p, "%s can be deleted for %s, until %s. Then it is protected again.", p.Topic, klammapi.Duration(pause), p.Until.Local().Format(zonedClock)), nil
 	}
 	return said(p, "%s is no longer protected. Undo: %s", p.Topic, shell.Command("klamm topic protect", p.Topic)), nil
 }

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/tools/ops"
 )
@@ -72,9 +74,9 @@ func copyTopic(in *input) (*result, error) {
 		if err := c.preview(); err != nil {
 			return nil, c.unchanged(err)
 		}
-		switch records := ops.Plural(c.job.Selected, "record"); {
+		switch records := klammapi.Plural(c.job.Selected, "record"); {
 		case c.job.Selected == 0 && c.job.Checked > 0:
-			return c.result(0, "No record of %s matches, of %s. Nothing has changed.", request.Read.Topic, ops.Plural(c.job.Checked, "record")), nil
+			return c.result(0, "No record of %s matches, of %s. Nothing has changed.", request.Read.Topic, klammapi.Plural(c.job.Checked, "record")), nil
 		case in.dryRun || c.job.Selected == 0:
 			return c.result(c.job.Selected, "Would copy %s%s. Nothing has changed.", records, c.route()), nil
 		default:
@@ -111,9 +113,9 @@ func copyRequest(in *input) (r ops.CopyRequest, filter *ops.Filter, err error) {
 		return r, nil, err
 	}
 	if filter.IsNarrowed() {
-		r.Read.Among = func(rec *ops.Record) bool { return filter.InScope(decoder.withKey(rec)) }
+		r.Read.Among = func(rec *kgo.Record) bool { return filter.InScope(decoder.withKey(rec)) }
 	}
-	r.Selects = func(rec *ops.Record) (bool, error) {
+	r.Selects = func(rec *kgo.Record) (bool, error) {
 		if filter.Text != "" || filter.Key != nil {
 			if err := decoder.replace(rec); isFailure(err) { // the filter would miss it
 				return false, err
@@ -162,7 +164,7 @@ func (c *copier) warn() {
 	}
 	if held := c.job.Held(); held > 0 {
 		c.note("Warning: in %s of %s, the copy ends before an open transaction, and lacks all later records. "+
-			"See the transactions: klamm txn list", ops.Plural(held, "partition"), c.job.Read.Topic)
+			"See the transactions: klamm txn list", klammapi.Plural(held, "partition"), c.job.Read.Topic)
 	}
 }
 
@@ -180,7 +182,7 @@ func (c *copier) run(hasWarned bool) (*result, error) {
 		return nil, c.stopped(err)
 	}
 	written, _ := c.job.Copied()
-	r := c.result(written, "Copied %s%s.", ops.Plural(written, "record"), c.route())
+	r := c.result(written, "Copied %s%s.", klammapi.Plural(written, "record"), c.route())
 	if rest := c.continuation(c.job.Rest(), written); rest != "" {
 		r.data.(*copied).Rest = rest
 		r.head = append(r.head, "When the open transactions have ended, copy the rest: "+rest)
@@ -201,7 +203,7 @@ func (c *copier) stopped(err error) error {
 		}
 	}
 	written, inDoubt := c.job.Copied()
-	e.Text += ". Copied " + ops.Plural(written, "record")
+	e.Text += ". Copied " + klammapi.Plural(written, "record")
 	if inDoubt > 0 {
 		e.Text += fmt.Sprintf(", and perhaps %d more, which no broker has confirmed. To lose none, the next run sends those again", inDoubt)
 	}

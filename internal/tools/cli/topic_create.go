@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -70,7 +71,7 @@ func (in *input) failOrNote(err error) error {
 
 // existingTopic describes a topic that a creation has met, as far as the user may see it.
 func existingTopic(in *input) *result {
-	t, shape := ops.Topic{Name: in.args[0], Partitions: -1, Copies: -1, Bytes: -1}, ""
+	t, shape := klammapi.Topic{Name: in.args[0], Partitions: -1, Copies: -1, Bytes: -1}, ""
 	if found, _ := in.client.Topics(in, ops.TopicFilter{Pattern: t.Name, Internal: true}); len(found) == 1 {
 		t, shape = found[0], ": "+shapeOf(found[0].Partitions, found[0].Copies)
 	}

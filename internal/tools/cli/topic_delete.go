@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -48,7 +49,7 @@ func deleteTopics(in *input) (*result, error) {
 	r := said(gone, "Deleted %s.", strings.Join(gone, ", "))
 	if restorable.For > 0 && !slices.Contains(restorable.Final, gone[0]) {
 		command := in.wayBack(gone[0], shell.Command("klamm trash restore", gone[0]))
-		r.tail = []string{fmt.Sprintf("Undo, for %s: %s", ops.Duration(restorable.For), command)}
+		r.tail = []string{fmt.Sprintf("Undo, for %s: %s", klammapi.Duration(restorable.For), command)}
 	}
 	if purge && err == nil {
 		err = in.client.PurgeDeleted(in, topics)
@@ -63,7 +64,7 @@ func deleteTopics(in *input) (*result, error) {
 }
 
 // topicsToDelete returns the topics that the arguments name, each once.
-func (in *input) topicsToDelete() (all []ops.Topic, err error) {
+func (in *input) topicsToDelete() (all []klammapi.Topic, err error) {
 	seen := map[string]bool{}
 	for _, arg := range in.args {
 		topics, err := in.client.Topics(in, ops.TopicFilter{Pattern: arg, Lag: true})
@@ -87,7 +88,7 @@ func (in *input) topicsToDelete() (all []ops.Topic, err error) {
 	return all, nil
 }
 
-func (in *input) confirmDeletion(topics []ops.Topic, restorable ops.Restorable) error {
+func (in *input) confirmDeletion(topics []klammapi.Topic, restorable ops.Restorable) error {
 	outcome := restorable.Text(itOrThem(names(topics)))
 	if in.yes && !in.on("purge") && (restorable.AtRisk() || restorable.Why != "") { // nobody sees the question
 		in.note("%s", outcome)
@@ -99,7 +100,7 @@ func (in *input) confirmDeletion(topics []ops.Topic, restorable ops.Restorable) 
 	}
 	question := "Delete it? " + outcome
 	if len(topics) > 1 || slices.ContainsFunc(in.args, ops.IsPattern) {
-		question = fmt.Sprintf("Delete %s? %s", ops.Plural(len(topics), "topic"), outcome)
+		question = fmt.Sprintf("Delete %s? %s", klammapi.Plural(len(topics), "topic"), outcome)
 	}
 	if in.on("purge") {
 		return in.confirmName(question, in.args[0])
@@ -111,8 +112,8 @@ func (in *input) confirmDeletion(topics []ops.Topic, restorable ops.Restorable) 
 const topicsExamined = 5
 
 // deletionPreview describes topics and their clients.
-func (in *input) deletionPreview(topics []ops.Topic) (lines []string) {
-	var others []ops.Topic
+func (in *input) deletionPreview(topics []klammapi.Topic) (lines []string) {
+	var others []klammapi.Topic
 	for i, t := range topics {
 		var use *ops.TopicUse
 		if i < topicsExamined {
@@ -122,7 +123,7 @@ func (in *input) deletionPreview(topics []ops.Topic) (lines []string) {
 			others = append(others, t)
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s, %s, %s", t.Name, ops.Plural(t.Partitions, "partition"), use.Stored, t.Bytes),
+		lines = append(lines, fmt.Sprintf("%s: %s, %s, %s", t.Name, klammapi.Plural(t.Partitions, "partition"), use.Stored, t.Bytes),
 			"  last write  "+shell.Clean(use.Written(in.Now())), "  read by     "+shell.Clean(use.ReadBy()))
 		if use.Rules > 0 {
 			lines = append(lines, fmt.Sprintf("  ACLs        %d for this topic only; they stay", use.Rules))

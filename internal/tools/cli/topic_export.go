@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
 )
@@ -42,7 +43,7 @@ func exportTopic(in *input) (*result, error) {
 	}
 	if len(export.Held) > 0 {
 		in.note("klamm: in %s of %s, the export ends before an open transaction, and lacks all later records. "+
-			"See the transactions: klamm txn list", ops.Plural(len(export.Held), "partition"), topic)
+			"See the transactions: klamm txn list", klammapi.Plural(len(export.Held), "partition"), topic)
 	}
 	out := transferred{Topic: topic, File: path, Partitions: export.Partitions()}
 	write := func(w io.Writer) (err error) {
@@ -60,7 +61,7 @@ func exportTopic(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	records, partitions := ops.Plural(out.Records, "record"), ops.Plural(out.Partitions, "partition")
+	records, partitions := klammapi.Plural(out.Records, "record"), klammapi.Plural(out.Partitions, "partition")
 	if path == "-" {
 		in.note("Exported %s from %s of %s.", records, partitions, topic)
 		return nil, nil

@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/textfile"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
@@ -80,13 +81,13 @@ func importTopic(in *input) (*result, error) {
 		return nil, im.stopped(in.client.ExplainRefusal(in, err))
 	}
 	if im.read < im.skip {
-		return nil, usage("--skip %d: %s has only %s", im.skip, im.name, ops.Plural(im.read, "record"))
+		return nil, usage("--skip %d: %s has only %s", im.skip, im.name, klammapi.Plural(im.read, "record"))
 	}
 	out := transferred{Topic: im.topic, File: path, Partitions: im.to.Partitions(), Records: im.read - im.skip}
 	if in.dryRun {
-		return said(out, "Would import %s into %s. Nothing has changed.", ops.Plural(out.Records, "record"), im.topic), nil
+		return said(out, "Would import %s into %s. Nothing has changed.", klammapi.Plural(out.Records, "record"), im.topic), nil
 	}
-	return said(out, "Imported %s into %s, with new offsets.", ops.Plural(out.Records, "record"), im.topic), nil
+	return said(out, "Imported %s into %s, with new offsets.", klammapi.Plural(out.Records, "record"), im.topic), nil
 }
 
 // checkWhole refuses a cut file before any record is written. A pipe can only be judged at its end.
@@ -127,7 +128,7 @@ func (im *importer) run() error {
 	if err == nil && im.keys.Differs() {
 		im.note("klamm: warning: the records are from %s, but %s has %d, so producers will send the same keys to other "+
 			"partitions. Keys then lose their order, and compaction keeps their old values. Import into a topic with as "+
-			"many partitions as the exported one.", ops.Plural(im.keys.Used, "partition"), im.topic, im.to.Partitions())
+			"many partitions as the exported one.", klammapi.Plural(im.keys.Used, "partition"), im.topic, im.to.Partitions())
 	}
 	if im.to.Restamped {
 		im.note("klamm: the records have new timestamps, because %s has message.timestamp.type=LogAppendTime.", im.topic)
@@ -200,7 +201,7 @@ func (im *importer) stopped(err error) error {
 	if im.to.Line > 0 {
 		e.Text = textfile.Errorf(im.name, im.to.Line, "%s", e.Text).Error()
 	}
-	e.Text += ". Wrote " + ops.Plural(im.to.Written, "record")
+	e.Text += ". Wrote " + klammapi.Plural(im.to.Written, "record")
 	if im.to.InDoubt > 0 {
 		e.Text += fmt.Sprintf(", and perhaps the next %d, which no broker has confirmed", im.to.InDoubt)
 	}

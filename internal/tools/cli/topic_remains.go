@@ -46,7 +46,7 @@ func showRemains(in *input) (*result, error) {
 		r.head = []string{"No topic has the name " + topic + " now."}
 	}
 	if len(left.Places) > 0 {
-		return r, &ops.Error{Text: fmt.Sprintf("%s may remain in %s", what, ops.Plural(len(left.Places), "place"))}
+		return r, &ops.Error{Text: fmt.Sprintf("%s may remain in %s", what, klammapi.Plural(len(left.Places), "place"))}
 	}
 	where := "on " + left.Brokers.Named()
 	if left.Backup {
@@ -73,5 +73,5 @@ func (in *input) leftOf(topic string) string {
 		kinds = append(kinds, string(p.Place))
 	}
 	return fmt.Sprintf("Deleted records of %s may remain in %s (%s). See the next steps: %s", topic,
-		ops.Plural(len(kinds), "place"), strings.Join(slices.Compact(kinds), ", "), shell.Command("klamm topic remains", topic))
+		klammapi.Plural(len(kinds), "place"), strings.Join(slices.Compact(kinds), ", "), shell.Command("klamm topic remains", topic))
 }

@@ -141,7 +141,7 @@ func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := said(t, "Restored %s with %s. See it: %s", t.Name, ops.Plural(t.Partitions, "partition"),
+	r := said(t, "Restored %s with %s. See it: %s", t.Name, klammapi.Plural(t.Partitions, "partition"),
 		shell.Command("klamm topic describe", t.Name))
 	if in.dryRun {
 		r = said(t, "Would restore %s. Nothing has changed.", t.Name)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -69,9 +70,9 @@ func showTransaction(in *input) (*result, error) {
 	}
 	head := fmt.Sprintf("%s, %s, producer %d, epoch %d", t.ID, t.State, t.Producer, t.Epoch)
 	if t.Since != nil {
-		head += ", open for " + ops.Duration(in.Now().Sub(*t.Since))
+		head += ", open for " + klammapi.Duration(in.Now().Sub(*t.Since))
 	}
-	return &result{data: t, head: []string{head, fmt.Sprintf("  timeout: %s after its start", ops.Duration(time.Duration(t.Timeout)*time.Millisecond))}, rows: t.Partitions}, nil
+	return &result{data: t, head: []string{head, fmt.Sprintf("  timeout: %s after its start", klammapi.Duration(time.Duration(t.Timeout)*time.Millisecond))}, rows: t.Partitions}, nil
 }
 
 func hangingTransactions(in *input) (*result, error) {
@@ -117,7 +118,7 @@ func abortTransaction(in *input) (*result, error) {
 	if !t.Open() {
 		return said(t, "%s has no open transaction. Nothing has changed.", t.ID), nil
 	}
-	where := ops.Plural(len(t.Partitions), "partition")
+	where := klammapi.Plural(len(t.Partitions), "partition")
 	if in.dryRun {
 		return said(t, "Would abort %s, which has written to %s. Nothing has changed.", t.ID, where), nil
 	}

@@ -75,7 +75,7 @@ func listUndoable(in *input) (*result, error) {
 const effectsShown = 10
 
 // undoLines describes an undo or a purge below its first line.
-func undoLines(r *ops.UndoResult, first, also string) []string {
+func undoLines(r *klammapi.UndoResult, first, also string) []string {
 	lines := []string{first}
 	for _, effect := range r.Effects[:min(len(r.Effects), effectsShown)] {
 		lines = append(lines, "  "+effect)
@@ -90,7 +90,7 @@ func undoLines(r *ops.UndoResult, first, also string) []string {
 }
 
 // preview shows what a command would do. It returns the result of a dry run, and otherwise asks.
-func (in *input) preview(r *ops.UndoResult, lines []string, confirm func() error) (*result, error) {
+func (in *input) preview(r *klammapi.UndoResult, lines []string, confirm func() error) (*result, error) {
 	if in.dryRun {
 		return &result{data: r, head: append(lines, "Nothing has changed.")}, nil
 	}
@@ -194,7 +194,7 @@ func purgeFlag(f *pflag.FlagSet) {
 }
 
 // needsPurge refuses a deletion that a full disk would make final.
-func needsPurge(full ops.Brokers) error {
+func needsPurge(full klammapi.Brokers) error {
 	return &ops.Error{Kind: ops.Failed, Text: "nothing was deleted, because " + ops.NoRoomText(full),
 		Next: "To delete them for good, add --purge. To keep the way back, free some space first: klamm doctor"}
 }
@@ -235,7 +235,7 @@ func (in *input) purged(r *result, q klammapi.UndoRequest) (*result, error) {
 }
 
 // withUndo adds the way back to a result, if the change has an entry.
-func (in *input) withUndo(r *result, e *ops.UndoEntry) *result {
+func (in *input) withUndo(r *result, e *klammapi.UndoEntry) *result {
 	if e == nil {
 		return r
 	}

@@ -63,7 +63,7 @@ func listLatest(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries := r.data.([]ops.UndoEntry)
+	entries := r.data.([]klammapi.UndoEntry)
 	if more := len(entries) - latestShown; more > 0 {
 		r.rows, r.tail = entries[:latestShown], append(r.tail, fmt.Sprintf("And %d more: klamm undo list", more))
 	}
@@ -132,7 +132,7 @@ func (in *input) noteWays(b *ops.WaysBack) {
 		case w.From == ops.FromBackup: // it knows neither the time nor the user
 			in.note("%s", w.What)
 		default:
-			ago := ops.Duration(max(in.Now().Sub(w.At), time.Second))
+			ago := klammapi.Duration(max(in.Now().Sub(w.At), time.Second))
 			in.note("%s, %s ago%s (%s)", w.What, ago, w.ByWhom(), zonedTime(w.At))
 		}
 		if w.From == ops.FromBackup {
@@ -154,7 +154,7 @@ func (in *input) noteWays(b *ops.WaysBack) {
 func zonedTime(t time.Time) string { return t.Local().Format("2 Jan 15:04:05 MST") }
 
 func (in *input) left(until time.Time) string {
-	return ops.Duration(max(until.Sub(in.Now()).Round(time.Minute), time.Minute))
+	return klammapi.Duration(max(until.Sub(in.Now()).Round(time.Minute), time.Minute))
 }
 
 // wayBack returns the command that undoes a change. Programs get the exact one, which they were written against.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -64,7 +65,7 @@ func deleteUser(in *input) (*result, error) {
 	}
 	var acls, connected string
 	if n := len(plan.Removed); n > 0 {
-		acls = " and " + ops.Plural(n, "ACL")
+		acls = " and " + klammapi.Plural(n, "ACL")
 	}
 	clients, _ := in.client.Clients(in) // the deletion does not depend on them
 	if text := ops.DescribeConnections(clients.Clients, "User:"+name); text != "" {
@@ -85,7 +86,7 @@ func deleteUser(in *input) (*result, error) {
 	}
 	r := said(name, "User:%s can no longer authenticate, and the brokers close its connections.", name)
 	if n := len(plan.Removed); n > 0 {
-		r.head = append(r.head, "Removed "+ops.Plural(n, "ACL")+".")
+		r.head = append(r.head, "Removed "+klammapi.Plural(n, "ACL")+".")
 	}
 	r.head = append(r.head, plan.Kept()...)
 	return in.withUndo(r, entry), nil
@@ -121,7 +122,7 @@ func changePassword(in *input) (*result, error) {
 }
 
 // setPassword adds the ACLs first. The user only exists when they do, so the command can be repeated after a failure.
-func setPassword(in *input, sha256 bool, acls []ops.Rule, outcome string) (*result, error) {
+func setPassword(in *input, sha256 bool, acls []klammapi.Rule, outcome string) (*result, error) {
 	name := in.args[0]
 	settings, err := newClientConfig(in, sha256)
 	if err != nil {

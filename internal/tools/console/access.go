@@ -16,7 +16,7 @@ import (
 )
 
 type accessPage struct {
-	Rules      []ops.Rule
+	Rules      []klammapi.Rule
 	Users      []ops.User
 	Quotas     []quotaRow
 	Principals []*principalRow
@@ -24,28 +24,28 @@ type accessPage struct {
 	NoRules, NoUsers, NoQuotas string
 	Denied                     bool // because the user has no permission
 	Open                       bool // the brokers have no authorizer
-	Asked                      ops.Rule
+	Asked                      klammapi.Rule
 	Answer                     *answer // nil without a question
 	Remove                     *answer // the rule to remove, with its effect; nil for none
 }
 
 // answer is the answer to the question whether a rule would allow something, or the effect of a rule.
 type answer struct {
-	Rule        ops.Rule
+	Rule        klammapi.Rule
 	Yes         bool
 	Text        string
 	Problem     string   // the question makes no sense
 	Matches     []string // existing topics or groups with the name
 	Count       int
-	Uses        ops.RuleUses
+	Uses        klammapi.RuleUses
 	Connections int // that the principal has now
 }
 
 // sentenceOf returns a rule in words, with the name that the user types: "billing may read topic orders".
-func sentenceOf(r ops.Rule) string { return strings.TrimPrefix(r.Sentence(), "User:") }
+func sentenceOf(r klammapi.Rule) string { return strings.TrimPrefix(r.Sentence(), "User:") }
 
 // ruleQuery returns a rule as the query of an address.
-func ruleQuery(r ops.Rule) url.Values {
+func ruleQuery(r klammapi.Rule) url.Values {
 	q := url.Values{"who": {r.Principal}, "may": {r.Operation}, "kind": {r.Kind}, "name": {r.Name}, "host": {r.Host}}
 	if r.Prefix {
 		q.Set("name", r.Name+"*")
@@ -57,15 +57,15 @@ func ruleQuery(r ops.Rule) url.Values {
 }
 
 // removeAddress returns the address of the preview for removing a rule.
-func removeAddress(r ops.Rule) string {
+func removeAddress(r klammapi.Rule) string {
 	q := ruleQuery(r)
 	q.Set("remove", "1")
 	return "/access?" + q.Encode()
 }
 
 // ruleOf reads a rule from a form. A name that ends in * stands for all names that begin like it.
-func ruleOf(form url.Values) ops.Rule {
-	r := ops.Rule{Principal: strings.TrimSpace(form.Get("who")), Operation: form.Get("may"), Kind: form.Get("kind"), Name: strings.TrimSpace(form.Get("name")),
+func ruleOf(form url.Values) klammapi.Rule {
+	r := klammapi.Rule{Principal: strings.TrimSpace(form.Get("who")), Operation: form.Get("may"), Kind: form.Get("kind"), Name: strings.TrimSpace(form.Get("name")),
 		Host: strings.TrimSpace(form.Get("host")), Deny: form.Get("deny") != ""}
 	if r.Principal != "" && !strings.HasPrefix(r.Principal, "User:") {
 		r.Principal = "User:" + r.Principal
@@ -83,11 +83,11 @@ func ruleOf(form url.Values) ops.Rule {
 }
 
 func access(r *request) builder {
-	rules := begin(r, "rules", func() ([]ops.Rule, error) { return r.client.Rules(r, "") })
+	rules := begin(r, "rules", func() ([]klammapi.Rule, error) { return r.client.Rules(r, "") })
 	users := begin(r, "users", func() ([]ops.User, error) { return r.client.Users(r) })
 	quotas := begin(r, "quotas", func() ([]ops.Quota, error) { return r.client.Quotas(r) })
 	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: 5 * rowsShown, Refused: true})
-	connections := optional(r, "connections", func() []ops.Connections { return r.client.Connections(r.part, r.liveBrokers()...) })
+	connections := optional(r, "connections", func() []klammapi.Connections { return r.client.Connections(r.part, r.liveBrokers()...) })
 	uses := optional(r, "uses", func() []klammapi.QuotaUse { return r.client.QuotaUses(r.part) })
 	form := r.url.Query()
 	rule, removes := ruleOf(form), form.Get("remove") != ""
@@ -105,7 +105,7 @@ func access(r *request) builder {
 }
 
 // liveBrokers returns nil if they are not known.
-func (r *request) liveBrokers() ops.Brokers {
+func (r *request) liveBrokers() klammapi.Brokers {
 	cluster, err := r.client.Cluster(r)
 	if err != nil {
 		return nil
@@ -123,7 +123,7 @@ func (p *accessPage) problem(err error) string {
 }
 
 // lookUpRule returns the facts about a rule that only brokers know.
-func lookUpRule(r *request, rule ops.Rule, removes bool) answer {
+func lookUpRule(r *request, rule klammapi.Rule, removes bool) answer {
 	a := answer{Rule: rule}
 	if rule.Principal == "" {
 		return a
@@ -135,7 +135,7 @@ func lookUpRule(r *request, rule ops.Rule, removes bool) answer {
 }
 
 // addAnswer adds the answer to a question, or the effect of removing a rule.
-func (p *accessPage) addAnswer(a answer, removes bool, connections []ops.Connections) {
+func (p *accessPage) addAnswer(a answer, removes bool, connections []klammapi.Connections) {
 	if !removes {
 		p.Asked, p.Answer = a.Rule, &a
 		a.decide(p.Rules)
@@ -174,11 +174,11 @@ func (a *answer) Applies() string {
 	if a.Count == 0 {
 		return "No " + a.Rule.Kind + " has such a name now."
 	}
-	return "Now that is " + ops.Plural(a.Count, a.Rule.Kind) + ": " + firstNames(a.Matches, a.Count) + "."
+	return "Now that is " + klammapi.Plural(a.Count, a.Rule.Kind) + ": " + firstNames(a.Matches, a.Count) + "."
 }
 
 // decide answers the question by the present rules.
-func (a *answer) decide(rules []ops.Rule) {
+func (a *answer) decide(rules []klammapi.Rule) {
 	if a.Rule.Prefix || a.Rule.Name == "*" {
 		a.Text = "The ACLs can differ for each " + a.Rule.Kind + " with such a name. A new ACL would allow it for all of them."
 		return
@@ -254,7 +254,7 @@ func addRule(r *request, form url.Values) (string, string, error) {
 	if rule.Principal == "" || rule.Name == "" {
 		return "", "", errors.New("an ACL needs a principal and a resource name")
 	}
-	if err := r.client.AddRules(r, []ops.Rule{rule}); err != nil {
+	if err := r.client.AddRules(r, []klammapi.Rule{rule}); err != nil {
 		return "", "", err
 	}
 	r.undo = note{Undo: "/access/rules/remove", Fields: fieldsOf(rule)}
@@ -263,7 +263,7 @@ func addRule(r *request, form url.Values) (string, string, error) {
 
 func removeRule(r *request, form url.Values) (string, string, error) {
 	rule := ruleOf(form)
-	n, err := r.client.RemoveRules(r, []ops.Rule{rule})
+	n, err := r.client.RemoveRules(r, []klammapi.Rule{rule})
 	if err != nil {
 		return "", "", err
 	}
@@ -275,7 +275,7 @@ func removeRule(r *request, form url.Values) (string, string, error) {
 }
 
 // fieldsOf returns a rule as the fields of a form.
-func fieldsOf(rule ops.Rule) map[string]string {
+func fieldsOf(rule klammapi.Rule) map[string]string {
 	out := map[string]string{}
 	for k, v := range ruleQuery(rule) {
 		out[k] = v[0]

@@ -10,7 +10,7 @@ import (
 
 // A rule survives the way through the form that removes it.
 func TestARuleIsTheSameInAForm(t *testing.T) {
-	for _, r := range []ops.Rule{
+	for _, r := range []klammapi.Rule{
 		{Principal: "User:billing", Operation: "read", Kind: "topic", Name: "orders", Host: "*"},
 		{Principal: "User:billing", Operation: "write", Kind: "group", Name: "billing-", Prefix: true, Deny: true, Host: "10.0.0.0/8"},
 		{Principal: "User:*", Operation: "all", Kind: "topic", Name: "*", Host: "*"},
@@ -23,11 +23,11 @@ func TestARuleIsTheSameInAForm(t *testing.T) {
 }
 
 func TestTheAnswerNamesTheRule(t *testing.T) {
-	rules := []ops.Rule{{Principal: "User:checkout", Operation: "write", Kind: "topic", Name: "orders", Prefix: true, Host: "*"}, {Principal: "User:checkout", Operation: "write", Kind: "topic", Name: "orders-old", Deny: true, Host: "*"}}
+	rules := []klammapi.Rule{{Principal: "User:checkout", Operation: "write", Kind: "topic", Name: "orders", Prefix: true, Host: "*"}, {Principal: "User:checkout", Operation: "write", Kind: "topic", Name: "orders-old", Deny: true, Host: "*"}}
 	for name, want := range map[string]string{
 		"orders-eu": "Yes. This ACL allows it: checkout may write every topic whose name begins with orders.", "orders-old": "No. An ACL denies it: checkout may not write topic orders-old.", "payments": "No. No ACL allows it.",
 	} {
-		a := &answer{Rule: ops.Rule{Principal: "User:checkout", Operation: "write", Kind: "topic", Name: name, Host: "*"}}
+		a := &answer{Rule: klammapi.Rule{Principal: "User:checkout", Operation: "write", Kind: "topic", Name: name, Host: "*"}}
 		if a.decide(rules); a.Text != want || a.Yes != strings.HasPrefix(want, "Yes") {
 			t.Errorf("%s: %+v", name, a)
 		}

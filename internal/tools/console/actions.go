@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -210,7 +211,7 @@ func createTopic(r *request, form url.Values) (string, string, error) {
 		return "", "", err
 	}
 	r.undo.Preview = deletionAddress(made.Name)
-	return fmt.Sprintf("Created %s with %s.", made.Name, ops.Plural(made.Partitions, "partition")), topicAddress(made.Name), nil
+	return fmt.Sprintf("Created %s with %s.", made.Name, klammapi.Plural(made.Partitions, "partition")), topicAddress(made.Name), nil
 }
 
 func deleteTopic(r *request, form url.Values) (string, string, error) {
@@ -276,7 +277,7 @@ func (r *request) restore(asked ops.Restore, name string) (said, next string, er
 	if r.undo.Preview = deletionAddress(t.Name); asked.Swap && lookupErr == nil {
 		r.undo.Preview = "/trash/" + swapped // that page swaps them again
 	}
-	said = fmt.Sprintf("Restored %s with %s.", t.Name, ops.Plural(t.Partitions, "partition"))
+	said = fmt.Sprintf("Restored %s with %s.", t.Name, klammapi.Plural(t.Partitions, "partition"))
 	said = strings.Join(append([]string{said}, t.Warnings()...), " ")
 	return said, topicAddress(t.Name), nil
 }
@@ -324,11 +325,11 @@ func seek(r *request, form url.Values) (string, string, error) {
 		if len(before) > 0 {
 			r.undo = note{Undo: groupAddress(name) + "/seek", Fields: map[string]string{"to": before.String(), "live": "1"}}
 		}
-		said := fmt.Sprintf("Reset the offsets of %s in %s.", name, ops.Plural(after.Len(), "partition"))
+		said := fmt.Sprintf("Reset the offsets of %s in %s.", name, klammapi.Plural(after.Len(), "partition"))
 		return said + " Its members follow within seconds.", groupAddress(name), nil
 	}
 	r.undo = note{Undo: groupAddress(name) + "/seek", Fields: map[string]string{"to": ops.OffsetsBefore(steps).String()}}
-	return fmt.Sprintf("Reset the offsets of %s in %s.", name, ops.Plural(len(steps), "partition")), groupAddress(name), nil
+	return fmt.Sprintf("Reset the offsets of %s in %s.", name, klammapi.Plural(len(steps), "partition")), groupAddress(name), nil
 }
 
 func elect(r *request, _ url.Values) (string, string, error) {
@@ -337,12 +338,12 @@ func elect(r *request, _ url.Values) (string, string, error) {
 		return "All partitions are led by their preferred replicas.", "/moves", err
 	}
 	n, err := r.client.Elect(r, parts, false)
-	return ops.Plural(n, "partition") + " went back to their preferred replicas.", "/moves", err
+	return klammapi.Plural(n, "partition") + " went back to their preferred replicas.", "/moves", err
 }
 
 func cancelMoves(r *request, form url.Values) (string, string, error) {
 	n, err := r.client.CancelReassignments(r, form.Get("topic"))
-	return "Cancelled the reassignment of " + ops.Plural(n, "partition") + ".", "/moves", err
+	return "Cancelled the reassignment of " + klammapi.Plural(n, "partition") + ".", "/moves", err
 }
 
 // failureNote returns the note about a change that ended with an error. Without an answer, its outcome is unknown.

@@ -42,7 +42,7 @@ func (p *balancePage) fill(err error) {
 		return
 	}
 	p.Count, p.Digest = len(p.Plan.Partitions), digestOf(p.Plan)
-	p.Moves, p.Rate = p.Plan.Partitions[:min(p.Count, rowsShown)], ops.Bytes(ops.DefaultThrottle).String()
+	p.Moves, p.Rate = p.Plan.Partitions[:min(p.Count, rowsShown)], klammapi.Bytes(ops.DefaultThrottle).String()
 	if p.Moving > 0 && p.Throttle > 0 {
 		p.Rate = p.Throttle.String()
 	}
@@ -126,7 +126,7 @@ func agreed(form url.Values, plan *ops.Plan) (rate int64, err error) {
 // followBalance completes a balance if nothing moves. Otherwise it returns what to tell the person.
 func followBalance(r *request, b *ops.Balance) (running string, err error) {
 	if n := len(b.Plan.Partitions); n > 0 {
-		return "Started to reassign " + ops.Plural(n, "partition") + ". This page offers the last step when the reassignments have ended.", nil
+		return "Started to reassign " + klammapi.Plural(n, "partition") + ". This page offers the last step when the reassignments have ended.", nil
 	}
 	if moving, err := r.client.FinishBalance(r); err != nil || len(moving) == 0 {
 		return "", err

@@ -19,9 +19,9 @@ type brokerPage struct {
 	brokerCard
 	Behind   int // copies on this broker that are not in sync
 	Waits    []brokerWait
-	Stored   ops.Storage
+	Stored   klammapi.Storage
 	Settings []ops.Setting
-	Clients  []ops.Connections
+	Clients  []klammapi.Connections
 	Loggers  []ops.Logger
 	Problems []string // why some of it is missing
 }
@@ -47,7 +47,7 @@ func (b brokerPage) LargestRows() template.HTML {
 	return template.HTML(rows.String())
 }
 
-func storedRow(topic, class, partitions string, size ops.Bytes) string {
+func storedRow(topic, class, partitions string, size klammapi.Bytes) string {
 	esc := template.HTMLEscapeString
 	return `<tr><td class="break"><a class="name" href="` + esc(topicAddress(topic)) + `?tab=partitions">` + esc(topic) + `</a></td><td class="` + class + `">` +
 		partitions + `</td><td class="n nowrap">` + size.String() + `</td></tr>`
@@ -83,13 +83,13 @@ func broker(r *request) builder {
 		return p
 	})
 	return func() (any, error) {
-		left := slices.DeleteFunc(slices.Clone(leftovers.value()), func(l ops.Leftover) bool { return l.Broker != id })
+		left := slices.DeleteFunc(slices.Clone(leftovers.value()), func(l klammapi.Leftover) bool { return l.Broker != id })
 		if len(one.known)+len(left) == 0 {
 			return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no broker %d", id), Next: "No partition has a replica on it, and nothing waits for it."}
 		}
 		p := answers.value()
 		runs := p.Runs
-		p.brokerCard = brokerCard{Broker: ops.Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1, Total: -1}}
+		p.brokerCard = brokerCard{Broker: klammapi.Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1, Total: -1}}
 		if len(one.known) > 0 {
 			p.brokerCard = one.cards(t.value(), nil)[0]
 		}
@@ -100,10 +100,10 @@ func broker(r *request) builder {
 }
 
 // waitingFor returns the partitions that wait for a broker. It asks only if the counts show that any wait.
-func (r *request) waitingFor(id int32) (ops.Waiting, error) {
+func (r *request) waitingFor(id int32) (klammapi.Waiting, error) {
 	counts, err := r.client.Counts(r)
 	if err != nil || counts.NotInSync+counts.Leaderless == 0 {
-		return ops.Waiting{}, err
+		return klammapi.Waiting{}, err
 	}
 	return r.client.WaitingFor(r, id)
 }
@@ -130,11 +130,11 @@ func (p *brokerPage) ask(r *request) {
 }
 
 // waitsFor returns the things that wait for a broker, those with data that cannot be read first.
-func waitsFor(id int32, partitions ops.Waiting, deletions []ops.Deletion, leftovers []ops.Leftover) []brokerWait {
+func waitsFor(id int32, partitions klammapi.Waiting, deletions []klammapi.Deletion, leftovers []klammapi.Leftover) []brokerWait {
 	offline, missing := partitions.Offline, partitions.Behind
 	var deleting, removing []string
 	for _, d := range deletions {
-		if slices.ContainsFunc(d.Reasons, func(r ops.DeletionReason) bool { return r.Broker != nil && *r.Broker == id }) {
+		if slices.ContainsFunc(d.Reasons, func(r klammapi.DeletionReason) bool { return r.Broker != nil && *r.Broker == id }) {
 			deleting = append(deleting, d.Topic)
 		}
 	}
@@ -148,10 +148,10 @@ func waitsFor(id int32, partitions ops.Waiting, deletions []ops.Deletion, leftov
 			out = append(out, w)
 		}
 	}
-	add(offline.First, offline.Count, brokerWait{true, ops.Plural(offline.Count, "partition") + " offline", "They cannot be read or written until an in-sync replica is back. This broker has one.", "/topics", "Topics"})
-	add(missing.First, missing.Count, brokerWait{false, ops.Plural(missing.Count, "partition") + " under-replicated", "They can be read and written. The replica catches up when the broker is back.", "/topics", "Topics"})
-	add(deleting, len(deleting), brokerWait{false, ops.Plural(len(deleting), "deletion") + " waiting", "They continue when the broker answers.", "/deletions", "See why"})
-	add(removing, len(removing), brokerWait{false, ops.Plural(len(removing), "deleted topic") + " with files on this broker", "The broker removes the files when it is back.", "/deletions", "Deletions"})
+	add(offline.First, offline.Count, brokerWait{true, klammapi.Plural(offline.Count, "partition") + " offline", "They cannot be read or written until an in-sync replica is back. This broker has one.", "/topics", "Topics"})
+	add(missing.First, missing.Count, brokerWait{false, klammapi.Plural(missing.Count, "partition") + " under-replicated", "They can be read and written. The replica catches up when the broker is back.", "/topics", "Topics"})
+	add(deleting, len(deleting), brokerWait{false, klammapi.Plural(len(deleting), "deletion") + " waiting", "They continue when the broker answers.", "/deletions", "See why"})
+	add(removing, len(removing), brokerWait{false, klammapi.Plural(len(removing), "deleted topic") + " with files on this broker", "The broker removes the files when it is back.", "/deletions", "Deletions"})
 	return out
 }
 

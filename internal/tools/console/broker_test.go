@@ -33,15 +33,15 @@ func wantText(t *testing.T, page string, texts ...string) {
 
 func TestTheWorkThatWaitsForAnAbsentBrokerIsShown(t *testing.T) {
 	three, other := int32(3), int32(1)
-	var parts ops.Waiting
+	var parts klammapi.Waiting
 	parts.Offline.Add("only-here", 0)
 	parts.Behind.Add("orders", 7)
-	deletions := []ops.Deletion{{Topic: "going", Reasons: []ops.DeletionReason{{Broker: &three}}}, {Topic: "not-for-this-one", Reasons: []ops.DeletionReason{{Broker: &other}}}}
-	waits := waitsFor(3, parts, deletions, []ops.Leftover{{Broker: 3, Topic: "left"}})
+	deletions := []klammapi.Deletion{{Topic: "going", Reasons: []klammapi.DeletionReason{{Broker: &three}}}, {Topic: "not-for-this-one", Reasons: []klammapi.DeletionReason{{Broker: &other}}}}
+	waits := waitsFor(3, parts, deletions, []klammapi.Leftover{{Broker: 3, Topic: "left"}})
 	if len(waits) != 4 || !waits[0].Bad || waits[1].Bad {
 		t.Fatalf("waits: %+v", waits)
 	}
-	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: 3, Address: klammapi.AwayAddress, Copies: 2}}, Waits: waits}, false)
+	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: klammapi.Broker{ID: 3, Address: klammapi.AwayAddress, Copies: 2}}, Waits: waits}, false)
 	wantText(t, page, "only-here-0.", "orders-7.", "going.", "left.", "klamm broker forget 3")
 	for _, no := range []string{"not-for-this-one", "Log dirs"} {
 		if strings.Contains(page, no) {
@@ -51,12 +51,12 @@ func TestTheWorkThatWaitsForAnAbsentBrokerIsShown(t *testing.T) {
 }
 
 func TestABrokerShowsItsPartitionsAndSettings(t *testing.T) {
-	stored := ops.Storage{Dirs: []ops.LogDir{{Dir: "/data/a", Error: "disk failed"}}}
+	stored := klammapi.Storage{Dirs: []klammapi.LogDir{{Dir: "/data/a", Error: "disk failed"}}}
 	for i := range 40 {
-		stored.Add(ops.StoredPartition{Topic: fmt.Sprint("small-", i), Bytes: ops.Bytes(i)}, true)
+		stored.Add(klammapi.StoredPartition{Topic: fmt.Sprint("small-", i), Bytes: klammapi.Bytes(i)}, true)
 	}
 	for i := range int32(3) {
-		stored.Add(ops.StoredPartition{Topic: "orders", Partition: i, Bytes: ops.Bytes(i+1) << 20}, i != 1)
+		stored.Add(klammapi.StoredPartition{Topic: "orders", Partition: i, Bytes: klammapi.Bytes(i+1) << 20}, i != 1)
 	}
 	stored.Finish()
 	if largest := stored.Largest; len(largest) != 10 || largest[0].Partition != 2 || largest[9].Topic != "small-33" {
@@ -65,7 +65,7 @@ func TestABrokerShowsItsPartitionsAndSettings(t *testing.T) {
 	if leads := stored.Leads; leads[1].Topic != "small-39" || leads[0].Topic != "orders" || leads[0].Partitions.String() != "0,2" || leads[0].Bytes != 4<<20 {
 		t.Fatalf("leads: %+v", leads)
 	}
-	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: 1, Address: "127.0.0.1:9092", Runs: "klamm 1.0"}}, Stored: stored,
+	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: klammapi.Broker{ID: 1, Address: "127.0.0.1:9092", Runs: "klamm 1.0"}}, Stored: stored,
 		Settings: []ops.Setting{{Key: "log.retention.ms", Value: "60000", Source: "file"}}}, false)
 	wantText(t, page, "klamm 1.0", "the largest 25 of 41 topics", "/data/a", "disk failed", "log.retention.ms", "file")
 }

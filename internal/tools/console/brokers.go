@@ -5,36 +5,35 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
-	"klamm/internal/tools/ops"
 )
 
 // brokerCard is a broker with its work.
 type brokerCard struct {
-	ops.Broker
+	klammapi.Broker
 	Late    bool // it has not reported its status yet
 	Written []float64
-	Trash   ops.Bytes // of deleted topics
+	Trash   klammapi.Bytes // of deleted topics
 }
 
 // brokerParts has a part for each broker, so that a silent one does not hide the status of the others.
 type brokerParts struct {
-	known    []ops.Broker
-	statuses []*part[ops.Broker]
+	known    []klammapi.Broker
+	statuses []*part[klammapi.Broker]
 }
 
 // beginBrokers asks the brokers for their status; only those with the given ids if there are any.
 func (r *request) beginBrokers(only ...int32) (brokerParts, error) {
 	known, err := r.client.KnownBrokers(r)
-	b := brokerParts{known: slices.DeleteFunc(known, func(b ops.Broker) bool { return only != nil && !slices.Contains(only, b.ID) })}
+	b := brokerParts{known: slices.DeleteFunc(known, func(b klammapi.Broker) bool { return only != nil && !slices.Contains(only, b.ID) })}
 	for _, one := range b.known {
-		b.statuses = append(b.statuses, optional(r, "brokers", func() ops.Broker { return r.client.WithStatus(r, one) }))
+		b.statuses = append(b.statuses, optional(r, "brokers", func() klammapi.Broker { return r.client.WithStatus(r, one) }))
 	}
 	return b, err
 }
 
 // wait returns the brokers when all have answered, or their time is over.
-func (b brokerParts) wait() []ops.Broker {
-	out := make([]ops.Broker, len(b.statuses))
+func (b brokerParts) wait() []klammapi.Broker {
+	out := make([]klammapi.Broker, len(b.statuses))
 	for i, s := range b.statuses {
 		out[i], _ = s.wait()
 	}
@@ -42,7 +41,7 @@ func (b brokerParts) wait() []ops.Broker {
 }
 
 // list returns the brokers to a builder. Late ones have no status.
-func (b brokerParts) list() []ops.Broker {
+func (b brokerParts) list() []klammapi.Broker {
 	out := slices.Clone(b.known)
 	for i, s := range b.statuses {
 		if !s.late {
@@ -52,7 +51,7 @@ func (b brokerParts) list() []ops.Broker {
 	return out
 }
 
-func (b brokerParts) cards(t traffic, deleted []ops.DeletedTopic) []brokerCard {
+func (b brokerParts) cards(t traffic, deleted []klammapi.DeletedTopic) []brokerCard {
 	out := make([]brokerCard, len(b.known))
 	for i, one := range b.list() {
 		out[i] = brokerCard{Broker: one, Late: b.statuses[i].late, Written: t.Brokers[one.ID]}
@@ -63,19 +62,19 @@ func (b brokerParts) cards(t traffic, deleted []ops.DeletedTopic) []brokerCard {
 	return out
 }
 
-func (r *request) beginTrash() *part[[]ops.DeletedTopic] {
-	return begin(r, "trash", func() ([]ops.DeletedTopic, error) { return r.client.DeletedTopics(r.part) })
+func (r *request) beginTrash() *part[[]klammapi.DeletedTopic] {
+	return begin(r, "trash", func() ([]klammapi.DeletedTopic, error) { return r.client.DeletedTopics(r.part) })
 }
 
-func (r *request) beginTrashRules() *part[ops.TrashRules] {
-	return optional(r, "rules", func() ops.TrashRules { return r.client.TrashRules(r.part) })
+func (r *request) beginTrashRules() *part[klammapi.TrashRules] {
+	return optional(r, "rules", func() klammapi.TrashRules { return r.client.TrashRules(r.part) })
 }
 
 type brokersPage struct {
 	Brokers    []brokerCard
-	Rules      ops.TrashRules
-	Partitions *ops.PartitionCounts // nil if they are unknown
-	Backup     *klammapi.Bucket     // nil if no broker has reported one
+	Rules      klammapi.TrashRules
+	Partitions *klammapi.PartitionCounts // nil if they are unknown
+	Backup     *klammapi.Bucket          // nil if no broker has reported one
 }
 
 // AllReported reports whether the status of every broker is known.
@@ -84,7 +83,7 @@ func (p brokersPage) AllReported() bool {
 }
 
 // beginLastAddresses asks for the addresses of the brokers that are down.
-func (r *request) beginLastAddresses(known []ops.Broker) *part[map[int32]string] {
+func (r *request) beginLastAddresses(known []klammapi.Broker) *part[map[int32]string] {
 	return optional(r, "addresses", func() map[int32]string {
 		addresses := map[int32]string{}
 		for _, b := range known {

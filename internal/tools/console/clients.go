@@ -47,9 +47,9 @@ func clients(r *request) (any, error) {
 		detailed = len(all.Clients)
 	}
 	p.Detailed, p.Others = all.Clients[:min(detailed, clientsDetailed)], all.Clients[min(detailed, clientsDetailed):]
-	p.Lead = ops.Plural(len(all.Clients), "application") + "."
+	p.Lead = klammapi.Plural(len(all.Clients), "application") + "."
 	if failing > 0 {
-		p.Lead = fmt.Sprintf("%s, %s with a problem.", ops.Plural(len(all.Clients), "application"), ops.Count(failing))
+		p.Lead = fmt.Sprintf("%s, %s with a problem.", klammapi.Plural(len(all.Clients), "application"), klammapi.Count(failing))
 	} else if len(all.Clients) > 0 {
 		p.Lead += " The brokers see no problem."
 	}

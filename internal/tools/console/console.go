@@ -244,8 +244,8 @@ type request struct {
 
 	parts *parts // of a page
 	// The frame needs these parts, so each page has them.
-	counts    *part[*ops.PartitionCounts]
-	deletions *part[[]ops.Deletion]
+	counts    *part[*klammapi.PartitionCounts]
+	deletions *part[[]klammapi.Deletion]
 }
 
 func (r *request) query(name string) string { return r.url.Query().Get(name) }
@@ -272,17 +272,17 @@ type frame struct {
 	User        string
 	CanChange   bool
 	HasRegistry bool
-	Waiting     int                  // deletions that wait
-	counts      *ops.PartitionCounts // nil if unknown
-	lists       *ops.Hold            // the answers of brokers that Page refers to
+	Waiting     int                       // deletions that wait
+	counts      *klammapi.PartitionCounts // nil if unknown
+	lists       *ops.Hold                 // the answers of brokers that Page refers to
 	Now         time.Time
 	Note        *note
 	Stamp       string
 	Live        string // the address of this page for updates
 	Failed      *failed
-	Typed       url.Values  // to fill a form again
-	Begun       bool        // an early version was sent
-	Silent      ops.Brokers // the page lacks their answers
+	Typed       url.Values       // to fill a form again
+	Begun       bool             // an early version was sent
+	Silent      klammapi.Brokers // the page lacks their answers
 	Dev         devBrokers
 
 	// These fields are for the early versions of a late page.
@@ -319,7 +319,7 @@ func (f *frame) Brokers() string {
 	if all = max(all, len(f.Dev)); up < all { // a broker without replicas is in no count
 		return fmt.Sprintf("%d of %d brokers up", up, all)
 	}
-	return ops.Plural(all, "broker")
+	return klammapi.Plural(all, "broker")
 }
 
 // Needs returns why the user cannot make a change that needs an operation on a topic, or "".
@@ -348,8 +348,8 @@ const (
 )
 
 // stuckDeletions returns the deletions that wait, to a builder. The page about deletions shows the error.
-func (r *request) stuckDeletions() []ops.Deletion {
-	return slices.DeleteFunc(slices.Clone(r.deletions.value()), func(d ops.Deletion) bool { return !d.IsStuck(r.o.Now()) })
+func (r *request) stuckDeletions() []klammapi.Deletion {
+	return slices.DeleteFunc(slices.Clone(r.deletions.value()), func(d klammapi.Deletion) bool { return !d.IsStuck(r.o.Now()) })
 }
 
 func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
@@ -466,8 +466,8 @@ func (s *Server) fillNow(ctx context.Context, v view, asked request, f *frame) {
 		f.Failed = failure(err)
 		return
 	}
-	r.counts = begin(r, "counts", func() (*ops.PartitionCounts, error) { return r.client.Counts(r) })
-	r.deletions = begin(r, "deletions", func() ([]ops.Deletion, error) { return r.client.Deletions(r.part) })
+	r.counts = begin(r, "counts", func() (*klammapi.PartitionCounts, error) { return r.client.Counts(r) })
+	r.deletions = begin(r, "deletions", func() ([]klammapi.Deletion, error) { return r.client.Deletions(r.part) })
 	r.beginProbe()
 	build := v.show(r)
 	r.parts.complete(f, func(f *frame) {

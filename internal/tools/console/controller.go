@@ -24,7 +24,7 @@ type controllerView struct {
 	Waited        []moment
 	PerWrite      []moment  // milliseconds for each operation of the store
 	Since         time.Time // of the first event
-	Partitions    *ops.PartitionCounts
+	Partitions    *klammapi.PartitionCounts
 	Leaders       []leaderRow
 	MostLeads     int
 	Terms         []term

@@ -7,6 +7,9 @@ import (
 	"errors"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
 	"klamm/internal/tools/schemas"
@@ -14,19 +17,19 @@ import (
 
 // shownRecord is a record as a user may see it.
 type shownRecord struct {
-	ops.Record
-	size      ops.Bytes // of the stored key and value
-	schema    string    // the schema with which it was decoded, or why that failed; "" for none
-	memory    int       // reserved for the decoded key and value
+	kgo.Record
+	size      klammapi.Bytes // of the stored key and value
+	schema    string         // the schema with which it was decoded, or why that failed; "" for none
+	memory    int            // reserved for the decoded key and value
 	form      recordfile.Form
 	undecoded bool // schema is the reason for a failure
 }
 
 // decode applies the schemas and the masks to a copy of a record. as is recordChoice.As. The caller releases the
 // memory of the result.
-func (s *Server) decode(ctx context.Context, se *session, meter *ops.Meter, rec *ops.Record,
+func (s *Server) decode(ctx context.Context, se *session, meter *ops.Meter, rec *kgo.Record,
 	hidden hiddenFields, as string) *shownRecord {
-	out := &shownRecord{Record: *rec, size: ops.Bytes(len(rec.Key) + len(rec.Value)), form: recordfile.Stored}
+	out := &shownRecord{Record: *rec, size: klammapi.Bytes(len(rec.Key) + len(rec.Value)), form: recordfile.Stored}
 	reserve := func(n int) error {
 		err := meter.Reserve(ctx, n)
 		if err == nil {
@@ -57,7 +60,7 @@ func (s *Server) decode(ctx context.Context, se *session, meter *ops.Meter, rec 
 }
 
 // trimmed returns the record without the part of its key and value that no page shows.
-func (r *shownRecord) trimmed() *ops.Record {
+func (r *shownRecord) trimmed() *kgo.Record {
 	out := r.Record
 	out.Key, out.Value = beginning(r.Key), beginning(r.Value)
 	return &out

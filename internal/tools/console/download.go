@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
 )
@@ -105,7 +107,7 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (
 	out.SetEscapeHTML(false)
 	extend := func() { _ = response.SetWriteDeadline(time.Now().Add(downloadStall)) } // the next write reports an error
 	defer extend()
-	write := func(rec *ops.Record) error {
+	write := func(rec *kgo.Record) error {
 		shown := s.decode(ctx, se, meter, rec, hidden, choice.As)
 		defer meter.Release(shown.memory)
 		if meter.Err() != nil || !choice.selects(filter, &shown.Record) {
@@ -120,7 +122,7 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (
 		return out.Encode(lineOf(shown))
 	}
 	var writeErr error
-	err = se.client.Scan(ctx, scan, func(rec *ops.Record) bool {
+	err = se.client.Scan(ctx, scan, func(rec *kgo.Record) bool {
 		if len(scan.Skipped) > 0 {
 			return false
 		}

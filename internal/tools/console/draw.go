@@ -22,7 +22,7 @@ var functions = template.FuncMap{
 	"schemaLink": schemaAddress, "schemaType": schemaType,
 	"waysLink":    waysAddress,
 	"consumerLag": consumerLag,
-	"names":       func(s ops.TopicSelection) string { return firstNames(s.Names(), s.Matches) + "." },
+	"names":       func(s klammapi.TopicSelection) string { return firstNames(s.Names(), s.Matches) + "." },
 	"ruleFields":  fieldsOf, "ruleSentence": sentenceOf, "removeAddress": removeAddress,
 	"shortWho": func(principal string) string { return strings.TrimPrefix(principal, "User:") },
 	"operations": func() []string {
@@ -40,25 +40,25 @@ var functions = template.FuncMap{
 		release, _, _ := strings.Cut(version, " ")
 		return release
 	},
-	"topicLink": topicAddress, "groupLink": groupAddress, "undo": undoAddress, "typed": ops.Typed, "latest": latest, "figure": figure, "perSecond": func(v any) string { return ops.Bytes(number(v)).String() + "/s" },
-	"count":  func(n any) string { return ops.Count(number(n)).String() },
-	"plural": func(n any, noun string) string { return ops.Plural(int(number(n)), noun) },
+	"topicLink": topicAddress, "groupLink": groupAddress, "undo": undoAddress, "typed": ops.Typed, "latest": latest, "figure": figure, "perSecond": func(v any) string { return klammapi.Bytes(number(v)).String() + "/s" },
+	"count":  func(n any) string { return klammapi.Count(number(n)).String() },
+	"plural": func(n any, noun string) string { return klammapi.Plural(int(number(n)), noun) },
 	"rate":   klammapi.Decimal, "join": func(s []string) string { return strings.Join(s, ", ") },
 	"clock": clock, "millis": millis, "when": when, "manual": linkManual, "endingIn": endingIn,
-	"ago":   func(now, t time.Time) string { return ops.Duration(max(now.Sub(t), 0).Truncate(time.Second)) },
-	"until": func(now, t time.Time) string { return ops.Duration(max(t.Sub(now), 0).Truncate(time.Minute)) },
-	"span":  func(d time.Duration) string { return ops.Duration(d) },
+	"ago":   func(now, t time.Time) string { return klammapi.Duration(max(now.Sub(t), 0).Truncate(time.Second)) },
+	"until": func(now, t time.Time) string { return klammapi.Duration(max(t.Sub(now), 0).Truncate(time.Minute)) },
+	"span":  func(d time.Duration) string { return klammapi.Duration(d) },
 	"each": func(d time.Duration) string { // "an hour", "5 min"
 		if words, ok := map[time.Duration]string{time.Minute: "a minute", time.Hour: "an hour", 24 * time.Hour: "a day", 7 * 24 * time.Hour: "a week"}[d]; ok {
 			return words
 		}
-		return "in " + ops.Duration(d)
+		return "in " + klammapi.Duration(d)
 	},
 	"duration": short,
 	"sub":      func(a, b any) int64 { return int64(number(a)) - int64(number(b)) },
-	"has":      func(list ops.Brokers, id int32) bool { return slices.Contains(list, id) },
-	"away":     func(b ops.Broker) bool { return b.Address == klammapi.AwayAddress },
-	"used":     func(b ops.Broker) float64 { return b.FullestDisk() / 100 },
+	"has":      func(list klammapi.Brokers, id int32) bool { return slices.Contains(list, id) },
+	"away":     func(b klammapi.Broker) bool { return b.Address == klammapi.AwayAddress },
+	"used":     func(b klammapi.Broker) float64 { return b.FullestDisk() / 100 },
 	"volume":   drawVolume,
 	"percent":  func(f float64) string { return fmt.Sprintf("%.0f %%", 100*f) },
 }
@@ -71,9 +71,9 @@ func number(v any) float64 {
 		return float64(n)
 	case int64:
 		return float64(n)
-	case ops.Count:
+	case klammapi.Count:
 		return float64(n)
-	case ops.Bytes:
+	case klammapi.Bytes:
 		return float64(n)
 	case float64:
 		return n
@@ -94,7 +94,7 @@ func short(d time.Duration) string {
 	case d < 9950*time.Millisecond:
 		return fmt.Sprintf("%.1f s", d.Seconds())
 	}
-	return ops.Duration(d.Round(time.Second))
+	return klammapi.Duration(d.Round(time.Second))
 }
 
 // who returns the readable form of a principal: "mira" for User:mira. It is "" for clients without a login.
@@ -204,7 +204,7 @@ func line(values []float64, top, width, height float64) string {
 // unitOf returns a value of a chart with its unit. It scales "B/s".
 func unitOf(v float64, unit string) string {
 	if unit == "B/s" {
-		return ops.Bytes(v).String() + "/s"
+		return klammapi.Bytes(v).String() + "/s"
 	}
 	return strings.TrimSpace(strings.TrimSuffix(klammapi.Decimal(v), ".0") + " " + unit)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -31,7 +32,7 @@ func TestTheRecordsOfAYoungTopicEndAtTheRightEdge(t *testing.T) {
 }
 
 func TestTheFrameCountsBrokersThatAreAway(t *testing.T) {
-	f := &frame{Cluster: ops.Cluster{Brokers: []int32{1, 2}}, counts: &ops.PartitionCounts{Brokers: map[int32]*ops.BrokerCounts{1: {}, 3: {}}}}
+	f := &frame{Cluster: ops.Cluster{Brokers: []int32{1, 2}}, counts: &klammapi.PartitionCounts{Brokers: map[int32]*klammapi.BrokerCounts{1: {}, 3: {}}}}
 	if got := f.Brokers(); got != "2 of 3 brokers up" {
 		t.Error(got)
 	}

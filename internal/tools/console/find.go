@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -34,9 +35,9 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	var groups, subjects []string
 	var cluster *ops.Cluster
 	asked := strings.ToLower(r.URL.Query().Get("q"))
-	topics := &ops.TopicSelection{}
+	topics := &klammapi.TopicSelection{}
 	lookups := []func(){func() {
-		if found, err := se.client.SelectTopics(ctx, ops.TopicQuery{Text: asked, Internal: true, Limit: hitsShown}); err == nil {
+		if found, err := se.client.SelectTopics(ctx, klammapi.TopicQuery{Text: asked, Internal: true, Limit: hitsShown}); err == nil {
 			topics = found
 		}
 	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Cluster(ctx) }}

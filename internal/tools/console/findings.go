@@ -9,7 +9,6 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
-	"klamm/internal/tools/ops"
 )
 
 // Finding is a problem with a link to its page.
@@ -89,7 +88,7 @@ func linked(all []finding.Finding) []Finding {
 }
 
 // nameOffline adds the topics to the finding about partitions without a leader.
-func nameOffline(all []Finding, offline ops.TopicSelection) {
+func nameOffline(all []Finding, offline klammapi.TopicSelection) {
 	var names []string
 	for _, t := range offline.Topics {
 		names = append(names, t.Name)
@@ -137,7 +136,7 @@ func counted(n int, one, several string) string {
 	case n < len(numbers):
 		return numbers[n] + " " + several
 	}
-	return ops.Count(n).String() + " " + several
+	return klammapi.Count(n).String() + " " + several
 }
 
 // headline returns the first sentence of the overview.

@@ -3,13 +3,14 @@ package console
 import (
 	"testing"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/devcontrol"
 	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
 
 func TestADeadBrokerOfDevCountsWithoutReplicas(t *testing.T) {
-	f := frame{Cluster: ops.Cluster{Brokers: ops.Brokers{1, 2}}, Dev: make([]devcontrol.Broker, 3)}
+	f := frame{Cluster: ops.Cluster{Brokers: klammapi.Brokers{1, 2}}, Dev: make([]devcontrol.Broker, 3)}
 	if got := f.Brokers(); got != "2 of 3 brokers up" {
 		t.Error(got)
 	}

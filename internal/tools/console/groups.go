@@ -27,17 +27,17 @@ type groupsPage struct {
 }
 
 type groupRow struct {
-	ops.Group
-	Trend ops.GroupTrend
+	klammapi.Group
+	Trend klammapi.GroupTrend
 }
 
 type groupDetail struct {
 	*ops.GroupReport
 	Now    time.Time
-	Since  time.Time    // of the first value of the charts
-	Most   ops.Count    // the largest number of records behind in one partition
-	Spread string       // how the unread records are spread over the partitions
-	Moves  []offsetMove // the latest first
+	Since  time.Time      // of the first value of the charts
+	Most   klammapi.Count // the largest number of records behind in one partition
+	Spread string         // how the unread records are spread over the partitions
+	Moves  []offsetMove   // the latest first
 }
 
 // RecordAddress returns the page that begins with the record that waits.
@@ -119,7 +119,7 @@ func (p groupsPage) withList(r *request) (groupsPage, error) {
 }
 
 func (r *request) addTrends(rows []groupRow) {
-	shown := make([]ops.Group, len(rows))
+	shown := make([]klammapi.Group, len(rows))
 	for i, row := range rows {
 		shown[i] = row.Group
 	}
@@ -130,7 +130,7 @@ func (r *request) addTrends(rows []groupRow) {
 }
 
 // groupsSentence counts the groups, and those with a problem.
-func groupsSentence(all []ops.Group) string {
+func groupsSentence(all []klammapi.Group) string {
 	unready, stuck, falling, idle := 0, 0, 0, 0
 	for _, g := range all {
 		switch {
@@ -144,7 +144,7 @@ func groupsSentence(all []ops.Group) string {
 			idle++
 		}
 	}
-	text := ops.Plural(len(all), "group") + "."
+	text := klammapi.Plural(len(all), "group") + "."
 	if unready > 0 {
 		text += " " + counted(unready, "is", "are") + " not ready."
 	}
@@ -163,7 +163,7 @@ func groupsSentence(all []ops.Group) string {
 // spread returns how the unread records of a group are spread over its partitions; "" if there are few.
 func spread(g *ops.GroupReport) string {
 	most := g.Furthest()
-	switch n := ops.Count(len(g.Offsets)); {
+	switch n := klammapi.Count(len(g.Offsets)); {
 	case n < 3 || g.Behind < 10*n:
 		return ""
 	case most.Behind*2 > g.Behind:
@@ -175,8 +175,8 @@ func spread(g *ops.GroupReport) string {
 }
 
 // late returns how far a group is behind, in time if that is known, otherwise in records.
-func late(age ops.Age, behind ops.Count) template.HTML {
-	records := ops.Plural(int(behind), "record")
+func late(age klammapi.Age, behind klammapi.Count) template.HTML {
+	records := klammapi.Plural(int(behind), "record")
 	switch {
 	case behind < 0:
 		return "not known"
@@ -189,7 +189,7 @@ func late(age ops.Age, behind ops.Count) template.HTML {
 }
 
 // consumerLag is late for a group whose offsets can be beyond the end of their partitions.
-func consumerLag(age ops.Age, behind, beyond ops.Count) template.HTML {
+func consumerLag(age klammapi.Age, behind, beyond klammapi.Count) template.HTML {
 	if behind == 0 && beyond > 0 {
 		return "beyond the end"
 	}

@@ -3,11 +3,12 @@ package console
 import (
 	"testing"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
 func TestAGroupShowsHowItsUnreadRecordsAreSpread(t *testing.T) {
-	for want, behind := range map[string][]ops.Count{
+	for want, behind := range map[string][]klammapi.Count{
 		"": {1, 0, 2}, "partition 1 of orders has most of the lag": {100, 900, 50}, "spread evenly: no hot partition": {300, 310, 290, 280},
 		"some partitions have more than others": {400, 10, 20, 390, 30, 10},
 	} {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -92,7 +93,7 @@ func changeLogLevel(r *request, form url.Values) (string, string, error) {
 	former := r.levels.add(brokerLogger{id, name}, changedLevel{all[at].Level, time.Now().Add(levelLasts), r.session.client})
 	said := fmt.Sprintf("%s is %s again.", name, level)
 	if level != former {
-		said = fmt.Sprintf("%s is %s for %s. Then it is %s again.", name, level, ops.Duration(levelLasts), former)
+		said = fmt.Sprintf("%s is %s for %s. Then it is %s again.", name, level, klammapi.Duration(levelLasts), former)
 		r.undo = note{Undo: r.url.Path, Fields: map[string]string{"logger": name, "level": former}}
 	}
 	return said, fmt.Sprint("/brokers/", id), nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/ops"
 )
@@ -27,11 +28,11 @@ func TestThePagesOfATopicShowAPartOfManyReaders(t *testing.T) {
 }
 
 func TestFindingsAboutManyGroupsDoNotFillTheOverview(t *testing.T) {
-	state := finding.State{Partitions: &ops.PartitionCounts{All: 1}, Brokers: []ops.Broker{{ID: 1, Controller: true}}}
+	state := finding.State{Partitions: &klammapi.PartitionCounts{All: 1}, Brokers: []klammapi.Broker{{ID: 1, Controller: true}}}
 	for i := range 500 {
-		state.Groups = append(state.Groups, ops.Group{Name: fmt.Sprint("idle-", i), Behind: 1e6})
+		state.Groups = append(state.Groups, klammapi.Group{Name: fmt.Sprint("idle-", i), Behind: 1e6})
 	}
-	state.Groups = append(state.Groups, ops.Group{Name: "billing", Members: 1, Behind: 5, Falling: &ops.Falling{}})
+	state.Groups = append(state.Groups, klammapi.Group{Name: "billing", Members: 1, Behind: 5, Falling: &klammapi.Falling{}})
 	p := overviewPage{Partitions: state.Partitions}
 	p.judge(&request{Server: &Server{o: Options{Now: time.Now}}}, state)
 	wantText(t, rendered(t, "overview", p, true), "501 problems need attention", "Group idle-9 ", "lag of group billing", "And 490 more like these.")
@@ -40,7 +41,7 @@ func TestFindingsAboutManyGroupsDoNotFillTheOverview(t *testing.T) {
 func TestThePageOfDeletionsShowsAPartOfManyLeftovers(t *testing.T) {
 	var p deletionsPage
 	for i := range rowsShown + 50 {
-		p.Leftovers = append(p.Leftovers, ops.Leftover{Topic: fmt.Sprint("left-", i)})
+		p.Leftovers = append(p.Leftovers, klammapi.Leftover{Topic: fmt.Sprint("left-", i)})
 	}
 	page := rendered(t, "deletions", p, true)
 	wantText(t, page, "And 50 more.")

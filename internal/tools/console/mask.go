@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/schemas"
@@ -48,7 +50,7 @@ const hiddenDepth = 32
 
 // apply replaces the hidden fields in the value of a record. It hides a value completely if that is not a JSON object
 // or array. It must run before a filter, which would otherwise reveal the fields.
-func (h hiddenFields) apply(rec *ops.Record, isProtobuf bool) {
+func (h hiddenFields) apply(rec *kgo.Record, isProtobuf bool) {
 	if h == nil || rec.Value == nil {
 		return
 	}

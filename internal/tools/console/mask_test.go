@@ -3,7 +3,7 @@ package console
 import (
 	"testing"
 
-	"klamm/internal/tools/ops"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestMaskedFieldsAreHidden(t *testing.T) {
@@ -14,7 +14,7 @@ func TestMaskedFieldsAreHidden(t *testing.T) {
 		`{"card":{"number":"4111"`:                                       `(hidden)`,
 		`"{\"card\":{\"number\":4111}}"`:                                 `(hidden)`,
 	} {
-		rec := &ops.Record{Value: []byte(value)}
+		rec := &kgo.Record{Value: []byte(value)}
 		if (hiddenFields{"card.*", "people.mail"}).apply(rec, false); string(rec.Value) != want {
 			t.Errorf("%s is shown as %s, want %s", value, rec.Value, want)
 		}
@@ -28,7 +28,7 @@ func TestAMaskWithoutAFieldIsRefused(t *testing.T) {
 }
 
 func TestAMaskForAPartOfAProtobufValueHidesTheValue(t *testing.T) {
-	rec := &ops.Record{Value: []byte(`{"at":"01:02:03.000000000","born":"1990-03-01","n":1,"name":"a","pay":12.5}`)}
+	rec := &kgo.Record{Value: []byte(`{"at":"01:02:03.000000000","born":"1990-03-01","n":1,"name":"a","pay":12.5}`)}
 	hiddenFields{"*.year", "pay.value", "at.*"}.apply(rec, true)
 	if want := `{"at":"(hidden)","born":"(hidden)","n":1,"name":"a","pay":"(hidden)"}`; string(rec.Value) != want {
 		t.Errorf("got %s, want %s", rec.Value, want)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/ops"
 )
 
 // electionSeen is the largest delay with which the other brokers see an election.
@@ -17,7 +16,7 @@ const electionSeen = time.Minute
 
 // memberChanges merges the lists of the brokers, oldest first. Every broker has seen an election, but only the elected
 // one knows its epoch.
-func memberChanges(all map[int32]ops.BrokerHistory) []klammapi.MemberChange {
+func memberChanges(all map[int32]klammapi.BrokerHistory) []klammapi.MemberChange {
 	var out []klammapi.MemberChange
 	for _, h := range all {
 		out = append(out, h.Members...)
@@ -78,7 +77,7 @@ func drawTerms(all []term, broker int32) template.HTML {
 			if t.Epoch > 0 {
 				epoch = fmt.Sprintf("epoch %d, ", t.Epoch)
 			}
-			fmt.Fprintf(&parts, `<rect x="%.2f" width="%.2f" height="10"><title>%sfrom %s for %s</title></rect>`, x, width, epoch, t.From.UTC().Format("2 Jan 15:04:05 MST"), ops.Duration(t.To.Sub(t.From).Truncate(time.Second)))
+			fmt.Fprintf(&parts, `<rect x="%.2f" width="%.2f" height="10"><title>%sfrom %s for %s</title></rect>`, x, width, epoch, t.From.UTC().Format("2 Jan 15:04:05 MST"), klammapi.Duration(t.To.Sub(t.From).Truncate(time.Second)))
 		}
 	}
 	return template.HTML(`<svg class="bar-line track" viewBox="0 0 100 10" preserveAspectRatio="none" role="img" aria-label="time as controller"><rect class="rest" width="100" height="10"/>` + parts.String() + `</svg>`)
@@ -125,7 +124,7 @@ func told(c klammapi.Change) happening {
 func toldMember(m klammapi.MemberChange) string {
 	leaders := ""
 	if m.Leaders > 0 {
-		leaders = fmt.Sprintf(" %s got a leader in %s.", ops.Plural(m.Leaders, "partition"), short(m.Took))
+		leaders = fmt.Sprintf(" %s got a leader in %s.", klammapi.Plural(m.Leaders, "partition"), short(m.Took))
 	}
 	switch m.Kind {
 	case klammapi.Elected:

@@ -6,14 +6,13 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/ops"
 )
 
 // Every broker has seen an election, and only one of them knows the epoch. A broker that is elected twice has two
 // terms.
 func TestControllersHaveOneTermForEachElection(t *testing.T) {
 	at := func(s int) time.Time { return time.Unix(int64(s), 0) }
-	all := memberChanges(map[int32]ops.BrokerHistory{
+	all := memberChanges(map[int32]klammapi.BrokerHistory{
 		1: {Members: []klammapi.MemberChange{{At: at(0), Kind: klammapi.Elected, Broker: 1, Epoch: 1}, {At: at(101), Kind: klammapi.Elected, Broker: 2}, {At: at(900), Kind: klammapi.Elected, Broker: 2}}},
 		2: {Members: []klammapi.MemberChange{{At: at(1), Kind: klammapi.Elected, Broker: 1}, {At: at(100), Kind: klammapi.Elected, Broker: 2, Epoch: 2}, {At: at(500), Kind: klammapi.Left, Broker: 3, Leaders: 4}, {At: at(899), Kind: klammapi.Elected, Broker: 2, Epoch: 3}}},
 	})

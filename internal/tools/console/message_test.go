@@ -5,12 +5,10 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"klamm/internal/tools/ops"
 )
 
 func TestKeysAndHeadersThatDifferLookDifferent(t *testing.T) {
-	m := messageOf(&shownRecord{Record: ops.Record{Key: []byte{0, 0xfe}, Headers: []kgo.RecordHeader{
+	m := messageOf(&shownRecord{Record: kgo.Record{Key: []byte{0, 0xfe}, Headers: []kgo.RecordHeader{
 		{Key: "a", Value: []byte{0xff, 1}}, {Key: "a", Value: []byte(`"\xff\x01"`)}, {Key: "a", Value: []byte("ü")},
 		{Key: "a", Value: []byte{}}, {Key: "a"}, {Key: "a="},
 	}}}, valueOpened, "")

@@ -8,7 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -62,7 +65,7 @@ func (c recordChoice) filter() (_ *ops.Filter, err error) {
 }
 
 // selects reports whether a record is a chosen one.
-func (c recordChoice) selects(filter *ops.Filter, rec *ops.Record) bool {
+func (c recordChoice) selects(filter *ops.Filter, rec *kgo.Record) bool {
 	return (c.Committed == "" || ops.VisibilityOf(rec) == ops.Visible) && filter.Matches(rec)
 }
 
@@ -210,7 +213,7 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 			return goesOn()
 		}
 	}
-	err = r.client.Scan(r, scan, func(rec *ops.Record) bool {
+	err = r.client.Scan(r, scan, func(rec *kgo.Record) bool {
 		shown := r.decode(r, r.session, meter, rec, hidden, p.As)
 		defer meter.Release(shown.memory)
 		if p.Checked++; p.selects(filter, &shown.Record) {
@@ -241,9 +244,9 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 
 // unwanted returns Scan.Unwanted for one step of a search. It leaves the further records unjudged when it has seen
 // enough matches for a page, or when the step is over, because a scan cannot stop in the middle of a window.
-func (c recordChoice) unwanted(r *request, filter *ops.Filter, meter *ops.Meter, hidden hiddenFields) func(*ops.Record) bool {
+func (c recordChoice) unwanted(r *request, filter *ops.Filter, meter *ops.Meter, hidden hiddenFields) func(*kgo.Record) bool {
 	began, matches := time.Now(), 0
-	return func(rec *ops.Record) bool {
+	return func(rec *kgo.Record) bool {
 		if matches >= messagesShown || time.Since(began) >= filterTime {
 			return false
 		}
@@ -268,7 +271,7 @@ func unreadText(partitions []int32) string {
 	for i, p := range partitions {
 		names[i] = fmt.Sprint(p)
 	}
-	return "no leader answers for " + ops.Plural(len(names), "partition") + ": " + someNames(names)
+	return "no leader answers for " + klammapi.Plural(len(names), "partition") + ": " + someNames(names)
 }
 
 // Address returns the address of the first page with another start.

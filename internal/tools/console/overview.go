@@ -16,14 +16,14 @@ type overviewPage struct {
 	MoreFindings   int // left out of Findings
 	FailingClients int // also those that are no warning
 	Traffic        traffic
-	Partitions     *ops.PartitionCounts
+	Partitions     *klammapi.PartitionCounts
 	Brokers        []brokerCard
 	Busiest        []topicRow
 	Happened       []happening
 }
 
 type topicRow struct {
-	ops.Topic
+	klammapi.Topic
 	Written []float64 // bytes a second, by minute
 	Read    float64
 }
@@ -41,25 +41,25 @@ func overview(r *request) builder {
 		written, _ := t.wait()
 		return r.busiest(written)
 	})
-	groups := begin(r, "groups", func() ([]ops.Group, error) { return r.client.Groups(r.part, "") }) // users without the permission still see the rest
-	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: 8 * changesShown})                  // throttles are folded
+	groups := begin(r, "groups", func() ([]klammapi.Group, error) { return r.client.Groups(r.part, "") }) // users without the permission still see the rest
+	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: 8 * changesShown})                       // throttles are folded
 	brokers, err := r.beginBrokers()
 	standings := r.beginStandings()
-	noted := optional(r, "noted", func() []ops.NotedLogs { return r.client.NotedLogs(r.part, brokers.wait()) })
+	noted := optional(r, "noted", func() []klammapi.NotedLogs { return r.client.NotedLogs(r.part, brokers.wait()) })
 	atRisk := begin(r, "noted", func() (klammapi.TopicsAtRisk, error) { return r.client.TopicsAtRisk(r.part) })
-	throttle := optional(r, "throttle", func() ops.Bytes { return r.client.LeftThrottle(r.part, brokers.wait()) })
+	throttle := optional(r, "throttle", func() klammapi.Bytes { return r.client.LeftThrottle(r.part, brokers.wait()) })
 	failing := begin(r, "clients", func() (klammapi.Clients, error) { return r.client.FailingClients(r.part) })
-	recoveries := optional(r, "recoveries", func() []ops.Recovery {
+	recoveries := optional(r, "recoveries", func() []klammapi.Recovery {
 		if counts, err := r.client.Counts(r.part); err != nil || counts.Leaderless == 0 {
 			return nil
 		}
 		return r.client.Recoveries(r.part)
 	})
-	offline := optional(r, "recoveries", func() ops.TopicSelection {
+	offline := optional(r, "recoveries", func() klammapi.TopicSelection {
 		if counts, err := r.client.Counts(r.part); err != nil || counts.Leaderless == 0 {
-			return ops.TopicSelection{}
+			return klammapi.TopicSelection{}
 		}
-		return r.someTopics(ops.TopicQuery{Leaderless: true}, ops.Topic.LacksLeader)
+		return r.someTopics(klammapi.TopicQuery{Leaderless: true}, klammapi.Topic.LacksLeader)
 	})
 	return func() (any, error) {
 		counts, countsErr := r.counts.get()
@@ -103,7 +103,7 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 		p.Lead = "This broker has lost the coordination store. The brokers and partitions below are shown as they were before."
 	} else if slices.ContainsFunc(p.Findings, Finding.Bad) {
 		p.Lead = "Some data cannot be read or written now."
-	} else if slices.ContainsFunc(state.Brokers, func(b ops.Broker) bool { return b.Silent }) {
+	} else if slices.ContainsFunc(state.Brokers, func(b klammapi.Broker) bool { return b.Silent }) {
 		p.Lead = "The partitions of a broker that does not answer may be offline."
 	} else if len(p.Findings) > 0 {
 		p.Lead = "No partition is offline."
@@ -115,7 +115,7 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 
 // busiest returns the topics with the most traffic, and then the largest ones.
 func (r *request) busiest(t traffic) ([]topicRow, error) {
-	selected, err := r.client.SelectTopics(r, ops.TopicQuery{First: t.mostWritten(), Limit: largestOf})
+	selected, err := r.client.SelectTopics(r, klammapi.TopicQuery{First: t.mostWritten(), Limit: largestOf})
 	if err != nil {
 		return nil, err
 	}
@@ -127,13 +127,13 @@ func (r *request) busiest(t traffic) ([]topicRow, error) {
 }
 
 // withSizes returns a copy of the topics with their sizes. It asks for those that are not known.
-func (r *request) withSizes(topics []ops.Topic, known ops.TopicSizes) []ops.Topic {
-	sizes := make(map[string]ops.Bytes, len(known))
+func (r *request) withSizes(topics []klammapi.Topic, known klammapi.TopicSizes) []klammapi.Topic {
+	sizes := make(map[string]klammapi.Bytes, len(known))
 	for _, s := range known {
 		sizes[s.Name] = s.Bytes
 	}
 	topics = slices.Clone(topics)
-	var unknown []*ops.Topic
+	var unknown []*klammapi.Topic
 	for i := range topics {
 		if topics[i].Bytes = sizes[topics[i].Name]; topics[i].Bytes == 0 {
 			unknown = append(unknown, &topics[i])
@@ -150,7 +150,7 @@ func (r *request) withSizes(topics []ops.Topic, known ops.TopicSizes) []ops.Topi
 	return topics
 }
 
-func (t traffic) rows(topics []ops.Topic) []topicRow {
+func (t traffic) rows(topics []klammapi.Topic) []topicRow {
 	rows := make([]topicRow, len(topics))
 	for i, topic := range topics {
 		rows[i] = topicRow{topic, t.topicWritten[topic.Name], t.topicRead[topic.Name]}
@@ -178,6 +178,6 @@ func (r *request) beginTraffic() *part[traffic] {
 }
 
 // beginBehind asks for the group that is furthest behind in each topic.
-func (r *request) beginBehind() *part[map[string]*ops.Behind] {
-	return optional(r, "behind", func() map[string]*ops.Behind { return r.client.FurthestBehind(r) })
+func (r *request) beginBehind() *part[map[string]*klammapi.Behind] {
+	return optional(r, "behind", func() map[string]*klammapi.Behind { return r.client.FurthestBehind(r) })
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/tools/ops"
+	"klamm/internal/klammapi"
 )
 
 // If parts of a page are late, the response begins with a version that has grey blocks in their place. Later versions
@@ -61,7 +61,7 @@ func withPlaceholders(w http.ResponseWriter, out *pageBuffer, page string, early
 }
 
 // earlyFrame returns a page with the parts that have arrived. late are the brokers that it waits for.
-func earlyFrame(empty frame, ps *parts, late ops.Brokers) *frame {
+func earlyFrame(empty frame, ps *parts, late klammapi.Brokers) *frame {
 	empty.Awaits = awaitsText(late)
 	if f := empty; ps.addArrived(&f) && f.counts != nil {
 		return &f
@@ -70,7 +70,7 @@ func earlyFrame(empty frame, ps *parts, late ops.Brokers) *frame {
 	return &empty
 }
 
-func awaitsText(late ops.Brokers) string {
+func awaitsText(late klammapi.Brokers) string {
 	if len(late) == 0 {
 		return "Waiting for the brokers."
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -21,7 +22,7 @@ func TestOnlyALatePageBeginsWithAPlaceholder(t *testing.T) {
 				if time.Since(began) < time.Second {
 					return earlyFrame(frame{Nav: "topics"}, new(parts), nil)
 				}
-				return earlyFrame(frame{Nav: "topics"}, new(parts), ops.Brokers{5})
+				return earlyFrame(frame{Nav: "topics"}, new(parts), klammapi.Brokers{5})
 			}, func() { time.Sleep(took) })
 			body, late := w.Body.String(), want[0] > 0
 			if got := [2]int{strings.Count(body, "<p>"+general), strings.Count(body, "<p>"+named)}; got != want || sent != late || w.Flushed != late ||

@@ -25,8 +25,8 @@ type planPage struct {
 	Brokers []plannedBroker
 	Moves   []ops.Move
 	Count   int
-	Bytes   ops.Bytes // to copy
-	Plan    string    // as JSON, for the button that starts it; "" if it is too large
+	Bytes   klammapi.Bytes // to copy
+	Plan    string         // as JSON, for the button that starts it; "" if it is too large
 	Command string
 	Problem string
 }
@@ -96,7 +96,7 @@ func planByHand(r *request) (any, error) {
 
 // preview fills in the effect of a plan, or the reason why it is not possible.
 func (p *planPage) preview(r *request, make func() (*ops.Plan, error)) error {
-	var list []ops.Broker
+	var list []klammapi.Broker
 	var plan *ops.Plan
 	var listErr, err error
 	together(func() { list, listErr = r.client.BrokerList(r) }, func() { plan, err = make() })
@@ -178,7 +178,7 @@ func (d *drafts) get(key string) string {
 }
 
 // fill adds the moves, and their effect on each broker.
-func (p *planPage) fill(list []ops.Broker, plan *ops.Plan) {
+func (p *planPage) fill(list []klammapi.Broker, plan *ops.Plan) {
 	change := map[int32]int{}
 	for _, m := range plan.Partitions {
 		p.Bytes += m.Bytes
@@ -203,7 +203,7 @@ func startMoves(r *request, form url.Values) (string, string, error) {
 	if err != nil {
 		return "", "", err
 	}
-	said := "Started to reassign " + ops.Plural(len(plan.Partitions), "partition") + "."
+	said := "Started to reassign " + klammapi.Plural(len(plan.Partitions), "partition") + "."
 	if text := strings.TrimSpace(form.Get("throttle")); text != "" {
 		rate, err := rateOf(text)
 		if err == nil {
@@ -212,7 +212,7 @@ func startMoves(r *request, form url.Values) (string, string, error) {
 		if err != nil {
 			return "", "", err
 		}
-		said += " The replication throttle is " + ops.Bytes(rate).String() + "/s. Remove it when the reassignment has ended."
+		said += " The replication throttle is " + klammapi.Bytes(rate).String() + "/s. Remove it when the reassignment has ended."
 	}
 	back, err := r.client.StartPlan(r, plan)
 	if err != nil {
@@ -256,5 +256,5 @@ func throttleMoves(r *request, form url.Values) (string, string, error) {
 	if was == 0 {
 		r.undo = note{Undo: "/moves/throttle"}
 	}
-	return "The replication throttle is " + ops.Bytes(rate).String() + "/s now.", "/moves", r.client.ThrottleMoves(r, rate)
+	return "The replication throttle is " + klammapi.Bytes(rate).String() + "/s now.", "/moves", r.client.ThrottleMoves(r, rate)
 }

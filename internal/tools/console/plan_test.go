@@ -3,13 +3,14 @@ package console
 import (
 	"testing"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
 func TestAPlanShowsItsEffectOnEachBroker(t *testing.T) {
 	p := planPage{Without: "3"}
-	plan := &ops.Plan{Partitions: []ops.Move{{Topic: "orders", From: ops.Brokers{1, 3}, Replicas: ops.Brokers{1, 2}, Bytes: 7}, {Topic: "orders", Partition: 1, From: ops.Brokers{3}, Replicas: ops.Brokers{2}, Bytes: 5}}}
-	p.fill([]ops.Broker{{ID: 1, Copies: 1}, {ID: 2}, {ID: 3, Copies: 2}}, plan)
+	plan := &ops.Plan{Partitions: []ops.Move{{Topic: "orders", From: klammapi.Brokers{1, 3}, Replicas: klammapi.Brokers{1, 2}, Bytes: 7}, {Topic: "orders", Partition: 1, From: klammapi.Brokers{3}, Replicas: klammapi.Brokers{2}, Bytes: 5}}}
+	p.fill([]klammapi.Broker{{ID: 1, Copies: 1}, {ID: 2}, {ID: 3, Copies: 2}}, plan)
 	for i, want := range []plannedBroker{{1, false, 1, 1}, {2, false, 0, 2}, {3, true, 2, 0}} {
 		if p.Brokers[i] != want {
 			t.Errorf("%+v, want %+v", p.Brokers[i], want)

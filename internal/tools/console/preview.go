@@ -34,7 +34,7 @@ type fact struct{ Label, Text string }
 const finalField = "final"
 
 // warnOfNoRoom makes the person agree that a change is final, if the disks of some brokers cannot keep its records.
-func (p *preview) warnOfNoRoom(full ops.Brokers) {
+func (p *preview) warnOfNoRoom(full klammapi.Brokers) {
 	if len(full) == 0 {
 		return
 	}
@@ -44,7 +44,7 @@ func (p *preview) warnOfNoRoom(full ops.Brokers) {
 }
 
 // checkRoom refuses the form of a preview that has promised an undo, if a disk has filled up since.
-func checkRoom(form url.Values, withoutRoom func() ops.Brokers) error {
+func checkRoom(form url.Values, withoutRoom func() klammapi.Brokers) error {
 	if form.Has(finalField) {
 		return nil
 	}
@@ -124,7 +124,7 @@ func changeSetting(r *request, form url.Values) (string, string, error) {
 	if loss != "" {
 		outlook = r.client.Outlook(r, t.Topic)
 	}
-	if err := checkRoom(form, func() ops.Brokers { return r.client.NoRoomFor(r, outlook) }); err != nil {
+	if err := checkRoom(form, func() klammapi.Brokers { return r.client.NoRoomFor(r, outlook) }); err != nil {
 		return "", "", err
 	}
 	if _, err := r.client.ChangeSettings(r, t, set, unset, false); err != nil {
@@ -219,7 +219,7 @@ func previewTopic(r *request) (any, error) {
 	}
 	p.Command = shell.Command("klamm topic create", args...)
 	if cluster, err := r.client.Cluster(r); err == nil && made.Copies < min(3, len(cluster.Brokers)) {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("With %s, the loss of %s loses records. The cluster has enough brokers for more replicas.", ops.Plural(made.Copies, "replica"), ops.Plural(made.Copies, "disk")))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("With %s, the loss of %s loses records. The cluster has enough brokers for more replicas.", klammapi.Plural(made.Copies, "replica"), klammapi.Plural(made.Copies, "disk")))
 	}
 	if strings.Contains(t.Name, ".") && strings.Contains(t.Name, "_") {
 		p.Warnings = append(p.Warnings, "Names of topics must differ in more than . and _, so it is best to use only one of the two.")
@@ -271,7 +271,7 @@ func previewElection(r *request) (any, error) {
 		p.Action, p.Lead = "/moves/elect", "Clients of these partitions wait for a moment. No record is lost or copied."
 	}
 	for _, id := range slices.Sorted(maps.Keys(gains)) {
-		p.Facts = append(p.Facts, fact{fmt.Sprint("Broker ", id), "takes over " + ops.Plural(gains[id], "partition")})
+		p.Facts = append(p.Facts, fact{fmt.Sprint("Broker ", id), "takes over " + klammapi.Plural(gains[id], "partition")})
 	}
 	return p, err
 }
@@ -285,13 +285,13 @@ func previewCancel(r *request) (any, error) {
 	if topic != "" {
 		p.Command = shell.Command(p.Command, topic)
 	}
-	var copied ops.Bytes
+	var copied klammapi.Bytes
 	for _, m := range moves {
 		copied += max(m.Bytes-m.Left, 0)
 	}
 	if len(moves) > 0 {
 		p.Action, p.Lead = "/moves/cancel", "The partitions stay on their former brokers. No record is lost."
-		p.Facts = []fact{{"Being reassigned", ops.Plural(len(moves), "partition")}, {"Copied data to discard", copied.String()}}
+		p.Facts = []fact{{"Being reassigned", klammapi.Plural(len(moves), "partition")}, {"Copied data to discard", copied.String()}}
 	}
 	return p, err
 }

@@ -21,7 +21,7 @@ type principalRow struct {
 }
 
 // principalRows joins the lists about users, by name.
-func principalRows(p *accessPage, quotas []ops.Quota, connections []ops.Connections, changes []klammapi.Change, now time.Time) (out []*principalRow) {
+func principalRows(p *accessPage, quotas []ops.Quota, connections []klammapi.Connections, changes []klammapi.Change, now time.Time) (out []*principalRow) {
 	rows := map[string]*principalRow{}
 	row := func(principal string) *principalRow {
 		name := strings.TrimPrefix(principal, "User:")

@@ -123,7 +123,7 @@ func previewRecord(r *request) (any, error) {
 		where = form.Get("partition") + ", chosen at random"
 	}
 	p := preview{Title: "Produce this record to " + name + "?", Lead: "This cannot be undone. Consumers can read the record at once.",
-		Facts:   []fact{{"Partition", where}, {"Key", key}, {"Value", cut(string(typed.Value), valueOpened)}, {"Size of the value", ops.Bytes(len(rec.Value)).String()}},
+		Facts:   []fact{{"Partition", where}, {"Key", key}, {"Value", cut(string(typed.Value), valueOpened)}, {"Size of the value", klammapi.Bytes(len(rec.Value)).String()}},
 		Command: produceCommand(name, form),
 		Back:    topicAddress(name) + "?draft=" + r.query("draft"), Button: "Produce", Action: "/topics/" + url.PathEscape(name) + "/produce", Fields: form}
 	if encoder.Key != nil && rec.Key != nil {
@@ -139,7 +139,7 @@ func previewRecord(r *request) (any, error) {
 		p.Facts = append(p.Facts, fact{"Header", cut(h.Key+"="+string(h.Value), valueShown)})
 	}
 	if more := len(rec.Headers) - headersShown; more > 0 {
-		p.Facts = append(p.Facts, fact{"Not shown", ops.Plural(more, "header")})
+		p.Facts = append(p.Facts, fact{"Not shown", klammapi.Plural(more, "header")})
 	}
 	return p, nil
 }
@@ -192,7 +192,7 @@ func produce(r *request, form url.Values) (string, string, error) {
 		c.At, c.By, c.From, c.Client = r.o.Now(), who, r.from, "console for "+r.from
 		r.o.Audit(c)
 	}
-	return fmt.Sprintf("Written to partition %d at offset %s.", rec.Partition, ops.Count(rec.Offset)), topicAddress(name), err
+	return fmt.Sprintf("Written to partition %d at offset %s.", rec.Partition, klammapi.Count(rec.Offset)), topicAddress(name), err
 }
 
 // writingOf describes the outcome of a record for the audit, without its key, value and headers.

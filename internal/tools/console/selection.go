@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -26,7 +27,7 @@ func selection(form url.Values) ([]string, error) {
 
 func previewProtectSelected(r *request) (any, error) {
 	topics, err := selection(r.url.Query())
-	return preview{Title: "Protect " + ops.Plural(len(topics), "topic") + "?", Lead: "No client can delete a protected topic, whatever its permissions.",
+	return preview{Title: "Protect " + klammapi.Plural(len(topics), "topic") + "?", Lead: "No client can delete a protected topic, whatever its permissions.",
 		Facts:   []fact{{"Topics", strings.Join(topics, ", ")}},
 		Command: "klamm topic protect TOPIC", Back: "/topics", Button: "Protect", Action: "/selected/protect", Fields: url.Values{"topic": topics}}, err
 }
@@ -35,7 +36,7 @@ func protectSelected(r *request, form url.Values) (string, string, error) {
 	topics, err := selection(form)
 	for i, topic := range topics {
 		if _, err := r.client.Protect(r, topic, false); err != nil {
-			return fmt.Sprintf("Protected %d of %s. %s", i, ops.Plural(len(topics), "topic"), sentence(err)), "/topics", nil
+			return fmt.Sprintf("Protected %d of %s. %s", i, klammapi.Plural(len(topics), "topic"), sentence(err)), "/topics", nil
 		}
 	}
 	return "Protected " + some(topics), "/topics", err
@@ -73,7 +74,7 @@ func previewDeleteSelected(r *request) (any, error) {
 	if len(deleted) == 0 {
 		return p, nil
 	}
-	p.Title, p.Confirm = "Delete "+ops.Plural(len(deleted), "topic")+"?", deletionWords(deleted)
+	p.Title, p.Confirm = "Delete "+klammapi.Plural(len(deleted), "topic")+"?", deletionWords(deleted)
 	restorable := r.client.Restorable(r, deleted)
 	p.Lead = restorable.Text("them")
 	p.Command, p.Action, p.Fields = shell.Command("klamm topic delete", deleted), "/selected/delete", url.Values{"topic": deleted}
@@ -97,7 +98,7 @@ func deleteSelected(r *request, form url.Values) (string, string, error) {
 
 // deleteTopics deletes topics and describes the outcome. It only returns an error if no topic is gone.
 func (r *request) deleteTopics(topics []string, form url.Values) (said string, err error) {
-	if err := checkRoom(form, func() ops.Brokers { return r.client.Restorable(r, topics).Full }); err != nil {
+	if err := checkRoom(form, func() klammapi.Brokers { return r.client.Restorable(r, topics).Full }); err != nil {
 		return "", err
 	}
 	ids := map[string]string{}
@@ -152,7 +153,7 @@ func restoreSelected(r *request, form url.Values) (string, string, error) {
 	slices.Sort(restored)
 	r.undo.Preview = "/selected/delete?" + url.Values{"topic": restored}.Encode()
 	if first != nil {
-		return fmt.Sprintf("Restored only %d of %s: %s %s", len(restored), ops.Plural(len(ids), "topic"), some(restored), sentence(first)), "/deletions", nil
+		return fmt.Sprintf("Restored only %d of %s: %s %s", len(restored), klammapi.Plural(len(ids), "topic"), some(restored), sentence(first)), "/deletions", nil
 	}
 	return "Restored " + some(restored), "/topics", nil
 }

@@ -10,6 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -34,7 +37,7 @@ type tail struct {
 }
 
 // matches applies a filter. The lock lets the browser be told its doubts meanwhile.
-func (t *tail) matches(filter *ops.Filter, rec *ops.Record) bool {
+func (t *tail) matches(filter *ops.Filter, rec *kgo.Record) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return filter.Matches(rec)
@@ -137,7 +140,7 @@ func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail,
 	hidden := s.hiddenFields(ctx, se, topic)
 	var refused error
 	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Committed: t.committed, Meter: t.meter}
-	err := se.client.Consume(ctx, read, func(rec *ops.Record) bool {
+	err := se.client.Consume(ctx, read, func(rec *kgo.Record) bool {
 		shown := s.decode(ctx, se, t.meter, rec, hidden, t.as)
 		defer t.meter.Release(shown.memory)
 		if refused = t.meter.Err(); refused == nil && t.matches(filter, &shown.Record) {
@@ -164,7 +167,7 @@ func (s *Server) sendTail(events *events, t *tail, doubts []string) error {
 	}
 	share := "Shows new records."
 	if seen > len(kept) {
-		share = fmt.Sprintf("Shows %d of %s new records a second.", len(kept), ops.Count(seen))
+		share = fmt.Sprintf("Shows %d of %s new records a second.", len(kept), klammapi.Count(seen))
 	}
 	return events.send("share", strings.Join(append([]string{share}, doubts...), " "))
 }

@@ -13,6 +13,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/base/shell"
 	"klamm/internal/config"
 	"klamm/internal/klammapi"
@@ -28,7 +30,7 @@ type topicPage struct {
 	Messages []message
 	Hidden   bool // web.mask hides fields
 	Settings []ops.Setting
-	Rules    []ops.Rule
+	Rules    []klammapi.Rule
 	Changes  []klammapi.Change
 	Written  []float64     // bytes a second, by minute
 	Since    time.Time     // of the first of them
@@ -47,11 +49,11 @@ type retentionReason struct{ Text, Scope, Next string }
 type message struct {
 	Time       time.Time
 	Partition  int32
-	Offset     ops.Count
+	Offset     klammapi.Count
 	Key, Value string
 	Pretty     string // the value as indented JSON, if it is JSON
 	JSON       bool
-	Bytes      ops.Bytes
+	Bytes      klammapi.Bytes
 	Headers    []string
 	Tombstone  bool
 	Visibility ops.Visibility
@@ -171,9 +173,9 @@ func (p *topicPage) fillTab(r *request, name string) (err error) {
 		p.Settings = append(own, slices.DeleteFunc(p.Settings, ops.Setting.Own)...)
 	case "access":
 		p.Command = "klamm acl list"
-		var all []ops.Rule
+		var all []klammapi.Rule
 		all, err = r.client.Rules(r, "")
-		p.Rules = slices.DeleteFunc(all, func(rule ops.Rule) bool {
+		p.Rules = slices.DeleteFunc(all, func(rule klammapi.Rule) bool {
 			return rule.Kind != "topic" || rule.Name != "*" && rule.Name != name && !(rule.Prefix && strings.HasPrefix(name, rule.Name))
 		})
 	case "timeline":
@@ -231,7 +233,7 @@ func (p topicPage) HasJSON() bool {
 const againMax = 2000
 
 // againOf returns the query that fills the form for a new record, or "" if the form cannot hold the record unchanged.
-func againOf(rec *ops.Record) string {
+func againOf(rec *kgo.Record) string {
 	var headers strings.Builder
 	for _, h := range rec.Headers[:min(len(rec.Headers), headersShown)] {
 		fmt.Fprintf(&headers, "%s=%s\n", cut(h.Key, againMax), h.Value[:min(len(h.Value), againMax)])
@@ -249,7 +251,7 @@ func isText(b []byte) bool {
 
 // messageOf returns a record with at most so many letters of its value. For as, see recordChoice.As.
 func messageOf(rec *shownRecord, opened int, as string) message {
-	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: ops.Count(rec.Offset), Key: exactText(rec.Key), Value: cut(string(rec.Value), valueShown),
+	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: klammapi.Count(rec.Offset), Key: exactText(rec.Key), Value: cut(string(rec.Value), valueShown),
 		Bytes: rec.size, Schema: rec.schema, Tombstone: rec.Value == nil, Visibility: ops.VisibilityOf(&rec.Record)}
 	switch {
 	case as == "hex", as == "" && !isText(rec.Value):
@@ -332,7 +334,7 @@ func drawRecords(p topicPage) template.HTML {
 		if n > 0 {
 			height = max(height, 1)
 		}
-		text := at.Format("2 Jan 15:04 MST") + ": " + ops.Plural(int(n), "record")
+		text := at.Format("2 Jan 15:04 MST") + ": " + klammapi.Plural(int(n), "record")
 		fmt.Fprintf(&bars, `<a href="%s" tabindex="-1" aria-label="%s"><rect class="pick" x="%.1f" width="%.1f" height="%d"/><rect class="%s" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></a>`,
 			template.HTMLEscapeString(p.Address(at.Format(timeForm))), text, float64(i)*width, width, chartHeight, class, float64(i)*width, chartHeight-height, width*.82, height)
 		if i > 0 {
@@ -346,7 +348,7 @@ func drawRecords(p topicPage) template.HTML {
 		form = "2 Jan"
 	}
 	return template.HTML(fmt.Sprintf(`<figure class="hour records" data-v="%s"><span class="scale">%s</span><svg viewBox="0 0 %d %d" preserveAspectRatio="none" role="group" aria-label="Records by time"><path class="gridline" d="M0 0H%d M0 %d H%d"/>%s</svg><figcaption><span>%s</span><span>%s</span><span>now</span></figcaption></figure>`,
-		values.String(), ops.Count(most), chartWidth, chartHeight, chartWidth, chartHeight, chartWidth, bars.String(), t.From.UTC().Format(form+" MST"), middle.UTC().Format(form)))
+		values.String(), klammapi.Count(most), chartWidth, chartHeight, chartWidth, chartHeight, chartWidth, bars.String(), t.From.UTC().Format(form+" MST"), middle.UTC().Format(form)))
 }
 
 // cut returns valid text of at most n characters.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/tools/ops"
+	"klamm/internal/klammapi"
 )
 
 type topicsPage struct {
@@ -40,8 +40,8 @@ func topics(r *request) builder {
 	skip, _ := strconv.Atoi(r.query("skip")) // another text skips none
 	asked.Skip = max(skip, 0)
 	t, behind := r.beginTraffic(), r.beginBehind()
-	var largest ops.TopicSizes // if the page is sorted by them
-	selected := begin(r, "topics", func() (*ops.TopicSelection, error) {
+	var largest klammapi.TopicSizes // if the page is sorted by them
+	selected := begin(r, "topics", func() (*klammapi.TopicSelection, error) {
 		if asked.Sort == "size" {
 			largest = r.client.LargestTopics(r)
 		}
@@ -51,7 +51,7 @@ func topics(r *request) builder {
 		}
 		return r.client.SelectTopics(r, q)
 	})
-	sized := begin(r, "sizes", func() ([]ops.Topic, error) {
+	sized := begin(r, "sizes", func() ([]klammapi.Topic, error) {
 		s, err := selected.wait()
 		if err != nil {
 			return nil, err
@@ -73,14 +73,14 @@ func topics(r *request) builder {
 }
 
 // count sets the number of topics while their selection is late.
-func (p *topicsPage) count(counts *ops.PartitionCounts) {
+func (p *topicsPage) count(counts *klammapi.PartitionCounts) {
 	if p.Count = counts.Topics; p.All {
 		p.Count += counts.Internal
 	}
 }
 
 // add adds the rows. sized is nil if the sizes are late.
-func (p *topicsPage) add(s *ops.TopicSelection, sized []ops.Topic, t traffic, behind map[string]*ops.Behind) {
+func (p *topicsPage) add(s *klammapi.TopicSelection, sized []klammapi.Topic, t traffic, behind map[string]*klammapi.Behind) {
 	if sized == nil {
 		sized = s.Topics
 	}
@@ -91,9 +91,9 @@ func (p *topicsPage) add(s *ops.TopicSelection, sized []ops.Topic, t traffic, be
 }
 
 // query returns the selection and the order of the page's topics. It waits only for the parts that decide them.
-func (p topicsPage) query(r *request, largest ops.TopicSizes, t *part[traffic], lag *part[map[string]*ops.Behind]) (q ops.TopicQuery, err error) {
-	q = ops.TopicQuery{Text: p.Filter, Internal: p.All, Incomplete: p.Only == "incomplete", OnlyFirst: p.Only == "behind" || p.Only == "unused", Skip: p.Skip, Limit: rowsShown}
-	var behind map[string]*ops.Behind
+func (p topicsPage) query(r *request, largest klammapi.TopicSizes, t *part[traffic], lag *part[map[string]*klammapi.Behind]) (q klammapi.TopicQuery, err error) {
+	q = klammapi.TopicQuery{Text: p.Filter, Internal: p.All, Incomplete: p.Only == "incomplete", OnlyFirst: p.Only == "behind" || p.Only == "unused", Skip: p.Skip, Limit: rowsShown}
+	var behind map[string]*klammapi.Behind
 	if p.Sort == "behind" || p.Only == "behind" {
 		behind, _ = lag.wait()
 	}
@@ -178,8 +178,8 @@ func (p topicsPage) Rows(f *frame) template.HTML {
 			write(` <span class="tag warn">`, esc(t.Problems.String()), `</span>`)
 		}
 		write(`</td><td class="n desk">`, strconv.Itoa(t.Partitions), `</td><td class="n desk">`, strconv.Itoa(t.Copies),
-			`</td><td class="desk gauge">`, f.orGrey("traffic", string(spark(t.Written, "c1"))), `</td><td class="n">`, f.orGrey("traffic", ops.Rate(latest(t.Written)).String()),
-			`</td><td class="n desk">`, f.orGrey("traffic", ops.Rate(t.Read).String()), `</td><td class="n">`, f.orGrey("sizes", t.Bytes.String()), `</td><td class="desk">`)
+			`</td><td class="desk gauge">`, f.orGrey("traffic", string(spark(t.Written, "c1"))), `</td><td class="n">`, f.orGrey("traffic", klammapi.Rate(latest(t.Written)).String()),
+			`</td><td class="n desk">`, f.orGrey("traffic", klammapi.Rate(t.Read).String()), `</td><td class="n">`, f.orGrey("sizes", t.Bytes.String()), `</td><td class="desk">`)
 		if t.Behind != nil {
 			write(`<a class="link" href="`, esc(groupAddress(t.Behind.Group)), `">`, esc(cut(t.Behind.Group, valueShown)), `</a> <small>`, string(late(t.Behind.Age, t.Behind.Records)), `</small>`)
 		} else {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/ops"
 )
 
 // traffic is the last hour of all brokers together.
@@ -18,7 +17,7 @@ type traffic struct {
 	AckHalf, AckMost       []float64           // milliseconds
 	Behind                 []float64           // partitions
 	Brokers                map[int32][]float64 // written, by broker
-	Without                ops.Brokers         // live brokers that have not reported theirs
+	Without                klammapi.Brokers    // live brokers that have not reported theirs
 	topicWritten           map[string][]float64
 	topicRead              map[string]float64
 	members                []klammapi.MemberChange
@@ -27,7 +26,7 @@ type traffic struct {
 const sampleSeconds = int64(klammapi.SampleEvery / time.Second)
 
 // sumTraffic adds the samples of the brokers for each interval.
-func sumTraffic(all map[int32]ops.BrokerHistory, now time.Time) traffic {
+func sumTraffic(all map[int32]klammapi.BrokerHistory, now time.Time) traffic {
 	t := traffic{Brokers: map[int32][]float64{}, topicWritten: map[string][]float64{}, topicRead: map[string]float64{}, members: memberChanges(all)}
 	last := now.Unix() / sampleSeconds
 	first := last

@@ -4,12 +4,13 @@ import (
 	"errors"
 	"slices"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
 // trashPage is a deleted topic with the preview of its restore.
 type trashPage struct {
-	ops.DeletedTopic
+	klammapi.DeletedTopic
 	Notes     []string
 	NeedsName bool // the topic that has its name hinders the restore
 	Merges    bool // that topic was created on purpose, and can be merged
@@ -35,14 +36,14 @@ func trash(r *request) (any, error) {
 }
 
 // deleted returns a deleted topic by its id, or the latest one with a name.
-func (r *request) deleted(id string) (ops.DeletedTopic, error) {
+func (r *request) deleted(id string) (klammapi.DeletedTopic, error) {
 	all, err := r.client.DeletedTopics(r)
 	if err != nil {
-		return ops.DeletedTopic{}, err
+		return klammapi.DeletedTopic{}, err
 	}
-	at := slices.IndexFunc(all, func(d ops.DeletedTopic) bool { return d.TopicID == id || d.Topic == id })
+	at := slices.IndexFunc(all, func(d klammapi.DeletedTopic) bool { return d.TopicID == id || d.Topic == id })
 	if at < 0 {
-		return ops.DeletedTopic{}, &ops.Error{Kind: ops.NotFound, Text: "this topic is no longer in the trash", Next: "It was restored already, or removed permanently. The audit log shows by whom."}
+		return klammapi.DeletedTopic{}, &ops.Error{Kind: ops.NotFound, Text: "this topic is no longer in the trash", Next: "It was restored already, or removed permanently. The audit log shows by whom."}
 	}
 	return all[at], nil
 }

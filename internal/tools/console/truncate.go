@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -31,7 +32,7 @@ func previewTruncate(r *request) (_ any, err error) {
 	if len(ranges) == 0 {
 		return p, nil
 	}
-	p.Title = "Delete " + ops.Plural(int(r.client.CountRecords(r, ranges).Records), "record") + " of " + name + "?"
+	p.Title = "Delete " + klammapi.Plural(int(r.client.CountRecords(r, ranges).Records), "record") + " of " + name + "?"
 	outlook := r.client.Outlook(r, name)
 	full := r.client.NoRoomFor(r, outlook)
 	if p.Lead = "Consumers that have not read them skip them."; len(full) == 0 {
@@ -58,7 +59,7 @@ func truncate(r *request, form url.Values) (string, string, error) {
 		return "", "", errors.New("the offsets do not fit the topic. Open the preview again")
 	}
 	outlook := r.client.Outlook(r, name)
-	if err := checkRoom(form, func() ops.Brokers { return r.client.NoRoomFor(r, outlook) }); err != nil {
+	if err := checkRoom(form, func() klammapi.Brokers { return r.client.NoRoomFor(r, outlook) }); err != nil {
 		return "", "", err
 	}
 	if _, err := r.client.TruncateTopic(r, name, before); err != nil {

@@ -21,7 +21,7 @@ func entryAddress(id, verb string) string { return "/undo/" + url.PathEscape(id)
 // effectsShown limits the settings, offsets or ACLs in a preview.
 const effectsShown = 20
 
-func entryPreview(u *ops.UndoResult, verb, also string) preview {
+func entryPreview(u *klammapi.UndoResult, verb, also string) preview {
 	p := preview{Back: "/deletions", Action: entryAddress(u.ID, verb), Command: shell.Command("klamm undo", verb, u.ID),
 		Facts: []fact{{"Change", u.What}, {"By", u.By}, {"Kept", u.Returns}}, Warnings: u.Notes}
 	for _, effect := range u.Effects[:min(len(u.Effects), effectsShown)] {

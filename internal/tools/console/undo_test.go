@@ -10,7 +10,7 @@ import (
 )
 
 func TestCommandsOfTheAuditLeadToTheirPreviews(t *testing.T) {
-	rule := ops.Rule{Principal: "User:o'hara", Deny: true, Operation: "read", Kind: "topic", Name: "pay", Prefix: true, Host: "10.0.0.0/8"}
+	rule := klammapi.Rule{Principal: "User:o'hara", Deny: true, Operation: "read", Kind: "topic", Name: "pay", Prefix: true, Host: "10.0.0.0/8"}
 	for command, want := range map[string]string{
 		"klamm trash restore orders":                             "/trash/orders",
 		"klamm trash restore -- -orders":                         "/trash/-orders",

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -31,13 +32,13 @@ func previewDeleteGroup(r *request) (any, error) {
 	p := preview{Title: "Delete group " + name + "?", Back: groupAddress(name), Button: "Delete",
 		Command: shell.Command("klamm group delete", name)}
 	if g.Members > 0 {
-		p.Lead = "It has " + ops.Plural(g.Members, "member") + ". Stop its consumers first."
+		p.Lead = "It has " + klammapi.Plural(g.Members, "member") + ". Stop its consumers first."
 		return p, nil
 	}
 	p.Lead, p.Action, p.Confirm = "This cannot be undone. No record is deleted.", groupAddress(name)+"/delete", strings.TrimSpace(name)
 	if len(g.Offsets) > 0 {
 		if kept := r.client.Outlook(r, "").Kept; kept > 0 {
-			p.Lead = "This can be undone for " + ops.Duration(kept) + ". No record is deleted."
+			p.Lead = "This can be undone for " + klammapi.Duration(kept) + ". No record is deleted."
 		}
 		topics := map[string]bool{}
 		for _, o := range g.Offsets {
@@ -70,8 +71,8 @@ func (r *request) grow(form url.Values, dry bool) (before, after int, err error)
 func previewGrow(r *request) (any, error) {
 	name := r.path("topic")
 	before, after, err := r.grow(r.url.Query(), true)
-	return preview{Title: "Add " + ops.Plural(after-before, "partition") + " to " + name + "?", Lead: "This cannot be undone. The present records stay where they are.",
-		Facts:    []fact{{"Now", ops.Plural(before, "partition")}, {"Afterwards", ops.Plural(after, "partition")}},
+	return preview{Title: "Add " + klammapi.Plural(after-before, "partition") + " to " + name + "?", Lead: "This cannot be undone. The present records stay where they are.",
+		Facts:    []fact{{"Now", klammapi.Plural(before, "partition")}, {"Afterwards", klammapi.Plural(after, "partition")}},
 		Warnings: []string{"New records of a key may go to another partition than its earlier ones. Consumers can then get them out of order, and compaction keeps the earlier value, too."},
 		Command:  shell.Command("klamm topic alter", name, shell.Option("--partitions", after)), Back: topicAddress(name) + "?tab=partitions", Button: "Add",
 		Action: "/topics/" + url.PathEscape(name) + "/grow", Fields: url.Values{"partitions": {strconv.Itoa(after)}}}, err
@@ -80,7 +81,7 @@ func previewGrow(r *request) (any, error) {
 func growTopic(r *request, form url.Values) (string, string, error) {
 	name := r.path("topic")
 	_, after, err := r.grow(form, false)
-	return fmt.Sprintf("%s has %s now.", name, ops.Plural(after, "partition")), topicAddress(name) + "?tab=partitions", err
+	return fmt.Sprintf("%s has %s now.", name, klammapi.Plural(after, "partition")), topicAddress(name) + "?tab=partitions", err
 }
 
 // previewOfUser returns what the previews of changes to a user have in common.
@@ -129,7 +130,7 @@ func previewDeleteUser(r *request) (any, error) {
 	plan, err := r.client.PlanUserDeletion(r, name)
 	p.Warnings = append(p.Warnings, plan.Kept()...)
 	if n := len(plan.Removed); n > 0 {
-		p.Facts = append(p.Facts, fact{"Also deleted", ops.Plural(n, "ACL")})
+		p.Facts = append(p.Facts, fact{"Also deleted", klammapi.Plural(n, "ACL")})
 	}
 	p.Title, p.Button = "Delete user "+name+"?", "Delete"
 	p.Lead = "The user loses its passwords and delegation tokens for good, and its connections are closed. Quotas stay."
@@ -152,7 +153,7 @@ func deleteUser(r *request, form url.Values) (string, string, error) {
 	}
 	said := "Deleted user " + name + "."
 	if n := len(plan.Removed); n > 0 {
-		said += " Deleted " + ops.Plural(n, "ACL") + " with it."
+		said += " Deleted " + klammapi.Plural(n, "ACL") + " with it."
 	}
 	return said, "/access", err
 }

@@ -75,23 +75,23 @@ func withoutData(*request) builder { return built(nil, nil) }
 type deletionsPage struct {
 	wayList
 	Deletions []deletionRow
-	Leftovers []ops.Leftover
+	Leftovers []klammapi.Leftover
 	Running   int // deletions that are not in Deletions
-	Kept      []ops.DeletedTopic
+	Kept      []klammapi.DeletedTopic
 	Backup    klammapi.BucketDeleted
 	Undo      klammapi.UndoList
-	KeptBytes ops.Bytes
+	KeptBytes klammapi.Bytes
 	Lead      string
 	Problem   string // the reason why some of it is unknown
 	Room      []brokerCard
-	Rules     ops.TrashRules
-	Refused   []klammapi.Change  // refused deletions
-	Groups    map[string]int     // that get their offsets back, by topic id; nil if unknown
-	OwnRules  map[string]int     // access rules for only this topic, by name; nil if unknown
-	Matching  ops.TopicSelection // topics that are protected by a pattern
-	Protected ops.TopicSelection // also those that their own setting protects
-	Pattern   string             // to add; "" for none
-	New       ops.TopicSelection // topics that match it
+	Rules     klammapi.TrashRules
+	Refused   []klammapi.Change       // refused deletions
+	Groups    map[string]int          // that get their offsets back, by topic id; nil if unknown
+	OwnRules  map[string]int          // access rules for only this topic, by name; nil if unknown
+	Matching  klammapi.TopicSelection // topics that are protected by a pattern
+	Protected klammapi.TopicSelection // also those that their own setting protects
+	Pattern   string                  // to add; "" for none
+	New       klammapi.TopicSelection // topics that match it
 }
 
 func (p *deletionsPage) noteFailure(of ops.WaySource, err error) {
@@ -101,7 +101,7 @@ func (p *deletionsPage) noteFailure(of ops.WaySource, err error) {
 }
 
 // addWays lists each change once, with its best way.
-func (p *deletionsPage) addWays(pending []ops.Deletion, trash []ops.DeletedTopic) {
+func (p *deletionsPage) addWays(pending []klammapi.Deletion, trash []klammapi.DeletedTopic) {
 	var ways []ops.Way
 	listed := map[string]bool{}
 	for _, w := range (ops.WaySources{Deletions: pending, Trash: trash, Undo: p.Undo, Backup: p.Backup}).Ways() {
@@ -110,10 +110,10 @@ func (p *deletionsPage) addWays(pending []ops.Deletion, trash []ops.DeletedTopic
 		}
 		listed[w.ID] = true
 		if n := p.Groups[w.ID]; n > 0 {
-			w.Returns += ", offsets of " + ops.Plural(n, "group")
+			w.Returns += ", offsets of " + klammapi.Plural(n, "group")
 		}
 		if n := p.OwnRules[w.Topic]; n > 0 && w.Kind == "topic" {
-			w.Returns += ", " + ops.Plural(n, "ACL")
+			w.Returns += ", " + klammapi.Plural(n, "ACL")
 		}
 		ways = append(ways, w)
 	}
@@ -121,7 +121,7 @@ func (p *deletionsPage) addWays(pending []ops.Deletion, trash []ops.DeletedTopic
 }
 
 type deletionRow struct {
-	ops.Deletion
+	klammapi.Deletion
 	Gone    int
 	Brokers []brokerProgress
 	Reason  string
@@ -155,14 +155,14 @@ func deletions(r *request) builder {
 	pattern := strings.TrimSpace(r.query("protect"))
 	trash, rules := r.beginTrash(), r.beginTrashRules()
 	leftovers := r.beginLeftovers()
-	protected := optional(r, "rules", func() ops.TopicSelection {
+	protected := optional(r, "rules", func() klammapi.TopicSelection {
 		known, _ := rules.wait()
 		return r.matching(known.Protected...)
 	})
-	all := optional(r, "rules", func() ops.TopicSelection {
-		return r.someTopics(ops.TopicQuery{Protected: true}, func(t ops.Topic) bool { return t.Protected })
+	all := optional(r, "rules", func() klammapi.TopicSelection {
+		return r.someTopics(klammapi.TopicQuery{Protected: true}, func(t klammapi.Topic) bool { return t.Protected })
 	})
-	added := optional(r, "rules", func() ops.TopicSelection { return r.matching(pattern) })
+	added := optional(r, "rules", func() klammapi.TopicSelection { return r.matching(pattern) })
 	refused := optional(r, "refused", func() []klammapi.Change { return refusedDeletions(r) })
 	groups := begin(r, "returns", func() (map[string]int, error) { return r.client.GroupsOfDeleted(r.part) })
 	own := optional(r, "returns", func() map[string]int { return ownRules(r) })
@@ -182,14 +182,14 @@ func deletions(r *request) builder {
 	}
 }
 
-func (r *request) beginLeftovers() *part[[]ops.Leftover] {
-	return begin(r, "leftovers", func() ([]ops.Leftover, error) { return r.client.Leftovers(r.part) })
+func (r *request) beginLeftovers() *part[[]klammapi.Leftover] {
+	return begin(r, "leftovers", func() ([]klammapi.Leftover, error) { return r.client.Leftovers(r.part) })
 }
 
 // add adds the deletions and the trash.
-func (p *deletionsPage) add(all []ops.Deletion, trash []ops.DeletedTopic, brokers brokerParts, now time.Time) {
-	p.Kept = slices.DeleteFunc(slices.Clone(trash), func(k ops.DeletedTopic) bool { // it can only be restored after all brokers have removed it
-		return slices.ContainsFunc(all, func(d ops.Deletion) bool { return d.TopicID == k.TopicID })
+func (p *deletionsPage) add(all []klammapi.Deletion, trash []klammapi.DeletedTopic, brokers brokerParts, now time.Time) {
+	p.Kept = slices.DeleteFunc(slices.Clone(trash), func(k klammapi.DeletedTopic) bool { // it can only be restored after all brokers have removed it
+		return slices.ContainsFunc(all, func(d klammapi.Deletion) bool { return d.TopicID == k.TopicID })
 	})
 	p.Room = brokers.cards(traffic{}, p.Kept)
 	for _, d := range p.Kept {
@@ -217,24 +217,24 @@ func (p *deletionsPage) add(all []ops.Deletion, trash []ops.DeletedTopic, broker
 }
 
 // matching returns the topics whose names match one of the patterns, or none if they are not known.
-func (r *request) matching(patterns ...string) ops.TopicSelection {
+func (r *request) matching(patterns ...string) klammapi.TopicSelection {
 	if cmp.Or(patterns...) == "" {
-		return ops.TopicSelection{}
+		return klammapi.TopicSelection{}
 	}
-	selected, err := r.client.SelectTopics(r.part, ops.TopicQuery{Patterns: patterns, Internal: true, Limit: namesShown})
+	selected, err := r.client.SelectTopics(r.part, klammapi.TopicQuery{Patterns: patterns, Internal: true, Limit: namesShown})
 	if err != nil {
-		return ops.TopicSelection{}
+		return klammapi.TopicSelection{}
 	}
 	return *selected
 }
 
 // someTopics returns the first topics of a query, or none if they are not known. A broker of an earlier release may
 // ignore the condition of the query. Then fits is false for some of its topics, and the selection is not known.
-func (r *request) someTopics(q ops.TopicQuery, fits func(ops.Topic) bool) ops.TopicSelection {
+func (r *request) someTopics(q klammapi.TopicQuery, fits func(klammapi.Topic) bool) klammapi.TopicSelection {
 	q.Internal, q.Limit = true, namesShown
 	selected, err := r.client.SelectTopics(r.part, q)
-	if err != nil || slices.ContainsFunc(selected.Topics, func(t ops.Topic) bool { return !fits(t) }) {
-		return ops.TopicSelection{}
+	if err != nil || slices.ContainsFunc(selected.Topics, func(t klammapi.Topic) bool { return !fits(t) }) {
+		return klammapi.TopicSelection{}
 	}
 	return *selected
 }
@@ -285,23 +285,23 @@ func (p *deletionsPage) sentence(waiting int, now time.Time) string {
 	case p.Problem != "":
 		return "The controller knows the deletions and the trash, and it has not reported them."
 	case waiting > 0:
-		out = ops.Plural(waiting, "deletion") + " waiting. The reasons are below."
+		out = klammapi.Plural(waiting, "deletion") + " waiting. The reasons are below."
 	case n > 0:
-		out = ops.Plural(n, "topic") + " being deleted."
+		out = klammapi.Plural(n, "topic") + " being deleted."
 	default:
 		out = "Nothing is being deleted."
 	}
 	if n := len(p.Ways) + p.More; n > 0 {
-		out += " " + ops.Plural(n, "change") + " can be undone."
+		out += " " + klammapi.Plural(n, "change") + " can be undone."
 	}
 	if len(p.Kept) == 0 {
 		return out + " The trash is empty."
 	}
-	next := slices.MinFunc(p.Kept, func(a, b ops.DeletedTopic) int { return a.Until.Compare(b.Until) })
-	return out + " The trash has " + ops.Plural(len(p.Kept), "topic") + "; " + next.Topic + " will be removed next, in " + ops.Duration(max(next.Until.Sub(now), 0).Truncate(time.Minute)) + "."
+	next := slices.MinFunc(p.Kept, func(a, b klammapi.DeletedTopic) int { return a.Until.Compare(b.Until) })
+	return out + " The trash has " + klammapi.Plural(len(p.Kept), "topic") + "; " + next.Topic + " will be removed next, in " + klammapi.Duration(max(next.Until.Sub(now), 0).Truncate(time.Minute)) + "."
 }
 
-func progressOf(d ops.Deletion, now time.Time) deletionRow {
+func progressOf(d klammapi.Deletion, now time.Time) deletionRow {
 	row := deletionRow{Deletion: d}
 	if d.IsStuck(now) {
 		row.Reason, row.Ends = d.Reasons[0].Sentences()
@@ -329,11 +329,11 @@ func progressOf(d ops.Deletion, now time.Time) deletionRow {
 
 type movesPage struct {
 	Moves       []ops.Reassignment
-	Unled       int       // partitions with a leader that is not the preferred one
-	Throttle    ops.Bytes // a second, of each broker; 0 for none
-	Bytes, Left ops.Bytes
-	Pace        ops.Bytes // a second; 0 if unknown
-	End         time.Time // at this pace; zero if unknown
+	Unled       int            // partitions with a leader that is not the preferred one
+	Throttle    klammapi.Bytes // a second, of each broker; 0 for none
+	Bytes, Left klammapi.Bytes
+	Pace        klammapi.Bytes // a second; 0 if unknown
+	End         time.Time      // at this pace; zero if unknown
 	ops.Unfinished
 }
 
@@ -348,13 +348,13 @@ func (p movesPage) Done() float64 {
 // movePace measures how fast the running moves copy, while somebody looks at them.
 type movePace struct {
 	mu    sync.Mutex
-	at    time.Time // of the first measurement
-	first ops.Bytes // left then
-	last  ops.Bytes
+	at    time.Time      // of the first measurement
+	first klammapi.Bytes // left then
+	last  klammapi.Bytes
 }
 
 // measure returns the pace since the first measurement. New moves start it again.
-func (m *movePace) measure(left ops.Bytes, now time.Time) ops.Bytes {
+func (m *movePace) measure(left klammapi.Bytes, now time.Time) klammapi.Bytes {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.at.IsZero() || left > m.last || left == 0 {
@@ -362,7 +362,7 @@ func (m *movePace) measure(left ops.Bytes, now time.Time) ops.Bytes {
 	}
 	m.last = left
 	if passed := now.Sub(m.at).Seconds(); passed > 1 {
-		return ops.Bytes(float64(m.first-left) / passed)
+		return klammapi.Bytes(float64(m.first-left) / passed)
 	}
 	return 0
 }

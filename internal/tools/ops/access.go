@@ -17,17 +17,14 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// Rule is one access rule.
-type Rule = klammapi.Rule
-
 // Rules returns the access rules, of one principal ("User:billing") if it is not "".
-func (c *Client) Rules(ctx context.Context, principal string) ([]Rule, error) {
+func (c *Client) Rules(ctx context.Context, principal string) ([]klammapi.Rule, error) {
 	b := kadm.NewACLs().AnyResource().Allow().AllowHosts().Deny().DenyHosts().Operations().ResourcePatternType(kadm.ACLPatternAny)
 	resp, err := c.adm.DescribeACLs(ctx, b)
 	if err != nil {
 		return nil, c.failed("list ACLs", err)
 	}
-	rules := []Rule{}
+	rules := []klammapi.Rule{}
 	for _, r := range resp {
 		if errors.Is(r.Err, kerr.SecurityDisabled) {
 			return nil, &Error{Kind: Failed, Text: "the brokers have no authorizer, so everybody may do everything", Next: "Set authorizer.class.name on each broker.", Cause: r.Err}
@@ -42,13 +39,13 @@ func (c *Client) Rules(ctx context.Context, principal string) ([]Rule, error) {
 			rules = append(rules, klammapi.RuleOf(d))
 		}
 	}
-	slices.SortFunc(rules, func(a, b Rule) int {
+	slices.SortFunc(rules, func(a, b klammapi.Rule) int {
 		return cmp.Or(strings.Compare(a.Principal, b.Principal), strings.Compare(a.On, b.On), strings.Compare(a.May, b.May), strings.Compare(a.Host, b.Host))
 	})
 	return slices.Compact(rules), nil // the filters for allow and deny may both return a rule
 }
 
-func ruleOnWire(r Rule) (op kadm.ACLOperation, kind kmsg.ACLResourceType, pattern kadm.ACLPattern, perm kmsg.ACLPermissionType, err error) {
+func ruleOnWire(r klammapi.Rule) (op kadm.ACLOperation, kind kmsg.ACLResourceType, pattern kadm.ACLPattern, perm kmsg.ACLPermissionType, err error) {
 	kind, ok := klammapi.ResourceKinds[r.Kind]
 	if !ok {
 		return op, kind, pattern, perm, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a resource type for ACLs", r.Kind),
@@ -69,7 +66,7 @@ func ruleOnWire(r Rule) (op kadm.ACLOperation, kind kmsg.ACLResourceType, patter
 }
 
 // ValidateRules returns an error if a rule has an unknown operation or kind of resource.
-func ValidateRules(rules []Rule) error {
+func ValidateRules(rules []klammapi.Rule) error {
 	for _, r := range rules {
 		if _, err := bindingOf(r); err != nil {
 			return err
@@ -80,7 +77,7 @@ func ValidateRules(rules []Rule) error {
 
 // RuleWarning returns a warning if no request needs the operation of a rule on its kind of resource, or else "".
 // Brokers accept such a rule.
-func RuleWarning(r Rule) string {
+func RuleWarning(r klammapi.Rule) string {
 	op, kind, _, _, err := ruleOnWire(r)
 	needed := acl.ResourceType(kind).Operations()
 	if err != nil || op == kmsg.ACLOperationAll || slices.Contains(needed, acl.Operation(op)) {
@@ -94,7 +91,7 @@ func RuleWarning(r Rule) string {
 }
 
 // CountRules returns how many of the rules exist.
-func (c *Client) CountRules(ctx context.Context, rules []Rule) (n int, err error) {
+func (c *Client) CountRules(ctx context.Context, rules []klammapi.Rule) (n int, err error) {
 	wanted := map[acl.Binding]bool{}
 	for _, r := range rules {
 		b, err := bindingOf(r)
@@ -113,7 +110,7 @@ func (c *Client) CountRules(ctx context.Context, rules []Rule) (n int, err error
 }
 
 // AddRules creates access rules.
-func (c *Client) AddRules(ctx context.Context, rules []Rule) error {
+func (c *Client) AddRules(ctx context.Context, rules []klammapi.Rule) error {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, r := range rules {
 		op, kind, pattern, perm, err := ruleOnWire(r)
@@ -138,7 +135,7 @@ func (c *Client) AddRules(ctx context.Context, rules []Rule) error {
 }
 
 // RemoveRules deletes access rules and returns how many there were.
-func (c *Client) RemoveRules(ctx context.Context, rules []Rule) (int, error) {
+func (c *Client) RemoveRules(ctx context.Context, rules []klammapi.Rule) (int, error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, r := range rules {
 		op, kind, pattern, perm, err := ruleOnWire(r)
@@ -172,8 +169,8 @@ func (c *Client) RemoveRules(ctx context.Context, rules []Rule) (int, error) {
 
 // Decision is the answer to the question whether the rules let a client do something.
 type Decision struct {
-	Allowed bool  `json:"allowed"`
-	By      *Rule `json:"by,omitempty"` // the rule that decides; nil if no rule allows or denies it
+	Allowed bool           `json:"allowed"`
+	By      *klammapi.Rule `json:"by,omitempty"` // the rule that decides; nil if no rule allows or denies it
 	// Elsewhere are the hosts of rules from which the answer is the opposite. It is only set for a question about no
 	// particular host.
 	Elsewhere []string `json:"elsewhere,omitempty"`
@@ -181,7 +178,7 @@ type Decision struct {
 
 // Check decides by the rules as the brokers do. want.Host is the client's address, or "*" to consider only rules for
 // all hosts. Check does not know super users and allow.everyone.if.no.acl.found.
-func Check(rules []Rule, want Rule) (*Decision, error) {
+func Check(rules []klammapi.Rule, want klammapi.Rule) (*Decision, error) {
 	op, kind, _, _, err := ruleOnWire(want)
 	if err != nil {
 		return nil, err
@@ -200,7 +197,7 @@ func Check(rules []Rule, want Rule) (*Decision, error) {
 		}
 		host = address.Unmap().WithZone("").String() // as the authorizer gets it
 	}
-	byPattern, ruleOf := map[acl.Pattern][]acl.Entry{}, map[acl.Binding]*Rule{}
+	byPattern, ruleOf := map[acl.Pattern][]acl.Entry{}, map[acl.Binding]*klammapi.Rule{}
 	for i, r := range rules {
 		b, err := bindingOf(r)
 		if err != nil {
@@ -210,7 +207,7 @@ func Check(rules []Rule, want Rule) (*Decision, error) {
 		ruleOf[b] = &rules[i]
 	}
 	index := (&acl.Rules{}).With(byPattern)
-	explain := func(host string) (bool, *Rule) {
+	explain := func(host string) (bool, *klammapi.Rule) {
 		verdict, by := index.Explain(want.Principal, host, acl.Operation(op), acl.ResourceType(kind), want.Name)
 		if by == nil {
 			return false, nil
@@ -231,7 +228,7 @@ func Check(rules []Rule, want Rule) (*Decision, error) {
 }
 
 // bindingOf returns the rule as the authorizer has it. Both use the numbers of the protocol.
-func bindingOf(r Rule) (acl.Binding, error) {
+func bindingOf(r klammapi.Rule) (acl.Binding, error) {
 	op, kind, pattern, perm, err := ruleOnWire(r)
 	return acl.Binding{
 		Pattern: acl.Pattern{Type: acl.ResourceType(kind), Name: r.Name, Kind: acl.PatternType(pattern)},

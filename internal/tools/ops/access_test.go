@@ -4,10 +4,12 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"klamm/internal/klammapi"
 )
 
 func TestCheckNamesTheRuleThatDecides(t *testing.T) {
-	rules := []Rule{
+	rules := []klammapi.Rule{
 		{Principal: "User:billing", Operation: "read", Kind: "topic", Name: "orders", Host: "10.0.0.0/8"},
 		{Principal: "User:*", Deny: true, Operation: "all", Kind: "topic", Name: "ord", Prefix: true, Host: "10.6.6.0/24"},
 		{Principal: "User:billing", Operation: "alter-configs", Kind: "topic", Name: "*", Host: "*"},
@@ -30,11 +32,11 @@ func TestCheckNamesTheRuleThatDecides(t *testing.T) {
 		{"web", "read", "topic", "orders", "*", true, 3, []string{"10.6.6.0/24"}},
 		{"web", "write", "transactional-id", "web-1", "2001:DB8:0::1", true, 4, nil},
 	} {
-		d, err := Check(rules, Rule{Principal: "User:" + tt.who, Operation: tt.op, Kind: tt.kind, Name: tt.name, Host: tt.host})
+		d, err := Check(rules, klammapi.Rule{Principal: "User:" + tt.who, Operation: tt.op, Kind: tt.kind, Name: tt.name, Host: tt.host})
 		if err != nil {
 			t.Fatal(err)
 		}
-		var by *Rule
+		var by *klammapi.Rule
 		if tt.by >= 0 {
 			by = &rules[tt.by]
 		}
@@ -42,7 +44,7 @@ func TestCheckNamesTheRuleThatDecides(t *testing.T) {
 			t.Errorf("%+v: %+v", tt, d)
 		}
 	}
-	for _, want := range []Rule{
+	for _, want := range []klammapi.Rule{
 		{Principal: "User:web", Operation: "read", Kind: "topic", Name: "orders", Host: "web.example.org"},
 		{Principal: "User:web", Operation: "read", Kind: "topic", Name: "orders", Host: "10.0.0.0/8"},
 		{Principal: "User:web", Operation: "read", Kind: "topic", Name: "ord", Prefix: true},
@@ -63,7 +65,7 @@ func isUsage(err error) bool {
 func TestARuleForAnOperationThatNoRequestNeedsHasAWarning(t *testing.T) {
 	for op, want := range map[string]string{"read": "", "all": "",
 		"write": "No request to klamm needs write on a group. Use one of these operations: read, delete, describe, describe-configs, alter-configs."} {
-		if got := RuleWarning(Rule{Deny: true, Operation: op, Kind: "group", Name: "g"}); got != want {
+		if got := RuleWarning(klammapi.Rule{Deny: true, Operation: op, Kind: "group", Name: "g"}); got != want {
 			t.Errorf("%s: %q, want %q", op, got, want)
 		}
 	}

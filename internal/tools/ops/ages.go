@@ -14,15 +14,15 @@ import (
 )
 
 // ages has the ages of records.
-type ages map[Position]Age
+type ages map[klammapi.Position]klammapi.Age
 
 // nextOf returns the first record that a group has not read in a partition.
-func nextOf(p kadm.GroupMemberLag) Position {
-	return Position{Topic: p.Topic, Partition: p.Partition, Offset: max(p.Commit.At, 0)}
+func nextOf(p kadm.GroupMemberLag) klammapi.Position {
+	return klammapi.Position{Topic: p.Topic, Partition: p.Partition, Offset: max(p.Commit.At, 0)}
 }
 
 // oldest returns the age of the oldest of some records.
-func (a ages) oldest(positions []Position) (age Age) {
+func (a ages) oldest(positions []klammapi.Position) (age klammapi.Age) {
 	for _, p := range positions {
 		age = max(age, a[p])
 	}
@@ -30,10 +30,10 @@ func (a ages) oldest(positions []Position) (age Age) {
 }
 
 // unread returns the first unread records of a group, the longest lags first.
-func unread(lag kadm.GroupLag) (all []Position) {
+func unread(lag kadm.GroupLag) (all []klammapi.Position) {
 	lags := slices.DeleteFunc(lag.Sorted(), func(p kadm.GroupMemberLag) bool { return p.Lag <= 0 })
 	slices.SortStableFunc(lags, func(a, b kadm.GroupMemberLag) int { return cmp.Compare(b.Lag, a.Lag) })
-	var rest []Position
+	var rest []klammapi.Position
 	seen := map[string]bool{} // each topic gets one in first, because the list is cut at PositionsMax
 	for _, p := range lags {
 		if seen[p.Topic] {
@@ -46,8 +46,8 @@ func unread(lag kadm.GroupLag) (all []Position) {
 }
 
 // unreadOfAll is like unread for a list of groups.
-func unreadOfAll(groups []listedGroup) []Position {
-	var first, rest []Position
+func unreadOfAll(groups []listedGroup) []klammapi.Position {
+	var first, rest []klammapi.Position
 	for _, g := range groups {
 		for _, r := range g.readings {
 			if len(r.unread) > 0 && len(first) < klammapi.PositionsMax {
@@ -60,7 +60,7 @@ func unreadOfAll(groups []listedGroup) []Position {
 }
 
 // agesOf asks the leaders for the ages of records. Brokers of Apache Kafka do not report them.
-func (c *Client) agesOf(ctx context.Context, positions []Position) ages {
+func (c *Client) agesOf(ctx context.Context, positions []klammapi.Position) ages {
 	if len(positions) == 0 {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (c *Client) agesOf(ctx context.Context, positions []Position) ages {
 	body, _ := json.Marshal(positions) // strings and numbers have no errors
 	out, mu := ages{}, sync.Mutex{}
 	c.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/ages", Body: body}, func(_ int32, answer func(any) error) {
-		var found []Age
+		var found []klammapi.Age
 		if answer(&found) != nil || len(found) != len(positions) {
 			return
 		}

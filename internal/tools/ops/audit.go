@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/klammapi"
@@ -21,7 +22,7 @@ func (c *Client) storedChanges(ctx context.Context, n int) ([]klammapi.Change, e
 		return nil, refused("read", "topic "+klammapi.AuditTopic, d.Err, "")
 	}
 	var out []klammapi.Change
-	err = c.Consume(ctx, Read{Topic: klammapi.AuditTopic, Partition: -1, Last: n, Offset: -1}, func(r *Record) bool {
+	err = c.Consume(ctx, Read{Topic: klammapi.AuditTopic, Partition: -1, Last: n, Offset: -1}, func(r *kgo.Record) bool {
 		var change klammapi.Change
 		if json.Unmarshal(r.Value, &change) == nil && change.What != "" {
 			out = append(out, change)

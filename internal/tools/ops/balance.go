@@ -19,14 +19,14 @@ const DefaultThrottle = 50_000_000
 // Balance describes what is left to do for an even cluster, or for an empty broker. All of it follows from the state of
 // the cluster, so any client can continue what another has begun.
 type Balance struct {
-	Plan      *Plan   `json:"plan"`
-	Shares    []Share `json:"shares"`
-	Bytes     Bytes   `json:"bytes"`     // to copy for the plan
-	Moving    int     `json:"moving"`    // partitions that move already
-	Elections int     `json:"elections"` // partitions whose preferred leader is in sync, but does not lead
-	Throttle  Bytes   `json:"throttle"`  // the rate of a throttle that is set; 0 for none
-	Throttled bool    `json:"throttled"` // a balance or a removal has set the throttle, and its end takes that back
-	Retired   Brokers `json:"retired"`   // running brokers that get no copies
+	Plan      *Plan            `json:"plan"`
+	Shares    []Share          `json:"shares"`
+	Bytes     klammapi.Bytes   `json:"bytes"`     // to copy for the plan
+	Moving    int              `json:"moving"`    // partitions that move already
+	Elections int              `json:"elections"` // partitions whose preferred leader is in sync, but does not lead
+	Throttle  klammapi.Bytes   `json:"throttle"`  // the rate of a throttle that is set; 0 for none
+	Throttled bool             `json:"throttled"` // a balance or a removal has set the throttle, and its end takes that back
+	Retired   klammapi.Brokers `json:"retired"`   // running brokers that get no copies
 }
 
 // IsDone reports whether nothing is left to do.
@@ -81,7 +81,7 @@ func (c *Client) planBalance(ctx context.Context, t Target) (*Balance, error) {
 		return nil, err
 	}
 	b := &Balance{Plan: plan, Shares: plan.Shares, Bytes: plan.Bytes(), Moving: moving, Throttle: klammapi.ThrottleOf(brokers),
-		Retired: append(Brokers{}, without(retired, without(retired, m.Brokers.NodeIDs()))...)}
+		Retired: append(klammapi.Brokers{}, without(retired, without(retired, m.Brokers.NodeIDs()))...)}
 	note, isKept, err := c.keptThrottles(ctx)
 	if err != nil {
 		return nil, err
@@ -97,8 +97,8 @@ func (c *Client) planBalance(ctx context.Context, t Target) (*Balance, error) {
 
 // Unfinished names a balance or removals that have begun.
 type Unfinished struct {
-	Balancing bool    // a balance or a removal has set a throttle
-	Removing  Brokers // retired brokers that still run
+	Balancing bool             // a balance or a removal has set a throttle
+	Removing  klammapi.Brokers // retired brokers that still run
 }
 
 // Unfinished is much cheaper than a plan. It leaves out what the controller does not tell.
@@ -140,18 +140,18 @@ func checkSources(plan *Plan, topics kadm.TopicDetails) error {
 	if names == nil {
 		return nil
 	}
-	return &Error{Kind: Failed, Text: fmt.Sprintf("%s cannot move without a leader: %s", Plural(len(names), "partition"), klammapi.Some(names)),
+	return &Error{Kind: Failed, Text: fmt.Sprintf("%s cannot move without a leader: %s", klammapi.Plural(len(names), "partition"), klammapi.Some(names)),
 		Next: "For the reason: klamm doctor"}
 }
 
 // checkSpace refuses a plan that would wait for space. Replicas that leave do not count, because they stay until their
 // reassignments have ended.
-func checkSpace(plan *Plan, brokers []Broker) error {
-	arriving := map[int32]Bytes{}
+func checkSpace(plan *Plan, brokers []klammapi.Broker) error {
+	arriving := map[int32]klammapi.Bytes{}
 	for _, m := range plan.Partitions {
 		added := without(m.Replicas, m.From)
 		for _, id := range added {
-			arriving[id] += m.Bytes / Bytes(len(added))
+			arriving[id] += m.Bytes / klammapi.Bytes(len(added))
 		}
 	}
 	for _, b := range brokers {

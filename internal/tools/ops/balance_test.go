@@ -5,21 +5,23 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"klamm/internal/klammapi"
 )
 
 func TestAPlanMustFitOnTheDisks(t *testing.T) {
-	plan := &Plan{Partitions: []Move{{From: Brokers{1}, Replicas: Brokers{2, 3}, Bytes: 2000}}}
-	if err := checkSpace(plan, []Broker{{ID: 1}, {ID: 2, Free: 1200}, {ID: 3, Free: -1}}); err != nil {
+	plan := &Plan{Partitions: []Move{{From: klammapi.Brokers{1}, Replicas: klammapi.Brokers{2, 3}, Bytes: 2000}}}
+	if err := checkSpace(plan, []klammapi.Broker{{ID: 1}, {ID: 2, Free: 1200}, {ID: 3, Free: -1}}); err != nil {
 		t.Error(err)
 	}
-	if err := checkSpace(plan, []Broker{{ID: 2, Free: 1200}, {ID: 3, Free: 1050}}); err == nil || !strings.Contains(err.Error(), "broker 3 would get") {
+	if err := checkSpace(plan, []klammapi.Broker{{ID: 2, Free: 1200}, {ID: 3, Free: 1050}}); err == nil || !strings.Contains(err.Error(), "broker 3 would get") {
 		t.Errorf("a disk that would be almost full: %v", err)
 	}
 }
 
 func TestPartitionsThatLoseARackAreNamed(t *testing.T) {
 	plan := &Plan{Shares: []Share{{Broker: 1, Rack: "a"}, {Broker: 2, Rack: "a"}, {Broker: 3, Rack: "b"}, {Broker: 4, Rack: "c"}},
-		Partitions: []Move{{Topic: "t", From: Brokers{1, 4}, Replicas: Brokers{1, 3}}, {Topic: "t", Partition: 1, From: Brokers{1, 3, 4}, Replicas: Brokers{1, 3, 2}}}}
+		Partitions: []Move{{Topic: "t", From: klammapi.Brokers{1, 4}, Replicas: klammapi.Brokers{1, 3}}, {Topic: "t", Partition: 1, From: klammapi.Brokers{1, 3, 4}, Replicas: klammapi.Brokers{1, 3, 2}}}}
 	if got := losingRacks(plan); !slices.Equal(got, []string{"t-1"}) {
 		t.Error(got)
 	}
@@ -27,9 +29,9 @@ func TestPartitionsThatLoseARackAreNamed(t *testing.T) {
 
 func TestASuccessorKeepsTheNumberOfEtcdMembers(t *testing.T) {
 	// A member is the id of its broker, followed by l for a learner or d if it does not answer.
-	members := func(list string) (out []EtcdMember) {
+	members := func(list string) (out []klammapi.EtcdMember) {
 		for _, m := range strings.Fields(list) {
-			member := EtcdMember{Broker: m[:1], Address: "host" + m[:1] + ":2380", Role: "voter", State: "runs"}
+			member := klammapi.EtcdMember{Broker: m[:1], Address: "host" + m[:1] + ":2380", Role: "voter", State: "runs"}
 			if strings.Contains(m, "l") {
 				member.Role = "learner"
 			}
@@ -40,7 +42,7 @@ func TestASuccessorKeepsTheNumberOfEtcdMembers(t *testing.T) {
 		}
 		return out
 	}
-	staying := []Broker{{ID: 2, Rack: "b"}, {ID: 3, Rack: "c"}, {ID: 4, Rack: "b"}, {ID: 5, Rack: "a"}}
+	staying := []klammapi.Broker{{ID: 2, Rack: "b"}, {ID: 3, Rack: "c"}, {ID: 4, Rack: "b"}, {ID: 5, Rack: "a"}}
 	for _, tc := range []struct {
 		members, wanted string
 		brokers         int

@@ -18,12 +18,12 @@ import (
 
 // BrokerReport is the output of `broker show`.
 type BrokerReport struct {
-	Broker
-	Behind  int      `json:"notInSync"` // copies on this broker that are not in sync
-	LogDirs []LogDir `json:"logDirs"`
+	klammapi.Broker
+	Behind  int               `json:"notInSync"` // copies on this broker that are not in sync
+	LogDirs []klammapi.LogDir `json:"logDirs"`
 
-	all        []Broker // of the cluster
-	onlyInSync int      // see Remedies
+	all        []klammapi.Broker // of the cluster
+	onlyInSync int               // see Remedies
 }
 
 // BrokerReport reports on one broker.
@@ -32,13 +32,13 @@ func (c *Client) BrokerReport(ctx context.Context, id int32) (*BrokerReport, err
 	if err != nil {
 		return nil, err
 	}
-	at := slices.IndexFunc(all, func(b Broker) bool { return b.ID == id })
-	r := &BrokerReport{LogDirs: []LogDir{}, all: all}
+	at := slices.IndexFunc(all, func(b klammapi.Broker) bool { return b.ID == id })
+	r := &BrokerReport{LogDirs: []klammapi.LogDir{}, all: all}
 	switch {
 	case at >= 0:
 		r.Broker = all[at]
 	case c.isAwaited(ctx, id):
-		r.Broker = Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1, Total: -1}
+		r.Broker = klammapi.Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1, Total: -1}
 	default:
 		return nil, noBroker(id, all)
 	}
@@ -74,8 +74,8 @@ func (c *Client) LastAddress(ctx context.Context, id int32) (address string) {
 	return address
 }
 
-func noBroker(id int32, all []Broker) error {
-	ids := make(Brokers, len(all))
+func noBroker(id int32, all []klammapi.Broker) error {
+	ids := make(klammapi.Brokers, len(all))
 	for i, b := range all {
 		ids[i] = b.ID
 	}
@@ -99,7 +99,7 @@ func (c *Client) notRunning(ctx context.Context, id int32) error {
 // Runs returns the release of a broker, such as "klamm 1.0" or "Kafka 3.9", or "" if the broker does not answer. For
 // Kafka it is a guess from the requests that the broker supports.
 func (c *Client) Runs(ctx context.Context, id int32) string {
-	var own Release
+	var own klammapi.Release
 	if c.AskBroker(ctx, id, "/broker", &own) == nil {
 		return strings.TrimSpace("klamm " + own.Version)
 	}
@@ -195,13 +195,13 @@ func (c *Client) SetLogLevel(ctx context.Context, broker int32, logger, level st
 
 // BrokerRemoval describes the removal of a broker that will not return.
 type BrokerRemoval struct {
-	Broker    int32       `json:"broker"`
-	Plan      *Plan       `json:"plan"`      // moves its copies to other brokers
-	Bytes     Bytes       `json:"bytes"`     // to copy
-	Lost      []string    `json:"lost"`      // partitions of which only this broker has all records
-	Leftovers []Leftover  `json:"leftovers"` // replicas that the broker would have to remove if it returned
-	Deletions []string    `json:"deletions"` // topics whose deletion waits for the broker
-	Trash     []TrashLoss `json:"trash"`     // deleted topics with copies on the broker
+	Broker    int32               `json:"broker"`
+	Plan      *Plan               `json:"plan"`      // moves its copies to other brokers
+	Bytes     klammapi.Bytes      `json:"bytes"`     // to copy
+	Lost      []string            `json:"lost"`      // partitions of which only this broker has all records
+	Leftovers []klammapi.Leftover `json:"leftovers"` // replicas that the broker would have to remove if it returned
+	Deletions []string            `json:"deletions"` // topics whose deletion waits for the broker
+	Trash     []TrashLoss         `json:"trash"`     // deleted topics with copies on the broker
 	// HoldsVersion reports that the cluster's version waits for the broker, which last ran an older release.
 	HoldsVersion bool `json:"holdsVersion"`
 	// IsMember reports that it was not given up yet, so the others may keep records for its defaults and its clock.
@@ -221,8 +221,8 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	if err != nil {
 		return nil, err
 	}
-	f := &BrokerRemoval{Broker: id, Plan: &Plan{Version: 1, Partitions: []Move{}}, Lost: []string{}, Leftovers: []Leftover{}, Deletions: []string{}, Trash: []TrashLoss{}}
-	at := slices.IndexFunc(all, func(b Broker) bool { return b.ID == id })
+	f := &BrokerRemoval{Broker: id, Plan: &Plan{Version: 1, Partitions: []Move{}}, Lost: []string{}, Leftovers: []klammapi.Leftover{}, Deletions: []string{}, Trash: []TrashLoss{}}
+	at := slices.IndexFunc(all, func(b klammapi.Broker) bool { return b.ID == id })
 	if at >= 0 && !all[at].Away() {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is running", id), Next: fmt.Sprintf("To empty it: klamm broker decommission %d", id)}
 	}
@@ -233,7 +233,7 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	if err != nil && !isNotKlamm(err) {
 		return nil, err
 	}
-	f.Leftovers = append(f.Leftovers, slices.DeleteFunc(left, func(l Leftover) bool { return l.Broker != id })...)
+	f.Leftovers = append(f.Leftovers, slices.DeleteFunc(left, func(l klammapi.Leftover) bool { return l.Broker != id })...)
 	deletions, err := c.Deletions(ctx)
 	if err != nil && !isNotKlamm(err) {
 		return nil, err

@@ -202,7 +202,7 @@ func unprunedError(left klammapi.BucketUnpruned) error {
 	case left.Partitions > 0:
 		return &Error{Kind: Partial, Next: "Prune again when they have leaders: klamm partition list --offline",
 			Text: fmt.Sprintf("the earlier restore points are gone, but not the old objects of %s without a leader, such as %s",
-				Plural(left.Partitions, "partition"), cmp.Or(left.First, "one that ACLs hide"))}
+				klammapi.Plural(left.Partitions, "partition"), cmp.Or(left.First, "one that ACLs hide"))}
 	}
 	return nil
 }
@@ -223,7 +223,7 @@ func (c *Client) leftInBucket(ctx context.Context, topic, what string) string {
 		return "The topic's last restore point in the bucket has none of its records. Earlier points may have some."
 	}
 	d := max(time.Duration(left.LeftMs)*time.Millisecond, time.Minute).Round(time.Minute)
-	return fmt.Sprintf("The bucket still has %s for %s, and some hours more.", what, Duration(d))
+	return fmt.Sprintf("The bucket still has %s for %s, and some hours more.", what, klammapi.Duration(d))
 }
 
 // TopicInBucket says what the backup keeps of a purged topic. It returns nothing if there is no copy.

@@ -12,21 +12,21 @@ import (
 
 // Fillable is a partition without a leader, beside its copy in the backup.
 type Fillable struct {
-	Name      string    `json:"-" col:"PARTITION,name"`
-	Topic     string    `json:"topic"`
-	Partition int32     `json:"partition"`
-	Brokers   Brokers   `json:"brokers" col:"RUNNING"` // with a replica that can be elected
-	Away      Brokers   `json:"away" col:"DOWN"`
-	LogEnd    int64     `json:"logEnd" col:"LOG END"` // of the longest running replica
-	CopyStart int64     `json:"copyStart"`
-	CopyEnd   int64     `json:"copyEnd"`
-	Copy      string    `json:"-" col:"BACKUP"`
-	AsOf      time.Time `json:"asOf,omitzero"`
-	Bytes     Bytes     `json:"bytes" col:"DOWNLOAD"`
+	Name      string           `json:"-" col:"PARTITION,name"`
+	Topic     string           `json:"topic"`
+	Partition int32            `json:"partition"`
+	Brokers   klammapi.Brokers `json:"brokers" col:"RUNNING"` // with a replica that can be elected
+	Away      klammapi.Brokers `json:"away" col:"DOWN"`
+	LogEnd    int64            `json:"logEnd" col:"LOG END"` // of the longest running replica
+	CopyStart int64            `json:"copyStart"`
+	CopyEnd   int64            `json:"copyEnd"`
+	Copy      string           `json:"-" col:"BACKUP"`
+	AsOf      time.Time        `json:"asOf,omitzero"`
+	Bytes     klammapi.Bytes   `json:"bytes" col:"DOWNLOAD"`
 	// Unread is a restore point that cannot be read, and may have later records.
 	Unread time.Time `json:"unread,omitzero"`
 
-	lacking Brokers
+	lacking klammapi.Brokers
 }
 
 // IsUnused reports an internal partition that has never had a record, as far as the backup knows.
@@ -104,7 +104,7 @@ func (c *Client) Fill(ctx context.Context, q klammapi.BucketFill, plan []Fillabl
 	if err := checkKnown(plan); err != nil && !q.SkipDamaged {
 		return err
 	}
-	f := &filling{Client: c, q: q, planned: map[string]Brokers{}, show: show}
+	f := &filling{Client: c, q: q, planned: map[string]klammapi.Brokers{}, show: show}
 	for _, p := range plan {
 		f.planned[p.Name] = p.Brokers
 	}
@@ -120,9 +120,9 @@ func (c *Client) Fill(ctx context.Context, q klammapi.BucketFill, plan []Fillabl
 type filling struct {
 	*Client
 	q           klammapi.BucketFill
-	planned     map[string]Brokers // the user has agreed to no other election, and to none without these replicas
+	planned     map[string]klammapi.Brokers // the user has agreed to no other election, and to none without these replicas
 	show        func(klammapi.BucketDownload)
-	downloading Brokers
+	downloading klammapi.Brokers
 }
 
 // advance compares again, because a broker may have restarted or returned. It elects if no replica lacks anything, and
@@ -133,7 +133,7 @@ func (f *filling) advance(ctx context.Context) (done bool, _ error) {
 		return false, err
 	}
 	var offline []PartitionState
-	var lacking Brokers
+	var lacking klammapi.Brokers
 	for _, p := range slices.DeleteFunc(plan, func(p Fillable) bool { return len(f.planned[p.Name]) == 0 }) {
 		for _, id := range f.planned[p.Name] {
 			if !slices.Contains(p.Brokers, id) {

@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
+	"klamm/internal/klammapi"
 )
 
 // A deletion that waits for absent brokers is cancelled in two steps: it is finished without them, and the topic is
@@ -15,7 +16,7 @@ import (
 
 // CanCancel reports whether a deletion waits only for brokers that it can finish without, whether each partition has a
 // copy on another broker, and whether the trash has the topic.
-func CanCancel(d Deletion, trash []DeletedTopic) bool {
+func CanCancel(d klammapi.Deletion, trash []klammapi.DeletedTopic) bool {
 	absent := d.Absent()
 	hasCopy := map[int32]bool{}
 	for _, replica := range d.Replicas {
@@ -30,20 +31,20 @@ func CanCancel(d Deletion, trash []DeletedTopic) bool {
 			return false
 		}
 	}
-	return len(absent) > 0 && slices.ContainsFunc(trash, func(k DeletedTopic) bool { return k.TopicID == d.TopicID })
+	return len(absent) > 0 && slices.ContainsFunc(trash, func(k klammapi.DeletedTopic) bool { return k.TopicID == d.TopicID })
 }
 
 // pendingDeletion returns the deletion of a topic, or nil.
-func (c *Client) pendingDeletion(ctx context.Context, topicID string) (*Deletion, error) {
+func (c *Client) pendingDeletion(ctx context.Context, topicID string) (*klammapi.Deletion, error) {
 	all, err := c.Deletions(ctx)
-	if at := slices.IndexFunc(all, func(d Deletion) bool { return d.TopicID == topicID }); at >= 0 {
+	if at := slices.IndexFunc(all, func(d klammapi.Deletion) bool { return d.TopicID == topicID }); at >= 0 {
 		return &all[at], nil
 	}
 	return nil, err
 }
 
 // DeletionToCancel returns the deletion of a topic, or an error unless it can be cancelled.
-func (c *Client) DeletionToCancel(ctx context.Context, topicID string) (*Deletion, error) {
+func (c *Client) DeletionToCancel(ctx context.Context, topicID string) (*klammapi.Deletion, error) {
 	d, err := c.pendingDeletion(ctx, topicID)
 	trash, trashErr := c.DeletedTopics(ctx)
 	switch {
@@ -59,7 +60,7 @@ func (c *Client) DeletionToCancel(ctx context.Context, topicID string) (*Deletio
 }
 
 // CancelWarnings describes the effects of cancelling a deletion.
-func CancelWarnings(d *Deletion) (out []string) {
+func CancelWarnings(d *klammapi.Deletion) (out []string) {
 	for _, id := range d.Absent() {
 		out = append(out, fmt.Sprintf("Broker %d is down. If it runs klamm, it catches up when it returns. If it runs "+
 			"Kafka, remove its replicas of %s by hand before it starts.", id, d.Topic))
@@ -69,7 +70,7 @@ func CancelWarnings(d *Deletion) (out []string) {
 }
 
 // FinishWithoutAbsent finishes a deletion without the absent brokers, and waits until it or ctx has ended.
-func (c *Client) FinishWithoutAbsent(ctx context.Context, d *Deletion) error {
+func (c *Client) FinishWithoutAbsent(ctx context.Context, d *klammapi.Deletion) error {
 	for _, id := range d.Absent() {
 		if err := c.FinishDeletion(ctx, d.Topic, id); err != nil {
 			return err

@@ -20,9 +20,9 @@ import (
 
 // Cluster describes a cluster.
 type Cluster struct {
-	ID         string  `json:"id"`
-	Controller int32   `json:"controller"`
-	Brokers    Brokers `json:"brokers"`
+	ID         string           `json:"id"`
+	Controller int32            `json:"controller"`
+	Brokers    klammapi.Brokers `json:"brokers"`
 
 	hosts []kmsg.MetadataResponseBroker
 }
@@ -39,7 +39,7 @@ func (c *Client) askCluster(ctx context.Context) (*Cluster, error) {
 	if err != nil {
 		return nil, c.withReadiness(ctx, c.failed("ask for the brokers", err))
 	}
-	out := &Cluster{ID: deref(m.ClusterID), Controller: m.ControllerID, Brokers: make(Brokers, len(m.Brokers)), hosts: m.Brokers}
+	out := &Cluster{ID: deref(m.ClusterID), Controller: m.ControllerID, Brokers: make(klammapi.Brokers, len(m.Brokers)), hosts: m.Brokers}
 	for i, b := range m.Brokers {
 		out.Brokers[i] = b.NodeID
 	}
@@ -106,10 +106,10 @@ func (c *Client) askSeeds(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg
 // Overview is the output of `cluster show`.
 type Overview struct {
 	Cluster
-	Topics     int   `json:"topics"`
-	Partitions int   `json:"partitions"`
-	Problems   int   `json:"notWhole"` // partitions without a leader or with a copy that is not in sync
-	Bytes      Bytes `json:"bytes"`    // of all copies; -1 if no broker reports it
+	Topics     int            `json:"topics"`
+	Partitions int            `json:"partitions"`
+	Problems   int            `json:"notWhole"` // partitions without a leader or with a copy that is not in sync
+	Bytes      klammapi.Bytes `json:"bytes"`    // of all copies; -1 if no broker reports it
 }
 
 // Overview returns the cluster with its topics in numbers.
@@ -142,12 +142,12 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 
 // PartitionState is a partition with its leader and copies.
 type PartitionState struct {
-	Name      string  `json:"-" col:",name,wide"`
-	Topic     string  `json:"topic" col:"TOPIC"`
-	Partition int32   `json:"partition" col:"PARTITION"`
-	Leader    int32   `json:"leader" col:"LEADER"`
-	Copies    Brokers `json:"copies" col:"REPLICAS"`
-	InSync    Brokers `json:"inSync" col:"ISR"`
+	Name      string           `json:"-" col:",name,wide"`
+	Topic     string           `json:"topic" col:"TOPIC"`
+	Partition int32            `json:"partition" col:"PARTITION"`
+	Leader    int32            `json:"leader" col:"LEADER"`
+	Copies    klammapi.Brokers `json:"copies" col:"REPLICAS"`
+	InSync    klammapi.Brokers `json:"inSync" col:"ISR"`
 }
 
 // Partitions returns the partitions of a topic, or of all topics for "".

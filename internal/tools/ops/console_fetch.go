@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/wait"
@@ -46,7 +47,7 @@ type consoleFetch struct {
 	until map[int32]int64 // nil if the read does not end
 	since time.Time       // for startByTime
 	bytes int             // the limit of a response
-	yield func(*Record) bool
+	yield func(*kgo.Record) bool
 	// committed leaves out aborted records, and waits at an open transaction.
 	committed bool
 
@@ -59,7 +60,7 @@ type consoleFetch struct {
 }
 
 // fetch is like read, for the console. yield may lower an offset in until to end the read of that partition.
-func (c *Client) fetch(ctx context.Context, r Read, topic kadm.TopicDetail, from, until map[int32]int64, yield func(*Record) bool) error {
+func (c *Client) fetch(ctx context.Context, r Read, topic kadm.TopicDetail, from, until map[int32]int64, yield func(*kgo.Record) bool) error {
 	held := fetchPartitionCost * len(topic.Partitions)
 	if err := r.Meter.Reserve(ctx, held); err != nil {
 		return err

@@ -25,7 +25,7 @@ type CopyRequest struct {
 	// Read selects the records by Topic, Partition, Since, Offset, Last and Among.
 	Read Read
 	// Selects is the filter. The record is only valid during the call. An error ends the copy at that record.
-	Selects func(*Record) (bool, error)
+	Selects func(*kgo.Record) (bool, error)
 	Limit   int // 0 for none
 	// Resume is the Rest of an earlier copy. It replaces the selection of Read.
 	Resume []string
@@ -138,7 +138,7 @@ func (cp *Copy) keepNewest(ctx context.Context) error {
 		}
 	}
 	var kept byTime
-	err := cp.read(ctx, func(_ *recordfile.Record, rec *Record) error {
+	err := cp.read(ctx, func(_ *recordfile.Record, rec *kgo.Record) error {
 		if r.Among == nil || r.Among(rec) {
 			if heap.Push(&kept, placeOf(rec)); len(kept) > r.Last {
 				heap.Pop(&kept)
@@ -183,15 +183,15 @@ func (cp *Copy) readableEnd(p int32) int64 { return min(cp.rest.until[p], cp.sou
 
 // read passes the committed records of the rest, as they are stored and for a filter. Both are only valid during the
 // call.
-func (cp *Copy) read(ctx context.Context, use func(*recordfile.Record, *Record) error) error {
+func (cp *Copy) read(ctx context.Context, use func(*recordfile.Record, *kgo.Record) error) error {
 	until := make([]int64, len(cp.rest.until))
 	for p := range until {
 		until[p] = cp.readableEnd(int32(p))
 	}
 	cp.reading = cp.source.within(slices.Clone(cp.rest.from), until)
-	var rec Record
+	var rec kgo.Record
 	return cp.reading.Run(ctx, func(r *recordfile.Record) error {
-		rec = Record{Topic: cp.Read.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: time.UnixMilli(r.Timestamp),
+		rec = kgo.Record{Topic: cp.Read.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: time.UnixMilli(r.Timestamp),
 			Key: r.Key, Value: r.Value, Headers: rec.Headers[:0]}
 		for _, h := range r.Headers {
 			rec.Headers = append(rec.Headers, kgo.RecordHeader(h))
@@ -207,7 +207,7 @@ func (cp *Copy) Progress() (passed, all int64) { return cp.reading.Progress() }
 func (cp *Copy) Copied() (confirmed, inDoubt int) { return cp.target.Written, cp.target.InDoubt }
 
 // selects counts a record, and returns its partition in the target, or -1 if it is not to be copied.
-func (cp *Copy) selects(r *recordfile.Record, rec *Record) (target int32, err error) {
+func (cp *Copy) selects(r *recordfile.Record, rec *kgo.Record) (target int32, err error) {
 	target = cp.Partitioner.place(r, cp.target.Partitions())
 	if cp.rest.excludes(rec, target) {
 		return -1, nil
@@ -227,7 +227,7 @@ func (cp *Copy) selects(r *recordfile.Record, rec *Record) (target int32, err er
 // Count reads the records, and writes none. It calls progress now and then.
 func (cp *Copy) Count(ctx context.Context, progress func()) error {
 	cp.restartCounts()
-	err := cp.read(ctx, func(r *recordfile.Record, rec *Record) error {
+	err := cp.read(ctx, func(r *recordfile.Record, rec *kgo.Record) error {
 		if _, err := cp.selects(r, rec); err != nil {
 			return err
 		}
@@ -255,7 +255,7 @@ func (cp *Copy) passed(progress func()) error {
 func (cp *Copy) Run(ctx context.Context, progress func()) error {
 	cp.restartCounts()
 	partition := int32(0)
-	err := cp.read(ctx, func(r *recordfile.Record, rec *Record) error {
+	err := cp.read(ctx, func(r *recordfile.Record, rec *kgo.Record) error {
 		// A chunk that an earlier copy has written in part must stay one, because its mark describes all of it.
 		isDue := r.Partition != partition || cp.chunkSize >= chunkBytes
 		if m := cp.rest.mark; m != nil && r.Partition == partition && partition == m.partition {
@@ -310,7 +310,7 @@ func (cp *Copy) stopAt(ctx context.Context, r *recordfile.Record, cause error, p
 }
 
 // collect adds a record to the chunk.
-func (cp *Copy) collect(r *recordfile.Record, rec *Record, target int32) {
+func (cp *Copy) collect(r *recordfile.Record, rec *kgo.Record, target int32) {
 	own := outgoing{Record: *r, source: r.Partition}
 	own.Partition, own.Key, own.Value = target, bytes.Clone(r.Key), bytes.Clone(r.Value)
 	for i, h := range own.Headers { // the list is not shared, but the values are

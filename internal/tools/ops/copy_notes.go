@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/recordfile"
 )
 
@@ -25,7 +26,7 @@ func (cp *Copy) choosePartitioner(ctx context.Context, c *Client) error {
 	for p := targets; p < len(cp.rest.from) && cp.Partitioner == SamePartition; p++ {
 		if cp.rest.from[p] < cp.rest.until[p] {
 			return &Error{Kind: Usage, Text: fmt.Sprintf("--partitioner same needs a partition %d in %s, which has %s", p, cp.To,
-				Plural(targets, "partition")), Next: "Leave it out, so that the keys choose the partitions."}
+				klammapi.Plural(targets, "partition")), Next: "Leave it out, so that the keys choose the partitions."}
 		}
 	}
 	if targets > 1 && slices.Contains(cp.target.leaders.topic.AuthorizedOperations, kadm.OpRead) {
@@ -119,7 +120,7 @@ func (cp *Copy) Plan() (out []string) {
 		out = append(out, "The copies get new timestamps.")
 	}
 	if n := cp.tally.tombstones; n > 0 { // dead letters of a share group have no values unless it is set to copy them
-		out = append(out, "The selection has "+Plural(n, "record")+" without a value.")
+		out = append(out, "The selection has "+klammapi.Plural(n, "record")+" without a value.")
 	}
 	return out
 }
@@ -129,7 +130,7 @@ func (cp *Copy) Warnings() (out []string) {
 	add := func(format string, args ...any) { out = append(out, "Warning: "+fmt.Sprintf(format, args...)) }
 	t, settings := cp.tally, cp.target.leaders.settings
 	if cp.deleted > 0 {
-		add("%s no longer has %s that the first copy had not reached. Their records are missing.", cp.Read.Topic, Plural(int(cp.deleted), "offset"))
+		add("%s no longer has %s that the first copy had not reached. Their records are missing.", cp.Read.Topic, klammapi.Plural(int(cp.deleted), "offset"))
 	}
 	if t.repeats {
 		add("the partitions of %s or the partitioner have changed since the first copy, so some of its last records are copied again.", cp.To)
@@ -139,18 +140,18 @@ func (cp *Copy) Warnings() (out []string) {
 			add("%s is compacted. The copies replace the values that their keys have there, even newer ones, and tombstones delete them.", cp.To)
 		}
 		if t.keyless > 0 {
-			add("%s is compacted, so it refuses %s without a key. The copy stops at the first.", cp.To, Plural(t.keyless, "record"))
+			add("%s is compacted, so it refuses %s without a key. The copy stops at the first.", cp.To, klammapi.Plural(t.keyless, "record"))
 		}
 	}
 	if t.misplaced > 0 {
-		add("the keys of %s fit %s, which puts %s into another partition. To follow it, add --partitioner %[2]s.", cp.To, cp.fitting, Plural(t.misplaced, "record"))
+		add("the keys of %s fit %s, which puts %s into another partition. To follow it, add --partitioner %[2]s.", cp.To, cp.fitting, klammapi.Plural(t.misplaced, "record"))
 	}
 	if cp.hasKeys && cp.fitting == "" && cp.Partitioner != SamePartition && t.keyed > 0 {
 		add("the keys of %s fit no partitioner that klamm knows, so a copy may get another partition than the other records of its key.", cp.To)
 	}
 	if t.expired > 0 {
 		add("the retention of %s may soon delete %s with an older timestamp. Leave out --keep-timestamps, or keep them: %s",
-			cp.To, Plural(t.expired, "record"), shell.Command("klamm topic alter", cp.To, "retention.ms=-1"))
+			cp.To, klammapi.Plural(t.expired, "record"), shell.Command("klamm topic alter", cp.To, "retention.ms=-1"))
 	}
 	if cp.KeepTimestamps && (cp.target.Restamped || settings["message.timestamp.type"] == "LogAppendTime") {
 		add("%s has message.timestamp.type=LogAppendTime, so it replaces the timestamps.", cp.To)

@@ -15,10 +15,10 @@ import (
 )
 
 // Counts returns the numbers of the partitions that the user may see. The caller must not change them.
-func (c *Client) Counts(ctx context.Context) (*PartitionCounts, error) {
-	return c.counts.get(c.reuse, func() (*PartitionCounts, error) {
+func (c *Client) Counts(ctx context.Context) (*klammapi.PartitionCounts, error) {
+	return c.counts.get(c.reuse, func() (*klammapi.PartitionCounts, error) {
 		if c.forConsole() {
-			n := &PartitionCounts{}
+			n := &klammapi.PartitionCounts{}
 			return n, c.askSeed(ctx, &wire.OwnRequest{Path: "/partitions"}, n)
 		}
 		all, err := c.allMetadata(ctx)
@@ -29,8 +29,8 @@ func (c *Client) Counts(ctx context.Context) (*PartitionCounts, error) {
 	})
 }
 
-func countAll(all *kmsg.MetadataResponse) *PartitionCounts {
-	n := &PartitionCounts{}
+func countAll(all *kmsg.MetadataResponse) *klammapi.PartitionCounts {
+	n := &klammapi.PartitionCounts{}
 	for i := range all.Topics {
 		t := &all.Topics[i]
 		n.AddTopic(t.IsInternal || deref(t.Topic) == klammapi.AuditTopic)
@@ -46,7 +46,7 @@ func countAll(all *kmsg.MetadataResponse) *PartitionCounts {
 const statusTries = 3
 
 // status asks a broker for its status. Those of Apache Kafka send a list of all their logs.
-func (c *Client) status(ctx context.Context, broker int32) (BrokerStatus, error) {
+func (c *Client) status(ctx context.Context, broker int32) (klammapi.BrokerStatus, error) {
 	s := klammapi.UnknownStatus()
 	err := c.AskBroker(ctx, broker, "/status", &s)
 	for try := 1; try < statusTries && kgo.IsRetryableBrokerErr(err) && !timedOut(err); try++ {
@@ -65,27 +65,27 @@ func (c *Client) status(ctx context.Context, broker int32) (BrokerStatus, error)
 			s.FailedDirs = append(s.FailedDirs, dir.Dir)
 			continue
 		}
-		bytes := Bytes(0)
+		bytes := klammapi.Bytes(0)
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
-				bytes += Bytes(p.Size)
+				bytes += klammapi.Bytes(p.Size)
 			}
 		}
-		s.AddDir(bytes, Bytes(dir.UsableBytes), Bytes(dir.TotalBytes))
+		s.AddDir(bytes, klammapi.Bytes(dir.UsableBytes), klammapi.Bytes(dir.TotalBytes))
 	}
 	return s, nil
 }
 
 // BrokerList returns the live brokers, and those that only appear in assignments. The latter have the address
 // AwayAddress.
-func (c *Client) BrokerList(ctx context.Context) ([]Broker, error) {
+func (c *Client) BrokerList(ctx context.Context) ([]klammapi.Broker, error) {
 	out, err := c.KnownBrokers(ctx)
 	c.addStatus(ctx, out)
 	return out, err
 }
 
 // KnownBrokers is BrokerList without the status of the brokers. It asks only one broker.
-func (c *Client) KnownBrokers(ctx context.Context) ([]Broker, error) {
+func (c *Client) KnownBrokers(ctx context.Context) ([]klammapi.Broker, error) {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return nil, err
@@ -94,13 +94,13 @@ func (c *Client) KnownBrokers(ctx context.Context) ([]Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make([]Broker, len(cluster.hosts))
+	out := make([]klammapi.Broker, len(cluster.hosts))
 	for i, b := range cluster.hosts {
-		out[i] = Broker{ID: b.NodeID, Controller: b.NodeID == cluster.Controller, Address: fmt.Sprintf("%s:%d", b.Host, b.Port), Rack: deref(b.Rack), Bytes: -1, Free: -1, Total: -1}
+		out[i] = klammapi.Broker{ID: b.NodeID, Controller: b.NodeID == cluster.Controller, Address: fmt.Sprintf("%s:%d", b.Host, b.Port), Rack: deref(b.Rack), Bytes: -1, Free: -1, Total: -1}
 	}
 	for id := range counts.Brokers {
 		if !slices.Contains(cluster.Brokers, id) {
-			out = append(out, Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1, Total: -1})
+			out = append(out, klammapi.Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1, Total: -1})
 		}
 	}
 	for i := range out {
@@ -108,12 +108,12 @@ func (c *Client) KnownBrokers(ctx context.Context) ([]Broker, error) {
 			out[i].Leads, out[i].Copies = n.Leads, n.Copies
 		}
 	}
-	slices.SortFunc(out, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(out, func(a, b klammapi.Broker) int { return cmp.Compare(a.ID, b.ID) })
 	return out, nil
 }
 
 // addStatus asks all brokers at once.
-func (c *Client) addStatus(ctx context.Context, brokers []Broker) {
+func (c *Client) addStatus(ctx context.Context, brokers []klammapi.Broker) {
 	var all sync.WaitGroup
 	for i := range brokers {
 		all.Go(func() { brokers[i] = c.WithStatus(ctx, brokers[i]) })
@@ -122,7 +122,7 @@ func (c *Client) addStatus(ctx context.Context, brokers []Broker) {
 }
 
 // WithStatus asks a live broker for its status. Values that arrive too late stay unknown.
-func (c *Client) WithStatus(ctx context.Context, b Broker) Broker {
+func (c *Client) WithStatus(ctx context.Context, b klammapi.Broker) klammapi.Broker {
 	if !b.Away() {
 		ctx, cancel := c.soon(ctx)
 		defer cancel()

@@ -43,7 +43,7 @@ func (c *Client) CompareTopic(ctx context.Context, want NewTopic) error {
 	}
 	var differences []string
 	if n := len(detail.Partitions); want.Partitions > 0 && n != want.Partitions {
-		differences = append(differences, fmt.Sprintf("%s instead of %d", Plural(n, "partition"), want.Partitions))
+		differences = append(differences, fmt.Sprintf("%s instead of %d", klammapi.Plural(n, "partition"), want.Partitions))
 	}
 	factor := 0
 	for _, p := range detail.Partitions { // a partition has more replicas while it is reassigned

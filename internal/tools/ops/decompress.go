@@ -34,7 +34,7 @@ type batchDecoder struct {
 }
 
 // decode returns the records of the batch from an offset on, and the offset after it.
-func (d *batchDecoder) decode(topic string, partition int32, from int64, batch []byte) (records []*Record, next int64, err error) {
+func (d *batchDecoder) decode(topic string, partition int32, from int64, batch []byte) (records []*kgo.Record, next int64, err error) {
 	if h, err := record.ParseHeader(batch); err == nil && h.Codec() == record.None && !d.reserve(decodedMemory(batch[record.HeaderSize:])) {
 		return nil, 0, d.refused
 	}

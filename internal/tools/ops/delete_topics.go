@@ -23,7 +23,7 @@ const deletionPause = 500 * time.Millisecond
 // Partial if others were deleted. Its kind is TimedOut if a deletion has begun and waits.
 func (c *Client) DeleteTopics(ctx context.Context, names []string) (gone []string, err error) {
 	adm := kadm.NewClient(c.conn)
-	isKlamm := c.Ask(ctx, "/broker", &Release{}) == nil
+	isKlamm := c.Ask(ctx, "/broker", &klammapi.Release{}) == nil
 	if isKlamm {
 		adm.SetTimeoutMillis(int32(deletionPause.Milliseconds()))
 	}
@@ -93,7 +93,7 @@ func (c *Client) blockedDeletion(ctx context.Context, sorted []string) error {
 		if err != nil {
 			return blocked // the user may lack the permission to see deletions
 		}
-		at := slices.IndexFunc(all, func(d Deletion) bool {
+		at := slices.IndexFunc(all, func(d klammapi.Deletion) bool {
 			_, named := slices.BinarySearch(sorted, d.Topic)
 			return named && d.EndedAt == nil && isBlocked(&d)
 		})
@@ -107,7 +107,7 @@ func (c *Client) blockedDeletion(ctx context.Context, sorted []string) error {
 }
 
 // isBlocked reports whether a deletion needs a broker that is away, or a broker has failed to remove its replicas.
-func isBlocked(d *Deletion) bool {
+func isBlocked(d *klammapi.Deletion) bool {
 	return slices.ContainsFunc(d.Reasons, func(r klammapi.DeletionReason) bool {
 		// The controller ends a deletion without an offline broker, unless Detail has a reason to wait for it.
 		needsBroker := r.WaitsFor == "broker is offline" && r.Detail != "" || r.WaitsFor == "log dir is offline"
@@ -115,7 +115,7 @@ func isBlocked(d *Deletion) bool {
 	})
 }
 
-func blockedError(d *Deletion) error {
+func blockedError(d *klammapi.Deletion) error {
 	return &Error{Kind: TimedOut, Text: fmt.Sprintf("%s is gone for clients, but its name is not free yet: %s", d.Topic, d.Waits()),
 		Next: "See why: " + shell.Command("klamm deletion why", d.Topic)}
 }

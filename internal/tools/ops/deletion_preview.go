@@ -18,13 +18,13 @@ import (
 type TopicUse struct {
 	*TopicReport
 	Stored    klammapi.RecordCount
-	LastWrite time.Time // zero if there is no record, or if it is not known
-	Rules     int       // access rules that name only this topic
-	Silent    Brokers   // the report lacks their records, writers and groups
+	LastWrite time.Time        // zero if there is no record, or if it is not known
+	Rules     int              // access rules that name only this topic
+	Silent    klammapi.Brokers // the report lacks their records, writers and groups
 }
 
 // Records returns the number of offsets between the start and the end of all partitions.
-func (t *TopicReport) Records() (n Count) {
+func (t *TopicReport) Records() (n klammapi.Count) {
 	for _, p := range t.Partitions {
 		n += max(p.Next-p.First, 0)
 	}
@@ -41,7 +41,7 @@ func (c *Client) TopicUse(ctx context.Context, name string) (*TopicUse, error) {
 	all.Go(func() { u.TopicReport, err = c.Topic(ctx, name) })
 	all.Go(func() {
 		rules, _ := c.Rules(brief, "")
-		u.Rules = len(slices.DeleteFunc(rules, func(r Rule) bool { return r.Kind != "topic" || r.Prefix || r.Name != name }))
+		u.Rules = len(slices.DeleteFunc(rules, func(r klammapi.Rule) bool { return r.Kind != "topic" || r.Prefix || r.Name != name }))
 	})
 	all.Go(func() {
 		newest, _ := c.adm.ListMaxTimestampOffsets(brief, name)
@@ -102,7 +102,7 @@ func (u *TopicUse) Written(now time.Time) string {
 	case u.LastWrite.IsZero():
 		return "not known"
 	}
-	text := Age(max(now.Sub(u.LastWrite).Milliseconds(), 1)).String() + " ago"
+	text := klammapi.Age(max(now.Sub(u.LastWrite).Milliseconds(), 1)).String() + " ago"
 	var names []string
 	for _, w := range u.Writers {
 		names = append(names, WriterName(w))
@@ -124,9 +124,9 @@ func (u *TopicUse) ReadBy() string {
 		return "no group"
 	}
 	active := len(slices.DeleteFunc(slices.Clone(u.Readers), func(r Reader) bool { return r.Members == 0 }))
-	text := fmt.Sprintf("%s, %d with members", Plural(len(u.Readers), "group"), active)
+	text := fmt.Sprintf("%s, %d with members", klammapi.Plural(len(u.Readers), "group"), active)
 	if furthest := u.Readers[0]; furthest.Behind > 0 {
-		text += fmt.Sprintf("; %s has %s still to read", furthest.Group, Plural(int(furthest.Behind), "record"))
+		text += fmt.Sprintf("; %s has %s still to read", furthest.Group, klammapi.Plural(int(furthest.Behind), "record"))
 	}
 	return text
 }

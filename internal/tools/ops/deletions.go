@@ -8,20 +8,21 @@ import (
 	"slices"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 )
 
 // Deletions returns the deletions that run or wait, by topic. Only klamm's controllers have this list.
-func (c *Client) Deletions(ctx context.Context) ([]Deletion, error) {
-	all, err := c.deletions.get(c.reuse, func() ([]Deletion, error) {
-		out := []Deletion{}
+func (c *Client) Deletions(ctx context.Context) ([]klammapi.Deletion, error) {
+	all, err := c.deletions.get(c.reuse, func() ([]klammapi.Deletion, error) {
+		out := []klammapi.Deletion{}
 		return out, c.Ask(ctx, "/deletions", &out)
 	})
 	return slices.Clone(all), err
 }
 
 // Deletion returns the deletion of one topic.
-func (c *Client) Deletion(ctx context.Context, topic string) (*Deletion, error) {
-	d := &Deletion{}
+func (c *Client) Deletion(ctx context.Context, topic string) (*klammapi.Deletion, error) {
+	d := &klammapi.Deletion{}
 	err := c.Ask(ctx, "/topics/"+url.PathEscape(topic)+"/deletion", d)
 	var e *Error
 	if errors.As(err, &e) && e.Kind == NotFound {
@@ -34,8 +35,8 @@ func (c *Client) Deletion(ctx context.Context, topic string) (*Deletion, error) 
 }
 
 // Leftovers returns the replicas that brokers must remove when they, or their log dirs, are back.
-func (c *Client) Leftovers(ctx context.Context) ([]Leftover, error) {
-	out := []Leftover{}
+func (c *Client) Leftovers(ctx context.Context) ([]klammapi.Leftover, error) {
+	out := []klammapi.Leftover{}
 	return out, c.Ask(ctx, "/leftovers", &out)
 }
 
@@ -45,11 +46,11 @@ func (c *Client) FinishDeletion(ctx context.Context, topic string, without int32
 }
 
 // FinishEffect describes the effect of FinishDeletion.
-func FinishEffect(d *Deletion, without int32) (string, error) {
+func FinishEffect(d *klammapi.Deletion, without int32) (string, error) {
 	for _, b := range d.ByBroker() {
 		if b.Broker == without && slices.Contains(d.Absent(), without) {
 			return fmt.Sprintf("This leaves %s of %s on the disk of broker %d. A klamm broker removes them when it returns. On a Kafka broker, remove them by hand before it starts.",
-				Plural(b.All-b.Gone, "replica"), d.Topic, without), nil
+				klammapi.Plural(b.All-b.Gone, "replica"), d.Topic, without), nil
 		}
 	}
 	return "", &Error{Kind: Usage, Text: fmt.Sprintf("the deletion of %s cannot finish without broker %d", d.Topic, without),

@@ -39,14 +39,14 @@ func (c *Client) addDeliveries(ctx context.Context, g *GroupReport) {
 
 // setDeliveries takes the responses of the leaders. A partition without one is unknown, and so are the totals then.
 func (g *GroupReport) setDeliveries(all []klammapi.PartitionDeliveries) {
-	newest := map[Position]klammapi.PartitionDeliveries{}
+	newest := map[klammapi.Position]klammapi.PartitionDeliveries{}
 	for _, p := range all {
 		// A former leader may not know yet that it was replaced.
-		if at := (Position{Topic: p.Topic, Partition: p.Partition}); p.LeaderEpoch >= newest[at].LeaderEpoch {
+		if at := (klammapi.Position{Topic: p.Topic, Partition: p.Partition}); p.LeaderEpoch >= newest[at].LeaderEpoch {
 			newest[at] = p
 		}
 	}
-	sum := func(a, b Count) Count {
+	sum := func(a, b klammapi.Count) klammapi.Count {
 		if a < 0 || b < 0 {
 			return -1
 		}
@@ -55,7 +55,7 @@ func (g *GroupReport) setDeliveries(all []klammapi.PartitionDeliveries) {
 	total := &klammapi.Deliveries{}
 	for i, o := range g.Offsets {
 		d := klammapi.Deliveries{InFlight: -1, Redelivered: -1, Archived: -1}
-		if p, ok := newest[Position{Topic: o.Topic, Partition: o.Partition}]; ok {
+		if p, ok := newest[klammapi.Position{Topic: o.Topic, Partition: o.Partition}]; ok {
 			d = p.Deliveries
 		}
 		g.Offsets[i].Deliveries = &d

@@ -81,7 +81,7 @@ func (c *Client) isAwaited(ctx context.Context, id int32) bool {
 		return true
 	}
 	members, _ := c.EtcdMembers(ctx)
-	return slices.ContainsFunc(members, func(m EtcdMember) bool { return m.Broker == strconv.Itoa(int(id)) })
+	return slices.ContainsFunc(members, func(m klammapi.EtcdMember) bool { return m.Broker == strconv.Itoa(int(id)) })
 }
 
 // orReplace gives a next step to a plan that has failed for lack of brokers, if the broker is down.

@@ -39,7 +39,7 @@ type Error struct {
 	// Asked is a name that does not exist. Longer are the existing names that begin with it.
 	Asked  string
 	Longer []string
-	Needs  *Rule // the permission that the user lacks, without a principal; nil for other errors
+	Needs  *klammapi.Rule // the permission that the user lacks, without a principal; nil for other errors
 	// Deleted reports whether ExplainMissing has found a way back for Asked.
 	Deleted bool
 

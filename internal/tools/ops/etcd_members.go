@@ -1,10 +1,14 @@
 package ops
 
-import "context"
+import (
+	"context"
+
+	"klamm/internal/klammapi"
+)
 
 // EtcdMembers returns the members of the brokers' etcd; none if the brokers have no etcd.cluster.
-func (c *Client) EtcdMembers(ctx context.Context) ([]EtcdMember, error) {
-	members := []EtcdMember{}
+func (c *Client) EtcdMembers(ctx context.Context) ([]klammapi.EtcdMember, error) {
+	members := []klammapi.EtcdMember{}
 	err := c.Ask(ctx, "/etcd-members", &members)
 	return members, err
 }

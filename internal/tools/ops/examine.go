@@ -16,7 +16,7 @@ import (
 
 // askAnswering asks the brokers that are neither away nor silent for a resource. It leaves out those that fail, such as
 // those of Apache Kafka.
-func askAnswering[T any](ctx context.Context, c *Client, of []Broker, path string) (answers []T) {
+func askAnswering[T any](ctx context.Context, c *Client, of []klammapi.Broker, path string) (answers []T) {
 	var ids []int32
 	for _, b := range of {
 		if b.Address != klammapi.AwayAddress && !b.Silent {
@@ -36,8 +36,8 @@ func askAnswering[T any](ctx context.Context, c *Client, of []Broker, path strin
 }
 
 // heldTopics merges the brokers' answers.
-func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
-	for _, some := range askAnswering[HeldTopics](ctx, c, of, "/held") {
+func (c *Client) heldTopics(ctx context.Context, of []klammapi.Broker) (out klammapi.HeldTopics) {
+	for _, some := range askAnswering[klammapi.HeldTopics](ctx, c, of, "/held") {
 		out.Unknown, out.Earlier = append(out.Unknown, some.Unknown...), append(out.Earlier, some.Earlier...)
 	}
 	for _, topics := range []*[]string{&out.Unknown, &out.Earlier} {
@@ -51,7 +51,7 @@ func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
 // Kafka's brokers, too.
 func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	s, err := c.examineBrokers(ctx)
-	hangs := func(b Broker) bool { return b.DiskState() == klammapi.VolumeHangs }
+	hangs := func(b klammapi.Broker) bool { return b.DiskState() == klammapi.VolumeHangs }
 	if err != nil || slices.ContainsFunc(s.Standings, klammapi.Standing.CutOff) || slices.ContainsFunc(s.Brokers, hangs) {
 		return s, err // the other questions would wait in vain
 	}
@@ -93,7 +93,7 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 // addPlacement adds the brokers that reassignments wait for, and the replicas on retired brokers.
 func (c *Client) addPlacement(ctx context.Context, s *finding.State) error {
 	retired, err := c.Retired(ctx)
-	if err != nil || len(retired) == 0 && !slices.ContainsFunc(s.Brokers, Broker.Away) {
+	if err != nil || len(retired) == 0 && !slices.ContainsFunc(s.Brokers, klammapi.Broker.Away) {
 		return err
 	}
 	moves, err := ListMoves(ctx, c.conn)

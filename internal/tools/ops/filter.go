@@ -9,6 +9,7 @@ import (
 
 	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/parser"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const filterExample = `An expression is like this: total > 100 && key startsWith "c-"`
@@ -34,13 +35,13 @@ type Search struct {
 func (s Search) IsNarrowed() bool { return s.Key != nil || !s.Until.IsZero() }
 
 // InScope reports whether a record has the key and the time of the search.
-func (s Search) InScope(r *Record) bool { return s.hasKey(r) && s.isInTime(r) }
+func (s Search) InScope(r *kgo.Record) bool { return s.hasKey(r) && s.isInTime(r) }
 
-func (s Search) hasKey(r *Record) bool {
+func (s Search) hasKey(r *kgo.Record) bool {
 	return s.Key == nil || r.Key != nil && bytes.Equal(r.Key, s.Key)
 }
 
-func (s Search) isInTime(r *Record) bool { return s.Until.IsZero() || r.Timestamp.Before(s.Until) }
+func (s Search) isInTime(r *kgo.Record) bool { return s.Until.IsZero() || r.Timestamp.Before(s.Until) }
 
 // Filter decides which records a search finds, in the terminal, the console and a copy. It also learns why records do
 // not match. It is not safe for concurrent use.
@@ -98,7 +99,7 @@ func isExpression(filter string) bool {
 }
 
 // Matches reports whether the search finds a record.
-func (f *Filter) Matches(r *Record) bool {
+func (f *Filter) Matches(r *kgo.Record) bool {
 	if !f.hasKey(r) {
 		if f.similarKey == "" && len(f.Key) > 0 && len(r.Key) <= longestName && bytes.Contains(r.Key, f.Key) {
 			f.similarKey = string(r.Key)
@@ -190,7 +191,7 @@ func newWord(text string) *phrase {
 	return p
 }
 
-func (p *phrase) matches(r *Record) bool {
+func (p *phrase) matches(r *kgo.Record) bool {
 	plain := r.Value
 	if bytes.IndexByte(r.Value, '\\') >= 0 { // many producers write München as M\u00fcnchen
 		p.unescaped = appendUnescaped(p.unescaped[:0], r.Value)

@@ -13,6 +13,7 @@ import (
 	"github.com/expr-lang/expr/conf"
 	"github.com/expr-lang/expr/parser"
 	"github.com/expr-lang/expr/vm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // recordParts are the names that stand for a part of the record. A field with such a name is written as in fields.key.
@@ -51,7 +52,7 @@ func unreadableFilter(text string, err error) error {
 		Next: fmt.Sprintf(`To search for it as text, write it in quotes: %q. `, text) + filterExample}
 }
 
-func (e *expression) matches(r *Record) bool {
+func (e *expression) matches(r *kgo.Record) bool {
 	mayBeNews := e.fields.mayBeNews(r.Value)
 	if e.fields.missing > 0 {
 		defer e.fields.check(r, mayBeNews)
@@ -73,7 +74,7 @@ func (e *expression) matches(r *Record) bool {
 }
 
 // partOf returns one of recordParts. fields is the decoded value.
-func partOf(r *Record, name string, fields any) any {
+func partOf(r *kgo.Record, name string, fields any) any {
 	switch name {
 	case "key":
 		return string(r.Key)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/expr-lang/expr/ast"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/base/spelling"
@@ -150,7 +151,7 @@ func (u *usedFields) mayBeNews(value []byte) bool {
 }
 
 // check takes note of a record, after read if mayBeNews.
-func (u *usedFields) check(r *Record, mayBeNews bool) {
+func (u *usedFields) check(r *kgo.Record, mayBeNews bool) {
 	u.checked++
 	u.missing = 0
 	isSample := u.checked <= firstSampled || u.checked%sampleEvery == 0

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func matcher(bounded bool, text string) (func(*Record) bool, error) {
+func matcher(bounded bool, text string) (func(*kgo.Record) bool, error) {
 	f, err := NewFilter(Search{Text: text, Bounded: bounded})
 	if err != nil {
 		return nil, err
@@ -21,7 +21,7 @@ func matcher(bounded bool, text string) (func(*Record) bool, error) {
 }
 
 func TestFiltersMatchFieldsAndKeys(t *testing.T) {
-	r := &Record{Key: []byte("c-1"), Value: []byte(`{"total": 120, "tags": ["new"], "buyer": {"land": "DE"}}`)}
+	r := &kgo.Record{Key: []byte("c-1"), Value: []byte(`{"total": 120, "tags": ["new"], "buyer": {"land": "DE"}}`)}
 	for text, want := range map[string]bool{
 		`total > 100 && key startsWith "c-"`: true, `total > 200`: false, `"new" in tags`: true, `buyer.land == "DE"`: true, `missing > 1`: false,
 		`value matches "D[EF]"`: true, `len(value) > 10 and not (key == "x")`: true, `buyer?.land in ["AT", "DE"]`: true,
@@ -54,7 +54,7 @@ func TestTheSearchForTextsSkipsNoMatch(t *testing.T) {
 		`name not contains "b"`: `{"name":"anna"}`,
 	} {
 		keep, err := matcher(false, filter)
-		r := &Record{Key: []byte("k"), Value: []byte(value)}
+		r := &kgo.Record{Key: []byte("k"), Value: []byte(value)}
 		if err != nil || !keep(r) || !keep(r) { // only the second call searches for texts
 			t.Errorf("%s does not match %s: %v", filter, value, err)
 		}
@@ -62,7 +62,7 @@ func TestTheSearchForTextsSkipsNoMatch(t *testing.T) {
 }
 
 func TestFiltersCompareValuesExactly(t *testing.T) {
-	r := &Record{Value: []byte(` {"id": 9007199254740992, "ids": [9007199254740993], "big": 18446744073709551615,
+	r := &kgo.Record{Value: []byte(` {"id": 9007199254740992, "ids": [9007199254740993], "big": 18446744073709551615,
 		"least": -9223372036854775808, "price": 123.45, "n": 7, "none": null, "text": "18446744073709551615",
 		"at": "2026-01-02T03:04:05.006Z", "day": "1970-01-03", "value": 5, "count": 2, "type": "a", "date": {"max": 1}}`)}
 	for want, filters := range map[bool][]string{
@@ -97,7 +97,7 @@ func TestFiltersCompareValuesExactly(t *testing.T) {
 	}
 }
 
-var searched = []*Record{
+var searched = []*kgo.Record{
 	{Key: []byte("c-7"), Value: []byte(`{"total": 12, "paid": true, "to": {"city": "Osaka", "vip": true}, "first-name": "A"}`)},
 	{Key: []byte("c-70"), Value: []byte(`{"total": 7, "paid": false, "to": {"city": "M\u00fcnchen"}, "items": [{"sku": 1}]}`),
 		Headers: []kgo.RecordHeader{{Key: "source", Value: []byte("shop")}}, Timestamp: time.UnixMilli(2000)},
@@ -106,7 +106,7 @@ var searched = []*Record{
 }
 
 // find returns the indexes of the records that a search finds, and its doubts.
-func find(t *testing.T, s Search, records []*Record) (found, doubts string) {
+func find(t *testing.T, s Search, records []*kgo.Record) (found, doubts string) {
 	t.Helper()
 	f, err := NewFilter(s)
 	if err != nil {
@@ -133,7 +133,7 @@ func TestAWordIsSearchedUnlessItIsAFlag(t *testing.T) {
 			t.Errorf("%s finds %q, want %q. %s", text, found, want, doubts)
 		}
 	}
-	mixed := append(searched[:2:2], &Record{Value: []byte(`{"note": "unpaid"}`)})
+	mixed := append(searched[:2:2], &kgo.Record{Value: []byte(`{"note": "unpaid"}`)})
 	if found, doubts := find(t, Search{Text: "paid"}, mixed); found != "02" || !strings.Contains(doubts, "paid == true") {
 		t.Errorf("a flag that is also a word finds %q. %s", found, doubts)
 	}
@@ -266,7 +266,7 @@ func FuzzAGlanceMissesNoMatch(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value []byte) {
 		for _, e := range expressions {
 			thorough := *e
-			if thorough.glance = nil; thorough.matches(&Record{Value: value}) && !e.glance(value) {
+			if thorough.glance = nil; thorough.matches(&kgo.Record{Value: value}) && !e.glance(value) {
 				t.Errorf("%s misses %s", e.fields.text, value)
 			}
 		}

@@ -35,7 +35,7 @@ const (
 
 // ConsumeInGroup passes records to use until the limit, an error or the end of ctx. It commits or accepts records only
 // after use has returned nil for them, so a failure can repeat records, but loses none.
-func (c *Client) ConsumeInGroup(ctx context.Context, r GroupRead, use func([]*Record) error) error {
+func (c *Client) ConsumeInGroup(ctx context.Context, r GroupRead, use func([]*kgo.Record) error) error {
 	if _, err := c.detailFor(ctx, Read{Topic: r.Topic}); err != nil {
 		return err
 	}
@@ -146,10 +146,10 @@ func (r GroupRead) options(kind groups.Type) []kgo.Opt {
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 }
 
-func (r GroupRead) poll(ctx context.Context, client *kgo.Client, kind groups.Type, use func([]*Record) error) error {
+func (r GroupRead) poll(ctx context.Context, client *kgo.Client, kind groups.Type, use func([]*kgo.Record) error) error {
 	for left := cmp.Or(r.Limit, math.MaxInt); left > 0 && ctx.Err() == nil; {
 		fetches := client.PollRecords(ctx, min(left, pollRecords))
-		records := slices.DeleteFunc(fetches.Records(), func(r *Record) bool { return r.Attrs.IsControl() })
+		records := slices.DeleteFunc(fetches.Records(), func(r *kgo.Record) bool { return r.Attrs.IsControl() })
 		if err := use(records); err != nil {
 			client.MarkAcks(kgo.AckRelease)
 			return err

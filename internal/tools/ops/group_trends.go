@@ -14,8 +14,8 @@ import (
 
 // Trends returns the last hour of groups by name, and which of them fall behind. It lacks the groups whose coordinators
 // do not answer or run Apache Kafka.
-func (c *Client) Trends(ctx context.Context, groups []Group, rates bool) map[string]GroupTrend {
-	q := TrendQuery{Rates: rates}
+func (c *Client) Trends(ctx context.Context, groups []klammapi.Group, rates bool) map[string]klammapi.GroupTrend {
+	q := klammapi.TrendQuery{Rates: rates}
 	for _, g := range groups {
 		q.Groups = append(q.Groups, g.Name)
 	}
@@ -24,9 +24,9 @@ func (c *Client) Trends(ctx context.Context, groups []Group, rates bool) map[str
 
 // addFalling marks the groups that fall behind, are stuck or are not ready, and those with a lag that run without
 // members.
-func (c *Client) addFalling(ctx context.Context, groups []Group) {
-	cannotFall := func(g Group) bool { return g.Behind <= 0 && g.State != notReady }
-	trends := c.askTrends(ctx, slices.DeleteFunc(slices.Clone(groups), cannotFall), TrendQuery{})
+func (c *Client) addFalling(ctx context.Context, groups []klammapi.Group) {
+	cannotFall := func(g klammapi.Group) bool { return g.Behind <= 0 && g.State != notReady }
+	trends := c.askTrends(ctx, slices.DeleteFunc(slices.Clone(groups), cannotFall), klammapi.TrendQuery{})
 	var stuck []klammapi.Verdict
 	for i, g := range groups {
 		if cannotFall(g) {
@@ -46,17 +46,17 @@ func (c *Client) addFalling(ctx context.Context, groups []Group) {
 }
 
 // askTrends sends a query to the coordinators of some groups.
-func (c *Client) askTrends(ctx context.Context, groups []Group, q TrendQuery) map[string]GroupTrend {
+func (c *Client) askTrends(ctx context.Context, groups []klammapi.Group, q klammapi.TrendQuery) map[string]klammapi.GroupTrend {
 	coordinators := map[int32]bool{}
 	for _, g := range groups {
 		coordinators[g.Broker] = true
 	}
 	brokers := slices.Collect(maps.Keys(coordinators))
-	out, mu := map[string]GroupTrend{}, sync.Mutex{}
+	out, mu := map[string]klammapi.GroupTrend{}, sync.Mutex{}
 	for _, q.Groups = range inRequests(q.Groups) {
 		body, _ := json.Marshal(q) // strings have no errors
 		c.askEach(ctx, brokers, wire.OwnRequest{Path: "/trends", Body: body}, func(_ int32, answer func(any) error) {
-			var some map[string]GroupTrend
+			var some map[string]klammapi.GroupTrend
 			if answer(&some) != nil {
 				return
 			}

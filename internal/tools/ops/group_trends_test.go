@@ -10,12 +10,12 @@ import (
 )
 
 func TestTheReasonForALagFollowsTheLastMinutes(t *testing.T) {
-	for want, f := range map[string]*Falling{
+	for want, f := range map[string]*klammapi.Falling{
 		"read 310 records a second; 1,240 arrive. At their pace it takes 8 members": {Read: 310, Arrive: 1240},
 		"committed nothing for five minutes, while 0.1 records a second arrive":     {Arrive: 0.02},
 		"rebalanced 4 times in ten minutes":                                         {Arrive: 5, Rebalances: 4},
 	} {
-		g := &GroupReport{Members: 2, Behind: 900, State: "stable", Trend: GroupTrend{Falling: f}}
+		g := &GroupReport{Members: 2, Behind: 900, State: "stable", Trend: klammapi.GroupTrend{Falling: f}}
 		if got := g.Why(); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -40,7 +40,7 @@ func TestAllNamesOfGroupsFitIntoRequests(t *testing.T) {
 	names := append(slices.Repeat([]string{"billing"}, 200_000), slices.Repeat([]string{strings.Repeat("<", 32767)}, 10)...)
 	lists := inRequests(names)
 	for _, list := range lists {
-		if body, _ := json.Marshal(TrendQuery{Groups: list}); len(list) == 0 || len(body) > klammapi.BodyMax {
+		if body, _ := json.Marshal(klammapi.TrendQuery{Groups: list}); len(list) == 0 || len(body) > klammapi.BodyMax {
 			t.Errorf("%d names take %d bytes", len(list), len(body))
 		}
 	}

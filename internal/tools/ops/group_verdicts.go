@@ -28,16 +28,16 @@ const holdupsShown = 5
 
 // addVerdicts judges the partitions of a group that is no share group.
 func (c *Client) addVerdicts(ctx context.Context, g *GroupReport) {
-	rests := map[Position]*klammapi.Rest{} // by their offsets, and one for each partition at offset -1
+	rests := map[klammapi.Position]*klammapi.Rest{} // by their offsets, and one for each partition at offset -1
 	for _, r := range g.Trend.Rests {
-		rests[r.Position], rests[Position{Topic: r.Topic, Partition: r.Partition, Offset: -1}] = &r, &r
+		rests[r.Position], rests[klammapi.Position{Topic: r.Topic, Partition: r.Partition, Offset: -1}] = &r, &r
 	}
 	readings := make([]klammapi.Reading, len(g.Offsets))
 	var unread []*klammapi.Reading
 	for i, o := range g.Offsets {
 		r := &readings[i]
-		r.Position = Position{Topic: o.Topic, Partition: o.Partition, Offset: int64(o.Next)}
-		r.Rest = cmp.Or(rests[r.Position], rests[Position{Topic: o.Topic, Partition: o.Partition, Offset: -1}])
+		r.Position = klammapi.Position{Topic: o.Topic, Partition: o.Partition, Offset: int64(o.Next)}
+		r.Rest = cmp.Or(rests[r.Position], rests[klammapi.Position{Topic: o.Topic, Partition: o.Partition, Offset: -1}])
 		r.End, r.Consumer = int64(o.End), g.consumerOf(o)
 		if o.Behind > 0 && r.Consumer != klammapi.NoConsumer {
 			unread = append(unread, r)
@@ -118,7 +118,7 @@ func (c *Client) addAhead(ctx context.Context, readings []*klammapi.Reading) {
 	if err != nil {
 		return
 	}
-	rested := func(r *klammapi.Reading) Age {
+	rested := func(r *klammapi.Reading) klammapi.Age {
 		if r.Rest == nil {
 			return 0
 		}
@@ -126,7 +126,7 @@ func (c *Client) addAhead(ctx context.Context, readings []*klammapi.Reading) {
 	}
 	slices.SortStableFunc(readings, func(a, b *klammapi.Reading) int { return cmp.Compare(rested(b), rested(a)) })
 	readings = readings[:min(len(readings), klammapi.PositionsMax)]
-	positions := make([]Position, len(readings))
+	positions := make([]klammapi.Position, len(readings))
 	for i, r := range readings {
 		positions[i] = r.Position
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // Groups returns the groups that match a pattern. Groups that are furthest behind come first.
-func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
+func (c *Client) Groups(ctx context.Context, pattern string) ([]klammapi.Group, error) {
 	lags, err := c.allLags(ctx)
 	if err == nil {
 		err = c.answers.pages.add(ctx, groupCost*len(lags))
@@ -27,37 +27,37 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 	if err != nil {
 		return nil, c.failed("list groups", err)
 	}
-	all, ages := make([]Group, 0, len(lags)), c.lagAges(ctx, lags)
+	all, ages := make([]klammapi.Group, 0, len(lags)), c.lagAges(ctx, lags)
 	for _, l := range lags {
 		if !klammapi.Matches(cmp.Or(pattern, "*"), l.name) {
 			continue
 		}
-		g := Group{Name: l.name, Type: string(l.kind), State: strings.ToLower(l.state), Members: l.members, Topics: []string{}, Broker: l.coordinator, Behind: l.behind()}
+		g := klammapi.Group{Name: l.name, Type: string(l.kind), State: strings.ToLower(l.state), Members: l.members, Topics: []string{}, Broker: l.coordinator, Behind: l.behind()}
 		for _, r := range l.readings {
 			g.Topics, g.Age = append(g.Topics, r.topic), max(g.Age, ages.oldest(r.unread))
-			g.Next, g.End = g.Next+Count(r.next), g.End+Count(r.end)
+			g.Next, g.End = g.Next+klammapi.Count(r.next), g.End+klammapi.Count(r.end)
 			g.Beyond, g.Missed = g.Beyond+r.Beyond, g.Missed+r.Missed
 		}
 		all = append(all, g)
 	}
 	c.addFalling(ctx, all)
-	slices.SortStableFunc(all, func(a, b Group) int { return cmp.Compare(b.Behind, a.Behind) })
+	slices.SortStableFunc(all, func(a, b klammapi.Group) int { return cmp.Compare(b.Behind, a.Behind) })
 	return all, nil
 }
 
 // GroupReport is the output of `group show`.
 type GroupReport struct {
-	Name        string        `json:"name" col:"GROUP,name"`
-	Type        string        `json:"type"` // classic, consumer, share or streams
-	State       string        `json:"state"`
-	Protocol    string        `json:"protocol"`
-	Coordinator int32         `json:"coordinator"`
-	Members     int           `json:"members"`
-	Behind      Count         `json:"behind"`
-	Age         Age           `json:"ageMs,omitempty"` // of the oldest unread record
-	Offsets     []GroupOffset `json:"offsets"`
-	Consumers   []Member      `json:"-"`
-	Trend       GroupTrend    `json:"-"`
+	Name        string              `json:"name" col:"GROUP,name"`
+	Type        string              `json:"type"` // classic, consumer, share or streams
+	State       string              `json:"state"`
+	Protocol    string              `json:"protocol"`
+	Coordinator int32               `json:"coordinator"`
+	Members     int                 `json:"members"`
+	Behind      klammapi.Count      `json:"behind"`
+	Age         klammapi.Age        `json:"ageMs,omitempty"` // of the oldest unread record
+	Offsets     []GroupOffset       `json:"offsets"`
+	Consumers   []Member            `json:"-"`
+	Trend       klammapi.GroupTrend `json:"-"`
 	klammapi.OutOfRange
 
 	// Only streams groups have the following fields.
@@ -79,30 +79,30 @@ type GroupReport struct {
 type Member struct {
 	Name   string // its instance id, or else its client id
 	Host   string
-	Reads  string // the assigned partitions, such as "orders 0 to 5"
-	Behind Count  // records in these partitions
+	Reads  string         // the assigned partitions, such as "orders 0 to 5"
+	Behind klammapi.Count // records in these partitions
 	// Active and Standby are the tasks in a streams group, such as "0_0 to 0_5".
 	Active, Standby string
 }
 
 // Kind returns the type of a group in words. It returns "" for a classic group, which needs no mention.
-func (g *GroupReport) Kind() string { return Group{Type: g.Type}.Kind() }
+func (g *GroupReport) Kind() string { return klammapi.Group{Type: g.Type}.Kind() }
 
 func nameOf(m groups.Member) (name, host string) {
 	return cmp.Or(deref(m.InstanceID), m.ClientID), strings.TrimPrefix(m.Host, "/")
 }
 
 // ownersOf returns the text for the members of each partition. Only share groups have more than one.
-func ownersOf(members []groups.Member) map[Position]string {
-	owners, count := map[Position]string{}, map[Position]int{}
+func ownersOf(members []groups.Member) map[klammapi.Position]string {
+	owners, count := map[klammapi.Position]string{}, map[klammapi.Position]int{}
 	for _, m := range members {
 		name, host := nameOf(m)
 		text := fmt.Sprintf("%s (%s)", name, host)
 		for _, t := range m.Assigned {
 			for _, p := range t.Partitions {
-				at := Position{Topic: t.Topic, Partition: p}
+				at := klammapi.Position{Topic: t.Topic, Partition: p}
 				if count[at]++; count[at] > 1 {
-					owners[at] = Plural(count[at], "member")
+					owners[at] = klammapi.Plural(count[at], "member")
 				} else {
 					owners[at] = text
 				}
@@ -124,7 +124,7 @@ func membersOf(l groupLag) []Member {
 			topics = append(topics, t.Topic+" "+spans(t.Partitions))
 			for _, p := range t.Partitions {
 				if lag, ok := l.lag.Lookup(t.Topic, p); ok {
-					x.Behind += Count(max(lag.Lag, 0))
+					x.Behind += klammapi.Count(max(lag.Lag, 0))
 				}
 			}
 		}
@@ -161,13 +161,13 @@ func prefixedSpans(prefix string, numbers []int32) string {
 
 // GroupOffset is the progress of a group in one partition.
 type GroupOffset struct {
-	Topic     string `json:"topic" col:"TOPIC"`
-	Partition int32  `json:"partition" col:"PARTITION"`
-	Next      Count  `json:"next" col:"CURRENT-OFFSET"` // the committed offset; -1 without a commit
-	End       Count  `json:"end" col:"LOG-END-OFFSET"`
-	Behind    Count  `json:"behind" col:"LAG"`
-	Age       Age    `json:"ageMs,omitempty" col:"TIME-LAG,drop=2"`
-	Member    string `json:"member,omitempty" col:"MEMBER,drop=1"`
+	Topic     string         `json:"topic" col:"TOPIC"`
+	Partition int32          `json:"partition" col:"PARTITION"`
+	Next      klammapi.Count `json:"next" col:"CURRENT-OFFSET"` // the committed offset; -1 without a commit
+	End       klammapi.Count `json:"end" col:"LOG-END-OFFSET"`
+	Behind    klammapi.Count `json:"behind" col:"LAG"`
+	Age       klammapi.Age   `json:"ageMs,omitempty" col:"TIME-LAG,drop=2"`
+	Member    string         `json:"member,omitempty" col:"MEMBER,drop=1"`
 
 	Deliveries *klammapi.Deliveries `json:"deliveries,omitempty"` // only in share groups
 	Verdict    *klammapi.Verdict    `json:"verdict,omitempty"`    // only from DescribeGroup, and not in share groups
@@ -185,19 +185,19 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 	r.hasAssignments = len(owners) > 0
 	var removed []klammapi.OffsetRange
 	for _, p := range l.lag.Sorted() {
-		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: Count(p.Commit.At), End: -1, Behind: Count(p.Lag), Age: ages[nextOf(p)]}
+		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: klammapi.Count(p.Commit.At), End: -1, Behind: klammapi.Count(p.Lag), Age: ages[nextOf(p)]}
 		if p.End.Err == nil {
-			o.End = Count(p.End.Offset)
+			o.End = klammapi.Count(p.End.Offset)
 		}
 		r.Add(p.Commit.At, knownOffset(p.Start), int64(o.End))
-		committed := Position{Topic: p.Topic, Partition: p.Partition, Offset: p.Commit.At}
+		committed := klammapi.Position{Topic: p.Topic, Partition: p.Partition, Offset: p.Commit.At}
 		removed = appendRemoved(removed, committed, knownOffset(p.Start))
-		o.Member = owners[Position{Topic: p.Topic, Partition: p.Partition}]
+		o.Member = owners[klammapi.Position{Topic: p.Topic, Partition: p.Partition}]
 		r.Age = max(r.Age, o.Age)
 		r.Offsets = append(r.Offsets, o)
 	}
 	r.Missed = c.CountRecords(ctx, removed).Records
-	r.Trend = c.Trends(ctx, []Group{{Name: name, Broker: r.Coordinator}}, true)[name]
+	r.Trend = c.Trends(ctx, []klammapi.Group{{Name: name, Broker: r.Coordinator}}, true)[name]
 	if l.Type == groups.Streams {
 		r.Threads = threadsOf(l.Members)
 	}
@@ -263,7 +263,7 @@ func (g *GroupReport) Why() string {
 	case g.Beyond > 0:
 		return "An offset is after the end of its partition, which has lost records or was created again."
 	case g.Missed > 0:
-		return fmt.Sprintf("It has missed up to %s, which the retention or a client has removed.", Plural(int(g.Missed), "record"))
+		return fmt.Sprintf("It has missed up to %s, which the retention or a client has removed.", klammapi.Plural(int(g.Missed), "record"))
 	case g.Behind <= 0, len(g.Holdups) > 0 && g.Holdups[0].IsStuck():
 		return ""
 	case g.Members == 0 && g.Trend.Committed == 0:
@@ -347,10 +347,10 @@ type SeekTo struct {
 
 // SeekStep is the change of a seek for one partition.
 type SeekStep struct {
-	Topic     string `json:"topic" col:"TOPIC"`
-	Partition int32  `json:"partition" col:"PARTITION"`
-	Was       Count  `json:"was" col:"CURRENT-OFFSET"`
-	Next      Count  `json:"next" col:"NEW-OFFSET"`
+	Topic     string         `json:"topic" col:"TOPIC"`
+	Partition int32          `json:"partition" col:"PARTITION"`
+	Was       klammapi.Count `json:"was" col:"CURRENT-OFFSET"`
+	Next      klammapi.Count `json:"next" col:"NEW-OFFSET"`
 
 	// unnamed is set if the seek leaves the partition out. Even the same offset would make a share group forget its
 	// acknowledgements there, and members go back to it.
@@ -443,7 +443,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 			}
 			s := SeekStep{Topic: topic, Partition: p, Was: -1}
 			if lag, ok := l.lag.Lookup(topic, p); ok && lag.Commit.At >= 0 {
-				s.Was = Count(lag.Commit.At)
+				s.Was = klammapi.Count(lag.Commit.At)
 			}
 			isRunning := to.Live && len(l.Members) > 0
 			switch at, named := to.Offsets[topic][p]; {
@@ -453,7 +453,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 				s.Next = klammapi.NoOffset
 			default:
 				target := to.target(s, start.Offset, end.Offset, after)
-				s.Next = Count(min(max(target, start.Offset), end.Offset))
+				s.Next = klammapi.Count(min(max(target, start.Offset), end.Offset))
 				s.isLimited = int64(s.Next) != target && to.Time.IsZero()
 			}
 			steps = append(steps, s)

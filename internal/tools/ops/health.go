@@ -22,7 +22,7 @@ const standingTimeout = 3 * time.Second
 // Standings asks the brokers that answer for their own place in the cluster, by id. Brokers of Apache Kafka and of
 // earlier releases are left out. It marks a broker as silent if it does not answer now. The console only asks its own
 // broker, whose metadata it shows.
-func (c *Client) Standings(ctx context.Context, of []Broker) []klammapi.Standing {
+func (c *Client) Standings(ctx context.Context, of []klammapi.Broker) []klammapi.Standing {
 	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()
 	if c.forConsole() {
@@ -85,7 +85,7 @@ func (c *Client) examineWithVoters(ctx context.Context) (finding.State, error) {
 // Health is the output of `cluster health`.
 type Health struct {
 	Healthy  bool              `json:"healthy"`
-	Brokers  Brokers           `json:"brokers"` // that answer
+	Brokers  klammapi.Brokers  `json:"brokers"` // that answer
 	Findings []finding.Finding `json:"findings"`
 }
 
@@ -116,8 +116,8 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	return h, nil
 }
 
-func answering(brokers []Broker) Brokers {
-	ids := Brokers{}
+func answering(brokers []klammapi.Broker) klammapi.Brokers {
+	ids := klammapi.Brokers{}
 	for _, b := range brokers {
 		if !b.Away() && !b.Silent {
 			ids = append(ids, b.ID)
@@ -147,7 +147,7 @@ func (c *Client) CanStop(ctx context.Context, id int32, accept bool) (*StopCheck
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == id }) && !slices.Contains(s.Voters().Missing, id) {
+	if !slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.ID == id }) && !slices.Contains(s.Voters().Missing, id) {
 		return nil, noBroker(id, s.Brokers)
 	}
 	parts, err := c.Partitions(ctx, "")
@@ -223,7 +223,7 @@ func storeObstacles(s finding.State, id int32) []Obstacle {
 
 // partitionObstacles returns the obstacles in partitions in which a broker is in sync. Copies on brokers that do not
 // answer do not count.
-func partitionObstacles(parts []PartitionState, minInSync map[string]int, answering Brokers, id int32) (out []Obstacle) {
+func partitionObstacles(parts []PartitionState, minInSync map[string]int, answering klammapi.Brokers, id int32) (out []Obstacle) {
 	var behind, tooFew []string
 	for _, p := range parts {
 		left := 0
@@ -241,11 +241,11 @@ func partitionObstacles(parts []PartitionState, minInSync map[string]int, answer
 	}
 	if behind != nil {
 		out = append(out, Obstacle{Reason: fmt.Sprintf("%s would fall below min.insync.replicas, because other replicas are not in sync: %s.",
-			Plural(len(behind), "partition"), klammapi.Some(behind))})
+			klammapi.Plural(len(behind), "partition"), klammapi.Some(behind))})
 	}
 	if tooFew != nil {
 		out = append(out, Obstacle{Unavoidable: true, Reason: fmt.Sprintf("%s would fall below min.insync.replicas, for lack of a further replica: %s.",
-			Plural(len(tooFew), "partition"), klammapi.Some(tooFew))})
+			klammapi.Plural(len(tooFew), "partition"), klammapi.Some(tooFew))})
 	}
 	return out
 }

@@ -10,19 +10,19 @@ import (
 )
 
 func TestABrokerCanStopIfEnoughOtherCopiesAreInSyncAndAnswer(t *testing.T) {
-	all := Brokers{1, 2, 3}
+	all := klammapi.Brokers{1, 2, 3}
 	for name, c := range map[string]struct {
-		copies, inSync, answering Brokers
+		copies, inSync, answering klammapi.Brokers
 		minimum                   int
 		want                      []bool // whether each obstacle is unavoidable
 	}{
 		"all are in sync":             {all, all, all, 2, nil},
-		"one is behind":               {all, Brokers{1, 2}, all, 2, []bool{false}},
-		"one is behind, one suffices": {all, Brokers{1, 2}, all, 1, nil},
-		"one has just died":           {all, all, Brokers{1, 2}, 2, []bool{false}},
-		"the only copy":               {Brokers{1}, Brokers{1}, all, 1, []bool{true}},
+		"one is behind":               {all, klammapi.Brokers{1, 2}, all, 2, []bool{false}},
+		"one is behind, one suffices": {all, klammapi.Brokers{1, 2}, all, 1, nil},
+		"one has just died":           {all, all, klammapi.Brokers{1, 2}, 2, []bool{false}},
+		"the only copy":               {klammapi.Brokers{1}, klammapi.Brokers{1}, all, 1, []bool{true}},
 		"every copy is needed":        {all, all, all, 3, []bool{true}},
-		"the same, and one is behind": {all, Brokers{1, 2}, all, 3, []bool{false}},
+		"the same, and one is behind": {all, klammapi.Brokers{1, 2}, all, 3, []bool{false}},
 	} {
 		var got []bool
 		for _, o := range partitionObstacles([]PartitionState{partitionState("t", 0, 1, c.copies, c.inSync)}, map[string]int{"t": c.minimum}, c.answering, 1) {
@@ -39,15 +39,15 @@ func TestABrokerCanStopIfEtcdKeepsItsMajority(t *testing.T) {
 		voters klammapi.Voters
 		want   []bool
 	}{
-		"three of three":    {klammapi.Voters{Reached: Brokers{1, 2, 3}}, nil},
-		"two of three":      {klammapi.Voters{Reached: Brokers{1, 2}, Missing: Brokers{3}}, []bool{false}},
-		"it is the missing": {klammapi.Voters{Reached: Brokers{2, 3}, Missing: Brokers{1}}, nil},
-		"no majority":       {klammapi.Voters{Reached: Brokers{2}, Missing: Brokers{1, 3}}, []bool{false}},
-		"the only member":   {klammapi.Voters{Reached: Brokers{1}}, []bool{true}},
+		"three of three":    {klammapi.Voters{Reached: klammapi.Brokers{1, 2, 3}}, nil},
+		"two of three":      {klammapi.Voters{Reached: klammapi.Brokers{1, 2}, Missing: klammapi.Brokers{3}}, []bool{false}},
+		"it is the missing": {klammapi.Voters{Reached: klammapi.Brokers{2, 3}, Missing: klammapi.Brokers{1}}, nil},
+		"no majority":       {klammapi.Voters{Reached: klammapi.Brokers{2}, Missing: klammapi.Brokers{1, 3}}, []bool{false}},
+		"the only member":   {klammapi.Voters{Reached: klammapi.Brokers{1}}, []bool{true}},
 		"another store":     {klammapi.Voters{}, nil},
 	} {
 		var got []bool
-		s := finding.State{Brokers: []Broker{{ID: 2, Controller: true}}, Standings: []klammapi.Standing{{Broker: 2, Session: true, Controller: 2, Voters: c.voters}}}
+		s := finding.State{Brokers: []klammapi.Broker{{ID: 2, Controller: true}}, Standings: []klammapi.Standing{{Broker: 2, Session: true, Controller: 2, Voters: c.voters}}}
 		for _, o := range storeObstacles(s, 1) {
 			got = append(got, o.Unavoidable)
 		}

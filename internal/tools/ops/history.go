@@ -18,18 +18,18 @@ const historyLife = klammapi.SampleEvery / 2
 
 // Histories returns the last hour of the brokers. It lacks brokers that do not answer, and brokers of Apache Kafka. The
 // caller must not change it.
-func (c *Client) Histories(ctx context.Context, brokers []int32) map[int32]BrokerHistory {
-	out, _ := c.histories.get(historyLife, func() (map[int32]BrokerHistory, error) {
+func (c *Client) Histories(ctx context.Context, brokers []int32) map[int32]klammapi.BrokerHistory {
+	out, _ := c.histories.get(historyLife, func() (map[int32]klammapi.BrokerHistory, error) {
 		out := c.askHistories(ctx, brokers)
 		return out, ctx.Err() // an answer for a closed window is not complete
 	})
 	return out
 }
 
-func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]BrokerHistory {
-	out, mu := map[int32]BrokerHistory{}, sync.Mutex{}
+func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]klammapi.BrokerHistory {
+	out, mu := map[int32]klammapi.BrokerHistory{}, sync.Mutex{}
 	c.askEach(ctx, brokers, wire.OwnRequest{Path: "/history"}, func(id int32, answer func(any) error) {
-		var h BrokerHistory
+		var h klammapi.BrokerHistory
 		if answer(&h) == nil {
 			mu.Lock()
 			out[id] = h

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/groups"
 )
 
@@ -48,7 +49,7 @@ func (c *Client) lagOf(ctx context.Context, name string) (l groupLag, err error)
 		return l, err
 	}
 	var offsets kadm.OffsetResponses
-	var told map[Position]int64
+	var told map[klammapi.Position]int64
 	if l.Type == groups.Share {
 		offsets, told, l.fetchErr = c.shareOffsetsOf(ctx, l.Coordinator.NodeID, name)
 	} else {
@@ -191,7 +192,7 @@ func (b readBounds) endsOf(read kadm.TopicsSet) kadm.ListedOffsets {
 
 // totalBehind returns the records that a group has not read, as far as the leaders have answered. It returns -1
 // instead of 0 if one has not.
-func totalBehind(lag kadm.GroupLag) Count {
+func totalBehind(lag kadm.GroupLag) klammapi.Count {
 	isUnknown := func(p kadm.GroupMemberLag) bool {
 		return p.Err != nil && !errors.Is(p.Err, kerr.UnknownTopicOrPartition)
 	}
@@ -199,5 +200,5 @@ func totalBehind(lag kadm.GroupLag) Count {
 	if total == 0 && slices.ContainsFunc(lag.Sorted(), isUnknown) {
 		return -1
 	}
-	return Count(total)
+	return klammapi.Count(total)
 }

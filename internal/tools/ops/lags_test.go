@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"klamm/internal/klammapi"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -12,7 +14,7 @@ func TestAGroupIsNotUpToDateWhileALeaderDoesNotAnswer(t *testing.T) {
 	silent, deleted := kadm.GroupMemberLag{Lag: -1, Err: context.DeadlineExceeded}, kadm.GroupMemberLag{Lag: -1, Err: kerr.UnknownTopicOrPartition}
 	for _, c := range []struct {
 		first, second kadm.GroupMemberLag
-		want          Count
+		want          klammapi.Count
 	}{
 		{kadm.GroupMemberLag{Lag: 3}, kadm.GroupMemberLag{Lag: 4}, 7},
 		{kadm.GroupMemberLag{Lag: 3}, silent, 3},

@@ -65,7 +65,7 @@ func reasonNotLive(err error) string {
 // hasMembers returns the refusal of a reset that is not live.
 func hasMembers(name string, g groups.Group) error {
 	e := &Error{Kind: TimedOut, Next: "Stop them and run this again, or add --wait.",
-		Text: fmt.Sprintf("group %s has %s", name, Plural(len(g.Members), "member"))}
+		Text: fmt.Sprintf("group %s has %s", name, klammapi.Plural(len(g.Members), "member"))}
 	if whyNotLive(g) == "" {
 		e.Next = "Add --live to reset it while they run. Or stop them and run this again, or add --wait."
 	} else {
@@ -126,7 +126,7 @@ func (c *Client) SeekLive(ctx context.Context, group string, steps []SeekStep) (
 	}
 	for i, s := range steps {
 		if at, ok := now[s.Topic][s.Partition]; ok && !s.unnamed {
-			steps[i].Was = Count(at)
+			steps[i].Was = klammapi.Count(at)
 		}
 	}
 	if len(g.Members) == 0 {
@@ -180,7 +180,7 @@ func liveCommitError(g groups.Group, resp *kmsg.OffsetCommitResponse) error {
 	}
 	err := refused("reset the offsets of", "group "+g.Name, first, "")
 	if err != nil && accepted > 0 {
-		return InPart(err, "only the offsets of %s were reset", Plural(accepted, "partition"))
+		return InPart(err, "only the offsets of %s were reset", klammapi.Plural(accepted, "partition"))
 	}
 	return err
 }
@@ -248,7 +248,7 @@ func (p ResetProgress) Notes() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s left or timed out before following: %s. Restart any that is blocked.",
-		Plural(len(p.Removed), "member"), namesOf(p.Removed))}
+		klammapi.Plural(len(p.Removed), "member"), namesOf(p.Removed))}
 }
 
 // namesOf names members like `group describe`. The instances of an application often share their name and host.

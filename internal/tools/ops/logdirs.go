@@ -7,16 +7,18 @@ import (
 	"maps"
 	"slices"
 
+	"klamm/internal/klammapi"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // LogDirs returns the log dirs of one broker, or of all brokers if broker is negative.
-func (c *Client) LogDirs(ctx context.Context, broker int32) ([]LogDir, error) {
+func (c *Client) LogDirs(ctx context.Context, broker int32) ([]klammapi.LogDir, error) {
 	all, err := c.adm.DescribeAllLogDirs(ctx, nil)
 	if err != nil && len(all) == 0 {
 		return nil, c.failed("ask for the log dirs", err)
 	}
-	out := []LogDir{}
+	out := []klammapi.LogDir{}
 	all.Each(func(d kadm.DescribedLogDir) {
 		if broker >= 0 && d.Broker != broker {
 			return
@@ -26,12 +28,14 @@ func (c *Client) LogDirs(ctx context.Context, broker int32) ([]LogDir, error) {
 	if len(out) == 0 && broker >= 0 {
 		return out, c.notRunning(ctx, broker)
 	}
-	slices.SortFunc(out, func(a, b LogDir) int { return cmp.Or(cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Dir, b.Dir)) })
+	slices.SortFunc(out, func(a, b klammapi.LogDir) int {
+		return cmp.Or(cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Dir, b.Dir))
+	})
 	return out, nil
 }
 
-func logDirOf(d kadm.DescribedLogDir) LogDir {
-	l := LogDir{Broker: d.Broker, Dir: d.Dir, Bytes: Bytes(d.Size()), Free: Bytes(d.UsableBytes)}
+func logDirOf(d kadm.DescribedLogDir) klammapi.LogDir {
+	l := klammapi.LogDir{Broker: d.Broker, Dir: d.Dir, Bytes: klammapi.Bytes(d.Size()), Free: klammapi.Bytes(d.UsableBytes)}
 	if d.Err != nil {
 		l.Error, l.Bytes, l.Free = lastCause(d.Err), -1, -1
 	}

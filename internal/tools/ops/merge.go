@@ -32,7 +32,7 @@ type Merge struct {
 	OnPurpose bool `json:"onPurpose,omitempty"`
 	// Partitions and Bytes are those of that topic before the merge. They are 0 if they are not known.
 	Partitions int              `json:"partitions,omitempty"`
-	Bytes      Bytes            `json:"bytes,omitempty"`
+	Bytes      klammapi.Bytes   `json:"bytes,omitempty"`
 	Result     *klammapi.Merged `json:"result,omitempty"` // nil in a preview
 
 	settings []string // the changes for a topic that was created on purpose
@@ -40,7 +40,7 @@ type Merge struct {
 }
 
 // restoreOrMerge restores a deleted topic under its own name, which clients may auto-create at any moment.
-func (c *Client) restoreOrMerge(ctx context.Context, r Restore, request NewTopic, d *DeletedTopic, dry bool) (*Restored, error) {
+func (c *Client) restoreOrMerge(ctx context.Context, r Restore, request NewTopic, d *klammapi.DeletedTopic, dry bool) (*Restored, error) {
 	if d.StandInID != "" {
 		return c.merge(ctx, r, request, d, &Merge{StandInID: d.StandInID}, dry)
 	}
@@ -66,7 +66,7 @@ func (c *Client) restoreOrMerge(ctx context.Context, r Restore, request NewTopic
 }
 
 // merge restores a deleted topic in place of its stand-in.
-func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *DeletedTopic, m *Merge, dry bool) (*Restored, error) {
+func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *klammapi.DeletedTopic, m *Merge, dry bool) (*Restored, error) {
 	request.Settings = maps.Clone(request.Settings)
 	request.Settings[mergeKey] = "true"
 	if m.OnPurpose {
@@ -199,7 +199,7 @@ func (c *Client) awaitMerge(ctx context.Context, t *Restored, progress func(klam
 			return nil
 		}
 		if running != nil {
-			reason = ": " + cmp.Or(running.Waits, "it has appended "+Plural(int(running.Records), "record"))
+			reason = ": " + cmp.Or(running.Waits, "it has appended "+klammapi.Plural(int(running.Records), "record"))
 			if progress != nil {
 				progress(*running)
 			}
@@ -222,7 +222,7 @@ func (c *Client) addMergeResult(ctx context.Context, t *Restored) error {
 }
 
 // resumeMerge serves a command that is repeated for a merge that has begun. It returns nil if there is none.
-func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []DeletedTopic, dry bool) (*Restored, error) {
+func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []klammapi.DeletedTopic, dry bool) (*Restored, error) {
 	d := findDeleted(deleted, r.Topic)
 	if d == nil || r.As != "" {
 		return nil, nil
@@ -232,7 +232,7 @@ func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []DeletedTo
 		deleted, err = c.DeletedTopics(ctx)
 		d = cmp.Or(findDeleted(deleted, d.TopicID), d)
 	}
-	t := &Restored{Topic: Topic{Name: d.Topic}}
+	t := &Restored{Topic: klammapi.Topic{Name: d.Topic}}
 	switch {
 	case err != nil:
 		return nil, err
@@ -298,7 +298,7 @@ func (t *Restored) mergeNotes() (notes []string) {
 		if m.OnPurpose {
 			whose = "had the name"
 		}
-		notes = append(notes, fmt.Sprintf("Appended %s of the topic that %s meanwhile.", Plural(int(m.Result.Records), "record"), whose))
+		notes = append(notes, fmt.Sprintf("Appended %s of the topic that %s meanwhile.", klammapi.Plural(int(m.Result.Records), "record"), whose))
 		if len(m.Result.Incomplete) > 0 {
 			notes = append(notes, "That topic had lost a disk or a broker. "+cluster.IncompleteNote(m.Result.Incomplete)+".")
 		}
@@ -320,7 +320,7 @@ func (t *Restored) mergeNotes() (notes []string) {
 	}
 	if m.Partitions > 0 && m.Partitions != t.Partitions && t.Partitions > 1 {
 		notes = append(notes, fmt.Sprintf("Warning: the newer topic has %s instead of %d. Its records are not sorted by key, so "+
-			"a key may be in two partitions. Restart producers that use keys.", Plural(m.Partitions, "partition"), t.Partitions))
+			"a key may be in two partitions. Restart producers that use keys.", klammapi.Plural(m.Partitions, "partition"), t.Partitions))
 	}
 	if t.isCompacted {
 		notes = append(notes, "The topic is compacted, so newer records without a key only stay until the next compaction.")
@@ -336,13 +336,13 @@ const abortNote = "It aborts the transactions that are open in that topic, and t
 const mergeRate = 100e6
 
 // waitNote says how long producers wait for a copy. bytes is 0 if the size is not known.
-func waitNote(bytes Bytes) string {
+func waitNote(bytes klammapi.Bytes) string {
 	const impatient = " Those that give up sooner fail their records, as sarama and kafka-python 2.0 do by default."
 	if bytes == 0 {
 		return "Producers wait meanwhile, about 10 s for each GB." + impatient
 	}
 	wait := (time.Second + time.Duration(float64(bytes)/mergeRate*float64(time.Second))).Round(time.Second)
-	note := fmt.Sprintf("Producers wait about %s while %s are copied, and longer on slow disks or networks.", Duration(wait), bytes)
+	note := fmt.Sprintf("Producers wait about %s while %s are copied, and longer on slow disks or networks.", klammapi.Duration(wait), bytes)
 	if wait >= 2*time.Minute {
 		return note + " Java's producers fail their records after 2 minutes by default, and others sooner."
 	}

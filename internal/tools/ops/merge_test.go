@@ -20,7 +20,7 @@ func TestThePreviewOfAMergeTellsTheWaitAndWhereKeysMayBeSplit(t *testing.T) {
 		{Merge{Partitions: 1, Bytes: 1}, "sarama", true},
 		{Merge{Partitions: 12, Bytes: 1}, "12 partitions instead of 6", true},
 	} {
-		preview := Restored{Topic: Topic{Partitions: 6}, Replaced: &klammapi.RecordCount{}, Merge: &c.merge}
+		preview := Restored{Topic: klammapi.Topic{Partitions: 6}, Replaced: &klammapi.RecordCount{}, Merge: &c.merge}
 		text := strings.Join(preview.Warnings(), " ")
 		if !strings.Contains(text, c.want) || strings.Contains(text, split) != c.splits {
 			t.Errorf("%+v: %s", c.merge, text)

@@ -131,7 +131,7 @@ type Read struct {
 	New       bool      // with Follow: only new records
 	Committed bool      // only records of committed transactions
 	// Among selects the records of which Last takes the newest. It may be nil. With it, the whole topic is read.
-	Among func(*Record) bool
+	Among func(*kgo.Record) bool
 	// Skipped is called for each partition that is left out, because no leader has reported its offsets. It may be nil.
 	Skipped func(partition int32)
 	// Meter counts the memory of the console. It may be nil. With Last, the records count until it is closed. Otherwise
@@ -146,12 +146,9 @@ type Read struct {
 // silence is how long Consume waits for records that should exist.
 const silence = 5 * time.Second
 
-// Record is a record in JSON output and in filters.
-type Record = kgo.Record
-
 // Consume calls yield for each record until it returns false, the end is reached, or ctx ends. Records of one partition
 // come in order. With Last they come in the order of their time.
-func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) error {
+func (c *Client) Consume(ctx context.Context, r Read, yield func(*kgo.Record) bool) error {
 	detail, err := c.detailFor(ctx, r)
 	if err != nil {
 		return err
@@ -172,7 +169,7 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 			defer r.Meter.Close()
 		}
 		r.MaxBytes = r.Meter.share(cmp.Or(r.MaxBytes, math.MaxInt), newestShare)
-		read = func(ctx context.Context, r Read, from, until map[int32]int64, yield func(*Record) bool) error {
+		read = func(ctx context.Context, r Read, from, until map[int32]int64, yield func(*kgo.Record) bool) error {
 			return c.fetch(ctx, r, detail, from, until, yield)
 		}
 	}
@@ -183,7 +180,7 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 	maps.DeleteFunc(present, func(p int32, end int64) bool { return from[p] >= end }) // only of interest with Follow
 	kept := &newest{r: r}
 	if len(present) > 0 {
-		err = read(ctx, r, from, present, func(rec *Record) bool {
+		err = read(ctx, r, from, present, func(rec *kgo.Record) bool {
 			return r.Among != nil && !r.Among(rec) || kept.add(ctx, rec)
 		})
 	}
@@ -191,7 +188,7 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 		return err
 	}
 	for kept.records.Len() > 0 {
-		if !yield(heap.Pop(&kept.records).(*Record)) {
+		if !yield(heap.Pop(&kept.records).(*kgo.Record)) {
 			return nil
 		}
 	}
@@ -207,7 +204,7 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 var readsLargeBatches = kgo.BrokerMaxReadBytes(producer.MaxBytes)
 
 // read is poll with a new consumer, which begins at the given offsets.
-func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, yield func(*Record) bool) error {
+func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, yield func(*kgo.Record) bool) error {
 	at := map[int32]kgo.Offset{}
 	var leaderless []int32
 	for p, o := range from {
@@ -286,7 +283,7 @@ func (r Read) startWithoutLeader() int64 {
 // span returns the first offset to read for each partition with records to read, and the present end offsets.
 func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (from, until map[int32]int64, err error) {
 	if _, ok := detail.Partitions[r.Partition]; r.Partition >= 0 && !ok {
-		return nil, nil, &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d, it has %s", r.Topic, r.Partition, Plural(len(detail.Partitions), "partition"))}
+		return nil, nil, &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d, it has %s", r.Topic, r.Partition, klammapi.Plural(len(detail.Partitions), "partition"))}
 	}
 	starts, ends, err := c.boundsFor(ctx, r)
 	if err != nil {
@@ -347,7 +344,7 @@ func startOfLast(n int, end int64) int64 { return end - 2*int64(n) - 10 }
 
 // poll reads until each partition has reached its offset in until. If r.Follow is set, it does not end.
 func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, from, until map[int32]int64,
-	yield func(*Record) bool) error {
+	yield func(*kgo.Record) bool) error {
 	left, next, quiet := maps.Clone(until), maps.Clone(from), time.Duration(0)
 	endless := r.Follow && r.Last == 0
 	for endless || len(left) > 0 {

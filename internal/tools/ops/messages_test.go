@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/base/budget"
 )
 
@@ -20,7 +22,7 @@ func TestTheNewestRecordsStayWithinTheirLimits(t *testing.T) {
 		test.read.Meter = (&Client{memory: memory}).Meter()
 		n := &newest{r: test.read}
 		for i := range 5 {
-			n.add(t.Context(), &Record{Value: make([]byte, test.bytes-recordMemory), Timestamp: time.Unix(int64(i), 0)})
+			n.add(t.Context(), &kgo.Record{Value: make([]byte, test.bytes-recordMemory), Timestamp: time.Unix(int64(i), 0)})
 		}
 		if n.records.Len() != test.want || int(memory.Used()) != test.want*test.bytes || n.records[0].Timestamp.Unix() != int64(5-test.want) {
 			t.Errorf("%+v: %d records with %d bytes", test.read, n.records.Len(), memory.Used())

@@ -7,6 +7,8 @@ import (
 	"context"
 	"slices"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // newestShare is the divisor of the memory for requests that limits the newest records of one read of the console.
@@ -21,7 +23,7 @@ type newest struct {
 }
 
 // add adds a record and removes the oldest ones above the limits. It returns false if there is no memory.
-func (n *newest) add(ctx context.Context, rec *Record) bool {
+func (n *newest) add(ctx context.Context, rec *kgo.Record) bool {
 	if n.r.Meter != nil {
 		if rec, n.err = n.r.Meter.Keep(ctx, rec); n.err != nil {
 			return false
@@ -30,7 +32,7 @@ func (n *newest) add(ctx context.Context, rec *Record) bool {
 	heap.Push(&n.records, rec)
 	n.bytes += MemoryOf(rec)
 	for n.records.Len() > n.r.Last || n.r.MaxBytes > 0 && n.bytes > n.r.MaxBytes && n.records.Len() > 1 {
-		size := MemoryOf(heap.Pop(&n.records).(*Record))
+		size := MemoryOf(heap.Pop(&n.records).(*kgo.Record))
 		if n.bytes -= size; n.r.Meter != nil {
 			n.r.Meter.Release(size)
 		}
@@ -39,7 +41,7 @@ func (n *newest) add(ctx context.Context, rec *Record) bool {
 }
 
 // Keep reserves MemoryOf a record and returns a copy. The record itself would keep the memory of its whole batch.
-func (m *Meter) Keep(ctx context.Context, rec *Record) (*Record, error) {
+func (m *Meter) Keep(ctx context.Context, rec *kgo.Record) (*kgo.Record, error) {
 	if err := m.Reserve(ctx, MemoryOf(rec)); err != nil {
 		return nil, err
 	}
@@ -52,7 +54,7 @@ func (m *Meter) Keep(ctx context.Context, rec *Record) (*Record, error) {
 }
 
 // MemoryOf returns the approximate memory of a record.
-func MemoryOf(rec *Record) int {
+func MemoryOf(rec *kgo.Record) int {
 	n := recordMemory + len(rec.Key) + len(rec.Value)
 	for _, h := range rec.Headers {
 		n += headerMemory + len(h.Key) + len(h.Value)
@@ -61,11 +63,11 @@ func MemoryOf(rec *Record) int {
 }
 
 // byTime is a heap with the oldest record on top.
-type byTime []*Record
+type byTime []*kgo.Record
 
 func (h byTime) Len() int      { return len(h) }
 func (h byTime) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *byTime) Push(x any)   { *h = append(*h, x.(*Record)) }
+func (h *byTime) Push(x any)   { *h = append(*h, x.(*kgo.Record)) }
 
 func (h byTime) Less(i, j int) bool {
 	if !h[i].Timestamp.Equal(h[j].Timestamp) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/record"
@@ -42,7 +43,7 @@ func (c *Client) Outcomes(topic string) *Outcomes {
 }
 
 // Of returns the visibility of a record of a transaction, and Visible for all others.
-func (o *Outcomes) Of(ctx context.Context, rec *Record) Visibility {
+func (o *Outcomes) Of(ctx context.Context, rec *kgo.Record) Visibility {
 	if !rec.Attrs.IsTransactional() {
 		return Visible
 	}

@@ -188,7 +188,7 @@ func (c *Client) askSeed(ctx context.Context, req *wire.OwnRequest, into any) er
 
 // Principal returns the client's principal at the first broker that it was opened with, which must run klamm.
 func (c *Client) Principal(ctx context.Context) (string, error) {
-	var me Identity
+	var me klammapi.Identity
 	err := c.askSeed(ctx, &wire.OwnRequest{Path: "/identity"}, &me)
 	return me.Principal, err
 }

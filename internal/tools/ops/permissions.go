@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 )
 
@@ -55,7 +56,7 @@ func deniedKind(err error) string {
 
 // neededRule returns the permission for an action on a thing, as a rule without a principal. Its name is "" if the
 // thing does not have it. kind is the kind of resource for which the broker has refused.
-func neededRule(action, thing, kind string) *Rule {
+func neededRule(action, thing, kind string) *klammapi.Rule {
 	if action == "write to" {
 		kind = "topic" // a producer that may not write any topic gets no id, which is a refusal for the cluster
 	}
@@ -72,13 +73,13 @@ func neededRule(action, thing, kind string) *Rule {
 		operation = "read"
 	}
 	if kind == "cluster" {
-		return &Rule{Operation: operation, Kind: kind, Name: acl.ClusterName}
+		return &klammapi.Rule{Operation: operation, Kind: kind, Name: acl.ClusterName}
 	}
-	return &Rule{Operation: operation, Kind: kind, Name: nameIn(thing, kind)}
+	return &klammapi.Rule{Operation: operation, Kind: kind, Name: nameIn(thing, kind)}
 }
 
 // missingPermission names a permission, and the command that grants it to a user.
-func missingPermission(needed *Rule, user string) (reason, grant string) {
+func missingPermission(needed *klammapi.Rule, user string) (reason, grant string) {
 	on, words := "the "+needed.Kind, []string{needed.Kind, "NAME"}
 	if needed.Kind == "cluster" {
 		words = words[:1]
@@ -98,7 +99,7 @@ func (c *Client) ExplainRefusal(ctx context.Context, err error) error {
 	}
 	ctx, cancel := c.soon(ctx)
 	defer cancel()
-	var me Identity
+	var me klammapi.Identity
 	if c.Ask(ctx, "/identity", &me) != nil {
 		return err
 	}
@@ -148,12 +149,12 @@ var roles = []struct {
 }
 
 // RoleRules returns the access rules that make a principal a viewer, a reader or an operator.
-func RoleRules(principal, role string) ([]Rule, error) {
-	var rules []Rule
+func RoleRules(principal, role string) ([]klammapi.Rule, error) {
+	var rules []klammapi.Rule
 	for _, r := range roles {
 		for _, kind := range []string{"cluster", "topic", "group", "transactional-id"} {
 			for _, operation := range r.may[kind] {
-				rule := Rule{Principal: principal, Operation: operation, Kind: kind, Name: "*", Host: "*"}
+				rule := klammapi.Rule{Principal: principal, Operation: operation, Kind: kind, Name: "*", Host: "*"}
 				if kind == "cluster" {
 					rule.Name = "kafka-cluster"
 				}

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 
+	"klamm/internal/klammapi"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
@@ -25,14 +27,14 @@ type Target struct {
 
 // Share is a broker's part of the planned topics, before and after a plan. Leads counts preferred leaderships.
 type Share struct {
-	Broker      int32  `json:"broker" col:"BROKER,name"`
-	Rack        string `json:"rack,omitempty" col:"RACK,drop=1"`
-	Copies      int    `json:"copies" col:"REPLICAS"`
-	CopiesAfter int    `json:"copiesAfter" col:"AFTER"`
-	Leads       int    `json:"leads" col:"LEADERS"`
-	LeadsAfter  int    `json:"leadsAfter" col:"AFTER"`
-	Bytes       Bytes  `json:"bytes" col:"SIZE"` // -1 if the sizes are not known
-	BytesAfter  Bytes  `json:"bytesAfter" col:"AFTER"`
+	Broker      int32          `json:"broker" col:"BROKER,name"`
+	Rack        string         `json:"rack,omitempty" col:"RACK,drop=1"`
+	Copies      int            `json:"copies" col:"REPLICAS"`
+	CopiesAfter int            `json:"copiesAfter" col:"AFTER"`
+	Leads       int            `json:"leads" col:"LEADERS"`
+	LeadsAfter  int            `json:"leadsAfter" col:"AFTER"`
+	Bytes       klammapi.Bytes `json:"bytes" col:"SIZE"` // -1 if the sizes are not known
+	BytesAfter  klammapi.Bytes `json:"bytesAfter" col:"AFTER"`
 }
 
 // MakePlan returns the moves that empty brokers, change the number of copies, or spread each topic, the leaders and the
@@ -47,7 +49,7 @@ func (c *Client) MakePlan(ctx context.Context, t Target) (*Plan, error) {
 			continue
 		}
 		all, err := c.BrokerList(ctx) // it also has those that are away
-		if err == nil && !slices.ContainsFunc(all, func(b Broker) bool { return b.ID == id }) {
+		if err == nil && !slices.ContainsFunc(all, func(b klammapi.Broker) bool { return b.ID == id }) {
 			return nil, noBroker(id, all)
 		}
 	}
@@ -131,7 +133,7 @@ func planOf(live kadm.BrokerDetails, topics kadm.TopicDetails, sizes partitionSi
 		}
 		if !slices.Equal(to, p.replicas) {
 			m := Move{Topic: p.topic, Partition: numbers[i], From: p.replicas, Replicas: to}
-			m.Bytes = Bytes(m.newCopies()) * p.bytes
+			m.Bytes = klammapi.Bytes(m.newCopies()) * p.bytes
 			plan.Partitions = append(plan.Partitions, m)
 		}
 	}
@@ -145,7 +147,7 @@ func planOf(live kadm.BrokerDetails, topics kadm.TopicDetails, sizes partitionSi
 }
 
 // Bytes returns the number of bytes that a plan copies.
-func (p *Plan) Bytes() (sum Bytes) {
+func (p *Plan) Bytes() (sum klammapi.Bytes) {
 	for _, m := range p.Partitions {
 		sum += m.Bytes
 	}

@@ -3,6 +3,8 @@ package ops
 import (
 	"cmp"
 	"slices"
+
+	"klamm/internal/klammapi"
 )
 
 // The planner is a pure function. Its goals are, from the most important one: the copies of a partition are in as many
@@ -21,7 +23,7 @@ type placing struct {
 	topic    string
 	replicas []int32
 	copies   int // wanted; at most the number of sites
-	bytes    Bytes
+	bytes    klammapi.Bytes
 }
 
 // place returns the replicas for each partition, the preferred leader first. With least, it only replaces the copies
@@ -57,8 +59,8 @@ type planner struct {
 	racks       []int // by broker
 	copies      tally
 	leads       tally
-	bytes       []Bytes // by broker
-	meanBytes   Bytes
+	bytes       []klammapi.Bytes // by broker
+	meanBytes   klammapi.Bytes
 	rackCount   int
 	brokerCount int
 }
@@ -66,7 +68,7 @@ type planner struct {
 type plannedPart struct {
 	topic  int
 	copies int
-	bytes  Bytes
+	bytes  klammapi.Bytes
 	on     []int // the brokers
 	was    []int // the brokers before the plan; -1 for one that is no site
 }
@@ -94,7 +96,7 @@ func (t tally) keepsTopic(part *plannedPart, from, to int) bool {
 
 func newPlanner(sites []site, partitions []placing) *planner {
 	n := len(sites)
-	p := &planner{brokerCount: n, racks: make([]int, n), bytes: make([]Bytes, n), parts: make([]*plannedPart, len(partitions)),
+	p := &planner{brokerCount: n, racks: make([]int, n), bytes: make([]klammapi.Bytes, n), parts: make([]*plannedPart, len(partitions)),
 		copies: tally{make([]int, n), map[int]int32{}}, leads: tally{make([]int, n), map[int]int32{}}}
 	index, racks := map[int32]int{}, map[string]int{}
 	for b, s := range sites {
@@ -104,7 +106,7 @@ func newPlanner(sites []site, partitions []placing) *planner {
 		index[s.id], p.racks[b] = b, racks[s.rack]
 	}
 	p.rackCount = len(racks)
-	first, sum := 0, Bytes(0)
+	first, sum := 0, klammapi.Bytes(0)
 	for i, given := range partitions {
 		part := &plannedPart{topic: len(p.topics), copies: given.copies, bytes: max(given.bytes, 0),
 			on: make([]int, 0, given.copies), was: make([]int, len(given.replicas))}
@@ -115,18 +117,18 @@ func newPlanner(sites []site, partitions []placing) *planner {
 				p.count(part, b, 1)
 			}
 		}
-		p.parts[i], sum = part, sum+part.bytes*Bytes(part.copies)
+		p.parts[i], sum = part, sum+part.bytes*klammapi.Bytes(part.copies)
 		if i+1 == len(partitions) || partitions[i+1].topic != given.topic {
 			p.topics, first = append(p.topics, p.parts[first:i+1]), i+1
 		}
 	}
-	p.meanBytes = sum / Bytes(max(n, 1))
+	p.meanBytes = sum / klammapi.Bytes(max(n, 1))
 	return p
 }
 
 func (p *planner) count(part *plannedPart, b, n int) {
 	p.copies.add(part, b, n)
-	p.bytes[b] += Bytes(n) * part.bytes
+	p.bytes[b] += klammapi.Bytes(n) * part.bytes
 }
 
 func (p *planner) move(part *plannedPart, from, to int) {
@@ -300,8 +302,8 @@ const comparedMax = 16
 // choose returns the index of the partition to move, or -1. It prefers one for which the plan gets no further move, and
 // then the size that evens out the bytes together with the numbers.
 func (p *planner) choose(parts []*plannedPart, next *int, from, to int, may func(part *plannedPart, from, to int) bool) int {
-	ideal := (p.bytes[from] - p.bytes[to]) / Bytes(max(p.copies.all[from]-p.copies.all[to], 2))
-	best, bestCost, bestMiss := -1, 0, Bytes(0)
+	ideal := (p.bytes[from] - p.bytes[to]) / klammapi.Bytes(max(p.copies.all[from]-p.copies.all[to], 2))
+	best, bestCost, bestMiss := -1, 0, klammapi.Bytes(0)
 	for tried, found := 0, 0; tried < len(parts) && found < comparedMax; tried++ {
 		*next = (*next + 1) % len(parts)
 		part := parts[*next]

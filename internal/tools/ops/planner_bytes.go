@@ -3,14 +3,16 @@ package ops
 import (
 	"cmp"
 	"slices"
+
+	"klamm/internal/klammapi"
 )
 
 // byteRule says when an exchange of copies between two brokers is worth its traffic.
 type byteRule struct {
-	gapPercent   Bytes // of the mean: the brokers differ by more than this,
-	gapMin       Bytes // and by more than this
-	shiftPercent Bytes // of the gap: the exchange shifts at most this; 50 makes them equal
-	gainPercent  Bytes // of the copied bytes: the exchange shifts at least this
+	gapPercent   klammapi.Bytes // of the mean: the brokers differ by more than this,
+	gapMin       klammapi.Bytes // and by more than this
+	shiftPercent klammapi.Bytes // of the gap: the exchange shifts at most this; 50 makes them equal
+	gainPercent  klammapi.Bytes // of the copied bytes: the exchange shifts at least this
 }
 
 // Sizes change all the time. A plan goes further than it takes to begin one, so that the next one is empty.
@@ -43,7 +45,7 @@ func (p *planner) spreadBytes(rule byteRule) (moved bool) {
 
 // exchange shifts bytes from one broker to another. on has the partitions of each broker, the smallest first; some may
 // have left it since.
-func (p *planner) exchange(heavy, light int, on [][]*plannedPart, rule byteRule, tolerated Bytes) (moved bool) {
+func (p *planner) exchange(heavy, light int, on [][]*plannedPart, rule byteRule, tolerated klammapi.Bytes) (moved bool) {
 	canGo := func(part *plannedPart, from, to int) bool {
 		return slices.Contains(part.on, from) && p.mayMove(part, from, to)
 	}
@@ -63,7 +65,7 @@ func (p *planner) exchange(heavy, light int, on [][]*plannedPart, rule byteRule,
 		if !canGo(large, heavy, light) {
 			continue
 		}
-		fits := func(back Bytes) bool {
+		fits := func(back klammapi.Bytes) bool {
 			shift := large.bytes - back
 			return shift > 0 && shift <= gap/100*rule.shiftPercent && shift >= (large.bytes+back)/100*rule.gainPercent
 		}

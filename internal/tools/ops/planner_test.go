@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"klamm/internal/klammapi"
 )
 
 func sitesOf(brokers, racks int) []site {
@@ -17,7 +19,7 @@ func sitesOf(brokers, racks int) []site {
 }
 
 // roundRobin returns a topic as brokers create it.
-func roundRobin(topic string, partitions, copies, brokers, start int, size func() Bytes) []placing {
+func roundRobin(topic string, partitions, copies, brokers, start int, size func() klammapi.Bytes) []placing {
 	out := make([]placing, partitions)
 	for n := range out {
 		out[n] = placing{topic: topic, copies: copies, bytes: size()}
@@ -38,8 +40,8 @@ func placed(parts []placing, replicas [][]int32) (after []placing, copied int) {
 }
 
 // spreads returns the differences between the brokers with the most and the fewest copies, leaderships and bytes.
-func spreads(sites []site, parts []placing) (copies, leads int, bytes Bytes) {
-	c, l, b := make([]int, len(sites)), make([]int, len(sites)), make([]Bytes, len(sites))
+func spreads(sites []site, parts []placing) (copies, leads int, bytes klammapi.Bytes) {
+	c, l, b := make([]int, len(sites)), make([]int, len(sites)), make([]klammapi.Bytes, len(sites))
 	for _, p := range parts {
 		l[p.replicas[0]-1]++
 		for _, id := range p.replicas {
@@ -52,9 +54,9 @@ func spreads(sites []site, parts []placing) (copies, leads int, bytes Bytes) {
 
 func TestANewBrokerGetsItsShareOfEachTopicOfTheLeadersAndOfTheBytes(t *testing.T) {
 	sites := sitesOf(4, 1)
-	offsets := roundRobin("__consumer_offsets", 50, 3, 3, 0, func() Bytes { return 0 })
-	orders := roundRobin("orders", 12, 3, 3, 1, func() Bytes { return 550e3 })
-	parts := slices.Concat(offsets, orders, roundRobin("unused", 12, 3, 3, 2, func() Bytes { return 0 }))
+	offsets := roundRobin("__consumer_offsets", 50, 3, 3, 0, func() klammapi.Bytes { return 0 })
+	orders := roundRobin("orders", 12, 3, 3, 1, func() klammapi.Bytes { return 550e3 })
+	parts := slices.Concat(offsets, orders, roundRobin("unused", 12, 3, 3, 2, func() klammapi.Bytes { return 0 }))
 	after, copied := placed(parts, place(sites, parts, false))
 	if copies, leads, bytes := spreads(sites, after); copies > 1 || leads > 1 || bytes > 0 || copied != 74*3/4 {
 		t.Errorf("after %d new copies the brokers differ by %d copies, %d leaderships and %s", copied, copies, leads, bytes)
@@ -66,7 +68,7 @@ func TestANewBrokerGetsItsShareOfEachTopicOfTheLeadersAndOfTheBytes(t *testing.T
 
 func TestLargePartitionsAreExchangedForSmallOnes(t *testing.T) {
 	sites := sitesOf(4, 1)
-	parts := roundRobin("t", 32, 1, 4, 0, func() Bytes { return 1e6 })
+	parts := roundRobin("t", 32, 1, 4, 0, func() klammapi.Bytes { return 1e6 })
 	for n := 0; n < len(parts); n += 4 {
 		parts[n].bytes = 1e9
 	}
@@ -85,7 +87,7 @@ func randomCluster(r *rand.Rand) ([]site, []placing) {
 		has := 1 + r.IntN(min(old, 4))
 		wants, scale := min(has+r.IntN(5)/4-r.IntN(5)/4, len(sites)), r.Int64N(3)*r.Int64N(4e9)
 		for range 1 + r.IntN(3)*r.IntN(15) {
-			p := placing{topic: fmt.Sprint(topic), copies: max(wants, 1), bytes: Bytes(r.Int64N(scale + 1))}
+			p := placing{topic: fmt.Sprint(topic), copies: max(wants, 1), bytes: klammapi.Bytes(r.Int64N(scale + 1))}
 			for _, b := range r.Perm(old)[:has] {
 				p.replicas = append(p.replicas, int32(b+1))
 			}
@@ -149,10 +151,10 @@ func TestPartitionsThatHaveGrownALittleDoNotMoveAgain(t *testing.T) {
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		sites := sitesOf(6, 1)
-		parts := roundRobin("t", 60, 3, 5, 0, func() Bytes { return Bytes(r.ExpFloat64() * 1e9) })
+		parts := roundRobin("t", 60, 3, 5, 0, func() klammapi.Bytes { return klammapi.Bytes(r.ExpFloat64() * 1e9) })
 		after, _ := placed(parts, place(sites, parts, false))
 		for i := range after {
-			after[i].bytes += after[i].bytes / 100 * Bytes(r.IntN(4))
+			after[i].bytes += after[i].bytes / 100 * klammapi.Bytes(r.IntN(4))
 		}
 		if _, copied := placed(after, place(sites, after, false)); copied > 0 {
 			t.Fatalf("seed %d: %d copies move again", seed, copied)
@@ -167,7 +169,7 @@ func BenchmarkPlan(b *testing.B) {
 			r := rand.New(rand.NewPCG(1, 0))
 			var parts []placing
 			for t := range topics {
-				parts = append(parts, roundRobin(fmt.Sprint(t), 100_000/topics, 3, 24, t, func() Bytes { return Bytes(r.ExpFloat64() * 1e9) })...)
+				parts = append(parts, roundRobin(fmt.Sprint(t), 100_000/topics, 3, 24, t, func() klammapi.Bytes { return klammapi.Bytes(r.ExpFloat64() * 1e9) })...)
 			}
 			var replicas [][]int32
 			for b.Loop() {

@@ -6,6 +6,8 @@ import (
 	"math"
 	"strconv"
 	"time"
+
+	"klamm/internal/klammapi"
 )
 
 // A broker takes a time after its last record, or an offset after its last one, for the end of the log. So a value in
@@ -97,5 +99,5 @@ func LimitedNote(steps []SeekStep) string {
 		return ""
 	}
 	return fmt.Sprintf("In %s the offset is outside the log, so the group gets its start or its end.",
-		Plural(limited, "partition"))
+		klammapi.Plural(limited, "partition"))
 }

@@ -36,10 +36,10 @@ func (l Limits) String() string {
 		if !ok {
 			name = key
 		}
-		text := Count(v).String()
+		text := klammapi.Count(v).String()
 		switch key {
 		case "producer_byte_rate", "consumer_byte_rate":
-			text = strings.ReplaceAll(Bytes(v).String(), " ", "") + "/s"
+			text = strings.ReplaceAll(klammapi.Bytes(v).String(), " ", "") + "/s"
 		case "request_percentage":
 			text += "%"
 		case "controller_mutation_rate", "connection_creation_rate":

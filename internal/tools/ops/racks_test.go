@@ -34,7 +34,7 @@ func TestNoPartitionIsMisplacedAfterItsCreationOrABalance(t *testing.T) {
 		lists, _ := cluster.AssignReplicas(brokers, 10, factor, cluster.RandomStart, rng.IntN)
 		created, drawn := make([][]int32, len(lists)), make([]placing, len(lists))
 		for p, list := range lists {
-			drawn[p] = placing{topic: "t", copies: factor, bytes: Bytes(rng.IntN(1 << 30))}
+			drawn[p] = placing{topic: "t", copies: factor, bytes: klammapi.Bytes(rng.IntN(1 << 30))}
 			for i, id := range rng.Perm(len(sites))[:factor] {
 				created[p], drawn[p].replicas = append(created[p], int32(list[i])), append(drawn[p].replicas, int32(id))
 			}

@@ -32,7 +32,7 @@ type reading struct {
 	behind    int64 // as far as the leaders have answered
 	next, end int64 // summed over the commits
 	isPartial bool  // the lag of a partition is not known
-	unread    []Position
+	unread    []klammapi.Position
 	removed   []klammapi.OffsetRange // the offsets in Missed, until countMissed
 	klammapi.OutOfRange
 }
@@ -100,7 +100,7 @@ func (r *reading) measure(e *extent, positions int) {
 		case c.offset >= 0:
 			start := knownOffset(e.starts[c.partition])
 			r.Add(c.offset, start, end.Offset)
-			r.removed = appendRemoved(r.removed, Position{Topic: r.topic, Partition: c.partition, Offset: c.offset}, start)
+			r.removed = appendRemoved(r.removed, klammapi.Position{Topic: r.topic, Partition: c.partition, Offset: c.offset}, start)
 			lag := max(end.Offset-c.offset, 0)
 			r.behind += lag - e.recordsOf(c.partition)
 			r.next, r.end, valid = r.next+c.offset, r.end+end.Offset, append(valid, c)
@@ -125,7 +125,7 @@ func (r *reading) measure(e *extent, positions int) {
 	}
 	slices.SortFunc(lags, longestFirst)
 	for _, p := range lags[:min(len(lags), positions)] {
-		r.unread = append(r.unread, Position{Topic: r.topic, Partition: p.partition, Offset: p.offset})
+		r.unread = append(r.unread, klammapi.Position{Topic: r.topic, Partition: p.partition, Offset: p.offset})
 	}
 }
 
@@ -140,10 +140,10 @@ func committedIn(commits []commit, partition int32) (offset int64, found bool) {
 
 // behind returns the records that a group has not read, as far as the leaders have answered. It returns -1 instead of
 // 0 if one has not.
-func (g *listedGroup) behind() (total Count) {
+func (g *listedGroup) behind() (total klammapi.Count) {
 	isPartial := g.err != nil
 	for _, r := range g.readings {
-		total, isPartial = total+Count(r.behind), isPartial || r.isPartial
+		total, isPartial = total+klammapi.Count(r.behind), isPartial || r.isPartial
 	}
 	if total == 0 && isPartial {
 		return -1

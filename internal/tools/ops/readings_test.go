@@ -85,7 +85,7 @@ func TestAGroupIsNotBehindInADeletedTopic(t *testing.T) {
 	unknown := topicBounds{ends: kadm.ListedOffsets{"t": {wholeTopic: {Err: kerr.UnknownTopicOrPartition}}}}
 	for name, c := range map[string]struct {
 		bounds readBounds
-		want   Count
+		want   klammapi.Count
 	}{
 		"the broker does not know it": {readBounds{topicBounds: unknown}, 0},
 		"the metadata lacks it":       {readBounds{existing: &kmsg.MetadataResponse{}}, 0},

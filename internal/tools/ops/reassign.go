@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/textfile"
+	"klamm/internal/klammapi"
 )
 
 // Plan is a reassignment in the JSON form of Kafka's kafka-reassign-partitions.sh.
@@ -52,11 +53,11 @@ func ParsePlan(name string, data []byte) (*Plan, error) {
 
 // Move sets the brokers of one partition.
 type Move struct {
-	Topic     string  `json:"topic" col:"TOPIC"`
-	Partition int32   `json:"partition" col:"PARTITION"`
-	From      Brokers `json:"-" col:"FROM"`
-	Replicas  Brokers `json:"replicas" col:"TO"`
-	Bytes     Bytes   `json:"-" col:"TO COPY"`
+	Topic     string           `json:"topic" col:"TOPIC"`
+	Partition int32            `json:"partition" col:"PARTITION"`
+	From      klammapi.Brokers `json:"-" col:"FROM"`
+	Replicas  klammapi.Brokers `json:"replicas" col:"TO"`
+	Bytes     klammapi.Bytes   `json:"-" col:"TO COPY"`
 }
 
 func (m Move) newCopies() int { return len(without(m.Replicas, m.From)) }
@@ -75,7 +76,7 @@ func (c *Client) addBytesToCopy(ctx context.Context, moves []Move) {
 	}
 	sizes := c.sizes(ctx, copied)
 	for i, m := range moves {
-		moves[i].Bytes = Bytes(m.newCopies()) * max(sizes.of(m.Topic, m.Partition), 0)
+		moves[i].Bytes = klammapi.Bytes(m.newCopies()) * max(sizes.of(m.Topic, m.Partition), 0)
 	}
 }
 
@@ -212,15 +213,15 @@ func (c *Client) reassign(ctx context.Context, req kadm.AlterPartitionAssignment
 
 // Reassignment is a partition that is being moved to other brokers.
 type Reassignment struct {
-	Topic     string  `json:"topic" col:"TOPIC"`
-	Partition int32   `json:"partition" col:"PARTITION"`
-	Copies    Brokers `json:"copies" col:"REPLICAS"`
-	Adding    Brokers `json:"adding" col:"ADDING"`
-	Removing  Brokers `json:"removing" col:"REMOVING"`
-	InSync    Brokers `json:"inSync" col:"ISR,drop=1"`
-	Bytes     Bytes   `json:"bytes" col:"TO COPY,drop=2"` // for all added brokers; -1 if no broker reports it
-	Left      Bytes   `json:"left" col:"LEFT"`            // of Bytes
-	Waits     string  `json:"waits,omitempty" col:"WAITS FOR,bad,drop=3"`
+	Topic     string           `json:"topic" col:"TOPIC"`
+	Partition int32            `json:"partition" col:"PARTITION"`
+	Copies    klammapi.Brokers `json:"copies" col:"REPLICAS"`
+	Adding    klammapi.Brokers `json:"adding" col:"ADDING"`
+	Removing  klammapi.Brokers `json:"removing" col:"REMOVING"`
+	InSync    klammapi.Brokers `json:"inSync" col:"ISR,drop=1"`
+	Bytes     klammapi.Bytes   `json:"bytes" col:"TO COPY,drop=2"` // for all added brokers; -1 if no broker reports it
+	Left      klammapi.Bytes   `json:"left" col:"LEFT"`            // of Bytes
+	Waits     string           `json:"waits,omitempty" col:"WAITS FOR,bad,drop=3"`
 }
 
 // ListMoves asks the controller for all running reassignments. kadm only asks for named partitions: without any, it
@@ -282,13 +283,13 @@ func (c *Client) Reassignments(ctx context.Context) ([]Reassignment, error) {
 }
 
 // awaited names the brokers without which a reassignment cannot end. It returns "" while it only copies.
-func (r Reassignment) awaited(p kadm.PartitionDetail, live Brokers) string {
+func (r Reassignment) awaited(p kadm.PartitionDetail, live klammapi.Brokers) string {
 	needed := without(r.Copies, r.Removing)
 	if p.Leader < 0 { // nothing can be copied without a member of the ISR
 		needed = append(needed, without(p.ISR, needed)...)
 	}
-	down, offline := Brokers(without(needed, live)), Brokers(without(needed, without(needed, p.OfflineReplicas)))
-	switch lagging := Brokers(without(without(needed, p.ISR), r.Adding)); {
+	down, offline := klammapi.Brokers(without(needed, live)), klammapi.Brokers(without(needed, without(needed, p.OfflineReplicas)))
+	switch lagging := klammapi.Brokers(without(without(needed, p.ISR), r.Adding)); {
 	case len(down) > 0:
 		return down.Named() + " to start"
 	case len(offline) > 0:
@@ -303,14 +304,14 @@ func (r Reassignment) awaited(p kadm.PartitionDetail, live Brokers) string {
 
 // addWaits names the brokers on which reassignments wait for space. It asks those that have described their log dirs.
 func (c *Client) addWaits(ctx context.Context, moves []Reassignment, dirs kadm.DescribedAllLogDirs) {
-	var brokers []Broker
+	var brokers []klammapi.Broker
 	for _, id := range slices.Sorted(maps.Keys(dirs)) {
 		if slices.ContainsFunc(moves, func(m Reassignment) bool { return slices.Contains(m.Adding, id) }) {
-			brokers = append(brokers, Broker{ID: id})
+			brokers = append(brokers, klammapi.Broker{ID: id})
 		}
 	}
-	waiting := map[string]Brokers{}
-	for _, status := range askAnswering[BrokerStatus](ctx, c, brokers, "/status") {
+	waiting := map[string]klammapi.Brokers{}
+	for _, status := range askAnswering[klammapi.BrokerStatus](ctx, c, brokers, "/status") {
 		for _, v := range status.Volumes {
 			for _, partition := range v.Waiting {
 				waiting[partition] = append(waiting[partition], v.Broker)
@@ -326,13 +327,13 @@ func (c *Client) addWaits(ctx context.Context, moves []Reassignment, dirs kadm.D
 }
 
 // toCopy returns the number of bytes that a move copies, and how many are left.
-func toCopy(r *Reassignment, dirs kadm.DescribedAllLogDirs) (all, left Bytes) {
-	sizes := map[int32]Bytes{}
-	largest := Bytes(-1)
+func toCopy(r *Reassignment, dirs kadm.DescribedAllLogDirs) (all, left klammapi.Bytes) {
+	sizes := map[int32]klammapi.Bytes{}
+	largest := klammapi.Bytes(-1)
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		if p, ok := d.Topics.Lookup(r.Topic, r.Partition); ok && !p.IsFuture {
-			sizes[d.Broker] = Bytes(p.Size)
-			largest = max(largest, Bytes(p.Size))
+			sizes[d.Broker] = klammapi.Bytes(p.Size)
+			largest = max(largest, klammapi.Bytes(p.Size))
 		}
 	})
 	if largest < 0 {

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/klammapi"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -234,23 +236,23 @@ type partitionSize struct {
 type partitionSizes map[string][]partitionSize
 
 // of returns the size of a partition, or -1 if no broker reports it.
-func (s partitionSizes) of(topic string, partition int32) Bytes {
+func (s partitionSizes) of(topic string, partition int32) klammapi.Bytes {
 	all := s[topic]
 	at, found := slices.BinarySearchFunc(all, partition, func(p partitionSize, want int32) int { return cmp.Compare(p.partition, want) })
 	if !found {
 		return -1
 	}
-	return Bytes(all[at].bytes)
+	return klammapi.Bytes(all[at].bytes)
 }
 
 // total returns the size of a topic, or -1 if no broker reports a partition.
-func (s partitionSizes) total(topic string) Bytes {
+func (s partitionSizes) total(topic string) klammapi.Bytes {
 	if len(s[topic]) == 0 {
 		return -1
 	}
-	sum := Bytes(0)
+	sum := klammapi.Bytes(0)
 	for _, p := range s[topic] {
-		sum += Bytes(p.bytes)
+		sum += klammapi.Bytes(p.bytes)
 	}
 	return sum
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/klammapi"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -18,7 +20,7 @@ func TestTheSizeOfAPartitionIsThatOfItsLargestCopy(t *testing.T) {
 		dir(part{Partition: 2, Size: 5}, part{Partition: 0, Size: 10}),
 		dir(part{Partition: 0, Size: 30}, part{Partition: 2, Size: 4}, part{Partition: 1, Size: 100, IsFuture: true}),
 	})
-	for partition, want := range []Bytes{30, -1, 5, -1} {
+	for partition, want := range []klammapi.Bytes{30, -1, 5, -1} {
 		if got := sizes.of("orders", int32(partition)); got != want {
 			t.Errorf("partition %d has %d bytes, want %d", partition, got, want)
 		}

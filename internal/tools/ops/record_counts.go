@@ -78,7 +78,7 @@ func (c *Client) countMissed(ctx context.Context, groups []listedGroup) {
 }
 
 // appendRemoved adds the offsets between a committed one and the log's start, if there are any.
-func appendRemoved(ranges []klammapi.OffsetRange, committed Position, start int64) []klammapi.OffsetRange {
+func appendRemoved(ranges []klammapi.OffsetRange, committed klammapi.Position, start int64) []klammapi.OffsetRange {
 	if committed.Offset < 0 || committed.Offset >= start {
 		return ranges
 	}

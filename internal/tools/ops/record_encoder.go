@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"klamm/internal/base/shell"
@@ -89,7 +90,7 @@ func (m *Misfit) Error() string {
 }
 
 // Encode replaces the key and the value of a record. It leaves those that are null, or that are encoded already.
-func (e *RecordEncoder) Encode(ctx context.Context, rec *Record) *Misfit {
+func (e *RecordEncoder) Encode(ctx context.Context, rec *kgo.Record) *Misfit {
 	var err error
 	rec.Topic = e.topic
 	if e.Key != nil && rec.Key != nil && !e.registry.IsEncoded(ctx, schemas.Key(rec)) {

@@ -1,11 +1,15 @@
 package ops
 
-import "context"
+import (
+	"context"
+
+	"klamm/internal/klammapi"
+)
 
 // Recoveries returns the partitions that wait for a more complete replica, sorted. The result is empty if the
 // controller does not answer or runs Apache Kafka.
-func (c *Client) Recoveries(ctx context.Context) []Recovery {
-	var out []Recovery
+func (c *Client) Recoveries(ctx context.Context) []klammapi.Recovery {
+	var out []klammapi.Recovery
 	if c.Ask(ctx, "/recoveries", &out) != nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/tools/schemas"
 )
@@ -100,7 +101,7 @@ func (r *Registry) failed(action, subject string, err error) error {
 	case refusal.StatusCode == http.StatusServiceUnavailable:
 		e.Kind, e.Next = TimedOut, "Try again in some seconds."
 	case refusal.StatusCode == http.StatusForbidden && r.IsBuiltIn():
-		e.Kind, e.Needs = Denied, &Rule{Operation: subjectOperations[action], Kind: "cluster", Name: acl.ClusterName}
+		e.Kind, e.Needs = Denied, &klammapi.Rule{Operation: subjectOperations[action], Kind: "cluster", Name: acl.ClusterName}
 		if subject != "" {
 			e.Needs.Kind = "topic"
 			e.Needs.Name, _ = TopicOfSubject(subject)

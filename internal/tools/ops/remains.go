@@ -21,8 +21,8 @@ type Remains struct {
 	Topic  string `json:"topic"`
 	Exists bool   `json:"exists"` // a topic has the name
 	// Brokers have searched their disks, and with Backup the bucket.
-	Brokers Brokers `json:"brokers"`
-	Backup  bool    `json:"backup"`
+	Brokers klammapi.Brokers `json:"brokers"`
+	Backup  bool             `json:"backup"`
 	// Places have such records, or could not be searched.
 	Places []klammapi.Remnant `json:"places"`
 	// Tombstones is set if one has the key. It has no value, and does not count as a place.

@@ -27,7 +27,7 @@ type Restorable struct {
 	// data of deleted topics.
 	Lost []string
 	// Full has the brokers with a copy of the topics and a disk that has no room to keep them.
-	Full Brokers
+	Full klammapi.Brokers
 }
 
 // AtRisk reports whether records may be lost although the topics go to the trash.
@@ -35,7 +35,7 @@ func (r Restorable) AtRisk() bool { return len(r.Lost) > 0 || len(r.Full) > 0 }
 
 // Restorable returns whether topics could be restored if they were deleted now.
 func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
-	var klamm KlammBrokers
+	var klamm klammapi.KlammBrokers
 	now, err := c.Cluster(ctx)
 	if err == nil {
 		err = c.Ask(ctx, "/brokers", &klamm)
@@ -72,8 +72,8 @@ func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
 
 // WithoutRoom returns the brokers whose disks have no room to keep deleted records of some topics, or with none, of any
 // topic. An undo could then not bring them back.
-func (c *Client) WithoutRoom(ctx context.Context, topics ...string) Brokers {
-	var klamm KlammBrokers
+func (c *Client) WithoutRoom(ctx context.Context, topics ...string) klammapi.Brokers {
+	var klamm klammapi.KlammBrokers
 	now, err := c.Cluster(ctx)
 	if err != nil || c.Ask(ctx, "/brokers", &klamm) != nil {
 		return nil
@@ -86,7 +86,7 @@ func (c *Client) WithoutRoom(ctx context.Context, topics ...string) Brokers {
 }
 
 // NoRoomText says why a deletion would be final.
-func NoRoomText(full Brokers) string {
+func NoRoomText(full klammapi.Brokers) string {
 	return "a disk of " + full.Named() + " has no room to keep the records for an undo"
 }
 
@@ -95,7 +95,7 @@ const disksTimeout = 2 * time.Second
 
 // fullBrokers returns those of some brokers that have a copy of the topics, and remove deleted topics from a disk now.
 // It returns none if the user may not see the disks.
-func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids []int32) (full Brokers) {
+func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids []int32) (full klammapi.Brokers) {
 	ctx, cancel := context.WithTimeout(ctx, disksTimeout)
 	defer cancel()
 	limit := c.TrashRules(ctx).Percent // only brokers before 0.4.0 do not judge their volumes themselves
@@ -105,10 +105,10 @@ func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids
 			hasCopy[id] = true
 		}
 	})
-	var brokers []Broker
+	var brokers []klammapi.Broker
 	for _, id := range slices.Sorted(slices.Values(ids)) {
 		if hasCopy[id] {
-			brokers = append(brokers, Broker{ID: id})
+			brokers = append(brokers, klammapi.Broker{ID: id})
 		}
 	}
 	c.addStatus(ctx, brokers)
@@ -121,15 +121,15 @@ func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids
 }
 
 // purgesAtOnce reports whether the topics are too large for the trash on a volume of a broker, or may be.
-func (c *Client) purgesAtOnce(ctx context.Context, b Broker, topics kadm.TopicDetails) bool {
+func (c *Client) purgesAtOnce(ctx context.Context, b klammapi.Broker, topics kadm.TopicDetails) bool {
 	return slices.ContainsFunc(b.Volumes, func(v klammapi.Volume) bool {
 		if v.TrashMax < 0 {
 			return false
 		}
 		dirs, err := c.adm.DescribeBrokerLogDirs(ctx, b.ID, topics.TopicsSet())
-		size, here := Bytes(0), false
+		size, here := klammapi.Bytes(0), false
 		for _, name := range v.Dirs {
-			size, here = size+Bytes(dirs[name].Size()), here || len(dirs[name].Topics) > 0
+			size, here = size+klammapi.Bytes(dirs[name].Size()), here || len(dirs[name].Topics) > 0
 		}
 		return err != nil || here && size >= v.TrashMax
 	})
@@ -167,7 +167,7 @@ func (r Restorable) Text(them string) string {
 	case len(r.Full) > 0:
 		return fmt.Sprintf("You cannot count on restoring %s: %s.", them, NoRoomText(r.Full))
 	}
-	text := fmt.Sprintf("You can restore %s for %s", them, Duration(r.For))
+	text := fmt.Sprintf("You can restore %s for %s", them, klammapi.Duration(r.For))
 	if len(r.Final) > 0 {
 		text += ", but not " + klammapi.Some(r.Final) + " (trash.retention.ms=0)"
 	}

@@ -43,7 +43,7 @@ type Restore struct {
 
 // Restored is a restored topic.
 type Restored struct {
-	Topic
+	klammapi.Topic
 	// Incomplete are the partitions that may lack records, because disks or brokers were lost.
 	Incomplete []int32 `json:"incomplete,omitempty"`
 	// Swapped has the id of the topic that a swap has deleted.
@@ -147,7 +147,7 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 		t.setRepeats(r.saved, nil)
 	}
 	if err == nil && d != nil {
-		t.isStandIn = d.AutoCreated && d.Topic == name && !r.Swap && slices.ContainsFunc(deleted, func(other DeletedTopic) bool {
+		t.isStandIn = d.AutoCreated && d.Topic == name && !r.Swap && slices.ContainsFunc(deleted, func(other klammapi.DeletedTopic) bool {
 			return other.Topic == name && other.Merged == nil && other.DeletedAt.Before(d.DeletedAt)
 		})
 	}
@@ -211,7 +211,7 @@ func (c *Client) KeepsLess(ctx context.Context, r Restore) (bool, error) {
 }
 
 // isBeingDeleted reports whether the controller is known to have not yet ended the deletion of a topic in the trash.
-func (c *Client) isBeingDeleted(ctx context.Context, t *DeletedTopic) bool {
+func (c *Client) isBeingDeleted(ctx context.Context, t *klammapi.DeletedTopic) bool {
 	d, err := c.Deletion(ctx, t.Topic)
 	return err == nil && d.EndedAt == nil && d.TopicID == t.TopicID
 }

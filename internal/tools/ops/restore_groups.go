@@ -18,10 +18,10 @@ import (
 type Repeat struct {
 	Group string `json:"group"`
 	// Old counts the records from before the deletion in Partitions, where the group has committed no offset.
-	Old        Count   `json:"old,omitempty"`
-	Partitions []int32 `json:"partitions,omitempty"`
+	Old        klammapi.Count `json:"old,omitempty"`
+	Partitions []int32        `json:"partitions,omitempty"`
 	// Again counts the records that it has read in the newer topic, and gets again after a merge.
-	Again Count `json:"again,omitempty"`
+	Again klammapi.Count `json:"again,omitempty"`
 
 	isShare, neverCommits bool
 }
@@ -107,7 +107,7 @@ func (t *Restored) setRepeats(saved *klammapi.TrashedOffsets, readers map[string
 		for n, offset := range reader.Read {
 			hasKeptUp := slices.Contains(g.AtEnd, n) || saved.Records[n] == 0 && int(n) < t.Partitions
 			if !hasKeptUp || !slices.Contains(reader.FromStart, n) {
-				r.Again += Count(offset)
+				r.Again += klammapi.Count(offset)
 			}
 		}
 		byGroup[name] = r
@@ -116,7 +116,7 @@ func (t *Restored) setRepeats(saved *klammapi.TrashedOffsets, readers map[string
 	for _, r := range byGroup {
 		r.Partitions = slices.DeleteFunc(slices.Clone(r.Partitions), func(n int32) bool { return saved.Records[n] == 0 })
 		for _, n := range r.Partitions {
-			r.Old += Count(saved.Records[n])
+			r.Old += klammapi.Count(saved.Records[n])
 		}
 		if r.Old+r.Again > 0 {
 			all = append(all, r)
@@ -139,7 +139,7 @@ func (t *Restored) repeatNotes() (notes []string) {
 		}
 	}
 	if more := len(t.Repeats) - repeatsMax; more > 0 {
-		notes = append(notes, fmt.Sprintf("The same holds for %s, which --output json lists.", Plural(more, "other group")))
+		notes = append(notes, fmt.Sprintf("The same holds for %s, which --output json lists.", klammapi.Plural(more, "other group")))
 	}
 	return notes
 }
@@ -148,10 +148,10 @@ func (t *Restored) oldRecordsNote(r Repeat) string {
 	topic, where := t.Name, "the deleted topic"
 	if len(r.Partitions) < t.Partitions {
 		topic += ":" + strings.ReplaceAll(strings.Trim(fmt.Sprint(r.Partitions), "[]"), " ", ",")
-		where = Plural(len(r.Partitions), "partition") + " of " + where
+		where = klammapi.Plural(len(r.Partitions), "partition") + " of " + where
 	}
 	note := fmt.Sprintf("Group %s has no committed offset in %s, so it gets %s.", shell.Word(r.Group), where,
-		Plural(int(r.Old), "old record"))
+		klammapi.Plural(int(r.Old), "old record"))
 	if r.neverCommits {
 		return note + " To prevent that, stop it until the restore has ended."
 	}
@@ -164,8 +164,8 @@ func (t *Restored) oldRecordsNote(r Repeat) string {
 func againNote(r Repeat) string {
 	if r.isShare {
 		return fmt.Sprintf("Share group %s gets %s again, and all old ones if it has only read the newer topic.",
-			shell.Word(r.Group), Plural(int(r.Again), "newer record"))
+			shell.Word(r.Group), klammapi.Plural(int(r.Again), "newer record"))
 	}
 	return fmt.Sprintf("Group %s gets up to %s again, because it may lack some before them.", shell.Word(r.Group),
-		Plural(int(r.Again), "newer record"))
+		klammapi.Plural(int(r.Again), "newer record"))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -28,7 +29,7 @@ func awaitedMembers(message string) error {
 }
 
 // createAfterMembers is createTopic for a restore. If ctx ends first, the error has the *membersError as its cause.
-func (c *Client) createAfterMembers(ctx context.Context, request NewTopic, dry bool) (*Topic, *kadm.CreateTopicResponse, error) {
+func (c *Client) createAfterMembers(ctx context.Context, request NewTopic, dry bool) (*klammapi.Topic, *kadm.CreateTopicResponse, error) {
 	var last *membersError
 	for {
 		t, answer, err := c.createTopic(ctx, request, dry)

@@ -145,7 +145,7 @@ func (c *Client) describeLoss(ctx context.Context, changed map[string]retentionC
 			return "", err
 		}
 		if records > 0 {
-			losses = append(losses, fmt.Sprintf("up to %s of %s, older than %s", Plural(int(records), "record"), klammapi.Some(topics), Duration(time.Duration(ms)*time.Millisecond)))
+			losses = append(losses, fmt.Sprintf("up to %s of %s, older than %s", klammapi.Plural(int(records), "record"), klammapi.Some(topics), klammapi.Duration(time.Duration(ms)*time.Millisecond)))
 		}
 	}
 	bytes, topics, err := c.bytesAbove(ctx, sized, changed)
@@ -189,7 +189,7 @@ func (c *Client) recordsBefore(ctx context.Context, topics []string, ms int64) (
 }
 
 // bytesAbove returns the size of partitions above their new retention.bytes, and the topics with such partitions.
-func (c *Client) bytesAbove(ctx context.Context, topics []string, changed map[string]retentionChange) (bytes Bytes, with []string, err error) {
+func (c *Client) bytesAbove(ctx context.Context, topics []string, changed map[string]retentionChange) (bytes klammapi.Bytes, with []string, err error) {
 	if len(topics) == 0 {
 		return 0, nil, nil
 	}
@@ -200,7 +200,7 @@ func (c *Client) bytesAbove(ctx context.Context, topics []string, changed map[st
 		}
 		before := bytes
 		for _, p := range sizes[topic] {
-			bytes += Bytes(max(p.bytes-changed[topic].after.limit("retention.bytes"), 0))
+			bytes += klammapi.Bytes(max(p.bytes-changed[topic].after.limit("retention.bytes"), 0))
 		}
 		if bytes > before {
 			with = append(with, topic)

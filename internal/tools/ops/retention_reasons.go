@@ -46,7 +46,7 @@ func RetentionScope(r klammapi.RetentionReason, now time.Time) string {
 		text += ": " + r.Bytes.String()
 	}
 	if r.Expires.After(now) {
-		text += ": in " + Duration(r.Expires.Sub(now)) + " at the earliest"
+		text += ": in " + klammapi.Duration(r.Expires.Sub(now)) + " at the earliest"
 	}
 	return text + "."
 }

@@ -12,8 +12,8 @@ import (
 )
 
 // Retired returns the brokers that get no new copies, because they are being removed or were removed.
-func (c *Client) Retired(ctx context.Context) (Brokers, error) {
-	ids := Brokers{}
+func (c *Client) Retired(ctx context.Context) (klammapi.Brokers, error) {
+	ids := klammapi.Brokers{}
 	if err := c.Ask(ctx, "/retired", &ids); err != nil && !isNotKlamm(err) && !NotFound.Is(err) { // or an earlier release
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (c *Client) checkSeesAll(ctx context.Context, brokers ...int32) error {
 	for _, id := range slices.Sorted(maps.Keys(hidden)) {
 		if len(brokers) == 0 || slices.Contains(brokers, id) {
 			return &Error{Kind: Denied,
-				Text: fmt.Sprintf("broker %d has %s of topics that you may not describe", id, Plural(hidden[id], "replica")),
+				Text: fmt.Sprintf("broker %d has %s of topics that you may not describe", id, klammapi.Plural(hidden[id], "replica")),
 				Next: "Nothing has changed. This needs an ACL for DESCRIBE on all topics, including the internal ones."}
 		}
 	}
@@ -53,7 +53,7 @@ type Retirement struct {
 	Unrestorable []string `json:"unrestorable"`
 	HasMember    bool     `json:"hasMember"` // of etcd
 	// Successor is the broker that has to start an etcd member before this one can stop. It is nil if none is needed.
-	Successor *Succession `json:"successor"`
+	Successor *klammapi.Succession `json:"successor"`
 }
 
 // RetirementOptions are the choices of the operator.
@@ -81,11 +81,11 @@ func (c *Client) PlanRetirement(ctx context.Context, id int32, o RetirementOptio
 	}
 	r := &Retirement{Broker: id, HasBegun: slices.Contains(retired, id), Deleted: []string{}, Unrestorable: []string{}}
 	hasMember, _ := klammapi.MemberOf(members, id)
-	if r.HasMember = hasMember; !r.HasBegun && !hasMember && !slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id }) {
+	if r.HasMember = hasMember; !r.HasBegun && !hasMember && !slices.ContainsFunc(brokers, func(b klammapi.Broker) bool { return b.ID == id }) {
 		return nil, noBroker(id, brokers)
 	}
-	isDown := slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id && b.Away() })
-	staying := slices.DeleteFunc(brokers, func(b Broker) bool { return b.ID == id || b.Away() || slices.Contains(retired, b.ID) })
+	isDown := slices.ContainsFunc(brokers, func(b klammapi.Broker) bool { return b.ID == id && b.Away() })
+	staying := slices.DeleteFunc(brokers, func(b klammapi.Broker) bool { return b.ID == id || b.Away() || slices.Contains(retired, b.ID) })
 	if len(staying) == 0 {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no broker would be left without broker %d", id)}
 	}
@@ -102,7 +102,7 @@ func (c *Client) PlanRetirement(ctx context.Context, id int32, o RetirementOptio
 	}
 	r.Balance = *b
 	if lose := losingRacks(b.Plan); len(lose) > 0 && !o.FewerRacks {
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("without broker %d, %s would be in fewer racks: %s", id, Plural(len(lose), "partition"), klammapi.Some(lose)),
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("without broker %d, %s would be in fewer racks: %s", id, klammapi.Plural(len(lose), "partition"), klammapi.Some(lose)),
 			Next: "Add a broker to its rack first, or accept this with --fewer-racks."}
 	}
 	if r.Successor, err = c.planSuccession(ctx, id, members, staying, o.Successor); err != nil {

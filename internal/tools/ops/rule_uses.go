@@ -11,16 +11,16 @@ import (
 )
 
 // RuleUses asks brokers who has used a rule. Known is 0 if one of them does not answer.
-func (c *Client) RuleUses(ctx context.Context, rule Rule, brokers []int32) RuleUses {
+func (c *Client) RuleUses(ctx context.Context, rule klammapi.Rule, brokers []int32) klammapi.RuleUses {
 	binding, err := bindingOf(rule)
 	if err != nil || len(brokers) == 0 {
-		return RuleUses{}
+		return klammapi.RuleUses{}
 	}
 	body, _ := json.Marshal(binding) // strings and numbers
-	all := RuleUses{Ago: map[string]time.Duration{}, Known: klammapi.UsePeriod}
+	all := klammapi.RuleUses{Ago: map[string]time.Duration{}, Known: klammapi.UsePeriod}
 	var mu sync.Mutex
 	c.askEach(ctx, brokers, wire.OwnRequest{Path: "/rule-uses", Body: body}, func(_ int32, answer func(any) error) {
-		var some RuleUses
+		var some klammapi.RuleUses
 		_ = answer(&some) // Known stays 0
 		mu.Lock()
 		defer mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -32,7 +33,7 @@ type Scan struct {
 	// Unwanted lets a search pass over records as they are read, so that they need not be copied and merged. It is asked
 	// in any order, and sometimes twice. In their turn, PassedOver gets the number of those records instead of yield, and
 	// reports whether to go on. Both may be nil.
-	Unwanted   func(*Record) bool
+	Unwanted   func(*kgo.Record) bool
 	PassedOver func(records int) bool
 
 	// Client.Scan sets these fields. It counts offsets, and some of those may have no record.
@@ -56,7 +57,7 @@ type lane struct {
 // waiting is a record that was read ahead, or a run of unwanted ones. A run has the time of the record with which the
 // scan enters it, and the offset of that with which it leaves.
 type waiting struct {
-	*Record
+	*kgo.Record
 	unwanted int   // the length of the run; 0 for a record
 	last     int64 // the highest offset
 }
@@ -71,7 +72,7 @@ type scanner struct {
 }
 
 // Scan calls yield for each record until it returns false or the end is reached. The last record counts as passed on.
-func (c *Client) Scan(ctx context.Context, s *Scan, yield func(*Record) bool) error {
+func (c *Client) Scan(ctx context.Context, s *Scan, yield func(*kgo.Record) bool) error {
 	topic, err := c.detailFor(ctx, s.Read)
 	if err != nil {
 		return err
@@ -121,7 +122,7 @@ func (s *scanner) lanes(ctx context.Context) (lanes []*lane, err error) {
 	return lanes, err
 }
 
-func (s *scanner) merge(ctx context.Context, lanes []*lane, yield func(*Record) bool) error {
+func (s *scanner) merge(ctx context.Context, lanes []*lane, yield func(*kgo.Record) bool) error {
 	if err := s.fill(ctx, lanes...); err != nil {
 		return err
 	}
@@ -141,14 +142,14 @@ func (s *scanner) merge(ctx context.Context, lanes []*lane, yield func(*Record) 
 }
 
 // pass passes on the next record of a lane.
-func (s *scanner) pass(ctx context.Context, l *lane, yield func(*Record) bool) (goOn bool, err error) {
+func (s *scanner) pass(ctx context.Context, l *lane, yield func(*kgo.Record) bool) (goOn bool, err error) {
 	rec := l.ahead[0]
 	switch goOn = true; {
 	case rec.unwanted > 0:
 		goOn = s.PassedOver(rec.unwanted)
 	case l.outsize:
 		from, until := map[int32]int64{l.partition: rec.Offset}, map[int32]int64{l.partition: rec.Offset + 1}
-		err = s.fetch(ctx, from, until, s.share, func(whole *Record) bool {
+		err = s.fetch(ctx, from, until, s.share, func(whole *kgo.Record) bool {
 			goOn = yield(whole)
 			return false
 		})
@@ -229,7 +230,7 @@ func (s *scanner) readWindows(ctx context.Context, lanes map[int32]*lane) error 
 		}
 	}
 	var keepErr error
-	err := s.fetch(ctx, from, until, fetchBytes, func(rec *Record) bool {
+	err := s.fetch(ctx, from, until, fetchBytes, func(rec *kgo.Record) bool {
 		l, next := lanes[rec.Partition], waiting{Record: rec, last: rec.Offset}
 		if s.Unwanted != nil {
 			l.readBytes += int64(storedBytes(rec))
@@ -259,7 +260,7 @@ func (s *scanner) readWindows(ctx context.Context, lanes map[int32]*lane) error 
 }
 
 // storedBytes returns about the size of a record in a batch without compression.
-func storedBytes(rec *Record) int {
+func storedBytes(rec *kgo.Record) int {
 	const lengthsAndDeltas = 12
 	n := lengthsAndDeltas + len(rec.Key) + len(rec.Value)
 	for _, h := range rec.Headers {
@@ -269,7 +270,7 @@ func storedBytes(rec *Record) int {
 }
 
 // extendRun adds an unwanted record to the run at the end of a lane, and reports whether it could.
-func (s *scanner) extendRun(l *lane, rec *Record) bool {
+func (s *scanner) extendRun(l *lane, rec *kgo.Record) bool {
 	if len(l.ahead) == 0 {
 		return false
 	}
@@ -287,8 +288,8 @@ func (s *scanner) extendRun(l *lane, rec *Record) bool {
 }
 
 // placeOf returns a record without its content.
-func placeOf(rec *Record) *Record {
-	return &Record{Partition: rec.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp}
+func placeOf(rec *kgo.Record) *kgo.Record {
+	return &kgo.Record{Partition: rec.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp}
 }
 
 func (s *scanner) keep(ctx context.Context, l *lane, next waiting) (err error) {
@@ -302,7 +303,7 @@ func (s *scanner) keep(ctx context.Context, l *lane, next waiting) (err error) {
 }
 
 // fetch reads offsets of the lanes. For a single lane, it asks for no more than laneBytes at a time.
-func (s *scanner) fetch(ctx context.Context, from, until map[int32]int64, laneBytes int, yield func(*Record) bool) error {
+func (s *scanner) fetch(ctx context.Context, from, until map[int32]int64, laneBytes int, yield func(*kgo.Record) bool) error {
 	r := s.Read
 	if len(from) == 1 { // a response always has one whole batch
 		r.fetchBytes = max(laneBytes, 1)

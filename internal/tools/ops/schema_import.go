@@ -199,7 +199,7 @@ func (r *Registry) importPart(ctx context.Context, part klammapi.SchemaImport, d
 		return verdicts, &Error{Kind: Failed, Cause: err, Next: "Upgrade all brokers first. See: klamm broker list",
 			Text: "the broker that leads topic _schemas runs klamm 0.6.0, which cannot import a registry"}
 	case hasStatus(err, http.StatusForbidden) && dryRun: // the ACLs of subjects are in the verdicts
-		needs := &Rule{Operation: "alter-configs", Kind: "cluster", Name: acl.ClusterName}
+		needs := &klammapi.Rule{Operation: "alter-configs", Kind: "cluster", Name: acl.ClusterName}
 		reason, grant := missingPermission(needs, "USER")
 		return verdicts, &Error{Kind: Denied, Cause: err, Needs: needs, Text: "could not import schemas: " + reason,
 			Next: "A deny ACL may be the cause. If not, an administrator can grant it: " + grant}

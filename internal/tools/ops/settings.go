@@ -17,6 +17,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/config"
+	"klamm/internal/klammapi"
 )
 
 // Setting is a setting of a topic or of a broker, with its value in effect.
@@ -446,11 +447,11 @@ func Readable(key, value string) string {
 	case unit != 0 && n >= 1<<62/int64(unit), unit != 0 && n == -1 && strings.Contains(key, "retention"):
 		return "forever"
 	case unit != 0 && n > 0:
-		return Duration(time.Duration(n) * unit)
+		return klammapi.Duration(time.Duration(n) * unit)
 	case strings.HasSuffix(key, "bytes") && n == -1 && strings.Contains(key, "retention"):
 		return "no limit"
 	case strings.HasSuffix(key, "bytes") && n >= 10_000:
-		return Bytes(n).String()
+		return klammapi.Bytes(n).String()
 	}
 	return value
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"klamm/internal/klammapi"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,19 +16,19 @@ import (
 
 // shareOffsetsOf returns the start offsets of a share group, and its lag in each partition. The lag is -1 if it is not
 // known.
-func (c *Client) shareOffsetsOf(ctx context.Context, broker int32, name string) (kadm.OffsetResponses, map[Position]int64, error) {
+func (c *Client) shareOffsetsOf(ctx context.Context, broker int32, name string) (kadm.OffsetResponses, map[klammapi.Position]int64, error) {
 	answer, err := c.readFrom(ctx, broker, shareOffsetsRequest([]string{name}))
 	if err != nil {
 		return nil, nil, err
 	}
-	offsets, lags := kadm.OffsetResponses{}, map[Position]int64{}
+	offsets, lags := kadm.OffsetResponses{}, map[klammapi.Position]int64{}
 	for _, g := range answer.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
 		err = cmp.Or(err, kerr.ErrorForCode(g.ErrorCode))
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				at := kadm.Offset{Topic: t.Topic, Partition: p.Partition, At: p.StartOffset}
 				offsets.Add(kadm.OffsetResponse{Offset: at, Err: kerr.ErrorForCode(p.ErrorCode)})
-				lags[Position{Topic: t.Topic, Partition: p.Partition}] = p.Lag
+				lags[klammapi.Position{Topic: t.Topic, Partition: p.Partition}] = p.Lag
 			}
 		}
 	}
@@ -35,10 +37,10 @@ func (c *Client) shareOffsetsOf(ctx context.Context, broker int32, name string) 
 
 // correctShareLag leaves out the records after the start offset that are done. A partition without a start offset has
 // no lag, because the group has not decided where it begins.
-func correctShareLag(lag kadm.GroupLag, told map[Position]int64) {
+func correctShareLag(lag kadm.GroupLag, told map[klammapi.Position]int64) {
 	for topic, partitions := range lag {
 		for p, l := range partitions {
-			if n, ok := told[Position{Topic: topic, Partition: p}]; l.Err == nil && (l.Commit.At < 0 || ok && n >= 0) {
+			if n, ok := told[klammapi.Position{Topic: topic, Partition: p}]; l.Err == nil && (l.Commit.At < 0 || ok && n >= 0) {
 				l.Lag = max(n, 0)
 				partitions[p] = l
 			}

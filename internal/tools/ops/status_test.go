@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"klamm/internal/klammapi"
 )
 
 // The client closes a connection when any of its requests times out, and that fails the others.
@@ -16,7 +18,7 @@ func TestABrokerIsSilentAlsoIfTheConnectionEndsFirst(t *testing.T) {
 	}
 	defer c.Close()
 	c.SetBrokerTimeout(300 * time.Millisecond)
-	brokers := []Broker{{ID: 4}}
+	brokers := []klammapi.Broker{{ID: 4}}
 	if c.addStatus(t.Context(), brokers); !brokers[0].Silent {
 		t.Errorf("%+v counts as up", brokers[0])
 	}

@@ -6,11 +6,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
 
 // Storage asks a broker for its summary. Those of Apache Kafka send a list of all their logs instead.
-func (c *Client) Storage(ctx context.Context, broker int32) (s Storage, err error) {
+func (c *Client) Storage(ctx context.Context, broker int32) (s klammapi.Storage, err error) {
 	if err := c.AskBroker(ctx, broker, "/storage", &s); err == nil {
 		return s, nil
 	}
@@ -18,18 +19,18 @@ func (c *Client) Storage(ctx context.Context, broker int32) (s Storage, err erro
 	if err != nil {
 		return s, c.failed(fmt.Sprintf("ask broker %d for its log dirs", broker), err)
 	}
-	sizes := map[StoredPartition]Bytes{}
+	sizes := map[klammapi.StoredPartition]klammapi.Bytes{}
 	for _, d := range dirs.Sorted() {
 		s.Dirs = append(s.Dirs, logDirOf(d))
 		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
 			if !p.IsFuture {
-				sizes[StoredPartition{Topic: p.Topic, Partition: p.Partition}] = Bytes(p.Size)
+				sizes[klammapi.StoredPartition{Topic: p.Topic, Partition: p.Partition}] = klammapi.Bytes(p.Size)
 			}
 		})
 	}
 	all, err := c.Partitions(ctx, "")
 	for _, x := range all {
-		p := StoredPartition{Topic: x.Topic, Partition: x.Partition}
+		p := klammapi.StoredPartition{Topic: x.Topic, Partition: x.Partition}
 		p.Bytes = sizes[p]
 		s.Add(p, x.Leader == broker)
 	}
@@ -38,7 +39,7 @@ func (c *Client) Storage(ctx context.Context, broker int32) (s Storage, err erro
 }
 
 // WaitingFor returns the partitions that wait for a broker. It asks the broker of the console.
-func (c *Client) WaitingFor(ctx context.Context, broker int32) (w Waiting, err error) {
+func (c *Client) WaitingFor(ctx context.Context, broker int32) (w klammapi.Waiting, err error) {
 	err = c.askSeed(ctx, &wire.OwnRequest{Path: fmt.Sprint("/waiting/", broker)}, &w)
 	return w, err
 }

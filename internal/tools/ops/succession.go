@@ -14,22 +14,19 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// Succession names the broker that starts an etcd member in place of a broker that is removed.
-type Succession = klammapi.Succession
-
 // successorOf returns the broker that takes over the etcd member of another one, or nil if none is needed. wanted is
 // empty, the id of a broker, or id@host:port. The same members and brokers give the same result, so a handover that was
 // interrupted continues.
-func successorOf(leaving int32, members []EtcdMember, staying []Broker, wanted string) (*Succession, error) {
+func successorOf(leaving int32, members []klammapi.EtcdMember, staying []klammapi.Broker, wanted string) (*klammapi.Succession, error) {
 	has, isSpare := klammapi.MemberOf(members, leaving)
 	if !has && (wanted == "" || len(members) == 0) {
 		return nil, nil
 	}
 	name := strconv.Itoa(int(leaving))
-	others := slices.DeleteFunc(slices.Clone(members), func(m EtcdMember) bool { return m.Broker == name || m.Broker == "?" }) // or it has never started
-	if i := slices.IndexFunc(others, func(m EtcdMember) bool { return !m.Votes() }); i >= 0 && (!isSpare || others[i].Role == "learner") {
-		if id, err := strconv.ParseInt(others[i].Broker, 10, 32); err == nil && slices.ContainsFunc(staying, func(b Broker) bool { return b.ID == int32(id) }) {
-			return &Succession{Leaving: leaving, Broker: int32(id), Address: others[i].Address}, nil
+	others := slices.DeleteFunc(slices.Clone(members), func(m klammapi.EtcdMember) bool { return m.Broker == name || m.Broker == "?" }) // or it has never started
+	if i := slices.IndexFunc(others, func(m klammapi.EtcdMember) bool { return !m.Votes() }); i >= 0 && (!isSpare || others[i].Role == "learner") {
+		if id, err := strconv.ParseInt(others[i].Broker, 10, 32); err == nil && slices.ContainsFunc(staying, func(b klammapi.Broker) bool { return b.ID == int32(id) }) {
+			return &klammapi.Succession{Leaving: leaving, Broker: int32(id), Address: others[i].Address}, nil
 		}
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the etcd member at %s does not vote", others[i].Address),
 			Next: "Start its broker and run this again. To see the members: klamm cluster members"}
@@ -37,10 +34,10 @@ func successorOf(leaving int32, members []EtcdMember, staying []Broker, wanted s
 	if len(others)%2 == 1 {
 		return nil, nil
 	}
-	heirs := slices.DeleteFunc(slices.Clone(staying), func(b Broker) bool { has, _ := klammapi.MemberOf(members, b.ID); return has })
+	heirs := slices.DeleteFunc(slices.Clone(staying), func(b klammapi.Broker) bool { has, _ := klammapi.MemberOf(members, b.ID); return has })
 	id, address, _ := strings.Cut(wanted, "@")
 	if wanted != "" {
-		if heirs = slices.DeleteFunc(heirs, func(b Broker) bool { return strconv.Itoa(int(b.ID)) != id }); len(heirs) == 0 {
+		if heirs = slices.DeleteFunc(heirs, func(b klammapi.Broker) bool { return strconv.Itoa(int(b.ID)) != id }); len(heirs) == 0 {
 			return nil, &Error{Kind: Usage, Text: fmt.Sprintf("%q is no running broker that stays and has no etcd member", id),
 				Next: "Write the successor as 4 or as 4@kafka4.example.net:2380."}
 		}
@@ -58,17 +55,17 @@ func successorOf(leaving int32, members []EtcdMember, staying []Broker, wanted s
 			inRack[b.Rack]++
 		}
 	}
-	heir := slices.MinFunc(heirs, func(a, b Broker) int { return cmp.Or(inRack[a.Rack]-inRack[b.Rack], cmp.Compare(a.ID, b.ID)) })
-	return &Succession{Leaving: leaving, Broker: heir.ID, Address: address}, nil
+	heir := slices.MinFunc(heirs, func(a, b klammapi.Broker) int { return cmp.Or(inRack[a.Rack]-inRack[b.Rack], cmp.Compare(a.ID, b.ID)) })
+	return &klammapi.Succession{Leaving: leaving, Broker: heir.ID, Address: address}, nil
 }
 
 // memberAddress returns the address of a new member at a host. It has the port of the first member, or the next one
 // that no member at this host uses.
-func memberAddress(host string, members []EtcdMember) string {
+func memberAddress(host string, members []klammapi.EtcdMember) string {
 	_, text, _ := net.SplitHostPort(members[0].Address) // etcd has checked it
 	for port, _ := strconv.Atoi(text); ; port++ {
 		address := net.JoinHostPort(host, strconv.Itoa(port))
-		if !slices.ContainsFunc(members, func(m EtcdMember) bool { return m.Address == address && m.Broker != "?" }) {
+		if !slices.ContainsFunc(members, func(m klammapi.EtcdMember) bool { return m.Address == address && m.Broker != "?" }) {
 			return address
 		}
 	}
@@ -76,7 +73,7 @@ func memberAddress(host string, members []EtcdMember) string {
 
 // planSuccession completes the result of successorOf. A member is at the host at which the other brokers reach its
 // broker, which clients may not know.
-func (c *Client) planSuccession(ctx context.Context, leaving int32, members []EtcdMember, staying []Broker, wanted string) (*Succession, error) {
+func (c *Client) planSuccession(ctx context.Context, leaving int32, members []klammapi.EtcdMember, staying []klammapi.Broker, wanted string) (*klammapi.Succession, error) {
 	s, err := successorOf(leaving, members, staying, wanted)
 	if s == nil || s.Address != "" {
 		return s, err
@@ -90,7 +87,7 @@ func (c *Client) planSuccession(ctx context.Context, leaving int32, members []Et
 }
 
 // StartSuccession lets a broker start an etcd member. It is safe to repeat.
-func (c *Client) StartSuccession(ctx context.Context, s *Succession) error {
+func (c *Client) StartSuccession(ctx context.Context, s *klammapi.Succession) error {
 	body, err := json.Marshal(s)
 	if err != nil {
 		return err
@@ -100,7 +97,7 @@ func (c *Client) StartSuccession(ctx context.Context, s *Succession) error {
 
 // SuccessorVotes reports whether the member of StartSuccession votes. If it does not, waits is its state. The error is
 // of the kind Failed if the broker has given up.
-func (c *Client) SuccessorVotes(ctx context.Context, s *Succession) (votes bool, waits string, err error) {
+func (c *Client) SuccessorVotes(ctx context.Context, s *klammapi.Succession) (votes bool, waits string, err error) {
 	var heir klammapi.Joining
 	switch err := c.AskBroker(ctx, s.Broker, "/etcd-members/joining", &heir); {
 	case err != nil:
@@ -115,7 +112,7 @@ func (c *Client) SuccessorVotes(ctx context.Context, s *Succession) (votes bool,
 	if err != nil {
 		return false, err.Error(), nil
 	}
-	i := slices.IndexFunc(members, func(m EtcdMember) bool { return m.Broker == strconv.Itoa(int(s.Broker)) })
+	i := slices.IndexFunc(members, func(m klammapi.EtcdMember) bool { return m.Broker == strconv.Itoa(int(s.Broker)) })
 	if i < 0 {
 		return false, "etcd does not list it", nil
 	}

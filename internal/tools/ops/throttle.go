@@ -134,7 +134,7 @@ func (c *Client) throttle(ctx context.Context, t Throttled, rate int64) error {
 }
 
 // LeftThrottle returns the throttle of the brokers if no partition is being moved, or 0.
-func (c *Client) LeftThrottle(ctx context.Context, brokers []Broker) Bytes {
+func (c *Client) LeftThrottle(ctx context.Context, brokers []klammapi.Broker) klammapi.Bytes {
 	rate := klammapi.ThrottleOf(brokers)
 	if rate == 0 {
 		return 0

@@ -7,22 +7,23 @@ import (
 	"strings"
 	"sync"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
 
 // LargestTopics returns all topics with records, the largest first.
-func (c *Client) LargestTopics(ctx context.Context) TopicSizes {
+func (c *Client) LargestTopics(ctx context.Context) klammapi.TopicSizes {
 	total, complete := c.ledSizes(ctx)
 	if !complete { // brokers of Apache Kafka list all their logs instead
 		sizes := c.sizes(ctx, nil)
-		total = slices.DeleteFunc(total, func(t TopicSize) bool { return sizes.total(t.Name) > 0 })
+		total = slices.DeleteFunc(total, func(t klammapi.TopicSize) bool { return sizes.total(t.Name) > 0 })
 		for name := range sizes {
 			if n := sizes.total(name); n > 0 {
 				total = total.Add(name, n)
 			}
 		}
 	}
-	slices.SortFunc(total, func(a, b TopicSize) int {
+	slices.SortFunc(total, func(a, b klammapi.TopicSize) int {
 		if a.Bytes != b.Bytes {
 			return cmp.Compare(b.Bytes, a.Bytes)
 		}
@@ -32,15 +33,15 @@ func (c *Client) LargestTopics(ctx context.Context) TopicSizes {
 }
 
 // ledSizes adds up the sizes of topics that their leaders report. complete is set if all brokers have answered.
-func (c *Client) ledSizes(ctx context.Context) (total TopicSizes, complete bool) {
+func (c *Client) ledSizes(ctx context.Context) (total klammapi.TopicSizes, complete bool) {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return nil, false
 	}
-	var answers []TopicSizes
+	var answers []klammapi.TopicSizes
 	var mu sync.Mutex
 	c.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/sizes"}, func(_ int32, answer func(any) error) {
-		var some TopicSizes
+		var some klammapi.TopicSizes
 		if answer(&some) == nil {
 			mu.Lock()
 			defer mu.Unlock()
@@ -51,7 +52,7 @@ func (c *Client) ledSizes(ctx context.Context) (total TopicSizes, complete bool)
 		return answers[0], complete
 	}
 	parts := slices.Concat(answers...)
-	slices.SortFunc(parts, func(a, b TopicSize) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(parts, func(a, b klammapi.TopicSize) int { return strings.Compare(a.Name, b.Name) })
 	total = parts[:0]
 	for _, p := range parts {
 		total = total.Add(p.Name, p.Bytes)

@@ -45,12 +45,12 @@ func IsPattern(text string) bool { return strings.ContainsAny(text, "*?") }
 const fewTopics = 500
 
 // Topics returns the topics that match f, by name.
-func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]Topic, error) {
+func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]klammapi.Topic, error) {
 	all, err := c.allMetadata(ctx)
 	if err != nil {
 		return nil, c.failed("list topics", err)
 	}
-	topics := make([]Topic, 0, len(all.Topics))
+	topics := make([]klammapi.Topic, 0, len(all.Topics))
 	for i := range all.Topics {
 		if t := topicOf(&all.Topics[i]); f.match(t.Name, t.Internal) {
 			topics = append(topics, t)
@@ -59,7 +59,7 @@ func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]Topic, error) {
 	if len(topics) == 0 {
 		return topics, nil
 	}
-	var behind map[string]*Behind
+	var behind map[string]*klammapi.Behind
 	lag := make(chan struct{})
 	go func() { // at the same time as the sizes, because each waits for all brokers
 		defer close(lag)
@@ -68,7 +68,7 @@ func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]Topic, error) {
 		}
 	}()
 	if !f.Brief {
-		shown := make([]*Topic, len(topics))
+		shown := make([]*klammapi.Topic, len(topics))
 		for i := range topics {
 			shown[i] = &topics[i]
 		}
@@ -85,7 +85,7 @@ func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]Topic, error) {
 }
 
 // AddSizes sets the sizes of topics that were listed without them.
-func (c *Client) AddSizes(ctx context.Context, topics []*Topic) {
+func (c *Client) AddSizes(ctx context.Context, topics []*klammapi.Topic) {
 	sizes := c.sizes(ctx, few(topics))
 	for _, t := range topics {
 		t.Bytes = sizes.total(t.Name)
@@ -93,7 +93,7 @@ func (c *Client) AddSizes(ctx context.Context, topics []*Topic) {
 }
 
 // addRates sets how fast topics were written in the last minute, as far as klamm's brokers know it.
-func (c *Client) addRates(ctx context.Context, topics []*Topic) {
+func (c *Client) addRates(ctx context.Context, topics []*klammapi.Topic) {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return
@@ -101,7 +101,7 @@ func (c *Client) addRates(ctx context.Context, topics []*Topic) {
 	for _, h := range c.Histories(ctx, cluster.Brokers) {
 		for _, t := range topics {
 			if written := h.Topics[t.Name].Written; len(written) > 0 {
-				t.Written += Rate(written[len(written)-1])
+				t.Written += klammapi.Rate(written[len(written)-1])
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func (c *Client) addRates(ctx context.Context, topics []*Topic) {
 
 // few returns the partitions of topics, or nil for many topics: then a report on all logs is cheaper for brokers than a
 // long list.
-func few(topics []*Topic) kadm.TopicsSet {
+func few(topics []*klammapi.Topic) kadm.TopicsSet {
 	if len(topics) >= fewTopics {
 		return nil
 	}
@@ -138,13 +138,13 @@ func (c *Client) PartitionCount(ctx context.Context, name string) (int, error) {
 func idText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // topicOf returns a topic without its size.
-func topicOf(m *kmsg.MetadataResponseTopic) Topic {
-	t := Topic{Name: deref(m.Topic), Partitions: len(m.Partitions), Bytes: -1}
+func topicOf(m *kmsg.MetadataResponseTopic) klammapi.Topic {
+	t := klammapi.Topic{Name: deref(m.Topic), Partitions: len(m.Partitions), Bytes: -1}
 	t.Internal = m.IsInternal || t.Name == klammapi.AuditTopic
 	if m.TopicID != [16]byte{} {
 		t.ID = idText(m.TopicID)
 	}
-	var p Problems
+	var p klammapi.Problems
 	for _, part := range m.Partitions {
 		t.Copies = max(t.Copies, len(part.Replicas))
 		if part.Leader < 0 {
@@ -153,7 +153,7 @@ func topicOf(m *kmsg.MetadataResponseTopic) Topic {
 			p.NotInSync++
 		}
 	}
-	if p != (Problems{}) {
+	if p != (klammapi.Problems{}) {
 		t.Problems = &p
 	}
 	return t
@@ -161,13 +161,13 @@ func topicOf(m *kmsg.MetadataResponseTopic) Topic {
 
 // FurthestBehind returns, for each topic, the group with the most records left to read. It ignores groups that the user
 // may not describe.
-func (c *Client) FurthestBehind(ctx context.Context) map[string]*Behind {
+func (c *Client) FurthestBehind(ctx context.Context) map[string]*klammapi.Behind {
 	return c.furtherBehind(ctx, 0)
 }
 
 // furtherBehind is FurthestBehind without the groups whose oldest unread record is known to be younger than least.
-func (c *Client) furtherBehind(ctx context.Context, least time.Duration) map[string]*Behind {
-	most := map[string]*Behind{}
+func (c *Client) furtherBehind(ctx context.Context, least time.Duration) map[string]*klammapi.Behind {
+	most := map[string]*klammapi.Behind{}
 	ctx, cancel := c.soon(ctx)
 	defer cancel()
 	lags, err := c.allLags(ctx)
@@ -181,8 +181,8 @@ func (c *Client) furtherBehind(ctx context.Context, least time.Duration) map[str
 			if age > 0 && int64(age) < least.Milliseconds() {
 				continue
 			}
-			if r.behind > 0 && (most[r.topic] == nil || Count(r.behind) > most[r.topic].Records) {
-				most[r.topic] = &Behind{Group: g.name, Records: Count(r.behind), Age: age}
+			if r.behind > 0 && (most[r.topic] == nil || klammapi.Count(r.behind) > most[r.topic].Records) {
+				most[r.topic] = &klammapi.Behind{Group: g.name, Records: klammapi.Count(r.behind), Age: age}
 			}
 		}
 	}
@@ -193,7 +193,7 @@ func (c *Client) furtherBehind(ctx context.Context, least time.Duration) map[str
 type TopicReport struct {
 	Name       string            `json:"name" col:"TOPIC,name"`
 	ID         string            `json:"id,omitempty"`
-	Bytes      Bytes             `json:"bytes"`
+	Bytes      klammapi.Bytes    `json:"bytes"`
 	Copies     int               `json:"copies"`
 	Settings   map[string]string `json:"settings"`  // set for this topic
 	Protected  bool              `json:"protected"` // the topic cannot be deleted now
@@ -225,10 +225,10 @@ func (c *Client) Allows(ctx context.Context, topic, operation string) bool {
 
 // Reader is a group that has offsets in a topic.
 type Reader struct {
-	Group   string `json:"group"`
-	Members int    `json:"members"`
-	Behind  Count  `json:"behind"`          // records
-	Age     Age    `json:"ageMs,omitempty"` // of the oldest of them
+	Group   string         `json:"group"`
+	Members int            `json:"members"`
+	Behind  klammapi.Count `json:"behind"`          // records
+	Age     klammapi.Age   `json:"ageMs,omitempty"` // of the oldest of them
 	klammapi.OutOfRange
 	commits []commit
 	isShare bool
@@ -242,14 +242,14 @@ func (r Reader) HasRead(partition int32, offset int64) bool {
 
 // Partition is one partition of a topic.
 type Partition struct {
-	Topic     string  `json:"topic" col:"TOPIC,wide"`
-	Partition int32   `json:"partition" col:"PARTITION"`
-	Leader    int32   `json:"leader" col:"LEADER"` // -1: none
-	Copies    Brokers `json:"copies" col:"REPLICAS"`
-	InSync    Brokers `json:"inSync" col:"ISR"`
-	First     Count   `json:"first" col:"LOG-START-OFFSET"`
-	Next      Count   `json:"next" col:"LOG-END-OFFSET"`
-	Bytes     Bytes   `json:"bytes" col:"SIZE,drop=1"`
+	Topic     string           `json:"topic" col:"TOPIC,wide"`
+	Partition int32            `json:"partition" col:"PARTITION"`
+	Leader    int32            `json:"leader" col:"LEADER"` // -1: none
+	Copies    klammapi.Brokers `json:"copies" col:"REPLICAS"`
+	InSync    klammapi.Brokers `json:"inSync" col:"ISR"`
+	First     klammapi.Count   `json:"first" col:"LOG-START-OFFSET"`
+	Next      klammapi.Count   `json:"next" col:"LOG-END-OFFSET"`
+	Bytes     klammapi.Bytes   `json:"bytes" col:"SIZE,drop=1"`
 }
 
 // Topic reports on one topic.
@@ -375,10 +375,10 @@ func (c *Client) partitions(ctx context.Context, detail kadm.TopicDetail, bounds
 	for i, p := range parts {
 		out := &parts[i]
 		if o, ok := b.starts.Lookup(name, p.Partition); ok && o.Err == nil {
-			out.First = Count(o.Offset)
+			out.First = klammapi.Count(o.Offset)
 		}
 		if o, ok := b.ends.Lookup(name, p.Partition); ok && o.Err == nil {
-			out.Next = Count(o.Offset)
+			out.Next = klammapi.Count(o.Offset)
 		}
 		out.Bytes = sizes.of(name, p.Partition)
 	}
@@ -406,7 +406,7 @@ func (c *Client) readers(ctx context.Context, topic string) (readers []Reader, a
 		arePartial = arePartial || isFault(g.err)
 		if at := slices.IndexFunc(g.readings, func(r reading) bool { return r.topic == topic }); at >= 0 {
 			r := g.readings[at]
-			readers = append(readers, Reader{Group: g.name, Members: g.members, Behind: Count(r.behind),
+			readers = append(readers, Reader{Group: g.name, Members: g.members, Behind: klammapi.Count(r.behind),
 				Age: ages.oldest(r.unread), OutOfRange: r.OutOfRange, commits: r.commits, isShare: r.told != nil})
 		} else if slices.Contains(g.changelogs, topic) {
 			readers = append(readers, Reader{Group: g.name, Members: g.members})
@@ -430,13 +430,13 @@ type NewTopic struct {
 var ErrBeingDeleted = errors.New("the topic is being deleted")
 
 // CreateTopic creates a topic and returns its properties. If dry is set, it only checks the request.
-func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dry bool) (*Topic, error) {
+func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dry bool) (*klammapi.Topic, error) {
 	made, _, err := c.createTopic(ctx, t, dry)
 	return made, err
 }
 
 // createTopic also returns all settings of the topic, if the brokers report them.
-func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic, *kadm.CreateTopicResponse, error) {
+func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*klammapi.Topic, *kadm.CreateTopicResponse, error) {
 	if t.Partitions > math.MaxInt32 || t.Copies > math.MaxInt16 {
 		return nil, nil, &Error{Kind: Usage, Text: fmt.Sprintf("a topic has at most %d replicas and %d partitions", math.MaxInt16, math.MaxInt32)}
 	}
@@ -476,7 +476,7 @@ func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 		}
 		return nil, nil, refused(verb, "topic "+t.Name, r.Err, r.ErrMessage)
 	}
-	made := &Topic{Name: t.Name, Partitions: int(r.NumPartitions), Copies: int(r.ReplicationFactor)}
+	made := &klammapi.Topic{Name: t.Name, Partitions: int(r.NumPartitions), Copies: int(r.ReplicationFactor)}
 	if made.Partitions <= 0 { // brokers before Kafka 2.4 do not report it
 		made.Partitions, made.Copies = t.Partitions, t.Copies
 	}

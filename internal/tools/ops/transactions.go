@@ -16,6 +16,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
+	"klamm/internal/klammapi"
 )
 
 // Transaction is one line of a list of transactions.
@@ -95,12 +96,12 @@ func (c *Client) Transaction(ctx context.Context, id string) (*TransactionReport
 
 // HangingTransaction is an open transaction in a partition that no coordinator will end.
 type HangingTransaction struct {
-	Producer  int64     `json:"producer" col:"PRODUCER,name"`
-	Topic     string    `json:"topic" col:"TOPIC"`
-	Partition int32     `json:"partition" col:"PARTITION"`
-	Offset    Count     `json:"offset" col:"FIRST OFFSET,drop=1"`
-	LastWrite time.Time `json:"lastWrite" col:"LAST WRITE"`
-	HoldsBack Count     `json:"holdsBack" col:"HOLDS BACK"` // records that readers of committed records cannot read
+	Producer  int64          `json:"producer" col:"PRODUCER,name"`
+	Topic     string         `json:"topic" col:"TOPIC"`
+	Partition int32          `json:"partition" col:"PARTITION"`
+	Offset    klammapi.Count `json:"offset" col:"FIRST OFFSET,drop=1"`
+	LastWrite time.Time      `json:"lastWrite" col:"LAST WRITE"`
+	HoldsBack klammapi.Count `json:"holdsBack" col:"HOLDS BACK"` // records that readers of committed records cannot read
 
 	epoch            int16
 	coordinatorEpoch int32
@@ -180,7 +181,7 @@ func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Ti
 	found = []HangingTransaction{}
 	for _, p := range all.SortedProducers() {
 		if last := time.UnixMilli(p.LastTimestamp).UTC(); p.CurrentTxnStartOffset >= 0 && last.Before(before) {
-			found = append(found, HangingTransaction{Producer: p.ProducerID, Topic: p.Topic, Partition: p.Partition, Offset: Count(p.CurrentTxnStartOffset), LastWrite: last,
+			found = append(found, HangingTransaction{Producer: p.ProducerID, Topic: p.Topic, Partition: p.Partition, Offset: klammapi.Count(p.CurrentTxnStartOffset), LastWrite: last,
 				HoldsBack: -1, epoch: p.ProducerEpoch, coordinatorEpoch: p.CoordinatorEpoch})
 		}
 	}
@@ -194,7 +195,7 @@ func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Ti
 	ends, _ := c.adm.ListEndOffsets(ctx, slices.Compact(topics)...) // without them the table lacks a column
 	for i := range found {
 		if end, ok := ends.Lookup(found[i].Topic, found[i].Partition); ok && end.Err == nil {
-			found[i].HoldsBack = Count(end.Offset) - found[i].Offset
+			found[i].HoldsBack = klammapi.Count(end.Offset) - found[i].Offset
 		}
 	}
 	return found, unread, nil

@@ -25,8 +25,8 @@ const (
 )
 
 // DeletedTopics returns the topics that can be restored, the latest deletion first.
-func (c *Client) DeletedTopics(ctx context.Context) ([]DeletedTopic, error) {
-	out := []DeletedTopic{}
+func (c *Client) DeletedTopics(ctx context.Context) ([]klammapi.DeletedTopic, error) {
+	out := []klammapi.DeletedTopic{}
 	return out, c.Ask(ctx, "/trash", &out)
 }
 
@@ -59,11 +59,11 @@ func (c *Client) TrashRetention(ctx context.Context) time.Duration {
 }
 
 // TrashRules returns the settings about deletions, as the controller has them.
-func (c *Client) TrashRules(ctx context.Context) TrashRules {
+func (c *Client) TrashRules(ctx context.Context) klammapi.TrashRules {
 	const percentKey, lockedKey, protectedKey = "log.trash.disk.percent", "log.trash.locked", "deletion.protection.topics"
 	s := c.controllerSettings(ctx, trashRetentionKey, percentKey, lockedKey, protectedKey)
 	percent, _ := strconv.ParseFloat(s[percentKey], 64) // a broker only sends numbers
-	r := TrashRules{Known: len(s) > 0, Retention: Milliseconds(s[trashRetentionKey]), Percent: percent, Locked: s[lockedKey] == "true"}
+	r := klammapi.TrashRules{Known: len(s) > 0, Retention: Milliseconds(s[trashRetentionKey]), Percent: percent, Locked: s[lockedKey] == "true"}
 	if patterns := s[protectedKey]; patterns != "" {
 		r.Protected = strings.Split(patterns, ",")
 	}
@@ -72,10 +72,10 @@ func (c *Client) TrashRules(ctx context.Context) TrashRules {
 
 // findDeleted returns a deleted topic by its id, or the latest one with a name. It returns nil for none. A merged
 // stand-in comes last, because another topic has its records.
-func findDeleted(all []DeletedTopic, topic string) *DeletedTopic {
-	at := slices.IndexFunc(all, func(d DeletedTopic) bool { return d.Topic == topic && d.Merged == nil || d.TopicID == topic })
+func findDeleted(all []klammapi.DeletedTopic, topic string) *klammapi.DeletedTopic {
+	at := slices.IndexFunc(all, func(d klammapi.DeletedTopic) bool { return d.Topic == topic && d.Merged == nil || d.TopicID == topic })
 	if at < 0 {
-		at = slices.IndexFunc(all, func(d DeletedTopic) bool { return d.Topic == topic })
+		at = slices.IndexFunc(all, func(d klammapi.DeletedTopic) bool { return d.Topic == topic })
 	}
 	if at < 0 {
 		return nil
@@ -93,7 +93,7 @@ func lookElsewhere(topic string) string {
 }
 
 // PurgeTopic removes a deleted topic permanently. With dry it only looks for it.
-func (c *Client) PurgeTopic(ctx context.Context, topic string, dry bool) (*DeletedTopic, error) {
+func (c *Client) PurgeTopic(ctx context.Context, topic string, dry bool) (*klammapi.DeletedTopic, error) {
 	all, err := c.DeletedTopics(ctx)
 	if err != nil {
 		return nil, err
@@ -119,7 +119,7 @@ func (c *Client) PurgeTopic(ctx context.Context, topic string, dry bool) (*Delet
 
 // PurgeDeleted permanently removes topics that have just been deleted. It finds them by id, so that earlier topics with
 // the same names stay in the trash.
-func (c *Client) PurgeDeleted(ctx context.Context, topics []Topic) error {
+func (c *Client) PurgeDeleted(ctx context.Context, topics []klammapi.Topic) error {
 	for _, t := range topics {
 		err := c.change(ctx, "/trash/purge", map[string]string{"topicId": t.ID})
 		if err != nil && !NotFound.Is(err) {

@@ -18,12 +18,6 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// The values of undo requests.
-type (
-	UndoEntry  = klammapi.UndoEntry
-	UndoResult = klammapi.UndoResult
-)
-
 func undoRequest(path string, q klammapi.UndoRequest) *wire.OwnRequest {
 	body, _ := json.Marshal(q) // it has no value that can fail
 	return &wire.OwnRequest{Path: path, Body: body}
@@ -67,7 +61,7 @@ func (c *Client) UndoEntries(ctx context.Context, q klammapi.UndoRequest) (list 
 	if err := c.ownRequest(ctx, -1, undoRequest("/undo", q), &list); err != nil {
 		return list, err
 	}
-	entries := make([]*UndoEntry, len(list.Entries))
+	entries := make([]*klammapi.UndoEntry, len(list.Entries))
 	for i := range entries {
 		entries[i] = &list.Entries[i]
 	}
@@ -76,15 +70,15 @@ func (c *Client) UndoEntries(ctx context.Context, q klammapi.UndoRequest) (list 
 }
 
 // countEntries adds up the records and bytes of all brokers, for some of the entries that q selects.
-func (c *Client) countEntries(ctx context.Context, q klammapi.UndoRequest, entries []*UndoEntry) {
-	sums := map[string]UndoEntry{}
-	if slices.ContainsFunc(entries, (*UndoEntry).OfRecords) {
+func (c *Client) countEntries(ctx context.Context, q klammapi.UndoRequest, entries []*klammapi.UndoEntry) {
+	sums := map[string]klammapi.UndoEntry{}
+	if slices.ContainsFunc(entries, (*klammapi.UndoEntry).OfRecords) {
 		ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 		defer cancel()
 		answers, _ := askAllUndo[klammapi.UndoList](ctx, c, "/undo", q)
 		for _, some := range answers {
 			for _, e := range some.Entries {
-				sums[e.ID] = UndoEntry{Count: sums[e.ID].Count + e.Count, Bytes: sums[e.ID].Bytes + e.Bytes,
+				sums[e.ID] = klammapi.UndoEntry{Count: sums[e.ID].Count + e.Count, Bytes: sums[e.ID].Bytes + e.Bytes,
 					CrowdedOn: append(sums[e.ID].CrowdedOn, e.CrowdedOn...)}
 			}
 		}
@@ -97,22 +91,22 @@ func (c *Client) countEntries(ctx context.Context, q klammapi.UndoRequest, entri
 	}
 }
 
-func returns(e UndoEntry) string {
+func returns(e klammapi.UndoEntry) string {
 	switch n := int(e.Count); {
 	case e.State == "applying":
 		return "the rest (not finished)"
 	case e.OfOffsets():
-		return Plural(n, "offset")
+		return klammapi.Plural(n, "offset")
 	case e.Subject != "":
 		return "the deleted schemas"
 	case !e.OfRecords():
-		return Plural(n, "ACL")
+		return klammapi.Plural(n, "ACL")
 	case e.Kind == "settings" && n == 0:
 		return "the settings"
 	case n == 0: // the topic may be in the trash, or without leaders
 		return "what it hides"
 	default:
-		return Plural(n, "record")
+		return klammapi.Plural(n, "record")
 	}
 }
 
@@ -124,20 +118,20 @@ func (c *Client) Undoable(ctx context.Context) (klammapi.UndoList, error) {
 	}
 	list, err := c.UndoEntries(ctx, klammapi.UndoRequest{})
 	if NotFound.Is(err) {
-		list, err = klammapi.UndoList{Entries: []UndoEntry{}, Off: "An undo needs klamm 0.4.0 on all brokers."}, nil
+		list, err = klammapi.UndoList{Entries: []klammapi.UndoEntry{}, Off: "An undo needs klamm 0.4.0 on all brokers."}, nil
 	}
 	for _, d := range deleted {
 		if d.Merged == nil {
 			list.Entries = append(list.Entries, entryOfDeleted(d))
 		}
 	}
-	slices.SortStableFunc(list.Entries, func(a, b UndoEntry) int { return b.At.Compare(a.At) })
+	slices.SortStableFunc(list.Entries, func(a, b klammapi.UndoEntry) int { return b.At.Compare(a.At) })
 	return list, err
 }
 
-func entryOfDeleted(d DeletedTopic) UndoEntry {
-	return UndoEntry{ID: d.TopicID, At: d.DeletedAt, By: d.DeletedBy, Kind: "topic", What: "delete topic " + d.Topic,
-		Topic: d.Topic, Count: int64(d.Partitions), Returns: Plural(d.Partitions, "partition"), Bytes: d.Bytes,
+func entryOfDeleted(d klammapi.DeletedTopic) klammapi.UndoEntry {
+	return klammapi.UndoEntry{ID: d.TopicID, At: d.DeletedAt, By: d.DeletedBy, Kind: "topic", What: "delete topic " + d.Topic,
+		Topic: d.Topic, Count: int64(d.Partitions), Returns: klammapi.Plural(d.Partitions, "partition"), Bytes: d.Bytes,
 		Until: d.Until, State: "open"}
 }
 
@@ -147,7 +141,7 @@ type Outlook struct {
 	On   bool          // the cluster has undo entries
 
 	topic  string
-	before []UndoEntry
+	before []klammapi.UndoEntry
 }
 
 // Outlook asks about a change of a topic, or with "" about any other.
@@ -158,7 +152,7 @@ func (c *Client) Outlook(ctx context.Context, topic string) Outlook {
 }
 
 // NoRoomFor returns the brokers whose disks cannot keep the records for the time that an outlook promises.
-func (c *Client) NoRoomFor(ctx context.Context, o Outlook) Brokers {
+func (c *Client) NoRoomFor(ctx context.Context, o Outlook) klammapi.Brokers {
 	switch {
 	case o.Kept == 0:
 		return nil
@@ -176,40 +170,40 @@ func (o Outlook) ForRecords() string {
 	if o.Kept == 0 {
 		return "They cannot be restored."
 	}
-	return "An undo can restore them for " + Duration(o.Kept) + ". Their space returns then, or when a disk needs it."
+	return "An undo can restore them for " + klammapi.Duration(o.Kept) + ". Their space returns then, or when a disk needs it."
 }
 
 // EntrySince returns the newest entry of a kind that was made or joined after the outlook, or nil.
-func (c *Client) EntrySince(ctx context.Context, o Outlook, kind, group string) *UndoEntry {
+func (c *Client) EntrySince(ctx context.Context, o Outlook, kind, group string) *klammapi.UndoEntry {
 	if !o.On {
 		return nil
 	}
 	for _, e := range c.Outlook(ctx, o.topic).before {
-		isOld := slices.ContainsFunc(o.before, func(b UndoEntry) bool { return b.ID == e.ID && b.Until.Equal(e.Until) })
+		isOld := slices.ContainsFunc(o.before, func(b klammapi.UndoEntry) bool { return b.ID == e.ID && b.Until.Equal(e.Until) })
 		// A deletion of records can join an entry without changing it.
 		if e.Kind == kind && e.Topic == o.topic && e.Group == group && (!isOld || kind == "records" && o.Kept > 0) {
-			c.countEntries(ctx, klammapi.UndoRequest{ID: e.ID}, []*UndoEntry{&e})
+			c.countEntries(ctx, klammapi.UndoRequest{ID: e.ID}, []*klammapi.UndoEntry{&e})
 			return &e
 		}
 	}
 	return nil
 }
 
-func (c *Client) undoEntry(ctx context.Context, id string) (UndoEntry, error) {
+func (c *Client) undoEntry(ctx context.Context, id string) (klammapi.UndoEntry, error) {
 	list, err := c.UndoEntries(ctx, klammapi.UndoRequest{ID: id})
 	if err != nil || id == "" || len(list.Entries) != 1 {
-		return UndoEntry{}, cmp.Or(err, missing("undo entry", id, nil))
+		return klammapi.UndoEntry{}, cmp.Or(err, missing("undo entry", id, nil))
 	}
 	return list.Entries[0], nil
 }
 
 // Undo takes a change back, or with dry describes that. State in the result is the one before.
-func (c *Client) Undo(ctx context.Context, id string, dry bool) (*UndoResult, error) {
+func (c *Client) Undo(ctx context.Context, id string, dry bool) (*klammapi.UndoResult, error) {
 	e, err := c.undoEntry(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	broker, r := int32(-1), &UndoResult{}
+	broker, r := int32(-1), &klammapi.UndoResult{}
 	if e.OfOffsets() {
 		found := c.adm.FindGroupCoordinators(ctx, e.Group)[e.Group]
 		if broker = found.NodeID; found.Err != nil {
@@ -250,7 +244,7 @@ func (c *Client) showRecords(ctx context.Context, id string) (map[int32]klammapi
 		if pending := klammapi.UndoPending(progress); pending == 0 && len(progress) > 0 {
 			return progress, nil
 		} else if pending > 0 && ctx.Err() == nil {
-			left = Plural(pending, "partition")
+			left = klammapi.Plural(pending, "partition")
 		}
 		if !wait.Sleep(ctx, showPause) {
 			return nil, &Error{Kind: Partial, Text: "the undo is not finished in " + left + ", whose leader or ISR does not answer",
@@ -283,9 +277,9 @@ func lackingReplicas(progress map[int32]klammapi.UndoProgress) (notes []string) 
 }
 
 // PurgeUndo makes one change final, or all changes of a topic's records.
-func (c *Client) PurgeUndo(ctx context.Context, q klammapi.UndoRequest) (r *UndoResult, err error) {
-	var e UndoEntry
-	if r = new(UndoResult); q.Topic == "" {
+func (c *Client) PurgeUndo(ctx context.Context, q klammapi.UndoRequest) (r *klammapi.UndoResult, err error) {
+	var e klammapi.UndoEntry
+	if r = new(klammapi.UndoResult); q.Topic == "" {
 		if e, err = c.undoEntry(ctx, q.ID); err != nil {
 			return nil, err
 		}
@@ -311,12 +305,12 @@ func (c *Client) PurgeUndo(ctx context.Context, q klammapi.UndoRequest) (r *Undo
 }
 
 func describeRemains(remains map[int32]klammapi.UndoRemains) (notes []string) {
-	var away Brokers
+	var away klammapi.Brokers
 	for _, id := range slices.Sorted(maps.Keys(remains)) {
 		left := remains[id]
 		if len(left.Segments) > 0 {
 			notes = append(notes, fmt.Sprintf("Broker %d still has deleted records in %s: %s.",
-				id, Plural(len(left.Segments), "segment"), klammapi.Some(left.Segments)))
+				id, klammapi.Plural(len(left.Segments), "segment"), klammapi.Some(left.Segments)))
 		}
 		if left.Erasing != "" {
 			notes = append(notes, fmt.Sprintf("Broker %d has not erased all records yet: %s.", id, left.Erasing))

@@ -15,12 +15,12 @@ import (
 // But the deletion must let nobody in, so two kinds of them stay.
 type UserDeletion struct {
 	User    string
-	Removed []Rule
+	Removed []klammapi.Rule
 	// Denials stay, because a certificate, a token or a ticket may have the same principal.
-	Denials []Rule
+	Denials []klammapi.Rule
 	// Last are the only ACLs of their resources. They stay unless the brokers are known to deny such a resource to
 	// everybody: with allow.everyone.if.no.acl.found=true, it would be open.
-	Last []Rule
+	Last []klammapi.Rule
 }
 
 // PlanUserDeletion reads the ACLs of a user, and changes nothing.
@@ -36,7 +36,7 @@ func (c *Client) PlanUserDeletion(ctx context.Context, user string) (UserDeletio
 	return planUserDeletion(user, all, a.DeniesByDefault), err
 }
 
-func planUserDeletion(user string, all []Rule, deniesByDefault bool) UserDeletion {
+func planUserDeletion(user string, all []klammapi.Rule, deniesByDefault bool) UserDeletion {
 	type resource struct {
 		kind, name string
 		prefix     bool
@@ -64,18 +64,18 @@ func planUserDeletion(user string, all []Rule, deniesByDefault bool) UserDeletio
 // Kept returns a sentence for each kind of ACLs that stay.
 func (d UserDeletion) Kept() (lines []string) {
 	if n := len(d.Denials); n > 0 {
-		lines = append(lines, fmt.Sprintf("Keeping %s with deny, because another kind of login may have the same name.", Plural(n, "ACL")))
+		lines = append(lines, fmt.Sprintf("Keeping %s with deny, because another kind of login may have the same name.", klammapi.Plural(n, "ACL")))
 	}
 	if n := len(d.Last); n > 0 {
 		lines = append(lines, fmt.Sprintf("Keeping %s of resources that have no other, because "+
-			"allow.everyone.if.no.acl.found may open those to everybody.", Plural(n, "ACL")))
+			"allow.everyone.if.no.acl.found may open those to everybody.", klammapi.Plural(n, "ACL")))
 	}
 	return lines
 }
 
 // ApplyUserDeletion deletes the passwords first, because the brokers refuse that for their own user. It returns the
 // entry that brings the ACLs back, or nil.
-func (c *Client) ApplyUserDeletion(ctx context.Context, d UserDeletion) (*UndoEntry, error) {
+func (c *Client) ApplyUserDeletion(ctx context.Context, d UserDeletion) (*klammapi.UndoEntry, error) {
 	outlook := c.Outlook(ctx, "")
 	if err := c.DeleteUser(ctx, d.User); err != nil || len(d.Removed) == 0 {
 		return nil, err

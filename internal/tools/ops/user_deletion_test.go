@@ -3,15 +3,17 @@ package ops
 import (
 	"fmt"
 	"testing"
+
+	"klamm/internal/klammapi"
 )
 
 func TestTheDeletionOfAUserLetsNobodyIn(t *testing.T) {
-	all := []Rule{
+	all := []klammapi.Rule{
 		{Principal: "User:bo", Kind: "topic", Name: "shared"}, {Principal: "User:al", Kind: "topic", Name: "shared"},
 		{Principal: "User:bo", Kind: "topic", Name: "own"}, {Principal: "User:al", Kind: "group", Name: "own"},
 		{Principal: "User:bo", Kind: "topic", Name: "payroll", Deny: true}, {Principal: "User:*", Kind: "topic", Name: "payroll"},
 	}
-	names := func(rules []Rule) (out []string) {
+	names := func(rules []klammapi.Rule) (out []string) {
 		for _, r := range rules {
 			out = append(out, r.Name)
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"klamm/internal/base/spelling"
+	"klamm/internal/klammapi"
 )
 
 func TestSettingsAsPeopleWriteThem(t *testing.T) {
@@ -39,7 +40,7 @@ func TestNearestKnowsTypingMistakes(t *testing.T) {
 
 // Rules that deny have priority, and READ implies DESCRIBE.
 func TestCheckDecidesAsTheAuthorizer(t *testing.T) {
-	rules := []Rule{
+	rules := []klammapi.Rule{
 		{Principal: "User:a", Operation: "read", Kind: "topic", Name: "ord", Prefix: true, Host: "*"},
 		{Principal: "User:*", Operation: "write", Kind: "topic", Name: "*", Host: "*"},
 		{Principal: "User:a", Operation: "write", Kind: "topic", Name: "orders", Host: "*", Deny: true},
@@ -51,7 +52,7 @@ func TestCheckDecidesAsTheAuthorizer(t *testing.T) {
 		{"User:a", "read", "orders", true}, {"User:a", "describe", "orders", true}, {"User:a", "read", "others", false},
 		{"User:a", "write", "orders", false}, {"User:a", "write", "x", true}, {"User:b", "write", "orders", true}, {"User:b", "alter", "orders", false},
 	} {
-		got, err := Check(rules, Rule{Principal: c.who, Operation: c.op, Kind: "topic", Name: c.topic, Host: "*"})
+		got, err := Check(rules, klammapi.Rule{Principal: c.who, Operation: c.op, Kind: "topic", Name: c.topic, Host: "*"})
 		if err != nil || got.Allowed != c.want {
 			t.Errorf("%s %s %s: %+v (%v), want %v", c.who, c.op, c.topic, got, err, c.want)
 		}

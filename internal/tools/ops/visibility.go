@@ -1,6 +1,10 @@
 package ops
 
-import "context"
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 // Visibility says whether consumers with read_committed get a record.
 type Visibility string
@@ -17,7 +21,7 @@ const (
 type visibilityKey struct{}
 
 // VisibilityOf returns the visibility of a record of the console at the time of its read.
-func VisibilityOf(rec *Record) Visibility {
+func VisibilityOf(rec *kgo.Record) Visibility {
 	if rec.Context == nil {
 		return Visible
 	}
@@ -26,7 +30,7 @@ func VisibilityOf(rec *Record) Visibility {
 }
 
 // mark puts the visibility into the only field of the client library's records that is meant for such data.
-func (v Visibility) mark(records []*Record) {
+func (v Visibility) mark(records []*kgo.Record) {
 	if v == Visible {
 		return
 	}

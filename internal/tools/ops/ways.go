@@ -36,7 +36,7 @@ func (s WaySource) Named() string {
 
 // Way is one way to take a change back. ID is that of the undo entry or of the topic.
 type Way struct {
-	UndoEntry
+	klammapi.UndoEntry
 	From WaySource `json:"from"`
 	// Point is the restore point of a way from the backup. It is also At, unless the trash knows the deletion.
 	Point time.Time `json:"point,omitzero"`
@@ -74,8 +74,8 @@ func BucketRestoreCommand(q klammapi.BucketRestore) string {
 
 // WaySources has the responses of all sources.
 type WaySources struct {
-	Deletions []Deletion
-	Trash     []DeletedTopic
+	Deletions []klammapi.Deletion
+	Trash     []klammapi.DeletedTopic
 	Undo      klammapi.UndoList
 	Backup    klammapi.BucketDeleted
 }
@@ -91,7 +91,7 @@ func (s WaySources) Ways() []Way {
 		from[d.TopicID] = FromDownload
 	}
 	var ways []Way
-	trashed := map[string]DeletedTopic{}
+	trashed := map[string]klammapi.DeletedTopic{}
 	for _, d := range s.Trash {
 		ways = append(ways, trashWay(d, cmp.Or(from[d.TopicID], FromTrash)))
 		trashed[d.TopicID] = d
@@ -111,7 +111,7 @@ func (s WaySources) Ways() []Way {
 	return ways
 }
 
-func trashWay(d DeletedTopic, from WaySource) Way {
+func trashWay(d klammapi.DeletedTopic, from WaySource) Way {
 	w := Way{UndoEntry: entryOfDeleted(d), From: from}
 	switch from {
 	case FromDeletion:
@@ -125,7 +125,7 @@ func trashWay(d DeletedTopic, from WaySource) Way {
 }
 
 func backupWay(f klammapi.BucketFound, kind, what string) Way {
-	w := Way{From: FromBackup, Point: f.Point, NameTaken: f.NameTaken, UndoEntry: UndoEntry{ID: f.TopicID, At: f.Point,
+	w := Way{From: FromBackup, Point: f.Point, NameTaken: f.NameTaken, UndoEntry: klammapi.UndoEntry{ID: f.TopicID, At: f.Point,
 		Kind: kind, What: what + f.Topic, Topic: f.Topic, Returns: "the topic", Until: f.Until, State: "open"}}
 	if f.Empty {
 		w.Returns = "the empty topic"

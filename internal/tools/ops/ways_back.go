@@ -101,14 +101,14 @@ func (c *Client) countReturns(ctx context.Context, ways []Way) {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	groups := sync.OnceValues(func() (map[string]int, error) { return c.GroupsOfDeleted(ctx) })
-	var entries []*UndoEntry
+	var entries []*klammapi.UndoEntry
 	for i := range ways {
 		switch w := &ways[i]; w.From {
 		case FromUndo:
 			entries = append(entries, &w.UndoEntry)
 		case FromTrash, FromDeletion:
 			if of, err := groups(); err == nil && of[w.ID] > 0 {
-				w.Returns += ", offsets of " + Plural(of[w.ID], "group")
+				w.Returns += ", offsets of " + klammapi.Plural(of[w.ID], "group")
 			}
 		}
 	}
@@ -222,7 +222,7 @@ func (b *WaysBack) nothing() error {
 
 // finalDeletion returns the next step for a topic without a way back, if its deletion is pending.
 func (s WaySources) finalDeletion(topic string) string {
-	if !slices.ContainsFunc(s.Deletions, func(d Deletion) bool { return d.Topic == topic }) {
+	if !slices.ContainsFunc(s.Deletions, func(d klammapi.Deletion) bool { return d.Topic == topic }) {
 		return ""
 	}
 	return "Its deletion has not ended yet: " + shell.Command("klamm deletion why", topic)
@@ -259,7 +259,7 @@ func (w Way) deletedText() string {
 	if w.From == FromBackup {
 		return "It was deleted, but the backup has it."
 	}
-	return fmt.Sprintf("It was deleted %s ago%s.", Duration(max(time.Since(w.At), time.Second)), w.ByWhom())
+	return fmt.Sprintf("It was deleted %s ago%s.", klammapi.Duration(max(time.Since(w.At), time.Second)), w.ByWhom())
 }
 
 // ByWhom returns " by mira", or "" for a client without a login.

@@ -11,12 +11,12 @@ import (
 )
 
 func TestTheBestWayBack(t *testing.T) {
-	trash := []DeletedTopic{{Topic: "t", TopicID: "a", DeletedAt: time.Unix(10, 0), NameTaken: true}}
+	trash := []klammapi.DeletedTopic{{Topic: "t", TopicID: "a", DeletedAt: time.Unix(10, 0), NameTaken: true}}
 	backup := func(id string) klammapi.BucketDeleted {
 		return klammapi.BucketDeleted{Topics: []klammapi.BucketFound{{Topic: "t", TopicID: id, Point: time.Unix(11, 0)}}}
 	}
 	entry := func(topic string, at int64) klammapi.UndoList {
-		return klammapi.UndoList{Entries: []UndoEntry{{ID: "u", Kind: "settings", Topic: topic, At: time.Unix(at, 0)}}}
+		return klammapi.UndoList{Entries: []klammapi.UndoEntry{{ID: "u", Kind: "settings", Topic: topic, At: time.Unix(at, 0)}}}
 	}
 	download := klammapi.BucketDeleted{Downloads: []klammapi.BucketDownload{{TopicID: "a"}}}
 	for name, c := range map[string]struct {
@@ -30,7 +30,7 @@ func TestTheBestWayBack(t *testing.T) {
 		"a later change":              {WaySources{Trash: trash, Undo: entry("t", 11)}, "", "take undo u"},
 		"a change of all topics":      {WaySources{Undo: entry("", 11)}, "", "Undo it for all: klamm undo apply u"},
 		"a download":                  {WaySources{Trash: trash, Backup: download}, "", "klamm backup status"},
-		"a final deletion":            {WaySources{Deletions: []Deletion{{Topic: "t"}}}, "", "klamm deletion why t"},
+		"a final deletion":            {WaySources{Deletions: []klammapi.Deletion{{Topic: "t"}}}, "", "klamm deletion why t"},
 		"the bucket is down":          {WaySources{Trash: trash}, FromBackup, "take trash a"},
 		"only the bucket may have it": {WaySources{}, FromBackup, "not known without the backup"},
 		"the trash may have more":     {WaySources{Backup: backup("a")}, FromTrash, "not known without the trash"},

@@ -12,9 +12,6 @@ import (
 // writersShown limits the clients in a report.
 const writersShown = 3
 
-// Writer is a client that has written to a topic.
-type Writer = klammapi.Writer
-
 // Writers returns the last clients that have written to a topic since the brokers started, the latest first. Brokers
 // that do not answer soon, and those of Apache Kafka, are left out.
 func (c *Client) Writers(ctx context.Context, topic string, partitions []Partition) []klammapi.Writer {
