@@ -59,7 +59,7 @@ func overview(r *request) builder {
 		if counts, err := r.client.Counts(r.part); err != nil || counts.Leaderless == 0 {
 			return klammapi.TopicSelection{}
 		}
-		return r.someTopics(klammapi.TopicQuery{Leaderless: true}, klammapi.Topic.LacksLeader)
+		return r.someTopics(klammapi.TopicQuery{Leaderless: true})
 	})
 	return func() (any, error) {
 		counts, countsErr := r.counts.get()

@@ -160,7 +160,7 @@ func deletions(r *request) builder {
 		return r.matching(known.Protected...)
 	})
 	all := optional(r, "rules", func() klammapi.TopicSelection {
-		return r.someTopics(klammapi.TopicQuery{Protected: true}, func(t klammapi.Topic) bool { return t.Protected })
+		return r.someTopics(klammapi.TopicQuery{Protected: true})
 	})
 	added := optional(r, "rules", func() klammapi.TopicSelection { return r.matching(pattern) })
 	refused := optional(r, "refused", func() []klammapi.Change { return refusedDeletions(r) })
@@ -221,19 +221,14 @@ func (r *request) matching(patterns ...string) klammapi.TopicSelection {
 	if cmp.Or(patterns...) == "" {
 		return klammapi.TopicSelection{}
 	}
-	selected, err := r.client.SelectTopics(r.part, klammapi.TopicQuery{Patterns: patterns, Internal: true, Limit: namesShown})
-	if err != nil {
-		return klammapi.TopicSelection{}
-	}
-	return *selected
+	return r.someTopics(klammapi.TopicQuery{Patterns: patterns})
 }
 
-// someTopics returns the first topics of a query, or none if they are not known. A broker of an earlier release may
-// ignore the condition of the query. Then fits is false for some of its topics, and the selection is not known.
-func (r *request) someTopics(q klammapi.TopicQuery, fits func(klammapi.Topic) bool) klammapi.TopicSelection {
+// someTopics returns the first topics of a query, or none if they are not known.
+func (r *request) someTopics(q klammapi.TopicQuery) klammapi.TopicSelection {
 	q.Internal, q.Limit = true, namesShown
 	selected, err := r.client.SelectTopics(r.part, q)
-	if err != nil || slices.ContainsFunc(selected.Topics, func(t klammapi.Topic) bool { return !fits(t) }) {
+	if err != nil {
 		return klammapi.TopicSelection{}
 	}
 	return *selected

@@ -70,7 +70,7 @@ const lastAddressTimeout = 2 * time.Second
 func (c *Client) LastAddress(ctx context.Context, id int32) (address string) {
 	ctx, cancel := context.WithTimeout(ctx, lastAddressTimeout)
 	defer cancel()
-	_ = c.Ask(ctx, fmt.Sprintf("/brokers/%d/address", id), &address) // Kafka and earlier releases do not know it
+	_ = c.Ask(ctx, fmt.Sprintf("/brokers/%d/address", id), &address) // Kafka does not know it
 	return address
 }
 
@@ -102,9 +102,6 @@ func (c *Client) Runs(ctx context.Context, id int32) string {
 	var own klammapi.Release
 	if c.AskBroker(ctx, id, "/broker", &own) == nil {
 		return strings.TrimSpace("klamm " + own.Version)
-	}
-	if old := c.firstRelease(ctx, id); old != "" {
-		return old
 	}
 	versions, _ := c.adm.ApiVersions(ctx) // a broker that does not answer has no version
 	if v, ok := versions[id]; ok && v.Err == nil {
@@ -252,7 +249,7 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 			f.Trash = append(f.Trash, TrashLoss{d.Topic, d.TopicID, lost})
 		}
 	}
-	if v, err := c.ClusterVersion(ctx); err == nil { // older releases and Kafka have none
+	if v, err := c.ClusterVersion(ctx); err == nil { // Kafka has none
 		f.IsMember = slices.ContainsFunc(v.Brokers, func(b klammapi.BrokerVersion) bool { return b.ID == id })
 		f.HoldsVersion = slices.ContainsFunc(v.Brokers, func(b klammapi.BrokerVersion) bool { return b.ID == id && b.Supports < v.Newest().Supports })
 	}

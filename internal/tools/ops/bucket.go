@@ -143,12 +143,9 @@ func (c *Client) AwaitBucketRestore(ctx context.Context, t *klammapi.BucketTopic
 	})
 }
 
-// PlanAdoption returns the records that only the bucket has. A broker before release 0.6.0 names none.
+// PlanAdoption returns the records that only the bucket has.
 func (c *Client) PlanAdoption(ctx context.Context) (plan klammapi.BucketAdoption, err error) {
 	err = c.askBucket(ctx, "/bucket/adoption", struct{}{}, &plan)
-	if NotFound.Is(err) {
-		return plan, nil
-	}
 	return plan, err
 }
 

@@ -69,7 +69,7 @@ func (c *Client) clientFacts(ctx context.Context, brokers []int32, q klammapi.Cl
 		switch {
 		case err == nil:
 			f.Reports = append(f.Reports, pages[i])
-		case isNotKlamm(err) || NotFound.Is(err):
+		case isNotKlamm(err):
 			unaware = append(unaware, brokers[i])
 		default:
 			silent = append(silent, brokers[i])
@@ -165,7 +165,7 @@ func ClientNotes(all klammapi.Clients) (notes []string) {
 	}
 	if len(all.Unaware) > 0 {
 		notes = append(notes,
-			fmt.Sprintf("No reports from broker %s: Kafka, and klamm before 0.6.0, do not report clients.", all.Unaware))
+			fmt.Sprintf("No reports from broker %s: Kafka does not report clients.", all.Unaware))
 	}
 	if all.OnlyOwn {
 		notes = append(notes, "Without DESCRIBE on the cluster, you only see the clients of your own user.")

@@ -55,7 +55,7 @@ func (c *Client) status(ctx context.Context, broker int32) (klammapi.BrokerStatu
 	if !isNotKlamm(err) {
 		return s, err
 	}
-	s.Runs = cmp.Or(c.firstRelease(ctx, broker), "Kafka")
+	s.Runs = "Kafka"
 	resp, err := c.readFrom(ctx, broker, kmsg.NewPtrDescribeLogDirsRequest())
 	if err != nil {
 		return s, err

@@ -22,7 +22,7 @@ var ErrUnlike = errors.New("the topic is not as expected")
 // CheckNotDeleted returns an error if the trash has a topic whose name is free, or has been auto-created since.
 func (c *Client) CheckNotDeleted(ctx context.Context, topic string) error {
 	deleted, err := c.DeletedTopics(ctx)
-	if isNotKlamm(err) || NotFound.Is(err) { // these brokers have no trash
+	if isNotKlamm(err) { // Kafka has no trash
 		return nil
 	}
 	for _, d := range deleted {

@@ -46,8 +46,8 @@ func (c *Client) Engines(ctx context.Context) (*Engines, error) {
 			b := &out.Brokers[i]
 			b.Broker = id
 			switch errs[i] = c.AskBroker(ctx, id, "/engine", &b.Engine); {
-			case isNotKlamm(errs[i]), NotFound.Is(errs[i]):
-				b.Problem = "runs Kafka or an older klamm"
+			case isNotKlamm(errs[i]):
+				b.Problem = "runs Kafka"
 			case errs[i] != nil:
 				b.Problem = "does not answer"
 			}
@@ -63,8 +63,8 @@ func (c *Client) Engines(ctx context.Context) (*Engines, error) {
 	switch {
 	case found:
 		return out, nil
-	case !slices.ContainsFunc(errs, func(err error) bool { return !isNotKlamm(err) && !NotFound.Is(err) }):
-		return nil, &Error{Kind: Failed, Text: "all brokers run Kafka or an older klamm", Next: "Replace them first: docs/guide/zookeeper.md"}
+	case !slices.ContainsFunc(errs, func(err error) bool { return !isNotKlamm(err) }):
+		return nil, &Error{Kind: Failed, Text: "all brokers run Kafka", Next: "Replace them first: docs/guide/zookeeper.md"}
 	}
 	return nil, cmp.Or(errs...)
 }

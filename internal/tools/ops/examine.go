@@ -57,7 +57,7 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	}
 	// Kafka's brokers do not know klamm's requests, and users without a permission still get the rest.
 	note := func(what string, err error) {
-		if err != nil && !isNotKlamm(err) && !Denied.Is(err) && !NotFound.Is(err) {
+		if err != nil && !isNotKlamm(err) && !Denied.Is(err) {
 			s.Unknown = append(s.Unknown, fmt.Sprintf("%s (%s)", what, lastCause(err)))
 		}
 	}

@@ -132,27 +132,27 @@ func (c *Client) addAhead(ctx context.Context, readings []*klammapi.Reading) {
 	}
 	body, _ := json.Marshal(positions) // strings and numbers have no errors
 	var mu sync.Mutex
-	hasOlder := false
+	hasKafka := false
 	req := wire.OwnRequest{Path: klammapi.AheadPath, Body: body}
 	c.askEach(ctx, cluster.Brokers, req, func(_ int32, answer func(any) error) {
 		var found []*klammapi.Ahead
 		err := answer(&found)
 		mu.Lock()
 		defer mu.Unlock()
-		hasOlder = hasOlder || NotFound.Is(err) || isNotKlamm(err)
+		hasKafka = hasKafka || isNotKlamm(err)
 		if err == nil && len(found) == len(readings) {
 			for i, r := range readings {
 				r.Ahead = cmp.Or(r.Ahead, found[i])
 			}
 		}
 	})
-	if hasOlder {
+	if hasKafka {
 		c.addTransactionsAhead(ctx, readings)
 	}
 }
 
 // addTransactionsAhead finds the transactions that begin at committed offsets, with Kafka's own requests. It is for
-// leaders that run Kafka or klamm 0.5.0.
+// leaders that run Kafka.
 func (c *Client) addTransactionsAhead(ctx context.Context, readings []*klammapi.Reading) {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
@@ -225,7 +225,7 @@ func (g *GroupReport) whyUnjudged() string {
 		return "It has committed no offset for " + klammapi.Some(uncommitted) + ", so its position there is not known."
 	case isUnknown && len(g.Trend.Rests) == 0:
 		return "It is not known whether it moves: its coordinator has no history of it. " +
-			"That needs klamm 0.6.0 or later, and about a minute."
+			"That needs a broker of klamm, and about a minute."
 	}
 	return ""
 }

@@ -19,8 +19,8 @@ import (
 // standingTimeout leaves a broker the second for which it waits for a frozen etcd member.
 const standingTimeout = 3 * time.Second
 
-// Standings asks the brokers that answer for their own place in the cluster, by id. Brokers of Apache Kafka and of
-// earlier releases are left out. It marks a broker as silent if it does not answer now. The console only asks its own
+// Standings asks the brokers that answer for their own place in the cluster, by id. Brokers of Apache Kafka are
+// left out. It marks a broker as silent if it does not answer now. The console only asks its own
 // broker, whose metadata it shows.
 func (c *Client) Standings(ctx context.Context, of []klammapi.Broker) []klammapi.Standing {
 	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
@@ -57,28 +57,17 @@ func (c *Client) examineBrokers(ctx context.Context) (s finding.State, err error
 	return s, err
 }
 
-// examineWithVoters is examineBrokers for a decision. If all brokers run an earlier release, it asks the controller for
-// the etcd members, and fails without them.
-func (c *Client) examineWithVoters(ctx context.Context) (finding.State, error) {
+// examineToDecide is examineBrokers for a decision. Without any standing, the state of the store is unknown, and would
+// look healthy. So it then asks the controller for its own, and fails unless that answers or runs Apache Kafka.
+func (c *Client) examineToDecide(ctx context.Context) (finding.State, error) {
 	s, err := c.examineBrokers(ctx)
 	if err != nil || len(s.Standings) > 0 {
 		return s, err
 	}
-	members, err := c.EtcdMembers(ctx)
-	if isNotKlamm(err) {
-		return s, nil
+	s.Standings = make([]klammapi.Standing, 1)
+	if err = c.Ask(ctx, "/standing", &s.Standings[0]); isNotKlamm(err) {
+		s.Standings, err = nil, nil
 	}
-	view := klammapi.Standing{Session: true}
-	for _, m := range members {
-		switch id, unnamed := strconv.ParseInt(m.Broker, 10, 32); {
-		case unnamed != nil || m.Role == "learner":
-		case m.Bytes >= 0:
-			view.Voters.Reached = append(view.Voters.Reached, int32(id))
-		default:
-			view.Voters.Missing = append(view.Voters.Missing, int32(id))
-		}
-	}
-	s.Standings = []klammapi.Standing{view}
 	return s, err
 }
 
@@ -102,7 +91,7 @@ var unhealthy = []string{
 
 // Health reports whether every broker and every etcd member is there, and every copy is in sync.
 func (c *Client) Health(ctx context.Context) (*Health, error) {
-	s, err := c.examineWithVoters(ctx)
+	s, err := c.examineToDecide(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +132,7 @@ type Obstacle struct {
 // CanStop reports whether a broker can stop now without taking a partition below min.insync.replicas, or the etcd of
 // the brokers below its majority. With accept, unavoidable obstacles are listed, but do not count.
 func (c *Client) CanStop(ctx context.Context, id int32, accept bool) (*StopCheck, error) {
-	s, err := c.examineWithVoters(ctx)
+	s, err := c.examineToDecide(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -62,5 +63,19 @@ func TestTheFindingsOfHealthExist(t *testing.T) {
 		if !strings.Contains(finding.Reference(), "| [`"+code+"`]") {
 			t.Errorf("there is no finding %s", code)
 		}
+	}
+}
+
+func TestADecisionFailsIfNoBrokerHasToldItsStanding(t *testing.T) {
+	c, err := Open(t.Context(), []string{startController(t, func(conn net.Conn) { _ = conn.Close() })})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if health, err := c.Health(t.Context()); err == nil {
+		t.Errorf("the health is %+v", health)
+	}
+	if check, err := c.CanStop(t.Context(), 4, true); err == nil {
+		t.Errorf("the check says %+v", check)
 	}
 }

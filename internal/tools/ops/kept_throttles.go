@@ -18,10 +18,10 @@ import (
 // keptBytesMax keeps the note below the limit of a request.
 const keptBytesMax = 60 << 10
 
-// keptThrottles returns the note of a balance that has set a throttle, or nil. A controller of Kafka or of an earlier
-// release keeps none, and isKept is false.
+// keptThrottles returns the note of a balance that has set a throttle, or nil. A controller of Kafka keeps none, and
+// isKept is false.
 func (c *Client) keptThrottles(ctx context.Context) (note *klammapi.Throttles, isKept bool, err error) {
-	if err = c.Ask(ctx, "/throttles", &note); isNotKlamm(err) || NotFound.Is(err) {
+	if err = c.Ask(ctx, "/throttles", &note); isNotKlamm(err) {
 		return nil, false, nil
 	}
 	return note, err == nil, err

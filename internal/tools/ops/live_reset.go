@@ -94,9 +94,9 @@ func (c *Client) checkSeek(ctx context.Context, group string, live bool) (groups
 	}
 	progress, err := c.resetProgressAt(ctx, g.Coordinator.NodeID, group)
 	switch {
-	case lacksLiveResets(err) && len(g.Members) == 0:
+	case isNotKlamm(err) && len(g.Members) == 0:
 		return g, nil
-	case lacksLiveResets(err):
+	case isNotKlamm(err):
 		return g, olderCluster(g)
 	case progress.ConsumerCommitted > 0:
 		reason := fmt.Sprintf("a consumer that assigns its partitions itself committed %s ago, and would overwrite the "+
@@ -105,8 +105,6 @@ func (c *Client) checkSeek(ctx context.Context, group string, live bool) (groups
 	}
 	return g, err
 }
-
-func lacksLiveResets(err error) bool { return NotFound.Is(err) || isNotKlamm(err) }
 
 func olderCluster(g groups.Group) error {
 	return notLive(g.Name, "that needs klamm 0.6.0 or later on all brokers, and version 7 of the cluster",
@@ -287,7 +285,7 @@ func (c *Client) AwaitReset(ctx context.Context, group string, seen func(ResetPr
 	for {
 		p, err := c.resetProgress(ctx, group)
 		switch now := time.Now(); {
-		case err != nil && (Denied.Is(err) || lacksLiveResets(err) || now.Sub(answered) > coordinatorPatience):
+		case err != nil && (Denied.Is(err) || isNotKlamm(err) || now.Sub(answered) > coordinatorPatience):
 			return last, InPart(err, "the offsets are reset, but it is not known whether the members have followed")
 		case err != nil:
 			revoked = now

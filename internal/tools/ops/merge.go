@@ -181,12 +181,9 @@ func notMerged(t *Restored) error {
 		Next: "No record is lost. See where they are: klamm trash list"}
 }
 
-// runningMerge returns nil if there is none, which includes releases without merges.
+// runningMerge returns nil if there is none.
 func (c *Client) runningMerge(ctx context.Context, name string) (running *klammapi.RunningMerge, _ error) {
 	err := c.Ask(ctx, "/trash/merge/"+name, &running)
-	if NotFound.Is(err) {
-		return nil, nil
-	}
 	return running, err
 }
 
@@ -265,12 +262,6 @@ func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []klammapi.
 
 // stopMerge ends a running merge as a swap.
 func (c *Client) stopMerge(ctx context.Context, t *Restored, r Restore, dry bool) error {
-	if !c.sparesDisplaced(ctx) {
-		if full := c.Restorable(ctx, []string{t.Name}).Full; len(full) > 0 {
-			return &Error{Kind: Failed, Text: "a full disk of " + full.Named() + " could purge the newer records of " + t.Name + " after a swap",
-				Next: "Free some space there. The restore then continues."}
-		}
-	}
 	if dry {
 		return nil
 	}

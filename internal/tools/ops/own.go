@@ -207,7 +207,7 @@ func (c *Client) askOnce(ctx context.Context, broker int32, req *wire.OwnRequest
 		return who, nil, false, c.noAnswer(who, err)
 	}
 	if !slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == wire.OwnAPIKey }) {
-		return who, nil, false, &Error{Kind: Failed, Text: who + " runs Apache Kafka or an older klamm, which does not have this information", Next: "klamm doctor shows what Kafka's protocol reports.", Cause: errNotKlamm}
+		return who, nil, false, &Error{Kind: Failed, Text: who + " runs Apache Kafka, which does not have this information", Next: "klamm doctor shows what Kafka's protocol reports.", Cause: errNotKlamm}
 	}
 	if answer, err = c.conn.Broker(int(broker)).Request(ctx, req); err != nil {
 		c.greeted.get(broker).forget()

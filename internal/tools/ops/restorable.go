@@ -41,8 +41,7 @@ func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
 		err = c.Ask(ctx, "/brokers", &klamm)
 	}
 	if isNotKlamm(err) {
-		return Restorable{Why: fmt.Sprintf("broker %d, the controller, runs %s, which keeps no deleted topics", now.Controller,
-			cmp.Or(c.firstRelease(ctx, now.Controller), "Apache Kafka"))}
+		return Restorable{Why: fmt.Sprintf("broker %d, the controller, runs Apache Kafka, which keeps no deleted topics", now.Controller)}
 	}
 	if err != nil {
 		return Restorable{Unknown: err}
@@ -98,7 +97,6 @@ const disksTimeout = 2 * time.Second
 func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids []int32) (full klammapi.Brokers) {
 	ctx, cancel := context.WithTimeout(ctx, disksTimeout)
 	defer cancel()
-	limit := c.TrashRules(ctx).Percent // only brokers before 0.4.0 do not judge their volumes themselves
 	hasCopy := map[int32]bool{}
 	details.EachPartition(func(p kadm.PartitionDetail) {
 		for _, id := range p.Replicas {
@@ -113,7 +111,7 @@ func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids
 	}
 	c.addStatus(ctx, brokers)
 	for _, b := range brokers {
-		if len(b.Volumes) == 0 && limit > 0 && b.FullestDisk() >= limit || c.purgesAtOnce(ctx, b, details) {
+		if c.purgesAtOnce(ctx, b, details) {
 			full = append(full, b.ID)
 		}
 	}

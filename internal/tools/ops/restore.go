@@ -242,9 +242,7 @@ func (c *Client) restore(ctx context.Context, request NewTopic, dry bool) (*Rest
 func (c *Client) swap(ctx context.Context, r Restore, request NewTopic, dry bool) (*Restored, error) {
 	name := request.Name
 	present := c.Restorable(ctx, []string{name})
-	if len(present.Full) > 0 && c.sparesDisplaced(ctx) {
-		present.Full = nil
-	}
+	present.Full = nil // even on a full disk, brokers keep a topic that a swap has put into the trash
 	if present.For == 0 || present.AtRisk() {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the topic that has the name %s now could not be restored after the swap", name),
 			Next: present.Text("it") + " Restore the deleted one with another name by --as."}
@@ -278,20 +276,11 @@ func (c *Client) swap(ctx context.Context, r Restore, request NewTopic, dry bool
 	return t, nil
 }
 
-// sparingVersion is coord.VersionResets, which tools cannot import.
-const sparingVersion = 7
-
-// sparesDisplaced reports whether all brokers keep a topic on a full disk that a swap has put into the trash.
-func (c *Client) sparesDisplaced(ctx context.Context) bool {
-	v, err := c.ClusterVersion(ctx)
-	return err == nil && v.Version >= sparingVersion
-}
-
 // deleteAndRestore carries out a swap whose trial has succeeded.
 func (c *Client) deleteAndRestore(ctx context.Context, request, trial NewTopic) (*Restored, error) {
-	// This keeps producers from creating the topic again in between. Early releases only see that the topic exists.
+	// This keeps producers from creating the topic again in between.
 	trial.Settings[swapKey] = "begin"
-	if _, err := c.restore(ctx, trial, true); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+	if _, err := c.restore(ctx, trial, true); err != nil {
 		return nil, err
 	}
 	id, lookupErr := c.TopicID(ctx, request.Name) // only for the answer

@@ -14,16 +14,16 @@ import (
 // Retired returns the brokers that get no new copies, because they are being removed or were removed.
 func (c *Client) Retired(ctx context.Context) (klammapi.Brokers, error) {
 	ids := klammapi.Brokers{}
-	if err := c.Ask(ctx, "/retired", &ids); err != nil && !isNotKlamm(err) && !NotFound.Is(err) { // or an earlier release
+	if err := c.Ask(ctx, "/retired", &ids); err != nil && !isNotKlamm(err) {
 		return nil, err
 	}
 	return ids, nil
 }
 
-// hiddenReplicas returns the number of replicas on each broker whose topics this user may not describe. Kafka and
-// earlier releases do not tell.
+// hiddenReplicas returns the number of replicas on each broker whose topics this user may not describe. Kafka does
+// not tell.
 func (c *Client) hiddenReplicas(ctx context.Context) (hidden map[int32]int, _ error) {
-	if err := c.Ask(ctx, "/hidden-replicas", &hidden); err != nil && !isNotKlamm(err) && !NotFound.Is(err) {
+	if err := c.Ask(ctx, "/hidden-replicas", &hidden); err != nil && !isNotKlamm(err) {
 		return nil, err
 	}
 	return hidden, nil
@@ -145,12 +145,7 @@ func losingRacks(plan *Plan) (names []string) {
 // follows them. Topics can be created meanwhile, so the broker is empty when a new PlanRetirement has nothing to move.
 func (c *Client) StartRetirement(ctx context.Context, r *Retirement, rate int64) error {
 	if !r.HasBegun {
-		err := c.change(ctx, fmt.Sprintf("/brokers/%d/retire", r.Broker), nil)
-		if NotFound.Is(err) {
-			return &Error{Kind: Failed, Text: "the controller runs an earlier release of klamm",
-				Next: fmt.Sprintf("Upgrade the brokers, or empty this one with: klamm reassign plan --without %d", r.Broker)}
-		}
-		if err != nil {
+		if err := c.change(ctx, fmt.Sprintf("/brokers/%d/retire", r.Broker), nil); err != nil {
 			return err
 		}
 		r.HasBegun = true

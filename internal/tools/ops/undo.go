@@ -117,9 +117,6 @@ func (c *Client) Undoable(ctx context.Context) (klammapi.UndoList, error) {
 		return klammapi.UndoList{}, err
 	}
 	list, err := c.UndoEntries(ctx, klammapi.UndoRequest{})
-	if NotFound.Is(err) {
-		list, err = klammapi.UndoList{Entries: []klammapi.UndoEntry{}, Off: "An undo needs klamm 0.4.0 on all brokers."}, nil
-	}
 	for _, d := range deleted {
 		if d.Merged == nil {
 			list.Entries = append(list.Entries, entryOfDeleted(d))

@@ -63,12 +63,7 @@ func (c *Client) findWays(ctx context.Context, q klammapi.UndoRequest, keep func
 	var all sync.WaitGroup
 	all.Go(func() { s.Deletions, errs[0] = c.Deletions(ctx) })
 	all.Go(func() { s.Trash, errs[1] = c.DeletedTopics(ctx) })
-	all.Go(func() {
-		err := c.ownRequest(ctx, -1, undoRequest("/undo", q), &s.Undo)
-		if !NotFound.Is(err) { // a release before 0.4.0 has no entries
-			errs[2] = err
-		}
-	})
+	all.Go(func() { errs[2] = c.ownRequest(ctx, -1, undoRequest("/undo", q), &s.Undo) })
 	all.Go(func() { s.Backup, errs[3] = c.DeletedInBucket(ctx) })
 	all.Wait()
 	b := &WaysBack{sources: s, Ways: slices.DeleteFunc(s.Ways(), func(w Way) bool { return !keep(w) })}
@@ -247,7 +242,7 @@ func (c *Client) ExplainMissing(ctx context.Context, err error) error {
 	case len(b.Ways) > 0:
 		explained.Next = b.Ways[0].deletedText() + " Bring it back: " + command
 		explained.Deleted, explained.Longer = true, nil
-	case slices.ContainsFunc(b.Unasked, func(u Unasked) bool { return !isNotKlamm(u.err) && !NotFound.Is(u.err) }):
+	case slices.ContainsFunc(b.Unasked, func(u Unasked) bool { return !isNotKlamm(u.err) }):
 		explained.Next = strings.TrimSpace("If it was deleted, try: " + command + ". " + e.Next)
 	case e.noun == "topic":
 		explained.Next = cmp.Or(b.sources.finalDeletion(e.Asked), e.Next)
