@@ -14,6 +14,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
 )
 
@@ -144,7 +145,7 @@ func consume(in *input) (*result, error) {
 // doubtsAfter is the number of records after which --follow, which has no end, says what is wrong with the filter.
 const doubtsAfter = 20
 
-func (in *input) noteNoRecord(read ops.Read, filter *ops.Filter, looked int) {
+func (in *input) noteNoRecord(read ops.Read, filter *filter.Matcher, looked int) {
 	in.noteTime(read.Since)
 	in.noteTime(filter.Until)
 	switch {

@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/textfile"
+	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
 )
 
@@ -22,7 +23,7 @@ func selectionFlags(f *pflag.FlagSet) {
 }
 
 // selection returns the records that the options of selectionFlags read, and the filter for them.
-func selection(in *input, fromBeginning bool) (read ops.Read, filter *ops.Filter, err error) {
+func selection(in *input, fromBeginning bool) (read ops.Read, matcher *filter.Matcher, err error) {
 	read = ops.Read{Topic: in.args[0], Partition: int32(in.num("partition")), Last: in.num("last"), Offset: -1}
 	offset := in.str("offset")
 	if fromBeginning {
@@ -48,7 +49,7 @@ func selection(in *input, fromBeginning bool) (read ops.Read, filter *ops.Filter
 			return read, nil, err
 		}
 	}
-	search := ops.Search{Text: in.str("filter")}
+	search := filter.Search{Text: in.str("filter")}
 	if in.flags.Changed("key") {
 		search.Key = append([]byte{}, in.str("key")...)
 	}
@@ -61,13 +62,13 @@ func selection(in *input, fromBeginning bool) (read ops.Read, filter *ops.Filter
 				ops.ZonedTime(search.Until.Local()), ops.ZonedTime(read.Since.Local()))
 		}
 	}
-	filter, err = ops.NewFilter(search)
-	return read, filter, err
+	matcher, err = filter.Parse(search)
+	return read, matcher, err
 }
 
 // noteDoubts says what a filter has probably misunderstood. It does so in a pipe, too, where an empty output would deny
 // records that exist.
-func (in *input) noteDoubts(filter *ops.Filter) {
+func (in *input) noteDoubts(filter *filter.Matcher) {
 	for _, doubt := range filter.Doubts() {
 		in.note("%s", doubt)
 	}

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/record"
+	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
 )
 
@@ -54,7 +55,7 @@ type copied struct {
 type copier struct {
 	*input
 	job    *ops.Copy
-	filter *ops.Filter
+	filter *filter.Matcher
 }
 
 func copyTopic(in *input) (*result, error) {
@@ -88,7 +89,7 @@ func copyTopic(in *input) (*result, error) {
 	return c.run(asks)
 }
 
-func copyRequest(in *input) (r ops.CopyRequest, filter *ops.Filter, err error) {
+func copyRequest(in *input) (r ops.CopyRequest, filter *filter.Matcher, err error) {
 	r = ops.CopyRequest{To: in.args[1], Limit: in.num("max-messages"), Resume: in.list("resume"),
 		Partitioner: ops.Partitioner(in.str("partitioner")), KeepTimestamps: in.on("keep-timestamps"), Timeout: in.timeout, Now: in.Now}
 	if r.Read, filter, err = selection(in, false); err != nil {

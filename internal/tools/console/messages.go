@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
 )
 
@@ -51,8 +52,8 @@ func (c recordChoice) parameters() map[string]string {
 }
 
 // filter returns the filter for the chosen text, key and end time.
-func (c recordChoice) filter() (_ *ops.Filter, err error) {
-	s := ops.Search{Text: c.Filter, Bounded: true}
+func (c recordChoice) filter() (_ *filter.Matcher, err error) {
+	s := filter.Search{Text: c.Filter, Bounded: true}
 	if c.Key != "" {
 		s.Key = []byte(c.Key)
 	}
@@ -61,11 +62,11 @@ func (c recordChoice) filter() (_ *ops.Filter, err error) {
 			return nil, err
 		}
 	}
-	return ops.NewFilter(s)
+	return filter.Parse(s)
 }
 
 // selects reports whether a record is a chosen one.
-func (c recordChoice) selects(filter *ops.Filter, rec *kgo.Record) bool {
+func (c recordChoice) selects(filter *filter.Matcher, rec *kgo.Record) bool {
 	return (c.Committed == "" || ops.VisibilityOf(rec) == ops.Visible) && filter.Matches(rec)
 }
 
@@ -147,7 +148,7 @@ type scanProgress struct {
 	Next           string   // the address of the next page; "" at the end
 	Searching      bool     // the time has ended before the page was full
 	Unread         string   // names the partitions that could not be read; "" for none
-	Doubts         []string // see ops.Filter
+	Doubts         []string // what the filter has probably misunderstood
 }
 
 // placesText returns the places of a scan for an address: the offsets in the order of the partitions, between dots.
@@ -244,7 +245,7 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 
 // unwanted returns Scan.Unwanted for one step of a search. It leaves the further records unjudged when it has seen
 // enough matches for a page, or when the step is over, because a scan cannot stop in the middle of a window.
-func (c recordChoice) unwanted(r *request, filter *ops.Filter, meter *ops.Meter, hidden hiddenFields) func(*kgo.Record) bool {
+func (c recordChoice) unwanted(r *request, filter *filter.Matcher, meter *ops.Meter, hidden hiddenFields) func(*kgo.Record) bool {
 	began, matches := time.Now(), 0
 	return func(rec *kgo.Record) bool {
 		if matches >= messagesShown || time.Since(began) >= filterTime {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
 )
 
@@ -37,13 +38,13 @@ type tail struct {
 }
 
 // matches applies a filter. The lock lets the browser be told its doubts meanwhile.
-func (t *tail) matches(filter *ops.Filter, rec *kgo.Record) bool {
+func (t *tail) matches(filter *filter.Matcher, rec *kgo.Record) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return filter.Matches(rec)
 }
 
-func (t *tail) doubts(filter *ops.Filter) []string {
+func (t *tail) doubts(filter *filter.Matcher) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return filter.Doubts()
@@ -136,7 +137,7 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 }
 
 // follow adds the new records of a topic to a tail, until ctx ends or a read fails.
-func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail, filter *ops.Filter) error {
+func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail, filter *filter.Matcher) error {
 	hidden := s.hiddenFields(ctx, se, topic)
 	var refused error
 	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Committed: t.committed, Meter: t.meter}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/planner"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -91,16 +92,16 @@ var errTooFewBrokers = errors.New("too few brokers for the replication factor")
 
 // planOf gives the state of a cluster to the planner.
 func planOf(live kadm.BrokerDetails, topics kadm.TopicDetails, sizes partitionSizes, t Target) (*Plan, error) {
-	var sites []site
+	var sites []planner.Site
 	shares := map[int32]*Share{}
 	for _, b := range live {
 		shares[b.NodeID] = &Share{Broker: b.NodeID, Rack: deref(b.Rack)}
 		if !slices.Contains(t.Without, b.NodeID) {
-			sites = append(sites, site{b.NodeID, deref(b.Rack)})
+			sites = append(sites, planner.Site{ID: b.NodeID, Rack: deref(b.Rack)})
 		}
 	}
-	slices.SortFunc(sites, func(a, b site) int { return cmp.Compare(a.id, b.id) })
-	var parts []placing
+	slices.SortFunc(sites, func(a, b planner.Site) int { return cmp.Compare(a.ID, b.ID) })
+	var parts []planner.Partition
 	var numbers []int32
 	most := 0
 	for _, topic := range topics.Sorted() {
@@ -109,7 +110,8 @@ func planOf(live kadm.BrokerDetails, topics kadm.TopicDetails, sizes partitionSi
 			if t.MayShrink {
 				copies = min(copies, max(len(sites), 1))
 			}
-			parts = append(parts, placing{topic.Topic, p.Replicas, copies, max(sizes.of(topic.Topic, p.Partition), 0)})
+			parts = append(parts, planner.Partition{Topic: topic.Topic, Replicas: p.Replicas, Copies: copies,
+				Bytes: max(sizes.of(topic.Topic, p.Partition), 0)})
 			numbers, most = append(numbers, p.Partition), max(most, copies)
 		}
 	}
@@ -118,22 +120,22 @@ func planOf(live kadm.BrokerDetails, topics kadm.TopicDetails, sizes partitionSi
 			Cause: errTooFewBrokers}
 	}
 	plan := &Plan{Version: 1, Partitions: []Move{}}
-	for i, to := range place(sites, parts, t.Least) {
+	for i, to := range planner.Place(sites, parts, t.Least) {
 		p := parts[i]
-		for at, id := range p.replicas {
+		for at, id := range p.Replicas {
 			if shares[id] == nil {
 				shares[id] = &Share{Broker: id}
 			}
 			s := shares[id]
-			s.Copies, s.Leads, s.Bytes = s.Copies+1, s.Leads+1-min(at, 1), s.Bytes+p.bytes
+			s.Copies, s.Leads, s.Bytes = s.Copies+1, s.Leads+1-min(at, 1), s.Bytes+p.Bytes
 		}
 		for at, id := range to {
 			s := shares[id]
-			s.CopiesAfter, s.LeadsAfter, s.BytesAfter = s.CopiesAfter+1, s.LeadsAfter+1-min(at, 1), s.BytesAfter+p.bytes
+			s.CopiesAfter, s.LeadsAfter, s.BytesAfter = s.CopiesAfter+1, s.LeadsAfter+1-min(at, 1), s.BytesAfter+p.Bytes
 		}
-		if !slices.Equal(to, p.replicas) {
-			m := Move{Topic: p.topic, Partition: numbers[i], From: p.replicas, Replicas: to}
-			m.Bytes = klammapi.Bytes(m.newCopies()) * p.bytes
+		if !slices.Equal(to, p.Replicas) {
+			m := Move{Topic: p.Topic, Partition: numbers[i], From: p.Replicas, Replicas: to}
+			m.Bytes = klammapi.Bytes(m.newCopies()) * p.Bytes
 			plan.Partitions = append(plan.Partitions, m)
 		}
 	}

@@ -1,4 +1,10 @@
-package ops
+// Package planner places the replicas of partitions on brokers.
+//
+// The planner is a pure function. Its goals are, from the most important one: the copies of a partition are in as many
+// racks as possible; the brokers have equally many copies of each topic; they have equally many copies in all; they
+// have about as many bytes. No step harms an earlier goal, and the planner only ends when it finds no further step. So
+// a plan for its own result is empty.
+package planner
 
 import (
 	"cmp"
@@ -7,28 +13,23 @@ import (
 	"klamm/internal/klammapi"
 )
 
-// The planner is a pure function. Its goals are, from the most important one: the copies of a partition are in as many
-// racks as possible; the brokers have equally many copies of each topic; they have equally many copies in all; they
-// have about as many bytes. No step harms an earlier goal, and the planner only ends when it finds no further step. So
-// a plan for its own result is empty.
-
-// site is a broker that may have copies.
-type site struct {
-	id   int32
-	rack string
+// Site is a broker that may have copies.
+type Site struct {
+	ID   int32
+	Rack string
 }
 
-// placing is a partition for the planner. Those of a topic must be neighbours.
-type placing struct {
-	topic    string
-	replicas []int32
-	copies   int // wanted; at most the number of sites
-	bytes    klammapi.Bytes
+// Partition is a partition for the planner. Those of a topic must be neighbours.
+type Partition struct {
+	Topic    string
+	Replicas []int32
+	Copies   int // wanted; at most the number of sites
+	Bytes    klammapi.Bytes
 }
 
-// place returns the replicas for each partition, the preferred leader first. With least, it only replaces the copies
+// Place returns the replicas for each partition, the preferred leader first. With least, it only replaces the copies
 // that are not on a site, and adds or drops those that the wanted number asks for.
-func place(sites []site, partitions []placing, least bool) [][]int32 {
+func Place(sites []Site, partitions []Partition, least bool) [][]int32 {
 	p := newPlanner(sites, partitions)
 	for _, t := range p.topics {
 		for _, part := range t {
@@ -46,7 +47,7 @@ func place(sites []site, partitions []placing, least bool) [][]int32 {
 	for i, part := range p.parts {
 		out[i] = make([]int32, len(part.on))
 		for at, b := range part.on {
-			out[i][at] = sites[b].id
+			out[i][at] = sites[b].ID
 		}
 	}
 	return out
@@ -94,23 +95,23 @@ func (t tally) keepsTopic(part *plannedPart, from, to int) bool {
 	return t.of(part, from) > t.of(part, to)
 }
 
-func newPlanner(sites []site, partitions []placing) *planner {
+func newPlanner(sites []Site, partitions []Partition) *planner {
 	n := len(sites)
 	p := &planner{brokerCount: n, racks: make([]int, n), bytes: make([]klammapi.Bytes, n), parts: make([]*plannedPart, len(partitions)),
 		copies: tally{make([]int, n), map[int]int32{}}, leads: tally{make([]int, n), map[int]int32{}}}
 	index, racks := map[int32]int{}, map[string]int{}
 	for b, s := range sites {
-		if _, ok := racks[s.rack]; !ok {
-			racks[s.rack] = len(racks)
+		if _, ok := racks[s.Rack]; !ok {
+			racks[s.Rack] = len(racks)
 		}
-		index[s.id], p.racks[b] = b, racks[s.rack]
+		index[s.ID], p.racks[b] = b, racks[s.Rack]
 	}
 	p.rackCount = len(racks)
 	first, sum := 0, klammapi.Bytes(0)
 	for i, given := range partitions {
-		part := &plannedPart{topic: len(p.topics), copies: given.copies, bytes: max(given.bytes, 0),
-			on: make([]int, 0, given.copies), was: make([]int, len(given.replicas))}
-		for at, id := range given.replicas {
+		part := &plannedPart{topic: len(p.topics), copies: given.Copies, bytes: max(given.Bytes, 0),
+			on: make([]int, 0, given.Copies), was: make([]int, len(given.Replicas))}
+		for at, id := range given.Replicas {
 			b, stays := index[id]
 			if part.was[at] = -1; stays {
 				part.was[at], part.on = b, append(part.on, b)
@@ -118,7 +119,7 @@ func newPlanner(sites []site, partitions []placing) *planner {
 			}
 		}
 		p.parts[i], sum = part, sum+part.bytes*klammapi.Bytes(part.copies)
-		if i+1 == len(partitions) || partitions[i+1].topic != given.topic {
+		if i+1 == len(partitions) || partitions[i+1].Topic != given.Topic {
 			p.topics, first = append(p.topics, p.parts[first:i+1]), i+1
 		}
 	}

@@ -1,4 +1,4 @@
-package ops
+package filter
 
 import (
 	"bytes"
@@ -13,7 +13,7 @@ import (
 )
 
 func matcher(bounded bool, text string) (func(*kgo.Record) bool, error) {
-	f, err := NewFilter(Search{Text: text, Bounded: bounded})
+	f, err := Parse(Search{Text: text, Bounded: bounded})
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ var searched = []*kgo.Record{
 // find returns the indexes of the records that a search finds, and its doubts.
 func find(t *testing.T, s Search, records []*kgo.Record) (found, doubts string) {
 	t.Helper()
-	f, err := NewFilter(s)
+	f, err := Parse(s)
 	if err != nil {
 		t.Fatalf("%s: %v", s.Text, err)
 	}
@@ -138,7 +138,7 @@ func TestAWordIsSearchedUnlessItIsAFlag(t *testing.T) {
 		t.Errorf("a flag that is also a word finds %q. %s", found, doubts)
 	}
 	for _, text := range []string{`total >`, `city contains`, `city = "Osaka"`, `O'Brien`} {
-		if _, err := NewFilter(Search{Text: text}); err == nil || !strings.Contains(err.Error(), "in quotes") {
+		if _, err := Parse(Search{Text: text}); err == nil || !strings.Contains(err.Error(), "in quotes") {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
@@ -174,9 +174,9 @@ func TestAFieldThatNoRecordHasIsNamed(t *testing.T) {
 }
 
 func TestALaterStepKnowsTheFieldsOfAnEarlierOne(t *testing.T) {
-	first, _ := NewFilter(Search{Text: "total > 99 || totl > 99"})
+	first, _ := Parse(Search{Text: "total > 99 || totl > 99"})
 	first.Matches(searched[0])
-	second, _ := NewFilter(first.Search)
+	second, _ := Parse(first.Search)
 	second.Recall(first.Learned())
 	second.Matches(searched[2])
 	if doubts := second.Doubts(); len(doubts) != 1 || !strings.Contains(doubts[0], "totl") {

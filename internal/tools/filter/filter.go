@@ -1,4 +1,5 @@
-package ops
+// Package filter decides which records a search finds: by a word, a phrase, a key, a time or an expression.
+package filter
 
 import (
 	"bytes"
@@ -6,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"klamm/internal/tools/ops"
 
 	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/parser"
@@ -43,9 +46,9 @@ func (s Search) hasKey(r *kgo.Record) bool {
 
 func (s Search) isInTime(r *kgo.Record) bool { return s.Until.IsZero() || r.Timestamp.Before(s.Until) }
 
-// Filter decides which records a search finds, in the terminal, the console and a copy. It also learns why records do
+// Matcher decides which records a search finds, in the terminal, the console and a copy. It also learns why records do
 // not match. It is not safe for concurrent use.
-type Filter struct {
+type Matcher struct {
 	Search
 	phrase     *phrase     // nil unless Text is one
 	expression *expression // the same
@@ -55,13 +58,13 @@ type Filter struct {
 	similarKey string // the first other key that contains Key
 }
 
-// NewFilter compiles a search.
-func NewFilter(s Search) (f *Filter, err error) {
+// Parse compiles a search.
+func Parse(s Search) (f *Matcher, err error) {
 	if s.Bounded && len(s.Text) > longestFilter {
-		return nil, &Error{Kind: Usage, Text: fmt.Sprintf("the filter has more than %d characters", longestFilter),
+		return nil, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("the filter has more than %d characters", longestFilter),
 			Next: "Use klamm consume --filter, which has no limit."}
 	}
-	f = &Filter{Search: s}
+	f = &Matcher{Search: s}
 	text := strings.TrimSpace(s.Text)
 	switch quoted, isQuoted := unquoted(text); {
 	case s.Text == "":
@@ -99,7 +102,7 @@ func isExpression(filter string) bool {
 }
 
 // Matches reports whether the search finds a record.
-func (f *Filter) Matches(r *kgo.Record) bool {
+func (f *Matcher) Matches(r *kgo.Record) bool {
 	if !f.hasKey(r) {
 		if f.similarKey == "" && len(f.Key) > 0 && len(r.Key) <= longestName && bytes.Contains(r.Key, f.Key) {
 			f.similarKey = string(r.Key)
@@ -115,7 +118,7 @@ func (f *Filter) Matches(r *kgo.Record) bool {
 
 // Doubts returns sentences about what the filter has probably misunderstood, judged by the records so far. Above all,
 // they name the fields that none of them has.
-func (f *Filter) Doubts() (doubts []string) {
+func (f *Matcher) Doubts() (doubts []string) {
 	if !f.keyExists && f.similarKey != "" {
 		doubts = append(doubts, fmt.Sprintf("No checked record has exactly the key %q. A similar one is %q.", f.Key, f.similarKey))
 	}
@@ -130,7 +133,7 @@ func (f *Filter) Doubts() (doubts []string) {
 
 // Learned returns a short text that says whether the key and each field were seen. A search that runs in steps passes
 // it to Recall of the next step, so that it denies nothing that an earlier one has seen.
-func (f *Filter) Learned() string {
+func (f *Matcher) Learned() string {
 	var text []byte
 	for _, seen := range f.facts() {
 		if *seen {
@@ -143,13 +146,13 @@ func (f *Filter) Learned() string {
 }
 
 // Recall takes over a result of Learned for the same search.
-func (f *Filter) Recall(learned string) {
+func (f *Matcher) Recall(learned string) {
 	for i, seen := range f.facts() {
 		*seen = *seen || i < len(learned) && learned[i] == '1'
 	}
 }
 
-func (f *Filter) facts() []*bool {
+func (f *Matcher) facts() []*bool {
 	facts := []*bool{&f.found, &f.keyExists}
 	if f.phrase != nil {
 		facts = append(facts, &f.phrase.wasFlag, &f.phrase.wasText)

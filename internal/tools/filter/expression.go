@@ -1,10 +1,12 @@
-package ops
+package filter
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"klamm/internal/tools/ops"
 
 	"github.com/expr-lang/expr"
 	"github.com/expr-lang/expr/ast"
@@ -36,7 +38,7 @@ func compileExpression(text string, bounded bool) (*expression, error) {
 	if bounded {
 		b := &bounds{}
 		if ast.Walk(&tree.Node, b); b.refused != "" {
-			return nil, &Error{Kind: Usage, Text: "the console does not evaluate " + b.refused + " in a filter",
+			return nil, &ops.Error{Kind: ops.Usage, Text: "the console does not evaluate " + b.refused + " in a filter",
 				Next: "Use klamm consume --filter, which does."}
 		}
 	}
@@ -48,7 +50,7 @@ func compileExpression(text string, bounded bool) (*expression, error) {
 }
 
 func unreadableFilter(text string, err error) error {
-	return &Error{Kind: Usage, Text: fmt.Sprintf("the filter cannot be read: %v", err),
+	return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("the filter cannot be read: %v", err),
 		Next: fmt.Sprintf(`To search for it as text, write it in quotes: %q. `, text) + filterExample}
 }
 
