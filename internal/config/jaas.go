@@ -133,6 +133,9 @@ func (s *jaasScanner) module() (LoginModule, error) {
 		if s.next(true); s.kind != jaasText {
 			return m, s.missing(fmt.Sprintf("the value of option number %d", len(m.Options)+1))
 		}
+		if err := textfile.Check(name + s.value); err != nil {
+			return m, err
+		}
 		m.Options[name] = s.value
 	}
 	s.next(false)

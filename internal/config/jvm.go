@@ -66,7 +66,7 @@ func (p systemProperties) jaasFile() (JAASFile, error) {
 	if path == "" {
 		return nil, nil
 	}
-	text, err := textfile.Read(path)
+	text, err := textfile.ReadCommented(path)
 	var f JAASFile
 	if err == nil {
 		f, err = ParseJAASFile(path, text, p)

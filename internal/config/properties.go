@@ -21,7 +21,7 @@ type property struct {
 // lines continued by an odd number of backslashes at their end, and the escapes \t \n \r \f \uXXXX. It also returns
 // the places where the text is valid but probably not meant. The name is for these and for errors.
 func parseProperties(name string, data []byte) (out []property, doubts []Warning, err error) {
-	text, err := textfile.Decode(name, data)
+	text, err := textfile.DecodeCommented(name, data)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -74,6 +74,9 @@ func continued(line string) bool {
 
 // parseProperty splits a logical line at the first separator that is not escaped.
 func parseProperty(line string) (property, error) {
+	if err := textfile.Check(line); err != nil {
+		return property{}, err
+	}
 	end := 0
 	for end < len(line) && !strings.ContainsRune("=: \t\f", rune(line[end])) {
 		if line[end] == '\\' {
@@ -141,8 +144,7 @@ func unescape(s string) (string, error) {
 	return b.String(), nil
 }
 
-// ParseProperties parses text in Java's properties format, in any encoding. If a key is set twice, the last value
-// counts.
+// ParseProperties parses text in Java's properties format. If a key is set twice, the last value counts.
 func ParseProperties(text string) (map[string]string, error) {
 	list, _, err := parseProperties("", []byte(text))
 	return byKey(list), err

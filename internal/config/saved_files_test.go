@@ -1,11 +1,14 @@
 package config
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"klamm/internal/base/textfile"
 )
 
 func TestTheFirstKeyCountsInEveryEncoding(t *testing.T) {
@@ -14,11 +17,33 @@ func TestTheFirstKeyCountsInEveryEncoding(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, saved := range []string{"\uFEFF" + text, wide, "\u00a0\u200b" + text, strings.ReplaceAll(text, "ü", "\xfc")} {
+	for _, saved := range []string{"\uFEFF" + text, wide, "\u00a0\u200b" + text, "# s\xfcd\n" + text} {
 		b, warnings, err := Load(write(t, saved), nil, nil)
 		if err != nil || len(warnings) > 0 || !b.Authorizer.Enabled || b.BrokerRack != "süd" {
 			t.Errorf("%q: %v, %v", saved, warnings, err)
 		}
+	}
+}
+
+func TestOnlyCommentsMayBeInAnotherEncoding(t *testing.T) {
+	if got, err := ParseProperties("# gr\xf6\xdfe\n! \xe4\na=größe\nb=\\u00e4"); got["a"] != "größe" || got["b"] != "ä" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
+	for _, text := range []string{"\npassword=geheim\xe4", "\npassword=geheim\\\n#\xe4", "\n\xe4=geheim"} {
+		_, err := ParseProperties(text)
+		if !errors.Is(err, textfile.ErrNotUTF8) || !strings.HasPrefix(err.Error(), "line 2: ") || strings.Contains(err.Error(), "geheim") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+	jaas := func(password string) (JAASFile, error) {
+		text := "/* gr\xf6\xdfe */ Client { // \xe4\n a.B required password=\"" + password + "\"; };"
+		return systemProperties{jaasFileProperty: write(t, text)}.jaasFile()
+	}
+	if f, err := jaas("pä"); err != nil || f["Client"][0].Options["password"] != "pä" {
+		t.Errorf("%v, %v", f, err)
+	}
+	if _, err := jaas("p\xe4"); !errors.Is(err, textfile.ErrNotUTF8) || !strings.Contains(err.Error(), ", line 2: ") {
+		t.Error(err)
 	}
 }
 

@@ -102,7 +102,7 @@ func (k *staticKeys) read() (credentials.Value, error) {
 	}
 	home, _ := os.UserHomeDir() // without one, the file is not found
 	name := cmp.Or(k.file, os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials"))
-	text, err := textfile.Read(name)
+	text, err := textfile.ReadCommented(name)
 	if err != nil {
 		return v, setupErrorf("there are no credentials: %w; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "+
 			"or bucket.credentials", err)
@@ -117,6 +117,9 @@ func (k *staticKeys) read() (credentials.Value, error) {
 	if !ok {
 		return v, setupErrorf("the credentials file %s lacks aws_access_key_id or aws_secret_access_key in the profile [%s]",
 			name, profile)
+	}
+	if err := textfile.Check(v.AccessKeyID + v.SecretAccessKey + v.SessionToken); err != nil {
+		return v, setupErrorf("the credentials file %s, profile [%s]: %w", name, profile, err)
 	}
 	return v, nil
 }

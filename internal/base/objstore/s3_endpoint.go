@@ -38,7 +38,7 @@ func trustedCAs() (*tls.Config, error) {
 	if name == "" {
 		return nil, nil
 	}
-	text, err := textfile.Read(name)
+	text, err := textfile.ReadCommented(name) // PEM has only base64 outside its comments
 	if err != nil {
 		return nil, err
 	}

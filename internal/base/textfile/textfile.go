@@ -3,7 +3,6 @@ package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,8 +10,10 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // BOM is the byte order mark, as UTF-8.
@@ -49,112 +50,61 @@ func Errorf(name string, line int, format string, args ...any) error {
 }
 
 // Read returns the text of a file, as Decode does.
-func Read(path string) (string, error) {
+func Read(path string) (string, error) { return read(path, Decode) }
+
+// ReadCommented returns the text of a file, as DecodeCommented does.
+func ReadCommented(path string) (string, error) { return read(path, DecodeCommented) }
+
+func read(path string, decode func(string, []byte) (string, error)) (string, error) {
 	data, err := os.ReadFile(path)
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return "", &Error{Name: path, Err: e.Err}
 	} else if err != nil {
 		return "", err
 	}
-	return Decode(path, data)
+	return decode(path, data)
 }
 
-// Decode returns data as UTF-8 without byte order marks, with LF at the ends of lines. It reads UTF-8, UTF-16 and
-// UTF-32. A line that is none of them is ISO 8859-1, in which Java reads properties. The name is for errors.
+// Decode returns data as UTF-8 without byte order marks, with LF at the ends of lines. The data is UTF-8, or UTF-16
+// with a byte order mark. The name is for errors.
 func Decode(name string, data []byte) (string, error) {
-	text := string(data)
-	if width, order := wide(data); width > 0 {
-		var whole bool
-		if text, whole = narrow(data, width, order); !whole {
-			return "", Errorf(name, strings.Count(text, "\n")+1,
-				"the text begins in %s, but does not go on in it; save it as UTF-8", Encoding(data))
-		}
+	text, err := DecodeCommented(name, data)
+	if at := strings.IndexRune(text, utf8.RuneError); at >= 0 {
+		return "", &Error{Name: name, Line: LineAt(text, at), Err: ErrNotUTF8}
+	}
+	return text, err
+}
+
+// DecodeCommented is Decode for a format with comments. It keeps bytes that are not UTF-8, because Kafka's files often
+// have comments in ISO 8859-1. The caller must pass each name and value to Check.
+func DecodeCommented(name string, data []byte) (string, error) {
+	text, _, err := transform.String(unicode.BOMOverride(transform.Nop), string(data))
+	if err != nil {
+		return "", &Error{Name: name, Err: err}
 	}
 	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
-	var out strings.Builder
-	out.Grow(len(text))
-	n := 0
-	for line := range strings.Lines(text) {
-		n++
-		if strings.Contains(line, "\x00") {
-			if err := CheckKind(name, data); err != nil {
-				return "", err
-			}
-			return "", Errorf(name, n, "there is a zero byte, so this is not text, or it mixes UTF-16 with another encoding; save it as UTF-8")
-		}
-		// Files that were joined have a mark at the start of each part.
-		for strings.HasPrefix(line, BOM) {
-			line = line[len(BOM):]
-		}
-		if utf8.ValidString(line) {
-			out.WriteString(line)
-			continue
-		}
-		for i := range len(line) {
-			out.WriteRune(rune(line[i]))
-		}
+	if at := strings.IndexByte(text, 0); at >= 0 {
+		return "", Errorf(name, LineAt(text, at), "there is a zero byte, so this is not text in UTF-8; save it as UTF-8")
 	}
-	return out.String(), nil
+	// Files that were joined have a mark at the start of each part.
+	return strings.TrimLeft(strings.ReplaceAll(text, "\n"+BOM, "\n"), BOM), nil
 }
 
-// Encoding returns "UTF-16" or "UTF-32" if data begins like text in that encoding, and otherwise "".
-func Encoding(data []byte) string {
-	if width, _ := wide(data); width > 0 {
-		return "UTF-" + strconv.Itoa(8*width)
+// ErrNotUTF8 is the error of Check.
+var ErrNotUTF8 = errors.New("a character is not UTF-8, or an editor has replaced it; type it again, and save it as UTF-8")
+
+// Check refuses text with bytes that are not UTF-8, because a password must never change in silence. It also refuses
+// U+FFFD, which an editor leaves of such a byte when it saves the file as UTF-8.
+func Check(text string) error {
+	if strings.ContainsRune(text, utf8.RuneError) {
+		return ErrNotUTF8
 	}
-	return ""
+	return nil
 }
 
-// wide returns the size and byte order of the code units of UTF-16 or UTF-32, or 0.
-func wide(data []byte) (int, binary.ByteOrder) {
-	switch {
-	case bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")):
-		return 4, binary.LittleEndian
-	case bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")):
-		return 4, binary.BigEndian
-	case bytes.HasPrefix(data, []byte("\xff\xfe")):
-		return 2, binary.LittleEndian
-	case bytes.HasPrefix(data, []byte("\xfe\xff")):
-		return 2, binary.BigEndian
-	case len(data) < 4:
-	// Without a mark, two ASCII characters give it away.
-	case data[1] == 0 && data[3] == 0 && plain(data[0]) && plain(data[2]):
-		return 2, binary.LittleEndian
-	case data[0] == 0 && data[2] == 0 && plain(data[1]) && plain(data[3]):
-		return 2, binary.BigEndian
-	}
-	return 0, nil
-}
-
-func plain(b byte) bool { return b >= ' ' && b <= '~' || b == '\t' || b == '\n' || b == '\r' }
-
-// narrow converts to UTF-8. If the data is not wholly in its encoding, it returns the part before the fault and false.
-func narrow(data []byte, width int, order binary.ByteOrder) (string, bool) {
-	// A line that a shell has appended in ASCII would be read as Chinese characters.
-	ascii := len(data)
-	for ascii > 0 && plain(data[ascii-1]) {
-		ascii--
-	}
-	whole := len(data)-ascii < 6 || data[len(data)-1] != '\n'
-	if !whole {
-		data = data[:(ascii+width-1)/width*width]
-	}
-	var out strings.Builder
-	for ; len(data) >= width; data = data[width:] {
-		r := rune(order.Uint16(data))
-		if width == 4 {
-			r = rune(order.Uint32(data))
-		} else if utf16.IsSurrogate(r) && len(data) >= 4 {
-			if pair := utf16.DecodeRune(r, rune(order.Uint16(data[2:]))); pair != utf8.RuneError {
-				r, data = pair, data[2:]
-			}
-		}
-		if !utf8.ValidRune(r) {
-			return out.String(), false
-		}
-		out.WriteRune(r)
-	}
-	return out.String(), whole && len(data) == 0
+// HasUTF16BOM reports whether data begins with a byte order mark of UTF-16.
+func HasUTF16BOM(data []byte) bool {
+	return bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff"))
 }
 
 // Lines yields the lines of decoded text that are not blank, with their numbers and without white space around them.

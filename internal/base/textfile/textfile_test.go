@@ -26,8 +26,6 @@ func TestEverySavedFormGivesTheSameText(t *testing.T) {
 	for _, e := range []encoding.Encoding{
 		unicode.UTF8, unicode.UTF8BOM,
 		unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
-		unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
-		utf32.UTF32(utf32.LittleEndian, utf32.UseBOM), utf32.UTF32(utf32.BigEndian, utf32.UseBOM),
 	} {
 		for _, end := range []string{"\n", "\r\n", "\r"} {
 			data := encode(t, e, strings.ReplaceAll(want, "\n", end))
@@ -36,17 +34,31 @@ func TestEverySavedFormGivesTheSameText(t *testing.T) {
 			}
 		}
 	}
-	if got, err := Decode("f", []byte("# gr\xf6\xdfe\na=größe")); got != "# größe\na=größe" || err != nil {
-		t.Errorf("ISO 8859-1 in one line: %q, %v", got, err)
+}
+
+func TestOtherEncodingsAreRefusedWithTheLine(t *testing.T) {
+	wide := encode(t, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), "a=1\r\n")
+	for data, line := range map[string]int{
+		"a=1\nb=gr\xf6\xdfe":       2, // ISO 8859-1
+		BOM + "a=1\nb=gr\xf6\xdfe": 2,
+		"a=1\nb=gr\uFFFDe":         2, // opened as UTF-8, and saved
+		"a=1\n" + wide:             2,
+		wide + "key=12\n":          2,
+		wide + "\x00\xd8a\x00":     2,
+		"\x1f\x8b\x08\x00":         1, // gzip
+		encode(t, unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), "a=1"): 1,
+		encode(t, utf32.UTF32(utf32.LittleEndian, utf32.UseBOM), "a=1"):          1,
+	} {
+		_, err := Decode("f", []byte(data))
+		if e, ok := errors.AsType[*Error](err); !ok || e.Line != line || !strings.HasSuffix(e.Error(), "save it as UTF-8") {
+			t.Errorf("%q: %v", data, err)
+		}
 	}
 }
 
-func TestMixedEncodingsAreRefusedWithTheLine(t *testing.T) {
-	wide := encode(t, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), "a=1\r\n")
-	for _, data := range []string{"a=1\n" + wide, wide + "key=12\n", wide + "key=123\n", wide + "\x00\xd8a\x00"} {
-		if _, err := Decode("f", []byte(data)); err == nil || !strings.HasPrefix(err.Error(), "f, line 2: ") {
-			t.Errorf("%q: %v", data, err)
-		}
+func TestACommentKeepsItsBytes(t *testing.T) {
+	if got, err := DecodeCommented("f", []byte("# gr\xf6\xdfe\r\na=größe")); got != "# gr\xf6\xdfe\na=größe" || err != nil {
+		t.Errorf("%q, %v", got, err)
 	}
 }
 

@@ -72,8 +72,8 @@ func (p properties) partitioner(batchSize int) (kgo.Partitioner, error) {
 
 // warnAboutEncoding prints a warning if records begin like a file that an editor has marked. They are sent unchanged.
 func (c *call) warnAboutEncoding(name string, start []byte) {
-	if encoding := textfile.Encoding(start); encoding != "" {
-		c.errorf("Warning: %s seems to be in %s. Its bytes are sent unchanged. If it is text, save it as UTF-8.\n", name, encoding)
+	if textfile.HasUTF16BOM(start) {
+		c.errorf("Warning: %s seems to be in UTF-16. Its bytes are sent unchanged. If it is text, save it as UTF-8.\n", name)
 	} else if bytes.HasPrefix(start, []byte(textfile.BOM)) {
 		c.errorf("Warning: %s begins with a byte order mark, which becomes part of the first record. Save it as UTF-8 without one.\n", name)
 	}

@@ -57,7 +57,7 @@ func checkKind(path string, data []byte) error {
 	case has("CERTIFICATE REQUEST-") && !has("CERTIFICATE-") && !has("PRIVATE KEY-"):
 		kind = "a signing request; use the certificate that the CA has issued for it"
 	case notDER != nil || der.tag != tagSequence || isPEM(data):
-		return textfile.CheckKind(path, data)
+		return nil
 	case string(der.at(0).raw) == signedData:
 		kind = "a PKCS7 bundle; convert it with openssl pkcs7 -print_certs -inform DER -in FILE"
 	case string(der.at(0).raw) == "\x02\x01\x03": // the version

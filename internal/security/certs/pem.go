@@ -12,7 +12,7 @@ import (
 )
 
 func isPEM(data []byte) bool {
-	return !isJKS(data) && (bytes.Contains(data, []byte("-BEGIN ")) || textfile.Encoding(data) != "")
+	return !isJKS(data) && (bytes.Contains(data, []byte("-BEGIN ")) || textfile.HasUTF16BOM(data))
 }
 
 var (
@@ -23,7 +23,7 @@ var (
 // parsePEM returns the blocks in a text. As in Kafka, any white space separates the parts, because a setting that goes
 // over several lines is one line. The characters \n do so, too, since variables often have them.
 func parsePEM(data []byte) ([]pem.Block, error) {
-	text, err := textfile.Decode("", data)
+	text, err := textfile.DecodeCommented("", data) // the blocks are base64, and all around them is a comment
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ var (
 
 func (p profile) read(path string, depth int) error {
 	const depthMax = 8
-	text, err := textfile.Read(path)
+	text, err := textfile.ReadCommented(path)
 	if err != nil {
 		return err
 	}
@@ -62,6 +62,8 @@ func (p profile) read(path string, depth int) error {
 		switch include := includeLine().FindStringSubmatch(line); {
 		case line[0] == '#' || line[0] == ';':
 			continue
+		case textfile.Check(line) != nil:
+			return &textfile.Error{Name: path, Line: n, Err: textfile.ErrNotUTF8}
 		case include != nil && depth == depthMax:
 			return textfile.Errorf(path, n, "the files include each other")
 		case include != nil:

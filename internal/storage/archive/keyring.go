@@ -67,7 +67,7 @@ func ReadKeyring(file string) (*Keyring, error) {
 		return noKeys(), nil
 	}
 	r := &Keyring{file: file, secrets: map[KeyID][]byte{}}
-	text, err := textfile.Read(file)
+	text, err := textfile.ReadCommented(file) // all else but ASCII is refused below
 	if err != nil {
 		return nil, fmt.Errorf("%w: cannot read the backup's key file: %w", ErrKey, err)
 	}

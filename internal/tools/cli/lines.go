@@ -41,7 +41,7 @@ func (l *lines) next() ([]byte, error) {
 // of the input.
 func (l *lines) text() (string, error) {
 	data, err := l.ReadBytes('\n')
-	if err == nil && textfile.Encoding(data) != "" { // the line does not end at that byte
+	if err == nil && textfile.HasUTF16BOM(data) { // the line does not end at that byte
 		var rest []byte
 		rest, err = io.ReadAll(l)
 		data = append(data, rest...)
@@ -55,14 +55,12 @@ func (l *lines) text() (string, error) {
 }
 
 // records calls send with each line. Records are bytes, but editors put marks and encodings into files that nobody
-// means as data. It takes back those that are certain, and reports both them and the doubtful ones to note.
+// means as data. It follows a byte order mark, and reports that and doubtful bytes to note.
 // Lines that are documents get no warning, because their bytes are not written.
 func (l *lines) records(note func(format string, args ...any), areDocuments bool, send func([]byte) error) error {
 	_, _ = l.Peek(1) // waits for the first bytes; the next read reports an error
 	start, _ := l.Peek(l.Buffered())
-	encoding := textfile.Encoding(start)
-	// Binary data can begin like a mark, too, but rarely goes on with a letter in UTF-16.
-	isUTF16 := encoding == "UTF-16" && start[0] >= 0xfe && textfile.Encoding(start[2:]) == encoding
+	isUTF16 := textfile.HasUTF16BOM(start)
 	switch {
 	case bytes.HasPrefix(start, []byte(textfile.BOM)):
 		note("klamm: leaving out the byte order mark at the start of the input. --raw keeps it.")
@@ -70,10 +68,8 @@ func (l *lines) records(note func(format string, args ...any), areDocuments bool
 	case isUTF16:
 		note("klamm: the input is UTF-16, and its lines are written as UTF-8. --raw keeps the bytes.")
 		l = &lines{bufio.NewReader(unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Reader(l))}
-	case encoding != "":
-		note("klamm: the input looks like %s, and is written as it is. If it is text, convert it to UTF-8 first.", encoding)
 	}
-	number, warned := 0, encoding != "" || areDocuments
+	number, warned := 0, areDocuments
 	return eachLine(l, func(line []byte) error {
 		number++
 		switch {

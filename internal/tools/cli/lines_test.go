@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"klamm/internal/base/textfile"
 )
 
 func TestNoRecordIsChangedWithoutANote(t *testing.T) {
@@ -18,7 +21,7 @@ func TestNoRecordIsChangedWithoutANote(t *testing.T) {
 		{"\uFEFFa\nb\n", []string{"a", "b"}, "leaving out the byte order mark"},
 		{"\xff\xfea\x00\r\x00\n\x00\xe4\x00\r\x00\n\x00", []string{"a", "ä"}, "written as UTF-8"},
 		{"\xfe\xff\x00a\x00\n\x00b", []string{"a", "b"}, "written as UTF-8"},
-		{"\xff\xfe\x01\x02\x03\x04", []string{"\xff\xfe\x01\x02\x03\x04"}, "written as it is"},
+		{"\xff\xfe\x77\x6d\n\x00", []string{"海"}, "written as UTF-8"},
 		{"a\nb\r\nc\r\n", []string{"a", "b\r", "c\r"}, "line 2 ends with a carriage return"},
 		{"a\n\xe4\n", []string{"a", "\xe4"}, "line 2 is not UTF-8"},
 	} {
@@ -33,10 +36,13 @@ func TestNoRecordIsChangedWithoutANote(t *testing.T) {
 }
 
 func TestAPasswordIsTheSameInEveryEncoding(t *testing.T) {
-	for _, input := range []string{"pä", "\uFEFFpä\r\nmore", "\xff\xfep\x00\xe4\x00\r\x00\n\x00", " p\xe4 \n"} {
+	for _, input := range []string{"pä", "\uFEFFpä\r\nmore", "\xff\xfep\x00\xe4\x00\r\x00\n\x00", " pä \n"} {
 		if got, err := newLines(t.Context(), strings.NewReader(input)).text(); got != "pä" || err != nil {
 			t.Errorf("%q: %q, %v", input, got, err)
 		}
+	}
+	if got, err := newLines(t.Context(), strings.NewReader("p\xe4\n")).text(); !errors.Is(err, textfile.ErrNotUTF8) {
+		t.Errorf("ISO 8859-1: %q, %v", got, err)
 	}
 }
 

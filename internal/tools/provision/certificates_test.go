@@ -89,7 +89,6 @@ func TestARefusalSaysWhatTheFileIs(t *testing.T) {
 		"a Java key store":  "\xfe\xed\xfe\xed\x00\x00\x00\x02",
 		"a PKCS7 bundle":    "-----BEGIN PKCS7-----\nAA==\n-----END PKCS7-----\n",
 		"a signing request": "-----BEGIN CERTIFICATE REQUEST-----\nAA==\n-----END CERTIFICATE REQUEST-----\n",
-		"a zip archive":     "PK\x03\x04\x00",
 	} {
 		o := options(t.TempDir(), "a")
 		o.CA, o.Certs = root.CertFile, t.TempDir()

@@ -28,13 +28,13 @@ func (p *Plan) RegistryURL(host string) string {
 
 // lacksRegistry reports whether this run must add the registry to a host's file. An address of the operator stays.
 func (p *Plan) lacksRegistry(file []byte) bool {
-	text, _ := textfile.Decode(settingsFile, file) // checkSettings has judged it
+	text, _ := textfile.DecodeCommented(settingsFile, file) // checkSettings has judged it
 	settings, _ := config.ParseProperties(text)
 	return p.o.Registry && strings.TrimSpace(settings[registryKey]) == ""
 }
 
 func withRegistry(host string, file []byte) []byte {
-	text, _ := textfile.Decode(settingsFile, file) // likewise
+	text, _ := textfile.DecodeCommented(settingsFile, file) // likewise
 	return []byte(text + registryLines(host))
 }
 

@@ -118,7 +118,7 @@ const (
 // the new addresses, because the file of a later host is made from this one, and must name a member that runs. And a
 // new machine may take the place of its etcd member, without which its broker refuses to start.
 func (p *Plan) afterReplacement(host string, file []byte) []byte {
-	text, err := textfile.Decode(settingsFile, file)
+	text, err := textfile.DecodeCommented(settingsFile, file)
 	before, faulty := config.ParseProperties(text)
 	if err != nil || faulty != nil || p.Loss == NoLoss {
 		return file

@@ -93,7 +93,7 @@ func prometheusJob(cluster string, hosts []string) []byte {
 
 // updateAdmin puts the present hosts and CAs into admin.properties. The rest may have been edited, and stays.
 func (p *Plan) updateAdmin(hosts []string) error {
-	text, err := textfile.Read(p.path(AdminFile))
+	text, err := textfile.ReadCommented(p.path(AdminFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // it is kept in a safer place
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"unicode/utf8"
 
 	"klamm/internal/base/textfile"
 	"klamm/internal/protocol/record"
@@ -12,14 +13,14 @@ import (
 
 const convertIt = "; convert it with jq as in docs/reference/export.md#files-of-other-tools"
 
-// checkStart returns an error if the first bytes of a file are those of a binary format.
+// checkStart returns an error if the first bytes of a file are those of a log segment.
 func checkStart(name string, start []byte) error {
 	const lengthAt, magicAt = 8, 16
 	if len(start) >= record.HeaderSize && start[0] == 0 && start[magicAt] == 2 &&
 		binary.BigEndian.Uint32(start[lengthAt:]) >= record.HeaderSize-record.LogOverhead {
 		return textfile.Errorf(name, 0, "it is a log segment; read it with klamm log dump, or use klamm topic export")
 	}
-	return textfile.CheckKind(name, start)
+	return nil
 }
 
 // checkForeign says what a refused line is, if it is from another tool. The line is not empty.
@@ -29,8 +30,8 @@ func checkForeign(text []byte) error {
 		return errors.New("it is a JSON array, but each line must be one whole record" + convertIt)
 	case string(text) == "{":
 		return errors.New("it is indented JSON, as from rpk, but each line must be one whole record" + convertIt)
-	case text[0] != '{' && bytes.IndexByte(text, 0) >= 0:
-		return errors.New("it is binary data, not JSON Lines")
+	case bytes.IndexByte(text, 0) >= 0, text[0] != '{' && !utf8.Valid(text):
+		return errors.New("it is not JSON Lines in UTF-8; unpack a compressed file first, and save text as UTF-8")
 	case text[0] != '{':
 		return errors.New("it is plain text or CSV, not JSON Lines; klamm produce writes each line as a record")
 	}

@@ -117,9 +117,9 @@ func (r *Reader) nextLine() ([]byte, error) {
 		r.number++
 		raw, err := r.readLine()
 		text := bytes.TrimSpace(bytes.TrimLeft(raw, textfile.BOM)) // joined files have a mark in each part
-		switch encoding := textfile.Encoding(raw); {
-		case encoding != "":
-			return nil, r.fault(fmt.Errorf("it is %s; save the file as UTF-8", encoding))
+		switch {
+		case textfile.HasUTF16BOM(raw):
+			return nil, r.fault(errors.New("it is UTF-16; save the file as UTF-8"))
 		case err == bufio.ErrBufferFull || len(text) > r.maxLine+markBytes:
 			tooLong := fmt.Errorf("it is longer than the limit of %d MiB", r.maxLine>>20)
 			if bytes.HasPrefix(text, []byte("[")) {

@@ -215,18 +215,17 @@ func TestARefusalSaysWhatTheFileIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	for kind, file := range map[string]string{
-		"gunzip":          "\x1f\x8b\x08",
-		"zstd":            "\x28\xb5\x2f\xfd\x04",
-		"xz":              "\xfd7zXZ\x00\x00",
-		"zip archive":     "PK\x03\x04\n",
-		"log segment":     string(segment),
-		"JSON array":      "[\n" + good + "\n]",
-		"indented":        "{\n  \"partition\": 0\n}",
-		"CSV":             "key,value\n",
-		"kcat":            `{"topic":"t","partition":0,"tstype":"create","ts":1,"headers":["a","b"],"payload":""}`,
-		"rpk":             `{"topic":"t","value":"a","timestamp":1,"partition":0,"offset":0}`,
-		"klamm produce":   `{"order":1}`,
-		"1000000 headers": `{"headers":[` + strings.Repeat("{},", maxHeaders) + `{}]}`,
+		"not JSON Lines in UTF-8": "\x1f\x8b\x08", // gzip
+		"unpack":                  "PK\x03\x04\x14\x00\n",
+		"save text as UTF-8":      "{\x00}\x00", // UTF-16 without a byte order mark
+		"log segment":             string(segment),
+		"JSON array":              "[\n" + good + "\n]",
+		"indented":                "{\n  \"partition\": 0\n}",
+		"CSV":                     "key,value\n",
+		"kcat":                    `{"topic":"t","partition":0,"tstype":"create","ts":1,"headers":["a","b"],"payload":""}`,
+		"rpk":                     `{"topic":"t","value":"a","timestamp":1,"partition":0,"offset":0}`,
+		"klamm produce":           `{"order":1}`,
+		"1000000 headers":         `{"headers":[` + strings.Repeat("{},", maxHeaders) + `{}]}`,
 	} {
 		if _, err := readText(file); !strings.Contains(fmt.Sprint(err), kind) {
 			t.Errorf("%s: %v", kind, err)
