@@ -93,15 +93,11 @@ func EncodeBroker(n BrokerNode) []byte {
 
 func appendListenerMap(b []byte, endpoints []cluster.Endpoint) []byte {
 	protocols := make(map[string]string, len(endpoints))
-	var names []string
 	for _, e := range endpoints {
-		if _, seen := protocols[e.Listener]; !seen {
-			names = append(names, e.Listener)
-		}
 		protocols[e.Listener] = e.SecurityProtocol
 	}
 	b = append(b, '{')
-	for _, name := range scalaTrieOrder(names) {
+	for _, name := range sortedKeys(protocols) {
 		b = appendString(appendKey(b, name), protocols[name])
 	}
 	return append(b, '}')

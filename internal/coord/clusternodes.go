@@ -194,10 +194,8 @@ func DecodeFeatures(data []byte) (Features, error) {
 
 // EncodeConfig returns the data of an entity's configs (Kafka: ConfigEntityZNode.encode).
 func EncodeConfig(configs map[string]string) []byte {
-	keys := sortedKeys(configs)
-	propertiesOrder(keys)
 	b := []byte(`{"version":1,"config":{`)
-	for _, k := range keys {
+	for _, k := range sortedKeys(configs) {
 		b = appendString(appendKey(b, k), configs[k])
 	}
 	return append(b, `}}`...)

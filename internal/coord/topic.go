@@ -3,6 +3,7 @@ package coord
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -17,34 +18,26 @@ type Topic struct {
 
 // EncodeTopic returns the data of a topic in version 3, as Kafka writes it since 2.8 (Kafka: TopicZNode.encode).
 func EncodeTopic(t Topic) []byte {
-	keys := make([]string, 0, len(t.Partitions))
-	for p := range t.Partitions {
-		keys = append(keys, strconv.Itoa(int(p)))
-	}
-	scalaMapOrder(keys)
-	byKey := func(k string) cluster.ReplicaAssignment {
-		p, _ := strconv.Atoi(k)
-		return t.Partitions[int32(p)]
-	}
-	b := make([]byte, 0, 128+16*len(keys))
+	partitions := slices.Sorted(maps.Keys(t.Partitions))
+	b := make([]byte, 0, 128+16*len(partitions))
 	b = append(b, `{"partitions":{`...)
-	for _, k := range keys {
-		b = appendInts(appendKey(b, k), byKey(k).Replicas)
+	for _, p := range partitions {
+		b = appendInts(appendKey(b, strconv.Itoa(int(p))), t.Partitions[p].Replicas)
 	}
 	b = append(b, '}')
 	if !t.ID.IsZero() {
 		b = appendString(appendKey(b, "topic_id"), t.ID.String())
 	}
 	b = append(appendKey(b, "adding_replicas"), '{')
-	for _, k := range keys {
-		if a := byKey(k); len(a.Adding) > 0 {
-			b = appendInts(appendKey(b, k), a.Adding)
+	for _, p := range partitions {
+		if a := t.Partitions[p]; len(a.Adding) > 0 {
+			b = appendInts(appendKey(b, strconv.Itoa(int(p))), a.Adding)
 		}
 	}
 	b = append(appendKey(append(b, '}'), "removing_replicas"), '{')
-	for _, k := range keys {
-		if a := byKey(k); len(a.Removing) > 0 {
-			b = appendInts(appendKey(b, k), a.Removing)
+	for _, p := range partitions {
+		if a := t.Partitions[p]; len(a.Removing) > 0 {
+			b = appendInts(appendKey(b, strconv.Itoa(int(p))), a.Removing)
 		}
 	}
 	return append(b, `},"version":3}`...)
