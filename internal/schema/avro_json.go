@@ -94,7 +94,7 @@ func blankAvroComments(text string, limit int) ([]byte, error) {
 func appendAvroJSON(b []byte, value any) []byte {
 	switch v := value.(type) {
 	case string:
-		return appendAvroString(b, v)
+		return appendJSONString(b, v)
 	case json.Number:
 		return appendAvroNumber(b, string(v))
 	case bool:
@@ -124,23 +124,7 @@ func appendAvroComma(b []byte) []byte {
 }
 
 func appendAvroKey(b []byte, key string) []byte {
-	return append(appendAvroString(appendAvroComma(b), key), ':')
-}
-
-// appendAvroString escapes only what JSON demands. Package json escapes more, and in another spelling than Java.
-func appendAvroString(b []byte, s string) []byte {
-	const special, letters = "\"\\\b\f\n\r\t", `"\bfnrt`
-	b = append(b, '"')
-	for _, c := range []byte(s) {
-		if c >= ' ' && c != '"' && c != '\\' {
-			b = append(b, c)
-		} else if i := strings.IndexByte(special, c); i >= 0 {
-			b = append(b, '\\', letters[i])
-		} else {
-			b = fmt.Appendf(b, `\u%04X`, c)
-		}
-	}
-	return append(b, '"')
+	return append(appendJSONString(appendAvroComma(b), key), ':')
 }
 
 // appendAvroNumber writes fractions like Java's Double.toString, so that 1e3 and 1000.0 are the same.

@@ -33,7 +33,7 @@ func (p avroPrinter) typ(b []byte, t *avroType, space string) []byte {
 	}
 	switch {
 	case t.target != nil:
-		return appendAvroString(b, t.useIn(space))
+		return appendJSONString(b, t.useIn(space))
 	case t.kind == "union":
 		b = append(b, '[')
 		for _, branch := range t.branches {
@@ -41,9 +41,9 @@ func (p avroPrinter) typ(b []byte, t *avroType, space string) []byte {
 		}
 		return append(b, ']')
 	case isAvroPrimitive(t.kind) && len(t.props) == 0:
-		return appendAvroString(b, t.kind)
+		return appendJSONString(b, t.kind)
 	}
-	b = appendAvroString(append(b, `{"type":`...), t.kind)
+	b = appendJSONString(append(b, `{"type":`...), t.kind)
 	if t.isNamed() {
 		b = appendAvroText(b, "name", &t.name.short)
 		if t.name.space != space {
@@ -153,13 +153,13 @@ func appendAvroText(b []byte, key string, text *string) []byte {
 	if text == nil {
 		return b
 	}
-	return appendAvroString(appendAvroKey(b, key), *text)
+	return appendJSONString(appendAvroKey(b, key), *text)
 }
 
 func appendAvroStrings(b []byte, key string, list []string) []byte {
 	b = append(appendAvroKey(b, key), '[')
 	for _, s := range list {
-		b = appendAvroString(appendAvroComma(b), s)
+		b = appendJSONString(appendAvroComma(b), s)
 	}
 	return append(b, ']')
 }

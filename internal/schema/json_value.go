@@ -297,22 +297,23 @@ func (r *jsonReader) string() string {
 	return quoteJSON(text)
 }
 
-// quoteJSON escapes only what JSON demands. encoding/json also escapes U+2028.
-func quoteJSON(text string) string {
-	b := []byte{'"'}
-	for _, c := range []byte(text) {
-		i := strings.IndexByte("\"\\\b\f\n\r\t", c)
-		switch {
-		case i >= 0:
-			b = append(b, '\\', `"\bfnrt`[i])
-		case c < ' ':
-			b = fmt.Appendf(b, `\u%04X`, c)
-		default:
+// appendJSONString escapes only what JSON demands. Package json escapes more, and in another spelling than Java.
+func appendJSONString(b []byte, s string) []byte {
+	const special, letters = "\"\\\b\f\n\r\t", `"\bfnrt`
+	b = append(b, '"')
+	for _, c := range []byte(s) {
+		if c >= ' ' && c != '"' && c != '\\' {
 			b = append(b, c)
+		} else if i := strings.IndexByte(special, c); i >= 0 {
+			b = append(b, '\\', letters[i])
+		} else {
+			b = fmt.Appendf(b, `\u%04X`, c)
 		}
 	}
-	return string(append(b, '"'))
+	return append(b, '"')
 }
+
+func quoteJSON(text string) string { return string(appendJSONString(nil, text)) }
 
 func unquoteJSON(literal string) string {
 	if !strings.Contains(literal, `\`) {
