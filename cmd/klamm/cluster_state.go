@@ -15,6 +15,7 @@ import (
 
 	"klamm/internal/base/objurl"
 	"klamm/internal/base/shell"
+	"klamm/internal/base/wholefile"
 	"klamm/internal/config"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/klammapi"
@@ -186,23 +187,11 @@ func (c *stateCommand) backup(ctx context.Context) (err error) {
 }
 
 // writeNew writes a new file. After an error or a crash there is no partial file. It never replaces a file.
-func writeNew(name string, write func(io.Writer) error) (err error) {
+func writeNew(name string, write func(io.Writer) error) error {
 	if _, err := os.Stat(name); err == nil {
 		return fmt.Errorf("%s exists already; name another file", name)
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".part-") // only its owner can read it
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(f.Name()))
-		}
-	}()
-	if err := errors.Join(write(f), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), name)
+	return wholefile.Write(name, func(f *os.File) error { return write(f) })
 }
 
 func (c *stateCommand) restore(ctx context.Context) error {

@@ -24,6 +24,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/base/textfile"
+	"klamm/internal/base/wholefile"
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/ops"
@@ -136,11 +137,10 @@ func (e Env) writeContexts(c contexts) error {
 	if err := os.MkdirAll(e.ConfigDir, 0o700); err != nil {
 		return err
 	}
-	part := e.contextsFile() + ".part"
-	if err := os.WriteFile(part, text, 0o600); err != nil {
+	return wholefile.Write(e.contextsFile(), func(f *os.File) error {
+		_, err := f.Write(text)
 		return err
-	}
-	return os.Rename(part, e.contextsFile())
+	})
 }
 
 // cluster returns the brokers and the client properties. Flags have priority over the environment, and the environment

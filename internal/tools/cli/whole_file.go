@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"klamm/internal/base/wholefile"
 	"klamm/internal/tools/ops"
 )
 
@@ -34,18 +35,9 @@ func writeWhole(path string, replace bool, write func(io.Writer) error) error {
 	if err != nil { // it is new
 		target = path
 	}
-	f, err := os.CreateTemp(filepath.Dir(target), filepath.Base(target)+".*.partial")
-	if err != nil {
-		return fileError("write", path, err)
-	}
-	defer os.Remove(f.Name())
-	if err = write(f); err == nil {
-		err = f.Sync()
-	}
-	if err = cmp.Or(err, f.Close(), checkFree()); err == nil { // hours may have passed since the first check
-		err = os.Rename(f.Name(), target)
-	}
-	return fileError("write", path, err)
+	return fileError("write", path, wholefile.Write(target, func(f *os.File) error {
+		return cmp.Or(write(f), checkFree()) // hours may have passed since the first check
+	}))
 }
 
 // fileError names the user's file in an error of the file system. It returns other errors as they are.

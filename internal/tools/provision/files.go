@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/ownership"
+	"klamm/internal/base/wholefile"
 )
 
 // The modes of files.
@@ -38,17 +39,10 @@ func replace(path string, f File) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	part, err := os.CreateTemp(filepath.Dir(path), ".part")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(part.Name()) }() // it only remains after an error
-	_, err = part.Write(f.Data)
-	err = errors.Join(err, part.Chmod(f.Mode), ownership.Inherit(part.Name()), part.Sync(), part.Close())
-	if err != nil {
-		return err
-	}
-	return os.Rename(part.Name(), path)
+	return wholefile.Write(path, func(part *os.File) error {
+		_, err := part.Write(f.Data)
+		return errors.Join(err, part.Chmod(f.Mode), ownership.Inherit(part.Name()))
+	})
 }
 
 // exists also reports a file that cannot be examined, so that it is not replaced.
