@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -433,15 +434,18 @@ func (op *produceOp) checkOne(ack *openAck) {
 	if ack.settled {
 		return
 	}
-	// Look the partition up in the map, which determines the error for clients of a stopped partition.
-	_, code := op.m.lookup(ack.p.tp)
-	if code != cluster.KafkaStorageError && !op.m.hasWithdrawnFrom(ack.p.tp) { // a bad disk can hold the partition's lock
-		own, reached := ack.acked(op.acks)
-		if !reached {
+	tp := ack.p.tp
+	_, code := op.m.lookup(tp)
+	if code != cluster.KafkaStorageError && !op.m.hasWithdrawnFrom(tp) { // a bad disk can hold the partition's lock
+		var reached bool
+		if code, reached = ack.acked(op.acks); !reached {
 			return // if the partition has left the map, it is closed next
 		}
-		if own == cluster.None || code == cluster.None {
-			code = own
+		// A closed partition only knows that it does not lead. The map knows why, such as a failed disk. It is asked
+		// after the partition, which leaves the map before it is closed, and may have done both since the first lookup.
+		if code != cluster.None {
+			_, stopped := op.m.lookup(tp)
+			code = cmp.Or(stopped, code)
 		}
 	}
 	ack.settled = true
