@@ -123,9 +123,6 @@ env:
   {{- with ($v.bucket).secret }}
   - {name: AWS_ACCESS_KEY_ID_FILE, value: /etc/klamm/bucket-access/AWS_ACCESS_KEY_ID}
   - {name: AWS_SECRET_ACCESS_KEY_FILE, value: /etc/klamm/bucket-access/AWS_SECRET_ACCESS_KEY}
-  # An image of 0.4.0 does not read the files.
-  - {name: AWS_ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_ACCESS_KEY_ID}}}
-  - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_SECRET_ACCESS_KEY}}}
   {{- end }}
   {{- /* It is not in server.properties, which also reaches the pods of the former revision, without this secret. */}}
   {{- with include "klamm.metricsSecret" . }}
