@@ -308,7 +308,7 @@ func (m *Manager) AlterReplicaLogDirs(want []ReplicaLogDir) []cluster.ErrorCode 
 }
 
 func (m *Manager) alterReplicaLogDirLocked(r ReplicaLogDir) (cluster.ErrorCode, error) {
-	if cluster.ValidateTopicName(r.TP.Topic) != nil || !commitlog.MaxMovableName(r.TP) {
+	if cluster.ValidateTopicName(r.TP.Topic) != nil || !commitlog.HasMovableName(r.TP) {
 		return cluster.InvalidTopicException, errors.New("the topic name is invalid, or too long for the directory of a copy")
 	}
 	r.Dir = m.logs.DirNamed(r.Dir)

@@ -100,7 +100,7 @@ func (s *Service) Run(ctx context.Context) error {
 	if s.cfg.URL != "" {
 		points := make(chan *archive.Point)
 		all.Go(func() { s.runRounds(ctx, points) })
-		all.Go(func() { s.runCollections(ctx, points) })
+		all.Go(func() { s.runChecks(ctx, points) })
 	}
 	w := s.store.NewWatcher()
 	defer w.Close()
@@ -124,7 +124,7 @@ const retryFirst = time.Second
 
 var errUnsupported = errors.New("it waits until every broker runs klamm 0.4.0 or later; see `klamm cluster version`")
 
-// runRounds writes points while this broker is the controller. It passes them on unless a collection runs.
+// runRounds writes points while this broker is the controller. It passes them on unless a check runs.
 func (s *Service) runRounds(ctx context.Context, points chan<- *archive.Point) {
 	retry := retryFirst
 	for pause := min(retryFirst, s.cfg.Interval); ; {

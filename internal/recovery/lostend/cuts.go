@@ -65,9 +65,10 @@ func (v *view) unreported(cuts []cluster.LostEnd) []cluster.LostEnd {
 	}
 	return slices.DeleteFunc(slices.Clone(cuts), func(cut cluster.LostEnd) bool {
 		return slices.ContainsFunc(known[keyOf(cut.TopicPartition, cut.TopicID)], func(e cluster.LostEnd) bool {
-			if e.Cause == cluster.LeaderChange {
+			if e.Cause == cluster.LeaderChange { // another cut only reports the records that its own replica had
 				return e.Epoch == cut.Epoch && e.End == cut.End
 			}
+			// A leader that came after these records has reported all offsets from its own end on.
 			return e.Epoch >= cut.Epoch && e.End <= cut.End
 		})
 	})

@@ -35,7 +35,7 @@ func (m *Manager) deleteAll(tps []cluster.TopicPartition, hold bool) map[cluster
 			if l == nil {
 				continue
 			}
-			if err := m.takeAway(l, renamed, hold); err != nil {
+			if err := m.deleteLog(l, renamed, hold); err != nil {
 				failed[tp] = err
 				break
 			}
@@ -57,8 +57,10 @@ func (m *Manager) deleteAll(tps []cluster.TopicPartition, hold bool) map[cluster
 	return failed
 }
 
-// takeAway deletes one log. The caller must then make the renames durable.
-func (m *Manager) takeAway(l *Log, renamed map[*logDir]int, hold bool) error {
+// deleteLog takes a log out of the manager, and renames its directory for a later removal. With hold, the directory
+// goes into the trash instead. It counts the rename for its dir, so that the caller can make many durable with one
+// sync.
+func (m *Manager) deleteLog(l *Log, renamed map[*logDir]int, hold bool) error {
 	onDisk, err := l.renameAway(hold)
 	if err != nil {
 		m.log.Warn("cannot delete a log, leaving it in place", "partition", l.tp.String(), "dir", l.dir.path, "errno", errno(err), "err", err)
@@ -81,7 +83,7 @@ func (m *Manager) takeAway(l *Log, renamed map[*logDir]int, hold bool) error {
 	return nil
 }
 
-func (m *Manager) settleRenames(renamed map[*logDir]int) {
+func (m *Manager) makeDeletionsDurable(renamed map[*logDir]int) {
 	for d := range renamed {
 		if err := m.settleDeletes(d); err != nil {
 			m.log.Error("cannot sync a log dir after deletions", "dir", d.path, "err", err)

@@ -221,6 +221,7 @@ func (d *logDir) miss(found map[cluster.TopicPartition]bool, points, marks map[c
 	for tp, had := range r.held {
 		_, flushed := points[tp]
 		_, committed := marks[tp]
+		// A log only gets a directory with its first record. So the register alone does not show that one is missing.
 		if found[tp] || hasCheckpoints && !flushed && !committed {
 			continue
 		}
@@ -237,7 +238,8 @@ func (d *logDir) miss(found map[cluster.TopicPartition]bool, points, marks map[c
 	return r.rewrite(d)
 }
 
-// checkEnd compares the end of a loaded log with the checkpoints.
+// checkEnd compares the end of a loaded log with the checkpoints. The log has reached both offsets before they were
+// written, and a truncation lowers them. So an earlier end means that records are missing.
 func (ld *loader) checkEnd(end int64) {
 	l := ld.l
 	if known := max(ld.at.highWatermark, ld.at.recoveryPoint); known > end {

@@ -201,7 +201,7 @@ func TestTheCheckpointsOfADeletedTopicSayNothingAboutItsSuccessor(t *testing.T) 
 	})
 	t.Run("also killed during the deletion", func(t *testing.T) {
 		b := deleted(t)
-		if err := b.takeAway(b.log("t", 0), map[*logDir]int{}, false); err != nil {
+		if err := b.deleteLog(b.log("t", 0), map[*logDir]int{}, false); err != nil {
 			t.Fatal(err)
 		}
 		b.kill()

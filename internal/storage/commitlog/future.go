@@ -10,9 +10,10 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// A log moves to another dir of its broker by way of a copy, "<topic>-<p>.<uuid>-future". A Move fills the copy and
-// then replaces the log with it (Kafka: KIP-113). The checkpoints of the other dir list the copy under the partition's
-// name.
+// AlterReplicaLogDirs moves a log to another dir of its broker by way of a copy, which Kafka calls the future replica
+// (KIP-113). Its directory is "<topic>-<p>.<uuid>-future". A Move fills the copy and then replaces the log with it.
+// Until then clients and followers only use the log, so deleting the copy loses no record. The checkpoints of the other
+// dir list the copy under the partition's name.
 
 // maxPreferred limits the memory of PreferDir, because clients may name partitions that never exist.
 const maxPreferred = 1 << 16
@@ -20,7 +21,8 @@ const maxPreferred = 1 << 16
 // ErrDirUnknown is returned for a path that is not a log dir.
 var ErrDirUnknown = &Error{Code: cluster.LogDirNotFound, Message: "The log dir is not found in the config."}
 
-// Future returns the copy of a partition's log that is moving to another dir.
+// Future returns the copy of a partition's log that is moving to another dir. It leaves out one that was deleted or
+// whose dir is offline, because no move can continue with it.
 func (m *Manager) Future(tp cluster.TopicPartition) (*Log, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -42,6 +44,7 @@ func (m *Manager) Futures() []*Log {
 	return slices.DeleteFunc(out, func(l *Log) bool { return l.gone.Load() || !l.dir.online() })
 }
 
+// isMoving reports whether a partition has a copy, even one that Future leaves out.
 func (m *Manager) isMoving(tp cluster.TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -68,26 +71,30 @@ func (m *Manager) DirNamed(path string) string {
 	return path
 }
 
-// PreferDir stores the dir in which to create a partition's log, until the process ends. It does not affect an existing
-// log. It reports whether there was room to store the dir.
+// PreferDir stores the dir in which to create a partition's log, until the process ends. A reassignment names the dir
+// before the broker has the replica. It reports false if too many dirs are stored.
 func (m *Manager) PreferDir(tp cluster.TopicPartition, path string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, known := m.preferred[tp]; m.logs[tp] != nil || !known && len(m.preferred) >= maxPreferred {
-		return m.logs[tp] != nil
+	if m.logs[tp] != nil {
+		return true // only a move changes the dir of an existing log
+	}
+	if _, known := m.preferred[tp]; !known && len(m.preferred) >= maxPreferred {
+		return false
 	}
 	m.preferred[tp] = path
 	return true
 }
 
-// MaxMovableName reports whether the name of the partition's copy is short enough for a file system.
-func MaxMovableName(tp cluster.TopicPartition) bool {
+// HasMovableName reports whether a file system accepts the name of the partition's copy, which is longer than that of
+// its log.
+func HasMovableName(tp cluster.TopicPartition) bool {
 	return len(logfile.FutureDirName(tp)) <= logfile.MaxName
 }
 
 // CreateFuture returns the copy of a log for a move to the dir. If there is none, it creates an empty one. It returns a
 // *StorageError while any dir is offline, since that may hold another copy. The caller must have dropped a copy in a
-// third dir. No file is created before the first append.
+// third dir, because a partition has only one. No file is created before the first append.
 func (m *Manager) CreateFuture(l *Log, path string) (*Log, error) {
 	d := m.dirOf(path)
 	if d == nil {
@@ -124,20 +131,25 @@ func (m *Manager) DropFuture(tp cluster.TopicPartition) error {
 		return nil
 	}
 	renamed := map[*logDir]int{}
-	if err := m.takeAway(f, renamed, false); err != nil {
+	if err := m.deleteLog(f, renamed, false); err != nil {
 		return err
 	}
-	m.settleRenames(renamed)
+	m.makeDeletionsDurable(renamed) // or a power cut could bring the copy back, and the next start would continue the move
 	if l, ok := m.Get(tp); ok && l.dir == f.dir {
-		return nil // the entry is that of the log
+		return nil // a register has one entry for a partition, and the log needs it to show that its files were lost
 	}
-	return f.unregister()
+	return f.leaveRegister()
 }
 
-// unregister removes a copy from the register of its dir. A move that failed at its end has entered it. If the log's
-// own dir were lost, the entry would pass for a replica without records.
-func (l *Log) unregister() error { return l.dir.leave([]cluster.TopicPartition{l.tp}) }
+// leaveRegister removes a copy from the register of its dir, which lists the replicas that the dir has. A move that has
+// failed at its end leaves an entry there. If the log's own dir were lost, that entry would pass for a replica that
+// never had records, and the loss would go unnoticed.
+func (l *Log) leaveRegister() error { return l.dir.leave([]cluster.TopicPartition{l.tp}) }
 
+// unmarkMovedHere durably removes logfile.MovedHere. That file exists from just before the copy gets the partition's
+// name until the old directory has lost it. After a crash in between, the start finds both directories, and the file
+// shows that they are the two ends of a move. (Kafka refuses to start then.) If it stayed, any later second directory
+// would pass for the old end, and be deleted without a doubt about this log.
 func (l *Log) unmarkMovedHere() error {
 	if err := removeIfThere(l.dir.fs.Remove(l.path(logfile.MovedHere))); err != nil {
 		return err

@@ -129,8 +129,11 @@ func (ld *loader) matchSegments(entries []logfile.ListedSegment) (lost []logfile
 		case i == len(list)-1 && size >= e.Size: // it is the active segment again, and checkEnd has judged the log's end
 			outdated = true
 		case size == e.Size, size > e.Size && e.Lost:
+			// The entry of a lost segment may only be a lower bound, so a larger file is the one that was put back.
 			list[i].Listing = segment.Listed
 		default:
+			// A listed segment never changes, so a larger file is another one, too. The entry gets a size above that of the
+			// present file, which would otherwise pass at the next start.
 			lost = append(lost, logfile.ListedSegment{Base: e.Base, Size: max(e.Size, size+1), Lost: true})
 		}
 	}

@@ -41,7 +41,7 @@ func (m *Manager) placeLoaded() error {
 	for _, f := range m.Futures() {
 		l, ok := m.Get(f.tp)
 		if !ok || l.dir != f.dir {
-			if err := f.unregister(); err != nil {
+			if err := f.leaveRegister(); err != nil {
 				m.log.Warn("cannot remove replicas from a log dir's list", "dir", f.dir.path, "err", err)
 			}
 		}
@@ -59,11 +59,11 @@ func (m *Manager) placeLoaded() error {
 		m.log.Info("deleting the second log of a partition, left by a move between log dirs or while the log dir was offline",
 			"partition", l.tp.String(), "dir", l.dir.path, "name", *l.name.Load(), "id", l.TopicID())
 		ofTopic := m.o.Deleted(l.tp, l.TopicID())
-		if err := m.takeAway(l, renamed, ofTopic); err != nil {
+		if err := m.deleteLog(l, renamed, ofTopic); err != nil {
 			return m.orOffline(l.dir, err)
 		}
 	}
-	m.settleRenames(renamed)
+	m.makeDeletionsDurable(renamed)
 	m.noteUnplaced(loaded, doomed)
 	for _, l := range m.liveLogs() {
 		m.active.adopt(l)

@@ -37,6 +37,7 @@ func (s shortening) evidence(f integrity.Facts) integrity.Facts {
 // hasSynced is set if each batch was synced before it was confirmed, until the broker's last stop.
 func (l *Log) Loss(election cluster.Election, hasSynced bool) (cause cluster.LossCause, formerEnd int64) {
 	f := l.dir.shortening.evidence(l.facts())
+	// Only the start that has found the log short has that fact. Without it, a synced log would count as complete.
 	f.Short = f.Short || f.Noted != cluster.NothingMissing && l.dir.shortening.short[l.replica()]
 	if f.FormerEnd > l.LogEndOffset() {
 		formerEnd = f.FormerEnd
