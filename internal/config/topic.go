@@ -107,8 +107,8 @@ func indexByName(list []*Definition) map[string]*Definition {
 	return m
 }
 
-// IsTopicKeyOfKafka4 reports whether Kafka 4 has added a topic's setting. Kafka 3 and klamm 0.3.0 refuse all changes of
-// a topic that has one.
+// IsTopicKeyOfKafka4 reports whether Kafka 4 has added a topic's setting. Kafka 3 refuses all changes of a topic that
+// has one.
 func IsTopicKeyOfKafka4(name string) bool {
 	d := topicIndex[name]
 	return d != nil && d.Kafka4

@@ -6,8 +6,8 @@ import (
 )
 
 // escapedRoot begins the name of a pattern type's second root, which has the resources whose names cannot be part of a
-// path. Escaping them in Kafka's own roots would be ambiguous, because a%2Fb is a valid name there. Kafka and releases
-// before VersionResets do not read these roots.
+// path. Escaping them in Kafka's own roots would be ambiguous, because a%2Fb is a valid name there. Kafka does not read
+// these roots.
 const escapedRoot = "escaped-"
 
 // IsEscapedACLName reports whether the ACLs of a resource are below a root that only klamm reads.

@@ -9,7 +9,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// BucketPath holds a Bucket. It is written from VersionKafka4 on.
+// BucketPath holds a Bucket.
 const BucketPath = KlammPath + "/bucket"
 
 // Bucket is what a cluster knows about its backup. Points are named by their keys in the bucket.

@@ -14,28 +14,15 @@ import (
 //
 //	{"version":1,"cluster_version":i,"release":s,"created_with":i}
 //
-// It is the highest KlammVersion that all klamm brokers have supported at one time, and it never falls. A format that
-// older releases would misread may only be written once the version allows it. Releases before version 4 neither write
-// nor read the node.
+// It is the highest KlammVersion that all klamm brokers have supported at one time, but at least MinVersion, and it
+// never falls. A format that older releases would misread may only be written once the version allows it.
 const ClusterVersionPath = KlammPath + "/version"
 
-// The values of KlammVersion that features wait for.
+// The versions under which this release serves.
 const (
-	// VersionTransactions has transactions, with transaction.version 2.
-	VersionTransactions = 2
-	// VersionTrash has the trash and protected topics, and connections between brokers that begin with a proof.
-	VersionTrash = 3
-	// VersionStored is the first that keeps ClusterVersionPath. It has consumer groups and share groups.
-	VersionStored = 4
-	// VersionKafka4 has what Kafka 4 has added: stopped members, forwarding, dead letter topics, and more settings.
-	VersionKafka4 = 5
-	// VersionMerge has restores that merge an auto-created topic, and names reserved in the store. It also has the
-	// floors of undo entries, erasures, eligible replicas, and compressed and encrypted backups.
-	VersionMerge = 6
-	// VersionResets has resets of running groups, merges of whole batches, and merges of topics that were created on
-	// purpose. It also has losses by a leader change, fills that keep the records after a hole, undeclared settings of
-	// topics, ACLs for names with a slash, subscriptions to client metrics, the schema registry, and streams groups.
-	VersionResets = 7
+	// MinVersion is the oldest one, so features never wait for it. A store with a lower version gets it when all brokers
+	// have been stopped. The data of all versions stays readable; docs/reference/versions.md has what each has added.
+	MinVersion = 7
 	// VersionSafeDefaults has the default limit for timestamps in the future, and log start offsets in the store.
 	VersionSafeDefaults = 8
 )
@@ -43,30 +30,24 @@ const (
 // ReleaseOf returns the number of the first release that supports a version.
 func ReleaseOf(version int32) string {
 	switch {
-	case version < VersionTrash:
+	case version < 3:
 		return "0.1.0"
-	case version == VersionTrash:
-		return "0.2.0"
-	case version == VersionStored:
-		return "0.3.0"
-	case version == VersionKafka4:
-		return "0.4.0"
-	case version == VersionMerge:
-		return "0.5.0"
-	case version == VersionResets:
-		return "0.6.0"
-	case version == VersionSafeDefaults:
-		return "0.7.0"
+	case version <= KlammVersion:
+		return fmt.Sprintf("0.%d.0", version-1)
 	}
 	return "a later release"
 }
+
+// IgnoresClusterVersion reports whether a broker that supports a version starts on any store. Releases 0.1.0 and 0.2.0
+// neither write nor read ClusterVersionPath.
+func IgnoresClusterVersion(supports int32) bool { return supports < 4 }
 
 // ClusterVersion is the content of ClusterVersionPath.
 type ClusterVersion struct {
 	Version int32
 	// Release is the first release that supports Version. It is stored because older releases cannot know it.
 	Release string
-	// CreatedWith is the version of the cluster's first klamm broker; 0 if that was before VersionStored.
+	// CreatedWith is the version of the cluster's first klamm broker; 0 if that was before 0.3.0.
 	CreatedWith int32
 }
 
@@ -176,9 +157,7 @@ func (v Versions) Common() int32 {
 // Usable returns the version whose features work now. It is below the stored one while a broker runs a release that is
 // too old to notice that version.
 func (v Versions) Usable() int32 {
-	// Clusters have used the features up to VersionTrash without a stored version, so a broker that was retired long
-	// ago must not take them away.
-	usable := max(v.Stored.Version, VersionTrash)
+	usable := max(v.Stored.Version, MinVersion)
 	for _, b := range v.Brokers {
 		if b.Running {
 			usable = min(usable, b.Version)
@@ -187,45 +166,22 @@ func (v Versions) Usable() int32 {
 	return usable
 }
 
+// OnlyKlamm reports whether no broker of Kafka is in the cluster, or may return to it. Otherwise one could become the
+// controller, a leader or a coordinator, so the limits of Kafka 3 on ZooKeeper apply, and klamm's own formats wait.
+func (v Versions) OnlyKlamm() bool { return len(v.Kafka) == 0 }
+
 // AllowsNewGroups reports whether every broker that could become the coordinator of a consumer group or a share group
 // supports it. Others would skip its records, and so end it.
-func (v Versions) AllowsNewGroups() bool {
-	return v.Usable() >= VersionStored && len(v.Kafka) == 0 && !v.KeepsWayBack
-}
+func (v Versions) AllowsNewGroups() bool { return v.OnlyKlamm() && !v.KeepsWayBack }
 
-// IsLikeKafka4 reports whether Kafka 4 is the reference for the cluster's behaviour. Otherwise a broker of Kafka 3 or
-// of an earlier release could become the controller, and the limits of ZooKeeper mode apply.
-func (v Versions) IsLikeKafka4() bool { return v.Usable() >= VersionKafka4 && len(v.Kafka) == 0 }
+// HasSafeDefaults reports whether all brokers have the features of VersionSafeDefaults.
+func (v Versions) HasSafeDefaults() bool { return v.Usable() >= VersionSafeDefaults && v.OnlyKlamm() }
 
-// HasMerges reports whether all brokers take part in a restore that replaces another topic.
-func (v Versions) HasMerges() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }
-
-// HasWholeMerges reports whether all brokers copy whole batches in a merge, and know where a number of partitions came
-// from.
-func (v Versions) HasWholeMerges() bool { return v.Usable() >= VersionResets && len(v.Kafka) == 0 }
-
-// HasLiveResets reports whether every broker that could become a group's coordinator would finish a reset of its
-// positions. One of Kafka would leave its members without their partitions.
-func (v Versions) HasLiveResets() bool { return v.Usable() >= VersionResets && len(v.Kafka) == 0 }
-
-// HasEligibleReplicas reports whether every leader and every controller knows cluster.LeaderAndISR.Eligible.
-func (v Versions) HasEligibleReplicas() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }
-
-// HasBucketFrames reports whether all brokers read version 2 of the backup's objects.
-func (v Versions) HasBucketFrames() bool { return v.Usable() >= VersionMerge }
-
-// HasStoredStarts reports whether all leaders store the log start offsets that requests set.
-func (v Versions) HasStoredStarts() bool {
-	return v.Usable() >= VersionSafeDefaults && len(v.Kafka) == 0
-}
-
-// HasPartialUndo reports whether an undo entry can give up a part of its records.
-func (v Versions) HasPartialUndo() bool { return v.Usable() >= VersionMerge }
-
-// Require returns an error unless the features of a version work. It says what the named feature waits for.
+// Require returns an error unless the features of a version work, and no running broker is one of Kafka. It says what
+// the named feature waits for.
 func (v Versions) Require(version int32, feature string) cluster.APIError {
 	for id, b := range v.Kafka {
-		if b.Running && version >= VersionKafka4 {
+		if b.Running {
 			return cluster.Errorf(cluster.PolicyViolation, "%s needs klamm on all brokers, and broker %d runs Kafka.", feature, id)
 		}
 	}
@@ -247,22 +203,14 @@ type VersionGate struct {
 
 // Require is Versions.Require. If the versions cannot be read, it returns that error.
 func (g *VersionGate) Require(ctx context.Context, version int32, feature string) cluster.APIError {
-	if _, err := g.Usable(ctx); err != nil {
-		return APIError(err)
-	}
-	return g.versions.Require(version, feature)
-}
-
-// Usable is Versions.Usable.
-func (g *VersionGate) Usable(ctx context.Context) (int32, error) {
 	if g.versions == nil {
 		v, err := ReadVersions(ctx, g.Store)
 		if err != nil {
-			return 0, err
+			return APIError(err)
 		}
 		g.versions = &v
 	}
-	return g.versions.Usable(), nil
+	return g.versions.Require(version, feature)
 }
 
 // Below returns the brokers that do not support a version, in order.
@@ -272,13 +220,14 @@ func (v Versions) Below(version int32) []cluster.BrokerID {
 	})
 }
 
-// Next returns the version that the cluster should have, which is at most limit unless it is higher already.
+// Next returns the version that the cluster should have, which is at most limit unless it is higher already. It is
+// at least MinVersion, whatever the limit and the absent brokers are.
 func (v Versions) Next(limit int32) ClusterVersion {
 	next := v.Stored
 	if next.Version == 0 && len(v.Brokers) == 0 {
 		next.CreatedWith = KlammVersion
 	}
-	if to := max(1, min(v.Common(), limit)); to > next.Version {
+	if to := max(MinVersion, min(v.Common(), limit)); to > next.Version {
 		next.Version, next.Release = to, ReleaseOf(to)
 	}
 	return next
@@ -343,8 +292,8 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 	return v, nil
 }
 
-// RaiseClusterVersion stores the version that the cluster should have, at most limit, and returns the result. It
-// returns a *LaterVersionError, and writes nothing, if this release does not support the stored version.
+// RaiseClusterVersion stores Versions.Next, and returns the result. It returns a *LaterVersionError, and writes
+// nothing, if this release does not support the stored version.
 func RaiseClusterVersion(ctx context.Context, s Store, limit int32) (Versions, error) {
 	for {
 		v, err := ReadVersions(ctx, s)

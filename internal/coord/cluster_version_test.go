@@ -40,12 +40,13 @@ func (u upgrade) start(id cluster.BrokerID, version int32) {
 		node.Klamm = &coord.KlammRegistration{Version: version}
 		u.must(coord.EnsurePath(ctx, u.store, coord.KlammBrokerPath(id), nil))
 	}
-	switch version {
-	case coord.VersionTrash:
-		_, err := u.store.Multi(ctx, coord.Set(coord.KlammBrokerPath(id), []byte(`{"version":1,"log_dirs":["d"]}`), coord.AnyVersion))
+	if version > 2 {
+		known := coord.EncodeKlammBroker(coord.KlammBroker{LogDirs: []string{"d"}, Supports: version})
+		if version == 3 {
+			known = []byte(`{"version":1,"log_dirs":["d"]}`)
+		}
+		_, err := u.store.Multi(ctx, coord.Set(coord.KlammBrokerPath(id), known, coord.AnyVersion))
 		u.must(err)
-	case coord.KlammVersion:
-		u.must(coord.WriteKlammBroker(ctx, u.store, id, coord.KlammBroker{LogDirs: []string{"d"}}))
 	}
 	session, err := u.store.OpenSession(ctx, time.Hour)
 	u.must(err)
@@ -70,7 +71,7 @@ func (u upgrade) want(limit, stored, usable int32) coord.Versions {
 	return v
 }
 
-const newest = coord.KlammVersion
+const oldest, newest = coord.MinVersion, coord.KlammVersion
 
 func TestANewClusterHasTheVersionOfItsFirstBroker(t *testing.T) {
 	u := newUpgrade(t)
@@ -82,32 +83,33 @@ func TestANewClusterHasTheVersionOfItsFirstBroker(t *testing.T) {
 
 func TestTheVersionWaitsForEveryBrokerAndNeverFalls(t *testing.T) {
 	u := newUpgrade(t)
-	u.start(1, 1)
-	u.start(2, 3)
+	u.start(1, oldest)
+	u.start(2, oldest)
 	u.start(3, newest)
-	refusal := u.want(newest, 1, 1).Require(coord.VersionTrash, "deletion.protection")
-	if !strings.Contains(refusal.Message, "upgrade the brokers [1] to klamm 0.2.0") {
+	refusal := u.want(newest, oldest, oldest).Require(newest, "a feature")
+	if !strings.Contains(refusal.Message, "upgrade the brokers [1 2] to klamm 0.7.0") {
 		t.Errorf("refusal %q", refusal.Message)
 	}
-	u.stop(1)
-	u.want(newest, 1, 3) // a retired broker does not take away what worked without a stored version
 	u.start(1, newest)
 	u.stop(2)
-	u.want(newest, 3, 3) // broker 2 may return with its old release
+	u.want(newest, oldest, oldest) // broker 2 may return with its old release
 
 	u.start(2, newest)
-	u.start(2, 3) // the way back
+	u.start(2, oldest) // the way back
 	u.stop(2)
-	u.want(newest, 3, 3)
+	u.want(newest, oldest, oldest)
 
 	u.start(2, newest)
 	u.stop(2)
-	u.want(3, 3, 3)
+	refusal = u.want(oldest, oldest, oldest).Require(newest, "a feature")
+	if !strings.Contains(refusal.Message, "remove klamm.cluster.version.max") {
+		t.Errorf("refusal %q", refusal.Message)
+	}
 	if v := u.want(newest, newest, newest); v.Stored.CreatedWith != 0 {
 		t.Errorf("an upgraded cluster counts as created with version %d", v.Stored.CreatedWith)
 	}
 	u.start(2, 3)
-	u.want(3, newest, 3)
+	u.want(oldest, newest, 3)
 }
 
 func TestTheVersionDoesNotWaitForAForgottenBroker(t *testing.T) {
@@ -115,11 +117,29 @@ func TestTheVersionDoesNotWaitForAForgottenBroker(t *testing.T) {
 	u.start(1, newest)
 	u.start(2, 3)
 	u.stop(2)
-	u.want(newest, 3, 3)
+	u.want(newest, oldest, oldest)
 	u.must(coord.ForgetKlammBroker(t.Context(), u.store, 2))
 	u.want(newest, newest, newest)
 	if b, err := coord.ReadKlammBroker(t.Context(), u.store, 2); err != nil || len(b.LogDirs) != 1 {
 		t.Errorf("the names of its log dirs are %v (%v)", b.LogDirs, err)
+	}
+}
+
+// The store may also be put back to an old state under running brokers, which go on with their formats.
+func TestNeitherAbsentBrokersNorALimitHoldTheVersionBelowTheOldest(t *testing.T) {
+	u := newUpgrade(t)
+	u.start(2, 1)
+	u.stop(2)
+	if v := u.want(5, oldest, oldest); v.Stored.Release != "0.6.0" {
+		t.Errorf("the node names release %s", v.Stored.Release)
+	}
+}
+
+func TestEachVersionHasItsFirstRelease(t *testing.T) {
+	for version, want := range map[int32]string{1: "0.1.0", 2: "0.1.0", 3: "0.2.0", 6: "0.5.0", 8: "0.7.0", 99: "a later release"} {
+		if got := coord.ReleaseOf(version); got != want {
+			t.Errorf("version %d: %s, want %s", version, got, want)
+		}
 	}
 }
 

@@ -57,11 +57,11 @@ func (m DeletionMarker) Created(stat Stat) time.Time {
 // notePurge returns the write that notes the purge of a topic in its marker, or nil if its deletion has ended.
 func notePurge(ctx context.Context, s Store, t TrashedTopic) ([]Op, error) {
 	var reads Reads
-	marker, version := reads.DeletionMarker(t.Topic), Read(&reads, ClusterVersionPath, DecodeClusterVersion)
+	marker := reads.DeletionMarker(t.Topic)
 	if err := reads.Do(ctx, s); err != nil {
 		return nil, fmt.Errorf("read the deletion marker: %w", err)
 	}
-	if marker.Err != nil || marker.Stat.Czxid != t.Marker || t.RestoredAs != "" || version.Value.Version < VersionMerge {
+	if marker.Err != nil || marker.Stat.Czxid != t.Marker || t.RestoredAs != "" {
 		return nil, nil
 	}
 	note := DeletionMarker{Purged: t.TopicID, CreatedMs: max(marker.Value.Created(marker.Stat).UnixMilli(), 0)}

@@ -9,7 +9,7 @@ import (
 )
 
 // FormatsPath is the parent of an empty node for each fact about the logs that decides which Kafka can read them. The
-// nodes are never removed. Releases before 0.4.0 neither write nor read them.
+// nodes are never removed. Releases before 0.4.0 did not write them.
 const FormatsPath = KlammPath + "/formats"
 
 // The names below FormatsPath.

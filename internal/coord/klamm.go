@@ -93,15 +93,12 @@ func LeftoverPath(id cluster.BrokerID, topic cluster.TopicID) string {
 }
 
 // KlammVersion is the version of the agreements between klamm brokers in this release. A release that adds
-// a format or a request which older ones would misread raises it; see ClusterVersionPath.
+// a format or a request which older ones would misread raises it, and waits until the cluster has that version.
 const KlammVersion = VersionSafeDefaults
 
 // KlammRegistration is the part that a klamm broker adds to its registration. Kafka ignores it.
 type KlammRegistration struct {
-	// Version is the version of the agreements between klamm brokers. Since version 1 a broker removes the replicas
-	// that are listed for it below LeftoversPath. Since version 2 it supports transaction.version 2.
-	// Since version 3 its connections to other brokers begin with a proof; see Proves. Since version 4 it refuses
-	// a cluster of a later version.
+	// Version is the KlammVersion of the broker's release.
 	Version int32
 	// Web is the host:port of the web address. It is empty if there is none.
 	Web string
@@ -111,7 +108,7 @@ type KlammRegistration struct {
 
 // Proves reports whether the broker's connections to other brokers begin with a proof that it can read this store. Then
 // other connections are not from this broker. Kafka's brokers send no proof.
-func (n *BrokerNode) Proves() bool { return n.Klamm != nil && n.Klamm.Version >= VersionTrash }
+func (n *BrokerNode) Proves() bool { return n.Klamm != nil }
 
 // Leftover lists the replicas that a broker must remove, of a topic whose deletion ended without it. TopicID identifies
 // the topic.

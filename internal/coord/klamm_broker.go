@@ -95,7 +95,7 @@ func DecodeKlammBroker(data []byte) (KlammBroker, error) {
 		return KlammBroker{}, err
 	}
 	if j.Supports == 0 {
-		j.Supports = VersionTrash // the only version that wrote the node without the field
+		j.Supports = 3 // only 0.2.0 wrote the node without the field
 	}
 	b := KlammBroker{LogDirs: j.LogDirs, Supports: j.Supports, Forgotten: j.Forgotten, User: j.User, Rack: j.Rack,
 		Shared: j.Shared}

@@ -8,8 +8,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// LossesPath has a child for each Loss. Each write below it also sets this node, so that one watch is enough. It needs
-// VersionMerge, except in a cluster that is restored from a bucket.
+// LossesPath has a child for each Loss. Each write below it also sets this node, so that one watch is enough.
 const LossesPath = KlammPath + "/losses"
 
 // lostEndsMax keeps a node well below the limit of ZooKeeper.
@@ -26,7 +25,7 @@ type Loss struct {
 	Version int   `json:"version"`
 	AtMs    int64 `json:"at"`
 	// ReportOnly is set if Kafka's brokers were in the cluster, whose coordinators would not take part. It is
-	// also set for cluster.LeaderChange, which needs VersionResets.
+	// also set for cluster.LeaderChange.
 	ReportOnly bool `json:"report_only,omitempty"`
 	// Pending has the partitions of the coordinators' topics that have not done their part.
 	Pending map[string][]int32 `json:"pending,omitempty"`

@@ -55,7 +55,7 @@ const (
 	GroupConfigs  = "groups" // only klamm has them; the parent exists while a group has settings
 	DefaultEntity = "<default>"
 
-	SubscriptionConfigs = "client-metrics" // like GroupConfigs; they need VersionResets
+	SubscriptionConfigs = "client-metrics" // like GroupConfigs
 )
 
 // NameElement returns the path element for the settings of a group or a subscription.

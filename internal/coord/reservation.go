@@ -38,7 +38,7 @@ type Merge struct {
 type MergePlan struct {
 	// ProducerID is that of the appended batches.
 	ProducerID int64 `json:"producer_id"`
-	// Partitioner is only set by release 0.5.0, which then moves keyed records to other partitions.
+	// Partitioner was only set by release 0.5.0, which then moved keyed records to other partitions.
 	Partitioner string `json:"partitioner,omitempty"`
 	// Starts are the log start offsets of the restored topic. Those that are 0 are left out.
 	Starts map[int32]int64 `json:"starts,omitempty"`
@@ -51,7 +51,7 @@ type MergePlan struct {
 	// Retried has, by partition, the fingerprints of such batches in the restored topic. Their producers may have sent
 	// them to the stand-in again.
 	Retried map[int32][]string `json:"retried,omitempty"`
-	// RetriedFrom has the offsets of these batches. Release 0.5.0 neither sets nor reads it.
+	// RetriedFrom has the offsets of these batches. Release 0.5.0 has not set it.
 	RetriedFrom map[int32]int64 `json:"retried_from,omitempty"`
 }
 

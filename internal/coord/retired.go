@@ -11,7 +11,7 @@ import (
 )
 
 // RetiredPath is the parent of an empty node for each broker that gets no new replicas, because it is being removed or
-// was removed. The node outlasts restarts of the broker. Releases before VersionStored do not read it.
+// was removed. The node outlasts restarts of the broker.
 const RetiredPath = KlammPath + "/retired"
 
 // ThrottlesPath has the replication throttles from before a balance or a removal, which puts them back at its end.

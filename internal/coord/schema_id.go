@@ -9,7 +9,7 @@ import (
 )
 
 // SchemaIDPath has the highest id that the schema registry may have given out. The records of _schemas have it, too,
-// but they can be lost while producers and other topics still have that id. Releases before 0.6.0 ignore it.
+// but they can be lost while producers and other topics still have that id.
 const SchemaIDPath = KlammPath + "/schema_id"
 
 // SchemaIDs is the content of SchemaIDPath.

@@ -16,8 +16,8 @@ import (
 //  3. If the mark is still there a moment later, the peer deletes the registration, and /controller if the broker
 //     holds it (Evict). For the controller, that is the same as the end of the session.
 //
-// A broker that runs but has answered too late finds its registration gone, and registers again. Kafka's brokers and
-// earlier releases would not. So only a broker with a node below WatchedPath can be evicted.
+// A broker that runs but has answered too late finds its registration gone, and registers again. Kafka's brokers
+// would not. So only a broker with a node below WatchedPath can be evicted.
 
 // WatchedPath is the parent of an ephemeral node for each broker that its peers may evict. The node is empty unless the
 // broker is suspected.

@@ -13,10 +13,10 @@ type TopicSettings struct {
 	// to the next topic of the same name. It is zero if topics had no ids when the node was written.
 	TopicID cluster.TopicID
 	Config  map[string]string
-	// AutoCreated is set if nobody has created the topic on purpose. It needs VersionMerge.
+	// AutoCreated is set if nobody has created the topic on purpose.
 	AutoCreated bool
 	// DefaultPartitions is the number of partitions that the topic has got from num.partitions, or InheritedPartitions.
-	// It is 0 if its creator chose one, and for all topics from before VersionResets.
+	// It is 0 if its creator chose one, and for all topics from before 0.6.0.
 	DefaultPartitions int
 }
 

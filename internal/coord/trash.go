@@ -74,7 +74,7 @@ func SparedTopics(topics []TrashNode, reserved map[string]Reservation) map[clust
 		}
 	}
 	for _, t := range topics {
-		// A controller of 0.5.0 does not mark the stand-in that a swap displaces.
+		// A controller of 0.5.0 has not marked the stand-in that a swap displaced.
 		deletedMs, isBack := returned[t.Topic]
 		wasStandIn := t.AutoCreated && isBack && deletedMs <= t.DeletedMs
 		if (t.Displaced || wasStandIn) && t.Merged == nil && t.RestoredAs == "" {

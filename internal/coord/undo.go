@@ -20,11 +20,11 @@ type UndoSubject struct {
 	TopicID string      `json:"topic_id,omitempty"`
 	Group   string      `json:"group,omitempty"`
 	Broker  string      `json:"broker,omitempty"`  // an id, or DefaultEntity
-	Schemas string      `json:"schemas,omitempty"` // a subject of the schema registry; it needs VersionResets
+	Schemas string      `json:"schemas,omitempty"` // a subject of the schema registry
 	Entries []UndoEntry `json:"entries"`           // the oldest first
-	// Erasure stays as long as its topic, for replicas that return late. It needs VersionMerge.
+	// Erasure stays as long as its topic, for replicas that return late.
 	Erasure *Erasure `json:"erasure,omitempty"`
-	// Starts stays as long, and needs Versions.HasStoredStarts.
+	// Starts stays as long, and needs Versions.HasSafeDefaults.
 	Starts *LogStarts `json:"log_starts,omitempty"`
 }
 
@@ -57,7 +57,7 @@ type Erasure struct {
 	// Until then, the start and the epoch are those of the purge before.
 	Starts []int64 `json:"starts"`
 	Ends   []int64 `json:"ends"`
-	// Epochs has the leader epoch in which each start was noted, or -1. Release 0.5.0 ignores and drops it.
+	// Epochs has the leader epoch in which each start was noted, or -1. Release 0.5.0 has stored none.
 	Epochs []cluster.LeaderEpoch `json:"epochs,omitempty"`
 }
 
@@ -137,7 +137,6 @@ type UndoEntry struct {
 	After  map[string]*string `json:"after,omitempty"`
 	Former *config.Retention  `json:"former,omitempty"`
 	// GivenUpBelow has the offsets below which hidden records have given way to a full disk, by topic id and partition.
-	// It needs Versions.HasPartialUndo, because an earlier release would drop it.
 	GivenUpBelow map[string]map[int32]int64 `json:"floors,omitempty"`
 	// Unread has groups whose committed offsets were below hidden records. The parts have those offsets.
 	Unread []string `json:"unread,omitempty"`

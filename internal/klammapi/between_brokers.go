@@ -1,6 +1,6 @@
 package klammapi
 
-// Only brokers may send these requests. Brokers of earlier releases send and answer them during an upgrade.
+// Only brokers may send these requests. Brokers of the last release send and answer them during an upgrade.
 const (
 	// VerdictsPath asks the transaction coordinators of a broker about open transactions.
 	VerdictsPath = "/verdicts"

@@ -57,8 +57,8 @@ type TopicQuery struct {
 	First      []string `json:"first,omitempty"`      // names that come first, in this order; the others follow by name
 	OnlyFirst  bool     `json:"onlyFirst,omitempty"`  // no others follow
 	Incomplete bool     `json:"incomplete,omitempty"` // only topics with a partition that lacks its leader or a copy
-	Leaderless bool     `json:"leaderless,omitempty"` // only topics with a partition without a leader; brokers before 0.3.0 ignore it
-	Protected  bool     `json:"protected,omitempty"`  // only topics that cannot be deleted; brokers before 0.3.0 ignore it
+	Leaderless bool     `json:"leaderless,omitempty"` // only topics with a partition without a leader
+	Protected  bool     `json:"protected,omitempty"`  // only topics that cannot be deleted
 	Skip       int      `json:"skip,omitempty"`       // topics to leave out at the beginning
 	Limit      int      `json:"limit"`
 }

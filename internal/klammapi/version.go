@@ -11,12 +11,11 @@ type ClusterVersion struct {
 
 // NewGroups tells whether the answering broker offers consumer groups and share groups, and what they wait for.
 type NewGroups struct {
-	Broker          int32   `json:"broker"`
-	Consumer        bool    `json:"consumer"`
-	Share           bool    `json:"share"`
-	WaitsForVersion bool    `json:"waits_for_version,omitempty"`
-	KafkaBrokers    Brokers `json:"kafka_brokers,omitempty"`
-	AbsentBrokers   Brokers `json:"absent_brokers,omitempty"` // that may return with Kafka, and have replicas of the offsets topic
+	Broker        int32   `json:"broker"`
+	Consumer      bool    `json:"consumer"`
+	Share         bool    `json:"share"`
+	KafkaBrokers  Brokers `json:"kafka_brokers,omitempty"`
+	AbsentBrokers Brokers `json:"absent_brokers,omitempty"` // that may return with Kafka, and have replicas of the offsets topic
 	// Protocol is inter.broker.protocol.version while Kafka may return. KeepsWayBack is set if the groups are not offered
 	// for the sake of that Kafka.
 	Protocol     string `json:"protocol,omitempty"`

@@ -37,6 +37,9 @@ func (b *state) openCoordination(ctx context.Context) error {
 	if err := coord.Retry(ctx, mayUse); err != nil {
 		return fmt.Errorf("refusing to start: %w", err)
 	}
+	if err := b.awaitFullStop(ctx); err != nil {
+		return err
+	}
 	if err := b.takeOverFromKafka(ctx, b.coordination()); err != nil {
 		return err
 	}
@@ -52,4 +55,20 @@ func (b *state) openCoordination(ctx context.Context) error {
 	b.stores.Follow(b.cfg.ID)
 	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.kafkaBeside(), b.log)
 	return err
+}
+
+// awaitFullStop returns an error unless the cluster has coord.MinVersion, or this broker may raise it to that.
+func (b *state) awaitFullStop(ctx context.Context) error {
+	return lifecycle.FullStop{Config: b.coordination().Config, Store: b.store, Log: b.log, Waiting: func() {
+		b.nowDoing("waits until the brokers of earlier releases have left", "stop all klamm brokers of earlier releases")
+	}}.Await(ctx)
+}
+
+// raiseOldVersion gives the store of an earlier release coord.MinVersion. That closes the way back, so it is the last
+// step before the broker registers. Opening the logs can take minutes, in which an old broker may have started.
+func (b *state) raiseOldVersion(ctx context.Context) error {
+	if b.version.Now().Stored.Version >= coord.MinVersion {
+		return nil
+	}
+	return inOrder(ctx, b.awaitFullStop, b.version.Refresh)
 }

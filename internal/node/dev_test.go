@@ -70,8 +70,8 @@ func TestTheWebAddressShowsDeletionsWhileTheControllerChanges(t *testing.T) {
 			moved <- err
 		}()
 		for len(moved) == 0 {
-			if _, err := ops.Web(c.Web).Deletions(t.Context()); err != nil {
-				t.Fatal(err)
+			if status, body, _ := testbroker.Get(t, c.Web+"/api/v1/deletions"); status != http.StatusOK {
+				t.Fatal(status, body)
 			}
 		}
 		if err := <-moved; err != nil {

@@ -16,7 +16,7 @@ import (
 // loadConfigs reads the dynamic configs and quotas from the store. The logs and the request handlers need them.
 func (b *state) loadConfigs(ctx context.Context) error {
 	b.dynamic = config.NewDynamic(b.cfg)
-	b.dynamic.FollowCluster(b.isLikeKafka4)
+	b.dynamic.FollowCluster(b.onlyKlamm)
 	b.diskConfig.Store(b.dynamic)
 	b.quotas = newQuotas(b.cfg)
 	b.quotas.setAcceptRates(b.cfg)

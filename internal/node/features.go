@@ -13,7 +13,7 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-func (b *state) isLikeKafka4() bool { return b.version.Now().IsLikeKafka4() }
+func (b *state) onlyKlamm() bool { return b.version.Now().OnlyKlamm() }
 
 // derivedFeatures returns the levels that follow from the brokers of the cluster. They are never written to /feature,
 // because Kafka's brokers exit on finalized features that they do not know.
@@ -30,11 +30,11 @@ func (b *coordinators) derivedFeatures() map[string]int16 {
 	}
 	if offered.Has(wire.ShareGroups) {
 		levels["share.version"] = 1
-		if b.isLikeKafka4() {
+		if b.onlyKlamm() {
 			levels["share.version"] = 2 // dead letter topics
 		}
 	}
-	if b.cfg.ZooKeeper.Connect == "" && b.isLikeKafka4() { // tools take Kafka's release from it
+	if b.cfg.ZooKeeper.Connect == "" && b.onlyKlamm() { // tools take Kafka's release from it
 		levels[cluster.MetadataVersion] = cluster.MetadataVersionOf44
 	}
 	return levels
@@ -73,16 +73,16 @@ func (b *service) wireFeatures() wire.Features {
 const transactionVersionFeature = "transaction.version"
 
 // transactionVersion returns the level of transaction.version. With ZooKeeper, Kafka brokers without that feature may
-// join. With etcd, only a release of klamm that is being upgraded can lack it.
+// join.
 func (b *coordinators) transactionVersion() version.State {
 	if b.txnVersion != nil {
 		return b.txnVersion.Now()
 	}
-	return version.OfCluster(b.version.Now().Usable())
+	return version.State{Level: 2}
 }
 
 func (b *state) hasEligibleReplicas() bool {
-	return b.version.Now().HasEligibleReplicas() && driver.VersionsFor(b.cfg.InterBrokerProtocol).HasTags()
+	return b.onlyKlamm() && driver.VersionsFor(b.cfg.InterBrokerProtocol).HasTags()
 }
 
 func (b *control) eligibility(topic string) controller.Eligibility {

@@ -20,10 +20,7 @@ import (
 var futureLimitTask = background.Task{Name: "limit for future timestamps",
 	Effect: "The broker still accepts timestamps that are more than an hour ahead."}
 
-func (b *state) allLimitFuture() bool {
-	v := b.version.Now()
-	return v.Usable() >= coord.VersionSafeDefaults && len(v.Kafka) == 0
-}
+func (b *state) allLimitFuture() bool { return b.version.Now().HasSafeDefaults() }
 
 // beginFutureLimit also lifts the limit if this start has raised the cluster's version, until its logs are examined.
 func (b *member) beginFutureLimit(context.Context) error {

@@ -10,10 +10,6 @@ func (b *service) newMerges() *merge.Service {
 		Broker: b.cfg.ID, Log: b.log, Store: b.clientStore, Logs: b.logs, Replicas: b.replicas, Topics: b.cache, Trash: b.trash,
 		Peers:        b.network(),
 		IsController: b.driver.IsActive, CreateTopic: b.later.createTopic, NextProducerID: b.producerIDs.Next, Audit: b.audit.Note,
-		Judge: b.lostEnds.Judge, CopiesWhole: b.hasWholeMerges, BootID: b.opts.Machine.BootID, Withhold: b.groups.Withhold,
+		Judge: b.lostEnds.Judge, BootID: b.opts.Machine.BootID, Withhold: b.groups.Withhold,
 	})
 }
-
-func (b *state) hasWholeMerges() bool { return b.version.Now().HasWholeMerges() }
-
-func (b *state) hasMerges() bool { return b.version.Now().HasMerges() }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"klamm/internal/broker/lifecycle"
-	"klamm/internal/coord"
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
@@ -19,16 +18,15 @@ func (b *state) kafkaBeside() lifecycle.KafkaBeside {
 
 // offeredGroups returns the new kinds of groups that clients are told of now.
 func (b *state) offeredGroups() wire.Offers {
-	v := b.version.Now()
-	return b.enabledGroups(v.AllowsNewGroups(), v.Usable())
+	return b.enabledGroups(b.version.Now().AllowsNewGroups())
 }
 
 // servedGroups returns the new kinds of groups that clients may have been told of.
 func (b *state) servedGroups() wire.Offers {
-	return b.enabledGroups(b.version.AllowedNewGroups(), b.version.Now().Stored.Version)
+	return b.enabledGroups(b.version.AllowedNewGroups())
 }
 
-func (b *state) enabledGroups(allowed bool, version int32) wire.Offers {
+func (b *state) enabledGroups(allowed bool) wire.Offers {
 	if !allowed {
 		return 0
 	}
@@ -36,7 +34,7 @@ func (b *state) enabledGroups(allowed bool, version int32) wire.Offers {
 	if b.cfg.ConsumerGroups.Enabled {
 		offers |= wire.ConsumerGroups
 	}
-	if b.cfg.StreamsGroups.Enabled && version >= coord.VersionResets { // earlier releases skip their records
+	if b.cfg.StreamsGroups.Enabled {
 		offers |= wire.StreamsGroups
 	}
 	return offers
@@ -45,8 +43,7 @@ func (b *state) enabledGroups(allowed bool, version int32) wire.Offers {
 // newGroups returns what this broker offers, and why it does not offer more.
 func (b *state) newGroups() *klammapi.NewGroups {
 	v, offered := b.version.Now(), b.offeredGroups()
-	out := &klammapi.NewGroups{Broker: int32(b.cfg.ID), Consumer: offered.Has(wire.ConsumerGroups), Share: offered.Has(wire.ShareGroups),
-		WaitsForVersion: v.Usable() < coord.VersionStored}
+	out := &klammapi.NewGroups{Broker: int32(b.cfg.ID), Consumer: offered.Has(wire.ConsumerGroups), Share: offered.Has(wire.ShareGroups)}
 	kafka := b.kafkaBeside()
 	if kafka.MayReturn() {
 		out.Protocol, out.KeepsWayBack = kafka.Protocol.String(), v.KeepsWayBack

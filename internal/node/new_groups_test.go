@@ -17,8 +17,7 @@ func TestNewGroupsAreOfferedAtOnceOrTheDoctorSaysWhyNot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for _, step := range []struct{ key, value, want, why string }{
-		{"klamm.cluster.version.max", "3", "false [transaction.version]", "the cluster's version is below"},
-		{"klamm.cluster.version.max", "6", "true [group.version metadata.version share.version transaction.version]", ""},
+		{"klamm.cluster.version.max", "7", "true [group.version metadata.version share.version streams.version transaction.version]", ""},
 		{"klamm.cluster.version.max", "0", "true [group.version metadata.version share.version streams.version transaction.version]", ""},
 		{"group.coordinator.rebalance.protocols", "classic", "true [metadata.version share.version transaction.version]", "lacks consumer"},
 	} {

@@ -66,8 +66,7 @@ func (b *service) topicRecovery() topics.Recovery {
 		MakeRoom:          b.trash.MakeRoom,
 		ChosenPartitions:  b.trash.ChosenPartitions,
 		IsLastOfName:      b.trash.IsLastOfName,
-		Merges:            b.hasMerges,
-		WholeMerges:       b.hasWholeMerges,
+		Merges:            b.onlyKlamm,
 		CheckCopy:         b.merges.CheckCopy,
 		Withhold:          b.merges.Withhold,
 	}

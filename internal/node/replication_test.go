@@ -201,7 +201,7 @@ func TestAnUpgradeRaisesTheMinimumOnceTheISRIsFull(t *testing.T) {
 	store := c.Engine.Client()
 	known, err := coord.ReadKlammBroker(t.Context(), store, 1)
 	c.Check(err)
-	known.Supports = coord.VersionResets
+	known.Supports = 7
 	_, err = store.Multi(t.Context(), coord.Set(coord.KlammBrokerPath(1), coord.EncodeKlammBroker(known), coord.AnyVersion))
 	c.Check(err)
 

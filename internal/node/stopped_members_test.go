@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -56,17 +57,25 @@ func TestAStoppedBrokerStaysAMemberUntilItIsUnregistered(t *testing.T) {
 	s.ToolPrints("topics --create --topic x --replication-factor 3", "larger than available brokers: 2")
 }
 
-func TestWhatKafka4HasAddedWaitsForTheVersionOfTheCluster(t *testing.T) {
-	s := testbroker.NewCluster(t)
-	s.Settings = map[string]string{"klamm.cluster.version.max": "4"}
-	s.Start(1)
+func TestTheSettingsOfKafka4WaitUntilKafkaHasLeft(t *testing.T) {
+	s := testbroker.NewCluster(t, 1)
+	s.First().AddKafka(t, s.Engine.Client())
 	for _, line := range []string{
 		"topics --create --topic t --config max.decompressed.message.bytes=100",
 		"configs --alter --group g --add-config errors.deadletterqueue.topic.name=dlq.t",
 		"configs --alter --broker 1 --add-config listener.name.x.ssl.truststore.password=p",
 	} {
-		s.ToolPrints(line, "needs version 5 of the cluster")
+		s.ToolPrints(line, "needs klamm on all brokers, and broker 2 runs Kafka")
 	}
-	s.ToolPrints("features upgrade --feature share.version=1", "share.version was upgraded to 1.")
-	s.ToolPrints("features upgrade --feature share.version=2", "Could not upgrade share.version to 2.")
+}
+
+func TestDeadLettersAreNotOfferedBesideKafka(t *testing.T) {
+	s := testbroker.NewCluster(t)
+	s.Settings = map[string]string{"zookeeper.connect": "127.0.0.1:1"}
+	s.Start(1)
+	s.ToolPrints("features upgrade --feature share.version=2", "share.version was upgraded to 2.")
+	s.First().AddKafka(t, s.Engine.Client())
+	s.Await("level 2 is refused", func() bool {
+		return strings.Contains(s.Tool("features upgrade --feature share.version=2"), "Could not upgrade share.version to 2.")
+	})
 }

@@ -11,10 +11,3 @@ func (b *coordinators) changeTransactionVersion(before, now version.State) {
 		b.later.reconnectProducers()
 	}
 }
-
-// changeClusterVersion applies a new version of the cluster.
-func (b *coordinators) changeClusterVersion(before, now int32) {
-	if b.txnVersion == nil {
-		b.changeTransactionVersion(version.OfCluster(before), version.OfCluster(now))
-	}
-}

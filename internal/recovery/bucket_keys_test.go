@@ -1,7 +1,6 @@
 package recovery_test
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -131,33 +130,6 @@ func (s *bucketSite) wantSound() {
 	if r, err := archive.Verify(s.Context(), s.store, func(int, int) {}); err != nil || len(r.Damage) > 0 {
 		s.Fatalf("%v, %v", r.Damage, err)
 	}
-}
-
-func TestVersion2OfObjectsWaitsForTheCluster(t *testing.T) {
-	s := newStoppedBucketSite(t)
-	s.Settings["klamm.cluster.version.max"] = "5"
-	s.useKeys("keys", oldBucketKey)
-	s.Start(1)
-	s.Create("t", []int32{1})
-	s.awaitRoundError("needs version 6")
-	if all := s.allObjects(); len(all) > 0 {
-		t.Errorf("the bucket has %v", all)
-	}
-	s.useKeys("keys", "unencrypted")
-	p := s.point()
-	s.Stop(1)
-	for _, key := range s.allObjects() {
-		if object, err := s.store.Get(t.Context(), string(key)); !bytes.HasPrefix(object, []byte("klamm bucket 1\n")) {
-			t.Errorf("%s is %.20q, %v", key, object, err)
-		}
-	}
-	delete(s.Settings, "klamm.cluster.version.max")
-	s.useKeys("keys", oldBucketKey, "unencrypted")
-	s.Start(1)
-	s.Produce("t", 0)
-	s.wantContinued(p)
-	s.klamm("backup restore t --as back --wait --yes", 0, "Restored")
-	s.WantEnds("back", 6)
 }
 
 // These are the steps of docs/reference/backup-encryption.md.

@@ -35,14 +35,8 @@ func (s *bucketSite) joinGroups(topic string) []kmsg.OffsetCommitRequest {
 }
 
 func TestNoPositionOfALostClusterCanBeCommitted(t *testing.T) {
-	for _, version := range []int{coord.VersionKafka4, coord.KlammVersion} {
-		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { testLostPositions(t, version) })
-	}
-}
-
-func testLostPositions(t *testing.T, version int) {
 	s := newBucketSite(t)
-	maps.Copy(s.Settings, map[string]string{"klamm.cluster.version.max": fmt.Sprint(version), "offsets.topic.replication.factor": "1",
+	maps.Copy(s.Settings, map[string]string{"offsets.topic.replication.factor": "1",
 		"transaction.state.log.replication.factor": "1"})
 	s.Start(1)
 	s.Create("t", []int32{1})

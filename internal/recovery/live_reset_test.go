@@ -232,11 +232,18 @@ func TestALiveResetNeedsTheRightsOfAResetAndIsAudited(t *testing.T) {
 	s.run("undo t --yes", 4)
 }
 
-func TestALiveResetWaitsForTheVersionOfTheCluster(t *testing.T) {
-	t.Parallel()
-	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"klamm.cluster.version.max": "6"}))
+func TestALiveResetWaitsUntilKafkaHasLeft(t *testing.T) {
+	c := testbroker.NewCluster(t)
+	c.Settings = map[string]string{"zookeeper.connect": "127.0.0.1:1", "offsets.topic.replication.factor": "1"}
+	c.Start(1)
+	r := c.First()
 	r.FillTopic(t, "t", []string{"a", "b", "c", "d", "e"})
 	s := liveSite{r, t}
 	s.member(5)
-	s.run("group reset-offsets t --topic t --to 2 --live --yes", 1, "needs klamm 0.6.0 or later on all brokers, and version 7")
+	r.AddKafka(t, c.Engine.Client())
+	c.Await("broker 1 limits itself to what Kafka has", func() bool {
+		v, err := c.Ops().ClusterVersion(t.Context())
+		return err == nil && len(v.NewGroups.KafkaBrokers) > 0
+	})
+	s.run("group reset-offsets t --topic t --to 2 --live --yes", 1, "on all brokers")
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -41,6 +42,32 @@ func newBroker(t *testing.T, program testcluster.Program, id int, settings ...st
 	b.Set(settings...)
 	b.Config() // commands read it before the first start
 	return b
+}
+
+// threeBrokers starts a cluster with a broker of each program. Its topics have three replicas.
+func threeBrokers(t *testing.T, programs [3]testcluster.Program, settings ...string) (brokers []*broker) {
+	var members []string
+	for id := range programs {
+		members = append(members, fmt.Sprintf("%d@%s", id+1, testport.Address(t)))
+	}
+	settings = append(settings, "etcd.cluster="+strings.Join(members, ","), "etcd.without.tls=true", "default.replication.factor=3",
+		"offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=3",
+		"share.coordinator.state.topic.replication.factor=3")
+	for id, program := range programs {
+		brokers = append(brokers, newBroker(t, program, id+1, settings...))
+	}
+	startTogether(brokers)
+	return brokers
+}
+
+// startTogether starts brokers whose etcd members need each other for a quorum.
+func startTogether(brokers []*broker) {
+	for _, b := range brokers {
+		b.Launch()
+	}
+	for _, b := range brokers {
+		b.must(b.Ready())
+	}
 }
 
 func (b *broker) must(err error) {

@@ -31,7 +31,7 @@ func (b *broker) savedOrders() []archive.Extent {
 // The recorded bucket cannot show this, because any release copies its old tails again.
 func TestABackupInVersion1ContinuesWithoutANewUpload(t *testing.T) {
 	old := testcluster.Releases["0.4.0"].Build(t)
-	b := newBroker(t, old, 1, "klamm.cluster.version.max=5")
+	b := newBroker(t, old, 1)
 	b.useBucket()
 	var saved []archive.Extent
 	continueWith := func(program testcluster.Program) {
@@ -51,21 +51,15 @@ func TestABackupInVersion1ContinuesWithoutANewUpload(t *testing.T) {
 		b.Stop()
 	}
 	continueWith(old)
-	continueWith(testcluster.Klamm)
 	continueWith(old)
-	b.wantIn("bucket verify "+b.bucketURL(), "No damage")
-
-	b.Set("klamm.cluster.version.max=6")
 	continueWith(testcluster.Klamm)
-	continueWith(testcluster.Klamm) // now the version has certainly risen
+	b.wantIn("bucket verify "+b.bucketURL(), "No damage")
 	if e := saved[len(saved)-1]; e.StoredSize() > e.Size/3 {
 		t.Errorf("%+v is not compressed", e)
 	}
 	b.must(os.RemoveAll(filepath.Join(b.Dir, "data")))
 	restore := "cluster restore " + b.bucketURL() + " --config server.properties"
 	b.Program = old
-	b.Set("klamm.cluster.version.max=5")
-	b.Config()
 	for _, line := range []string{"bucket verify " + b.bucketURL(), restore + " --skip-damaged"} {
 		if out, err := b.run(line); err == nil || !strings.Contains(strings.Join(strings.Fields(out+err.Error()), " "), "a later release") {
 			t.Errorf("klamm 0.4.0 %s: %v\n%s", line, err, out)
@@ -75,4 +69,16 @@ func TestABackupInVersion1ContinuesWithoutANewUpload(t *testing.T) {
 	b.mustRun(restore)
 	b.Start()
 	b.read("orders", len(saved))
+}
+
+func TestABackupInVersion1ContinuesWithAKey(t *testing.T) {
+	b := onDataOf(t, "0.4.0")
+	b.useBucket()
+	keys := filepath.Join(b.Dir, "keys")
+	b.must(os.WriteFile(keys, []byte(strings.Repeat("ab", 32)+"\nunencrypted\n"), 0o600))
+	b.Set("bucket.key.file="+keys, "bucket.without.encryption=false")
+	b.Start()
+	b.awaitPoint()
+	b.mustRun("bucket restore orders --as back --wait --yes")
+	b.wantOrdersIn("back")
 }

@@ -13,32 +13,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/coord"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testport"
 )
 
 var mergedMB = flag.Int("merged-mb", 0, "the size of the stand-in in TestHowLongProducersWaitForAMerge")
 
 // routingRelease gives a stand-in num.partitions, and its merges move keyed records to other partitions.
 const routingRelease = "0.5.0"
-
-// threeBrokers starts a cluster with a broker of each program.
-func threeBrokers(t *testing.T, programs [3]testcluster.Program, settings ...string) (brokers []*broker) {
-	var members []string
-	for id := range programs {
-		members = append(members, fmt.Sprintf("%d@%s", id+1, testport.Address(t)))
-	}
-	settings = append(settings, "etcd.cluster="+strings.Join(members, ","), "etcd.without.tls=true", "default.replication.factor=3")
-	for id, program := range programs {
-		b := newBroker(t, program, id+1, settings...)
-		b.Launch()
-		brokers = append(brokers, b)
-	}
-	for _, b := range brokers {
-		b.must(b.Ready())
-	}
-	return brokers
-}
 
 // writeKeyed writes records of 1 kB in small batches, and counts their keys.
 func (b *broker) writeKeyed(topic string, n int, keys map[string]int) {
@@ -111,13 +93,13 @@ func TestAStandInAndAMergeOfAnEarlierReleaseLoseNoRecord(t *testing.T) {
 
 // Each release is the controller once. The other one leads some partitions, and gives the commands.
 func TestMergesWorkDuringAnUpgrade(t *testing.T) {
-	old := testcluster.Releases[routingRelease].Build(t)
+	old := testcluster.Releases[testcluster.LastRelease].Build(t)
 	for name, programs := range map[string][3]testcluster.Program{
 		"earlier controller": {testcluster.Klamm, old, old},
 		"present controller": {old, testcluster.Klamm, testcluster.Klamm},
 	} {
 		t.Run(name, func(t *testing.T) {
-			brokers := threeBrokers(t, programs, fmt.Sprint("klamm.cluster.version.max=", testcluster.Releases[routingRelease].Version))
+			brokers := threeBrokers(t, programs, fmt.Sprint("klamm.cluster.version.max=", coord.MinVersion))
 			b, keys := brokers[0], map[string]int{}
 			_, admin := brokers[1].client()
 			b.Stop()
@@ -141,23 +123,17 @@ func TestHowLongProducersWaitForAMerge(t *testing.T) {
 	if *mergedMB == 0 {
 		t.Skip("needs -merged-mb")
 	}
-	for _, release := range []string{routingRelease, "this tree"} {
-		for _, batchBytes := range []int32{16 << 10, 1000_000} {
-			t.Run(fmt.Sprintf("%s, batches of %d bytes", release, batchBytes), func(t *testing.T) {
-				program := testcluster.Klamm
-				if source, isReleased := testcluster.Releases[release]; isReleased {
-					program = source.Build(t)
-				}
-				b := threeBrokers(t, [3]testcluster.Program{program, program, program})[0]
-				b.mustRun("topic create orders -p 6")
-				b.writeKeyed("orders", 1000, map[string]int{})
-				b.mustRun("topic delete orders --yes")
-				b.fillStandIn("orders", *mergedMB*1000, batchBytes)
-				began := time.Now()
-				b.mustRun("trash restore orders --yes")
-				t.Logf("%d MB: %.1f s", *mergedMB, time.Since(began).Seconds())
-			})
-		}
+	for _, batchBytes := range []int32{16 << 10, 1000_000} {
+		t.Run(fmt.Sprintf("batches of %d bytes", batchBytes), func(t *testing.T) {
+			b := threeBrokers(t, [3]testcluster.Program{testcluster.Klamm, testcluster.Klamm, testcluster.Klamm})[0]
+			b.mustRun("topic create orders -p 6")
+			b.writeKeyed("orders", 1000, map[string]int{})
+			b.mustRun("topic delete orders --yes")
+			b.fillStandIn("orders", *mergedMB*1000, batchBytes)
+			began := time.Now()
+			b.mustRun("trash restore orders --yes")
+			t.Logf("%d MB: %.1f s", *mergedMB, time.Since(began).Seconds())
+		})
 	}
 }
 

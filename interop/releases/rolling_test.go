@@ -16,76 +16,86 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testport"
 )
 
-// The steps are those of docs/guide/maintenance.md. A producer writes all the time, and each record is read once,
-// in order.
+// The steps are those of docs/guide/maintenance.md.
 func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
-	for release, source := range testcluster.Releases {
-		t.Run(release, func(t *testing.T) {
-			old := source.Build(t)
-			var members []string
-			for id := range 3 {
-				members = append(members, fmt.Sprintf("%d@%s", id+1, testport.Address(t)))
-			}
-			var brokers []*broker
-			for id := range 3 {
-				b := newBroker(t, old, id+1, "etcd.cluster="+strings.Join(members, ","), "etcd.without.tls=true",
-					fmt.Sprint("klamm.cluster.version.max=", max(source.Version, coord.VersionTrash)),
-					"offsets.topic.replication.factor=3", "min.insync.replicas=2")
-				b.Launch()
-				brokers = append(brokers, b)
-			}
-			for _, b := range brokers {
-				b.must(b.Ready())
-			}
-			one := brokers[0]
-			producer, admin := one.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-			_, err := admin.CreateTopic(t.Context(), 6, 3, nil, "orders")
-			one.must(err)
-			var written atomic.Int64
-			writing, stop := context.WithCancel(t.Context())
-			defer stop()
-			var load errgroup.Group
-			load.Go(func() error {
-				for ; writing.Err() == nil; written.Add(1) {
-					n := written.Load()
-					if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: int32(n % 6), Value: fmt.Append(nil, n)}).FirstErr(); err != nil {
-						return err
-					}
+	last := testcluster.Releases[testcluster.LastRelease]
+	old := last.Build(t)
+	brokers := threeBrokers(t, [3]testcluster.Program{old, old, old}, fmt.Sprint("klamm.cluster.version.max=", last.Version))
+	one := brokers[0]
+	app := one.startApplication()
+	for _, program := range []testcluster.Program{testcluster.Klamm, old} {
+		for _, b := range brokers {
+			app.restart(b, program)
+			if b == one && program == testcluster.Klamm {
+				if last.Version < coord.KlammVersion {
+					one.wantIn("doctor", "An older release of klamm", "runs on brokers 2")
 				}
-				return nil
-			})
-			for _, binary := range []testcluster.Program{testcluster.Klamm, old} {
-				for _, b := range brokers {
-					b.Stop()
-					b.Program = binary
-					b.Start()
-					before := written.Load()
-					b.eventually("all replicas are in sync and take records", func() bool { return written.Load() > before+60 && inSync(t, admin) })
-					if b == one && binary == testcluster.Klamm {
-						if source.Version < coord.KlammVersion {
-							one.wantIn("doctor", "An older release of klamm", "runs on brokers 2")
-						}
-						one.wantIn("cluster version", "need klamm "+release)
-						if out := one.mustRun("broker list -o wide"); strings.Contains(out, "Kafka") {
-							t.Errorf("an older release is taken for Kafka:\n%s", out)
-						}
-					}
+				one.wantIn("cluster version", "need klamm "+testcluster.LastRelease)
+				if out := one.mustRun("broker list -o wide"); strings.Contains(out, "Kafka") {
+					t.Errorf("an older release is taken for Kafka:\n%s", out)
 				}
 			}
-			stop()
-			one.must(load.Wait())
-			next := []int{0, 1, 2, 3, 4, 5}
-			for _, value := range one.read("orders", int(written.Load())) {
-				if n, _ := strconv.Atoi(value); n != next[n%6] {
-					t.Fatalf("record %d comes where %d should", n, next[n%6])
-				} else {
-					next[n%6] += 6
-				}
+		}
+	}
+	app.finish()
+}
+
+// application writes to a topic with three replicas all the time.
+type application struct {
+	*broker
+	admin   *kadm.Client
+	written atomic.Int64
+	stop    context.CancelFunc
+	load    errgroup.Group
+}
+
+func (b *broker) startApplication() *application {
+	producer, admin := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	_, err := admin.CreateTopic(b.Context(), 6, 3, map[string]*string{"min.insync.replicas": new("2")}, "orders")
+	b.must(err)
+	writing, stop := context.WithCancel(b.Context())
+	a := &application{broker: b, admin: admin, stop: stop}
+	a.load.Go(func() error {
+		for ; writing.Err() == nil; a.written.Add(1) {
+			n := a.written.Load()
+			r := &kgo.Record{Topic: "orders", Partition: int32(n % 6), Value: fmt.Append(nil, n)}
+			if err := producer.ProduceSync(b.Context(), r).FirstErr(); err != nil {
+				return err
 			}
-		})
+		}
+		return nil
+	})
+	return a
+}
+
+// restart is one step of a rolling restart.
+func (a *application) restart(b *broker, program testcluster.Program) {
+	b.Stop()
+	b.Program = program
+	b.Start()
+	a.awaitProgress()
+}
+
+func (a *application) awaitProgress() {
+	before := a.written.Load()
+	a.eventually("all replicas are in sync and take records", func() bool {
+		return a.written.Load() > before+60 && inSync(a.T, a.admin)
+	})
+}
+
+// finish ends the application, and checks that each of its records is there once, in order.
+func (a *application) finish() {
+	a.stop()
+	a.must(a.load.Wait())
+	next := []int{0, 1, 2, 3, 4, 5}
+	for _, value := range a.read("orders", int(a.written.Load())) {
+		n, _ := strconv.Atoi(value)
+		if n != next[n%6] {
+			a.Fatalf("record %d comes where %d should", n, next[n%6])
+		}
+		next[n%6] += 6
 	}
 }
 

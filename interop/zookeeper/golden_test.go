@@ -196,15 +196,19 @@ var goldenSteps = []goldenStep{
 	}},
 }
 
+// likeKafka is a registration that cannot be decoded. klamm takes it for one of Kafka, but gives it no replicas.
+var likeKafka = coord.BrokerPath(99)
+
 // TestTreesOfBothKindsAreEqual runs the same steps on two brokers of each kind.
 func TestTreesOfBothKindsAreEqual(t *testing.T) {
 	clusters := map[kind]*cluster{}
 	for _, k := range []kind{kafka, klamm} {
-		// A klamm cluster would complete the deletion without the dead broker, and not wait for its session. From
-		// version 6 on, it would also write the states once more for their eligible replicas.
+		// A klamm cluster would complete the deletion without the dead broker, and not wait for its session.
 		c := newClusterOf(t, setup{brokers: []kind{k, k}, properties: "topic.deletion.offline.replicas=wait\nbroker.crash.detection.enable=false\n" +
-			"klamm.cluster.version.max=5\n" +
 			"authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS"})
+		if k == klamm { // without a broker of Kafka, it would write the states once more for their eligible replicas
+			c.check(coord.EnsurePath(t.Context(), c.store, likeKafka, []byte("Kafka")))
+		}
 		c.start(0) // the first one is elected, in the first epoch
 		c.start(1)
 		clusters[k] = c
@@ -215,7 +219,8 @@ func TestTreesOfBothKindsAreEqual(t *testing.T) {
 		// Some parts are written after the answers to requests, so both trees are read until they no longer change.
 		var d string
 		testcluster.Poll(clusters[klamm], func() bool {
-			d = cmp.Diff(clusters[kafka].tree(), clusters[klamm].tree())
+			ours := slices.DeleteFunc(clusters[klamm].tree(), func(n string) bool { return strings.HasPrefix(n, likeKafka+" ") })
+			d = cmp.Diff(clusters[kafka].tree(), ours)
 			return d == ""
 		})
 		if d != "" {

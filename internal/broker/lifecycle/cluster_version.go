@@ -36,23 +36,28 @@ type ClusterVersion struct {
 	allowedNewGroups atomic.Bool
 }
 
-// OpenClusterVersion reads the cluster's version, and writes it if the store has none. It must run before the broker
-// registers, so that it can tell a new cluster from an upgraded one. This broker raises the version at most to limit;
-// 0 is no limit.
+// OpenClusterVersion reads the cluster's version, and raises it if it can. It must run before the broker registers, so
+// that it can tell a new cluster from an upgraded one. This broker raises the version at most to limit; 0 is no limit.
+//
+// If an earlier release has left a version below coord.MinVersion, only Refresh raises it. So that release can still
+// start if this start fails before.
 func OpenClusterVersion(ctx context.Context, store coord.Store, limit int32, kafka KafkaBeside, log *slog.Logger) (*ClusterVersion, error) {
 	if limit == 0 {
 		limit = coord.KlammVersion
 	}
 	c := &ClusterVersion{store: store, limit: limit, log: log, kafka: kafka, sawNewGroup: wait.NewSignal()}
-	err := coord.Retry(ctx, func() error {
-		var reads coord.Reads
-		stored := coord.Read(&reads, coord.ClusterVersionPath, coord.DecodeClusterVersion)
-		err := reads.Do(ctx, store)
-		c.Found = stored.Value.Version // Refresh reports a damaged node
+	var found coord.Versions
+	err := coord.Retry(ctx, func() (err error) {
+		found, err = coord.ReadVersions(ctx, store)
 		return err
 	})
 	if err != nil {
 		return c, err
+	}
+	c.Found = found.Stored.Version
+	if c.Found < coord.MinVersion && len(found.Brokers) > 0 {
+		c.adopt(found)
+		return c, nil
 	}
 	return c, c.Refresh(ctx)
 }
@@ -68,9 +73,9 @@ func (c *ClusterVersion) AllowedNewGroups() bool { return c.allowedNewGroups.Loa
 // Now returns the versions as they were last read. The caller must not change them.
 func (c *ClusterVersion) Now() coord.Versions { return *c.now.Load() }
 
-// Run follows the version until ctx ends, and calls changed when the usable version has changed. It returns an error
-// if the cluster gets a version that this release does not support, because the broker must not serve then.
-func (c *ClusterVersion) Run(ctx context.Context, changed func(before, now int32)) error {
+// Run follows the version until ctx ends. It returns an error if the cluster gets a version that this release does not
+// support, because the broker must not serve then.
+func (c *ClusterVersion) Run(ctx context.Context) error {
 	w := c.store.NewWatcher()
 	defer w.Close()
 	w.Add(coord.ClusterVersionPath, coord.WatchNode)
@@ -81,7 +86,7 @@ func (c *ClusterVersion) Run(ctx context.Context, changed func(before, now int32
 		w.Add(coord.TopicPath(cluster.GroupOffsetsTopic), coord.WatchNode)
 	}
 	for failed := false; ; {
-		before, hadRegistry := c.Now().Usable(), c.Now().HasRegistry
+		hadRegistry := c.Now().HasRegistry
 		err := c.read(ctx)
 		if c.Now().HasRegistry != hadRegistry && c.OnRegistry != nil {
 			c.OnRegistry()
@@ -96,9 +101,6 @@ func (c *ClusterVersion) Run(ctx context.Context, changed func(before, now int32
 			c.log.Warn("cannot read the cluster's version, retrying", "err", err)
 		}
 		failed = err != nil
-		if now := c.Now().Usable(); now != before {
-			changed(before, now)
-		}
 		var again time.Duration
 		if failed || c.Now().Stored.Version < min(c.limit, coord.KlammVersion) {
 			again = versionPause
@@ -111,9 +113,14 @@ func (c *ClusterVersion) Run(ctx context.Context, changed func(before, now int32
 
 func (c *ClusterVersion) read(ctx context.Context) error {
 	v, err := coord.RaiseClusterVersion(ctx, c.store, c.limit)
-	if err != nil {
-		return err
+	if err == nil {
+		c.adopt(v)
 	}
+	return err
+}
+
+// adopt makes v the result of Now, and logs what has changed.
+func (c *ClusterVersion) adopt(v coord.Versions) {
 	c.settleKafkaBrokers(&v)
 	v.KeepsWayBack = c.kafka.MayReturn() && c.kafka.IsBefore(coord.KafkaForNewGroups) && !v.Formats.HasNewGroups()
 	if v.AllowsNewGroups() {
@@ -129,9 +136,8 @@ func (c *ClusterVersion) read(ctx context.Context) error {
 		c.log.Warn("brokers run a release that is older than the cluster's version; upgrade them", "brokers", v.Below(v.Stored.Version),
 			"version", v.Stored.Version, "release", v.Stored.Release)
 	case before != nil && before.Stored.Version < v.Stored.Version:
-		c.log.Info("the cluster's version has risen, because all brokers support it", "version", v.Stored.Version, "release", v.Stored.Release)
+		c.log.Info("the cluster's version has risen, so earlier releases can no longer join", "version", v.Stored.Version, "release", v.Stored.Release)
 	}
-	return nil
 }
 
 // settleKafkaBrokers corrects v.Kafka with what the store does not tell. A broker that has gone back from klamm to

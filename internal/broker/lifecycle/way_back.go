@@ -63,6 +63,9 @@ func (c *ClusterVersion) note(ctx context.Context, name string) {
 	}
 }
 
+// firstWithNewGroups is the version of release 0.3.0.
+const firstWithNewGroups = 4
+
 // SearchNewGroups looks once for the records that release 0.3.0 has written without a note. The load of a coordinator
 // would find them too late, because clients read the offered requests when they connect. It must run before the broker
 // registers.
@@ -72,7 +75,7 @@ func (c *ClusterVersion) SearchNewGroups(ctx context.Context, b Broker, has func
 		return
 	}
 	for _, l := range b.Logs.Logs() {
-		if l.TopicPartition().Topic != cluster.GroupOffsetsTopic || v.Brokers[b.ID].Version < coord.VersionStored {
+		if l.TopicPartition().Topic != cluster.GroupOffsetsTopic || v.Brokers[b.ID].Version < firstWithNewGroups {
 			continue
 		}
 		found, err := has(l)

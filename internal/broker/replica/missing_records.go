@@ -27,7 +27,7 @@ func chosen(p *kmsg.LeaderAndISRRequestTopicPartition) bool {
 	return found
 }
 
-// groundsOf returns the value of ChosenLeaderTag. Releases before 0.5.0 send none.
+// groundsOf returns the value of ChosenLeaderTag.
 func groundsOf(p *kmsg.LeaderAndISRRequestTopicPartition) (grounds cluster.Election) {
 	p.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == cluster.ChosenLeaderTag && len(value) > 0 {

@@ -20,7 +20,7 @@ import (
 const (
 	// fullFollowerBytes replaces the 0 bytes in the fetch of a full follower.
 	fullFollowerBytes = 1 << 20
-	// resignPause follows a resignation that the controller has refused, as Kafka's and those before 0.4.0 do.
+	// resignPause follows a resignation that the controller has refused, as Kafka's does.
 	resignPause = 5 * time.Second
 )
 

@@ -78,10 +78,10 @@ func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly b
 			var settings map[string]string
 			settings, a.Err = m.altered(a, nodes[i])
 			if !a.Err.Failed() && a.Kind == coord.TopicConfigs {
-				settings, a.Err = topics.Declare(ctx, &gate, m.Config.Broker(), a.Name, nodes[i].settings, settings, a.Edit)
+				settings = m.Config.Broker().Declare(a.Name, nodes[i].settings, settings, a.Edit)
 			}
 			if !a.Err.Failed() && slices.ContainsFunc(slices.Collect(maps.Values(settings)), config.IsUnencrypted) {
-				a.Err = gate.Require(ctx, coord.VersionKafka4, "A password without password.encoder.secret")
+				a.Err = gate.Require(ctx, coord.MinVersion, "A password without password.encoder.secret")
 			}
 			if a.Err.Failed() || validateOnly {
 				continue

@@ -20,12 +20,12 @@ func (m *Manager) SubscriptionSettings(ctx context.Context, names []string) map[
 }
 
 // AlterSubscription changes the settings of a subscription, or with replace gives it only those in changes. It exists
-// while it has settings. They can be removed in a cluster of any version.
+// while it has settings. They can also be removed beside Kafka's brokers.
 func (m *Manager) AlterSubscription(ctx context.Context, name string, changes []config.Change,
 	replace, validateOnly bool) cluster.APIError {
 	if slices.ContainsFunc(changes, func(c config.Change) bool { return c.Op != config.Delete }) {
 		gate := coord.VersionGate{Store: m.Store}
-		if e := gate.Require(ctx, coord.VersionResets, "A subscription to client metrics"); e.Failed() {
+		if e := gate.Require(ctx, coord.MinVersion, "A subscription to client metrics"); e.Failed() {
 			return e
 		}
 	}

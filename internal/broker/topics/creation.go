@@ -108,7 +108,7 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 			}
 			if !c.Err.Failed() {
 				edit := config.Edit{Author: c.Author, Changes: asChanges(c.Settings)}
-				c.Own, c.Err = Declare(ctx, &gate, m.Config.Broker(), c.Name, nil, c.Own, edit)
+				c.Own = m.Config.Broker().Declare(c.Name, nil, c.Own, edit)
 			}
 		}
 		if !c.Err.Failed() {
@@ -147,16 +147,12 @@ func (m *Manager) CreateNew(ctx context.Context, items []*Creation, charge Charg
 	m.Create(ctx, items, false, charge)
 }
 
-// RequireSetting returns an error if a running broker would ignore a setting. It could then delete a protected topic
-// for good, or skip a dead letter.
+// RequireSetting returns an error if a running broker of Kafka would ignore or refuse a setting. It could then skip a
+// dead letter, for example.
 func RequireSetting(ctx context.Context, gate *coord.VersionGate, key string) cluster.APIError {
-	switch {
-	case config.IsTopicKeyOfKafka4(key), key == config.DeadLetterTopicKey, key == config.BucketCopyKey:
-		return gate.Require(ctx, coord.VersionKafka4, key)
-	case strings.HasPrefix(key, "streams."):
-		return gate.Require(ctx, coord.VersionResets, key)
-	case config.IsOwnTopicKey(key), key == config.ProtectedTopicsKey:
-		return gate.Require(ctx, coord.VersionTrash, key)
+	if config.IsTopicKeyOfKafka4(key) || key == config.DeadLetterTopicKey || key == config.BucketCopyKey ||
+		strings.HasPrefix(key, "streams.") {
+		return gate.Require(ctx, coord.MinVersion, key)
 	}
 	return cluster.APIError{}
 }

@@ -32,7 +32,7 @@ func (m *Manager) inheritPartitions(ctx context.Context, items []*Creation, foun
 
 // noteDefault stores with a new topic that its creator has left the number of partitions to the broker.
 func (m *Manager) noteDefault(c *Creation, partitions int) {
-	if m.Recovery.WholeMerges() {
+	if m.Recovery.Merges() {
 		c.origin.DefaultPartitions = partitions
 	}
 }

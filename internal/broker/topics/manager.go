@@ -28,7 +28,8 @@ type Options struct {
 	Recovery   Recovery   // optional
 	// DefaultPartitionsMax applies if klamm.partitions.max is 0. It may be 0 for no limit.
 	DefaultPartitionsMax int
-	// LikeKafka4 is optional, see coord.Versions.IsLikeKafka4.
+	// LikeKafka4 reports whether no broker of Kafka 3 can become the controller, so that Kafka 4's rules apply. It may be
+	// nil.
 	LikeKafka4 func() bool
 	// IgnoresCase is set if two topics whose names differ only in case would share their directories.
 	IgnoresCase bool

@@ -24,8 +24,8 @@ type Recovery struct {
 	// IsLastOfName is asked at a restore. It reports whether it is certain that no other topic has had the name since.
 	IsLastOfName func(name string, id cluster.TopicID) bool
 
-	// Merges reports whether all brokers take part in a merge, and WholeMerges whether they all copy batches whole.
-	Merges, WholeMerges func() bool
+	// Merges reports whether all brokers take part in a merge. Kafka's do not.
+	Merges func() bool
 
 	// CheckCopy is called before a merge begins. It returns an error unless the replicas can take the records.
 	CheckCopy func(context.Context, Copy) cluster.APIError
@@ -51,9 +51,6 @@ func (r Recovery) complete() Recovery {
 	}
 	if r.Merges == nil {
 		r.Merges = func() bool { return false }
-	}
-	if r.WholeMerges == nil {
-		r.WholeMerges = func() bool { return false }
 	}
 	if r.CheckCopy == nil {
 		r.CheckCopy = func(context.Context, Copy) cluster.APIError { return cluster.APIError{} }

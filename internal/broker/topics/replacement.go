@@ -80,7 +80,7 @@ func (m *Manager) reserve(ctx context.Context, name string, t *Stored, r coord.R
 	return ops, coord.EnsurePath(ctx, m.Store, coord.ReservationsPath, nil)
 }
 
-// beginSwap reserves a name for a deleted topic. Earlier releases ignore the node, so it needs no cluster version.
+// beginSwap reserves a name for a deleted topic.
 func (m *Manager) beginSwap(ctx context.Context, c *Creation, present *Stored) cluster.APIError {
 	ops, err := m.reserve(ctx, c.Name, present, coord.Reservation{TopicID: c.ID, UntilMs: time.Now().Add(SwapTime).UnixMilli()})
 	if err == nil {
@@ -102,19 +102,15 @@ func (t *Stored) isAutoCreated() bool { return t.own.Value.IsAutoCreated(t.Topic
 
 // checkMerge checks that the client may merge the topic with a name into a restored one.
 func (m *Manager) checkMerge(c *Creation, present *Stored) cluster.APIError {
-	version, isReady := int32(coord.VersionMerge), m.Recovery.Merges()
-	if !present.isAutoCreated() {
-		version, isReady = coord.VersionResets, m.Recovery.WholeMerges()
-	}
 	switch {
 	case !present.isAutoCreated() && !c.names(present), cluster.IsInternalTopic(c.Name):
 		return topicExists(c.Name)
 	case !c.Rights.Delete(c.Name):
 		return cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore topic '%s' in place of the present one, you "+
 			"need the right to delete it.", c.Name)
-	case !isReady:
+	case !m.Recovery.Merges():
 		return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' was created again. To append its records, the cluster "+
-			"needs version %d, with klamm %s or later on all brokers.", c.Name, version, coord.ReleaseOf(version))
+			"needs klamm on all brokers.", c.Name)
 	case !m.Config.Broker().DeleteTopicEnable:
 		return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' was created again, and cannot be replaced while "+
 			"delete.topic.enable is false. Set it to true for the restore.", c.Name)

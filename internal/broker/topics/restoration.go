@@ -180,10 +180,8 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if c.Own, c.Err = m.restoredSettings(r.topic.Config, c.otherSettings()); c.Err.Failed() {
 		return nil
 	}
-	gate, edit := &coord.VersionGate{Store: m.Store}, config.Edit{Author: c.Author, Changes: asChanges(c.otherSettings())}
-	if c.Own, c.Err = Declare(ctx, gate, m.Config.Broker(), c.Name, r.topic.Config, c.Own, edit); c.Err.Failed() {
-		return nil
-	}
+	edit := config.Edit{Author: c.Author, Changes: asChanges(c.otherSettings())}
+	c.Own = m.Config.Broker().Declare(c.Name, r.topic.Config, c.Own, edit)
 	if c.Err = internaltopic.Check(c.Name, internaltopic.Settings{Before: r.topic.Config, After: c.Own}, m.HasRegistry); c.Err.Failed() {
 		return nil
 	}

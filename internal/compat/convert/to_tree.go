@@ -88,8 +88,8 @@ func (t tree) putRules(im *kraft.Image) {
 		slices.SortFunc(entries, func(a, b coord.ACLEntry) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 		t.put(coord.ACLResourcePath(on.Kind.String(), on.Type.String(), on.Name), coord.EncodeACLs(entries))
 		if coord.IsEscapedACLName(on.Name) { // a release that would ignore these ACLs must refuse the store
-			t.put(coord.ClusterVersionPath, coord.EncodeClusterVersion(coord.ClusterVersion{Version: coord.VersionResets,
-				Release: coord.ReleaseOf(coord.VersionResets), CreatedWith: coord.KlammVersion}))
+			t.put(coord.ClusterVersionPath, coord.EncodeClusterVersion(coord.ClusterVersion{Version: coord.MinVersion,
+				Release: coord.ReleaseOf(coord.MinVersion), CreatedWith: coord.KlammVersion}))
 		}
 	}
 }

@@ -60,13 +60,11 @@ func largePurge(t *testing.T, f *fixture) {
 
 func purgeDuringDeletion(t *testing.T, f *fixture) {
 	path := coord.DeleteTopicPath("orders")
-	f.create(coord.ParentPath(coord.TrashPath), coord.TrashPath, coord.ClusterVersionPath)
+	f.create(coord.ParentPath(coord.TrashPath), coord.TrashPath)
 	f.create(coord.ParentPath(coord.DeleteTopicsPath), coord.DeleteTopicsPath)
 	f.batch(nil, coord.Op{Kind: coord.OpCreate, Path: path, Timed: true})
 	created := f.get(path).Stat
-	purge := func(version int32, marker int64) cluster.TopicID {
-		data := coord.EncodeClusterVersion(coord.ClusterVersion{Version: version})
-		f.batch(nil, coord.Set(coord.ClusterVersionPath, data, coord.AnyVersion))
+	purge := func(marker int64) cluster.TopicID {
 		topic := coord.TrashedTopic{Topic: "orders", TopicID: cluster.NewTopicID(), Marker: marker}
 		f.create(coord.TrashedTopicPath(topic.TopicID))
 		for _, want := range []bool{true, false} {
@@ -76,11 +74,10 @@ func purgeDuringDeletion(t *testing.T, f *fixture) {
 		}
 		return topic.TopicID
 	}
-	purge(coord.VersionMerge-1, created.Czxid)
-	purge(coord.VersionMerge, created.Czxid-1) // an earlier topic of the name
+	purge(created.Czxid - 1) // an earlier topic of the name
 	f.wantData(path, "")
 
-	id := purge(coord.VersionMerge, created.Czxid)
+	id := purge(created.Czxid)
 	node := f.get(path)
 	marker := coord.DecodeDeletionMarker(node.Data)
 	if marker.Purged != id || marker.Created(node.Stat).UnixMilli() != created.Ctime.UnixMilli() {

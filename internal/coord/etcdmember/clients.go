@@ -52,8 +52,8 @@ func (m *Membership) awaitClients(ctx context.Context, leaving rules.Member, mem
 			return err
 		}
 		if time.Now().After(end) || !wait.Sleep(ctx, promoteEvery) {
-			return fmt.Errorf("broker %s has confirmed no other member, so it could lose the cluster. It needs klamm 0.4.0 "+
-				"or later and a log dir that it can write. If it runs no member, you can also stop it, and name the other "+
+			return fmt.Errorf("broker %s has confirmed no other member, so it could lose the cluster. It needs "+
+				"a log dir that it can write. If it runs no member, you can also stop it, and name the other "+
 				"members in its etcd.cluster", strings.Join(dependent, ", "))
 		}
 	}

@@ -163,7 +163,7 @@ func catalogue() []kind {
 		{"way-back-closed", from{brokers: {Warning}},
 			"on ZooKeeper, the logs have records that the Kafka of `inter.broker.protocol.version` [cannot read](../guide/zookeeper.md#the-way-back)"},
 		{"new-groups-not-offered", from{brokers: {Info}},
-			"consumer groups or share groups are not offered: the cluster's version is too low, a broker may run Kafka, `inter.broker.protocol.version` is below 3.5, or a setting turns them off"},
+			"consumer groups or share groups are not offered: a broker may run Kafka, `inter.broker.protocol.version` is below 3.5, or a setting turns them off"},
 		{"decommission-incomplete", from{brokers: {Warning}}, "a decommissioned broker has replicas, and no reassignment runs"},
 		{"throttle-left", from{brokers: {Warning}}, "replication is still throttled, although no reassignment runs"},
 		{"deletion-waits", from{brokers: {Warning}}, "the deletion of a topic waits, with the reason. Needs a klamm broker as controller"},

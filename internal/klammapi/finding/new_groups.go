@@ -18,9 +18,6 @@ func (s State) newGroupFindings() []Finding {
 	case len(g.AbsentBrokers) > 0:
 		f.What = fmt.Sprintf(neither+"Kafka may return on %s, with replicas of __consumer_offsets.", g.AbsentBrokers.Named())
 		f.Ends, f.Next = "It ends when each has started with klamm, or its replicas are reassigned.", "klamm topic describe __consumer_offsets"
-	case g.WaitsForVersion:
-		f.What = neither + "the cluster's version is below that of klamm 0.3.0."
-		f.Ends, f.Next = "It ends when all brokers are upgraded, and klamm.cluster.version.max is not set.", "klamm cluster version"
 	case g.KeepsWayBack:
 		f.What = fmt.Sprintf(neither+"the Kafka of inter.broker.protocol.version=%s cannot read their records.", g.Protocol)
 		f.Ends = "It ends when all brokers have inter.broker.protocol.version=3.5 or higher, or have started on etcd. " +

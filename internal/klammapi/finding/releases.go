@@ -9,10 +9,12 @@ import (
 // releaseFindings reports brokers with an older release than others, or than the cluster's version asks for.
 func (s State) releaseFindings() (out []Finding) {
 	newest := s.Version.Newest()
-	var running, away klammapi.Brokers
+	var running, away, tooOld klammapi.Brokers
 	for _, b := range s.Version.Brokers {
 		switch {
 		case b.Supports >= max(newest.Supports, s.Version.Version):
+		case b.Running && b.Supports < s.Version.Version:
+			tooOld = append(tooOld, b.ID)
 		case b.Running:
 			running = append(running, b.ID)
 		default:
@@ -23,7 +25,12 @@ func (s State) releaseFindings() (out []Finding) {
 	if s.Version.Version > newest.Supports {
 		release = s.Version.Release
 	}
-	if len(running) > 0 {
+	if len(tooOld) > 0 { // 0.1.0 and 0.2.0 do not check the version
+		out = append(out, Finding{Code: "mixed-releases", Severity: Warning, Subject: "cluster",
+			What:  fmt.Sprintf("An older release of klamm than %s runs on %s.", release, tooOld.Named()),
+			Means: "It does not support the cluster's version, and can misread or delete what the other brokers store.",
+			Ends:  "It ends when that release is stopped. Do that at once, and then upgrade it.", Next: "klamm cluster version"})
+	} else if len(running) > 0 {
 		out = append(out, Finding{Code: "mixed-releases", Severity: Warning, Subject: "cluster",
 			What:  fmt.Sprintf("An older release of klamm than %s runs on %s.", release, running.Named()),
 			Means: "The features and formats of the newer release wait until all brokers have it.",

@@ -24,5 +24,8 @@ func TestMixedReleasesAreReported(t *testing.T) {
 		if len(found) != min(len(test.want), 1) || len(found) == 1 && !strings.Contains(found[0].What, test.want) {
 			t.Errorf("%s: %+v", name, found)
 		}
+		if len(found) == 1 && strings.Contains(found[0].Means, "can misread") != (test.other.Supports < test.version) {
+			t.Errorf("%s: %s", name, found[0].Means)
+		}
 	}
 }

@@ -43,8 +43,7 @@ type Options struct {
 	// Downloads describes the topics that are being restored, for the status.
 	Downloads    func(sees func(topic string) bool) []klammapi.BucketDownload
 	IsController func() bool
-	IsSupported  func() bool // reports whether all brokers can take part
-	Versions     func() coord.Versions
+	IsSupported  func() bool // reports whether all brokers can take part; Kafka's cannot
 	// FormerHistory returns a longer bucket.history.ms whose change can still be undone, or 0. It may be nil.
 	FormerHistory func() time.Duration
 }
@@ -78,8 +77,7 @@ func New(a *Access, o Options) *Service {
 	s.writer = &round.Writer{
 		ClusterID: o.ClusterID, URL: a.url, Bucket: a.objects, Store: a.store, Cluster: &s.brokers,
 		Now: o.Logs.Clock().Now, Random: rand.Uint64, Interval: a.cfg.Interval,
-		SavesRecopies: func() bool { return o.Versions().Usable() >= coord.VersionMerge },
-		Horizon:       s.horizon,
+		Horizon: s.horizon,
 	}
 	return s
 }
@@ -122,7 +120,7 @@ func (s *Service) Run(ctx context.Context) error {
 // retryFirst is the pause after a round without a whole point. It doubles up to the interval.
 const retryFirst = time.Second
 
-var errUnsupported = errors.New("it waits until every broker runs klamm 0.4.0 or later; see `klamm cluster version`")
+var errUnsupported = errors.New("it waits until every broker runs klamm; see `klamm broker list`")
 
 // runRounds writes points while this broker is the controller. It passes them on unless a check runs.
 func (s *Service) runRounds(ctx context.Context, points chan<- *archive.Point) {

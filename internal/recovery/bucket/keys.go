@@ -28,11 +28,7 @@ func (s *Service) chooseFormat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f := archive.Format{Framed: s.o.Versions().HasBucketFrames(), Key: keys.IDs[0]}
-	if f.Key != archive.Unencrypted && !f.Framed {
-		return fmt.Errorf("bucket.key.file needs version %d of the cluster, and nothing is written in clear until then; "+
-			"see `klamm cluster version`", coord.VersionMerge)
-	}
+	f := archive.Format{Framed: true, Key: keys.IDs[0]}
 	if !slices.Equal(keys.IDs, s.checkedKeys) {
 		if err := s.checkKeys(ctx, f); err != nil {
 			return err
@@ -101,7 +97,7 @@ func (s *Service) compareKeys(ctx context.Context, suit func(theirs, own []archi
 	asking.Wait()
 	for i, id := range others {
 		switch {
-		case peers.IsNotServed(errs[i]): // it has no bucket.url yet, or an earlier release
+		case peers.IsNotServed(errs[i]): // it has no bucket.url yet
 		case errs[i] != nil:
 			silent = errors.New("cannot compare the keys of the brokers: " + errs[i].Error())
 		case keys[i].Error != "":

@@ -71,12 +71,6 @@ func TestANewKeyWaitsForABrokerWhoseKeysAreUnknown(t *testing.T) {
 	}
 }
 
-func TestNothingIsWrittenInClearWhileTheClusterIsTooOldForKeys(t *testing.T) {
-	r := withKeys(t, "a", "a")
-	r.o.Versions = func() coord.Versions { return coord.Versions{} }
-	wantError(t, r.chooseFormat(t.Context()), "nothing is written in clear")
-}
-
 func TestAKeyFileThatCannotReadTheBackupStopsTheRounds(t *testing.T) {
 	r := withKeys(t, "a", "a")
 	r.must(r.chooseFormat(t.Context()))

@@ -17,9 +17,6 @@ func (s *Service) Prune(ctx context.Context, q klammapi.BucketPrune) error {
 		return &klammapi.Refusal{Status: http.StatusForbidden,
 			Text: "log.trash.locked forbids the removal of restore points; they expire after bucket.history.ms"}
 	}
-	if err := CheckVersion(s.o.Versions(), "--all"); err != nil && q.All {
-		return err
-	}
 	for _, topic := range q.Topics {
 		if _, exists := s.o.Topics.Image().Topic(topic); !exists {
 			return notFound("there is no topic %s to copy again; deleted topics are erased without their names", topic)

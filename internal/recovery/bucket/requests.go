@@ -104,15 +104,6 @@ func (s *Service) CopyOf(ctx context.Context, topic string, sees func(string) bo
 	return klammapi.BucketCopy{LeftMs: left.Milliseconds(), Empty: gone.Empty}, nil
 }
 
-// CheckVersion refuses what a broker of release 0.4.0 could spoil.
-func CheckVersion(v coord.Versions, what string) error {
-	if v.Usable() < coord.VersionMerge {
-		return refuse("%s needs klamm %s or later on every broker; see `klamm cluster version`", what,
-			coord.ReleaseOf(coord.VersionMerge))
-	}
-	return nil
-}
-
 // ifSeen returns the name of a partition, or "" if the client may not describe its topic.
 func ifSeen(partition string, sees func(topic string) bool) string {
 	if dash := strings.LastIndexByte(partition, '-'); dash > 0 && sees(partition[:dash]) {

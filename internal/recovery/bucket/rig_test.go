@@ -61,9 +61,6 @@ func newRig(t *testing.T, change func(*config.Broker, *coord.Bucket)) *rig {
 		AwaitsOffsets: func(int32) bool { return false },
 		IsController:  func() bool { return true },
 		IsSupported:   func() bool { return true },
-		Versions: func() coord.Versions {
-			return coord.Versions{Stored: coord.ClusterVersion{Version: coord.VersionMerge}}
-		},
 	})
 	r.brokers.client = r
 	r.announce(1)

@@ -1,14 +1,12 @@
 package bucket
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/objstore"
@@ -30,7 +28,7 @@ type uploader struct {
 type uploadBuffers struct{ object, batches []byte }
 
 func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []round.Copied, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(req.Timeout, 2*time.Minute)) // as long as release 0.4.0 waits
+	ctx, cancel := context.WithTimeout(ctx, req.Timeout)
 	defer cancel()
 	if err := s.checkSpace(); err != nil {
 		return nil, err
@@ -47,7 +45,7 @@ func (s *Service) upload(ctx context.Context, req round.CopyRequest) (copied []r
 		return nil, err
 	}
 	builder.Uncompressed = !s.cfg.Compresses
-	limit := min(cmp.Or(req.MaxBytes, archive.ObjectBytes), archive.UploadBytes())
+	limit := min(req.MaxBytes, archive.UploadBytes())
 	o := &object{Builder: builder, limit: limit, batches: buf.batches}
 	for _, r := range req.Ranges {
 		c, err := s.addRange(o, r)

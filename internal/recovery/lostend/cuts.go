@@ -26,7 +26,7 @@ func (r *Reconciler) reportCuts(ctx context.Context) {
 	var entered []cluster.LostEnd
 	for wait.Sleep(ctx, cutsEvery) {
 		cuts := r.Replicas.Cuts()
-		if slices.Equal(cuts, entered) || r.Register.o.Versions().Usable() < coord.VersionResets {
+		if slices.Equal(cuts, entered) {
 			continue
 		}
 		err := r.Register.enterCuts(ctx, cuts)

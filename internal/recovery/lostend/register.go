@@ -127,13 +127,9 @@ func (r *Register) read(ctx context.Context) error {
 
 // Enter stores lost ends. Latest knows them afterwards.
 func (r *Register) Enter(ends []cluster.LostEnd) error {
-	versions := r.o.Versions()
-	if versions.Usable() < coord.VersionMerge {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
-	l := coord.Loss{AtMs: r.o.Clock.Stamp(), ReportOnly: len(versions.Kafka) > 0}
+	l := coord.Loss{AtMs: r.o.Clock.Stamp(), ReportOnly: !r.o.Versions().OnlyKlamm()}
 	err := coord.Retry(ctx, func() error { return r.enter(ctx, l, ends) })
 	failedAt := time.Now()
 	r.o.Failures.NoteUntil(noteTask, err, func() bool { return time.Since(failedAt) > time.Minute }) // another broker leads

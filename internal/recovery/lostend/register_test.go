@@ -20,11 +20,11 @@ func TestALossLastsUntilItIsReconciledAndOld(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		ctx, store, version := t.Context(), memstore.New().Client(), int32(coord.VersionKafka4)
+		ctx, store := t.Context(), memstore.New().Client()
 		offsets := coord.Topic{Partitions: map[int32]cluster.ReplicaAssignment{0: {Replicas: []cluster.BrokerID{1}}}}
 		check(coord.CreateRecursive(ctx, store, coord.TopicPath(cluster.GroupOffsetsTopic), coord.EncodeTopic(offsets)))
 		r, err := OpenRegister(ctx, RegisterOptions{Store: store, Clock: clock.NewCompared(clock.Local{}, time.Time{}, func(time.Duration) {}),
-			Versions: func() coord.Versions { return coord.Versions{Stored: coord.ClusterVersion{Version: version}} }})
+			Versions: func() coord.Versions { return coord.Versions{} }})
 		check(err)
 		ends := make([]cluster.LostEnd, 2500)
 		for i := range ends {
@@ -39,9 +39,6 @@ func TestALossLastsUntilItIsReconciledAndOld(t *testing.T) {
 				t.Fatalf("%s: %d are listed, such as %+v; pending: %v", when, len(got), got[:min(len(got), 1)], r.AwaitsReset(0, "orders"))
 			}
 		}
-		check(r.Enter(ends))
-		want("before version 6", 0, false, false)
-		version = coord.VersionMerge
 		check(errors.Join(r.Enter(ends), r.Enter(ends)))
 		want("after a repeated entry", len(ends), true, true)
 		if r.AwaitsReset(0, "invoices") || len(r.List(func(string) bool { return false }, all)) > 0 {

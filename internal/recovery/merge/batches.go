@@ -35,9 +35,6 @@ const batchBytes = 512 << 10
 // A batcher turns the batches of a stand-in into those for one partition of the restored topic. It does no IO.
 type batcher struct {
 	plan *coord.MergePlan
-	// whole lets batches keep their bytes, and several be sent at once. Otherwise each is rebuilt and sent alone,
-	// because a leader of release 0.5.0 takes no more.
-	whole bool
 	// send appends batches if the partition is at a position, and returns when its ISR has them.
 	send func(after position, batches []byte) error
 
@@ -89,7 +86,7 @@ func (r *batcher) addBatch(b record.Batch, start int64) error {
 	case b.BaseOffset >= start && !last.isAfter(r.at):
 		r.records += int64(b.NumRecords)
 		return nil
-	case b.BaseOffset >= start && first.isAfter(r.at) && r.whole && b.CanMove():
+	case b.BaseOffset >= start && first.isAfter(r.at) && b.CanMove():
 		if err := r.closeBatch(); err != nil {
 			return err
 		}
@@ -178,7 +175,7 @@ func (r *batcher) closeBatch() error {
 		return err
 	}
 	r.ready, r.open, r.openBytes = append(r.ready, batch...), nil, 0
-	if !r.whole || len(r.ready) >= readBytes {
+	if len(r.ready) >= readBytes {
 		return r.flush()
 	}
 	return nil

@@ -25,7 +25,7 @@ func newTarget(t *testing.T) *target {
 	return &target{T: t, at: nowhere, fails: func() bool { return false }}
 }
 
-func (to *target) send(after position, batches []byte, several bool) error {
+func (to *target) send(after position, batches []byte) error {
 	batches = slices.Clone(batches)
 	if _, err := record.ValidateAccepted(batches, record.CreateTime, 0); err != nil || after != to.at {
 		to.Fatalf("batches after %v at %v: %v", after, to.at, err)
@@ -35,8 +35,8 @@ func (to *target) send(after position, batches []byte, several bool) error {
 			return errors.New("the leader has died")
 		}
 		b, rest, _ := record.NextBatch(batches)
-		if len(rest) > 0 && !several || b.BaseSequence < 0 || b.IsTransactional() || b.ProducerID != producerID {
-			to.Fatalf("a batch with %d bytes after it: %+v", len(rest), b.BatchHeader)
+		if b.BaseSequence < 0 || b.IsTransactional() || b.ProducerID != producerID {
+			to.Fatalf("a batch has the header %+v", b.BatchHeader)
 		}
 		batches, to.at, to.batches = rest, position{b.ProducerEpoch, b.LastSequence()}, append(to.batches, b)
 		err := b.ForEach(0, func(r *record.Record) error {
@@ -53,10 +53,9 @@ func (to *target) send(after position, batches []byte, several bool) error {
 const producerID = 99
 
 // copy makes one attempt with the logs of a stand-in.
-func (to *target) copy(plan coord.MergePlan, whole bool, start int64, logs ...[]byte) (int64, error) {
+func (to *target) copy(plan coord.MergePlan, start int64, logs ...[]byte) (int64, error) {
 	plan.ProducerID = producerID
-	r := &batcher{plan: &plan, whole: whole, sent: to.at, at: to.at,
-		send: func(after position, batches []byte) error { return to.send(after, batches, whole) }}
+	r := &batcher{plan: &plan, sent: to.at, at: to.at, send: to.send}
 	for n, log := range logs {
 		r.begin(int32(n))
 		if err := r.add(log, start); err != nil {
@@ -78,16 +77,20 @@ func batchOf(t *testing.T, o record.BuilderOptions, valueBytes int, keys ...stri
 	return raw
 }
 
-// Attempts alternate between the two kinds, as during an upgrade, so some begin inside a batch.
+// Some attempts have the records in batches of one, so others begin inside a batch, as after a copy by release 0.5.0.
 func TestInterruptedCopiesGiveEachRecordOnceAndInOrder(t *testing.T) {
 	for seed := range uint64(testsize.Pick(5, 40)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var want []string
 		logs := make([][]byte, 1+random.IntN(3))
+		singly := make([][]byte, len(logs))
 		for n := range logs {
 			for offset := int64(0); offset < 100; offset += 2 + random.Int64N(3) { // aborted batches leave gaps
 				keys := []string{fmt.Sprint(n, "/", offset), fmt.Sprint(n, "/", offset+1)}
 				logs[n] = append(logs[n], batchOf(t, record.BuilderOptions{BaseOffset: offset}, random.IntN(90_000), keys...)...)
+				for i, key := range keys {
+					singly[n] = append(singly[n], batchOf(t, record.BuilderOptions{BaseOffset: offset + int64(i)}, 1, key)...)
+				}
 				want = append(want, keys...)
 			}
 		}
@@ -95,7 +98,7 @@ func TestInterruptedCopiesGiveEachRecordOnceAndInOrder(t *testing.T) {
 		to.fails = func() bool { return random.IntN(3) == 0 }
 		var records int64
 		for records == 0 {
-			records, _ = to.copy(coord.MergePlan{}, random.IntN(2) == 0, 0, logs...)
+			records, _ = to.copy(coord.MergePlan{}, 0, [][][]byte{logs, singly}[random.IntN(2)]...)
 		}
 		if !slices.Equal(to.keys, want) || int(records) != len(want) {
 			t.Errorf("seed %d: %d records %v, want %v", seed, records, to.keys, want)
@@ -112,7 +115,7 @@ func TestBatchesAreCopiedWholeUnlessTheyLackRecords(t *testing.T) {
 	compacted.AppendAt(9, 1000, []byte("f"), nil)
 	withGap, _ := compacted.Build() // without a codec it cannot fail
 	to := newTarget(t)
-	records, err := to.copy(coord.MergePlan{}, true, 1,
+	records, err := to.copy(coord.MergePlan{}, 1,
 		slices.Concat(batchOf(t, record.BuilderOptions{}, 1, "deleted", "b"), committed, withGap))
 	if want := []string{"b", "c", "d", "e", "f"}; err != nil || records != 5 || !slices.Equal(to.keys, want) {
 		t.Fatalf("got %d records %v, %v, want %v", records, to.keys, err, want)
@@ -129,7 +132,7 @@ func TestBatchesThatProducersSendAgainAreLeftOut(t *testing.T) {
 	inTopic, _, _ := record.NextBatch(idempotent(500, 0, "equal"))
 	plan := coord.MergePlan{Retried: map[int32][]string{0: {fingerprint(&inTopic)}}, Unacked: map[int32]int64{0: 5}}
 	to := newTarget(t)
-	_, err := to.copy(plan, true, 1, slices.Concat(
+	_, err := to.copy(plan, 1, slices.Concat(
 		batchOf(t, record.BuilderOptions{}, 1, "deleted", "first"),
 		idempotent(2, 1, "equal"), idempotent(3, 1, "equal"), idempotent(4, 1, "acked"), idempotent(5, 1, "unacked"),
 		batchOf(t, record.BuilderOptions{BaseOffset: 6}, 1, "acks=1")))

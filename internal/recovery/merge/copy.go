@@ -89,7 +89,7 @@ func (c *copier) copyPartition(ctx context.Context, from, to int32, at *position
 	if q.Leader, err = c.leaderOf(to); err != nil {
 		return err
 	}
-	q.Holder, q.Whole = holder.Broker, c.o.CopiesWhole()
+	q.Holder, q.Whole = holder.Broker, true
 	if slices.Contains(holder.Equals, q.Leader) {
 		q.Holder = q.Leader
 	}
@@ -116,9 +116,6 @@ func (c *copier) copyPartition(ctx context.Context, from, to int32, at *position
 }
 
 func (c *copier) step(ctx context.Context, q stepRequest) (resp stepResponse, err error) {
-	if !q.Whole {
-		return c.takeStep(ctx, q)
-	}
 	if err := c.steps.Acquire(ctx, 1); err != nil {
 		return resp, err
 	}

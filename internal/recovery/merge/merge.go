@@ -40,7 +40,6 @@ type Options struct {
 	BootID   string // of the machine; may be empty
 
 	IsController   func() bool
-	CopiesWhole    func() bool // reports whether all leaders take steps, and several batches in a request
 	CreateTopic    func(ctx context.Context, c *topics.Creation, validateOnly bool)
 	NextProducerID func(done func(id int64, code cluster.ErrorCode))
 	Withhold       func(topic string) (groups []string, _ error) // asks the group coordinator of this broker

@@ -51,7 +51,7 @@ func (j *job) moveReaders(ctx context.Context, r coord.Reservation) error {
 		var offsets []int64
 		q := locateRequest{Topic: j.name, TopicID: r.TopicID, ProducerID: plan.ProducerID, Readers: byLeader[leader]}
 		if _, err := j.call(ctx, leader, klammapi.MergeLocatePath, q, nil, &offsets); peers.IsNotServed(err) {
-			continue
+			continue // the leader runs release 0.6.0
 		} else if err != nil {
 			return err
 		}

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/volume"
-	"klamm/internal/broker/peers"
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
 	"klamm/internal/klammapi"
@@ -72,8 +71,7 @@ func (s *Service) answerSpace(_ context.Context, q spaceRequest) (spaceResponse,
 	return resp, nil
 }
 
-// spaces has the responses of the live brokers. That of a broker of release 0.5.0, which does not know the request, is
-// empty. Its disks are not checked, because merges must work during an upgrade.
+// spaces has the responses of the live brokers.
 type spaces map[cluster.BrokerID]spaceResponse
 
 func (s *Service) askSpace(ctx context.Context, c topics.Copy) (spaces, error) {
@@ -99,8 +97,7 @@ func (s *Service) askSpace(ctx context.Context, c topics.Copy) (spaces, error) {
 		}
 		requests.Go(func() error {
 			var resp spaceResponse
-			err := client.Call(ctx, id, klammapi.MergeSpacePath, q, &resp)
-			if err != nil && !peers.IsNotServed(err) {
+			if err := client.Call(ctx, id, klammapi.MergeSpacePath, q, &resp); err != nil {
 				return err
 			}
 			mu.Lock()

@@ -17,7 +17,7 @@ func TestACopyCountsOnTheVolumeOfEachReplica(t *testing.T) {
 		1: {Volumes: []volumeRoom{{ID: "a", Holds: map[int32]bool{0: true}}, {ID: "b", TakesNew: true}, {ID: "c", TakesNew: true}}},
 		2: {Volumes: []volumeRoom{{ID: "shared", TakesNew: true}}},
 		3: {Volumes: []volumeRoom{{ID: "shared", TakesNew: true}}},
-		4: {}, // an earlier release
+		4: {}, // without a volume
 	}
 	got := map[string]int64{}
 	for id, d := range all.demands(map[int32]logSize{0: {Bytes: 1}, 1: {Bytes: 10}, 2: {Bytes: 20}}, restored) {

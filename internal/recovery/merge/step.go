@@ -10,14 +10,13 @@ import (
 )
 
 // A stepRequest asks for the copy of the next batches from a partition of the stand-in. It has all the state of that
-// copy, so any broker can take the step. That is the leader, unless it may run release 0.5.0. So the records cross the
-// network at most once on their way to it.
+// copy, so the leader can take the step. The records then cross the network at most once on their way to it.
 type stepRequest struct {
 	Holder cluster.BrokerID
 	Read   readRequest
 	// Plan only has the entries of this partition. Retried lacks the batches that earlier steps have left out.
 	Plan  coord.MergePlan
-	Whole bool // batches only get new headers where that is possible
+	Whole bool // always set: without it, a leader of release 0.6.0 would rebuild each batch
 
 	Leader    cluster.BrokerID
 	Topic     string
@@ -38,14 +37,10 @@ type stepBuffers struct{ read, ready []byte }
 
 var freeBuffers = sync.Pool{New: func() any { return &stepBuffers{read: make([]byte, readBytes)} }}
 
-func (s *Service) answerStep(ctx context.Context, q stepRequest) (stepResponse, error) {
+func (s *Service) answerStep(ctx context.Context, q stepRequest) (resp stepResponse, err error) {
 	if err := s.confirmRetried(q); err != nil {
-		return stepResponse{}, err
+		return resp, err
 	}
-	return s.takeStep(ctx, q)
-}
-
-func (s *Service) takeStep(ctx context.Context, q stepRequest) (resp stepResponse, err error) {
 	buffers := freeBuffers.Get().(*stepBuffers)
 	defer freeBuffers.Put(buffers)
 	var batches []byte
@@ -67,7 +62,7 @@ func (s *Service) takeStep(ctx context.Context, q stepRequest) (resp stepRespons
 		}
 		return err
 	}
-	to := &batcher{plan: &q.Plan, whole: q.Whole, send: send, sent: q.After, at: q.After, ready: buffers.ready[:0]}
+	to := &batcher{plan: &q.Plan, send: send, sent: q.After, at: q.After, ready: buffers.ready[:0]}
 	to.begin(q.Read.Source.Partition)
 	err = to.add(batches, resp.Start)
 	buffers.ready = to.ready

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/broker/peers"
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
 )
@@ -16,8 +15,8 @@ import (
 const withholdTimeout = 2 * time.Second
 
 // Withhold passes a group.Withhold to all group coordinators, and returns the groups whose members may still have a
-// partition of the topic, sorted. It leaves out coordinators that are offline or run an earlier release. With an error,
-// it returns the groups of the other coordinators.
+// partition of the topic, sorted. It leaves out coordinators that are offline. With an error, it returns
+// the groups of the other coordinators.
 func (s *Service) Withhold(ctx context.Context, topic string) (holding []string, _ error) {
 	im := s.o.Topics.Image()
 	offsets, hasGroups := im.Topic(cluster.GroupOffsetsTopic)
@@ -40,5 +39,5 @@ func (s *Service) Withhold(ctx context.Context, topic string) (holding []string,
 		requests.Go(func() { errs[i] = client.Call(ctx, broker, klammapi.MergeWithholdPath, topic, &groups[i]) })
 	}
 	requests.Wait()
-	return slices.Sorted(slices.Values(slices.Concat(groups...))), cmp.Or(slices.DeleteFunc(errs, peers.IsNotServed)...)
+	return slices.Sorted(slices.Values(slices.Concat(groups...))), cmp.Or(errs...)
 }

@@ -54,8 +54,8 @@ func (s *Downloads) checkDisks() error {
 // roomTimeout is the time that a broker gets to say whether it has room.
 const roomTimeout = 10 * time.Second
 
-// askForRoom returns the problems of brokers. One that refuses the question, as klamm 0.4.0 does, checks its room when
-// it begins to download. Only the controller's broker asks.
+// askForRoom returns the problems of brokers. One that fails to answer the question checks its room when it
+// begins to download. Only the controller's broker asks.
 func (s *Restorer) askForRoom(ctx context.Context, needs map[cluster.BrokerID][]need) map[cluster.BrokerID]string {
 	if !s.o.IsController() {
 		return nil

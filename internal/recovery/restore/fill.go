@@ -15,7 +15,6 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
-	"klamm/internal/coord"
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
@@ -37,7 +36,6 @@ type FillerOptions struct {
 	Topics   *metadata.Cache
 	Replicas *replica.Manager
 	Backup   *bucket.Access
-	Versions func() coord.Versions
 }
 
 // Filler runs the fills of one broker, one at a time. The logs have their progress, so a restart loses nothing. It is
@@ -64,7 +62,6 @@ func (f *Filler) offlineReplicas(topic string) (all []offlineReplica, changing e
 	if !f.o.Topics.Image().HasBroker(f.o.Broker) {
 		return nil, errors.New("the broker does not know its replicas yet; try again")
 	}
-	savesRest := f.o.Versions().Usable() >= coord.VersionResets
 	for t := range f.o.Topics.Image().Topics() {
 		for _, partition := range t.Partitions {
 			isOffline := partition.Leader == cluster.NoBroker && slices.Contains(partition.Replicas, f.o.Broker)
@@ -77,7 +74,7 @@ func (f *Filler) offlineReplicas(topic string) (all []offlineReplica, changing e
 				changing = fmt.Errorf("the leader of %s is changing; try again", tp)
 			case local != nil && local.Log.TopicID() == t.ID:
 				saved := replicaCopy{tp: tp, id: t.ID, cfg: local.Log.Config()}
-				all = append(all, offlineReplica{log: local.Log, guard: local.Guard, saved: saved, savesRest: savesRest})
+				all = append(all, offlineReplica{log: local.Log, guard: local.Guard, saved: saved})
 			}
 		}
 	}
@@ -123,9 +120,6 @@ func (f *Filler) isDone(r offlineReplica) bool {
 
 // Plan compares this broker's replicas of partitions without a leader with the backup.
 func (f *Filler) Plan(ctx context.Context, q klammapi.BucketFill, sees func(string) bool) ([]klammapi.OfflineReplica, error) {
-	if err := bucket.CheckVersion(f.o.Versions(), "a fill"); err != nil {
-		return nil, err
-	}
 	replicas, err := f.offlineReplicas(q.Topic)
 	if err != nil || len(replicas) == 0 {
 		return nil, err
@@ -154,9 +148,6 @@ func (f *Filler) Plan(ctx context.Context, q klammapi.BucketFill, sees func(stri
 
 // Begin starts a fill, unless one is running.
 func (f *Filler) Begin(q klammapi.BucketFill) error {
-	if err := bucket.CheckVersion(f.o.Versions(), "a fill"); err != nil {
-		return err
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.isRunning {

@@ -14,8 +14,6 @@ type offlineReplica struct {
 	log    *commitlog.Log
 	guard  func(step func() error) error // runs a step during which the replica gets no other role
 	copied archive.Span                  // of the whole copy
-	// savesRest is set from coord.VersionResets on. An earlier release would drop the rest of an unfinished fill.
-	savesRest bool
 
 	// If it lacks records, the log becomes saved, followed by rest unless that is nil.
 	lacksRecords bool
@@ -60,7 +58,7 @@ func (r *offlineReplica) closeHolesBelow(offset int64) {
 	c := round.Compare(r.saved.Partition, round.Log{Start: r.log.LogStartOffset(), End: r.log.LogEndOffset(),
 		Epochs: r.log.Epochs(), Holes: r.log.Holes()})
 	end := min(offset, c.SharedEnd)
-	r.lacksRecords = max(c.Lost.From, commitlog.DeletedBelow(r.log)) < end && (r.savesRest || end >= r.log.LogEndOffset())
+	r.lacksRecords = max(c.Lost.From, commitlog.DeletedBelow(r.log)) < end
 	r.rest, r.saved.Partition = commitlog.RestFrom(r.log, end), copyBelow(r.saved.Partition, end)
 }
 

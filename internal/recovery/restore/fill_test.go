@@ -14,7 +14,7 @@ import (
 
 // offline returns the plan for a replica that stays without a leader.
 func (r *rig) offline(log *commitlog.Log, saved archive.Partition) offlineReplica {
-	o := offlineReplica{log: log, guard: func(step func() error) error { return step() }, savesRest: true,
+	o := offlineReplica{log: log, guard: func(step func() error) error { return step() },
 		saved: replicaCopy{tp: first, id: topicID, cfg: log.Config()}}
 	r.must(o.compare(saved))
 	return o
@@ -95,13 +95,6 @@ func TestACopyWithoutRecordsOnlyMovesAnEmptyLog(t *testing.T) {
 func TestAFillClosesAHoleAndKeepsTheRecordsBeyondTheCopy(t *testing.T) {
 	r := newRig(t)
 	log, saved := r.logWithHole("o0 o0 o0 o0 o0", 1), r.newCopy("c0 c0 c0")
-
-	early := offlineReplica{log: log}
-	r.must(early.compare(saved))
-	if early.lacksRecords {
-		t.Error("the fill takes records out of the log, although an earlier release would drop them")
-	}
-
 	r.must(r.fill(r.offline(log, saved), false))
 	r.wantLog("o0 c0 c0 o0 o0")
 }

@@ -11,8 +11,6 @@ import (
 
 // lostEndNodes returns the nodes that enter all partitions of a point as logs that have lost their ends. So the groups
 // of the restored cluster lose their members, whose positions may be beyond the point.
-//
-// It does not wait for the cluster's version, which rises too late for the first commit. klamm 0.4.0 ignores the nodes.
 func lostEndNodes(p *archive.Point, topics map[string]coord.Topic) (nodes []coord.Node) {
 	var ends []cluster.LostEnd
 	for _, name := range slices.Sorted(maps.Keys(topics)) {

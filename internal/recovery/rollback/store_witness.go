@@ -52,7 +52,7 @@ type storePosition struct {
 	// by it, although it changes with the store's address.
 	origin int64
 	change int64  // the number of the store's latest change
-	store  uint64 // coord.StoreID; 0 if a release before 0.3.0 wrote the file. These ignore it.
+	store  uint64 // coord.StoreID; 0 if a release before 0.3.0 wrote the file.
 }
 
 func (m storePosition) encode(clusterID string) []byte {

@@ -22,8 +22,6 @@ func (s *Service) Erasure(ctx context.Context, id cluster.TopicID) (*coord.Erasu
 	return found[0].Erasure, nil
 }
 
-func (s *Service) hasErasures() bool { return s.o.Versions().Usable() >= coord.VersionMerge }
-
 // copyErasure returns a copy for a number of partitions. e may be nil.
 func copyErasure(e *coord.Erasure, partitions int) *coord.Erasure {
 	c := &coord.Erasure{Starts: make([]int64, partitions), Ends: make([]int64, partitions),

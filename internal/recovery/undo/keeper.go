@@ -30,14 +30,10 @@ func partitionOf(l *commitlog.Log) partition {
 func (s *Service) Terms(ctx context.Context, logs []*commitlog.Log) (func(*commitlog.Log) commitlog.Terms, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	var v view
 	var deposed map[*commitlog.Log]bool
-	var err error
-	if s.o.Versions().Stored.Version >= coord.VersionKafka4 { // before that there are no entries
-		v, err = s.readWithSettings(ctx)
-		if err == nil {
-			deposed, err = s.deposedFrom(ctx, logs)
-		}
+	v, err := s.readWithSettings(ctx)
+	if err == nil {
+		deposed, err = s.deposedFrom(ctx, logs)
 	}
 	if err != nil {
 		v = s.journal.known() // only for the order in which records give way

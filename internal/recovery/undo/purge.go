@@ -44,12 +44,7 @@ func (s *Service) Purge(ctx context.Context, c Caller, q klammapi.UndoRequest) (
 		}
 	}
 	var erased int // partitions
-	switch {
-	case e.of.TopicID == "":
-	case !s.hasErasures():
-		r.Notes = append(r.Notes, "A purge only rewrites and compacts segments once the cluster has the version of klamm "+
-			coord.ReleaseOf(coord.VersionMerge)+". See: klamm cluster version")
-	default:
+	if e.of.TopicID != "" {
 		if erased, err = s.partitionsOf(ctx, e.of.topicID()); err != nil {
 			return r, err
 		}

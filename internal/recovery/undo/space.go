@@ -202,7 +202,7 @@ func (s *Service) storeClaims(ctx context.Context, x *topicClaims) error {
 			case x.claims[e.ID] == nil:
 			case at < 0 || d.Entries[at].State != e.State:
 				return errOvertaken
-			case s.o.Versions().HasPartialUndo() && d.giveUpBelow(at, x.claims[e.ID]):
+			case d.giveUpBelow(at, x.claims[e.ID]):
 				if e.GivenUpBelow[x.id.String()] == nil {
 					reduced = append(reduced, e)
 				}

@@ -46,7 +46,7 @@ var errDeposed = errors.New("the coordination store has another leader or leader
 
 // storeStarts writes the moves of topics, if the cluster has stored starts.
 func (s *Service) storeStarts(ctx context.Context, byTopic map[string]*move) {
-	if len(byTopic) == 0 || !s.o.Versions().HasStoredStarts() {
+	if len(byTopic) == 0 || !s.o.Versions().HasSafeDefaults() {
 		return
 	}
 	var all []*move

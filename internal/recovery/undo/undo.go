@@ -50,7 +50,7 @@ type Options struct {
 	Replicas Replicas
 	Groups   lag.Reader
 	ACLs     *authorizer.Authorizer
-	// Versions must not block. Entries are only made if all brokers run a release that has them.
+	// Versions must not block. Entries are only made if all brokers run klamm.
 	Versions func() coord.Versions
 	// Retention returns the time of the trash. Locked is log.trash.locked.
 	Retention func() time.Duration
@@ -96,14 +96,14 @@ func (s *Service) now() time.Time { return s.o.Logs.Clock().Now() }
 // records are still there.
 func (s *Service) earliest() time.Time { return time.UnixMilli(s.o.Logs.AgeMillis()) }
 
-func (s *Service) isOn() bool { return s.o.Versions().IsLikeKafka4() }
+func (s *Service) isOn() bool { return s.o.Versions().OnlyKlamm() }
 
 // whyOff returns the reason why no entries are made, or "".
 func (s *Service) whyOff() string {
 	if s.isOn() {
 		return ""
 	}
-	return cmp.Or(s.o.Versions().Require(coord.VersionKafka4, "An undo").Message, "An undo needs klamm on all brokers.")
+	return cmp.Or(s.o.Versions().Require(coord.MinVersion, "An undo").Message, "An undo needs klamm on all brokers.")
 }
 
 // Keeps reports whether changes of offsets and ACLs get entries. The Service may be nil.

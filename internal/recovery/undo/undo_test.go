@@ -55,21 +55,17 @@ func TestAnUndoNeedsTheACLsOfAllItsChanges(t *testing.T) {
 	})
 }
 
-func TestThereAreNoEntriesBesideKafkaOrOlderReleases(t *testing.T) {
-	for _, v := range []coord.Versions{
-		{Stored: coord.ClusterVersion{Version: coord.VersionStored}},
-		{Stored: coord.ClusterVersion{Version: coord.VersionKafka4},
-			Kafka: map[cluster.BrokerID]coord.Support{9: {Running: true}}},
-	} {
-		withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
-			b.o.Versions = func() coord.Versions { return v }
-			<-time.After(sharedFor)
-			w.deleteRecords(3)
-			b.set("retention.ms", "1")
-			w.want(len(b.pending()) == 1 && b.log.LogStartOffset() == 3 && !b.Keeps(), "the entries are %v", b.pending())
-			w.wantError(b.undo(q.ID), "An undo needs")
-		})
-	}
+func TestThereAreNoEntriesBesideKafka(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
+		b.o.Versions = func() coord.Versions {
+			return coord.Versions{Kafka: map[cluster.BrokerID]coord.Support{9: {Running: true}}}
+		}
+		<-time.After(sharedFor)
+		w.deleteRecords(3)
+		b.set("retention.ms", "1")
+		w.want(len(b.pending()) == 1 && b.log.LogStartOffset() == 3 && !b.Keeps(), "the entries are %v", b.pending())
+		w.wantError(b.undo(q.ID), "An undo needs")
+	})
 }
 
 func TestNothingIsDeletedWithoutTheStore(t *testing.T) {
@@ -114,23 +110,16 @@ func TestAReplicaThatMissedAnUndoKeepsItsRecordsBeyondTheEntry(t *testing.T) {
 }
 
 func TestRecordsThatAFullDiskHasRemovedAreNotOffered(t *testing.T) {
-	for _, version := range []int32{coord.VersionKafka4, coord.VersionMerge} {
-		withHidden(t, func(w *world, leader *broker, q klammapi.UndoRequest) {
-			b := w.brokers[1]
-			b.o.Versions = func() coord.Versions { return coord.Versions{Stored: coord.ClusterVersion{Version: version}} }
-			w.must(b.log.TruncateFullyAndStartAt(1))
-			b.GaveWay(commitlog.EarlyRemoval{Topic: "t"})
-			w.must(b.storeRemovals(w.Context(), leader.journal.known(), maps.Clone(b.removals)))
-			r, err := leader.Apply(w.Context(), anybody, q)
-			if version == coord.VersionKafka4 {
-				w.wantError(err, "was purged")
-				return
-			}
-			w.must(errors.Join(err, leader.undo(q.ID)))
-			w.want(strings.Contains(fmt.Sprint(r.Notes), "t-0 below offset 1"), "the notes are %v", r.Notes)
-			w.want(leader.log.LogStartOffset() == 1, "the start is %d", leader.log.LogStartOffset())
-		})
-	}
+	withHidden(t, func(w *world, leader *broker, q klammapi.UndoRequest) {
+		b := w.brokers[1]
+		w.must(b.log.TruncateFullyAndStartAt(1))
+		b.GaveWay(commitlog.EarlyRemoval{Topic: "t"})
+		w.must(b.storeRemovals(w.Context(), leader.journal.known(), maps.Clone(b.removals)))
+		r, err := leader.Apply(w.Context(), anybody, q)
+		w.must(errors.Join(err, leader.undo(q.ID)))
+		w.want(strings.Contains(fmt.Sprint(r.Notes), "t-0 below offset 1"), "the notes are %v", r.Notes)
+		w.want(leader.log.LogStartOffset() == 1, "the start is %d", leader.log.LogStartOffset())
+	})
 }
 
 func TestAFloodOfChangesKeepsTheFirstOne(t *testing.T) {

@@ -22,12 +22,9 @@ func checkName(name string, versions func() (coord.Versions, error)) error {
 	if err != nil {
 		return err
 	}
-	if len(v.Kafka) > 0 {
+	if !v.OnlyKlamm() {
 		return fmt.Errorf("resource name %q %w while the brokers %v are not known to run klamm, because Kafka would "+
 			"ignore the ACL. Start klamm on them, or use another name", name, ErrName, slices.Sorted(maps.Keys(v.Kafka)))
-	}
-	if e := v.Require(coord.VersionResets, "Such an ACL"); e.Failed() {
-		return fmt.Errorf("resource name %q %w yet. %s", name, ErrName, e.Message)
 	}
 	return nil
 }

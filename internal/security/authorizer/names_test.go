@@ -19,11 +19,8 @@ func put(t *testing.T, s coord.Store, path string, data []byte) {
 	}
 }
 
-func version(n int32) []byte { return coord.EncodeClusterVersion(coord.ClusterVersion{Version: n}) }
-
 func TestNamesWithASlashHaveTheirOwnACLs(t *testing.T) {
 	inBubble(t, func(ctx context.Context, s coord.Store, one, two *Authorizer) {
-		put(t, s, coord.ClusterVersionPath, version(coord.VersionResets))
 		denied := rule(acl.Group, "team/secret", acl.Literal, alice, acl.Read)
 		denied.Permission = acl.Deny
 		created(t, one.Create(ctx, []acl.Binding{denied,
@@ -55,25 +52,15 @@ func TestNamesWithASlashHaveTheirOwnACLs(t *testing.T) {
 }
 
 func TestASlashIsRefusedWhileABrokerWouldIgnoreTheACL(t *testing.T) {
-	for want, c := range map[string]struct {
-		version int32
-		klamm   *coord.KlammRegistration
-	}{
-		"upgrade the brokers [3] to klamm 0.6.0": {coord.VersionMerge, &coord.KlammRegistration{Version: coord.VersionMerge}},
-		"klamm.cluster.version.max":              {coord.VersionMerge, &coord.KlammRegistration{Version: coord.KlammVersion}},
-		"Kafka would ignore the ACL":             {coord.VersionResets, nil},
-	} {
-		inBubble(t, func(ctx context.Context, s coord.Store, one, _ *Authorizer) {
-			put(t, s, coord.ClusterVersionPath, version(c.version))
-			put(t, s, coord.BrokerPath(3), coord.EncodeBroker(coord.BrokerNode{Klamm: c.klamm}))
-			errs := one.Create(ctx, []acl.Binding{rule(acl.Group, "a/b", acl.Literal, alice, acl.Read),
-				rule(acl.Group, "a", acl.Literal, alice, acl.Read)})
-			if !errors.Is(errs[0], ErrName) || !strings.Contains(errs[0].Error(), want) || errs[1] != nil {
-				t.Errorf("the results are %v, want %s", errs, want)
-			}
-			if got := one.Find(everything(acl.Group)); len(got) != 1 {
-				t.Errorf("the ACLs are %v", got)
-			}
-		})
-	}
+	inBubble(t, func(ctx context.Context, s coord.Store, one, _ *Authorizer) {
+		put(t, s, coord.BrokerPath(3), coord.EncodeBroker(coord.BrokerNode{}))
+		errs := one.Create(ctx, []acl.Binding{rule(acl.Group, "a/b", acl.Literal, alice, acl.Read),
+			rule(acl.Group, "a", acl.Literal, alice, acl.Read)})
+		if !errors.Is(errs[0], ErrName) || !strings.Contains(errs[0].Error(), "Kafka would ignore the ACL") || errs[1] != nil {
+			t.Errorf("the results are %v", errs)
+		}
+		if got := one.Find(everything(acl.Group)); len(got) != 1 {
+			t.Errorf("the ACLs are %v", got)
+		}
+	})
 }

@@ -34,7 +34,7 @@ func bucketCopy(s *Server, r *request, _ struct{}) (any, error) {
 	return s.Bucket.CopyOf(r, r.args["topic"], r.Sees)
 }
 
-// deletedInBucket also answers without a backup. So status 404 means that the broker is of an earlier release.
+// deletedInBucket also answers without a backup.
 func (s *Server) deletedInBucket(r *request) (any, error) {
 	if s.Bucket.Status(r.Sees) == nil {
 		return klammapi.BucketDeleted{}, nil

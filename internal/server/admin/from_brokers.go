@@ -16,8 +16,8 @@ func backupHandler(serve func(*bucket.Service, context.Context, []byte) ([]byte,
 	return func(s *Server, r *request) (any, error) { return respond(serve(s.Bucket, r, r.Body)) }
 }
 
-// mergeHandler returns an error as text, because release 0.5.0 shows the body as it is. The status is always 503, so
-// that the refusal of a third broker does not pass for this one's.
+// mergeHandler returns an error as text. The status is always 503, so that the refusal of a third broker does not pass
+// for this one's.
 func mergeHandler(serve func(*merge.Service, context.Context, []byte) ([]byte, error)) handler {
 	return func(s *Server, r *request) (any, error) {
 		body, err := serve(s.Merges, r, r.Body)

@@ -16,15 +16,11 @@ import (
 
 func (s *Server) retired(r *request) (any, error) { return coord.ReadRetired(r, s.Store) }
 
-// retire keeps new replicas away from a broker. Every broker creates topics, so all must know the mark.
+// retire keeps new replicas away from a broker.
 func (s *Server) retire(r *request) (any, error) {
 	id, err := r.broker()
 	if err != nil {
 		return nil, err
-	}
-	gate := coord.VersionGate{Store: s.Store}
-	if e := gate.Require(r, coord.VersionStored, "The removal of a broker"); e.Failed() {
-		return nil, &klammapi.Refusal{Status: http.StatusPreconditionFailed, Text: e.Message}
 	}
 	return done{}, coord.SetRetired(r, s.Store, id, true)
 }

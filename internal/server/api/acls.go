@@ -115,8 +115,8 @@ func (h *Handlers) handleCreateACLs(ctx context.Context, r *wire.Request) {
 			// Kafka's brokers compare the host as text, so there a rule for a range would match no client.
 			verdicts[i] = cluster.Errorf(cluster.InvalidRequest, "host %q is a range of addresses: Kafka's brokers on the same ZooKeeper would ignore the ACL", b.Host)
 		case b.Operation == acl.TwoPhaseCommit && (h.d.LikeKafka39 || !h.d.LikeKafka4()):
-			verdicts[i] = cluster.Errorf(cluster.InvalidRequest, "Kafka 3 and klamm 0.3.0 cannot read an ACL with "+
-				"TWO_PHASE_COMMIT. It needs a cluster on etcd with version %d", coord.VersionKafka4)
+			verdicts[i] = cluster.Errorf(cluster.InvalidRequest, "Kafka 3 cannot read an ACL with "+
+				"TWO_PHASE_COMMIT. It needs a cluster on etcd")
 		default:
 			rules, of = append(rules, b), append(of, i)
 		}

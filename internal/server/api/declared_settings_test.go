@@ -73,12 +73,8 @@ var declarativeTools = map[string]func(b *testBroker, declared map[string]string
 var ownValues = map[string]string{protection: "true", config.ProtectionEndsKey: "4000000000000",
 	config.ProtectionSuspendedKey: "1", config.BucketCopyKey: "false", "trash.retention.ms": "604800000"}
 
-func withTopicOfVersion(t *testing.T, version int32, f func(b *testBroker)) {
+func withTopicOnKlamm(t *testing.T, f func(b *testBroker)) {
 	inBubble(t, nil, func(b *testBroker) {
-		stored := coord.EncodeClusterVersion(coord.ClusterVersion{Version: version})
-		if err := coord.EnsurePath(b.ctx, b.ctl.store, coord.ClusterVersionPath, stored); err != nil {
-			t.Fatal(err)
-		}
 		b.topic("t", []cluster.BrokerID{0})
 		node := coord.EncodeBroker(coord.BrokerNode{Klamm: &coord.KlammRegistration{Version: coord.KlammVersion}})
 		for id := range cluster.BrokerID(3) {
@@ -99,7 +95,7 @@ func TestOwnValuesHasEachOwnSetting(t *testing.T) {
 func TestADeclarativeToolConvergesAndKeepsWhatKlammHasSet(t *testing.T) {
 	for name, reconcile := range declarativeTools {
 		t.Run(name, func(t *testing.T) {
-			withTopicOfVersion(t, coord.VersionResets, func(b *testBroker) {
+			withTopicOnKlamm(t, func(b *testBroker) {
 				b.alter(1, changes(brokerResource, "", set("deletion.protection.topics", "t"), set("log.trash.retention.ms", "5000")))
 				b.configChanges()
 				declared := map[string]string{"retention.ms": "1000"}
@@ -123,7 +119,7 @@ func TestADeclarativeToolConvergesOnEachOwnSettingThatItDeclares(t *testing.T) {
 	defaults := map[string]string{protection: "false", config.BucketCopyKey: "true", "trash.retention.ms": "86400000"}
 	for name, reconcile := range declarativeTools {
 		t.Run(name, func(t *testing.T) {
-			withTopicOfVersion(t, coord.VersionResets, func(b *testBroker) {
+			withTopicOnKlamm(t, func(b *testBroker) {
 				for _, declared := range []map[string]string{defaults, ownValues, defaults, ownValues, {}} {
 					reconcile(b, declared)
 					same(t, false, reconcile(b, declared))
@@ -139,7 +135,7 @@ func TestADeclarativeToolConvergesOnEachOwnSettingThatItDeclares(t *testing.T) {
 
 // MirrorMaker removes each setting that has its default in the source topic.
 func TestOnlyKlammsToolsRemoveASettingThatTheyHaveSet(t *testing.T) {
-	withTopicOfVersion(t, coord.VersionResets, func(b *testBroker) {
+	withTopicOnKlamm(t, func(b *testBroker) {
 		b.asKlammTool(func() { b.do(7, createRequest(1000, newTopic("u", 1, 1, withConfig(protection, ptr("true"))))) })
 		same(t, []string{"NONE"}, b.alter(1, changes(topicResource, "u", unset(protection), unset(config.DeclaredKey))))
 		b.alter(1, changes(topicResource, "u", unset(protection)))
@@ -150,22 +146,9 @@ func TestOnlyKlammsToolsRemoveASettingThatTheyHaveSet(t *testing.T) {
 }
 
 func TestWritingAllSettingsBackExemptsNoTopicFromALaterPattern(t *testing.T) {
-	withTopicOfVersion(t, coord.VersionResets, func(b *testBroker) {
+	withTopicOnKlamm(t, func(b *testBroker) {
 		b.replaceSettings(b.settingsFrom())
 		b.alter(1, changes(brokerResource, "", set("deletion.protection.topics", "*")))
 		wantProtected(t, b.deletes(6, "t"), "deletion.protection.topics")
-	})
-}
-
-func TestNoListOfDeclaredSettingsIsStoredForAnEarlierVersion(t *testing.T) {
-	withTopicOfVersion(t, coord.VersionMerge, func(b *testBroker) {
-		b.asKlammTool(func() { b.alter(1, changes(topicResource, "t", set(protection, "true"))) })
-		b.alter(1, changes(topicResource, "t", set(config.DeclaredKey, "")))
-		var reads coord.Reads
-		own := reads.TopicSettings("t")
-		if err := reads.Do(b.ctx, b.ctl.store); err != nil {
-			t.Fatal(err)
-		}
-		same(t, map[string]string{protection: "true"}, own.Value.Config)
 	})
 }

@@ -63,7 +63,8 @@ type Deps struct {
 	// LikeKafka39 offers clients no newer versions than Kafka 3.9 in ZooKeeper mode, so that clients see no difference
 	// between brokers.
 	LikeKafka39 bool
-	// LikeKafka4 is coord.Versions.IsLikeKafka4. NewLink is only called while it is true.
+	// LikeKafka4 reports whether no broker of Kafka 3 can become the controller, so that Kafka 4's rules apply. NewLink is
+	// only called while it is true.
 	LikeKafka4 func() bool
 	NewLink    func(LinkOptions) ControllerLink
 	// DerivedFeatures returns the levels of the features that follow from the brokers, and that nobody can set.

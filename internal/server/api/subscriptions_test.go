@@ -16,7 +16,7 @@ import (
 const subscriptionResource = kmsg.ConfigResourceTypeClientMetrics
 
 func TestASubscriptionExistsWhileItHasSettings(t *testing.T) {
-	withTopicOfVersion(t, coord.VersionResets, func(b *testBroker) {
+	withTopicOnKlamm(t, func(b *testBroker) {
 		told, names := audited(b), []string{"..", "<default>", "a/b ü"}
 		for _, name := range names {
 			same(t, []string{"NONE"}, b.alter(1, changes(subscriptionResource, name, set("metrics", "a., b."))))
@@ -54,7 +54,7 @@ func TestASubscriptionExistsWhileItHasSettings(t *testing.T) {
 }
 
 func TestBadSubscriptionsGetKafkasErrors(t *testing.T) {
-	withTopicOfVersion(t, coord.VersionResets, func(b *testBroker) {
+	withTopicOnKlamm(t, func(b *testBroker) {
 		for _, c := range []struct{ name, key, value, want string }{
 			{"", "metrics", "*", "INVALID_REQUEST Subscription name can't be empty"},
 			{"s", "nope", "1", "INVALID_REQUEST Unknown client metrics configuration: nope"},
@@ -76,10 +76,11 @@ func TestBadSubscriptionsGetKafkasErrors(t *testing.T) {
 	})
 }
 
-func TestASubscriptionWaitsForTheClustersVersion(t *testing.T) {
-	withTopicOfVersion(t, coord.VersionMerge, func(b *testBroker) {
+func TestASubscriptionWaitsUntilKafkaHasLeft(t *testing.T) {
+	withTopicOnKlamm(t, func(b *testBroker) {
+		b.put(coord.Set(coord.BrokerPath(2), coord.EncodeBroker(coord.BrokerNode{}), coord.AnyVersion))
 		got := b.alter(1, changes(subscriptionResource, "s", set("metrics", "*")))[0]
-		if !strings.HasPrefix(got, "POLICY_VIOLATION A subscription to client metrics needs version 7") {
+		if !strings.HasPrefix(got, "POLICY_VIOLATION A subscription to client metrics needs klamm on all brokers") {
 			t.Error(got)
 		}
 		same(t, []string{"NONE"}, b.alter(1, changes(subscriptionResource, "s", unset("metrics"))))

@@ -79,7 +79,7 @@ func TestTheLastFollowerLeadsWhileItHasAllRecords(t *testing.T) {
 			}
 		}},
 
-		"before all brokers know of it": {o: Options{NoEligible: true}, leader: cluster.NoBroker},
+		"unless all brokers know of it": {o: Options{NoEligible: true}, leader: cluster.NoBroker},
 		"after a power cut":             {after: func(w *World) { w.PowerCut(4) }, leader: cluster.NoBroker},
 		"without its disk":              {after: func(w *World) { w.LoseDisk(4) }, leader: cluster.NoBroker},
 		"without a segment":             {after: func(w *World) { w.LoseSegments(4) }, leader: cluster.NoBroker},

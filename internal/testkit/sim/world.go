@@ -50,7 +50,7 @@ type Options struct {
 	NamedTopics bool
 	// MinISR is the broker default of min.insync.replicas.
 	MinISR int
-	// NoEligible is a cluster version without eligible replicas.
+	// NoEligible turns eligible replicas off, as a broker of Kafka in the cluster does.
 	NoEligible bool
 	// OnZooKeeper is a store that Kafka's controllers may use.
 	OnZooKeeper bool

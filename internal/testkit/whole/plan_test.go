@@ -158,6 +158,7 @@ type plan struct {
 	hasOldTransactions            bool
 	freesLate, isEncrypted        bool
 	longestOutage                 time.Duration
+	isBesideKafka                 bool // the brokers take their store for a ZooKeeper in which Kafka has a broker
 
 	moreGroups                        []groupType
 	hasLastingProducer, hasLeaderAcks bool

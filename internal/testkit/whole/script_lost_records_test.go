@@ -17,6 +17,8 @@ import (
 
 const electedEarly violationKind = "a replica leads while an absent one has more records"
 
+var withoutEligibleReplicas = plan{isBesideKafka: true, brokerSettings: "min.insync.replicas=2"}
+
 func (m *machine) halveOrders() {
 	m.w.eachSegment("orders", func(key string, f vfs.File) {
 		if strings.HasPrefix(key, m.host()+"/") {
@@ -45,14 +47,17 @@ func (t *topic) checkStaysOffline() {
 
 // It happens to each broker, so also to the last leader, which is the first replica of one partition and the last of
 // the other.
-func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) { loseEachDiskWhileStopped(t, "") }
-
-func TestAStoppedClusterWithoutEligibleReplicasSurvivesALostDisk(t *testing.T) {
-	loseEachDiskWhileStopped(t, "klamm.cluster.version.max=5 min.insync.replicas=2")
+func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) {
+	loseEachDiskWhileStopped(t, plan{})
 }
 
-func loseEachDiskWhileStopped(t *testing.T, brokerSettings string) {
-	simulate(t, plan{brokerSettings: brokerSettings, topicSettings: oneSegment}, func(w *world) {
+func TestAStoppedClusterWithoutEligibleReplicasSurvivesALostDisk(t *testing.T) {
+	loseEachDiskWhileStopped(t, withoutEligibleReplicas)
+}
+
+func loseEachDiskWhileStopped(t *testing.T, p plan) {
+	p.topicSettings = oneSegment
+	simulate(t, p, func(w *world) {
 		orders := w.newTopic("orders")
 		orders.assign(map[int32][]int32{0: {1, 2, 3}, 1: {3, 2, 1}})
 		for _, stop := range []func(*machine){(*machine).kill, (*machine).shutDown} {
@@ -72,7 +77,7 @@ func loseEachDiskWhileStopped(t *testing.T, brokerSettings string) {
 
 // Without eligible replicas, the controller's own min.insync.replicas would prove that the two others have all records.
 func TestRecordsThatOneBrokerWasAllowedToAcceptAloneAreNotGivenUp(t *testing.T) {
-	simulate(t, plan{brokerSettings: "klamm.cluster.version.max=5 min.insync.replicas=2"}, func(w *world) {
+	simulate(t, withoutEligibleReplicas, func(w *world) {
 		orders, last := w.newTopic("orders"), w.broker(1)
 		orders.produce(100)
 		w.request("lower the minimum of broker 1", func(ctx context.Context, client *kgo.Client) error {

@@ -20,6 +20,11 @@ type store struct {
 
 func newStore() *store { return &store{engine: memstore.New()} }
 
+// addKafka adds a registration that cannot be decoded. Brokers take it for one of Kafka, but give it no replicas.
+func (s *store) addKafka() {
+	must(0, coord.EnsurePath(context.Background(), s.engine.Client(), coord.BrokerPath(99), []byte("Kafka")))
+}
+
 // connect returns a client that calls beforeWrite just before each of its writes.
 func (s *store) connect(beforeWrite func()) *storeClient {
 	c := &storeClient{s.engine.Client(), s.engine}

@@ -57,7 +57,9 @@ func (w *world) newTopic(name string) *topic {
 	t.mergeAppends = make(chan *machine)
 	w.addTopic(t)
 	t.create()
-	t.configureShareGroup()
+	if !w.plan.isBesideKafka { // which has no share groups
+		t.configureShareGroup()
+	}
 	return t
 }
 

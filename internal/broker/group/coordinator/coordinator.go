@@ -39,7 +39,8 @@ type Options struct {
 	// SawNewGroup is called for each record of a consumer group or a share group that is loaded or written. It must not
 	// block.
 	SawNewGroup func()
-	// HasLiveResets is coord.Versions.HasLiveResets. Without them, a live commit is an ordinary one.
+	// HasLiveResets reports whether every broker that could become a group's coordinator would finish a reset of its
+	// positions. One of Kafka would leave the members without their partitions, so a live commit is then an ordinary one.
 	HasLiveResets func() bool
 }
 

@@ -163,7 +163,7 @@ func (c *Coordinator) report(err error) {
 type lasting struct{ error }
 
 func (c *Coordinator) upkeep(ctx context.Context) error {
-	if e := c.o.Versions().Require(coord.VersionResets, "it"); e.Failed() {
+	if e := c.o.Versions().Require(coord.MinVersion, "it"); e.Failed() {
 		c.resign()
 		return lasting{errors.New(strings.TrimSuffix(e.Message, "."))}
 	}

@@ -35,14 +35,6 @@ type State struct {
 	Mixed bool
 }
 
-// OfCluster returns the state of a cluster that Kafka's brokers cannot join, from the version of that cluster.
-func OfCluster(version int32) State {
-	if version < coord.VersionTransactions {
-		return State{Epoch: -1, Mixed: true}
-	}
-	return State{Level: 2}
-}
-
 // Finder determines the version from the registered brokers. It is safe for concurrent use.
 type Finder struct {
 	store   coord.Store
@@ -133,7 +125,7 @@ func summarise(brokers coord.Registrations) (registrations, error) {
 			return out, fmt.Errorf("read %s: %w", b.Path, b.Err)
 		}
 		out.newest = max(out.newest, b.Stat.Czxid)
-		if b.Malformed || b.Value.Klamm == nil || b.Value.Klamm.Version < coord.VersionTransactions {
+		if b.Malformed || b.Value.Klamm == nil {
 			out.others = strconv.Itoa(int(id))
 		}
 	}

@@ -46,8 +46,6 @@ type Broker struct {
 type Roster struct {
 	Brokers   []Broker // by id
 	Migration string   // describes a migration to KRaft; empty if there is none
-	// Version is why the cluster's version does not allow a move; empty if it does.
-	Version string
 }
 
 // Broker returns a broker, or the zero value.
@@ -97,7 +95,7 @@ func (r Roster) Objection(m Move) string {
 	case m.To.IsSingle() && len(r.Brokers) > 1:
 		return "the cluster has several brokers, so its etcd needs members with addresses; name them with --members"
 	}
-	return r.Version
+	return ""
 }
 
 func (b Broker) objection(m Move) string {

@@ -246,16 +246,12 @@ func readRoster(ctx context.Context, s coord.Store, id string) (out roster, _ er
 		}
 	}
 	controller, migration := reads.Presence(coord.ControllerPath), reads.Presence(coord.MigrationPath)
-	version := coord.Read(&reads, coord.ClusterVersionPath, coord.DecodeClusterVersion)
 	if err := reads.Do(ctx, s); err != nil {
 		return out, err
 	}
 	out.controller = controller.Stat.EphemeralOwner
 	if migration.Exists() {
 		out.Migration = coord.MigrationPath + " shows that the cluster is migrating to KRaft"
-	}
-	if version.Value.Version < coord.VersionStored {
-		out.Version = fmt.Sprintf("a migration needs version %d of the cluster, which has version %d; see klamm cluster version", coord.VersionStored, version.Value.Version)
 	}
 	for _, b := range slices.Sorted(maps.Keys(brokers)) {
 		switch n := brokers[b]; {
@@ -282,9 +278,10 @@ func runningBroker(id cluster.BrokerID, registration *coord.Found[coord.BrokerNo
 	return b
 }
 
-// olderRelease names the release of a version that cannot follow a move. It returns "" for the others.
+// olderRelease names the release of a version that would go on with the former store, because nothing keeps it from
+// starting. It returns "" for the others.
 func olderRelease(version int32) string {
-	if version >= coord.VersionStored {
+	if !coord.IgnoresClusterVersion(version) {
 		return ""
 	}
 	return "klamm " + coord.ReleaseOf(version)

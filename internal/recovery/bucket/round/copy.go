@@ -22,7 +22,7 @@ type CopyRequest struct {
 	// Probe is an object that the leader must find. Otherwise its bucket is not the controller's.
 	Probe  archive.Key
 	Ranges []Range
-	// MaxBytes and Timeout limit the batches of the object and the time for it. Release 0.4.0 sends neither.
+	// MaxBytes and Timeout limit the batches of the object and the time for it.
 	MaxBytes int
 	Timeout  time.Duration
 }

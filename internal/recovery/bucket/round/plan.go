@@ -27,8 +27,6 @@ type conditions struct {
 	history time.Duration
 	lost    map[archive.Key]bool
 	prune   *pruning // may be nil
-	// savesRecopies is false while an earlier release may become the controller, which would delete their objects.
-	savesRecopies bool
 }
 
 func (c *conditions) isLost(e archive.Extent) bool { return c.lost[e.Object] }
@@ -155,9 +153,6 @@ func (u *update) result() archive.Partition {
 		p.AsOfMs = 0
 	case p.End == m.End:
 		p.AsOfMs = u.began.UnixMilli()
-	}
-	if !u.savesRecopies {
-		p.Recopy = archive.Recopy{}
 	}
 	p.Compacted = min(m.CompactedBelow, p.End)
 	if p.Compacted > 0 {

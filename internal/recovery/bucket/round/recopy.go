@@ -89,7 +89,7 @@ func (u *update) planRecopy() *task {
 		t.end = extents[i].To // less has to be replaced now, but only whole extents can be
 	}
 	t.shared = len(t.added) == 0 && to >= countPieces(extents) && t.bytesLeft() < pieceBytes && u.prune.allowsTails(m.Topic)
-	if t.shared || !u.savesRecopies {
+	if t.shared {
 		t.mustReach = t.end
 	}
 	u.copy.Recopy = archive.Recopy{Cause: r.Cause, Epoch: m.Epoch, Compacted: t.compactedBelow}

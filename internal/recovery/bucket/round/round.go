@@ -39,8 +39,6 @@ type Writer struct {
 	// Horizon returns the time before which points expire.
 	Horizon  func() time.Time
 	Interval time.Duration // bucket.interval.ms
-	// SavesRecopies reports whether the cluster's version allows archive.Recopy in a point.
-	SavesRecopies func() bool
 	// Serial makes one effect follow the other, so that a simulation can be replayed.
 	Serial bool
 
@@ -94,7 +92,7 @@ func (w *Writer) Round(ctx context.Context) (*archive.Point, error) {
 		}
 	}
 	copies := &copying{Writer: w, cut: c, base: base, conditions: conditions{began: c.began,
-		history: w.Now().Sub(w.Horizon()), lost: lost, prune: prune, savesRecopies: w.SavesRecopies()}}
+		history: w.Now().Sub(w.Horizon()), lost: lost, prune: prune}}
 	if err := copies.plan(ctx, node.Tried); err != nil {
 		return nil, err
 	}

@@ -33,7 +33,6 @@ type sim struct {
 
 	recordTime time.Duration // of the upload of one offset
 	prunes     bool
-	isOld      bool // the cluster has the version of release 0.4.0
 	busy       bool // the world goes on between effects
 	effects    int
 	faultAt    func(effect int) fault
@@ -82,7 +81,7 @@ func (s *sim) newWriter() *Writer {
 	p := &ports{soundBucket: s.bucket, sim: s}
 	return &Writer{ClusterID: "c", URL: "u", Bucket: archive.Plain(p), Store: faultyStore{s.store, p}, Cluster: p, Serial: true,
 		Now: func() time.Time { return s.now }, Horizon: s.horizon, Random: s.rand.Uint64,
-		Interval: time.Minute, SavesRecopies: func() bool { return !s.isOld }}
+		Interval: time.Minute}
 }
 
 // cycle runs a round and a collection, whatever their errors.
@@ -294,7 +293,7 @@ func TestRandomFaults(t *testing.T) {
 	t.Parallel()
 	for seed := range *seedsFlag {
 		s := newSim(t, seed)
-		s.isOld, s.prunes = seed%5 == 4, seed%4 >= 2
+		s.prunes = seed%4 >= 2
 		if seed%2 == 1 { // uploads take several rounds
 			s.room, s.recordTime = 3, 2*time.Second
 		}
