@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/coord"
 	"klamm/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -74,7 +75,7 @@ func (b *broker) fill(release string) {
 		}
 	}
 	for _, topic := range []string{"orders", "deleted", "payments"} {
-		_, err := admin.CreateTopic(ctx, 2, 1, map[string]*string{"max.message.bytes": kadm.StringPtr("54321")}, topic)
+		_, err := admin.CreateTopic(ctx, 2, -1, map[string]*string{"max.message.bytes": kadm.StringPtr("54321")}, topic)
 		b.must(err)
 		write(c, topic, records)
 	}
@@ -159,6 +160,46 @@ func TestWhatEachReleaseHasStoredOpensWhole(t *testing.T) {
 	}
 }
 
+// The addresses of a cluster are in its data, so each release writes a new one. The last two brokers stop without a
+// quorum, and leave their registrations behind.
+func TestAStoppedClusterOfEachReleaseOpensWhole(t *testing.T) {
+	for _, release := range releases(t) {
+		t.Run(release, func(t *testing.T) {
+			old := testcluster.Releases[release].Build(t)
+			var settings []string
+			bucket := t.TempDir()
+			if hasWaysBack(release) {
+				settings = bucketSettings("file://" + bucket)
+			}
+			brokers := threeBrokers(t, [3]testcluster.Program{old, old, old}, settings...)
+			one, two, three := brokers[0], brokers[1], brokers[2]
+			one.fill(release)
+			for _, b := range brokers {
+				b.Stop()
+				b.Program = testcluster.Klamm
+			}
+
+			startTogether(brokers[:2])
+			one.wantIn("cluster version", fmt.Sprint("has version ", coord.MinVersion))
+			three.Start()
+			one.wantIn("cluster version", fmt.Sprint("has version ", coord.KlammVersion))
+			one.mustRun("cluster health --wait --timeout 1m")
+			one.wantAll(release)
+			if hasWaysBack(release) {
+				one.awaitPoint()
+				one.wantIn("bucket verify file://"+bucket, "No damage")
+			}
+			one.wantIn("topic describe deleted -o json", `"copies": 3`)
+
+			one.mustRun("cluster health --wait --timeout 1m")
+			one.Stop()
+			two.read("orders", records+1)
+			two.read("deleted", records)
+			two.wantOffset("billing", "deleted", 0, 9)
+		})
+	}
+}
+
 func (b *broker) wantIn(line string, texts ...string) {
 	b.Helper()
 	out, err := b.run(line)
@@ -231,7 +272,9 @@ func TestTheVersionRisesWhenARetiredBrokerIsForgotten(t *testing.T) {
 	b.must(os.RemoveAll(filepath.Join(b.Dir, "data", "log")))
 	b.Set("broker.id=2")
 	b.Start()
-	b.wantIn("cluster version", "has version 3")
+	b.wantIn("cluster version", fmt.Sprint("has version ", coord.MinVersion))
 	b.wantIn("broker forget 1 --yes", "version no longer waits for broker 1")
-	b.eventually("the version rises", func() bool { return !strings.Contains(b.mustRun("cluster version"), "has version 3") })
+	b.eventually("the version rises", func() bool {
+		return strings.Contains(b.mustRun("cluster version"), fmt.Sprint("has version ", coord.KlammVersion))
+	})
 }

@@ -26,10 +26,14 @@ const (
 
 func (b *broker) bucketURL() string { return "file://" + filepath.Join(b.Dir, bucketDir) }
 
-// useBucket turns the backup on. Its restore points do not expire.
+// bucketSettings turn the backup on. Its restore points do not expire.
+func bucketSettings(url string) []string {
+	return []string{"bucket.url=" + url, "bucket.interval.ms=1000", "bucket.without.encryption=true", endlessHistory}
+}
+
 func (b *broker) useBucket() {
 	b.must(os.MkdirAll(filepath.Join(b.Dir, bucketDir), 0o755))
-	b.Set("bucket.url="+b.bucketURL(), "bucket.interval.ms=1000", "bucket.without.encryption=true", endlessHistory)
+	b.Set(bucketSettings(b.bucketURL())...)
 }
 
 // awaitPoint waits for a restore point that has all changes so far.

@@ -49,8 +49,9 @@ func (b *broker) fillZstd() {
 		}
 		return errors.Join(c.Flush(b.Context()), result.Err())
 	}
-	b.mustRun("topic create events -p 1")
-	b.mustRun("topic create gzipped -p 1")
+	for _, topic := range []string{"events", "gzipped"} { // with the same leader
+		b.mustRun("kafka-topics.sh --create --replica-assignment 1 --bootstrap-server " + b.Addr + " --topic " + topic)
+	}
 	b.eventually("the zstd batch is accepted", func() bool {
 		return write("gzipped", kgo.ProducerBatchCompression(kgo.GzipCompression())) == nil &&
 			write("events", kgo.WithCompressor(zstdStream{})) == nil
