@@ -34,7 +34,7 @@ func examineByBrokers(ctx context.Context, client *ops.Client, o *doctorOptions)
 	if err != nil {
 		return zkdoctor.Report{}, err
 	}
-	return reportOf(strings.Join(client.Brokers(), ","), state, found), nil
+	return reportOf(strings.Join(client.Conn.Brokers(), ","), state, found), nil
 }
 
 // checksMax limits the checks of a cluster that keeps changing.

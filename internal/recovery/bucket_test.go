@@ -325,7 +325,7 @@ func TestADirectoryMustBeShared(t *testing.T) {
 	}
 	s.Create("t", []int32{2})
 	s.awaitStatus("the cause", func(b *klammapi.Bucket) bool { return strings.Contains(b.Error, "file system that they share") })
-	err := s.Ops().Ask(t.Context(), klammapi.RoundPrefix+"cut", &struct{}{})
+	err := s.Ops().Conn.Ask(t.Context(), klammapi.RoundPrefix+"cut", &struct{}{})
 	if !ops.NotFound.Is(err) {
 		t.Errorf("a client pauses commits: %v", err)
 	}

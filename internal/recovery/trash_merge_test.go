@@ -129,7 +129,7 @@ func (a *accident) awaitWaiting(reason string) {
 	tools := a.Ops()
 	a.Await("the merge waits because "+reason, func() bool {
 		var running klammapi.RunningMerge
-		return tools.Ask(a.Context(), "/trash/merge/t", &running) == nil && strings.Contains(running.Waits, reason)
+		return tools.Conn.Ask(a.Context(), "/trash/merge/t", &running) == nil && strings.Contains(running.Waits, reason)
 	})
 }
 
@@ -411,7 +411,7 @@ func TestAMergeThatAnEarlierReleaseHasLeftLosesNoRecord(t *testing.T) {
 	a.Check(err)
 	a.Await("all records are copied", func() bool {
 		var running klammapi.RunningMerge
-		return a.Ops().Ask(t.Context(), "/trash/merge/t", &running) == nil && running.Records == 20 && running.Waits != ""
+		return a.Ops().Conn.Ask(t.Context(), "/trash/merge/t", &running) == nil && running.Records == 20 && running.Waits != ""
 	})
 	// With a partitioner in the plan, these positions do not prove that a partition has all earlier records.
 	r.Value.Merge.Plan.Partitioner = "Java"

@@ -70,7 +70,7 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 		c, err := ops.Open(ctx, s.brokers, kgo.SASL(scram.Auth{User: "bo", Pass: said[1]}.AsSha512Mechanism()))
 		if err == nil {
 			defer c.Close()
-			_, err = c.Cluster(ctx)
+			_, err = c.Conn.Cluster(ctx)
 		}
 		return err == nil
 	}) {

@@ -21,12 +21,12 @@ func TestToolsWaitOnlyOnceForANamedBrokerThatIsSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.Cluster(t.Context()); err != nil {
+	if _, err := c.Conn.Cluster(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2900*time.Millisecond) // less than the wait for one broker
 	defer cancel()
-	if _, err := c.Cluster(ctx); err != nil {
+	if _, err := c.Conn.Cluster(ctx); err != nil {
 		t.Error(err)
 	}
 }

@@ -19,7 +19,7 @@ func TestAClusterGetsItsRacksOneBrokerAtATime(t *testing.T) {
 	tools := s.Ops()
 	s.Await("the broker finds the same", func() bool {
 		var risks klammapi.TopicsAtRisk
-		return tools.Ask(t.Context(), "/topics-at-risk", &risks) == nil && risks.Racks.Misplaced["close"] == 1
+		return tools.Conn.Ask(t.Context(), "/topics-at-risk", &risks) == nil && risks.Racks.Misplaced["close"] == 1
 	})
 
 	balance, err := tools.PlanBalance(t.Context(), 0)

@@ -105,7 +105,7 @@ func showEachGroup(ctx context.Context, t *testing.T, c *ops.Client) {
 	if groups, err := c.Groups(ctx, ""); err != nil || len(groups) != 8 || groups[0].Behind != -1 {
 		t.Fatalf("the groups are %+v, with error %v", groups, err)
 	}
-	if silent := c.Silent(time.Time{}); !slices.Equal(silent, klammapi.Brokers{2}) {
+	if silent := c.Conn.Silent(time.Time{}); !slices.Equal(silent, klammapi.Brokers{2}) {
 		t.Errorf("the silent brokers are %v", silent)
 	}
 }
@@ -119,7 +119,7 @@ func TestToolsWorkBesideAFrozenBrokerAndNameItsMissingParts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetBrokerTimeout(time.Hour) // so the test fails if each call waits for the frozen broker
+	c.Conn.SetBrokerTimeout(time.Hour) // so the test fails if each call waits for the frozen broker
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	showEachGroup(ctx, t, c)
@@ -136,7 +136,7 @@ func TestToolsWorkBesideAFrozenBrokerAndNameItsMissingParts(t *testing.T) {
 
 	go answerOnlyGreetings(frozen)
 	if !testcluster.Poll(t, func() bool {
-		return strings.Contains(c.AskBroker(t.Context(), 2, "/identity", nil).Error(), "runs Apache Kafka")
+		return strings.Contains(c.Conn.AskBroker(t.Context(), 2, "/identity", nil).Error(), "runs Apache Kafka")
 	}) {
 		t.Error("the client does not ask the broker again when it continues")
 	}

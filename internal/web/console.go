@@ -116,7 +116,7 @@ func (l Listener) logIn(ctx context.Context, as console.Login) (*ops.Client, err
 		}
 		client, err := ops.Open(ctx, []string{l.dialAddress()}, append(base, login)...)
 		if err == nil {
-			if _, err = client.Cluster(ctx); err == nil { // the first request logs in
+			if _, err = client.Conn.Cluster(ctx); err == nil { // the first request logs in
 				return client, nil
 			}
 			client.Close()

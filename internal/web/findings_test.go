@@ -21,7 +21,7 @@ func TestTheControllerReportsAThrottleThatWasLeftOnAnotherBroker(t *testing.T) {
 	}
 	defer client.Close()
 	var web map[string]string
-	if err := client.Ask(t.Context(), "/console", &web); err != nil {
+	if err := client.Conn.Ask(t.Context(), "/console", &web); err != nil {
 		t.Fatal(err)
 	}
 	controller := &testbroker.Broker{Addr: c.Bootstrap[0], Web: "http://" + web["address"]}

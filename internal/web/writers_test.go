@@ -14,7 +14,7 @@ func TestANewTopicDoesNotInheritTheWritersOfItsName(t *testing.T) {
 	want := func(n int) {
 		t.Helper()
 		var writers []klammapi.Writer
-		s.Check(tools.AskBroker(t.Context(), 1, "/topics/orders/writers", &writers))
+		s.Check(tools.Conn.AskBroker(t.Context(), 1, "/topics/orders/writers", &writers))
 		if len(writers) != n {
 			t.Errorf("the writers are %v, want %d", writers, n)
 		}

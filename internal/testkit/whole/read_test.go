@@ -58,7 +58,7 @@ func (t *topic) awaitWrites() {
 
 func (t *topic) checkNoMergeWaits(ctx context.Context, tools *ops.Client) error {
 	var running *klammapi.RunningMerge
-	if err := tools.Ask(ctx, "/trash/merge/"+t.name, &running); err != nil || running == nil {
+	if err := tools.Conn.Ask(ctx, "/trash/merge/"+t.name, &running); err != nil || running == nil {
 		return err
 	}
 	return errors.New(running.Waits)

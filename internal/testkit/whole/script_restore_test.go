@@ -69,7 +69,7 @@ func TestTheDoctorGetsTheNotesOfALogWhoseTopicIsBeingDeleted(t *testing.T) {
 		orders.delete()
 		w.sleep(time.Second)
 		w.command("ask for the notes", func(ctx context.Context, tools *ops.Client) error {
-			return tools.AskBroker(ctx, m.id, "/noted-logs", &klammapi.NotedLogs{})
+			return tools.Conn.AskBroker(ctx, m.id, "/noted-logs", &klammapi.NotedLogs{})
 		})
 	})
 }

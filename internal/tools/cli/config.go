@@ -186,7 +186,7 @@ func settingKeys(in *input, t ops.Configurable) []string {
 	if in.client == nil {
 		return nil
 	}
-	if cluster, err := in.client.Cluster(in); err == nil && t.Broker < 0 {
+	if cluster, err := in.client.Conn.Cluster(in); err == nil && t.Broker < 0 {
 		t.Broker = cluster.Controller // the list for all brokers only has the keys that are set
 	}
 	all, _ := in.client.Settings(in, t) // no completion without an answer

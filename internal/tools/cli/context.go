@@ -244,7 +244,7 @@ func (in *input) open(brokers []string, commandConfig string) (*ops.Client, erro
 	if err != nil {
 		return nil, err
 	}
-	client.SetBrokerTimeout(silentBroker)
+	client.Conn.SetBrokerTimeout(silentBroker)
 	return client, nil
 }
 
@@ -254,9 +254,9 @@ const firstAnswerWait = 2 * time.Second
 // noteSilence starts the timer that explains a long wait for the first answer.
 func (e Env) noteSilence(client *ops.Client) *time.Timer {
 	return time.AfterFunc(firstAnswerWait, func() {
-		if client.Unanswered() {
+		if client.Conn.Unanswered() {
 			e.note("klamm: %s accepts connections, but has not answered for %v. Is this the client port of a broker? Still waiting; Ctrl-C ends.",
-				strings.Join(client.Brokers(), ","), firstAnswerWait)
+				strings.Join(client.Conn.Brokers(), ","), firstAnswerWait)
 		}
 	})
 }
@@ -370,7 +370,7 @@ func addContext(in *input) (*result, error) {
 			return nil, err
 		}
 	}
-	info, err := in.client.Cluster(in)
+	info, err := in.client.Conn.Cluster(in)
 	if err != nil {
 		return nil, err
 	}

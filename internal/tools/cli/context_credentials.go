@@ -69,7 +69,7 @@ func (in *input) advertisedBrokers(at clusterEntry) ([]string, error) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(in, in.timeout)
 	defer cancel()
-	cluster, err := client.Cluster(ctx)
+	cluster, err := client.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -262,7 +262,7 @@ func (in *input) followMove(id string) (*ops.Engines, error) {
 func (in *input) isSettled(e *ops.Engines) bool {
 	for _, b := range e.Brokers {
 		var s klammapi.Standing
-		if b.Generation != e.Generation || in.client.AskBroker(in, b.Broker, "/standing", &s) != nil || s.NotReady != "" {
+		if b.Generation != e.Generation || in.client.Conn.AskBroker(in, b.Broker, "/standing", &s) != nil || s.NotReady != "" {
 			return false
 		}
 	}

@@ -116,7 +116,7 @@ func (in *input) warnOfSilence(c Command) {
 	if c.Local || c.Changes || c.Untimed {
 		return
 	}
-	if silent := in.client.Silent(time.Time{}); len(silent) > 0 {
+	if silent := in.client.Conn.Silent(time.Time{}); len(silent) > 0 {
 		next := "klamm broker list"
 		if strings.HasPrefix(c.Path, "broker ") {
 			next = "klamm doctor"

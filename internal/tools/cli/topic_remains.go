@@ -34,7 +34,7 @@ func showRemains(in *input) (*result, error) {
 	if q.Key != nil && q.LastPurge {
 		return nil, &ops.Error{Kind: ops.Usage, Text: "--key finds all values of the key, so it takes no --last-purge"}
 	}
-	if _, err := in.client.Cluster(in); err != nil { // only the search may outlast --timeout
+	if _, err := in.client.Conn.Cluster(in); err != nil { // only the search may outlast --timeout
 		return nil, err
 	}
 	left, err := in.client.Remains(in.untimed, topic, q)

@@ -106,7 +106,7 @@ func access(r *request) builder {
 
 // liveBrokers returns nil if they are not known.
 func (r *request) liveBrokers() klammapi.Brokers {
-	cluster, err := r.client.Cluster(r)
+	cluster, err := r.client.Conn.Cluster(r)
 	if err != nil {
 		return nil
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -149,7 +151,7 @@ func readForm(w http.ResponseWriter, r *http.Request, m *ops.Meter) bool {
 func withNewClient(ctx context.Context, like *ops.Client, id string, do func(context.Context, *ops.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	c, err := like.Again(id)
+	c, err := like.Again(kgo.ClientID(id)) // brokers show it in their audit
 	if err != nil {
 		return err
 	}

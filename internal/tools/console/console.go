@@ -371,7 +371,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	out := newPageBuffer(r.Context(), se.client)
 	defer out.close()
 	empty := *f
-	early := func() *frame { return earlyFrame(empty, asked.parts, se.client.Awaited(versionsEvery/2)) }
+	early := func() *frame { return earlyFrame(empty, asked.parts, se.client.Conn.Awaited(versionsEvery/2)) }
 	collect := func() { s.fill(ctx, v, asked, f) }
 	if !isNavigation(r) {
 		collect()
@@ -461,7 +461,7 @@ func (s *Server) fillNow(ctx context.Context, v view, asked request, f *frame) {
 	var cancel context.CancelFunc
 	r.part, cancel = context.WithTimeout(ctx, partTimeout)
 	defer cancel()
-	cluster, err := r.client.Cluster(ctx)
+	cluster, err := r.client.Conn.Cluster(ctx)
 	if err != nil {
 		f.Failed = failure(err)
 		return
@@ -483,7 +483,7 @@ func (s *Server) fillNow(ctx context.Context, v view, asked request, f *frame) {
 	if f.Failed != nil && ops.NotFound.Is(f.Failed.cause) {
 		f.Failed = failure(r.client.ExplainMissing(r, f.Failed.cause))
 	}
-	f.Silent = r.client.Silent(began)
+	f.Silent = r.client.Conn.Silent(began)
 }
 
 func failure(err error) *failed {

@@ -40,7 +40,7 @@ type leaderRow struct {
 func controllerPage(r *request) builder {
 	report := begin(r, "report", func() (*ops.ControllerReport, error) { return r.client.Controller(r.part) })
 	t, standings := r.beginTraffic(), r.beginStandings()
-	cluster, unknown := r.client.Cluster(r)
+	cluster, unknown := r.client.Conn.Cluster(r)
 	return func() (any, error) {
 		counts, err := r.counts.get()
 		if err := cmp.Or(unknown, err); err != nil {

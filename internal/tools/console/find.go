@@ -40,7 +40,7 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 		if found, err := se.client.SelectTopics(ctx, klammapi.TopicQuery{Text: asked, Internal: true, Limit: hitsShown}); err == nil {
 			topics = found
 		}
-	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Cluster(ctx) }}
+	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Conn.Cluster(ctx) }}
 	var lost []hit
 	var unasked []ops.Unasked
 	if asked != "" {

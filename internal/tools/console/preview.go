@@ -218,7 +218,7 @@ func previewTopic(r *request) (any, error) {
 		args = append(args, key+"="+ops.Typed(key, t.Settings[key]))
 	}
 	p.Command = shell.Command("klamm topic create", args...)
-	if cluster, err := r.client.Cluster(r); err == nil && made.Copies < min(3, len(cluster.Brokers)) {
+	if cluster, err := r.client.Conn.Cluster(r); err == nil && made.Copies < min(3, len(cluster.Brokers)) {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("With %s, the loss of %s loses records. The cluster has enough brokers for more replicas.", klammapi.Plural(made.Copies, "replica"), klammapi.Plural(made.Copies, "disk")))
 	}
 	if strings.Contains(t.Name, ".") && strings.Contains(t.Name, "_") {

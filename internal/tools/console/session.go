@@ -113,11 +113,11 @@ func (s *sessions) open(ctx context.Context, l Login) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := client.Cluster(ctx); err != nil { // the first request logs in
+	if _, err := client.Conn.Cluster(ctx); err != nil { // the first request logs in
 		client.Close()
 		return nil, err
 	}
-	client.SetBrokerTimeout(partTimeout)
+	client.Conn.SetBrokerTimeout(partTimeout)
 	client.CountIn(s.o.Memory, clientName(l))
 	client.ForConsole(refreshEvery / 2)
 	se := &session{user: l.User, client: client, token: l.Token, records: client.NewTimelines(),
@@ -260,7 +260,7 @@ func (s *sessions) endRefused(ctx context.Context) {
 	s.mu.Unlock()
 	for key, se := range all {
 		err := withNewClient(ctx, se.client, "console", func(ctx context.Context, c *ops.Client) error {
-			_, err := c.Cluster(ctx)
+			_, err := c.Conn.Cluster(ctx)
 			return err
 		})
 		if ops.Denied.Is(err) {

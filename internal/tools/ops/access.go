@@ -20,9 +20,9 @@ import (
 // Rules returns the access rules, of one principal ("User:billing") if it is not "".
 func (c *Client) Rules(ctx context.Context, principal string) ([]klammapi.Rule, error) {
 	b := kadm.NewACLs().AnyResource().Allow().AllowHosts().Deny().DenyHosts().Operations().ResourcePatternType(kadm.ACLPatternAny)
-	resp, err := c.adm.DescribeACLs(ctx, b)
+	resp, err := c.Conn.Admin.DescribeACLs(ctx, b)
 	if err != nil {
-		return nil, c.failed("list ACLs", err)
+		return nil, c.Conn.Failed("list ACLs", err)
 	}
 	rules := []klammapi.Rule{}
 	for _, r := range resp {
@@ -122,9 +122,9 @@ func (c *Client) AddRules(ctx context.Context, rules []klammapi.Rule) error {
 		x.Principal, x.Host, x.Operation, x.PermissionType = r.Principal, cmp.Or(r.Host, "*"), op, perm
 		req.Creations = append(req.Creations, x)
 	}
-	resp, err := req.RequestWith(ctx, c.conn)
+	resp, err := req.RequestWith(ctx, c.Conn.Kafka)
 	if err != nil {
-		return c.failed("add ACLs", err)
+		return c.Conn.Failed("add ACLs", err)
 	}
 	for i, r := range resp.Results {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
@@ -148,9 +148,9 @@ func (c *Client) RemoveRules(ctx context.Context, rules []klammapi.Rule) (int, e
 		f.Principal, f.Host, f.Operation, f.PermissionType = &r.Principal, &host, op, perm
 		req.Filters = append(req.Filters, f)
 	}
-	resp, err := req.RequestWith(ctx, c.conn)
+	resp, err := req.RequestWith(ctx, c.Conn.Kafka)
 	if err != nil {
-		return 0, c.failed("remove ACLs", err)
+		return 0, c.Conn.Failed("remove ACLs", err)
 	}
 	gone := 0
 	for i, r := range resp.Results {

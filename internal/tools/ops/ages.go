@@ -64,13 +64,13 @@ func (c *Client) agesOf(ctx context.Context, positions []klammapi.Position) ages
 	if len(positions) == 0 {
 		return nil
 	}
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil
 	}
 	body, _ := json.Marshal(positions) // strings and numbers have no errors
 	out, mu := ages{}, sync.Mutex{}
-	c.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/ages", Body: body}, func(_ int32, answer func(any) error) {
+	c.Conn.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/ages", Body: body}, func(_ int32, answer func(any) error) {
 		var found []klammapi.Age
 		if answer(&found) != nil || len(found) != len(positions) {
 			return
@@ -86,6 +86,6 @@ func (c *Client) agesOf(ctx context.Context, positions []klammapi.Position) ages
 
 // lagAges returns the ages of the unread records in the answer of allLags.
 func (c *Client) lagAges(ctx context.Context, groups []listedGroup) ages {
-	out, _ := c.ages.get(c.reuse, func() (ages, error) { return c.agesOf(ctx, unreadOfAll(groups)), ctx.Err() })
+	out, _ := c.ages.get(c.Conn.reuse, func() (ages, error) { return c.agesOf(ctx, unreadOfAll(groups)), ctx.Err() })
 	return out
 }

@@ -15,7 +15,7 @@ import (
 
 // storedChanges reads the newest changes from the audit topic. It returns none if the topic does not exist.
 func (c *Client) storedChanges(ctx context.Context, n int) ([]klammapi.Change, error) {
-	details, err := c.adm.ListTopicsWithInternal(ctx, klammapi.AuditTopic)
+	details, err := c.Conn.Admin.ListTopicsWithInternal(ctx, klammapi.AuditTopic)
 	if d := details[klammapi.AuditTopic]; d.Topic == "" || errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
 		return nil, err
 	} else if d.Err != nil {

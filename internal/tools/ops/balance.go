@@ -67,7 +67,7 @@ func (c *Client) planBalance(ctx context.Context, t Target) (*Balance, error) {
 	dirs := c.askLogDirs(ctx, nil)
 	for _, d := range dirs {
 		if d.err != nil {
-			return nil, c.failed(fmt.Sprintf("ask broker %d for the sizes of its partitions", d.broker), d.err)
+			return nil, c.Conn.Failed(fmt.Sprintf("ask broker %d for the sizes of its partitions", d.broker), d.err)
 		}
 	}
 	plan, err := planOf(m.Brokers, topics, sizesOf(dirs), t)
@@ -105,7 +105,7 @@ type Unfinished struct {
 func (c *Client) Unfinished(ctx context.Context) Unfinished {
 	note, _, _ := c.keptThrottles(ctx)
 	retired, _ := c.Retired(ctx)
-	if live, err := c.Cluster(ctx); err == nil {
+	if live, err := c.Conn.Cluster(ctx); err == nil {
 		retired = without(retired, without(retired, live.Brokers))
 	}
 	return Unfinished{note != nil, retired}
@@ -117,13 +117,13 @@ const metadataDelay = 300 * time.Millisecond
 // settledMetadata returns the topics as they are after the running moves, and the number of these. It asks for the
 // moves well before the topics: a move that is only in the topics would look like a partition with more copies.
 func (c *Client) settledMetadata(ctx context.Context) (m kadm.Metadata, after kadm.TopicDetails, moving int, err error) {
-	moves, err := ListMoves(ctx, c.conn)
+	moves, err := ListMoves(ctx, c.Conn.Kafka)
 	if err != nil {
-		return m, nil, 0, c.failed("list reassignments", err)
+		return m, nil, 0, c.Conn.Failed("list reassignments", err)
 	}
 	wait.Sleep(ctx, metadataDelay) // if ctx ends, the next request fails
-	if m, err = c.adm.Metadata(ctx); err != nil {
-		return m, nil, 0, c.failed("ask for partitions", err)
+	if m, err = c.Conn.Admin.Metadata(ctx); err != nil {
+		return m, nil, 0, c.Conn.Failed("ask for partitions", err)
 	}
 	maps.DeleteFunc(m.Topics, func(_ string, t kadm.TopicDetail) bool { return t.Err != nil && len(t.Partitions) == 0 })
 	return m, withMoves(m.Topics, moves), len(moves.Sorted()), nil

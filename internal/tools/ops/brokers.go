@@ -70,7 +70,7 @@ const lastAddressTimeout = 2 * time.Second
 func (c *Client) LastAddress(ctx context.Context, id int32) (address string) {
 	ctx, cancel := context.WithTimeout(ctx, lastAddressTimeout)
 	defer cancel()
-	_ = c.Ask(ctx, fmt.Sprintf("/brokers/%d/address", id), &address) // Kafka does not know it
+	_ = c.Conn.Ask(ctx, fmt.Sprintf("/brokers/%d/address", id), &address) // Kafka does not know it
 	return address
 }
 
@@ -84,12 +84,12 @@ func noBroker(id int32, all []klammapi.Broker) error {
 
 // brokerFailed is failed for a request to one broker. It names a broker that is not running.
 func (c *Client) brokerFailed(ctx context.Context, id int32, action string, err error) error {
-	return cmp.Or(c.notRunning(ctx, id), c.failed(action, err))
+	return cmp.Or(c.notRunning(ctx, id), c.Conn.Failed(action, err))
 }
 
 // notRunning returns an error if the cluster is known to have no running broker with this id.
 func (c *Client) notRunning(ctx context.Context, id int32) error {
-	live, err := c.Cluster(ctx)
+	live, err := c.Conn.Cluster(ctx)
 	if err != nil || slices.Contains(live.Brokers, id) {
 		return nil
 	}
@@ -100,10 +100,10 @@ func (c *Client) notRunning(ctx context.Context, id int32) error {
 // Kafka it is a guess from the requests that the broker supports.
 func (c *Client) Runs(ctx context.Context, id int32) string {
 	var own klammapi.Release
-	if c.AskBroker(ctx, id, "/broker", &own) == nil {
+	if c.Conn.AskBroker(ctx, id, "/broker", &own) == nil {
 		return strings.TrimSpace("klamm " + own.Version)
 	}
-	versions, _ := c.adm.ApiVersions(ctx) // a broker that does not answer has no version
+	versions, _ := c.Conn.Admin.ApiVersions(ctx) // a broker that does not answer has no version
 	if v, ok := versions[id]; ok && v.Err == nil {
 		guess := strings.NewReplacer("between ", "", " and ", " to ", "at least ", "from ", "v", "").Replace(v.VersionGuess())
 		return "Kafka " + guess
@@ -151,7 +151,7 @@ func (c *Client) ChangedBrokerSettings(ctx context.Context, broker int32) ([]Set
 func (c *Client) describeBroker(ctx context.Context, broker int32, kind kmsg.ConfigResourceType, noun string) (configs []kmsg.DescribeConfigsResponseResourceConfig, err error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: strconv.Itoa(int(broker))}}
-	resp, err := c.readFrom(ctx, broker, req)
+	resp, err := c.Conn.readFrom(ctx, broker, req)
 	if err != nil {
 		return nil, c.brokerFailed(ctx, broker, fmt.Sprintf("ask broker %d for its %s", broker, noun), err)
 	}
@@ -178,9 +178,9 @@ func (c *Client) SetLogLevel(ctx context.Context, broker int32, logger, level st
 	}
 	res.Configs = append(res.Configs, set)
 	req.Resources = append(req.Resources, res)
-	resp, err := c.conn.Broker(int(broker)).RetriableRequest(ctx, req)
+	resp, err := c.Conn.Kafka.Broker(int(broker)).RetriableRequest(ctx, req)
 	if err != nil {
-		return c.failed("change the log level", err)
+		return c.Conn.Failed("change the log level", err)
 	}
 	for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
@@ -259,9 +259,9 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 		}
 		return f, nil
 	}
-	m, err := c.adm.Metadata(ctx)
+	m, err := c.Conn.Admin.Metadata(ctx)
 	if err != nil {
-		return nil, c.failed("ask for partitions", err)
+		return nil, c.Conn.Failed("ask for partitions", err)
 	}
 	m.Topics.EachPartition(func(p kadm.PartitionDetail) {
 		if slices.Equal(p.ISR, []int32{id}) {
@@ -287,7 +287,7 @@ func (c *Client) Forget(ctx context.Context, f *BrokerRemoval) error {
 		}
 	}
 	if len(f.Leftovers)+len(f.Trash) > 0 || f.IsMember {
-		if err := c.change(ctx, fmt.Sprintf("/brokers/%d/leftovers", f.Broker), nil); err != nil {
+		if err := c.Conn.change(ctx, fmt.Sprintf("/brokers/%d/leftovers", f.Broker), nil); err != nil {
 			return err
 		}
 	}

@@ -18,16 +18,16 @@ import (
 // Bucket returns the state of the backup, with the downloads of all brokers added up.
 func (c *Client) Bucket(ctx context.Context) (*klammapi.Bucket, error) {
 	b := new(klammapi.Bucket)
-	if err := c.Ask(ctx, "/bucket", b); err != nil || len(b.Downloads) == 0 {
+	if err := c.Conn.Ask(ctx, "/bucket", b); err != nil || len(b.Downloads) == 0 {
 		return b, err
 	}
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var mu sync.Mutex
 	others := slices.DeleteFunc(slices.Clone(cluster.Brokers), func(id int32) bool { return id == cluster.Controller })
-	c.askConcurrently(ctx, others, wire.OwnRequest{Path: "/bucket"}, func(id int32, answer func(any) error) {
+	c.Conn.AskConcurrently(ctx, others, wire.OwnRequest{Path: "/bucket"}, func(id int32, answer func(any) error) {
 		var there klammapi.Bucket
 		err := answer(&there)
 		mu.Lock()
@@ -52,21 +52,6 @@ func addDownload(sum *klammapi.BucketDownload, broker int32, of []klammapi.Bucke
 	}
 }
 
-// bucketWait is the time that a broker may need to read a restore point.
-const bucketWait = 30 * time.Second
-
-func (c *Client) askBucket(ctx context.Context, path string, q, into any) error {
-	return c.askBucketOn(ctx, -1, path, q, into)
-}
-
-func (c *Client) askBucketOn(ctx context.Context, broker int32, path string, q, into any) error {
-	body, err := json.Marshal(q)
-	if err != nil {
-		return err
-	}
-	return c.ownRequest(ctx, broker, &wire.OwnRequest{Path: path, Body: body, WaitMs: int32(bucketWait.Milliseconds())}, into)
-}
-
 // ListBucket returns the topics of the backup, or the restore points of one.
 func (c *Client) ListBucket(ctx context.Context, q klammapi.BucketQuery) (*klammapi.BucketList, error) {
 	const waitMs = 600_000 // the broker reads every restore point
@@ -75,19 +60,19 @@ func (c *Client) ListBucket(ctx context.Context, q klammapi.BucketQuery) (*klamm
 		return nil, err
 	}
 	list := new(klammapi.BucketList)
-	return list, c.ownRequest(ctx, -1, &wire.OwnRequest{Path: "/bucket/list", Body: body, WaitMs: waitMs}, list)
+	return list, c.Conn.Send(ctx, -1, &wire.OwnRequest{Path: "/bucket/list", Body: body, WaitMs: waitMs}, list)
 }
 
 // PlanBucketRestore describes the restoration of a topic from the bucket.
 func (c *Client) PlanBucketRestore(ctx context.Context, q klammapi.BucketRestore) (*klammapi.BucketTopic, error) {
 	plan := new(klammapi.BucketTopic)
-	return plan, c.askBucket(ctx, "/bucket/plan", q, plan)
+	return plan, c.Conn.Query(ctx, -1, "/bucket/plan", q, plan)
 }
 
 // BeginBucketRestore carries out a plan, with its topic and its point. The brokers go on by themselves.
 func (c *Client) BeginBucketRestore(ctx context.Context, q klammapi.BucketRestore, plan *klammapi.BucketTopic) error {
 	q.Topic, q.At = plan.SourceID, plan.Point
-	return c.askBucket(ctx, "/bucket/restore/"+plan.Name, q, plan)
+	return c.Conn.Query(ctx, -1, "/bucket/restore/"+plan.Name, q, plan)
 }
 
 const bucketPoll = 200 * time.Millisecond
@@ -99,7 +84,7 @@ const brokersGoOn = "the brokers go on, and klamm backup status shows how far th
 func (c *Client) pollBucket(ctx context.Context, afterwards string,
 	check func(context.Context, *klammapi.Bucket) (done bool, _ error)) error {
 	for heard := time.Now(); ; wait.Sleep(ctx, bucketPoll) {
-		step, cancel := context.WithTimeout(ctx, bucketWait)
+		step, cancel := context.WithTimeout(ctx, QueryWait)
 		b, err := c.Bucket(step)
 		done := false
 		if err == nil {
@@ -145,23 +130,23 @@ func (c *Client) AwaitBucketRestore(ctx context.Context, t *klammapi.BucketTopic
 
 // PlanAdoption returns the records that only the bucket has.
 func (c *Client) PlanAdoption(ctx context.Context) (plan klammapi.BucketAdoption, err error) {
-	err = c.askBucket(ctx, "/bucket/adoption", struct{}{}, &plan)
+	err = c.Conn.Query(ctx, -1, "/bucket/adoption", struct{}{}, &plan)
 	return plan, err
 }
 
 // AdoptBucket makes the cluster the writer of its bucket.
 func (c *Client) AdoptBucket(ctx context.Context) error {
-	return c.askBucket(ctx, "/bucket/adopt", struct{}{}, &struct{}{})
+	return c.Conn.Query(ctx, -1, "/bucket/adopt", struct{}{}, &struct{}{})
 }
 
 // PruneBucket begins to remove all earlier restore points, after some topics are copied again.
 func (c *Client) PruneBucket(ctx context.Context, q klammapi.BucketPrune) error {
-	return c.askBucket(ctx, "/bucket/prune", q, &struct{}{})
+	return c.Conn.Query(ctx, -1, "/bucket/prune", q, &struct{}{})
 }
 
 // CancelPrune ends a prune that is still uploading.
 func (c *Client) CancelPrune(ctx context.Context) error {
-	return c.askBucket(ctx, "/bucket/cancel-prune", struct{}{}, &struct{}{})
+	return c.Conn.Query(ctx, -1, "/bucket/cancel-prune", struct{}{}, &struct{}{})
 }
 
 // ReleasePoints lets kept restore points expire.
@@ -170,7 +155,7 @@ func (c *Client) ReleasePoints(ctx context.Context, kept []klammapi.BucketKept) 
 	for _, k := range kept {
 		q.Points = append(q.Points, k.Point)
 	}
-	return c.askBucket(ctx, "/bucket/release", q, &struct{}{})
+	return c.Conn.Query(ctx, -1, "/bucket/release", q, &struct{}{})
 }
 
 // AwaitPruned waits until the objects are deleted.
@@ -178,7 +163,7 @@ func (c *Client) AwaitPruned(ctx context.Context) error {
 	began := time.Now()
 	return c.pollBucket(ctx, brokersGoOn, func(_ context.Context, b *klammapi.Bucket) (bool, error) {
 		cause := b.PruneError
-		if cause == "" && b.IsLate() && time.Since(began) > bucketWait { // the prune may cure a full bucket
+		if cause == "" && b.IsLate() && time.Since(began) > QueryWait { // the prune may cure a full bucket
 			cause = b.Error
 		}
 		if b.Pruning && cause != "" {
@@ -209,7 +194,7 @@ func (c *Client) leftInBucket(ctx context.Context, topic, what string) string {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout) // a purge must work while the bucket hangs
 	defer cancel()
 	var left klammapi.BucketCopy
-	switch err := c.Ask(ctx, "/bucket/topics/"+topic, &left); {
+	switch err := c.Conn.Ask(ctx, "/bucket/topics/"+topic, &left); {
 	case NotFound.Is(err) || isNotKlamm(err):
 		return ""
 	case err != nil && ctx.Err() != nil:

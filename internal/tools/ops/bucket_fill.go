@@ -53,7 +53,7 @@ func (c *Client) PlanFill(ctx context.Context, q klammapi.BucketFill) ([]Fillabl
 	if err != nil {
 		return nil, err
 	}
-	running, err := c.Cluster(ctx)
+	running, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (c *Client) PlanFill(ctx context.Context, q klammapi.BucketFill) ([]Fillabl
 	}
 	for _, id := range running.Brokers {
 		var replicas []klammapi.OfflineReplica
-		if err := c.askBucketOn(ctx, id, "/bucket/offline", q, &replicas); err != nil {
+		if err := c.Conn.Query(ctx, id, "/bucket/offline", q, &replicas); err != nil {
 			return nil, err
 		}
 		for _, r := range replicas {
@@ -147,7 +147,7 @@ func (f *filling) advance(ctx context.Context) (done bool, _ error) {
 		return len(offline) == 0, err
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(lacking))) {
-		if err := f.askBucketOn(ctx, id, "/bucket/fill", f.q, &struct{}{}); err != nil {
+		if err := f.Conn.Query(ctx, id, "/bucket/fill", f.q, &struct{}{}); err != nil {
 			return IsRefusal(err), err
 		}
 		f.downloading = append(f.downloading, id)
@@ -160,7 +160,7 @@ func (f *filling) follow(ctx context.Context) (failed bool, _ error) {
 	var longest *klammapi.BucketDownload
 	for _, id := range f.downloading {
 		var d *klammapi.BucketDownload
-		switch err := f.askBucketOn(ctx, id, "/bucket/filling", struct{}{}, &d); {
+		switch err := f.Conn.Query(ctx, id, "/bucket/filling", struct{}{}, &d); {
 		case err != nil:
 			return false, err
 		case d == nil:

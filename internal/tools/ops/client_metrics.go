@@ -48,10 +48,10 @@ func (c *Client) Subscriptions(ctx context.Context) ([]Subscription, error) {
 	const kind, action = kmsg.ConfigResourceTypeClientMetrics, "read the settings of"
 	req := &kmsg.DescribeConfigsRequest{}
 	names := []string{OwnSubscription}
-	switch listed, err := (&kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kind)}}).RequestWith(ctx, c.conn); {
+	switch listed, err := (&kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kind)}}).RequestWith(ctx, c.Conn.Kafka); {
 	case groups.IsUnsupported(err):
 	case err != nil:
-		return nil, c.failed("list "+subscriptionsThing, err)
+		return nil, c.Conn.Failed("list "+subscriptionsThing, err)
 	case listed.ErrorCode != 0:
 		return nil, refused(action, subscriptionsThing, kerr.ErrorForCode(listed.ErrorCode), "")
 	default:
@@ -63,9 +63,9 @@ func (c *Client) Subscriptions(ctx context.Context) ([]Subscription, error) {
 	for _, name := range slices.Compact(names) {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
 	}
-	resp, err := req.RequestWith(ctx, c.conn)
+	resp, err := req.RequestWith(ctx, c.Conn.Kafka)
 	if err != nil {
-		return nil, c.failed("read "+subscriptionsThing, err)
+		return nil, c.Conn.Failed("read "+subscriptionsThing, err)
 	}
 	all := []Subscription{}
 	for _, r := range resp.Resources {
@@ -104,9 +104,9 @@ func (c *Client) Unsubscribe(ctx context.Context, dry bool) error {
 func (c *Client) alterOwnSubscription(ctx context.Context, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig, dry bool) error {
 	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: dry, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeClientMetrics, ResourceName: OwnSubscription, Configs: changes}}}
-	resp, err := req.RequestWith(ctx, c.conn)
+	resp, err := req.RequestWith(ctx, c.Conn.Kafka)
 	if err != nil {
-		return c.failed("change "+subscriptionsThing, err)
+		return c.Conn.Failed("change "+subscriptionsThing, err)
 	}
 	for _, r := range resp.Resources {
 		if r.ErrorCode != 0 {

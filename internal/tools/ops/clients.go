@@ -30,7 +30,7 @@ func (c *Client) FailingClients(ctx context.Context) (klammapi.Clients, error) {
 }
 
 func (c *Client) clients(ctx context.Context, q klammapi.ClientsQuery) (klammapi.Clients, error) {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return klammapi.Clients{}, err
 	}
@@ -84,7 +84,7 @@ func (c *Client) clientPages(ctx context.Context, broker int32, q klammapi.Clien
 	for {
 		body, _ := json.Marshal(q) // a string and a bool have no errors
 		var page klammapi.ClientsPage
-		if err := c.ownRequest(ctx, broker, &wire.OwnRequest{Path: klammapi.ClientsPath, Body: body}, &page); err != nil {
+		if err := c.Conn.Send(ctx, broker, &wire.OwnRequest{Path: klammapi.ClientsPath, Body: body}, &page); err != nil {
 			return all, err
 		}
 		page.Clients = append(all.Clients, page.Clients...)

@@ -28,16 +28,16 @@ type Cluster struct {
 }
 
 // Cluster returns the cluster's id, its controller and its brokers. The caller must not change them.
-func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
+func (c *Conn) Cluster(ctx context.Context) (*Cluster, error) {
 	return c.cluster.get(c.reuse, func() (*Cluster, error) { return c.askCluster(ctx) })
 }
 
-func (c *Client) askCluster(ctx context.Context) (*Cluster, error) {
+func (c *Conn) askCluster(ctx context.Context) (*Cluster, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
 	m, err := c.askSeeds(ctx, req)
 	if err != nil {
-		return nil, c.withReadiness(ctx, c.failed("ask for the brokers", err))
+		return nil, c.withReadiness(ctx, c.Failed("ask for the brokers", err))
 	}
 	out := &Cluster{ID: deref(m.ClusterID), Controller: m.ControllerID, Brokers: make(klammapi.Brokers, len(m.Brokers)), hosts: m.Brokers}
 	for i, b := range m.Brokers {
@@ -59,15 +59,15 @@ func (c *Cluster) Addresses() (addresses []string) {
 const readinessTimeout = time.Second
 
 // withReadiness adds to an error why the first seed broker is not ready, if it says so.
-func (c *Client) withReadiness(ctx context.Context, err error) error {
+func (c *Conn) withReadiness(ctx context.Context, err error) error {
 	e, ok := err.(*Error)
-	if !ok || c.forConsole() || e.Kind != TimedOut && !errors.Is(err, io.EOF) {
+	if !ok || c.reuse > 0 || e.Kind != TimedOut && !errors.Is(err, io.EOF) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readinessTimeout)
 	defer cancel()
 	var s klammapi.Standing
-	if c.askSeed(ctx, &wire.OwnRequest{Path: klammapi.ReadinessPath}, &s) != nil || s.NotReady == "" {
+	if c.AskSeed(ctx, &wire.OwnRequest{Path: klammapi.ReadinessPath}, &s) != nil || s.NotReady == "" {
 		return err
 	}
 	return &Error{Kind: e.Kind, Text: fmt.Sprintf("broker %d is not ready: %s", s.Broker, s.NotReady),
@@ -80,9 +80,9 @@ const seedTimeout = 3 * time.Second
 // askSeeds reads metadata from the brokers that the user named, one after the other. The client itself would ask any
 // known broker, and wait for one that is frozen. Its cache is not used either, because the controller may have changed.
 // It begins with the broker that answered last, so that a dead one costs its timeout only once.
-func (c *Client) askSeeds(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+func (c *Conn) askSeeds(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	var last error
-	seeds := c.conn.SeedBrokers()
+	seeds := c.Kafka.SeedBrokers()
 	first := int(c.lastSeed.Load())
 	for i := range seeds {
 		at := (first + i) % len(seeds)
@@ -114,7 +114,7 @@ type Overview struct {
 
 // Overview returns the cluster with its topics in numbers.
 func (c *Client) Overview(ctx context.Context) (*Overview, error) {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +165,7 @@ func (c *Client) Partitions(ctx context.Context, topic string) ([]PartitionState
 	}
 	all, err := c.allMetadata(ctx)
 	if err != nil {
-		return nil, c.failed("list partitions", err)
+		return nil, c.Conn.Failed("list partitions", err)
 	}
 	for _, t := range all.Topics {
 		for _, p := range t.Partitions {
@@ -204,9 +204,9 @@ func (c *Client) Elect(ctx context.Context, parts []PartitionState, unclean bool
 	for _, p := range parts {
 		set.Add(p.Topic, p.Partition)
 	}
-	resp, err := c.adm.ElectLeaders(ctx, how, set)
+	resp, err := c.Conn.Admin.ElectLeaders(ctx, how, set)
 	if err != nil {
-		return 0, c.failed("elect leaders", err)
+		return 0, c.Conn.Failed("elect leaders", err)
 	}
 	moved := 0
 	var first error
@@ -230,16 +230,16 @@ func (c *Client) Elect(ctx context.Context, parts []PartitionState, unclean bool
 
 // TopicNames returns the names of all topics.
 func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
-	topics, err := c.adm.ListTopics(ctx)
+	topics, err := c.Conn.Admin.ListTopics(ctx)
 	return topics.Names(), err
 }
 
 // Ends returns the end offsets of all partitions, summed by topic, and the number of partitions without all in-sync
 // copies.
 func (c *Client) Ends(ctx context.Context) (ends map[string]int64, notInSync int, err error) {
-	details, err := c.adm.ListTopics(ctx)
+	details, err := c.Conn.Admin.ListTopics(ctx)
 	if err != nil {
-		return nil, 0, c.failed("list topics", err)
+		return nil, 0, c.Conn.Failed("list topics", err)
 	}
 	details.EachPartition(func(p kadm.PartitionDetail) {
 		if len(p.ISR) < len(p.Replicas) {
@@ -250,9 +250,9 @@ func (c *Client) Ends(ctx context.Context) (ends map[string]int64, notInSync int
 	if len(details) == 0 {
 		return ends, notInSync, nil
 	}
-	offsets, err := c.adm.ListEndOffsets(ctx, details.Names()...)
+	offsets, err := c.Conn.Admin.ListEndOffsets(ctx, details.Names()...)
 	if err != nil && len(offsets) == 0 {
-		return nil, 0, c.failed("list offsets", err)
+		return nil, 0, c.Conn.Failed("list offsets", err)
 	}
 	offsets.Each(func(o kadm.ListedOffset) {
 		if o.Err == nil {

@@ -11,7 +11,7 @@ import (
 // Connections returns the clients of brokers. It lacks brokers that do not answer soon, and those of Apache Kafka.
 func (c *Client) Connections(ctx context.Context, brokers ...int32) (out []klammapi.Connections) {
 	var mu sync.Mutex
-	c.askEach(ctx, brokers, wire.OwnRequest{Path: "/connections"}, func(_ int32, answer func(any) error) {
+	c.Conn.askEach(ctx, brokers, wire.OwnRequest{Path: "/connections"}, func(_ int32, answer func(any) error) {
 		var some []klammapi.Connections
 		if answer(&some) == nil {
 			mu.Lock()

@@ -78,7 +78,7 @@ func (c *Client) fetch(ctx context.Context, r Read, topic kadm.TopicDetail, from
 	case err == nil, errors.Is(err, errStopped), f.until == nil && errors.Is(ctx.Err(), context.Canceled):
 		return nil
 	case errors.Is(err, ctx.Err()) && f.meter.Err() == nil:
-		return c.failed("read "+r.Topic, err)
+		return c.Conn.Failed("read "+r.Topic, err)
 	}
 	return err
 }
@@ -141,8 +141,8 @@ func (f *consoleFetch) refresh(ctx context.Context) error {
 	if !f.outOfRange {
 		return nil
 	}
-	starts, _ := f.c.adm.ListStartOffsets(ctx, f.topic.Topic)
-	ends, _ := f.c.adm.ListEndOffsets(ctx, f.topic.Topic)
+	starts, _ := f.c.Conn.Admin.ListStartOffsets(ctx, f.topic.Topic)
+	ends, _ := f.c.Conn.Admin.ListEndOffsets(ctx, f.topic.Topic)
 	var byTime map[int32]int64
 	if slices.Contains(slices.Collect(maps.Values(f.from)), startByTime) {
 		byTime, _ = f.c.OffsetsAt(ctx, f.topic.Topic, f.since)
@@ -175,7 +175,7 @@ func (f *consoleFetch) ask(ctx context.Context, leader int32, req *kmsg.FetchReq
 		return err
 	}
 	var partitions []kmsg.FetchResponseTopicPartition
-	if resp, err := f.c.conn.Broker(int(leader)).Request(ctx, req); err == nil {
+	if resp, err := f.c.Conn.Kafka.Broker(int(leader)).Request(ctx, req); err == nil {
 		for _, t := range resp.(*kmsg.FetchResponse).Topics {
 			partitions = append(partitions, t.Partitions...)
 		}

@@ -38,7 +38,7 @@ type ControllerEvent struct {
 // Controller asks the controller for its state and last events.
 func (c *Client) Controller(ctx context.Context) (*ControllerReport, error) {
 	var r ControllerReport
-	return &r, c.Ask(ctx, "/controller", &r)
+	return &r, c.Conn.Ask(ctx, "/controller", &r)
 }
 
 const (
@@ -52,7 +52,7 @@ func (c *Client) MoveController(ctx context.Context) (before, after int32, err e
 	if err != nil {
 		return -1, -1, err
 	}
-	if err := c.change(ctx, "/controller/move", nil); err != nil {
+	if err := c.Conn.change(ctx, "/controller/move", nil); err != nil {
 		return status.Controller, -1, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, electionWait)
@@ -75,5 +75,5 @@ func (c *Client) Transitions(ctx context.Context, q klammapi.TransitionsQuery) (
 		return nil, err
 	}
 	var t klammapi.Transitions
-	return &t, c.ownRequest(ctx, -1, &wire.OwnRequest{Path: klammapi.TransitionsPath, Body: body}, &t)
+	return &t, c.Conn.Send(ctx, -1, &wire.OwnRequest{Path: klammapi.TransitionsPath, Body: body}, &t)
 }

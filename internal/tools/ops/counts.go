@@ -16,14 +16,14 @@ import (
 
 // Counts returns the numbers of the partitions that the user may see. The caller must not change them.
 func (c *Client) Counts(ctx context.Context) (*klammapi.PartitionCounts, error) {
-	return c.counts.get(c.reuse, func() (*klammapi.PartitionCounts, error) {
+	return c.counts.get(c.Conn.reuse, func() (*klammapi.PartitionCounts, error) {
 		if c.forConsole() {
 			n := &klammapi.PartitionCounts{}
-			return n, c.askSeed(ctx, &wire.OwnRequest{Path: "/partitions"}, n)
+			return n, c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: "/partitions"}, n)
 		}
 		all, err := c.allMetadata(ctx)
 		if err != nil {
-			return nil, c.failed("list partitions", err)
+			return nil, c.Conn.Failed("list partitions", err)
 		}
 		return countAll(all), nil
 	})
@@ -48,15 +48,15 @@ const statusTries = 3
 // status asks a broker for its status. Those of Apache Kafka send a list of all their logs.
 func (c *Client) status(ctx context.Context, broker int32) (klammapi.BrokerStatus, error) {
 	s := klammapi.UnknownStatus()
-	err := c.AskBroker(ctx, broker, "/status", &s)
+	err := c.Conn.AskBroker(ctx, broker, "/status", &s)
 	for try := 1; try < statusTries && kgo.IsRetryableBrokerErr(err) && !timedOut(err); try++ {
-		err = c.AskBroker(ctx, broker, "/status", &s)
+		err = c.Conn.AskBroker(ctx, broker, "/status", &s)
 	}
 	if !isNotKlamm(err) {
 		return s, err
 	}
 	s.Runs = "Kafka"
-	resp, err := c.readFrom(ctx, broker, kmsg.NewPtrDescribeLogDirsRequest())
+	resp, err := c.Conn.readFrom(ctx, broker, kmsg.NewPtrDescribeLogDirsRequest())
 	if err != nil {
 		return s, err
 	}
@@ -86,7 +86,7 @@ func (c *Client) BrokerList(ctx context.Context) ([]klammapi.Broker, error) {
 
 // KnownBrokers is BrokerList without the status of the brokers. It asks only one broker.
 func (c *Client) KnownBrokers(ctx context.Context) ([]klammapi.Broker, error) {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (c *Client) addStatus(ctx context.Context, brokers []klammapi.Broker) {
 // WithStatus asks a live broker for its status. Values that arrive too late stay unknown.
 func (c *Client) WithStatus(ctx context.Context, b klammapi.Broker) klammapi.Broker {
 	if !b.Away() {
-		ctx, cancel := c.soon(ctx)
+		ctx, cancel := c.Conn.Soon(ctx)
 		defer cancel()
 		s, err := c.status(ctx, b.ID)
 		b.Silent = timedOut(err) || disconnected(err)

@@ -22,14 +22,14 @@ const deletionPause = 500 * time.Millisecond
 // DeleteTopics deletes topics and returns those that are gone for clients. The error names a refused one; its kind is
 // Partial if others were deleted. Its kind is TimedOut if a deletion has begun and waits.
 func (c *Client) DeleteTopics(ctx context.Context, names []string) (gone []string, err error) {
-	adm := kadm.NewClient(c.conn)
-	isKlamm := c.Ask(ctx, "/broker", &klammapi.Release{}) == nil
+	adm := kadm.NewClient(c.Conn.Kafka)
+	isKlamm := c.Conn.Ask(ctx, "/broker", &klammapi.Release{}) == nil
 	if isKlamm {
 		adm.SetTimeoutMillis(int32(deletionPause.Milliseconds()))
 	}
 	resp, err := adm.DeleteTopics(ctx, names...)
 	if err != nil {
-		return nil, c.failed("delete topics", err)
+		return nil, c.Conn.Failed("delete topics", err)
 	}
 	var first error
 	var running []string

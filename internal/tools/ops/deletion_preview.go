@@ -36,7 +36,7 @@ func (c *Client) TopicUse(ctx context.Context, name string) (*TopicUse, error) {
 	u, began := &TopicUse{}, time.Now()
 	var err error
 	var all sync.WaitGroup
-	brief, cancel := c.soon(ctx)
+	brief, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	all.Go(func() { u.TopicReport, err = c.Topic(ctx, name) })
 	all.Go(func() {
@@ -44,7 +44,7 @@ func (c *Client) TopicUse(ctx context.Context, name string) (*TopicUse, error) {
 		u.Rules = len(slices.DeleteFunc(rules, func(r klammapi.Rule) bool { return r.Kind != "topic" || r.Prefix || r.Name != name }))
 	})
 	all.Go(func() {
-		newest, _ := c.adm.ListMaxTimestampOffsets(brief, name)
+		newest, _ := c.Conn.Admin.ListMaxTimestampOffsets(brief, name)
 		newest.Each(func(o kadm.ListedOffset) {
 			if at := time.UnixMilli(o.Timestamp); o.Err == nil && o.Timestamp > 0 && at.After(u.LastWrite) {
 				u.LastWrite = at
@@ -56,7 +56,7 @@ func (c *Client) TopicUse(ctx context.Context, name string) (*TopicUse, error) {
 		return nil, err
 	}
 	c.countUse(ctx, u)
-	u.Silent = c.Silent(began)
+	u.Silent = c.Conn.Silent(began)
 	if len(u.Writers) > 0 { // clients choose the timestamps of records
 		u.LastWrite = u.Writers[0].At
 	}

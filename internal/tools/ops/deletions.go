@@ -13,9 +13,9 @@ import (
 
 // Deletions returns the deletions that run or wait, by topic. Only klamm's controllers have this list.
 func (c *Client) Deletions(ctx context.Context) ([]klammapi.Deletion, error) {
-	all, err := c.deletions.get(c.reuse, func() ([]klammapi.Deletion, error) {
+	all, err := c.deletions.get(c.Conn.reuse, func() ([]klammapi.Deletion, error) {
 		out := []klammapi.Deletion{}
-		return out, c.Ask(ctx, "/deletions", &out)
+		return out, c.Conn.Ask(ctx, "/deletions", &out)
 	})
 	return slices.Clone(all), err
 }
@@ -23,7 +23,7 @@ func (c *Client) Deletions(ctx context.Context) ([]klammapi.Deletion, error) {
 // Deletion returns the deletion of one topic.
 func (c *Client) Deletion(ctx context.Context, topic string) (*klammapi.Deletion, error) {
 	d := &klammapi.Deletion{}
-	err := c.Ask(ctx, "/topics/"+url.PathEscape(topic)+"/deletion", d)
+	err := c.Conn.Ask(ctx, "/topics/"+url.PathEscape(topic)+"/deletion", d)
 	var e *Error
 	if errors.As(err, &e) && e.Kind == NotFound {
 		if _, missing := c.topicDetail(ctx, topic); missing != nil {
@@ -37,12 +37,12 @@ func (c *Client) Deletion(ctx context.Context, topic string) (*klammapi.Deletion
 // Leftovers returns the replicas that brokers must remove when they, or their log dirs, are back.
 func (c *Client) Leftovers(ctx context.Context) ([]klammapi.Leftover, error) {
 	out := []klammapi.Leftover{}
-	return out, c.Ask(ctx, "/leftovers", &out)
+	return out, c.Conn.Ask(ctx, "/leftovers", &out)
 }
 
 // FinishDeletion ends the deletion of a topic without the offline replicas of a broker.
 func (c *Client) FinishDeletion(ctx context.Context, topic string, without int32) error {
-	return c.change(ctx, fmt.Sprintf("/deletions/%s/without/%d", topic, without), nil)
+	return c.Conn.change(ctx, fmt.Sprintf("/deletions/%s/without/%d", topic, without), nil)
 }
 
 // FinishEffect describes the effect of FinishDeletion.

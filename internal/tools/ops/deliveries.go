@@ -17,14 +17,14 @@ func (c *Client) addDeliveries(ctx context.Context, g *GroupReport) {
 		topics = append(topics, o.Topic)
 	}
 	var brokers []int32
-	if cluster, err := c.Cluster(ctx); err == nil {
+	if cluster, err := c.Conn.Cluster(ctx); err == nil {
 		brokers = cluster.Brokers
 	}
 	var mu sync.Mutex
 	var all []klammapi.PartitionDeliveries
 	for some := range slices.Chunk(slices.Compact(topics), klammapi.PositionsMax) {
 		body, _ := json.Marshal(klammapi.DeliveriesQuery{Group: g.Name, Topics: some}) // strings have no errors
-		c.askEach(ctx, brokers, wire.OwnRequest{Path: "/deliveries", Body: body}, func(_ int32, answer func(any) error) {
+		c.Conn.askEach(ctx, brokers, wire.OwnRequest{Path: "/deliveries", Body: body}, func(_ int32, answer func(any) error) {
 			var found []klammapi.PartitionDeliveries
 			if answer(&found) != nil {
 				return

@@ -32,8 +32,8 @@ const engineTimeout = 3 * time.Second
 
 // Engines asks all brokers for their coordination store. It fails if none tells it.
 func (c *Client) Engines(ctx context.Context) (*Engines, error) {
-	c.cluster.forget()
-	cluster, err := c.Cluster(ctx)
+	c.Conn.cluster.forget()
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (c *Client) Engines(ctx context.Context) (*Engines, error) {
 			defer cancel()
 			b := &out.Brokers[i]
 			b.Broker = id
-			switch errs[i] = c.AskBroker(ctx, id, "/engine", &b.Engine); {
+			switch errs[i] = c.Conn.AskBroker(ctx, id, "/engine", &b.Engine); {
 			case isNotKlamm(errs[i]):
 				b.Problem = "runs Kafka"
 			case errs[i] != nil:
@@ -85,12 +85,12 @@ func (c *Client) BeginMove(ctx context.Context, now *Engines, m klammapi.EngineM
 func (c *Client) askMove(ctx context.Context, now *Engines, path string, m klammapi.EngineMove) (plan klammapi.EnginePlan, _ error) {
 	body, err := json.Marshal(m)
 	if err == nil {
-		err = c.ownRequest(ctx, now.ask, &wire.OwnRequest{Path: path, Body: body}, &plan)
+		err = c.Conn.Send(ctx, now.ask, &wire.OwnRequest{Path: path, Body: body}, &plan)
 	}
 	return plan, err
 }
 
 // AbortMove takes back the move to another coordination store that is under way.
 func (c *Client) AbortMove(ctx context.Context, now *Engines) error {
-	return c.ownRequest(ctx, now.ask, &wire.OwnRequest{Path: "/engine/abort", Body: []byte("{}")}, &struct{}{})
+	return c.Conn.Send(ctx, now.ask, &wire.OwnRequest{Path: "/engine/abort", Body: []byte("{}")}, &struct{}{})
 }

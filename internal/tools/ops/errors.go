@@ -106,8 +106,8 @@ func refused(action, thing string, err error, message string) error {
 	return e
 }
 
-// failed returns the error for a request without an answer.
-func (c *Client) failed(action string, err error) error {
+// Failed returns the error for a request without an answer.
+func (c *Conn) Failed(action string, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -9,6 +9,6 @@ import (
 // EtcdMembers returns the members of the brokers' etcd; none if the brokers have no etcd.cluster.
 func (c *Client) EtcdMembers(ctx context.Context) ([]klammapi.EtcdMember, error) {
 	members := []klammapi.EtcdMember{}
-	err := c.Ask(ctx, "/etcd-members", &members)
+	err := c.Conn.Ask(ctx, "/etcd-members", &members)
 	return members, err
 }

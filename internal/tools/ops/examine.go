@@ -24,7 +24,7 @@ func askAnswering[T any](ctx context.Context, c *Client, of []klammapi.Broker, p
 		}
 	}
 	var mu sync.Mutex
-	c.askEach(ctx, ids, wire.OwnRequest{Path: path}, func(_ int32, answer func(any) error) {
+	c.Conn.askEach(ctx, ids, wire.OwnRequest{Path: path}, func(_ int32, answer func(any) error) {
 		var one T
 		if answer(&one) == nil {
 			mu.Lock()
@@ -64,7 +64,7 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	if s.Partitions.Leaderless > 0 {
 		s.Recoveries = c.Recoveries(ctx)
 	}
-	if err = c.Ask(ctx, "/deletions", &s.Deletions); err != nil {
+	if err = c.Conn.Ask(ctx, "/deletions", &s.Deletions); err != nil {
 		s.Deletions = nil
 		note("its deletions", err)
 	}
@@ -96,7 +96,7 @@ func (c *Client) addPlacement(ctx context.Context, s *finding.State) error {
 	if err != nil || len(retired) == 0 && !slices.ContainsFunc(s.Brokers, klammapi.Broker.Away) {
 		return err
 	}
-	moves, err := ListMoves(ctx, c.conn)
+	moves, err := ListMoves(ctx, c.Conn.Kafka)
 	if err != nil {
 		return refused("list", "the reassignments", err, "")
 	}
@@ -114,7 +114,7 @@ func (c *Client) addPlacement(ctx context.Context, s *finding.State) error {
 // their settings, it only finds those that would be offline.
 func (c *Client) TopicsAtRisk(ctx context.Context) (out klammapi.TopicsAtRisk, err error) {
 	if c.forConsole() {
-		err = c.askSeed(ctx, &wire.OwnRequest{Path: "/topics-at-risk"}, &out)
+		err = c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: "/topics-at-risk"}, &out)
 		return out, err
 	}
 	parts, err := c.Partitions(ctx, "")
@@ -139,7 +139,7 @@ func (c *Client) TopicsAtRisk(ctx context.Context) (out klammapi.TopicsAtRisk, e
 
 // racks returns the live brokers if any has a rack.
 func (c *Client) racks(ctx context.Context) (racks klammapi.Racks, _ error) {
-	live, err := c.adm.ListBrokers(ctx)
+	live, err := c.Conn.Admin.ListBrokers(ctx)
 	if err != nil || !slices.ContainsFunc(live, func(b kadm.BrokerDetail) bool { return deref(b.Rack) != "" }) {
 		return racks, err
 	}

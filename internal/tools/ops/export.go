@@ -53,7 +53,7 @@ func (c *Client) Export(ctx context.Context, topic string, timeout time.Duration
 
 func (e *Export) findBounds(ctx context.Context) (failed int32, err error) {
 	*e = Export{leaders: e.leaders, job: e.job}
-	adm, topic := e.leaders.c.adm, e.leaders.topic.Topic
+	adm, topic := e.leaders.c.Conn.Admin, e.leaders.topic.Topic
 	starts, _ := adm.ListStartOffsets(ctx, topic) // after an error, partitions are absent
 	ends, _ := adm.ListEndOffsets(ctx, topic)     // first, so that new records do not look like a transaction
 	stables, _ := adm.ListCommittedOffsets(ctx, topic)
@@ -95,7 +95,7 @@ func (e *Export) Progress() (passed, all int64) { return e.passed, e.all }
 // Run calls write for each record, by partition and offset. The record is only valid during the call.
 func (e *Export) Run(ctx context.Context, write func(*recordfile.Record) error) error {
 	before := e.leaders.c
-	reader, err := newClient(before.brokers, append(slices.Clone(before.opts), readsLargeBatches))
+	reader, err := newClient(before.Conn.brokers, append(slices.Clone(before.Conn.opts), readsLargeBatches))
 	if err != nil {
 		return err
 	}

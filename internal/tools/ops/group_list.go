@@ -97,17 +97,17 @@ func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
 // listGroups returns the groups of the brokers that answer in time. It fails if none does, or if one refuses. The
 // caller must release held when it no longer needs the names.
 func (c *Client) listGroups(ctx context.Context) (shelves map[shelf][]string, held *Hold, err error) {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	ctx, held = c.answers.groups.hold(ctx)
 	answers, errs := make([]kmsg.Response, len(cluster.Brokers)), make([]error, len(cluster.Brokers))
 	var all sync.WaitGroup
 	for i, id := range cluster.Brokers {
-		all.Go(func() { answers[i], errs[i] = c.readFrom(ctx, id, kmsg.NewPtrListGroupsRequest()) })
+		all.Go(func() { answers[i], errs[i] = c.Conn.readFrom(ctx, id, kmsg.NewPtrListGroupsRequest()) })
 	}
 	all.Wait()
 	if err := held.Seal(); err != nil || !slices.Contains(errs, nil) {
@@ -232,7 +232,7 @@ func (l *groupList) readFrom(ctx context.Context, at shelf, names []string) erro
 func (l *groupList) readBatch(ctx context.Context, at shelf, names []string) error {
 	ctx, held := l.c.answers.groups.hold(ctx)
 	defer held.Release()
-	described, err := l.c.readFrom(ctx, at.broker, groups.Request(at.kind, names))
+	described, err := l.c.Conn.readFrom(ctx, at.broker, groups.Request(at.kind, names))
 	var offsets map[string]groupCommits
 	switch {
 	case err != nil:
@@ -311,7 +311,7 @@ func (c *Client) askCommits(ctx context.Context, broker int32, names []string) (
 		g.Group = name
 		req.Groups = append(req.Groups, g)
 	}
-	answer, err := c.readFrom(ctx, broker, req)
+	answer, err := c.Conn.readFrom(ctx, broker, req)
 	if err != nil {
 		return nil, err
 	}
@@ -336,7 +336,7 @@ func (c *Client) askCommitsSingly(ctx context.Context, broker int32, names []str
 	answers, errs := make([]kmsg.Response, len(names)), make([]error, len(names))
 	var all sync.WaitGroup
 	for i, name := range names {
-		all.Go(func() { answers[i], errs[i] = c.readFrom(ctx, broker, &kmsg.OffsetFetchRequest{Group: name}) })
+		all.Go(func() { answers[i], errs[i] = c.Conn.readFrom(ctx, broker, &kmsg.OffsetFetchRequest{Group: name}) })
 	}
 	all.Wait()
 	if err := cmp.Or(errs...); err != nil {

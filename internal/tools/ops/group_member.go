@@ -48,7 +48,7 @@ func (c *Client) ConsumeInGroup(ctx context.Context, r GroupRead, use func([]*kg
 	login := watchLogin(ctx)
 	defer login.stop(nil)
 	opts := append(r.options(kind), kgo.WithContext(life), kgo.WithHooks(login), readsLargeBatches)
-	client, err := kgo.NewClient(c.silent.options(opts...)...)
+	client, err := kgo.NewClient(c.Conn.Options(opts...)...)
 	if err != nil {
 		return err
 	}
@@ -100,9 +100,9 @@ func (c *Client) typeToJoin(ctx context.Context, r GroupRead) (groups.Type, erro
 	case kind == groups.Share && r.Committed:
 		return "", needsShareSetting(r.Group, "share.isolation.level=read_committed")
 	}
-	versions, err := (&kmsg.ApiVersionsRequest{}).RequestWith(ctx, c.conn)
+	versions, err := (&kmsg.ApiVersionsRequest{}).RequestWith(ctx, c.Conn.Kafka)
 	if err != nil {
-		return "", c.failed("ask for the supported requests", err)
+		return "", c.Conn.Failed("ask for the supported requests", err)
 	}
 	for _, offered := range versions.ApiKeys {
 		if offered.ApiKey == heartbeat.Int16() {

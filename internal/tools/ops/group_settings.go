@@ -12,7 +12,7 @@ import (
 func (c *Client) groupSettings(ctx context.Context, group string) ([]Setting, error) {
 	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true,
 		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}}}
-	resp, err := req.RequestWith(ctx, c.conn)
+	resp, err := req.RequestWith(ctx, c.Conn.Kafka)
 	if err != nil {
 		return c.settings(nil, err, group, "group "+group)
 	}
@@ -49,7 +49,7 @@ func (c *Client) changeGroupSettings(ctx context.Context, group string, set map[
 		}
 		resource.Configs = append(resource.Configs, change)
 	}
-	resp, err := (&kmsg.IncrementalAlterConfigsRequest{ValidateOnly: dry, Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}).RequestWith(ctx, c.conn)
+	resp, err := (&kmsg.IncrementalAlterConfigsRequest{ValidateOnly: dry, Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}).RequestWith(ctx, c.Conn.Kafka)
 	var results kadm.AlterConfigsResponses
 	if err == nil {
 		for _, r := range resp.Resources {

@@ -55,7 +55,7 @@ func (c *Client) askTrends(ctx context.Context, groups []klammapi.Group, q klamm
 	out, mu := map[string]klammapi.GroupTrend{}, sync.Mutex{}
 	for _, q.Groups = range inRequests(q.Groups) {
 		body, _ := json.Marshal(q) // strings have no errors
-		c.askEach(ctx, brokers, wire.OwnRequest{Path: "/trends", Body: body}, func(_ int32, answer func(any) error) {
+		c.Conn.askEach(ctx, brokers, wire.OwnRequest{Path: "/trends", Body: body}, func(_ int32, answer func(any) error) {
 			var some map[string]klammapi.GroupTrend
 			if answer(&some) != nil {
 				return

@@ -114,7 +114,7 @@ func (c *Client) addAhead(ctx context.Context, readings []*klammapi.Reading) {
 	if len(readings) == 0 {
 		return
 	}
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return
 	}
@@ -134,7 +134,7 @@ func (c *Client) addAhead(ctx context.Context, readings []*klammapi.Reading) {
 	var mu sync.Mutex
 	hasKafka := false
 	req := wire.OwnRequest{Path: klammapi.AheadPath, Body: body}
-	c.askEach(ctx, cluster.Brokers, req, func(_ int32, answer func(any) error) {
+	c.Conn.askEach(ctx, cluster.Brokers, req, func(_ int32, answer func(any) error) {
 		var found []*klammapi.Ahead
 		err := answer(&found)
 		mu.Lock()
@@ -189,7 +189,7 @@ func (c *Client) nameTransactions(ctx context.Context, verdicts []klammapi.Verdi
 	}
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	listed, _ := c.adm.ListTransactions(ctx, producers, nil) // the others are named by their producers
+	listed, _ := c.Conn.Admin.ListTransactions(ctx, producers, nil) // the others are named by their producers
 	ids := map[int64]string{}
 	for id, t := range listed {
 		if (Transaction{State: t.State}).Open() { // otherwise it hangs, and its id does not lead to it

@@ -25,7 +25,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]klammapi.Group, 
 		err = c.answers.pages.add(ctx, groupCost*len(lags))
 	}
 	if err != nil {
-		return nil, c.failed("list groups", err)
+		return nil, c.Conn.Failed("list groups", err)
 	}
 	all, ages := make([]klammapi.Group, 0, len(lags)), c.lagAges(ctx, lags)
 	for _, l := range lags {
@@ -305,7 +305,7 @@ func (c *Client) existingGroup(ctx context.Context, name string) (groupLag, erro
 	l, err := c.lagOf(ctx, name)
 	for try := 0; try < coordinatorTries && notYet(err, l.Err, l.fetchErr); try++ {
 		if !wait.Sleep(ctx, coordinatorPause) {
-			return groupLag{}, c.failed("look up the group", ctx.Err())
+			return groupLag{}, c.Conn.Failed("look up the group", ctx.Err())
 		}
 		l, err = c.lagOf(ctx, name)
 	}
@@ -313,7 +313,7 @@ func (c *Client) existingGroup(ctx context.Context, name string) (groupLag, erro
 		return groupLag{}, refused("look up", "group "+name, err, "")
 	}
 	if err != nil {
-		return groupLag{}, c.failed("look up the group", err)
+		return groupLag{}, c.Conn.Failed("look up the group", err)
 	}
 	if l.Err == nil && l.fetchErr != nil && !errors.Is(l.fetchErr, kerr.GroupIDNotFound) { // without its offsets, the group would seem to have none
 		return l, refused("read the offsets of", "group "+name, l.fetchErr, "")
@@ -405,13 +405,13 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 	if len(topics) == 0 {
 		return nil, &Error{Kind: NotFound, Text: "group " + cmp.Or(to.Group, group) + " has no offsets", Next: "Name the topics with --topic."}
 	}
-	starts, err := c.adm.ListStartOffsets(ctx, topics...)
+	starts, err := c.Conn.Admin.ListStartOffsets(ctx, topics...)
 	if err != nil && !to.isCoveredBy(starts) {
-		return nil, c.failed("list offsets", err)
+		return nil, c.Conn.Failed("list offsets", err)
 	}
-	ends, err := c.adm.ListEndOffsets(ctx, topics...)
+	ends, err := c.Conn.Admin.ListEndOffsets(ctx, topics...)
 	if err != nil && !to.isCoveredBy(ends) {
-		return nil, c.failed("list offsets", err)
+		return nil, c.Conn.Failed("list offsets", err)
 	}
 	longest := int64(0)
 	ends.Each(func(end kadm.ListedOffset) { longest = max(longest, end.Offset) })
@@ -420,9 +420,9 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 	}
 	var after kadm.ListedOffsets
 	if !to.Time.IsZero() {
-		after, err = c.adm.ListOffsetsAfterMilli(ctx, to.Time.UnixMilli(), topics...)
+		after, err = c.Conn.Admin.ListOffsetsAfterMilli(ctx, to.Time.UnixMilli(), topics...)
 		if err != nil && !to.isCoveredBy(after) { // without an answer, a partition would move to its end
-			return nil, c.failed("list offsets", err)
+			return nil, c.Conn.Failed("list offsets", err)
 		}
 	}
 	steps := []SeekStep{}
@@ -549,9 +549,9 @@ func (c *Client) Seek(ctx context.Context, group string, steps []SeekStep) error
 		}
 	}
 	if len(offsets) > 0 {
-		resp, err := c.adm.CommitOffsets(ctx, group, offsets)
+		resp, err := c.Conn.Admin.CommitOffsets(ctx, group, offsets)
 		if err != nil {
-			return c.failed("commit offsets", err)
+			return c.Conn.Failed("commit offsets", err)
 		}
 		if err := resp.Error(); err != nil {
 			return refused("reset the offsets of", "group "+group, err, "")
@@ -560,9 +560,9 @@ func (c *Client) Seek(ctx context.Context, group string, steps []SeekStep) error
 	if len(gone) == 0 {
 		return nil
 	}
-	resp, err := c.adm.DeleteOffsets(ctx, group, gone)
+	resp, err := c.Conn.Admin.DeleteOffsets(ctx, group, gone)
 	if err != nil {
-		return c.failed("delete offsets", err)
+		return c.Conn.Failed("delete offsets", err)
 	}
 	return refused("delete offsets of", "group "+group, resp.Error(), "")
 }
@@ -584,9 +584,9 @@ func (c *Client) DeleteGroup(ctx context.Context, group string, topics ...string
 		return err
 	}
 	if len(topics) == 0 {
-		resp, err := c.adm.DeleteGroup(ctx, group)
+		resp, err := c.Conn.Admin.DeleteGroup(ctx, group)
 		if err != nil && resp.Err == nil {
-			return c.failed("delete the group", err)
+			return c.Conn.Failed("delete the group", err)
 		}
 		return refused("delete", "group "+group, resp.Err, "")
 	}
@@ -603,9 +603,9 @@ func (c *Client) DeleteGroup(ctx context.Context, group string, topics ...string
 			set.Add(topic, p)
 		}
 	}
-	resp, err := c.adm.DeleteOffsets(ctx, group, set)
+	resp, err := c.Conn.Admin.DeleteOffsets(ctx, group, set)
 	if err != nil {
-		return c.failed("delete offsets", err)
+		return c.Conn.Failed("delete offsets", err)
 	}
 	return refused("delete offsets of", "group "+group, resp.Error(), "")
 }

@@ -27,7 +27,7 @@ func (c *Client) Standings(ctx context.Context, of []klammapi.Broker) []klammapi
 	defer cancel()
 	if c.forConsole() {
 		var own klammapi.Standing
-		if c.askSeed(ctx, &wire.OwnRequest{Path: "/standing"}, &own) != nil {
+		if c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: "/standing"}, &own) != nil {
 			return nil
 		}
 		return []klammapi.Standing{own}
@@ -38,7 +38,7 @@ func (c *Client) Standings(ctx context.Context, of []klammapi.Broker) []klammapi
 		all.Go(func() {
 			if b.Away() || b.Silent {
 				answers[i].Broker = -1
-			} else if err := c.AskBroker(ctx, b.ID, "/standing", &answers[i]); err != nil {
+			} else if err := c.Conn.AskBroker(ctx, b.ID, "/standing", &answers[i]); err != nil {
 				answers[i].Broker, of[i].Silent = -1, timedOut(err) || disconnected(err)
 			}
 		})
@@ -65,7 +65,7 @@ func (c *Client) examineToDecide(ctx context.Context) (finding.State, error) {
 		return s, err
 	}
 	s.Standings = make([]klammapi.Standing, 1)
-	if err = c.Ask(ctx, "/standing", &s.Standings[0]); isNotKlamm(err) {
+	if err = c.Conn.Ask(ctx, "/standing", &s.Standings[0]); isNotKlamm(err) {
 		s.Standings, err = nil, nil
 	}
 	return s, err
@@ -173,9 +173,9 @@ func (c *Client) minInSync(ctx context.Context, parts []PartitionState) (map[str
 	if len(out) == 0 {
 		return out, nil
 	}
-	resp, err := req.RequestWith(ctx, c.conn)
+	resp, err := req.RequestWith(ctx, c.Conn.Kafka)
 	if err != nil {
-		return nil, c.failed("read "+key, err)
+		return nil, c.Conn.Failed("read "+key, err)
 	}
 	for _, r := range resp.Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {

@@ -18,7 +18,7 @@ func (c *Client) seesAllTransactions(ctx context.Context) error {
 	rules := kmsg.NewPtrDescribeACLsRequest()
 	rules.ResourceType, rules.ResourcePatternType = kmsg.ACLResourceTypeTransactionalId, kmsg.ACLResourcePatternTypeAny
 	rules.Operation, rules.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := rules.RequestWith(ctx, c.conn)
+	resp, err := rules.RequestWith(ctx, c.Conn.Kafka)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -28,7 +28,7 @@ func (c *Client) seesAllTransactions(ctx context.Context) error {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return hiddenTransactions("you may not read the ACLs", err)
 	case err != nil:
-		return c.failed("read the ACLs", err)
+		return c.Conn.Failed("read the ACLs", err)
 	}
 	unused := "~" + rand.Text()
 	find := kmsg.NewPtrFindCoordinatorRequest()
@@ -41,9 +41,9 @@ func (c *Client) seesAllTransactions(ctx context.Context) error {
 			find.CoordinatorKeys = append(find.CoordinatorKeys, r.ResourceName)
 		}
 	}
-	found, err := find.RequestWith(ctx, c.conn)
+	found, err := find.RequestWith(ctx, c.Conn.Kafka)
 	if err != nil {
-		return c.failed("look up the coordinators of transactions", err)
+		return c.Conn.Failed("look up the coordinators of transactions", err)
 	}
 	for _, f := range found.Coordinators {
 		if err := kerr.ErrorForCode(f.ErrorCode); errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {

@@ -28,7 +28,7 @@ func (c *Client) Histories(ctx context.Context, brokers []int32) map[int32]klamm
 
 func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]klammapi.BrokerHistory {
 	out, mu := map[int32]klammapi.BrokerHistory{}, sync.Mutex{}
-	c.askEach(ctx, brokers, wire.OwnRequest{Path: "/history"}, func(id int32, answer func(any) error) {
+	c.Conn.askEach(ctx, brokers, wire.OwnRequest{Path: "/history"}, func(id int32, answer func(any) error) {
 		var h klammapi.BrokerHistory
 		if answer(&h) == nil {
 			mu.Lock()
@@ -39,20 +39,20 @@ func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]kl
 	return out
 }
 
-// askEach asks several brokers at once. It calls then for each answer, on a new goroutine.
-func (c *Client) askEach(ctx context.Context, brokers []int32, req wire.OwnRequest, then func(broker int32, answer func(into any) error)) {
+// askEach is AskConcurrently with the limit of historyTimeout.
+func (c *Conn) askEach(ctx context.Context, brokers []int32, req wire.OwnRequest, then func(broker int32, answer func(into any) error)) {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	c.askConcurrently(ctx, brokers, req, then)
+	c.AskConcurrently(ctx, brokers, req, then)
 }
 
-// askConcurrently is askEach without its timeout.
-func (c *Client) askConcurrently(ctx context.Context, brokers []int32, req wire.OwnRequest,
+// AskConcurrently asks several brokers at once. It calls then for each answer, on a new goroutine.
+func (c *Conn) AskConcurrently(ctx context.Context, brokers []int32, req wire.OwnRequest,
 	then func(broker int32, answer func(into any) error)) {
 	var all sync.WaitGroup
 	for _, id := range brokers {
 		own := req // sending sets the version
-		all.Go(func() { then(id, func(into any) error { return c.ownRequest(ctx, id, &own, into) }) })
+		all.Go(func() { then(id, func(into any) error { return c.Send(ctx, id, &own, into) }) })
 	}
 	all.Wait()
 }
@@ -72,7 +72,7 @@ func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]k
 	if q.Refused || q.Text != "" {
 		n = max(n, changesSearched)
 	}
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]k
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	limitWait := sync.OnceFunc(func() { time.AfterFunc(historyTimeout, cancel) })
-	c.askConcurrently(asking, cluster.Brokers, wire.OwnRequest{Path: q.Path()}, func(_ int32, answer func(any) error) {
+	c.Conn.AskConcurrently(asking, cluster.Brokers, wire.OwnRequest{Path: q.Path()}, func(_ int32, answer func(any) error) {
 		defer limitWait()
 		var some []klammapi.Change
 		if answer(&some) == nil {
@@ -93,7 +93,7 @@ func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]k
 		}
 	})
 	if answered == 0 && ctx.Err() != nil {
-		return nil, c.noAnswer("the cluster", ctx.Err())
+		return nil, c.Conn.NoAnswer("the cluster", ctx.Err())
 	}
 	stored, topicErr := c.storedChanges(ctx, n)
 	if answered == 0 && topicErr != nil {

@@ -38,7 +38,7 @@ func (f *firstAnswer) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, _ int, _, _ ti
 }
 
 // Unanswered reports whether the client has sent a request, and has not got any answer yet.
-func (c *Client) Unanswered() bool { return c.first.waiting.Load() && !c.first.answered.Load() }
+func (c *Conn) Unanswered() bool { return c.first.waiting.Load() && !c.first.answered.Load() }
 
 func (f *firstAnswer) judge() {
 	if f.answered.Load() || !isHTTP(f.addr) {

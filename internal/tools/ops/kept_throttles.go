@@ -21,7 +21,7 @@ const keptBytesMax = 60 << 10
 // keptThrottles returns the note of a balance that has set a throttle, or nil. A controller of Kafka keeps none, and
 // isKept is false.
 func (c *Client) keptThrottles(ctx context.Context) (note *klammapi.Throttles, isKept bool, err error) {
-	if err = c.Ask(ctx, "/throttles", &note); isNotKlamm(err) {
+	if err = c.Conn.Ask(ctx, "/throttles", &note); isNotKlamm(err) {
 		return nil, false, nil
 	}
 	return note, err == nil, err
@@ -41,7 +41,7 @@ func (c *Client) keepThrottles(ctx context.Context) error {
 			return s[leaderReplicasKey] != "*" && s[followerReplicasKey] != "*"
 		})
 	}
-	return c.change(ctx, "/throttles/keep", now)
+	return c.Conn.change(ctx, "/throttles/keep", now)
 }
 
 // restoreThrottles ends the throttle of a balance. Without a note it changes nothing. If the controller keeps no notes,
@@ -57,7 +57,7 @@ func (c *Client) restoreThrottles(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.change(ctx, "/throttles/forget", nil)
+	return c.Conn.change(ctx, "/throttles/forget", nil)
 }
 
 // EndThrottle removes the throttles of all topics and brokers.
@@ -66,7 +66,7 @@ func (c *Client) EndThrottle(ctx context.Context) error {
 		return err
 	}
 	if note, _, _ := c.keptThrottles(ctx); note != nil { // a note that stays only brings back an earlier throttle
-		return c.change(ctx, "/throttles/forget", nil)
+		return c.Conn.change(ctx, "/throttles/forget", nil)
 	}
 	return nil
 }
@@ -74,17 +74,17 @@ func (c *Client) EndThrottle(ctx context.Context) error {
 // throttles returns the throttles of the topics, and the rates that running brokers have for themselves.
 func (c *Client) throttles(ctx context.Context) (klammapi.Throttles, error) {
 	t := klammapi.Throttles{Brokers: map[int32]map[string]string{}}
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return t, err
 	}
 	for _, id := range cluster.Brokers {
-		described, err := c.adm.DescribeBrokerConfigs(ctx, id)
+		described, err := c.Conn.Admin.DescribeBrokerConfigs(ctx, id)
 		if err == nil && len(described) > 0 {
 			err = described[0].Err
 		}
 		if err != nil {
-			return t, c.failed("read the settings of the brokers", err)
+			return t, c.Conn.Failed("read the settings of the brokers", err)
 		}
 		for _, d := range described {
 			for _, s := range d.Configs {
@@ -105,13 +105,13 @@ func (c *Client) throttles(ctx context.Context) (klammapi.Throttles, error) {
 func (c *Client) throttledTopics(ctx context.Context) (map[string]map[string]string, error) {
 	all, err := c.allMetadata(ctx)
 	if err != nil {
-		return nil, c.failed("list topics", err)
+		return nil, c.Conn.Failed("list topics", err)
 	}
 	names := make([]string, len(all.Topics))
 	for i := range all.Topics {
 		names[i] = deref(all.Topics[i].Topic)
 	}
-	topics, err := c.topicSettings(ctx, c.conn, names, leaderReplicasKey, followerReplicasKey)
+	topics, err := c.topicSettings(ctx, c.Conn.Kafka, names, leaderReplicasKey, followerReplicasKey)
 	maps.DeleteFunc(topics, func(_ string, settings map[string]string) bool {
 		maps.DeleteFunc(settings, func(_, list string) bool { return list == "" })
 		return len(settings) == 0
@@ -121,7 +121,7 @@ func (c *Client) throttledTopics(ctx context.Context) (map[string]map[string]str
 
 // setThrottles gives the throttled topics and all running brokers the wanted values, and removes all others.
 func (c *Client) setThrottles(ctx context.Context, want klammapi.Throttles) error {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -130,13 +130,13 @@ func (c *Client) setThrottles(ctx context.Context, want klammapi.Throttles) erro
 		return err
 	}
 	for _, topics := range alike(slices.Sorted(maps.Keys(now)), want.Topics) {
-		resp, err := c.adm.AlterTopicConfigs(ctx, setOrDelete(want.Topics[topics[0]], leaderReplicasKey, followerReplicasKey), topics...)
+		resp, err := c.Conn.Admin.AlterTopicConfigs(ctx, setOrDelete(want.Topics[topics[0]], leaderReplicasKey, followerReplicasKey), topics...)
 		if err := c.altered(resp, err, "the topics"); err != nil {
 			return err
 		}
 	}
 	for _, brokers := range alike(cluster.Brokers, want.Brokers) {
-		resp, err := c.adm.AlterBrokerConfigs(ctx, setOrDelete(want.Brokers[brokers[0]], leaderRateKey, followerRateKey), brokers...)
+		resp, err := c.Conn.Admin.AlterBrokerConfigs(ctx, setOrDelete(want.Brokers[brokers[0]], leaderRateKey, followerRateKey), brokers...)
 		if err := c.altered(resp, err, "the brokers"); err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ type groupLag struct {
 // describeGroup returns a group of any type. It returns an error if the coordinator does not answer.
 func (c *Client) describeGroup(ctx context.Context, name string) (groups.Group, error) {
 	describe := func(ctx context.Context, names ...string) (map[string]groups.Group, error) {
-		return groups.Describe(ctx, c.conn, names...)
+		return groups.Describe(ctx, c.Conn.Kafka, names...)
 	}
 	described, err := viaCoordinators(ctx, describe, name)
 	g, ok := described[name]
@@ -53,7 +53,7 @@ func (c *Client) lagOf(ctx context.Context, name string) (l groupLag, err error)
 	if l.Type == groups.Share {
 		offsets, told, l.fetchErr = c.shareOffsetsOf(ctx, l.Coordinator.NodeID, name)
 	} else {
-		fetched := c.adm.FetchManyOffsets(ctx, name)[name]
+		fetched := c.Conn.Admin.FetchManyOffsets(ctx, name)[name]
 		offsets, l.fetchErr = fetched.Fetched, fetched.Err
 	}
 	if l.fetchErr != nil {

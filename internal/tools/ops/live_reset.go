@@ -84,7 +84,7 @@ func (c *Client) checkSeek(ctx context.Context, group string, live bool) (groups
 	g, err := c.describeGroup(ctx, group)
 	switch {
 	case err != nil:
-		return g, c.failed("look up the group", err)
+		return g, c.Conn.Failed("look up the group", err)
 	case !live && len(g.Members) > 0:
 		return g, hasMembers(group, g)
 	case !live || g.Err != nil: // the commit reports the error
@@ -134,9 +134,9 @@ func (c *Client) SeekLive(ctx context.Context, group string, steps []SeekStep) (
 	if len(req.Topics) == 0 {
 		return true, nil
 	}
-	resp, err := req.RequestWith(ctx, c.conn)
+	resp, err := req.RequestWith(ctx, c.Conn.Kafka)
 	if err != nil {
-		return true, c.failed("commit offsets", err)
+		return true, c.Conn.Failed("commit offsets", err)
 	}
 	return true, liveCommitError(g, resp)
 }
@@ -201,7 +201,7 @@ func LiveOffsets(steps []SeekStep) (before, after klammapi.Offsets) {
 
 func (c *Client) resetProgressAt(ctx context.Context, coordinator int32, group string) (p ResetProgress, _ error) {
 	body, _ := json.Marshal(klammapi.ResetQuery{Group: group}) // strings have no errors
-	err := c.ownRequest(ctx, coordinator, &wire.OwnRequest{Path: klammapi.ResetPath, Body: body}, &p.ResetProgress)
+	err := c.Conn.Send(ctx, coordinator, &wire.OwnRequest{Path: klammapi.ResetPath, Body: body}, &p.ResetProgress)
 	return p, err
 }
 

@@ -14,9 +14,9 @@ import (
 
 // LogDirs returns the log dirs of one broker, or of all brokers if broker is negative.
 func (c *Client) LogDirs(ctx context.Context, broker int32) ([]klammapi.LogDir, error) {
-	all, err := c.adm.DescribeAllLogDirs(ctx, nil)
+	all, err := c.Conn.Admin.DescribeAllLogDirs(ctx, nil)
 	if err != nil && len(all) == 0 {
-		return nil, c.failed("ask for the log dirs", err)
+		return nil, c.Conn.Failed("ask for the log dirs", err)
 	}
 	out := []klammapi.LogDir{}
 	all.Each(func(d kadm.DescribedLogDir) {
@@ -55,7 +55,7 @@ func (c *Client) MoveToLogDir(ctx context.Context, topic string, partitions []in
 	if _, err := c.topicDetail(ctx, topic); err != nil {
 		return 0, err
 	}
-	dirs, err := c.adm.DescribeBrokerLogDirs(ctx, broker, nil)
+	dirs, err := c.Conn.Admin.DescribeBrokerLogDirs(ctx, broker, nil)
 	if err != nil {
 		return 0, c.brokerFailed(ctx, broker, fmt.Sprintf("ask broker %d for its log dirs", broker), err)
 	}
@@ -77,9 +77,9 @@ func (c *Client) MoveToLogDir(ctx context.Context, topic string, partitions []in
 	}
 	req := kadm.AlterReplicaLogDirsReq{}
 	req.Add(dir, set)
-	resp, err := c.adm.AlterBrokerReplicaLogDirs(ctx, broker, req)
+	resp, err := c.Conn.Admin.AlterBrokerReplicaLogDirs(ctx, broker, req)
 	if err != nil {
-		return 0, c.failed("move partitions", err)
+		return 0, c.Conn.Failed("move partitions", err)
 	}
 	for _, r := range resp.Sorted() {
 		if r.Err != nil {

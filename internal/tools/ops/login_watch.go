@@ -33,7 +33,7 @@ func (w loginWatch) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net
 // refusal returns the error of a read that the watch has ended, and otherwise nil.
 func (w loginWatch) refusal(c *Client) error {
 	if cause := context.Cause(w.ctx); errors.Is(cause, kerr.SaslAuthenticationFailed) {
-		return c.failed("read", cause)
+		return c.Conn.Failed("read", cause)
 	}
 	return nil
 }

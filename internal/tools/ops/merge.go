@@ -132,7 +132,7 @@ func keepSwapped(which, name string) string {
 // settingChanges returns the settings in which a topic that is about to be restored differs from the one that has its
 // name. It returns none if the user may not see them.
 func (c *Client) settingChanges(ctx context.Context, t *Restored) (changes []string) {
-	present, _ := c.adm.DescribeTopicConfigs(ctx, t.Name)
+	present, _ := c.Conn.Admin.DescribeTopicConfigs(ctx, t.Name)
 	for _, topic := range present {
 		for _, now := range topic.Configs {
 			if then, known := t.settings[now.Key]; known && then.MaybeValue() != now.MaybeValue() {
@@ -148,7 +148,7 @@ func (c *Client) settingChanges(ctx context.Context, t *Restored) (changes []str
 // failingProducers returns the names of the applications that write to a topic with librdkafka. It fails records
 // instead of retrying them while the name changes its topic. The list lacks the clients that the user may not see.
 func (c *Client) failingProducers(ctx context.Context, topic string) (names []string) {
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	all, _ := c.Clients(ctx) // a restore must not depend on them
 	isLibrdkafka := func(software string) bool {
@@ -183,7 +183,7 @@ func notMerged(t *Restored) error {
 
 // runningMerge returns nil if there is none.
 func (c *Client) runningMerge(ctx context.Context, name string) (running *klammapi.RunningMerge, _ error) {
-	err := c.Ask(ctx, "/trash/merge/"+name, &running)
+	err := c.Conn.Ask(ctx, "/trash/merge/"+name, &running)
 	return running, err
 }
 
@@ -270,7 +270,7 @@ func (c *Client) stopMerge(ctx context.Context, t *Restored, r Restore, dry bool
 			return err
 		}
 	}
-	if err := c.change(ctx, "/trash/stop-merge/"+t.Name, nil); err != nil {
+	if err := c.Conn.change(ctx, "/trash/stop-merge/"+t.Name, nil); err != nil {
 		return err
 	}
 	deleted, err := c.DeletedTopics(ctx)

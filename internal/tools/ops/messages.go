@@ -34,7 +34,7 @@ func (c *Client) Producer(ctx context.Context, topic string, partition int32, op
 	if err != nil {
 		return nil, err
 	}
-	opts = append(c.silent.options(opts...), kgo.DefaultProduceTopic(topic))
+	opts = append(c.Conn.Options(opts...), kgo.DefaultProduceTopic(topic))
 	if partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -66,7 +66,7 @@ func (c *Client) visibleSettings(ctx context.Context, topic kadm.TopicDetail) ma
 	}
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
-	described, _ := c.adm.DescribeTopicConfigs(ctx, topic.Topic)
+	described, _ := c.Conn.Admin.DescribeTopicConfigs(ctx, topic.Topic)
 	settings := map[string]string{}
 	for _, resource := range described {
 		for _, setting := range resource.Configs {
@@ -216,7 +216,7 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 	}
 	login := watchLogin(ctx)
 	defer login.stop(nil)
-	opts := c.silent.options(kgo.WithHooks(login), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}),
+	opts := c.Conn.Options(kgo.WithHooks(login), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}),
 		kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepControlRecords(), readsLargeBatches)
 	if r.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -255,15 +255,15 @@ func (c *Client) boundsFor(ctx context.Context, r Read) (starts, ends kadm.Liste
 		b := r.Outline.bounds()
 		return b.starts, b.ends, b.err
 	}
-	if starts, err = c.adm.ListStartOffsets(ctx, r.Topic); err != nil && len(starts) == 0 {
-		return nil, nil, c.failed("list offsets", err)
+	if starts, err = c.Conn.Admin.ListStartOffsets(ctx, r.Topic); err != nil && len(starts) == 0 {
+		return nil, nil, c.Conn.Failed("list offsets", err)
 	}
-	list := c.adm.ListEndOffsets
+	list := c.Conn.Admin.ListEndOffsets
 	if r.Committed {
-		list = c.adm.ListCommittedOffsets
+		list = c.Conn.Admin.ListCommittedOffsets
 	}
 	if ends, err = list(ctx, r.Topic); err != nil && len(ends) == 0 {
-		return nil, nil, c.failed("list offsets", err)
+		return nil, nil, c.Conn.Failed("list offsets", err)
 	}
 	return starts, ends, nil
 }
@@ -291,8 +291,8 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 	}
 	var after kadm.ListedOffsets
 	if !r.Since.IsZero() {
-		if after, err = ListOffsetsAt(ctx, c.adm, r.Since, r.Topic); err != nil && len(after) == 0 {
-			return nil, nil, c.failed("list offsets", err)
+		if after, err = ListOffsetsAt(ctx, c.Conn.Admin, r.Since, r.Topic); err != nil && len(after) == 0 {
+			return nil, nil, c.Conn.Failed("list offsets", err)
 		}
 	}
 	from, until = map[int32]int64{}, map[int32]int64{}
@@ -368,7 +368,7 @@ func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, from, unt
 			if endless && errors.Is(ctx.Err(), context.Canceled) {
 				return nil
 			}
-			return c.failed("read "+r.Topic, ctx.Err())
+			return c.Conn.Failed("read "+r.Topic, ctx.Err())
 		}
 		if failed := fetches.Errors(); len(failed) > 0 {
 			return unreadable(failed[0].Topic, failed[0].Partition, failed[0].Err)

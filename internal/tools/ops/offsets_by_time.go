@@ -40,18 +40,18 @@ func ListOffsetsAt(ctx context.Context, adm *kadm.Client, when time.Time, topics
 
 // OffsetsAt is ListOffsetsAt for one topic. Partitions whose leaders do not answer are missing.
 func (c *Client) OffsetsAt(ctx context.Context, topic string, when time.Time) (map[int32]int64, error) {
-	return c.byPartition(ListOffsetsAt(ctx, c.adm, when, topic))
+	return c.byPartition(ListOffsetsAt(ctx, c.Conn.Admin, when, topic))
 }
 
 // roughOffsetsAt is like OffsetsAt with fewer requests, for counts. Records that arrive meanwhile may count as older.
 func (c *Client) roughOffsetsAt(ctx context.Context, topic string, when time.Time) (map[int32]int64, error) {
-	return c.byPartition(c.adm.ListOffsetsAfterMilli(ctx, when.UnixMilli(), topic))
+	return c.byPartition(c.Conn.Admin.ListOffsetsAfterMilli(ctx, when.UnixMilli(), topic))
 }
 
 // byPartition converts the result of a lookup by time in one topic.
 func (c *Client) byPartition(found kadm.ListedOffsets, err error) (map[int32]int64, error) {
 	if err != nil && len(found) == 0 {
-		return nil, c.failed("list offsets", err)
+		return nil, c.Conn.Failed("list offsets", err)
 	}
 	out := map[int32]int64{}
 	for topic, partitions := range found {
@@ -71,7 +71,7 @@ const leaderPause = time.Second
 // addWhenLed adds partitions to a consumer at r.Since, each when its leader answers. It returns nil when ctx ends.
 func (c *Client) addWhenLed(ctx context.Context, consumer *kgo.Client, r Read, partitions []int32) error {
 	for len(partitions) > 0 && wait.Sleep(ctx, leaderPause) {
-		found, err := ListOffsetsAt(ctx, c.adm, r.Since, r.Topic)
+		found, err := ListOffsetsAt(ctx, c.Conn.Admin, r.Since, r.Topic)
 		if deniedKind(err) != "" {
 			return unreadable(r.Topic, partitions[0], err)
 		}

@@ -74,7 +74,7 @@ func (o *Outcomes) lookUp(ctx context.Context, partition int32, offset int64) (r
 		topic := o.leaders.topic
 		for leader, req := range fetchesByLeader(topic, map[int32]int64{partition: offset}, outcomeFetchBytes) {
 			req.IsolationLevel = readCommitted
-			resp, err := req.RequestWith(ctx, o.c.conn.Broker(int(leader)))
+			resp, err := req.RequestWith(ctx, o.c.Conn.Kafka.Broker(int(leader)))
 			if err == nil {
 				r, err = outcomesIn(resp, offset)
 			}

@@ -35,13 +35,13 @@ func withOwnRequests() []kgo.Opt {
 
 // Ask reads information from the controller that Kafka's protocol does not have. path is a path of the web API, such as
 // "/deletions".
-func (c *Client) Ask(ctx context.Context, path string, into any) error {
-	return c.ownRequest(ctx, -1, &wire.OwnRequest{Path: path}, into)
+func (c *Conn) Ask(ctx context.Context, path string, into any) error {
+	return c.Send(ctx, -1, &wire.OwnRequest{Path: path}, into)
 }
 
 // AskBroker is Ask for one broker.
-func (c *Client) AskBroker(ctx context.Context, broker int32, path string, into any) error {
-	return c.ownRequest(ctx, broker, &wire.OwnRequest{Path: path}, into)
+func (c *Conn) AskBroker(ctx context.Context, broker int32, path string, into any) error {
+	return c.Send(ctx, broker, &wire.OwnRequest{Path: path}, into)
 }
 
 // errNotKlamm is the cause of the error if a broker does not support klamm's own requests.
@@ -59,7 +59,7 @@ const (
 
 // greetController returns the controller and the requests that it supports. It retries while the cluster still names a
 // controller that does not answer.
-func (c *Client) greetController(ctx context.Context) (id int32, served *kmsg.ApiVersionsResponse, err error) {
+func (c *Conn) greetController(ctx context.Context) (id int32, served *kmsg.ApiVersionsResponse, err error) {
 	for try := 0; ; try++ {
 		cluster, failed := c.Cluster(ctx)
 		if failed != nil {
@@ -69,7 +69,7 @@ func (c *Client) greetController(ctx context.Context) (id int32, served *kmsg.Ap
 			if served, err = c.greet(ctx, cluster.Controller); err == nil {
 				return cluster.Controller, served, nil
 			}
-			err = c.noAnswer(fmt.Sprintf("broker %d, the controller,", cluster.Controller), err)
+			err = c.NoAnswer(fmt.Sprintf("broker %d, the controller,", cluster.Controller), err)
 			c.cluster.forget()
 		} else {
 			err = &Error{Kind: Failed, Text: "no broker is the controller now", Next: "An election ends within seconds: try again."}
@@ -99,30 +99,30 @@ func (g *greetings) get(broker int32) *recent[*kmsg.ApiVersionsResponse] {
 	return g.of[broker]
 }
 
-// noAnswer returns the error for a request to one broker. who is the name of the broker in the message.
-func (c *Client) noAnswer(who string, err error) error {
+// NoAnswer returns the error for a request to one broker. who is the name of the broker in the message.
+func (c *Conn) NoAnswer(who string, err error) error {
 	if timedOut(err) {
 		return &Error{Kind: TimedOut, Text: who + " does not answer", Next: "If it is stuck, other brokers take over its work within seconds.", Cause: err}
 	}
-	return c.failed("ask "+strings.TrimSuffix(who, ","), err)
+	return c.Failed("ask "+strings.TrimSuffix(who, ","), err)
 }
 
 // greetingLife is how long the console uses the answer to a greeting. A request without an answer ends it.
 const greetingLife = time.Minute
 
 // greet asks a broker for the requests that it supports.
-func (c *Client) greet(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
+func (c *Conn) greet(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
 	life := time.Duration(0)
-	if c.forConsole() {
+	if c.reuse > 0 {
 		life = greetingLife
 	}
 	return c.greeted.get(broker).get(life, func() (*kmsg.ApiVersionsResponse, error) { return c.askVersions(ctx, broker) })
 }
 
-func (c *Client) askVersions(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
+func (c *Conn) askVersions(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	served, err := c.conn.Broker(int(broker)).Request(ctx, newHello())
+	served, err := c.Kafka.Broker(int(broker)).Request(ctx, newHello())
 	if err != nil {
 		return nil, err
 	}
@@ -136,8 +136,8 @@ func newHello() *kmsg.ApiVersionsRequest {
 	return hello
 }
 
-// ownRequest sends one of klamm's own requests to a broker, or to the controller if broker is negative.
-func (c *Client) ownRequest(ctx context.Context, broker int32, req *wire.OwnRequest, into any) error {
+// Send sends one of klamm's own requests to a broker, or to the controller if broker is negative.
+func (c *Conn) Send(ctx context.Context, broker int32, req *wire.OwnRequest, into any) error {
 	isRead := len(req.Body) == 0
 	who, answer, lost, err := c.askOnce(ctx, broker, req)
 	// A controller can also die between the greeting and the request. A read may be repeated, a change may not.
@@ -177,11 +177,11 @@ func decodeJSON(body []byte, into any) error {
 	return json.Unmarshal(body, into)
 }
 
-// askSeed sends one of klamm's own requests to the broker that the console belongs to.
-func (c *Client) askSeed(ctx context.Context, req *wire.OwnRequest, into any) error {
-	answer, err := c.conn.SeedBrokers()[0].Request(ctx, req)
+// AskSeed sends one of klamm's own requests to the broker that the console belongs to.
+func (c *Conn) AskSeed(ctx context.Context, req *wire.OwnRequest, into any) error {
+	answer, err := c.Kafka.SeedBrokers()[0].Request(ctx, req)
 	if err != nil {
-		return c.noAnswer("the broker of this console", err)
+		return c.NoAnswer("the broker of this console", err)
 	}
 	return decodeOwn(answer, "the broker of this console", into)
 }
@@ -189,13 +189,13 @@ func (c *Client) askSeed(ctx context.Context, req *wire.OwnRequest, into any) er
 // Principal returns the client's principal at the first broker that it was opened with, which must run klamm.
 func (c *Client) Principal(ctx context.Context) (string, error) {
 	var me klammapi.Identity
-	err := c.askSeed(ctx, &wire.OwnRequest{Path: "/identity"}, &me)
+	err := c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: "/identity"}, &me)
 	return me.Principal, err
 }
 
 // askOnce greets a broker, or the controller if broker is negative, and sends it one request. who names the broker in
 // messages. lost reports that the broker greeted back and then did not answer.
-func (c *Client) askOnce(ctx context.Context, broker int32, req *wire.OwnRequest) (who string, answer kmsg.Response, lost bool, err error) {
+func (c *Conn) askOnce(ctx context.Context, broker int32, req *wire.OwnRequest) (who string, answer kmsg.Response, lost bool, err error) {
 	who = fmt.Sprintf("broker %d", broker)
 	var served *kmsg.ApiVersionsResponse
 	if broker < 0 {
@@ -204,15 +204,15 @@ func (c *Client) askOnce(ctx context.Context, broker int32, req *wire.OwnRequest
 		}
 		who = fmt.Sprintf("broker %d, the controller,", broker)
 	} else if served, err = c.greet(ctx, broker); err != nil {
-		return who, nil, false, c.noAnswer(who, err)
+		return who, nil, false, c.NoAnswer(who, err)
 	}
 	if !slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == wire.OwnAPIKey }) {
 		return who, nil, false, &Error{Kind: Failed, Text: who + " runs Apache Kafka, which does not have this information", Next: "klamm doctor shows what Kafka's protocol reports.", Cause: errNotKlamm}
 	}
-	if answer, err = c.conn.Broker(int(broker)).Request(ctx, req); err != nil {
+	if answer, err = c.Kafka.Broker(int(broker)).Request(ctx, req); err != nil {
 		c.greeted.get(broker).forget()
 		c.cluster.forget()
-		return who, nil, true, c.noAnswer(who, err)
+		return who, nil, true, c.NoAnswer(who, err)
 	}
 	return who, answer, false, nil
 }
@@ -222,7 +222,7 @@ func isNotKlamm(err error) bool { return errors.Is(err, errNotKlamm) }
 
 // change asks the controller for a change for which Kafka's protocol has no request. body is sent as JSON; it may be
 // nil.
-func (c *Client) change(ctx context.Context, path string, body any) error {
+func (c *Conn) change(ctx context.Context, path string, body any) error {
 	text := []byte("{}")
 	if body != nil {
 		var err error
@@ -231,12 +231,12 @@ func (c *Client) change(ctx context.Context, path string, body any) error {
 		}
 	}
 	var done struct{}
-	return c.ownRequest(ctx, -1, &wire.OwnRequest{Path: path, Body: text}, &done)
+	return c.Send(ctx, -1, &wire.OwnRequest{Path: path, Body: text}, &done)
 }
 
 // ConsoleAddress returns the address of a console, of the broker with the lowest id that has one.
 func (c *Client) ConsoleAddress(ctx context.Context) (string, error) {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -245,7 +245,7 @@ func (c *Client) ConsoleAddress(ctx context.Context) (string, error) {
 			Address string `json:"address"`
 			URL     string `json:"url"`
 		}
-		if err = c.AskBroker(ctx, id, "/console", &at); err == nil && at.Address != "" {
+		if err = c.Conn.AskBroker(ctx, id, "/console", &at); err == nil && at.Address != "" {
 			return cmp.Or(at.URL, "http://"+at.Address), nil
 		}
 	}
@@ -254,4 +254,16 @@ func (c *Client) ConsoleAddress(ctx context.Context) (string, error) {
 	}
 	return "", &Error{Kind: NotFound, Text: "no broker serves the console",
 		Next: "Set web.listen in a broker's configuration, remove web.console=off, and restart it."}
+}
+
+// QueryWait is the time that a broker may need for a query, such as one that reads a restore point.
+const QueryWait = 30 * time.Second
+
+// Query is Send with a body of JSON, and with the time of QueryWait.
+func (c *Conn) Query(ctx context.Context, broker int32, path string, q, into any) error {
+	body, err := json.Marshal(q)
+	if err != nil {
+		return err
+	}
+	return c.Send(ctx, broker, &wire.OwnRequest{Path: path, Body: body, WaitMs: int32(QueryWait.Milliseconds())}, into)
 }

@@ -97,10 +97,10 @@ func (c *Client) ExplainRefusal(ctx context.Context, err error) error {
 	if !errors.As(err, &e) || e.Needs == nil || e.Needs.Name == "" {
 		return err
 	}
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	var me klammapi.Identity
-	if c.Ask(ctx, "/identity", &me) != nil {
+	if c.Conn.Ask(ctx, "/identity", &me) != nil {
 		return err
 	}
 	want, explained := *e.Needs, *e

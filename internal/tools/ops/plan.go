@@ -41,9 +41,9 @@ type Share struct {
 // MakePlan returns the moves that empty brokers, change the number of copies, or spread each topic, the leaders and the
 // bytes over the live brokers and their racks. Brokers that are being removed keep no copies.
 func (c *Client) MakePlan(ctx context.Context, t Target) (*Plan, error) {
-	m, err := c.adm.Metadata(ctx, t.Topics...)
+	m, err := c.Conn.Admin.Metadata(ctx, t.Topics...)
 	if err != nil {
-		return nil, c.failed("ask for partitions", err)
+		return nil, c.Conn.Failed("ask for partitions", err)
 	}
 	for _, id := range t.Without {
 		if slices.Contains(m.Brokers.NodeIDs(), id) {

@@ -26,7 +26,7 @@ func (c *Client) describeProducers(ctx context.Context, set kadm.TopicsSet) (kad
 	}
 	var failure error
 	isAnswered := false
-	for _, shard := range c.conn.RequestSharded(ctx, req) {
+	for _, shard := range c.Conn.Kafka.RequestSharded(ctx, req) {
 		if shard.Err != nil {
 			failure = cmp.Or(failure, shard.Err)
 			for _, t := range shard.Req.(*kmsg.DescribeProducersRequest).Topics {

@@ -80,9 +80,9 @@ func (c *Client) setProtection(ctx context.Context, p Protection, dry bool, alte
 	}
 	delete(settings[topic], suspendedKey)
 	p.Was = protected(settings[topic], time.Now())
-	apply := c.adm.AlterTopicConfigs
+	apply := c.Conn.Admin.AlterTopicConfigs
 	if dry {
-		apply = c.adm.ValidateAlterTopicConfigs
+		apply = c.Conn.Admin.ValidateAlterTopicConfigs
 	}
 	resp, err := apply(ctx, alter, topic)
 	return p, c.altered(resp, err, "topic "+topic)
@@ -120,14 +120,14 @@ func (c *Client) ProtectedTopics(ctx context.Context, topics []string) ([]string
 
 // protectionSettings returns the values of the settings by topic and key. Brokers of Apache Kafka do not have them.
 func (c *Client) protectionSettings(ctx context.Context, topics []string) (map[string]map[string]string, error) {
-	return c.topicSettings(ctx, c.conn, topics, protectionKey, endsKey, suspendedKey)
+	return c.topicSettings(ctx, c.Conn.Kafka, topics, protectionKey, endsKey, suspendedKey)
 }
 
 // topicSettings returns the values of settings by topic and key, as a broker reports them.
 func (c *Client) topicSettings(ctx context.Context, broker kmsg.Requestor, topics []string, keys ...string) (map[string]map[string]string, error) {
 	values, err := settingsOf(ctx, broker, kmsg.ConfigResourceTypeTopic, topics, keys)
 	if err != nil {
-		return nil, c.failed("read the settings of the topics", err)
+		return nil, c.Conn.Failed("read the settings of the topics", err)
 	}
 	return values, nil
 }

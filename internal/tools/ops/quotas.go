@@ -53,9 +53,9 @@ func (l Limits) String() string {
 
 // Quotas returns all quotas.
 func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
-	resp, err := c.adm.DescribeClientQuotas(ctx, false, nil)
+	resp, err := c.Conn.Admin.DescribeClientQuotas(ctx, false, nil)
 	if err != nil {
-		return nil, c.failed("list quotas", err)
+		return nil, c.Conn.Failed("list quotas", err)
 	}
 	quotas := []Quota{}
 	for _, d := range resp {
@@ -82,13 +82,13 @@ func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 // QuotaUses returns the use of each quota at the broker where it is highest. It lacks brokers that do not answer soon,
 // and those of Apache Kafka.
 func (c *Client) QuotaUses(ctx context.Context) []klammapi.QuotaUse {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil
 	}
 	type client struct{ key, user, id string }
 	most, mu := map[client]klammapi.QuotaUse{}, sync.Mutex{}
-	c.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/quotas"}, func(_ int32, answer func(any) error) {
+	c.Conn.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/quotas"}, func(_ int32, answer func(any) error) {
 		var some []klammapi.QuotaUse
 		if answer(&some) != nil {
 			return
@@ -135,13 +135,13 @@ func (c *Client) SetQuota(ctx context.Context, who map[string]string, limits map
 		}
 		entry.Ops = append(entry.Ops, op)
 	}
-	alter := c.adm.AlterClientQuotas
+	alter := c.Conn.Admin.AlterClientQuotas
 	if dry {
-		alter = c.adm.ValidateAlterClientQuotas
+		alter = c.Conn.Admin.ValidateAlterClientQuotas
 	}
 	resp, err := alter(ctx, []kadm.AlterClientQuotaEntry{entry})
 	if err != nil {
-		return c.failed("change quotas", err)
+		return c.Conn.Failed("change quotas", err)
 	}
 	for _, r := range resp {
 		if r.Err != nil {

@@ -83,7 +83,7 @@ func (c *Client) addBytesToCopy(ctx context.Context, moves []Move) {
 // afterMoves returns topics with the replicas that they have after the running moves. During a move, brokers report the
 // old and the new replicas together, and a plan would keep that number of copies.
 func (c *Client) afterMoves(ctx context.Context, topics kadm.TopicDetails) kadm.TopicDetails {
-	moving, _ := ListMoves(ctx, c.conn) // old brokers cannot list moves, and neither can all users
+	moving, _ := ListMoves(ctx, c.Conn.Kafka) // old brokers cannot list moves, and neither can all users
 	return withMoves(topics, moving)
 }
 
@@ -132,9 +132,9 @@ func (c *Client) plannedTopics(ctx context.Context, plan *Plan) (kadm.TopicDetai
 	if len(topics) == 0 {
 		return nil, &Error{Kind: Usage, Text: "the plan has no partitions"}
 	}
-	details, err := c.adm.ListTopicsWithInternal(ctx, slices.Sorted(maps.Keys(topics))...)
+	details, err := c.Conn.Admin.ListTopicsWithInternal(ctx, slices.Sorted(maps.Keys(topics))...)
 	if err != nil {
-		return nil, c.failed("ask for partitions", err)
+		return nil, c.Conn.Failed("ask for partitions", err)
 	}
 	for _, m := range plan.Partitions {
 		d := details[m.Topic]
@@ -155,7 +155,7 @@ func (c *Client) CheckPlan(ctx context.Context, plan *Plan) error {
 	if err != nil {
 		return err
 	}
-	live, err := c.Cluster(ctx)
+	live, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -199,9 +199,9 @@ func (c *Client) PresentPlan(ctx context.Context, topic string) (*Plan, error) {
 }
 
 func (c *Client) reassign(ctx context.Context, req kadm.AlterPartitionAssignmentsReq) error {
-	resp, err := c.adm.AlterPartitionAssignments(ctx, req)
+	resp, err := c.Conn.Admin.AlterPartitionAssignments(ctx, req)
 	if err != nil {
-		return c.failed("reassign partitions", err)
+		return c.Conn.Failed("reassign partitions", err)
 	}
 	for _, r := range resp.Sorted() {
 		if r.Err != nil {
@@ -249,9 +249,9 @@ func ListMoves(ctx context.Context, conn kmsg.Requestor) (kadm.ListPartitionReas
 
 // Reassignments returns the running reassignments.
 func (c *Client) Reassignments(ctx context.Context) ([]Reassignment, error) {
-	resp, err := ListMoves(ctx, c.conn)
+	resp, err := ListMoves(ctx, c.Conn.Kafka)
 	if err != nil {
-		return nil, c.failed("list reassignments", err)
+		return nil, c.Conn.Failed("list reassignments", err)
 	}
 	out := []Reassignment{}
 	var topics []string
@@ -262,17 +262,17 @@ func (c *Client) Reassignments(ctx context.Context) ([]Reassignment, error) {
 	if len(topics) == 0 {
 		return out, nil
 	}
-	details, err := c.adm.ListTopicsWithInternal(ctx, slices.Compact(topics)...)
+	details, err := c.Conn.Admin.ListTopicsWithInternal(ctx, slices.Compact(topics)...)
 	if err != nil {
-		return nil, c.failed("ask for partitions", err)
+		return nil, c.Conn.Failed("ask for partitions", err)
 	}
-	live, err := c.Cluster(ctx)
+	live, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	brief, cancel := c.soon(ctx)
+	brief, cancel := c.Conn.Soon(ctx)
 	defer cancel()
-	dirs, _ := c.adm.DescribeAllLogDirs(brief, details.TopicsSet()) // without the permission there is no progress to show
+	dirs, _ := c.Conn.Admin.DescribeAllLogDirs(brief, details.TopicsSet()) // without the permission there is no progress to show
 	for i := range out {
 		p := details[out[i].Topic].Partitions[out[i].Partition]
 		out[i].InSync, out[i].Waits = p.ISR, out[i].awaited(p, live.Brokers)

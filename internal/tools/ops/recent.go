@@ -95,9 +95,9 @@ func (r *recent[T]) forgetLocked() {
 
 // ForConsole prepares a client for the console of a klamm broker, which must be the only one that the client was opened
 // with. The client then uses answers again for some time, and lets the broker count and select topics.
-func (c *Client) ForConsole(life time.Duration) { c.reuse = life }
+func (c *Client) ForConsole(life time.Duration) { c.Conn.reuse = life }
 
-func (c *Client) forConsole() bool { return c.reuse > 0 }
+func (c *Client) forConsole() bool { return c.Conn.reuse > 0 }
 
 // keptAnswer is a recent of any type.
 type keptAnswer interface {
@@ -111,7 +111,7 @@ func (c *Client) keptLists() []keptAnswer {
 
 // Refresh makes the client ask again, because something has changed.
 func (c *Client) Refresh() {
-	for _, a := range append(c.keptLists(), &c.cluster, &c.counts) {
+	for _, a := range append(c.keptLists(), &c.Conn.cluster, &c.counts) {
 		a.forget()
 	}
 }
@@ -122,18 +122,18 @@ const metadataLife = 100 * time.Millisecond
 // pruneMetadata makes kgo drop its old metadata. It only does that when it gets metadata of other topics, so this asks
 // for a topic id that does not exist.
 func (c *Client) pruneMetadata() {
-	ctx, cancel := c.soon(context.Background())
+	ctx, cancel := c.Conn.Soon(context.Background())
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: [16]byte{0: 0xff}}}
-	if resp, err := c.conn.Request(ctx, req); err == nil { // after an error, the next request for metadata does the same
+	if resp, err := c.Conn.Kafka.Request(ctx, req); err == nil { // after an error, the next request for metadata does the same
 		c.answers.emptyMetadata.Store(int64(len(resp.AppendTo(nil))))
 	}
 }
 
 // allLags returns all groups with their offsets, by name. The caller must not change them.
 func (c *Client) allLags(ctx context.Context) ([]listedGroup, error) {
-	return c.lags.get(c.reuse, func() ([]listedGroup, error) {
+	return c.lags.get(c.Conn.reuse, func() ([]listedGroup, error) {
 		defer c.ages.forget() // they belong to the former offsets
 		return c.askLags(ctx)
 	})
@@ -143,8 +143,8 @@ func (c *Client) allLags(ctx context.Context) ([]listedGroup, error) {
 // change them. It asks a broker directly, because the client's metadata cache is several times slower for thousands of
 // topics, and can be old.
 func (c *Client) allMetadata(ctx context.Context) (*kmsg.MetadataResponse, error) {
-	return c.metadata.get(c.reuse, func() (*kmsg.MetadataResponse, error) {
-		all, err := c.askSeeds(ctx, kmsg.NewPtrMetadataRequest()) // without a list of topics it is for all
+	return c.metadata.get(c.Conn.reuse, func() (*kmsg.MetadataResponse, error) {
+		all, err := c.Conn.askSeeds(ctx, kmsg.NewPtrMetadataRequest()) // without a list of topics it is for all
 		if err != nil {
 			return nil, err
 		}
@@ -187,7 +187,7 @@ type brokerDirs struct {
 
 // allLogDirs returns the log dirs of all brokers with all logs. The caller must not change them.
 func (c *Client) allLogDirs(ctx context.Context) ([]brokerDirs, error) {
-	return c.logDirs.get(c.reuse, func() ([]brokerDirs, error) {
+	return c.logDirs.get(c.Conn.reuse, func() ([]brokerDirs, error) {
 		all := c.askLogDirs(ctx, nil)
 		if errors.Is(ctx.Err(), context.Canceled) { // others would miss the brokers that have not answered yet
 			return nil, ctx.Err()
@@ -198,7 +198,7 @@ func (c *Client) allLogDirs(ctx context.Context) ([]brokerDirs, error) {
 
 // askLogDirs asks each broker for its logs of some partitions, or of all for nil.
 func (c *Client) askLogDirs(ctx context.Context, set kadm.TopicsSet) []brokerDirs {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil
 	}
@@ -213,7 +213,7 @@ func (c *Client) askLogDirs(ctx context.Context, set kadm.TopicsSet) []brokerDir
 			req := kmsg.NewPtrDescribeLogDirsRequest()
 			req.Topics = topics
 			out[i] = brokerDirs{broker: id}
-			resp, err := c.readFrom(ctx, id, req)
+			resp, err := c.Conn.readFrom(ctx, id, req)
 			if err != nil {
 				out[i].err = err
 				return
@@ -259,7 +259,7 @@ func (s partitionSizes) total(topic string) klammapi.Bytes {
 
 // sizes returns the sizes of some partitions, or of all for nil. Brokers that do not answer cause no error.
 func (c *Client) sizes(ctx context.Context, set kadm.TopicsSet) partitionSizes {
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	var all []brokerDirs
 	if set != nil {

@@ -33,7 +33,7 @@ func (c *Client) countEach(ctx context.Context, ranges []klammapi.OffsetRange) k
 		return nil
 	}
 	began := time.Now()
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (c *Client) countEach(ctx context.Context, ranges []klammapi.OffsetRange) k
 	for some := range slices.Chunk(ranges[:min(len(ranges), rangesCounted)], klammapi.PositionsMax) {
 		body, _ := json.Marshal(some) // strings and numbers have no errors
 		req := wire.OwnRequest{Path: klammapi.RecordCountsPath, Body: body}
-		c.askEach(ctx, cluster.Brokers, req, func(_ int32, answer func(any) error) {
+		c.Conn.askEach(ctx, cluster.Brokers, req, func(_ int32, answer func(any) error) {
 			var found []*klammapi.RecordCount
 			if answer(&found) == nil {
 				mu.Lock()

@@ -10,7 +10,7 @@ import (
 // controller does not answer or runs Apache Kafka.
 func (c *Client) Recoveries(ctx context.Context) []klammapi.Recovery {
 	var out []klammapi.Recovery
-	if c.Ask(ctx, "/recoveries", &out) != nil {
+	if c.Conn.Ask(ctx, "/recoveries", &out) != nil {
 		return nil
 	}
 	return out

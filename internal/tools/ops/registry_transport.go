@@ -93,7 +93,7 @@ func (t *registryTransport) ask(ctx context.Context, asked klammapi.RegistryRequ
 		WaitMs: int32(registryWait.Milliseconds())})
 	if err != nil {
 		t.broker.Store(nil)
-		return answer, true, t.client.failed("ask the schema registry", err)
+		return answer, true, t.client.Conn.Failed("ask the schema registry", err)
 	}
 	if resp.(*wire.OwnResponse).Status == http.StatusNotFound {
 		return answer, false, schemas.ErrOff
@@ -105,9 +105,9 @@ func (t *registryTransport) ask(ctx context.Context, asked klammapi.RegistryRequ
 // choose returns a broker that answers. It begins with the named one that has answered last, whose connection is open.
 func (t *registryTransport) choose(ctx context.Context) (*kgo.Broker, error) {
 	c := t.client
-	seeds, last := c.conn.SeedBrokers(), int(c.lastSeed.Load())
+	seeds, last := c.Conn.Kafka.SeedBrokers(), int(c.Conn.lastSeed.Load())
 	var first error
-	for _, broker := range slices.Concat(seeds[last:], seeds[:last], c.conn.DiscoveredBrokers()) {
+	for _, broker := range slices.Concat(seeds[last:], seeds[:last], c.Conn.Kafka.DiscoveredBrokers()) {
 		limited, cancel := context.WithTimeout(ctx, seedTimeout)
 		served, err := newHello().RequestWith(limited, broker)
 		cancel()
@@ -120,5 +120,5 @@ func (t *registryTransport) choose(ctx context.Context) (*kgo.Broker, error) {
 		}
 		return broker, nil
 	}
-	return nil, c.failed("ask the schema registry", first)
+	return nil, c.Conn.Failed("ask the schema registry", first)
 }

@@ -37,7 +37,7 @@ func (c *Client) Remains(ctx context.Context, topic string, q klammapi.RemainsRe
 	if err := cluster.ValidateTopicName(topic); err != nil {
 		return nil, &Error{Kind: Usage, Text: err.Error()}
 	}
-	now, err := c.Cluster(ctx)
+	now, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -36,9 +36,9 @@ func (r Restorable) AtRisk() bool { return len(r.Lost) > 0 || len(r.Full) > 0 }
 // Restorable returns whether topics could be restored if they were deleted now.
 func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
 	var klamm klammapi.KlammBrokers
-	now, err := c.Cluster(ctx)
+	now, err := c.Conn.Cluster(ctx)
 	if err == nil {
-		err = c.Ask(ctx, "/brokers", &klamm)
+		err = c.Conn.Ask(ctx, "/brokers", &klamm)
 	}
 	if isNotKlamm(err) {
 		return Restorable{Why: fmt.Sprintf("broker %d, the controller, runs Apache Kafka, which keeps no deleted topics", now.Controller)}
@@ -46,13 +46,13 @@ func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
 	if err != nil {
 		return Restorable{Unknown: err}
 	}
-	settings, err := c.topicSettings(ctx, c.conn.Broker(int(now.Controller)), topics, topicRetentionKey)
+	settings, err := c.topicSettings(ctx, c.Conn.Kafka.Broker(int(now.Controller)), topics, topicRetentionKey)
 	if err != nil {
 		return Restorable{Unknown: err}
 	}
-	details, err := c.adm.ListTopicsWithInternal(ctx, topics...)
+	details, err := c.Conn.Admin.ListTopicsWithInternal(ctx, topics...)
 	if err != nil {
-		return Restorable{Unknown: c.failed("look up the topics", err)}
+		return Restorable{Unknown: c.Conn.Failed("look up the topics", err)}
 	}
 	kept := map[string]time.Duration{}
 	for _, t := range topics {
@@ -73,11 +73,11 @@ func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
 // topic. An undo could then not bring them back.
 func (c *Client) WithoutRoom(ctx context.Context, topics ...string) klammapi.Brokers {
 	var klamm klammapi.KlammBrokers
-	now, err := c.Cluster(ctx)
-	if err != nil || c.Ask(ctx, "/brokers", &klamm) != nil {
+	now, err := c.Conn.Cluster(ctx)
+	if err != nil || c.Conn.Ask(ctx, "/brokers", &klamm) != nil {
 		return nil
 	}
-	details, err := c.adm.ListTopics(ctx, topics...)
+	details, err := c.Conn.Admin.ListTopics(ctx, topics...)
 	if err != nil {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (c *Client) purgesAtOnce(ctx context.Context, b klammapi.Broker, topics kad
 		if v.TrashMax < 0 {
 			return false
 		}
-		dirs, err := c.adm.DescribeBrokerLogDirs(ctx, b.ID, topics.TopicsSet())
+		dirs, err := c.Conn.Admin.DescribeBrokerLogDirs(ctx, b.ID, topics.TopicsSet())
 		size, here := klammapi.Bytes(0), false
 		for _, name := range v.Dirs {
 			size, here = size+klammapi.Bytes(dirs[name].Size()), here || len(dirs[name].Topics) > 0

@@ -37,9 +37,9 @@ type newerReader struct {
 
 // trashedOffsets returns nil after an error, which must not prevent a restore. Releases before 0.7.0 do not answer.
 func (c *Client) trashedOffsets(ctx context.Context, id string) (saved *klammapi.TrashedOffsets) {
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
-	if c.Ask(ctx, "/trash/offsets/"+id, &saved) != nil {
+	if c.Conn.Ask(ctx, "/trash/offsets/"+id, &saved) != nil {
 		return nil
 	}
 	return saved
@@ -47,7 +47,7 @@ func (c *Client) trashedOffsets(ctx context.Context, id string) (saved *klammapi
 
 // newerReaders describes the readers of a topic before its merge.
 func (c *Client) newerReaders(ctx context.Context, use *TopicUse) map[string]newerReader {
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	readers := map[string]newerReader{}
 	for _, reader := range use.Readers {

@@ -51,12 +51,12 @@ func (c *Client) lossBySettings(ctx context.Context, topic string, changes []Cha
 	topics := []string{topic}
 	if topic == "" {
 		if topics, err = c.TopicNames(ctx); err != nil || len(topics) == 0 {
-			return "", c.failed("list topics", err)
+			return "", c.Conn.Failed("list topics", err)
 		}
 	}
-	described, err := c.adm.DescribeTopicConfigs(ctx, topics...)
+	described, err := c.Conn.Admin.DescribeTopicConfigs(ctx, topics...)
 	if err != nil {
-		return "", c.failed("read the settings of the topics", err)
+		return "", c.Conn.Failed("read the settings of the topics", err)
 	}
 	changed := map[string]retentionChange{}
 	for _, t := range described {
@@ -99,7 +99,7 @@ func (c *Client) retentionAfter(ctx context.Context, ofBrokers bool, changes []C
 // retentionDefault returns the brokers' value for one of the retentionKeys. With removed, it returns the value that
 // applies without the present one.
 func (c *Client) retentionDefault(ctx context.Context, key string, removed bool) (string, error) {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil || len(cluster.Brokers) == 0 {
 		return "", err
 	}
@@ -173,10 +173,10 @@ func (c *Client) recordsBefore(ctx context.Context, topics []string, ms int64) (
 	if len(topics) == 0 {
 		return 0, nil, nil
 	}
-	starts, startErr := c.adm.ListStartOffsets(ctx, topics...)
-	kept, err := c.adm.ListOffsetsAfterMilli(ctx, ms, topics...)
+	starts, startErr := c.Conn.Admin.ListStartOffsets(ctx, topics...)
+	kept, err := c.Conn.Admin.ListOffsetsAfterMilli(ctx, ms, topics...)
 	if err := cmp.Or(startErr, err, starts.Error(), kept.Error()); err != nil {
-		return 0, nil, c.failed("list offsets", err)
+		return 0, nil, c.Conn.Failed("list offsets", err)
 	}
 	kept.Each(func(o kadm.ListedOffset) {
 		if start, ok := starts.Lookup(o.Topic, o.Partition); ok && o.Offset > start.Offset {
@@ -211,9 +211,9 @@ func (c *Client) bytesAbove(ctx context.Context, topics []string, changed map[st
 
 // UnusedTopics returns the topics without a record from a time on, by name.
 func (c *Client) UnusedTopics(ctx context.Context, since time.Time) ([]string, error) {
-	found, err := c.adm.ListOffsetsAfterMilli(ctx, since.UnixMilli())
+	found, err := c.Conn.Admin.ListOffsetsAfterMilli(ctx, since.UnixMilli())
 	if err != nil {
-		return nil, c.failed("list offsets", err)
+		return nil, c.Conn.Failed("list offsets", err)
 	}
 	used := map[string]bool{}
 	found.Each(func(o kadm.ListedOffset) { used[o.Topic] = used[o.Topic] || o.Err != nil || o.Timestamp >= 0 })

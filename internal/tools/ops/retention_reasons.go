@@ -14,7 +14,7 @@ import (
 // RetentionReasons asks the in-sync replicas of a topic why they still have its records. It leaves out brokers that
 // do not respond, as Kafka's do not.
 func (c *Client) RetentionReasons(ctx context.Context, topic string, partitions []Partition) klammapi.RetentionReasons {
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	brokers := map[int32]bool{}
 	for _, p := range partitions {

@@ -14,7 +14,7 @@ import (
 // Retired returns the brokers that get no new copies, because they are being removed or were removed.
 func (c *Client) Retired(ctx context.Context) (klammapi.Brokers, error) {
 	ids := klammapi.Brokers{}
-	if err := c.Ask(ctx, "/retired", &ids); err != nil && !isNotKlamm(err) {
+	if err := c.Conn.Ask(ctx, "/retired", &ids); err != nil && !isNotKlamm(err) {
 		return nil, err
 	}
 	return ids, nil
@@ -23,7 +23,7 @@ func (c *Client) Retired(ctx context.Context) (klammapi.Brokers, error) {
 // hiddenReplicas returns the number of replicas on each broker whose topics this user may not describe. Kafka does
 // not tell.
 func (c *Client) hiddenReplicas(ctx context.Context) (hidden map[int32]int, _ error) {
-	if err := c.Ask(ctx, "/hidden-replicas", &hidden); err != nil && !isNotKlamm(err) {
+	if err := c.Conn.Ask(ctx, "/hidden-replicas", &hidden); err != nil && !isNotKlamm(err) {
 		return nil, err
 	}
 	return hidden, nil
@@ -145,7 +145,7 @@ func losingRacks(plan *Plan) (names []string) {
 // follows them. Topics can be created meanwhile, so the broker is empty when a new PlanRetirement has nothing to move.
 func (c *Client) StartRetirement(ctx context.Context, r *Retirement, rate int64) error {
 	if !r.HasBegun {
-		if err := c.change(ctx, fmt.Sprintf("/brokers/%d/retire", r.Broker), nil); err != nil {
+		if err := c.Conn.change(ctx, fmt.Sprintf("/brokers/%d/retire", r.Broker), nil); err != nil {
 			return err
 		}
 		r.HasBegun = true
@@ -160,7 +160,7 @@ func (c *Client) FinishRetirement(ctx context.Context, r *Retirement) error {
 		return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is not empty yet", r.Broker), Next: "Progress: klamm reassign status"}
 	}
 	req := &wire.OwnRequest{Path: fmt.Sprintf("/brokers/%d/dismiss", r.Broker), Body: []byte("{}"), WaitMs: dismissWaitMs}
-	return c.ownRequest(ctx, -1, req, &struct{}{})
+	return c.Conn.Send(ctx, -1, req, &struct{}{})
 }
 
 // dismissWaitMs covers the time until all brokers know a new etcd member, and the five seconds for which etcd wants it
@@ -169,5 +169,5 @@ const dismissWaitMs = 25_000
 
 // CancelRetirement lets a broker get new copies again. Running moves continue.
 func (c *Client) CancelRetirement(ctx context.Context, id int32) error {
-	return c.change(ctx, fmt.Sprintf("/brokers/%d/reinstate", id), nil)
+	return c.Conn.change(ctx, fmt.Sprintf("/brokers/%d/reinstate", id), nil)
 }

@@ -19,7 +19,7 @@ func (c *Client) RuleUses(ctx context.Context, rule klammapi.Rule, brokers []int
 	body, _ := json.Marshal(binding) // strings and numbers
 	all := klammapi.RuleUses{Ago: map[string]time.Duration{}, Known: klammapi.UsePeriod}
 	var mu sync.Mutex
-	c.askEach(ctx, brokers, wire.OwnRequest{Path: "/rule-uses", Body: body}, func(_ int32, answer func(any) error) {
+	c.Conn.askEach(ctx, brokers, wire.OwnRequest{Path: "/rule-uses", Body: body}, func(_ int32, answer func(any) error) {
 		var some klammapi.RuleUses
 		_ = answer(&some) // Known stays 0
 		mu.Lock()

@@ -15,5 +15,5 @@ func (c *Client) SelectTopics(ctx context.Context, q klammapi.TopicQuery) (*klam
 		return nil, err
 	}
 	out := &klammapi.TopicSelection{}
-	return out, c.askSeed(ctx, &wire.OwnRequest{Path: "/topics", Body: body}, out)
+	return out, c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: "/topics", Body: body}, out)
 }

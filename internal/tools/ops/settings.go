@@ -64,17 +64,17 @@ func sourceOf(s kmsg.ConfigSource) Source {
 
 // TopicSettings returns all settings of a topic, by key.
 func (c *Client) TopicSettings(ctx context.Context, topic string) ([]Setting, error) {
-	resp, err := c.adm.DescribeTopicConfigs(ctx, topic)
+	resp, err := c.Conn.Admin.DescribeTopicConfigs(ctx, topic)
 	return c.settings(resp, err, topic, "topic "+topic)
 }
 
 // BrokerSettings returns all settings of a broker, by key, or those for all brokers if broker is -1.
 func (c *Client) BrokerSettings(ctx context.Context, broker int32) ([]Setting, error) {
 	if broker < 0 {
-		resp, err := c.adm.DescribeBrokerConfigs(ctx)
+		resp, err := c.Conn.Admin.DescribeBrokerConfigs(ctx)
 		return c.settings(resp, err, "", "the brokers")
 	}
-	resp, err := c.adm.DescribeBrokerConfigs(ctx, broker)
+	resp, err := c.Conn.Admin.DescribeBrokerConfigs(ctx, broker)
 	if err != nil {
 		return nil, c.brokerFailed(ctx, broker, fmt.Sprintf("read the settings of broker %d", broker), err)
 	}
@@ -86,7 +86,7 @@ func (c *Client) settings(resp kadm.ResourceConfigs, err error, name, thing stri
 		return nil, refused("read the settings of", thing, err, "")
 	}
 	if err != nil {
-		return nil, c.failed("read the settings of "+thing, err)
+		return nil, c.Conn.Failed("read the settings of "+thing, err)
 	}
 	at := slices.IndexFunc(resp, func(r kadm.ResourceConfig) bool { return r.Name == name })
 	if at < 0 {
@@ -155,9 +155,9 @@ func (c *Client) ChangeTopicSettings(ctx context.Context, topic string, set map[
 	if err != nil {
 		return nil, err
 	}
-	apply := c.adm.AlterTopicConfigs
+	apply := c.Conn.Admin.AlterTopicConfigs
 	if dry {
-		apply = c.adm.ValidateAlterTopicConfigs
+		apply = c.Conn.Admin.ValidateAlterTopicConfigs
 	}
 	resp, err := apply(ctx, alter, topic)
 	return changes, c.altered(resp, err, "topic "+topic)
@@ -179,9 +179,9 @@ func (c *Client) ChangeBrokerSettings(ctx context.Context, broker int32, set map
 	if err != nil {
 		return nil, err
 	}
-	apply := c.adm.AlterBrokerConfigs
+	apply := c.Conn.Admin.AlterBrokerConfigs
 	if dry {
-		apply = c.adm.ValidateAlterBrokerConfigs
+		apply = c.Conn.Admin.ValidateAlterBrokerConfigs
 	}
 	var ids []int32
 	if broker >= 0 {
@@ -218,11 +218,11 @@ const typoEdits = 2
 // misspelt returns an error for a key that nearly equals a key of the brokers. Brokers store any key for all brokers.
 // Other unknown keys pass, because brokers do not list those of listeners, throttles and plugins.
 func (c *Client) misspelt(ctx context.Context, keys []string) error {
-	live, err := c.Cluster(ctx)
+	live, err := c.Conn.Cluster(ctx)
 	if err != nil || len(live.Brokers) == 0 || len(keys) == 0 {
 		return err
 	}
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	all, _ := c.BrokerSettings(ctx, live.Brokers[0]) // a broker that does not answer must not prevent the change
 	var known []string
@@ -255,7 +255,7 @@ func withUnset(set []Setting, keys []string) (all []Setting) {
 
 func (c *Client) altered(resp kadm.AlterConfigsResponses, err error, thing string) error {
 	if err != nil {
-		return c.failed("change settings", err)
+		return c.Conn.Failed("change settings", err)
 	}
 	for _, r := range resp {
 		if r.Err != nil {

@@ -17,7 +17,7 @@ import (
 // shareOffsetsOf returns the start offsets of a share group, and its lag in each partition. The lag is -1 if it is not
 // known.
 func (c *Client) shareOffsetsOf(ctx context.Context, broker int32, name string) (kadm.OffsetResponses, map[klammapi.Position]int64, error) {
-	answer, err := c.readFrom(ctx, broker, shareOffsetsRequest([]string{name}))
+	answer, err := c.Conn.readFrom(ctx, broker, shareOffsetsRequest([]string{name}))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -58,7 +58,7 @@ func shareOffsetsRequest(names []string) kmsg.Request {
 
 // askShareOffsets is askCommits for share groups.
 func (c *Client) askShareOffsets(ctx context.Context, broker int32, names []string) (map[string]groupCommits, error) {
-	answer, err := c.readFrom(ctx, broker, shareOffsetsRequest(names))
+	answer, err := c.Conn.readFrom(ctx, broker, shareOffsetsRequest(names))
 	if err != nil {
 		return nil, err
 	}
@@ -96,12 +96,12 @@ func (c *Client) seekShare(ctx context.Context, group string, steps []SeekStep) 
 	if len(offsets) == 0 {
 		return nil
 	}
-	resp, err := c.adm.AlterShareGroupOffsets(ctx, group, offsets)
+	resp, err := c.Conn.Admin.AlterShareGroupOffsets(ctx, group, offsets)
 	return refused("reset the offsets of", "group "+group, cmp.Or(err, resp.Error()), "")
 }
 
 // forgetShare deletes the state of a share group in some topics.
 func (c *Client) forgetShare(ctx context.Context, group string, topics []string) error {
-	resp, err := c.adm.DeleteShareGroupOffsets(ctx, group, topics...)
+	resp, err := c.Conn.Admin.DeleteShareGroupOffsets(ctx, group, topics...)
 	return refused("delete offsets of", "group "+group, cmp.Or(err, resp.Error()), "")
 }

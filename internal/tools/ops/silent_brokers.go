@@ -196,10 +196,10 @@ func (s *silentBrokers) awaitAnswer(addr string) {
 
 // readFrom sends a request that changes nothing to one broker. It retries if the connection has ended, but does not
 // wait for a broker that is down or silent.
-func (c *Client) readFrom(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := c.conn.Broker(int(broker)).Request(ctx, req)
+func (c *Conn) readFrom(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.Kafka.Broker(int(broker)).Request(ctx, req)
 	if kgo.IsRetryableBrokerErr(err) && !timedOut(err) {
-		return c.conn.Broker(int(broker)).RetriableRequest(ctx, req)
+		return c.Kafka.Broker(int(broker)).RetriableRequest(ctx, req)
 	}
 	return resp, err
 }

@@ -17,7 +17,7 @@ func TestABrokerIsSilentAlsoIfTheConnectionEndsFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetBrokerTimeout(300 * time.Millisecond)
+	c.Conn.SetBrokerTimeout(300 * time.Millisecond)
 	brokers := []klammapi.Broker{{ID: 4}}
 	if c.addStatus(t.Context(), brokers); !brokers[0].Silent {
 		t.Errorf("%+v counts as up", brokers[0])

@@ -12,12 +12,12 @@ import (
 
 // Storage asks a broker for its summary. Those of Apache Kafka send a list of all their logs instead.
 func (c *Client) Storage(ctx context.Context, broker int32) (s klammapi.Storage, err error) {
-	if err := c.AskBroker(ctx, broker, "/storage", &s); err == nil {
+	if err := c.Conn.AskBroker(ctx, broker, "/storage", &s); err == nil {
 		return s, nil
 	}
-	dirs, err := c.adm.DescribeBrokerLogDirs(ctx, broker, nil)
+	dirs, err := c.Conn.Admin.DescribeBrokerLogDirs(ctx, broker, nil)
 	if err != nil {
-		return s, c.failed(fmt.Sprintf("ask broker %d for its log dirs", broker), err)
+		return s, c.Conn.Failed(fmt.Sprintf("ask broker %d for its log dirs", broker), err)
 	}
 	sizes := map[klammapi.StoredPartition]klammapi.Bytes{}
 	for _, d := range dirs.Sorted() {
@@ -40,6 +40,6 @@ func (c *Client) Storage(ctx context.Context, broker int32) (s klammapi.Storage,
 
 // WaitingFor returns the partitions that wait for a broker. It asks the broker of the console.
 func (c *Client) WaitingFor(ctx context.Context, broker int32) (w klammapi.Waiting, err error) {
-	err = c.askSeed(ctx, &wire.OwnRequest{Path: fmt.Sprint("/waiting/", broker)}, &w)
+	err = c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: fmt.Sprint("/waiting/", broker)}, &w)
 	return w, err
 }

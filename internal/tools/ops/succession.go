@@ -79,7 +79,7 @@ func (c *Client) planSuccession(ctx context.Context, leaving int32, members []kl
 		return s, err
 	}
 	var heir klammapi.Joining
-	if err := c.AskBroker(ctx, s.Broker, "/etcd-members/joining", &heir); err != nil {
+	if err := c.Conn.AskBroker(ctx, s.Broker, "/etcd-members/joining", &heir); err != nil {
 		return nil, err
 	}
 	s.Address = memberAddress(heir.Host, members)
@@ -92,14 +92,14 @@ func (c *Client) StartSuccession(ctx context.Context, s *klammapi.Succession) er
 	if err != nil {
 		return err
 	}
-	return c.ownRequest(ctx, s.Broker, &wire.OwnRequest{Path: "/etcd-members/join", Body: body}, &struct{}{})
+	return c.Conn.Send(ctx, s.Broker, &wire.OwnRequest{Path: "/etcd-members/join", Body: body}, &struct{}{})
 }
 
 // SuccessorVotes reports whether the member of StartSuccession votes. If it does not, waits is its state. The error is
 // of the kind Failed if the broker has given up.
 func (c *Client) SuccessorVotes(ctx context.Context, s *klammapi.Succession) (votes bool, waits string, err error) {
 	var heir klammapi.Joining
-	switch err := c.AskBroker(ctx, s.Broker, "/etcd-members/joining", &heir); {
+	switch err := c.Conn.AskBroker(ctx, s.Broker, "/etcd-members/joining", &heir); {
 	case err != nil:
 		return false, err.Error(), nil
 	case heir.Failure != "":

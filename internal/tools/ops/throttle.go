@@ -77,9 +77,9 @@ func (c *Client) ThrottlePlan(ctx context.Context, plan *Plan, rate int64) error
 	if err != nil {
 		return err
 	}
-	moving, err := ListMoves(ctx, c.conn)
+	moving, err := ListMoves(ctx, c.Conn.Kafka)
 	if err != nil {
-		return c.failed("list reassignments", err)
+		return c.Conn.Failed("list reassignments", err)
 	}
 	t := ThrottledOf(moving)
 	for _, m := range plan.Partitions {
@@ -90,9 +90,9 @@ func (c *Client) ThrottlePlan(ctx context.Context, plan *Plan, rate int64) error
 
 // ThrottleMoves limits the copying of the running moves to a rate in bytes a second, for each broker.
 func (c *Client) ThrottleMoves(ctx context.Context, rate int64) error {
-	moving, err := ListMoves(ctx, c.conn)
+	moving, err := ListMoves(ctx, c.Conn.Kafka)
 	if err != nil {
-		return c.failed("list reassignments", err)
+		return c.Conn.Failed("list reassignments", err)
 	}
 	t := ThrottledOf(moving)
 	if len(t.Brokers) == 0 {
@@ -110,7 +110,7 @@ func (c *Client) throttle(ctx context.Context, t Throttled, rate int64) error {
 	if rate <= 0 {
 		return &Error{Kind: Usage, Text: "a throttle needs a rate above 0"}
 	}
-	live, err := c.Cluster(ctx)
+	live, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -120,12 +120,12 @@ func (c *Client) throttle(ctx context.Context, t Throttled, rate int64) error {
 	}
 	text := strconv.FormatInt(rate, 10)
 	set := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: leaderRateKey, Value: &text}, {Op: kadm.SetConfig, Name: followerRateKey, Value: &text}}
-	resp, err := c.adm.AlterBrokerConfigs(ctx, set, slices.Sorted(maps.Keys(t.Brokers))...)
+	resp, err := c.Conn.Admin.AlterBrokerConfigs(ctx, set, slices.Sorted(maps.Keys(t.Brokers))...)
 	if err := c.altered(resp, err, "the brokers"); err != nil {
 		return err
 	}
 	for _, topic := range t.Topics() {
-		resp, err := c.adm.AlterTopicConfigs(ctx, t.Settings(topic), topic)
+		resp, err := c.Conn.Admin.AlterTopicConfigs(ctx, t.Settings(topic), topic)
 		if err := c.altered(resp, err, "topic "+topic); err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func (c *Client) LeftThrottle(ctx context.Context, brokers []klammapi.Broker) kl
 	if rate == 0 {
 		return 0
 	}
-	if moving, err := ListMoves(ctx, c.conn); err != nil || len(moving) > 0 {
+	if moving, err := ListMoves(ctx, c.Conn.Kafka); err != nil || len(moving) > 0 {
 		return 0
 	}
 	return rate

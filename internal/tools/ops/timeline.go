@@ -192,9 +192,9 @@ func (t *Timelines) offsetsAt(ctx context.Context, topic *TopicReport, past *pas
 
 // oldestRecord returns the time of the first record of a topic, or zero if there is none.
 func (c *Client) oldestRecord(ctx context.Context, topic string) (time.Time, error) {
-	first, err := c.adm.ListOffsetsAfterMilli(ctx, 0, topic)
+	first, err := c.Conn.Admin.ListOffsetsAfterMilli(ctx, 0, topic)
 	if err != nil && len(first) == 0 {
-		return time.Time{}, c.failed("list offsets", err)
+		return time.Time{}, c.Conn.Failed("list offsets", err)
 	}
 	var oldest time.Time
 	first.Each(func(o kadm.ListedOffset) {

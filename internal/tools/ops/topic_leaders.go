@@ -69,5 +69,5 @@ func (t *topicLeaders) leader(partition int32) (kmsg.Requestor, error) {
 	if id < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
-	return t.c.conn.Broker(int(id)), nil
+	return t.c.Conn.Kafka.Broker(int(id)), nil
 }

@@ -34,13 +34,13 @@ func (c *Client) LargestTopics(ctx context.Context) klammapi.TopicSizes {
 
 // ledSizes adds up the sizes of topics that their leaders report. complete is set if all brokers have answered.
 func (c *Client) ledSizes(ctx context.Context) (total klammapi.TopicSizes, complete bool) {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, false
 	}
 	var answers []klammapi.TopicSizes
 	var mu sync.Mutex
-	c.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/sizes"}, func(_ int32, answer func(any) error) {
+	c.Conn.askEach(ctx, cluster.Brokers, wire.OwnRequest{Path: "/sizes"}, func(_ int32, answer func(any) error) {
 		var some klammapi.TopicSizes
 		if answer(&some) == nil {
 			mu.Lock()

@@ -48,7 +48,7 @@ const fewTopics = 500
 func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]klammapi.Topic, error) {
 	all, err := c.allMetadata(ctx)
 	if err != nil {
-		return nil, c.failed("list topics", err)
+		return nil, c.Conn.Failed("list topics", err)
 	}
 	topics := make([]klammapi.Topic, 0, len(all.Topics))
 	for i := range all.Topics {
@@ -94,7 +94,7 @@ func (c *Client) AddSizes(ctx context.Context, topics []*klammapi.Topic) {
 
 // addRates sets how fast topics were written in the last minute, as far as klamm's brokers know it.
 func (c *Client) addRates(ctx context.Context, topics []*klammapi.Topic) {
-	cluster, err := c.Cluster(ctx)
+	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return
 	}
@@ -168,7 +168,7 @@ func (c *Client) FurthestBehind(ctx context.Context) map[string]*klammapi.Behind
 // furtherBehind is FurthestBehind without the groups whose oldest unread record is known to be younger than least.
 func (c *Client) furtherBehind(ctx context.Context, least time.Duration) map[string]*klammapi.Behind {
 	most := map[string]*klammapi.Behind{}
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	lags, err := c.allLags(ctx)
 	if err != nil {
@@ -291,7 +291,7 @@ func (c *Client) CompleteTopic(ctx context.Context, outline TopicReport) (_ *Top
 			r.Bytes = max(r.Bytes, 0) + p.Bytes
 		}
 	}
-	brief, cancel := c.soon(ctx)
+	brief, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	settings, err := c.TopicSettings(brief, name)
 	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !timedOut(err) {
@@ -317,9 +317,9 @@ func (c *Client) topicDetail(ctx context.Context, name string) (kadm.TopicDetail
 	req, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	asked.Topic, req.IncludeTopicAuthorizedOperations = &name, true
 	req.Topics = append(req.Topics, asked)
-	resp, err := c.askSeeds(ctx, req)
+	resp, err := c.Conn.askSeeds(ctx, req)
 	if err != nil {
-		return kadm.TopicDetail{}, c.failed("look up the topic", err)
+		return kadm.TopicDetail{}, c.Conn.Failed("look up the topic", err)
 	}
 	var d kadm.TopicDetail
 	for _, t := range resp.Topics {
@@ -345,17 +345,17 @@ type topicBounds struct {
 }
 
 func (c *Client) bounds(ctx context.Context, topics ...string) (b topicBounds) {
-	brief, cancel := c.soon(ctx)
+	brief, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	var errs [2]error
 	var first sync.WaitGroup
-	first.Go(func() { b.starts, errs[0] = c.adm.ListStartOffsets(brief, topics...) })
-	b.ends, errs[1] = c.adm.ListEndOffsets(brief, topics...)
+	first.Go(func() { b.starts, errs[0] = c.Conn.Admin.ListStartOffsets(brief, topics...) })
+	b.ends, errs[1] = c.Conn.Admin.ListEndOffsets(brief, topics...)
 	first.Wait()
 	b.late = ctx.Err() == nil && (brief.Err() != nil || slices.ContainsFunc(errs[:], timedOut))
 	for i, listed := range []kadm.ListedOffsets{b.starts, b.ends} {
 		if errs[i] != nil && len(listed) == 0 {
-			b.err = c.failed("list offsets", errs[i])
+			b.err = c.Conn.Failed("list offsets", errs[i])
 		}
 	}
 	return b
@@ -444,13 +444,13 @@ func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*klamma
 	for k, v := range t.Settings {
 		settings[k] = &v
 	}
-	create := c.adm.CreateTopics
+	create := c.Conn.Admin.CreateTopics
 	if dry {
-		create = c.adm.ValidateCreateTopics
+		create = c.Conn.Admin.ValidateCreateTopics
 	}
 	resp, err := create(ctx, int32(cmp.Or(t.Partitions, -1)), int16(cmp.Or(t.Copies, -1)), settings, t.Name)
 	if err != nil {
-		return nil, nil, c.failed("create the topic", err)
+		return nil, nil, c.Conn.Failed("create the topic", err)
 	}
 	r := resp[t.Name]
 	if reason := awaitedMembers(r.ErrMessage); reason != nil {
@@ -496,13 +496,13 @@ func (c *Client) GrowTopic(ctx context.Context, name string, partitions int, dry
 	if partitions <= before {
 		return before, &Error{Kind: Usage, Text: fmt.Sprintf("topic %s has %d partitions; the number can only rise", name, before)}
 	}
-	update := c.adm.UpdatePartitions
+	update := c.Conn.Admin.UpdatePartitions
 	if dry {
-		update = c.adm.ValidateUpdatePartitions
+		update = c.Conn.Admin.ValidateUpdatePartitions
 	}
 	resp, err := update(ctx, partitions, name)
 	if err != nil {
-		return before, c.failed("add partitions", err)
+		return before, c.Conn.Failed("add partitions", err)
 	}
 	return before, refused("add partitions to", "topic "+name, resp[name].Err, resp[name].ErrMessage)
 }
@@ -517,13 +517,13 @@ func (c *Client) TruncateTopic(ctx context.Context, name string, before map[int3
 	for p, at := range before {
 		offsets.AddOffset(name, p, at, -1)
 	}
-	resp, err := c.adm.DeleteRecords(ctx, offsets)
+	resp, err := c.Conn.Admin.DeleteRecords(ctx, offsets)
 	if failure := cmp.Or(err, resp.Error()); failure != nil && slices.ContainsFunc(resp.Sorted(), func(r kadm.DeleteRecordsResponse) bool { return r.Err == nil }) {
 		return nil, &Error{Kind: Partial, Text: "only some partitions of " + name + " have confirmed the deletion",
 			Next: "See their leaders and first offsets: " + shell.Command("klamm topic describe", name), Cause: failure}
 	}
 	if err != nil {
-		return nil, c.failed("delete records", err)
+		return nil, c.Conn.Failed("delete records", err)
 	}
 	first := map[int32]int64{}
 	for p, r := range resp[name] {

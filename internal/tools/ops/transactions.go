@@ -34,9 +34,9 @@ func (t Transaction) Open() bool {
 
 // Transactions returns the transactions of all brokers that answer, by id.
 func (c *Client) Transactions(ctx context.Context) ([]Transaction, error) {
-	all, err := c.adm.ListTransactions(ctx, nil, nil)
+	all, err := c.Conn.Admin.ListTransactions(ctx, nil, nil)
 	if err != nil && len(all) == 0 && !onlySomeAreSilent(err) {
-		return nil, c.failed("list transactions", err)
+		return nil, c.Conn.Failed("list transactions", err)
 	}
 	out := []Transaction{}
 	for _, t := range all.Sorted() {
@@ -62,17 +62,17 @@ type TransactionPart struct {
 
 // Transaction reports on one transaction.
 func (c *Client) Transaction(ctx context.Context, id string) (*TransactionReport, error) {
-	known, err := c.adm.ListTransactions(ctx, nil, nil) // asks no coordinator, because the first request to one creates its topic
+	known, err := c.Conn.Admin.ListTransactions(ctx, nil, nil) // asks no coordinator, because the first request to one creates its topic
 	names := known.TransactionalIDs()
 	if _, listed := known[id]; !listed && err != nil { // the broker that failed may have it
-		return nil, c.failed("list transactions", err)
+		return nil, c.Conn.Failed("list transactions", err)
 	} else if !listed {
 		return nil, missing("transaction", id, names)
 	}
-	all, err := viaCoordinators(ctx, c.adm.DescribeTransactions, id)
+	all, err := viaCoordinators(ctx, c.Conn.Admin.DescribeTransactions, id)
 	t, ok := all[id]
 	if err != nil && !ok {
-		return nil, c.failed("look up the transaction", err)
+		return nil, c.Conn.Failed("look up the transaction", err)
 	}
 	if errors.Is(t.Err, kerr.TransactionalIDNotFound) {
 		return nil, missing("transaction", id, names)
@@ -164,7 +164,7 @@ func (c *Client) topicsOrAll(ctx context.Context, topic string) (kadm.TopicDetai
 		return kadm.TopicDetails{topic: d}, err
 	}
 	all, err := c.allTopics(ctx)
-	return all, c.failed("list topics", err)
+	return all, c.Conn.Failed("list topics", err)
 }
 
 // unended returns the open transactions of partitions whose last write is before a time. unread names the partitions
@@ -176,7 +176,7 @@ func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Ti
 		unread = unreadPartitions(set, all)
 	}
 	if failure != nil && unread != nil {
-		return nil, nil, c.failed("ask for the producers", failure)
+		return nil, nil, c.Conn.Failed("ask for the producers", failure)
 	}
 	found = []HangingTransaction{}
 	for _, p := range all.SortedProducers() {
@@ -192,7 +192,7 @@ func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Ti
 	for _, h := range found {
 		topics = append(topics, h.Topic)
 	}
-	ends, _ := c.adm.ListEndOffsets(ctx, slices.Compact(topics)...) // without them the table lacks a column
+	ends, _ := c.Conn.Admin.ListEndOffsets(ctx, slices.Compact(topics)...) // without them the table lacks a column
 	for i := range found {
 		if end, ok := ends.Lookup(found[i].Topic, found[i].Partition); ok && end.Err == nil {
 			found[i].HoldsBack = klammapi.Count(end.Offset) - found[i].Offset
@@ -207,7 +207,7 @@ func (c *Client) withoutDeleted(ctx context.Context, set kadm.TopicsSet) kadm.To
 	for _, name := range set.Topics() {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := c.askSeeds(ctx, req)
+	resp, err := c.Conn.askSeeds(ctx, req)
 	if err != nil {
 		return set
 	}
@@ -263,9 +263,9 @@ func (c *Client) openPartitions(ctx context.Context) (map[openPart]bool, error) 
 		return &Error{Kind: Failed, Text: "cannot tell which transactions hang, because a coordinator may still end them: " + reason,
 			Next: "Try again when all brokers run.", Cause: cause}
 	}
-	topics, err := c.adm.ListTopicsWithInternal(ctx, transactionsTopic) // a list of all topics leaves out hidden ones
+	topics, err := c.Conn.Admin.ListTopicsWithInternal(ctx, transactionsTopic) // a list of all topics leaves out hidden ones
 	if err != nil {
-		return nil, c.failed("look up the topic "+transactionsTopic, err)
+		return nil, c.Conn.Failed("look up the topic "+transactionsTopic, err)
 	}
 	if err := topics[transactionsTopic].Err; errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return nil, hiddenTransactions("you may not describe the topic "+transactionsTopic, err)
@@ -278,7 +278,7 @@ func (c *Client) openPartitions(ctx context.Context) (map[openPart]bool, error) 
 			return nil, incomplete(fmt.Sprintf("%s-%d has no leader", transactionsTopic, p.Partition), p.Err)
 		}
 	}
-	all, err := c.adm.ListTransactions(ctx, nil, nil)
+	all, err := c.Conn.Admin.ListTransactions(ctx, nil, nil)
 	if err != nil {
 		return nil, incomplete("not every broker lists its transactions ("+lastCause(err)+")", err)
 	}
@@ -292,9 +292,9 @@ func (c *Client) openPartitions(ctx context.Context) (map[openPart]bool, error) 
 	if len(ids) == 0 {
 		return open, nil
 	}
-	described, err := viaCoordinators(ctx, c.adm.DescribeTransactions, ids...)
+	described, err := viaCoordinators(ctx, c.Conn.Admin.DescribeTransactions, ids...)
 	if err != nil {
-		return nil, c.failed("look up transactions", err) // a transaction that cannot be described may be open
+		return nil, c.Conn.Failed("look up transactions", err) // a transaction that cannot be described may be open
 	}
 	for _, t := range described {
 		if t.Err != nil && !errors.Is(t.Err, kerr.TransactionalIDNotFound) {
@@ -314,9 +314,9 @@ func (c *Client) AbortHanging(ctx context.Context, hanging []HangingTransaction)
 	for _, h := range hanging {
 		set := kadm.TopicsSet{}
 		set.Add(h.Topic, h.Partition)
-		resp, err := c.adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: h.Producer, ProducerEpoch: h.epoch, CoordinatorEpoch: max(h.coordinatorEpoch, 0), Topics: set})
+		resp, err := c.Conn.Admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: h.Producer, ProducerEpoch: h.epoch, CoordinatorEpoch: max(h.coordinatorEpoch, 0), Topics: set})
 		if err != nil {
-			return c.failed("write the marker", err)
+			return c.Conn.Failed("write the marker", err)
 		}
 		for _, r := range resp.SortedPartitions() {
 			if r.Err != nil {
@@ -354,9 +354,9 @@ func (c *Client) AbortTransaction(ctx context.Context, t *TransactionReport) err
 			return &Error{Kind: Failed, Text: "transaction " + t.ID + " has ended in the meantime. Nothing has changed",
 				Next: "See its state: " + shell.Command("klamm txn describe", t.ID)}
 		case now.State == "Ongoing":
-			resp, err := req.RequestWith(ctx, c.conn)
+			resp, err := req.RequestWith(ctx, c.Conn.Kafka)
 			if err != nil {
-				return c.failed("abort the transaction", err)
+				return c.Conn.Failed("abort the transaction", err)
 			}
 			err = kerr.ErrorForCode(resp.ErrorCode)
 			if !errors.Is(err, kerr.ConcurrentTransactions) && !notYet(err) {
@@ -367,7 +367,7 @@ func (c *Client) AbortTransaction(ctx context.Context, t *TransactionReport) err
 			asked = true // another request aborts it already
 		}
 		if !wait.Sleep(ctx, abortPause) {
-			return c.failed("abort the transaction", ctx.Err())
+			return c.Conn.Failed("abort the transaction", ctx.Err())
 		}
 	}
 }

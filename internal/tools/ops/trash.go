@@ -27,23 +27,23 @@ const (
 // DeletedTopics returns the topics that can be restored, the latest deletion first.
 func (c *Client) DeletedTopics(ctx context.Context) ([]klammapi.DeletedTopic, error) {
 	out := []klammapi.DeletedTopic{}
-	return out, c.Ask(ctx, "/trash", &out)
+	return out, c.Conn.Ask(ctx, "/trash", &out)
 }
 
 // GroupsOfDeleted returns how many groups get their offsets back with each deleted topic, by topic id.
 func (c *Client) GroupsOfDeleted(ctx context.Context) (map[string]int, error) {
 	out := map[string]int{}
-	return out, c.Ask(ctx, "/trash/groups", &out)
+	return out, c.Conn.Ask(ctx, "/trash/groups", &out)
 }
 
 // controllerSettings returns some settings of the controller's broker by key, or none if it does not report them.
 func (c *Client) controllerSettings(ctx context.Context, keys ...string) map[string]string {
-	now, err := c.Cluster(ctx)
+	now, err := c.Conn.Cluster(ctx)
 	if err != nil || now.Controller < 0 {
 		return nil
 	}
 	id := strconv.Itoa(int(now.Controller))
-	all, _ := settingsOf(ctx, c.conn.Broker(int(now.Controller)), kmsg.ConfigResourceTypeBroker, []string{id}, keys)
+	all, _ := settingsOf(ctx, c.Conn.Kafka.Broker(int(now.Controller)), kmsg.ConfigResourceTypeBroker, []string{id}, keys)
 	return all[id]
 }
 
@@ -114,14 +114,14 @@ func (c *Client) PurgeTopic(ctx context.Context, topic string, dry bool) (*klamm
 	if dry {
 		return d, nil
 	}
-	return d, c.change(ctx, "/trash/purge", map[string]string{"topicId": d.TopicID})
+	return d, c.Conn.change(ctx, "/trash/purge", map[string]string{"topicId": d.TopicID})
 }
 
 // PurgeDeleted permanently removes topics that have just been deleted. It finds them by id, so that earlier topics with
 // the same names stay in the trash.
 func (c *Client) PurgeDeleted(ctx context.Context, topics []klammapi.Topic) error {
 	for _, t := range topics {
-		err := c.change(ctx, "/trash/purge", map[string]string{"topicId": t.ID})
+		err := c.Conn.change(ctx, "/trash/purge", map[string]string{"topicId": t.ID})
 		if err != nil && !NotFound.Is(err) {
 			return &Error{Kind: Partial, Text: fmt.Sprintf("%s is deleted, but still in the trash: %v", t.Name, err),
 				Next: "Try again: " + shell.Command("klamm trash purge", t.ID), Cause: err}

@@ -63,7 +63,7 @@ func (u *unanswered) endWait(broker int32, answered bool) {
 
 // Awaited returns the brokers whose answer the client has awaited for at least some time, by id. It may miss a broker
 // to which another request has just ended.
-func (c *Client) Awaited(least time.Duration) (ids klammapi.Brokers) {
+func (c *Conn) Awaited(least time.Duration) (ids klammapi.Brokers) {
 	c.unanswered.mu.Lock()
 	defer c.unanswered.mu.Unlock()
 	for id, since := range c.unanswered.since {
@@ -77,7 +77,7 @@ func (c *Client) Awaited(least time.Duration) (ids klammapi.Brokers) {
 
 // Silent returns the brokers that have left a request unanswered since a time, by id. Results that combine the answers
 // of all brokers lack their parts. That includes results that the client uses again.
-func (c *Client) Silent(since time.Time) klammapi.Brokers {
+func (c *Conn) Silent(since time.Time) klammapi.Brokers {
 	ids := c.Awaited(silentAfter)
 	c.unanswered.mu.Lock()
 	defer c.unanswered.mu.Unlock()

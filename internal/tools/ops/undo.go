@@ -28,7 +28,7 @@ const undoStepTimeout = 10 * time.Second
 
 // askAllUndo sends a request to all brokers, and returns the responses and the errors by broker.
 func askAllUndo[T any](ctx context.Context, c *Client, path string, q klammapi.UndoRequest) (map[int32]T, map[int32]error) {
-	now, err := c.Cluster(ctx)
+	now, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, map[int32]error{-1: err}
 	}
@@ -41,7 +41,7 @@ func askAllUndo[T any](ctx context.Context, c *Client, path string, q klammapi.U
 func answersOf[T any](ctx context.Context, c *Client, brokers []int32, req wire.OwnRequest) (map[int32]T, map[int32]error) {
 	answers, errs := map[int32]T{}, map[int32]error{}
 	var mu sync.Mutex
-	c.askConcurrently(ctx, brokers, req, func(id int32, answer func(any) error) {
+	c.Conn.AskConcurrently(ctx, brokers, req, func(id int32, answer func(any) error) {
 		var one T
 		err := answer(&one)
 		mu.Lock()
@@ -58,7 +58,7 @@ func answersOf[T any](ctx context.Context, c *Client, brokers []int32, req wire.
 // UndoEntries returns the changes that can be undone, without deleted topics. Their sizes leave out the brokers that do
 // not answer.
 func (c *Client) UndoEntries(ctx context.Context, q klammapi.UndoRequest) (list klammapi.UndoList, _ error) {
-	if err := c.ownRequest(ctx, -1, undoRequest("/undo", q), &list); err != nil {
+	if err := c.Conn.Send(ctx, -1, undoRequest("/undo", q), &list); err != nil {
 		return list, err
 	}
 	entries := make([]*klammapi.UndoEntry, len(list.Entries))
@@ -144,7 +144,7 @@ type Outlook struct {
 // Outlook asks about a change of a topic, or with "" about any other.
 func (c *Client) Outlook(ctx context.Context, topic string) Outlook {
 	var list klammapi.UndoList
-	err := c.ownRequest(ctx, -1, undoRequest("/undo", klammapi.UndoRequest{Topic: topic}), &list)
+	err := c.Conn.Send(ctx, -1, undoRequest("/undo", klammapi.UndoRequest{Topic: topic}), &list)
 	return Outlook{time.Duration(list.KeptMs) * time.Millisecond, err == nil && list.Off == "", topic, list.Entries}
 }
 
@@ -202,12 +202,12 @@ func (c *Client) Undo(ctx context.Context, id string, dry bool) (*klammapi.UndoR
 	}
 	broker, r := int32(-1), &klammapi.UndoResult{}
 	if e.OfOffsets() {
-		found := c.adm.FindGroupCoordinators(ctx, e.Group)[e.Group]
+		found := c.Conn.Admin.FindGroupCoordinators(ctx, e.Group)[e.Group]
 		if broker = found.NodeID; found.Err != nil {
 			return nil, refused("find the coordinator of", "group "+e.Group, found.Err, "")
 		}
 	}
-	if err := c.ownRequest(ctx, broker, undoRequest("/undo/apply", klammapi.UndoRequest{ID: id, DryRun: dry}),
+	if err := c.Conn.Send(ctx, broker, undoRequest("/undo/apply", klammapi.UndoRequest{ID: id, DryRun: dry}),
 		r); err != nil {
 		return nil, err
 	}
@@ -222,7 +222,7 @@ func (c *Client) Undo(ctx context.Context, id string, dry bool) (*klammapi.UndoR
 		return nil, err
 	}
 	r.Notes = append(r.Notes, lackingReplicas(progress)...)
-	return r, c.change(ctx, "/undo/finish", klammapi.UndoRequest{ID: id})
+	return r, c.Conn.change(ctx, "/undo/finish", klammapi.UndoRequest{ID: id})
 }
 
 // showPause is the pause between two questions whether the followers have lowered their starts.
@@ -281,7 +281,7 @@ func (c *Client) PurgeUndo(ctx context.Context, q klammapi.UndoRequest) (r *klam
 			return nil, err
 		}
 	}
-	if err := c.ownRequest(ctx, -1, undoRequest("/undo/purge", q), r); err != nil {
+	if err := c.Conn.Send(ctx, -1, undoRequest("/undo/purge", q), r); err != nil {
 		return nil, err
 	}
 	if r.Count, r.Bytes, r.Returns = e.Count, e.Bytes, e.Returns; q.DryRun || !r.OfRecords() {

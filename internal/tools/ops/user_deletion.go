@@ -31,7 +31,7 @@ func (c *Client) PlanUserDeletion(ctx context.Context, user string) (UserDeletio
 	}
 	var a klammapi.Authorizer
 	if err == nil && len(all) > 0 {
-		_ = c.Ask(ctx, klammapi.AuthorizerPath, &a) // Kafka and klamm 0.6.0 do not tell, which is the cautious answer
+		_ = c.Conn.Ask(ctx, klammapi.AuthorizerPath, &a) // Kafka and klamm 0.6.0 do not tell, which is the cautious answer
 	}
 	return planUserDeletion(user, all, a.DeniesByDefault), err
 }

@@ -23,9 +23,9 @@ func (u *User) HasOnlySHA256() bool {
 
 // Users returns the users with SCRAM credentials.
 func (c *Client) Users(ctx context.Context) ([]User, error) {
-	resp, err := c.adm.DescribeUserSCRAMs(ctx)
+	resp, err := c.Conn.Admin.DescribeUserSCRAMs(ctx)
 	if err != nil {
-		return nil, c.failed("list users", err)
+		return nil, c.Conn.Failed("list users", err)
 	}
 	users := []User{}
 	for _, u := range resp.Sorted() {
@@ -64,9 +64,9 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, sha256 
 	if sha256 {
 		mechanisms[0] = kadm.ScramSha256
 	}
-	found, err := c.adm.DescribeUserSCRAMs(ctx, user)
+	found, err := c.Conn.Admin.DescribeUserSCRAMs(ctx, user)
 	if err != nil {
-		return c.failed("set a password", err)
+		return c.Conn.Failed("set a password", err)
 	}
 	if u := found[user]; u.Err != nil && !errors.Is(u.Err, kerr.ResourceNotFound) {
 		return refused("set the password of", "User:"+user, u.Err, u.ErrMessage)
@@ -81,9 +81,9 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, sha256 
 		for _, m := range some {
 			upserts = append(upserts, kadm.UpsertSCRAM{User: user, Mechanism: m, Iterations: scramIterations, Password: password})
 		}
-		resp, err := c.adm.AlterUserSCRAMs(ctx, nil, upserts)
+		resp, err := c.Conn.Admin.AlterUserSCRAMs(ctx, nil, upserts)
 		if err != nil {
-			return c.failed("set a password", err)
+			return c.Conn.Failed("set a password", err)
 		}
 		return refused("set the password of", "User:"+user, resp[user].Err, resp[user].ErrMessage)
 	})
@@ -109,9 +109,9 @@ func alterCredentials(mechanisms []kadm.ScramMechanism, alter func(...kadm.Scram
 
 // DeleteUser removes all credentials of a user.
 func (c *Client) DeleteUser(ctx context.Context, user string) error {
-	resp, err := c.adm.DescribeUserSCRAMs(ctx, user)
+	resp, err := c.Conn.Admin.DescribeUserSCRAMs(ctx, user)
 	if err != nil {
-		return c.failed("look up the user", err)
+		return c.Conn.Failed("look up the user", err)
 	}
 	var mechanisms []kadm.ScramMechanism
 	for _, i := range resp[user].CredInfos {
@@ -130,9 +130,9 @@ func (c *Client) DeleteUser(ctx context.Context, user string) error {
 		for _, m := range some {
 			del = append(del, kadm.DeleteSCRAM{User: user, Mechanism: m})
 		}
-		gone, err := c.adm.AlterUserSCRAMs(ctx, del, nil)
+		gone, err := c.Conn.Admin.AlterUserSCRAMs(ctx, del, nil)
 		if err != nil {
-			return c.failed("delete the user", err)
+			return c.Conn.Failed("delete the user", err)
 		}
 		return refused("delete", "User:"+user, gone[user].Err, gone[user].ErrMessage)
 	})

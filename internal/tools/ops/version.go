@@ -9,12 +9,12 @@ import (
 // ClusterVersion returns the version of the cluster. It asks one broker after the other, because those of Apache Kafka
 // do not know the request.
 func (c *Client) ClusterVersion(ctx context.Context) (v klammapi.ClusterVersion, err error) {
-	now, err := c.Cluster(ctx)
+	now, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return v, err
 	}
 	for _, id := range now.Brokers {
-		if err = c.AskBroker(ctx, id, "/version", &v); err == nil {
+		if err = c.Conn.AskBroker(ctx, id, "/version", &v); err == nil {
 			return v, nil
 		}
 	}

@@ -48,7 +48,7 @@ func (u Unasked) String() string {
 func (c *Client) DeletedInBucket(ctx context.Context) (deleted klammapi.BucketDeleted, err error) {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout) // the other sources must work while the bucket hangs
 	defer cancel()
-	err = c.Ask(ctx, "/bucket/deleted-topics", &deleted)
+	err = c.Conn.Ask(ctx, "/bucket/deleted-topics", &deleted)
 	return deleted, err
 }
 
@@ -63,7 +63,7 @@ func (c *Client) findWays(ctx context.Context, q klammapi.UndoRequest, keep func
 	var all sync.WaitGroup
 	all.Go(func() { s.Deletions, errs[0] = c.Deletions(ctx) })
 	all.Go(func() { s.Trash, errs[1] = c.DeletedTopics(ctx) })
-	all.Go(func() { errs[2] = c.ownRequest(ctx, -1, undoRequest("/undo", q), &s.Undo) })
+	all.Go(func() { errs[2] = c.Conn.Send(ctx, -1, undoRequest("/undo", q), &s.Undo) })
 	all.Go(func() { s.Backup, errs[3] = c.DeletedInBucket(ctx) })
 	all.Wait()
 	b := &WaysBack{sources: s, Ways: slices.DeleteFunc(s.Ways(), func(w Way) bool { return !keep(w) })}
@@ -134,7 +134,7 @@ func (c *Client) addOlderRecords(ctx context.Context, b *WaysBack) {
 	}
 	var found *klammapi.BucketFound
 	if err == nil {
-		err = c.askBucket(ctx, "/bucket/deleted-records", klammapi.BucketStarts{Topic: b.Name, Starts: starts}, &found)
+		err = c.Conn.Query(ctx, -1, "/bucket/deleted-records", klammapi.BucketStarts{Topic: b.Name, Starts: starts}, &found)
 	}
 	if err != nil {
 		b.Unasked = append(b.Unasked, NewUnasked(FromBackup, err))
@@ -152,14 +152,14 @@ func (c *Client) raisedStarts(ctx context.Context, name string) (map[int32]int64
 	if err != nil {
 		return nil, err
 	}
-	listed, err := c.adm.ListStartOffsets(ctx, name)
+	listed, err := c.Conn.Admin.ListStartOffsets(ctx, name)
 	starts := map[int32]int64{}
 	for n, o := range listed[name] {
 		if o.Offset > 0 {
 			starts[n] = o.Offset
 		}
 	}
-	return starts, c.failed("look up the log start offsets", cmp.Or(err, listed.Error()))
+	return starts, c.Conn.Failed("look up the log start offsets", cmp.Or(err, listed.Error()))
 }
 
 // Best returns the way that takes back the latest change. It returns an error if there is none, or if a person has to

@@ -15,7 +15,7 @@ const writersShown = 3
 // Writers returns the last clients that have written to a topic since the brokers started, the latest first. Brokers
 // that do not answer soon, and those of Apache Kafka, are left out.
 func (c *Client) Writers(ctx context.Context, topic string, partitions []Partition) []klammapi.Writer {
-	ctx, cancel := c.soon(ctx)
+	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	leaders := map[int32]bool{}
 	for _, p := range partitions {
@@ -29,7 +29,7 @@ func (c *Client) Writers(ctx context.Context, topic string, partitions []Partiti
 	for id := range leaders {
 		asked.Go(func() {
 			var some []klammapi.Writer
-			if c.AskBroker(ctx, id, "/topics/"+topic+"/writers", &some) == nil {
+			if c.Conn.AskBroker(ctx, id, "/topics/"+topic+"/writers", &some) == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				all = append(all, some...)
