@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -54,7 +55,7 @@ func (c *cluster) awaitPoint(ctx context.Context) (int64, error) {
 	}
 	defer tools.Close()
 	for now := time.Now(); ; wait.Sleep(ctx, 200*time.Millisecond) {
-		status, err := tools.Bucket(ctx)
+		status, err := backup.Status(ctx, tools)
 		if err != nil {
 			return 0, err
 		}

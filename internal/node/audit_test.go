@@ -11,6 +11,7 @@ import (
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 func TestChangesAreWrittenToTheAuditTopic(t *testing.T) {
@@ -32,7 +33,7 @@ func TestChangesAreWrittenToTheAuditTopic(t *testing.T) {
 		t.Fatal("there is no audit topic")
 	}
 	var got klammapi.Change
-	err = c.Consume(t.Context(), ops.Read{Topic: klammapi.AuditTopic, Partition: -1, Offset: -1, Follow: true}, func(rec *kgo.Record) bool {
+	err = records.Consume(t.Context(), c, records.Read{Topic: klammapi.AuditTopic, Partition: -1, Offset: -1, Follow: true}, func(rec *kgo.Record) bool {
 		if err := json.Unmarshal(rec.Value, &got); err != nil {
 			t.Error(err)
 		}

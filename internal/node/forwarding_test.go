@@ -15,6 +15,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/testkit/testbroker"
+	"klamm/internal/tools/auditlog"
 	"klamm/internal/tools/ops"
 )
 
@@ -54,7 +55,7 @@ func TestAForwardedRequestHasTheACLsTheQuotaAndTheAuditEntryOfItsClient(t *testi
 	defer tools.Close()
 	var entries []klammapi.Change
 	s.Await("the audit has the creation", func() bool {
-		entries, _ = tools.Changes(t.Context(), 100)
+		entries, _ = auditlog.NewReader(tools).Select(t.Context(), klammapi.ChangeQuery{Last: 100})
 		entries = slices.DeleteFunc(entries, func(c klammapi.Change) bool { return c.Topic != "orders" || c.Refused != "" })
 		return len(entries) > 0
 	})

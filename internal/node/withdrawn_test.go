@@ -27,6 +27,7 @@ import (
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 // reachesAll reports whether a client gets responses from brokers 1 and 2. If a connection was closed, it tries the
@@ -197,12 +198,12 @@ func TestKlammsConsumersEndWithTheirUser(t *testing.T) {
 	tools, ended := b.Ops(t, login), make(chan error, 2)
 	var read atomic.Int32
 	go func() {
-		follow := ops.Read{Topic: "orders", Partition: -1, Offset: -1, Follow: true}
-		ended <- tools.Consume(t.Context(), follow, func(*kgo.Record) bool { return read.Add(1) > 0 })
+		follow := records.Read{Topic: "orders", Partition: -1, Offset: -1, Follow: true}
+		ended <- records.Consume(t.Context(), tools, follow, func(*kgo.Record) bool { return read.Add(1) > 0 })
 	}()
 	go func() {
-		member := ops.GroupRead{Topic: "orders", Group: "g", FromBeginning: true, Warn: func(error) {}}
-		ended <- tools.ConsumeInGroup(t.Context(), member, func(all []*kgo.Record) error { read.Add(int32(len(all))); return nil })
+		member := records.GroupRead{Topic: "orders", Group: "g", FromBeginning: true, Warn: func(error) {}}
+		ended <- records.ConsumeInGroup(t.Context(), tools, member, func(all []*kgo.Record) error { read.Add(int32(len(all))); return nil })
 	}()
 	s.Await("both have read the record", func() bool { return read.Load() == 2 })
 	res, err := s.admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "al", Mechanism: kadm.ScramSha512}}, nil)

@@ -17,6 +17,7 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
 )
@@ -110,9 +111,9 @@ func TestHalfAFillIsNotElectedAfterARestart(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	tools, q := s.Ops(), klammapi.BucketFill{Topic: "t"}
-	plan, err := tools.PlanFill(ctx, q)
+	plan, err := backup.PlanFill(ctx, tools, q)
 	s.Check(err)
-	err = tools.Fill(ctx, q, plan, func(d klammapi.BucketDownload) {
+	err = backup.Fill(ctx, tools, q, plan, func(d klammapi.BucketDownload) {
 		if d.Done > 0 {
 			interrupt()
 		}
@@ -124,7 +125,7 @@ func TestHalfAFillIsNotElectedAfterARestart(t *testing.T) {
 	release()
 	s.Start(1)
 	s.awaitRefusals()
-	if rest, err := s.Ops().PlanFill(t.Context(), q); err != nil || rest[0].Bytes >= plan[0].Bytes {
+	if rest, err := backup.PlanFill(t.Context(), s.Ops(), q); err != nil || rest[0].Bytes >= plan[0].Bytes {
 		t.Errorf("%+v is left of %+v: %v", rest, plan, err)
 	}
 	s.klamm("backup fill --yes", 0, "elected leaders")
@@ -180,7 +181,7 @@ func TestAPartitionOfALostBrokerIsFilledOnAnother(t *testing.T) {
 	s.Check(err)
 	tools := s.Ops()
 	s.Await("the new replica", func() bool {
-		plan, err := tools.PlanFill(t.Context(), klammapi.BucketFill{})
+		plan, err := backup.PlanFill(t.Context(), tools, klammapi.BucketFill{})
 		return err == nil && len(plan[0].Brokers) > 0
 	})
 	s.klamm("backup fill --yes", 0, "elected leaders")
@@ -216,11 +217,11 @@ func TestAPruneCanBeCancelled(t *testing.T) {
 	s.Create("t", []int32{1})
 	before := s.point()
 	arrived, release := s.holdRequests(http.MethodPut, archive.Tails)
-	s.Check(s.Ops().PruneBucket(t.Context(), klammapi.BucketPrune{All: true}))
+	s.Check(backup.Prune(t.Context(), s.Ops(), klammapi.BucketPrune{All: true}))
 	<-arrived
 	s.klamm("backup prune --cancel", 0, "Cancelled")
 	release()
-	if p := s.point(); p.PrunedBelow != 0 || s.load(before.Key.Time()).Key != before.Key || s.Ops().AwaitPruned(t.Context()) == nil {
+	if p := s.point(); p.PrunedBelow != 0 || s.load(before.Key.Time()).Key != before.Key || backup.AwaitPruned(t.Context(), s.Ops()) == nil {
 		t.Errorf("the prune has succeeded: %+v", p.Head)
 	}
 }

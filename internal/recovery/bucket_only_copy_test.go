@@ -10,6 +10,7 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/tests3"
+	"klamm/internal/tools/backup"
 )
 
 func TestAnAdoptionNamesWhatASnapshotLacks(t *testing.T) {
@@ -33,7 +34,7 @@ func TestAnAdoptionNamesWhatASnapshotLacks(t *testing.T) {
 	}
 	s.klamm("backup adopt --dry-run", 0, "offsets 0 to 2 of late-0\n  offsets 3 to 5 of t-0\n")
 	tools := s.Ops()
-	s.Await("the adoption", func() bool { return tools.AdoptBucket(t.Context()) == nil })
+	s.Await("the adoption", func() bool { return backup.Adopt(t.Context(), tools) == nil })
 	s.klamm("backup restore t --as u --yes", 1, "has offsets 3 to 5 of t-0")
 	s.AwaitFinding("records-only-in-backup", true)
 	s.klamm("backup restore late --wait --yes", 0, "Restored")
@@ -82,7 +83,7 @@ func TestAFillClosesAHoleBeforeLaterRecords(t *testing.T) {
 			s.Start(1, 2)
 			tools := s.Ops()
 			s.Await("both replicas", func() bool {
-				plan, err := tools.PlanFill(t.Context(), klammapi.BucketFill{Topic: "t"})
+				plan, err := backup.PlanFill(t.Context(), tools, klammapi.BucketFill{Topic: "t"})
 				return err == nil && len(plan) == 1 && len(plan[0].Brokers) == 2
 			})
 			s.klamm("backup fill --yes", 0, "elected leaders")

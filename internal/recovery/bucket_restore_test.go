@@ -19,6 +19,7 @@ import (
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/tests3"
+	"klamm/internal/tools/backup"
 )
 
 // writeRandom fills a topic with records that no codec shrinks.
@@ -174,7 +175,7 @@ func TestMetadataFromBeforeTheFirstPointCanAdoptTheBucket(t *testing.T) {
 	s.Start(1)
 	s.awaitStatus("the advice", func(b *klammapi.Bucket) bool { return strings.Contains(b.Error, "klamm backup adopt") })
 	tools := s.Ops()
-	s.Await("the adoption", func() bool { return tools.AdoptBucket(t.Context()) == nil })
+	s.Await("the adoption", func() bool { return backup.Adopt(t.Context(), tools) == nil })
 	if got := s.point().Topics["t"].Partitions[0]; got.End != 3 {
 		t.Errorf("the copy is %+v", got)
 	}

@@ -26,6 +26,7 @@ import (
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/tests3"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
 )
@@ -62,7 +63,7 @@ func (s *bucketSite) awaitStatus(what string, is func(*klammapi.Bucket) bool) (b
 	tools := s.Ops()
 	s.Await(what, func() bool {
 		var err error
-		b, err = tools.Bucket(s.Context())
+		b, err = backup.Status(s.Context(), tools)
 		return err == nil && is(b)
 	})
 	return b
@@ -188,7 +189,7 @@ func TestARebuiltClusterKeepsExpiredRecordsUntilItAdoptsTheBucket(t *testing.T) 
 	s.Settings["bucket.interval.ms"] = "100"
 	r.Start(1)
 	tools := r.Ops()
-	r.Await("the adoption", func() bool { return tools.AdoptBucket(t.Context()) == nil })
+	r.Await("the adoption", func() bool { return backup.Adopt(t.Context(), tools) == nil })
 	r.awaitStart("old", 10)
 	r.Produce("t", 0)
 	if got := r.point().Topics["t"].Partitions[0]; got.Start != 3 || got.End != 6 {

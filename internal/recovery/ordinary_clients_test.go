@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/auditlog"
 )
 
 func (s *site) commitAs(admin *kadm.Client, group string, partition int32, at int64) {
@@ -53,7 +54,7 @@ func TestResetsThatLookLikeAConsumerAreUndoneFromTheAuditLog(t *testing.T) {
 	s.commit(admin, "t", 3)
 	s.commit(admin, "t", 4)
 	s.awaitEntries()
-	changes, err := s.Ops().SelectChanges(t.Context(), klammapi.ChangeQuery{Last: 1000})
+	changes, err := auditlog.NewReader(s.Ops()).Select(t.Context(), klammapi.ChangeQuery{Last: 1000})
 	s.Check(err)
 	if !slices.ContainsFunc(changes, func(c klammapi.Change) bool { return c.UndoID == id }) {
 		t.Errorf("the audit log lacks %s: %v", id, changes)

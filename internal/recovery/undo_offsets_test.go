@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/auditlog"
 )
 
 func (s *site) commit(admin *kadm.Client, topic string, at int64) {
@@ -82,7 +83,7 @@ func TestAResetIsUndoneAndSoIsItsUndo(t *testing.T) {
 	}
 	s.commit(s.Admin(), "t", 500)
 	s.Await("both commits are in the audit log", func() bool { // the consumer's entry is in the list for a moment
-		changes, _ := s.Ops().SelectChanges(t.Context(), klammapi.ChangeQuery{Last: 1000})
+		changes, _ := auditlog.NewReader(s.Ops()).Select(t.Context(), klammapi.ChangeQuery{Last: 1000})
 		return len(slices.DeleteFunc(changes, func(c klammapi.Change) bool { return c.UndoID == "" })) == 2
 	})
 	id := s.awaitEntries(reset)[0]

@@ -22,6 +22,7 @@ import (
 	"klamm/internal/storage/logfile"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
+	"klamm/internal/tools/auditlog"
 	"klamm/internal/tools/ops"
 )
 
@@ -60,7 +61,7 @@ func (s *site) refusesUndo(id, reason string) {
 }
 
 func (s *site) lastChangeOf(topic string) (none klammapi.Change) {
-	changes, err := s.Ops().SelectChanges(s.Context(), klammapi.ChangeQuery{Last: 1000})
+	changes, err := auditlog.NewReader(s.Ops()).Select(s.Context(), klammapi.ChangeQuery{Last: 1000})
 	s.Check(err)
 	if at := slices.IndexFunc(changes, func(c klammapi.Change) bool { return c.Topic == topic }); at >= 0 {
 		return changes[at]
@@ -302,7 +303,7 @@ func TestRoutineRequestsMakeNoEntriesAndLeaveTheAuditLog(t *testing.T) {
 		s.Check(err)
 	}
 	s.awaitEntries()
-	changes, err := s.Ops().SelectChanges(t.Context(), klammapi.ChangeQuery{Last: 1000})
+	changes, err := auditlog.NewReader(s.Ops()).Select(t.Context(), klammapi.ChangeQuery{Last: 1000})
 	changes = slices.DeleteFunc(changes, func(c klammapi.Change) bool { return c.Routine })
 	if s.Check(err); len(changes) != 3 {
 		t.Errorf("the audit log has %v, want two creations and a setting", changes)

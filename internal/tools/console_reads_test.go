@@ -11,19 +11,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/testkit/testbroker"
+	"klamm/internal/tools/console/fetcher"
+	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 // The console needs several requests for these records.
 func TestTheConsoleReadsEachOfTheNewestRecordsOnce(t *testing.T) {
 	t.Parallel()
-	const records = 12
+	const written = 12
 	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
 	cl := r.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 2, 1, nil, "large"); err != nil {
 		t.Fatal(err)
 	}
-	for i := range int32(records) {
+	for i := range int32(written) {
 		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "large", Partition: i % 2, Value: make([]byte, 900<<10)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -33,17 +36,17 @@ func TestTheConsoleReadsEachOfTheNewestRecordsOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.ForConsole(time.Second)
+	by := consoleFetcher(c)
 	seen := map[[2]int64]int{}
-	err = c.Consume(t.Context(), ops.Read{Topic: "large", Partition: -1, Offset: -1, Last: 50}, func(rec *kgo.Record) bool {
+	err = records.Consume(t.Context(), c, records.Read{Topic: "large", Partition: -1, Offset: -1, Last: 50, Fetcher: by, Meter: by.Meter}, func(rec *kgo.Record) bool {
 		at := [2]int64{int64(rec.Partition), rec.Offset}
 		if seen[at]++; seen[at] > 1 {
 			t.Errorf("offset %d of partition %d is read twice", rec.Offset, rec.Partition)
 		}
 		return true
 	})
-	if err != nil || len(seen) != records {
-		t.Errorf("%d of %d records, then %v", len(seen), records, err)
+	if err != nil || len(seen) != written {
+		t.Errorf("%d of %d records, then %v", len(seen), written, err)
 	}
 }
 
@@ -69,11 +72,10 @@ func TestAReadOfTheConsoleFollowsItsPartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.ForConsole(time.Second)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var seen []int64
-	err = c.Consume(ctx, ops.Read{Topic: "t", Partition: -1, Offset: -1, Follow: true}, func(rec *kgo.Record) bool {
+	err = records.Consume(ctx, c, records.Read{Topic: "t", Partition: -1, Offset: -1, Follow: true, Fetcher: consoleFetcher(c)}, func(rec *kgo.Record) bool {
 		switch seen = append(seen, rec.Offset); rec.Offset {
 		case 0: // the response ends at offset 3
 			if _, err := admin.DeleteRecords(ctx, kadm.Offsets{"t": {0: {Topic: "t", At: 8}}}); err != nil {
@@ -112,4 +114,8 @@ func moveToOtherBroker(ctx context.Context, t *testing.T, cl *kgo.Client, topic 
 	}
 	for leader() != other { // each check is a request
 	}
+}
+
+func consoleFetcher(c *ops.Client) fetcher.Fetcher {
+	return fetcher.Fetcher{Client: c, Meter: memory.NewMeter(nil, "")}
 }

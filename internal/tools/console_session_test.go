@@ -21,8 +21,10 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
+	"klamm/internal/tools/auditlog"
 	"klamm/internal/tools/console"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 // signedIn is a console in which anna is signed in. She may read topic orders, and change the brokers' settings.
@@ -55,7 +57,7 @@ func signIn(t *testing.T) *signedIn {
 	t.Cleanup(s.admin.Close)
 	_, err = s.admin.CreateTopic(t.Context(), ops.NewTopic{Name: "orders"}, false)
 	s.check(err)
-	p, err := s.admin.Producer(t.Context(), "orders", -1)
+	p, err := records.NewProducer(t.Context(), s.admin, "orders", -1)
 	s.check(err)
 	p.Produce(t.Context(), kgo.StringRecord(`{"card":"visa4111","total":7}`), func(*kgo.Record, error) {})
 	p.Produce(t.Context(), kgo.StringRecord("\x00\x00\x00\x00\x01\x0avisa5\x54"), func(*kgo.Record, error) {})
@@ -132,7 +134,7 @@ func TestTheConsoleRestoresALogLevelAfterASignOut(t *testing.T) {
 	for _, to := range []string{"WARN", "FATAL"} {
 		s.Post("/brokers/1/level", url.Values{"logger": {strings.Fields(before)[0]}, "level": {to}})
 	}
-	if changes, err := s.admin.Changes(t.Context(), 1); err != nil || changes[0].By != "User:anna" || changes[0].Client != "console for 127.0.0.1" {
+	if changes, err := auditlog.NewReader(s.admin).Select(t.Context(), klammapi.ChangeQuery{Last: 1}); err != nil || changes[0].By != "User:anna" || changes[0].Client != "console for 127.0.0.1" {
 		t.Errorf("the audit has %+v, %v", changes, err)
 	}
 	s.Post("/logout", nil)

@@ -13,6 +13,7 @@ import (
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 // Data from clients is shown as text, and every page has a title that describes it.
@@ -27,7 +28,7 @@ func TestTheConsoleShowsAClusterAndEscapesTextsOfClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	const hostile = `<script>alert(1)</script>`
-	p, err := client.Producer(t.Context(), "orders", -1)
+	p, err := records.NewProducer(t.Context(), client, "orders", -1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/cli"
-	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 func TestAConsumerInAGroupCommitsWhatItHasPrintedAndNoMore(t *testing.T) {
@@ -31,7 +31,7 @@ func TestAConsumerInAGroupCommitsWhatItHasPrintedAndNoMore(t *testing.T) {
 			run("config set group/g share.auto.offset.reset=earliest", 0, "earliest")
 			run("consume t --group g --format %o, --max-messages 1 --group-type "+kind, 0, "^0,$")
 
-			err := s.Ops().ConsumeInGroup(t.Context(), ops.GroupRead{Topic: "t", Group: "g", Warn: func(error) {}},
+			err := records.ConsumeInGroup(t.Context(), s.Ops(), records.GroupRead{Topic: "t", Group: "g", Warn: func(error) {}},
 				func([]*kgo.Record) error { return io.ErrClosedPipe })
 			if err != io.ErrClosedPipe {
 				t.Fatalf("with a closed output: %v", err)

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 func TestToolsWaitOnlyOnceForANamedBrokerThatIsSilent(t *testing.T) {
@@ -61,7 +62,7 @@ func TestRecordsAreReadBesideNamedBrokersThatAreLost(t *testing.T) {
 	defer c.Close()
 	for range 10 {
 		var values []string
-		err := c.Consume(t.Context(), ops.Read{Topic: "orders", Partition: -1}, func(rec *kgo.Record) bool {
+		err := records.Consume(t.Context(), c, records.Read{Topic: "orders", Partition: -1}, func(rec *kgo.Record) bool {
 			values = append(values, string(rec.Value))
 			return true
 		})

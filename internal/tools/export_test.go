@@ -17,6 +17,7 @@ import (
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
+	"klamm/internal/tools/records"
 )
 
 func TestDownloadsAreImportedExactlyOrRefused(t *testing.T) {
@@ -94,8 +95,8 @@ func TestAnExportHasTheCommittedRecordsOfItsStart(t *testing.T) {
 	must(err)
 	defer client.Close()
 	var values string
-	early, earlyErr := client.Export(ctx, "t", testcluster.Patience)
-	late, lateErr := client.Export(ctx, "t", testcluster.Patience)
+	early, earlyErr := records.NewExport(ctx, client, "t", testcluster.Patience)
+	late, lateErr := records.NewExport(ctx, client, "t", testcluster.Patience)
 	must(earlyErr, lateErr, cl.EndTransaction(ctx, kgo.TryCommit))
 	collect := func(r *recordfile.Record) error { values += string(r.Value); return nil }
 	if err := early.Run(ctx, collect); err != nil || values != "committed" {
@@ -147,7 +148,7 @@ func TestAPartOfAnExportIsOnlyImportedOnPurpose(t *testing.T) {
 }
 
 func TestConsumeAndExportReadABatchAbove100MiB(t *testing.T) {
-	const records, size = 3, 35 << 20
+	const written, size = 3, 35 << 20
 	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"message.max.bytes": "200000000", "socket.request.max.bytes": "200000000"}))
 	producer := r.Client(t, kgo.ProducerBatchMaxBytes(150<<20), kgo.BrokerMaxWriteBytes(200<<20), kgo.ManualFlushing(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -155,7 +156,7 @@ func TestConsumeAndExportReadABatchAbove100MiB(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := kgo.AbortingFirstErrPromise(producer)
-	for range records {
+	for range written {
 		producer.Produce(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, size)}, first.Promise())
 	}
 	client, err := ops.Open(t.Context(), []string{r.Addr})
@@ -165,18 +166,18 @@ func TestConsumeAndExportReadABatchAbove100MiB(t *testing.T) {
 	defer client.Close()
 
 	consumed, exported := 0, 0
-	err = client.Consume(t.Context(), ops.Read{Topic: "t", Partition: -1, Offset: -1}, func(r *kgo.Record) bool {
+	err = records.Consume(t.Context(), client, records.Read{Topic: "t", Partition: -1, Offset: -1}, func(r *kgo.Record) bool {
 		consumed += len(r.Value)
 		return true
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	export, err := client.Export(t.Context(), "t", testcluster.Patience)
+	export, err := records.NewExport(t.Context(), client, "t", testcluster.Patience)
 	if err == nil {
 		err = export.Run(t.Context(), func(r *recordfile.Record) error { exported += len(r.Value); return nil })
 	}
-	if err != nil || consumed != records*size || exported != records*size {
+	if err != nil || consumed != written*size || exported != written*size {
 		t.Errorf("%d bytes are consumed and %d exported: %v", consumed, exported, err)
 	}
 }

@@ -14,7 +14,9 @@ import (
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/cli"
+	"klamm/internal/tools/console/timeline"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 // leaderless is a cluster whose topic t has one record in each of its two partitions. Broker 2 has the only replica of
@@ -98,15 +100,18 @@ func TestFollowingATopicSkipsTheOldRecordsOfAPartitionThatReturns(t *testing.T) 
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	defer cancel()
-	console := c.open(t)
-	console.ForConsole(time.Millisecond)
-	for name, client := range map[string]*ops.Client{"command line": c.open(t), "console": console} {
-		for _, r := range []ops.Read{{New: true}, {Last: 1}, {Since: time.Now().Add(-time.Minute)}} {
+	client := c.open(t)
+	for _, name := range []string{"command line", "console"} {
+		for _, r := range []records.Read{{New: true}, {Last: 1}, {Since: time.Now().Add(-time.Minute)}} {
 			r.Topic, r.Partition, r.Offset, r.Follow = "t", -1, -1, true
+			if name == "console" {
+				by := consoleFetcher(client)
+				r.Fetcher, r.Meter = by, by.Meter
+			}
 			var reading atomic.Bool
 			readers.Go(func() {
 				var last string
-				err := client.Consume(ctx, r, func(rec *kgo.Record) bool {
+				err := records.Consume(ctx, client, r, func(rec *kgo.Record) bool {
 					reading.Store(true)
 					last = string(rec.Value)
 					return rec.Partition == 0
@@ -128,7 +133,7 @@ func TestFollowingATopicSkipsTheOldRecordsOfAPartitionThatReturns(t *testing.T) 
 func TestATimelinePlacesTheRecordsOfAPartitionThatReturns(t *testing.T) {
 	t.Parallel()
 	c := startLeaderless(t)
-	timelines, now := c.open(t).NewTimelines(), time.Now()
+	timelines, now := timeline.NewCounter(c.open(t)), time.Now()
 	oldest := func() int64 {
 		topic, err := c.open(t).Topic(t.Context(), "t")
 		if err != nil {

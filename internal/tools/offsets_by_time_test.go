@@ -11,6 +11,7 @@ import (
 
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 // afterListOffsets is called after each response to ListOffsets, before the client uses it.
@@ -31,7 +32,7 @@ func TestARecordThatArrivesDuringALookupByTimeDoesNotCountAsOlder(t *testing.T) 
 			return at[0], err
 		},
 		"follow": func(ctx context.Context, c *ops.Client, when time.Time) (first int64, err error) {
-			err = c.Consume(ctx, ops.Read{Topic: "t", Offset: -1, Since: when, Follow: true}, func(rec *kgo.Record) bool {
+			err = records.Consume(ctx, c, records.Read{Topic: "t", Offset: -1, Since: when, Follow: true}, func(rec *kgo.Record) bool {
 				first = rec.Offset
 				return false
 			})
@@ -90,7 +91,7 @@ func TestFollowingOnlyAPartitionWithoutALeaderBeginsWhenItReturns(t *testing.T) 
 	var first string
 	go func() {
 		defer close(ended)
-		err = client.Consume(ctx, ops.Read{Topic: "t", Partition: 1, Offset: -1, New: true, Follow: true}, func(rec *kgo.Record) bool {
+		err = records.Consume(ctx, client, records.Read{Topic: "t", Partition: 1, Offset: -1, New: true, Follow: true}, func(rec *kgo.Record) bool {
 			first = string(rec.Value)
 			return false
 		})

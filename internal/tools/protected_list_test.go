@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
+	"klamm/internal/tools/console/ownbroker"
 	"klamm/internal/tools/ops"
 )
 
@@ -22,7 +23,7 @@ func TestTheListOfTopicsShowsTheirOwnProtection(t *testing.T) {
 	defer c.Close()
 	want := func(ledger, vault bool) {
 		t.Helper()
-		list, err := c.SelectTopics(t.Context(), klammapi.TopicQuery{Limit: 2})
+		list, err := ownbroker.Of(c).SelectTopics(t.Context(), klammapi.TopicQuery{Limit: 2})
 		if err != nil || len(list.Topics) != 2 || list.Topics[0].Protected != ledger || list.Topics[1].Protected != vault {
 			t.Fatalf("%+v, %v; want ledger protected: %v, vault: %v", list, err, ledger, vault)
 		}

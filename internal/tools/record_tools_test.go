@@ -26,6 +26,7 @@ import (
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/producer"
+	"klamm/internal/tools/records"
 )
 
 var recordWith = flag.String("record-tools-with", "", "a directory with the jars of Kafka 3.9.1, whose tools then write "+recordedTools)
@@ -96,7 +97,7 @@ func TestToolsWriteEveryRecordThatFitsItsTopic(t *testing.T) {
 	defer client.Close()
 	for limit, size := range map[string]int{"2000": 1000, "3000000": 2_000_000} {
 		toolPrints(t, r, "topics --create --topic "+limit+" --config max.message.bytes="+limit, "", "Created")
-		p, err := client.Producer(t.Context(), limit, -1, kgo.ProducerLinger(time.Second), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		p, err := records.NewProducer(t.Context(), client, limit, -1, kgo.ProducerLinger(time.Second), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 // The user may neither describe the topic nor list the rules.
@@ -17,7 +18,7 @@ func TestARefusedReadNamesTheUserAndThePermissionToRead(t *testing.T) {
 	c, err := ops.Open(t.Context(), s.brokers, kgo.SASL(scram.Auth{User: "anna", Pass: "first"}.AsSha512Mechanism()))
 	s.check(err)
 	defer c.Close()
-	err = c.ExplainRefusal(t.Context(), c.Consume(t.Context(), ops.Read{Topic: "vault", Partition: -1}, nil))
+	err = c.ExplainRefusal(t.Context(), records.Consume(t.Context(), c, records.Read{Topic: "vault", Partition: -1}, nil))
 	if !ops.Denied.Is(err) || !strings.HasSuffix(err.Error(), "klamm acl allow User:anna read topic vault") {
 		t.Error(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemaimport"
 )
 
 // askRegistry sends a request such as "GET /subjects" to the registry of a broker. It returns the status and the body.
@@ -150,7 +151,7 @@ func TestAnImportNamesAllThatKlammCannotTake(t *testing.T) {
 	}
 	u.run(command+" --yes", 5, append(named, "nothing has changed", "--partial")...)
 	wantFromRegistry(t, target, "GET /subjects?deleted=true", "", `["own"]`)
-	var plan ops.SchemaImport
+	var plan schemaimport.Plan
 	if out, _ := u.run(command+" -o json", 5); json.Unmarshal([]byte(out), &plan) != nil || plan.AddedVersions != 5 {
 		t.Errorf("the JSON is %s", out)
 	}
@@ -245,7 +246,7 @@ func TestAnImportAsksForAnUpgradeIfTheLeaderLacksItsRoute(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	old, _ := ops.RegistryAt(server.URL, http.DefaultTransport)
-	_, err := old.PlanImport(t.Context(), nil, ops.SchemaImportOptions{Timeout: time.Minute})
+	_, err := schemaimport.NewPlan(t.Context(), old, nil, schemaimport.Options{Timeout: time.Minute})
 	if err == nil || !strings.Contains(err.Error(), "Upgrade all brokers") {
 		t.Errorf("got %v", err)
 	}
@@ -280,7 +281,7 @@ func TestAnInterruptedImportContinuesAndGivesOutNoIDOfTheSource(t *testing.T) {
 	source, _ := ops.RegistryAt(address, http.DefaultTransport)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	plan, err := client.Registry(nil).PlanImport(ctx, source, ops.SchemaImportOptions{Timeout: time.Minute,
+	plan, err := schemaimport.NewPlan(ctx, client.Registry(nil), source, schemaimport.Options{Timeout: time.Minute,
 		Progress: func(step string, _, _ int) {
 			if strings.HasPrefix(step, "Writing") {
 				interrupt()
@@ -289,7 +290,7 @@ func TestAnInterruptedImportContinuesAndGivesOutNoIDOfTheSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := client.Registry(nil).Import(ctx, plan); !ops.Partial.Is(err) {
+	if err := schemaimport.Run(ctx, client.Registry(nil), plan); !ops.Partial.Is(err) {
 		t.Fatalf("the interrupted import returns %v", err)
 	}
 	u.with(`"int"`).run("schema add new - --type avro", 0, "with the id 1001")

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testbroker"
-	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 func TestTheTerminalAndTheConsoleFindTheSameRecords(t *testing.T) {
@@ -72,11 +72,11 @@ func TestAScanThatPassesOverRecordsFindsAndCountsEachOnce(t *testing.T) {
 	t.Parallel()
 	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
 	userOf(t, r.Addr).run("topic create t -p 3 retention.ms=-1", 0)
-	records := numbered(9000, 3, 0)
-	writeRecords(t, r, "t", records...)
+	written := numbered(9000, 3, 0)
+	writeRecords(t, r, "t", written...)
 	isWanted := func(rec *kgo.Record) bool { return rec.Offset%1300 < 2 }
 	var want []int64
-	for _, rec := range records {
+	for _, rec := range written {
 		if isWanted(rec) {
 			want = append(want, rec.Timestamp.Unix())
 		}
@@ -84,12 +84,12 @@ func TestAScanThatPassesOverRecordsFindsAndCountsEachOnce(t *testing.T) {
 	client := r.Ops(t)
 	for _, backward := range []bool{false, true} {
 		var found []int64
-		checked, meter := 0, client.Meter()
-		scan := &ops.Scan{Read: ops.Read{Topic: "t", Partition: -1, Offset: -1, Meter: meter}, Backward: backward, Expected: 5000, Left: 1,
+		checked, by := 0, consoleFetcher(client)
+		scan := &records.Scan{Read: records.Read{Topic: "t", Partition: -1, Offset: -1, Fetcher: by, Meter: by.Meter}, Backward: backward, Expected: 5000, Left: 1,
 			Unwanted:   func(rec *kgo.Record) bool { return !isWanted(rec) },
 			PassedOver: func(n int) bool { checked += n; return checked%2 == 0 }}
 		for scan.Left > 0 {
-			err := client.Scan(t.Context(), scan, func(rec *kgo.Record) bool {
+			err := scan.Run(t.Context(), client, func(rec *kgo.Record) bool {
 				checked, found = checked+1, append(found, rec.Timestamp.Unix())
 				return len(found)%5 > 0
 			})
@@ -97,10 +97,10 @@ func TestAScanThatPassesOverRecordsFindsAndCountsEachOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if meter.Close(); backward {
+		if by.Meter.Close(); backward {
 			slices.Reverse(found)
 		}
-		if checked != len(records) || !slices.Equal(found, want) {
+		if checked != len(written) || !slices.Equal(found, want) {
 			t.Errorf("backward=%v has checked %d records, and found %v instead of %v", backward, checked, found, want)
 		}
 	}

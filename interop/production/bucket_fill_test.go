@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/tools/ops"
+	"klamm/internal/tools/backup"
 )
 
 func TestAClusterLosesAllLogDirsAndIsFilledFromItsBackup(t *testing.T) {
@@ -46,9 +46,9 @@ func TestAClusterLosesAllLogDirsAndIsFilledFromItsBackup(t *testing.T) {
 		m.Launch()
 	}
 	testcluster.Await(c, "all brokers have refused to lead", func() (bool, string) {
-		var plan []ops.Fillable
+		var plan []backup.Fillable
 		out, _ := c.try("backup fill --dry-run -o json")
-		lacksBroker := func(p ops.Fillable) bool { return len(p.Away) > 0 }
+		lacksBroker := func(p backup.Fillable) bool { return len(p.Away) > 0 }
 		return json.Unmarshal([]byte(out), &plan) == nil && len(plan) > 0 && !slices.ContainsFunc(plan, lacksBroker), out
 	})
 	c.refuses("backup fill --yes -b "+c.Addrs()[0]+" --command-config "+c.ClientConfig(app), "cluster")

@@ -21,7 +21,7 @@ const (
 
 // coreTests are the packages whose tests look for faults in a core.
 var coreTests = map[string][]string{
-	"base/budget":            {"base/budget", "tools/ops"},
+	"base/budget":            {"base/budget", "tools/console/memory", "tools/ops"},
 	"server/admin":           {"server/admin"},
 	"server/api":             {"server/api"},
 	"server/api/senders":     {"server/api"},
@@ -65,6 +65,8 @@ var coreTests = map[string][]string{
 	"tools/console":          {"tools/console"},
 	"compat/kafkatool":       {"compat/kafkatool", "tools"},
 	"tools/ops":              {"tools/ops", "tools", "recovery"},
+	"tools/records":          {"tools/records", "tools"},
+	"tools/console/memory":   {"tools/console/memory", "tools/ops"},
 	"tools/producer":         {"tools"},
 	"web":                    {"web"},
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/compat/kafkatool"
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testcluster"
+	"klamm/internal/tools/auditlog"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
 )
@@ -87,7 +89,7 @@ func (b *Broker) Ops(t testing.TB, opts ...kgo.Opt) *ops.Client {
 func AwaitAudited(t testing.TB, c *ops.Client, want string) (entries []string) {
 	t.Helper()
 	if !testcluster.Poll(t, func() bool {
-		changes, _ := c.Changes(t.Context(), 100)
+		changes, _ := auditlog.NewReader(c).Select(t.Context(), klammapi.ChangeQuery{Last: 100})
 		entries = nil
 		for _, c := range changes {
 			entries = append(entries, c.By+": "+c.What)

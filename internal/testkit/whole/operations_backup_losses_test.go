@@ -13,13 +13,14 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/klammapi"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
 // These operations leave the bucket with records that the cluster lacks.
 
 func (w *world) adopt() {
-	w.command("adopt the bucket", func(ctx context.Context, tools *ops.Client) error { return tools.AdoptBucket(ctx) })
+	w.command("adopt the bucket", func(ctx context.Context, tools *ops.Client) error { return backup.Adopt(ctx, tools) })
 }
 
 // snapshot saves the store and all disks of a stopped cluster, and starts it again. The results put them back.

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/recovery/restore"
 	"klamm/internal/storage/archive"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -23,7 +24,7 @@ import (
 func (w *world) awaitPoint() time.Time {
 	now := time.Now()
 	w.command("wait for a restore point", func(ctx context.Context, tools *ops.Client) error {
-		status, err := tools.Bucket(ctx)
+		status, err := backup.Status(ctx, tools)
 		if err == nil && !status.Point.After(now) {
 			err = fmt.Errorf("there is none; error %q, behind %q", status.Error, status.FirstBehind)
 		}
@@ -47,7 +48,7 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 					return err
 				}
 			}
-			next, err := tools.PlanBucketRestore(ctx, request)
+			next, err := backup.PlanRestore(ctx, tools, request)
 			if err != nil {
 				return err
 			}
@@ -55,11 +56,11 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 			if strings.Contains(strings.Join(plan.Notes, " "), "also with auto.offset.reset=latest") {
 				t.settled.change(func() { t.settled.isWarned = true })
 			}
-			return tools.BeginBucketRestore(ctx, request, plan)
+			return backup.BeginRestore(ctx, tools, request, plan)
 		})
 	})
 	t.w.command("download "+t.name, func(ctx context.Context, tools *ops.Client) error {
-		err := tools.AwaitBucketRestore(ctx, plan, func(klammapi.BucketDownload) {})
+		err := backup.AwaitRestore(ctx, tools, plan, func(klammapi.BucketDownload) {})
 		ok = err == nil
 		switch {
 		case ok:
@@ -77,7 +78,7 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 
 // findDownload returns the id of a running or completed download.
 func (t *topic) findDownload(ctx context.Context, tools *ops.Client) (string, error) {
-	status, err := tools.Bucket(ctx)
+	status, err := backup.Status(ctx, tools)
 	if err != nil {
 		return "", err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/storage/archive"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -18,7 +19,7 @@ func (w *world) lockBucket() { w.raise(&w.bucket.locked) }
 
 func (w *world) awaitBackup(what string, holds func(*klammapi.Bucket) bool) {
 	w.command("wait for "+what, func(ctx context.Context, tools *ops.Client) error {
-		status, err := tools.Bucket(ctx)
+		status, err := backup.Status(ctx, tools)
 		if err == nil && !holds(status) {
 			err = fmt.Errorf("the status is %+v", status)
 		}

@@ -17,6 +17,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/archive"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -93,16 +94,16 @@ func (w *world) prune(topics ...string) {
 		if err := w.releasePoints(ctx, tools); err != nil {
 			return err
 		}
-		if err := tools.PruneBucket(ctx, klammapi.BucketPrune{Topics: topics}); err != nil {
+		if err := backup.Prune(ctx, tools, klammapi.BucketPrune{Topics: topics}); err != nil {
 			return err
 		}
-		return tools.AwaitPruned(ctx)
+		return backup.AwaitPruned(ctx, tools)
 	})
 }
 
 // releasePoints gives up the records that only the backup has.
 func (w *world) releasePoints(ctx context.Context, tools *ops.Client) error {
-	status, err := tools.Bucket(ctx)
+	status, err := backup.Status(ctx, tools)
 	if err != nil || len(status.Kept) == 0 {
 		return err
 	}
@@ -110,7 +111,7 @@ func (w *world) releasePoints(ctx context.Context, tools *ops.Client) error {
 		w.fail(falseFinding, "the backup keeps %v without a loss", status.Kept)
 	}
 	w.bucket.noteRelease(status.Kept...)
-	return tools.ReleasePoints(ctx, status.Kept)
+	return backup.ReleasePoints(ctx, tools, status.Kept)
 }
 
 // filesWith searches the topic's directories and the whole bucket. It returns "BROKER:PATH" and the keys of objects.

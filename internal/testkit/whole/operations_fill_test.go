@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -77,7 +78,7 @@ func (w *world) fillWith(q klammapi.BucketFill) { w.fillBeside(-1, q) }
 
 func (w *world) fillBeside(restarting int32, q klammapi.BucketFill) {
 	w.command("fill the partitions from the bucket", func(ctx context.Context, tools *ops.Client) error {
-		plan, err := tools.PlanFill(ctx, q)
+		plan, err := backup.PlanFill(ctx, tools, q)
 		if err != nil || len(plan) == 0 {
 			return err
 		}
@@ -86,7 +87,7 @@ func (w *world) fillBeside(restarting int32, q klammapi.BucketFill) {
 				return errors.New("the plan leaves out a broker that restarts")
 			}
 		}
-		err = tools.Fill(ctx, q, plan, func(klammapi.BucketDownload) {})
+		err = backup.Fill(ctx, tools, q, plan, func(klammapi.BucketDownload) {})
 		return cmp.Or(err, errors.New("partitions were offline"))
 	})
 }

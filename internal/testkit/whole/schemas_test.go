@@ -17,6 +17,7 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemaimport"
 )
 
 const (
@@ -221,7 +222,7 @@ func (w *world) importSubject(subject string, texts []string) (ids []int) {
 	w.once(func() {
 		w.command("import "+subject, func(ctx context.Context, tools *ops.Client) error {
 			registry := tools.Registry(nil)
-			plan, err := registry.PlanImport(ctx, source, ops.SchemaImportOptions{Timeout: 30 * time.Second,
+			plan, err := schemaimport.NewPlan(ctx, registry, source, schemaimport.Options{Timeout: 30 * time.Second,
 				Progress: func(string, int, int) {}})
 			if err != nil {
 				return err
@@ -229,7 +230,7 @@ func (w *world) importSubject(subject string, texts []string) (ids []int) {
 			if len(plan.Refused) > 0 {
 				w.fail(idReused, "the import of %s is refused: %v", subject, plan.Refused)
 			}
-			return registry.Import(ctx, plan)
+			return schemaimport.Run(ctx, registry, plan)
 		})
 	})
 	for i, id := range ids {

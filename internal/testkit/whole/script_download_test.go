@@ -12,6 +12,7 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -46,7 +47,7 @@ func TestADownloadContinuesAfterAPowerCut(t *testing.T) {
 		w.bucket.down.Store(false)
 		boot()
 		w.awaitRecovery()
-		w.command("adopt the bucket", func(ctx context.Context, tools *ops.Client) error { return tools.AdoptBucket(ctx) })
+		w.command("adopt the bucket", func(ctx context.Context, tools *ops.Client) error { return backup.Adopt(ctx, tools) })
 		orders.checkReplicas()
 	})
 }
@@ -60,7 +61,7 @@ func TestARestoreAvoidsAHungDiskAndRefusesAFullOne(t *testing.T) {
 			d.fill(diskBytes / 20)
 		}
 		w.command("plan the restore", func(ctx context.Context, tools *ops.Client) error {
-			_, err := tools.PlanBucketRestore(ctx, request)
+			_, err := backup.PlanRestore(ctx, tools, request)
 			if !strings.Contains(fmt.Sprint(err), "broker 3: the disk has no space") {
 				return errors.Join(errors.New("it does not name the full disk"), err)
 			}
@@ -73,17 +74,17 @@ func TestARestoreAvoidsAHungDiskAndRefusesAFullOne(t *testing.T) {
 		defer disks[0].set(diskWorks)
 		w.sleep(2 * time.Minute)
 		w.command("restore the topic", func(ctx context.Context, tools *ops.Client) error {
-			plan, err := tools.PlanBucketRestore(ctx, request)
+			plan, err := backup.PlanRestore(ctx, tools, request)
 			if err != nil {
 				return err
 			}
 			if !strings.Contains(fmt.Sprint(plan.Notes), "Broker 3 gets no replica") {
 				return fmt.Errorf("the notes are %q", plan.Notes)
 			}
-			if err := tools.BeginBucketRestore(ctx, request, plan); err != nil {
+			if err := backup.BeginRestore(ctx, tools, request, plan); err != nil {
 				return err
 			}
-			return tools.AwaitBucketRestore(ctx, plan, func(klammapi.BucketDownload) {})
+			return backup.AwaitRestore(ctx, tools, plan, func(klammapi.BucketDownload) {})
 		})
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -93,15 +94,15 @@ func TestAFillWaitsForAReplicaOfItsPlanThatRestarts(t *testing.T) {
 		w.loseDisksSince(w.awaitPoint(), w.brokers()...)
 		w.eachBroker((*machine).start)
 		w.awaitOffline()
-		var agreed []ops.Fillable
+		var agreed []backup.Fillable
 		w.command("plan", func(ctx context.Context, tools *ops.Client) (err error) {
-			agreed, err = tools.PlanFill(ctx, klammapi.BucketFill{})
+			agreed, err = backup.PlanFill(ctx, tools, klammapi.BucketFill{})
 			return err
 		})
 		w.broker(3).shutDown()
 		w.together(func() {
 			w.command("fill", func(ctx context.Context, tools *ops.Client) error {
-				return tools.Fill(ctx, klammapi.BucketFill{}, agreed, func(klammapi.BucketDownload) {})
+				return backup.Fill(ctx, tools, klammapi.BucketFill{}, agreed, func(klammapi.BucketDownload) {})
 			})
 		}, func() {
 			orders.checkStaysOffline()

@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/tools/auditlog"
 	"klamm/internal/tools/ops"
 )
 
@@ -151,7 +152,7 @@ func (t *topic) gaveWay(ctx context.Context, tools *ops.Client, since time.Time)
 		return false
 	}
 	query := klammapi.ChangeQuery{Last: 100, Text: "a disk is full"}
-	changes, _ := tools.SelectChanges(ctx, query) // callers try again
+	changes, _ := auditlog.NewReader(tools).Select(ctx, query) // callers try again
 	t.w.mu.Lock()
 	defer t.w.mu.Unlock()
 	return slices.ContainsFunc(append(changes, t.w.formerAudit...), func(c klammapi.Change) bool {

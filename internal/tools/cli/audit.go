@@ -3,7 +3,8 @@ package cli
 import (
 	"github.com/spf13/pflag"
 
-	"klamm/internal/tools/ops"
+	"klamm/internal/klammapi"
+	"klamm/internal/tools/auditlog"
 )
 
 func auditCommands() []Command {
@@ -12,7 +13,7 @@ func auditCommands() []Command {
 			Long: "The list has the changes of all clients, also refused ones. Each broker remembers its last 1000. With audit.topic.enable=true, all brokers\n" +
 				"also write them to the topic __klamm_audit, which keeps them for 90 days. -o wide adds the commands that undo them.",
 			Run: func(in *input) (*result, error) {
-				changes, err := in.client.Changes(in, in.num("last"))
+				changes, err := auditlog.NewReader(in.client).Select(in, klammapi.ChangeQuery{Last: in.num("last")})
 				if err == nil && len(changes) == 0 {
 					return said(changes, "The brokers remember no changes."), nil
 				}
@@ -21,7 +22,7 @@ func auditCommands() []Command {
 				}
 				r := &result{data: changes}
 				if in.Terminal && in.output != "wide" {
-					r.rows = ops.FoldThrottles(changes)
+					r.rows = auditlog.FoldThrottles(changes)
 				}
 				return done(r, err)
 			},

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -62,7 +63,7 @@ func (in *input) Point() (at time.Time, skipDamaged bool, err error) {
 func PointTime(t time.Time) string { return klammapi.PointTime(t) }
 
 func showBucket(in *input) (*result, error) {
-	b, err := in.client.Bucket(in)
+	b, err := backup.Status(in, in.client)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +121,7 @@ func restoreFromBucket(in *input) (_ *result, err error) {
 }
 
 func restoreCopy(in *input, q klammapi.BucketRestore, wait bool) (*result, error) {
-	t, err := in.client.PlanBucketRestore(in, q)
+	t, err := backup.PlanRestore(in, in.client, q)
 	if err != nil {
 		return nil, err
 	}
@@ -135,13 +136,13 @@ func restoreCopy(in *input, q klammapi.BucketRestore, wait bool) (*result, error
 	if err := in.confirm("Restore " + what + "?"); err != nil {
 		return nil, err
 	}
-	if err := in.client.BeginBucketRestore(in, q, t); err != nil {
+	if err := backup.BeginRestore(in, in.client, q, t); err != nil {
 		return nil, err
 	}
 	if !wait {
 		return said(t, "Restoring %s. Progress: klamm backup status --watch", what), nil
 	}
-	err = in.client.AwaitBucketRestore(in.untimed, t, in.showProgress(describeDownload))
+	err = backup.AwaitRestore(in.untimed, in.client, t, in.showProgress(describeDownload))
 	return done(said(t, "Restored %s. See it: %s", what, shell.Command("klamm topic describe", t.Name)), err)
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -19,11 +20,11 @@ type adoption struct {
 }
 
 func adoptBucket(in *input) (*result, error) {
-	b, err := in.client.Bucket(in)
+	b, err := backup.Status(in, in.client)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := in.client.PlanAdoption(in)
+	plan, err := backup.PlanAdoption(in, in.client)
 	if err != nil {
 		return nil, err
 	}
@@ -35,10 +36,10 @@ func adoptBucket(in *input) (*result, error) {
 	if err := in.confirm(question); err != nil {
 		return nil, err
 	}
-	if err := in.client.AdoptBucket(in); err != nil {
+	if err := backup.Adopt(in, in.client); err != nil {
 		return nil, err
 	}
-	now, err := in.client.Bucket(in)
+	now, err := backup.Status(in, in.client)
 	if ops.NotFound.Is(err) {
 		return said(b, "Retention runs again. The brokers have no bucket.url, so this cluster has no backup."), nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -22,10 +23,10 @@ func fillCommand() Command {
 
 func fillFromBucket(in *input) (*result, error) {
 	q := klammapi.BucketFill{Topic: cmp.Or(in.args...), SkipDamaged: in.on("skip-damaged")}
-	if _, err := in.client.Bucket(in); err != nil {
+	if _, err := backup.Status(in, in.client); err != nil {
 		return nil, err
 	}
-	plan, err := in.client.PlanFill(in, q)
+	plan, err := backup.PlanFill(in, in.client, q)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +40,7 @@ func fillFromBucket(in *input) (*result, error) {
 	if len(sum.away) > 0 {
 		in.note("Later records may be on %s. If those replicas can return, wait for them instead.", sum.away.Named())
 	}
-	if i := slices.IndexFunc(plan, func(p ops.Fillable) bool { return !p.Unread.IsZero() }); i >= 0 {
+	if i := slices.IndexFunc(plan, func(p backup.Fillable) bool { return !p.Unread.IsZero() }); i >= 0 {
 		in.note("The restore point of %s cannot be read, and may have later records. If you can put the missing or "+
 			"damaged file in points/ back, do that first. See: klamm doctor", PointTime(plan[i].Unread))
 	}
@@ -53,7 +54,7 @@ func fillFromBucket(in *input) (*result, error) {
 	if err := in.confirmLoss(question, cmp.Or(q.Topic, "all")); err != nil {
 		return nil, err
 	}
-	err = in.client.Fill(in.untimed, q, plan, in.showProgress(func(d klammapi.BucketDownload) string {
+	err = backup.Fill(in.untimed, in.client, q, plan, in.showProgress(func(d klammapi.BucketDownload) string {
 		return "Downloading: " + d.Progress()
 	}))
 	if err != nil {
@@ -67,11 +68,11 @@ type fillSummary struct {
 	partitions int
 	bytes      klammapi.Bytes
 	away       klammapi.Brokers
-	shown      []ops.Fillable // without the many empty partitions of internal topics
-	stranded   []ops.Fillable // without a running replica
+	shown      []backup.Fillable // without the many empty partitions of internal topics
+	stranded   []backup.Fillable // without a running replica
 }
 
-func summarizeFill(plan []ops.Fillable) (s fillSummary) {
+func summarizeFill(plan []backup.Fillable) (s fillSummary) {
 	for _, p := range plan {
 		if !p.IsUnused() {
 			s.shown = append(s.shown, p)
@@ -98,7 +99,7 @@ func (s fillSummary) strandedError(kind ops.Kind) error {
 
 // noteBackup offers the backup for partitions without a leader.
 func (in *input) noteBackup() {
-	if b, err := in.client.Bucket(in); err == nil && b.HasPoint() {
+	if b, err := backup.Status(in, in.client); err == nil && b.HasPoint() {
 		in.note("%s", klammapi.FillAdvice)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/base/objurl"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -76,7 +77,7 @@ func listOwnBucket(in *input, q klammapi.BucketQuery) (*klammapi.BucketList, err
 		return nil, err
 	}
 	defer disconnect()
-	return client.ListBucket(in, q)
+	return backup.List(in, client, q)
 }
 
 func showBucketList(l *klammapi.BucketList, q klammapi.BucketQuery) *result {

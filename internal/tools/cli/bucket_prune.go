@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/backup"
 )
 
 func pruneCommand() Command {
@@ -24,7 +25,7 @@ func pruneBucket(in *input) (*result, error) {
 	if len(in.args) > 0 && in.on("all") || in.on("cancel") && (len(in.args) > 0 || in.on("all")) {
 		return nil, usageNext("Choose one of them.", "topics, --all and --cancel exclude each other")
 	}
-	b, err := in.client.Bucket(in)
+	b, err := backup.Status(in, in.client)
 	switch {
 	case err != nil:
 		return nil, err
@@ -37,11 +38,11 @@ func pruneBucket(in *input) (*result, error) {
 	if err := in.confirmName(loss, "prune"); err != nil {
 		return nil, err
 	}
-	if err := in.client.PruneBucket(in, klammapi.BucketPrune{Topics: in.args, All: in.on("all")}); err != nil {
+	if err := backup.Prune(in, in.client, klammapi.BucketPrune{Topics: in.args, All: in.on("all")}); err != nil {
 		return nil, err
 	}
 	r := said(b, "Removed all earlier restore points. If the bucket keeps versions of objects, delete those, too.")
-	if err := in.client.AwaitPruned(in.untimed); err != nil {
+	if err := backup.AwaitPruned(in.untimed, in.client); err != nil {
 		r.head = []string{"Began to remove all earlier restore points."}
 		return done(r, err)
 	}
@@ -58,7 +59,7 @@ func cancelPrune(in *input, b *klammapi.Bucket) (*result, error) {
 	case in.dryRun:
 		return said(b, "Would cancel the prune. Nothing has changed."), nil
 	}
-	return done(said(b, "Cancelled the prune."), in.client.CancelPrune(in))
+	return done(said(b, "Cancelled the prune."), backup.CancelPrune(in, in.client))
 }
 
 func describePrune(b *klammapi.Bucket) string {
@@ -78,7 +79,7 @@ func releaseCommand() Command {
 }
 
 func releasePoints(in *input) (*result, error) {
-	b, err := in.client.Bucket(in)
+	b, err := backup.Status(in, in.client)
 	if err != nil {
 		return nil, err
 	}
@@ -95,5 +96,5 @@ func releasePoints(in *input) (*result, error) {
 	if err := in.confirmLoss("Let these records expire with bucket.history.ms, which may be at once?", "release"); err != nil {
 		return nil, err
 	}
-	return done(said(b, "Released %s.", points), in.client.ReleasePoints(in, b.Kept))
+	return done(said(b, "Released %s.", points), backup.ReleasePoints(in, in.client, b.Kept))
 }

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 const consumeLong = `Without options, it prints all records that the topic has now, and ends.
@@ -107,7 +108,7 @@ func consume(in *input) (*result, error) {
 		return nil, err
 	}
 	limit, looked, shown := in.num("max-messages"), 0, 0
-	err = in.client.Consume(in, read, func(r *kgo.Record) bool {
+	err = records.Consume(in, in.client, read, func(r *kgo.Record) bool {
 		decoder.decode(r)
 		matches := filter.Matches(r)
 		if looked++; read.Follow && looked == doubtsAfter {
@@ -145,7 +146,7 @@ func consume(in *input) (*result, error) {
 // doubtsAfter is the number of records after which --follow, which has no end, says what is wrong with the filter.
 const doubtsAfter = 20
 
-func (in *input) noteNoRecord(read ops.Read, filter *filter.Matcher, looked int) {
+func (in *input) noteNoRecord(read records.Read, filter *filter.Matcher, looked int) {
 	in.noteTime(read.Since)
 	in.noteTime(filter.Until)
 	switch {
@@ -164,7 +165,7 @@ func (in *input) noteNoRecord(read ops.Read, filter *filter.Matcher, looked int)
 // marks finds the records that consumers with read_committed do not get. It only does so for a terminal.
 type marks struct {
 	in       *input
-	outcomes *ops.Outcomes // nil if nothing is marked
+	outcomes *records.Outcomes // nil if nothing is marked
 	aborted  int
 }
 
@@ -172,15 +173,15 @@ func newMarks(in *input) *marks {
 	if !in.Terminal || in.on("read-committed") {
 		return &marks{}
 	}
-	return &marks{in: in, outcomes: in.client.Outcomes(in.args[0])}
+	return &marks{in: in, outcomes: records.NewOutcomes(in.client, in.args[0])}
 }
 
-func (m *marks) of(r *kgo.Record) ops.Visibility {
+func (m *marks) of(r *kgo.Record) records.Visibility {
 	if m.outcomes == nil {
-		return ops.Visible
+		return records.Visible
 	}
 	v := m.outcomes.Of(m.in, r)
-	if v == ops.Aborted {
+	if v == records.Aborted {
 		m.aborted++
 	}
 	return v
@@ -194,8 +195,8 @@ func (m *marks) summarize() {
 }
 
 // membership returns the group that the options name.
-func membership(in *input) (ops.GroupRead, error) {
-	read := ops.GroupRead{Topic: in.args[0], Group: in.str("group"), Type: in.str("group-type"),
+func membership(in *input) (records.GroupRead, error) {
+	read := records.GroupRead{Topic: in.args[0], Group: in.str("group"), Type: in.str("group-type"),
 		Limit: in.num("max-messages"), Committed: in.on("read-committed"), FromBeginning: in.on("from-beginning")}
 	starts, filters := in.given("last", "since", "offset", "partition"), in.given("filter", "key", "until")
 	switch {
@@ -230,7 +231,7 @@ func consumeInGroup(in *input) error {
 	}
 	marks := newMarks(in)
 	defer marks.summarize()
-	err := in.client.ConsumeInGroup(in, read, func(records []*kgo.Record) error {
+	err := records.ConsumeInGroup(in, in.client, read, func(records []*kgo.Record) error {
 		for _, r := range records {
 			decoder.decode(r)
 			write(r, marks.of(r))

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 func TestRecordsAsJSONReadBack(t *testing.T) {
@@ -32,7 +32,7 @@ func TestRecordsAsJSONReadBack(t *testing.T) {
 	} {
 		out.Reset()
 		write(&kgo.Record{Topic: "orders", Partition: 7, Offset: 1 << 60, Timestamp: at, Key: []byte("c-1"), Value: c.value,
-			Headers: []kgo.RecordHeader{{Key: "source", Value: []byte("test")}}}, ops.Visible)
+			Headers: []kgo.RecordHeader{{Key: "source", Value: []byte("test")}}}, records.Visible)
 		want := jsonRecord{Topic: "orders", Partition: 7, Offset: 1 << 60, Time: at, Key: "c-1", Value: c.want, Headers: map[string]string{"source": "test"}}
 		want.Tombstone = c.value == nil
 		var got jsonRecord

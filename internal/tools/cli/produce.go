@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 const produceLong = `If the cluster's schema registry has the subject TOPIC-value, each value is JSON as klamm consume prints it, and is
@@ -62,7 +63,7 @@ func produce(in *input) (*result, error) {
 	if in.dryRun {
 		return previewProduce(in, headers)
 	}
-	p, err := in.client.Producer(in, in.args[0], int32(in.num("partition")), kgo.ProducerBatchCompression(codec()),
+	p, err := records.NewProducer(in, in.client, in.args[0], int32(in.num("partition")), kgo.ProducerBatchCompression(codec()),
 		kgo.UnknownTopicRetries(-1),                             // a deleted topic may be restored within the timeout
 		kgo.AllowIdempotentProduceCancellation(),                // or a request without a response is repeated for ever
 		kgo.RecordDeliveryTimeout(max(in.timeout, time.Second))) // the client accepts no shorter one
@@ -83,7 +84,7 @@ func produce(in *input) (*result, error) {
 // previewProduce checks the topic and reads the input, but writes nothing.
 func previewProduce(in *input, headers []kgo.RecordHeader) (*result, error) {
 	topic, n := in.args[0], 0
-	if err := in.client.CheckWrite(in, topic, int32(in.num("partition"))); err != nil {
+	if err := records.CheckWrite(in, in.client, topic, int32(in.num("partition"))); err != nil {
 		return nil, err
 	}
 	err := eachRecord(in, headers, func(int, *kgo.Record) { n++ })

@@ -15,7 +15,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 // jsonRecord is a record in JSON output. JSON values are included as JSON.
@@ -89,14 +89,14 @@ func textOrBase64(b []byte) any {
 }
 
 // recordWriter returns the function that prints a record. Only the lines for people show its visibility.
-func recordWriter(in *input, w io.Writer) (func(*kgo.Record, ops.Visibility), error) {
+func recordWriter(in *input, w io.Writer) (func(*kgo.Record, records.Visibility), error) {
 	if format := in.str("format"); format != "" {
 		f, err := kgo.NewRecordFormatter(kcatFormat(format))
 		if err != nil {
 			return nil, usage("--format %q: %v", format, err)
 		}
 		var buf []byte
-		return func(r *kgo.Record, _ ops.Visibility) {
+		return func(r *kgo.Record, _ records.Visibility) {
 			buf = f.AppendRecord(buf[:0], r)
 			_, _ = w.Write(buf) // the writer keeps its error
 		}, nil
@@ -115,20 +115,20 @@ func recordWriter(in *input, w io.Writer) (func(*kgo.Record, ops.Visibility), er
 				return err
 			}
 		}
-		return func(r *kgo.Record, _ ops.Visibility) {
+		return func(r *kgo.Record, _ records.Visibility) {
 			_ = encode(recordAsJSON(r)) // the writer keeps its error
 		}, nil
 	}
 	if !in.Terminal && in.output == "table" {
 		// Programs need the unchanged values.
-		return func(r *kgo.Record, _ ops.Visibility) {
+		return func(r *kgo.Record, _ records.Visibility) {
 			_, _ = w.Write(r.Value) // the writer keeps its error
 			_, _ = w.Write([]byte{'\n'})
 		}, nil
 	}
-	return func(r *kgo.Record, visibility ops.Visibility) {
+	return func(r *kgo.Record, visibility records.Visibility) {
 		line := fmt.Sprintf("%s  %d %s  ", r.Timestamp.Local().Format("15:04:05.000 MST"), r.Partition, klammapi.Count(r.Offset))
-		if visibility != ops.Visible {
+		if visibility != records.Visible {
 			line += "(" + string(visibility) + ")  "
 		}
 		if len(r.Key) > 0 {

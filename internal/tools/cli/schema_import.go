@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemaimport"
 	"klamm/internal/tools/schemas"
 )
 
@@ -36,7 +37,7 @@ func importSchemas(in *input) (*result, error) {
 		return nil, err
 	}
 	registry, shown := in.client.Registry(schemas.NewCache()), in.Now()
-	p, err := registry.PlanImport(in, source, ops.SchemaImportOptions{Timeout: in.timeout,
+	p, err := schemaimport.NewPlan(in, registry, source, schemaimport.Options{Timeout: in.timeout,
 		Progress: func(step string, done, all int) {
 			if in.Now().Sub(shown) >= progressEvery {
 				shown = in.Now()
@@ -59,7 +60,7 @@ func importSchemas(in *input) (*result, error) {
 			return nil, err
 		}
 	}
-	if err := registry.Import(in, p); err != nil {
+	if err := schemaimport.Run(in, registry, p); err != nil {
 		return nil, err
 	}
 	if len(p.Refused) > 0 {
@@ -84,14 +85,14 @@ func (in *input) importSource() (*ops.Registry, error) {
 	}
 	transport := in.outside()
 	if t, ok := transport.(*http.Transport); ok { // or most requests would begin with a handshake
-		t.MaxIdleConnsPerHost = ops.SourceRequests
+		t.MaxIdleConnsPerHost = schemaimport.SourceRequests
 	}
 	source, err := ops.RegistryAt(address, transport)
 	return source, Usage(err)
 }
 
 // importResult describes an import that is done, or only planned.
-func importResult(p *ops.SchemaImport, source *ops.Registry, isDone bool) *result {
+func importResult(p *schemaimport.Plan, source *ops.Registry, isDone bool) *result {
 	r := said(p, "Read %s with %s from %s.", klammapi.Plural(p.Subjects, "subject"), klammapi.Plural(p.Versions, "version"), source)
 	add := func(format string, args ...any) { r.head = append(r.head, fmt.Sprintf(format, args...)) }
 	added := klammapi.Plural(p.AddedVersions, "version") + " and " + klammapi.Plural(p.AddedSettings, "setting")
@@ -118,7 +119,7 @@ func importResult(p *ops.SchemaImport, source *ops.Registry, isDone bool) *resul
 	}
 	if p.Unlisted > 0 {
 		add("The source has %s that no subject lists. They decode records as deleted versions of subject %s.",
-			klammapi.Plural(p.Unlisted, "id"), ops.UnlistedSubject)
+			klammapi.Plural(p.Unlisted, "id"), schemaimport.UnlistedSubject)
 	}
 	if p.SourceMode != "" && p.SourceMode != "READWRITE" {
 		add("The source has the mode %s. klamm's registry keeps its own.", p.SourceMode)
@@ -147,7 +148,7 @@ func firstOf[T any](items []T) string {
 	return strings.Join(names, ", ")
 }
 
-func appendRemarks(lines []string, heading string, remarks []ops.ImportRemark) []string {
+func appendRemarks(lines []string, heading string, remarks []schemaimport.Remark) []string {
 	if len(remarks) > 0 {
 		lines = append(lines, "", heading)
 	}

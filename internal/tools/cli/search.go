@@ -7,6 +7,7 @@ import (
 	"klamm/internal/base/textfile"
 	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 // selectionFlags defines the options that select records, for consume and topic copy.
@@ -23,8 +24,8 @@ func selectionFlags(f *pflag.FlagSet) {
 }
 
 // selection returns the records that the options of selectionFlags read, and the filter for them.
-func selection(in *input, fromBeginning bool) (read ops.Read, matcher *filter.Matcher, err error) {
-	read = ops.Read{Topic: in.args[0], Partition: int32(in.num("partition")), Last: in.num("last"), Offset: -1}
+func selection(in *input, fromBeginning bool) (read records.Read, matcher *filter.Matcher, err error) {
+	read = records.Read{Topic: in.args[0], Partition: int32(in.num("partition")), Last: in.num("last"), Offset: -1}
 	offset := in.str("offset")
 	if fromBeginning {
 		if others := in.given("offset", "since", "last"); len(others) > 0 {

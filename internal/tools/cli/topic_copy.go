@@ -14,6 +14,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 const copyLong = `It copies the committed records that FROM has at the start, with their keys and headers, and selects them as
@@ -42,11 +43,11 @@ func copyCommand() Command {
 
 // copied is the result of a copy or its preview.
 type copied struct {
-	From        string          `json:"from"`
-	To          string          `json:"to"`
-	Records     int             `json:"records"`
-	Checked     int             `json:"checked"`
-	Partitioner ops.Partitioner `json:"partitioner"`
+	From        string              `json:"from"`
+	To          string              `json:"to"`
+	Records     int                 `json:"records"`
+	Checked     int                 `json:"checked"`
+	Partitioner records.Partitioner `json:"partitioner"`
 	// Rest is the command for the records that open transactions have held back.
 	Rest string `json:"rest,omitempty"`
 }
@@ -54,7 +55,7 @@ type copied struct {
 // copier is one run of topic copy.
 type copier struct {
 	*input
-	job    *ops.Copy
+	job    *records.Copy
 	filter *filter.Matcher
 }
 
@@ -68,7 +69,7 @@ func copyTopic(in *input) (*result, error) {
 		return nil, in.confirm("") // before the time for counting is spent
 	}
 	c := &copier{input: in, filter: filter}
-	if c.job, err = in.client.Copy(in, request); err != nil {
+	if c.job, err = records.NewCopy(in, in.client, request); err != nil {
 		return nil, c.unchanged(err)
 	}
 	if asks || in.dryRun {
@@ -89,9 +90,9 @@ func copyTopic(in *input) (*result, error) {
 	return c.run(asks)
 }
 
-func copyRequest(in *input) (r ops.CopyRequest, filter *filter.Matcher, err error) {
-	r = ops.CopyRequest{To: in.args[1], Limit: in.num("max-messages"), Resume: in.list("resume"),
-		Partitioner: ops.Partitioner(in.str("partitioner")), KeepTimestamps: in.on("keep-timestamps"), Timeout: in.timeout, Now: in.Now}
+func copyRequest(in *input) (r records.CopyRequest, filter *filter.Matcher, err error) {
+	r = records.CopyRequest{To: in.args[1], Limit: in.num("max-messages"), Resume: in.list("resume"),
+		Partitioner: records.Partitioner(in.str("partitioner")), KeepTimestamps: in.on("keep-timestamps"), Timeout: in.timeout, Now: in.Now}
 	if r.Read, filter, err = selection(in, false); err != nil {
 		return r, nil, err
 	}

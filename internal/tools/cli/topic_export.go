@@ -9,6 +9,7 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
+	"klamm/internal/tools/records"
 )
 
 func exportCommand() Command {
@@ -36,7 +37,7 @@ func exportTopic(in *input) (*result, error) {
 	if path == "" {
 		return nil, errNoFile
 	}
-	export, err := in.client.Export(in, topic, in.timeout)
+	export, err := records.NewExport(in, in.client, topic, in.timeout)
 	if err != nil {
 		abortExport(in)
 		return nil, err
@@ -86,7 +87,7 @@ func isRegular(stream any) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-func writeExport(in *input, export *ops.Export, w *recordfile.Writer) (records int, err error) {
+func writeExport(in *input, export *records.Export, w *recordfile.Writer) (records int, err error) {
 	progress := newRecordProgress(in.Env)
 	defer progress.clear()
 	onScreen := in.Terminal && in.args[1] == "-" // the progress would overwrite records

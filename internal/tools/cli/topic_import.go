@@ -16,6 +16,7 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
+	"klamm/internal/tools/records"
 )
 
 func importCommand() Command {
@@ -36,9 +37,9 @@ func importCommand() Command {
 type importer struct {
 	*input
 	topic, name string // name stands for the file in messages
-	to          *ops.Import
+	to          *records.Import
 	from        *recordfile.Reader
-	keys        *ops.KeyPlacement
+	keys        *records.KeyPlacement
 	source      io.Reader // below the buffers of from
 	skip, read  int       // records
 }
@@ -69,7 +70,7 @@ func importTopic(in *input) (*result, error) {
 	defer im.from.Close()
 
 	var err error
-	im.to, err = in.client.Import(in, im.topic, codec, in.timeout)
+	im.to, err = records.NewImport(in, in.client, im.topic, codec, in.timeout)
 	if e, ok := errors.AsType[*ops.Error](err); ok && e.Kind == ops.NotFound {
 		e.Next = strings.TrimSpace(e.Next + " Create it with as many partitions as the exported topic: " +
 			shell.Command("klamm topic create", im.topic, shell.Option("-p", "N")))
@@ -120,7 +121,7 @@ func (im *importer) run() error {
 	if err := im.checkWhole(); err != nil {
 		return err
 	}
-	im.keys = ops.NewKeyPlacement(im.to.Partitions())
+	im.keys = records.NewKeyPlacement(im.to.Partitions())
 	err := im.addAll()
 	if flushErr := im.to.Flush(im); flushErr != nil { // its records come before the line of err
 		err = flushErr

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/ops"
 )
 
@@ -84,7 +85,7 @@ func (s *Server) changing(act action) http.Handler {
 			return
 		}
 		defer s.sessions.weigh(se)
-		form := se.client.Meter()
+		form := se.newMeter()
 		defer form.Close()
 		if !readForm(w, r, form) {
 			return
@@ -93,7 +94,9 @@ func (s *Server) changing(act action) http.Handler {
 		var said, next string
 		// The audit has the address of this broker for every change. The client id adds that of the browser.
 		err := withNewClient(r.Context(), se.client, "console for "+req.from, func(ctx context.Context, c *ops.Client) (err error) {
-			ctx, lists := c.Hold(ctx)
+			answers := se.newAnswers(c)
+			c.Configure(ops.Options{Memory: answers}) // a change needs whole and present answers
+			ctx, lists := answers.Hold(ctx)
 			defer lists.Release()
 			req.Context, req.part, req.client = ctx, ctx, c
 			busy := s.pages.run(ctx, visitorOf(se, r), func() { said, next, err = act(req, r.PostForm) })
@@ -102,7 +105,7 @@ func (s *Server) changing(act action) http.Handler {
 			}
 			return busy
 		})
-		se.client.Refresh()
+		se.cache.Clear()
 		s.o.Log.Info("change requested in the console", "request", r.URL.Path, "user", se.user, "client", r.RemoteAddr, "outcome", outcome(err))
 		if err != nil {
 			said, next, req.undo = failureNote(err), s.site.backTo(r), note{Failed: true, typed: typedOf(r.PostForm)}
@@ -128,7 +131,7 @@ func formSize(r *http.Request) int {
 }
 
 // readForm fills r.PostForm, or answers with an error and returns false.
-func readForm(w http.ResponseWriter, r *http.Request, m *ops.Meter) bool {
+func readForm(w http.ResponseWriter, r *http.Request, m *memory.Meter) bool {
 	if err := cover(r.Context(), m, formSize(r), formCopies); err != nil {
 		http.Error(w, "Nothing was changed. "+sentence(err), http.StatusServiceUnavailable)
 		return false

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/backup"
 	"klamm/internal/tools/ops"
 )
 
@@ -37,7 +38,7 @@ func (r *request) planBackup(form url.Values) (q klammapi.BucketRestore, t *klam
 			return q, nil, err
 		}
 	}
-	t, err = r.client.PlanBucketRestore(r, q)
+	t, err = backup.PlanRestore(r, r.client, q)
 	return q, t, err
 }
 
@@ -61,12 +62,12 @@ func restoreBackup(r *request, form url.Values) (string, string, error) {
 	if err != nil {
 		return "", "", err
 	}
-	if err := r.client.BeginBucketRestore(r, q, t); err != nil {
+	if err := backup.BeginRestore(r, r.client, q, t); err != nil {
 		return "", "", err
 	}
 	ctx, cancel := context.WithTimeout(r, partTimeout)
 	defer cancel()
-	err = r.client.AwaitBucketRestore(ctx, t, func(klammapi.BucketDownload) {})
+	err = backup.AwaitRestore(ctx, r.client, t, func(klammapi.BucketDownload) {})
 	if ops.Partial.Is(err) {
 		return "Restoring " + t.Name + " from the backup. It appears when its brokers have downloaded it.", "/deletions", nil
 	}

@@ -11,6 +11,7 @@ import (
 
 	"klamm/internal/config"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/ownbroker"
 	"klamm/internal/tools/ops"
 )
 
@@ -105,7 +106,7 @@ func (r *request) waitingFor(id int32) (klammapi.Waiting, error) {
 	if err != nil || counts.NotInSync+counts.Leaderless == 0 {
 		return klammapi.Waiting{}, err
 	}
-	return r.client.WaitingFor(r, id)
+	return ownbroker.Of(r.client).WaitingFor(r, id)
 }
 
 // ask fills in the answers of the broker itself.

@@ -24,6 +24,7 @@ import (
 	"klamm/internal/base/httpclient"
 	turns "klamm/internal/base/wait" // the templates have a function wait
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/ops"
 )
 
@@ -274,7 +275,7 @@ type frame struct {
 	HasRegistry bool
 	Waiting     int                       // deletions that wait
 	counts      *klammapi.PartitionCounts // nil if unknown
-	lists       *ops.Hold                 // the answers of brokers that Page refers to
+	lists       *memory.Hold              // the answers of brokers that Page refers to
 	Now         time.Time
 	Note        *note
 	Stamp       string
@@ -368,7 +369,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	asked := request{session: se, visitor: visitorOf(se, r), url: r.URL, path: r.PathValue, stars: starsOf(r), parts: new(parts)}
 	f := s.newFrame(v, asked)
 	defer f.release()
-	out := newPageBuffer(r.Context(), se.client)
+	out := newPageBuffer(r.Context(), se)
 	defer out.close()
 	empty := *f
 	early := func() *frame { return earlyFrame(empty, asked.parts, se.client.Conn.Awaited(versionsEvery/2)) }
@@ -442,7 +443,7 @@ func (s *Server) fill(ctx context.Context, v view, asked request, f *frame) {
 	defer s.sessions.weigh(asked.session)
 	f.Dev = devBrokersOf(ctx)
 	busy := s.pages.run(ctx, asked.visitor, func() {
-		ctx, f.lists = asked.session.client.Hold(ctx)
+		ctx, f.lists = asked.session.answers.Hold(ctx)
 		s.fillNow(ctx, v, asked, f)
 	})
 	if busy != nil {

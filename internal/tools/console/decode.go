@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/ops"
+	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/recordfile"
 	"klamm/internal/tools/schemas"
 )
@@ -27,7 +27,7 @@ type shownRecord struct {
 
 // decode applies the schemas and the masks to a copy of a record. as is recordChoice.As. The caller releases the
 // memory of the result.
-func (s *Server) decode(ctx context.Context, se *session, meter *ops.Meter, rec *kgo.Record,
+func (s *Server) decode(ctx context.Context, se *session, meter *memory.Meter, rec *kgo.Record,
 	hidden hiddenFields, as string) *shownRecord {
 	out := &shownRecord{Record: *rec, size: klammapi.Bytes(len(rec.Key) + len(rec.Value)), form: recordfile.Stored}
 	reserve := func(n int) error {

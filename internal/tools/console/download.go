@@ -11,8 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/tools/console/fetcher"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
+	"klamm/internal/tools/records"
 )
 
 const (
@@ -43,7 +45,7 @@ type headerLine struct {
 func lineOf(rec *shownRecord) recordLine {
 	line := recordLine{Partition: rec.Partition, Offset: rec.Offset, Time: rec.Timestamp.UTC(), Key: textOrBase64(rec.Key), Value: textOrBase64(rec.Value)}
 	line.Form = rec.form
-	if line.Form == recordfile.Stored && ops.VisibilityOf(&rec.Record) == ops.Aborted {
+	if line.Form == recordfile.Stored && fetcher.VisibilityOf(&rec.Record) == records.Aborted {
 		line.Form = recordfile.Aborted
 	}
 	for _, h := range rec.Headers {
@@ -100,9 +102,9 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (
 	if err != nil {
 		return false, err
 	}
-	hidden, meter := s.hiddenFields(ctx, se, topic), se.client.Meter()
+	hidden, meter := s.hiddenFields(ctx, se, topic), se.newMeter()
 	defer meter.Close()
-	scan.Read.Meter = meter
+	se.readWithin(meter, &scan.Read)
 	out, response := json.NewEncoder(w), http.NewResponseController(w)
 	out.SetEscapeHTML(false)
 	extend := func() { _ = response.SetWriteDeadline(time.Now().Add(downloadStall)) } // the next write reports an error
@@ -113,7 +115,7 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (
 		if meter.Err() != nil || !choice.selects(filter, &shown.Record) {
 			return cmp.Or(meter.Err(), ctx.Err())
 		}
-		memory := lineCopies * ops.MemoryOf(&shown.Record)
+		memory := lineCopies * records.MemoryOf(&shown.Record)
 		if err := meter.Reserve(ctx, memory); err != nil {
 			return err
 		}
@@ -122,7 +124,7 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (
 		return out.Encode(lineOf(shown))
 	}
 	var writeErr error
-	err = se.client.Scan(ctx, scan, func(rec *kgo.Record) bool {
+	err = scan.Run(ctx, se.client, func(rec *kgo.Record) bool {
 		if len(scan.Skipped) > 0 {
 			return false
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/timeline"
 	"klamm/internal/tools/ops"
 )
 
@@ -22,7 +23,7 @@ func TestEventsAreDrawnAtTheirTimes(t *testing.T) {
 }
 
 func TestTheRecordsOfAYoungTopicEndAtTheRightEdge(t *testing.T) {
-	p := topicPage{TopicReport: &ops.TopicReport{}, Timeline: &ops.Timeline{From: time.Date(2026, 1, 1, 12, 29, 0, 0, time.UTC), Step: time.Minute, Records: []int64{5}}}
+	p := topicPage{TopicReport: &ops.TopicReport{}, Timeline: &timeline.Counts{From: time.Date(2026, 1, 1, 12, 29, 0, 0, time.UTC), Step: time.Minute, Records: []int64{5}}}
 	got := string(drawRecords(p))
 	for _, want := range []string{`<rect class="now" x="290.0"`, "<span>12:00 UTC</span><span>12:15</span><span>now</span>"} {
 		if !strings.Contains(got, want) {

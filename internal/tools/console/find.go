@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/memory"
+	"klamm/internal/tools/console/ownbroker"
 	"klamm/internal/tools/ops"
 )
 
@@ -37,7 +39,7 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	asked := strings.ToLower(r.URL.Query().Get("q"))
 	topics := &klammapi.TopicSelection{}
 	lookups := []func(){func() {
-		if found, err := se.client.SelectTopics(ctx, klammapi.TopicQuery{Text: asked, Internal: true, Limit: hitsShown}); err == nil {
+		if found, err := ownbroker.Of(se.client).SelectTopics(ctx, klammapi.TopicQuery{Text: asked, Internal: true, Limit: hitsShown}); err == nil {
 			topics = found
 		}
 	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Conn.Cluster(ctx) }}
@@ -57,8 +59,8 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 		})
 	}
 	_ = s.pages.run(ctx, visitorOf(se, r), func() { // pages are found in any case
-		var lists *ops.Hold
-		ctx, lists = se.client.Hold(ctx)
+		var lists *memory.Hold
+		ctx, lists = se.answers.Hold(ctx)
 		defer lists.Release()
 		together(lookups...)
 		groups, subjects = firstWith(groups, asked), firstWith(subjects, asked)

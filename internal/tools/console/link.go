@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"klamm/internal/tools/console/ownbroker"
 )
 
 // A link signs a browser in once. `klamm open` logs in with the credentials that it has anyway, and opens the link.
@@ -100,7 +102,7 @@ func (s *Server) makeLink(w http.ResponseWriter, r *http.Request) {
 // adoptPrincipal names a session after its principal, and closes it if that fails. A token does not prove the name in
 // the form, which would appear in the log and count for the limit of sessions.
 func (se *session) adoptPrincipal(ctx context.Context) error {
-	principal, err := se.client.Principal(ctx)
+	principal, err := ownbroker.Of(se.client).Principal(ctx)
 	if err != nil {
 		se.client.Close()
 		return err

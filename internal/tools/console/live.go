@@ -46,7 +46,7 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	defer se.live.close(key)
 	events := newEvents(w, r)
 	defer events.close()
-	kept := se.client.Meter()
+	kept := se.newMeter()
 	defer kept.Close()
 	var last []string
 	for pause := refreshEvery; ; {
@@ -112,7 +112,7 @@ func (s *Server) mainPart(ctx context.Context, v view, asked request) ([]byte, e
 	if ctx.Err() != nil { // the window was closed, so the data is not complete
 		return nil, ctx.Err()
 	}
-	out := newPageBuffer(ctx, asked.session.client)
+	out := newPageBuffer(ctx, asked.session)
 	defer out.close()
 	main, err := out.renderOrRefuse(v.template, "main", f)
 	return bytes.Clone(s.site.links(main)), err

@@ -12,8 +12,11 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/fetcher"
+	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 const (
@@ -67,7 +70,7 @@ func (c recordChoice) filter() (_ *filter.Matcher, err error) {
 
 // selects reports whether a record is a chosen one.
 func (c recordChoice) selects(filter *filter.Matcher, rec *kgo.Record) bool {
-	return (c.Committed == "" || ops.VisibilityOf(rec) == ops.Visible) && filter.Matches(rec)
+	return (c.Committed == "" || fetcher.VisibilityOf(rec) == records.Visible) && filter.Matches(rec)
 }
 
 // IsFiltered reports whether the user looks for certain records.
@@ -85,8 +88,8 @@ func parseFormTime(text string) (time.Time, error) {
 }
 
 // scan returns the scan for the chosen records, without a meter.
-func (c recordChoice) scan(topic string) (*ops.Scan, error) {
-	s := &ops.Scan{Read: ops.Read{Topic: topic, Partition: -1, Offset: -1}, Backward: c.From == "newest"}
+func (c recordChoice) scan(topic string) (*records.Scan, error) {
+	s := &records.Scan{Read: records.Read{Topic: topic, Partition: -1, Offset: -1}, Backward: c.From == "newest"}
 	if c.Part != "" {
 		id, err := strconv.ParseUint(c.Part, 10, 31)
 		if err != nil {
@@ -112,7 +115,7 @@ func (c recordChoice) scan(topic string) (*ops.Scan, error) {
 }
 
 // command returns the command that reads the records of a scan.
-func (c recordChoice) command(s *ops.Scan, until time.Time) string {
+func (c recordChoice) command(s *records.Scan, until time.Time) string {
 	args := []any{s.Read.Topic}
 	if s.Backward && c.Filter == "" {
 		args = append(args, shell.Option("--last", messagesShown))
@@ -197,9 +200,10 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 		p.Found, _ = strconv.Atoi(r.query("found"))
 		filter.Recall(r.query("seen"))
 	}
-	hidden, meter := r.hiddenFields(r, r.session, topic), r.client.Meter()
+	hidden, meter := r.hiddenFields(r, r.session, topic), r.session.newMeter()
 	defer meter.Close()
-	p.Hidden, scan.Read.Meter, scan.Read.Outline = hidden != nil, meter, p.TopicReport
+	p.Hidden, scan.Read.Outline = hidden != nil, p.TopicReport
+	r.session.readWithin(meter, &scan.Read)
 	began, before, room := time.Now(), p.Checked, openedTogether
 	goesOn := func() bool {
 		took := time.Since(began)
@@ -214,7 +218,7 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 			return goesOn()
 		}
 	}
-	err = r.client.Scan(r, scan, func(rec *kgo.Record) bool {
+	err = scan.Run(r, r.client, func(rec *kgo.Record) bool {
 		shown := r.decode(r, r.session, meter, rec, hidden, p.As)
 		defer meter.Release(shown.memory)
 		if p.Checked++; p.selects(filter, &shown.Record) {
@@ -245,7 +249,7 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 
 // unwanted returns Scan.Unwanted for one step of a search. It leaves the further records unjudged when it has seen
 // enough matches for a page, or when the step is over, because a scan cannot stop in the middle of a window.
-func (c recordChoice) unwanted(r *request, filter *filter.Matcher, meter *ops.Meter, hidden hiddenFields) func(*kgo.Record) bool {
+func (c recordChoice) unwanted(r *request, filter *filter.Matcher, meter *memory.Meter, hidden hiddenFields) func(*kgo.Record) bool {
 	began, matches := time.Now(), 0
 	return func(rec *kgo.Record) bool {
 		if matches >= messagesShown || time.Since(began) >= filterTime {

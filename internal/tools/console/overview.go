@@ -7,7 +7,8 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
-	"klamm/internal/tools/ops"
+	"klamm/internal/tools/auditlog"
+	"klamm/internal/tools/console/ownbroker"
 )
 
 type overviewPage struct {
@@ -46,7 +47,7 @@ func overview(r *request) builder {
 	brokers, err := r.beginBrokers()
 	standings := r.beginStandings()
 	noted := optional(r, "noted", func() []klammapi.NotedLogs { return r.client.NotedLogs(r.part, brokers.wait()) })
-	atRisk := begin(r, "noted", func() (klammapi.TopicsAtRisk, error) { return r.client.TopicsAtRisk(r.part) })
+	atRisk := begin(r, "noted", func() (klammapi.TopicsAtRisk, error) { return ownbroker.Of(r.client).TopicsAtRisk(r.part) })
 	throttle := optional(r, "throttle", func() klammapi.Bytes { return r.client.LeftThrottle(r.part, brokers.wait()) })
 	failing := begin(r, "clients", func() (klammapi.Clients, error) { return r.client.FailingClients(r.part) })
 	recoveries := optional(r, "recoveries", func() []klammapi.Recovery {
@@ -71,7 +72,7 @@ func overview(r *request) builder {
 			p.Busiest[i].Behind = behind.value()[t.Name]
 		}
 		p.Traffic.Behind = endingIn(p.Traffic.Behind, counts.NotInSync)
-		p.Happened = happenings(ops.FoldThrottles(changes.value()), p.Traffic.members, changesShown)
+		p.Happened = happenings(auditlog.FoldThrottles(changes.value()), p.Traffic.members, changesShown)
 		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
 			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value(),
 			AtRisk: atRisk.value(), Clients: failing.value().Clients})
@@ -115,7 +116,7 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 
 // busiest returns the topics with the most traffic, and then the largest ones.
 func (r *request) busiest(t traffic) ([]topicRow, error) {
-	selected, err := r.client.SelectTopics(r, klammapi.TopicQuery{First: t.mostWritten(), Limit: largestOf})
+	selected, err := ownbroker.Of(r.client).SelectTopics(r, klammapi.TopicQuery{First: t.mostWritten(), Limit: largestOf})
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +161,7 @@ func (t traffic) rows(topics []klammapi.Topic) []topicRow {
 
 // beginStandings asks the console's broker whether it reaches the coordination store.
 func (r *request) beginStandings() *part[[]klammapi.Standing] {
-	return optional(r, "standings", func() []klammapi.Standing { return r.client.Standings(r.part, nil) })
+	return optional(r, "standings", func() []klammapi.Standing { return ownbroker.Of(r.client).Standings(r.part, nil) })
 }
 
 // beginTraffic asks all brokers for their last hour.

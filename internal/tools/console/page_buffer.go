@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 
+	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/ops"
 )
 
@@ -17,7 +18,7 @@ const (
 )
 
 // cover reserves the memory for some copies of a text.
-func cover(ctx context.Context, m *ops.Meter, size, copies int) error {
+func cover(ctx context.Context, m *memory.Meter, size, copies int) error {
 	if size <= smallText {
 		return nil
 	}
@@ -30,12 +31,12 @@ var pageBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 // pageBuffer has the text of a page until the browser has read it, and counts its memory.
 type pageBuffer struct {
 	ctx   context.Context
-	meter *ops.Meter
+	meter *memory.Meter
 	text  *bytes.Buffer
 }
 
-func newPageBuffer(ctx context.Context, of *ops.Client) *pageBuffer {
-	return &pageBuffer{ctx: ctx, meter: of.Meter(), text: pageBuffers.Get().(*bytes.Buffer)}
+func newPageBuffer(ctx context.Context, of *session) *pageBuffer {
+	return &pageBuffer{ctx: ctx, meter: of.newMeter(), text: pageBuffers.Get().(*bytes.Buffer)}
 }
 
 // Write implements io.Writer.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/ops"
 )
 
 func TestOnlyALatePageBeginsWithAPlaceholder(t *testing.T) {
@@ -18,7 +17,7 @@ func TestOnlyALatePageBeginsWithAPlaceholder(t *testing.T) {
 	for took, want := range map[time.Duration][2]int{50 * time.Millisecond: {0, 0}, 100 * time.Millisecond: {1, 0}, 5 * time.Second: {1, 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			w, began := httptest.NewRecorder(), time.Now()
-			sent := withPlaceholders(w, newPageBuffer(t.Context(), new(ops.Client)), "topics", func() *frame {
+			sent := withPlaceholders(w, newPageBuffer(t.Context(), new(session)), "topics", func() *frame {
 				if time.Since(began) < time.Second {
 					return earlyFrame(frame{Nav: "topics"}, new(parts), nil)
 				}

@@ -13,7 +13,9 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/ownbroker"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 	"klamm/internal/tools/schemas"
 )
 
@@ -59,7 +61,7 @@ func (r *request) encode(rec *kgo.Record, form url.Values) (*ops.RecordEncoder, 
 	if err != nil || e.Key == nil && e.Value == nil {
 		return e, err
 	}
-	meter := r.client.Meter()
+	meter := r.session.newMeter()
 	defer meter.Close()
 	if err := cover(r, meter, (len(rec.Key)+len(rec.Value))*schemas.DocumentCost, 1); err != nil {
 		return nil, err
@@ -175,11 +177,11 @@ func produce(r *request, form url.Values) (string, string, error) {
 		}
 		rec.Partition = int32(n)
 	}
-	who, err := r.client.Principal(r)
+	who, err := ownbroker.Of(r.client).Principal(r)
 	if err != nil {
 		return "", "", err
 	}
-	p, err := r.client.Producer(r, name, rec.Partition)
+	p, err := records.NewProducer(r, r.client, name, rec.Partition)
 	if err != nil {
 		return "", "", err
 	}

@@ -19,6 +19,8 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/connlimit"
+	"klamm/internal/tools/console/memory"
+	"klamm/internal/tools/console/timeline"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/schemas"
 )
@@ -35,9 +37,12 @@ const (
 type session struct {
 	user     string
 	client   *ops.Client
+	budget   *budget.Budget                        // of the broker's clients; nil for no limit
+	answers  *memory.Answers                       // counts what client receives
+	cache    *ops.Cache                            // has the answers that client uses again
 	token    func(context.Context) (string, error) // nil without tokens
 	live     livePages
-	records  *ops.Timelines
+	records  *timeline.Counter
 	registry *ops.Registry // the cluster's own, with the permissions of the user
 	schemas  recentSchemas
 	pace     movePace
@@ -117,11 +122,9 @@ func (s *sessions) open(ctx context.Context, l Login) (*session, error) {
 		client.Close()
 		return nil, err
 	}
-	client.Conn.SetBrokerTimeout(partTimeout)
-	client.CountIn(s.o.Memory, clientName(l))
-	client.ForConsole(refreshEvery / 2)
-	se := &session{user: l.User, client: client, token: l.Token, records: client.NewTimelines(),
-		registry: client.Registry(s.compiled)}
+	se := &session{user: l.User, client: client, token: l.Token, records: timeline.NewCounter(client),
+		registry: client.Registry(s.compiled), budget: s.o.Memory}
+	se.configureClient()
 	se.mu.began, se.mu.used, se.mu.notes = time.Now(), time.Now(), map[string]*note{}
 	return se, nil
 }

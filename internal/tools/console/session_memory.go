@@ -14,13 +14,9 @@ const (
 	sessionCost = 128 << 10
 )
 
-// clientName returns the name under which the pages of a user count. It is not the principal, because a page would then
-// keep the memory that the broker needs to answer it.
-func clientName(l Login) string { return "console of " + l.User }
-
 // measure returns the bytes that a session keeps between its pages.
 func (se *session) measure() int {
-	n := sessionCost + se.client.Cached() + se.records.Cached() + se.registry.Cached() + se.drafts.size()
+	n := sessionCost + se.answers.Cached() + se.records.Cached() + se.registry.Cached() + se.drafts.size()
 	se.mu.Lock()
 	defer se.mu.Unlock()
 	for _, note := range se.mu.notes {

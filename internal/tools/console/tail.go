@@ -13,8 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/filter"
-	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 const (
@@ -28,8 +29,8 @@ const (
 
 // tail collects the new records of a topic for one browser.
 type tail struct {
-	committed bool // see ops.Read
-	meter     *ops.Meter
+	committed bool // only records of committed transactions
+	meter     *memory.Meter
 	mu        sync.Mutex
 	limit     int
 	as        string // see recordChoice.As
@@ -52,7 +53,7 @@ func (t *tail) doubts(filter *filter.Matcher) []string {
 
 // add keeps the newest records, so a topic that is written fast needs little memory.
 func (t *tail) add(ctx context.Context, rec *shownRecord) error {
-	own, err := t.meter.Keep(ctx, rec.trimmed())
+	own, err := records.Keep(ctx, t.meter, rec.trimmed())
 	if err != nil {
 		return err
 	}
@@ -67,9 +68,9 @@ func (t *tail) add(ctx context.Context, rec *shownRecord) error {
 	return nil
 }
 
-func (t *tail) release(records []*shownRecord) {
-	for _, rec := range records {
-		t.meter.Release(ops.MemoryOf(&rec.Record))
+func (t *tail) release(shown []*shownRecord) {
+	for _, rec := range shown {
+		t.meter.Release(records.MemoryOf(&rec.Record))
 	}
 }
 
@@ -100,7 +101,7 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.tails.Add(-1)
-	t := &tail{meter: se.client.Meter(), limit: tailShown, as: choice.As, committed: choice.Committed != ""}
+	t := &tail{meter: se.newMeter(), limit: tailShown, as: choice.As, committed: choice.Committed != ""}
 	defer t.meter.Close()
 	if choice.Filter != "" || choice.Key != "" {
 		t.limit = tailMatches
@@ -140,8 +141,9 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail, filter *filter.Matcher) error {
 	hidden := s.hiddenFields(ctx, se, topic)
 	var refused error
-	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Committed: t.committed, Meter: t.meter}
-	err := se.client.Consume(ctx, read, func(rec *kgo.Record) bool {
+	read := records.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Committed: t.committed}
+	se.readWithin(t.meter, &read)
+	err := records.Consume(ctx, se.client, read, func(rec *kgo.Record) bool {
 		shown := s.decode(ctx, se, t.meter, rec, hidden, t.as)
 		defer t.meter.Release(shown.memory)
 		if refused = t.meter.Err(); refused == nil && t.matches(filter, &shown.Record) {

@@ -18,7 +18,11 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/config"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/auditlog"
+	"klamm/internal/tools/console/fetcher"
+	"klamm/internal/tools/console/timeline"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 )
 
 type topicPage struct {
@@ -32,10 +36,10 @@ type topicPage struct {
 	Settings []ops.Setting
 	Rules    []klammapi.Rule
 	Changes  []klammapi.Change
-	Written  []float64     // bytes a second, by minute
-	Since    time.Time     // of the first of them
-	Timeline *ops.Timeline // nil if the topic is empty
-	Undoable bool          // it has deleted records and undo entries
+	Written  []float64        // bytes a second, by minute
+	Since    time.Time        // of the first of them
+	Timeline *timeline.Counts // nil if the topic is empty
+	Undoable bool             // it has deleted records and undo entries
 	Reasons  []retentionReason
 	Schemas  topicSchemas
 	Problem  string
@@ -56,7 +60,7 @@ type message struct {
 	Bytes      klammapi.Bytes
 	Headers    []string
 	Tombstone  bool
-	Visibility ops.Visibility
+	Visibility records.Visibility
 	Producer   string // id and epoch of an idempotent producer; "" for others
 	Batch      string
 	Schema     string
@@ -89,7 +93,7 @@ func topic(r *request) builder {
 		return p
 	})
 	report := begin(r, "report", func() (*ops.TopicReport, error) { return r.client.CompleteTopic(r, *outline) })
-	timeline := optional(r, "timeline", func() (counted *ops.Timeline) {
+	written := optional(r, "timeline", func() (counted *timeline.Counts) {
 		if whole, err := report.wait(); err == nil && asked.Tab == "messages" {
 			counted, _ = r.session.records.Count(r.part, whole, r.o.Now()) // the page is useful without it
 		}
@@ -105,7 +109,7 @@ func topic(r *request) builder {
 			return nil, err
 		}
 		p := tab.or(asked)
-		p.TopicReport, p.Timeline, p.Written = report.or(outline), timeline.value(), t.value().topicWritten[name]
+		p.TopicReport, p.Timeline, p.Written = report.or(outline), written.value(), t.value().topicWritten[name]
 		p.Undoable = undoable.value()
 		p.addSchemas(subjects.value())
 		p.Since = r.o.Now().Add(-time.Duration(len(p.Written)) * time.Minute)
@@ -181,7 +185,7 @@ func (p *topicPage) fillTab(r *request, name string) (err error) {
 	case "timeline":
 		p.Command = "klamm audit"
 		p.Changes, err = r.changesOf(name)
-		p.Changes = slices.DeleteFunc(p.Changes, ops.ChangesThrottle)
+		p.Changes = slices.DeleteFunc(p.Changes, auditlog.ChangesThrottle)
 	}
 	return err
 }
@@ -202,7 +206,7 @@ func topicToDelete(r *request) (any, error) {
 
 // changesOf returns the changes of a topic, the newest first.
 func (r *request) changesOf(topic string) ([]klammapi.Change, error) {
-	all, err := r.client.SelectChanges(r, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: topic})
+	all, err := r.changes(r, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: topic})
 	return slices.DeleteFunc(all, func(c klammapi.Change) bool { return c.Topic != topic }), err
 }
 
@@ -252,7 +256,7 @@ func isText(b []byte) bool {
 // messageOf returns a record with at most so many letters of its value. For as, see recordChoice.As.
 func messageOf(rec *shownRecord, opened int, as string) message {
 	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: klammapi.Count(rec.Offset), Key: exactText(rec.Key), Value: cut(string(rec.Value), valueShown),
-		Bytes: rec.size, Schema: rec.schema, Tombstone: rec.Value == nil, Visibility: ops.VisibilityOf(&rec.Record)}
+		Bytes: rec.size, Schema: rec.schema, Tombstone: rec.Value == nil, Visibility: fetcher.VisibilityOf(&rec.Record)}
 	switch {
 	case as == "hex", as == "" && !isText(rec.Value):
 		m.Value = fmt.Sprintf("% x", rec.Value[:min(len(rec.Value), valueShown/3)])

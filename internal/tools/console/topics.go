@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/ownbroker"
 )
 
 type topicsPage struct {
@@ -49,7 +50,7 @@ func topics(r *request) builder {
 		if largest = largest[:min(len(largest), len(q.First))]; err != nil {
 			return nil, err
 		}
-		return r.client.SelectTopics(r, q)
+		return ownbroker.Of(r.client).SelectTopics(r, q)
 	})
 	sized := begin(r, "sizes", func() ([]klammapi.Topic, error) {
 		s, err := selected.wait()

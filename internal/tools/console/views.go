@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/auditlog"
+	"klamm/internal/tools/console/ownbroker"
 	"klamm/internal/tools/ops"
 )
 
@@ -227,7 +229,7 @@ func (r *request) matching(patterns ...string) klammapi.TopicSelection {
 // someTopics returns the first topics of a query, or none if they are not known.
 func (r *request) someTopics(q klammapi.TopicQuery) klammapi.TopicSelection {
 	q.Internal, q.Limit = true, namesShown
-	selected, err := r.client.SelectTopics(r.part, q)
+	selected, err := ownbroker.Of(r.client).SelectTopics(r.part, q)
 	if err != nil {
 		return klammapi.TopicSelection{}
 	}
@@ -269,7 +271,7 @@ func protectPatterns(r *request, form url.Values) (string, string, error) {
 }
 
 func refusedDeletions(r *request) []klammapi.Change {
-	all, _ := r.client.SelectChanges(r.part, klammapi.ChangeQuery{Last: rowsShown, Refused: true})
+	all, _ := r.changes(r.part, klammapi.ChangeQuery{Last: rowsShown, Refused: true})
 	all = slices.DeleteFunc(all, func(c klammapi.Change) bool { return !strings.HasPrefix(c.What, "delete topic") })
 	return all[:min(len(all), refusedShown)]
 }
@@ -412,15 +414,15 @@ func audit(r *request) builder {
 	stored := optional(r, "stored", func() bool { return r.client.AuditStored(r) })
 	changes := begin(r, "changes", func() ([]klammapi.Change, error) {
 		q := klammapi.ChangeQuery{Last: shown + 1, Refused: refused != "", Text: filter}
-		all, err := r.client.SelectChanges(r, q)
+		all, err := r.changes(r, q)
 		if filter != "" {
 			return all, err
 		}
-		if len(all) == q.Last && len(ops.FoldThrottles(all)) < q.Last { // throttles have taken the places of others
+		if len(all) == q.Last && len(auditlog.FoldThrottles(all)) < q.Last { // throttles have taken the places of others
 			q.Last = mostChanges + 1
-			all, err = r.client.SelectChanges(r, q)
+			all, err = r.changes(r, q)
 		}
-		return ops.FoldThrottles(all), err
+		return auditlog.FoldThrottles(all), err
 	})
 	return func() (any, error) {
 		all := changes.value()
@@ -433,7 +435,7 @@ func audit(r *request) builder {
 }
 
 func (r *request) beginChanges(ctx context.Context, q klammapi.ChangeQuery) *part[[]klammapi.Change] {
-	return begin(r, "changes", func() ([]klammapi.Change, error) { return r.client.SelectChanges(ctx, q) })
+	return begin(r, "changes", func() ([]klammapi.Change, error) { return r.changes(ctx, q) })
 }
 
 // topicAddress returns the page of a topic. /topics/new is the form for a new one.

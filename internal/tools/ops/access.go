@@ -30,7 +30,7 @@ func (c *Client) Rules(ctx context.Context, principal string) ([]klammapi.Rule, 
 			return nil, &Error{Kind: Failed, Text: "the brokers have no authorizer, so everybody may do everything", Next: "Set authorizer.class.name on each broker.", Cause: r.Err}
 		}
 		if r.Err != nil {
-			return nil, refused("list", "ACLs", r.Err, r.ErrMessage)
+			return nil, Refused("list", "ACLs", r.Err, r.ErrMessage)
 		}
 		for _, d := range r.Described {
 			if principal != "" && d.Principal != principal {
@@ -128,7 +128,7 @@ func (c *Client) AddRules(ctx context.Context, rules []klammapi.Rule) error {
 	}
 	for i, r := range resp.Results {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return refused("add an ACL for", rules[i].Principal, err, deref(r.ErrorMessage))
+			return Refused("add an ACL for", rules[i].Principal, err, deref(r.ErrorMessage))
 		}
 	}
 	return nil
@@ -155,11 +155,11 @@ func (c *Client) RemoveRules(ctx context.Context, rules []klammapi.Rule) (int, e
 	gone := 0
 	for i, r := range resp.Results {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return gone, refused("remove an ACL of", rules[i].Principal, err, deref(r.ErrorMessage))
+			return gone, Refused("remove an ACL of", rules[i].Principal, err, deref(r.ErrorMessage))
 		}
 		for _, match := range r.MatchingACLs {
 			if err := kerr.ErrorForCode(match.ErrorCode); err != nil {
-				return gone, refused("remove an ACL of", rules[i].Principal, err, deref(match.ErrorMessage))
+				return gone, Refused("remove an ACL of", rules[i].Principal, err, deref(match.ErrorMessage))
 			}
 			gone++
 		}

@@ -86,6 +86,6 @@ func (c *Client) agesOf(ctx context.Context, positions []klammapi.Position) ages
 
 // lagAges returns the ages of the unread records in the answer of allLags.
 func (c *Client) lagAges(ctx context.Context, groups []listedGroup) ages {
-	out, _ := c.ages.get(c.Conn.reuse, func() (ages, error) { return c.agesOf(ctx, unreadOfAll(groups)), ctx.Err() })
+	out, _ := c.Conn.cache.ages.Get(c.Conn.cache.Life, func() (ages, error) { return c.agesOf(ctx, unreadOfAll(groups)), ctx.Err() })
 	return out
 }

@@ -82,7 +82,7 @@ func noBroker(id int32, all []klammapi.Broker) error {
 	return &Error{Kind: NotFound, Text: fmt.Sprintf("there is no broker %d", id), Next: "There are: " + ids.String() + "."}
 }
 
-// brokerFailed is failed for a request to one broker. It names a broker that is not running.
+// brokerFailed is Conn.Failed for a request to one broker. It names a broker that is not running.
 func (c *Client) brokerFailed(ctx context.Context, id int32, action string, err error) error {
 	return cmp.Or(c.notRunning(ctx, id), c.Conn.Failed(action, err))
 }
@@ -157,7 +157,7 @@ func (c *Client) describeBroker(ctx context.Context, broker int32, kind kmsg.Con
 	}
 	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return nil, refused("read the "+noun+" of", fmt.Sprintf("broker %d", broker), err, deref(r.ErrorMessage))
+			return nil, Refused("read the "+noun+" of", fmt.Sprintf("broker %d", broker), err, deref(r.ErrorMessage))
 		}
 		configs = r.Configs
 	}
@@ -184,7 +184,7 @@ func (c *Client) SetLogLevel(ctx context.Context, broker int32, logger, level st
 	}
 	for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return refused("change the log level of", fmt.Sprintf("broker %d", broker), err, deref(r.ErrorMessage))
+			return Refused("change the log level of", fmt.Sprintf("broker %d", broker), err, deref(r.ErrorMessage))
 		}
 	}
 	return nil

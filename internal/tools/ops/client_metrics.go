@@ -53,7 +53,7 @@ func (c *Client) Subscriptions(ctx context.Context) ([]Subscription, error) {
 	case err != nil:
 		return nil, c.Conn.Failed("list "+subscriptionsThing, err)
 	case listed.ErrorCode != 0:
-		return nil, refused(action, subscriptionsThing, kerr.ErrorForCode(listed.ErrorCode), "")
+		return nil, Refused(action, subscriptionsThing, kerr.ErrorForCode(listed.ErrorCode), "")
 	default:
 		for _, r := range listed.ConfigResources {
 			names = append(names, r.Name)
@@ -70,7 +70,7 @@ func (c *Client) Subscriptions(ctx context.Context) ([]Subscription, error) {
 	all := []Subscription{}
 	for _, r := range resp.Resources {
 		if r.ErrorCode != 0 {
-			return nil, refused(action, subscriptionsThing, kerr.ErrorForCode(r.ErrorCode), deref(r.ErrorMessage))
+			return nil, Refused(action, subscriptionsThing, kerr.ErrorForCode(r.ErrorCode), deref(r.ErrorMessage))
 		}
 		values, exists := map[string]string{}, false
 		for _, s := range r.Configs {
@@ -110,7 +110,7 @@ func (c *Client) alterOwnSubscription(ctx context.Context, changes []kmsg.Increm
 	}
 	for _, r := range resp.Resources {
 		if r.ErrorCode != 0 {
-			return refused("change the settings of", subscriptionsThing, kerr.ErrorForCode(r.ErrorCode), deref(r.ErrorMessage))
+			return Refused("change the settings of", subscriptionsThing, kerr.ErrorForCode(r.ErrorCode), deref(r.ErrorMessage))
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@ type Cluster struct {
 
 // Cluster returns the cluster's id, its controller and its brokers. The caller must not change them.
 func (c *Conn) Cluster(ctx context.Context) (*Cluster, error) {
-	return c.cluster.get(c.reuse, func() (*Cluster, error) { return c.askCluster(ctx) })
+	return c.cache.cluster.Get(c.cache.Life, func() (*Cluster, error) { return c.askCluster(ctx) })
 }
 
 func (c *Conn) askCluster(ctx context.Context) (*Cluster, error) {
@@ -55,19 +55,16 @@ func (c *Cluster) Addresses() (addresses []string) {
 	return addresses
 }
 
-// readinessTimeout limits the question why a broker sends no metadata. The time of the command may be over by then.
-const readinessTimeout = time.Second
-
 // withReadiness adds to an error why the first seed broker is not ready, if it says so.
 func (c *Conn) withReadiness(ctx context.Context, err error) error {
 	e, ok := err.(*Error)
-	if !ok || c.reuse > 0 || e.Kind != TimedOut && !errors.Is(err, io.EOF) {
+	if !ok || c.limits.ReadinessWait == 0 || e.Kind != TimedOut && !errors.Is(err, io.EOF) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readinessTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.limits.ReadinessWait)
 	defer cancel()
 	var s klammapi.Standing
-	if c.AskSeed(ctx, &wire.OwnRequest{Path: klammapi.ReadinessPath}, &s) != nil || s.NotReady == "" {
+	if c.AskSeed(ctx, c.brokers[0], &wire.OwnRequest{Path: klammapi.ReadinessPath}, &s) != nil || s.NotReady == "" {
 		return err
 	}
 	return &Error{Kind: e.Kind, Text: fmt.Sprintf("broker %d is not ready: %s", s.Broker, s.NotReady),
@@ -154,7 +151,7 @@ type PartitionState struct {
 func (c *Client) Partitions(ctx context.Context, topic string) ([]PartitionState, error) {
 	out := []PartitionState{}
 	if topic != "" {
-		d, err := c.topicDetail(ctx, topic)
+		d, err := c.TopicDetail(ctx, topic)
 		if err != nil {
 			return nil, err
 		}
@@ -217,7 +214,7 @@ func (c *Client) Elect(ctx context.Context, parts []PartitionState, unclean bool
 				moved++
 			case errors.Is(r.Err, kerr.ElectionNotNeeded):
 			case first == nil:
-				first = refused("elect a leader for", fmt.Sprintf("partition %d of %s", p, topic), r.Err, r.ErrMessage)
+				first = Refused("elect a leader for", fmt.Sprintf("partition %d of %s", p, topic), r.Err, r.ErrMessage)
 			}
 		}
 	}

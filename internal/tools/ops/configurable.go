@@ -74,7 +74,7 @@ func (c *Client) suggestTopic(ctx context.Context, topic string, err error) erro
 	if !NotFound.Is(err) {
 		return err
 	}
-	if _, missing := c.topicDetail(ctx, topic); missing != nil {
+	if _, missing := c.TopicDetail(ctx, topic); missing != nil {
 		return missing
 	}
 	return err

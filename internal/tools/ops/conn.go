@@ -26,16 +26,18 @@ type Conn struct {
 	// brokerTimeout limits the wait for single brokers if a partial result is useful; 0 for the limit of the caller's
 	// context.
 	brokerTimeout time.Duration
-	answers       *answerMemory
+	reads         *readHook
 	first         *firstAnswer
 	unanswered    *unanswered
 	silent        *silentBrokers
 	lastSeed      atomic.Int32 // index of the named broker that answered last
 
-	reuse   time.Duration // how long answers are used again
-	cluster recent[*Cluster]
-	greeted greetings
+	cache  *Cache
+	limits *WorkLimits
 }
+
+// MetadataLife is how long kgo uses metadata again.
+const MetadataLife = 100 * time.Millisecond
 
 func newConn(brokers []string, opts []kgo.Opt) (*Conn, error) {
 	first, open := &firstAnswer{addr: brokers[0]}, &unanswered{since: map[int32]time.Time{}, givenUp: map[int32]time.Time{}}
@@ -43,15 +45,15 @@ func newConn(brokers []string, opts []kgo.Opt) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	answers := new(answerMemory)
-	kafka, err := kgo.NewClient(silent.options(kgo.WithHooks(first, open, silent, answers))...)
+	reads := new(readHook)
+	kafka, err := kgo.NewClient(silent.options(kgo.WithHooks(first, open, silent, reads))...)
 	if err != nil {
 		return nil, err
 	}
 	silent.ctx = kafka.Context()
 	first.close.Store(kafka.Close)
 	return &Conn{Kafka: kafka, Admin: kadm.NewClient(kafka), brokers: brokers, opts: opts, first: first, unanswered: open,
-		silent: silent, answers: answers}, nil
+		silent: silent, reads: reads, cache: new(Cache), limits: &defaultLimits}, nil
 }
 
 // Options returns the options for a producer or consumer with the same login, followed by more.
@@ -106,9 +108,9 @@ const dialTimeout = 2 * time.Second
 // because its machine is frozen. Then the client asks another broker.
 const silentBroker = 4 * time.Second
 
-// retryPause returns the wait after a request has failed n times. The first is short, because the next attempt often
+// RetryPause returns the wait after a request has failed n times. The first is short, because the next attempt often
 // goes to another broker.
-func retryPause(n int) time.Duration {
+func RetryPause(n int) time.Duration {
 	if n <= 1 {
 		return 10 * time.Millisecond
 	}

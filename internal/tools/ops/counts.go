@@ -11,22 +11,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/klammapi"
-	"klamm/internal/protocol/wire"
 )
 
 // Counts returns the numbers of the partitions that the user may see. The caller must not change them.
 func (c *Client) Counts(ctx context.Context) (*klammapi.PartitionCounts, error) {
-	return c.counts.get(c.Conn.reuse, func() (*klammapi.PartitionCounts, error) {
-		if c.forConsole() {
-			n := &klammapi.PartitionCounts{}
-			return n, c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: "/partitions"}, n)
-		}
-		all, err := c.allMetadata(ctx)
-		if err != nil {
-			return nil, c.Conn.Failed("list partitions", err)
-		}
-		return countAll(all), nil
+	return c.Conn.cache.counts.Get(c.Conn.cache.Life, func() (*klammapi.PartitionCounts, error) {
+		return c.summaries.Counts(ctx)
 	})
+}
+
+// Counts implements Summaries.
+func (c gathered) Counts(ctx context.Context) (*klammapi.PartitionCounts, error) {
+	all, err := c.allMetadata(ctx)
+	if err != nil {
+		return nil, c.Conn.Failed("list partitions", err)
+	}
+	return countAll(all), nil
 }
 
 func countAll(all *kmsg.MetadataResponse) *klammapi.PartitionCounts {
@@ -49,7 +49,7 @@ const statusTries = 3
 func (c *Client) status(ctx context.Context, broker int32) (klammapi.BrokerStatus, error) {
 	s := klammapi.UnknownStatus()
 	err := c.Conn.AskBroker(ctx, broker, "/status", &s)
-	for try := 1; try < statusTries && kgo.IsRetryableBrokerErr(err) && !timedOut(err); try++ {
+	for try := 1; try < statusTries && kgo.IsRetryableBrokerErr(err) && !IsTimeout(err); try++ {
 		err = c.Conn.AskBroker(ctx, broker, "/status", &s)
 	}
 	if !isNotKlamm(err) {
@@ -127,7 +127,7 @@ func (c *Client) WithStatus(ctx context.Context, b klammapi.Broker) klammapi.Bro
 		ctx, cancel := c.Conn.Soon(ctx)
 		defer cancel()
 		s, err := c.status(ctx, b.ID)
-		b.Silent = timedOut(err) || disconnected(err)
+		b.Silent = IsTimeout(err) || IsDisconnected(err)
 		b.SetStatus(s)
 	}
 	return b

@@ -37,7 +37,7 @@ func (c *Client) CheckNotDeleted(ctx context.Context, topic string) error {
 
 // CompareTopic returns an error that names the differences between a topic and what is given in want.
 func (c *Client) CompareTopic(ctx context.Context, want NewTopic) error {
-	detail, err := c.topicDetail(ctx, want.Name)
+	detail, err := c.TopicDetail(ctx, want.Name)
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func (c *Client) DeleteTopics(ctx context.Context, names []string) (gone []strin
 		case errors.Is(r.Err, kerr.PolicyViolation) && strings.Contains(r.ErrMessage, protectionKey):
 			first = ProtectedError([]string{r.Topic})
 		default:
-			first = refused("delete", "topic "+r.Topic, r.Err, r.ErrMessage)
+			first = Refused("delete", "topic "+r.Topic, r.Err, r.ErrMessage)
 		}
 	}
 	hidden, waits := c.awaitDeletions(ctx, running)

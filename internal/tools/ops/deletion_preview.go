@@ -78,7 +78,7 @@ func (c *Client) countUse(ctx context.Context, u *TopicUse) {
 			unread[i][j].From = max(next, all.From)
 		}
 	}
-	counts := c.countEach(ctx, append(slices.Concat(unread...), stored...))
+	counts := c.CountEach(ctx, append(slices.Concat(unread...), stored...))
 	u.Stored = counts.Sum(stored...)
 	if !u.counted() {
 		return

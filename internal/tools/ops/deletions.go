@@ -13,7 +13,7 @@ import (
 
 // Deletions returns the deletions that run or wait, by topic. Only klamm's controllers have this list.
 func (c *Client) Deletions(ctx context.Context) ([]klammapi.Deletion, error) {
-	all, err := c.deletions.get(c.Conn.reuse, func() ([]klammapi.Deletion, error) {
+	all, err := c.Conn.cache.deletions.Get(c.Conn.cache.Life, func() ([]klammapi.Deletion, error) {
 		out := []klammapi.Deletion{}
 		return out, c.Conn.Ask(ctx, "/deletions", &out)
 	})
@@ -26,7 +26,7 @@ func (c *Client) Deletion(ctx context.Context, topic string) (*klammapi.Deletion
 	err := c.Conn.Ask(ctx, "/topics/"+url.PathEscape(topic)+"/deletion", d)
 	var e *Error
 	if errors.As(err, &e) && e.Kind == NotFound {
-		if _, missing := c.topicDetail(ctx, topic); missing != nil {
+		if _, missing := c.TopicDetail(ctx, topic); missing != nil {
 			return nil, missing
 		}
 		e.Next = "It exists: " + shell.Command("klamm topic describe", topic)

@@ -35,7 +35,7 @@ const remediesTimeout = 5 * time.Second
 func (c *Client) Remedies(ctx context.Context, b *BrokerReport) Remedies {
 	ctx, cancel := context.WithTimeout(ctx, remediesTimeout)
 	defer cancel()
-	state := finding.State{Standings: c.Standings(ctx, b.all)}
+	state := finding.State{Standings: c.summaries.Standings(ctx, b.all)}
 	r := Remedies{LacksQuorum: state.StoreLost() || state.Voters().Spare() < 0, OnlyInSync: b.onlyInSync,
 		HasMember: slices.Contains(state.Voters().Missing, b.ID)}
 	if r.LacksQuorum {

@@ -32,7 +32,7 @@ const engineTimeout = 3 * time.Second
 
 // Engines asks all brokers for their coordination store. It fails if none tells it.
 func (c *Client) Engines(ctx context.Context) (*Engines, error) {
-	c.Conn.cluster.forget()
+	c.Conn.cache.cluster.Forget()
 	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
 		return nil, err

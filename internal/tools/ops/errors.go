@@ -74,9 +74,9 @@ func InPart(err error, format string, args ...any) error {
 	return &partial
 }
 
-// refused returns the error for a refused action on a thing ("topic orders"). message is the broker's own text; "" for
+// Refused returns the error for a refused action on a thing ("topic orders"). message is the broker's own text; "" for
 // none.
-func refused(action, thing string, err error, message string) error {
+func Refused(action, thing string, err error, message string) error {
 	if err == nil {
 		return nil
 	}
@@ -99,7 +99,7 @@ func refused(action, thing string, err error, message string) error {
 		e.Kind = NotFound
 	case errors.Is(err, kerr.PolicyViolation):
 		e.Kind = Protected
-	case errors.Is(err, kerr.RequestTimedOut), timedOut(err):
+	case errors.Is(err, kerr.RequestTimedOut), IsTimeout(err):
 		e.Kind = TimedOut
 	}
 	e.Text = fmt.Sprintf("could not %s %s: %s", action, thing, strings.TrimSuffix(reason, "."))
@@ -128,7 +128,7 @@ func (c *Conn) Failed(action string, err error) error {
 			return &Error{Kind: Denied, Text: "the brokers refuse the credentials: " + loginRefusal(code, err), Next: "Check the sasl.* settings of --command-config.", Cause: err}
 		}
 	}
-	if timedOut(err) {
+	if IsTimeout(err) {
 		from := strings.Join(c.brokers, ",")
 		if silent := c.Silent(time.Time{}); len(silent) > 0 {
 			from = silent.Named()
@@ -136,7 +136,7 @@ func (c *Conn) Failed(action string, err error) error {
 		return &Error{Kind: TimedOut, Text: fmt.Sprintf("no answer from %s in time while trying to %s", from, action),
 			Next: "Try again, or use a longer --timeout.", Cause: err}
 	}
-	return refused(action, "at "+strings.Join(c.brokers, ","), err, "")
+	return Refused(action, "at "+strings.Join(c.brokers, ","), err, "")
 }
 
 // loginRefusal returns the broker's message, which follows the code in the error's text, or the meaning of the code.
@@ -159,4 +159,17 @@ func missing(noun, name string, existing []string) error {
 		e.Next = fmt.Sprintf("Did you mean %s?", shell.Word(near))
 	}
 	return e
+}
+
+// NoPartition returns the error for a partition that a topic does not have.
+func NoPartition(topic string, partition int32) error {
+	return &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d", topic, partition),
+		Next: "See its partitions: " + shell.Command("klamm partition list", topic)}
+}
+
+// NotPermitted returns the error for an action that needs a permission which the user lacks.
+func NotPermitted(action string, needs *klammapi.Rule, cause error) error {
+	reason, grant := missingPermission(needs, "USER")
+	return &Error{Kind: Denied, Cause: cause, Needs: needs, Text: fmt.Sprintf("could not %s: %s", action, reason),
+		Next: "A deny ACL may be the cause. If not, an administrator can grant it: " + grant}
 }

@@ -75,7 +75,7 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	note("its version", err)
 	note("its reassignments", c.addPlacement(ctx, &s))
 	if len(s.Brokers) > 1 {
-		s.AtRisk, err = c.TopicsAtRisk(ctx)
+		s.AtRisk, err = c.summaries.TopicsAtRisk(ctx)
 		note("the replicas of its topics", err)
 	}
 	s.Held = c.heldTopics(ctx, s.Brokers)
@@ -84,7 +84,7 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	s.Clients = failing.Clients
 	note("its clients", err)
 	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)
-	if s.Groups, err = c.Groups(ctx, ""); timedOut(err) || ctx.Err() != nil {
+	if s.Groups, err = c.Groups(ctx, ""); IsTimeout(err) || ctx.Err() != nil {
 		note("its groups", cmp.Or(err, ctx.Err()))
 	}
 	return s, nil
@@ -98,7 +98,7 @@ func (c *Client) addPlacement(ctx context.Context, s *finding.State) error {
 	}
 	moves, err := ListMoves(ctx, c.Conn.Kafka)
 	if err != nil {
-		return refused("list", "the reassignments", err, "")
+		return Refused("list", "the reassignments", err, "")
 	}
 	for _, m := range moves.Sorted() {
 		s.AddReassignment(without(m.Replicas, m.RemovingReplicas))
@@ -112,11 +112,7 @@ func (c *Client) addPlacement(ctx context.Context, s *finding.State) error {
 
 // TopicsAtRisk returns the topics that would not survive the loss of one broker or rack. If the user may not read
 // their settings, it only finds those that would be offline.
-func (c *Client) TopicsAtRisk(ctx context.Context) (out klammapi.TopicsAtRisk, err error) {
-	if c.forConsole() {
-		err = c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: "/topics-at-risk"}, &out)
-		return out, err
-	}
+func (c gathered) TopicsAtRisk(ctx context.Context) (out klammapi.TopicsAtRisk, err error) {
 	parts, err := c.Partitions(ctx, "")
 	if err != nil {
 		return out, err
@@ -138,7 +134,7 @@ func (c *Client) TopicsAtRisk(ctx context.Context) (out klammapi.TopicsAtRisk, e
 }
 
 // racks returns the live brokers if any has a rack.
-func (c *Client) racks(ctx context.Context) (racks klammapi.Racks, _ error) {
+func (c gathered) racks(ctx context.Context) (racks klammapi.Racks, _ error) {
 	live, err := c.Conn.Admin.ListBrokers(ctx)
 	if err != nil || !slices.ContainsFunc(live, func(b kadm.BrokerDetail) bool { return deref(b.Rack) != "" }) {
 		return racks, err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -15,22 +14,11 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/tools/groups"
+	"klamm/internal/tools/recent"
 )
 
 // The list of all groups is read in batches, and only a few bytes of each offset are kept. The requests go directly to
 // the broker that has listed a group, because kgo would remember the name of each group for good.
-
-const (
-	groupsAtOnce    = 2000
-	consoleBatches  = 16
-	consoleBatchMin = 8
-	consoleBatchMax = 100
-	// listedNameMax limits the names of groups in the console's lists.
-	listedNameMax = 1000
-	// groupListShare is the divisor of the budget that yields the limit for the console's list. It leaves a session
-	// room for the other parts of its pages.
-	groupListShare = 6
-)
 
 // The memory of the entries of a list of groups, without their names.
 const (
@@ -63,10 +51,11 @@ func (g *listedGroup) cost() int {
 
 // listedName returns the name of a group for a list.
 func (c *Client) listedName(name string) string {
-	if !c.forConsole() || len(name) <= listedNameMax {
+	most := c.Conn.limits.GroupNameBytes
+	if len(name) <= most {
 		return name
 	}
-	return strings.ToValidUTF8(name[:listedNameMax], "") + "…"
+	return strings.ToValidUTF8(name[:most], "") + "…"
 }
 
 // shelf has the groups that one request can describe.
@@ -87,7 +76,7 @@ func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
 			names, size = append(names, name), size+groupCost+len(name)
 		}
 	}
-	if err := cmp.Or(err, c.answers.pages.add(ctx, size)); err != nil {
+	if err := cmp.Or(err, c.memory.Reserve(ctx, size)); err != nil {
 		return nil, err
 	}
 	slices.Sort(names)
@@ -96,14 +85,14 @@ func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
 
 // listGroups returns the groups of the brokers that answer in time. It fails if none does, or if one refuses. The
 // caller must release held when it no longer needs the names.
-func (c *Client) listGroups(ctx context.Context) (shelves map[shelf][]string, held *Hold, err error) {
+func (c *Client) listGroups(ctx context.Context) (shelves map[shelf][]string, held recent.Hold, err error) {
 	cluster, err := c.Conn.Cluster(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, uncounted{}, err
 	}
 	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
-	ctx, held = c.answers.groups.hold(ctx)
+	ctx, held = c.memory.HoldGroups(ctx)
 	answers, errs := make([]kmsg.Response, len(cluster.Brokers)), make([]error, len(cluster.Brokers))
 	var all sync.WaitGroup
 	for i, id := range cluster.Brokers {
@@ -164,12 +153,12 @@ func (l *groupList) add(ctx context.Context, g listedGroup) error {
 	l.seen[g.name] = true
 	g.name = l.c.listedName(g.name)
 	l.groups, l.cost = append(l.groups, g), l.cost+g.cost()
-	if b := l.c.memory; b != nil && !l.fit(int(min(b.Max()/groupListShare, b.ForRequests()/groupsShare))) {
+	if !l.fit(l.c.memory.GroupListMax()) {
 		return &Error{Text: "the list of groups needs more memory than klamm.client.memory.max allows", Next: "Use klamm group list, or raise the setting.", Cause: budget.ErrTooMuch}
 	}
-	if more := l.cost - l.counted; more >= smallAnswer {
+	if more := l.cost - l.counted; more >= ReserveMin {
 		l.counted = l.cost
-		return l.c.answers.pages.add(ctx, more)
+		return l.c.memory.Reserve(ctx, more)
 	}
 	return nil
 }
@@ -204,15 +193,9 @@ func (l *groupList) fit(limit int) bool {
 
 // readFrom adds the groups of one shelf. Those without an answer get an error of their own.
 func (l *groupList) readFrom(ctx context.Context, at shelf, names []string) error {
-	atOnce := groupsAtOnce
-	if l.c.forConsole() {
-		// The size of a group is not known in advance. In random order, each batch has a small part of the large ones.
-		rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
-		atOnce = min(max(len(names)/consoleBatches, consoleBatchMin), consoleBatchMax)
-	}
 	failed := l.last[at.broker]
-	for some := range slices.Chunk(names, atOnce) {
-		if !timedOut(failed) { // a silent broker is not asked again
+	for some := range l.c.Conn.limits.GroupBatches(names) {
+		if !IsTimeout(failed) { // a silent broker is not asked again
 			failed = l.readBatch(ctx, at, some)
 			l.last[at.broker] = failed
 		}
@@ -230,7 +213,7 @@ func (l *groupList) readFrom(ctx context.Context, at shelf, names []string) erro
 
 // readBatch adds some groups of a shelf, with their members and offsets.
 func (l *groupList) readBatch(ctx context.Context, at shelf, names []string) error {
-	ctx, held := l.c.answers.groups.hold(ctx)
+	ctx, held := l.c.memory.HoldGroups(ctx)
 	defer held.Release()
 	described, err := l.c.Conn.readFrom(ctx, at.broker, groups.Request(at.kind, names))
 	var offsets map[string]groupCommits

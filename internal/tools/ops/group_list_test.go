@@ -1,4 +1,4 @@
-package ops
+package ops_test
 
 import (
 	"cmp"
@@ -9,38 +9,41 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/base/budget"
+	"klamm/internal/tools/console/memory"
+	"klamm/internal/tools/ops"
 )
 
+const listBudget = 60_000_000
+
 func TestLargeGroupsDoNotHideOthersInTheList(t *testing.T) {
-	c, _, _ := countedClient(t)
-	list := groupList{c: c, seen: map[string]bool{}}
-	small, large := make([]reading, 3), make([]reading, 20_000)
+	list := ops.NewGroupList(memory.NewAnswers(nil, budget.New(listBudget), "User:mira"))
 	for i := range 50 {
-		for kind, readings := range map[string][]reading{"small": small, "large": large} {
-			if err := list.add(t.Context(), listedGroup{name: fmt.Sprint(kind, i), readings: readings}); err != nil {
+		for kind, topics := range map[string]int{"small": 3, "large": 20_000} {
+			if err := list.Add(t.Context(), fmt.Sprint(kind, i), topics); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	cost := 0
-	for _, g := range list.groups {
-		if cost += g.cost(); g.readings == nil && (strings.HasPrefix(g.name, "small") || g.behind() != -1) {
-			t.Errorf("%s has no topics, and is %d records behind", g.name, g.behind())
+	for _, g := range list.Groups() {
+		if cost += g.Cost; !g.HasTopics && (strings.HasPrefix(g.Name, "small") || g.Behind != -1) {
+			t.Errorf("%s has no topics, and is %d records behind", g.Name, g.Behind)
 		}
 	}
-	if len(list.groups) != 100 || cost != list.cost || int64(cost) > c.memory.Max()/groupListShare {
-		t.Errorf("%d groups take %d bytes, of which %d count", len(list.groups), cost, list.cost)
+	if len(list.Groups()) != 100 || cost != list.Cost() || cost > listBudget/6 {
+		t.Errorf("%d groups take %d bytes, of which %d count", len(list.Groups()), cost, list.Cost())
 	}
 }
 
 func TestAListWithTooManyNamesFails(t *testing.T) {
-	c, _, _ := countedClient(t)
-	list := groupList{c: c, seen: map[string]bool{}}
+	list := ops.NewGroupList(memory.NewAnswers(nil, budget.New(listBudget), "User:mira"))
 	var err error
 	for i := 0; err == nil && i < 20_000; i++ {
-		err = list.add(t.Context(), listedGroup{name: fmt.Sprintf("%01000d", i)})
+		err = list.Add(t.Context(), fmt.Sprintf("%01000d", i), 0)
 	}
-	if !LacksMemory(err) {
+	if !ops.LacksMemory(err) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -49,21 +52,22 @@ func TestAListWithTooManyNamesFails(t *testing.T) {
 func TestTheListOfGroupsFitsBesideSessions(t *testing.T) {
 	for _, percent := range []int64{25, 70} { // they have more than their share after the budget was lowered
 		synctest.Test(t, func(t *testing.T) {
-			c, _, _ := countedClient(t)
-			c.memory.Sessions().Add(c.memory.Max() * percent / 100)
-			listLargeGroups(t, c)
+			b := budget.New(listBudget)
+			answers := memory.NewAnswers(nil, b, "User:mira")
+			b.Sessions().Add(b.Max() * percent / 100)
+			listLargeGroups(t, answers)
 		})
 	}
 }
 
-func listLargeGroups(t *testing.T, c *Client) {
-	ctx, page := c.Hold(t.Context())
+func listLargeGroups(t *testing.T, answers *memory.Answers) {
+	ctx, page := answers.Hold(t.Context())
 	defer page.Release()
-	list := groupList{c: c, seen: map[string]bool{}}
+	list := ops.NewGroupList(answers)
 	for i := range 50 {
-		_, batch := c.answers.groups.hold(ctx)
-		c.answers.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.DescribeGroups), 2e6, 0, 0, nil)
-		if err := cmp.Or(batch.Seal(), list.add(ctx, listedGroup{name: fmt.Sprint(i), readings: make([]reading, 5000)})); err != nil {
+		_, batch := answers.HoldGroups(ctx)
+		answers.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.DescribeGroups), 2e6, 0, 0, nil)
+		if err := cmp.Or(batch.Seal(), list.Add(ctx, fmt.Sprint(i), 5000)); err != nil {
 			t.Fatalf("group %d: %v", i, err)
 		}
 		batch.Release()

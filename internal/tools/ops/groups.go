@@ -22,7 +22,7 @@ import (
 func (c *Client) Groups(ctx context.Context, pattern string) ([]klammapi.Group, error) {
 	lags, err := c.allLags(ctx)
 	if err == nil {
-		err = c.answers.pages.add(ctx, groupCost*len(lags))
+		err = c.memory.Reserve(ctx, groupCost*len(lags))
 	}
 	if err != nil {
 		return nil, c.Conn.Failed("list groups", err)
@@ -300,6 +300,12 @@ func notYet(errs ...error) bool {
 	})
 }
 
+// GroupType returns the type of a group, or an error if it does not exist.
+func (c *Client) GroupType(ctx context.Context, name string) (groups.Type, error) {
+	g, err := c.existingGroup(ctx, name)
+	return g.Type, err
+}
+
 // existingGroup returns a group with its offsets, or an error if it does not exist.
 func (c *Client) existingGroup(ctx context.Context, name string) (groupLag, error) {
 	l, err := c.lagOf(ctx, name)
@@ -310,16 +316,16 @@ func (c *Client) existingGroup(ctx context.Context, name string) (groupLag, erro
 		l, err = c.lagOf(ctx, name)
 	}
 	if deniedKind(err) != "" {
-		return groupLag{}, refused("look up", "group "+name, err, "")
+		return groupLag{}, Refused("look up", "group "+name, err, "")
 	}
 	if err != nil {
 		return groupLag{}, c.Conn.Failed("look up the group", err)
 	}
 	if l.Err == nil && l.fetchErr != nil && !errors.Is(l.fetchErr, kerr.GroupIDNotFound) { // without its offsets, the group would seem to have none
-		return l, refused("read the offsets of", "group "+name, l.fetchErr, "")
+		return l, Refused("read the offsets of", "group "+name, l.fetchErr, "")
 	}
 	if l.Err != nil {
-		return l, refused("look up", "group "+name, l.Err, "")
+		return l, Refused("look up", "group "+name, l.Err, "")
 	}
 	if l.State == groups.Dead && len(l.lag) == 0 {
 		all, _ := c.GroupNames(ctx) // only for a suggestion
@@ -428,7 +434,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 	steps := []SeekStep{}
 	for _, topic := range topics {
 		if len(ends[topic]) == 0 {
-			_, err := c.topicDetail(ctx, topic)
+			_, err := c.TopicDetail(ctx, topic)
 			return nil, cmp.Or(err, error(&Error{Kind: NotFound, Text: "no offsets of topic " + topic}))
 		}
 		chosen, err := to.choose(topic, ends[topic])
@@ -439,7 +445,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 			start, _ := starts.Lookup(topic, p)
 			then, _ := after.Lookup(topic, p)
 			if err := cmp.Or(end.Err, start.Err, then.Err); err != nil {
-				return nil, c.suggestTopic(ctx, topic, refused("read the offsets of", fmt.Sprintf("partition %d of %s", p, topic), err, ""))
+				return nil, c.suggestTopic(ctx, topic, Refused("read the offsets of", fmt.Sprintf("partition %d of %s", p, topic), err, ""))
 			}
 			s := SeekStep{Topic: topic, Partition: p, Was: -1}
 			if lag, ok := l.lag.Lookup(topic, p); ok && lag.Commit.At >= 0 {
@@ -490,7 +496,7 @@ func (to SeekTo) choose(topic string, ends map[int32]kadm.ListedOffset) (map[int
 	for _, p := range to.Partitions[topic] {
 		end, exists := ends[p]
 		if !exists {
-			return nil, noPartition(topic, p)
+			return nil, NoPartition(topic, p)
 		}
 		chosen[p] = end
 	}
@@ -554,7 +560,7 @@ func (c *Client) Seek(ctx context.Context, group string, steps []SeekStep) error
 			return c.Conn.Failed("commit offsets", err)
 		}
 		if err := resp.Error(); err != nil {
-			return refused("reset the offsets of", "group "+group, err, "")
+			return Refused("reset the offsets of", "group "+group, err, "")
 		}
 	}
 	if len(gone) == 0 {
@@ -564,7 +570,7 @@ func (c *Client) Seek(ctx context.Context, group string, steps []SeekStep) error
 	if err != nil {
 		return c.Conn.Failed("delete offsets", err)
 	}
-	return refused("delete offsets of", "group "+group, resp.Error(), "")
+	return Refused("delete offsets of", "group "+group, resp.Error(), "")
 }
 
 // OffsetsBefore returns the offsets that a group had before a seek, for SeekTo.Offsets. It includes partitions without
@@ -588,14 +594,14 @@ func (c *Client) DeleteGroup(ctx context.Context, group string, topics ...string
 		if err != nil && resp.Err == nil {
 			return c.Conn.Failed("delete the group", err)
 		}
-		return refused("delete", "group "+group, resp.Err, "")
+		return Refused("delete", "group "+group, resp.Err, "")
 	}
 	if l.Type == groups.Share {
 		return c.forgetShare(ctx, group, topics)
 	}
 	set := kadm.TopicsSet{}
 	for _, topic := range topics {
-		d, err := c.topicDetail(ctx, topic)
+		d, err := c.TopicDetail(ctx, topic)
 		if err != nil {
 			return err
 		}
@@ -607,7 +613,7 @@ func (c *Client) DeleteGroup(ctx context.Context, group string, topics ...string
 	if err != nil {
 		return c.Conn.Failed("delete offsets", err)
 	}
-	return refused("delete offsets of", "group "+group, resp.Error(), "")
+	return Refused("delete offsets of", "group "+group, resp.Error(), "")
 }
 
 // SeekCommand returns the command that moves a group to a position, such as the text of OffsetsBefore.

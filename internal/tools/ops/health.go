@@ -13,25 +13,16 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
-	"klamm/internal/protocol/wire"
 )
 
-// standingTimeout leaves a broker the second for which it waits for a frozen etcd member.
-const standingTimeout = 3 * time.Second
+// StandingTimeout leaves a broker the second for which it waits for a frozen etcd member.
+const StandingTimeout = 3 * time.Second
 
 // Standings asks the brokers that answer for their own place in the cluster, by id. Brokers of Apache Kafka are
-// left out. It marks a broker as silent if it does not answer now. The console only asks its own
-// broker, whose metadata it shows.
-func (c *Client) Standings(ctx context.Context, of []klammapi.Broker) []klammapi.Standing {
-	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
+// left out. It marks a broker as silent if it does not answer now.
+func (c gathered) Standings(ctx context.Context, of []klammapi.Broker) []klammapi.Standing {
+	ctx, cancel := context.WithTimeout(ctx, StandingTimeout)
 	defer cancel()
-	if c.forConsole() {
-		var own klammapi.Standing
-		if c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: "/standing"}, &own) != nil {
-			return nil
-		}
-		return []klammapi.Standing{own}
-	}
 	answers := make([]klammapi.Standing, len(of))
 	var all sync.WaitGroup
 	for i, b := range of {
@@ -39,7 +30,7 @@ func (c *Client) Standings(ctx context.Context, of []klammapi.Broker) []klammapi
 			if b.Away() || b.Silent {
 				answers[i].Broker = -1
 			} else if err := c.Conn.AskBroker(ctx, b.ID, "/standing", &answers[i]); err != nil {
-				answers[i].Broker, of[i].Silent = -1, timedOut(err) || disconnected(err)
+				answers[i].Broker, of[i].Silent = -1, IsTimeout(err) || IsDisconnected(err)
 			}
 		})
 	}
@@ -52,7 +43,7 @@ func (c *Client) examineBrokers(ctx context.Context) (s finding.State, err error
 	if s.Brokers, err = c.BrokerList(ctx); err != nil {
 		return s, err
 	}
-	s.Standings = c.Standings(ctx, s.Brokers)
+	s.Standings = c.summaries.Standings(ctx, s.Brokers)
 	s.Partitions, err = c.Counts(ctx)
 	return s, err
 }
@@ -179,7 +170,7 @@ func (c *Client) minInSync(ctx context.Context, parts []PartitionState) (map[str
 	}
 	for _, r := range resp.Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return nil, refused("read the settings of", "topic "+r.ResourceName, err, deref(r.ErrorMessage))
+			return nil, Refused("read the settings of", "topic "+r.ResourceName, err, deref(r.ErrorMessage))
 		}
 		for _, setting := range r.Configs {
 			if setting.Name == key {

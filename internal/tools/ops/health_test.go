@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
+	"klamm/internal/testkit/stubbroker"
 )
 
 func TestABrokerCanStopIfEnoughOtherCopiesAreInSyncAndAnswer(t *testing.T) {
@@ -67,7 +68,7 @@ func TestTheFindingsOfHealthExist(t *testing.T) {
 }
 
 func TestADecisionFailsIfNoBrokerHasToldItsStanding(t *testing.T) {
-	c, err := Open(t.Context(), []string{startController(t, func(conn net.Conn) { _ = conn.Close() })})
+	c, err := Open(t.Context(), []string{stubbroker.Start(t, func(conn net.Conn) { _ = conn.Close() })})
 	if err != nil {
 		t.Fatal(err)
 	}

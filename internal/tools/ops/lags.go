@@ -45,7 +45,7 @@ func (c *Client) lagOf(ctx context.Context, name string) (l groupLag, err error)
 		return l, err
 	}
 	named := namedByMembers(l.Members) + len(l.Inputs())
-	if err := c.answers.pages.add(ctx, partitionLagCost*named); err != nil {
+	if err := c.memory.Reserve(ctx, partitionLagCost*named); err != nil {
 		return l, err
 	}
 	var offsets kadm.OffsetResponses
@@ -64,7 +64,7 @@ func (c *Client) lagOf(ctx context.Context, name string) (l groupLag, err error)
 	read.MergeTopics(slices.Collect(maps.Keys(offsets)))
 	b, err := c.boundsOfTopics(ctx, read.Topics())
 	if err == nil {
-		err = c.answers.pages.add(ctx, partitionLagCost*(partitionsIn(read, b.ends)-named))
+		err = c.memory.Reserve(ctx, partitionLagCost*(partitionsIn(read, b.ends)-named))
 	}
 	if err != nil {
 		return l, err
@@ -125,10 +125,6 @@ func partitionsIn(read kadm.TopicsSet, ends kadm.ListedOffsets) (n int) {
 	return n
 }
 
-// topicsUnchecked is the number of topics above which the console only asks for those that exist. Members can subscribe
-// to any names, and kgo would keep room for all of them.
-const topicsUnchecked = 1000
-
 // readBounds are the bounds of the topics that groups read.
 type readBounds struct {
 	topicBounds
@@ -153,7 +149,7 @@ const wholeTopic = -1
 // Leaders that do not answer cause no error.
 func (c *Client) boundsOfTopics(ctx context.Context, topics []string) (b readBounds, err error) {
 	slices.Sort(topics)
-	if topics = slices.Compact(topics); c.forConsole() && len(topics) > topicsUnchecked {
+	if topics = slices.Compact(topics); len(topics) > c.Conn.limits.UncheckedTopics {
 		if b.existing, err = c.allMetadata(ctx); err != nil {
 			return b, err
 		}
@@ -162,7 +158,7 @@ func (c *Client) boundsOfTopics(ctx context.Context, topics []string) (b readBou
 	if len(topics) == 0 {
 		return b, nil // an empty list would ask for all topics
 	}
-	c.answers.mostTopics.Store(max(c.answers.mostTopics.Load(), int64(len(topics))))
+	c.memory.NoteTopics(len(topics))
 	b.topicBounds = c.bounds(ctx, topics...)
 	if denied, ok := errors.AsType[*kadm.AuthError](b.err); ok {
 		return b, denied

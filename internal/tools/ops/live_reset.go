@@ -176,7 +176,7 @@ func liveCommitError(g groups.Group, resp *kmsg.OffsetCommitResponse) error {
 	case errors.Is(first, kerr.InconsistentGroupProtocol): // a group that rebalances does not show its assignor
 		return notLive(g.Name, "its members are those of Kafka Streams, or no consumers", stopMembers)
 	}
-	err := refused("reset the offsets of", "group "+g.Name, first, "")
+	err := Refused("reset the offsets of", "group "+g.Name, first, "")
 	if err != nil && accepted > 0 {
 		return InPart(err, "only the offsets of %s were reset", klammapi.Plural(accepted, "partition"))
 	}
@@ -210,7 +210,7 @@ func (c *Client) resetProgress(ctx context.Context, group string) (ResetProgress
 	defer cancel()
 	g, err := c.describeGroup(ctx, group) // unlike a search for the coordinator, this notices that it has changed
 	if err := cmp.Or(err, g.Err); err != nil {
-		return ResetProgress{}, refused("look up", "group "+group, err, "")
+		return ResetProgress{}, Refused("look up", "group "+group, err, "")
 	}
 	return c.resetProgressAt(ctx, g.Coordinator.NodeID, group)
 }

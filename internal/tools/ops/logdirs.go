@@ -52,7 +52,7 @@ func logDirOf(d kadm.DescribedLogDir) klammapi.LogDir {
 // MoveToLogDir makes a broker move partitions of a topic to another of its log dirs; nil for all partitions that it
 // has. It returns the number of partitions to move. With dry it only counts them.
 func (c *Client) MoveToLogDir(ctx context.Context, topic string, partitions []int32, broker int32, dir string, dry bool) (int, error) {
-	if _, err := c.topicDetail(ctx, topic); err != nil {
+	if _, err := c.TopicDetail(ctx, topic); err != nil {
 		return 0, err
 	}
 	dirs, err := c.Conn.Admin.DescribeBrokerLogDirs(ctx, broker, nil)
@@ -83,7 +83,7 @@ func (c *Client) MoveToLogDir(ctx context.Context, topic string, partitions []in
 	}
 	for _, r := range resp.Sorted() {
 		if r.Err != nil {
-			return 0, refused("move", fmt.Sprintf("partition %d of %s", r.Partition, r.Topic), r.Err, "")
+			return 0, Refused("move", fmt.Sprintf("partition %d of %s", r.Partition, r.Topic), r.Err, "")
 		}
 	}
 	return n, nil

@@ -252,8 +252,8 @@ func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []klammapi.
 	if err != nil {
 		return nil, err
 	}
-	detail, _ := c.topicDetail(ctx, t.Name) // it may not exist
-	if running == nil && idText(detail.ID) != t.ID {
+	detail, _ := c.TopicDetail(ctx, t.Name) // it may not exist
+	if running == nil && IDText(detail.ID) != t.ID {
 		return nil, nil // the restored topic was deleted since
 	}
 	t.Partitions, t.Copies = len(detail.Partitions), detail.Partitions.NumReplicas()

@@ -4,14 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"klamm/internal/base/wait"
 )
 
 // ListOffsetsAt returns the offset of the first record at or after a time, for each partition. Without such a record it
@@ -43,8 +38,8 @@ func (c *Client) OffsetsAt(ctx context.Context, topic string, when time.Time) (m
 	return c.byPartition(ListOffsetsAt(ctx, c.Conn.Admin, when, topic))
 }
 
-// roughOffsetsAt is like OffsetsAt with fewer requests, for counts. Records that arrive meanwhile may count as older.
-func (c *Client) roughOffsetsAt(ctx context.Context, topic string, when time.Time) (map[int32]int64, error) {
+// RoughOffsetsAt is like OffsetsAt with fewer requests, for counts. Records that arrive meanwhile may count as older.
+func (c *Client) RoughOffsetsAt(ctx context.Context, topic string, when time.Time) (map[int32]int64, error) {
 	return c.byPartition(c.Conn.Admin.ListOffsetsAfterMilli(ctx, when.UnixMilli(), topic))
 }
 
@@ -57,34 +52,10 @@ func (c *Client) byPartition(found kadm.ListedOffsets, err error) (map[int32]int
 	for topic, partitions := range found {
 		for p, o := range partitions {
 			if o.Err != nil {
-				return nil, refused("look up times in", fmt.Sprintf("partition %d of %s", p, topic), o.Err, "")
+				return nil, Refused("look up times in", fmt.Sprintf("partition %d of %s", p, topic), o.Err, "")
 			}
 			out[p] = o.Offset
 		}
 	}
 	return out, nil
-}
-
-// leaderPause is the time between two lookups in partitions without a leader.
-const leaderPause = time.Second
-
-// addWhenLed adds partitions to a consumer at r.Since, each when its leader answers. It returns nil when ctx ends.
-func (c *Client) addWhenLed(ctx context.Context, consumer *kgo.Client, r Read, partitions []int32) error {
-	for len(partitions) > 0 && wait.Sleep(ctx, leaderPause) {
-		found, err := ListOffsetsAt(ctx, c.Conn.Admin, r.Since, r.Topic)
-		if deniedKind(err) != "" {
-			return unreadable(r.Topic, partitions[0], err)
-		}
-		for _, p := range slices.Clone(partitions) {
-			switch o, answered := found.Lookup(r.Topic, p); {
-			case !answered, kerr.IsRetriable(o.Err):
-			case o.Err != nil:
-				return unreadable(r.Topic, p, o.Err)
-			default:
-				consumer.AddConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: {p: kgo.NewOffset().At(o.Offset)}})
-				partitions = slices.DeleteFunc(partitions, func(other int32) bool { return other == p })
-			}
-		}
-	}
-	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -70,7 +69,7 @@ func (c *Conn) greetController(ctx context.Context) (id int32, served *kmsg.ApiV
 				return cluster.Controller, served, nil
 			}
 			err = c.NoAnswer(fmt.Sprintf("broker %d, the controller,", cluster.Controller), err)
-			c.cluster.forget()
+			c.cache.cluster.Forget()
 		} else {
 			err = &Error{Kind: Failed, Text: "no broker is the controller now", Next: "An election ends within seconds: try again."}
 		}
@@ -81,42 +80,19 @@ func (c *Conn) greetController(ctx context.Context) (id int32, served *kmsg.ApiV
 	}
 }
 
-// greetings has the answers of brokers to greet.
-type greetings struct {
-	sync.Mutex
-	of map[int32]*recent[*kmsg.ApiVersionsResponse]
-}
-
-func (g *greetings) get(broker int32) *recent[*kmsg.ApiVersionsResponse] {
-	g.Lock()
-	defer g.Unlock()
-	if g.of == nil {
-		g.of = map[int32]*recent[*kmsg.ApiVersionsResponse]{}
-	}
-	if g.of[broker] == nil {
-		g.of[broker] = &recent[*kmsg.ApiVersionsResponse]{}
-	}
-	return g.of[broker]
-}
-
 // NoAnswer returns the error for a request to one broker. who is the name of the broker in the message.
 func (c *Conn) NoAnswer(who string, err error) error {
-	if timedOut(err) {
+	if IsTimeout(err) {
 		return &Error{Kind: TimedOut, Text: who + " does not answer", Next: "If it is stuck, other brokers take over its work within seconds.", Cause: err}
 	}
 	return c.Failed("ask "+strings.TrimSuffix(who, ","), err)
 }
 
-// greetingLife is how long the console uses the answer to a greeting. A request without an answer ends it.
-const greetingLife = time.Minute
-
 // greet asks a broker for the requests that it supports.
 func (c *Conn) greet(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
-	life := time.Duration(0)
-	if c.reuse > 0 {
-		life = greetingLife
-	}
-	return c.greeted.get(broker).get(life, func() (*kmsg.ApiVersionsResponse, error) { return c.askVersions(ctx, broker) })
+	return c.cache.versionsOf(broker).Get(c.cache.VersionsLife, func() (*kmsg.ApiVersionsResponse, error) {
+		return c.askVersions(ctx, broker)
+	})
 }
 
 func (c *Conn) askVersions(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
@@ -177,20 +153,14 @@ func decodeJSON(body []byte, into any) error {
 	return json.Unmarshal(body, into)
 }
 
-// AskSeed sends one of klamm's own requests to the broker that the console belongs to.
-func (c *Conn) AskSeed(ctx context.Context, req *wire.OwnRequest, into any) error {
+// AskSeed sends one of klamm's own requests to the first broker that the client was opened with. who names it in
+// messages.
+func (c *Conn) AskSeed(ctx context.Context, who string, req *wire.OwnRequest, into any) error {
 	answer, err := c.Kafka.SeedBrokers()[0].Request(ctx, req)
 	if err != nil {
-		return c.NoAnswer("the broker of this console", err)
+		return c.NoAnswer(who, err)
 	}
-	return decodeOwn(answer, "the broker of this console", into)
-}
-
-// Principal returns the client's principal at the first broker that it was opened with, which must run klamm.
-func (c *Client) Principal(ctx context.Context) (string, error) {
-	var me klammapi.Identity
-	err := c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: "/identity"}, &me)
-	return me.Principal, err
+	return decodeOwn(answer, who, into)
 }
 
 // askOnce greets a broker, or the controller if broker is negative, and sends it one request. who names the broker in
@@ -210,8 +180,8 @@ func (c *Conn) askOnce(ctx context.Context, broker int32, req *wire.OwnRequest) 
 		return who, nil, false, &Error{Kind: Failed, Text: who + " runs Apache Kafka, which does not have this information", Next: "klamm doctor shows what Kafka's protocol reports.", Cause: errNotKlamm}
 	}
 	if answer, err = c.Kafka.Broker(int(broker)).Request(ctx, req); err != nil {
-		c.greeted.get(broker).forget()
-		c.cluster.forget()
+		c.cache.versionsOf(broker).Forget()
+		c.cache.cluster.Forget()
 		return who, nil, true, c.NoAnswer(who, err)
 	}
 	return who, answer, false, nil

@@ -21,7 +21,7 @@ func TestARefusalNamesTheMissingRule(t *testing.T) {
 		{"write to", "topic orders", kerr.ClusterAuthorizationFailed, "write topic orders"},
 		{"reassign", "partition 3 of orders", kerr.ClusterAuthorizationFailed, "alter cluster"},
 	} {
-		if err := refused(c.action, c.thing, c.err, ""); !Denied.Is(err) || !strings.HasSuffix(err.Error(), "klamm acl allow USER "+c.rule) {
+		if err := Refused(c.action, c.thing, c.err, ""); !Denied.Is(err) || !strings.HasSuffix(err.Error(), "klamm acl allow USER "+c.rule) {
 			t.Errorf("%v; want the rule %s", err, c.rule)
 		}
 	}

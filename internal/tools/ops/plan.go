@@ -57,9 +57,6 @@ func (c *Client) MakePlan(ctx context.Context, t Target) (*Plan, error) {
 	return c.planMoves(ctx, m, t)
 }
 
-// sizedOnPageMax is the number of partitions whose sizes fit into the memory of a page of the console.
-const sizedOnPageMax = 10_000
-
 func (c *Client) planMoves(ctx context.Context, m kadm.Metadata, t Target) (*Plan, error) {
 	retired, err := c.Retired(ctx)
 	if err != nil {
@@ -69,13 +66,13 @@ func (c *Client) planMoves(ctx context.Context, m kadm.Metadata, t Target) (*Pla
 	count := 0
 	for _, topic := range m.Topics.Sorted() {
 		if topic.Err != nil {
-			return nil, c.suggestTopic(ctx, topic.Topic, refused("look up", "topic "+topic.Topic, topic.Err, ""))
+			return nil, c.suggestTopic(ctx, topic.Topic, Refused("look up", "topic "+topic.Topic, topic.Err, ""))
 		}
 		count += len(topic.Partitions)
 	}
 	var sizes partitionSizes
 	switch {
-	case t.Least || c.forConsole() && count > sizedOnPageMax:
+	case t.Least || count > c.Conn.limits.SizedPartitions:
 	case len(t.Topics) > 0:
 		sizes = c.sizes(ctx, m.Topics.TopicsSet())
 	default:

@@ -69,8 +69,8 @@ func CheckPast(t, now time.Time) error {
 	return implausible("Check the date, or write now.", "%s is in the future", ZonedTime(t))
 }
 
-// checkNoTime refuses an offset or a number of records that is beyond the end of a log and looks like a time.
-func checkNoTime(n, end int64, now time.Time) error {
+// CheckNoTime refuses an offset or a number of records that is beyond the end of a log and looks like a time.
+func CheckNoTime(n, end int64, now time.Time) error {
 	t, unit := likelyTime(float64(n), now)
 	if n/2 <= end || unit == "" { // a long log can have offsets of that size
 		return nil
@@ -79,12 +79,12 @@ func checkNoTime(n, end int64, now time.Time) error {
 		"%d is far beyond the log end offset %d, and looks like %s since 1970", n, end, unit)
 }
 
-// checkOffset applies checkNoTime to the offset or the shift of a seek.
+// checkOffset applies CheckNoTime to the offset or the shift of a seek.
 func (to SeekTo) checkOffset(end int64, now time.Time) error {
 	if to.Offset != nil {
-		return checkNoTime(*to.Offset, end, now)
+		return CheckNoTime(*to.Offset, end, now)
 	}
-	return checkNoTime(to.By, end, now)
+	return CheckNoTime(to.By, end, now)
 }
 
 // LimitedNote returns a sentence about the partitions whose logs do not have the offset that a seek names, or "".

@@ -53,7 +53,7 @@ func TestTimesAsProgramsPrintThem(t *testing.T) {
 func TestAnOffsetOfALongLogIsNoTime(t *testing.T) {
 	seconds := newYear.Unix()
 	for end, isRefused := range map[int64]bool{0: true, 5_000_000: true, seconds - 1000: false, 2 * seconds: false} {
-		if err := checkNoTime(seconds, end, newYear); (err != nil) != isRefused {
+		if err := CheckNoTime(seconds, end, newYear); (err != nil) != isRefused {
 			t.Errorf("end %d: %v", end, err)
 		}
 	}

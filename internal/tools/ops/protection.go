@@ -67,7 +67,7 @@ func (c *Client) Unprotect(ctx context.Context, topic string, pause time.Duratio
 // setProtection makes the changes that lead to p, and returns it with the former state.
 func (c *Client) setProtection(ctx context.Context, p Protection, dry bool, alter ...kadm.AlterConfig) (Protection, error) {
 	topic := p.Topic
-	if _, err := c.topicDetail(ctx, topic); err != nil {
+	if _, err := c.TopicDetail(ctx, topic); err != nil {
 		return p, err
 	}
 	settings, err := c.protectionSettings(ctx, []string{topic})

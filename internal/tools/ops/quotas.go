@@ -145,7 +145,7 @@ func (c *Client) SetQuota(ctx context.Context, who map[string]string, limits map
 	}
 	for _, r := range resp {
 		if r.Err != nil {
-			return refused("change", "the quota", r.Err, r.ErrMessage)
+			return Refused("change", "the quota", r.Err, r.ErrMessage)
 		}
 	}
 	return nil

@@ -139,7 +139,7 @@ func (c *Client) plannedTopics(ctx context.Context, plan *Plan) (kadm.TopicDetai
 	for _, m := range plan.Partitions {
 		d := details[m.Topic]
 		if d.Err != nil {
-			return nil, c.suggestTopic(ctx, m.Topic, refused("look up", "topic "+m.Topic, d.Err, ""))
+			return nil, c.suggestTopic(ctx, m.Topic, Refused("look up", "topic "+m.Topic, d.Err, ""))
 		}
 		if _, ok := d.Partitions[m.Partition]; !ok {
 			return nil, &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d", m.Topic, m.Partition)}
@@ -187,7 +187,7 @@ func (c *Client) CheckPlan(ctx context.Context, plan *Plan) error {
 
 // PresentPlan returns the present assignment of a topic as a plan.
 func (c *Client) PresentPlan(ctx context.Context, topic string) (*Plan, error) {
-	d, err := c.topicDetail(ctx, topic)
+	d, err := c.TopicDetail(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +205,7 @@ func (c *Client) reassign(ctx context.Context, req kadm.AlterPartitionAssignment
 	}
 	for _, r := range resp.Sorted() {
 		if r.Err != nil {
-			return refused("reassign", fmt.Sprintf("partition %d of %s", r.Partition, r.Topic), r.Err, r.ErrMessage)
+			return Refused("reassign", fmt.Sprintf("partition %d of %s", r.Partition, r.Topic), r.Err, r.ErrMessage)
 		}
 	}
 	return nil

@@ -18,11 +18,11 @@ const rangesCounted = 10 * klammapi.PositionsMax
 
 // CountRecords returns the number of records in ranges of offsets.
 func (c *Client) CountRecords(ctx context.Context, ranges []klammapi.OffsetRange) klammapi.RecordCount {
-	return c.countEach(ctx, ranges).Sum(ranges...)
+	return c.CountEach(ctx, ranges).Sum(ranges...)
 }
 
-// countEach asks the leaders how many offsets in ranges are records. Brokers of Apache Kafka do not report that.
-func (c *Client) countEach(ctx context.Context, ranges []klammapi.OffsetRange) klammapi.RecordCounts {
+// CountEach asks the leaders how many offsets in ranges are records. Brokers of Apache Kafka do not report that.
+func (c *Client) CountEach(ctx context.Context, ranges []klammapi.OffsetRange) klammapi.RecordCounts {
 	distinct := map[klammapi.OffsetRange]bool{}
 	for _, r := range ranges {
 		if r.Len() > 0 {
@@ -68,7 +68,7 @@ func (c *Client) countMissed(ctx context.Context, groups []listedGroup) {
 			ranges = append(ranges, r.removed...)
 		}
 	}
-	counts := c.countEach(ctx, ranges)
+	counts := c.CountEach(ctx, ranges)
 	for _, g := range groups {
 		for i := range g.readings {
 			r := &g.readings[i]

@@ -73,7 +73,7 @@ func (r *Registry) fieldEncoder(ctx context.Context, usual string, choice Schema
 
 // isAbsent reports whether an error means that a subject has no version.
 func isAbsent(err error) bool {
-	code := errorCode(err)
+	code := RegistryCode(err)
 	return IsRegistryOff(err) || code == sr.ErrSubjectNotFound.Code || code == sr.ErrVersionNotFound.Code
 }
 

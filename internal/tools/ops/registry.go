@@ -44,7 +44,7 @@ func (r *Registry) IsOn(ctx context.Context) (bool, error) {
 	if IsRegistryOff(err) {
 		return false, nil
 	}
-	return false, r.failed("ask for", "", err)
+	return false, r.Failed("ask for", "", err)
 }
 
 // TopicOfSubject returns the topic whose ACLs apply to a subject, and whether the subject names its keys or values.
@@ -57,8 +57,8 @@ func TopicOfSubject(subject string) (topic string, ok bool) {
 	return subject, false
 }
 
-// errorCode returns the code of a refusal in the registry's API, or 0.
-func errorCode(err error) int {
+// RegistryCode returns the code of a refusal in the registry's API, or 0.
+func RegistryCode(err error) int {
 	if refusal, ok := errors.AsType[*sr.ResponseError](err); ok {
 		return refusal.ErrorCode
 	}
@@ -69,8 +69,8 @@ func errorCode(err error) int {
 var subjectOperations = map[string]string{"read": "describe", "add the schema to": "write", "check the schema for": "write",
 	"delete": "delete", "set the level of": "alter-configs"}
 
-// failed returns the error for an action on a subject, or on the whole registry if that is "".
-func (r *Registry) failed(action, subject string, err error) error {
+// Failed returns the error for an action on a subject, or on the whole registry if that is "".
+func (r *Registry) Failed(action, subject string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (r *Registry) failed(action, subject string, err error) error {
 		Text: fmt.Sprintf("could not %s %s: %s", action, thing, strings.TrimSuffix(r.Reason(err).Error(), "."))}
 	refusal, refused := errors.AsType[*sr.ResponseError](err)
 	switch {
-	case timedOut(err):
+	case IsTimeout(err):
 		e.Kind, e.Next = TimedOut, "Try again, or use a longer --timeout."
 	case !refused:
 		if !r.IsBuiltIn() {
@@ -101,14 +101,12 @@ func (r *Registry) failed(action, subject string, err error) error {
 	case refusal.StatusCode == http.StatusServiceUnavailable:
 		e.Kind, e.Next = TimedOut, "Try again in some seconds."
 	case refusal.StatusCode == http.StatusForbidden && r.IsBuiltIn():
-		e.Kind, e.Needs = Denied, &klammapi.Rule{Operation: subjectOperations[action], Kind: "cluster", Name: acl.ClusterName}
+		needs := &klammapi.Rule{Operation: subjectOperations[action], Kind: "cluster", Name: acl.ClusterName}
 		if subject != "" {
-			e.Needs.Kind = "topic"
-			e.Needs.Name, _ = TopicOfSubject(subject)
+			needs.Kind = "topic"
+			needs.Name, _ = TopicOfSubject(subject)
 		}
-		reason, grant := missingPermission(e.Needs, "USER")
-		e.Text = fmt.Sprintf("could not %s %s: %s", action, thing, reason)
-		e.Next = "A deny ACL may be the cause. If not, an administrator can grant it: " + grant
+		return NotPermitted(action+" "+thing, needs, err)
 	case refusal.StatusCode == http.StatusForbidden, refusal.StatusCode == http.StatusUnauthorized:
 		e.Kind, e.Next = Denied, "Check the user and the password in the URL of the registry."
 	}

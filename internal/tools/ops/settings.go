@@ -83,7 +83,7 @@ func (c *Client) BrokerSettings(ctx context.Context, broker int32) ([]Setting, e
 
 func (c *Client) settings(resp kadm.ResourceConfigs, err error, name, thing string) ([]Setting, error) {
 	if deniedKind(err) != "" {
-		return nil, refused("read the settings of", thing, err, "")
+		return nil, Refused("read the settings of", thing, err, "")
 	}
 	if err != nil {
 		return nil, c.Conn.Failed("read the settings of "+thing, err)
@@ -94,7 +94,7 @@ func (c *Client) settings(resp kadm.ResourceConfigs, err error, name, thing stri
 	}
 	r := resp[at]
 	if r.Err != nil {
-		return nil, refused("read the settings of", thing, r.Err, r.ErrMessage)
+		return nil, Refused("read the settings of", thing, r.Err, r.ErrMessage)
 	}
 	out := make([]Setting, 0, len(r.Configs))
 	for _, s := range r.Configs {
@@ -259,7 +259,7 @@ func (c *Client) altered(resp kadm.AlterConfigsResponses, err error, thing strin
 	}
 	for _, r := range resp {
 		if r.Err != nil {
-			return withRestartHint(refused("change the settings of", thing, r.Err, r.ErrMessage), r.ErrMessage)
+			return withRestartHint(Refused("change the settings of", thing, r.Err, r.ErrMessage), r.ErrMessage)
 		}
 	}
 	return nil

@@ -97,11 +97,11 @@ func (c *Client) seekShare(ctx context.Context, group string, steps []SeekStep) 
 		return nil
 	}
 	resp, err := c.Conn.Admin.AlterShareGroupOffsets(ctx, group, offsets)
-	return refused("reset the offsets of", "group "+group, cmp.Or(err, resp.Error()), "")
+	return Refused("reset the offsets of", "group "+group, cmp.Or(err, resp.Error()), "")
 }
 
 // forgetShare deletes the state of a share group in some topics.
 func (c *Client) forgetShare(ctx context.Context, group string, topics []string) error {
 	resp, err := c.Conn.Admin.DeleteShareGroupOffsets(ctx, group, topics...)
-	return refused("delete offsets of", "group "+group, cmp.Or(err, resp.Error()), "")
+	return Refused("delete offsets of", "group "+group, cmp.Or(err, resp.Error()), "")
 }

@@ -29,13 +29,14 @@ func (silentError) Error() string { return "the broker does not answer" }
 // Is makes kgo take the error for a permanent one. It would otherwise dial that leader again and again for seconds.
 func (silentError) Is(target error) bool { return target == syscall.EPERM }
 
-// timedOut reports whether a request failed because a broker did not answer in time.
-func timedOut(err error) bool {
+// IsTimeout reports whether a request failed because a broker did not answer in time.
+func IsTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, errSilent)
 }
 
-// disconnected reports whether a request failed because nothing listens at a broker's address, or the connection ended.
-func disconnected(err error) bool {
+// IsDisconnected reports whether a request failed because nothing listens at a broker's address, or the connection
+// ended.
+func IsDisconnected(err error) bool {
 	_, network := errors.AsType[*net.OpError](err)
 	return network && !errors.Is(err, context.Canceled) || errors.Is(err, io.EOF)
 }
@@ -43,7 +44,7 @@ func disconnected(err error) bool {
 // onlySomeAreSilent reports whether a request to all brokers has answers, and lacks only those of silent brokers.
 func onlySomeAreSilent(err error) bool {
 	shards, ok := errors.AsType[*kadm.ShardErrors](err)
-	return ok && !shards.AllFailed && !slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return !timedOut(e.Err) })
+	return ok && !shards.AllFailed && !slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return !IsTimeout(e.Err) })
 }
 
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -188,7 +189,7 @@ func (s *silentBrokers) awaitAnswer(addr string) {
 	defer conn.Close()
 	for {
 		_, err := conn.SeedBrokers()[0].Request(ctx, newHello())
-		if !timedOut(err) || !wait.Sleep(ctx, coordinatorPause) {
+		if !IsTimeout(err) || !wait.Sleep(ctx, coordinatorPause) {
 			return
 		}
 	}
@@ -198,7 +199,7 @@ func (s *silentBrokers) awaitAnswer(addr string) {
 // wait for a broker that is down or silent.
 func (c *Conn) readFrom(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.Kafka.Broker(int(broker)).Request(ctx, req)
-	if kgo.IsRetryableBrokerErr(err) && !timedOut(err) {
+	if kgo.IsRetryableBrokerErr(err) && !IsTimeout(err) {
 		return c.Kafka.Broker(int(broker)).RetriableRequest(ctx, req)
 	}
 	return resp, err

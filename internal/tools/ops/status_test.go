@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/testkit/stubbroker"
 )
 
 // The client closes a connection when any of its requests times out, and that fails the others.
 func TestABrokerIsSilentAlsoIfTheConnectionEndsFirst(t *testing.T) {
 	var first sync.Once
-	c, err := Open(t.Context(), []string{startController(t, func(conn net.Conn) { first.Do(func() { _ = conn.Close() }) })})
+	c, err := Open(t.Context(), []string{stubbroker.Start(t, func(conn net.Conn) { first.Do(func() { _ = conn.Close() }) })})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/klammapi"
-	"klamm/internal/protocol/wire"
 )
 
 // Storage asks a broker for its summary. Those of Apache Kafka send a list of all their logs instead.
@@ -36,10 +35,4 @@ func (c *Client) Storage(ctx context.Context, broker int32) (s klammapi.Storage,
 	}
 	s.Finish()
 	return s, err
-}
-
-// WaitingFor returns the partitions that wait for a broker. It asks the broker of the console.
-func (c *Client) WaitingFor(ctx context.Context, broker int32) (w klammapi.Waiting, err error) {
-	err = c.Conn.AskSeed(ctx, &wire.OwnRequest{Path: fmt.Sprint("/waiting/", broker)}, &w)
-	return w, err
 }

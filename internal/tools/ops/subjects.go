@@ -46,7 +46,7 @@ func versionOf(s sr.SubjectSchema) SchemaVersion {
 func (r *Registry) SubjectNames(ctx context.Context) ([]string, error) {
 	names, err := r.API().Subjects(ctx)
 	slices.Sort(names)
-	return names, r.failed("list the subjects of", "", err)
+	return names, r.Failed("list the subjects of", "", err)
 }
 
 // schemasAtOnce limits the response to one request for a list, which has the text of each schema.
@@ -62,7 +62,7 @@ func (r *Registry) Subjects(ctx context.Context, allVersions bool) ([]SchemaVers
 		}
 		page, err := r.API().AllSchemas(sr.WithParams(ctx, params...))
 		if err != nil {
-			return nil, r.failed("list the subjects of", "", err)
+			return nil, r.Failed("list the subjects of", "", err)
 		}
 		before := len(all)
 		for _, s := range page {
@@ -99,14 +99,14 @@ func (r *Registry) LatestOf(ctx context.Context, subject string) (*SchemaVersion
 		return nil, nil
 	}
 	if err != nil {
-		return nil, r.failed("read", subject, err)
+		return nil, r.Failed("read", subject, err)
 	}
 	return new(versionOf(found)), nil
 }
 
-// notRead is failed for a read of a subject. It names what exists instead.
+// notRead is Failed for a read of a subject. It names what exists instead.
 func (r *Registry) notRead(ctx context.Context, subject string, version int, err error) error {
-	switch errorCode(err) {
+	switch RegistryCode(err) {
 	case sr.ErrSubjectNotFound.Code:
 		names, _ := r.SubjectNames(ctx) // only for a suggestion
 		e := missing("subject", subject, names).(*Error)
@@ -115,7 +115,7 @@ func (r *Registry) notRead(ctx context.Context, subject string, version int, err
 	case sr.ErrVersionNotFound.Code:
 		return noVersion(subject, version)
 	}
-	return r.failed("read", subject, err)
+	return r.Failed("read", subject, err)
 }
 
 func noVersion(subject string, version int) error {
@@ -138,19 +138,19 @@ func (r *Registry) AddSchema(ctx context.Context, subject string, s sr.Schema, d
 	if err == nil {
 		return AddedSchema{subject, found.Version, found.ID, true}, nil
 	}
-	if errorCode(err) == 0 { // the next request has the better message for any refusal
-		return added, r.failed("add the schema to", subject, err)
+	if RegistryCode(err) == 0 { // the next request has the better message for any refusal
+		return added, r.Failed("add the schema to", subject, err)
 	}
 	if dry {
 		return added, r.checkSchema(ctx, subject, s)
 	}
 	if added.ID, err = api.RegisterSchema(ctx, subject, s, -1, -1); err != nil {
-		if errorCode(err) == sr.ErrIncompatibleSchema.Code { // only the check has a message for each field
+		if RegistryCode(err) == sr.ErrIncompatibleSchema.Code { // only the check has a message for each field
 			if refusal := r.checkSchema(ctx, subject, s); Protected.Is(refusal) {
 				return added, refusal
 			}
 		}
-		return added, r.failed("add the schema to", subject, err)
+		return added, r.Failed("add the schema to", subject, err)
 	}
 	found, _ = api.LookupSchema(ctx, subject, s) // the schema is added in any case
 	added.Version = found.Version
@@ -161,11 +161,11 @@ func (r *Registry) AddSchema(ctx context.Context, subject string, s sr.Schema, d
 func (r *Registry) checkSchema(ctx context.Context, subject string, s sr.Schema) error {
 	const asForAnAdd = -2 // the versions that the level names
 	check, err := r.API().CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, asForAnAdd, s)
-	if check.Is || errorCode(err) == sr.ErrSubjectNotFound.Code { // other registries have no verdict for a new subject
+	if check.Is || RegistryCode(err) == sr.ErrSubjectNotFound.Code { // other registries have no verdict for a new subject
 		return nil
 	}
 	if err != nil {
-		return r.failed("check the schema for", subject, err)
+		return r.Failed("check the schema for", subject, err)
 	}
 	e := &Error{Kind: Protected, Text: "the schema is incompatible with subject " + shell.Word(subject)}
 	if level, err := r.Level(ctx, subject); err == nil {
@@ -221,7 +221,7 @@ func (r *Registry) Delete(ctx context.Context, d *DeletedSchemas) error {
 		} else {
 			err = r.API().DeleteSchema(ctx, d.Subject, d.version, how)
 		}
-		return r.failed("delete", d.Subject, err)
+		return r.Failed("delete", d.Subject, err)
 	}
 	if d.isLive {
 		if err := remove(sr.SoftDelete); err != nil {
@@ -266,24 +266,24 @@ func (l Level) Meaning() string {
 // Level returns the level of a subject, which need not exist, or the default if subject is "".
 func (r *Registry) Level(ctx context.Context, subject string) (Level, error) {
 	found, inherited := r.API().Compatibility(ctx, subject)[0], false
-	if subject != "" && errorCode(found.Err)/100 == http.StatusNotFound {
+	if subject != "" && RegistryCode(found.Err)/100 == http.StatusNotFound {
 		found, inherited = r.API().Compatibility(sr.WithParams(ctx, sr.DefaultToGlobal), subject)[0], true
 	}
-	return Level{subject, found.Level.String(), inherited}, r.failed("read", subject, found.Err)
+	return Level{subject, found.Level.String(), inherited}, r.Failed("read", subject, found.Err)
 }
 
 // SetLevel sets the level of a subject, or the default if subject is "". The level "" removes the setting.
 func (r *Registry) SetLevel(ctx context.Context, subject, level string) error {
 	if level == "" {
 		err := r.API().ResetCompatibility(ctx, subject)[0].Err
-		if errorCode(err)/100 == http.StatusNotFound { // it has none
+		if RegistryCode(err)/100 == http.StatusNotFound { // it has none
 			return nil
 		}
-		return r.failed("set the level of", subject, err)
+		return r.Failed("set the level of", subject, err)
 	}
 	var change sr.SetCompatibility
 	if err := change.Level.UnmarshalText([]byte(level)); err != nil {
 		return err
 	}
-	return r.failed("set the level of", subject, r.API().SetCompatibility(ctx, change, subject)[0].Err)
+	return r.Failed("set the level of", subject, r.API().SetCompatibility(ctx, change, subject)[0].Err)
 }

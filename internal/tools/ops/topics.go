@@ -124,25 +124,25 @@ func few(topics []*klammapi.Topic) kadm.TopicsSet {
 
 // TopicID returns the id of a topic.
 func (c *Client) TopicID(ctx context.Context, name string) (string, error) {
-	detail, err := c.topicDetail(ctx, name)
-	return idText(detail.ID), err
+	detail, err := c.TopicDetail(ctx, name)
+	return IDText(detail.ID), err
 }
 
 // PartitionCount returns the number of a topic's partitions, which is at least 1.
 func (c *Client) PartitionCount(ctx context.Context, name string) (int, error) {
-	detail, err := c.topicDetail(ctx, name)
+	detail, err := c.TopicDetail(ctx, name)
 	return max(len(detail.Partitions), 1), err
 }
 
-// idText returns a topic id as Kafka's tools and the trash show it.
-func idText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+// IDText returns a topic id as Kafka's tools and the trash show it.
+func IDText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // topicOf returns a topic without its size.
 func topicOf(m *kmsg.MetadataResponseTopic) klammapi.Topic {
 	t := klammapi.Topic{Name: deref(m.Topic), Partitions: len(m.Partitions), Bytes: -1}
 	t.Internal = m.IsInternal || t.Name == klammapi.AuditTopic
 	if m.TopicID != [16]byte{} {
-		t.ID = idText(m.TopicID)
+		t.ID = IDText(m.TopicID)
 	}
 	var p klammapi.Problems
 	for _, part := range m.Partitions {
@@ -207,20 +207,35 @@ type TopicReport struct {
 	// LacksReaders reports that some groups could not be read.
 	LacksReaders bool `json:"lacksReaders,omitempty"`
 
-	allowed []kadm.ACLOperation // for the user; nil if the broker does not report them
-	detail  kadm.TopicDetail
-	bounds  func() topicBounds // only of an outline; it asks the leaders once
+	detail kadm.TopicDetail
+	bounds func() topicBounds // only of an outline; it asks the leaders once
 }
 
 // Allows reports whether the access rules allow the user an operation on the topic, such as "alter-configs".
 func (t *TopicReport) Allows(operation string) bool {
-	return t.allowed == nil || slices.ContainsFunc(t.allowed, func(o kadm.ACLOperation) bool { return klammapi.OperationName(o) == operation })
+	return Allows(t.detail, operation)
+}
+
+// Allows reports whether the user may do an operation on a topic. It is true if the broker has not told.
+func Allows(topic kadm.TopicDetail, operation string) bool {
+	allowed := topic.AuthorizedOperations
+	return allowed == nil || slices.ContainsFunc(allowed, func(o kadm.ACLOperation) bool { return klammapi.OperationName(o) == operation })
+}
+
+// Detail returns the metadata from which the report was made.
+func (t *TopicReport) Detail() kadm.TopicDetail { return t.detail }
+
+// Bounds returns the first offsets and the ends of an outline's partitions, as far as their leaders answer. It asks
+// them only once.
+func (t *TopicReport) Bounds() (starts, ends kadm.ListedOffsets, _ error) {
+	b := t.bounds()
+	return b.starts, b.ends, b.err
 }
 
 // Allows is TopicReport.Allows without the rest of the report. It is false if the topic cannot be looked up.
 func (c *Client) Allows(ctx context.Context, topic, operation string) bool {
-	detail, err := c.topicDetail(ctx, topic)
-	return err == nil && (&TopicReport{allowed: detail.AuthorizedOperations}).Allows(operation)
+	detail, err := c.TopicDetail(ctx, topic)
+	return err == nil && Allows(detail, operation)
 }
 
 // Reader is a group that has offsets in a topic.
@@ -264,14 +279,14 @@ func (c *Client) Topic(ctx context.Context, name string) (*TopicReport, error) {
 // TopicOutline returns the part of a report that each broker knows: the partitions with their leaders and copies.
 // The result can be used until ctx ends.
 func (c *Client) TopicOutline(ctx context.Context, name string) (*TopicReport, error) {
-	detail, err := c.topicDetail(ctx, name)
+	detail, err := c.TopicDetail(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	r := &TopicReport{Name: name, Bytes: -1, Partitions: outlinePartitions(detail), allowed: detail.AuthorizedOperations, detail: detail}
+	r := &TopicReport{Name: name, Bytes: -1, Partitions: outlinePartitions(detail), detail: detail}
 	r.bounds = sync.OnceValue(func() topicBounds { return c.bounds(ctx, name) })
 	if detail.ID != (kadm.TopicID{}) {
-		r.ID = idText(detail.ID)
+		r.ID = IDText(detail.ID)
 	}
 	for _, p := range r.Partitions {
 		r.Copies = max(r.Copies, len(p.Copies))
@@ -294,7 +309,7 @@ func (c *Client) CompleteTopic(ctx context.Context, outline TopicReport) (_ *Top
 	brief, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	settings, err := c.TopicSettings(brief, name)
-	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !timedOut(err) {
+	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !IsTimeout(err) {
 		return nil, err
 	}
 	all := map[string]string{}
@@ -313,7 +328,8 @@ func (c *Client) CompleteTopic(ctx context.Context, outline TopicReport) (_ *Top
 	return r, nil
 }
 
-func (c *Client) topicDetail(ctx context.Context, name string) (kadm.TopicDetail, error) {
+// TopicDetail returns the present metadata of a topic, with the operations that the user may do.
+func (c *Client) TopicDetail(ctx context.Context, name string) (kadm.TopicDetail, error) {
 	req, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	asked.Topic, req.IncludeTopicAuthorizedOperations = &name, true
 	req.Topics = append(req.Topics, asked)
@@ -332,7 +348,7 @@ func (c *Client) topicDetail(ctx context.Context, name string) (kadm.TopicDetail
 		maps.DeleteFunc(all, func(_ string, d kadm.TopicDetail) bool { return d.Err != nil })
 		return d, missing("topic", name, all.Names())
 	case d.Err != nil:
-		return d, refused("look up", "topic "+name, d.Err, "")
+		return d, Refused("look up", "topic "+name, d.Err, "")
 	}
 	return d, nil
 }
@@ -352,7 +368,7 @@ func (c *Client) bounds(ctx context.Context, topics ...string) (b topicBounds) {
 	first.Go(func() { b.starts, errs[0] = c.Conn.Admin.ListStartOffsets(brief, topics...) })
 	b.ends, errs[1] = c.Conn.Admin.ListEndOffsets(brief, topics...)
 	first.Wait()
-	b.late = ctx.Err() == nil && (brief.Err() != nil || slices.ContainsFunc(errs[:], timedOut))
+	b.late = ctx.Err() == nil && (brief.Err() != nil || slices.ContainsFunc(errs[:], IsTimeout))
 	for i, listed := range []kadm.ListedOffsets{b.starts, b.ends} {
 		if errs[i] != nil && len(listed) == 0 {
 			b.err = c.Conn.Failed("list offsets", errs[i])
@@ -474,21 +490,21 @@ func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*klamma
 		if t.Settings[restoreKey] != "" && !errors.Is(r.Err, kerr.TopicAuthorizationFailed) { // the permission is called create
 			verb = "restore"
 		}
-		return nil, nil, refused(verb, "topic "+t.Name, r.Err, r.ErrMessage)
+		return nil, nil, Refused(verb, "topic "+t.Name, r.Err, r.ErrMessage)
 	}
 	made := &klammapi.Topic{Name: t.Name, Partitions: int(r.NumPartitions), Copies: int(r.ReplicationFactor)}
 	if made.Partitions <= 0 { // brokers before Kafka 2.4 do not report it
 		made.Partitions, made.Copies = t.Partitions, t.Copies
 	}
 	if r.ID != (kadm.TopicID{}) {
-		made.ID = idText(r.ID)
+		made.ID = IDText(r.ID)
 	}
 	return made, &r, nil
 }
 
 // GrowTopic increases the number of partitions of a topic.
 func (c *Client) GrowTopic(ctx context.Context, name string, partitions int, dry bool) (before int, err error) {
-	detail, err := c.topicDetail(ctx, name)
+	detail, err := c.TopicDetail(ctx, name)
 	if err != nil {
 		return 0, err
 	}
@@ -504,13 +520,13 @@ func (c *Client) GrowTopic(ctx context.Context, name string, partitions int, dry
 	if err != nil {
 		return before, c.Conn.Failed("add partitions", err)
 	}
-	return before, refused("add partitions to", "topic "+name, resp[name].Err, resp[name].ErrMessage)
+	return before, Refused("add partitions to", "topic "+name, resp[name].Err, resp[name].ErrMessage)
 }
 
 // TruncateTopic removes the records before an offset in each partition; -1 for the end. It returns the first remaining
 // offsets.
 func (c *Client) TruncateTopic(ctx context.Context, name string, before map[int32]int64) (map[int32]int64, error) {
-	if _, err := c.topicDetail(ctx, name); err != nil {
+	if _, err := c.TopicDetail(ctx, name); err != nil {
 		return nil, err
 	}
 	var offsets kadm.Offsets
@@ -528,7 +544,7 @@ func (c *Client) TruncateTopic(ctx context.Context, name string, before map[int3
 	first := map[int32]int64{}
 	for p, r := range resp[name] {
 		if r.Err != nil {
-			return first, refused("delete records of", fmt.Sprintf("partition %d of %s", p, name), r.Err, "")
+			return first, Refused("delete records of", fmt.Sprintf("partition %d of %s", p, name), r.Err, "")
 		}
 		first[p] = r.LowWatermark
 	}

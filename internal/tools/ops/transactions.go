@@ -78,7 +78,7 @@ func (c *Client) Transaction(ctx context.Context, id string) (*TransactionReport
 		return nil, missing("transaction", id, names)
 	}
 	if t.Err != nil {
-		return nil, refused("look up", "transaction "+id, t.Err, "")
+		return nil, Refused("look up", "transaction "+id, t.Err, "")
 	}
 	r := &TransactionReport{Transaction: Transaction{ID: id, State: t.State, Producer: t.ProducerID, Coordinator: t.Coordinator}, Epoch: t.ProducerEpoch, Timeout: int64(t.TimeoutMillis),
 		Partitions: []TransactionPart{}}
@@ -160,7 +160,7 @@ func (h HangingTransaction) key() openPart { return openPart{h.Producer, h.Topic
 // topicsOrAll returns the details of one topic, or of all for "".
 func (c *Client) topicsOrAll(ctx context.Context, topic string) (kadm.TopicDetails, error) {
 	if topic != "" {
-		d, err := c.topicDetail(ctx, topic)
+		d, err := c.TopicDetail(ctx, topic)
 		return kadm.TopicDetails{topic: d}, err
 	}
 	all, err := c.allTopics(ctx)
@@ -171,7 +171,7 @@ func (c *Client) topicsOrAll(ctx context.Context, topic string) (kadm.TopicDetai
 // without an answer.
 func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Time) (found []HangingTransaction, unread, err error) {
 	all, failure := c.describeProducers(ctx, set)
-	if unread = unreadPartitions(set, all); unread != nil && !timedOut(failure) {
+	if unread = unreadPartitions(set, all); unread != nil && !IsTimeout(failure) {
 		set = c.withoutDeleted(ctx, set)
 		unread = unreadPartitions(set, all)
 	}
@@ -236,7 +236,7 @@ func unreadPartitions(set kadm.TopicsSet, answers kadm.DescribedProducersTopics)
 				continue
 			}
 			if denied == nil && deniedKind(d.Err) != "" {
-				denied = refused("ask for the producers of", "topic "+t.Topic, d.Err, "")
+				denied = Refused("ask for the producers of", "topic "+t.Topic, d.Err, "")
 			}
 			names = append(names, fmt.Sprintf("%s-%d", t.Topic, p))
 		}
@@ -298,7 +298,7 @@ func (c *Client) openPartitions(ctx context.Context) (map[openPart]bool, error) 
 	}
 	for _, t := range described {
 		if t.Err != nil && !errors.Is(t.Err, kerr.TransactionalIDNotFound) {
-			return nil, refused("look up", "transaction "+t.TxnID, t.Err, "")
+			return nil, Refused("look up", "transaction "+t.TxnID, t.Err, "")
 		}
 		for topic, parts := range t.Topics {
 			for p := range parts {
@@ -320,7 +320,7 @@ func (c *Client) AbortHanging(ctx context.Context, hanging []HangingTransaction)
 		}
 		for _, r := range resp.SortedPartitions() {
 			if r.Err != nil {
-				return refused("end the transaction in", fmt.Sprintf("partition %d of %s", h.Partition, h.Topic), r.Err, "")
+				return Refused("end the transaction in", fmt.Sprintf("partition %d of %s", h.Partition, h.Topic), r.Err, "")
 			}
 		}
 	}
@@ -360,7 +360,7 @@ func (c *Client) AbortTransaction(ctx context.Context, t *TransactionReport) err
 			}
 			err = kerr.ErrorForCode(resp.ErrorCode)
 			if !errors.Is(err, kerr.ConcurrentTransactions) && !notYet(err) {
-				return refused("abort", "transaction "+t.ID, err, "")
+				return Refused("abort", "transaction "+t.ID, err, "")
 			}
 			asked = true
 		default:

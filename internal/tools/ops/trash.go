@@ -129,3 +129,9 @@ func (c *Client) PurgeDeleted(ctx context.Context, topics []klammapi.Topic) erro
 	}
 	return nil
 }
+
+// AuditStored reports whether the brokers write changes to the audit topic.
+func (c *Client) AuditStored(ctx context.Context) bool {
+	const key = "audit.topic.enable"
+	return c.controllerSettings(ctx, key)[key] == "true"
+}

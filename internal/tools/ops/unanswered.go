@@ -82,7 +82,7 @@ func (c *Conn) Silent(since time.Time) klammapi.Brokers {
 	c.unanswered.mu.Lock()
 	defer c.unanswered.mu.Unlock()
 	for id, at := range c.unanswered.givenUp {
-		if !at.Before(since.Add(-c.reuse)) {
+		if !at.Before(since.Add(-c.cache.Life)) {
 			ids = append(ids, id)
 		}
 	}

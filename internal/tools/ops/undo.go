@@ -204,7 +204,7 @@ func (c *Client) Undo(ctx context.Context, id string, dry bool) (*klammapi.UndoR
 	if e.OfOffsets() {
 		found := c.Conn.Admin.FindGroupCoordinators(ctx, e.Group)[e.Group]
 		if broker = found.NodeID; found.Err != nil {
-			return nil, refused("find the coordinator of", "group "+e.Group, found.Err, "")
+			return nil, Refused("find the coordinator of", "group "+e.Group, found.Err, "")
 		}
 	}
 	if err := c.Conn.Send(ctx, broker, undoRequest("/undo/apply", klammapi.UndoRequest{ID: id, DryRun: dry}),

@@ -69,7 +69,7 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, sha256 
 		return c.Conn.Failed("set a password", err)
 	}
 	if u := found[user]; u.Err != nil && !errors.Is(u.Err, kerr.ResourceNotFound) {
-		return refused("set the password of", "User:"+user, u.Err, u.ErrMessage)
+		return Refused("set the password of", "User:"+user, u.Err, u.ErrMessage)
 	}
 	for _, credential := range found[user].CredInfos {
 		if credential.Mechanism != mechanisms[0] {
@@ -85,7 +85,7 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, sha256 
 		if err != nil {
 			return c.Conn.Failed("set a password", err)
 		}
-		return refused("set the password of", "User:"+user, resp[user].Err, resp[user].ErrMessage)
+		return Refused("set the password of", "User:"+user, resp[user].Err, resp[user].ErrMessage)
 	})
 }
 
@@ -134,6 +134,6 @@ func (c *Client) DeleteUser(ctx context.Context, user string) error {
 		if err != nil {
 			return c.Conn.Failed("delete the user", err)
 		}
-		return refused("delete", "User:"+user, gone[user].Err, gone[user].ErrMessage)
+		return Refused("delete", "User:"+user, gone[user].Err, gone[user].ErrMessage)
 	})
 }

@@ -15,7 +15,7 @@ func TestKRaftGetsOneMechanismAfterTheOtherAndAHalfChangeIsReported(t *testing.T
 		err := alterCredentials(both, func(some ...kadm.ScramMechanism) error {
 			switch {
 			case len(some) > 1:
-				return refused("set the password of", "User:app", kerr.DuplicateResource, "")
+				return Refused("set the password of", "User:app", kerr.DuplicateResource, "")
 			case len(changed) == accepted:
 				return kerr.NotController
 			}

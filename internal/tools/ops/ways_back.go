@@ -145,7 +145,7 @@ func (c *Client) addOlderRecords(ctx context.Context, b *WaysBack) {
 
 // raisedStarts returns the log start offsets above 0, by partition. The name need not be that of a topic.
 func (c *Client) raisedStarts(ctx context.Context, name string) (map[int32]int64, error) {
-	detail, err := c.topicDetail(ctx, name)
+	detail, err := c.TopicDetail(ctx, name)
 	if detail.Err != nil {
 		return nil, nil
 	}
