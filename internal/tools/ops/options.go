@@ -23,7 +23,7 @@ type Options struct {
 	Cache     *Cache
 	Memory    Memory
 	Summaries Summaries
-	Limits *WorkLimits
+	Limits    *WorkLimits
 }
 
 // Configure applies options. Call it once, before the client is used concurrently.
