@@ -22,20 +22,20 @@ func Loss(f Facts, election cluster.Election, synced bool) cluster.LossCause {
 		// The files were replaced, removed or cut, from which no sync protects. If a power cut explains a short log, a
 		// later case names that as the cause.
 		return cluster.ShortLog
+	case election == cluster.MostComplete && Judge(f).Missing == cluster.NothingMissing:
+		// This log is intact, but it had left the ISR. Among equal logs the controller prefers a member, so this one has
+		// records that all members lack. Then they may also lack what they have acknowledged after it left. Syncs are no
+		// proof against that: a machine that was put back to a snapshot looks as if it had only lost power.
+		return cluster.ShortLog
 	case synced && !isShort:
 		// A power cut only takes what was not synced, and nobody has acknowledged that. But a short log shows that the
-		// disk has lost records in spite of their syncs. These facts are only about this replica: if it had left the
-		// ISR, a rollback of the in-sync replicas goes unnoticed here.
+		// disk has lost records in spite of their syncs.
 		return ""
 	case f.Dir.Stop == PowerCut, f.Noted >= cluster.EndMissing:
 		// Acknowledged records may have been only in the page cache. The log need not look short, because the power cut
 		// has also taken the table of ends, and checkpoints lag behind. A doubt from an earlier start is stored without
 		// its cause, and counts as a power cut: a restart must not hide one.
 		return cluster.PowerCut
-	case election == cluster.MostComplete && Judge(f).Missing == cluster.NothingMissing:
-		// This log is intact, but it had left the ISR. It only leads because the in-sync replicas have lost records, and
-		// they may have acknowledged more after it left.
-		return cluster.ShortLog
 	}
 	// Nothing shows a loss, as in an ordinary failover or after a kill.
 	return ""

@@ -23,6 +23,7 @@ func TestLoss(t *testing.T) {
 		"the disk has lost synced data":    {Facts{Dir: cut, Short: true}, cluster.MostComplete, true, cluster.PowerCut},
 		"an older copy":                    {Facts{Dir: Dir{OlderCopy: true}}, cluster.MostComplete, true, cluster.ShortLog},
 		"a follower has more than the ISR": {Facts{}, cluster.MostComplete, false, cluster.ShortLog},
+		"the ISR has lost synced records":  {Facts{}, cluster.MostComplete, true, cluster.ShortLog},
 		"an unclean election":              {Facts{}, cluster.Unclean, true, cluster.UncleanElection},
 	} {
 		if got := Loss(c.facts, c.election, c.synced); got != c.want {

@@ -386,6 +386,35 @@ func TestATopicThatWasDeletedWithOneReplicaInSyncSurvivesItsPowerCut(t *testing.
 	})
 }
 
+// Broker 3 has left the ISR and is intact, so only its election shows what has happened to the others.
+func TestARollbackOfTheISRIsReportedByTheFormerMemberThatLeads(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(100)
+		snapshots := []disks{w.broker(1).snapshot(), w.broker(2).snapshot()}
+		orders.produce(100)
+		w.broker(3).shutDown()
+		orders.produce(100)
+		w.broker(1).kill()
+		w.broker(2).kill()
+		for i, older := range snapshots {
+			w.brokers()[i].setDisks(older)
+		}
+		w.eachBroker((*machine).start)
+		w.awaitFinding("records-lost")
+	})
+}
+
+func TestAPowerCutOfTheISRIsNoLossBesideAFormerMember(t *testing.T) {
+	simulate(t, plan{topicSettings: oneSegment}, func(w *world) {
+		w.newTopic("orders").produce(100)
+		w.broker(3).shutDown()
+		boots := []func(){w.broker(1).cutPower(), w.broker(2).cutPower(), w.broker(3).start}
+		w.inTurn(boots)
+		w.finish()
+	})
+}
+
 func TestADismissedLossStaysInTheList(t *testing.T) {
 	simulate(t, with("one-broker").withoutSyncs(), func(w *world) {
 		w.newTopic("orders").produce(10)
