@@ -25,6 +25,9 @@ const (
 	// storeOutage is the time of a read from which the store counts as having been away. It then gives each session its
 	// full time again.
 	storeOutage = time.Second
+	// renewalGap covers the moment in which a running broker has no registration, because its session has expired. That
+	// is likely just now if this broker's etcd member has restored the quorum.
+	renewalGap = time.Second
 )
 
 // FullStop decides whether a broker may start on a store whose version is below coord.MinVersion. All fields are
@@ -40,7 +43,8 @@ type FullStop struct {
 // Await returns nil if the store has coord.MinVersion, or the broker may raise it to that. It writes nothing.
 func (f FullStop) Await(ctx context.Context) error {
 	patience := 2 * f.Config.CoordinationSession()
-	for end := (time.Time{}); ; {
+	var end time.Time
+	for lastSeen := time.Now(); ; {
 		asked := time.Now()
 		v, err := f.read(ctx)
 		if err != nil || v.Stored.Version >= coord.MinVersion {
@@ -52,9 +56,15 @@ func (f FullStop) Await(ctx context.Context) error {
 				"run in this cluster", pin, coord.MinVersion, describeVersion(v), coord.ReleaseOf(coord.MinVersion))
 		}
 		old := runningOldReleases(v)
+		if old != "" {
+			lastSeen = time.Now()
+		}
 		switch {
 		case old == "":
-			return nil
+			delete(v.Brokers, f.Config.ID)
+			if len(v.Brokers) == 0 || time.Since(lastSeen) >= renewalGap {
+				return nil
+			}
 		case end.IsZero():
 			f.Log.Info("waiting until the registrations of earlier releases have ended", "registered", old, "limit", patience)
 			f.Waiting()

@@ -74,7 +74,7 @@ func (s *oldStore) await(ctx context.Context) (time.Duration, error) {
 
 func (s *oldStore) wantStartAfter(want time.Duration) {
 	s.Helper()
-	if took, err := s.await(s.Context()); err != nil || took < want || took > want+fullStopPoll {
+	if took, err := s.await(s.Context()); err != nil || took < want-fullStopPoll || took > want+fullStopPoll {
 		s.Errorf("after %v: %v; want a start after %v", took, err, want)
 	}
 }
@@ -107,9 +107,11 @@ func TestKafkaAndAbsentBrokersNeedNoFullStop(t *testing.T) {
 		onStoreOf(t, version, func(s *oldStore) {
 			s.wantStartAfter(0)
 			s.register(2, 0)
-			s.register(3, 6)()
-			s.config.ClusterVersionMax = coord.MinVersion
+			s.config.ID, s.config.ClusterVersionMax = 1, coord.MinVersion
+			s.register(1, 6)()
 			s.wantStartAfter(0)
+			s.register(3, 6)()
+			s.wantStartAfter(renewalGap)
 		})
 	}
 }
@@ -134,6 +136,16 @@ func TestBesideARunningOldBrokerAStartIsRefused(t *testing.T) {
 	}
 }
 
+func TestAnOldBrokerThatRenewsItsRegistrationStillRuns(t *testing.T) {
+	onStoreOf(t, 6, func(s *oldStore) {
+		s.register(2, 6)()
+		time.AfterFunc(renewalGap/2, func() { s.register(2, 6) })
+		if _, err := s.await(s.Context()); !strings.Contains(fmt.Sprint(err), "broker 2 runs") {
+			s.Error(err)
+		}
+	})
+}
+
 func TestAPinBelowTheOldestVersionIsRefusedByName(t *testing.T) {
 	for _, version := range []int32{0, 6} {
 		onStoreOf(t, version, func(s *oldStore) {
@@ -147,7 +159,7 @@ func TestAStartWaitsForTheRegistrationsOfStoppedBrokers(t *testing.T) {
 	onStoreOf(t, 6, func(s *oldStore) {
 		time.AfterFunc(time.Second, s.register(1, 6))
 		time.AfterFunc(s.session+time.Second, s.register(2, 6))
-		s.wantStartAfter(s.session + time.Second)
+		s.wantStartAfter(s.session + time.Second + renewalGap)
 	})
 }
 
@@ -157,7 +169,7 @@ func TestAnOutageOfTheStoreDoesNotCountAsALifeSign(t *testing.T) {
 		time.AfterFunc(time.Second, s.store.Disconnect)
 		time.AfterFunc(3*s.session, s.store.Reconnect)
 		time.AfterFunc(4*s.session, s.register(2, 6))
-		s.wantStartAfter(4 * s.session)
+		s.wantStartAfter(4*s.session + renewalGap)
 	})
 }
 
