@@ -3,6 +3,7 @@
 package zookeeper
 
 import (
+	"encoding/json"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -27,7 +28,7 @@ type znode struct {
 }
 
 // Values that differ between clusters: times, addresses, ids, leaders, and the brokers of replicas. The rest of a node
-// must be equal byte for byte, with the order of its keys.
+// must be equal byte for byte, apart from the order of settings.
 var differing = []struct {
 	pattern *regexp.Regexp
 	instead string
@@ -47,7 +48,7 @@ var differing = []struct {
 }
 
 func (n znode) String() string {
-	data := n.Data
+	data := withSortedSettings(n.Data)
 	for _, d := range differing {
 		data = d.pattern.ReplaceAllString(data, d.instead)
 	}
@@ -56,6 +57,18 @@ func (n znode) String() string {
 		owner = " ephemeral"
 	}
 	return n.Path + " v" + string(rune('0'+n.Version)) + owner + " " + data
+}
+
+// withSortedSettings sorts the keys of a node with settings. Kafka writes them in the order of its hash tables.
+func withSortedSettings(data string) string {
+	const head = `{"version":1,"config":`
+	var settings map[string]json.RawMessage
+	object, has := strings.CutPrefix(data, head)
+	if !has || json.Unmarshal([]byte(strings.TrimSuffix(object, "}")), &settings) != nil {
+		return data
+	}
+	sorted, _ := json.Marshal(settings) // it has just been decoded
+	return head + string(sorted) + "}"
 }
 
 // tree returns all nodes in order, without ZooKeeper's own.
@@ -196,8 +209,12 @@ var goldenSteps = []goldenStep{
 	}},
 }
 
-// likeKafka is a registration that cannot be decoded. klamm takes it for one of Kafka, but gives it no replicas.
-var likeKafka = coord.BrokerPath(99)
+// addAbsentKafka leaves the offsets topic on a broker that has never run klamm. Without such a broker, klamm would
+// write the states of partitions once more for their eligible replicas.
+func (c *cluster) addAbsentKafka() {
+	offsets := coord.Topic{ID: core.NewTopicID(), Partitions: map[int32]core.ReplicaAssignment{0: {Replicas: []core.BrokerID{99}}}}
+	c.check(coord.EnsurePath(c.Context(), c.store, coord.TopicPath(core.GroupOffsetsTopic), coord.EncodeTopic(offsets)))
+}
 
 // TestTreesOfBothKindsAreEqual runs the same steps on two brokers of each kind.
 func TestTreesOfBothKindsAreEqual(t *testing.T) {
@@ -206,9 +223,7 @@ func TestTreesOfBothKindsAreEqual(t *testing.T) {
 		// A klamm cluster would complete the deletion without the dead broker, and not wait for its session.
 		c := newClusterOf(t, setup{brokers: []kind{k, k}, properties: "topic.deletion.offline.replicas=wait\nbroker.crash.detection.enable=false\n" +
 			"authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS"})
-		if k == klamm { // without a broker of Kafka, it would write the states once more for their eligible replicas
-			c.check(coord.EnsurePath(t.Context(), c.store, likeKafka, []byte("Kafka")))
-		}
+		c.addAbsentKafka()
 		c.start(0) // the first one is elected, in the first epoch
 		c.start(1)
 		clusters[k] = c
@@ -219,8 +234,7 @@ func TestTreesOfBothKindsAreEqual(t *testing.T) {
 		// Some parts are written after the answers to requests, so both trees are read until they no longer change.
 		var d string
 		testcluster.Poll(clusters[klamm], func() bool {
-			ours := slices.DeleteFunc(clusters[klamm].tree(), func(n string) bool { return strings.HasPrefix(n, likeKafka+" ") })
-			d = cmp.Diff(clusters[kafka].tree(), ours)
+			d = cmp.Diff(clusters[kafka].tree(), clusters[klamm].tree())
 			return d == ""
 		})
 		if d != "" {
