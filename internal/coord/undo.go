@@ -122,13 +122,12 @@ type UndoEntry struct {
 	Whole   bool      `json:"whole,omitempty"` // the group itself was deleted
 	// Permanent is set if schemas were deleted permanently.
 	Permanent bool `json:"permanent,omitempty"`
-	// Live is set if a reset has reached the members of its group, as its undo will. If an earlier release drops it,
-	// the undo needs a group without members.
+	// Live is set if a reset has reached the members of its group, as its undo will.
 	Live bool `json:"live,omitempty"`
 	// Routine is set if a reset has turned out to be the first commits of consumers. Lists leave it out.
 	Routine bool `json:"routine,omitempty"`
 	// Unasked is set if a broker's start or removal has made the change. FormerHistoryMs is the longer bucket.history.ms
-	// that it has ended. An earlier release drops both, and the entry then still keeps its records.
+	// that it has ended. Release 0.6.0 drops both, and the entry then still keeps its records.
 	Unasked         bool  `json:"unasked,omitempty"`
 	FormerHistoryMs int64 `json:"former_history_ms,omitempty"`
 	// Before and After have the stored values of the settings that an undo puts back; null for none. The undo then

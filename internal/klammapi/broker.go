@@ -31,7 +31,7 @@ type Broker struct {
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes    `json:"throttle,omitempty"`
 	Limits   []Limit  `json:"limits,omitempty"`  // that are near or reached
-	Volumes  []Volume `json:"volumes,omitempty"` // none from Kafka and from releases before 0.4.0
+	Volumes  []Volume `json:"volumes,omitempty"` // none from Kafka
 	Security
 
 	fullest float64 // see BrokerStatus.Fullest
@@ -56,8 +56,8 @@ func (b Broker) Store() StoreStatus { return b.store }
 // Away reports whether the broker has copies, but is down.
 func (b Broker) Away() bool { return b.Address == AwayAddress }
 
-// FullestDisk returns the used share of the broker's fullest disk in percent, or 0 if it is unknown. Older brokers only
-// report the sum of their disks.
+// FullestDisk returns the used share of the broker's fullest disk in percent, or 0 if it is unknown. Kafka's brokers
+// only report the sum of their disks.
 func (b Broker) FullestDisk() float64 {
 	fullest := max(b.fullest, usedPercent(b.Free, b.Total))
 	for _, v := range b.Volumes {

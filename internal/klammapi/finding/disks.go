@@ -78,22 +78,16 @@ func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 	return out
 }
 
-// trashAhead is how many percent before the limit the trash of a release before 0.4.0 is reported.
-const trashAhead = 5
-
 // TrashThreatened reports whether a disk of a broker is so full that its deleted topics are removed, or will soon be.
-func TrashThreatened(r klammapi.TrashRules, b klammapi.Broker) bool {
-	if len(b.Volumes) > 0 {
-		return slices.ContainsFunc(b.Volumes, func(v klammapi.Volume) bool { return v.TrashThreatened })
-	}
-	return b.Total > 0 && r.Percent > 0 && b.FullestDisk() >= r.Percent-trashAhead
+func TrashThreatened(b klammapi.Broker) bool {
+	return slices.ContainsFunc(b.Volumes, func(v klammapi.Volume) bool { return v.TrashThreatened })
 }
 
 // trashFindings reports deleted topics that will soon be removed from a full disk.
 func (s State) trashFindings() []Finding {
 	var out []Finding
 	for _, b := range s.Brokers {
-		if !TrashThreatened(s.Rules, b) {
+		if !TrashThreatened(b) {
 			continue
 		}
 		used := b.FullestDisk()

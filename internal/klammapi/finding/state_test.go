@@ -43,13 +43,13 @@ func TestFindingsNameProblemsThatNeedAPerson(t *testing.T) {
 		"a group of nobody": {brokers: []klammapi.Broker{up(1)}, groups: []klammapi.Group{{Name: "g", Behind: 20_000}}, want: []string{"Group g has no members."}},
 		"a slow group": {brokers: []klammapi.Broker{up(1)}, groups: []klammapi.Group{{Name: "g", Behind: 900, Age: 180_000, Members: 2, Falling: &klammapi.Falling{Read: 1, Arrive: 4}}},
 			want: []string{"The consumer lag of group g is 3 min, and growing."}},
-		"the trash is about to give way": {brokers: []klammapi.Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100}},
+		"the trash is about to give way": {brokers: []klammapi.Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100, Volumes: threatened}},
 			trash: []klammapi.DeletedTopic{{Topic: "new", DeletedAt: time.Unix(9, 0), On: map[int32]klammapi.Bytes{1: 5}}, {Topic: "old", DeletedAt: time.Unix(5, 0), On: map[int32]klammapi.Bytes{1: 5}}},
 			want:  []string{"A disk of broker 1 is 82 % full, and may soon need the space of deleted topics."}},
 		"a throttle without moves": {brokers: []klammapi.Broker{up(1)}, throttle: 20e6, want: []string{"A throttle of 20 MB/s is left from reassignments that have ended."}},
 		"settings in doubt": {brokers: []klammapi.Broker{up(1)}, held: klammapi.HeldTopics{Unknown: []string{"a"}, Earlier: []string{"b", "c"}},
 			want: []string{"The settings of 1 topic cannot be read.", "The coordination store has an earlier retention of 2 topics than before."}},
-		"a full disk without trash": {brokers: []klammapi.Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100}}, trash: []klammapi.DeletedTopic{{Topic: "elsewhere", On: map[int32]klammapi.Bytes{2: 5}}}},
+		"a full disk without trash": {brokers: []klammapi.Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100, Volumes: threatened}}, trash: []klammapi.DeletedTopic{{Topic: "elsewhere", On: map[int32]klammapi.Bytes{2: 5}}}},
 		"a group that reads":        {brokers: []klammapi.Broker{up(1)}, groups: []klammapi.Group{{Name: "g", Behind: 20_000, Members: 1}}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -57,7 +57,7 @@ func TestFindingsNameProblemsThatNeedAPerson(t *testing.T) {
 			for _, p := range c.parts {
 				klammapi.AddPartition(counts, p.Leader, p.Copies, p.InSync)
 			}
-			got := State{Brokers: c.brokers, Partitions: counts, Deletions: c.deletions, Groups: c.groups, Trash: c.trash, Rules: klammapi.TrashRules{Percent: 85}, Held: c.held, LeftThrottle: c.throttle}.Findings()
+			got := State{Brokers: c.brokers, Partitions: counts, Deletions: c.deletions, Groups: c.groups, Trash: c.trash, Held: c.held, LeftThrottle: c.throttle}.Findings()
 			if len(got) != len(c.want) {
 				t.Fatalf("%+v, want %q", got, c.want)
 			}
@@ -70,13 +70,16 @@ func TestFindingsNameProblemsThatNeedAPerson(t *testing.T) {
 	}
 }
 
+var threatened = []klammapi.Volume{{State: klammapi.VolumeOK, Free: 18, Total: 100, TrashThreatened: true}}
+
 // A broker removes deleted topics from each disk that is too full, whatever space the others have.
 func TestOneFullDiskOfSeveralThreatensTheTrash(t *testing.T) {
 	status, b := klammapi.UnknownStatus(), klammapi.Broker{ID: 1}
 	status.AddDir(0, 18, 100)
 	status.AddDir(0, 100, 100)
+	status.Volumes = append([]klammapi.Volume{{Free: 100, Total: 100}}, threatened...)
 	b.SetStatus(status)
-	s := State{Brokers: []klammapi.Broker{b}, Trash: []klammapi.DeletedTopic{{Topic: "old", On: map[int32]klammapi.Bytes{1: 5}}}, Rules: klammapi.TrashRules{Percent: 85}}
+	s := State{Brokers: []klammapi.Broker{b}, Trash: []klammapi.DeletedTopic{{Topic: "old", On: map[int32]klammapi.Bytes{1: 5}}}}
 	if got := s.trashFindings(); len(got) != 1 || !strings.Contains(got[0].What, "82 % full") {
 		t.Errorf("%+v, want a warning about the full disk", got)
 	}

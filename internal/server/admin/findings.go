@@ -136,7 +136,7 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	}
 	// The trash is only read if it can cause a finding.
 	isBeyond := slices.ContainsFunc(state.Groups, func(g klammapi.Group) bool { return g.Beyond > 0 })
-	if finding.TrashThreatened(state.Rules, own) || (in.whole || isBeyond) && s.Trash.HasNamesake() {
+	if finding.TrashThreatened(own) || (in.whole || isBeyond) && s.Trash.HasNamesake() {
 		state.Trash, _ = s.inTrash(ctx, in.topic)
 	}
 	for i := range state.Trash {
