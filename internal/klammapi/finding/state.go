@@ -18,7 +18,6 @@ type State struct {
 	Recoveries []klammapi.Recovery
 	Groups     []klammapi.Group
 	Trash      []klammapi.DeletedTopic
-	Rules      klammapi.TrashRules
 	AtRisk     klammapi.TopicsAtRisk
 	Held       klammapi.HeldTopics
 	Noted      []klammapi.NotedLogs

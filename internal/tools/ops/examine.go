@@ -70,7 +70,6 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	}
 	s.Trash, err = c.DeletedTopics(ctx)
 	note("its trash", err)
-	s.Rules = c.TrashRules(ctx)
 	s.Version, err = c.ClusterVersion(ctx)
 	note("its version", err)
 	note("its reassignments", c.addPlacement(ctx, &s))

@@ -97,7 +97,7 @@ func (c *Client) checkSeek(ctx context.Context, group string, live bool) (groups
 	case isNotKlamm(err) && len(g.Members) == 0:
 		return g, nil
 	case isNotKlamm(err):
-		return g, olderCluster(g)
+		return g, besideKafka(g)
 	case progress.ConsumerCommitted > 0:
 		reason := fmt.Sprintf("a consumer that assigns its partitions itself committed %s ago, and would overwrite the "+
 			"new offsets", progress.ConsumerCommitted)
@@ -106,9 +106,9 @@ func (c *Client) checkSeek(ctx context.Context, group string, live bool) (groups
 	return g, err
 }
 
-func olderCluster(g groups.Group) error {
-	return notLive(g.Name, "that needs klamm 0.6.0 or later on all brokers, and version 7 of the cluster",
-		"See the versions: klamm cluster version. Or stop its members, and reset it without --live.")
+func besideKafka(g groups.Group) error {
+	return notLive(g.Name, "that needs klamm on all brokers, also on those that are down",
+		"See what they run: klamm broker list -o wide. Or stop its members, and reset it without --live.")
 }
 
 // SeekLive is like Seek, but also accepts a group with members, and reports whether it has any. They follow within some
@@ -172,7 +172,7 @@ func liveCommitError(g groups.Group, resp *kmsg.OffsetCommitResponse) error {
 	}
 	switch {
 	case errors.Is(first, kerr.UnknownMemberID):
-		return olderCluster(g)
+		return besideKafka(g)
 	case errors.Is(first, kerr.InconsistentGroupProtocol): // a group that rebalances does not show its assignor
 		return notLive(g.Name, "its members are those of Kafka Streams, or no consumers", stopMembers)
 	}
