@@ -37,7 +37,7 @@ const (
 )
 
 func overview(r *request) builder {
-	t, behind, trash, rules := r.beginTraffic(), r.beginBehind(), r.beginTrash(), r.beginTrashRules()
+	t, behind, trash := r.beginTraffic(), r.beginBehind(), r.beginTrash()
 	busiest := begin(r, "busiest", func() ([]topicRow, error) {
 		written, _ := t.wait()
 		return r.busiest(written)
@@ -74,7 +74,7 @@ func overview(r *request) builder {
 		p.Traffic.Behind = endingIn(p.Traffic.Behind, counts.NotInSync)
 		p.Happened = happenings(auditlog.FoldThrottles(changes.value()), p.Traffic.members, changesShown)
 		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
-			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value(),
+			LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value(),
 			AtRisk: atRisk.value(), Clients: failing.value().Clients})
 		nameOffline(p.Findings, offline.value())
 		return p, nil
