@@ -95,7 +95,7 @@ func TestQuotaNodesAreKafkas(t *testing.T) {
 		b.quota(quotaEntity("ip", "<default>"), quotaOp("connection_creation_rate", 5))
 		b.wantTree(
 			`clients/<default>={"version":1,"config":{"consumer_byte_rate":"2048"}}`,
-			`clients/a%20b%2Ac={"version":1,"config":{"request_percentage":"12.5","producer_byte_rate":"1024"}}`,
+			`clients/a%20b%2Ac={"version":1,"config":{"producer_byte_rate":"1024","request_percentage":"12.5"}}`,
 			`users/<default>=`, `users/<default>/clients=`,
 			`users/<default>/clients/<default>={"version":1,"config":{"request_percentage":"1.0E7"}}`,
 			`users/CN%3Dme%2CO%3Dx=`, `users/CN%3Dme%2CO%3Dx/clients=`,
