@@ -92,6 +92,8 @@ func TestNoBatchOvertakesOneThatLackedReplicas(t *testing.T) {
 		p, leader := orders.newHastyProducer(3), orders.states()[0].Leader
 		follower := w.broker(leader%3 + 1)
 		follower.shutDown()
+		// A stopping controller may leave it to its successor to announce the smaller ISR.
+		orders.awaitPartitions("a smaller ISR", func(s partitionState) bool { return len(s.ISR) == 2 })
 		p.want(cluster.NotEnoughReplicas, leader, 0)
 		follower.start()
 		w.awaitRecovery()
