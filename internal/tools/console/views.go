@@ -89,7 +89,7 @@ type deletionsPage struct {
 	Rules     klammapi.TrashRules
 	Refused   []klammapi.Change       // refused deletions
 	Groups    map[string]int          // that get their offsets back, by topic id; nil if unknown
-	OwnRules  map[string]int          // access rules for only this topic, by name; nil if unknown
+	OwnRules  map[string]int          // the number of ACLs that name only one topic, by topic; nil if unknown
 	Matching  klammapi.TopicSelection // topics that are protected by a pattern
 	Protected klammapi.TopicSelection // also those that their own setting protects
 	Pattern   string                  // to add; "" for none

@@ -19,7 +19,7 @@ type TopicUse struct {
 	*TopicReport
 	Stored    klammapi.RecordCount
 	LastWrite time.Time        // zero if there is no record, or if it is not known
-	Rules     int              // access rules that name only this topic
+	Rules     int              // ACLs that name only this topic
 	Silent    klammapi.Brokers // the report lacks their records, writers and groups
 }
 
