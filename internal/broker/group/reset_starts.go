@@ -58,9 +58,11 @@ func (g *Group) resetDeleted(ids map[string]cluster.TopicID, committed map[strin
 	for _, topic := range sortedKeys(ids) {
 		r := reset{kind: dropped, lending: lending{deleted: ids[topic], deletedAt: g.c.now}}
 		r.lends = committed[topic] || g.hadOffsets(topic)
+		// The offsets in earlier resets are those of the deleted topic. In the next one, keepSomeOffset would take the
+		// offset before a stale range for a safe one, and the group would skip all records up to it.
 		for _, old := range g.resetsIn(topic) {
 			if old.deleted.IsZero() {
-				old.starts, old.lends = nil, false // they are those of the deleted topic
+				old.starts, old.stale, old.lends = nil, nil, false
 			}
 		}
 		if g.isReading(topic) {

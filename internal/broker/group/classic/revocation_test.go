@@ -505,6 +505,16 @@ func TestMembersGiveUpADeletedTopicAndBeginAtTheStartOfTheNext(t *testing.T) {
 	}
 }
 
+func TestAResetInADeletedTopicLeavesNoOffsetOfItInTheNext(t *testing.T) {
+	r := newRunning(t, "", "range")
+	r.resetLive(100)
+	r.follow()
+	r.core.SetTopics(nextTopic{})
+	r.ask(group.PartitionsDeleted{TopicIDs: map[string]cluster.TopicID{"t": topicT.ID},
+		Partitions: []cluster.TopicPartition{{Topic: "t"}, {Topic: "t", Partition: 1}}})
+	r.wantCommit(0, 151, cluster.None, 0) // the member commits as it gives up the partition
+}
+
 func TestATopicThatWasNeverDeletedHoldsUpNoMember(t *testing.T) {
 	r := newRunning(t, "", "range")
 	r.core.SetTopics(twoPartitions{isDeleted: true})
