@@ -72,6 +72,16 @@ func TestWrongUsageNamesAnExample(t *testing.T) {
 	}
 }
 
+func TestASuggestedCommandKeepsItsOptions(t *testing.T) {
+	for word, there := range elsewhere {
+		var out, errs bytes.Buffer
+		Main(t.Context(), []string{"txn", word}, testEnv(&out, &errs), "test")
+		if strings.Contains(there, " --") && !strings.Contains(errs.String(), "Did you mean "+there+"?") {
+			t.Errorf("%s: %s", word, &errs)
+		}
+	}
+}
+
 func TestTimesAsPeopleWriteThem(t *testing.T) {
 	now := time.Date(2026, 12, 17, 14, 30, 5, 0, time.UTC)
 	for text, want := range map[string]string{

@@ -65,7 +65,7 @@ func withOptions(root *cobra.Command, options, text string) string {
 
 // isOption reports whether a word that begins with a dash is an option of the command.
 func isOption(cmd *cobra.Command, word string) bool {
-	word = strings.TrimRight(word, ".,;)`")
+	word = strings.TrimRight(word, ".,;:?)`")
 	if name, long := strings.CutPrefix(word, "--"); long {
 		return name == "" || name == "help" || cmd.Flag(name) != nil
 	}
