@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/coord"
 	"klamm/internal/testkit/testcluster"
@@ -101,11 +102,11 @@ func TestMergesWorkDuringAnUpgrade(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			brokers := threeBrokers(t, programs, fmt.Sprint("klamm.cluster.version.max=", coord.MinVersion))
 			b, keys := brokers[0], map[string]int{}
-			_, admin := brokers[1].client()
+			client, _ := brokers[1].client()
 			b.Stop()
 			brokers[1].eventually("another broker is the controller", func() bool {
-				now, err := admin.BrokerMetadata(t.Context())
-				return err == nil && now.Controller > 1
+				now, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client) // kadm would repeat its first answer
+				return err == nil && now.ControllerID > 1
 			})
 			b.Start()
 			b.mustRun("topic create orders -p 6")
