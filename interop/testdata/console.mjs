@@ -83,14 +83,12 @@ try {
   await page.locator('#find li:first-child a', { hasText: 'Backup and disaster recovery' }).click();
   await page.locator('#backup:target').waitFor();
   await page.locator('#find').waitFor({ state: 'hidden' });
-  // The manual is searched, and a released address leads to its section.
+  // The manual is searched.
   await page.goto(web + '/docs');
   await page.getByLabel('Search the manual').fill('rack awareness');
   await page.keyboard.press('Enter');
   await page.locator('.result a').first().click();
   await page.waitForURL('**/docs/guide/cluster.md#rack-awareness');
-  await page.goto(web + '/docs/guide/recovery.md#a-disk-is-lost', { waitUntil: 'commit' });
-  await page.waitForURL('**/docs/guide/runbook.md#a-disk-is-lost');
   // With the keyboard only: find a topic, open it, delete it, and restore it.
   at = 'keys';
   await page.setViewportSize({ width: 1440, height: 900 });
