@@ -36,7 +36,11 @@ func writeWhole(path string, replace bool, write func(io.Writer) error) error {
 		target = path
 	}
 	return fileError("write", path, wholefile.Write(target, func(f *os.File) error {
-		return cmp.Or(write(f), checkFree()) // hours may have passed since the first check
+		if err := write(f); err != nil {
+			return err
+		}
+		// Hours may have passed since the first check. The sync of a large file takes long too, so it comes before.
+		return cmp.Or(f.Sync(), checkFree())
 	}))
 }
 
