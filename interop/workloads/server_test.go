@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
 )
@@ -62,7 +64,8 @@ func (s *server) start() {
 		if !s.broker.Running() {
 			return fmt.Errorf("the broker has ended: %v", s.broker.Cmd.ProcessState)
 		}
-		if m, err := c.admin.BrokerMetadata(s.Context()); err != nil || len(m.Brokers) == 0 || m.Controller < 0 {
+		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}} // kadm would repeat its first answer
+		if m, err := req.RequestWith(s.Context(), c.Client); err != nil || len(m.Brokers) == 0 || m.ControllerID < 0 {
 			return errNotYet
 		}
 		return nil
