@@ -5,13 +5,18 @@ package main
 import (
 	"bytes"
 	"encoding/xml"
+	"errors"
 	"fmt"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
+
+	"klamm/internal/config"
 )
 
 func TestTheWarmUpEndsWhenTheCostStandsAndTheCompilersRest(t *testing.T) {
@@ -55,6 +60,99 @@ func TestATableHasMediansSpreadsAndRatios(t *testing.T) {
 	}
 }
 
+func TestKafkaWithSyncsHasARatioOfItsOwn(t *testing.T) {
+	var columns []*results
+	for i, s := range recordSuite.systems {
+		r := newResults(s.name)
+		r.add("produce 1 KiB: CPU per KiB", "µs", float64(1+i))
+		if !s.synced {
+			r.add("RSS after these loads", "MiB", float64(1+i))
+		}
+		columns = append(columns, r)
+	}
+	want := `|  | klamm | kafka-4.4 | ratio | kafka-synced | ratio | limit |
+| --- | --: | --: | --: | --: | --: | --: |
+| produce 1 KiB: CPU per KiB, µs | 1.00 | 2.00 | **2.0** | 3.00 | **3.0** | 4.00 |
+| RSS after these loads, MiB | 1.00 | 2.00 | **2.0** |  |  | 4.00 |
+`
+	if got := table(columns); got != want {
+		t.Fatalf("got\n%swant\n%s", got, want)
+	}
+	if got := ratiosOf(want); got[0].value != 2 {
+		t.Errorf("got %v, want the ratio to Kafka's default", got)
+	}
+	want = `| CPU to produce a record of 1 KiB, µs | 1.00 | 2.00 | **2.0** | 3.00 | **3.0** |
+| memory after load, MiB | 1.00 | 2.00 | **2.0** |  |  |
+`
+	if got := summary("<!-- records -->\n" + table(columns) + "<!-- end -->"); !strings.HasSuffix(got, want) {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestKlammHasItsDefaultUnlessALoadIsWithoutSyncs(t *testing.T) {
+	columns := columnsOf(options{}, recordSuite)
+	for _, c := range []struct {
+		load load
+		want string
+	}{
+		{waiting, "klamm= kafka-4.4= kafka-synced=1 limit= "},
+		{waiting.withoutSyncs(), "klamm=" + config.NoSyncs + " kafka-4.4= "},
+		{memory, "klamm= kafka-4.4= "},
+	} {
+		got := ""
+		for _, col := range columns {
+			if col.has(c.load) {
+				got += col.name + "=" + col.flushMessages(c.load) + " "
+			}
+		}
+		if got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+	c := columns[0].on
+	if all := strings.Join(c.configOf(&broker{id: 1}), "\n"); strings.Contains(all, "flush") {
+		t.Errorf("klamm's file changes its syncs:\n%s", all)
+	}
+}
+
+func TestBothColumnsOfKafkaShareItsBrokers(t *testing.T) {
+	if all := columnsOf(options{only: "kafka-4.4,kafka-synced"}, recordSuite); all[1].on != all[0].on || !all[1].isGuest {
+		t.Error("Kafka with syncs has its own brokers")
+	}
+	if all := columnsOf(options{only: "klamm,kafka-synced"}, recordSuite); all[1].on == all[0].on || all[1].isGuest {
+		t.Error("without Kafka's default, Kafka with syncs needs its own brokers")
+	}
+}
+
+func TestTheLimitConfirmsAnAppendAfterASyncThatBeganLater(t *testing.T) {
+	log, err := openSyncedLog(filepath.Join(t.TempDir(), limitLog))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.file.Close()
+	var events []string
+	a := &appender{log: log, copies: 3, confirm: func(n int) { events = append(events, fmt.Sprint("confirm ", n)) }}
+	during := []int{2, 1} // the appends that arrive during each sync; the next sync fails
+	if err := a.append(oneByte); err != nil {
+		t.Fatal(err)
+	}
+	err = log.confirmAfter(func() (err error) {
+		events = append(events, fmt.Sprint("sync ", len(readText(log.file.Name())), " bytes"))
+		if len(during) == 0 {
+			return syscall.EIO
+		}
+		for range during[0] {
+			err = errors.Join(err, a.append(oneByte))
+		}
+		during = during[1:]
+		return err
+	})
+	want := []string{"sync 3 bytes", "confirm 1", "sync 9 bytes", "confirm 2", "sync 12 bytes"}
+	if err != syscall.EIO || !slices.Equal(events, want) {
+		t.Errorf("got %q and %v, want %q", events, err, want)
+	}
+}
+
 func TestAPlotHasALineForEachTurnOnALogarithmicScale(t *testing.T) {
 	ours, theirs := newResults("klamm"), newResults("kafka")
 	ours.courses = []course{{"a & b", []float64{0, 10}}}
@@ -79,18 +177,14 @@ func TestThePageHasEveryTableAndWhatFollowsFromThem(t *testing.T) {
 	page := readText(pagePath)
 	for _, s := range suites {
 		from, to, err := part(page, s.name)
-		want := " to "
-		if s.rounds == 1 { // it has a ratio, but no spread
-			want = "**"
-		}
-		if !s.offPage && !strings.Contains(page[from:to], want) {
+		if !s.offPage && !strings.Contains(page[from:to], "\nMeasured with klamm ") {
 			t.Errorf("the table of %s is missing: %v", s.name, err)
 		}
 	}
 	if !strings.Contains(page, notAhead(ratiosOf(page))) || readText(picturePath) != string(picture(ratiosOf(page))) {
 		t.Error("the picture or the rows where klamm is not ahead differ from the tables: run make bench")
 	}
-	if text := summary(page); !strings.Contains(page, text) || strings.Count(text, "**") != 2*len(mainRows) {
+	if text := summary(page); !strings.Contains(page, text) || strings.Count(text, "\n") != 2+len(mainRows) {
 		t.Errorf("the page must begin with all %d main rows, and the tables have these:\n%s", len(mainRows), text)
 	}
 }

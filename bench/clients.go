@@ -105,7 +105,7 @@ func (c *cluster) app(r route, opts ...kgo.Opt) *app {
 }
 
 // addUser creates the application's user with its ACLs.
-func (c *cluster) addUser(ctx context.Context) error {
+func addUser(ctx context.Context, c *cluster) error {
 	users, err := kadm.NewClient(c.admin()).AlterUserSCRAMs(ctx, nil,
 		[]kadm.UpsertSCRAM{{User: appUser, Mechanism: kadm.ScramSha512, Iterations: 4096, Password: appPassword}})
 	if err := errors.Join(err, users.Error()); err != nil || !c.layout.acls {
@@ -189,12 +189,16 @@ func (c *cluster) during(ctx context.Context, r route, count func() int64, work 
 		}
 		end(finished)
 	})
-	_ = await(ctx, time.Millisecond, func() (bool, error) { return count() > begun, nil })
-	if !wait.Sleep(ctx, time.Duration(10+15*r.roundTrip)*time.Millisecond) {
+	// Both ends come shortly after a response, because a slow broker needs seconds for one.
+	pass := func(n int64, then time.Duration) bool {
+		return await(ctx, time.Millisecond, func() (bool, error) { return count() > n, nil }) == nil &&
+			wait.Sleep(ctx, 10*time.Millisecond+then)
+	}
+	if !pass(begun, time.Duration(15*r.roundTrip)*time.Millisecond) {
 		return usage{}, context.Cause(ctx)
 	}
 	stop := c.meter(count)
-	if !wait.Sleep(ctx, turnTime) && context.Cause(ctx) != finished {
+	if !(wait.Sleep(ctx, turnTime) && pass(count(), 0)) && context.Cause(ctx) != finished {
 		return usage{}, context.Cause(ctx)
 	}
 	return stop(), nil

@@ -21,16 +21,18 @@ import (
 // A cluster is the running servers of one system.
 type cluster struct {
 	system
-	*results
-	layout layout
-	opts   options
+	*results // of the present turn
+	layout   layout
+	opts     options
 
-	dir     string
-	port    int // the first of a hundred
-	brokers []*broker
-	store   *testproc.Process // ZooKeeper, or nil
-	startup time.Duration     // until all brokers had a first record
-	names   int               // see newName
+	dir      string
+	port     int // the first of a hundred
+	brokers  []*broker
+	store    *testproc.Process // ZooKeeper, or nil
+	startup  time.Duration     // until all brokers had a first record
+	names    int               // see newName
+	prepared map[string]bool   // see once
+	turnName string            // of a turn that counts; "" in a warm-up
 }
 
 type broker struct {
@@ -45,7 +47,7 @@ type broker struct {
 var lastPort = 10_000
 
 func newCluster(o options, s system, l layout) *cluster {
-	return &cluster{system: s, results: newResults(s.name), layout: l, opts: o}
+	return &cluster{system: s, layout: l, opts: o}
 }
 
 // do runs some work with a time limit.
@@ -58,10 +60,20 @@ func (c *cluster) do(ctx context.Context, w work) error {
 	return nil
 }
 
+// once prepares something that turns share, unless the cluster has it. So a run of few loads prepares little.
+func (c *cluster) once(name string, prepare func() error) error {
+	if c.prepared[name] {
+		return nil
+	}
+	err := prepare()
+	c.prepared[name] = err == nil
+	return err
+}
+
 // start starts the cluster in a new directory. The caller must call remove, also after an error.
 func (c *cluster) start(ctx context.Context) error {
 	lastPort = 10_000 + (lastPort-10_000+100)%20_000
-	c.port = lastPort
+	c.port, c.prepared = lastPort, map[string]bool{}
 	return c.do(ctx, func(ctx context.Context, c *cluster) (err error) {
 		if c.dir, err = os.MkdirTemp(c.opts.dir, ""); err != nil {
 			return err
@@ -103,6 +115,9 @@ func (c *cluster) addBroker(ctx context.Context, id int32) (err error) {
 	}
 	args := strings.Fields(strings.ReplaceAll(c.opts.args, "%d", fmt.Sprint(id)))
 	b.command = append([]string{c.bin, "serve", b.config()}, args...)
+	if c.isProfiled() {
+		b.command = append(b.command, "--pprof")
+	}
 	if c.release != "" {
 		b.command = c.java(c.release, "1G", "kafka.Kafka", b.config()) // the heap of kafka-server-start.sh
 	}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,13 +15,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A flow is a producer with a fixed rate and without linger, and its consumer.
+// A flow is a producer with a fixed rate and its consumers, which each read all records.
 type flow struct {
 	route     route
 	topic     string
 	values    [][]byte
 	perSecond int
 	length    time.Duration // 0 for turnTime
+	codec     kgo.CompressionCodec
+	linger    time.Duration
+	consumers int // 0 for one
 	// beside may be nil. It begins with the flow, which lasts at least until it ends.
 	beside func(context.Context) error
 	// exact makes each record leave by itself. The timers of a Go program without other work wait for whole
@@ -55,17 +59,25 @@ func (c *cluster) stream(ctx context.Context, f flow) (usage, []float64, error) 
 	if err := errors.Join(err, ends.Error()); err != nil {
 		return usage{}, nil, err
 	}
-	producer, consumer := c.app(f.route, kgo.ProducerLinger(0)), c.app(f.route, kgo.ConsumePartitions(ends.KOffsets()))
+	producer := c.app(f.route, kgo.ProducerLinger(f.linger), kgo.ProducerBatchCompression(f.codec))
 	defer producer.Close()
-	defer consumer.Close()
-	const first = 30 // they connect both clients to all leaders
-	if err := errors.Join(producer.produce(ctx, f.topic, f.values, first), consumer.consume(ctx, first)); err != nil {
+	const first = 30 // they connect the clients to all leaders
+	if err := producer.produce(ctx, f.topic, f.values, first); err != nil {
 		return usage{}, nil, err
 	}
-	var latencies []float64 // franz-go calls one promise at a time
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	go func() { fail(consumer.consume(ctx, math.MaxInt)) }()
+	consumers := make([]*app, max(f.consumers, 1))
+	for i := range consumers {
+		consumer := c.app(f.route, kgo.ConsumePartitions(ends.KOffsets()))
+		defer consumer.Close()
+		if err := consumer.consume(ctx, first); err != nil {
+			return usage{}, nil, err
+		}
+		go func() { fail(consumer.consume(ctx, math.MaxInt)) }()
+		consumers[i] = consumer
+	}
+	var latencies []float64 // franz-go calls one promise at a time
 	stop := c.meter(producer.acknowledged.Load)
 	n, err := f.send(ctx, func(i int, due time.Time) {
 		producer.Produce(ctx, event(f.topic, f.values, i), func(_ *kgo.Record, err error) {
@@ -80,7 +92,8 @@ func (c *cluster) stream(ctx context.Context, f flow) (usage, []float64, error) 
 			producer.acknowledged.Add(1)
 		})
 	})
-	isConsumed := func() (bool, error) { return consumer.consumed.Load() >= int64(first+n), nil }
+	isBehind := func(a *app) bool { return a.consumed.Load() < int64(first+n) }
+	isConsumed := func() (bool, error) { return !slices.ContainsFunc(consumers, isBehind), nil }
 	err = cmp.Or(err, producer.Flush(ctx), await(ctx, time.Millisecond, isConsumed))
 	if err := cmp.Or(context.Cause(ctx), err); err != nil {
 		return usage{}, nil, err

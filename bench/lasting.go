@@ -24,18 +24,20 @@ import (
 
 // The loads of this file last long enough to reach the disk, and for segments to roll and expire.
 
-var lastingSuite = suite{name: "lasting", layout: layout{brokers: 1, settings: lastingSettings}, rounds: 2,
-	systems: []system{klamm, kafka4, limit},
+var lastingSuite = suite{name: "lasting", layout: layout{brokers: 1, settings: lastingSettings}, rounds: 1,
+	systems: []system{klamm, kafka4, kafkaSynced, limit},
 	loads: []load{
 		alone("60 MB/s"),
 		{name: "purge", turn: besidePurge, cold: true},
 		{name: "compaction", turn: besideCompaction, cold: true},
-		{name: "backup", turn: besideBackup, cold: true}, // last, because it does not end
+		{name: "backup", turn: besideBackup, cold: true, syncs: defaults}, // last, because it does not end
 	}}
 
-var replicatedSuite = suite{name: "replicated", layout: layout{brokers: 3, settings: lastingSettings}, rounds: 2,
-	systems: []system{klamm, kafka4, limit}, warmUp: warmUpOfThree,
-	loads: []load{alone("20 MB/s"), {name: "reassignment", turn: besideReassignment, cold: true}}}
+// replicatedSuite begins with short loads, which also warm Kafka up for the lasting ones.
+var replicatedSuite = suite{name: "replicated", layout: layout{brokers: 3, settings: lastingSettings}, rounds: 3,
+	systems: []system{klamm, kafka4, kafkaSynced, limit}, warmUp: warmUpOfThree,
+	loads: []load{steady5000, ordinary, produceKiB.load("produce"), alone("20 MB/s"),
+		{name: "reassignment", turn: besideReassignment, cold: true, long: true}}}
 
 var lastingSettings = slices.Concat(deleteAtOnce, largeBuffers,
 	[]string{"log.retention.check.interval.ms=5000", "log.cleaner.backoff.ms=500"})
@@ -44,6 +46,8 @@ var lastingSettings = slices.Concat(deleteAtOnce, largeBuffers,
 const (
 	lastingRate, lastingSegment      = 60_000_000, 128 << 20
 	lastingPartitions, lastingRecord = 12, 10 * kib
+	// lastingTime lets each partition roll a segment after 27 s, and lose it to the retention.
+	lastingTime = 45 * time.Second
 	// disturbedTime is the least length of a turn beside other work.
 	disturbedTime = 10 * time.Second
 )
@@ -55,7 +59,8 @@ func alone(what string) load {
 	turn := func(length time.Duration) work {
 		return func(ctx context.Context, c *cluster) error { return c.last(ctx, what, flow{length: length}, "") }
 	}
-	return load{name: "alone", turn: turn(time.Minute), limit: turn(time.Minute), short: turn(3 * time.Second)}
+	return load{name: "alone", turn: turn(lastingTime), limit: turn(disturbedTime), short: turn(2 * time.Second),
+		long: true}
 }
 
 // last completes a flow, and measures it in a new topic.
@@ -67,17 +72,8 @@ func (c *cluster) last(ctx context.Context, what string, f flow, setting string)
 	f.perSecond = cmp.Or(f.perSecond, lastingRate/len(f.values[0])/c.layout.brokers)
 	segment := lastingSegment / c.layout.brokers
 	syscall.Sync() // what earlier work has left
-	if c.isLimit {
-		latencies, err := c.appendPlainly(ctx, f, int64(segment))
-		if err == nil {
-			c.addCourse(what, latencies, f.perSecond)
-		}
-		return err
-	}
-	setting += fmt.Sprintf(" segment.bytes=%d retention.bytes=%d", segment, segment/2)
-	return c.withTopic(ctx, topicSpec{partitions: lastingPartitions, setting: setting}, func(topic string) error {
-		f.topic = topic
-		u, latencies, err := c.stream(ctx, f)
+	measure := func(stream func(context.Context, flow) (usage, []float64, error)) error {
+		u, latencies, err := stream(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -86,6 +82,14 @@ func (c *cluster) last(ctx context.Context, what string, f flow, setting string)
 		}
 		c.addCourse(what, latencies, f.perSecond)
 		return nil
+	}
+	if c.isLimit {
+		return measure(c.streamPlainly)
+	}
+	setting += fmt.Sprintf(" segment.bytes=%d retention.bytes=%d", segment, segment/2)
+	return c.withTopic(ctx, topicSpec{partitions: lastingPartitions, setting: setting}, func(topic string) error {
+		f.topic = topic
+		return measure(c.stream)
 	})
 }
 

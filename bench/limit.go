@@ -27,10 +27,10 @@ type limitOrder struct {
 	Job limitJob
 	// Bytes is the size of each response of readJob, and of each batch or message of the other jobs.
 	Bytes int32
-	// A request of appendJob has Batches with the Codec. They go to one of the Files after the other.
-	Batches, Files int32
-	Codec          record.Codec
-	Sync           bool // of publishJob: a message is confirmed and passed on when it is durable
+	// A request of appendJob has Batches with the Codec.
+	Batches int32
+	Codec   record.Codec
+	Copies  int32 // of each append: one for each replica
 }
 
 type limitJob int8
@@ -42,7 +42,8 @@ const (
 	pollJob
 )
 
-const limitFile = storedTopic + "-0/records.log"
+// The limit reads limitFile, and appends to limitLog.
+const limitFile, limitLog = storedTopic + "-0/records.log", "appended.log"
 
 func (c *cluster) startLimit(ctx context.Context) error {
 	b := &broker{id: 1, addr: fmt.Sprint(loopback, ":", c.port+1), dir: c.dir, data: c.dir}
@@ -52,8 +53,8 @@ func (c *cluster) startLimit(ctx context.Context) error {
 }
 
 func serveLimit(dir, firstPort, key string) error {
-	path := filepath.Join(dir, limitFile)
-	if err := writeLimitFile(path); err != nil {
+	log, err := openSyncedLog(filepath.Join(dir, limitLog))
+	if err != nil {
 		return err
 	}
 	cert, err := tls.LoadX509KeyPair(key, key)
@@ -69,7 +70,8 @@ func serveLimit(dir, firstPort, key string) error {
 	if err != nil {
 		return err
 	}
-	failed, server := make(chan error), &limitServer{dir: dir}
+	failed, server := make(chan error), &limitServer{dir: dir, log: log}
+	go func() { failed <- log.confirmAfter(log.sync) }()
 	for _, l := range []net.Listener{plain, secure} {
 		go func() {
 			for {
@@ -104,6 +106,7 @@ func writeLimitFile(path string) error {
 
 type limitServer struct {
 	dir   string
+	log   *syncedLog
 	topic plainTopic
 }
 
@@ -114,11 +117,13 @@ func (s *limitServer) serve(conn net.Conn) error {
 	if err := binary.Read(in, binary.BigEndian, &order); err != nil {
 		return err
 	}
+	// After a failed write, the next read fails, too.
+	a := &appender{log: s.log, copies: order.Copies, confirm: func(n int) { _, _ = conn.Write(make([]byte, n)) }}
 	switch order.Job {
 	case appendJob:
-		return serveAppends(conn, in, s.dir, order)
+		return serveAppends(in, a, order)
 	case publishJob:
-		return s.topic.servePublisher(conn, in, s.dir, order)
+		return s.topic.servePublisher(in, a, order)
 	case pollJob:
 		return s.topic.servePolls(conn, in)
 	}
@@ -151,6 +156,7 @@ func (c *cluster) dialLimit(ctx context.Context, r route, moved *atomic.Int64, o
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	order.Copies = int32(c.layout.brokers)
 	return conn, binary.Write(conn, binary.BigEndian, order)
 }
 

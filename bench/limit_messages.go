@@ -8,68 +8,35 @@ import (
 	"context"
 	"io"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 )
 
-// A plainTopic is the limit of steady messages, for one producer and one consumer. It appends each message to a file,
-// confirms it, and sends it from memory in response to the consumer's next poll.
+// A plainTopic is the limit of steady messages, for one producer and one consumer. It appends each message to the log.
+// Once that is durable, it confirms it, and sends it from memory in response to the consumer's next poll.
 type plainTopic struct {
 	mu       sync.Mutex
 	unsent   []byte
 	consumer net.Conn // nil unless a poll waits
 }
 
-func (t *plainTopic) servePublisher(conn net.Conn, in io.Reader, dir string, order limitOrder) error {
-	f, err := os.CreateTemp(dir, "")
-	if err != nil {
-		return err
+func (t *plainTopic) servePublisher(in io.Reader, a *appender, order limitOrder) error {
+	message, acknowledge := make([]byte, order.Bytes), a.confirm
+	a.confirm = func(n int) {
+		acknowledge(n)
+		_ = t.change(func() { t.unsent = append(t.unsent, make([]byte, n*len(message))...) }) // the consumer notices
 	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	message := make([]byte, order.Bytes)
-	confirm := func(messages int) error {
-		_, err := conn.Write(make([]byte, messages))
-		return cmp.Or(err, t.change(func() { t.unsent = append(t.unsent, make([]byte, messages*len(message))...) }))
-	}
-	unsynced := make(chan struct{}, 1<<16)
-	var syncing errgroup.Group
-	syncing.Go(func() error {
-		defer conn.Close()
-		for range unsynced {
-			others := len(unsynced) // they share the sync
-			for range others {
-				<-unsynced
-			}
-			if err := unix.Fdatasync(int(f.Fd())); err != nil {
-				return err
-			}
-			if err := confirm(1 + others); err != nil {
-				return err
-			}
+	for {
+		if _, err := io.ReadFull(in, message); err != nil {
+			return err
 		}
-		return nil
-	})
-	for err == nil {
-		if _, err = io.ReadFull(in, message); err != nil {
-			break
-		}
-		if _, err = f.Write(message); err != nil {
-			break
-		}
-		if order.Sync {
-			unsynced <- struct{}{}
-		} else {
-			err = confirm(1)
+		if err := a.append(message); err != nil {
+			return err
 		}
 	}
-	close(unsynced)
-	return cmp.Or(syncing.Wait(), err)
 }
 
 func (t *plainTopic) servePolls(conn net.Conn, in *bufio.Reader) error {
@@ -98,7 +65,7 @@ func (t *plainTopic) change(f func()) error {
 
 // streamPlainly is the limit of stream.
 func (c *cluster) streamPlainly(ctx context.Context, f flow) (usage, []float64, error) {
-	order := limitOrder{Job: publishJob, Bytes: int32(len(f.values[0])), Sync: f.topic == flushedTopic}
+	order := limitOrder{Job: publishJob, Bytes: int32(len(f.values[0]))}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	producer, err := c.dialLimit(ctx, f.route, new(atomic.Int64), order)

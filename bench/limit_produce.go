@@ -4,12 +4,11 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
 	"net"
-	"os"
+	"slices"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,36 +16,21 @@ import (
 	"klamm/internal/protocol/record"
 )
 
-// serveAppends is the limit of a produce or a commit. It decompresses each batch, appends it to a file that it writes
-// back steadily, and responds. It checks nothing.
-func serveAppends(conn net.Conn, in io.Reader, dir string, order limitOrder) error {
-	dir, err := os.MkdirTemp(dir, "")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	logs, closeLogs := newPlainLogs(dir, int(order.Files), gigabyte, func(error) { _ = conn.Close() })
-	defer closeLogs()
-	for i := range logs {
-		if err := logs[i].roll(); err != nil {
-			return err
-		}
-	}
+// serveAppends is the limit of a produce or a commit. It decompresses each batch, and appends the request with one
+// write. It checks nothing.
+func serveAppends(in io.Reader, a *appender, order limitOrder) error {
 	request, content := make([]byte, order.Batches*order.Bytes), []byte(nil)
-	for next := 0; ; {
-		if _, err := io.ReadFull(in, request); err != nil {
-			return err
-		}
-		for at := int32(0); int(at) < len(request); at, next = at+order.Bytes, next+1 {
-			batch := request[at : at+order.Bytes]
-			if order.Codec != record.None {
+	for {
+		_, err := io.ReadFull(in, request)
+		for batch := range slices.Chunk(request, int(order.Bytes)) {
+			if order.Codec != record.None && err == nil {
 				content, err = record.Decompress(content[:0], batch[record.HeaderSize:], order.Codec, 0)
 			}
-			if err := cmp.Or(err, logs[next%len(logs)].append(batch)); err != nil {
-				return err
-			}
 		}
-		if _, err := conn.Write(oneByte); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := a.append(request); err != nil {
 			return err
 		}
 	}
@@ -59,8 +43,7 @@ func (p producing) limit(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	order := limitOrder{Job: appendJob, Bytes: int32(len(batch)), Batches: int32(batches),
-		Files: int32(cmp.Or(p.spread, partitions)), Codec: codec}
+	order := limitOrder{Job: appendJob, Bytes: int32(len(batch)), Batches: int32(batches), Codec: codec}
 	request, response := bytes.Repeat(batch, batches), make([]byte, 1)
 	var acknowledged atomic.Int64
 	return p.measure(ctx, c, &acknowledged, func(ctx context.Context) error {
@@ -91,11 +74,10 @@ func (p producing) batchOf(n int) ([]byte, record.Codec, error) {
 	return append(batch[:record.HeaderSize:record.HeaderSize], packed...), record.Codec(codec), nil
 }
 
-// commitPlainly is the limit of commit. Each client appends as many bytes as the records of n offsets have.
-func (c *cluster) commitPlainly(ctx context.Context, n int32) (usage, error) {
-	const offsetRecordBytes = 90
-	order := limitOrder{Job: appendJob, Bytes: record.HeaderSize + n*offsetRecordBytes, Batches: 1, Files: 1}
-	conns, responses := make([]net.Conn, committers), make([]byte, committers)
+// repeatPlainly is the limit of the waitingClients. Each appends batches whose records have that many bytes.
+func (c *cluster) repeatPlainly(ctx context.Context, bytes int32) (usage, error) {
+	order := limitOrder{Job: appendJob, Bytes: record.HeaderSize + bytes, Batches: 1}
+	conns, responses := make([]net.Conn, waitingClients), make([]byte, waitingClients)
 	for i := range conns {
 		conn, err := c.dialLimit(ctx, direct, new(atomic.Int64), order)
 		if err != nil {
@@ -104,5 +86,5 @@ func (c *cluster) commitPlainly(ctx context.Context, n int32) (usage, error) {
 		conns[i] = conn
 	}
 	request := make([]byte, order.Bytes)
-	return c.repeat(committers, func(i int) error { return exchange(conns[i], request, responses[i:i+1]) })
+	return c.repeat(waitingClients, func(i int) error { return exchange(conns[i], request, responses[i:i+1]) })
 }

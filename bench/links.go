@@ -15,12 +15,9 @@ import (
 // In linkSuite, broker 2 is 20 ms away from its follower.
 var linkSuite = suite{name: "links", layout: layout{brokers: 2, roundTrips: []int{2, 20}, settings: deleteAtOnce}, rounds: 3,
 	systems: []system{klamm, kafka4, klammTuned, kafkaTuned, limit},
-	setUp: func(ctx context.Context, c *cluster) error {
-		return c.fill(ctx, storedTopic, unreplicated, kibEvents(), storedRecords)
-	},
 	loads: []load{
 		consuming{what: "a consumer 20 ms away", route: route{roundTrip: 20}, rate: true}.load("consume-20"),
-		producing{what: "a producer 20 ms away", route: route{roundTrip: 20}, rate: true}.load("produce-20"),
+		producing{what: "a producer 20 ms away", route: route{roundTrip: 20}}.load("produce-20"),
 		following("follow-20", 2, 1),
 	}}
 
@@ -32,6 +29,9 @@ func following(name string, leader, follower int32) load {
 		r := route{roundTrip: c.layout.roundTrips[leader-1]}
 		var u usage
 		if c.isLimit {
+			if err := fillStored(ctx, c); err != nil {
+				return err
+			}
 			u, err = c.transfer(ctx, r, 10<<20) // replica.fetch.response.max.bytes
 		} else {
 			err = c.withTopic(ctx, topicSpec{partitions: 1, replicas: []int32{leader, follower}}, func(topic string) error {

@@ -5,10 +5,12 @@
 //
 //	go run ./bench -page                        all suites of the page
 //	go run ./bench -suites records -loads tls   the loads of one suite whose names match
+//	go run ./bench -only klamm -profile DIR     with a CPU profile of each turn
 //	go run ./bench -only klamm -with OLD        another binary of klamm in place of Kafka
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -23,13 +25,16 @@ import (
 )
 
 // suites are in the order of the page.
-var suites = []suite{recordSuite, lastingSuite, replicatedSuite, secureSuite, linkSuite, startSuite, controlSuite,
-	sizeSuite, handoverSuite, largeSuite, backupSuite, perfTestSuite, zooKeeperSuite, coordinatorSuite}
+var suites = []suite{recordSuite, consumeSuite, lastingSuite, replicatedSuite, secureSuite, linkSuite,
+	startSuite, controlSuite, sizeSuite, handoverSuite, largeSuite, backupSuite, perfTestSuite, zooKeeperSuite,
+	coordinatorSuite}
 
 type options struct {
 	suites, only   string
 	loads          regexp.Regexp
 	rounds         int
+	turn, warmUp   time.Duration
+	profile        string
 	bin, with      string
 	args, dir      string
 	page, keepData bool
@@ -45,6 +50,9 @@ func parseOptions() (o options) {
 	flag.TextVar(&o.loads, "loads", regexp.MustCompile(""), "run only the loads whose names match this `expression`")
 	flag.StringVar(&o.only, "only", "", "measure only these systems, with commas, such as klamm,kafka-4.4")
 	flag.IntVar(&o.rounds, "rounds", 0, "turns of each system, in place of the suite's number")
+	flag.DurationVar(&o.turn, "turn", 0, "the length of a short turn, in place of a second")
+	flag.DurationVar(&o.warmUp, "warm", 0, "the longest warm-up of Kafka for a load, in place of the suite's")
+	flag.StringVar(&o.profile, "profile", "", "write a CPU profile of each turn of klamm to this `directory`")
 	flag.StringVar(&o.bin, "bin", "", "measure this binary of klamm instead of building one")
 	flag.StringVar(&o.with, "with", "", "measure these binaries of klamm as more systems, with commas")
 	flag.StringVar(&o.args, "args", "", "more arguments of klamm serve, with %d for the broker's id")
@@ -96,8 +104,14 @@ func prepare(ctx context.Context, o options) error {
 	if len(o.chosenSuites()) == 0 {
 		return errors.New("-suites, -loads and -only leave nothing to measure")
 	}
-	if o.page && (o.only+o.with+o.args+o.loads.String() != "" || o.rounds > 0) {
-		return errors.New("-page takes whole suites: leave out -only, -with, -args, -loads and -rounds")
+	if o.page && (o.only+o.with+o.args+o.profile+o.loads.String() != "" || o.rounds > 0 || o.turn+o.warmUp > 0) {
+		return errors.New("-page takes whole suites: leave out -only, -with, -args, -profile, -loads, -rounds, " +
+			"-turn and -warm")
+	}
+	if o.profile != "" {
+		if err := os.MkdirAll(o.profile, 0o755); err != nil {
+			return err
+		}
 	}
 	work, err := os.MkdirTemp(o.dir, "klamm-bench")
 	if err != nil {
@@ -120,6 +134,7 @@ func measure(ctx context.Context, o options) error {
 		return err
 	}
 	defer link.Kill()
+	turnTime = cmp.Or(o.turn, turnTime)
 	began := time.Now()
 	var failed error
 	for _, s := range o.chosenSuites() {
@@ -145,8 +160,8 @@ func measure(ctx context.Context, o options) error {
 			fmt.Printf("Do not trust these figures: %v.\n", busy)
 		}
 		if o.page && !s.offPage && err == nil {
-			parts := map[string]string{s.name: table(results), "machine": describeMachine(o.bin)}
-			failed = errors.Join(failed, writePage(parts), writePlot(s.name, results))
+			text := table(results) + "\n" + describeMachine(o.bin)
+			failed = errors.Join(failed, writePage(s.name, text), writePlot(s.name, results))
 		}
 	}
 	return failed

@@ -32,17 +32,15 @@ func withPart(page, name, text string) (string, error) {
 	return page[:from] + "\n" + text + "\n" + page[to:], nil
 }
 
-// writePage replaces parts of the page, and then what it derives from all its tables.
-func writePage(parts map[string]string) error {
+// writePage replaces a part of the page, and then what it derives from all its tables.
+func writePage(name, text string) error {
 	old, err := os.ReadFile(pagePath)
 	if err != nil {
 		return err
 	}
-	page := string(old)
-	for name, text := range parts {
-		if page, err = withPart(page, name, text); err != nil {
-			return err
-		}
+	page, err := withPart(string(old), name, text)
+	if err != nil {
+		return err
 	}
 	if page, err = withPart(page, "not ahead", notAhead(ratiosOf(page))); err != nil {
 		return err
@@ -53,13 +51,13 @@ func writePage(parts map[string]string) error {
 	return errors.Join(os.WriteFile(pagePath, []byte(page), 0o644), os.WriteFile(picturePath, picture(ratiosOf(page)), 0o644))
 }
 
-// A ratio is a row that compares klamm with Kafka.
+// A ratio is a row that compares klamm with Kafka's default.
 type ratio struct {
 	section, name string
 	value         float64
 }
 
-var ratioRow = regexp.MustCompile(`^\| ([^|]+), [^|,]+ \|.*\| \*\*([0-9.]+)\*\* \|`)
+var ratioRow = regexp.MustCompile(`^\| ([^|]+), [^|,]+ \|[^|]*\|[^|]*\| \*\*([0-9.]+)\*\* \|`)
 
 func ratiosOf(page string) (all []ratio) {
 	if from, to, err := part(page, "summary"); err == nil { // it repeats other rows
@@ -97,7 +95,7 @@ var mainRows = [][3]string{
 	{"replicated", "20 MB/s: p99, ms", "the same with three replicas at 20 MB/s, ms"},
 	{"records", "produce 1 KiB: CPU per KiB, µs", "CPU to produce a record of 1 KiB, µs"},
 	{"records", "produce 1 KiB with lz4: CPU per record, µs", "the same with lz4, µs"},
-	{"records", "consume: CPU per KiB, µs", "CPU to consume 1 KiB, µs"},
+	{"consume", "consume: CPU per KiB, µs", "CPU to consume 1 KiB, µs"},
 	{"records", "5,000 messages a second: CPU per message, µs", "CPU for a single message and its consumer, µs"},
 	{"records", "RSS after these loads, MiB", "memory after load, MiB"},
 	{"start", "start, until a record is acknowledged, ms", "start, until a record is acknowledged, ms"},
@@ -107,15 +105,24 @@ var mainRows = [][3]string{
 
 // summary returns a table with the medians of mainRows.
 func summary(page string) string {
-	text := "|  | klamm | Kafka 4.4 | ratio |\n| --- | --: | --: | --: |\n"
+	text := "|  | klamm | Kafka 4.4 | ratio | Kafka with syncs | ratio |\n| --- | --: | --: | --: | --: | --: |\n"
 	for _, r := range mainRows {
 		from, to, _ := part(page, r[0])
 		_, row, found := strings.Cut(page[from:to], "\n| "+r[1]+" | ")
 		if !found { // the test of the page reports that
 			continue
 		}
-		cells := strings.SplitN(row, " |", 4)
-		text += fmt.Sprintf("| %s | %s | %s |%s |\n", r[2], strings.Fields(cells[0])[0], strings.Fields(cells[1])[0], cells[2])
+		row, _, _ = strings.Cut(row, "\n")
+		cells := make([]string, 5)
+		for i, cell := range strings.SplitN(row, "|", len(cells)+1) {
+			if words := strings.Fields(cell); i < len(cells) && len(words) > 0 {
+				cells[i] = words[0]
+			}
+		}
+		if !strings.HasPrefix(cells[4], "**") { // the table has other columns there
+			clear(cells[3:])
+		}
+		text += fmt.Sprintf("| %s | %s |\n", r[2], strings.Join(cells, " | "))
 	}
 	return text
 }

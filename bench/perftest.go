@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// perfTestSuite checks the first rows of recordSuite with Kafka's own load programs.
+// perfTestSuite checks the first rows of recordSuite and consumeSuite with Kafka's own load programs.
 var perfTestSuite = suite{name: "perf-test", layout: recordSuite.layout, systems: []system{klamm, kafka4}, rounds: 3,
-	offPage: true, setUp: setUpRecords,
+	offPage: true, setUp: addUser,
 	loads: []load{
 		{name: "produce", turn: producerPerfTest("produce 1 KiB", direct)},
 		{name: "produce-tls", turn: producerPerfTest("produce 1 KiB over TLS", secured)},
@@ -36,6 +36,9 @@ func producerPerfTest(what string, r route) work {
 
 func consumerPerfTest(what string, r route) work {
 	return func(ctx context.Context, c *cluster) error {
+		if err := fillStored(ctx, c); err != nil {
+			return err
+		}
 		return c.perfTest(ctx, what, r, storedRecords, "ConsumerPerformance", "--topic", storedTopic, "--group", c.newName())
 	}
 }

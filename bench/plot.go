@@ -31,7 +31,7 @@ const (
 	panelHeight, decade, decades            = 176, 30, 4
 )
 
-var plotColours = []string{"#0b6e4f", "#b3541e", "#999"}
+var plotColours = []string{"#0b6e4f", "#b3541e", "#3b6fb6", "#999"}
 
 // plot draws a panel for each load, with a line for each turn of each system, in SVG.
 func plot(columns []*results) []byte {
@@ -45,7 +45,7 @@ func plot(columns []*results) []byte {
 	beginSVG(&b, plotWidth, plotTop+len(loads)*panelHeight, "The p99 of each second, with a line for each turn")
 	for i, r := range columns {
 		fmt.Fprintf(&b, `<text x="%d" y="24" fill="%s" font-weight="bold">━ %s</text>`+"\n",
-			plotRight-100*(len(columns)-i), plotColours[i], html.EscapeString(r.heading))
+			plotRight-110*(len(columns)-i), plotColours[i], html.EscapeString(r.heading))
 	}
 	for i, what := range loads {
 		drawPanel(&b, plotTop+i*panelHeight, what, columns)

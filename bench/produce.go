@@ -6,23 +6,21 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // producing is one producer at full speed.
 type producing struct {
-	what        string
-	route       route
-	codec       kgo.CompressionCodec
-	small, rate bool
-	spread      int // the number of partitions, if there are more than usual
+	what   string
+	route  route
+	codec  kgo.CompressionCodec
+	small  bool
+	spread int // the number of partitions, if there are more than usual
 
 	sent *sentRequests // to klamm, whose turn comes before the first one of the limit
 }
@@ -50,9 +48,10 @@ func (p producing) turn(ctx context.Context, c *cluster) error {
 		}
 		a := c.app(p.route, kgo.ProducerBatchCompression(p.codec), kgo.WithHooks(sent))
 		defer a.Close()
-		return p.measure(ctx, c, &a.acknowledged, func(ctx context.Context) error {
+		err := p.measure(ctx, c, &a.acknowledged, func(ctx context.Context) error {
 			return a.produce(ctx, topic, p.values(), math.MaxInt)
 		})
+		return errors.Join(err, a.Flush(ctx)) // no request may reach into the next turn
 	}
 	switch {
 	case p.route.roundTrip > 0:
@@ -61,9 +60,8 @@ func (p producing) turn(ctx context.Context, c *cluster) error {
 		return c.withTopic(ctx, topicSpec{partitions: cmp.Or(p.spread, partitions)}, measure)
 	}
 	// All turns share the topic, because the creation of so many partitions would take longer than a turn.
-	topic := fmt.Sprint(appPrefix, "spread-", p.spread)
-	err := c.createWritten(ctx, topicSpec{partitions: p.spread}, topic)
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+	topic, err := c.sharedTopic(ctx, p.spread)
+	if err != nil {
 		return err
 	}
 	return measure(topic)
@@ -71,16 +69,14 @@ func (p producing) turn(ctx context.Context, c *cluster) error {
 
 // measure adds the figures of work that counts its records.
 func (p producing) measure(ctx context.Context, c *cluster, records *atomic.Int64, work func(context.Context) error) error {
-	if p.rate && !p.small {
+	if !p.small && p.codec == kgo.NoCompression() {
 		u, err := c.during(ctx, p.route, func() int64 { return kib * records.Load() }, work)
 		c.addBytes(p.what, p.route, true, u)
 		return err
 	}
 	u, err := c.during(ctx, p.route, records.Load, work)
 	c.add(p.what+": CPU per record", "µs", u.microsEach())
-	if p.rate {
-		c.add(p.what+": rate", "MB/s", float64(len(p.values()[0]))*u.perSecond()/1e6)
-	}
+	c.add(p.what+": rate", "MB/s", float64(len(p.values()[0]))*u.perSecond()/1e6)
 	return err
 }
 

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -18,24 +17,37 @@ import (
 // In the loads of this file, the work for each request counts more than the bytes.
 
 // steady produces messages of 100 bytes at a fixed rate and without linger, while a consumer reads them.
-func steady(name, what, topic string) load {
+func steady(name, what string, partitions int) load {
 	turn := func(ctx context.Context, c *cluster) error {
-		stream := c.stream
-		if c.isLimit {
-			stream = c.streamPlainly
-		}
-		u, latencies, err := stream(ctx, flow{topic: topic, values: smallEvents(), perSecond: 5000})
-		if err != nil {
-			return err
-		}
-		c.add(what+": CPU per message", "µs", u.microsEach())
-		c.addLatency(what, latencies)
-		return nil
-	}
-	if topic == wideFlushedTopic { // the limit has one file
-		return load{name: name, turn: turn}
+		return c.addSteady(ctx, what+": CPU per message", what, partitions, flow{values: smallEvents(), perSecond: 5000})
 	}
 	return load{name: name, turn: turn, limit: turn}
+}
+
+// ordinary is what many applications do: a modest rate, compression, the linger of Java's producer, and several
+// consumers that each read all records.
+var ordinary = load{name: "ordinary", turn: func(ctx context.Context, c *cluster) error {
+	const what = "the ordinary load"
+	return c.addSteady(ctx, what+": CPU per record", what, 12, flow{values: kibEvents(), perSecond: 2000,
+		length: 2 * turnTime, codec: kgo.Lz4Compression(), linger: 5 * time.Millisecond, consumers: 3})
+}}
+
+// addSteady measures a flow in a shared topic. cpu is the name of its first figure.
+func (c *cluster) addSteady(ctx context.Context, cpu, what string, partitions int, f flow) (err error) {
+	stream := c.streamPlainly
+	if !c.isLimit {
+		stream = c.stream
+		if f.topic, err = c.sharedTopic(ctx, partitions); err != nil {
+			return err
+		}
+	}
+	u, latencies, err := stream(ctx, f)
+	if err != nil {
+		return err
+	}
+	c.add(cpu, "µs", u.microsEach())
+	c.addLatency(what, latencies)
+	return nil
 }
 
 func (c *cluster) addLatency(what string, latencies []float64) {
@@ -47,7 +59,8 @@ func (c *cluster) addLatency(what string, latencies []float64) {
 // rate, or else it would take more of the cores from the faster system.
 func besideDiskReads(ctx context.Context, c *cluster) error {
 	const bytesPerSecond = 100e6
-	if err := c.evictStored(); err != nil {
+	topic, err := c.sharedTopic(ctx, 3)
+	if err := errors.Join(err, fillStored(ctx, c), c.evictStored()); err != nil {
 		return err
 	}
 	reader := c.app(direct, kgo.ConsumeTopics(storedTopic))
@@ -62,7 +75,7 @@ func besideDiskReads(ctx context.Context, c *cluster) error {
 			time.Sleep(time.Until(began.Add(time.Duration(reader.moved.Load()) * time.Second / bytesPerSecond)))
 		}
 	})
-	_, latencies, err := c.stream(ctx, flow{topic: steadyTopic, values: smallEvents(), perSecond: 1000})
+	_, latencies, err := c.stream(ctx, flow{topic: topic, values: smallEvents(), perSecond: 1000})
 	stop()
 	if readErr := read.Wait(); !errors.Is(readErr, context.Canceled) || err != nil {
 		return errors.Join(err, readErr)
@@ -97,24 +110,63 @@ func (c *cluster) repeat(n int, do func(client int) error) (usage, error) {
 	return stop(), err
 }
 
-const committers = 30
+// addRepeated adds the figures of repeat.
+func (c *cluster) addRepeated(what, things string, u usage) {
+	c.add(what+": CPU", "µs", u.microsEach())
+	c.add(what+": rate", things+"/s", u.perSecond())
+}
 
-// commits lets each of the committers commit the offsets of n partitions for its own group.
-func commits(what string, n int32) load {
-	turn := func(ctx context.Context, c *cluster) error {
-		commit := c.commit
+// waitingClients is the number of producers or committers that each wait for their response.
+const waitingClients = 30
+
+// waiting lets each of the waitingClients produce one message of 100 bytes after the other.
+var waiting = repeated("waiting", "30 producers that wait for each response", "records", 100, produceOneByOne)
+
+// commits lets each of the waitingClients commit the offsets of n partitions for its own group.
+func commits(name, what string, n int32) load {
+	const offsetRecordBytes = 90
+	return repeated(name, what, "commits", n*offsetRecordBytes, func(ctx context.Context, c *cluster) (usage, error) {
+		return c.commit(ctx, n)
+	})
+}
+
+// repeated returns a load of the waitingClients. For each request, the limit appends a batch with that many bytes.
+func repeated(name, what, things string, bytes int32, run func(context.Context, *cluster) (usage, error)) load {
+	turn := func(ctx context.Context, c *cluster) (err error) {
+		var u usage
 		if c.isLimit {
-			commit = c.commitPlainly
+			u, err = c.repeatPlainly(ctx, bytes)
+		} else {
+			u, err = run(ctx, c)
 		}
-		u, err := commit(ctx, n)
-		c.add(what+": CPU", "µs", u.microsEach())
+		c.addRepeated(what, things, u)
 		return err
 	}
-	return load{name: fmt.Sprint("commit-", n), turn: turn, limit: turn}
+	return load{name: name, turn: turn, limit: turn}
+}
+
+func produceOneByOne(ctx context.Context, c *cluster) (usage, error) {
+	topic, err := c.sharedTopic(ctx, partitions)
+	if err != nil {
+		return usage{}, err
+	}
+	producers := make([]*app, waitingClients)
+	for i := range producers {
+		producers[i] = c.app(direct, kgo.ProducerLinger(0))
+		defer producers[i].Close()
+	}
+	var sent atomic.Int64
+	return c.repeat(len(producers), func(i int) error {
+		return producers[i].ProduceSync(ctx, event(topic, smallEvents(), int(sent.Add(1)))).FirstErr()
+	})
 }
 
 func (c *cluster) commit(ctx context.Context, n int32) (usage, error) {
-	groups := numbered("committing", committers)
+	wide, err := c.sharedTopic(ctx, 100)
+	if err != nil {
+		return usage{}, err
+	}
+	groups := numbered("committing", waitingClients)
 	var clients []*kgo.Client
 	for range groups {
 		cl, err := rawClient(c.seed(direct))
@@ -126,7 +178,7 @@ func (c *cluster) commit(ctx context.Context, n int32) (usage, error) {
 	}
 	var offset atomic.Int64
 	return c.repeat(len(groups), func(i int) error {
-		topic, at := kmsg.OffsetCommitRequestTopic{Topic: wideTopic}, offset.Add(1)
+		topic, at := kmsg.OffsetCommitRequestTopic{Topic: wide}, offset.Add(1)
 		for p := range n {
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: at})
 		}

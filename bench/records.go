@@ -4,7 +4,7 @@ package main
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -13,63 +13,81 @@ import (
 
 // The topics that loads share.
 const (
-	storedTopic      = appPrefix + "stored" // has storedRecords
-	smallTopic       = appPrefix + "small"  // has a quarter of them, in batches of smallFetch
-	steadyTopic      = appPrefix + "steady"
-	flushedTopic     = appPrefix + "flushed"
-	wideFlushedTopic = appPrefix + "wide-flushed"
-	wideTopic        = appPrefix + "wide"
-	transactedTopic  = appPrefix + "transacted"
+	storedTopic = appPrefix + "stored" // has storedRecords
+	smallTopic  = appPrefix + "small"  // has a quarter of them, in batches of smallFetch
+	wideTopic   = appPrefix + "wide"
 
 	partitions, storedRecords = 6, 750_000
 	usualFetch, smallFetch    = partitions << 20, 16 << 10
 )
 
-var recordSuite = suite{name: "records", layout: layout{brokers: 1, tls: true, settings: deleteAtOnce}, rounds: 5,
-	systems: []system{klamm, kafka4, limit}, setUp: setUpRecords,
+// The loads that several suites have.
+var (
+	produceKiB   = producing{what: "produce 1 KiB"}
+	produceLZ4   = producing{what: "produce 1 KiB with lz4", codec: kgo.Lz4Compression()}
+	produce100   = producing{what: "produce 100 B to 100 partitions", small: true, spread: 100}
+	produce2000  = producing{what: "produce 100 B to 2,000 partitions", small: true, spread: 2000}
+	steady5000   = steady("steady-5000", "5,000 messages a second", 3)
+	commitOffset = commits("commit-1", "commit 1 offset", 1)
+	memory       = load{name: "memory", turn: memoryAfterLoads, cold: true, syncs: defaults}
+)
+
+// recordSuite has the producers and the commits of one broker.
+var recordSuite = suite{name: "records", layout: layout{brokers: 1, tls: true, settings: deleteAtOnce}, rounds: 3,
+	systems: []system{klamm, kafka4, kafkaSynced, limit}, setUp: addUser,
 	loads: []load{
-		producing{what: "produce 1 KiB", rate: true}.load("produce"),
-		producing{what: "produce 100 B", small: true, rate: true}.load("produce-small"),
-		producing{what: "produce 100 B to 100 partitions", small: true, spread: 100}.load("produce-100"),
-		producing{what: "produce 1 KiB with lz4", codec: kgo.Lz4Compression()}.load("produce-lz4"),
+		produceKiB.load("produce"),
+		producing{what: "without syncs, produce 1 KiB"}.load("unsynced-produce").withoutSyncs(),
+		producing{what: "produce 100 B", small: true}.load("produce-small"),
+		produce100.load("produce-100"),
+		produceLZ4.load("produce-lz4"),
 		producing{what: "produce 1 KiB with zstd", codec: kgo.ZstdCompression()}.load("produce-zstd"),
-		producing{what: "produce 1 KiB over TLS", route: secured, rate: true}.load("produce-tls"),
+		producing{what: "produce 1 KiB over TLS", route: secured}.load("produce-tls"),
+		waiting,
+		steady5000,
+		steady("unsynced-steady", "without syncs, 5,000 messages a second", 3).withoutSyncs(),
+		steady("steady-wide", "5,000 messages a second to 100 partitions", 100),
+		{name: "steady-beside-disk", turn: besideDiskReads},
+		commitOffset,
+		commits("unsynced-commit", "without syncs, commit 1 offset", 1).withoutSyncs(),
+		commits("commit-100", "commit 100 offsets", 100),
+		{name: "transactions", turn: transactions},
+		memory,
+		produce2000.load("produce-2000"), // last, because its partitions stay
+	}}
+
+var consumeSuite = suite{name: "consume", layout: recordSuite.layout, rounds: 5,
+	systems: []system{klamm, kafka4, limit}, setUp: addUser,
+	loads: []load{
 		consuming{what: "consume", rate: true}.load("consume"),
 		consuming{what: "consume in fetches of 16 KiB", small: true}.load("consume-small"),
 		consuming{what: "consume over TLS", route: secured, rate: true}.load("consume-tls"),
 		consuming{what: "consume from disk", cold: true, rate: true}.load("consume-cold"),
-		steady("steady-5000", "5,000 messages a second", steadyTopic),
-		steady("steady-fsync", "5,000 messages a second with fsync", flushedTopic),
-		steady("steady-fsync-wide", "fsync in 100 partitions", wideFlushedTopic),
-		{name: "steady-beside-disk", turn: besideDiskReads},
-		commits("commit 1 offset", 1),
-		commits("commit 100 offsets", 100),
-		{name: "transactions", turn: transactions(direct)},
-		{name: "memory", turn: memoryAfterLoads, cold: true},
-		// This comes last, because its partitions stay.
-		producing{what: "produce 100 B to 2,000 partitions", small: true, spread: 2000}.load("produce-2000"),
 	}}
 
 // largeBuffers is for replication, which would stall as on no real network: Kafka's receive buffers hold about one
 // packet of loopback.
 var largeBuffers = []string{"socket.receive.buffer.bytes=-1", "replica.socket.receive.buffer.bytes=-1"}
 
-var secureSuite = suite{name: "secure", systems: []system{klamm, kafka4}, rounds: 5, warmUp: warmUpOfThree,
+var secureSuite = suite{name: "secure", systems: []system{klamm, kafka4, kafkaSynced}, rounds: 3, warmUp: warmUpOfThree,
 	layout: layout{brokers: 3, tls: true, acls: true, settings: slices.Concat(largeBuffers, deleteAtOnce)},
-	setUp:  func(ctx context.Context, c *cluster) error { return c.addUser(ctx) },
-	loads: []load{
-		producing{what: "produce 1 KiB", route: secured, rate: true}.load("produce"),
-		{name: "memory", turn: memoryAfterLoads, cold: true},
-	}}
+	setUp:  addUser,
+	loads:  []load{producing{what: "produce 1 KiB", route: secured}.load("produce"), memory}}
 
-func setUpRecords(ctx context.Context, c *cluster) error {
-	return errors.Join(c.addUser(ctx),
-		c.createWritten(ctx, topicSpec{partitions: 3}, steadyTopic, transactedTopic),
-		c.fill(ctx, storedTopic, topicSpec{partitions: partitions}, kibEvents(), storedRecords),
-		c.create(ctx, topicSpec{partitions: 100}, wideTopic),
-		c.createWritten(ctx, topicSpec{partitions: 1, setting: "flush.messages=1"}, flushedTopic),
-		c.createWritten(ctx, topicSpec{partitions: 100, setting: "flush.messages=1"}, wideFlushedTopic),
-		c.fill(ctx, smallTopic, topicSpec{partitions: 1}, kibEvents(), storedRecords/4, kgo.ProducerBatchMaxBytes(smallFetch)))
+// sharedTopic returns a topic that stays for all turns.
+func (c *cluster) sharedTopic(ctx context.Context, partitions int) (string, error) {
+	topic := fmt.Sprint(appPrefix, "shared-", partitions)
+	return topic, c.once(topic, func() error { return c.createWritten(ctx, topicSpec{partitions: partitions}, topic) })
+}
+
+// fillStored provides storedTopic, with all partitions on the first broker.
+func fillStored(ctx context.Context, c *cluster) error {
+	return c.once(storedTopic, func() error {
+		if c.isLimit {
+			return writeLimitFile(filepath.Join(c.dir, limitFile))
+		}
+		return c.fill(ctx, storedTopic, unreplicated, kibEvents(), storedRecords)
+	})
 }
 
 // fill creates a topic with n records.
@@ -110,6 +128,16 @@ func (r consuming) turn(ctx context.Context, c *cluster) (err error) {
 	topic, records, fetch := storedTopic, storedRecords, int32(usualFetch)
 	if r.small {
 		topic, records, fetch = smallTopic, storedRecords/4, smallFetch
+	}
+	if r.small && !c.isLimit {
+		err = c.once(topic, func() error {
+			return c.fill(ctx, topic, topicSpec{partitions: 1}, kibEvents(), records, kgo.ProducerBatchMaxBytes(fetch))
+		})
+	} else {
+		err = fillStored(ctx, c)
+	}
+	if err != nil {
+		return err
 	}
 	if r.cold {
 		if err := c.evictStored(); err != nil {

@@ -38,116 +38,148 @@ type load struct {
 	limit work // the turn of the machine's limit; nil for none
 	short work // replaces the turn in the warm-up; nil if the turn is short enough
 	cold  bool // it has no warm-up, because it restarts brokers, has that of an earlier load, or Kafka lacks it
+	long  bool // it has one turn, whatever the suite's number
+	syncs syncing
 }
 
+// syncing says which settings of flush.messages a load compares.
+type syncing int
+
 const (
-	turnTime      = time.Second // of loads that can go on for ever
+	eitherWay syncing = iota // klamm's default with Kafka's, and with Kafka that syncs
+	defaults                 // only the two defaults
+	noSyncs                  // klamm without syncs with Kafka's default
+)
+
+// withoutSyncs returns a load in which klamm does the same work as Kafka's default.
+func (l load) withoutSyncs() load {
+	l.syncs = noSyncs
+	return l
+}
+
+// turnTime is for loads that can go on for ever.
+var turnTime = time.Second
+
+const (
 	turnTimeout   = 15 * time.Minute
-	warmUpMax     = 90 * time.Second
-	warmUpOfThree = 3 * time.Minute // the compilers of three JVMs share the cores
+	warmUpMax     = time.Minute
+	warmUpOfThree = 2 * time.Minute // the compilers of three JVMs share the cores
 )
 
 // run returns the results so far, also after an error.
 func (s suite) run(ctx context.Context, o options) (all []*results, err error) {
+	columns := columnsOf(o, s)
 	var clusters []*cluster
+	for _, col := range columns {
+		all = append(all, col.results)
+		if !col.isGuest {
+			clusters = append(clusters, col.on)
+		}
+	}
 	defer func() {
 		for _, c := range clusters {
 			c.remove()
 		}
 		syscall.Sync()
 	}()
-	for _, sys := range o.systemsOf(s) {
-		c := newCluster(o, sys, s.layout)
-		clusters, all = append(clusters, c), append(all, c.results)
+	for _, c := range clusters {
 		if s.fresh {
-			continue
+			break
 		}
 		if err := c.start(ctx); err != nil {
 			return all, err
 		}
-		if s.setUp == nil || sys.isLimit {
+		if s.setUp == nil || c.isLimit {
 			continue
 		}
 		if err := c.do(ctx, s.setUp); err != nil {
 			return all, err
 		}
 	}
-	syscall.Sync()
-	if o.rounds > 0 {
-		s.rounds = o.rounds
-	}
+	s.warmUp = cmp.Or(o.warmUp, s.warmUp, warmUpMax)
 	for _, l := range s.loads {
 		if !o.loads.MatchString(l.name) || ctx.Err() != nil {
 			continue
 		}
-		if failed := s.measure(ctx, l, clusters); failed != nil {
+		order := slices.DeleteFunc(slices.Clone(columns), func(col column) bool { return !col.has(l) })
+		if failed := s.measure(ctx, l, cmp.Or(o.rounds, s.roundsOf(l)), order, clusters); failed != nil {
 			err = errors.Join(err, fmt.Errorf("load %s: %w", l.name, failed))
 		}
 	}
 	return all, err
 }
 
-// measure warms the clusters up, and lets them take turns. Each round has the opposite order of the one before.
-func (s suite) measure(ctx context.Context, l load, clusters []*cluster) error {
-	order := slices.DeleteFunc(slices.Clone(clusters), func(c *cluster) bool { return c.isLimit && l.limit == nil })
-	take := func(c *cluster) error {
+func (s suite) roundsOf(l load) int {
+	if l.long {
+		return 1
+	}
+	return s.rounds
+}
+
+// measure warms the columns up, and lets them take turns. Each round has the opposite order of the one before.
+func (s suite) measure(ctx context.Context, l load, rounds int, order []column, clusters []*cluster) error {
+	take := func(col column, name string) error {
 		if s.fresh {
-			defer c.remove()
-			if err := c.start(ctx); err != nil {
+			defer col.on.remove()
+			if err := col.on.start(ctx); err != nil {
 				return err
 			}
 		}
-		if c.isLimit {
-			return c.do(ctx, l.limit)
-		}
-		return c.do(ctx, l.turn)
+		col.on.turnName = name
+		defer func() { col.on.turnName = "" }()
+		return col.take(ctx, l, col.results)
 	}
 	began := time.Now()
-	for _, c := range order {
-		if l.cold || s.fresh {
-			break
-		}
-		practise := take
-		if l.short != nil {
-			practise = func(c *cluster) error { return c.do(ctx, l.short) }
-		}
-		if err := warmUp(c, cmp.Or(s.warmUp, warmUpMax), practise); err != nil {
-			return err
+	// A guest comes before its host, whose warm-up then includes the compilation of the code that syncs.
+	for _, guests := range []bool{true, false} {
+		for _, col := range order {
+			if l.cold || s.fresh || col.isGuest != guests {
+				continue
+			}
+			if err := col.warmUp(ctx, l, s.warmUp); err != nil {
+				return err
+			}
 		}
 	}
 	warmed := time.Since(began)
-	for range s.rounds {
-		for _, c := range order {
+	for round := range rounds {
+		for _, col := range order {
 			settle(ctx, clusters...)
-			if err := take(c); err != nil {
+			if err := take(col, fmt.Sprint(s.name, "-", l.name, "-", round+1)); err != nil {
 				return err
 			}
 		}
 		slices.Reverse(order)
 	}
-	fmt.Printf("%s/%s took %.0f s, of which %.0f s to warm up\n", s.name, l.name, time.Since(began).Seconds(), warmed.Seconds())
+	fmt.Printf("%s/%s took %.0f s, of which %.0f s to warm up\n", s.name, l.name, time.Since(began).Seconds(),
+		warmed.Seconds())
 	return nil
 }
 
-// warmUp repeats turns that do not count: one, or for Kafka as many as isWarm needs.
-func warmUp(c *cluster, most time.Duration, take func(*cluster) error) error {
-	counted := c.results
-	defer func() { c.results = counted }()
+// warmUp repeats turns that do not count: one, or for Kafka's brokers as many as isWarm needs.
+func (col column) warmUp(ctx context.Context, l load, most time.Duration) error {
+	if l.short != nil {
+		l.turn, l.limit = l.short, l.short
+	}
+	defer func(counted time.Duration) { turnTime = counted }(turnTime)
+	turnTime = min(turnTime, time.Second)
+	c := col.on
 	var turns []warmTurn
 	for began := time.Now(); !isWarm(turns); {
-		c.results = newResults(c.name)
+		r := newResults(col.name)
 		compiled, turnBegan := c.compilerCPU(), time.Now()
-		if err := take(c); err != nil || c.release == "" || len(c.figures) == 0 {
+		if err := col.take(ctx, l, r); err != nil || col.release == "" || col.isGuest || len(r.figures) == 0 {
 			return err
 		}
-		f := c.figures[0]
+		f := r.figures[0]
+		value := median(r.values[f])
 		compiling := share(c.compilerCPU()-compiled, time.Since(turnBegan)) / float64(len(c.brokers))
-		turns = append(turns, warmTurn{f.cost(median(c.values[f])), compiling})
+		turns = append(turns, warmTurn{f.cost(value), compiling})
 		if c.opts.verbose {
-			fmt.Printf("%s warms up: %s %s, compilers %.0f %%\n", c.name, number(median(c.values[f])), f.unit, 100*compiling)
+			fmt.Printf("%s warms up: %s %s, compilers %.0f %%\n", col.name, number(value), f.unit, 100*compiling)
 		}
 		if time.Since(began) > most && !isWarm(turns) {
-			counted.warming = append(counted.warming, c.figures...)
+			col.results.warming = append(col.results.warming, r.figures...)
 			break
 		}
 	}

@@ -23,17 +23,19 @@ type system struct {
 	bin       string // of klamm
 	zooKeeper bool
 	isLimit   bool // see limit.go
+	synced    bool // it has flush.messages=1 in its turns
 	settings  []string
 }
 
 var (
-	klamm      = system{name: "klamm"}
-	klammZK    = system{name: "klamm-zk", zooKeeper: true}
-	kafka4     = system{name: "kafka-4.4", release: "4.4.0"}
-	kafka3     = system{name: "kafka-3.9", release: "3.9.1", zooKeeper: true}
-	limit      = system{name: "limit", isLimit: true}
-	klammTuned = system{name: "klamm-tuned", settings: linkTuning}
-	kafkaTuned = system{name: "kafka-tuned", release: kafka4.release, settings: linkTuning}
+	klamm       = system{name: "klamm"}
+	klammZK     = system{name: "klamm-zk", zooKeeper: true}
+	kafka4      = system{name: "kafka-4.4", release: "4.4.0"}
+	kafkaSynced = system{name: "kafka-synced", release: kafka4.release, synced: true}
+	kafka3      = system{name: "kafka-3.9", release: "3.9.1", zooKeeper: true}
+	limit       = system{name: "limit", isLimit: true}
+	klammTuned  = system{name: "klamm-tuned", settings: linkTuning}
+	kafkaTuned  = system{name: "kafka-tuned", release: kafka4.release, settings: linkTuning}
 )
 
 // linkTuning is what an operator sets for long links.
@@ -61,7 +63,7 @@ func (o options) systemsOf(s suite) (all []system) {
 func install(ctx context.Context, o *options) error {
 	if o.bin == "" {
 		o.bin = filepath.Join(o.dir, "klamm")
-		if _, err := output(ctx, "make", "build", "BINARY="+o.bin); err != nil {
+		if _, err := output(ctx, "go", "build", "-o", o.bin, "./cmd/klamm"); err != nil {
 			return err
 		}
 	}
@@ -133,7 +135,7 @@ type layout struct {
 }
 
 // The ports of a cluster, above its first one. A broker adds its id.
-const plainPort, securePort, brokerPort, quorumPort = 0, 10, 20, 30
+const plainPort, securePort, brokerPort, quorumPort, webPort = 0, 10, 20, 30, 40
 
 // configOf returns the settings of a broker. Later ones replace earlier ones.
 func (c *cluster) configOf(b *broker) []string {
@@ -149,8 +151,6 @@ func (c *cluster) configOf(b *broker) []string {
 	// Leaders stay where they are, because their moves would disturb a measurement.
 	config := []string{"log.dirs=" + b.data, "inter.broker.listener.name=BROKER", "auto.leader.rebalance.enable=false",
 		"advertised.listeners=" + listeners(loopback, peerHost), "auto.create.topics.enable=false"}
-	// This is Kafka's default, so both sides do the same work. The rows with fsync set flush.messages on their topics.
-	config = append(config, "log.flush.interval.messages=9223372036854775807")
 	for _, topic := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic"} {
 		config = append(config, fmt.Sprint(topic, ".replication.factor=", c.layout.brokers))
 	}
@@ -181,6 +181,9 @@ func (c *cluster) configOf(b *broker) []string {
 	}
 	config = append(config, fmt.Sprint(idKey, b.id), "listeners="+own, "web.listen=",
 		"listener.security.protocol.map=PLAIN:PLAINTEXT,"+protocols)
+	if c.isProfiled() {
+		config = append(config, "web.listen="+c.webAddress(b))
+	}
 	return slices.Concat(config, c.securityConfig(), c.layout.settings, c.settings)
 }
 

@@ -56,27 +56,30 @@ func (r *results) cell(f figure) string {
 	return text
 }
 
-// table returns Markdown. The ratio says how many times better the first column is than the second.
+// table returns Markdown. The second column, and that of Kafka with syncs, are followed by a ratio. It says how many
+// times better the first column is.
 func table(columns []*results) string {
 	var b strings.Builder
-	row := func(first, ratio string, cell func(*results) string) {
+	row := func(first string, cell, ratio func(*results) string) {
 		b.WriteString("| " + first)
 		for i, c := range columns {
 			b.WriteString(" | " + cell(c))
-			if i == 1 {
-				b.WriteString(" | " + ratio)
+			if i == 1 || i > 1 && c.heading == kafkaSynced.name {
+				b.WriteString(" | " + ratio(c))
 			}
 		}
 		b.WriteString(" |\n")
 	}
-	row("", "ratio", func(r *results) string { return r.heading })
-	row("---", "--:", func(*results) string { return "--:" })
+	all := func(text string) func(*results) string { return func(*results) string { return text } }
+	row("", func(r *results) string { return r.heading }, all("ratio"))
+	row("---", all("--:"), all("--:"))
 	for _, f := range columns[0].figures {
-		ratio := ""
-		if len(columns) > 1 && columns[1].values[f] != nil {
-			ratio = fmt.Sprintf("**%.1f**", f.cost(median(columns[1].values[f]))/f.cost(median(columns[0].values[f])))
-		}
-		row(f.name+", "+f.unit, ratio, func(r *results) string { return r.cell(f) })
+		row(f.name+", "+f.unit, func(r *results) string { return r.cell(f) }, func(r *results) string {
+			if r.values[f] == nil {
+				return ""
+			}
+			return fmt.Sprintf("**%.1f**", f.cost(median(r.values[f]))/f.cost(median(columns[0].values[f])))
+		})
 	}
 	return b.String()
 }

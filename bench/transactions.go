@@ -18,22 +18,24 @@ import (
 )
 
 // transactions lets 20 producers commit transactions of ten records over three partitions, one after the other.
-func transactions(r route) work {
-	return func(ctx context.Context, c *cluster) error {
-		var producers []*app
-		for _, id := range numbered(appPrefix+"producer", 20) {
-			a := c.app(r, kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-			defer a.Close()
-			producers = append(producers, a)
-		}
-		u, err := c.repeat(len(producers), func(i int) error {
-			a := producers[i]
-			return errors.Join(a.BeginTransaction(), a.produce(ctx, transactedTopic, smallEvents(), 10),
-				a.EndTransaction(ctx, kgo.TryCommit))
-		})
-		c.add("transaction of 10 records: CPU", "µs", u.microsEach())
+func transactions(ctx context.Context, c *cluster) error {
+	topic, err := c.sharedTopic(ctx, 3)
+	if err != nil {
 		return err
 	}
+	var producers []*app
+	for _, id := range numbered(appPrefix+"producer", 20) {
+		a := c.app(direct, kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+		defer a.Close()
+		producers = append(producers, a)
+	}
+	u, err := c.repeat(len(producers), func(i int) error {
+		a := producers[i]
+		return errors.Join(a.BeginTransaction(), a.produce(ctx, topic, smallEvents(), 10),
+			a.EndTransaction(ctx, kgo.TryCommit))
+	})
+	c.addRepeated("transaction of 10 records", "transactions", u)
+	return err
 }
 
 const transactionalIDs = 100_000

@@ -97,10 +97,15 @@ type usage struct {
 
 // meter begins a measurement of the work that count counts. The result ends it.
 func (c *cluster) meter(count func() int64) func() usage {
+	endProfile := c.profile()
 	cpu, n, began := c.cpu(), count(), time.Now()
 	return func() usage {
 		used := c.cpu() - cpu
-		return usage{count() - n, time.Since(began), used}
+		u := usage{count() - n, time.Since(began), used}
+		if err := endProfile(); err != nil {
+			fmt.Println(c.turnName, "has no profile:", err)
+		}
+		return u
 	}
 }
 
