@@ -40,7 +40,10 @@ func (h *Handlers) addOwn() {
 			h.handleSearch(ctx, r)
 		case klammapi.RegistryWorkers:
 			defer r.Work().Pause()() // the registry limits its own work
-			h.answerOwn(ctx, r, registryBodyMax, registryBodyCost)
+			h.answerOwn(ctx, r, registryBodyMax, registryBodyCost, func(bytes int) error {
+				_, err := r.Work().Wait(bytes)
+				return err
+			})
 		case klammapi.RegistryLeaderWorkers:
 			defer r.Work().Pause()()
 			h.answerOwnOfBroker(ctx, r)
@@ -56,18 +59,19 @@ const ownBodyCost = 32
 
 // handleOwn serves klamm's own requests, version 0. The answer has the topics that the client may DESCRIBE.
 func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
-	h.answerOwn(ctx, r, klammapi.BodyMax, ownBodyCost)
+	h.answerOwn(ctx, r, klammapi.BodyMax, ownBodyCost, r.Work().Take)
 }
 
-// answerOwn is handleOwn with the limit and the cost of the body.
-func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, bodyCost int) {
+// answerOwn is handleOwn with the limit and the cost of the body. take reserves memory. It only waits for that if the
+// request has a goroutine of its own, because a worker would delay the requests of other clients.
+func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, bodyCost int, take func(bytes int) error) {
 	req := r.Msg.(*wire.OwnRequest)
 	if len(req.Body) > bodyMax {
 		refuseOwn(r, http.StatusRequestEntityTooLarge, fmt.Sprintf(
 			"the request has %d bytes, and a broker takes at most %d MiB: ask for less at once", len(req.Body), bodyMax>>20))
 		return
 	}
-	if err := r.Work().Take(bodyCost * len(req.Body)); errors.Is(err, budget.ErrTooMuch) {
+	if err := take(bodyCost * len(req.Body)); errors.Is(err, budget.ErrTooMuch) {
 		refuseOwn(r, http.StatusRequestEntityTooLarge, err.Error()+": raise that setting")
 		return
 	} else if err != nil {
@@ -98,7 +102,7 @@ func (h *Handlers) answerOwn(ctx context.Context, r *wire.Request, bodyMax, body
 			return h.allowedQuietly(r, acl.Operation(op), acl.ResourceType(t), name)
 		},
 	})
-	if err := r.Work().Take(max(len(json)-reserved, 0)); err != nil {
+	if err := take(max(len(json)-reserved, 0)); err != nil {
 		refuseOwn(r, http.StatusServiceUnavailable, err.Error())
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -110,6 +111,26 @@ func TestALargeOwnRequestIsCountedOrRefusedWithTheReason(t *testing.T) {
 }
 
 // ownFunc answers all of klamm's own requests on the shared workers.
+func TestARequestForTheRegistryWaitsForMemory(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.h.d.Own = registryFunc{func(klammapi.Call) (int, []byte) { return 200, nil }}
+		b.h.d.Table.ServeOwn()
+		b.h.addOwn()
+		request := &wire.OwnRequest{Path: "/x", Body: make([]byte, 1000)}
+		b.do(0, request)
+		giveBack := b.useUpMemory(4000) // enough for the frame
+		answered := make(chan kmsg.Response, 1)
+		go func() { answered <- b.do(0, request) }()
+		synctest.Wait()
+		giveBack()
+		same(t, int16(200), (<-answered).(*wire.OwnResponse).Status)
+	})
+}
+
+type registryFunc struct{ ownFunc }
+
+func (registryFunc) Workers(string, bool) klammapi.Workers { return klammapi.RegistryWorkers }
+
 type ownFunc func(klammapi.Call) (int, []byte)
 
 func (ownFunc) Workers(string, bool) klammapi.Workers { return klammapi.SharedWorkers }
