@@ -24,6 +24,26 @@ func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
+// OutOfFiles reports whether the process or the system has too many open files. That is no error of the disk, and a
+// retry can succeed.
+func OutOfFiles(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
+
+// Unguarded returns the same tree without its Guard, so that a write which finds no space fails at once. The result is
+// not closed by itself.
+func Unguarded(fsys FS) FS {
+	if u, ok := fsys.(interface{ Unguarded() FS }); ok {
+		return u.Unguarded()
+	}
+	return fsys
+}
+
+// Unguarded is like the function of that name.
+func (o *OS) Unguarded() FS {
+	return &OS{path: o.path, root: o.root, dir: o.dir, conn: o.conn, writers: o.writers}
+}
+
 // guarded runs an operation that creates a name.
 func (o *OS) guarded(create func() error) error {
 	err := create()

@@ -71,6 +71,15 @@ func (s Signal) Wait(ctx context.Context, d time.Duration) {
 	}
 }
 
+// Await is Wait without a time limit. It returns false if the context has ended.
+func (s Signal) Await(ctx context.Context) bool {
+	select {
+	case <-s:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
 // Place is the place of an item in a Queue. Items embed it.
 type Place struct {
 	at    int64

@@ -34,6 +34,7 @@ type ClusterVersion struct {
 	kafka            KafkaBeside
 	sawNewGroup      wait.Signal
 	allowedNewGroups atomic.Bool
+	hasSafeDefaults  atomic.Bool
 }
 
 // OpenClusterVersion reads the cluster's version, and raises it if it can. It must run before the broker registers, so
@@ -69,6 +70,9 @@ func (c *ClusterVersion) Refresh(ctx context.Context) error {
 
 // AllowedNewGroups reports whether Now().AllowsNewGroups() is true, or has been since the broker started.
 func (c *ClusterVersion) AllowedNewGroups() bool { return c.allowedNewGroups.Load() }
+
+// HasSafeDefaults is Now().HasSafeDefaults(), and cheap enough for each append.
+func (c *ClusterVersion) HasSafeDefaults() bool { return c.hasSafeDefaults.Load() }
 
 // Now returns the versions as they were last read. The caller must not change them.
 func (c *ClusterVersion) Now() coord.Versions { return *c.now.Load() }
@@ -126,6 +130,7 @@ func (c *ClusterVersion) adopt(v coord.Versions) {
 	if v.AllowsNewGroups() {
 		c.allowedNewGroups.Store(true)
 	}
+	c.hasSafeDefaults.Store(v.HasSafeDefaults())
 	before := c.now.Swap(&v)
 	if before != nil && before.AllowsNewGroups() && len(v.Kafka) > 0 {
 		c.log.Warn("no longer offering consumer groups and share groups, because Kafka's brokers cannot coordinate them; their members fail when they connect again",

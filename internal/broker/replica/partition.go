@@ -226,7 +226,7 @@ func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
 	hw := p.followersEndLocked(now)
 	p.followers.Unlock()
 	if p.mu.log.AwaitsFlush(hw) {
-		hw = min(hw, p.mu.log.RecoveryPoint())
+		hw = min(hw, p.mu.log.DurableEnd())
 	}
 	_, advanced := p.mu.log.MaybeIncrementHighWatermark(hw)
 	return advanced

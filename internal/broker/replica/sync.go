@@ -92,7 +92,7 @@ func (part *followed) awaitsFlush(log *commitlog.Log) bool {
 	if part.isFlushed || part.lag > 0 {
 		return false
 	}
-	if part.p.isAdded() && log.RecoveryPoint() < log.LogEndOffset() {
+	if part.p.isAdded() && log.DurableEnd() < log.LogEndOffset() {
 		log.FlushSoon()
 		return true
 	}

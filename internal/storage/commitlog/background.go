@@ -114,6 +114,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	for _, d := range m.dirs {
 		g.Go(func() error { d.serveWriteBack(ctx); return nil })
 		g.Go(func() error { d.watchWrites(ctx); return nil })
+		g.Go(func() error { d.serveRounds(ctx); return nil })
+		g.Go(func() error { d.serveCheckpoints(ctx); return nil })
 		for range flushesAtOnce {
 			g.Go(func() error { d.flushes.serve(ctx); return nil })
 		}

@@ -45,6 +45,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"log/slog"
 	"math"
 	"time"
@@ -55,6 +56,7 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/config"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/journal"
 )
 
 // DirSpec is one of the broker's log dirs.
@@ -99,6 +101,10 @@ type Options struct {
 	// Deleted reports whether a log belongs to a topic that was deleted while the log dir was offline. If the partition
 	// is found in two dirs, that log is deleted. It is only called at the start. nil for none.
 	Deleted func(tp cluster.TopicPartition, id cluster.TopicID) bool
+	// UsesJournal reports whether the log dirs may have a journal now. It must not block. nil for never.
+	UsesJournal func() bool
+	// JournalFileMax is the size of each of the journal's two files; 0 for the default.
+	JournalFileMax int64
 	// MaxSmallSegments is the number of small segments from which rolls are postponed; 0 for no limit.
 	MaxSmallSegments int
 	// OnDirFailure is called by Run, once per failed dir, after the manager has removed the dir's logs.
@@ -152,6 +158,10 @@ func (o *Options) setDefaults() {
 	if o.CleanerRate == nil {
 		o.CleanerRate = func() float64 { return math.MaxFloat64 }
 	}
+	if o.UsesJournal == nil {
+		o.UsesJournal = func() bool { return false }
+	}
+	o.JournalFileMax = cmp.Or(o.JournalFileMax, journal.DefaultFileMax)
 	if o.Cordoned == nil {
 		o.Cordoned = func(string) bool { return false }
 	}

@@ -1,9 +1,11 @@
 package commitlog
 
 import (
+	"cmp"
+
+	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
-	"klamm/internal/storage/segment"
 )
 
 // Delete deletes the logs of partitions. It renames each directory to "<topic>-<p>.<uuid>-delete", which is removed
@@ -23,6 +25,7 @@ func (m *Manager) deleteAll(tps []cluster.TopicPartition, hold bool) map[cluster
 	failed := map[cluster.TopicPartition]error{}
 	renamed := map[*logDir]int{} // number of renames
 	left := make([]cluster.TopicPartition, 0, len(tps))
+	m.retireAhead(tps)
 	for _, tp := range tps {
 		m.mu.RLock()
 		logs := [...]*Log{m.futures[tp], m.logs[tp]}
@@ -124,7 +127,7 @@ func (l *Log) renameAwayLocked(hold bool) (onDisk bool, err error) {
 	if l.gone.Load() {
 		return false, nil
 	}
-	if err := l.dir.usable(); err != nil {
+	if err := cmp.Or(l.dir.usable(), l.journal.retire()); err != nil {
 		return false, err
 	}
 	l.gone.Store(true)
@@ -138,7 +141,7 @@ func (l *Log) renameAwayLocked(hold bool) (onDisk bool, err error) {
 			l.onDisk.Store(false)
 		case err != nil:
 			l.gone.Store(false)
-			if !segment.OutOfFiles(err) && !l.dir.outlives(err) {
+			if !vfs.OutOfFiles(err) && !l.dir.outlives(err) {
 				return false, l.dir.fail(err)
 			}
 			return false, &StorageError{Dir: l.dir.path, Err: err}

@@ -238,11 +238,11 @@ func (d *logDir) miss(found map[cluster.TopicPartition]bool, points, marks map[c
 	return r.rewrite(d)
 }
 
-// checkEnd compares the end of a loaded log with the checkpoints. The log has reached both offsets before they were
-// written, and a truncation lowers them. So an earlier end means that records are missing.
+// checkEnd compares the end of a loaded log with the checkpoints and the journal. The log has reached these offsets
+// before they were written, and a truncation lowers or retires them. So an earlier end means that records are missing.
 func (ld *loader) checkEnd(end int64) {
 	l := ld.l
-	if known := max(ld.at.highWatermark, ld.at.recoveryPoint); known > end {
+	if known := max(ld.at.highWatermark, ld.at.recoveryPoint, ld.at.journaled); known > end {
 		l.m.log.Warn("a log ends before its last checkpoint, records are missing", "partition", l.tp.String(), "offset", end, "checkpoint", known)
 		l.learn(endedAt(known))
 	}

@@ -26,7 +26,7 @@ func (l *Log) Flush() error {
 // confirmed. Before transaction.version 2, the producer's next commit has the same epoch, and would end the aborted
 // records if a power cut had taken their marker.
 func (l *Log) needsFlush(end int64, cfg *config.LogConfig) bool {
-	durable := l.recovery.Load()
+	durable := l.DurableEnd()
 	return cfg.FlushMessages > 0 && end-durable >= cfg.FlushMessages || durable < min(end, l.abortEnd.Load())
 }
 
@@ -46,9 +46,17 @@ func (l *Log) flushIfDue() error {
 func (l *Log) flushTo(offset int64) error {
 	// The offset may be from before a truncation. Records that take its place during the flush are not durable.
 	l.mu.Lock()
-	offset, truncations := min(offset, l.LogEndOffset()), l.truncations.Load()
+	end, truncations := l.EndOffsetMetadata(), l.truncations.Load()
 	l.mu.Unlock()
-	return l.flushAsOf(offset, truncations)
+	if err := l.flushAsOf(min(offset, end.Offset), truncations); err != nil || offset < end.Offset {
+		return err
+	}
+	l.marks.Lock()
+	defer l.marks.Unlock()
+	if l.truncations.Load() == truncations {
+		l.journal.advanceLocked(end)
+	}
+	return nil
 }
 
 // flushAsOf does the work of flushTo, with arguments that were read under mu. The caller may still hold mu.

@@ -2,6 +2,8 @@ package commitlog
 
 import (
 	"context"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -9,9 +11,9 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// An append never syncs. Whoever would confirm its records asks AwaitsFlush, and waits without a lock. So all appends
-// that arrive during a log's flush share the next one. Many logs are flushed at once, and share the commit of the file
-// system's journal and the flush of the disk's cache.
+// An append never syncs. Whoever would confirm its records asks AwaitsFlush, and waits without a lock. A few new bytes
+// then go into the next round of the journal. Otherwise the log syncs its own segment, and all appends that arrive
+// during that flush share the next one. Many logs are flushed at once, and share the flush of the disk's cache.
 //
 // One syncfs for all would also wait for the topics that need no sync, and before Linux 5.8 it reports no errors.
 
@@ -20,11 +22,6 @@ const (
 	flushesAtOnce = 32
 	// flushRetry is the pause after a failure that leaves the log online, such as too many open files.
 	flushRetry = 100 * time.Millisecond
-	// A fast disk would sync for nearly each message of a steady stream, which costs more CPU than the messages. So if
-	// some bytes arrive during a flush, but fewer than flushWorthBytes, the next one begins flushInterval after its
-	// start. That delays neither a single producer that waits for each response, nor one with full batches, nor any on a
-	// slow disk.
-	flushInterval, flushWorthBytes = time.Millisecond, 16_000
 )
 
 // AwaitsFlush reports whether flush.messages or an abort marker forbids confirming the records below an offset yet: to
@@ -33,26 +30,36 @@ func (l *Log) AwaitsFlush(end int64) bool {
 	if !l.needsFlush(end, l.cfg.Load()) {
 		return false
 	}
-	l.orderFlush(end)
+	if l.journal.takesPending() {
+		l.dir.rounds.add(l, false)
+	} else {
+		l.orderFlush(end)
+	}
 	return true
 }
 
 // FlushDue flushes the logs for whose ends AwaitsFlush is true, all at once. It returns after one attempt for each, or
 // when ctx ends.
 func FlushDue(ctx context.Context, logs []*Log) {
-	var orders []*flushOrder
-	for _, l := range logs {
-		if end := l.LogEndOffset(); l.needsFlush(end, l.cfg.Load()) {
-			orders = append(orders, l.orderFlush(end))
+	for _, mayJournal := range []bool{true, false} { // a round may pass a log on to its own flush
+		var few [8]<-chan struct{}
+		ends := few[:0]
+		for _, l := range logs {
+			switch end := l.LogEndOffset(); {
+			case !l.needsFlush(end, l.cfg.Load()):
+			case mayJournal && l.journal.takesPending():
+				ends = append(ends, l.dir.rounds.add(l, true))
+			default:
+				if o := l.orderFlush(end); o != nil {
+					ends = append(ends, o.done)
+				}
+			}
 		}
-	}
-	for _, o := range orders {
-		if o == nil {
-			continue
-		}
-		select {
-		case <-o.done:
-		case <-ctx.Done():
+		for _, done := range slices.Compact(ends) {
+			select {
+			case <-done:
+			case <-ctx.Done():
+			}
 		}
 	}
 }
@@ -149,21 +156,22 @@ func (q *flushQueue) serve(ctx context.Context) {
 }
 
 func (o *flushOrder) run(ctx context.Context) {
-	l, began := o.log, time.Now()
-	active := l.active()
-	size := active.Size()
+	l, offset := o.log, o.offset
+	if offset > l.active().Base() {
+		offset = math.MaxInt64 // the sync covers the later records anyway
+	}
 	if l.usable() == nil {
-		err := l.ioError(l.flushTo(o.offset))
+		err := l.ioError(l.flushTo(offset))
 		l.report(flushTask, err)
 		if err != nil && l.usable() == nil {
 			wait.Sleep(ctx, flushRetry)
 		}
 	}
-	arrived := active.Size() - size // before the responses can cause more
-	if notify := l.m.onFlush.Load(); notify != nil {
+	l.m.afterFlush(l)
+}
+
+func (m *Manager) afterFlush(l *Log) {
+	if notify := m.onFlush.Load(); notify != nil {
 		(*notify)(l.tp)
-	}
-	if arrived > 0 && arrived < flushWorthBytes {
-		wait.Sleep(ctx, flushInterval-time.Since(began))
 	}
 }

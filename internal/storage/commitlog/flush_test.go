@@ -36,40 +36,6 @@ func TestFlushMessagesAppliesToTheRecordsOfAnEarlierProcess(t *testing.T) {
 	})
 }
 
-func TestOnlyFewBytesDuringAFastFlushDelayTheNextOne(t *testing.T) {
-	for _, c := range []struct {
-		during int // the bytes that arrive during the first flush; with 0 a record follows its end
-		want   time.Duration
-	}{{0, 0}, {100, flushInterval}, {flushWorthBytes, 0}} {
-		synctest.Test(t, func(t *testing.T) {
-			synced := make(chan struct{})
-			b := newBroker(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-				if op.Kind == vfs.OpSyncDir && op.Name == "t-0" {
-					<-synced
-				}
-				return nil
-			}))
-			b.cfg.FlushMessages = 1
-			l, began := b.open().run().log("t", 0), time.Now()
-			produce := func(bytes int) *flushOrder {
-				mustAppend(t, l, batchOf(1, bytes, nowMs))
-				return l.orderFlush(l.LogEndOffset())
-			}
-			produce(100)
-			synctest.Wait()
-			if c.during > 0 {
-				produce(c.during)
-			}
-			close(synced)
-			synctest.Wait()
-			<-produce(100).done
-			if took := time.Since(began); took != c.want || l.AwaitsFlush(l.LogEndOffset()) {
-				t.Errorf("%+v: the records up to %d are durable after %v", c, l.RecoveryPoint(), took)
-			}
-		})
-	}
-}
-
 // A flush in the background can run beside that of another caller.
 func TestAFlushDoesNotRelyOnOneThatStillRuns(t *testing.T) {
 	var meanwhile func()

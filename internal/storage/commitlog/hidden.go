@@ -95,7 +95,7 @@ func (l *Log) DoubtStart() { l.hidden.copied.Store(false) }
 // durableStart returns the start, as far as the records below it are durable. No higher one may be saved: a power cut
 // would leave a gap among the hidden records, which an undo would show.
 func (l *Log) durableStart() int64 {
-	return min(l.LogStartOffset(), max(l.recovery.Load(), l.hidden.loadedStart.Load(), l.FirstStoredOffset()))
+	return min(l.LogStartOffset(), max(l.DurableEnd(), l.hidden.loadedStart.Load(), l.FirstStoredOffset()))
 }
 
 // raiseFloor gives up the records below an offset that is not above the start. The caller holds mu.

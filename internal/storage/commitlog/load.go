@@ -26,6 +26,7 @@ type loadState struct {
 	start         int64 // from the checkpoint; 0 if it has no entry
 	highWatermark int64
 	cleaned       int64 // from the cleaner's checkpoint
+	journaled     int64 // the end of its last entry in the journal, or 0
 	cache         cacheState
 }
 
@@ -534,6 +535,7 @@ func (ld *loader) publish(end int64) {
 	l.loadStart(min(max(l.start.Load(), ld.at.start), end))
 	if ld.at.clean {
 		l.recovery.Store(end)
+		l.marks.durable = OffsetMetadata{Offset: end, SegmentBase: active.Base(), Position: active.Size()}
 	} else {
 		l.recovery.Store(min(ld.at.recoveryPoint, end))
 		l.names.change()

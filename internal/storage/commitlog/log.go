@@ -50,7 +50,8 @@ type Log struct {
 	start    atomic.Int64 // the first offset that clients see
 	floor    atomic.Int64 // the first offset that followers see; an undo can lower start to it
 	hidden   hiddenState
-	recovery atomic.Int64 // the recovery point: all records below are durable
+	recovery atomic.Int64 // the recovery point: all records below are durable in their segments
+	durable  atomic.Int64 // the offset of marks.durable
 	abortEnd atomic.Int64 // the offset after the last abort marker, up to which a flush precedes any confirmation
 	unstable atomic.Int64 // first unstable offset; -1 if there is none
 	epochs   epochCache
@@ -92,6 +93,7 @@ type Log struct {
 	saving        sync.Mutex  // held while a checkpoint or an empty index file is written in the background; taken after mu
 	abortedCounts abortedCounts
 	segmentList   segmentList
+	journal       logJournal
 
 	names      fileNames
 	metaSynced atomic.Bool // partition.metadata and the directory's own name are durable
@@ -99,6 +101,9 @@ type Log struct {
 	marks struct {
 		sync.Mutex // guards the fields below; a leaf lock
 		end, hw    OffsetMetadata
+		// durable is the end of the records that a flush or the journal has made durable. It may be below the recovery
+		// point, and has no position unless the name of its segment is durable, too.
+		durable OffsetMetadata
 		// cut is the lowest offset of a truncation since a Move last asked, or noCut if there was none.
 		cut int64
 	}
@@ -125,7 +130,7 @@ type Log struct {
 func newLog(m *Manager, dir *logDir, tp cluster.TopicPartition, id cluster.TopicID, cfg *config.LogConfig) *Log {
 	l := &Log{tp: tp, dir: dir, m: m, loadedEpoch: cluster.NoLeaderEpoch, isActive: true}
 	l.env = segment.Env{FS: dir.fs, LogDir: dir.path, Partition: tp, OpenFiles: m.files, Owner: segmentOwner{l}}
-	l.segmentList.log, l.producers.log = l, l
+	l.segmentList.log, l.producers.log, l.journal.log = l, l, l
 	name := tp.String()
 	l.name.Store(&name)
 	l.cfg.Store(cfg)
@@ -222,8 +227,11 @@ func (l *Log) LastStableOffset() int64 {
 	return hw
 }
 
-// RecoveryPoint returns the offset below which all records are durable.
+// RecoveryPoint returns the offset below which all records are durable in their segments.
 func (l *Log) RecoveryPoint() int64 { return l.recovery.Load() }
+
+// DurableEnd returns the offset below which all records survive a power cut, in their segments or in the journal.
+func (l *Log) DurableEnd() int64 { return max(l.recovery.Load(), l.durable.Load()) }
 
 // Size returns the number of bytes in all segments.
 func (l *Log) Size() int64 { return sizeOf(*l.segments.Load()) }
@@ -360,7 +368,7 @@ func (l *Log) ioError(err error) error {
 	if errors.Is(err, segment.ErrRemoved) {
 		return &StorageError{Dir: l.dir.path, Err: err} // a retry succeeds
 	}
-	if !segment.OutOfFiles(err) && l.dir.outlives(err) {
+	if !vfs.OutOfFiles(err) && l.dir.outlives(err) {
 		return l.breakDown(err)
 	}
 	return l.dir.ioError(err)

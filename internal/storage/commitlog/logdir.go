@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/integrity"
+	"klamm/internal/storage/journal"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/segment"
 )
@@ -29,6 +30,9 @@ type logDir struct {
 	ahead atomic.Pointer[error]
 
 	flushes   *flushQueue
+	rounds    *journalQueue
+	journal   *journal.Journal      // nil if the dir has failed before it was loaded
+	journaled map[string]int64      // the result of the replay by directory, until the dir is loaded
 	grown     chan *segment.Segment // for serveWriteBack
 	grownLogs grownLogs             // for watchWrites
 
@@ -93,7 +97,7 @@ func (d *logDir) fail(err error) *StorageError {
 
 // ioError calls fail, unless there are too many open files. That is no error of the disk, and a retry can succeed.
 func (d *logDir) ioError(err error) *StorageError {
-	if segment.OutOfFiles(err) { // (Kafka takes the dir offline.)
+	if vfs.OutOfFiles(err) { // (Kafka takes the dir offline.)
 		return &StorageError{Dir: d.path, Err: err}
 	}
 	return d.fail(err)
@@ -113,6 +117,9 @@ func (d *logDir) closeHandles() error {
 	d.register.mu.Lock()
 	errs := []error{d.register.closeFile()}
 	d.register.mu.Unlock()
+	if d.journal != nil {
+		errs = append(errs, d.journal.Close())
+	}
 	if d.lock != nil {
 		errs = append(errs, d.lock.Close())
 		d.lock = nil

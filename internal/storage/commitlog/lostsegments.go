@@ -256,6 +256,9 @@ func (l *Log) resolveLostSegments(resolve func(lost []logfile.ListedSegment) err
 	if err := l.usable(); err != nil || !l.HasLostSegments() {
 		return err
 	}
+	if err := l.journal.retire(); err != nil {
+		return err
+	}
 	if err := resolve(l.segmentList.lost()); err != nil {
 		return l.ioError(err)
 	}

@@ -424,6 +424,9 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 		d.noteStorageError()
 		return err
 	}
+	if err := d.eraseJournal(d.journal.Mark()); err != nil {
+		return err
+	}
 	if isUnjudged {
 		return d.writeCleanMark(d.former.table(d.history.Start))
 	}

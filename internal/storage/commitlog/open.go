@@ -47,7 +47,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	m.removal.init()
 	for _, spec := range o.Dirs {
 		d := &logDir{m: m, path: spec.Path, fs: spec.FS, volume: spec.Volume,
-			flushes: newFlushQueue(), grown: make(chan *segment.Segment, writeBackBacklog)}
+			flushes: newFlushQueue(), rounds: newJournalQueue(), grown: make(chan *segment.Segment, writeBackBacklog)}
 		if d.fs != nil && d.volume == nil {
 			d.volume = volume.New(d.path, d.fs.Usage, nil)
 			d.volume.Refresh()
@@ -176,6 +176,7 @@ func (m *Manager) orOffline(d *logDir, err error) error {
 // loadDir loads all logs of a dir.
 func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 	began := time.Now()
+	d.openJournal()
 	clean := d.history.Clean
 	if clean {
 		if err := d.removeCleanMark(); err != nil {
@@ -201,8 +202,10 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 		}
 		found[tp] = true
 		at := loadState{clean: clean, recoveryPoint: points[tp], pointKnown: pointKnown, start: starts[tp], highWatermark: marks[tp], cleaned: cleaned[tp]}
+		at.journaled = d.journaled[e.Name()]
 		logs = append(logs, unloadedLog{tp: tp, name: e.Name(), future: future, at: at})
 	}
+	d.journaled = nil
 	d.examineCache(logs)
 	err = m.loadLogs(ctx, d, logs)
 	if err == nil {
@@ -330,7 +333,7 @@ func (m *Manager) loadLog(l *Log, at loadState) error {
 	}
 	if err != nil {
 		err = fmt.Errorf("load log %s/%s: %w", l.dir.path, *l.name.Load(), err)
-		if segment.OutOfFiles(err) || volumeError(err) || errors.Is(err, syscall.EIO) && !l.dir.outlives(err) {
+		if vfs.OutOfFiles(err) || volumeError(err) || errors.Is(err, syscall.EIO) && !l.dir.outlives(err) {
 			return err
 		}
 		breakOff(l, at, err)

@@ -107,6 +107,9 @@ func (d *logDir) openRegister(isNew bool) error {
 		rebooted: d.m.o.BootID != "" && lastBoot != "" && lastBoot != d.m.o.BootID,
 		NoReboot: d.m.o.BootID != "" && (lastBoot == d.m.o.BootID || lastBoot == "" && damaged == 0),
 		PowerCut: !isNew && !isClean && (last.Boot == "" || last.Boot != d.boot())}
+	if err := d.replayJournal(last.ID, isClean); err != nil { // the new register would not know its start
+		return err
+	}
 	former := d.findEnds(marked, int64(len(data)))
 	d.former = &former
 	d.inheritEnds()

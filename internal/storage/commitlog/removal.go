@@ -15,6 +15,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/journal"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/segment"
 )
@@ -39,7 +40,8 @@ type removal struct {
 	since  time.Time
 	due    time.Time
 	tries  int
-	purged bool // see Free
+	purged bool         // see Free
+	mark   journal.Mark // the journal may have copies of its records up to here
 	err    error
 }
 
@@ -151,7 +153,7 @@ func (r *removals) retry(x *removal, err error) time.Duration {
 // removeLater queues a "-delete" directory.
 func (m *Manager) removeLater(d *logDir, name string) {
 	now := time.Now()
-	x := &removal{dir: d, name: name, since: now, due: now.Add(m.o.DeleteDelay())}
+	x := &removal{dir: d, name: name, since: now, due: now.Add(m.o.DeleteDelay()), mark: d.journal.Mark()}
 	if h, ok := parseHeldName(name); ok {
 		x.held = &h
 	}
@@ -161,7 +163,7 @@ func (m *Manager) removeLater(d *logDir, name string) {
 // unlinkLater queues the files of a dropped segment, which are already renamed.
 func (m *Manager) unlinkLater(l *Log, s *segment.Segment, delay time.Duration) {
 	now := time.Now()
-	x := &removal{dir: l.dir, log: l, since: now, due: now.Add(delay)}
+	x := &removal{dir: l.dir, log: l, since: now, due: now.Add(delay), mark: l.dir.journal.Mark()}
 	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
 		x.files = append(x.files, logfile.Name(s.Base(), kind+logfile.DeletedSuffix))
 	}
@@ -213,10 +215,13 @@ func (m *Manager) remove(x *removal, p *pacer) {
 		return
 	}
 	p.isBehind = x.name == "" && time.Since(x.due) > removalLagMax
-	var err error
-	if x.name != "" {
+	// The files are what shows that a purge has not ended. So they stay as long as the journal has their records.
+	err := x.dir.eraseJournal(x.mark)
+	switch {
+	case err != nil:
+	case x.name != "":
 		err = removeTree(x.dir, x.name, p)
-	} else {
+	default:
 		for _, f := range x.files {
 			err = errors.Join(err, removeIfThere(p.remove(x.dir, x.log.path(f))))
 		}

@@ -119,6 +119,9 @@ func (r rewrite) swapIn() (placed bool, err error) {
 // commit gives the output the name with which a start prefers it to its sources.
 func (r rewrite) commit() error {
 	l := r.log
+	if err := l.journal.retire(); err != nil {
+		return err
+	}
 	if err := l.segmentList.unlist(r.group, segment.Leaving); err != nil {
 		return err
 	}

@@ -19,14 +19,14 @@ import (
 	"klamm/internal/storage/segment"
 )
 
-// journal lists the operations on a file system while it is on.
-type journal struct {
+// opList lists the operations on a file system while it is on.
+type opList struct {
 	mu  sync.Mutex
 	on  bool
 	ops []string
 }
 
-func (j *journal) inject(op vfs.Op) error {
+func (j *opList) inject(op vfs.Op) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.on {
@@ -35,14 +35,14 @@ func (j *journal) inject(op vfs.Op) error {
 	return nil
 }
 
-func (j *journal) begin() {
+func (j *opList) begin() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.on, j.ops = true, nil
 }
 
 // of returns the operations so far whose line contains a text.
-func (j *journal) of(text string) []string {
+func (j *opList) of(text string) []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(j.ops), func(op string) bool { return !strings.Contains(op, text) })
@@ -83,9 +83,9 @@ func (b *broker) runFor(d time.Duration) {
 	<-done
 }
 
-// journalled is a broker, not open yet, whose operations on files are listed.
-func journalled(t *testing.T) (*broker, *journal) {
-	j := &journal{}
+// withOpList is a broker, not open yet, whose operations on files are listed.
+func withOpList(t *testing.T) (*broker, *opList) {
+	j := &opList{}
 	b := newBroker(t, vfs.NewFault(vfs.NewMem(), j.inject))
 	b.opts.Log = quiet
 	return b, j
@@ -94,8 +94,8 @@ func journalled(t *testing.T) (*broker, *journal) {
 func TestACloseTouchesNoFileOfALogThatWasSettled(t *testing.T) {
 	const logs = int32(manyLogs + 4)
 	synctest.Test(t, func(t *testing.T) {
-		stopped := func(silent time.Duration) (*broker, *journal) {
-			b, j := journalled(t)
+		stopped := func(silent time.Duration) (*broker, *opList) {
+			b, j := withOpList(t)
 			b.cfg.SegmentBytes = 4000
 			b.open()
 			for p := range logs {
@@ -149,7 +149,7 @@ func TestALogThatTakesARecordNowAndThenIsSettledAFewTimesOnly(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b, j := journalled(t)
+				b, j := withOpList(t)
 				b.opts.ProducerIDExpiration = func() time.Duration { return 1000 * time.Hour }
 				b.cfg.RetentionMs, b.cfg.SegmentMs = -1, 1000*time.Hour
 				b.open()
@@ -387,8 +387,8 @@ func TestACleanStopOfASettledLogSurvivesAPowerCut(t *testing.T) {
 }
 
 // killedWhenSettled returns a dir after kill -9, whose only log was settled before.
-func killedWhenSettled(t *testing.T, records int32) (*broker, *journal) {
-	b, j := journalled(t)
+func killedWhenSettled(t *testing.T, records int32) (*broker, *opList) {
+	b, j := withOpList(t)
 	b.cfg.IndexIntervalBytes = 100
 	b.open()
 	for seq := range records {
@@ -492,7 +492,7 @@ func TestRecoveryKeepsTheSnapshotsThatItTakesAgain(t *testing.T) {
 
 // Each time a log is settled, its time index gets an entry, and recovery does not build all of these.
 func TestRecoveryLeavesOutdatedIndexFilesForLater(t *testing.T) {
-	b, j := journalled(t)
+	b, j := withOpList(t)
 	b.open()
 	write := func(n int64) {
 		l := b.log("t", 0)

@@ -40,6 +40,9 @@ func newBroker(t testing.TB, dirs ...vfs.FS) *broker {
 func (b *broker) options() Options {
 	o := b.opts
 	o.BrokerID, o.ClusterID = 1, "test-cluster"
+	if o.UsesJournal == nil {
+		o.UsesJournal = func() bool { return true }
+	}
 	o.LogConfig = func(string) *config.LogConfig { return b.cfg }
 	if o.Log == nil {
 		o.Log = slog.New(slog.NewTextHandler(testWriter{b.t}, &slog.HandlerOptions{Level: slog.LevelDebug}))

@@ -79,14 +79,20 @@ func (l *Log) truncateLocked(n int, offset int64) error {
 	return nil
 }
 
-// lowerCheckpoints durably lowers the recovery point before a truncation. Otherwise, after a crash, records that were
-// appended later would count as durable. A running flush does not raise it again.
+// lowerCheckpoints retires the entries in the journal, and durably lowers the recovery point before a truncation.
+// Otherwise, after a crash, records that were appended later would count as durable. A running flush does not raise it
+// again.
 //
 // The same holds for the cleaner's offset. If later records counted as compacted, the cleaner would remove their
 // tombstones, but not the values that those have deleted.
 func (l *Log) lowerCheckpoints(offset int64) error {
+	if err := l.journal.retire(); err != nil {
+		return err
+	}
 	l.marks.Lock()
 	l.truncations.Add(1)
+	l.marks.durable = OffsetMetadata{Position: -1}
+	l.durable.Store(0)
 	l.compacting.Store(min(l.compacting.Load(), offset))
 	wasFlushed, wasCleaned := l.recovery.Load() > offset, l.cleaned.Load() > offset
 	l.recovery.Store(min(l.recovery.Load(), offset))

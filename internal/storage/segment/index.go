@@ -92,7 +92,7 @@ func (x *index) append(e indexEntry) error {
 	n := len(x.tail)
 	x.mu.Unlock()
 	if n >= TailEntries {
-		if err := x.spill(); !OutOfFiles(err) {
+		if err := x.spill(); !vfs.OutOfFiles(err) {
 			return err
 		}
 	}

@@ -3,14 +3,12 @@ package segment
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"math"
 	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"klamm/internal/base/vfs"
@@ -293,15 +291,9 @@ const outOfFilesRetries = 3
 // WithFreeFiles calls work, and again after closing idle files if there are too many open ones.
 func (t *OpenFiles) WithFreeFiles(work func() error) error {
 	err := work()
-	for try := 0; OutOfFiles(err) && try < outOfFilesRetries; try++ {
+	for try := 0; vfs.OutOfFiles(err) && try < outOfFilesRetries; try++ {
 		t.SuspendIdle()
 		err = work()
 	}
 	return err
-}
-
-// OutOfFiles reports whether the process or the system has too many open files. That is no error of the disk, and a
-// retry can succeed.
-func OutOfFiles(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

@@ -55,7 +55,7 @@ func (s *Segment) askDisk(ask func(*segmentFile) error) error {
 	}
 	if err == nil {
 		w.size.Store(size)
-	} else if !OutOfFiles(err) {
+	} else if !vfs.OutOfFiles(err) {
 		w.err = err
 	}
 	return err

@@ -147,6 +147,8 @@ func (m *mount) Path() string           { return m.path }
 func (m *mount) SetGuard(g vfs.Guard)   { m.guard = g }
 func (m *mount) Identity(string) string { return fmt.Sprint(m.disk.serial) }
 
+func (m *mount) Unguarded() vfs.FS { return mounts{m.p}.at(m.path) }
+
 func (m *mount) Usage() (vfs.Usage, error) {
 	u := m.disk.usage()
 	u.FreesLate = m.freesLate()
