@@ -16,12 +16,16 @@ const (
 )
 
 // relaxTimers raises the timer slack of all threads, unless the user has set one, as systemd's TimerSlackNSec= does.
-// Later threads inherit it. It has no effect in a build with cgo.
+// Later threads inherit it. A build with cgo needs timer_slack_cgo_linux.go instead.
 //
 // It must run before the broker uses a disk: all goroutines stand still until each thread has left its system call.
 func relaxTimers() {
-	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-	if err == nil && time.Duration(slack) == defaultTimerSlack {
+	if hasDefaultTimerSlack() {
 		_, _, _ = syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0)
 	}
+}
+
+func hasDefaultTimerSlack() bool {
+	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	return err == nil && time.Duration(slack) == defaultTimerSlack
 }
