@@ -87,10 +87,14 @@ type app struct {
 
 const kib, batchBytes = 1024, 64 << 10
 
+// firstRecords connect a client to all leaders before a measurement.
+const firstRecords = 30
+
 func (c *cluster) app(r route, opts ...kgo.Opt) *app {
 	a := new(app)
 	all := []kgo.Opt{kgo.SeedBrokers(c.seed(r)), kgo.Dialer(c.dialer(r, &a.moved)), kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(10 * time.Millisecond), kgo.UnknownTopicRetries(-1),
+		kgo.RequestTimeoutOverhead(2 * time.Minute), // a repeated request would slow a slow broker down further
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
 		kgo.ProducerLinger(5 * time.Millisecond), kgo.ProducerBatchMaxBytes(batchBytes), kgo.MaxBufferedRecords(20_000),
 		kgo.ProducerBatchCompression(kgo.NoCompression())}
@@ -146,6 +150,11 @@ func event(topic string, values [][]byte, i int) *kgo.Record {
 
 // produce writes n records as fast as it can.
 func (a *app) produce(ctx context.Context, topic string, values [][]byte, n int) error {
+	return a.produceWhile(ctx, topic, values, func(i int) bool { return i < n })
+}
+
+// produceWhile writes records as long as more allows, and waits for their acknowledgements.
+func (a *app) produceWhile(ctx context.Context, topic string, values [][]byte, more func(i int) bool) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	done := func(_ *kgo.Record, err error) {
@@ -155,7 +164,7 @@ func (a *app) produce(ctx context.Context, topic string, values [][]byte, n int)
 		}
 		a.acknowledged.Add(1)
 	}
-	for i := 0; i < n && ctx.Err() == nil; i++ {
+	for i := 0; more(i) && ctx.Err() == nil; i++ {
 		a.Produce(ctx, event(topic, values, i), done)
 	}
 	return errors.Join(a.Flush(ctx), context.Cause(ctx))
@@ -189,16 +198,12 @@ func (c *cluster) during(ctx context.Context, r route, count func() int64, work 
 		}
 		end(finished)
 	})
-	// Both ends come shortly after a response, because a slow broker needs seconds for one.
-	pass := func(n int64, then time.Duration) bool {
-		return await(ctx, time.Millisecond, func() (bool, error) { return count() > n, nil }) == nil &&
-			wait.Sleep(ctx, 10*time.Millisecond+then)
-	}
-	if !pass(begun, time.Duration(15*r.roundTrip)*time.Millisecond) {
+	_ = await(ctx, time.Millisecond, func() (bool, error) { return count() > begun, nil })
+	if !wait.Sleep(ctx, time.Duration(10+15*r.roundTrip)*time.Millisecond) {
 		return usage{}, context.Cause(ctx)
 	}
 	stop := c.meter(count)
-	if !(wait.Sleep(ctx, turnTime) && pass(count(), 0)) && context.Cause(ctx) != finished {
+	if !wait.Sleep(ctx, turnTime) && context.Cause(ctx) != finished {
 		return usage{}, context.Cause(ctx)
 	}
 	return stop(), nil

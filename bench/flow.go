@@ -61,8 +61,7 @@ func (c *cluster) stream(ctx context.Context, f flow) (usage, []float64, error) 
 	}
 	producer := c.app(f.route, kgo.ProducerLinger(f.linger), kgo.ProducerBatchCompression(f.codec))
 	defer producer.Close()
-	const first = 30 // they connect the clients to all leaders
-	if err := producer.produce(ctx, f.topic, f.values, first); err != nil {
+	if err := producer.produce(ctx, f.topic, f.values, firstRecords); err != nil {
 		return usage{}, nil, err
 	}
 	ctx, fail := context.WithCancelCause(ctx)
@@ -71,7 +70,7 @@ func (c *cluster) stream(ctx context.Context, f flow) (usage, []float64, error) 
 	for i := range consumers {
 		consumer := c.app(f.route, kgo.ConsumePartitions(ends.KOffsets()))
 		defer consumer.Close()
-		if err := consumer.consume(ctx, first); err != nil {
+		if err := consumer.consume(ctx, firstRecords); err != nil {
 			return usage{}, nil, err
 		}
 		go func() { fail(consumer.consume(ctx, math.MaxInt)) }()
@@ -92,7 +91,7 @@ func (c *cluster) stream(ctx context.Context, f flow) (usage, []float64, error) 
 			producer.acknowledged.Add(1)
 		})
 	})
-	isBehind := func(a *app) bool { return a.consumed.Load() < int64(first+n) }
+	isBehind := func(a *app) bool { return a.consumed.Load() < int64(firstRecords+n) }
 	isConsumed := func() (bool, error) { return !slices.ContainsFunc(consumers, isBehind), nil }
 	err = cmp.Or(err, producer.Flush(ctx), await(ctx, time.Millisecond, isConsumed))
 	if err := cmp.Or(context.Cause(ctx), err); err != nil {

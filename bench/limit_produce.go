@@ -46,7 +46,7 @@ func (p producing) limit(ctx context.Context, c *cluster) error {
 	order := limitOrder{Job: appendJob, Bytes: int32(len(batch)), Batches: int32(batches), Codec: codec}
 	request, response := bytes.Repeat(batch, batches), make([]byte, 1)
 	var acknowledged atomic.Int64
-	return p.measure(ctx, c, &acknowledged, func(ctx context.Context) error {
+	u, err := c.during(ctx, p.route, acknowledged.Load, func(ctx context.Context) error {
 		conn, err := c.dialLimit(ctx, p.route, new(atomic.Int64), order)
 		if err != nil {
 			return err
@@ -56,6 +56,8 @@ func (p producing) limit(ctx context.Context, c *cluster) error {
 		}
 		return err
 	})
+	p.add(c, u)
+	return err
 }
 
 // batchOf returns a batch of n records, as the client would compress it.

@@ -5,7 +5,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"sync/atomic"
 	"time"
@@ -48,10 +47,9 @@ func (p producing) turn(ctx context.Context, c *cluster) error {
 		}
 		a := c.app(p.route, kgo.ProducerBatchCompression(p.codec), kgo.WithHooks(sent))
 		defer a.Close()
-		err := p.measure(ctx, c, &a.acknowledged, func(ctx context.Context) error {
-			return a.produce(ctx, topic, p.values(), math.MaxInt)
-		})
-		return errors.Join(err, a.Flush(ctx)) // no request may reach into the next turn
+		u, err := p.send(ctx, c, a, topic)
+		p.add(c, u)
+		return err
 	}
 	switch {
 	case p.route.roundTrip > 0:
@@ -67,17 +65,32 @@ func (p producing) turn(ctx context.Context, c *cluster) error {
 	return measure(topic)
 }
 
-// measure adds the figures of work that counts its records.
-func (p producing) measure(ctx context.Context, c *cluster, records *atomic.Int64, work func(context.Context) error) error {
-	if !p.small && p.codec == kgo.NoCompression() {
-		u, err := c.during(ctx, p.route, func() int64 { return kib * records.Load() }, work)
-		c.addBytes(p.what, p.route, true, u)
-		return err
+// send counts records. Its time ends with the last acknowledgement, because a slow broker needs seconds for a request.
+func (p producing) send(ctx context.Context, c *cluster, a *app, topic string) (usage, error) {
+	if p.route.roundTrip > 0 { // TCP needs time to reach its speed
+		return c.during(ctx, p.route, a.acknowledged.Load, func(ctx context.Context) error {
+			return a.produce(ctx, topic, p.values(), math.MaxInt)
+		})
 	}
-	u, err := c.during(ctx, p.route, records.Load, work)
+	if err := a.produce(ctx, topic, p.values(), firstRecords); err != nil {
+		return usage{}, err
+	}
+	var isOver atomic.Bool
+	stop := c.meter(a.acknowledged.Load)
+	time.AfterFunc(turnTime, func() { isOver.Store(true) })
+	err := a.produceWhile(ctx, topic, p.values(), func(int) bool { return !isOver.Load() })
+	return stop(), err
+}
+
+// add adds the figures of a turn that has counted records.
+func (p producing) add(c *cluster, u usage) {
+	if !p.small && p.codec == kgo.NoCompression() {
+		u.n *= kib
+		c.addBytes(p.what, p.route, true, u)
+		return
+	}
 	c.add(p.what+": CPU per record", "µs", u.microsEach())
 	c.add(p.what+": rate", "MB/s", float64(len(p.values()[0]))*u.perSecond()/1e6)
-	return err
 }
 
 // sentRequests is a hook of a client that counts its produce requests. The faster a broker is, the smaller they get.
