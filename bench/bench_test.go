@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -116,10 +117,10 @@ func TestKlammHasItsDefaultUnlessALoadIsWithoutSyncs(t *testing.T) {
 }
 
 func TestBothColumnsOfKafkaShareItsBrokers(t *testing.T) {
-	if all := columnsOf(options{only: "kafka-4.4,kafka-synced"}, recordSuite); all[1].on != all[0].on || !all[1].isGuest {
+	if all := columnsOf(options{only: "kafka-4.4,kafka-synced"}, recordSuite); all[1].on != all[0].on || !all[1].isGuest() {
 		t.Error("Kafka with syncs has its own brokers")
 	}
-	if all := columnsOf(options{only: "klamm,kafka-synced"}, recordSuite); all[1].on == all[0].on || all[1].isGuest {
+	if all := columnsOf(options{only: "klamm,kafka-synced"}, recordSuite); all[1].on == all[0].on || all[1].isGuest() {
 		t.Error("without Kafka's default, Kafka with syncs needs its own brokers")
 	}
 }
@@ -153,6 +154,24 @@ func TestTheLimitConfirmsAnAppendAfterASyncThatBeganLater(t *testing.T) {
 	}
 }
 
+func TestTheSlowDiskAllowsABurstAndThenItsRate(t *testing.T) {
+	var q quota
+	for _, now := range []time.Time{time.Unix(1000, 0), time.Unix(2000, 0)} { // a long rest earns no longer burst
+		for i := range slowBurst {
+			if at := q.admit(now); !at.Equal(now) {
+				t.Fatalf("operation %d waits for %v", i, at.Sub(now))
+			}
+		}
+		var last time.Time
+		for range slowOperations {
+			last = q.admit(now)
+		}
+		if took := last.Sub(now).Round(time.Millisecond); took != time.Second {
+			t.Errorf("%d operations take %v", slowOperations, took)
+		}
+	}
+}
+
 func TestAPlotHasALineForEachTurnOnALogarithmicScale(t *testing.T) {
 	ours, theirs := newResults("klamm"), newResults("kafka")
 	ours.courses = []course{{"a & b", []float64{0, 10}}}
@@ -177,7 +196,8 @@ func TestThePageHasEveryTableAndWhatFollowsFromThem(t *testing.T) {
 	page := readText(pagePath)
 	for _, s := range suites {
 		from, to, err := part(page, s.name)
-		if !s.offPage && !strings.Contains(page[from:to], "\nMeasured with klamm ") {
+		text := page[from:to]
+		if !s.offPage && !strings.Contains(text, "\nMeasured with klamm ") && text != "\nNot measured yet.\n\n" {
 			t.Errorf("the table of %s is missing: %v", s.name, err)
 		}
 	}

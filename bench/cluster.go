@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -75,7 +76,7 @@ func (c *cluster) start(ctx context.Context) error {
 	lastPort = 10_000 + (lastPort-10_000+100)%20_000
 	c.port, c.prepared = lastPort, map[string]bool{}
 	return c.do(ctx, func(ctx context.Context, c *cluster) (err error) {
-		if c.dir, err = os.MkdirTemp(c.opts.dir, ""); err != nil {
+		if c.dir, err = os.MkdirTemp(cmp.Or(c.opts.dataDir, c.opts.dir), ""); err != nil {
 			return err
 		}
 		if c.isLimit {

@@ -22,16 +22,18 @@ import (
 type column struct {
 	system
 	on      *cluster
-	isGuest bool
 	results *results
+	host    *results // of the column whose brokers a guest uses; nil for all others
 }
+
+func (col column) isGuest() bool { return col.host != nil }
 
 // columnsOf returns a column for each system. Their clusters have not started.
 func columnsOf(o options, s suite) (all []column) {
 	for _, sys := range o.systemsOf(s) {
 		col := column{system: sys, on: newCluster(o, sys, s.layout), results: newResults(sys.name)}
 		if host := slices.IndexFunc(all, func(c column) bool { return c.name == kafka4.name }); sys.synced && host >= 0 {
-			col.on, col.isGuest = all[host].on, true
+			col.on, col.host = all[host].on, all[host].results
 		}
 		all = append(all, col)
 	}

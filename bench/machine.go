@@ -85,7 +85,8 @@ func describeMachine(bin string) string {
 	}
 	_, model, _ := strings.Cut(readText("/proc/cpuinfo"), "model name\t: ")
 	model, _, _ = strings.Cut(model, "\n")
-	return fmt.Sprintf("Measured with klamm %s, %d cores (%s), %d GiB, Linux %s with the congestion control %s, %s, Java %s.\n",
+	return fmt.Sprintf("Measured with klamm %s, %d cores (%s), %d GiB, "+
+		"Linux %s with the congestion control %s, %s, Java %s.\n",
 		word(1, bin, "version"), runtime.NumCPU(), model, numberAt(readText("/proc/meminfo"), 1)>>20, word(0, "uname", "-r"),
 		strings.TrimSpace(readText("/proc/sys/net/ipv4/tcp_congestion_control")), runtime.Version(), word(1, "java", "--version"))
 }

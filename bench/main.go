@@ -1,7 +1,8 @@
 //go:build linux
 
 // Command bench measures klamm beside Apache Kafka, and writes the tables of docs/reference/benchmarks.md, which
-// describes the method. It needs root on Linux, iproute2, Java and Maven, and runs in the root of the repository.
+// describes the method. It needs root on Linux, iproute2, FUSE, e2fsprogs, Java and Maven, and runs in the root of the
+// repository.
 //
 //	go run ./bench -page                        all suites of the page
 //	go run ./bench -suites records -loads tls   the loads of one suite whose names match
@@ -25,7 +26,7 @@ import (
 )
 
 // suites are in the order of the page.
-var suites = []suite{recordSuite, consumeSuite, lastingSuite, replicatedSuite, secureSuite, linkSuite,
+var suites = []suite{recordSuite, slowSuite, consumeSuite, lastingSuite, replicatedSuite, secureSuite, linkSuite,
 	startSuite, controlSuite, sizeSuite, handoverSuite, largeSuite, backupSuite, perfTestSuite, zooKeeperSuite,
 	coordinatorSuite}
 
@@ -37,6 +38,7 @@ type options struct {
 	profile        string
 	bin, with      string
 	args, dir      string
+	dataDir        string // of the clusters; "" for dir
 	page, keepData bool
 	verbose        bool
 }
@@ -72,6 +74,8 @@ func main() {
 	switch role := os.Getenv(roleVariable); role {
 	case "link":
 		err = serveLink()
+	case "disk":
+		err = serveImage(os.Args[1])
 	case "limit":
 		err = serveLimit(os.Args[1], os.Args[2], os.Args[3])
 	default:

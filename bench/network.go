@@ -33,14 +33,15 @@ func withRole(role string, args ...string) []string {
 	return append([]string{"env", roleVariable + "=" + role, fmt.Sprintf("/proc/%d/exe", os.Getpid())}, args...)
 }
 
-// runIsolated measures in a new network namespace.
+// runIsolated measures in new namespaces for the network and for mounts.
 func runIsolated(ctx context.Context, args []string) error {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), roleVariable+"=measure"), os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS,
+		Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("the benchmark needs root for its network namespace: %w", err)
+		return fmt.Errorf("the benchmark needs root for its namespaces: %w", err)
 	}
 	return cmd.Wait()
 }

@@ -56,6 +56,12 @@ var recordSuite = suite{name: "records", layout: layout{brokers: 1, tls: true, s
 		produce2000.load("produce-2000"), // last, because its partitions stay
 	}}
 
+// slowSuite has the main rows of recordSuite on the slow disk.
+var slowSuite = suite{name: "slow", layout: layout{brokers: 1, settings: deleteAtOnce}, rounds: 3, slowDisk: true,
+	systems: []system{klamm, kafka4, kafkaSynced},
+	loads: []load{produceKiB.load("produce"), produce100.load("produce-100"), produceLZ4.load("produce-lz4"),
+		waiting, steady5000, commitOffset, produce2000.load("produce-2000").withOneTurn()}}
+
 var consumeSuite = suite{name: "consume", layout: recordSuite.layout, rounds: 5,
 	systems: []system{klamm, kafka4, limit}, setUp: addUser,
 	loads: []load{

@@ -23,6 +23,7 @@ type suite struct {
 	offPage   bool          // it only runs if it is named, and has no table on the page
 	onRequest bool          // it only runs if it is named
 	fresh     bool          // each turn has a new cluster
+	slowDisk  bool          // see slow_disk.go
 	warmUp    time.Duration // the most for each load; 0 for warmUpMax
 	setUp     work
 	loads     []load
@@ -51,6 +52,12 @@ const (
 	noSyncs                  // klamm without syncs with Kafka's default
 )
 
+// withOneTurn returns a load that is long.
+func (l load) withOneTurn() load {
+	l.long = true
+	return l
+}
+
 // withoutSyncs returns a load in which klamm does the same work as Kafka's default.
 func (l load) withoutSyncs() load {
 	l.syncs = noSyncs
@@ -68,11 +75,23 @@ const (
 
 // run returns the results so far, also after an error.
 func (s suite) run(ctx context.Context, o options) (all []*results, err error) {
+	if !s.slowDisk {
+		return s.runLoads(ctx, o)
+	}
+	err = withSlowDisk(ctx, o.dir, func(mounted string) (err error) {
+		o.dataDir = mounted
+		all, err = s.runLoads(ctx, o)
+		return err
+	})
+	return all, err
+}
+
+func (s suite) runLoads(ctx context.Context, o options) (all []*results, err error) {
 	columns := columnsOf(o, s)
 	var clusters []*cluster
 	for _, col := range columns {
 		all = append(all, col.results)
-		if !col.isGuest {
+		if !col.isGuest() {
 			clusters = append(clusters, col.on)
 		}
 	}
@@ -133,7 +152,7 @@ func (s suite) measure(ctx context.Context, l load, rounds int, order []column, 
 	// A guest comes before its host, whose warm-up then includes the compilation of the code that syncs.
 	for _, guests := range []bool{true, false} {
 		for _, col := range order {
-			if l.cold || s.fresh || col.isGuest != guests {
+			if l.cold || s.fresh || col.isGuest() != guests {
 				continue
 			}
 			if err := col.warmUp(ctx, l, s.warmUp); err != nil {
@@ -142,6 +161,11 @@ func (s suite) measure(ctx context.Context, l load, rounds int, order []column, 
 		}
 	}
 	warmed := time.Since(began)
+	for _, col := range order {
+		if col.isGuest() {
+			col.results.warming = col.host.warming
+		}
+	}
 	for round := range rounds {
 		for _, col := range order {
 			settle(ctx, clusters...)
@@ -160,6 +184,8 @@ func (s suite) measure(ctx context.Context, l load, rounds int, order []column, 
 func (col column) warmUp(ctx context.Context, l load, most time.Duration) error {
 	if l.short != nil {
 		l.turn, l.limit = l.short, l.short
+	} else if l.long && col.isGuest() { // earlier loads have warmed its syncs up
+		return nil
 	}
 	defer func(counted time.Duration) { turnTime = counted }(turnTime)
 	turnTime = min(turnTime, time.Second)
@@ -168,7 +194,7 @@ func (col column) warmUp(ctx context.Context, l load, most time.Duration) error 
 	for began := time.Now(); !isWarm(turns); {
 		r := newResults(col.name)
 		compiled, turnBegan := c.compilerCPU(), time.Now()
-		if err := col.take(ctx, l, r); err != nil || col.release == "" || col.isGuest || len(r.figures) == 0 {
+		if err := col.take(ctx, l, r); err != nil || col.release == "" || col.isGuest() || len(r.figures) == 0 {
 			return err
 		}
 		f := r.figures[0]

@@ -59,6 +59,9 @@ func (r *results) cell(f figure) string {
 // table returns Markdown. The second column, and that of Kafka with syncs, are followed by a ratio. It says how many
 // times better the first column is.
 func table(columns []*results) string {
+	if len(columns) == 0 {
+		return ""
+	}
 	var b strings.Builder
 	row := func(first string, cell, ratio func(*results) string) {
 		b.WriteString("| " + first)
