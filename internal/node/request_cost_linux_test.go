@@ -35,12 +35,13 @@ import (
 type cost struct {
 	allocations, bytes uint64
 	reads, writes      uint64 // system calls on sockets and files; sendfile counts as both
-	otherFileCalls     uint64 // such as open, stat and sync
+	syncs              uint64
+	otherFileCalls     uint64 // such as open and stat
 }
 
 func (c cost) combine(other cost, f func(a, b uint64) uint64) cost {
 	return cost{f(c.allocations, other.allocations), f(c.bytes, other.bytes), f(c.reads, other.reads),
-		f(c.writes, other.writes), f(c.otherFileCalls, other.otherFileCalls)}
+		f(c.writes, other.writes), f(c.syncs, other.syncs), f(c.otherFileCalls, other.otherFileCalls)}
 }
 
 func smaller(a, b uint64) uint64 { return min(a, b) }
@@ -60,9 +61,9 @@ func checkCosts(t *testing.T, syncs bool) {
 	if !syncs {
 		settings["log.flush.interval.messages"] = config.NoSyncs
 	}
-	var otherFileCalls atomic.Uint64
+	var counts fileCounts
 	machine := node.RealMachine()
-	machine.Disks = countedDisks{machine.Disks, &otherFileCalls}
+	machine.Disks = countedDisks{machine.Disks, &counts}
 	b := testbroker.StartWith(t, node.Options{Config: testbroker.Config(t, t.TempDir(), settings), Machine: machine,
 		Coordination: testbroker.Coordination(memstore.New().Client())})
 	cl := b.Client(t)
@@ -78,7 +79,8 @@ func checkCosts(t *testing.T, syncs bool) {
 	})
 	cl.Close()
 
-	oneSync := cost{9, 500, 0, 0, 1}
+	// A round of the journal reads the new bytes of each partition, and has one write and one sync.
+	oneSync := cost{5, 400, 1, 1, 1, 0}
 	// A fetch reads what the produce before it has written.
 	for _, c := range []struct {
 		name    string
@@ -86,26 +88,26 @@ func checkCosts(t *testing.T, syncs bool) {
 		limit   cost
 		ofSyncs cost // comes on top
 	}{
-		{"produce 1 record", produceOf(t, "single", 1, 1), cost{22, 1650, 2, 2, 0}, oneSync},
-		{"fetch 1 record", fetchOf("single", 1), cost{31, 2750, 4, 1, 0}, cost{}},
-		{"produce 600 records", produceOf(t, "batched", 1, 600), cost{22, 1650, 3, 2, 0}, oneSync},
-		{"fetch 600 records", fetchOf("batched", 600), cost{39, 3100, 5, 3, 0}, cost{}},
-		{"produce to 100 partitions", produceOf(t, "wide", 100, 1), cost{31, 63_000, 3, 101, 0}, cost{340, 35_000, 0, 0, 100}},
-		{"commit 1 offset", commitOf("single", 1), cost{58, 4100, 2, 2, 0}, oneSync},
-		{"commit 100 offsets", commitOf("wide", 100), cost{58, 73_000, 2, 2, 0}, oneSync},
+		{"produce 1 record", produceOf(t, "single", 1, 1), cost{22, 1650, 2, 2, 0, 0}, oneSync},
+		{"fetch 1 record", fetchOf("single", 1), cost{31, 2750, 4, 1, 0, 0}, cost{}},
+		{"produce 600 records", produceOf(t, "batched", 1, 600), cost{22, 1650, 3, 2, 0, 0}, oneSync},
+		{"fetch 600 records", fetchOf("batched", 600), cost{39, 3100, 5, 3, 0, 0}, cost{}},
+		{"produce to 100 partitions", produceOf(t, "wide", 100, 1), cost{31, 63_000, 3, 101, 0, 0}, cost{5, 14_000, 100, 1, 1, 0}},
+		{"commit 1 offset", commitOf("single", 1), cost{58, 4100, 2, 2, 0, 0}, oneSync},
+		{"commit 100 offsets", commitOf("wide", 100), cost{58, 73_000, 2, 2, 0, 0}, oneSync},
 	} {
 		if syncs {
 			c.limit = c.limit.combine(c.ofSyncs, func(a, b uint64) uint64 { return a + b })
 		}
-		got := costOf(t, b.Addr, c.request, &otherFileCalls)
-		if got.combine(c.limit, smaller) != got {
+		got := costOf(t, b.Addr, c.request, &counts)
+		if got.combine(c.limit, smaller) != got || got.syncs != c.limit.syncs {
 			t.Errorf("%s costs %+v, and the limit is %+v", c.name, got, c.limit)
 		}
 	}
 }
 
 // costOf returns the least cost in several rounds, because background work and first uses only add to it.
-func costOf(t *testing.T, addr string, request func(int) kmsg.Request, otherFileCalls *atomic.Uint64) (least cost) {
+func costOf(t *testing.T, addr string, request func(int) kmsg.Request, counts *fileCounts) (least cost) {
 	const rounds, each = 10, 40
 	conn := dialUncounted(t, addr)
 	formatter, response := kmsg.NewRequestFormatter(kmsg.FormatterClientID("app")), make([]byte, 1<<20)
@@ -114,12 +116,12 @@ func costOf(t *testing.T, addr string, request func(int) kmsg.Request, otherFile
 		for i := range each {
 			frames = append(frames, formatter.AppendRequest(nil, request(round*each+i), 1))
 		}
-		before := spentSoFar(t, otherFileCalls)
+		before := spentSoFar(t, counts)
 		var err error
 		for i := 0; i < each && err == nil; i++ {
 			response, err = conn.exchange(frames[i], response)
 		}
-		got := spentSoFar(t, otherFileCalls).combine(before, func(now, then uint64) uint64 { return (now - then) / each })
+		got := spentSoFar(t, counts).combine(before, func(now, then uint64) uint64 { return (now - then) / each })
 		if err == nil {
 			err = errorOf(request(0).ResponseKind(), response)
 		}
@@ -131,8 +133,8 @@ func costOf(t *testing.T, addr string, request func(int) kmsg.Request, otherFile
 	return least
 }
 
-func spentSoFar(t *testing.T, otherFileCalls *atomic.Uint64) cost {
-	c := cost{otherFileCalls: otherFileCalls.Load()}
+func spentSoFar(t *testing.T, files *fileCounts) cost {
+	c := cost{syncs: files.syncs.Load(), otherFileCalls: files.others.Load()}
 	text, err := os.ReadFile("/proc/self/io")
 	if os.IsNotExist(err) {
 		t.Skip("this kernel does not count reads and writes")
@@ -254,10 +256,12 @@ func (c uncountedConn) receive(b []byte) error {
 	return nil
 }
 
-// countedDisks counts the operations in log dirs that are neither reads nor writes.
+// fileCounts has the operations in log dirs that are neither reads nor writes.
+type fileCounts struct{ syncs, others atomic.Uint64 }
+
 type countedDisks struct {
 	vfs.Disks
-	count *atomic.Uint64
+	count *fileCounts
 }
 
 func (d countedDisks) OpenDir(path string) (vfs.Dir, error) {
@@ -265,8 +269,12 @@ func (d countedDisks) OpenDir(path string) (vfs.Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	count := func(vfs.Op) error {
-		d.count.Add(1)
+	count := func(op vfs.Op) error {
+		if op.Kind == vfs.OpSyncDir || op.Kind == vfs.OpSyncAll {
+			d.count.syncs.Add(1)
+		} else {
+			d.count.others.Add(1)
+		}
 		return nil
 	}
 	return countedDir{vfs.NewFault(dir, count), dir, d.count}, nil
@@ -275,14 +283,14 @@ func (d countedDisks) OpenDir(path string) (vfs.Dir, error) {
 type countedDir struct {
 	vfs.FS
 	inner vfs.Dir
-	count *atomic.Uint64
+	count *fileCounts
 }
 
 func (d countedDir) SetGuard(g vfs.Guard) { d.inner.SetGuard(g) }
 
 // OpenFile returns a file that sendfile can read, unlike those of vfs.Fault.
 func (d countedDir) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	d.count.Add(1)
+	d.count.others.Add(1)
 	f, err := d.inner.OpenFile(name, flag, perm)
 	if err != nil {
 		return nil, err
@@ -293,15 +301,15 @@ func (d countedDir) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 type countedFile struct {
 	vfs.File
 	syscall.Conn
-	count *atomic.Uint64
+	count *fileCounts
 }
 
 func (f countedFile) Sync() error {
-	f.count.Add(1)
+	f.count.syncs.Add(1)
 	return f.File.Sync()
 }
 
 func (f countedFile) Size() (int64, error) {
-	f.count.Add(1)
+	f.count.others.Add(1)
 	return f.File.Size()
 }

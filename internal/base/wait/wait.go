@@ -60,6 +60,14 @@ func (s Signal) Set() {
 	}
 }
 
+// Clear takes the signal back.
+func (s Signal) Clear() {
+	select {
+	case <-s:
+	default:
+	}
+}
+
 // Wait returns when the signal is set, after d, or when the context ends.
 func (s Signal) Wait(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)

@@ -156,7 +156,11 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 			results[i].RecordErrors, results[i].ErrMessage = nil, ""
 		}
 		if req.Acks == -1 && note.p != nil || req.Acks == 1 && (note.unflushed || note.handsOver) {
-			if code, reached := note.acked(req.Acks); !reached {
+			code, reached := cluster.None, false
+			if !note.unflushed {
+				code, reached = note.acked(req.Acks)
+			}
+			if !reached {
 				note.acksLeft = true
 				waiting++
 			} else if code != cluster.None {
@@ -165,6 +169,7 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 		}
 		notes = append(notes, note)
 	}
+	m.logs.BeginFlushes()
 	if waiting == 0 {
 		done(results)
 		m.deliver(&req, notes)
@@ -192,6 +197,7 @@ func (m *Manager) afterAppend(tp cluster.TopicPartition, hwMoved bool) {
 	m.wakeFetches(tp) // followers read up to the log end
 }
 
+// appendOne appends to one partition. The caller must call BeginFlushes afterwards.
 func (m *Manager) appendOne(req *AppendRequest, part *AppendPartition) (AppendResult, appended) {
 	m.counters.produceRequests.Add(1)
 	if e := internaltopic.Check(part.TP.Topic, internaltopic.Records{Trusted: req.InternalTopicsAllowed}, m.ownsSchemas); e.Failed() {
@@ -354,10 +360,10 @@ func (p *Partition) appendChecked(part *AppendPartition, log *commitlog.Log, mov
 		return info, note, commitlog.Code(err), err
 	}
 	note = appended{p: p, base: info.FirstOffset, end: info.LastOffset + 1, ledSince: p.mu.ledSince}
-	note.unflushed, note.isAlone = log.AwaitsFlush(note.end), p.mu.isr.maximalSize() == 1
+	note.unflushed, note.isAlone = log.QueueFlush(note.end), p.mu.isr.maximalSize() == 1
 	now := time.Now()
 	note.handsOver = acks == 1 && !p.promiseLocked(note.end, now)
-	note.hwMoved = p.advanceHighWatermarkLocked(now)
+	note.hwMoved = !note.unflushed && p.advanceHighWatermarkLocked(now) // otherwise afterFlush does that
 	return info, note, cluster.None, nil
 }
 

@@ -29,6 +29,7 @@ const never = 100 * 365 * 24 * time.Hour
 func (m *Manager) Commit(tp cluster.TopicPartition, records []byte, done func(CommitOutcome, cluster.ErrorCode)) {
 	req := AppendRequest{Acks: -1, Origin: record.Coordinator, InternalTopicsAllowed: true}
 	result, note := m.appendOne(&req, &AppendPartition{TP: tp, Records: records})
+	m.logs.BeginFlushes()
 	switch {
 	case result.Err == cluster.KafkaStorageError:
 		done(LeadershipEnded, result.Err) // part of the batch may be on disk

@@ -128,6 +128,7 @@ func (m *Manager) EndTransaction(t UnfinishedTransaction, commit bool) (ended bo
 	}
 	req := AppendRequest{Acks: -1, Origin: record.Coordinator, InternalTopicsAllowed: true, EndsHanging: true}
 	result, note := m.appendOne(&req, &AppendPartition{TP: t.TP, TopicID: t.TopicID, Records: marker.Batch(), OnlyTxnAt: &t.FirstOffset})
+	m.logs.BeginFlushes()
 	switch result.Err {
 	case cluster.None:
 		m.afterAppend(t.TP, note.hwMoved)

@@ -27,6 +27,16 @@ const (
 // AwaitsFlush reports whether flush.messages or an abort marker forbids confirming the records below an offset yet: to
 // a producer, by the high watermark or to a leader. It then orders a flush, whose end OnFlush reports.
 func (l *Log) AwaitsFlush(end int64) bool {
+	awaits := l.QueueFlush(end)
+	if awaits {
+		l.dir.rounds.begin()
+	}
+	return awaits
+}
+
+// QueueFlush is like AwaitsFlush, but a round of the journal waits for BeginFlushes. So all partitions of a request
+// share one.
+func (l *Log) QueueFlush(end int64) bool {
 	if !l.needsFlush(end, l.cfg.Load()) {
 		return false
 	}
@@ -36,6 +46,13 @@ func (l *Log) AwaitsFlush(end int64) bool {
 		l.orderFlush(end)
 	}
 	return true
+}
+
+// BeginFlushes must follow QueueFlush.
+func (m *Manager) BeginFlushes() {
+	for _, d := range m.dirs {
+		d.rounds.begin()
+	}
 }
 
 // FlushDue flushes the logs for whose ends AwaitsFlush is true, all at once. It returns after one attempt for each, or
@@ -55,6 +72,10 @@ func FlushDue(ctx context.Context, logs []*Log) {
 				}
 			}
 		}
+		if len(ends) == 0 {
+			return
+		}
+		logs[0].m.BeginFlushes()
 		for _, done := range slices.Compact(ends) {
 			select {
 			case <-done:

@@ -42,15 +42,21 @@ func (q *journalQueue) add(l *Log, isAwaited bool) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !l.journal.isQueued {
-		l.journal.isQueued = true
-		if q.waiting = append(q.waiting, l); len(q.waiting) == 1 {
-			q.wake.Set()
-		}
+		l.journal.isQueued, q.waiting = true, append(q.waiting, l)
 	}
 	if isAwaited && q.done == nil {
 		q.done = make(chan struct{})
 	}
 	return q.done
+}
+
+// begin starts the next round as soon as possible, if a log waits.
+func (q *journalQueue) begin() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.waiting) > 0 {
+		q.wake.Set()
+	}
 }
 
 // take returns the waiting logs, and collects the next ones in free.
@@ -61,6 +67,7 @@ func (q *journalQueue) take(free []*Log) (logs []*Log, done chan struct{}) {
 	for _, l := range logs {
 		l.journal.isQueued = false
 	}
+	q.wake.Clear()
 	return logs, done
 }
 
