@@ -57,6 +57,27 @@ func TestRemainsAreFoundInFilesThatNoLogUses(t *testing.T) {
 	}
 }
 
+func TestRemainsAreFoundInTheJournal(t *testing.T) {
+	s := newUndoSite(t, 1)
+	s.Create("t", []int32{1})
+	producer := s.First().Client(t)
+	for _, key := range []string{"first", "secret"} {
+		s.Check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("v")}).FirstErr())
+	}
+	s.Check(os.RemoveAll(s.dirs(1, "t-0")[0]))
+	for key, want := range map[string]string{"secret": logfile.JournalName(1), "other": ""} {
+		left, err := s.Ops().Remains(t.Context(), "t", klammapi.RemainsRequest{Key: []byte(key)})
+		s.Check(err)
+		got := ""
+		for _, p := range left.Places {
+			got += filepath.Base(p.Where)
+		}
+		if got != want {
+			t.Errorf("the key %s is in %v, want %q", key, left.Places, want)
+		}
+	}
+}
+
 // Under 0.5.0 a leader could take back a purge, whose erasure has no leader epochs.
 func TestRemainsAreFoundInALogThatHasMissedThePurge(t *testing.T) {
 	s := newUndoSite(t, 1)

@@ -45,11 +45,12 @@ type Query struct {
 type search struct {
 	Broker
 	Query
-	id     cluster.TopicID // of the topic that has the name now
-	exists bool
-	dirs   map[int32][]commitlog.StoredDir // by partition
-	backup *backup                         // nil if there is none to search
-	out    klammapi.BrokerRemains
+	id      cluster.TopicID // of the topic that has the name now
+	exists  bool
+	dirs    map[int32][]commitlog.StoredDir   // by partition
+	journal map[int32][]commitlog.StoredEntry // by partition
+	backup  *backup                           // nil if there is none to search
+	out     klammapi.BrokerRemains
 }
 
 // Search returns what this broker finds. The responses of all brokers together cover the cluster and its backup.
@@ -74,7 +75,8 @@ func Search(ctx context.Context, b Broker, q Query) (klammapi.BrokerRemains, err
 	}
 	s.listDirs()
 	s.openBackup(ctx)
-	partitions := slices.Collect(maps.Keys(s.dirs))
+	defer s.listJournals()()
+	partitions := slices.AppendSeq(slices.Collect(maps.Keys(s.dirs)), maps.Keys(s.journal))
 	for p := range s.out.Partitions {
 		partitions = append(partitions, p)
 	}
@@ -143,6 +145,9 @@ func (s *search) searchPartition(ctx context.Context, tp cluster.TopicPartition)
 		deleted, err := s.deletedIn(ctx, tp)
 		if err == nil {
 			err = s.searchDirs(ctx, tp.Partition, deleted)
+		}
+		if err == nil && len(s.out.Remnants) == before { // otherwise it has copies of what was found
+			err = s.searchJournals(ctx, tp.Partition, deleted)
 		}
 		switch {
 		case isOvertaken(err) && try < tries:

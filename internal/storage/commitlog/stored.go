@@ -13,6 +13,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/compact"
+	"klamm/internal/storage/journal"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/storage/segment"
 )
@@ -130,6 +131,58 @@ func (f StoredFile) Scan(visit func(record.Batch) error) error {
 		return err
 	}
 	_, err = segment.ScanFile(file, 0, min(size, f.limit), true, func(_ int64, b record.Batch) error { return visit(b) })
+	return err
+}
+
+// StoredEntry is an entry in the journal of a log dir. It may have records that the segments have lost on purpose.
+type StoredEntry struct {
+	LogDir string
+	journal.Stored
+}
+
+// StoredEntries returns the entries that have the name or the id of a topic, by partition, and the online log dirs
+// whose journals cannot be read. The entries can be scanned until done is called.
+func StoredEntries(m *Manager, topic string, id cluster.TopicID) (
+	entries map[int32][]StoredEntry, unread []string, done func()) {
+	entries = map[int32][]StoredEntry{}
+	var opened []*journal.Files
+	for _, d := range m.dirs {
+		if !d.online() {
+			continue
+		}
+		files, err := d.journal.OpenFiles()
+		if err == nil {
+			opened = append(opened, files)
+			err = files.Scan(d.history.Start, func(e journal.Stored) {
+				if tp, ok := logfile.ParsePartitionDir(e.Dir); ok && (tp.Topic == topic || e.TopicID == id && !id.IsZero()) {
+					entries[tp.Partition] = append(entries[tp.Partition], StoredEntry{d.path, e})
+				}
+			})
+		}
+		if err != nil {
+			unread = append(unread, d.path)
+		}
+	}
+	return entries, unread, func() {
+		for _, files := range opened {
+			files.Close()
+		}
+	}
+}
+
+// Scan calls visit for each batch that has not been overwritten since.
+func (e StoredEntry) Scan(visit func(record.Batch) error) error {
+	rest, err := e.Bytes(nil)
+	if err != nil {
+		return err
+	}
+	for rest = rest[journalOverlap:]; len(rest) > 0 && err == nil; {
+		var b record.Batch
+		if b, rest, err = record.NextBatch(rest); err != nil || b.Validate() != nil {
+			return nil
+		}
+		err = visit(b)
+	}
 	return err
 }
 

@@ -34,7 +34,7 @@ type Stored struct {
 }
 
 // Bytes reads the entry's bytes into buf, or into a larger buffer.
-func (s *Stored) Bytes(buf []byte) ([]byte, error) {
+func (s Stored) Bytes(buf []byte) ([]byte, error) {
 	buf = slices.Grow(buf[:0], s.Size)[:s.Size]
 	_, err := s.from.ReadAt(buf, s.at)
 	return buf, err
@@ -90,7 +90,7 @@ func (files *Files) Live(start string) (entries map[string][]Stored, damaged int
 	for _, f := range files.list {
 		next := int64(0)
 		accepts := func(h roundHeader) bool { return h.generation == f.generation && (h.key == key || !isKnown) }
-		err := f.scan(accepts, func(r storedRound) error {
+		err := f.scan(accepts, func(r storedRound) {
 			if key, isKnown = r.key, true; r.at != next {
 				damaged++
 			}
@@ -102,7 +102,6 @@ func (files *Files) Live(start string) (entries map[string][]Stored, damaged int
 					entries[e.Dir] = append(entries[e.Dir], e)
 				}
 			}
-			return nil
 		})
 		if err != nil {
 			return nil, 0, err
@@ -111,17 +110,25 @@ func (files *Files) Live(start string) (entries map[string][]Stored, damaged int
 	return entries, damaged, nil
 }
 
+// OpenFiles opens the files of a journal that is in use. Later rounds may overwrite their entries.
+func (j *Journal) OpenFiles() (*Files, error) {
+	j.checkpointing.Lock() // no file is renamed or removed
+	defer j.checkpointing.Unlock()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return OpenFiles(j.o.FS)
+}
+
 // Scan calls visit for each entry of a start that has bytes, also if it is retired, or from an earlier generation.
-func (files *Files) Scan(start string, visit func(*Stored) error) error {
+func (files *Files) Scan(start string, visit func(Stored)) error {
 	key := keyOf(start)
 	for _, f := range files.list {
-		err := f.scan(func(h roundHeader) bool { return h.key == key }, func(r storedRound) (err error) {
-			for i := 0; i < len(r.entries) && err == nil; i++ {
-				if e := &r.entries[i]; e.Size > 0 {
-					err = visit(e)
+		err := f.scan(func(h roundHeader) bool { return h.key == key }, func(r storedRound) {
+			for _, e := range r.entries {
+				if e.Size > 0 {
+					visit(e)
 				}
 			}
-			return err
 		})
 		if err != nil {
 			return err
@@ -139,7 +146,7 @@ type storedRound struct {
 
 // scan calls visit for each valid round whose header is accepted. It looks at each sector that is not in such a round,
 // so damage only costs the rounds that it touches.
-func (f storedFile) scan(accepts func(roundHeader) bool, visit func(storedRound) error) error {
+func (f storedFile) scan(accepts func(roundHeader) bool, visit func(storedRound)) error {
 	size, err := f.Size()
 	if err != nil {
 		return err
@@ -160,9 +167,7 @@ func (f storedFile) scan(accepts func(roundHeader) bool, visit func(storedRound)
 			}
 			if entries, ok := f.parseRound(buf, at); ok && checksumOf(buf) == h.checksum {
 				step = aligned(len(buf))
-				if err := visit(storedRound{h.key, at, at + int64(step), entries}); err != nil {
-					return err
-				}
+				visit(storedRound{h.key, at, at + int64(step), entries})
 			}
 		}
 		if _, err := in.Discard(step); err != nil && !errors.Is(err, io.EOF) {
