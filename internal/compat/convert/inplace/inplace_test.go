@@ -235,6 +235,7 @@ func TestTheSurveyRefusesDisksThatWouldLoseRecords(t *testing.T) {
 	for want, prepare := range map[string]func(disks){
 		"/0/lost+found, which is not": func(d disks) { put(t, d[0], "lost+found/x", "") },
 		"t-0 is in /0 and in /1":      func(d disks) { put(t, d[1], "t-0/x", "") },
+		"/1 was not closed cleanly":   func(d disks) { put(t, d[1], logfile.JournalName(1), "") },
 		"/1 has no meta.properties":   func(d disks) { must(t, d[1].Remove(logfile.Meta)) },
 		"/1 belongs to node 2":        func(d disks) { put(t, d[1], logfile.Meta, "version=0\nbroker.id=2") },
 		"/2 is formatted for Kafka":   func(d disks) { put(t, d[2], logfile.Meta, "version=1\nnode.id=1") },

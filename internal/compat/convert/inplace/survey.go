@@ -87,7 +87,11 @@ func (n *Node) partitions(d *dir) (out []partitionDir, err error) {
 		p := partitionDir{name: e.Name()}
 		tp, suffix, isPartition := logfile.ParseDir(p.name)
 		trashed, isTrashed := logfile.ParseTrashedDir(p.name)
+		_, isJournal := logfile.ParseJournalName(p.name)
 		switch {
+		case isJournal && n.Direction == convert.ToKRaft:
+			return nil, convert.Refuse("%s was not closed cleanly, and Kafka would lack the records in %s. "+
+				"Start klamm and stop it cleanly", d.Path(), p.name)
 		case e.Type()&fs.ModeSymlink != 0 && isPartition:
 			return nil, convert.Refuse("%s/%s is a symbolic link. Replace it with the directory that it points to", d.Path(), p.name)
 		case !e.IsDir() || p.name == d.etcd || p.name == kraft.LogDir || p.name == "remote-log-index-cache":
