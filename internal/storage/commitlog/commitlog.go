@@ -11,7 +11,8 @@
 // # Durability
 //
 // An append is one write into the page cache, also with flush.messages (flush_queue.go). It survives the death of the
-// process. Records below the recovery point also survive a power cut. After an unclean shutdown, the start checks all
+// process. Records below DurableEnd also survive a power cut, those above the recovery point through the log dir's
+// journal (journal.go). After an unclean shutdown, the start replays that, checks all
 // batches from the recovery point on and cuts the log at the first bad one. Files that can be rebuilt from the batches
 // (indexes, leader epochs, producer snapshots) are written after the append. A deletion is one rename per partition,
 // which is durable when Delete returns.
@@ -39,6 +40,8 @@
 //  4. Log.saving orders the writes of the small files that follow the batches.
 //  5. The locks of a segment, which segment.Segment lists. The holder of Log.mu is its writer.
 //  6. epochCache.mu and Log.marks are leaves.
+//
+// The locks of the journal are taken after 3 and before 4. A round only tries to take 2.
 //
 // A move between log dirs takes 2 and 3 of the log, and then those of its copy. Manager.mu guards maps and queues, and
 // may be taken under 1 to 3. It is not held during IO, and only leaves are taken under it.

@@ -59,6 +59,7 @@ var coreTests = map[string][]string{
 	"security/kerberos":      {"security/kerberos"},
 	"storage/commitlog":      {"storage/commitlog", "broker/txn"},
 	"storage/integrity":      {"storage/integrity"},
+	"storage/journal":        {"storage/journal", "storage/commitlog"},
 	"storage/producer":       {"storage/producer", "storage/commitlog", "broker/txn"},
 	"storage/segment":        {"storage/segment", "storage/commitlog"},
 	"tools/clientprops":      {"tools/clientprops"},
