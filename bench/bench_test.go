@@ -172,6 +172,13 @@ func TestTheSlowDiskAllowsABurstAndThenItsRate(t *testing.T) {
 	}
 }
 
+func TestAFlowEndsWhenTheServerIsTenSecondsBehind(t *testing.T) {
+	f := flow{perSecond: 100}
+	if f.isHopeless(30*time.Second, 2000) || !f.isHopeless(30*time.Second, 1999) {
+		t.Error("after 30 s, a server must have acknowledged the records of 20 s")
+	}
+}
+
 func TestAPlotHasALineForEachTurnOnALogarithmicScale(t *testing.T) {
 	ours, theirs := newResults("klamm"), newResults("kafka")
 	ours.courses = []course{{"a & b", []float64{0, 10}}}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -32,8 +33,13 @@ type flow struct {
 	exact bool
 }
 
+// isHopeless reports whether a server is so far behind the flow that more records would only make the turn longer.
+func (f flow) isHopeless(elapsed time.Duration, acknowledged int64) bool {
+	return elapsed-time.Duration(acknowledged)*time.Second/time.Duration(f.perSecond) > 10*time.Second
+}
+
 // send calls one for each record when it is due, and returns their number.
-func (f flow) send(ctx context.Context, one func(i int, due time.Time)) (n int, _ error) {
+func (f flow) send(ctx context.Context, acknowledged *atomic.Int64, one func(i int, due time.Time)) (n int, _ error) {
 	ended := make(chan error, 1)
 	if f.beside == nil {
 		ended <- nil
@@ -42,6 +48,9 @@ func (f flow) send(ctx context.Context, one func(i int, due time.Time)) (n int, 
 	}
 	least := int(float64(f.perSecond) * cmp.Or(f.length, turnTime).Seconds())
 	for began := time.Now(); ctx.Err() == nil && (n < least || len(ended) == 0); n++ {
+		if f.isHopeless(time.Since(began), acknowledged.Load()) {
+			break
+		}
 		due := began.Add(time.Duration(n) * time.Second / time.Duration(f.perSecond))
 		if f.exact {
 			_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(max(time.Until(due), 0)))), nil) // a signal ends it early
@@ -78,7 +87,7 @@ func (c *cluster) stream(ctx context.Context, f flow) (usage, []float64, error) 
 	}
 	var latencies []float64 // franz-go calls one promise at a time
 	stop := c.meter(producer.acknowledged.Load)
-	n, err := f.send(ctx, func(i int, due time.Time) {
+	n, err := f.send(ctx, &producer.acknowledged, func(i int, due time.Time) {
 		producer.Produce(ctx, event(f.topic, f.values, i), func(_ *kgo.Record, err error) {
 			if err != nil {
 				fail(err)

@@ -95,7 +95,7 @@ func (c *cluster) streamPlainly(ctx context.Context, f flow) (usage, []float64, 
 	})
 	f.exact = true
 	stop := c.meter(acknowledged.Load)
-	_, err = f.send(ctx, func(i int, due time.Time) {
+	_, err = f.send(ctx, &acknowledged, func(i int, due time.Time) {
 		inFlight <- due
 		if _, err := producer.Write(f.values[i%len(f.values)]); err != nil {
 			fail(err)
