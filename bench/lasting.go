@@ -119,10 +119,12 @@ func (c *cluster) disturb(ctx context.Context, what string, work func(context.Co
 
 const gigabyte = 1_000_000_000
 
+// largeBatches fill a topic with few syncs.
+var largeBatches = kgo.ProducerBatchMaxBytes(8 * batchBytes)
+
 func besidePurge(ctx context.Context, c *cluster) error {
 	topic := c.newName()
-	err := c.fill(ctx, topic, topicSpec{partitions: partitions}, largeEvents(), 5*gigabyte/lastingRecord,
-		kgo.ProducerBatchMaxBytes(8*batchBytes))
+	err := c.fill(ctx, topic, topicSpec{partitions: partitions}, largeEvents(), 5*gigabyte/lastingRecord, largeBatches)
 	if err != nil {
 		return err
 	}
@@ -134,7 +136,7 @@ func besideCompaction(ctx context.Context, c *cluster) error {
 	const records = gigabyte / kib
 	spec := topicSpec{partitions: 1, setting: fmt.Sprint("segment.bytes=", lastingSegment)}
 	return c.withTopic(ctx, spec, func(topic string) error {
-		a := c.app(direct)
+		a := c.app(direct, largeBatches)
 		defer a.Close()
 		written := kgo.AbortingFirstErrPromise(a.Client)
 		for i := range records {
@@ -190,7 +192,7 @@ func besideBackup(ctx context.Context, c *cluster) error {
 func besideReassignment(ctx context.Context, c *cluster) error {
 	topic, spec := c.newName(), unreplicated
 	spec.partitions = 1
-	if err := c.fill(ctx, topic, spec, largeEvents(), gigabyte/lastingRecord); err != nil {
+	if err := c.fill(ctx, topic, spec, largeEvents(), gigabyte/lastingRecord, largeBatches); err != nil {
 		return err
 	}
 	err := c.disturb(ctx, "a reassignment of 1 GB", func(ctx context.Context) error {
