@@ -64,7 +64,7 @@ func TestRemainsAreFoundInTheJournal(t *testing.T) {
 	for _, key := range []string{"first", "secret"} {
 		s.Check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("v")}).FirstErr())
 	}
-	s.Check(os.RemoveAll(s.dirs(1, "t-0")[0]))
+	s.Check(os.Truncate(s.dirs(1, "t-0/*.log")[0], 0)) // a follower does that to the records of a former leader
 	for key, want := range map[string]string{"secret": logfile.JournalName(1), "other": ""} {
 		left, err := s.Ops().Remains(t.Context(), "t", klammapi.RemainsRequest{Key: []byte(key)})
 		s.Check(err)
