@@ -40,35 +40,42 @@ func (d *logDir) replayJournal(last string, isClean bool) error {
 	}
 	d.journaled = map[string]int64{}
 	var mu sync.Mutex
+	var filled int
 	var g errgroup.Group
 	g.SetLimit(journal.SyncsAtOnce)
 	for dir, list := range entries {
 		g.Go(func() error {
-			end, err := d.replayLog(dir, list)
+			end, wrote, err := d.replayLog(dir, list)
 			if err != nil {
 				return fmt.Errorf("write the journal's records into %s: %w", dir, err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			d.journaled[dir] = end
+			if d.journaled[dir] = end; wrote {
+				filled++
+			}
 			return nil
 		})
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
+	if filled > 0 {
+		d.m.log.Info("wrote records from the journal into their segments", "dir", d.path, "partitions", filled)
+	}
 	return files.Remove()
 }
 
-// replayLog replays the entries of a partition's directory. It returns the offset that the log has reached by them.
-func (d *logDir) replayLog(dir string, entries []journal.Stored) (end int64, _ error) {
+// replayLog replays the entries of a partition's directory. It returns the offset that the log has reached by them,
+// and whether its segment lacked some.
+func (d *logDir) replayLog(dir string, entries []journal.Stored) (end int64, wrote bool, _ error) {
 	data, err := vfs.ReadFile(d.fs, path.Join(dir, logfile.PartitionMeta))
 	if err != nil && !isNotExist(err) {
-		return 0, err
+		return 0, false, err
 	}
 	last := entries[len(entries)-1]
 	if id, err := logfile.DecodePartitionMeta(data); err == nil && !last.TopicID.IsZero() && id != last.TopicID {
-		return 0, nil
+		return 0, false, nil
 	}
 	// The log has synced its earlier segments before it made an entry for this one.
 	first := len(entries) - 1
@@ -76,16 +83,17 @@ func (d *logDir) replayLog(dir string, entries []journal.Stored) (end int64, _ e
 		first--
 	}
 	name := path.Join(dir, logfile.Name(last.Base, logfile.LogSuffix))
-	return last.End, removeIfThere(d.replaySegment(name, entries[first:]))
+	if wrote, err = d.fillSegment(name, entries[first:]); err == nil {
+		err = d.syncReplayed(name, entries[first].Position)
+	}
+	return last.End, wrote, removeIfThere(err)
 }
 
-func (d *logDir) replaySegment(name string, entries []journal.Stored) error {
-	if err := d.fillSegment(name, entries); err != nil {
-		return err
-	}
+// syncReplayed makes a segment durable from a position on.
+func (d *logDir) syncReplayed(name string, from int64) error {
 	// After a kill the cache has all bytes, also those that the disk has refused (recover_cache.go).
 	if !d.history.rebooted {
-		rewritten, err := vfs.RewriteIfLost(d.fs, name, entries[0].Position)
+		rewritten, err := vfs.RewriteIfLost(d.fs, name, from)
 		if err != nil {
 			return err
 		}
@@ -101,34 +109,35 @@ func (d *logDir) replaySegment(name string, entries []journal.Stored) error {
 }
 
 // fillSegment writes the entries that continue a segment, and that it lacks.
-func (d *logDir) fillSegment(name string, entries []journal.Stored) (err error) {
+func (d *logDir) fillSegment(name string, entries []journal.Stored) (wrote bool, err error) {
 	f, err := d.fs.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
-		return err
+		return wrote, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	var want []byte
 	have := make([]byte, journalOverlap+journalBytesMax)
 	for _, e := range entries {
 		if want, err = e.Bytes(want); err != nil {
-			return err
+			return wrote, err
 		}
 		n, err := f.ReadAt(have[:min(len(want), len(have))], e.Position)
 		if err != nil && err != io.EOF {
-			return err
+			return wrote, err
 		}
 		// Without the overlap, an earlier entry is damaged, or the file is not the same any more.
 		if bytes.Equal(have[:n], want) || n < journalOverlap || !bytes.HasPrefix(want, have[:journalOverlap]) {
 			continue
 		}
 		if isOther, err := hasOtherBatch(f, e.Position, have[:n], want); isOther || err != nil {
-			return err
+			return wrote, err
 		}
 		if _, err := f.WriteAt(want, e.Position); err != nil {
-			return err
+			return wrote, err
 		}
+		wrote = true
 	}
-	return nil
+	return wrote, nil
 }
 
 // hasOtherBatch reports whether a segment has a valid batch in the place of one that is wanted. have are its bytes from
