@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/journal"
 	"klamm/internal/storage/logfile"
@@ -33,10 +34,6 @@ func (d *logDir) replayJournal(last string, isClean bool) error {
 	entries, damaged, err := files.Live(last)
 	if err != nil {
 		return err
-	}
-	if damaged > 0 {
-		d.m.log.Error("a log dir's journal is damaged, so acknowledged records may be lost. Check the disk",
-			"dir", d.path, "places", damaged)
 	}
 	d.journaled = map[string]int64{}
 	var mu sync.Mutex
@@ -63,7 +60,36 @@ func (d *logDir) replayJournal(last string, isClean bool) error {
 	if filled > 0 {
 		d.m.log.Info("wrote records from the journal into their segments", "dir", d.path, "partitions", filled)
 	}
+	if damaged > 0 {
+		d.m.log.Error("a log dir's journal is damaged, so acknowledged records may be lost. Check the disk",
+			"dir", d.path, "places", damaged)
+		if err := d.noteDamagedJournal(); err != nil {
+			return err
+		}
+	}
 	return files.Remove()
+}
+
+// noteDamagedJournal durably marks all replicas of the dir as short, because a damaged round does not tell whose last
+// records it had. That must precede the removal of the journal, which is the only evidence. It must follow the replay,
+// because the register gets the name of this start. The caller holds register.mu.
+func (d *logDir) noteDamagedJournal() error {
+	if !d.history.PowerCut { // the page cache has kept all segments
+		return nil
+	}
+	stored, err := vfs.ReadFile(d.fs, logfile.Shortened)
+	if removeIfThere(err) != nil {
+		return err
+	}
+	r, short := &d.register, logfile.DecodeReplicas(stored)
+	for tp, entry := range r.held {
+		entry.Missing = max(entry.Missing, cluster.EndMissing)
+		r.held[tp], short = entry, append(short, logfile.Replica{ID: entry.ID, Partition: tp.Partition})
+	}
+	if err := vfs.WriteFileAtomic(d.fs, logfile.Shortened, logfile.EncodeReplicas(short)); err != nil {
+		return err
+	}
+	return r.rewrite(d)
 }
 
 // replayLog replays the entries of a partition's directory. It returns the offset that the log has reached by them,
