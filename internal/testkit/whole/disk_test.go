@@ -162,6 +162,7 @@ func (m *mount) Lock(name string) (io.Closer, error) {
 
 // before runs before each operation.
 func (m *mount) before(op vfs.Op) error {
+	m.announce(op)
 	if (op.Kind == vfs.OpRename || op.Kind == vfs.OpRemove) && !strings.HasSuffix(op.Name, ".tmp") {
 		defer m.p.m.takesStep()
 	}

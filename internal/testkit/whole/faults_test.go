@@ -165,9 +165,14 @@ func (w *world) cutPowerOfOne() {
 func (w *world) cutPowerOfAll() { w.blackOut(func() {}) }
 
 // blackOut cuts the power of all machines. A script can change their disks while they are off.
-func (w *world) blackOut(meanwhile func()) {
+func (w *world) blackOut(meanwhile func()) { w.blackOutBy((*machine).cutPower, meanwhile) }
+
+// A halt ends the process of a broker, such as a power cut. It returns the next start.
+type halt = func(*machine) (boot func())
+
+func (w *world) blackOutBy(cut halt, meanwhile func()) {
 	var boots []func()
-	w.eachBroker(func(m *machine) { boots = append(boots, m.cutPower()) })
+	w.eachBroker(func(m *machine) { boots = append(boots, cut(m)) })
 	w.mayCutRecords.Store(true)
 	if !w.plan.syncsEachBatch() {
 		w.noteBlackout()

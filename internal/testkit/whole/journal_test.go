@@ -42,6 +42,7 @@ const (
 	falseFinding  violationKind = "the doctor finds something in a sound cluster"
 	unreported    violationKind = "records are lost, and the doctor does not say so"
 	brokerHasDied violationKind = "a broker has ended by itself"
+	missedPath    violationKind = "a script does not reach what it tests"
 )
 
 type violation struct {

@@ -114,7 +114,8 @@ func (w *world) releasePoints(ctx context.Context, tools *ops.Client) error {
 	return backup.ReleasePoints(ctx, tools, status.Kept)
 }
 
-// filesWith searches the topic's directories and the whole bucket. It returns "BROKER:PATH" and the keys of objects.
+// filesWith searches the topic's directories, the journals and the whole bucket. It returns "BROKER:PATH" and the keys
+// of objects.
 func (t *topic) filesWith(records []*kgo.Record) (found []string) {
 	var search func(disk *vfs.Mem, prefix, dir string)
 	search = func(disk *vfs.Mem, prefix, dir string) {
@@ -133,7 +134,13 @@ func (t *topic) filesWith(records []*kgo.Record) (found []string) {
 	}
 	for _, m := range t.w.brokers() {
 		for i, d := range m.allDisks() {
-			search(d.files, fmt.Sprint(m.id, ":", logDirs[i], "/"), ".")
+			prefix := fmt.Sprint(m.id, ":", logDirs[i], "/")
+			search(d.files, prefix, ".")
+			for _, e := range d.journalEntries() {
+				if e.isOf(t) && hasRecord(e.batches, records) {
+					found = append(found, prefix+e.file)
+				}
+			}
 		}
 	}
 	t.w.bucket.mu.Lock()

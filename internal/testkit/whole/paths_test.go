@@ -27,11 +27,15 @@ const (
 	fillMeetsHole        rarePath = "a fill meets a missing segment"
 	schemaIsLost         rarePath = "the id of a lost schema is looked up"
 	subjectReturns       rarePath = "a deleted subject returns"
+	roundIsTorn          rarePath = "a power cut tears a round of the journal"
+	replayIsInterrupted  rarePath = "a fault hits the replay of a journal"
+	journalWraps         rarePath = "the journal overwrites one of its files"
 )
 
 var observedPaths = []rarePath{mergeAppends, mergeIsResumed, createdTopicIsMerged, retryAfterCut, offsetsAreAborted,
 	runningGroupIsReset, secondFault, leaderAckIsLost, snapshotAdopts, fillFallsBack, fillMeetsHole,
-	staleProducerSends, positionIsKept, commitAfterRemoval, assignmentIsUnused, schemaIsLost, subjectReturns}
+	staleProducerSends, positionIsKept, commitAfterRemoval, assignmentIsUnused, schemaIsLost, subjectReturns,
+	roundIsTorn, replayIsInterrupted, journalWraps}
 
 // loggedPaths are those that a broker reports, each with the beginning of its log message.
 var loggedPaths = []struct {
@@ -48,13 +52,21 @@ var loggedPaths = []struct {
 	{"a leader ends a transaction that a loss has left open", "ended a transaction that was left open"},
 	{"a log has lost its end at a start", "a log lacks records that it had"},
 	{"a start writes again what a disk has lost", "the disk had lost writes to a partition"},
+	{journalIsReplayed, "wrote records from the journal"},
+	{journalIsDamaged, "a log dir's journal is damaged"},
+	{logEndsEarly, "a log ends before its last checkpoint"},
 	{"a returning broker removes a deleted topic", "removed replicas of a topic that was deleted while"},
 	{"the trash gives way to a full disk", "removed a deleted topic to free disk space"},
 	{"an undo entry gives way in part", "an undo will not bring back the oldest records"},
 	{"a hung disk gives up its leaderships", "gave up the leaderships that other brokers can take"},
 }
 
-const memberLeavesEarly rarePath = "a member leaves before it has followed a reset"
+const (
+	memberLeavesEarly rarePath = "a member leaves before it has followed a reset"
+	journalIsReplayed rarePath = "a start writes records from the journal into a segment"
+	journalIsDamaged  rarePath = "a start finds a damaged round in the journal"
+	logEndsEarly      rarePath = "a log ends before its checkpoint or its last entry in the journal"
+)
 
 func (j *journal) reach(p rarePath) {
 	j.detail("rare path: %s", p)
@@ -67,6 +79,15 @@ func (j *journal) timesReached(p rarePath) int {
 	j.lock.Lock()
 	defer j.lock.Unlock()
 	return j.reached[p]
+}
+
+// wantReached keeps a script from passing without the situation that it is about.
+func (w *world) wantReached(paths ...rarePath) {
+	for _, p := range paths {
+		if w.timesReached(p) == 0 {
+			w.fail(missedPath, "%s", p)
+		}
+	}
 }
 
 // reachLogged counts the path that a line of a broker reports, if any.

@@ -74,6 +74,9 @@ var choices = []choice{
 	{name: "kill-all", fault: (*world).killAll},
 	{name: "power-cut", fault: (*world).cutPowerOfOne, needsPeers: true},
 	{name: "blackout", fault: (*world).cutPowerOfAll},
+	{name: "torn-round", fault: (*world).cutPowerInRound},
+	{name: "interrupted-replay", fault: (*world).interruptReplays},
+	{name: "damaged-journal", fault: (*world).damageJournal, needsPeers: true},
 	{name: "lost-disk", fault: (*world).loseDisk, needsPeers: true},
 	{name: "older-disks", fault: (*world).rollBackDisks, needsPeers: true},
 	{name: "failed-disk", fault: (*world).failDisk},
@@ -101,6 +104,7 @@ var choices = []choice{
 	{name: "old-transactions", setting: func(p *plan) { p.hasOldTransactions = true }},
 	{name: "encrypted", isTuning: true, setting: func(p *plan) { p.isEncrypted = true }},
 	{name: "late-space", setting: func(p *plan) { p.freesLate = true }},
+	{name: "small-journal", setting: func(p *plan) { p.hasSmallJournal = true }},
 	{name: "store-slow", setting: func(p *plan) { p.hasSlowStore = true }},
 	{name: "store-flaky", setting: func(p *plan) { p.hasFlakyStore = true }},
 	{name: "one-broker", setting: func(p *plan) { p.brokers = 1 }},
@@ -157,6 +161,7 @@ type plan struct {
 	hasSlowStore, hasFlakyStore   bool
 	hasOldTransactions            bool
 	freesLate, isEncrypted        bool
+	hasSmallJournal               bool
 	longestOutage                 time.Duration
 	isBesideKafka                 bool // the brokers take their store for a ZooKeeper in which Kafka has a broker
 
@@ -239,6 +244,14 @@ func draw(seed uint64) (names []string) {
 }
 
 func (p plan) replicationFactor() int { return min(cmp.Or(p.brokers, 3), 3) }
+
+// journalFileMax draws the size of the journal's files for one start.
+func (p plan) journalFileMax() int64 {
+	if !p.hasSmallJournal {
+		return 0
+	}
+	return 1024 << rand.N(4)
+}
 
 func (p plan) compacts() bool { return strings.Contains(p.topicSettings, "compact") }
 

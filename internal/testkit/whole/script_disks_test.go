@@ -18,18 +18,18 @@ const overfilled violationKind = "a full disk does not refuse a record"
 
 // fillUp lets another program take all but some bytes of the brokers' disks, and waits until they know.
 func (w *world) fillUp(leave int64, brokers ...*machine) (free func()) {
-	var filled []*disk
 	for _, m := range brokers {
 		for _, d := range m.allDisks() {
 			d.fill(leave)
-			filled = append(filled, d)
 		}
 	}
 	w.lastFullDisk.set(time.Now().Add(time.Hour))
 	w.sleep(2 * time.Second)
 	return func() {
-		for _, d := range filled {
-			d.foreign.Store(0)
+		for _, m := range brokers {
+			for _, d := range m.allDisks() { // a power cut replaces them
+				d.foreign.Store(0)
+			}
 		}
 		w.lastFullDisk.set(time.Now().Add(time.Second))
 	}

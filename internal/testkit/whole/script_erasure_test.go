@@ -42,11 +42,13 @@ func (t *topic) wantRemains(q klammapi.RemainsRequest, want ...klammapi.Place) {
 }
 
 func (t *topic) wantOnNoDisk(records ...*kgo.Record) {
-	for _, file := range t.filesWith(records) {
-		if !archive.Key(file).IsValid() {
-			t.w.fail(leftBehind, "%s has erased records", file)
-		}
+	for _, file := range t.filesOnDisks(records) {
+		t.w.fail(leftBehind, "%s has erased records", file)
 	}
+}
+
+func (t *topic) filesOnDisks(records []*kgo.Record) []string {
+	return slices.DeleteFunc(t.filesWith(records), func(file string) bool { return archive.Key(file).IsValid() })
 }
 
 // truncateWithinBatches writes one batch to each partition, and deletes its first two records.

@@ -27,21 +27,7 @@ func (w *world) needNoSyncs() {
 }
 
 // loseUnsynced is a power cut of all machines that leaves nothing of what was not synced.
-func (w *world) loseUnsynced() {
-	before := map[*machine]disks{}
-	for _, m := range w.brokers() {
-		before[m] = m.allDisks()
-	}
-	w.blackOut(func() {
-		for _, m := range w.brokers() {
-			left := before[m]
-			for i, d := range left {
-				left[i] = d.withFiles(d.files.SyncedClone())
-			}
-			m.setDisks(left)
-		}
-	})
-}
+func (w *world) loseUnsynced() { w.blackOutBy((*machine).loseUnsynced, func() {}) }
 
 // Only the leader syncs. So the election must find its log, also if it has left the ISR since.
 func TestRestoredOffsetsSurviveAFailoverAndABlackout(t *testing.T) {
