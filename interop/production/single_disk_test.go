@@ -150,11 +150,11 @@ func TestABrokerWorksBesideAProgramThatKeepsFillingItsDisk(t *testing.T) {
 		awaitFull(s.Broker, true)
 		admin := kadm.NewClient(s.client())
 		defer admin.Close()
-		for i := range 60 {
+		for i := range 80 {
 			var offsets kadm.Offsets
 			offsets.AddOffset("keep", 0, int64(i), -1)
 			s.must(admin.CommitAllOffsets(ctx, "billing", offsets))
-			long := strings.Repeat("299:1001,", 4000+i) + "0:1"
+			long := strings.Repeat("299:1001,", 3000+i) + "0:1" // franz-go sends no string above 32 KiB
 			change := []kadm.AlterConfig{{Name: "leader.replication.throttled.replicas", Value: &long}}
 			results, err := admin.AlterTopicConfigs(ctx, change, "wide")
 			s.must(err)
