@@ -167,6 +167,15 @@ func (c *cluster) blackOut(written string) {
 	c.boot(c.machines...)
 }
 
+// wantReplay checks that a power cut has met records that only a journal had.
+func (c *cluster) wantReplay() {
+	c.Helper()
+	hasReplayed := func(m machine) bool { return m.Log.Contains("wrote records from the journal") }
+	if !slices.ContainsFunc(c.machines, hasReplayed) {
+		c.Error("no start has needed its journal. Has another program run sync?")
+	}
+}
+
 func (c *cluster) try(line string) (string, error) {
 	cmd := exec.Command(testcluster.Binary(), append([]string{"-b", c.machines[0].Addr}, strings.Fields(line)...)...)
 	cmd.Env = testcluster.Env()

@@ -43,6 +43,7 @@ func TestOnDefaultsAloneAPowerCutOfAllMachinesLosesNothing(t *testing.T) {
 						s.check()
 					}
 				}
+				c.wantReplay()
 				if reports, out := c.reportsLoss(); reports || !strings.Contains(out, " registered") {
 					c.Errorf("want a report without a loss from the doctor:\n%s", out)
 				}

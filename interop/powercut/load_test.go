@@ -29,6 +29,9 @@ func TestNoPowerCutLosesWhatIsPromised(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			onEachFileSystem(t, tc.brokers, tc.settings, func(c *cluster) {
 				c.cutUnder(c.startApplications(true), tc.cut)
+				if tc.settings != noSyncs {
+					c.wantReplay()
+				}
 				if reports, out := c.reportsLoss(); reports || !strings.Contains(out, " registered") {
 					c.Errorf("want a report without a loss from the doctor:\n%s", out)
 				}

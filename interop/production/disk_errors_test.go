@@ -82,6 +82,12 @@ func (s *thin) loseWrites() {
 	s.t.Helper()
 	s.disk.ExhaustPool()
 	s.produce(2 * s.partitions)
+	s.failWriteBack()
+}
+
+// failWriteBack lets the exhausted volume refuse the segments' pages, and then gives it space again.
+func (s *thin) failWriteBack() {
+	s.t.Helper()
 	// A sync of the volume would also lose metadata, after which Btrfs takes no more writes.
 	files, err := filepath.Glob(filepath.Join(s.Dir, "volume/log/orders-*/*.log"))
 	s.must(err)
@@ -141,6 +147,33 @@ func TestRecordsOutlastAFailedSyncAndARestart(t *testing.T) {
 	}
 	onThinVolumes(t, 1, test, noCheckpoints...)
 	t.Run("ext4,data=journal", func(t *testing.T) { test(startThin(t, "ext4,data=journal", 1, noCheckpoints...)) })
+}
+
+// The journal overwrites blocks that the volume has, so it takes a record whose segment finds none.
+func TestTheJournalKeepsARecordThatItsSegmentHasLost(t *testing.T) {
+	for _, fileSystem := range []string{"ext4", "xfs"} {
+		for _, ending := range []string{"kill", "stop"} {
+			t.Run(fileSystem+"/"+ending, func(t *testing.T) {
+				s := startThin(t, fileSystem, 1, noCheckpoints...)
+				s.produce(1) // this creates the journal, with room for one more
+				s.disk.ExhaustPool()
+				s.produce(1)
+				s.failWriteBack()
+				if ending == "kill" {
+					s.Kill()
+				} else {
+					if s.Stop() == 0 {
+						t.Error("the stop has succeeded")
+					}
+					s.disk.Remount()
+				}
+				s.wantAllAfterRestart()
+				if ending == "stop" && !s.Log.Contains("wrote records from the journal") {
+					t.Error("no start has needed the journal")
+				}
+			})
+		}
+	}
 }
 
 func TestRecordsOutlastAKillBeforeTheirErrorIsSeen(t *testing.T) {
