@@ -118,7 +118,7 @@ func (d *logDir) closeHandles() error {
 	errs := []error{d.register.closeFile()}
 	d.register.mu.Unlock()
 	if d.journal != nil {
-		errs = append(errs, d.journal.Close())
+		d.journal.Close()
 	}
 	if d.lock != nil {
 		errs = append(errs, d.lock.Close())

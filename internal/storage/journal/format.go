@@ -10,11 +10,12 @@ import (
 
 // A file of the journal has rounds, each at a multiple of alignment. All numbers are big-endian.
 //
-//	round   checksum u32 | key u64 | generation u64 | size u32 | entries
+//	round   checksum u32 | key u64 | generation u32 | number u32 | size u32 | entries
 //	entry   topic id [16] | base i64 | position u32 | end i64 | size u32 | length of dir u8 | dir | bytes
 //
-// The checksum is the CRC-32C of the rest of the round, and the first size is that of its entries. An entry without
-// bytes retires the earlier ones of its directory.
+// The checksum is the CRC-32C of the rest of the round, and the first size is that of its entries. The numbers of the
+// rounds continue from one file to the next, and wrap around. An entry without bytes retires the earlier ones of its
+// directory.
 const (
 	roundHeaderSize = 24
 	entryHeaderSize = 41
@@ -35,24 +36,27 @@ func keyOf(start string) uint64 {
 func aligned(n int) int { return (n + alignment - 1) / alignment * alignment }
 
 type roundHeader struct {
-	checksum        uint32
-	key, generation uint64
-	size            uint32
+	checksum                 uint32
+	key                      uint64
+	generation, number, size uint32
 }
 
-// sealRound fills in the header of a round that has its entries.
-func sealRound(round []byte, key, generation uint64) {
-	binary.BigEndian.PutUint64(round[4:], key)
-	binary.BigEndian.PutUint64(round[12:], generation)
-	binary.BigEndian.PutUint32(round[20:], uint32(len(round)-roundHeaderSize))
-	binary.BigEndian.PutUint32(round, checksumOf(round))
+// sealRound fills in the header of a round that has its entries. It computes the size and the checksum.
+func sealRound(round []byte, h roundHeader) {
+	be := binary.BigEndian
+	be.PutUint64(round[4:], h.key)
+	be.PutUint32(round[12:], h.generation)
+	be.PutUint32(round[16:], h.number)
+	be.PutUint32(round[20:], uint32(len(round)-roundHeaderSize))
+	be.PutUint32(round, checksumOf(round))
 }
 
 func checksumOf(round []byte) uint32 { return crc32.Checksum(round[4:], castagnoli) }
 
 func parseRoundHeader(b []byte) roundHeader {
 	be := binary.BigEndian
-	return roundHeader{checksum: be.Uint32(b), key: be.Uint64(b[4:]), generation: be.Uint64(b[12:]), size: be.Uint32(b[20:])}
+	return roundHeader{checksum: be.Uint32(b), key: be.Uint64(b[4:]), generation: be.Uint32(b[12:]),
+		number: be.Uint32(b[16:]), size: be.Uint32(b[20:])}
 }
 
 // Entry says where some bytes belong.

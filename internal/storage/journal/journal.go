@@ -23,7 +23,7 @@ const (
 	roundMax = 2 << 20
 	// A sync that finds its blocks written before needs no commit of the file system's own journal. So a file grows in
 	// steps of zeros, which double from growthMin to growthMax.
-	growthMin, growthMax = 32 << 10, 1 << 20
+	growthMin, growthMax = 32 << 10, 256 << 10
 )
 
 // ErrNoRoom is returned by a round that was not written, because the journal or its volume is full, or because there
@@ -66,7 +66,8 @@ type Journal struct {
 	mu                sync.Mutex // guards the fields below, and is held during a round
 	current, previous *file      // may be nil
 	spare             *file      // may be nil; it has logfile.JournalSpare as its name
-	generation        uint64     // of the latest file
+	generation        uint32     // of the latest file
+	committed         uint32     // the number of the last round that is durable
 	round             Round
 	err               error // of a write or a sync, which no later one can take back
 }
@@ -74,7 +75,7 @@ type Journal struct {
 // file is one generation of the journal.
 type file struct {
 	vfs.File
-	generation uint64
+	generation uint32
 	end        int64 // of its rounds
 	size       int64
 	owners     map[Owner]struct{} // of the entries that are not retired
@@ -166,7 +167,7 @@ func (r *Round) write() error {
 	for _, o := range r.added {
 		f.owners[o] = struct{}{}
 	}
-	sealRound(r.buf, j.key, f.generation)
+	sealRound(r.buf, roundHeader{key: j.key, generation: f.generation, number: j.committed + 1})
 	r.buf = append(r.buf, make([]byte, aligned(len(r.buf))-len(r.buf))...)
 	end := f.end + int64(len(r.buf))
 	if err = j.grow(f, end); err == nil {
@@ -178,7 +179,7 @@ func (r *Round) write() error {
 	if err := vfs.SyncData(f.File); err != nil {
 		return err
 	}
-	f.end = end
+	f.end, j.committed = end, j.committed+1
 	for _, o := range r.retired {
 		delete(f.owners, o)
 		if j.previous != nil {
@@ -261,16 +262,25 @@ func (j *Journal) nextFile() (_ *file, err error) {
 	return f, nil
 }
 
-// Close closes the files, and leaves them in the log dir. All later rounds and checkpoints fail.
-func (j *Journal) Close() error {
-	j.mu.Lock()
+// Close closes the files, and leaves them in the log dir. All later rounds and checkpoints fail. It does not wait for a
+// round, which may hang on a disk that has failed: the files are then closed when that ends.
+func (j *Journal) Close() {
+	if j.mu.TryLock() {
+		j.closeAndUnlock()
+		return
+	}
+	go func() {
+		j.mu.Lock()
+		j.closeAndUnlock()
+	}()
+}
+
+func (j *Journal) closeAndUnlock() {
 	defer j.mu.Unlock()
-	var errs []error
 	for _, f := range []*file{j.current, j.previous, j.spare} {
 		if f != nil && j.err != os.ErrClosed {
-			errs = append(errs, f.Close())
+			_ = f.Close() // its rounds are synced
 		}
 	}
 	j.err = os.ErrClosed
-	return errors.Join(errs...)
 }

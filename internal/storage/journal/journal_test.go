@@ -170,6 +170,16 @@ func TestDamageOnlyCostsItsRound(t *testing.T) {
 	}
 }
 
+func TestDamageAtTheEndOfTheOlderFileIsNoticed(t *testing.T) {
+	disk := vfs.NewMem()
+	j, a := open(disk, 2*alignment), &owner{dir: "a-0"}
+	check(t, errors.Join(commit(j, 100, a), commit(j, 100, a), commit(j, 100, a)))
+	f, err := disk.OpenFile(logfile.JournalName(1), os.O_RDWR, 0)
+	check(t, err)
+	check(t, f.Truncate(alignment))
+	wantLive(t, disk, start, "map[a-0:[1 3]] 1")
+}
+
 func TestTheEntriesOfAnotherStartAreIgnored(t *testing.T) {
 	disk := vfs.NewMem()
 	check(t, commit(open(disk, DefaultFileMax), 100, &owner{dir: "a-0"}))

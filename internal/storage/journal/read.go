@@ -21,7 +21,7 @@ type Files struct {
 type storedFile struct {
 	vfs.File
 	name       string
-	generation uint64 // 0 for the spare file
+	generation uint32 // 0 for the spare file
 }
 
 // Stored is an entry in a file.
@@ -87,14 +87,15 @@ func (files *Files) Remove() error {
 func (files *Files) Live(start string) (entries map[string][]Stored, damaged int, _ error) {
 	entries = map[string][]Stored{}
 	key, isKnown := keyOf(start), start != ""
+	var last *storedRound
 	for _, f := range files.list {
-		next := int64(0)
 		accepts := func(h roundHeader) bool { return h.generation == f.generation && (h.key == key || !isKnown) }
 		err := f.scan(accepts, func(r storedRound) {
-			if key, isKnown = r.key, true; r.at != next {
+			// A round that has found no space keeps its number, and may be valid all the same.
+			if last == nil && r.at > 0 || last != nil && r.number-last.number > 1 {
 				damaged++
 			}
-			next = r.next
+			key, isKnown, last = r.key, true, &r
 			for _, e := range r.entries {
 				if e.Size == 0 {
 					delete(entries, e.Dir)
@@ -139,9 +140,9 @@ func (files *Files) Scan(start string, visit func(Stored)) error {
 
 // storedRound is a round with the right checksum.
 type storedRound struct {
-	key      uint64
-	at, next int64
-	entries  []Stored
+	roundHeader
+	at      int64
+	entries []Stored
 }
 
 // scan calls visit for each valid round whose header is accepted. It looks at each sector that is not in such a round,
@@ -167,7 +168,7 @@ func (f storedFile) scan(accepts func(roundHeader) bool, visit func(storedRound)
 			}
 			if entries, ok := f.parseRound(buf, at); ok && checksumOf(buf) == h.checksum {
 				step = aligned(len(buf))
-				visit(storedRound{h.key, at, at + int64(step), entries})
+				visit(storedRound{h, at, entries})
 			}
 		}
 		if _, err := in.Discard(step); err != nil && !errors.Is(err, io.EOF) {

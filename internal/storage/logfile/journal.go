@@ -12,11 +12,13 @@ const journalPrefix = ".klamm_journal."
 const JournalSpare = journalPrefix + "0"
 
 // JournalName returns the name of a generation of the journal. The first one is 1.
-func JournalName(generation uint64) string { return journalPrefix + strconv.FormatUint(generation, 10) }
+func JournalName(generation uint32) string {
+	return journalPrefix + strconv.FormatUint(uint64(generation), 10)
+}
 
 // ParseJournalName is the reverse of JournalName. It returns 0 for JournalSpare.
-func ParseJournalName(name string) (generation uint64, ok bool) {
+func ParseJournalName(name string) (generation uint32, ok bool) {
 	number, ok := strings.CutPrefix(name, journalPrefix)
-	generation, err := strconv.ParseUint(number, 10, 64)
-	return generation, ok && err == nil
+	n, err := strconv.ParseUint(number, 10, 32)
+	return uint32(n), ok && err == nil
 }
