@@ -354,7 +354,7 @@ func TestAReplayLeavesTheFilesOfOthers(t *testing.T) {
 	}
 }
 
-func TestADeletedLogStaysUntilTheJournalHasNoneOfItsBytes(t *testing.T) {
+func TestARemovalEndsWhenTheJournalHasNoneOfItsBytes(t *testing.T) {
 	inJournalRig(t, func(r *journalRig) {
 		l := r.journaled("t", "a", "secret")
 		other := r.journaled("other", "a", "b")

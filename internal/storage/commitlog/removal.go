@@ -215,19 +215,19 @@ func (m *Manager) remove(x *removal, p *pacer) {
 		return
 	}
 	p.isBehind = x.name == "" && time.Since(x.due) > removalLagMax
-	// The files are what shows that a purge has not ended. So they stay as long as the journal has their records.
-	err := x.dir.eraseJournal(x.mark)
-	switch {
-	case err != nil:
-	case x.name != "":
+	var err error
+	if x.name != "" {
 		err = removeTree(x.dir, x.name, p)
-	default:
+	} else {
 		for _, f := range x.files {
 			err = errors.Join(err, removeIfThere(p.remove(x.dir, x.log.path(f))))
 		}
 	}
 	if m.removal.isPurge(x) {
 		x.dir.volume.NotePurge()
+	}
+	if err == nil { // last, because its syncs may need some of the space
+		err = x.dir.eraseJournal(x.mark)
 	}
 	m.reportRemoval(x, err)
 	if err == nil {
