@@ -29,6 +29,11 @@ func openDescriptor(dir syscall.RawConn, name string, flag int, perm fs.FileMode
 	if flag&os.O_CREATE != 0 {
 		how.Mode = uint64(perm.Perm())
 	}
+	// Each read that follows an append would change the inode for its access time, also with relatime. For the file of
+	// another user this flag fails with EPERM, and os.Root opens it.
+	if flag&os.O_RDWR != 0 {
+		how.Flags |= unix.O_NOATIME
+	}
 	if gone := dir.Control(func(at uintptr) { // keeps the directory open meanwhile
 		for err = unix.EINTR; err == unix.EINTR; {
 			fd, err = unix.Openat2(int(at), name, &how)

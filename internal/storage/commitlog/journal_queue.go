@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -76,6 +77,9 @@ func (d *logDir) serveRounds(ctx context.Context) {
 	var logs []*Log
 	var entries []journaled
 	for d.rounds.wake.Await(ctx) {
+		// The requests that are ready to run share this round. And the responses of the last one must not wait behind a
+		// goroutine that keeps its processor during a sync.
+		runtime.Gosched()
 		var done chan struct{}
 		logs, done = d.rounds.take(logs)
 		for rest := logs; len(rest) > 0; {
