@@ -180,6 +180,25 @@ func TestDamageAtTheEndOfTheOlderFileIsNoticed(t *testing.T) {
 	wantLive(t, disk, start, "map[a-0:[1 3]] 1")
 }
 
+func TestOneRoundRetiresAllPartitionsOfALargeTopic(t *testing.T) {
+	disk := vfs.NewMem()
+	j, owners := open(disk, DefaultFileMax), make([]*owner, 20_000)
+	for i := range owners {
+		owners[i] = &owner{dir: fmt.Sprint(strings.Repeat("t", 200), "-", i)}
+	}
+	for some := range slices.Chunk(owners, 5000) {
+		check(t, commit(j, 1, some...))
+	}
+	r := j.Begin()
+	for _, o := range owners[1:] {
+		r.Retire(o, o.dir)
+	}
+	check(t, r.Commit())
+	if numbers, damaged := live(t, disk, start); len(numbers) != 1 || damaged > 0 {
+		t.Errorf("%d partitions have entries, and %d places are damaged", len(numbers), damaged)
+	}
+}
+
 func TestTheEntriesOfAnotherStartAreIgnored(t *testing.T) {
 	disk := vfs.NewMem()
 	check(t, commit(open(disk, DefaultFileMax), 100, &owner{dir: "a-0"}))

@@ -161,7 +161,7 @@ func (f storedFile) scan(accepts func(roundHeader) bool, visit func(storedRound)
 		}
 		h := parseRoundHeader(head)
 		n := roundHeaderSize + int64(h.size)
-		if step = alignment; h.size > 0 && n <= min(size-at, 2*roundMax) && accepts(h) {
+		if step = alignment; h.size > 0 && n <= size-at && accepts(h) {
 			buf = slices.Grow(buf[:0], int(n))[:n]
 			if _, err := f.ReadAt(buf, at); err != nil {
 				return err
