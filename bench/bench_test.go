@@ -204,7 +204,7 @@ func TestThePageHasEveryTableAndWhatFollowsFromThem(t *testing.T) {
 	for _, s := range suites {
 		from, to, err := part(page, s.name)
 		text := page[from:to]
-		if !s.offPage && !strings.Contains(text, "\nMeasured with klamm ") && text != "\nNot measured yet.\n\n" {
+		if !s.offPage && !strings.Contains(text, "\nMeasured with klamm ") {
 			t.Errorf("the table of %s is missing: %v", s.name, err)
 		}
 	}

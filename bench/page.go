@@ -93,10 +93,10 @@ func notAhead(all []ratio) string {
 var mainRows = [][3]string{
 	{"lasting", "60 MB/s: p99, ms", "p99 of an acknowledgement at a lasting 60 MB/s, ms"},
 	{"replicated", "20 MB/s: p99, ms", "the same with three replicas at 20 MB/s, ms"},
-	{"records", "produce 1 KiB: CPU per KiB, µs", "CPU to produce a record of 1 KiB, µs"},
-	{"records", "produce 1 KiB with lz4: CPU per record, µs", "the same with lz4, µs"},
+	{"records", "produce 1 KiB: rate, MB/s", "one producer with records of 1 KiB, MB/s"},
+	{"records", "produce 100 B to 100 partitions: rate, MB/s", "records of 100 B to 100 partitions, MB/s"},
 	{"consume", "consume: CPU per KiB, µs", "CPU to consume 1 KiB, µs"},
-	{"records", "5,000 messages a second: CPU per message, µs", "CPU for a single message and its consumer, µs"},
+	{"records", "5,000 messages a second: p50, ms", "p50 of an acknowledgement at 5,000 messages a second, ms"},
 	{"records", "RSS after these loads, MiB", "memory after load, MiB"},
 	{"start", "start, until a record is acknowledged, ms", "start, until a record is acknowledged, ms"},
 	{"control", "kill -9 of the controller: each has taken a record, ms", "failover of 1,000 partitions after kill -9, ms"},
