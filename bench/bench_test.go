@@ -65,7 +65,7 @@ func TestKafkaWithSyncsHasARatioOfItsOwn(t *testing.T) {
 	var columns []*results
 	for i, s := range recordSuite.systems {
 		r := newResults(s.name)
-		r.add("produce 1 KiB: CPU per KiB", "µs", float64(1+i))
+		r.add("5,000 messages a second: p50", "ms", float64(1+i))
 		if !s.synced {
 			r.add("RSS after these loads", "MiB", float64(1+i))
 		}
@@ -73,7 +73,7 @@ func TestKafkaWithSyncsHasARatioOfItsOwn(t *testing.T) {
 	}
 	want := `|  | klamm | kafka-4.4 | ratio | kafka-synced | ratio | limit |
 | --- | --: | --: | --: | --: | --: | --: |
-| produce 1 KiB: CPU per KiB, µs | 1.00 | 2.00 | **2.0** | 3.00 | **3.0** | 4.00 |
+| 5,000 messages a second: p50, ms | 1.00 | 2.00 | **2.0** | 3.00 | **3.0** | 4.00 |
 | RSS after these loads, MiB | 1.00 | 2.00 | **2.0** |  |  | 4.00 |
 `
 	if got := table(columns); got != want {
@@ -82,7 +82,7 @@ func TestKafkaWithSyncsHasARatioOfItsOwn(t *testing.T) {
 	if got := ratiosOf(want); got[0].value != 2 {
 		t.Errorf("got %v, want the ratio to Kafka's default", got)
 	}
-	want = `| CPU to produce a record of 1 KiB, µs | 1.00 | 2.00 | **2.0** | 3.00 | **3.0** |
+	want = `| p50 of an acknowledgement at 5,000 messages a second, ms | 1.00 | 2.00 | **2.0** | 3.00 | **3.0** |
 | memory after load, MiB | 1.00 | 2.00 | **2.0** |  |  |
 `
 	if got := summary("<!-- records -->\n" + table(columns) + "<!-- end -->"); !strings.HasSuffix(got, want) {
