@@ -12,10 +12,10 @@
 //
 // An append is one write into the page cache, also with flush.messages (flush_queue.go). It survives the death of the
 // process. Records below DurableEnd also survive a power cut, those above the recovery point through the log dir's
-// journal (journal.go). After an unclean shutdown, the start replays that, checks all
-// batches from the recovery point on and cuts the log at the first bad one. Files that can be rebuilt from the batches
-// (indexes, leader epochs, producer snapshots) are written after the append. A deletion is one rename per partition,
-// which is durable when Delete returns.
+// journal (journal.go). After an unclean shutdown, the start replays that, checks all batches from the recovery point
+// on and cuts the log at the first bad one. Files that can be rebuilt from the batches (indexes, leader epochs,
+// producer snapshots) are written after the append. A deletion is one rename per partition, which is durable when
+// Delete returns.
 //
 // A log that was idle for a while is settled: its files are completed as in a clean shutdown, but without a sync
 // (settle.go). A shutdown then only has to sync them. Recovery after a crash finds them correct and does not change

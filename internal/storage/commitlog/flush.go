@@ -51,11 +51,7 @@ func (l *Log) flushTo(offset int64) error {
 	if err := l.flushAsOf(min(offset, end.Offset), truncations); err != nil || offset < end.Offset {
 		return err
 	}
-	l.marks.Lock()
-	defer l.marks.Unlock()
-	if l.truncations.Load() == truncations {
-		l.journal.advanceLocked(end)
-	}
+	l.journal.advance(end, truncations)
 	return nil
 }
 

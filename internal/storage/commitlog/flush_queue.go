@@ -169,10 +169,7 @@ func (q *flushQueue) serve(ctx context.Context) {
 			o.run(ctx)
 			continue
 		}
-		select {
-		case <-q.wake:
-		case <-ctx.Done():
-		}
+		q.wake.Await(ctx)
 	}
 }
 

@@ -91,19 +91,13 @@ func (lj *logJournal) addTo(r *journal.Round) (_ journaled, ok bool) {
 	return added, true
 }
 
-// confirm follows the commit of the round.
-func (e journaled) confirm() {
-	l := e.log
+// advance notes that the records up to an end are durable, unless the log was truncated since it had that end and that
+// number of truncations.
+func (lj *logJournal) advance(end OffsetMetadata, truncations int64) {
+	l := lj.log
 	l.marks.Lock()
 	defer l.marks.Unlock()
-	if l.truncations.Load() == e.truncations {
-		l.journal.advanceLocked(e.end)
-	}
-}
-
-// advanceLocked notes that the records up to an end are durable. The caller holds Log.marks.
-func (lj *logJournal) advanceLocked(end OffsetMetadata) {
-	if l := lj.log; end.Offset >= l.marks.durable.Offset {
+	if l.truncations.Load() == truncations && end.Offset >= l.marks.durable.Offset {
 		l.marks.durable = end
 		l.durable.Store(end.Offset)
 	}

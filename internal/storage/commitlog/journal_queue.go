@@ -109,7 +109,7 @@ func (d *logDir) writeRound(entries []journaled, logs []*Log) (_ []journaled, re
 	d.rounds.used.Set()
 	for _, e := range entries {
 		if err == nil {
-			e.confirm()
+			e.log.journal.advance(e.end, e.truncations)
 		} else {
 			d.flushes.add(e.log, e.end.Offset)
 		}
