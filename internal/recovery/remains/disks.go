@@ -24,11 +24,16 @@ func (s *search) listDirs() {
 			s.dirs[d.Partition] = append(s.dirs[d.Partition], d)
 		}
 	}
-	for _, dir := range unread {
+	s.addUnread(unread, "The log dir is offline. Repair it, or wipe its disk, and restart the broker.")
+}
+
+// addUnread reports log dirs that could not be searched.
+func (s *search) addUnread(dirs []string, next string) {
+	for _, dir := range dirs {
 		if !s.ShowsLogDirs {
 			dir = "a log dir"
 		}
-		s.add(klammapi.InUnknown, dir, "The log dir is offline. Repair it, or wipe its disk, and restart the broker.")
+		s.add(klammapi.InUnknown, dir, next)
 	}
 }
 

@@ -15,12 +15,7 @@ import (
 func (s *search) listJournals() (done func()) {
 	var unread []string
 	s.journal, unread, done = commitlog.StoredEntries(s.Logs, s.Topic, s.id)
-	for _, dir := range unread {
-		if !s.ShowsLogDirs {
-			dir = "a log dir"
-		}
-		s.add(klammapi.InUnknown, dir, "The journal of the log dir cannot be read. Repeat the search.")
-	}
+	s.addUnread(unread, "The journal of the log dir cannot be read. Repeat the search.")
 	return done
 }
 
