@@ -62,7 +62,7 @@ func TestOnlyATerminalMarksRecordsOfAbortedAndOpenTransactions(t *testing.T) {
 	r.BeginTransaction(t, "b", "v3", time.Now())
 	u.atTerminal("").run("consume t", 0, " 0  v0\n", " 2  (aborted)  v1\n", " 4  v2\n", " 6  (pending)  v3\n", "1 record of aborted")
 	u.atTerminal("").run("consume t --filter v1 -o json", 0, "1 record of aborted")
-	if _, all := u.run("consume t", 0); all != "v0\nv1\nv2\nv3\n" {
+	if _, all := u.run("consume t --isolation-level read_uncommitted", 0); all != "v0\nv1\nv2\nv3\n" {
 		t.Errorf("a pipe gets %q", all)
 	}
 }

@@ -32,7 +32,9 @@ records that --key and --until leave, and --filter then checks those.
 If the cluster's schema registry is on, or --registry names another, records in Avro, Protobuf and JSON Schema are
 printed and filtered as JSON. --raw keeps their bytes.
 
-On a terminal, records of aborted and open transactions have a mark.
+On a terminal, records of aborted and open transactions have a mark. A pipe or a file gets only committed records,
+unless you write --isolation-level read_uncommitted. If a transaction that is open at the start still hides records
+after 5 seconds, the exit code is 7. --read-committed ends at open transactions without a wait and without an error.
 
 --format takes kcat's letters: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T time in
 milliseconds, %K and %S length of key and value, \n newline.
@@ -58,7 +60,7 @@ func consumeCommand() Command {
 			f.Bool("raw", false, "print and filter the stored bytes, and not their JSON by the schema registry")
 			f.Bool("read-committed", false, "leave out records of open and aborted transactions")
 			alias(f, "read-committed", "committed")
-			f.Func("isolation-level", "read_committed or read_uncommitted", func(level string) error {
+			f.Func("isolation-level", "read_committed (default in a pipe) or read_uncommitted", func(level string) error {
 				if level != "read_committed" && level != "read_uncommitted" {
 					return errors.New("want read_committed or read_uncommitted")
 				}
@@ -88,6 +90,10 @@ func consume(in *input) (*result, error) {
 		return nil, err
 	}
 	read.Follow, read.Committed = read.Follow || in.on("follow"), in.on("read-committed")
+	var held []int32
+	if in.defaultsToCommitted() {
+		read.Committed, read.Held = true, func(p int32) { held = append(held, p) }
+	}
 	read.New = read.Follow && read.Last == 0 && read.Since.IsZero() && read.Offset < 0
 	if read.Follow && !filter.Until.IsZero() {
 		return nil, usageNext("Choose one of them.", "--until does not go with --follow or --offset latest, which have no end")
@@ -107,6 +113,7 @@ func consume(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	read.Idle = func() { _ = out.Flush() } // out keeps its error
 	limit, looked, shown := in.num("max-messages"), 0, 0
 	err = records.Consume(in, in.client, read, func(r *kgo.Record) bool {
 		decoder.decode(r)
@@ -119,12 +126,11 @@ func consume(in *input) (*result, error) {
 		}
 		write(r, marks.of(r))
 		shown++
-		if read.Follow || in.Terminal {
-			if out.Flush() != nil {
-				return false
-			}
+		if in.Terminal {
+			_ = out.Flush()
 		}
-		return limit == 0 || shown < limit
+		_, broken := out.Write(nil)
+		return broken == nil && (limit == 0 || shown < limit)
 	})
 	if flushErr := out.Flush(); err == nil {
 		err = cmp.Or(flushErr, decoder.err())
@@ -132,6 +138,9 @@ func consume(in *input) (*result, error) {
 	if err == nil && skipped > 0 {
 		err = &ops.Error{Kind: ops.Partial, Text: fmt.Sprintf("could not read %s of %s: no leader answers", klammapi.Plural(skipped, "partition"), read.Topic),
 			Next: "See the leaders: " + shell.Command("klamm partition list", read.Topic)}
+	}
+	if err == nil && len(held) > 0 && (limit == 0 || shown < limit) {
+		err = hiddenByTransactions(read.Topic, held)
 	}
 	if err == nil && in.Terminal && shown == 0 {
 		in.noteNoRecord(read, filter, looked)
@@ -141,6 +150,22 @@ func consume(in *input) (*result, error) {
 	}
 	marks.summarize()
 	return nil, err
+}
+
+// defaultsToCommitted reports whether the output has no marks, and the user has chosen no isolation level.
+func (in *input) defaultsToCommitted() bool {
+	return !in.Terminal && !in.flags.Changed("read-committed")
+}
+
+func hiddenByTransactions(topic string, partitions []int32) error {
+	where := fmt.Sprint("partition ", partitions[0])
+	if len(partitions) > 1 {
+		where = klammapi.Plural(len(partitions), "partition")
+	}
+	return &ops.Error{Kind: ops.Partial,
+		Text: fmt.Sprintf("the output is incomplete: an open transaction hides the last records in %s of %s", where, topic),
+		Next: "Accept that with --read-committed, or get all records with --isolation-level read_uncommitted. " +
+			"See the transactions: klamm txn list"}
 }
 
 // doubtsAfter is the number of records after which --follow, which has no end, says what is wrong with the filter.
@@ -197,7 +222,8 @@ func (m *marks) summarize() {
 // membership returns the group that the options name.
 func membership(in *input) (records.GroupRead, error) {
 	read := records.GroupRead{Topic: in.args[0], Group: in.str("group"), Type: in.str("group-type"),
-		Limit: in.num("max-messages"), Committed: in.on("read-committed"), FromBeginning: in.on("from-beginning")}
+		Limit: in.num("max-messages"), Committed: in.on("read-committed"), FromBeginning: in.on("from-beginning"),
+		PrefersCommitted: in.defaultsToCommitted()}
 	starts, filters := in.given("last", "since", "offset", "partition"), in.given("filter", "key", "until")
 	switch {
 	case read.Group == "":

@@ -79,6 +79,9 @@ func (c consumer) poll(ctx context.Context, client *kgo.Client, s Span, yield fu
 	left, next, quiet := maps.Clone(s.Until), maps.Clone(s.From), time.Duration(0)
 	endless := s.Until == nil
 	for endless || len(left) > 0 {
+		if s.Idle != nil {
+			s.Idle()
+		}
 		wait, cancel := ctx, context.CancelFunc(func() {})
 		if !endless {
 			wait, cancel = context.WithTimeout(ctx, quietStep)

@@ -24,6 +24,8 @@ type GroupRead struct {
 	Type         string // classic, consumer or share; "" for that of the group
 	Limit        int    // of records; 0 for none
 	Committed    bool   // only records of committed transactions
+	// PrefersCommitted is Committed, except in a share group, whose setting decides.
+	PrefersCommitted bool
 	// FromBeginning insists on what is the default, except in share groups.
 	FromBeginning bool
 	Warn          func(error) // gets the errors after which the member continues
@@ -139,7 +141,7 @@ func (r GroupRead) options(kind groups.Type) []kgo.Opt {
 		opts = append(opts, kgo.Balancers(kgo.RangeBalancer(), kgo.CooperativeStickyBalancer(), kgo.RoundRobinBalancer(),
 			kgo.StickyBalancer()))
 	}
-	if r.Committed {
+	if r.Committed || r.PrefersCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	// The markers of transactions are committed too. Otherwise the group would keep a lag.

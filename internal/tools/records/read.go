@@ -38,6 +38,11 @@ type Read struct {
 	Among func(*kgo.Record) bool
 	// Skipped is called for each partition that is left out, because no leader has reported its offsets. It may be nil.
 	Skipped func(partition int32)
+	// Held makes a read with Committed and without Follow wait for the transactions that are open at its start, for
+	// TransactionWait. It is called for each partition in which one still hides records then. It may be nil.
+	Held func(partition int32)
+	// Idle is called before the read waits for records, which is the time to flush an output. It may be nil.
+	Idle func()
 	// Fetcher gets the records. If it is nil, a new consumer of the client library does.
 	Fetcher Fetcher
 	// Meter counts the records that the read keeps. It may be nil. With Last, they stay counted after the read.
@@ -62,10 +67,11 @@ type Span struct {
 	Committed bool            // leaves out aborted records, and waits at an open transaction
 	// ResponseBytes is the size beyond which a response is fetched in vain; 0 if that is not known.
 	ResponseBytes int
+	Idle          func() // as in Read
 }
 
 func (r Read) span(topic kadm.TopicDetail, from, until map[int32]int64) Span {
-	return Span{Topic: topic, From: from, Until: until, Since: r.Since, Committed: r.Committed}
+	return Span{Topic: topic, From: from, Until: until, Since: r.Since, Committed: r.Committed, Idle: r.Idle}
 }
 
 // Meter counts and limits the memory of one read.
@@ -88,32 +94,39 @@ func Consume(ctx context.Context, c *ops.Client, r Read, yield func(*kgo.Record)
 		return err
 	}
 	began := time.Now()
-	from, until, err := offsetsFor(ctx, c, r, detail)
-	if err != nil {
+	var held heldBack
+	from, until, err := offsetsFor(ctx, c, r, detail, &held)
+	if err != nil || len(from)+len(held.from) == 0 {
 		return err
-	}
-	if len(from) == 0 {
-		return nil
 	}
 	r.Since = cmp.Or(r.Since, began) // for StartByTime
 	fetcher := cmp.Or[Fetcher](r.Fetcher, consumer{c})
-	if r.Last == 0 {
-		if r.Follow {
-			until = nil
+	present := maps.Clone(until)
+	maps.DeleteFunc(present, func(p int32, end int64) bool { return from[p] >= end }) // only of interest with Follow
+	fetchPresent := func(yield func(*kgo.Record) bool) (err error) {
+		goOn := true
+		if len(present) > 0 {
+			err = fetcher.Fetch(ctx, r.span(detail, from, present), func(rec *kgo.Record) bool {
+				goOn = yield(rec)
+				return goOn
+			})
 		}
-		return fetcher.Fetch(ctx, r.span(detail, from, until), yield)
+		if err != nil || !goOn {
+			return err
+		}
+		return held.fetch(ctx, c, r, detail, yield)
+	}
+	switch {
+	case r.Last == 0 && r.Follow:
+		return fetcher.Fetch(ctx, r.span(detail, from, nil), yield)
+	case r.Last == 0:
+		return fetchPresent(yield)
 	}
 	if r.Meter != nil {
 		r.MaxBytes = min(cmp.Or(r.MaxBytes, math.MaxInt), r.Meter.KeptMax())
 	}
-	present := maps.Clone(until)
-	maps.DeleteFunc(present, func(p int32, end int64) bool { return from[p] >= end }) // only of interest with Follow
 	kept := &newest{r: r}
-	if len(present) > 0 {
-		err = fetcher.Fetch(ctx, r.span(detail, from, present), func(rec *kgo.Record) bool {
-			return r.Among != nil && !r.Among(rec) || kept.add(ctx, rec)
-		})
-	}
+	err = fetchPresent(func(rec *kgo.Record) bool { return r.Among != nil && !r.Among(rec) || kept.add(ctx, rec) })
 	if err = cmp.Or(err, kept.err); err != nil {
 		return err
 	}
@@ -179,9 +192,18 @@ func (r Read) startWithoutLeader() int64 {
 }
 
 // offsetsFor returns the first offset to read for each partition with records to read, and the present end offsets.
-func offsetsFor(ctx context.Context, c *ops.Client, r Read, detail kadm.TopicDetail) (from, until map[int32]int64, err error) {
+// If r has Held, it adds the offsets from open transactions on to held.
+func offsetsFor(ctx context.Context, c *ops.Client, r Read, detail kadm.TopicDetail,
+	held *heldBack) (from, until map[int32]int64, err error) {
 	if _, ok := detail.Partitions[r.Partition]; r.Partition >= 0 && !ok {
 		return nil, nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("topic %s has no partition %d, it has %s", r.Topic, r.Partition, klammapi.Plural(len(detail.Partitions), "partition"))}
+	}
+	var watermarks kadm.ListedOffsets
+	awaits := r.Held != nil && r.Committed && !r.Follow
+	if awaits { // first, so that new records do not look like a transaction
+		if watermarks, err = c.Conn.Admin.ListEndOffsets(ctx, r.Topic); err != nil && len(watermarks) == 0 {
+			return nil, nil, c.Conn.Failed("list offsets", err)
+		}
 	}
 	starts, ends, err := boundsFor(ctx, c, r)
 	if err != nil {
@@ -202,7 +224,8 @@ func offsetsFor(ctx context.Context, c *ops.Client, r Read, detail kadm.TopicDet
 		start, hasStart := starts.Lookup(r.Topic, p)
 		end, hasEnd := ends.Lookup(r.Topic, p)
 		then, hasThen := after.Lookup(r.Topic, p)
-		if known := hasStart && hasEnd && (hasThen || r.Since.IsZero()); !known {
+		watermark, hasWatermark := watermarks.Lookup(r.Topic, p)
+		if known := hasStart && hasEnd && (hasThen || r.Since.IsZero()) && hasWatermark == awaits; !known {
 			if r.Follow {
 				from[p], until[p] = r.startWithoutLeader(), StartByTime
 			} else if r.Skipped != nil {
@@ -210,19 +233,21 @@ func offsetsFor(ctx context.Context, c *ops.Client, r Read, detail kadm.TopicDet
 			}
 			continue
 		}
-		if err := cmp.Or(start.Err, end.Err, then.Err); err != nil {
+		if err := cmp.Or(start.Err, end.Err, then.Err, watermark.Err); err != nil {
 			return nil, nil, Unreadable(r.Topic, p, err)
 		}
-		longest = max(longest, end.Offset)
-		first := max(start.Offset, min(r.Offset, end.Offset))
+		last := max(end.Offset, watermark.Offset)
+		longest = max(longest, last)
+		first := max(start.Offset, min(r.Offset, last))
 		switch o, ok := after.Lookup(r.Topic, p); {
 		case r.New:
 			first = end.Offset
 		case ok && o.Offset >= 0:
 			first = o.Offset
 		case !r.Since.IsZero():
-			first = end.Offset
+			first = last
 		}
+		held.add(p, max(first, end.Offset), watermark.Offset)
 		if r.Last > 0 && r.Among == nil {
 			first = max(first, startOfLast(r.Last, end.Offset))
 		}

@@ -102,7 +102,7 @@ func (s *scanner) lanes(ctx context.Context) (lanes []*lane, err error) {
 	r, earlier := s.Read, s.At
 	s.At, s.All, s.Left, s.Skipped = map[int32]int64{}, 0, 0, nil
 	r.Skipped = func(p int32) { s.Skipped = append(s.Skipped, p) }
-	from, until, err := offsetsFor(ctx, s.c, r, s.topic)
+	from, until, err := offsetsFor(ctx, s.c, r, s.topic, &heldBack{})
 	slices.Sort(s.Skipped)
 	for p := range s.topic.Partitions {
 		at, continues := earlier[p]
