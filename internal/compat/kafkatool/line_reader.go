@@ -2,6 +2,7 @@ package kafkatool
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"regexp"
 	"slices"
@@ -78,19 +79,28 @@ func (l *lineReader) next() (r *kgo.Record, err error) {
 func (l *lineReader) readLine() (string, error) {
 	var line strings.Builder
 	for {
-		b, err := l.in.ReadByte()
-		afterCR := l.afterCR
-		l.afterCR = b == '\r'
-		switch {
-		case b == '\n' && afterCR:
-		case b == '\n', b == '\r', err == io.EOF && line.Len() > 0:
+		if _, err := l.in.Peek(1); err == io.EOF && line.Len() > 0 {
 			return line.String(), nil
-		case err != nil:
+		} else if err != nil {
 			return "", err
-		default:
-			line.WriteByte(b)
+		}
+		data, _ := l.in.Peek(l.in.Buffered())
+		end := lineEnd(data)
+		line.Write(data[:end])
+		endsPair := l.afterCR && data[0] == '\n'
+		l.afterCR = end < len(data) && data[end] == '\r'
+		_, _ = l.in.Discard(min(end+1, len(data))) // it is in the buffer
+		if end < len(data) && !endsPair {
+			return line.String(), nil
 		}
 	}
+}
+
+// lineEnd returns the index of the first line feed or carriage return, or else the length.
+func lineEnd(data []byte) int {
+	data, _, _ = bytes.Cut(data, []byte("\n"))
+	data, _, _ = bytes.Cut(data, []byte("\r"))
+	return len(data)
 }
 
 // cutField removes a field and its separator from the start of a text. It returns nil for a null or missing field.

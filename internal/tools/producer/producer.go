@@ -10,6 +10,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,11 +22,16 @@ const (
 	// MaxBytes is the largest limit that the client library accepts.
 	MaxBytes = 1 << 30
 	minBytes = 512 // the smallest one
+	// bufferBytes limits the records without an outcome, like the default of buffer.memory in Java's producer.
+	bufferBytes = 32 << 20
 )
 
 // Producer writes the records of each partition in the order of the calls. If its topic is deleted and created again,
 // it goes on with the new one, as Java's producer does. It is safe for concurrent use.
 type Producer struct {
+	// Explain replaces the errors of records, unless it is nil. Set it before the first record.
+	Explain func(error) error
+
 	batchBytes, recordBytes int
 	opts                    []kgo.Opt
 	ctx                     context.Context // ends with Close
@@ -35,7 +41,8 @@ type Producer struct {
 	batches, single *kgo.Client
 
 	staleMu sync.Mutex
-	stale   []pending // refused because of the topic's id, in order
+	stale   []pending   // refused because of the topic's id, in order
+	isStale atomic.Bool // there are some
 }
 
 // pending is a record without an outcome.
@@ -61,7 +68,8 @@ func New(batchBytes, recordBytes int, opts ...kgo.Opt) (*Producer, error) {
 }
 
 func (p *Producer) openLocked() error {
-	batches, err := NewClient(p.batchBytes, p.opts...)
+	buffer := []kgo.Opt{kgo.MaxBufferedBytes(max(bufferBytes, p.batchBytes))} // the caller's options may replace it
+	batches, err := NewClient(p.batchBytes, append(buffer, p.opts...)...)
 	if err != nil {
 		return err
 	}
@@ -84,7 +92,7 @@ func BatchBytes(r *kgo.Record) int {
 	return n
 }
 
-// Produce writes a record and calls done with the outcome. It blocks while too many records are unanswered. For a
+// Produce writes a record and calls done with the outcome. It blocks while the buffer is full. For a
 // record above the size of a batch, it waits for the earlier records and then for this one.
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
 	p.mu.Lock()
@@ -92,13 +100,13 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Re
 	p.repeatLocked(ctx)
 	p.sendLocked(ctx, r, func(r *kgo.Record, err error) {
 		if !errors.Is(err, kerr.UnknownTopicID) {
-			done(r, err)
+			p.finish(pending{r, done}, err)
 			return
 		}
 		p.staleMu.Lock()
 		defer p.staleMu.Unlock()
 		p.stale = append(p.stale, pending{r, done})
-		if len(p.stale) == 1 {
+		if !p.isStale.Swap(true) {
 			go p.repeat() // the next line of a person may never come
 		}
 	})
@@ -119,11 +127,14 @@ func (p *Producer) sendLocked(ctx context.Context, r *kgo.Record, done func(*kgo
 	done(r, err)
 }
 
-func (p *Producer) hasStale() bool {
-	p.staleMu.Lock()
-	defer p.staleMu.Unlock()
-	return len(p.stale) > 0
+func (p *Producer) finish(r pending, err error) {
+	if err != nil && p.Explain != nil {
+		err = p.Explain(err)
+	}
+	r.done(r.Record, err)
 }
+
+func (p *Producer) hasStale() bool { return p.isStale.Load() }
 
 func (p *Producer) repeat() {
 	p.mu.Lock()
@@ -145,12 +156,13 @@ func (p *Producer) repeatLocked(ctx context.Context) {
 	p.staleMu.Lock()
 	stale := p.stale
 	p.stale = nil
+	p.isStale.Store(false)
 	p.staleMu.Unlock()
 	for _, r := range stale {
 		if err != nil {
-			r.done(r.Record, err)
+			p.finish(r, err)
 		} else {
-			p.sendLocked(ctx, r.Record, r.done)
+			p.sendLocked(ctx, r.Record, func(_ *kgo.Record, err error) { p.finish(r, err) })
 		}
 	}
 }

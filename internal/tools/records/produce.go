@@ -19,7 +19,6 @@ import (
 // Producer writes records to one topic.
 type Producer struct {
 	client *producer.Producer
-	topic  string
 }
 
 // NewProducer returns a producer for an existing topic. With partition -1, the key chooses the partition.
@@ -36,7 +35,8 @@ func NewProducer(ctx context.Context, c *ops.Client, topic string, partition int
 	if err != nil {
 		return nil, err
 	}
-	return &Producer{client, topic}, nil
+	client.Explain = func(err error) error { return notWritten(topic, err) }
+	return &Producer{client}, nil
 }
 
 const (
@@ -89,19 +89,18 @@ func CheckWrite(ctx context.Context, c *ops.Client, topic string, partition int3
 	return nil
 }
 
-// Produce writes a record and calls done with the outcome, in any order. It blocks while too many records are
-// unanswered.
+// Produce writes a record and calls done with the outcome, in any order. It blocks while 32 MiB are unanswered.
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
-	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
-		if errors.Is(err, kgo.ErrRecordTimeout) || errors.Is(err, kerr.LeaderNotAvailable) { // at the timeout, the client reports its last error
-			err = &ops.Error{Kind: ops.TimedOut, Text: "no broker accepted a record for topic " + p.topic + " in time",
-				Next:  "If a disk is full, klamm doctor says so. See the leaders: " + shell.Command("klamm partition list", p.topic),
-				Cause: err}
-		} else if err != nil {
-			err = ops.Refused("write to", "topic "+p.topic, err, "")
-		}
-		done(r, err)
-	})
+	p.client.Produce(ctx, r, done)
+}
+
+// notWritten describes the error of a record. At the timeout, the client library reports its last error.
+func notWritten(topic string, err error) error {
+	if !errors.Is(err, kgo.ErrRecordTimeout) && !errors.Is(err, kerr.LeaderNotAvailable) {
+		return ops.Refused("write to", "topic "+topic, err, "")
+	}
+	return &ops.Error{Kind: ops.TimedOut, Text: "no broker accepted a record for topic " + topic + " in time", Cause: err,
+		Next: "If a disk is full, klamm doctor says so. See the leaders: " + shell.Command("klamm partition list", topic)}
 }
 
 // Close waits for all records and ends the producer.
