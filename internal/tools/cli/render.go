@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"reflect"
 	"slices"
 	"strconv"
@@ -324,10 +325,19 @@ func names(rows any) []string {
 	return out
 }
 
-func (c *column) width() int {
+// widestPadded is the width beyond which a cell in a pipe only shifts the rest of its own row. Otherwise one long list
+// would add its length to each row.
+const widestPadded = 100
+
+func (c *column) width() int { return c.widthUpTo(math.MaxInt) }
+
+// widthUpTo returns the width of the column without the cells that are wider than limit.
+func (c *column) widthUpTo(limit int) int {
 	w := columns(c.head)
 	for _, s := range c.cells {
-		w = max(w, columns(s))
+		if n := columns(s); n <= limit {
+			w = max(w, n)
+		}
 	}
 	return w
 }
@@ -372,6 +382,9 @@ func (t *table) write(w io.Writer, width int) {
 	heads := make([]string, len(t.columns))
 	for i := range t.columns {
 		widths[i], heads[i] = t.columns[i].width(), t.columns[i].head
+		if width == 0 {
+			widths[i] = t.columns[i].widthUpTo(widestPadded)
+		}
 	}
 	t.writeRow(w, heads, widths, false)
 	for row := range t.rows {
@@ -391,7 +404,7 @@ func (t *table) writeRow(w io.Writer, cells []string, widths []int, colour bool)
 		} else {
 			line.WriteString(c)
 		}
-		line.WriteString(strings.Repeat(" ", widths[i]-columns(c)+gap))
+		line.WriteString(strings.Repeat(" ", max(widths[i]-columns(c), 0)+gap))
 	}
 	fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
 }

@@ -110,3 +110,13 @@ func TestJSONAndYAMLKeepANameWithoutItsControlCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestALongCellInAPipeDoesNotWidenTheOtherRows(t *testing.T) {
+	var out strings.Builder
+	long := strings.Repeat("x", widestPadded+1)
+	table := tableOf([]ops.Logger{{Name: long, Level: "INFO"}, {Name: "short", Level: "WARN"}}, false)
+	table.write(&out, 0)
+	if want := "LOGGER  LEVEL\n" + long + "  INFO\nshort   WARN\n"; out.String() != want {
+		t.Errorf("\n%swant:\n%s", &out, want)
+	}
+}

@@ -85,14 +85,14 @@ func listSchemas(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := registry.Subjects(in, in.on("versions"))
-	if err != nil {
-		return nil, err
-	}
+	pattern := "*"
 	none := "The registry has no subject that you may see. Add one: klamm schema add orders-value order.avsc"
 	if len(in.args) > 0 {
-		all = slices.DeleteFunc(all, func(v ops.SchemaVersion) bool { return !klammapi.Matches(in.args[0], v.Subject) })
-		none = "No subject matches. See them all: klamm schema list"
+		pattern, none = in.args[0], "No subject matches. See them all: klamm schema list"
+	}
+	all, err := registry.Subjects(in, pattern, in.on("versions"))
+	if err != nil {
+		return nil, err
 	}
 	r := &result{data: all}
 	if len(all) == 0 {

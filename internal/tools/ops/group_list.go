@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/groups"
 	"klamm/internal/tools/recent"
 )
@@ -119,15 +120,47 @@ func (c *Client) listGroups(ctx context.Context) (shelves map[shelf][]string, he
 	return shelves, held, nil
 }
 
+// groupScope is the part of the list of groups that a question needs. The zero value is the whole list.
+type groupScope struct {
+	pattern string         // of the groups' names; "" for all
+	topics  map[string]int // the topics of the readings, with their numbers of partitions; nil for all
+}
+
+// fewPartitions is the most partitions that a request for commits names. The response has each of them for each group,
+// so beyond that it is likely to be larger than that with all commits.
+const fewPartitions = 64
+
+// named returns the partitions for a request for commits, or nil for all.
+func (s groupScope) named() (topics []kmsg.OffsetFetchRequestGroupTopic) {
+	left := fewPartitions
+	for topic, partitions := range s.topics {
+		if left -= partitions; left < 0 {
+			return nil
+		}
+		t := kmsg.OffsetFetchRequestGroupTopic{Topic: topic}
+		for p := range int32(partitions) {
+			t.Partitions = append(t.Partitions, p)
+		}
+		topics = append(topics, t)
+	}
+	return topics
+}
+
+func (s groupScope) lacksTopic(r reading) bool {
+	_, has := s.topics[r.topic]
+	return s.topics != nil && !has
+}
+
 // askGroups returns the groups whose coordinators answer, by name. Their readings are not measured yet.
-func (c *Client) askGroups(ctx context.Context) ([]listedGroup, error) {
+func (c *Client) askGroups(ctx context.Context, scope groupScope) ([]listedGroup, error) {
 	shelves, held, err := c.listGroups(ctx)
 	defer held.Release()
 	if err != nil {
 		return nil, err
 	}
-	list := groupList{c: c, seen: map[string]bool{}, last: map[int32]error{}}
+	list := groupList{c: c, scope: scope, seen: map[string]bool{}, last: map[int32]error{}}
 	for at, names := range shelves {
+		names = slices.DeleteFunc(names, func(name string) bool { return !klammapi.Matches(cmp.Or(scope.pattern, "*"), name) })
 		if err := list.readFrom(ctx, at, names); err != nil {
 			return nil, err
 		}
@@ -139,6 +172,7 @@ func (c *Client) askGroups(ctx context.Context) ([]listedGroup, error) {
 // groupList is the list of all groups while it is read.
 type groupList struct {
 	c             *Client
+	scope         groupScope
 	groups        []listedGroup
 	seen          map[string]bool // two brokers list a group while it moves
 	last          map[int32]error // the result of the last request to each broker
@@ -222,7 +256,7 @@ func (l *groupList) readBatch(ctx context.Context, at shelf, names []string) err
 	case at.kind == groups.Share:
 		offsets, err = l.c.askShareOffsets(ctx, at.broker, names)
 	default:
-		offsets, err = l.c.askCommits(ctx, at.broker, names)
+		offsets, err = l.c.askCommits(ctx, at.broker, names, l.scope)
 	}
 	if err = cmp.Or(held.Seal(), err); err != nil {
 		return err
@@ -234,7 +268,7 @@ func (l *groupList) readBatch(ctx context.Context, at shelf, names []string) err
 		}
 		g := listedGroup{name: d.Name, kind: at.kind, coordinator: at.broker, state: d.State, members: len(d.Members), err: cmp.Or(d.Err, kerr.ErrorForCode(o.code))}
 		if g.err == nil {
-			g.readings = readingsOf(d, o)
+			g.readings = slices.DeleteFunc(readingsOf(d, o), l.scope.lacksTopic)
 			for _, s := range d.Topology {
 				g.changelogs = append(g.changelogs, s.Changelogs...)
 			}
@@ -287,11 +321,12 @@ type offsetFetchByName struct{ kmsg.OffsetFetchRequest }
 func (*offsetFetchByName) MaxVersion() int16 { return 9 }
 
 // askCommits returns the commits of some groups of a broker, by name.
-func (c *Client) askCommits(ctx context.Context, broker int32, names []string) (map[string]groupCommits, error) {
-	req := &offsetFetchByName{kmsg.OffsetFetchRequest{Group: names[0]}}
+func (c *Client) askCommits(ctx context.Context, broker int32, names []string,
+	scope groupScope) (map[string]groupCommits, error) {
+	req, topics := &offsetFetchByName{kmsg.OffsetFetchRequest{Group: names[0]}}, scope.named()
 	for _, name := range names {
 		g := kmsg.NewOffsetFetchRequestGroup()
-		g.Group = name
+		g.Group, g.Topics = name, topics
 		req.Groups = append(req.Groups, g)
 	}
 	answer, err := c.Conn.readFrom(ctx, broker, req)
@@ -307,7 +342,9 @@ func (c *Client) askCommits(ctx context.Context, broker int32, names []string) (
 		one := groupCommits{code: g.ErrorCode}
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
-				one.add(t.Topic, p.Partition, p.Offset, p.ErrorCode)
+				if topics == nil || p.Offset >= 0 || p.ErrorCode != 0 {
+					one.add(t.Topic, p.Partition, p.Offset, p.ErrorCode)
+				}
 			}
 		}
 		out[g.Group] = one

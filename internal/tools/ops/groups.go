@@ -20,18 +20,15 @@ import (
 
 // Groups returns the groups that match a pattern. Groups that are furthest behind come first.
 func (c *Client) Groups(ctx context.Context, pattern string) ([]klammapi.Group, error) {
-	lags, err := c.allLags(ctx)
+	lags, ages, err := c.lagsIn(ctx, groupScope{pattern: pattern})
 	if err == nil {
 		err = c.memory.Reserve(ctx, groupCost*len(lags))
 	}
 	if err != nil {
 		return nil, c.Conn.Failed("list groups", err)
 	}
-	all, ages := make([]klammapi.Group, 0, len(lags)), c.lagAges(ctx, lags)
+	all := make([]klammapi.Group, 0, len(lags))
 	for _, l := range lags {
-		if !klammapi.Matches(cmp.Or(pattern, "*"), l.name) {
-			continue
-		}
 		g := klammapi.Group{Name: l.name, Type: string(l.kind), State: strings.ToLower(l.state), Members: l.members, Topics: []string{}, Broker: l.coordinator, Behind: l.behind()}
 		for _, r := range l.readings {
 			g.Topics, g.Age = append(g.Topics, r.topic), max(g.Age, ages.oldest(r.unread))

@@ -20,8 +20,24 @@ import (
 func (c *Client) allLags(ctx context.Context) ([]listedGroup, error) {
 	return c.Conn.cache.lags.Get(c.Conn.cache.Life, func() ([]listedGroup, error) {
 		defer c.Conn.cache.ages.Forget() // they belong to the former offsets
-		return c.askLags(ctx)
+		return c.askLags(ctx, groupScope{})
 	})
+}
+
+// lagsIn returns the groups of a scope, by name, and the ages of their unread records. The caller must not change them.
+func (c *Client) lagsIn(ctx context.Context, scope groupScope) ([]listedGroup, ages, error) {
+	if scope.pattern == "" && scope.topics == nil {
+		lags, err := c.allLags(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		return lags, c.lagAges(ctx, lags), nil
+	}
+	lags, err := c.askLags(ctx, scope)
+	if err != nil {
+		return nil, nil, err
+	}
+	return lags, c.agesOf(ctx, unreadOfAll(lags)), nil
 }
 
 // allMetadata returns the brokers and all topics, sorted by name, with their partitions in order. The caller must not

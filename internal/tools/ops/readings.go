@@ -152,8 +152,8 @@ func (g *listedGroup) behind() (total klammapi.Count) {
 }
 
 // askLags returns the groups whose coordinators answer, by name.
-func (c *Client) askLags(ctx context.Context) ([]listedGroup, error) {
-	groups, err := c.askGroups(ctx)
+func (c *Client) askLags(ctx context.Context, scope groupScope) ([]listedGroup, error) {
+	groups, err := c.askGroups(ctx, scope)
 	if err != nil {
 		return nil, err
 	}

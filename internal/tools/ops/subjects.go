@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
 )
 
 // Latest stands for the newest version of a subject.
@@ -52,11 +53,54 @@ func (r *Registry) SubjectNames(ctx context.Context) ([]string, error) {
 // schemasAtOnce limits the response to one request for a list, which has the text of each schema.
 const schemasAtOnce = 500
 
-// Subjects returns the latest version of each subject, or all versions, without their text.
-func (r *Registry) Subjects(ctx context.Context, allVersions bool) ([]SchemaVersion, error) {
-	all, seen := []SchemaVersion{}, map[sr.SubjectVersion]bool{}
+// Subjects returns the latest version of each subject that matches a pattern, or all versions, without their text.
+func (r *Registry) Subjects(ctx context.Context, pattern string, allVersions bool) ([]SchemaVersion, error) {
+	prefixes, err := r.prefixesOf(ctx, pattern)
+	all := []SchemaVersion{}
+	for i := 0; err == nil && i < len(prefixes); i++ {
+		all, err = r.appendVersions(ctx, all, prefixes[i], allVersions)
+	}
+	if err != nil {
+		return nil, err
+	}
+	all = slices.DeleteFunc(all, func(v SchemaVersion) bool { return !klammapi.Matches(pattern, v.Subject) })
+	order := func(a, b SchemaVersion) int { return cmp.Or(cmp.Compare(a.Subject, b.Subject), a.Version-b.Version) }
+	slices.SortFunc(all, order)
+	return slices.CompactFunc(all, func(a, b SchemaVersion) bool { return order(a, b) == 0 }), nil
+}
+
+// fewSubjects is the most subjects whose schemas are asked for one by one.
+const fewSubjects = 20
+
+// prefixesOf returns prefixes that cover the subjects of a pattern, and few others.
+func (r *Registry) prefixesOf(ctx context.Context, pattern string) ([]string, error) {
+	prefix := pattern
+	if at := strings.IndexAny(pattern, "*?"); at >= 0 {
+		prefix = pattern[:at]
+	}
+	if strings.HasPrefix(prefix, ":") { // the registry would take that for a context
+		return []string{""}, nil
+	}
+	if prefix == strings.TrimSuffix(pattern, "*") {
+		return []string{prefix}, nil
+	}
+	names, err := r.SubjectNames(ctx)
+	names = slices.DeleteFunc(names, func(name string) bool { return !klammapi.Matches(pattern, name) })
+	if len(names) > fewSubjects {
+		return []string{prefix}, err
+	}
+	return names, err
+}
+
+// appendVersions adds the versions of the subjects with a prefix. Some registries return all.
+func (r *Registry) appendVersions(ctx context.Context, all []SchemaVersion, prefix string,
+	allVersions bool) ([]SchemaVersion, error) {
+	seen := map[sr.SubjectVersion]bool{}
 	for offset := 0; ; offset += schemasAtOnce {
 		params := []sr.Param{sr.Offset(offset), sr.Limit(schemasAtOnce)}
+		if prefix != "" {
+			params = append(params, sr.SubjectPrefix(prefix))
+		}
 		if !allVersions {
 			params = append(params, sr.LatestOnly)
 		}
@@ -72,11 +116,9 @@ func (r *Registry) Subjects(ctx context.Context, allVersions bool) ([]SchemaVers
 			}
 		}
 		if len(page) != schemasAtOnce || len(all) == before { // some registries ignore the limit and the offset
-			break
+			return all, nil
 		}
 	}
-	slices.SortFunc(all, func(a, b SchemaVersion) int { return cmp.Or(cmp.Compare(a.Subject, b.Subject), a.Version-b.Version) })
-	return all, nil
 }
 
 // Versions returns the numbers of a subject's versions, ascending.

@@ -46,7 +46,7 @@ const fewTopics = 500
 
 // Topics returns the topics that match f, by name.
 func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]klammapi.Topic, error) {
-	all, err := c.allMetadata(ctx)
+	all, err := c.metadataFor(ctx, f.Pattern)
 	if err != nil {
 		return nil, c.Conn.Failed("list topics", err)
 	}
@@ -59,12 +59,19 @@ func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]klammapi.Topic, e
 	if len(topics) == 0 {
 		return topics, nil
 	}
+	var scope groupScope
+	if f.Pattern != "" {
+		scope.topics = map[string]int{}
+		for _, t := range topics {
+			scope.topics[t.Name] = t.Partitions
+		}
+	}
 	var behind map[string]*klammapi.Behind
 	lag := make(chan struct{})
 	go func() { // at the same time as the sizes, because each waits for all brokers
 		defer close(lag)
 		if f.Lag {
-			behind = c.furtherBehind(ctx, f.Behind)
+			behind = c.furtherBehind(ctx, scope, f.Behind)
 		}
 	}()
 	if !f.Brief {
@@ -82,6 +89,18 @@ func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]klammapi.Topic, e
 		topics[i].Behind = behind[topics[i].Name]
 	}
 	return topics, nil
+}
+
+// metadataFor returns metadata that has the topics of a pattern, and perhaps others.
+func (c *Client) metadataFor(ctx context.Context, pattern string) (*kmsg.MetadataResponse, error) {
+	if pattern == "" || IsPattern(pattern) {
+		return c.allMetadata(ctx)
+	}
+	one, err := c.Conn.askSeeds(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &pattern}}})
+	if err != nil || len(one.Topics) == 1 && one.Topics[0].ErrorCode == 0 {
+		return one, err
+	}
+	return c.allMetadata(ctx) // it leaves out the topics that do not exist for the user
 }
 
 // AddSizes sets the sizes of topics that were listed without them.
@@ -162,19 +181,19 @@ func topicOf(m *kmsg.MetadataResponseTopic) klammapi.Topic {
 // FurthestBehind returns, for each topic, the group with the most records left to read. It ignores groups that the user
 // may not describe.
 func (c *Client) FurthestBehind(ctx context.Context) map[string]*klammapi.Behind {
-	return c.furtherBehind(ctx, 0)
+	return c.furtherBehind(ctx, groupScope{}, 0)
 }
 
 // furtherBehind is FurthestBehind without the groups whose oldest unread record is known to be younger than least.
-func (c *Client) furtherBehind(ctx context.Context, least time.Duration) map[string]*klammapi.Behind {
+func (c *Client) furtherBehind(ctx context.Context, scope groupScope,
+	least time.Duration) map[string]*klammapi.Behind {
 	most := map[string]*klammapi.Behind{}
 	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
-	lags, err := c.allLags(ctx)
+	lags, ages, err := c.lagsIn(ctx, scope)
 	if err != nil {
 		return most
 	}
-	ages := c.lagAges(ctx, lags)
 	for _, g := range lags {
 		for _, r := range g.readings {
 			age := ages.oldest(r.unread)
@@ -323,7 +342,7 @@ func (c *Client) CompleteTopic(ctx context.Context, outline TopicReport) (_ *Top
 	r.Keeps = keeps(settings)
 	var both sync.WaitGroup
 	both.Go(func() { r.Writers = c.Writers(ctx, name, r.Partitions) })
-	r.Readers, r.LacksReaders = c.readers(ctx, name)
+	r.Readers, r.LacksReaders = c.readers(ctx, name, len(r.Partitions))
 	both.Wait()
 	return r, nil
 }
@@ -411,13 +430,13 @@ func outlinePartitions(detail kadm.TopicDetail) []Partition {
 }
 
 // readers returns the groups that read a topic, and reports whether some may be missing that the user may see.
-func (c *Client) readers(ctx context.Context, topic string) (readers []Reader, arePartial bool) {
+func (c *Client) readers(ctx context.Context, topic string, partitions int) (readers []Reader, arePartial bool) {
 	isFault := func(err error) bool { return err != nil && deniedKind(err) == "" }
-	lags, err := c.allLags(ctx)
+	lags, ages, err := c.lagsIn(ctx, groupScope{topics: map[string]int{topic: partitions}})
 	if err != nil {
 		return []Reader{}, isFault(err)
 	}
-	readers, ages := []Reader{}, c.lagAges(ctx, lags)
+	readers = []Reader{}
 	for _, g := range lags {
 		arePartial = arePartial || isFault(g.err)
 		if at := slices.IndexFunc(g.readings, func(r reading) bool { return r.topic == topic }); at >= 0 {
