@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testbroker"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/records"
 )
 
@@ -56,4 +57,22 @@ func TestAReadWaitsOnlyForTheTransactionsThatAreOpenAtItsStart(t *testing.T) {
 	if err != nil || !slices.Equal(got, []string{"v0", "v1"}) {
 		t.Errorf("the read has %q: %v", got, err)
 	}
+}
+
+// The marker of the aborted transaction is behind the open one, so a consumer sees nothing after the first record.
+func TestAReadEndsBehindAbortedRecordsWithoutTheirMarker(t *testing.T) {
+	t.Parallel()
+	r, _ := testbroker.StartForTransactions(t)
+	writeRecords(t, r, "t", kgo.StringRecord("plain"))
+	aborted := r.BeginTransaction(t, "a", "aborted", time.Now())
+	r.BeginTransaction(t, "b", "open", time.Now())
+	if err := aborted.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
+		t.Fatal(err)
+	}
+	admin := r.Ops(t).Conn.Admin
+	testcluster.Await(t, "the marker", func() (bool, string) {
+		stable, _ := admin.ListCommittedOffsets(t.Context(), "t")
+		return stable["t"][0].Offset == 2, fmt.Sprint(stable)
+	})
+	userOf(t, r.Addr).prints("consume t --read-committed", "plain\n")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/javatime"
+	"klamm/internal/tools/fetchsize"
 	"klamm/internal/tools/producer"
 )
 
@@ -66,6 +67,9 @@ func (p properties) fetchOptions() ([]kgo.Opt, error) {
 	opts := []kgo.Opt{kgo.FetchMaxPartitionBytes(int32(partitionBytes)), kgo.FetchMaxBytes(int32(min(maxBytes, producer.MaxBytes))),
 		kgo.BrokerMaxReadBytes(producer.MaxBytes), kgo.FetchMinBytes(int32(minBytes)), kgo.FetchMaxWait(max(maxWait, shortestWait)),
 		kgo.MetadataMaxAge(maxAge), kgo.MetadataMinAge(min(maxAge, time.Second)), kgo.Rack(p.trimmed("client.rack", ""))}
+	if p.trimmed("fetch.max.bytes", "") == "" && minBytes <= 1 { // Java's consumer decompresses only what a poll returns
+		opts = append(opts, fetchsize.Options(int32(partitionBytes))...)
+	}
 	if creates {
 		opts = append(opts, kgo.AllowAutoTopicCreation())
 	}
@@ -181,7 +185,7 @@ func (c *call) fetchError(client *kgo.Client, fetches kgo.Fetches) error {
 		rejoins := errors.Is(e.Err, kerr.UnknownMemberID) || errors.Is(e.Err, kerr.IllegalGeneration) || errors.Is(e.Err, kerr.RebalanceInProgress)
 		switch {
 		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled):
-		case errors.Is(e.Err, kerr.UnknownTopicID):
+		case errors.Is(e.Err, kerr.UnknownTopicID), errors.Is(e.Err, fetchsize.ErrPostponed):
 		case truncated, leftGroup && (rejoins || !permanent(e.Err)):
 			c.logged("WARN", "org.apache.kafka.clients.consumer.KafkaConsumer", "%s", errorText(e.Err))
 		case e.Topic != "":

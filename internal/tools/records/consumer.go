@@ -13,28 +13,40 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/klammapi"
+	"klamm/internal/tools/fetchsize"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/producer"
 )
 
-// consumer is the Fetcher that uses a consumer of the client library. That is fast, but its memory has no limit.
+// consumer is the Fetcher that uses a consumer of the client library.
 type consumer struct{ *ops.Client }
+
+// consumerOptions returns the options of one consumer, with or without a group.
+func consumerOptions(c *ops.Client) []kgo.Opt {
+	limits := fetchsize.Options(producer.MaxBytes)
+	return c.Conn.Options(append(limits, kgo.FetchMaxWait(500*time.Millisecond), readsLargeBatches)...)
+}
 
 // Fetch implements Fetcher.
 func (c consumer) Fetch(ctx context.Context, s Span, yield func(*kgo.Record) bool) error {
 	at := map[int32]kgo.Offset{}
 	var leaderless []int32
 	for p, o := range s.From {
-		if o == StartByTime {
+		switch {
+		case s.Until != nil && o >= s.Until[p]:
+		case o == StartByTime:
 			leaderless = append(leaderless, p)
-		} else {
+		default:
 			at[p] = kgo.NewOffset().At(o)
 		}
 	}
-	login := watchLogin(ctx)
+	if len(at)+len(leaderless) == 0 {
+		return nil
+	}
+	login, life := watchLogin(ctx), &signsOfLife{}
 	defer login.stop(nil)
-	opts := c.Conn.Options(kgo.WithHooks(login), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.Topic.Topic: at}),
-		kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepControlRecords(), readsLargeBatches)
+	opts := append(consumerOptions(c.Client), kgo.WithHooks(login, life), kgo.KeepControlRecords(),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.Topic.Topic: at}))
 	if s.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
@@ -45,7 +57,7 @@ func (c consumer) Fetch(ctx context.Context, s Span, yield func(*kgo.Record) boo
 	defer client.Close()
 	adding, ctx := errgroup.WithContext(login.ctx)
 	adding.Go(func() error { return c.addWhenLed(ctx, client, s, leaderless) })
-	err = c.poll(ctx, client, s, yield)
+	err = c.poll(ctx, client, s, life, yield)
 	login.stop(nil)
 	return cmp.Or(login.refusal(c.Client), adding.Wait(), err)
 }
@@ -75,8 +87,10 @@ func (c consumer) addWhenLed(ctx context.Context, client *kgo.Client, s Span, pa
 }
 
 // poll reads until each partition has reached its end, if the span has one.
-func (c consumer) poll(ctx context.Context, client *kgo.Client, s Span, yield func(*kgo.Record) bool) error {
+func (c consumer) poll(ctx context.Context, client *kgo.Client, s Span, life *signsOfLife,
+	yield func(*kgo.Record) bool) error {
 	left, next, quiet := maps.Clone(s.Until), maps.Clone(s.From), time.Duration(0)
+	maps.DeleteFunc(left, func(p int32, end int64) bool { return next[p] >= end })
 	endless := s.Until == nil
 	for endless || len(left) > 0 {
 		if s.Idle != nil {
@@ -87,61 +101,49 @@ func (c consumer) poll(ctx context.Context, client *kgo.Client, s Span, yield fu
 			wait, cancel = context.WithTimeout(ctx, quietStep)
 		}
 		fetches := client.PollFetches(wait)
-		silent := wait.Err() != nil
 		cancel()
-		if ctx.Err() == nil && silent && fetches.NumRecords() == 0 {
-			c.dropEmptyRests(ctx, s.Topic.Topic, next, left)
-			quiet += quietStep
-			if len(left) > 0 && quiet >= Silence {
+		switch {
+		case endless && errors.Is(ctx.Err(), context.Canceled):
+			return nil
+		case ctx.Err() != nil:
+			return c.Conn.Failed("read "+s.Topic.Topic, ctx.Err())
+		case errors.Is(fetches.Err0(), context.DeadlineExceeded):
+			if life.seen() || c.passUnseen(ctx, s, next, left) {
+				quiet = 0
+			} else if quiet += quietStep; quiet >= Silence {
 				return SilentPartition(s.Topic.Topic, left, s.Until)
 			}
 			continue
 		}
+		for _, failed := range fetches.Errors() {
+			if !errors.Is(failed.Err, fetchsize.ErrPostponed) {
+				return Unreadable(failed.Topic, failed.Partition, failed.Err)
+			}
+		}
 		quiet = 0
-		if ctx.Err() != nil {
-			if endless && errors.Is(ctx.Err(), context.Canceled) {
-				return nil
+		var ended []int32
+		goOn := true
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			end, isOpen := left[p.Partition]
+			if len(p.Records) == 0 || !endless && !isOpen {
+				return
 			}
-			return c.Conn.Failed("read "+s.Topic.Topic, ctx.Err())
+			for _, rec := range p.Records {
+				if goOn && (endless || rec.Offset < end) && !rec.Attrs.IsControl() {
+					goOn = yield(rec)
+				}
+			}
+			if next[p.Partition] = p.Records[len(p.Records)-1].Offset + 1; !endless && next[p.Partition] >= end {
+				delete(left, p.Partition)
+				ended = append(ended, p.Partition)
+			}
+		})
+		if !goOn {
+			return nil
 		}
-		if failed := fetches.Errors(); len(failed) > 0 {
-			return Unreadable(failed[0].Topic, failed[0].Partition, failed[0].Err)
-		}
-		for it := fetches.RecordIter(); !it.Done(); {
-			rec := it.Next()
-			next[rec.Partition] = rec.Offset + 1
-			end, open := left[rec.Partition]
-			if !endless && (!open || rec.Offset >= end) {
-				delete(left, rec.Partition)
-				continue
-			}
-			if !rec.Attrs.IsControl() && !yield(rec) {
-				return nil
-			}
-			if !endless && rec.Offset+1 >= end {
-				delete(left, rec.Partition)
-			}
+		if len(ended) > 0 { // their later records would be fetched in vain, and hide the silence of others
+			client.PauseFetchPartitions(map[string][]int32{s.Topic.Topic: ended})
 		}
 	}
 	return nil
-}
-
-// quietStep is the time without records after which a read asks whether there are any.
-const quietStep = 500 * time.Millisecond
-
-// dropEmptyRests removes the partitions from ends that have no record from their next offset on. Compaction can leave
-// an empty batch at the end of a log, which the client library does not show.
-func (c consumer) dropEmptyRests(ctx context.Context, topic string, next, ends map[int32]int64) {
-	ctx, cancel := context.WithTimeout(ctx, quietStep)
-	defer cancel()
-	var rests []klammapi.OffsetRange
-	for p, end := range ends {
-		rests = append(rests, klammapi.OffsetRange{Topic: topic, Partition: p, From: next[p], To: end})
-	}
-	counts := c.CountEach(ctx, rests)
-	for _, rest := range rests {
-		if counts.Sum(rest).Records == 0 {
-			delete(ends, rest.Partition)
-		}
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/tools/fetchsize"
 	"klamm/internal/tools/groups"
 	"klamm/internal/tools/ops"
 )
@@ -50,8 +51,8 @@ func ConsumeInGroup(ctx context.Context, c *ops.Client, r GroupRead, use func([]
 	defer end()
 	login := watchLogin(ctx)
 	defer login.stop(nil)
-	opts := append(r.options(kind), kgo.WithContext(life), kgo.WithHooks(login), readsLargeBatches)
-	client, err := kgo.NewClient(c.Conn.Options(opts...)...)
+	opts := append(consumerOptions(c), kgo.WithContext(life), kgo.WithHooks(login))
+	client, err := kgo.NewClient(append(opts, r.options(kind)...)...)
 	if err != nil {
 		return err
 	}
@@ -121,7 +122,7 @@ func needsShareSetting(group, setting string) error {
 }
 
 func (r GroupRead) options(kind groups.Type) []kgo.Opt {
-	opts := []kgo.Opt{kgo.ConsumeTopics(r.Topic), kgo.FetchMaxWait(500 * time.Millisecond)}
+	opts := []kgo.Opt{kgo.ConsumeTopics(r.Topic)}
 	switch kind {
 	case groups.Share:
 		// Each record that is fetched counts as delivered, also if it is not used. A strict client asks one broker at a
@@ -165,7 +166,7 @@ func (r GroupRead) poll(ctx context.Context, client *kgo.Client, kind groups.Typ
 		left -= len(records)
 		for _, e := range fetches.Errors() {
 			switch {
-			case ctx.Err() != nil:
+			case ctx.Err() != nil, errors.Is(e.Err, fetchsize.ErrPostponed):
 			case !endsMember(e.Err):
 				r.Warn(e.Err)
 			case e.Topic != "":

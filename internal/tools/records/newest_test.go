@@ -23,8 +23,18 @@ func TestTheNewestRecordsStayWithinTheirLimits(t *testing.T) {
 		for i := range 5 {
 			n.add(t.Context(), &kgo.Record{Value: make([]byte, test.bytes-RecordMemory), Timestamp: time.Unix(int64(i), 0)})
 		}
-		if n.records.Len() != test.want || int(counted.Used()) != test.want*test.bytes || n.records[0].Timestamp.Unix() != int64(5-test.want) {
+		if n.records.Len() != test.want || int(counted.Used()) != test.want*test.bytes || n.records[0].content.Timestamp.Unix() != int64(5-test.want) {
 			t.Errorf("%+v: %d records with %d bytes", test.read, n.records.Len(), counted.Used())
 		}
+	}
+}
+
+func TestWithoutAMeterOnlySomeContentsAreKept(t *testing.T) {
+	n, value := &newest{r: Read{Last: 100}}, make([]byte, 1<<20-RecordMemory)
+	for i := range 200 {
+		n.add(t.Context(), &kgo.Record{Value: value, Offset: int64(i)})
+	}
+	if n.records.Len() != 100 || n.held != newestBytes {
+		t.Errorf("%d records with %d bytes in memory", n.records.Len(), n.held)
 	}
 }

@@ -4,7 +4,6 @@ package records
 
 import (
 	"cmp"
-	"container/heap"
 	"context"
 	"errors"
 	"fmt"
@@ -130,13 +129,8 @@ func Consume(ctx context.Context, c *ops.Client, r Read, yield func(*kgo.Record)
 	if err = cmp.Or(err, kept.err); err != nil {
 		return err
 	}
-	for kept.records.Len() > 0 {
-		if !yield(heap.Pop(&kept.records).(*kgo.Record)) {
-			return nil
-		}
-	}
-	if !r.Follow {
-		return nil
+	if goOn, err := kept.each(ctx, fetcher, detail, yield); !goOn || !r.Follow {
+		return err
 	}
 	return fetcher.Fetch(ctx, r.span(detail, until, nil), yield)
 }

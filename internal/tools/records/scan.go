@@ -319,7 +319,7 @@ func (s *scanner) Swap(i, j int) { s.open[i], s.open[j] = s.open[j], s.open[i] }
 func (s *scanner) Push(x any)    { s.open = append(s.open, x.(*lane)) }
 
 func (s *scanner) Less(i, j int) bool {
-	return byTime{s.open[i].ahead[0].Record, s.open[j].ahead[0].Record}.Less(0, 1) != s.Backward
+	return entryOf(s.open[i].ahead[0].Record).isBefore(entryOf(s.open[j].ahead[0].Record)) != s.Backward
 }
 
 func (s *scanner) Pop() any {
