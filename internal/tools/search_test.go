@@ -3,6 +3,7 @@ package tools_test
 import (
 	"fmt"
 	"html"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/records"
 )
@@ -47,6 +49,40 @@ func TestTheTerminalAndTheConsoleFindTheSameRecords(t *testing.T) {
 	u.run("consume orders --until 1h --follow", 2, "no end")
 	u.run("consume orders --until 2h --since 1h", 2, "is not after")
 	u.run("consume orders --key c-7 --group g", 2, "would lose the other records")
+}
+
+func TestASearchFindsKeysWithSchemasAndOrdinaryWords(t *testing.T) {
+	t.Parallel()
+	r, u := startWithRegistry(t)
+	b := r.Browser(t)
+	u.run("topic create -p 1 orders", 0)
+	u.run("topic create -p 1 copies", 0)
+	u.with(`"string"`).run("schema add orders-key - --type avro", 0)
+	u.with(`{"type":"record","name":"Order","fields":[{"name":"note","type":"string"},
+		{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},
+		{"name":"amount","type":{"type":"bytes","logicalType":"decimal","precision":20,"scale":4}}]}`).
+		run("schema add orders-value - --type avro", 0)
+	const uuid = "0b9e5c1e-52d3-4c7e-9d0c-6a3f1f7e8a21"
+	u.run(`produce orders --key c-9 '{"note":"not found","at":"2026-12-17T14:30:00Z","amount":9999999999999999.9999}'`, 0)
+	u.run(`produce orders --key `+uuid+` --header 'reason=sign in failed' `+
+		`'{"note":"","at":"2026-12-17T16:00:00Z","amount":9999999999999999.9998}'`, 0)
+	b.Shows(b.Get("/topics/orders"), `<td class="mono key">c-9</td>`, `<dt>Key</dt><dd><span class="mono">`+uuid+"<")
+
+	for _, c := range []struct{ option, text, offsets, doubt string }{
+		{"key", "c-9", "0", ""}, {"key", `"c-9"`, "0", ""}, {"filter", `key startsWith "c-"`, "0", ""},
+		{"filter", `key != "c-9"`, "1", ""}, {"filter", "not found ", "0", ""}, {"filter", "sign in failed", "1", ""},
+		{"filter", "amount == 9999999999999999.9998", "1", ""}, {"filter", `at >= "2026-12-17T14:30:00Z"`, "01", ""},
+		{"filter", `at > "2026-12-17 15:00 UTC"`, "1", ""}, {"filter", "note != 5", "", "note != 5 cannot be decided"},
+	} {
+		option := " --" + c.option + " " + shell.Word(c.text)
+		if out, _ := u.run("consume orders --format %o"+option, 0, c.doubt); strings.ReplaceAll(out, "\n", "") != c.offsets {
+			t.Errorf("%s finds %q, want %q", option, out, c.offsets)
+		}
+		u.run("topic copy orders copies --dry-run -o json"+option, 0, fmt.Sprintf(`"records": %d`, len(c.offsets)), c.doubt)
+		query := url.Values{strings.Replace(c.option, "key", "haskey", 1): {c.text + " "}}
+		b.Shows(b.Get("/topics/orders?"+query.Encode()), fmt.Sprintf("checked, %d found", len(c.offsets)), c.doubt)
+	}
+	u.run("consume orders --key c- --last 1", 0, `A similar one is "c-9"`)
 }
 
 func TestOnlyATerminalMarksRecordsOfAbortedAndOpenTransactions(t *testing.T) {

@@ -50,7 +50,7 @@ func selection(in *input, fromBeginning bool) (read records.Read, matcher *filte
 			return read, nil, err
 		}
 	}
-	search := filter.Search{Text: in.str("filter")}
+	search := filter.Search{Text: in.str("filter"), Zone: in.Now().Location()}
 	if in.flags.Changed("key") {
 		search.Key = append([]byte{}, in.str("key")...)
 	}

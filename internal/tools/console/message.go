@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/tools/filter"
 )
 
 // exactText returns the beginning of a key or a header. Text that a page would show like other bytes gets quotes and
@@ -16,6 +18,14 @@ func exactText(b []byte) string {
 		text = strconv.Quote(text[:min(len(text), 4*valueShown)])
 	}
 	return cut(text, valueShown)
+}
+
+// keyText returns the key for a page. A string with a schema is shown without the quotes that its JSON has.
+func keyText(rec *shownRecord) string {
+	if rec.schema != "" && !rec.undecoded {
+		return exactText(filter.KeyText(rec.Key))
+	}
+	return exactText(rec.Key)
 }
 
 // headerText returns NAME=VALUE, or only the name if the value is null.

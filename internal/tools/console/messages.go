@@ -41,8 +41,10 @@ type recordChoice struct {
 }
 
 func recordChoiceOf(q url.Values) recordChoice {
-	c := recordChoice{Filter: q.Get("filter"), From: cmp.Or(cmp.Or(q["from"]...), "newest"), Offset: strings.TrimSpace(q.Get("offset")), Part: q.Get("partition"), As: q.Get("as")}
-	c.Committed, c.Key, c.Until = q.Get("committed"), q.Get("haskey"), q.Get("until")
+	c := recordChoice{From: cmp.Or(cmp.Or(q["from"]...), "newest"), Offset: strings.TrimSpace(q.Get("offset")), Part: q.Get("partition"), As: q.Get("as")}
+	c.Committed, c.Until = q.Get("committed"), q.Get("until")
+	// Spaces come along with a pasted text. In quotes they count, and the page shows such a key in quotes.
+	c.Filter, c.Key = strings.TrimSpace(q.Get("filter")), strings.TrimSpace(q.Get("haskey"))
 	if c.Offset != "" && c.From == "newest" {
 		c.From = "oldest"
 	}

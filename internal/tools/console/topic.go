@@ -255,7 +255,7 @@ func isText(b []byte) bool {
 
 // messageOf returns a record with at most so many letters of its value. For as, see recordChoice.As.
 func messageOf(rec *shownRecord, opened int, as string) message {
-	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: klammapi.Count(rec.Offset), Key: exactText(rec.Key), Value: cut(string(rec.Value), valueShown),
+	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: klammapi.Count(rec.Offset), Key: keyText(rec), Value: cut(string(rec.Value), valueShown),
 		Bytes: rec.size, Schema: rec.schema, Tombstone: rec.Value == nil, Visibility: fetcher.VisibilityOf(&rec.Record)}
 	switch {
 	case as == "hex", as == "" && !isText(rec.Value):

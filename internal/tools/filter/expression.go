@@ -2,184 +2,191 @@ package filter
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+	"unicode"
 
-	"klamm/internal/tools/ops"
-
-	"github.com/expr-lang/expr"
 	"github.com/expr-lang/expr/ast"
-	"github.com/expr-lang/expr/builtin"
 	"github.com/expr-lang/expr/compiler"
-	"github.com/expr-lang/expr/conf"
+	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/parser"
 	"github.com/expr-lang/expr/vm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/tools/ops"
 )
 
-// recordParts are the names that stand for a part of the record. A field with such a name is written as in fields.key.
-var recordParts = []string{"key", "value", "headers", "partition", "offset", "time", "fields"}
-
 // expression is a compiled expression about records.
+//
+// A condition that cannot be decided for a record is neither true nor false, as in SQL. So its opposite does not hold
+// either, and no record is selected because something has failed. Another alternative can still match.
 type expression struct {
-	holds  condition
-	glance glance // may be nil
+	holds  func() bool // for fields.record
+	glance glance      // may be nil
 	fields *usedFields
-	env    map[string]any
+	// isProse is set if the filter is also a text, as not paid is. Then a missing field decides nothing.
+	isProse bool
+	zone    *time.Location // see Search.Zone
+
+	checked   int        // records
+	troubles  []*trouble // in the order of the text
+	pending   []*trouble // of the present record
+	zoneDoubt string     // see noteZone
 }
 
-func compileExpression(text string, bounded bool) (*expression, error) {
-	source := nameLargeIntegers(text)
-	tree, err := parser.Parse(source)
+// trouble is a condition that may be impossible to decide.
+type trouble struct {
+	text     string
+	reason   string // for one of the records; "" if it is from an earlier step of the search
+	happened bool   // to a record that was left out
+}
+
+// compileExpression returns an ops.Error if the expression is beyond the bounds, and another error for a mistake.
+func compileExpression(s Search) (*expression, error) {
+	tree, err := parseExpression(s.Text)
 	if err != nil {
-		return nil, unreadableFilter(text, err)
+		return nil, err
 	}
-	if bounded {
+	if s.Bounded {
 		b := &bounds{}
-		if ast.Walk(&tree.Node, b); b.refused != "" {
+		if ast.Walk(&tree, b); b.refused != "" {
 			return nil, &ops.Error{Kind: ops.Usage, Text: "the console does not evaluate " + b.refused + " in a filter",
-				Next: "Use klamm consume --filter, which does."}
+				Next: "Use klamm consume --filter, which does. To search for a text, write it in quotes."}
 		}
 	}
-	e := &expression{fields: fieldsOf(text, tree.Node), env: map[string]any{}}
-	if e.holds, e.glance, err = compileFilter(source); err != nil {
-		return nil, unreadableFilter(text, err)
+	if err := checkTypes(s.Text); err != nil {
+		return nil, err
 	}
-	return e, nil
-}
-
-func unreadableFilter(text string, err error) error {
-	return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("the filter cannot be read: %v", err),
-		Next: fmt.Sprintf(`To search for it as text, write it in quotes: %q. `, text) + filterExample}
+	e := &expression{fields: fieldsOf(s.Text, tree), glance: glanceAt(tree), zone: cmp.Or(s.Zone, time.UTC)}
+	if e.isProse = !mustBeExpression().MatchString(s.Text) && isProse(tree); e.isProse {
+		e.glance = e.fields.glance()
+	}
+	e.holds, err = newTranslator(e, tree).condition(tree, true)
+	return e, err
 }
 
 func (e *expression) matches(r *kgo.Record) bool {
-	mayBeNews := e.fields.mayBeNews(r.Value)
-	if e.fields.missing > 0 {
-		defer e.fields.check(r, mayBeNews)
-	}
-	if !mayBeNews && e.glance != nil && !e.glance(r.Value) {
+	e.checked++
+	e.fields.begin(r, e.checked)
+	if e.glance != nil && !isSample(e.checked) && !e.glance(r.Value) { // noteZone needs the samples
 		return false
 	}
-	clear(e.env)
-	value := e.fields.read(r.Value)
-	if object, ok := value.(map[string]any); ok {
-		for name, field := range object {
-			e.env[name] = field
+	e.pending = e.pending[:0]
+	if e.holds() {
+		return true
+	}
+	for _, t := range e.pending {
+		t.happened = true
+	}
+	return false
+}
+
+// condition returns a function that reports whether a node has a certain result. It runs the operands of && and ||
+// separately, because an error ends a run.
+func (t *translator) condition(node ast.Node, want bool) (func() bool, error) {
+	switch n := node.(type) {
+	case *ast.UnaryNode:
+		if isNot(n) {
+			return t.condition(n.Node, !want)
 		}
-	}
-	for _, name := range e.fields.parts {
-		e.env[name] = partOf(r, name, value)
-	}
-	return e.holds(e.env)
-}
-
-// partOf returns one of recordParts. fields is the decoded value.
-func partOf(r *kgo.Record, name string, fields any) any {
-	switch name {
-	case "key":
-		return string(r.Key)
-	case "value":
-		return string(r.Value)
-	case "headers":
-		headers := map[string]string{}
-		for _, h := range r.Headers {
-			headers[h.Key] = string(h.Value)
-		}
-		return headers
-	case "partition":
-		return int(r.Partition)
-	case "offset":
-		return int(r.Offset)
-	case "time":
-		return r.Timestamp
-	}
-	return fields
-}
-
-// condition is a compiled filter, or a part of one.
-type condition func(env map[string]any) bool
-
-// compileFilter returns the condition of an expression, and its glance.
-func compileFilter(text string) (condition, glance, error) {
-	options := []expr.Option{expr.Env(map[string]any{}), expr.AllowUndefinedVariables(), expr.AsBool(),
-		expr.Patch(fieldsFirst{})}
-	written, err := expr.Compile(text, options...) // its errors name the operators that the user wrote
-	if err != nil {
-		return nil, nil, err
-	}
-	options = append(options, expr.Function(operateName, operate), expr.Patch(exactOperators{}))
-	exact, err := expr.Compile(text, options...)
-	if err != nil {
-		return nil, nil, err
-	}
-	config := conf.CreateNew()
-	for _, apply := range options {
-		apply(config)
-	}
-	matches, err := conditionOf(exact.Node(), config)
-	return matches, glanceAt(written.Node()), err
-}
-
-// fieldsFirst lets a name such as type or count mean the field, unless it is called. expr takes it for its function.
-type fieldsFirst struct{}
-
-// Visit implements ast.Visitor.
-func (fieldsFirst) Visit(node *ast.Node) {
-	if n, ok := (*node).(*ast.IdentifierNode); ok && slices.Contains(builtin.Names, n.Value) {
-		ast.Patch(node, &ast.MemberNode{Node: &ast.IdentifierNode{Value: "$env"}, Property: &ast.StringNode{Value: n.Value}})
-	}
-}
-
-// conditionOf compiles the operands of && and || separately. One that fails, usually because a field is null or
-// missing, is false, and another alternative can still match.
-func conditionOf(node ast.Node, config *conf.Config) (condition, error) {
-	n, ok := node.(*ast.BinaryNode)
-	if !ok || !slices.Contains([]string{"&&", "and", "||", "or"}, n.Operator) {
-		program, err := compiler.Compile(&parser.Tree{Node: node}, config)
-		var machine vm.VM
-		return func(env map[string]any) bool {
-			result, err := machine.Run(program, env)
-			return err == nil && result == true
-		}, err
-	}
-	left, leftErr := conditionOf(n.Left, config)
-	right, rightErr := conditionOf(n.Right, config)
-	if n.Operator == "&&" || n.Operator == "and" {
-		return func(env map[string]any) bool { return left(env) && right(env) }, cmp.Or(leftErr, rightErr)
-	}
-	return func(env map[string]any) bool { return left(env) || right(env) }, cmp.Or(leftErr, rightErr)
-}
-
-// longestPattern limits the regular expressions that a broker evaluates, in letters.
-const longestPattern = 100
-
-// bounds finds operations that a broker does not evaluate for others. The evaluation of a record cannot be interrupted.
-// So it refuses loops, variables, and functions that join or repeat texts: their time and memory could grow faster than
-// the record.
-type bounds struct{ refused string }
-
-var boundedOperators = []string{"==", "!=", "<", ">", "<=", ">=", "&&", "and", "||", "or", "-", "*", "/", "%", "in", "contains", "startsWith", "endsWith", "??"}
-
-var boundedFunctions = []string{"len", "lower", "upper", "trim", "int", "float", "abs", "now", "date", "duration"}
-
-// Visit implements ast.Visitor.
-func (b *bounds) Visit(node *ast.Node) {
-	switch n := (*node).(type) {
-	case *ast.NilNode, *ast.IdentifierNode, *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode, *ast.StringNode, *ast.ConstantNode, *ast.UnaryNode,
-		*ast.MemberNode, *ast.ChainNode, *ast.ArrayNode:
 	case *ast.BinaryNode:
-		pattern, constant := n.Right.(*ast.StringNode)
-		short := constant && len(pattern.Value) <= longestPattern && !strings.Contains(pattern.Value, "{") // {1000} makes a pattern long
-		if !slices.Contains(boundedOperators, n.Operator) && !(n.Operator == "matches" && short) {
-			b.refused = "this use of " + n.Operator
+		if isAnd(n) || isOr(n) {
+			left, leftErr := t.condition(n.Left, want)
+			right, rightErr := t.condition(n.Right, want)
+			if isAnd(n) == want {
+				return func() bool { return left() && right() }, cmp.Or(leftErr, rightErr)
+			}
+			return func() bool { return left() || right() }, cmp.Or(leftErr, rightErr)
 		}
-	case *ast.BuiltinNode:
-		if !slices.Contains(boundedFunctions, n.Name) {
-			b.refused = n.Name + "()"
-		}
-	default:
-		b.refused = "functions, conditions and variables"
 	}
+	e, trouble := t.expression, t.troubleOf(node)
+	t.translate(&node, want)
+	program, err := compiler.Compile(&parser.Tree{Node: node}, t.config)
+	var machine vm.VM
+	return func() bool {
+		e.fields.metNull = false
+		result, err := machine.Run(program, nil)
+		if err != nil && !e.fields.metNull && !errors.Is(err, errUndecided) {
+			e.note(trouble, func() string { return reasonOf(err) })
+		}
+		return err == nil && result == want
+	}, err
+}
+
+func isNot(n *ast.UnaryNode) bool  { return n.Operator == "!" || n.Operator == "not" }
+func isAnd(n *ast.BinaryNode) bool { return n.Operator == "&&" || n.Operator == "and" }
+func isOr(n *ast.BinaryNode) bool  { return n.Operator == "||" || n.Operator == "or" }
+
+func reasonOf(err error) string {
+	text := err.Error()
+	if e, ok := errors.AsType[*file.Error](err); ok {
+		text = e.Message
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, shortened(text, longestName))
+}
+
+// note records that a condition cannot be decided for the present record.
+func (e *expression) note(t *trouble, reason func() string) {
+	if (!t.happened || t.reason == "") && !slices.Contains(e.pending, t) {
+		t.reason, e.pending = reason(), append(e.pending, t)
+	}
+}
+
+// noteZone looks whether a time without a zone, which the user has typed, meets one with a zone.
+func (e *expression) noteZone(typed moment, text string, other any) {
+	if p, ok := other.(*part); ok {
+		other = p.text()
+	}
+	m, ok := momentOf(other)
+	if !ok || m.kind != zoned {
+		return
+	}
+	_, own := typed.In(e.zone).Zone()
+	_, theirs := m.Zone()
+	if _, isText := other.(string); own != 0 || isText && theirs != 0 {
+		zone := m.Location()
+		if own != 0 {
+			zone = e.zone
+		}
+		t := typed.Time
+		there := time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), zone)
+		e.zoneDoubt = fmt.Sprintf("%q has no time zone, so it counts as UTC. For another zone, write %q.", text,
+			there.Format(time.RFC3339Nano))
+	}
+}
+
+func (e *expression) doubts(found bool) []string {
+	var doubts []string
+	if !e.isProse || !found && (hasSigns(e.fields.text) || e.fields.anySeen()) {
+		doubts = e.fields.doubts(e.checked)
+	}
+	for _, t := range e.troubles {
+		if t.happened && (!e.isProse || !found) {
+			text := "Some records are left out because " + t.text + " cannot be decided for them"
+			if t.reason != "" {
+				text += ": " + t.reason
+			}
+			doubts = append(doubts, text+".")
+		}
+	}
+	if e.zoneDoubt != "" {
+		doubts = append(doubts, e.zoneDoubt)
+	}
+	return doubts
+}
+
+func (e *expression) facts() []*bool {
+	facts := e.fields.facts()
+	for _, t := range e.troubles {
+		facts = append(facts, &t.happened)
+	}
+	return facts
 }

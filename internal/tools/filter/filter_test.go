@@ -77,7 +77,7 @@ func TestFiltersCompareValuesExactly(t *testing.T) {
 		},
 		false: {
 			`id == 9007199254740993`, `id in [9007199254740993]`, `id in ids`, `big == 18446744073709551614`, `big == -1`,
-			`at > date("2026-01-03")`, `none > 1`, `!(none > 1)`, `none > 1 || n == 8`, `n % 0 == 1`, `text > 1`,
+			`at > date("2026-01-03")`, `none > 1`, `!(none > 1)`, `none > 1 || n == 8`, `n % 0 == 1`, `type > 1`,
 		},
 	} {
 		for _, text := range filters {
@@ -123,7 +123,7 @@ func find(t *testing.T, s Search, records []*kgo.Record) (found, doubts string) 
 func TestAWordIsSearchedUnlessItIsAFlag(t *testing.T) {
 	for text, want := range map[string]string{
 		`Osaka`: "03", `c-7`: "01", `München`: "1", `New York`: "2", `a@example.com`: "2", `example.com`: "2", `12`: "0",
-		`total`: "01", `"not JSON"`: "3", `not`: "3", `osaka`: "",
+		`total`: "01", `"not JSON"`: "3", `not`: "3",
 		// These have selected the same records in 0.5.0.
 		`paid`: "0", ` paid `: "0", `to.vip`: "0", `fields.paid`: "0", `to?.vip`: "0", `true`: "0123", `false`: "",
 		`not paid`: "1", `$env.paid`: "0", `$env["first-name"] == "A"`: "0", `len(to) == 2 && to.vip`: "0",
@@ -137,7 +137,7 @@ func TestAWordIsSearchedUnlessItIsAFlag(t *testing.T) {
 	if found, doubts := find(t, Search{Text: "paid"}, mixed); found != "02" || !strings.Contains(doubts, "paid == true") {
 		t.Errorf("a flag that is also a word finds %q. %s", found, doubts)
 	}
-	for _, text := range []string{`total >`, `city contains`, `city = "Osaka"`, `O'Brien`} {
+	for _, text := range []string{`total >`, `city = "Osaka"`, `lenght(city) > 1`} {
 		if _, err := Parse(Search{Text: text}); err == nil || !strings.Contains(err.Error(), "in quotes") {
 			t.Errorf("%s: %v", text, err)
 		}
@@ -150,7 +150,7 @@ func TestAFieldThatNoRecordHasIsNamed(t *testing.T) {
 		`city == "Osaka"`:        "the field city. Did you mean to.city?",
 		`to.cty == "Osaka"`:      "the field to.cty. Did you mean to.city?",
 		`TOTAL > 1 || total > 1`: "the field TOTAL. Did you mean total?",
-		`value.total > 1`:        "the field value.total. Did you mean total?",
+		`value.totl > 1`:         "the field value.totl. Did you mean total?",
 		`first-name == "A"`:      `Did you mean fields["first-name"]?`,
 		`sku == 1`:               "items[0].sku",
 		`to.city == Osaka`:       `write "Osaka" with the quotes`,
@@ -216,6 +216,10 @@ func withNumbers(value any) any {
 		for name, field := range v {
 			v[name] = withNumbers(field)
 		}
+		_, hasType := v[typeMember]
+		if wrapped, ok := v[valueMember]; ok && hasType && len(v) == 2 {
+			return wrapped
+		}
 	case []any:
 		for i, item := range v {
 			v[i] = withNumbers(item)
@@ -229,13 +233,14 @@ func FuzzFiltersReadJSONLikeTheStandardLibrary(f *testing.F) {
 		`{"a":{"b":[1,-0.5e+3,true,null,{}],"c":"x"},"d":[[]]}`, ` {"a" : {"b":1}, "a":{"b":2}} `, `{"\u0061":{"b":"\ud83d\ude00\ud83d\n"}}`,
 		"{\"a\":{\"b\":\"long enough \xff for words ü\"}}", `{"a":{"b":1},}`, `{"a":{"b":1}}x`, `{"a":{"b":01}}`, `[1,]`, `"\x"`, `1.`, `-`,
 		"{\"a\":{\"b\":1},\"c\":\"a long text\twith a tab\"}", `{"a":{"b":18446744073709551615},"c":tru}`, ``,
+		`{"a":{"@type":"x","@value":{"b":{"@value":1,"@type":"long"}}}}`, `{"a":{"@type":"x","@value":{"b":1},"c":2}}`, "\ufeff{}",
 		strings.Repeat("[", maxNesting+1) + strings.Repeat("]", maxNesting+1),
 	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		want := standardJSON(data)
-		if got := (&field{whole: true}).decode(data); !reflect.DeepEqual(got, want) {
+		want := standardJSON(bytes.TrimPrefix(data, []byte(byteOrderMark)))
+		if got := nilIfNull(decodeAll(data)); !reflect.DeepEqual(got, want) {
 			t.Fatalf("got %#v, want %#v", got, want)
 		}
 		root, path := &field{}, []string{"a", "b"}
@@ -257,7 +262,7 @@ func FuzzAGlanceMissesNoMatch(f *testing.F) {
 	var expressions []*expression
 	for _, text := range []string{`a == 5`, `a > 4.5`, `a <= -3`, `a == "1970-01-03"`, `b.a startsWith "x"`, `b.a == "xy" || a >= 7`,
 		`a < 6 && b.a contains "y"`, `type endsWith "x"`, `fields.a > 9007199254740992`, `ü == 5`, `a != 1 && a > 0`} {
-		e, err := compileExpression(text, true)
+		e, err := compileExpression(Search{Text: text, Bounded: true})
 		if err != nil || e.glance == nil {
 			f.Fatalf("%s has no glance: %v", text, err)
 		}

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"math"
 	"math/bits"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -21,37 +23,45 @@ type glance func(value []byte) bool
 // glanceAt returns the glance for an expression, or nil if each value must be parsed.
 func glanceAt(node ast.Node) glance {
 	n, ok := node.(*ast.BinaryNode)
-	if !ok {
+	switch {
+	case !ok:
 		return nil
-	}
-	isAnd := n.Operator == "&&" || n.Operator == "and"
-	if !isAnd && n.Operator != "||" && n.Operator != "or" {
-		return glanceAtComparison(n)
-	}
-	switch left, right := glanceAt(n.Left), glanceAt(n.Right); {
-	case isAnd && left == nil:
-		return right
-	case isAnd && right == nil:
-		return left
-	case isAnd:
-		return func(value []byte) bool { return left(value) && right(value) }
-	case left != nil && right != nil:
+	case isAnd(n):
+		return both(glanceAt(n.Left), glanceAt(n.Right))
+	case isOr(n):
+		left, right := glanceAt(n.Left), glanceAt(n.Right)
+		if left == nil || right == nil {
+			return nil
+		}
 		return func(value []byte) bool { return left(value) || right(value) }
 	}
-	return nil
-}
-
-func glanceAtComparison(n *ast.BinaryNode) glance {
-	path := pathOf(n.Left)
-	if len(path) > 1 && path[0] == "$env" { // see fieldsFirst
-		path = path[1:]
-	}
-	path, isField := inValue(path)
-	mayHold := tokenTest(n.Operator, n.Right)
-	if !isField || len(path) == 0 || mayHold == nil || strings.HasPrefix(path[0], "$") {
+	path, isField := inValue(pathOf(n.Left))
+	constant := constantOf(n.Right)
+	if !isField || len(path) == 0 || constant == nil {
 		return nil
 	}
-	name := []byte(path[len(path)-1])
+	return glanceAtField(path[len(path)-1], n.Operator, constant)
+}
+
+// both takes nil for a glance that is always true.
+func both(a, b glance) glance {
+	switch {
+	case a == nil:
+		return b
+	case b == nil:
+		return a
+	}
+	return func(value []byte) bool { return a(value) && b(value) }
+}
+
+// glanceAtField returns the glance for the comparison of a field with a constant, or nil if that holds for a missing
+// field. A comparison that cannot be decided passes, so that the expression notes it.
+func glanceAtField(field, operator string, constant any) glance {
+	judge := comparison(operator)
+	if judge == nil || judge(nil, constant) == yes {
+		return nil
+	}
+	name, mayHold := []byte(field), tokenTest(operator, judge, constant)
 	return func(value []byte) bool {
 		for rest := afterName(value, name); rest != nil; rest = afterName(rest, name) {
 			if mayHold(rest[skipSpace(rest, 0):]) {
@@ -62,51 +72,53 @@ func glanceAtComparison(n *ast.BinaryNode) glance {
 	}
 }
 
-// orders says for which results of a comparison an operator holds: less, equal, more.
-var orders = map[string][3]bool{
-	"==": {false, true, false}, "<": {true, false, false}, "<=": {true, true, false}, ">": {false, false, true},
-	">=": {false, true, true},
-}
-
-var textOperators = map[string]func(text, part []byte) bool{
+var bytesOperators = map[string]func(text, part []byte) bool{
 	"==": bytes.Equal, "contains": bytes.Contains, "startsWith": bytes.HasPrefix, "endsWith": bytes.HasSuffix,
 }
 
-// tokenTest returns a function that reports whether the JSON value at the start of a text may satisfy a comparison with
-// a constant. It returns nil for other comparisons, and for those that hold if the field is missing.
-func tokenTest(operator string, constant ast.Node) func(text []byte) bool {
-	var number any
-	switch c := constant.(type) {
-	case *ast.IntegerNode:
-		number = c.Value
-	case *ast.FloatNode:
-		number = c.Value
-	case *ast.StringNode:
-		holds, part := textOperators[operator], []byte(c.Value)
-		if holds == nil {
-			return nil
-		}
-		return func(text []byte) bool {
-			if byteAt(text, 0) != '"' {
-				return byteAt(text, 0) != 'n' // a number can equal the text of a time
-			}
-			end, isPlain := skipString(text, 0)
-			return end != notJSON && holds(stringOf(text[:end], isPlain), part)
-		}
+// tokenTest returns a function that reports whether the JSON value at the start of a text may satisfy a comparison. It
+// decides the usual ones itself, because judge needs allocations.
+func tokenTest(operator string, judge func(a, b any) verdict, constant any) func(text []byte) bool {
+	var holds func(text, part []byte) bool
+	part, isText := constant.(string)
+	at, isTime := parseMoment(part)
+	isOrder := strings.ContainsAny(operator, "<=>")
+	if isText && !(isTime && isOrder) {
+		holds = bytesOperators[operator]
 	}
-	limit, isSmall := smallNumber(number)
-	holds, isOrder := orders[operator]
-	if !isSmall || !isOrder {
-		return nil
+	partBytes, limit := []byte(part), math.NaN()
+	if n := numberOf(constant); n != nil && isOrder {
+		limit = floatOf(n)
 	}
 	return func(text []byte) bool {
+		if byteAt(text, 0) == '"' {
+			end, isPlain := skipString(text, 0)
+			if end == notJSON {
+				return false
+			}
+			content := stringOf(text[:end], isPlain)
+			if holds != nil {
+				return holds(content, partBytes)
+			}
+			if isTime && isOrder {
+				if m, ok := parseMoment(string(content)); ok {
+					return compareMoments(operator, m, at) != no
+				}
+			}
+			return judge(string(content), constant) != no
+		}
 		end := skipNumber(text, 0)
 		if end == notJSON {
 			return byteAt(text, 0) != 'n'
 		}
-		n, isSmall := smallNumber(parseNumber(string(text[:end])))
-		return !isSmall || holds[cmp.Compare(n, limit)+1]
+		n, _ := strconv.ParseFloat(string(text[:end]), 64) // rounding keeps the order
+		return math.IsNaN(limit) || n == limit || ordered(operator, cmp.Compare(n, limit)) == yes
 	}
+}
+
+// mayHaveName reports whether JSON may have a member with a name.
+func mayHaveName(text, name []byte) bool {
+	return afterName(text, name) != nil || mayHideName(text, name)
 }
 
 // afterName returns the text after the first place where a name in quotes is followed by a colon, or nil.

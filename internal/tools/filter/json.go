@@ -2,6 +2,7 @@ package filter
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"math/bits"
@@ -13,7 +14,7 @@ import (
 
 // A filter reads JSON with a parser of its own, because encoding/json would take nearly all the time of a search. This
 // one checks the whole value in one pass, and decodes only the fields that the filter uses. It accepts the same texts,
-// and returns the same values, except that it does not round integers.
+// and returns the same values, except that it rounds no numbers, and takes a wrapped value out of its wrapper.
 //
 // Its functions take the index of a token, and return the one after it, or notJSON.
 
@@ -21,6 +22,10 @@ const (
 	notJSON    = -1
 	maxNesting = 10_000 // the nesting that encoding/json accepts
 )
+
+// A record that was decoded by its schema can name its type in typeMember. An object with only these two members is a
+// wrapper, which stands for the second.
+const typeMember, valueMember = "@type", "@value"
 
 // ones and tops have the lowest and the highest bit of each byte, for tests of eight bytes at once.
 const ones, tops = 0x0101010101010101, 0x8080808080808080
@@ -58,13 +63,29 @@ func (f *field) child(name []byte) *field {
 	return nil
 }
 
-// decode returns the used parts of a JSON text, or nil for other data. They are valid until the next call.
+// decode returns the used parts of a JSON text, nil for no data, and fieldless for other data. They are valid until the
+// next call.
 func (f *field) decode(data []byte) any {
-	value, end := readValue(data, skipSpace(data, 0), f, false, 0)
-	if end == notJSON || len(bytes.TrimSpace(data[end:])) > 0 {
+	if len(data) == 0 {
 		return nil
 	}
+	value, end := readValue(data, startOf(data), f, false, 0)
+	if end == notJSON || len(bytes.TrimSpace(data[end:])) > 0 {
+		return fieldless{}
+	}
 	return value
+}
+
+func decodeAll(data []byte) any { return (&field{whole: true}).decode(data) }
+
+const byteOrderMark = "\ufeff"
+
+// startOf returns the index of the first token. Programs on Windows put a byte order mark before it.
+func startOf(data []byte) int {
+	if len(data) >= len(byteOrderMark) && string(data[:len(byteOrderMark)]) == byteOrderMark {
+		return skipSpace(data, len(byteOrderMark))
+	}
+	return skipSpace(data, 0)
 }
 
 // lookUp returns the field of a decoded value at a path.
@@ -121,6 +142,8 @@ func readObject(data []byte, i int, f *field, whole bool, depth int) (any, int) 
 	if i = skipSpace(data, i+1); byteAt(data, i) == '}' {
 		return object, i + 1
 	}
+	var wrapped any
+	var hasType, hasValue, hasOthers bool
 	for byteAt(data, i) == '"' {
 		end, isPlain := skipString(data, i)
 		if end == notJSON {
@@ -134,7 +157,15 @@ func readObject(data []byte, i int, f *field, whole bool, depth int) (any, int) 
 			break
 		}
 		child := f.child(name)
-		value, end := readValue(data, skipSpace(data, i+1), child, whole, depth)
+		var value any
+		if i = skipSpace(data, i+1); string(name) == valueMember {
+			value, end = readValue(data, i, cmp.Or(child, f), true, depth)
+			wrapped, hasValue = value, true
+		} else {
+			value, end = readValue(data, i, child, whole, depth)
+			isType := string(name) == typeMember
+			hasType, hasOthers = hasType || isType, hasOthers || !isType
+		}
 		switch {
 		case end == notJSON:
 			return nil, notJSON
@@ -144,6 +175,9 @@ func readObject(data []byte, i int, f *field, whole bool, depth int) (any, int) 
 			object[string(name)] = value
 		}
 		if i = skipSpace(data, end); byteAt(data, i) == '}' {
+			if hasType && hasValue && !hasOthers {
+				return wrapped, i + 1
+			}
 			return object, i + 1
 		}
 		if byteAt(data, i) != ',' {
