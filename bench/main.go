@@ -1,8 +1,8 @@
 //go:build linux
 
 // Command bench measures klamm beside Apache Kafka, and writes the tables of docs/reference/benchmarks.md, which
-// describes the method. It needs root on Linux, iproute2, FUSE, e2fsprogs, Java and Maven, and runs in the root of the
-// repository.
+// describes the method. It needs root on Linux, iproute2, FUSE, e2fsprogs, kcat, GNU time, Java and Maven, and runs in
+// the root of the repository.
 //
 //	go run ./bench -page                        all suites of the page
 //	go run ./bench -suites records -loads tls   the loads of one suite whose names match
@@ -27,13 +27,14 @@ import (
 
 // suites are in the order of the page.
 var suites = []suite{recordSuite, slowSuite, consumeSuite, lastingSuite, replicatedSuite, secureSuite, linkSuite,
-	startSuite, controlSuite, sizeSuite, handoverSuite, largeSuite, backupSuite, perfTestSuite, zooKeeperSuite,
-	coordinatorSuite}
+	startSuite, controlSuite, sizeSuite, handoverSuite, largeSuite, backupSuite, toolSuite, perfTestSuite,
+	zooKeeperSuite, coordinatorSuite}
 
 type options struct {
 	suites, only   string
 	loads          regexp.Regexp
 	rounds         int
+	sizes          []byteSize
 	turn, warmUp   time.Duration
 	profile        string
 	bin, with      string
@@ -52,6 +53,11 @@ func parseOptions() (o options) {
 	flag.TextVar(&o.loads, "loads", regexp.MustCompile(""), "run only the loads whose names match this `expression`")
 	flag.StringVar(&o.only, "only", "", "measure only these systems, with commas, such as klamm,kafka-4.4")
 	flag.IntVar(&o.rounds, "rounds", 0, "turns of each system, in place of the suite's number")
+	o.sizes = pageSizes
+	flag.Func("sizes", "the inputs of the suite tools in `megabytes`, with commas", func(list string) (err error) {
+		o.sizes, err = parseSizes(list)
+		return err
+	})
 	flag.DurationVar(&o.turn, "turn", 0, "the length of a short turn, in place of a second")
 	flag.DurationVar(&o.warmUp, "warm", 0, "the longest warm-up of Kafka for a load, in place of the suite's")
 	flag.StringVar(&o.profile, "profile", "", "write a CPU profile of each turn of klamm to this `directory`")
@@ -108,9 +114,10 @@ func prepare(ctx context.Context, o options) error {
 	if len(o.chosenSuites()) == 0 {
 		return errors.New("-suites, -loads and -only leave nothing to measure")
 	}
-	if o.page && (o.only+o.with+o.args+o.profile+o.loads.String() != "" || o.rounds > 0 || o.turn+o.warmUp > 0) {
+	if o.page && (o.only+o.with+o.args+o.profile+o.loads.String() != "" || o.rounds > 0 || o.turn+o.warmUp > 0 ||
+		!slices.Equal(o.sizes, pageSizes)) {
 		return errors.New("-page takes whole suites: leave out -only, -with, -args, -profile, -loads, -rounds, " +
-			"-turn and -warm")
+			"-sizes, -turn and -warm")
 	}
 	if o.profile != "" {
 		if err := os.MkdirAll(o.profile, 0o755); err != nil {
@@ -147,7 +154,11 @@ func measure(ctx context.Context, o options) error {
 			return fmt.Errorf("%w; the tables from %s on are not written", err, s.name)
 		}
 		results, err := s.run(ctx, o)
-		fmt.Printf("\n%s, after %v\n\n%s\n", s.name, time.Since(began).Round(time.Second), table(results))
+		format := table
+		if s.table != nil {
+			format = s.table
+		}
+		fmt.Printf("\n%s, after %v\n\n%s\n", s.name, time.Since(began).Round(time.Second), format(results))
 		if err != nil {
 			fmt.Println(s.name, "has failed:", err)
 			failed = errors.Join(failed, fmt.Errorf("suite %s: %w", s.name, err))
@@ -164,7 +175,7 @@ func measure(ctx context.Context, o options) error {
 			fmt.Printf("Do not trust these figures: %v.\n", busy)
 		}
 		if o.page && !s.offPage && err == nil {
-			text := table(results) + "\n" + describeMachine(o.bin)
+			text := format(results) + "\n" + describeMachine(o.bin)
 			failed = errors.Join(failed, writePage(s.name, text), writePlot(s.name, results))
 		}
 	}

@@ -27,6 +27,7 @@ type suite struct {
 	warmUp    time.Duration // the most for each load; 0 for warmUpMax
 	setUp     work
 	loads     []load
+	table     func([]*results) string // nil for the usual one
 }
 
 // work does something with a cluster.
