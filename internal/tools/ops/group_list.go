@@ -159,8 +159,9 @@ func (c *Client) askGroups(ctx context.Context, scope groupScope) ([]listedGroup
 		return nil, err
 	}
 	list := groupList{c: c, scope: scope, seen: map[string]bool{}, last: map[int32]error{}}
+	pattern := cmp.Or(scope.pattern, "*")
 	for at, names := range shelves {
-		names = slices.DeleteFunc(names, func(name string) bool { return !klammapi.Matches(cmp.Or(scope.pattern, "*"), name) })
+		names = slices.DeleteFunc(names, func(name string) bool { return !klammapi.Matches(pattern, name) })
 		if err := list.readFrom(ctx, at, names); err != nil {
 			return nil, err
 		}

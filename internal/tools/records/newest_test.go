@@ -23,7 +23,8 @@ func TestTheNewestRecordsStayWithinTheirLimits(t *testing.T) {
 		for i := range 5 {
 			n.add(t.Context(), &kgo.Record{Value: make([]byte, test.bytes-RecordMemory), Timestamp: time.Unix(int64(i), 0)})
 		}
-		if n.records.Len() != test.want || int(counted.Used()) != test.want*test.bytes || n.records[0].content.Timestamp.Unix() != int64(5-test.want) {
+		if n.records.Len() != test.want || int(counted.Used()) != test.want*test.bytes ||
+			n.records[0].content.Timestamp.Unix() != int64(5-test.want) {
 			t.Errorf("%+v: %d records with %d bytes", test.read, n.records.Len(), counted.Used())
 		}
 	}

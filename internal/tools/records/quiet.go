@@ -44,7 +44,7 @@ func (s *signsOfLife) seen() bool {
 // from ends that then have none left. Those are aborted batches, and the empty ones that compaction leaves. It reports
 // whether it has moved any.
 func (c consumer) passUnseen(ctx context.Context, s Span, next, ends map[int32]int64) (moved bool) {
-	const probeBytes = 1 << 20
+	const probeBytes = 64 << 10 // little, because the link may be the reason
 	ctx, cancel := context.WithTimeout(ctx, quietStep)
 	defer cancel()
 	topic, err := c.TopicDetail(ctx, s.Topic.Topic) // the leaders may have changed
