@@ -52,12 +52,20 @@ func TestExportedOffsetsAreReadBack(t *testing.T) {
 	}
 }
 
+func TestAnotherGroupMayHaveATopicThatIsNamedByANumber(t *testing.T) {
+	if rows, err := readOffsetFile(fileWith(t, "other,2027,0,1\ng,t,0,1"), []string{"g"}); err != nil || len(rows) != 2 {
+		t.Errorf("%v, %v", rows, err)
+	}
+}
+
 func TestAFaultyOffsetFileNamesTheLineAndTheCause(t *testing.T) {
 	for text, want := range map[string]string{
 		"\n":               ": it has no offsets",
 		"t,0,1\n\nt,1,\n":  ", line 3: the offset: a number is missing",
 		"t,first,1":        `, line 1: the partition: "first" is not a whole number`,
 		"t;0;1":            ", line 1: the line must be topic,partition,offset",
+		"t,0,1,5":          ", line 1: the line has a field too many",
+		"t,0,1\nt,1,1,5":   ", line 2: the line has a field too many",
 		",0,1":             ", line 1: the topic is missing",
 		"t,0,1\n\"t,1,1\n": ", line 2: a quote is misplaced or not closed",
 	} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf16"
 
@@ -43,6 +44,9 @@ func readOffsetFile(path string, groups []string) (rows []groupOffset, _ error) 
 	}
 	in := csv.NewReader(strings.NewReader(aroundCells().ReplaceAllString(text, "")))
 	in.FieldsPerRecord, in.TrimLeadingSpace = -1, true
+	// With a field too many, topic,partition,offset looks like the line of another group for a topic named by a number.
+	var doubtful error
+	hasOwn, hasShort := false, false
 	for {
 		cells, err := in.Read()
 		if err == io.EOF {
@@ -55,11 +59,19 @@ func readOffsetFile(path string, groups []string) (rows []groupOffset, _ error) 
 			continue
 		}
 		row, err := parseOffsetLine(cells, groups)
+		line, _ := in.FieldPos(0)
 		if err != nil {
-			line, _ := in.FieldPos(0)
 			return nil, &textfile.Error{Name: path, Line: line, Err: err}
 		}
-		rows = append(rows, row)
+		isOwn := slices.Contains(groups, row.group)
+		if _, notNumber := textfile.Int(row.topic, 32); !isOwn && notNumber == nil && doubtful == nil {
+			doubtful = textfile.Errorf(path, line, "the line has a field too many for topic,partition,offset, "+
+				"and %q is none of the groups to reset", row.group)
+		}
+		rows, hasOwn, hasShort = append(rows, row), hasOwn || isOwn, hasShort || len(cells) == 3
+	}
+	if doubtful != nil && (hasShort || !hasOwn) {
+		return nil, doubtful
 	}
 	if len(rows) == 0 {
 		return nil, textfile.Errorf(path, 0, "it has no offsets; --reset-offsets --to-current --export writes such a file")
