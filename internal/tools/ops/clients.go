@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -105,13 +106,19 @@ func lacksTopic(pages []klammapi.ClientsPage) bool {
 	return false
 }
 
+// streamsSuffix matches what Kafka Streams appends to its client.id for each of its clients.
+var streamsSuffix = regexp.MustCompile(`-(admin|global-consumer|(StreamThread|StateUpdater)-.*)$`)
+
 // ClientsNamed returns the clients with a user, a client id or a host. A client id may be that of one instance, or the
-// part before what varies, such as till for till-*.
+// part before what varies, such as till for till-*, or the client.id of a Streams application.
 func ClientsNamed(all []klammapi.Client, name string) ([]klammapi.Client, error) {
 	var named []klammapi.Client
 	var names []string
 	for _, c := range all {
 		own := append([]string{c.ID, strings.TrimRight(c.ID, "-_.*"), c.User(), c.Principal, c.Address}, c.Hosts...)
+		if m := streamsSuffix.FindStringIndex(c.ID); m != nil {
+			own = append(own, c.ID[:m[0]], strings.TrimRight(c.ID[:m[0]], "-_.*"))
+		}
 		if name != "" && slices.Contains(own, name) || isInstanceOf(c.ID, name) {
 			named = append(named, c)
 		}

@@ -9,7 +9,10 @@ import (
 
 func TestAClientIsFoundByItsPatternAnInstanceOrTheNameBeforeThem(t *testing.T) {
 	var all []klammapi.Client
-	for _, id := range []string{"till-*", "till-report-*", "worker*", "*", ""} {
+	tally := []string{"tally-admin", "tally-StreamThread-*-consumer", "tally-StreamThread-*-producer",
+		"tally-StateUpdater-*-restore-consumer", "tally-global-consumer"}
+	app := []string{"app-*-admin", "app-*-StreamThread-*-consumer"}
+	for _, id := range slices.Concat(tally, app, []string{"tally-ho", "till-*", "till-report-*", "worker*", "*", ""}) {
 		all = append(all, klammapi.Client{ClientKey: klammapi.ClientKey{ID: id}})
 	}
 	for name, want := range map[string][]string{
@@ -18,6 +21,8 @@ func TestAClientIsFoundByItsPatternAnInstanceOrTheNameBeforeThem(t *testing.T) {
 		"till":        {"till-*"},
 		"till-report": {"till-*", "till-report-*"}, // it could also be an instance of the first
 		"worker":      {"worker*"},
+		"tally":       tally,
+		"app":         app,
 		"til":         nil,
 		"":            nil,
 	} {
