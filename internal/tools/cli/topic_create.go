@@ -22,8 +22,9 @@ func createCommand() Command {
 			alias(f, "replication-factor", "replicas", "copies")
 			f.StringArray("config", nil, "a setting as `KEY=VALUE`; repeatable")
 			alias(f, "config", "topic-config")
-			f.Bool("if-not-exists", false, "succeed without a change if the topic exists")
-			f.Bool("ensure", false, "like --if-not-exists, but fail if the topic differs from the options, or is in the trash")
+			f.Bool("if-not-exists", false, "succeed if the topic exists as the options describe it")
+			alias(f, "if-not-exists", "ensure")
+			f.Bool("ignore-differences", false, "like --if-not-exists, but only warn if the topic differs or is in the trash")
 		}}
 }
 
@@ -34,7 +35,7 @@ func createTopic(in *input) (*result, error) {
 	}
 	want := ops.NewTopic{Name: in.args[0], Partitions: in.num("partitions"), Copies: in.num("replication-factor"),
 		Settings: settings}
-	isRepeatable := in.on("if-not-exists") || in.on("ensure")
+	isRepeatable := in.on("if-not-exists") || in.on("ignore-differences")
 	if isRepeatable {
 		if err := in.failOrNote(in.client.CheckNotDeleted(in, want.Name)); err != nil {
 			return nil, err
@@ -57,13 +58,16 @@ func createTopic(in *input) (*result, error) {
 	return said(t, "Created %s%s. Write to it: %s", t.Name, shape, shell.Command("klamm produce", t.Name)), nil
 }
 
-// failOrNote returns the result of a check with --ensure. Scripts with --if-not-exists go on, and only get what the
-// check has found.
+// failOrNote returns the result of a check. With --ignore-differences, it only shows what the check has found.
 func (in *input) failOrNote(err error) error {
-	if in.on("ensure") {
+	e, isOwn := errors.AsType[*ops.Error](err)
+	switch {
+	case !in.on("ignore-differences"):
+		if isOwn && (errors.Is(err, ops.ErrUnlike) || e.Kind == ops.Denied) {
+			e.Next += "\nTo go on without this check, add --ignore-differences."
+		}
 		return err
-	}
-	if e, ok := errors.AsType[*ops.Error](err); ok && errors.Is(err, ops.ErrUnlike) {
+	case isOwn && errors.Is(err, ops.ErrUnlike):
 		in.note("Warning: %s. %s", e.Text, e.Next)
 	}
 	return nil
