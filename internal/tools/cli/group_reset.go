@@ -27,7 +27,8 @@ The group must have no members, unless --live is given. They then give up the pa
 offsets, and the command waits for that. A shift counts from the committed offsets that the command shows.
 
 --to takes earliest, latest, a time (14:30, yesterday, 2h), an offset, +N or -N records from the present one,
-group:OTHER for the offsets of another group, or a file of --save.`
+group:OTHER for the offsets of another group, or a file of --save. An offset beyond the end of a log is refused. For one
+before its start, the group gets that start.`
 
 func resetCommand() Command {
 	return Command{Path: "group reset-offsets", Args: "GROUP", Min: 1, Max: 1, Long: resetLong,
@@ -48,6 +49,7 @@ func resetCommand() Command {
 			alias(f, "topic", "topics")
 			f.Int32SliceP("partition", "p", nil, "only these partitions of --topic")
 			f.Bool("all-topics", false, "all topics in which the group has offsets; this is the default")
+			f.Bool("clamp", false, "take the log end offset where the new offset is beyond it, as Kafka's tool does")
 			f.Bool("execute", false, "the same as --yes")
 			f.String("save", "", "write the present offsets to this file first; --to FILE restores them")
 			f.Bool("wait", false, "wait until the group has no members")
@@ -132,7 +134,7 @@ func seekGroup(in *input) (*result, error) {
 	if in.on("live") && in.on("wait") {
 		return nil, usageNext("Choose one of them.", "--live resets a group with members, and --wait waits until it has none")
 	}
-	to.Partitions, to.Live = scope, in.on("live")
+	to.Partitions, to.Live, to.Clamp = scope, in.on("live"), in.on("clamp")
 	group, topics := in.args[0], slices.Sorted(maps.Keys(scope))
 	in.yes = in.yes || in.on("execute")
 	if in.on("wait") && !in.dryRun { // before the plan, because members still commit
@@ -141,6 +143,9 @@ func seekGroup(in *input) (*result, error) {
 		}
 	}
 	steps, err := in.client.PlanSeek(in, group, topics, to)
+	if e, ok := errors.AsType[*ops.Error](err); ok && errors.Is(err, ops.ErrBeyondEnd) {
+		e.Next += " To skip them only in such partitions, add --clamp."
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -344,6 +345,9 @@ type SeekTo struct {
 	// those without one, in which their position is not known.
 	Live bool
 
+	// Clamp accepts an offset beyond the end of a log, and takes that end instead.
+	Clamp bool
+
 	// Partitions is empty, or has each topic with those of its partitions that change. None stands for all.
 	Partitions map[string][]int32
 }
@@ -358,8 +362,9 @@ type SeekStep struct {
 	// unnamed is set if the seek leaves the partition out. Even the same offset would make a share group forget its
 	// acknowledgements there, and members go back to it.
 	unnamed bool
-	// isLimited is set if the log does not have the offset that the seek names.
-	isLimited bool
+	// wanted is the offset that the seek names, if the log does not have it. hasUnread is only set with it.
+	wanted    *int64
+	hasUnread bool
 }
 
 // Effect returns the effect on consumers.
@@ -457,7 +462,9 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 			default:
 				target := to.target(s, start.Offset, end.Offset, after)
 				s.Next = klammapi.Count(min(max(target, start.Offset), end.Offset))
-				s.isLimited = int64(s.Next) != target && to.Time.IsZero()
+				if int64(s.Next) != target && to.Time.IsZero() {
+					s.wanted, s.hasUnread = &target, max(int64(s.Was), start.Offset) < end.Offset
+				}
 			}
 			steps = append(steps, s)
 		}
@@ -465,6 +472,9 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 	slices.SortFunc(steps, func(a, b SeekStep) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
+	if err := to.checkWithinLogs(steps); err != nil {
+		return nil, err
+	}
 	return steps, nil
 }
 
@@ -528,7 +538,8 @@ func (to SeekTo) target(s SeekStep, start, end int64, after kadm.ListedOffsets) 
 		}
 		return end // no record is that new
 	}
-	return max(int64(s.Was), start) + min(to.By, end) // a larger step could overflow
+	from := max(int64(s.Was), start)
+	return from + min(to.By, math.MaxInt64-from)
 }
 
 // Seek commits the offsets of a plan. It returns an error while the group has members.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -87,11 +88,36 @@ func (to SeekTo) checkOffset(end int64, now time.Time) error {
 	return CheckNoTime(to.By, end, now)
 }
 
+// ErrBeyondEnd is the cause of an error about a seek that only SeekTo.Clamp accepts.
+var ErrBeyondEnd = errors.New("the offset is beyond the end of the log")
+
+// checkWithinLogs refuses an offset beyond the end of a log, for which the group would skip all that it has not read.
+// A partition without unread records may stay at its end after a shift, or if another one has the offset. An offset
+// before the start is right as it is: the group gets all records from there on that still exist.
+func (to SeekTo) checkWithinLogs(steps []SeekStep) error {
+	isWithin := func(s SeekStep) bool { return s.wanted == nil || *s.wanted < int64(s.Next) }
+	mayStay := to.IsRelative() || slices.ContainsFunc(steps, func(s SeekStep) bool { return !s.unnamed && isWithin(s) })
+	beyond := slices.DeleteFunc(slices.Clone(steps), func(s SeekStep) bool {
+		return isWithin(s) || mayStay && !s.hasUnread
+	})
+	if to.Clamp || len(beyond) == 0 {
+		return nil
+	}
+	s := beyond[0]
+	text := fmt.Sprintf("offset %d is beyond the log end offset %d of partition %d of %s", *s.wanted, int64(s.Next),
+		s.Partition, s.Topic)
+	if len(beyond) > 1 {
+		text += ", and the same holds for " + klammapi.Plural(len(beyond)-1, "more partition")
+	}
+	return &Error{Kind: Usage, Text: text, Cause: ErrBeyondEnd,
+		Next: "Check the number, or reset to latest to skip all records."}
+}
+
 // LimitedNote returns a sentence about the partitions whose logs do not have the offset that a seek names, or "".
 func LimitedNote(steps []SeekStep) string {
 	limited := 0
 	for _, s := range steps {
-		if s.isLimited {
+		if s.wanted != nil {
 			limited++
 		}
 	}
