@@ -86,6 +86,11 @@ func (a *Authorizer) AllowsAny(principal, host string, op acl.Operation, t acl.R
 	return verdict == acl.Allowed || verdict == acl.NoRules && a.openElse
 }
 
+// Exemptions reports whether a principal may do everything, and whether it may use a resource without ACLs.
+func (a *Authorizer) Exemptions(principal string) (everything, withoutACLs bool) {
+	return a.superUsers[principal], a.openElse
+}
+
 // Names reports whether anybody has an ACL for a resource by its name or by a prefix, and not only by the wildcard.
 func (a *Authorizer) Names(t acl.ResourceType, name string) bool {
 	return a.rules.Load().Names(t, name)

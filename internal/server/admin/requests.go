@@ -121,6 +121,7 @@ var requests = []row{
 	{kafka, "/connections", describesCluster, (*Server).clients, "open connections by client"},
 	{kafka, "/quotas", describesCluster, (*Server).quotaUses, "the clients under a quota"},
 	{kafka, klammapi.AuthorizerPath, describesCluster, (*Server).authorizer, "whether resources without ACLs are closed"},
+	{kafka, klammapi.ExemptionsPath, describesCluster, (*Server).exemptions, "what a principal may do without an ACL"},
 	{kafka, "/rule-uses", describesCluster, (*Server).ruleUses, "the last uses of an ACL"},
 	{kafka, "/audit", anyClient, (*Server).changes, "the changes that clients made through this broker"},
 }

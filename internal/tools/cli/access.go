@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +18,7 @@ func accessCommands() []Command {
 	ruleFlags := func(f *pflag.FlagSet) {
 		f.StringArray("group", nil, "the same for this consumer group, with the operation read; repeatable")
 		f.String("host", "*", "only from this address or range, such as 10.0.0.0/8")
+		ineffectiveFlag(f)
 	}
 	const ruleArgs = "WHO OPERATION,... KIND NAME"
 	const ruleLong = `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). A NAME that ends in * stands for all
@@ -36,7 +38,11 @@ names with that prefix. WHO is a user name, or a principal such as User:CN=app.`
 		}},
 		{Path: "acl create", Args: "[" + ruleArgs + "]", Max: 4, Short: "Create ACLs", Long: aclLong + ruleLong,
 			Example: "klamm acl create --allow-principal billing --operation read --topic orders --group billing",
-			Changes: true, Flags: aclFlags, Run: func(in *input) (*result, error) { return addRules(in, false) }},
+			Changes: true, Run: func(in *input) (*result, error) { return addRules(in, false) },
+			Flags: func(f *pflag.FlagSet) {
+				aclFlags(f)
+				ineffectiveFlag(f)
+			}},
 		{Path: "acl allow", Args: ruleArgs, Min: 3, Max: 4, Short: "Allow a user an operation", Long: ruleLong,
 			Example: "klamm acl allow billing read topic orders --group 'billing-*'", Changes: true, Flags: ruleFlags,
 			Run: func(in *input) (*result, error) { return addRules(in, false) }},
@@ -58,10 +64,15 @@ including ACLs. The result is ordinary ACLs, which klamm acl list shows.`,
 				}
 				return in.addRules(rules)
 			}},
-		{Path: "acl check", Args: ruleArgs, Min: 3, Max: 4, Short: "Check whether the ACLs allow a user an operation, and show the deciding ACL",
+		{Path: "acl check", Args: ruleArgs, Min: 3, Max: 4, Short: "Check whether a user may do an operation, and show what decides",
 			Long: `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). WHO is a user name, or a principal such as
-User:CN=app. Without --host, only ACLs for all addresses decide.`,
-			Example: "klamm acl check interns write topic orders --host 10.1.2.3", Flags: func(f *pflag.FlagSet) { f.String("host", "*", "for a client with this address") }, Run: checkRule},
+User:CN=app. Without --host, only ACLs for all addresses decide.
+Kafka does not tell its super users, so there only the ACLs count.`,
+			Example: "klamm acl check interns write topic orders --host 10.1.2.3", Run: checkRule,
+			Flags: func(f *pflag.FlagSet) {
+				f.String("host", "*", "for a client with this address")
+				f.Bool("acls-only", false, "disregard super.users and allow.everyone.if.no.acl.found")
+			}},
 
 		{Path: "quota list", Short: "List the quotas of clients", Example: "klamm quota list", Run: listQuotas},
 		{Path: "quota set", Args: "WHO LIMIT=VALUE...", Min: 2, Max: -1, Short: "Set quotas for clients", Long: quotaLong,
@@ -69,6 +80,10 @@ User:CN=app. Without --host, only ACLs for all addresses decide.`,
 		{Path: "quota unset", Args: "WHO LIMIT...", Min: 2, Max: -1, Short: "Remove quotas", Long: quotaLong,
 			Example: "klamm quota unset user=billing produce", Changes: true, Run: func(in *input) (*result, error) { return setQuota(in, true) }},
 	}
+}
+
+func ineffectiveFlag(f *pflag.FlagSet) {
+	f.Bool("allow-ineffective", false, "also create an ACL for an operation that its resource does not have")
 }
 
 const quotaLong = `WHO is user=NAME, client-id=NAME, user=NAME,client-id=NAME or ip=ADDRESS; the name * is the default for all without their own limit.
@@ -133,6 +148,10 @@ func addRules(in *input, deny bool) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if e, ok := errors.AsType[*ops.Error](ops.CheckEffective(rules)); ok && !in.on("allow-ineffective") {
+		e.Next += " To create it anyway, add --allow-ineffective."
+		return nil, e
+	}
 	return in.addRules(rules)
 }
 
@@ -189,11 +208,17 @@ func checkRule(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	var exempt *klammapi.Exemptions
+	if !in.on("acls-only") {
+		if exempt, err = in.client.Exemptions(in, want[0].Principal); err != nil {
+			return nil, err
+		}
+	}
 	decisions := []*ops.Decision{}
 	r := &result{rows: []struct{}{}}
 	var refusal error
 	for _, w := range want {
-		d, err := ops.Check(rules, w)
+		d, err := ops.Check(rules, exempt, w)
 		if err != nil {
 			return nil, err
 		}
@@ -201,12 +226,17 @@ func checkRule(in *input) (*result, error) {
 			refusal = exit(exitCodes[ops.Denied])
 		}
 		switch {
+		case d.Setting != "":
+			r.head = append(r.head, "Yes: "+w.Sentence()+".")
 		case d.Allowed:
 			r.head = append(r.head, "Yes: "+d.By.Sentence()+".")
 		case d.By != nil:
 			r.head = append(r.head, "No: "+d.By.Sentence()+".")
 		default:
-			r.head = append(r.head, "No: no ACL allows it. Super users need none.")
+			r.head = append(r.head, "No: no ACL allows it.")
+		}
+		if remark := d.Remark(); remark != "" {
+			r.head = append(r.head, remark)
 		}
 		if len(d.Elsewhere) > 0 {
 			r.head = append(r.head, fmt.Sprintf("The answer is different from %s. To check one address, add --host ADDRESS.", strings.Join(d.Elsewhere, ", ")))

@@ -31,6 +31,8 @@ type accessPage struct {
 
 // answer is the answer to the question whether a rule would allow something, or the effect of a rule.
 type answer struct {
+	exempt *klammapi.Exemptions
+
 	Rule        klammapi.Rule
 	Yes         bool
 	Text        string
@@ -130,6 +132,8 @@ func lookUpRule(r *request, rule klammapi.Rule, removes bool) answer {
 	}
 	if a.match(r); removes {
 		a.Uses = r.client.RuleUses(r.part, rule, r.liveBrokers())
+	} else {
+		a.exempt, _ = r.client.Exemptions(r.part, rule.Principal) // the answer says if they are not known
 	}
 	return a
 }
@@ -183,10 +187,13 @@ func (a *answer) decide(rules []klammapi.Rule) {
 		a.Text = "The ACLs can differ for each " + a.Rule.Kind + " with such a name. A new ACL would allow it for all of them."
 		return
 	}
-	d, err := ops.Check(rules, a.Rule)
+	d, err := ops.Check(rules, a.exempt, a.Rule)
 	switch {
 	case err != nil:
 		a.Problem = sentence(err)
+		return
+	case d.Setting != "":
+		a.Yes, a.Text = true, "Yes."
 	case d.By == nil:
 		a.Text = "No. No ACL allows it."
 	case d.Allowed:
@@ -194,7 +201,8 @@ func (a *answer) decide(rules []klammapi.Rule) {
 	default:
 		a.Text = "No. An ACL denies it: " + sentenceOf(*d.By) + "."
 	}
-	if err == nil && len(d.Elsewhere) > 0 {
+	a.Text = strings.TrimSpace(a.Text + " " + d.Remark())
+	if len(d.Elsewhere) > 0 {
 		a.Text += " From " + strings.Join(d.Elsewhere, ", ") + " it is the opposite."
 	}
 }
@@ -254,11 +262,15 @@ func addRule(r *request, form url.Values) (string, string, error) {
 	if rule.Principal == "" || rule.Name == "" {
 		return "", "", errors.New("an ACL needs a principal and a resource name")
 	}
-	if err := r.client.AddRules(r, []klammapi.Rule{rule}); err != nil {
+	rules := []klammapi.Rule{rule}
+	if err := ops.CheckEffective(rules); err != nil {
+		return "", "", err
+	}
+	if err := r.client.AddRules(r, rules); err != nil {
 		return "", "", err
 	}
 	r.undo = note{Undo: "/access/rules/remove", Fields: fieldsOf(rule)}
-	return strings.TrimSpace("Created the ACL: " + sentenceOf(rule) + ". " + ops.RuleWarning(rule)), "/access", nil
+	return "Created the ACL: " + sentenceOf(rule) + ".", "/access", nil
 }
 
 func removeRule(r *request, form url.Values) (string, string, error) {

@@ -27,7 +27,7 @@ func TestTheAnswerNamesTheRule(t *testing.T) {
 	for name, want := range map[string]string{
 		"orders-eu": "Yes. This ACL allows it: checkout may write every topic whose name begins with orders.", "orders-old": "No. An ACL denies it: checkout may not write topic orders-old.", "payments": "No. No ACL allows it.",
 	} {
-		a := &answer{Rule: klammapi.Rule{Principal: "User:checkout", Operation: "write", Kind: "topic", Name: name, Host: "*"}}
+		a := &answer{exempt: &klammapi.Exemptions{}, Rule: klammapi.Rule{Principal: "User:checkout", Operation: "write", Kind: "topic", Name: name, Host: "*"}}
 		if a.decide(rules); a.Text != want || a.Yes != strings.HasPrefix(want, "Yes") {
 			t.Errorf("%s: %+v", name, a)
 		}

@@ -90,6 +90,18 @@ func RuleWarning(r klammapi.Rule) string {
 	return fmt.Sprintf("No request to klamm needs %s on a %s. Use one of these operations: %s.", r.Operation, r.Kind, strings.Join(names, ", "))
 }
 
+// CheckEffective refuses new rules with an operation that no request needs on any of their resources, because they
+// would neither allow nor deny what was meant. One command may combine each operation with each resource.
+func CheckEffective(rules []klammapi.Rule) error {
+	for _, r := range rules {
+		hasEffect := func(o klammapi.Rule) bool { return o.Operation == r.Operation && RuleWarning(o) == "" }
+		if !slices.ContainsFunc(rules, hasEffect) {
+			return &Error{Kind: Usage, Text: "the ACL would have no effect", Next: RuleWarning(r)}
+		}
+	}
+	return nil
+}
+
 // CountRules returns how many of the rules exist.
 func (c *Client) CountRules(ctx context.Context, rules []klammapi.Rule) (n int, err error) {
 	wanted := map[acl.Binding]bool{}
@@ -174,11 +186,43 @@ type Decision struct {
 	// Elsewhere are the hosts of rules from which the answer is the opposite. It is only set for a question about no
 	// particular host.
 	Elsewhere []string `json:"elsewhere,omitempty"`
+	// Setting is the setting of the brokers that allows it, if no rule decides.
+	Setting string `json:"setting,omitempty"`
+	// OnlyACLs is set if the settings of the brokers were not considered, which may allow what the rules do not.
+	OnlyACLs bool `json:"onlyAcls,omitempty"`
+}
+
+const superUsers, allowEveryone = "super.users", "allow.everyone.if.no.acl.found"
+
+// Remark returns the sentence about the settings of the brokers that belongs to the answer, or "".
+func (d *Decision) Remark() string {
+	switch {
+	case d.Setting == superUsers:
+		return "It is in " + superUsers + ", so no ACL applies to it."
+	case d.Setting == allowEveryone:
+		return "The resource has no ACLs, and " + allowEveryone + " is true."
+	case d.OnlyACLs && !d.Allowed && d.By != nil:
+		return "This answer is only about the ACLs: a principal in " + superUsers + " may do it."
+	case d.OnlyACLs && !d.Allowed:
+		return "This answer is only about the ACLs: " + superUsers + " or " + allowEveryone + " may allow it."
+	}
+	return ""
+}
+
+// Exemptions asks the authorizer of the controller what it allows a principal beside the ACLs. It returns nil for Kafka
+// and klamm 0.6.0, which do not tell.
+func (c *Client) Exemptions(ctx context.Context, principal string) (*klammapi.Exemptions, error) {
+	var e *klammapi.Exemptions
+	err := c.Conn.Query(ctx, -1, klammapi.ExemptionsPath, principal, &e)
+	if isNotKlamm(err) || NotFound.Is(err) {
+		return nil, nil
+	}
+	return e, err
 }
 
 // Check decides by the rules as the brokers do. want.Host is the client's address, or "*" to consider only rules for
-// all hosts. Check does not know super users and allow.everyone.if.no.acl.found.
-func Check(rules []klammapi.Rule, want klammapi.Rule) (*Decision, error) {
+// all hosts. exempt is nil if it is not known.
+func Check(rules []klammapi.Rule, exempt *klammapi.Exemptions, want klammapi.Rule) (*Decision, error) {
 	op, kind, _, _, err := ruleOnWire(want)
 	if err != nil {
 		return nil, err
@@ -197,6 +241,9 @@ func Check(rules []klammapi.Rule, want klammapi.Rule) (*Decision, error) {
 		}
 		host = address.Unmap().WithZone("").String() // as the authorizer gets it
 	}
+	if exempt != nil && exempt.SuperUser {
+		return &Decision{Allowed: true, Setting: superUsers}, nil
+	}
 	byPattern, ruleOf := map[acl.Pattern][]acl.Entry{}, map[acl.Binding]*klammapi.Rule{}
 	for i, r := range rules {
 		b, err := bindingOf(r)
@@ -207,6 +254,10 @@ func Check(rules []klammapi.Rule, want klammapi.Rule) (*Decision, error) {
 		ruleOf[b] = &rules[i]
 	}
 	index := (&acl.Rules{}).With(byPattern)
+	if exempt != nil && exempt.WithoutACLs &&
+		index.Decide(want.Principal, host, acl.Operation(op), acl.ResourceType(kind), want.Name) == acl.NoRules {
+		return &Decision{Allowed: true, Setting: allowEveryone}, nil
+	}
 	explain := func(host string) (bool, *klammapi.Rule) {
 		verdict, by := index.Explain(want.Principal, host, acl.Operation(op), acl.ResourceType(kind), want.Name)
 		if by == nil {
@@ -214,7 +265,7 @@ func Check(rules []klammapi.Rule, want klammapi.Rule) (*Decision, error) {
 		}
 		return verdict == acl.Allowed, ruleOf[*by]
 	}
-	d := &Decision{}
+	d := &Decision{OnlyACLs: exempt == nil}
 	d.Allowed, d.By = explain(host)
 	if host != acl.Wildcard {
 		return d, nil

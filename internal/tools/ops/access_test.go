@@ -32,7 +32,7 @@ func TestCheckNamesTheRuleThatDecides(t *testing.T) {
 		{"web", "read", "topic", "orders", "*", true, 3, []string{"10.6.6.0/24"}},
 		{"web", "write", "transactional-id", "web-1", "2001:DB8:0::1", true, 4, nil},
 	} {
-		d, err := Check(rules, klammapi.Rule{Principal: "User:" + tt.who, Operation: tt.op, Kind: tt.kind, Name: tt.name, Host: tt.host})
+		d, err := Check(rules, nil, klammapi.Rule{Principal: "User:" + tt.who, Operation: tt.op, Kind: tt.kind, Name: tt.name, Host: tt.host})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +51,7 @@ func TestCheckNamesTheRuleThatDecides(t *testing.T) {
 		{Principal: "User:web", Operation: "all", Kind: "topic", Name: "orders"},
 		{Principal: "User:web", Operation: "read", Kind: "table", Name: "orders"},
 	} {
-		if _, err := Check(rules, want); !isUsage(err) {
+		if _, err := Check(rules, nil, want); !isUsage(err) {
 			t.Errorf("%+v: %v", want, err)
 		}
 	}

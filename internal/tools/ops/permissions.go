@@ -112,7 +112,7 @@ func (c *Client) ExplainRefusal(ctx context.Context, err error) error {
 		return &explained
 	}
 	want.Principal, want.Host = me.Principal, me.Host
-	switch d, failed := Check(rules, want); {
+	switch d, failed := Check(rules, nil, want); {
 	case failed != nil || d.Allowed: // the rules have changed, or the broker has refused for another permission
 		return err
 	case d.By == nil:

@@ -52,7 +52,7 @@ func TestCheckDecidesAsTheAuthorizer(t *testing.T) {
 		{"User:a", "read", "orders", true}, {"User:a", "describe", "orders", true}, {"User:a", "read", "others", false},
 		{"User:a", "write", "orders", false}, {"User:a", "write", "x", true}, {"User:b", "write", "orders", true}, {"User:b", "alter", "orders", false},
 	} {
-		got, err := Check(rules, klammapi.Rule{Principal: c.who, Operation: c.op, Kind: "topic", Name: c.topic, Host: "*"})
+		got, err := Check(rules, nil, klammapi.Rule{Principal: c.who, Operation: c.op, Kind: "topic", Name: c.topic, Host: "*"})
 		if err != nil || got.Allowed != c.want {
 			t.Errorf("%s %s %s: %+v (%v), want %v", c.who, c.op, c.topic, got, err, c.want)
 		}
