@@ -74,7 +74,15 @@ func TestAnExportHasTheCommittedRecordsOfItsStart(t *testing.T) {
 			must(cl.EndTransaction(ctx, value == "committed"))
 		}
 	}
-	file, notes := r.Command(t, "", "topic export t -", 0)
+	path := filepath.Join(t.TempDir(), "t.jsonl")
+	r.Command(t, "", "topic export t --timeout 2s "+path, 7)
+	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("an export behind an open transaction has left a file: %v", err)
+	}
+	if piped, _ := r.Command(t, "", "topic export t - --timeout 2s", 7); piped != `{"incomplete":true}`+"\n" {
+		t.Errorf("an export behind an open transaction has written %s", piped)
+	}
+	file, notes := r.Command(t, "", "topic export t - --partial", 0)
 	if strings.Count(file, "\n") != 1 || !strings.Contains(file, "committed") || !strings.Contains(notes, "open transaction") {
 		t.Errorf("exported %s%s", file, notes)
 	}
@@ -97,10 +105,15 @@ func TestAnExportHasTheCommittedRecordsOfItsStart(t *testing.T) {
 	var values string
 	early, earlyErr := records.NewExport(ctx, client, "t", testcluster.Patience)
 	late, lateErr := records.NewExport(ctx, client, "t", testcluster.Patience)
-	must(earlyErr, lateErr, cl.EndTransaction(ctx, kgo.TryCommit))
+	patient, patientErr := records.NewExport(ctx, client, "t", testcluster.Patience)
+	must(earlyErr, lateErr, patientErr, cl.EndTransaction(ctx, kgo.TryCommit))
 	collect := func(r *recordfile.Record) error { values += string(r.Value); return nil }
 	if err := early.Run(ctx, collect); err != nil || values != "committed" {
 		t.Errorf("after a later commit: %q, %v", values, err)
+	}
+	must(patient.AwaitTransactions(ctx))
+	if values = ""; patient.Run(ctx, collect) != nil || values != "committedopen" || len(patient.Held) > 0 {
+		t.Errorf("after a wait for the transaction: %q, and %v are held", values, patient.Held)
 	}
 	r.Command(t, "", "topic truncate t --yes", 0)
 	if err := late.Run(ctx, collect); !strings.Contains(fmt.Sprint(err), "deleted during the export") {
@@ -131,19 +144,76 @@ func TestAPartOfAnExportIsOnlyImportedOnPurpose(t *testing.T) {
 		says        string
 	}{
 		{whole, "copy -", 0, "Imported 4"},
-		{whole, "wide - --dry-run", 0, "from 2 partitions, but wide has 12"},
+		{whole, "wide - --dry-run", 1, "from 2 partitions, but wide has 12"},
 		{empty, "copy -", 0, "Imported 0"},
 		{"", "copy -", 1, "is empty"},
 		{failed, "copy -", 1, "the export has failed"},
 		{unreachable, "copy -", 1, "the export has failed"},
-		{head, "copy -", 7, "missing. Wrote 1 record"},
+		{head, "copy -", 1, "missing. Wrote 0 records"},
+		{head, "copy - --keep-partitions", 7, "missing. Wrote 1 record"},
 		{"", "copy " + cut, 1, "missing. Wrote 0 records"},
 		{"", "copy --partial " + cut, 0, "Imported 1"},
 	} {
 		out, notes := r.Command(t, c.input, "topic import "+c.args, c.code)
-		if !strings.Contains(out+notes, c.says) || strings.Contains(notes, "warning") != strings.HasPrefix(c.args, "wide") {
+		if !strings.Contains(out+notes, c.says) {
 			t.Errorf("%q into %s: %s%s", c.input, c.args, out, notes)
 		}
+	}
+}
+
+func TestAnImportIntoOtherPartitionsIsRefusedBeforeItsFirstWrite(t *testing.T) {
+	t.Parallel()
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	for _, topic := range []string{"t -p 6", "same -p 6", "wide -p 12", "narrow -p 3"} {
+		r.Command(t, "", "topic create "+topic, 0)
+	}
+	const count = 1000 // more than a pipe is held in memory
+	var all []*kgo.Record
+	for i := range count {
+		all = append(all, &kgo.Record{Topic: "t", Key: fmt.Append(nil, i), Value: []byte(strings.Repeat("v", 10<<10))})
+	}
+	if err := r.Client(t).ProduceSync(t.Context(), all...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	whole, _ := r.Command(t, "", "topic export t -", 0)
+	unmarked := strings.NewReplacer(`,"incomplete":null`, "", `,"incomplete":false`, "").Replace(whole)
+	for _, text := range []string{whole, unmarked} {
+		file := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for args, code := range map[string]int{"wide -": 1, "wide " + file: 1, "narrow " + file: 3} {
+			if _, notes := r.Command(t, text, "topic import "+args, code); !strings.Contains(notes, "Wrote 0 records") {
+				t.Errorf("%s: %s", args, notes)
+			}
+		}
+	}
+	for _, args := range []string{"same -", "wide - --keep-partitions"} {
+		r.Command(t, whole, "topic import "+args, 0)
+		if got, _ := r.Command(t, "", "topic export "+strings.Fields(args)[0]+" -", 0); got != whole {
+			t.Errorf("%s: the topic has %d other records", args, strings.Count(got, "\n"))
+		}
+	}
+
+	// A partitioner of the producers' own only shows in the last line that the number of partitions is right.
+	own := strings.ReplaceAll(whole, `{"partition":5,`, `{"partition":0,`) + `{"partition":5,"value":""}`
+	own = strings.Replace(own, `{"partition":0,`, `{"partition":1,`, 1)
+	if out, _ := r.Command(t, own, "topic import same -", 0); !strings.Contains(out, "Imported 1,001 records") {
+		t.Error(out)
+	}
+}
+
+func TestAnImportWritesNothingAfterARefusedRecord(t *testing.T) {
+	t.Parallel()
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
+	r.Command(t, "", "topic create t -p 1 cleanup.policy=compact", 0)
+	keyed := strings.Repeat(`{"partition":0,"key":"k","value":"`+strings.Repeat("v", 1000)+`"}`+"\n", 3000)
+	_, notes := r.Command(t, keyed+`{"partition":0,"value":"no key"}`+"\n"+keyed, "topic import t -", 7)
+	if !strings.Contains(notes, "line 3001: ") || !strings.Contains(notes, "--skip 3000") {
+		t.Error(notes)
+	}
+	if ends := r.Tool(t, "get-offsets --topic t", ""); strings.TrimSpace(ends) != "t:0:3000" {
+		t.Error(ends)
 	}
 }
 

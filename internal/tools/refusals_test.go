@@ -2,6 +2,8 @@ package tools_test
 
 import (
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -39,7 +41,8 @@ func TestAResetBeyondTheEndOfALogIsRefused(t *testing.T) {
 		{reset + "--shift-by 3", 0, "skips 3"}, // nothing has moved so far, and partition 1 stays at its end
 		{reset + "--shift-by -5", 0, "reads 3 again"},
 	})
-	if _, page := b.Get(t, "/groups/g/seek?to=11"); !strings.Contains(page, beyond) || strings.Contains(page, "--clamp") {
+	_, page := b.Get(t, "/groups/g/seek?to=11")
+	if !strings.Contains(page, beyond) || strings.Contains(page, "--clamp") {
 		t.Errorf("the console shows %s", page)
 	}
 	checkAnswers(t, b, []answer{
@@ -68,4 +71,20 @@ func TestACheckOfAccessKnowsTheSettingsOfTheAuthorizer(t *testing.T) {
 	if _, page := b.Get(t, "/access?"+question.Encode()); !strings.Contains(page, "Yes. It is in super.users") {
 		t.Errorf("the console shows %s", page)
 	}
+}
+
+// Below cluster version 8, retention goes by timestamps, as in Kafka.
+func TestAnImportRefusesRecordsThatRetentionWouldDelete(t *testing.T) {
+	t.Parallel()
+	b := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"klamm.cluster.version.max": "7"}))
+	b.Command(t, "", "topic create t -p 1", 0)
+	file := filepath.Join(t.TempDir(), "file")
+	text := `{"partition":0,"value":"new"}` + "\n" + `{"partition":0,"timestamp":1,"value":"old"}`
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	checkAnswers(t, b, []answer{
+		{"topic import t " + file, 1, "line 2: the record is older than the retention of t"},
+		{"topic import t --allow-expired " + file, 0, "Imported 2 records"},
+	})
 }

@@ -64,7 +64,8 @@ including ACLs. The result is ordinary ACLs, which klamm acl list shows.`,
 				}
 				return in.addRules(rules)
 			}},
-		{Path: "acl check", Args: ruleArgs, Min: 3, Max: 4, Short: "Check whether a user may do an operation, and show what decides",
+		{Path: "acl check", Args: ruleArgs, Min: 3, Max: 4,
+			Short: "Check whether a user may do an operation, and show what decides",
 			Long: `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). WHO is a user name, or a principal such as
 User:CN=app. Without --host, only ACLs for all addresses decide.
 Kafka does not tell its super users, so there only the ACLs count.`,

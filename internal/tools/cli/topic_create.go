@@ -24,7 +24,8 @@ func createCommand() Command {
 			alias(f, "config", "topic-config")
 			f.Bool("if-not-exists", false, "succeed if the topic exists as the options describe it")
 			alias(f, "if-not-exists", "ensure")
-			f.Bool("ignore-differences", false, "like --if-not-exists, but only warn if the topic differs or is in the trash")
+			f.Bool("ignore-differences", false,
+				"like --if-not-exists, but only warn if the topic differs or is in the trash")
 		}}
 }
 

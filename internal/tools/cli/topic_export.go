@@ -16,10 +16,13 @@ func exportCommand() Command {
 	return Command{Path: "topic export", Args: "TOPIC FILE", Min: 2, Max: 2,
 		Short: "Save the records of a topic in a file of JSON Lines",
 		Long: "It saves the committed records that the topic has at the start, byte for byte. " +
-			"The FILE - is the standard output.",
+			"It waits up to --timeout for open transactions. The FILE - is the standard output.",
 		Example:  "klamm topic export orders orders.jsonl --force",
 		Complete: topicNames, Single: true, Untimed: true, Run: exportTopic, Unreachable: abortExport,
-		Flags: func(f *pflag.FlagSet) { f.Bool("force", false, "replace the file if it exists") }}
+		Flags: func(f *pflag.FlagSet) {
+			f.Bool("force", false, "replace the file if it exists")
+			f.Bool("partial", false, "do not wait for an open transaction, and leave out all records from its first on")
+		}}
 }
 
 // transferred is the result of an export or an import.
@@ -41,10 +44,6 @@ func exportTopic(in *input) (*result, error) {
 	if err != nil {
 		abortExport(in)
 		return nil, err
-	}
-	if len(export.Held) > 0 {
-		in.note("klamm: in %s of %s, the export ends before an open transaction, and lacks all later records. "+
-			"See the transactions: klamm txn list", klammapi.Plural(len(export.Held), "partition"), topic)
 	}
 	out := transferred{Topic: topic, File: path, Partitions: export.Partitions()}
 	write := func(w io.Writer) (err error) {
@@ -91,14 +90,17 @@ func writeExport(in *input, export *records.Export, w *recordfile.Writer) (recor
 	progress := newRecordProgress(in.Env)
 	defer progress.clear()
 	onScreen := in.Terminal && in.args[1] == "-" // the progress would overwrite records
-	err = export.Run(in, func(r *recordfile.Record) error {
+	write := func(r *recordfile.Record) error {
 		records++
 		if !onScreen {
 			passed, all := export.Progress()
 			progress.show("Exported", records, passed, all)
 		}
 		return w.Write(r)
-	})
+	}
+	if err = awaitTransactions(in, export); err == nil {
+		err = export.Run(in, write)
+	}
 	if err == nil {
 		return records, w.Finish()
 	}
@@ -107,4 +109,24 @@ func writeExport(in *input, export *records.Export, w *recordfile.Writer) (recor
 		err = &ops.Error{Text: "the export of " + in.args[0] + " was interrupted", Next: "Start it again.", Cause: err}
 	}
 	return records, err
+}
+
+// awaitTransactions returns an error if an open transaction would cut the export short, unless that is accepted.
+func awaitTransactions(in *input, export *records.Export) error {
+	held := func() string { return klammapi.Plural(len(export.Held), "partition") + " of " + in.args[0] }
+	switch {
+	case len(export.Held) == 0:
+		return nil
+	case in.on("partial"):
+		in.note("klamm: in %s, the export ends before an open transaction, and lacks all later records.", held())
+		return nil
+	}
+	in.note("Waiting up to %v for an open transaction in %s.", in.timeout, held())
+	if err := export.AwaitTransactions(in); err != nil || len(export.Held) == 0 {
+		return err
+	}
+	return &ops.Error{Kind: ops.Partial,
+		Text: "an open transaction holds back records in " + held() + ", so nothing was exported",
+		Next: "Wait longer with --timeout, or export the records before it with --partial. " +
+			"See the transactions: klamm txn list"}
 }

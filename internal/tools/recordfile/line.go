@@ -5,20 +5,16 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
-	"unicode/utf16"
-	"unicode/utf8"
 
-	"klamm/internal/base/textfile"
 	"klamm/internal/protocol/record"
 )
 
-// line has the fields of an export and of a download.
+// line has the fields of an export and of a download. A parser fills it; the tags are for the messages of explain.
 type line struct {
 	Version    int      `json:"version"`
 	Incomplete mark     `json:"incomplete"`
@@ -44,49 +40,6 @@ func (r *rawJSON) UnmarshalJSON(text []byte) error {
 type header struct{ Key, Value rawJSON }
 
 func (l *line) isDownload() bool { return l.Time != nil && l.Offset != nil }
-
-// parseLine refuses unknown fields, because a misspelt name would lose a part of the record.
-func parseLine(text []byte) (*line, error) {
-	if !utf8.Valid(text) {
-		return nil, cmp.Or(checkForeign(text), errors.New("it is not UTF-8; save the file as UTF-8"))
-	}
-	if hasTooManyHeaders(text) {
-		return nil, fmt.Errorf("it has more than %d headers", maxHeaders)
-	}
-	l, dec := new(line), json.NewDecoder(bytes.NewReader(text))
-	dec.DisallowUnknownFields()
-	err := dec.Decode(l)
-	FreeCopies(len(text))
-	switch {
-	case l.Version > version: // the decoder goes on after unknown fields and types
-		return nil, fmt.Errorf("it has version %d of the format, and this release reads version %d; use a later release",
-			l.Version, version)
-	case err != nil || dec.InputOffset() < int64(len(text)):
-		return nil, explain(text, err)
-	}
-	return l, nil
-}
-
-func hasTooManyHeaders(text []byte) bool {
-	if bytes.Count(text, []byte(",")) < maxHeaders {
-		return false
-	}
-	var l struct{ Headers []struct{} }
-	_ = json.Unmarshal(text, &l) // parseLine reports the faults
-	return len(l.Headers) > maxHeaders
-}
-
-// explain returns the cause for a line that the decoder has refused with err, or has not read to its end.
-func explain(text []byte, err error) error {
-	if err := checkForeign(text); err != nil {
-		return err
-	}
-	if e, ok := errors.AsType[*textfile.Error](textfile.JSON("", string(text), new(line))); ok {
-		return fmt.Errorf("%w; each line must be one whole record", e.Err)
-	}
-	return fmt.Errorf("%s; a record has partition, offset, timestamp, key, value and headers",
-		strings.TrimPrefix(err.Error(), "json: "))
-}
 
 func (l *line) record() (*Record, error) {
 	if l.Partition == nil || *l.Partition < 0 {
@@ -145,49 +98,35 @@ func (t *textBytes) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// decodeBytes returns nil for null and for an absent field. what names the field in errors.
+// base64Start and base64End surround bytes that are no text, as an export writes them.
+const base64Start, base64End = `{"base64":"`, `"}`
+
+// decodeBytes returns nil for null and for an absent field. raw is valid JSON. what names the field in errors.
 func decodeBytes(what string, raw rawJSON) ([]byte, error) {
-	if raw == nil || string(raw) == "null" {
+	switch {
+	case raw == nil || string(raw) == "null":
 		return nil, nil
-	}
-	var text textBytes
-	if raw[0] == '"' && json.Unmarshal(raw, &text) == nil {
-		if bytes.ContainsRune(text, utf8.RuneError) && hasLoneSurrogate(raw) {
+	case raw[0] == '"' && bytes.IndexByte(raw, '\\') < 0:
+		return bytes.Clone(raw[1 : len(raw)-1]), nil
+	case raw[0] == '"':
+		text, err := jsontext.AppendUnquote([]byte{}, raw)
+		if err != nil {
 			return nil, fmt.Errorf(`%s has half of a surrogate pair; write bytes as {"base64":"..."}`, what)
 		}
 		return text, nil
 	}
-	var object map[string]*textBytes
-	if json.Unmarshal(raw, &object) != nil || len(object) != 1 || object["base64"] == nil {
-		return nil, fmt.Errorf(`%s must be text in quotes, null or {"base64":"..."}`, what)
+	encoded, hasStart := bytes.CutPrefix(raw, []byte(base64Start))
+	encoded, hasEnd := bytes.CutSuffix(encoded, []byte(base64End))
+	if !hasStart || !hasEnd || bytes.IndexByte(encoded, '"') >= 0 || bytes.IndexByte(encoded, '\\') >= 0 {
+		var object map[string]*textBytes
+		if json.Unmarshal(raw, &object) != nil || len(object) != 1 || object["base64"] == nil {
+			return nil, fmt.Errorf(`%s must be text in quotes, null or {"base64":"..."}`, what)
+		}
+		encoded = *object["base64"]
 	}
-	b, err := base64.StdEncoding.AppendDecode([]byte{}, *object["base64"])
+	b, err := base64.StdEncoding.AppendDecode([]byte{}, encoded)
 	if err != nil {
 		return nil, fmt.Errorf("%s has %w", what, err)
 	}
 	return b, nil
-}
-
-// hasLoneSurrogate reports whether a valid JSON string has an escape that encoding/json silently replaces.
-func hasLoneSurrogate(s []byte) bool {
-	const size = len(`\u0000`)
-	escapeAt := func(i int) rune {
-		if !bytes.HasPrefix(s[i:], []byte(`\u`)) {
-			return 0
-		}
-		n, _ := strconv.ParseUint(string(s[i+2:i+size]), 16, 16) // the string is valid
-		return rune(n)
-	}
-	for i := 0; i < len(s); i++ {
-		switch r := escapeAt(i); {
-		case utf16.IsSurrogate(r):
-			if utf16.DecodeRune(r, escapeAt(i+size)) == utf8.RuneError {
-				return true
-			}
-			i += 2*size - 1
-		case s[i] == '\\':
-			i++
-		}
-	}
-	return false
 }

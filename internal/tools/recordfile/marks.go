@@ -59,24 +59,29 @@ func (r *Reader) atEnd() error {
 }
 
 // CheckWhole returns ErrIncomplete for a cut or failed export. It is much faster than a Reader, and leaves all other
-// faults to that.
-func CheckWhole(name string, in io.Reader) error {
+// faults to that. partitions is the number of those up to the highest in the last line of an export, or 0 without one.
+func CheckWhole(name string, in io.Reader) (partitions int, _ error) {
 	r := NewReader(name, in)
 	defer r.Close()
 	for {
 		text, err := r.nextLine()
 		if err == nil && bytes.Contains(text, []byte(markKey)) {
-			var l struct{ Incomplete mark }
-			if json.Unmarshal(text, &l) != nil {
-				return nil // the import stops at this line
+			var l struct {
+				Incomplete mark
+				Partition  int32
 			}
-			err = r.follow(l.Incomplete)
+			if json.Unmarshal(text, &l) != nil {
+				return partitions, nil // the import stops at this line
+			}
+			if err = r.follow(l.Incomplete); l.Incomplete == markLast {
+				partitions = max(partitions, int(l.Partition)+1)
+			}
 		}
 		if errors.Is(err, ErrIncomplete) {
-			return err
+			return 0, err
 		}
 		if err != nil {
-			return nil
+			return partitions, nil
 		}
 	}
 }

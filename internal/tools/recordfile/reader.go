@@ -23,6 +23,7 @@ type Reader struct {
 
 	name     string
 	in       *bufio.Reader
+	parser   parser
 	maxLine  int
 	number   int // of the last line
 	begun    bool
@@ -81,7 +82,10 @@ func (r *Reader) fault(err error) error {
 var errNoRecord = errors.New("the line of a failed export has no record")
 
 func (r *Reader) parse(text []byte) (rec *Record, isDownload bool, err error) {
-	l, err := parseLine(text)
+	if len(text) > longLine {
+		defer r.parser.release()
+	}
+	l, err := r.parser.parse(text)
 	if err != nil {
 		return nil, false, r.fault(err)
 	}
@@ -116,7 +120,11 @@ func (r *Reader) nextLine() ([]byte, error) {
 	for {
 		r.number++
 		raw, err := r.readLine()
-		text := bytes.TrimSpace(bytes.TrimLeft(raw, textfile.BOM)) // joined files have a mark in each part
+		text := raw
+		for bytes.HasPrefix(text, []byte(textfile.BOM)) { // joined files have a mark in each part
+			text = text[len(textfile.BOM):]
+		}
+		text = bytes.TrimSpace(text)
 		switch {
 		case textfile.HasUTF16BOM(raw):
 			return nil, r.fault(errors.New("it is UTF-16; save the file as UTF-8"))
@@ -130,7 +138,7 @@ func (r *Reader) nextLine() ([]byte, error) {
 			return nil, r.atEnd()
 		case err != nil && err != io.EOF:
 			return nil, err
-		case bytes.Contains(text, []byte("}\r{")):
+		case bytes.IndexByte(text, '\r') >= 0 && bytes.Contains(text, []byte("}\r{")):
 			return nil, r.fault(errors.New("it ends with CR alone; save the file with LF or CRLF"))
 		case len(text) > 0:
 			return text, nil

@@ -85,6 +85,10 @@ func TestAFaultyLineIsNamedWithItsCause(t *testing.T) {
 		{`{"partition":"a","new":1,"version":2}`, "version 2"},
 		{`{"value":""}`, `needs "partition"`},
 		{`{"partition":0}`, `no "value"`},
+		{`{"partition":4294967296,"value":""}`, `"partition" has`},
+		{`{"partition":0,"value":"","headers":{}}`, `"headers" has`},
+		{`{"partition":0,"value":"","headers":[{"name":""}]}`, `unknown field "name"`},
+		{`{"partition":0,"value":{"base64":"","more":""}}`, "must be text"},
 		{`{"partition":0,"value":"","kye":""}`, `unknown field "kye"`},
 		{`{"partition":0,"value":{"total":1}}`, "must be text"},
 		{`{"partition":0,"value":{"base64":"!"}}`, "illegal base64"},
@@ -166,7 +170,7 @@ func TestAnExportThatIsCutAtAnyByteIsRefused(t *testing.T) {
 			if isWhole := n >= len(file)-1; (err == nil) != isWhole {
 				t.Errorf("%q: %v", file[:n], err)
 			}
-			early := CheckWhole("f", strings.NewReader(file[:n]))
+			_, early := CheckWhole("f", strings.NewReader(file[:n]))
 			if n >= strings.IndexByte(file, '\n') && fmt.Sprint(early) != fmt.Sprint(err) {
 				t.Errorf("%q: the check says %v, and the reader %v", file[:n], early, err)
 			}
@@ -229,6 +233,33 @@ func TestARefusalSaysWhatTheFileIs(t *testing.T) {
 	} {
 		if _, err := readText(file); !strings.Contains(fmt.Sprint(err), kind) {
 			t.Errorf("%s: %v", kind, err)
+		}
+	}
+}
+
+func TestOtherSpellingsOfALineAreTheSameRecord(t *testing.T) {
+	want := []Record{{Partition: 1, Timestamp: 2, Value: []byte{0xff, 0xff}, Line: 1,
+		Headers: []record.Header{{Key: "h"}}}}
+	for _, line := range []string{
+		`{"partition":1,"timestamp":2,"value":{"base64":"//8="},"headers":[{"key":"h"}]}`,
+		`{ "headers": [ {"value": null, "key": "h"} ], "value": {"base64": "//8="}, "timestamp": 2, "partition": 1 }`,
+		`{"Partition":1,"t\u0069mestamp":2,"value":{"base64":"\/\/8="},"headers":[{"KEY":"\u0068"}],"offset":null,` +
+			`"time":null,"form":null,"version":1}`,
+	} {
+		if got, err := readText(line); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %v, %v", line, got, err)
+		}
+	}
+}
+
+func TestOnlyTextIsWrittenAsAString(t *testing.T) {
+	for data, want := range map[string]string{
+		"<ü>\t\"\u00a0": `"<ü>\t\"` + "\u00a0\"", "a\u2028\u2029": `"a\u2028\u2029"`,
+		"\x00": `{"base64":"AA=="}`, "\x7f": `{"base64":"fw=="}`,
+		"\u0085": `{"base64":"woU="}`, "\xc2": `{"base64":"wg=="}`,
+	} {
+		if got := appendBytes(nil, []byte(data)); string(got) != want {
+			t.Errorf("%q: %s, want %s", data, got, want)
 		}
 	}
 }

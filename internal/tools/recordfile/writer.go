@@ -3,42 +3,25 @@ package recordfile
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
+	"encoding/base64"
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
-	"unicode"
+	"strconv"
 	"unicode/utf8"
 )
 
 // Writer writes records. The caller ends with Finish or Abort.
 type Writer struct {
 	out     *bufio.Writer
-	line    bytes.Buffer
-	enc     *json.Encoder // writes to line
+	line    []byte
 	maxLine int
 	records int // the line of the last one lacks its end, which may get a mark
 }
 
 // NewWriter returns a Writer that writes to out.
 func NewWriter(out io.Writer) *Writer {
-	w := &Writer{out: bufio.NewWriterSize(out, 64<<10), maxLine: MaxLine}
-	w.enc = json.NewEncoder(&w.line)
-	w.enc.SetEscapeHTML(false)
-	return w
-}
-
-type writtenLine struct {
-	Partition int32           `json:"partition"`
-	Offset    int64           `json:"offset"`
-	Timestamp int64           `json:"timestamp"`
-	Key       any             `json:"key"`
-	Value     any             `json:"value"`
-	Headers   []writtenHeader `json:"headers,omitempty"`
-}
-
-type writtenHeader struct {
-	Key   any `json:"key"`
-	Value any `json:"value"`
+	return &Writer{out: bufio.NewWriterSize(out, 64<<10), maxLine: MaxLine}
 }
 
 // Write writes the line of a record. It refuses one that a Reader would refuse for its length.
@@ -47,22 +30,41 @@ func (w *Writer) Write(r *Record) error {
 		return fmt.Errorf("the record at offset %d of partition %d has more than %d headers; read it with klamm consume",
 			r.Offset, r.Partition, maxHeaders)
 	}
-	l := writtenLine{r.Partition, r.Offset, r.Timestamp, encodeBytes(r.Key), encodeBytes(r.Value), nil}
+	size := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
-		l.Headers = append(l.Headers, writtenHeader{encodeBytes([]byte(h.Key)), encodeBytes(h.Value)})
+		size += len(h.Key) + len(h.Value)
 	}
-	w.line.Reset()
-	if err := w.enc.Encode(l); err != nil {
-		return err
+	if size <= w.maxLine { // the line of a larger record need not be built
+		w.line = appendRecord(w.line[:0], r)
+		size = len(w.line) + len("}")
 	}
-	if w.line.Len()-len("\n") > w.maxLine {
+	if size > w.maxLine {
 		return fmt.Errorf("the record at offset %d of partition %d is too large for a line of %d MiB; "+
 			"read it with klamm consume", r.Offset, r.Partition, w.maxLine>>20)
 	}
 	w.endLine("")
 	w.records++
-	_, err := w.out.Write(bytes.TrimSuffix(w.line.Bytes(), []byte("}\n")))
+	_, err := w.out.Write(w.line)
 	return err
+}
+
+// appendRecord appends the line of a record without its closing bracket.
+func appendRecord(b []byte, r *Record) []byte {
+	b = strconv.AppendInt(append(b, `{"partition":`...), int64(r.Partition), 10)
+	b = strconv.AppendInt(append(b, `,"offset":`...), r.Offset, 10)
+	b = strconv.AppendInt(append(b, `,"timestamp":`...), r.Timestamp, 10)
+	b = appendBytes(append(b, `,"key":`...), r.Key)
+	b = appendBytes(append(b, `,"value":`...), r.Value)
+	before := `,"headers":[`
+	for _, h := range r.Headers {
+		b = appendBytes(append(append(b, before...), `{"key":`...), []byte(h.Key))
+		b = append(appendBytes(append(b, `,"value":`...), h.Value), '}')
+		before = ","
+	}
+	if len(r.Headers) > 0 {
+		b = append(b, ']')
+	}
+	return b
 }
 
 // endLine ends the line of the last record, if there is one. The next write reports an error.
@@ -92,15 +94,35 @@ func (w *Writer) Abort() error {
 	return w.out.Flush()
 }
 
-func encodeBytes(b []byte) any {
-	switch {
-	case b == nil:
-		return nil
-	case utf8.Valid(b) && !bytes.ContainsFunc(b, isBinary):
-		return string(b)
+func appendBytes(b, data []byte) []byte {
+	if data == nil {
+		return append(b, "null"...)
 	}
-	return map[string][]byte{"base64": b}
+	if !isText(data) {
+		return append(base64.StdEncoding.AppendEncode(append(b, base64Start...), data), base64End...)
+	}
+	start := len(b)
+	b, _ = jsontext.AppendQuote(b, data) // text is valid
+	// Some programs end a line at these separators.
+	for _, s := range [...][2]string{{"\u2028", `\u2028`}, {"\u2029", `\u2029`}} {
+		if bytes.Contains(data, []byte(s[0])) {
+			b = append(b[:start], bytes.ReplaceAll(b[start:], []byte(s[0]), []byte(s[1]))...)
+		}
+	}
+	return b
 }
 
-// isBinary recognizes data that is UTF-8 by chance, such as a small integer. JSON would need six bytes for each byte.
-func isBinary(r rune) bool { return unicode.IsControl(r) && r != '\t' && r != '\n' && r != '\r' }
+// isText reports whether data is UTF-8 without control characters other than tab, CR and LF. Other data may be UTF-8
+// by chance, such as a small integer, and JSON would need six bytes for each of its bytes.
+func isText(data []byte) bool {
+	for i, c := range data {
+		if c-' ' < 0x7f-' ' { // most are printable ASCII
+			continue
+		}
+		isC1 := c < 0xa0 && i > 0 && data[i-1] == 0xc2 // U+0080 to U+009F
+		if c < 0x80 && c != '\t' && c != '\n' && c != '\r' || isC1 {
+			return false
+		}
+	}
+	return utf8.Valid(data)
+}

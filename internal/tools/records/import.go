@@ -68,13 +68,19 @@ func (im *Import) RetainedFrom(now time.Time) int64 {
 	return max(now.UnixMilli()-retention, 0)
 }
 
-// Add keeps a record for the next batch, and may write the earlier ones. Its partition must exist.
-func (im *Import) Add(ctx context.Context, r *recordfile.Record) error {
+// sizeInBatch returns the most bytes that a record takes in a batch without compression.
+func sizeInBatch(r *recordfile.Record) int {
 	const perRecord, perHeader = 36, 10 // the longest varints
 	size := perRecord + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		size += perHeader + len(h.Key) + len(h.Value)
 	}
+	return size
+}
+
+// Add keeps a record for the next batch, and may write the earlier ones. Its partition must exist.
+func (im *Import) Add(ctx context.Context, r *recordfile.Record) error {
+	size := sizeInBatch(r)
 	if len(im.batch) > 0 && (r.Partition != im.batch[0].Partition || record.HeaderSize+im.bytes+size > im.batchBytes) {
 		if err := im.Flush(ctx); err != nil {
 			return err
@@ -174,6 +180,11 @@ func (im *Import) request(batch []*recordfile.Record) (*kmsg.ProduceRequest, err
 	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: -1, Compression: record.Compression{Codec: im.codec},
 		Idempotent: true, ProducerID: im.producer.ProducerID, ProducerEpoch: im.producer.ProducerEpoch,
 		BaseSequence: im.sequences[partition]})
+	size := 0
+	for _, r := range batch {
+		size += sizeInBatch(r)
+	}
+	b.Grow(size)
 	for _, r := range batch {
 		b.Append(r.Timestamp, r.Key, r.Value, r.Headers...)
 	}
