@@ -1,13 +1,10 @@
 package main
 
 import (
-	"context"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
-
-	"klamm/internal/base/wait"
 )
 
 // Go lets the heap grow to twice its live data, and keeps that memory while nothing is allocated. After a start with
@@ -35,7 +32,7 @@ func (m *idleMemory) isDue(allocated, live uint64) bool {
 	return true
 }
 
-// The live heap of a small broker has a few megabytes, so under load the collector would run many times a second.
+// The live heap of a small broker or a command has a few megabytes, so under load the collector would run many times a second.
 const (
 	busyBytes                  = 16 << 20 // allocated between two checks
 	busyGarbage                = 32 << 20 // what may then accumulate between two collections
@@ -51,19 +48,18 @@ func gcPercent(allocated, live uint64) int {
 	return int(min(max(100*busyGarbage/max(live, 1), usualPercent), percentLimit)) / 100 * 100
 }
 
-// tuneCollector collects less often under load, and returns unused memory whenever the process has become idle, until
-// ctx ends. It leaves the collector alone if the user has tuned it.
-func tuneCollector(ctx context.Context) {
+// tuneCollector collects less often under load, and returns unused memory whenever the process has become idle. It
+// leaves the collector alone if the user has tuned it.
+func tuneCollector() {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	var m idleMemory
-	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
-	for percent := usualPercent; wait.Sleep(ctx, memoryCheckEvery); {
+	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/gogc:percent"}}
+	for range time.Tick(memoryCheckEvery) {
 		metrics.Read(samples)
 		allocated, live := samples[0].Value.Uint64(), samples[1].Value.Uint64()
-		if next := gcPercent(allocated-m.checked, live); next != percent {
-			percent = next
+		if percent := gcPercent(allocated-m.checked, live); uint64(percent) != samples[2].Value.Uint64() {
 			debug.SetGCPercent(percent)
 		}
 		if m.isDue(allocated, live) {

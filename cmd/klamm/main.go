@@ -22,6 +22,7 @@ import (
 
 func main() {
 	node.PrepareProcess()
+	go tuneCollector()
 	args := os.Args[1:]
 	if name := filepath.Base(os.Args[0]); kafkatool.Known(name) {
 		args = append([]string{name}, args...) // called through a link with that name

@@ -139,7 +139,6 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 		if o.launcher {
 			image.Announce(in.Stdout, cfg)
 		}
-		go tuneCollector(ctx)
 		time.AfterFunc(time.Second, startup.End)                           // the first clients need not wait for a collection
 		_ = in.Print(cli.Data(running{at.Bootstrap, at.Web, at.Registry})) // the broker also serves without a reader of its output
 	}
