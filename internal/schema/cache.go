@@ -12,9 +12,12 @@ import (
 // share their compiled form. It is safe for concurrent use.
 type Cache struct{ entries *lru.Cache[digest, parsed] }
 
-// parsed is a schema, the references of Protobuf, or an error.
+// Key identifies an Input in a Cache.
+type Key struct{ schema, imports digest }
+
+// parsed is what was derived from a schema, the references of Protobuf, or an error.
 type parsed struct {
-	schema  Schema
+	derived any
 	imports *protobufImports
 	err     error
 }
@@ -30,44 +33,71 @@ const (
 
 // Parse is the function Parse. If it has to do that work, it calls begin first, and the result of begin afterwards.
 func (c *Cache) Parse(in Input, begin func() (end func(), _ error)) (Schema, error) {
+	derived, _, err := c.Derive(in, begin, func(s Schema) (any, error) {
+		if in.Strictness == Stored {
+			s.Identity() // it is needed next, and is work, too
+		}
+		return s, nil
+	})
+	s, _ := derived.(Schema)
+	return s, err
+}
+
+// Derive is like Parse, but keeps and returns what derive makes of the schema. All users of a Cache must derive the
+// same. derive is not called for an invalid schema.
+func (c *Cache) Derive(in Input, begin func() (end func(), _ error), derive func(Schema) (any, error)) (any, Key, error) {
+	key := in.key()
+	if known, ok := c.get(key); ok {
+		return known.derived, key, known.err
+	}
+	end, err := begin()
+	if err != nil {
+		return nil, key, err
+	}
+	defer end()
+	if known, ok := c.get(key); ok { // the instances of an application start together
+		return known.derived, key, known.err
+	}
+	size := in.size()
+	s, err := in.parse(func(references []Source) (*protobufImports, error) {
+		known, ok := c.entries.Get(key.imports)
+		if !ok {
+			known.imports, known.err = compileImports(references)
+			c.entries.Add(key.imports, known, bytesPerEntry+bytesPerByte*sizeOf(references))
+		}
+		if _, isCounted := c.entries.Get(key.imports); isCounted { // or they exceed the whole cache
+			size = len(in.Text)
+		}
+		return known.imports, known.err
+	})
+	result := parsed{derived: s, err: err} // a schema with Flaws is both
+	if err == nil {
+		result.derived, result.err = derive(s)
+	}
+	c.entries.Add(key.schema, result, bytesPerEntry+bytesPerByte*size)
+	c.get(key)
+	return result.derived, key, result.err
+}
+
+// Lookup returns a result of Derive, or nil if the Cache no longer has it.
+func (c *Cache) Lookup(key Key) any {
+	known, _ := c.get(key)
+	return known.derived
+}
+
+func (c *Cache) get(key Key) (parsed, bool) {
+	defer c.entries.Get(key.imports) // a schema keeps its imports alive, so their entry must be the last to go
+	return c.entries.Get(key.schema)
+}
+
+func (in Input) key() Key {
 	h := sha256.New()
 	for _, r := range in.References {
 		fmt.Fprintf(h, "%q %d ", r.Name, len(r.Text))
 		_, _ = io.WriteString(h, r.Text) // a hash never fails
 	}
-	importsKey := digest(h.Sum(nil))
+	imports := digest(h.Sum(nil))
 	fmt.Fprintf(h, "\n%q %d %t ", in.Type, in.Strictness, in.SkipsEntries)
 	_, _ = io.WriteString(h, in.Text)
-	key := digest(h.Sum(nil))
-	// A schema keeps its imports alive, so their entry must be the last to go.
-	defer c.entries.Get(importsKey)
-
-	if known, ok := c.entries.Get(key); ok {
-		return known.schema, known.err
-	}
-	end, err := begin()
-	if err != nil {
-		return nil, err
-	}
-	defer end()
-	if known, ok := c.entries.Get(key); ok { // the instances of an application start together
-		return known.schema, known.err
-	}
-	size := in.size()
-	s, err := in.parse(func(references []Source) (*protobufImports, error) {
-		known, ok := c.entries.Get(importsKey)
-		if !ok {
-			known.imports, known.err = compileImports(references)
-			c.entries.Add(importsKey, known, bytesPerEntry+bytesPerByte*sizeOf(references))
-		}
-		if _, isCounted := c.entries.Get(importsKey); isCounted { // or they exceed the whole cache
-			size = len(in.Text)
-		}
-		return known.imports, known.err
-	})
-	if err == nil && in.Strictness == Stored {
-		s.Identity() // it is needed next, and is work, too
-	}
-	c.entries.Add(key, parsed{schema: s, err: err}, bytesPerEntry+bytesPerByte*size)
-	return s, err
+	return Key{digest(h.Sum(nil)), imports}
 }

@@ -157,6 +157,16 @@ type jsonReader struct {
 	text       string
 	at         int
 	strictness Strictness
+	spare      []jsonValue // allocated together, because records have many small values
+}
+
+func (r *jsonReader) newValue(kind jsonKind, literal string) *jsonValue {
+	if len(r.spare) == 0 {
+		r.spare = make([]jsonValue, min(1+(len(r.text)-r.at)/16, 64))
+	}
+	v := &r.spare[0]
+	v.kind, v.literal, r.spare = kind, literal, r.spare[1:]
+	return v
 }
 
 func (r *jsonReader) errorf(at int, format string, args ...any) error {
@@ -164,13 +174,13 @@ func (r *jsonReader) errorf(at int, format string, args ...any) error {
 }
 
 func (r *jsonReader) checkSyntax() error {
+	if utf8.ValidString(r.text) && json.Valid([]byte(r.text)) {
+		return nil
+	}
 	for i, c := range r.text {
 		if c == utf8.RuneError && !strings.HasPrefix(r.text[i:], string(utf8.RuneError)) {
 			return r.errorf(i, "the text is not UTF-8")
 		}
-	}
-	if json.Valid([]byte(r.text)) {
-		return nil
 	}
 	at := 0
 	e, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(r.text), new(json.RawMessage)))
@@ -189,7 +199,7 @@ func (r *jsonReader) checkSyntax() error {
 
 // next skips white space and separators, and returns the first byte of the next token.
 func (r *jsonReader) next() byte {
-	for strings.IndexByte(" \t\r\n,:", r.text[r.at]) >= 0 {
+	for c := r.text[r.at]; c <= ' ' || c == ',' || c == ':'; c = r.text[r.at] {
 		r.at++
 	}
 	return r.text[r.at]
@@ -199,17 +209,19 @@ func (r *jsonReader) value(depth int) (*jsonValue, error) {
 	first := r.next()
 	switch first {
 	case '{':
-		return r.container(&jsonValue{kind: jsonObject}, '}', depth)
+		return r.container(r.newValue(jsonObject, ""), '}', depth)
 	case '[':
-		return r.container(&jsonValue{kind: jsonArray}, ']', depth)
+		return r.container(r.newValue(jsonArray, ""), ']', depth)
 	case '"':
-		return &jsonValue{kind: jsonString, literal: r.string()}, nil
+		return r.newValue(jsonString, r.string()), nil
 	}
 	start := r.at
-	for r.at < len(r.text) && strings.IndexByte(" \t\r\n,]}", r.text[r.at]) < 0 {
-		r.at++
+	for ; r.at < len(r.text); r.at++ {
+		if c := r.text[r.at]; c <= ' ' || c == ',' || c == ']' || c == '}' {
+			break
+		}
 	}
-	v := &jsonValue{literal: r.text[start:r.at]}
+	v := r.newValue(0, r.text[start:r.at])
 	switch first {
 	case 'n':
 		v.kind = jsonNull
@@ -251,7 +263,10 @@ func (r *jsonReader) container(v *jsonValue, end byte, depth int) (*jsonValue, e
 
 // add adds a child, and reports whether it has replaced a member with the same name.
 func (v *jsonValue) add(child *jsonValue) (replaced bool) {
-	const large = 8
+	const large = 16
+	if v.children == nil {
+		v.children = make([]*jsonValue, 0, 4)
+	}
 	child.parent, child.index = v, int32(len(v.children))
 	if v.kind == jsonArray {
 		v.children = append(v.children, child)
@@ -279,15 +294,15 @@ func (v *jsonValue) add(child *jsonValue) (replaced bool) {
 // string returns the next string as JSON, without needless escapes. Python's clients escape all but ASCII and others
 // do not, and both must get the same id.
 func (r *jsonReader) string() string {
-	start := r.at
-	for r.at++; r.text[r.at] != '"'; r.at++ {
-		if r.text[r.at] == '\\' {
-			r.at++
+	start, end, hasEscapes := r.at, r.at+1, false
+	for ; r.text[end] != '"'; end++ {
+		if r.text[end] == '\\' {
+			end, hasEscapes = end+1, true
 		}
 	}
-	r.at++
+	r.at = end + 1
 	literal := r.text[start:r.at]
-	if !strings.Contains(literal, `\`) {
+	if !hasEscapes {
 		return literal
 	}
 	text := unquoteJSON(literal)

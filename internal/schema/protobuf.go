@@ -8,7 +8,6 @@ import (
 
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
 // protobufSchema is a schema in Protobuf.
@@ -29,14 +28,23 @@ func (s *protobufSchema) HasRecord(name string) bool {
 	return ok
 }
 
-// CompiledProtobuf returns the descriptor of a Protobuf schema, and the messages of the schema and its references. The
-// messages have the positions by which records name them: those that the compiler adds for maps come last.
-func CompiledProtobuf(s Schema) (protoreflect.FileDescriptor, protoregistry.MessageTypeResolver, error) {
+// Descriptors are a Protobuf schema in the form that encodes and decodes records.
+type Descriptors struct {
+	// File has its messages at the positions by which records name them: those that the compiler adds for maps come last.
+	File protoreflect.FileDescriptor
+	// Types finds the messages and extensions of the schema and its references.
+	Types linker.Resolver
+	// OfImports is for what the caller derives from the imported files. The schemas that share those share it, too.
+	OfImports *sync.Map
+}
+
+// CompiledProtobuf returns the descriptors of a Protobuf schema.
+func CompiledProtobuf(s Schema) (Descriptors, error) {
 	p, ok := s.(*protobufSchema)
 	if !ok {
-		return nil, nil, fmt.Errorf("the schema is not of type %s", Protobuf)
+		return Descriptors{}, fmt.Errorf("the schema is not of type %s", Protobuf)
 	}
-	return p.File, append(linker.Files{p.File}, p.imports.references...).AsResolver(), nil
+	return Descriptors{p.File, append(linker.Files{p.File}, p.imports.references...).AsResolver(), &p.imports.derived}, nil
 }
 
 func parseProtobuf(in Input, compile func([]Source) (*protobufImports, error), flaws *Flaws) (Schema, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
@@ -13,8 +14,10 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// protobufImports are the compiled references of a schema. It is immutable.
+// protobufImports are the compiled references of a schema. It is safe for concurrent use.
 type protobufImports struct {
+	derived sync.Map // see Descriptors
+
 	references linker.Files
 	byPath     map[string]linker.File // also has the built-in files that they import
 	tokens     int

@@ -183,7 +183,8 @@ func TestProtobufKeepsThePositionsOfMessages(t *testing.T) {
 	} {
 		s := mustParse(t, Protobuf, text)
 		for _, text := range []string{s.Text(), s.Normalized()} {
-			file, _, _ := CompiledProtobuf(mustParse(t, Protobuf, text))
+			compiled, _ := CompiledProtobuf(mustParse(t, Protobuf, text))
+			file := compiled.File
 			var got []string
 			for i, nested := 0, file.Messages().Get(0).Messages(); i < nested.Len(); i++ {
 				got = append(got, string(nested.Get(i).Name()))

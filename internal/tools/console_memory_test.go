@@ -2,6 +2,7 @@ package tools_test
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -24,7 +25,11 @@ import (
 // startWithTinyRecords starts a broker with the least memory for clients. Its topic t has a batch that takes about 40
 // times its size when it is decoded. The first record names a schema.
 func startWithTinyRecords(t *testing.T, records int, registry string) (r *testbroker.Broker, writeAgain func()) {
-	r = testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"klamm.client.memory.max": fmt.Sprint(64 << 20), "web.schema.registry.url": registry}))
+	return startWithMemory(t, 64<<20, records, registry)
+}
+
+func startWithMemory(t *testing.T, memory, records int, registry string) (r *testbroker.Broker, writeAgain func()) {
+	r = testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"klamm.client.memory.max": fmt.Sprint(memory), "web.schema.registry.url": registry}))
 	cl := r.Client(t)
 	topic, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, "t")
 	if err != nil {
@@ -132,10 +137,12 @@ func TestAPageAndATailNameTheSettingIfABatchDoesNotFit(t *testing.T) {
 func TestARecordIsDecodedOnlyWithMemoryForIt(t *testing.T) {
 	t.Parallel()
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"schemaType":"PROTOBUF","schema":"syntax = \"proto3\"; message M {}"}`)
+		// Each zero of the record becomes a long name.
+		_ = json.NewEncoder(w).Encode(map[string]string{
+			"schema": `{"type":"record","name":"R","fields":[{"name":"` + strings.Repeat("x", 50_000) + `","type":["R"]}]}`})
 	}))
 	defer registry.Close()
-	r, _ := startWithTinyRecords(t, 0, registry.URL)
+	r, _ := startWithMemory(t, 32<<20, 0, registry.URL)
 	if _, body := r.Get(t, "/topics/t"); !strings.Contains(body, "klamm.client.memory.max") || strings.Contains(body, "cannot decode") {
 		t.Errorf("the page does not say that the record needs too much memory: %.500s", testbroker.MainPart(body))
 	}

@@ -67,9 +67,9 @@ func TestTheConsoleEncodesANewRecord(t *testing.T) {
 	form.Set("message", "Refund")
 	preview := b.Shows(b.Post("/topics/payments/record", form), "message shop.Refund in version 1 of payments-value", "version 1 of payments-key")
 	partition, _, _ := strings.Cut(preview[strings.Index(preview, "<dt>Partition</dt><dd>")+len("<dt>Partition</dt><dd>"):], ",")
-	page := b.Shows(b.Press(preview, "Produce"), "Written to partition "+partition, "Protobuf schema 2")
-	b.Shows(page, "value="+url.QueryEscape(`{"reason":"late"}`)+`">Produce a similar record`)
-	u.prints(`consume payments --format '%k %s'`, `"c-1" {"reason":"late"}`)
+	page := b.Shows(b.Press(preview, "Produce"), "Written to partition "+partition, "Protobuf schema 2, shop.Refund")
+	b.Shows(page, "value="+url.QueryEscape(`{"@type":"shop.Refund","reason":"late"}`)+`">Produce a similar record`)
+	u.prints(`consume payments --format '%k %s'`, `"c-1" {"@type":"shop.Refund","reason":"late"}`)
 	b.Shows(b.Get("/topics/payments?filter="+url.QueryEscape(`reason == "late"`)), "1 found")
 	b.Shows(b.Get("/topics/payments/download?as=text"), `"key":"\u0000\u0000\u0000\u0000\u0003\u0006c-1"`)
 
@@ -124,7 +124,7 @@ func TestEachPersonHasTheSchemasThatTheACLsAllow(t *testing.T) {
 	anna.run("schema compatibility --set none", 4, " acl allow User:anna alter-configs cluster")
 
 	bert, bertsConsole := as("bert")
-	bert.prints("consume retries", `{"total":4711}`+"\n")
+	bert.prints("consume retries", `{"@type":"Order","total":4711}`+"\n") // its subject might have the name of its type
 	bert.run("schema show orders-value", 4, " acl allow User:bert describe topic orders")
 	bert.prints("schema list -o name", "")
 	bertsConsole.Shows(bertsConsole.Get("/topics/retries"), "4711")

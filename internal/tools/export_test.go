@@ -111,7 +111,7 @@ func TestAnExportHasTheCommittedRecordsOfItsStart(t *testing.T) {
 	if err := early.Run(ctx, collect); err != nil || values != "committed" {
 		t.Errorf("after a later commit: %q, %v", values, err)
 	}
-	must(patient.AwaitTransactions(ctx))
+	must(patient.AwaitTransactions(ctx, testcluster.Patience))
 	if values = ""; patient.Run(ctx, collect) != nil || values != "committedopen" || len(patient.Held) > 0 {
 		t.Errorf("after a wait for the transaction: %q, and %v are held", values, patient.Held)
 	}

@@ -167,8 +167,8 @@ func TestProduceTakesWhatConsumePrints(t *testing.T) {
 	u.run("schema add money "+u.file("money.proto", moneyProto), 0)
 	for i, c := range []struct{ file, schema, options, value, bad, field string }{
 		{"a.avsc", orderV2, "", `{"total":12,"note":"a|b"}`, `{"total":"12"}`, "field total"},
-		{"a.proto", paymentProto, "", `{"amount":{"cents":12}}`, `{"amount":{"cents":0.5}}`, "field amount.cents"},
-		{"a.proto", paymentProto, "--message Refund", `{"reason":"late"}`, `{"amount":{}}`, "--message chooses another message"},
+		{"a.proto", paymentProto, "", `{"@type":"shop.Payment","amount":{"cents":12}}`, `{"amount":{"cents":0.5}}`, "field amount.cents"},
+		{"a.proto", paymentProto, "--message Refund", `{"@type":"shop.Refund","reason":"late"}`, `{"amount":{}}`, "--message chooses another message"},
 		{"a.json", `{"properties":{"total":{"type":"integer"}}}`, "", `{"total":12}`, `{"total":"12"}`, "total"},
 	} {
 		from, to, references := fmt.Sprint("from", i), fmt.Sprint("to", i), ""
@@ -200,7 +200,7 @@ func TestPlainJSONOnlyReachesATopicWithASubjectOnRequest(t *testing.T) {
 	u.with(orderV1).run("schema add orders-value - --type avro", 0)
 	u.with(orderV2).run("schema add orders-value - --type avro", 0)
 	u.run("produce orders hello", 1, "it is not JSON", "--raw")
-	u.with("{\n\"total\": 1}").run("produce orders", 1, "line 1", "jq -c")
+	u.with("{\n\"total\": 1}").run("produce orders", 2, "jq -c")
 	u.run("produce orders --raw --subject x", 2)
 	u.run("produce other 1 --subject order-value", 3, "Did you mean orders-value?")
 	u.with("{\"total\": 1}\r\n\r\n").run("produce orders", 0)
@@ -213,7 +213,7 @@ func TestPlainJSONOnlyReachesATopicWithASubjectOnRequest(t *testing.T) {
 	u.run("topic export orders -", 0, `"value":{"base64":"AAAAAAEG"}`)
 
 	u.run(`produce other '{"total": 5}'`, 0)
-	u.run("topic copy orders other --filter 'total > 100' --yes", 0, "Copied 1 record")
+	u.run("topic copy orders other --filter 'total > 100' --yes --mix-formats", 0, "Copied 1 record")
 	u.prints("consume other", `{"total": 5}`+"\n"+`{"total":200}`+"\n")
 	u.prints("consume other --raw --offset 1", "\x00\x00\x00\x00\x01\x90\x03\n")
 }
@@ -269,7 +269,7 @@ func TestWithoutARegistryOnlyItsOwnCommandsNotice(t *testing.T) {
 	u.env.Getenv = func(name string) string {
 		return map[string]string{"KLAMM_BROKERS": r.Addr, "KLAMM_REGISTRY": other.URL()}[name]
 	}
-	u.run(`produce orders '{"total": 2}'`, 0, "written as they are. --subject orders-value encodes them")
+	u.run(`produce orders '{"total": 2}'`, 0)
 	u.run(`produce orders '{"total": 3}' --subject orders-value`, 0)
-	u.prints("consume orders", `{"total":1}`+"\n"+`{"total": 2}`+"\n"+`{"total":3}`+"\n")
+	u.prints("consume orders", `{"total":1}`+"\n"+`{"total":2}`+"\n"+`{"total":3}`+"\n")
 }

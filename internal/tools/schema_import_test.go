@@ -245,7 +245,7 @@ func TestAnImportAsksForAnUpgradeIfTheLeaderLacksItsRoute(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
-	old, _ := ops.RegistryAt(server.URL, http.DefaultTransport)
+	old, _ := ops.RegistryAt(server.URL, http.DefaultTransport, nil)
 	_, err := schemaimport.NewPlan(t.Context(), old, nil, schemaimport.Options{Timeout: time.Minute})
 	if err == nil || !strings.Contains(err.Error(), "Upgrade all brokers") {
 		t.Errorf("got %v", err)
@@ -278,7 +278,7 @@ func TestAnInterruptedImportContinuesAndGivesOutNoIDOfTheSource(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	source, _ := ops.RegistryAt(address, http.DefaultTransport)
+	source, _ := ops.RegistryAt(address, http.DefaultTransport, nil)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	plan, err := schemaimport.NewPlan(ctx, client.Registry(nil), source, schemaimport.Options{Timeout: time.Minute,

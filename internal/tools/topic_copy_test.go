@@ -113,10 +113,10 @@ func TestACopyHasTheCommittedRecordsAsTheyAre(t *testing.T) {
 	writeRecords(t, r, "t", kgo.StringRecord("after"))
 
 	u.run("topic copy t to", 2, "--yes")
-	u.run("topic copy t to --dry-run", 0, "Would copy 3 records from t to to.", "before an open transaction",
+	u.run("topic copy t to --dry-run --timeout 2s", 0, "Would copy 3 records from t to to.", "before an open transaction",
 		"1 record without a value")
-	u.atTerminal("n\n").run("topic copy t to", 1, "Copy 3 records from t to to?")
-	_, said := u.run("topic copy t to --keep-timestamps --yes", 0, "Copied 3 records")
+	u.atTerminal("n\n").run("topic copy t to --timeout 2s", 1, "Copy 3 records from t to to?")
+	_, said := u.run("topic copy t to --keep-timestamps --yes --timeout 2s", 7, "Copied 3 records")
 	u.run("topic export to -", 0, want)
 
 	if err := open.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
@@ -169,8 +169,35 @@ func TestKeysOfACopyGoWhereTheTargetHasThem(t *testing.T) {
 
 	u.run("topic copy dead rdkafka --yes --partitioner crc32", 0)
 	u.run("topic copy dead rdkafka --dry-run", 0, "by crc32, as in librdkafka. That fits")
-	u.run("topic copy java rdkafka --dry-run", 0, "keep the number of their partition", "add --partitioner crc32")
+	before := u.records("rdkafka", "%k")
+	u.run("topic copy java rdkafka --yes", 2, "fit crc32", "add --partitioner crc32")
+	u.wantSame(u.records("rdkafka", "%k"), before)
+	u.run("topic copy java rdkafka --dry-run --partitioner same", 0, "keep the number of their partition")
 	u.run("topic copy java dead --partitioner same --yes", 2, "needs a partition 1")
+}
+
+func TestACopyRefusesWhatTheConsumersOfItsTargetCannotRead(t *testing.T) {
+	t.Parallel()
+	r, u := startWithRegistry(t)
+	for _, topic := range []string{"orders", "dead", "payments", "refunds", "text", "empty"} {
+		u.run("topic create "+topic, 0)
+	}
+	u.run("schema add orders-value "+u.file("order.avsc", orderV1), 0)
+	u.run("schema add refunds-value "+u.file("refund.avsc", strings.ReplaceAll(orderV1, "Order", "Refund")), 0)
+	u.run("schema add payments-value "+u.file("money.proto", moneyProto), 0)
+	u.run(`produce dead '{"total":1}' --subject orders-value`, 0)
+	u.run("produce text hello", 0)
+	u.run("topic copy dead payments --yes", 2, "the value is in Avro, but the values of payments are in Protobuf", "--mix-formats")
+	u.run("topic copy dead refunds --yes", 2, "of the type Order", "of the type Refund")
+	u.run("topic copy dead text --yes", 2, "are without a schema")
+	u.run("topic copy dead payments --yes --mix-formats", 0, "Copied 1 record")
+	u.run("topic copy dead empty --yes", 0, "Copied 1 record")
+
+	writeRecords(t, r, "dead", &kgo.Record{Value: []byte("poison")})
+	u.run("topic copy dead orders --yes", 2, "at offset 1 of partition 0 of dead: the value is without a schema")
+	u.run("topic copy dead empty --yes --mix-formats --max-messages 1 --filter 'totl != 5'", 2, "Did you mean total?", "selects every record")
+	u.wantSame(u.records("orders", "%s"), nil)
+	u.run("topic copy dead orders --yes --filter 'total > 0'", 0, "Copied 1 record")
 }
 
 func TestARefusedRecordEndsACopyAndTheRestCanBeCopied(t *testing.T) {
@@ -186,12 +213,13 @@ func TestARefusedRecordEndsACopyAndTheRestCanBeCopied(t *testing.T) {
 		u.run("topic create "+to+" cleanup.policy=compact max.message.bytes=2000 -p "+partitions, 0)
 		u.run("topic create "+whole+" -p "+partitions, 0)
 		u.run("topic copy from "+whole+` --yes --filter 'key != "" && n >= 0'`, 0, "Copied 197 records")
-		u.run("topic copy from "+to+" --dry-run", 0, "refuses 1 record without a key", "even newer ones")
+		u.run("topic copy from "+to+" --yes", 2, "at offset 30 of partition 1 of from", "--filter 'key != nil'")
+		u.wantSame(u.records(to, "%k"), nil)
+		u.run("topic copy from "+to+" --filter 'key != nil' --dry-run", 0, "even newer ones")
 
-		_, said := u.run("topic copy from "+to+" --yes", 7, "of partition 0 of from", "max.message.bytes")
+		_, said := u.run("topic copy from "+to+" --filter 'key != nil' --yes", 7, "of partition 0 of from", "max.message.bytes")
 		_, again := u.run(u.step(said, "Continue with:"), 1, "Copied 0 records")
 		_, said = u.run(u.step(again, "leave out that record:"), 7, "max.message.bytes")
-		_, said = u.run(u.step(said, "leave out that record:"), 7, "at offset 30 of partition 1 of from", "key")
 		u.run(u.step(said, "leave out that record:"), 0)
 		u.wantSame(u.records(to, "%k %s"), u.records(whole, "%k %s"))
 	}
@@ -205,8 +233,8 @@ func TestAnInterruptedCopyContinuesWithEachRecordOnce(t *testing.T) {
 		u.run("topic create "+topic, 0)
 	}
 	writeRecords(t, r, "from", numbered(3000, 2, 4000)...) // each partition has two chunks
-	u.run("topic copy from whole --yes --filter 'n % 7 > 0'", 0, "Copied 2,571 records")
-	line, runs := "topic copy from to --yes --filter 'n % 7 > 0' --until now", 0
+	u.run("topic copy from whole --yes --filter 'offset % 7 > 0'", 0, "Copied 2,570 records")
+	line, runs := "topic copy from to --yes --filter 'offset % 7 > 0' --until now", 0
 	for ; line != ""; runs++ {
 		// The copy reads the clock as it goes, so this is a Ctrl-C that comes a little later in each run.
 		ctx, interrupt := context.WithCancel(t.Context())
@@ -236,8 +264,8 @@ func TestACopyThatContinuesNoticesDeletedRecordsAndANewTopic(t *testing.T) {
 	t.Parallel()
 	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
 	u := userOf(t, r.Addr)
-	u.run("topic create to cleanup.policy=compact", 0)
-	r.FillTopic(t, "from", []string{"a", "b"})
+	u.run("topic create to max.message.bytes=1000", 0)
+	r.FillTopic(t, "from", []string{strings.Repeat("a", 2000), "b"})
 	_, said := u.run("topic copy from to --yes", 1, "at offset 0 of partition 0")
 	u.run("topic truncate from --yes", 0)
 	u.run(u.step(said, "Continue with:"), 0, "no longer has 2 offsets")

@@ -59,3 +59,10 @@ func (c *Cache[K, V]) Add(key K, value V, bytes int) {
 		c.bytes -= oldest.bytes
 	}
 }
+
+// Bytes returns the memory of the values that the Cache has.
+func (c *Cache[K, V]) Bytes() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.bytes
+}

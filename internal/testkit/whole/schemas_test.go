@@ -218,7 +218,7 @@ func (w *world) importSubject(subject string, texts []string) (ids []int) {
 		other[fmt.Sprint("/subjects/", subject, "/versions/", i+1)], other[fmt.Sprint("/schemas/ids/", first+i)] = version, version
 		ids = append(ids, first+i)
 	}
-	source := must(ops.RegistryAt("http://other", other))
+	source := must(ops.RegistryAt("http://other", other, nil))
 	w.once(func() {
 		w.command("import "+subject, func(ctx context.Context, tools *ops.Client) error {
 			registry := tools.Registry(nil)

@@ -25,9 +25,10 @@ With --group it runs until Ctrl-C or --max-messages, and commits or accepts the 
 members do not get those, even if a program such as head discards them. A new group begins with the oldest record, and
 a share group at its share.auto.offset.reset.
 
---filter is a word that the key or the value contains, or an expression over key, value, headers, partition, offset,
-time and the fields of a JSON value. A field that no record has is named on the standard error. --last takes the newest
-records that --key and --until leave, and --filter then checks those.
+--filter is a text that the key, the value or a header contains, or an expression over key, value, headers, partition,
+offset, time and the fields of a JSON value or key, as in key.id == 8. Times without a zone are UTC. A field that no
+record has, and a comparison that cannot be decided, are named on the standard error. --last takes the newest records
+that --key and --until leave, and --filter then checks those.
 
 If the cluster's schema registry is on, or --registry names another, records in Avro, Protobuf and JSON Schema are
 printed and filtered as JSON. --raw keeps their bytes.
@@ -39,8 +40,8 @@ after 5 seconds, the exit code is 7. --read-committed ends at open transactions 
 --format takes kcat's letters: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T time in
 milliseconds, %K and %S length of key and value, \n newline.
 
--o json adds tombstone, rawKey, rawValue or allHeaders where the usual fields would be ambiguous. It does not keep the
-white space inside a JSON value or the order of different headers; klamm topic export keeps every byte.`
+-o json and -o yaml have whole records, which klamm produce --input writes back. They add tombstone, rawKey, rawValue,
+allHeaders, keySchema and valueSchema where a record needs them. YAML does not keep the white space inside a JSON value.`
 
 func consumeCommand() Command {
 	return Command{Path: "consume", Args: "TOPIC", Min: 1, Max: 1, Long: consumeLong,
@@ -116,7 +117,7 @@ func consume(in *input) (*result, error) {
 	read.Idle = func() { _ = out.Flush() } // out keeps its error
 	limit, looked, shown := in.num("max-messages"), 0, 0
 	err = records.Consume(in, in.client, read, func(r *kgo.Record) bool {
-		decoder.decode(r)
+		record := decoder.decode(r)
 		matches := filter.Matches(r)
 		if looked++; read.Follow && looked == doubtsAfter {
 			in.noteDoubts(filter)
@@ -124,7 +125,7 @@ func consume(in *input) (*result, error) {
 		if !matches {
 			return true
 		}
-		write(r, marks.of(r))
+		write(record, marks.of(r))
 		shown++
 		if in.Terminal {
 			_ = out.Flush()
@@ -259,8 +260,7 @@ func consumeInGroup(in *input) error {
 	defer marks.summarize()
 	err := records.ConsumeInGroup(in, in.client, read, func(records []*kgo.Record) error {
 		for _, r := range records {
-			decoder.decode(r)
-			write(r, marks.of(r))
+			write(decoder.decode(r), marks.of(r))
 		}
 		return out.Flush()
 	})

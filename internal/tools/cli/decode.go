@@ -1,9 +1,6 @@
 package cli
 
 import (
-	"cmp"
-	"errors"
-
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/base/shell"
@@ -20,6 +17,12 @@ type decoder struct {
 	doubted  bool
 }
 
+// decoded is a record whose key and value are those of key and value.
+type decoded struct {
+	*kgo.Record
+	key, value schemas.Decoded
+}
+
 func newDecoder(in *input) (*decoder, error) {
 	if in.on("raw") {
 		if in.flags.Changed("registry") {
@@ -32,37 +35,34 @@ func newDecoder(in *input) (*decoder, error) {
 }
 
 // decode is replace for klamm consume. It reports the first error at once, because --follow does not end.
-func (d *decoder) decode(r *kgo.Record) {
-	switch err := d.replace(r); {
-	case isFailure(err):
+func (d *decoder) decode(r *kgo.Record) decoded {
+	out, err := d.replace(r)
+	switch {
+	case err == nil:
+	case schemas.IsFailure(err):
 		if d.failed++; d.failed == 1 {
 			d.in.note("Offset %d of partition %d: %s.", r.Offset, r.Partition, shell.Clean(err.Error()))
 		}
-	case err != nil && d.in.Terminal && !d.doubted:
+	case d.in.Terminal && !d.doubted:
 		d.doubted = true
 		d.in.note("Offset %d of partition %d looks as if it had a schema, but is shown as it is: %s.", r.Offset, r.Partition,
 			shell.Clean(err.Error()))
 	}
-}
-
-// isFailure reports whether an error of replace is about a record that certainly has a schema.
-func isFailure(err error) bool {
-	_, isDoubt := errors.AsType[schemas.Doubt](err)
-	return err != nil && !isDoubt
+	return out
 }
 
 // replace replaces the key and the value, as far as it can decode them.
-func (d *decoder) replace(r *kgo.Record) error {
+func (d *decoder) replace(r *kgo.Record) (decoded, error) {
 	if d.registry == nil {
-		return nil
+		return decoded{r, schemas.Decoded{Data: r.Key}, schemas.Decoded{Data: r.Value}}, nil
 	}
-	var keyErr, valueErr error
-	r.Key, _, keyErr = d.registry.Decode(d.in, schemas.Key(r))
-	r.Value, _, valueErr = d.registry.Decode(d.in, schemas.Value(r))
-	if isFailure(keyErr) && !isFailure(valueErr) {
-		return keyErr
+	key, keyErr := d.registry.Decode(d.in, schemas.KeyPart.Of(r))
+	value, err := d.registry.Decode(d.in, schemas.ValuePart.Of(r))
+	r.Key, r.Value = key.Data, value.Data
+	if keyErr != nil && (err == nil || schemas.IsFailure(keyErr) && !schemas.IsFailure(err)) {
+		err = keyErr
 	}
-	return cmp.Or(valueErr, keyErr)
+	return decoded{r, key, value}, err
 }
 
 // withKey returns a record with its decoded key, and leaves r as it is. A key that cannot be decoded stays.
@@ -70,9 +70,10 @@ func (d *decoder) withKey(r *kgo.Record) *kgo.Record {
 	if d.registry == nil {
 		return r
 	}
-	decoded := *r
-	decoded.Key, _, _ = d.registry.Decode(d.in, schemas.Key(r))
-	return &decoded
+	out := *r
+	key, _ := d.registry.Decode(d.in, schemas.KeyPart.Of(r))
+	out.Key = key.Data
+	return &out
 }
 
 func (d *decoder) err() error {

@@ -12,79 +12,74 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/records"
 	"klamm/internal/tools/schemas"
 )
 
 var schemaOptions = []string{"registry", "subject", "schema-version", "message",
-	"key-subject", "key-schema-version", "key-message"}
+	"key-subject", "key-schema-version", "key-message", "json-dialect"}
 
 func schemaFlags(f *pflag.FlagSet) {
-	f.String("subject", "", "encode the values by this subject (default: TOPIC-value, if it exists)")
+	f.String("subject", "", "encode the values by this subject (default: TOPIC-value, or the schema of the newest records)")
 	f.Int("schema-version", 0, "by this version of it (default: the latest)")
-	f.String("message", "", "as this message of a Protobuf schema (default: the first)")
-	f.String("key-subject", "", "like --subject, for the keys (default: TOPIC-key, if it exists)")
+	f.String("message", "", "as this message of a Protobuf schema (default: the one in \"@type\", or the first)")
+	f.String("key-subject", "", "like --subject, for the keys (default: the schema of the newest keys, or TOPIC-key)")
 	f.Int("key-schema-version", 0, "like --schema-version, for the keys")
 	f.String("key-message", "", "like --message, for the keys")
-	f.String("registry", "", "URL of another schema registry than the cluster's own")
+	f.String("json-dialect", "", "klamm, avro or protobuf: whose JSON it is, for values with two readings")
+	registryFlag(f)
 }
 
-// newEncoder returns the encoder of klamm produce. It encodes nothing if the topic has no schemas.
-func newEncoder(in *input) (*ops.RecordEncoder, error) {
-	topic, asked := in.args[0], in.given(schemaOptions...)
-	if in.on("raw") {
-		if len(asked) > 0 {
-			return nil, usageNext("Choose one of them.", "--raw does not go with %s", asked[0])
-		}
-		return new(ops.RecordEncoder), nil
-	}
-	registry, err := in.registry()
-	if len(asked) == 0 && in.Getenv("KLAMM_REGISTRY") != "" { // scripts set it for klamm consume
-		if err == nil {
-			in.warnOfSubject(registry, topic)
-		}
-		return new(ops.RecordEncoder), nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	choice := func(prefix string) ops.SchemaChoice {
-		return ops.SchemaChoice{Subject: in.str(prefix + "subject"), Version: in.num(prefix + "schema-version"),
+// composeRequest returns what the options of klamm produce say about schemas and partitions.
+func composeRequest(in *input) (r records.ComposeRequest, err error) {
+	choice := func(prefix string) records.SchemaChoice {
+		return records.SchemaChoice{Subject: in.str(prefix + "subject"), Version: in.num(prefix + "schema-version"),
 			Message: in.str(prefix + "message")}
 	}
-	ctx, cancel := context.WithTimeout(in, in.timeout)
+	r = records.ComposeRequest{Read: records.Read{Topic: in.args[0]}, Key: choice("key-"), Value: choice(""),
+		Dialect: schemas.Dialect(in.str("json-dialect")), Partition: int32(in.num("partition")),
+		Partitioner: records.Partitioner(in.str("partitioner"))}
+	switch asked := in.given(schemaOptions...); {
+	case !r.Dialect.IsKnown():
+		return r, usage("--json-dialect %q: want klamm, avro or protobuf", r.Dialect)
+	case r.Partitioner != "" && !r.Partitioner.IsKnown():
+		return r, usage("--partitioner %q: want murmur2, crc32, fnv1a or same", r.Partitioner)
+	case r.Partitioner != "" && r.Partition >= 0:
+		return r, usageNext("Choose one of them.", "--partitioner does not go with --partition")
+	case in.on("raw") && len(asked) > 0:
+		return r, usageNext("Choose one of them.", "--raw does not go with %s", asked[0])
+	case in.on("raw"):
+		return r, nil
+	}
+	r.Registry, err = in.registry()
+	return r, err
+}
+
+// newComposer returns the composer of klamm produce. It encodes nothing if the topic has no schemas.
+func newComposer(in *input, r records.ComposeRequest) (*records.Composer, error) {
+	lookup, cancel := context.WithTimeout(in, in.timeout)
 	defer cancel()
-	e, err := registry.RecordEncoder(ctx, topic, choice("key-"), choice(""))
-	if own, ok := errors.AsType[*ops.Error](err); ok && len(asked) == 0 {
+	c, err := records.NewComposer(in, lookup, in.client, r)
+	if own, ok := errors.AsType[*ops.Error](err); ok && c != nil && len(in.given(schemaOptions...)) == 0 {
 		own.Next = strings.TrimSpace("--raw writes the records without a schema. " + own.Next)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if in.flags.Changed("registry") && e.Key == nil && e.Value == nil {
-		return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("%s has no subject %s-value", registry, topic),
+	key, value := c.Usual(schemas.KeyPart), c.Usual(schemas.ValuePart)
+	if in.flags.Changed("registry") && key == nil && value == nil && in.str("input") == "lines" {
+		return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("%s has no subject %s-value", r.Registry, r.Read.Topic),
 			Next: "Name the subject with --subject."}
 	}
-	if in.Terminal && in.ForPeople() {
-		if e.Key != nil {
-			in.note("Encoding the keys by %s.", e.Key)
+	if in.Terminal && in.ForPeople() && in.str("input") == "lines" {
+		if key != nil {
+			in.note("Encoding the keys by %s.", key)
 		}
-		if e.Value != nil {
-			in.note("Encoding the values by %s.", e.Value)
-		}
-	}
-	return e, nil
-}
-
-func (in *input) warnOfSubject(registry *ops.Registry, topic string) {
-	ctx, cancel := context.WithTimeout(in, hintTimeout)
-	defer cancel()
-	for _, part := range []struct{ suffix, option string }{{"-value", "--subject"}, {"-key", "--key-subject"}} {
-		if found, _ := registry.LatestOf(ctx, topic+part.suffix); found != nil { // the records do not depend on the registry
-			in.note("klamm: %s has the subject %s, but the records are written as they are. %s %[2]s encodes them, "+
-				"and --raw turns this warning off.", registry, topic+part.suffix, part.option)
-			return
+		if value != nil && !in.on("tombstone") {
+			in.note("Encoding the values by %s.", value)
 		}
 	}
+	return c, nil
 }
 
 // cutKey splits a line at the separator after its key. With a schema the key may be JSON, which can contain it.
@@ -100,23 +95,36 @@ func cutKey(line, separator []byte, isJSON bool) (key, value []byte, ok bool) {
 	return bytes.Cut(line, separator)
 }
 
-// misfit returns the error for a line of the input, or for the arguments.
-func (in *input) misfit(m *ops.Misfit, line int) error {
-	e := &ops.Error{Text: shell.Clean(m.Error())}
-	isLine := len(in.args) == 1 && !in.on("tombstone")
-	if isLine {
-		e.Text = fmt.Sprintf("line %d: %s", line, e.Text)
-	}
+// misfit returns the error for a key or a value. place names its line, or is "" for the arguments.
+func (in *input) misfit(m *records.Misfit, place string) error {
+	e := &ops.Error{Text: place + shell.Clean(m.Error())}
+	prefix := map[schemas.Part]string{schemas.KeyPart: "--key-", schemas.ValuePart: "--"}[m.Part]
+	ambiguity, isAmbiguous := errors.AsType[*schemas.Ambiguity](m.Reason)
 	switch isJSON := !errors.Is(m.Reason, schemas.ErrNotJSON); {
-	case !isJSON && isLine:
+	case m.Schema == nil:
+		e.Next = fmt.Sprintf("Name the registry with --registry URL, or a schema with %ssubject. --raw writes without a schema.", prefix)
+		return e
+	case isAmbiguous:
+		e.Next = ambiguity.Advice(func(d schemas.Dialect) string { return "--json-dialect " + string(d) })
+		if m.HasRival {
+			e.Next = fmt.Sprintf("%ssubject and %[1]smessage choose one type for all records. "+
+				"klamm consume -o json with --input json keeps that of each.", prefix)
+		}
+		return e
+	case !isJSON && place != "":
 		e.Next = "Each line is one record; jq -c . puts a document on one line. --raw writes without a schema. "
-	case !isJSON:
-		e.Next = "--raw writes without a schema. "
+	case !isJSON, m.Schema.Subject == "":
+		e.Next = fmt.Sprintf("%ssubject chooses another schema, and --raw writes without one. ", prefix)
 	case len(m.Schema.Others) > 0:
-		option := map[string]string{"key": "--key-message", "value": "--message"}[m.Part]
-		e.Next = fmt.Sprintf("%s chooses another message, such as %s. ", option, m.Schema.Others[0])
+		e.Next = fmt.Sprintf("%smessage chooses another message, such as %s. ", prefix, m.Schema.Others[0])
 	}
-	version := shell.Option("--version", m.Schema.Version)
-	e.Next += "See the schema: " + in.registryCommand("klamm schema show", m.Schema.Subject, version)
+	if m.Schema.Version > 1 && place != "" && in.str("input") == "lines" && !in.flags.Changed(prefix[2:]+"schema-version") {
+		e.Next += "For records of earlier versions, use klamm consume -o json with --input json. "
+	}
+	if m.Schema.Subject != "" {
+		version := shell.Option("--version", m.Schema.Version)
+		e.Next += "See the schema: " + in.registryCommand("klamm schema show", m.Schema.Subject, version)
+	}
+	e.Next = strings.TrimSpace(e.Next)
 	return e
 }

@@ -55,7 +55,7 @@ func (l *lines) text() (string, error) {
 }
 
 // records calls send with each line. Records are bytes, but editors put marks and encodings into files that nobody
-// means as data. It follows a byte order mark, and reports that and doubtful bytes to note.
+// means as data. It follows a byte order mark and CR LF, and reports those and doubtful bytes to note.
 // Lines that are documents get no warning, because their bytes are not written.
 func (l *lines) records(note func(format string, args ...any), areDocuments bool, send func([]byte) error) error {
 	_, _ = l.Peek(1) // waits for the first bytes; the next read reports an error
@@ -69,17 +69,16 @@ func (l *lines) records(note func(format string, args ...any), areDocuments bool
 		note("klamm: the input is UTF-16, and its lines are written as UTF-8. --raw keeps the bytes.")
 		l = &lines{bufio.NewReader(unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Reader(l))}
 	}
-	number, warned := 0, areDocuments
+	number, warned, toldOfCRLF := 0, areDocuments, isUTF16
 	return eachLine(l, func(line []byte) error {
 		number++
-		switch {
-		case isUTF16:
-			line = bytes.TrimSuffix(line, []byte("\r"))
-		case warned:
-		case bytes.HasSuffix(line, []byte("\r")):
-			warned = true
-			note("klamm: line %d ends with a carriage return, which stays in the record. tr -d '\\r' removes them from the input.", number)
-		case !utf8.Valid(line):
+		if text, ok := bytes.CutSuffix(line, []byte("\r")); ok && utf8.Valid(text) {
+			if line = text; !toldOfCRLF && !areDocuments {
+				toldOfCRLF = true
+				note("klamm: leaving out the carriage returns at the ends of the lines. --raw keeps them.")
+			}
+		}
+		if !warned && !utf8.Valid(line) {
 			warned = true
 			note("klamm: line %d is not UTF-8, and is written as it is. --raw turns this warning off.", number)
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -22,7 +23,7 @@ func TestNoRecordIsChangedWithoutANote(t *testing.T) {
 		{"\xff\xfea\x00\r\x00\n\x00\xe4\x00\r\x00\n\x00", []string{"a", "ä"}, "written as UTF-8"},
 		{"\xfe\xff\x00a\x00\n\x00b", []string{"a", "b"}, "written as UTF-8"},
 		{"\xff\xfe\x77\x6d\n\x00", []string{"海"}, "written as UTF-8"},
-		{"a\nb\r\nc\r\n", []string{"a", "b\r", "c\r"}, "line 2 ends with a carriage return"},
+		{"a\nb\r\nc\r\n", []string{"a", "b", "c"}, "leaving out the carriage returns"},
 		{"a\n\xe4\n", []string{"a", "\xe4"}, "line 2 is not UTF-8"},
 	} {
 		var got, notes []string
@@ -61,5 +62,11 @@ func TestFaultsOfTheContextsFileNameNoTypeOfGo(t *testing.T) {
 		if _, err := env.readContexts(); err == nil || !strings.HasSuffix(err.Error(), "cannot be read: "+want) {
 			t.Errorf("%q: %v", text, err)
 		}
+	}
+}
+
+func TestACarriageReturnBelongsToTheRecord(t *testing.T) {
+	if line, err := newLines(t.Context(), bytes.NewBufferString("a\r\nb")).next(); err != nil || string(line) != "a\r" {
+		t.Errorf("%q, %v", line, err)
 	}
 }

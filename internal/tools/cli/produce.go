@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bytes"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,19 +14,30 @@ import (
 	"klamm/internal/tools/records"
 )
 
-const produceLong = `If the cluster's schema registry has the subject TOPIC-value, each value is JSON as klamm consume prints it, and is
-written in Avro, Protobuf or JSON Schema by the subject's latest version. The same goes for keys and TOPIC-key. The
-command stops at the first record that does not fit, and --dry-run checks them all. --raw writes the bytes as they are.`
+const produceLong = `If the topic has schemas, each value is JSON as klamm consume prints it, and is written in Avro, Protobuf or JSON
+Schema: by the latest version of TOPIC-value, or else by the schema of the topic's newest records. A value with two
+readings is refused. The command stops at the first record that does not fit, and --dry-run checks them all. --raw
+writes the bytes as they are.
+
+A key gets the partition and the bytes that the topic's producers give it. For a tombstone, the command searches the
+whole topic for the key, unless --partitioner or --partition says where it is.
+
+--input json and --input yaml read whole records as klamm consume -o json and -o yaml print them, with their keys,
+headers and schemas.`
 
 func produceCommand() Command {
 	return Command{Path: "produce", Untimed: true, Args: "TOPIC [VALUE]", Min: 1, Max: 2, Short: "Write records to a topic: one value, or a record for each line of the input",
-		Long:    produceLong,
-		Example: "echo '{\"total\": 12}' | klamm produce orders --key c-1 --header source=test", Complete: topicNames, Changes: true, Run: produce,
+		Long:     produceLong,
+		Example:  "echo '{\"total\": 12}' | klamm produce orders --key c-1 --header source=test",
+		Complete: topicNames, Changes: true, Run: produce,
 		Flags: func(f *pflag.FlagSet) {
 			f.StringP("key", "k", "", "key of the records")
 			f.StringP("key-separator", "K", "", "each line is KEY, this text, and the value")
 			f.StringArrayP("header", "H", nil, "NAME=VALUE; repeatable")
 			f.IntP("partition", "p", -1, "write to this partition (default: by key)")
+			f.String("partitioner", "", "murmur2 (Java), crc32 (librdkafka), fnv1a (Sarama), or same with --input (default: the topic's)")
+			f.String("input", "lines", "lines, or whole records in json or yaml")
+			f.Bool("keep-timestamps", false, "with --input json or yaml: do not give the records the present time")
 			f.StringP("compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 			alias(f, "compression", "compression-codec")
 			f.Bool("raw", false, "write the bytes as they are: without a schema, with a byte order mark and UTF-16, and without warnings")
@@ -52,18 +61,18 @@ func produce(in *input) (*result, error) {
 	if codec == nil {
 		return nil, usage("--compression %q: want none, gzip, snappy, lz4 or zstd", in.str("compression"))
 	}
-	var headers []kgo.RecordHeader
-	for _, h := range in.list("header") {
-		name, value, ok := strings.Cut(h, "=")
-		if !ok {
-			return nil, usage("--header %q: want NAME=VALUE", h)
-		}
-		headers = append(headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+	source, err := newRecordSource(in)
+	if err != nil {
+		return nil, err
 	}
 	if in.dryRun {
-		return previewProduce(in, headers)
+		return previewProduce(in, source)
 	}
-	p, err := records.NewProducer(in, in.client, in.args[0], int32(in.num("partition")), kgo.ProducerBatchCompression(codec()),
+	if err := source.open(); err != nil {
+		return nil, err
+	}
+	p, err := records.NewProducer(in, in.client, in.args[0], -1, source.composer.Partitioning(),
+		kgo.ProducerBatchCompression(codec()),
 		kgo.UnknownTopicRetries(-1),                             // a deleted topic may be restored within the timeout
 		kgo.AllowIdempotentProduceCancellation(),                // or a request without a response is repeated for ever
 		kgo.RecordDeliveryTimeout(max(in.timeout, time.Second))) // the client accepts no shorter one
@@ -71,7 +80,7 @@ func produce(in *input) (*result, error) {
 		return nil, err
 	}
 	out := &outcomes{}
-	err = eachRecord(in, headers, func(line int, r *kgo.Record) {
+	err = source.each(func(line int, r *kgo.Record) {
 		out.sent++
 		p.Produce(in, r, func(r *kgo.Record, err error) { out.add(line, r, err) })
 	})
@@ -82,69 +91,17 @@ func produce(in *input) (*result, error) {
 }
 
 // previewProduce checks the topic and reads the input, but writes nothing.
-func previewProduce(in *input, headers []kgo.RecordHeader) (*result, error) {
+func previewProduce(in *input, source *recordSource) (*result, error) {
 	topic, n := in.args[0], 0
 	if err := records.CheckWrite(in, in.client, topic, int32(in.num("partition"))); err != nil {
 		return nil, err
 	}
-	err := eachRecord(in, headers, func(int, *kgo.Record) { n++ })
-	return done(said(map[string]any{"topic": topic, "records": n}, "Would write %s to %s. Nothing has changed.", klammapi.Plural(n, "record"), topic), err)
-}
-
-// eachRecord calls use with the record of the arguments, or with a record for each line of the input.
-func eachRecord(in *input, headers []kgo.RecordHeader, use func(line int, r *kgo.Record)) error {
-	encoder, err := newEncoder(in)
-	if err != nil {
-		return err
+	if err := source.open(); err != nil {
+		return nil, err
 	}
-	number, areLines := 0, len(in.args) == 1 && !in.on("tombstone")
-	send := func(line []byte) error {
-		number++
-		if encoder.Value != nil && areLines && len(bytes.TrimSpace(line)) == 0 && in.str("key-separator") == "" {
-			return nil
-		}
-		r := &kgo.Record{Headers: headers, Partition: int32(in.num("partition")), Value: line}
-		if in.flags.Changed("key") {
-			r.Key = []byte(in.str("key"))
-		}
-		if sep := in.str("key-separator"); sep != "" {
-			if len(line) == 0 && areLines { // such as the last line of a file
-				return nil
-			}
-			key, value, ok := cutKey(line, []byte(sep), encoder.Key != nil)
-			if !ok {
-				return usage("line %d has no %q between key and value", number, sep)
-			}
-			r.Key, r.Value = key, value
-			// klamm consume prints nothing for null, and no schema allows empty bytes.
-			if encoder.Key != nil && len(key) == 0 {
-				r.Key = nil
-			}
-			if encoder.Value != nil && len(value) == 0 && areLines {
-				r.Value = nil
-			}
-		}
-		if in.on("tombstone") {
-			r.Value = nil
-		}
-		if m := encoder.Encode(in, r); m != nil {
-			return in.misfit(m, number)
-		}
-		use(number, r)
-		return nil
-	}
-	switch {
-	case len(in.args) > 1:
-		return send([]byte(in.args[1]))
-	case in.on("tombstone"):
-		return send(nil)
-	case in.Interactive:
-		in.note("Each line is a record. End with Ctrl-D.")
-	}
-	if in.on("raw") {
-		return eachLine(in.reader, send)
-	}
-	return in.reader.records(in.note, encoder.Value != nil, send)
+	err := source.each(func(int, *kgo.Record) { n++ })
+	return done(said(map[string]any{"topic": topic, "records": n}, "Would write %s to %s. Nothing has changed.",
+		klammapi.Plural(n, "record"), topic), err)
 }
 
 func eachLine(r *lines, send func([]byte) error) error {

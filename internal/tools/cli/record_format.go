@@ -1,146 +1,87 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
+	"bufio"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
-	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"sigs.k8s.io/yaml"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/records"
+	"klamm/internal/tools/recordtext"
 )
 
-// jsonRecord is a record in JSON output. JSON values are included as JSON.
-type jsonRecord struct {
-	Topic     string            `json:"topic"`
-	Partition int32             `json:"partition"`
-	Offset    int64             `json:"offset"`
-	Time      time.Time         `json:"time"`
-	Key       any               `json:"key"`
-	Value     any               `json:"value"`
-	Headers   map[string]string `json:"headers,omitempty"`
-
-	// These are only set if the fields above could also be those of another record.
-	Tombstone  bool         `json:"tombstone,omitempty"`
-	RawKey     string       `json:"rawKey,omitempty"`
-	RawValue   string       `json:"rawValue,omitempty"`
-	AllHeaders []jsonHeader `json:"allHeaders,omitempty"`
-}
-
-type jsonHeader struct {
-	Key   any `json:"key"`
-	Value any `json:"value"`
-}
-
-func recordAsJSON(r *kgo.Record) jsonRecord {
-	out := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(),
-		Key: payload(r.Key), Value: payload(r.Value), Tombstone: r.Value == nil, Headers: map[string]string{}}
-	// For partitioners and compaction, white space makes another key.
-	if key, isJSON := out.Key.(json.RawMessage); isJSON && (isAmbiguous(key) || bytes.ContainsAny(key, " \t\r\n")) {
-		out.RawKey = string(key)
-	}
-	if value, isJSON := out.Value.(json.RawMessage); isJSON && isAmbiguous(value) {
-		out.RawValue = string(value)
-	}
-	areText := true
-	for _, h := range r.Headers {
-		out.Headers[h.Key] = string(h.Value)
-		areText = areText && h.Value != nil && utf8.Valid(h.Value) && utf8.ValidString(h.Key)
-	}
-	if !areText || len(out.Headers) < len(r.Headers) {
-		for _, h := range r.Headers {
-			out.AllHeaders = append(out.AllHeaders, jsonHeader{textOrBase64([]byte(h.Key)), textOrBase64(h.Value)})
-		}
-	}
-	return out
-}
-
-// isAmbiguous reports whether valid JSON has white space around it, or looks like a result of textOrBase64.
-func isAmbiguous(b []byte) bool {
-	return len(bytes.TrimSpace(b)) < len(b) || b[0] == '"' || string(b) == "null" ||
-		b[0] == '{' && bytes.HasPrefix(bytes.TrimSpace(b[1:]), []byte(`"base64"`))
-}
-
-// payload returns bytes as JSON if they are valid JSON, as text if they are valid UTF-8, and otherwise as {"base64":
-// ...}.
-func payload(b []byte) any {
-	if json.Valid(b) && utf8.Valid(b) {
-		return json.RawMessage(b)
-	}
-	return textOrBase64(b)
-}
-
-func textOrBase64(b []byte) any {
-	switch {
-	case b == nil:
-		return nil
-	case utf8.Valid(b):
-		return string(b)
-	}
-	return map[string][]byte{"base64": b}
-}
-
 // recordWriter returns the function that prints a record. Only the lines for people show its visibility.
-func recordWriter(in *input, w io.Writer) (func(*kgo.Record, records.Visibility), error) {
-	if format := in.str("format"); format != "" {
+func recordWriter(in *input, w *bufio.Writer) (func(decoded, records.Visibility), error) {
+	appendRecord, err := recordFormat(in)
+	return func(r decoded, visibility records.Visibility) {
+		_, _ = w.Write(appendRecord(w.AvailableBuffer(), r, visibility)) // the writer keeps its error
+	}, err
+}
+
+func recordFormat(in *input) (func([]byte, decoded, records.Visibility) []byte, error) {
+	whole := func(r decoded) recordtext.Record {
+		return recordtext.Record{Record: r.Record, KeySchema: r.key.Schema, ValueSchema: r.value.Schema}
+	}
+	switch format := in.str("format"); {
+	case format != "":
 		f, err := kgo.NewRecordFormatter(kcatFormat(format))
 		if err != nil {
 			return nil, usage("--format %q: %v", format, err)
 		}
-		var buf []byte
-		return func(r *kgo.Record, _ records.Visibility) {
-			buf = f.AppendRecord(buf[:0], r)
-			_, _ = w.Write(buf) // the writer keeps its error
+		return func(b []byte, r decoded, _ records.Visibility) []byte {
+			r.Key, r.Value = r.key.SelfContained(), r.value.SelfContained()
+			return f.AppendRecord(b, r.Record)
+		}, nil
+	case in.output == "json":
+		return func(b []byte, r decoded, _ records.Visibility) []byte { return recordtext.AppendJSON(b, whole(r)) }, nil
+	case in.output == "yaml":
+		var yaml recordtext.YAMLWriter
+		return func(b []byte, r decoded, _ records.Visibility) []byte { return yaml.Append(b, whole(r)) }, nil
+	case !in.Terminal && in.output == "table": // programs need the unchanged values
+		return func(b []byte, r decoded, _ records.Visibility) []byte {
+			return append(append(b, r.value.SelfContained()...), '\n')
 		}, nil
 	}
-	if in.output == "json" || in.output == "yaml" {
-		enc := json.NewEncoder(w)
-		enc.SetEscapeHTML(false)
-		encode := enc.Encode
-		if in.output == "yaml" {
-			encode = func(v any) error {
-				text, err := yaml.Marshal(v)
-				if err != nil { // a value is JSON that YAML cannot hold, and JSON itself is a document of YAML
-					text, _ = json.Marshal(v)
-				}
-				_, err = fmt.Fprintf(w, "---\n%s\n", bytes.TrimSuffix(text, []byte("\n")))
-				return err
-			}
-		}
-		return func(r *kgo.Record, _ records.Visibility) {
-			_ = encode(recordAsJSON(r)) // the writer keeps its error
-		}, nil
-	}
-	if !in.Terminal && in.output == "table" {
-		// Programs need the unchanged values.
-		return func(r *kgo.Record, _ records.Visibility) {
-			_, _ = w.Write(r.Value) // the writer keeps its error
-			_, _ = w.Write([]byte{'\n'})
-		}, nil
-	}
-	return func(r *kgo.Record, visibility records.Visibility) {
-		line := fmt.Sprintf("%s  %d %s  ", r.Timestamp.Local().Format("15:04:05.000 MST"), r.Partition, klammapi.Count(r.Offset))
-		if visibility != records.Visible {
-			line += "(" + string(visibility) + ")  "
-		}
-		if len(r.Key) > 0 {
-			line += onTerminal(r.Key) + "  "
-		}
-		if r.Value == nil {
-			line += "(tombstone)"
-		} else {
-			line += onTerminal(r.Value)
-		}
-		fmt.Fprintln(w, line)
+	return func(b []byte, r decoded, visibility records.Visibility) []byte {
+		return appendHeaders(appendForPeople(b, r.Record, visibility), r.Headers, in.output == "wide")
 	}, nil
+}
+
+func appendForPeople(b []byte, r *kgo.Record, visibility records.Visibility) []byte {
+	b = fmt.Appendf(b, "%s  %d %s  ", r.Timestamp.Local().Format("15:04:05.000 MST"), r.Partition, klammapi.Count(r.Offset))
+	if visibility != records.Visible {
+		b = fmt.Appendf(b, "(%s)  ", visibility)
+	}
+	if len(r.Key) > 0 {
+		b = append(append(b, onTerminal(r.Key)...), "  "...)
+	}
+	if r.Value == nil {
+		return append(b, "(tombstone)\n"...)
+	}
+	return append(append(b, onTerminal(r.Value)...), '\n')
+}
+
+// headerShown is the length from which a header is cut. Those of dead letters have whole stack traces.
+const headerShown = 200
+
+// appendHeaders appends a line for each header, with NAME=VALUE, or only the name if the value is null.
+func appendHeaders(b []byte, headers []kgo.RecordHeader, isWide bool) []byte {
+	for _, h := range headers {
+		b = append(append(b, "    "...), onTerminal([]byte(h.Key))...)
+		switch value := onTerminal(h.Value); {
+		case h.Value == nil:
+		case len(value) > headerShown && !isWide:
+			b = fmt.Appendf(b, "=%s… (-o wide shows all)", strings.ToValidUTF8(value[:headerShown], ""))
+		default:
+			b = append(append(b, '='), value...)
+		}
+		b = append(b, '\n')
+	}
+	return b
 }
 
 // onTerminal returns bytes as they are if a terminal can show them, and else in quotes with Go's escapes.

@@ -21,7 +21,7 @@ func (in *input) registry() (*ops.Registry, error) {
 	if address == "" {
 		return in.client.Registry(schemas.NewCache()), nil
 	}
-	registry, err := ops.RegistryAt(address, in.outside())
+	registry, err := ops.RegistryAt(address, in.outside(), schemas.NewCache())
 	return registry, Usage(err)
 }
 

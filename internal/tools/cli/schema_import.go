@@ -87,7 +87,7 @@ func (in *input) importSource() (*ops.Registry, error) {
 	if t, ok := transport.(*http.Transport); ok { // or most requests would begin with a handshake
 		t.MaxIdleConnsPerHost = schemaimport.SourceRequests
 	}
-	source, err := ops.RegistryAt(address, transport)
+	source, err := ops.RegistryAt(address, transport, nil)
 	return source, Usage(err)
 }
 

@@ -15,6 +15,7 @@ import (
 	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/records"
+	"klamm/internal/tools/schemas"
 )
 
 const copyLong = `It copies the committed records that FROM has at the start, with their keys and headers, and selects them as
@@ -22,6 +23,9 @@ klamm consume does. TO must exist, and may be FROM. The command counts the recor
 
 If both topics have as many partitions, records keep theirs. Otherwise their keys choose one, by the partitioner that
 fits the keys in TO, or else by Java's. The copies get new timestamps.
+
+It refuses before the first write if a key would get another partition than the producers of TO give it, unless you name
+a --partitioner. It also refuses records with another format or schema than TO has, unless you add --mix-formats.
 
 A copy that stops prints the command that continues it.`
 
@@ -35,6 +39,7 @@ func copyCommand() Command {
 			registryFlag(f)
 			f.Bool("raw", false, "filter the stored bytes, without their schemas; the copies have those in any case")
 			f.String("partitioner", "", "same, murmur2 (Java), crc32 (librdkafka) or fnv1a (Sarama)")
+			f.Bool("mix-formats", false, "also copy records that have another format or type than those of TO")
 			f.Bool("keep-timestamps", false, "do not give the copies the present time")
 			f.StringP("compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 			f.StringArray("resume", nil, "the offsets that remain, as a stopped copy prints them")
@@ -87,6 +92,12 @@ func copyTopic(in *input) (*result, error) {
 			}
 		}
 	}
+	if !asks && (c.job.MayRefuse() || filter.UsesFields() && len(request.Resume) == 0) {
+		// The run reports any other error with the command that continues after it.
+		if err := c.count(); ops.Usage.Is(err) || in.Err() != nil {
+			return nil, c.unchanged(err)
+		}
+	}
 	return c.run(asks)
 }
 
@@ -114,12 +125,17 @@ func copyRequest(in *input) (r records.CopyRequest, filter *filter.Matcher, err 
 	if err != nil {
 		return r, nil, err
 	}
+	if r.AllowsMixing = in.on("mix-formats"); !r.AllowsMixing {
+		if r.Registry, err = in.registry(); err != nil {
+			return r, nil, err
+		}
+	}
 	if filter.IsNarrowed() {
 		r.Read.Among = func(rec *kgo.Record) bool { return filter.InScope(decoder.withKey(rec)) }
 	}
 	r.Selects = func(rec *kgo.Record) (bool, error) {
 		if filter.Text != "" || filter.Key != nil {
-			if err := decoder.replace(rec); isFailure(err) { // the filter would miss it
+			if _, err := decoder.replace(rec); schemas.IsFailure(err) { // the filter would miss it
 				return false, err
 			}
 		}
@@ -143,13 +159,24 @@ func (c *copier) unchanged(err error) error {
 	return err
 }
 
-func (c *copier) preview() error {
+// count reads the records, and so checks them before any is written.
+func (c *copier) count() error {
 	progress := newRecordProgress(c.Env)
 	err := c.job.Count(c, func() {
 		passed, all := c.job.Progress()
 		progress.show("Counted", c.job.Selected, passed, all)
 	})
-	if progress.clear(); err != nil {
+	// A missing field differs from everything, so a typing error in totl != 5 would send the whole topic.
+	if progress.clear(); err == nil && c.job.Selected > 0 && c.job.Selected == c.job.Checked && c.filter.LacksField() {
+		c.noteDoubts(c.filter)
+		return usageNext("Correct it, or leave out --filter to copy all.",
+			"the filter selects every record, and uses a field that none of them has")
+	}
+	return err
+}
+
+func (c *copier) preview() error {
+	if err := c.count(); err != nil {
 		return err
 	}
 	if c.job.Selected > 0 {
@@ -187,7 +214,8 @@ func (c *copier) run(hasWarned bool) (*result, error) {
 	r := c.result(written, "Copied %s%s.", klammapi.Plural(written, "record"), c.route())
 	if rest := c.continuation(c.job.Rest(), written); rest != "" {
 		r.data.(*copied).Rest = rest
-		r.head = append(r.head, "When the open transactions have ended, copy the rest: "+rest)
+		return r, &ops.Error{Kind: ops.Partial, Text: "an open transaction hides the other records of " + c.job.Read.Topic,
+			Next: "When the open transactions have ended, copy the rest: " + rest}
 	}
 	return r, nil
 }
@@ -239,8 +267,10 @@ func (c *copier) continuation(rest []string, done int) string {
 	if until := c.filter.Until; !until.IsZero() { // 2h would be another time later
 		args = append(args, shell.Option("--until", until.UTC().Format(time.RFC3339Nano)))
 	}
-	if c.on("raw") {
-		args = append(args, shell.Option("--raw"))
+	for _, name := range []string{"raw", "mix-formats"} {
+		if c.on(name) {
+			args = append(args, shell.Option("--"+name))
+		}
 	}
 	if c.job.Limit > 0 {
 		args = append(args, shell.Option("--max-messages", c.job.Limit-done))

@@ -122,7 +122,7 @@ func awaitTransactions(in *input, export *records.Export) error {
 		return nil
 	}
 	in.note("Waiting up to %v for an open transaction in %s.", in.timeout, held())
-	if err := export.AwaitTransactions(in); err != nil || len(export.Held) == 0 {
+	if err := export.AwaitTransactions(in, in.timeout); err != nil || len(export.Held) == 0 {
 		return err
 	}
 	return &ops.Error{Kind: ops.Partial,

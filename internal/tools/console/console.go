@@ -26,6 +26,7 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemas"
 )
 
 //go:embed assets pages
@@ -103,7 +104,7 @@ func New(o Options) (*Server, error) {
 	if o.Provider != nil && o.NeedsLogin {
 		s.provider = &signIn{transport: o.Outside, Provider: o.Provider, site: s.site}
 	}
-	if s.registry, err = ops.RegistryAt(o.Registry, o.Outside); err != nil {
+	if s.registry, err = ops.RegistryAt(o.Registry, o.Outside, schemas.NewBrokerCache()); err != nil {
 		return nil, fmt.Errorf("web.schema.registry.url: %w", err)
 	}
 	if s.masks, err = parseMasks(o.Masks); err != nil {

@@ -23,6 +23,31 @@ type shownRecord struct {
 	memory    int            // reserved for the decoded key and value
 	form      recordfile.Form
 	undecoded bool // schema is the reason for a failure
+
+	key, value schemas.Decoded // before the masks; zero if the stored bytes are shown
+}
+
+// schemaAndType names the schema and the type of a key or a value, or is "".
+func schemaAndType(d schemas.Decoded) string {
+	switch {
+	case d.Schema == nil:
+		return ""
+	case d.Type == "":
+		return d.Schema.String()
+	}
+	return d.Schema.String() + ", " + cut(d.Type, valueShown)
+}
+
+// forForm returns the record in the JSON that the form for a new record reads back as the same.
+func (r *shownRecord) forForm() *kgo.Record {
+	out := r.Record
+	if r.key.Schema != nil {
+		out.Key = r.key.SelfContained()
+	}
+	if r.value.Schema != nil {
+		out.Value = r.value.SelfContained()
+	}
+	return &out
 }
 
 // decode applies the schemas and the masks to a copy of a record. as is recordChoice.As. The caller releases the
@@ -37,19 +62,21 @@ func (s *Server) decode(ctx context.Context, se *session, meter *memory.Meter, r
 		}
 		return err
 	}
-	isProtobuf := false
+	var format schemas.Format
 	if as == "" {
 		registry := s.registryOf(se)
-		key, ofKey, keyErr := registry.DecodeWithin(ctx, schemas.Key(rec), reserve)
-		value, ofValue, valueErr := registry.DecodeWithin(ctx, schemas.Value(rec), reserve)
-		out.Key, out.Value, out.schema = key, value, cmp.Or(ofValue, ofKey)
-		isProtobuf = schemas.IsProtobuf(ofValue)
+		key, keyErr := registry.DecodeWithin(ctx, schemas.KeyPart.Of(rec), reserve)
+		value, valueErr := registry.DecodeWithin(ctx, schemas.ValuePart.Of(rec), reserve)
+		out.Key, out.Value, out.schema = key.Data, value.Data, cmp.Or(schemaAndType(value), schemaAndType(key))
+		if out.key, out.value = key, value; value.Schema != nil {
+			format = value.Schema.Format
+		}
 		if err := errors.Join(valueErr, keyErr); err != nil {
 			out.schema, out.undecoded = cut(err.Error(), valueShown), true
 		}
 	}
 	unmasked := out.Value
-	hidden.apply(&out.Record, isProtobuf)
+	hidden.apply(&out.Record, format)
 	switch {
 	case !bytes.Equal(out.Value, unmasked):
 		out.form = recordfile.Masked

@@ -50,7 +50,7 @@ const hiddenDepth = 32
 
 // apply replaces the hidden fields in the value of a record. It hides a value completely if that is not a JSON object
 // or array. It must run before a filter, which would otherwise reveal the fields.
-func (h hiddenFields) apply(rec *kgo.Record, isProtobuf bool) {
+func (h hiddenFields) apply(rec *kgo.Record, format schemas.Format) {
 	if h == nil || rec.Value == nil {
 		return
 	}
@@ -65,7 +65,7 @@ func (h hiddenFields) apply(rec *kgo.Record, isProtobuf bool) {
 		var out bytes.Buffer
 		enc := json.NewEncoder(&out)
 		enc.SetEscapeHTML(false)
-		_ = enc.Encode(h.hide(value, "", 0, isProtobuf)) // decoded values have no errors
+		_ = enc.Encode(h.hide(value, "", 0, format)) // decoded values have no errors
 		rec.Value = bytes.TrimSpace(out.Bytes())
 	default:
 		rec.Value = []byte(ops.HiddenValue)
@@ -76,11 +76,11 @@ func (h hiddenFields) matches(path string) bool {
 	return slices.ContainsFunc(h, func(pattern string) bool { return klammapi.Matches(pattern, path) })
 }
 
-func (h hiddenFields) hide(value any, path string, depth int, isProtobuf bool) any {
+func (h hiddenFields) hide(value any, path string, depth int, format schemas.Format) any {
 	if depth > hiddenDepth || path != "" && h.matches(path[1:]) {
 		return ops.HiddenValue
 	}
-	if isProtobuf && path != "" {
+	if format == schemas.Protobuf && path != "" {
 		for _, part := range schemas.FoldedFields(value) {
 			if h.matches(path[1:] + "." + part) {
 				return ops.HiddenValue
@@ -90,11 +90,19 @@ func (h hiddenFields) hide(value any, path string, depth int, isProtobuf bool) a
 	switch v := value.(type) {
 	case map[string]any:
 		for name, field := range v {
-			v[name] = h.hide(field, path+"."+name, depth+1, isProtobuf)
+			switch {
+			case format == schemas.Protobuf && name == schemas.UnknownMember: // they have no names that a mask could match
+				v[name] = ops.HiddenValue
+			case format == schemas.Avro && name == schemas.ValueMember && len(v) == 2 &&
+				!h.matches(strings.TrimPrefix(path+"."+name, ".")):
+				v[name] = h.hide(field, path, depth+1, format) // the value of a union
+			default:
+				v[name] = h.hide(field, path+"."+name, depth+1, format)
+			}
 		}
 	case []any:
 		for i, item := range v {
-			v[i] = h.hide(item, path, depth+1, isProtobuf)
+			v[i] = h.hide(item, path, depth+1, format)
 		}
 	}
 	return value

@@ -226,7 +226,7 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 		if p.Checked++; p.selects(filter, &shown.Record) {
 			m := messageOf(shown, max(min(valueOpened, room), valueShown), p.As)
 			if r.o.Changes && !p.Hidden && !shown.undecoded {
-				m.Again = againOf(&shown.Record)
+				m.Again = againOf(shown.forForm())
 			}
 			room -= len(m.Pretty)
 			p.Messages, p.Found = append(p.Messages, m), p.Found+1

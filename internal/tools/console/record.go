@@ -45,31 +45,34 @@ func recordOf(form url.Values) (*kgo.Record, error) {
 	return rec, nil
 }
 
-// encode converts the JSON of a new record by the schemas of its topic, unless the form says otherwise.
-func (r *request) encode(rec *kgo.Record, form url.Values) (*ops.RecordEncoder, error) {
-	if form.Get("raw") != "" {
-		return new(ops.RecordEncoder), nil
-	}
-	key, value := ops.SchemaChoice{Message: form.Get("key-message")}, ops.SchemaChoice{Message: form.Get("message")}
-	topic := r.path("topic")
-	if r.guardsSubjects() { // its errors would tell a stranger the fields of the schema
-		if _, err := r.client.PartitionCount(r, topic); err != nil {
-			return nil, err
-		}
-	}
-	e, err := r.registryOf(r.session).RecordEncoder(r, topic, key, value)
-	if err != nil || e.Key == nil && e.Value == nil {
-		return e, err
-	}
+// compose makes a new record like those of its topic: it converts its JSON by their schemas, unless the form says
+// otherwise, and finds the partition and the bytes of its key. partition is -1 if none is chosen yet.
+func (r *request) compose(rec *kgo.Record, form url.Values, partition int32) (out records.Composed, _ error) {
 	meter := r.session.newMeter()
 	defer meter.Close()
-	if err := cover(r, meter, (len(rec.Key)+len(rec.Value))*schemas.DocumentCost, 1); err != nil {
-		return nil, err
+	request := records.ComposeRequest{Read: records.Read{Topic: r.path("topic")}, Partition: partition}
+	if r.session.readWithin(meter, &request.Read); form.Get("raw") == "" {
+		request.Registry = r.registryOf(r.session)
+		request.Key.Message, request.Value.Message = form.Get("key-message"), form.Get("message")
 	}
-	if misfit := e.Encode(r, rec); misfit != nil {
-		return nil, &ops.Error{Kind: ops.Usage, Text: misfit.Error()}
+	c, err := records.NewComposer(r, r, r.client, request) // only for those who may describe the topic, and so its schemas
+	if err != nil {
+		return out, err
 	}
-	return e, nil
+	if c.Usual(schemas.KeyPart) != nil || c.Usual(schemas.ValuePart) != nil || schemas.MayNameType(rec.Value) {
+		if err := cover(r, meter, (len(rec.Key)+len(rec.Value))*schemas.DocumentCost, 1); err != nil {
+			return out, err
+		}
+	}
+	out, err = c.Compose(r, records.Draft{Record: rec})
+	if _, isMisfit := errors.AsType[*records.Misfit](err); !isMisfit {
+		return out, err
+	}
+	refusal := &ops.Error{Kind: ops.Usage, Text: err.Error()}
+	if ambiguity, ok := errors.AsType[*schemas.Ambiguity](err); ok {
+		refusal.Next = ambiguity.Advice(schemas.Dialect.AsMember)
+	}
+	return out, refusal
 }
 
 // enterRecord stores the form of a new record for its preview. An address is too short for a record, and browsers and
@@ -83,7 +86,7 @@ func enterRecord(r *request, form url.Values) (string, string, error) {
 	if len(text) > draftMax {
 		return "", "", errors.New("this record is too large for a page. Write it with klamm produce")
 	}
-	if _, err := r.encode(rec, form); err != nil {
+	if _, err := r.compose(rec, form, -1); err != nil {
 		return "", "", err
 	}
 	return "", r.url.EscapedPath() + "?draft=" + r.session.drafts.add(text), nil
@@ -112,14 +115,15 @@ func previewRecord(r *request) (any, error) {
 		return nil, err
 	}
 	typed := *rec
-	encoder, err := r.encode(rec, form)
+	composed, err := r.compose(rec, form, -1)
 	if err != nil {
 		return nil, err
 	}
 	key, where := "none", ""
 	if rec.Key != nil {
 		key = cut(string(typed.Key), valueShown)
-		where = fmt.Sprint(kgo.StickyKeyPartitioner(nil).ForTopic(name).Partition(rec, count), ", chosen by the key")
+		form.Set("partition", fmt.Sprint(rec.Partition))
+		where = form.Get("partition") + ", chosen by the key"
 	} else {
 		form.Set("partition", strconv.Itoa(rand.IntN(count)))
 		where = form.Get("partition") + ", chosen at random"
@@ -128,11 +132,11 @@ func previewRecord(r *request) (any, error) {
 		Facts:   []fact{{"Partition", where}, {"Key", key}, {"Value", cut(string(typed.Value), valueOpened)}, {"Size of the value", klammapi.Bytes(len(rec.Value)).String()}},
 		Command: produceCommand(name, form),
 		Back:    topicAddress(name) + "?draft=" + r.query("draft"), Button: "Produce", Action: "/topics/" + url.PathEscape(name) + "/produce", Fields: form}
-	if encoder.Key != nil && rec.Key != nil {
-		p.Facts = append(p.Facts, fact{"Key schema", encoder.Key.String()})
+	if composed.KeyEncoder != nil {
+		p.Facts = append(p.Facts, fact{"Key schema", composed.KeyEncoder.String()})
 	}
-	if encoder.Value != nil {
-		p.Facts = append(p.Facts, fact{"Value schema", encoder.Value.String()})
+	if composed.ValueEncoder != nil {
+		p.Facts = append(p.Facts, fact{"Value schema", composed.ValueEncoder.String()})
 	}
 	if form.Get("raw") != "" {
 		p.Warnings = append(p.Warnings, "The record is written without a schema. Consumers that expect one will fail on it.")
@@ -167,15 +171,15 @@ func produce(r *request, form url.Values) (string, string, error) {
 	if err != nil {
 		return "", "", err
 	}
-	if _, err := r.encode(rec, form); err != nil {
-		return "", "", err
-	}
 	if rec.Partition = -1; form.Has("partition") {
 		n, err := strconv.ParseUint(form.Get("partition"), 10, 31)
 		if err != nil {
 			return "", "", fmt.Errorf("%q is not the number of a partition", cut(form.Get("partition"), valueShown))
 		}
 		rec.Partition = int32(n)
+	}
+	if _, err := r.compose(rec, form, rec.Partition); err != nil {
+		return "", "", err
 	}
 	who, err := ownbroker.Of(r.client).Principal(r)
 	if err != nil {

@@ -106,7 +106,7 @@ type sessions struct {
 }
 
 func (s *sessions) init(o Options) {
-	s.o, s.done, s.compiled = o, make(chan struct{}), schemas.NewCache()
+	s.o, s.done, s.compiled = o, make(chan struct{}), schemas.NewBrokerCache()
 	s.mu.byKey = map[string]*session{}
 	if o.Memory != nil {
 		s.memory = o.Memory.Sessions()

@@ -4,6 +4,7 @@ package filter
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -129,6 +130,16 @@ func (f *Matcher) Doubts() (doubts []string) {
 		doubts = append(doubts, f.expression.doubts(f.found)...)
 	}
 	return doubts
+}
+
+// UsesFields reports whether the search is an expression with fields or headers.
+func (f *Matcher) UsesFields() bool {
+	return f.expression != nil && len(f.expression.fields.sought) > 0
+}
+
+// LacksField reports whether the search uses a field or a header that none of the records so far has.
+func (f *Matcher) LacksField() bool {
+	return f.UsesFields() && slices.ContainsFunc(f.expression.fields.sought, func(u *use) bool { return !u.field.seen })
 }
 
 // Learned returns a short text that says whether the key and each field were seen. A search that runs in steps passes

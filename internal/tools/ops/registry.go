@@ -24,8 +24,8 @@ func (c *Client) Registry(compiled *schemas.Cache) *Registry {
 }
 
 // RegistryAt returns the registry at a URL, which may have a user and a password. It returns nil for "".
-func RegistryAt(address string, transport http.RoundTripper) (*Registry, error) {
-	r, err := schemas.NewRegistry(address, transport)
+func RegistryAt(address string, transport http.RoundTripper, compiled *schemas.Cache) (*Registry, error) {
+	r, err := schemas.NewRegistry(address, transport, compiled)
 	if r == nil {
 		return nil, err
 	}
@@ -34,6 +34,12 @@ func RegistryAt(address string, transport http.RoundTripper) (*Registry, error) 
 
 // IsRegistryOff reports whether an error means that the cluster has no schema registry of its own.
 func IsRegistryOff(err error) bool { return errors.Is(err, schemas.ErrOff) }
+
+// IsAbsent reports whether an error of the registry means that a subject has no such version.
+func IsAbsent(err error) bool {
+	code := RegistryCode(err)
+	return IsRegistryOff(err) || code == sr.ErrSubjectNotFound.Code || code == sr.ErrVersionNotFound.Code
+}
 
 // IsOn reports whether the registry is there, even if it cannot serve now.
 func (r *Registry) IsOn(ctx context.Context) (bool, error) {

@@ -125,19 +125,19 @@ func (r *Registry) appendVersions(ctx context.Context, all []SchemaVersion, pref
 func (r *Registry) Versions(ctx context.Context, subject string) ([]int, error) {
 	versions, err := r.API().SubjectVersions(ctx, subject)
 	slices.Sort(versions)
-	return versions, r.notRead(ctx, subject, Latest, err)
+	return versions, r.NotRead(ctx, subject, Latest, err)
 }
 
 // Version returns one version of a subject, or the Latest.
 func (r *Registry) Version(ctx context.Context, subject string, version int) (SchemaVersion, error) {
 	found, err := r.API().SchemaByVersion(ctx, subject, version)
-	return versionOf(found), r.notRead(ctx, subject, version, err)
+	return versionOf(found), r.NotRead(ctx, subject, version, err)
 }
 
 // LatestOf returns the latest version of a subject. It returns nil if there is none, also while the registry is off.
 func (r *Registry) LatestOf(ctx context.Context, subject string) (*SchemaVersion, error) {
 	found, err := r.API().SchemaByVersion(ctx, subject, Latest)
-	if isAbsent(err) {
+	if IsAbsent(err) {
 		return nil, nil
 	}
 	if err != nil {
@@ -146,8 +146,8 @@ func (r *Registry) LatestOf(ctx context.Context, subject string) (*SchemaVersion
 	return new(versionOf(found)), nil
 }
 
-// notRead is Failed for a read of a subject. It names what exists instead.
-func (r *Registry) notRead(ctx context.Context, subject string, version int, err error) error {
+// NotRead is Failed for a read of a subject. It names what exists instead.
+func (r *Registry) NotRead(ctx context.Context, subject string, version int, err error) error {
 	switch RegistryCode(err) {
 	case sr.ErrSubjectNotFound.Code:
 		names, _ := r.SubjectNames(ctx) // only for a suggestion

@@ -37,7 +37,10 @@ type CopyRequest struct {
 	To             string
 	Partitioner    Partitioner // "" lets the copy choose
 	KeepTimestamps bool
-	Codec          record.Codec
+	// Registry tells the schemas of the records, which must be like those of the target unless AllowsMixing is set.
+	Registry     *ops.Registry
+	AllowsMixing bool
+	Codec        record.Codec
 
 	Timeout time.Duration // for each request
 	Now     func() time.Time
@@ -57,9 +60,8 @@ type Copy struct {
 	rest    copyRest
 	reading *Export // the present pass over rest
 	tally   copyTally
-	fitting Partitioner // the one that fits the keys of the target; "" if none does
-	hasKeys bool        // the target has records with keys
-	deleted int64       // offsets of Resume that the source no longer has
+	check   copyCheck
+	deleted int64 // offsets of Resume that the source no longer has
 
 	chunk     []outgoing // records of one partition that wait to be written
 	chunkSize int
@@ -78,6 +80,12 @@ func NewCopy(ctx context.Context, c *ops.Client, r CopyRequest) (_ *Copy, err er
 		return nil, asRefused("read", r.Read.Topic, err)
 	}
 	cp.source.job = "copy"
+	if r.Read.Partition >= 0 {
+		cp.source.Held = slices.DeleteFunc(cp.source.Held, func(p int32) bool { return p != r.Read.Partition })
+	}
+	if err := cp.source.AwaitTransactions(ctx, min(r.Timeout, TransactionWait)); err != nil {
+		return nil, err
+	}
 	if cp.target, err = NewImport(ctx, c, r.To, r.Codec, r.Timeout); err != nil {
 		return nil, asRefused("write to", r.To, err)
 	}
@@ -92,7 +100,7 @@ func NewCopy(ctx context.Context, c *ops.Client, r CopyRequest) (_ *Copy, err er
 	if err != nil {
 		return nil, err
 	}
-	if err := cp.choosePartitioner(ctx, c); err != nil {
+	if err := cp.examineTarget(ctx, c); err != nil {
 		return nil, err
 	}
 	if m := cp.rest.mark; m != nil && (m.partitioner != cp.Partitioner || m.targets != cp.target.Partitions()) {
@@ -211,20 +219,24 @@ func (cp *Copy) Progress() (passed, all int64) { return cp.reading.Progress() }
 func (cp *Copy) Copied() (confirmed, inDoubt int) { return cp.target.Written, cp.target.InDoubt }
 
 // selects counts a record, and returns its partition in the target, or -1 if it is not to be copied.
-func (cp *Copy) selects(r *recordfile.Record, rec *kgo.Record) (target int32, err error) {
+func (cp *Copy) selects(ctx context.Context, r *recordfile.Record, rec *kgo.Record) (target int32, err error) {
 	target = cp.Partitioner.place(r, cp.target.Partitions())
 	if cp.rest.excludes(rec, target) {
 		return -1, nil
 	}
 	cp.Checked++
+	stored := *rec // the filter decodes it
 	switch selected, err := cp.Selects(rec); {
 	case err != nil:
 		return -1, cp.atRecord(r.Partition, r.Offset, err)
 	case !selected:
 		return -1, nil
 	}
+	if err := cp.checkFit(ctx, &stored, target); err != nil {
+		return -1, cp.atRecord(r.Partition, r.Offset, err)
+	}
 	cp.Selected++
-	cp.count(r, target)
+	cp.count(r)
 	return target, nil
 }
 
@@ -232,7 +244,7 @@ func (cp *Copy) selects(r *recordfile.Record, rec *kgo.Record) (target int32, er
 func (cp *Copy) Count(ctx context.Context, progress func()) error {
 	cp.restartCounts()
 	err := cp.read(ctx, func(r *recordfile.Record, rec *kgo.Record) error {
-		if _, err := cp.selects(r, rec); err != nil {
+		if _, err := cp.selects(ctx, r, rec); err != nil {
 			return err
 		}
 		return cp.passed(progress)
@@ -276,7 +288,7 @@ func (cp *Copy) Run(ctx context.Context, progress func()) error {
 		if len(cp.chunk) == 0 {
 			cp.rest.advance(partition, r.Offset)
 		}
-		target, err := cp.selects(r, rec)
+		target, err := cp.selects(ctx, r, rec)
 		if err != nil {
 			return cp.stopAt(ctx, r, err, progress)
 		}

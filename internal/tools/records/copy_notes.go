@@ -1,79 +1,21 @@
 package records
 
 import (
-	"context"
 	"fmt"
 	"slices"
-	"strings"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
 )
 
-// The sample of a target's keys: the last offsets of some partitions.
-const (
-	sampledPartitions = 8
-	sampledOffsets    = 20
-)
-
-// choosePartitioner keeps the partitions if both topics have as many, which is right for any producer. Otherwise a key
-// belongs where the producers of the target put it. Only they know their partitioner, but their records show it.
-func (cp *Copy) choosePartitioner(ctx context.Context, c *ops.Client) error {
-	targets := cp.target.Partitions()
-	for p := targets; p < len(cp.rest.from) && cp.Partitioner == SamePartition; p++ {
-		if cp.rest.from[p] < cp.rest.until[p] {
-			return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("--partitioner same needs a partition %d in %s, which has %s", p, cp.To,
-				klammapi.Plural(targets, "partition")), Next: "Leave it out, so that the keys choose the partitions."}
-		}
-	}
-	if targets > 1 && slices.Contains(cp.target.leaders.topic.AuthorizedOperations, kadm.OpRead) {
-		cp.fitting, cp.hasKeys = fittingPartitioner(sampleKeys(ctx, c, cp.To), targets)
-	}
-	switch {
-	case cp.Partitioner != "":
-	case targets == cp.source.Partitions():
-		cp.Partitioner = SamePartition
-	case cp.fitting != "":
-		cp.Partitioner = cp.fitting
-	default:
-		cp.Partitioner = Murmur2
-	}
-	return nil
-}
-
-// sampleKeys returns the keys and partitions of some recent records. It returns fewer if the brokers do not answer.
-func sampleKeys(ctx context.Context, c *ops.Client, topic string) (sample []recordfile.Record) {
-	all, err := NewExport(ctx, c, topic, optionalTimeout)
-	if err != nil {
-		return nil
-	}
-	from, sampled := slices.Clone(all.until), 0
-	for p := range from {
-		if all.from[p] < all.until[p] && sampled < sampledPartitions {
-			from[p], sampled = max(all.from[p], all.until[p]-sampledOffsets), sampled+1
-		}
-	}
-	_ = all.within(from, all.until).Run(ctx, func(r *recordfile.Record) error {
-		if len(r.Key) > 0 {
-			sample = append(sample, recordfile.Record{Partition: r.Partition, Key: slices.Clone(r.Key)})
-		}
-		return nil
-	})
-	return sample
-}
-
 // copyTally counts the selected records that deserve a warning.
 type copyTally struct {
-	keyed, keyless int
-	tombstones     int
-	expired        int  // older than the retention of the target
-	misplaced      int  // the producers of the target put their keys elsewhere
-	repeats        bool // the mark of Resume does not apply
-	retainedFrom   int64
+	keyed        int
+	tombstones   int
+	expired      int  // older than the retention of the target
+	repeats      bool // the mark of Resume does not apply
+	retainedFrom int64
 }
 
 func (cp *Copy) restartCounts() {
@@ -81,11 +23,9 @@ func (cp *Copy) restartCounts() {
 	cp.tally = copyTally{repeats: cp.tally.repeats, retainedFrom: cp.target.RetainedFrom(cp.Now())}
 }
 
-func (cp *Copy) count(r *recordfile.Record, target int32) {
+func (cp *Copy) count(r *recordfile.Record) {
 	t := &cp.tally
-	if r.Key == nil {
-		t.keyless++
-	} else {
+	if r.Key != nil {
 		t.keyed++
 	}
 	if r.Value == nil {
@@ -93,9 +33,6 @@ func (cp *Copy) count(r *recordfile.Record, target int32) {
 	}
 	if cp.KeepTimestamps && r.Timestamp >= 0 && r.Timestamp < t.retainedFrom {
 		t.expired++
-	}
-	if len(r.Key) > 0 && cp.fitting != "" && cp.fitting != cp.Partitioner && cp.fitting.place(r, cp.target.Partitions()) != target {
-		t.misplaced++
 	}
 }
 
@@ -110,7 +47,7 @@ func (cp *Copy) Plan() (out []string) {
 		out = append(out, "Records keep the number of their partition.")
 	case cp.tally.keyed == 0:
 		out = append(out, "The records have no keys, so those of one partition stay together.")
-	case cp.fitting == cp.Partitioner:
+	case slices.Contains(cp.check.fitting, cp.Partitioner):
 		out = append(out, byKeys, "That fits the keys that it has.")
 	default:
 		out = append(out, byKeys, "If its producers have another partitioner, name that with --partitioner.")
@@ -136,19 +73,8 @@ func (cp *Copy) Warnings() (out []string) {
 	if t.repeats {
 		add("the partitions of %s or the partitioner have changed since the first copy, so some of its last records are copied again.", cp.To)
 	}
-	if strings.Contains(settings["cleanup.policy"], "compact") {
-		if t.keyed > 0 {
-			add("%s is compacted. The copies replace the values that their keys have there, even newer ones, and tombstones delete them.", cp.To)
-		}
-		if t.keyless > 0 {
-			add("%s is compacted, so it refuses %s without a key. The copy stops at the first.", cp.To, klammapi.Plural(t.keyless, "record"))
-		}
-	}
-	if t.misplaced > 0 {
-		add("the keys of %s fit %s, which puts %s into another partition. To follow it, add --partitioner %[2]s.", cp.To, cp.fitting, klammapi.Plural(t.misplaced, "record"))
-	}
-	if cp.hasKeys && cp.fitting == "" && cp.Partitioner != SamePartition && t.keyed > 0 {
-		add("the keys of %s fit no partitioner that klamm knows, so a copy may get another partition than the other records of its key.", cp.To)
+	if cp.check.isCompacted && t.keyed > 0 {
+		add("%s is compacted. The copies replace the values that their keys have there, even newer ones, and tombstones delete them.", cp.To)
 	}
 	if t.expired > 0 {
 		add("the retention of %s may soon delete %s with an older timestamp. Leave out --keep-timestamps, or keep them: %s",

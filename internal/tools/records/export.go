@@ -13,16 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/base/wait"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/recordfile"
 	"klamm/internal/tools/records/batches"
 )
 
-const (
-	exportFetchBytes = 4 << 20
-	transactionPause = 100 * time.Millisecond
-)
+const exportFetchBytes = 4 << 20
 
 var errNoRecords = fmt.Errorf("no records: %w", kerr.RequestTimedOut)
 
@@ -84,22 +80,22 @@ func (e *Export) findBounds(ctx context.Context) (failed int32, err error) {
 }
 
 // AwaitTransactions waits until the transactions that hold partitions have ended, so that the export reaches the ends
-// that the logs had at its start. After the timeout, Held has the partitions that still wait.
-func (e *Export) AwaitTransactions(ctx context.Context) error {
-	topic := e.leaders.topic.Topic
-	waiting, cancel := context.WithTimeout(ctx, e.leaders.timeout)
-	defer cancel()
-	for len(e.Held) > 0 && wait.Sleep(waiting, transactionPause) {
-		stables, _ := e.leaders.c.Conn.Admin.ListCommittedOffsets(waiting, topic) // an error leaves partitions out
-		e.Held = slices.DeleteFunc(e.Held, func(p int32) bool {
-			if stable, ok := stables.Lookup(topic, p); !ok || stable.Err != nil || stable.Offset < e.ends[p] {
-				return false
-			}
-			e.all, e.until[p] = e.all+e.ends[p]-e.until[p], e.ends[p]
-			return true
-		})
+// that the logs had at its start. After some time, Held has the partitions that still wait.
+func (e *Export) AwaitTransactions(ctx context.Context, most time.Duration) error {
+	var held heldBack
+	for _, p := range e.Held {
+		held.add(p, e.until[p], e.ends[p])
 	}
-	return ctx.Err()
+	held.deadline = time.Now().Add(most)
+	stable, err := held.await(ctx, e.leaders.c, e.leaders.topic.Topic)
+	e.Held = slices.DeleteFunc(e.Held, func(p int32) bool {
+		if stable[p] < e.ends[p] {
+			return false
+		}
+		e.all, e.until[p] = e.all+e.ends[p]-e.until[p], e.ends[p]
+		return true
+	})
+	return err
 }
 
 // within returns an export of some offsets of the same topic. It changes from.

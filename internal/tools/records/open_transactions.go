@@ -1,7 +1,6 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -36,15 +35,13 @@ func (h *heldBack) add(partition int32, from, until int64) {
 	h.from[partition], h.until[partition] = from, until
 }
 
-// fetch waits for the transactions and passes on the records that have become stable. It reports the other partitions
-// to r.Held.
-func (h *heldBack) fetch(ctx context.Context, c *ops.Client, r Read, topic kadm.TopicDetail,
-	yield func(*kgo.Record) bool) error {
-	stable := maps.Clone(h.from)
+// await returns how far the offsets have become stable, once all of them have or the deadline has passed.
+func (h *heldBack) await(ctx context.Context, c *ops.Client, topic string) (stable map[int32]int64, _ error) {
+	stable = maps.Clone(h.from)
 	for n := 1; !maps.Equal(stable, h.until); n++ {
-		listed, _ := c.Conn.Admin.ListCommittedOffsets(ctx, r.Topic) // after an error, partitions are absent
+		listed, _ := c.Conn.Admin.ListCommittedOffsets(ctx, topic) // after an error, partitions are absent
 		for p, end := range h.until {
-			if o, ok := listed.Lookup(r.Topic, p); ok && o.Err == nil {
+			if o, ok := listed.Lookup(topic, p); ok && o.Err == nil {
 				stable[p] = max(stable[p], min(o.Offset, end))
 			}
 		}
@@ -52,8 +49,19 @@ func (h *heldBack) fetch(ctx context.Context, c *ops.Client, r Read, topic kadm.
 			break
 		}
 		if !wait.Sleep(ctx, min(ops.RetryPause(n), 200*time.Millisecond)) {
-			return c.Conn.Failed("read "+r.Topic, ctx.Err())
+			return nil, ctx.Err()
 		}
+	}
+	return stable, nil
+}
+
+// fetch waits for the transactions and passes on the records that have become stable. It reports the other partitions
+// to r.Held.
+func (h *heldBack) fetch(ctx context.Context, c *ops.Client, r Read, topic kadm.TopicDetail,
+	yield func(*kgo.Record) bool) error {
+	stable, err := h.await(ctx, c, r.Topic)
+	if err != nil {
+		return c.Conn.Failed("read "+r.Topic, err)
 	}
 	for _, p := range slices.Sorted(maps.Keys(stable)) {
 		if stable[p] < h.until[p] {
@@ -65,5 +73,5 @@ func (h *heldBack) fetch(ctx context.Context, c *ops.Client, r Read, topic kadm.
 	if len(stable) == 0 {
 		return nil
 	}
-	return cmp.Or[Fetcher](r.Fetcher, consumer{c}).Fetch(ctx, r.span(topic, h.from, stable), yield)
+	return r.fetcher(c).Fetch(ctx, r.span(topic, h.from, stable), yield)
 }

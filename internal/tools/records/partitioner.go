@@ -42,31 +42,21 @@ var (
 
 // place returns the partition for a record. Records without a key stay together, so that they keep their order.
 func (p Partitioner) place(r *recordfile.Record, partitions int) int32 {
-	switch {
-	case p == SamePartition || r.Key == nil || partitions == 1:
+	if p == SamePartition || r.Key == nil {
 		return r.Partition % int32(partitions)
-	case p == CRC32:
-		return int32(crc32.ChecksumIEEE(r.Key) % uint32(partitions))
-	case p == FNV1a:
-		return int32(byFNV1a(r.Key, partitions))
 	}
-	return int32(byMurmur2.Partition(&kgo.Record{Key: r.Key}, partitions))
+	return p.partitionOf(r.Key, partitions)
 }
 
-// fittingPartitioner returns the partitioner that explains the most records of a sample, or "" if none explains three
-// quarters. Some records may be from other producers, or from before the topic has grown.
-func fittingPartitioner(sample []recordfile.Record, partitions int) (best Partitioner, hasKeys bool) {
-	most := 0
-	for _, p := range keyPartitioners {
-		fits := 0
-		for i := range sample {
-			if p.place(&sample[i], partitions) == sample[i].Partition {
-				fits++
-			}
-		}
-		if fits > most && 4*fits >= 3*len(sample) {
-			best, most = p, fits
-		}
+// partitionOf returns the partition for a key.
+func (p Partitioner) partitionOf(key []byte, partitions int) int32 {
+	switch {
+	case partitions == 1:
+		return 0
+	case p == CRC32:
+		return int32(crc32.ChecksumIEEE(key) % uint32(partitions))
+	case p == FNV1a:
+		return int32(byFNV1a(key, partitions))
 	}
-	return best, len(sample) > 0
+	return int32(byMurmur2.Partition(&kgo.Record{Key: key}, partitions))
 }

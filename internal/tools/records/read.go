@@ -69,6 +69,8 @@ type Span struct {
 	Idle          func() // as in Read
 }
 
+func (r Read) fetcher(c *ops.Client) Fetcher { return cmp.Or[Fetcher](r.Fetcher, consumer{c}) }
+
 func (r Read) span(topic kadm.TopicDetail, from, until map[int32]int64) Span {
 	return Span{Topic: topic, From: from, Until: until, Since: r.Since, Committed: r.Committed, Idle: r.Idle}
 }
@@ -99,7 +101,7 @@ func Consume(ctx context.Context, c *ops.Client, r Read, yield func(*kgo.Record)
 		return err
 	}
 	r.Since = cmp.Or(r.Since, began) // for StartByTime
-	fetcher := cmp.Or[Fetcher](r.Fetcher, consumer{c})
+	fetcher := r.fetcher(c)
 	present := maps.Clone(until)
 	maps.DeleteFunc(present, func(p int32, end int64) bool { return from[p] >= end }) // only of interest with Follow
 	fetchPresent := func(yield func(*kgo.Record) bool) (err error) {

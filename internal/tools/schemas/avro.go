@@ -1,10 +1,13 @@
 package schemas
 
 import (
+	"cmp"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/avro"
@@ -12,120 +15,204 @@ import (
 	parser "klamm/internal/schema"
 )
 
-// parse parses the last source. The others are its references.
-func parse(t parser.Type, sources []source) (parser.Schema, error) {
-	var references []parser.Source
-	for _, s := range sources[:len(sources)-1] {
-		references = append(references, parser.Source{Name: s.name, Text: s.text})
-	}
-	return parser.Parse(t, sources[len(sources)-1].text, references, parser.Stored)
+// maxAvroNesting limits the depth of values. Each union counts as a level.
+const maxAvroNesting = 1000
+
+// avroKind is a type of Avro's specification.
+type avroKind uint8
+
+const (
+	avroUndefined avroKind = iota
+	avroNull
+	avroBoolean
+	avroInt
+	avroLong
+	avroFloat
+	avroDouble
+	avroString
+	avroBytes
+	avroFixed
+	avroEnum
+	avroArray
+	avroMap
+	avroUnion
+	avroRecord
+)
+
+var avroKinds = map[string]avroKind{
+	"null": avroNull, "boolean": avroBoolean, "int": avroInt, "long": avroLong, "float": avroFloat, "double": avroDouble,
+	"string": avroString, "bytes": avroBytes, "fixed": avroFixed, "enum": avroEnum, "array": avroArray, "map": avroMap,
+	"union": avroUnion, "record": avroRecord, "error": avroRecord,
 }
 
-// compileAvro compiles the last source. The others are its references.
-func compileAvro(sources []source) (*schema, error) {
-	parsed, err := parse(parser.Avro, sources)
+// avroType is a type whose names are resolved. It is immutable once its schema is compiled.
+type avroType struct {
+	kind   avroKind
+	name   string // the full name, or that of the kind
+	quoted string // the JSON of name
+
+	logical                string
+	time                   *timeType // if logical counts time
+	precision, scale, size int
+
+	names    []string       // of the fields or the symbols
+	quotes   []string       // their JSON
+	index    map[string]int // their places
+	fields   []avroField
+	element  *avroType // of an array or a map
+	branches []*avroType
+}
+
+type avroField struct {
+	*avroType
+	fallback value // the default, or nil
+}
+
+// isNamed reports whether a union can have several types of this kind.
+func (t *avroType) isNamed() bool {
+	return t.kind == avroRecord || t.kind == avroEnum || t.kind == avroFixed
+}
+
+// avroCodec converts the records of one Avro schema.
+type avroCodec struct{ root *avroType }
+
+func compileAvro(s parser.Schema) (codec, error) {
+	all, err := parser.CompiledAvro(s)
 	if err != nil {
 		return nil, err
 	}
-	all, err := parser.CompiledAvro(parsed)
-	if err != nil {
-		return nil, err
-	}
-	var root *avro.SchemaNode
-	g, types := avroGrowth{named: map[string]avroCost{}}, avroTypes{}
+	c, root := avroCompiler{}, (*avroType)(nil)
 	for _, compiled := range all {
-		root = compiled.Root()
-		g.repeated(root, 1)
-		types.add(root)
+		root = c.compile(compiled.Root(), "")
 	}
-	return &schema{format: "Avro", growth: g.most, toJSON: func(data []byte, limit int) ([]byte, error) {
-		if root.Type == "bytes" { // Confluent's serializers write no length
-			data = append(binary.AppendVarint(nil, int64(len(data))), data...)
-		}
-		r := avroReader{newJSONWriter(limit), types, data}
-		r.value(root, "", 0)
-		if r.ok() && len(r.rest) > 0 {
-			return nil, fmt.Errorf("%d bytes are left over", len(r.rest))
-		}
-		return r.result()
-	}}, nil
+	return avroCodec{root}, nil
 }
 
-// avroCost has the memory for a decoded value, and the least bytes that encode it. Both exclude the contents of
-// arrays, maps and unions.
-type avroCost struct{ memory, bytes int }
-
-// avroGrowth determines schema.growth. Avro encodes null, records and names without any bytes, so a small record can
-// become very large.
-type avroGrowth struct {
-	named  map[string]avroCost // the worst case of all types with a name, in any namespace
-	inside []string            // the records around the present type, up to an array, a map or a union
-	most   int
+func (c avroCodec) typeName() string {
+	if c.root.kind == avroRecord {
+		return c.root.name
+	}
+	return ""
 }
 
-// repeated notes a type of which the data decides how often it occurs. Each occurrence has a prefix of some bytes.
-func (g *avroGrowth) repeated(n *avro.SchemaNode, prefix int) {
-	defer func(inside []string) { g.inside = inside }(g.inside)
-	g.inside = nil
-	if c := g.cost(n); c.bytes+prefix == 0 || c.memory >= maxDecoded {
-		g.most = maxDecoded
+func (c avroCodec) decode(w *jsonWriter, data []byte, withType bool) (string, error) {
+	if c.root.kind == avroBytes { // Confluent's serializers write no length
+		data = append(binary.AppendVarint(nil, int64(len(data))), data...)
+	}
+	r := avroReader{w, data}
+	if withType && c.root.kind == avroRecord {
+		r.record(c.root, c.root.quoted, 0)
 	} else {
-		g.most = max(g.most, c.memory/(c.bytes+prefix)+1)
+		r.value(c.root, 0)
 	}
+	if r.ok() && len(r.rest) > 0 {
+		r.fail(fmt.Errorf("%d bytes are left over", len(r.rest)))
+	}
+	return c.typeName(), w.err
 }
 
-func (g *avroGrowth) cost(n *avro.SchemaNode) avroCost {
-	c := avroCost{valueCost + max(n.Scale, 0), 1}
-	switch n.Type {
-	case "null":
-		c.bytes = 0
-	case "array":
-		g.repeated(n.Items, 0)
-	case "map":
-		g.repeated(n.Values, 1)
-	case "union":
+func (c avroCodec) encode(out, document []byte, o encoding) ([]byte, []int, error) {
+	v, err := o.parse(document)
+	if err != nil {
+		return nil, nil, err
+	}
+	w := newAvroWriter(out, o)
+	err = w.value(c.root, v, 0)
+	if w.steps < 0 {
+		return nil, nil, errTooMuchWork
+	}
+	if err == nil && c.root.kind == avroBytes {
+		_, n := binary.Varint(w.out)
+		w.out = w.out[n:]
+	}
+	return w.out, nil, err
+}
+
+// avroCompiler has the named types so far, by their full names.
+type avroCompiler map[string]*avroType
+
+// compile converts a node of the library. namespace is that of the record around it.
+func (c avroCompiler) compile(n *avro.SchemaNode, namespace string) *avroType {
+	t := &avroType{kind: avroKinds[n.Type], name: n.Type, precision: n.Precision, scale: n.Scale, size: n.Size}
+	if n.LogicalType != "" && n.OkLogicalType() { // readers must ignore an invalid one
+		t.logical, t.time = n.LogicalType, avroTimes[n.LogicalType]
+	}
+	if t.isNamed() {
+		if namespace = n.Namespace; strings.Contains(n.Name, ".") {
+			namespace = n.Name[:strings.LastIndexByte(n.Name, '.')]
+		}
+		t.name = strings.TrimPrefix(namespace+"."+shortName(n.Name), ".")
+		c[t.name] = t
+	}
+	t.quoted = quoted(t.name)
+	switch t.kind {
+	case avroUndefined:
+		return cmp.Or(c[namespace+"."+n.Type], c[strings.TrimPrefix(n.Type, ".")], t)
+	case avroArray:
+		t.element = c.compile(n.Items, namespace)
+	case avroMap:
+		t.element = c.compile(n.Values, namespace)
+	case avroUnion:
 		for i := range n.Branches {
-			g.repeated(&n.Branches[i], 1)
+			t.branches = append(t.branches, c.compile(&n.Branches[i], namespace))
 		}
-	case "fixed":
-		c.bytes = min(n.Size, 1)
-		g.define(n.Name, c)
-	case "enum":
+	case avroEnum:
 		for _, symbol := range n.Symbols {
-			c.memory = max(c.memory, valueCost+jsonLength(symbol))
+			t.addName(symbol)
 		}
-		g.define(n.Name, c)
-	case "record", "error":
-		c.bytes, g.inside = 0, append(g.inside, shortName(n.Name))
+	case avroRecord:
 		for i := range n.Fields {
-			field := g.cost(&n.Fields[i].Type)
-			c = avroCost{min(c.memory+jsonLength(n.Fields[i].Name)+field.memory, maxDecoded), min(c.bytes+field.bytes, maxDecoded)}
-		}
-		g.inside = g.inside[:len(g.inside)-1]
-		g.define(n.Name, c)
-		g.most = max(g.most, c.memory/max(c.bytes, 1)) // the record may contain itself
-	default:
-		if slices.Contains(g.inside, shortName(n.Type)) { // such a record has no end
-			return avroCost{memory: maxDecoded}
-		}
-		if known, ok := g.named[shortName(n.Type)]; ok {
-			return known
+			f := avroField{avroType: c.compile(&n.Fields[i].Type, namespace)}
+			if n.Fields[i].HasDefault {
+				f.fallback = appendDefault(nil, "", n.Fields[i].Default)
+			}
+			t.fields = append(t.fields, f)
+			t.addName(n.Fields[i].Name)
 		}
 	}
-	return c
+	return t
 }
 
-func (g *avroGrowth) define(name string, c avroCost) {
-	if other, ok := g.named[shortName(name)]; ok {
-		c = avroCost{max(c.memory, other.memory), min(c.bytes, other.bytes)}
+func (t *avroType) addName(name string) {
+	if t.index == nil {
+		t.index = map[string]int{}
 	}
-	g.named[shortName(name)] = c
+	t.index[name], t.names, t.quotes = len(t.names), append(t.names, name), append(t.quotes, quoted(name))
 }
 
-func shortName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
-
-// jsonLength returns the length of a name in JSON, which escapes some letters with six bytes.
-func jsonLength(name string) int {
-	text, _ := json.Marshal(name) // it takes every string
-	return len(text)
+// appendDefault appends the nodes for a default of the library.
+func appendDefault(nodes value, name string, v any) value {
+	at, n := len(nodes), node{name: []byte(name), kind: null}
+	nodes = append(nodes, n)
+	if single, ok := v.(float32); ok {
+		v = float64(single)
+	}
+	switch v := v.(type) {
+	case bool:
+		n.kind, n.text = boolean, strconv.AppendBool(nil, v)
+	case int32, int64:
+		n.kind, n.text = number, fmt.Append(nil, v)
+	case float64:
+		n.kind, n.text = number, strconv.AppendFloat(nil, v, 'g', -1, 64)
+		if math.IsNaN(v) || math.IsInf(v, 0) {
+			n.kind, n.text = str, []byte(strings.NewReplacer("+Inf", "Infinity", "Inf", "Infinity").Replace(string(n.text)))
+		}
+	case string:
+		n.kind, n.text = str, []byte(v)
+	case []byte:
+		n.kind, n.text = rawBytes, v
+	case []any:
+		n.kind, n.count = array, int32(len(v))
+		for _, item := range v {
+			nodes = appendDefault(nodes, "", item)
+		}
+	case map[string]any:
+		n.kind, n.count = object, int32(len(v))
+		for _, name := range slices.Sorted(maps.Keys(v)) {
+			nodes = appendDefault(nodes, name, v[name])
+		}
+	}
+	n.nodes = int32(len(nodes) - at)
+	nodes[at] = n
+	return nodes
 }

@@ -1,49 +1,29 @@
 package schemas
 
 import (
-	"cmp"
+	"bytes"
 	"encoding/binary"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"math"
 	"math/big"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-
-	"github.com/twmb/avro"
 )
-
-var errTooMuchWork = errors.New("its unions have too many branches to try, or its defaults are too large")
 
 // avroWriter converts a document to Avro's binary encoding. It is the inverse of avroReader.
 type avroWriter struct {
-	types avroTypes
-	out   []byte
+	encoding
+	out []byte
 	// steps is the work that is left. The branches of nested unions, and defaults of defaults, multiply each other.
 	steps int
 	// inDefault is set within a default, whose unions have the first branch that fits.
 	inDefault bool
 }
 
-func encodeAvro(root *avro.SchemaNode, types avroTypes, document any, size int) ([]byte, error) {
-	w := avroWriter{types: types, steps: 1<<20 + 16*size}
-	err := w.value(root, "", document, 0)
-	if w.steps < 0 {
-		return nil, errTooMuchWork
-	}
-	if err != nil {
-		return nil, err
-	}
-	if root.Type == "bytes" { // Confluent's serializers write no length
-		_, n := binary.Varint(w.out)
-		return w.out[n:], nil
-	}
-	return w.out, nil
+func newAvroWriter(out []byte, o encoding) *avroWriter {
+	return &avroWriter{encoding: o, out: out, steps: 1<<20 + 16*o.size}
 }
 
 func (w *avroWriter) long(v int64) { w.out = binary.AppendVarint(w.out, v) }
@@ -54,336 +34,208 @@ func (w *avroWriter) sized(b []byte) {
 	w.steps -= len(b) / 8
 }
 
-// resolve returns the type that a node names, or the node itself.
-func (w *avroWriter) resolve(n *avro.SchemaNode, namespace string) *avro.SchemaNode {
-	switch n.Type {
-	case "null", "boolean", "int", "long", "float", "double", "string", "bytes", "fixed", "enum", "union", "array", "map",
-		"record", "error":
-		return n
-	}
-	return cmp.Or(w.types[avroName{namespace, n.Type}], w.types[avroName{name: n.Type}], n)
-}
-
-// value converts one value. namespace is that of the record around it.
-func (w *avroWriter) value(n *avro.SchemaNode, namespace string, v any, depth int) error {
+// value converts one value.
+func (w *avroWriter) value(t *avroType, v value, depth int) error {
 	if w.steps--; w.steps < 0 {
 		return errTooMuchWork
 	}
 	if depth > maxAvroNesting {
 		return errTooDeep
 	}
-	switch n = w.resolve(n, namespace); n.Type {
-	case "union":
-		return w.union(n, namespace, v, depth)
-	case "array":
-		return w.array(n, namespace, v, depth)
-	case "map":
-		return w.entries(n, namespace, v, depth)
-	case "record", "error":
-		return w.record(n, v, depth)
+	switch t.kind {
+	case avroUnion:
+		return w.union(t, v, depth)
+	case avroArray:
+		return w.array(t, v, depth)
+	case avroMap:
+		return w.entries(t, v, depth)
+	case avroRecord:
+		return w.record(t, v, depth)
 	}
-	return w.scalar(n, v)
+	return w.scalar(t, v)
 }
 
-func (w *avroWriter) scalar(n *avro.SchemaNode, v any) error {
-	switch n.Type {
-	case "null":
-		if v != nil {
+func (w *avroWriter) scalar(t *avroType, v value) error {
+	switch t.kind {
+	case avroNull:
+		if v.kind() != null {
 			return want("null", v)
 		}
-	case "boolean":
-		b, ok := v.(bool)
-		if !ok {
-			return want("true or false", v)
-		}
-		if b {
-			w.out = append(w.out, 1)
-		} else {
-			w.out = append(w.out, 0)
-		}
-	case "int", "long":
-		i, err := avroIntegerOf(n, v)
-		w.long(i)
+		return nil
+	case avroBoolean:
+		b, err := booleanOf(v)
+		w.out = append(w.out, b)
 		return err
-	case "float":
+	case avroInt, avroLong:
+		n, err := w.integer(t, v)
+		w.long(n)
+		return err
+	case avroFloat:
 		f, err := floatOf(v, 32)
-		w.out = binary.LittleEndian.AppendUint32(w.out, math.Float32bits(float32(f)))
+		w.out = binary.LittleEndian.AppendUint32(w.out, uint32(f))
 		return err
-	case "double":
+	case avroDouble:
 		f, err := floatOf(v, 64)
-		w.out = binary.LittleEndian.AppendUint64(w.out, math.Float64bits(f))
+		w.out = binary.LittleEndian.AppendUint64(w.out, f)
 		return err
-	case "string":
+	case avroString:
 		b, err := bytesOf(v, "a string")
-		if err == nil && n.LogicalType == "uuid" && !w.inDefault { // Java's consumers fail on other strings
-			_, err = uuidOf(v)
+		if err == nil && t.logical == "uuid" && w.dialect != Klamm && !isUUID(b) { // Java's consumers fail at other strings
+			if b, err = uuidOf(v); err == nil {
+				b = appendUUID(nil, b)
+			}
 		}
 		w.sized(b)
 		return err
-	case "bytes":
-		b, err := avroBytesOf(n, v)
+	case avroBytes:
+		b, err := w.bytes(t, v)
 		w.sized(b)
 		return err
-	case "fixed":
-		b, err := avroBytesOf(n, v)
-		if err == nil && len(b) != n.Size {
-			return fmt.Errorf("want %d bytes, not %d", n.Size, len(b))
+	case avroFixed:
+		b, err := w.bytes(t, v)
+		if err == nil && len(b) != t.size {
+			return fmt.Errorf("want %d bytes, not %d", t.size, len(b))
 		}
 		w.out, w.steps = append(w.out, b...), w.steps-len(b)/8
 		return err
-	case "enum":
-		symbol, _ := v.(string)
-		i := slices.Index(n.Symbols, symbol)
-		w.steps -= len(n.Symbols) / 64
-		if i < 0 {
-			return want("one of "+strings.Join(n.Symbols[:min(len(n.Symbols), 50)], ", "), v)
+	case avroEnum:
+		i, ok := t.index[string(v.text())]
+		if !ok || v.kind() != str {
+			return want("one of "+strings.Join(t.names[:min(len(t.names), 50)], ", "), v)
 		}
 		w.long(int64(i))
-	default:
-		return fmt.Errorf("the type %s is not defined", n.Type)
+		return nil
 	}
-	return nil
+	return errUndefined(t)
 }
 
-func (w *avroWriter) array(n *avro.SchemaNode, namespace string, v any, depth int) error {
-	items, ok := v.([]any)
-	if !ok {
+func (w *avroWriter) array(t *avroType, v value, depth int) error {
+	if v.kind() != array {
 		return want("an array", v)
 	}
-	if len(items) > 0 {
-		w.long(int64(len(items)))
+	if v.len() > 0 {
+		w.long(int64(v.len()))
 	}
-	for i, item := range items {
-		if err := w.value(n.Items, namespace, item, depth+1); err != nil {
+	i := 0
+	for item := range v.children {
+		if err := w.value(t.element, item, depth+1); err != nil {
 			return atIndex(i, err)
 		}
+		i++
 	}
 	w.long(0)
 	return nil
 }
 
-// entries writes a map in the order of its keys, so that equal documents become equal keys of records.
-func (w *avroWriter) entries(n *avro.SchemaNode, namespace string, v any, depth int) error {
-	object, ok := v.(map[string]any)
-	if !ok {
+func (w *avroWriter) entries(t *avroType, v value, depth int) error {
+	if v.kind() != object {
 		return want("an object", v)
 	}
-	w.steps -= len(object)
-	if len(object) > 0 {
-		w.long(int64(len(object)))
+	entries, err := v.entries(w.isKey)
+	if w.steps -= v.len(); len(entries) > 0 {
+		w.long(int64(len(entries)))
 	}
-	for _, key := range slices.Sorted(maps.Keys(object)) {
-		w.sized([]byte(key))
-		if err := w.value(n.Values, namespace, object[key], depth+1); err != nil {
-			return atField(key, err)
+	for _, entry := range entries {
+		w.sized(entry.name())
+		if err := w.value(t.element, entry, depth+1); err != nil {
+			return atField(string(entry.name()), err)
 		}
 	}
 	w.long(0)
-	return nil
+	return err
 }
 
 var errMissing = errors.New("it is missing, and has no default")
 
-func (w *avroWriter) record(n *avro.SchemaNode, v any, depth int) error {
-	object, ok := v.(map[string]any)
-	if !ok {
+func (w *avroWriter) record(t *avroType, v value, depth int) error {
+	if v.kind() != object {
 		return want("an object", v)
 	}
-	known := 0
-	for i := range n.Fields {
-		if _, ok := object[n.Fields[i].Name]; ok {
-			known++
-		}
+	w.steps -= len(t.fields) + v.len()
+	var few [24]value
+	members := slices.Grow(few[:0], len(t.fields))[:len(t.fields)]
+	if err := t.sortMembers(v, members); err != nil {
+		return err
 	}
-	w.steps -= len(n.Fields)
-	if known < len(object) {
-		w.steps -= len(object)
-		names, has := make([]string, len(n.Fields)), map[string]bool{}
-		for i := range n.Fields {
-			names[i], has[n.Fields[i].Name] = n.Fields[i].Name, true
-		}
-		return unknownField(object, shortName(n.Name), names, func(name string) bool { return has[name] })
-	}
-	for i := range n.Fields {
-		f, err := &n.Fields[i], errMissing
-		if value, ok := object[f.Name]; ok {
-			err = w.value(&f.Type, n.Namespace, value, depth+1)
-		} else if f.HasDefault {
-			was := w.inDefault
-			w.inDefault = true
-			err = w.value(&f.Type, n.Namespace, documentOf(f.Default), depth+1)
-			w.inDefault = was
+	for i, f := range t.fields {
+		err := errMissing
+		if members[i] != nil {
+			err = w.value(f.avroType, members[i], depth+1)
+		} else if f.fallback != nil {
+			wasInDefault, dialect := w.inDefault, w.dialect
+			w.inDefault, w.dialect = true, Klamm
+			err = w.value(f.avroType, f.fallback, depth+1)
+			w.inDefault, w.dialect = wasInDefault, dialect
 		}
 		if err != nil {
-			return atField(f.Name, err)
+			return atField(t.names[i], err)
 		}
 	}
 	return nil
 }
 
-// documentOf converts a default to the types of parseDocument. Only bytes stay as they are.
-func documentOf(v any) any {
-	switch v := v.(type) {
-	case int32, int64:
-		return json.Number(fmt.Sprint(v))
-	case float32:
-		return documentOf(float64(v))
-	case float64:
-		if math.IsNaN(v) || math.IsInf(v, 0) {
-			return strings.NewReplacer("+Inf", "Infinity", "-Inf", "-Infinity").Replace(fmt.Sprint(v))
+// sortMembers puts each member of an object at the place of its field.
+func (t *avroType) sortMembers(v value, members []value) error {
+	next := 0 // most documents have the order of their schema
+	for m := range v.children {
+		i, ok := next, next < len(t.names) && t.names[next] == string(m.name())
+		if !ok {
+			i, ok = t.index[string(m.name())]
 		}
-		return json.Number(strconv.FormatFloat(v, 'g', -1, 64))
-	case []any:
-		items := make([]any, len(v))
-		for i := range v {
-			items[i] = documentOf(v[i])
-		}
-		return items
-	case map[string]any:
-		object := make(map[string]any, len(v))
-		for name := range v {
-			object[name] = documentOf(v[name])
-		}
-		return object
-	}
-	return v
-}
-
-// union writes the branch that fits a value best. It also takes {"type": value}, as in Avro's own JSON.
-func (w *avroWriter) union(n *avro.SchemaNode, namespace string, v any, depth int) error {
-	start, order := len(w.out), make([]int, len(n.Branches))
-	try := func(i int, v any) error {
-		w.out = binary.AppendVarint(w.out[:start], int64(i))
-		return w.value(&n.Branches[i], namespace, v, depth+1)
-	}
-	branch := func(i int) *avro.SchemaNode { return w.resolve(&n.Branches[i], namespace) }
-	for i := range order {
-		order[i] = i
-	}
-	w.steps -= len(order)
-	if !w.inDefault {
-		slices.SortStableFunc(order, func(a, b int) int { return rank(branch(a), v) - rank(branch(b), v) })
-	}
-	var closest error
-	var names []string
-	for _, i := range order {
-		err := try(i, v)
-		if err == nil || w.steps < 0 {
-			return err
-		}
-		if branch(i).Type != "null" {
-			names = append(names, branchName(branch(i)))
-			if closest == nil || depthOf(err) > depthOf(closest) {
-				closest = err
+		switch {
+		case ok && members[i] != nil:
+			return atField(t.names[i], errTwice)
+		case ok:
+			members[i], next = m, i+1
+		case string(m.name()) != typeMember:
+			return atField(string(m.name()), &noField{shortName(t.name), string(m.name()), t.names})
+		default:
+			if err := checkType(m, t.name); err != nil {
+				return err
 			}
 		}
 	}
-	if object, _ := v.(map[string]any); len(object) == 1 {
-		for _, i := range order {
-			for _, name := range []string{branchName(branch(i)), shortName(branchName(branch(i)))} {
-				if inner, ok := object[name]; ok {
-					return atField(name, try(i, inner))
-				}
-			}
-		}
-	}
-	if len(names) == 1 || depthOf(closest) > 0 {
-		return closest
-	}
-	return want(cmp.Or(strings.Join(names, " or "), "null"), v)
+	return nil
 }
 
-func branchName(n *avro.SchemaNode) string {
-	switch n.Type {
-	case "record", "error", "enum", "fixed":
-		return strings.TrimPrefix(n.Namespace+"."+shortName(n.Name), ".")
-	}
-	return n.Type
-}
-
-// rank orders the branches of a union for a value, the lowest first. JSON does not tell a long from a double, or a
-// date from a string. So those come first that would show the value as it is written, and the narrow before the wide.
-func rank(n *avro.SchemaNode, v any) int {
-	const narrow, plain, wide, rounded = 0, 1, 2, 3
-	number, isNumber := v.(json.Number)
-	_, isTime := avroTimes[n.LogicalType]
-	switch {
-	case isTime && isNumber:
-		return rounded
-	case n.Type == "int" || n.Type == "long":
-		if strings.ContainsAny(string(number), ".eE") {
-			return rounded
-		}
-		return narrow
-	case n.Type == "float":
-		single, _ := strconv.ParseFloat(string(number), 32)
-		double, _ := strconv.ParseFloat(string(number), 64)
-		if strconv.FormatFloat(single, 'g', -1, 32) != strconv.FormatFloat(double, 'g', -1, 64) {
-			return rounded
-		}
-		return wide
-	case n.Type == "double", n.Type == "map":
-		return wide
-	case n.Type == "string":
-		if _, isText := v.(string); isText {
-			return plain
-		}
-		return rounded // bytes are the better place for base64
-	case (n.Type == "bytes" || n.Type == "fixed") && n.LogicalType == "":
-		if _, isText := v.(string); isText {
-			return wide
-		}
-		return plain
-	case isNumber:
-		return plain // a decimal
-	}
-	return narrow
-}
-
-// avroIntegerOf is the inverse of avroInteger.
-func avroIntegerOf(n *avro.SchemaNode, v any) (int64, error) {
+// integer is the inverse of avroReader.integerOrTime.
+func (w *avroWriter) integer(t *avroType, v value) (int64, error) {
 	bits := 64
-	if n.Type == "int" {
+	if t.kind == avroInt {
 		bits = 32
 	}
-	kind, isTime := avroTimes[n.LogicalType]
-	if _, isNumber := v.(json.Number); isNumber || !isTime {
-		return integerOf(v, bits)
+	if t.time == nil || v.kind() == number {
+		n, err := integerOf(v, bits)
+		if err == nil && t.time != nil && w.dialect == AnyDialect {
+			err = t.time.checkNumber(n, t.logical)
+		}
+		return n, err
 	}
-	text, _ := v.(string)
-	layout := strings.TrimRight(kind.layout, ".0Z") // Parse takes any fraction after the seconds
-	if strings.HasSuffix(kind.layout, "Z") {
-		layout = time.RFC3339
+	if at, ok := parseTime(v.text(), t.time.form); ok {
+		if n, ok := t.time.units(at); ok && (bits == 64 || n == int64(int32(n))) {
+			return n, nil
+		}
 	}
-	t, err := time.Parse(layout, text)
-	if kind.isOfDay {
-		t = t.AddDate(1970, 0, 0)
-	}
-	nanos := new(big.Int).Mul(big.NewInt(t.Unix()), big.NewInt(int64(time.Second)))
-	nanos.Add(nanos, big.NewInt(int64(t.Nanosecond())))
-	units, rest := nanos.QuoRem(nanos, big.NewInt(int64(kind.unit)), new(big.Int))
-	if err != nil || rest.Sign() != 0 || !units.IsInt64() {
-		example := time.Date(2026, 12, 17, 14, 30, 0, 0, time.UTC).Format(kind.layout)
-		return 0, want(fmt.Sprintf("a %s such as %q", n.LogicalType, example), v)
-	}
-	return units.Int64(), nil
+	example := time.Date(2026, 12, 17, 14, 30, 0, 0, time.UTC).Format(t.time.layout)
+	return 0, want(fmt.Sprintf("a %s such as %q", t.logical, example), v)
 }
 
-// avroBytesOf is the inverse of avroReader.logicalBytes.
-func avroBytesOf(n *avro.SchemaNode, v any) ([]byte, error) {
-	if b, isDefault := v.([]byte); isDefault {
-		return b, nil
+// bytes is the inverse of avroReader.logicalBytes.
+func (w *avroWriter) bytes(t *avroType, v value) ([]byte, error) {
+	if v.kind() == str && w.dialect == AvroJSON {
+		if b, ok := asLatin1(v.text()); ok && (t.logical != "uuid" || len(b) == t.size) {
+			return b, nil
+		} else if !ok {
+			return nil, want("letters up to U+00FF, one for each byte", v)
+		}
 	}
 	switch {
-	case n.LogicalType == "decimal":
-		unscaled, ok := scaled(v, n.Scale)
-		if !ok || len(new(big.Int).Abs(unscaled).String()) > n.Precision || n.Size > maxDecimal {
-			return nil, want(fmt.Sprintf("a number with at most %d digits before the point and %d after it",
-				n.Precision-n.Scale, n.Scale), v)
-		}
-		return twosComplement(unscaled, n.Size), nil
-	case n.LogicalType == "big-decimal":
-		unscaled, scale, ok := numberOf(v)
+	case v.kind() == rawBytes:
+		return v.text(), nil
+	case t.logical == "decimal":
+		return w.decimal(t, v)
+	case t.logical == "big-decimal":
+		unscaled, scale, ok := numberOf(unquotedNumber(v))
 		if !ok {
 			return nil, want("a number", v)
 		}
@@ -391,29 +243,72 @@ func avroBytesOf(n *avro.SchemaNode, v any) ([]byte, error) {
 		inner.sized(twosComplement(unscaled, 0))
 		inner.long(int64(scale))
 		return inner.out, nil
-	case n.LogicalType == "uuid" && n.Size == 16:
+	case t.logical == "uuid" && t.size == 16:
 		return uuidOf(v)
-	case n.LogicalType == "duration" && n.Size == 12:
+	case t.logical == "duration" && t.size == 12:
 		return durationOf(v)
+	case v.kind() == str && w.dialect == AnyDialect && mayBeLatin1(v.text()):
+		return nil, ambiguity(klammOrAvro, "%s can be a text in UTF-8, or have a letter for each byte as in Avro's JSON",
+			described(v))
 	}
 	return bytesOf(v, textOrBase64)
 }
 
-func uuidOf(v any) ([]byte, error) {
-	text, _ := v.(string)
-	b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
-	if err != nil || len(b) != 16 {
+func (w *avroWriter) decimal(t *avroType, v value) ([]byte, error) {
+	fits := func(n *big.Int) bool { return precisionOf(n) <= t.precision }
+	// In Avro's JSON, a digit is a byte like any other. But hardly any bytes look like a number with a point.
+	if text := v.text(); v.kind() == str && w.dialect == AnyDialect && !(isNumber(text) && bytes.ContainsRune(text, '.')) {
+		b, ok := asLatin1(text)
+		switch {
+		case !ok, len(b) == 0, len(b) > maxDecimal, t.kind == avroFixed && len(b) != t.size, !fits(fromTwosComplement(b)):
+		case isNumber(text):
+			return nil, ambiguity(klammOrAvro, "%s can be a number in quotes, or the bytes of a decimal as in Avro's JSON",
+				described(v))
+		default:
+			return nil, ambiguity([]Dialect{AvroJSON}, "%s is no number, unless it has the bytes of one as in Avro's JSON",
+				described(v))
+		}
+	}
+	unscaled, ok := scaled(unquotedNumber(v), t.scale)
+	if !ok || !fits(unscaled) && w.dialect != Klamm || t.size > maxDecimal {
+		return nil, want(fmt.Sprintf("a number with at most %d digits before the point and %d after it",
+			t.precision-t.scale, t.scale), v)
+	}
+	return twosComplement(unscaled, t.size), nil
+}
+
+// isUUID reports whether a text is a UUID with its dashes.
+func isUUID(text []byte) bool {
+	for i, c := range text {
+		isHex := isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'f'
+		if isDash := i == 8 || i == 13 || i == 18 || i == 23; isDash && c != '-' || !isDash && !isHex {
+			return false
+		}
+	}
+	return len(text) == 36
+}
+
+func appendUUID(text, b []byte) []byte {
+	return fmt.Appendf(text, "%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
+func uuidOf(v value) ([]byte, error) {
+	b, err := hex.AppendDecode(nil, bytes.ReplaceAll(v.text(), []byte{'-'}, nil))
+	if err != nil || len(b) != 16 || v.kind() != str {
 		return nil, want("a UUID", v)
 	}
 	return b, nil
 }
 
-func durationOf(v any) (b []byte, _ error) {
-	object, _ := v.(map[string]any)
+func durationOf(v value) (b []byte, _ error) {
 	for _, name := range []string{"months", "days", "milliseconds"} {
-		n, err := unsignedOf(object[name], 32)
-		if err != nil || len(object) != 3 {
+		part := v.member(name)
+		if part == nil || v.len() != 3 {
 			return nil, want("an object with months, days and milliseconds", v)
+		}
+		n, err := unsignedOf(part, 32)
+		if err != nil {
+			return nil, atField(name, err)
 		}
 		b = binary.LittleEndian.AppendUint32(b, uint32(n))
 	}

@@ -2,85 +2,83 @@ package schemas
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
-	"sync"
 
-	"github.com/twmb/franz-go/pkg/sr"
+	parser "klamm/internal/schema"
 )
 
-// digest identifies the text of a schema with those of its references.
-type digest [sha256.Size]byte
+// codec converts the records of one schema in both directions. It is safe for concurrent use.
+type codec interface {
+	// typeName returns the full name of the schema's record or first message, its title, or "".
+	typeName() string
+	// decode writes the JSON of data, and returns the name of its type. withType adds that to the JSON in any case.
+	decode(w *jsonWriter, data []byte, withType bool) (typeName string, _ error)
+	// encode converts a document. It may use the memory of out. It also returns the position of a Protobuf message.
+	encode(out, document []byte, o encoding) (data []byte, position []int, _ error)
+}
+
+// encoding has the options for encoding one document.
+type encoding struct {
+	dialect Dialect
+	message string // of a Protobuf schema; "" for the one that the document names, or else the first
+	isKey   bool   // equal documents must get equal bytes, so maps are sorted
+	size    int    // of the document's text
+	reader  *documentReader
+}
+
+// parse parses a document, and takes over the dialect that it names.
+func (o *encoding) parse(document []byte) (v value, err error) {
+	if v, err = o.reader.parse(document); err == nil {
+		v, o.dialect = withoutDialect(v, o.dialect)
+	}
+	return v, err
+}
 
 // Cache has compiled schemas. It finds them by their text and not by their id, so people with different permissions can
 // share it: only one who has read a schema from the registry gets its compiled form. It is safe for concurrent use.
 type Cache struct {
 	compiling chan struct{} // one compiler runs at a time, which limits their memory
-
-	mu      sync.Mutex
-	schemas map[digest]*schema
-	bytes   int
+	codecs    *parser.Cache
 }
 
-// NewCache returns an empty Cache.
-func NewCache() *Cache {
-	return &Cache{compiling: make(chan struct{}, 1), schemas: map[digest]*schema{}}
-}
+// NewCache returns a Cache for a command. It holds about 16 MiB of texts, in which a shared import counts once.
+func NewCache() *Cache { return newCache(512 << 20) }
+
+// NewBrokerCache returns a Cache that is just large enough for the largest schema.
+func NewBrokerCache() *Cache { return newCache(40 << 20) }
+
+func newCache(bytes int) *Cache { return &Cache{make(chan struct{}, 1), parser.NewCache(bytes)} }
 
 // get returns nil for a schema that the cache does not have.
-func (c *Cache) get(sum digest) *schema {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.schemas[sum]
+func (c *Cache) get(key parser.Key) codec {
+	found, _ := c.codecs.Lookup(key).(codec)
+	return found
 }
 
-// takeTurn waits until no compiler runs.
-func (c *Cache) takeTurn(ctx context.Context) error {
-	select {
-	case c.compiling <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+// compile returns the codec of the last source. The others are its references.
+func (c *Cache) compile(ctx context.Context, format Format, sources []parser.Source) (codec, parser.Key, error) {
+	last := len(sources) - 1
+	in := parser.Input{Type: formats[format].parser, Text: sources[last].Text, References: sources[:last],
+		Strictness: parser.Stored}
+	takeTurn := func() (func(), error) {
+		select {
+		case c.compiling <- struct{}{}:
+			return func() { <-c.compiling }, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
+	derived, key, err := c.codecs.Derive(in, takeTurn, func(s parser.Schema) (_ any, err error) {
+		defer recoverAs(&err)
+		return formats[format].compile(s)
+	})
+	compiled, _ := derived.(codec)
+	return compiled, key, err
 }
 
-func (c *Cache) endTurn() { <-c.compiling }
-
-// compile returns the last source as a schema. The others are its references.
-func (c *Cache) compile(ctx context.Context, t sr.SchemaType, sources []source) (s *schema, sum digest, err error) {
-	hash, size := sha256.New(), 0
-	fmt.Fprint(hash, t)
-	for _, s := range sources {
-		fmt.Fprintf(hash, " %q %d %s", s.name, len(s.text), s.text)
-		size += len(s.text)
+// recoverAs turns a panic into an error, because a mistake in a library must not end a broker.
+func recoverAs(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("%v", p)
 	}
-	sum, size = digest(hash.Sum(nil)), max(size, minSchemaBytes)
-	if err := c.takeTurn(ctx); err != nil {
-		return nil, sum, err
-	}
-	defer c.endTurn()
-	if s = c.get(sum); s != nil {
-		return s, sum, nil
-	}
-	switch t {
-	case sr.TypeJSON:
-		s = &schema{format: jsonFormat, growth: 1, toJSON: func(data []byte, _ int) ([]byte, error) { return data, nil }}
-	case sr.TypeProtobuf:
-		s, err = compileProtobuf(ctx, sources)
-	default:
-		s, err = compileAvro(sources)
-	}
-	if err != nil {
-		return nil, sum, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.bytes += size; c.bytes > maxSchemaBytes {
-		clear(c.schemas)
-		c.bytes = size
-	}
-	c.schemas[sum] = s
-	return s, sum, nil
 }
-
-const jsonFormat = "JSON"

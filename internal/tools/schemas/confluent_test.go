@@ -41,7 +41,7 @@ func TestSchemasAsConfluentsRegistryAndSerializersWriteThem(t *testing.T) {
 		"bytes without a length":  {sr.TypeAvro, `"bytes"`, "abc", `"abc"`},
 	} {
 		r, _ := serve(t, sr.Schema{Type: c.kind, Schema: c.schema})
-		if got, _, err := r.Decode(t.Context(), Field{data: framed(1, c.data)}); err != nil || string(got) != c.want {
+		if got, err := dataOf(r.Decode(t.Context(), Field{data: framed(1, c.data)})); err != nil || string(got) != c.want {
 			t.Errorf("%s: %q, %v; want %s", name, got, err, c.want)
 		}
 	}
@@ -72,29 +72,29 @@ func TestASchemaIsFoundByTheSubjectOrAHeader(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(answer)
 	}))
 	defer server.Close()
-	r, err := NewRegistry(server.URL, http.DefaultTransport)
+	r, err := NewRegistry(server.URL, http.DefaultTransport, NewCache())
 	if err != nil {
 		t.Fatal(err)
 	}
 	one, byGUID := framed(1, "\x02"), "\x01"+strings.Repeat("\x07", 16)
 	withHeader := func(header, value string) Field {
-		return Value(&kgo.Record{Topic: "orders", Value: []byte(value), Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: []byte(header)}}})
+		return ValuePart.Of(&kgo.Record{Topic: "orders", Value: []byte(value), Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: []byte(header)}}})
 	}
 	for _, c := range []struct {
 		field Field
 		want  string
 	}{
-		{Value(&kgo.Record{Topic: "orders", Value: one}), `{"value":1}`},
-		{Key(&kgo.Record{Topic: "orders", Key: one}), `{"key":1}`},
-		{Value(&kgo.Record{Topic: "without-a-subject", Value: one}), `{"default":1}`},
-		{Value(&kgo.Record{Topic: "linked", Value: one}), `{"whole":{"part":1}}`},
+		{ValuePart.Of(&kgo.Record{Topic: "orders", Value: one}), `{"value":1}`},
+		{KeyPart.Of(&kgo.Record{Topic: "orders", Key: one}), `{"key":1}`},
+		{ValuePart.Of(&kgo.Record{Topic: "without-a-subject", Value: one}), `{"default":1}`},
+		{ValuePart.Of(&kgo.Record{Topic: "linked", Value: one}), `{"whole":{"part":1}}`},
 		{withHeader(string(framed(1, "")), "\x04"), `{"value":2}`},
-		{withHeader(byGUID, "\x08\x05"), `{"a":5}`},
-		{withHeader(byGUID+"\x02\x02", "\x08\x05"), `{"b":5}`},
+		{withHeader(byGUID, "\x08\x05"), `{"@type":"A","a":5}`},
+		{withHeader(byGUID+"\x02\x02", "\x08\x05"), `{"@type":"B","b":5}`},
 		{withHeader("something else", string(one)), `{"value":1}`},
 		{Field{header: []byte(byGUID)}, ""}, // a tombstone
 	} {
-		if got, _, err := r.Decode(t.Context(), c.field); err != nil || string(got) != c.want {
+		if got, err := dataOf(r.Decode(t.Context(), c.field)); err != nil || string(got) != c.want {
 			t.Errorf("%+v: %q, %v; want %s", c.field, got, err, c.want)
 		}
 	}

@@ -2,289 +2,220 @@ package schemas
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
-	"io"
-	"math"
-	"math/big"
 	"slices"
-	"strconv"
-	"strings"
 	"unicode/utf8"
-
-	"klamm/internal/base/spelling"
 )
 
-// maxDocumentDepth limits the nesting of a document, so that its record can be decoded again.
-const maxDocumentDepth = maxAvroNesting / 2
+// maxDocumentDepth limits the nesting of a document. No record that can be decoded has a deeper one.
+const maxDocumentDepth = maxAvroNesting + 2
 
-// parseDocument returns JSON as nil, bool, json.Number, string, []any and map[string]any. Unlike json.Unmarshal, it
-// refuses what would change unnoticed: a repeated name, and bytes that are not UTF-8.
-func parseDocument(text []byte) (any, error) {
-	if err := checkJSON(text); err != nil {
-		return nil, err
+// kind is the type of a JSON value.
+type kind uint8
+
+const (
+	null kind = 1 << iota
+	boolean
+	number
+	str
+	array
+	object
+	rawBytes // only in the defaults of Avro
+)
+
+// node is a JSON value without those in it.
+type node struct {
+	name  []byte // in an object
+	text  []byte // of a string without its escapes; the literal of a number or a boolean
+	nodes int32  // of the value, with itself
+	count int32  // of its elements or members
+	kind  kind
+}
+
+// value is a JSON value. Its first node is the value itself, and the values in it follow in their order. So a document
+// needs no allocation for each value, and an encoder can read it in the order of its schema.
+type value []node
+
+func (v value) kind() kind   { return v[0].kind }
+func (v value) name() []byte { return v[0].name }
+func (v value) text() []byte { return v[0].text }
+func (v value) len() int     { return int(v[0].count) }
+
+// children yields the elements of an array or the members of an object.
+func (v value) children(yield func(value) bool) {
+	for rest := v[1:]; len(rest) > 0 && yield(rest[:rest[0].nodes]); {
+		rest = rest[rest[0].nodes:]
 	}
-	in := json.NewDecoder(bytes.NewReader(text))
-	in.UseNumber()
-	return parseValue(in, 0)
+}
+
+// member returns the member of an object, or nil.
+func (v value) member(name string) value {
+	if v.kind() == object {
+		for m := range v.children {
+			if string(m.name()) == name {
+				return m
+			}
+		}
+	}
+	return nil
+}
+
+// stringMember returns the text of a member, or "" if that is missing or no string.
+func (v value) stringMember(name string) string {
+	if m := v.member(name); m != nil && m.kind() == str {
+		return string(m.text())
+	}
+	return ""
+}
+
+// without returns a copy of an object without a member.
+func (v value) without(name string) value {
+	out := append(make(value, 0, len(v)), v[0])
+	out[0].count = 0
+	for m := range v.children {
+		if string(m.name()) != name {
+			out = append(out, m...)
+			out[0].count++
+		}
+	}
+	out[0].nodes = int32(len(out))
+	return out
+}
+
+// entries returns the members of an object that stands for a map, in their order or in that of their names.
+func (v value) entries(sorted bool) ([]value, error) {
+	all := slices.AppendSeq(make([]value, 0, v.len()), v.children)
+	if len(all) < 2 {
+		return all, nil
+	}
+	byName := all
+	if !sorted {
+		byName = slices.Clone(all)
+	}
+	slices.SortFunc(byName, func(a, b value) int { return bytes.Compare(a.name(), b.name()) })
+	for i, m := range byName[1:] {
+		if bytes.Equal(m.name(), byName[i].name()) {
+			return nil, atField(string(m.name()), errTwice)
+		}
+	}
+	return all, nil
+}
+
+func scalarOf(k kind, text []byte) value { return value{{kind: k, text: text, nodes: 1}} }
+
+// documentReader parses JSON. Its values are valid until it parses again, and refer to the text.
+type documentReader struct {
+	text     []byte // the rest
+	nodes    []node
+	unquoted []byte // the strings that had escapes
 }
 
 // ErrNotJSON is the cause of the error for a document that is not JSON.
 var ErrNotJSON = errors.New("it is not JSON")
 
-func checkJSON(text []byte) error {
-	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			err = fmt.Errorf("%w, at byte %d", err, syntax.Offset)
-		}
-		return fmt.Errorf("%w: %w", ErrNotJSON, err)
+func isNotJSON(err error) bool { return errors.Is(err, ErrNotJSON) }
+
+var allowRepeatedNames = jsontext.AllowDuplicateNames(true) // the encoders notice them without a map
+
+func (r *documentReader) parse(text []byte) (value, error) {
+	if !jsontext.Value(text).IsValid(allowRepeatedNames) {
+		return nil, whyInvalid(text)
+	}
+	r.text, r.nodes, r.unquoted = text, r.nodes[:0], r.unquoted[:0]
+	if !r.value(nil, 0) {
+		return nil, errTooDeep
+	}
+	return r.nodes, nil
+}
+
+func whyInvalid(text []byte) error {
+	err := json.Unmarshal(text, new(json.RawMessage))
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return fmt.Errorf("%w: %w, at byte %d", ErrNotJSON, err, syntax.Offset)
 	}
 	if !utf8.Valid(text) {
 		return errors.New("it is not UTF-8")
 	}
-	return nil
+	return errors.New("it has an escape for half of a surrogate pair")
 }
 
-// parseValue reads the next value of valid JSON.
-func parseValue(in *json.Decoder, depth int) (any, error) {
-	token, err := in.Token()
-	if _, opens := token.(json.Delim); !opens {
-		return token, err
+var isSeparator = [256]bool{' ': true, '\t': true, '\r': true, '\n': true, ',': true, ':': true}
+
+// next skips white space and separators, and returns the first byte of the next token.
+func (r *documentReader) next() byte {
+	for isSeparator[r.text[0]] {
+		r.text = r.text[1:]
 	}
-	if depth >= maxDocumentDepth {
-		return nil, errTooDeep
-	}
-	list, object := []any{}, map[string]any{}
-	for in.More() {
-		if token == json.Delim('[') {
-			item, err := parseValue(in, depth+1)
-			if err != nil {
-				return nil, atIndex(len(list), err)
-			}
-			list = append(list, item)
-			continue
-		}
-		key, _ := in.Token()
-		name, _ := key.(string)
-		if _, repeated := object[name]; repeated {
-			return nil, atField(name, errors.New("it occurs twice"))
-		}
-		if object[name], err = parseValue(in, depth+1); err != nil {
-			return nil, atField(name, err)
-		}
-	}
-	if _, err := in.Token(); err != nil {
-		return nil, io.ErrUnexpectedEOF
-	}
-	if token == json.Delim('[') {
-		return list, nil
-	}
-	return object, nil
+	return r.text[0]
 }
 
-// fieldError is a fault below the top of a document. Each one is a step of its path.
-type fieldError struct {
-	step string // such as .address or [2]
-	err  error
-}
-
-func (e *fieldError) Error() string {
-	var path strings.Builder
-	for {
-		path.WriteString(e.step)
-		inner, ok := e.err.(*fieldError)
-		if !ok {
-			return fmt.Sprintf("field %s: %v", shortened(strings.TrimPrefix(path.String(), "."), 200), e.err)
-		}
-		e = inner
-	}
-}
-
-// atField returns the error of a member of an object, or nil.
-func atField(name string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return &fieldError{"." + name, err}
-}
-
-// atIndex returns the error of an element of an array, or nil.
-func atIndex(i int, err error) error {
-	if err == nil {
-		return nil
-	}
-	return &fieldError{"[" + strconv.Itoa(i) + "]", err}
-}
-
-// depthOf returns the length of an error's path.
-func depthOf(err error) (depth int) {
-	for e, ok := err.(*fieldError); ok; e, ok = e.err.(*fieldError) {
-		depth++
-	}
-	return depth
-}
-
-// mismatch is the error for a value that is not of some kind. Unions make many, so its text is made on demand.
-type mismatch struct {
-	want string
-	got  any
-}
-
-func (m *mismatch) Error() string {
-	got := "null"
-	switch v := m.got.(type) {
-	case map[string]any:
-		got = "an object"
-	case []any:
-		got = "an array"
-	case string:
-		got = strconv.Quote(shortened(v, 40))
-	case nil:
+// value adds the next value of valid JSON. It returns false if that is nested too deeply.
+func (r *documentReader) value(name []byte, depth int) bool {
+	n := node{name: name, nodes: 1, kind: kindAt(r.next())}
+	switch n.kind {
+	case array, object:
+		return depth < maxDocumentDepth && r.container(n, depth)
+	case str:
+		n.text = r.string()
 	default:
-		got = shortened(fmt.Sprint(v), 40)
-	}
-	return fmt.Sprintf("want %s, not %s", shortened(m.want, 200), got)
-}
-
-func want(kind string, got any) error { return &mismatch{kind, got} }
-
-func shortened(text string, most int) string {
-	if len(text) <= most {
-		return text
-	}
-	return strings.ToValidUTF8(text[:most], "") + "…"
-}
-
-// numberOf returns a number as big × 10^-scale, with all its digits.
-func numberOf(v any) (unscaled *big.Int, scale int, ok bool) {
-	number, ok := v.(json.Number)
-	if !ok || len(number) > 3*maxDecimal {
-		return nil, 0, false
-	}
-	digits, exponent, hasExponent := strings.Cut(strings.ToLower(string(number)), "e")
-	if hasExponent {
-		shift, err := strconv.ParseInt(exponent, 10, 31)
-		if err != nil {
-			return nil, 0, false
+		end := 1
+		for end < len(r.text) && !isSeparator[r.text[end]] && r.text[end] != ']' && r.text[end] != '}' {
+			end++
 		}
-		scale = -int(shift)
+		n.text, r.text = r.text[:end], r.text[end:]
 	}
-	whole, fraction, _ := strings.Cut(digits, ".")
-	unscaled, ok = new(big.Int).SetString(whole+fraction, 10)
-	return unscaled, scale + len(fraction), ok
+	r.nodes = append(r.nodes, n)
+	return true
 }
 
-// scaled returns a number × 10^scale, if that is a whole number.
-func scaled(v any, scale int) (*big.Int, bool) {
-	n, has, ok := numberOf(v)
-	shift := scale - has
-	if !ok || max(shift, -shift) > 3*maxDecimal {
-		return nil, false
+// kindAt returns the kind of the value that begins with a byte.
+func kindAt(first byte) kind {
+	switch first {
+	case '{':
+		return object
+	case '[':
+		return array
+	case '"':
+		return str
+	case 'n':
+		return null
+	case 't', 'f':
+		return boolean
 	}
-	factor := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(shift, -shift))), nil)
-	if shift >= 0 {
-		return n.Mul(n, factor), true
-	}
-	_, rest := n.QuoRem(n, factor, new(big.Int))
-	return n, rest.Sign() == 0
+	return number
 }
 
-// integerOf returns a whole number of some bits. It may be written like 1.0 or 1e3.
-func integerOf(v any, bits int) (int64, error) {
-	if number, ok := v.(json.Number); ok {
-		if n, err := strconv.ParseInt(string(number), 10, bits); err == nil {
-			return n, nil
+func (r *documentReader) container(n node, depth int) bool {
+	at := len(r.nodes)
+	r.nodes, r.text = append(r.nodes, n), r.text[1:]
+	for c := r.next(); c != ']' && c != '}'; c = r.next() {
+		var name []byte
+		if n.kind == object {
+			name = r.string()
+		}
+		if !r.value(name, depth+1) {
+			return false
+		}
+		n.count++
+	}
+	r.nodes[at].count, r.nodes[at].nodes, r.text = n.count, int32(len(r.nodes)-at), r.text[1:]
+	return true
+}
+
+func (r *documentReader) string() []byte {
+	text, end, hasEscapes := r.text, 1, false
+	for ; text[end] != '"'; end++ {
+		if text[end] == '\\' {
+			end, hasEscapes = end+1, true
 		}
 	}
-	if n, ok := scaled(v, 0); ok && n.BitLen() < bits {
-		return n.Int64(), nil
+	if r.text = text[end+1:]; !hasEscapes {
+		return text[1:end]
 	}
-	return 0, want("an integer of "+strconv.Itoa(bits)+" bits", v)
-}
-
-// unsignedOf is integerOf for a number without a sign.
-func unsignedOf(v any, bits int) (uint64, error) {
-	if n, ok := scaled(v, 0); ok && n.Sign() >= 0 && n.BitLen() <= bits {
-		return n.Uint64(), nil
-	}
-	return 0, want("an unsigned integer of "+strconv.Itoa(bits)+" bits", v)
-}
-
-// floatOf is the inverse of jsonWriter.float.
-func floatOf(v any, bits int) (float64, error) {
-	switch v := v.(type) {
-	case json.Number:
-		if f, err := strconv.ParseFloat(string(v), bits); err == nil {
-			return f, nil
-		}
-		return 0, want("a number that fits "+strconv.Itoa(bits)+" bits", v)
-	case string:
-		switch v {
-		case "NaN":
-			return math.NaN(), nil
-		case "Infinity":
-			return math.Inf(1), nil
-		case "-Infinity":
-			return math.Inf(-1), nil
-		}
-	}
-	return 0, want("a number", v)
-}
-
-// bytesOf is the inverse of jsonWriter.binary and jsonWriter.text.
-func bytesOf(v any, kind string) ([]byte, error) {
-	switch v := v.(type) {
-	case string:
-		return []byte(v), nil
-	case map[string]any:
-		if text, ok := v["base64"].(string); ok && len(v) == 1 {
-			b, err := base64.StdEncoding.DecodeString(text)
-			return b, atField("base64", err)
-		}
-	}
-	return nil, want(kind, v)
-}
-
-const textOrBase64 = `a string or {"base64": "..."}`
-
-// twosComplement returns the shortest form of a number, with the highest byte first, in at least size bytes.
-func twosComplement(n *big.Int, size int) []byte {
-	magnitude := n
-	if n.Sign() < 0 {
-		magnitude = new(big.Int).Not(n)
-	}
-	b := magnitude.FillBytes(make([]byte, max(magnitude.BitLen()/8+1, size)))
-	for i := 0; n.Sign() < 0 && i < len(b); i++ {
-		b[i] = ^b[i]
-	}
-	return b
-}
-
-// unknownField returns the error for the first member of an object that its type lacks, or nil.
-func unknownField(object map[string]any, typeName string, names []string, has func(string) bool) error {
-	var unknown []string
-	for name := range object {
-		if !has(name) {
-			unknown = append(unknown, name)
-		}
-	}
-	if len(unknown) == 0 {
-		return nil
-	}
-	name := slices.Min(unknown)
-	return atField(name, &noField{typeName, name, names})
-}
-
-type noField struct {
-	typeName, name string
-	names          []string
-}
-
-func (e *noField) Error() string {
-	if near := spelling.Nearest(shortened(e.name, 200), e.names); near != "" {
-		return fmt.Sprintf("%s has no such field, but it has %s", e.typeName, near)
-	}
-	return e.typeName + " has no such field"
+	start := len(r.unquoted)
+	r.unquoted, _ = jsontext.AppendUnquote(r.unquoted, text[:end+1]) // it is valid
+	return r.unquoted[start:]
 }

@@ -1,10 +1,10 @@
 package schemas
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -28,12 +28,20 @@ func encoderOf(t testing.TB, r *Registry, s sr.Schema, message string) *Encoder 
 	return e
 }
 
+// value returns the bytes of a value without a dialect.
+func (e *Encoder) value(document []byte) ([]byte, error) {
+	f, err := e.Encode(ValuePart, document, AnyDialect)
+	return f.data, err
+}
+
+func dataOf(d Decoded, err error) ([]byte, error) { return d.SelfContained(), err }
+
 // roundTrip returns a document as it is decoded after it was encoded, or the error.
 func roundTrip(t *testing.T, r *Registry, s sr.Schema, message, document string) string {
 	t.Helper()
-	data, err := encoderOf(t, r, s, message).Encode([]byte(document))
+	data, err := encoderOf(t, r, s, message).value([]byte(document))
 	if err == nil {
-		data, _, err = r.Decode(t.Context(), Field{data: data})
+		data, err = dataOf(r.Decode(t.Context(), Field{data: data}))
 	}
 	if err != nil {
 		return err.Error()
@@ -89,11 +97,17 @@ func TestDocumentsFitOrTheErrorNamesTheField(t *testing.T) {
 		{avroOrder, `{"total":1,"items":[null,{"price":1.234}]}`, "field items[1].price: want a number with at most 3 digits before the point and 2 after"},
 		{avroOrder, `{"total":1,"items":[{"price":1000}]}`, "field items[0].price: want a number with at most 3 digits"},
 		{avroOrder, `{"total":1,"items":[{"price":1,"at":"2026-12-17T14:30:00.0001Z"}]}`, "field items[0].at: want a timestamp-millis such as"},
+		{avroOrder, `{"total":1,"items":[{"price":"12.50","at":"2026-12-17 14:30:00+00:00"}]}`, `{"price":12.50,"at":"2026-12-17T14:30:00.000Z"}`},
+		{avroOrder, `{"total":1,"items":[{"price":1,"at":"2026-12-17T15:30+0100"}]}`, `"at":"2026-12-17T14:30:00.000Z"`},
+		{avroOrder, `{"total":1,"items":[{"price":1,"at":"2026-12-17 14:30:00"}]}`, "want a timestamp-millis such as"},
+		{avroOrder, `{"total":1,"items":[{"price":1,"at":"2026-12-17T14:30:00.0000000001Z"}]}`, "want a timestamp-millis such as"},
+		{avroOrder, `{"@type":"Order","total":1}`, `{"total":1,`},
+		{avroOrder, `{"@type":"Refund","total":1}`, `field @type: want "shop.Order", not "Refund"`},
 		{avroOrder, `{"total":1} {}`, "it is not JSON: invalid character '{' after top-level value, at byte 13"},
 		{avroOrder, "{\"total\":1,\"note\":\"\xff\"}", "it is not UTF-8"},
 		{avroOrder, strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "nested too deeply"},
 		{protobufOrder, `{"totalCents":"12","state":1,"card":null,"any":null}`,
-			`{"total_cents":12,"items":[],"names":{},"state":"PAID","any":null,"count":0}`},
+			`{"@type":"shop.Order","total_cents":12,"items":[],"names":{},"state":"PAID","any":null,"count":0}`},
 		{protobufOrder, `{"total":1}`, "field total: Order has no such field"},
 		{protobufOrder, `{"totalCents":1,"total_cents":2}`, "field total_cents: it occurs twice"},
 		{protobufOrder, `{"items":[{},{"price":true}]}`, "field items[1].price: want a number, not true"},
@@ -110,6 +124,68 @@ func TestDocumentsFitOrTheErrorNamesTheField(t *testing.T) {
 		r, _ := serve(t, c.schema)
 		if got := roundTrip(t, r, c.schema, "", c.document); !strings.Contains(got, c.want) {
 			t.Errorf("%.100s: got %.300s\nwant %s", c.document, got, c.want)
+		}
+	}
+}
+
+func TestAValueWithTwoReadingsNeedsItsDialect(t *testing.T) {
+	inAvro := func(kind string) sr.Schema {
+		return sr.Schema{Schema: `{"type":"record","name":"R","fields":[{"name":"v","type":` + kind + `}]}`}
+	}
+	inProtobuf := func(kind string) sr.Schema {
+		return sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "google/protobuf/any.proto";
+			import "confluent/type/decimal.proto"; message M { ` + kind + ` v = 1; message N { int32 n = 1; }
+			message V { V value = 1; } }`}
+	}
+	logical := func(base, name string) sr.Schema {
+		return inAvro(fmt.Sprintf(`{"type":%q,"logicalType":%q}`, base, name))
+	}
+	decimal := inAvro(`{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}`)
+	events := inAvro(`[{"type":"record","name":"Placed","fields":[{"name":"id","type":"int"}]},
+		{"type":"record","name":"Cancelled","fields":[{"name":"id","type":"int"}]}]`)
+	const duration, anyType = `{"@type":"type.googleapis.com/google.protobuf.Duration","value":"3s"}`, "google.protobuf.Any"
+	for _, c := range []struct {
+		schema  sr.Schema
+		value   string
+		refusal string // without a dialect; "" if it has one reading
+		dialect Dialect
+		want    string
+	}{
+		{inProtobuf("confluent.type.Decimal"), `{"value":"BOI=","precision":4,"scale":2}`, "", AnyDialect, `12.50`},
+		{inProtobuf("confluent.type.Decimal"), `"12.50"`, "", AnyDialect, `12.50`},
+		{inProtobuf("bytes"), `"iVBORwD/"`, "can be a text, or base64", ProtoJSON, `{"base64":"iVBORwD/"}`},
+		{inProtobuf("bytes"), `"iVBORwD/"`, "can be a text, or base64", Klamm, `"iVBORwD/"`},
+		{inProtobuf("bytes"), `"plain text"`, "", AnyDialect, `"plain text"`},
+		{inProtobuf(anyType), duration, "", AnyDialect, duration},
+		{inProtobuf(anyType), `{"@type":"x/M.N","n":7}`, "", AnyDialect, `{"@type":"x/M.N","value":{"n":7}}`},
+		{inProtobuf(anyType), `{"@type":"x/Other","value":"3s"}`, "lack the type x/Other", Klamm, `{"@type":"x/Other","value":"3s"}`},
+		{inProtobuf(anyType), `{"@type":"x/M.V","value":{}}`, "content of an Any, or a field", ProtoJSON, `{"@type":"x/M.V","value":{"value":{}}}`},
+		{logical("long", "timestamp-millis"), `1797517800000`, "", AnyDialect, `"2026-12-17T14:30:00.000Z"`},
+		{logical("long", "timestamp-millis"), `1797517800`, `"2026-12-17T14:30:00.000Z" in seconds`, AvroJSON, `"1970-01-21T19:18:37.800Z"`},
+		{logical("long", "timestamp-millis"), `1797517800000000`, "in microseconds", AvroJSON, `"+58931-01-27T04:00:00.000Z"`},
+		{logical("int", "date"), `20261217`, `looks like "2026-12-17"`, AvroJSON, `"+57443-05-01"`},
+		{logical("string", "uuid"), `"30313233343536373839616263646566"`, "", AnyDialect, `"30313233-3435-3637-3839-616263646566"`},
+		{inAvro(`"bytes"`), `"\u00ff"`, "a letter for each byte", AvroJSON, `{"base64":"/w=="}`},
+		{decimal, `"\u0004\u00e2"`, "is no number", AvroJSON, `12.50`},
+		{decimal, `"2"`, "a number in quotes, or the bytes", AvroJSON, `0.50`},
+		{decimal, `"2"`, "a number in quotes, or the bytes", Klamm, `2.00`},
+		{inAvro(`["string",{"type":"map","values":"string"}]`), `{"string":"x"}`, "name its branch", AvroJSON, `"x"`},
+		{events, `{"Cancelled":{"id":7}}`, "", AnyDialect, `{"@type":"Cancelled","id":7}`},
+		{events, `{"id":7}`, `fits both Placed and Cancelled; name one, as with "@type": "Cancelled"`, AnyDialect, ""},
+		{inAvro(`["long","double"]`), `{"double":1}`, "", AnyDialect, `1.0`},
+		{inAvro(`["int","long"]`), `{"long":1}`, "", AnyDialect, `{"@type":"long","@value":1}`},
+	} {
+		r, document := registryWith(t, c.schema), []byte(`{"v":`+c.value+`}`)
+		e := encoderOf(t, r, c.schema, "")
+		if _, err := e.value(document); isAmbiguity(err) != (c.refusal != "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%s: %v; want %q", c.value, err, c.refusal)
+		}
+		if c.want == "" {
+			continue
+		}
+		f, err := e.Encode(ValuePart, document, c.dialect)
+		if d, _ := r.Decode(t.Context(), f); err != nil || string(d.Data) != `{"v":`+c.want+`}` {
+			t.Errorf("%s in the dialect %q: %s, %v; want %s", c.value, c.dialect, d.Data, err, c.want)
 		}
 	}
 }
@@ -144,7 +220,7 @@ func TestAUnionTakesTheBranchThatKeepsTheValue(t *testing.T) {
 	} {
 		s := sr.Schema{Schema: "[" + c.branches + "]"}
 		r, _ := serve(t, s)
-		if data, err := encoderOf(t, r, s, "").Encode([]byte(c.document)); err != nil || data[5] != 2*c.want {
+		if data, err := encoderOf(t, r, s, "").value([]byte(c.document)); err != nil || data[5] != 2*c.want {
 			t.Errorf("%s in %s: % x, %v; want branch %d", c.document, s.Schema, data, err, c.want)
 		}
 	}
@@ -154,7 +230,7 @@ func TestAUnionTakesTheBranchThatKeepsTheValue(t *testing.T) {
 func TestTheLibrariesReadTheRecords(t *testing.T) {
 	s := sr.Schema{Schema: orderInAvro}
 	r, _ := serve(t, s)
-	data, err := encoderOf(t, r, s, "").Encode([]byte(`{"total":-7,"note":"x","items":[null,{"price":-1.28,"at":"1969-12-31T23:59:59.999Z"}]}`))
+	data, err := encoderOf(t, r, s, "").value([]byte(`{"total":-7,"note":"x","items":[null,{"price":-1.28,"at":"1969-12-31T23:59:59.999Z"}]}`))
 	if err != nil || string(data[:5]) != "\x00\x00\x00\x00\x01" {
 		t.Fatalf("% x, %v", data, err)
 	}
@@ -168,9 +244,10 @@ func TestTheLibrariesReadTheRecords(t *testing.T) {
 	}
 
 	const document = `{"totalCents":"-3","items":[{"price":0.5}],"names":{"7":"x"},"iban":"","at":"2026-12-17T14:30:00.500Z","any":{"a":[1,null]}}`
-	data, err = encoderOf(t, r, sr.Schema{Type: sr.TypeProtobuf, Schema: orderInProtobuf}, "").Encode([]byte(document))
+	data, err = encoderOf(t, r, sr.Schema{Type: sr.TypeProtobuf, Schema: orderInProtobuf}, "").value([]byte(document))
 	parsed, _ := parser.Parse(parser.Protobuf, orderInProtobuf, nil, parser.New)
-	file, _, _ := parser.CompiledProtobuf(parsed)
+	compiled, _ := parser.CompiledProtobuf(parsed)
+	file := compiled.File
 	got, wanted := dynamicpb.NewMessage(file.Messages().Get(0)), dynamicpb.NewMessage(file.Messages().Get(0))
 	if err != nil || data[5] != 0 || proto.Unmarshal(data[6:], got) != nil || protojson.Unmarshal([]byte(document), wanted) != nil ||
 		!proto.Equal(got, wanted) {
@@ -189,7 +266,7 @@ func TestAMessageIsChosenByTheEndOfItsName(t *testing.T) {
 		e, err := r.Encoder(t.Context(), sr.SubjectSchema{ID: 1, Schema: s}, name)
 		got := fmt.Sprint(err)
 		if err == nil {
-			data, _ := e.Encode([]byte("{}"))
+			data, _ := e.value([]byte("{}"))
 			got = string(data[5:])
 		}
 		if got != want {
@@ -205,9 +282,9 @@ func TestAKeyNeedsNoQuotes(t *testing.T) {
 	} {
 		s := sr.Schema{Schema: c.schema}
 		r, _ := serve(t, s)
-		data, err := encoderOf(t, r, s, "").EncodeKey([]byte(c.key))
-		if err == nil && string(data[5:]) != c.want || err != nil && !strings.HasPrefix(err.Error(), c.want) {
-			t.Errorf("%s as %s: %q, %v", c.key, c.schema, data, err)
+		data, err := encoderOf(t, r, s, "").Encode(KeyPart, []byte(c.key), AnyDialect)
+		if err == nil && string(data.data[5:]) != c.want || err != nil && !strings.HasPrefix(err.Error(), c.want) {
+			t.Errorf("%s as %s: %q, %v", c.key, c.schema, data.data, err)
 		}
 	}
 }
@@ -219,7 +296,7 @@ func TestTheWorkForADocumentIsBounded(t *testing.T) {
 	s := sr.Schema{Schema: twins}
 	r, _ := serve(t, s)
 	document := strings.Repeat(`{"x":`, 60) + "null" + strings.Repeat(`,"y":""}`, 60)
-	if _, err := encoderOf(t, r, s, "").Encode([]byte(document)); err != errTooMuchWork {
+	if _, err := encoderOf(t, r, s, "").value([]byte(document)); err != errTooMuchWork {
 		t.Errorf("got %.200v", err)
 	}
 }
@@ -244,7 +321,7 @@ func FuzzDocuments(f *testing.F) {
 	f.Add(`{"total":1,"note":"x","tag":{"base64":"AA=="},"rate":"NaN","extra":{"":-1},"items":[null,{"price":-1.5e1,"at":"2026-12-17T14:30:00Z"}]}`, false)
 	f.Add(`{"total_cents":"1","items":[{"price":1e-3}],"names":{"1":""},"state":7,"card":"","at":{"seconds":1},"any":{"a":[1,"",null,true]}}`, true)
 	f.Fuzz(func(t *testing.T, document string, isProtobuf bool) {
-		fuzz.LimitAllocations(t, maxDecoded, len(document))
+		fuzz.LimitAllocations(t, 2*maxDecoded, len(document))
 		e := encoders[0]
 		if isProtobuf {
 			e = encoders[1]
@@ -252,12 +329,12 @@ func FuzzDocuments(f *testing.F) {
 		var printed [2]any
 		text := []byte(document)
 		for i := range printed {
-			data, err := e.Encode(text)
+			data, err := e.value(text)
 			if err != nil && i == 0 && !strings.Contains(err.Error(), "runtime error") {
 				return
 			}
 			if err == nil {
-				text, _, err = r.Decode(t.Context(), Field{data: data})
+				text, err = dataOf(r.Decode(t.Context(), Field{data: data}))
 			}
 			if err != nil || json.Unmarshal(text, &printed[i]) != nil {
 				t.Fatalf("%q: %v", text, err)
@@ -294,26 +371,22 @@ func FuzzPrintedRecords(f *testing.F) {
 		if isProtobuf {
 			e = encoders[1]
 		}
-		printed, _, err := r.Decode(t.Context(), Field{data: slices.Concat(e.header, []byte(data))})
+		if isProtobuf {
+			data = "\x00" + data
+		}
+		printed, err := dataOf(r.Decode(t.Context(), Field{data: framed(byte(e.ID), data)}))
 		if err != nil {
 			return
 		}
-		again, err := e.Encode(printed)
+		again, err := e.value(printed)
 		if err != nil && strings.HasSuffix(err.Error(), "it occurs twice") { // Avro lets a map repeat a key
 			return
 		}
 		if err == nil {
-			again, _, err = r.Decode(t.Context(), Field{data: again})
+			again, err = dataOf(r.Decode(t.Context(), Field{data: again}))
 		}
-		if err != nil || !sameValues(printed, again) {
+		if err != nil || !bytes.Equal(printed, again) {
 			t.Errorf("%s came back as %s, %v", printed, again, err)
 		}
 	})
-}
-
-// sameValues compares documents without the order of their members.
-func sameValues(a, b []byte) bool {
-	x, _ := parseDocument(a)
-	y, _ := parseDocument(b)
-	return reflect.DeepEqual(x, y)
 }

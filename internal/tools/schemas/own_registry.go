@@ -1,15 +1,12 @@
 package schemas
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -47,67 +44,60 @@ func (u unreached) Unwrap() error { return u.request }
 // Doubt is the reason why data was not decoded that may only look as if it had a schema. It is no failure.
 type Doubt struct{ error }
 
-// decodeUnasked is decode for the built-in registry. Nobody has said that the topic has schemas, and other binary data
-// can begin like an id. So only a topic with a subject is taken at its word. In others, a record must fit its schema.
-func (r *Registry) decodeUnasked(ctx context.Context, f Field, reserve func(int) error) ([]byte, string, error) {
-	// A long between 2^24 and 2^56 begins like an id, and its last three bytes fit many small schemas.
-	mayBeLong := f.header == nil && len(f.data) == 8
-	expected, err := r.hasSubject(ctx, f.subject)
-	switch {
-	case errors.Is(err, ErrOff), mayBeLong && !expected:
-		return f.data, "", nil
-	case err != nil:
-		return f.data, "", fmt.Errorf("cannot ask %s for subject %s: %w", r.name, f.subject, r.Reason(err))
-	}
-	var noMemory error
-	decoded, description, err := r.decode(ctx, f, func(n int) error {
-		noMemory = reserve(n)
-		return noMemory
-	})
-	if err == nil && strings.HasPrefix(description, jsonFormat) {
-		if decoded, err = oneLine(decoded); err != nil {
-			decoded, description, err = f.data, "", fmt.Errorf("cannot decode with %s: %w", description, err)
-		}
-	}
-	switch {
-	// The registry only denies an id that it has.
-	case err == nil, expected, f.header != nil, noMemory != nil, isUnavailable(err), statusOf(err) == http.StatusForbidden:
-		return decoded, description, err
-	case statusOf(err) == http.StatusNotFound, errors.Is(err, errFlooded):
-		return f.data, "", nil
-	}
-	return f.data, "", Doubt{err}
+// IsFailure reports whether an error of Decode is about data that certainly has a schema.
+func IsFailure(err error) bool {
+	_, isDoubt := errors.AsType[Doubt](err)
+	return err != nil && !isDoubt
 }
 
-// oneLine returns JSON without white space, so that klamm produce can read it as a line.
-func oneLine(text []byte) ([]byte, error) {
-	var out bytes.Buffer
-	err := json.Compact(&out, text)
-	return out.Bytes(), err
+// decodeUnasked is decode for the built-in registry. Nobody has said that the topic has schemas, and other binary data
+// can begin like an id. So only a topic with a subject is taken at its word. In others, a record must fit its schema.
+func (r *Registry) decodeUnasked(ctx context.Context, f Field, ref reference, data []byte,
+	reserve func(int) error) (Decoded, error) {
+	stored := Decoded{Data: f.data}
+	// A long between 2^24 and 2^56 begins like an id, and its last three bytes fit many small schemas.
+	mayBeLong := f.header == nil && len(f.data) == 8
+	expected, err := r.hasSubject(ctx, reference{topic: f.topic, part: f.part})
+	switch {
+	case errors.Is(err, ErrOff), mayBeLong && !expected:
+		return stored, nil
+	case err != nil:
+		return stored, fmt.Errorf("cannot ask %s for subject %s: %w", r.name, f.part.Subject(f.topic), r.Reason(err))
+	}
+	decoded, err := r.decode(ctx, f, ref, data, reserve)
+	_, lacksMemory := err.(noMemory)
+	switch {
+	// The registry only denies an id that it has.
+	case err == nil, expected, f.header != nil, lacksMemory, isUnavailable(err), statusOf(err) == http.StatusForbidden:
+		return decoded, err
+	case statusOf(err) == http.StatusNotFound, errors.Is(err, errFlooded):
+		return stored, nil
+	}
+	return stored, Doubt{err}
 }
 
 var errNoSubject = errors.New("there is no such subject")
 
-// hasSubject reports whether a subject has versions, even deleted ones. The lack of one is kept like a failure.
-func (r *Registry) hasSubject(ctx context.Context, subject string) (bool, error) {
+// hasSubject reports whether the subject of a topic's part has versions, even deleted ones. The lack of one is kept
+// like a failure.
+func (r *Registry) hasSubject(ctx context.Context, key reference) (bool, error) {
+	if _, ok := r.subjects.Get(key); ok {
+		return true, nil
+	}
 	if err := r.lock(ctx); err != nil {
 		return false, err
 	}
 	defer r.unlock()
-	key := reference{subject: subject}
-	if r.subjects[subject] || r.failed[key] == errNoSubject {
-		return r.subjects[subject], nil
+	if r.failed[key] == errNoSubject {
+		return false, nil
 	}
 	if err := cmp.Or(r.failed[key], r.paused); err != nil {
 		return false, err
 	}
-	_, err := r.client.SubjectVersions(sr.WithParams(ctx, sr.ShowDeleted), subject)
+	_, err := r.client.SubjectVersions(sr.WithParams(ctx, sr.ShowDeleted), key.part.Subject(key.topic))
 	switch status := statusOf(err); {
 	case err == nil:
-		if len(r.subjects) >= maxKnown {
-			clear(r.subjects)
-		}
-		r.subjects[subject] = true
+		r.subjects.Add(key, true, entryCost)
 		return true, nil
 	case status == http.StatusNotFound, status == http.StatusForbidden:
 		r.noteFailure(key, errNoSubject)

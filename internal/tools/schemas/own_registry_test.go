@@ -50,7 +50,7 @@ func TestOnlyATopicWithASubjectIsTakenAtItsWord(t *testing.T) {
 		{"other", framed(2, "\xff\xff"), "", "doubt"},
 		{"notes", framed(2, "{\n  \"a\": 1\n}"), `{"a":1}`, ""},
 	} {
-		got, _, err := r.Decode(t.Context(), Value(&kgo.Record{Topic: c.topic, Value: c.data}))
+		got, err := dataOf(r.Decode(t.Context(), ValuePart.Of(&kgo.Record{Topic: c.topic, Value: c.data})))
 		outcome := ""
 		if _, ok := errors.AsType[Doubt](err); ok {
 			outcome = "doubt"
@@ -71,14 +71,14 @@ func TestBinaryKeysCostFewRequestsAndDoNotHinderTheValues(t *testing.T) {
 	r := NewBuiltIn(transport, NewCache())
 	for id := range uint32(1000) {
 		key := append(binary.BigEndian.AppendUint32([]byte{0}, 100+id), "more of a hash"...)
-		if got, _, err := r.Decode(t.Context(), Key(&kgo.Record{Topic: "orders", Key: key})); err != nil || string(got) != string(key) {
+		if got, err := dataOf(r.Decode(t.Context(), KeyPart.Of(&kgo.Record{Topic: "orders", Key: key}))); err != nil || string(got) != string(key) {
 			t.Fatalf("%q became %q, %v", key, got, err)
 		}
 	}
 	if *requests != maxFailures {
 		t.Errorf("%d requests", *requests)
 	}
-	if got, _, err := r.Decode(t.Context(), Value(&kgo.Record{Topic: "orders", Value: framed(1, "\x18")})); string(got) != "12" {
+	if got, err := dataOf(r.Decode(t.Context(), ValuePart.Of(&kgo.Record{Topic: "orders", Value: framed(1, "\x18")}))); string(got) != "12" {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
@@ -87,7 +87,7 @@ func TestARegistryThatIsOffIsAskedOnce(t *testing.T) {
 	requests := 0
 	r := NewBuiltIn(transportFunc(func(*http.Request) (*http.Response, error) { requests++; return nil, ErrOff }), NewCache())
 	for id := range byte(100) {
-		if got, _, err := r.Decode(t.Context(), Field{data: framed(1+id, "x"), subject: "t-value"}); err != nil || string(got) != string(framed(1+id, "x")) {
+		if got, err := dataOf(r.Decode(t.Context(), Field{data: framed(1+id, "x"), topic: "t", part: ValuePart})); err != nil || string(got) != string(framed(1+id, "x")) {
 			t.Fatalf("got %q, %v", got, err)
 		}
 	}
@@ -98,17 +98,17 @@ func TestARegistryThatIsOffIsAskedOnce(t *testing.T) {
 
 func TestASharedCacheGivesNobodyASchemaOfAnother(t *testing.T) {
 	transport, _ := ownRegistry(t)
-	cache, field := NewCache(), Value(&kgo.Record{Topic: "orders", Value: framed(1, "\x18")})
+	cache, field := NewCache(), ValuePart.Of(&kgo.Record{Topic: "orders", Value: framed(1, "\x18")})
 	refusing := transportFunc(func(r *http.Request) (*http.Response, error) {
 		if strings.HasPrefix(r.URL.Path, "/schemas/") {
 			return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody}, nil
 		}
 		return transport.RoundTrip(r)
 	})
-	if got, _, err := NewBuiltIn(transport, cache).Decode(t.Context(), field); string(got) != "12" {
+	if got, err := dataOf(NewBuiltIn(transport, cache).Decode(t.Context(), field)); string(got) != "12" {
 		t.Fatalf("got %q, %v", got, err)
 	}
-	if got, _, err := NewBuiltIn(refusing, cache).Decode(t.Context(), field); err == nil || string(got) != string(field.data) {
+	if got, err := dataOf(NewBuiltIn(refusing, cache).Decode(t.Context(), field)); err == nil || string(got) != string(field.data) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -1,95 +1,154 @@
 package schemas
 
 import (
+	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"math/big"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
+	"unicode/utf8"
 
-	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
-	"google.golang.org/protobuf/types/dynamicpb"
-
-	parser "klamm/internal/schema"
 )
 
-// protobufFiller converts a document to a message. It is the inverse of protobufWriter. Like protojson, it also takes
-// names in camel case, and numbers in strings.
-type protobufFiller struct {
-	types protoregistry.MessageTypeResolver // for google.protobuf.Any
+// protobufWriter converts a document to Protobuf's wire format. It is the inverse of protobufReader, and writes fields
+// in the order of their numbers, as generated code does. Like the parsers of Protobuf's JSON, it also takes names in
+// camel case, and numbers in strings.
+type protobufWriter struct {
+	encoding
+	codec *protobufCodec
+	out   []byte
 	depth int
+	tries int // of readings that may be discarded
 }
 
-// encode returns the same bytes for equal documents, which keys of records need.
-func (p *protobufFiller) encode(d protoreflect.MessageDescriptor, v any) ([]byte, error) {
-	m := dynamicpb.NewMessage(d)
-	if err := p.message(m, v); err != nil {
-		return nil, err
-	}
-	return proto.MarshalOptions{Deterministic: true}.Marshal(m)
+// fieldValue is a member of an object with its field.
+type fieldValue struct {
+	*field
+	value value
 }
 
-func (p *protobufFiller) message(m protoreflect.Message, v any) error {
-	p.depth++
-	defer func() { p.depth-- }()
-	if p.depth > maxNesting {
+func (w *protobufWriter) message(m *layout, v value) error {
+	w.depth++
+	defer func() { w.depth-- }()
+	if w.depth > maxNesting {
 		return errTooDeep
 	}
-	if done, err := p.wellKnown(m, v); done {
-		return err
+	if m.fold == nil {
+		return w.object(m, v)
 	}
-	object, ok := v.(map[string]any)
-	if !ok {
+	isTagged := isNameOf(v.stringMember(typeMember), m.name) && v.len() == 2
+	if inner := v.member(ValueMember); isTagged && inner != nil && w.depth == 1 {
+		v = inner
+	} else if isTagged && v.member(UnknownMember) != nil {
+		return w.unknown(v.member(UnknownMember))
+	}
+	if v.kind() == object && !m.fold.takesObjects {
+		return w.object(m, v)
+	}
+	return m.fold.write(w, m, v)
+}
+
+func (w *protobufWriter) object(m *layout, v value) error {
+	if v.kind() != object {
 		return want("an object", v)
 	}
-	d, seen := m.Descriptor(), map[protoreflect.FieldNumber]bool{}
-	fields := d.Fields()
-	for _, name := range slices.Sorted(maps.Keys(object)) {
-		f := cmp.Or(fields.ByTextName(name), fields.ByJSONName(name))
-		switch {
-		case f == nil:
-			return atField(name, &noField{string(d.Name()), name, namesOf(fields)})
-		case seen[f.Number()]:
-			return atField(name, errors.New("it occurs twice, in two spellings"))
-		}
-		seen[f.Number()] = true
-		if object[name] == nil && !takesNull(f) {
-			continue
-		}
-		if oneof := f.ContainingOneof(); oneof != nil && m.WhichOneof(oneof) != nil {
-			return atField(name, fmt.Errorf("%s is set, too, and the oneof %s takes one field",
-				m.WhichOneof(oneof).Name(), oneof.Name()))
-		}
-		if err := p.field(m, f, object[name]); err != nil {
-			return atField(name, err)
+	var few [16]fieldValue
+	members, unknown, err := w.sortMembers(m, v, few[:0])
+	if err != nil {
+		return err
+	}
+	for _, member := range members {
+		if err := w.field(member.field, member.value); err != nil {
+			return atField(string(member.value.name()), err)
 		}
 	}
-	for i, required := 0, d.RequiredNumbers(); i < required.Len(); i++ {
-		if f := fields.ByNumber(required.Get(i)); !m.Has(f) {
-			return atField(f.TextName(), errors.New("it is required"))
-		}
+	if unknown != nil {
+		return w.unknown(unknown)
 	}
 	return nil
 }
 
-// namesOf returns the names of fields, or of the values of an enum.
-func namesOf[D protoreflect.Descriptor](list interface {
-	Len() int
-	Get(int) D
-}) []string {
-	names := make([]string, list.Len())
-	for i := range names {
-		names[i] = string(list.Get(i).Name())
+// sortMembers appends the members of an object that set a field, in the order of the fields' numbers. It also returns
+// the member with the unknown fields, or nil.
+func (w *protobufWriter) sortMembers(m *layout, v value, members []fieldValue) (_ []fieldValue, unknown value, _ error) {
+	var unset value
+	for member := range v.children {
+		name := member.name()
+		f := m.byName[string(name)]
+		if f == nil && m.hasExtensions && bytes.HasPrefix(name, []byte{'['}) {
+			f = w.codec.extension(w.codec.Types.FindExtensionByName(protoreflect.FullName(bytes.Trim(name, "[]"))))
+		}
+		switch {
+		case f != nil && (f.order < 1<<32 || string(f.ContainingMessage().FullName()) == m.name):
+			members = append(members, fieldValue{f, member})
+		case string(name) == UnknownMember:
+			unknown = member
+		case string(name) == unsetMember:
+			unset = member
+		case string(name) != typeMember:
+			return nil, nil, atField(string(name), &noField{shortName(m.name), string(name), m.fieldNames()})
+		default:
+			if err := checkType(member, m.name); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	slices.SortStableFunc(members, func(a, b fieldValue) int { return cmp.Compare(a.number, b.number) })
+	for i := 1; i < len(members); i++ {
+		if members[i].field == members[i-1].field {
+			return nil, nil, atField(string(members[i].value.name()), errTwice)
+		}
+	}
+	members = slices.DeleteFunc(members, func(f fieldValue) bool {
+		return f.value.kind() == null && !takesNull(f.field) || unset != nil && showsDefault(f, unset)
+	})
+	return members, unknown, checkPresence(m, members)
+}
+
+func (m *layout) fieldNames() (names []string) {
+	for _, f := range m.fields {
+		names = append(names, f.name)
 	}
 	return names
+}
+
+// showsDefault reports whether a field is in the list of those that are not set, and nobody has changed its value.
+func showsDefault(f fieldValue, unset value) bool {
+	for name := range unset.children {
+		if string(name.text()) == f.name && f.absent != "" {
+			absent, _ := new(documentReader).parse([]byte(f.absent))
+			return slices.EqualFunc(absent, f.value, func(a, b node) bool {
+				return a.kind == b.kind && bytes.Equal(a.text, b.text)
+			})
+		}
+	}
+	return false
+}
+
+// checkPresence returns an error if a required field is missing, or a oneof has several.
+func checkPresence(m *layout, members []fieldValue) error {
+	for _, f := range m.required {
+		if _, ok := slices.BinarySearchFunc(members, f.number, func(f fieldValue, n protowire.Number) int {
+			return cmp.Compare(f.number, n)
+		}); !ok {
+			return atField(f.name, errors.New("it is required"))
+		}
+	}
+	set := map[int]*field{}
+	for _, f := range members {
+		if f.oneof < 0 {
+			continue
+		}
+		if other := set[f.oneof]; other != nil {
+			return atField(string(f.value.name()), fmt.Errorf("%s is set, too, and the oneof %s takes one field",
+				other.name, f.ContainingOneof().Name()))
+		}
+		set[f.oneof] = f.field
+	}
+	return nil
 }
 
 const (
@@ -98,283 +157,227 @@ const (
 )
 
 // takesNull reports whether null is a value of a field. For others it means that the field is not set.
-func takesNull(f protoreflect.FieldDescriptor) bool {
-	return !f.IsList() && (f.Enum() != nil && f.Enum().FullName() == nullValue ||
-		f.Message() != nil && f.Message().FullName() == anyValue)
+func takesNull(f *field) bool {
+	return !f.isList && (f.symbols[0] == "null" || f.message != nil && f.message.FullName() == anyValue)
 }
 
-func (p *protobufFiller) field(m protoreflect.Message, f protoreflect.FieldDescriptor, v any) error {
-	switch {
-	case f.IsList():
-		items, ok := v.([]any)
-		if !ok {
-			return want("an array", v)
+// unknown is the inverse of protobufReader.unknown.
+func (w *protobufWriter) unknown(list value) error {
+	wrong := atField(UnknownMember, errors.New(`want an array like [{"number": 7, "varint": 5}]`))
+	if list.kind() != array {
+		return wrong
+	}
+	for f := range list.children {
+		if f.member("number") == nil || f.len() != 2 {
+			return wrong
 		}
-		list := m.Mutable(f).List()
-		for i, item := range items {
-			value, err := p.value(f, item)
-			if err != nil {
-				return atIndex(i, err)
-			}
-			list.Append(value)
+		v := f.without("number")[1:]
+		n, err := unsignedOf(f.member("number"), 29)
+		wire := slices.Index(wireNames[:], string(v.name()))
+		if err != nil || n == 0 || wire < 0 || len(v.name()) == 0 {
+			return wrong
 		}
-	case f.IsMap():
-		object, ok := v.(map[string]any)
-		if !ok {
-			return want("an object", v)
+		if err := w.wireField(protowire.Number(n), protowire.Type(wire), v); err != nil {
+			return atField(UnknownMember, err)
 		}
-		entries := m.Mutable(f).Map()
-		for _, name := range slices.Sorted(maps.Keys(object)) {
-			var spelt any = name
-			if f.MapKey().Kind() == protoreflect.BoolKind && (name == "true" || name == "false") {
-				spelt = name == "true"
-			}
-			key, keyErr := p.value(f.MapKey(), spelt)
-			value, valueErr := p.value(f.MapValue(), object[name])
-			if err := cmp.Or(keyErr, valueErr); err != nil {
-				return atField(name, err)
-			}
-			entries.Set(key.MapKey(), value)
-		}
-	default:
-		value, err := p.value(f, v)
-		if err != nil {
-			return err
-		}
-		m.Set(f, value)
 	}
 	return nil
 }
 
-// value converts a single value of a field.
-func (p *protobufFiller) value(f protoreflect.FieldDescriptor, v any) (protoreflect.Value, error) {
-	number := v
-	if text, ok := v.(string); ok && jsonNumber().MatchString(text) {
-		number = json.Number(text)
-	}
-	switch f.Kind() {
-	case protoreflect.MessageKind, protoreflect.GroupKind:
-		m := dynamicpb.NewMessage(f.Message())
-		return protoreflect.ValueOfMessage(m), p.message(m, v)
-	case protoreflect.EnumKind:
-		n, err := enumOf(f.Enum(), v)
-		return protoreflect.ValueOfEnum(n), err
-	case protoreflect.BoolKind:
-		if b, ok := v.(bool); ok {
-			return protoreflect.ValueOfBool(b), nil
-		}
-		return protoreflect.Value{}, want("true or false", v)
-	case protoreflect.StringKind:
-		b, err := bytesOf(v, "a string")
-		return protoreflect.ValueOfString(string(b)), err
-	case protoreflect.BytesKind:
+func (w *protobufWriter) wireField(number protowire.Number, wire protowire.Type, v value) error {
+	w.out = protowire.AppendTag(w.out, number, wire)
+	switch wire {
+	case protowire.BytesType:
 		b, err := bytesOf(v, textOrBase64)
-		return protoreflect.ValueOfBytes(b), err
-	case protoreflect.FloatKind:
-		x, err := floatOf(number, 32)
-		return protoreflect.ValueOfFloat32(float32(x)), err
-	case protoreflect.DoubleKind:
-		x, err := floatOf(number, 64)
-		return protoreflect.ValueOfFloat64(x), err
-	case protoreflect.Int32Kind, protoreflect.Sint32Kind, protoreflect.Sfixed32Kind:
-		n, err := integerOf(number, 32)
-		return protoreflect.ValueOfInt32(int32(n)), err
-	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
-		n, err := unsignedOf(number, 32)
-		return protoreflect.ValueOfUint32(uint32(n)), err
-	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-		n, err := unsignedOf(number, 64)
-		return protoreflect.ValueOfUint64(n), err
-	}
-	n, err := integerOf(number, 64)
-	return protoreflect.ValueOfInt64(n), err
-}
-
-func enumOf(enum protoreflect.EnumDescriptor, v any) (protoreflect.EnumNumber, error) {
-	if v == nil && enum.FullName() == nullValue {
-		return 0, nil
-	}
-	name, _ := v.(string)
-	if symbol := enum.Values().ByName(protoreflect.Name(name)); symbol != nil {
-		return symbol.Number(), nil
-	}
-	n, err := integerOf(v, 32)
-	if err != nil || enum.IsClosed() && enum.Values().ByNumber(protoreflect.EnumNumber(n)) == nil {
-		return 0, want("one of "+strings.Join(namesOf(enum.Values()), ", "), v)
-	}
-	return protoreflect.EnumNumber(n), nil
-}
-
-// wellKnown fills a message that stands for one value. It returns false for other messages, and if the document has the
-// message's fields.
-func (p *protobufFiller) wellKnown(m protoreflect.Message, v any) (done bool, err error) {
-	fields := m.Descriptor().Fields()
-	object, isObject := v.(map[string]any)
-	switch name := m.Descriptor().FullName(); name {
-	case "google.protobuf.BoolValue", "google.protobuf.StringValue", "google.protobuf.BytesValue",
-		"google.protobuf.Int32Value", "google.protobuf.Int64Value", "google.protobuf.UInt32Value",
-		"google.protobuf.UInt64Value", "google.protobuf.FloatValue", "google.protobuf.DoubleValue",
-		"google.protobuf.Struct", "google.protobuf.ListValue":
-		if fields.Len() != 1 {
-			return false, nil
+		w.out = protowire.AppendBytes(w.out, b)
+		return err
+	case protowire.StartGroupType:
+		b, err := bytesOf(v, textOrBase64)
+		start := len(w.out)
+		w.out = protowire.AppendGroup(w.out, number, b)
+		if group := w.out[start:]; protowire.ConsumeFieldValue(number, wire, group) != len(group) {
+			return errInvalidWire
 		}
-		return true, p.field(m, fields.Get(0), v)
-	case anyValue:
-		return true, p.set(m, kindOfValue(v), v)
-	case "google.protobuf.Any":
-		return true, p.pack(m, object)
+		return err
+	case protowire.Fixed32Type:
+		bits, err := unsignedOf(v, 32)
+		w.number(wire, bits)
+		return err
+	}
+	bits, err := unsignedOf(v, 64)
+	w.number(wire, bits)
+	return err
+}
+
+func (w *protobufWriter) number(wire protowire.Type, bits uint64) {
+	switch wire {
+	case protowire.Fixed32Type:
+		w.out = protowire.AppendFixed32(w.out, uint32(bits))
+	case protowire.Fixed64Type:
+		w.out = protowire.AppendFixed64(w.out, bits)
 	default:
-		if isObject {
-			return false, nil
-		}
-		return p.unfold(m, name, v)
+		w.out = protowire.AppendVarint(w.out, bits)
 	}
 }
 
-// kindOfValue returns the field of google.protobuf.Value for a value.
-func kindOfValue(v any) protoreflect.FieldNumber {
-	switch v.(type) {
-	case nil:
-		return 1
-	case json.Number:
-		return 2
-	case string:
-		return 3
-	case bool:
-		return 4
-	case map[string]any:
-		return 5
-	}
-	return 6
+// open begins a field whose length is not known yet. close needs its result.
+func (w *protobufWriter) open(number protowire.Number) (start int) {
+	w.out = append(protowire.AppendTag(w.out, number, protowire.BytesType), 0)
+	return len(w.out)
 }
 
-// set sets a field by its number. A schema can define a message with a well-known name and other fields.
-func (p *protobufFiller) set(m protoreflect.Message, number protoreflect.FieldNumber, v any) error {
-	f := m.Descriptor().Fields().ByNumber(number)
-	if f == nil {
-		return fmt.Errorf("%s has no field %d", m.Descriptor().FullName(), number)
-	}
-	return p.field(m, f, v)
+func (w *protobufWriter) close(start int) {
+	var length [10]byte
+	w.out = slices.Replace(w.out, start-1, start, protowire.AppendVarint(length[:0], uint64(len(w.out)-start))...)
 }
 
-// setAll sets the fields from 1 on to numbers.
-func (p *protobufFiller) setAll(m protoreflect.Message, numbers ...int) (err error) {
-	for i, n := range numbers {
-		err = cmp.Or(err, p.set(m, protoreflect.FieldNumber(i+1), json.Number(strconv.Itoa(n))))
+// field writes all of a field, and nothing if that means the same.
+func (w *protobufWriter) field(f *field, v value) error {
+	switch {
+	case f.isList:
+		return w.list(f, v)
+	case f.isMap:
+		return w.entries(f, v)
+	}
+	start := len(w.out)
+	err := w.tagged(f, v)
+	isSet := func(b byte) bool { return b != 0 }
+	if err == nil && !f.hasPresence && !slices.ContainsFunc(w.out[start+protowire.SizeTag(f.number):], isSet) {
+		w.out = w.out[:start] // zero, false or empty
 	}
 	return err
 }
 
-// unfold fills a message that is written as a string or a number.
-func (p *protobufFiller) unfold(m protoreflect.Message, name protoreflect.FullName, v any) (done bool, err error) {
-	text, _ := v.(string)
-	viaProtojson := func(kind string) error {
-		quoted, _ := json.Marshal(text) // it takes every string
-		if _, isText := v.(string); !isText || protojson.Unmarshal(quoted, m.Interface()) != nil {
-			return want(kind, v)
-		}
-		return nil
+func (w *protobufWriter) list(f *field, v value) error {
+	if v.kind() != array {
+		return want("an array", v)
 	}
-	switch name {
-	case "google.protobuf.Timestamp":
-		return true, viaProtojson(`a timestamp such as "2026-12-17T14:30:00Z"`)
-	case "google.protobuf.Duration":
-		return true, viaProtojson(`a duration such as "1.5s"`)
-	case "google.protobuf.FieldMask":
-		return true, viaProtojson(`paths such as "total,address.zipCode"`)
-	case "confluent.type.Decimal":
-		unscaled, scale, ok := numberOf(v)
-		if !ok {
-			return true, want("a number", v)
+	write, i := w.tagged, 0
+	if f.isPacked && v.len() > 0 {
+		write = w.scalar
+		defer w.close(w.open(f.number))
+	}
+	for item := range v.children {
+		if err := write(f, item); err != nil {
+			return atIndex(i, err)
 		}
-		precision := len(new(big.Int).Abs(unscaled).String())
-		return true, cmp.Or(p.set(m, 1, string(twosComplement(unscaled, 0))), p.set(m, 2, strconv.Itoa(precision)),
-			p.set(m, 3, strconv.Itoa(scale)))
-	case "google.type.Decimal":
-		if number, ok := v.(json.Number); ok {
-			return true, p.set(m, 1, string(number))
+		i++
+	}
+	return nil
+}
+
+func (w *protobufWriter) entries(f *field, v value) error {
+	if v.kind() != object {
+		return want("an object", v)
+	}
+	entries, err := v.entries(w.isKey)
+	layout := w.codec.layoutIn(f)
+	keyField, valueField := layout.numbered(1), layout.numbered(2)
+	for _, entry := range entries {
+		key := scalarOf(str, entry.name())
+		if name := string(entry.name()); keyField.kind == protoreflect.BoolKind && (name == "true" || name == "false") {
+			key[0].kind = boolean
 		}
-		return true, want("a number", v)
-	case "google.type.Date":
-		t, err := time.Parse(time.DateOnly, text)
+		start := w.open(f.number)
+		if err := cmp.Or(w.tagged(keyField, key), w.tagged(valueField, entry)); err != nil {
+			return atField(string(entry.name()), err)
+		}
+		w.close(start)
+	}
+	return err
+}
+
+// tagged writes a single value of a field with its tag.
+func (w *protobufWriter) tagged(f *field, v value) error {
+	if f.kind == protoreflect.MessageKind {
+		defer w.close(w.open(f.number))
+		return w.message(w.codec.layoutIn(f), v)
+	}
+	if w.out = protowire.AppendTag(w.out, f.number, f.wire); f.kind != protoreflect.GroupKind {
+		return w.scalar(f, v)
+	}
+	err := w.message(w.codec.layoutIn(f), v)
+	w.out = protowire.AppendTag(w.out, f.number, protowire.EndGroupType)
+	return err
+}
+
+func (w *protobufWriter) scalar(f *field, v value) error {
+	switch f.kind {
+	case protoreflect.StringKind:
+		b, err := bytesOf(v, "a string")
+		if w.out = protowire.AppendBytes(w.out, b); v.kind() == object && f.isUTF8 && !utf8.Valid(b) {
+			return errors.New("it is not UTF-8")
+		}
+		return err
+	case protoreflect.BytesKind:
+		b, err := w.bytes(f, v)
+		w.out = protowire.AppendBytes(w.out, b)
+		return err
+	}
+	bits, err := w.bitsOf(f, v)
+	w.number(f.wire, bits)
+	return err
+}
+
+func (w *protobufWriter) bytes(f *field, v value) ([]byte, error) {
+	switch {
+	case v.kind() != str:
+	case w.dialect == ProtoJSON, f.isBase64:
+		b, err := asBase64(v.text())
 		if err != nil {
-			return true, want(`a date such as "2026-12-17"`, v)
+			return nil, want("base64", v)
 		}
-		return true, p.setAll(m, t.Year(), int(t.Month()), t.Day())
-	case "google.type.TimeOfDay":
-		if text == endOfDay || text == "24:00:00" {
-			return true, p.setAll(m, 24)
-		}
-		t, err := time.Parse(time.TimeOnly, text)
-		if err != nil {
-			return true, want(`a time such as "14:30:00"`, v)
-		}
-		return true, p.setAll(m, t.Hour(), t.Minute(), t.Second(), t.Nanosecond())
+		return b, nil
+	case w.dialect == AnyDialect && mayBeBase64(v.text()):
+		return nil, ambiguity(klammOrProtobuf, "%s can be a text, or base64 as in Protobuf's JSON", described(v))
 	}
-	return false, nil
+	return bytesOf(v, textOrBase64)
 }
 
-// pack fills a google.protobuf.Any. Its content must be bytes unless the schema or its references have the type.
-func (p *protobufFiller) pack(m protoreflect.Message, object map[string]any) error {
-	url, hasType := object["@type"].(string)
-	content, hasValue := object["value"]
-	if !hasType || !hasValue || len(object) != 2 {
-		return errors.New(`want an object with "@type" and "value"`)
+// bitsOf returns the value of a field as the wire format has it.
+func (w *protobufWriter) bitsOf(f *field, v value) (uint64, error) {
+	switch f.kind {
+	case protoreflect.BoolKind:
+		b, err := booleanOf(v)
+		return uint64(b), err
+	case protoreflect.EnumKind:
+		n, err := w.enum(f, v)
+		return uint64(n), err
 	}
-	if t, err := p.types.FindMessageByURL(url); err == nil {
-		data, err := p.encode(t.Descriptor(), content)
-		if err != nil {
-			return atField("value", err)
-		}
-		content = string(data)
+	switch v = unquotedNumber(v); f.kind {
+	case protoreflect.FloatKind:
+		return floatOf(v, 32)
+	case protoreflect.DoubleKind:
+		return floatOf(v, 64)
+	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
+		return unsignedOf(v, 32)
+	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
+		return unsignedOf(v, 64)
 	}
-	return cmp.Or(p.set(m, 1, url), atField("value", p.set(m, 2, content)))
+	bits := 64
+	if f.kind == protoreflect.Int32Kind || f.kind == protoreflect.Sint32Kind || f.kind == protoreflect.Sfixed32Kind {
+		bits = 32
+	}
+	n, err := integerOf(v, bits)
+	if f.kind == protoreflect.Sint32Kind || f.kind == protoreflect.Sint64Kind {
+		return protowire.EncodeZigZag(n), err
+	}
+	return uint64(n), err
 }
 
-// messagesOf returns the messages of a file and those within them, in the order of the file.
-func messagesOf(messages protoreflect.MessageDescriptors, parent []int) (all []placedMessage) {
-	for i := range messages.Len() {
-		if m := messages.Get(i); parser.IsRecordType(m) {
-			position := append(slices.Clip(parent), i)
-			all = append(append(all, placedMessage{m, position}), messagesOf(m.Messages(), position)...)
+func (w *protobufWriter) enum(f *field, v value) (int64, error) {
+	values := f.Enum().Values()
+	switch {
+	case v.kind() == null && f.symbols[0] == "null":
+		return 0, nil
+	case v.kind() == str:
+		if symbol := values.ByName(protoreflect.Name(v.text())); symbol != nil {
+			return int64(symbol.Number()), nil
 		}
 	}
-	return all
-}
-
-// placedMessage is a message with its position in a schema, by which records name it.
-type placedMessage struct {
-	protoreflect.MessageDescriptor
-	position []int
-}
-
-func fullNames(messages []placedMessage) (names []string) {
-	for _, m := range messages {
-		names = append(names, string(m.FullName()))
+	n, err := integerOf(v, 32)
+	if err != nil || f.symbols[int32(n)] == "" && f.Enum().IsClosed() && w.dialect != Klamm {
+		return 0, want("one of "+strings.Join(namesOf(values), ", "), v)
 	}
-	return names
-}
-
-// chooseMessage returns the message with a full name, or the only one whose name ends so, or the first one for "".
-func chooseMessage(all []placedMessage, name string) (placedMessage, error) {
-	if len(all) == 0 {
-		return placedMessage{}, errors.New("it has no message")
-	}
-	var ending []placedMessage
-	for _, m := range all {
-		if name == "" || string(m.FullName()) == name {
-			return m, nil
-		}
-		if strings.HasSuffix(string(m.FullName()), "."+name) {
-			ending = append(ending, m)
-		}
-	}
-	list := func(messages []placedMessage) string { return shortened(strings.Join(fullNames(messages), ", "), 300) }
-	switch len(ending) {
-	case 0:
-		return placedMessage{}, fmt.Errorf("it has no message %s; choose one of %s", shortened(name, 40), list(all))
-	case 1:
-		return ending[0], nil
-	}
-	return placedMessage{}, fmt.Errorf("it has several messages %s; choose one of %s", name, list(ending))
+	return n, nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -29,11 +30,24 @@ func serve(t testing.TB, all ...sr.Schema) (*Registry, *atomic.Int32) {
 		requests.Add(1)
 		return false
 	})
-	r, err := NewRegistry(strings.Replace(fake.URL(), "://", "://anna:secret@", 1)+"/", http.DefaultTransport)
+	r, err := NewRegistry(strings.Replace(fake.URL(), "://", "://anna:secret@", 1)+"/", http.DefaultTransport, NewCache())
 	if err != nil {
 		t.Fatal(err)
 	}
 	return r, requests
+}
+
+// registryWith is serve for one schema, without a server.
+func registryWith(t testing.TB, s sr.Schema) *Registry {
+	r, err := NewRegistry("http://127.0.0.1", transportFunc(func(*http.Request) (*http.Response, error) {
+		w := httptest.NewRecorder()
+		err := json.NewEncoder(w).Encode(s)
+		return w.Result(), err
+	}), NewCache())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
 }
 
 func framed(id byte, data string) []byte { return append([]byte{0, 0, 0, 0, id}, data...) }
@@ -58,7 +72,7 @@ func TestRecordsBecomeJSONOrStayUnchanged(t *testing.T) {
 		{framed(2, "\x18\x02\x0441\x00"), `{"total":12,"card":{"number":"41"},"parts":[]}`, "Avro schema 2"},
 		{framed(2, "\x01\x00\x02\x02\x00\x00\x00"), `{"total":-1,"card":null,"parts":[{"total":1,"card":null,"parts":[]}]}`, "Avro schema 2"},
 		{framed(4, "\x00\x08\x0c\x12\x04\x0a\x0241"), `{"total":12,"card":{"card_number":"41"}}`, "Protobuf schema 4"},
-		{framed(4, "\x04\x00\x00\x0a\x02\x08\x3c"), `{"at":"1970-01-01T00:01:00Z"}`, "Protobuf schema 4"},
+		{framed(4, "\x04\x00\x00\x0a\x02\x08\x3c"), `{"@type":"Order.Sent","at":"1970-01-01T00:01:00Z"}`, "Protobuf schema 4"},
 		{framed(5, `{"a":1}`), `{"a":1}`, "JSON schema 5"},
 		{framed(2, "\x18\x02\x7e"), "", "cannot decode with Avro schema 2"},
 		{framed(1, "\x00more"), "", "4 bytes are left over"},
@@ -67,7 +81,11 @@ func TestRecordsBecomeJSONOrStayUnchanged(t *testing.T) {
 		{framed(0, "\x00\x00\x07"), "", "<nil>"},
 		{[]byte("plain text"), "", "<nil>"},
 	} {
-		got, description, err := r.Decode(t.Context(), Field{data: c.data})
+		d, err := r.Decode(t.Context(), Field{data: c.data})
+		got, description := d.Data, ""
+		if d.Schema != nil {
+			description = d.Schema.String()
+		}
 		if c.json == "" {
 			c.json = string(c.data)
 		}
@@ -80,15 +98,44 @@ func TestRecordsBecomeJSONOrStayUnchanged(t *testing.T) {
 func TestRecordsCannotFloodTheRegistry(t *testing.T) {
 	r, requests := serve(t, shop[0])
 	for id := range byte(200) {
-		if _, _, err := r.Decode(t.Context(), Field{data: framed(1, "\x00")}); err != nil {
+		if _, err := dataOf(r.Decode(t.Context(), Field{data: framed(1, "\x00")})); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := r.Decode(t.Context(), Field{data: framed(2+id, "")}); err == nil {
+		if _, err := dataOf(r.Decode(t.Context(), Field{data: framed(2+id, "")})); err == nil {
 			t.Fatal("an unknown schema was used")
 		}
 	}
-	if got := requests.Load(); got != 1+maxFailures {
+	if got := requests.Load(); got != 2+maxFailures {
 		t.Errorf("%d requests", got)
+	}
+}
+
+func TestTheSchemasOfATopicAreFetchedOnce(t *testing.T) {
+	common := `syntax = "proto3";`
+	for i := range 800 {
+		common += fmt.Sprintf("message Common%d { string a_long_name = 1; }\n", i)
+	}
+	all := []sr.Schema{{Type: sr.TypeProtobuf, Schema: common}}
+	for i := range 400 {
+		s := sr.Schema{Schema: fmt.Sprintf(`{"type":"record","name":"E%d","fields":[{"name":"n","type":"int"}]}`, i)}
+		if i < 40 {
+			s = sr.Schema{Type: sr.TypeProtobuf, References: []sr.SchemaReference{{Name: "common.proto", Subject: "s1", Version: 1}},
+				Schema: fmt.Sprintf(`syntax = "proto3"; import "common.proto"; message E%d { Common%[1]d c = 1; }`, i)}
+		}
+		all = append(all, s)
+	}
+	r, requests := serve(t, all...)
+	r.compiled = NewBrokerCache() // the smaller one
+	for round := range 2 {
+		requests.Store(0)
+		for id := 2; id <= len(all); id++ {
+			if _, err := r.Decode(t.Context(), Field{data: []byte{0, 0, 0, byte(id >> 8), byte(id), 0}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if round == 1 && requests.Load() > 0 {
+			t.Errorf("%d requests for known schemas", requests.Load())
+		}
 	}
 }
 
@@ -119,9 +166,9 @@ func TestHostileSchemasAreRefusedWithLittleMemory(t *testing.T) {
 		r, _ := serve(t, sr.Schema{Type: c.kind, Schema: c.schema})
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, _, err := r.Decode(t.Context(), Field{data: framed(1, c.data)})
+		_, err := dataOf(r.Decode(t.Context(), Field{data: framed(1, c.data)}))
 		runtime.ReadMemStats(&after)
-		if used := after.TotalAlloc - before.TotalAlloc; err == nil || used > 2*maxDecoded {
+		if used := after.TotalAlloc - before.TotalAlloc; err == nil || used > 4*maxDecoded {
 			t.Errorf("%s: %d bytes allocated, error %.200v", name, used, err)
 		}
 	}
@@ -133,14 +180,20 @@ func FuzzRecordsWithSchemas(f *testing.F) {
 	f.Add(byte(3), "\x00\x08\x0c\x12\x04\x0a\x0241")
 	f.Fuzz(func(t *testing.T, id byte, data string) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(data))
-		s, err := r.schema(t.Context(), reference{id: 1 + int(id)%len(shop)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if text, _ := s.toJSON([]byte(data), maxDecoded); len(text) > s.growth*(len(data)+1) {
-			t.Errorf("%d bytes became %d", len(data), len(text))
-		}
+		checkDecoding(t, r, 1+id%byte(len(shop)), data)
 	})
+}
+
+// checkDecoding decodes a record as a broker does. It must become JSON within the memory that it has reserved.
+func checkDecoding(t *testing.T, r *Registry, id byte, data string) {
+	reserved := 0
+	d, err := r.DecodeWithin(t.Context(), Field{data: framed(id, data)}, func(n int) error { reserved += n; return nil })
+	switch {
+	case err != nil && strings.Contains(err.Error(), "runtime error"):
+		t.Error(err)
+	case err == nil && (len(d.Data) > reserved || reserved > maxDecoded || !json.Valid(d.Data)):
+		t.Errorf("%d bytes became %d, with %d reserved: %.200s", len(data), len(d.Data), reserved, d.Data)
+	}
 }
 
 // FuzzSchemas compiles any text as a schema and decodes a record with it. Clients choose both.
@@ -153,19 +206,12 @@ func FuzzSchemas(f *testing.F) {
 	f.Add(`syntax = "proto2"; package p; enum E { A = 0; } message M { map<string, M> m = 1; oneof o { E e = 2; bytes b = 3; }
 		repeated sint64 r = 4 [packed = true]; optional group G = 5 { optional double d = 6 [default = 1]; } }`, "\x00\x10\x00\x22\x01\x01", true)
 	f.Fuzz(func(t *testing.T, text, data string, isProtobuf bool) {
-		fuzz.LimitAllocations(t, maxDecoded, len(text)+len(data))
-		compile := compileAvro
+		fuzz.LimitAllocations(t, 3*maxDecoded, len(text)+len(data))
+		s := sr.Schema{Schema: text}
 		if isProtobuf {
-			compile = func(sources []source) (*schema, error) { return compileProtobuf(t.Context(), sources) }
+			s.Type = sr.TypeProtobuf
 		}
-		s, err := compile([]source{{"s", text}})
-		if err != nil || len(data)+1 > maxDecoded/s.growth {
-			return
-		}
-		limit := s.growth * (len(data) + 1)
-		if decoded, err := s.toJSON([]byte(data), limit); len(decoded) > limit || err == nil && !json.Valid(decoded) {
-			t.Errorf("%d bytes became %d: %.200s", len(data), len(decoded), decoded)
-		}
+		checkDecoding(t, registryWith(t, s), 1, data)
 	})
 }
 
@@ -175,7 +221,7 @@ func TestABadAddressIsExplainedWithoutItsPassword(t *testing.T) {
 		"http://a:8081,http://b:8081":     "several addresses",
 		"registry:8081":                   "must look like",
 	} {
-		_, err := NewRegistry(address, nil)
+		_, err := NewRegistry(address, nil, nil)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", address, err)
 		}

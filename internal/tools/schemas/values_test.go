@@ -20,15 +20,10 @@ import (
 func wantJSON(t *testing.T, s sr.Schema, data, want string) {
 	t.Helper()
 	r, _ := serve(t, s)
-	if got, _, err := r.Decode(t.Context(), Field{data: framed(1, data)}); err != nil || string(got) != want {
+	if got, err := dataOf(r.Decode(t.Context(), Field{data: framed(1, data)})); err != nil || string(got) != want {
 		t.Errorf("%.300s: got %.300s, %v; want %.300s", s.Schema, got, err, want)
 	}
-	message := ""
-	if s.Type == sr.TypeProtobuf && data[0] != 0 { // those records are of the last message
-		others := encoderOf(t, r, s, "").Others
-		message = others[len(others)-1]
-	}
-	if got := roundTrip(t, r, s, message, want); got != want {
+	if got := roundTrip(t, r, s, "", want); got != want {
 		t.Errorf("%.300s: %.300s came back as %.300s", s.Schema, want, got)
 	}
 }
@@ -47,14 +42,15 @@ func TestAvroShowsItsValues(t *testing.T) {
 		{logical("int", "time-millis"), "\x02", `"00:00:00.001"`},
 		{logical("long", "time-micros"), "\x01", `-1`},
 		{logical("long", "timestamp-millis"), "\x01", `"1969-12-31T23:59:59.999Z"`},
-		{logical("long", "timestamp-millis"), "\xfe" + strings.Repeat("\xff", 8) + "\x01", `9223372036854775807`},
+		{logical("long", "timestamp-millis"), "\xfe" + strings.Repeat("\xff", 8) + "\x01", `"+292278994-08-17T07:12:55.807Z"`},
 		{logical("long", "local-timestamp-nanos"), "\x02", `"1970-01-01T00:00:00.000000001"`},
 		{logical("long", "date"), "\x02", `1`},
 		{`{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}`, "0123456789abcdef",
 			`"30313233-3435-3637-3839-616263646566"`},
 		{`{"type":"fixed","name":"T","size":12,"logicalType":"duration"}`, strings.Repeat("\x01\x00\x00\x00", 3),
 			`{"months":1,"days":1,"milliseconds":1}`},
-		{`"bytes"`, "\x06ü<", `"ü<"`},
+		{`"bytes"`, "\x08€<", `"€<"`},
+		{`"bytes"`, "\x06ü<", `"ü<","@json":"klamm"`},
 		{`"bytes"`, "\x04\xff\x01", `{"base64":"/wE="}`},
 		{`"string"`, "\x04\xff\x01", `{"base64":"/wE="}`},
 		{`"float"`, "\x00\x00\xc0\x7f", `"NaN"`},
@@ -92,9 +88,13 @@ func TestProtobufShowsItsValues(t *testing.T) {
 		import "google/type/decimal.proto"; enum E { NEW = 0; } `
 	const nested = `message Created { string id = 1; } message Paid { string receipt = 1; }`
 	for _, c := range []struct{ fields, data, want string }{
-		{`map<string,string> tags = 1; ` + nested, "\x04\x00\x02\x0a\x02r7", `{"receipt":"r7"}`},
+		{`map<string,string> tags = 1; ` + nested, "\x04\x00\x02\x0a\x02r7", `{"@type":"M.Paid","receipt":"r7"}`},
 		{`repeated TagsEntry tags = 1; message TagsEntry { option map_entry = true; string key = 1; string value = 2; }` +
-			nested, "\x04\x00\x04\x0a\x02r7", `{"receipt":"r7"}`},
+			nested, "\x04\x00\x04\x0a\x02r7", `{"@type":"M.Paid","receipt":"r7"}`},
+		{`int32 a = 1;`, "\x00\x38\x05\x08\x01\x42\x02hi", `{"a":1,"@unknown":[{"number":7,"varint":5},{"number":8,"bytes":"hi"}]}`},
+		{`M m = 1; int32 a = 2; int32 b = 3;`, "\x00\x0a\x02\x10\x01\x10\x01\x0a\x02\x18\x02\x10\x03", `{"m":{"a":1,"b":2},"a":3,"b":0}`},
+		{`oneof o { M m = 1; int32 a = 2; } int32 b = 3;`, "\x00\x0a\x02\x18\x01\x10\x01\x0a\x00", `{"m":{"b":0},"b":0}`},
+		{`repeated int32 v = 1; map<string,int32> m = 2;`, "\x00\x08\x01\x0a\x02\x02\x03\x12\x02\x10\x01\x12\x02\x10\x02", `{"v":[1,2,3],"m":{"":2}}`},
 		{`int64 total = 1;`, "\x00\x08\x78", `{"total":120}`},
 		{`fixed64 v = 1;`, "\x00\x09" + strings.Repeat("\xff", 8), `{"v":18446744073709551615}`},
 		{`bool paid = 1; E e = 2; string s = 3; repeated M l = 4; map<int32,M> m = 5; bytes b = 6;`, "\x00",
@@ -115,7 +115,19 @@ func TestProtobufShowsItsValues(t *testing.T) {
 		wantJSON(t, sr.Schema{Type: sr.TypeProtobuf, Schema: head + "message M {" + c.fields + "}"}, c.data, c.want)
 	}
 	const proto2 = `syntax = "proto2"; message M { optional int32 a = 1 [default = 5]; optional int32 b = 2; }`
-	wantJSON(t, sr.Schema{Type: sr.TypeProtobuf, Schema: proto2}, "\x00", `{"a":5}`)
+	wantJSON(t, sr.Schema{Type: sr.TypeProtobuf, Schema: proto2}, "\x00", `{"a":5,"@unset":["a"]}`)
+}
+
+func TestOnlyABrokerLimitsTheSizeOfARecord(t *testing.T) {
+	s := sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message M { string text = 1; }`}
+	r, document := registryWith(t, s), `{"text":"`+strings.Repeat("x", maxDecoded)+`"}`
+	if got := roundTrip(t, r, s, "", document); got != document {
+		t.Errorf("got %.100s", got)
+	}
+	f, _ := encoderOf(t, r, s, "").Encode(ValuePart, []byte(document), AnyDialect)
+	if _, err := r.DecodeWithin(t.Context(), f, func(int) error { return nil }); !strings.Contains(fmt.Sprint(err), "more than 16 MiB") {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestDefaultsReserveTheirMemoryUpToALimit(t *testing.T) {
@@ -128,7 +140,7 @@ func TestDefaultsReserveTheirMemoryUpToALimit(t *testing.T) {
 	for messages, fits := range map[int]bool{0: true, 100: true, 20_000: false} {
 		reserved := 0
 		field := Field{data: framed(1, "\x00"+strings.Repeat("\x0a\x00", messages))}
-		got, _, err := r.DecodeWithin(t.Context(), field, func(n int) error { reserved += n; return nil })
+		got, err := dataOf(r.DecodeWithin(t.Context(), field, func(n int) error { reserved += n; return nil }))
 		if (err == nil) != fits || len(got) > reserved || reserved > maxDecoded {
 			t.Errorf("%d messages: %d bytes, %d reserved, %v", messages, len(got), reserved, err)
 		}
@@ -161,13 +173,13 @@ func (s slowRegistry) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestDeletedReferencesAreReadFromASlowRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for delay, works := range map[time.Duration]bool{100 * time.Millisecond: true, time.Hour: false} {
-			r, err := NewRegistry("http://127.0.0.1", slowRegistry{delay})
+			r, err := NewRegistry("http://127.0.0.1", slowRegistry{delay}, NewCache())
 			if err != nil {
 				t.Fatal(err)
 			}
 			began := time.Now()
-			got, _, err := r.Decode(t.Context(), Field{data: framed(1, "\x02\x00")})
-			if (string(got) == `"A"`) != works || time.Since(began) > requestTimeout {
+			got, err := dataOf(r.Decode(t.Context(), Field{data: framed(1, "\x02\x00")}))
+			if (string(got) == `{"@type":"E29","@value":"A"}`) != works || time.Since(began) > requestTimeout {
 				t.Errorf("%v for each response: %q after %v, %v", delay, got, time.Since(began), err)
 			}
 		}
