@@ -44,8 +44,7 @@ type avroField struct {
 	typ        *avroType
 	doc        *string
 	hasDefault bool
-	badDefault bool // it does not fit the type
-	value      any  // the default
+	value      any // the default
 	order      string
 	aliases    []string
 	props      map[string]any
@@ -122,7 +121,7 @@ func parseAvroDialect(trees []any, flaw error) (Schema, error) {
 	text := string(appendAvroJSON(nil, trees[len(trees)-1]))
 	var texts []string
 	for _, tree := range trees {
-		dropAvroDefaults(tree)
+		hideAvroDefaults(tree)
 		texts = append(texts, string(appendAvroJSON(nil, tree)))
 	}
 	compiled, err := compileAvroTexts(texts)
@@ -132,33 +131,35 @@ func parseAvroDialect(trees []any, flaw error) (Schema, error) {
 	return &avroSchema{flaw: flaw, text: text, compiled: func() ([]*avro.Schema, error) { return compiled, nil }}, nil
 }
 
-func dropAvroDefaults(tree any) {
+// AvroDefault is the attribute in which a field of CompiledAvro has the JSON of its default, as a string. The Go library
+// is stricter about defaults than Java, and one that it dislikes must not cost a schema the others.
+const AvroDefault = "(default)"
+
+// hideAvroDefaults moves the defaults in the JSON of a schema to AvroDefault.
+func hideAvroDefaults(tree any) {
 	switch node := tree.(type) {
 	case map[string]any:
-		delete(node, "default")
+		if value, ok := node["default"]; ok {
+			node[AvroDefault] = string(appendAvroJSON(nil, value))
+			delete(node, "default")
+		}
 		for _, child := range node {
-			dropAvroDefaults(child)
+			hideAvroDefaults(child)
 		}
 	case []any:
 		for _, child := range node {
-			dropAvroDefaults(child)
+			hideAvroDefaults(child)
 		}
 	}
 }
 
-// compileAvro gives the Go library what it accepts of some schemas. It is stricter about defaults than Java: those of
-// bytes and enums must have a valid content, too.
-func compileAvro(roots []*avroType) (compiled []*avro.Schema, err error) {
-	for _, p := range []avroPrinter{{forRecords: true}, {forRecords: true, noDefaults: true}} {
-		texts := make([]string, len(roots))
-		for i, root := range roots {
-			texts[i] = p.print(root)
-		}
-		if compiled, err = compileAvroTexts(texts); err == nil {
-			break
-		}
+// compileAvro gives the Go library what it accepts of some schemas.
+func compileAvro(roots []*avroType) ([]*avro.Schema, error) {
+	texts := make([]string, len(roots))
+	for i, root := range roots {
+		texts[i] = avroPrinter{forRecords: true}.print(root)
 	}
-	return compiled, err
+	return compileAvroTexts(texts)
 }
 
 func compileAvroTexts(texts []string) (all []*avro.Schema, err error) {
@@ -190,8 +191,8 @@ func inOneRecord(references []string) string {
 }
 
 // CompiledAvro returns an Avro schema in the form that encodes and decodes records. It is the last of the result, after
-// one that defines the types of its references. Invalid decimals are plain bytes there, and aliases and invalid
-// defaults are missing.
+// one that defines the types of its references. Invalid decimals are plain bytes there, aliases are missing,
+// and defaults are in AvroDefault.
 func CompiledAvro(s Schema) ([]*avro.Schema, error) {
 	a, ok := s.(*avroSchema)
 	if !ok {

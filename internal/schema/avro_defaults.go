@@ -15,8 +15,8 @@ type avroDefault struct {
 func (p *avroParser) checkDefaults() error {
 	for _, d := range p.defaults {
 		f := d.field
-		switch f.badDefault = !p.fits(f.value, f.typ, 0); {
-		case !f.badDefault || !p.strict:
+		switch {
+		case !p.strict || p.fits(f.value, f.typ, 0):
 		case p.steps > maxSteps:
 			return d.at.errorf("the default takes too long to check, or contains itself; use a simpler one")
 		case f.value == nil:

@@ -120,8 +120,11 @@ func TestTheGoLibraryGetsWhatItAccepts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if data, err := all[0].Encode(map[string]any{"a": []byte("x")}); string(data) != "\x02x\x0e" {
+	if data, err := all[0].Encode(map[string]any{"a": []byte("x"), "b": 7}); string(data) != "\x02x\x0e" {
 		t.Errorf("%q, %v", data, err)
+	}
+	if got := all[0].Root().Fields[1].Props[AvroDefault]; got != "7" {
+		t.Errorf("the default is %v", got)
 	}
 }
 

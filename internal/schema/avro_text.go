@@ -12,8 +12,7 @@ import (
 // avroPrinter writes types like Schema.toString of Apache Avro, but sorts the attributes that Avro does not define.
 type avroPrinter struct {
 	sorted     bool // also sort aliases
-	forRecords bool // leave out aliases, and the defaults and decimals that are invalid
-	noDefaults bool
+	forRecords bool // leave out aliases and invalid decimals, and put defaults into AvroDefault
 	shallow    bool // print only the names of named types
 	// defined makes the printer define each named type at its first use, also those of references, as generated code
 	// has them. It has the types that are printed already.
@@ -96,7 +95,10 @@ func (t *avroType) useIn(space string) string {
 func (p avroPrinter) field(b []byte, f *avroField, space string) []byte {
 	b = appendAvroText(append(b, '{'), "name", &f.name)
 	b = appendAvroText(p.typ(appendAvroKey(b, "type"), f.typ, space), "doc", f.doc)
-	if f.hasDefault && !p.noDefaults && !(p.forRecords && f.badDefault) {
+	switch {
+	case f.hasDefault && p.forRecords:
+		b = appendAvroText(b, AvroDefault, new(string(appendAvroJSON(nil, f.value))))
+	case f.hasDefault:
 		b = appendAvroJSON(appendAvroKey(b, "default"), f.value)
 	}
 	if f.order != "" {

@@ -4,10 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"maps"
-	"math"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/avro"
@@ -65,7 +61,7 @@ type avroType struct {
 
 type avroField struct {
 	*avroType
-	fallback value // the default, or nil
+	fallback value // the default in the dialect AvroJSON, or nil
 }
 
 // isNamed reports whether a union can have several types of this kind.
@@ -163,8 +159,8 @@ func (c avroCompiler) compile(n *avro.SchemaNode, namespace string) *avroType {
 	case avroRecord:
 		for i := range n.Fields {
 			f := avroField{avroType: c.compile(&n.Fields[i].Type, namespace)}
-			if n.Fields[i].HasDefault {
-				f.fallback = appendDefault(nil, "", n.Fields[i].Default)
+			if text, ok := n.Fields[i].Props[parser.AvroDefault].(string); ok {
+				f.fallback, _ = new(documentReader).parse([]byte(text)) // one that is nested too deeply is none
 			}
 			t.fields = append(t.fields, f)
 			t.addName(n.Fields[i].Name)
@@ -178,41 +174,4 @@ func (t *avroType) addName(name string) {
 		t.index = map[string]int{}
 	}
 	t.index[name], t.names, t.quotes = len(t.names), append(t.names, name), append(t.quotes, quoted(name))
-}
-
-// appendDefault appends the nodes for a default of the library.
-func appendDefault(nodes value, name string, v any) value {
-	at, n := len(nodes), node{name: []byte(name), kind: null}
-	nodes = append(nodes, n)
-	if single, ok := v.(float32); ok {
-		v = float64(single)
-	}
-	switch v := v.(type) {
-	case bool:
-		n.kind, n.text = boolean, strconv.AppendBool(nil, v)
-	case int32, int64:
-		n.kind, n.text = number, fmt.Append(nil, v)
-	case float64:
-		n.kind, n.text = number, strconv.AppendFloat(nil, v, 'g', -1, 64)
-		if math.IsNaN(v) || math.IsInf(v, 0) {
-			n.kind, n.text = str, []byte(strings.NewReplacer("+Inf", "Infinity", "Inf", "Infinity").Replace(string(n.text)))
-		}
-	case string:
-		n.kind, n.text = str, []byte(v)
-	case []byte:
-		n.kind, n.text = rawBytes, v
-	case []any:
-		n.kind, n.count = array, int32(len(v))
-		for _, item := range v {
-			nodes = appendDefault(nodes, "", item)
-		}
-	case map[string]any:
-		n.kind, n.count = object, int32(len(v))
-		for _, name := range slices.Sorted(maps.Keys(v)) {
-			nodes = appendDefault(nodes, name, v[name])
-		}
-	}
-	n.nodes = int32(len(nodes) - at)
-	nodes[at] = n
-	return nodes
 }

@@ -80,7 +80,8 @@ func (w *avroWriter) scalar(t *avroType, v value) error {
 		return err
 	case avroString:
 		b, err := bytesOf(v, "a string")
-		if err == nil && t.logical == "uuid" && w.dialect != Klamm && !isUUID(b) { // Java's consumers fail at other strings
+		// Java's consumers fail at other strings.
+		if err == nil && t.logical == "uuid" && w.dialect != Klamm && !w.inDefault && !isUUID(b) {
 			if b, err = uuidOf(v); err == nil {
 				b = appendUUID(nil, b)
 			}
@@ -162,16 +163,27 @@ func (w *avroWriter) record(t *avroType, v value, depth int) error {
 		if members[i] != nil {
 			err = w.value(f.avroType, members[i], depth+1)
 		} else if f.fallback != nil {
-			wasInDefault, dialect := w.inDefault, w.dialect
-			w.inDefault, w.dialect = true, Klamm
-			err = w.value(f.avroType, f.fallback, depth+1)
-			w.inDefault, w.dialect = wasInDefault, dialect
+			err = w.fallback(f, depth+1)
 		}
 		if err != nil {
 			return atField(t.names[i], err)
 		}
 	}
 	return nil
+}
+
+// fallback writes the default of a field.
+func (w *avroWriter) fallback(f avroField, depth int) error {
+	wasInDefault, dialect, v := w.inDefault, w.dialect, f.fallback
+	if f.kind == avroFloat || f.kind == avroDouble { // Java takes those in quotes, too
+		v = unquotedNumber(v)
+	}
+	w.inDefault, w.dialect = true, AvroJSON
+	err := w.value(f.avroType, v, depth)
+	if w.inDefault, w.dialect = wasInDefault, dialect; err != nil && !wasInDefault {
+		return fmt.Errorf("it is missing, and its default does not fit: %w", err)
+	}
+	return err
 }
 
 // sortMembers puts each member of an object at the place of its field.
@@ -230,8 +242,6 @@ func (w *avroWriter) bytes(t *avroType, v value) ([]byte, error) {
 		}
 	}
 	switch {
-	case v.kind() == rawBytes:
-		return v.text(), nil
 	case t.logical == "decimal":
 		return w.decimal(t, v)
 	case t.logical == "big-decimal":

@@ -30,7 +30,7 @@ func (t *avroType) takes() kind {
 	case avroString:
 		return str | object
 	case avroBytes, avroFixed:
-		return number | str | object | rawBytes
+		return number | str | object
 	case avroEnum:
 		return str
 	case avroArray:

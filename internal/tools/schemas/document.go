@@ -23,7 +23,6 @@ const (
 	str
 	array
 	object
-	rawBytes // only in the defaults of Avro
 )
 
 // node is a JSON value without those in it.

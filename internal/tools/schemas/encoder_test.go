@@ -128,6 +128,26 @@ func TestDocumentsFitOrTheErrorNamesTheField(t *testing.T) {
 	}
 }
 
+func TestAnOddDefaultOnlyConcernsItsField(t *testing.T) {
+	for _, odd := range []string{
+		`"type":{"type":"enum","name":"E","symbols":["A"]},"default":"gone"`,
+		`"type":"bytes","default":"€"`,
+		`"type":{"type":"fixed","name":"F","size":1},"default":"two"`,
+		`"type":"string","default":null`,
+	} {
+		s := sr.Schema{Schema: `{"type":"record","name":"R","fields":[{"name":"odd",` + odd + `},
+			{"name":"n","type":["long","null"],"default":9007199254740993},{"name":"f","type":"double","default":"1.5"},
+			{"name":"d","type":{"type":"bytes","logicalType":"decimal","precision":4,"scale":2},"default":"2"}]}`}
+		r := registryWith(t, s)
+		if got := roundTrip(t, r, s, "", `{"odd":"A"}`); got != `{"odd":"A","n":9007199254740993,"f":1.5,"d":0.50}` {
+			t.Errorf("%s: %s", odd, got)
+		}
+		if got := roundTrip(t, r, s, "", `{}`); !strings.HasPrefix(got, "field odd: it is missing, and its default does not fit") {
+			t.Errorf("%s: %s", odd, got)
+		}
+	}
+}
+
 func TestAValueWithTwoReadingsNeedsItsDialect(t *testing.T) {
 	inAvro := func(kind string) sr.Schema {
 		return sr.Schema{Schema: `{"type":"record","name":"R","fields":[{"name":"v","type":` + kind + `}]}`}

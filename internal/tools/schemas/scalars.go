@@ -147,7 +147,7 @@ func booleanOf(v value) (byte, error) {
 
 // bytesOf is the inverse of jsonWriter.binary and jsonWriter.text.
 func bytesOf(v value, kind string) ([]byte, error) {
-	if v.kind() == str || v.kind() == rawBytes {
+	if v.kind() == str {
 		return v.text(), nil
 	}
 	if encoded := v.member("base64"); encoded != nil && encoded.kind() == str && v.len() == 1 {
