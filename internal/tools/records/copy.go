@@ -149,10 +149,10 @@ func (cp *Copy) keepNewest(ctx context.Context) error {
 			rest.from[p] = max(rest.from[p], startOfLast(r.Last, cp.readableEnd(int32(p))))
 		}
 	}
-	var kept byTime
+	var kept entries
 	err := cp.read(ctx, func(_ *recordfile.Record, rec *kgo.Record) error {
 		if r.Among == nil || r.Among(rec) {
-			if heap.Push(&kept, placeOf(rec)); len(kept) > r.Last {
+			if heap.Push(&kept, entryOf(rec)); len(kept) > r.Last {
 				heap.Pop(&kept)
 			}
 		}
@@ -164,10 +164,10 @@ func (cp *Copy) keepNewest(ctx context.Context) error {
 	for p := range rest.from {
 		rest.from[p] = max(rest.from[p], cp.readableEnd(int32(p)))
 	}
-	for _, rec := range kept {
-		rest.from[rec.Partition] = min(rest.from[rec.Partition], rec.Offset)
+	for _, e := range kept {
+		rest.from[e.partition] = min(rest.from[e.partition], e.offset)
 	}
-	rest.oldest = kept[0]
+	rest.oldest = new(kept[0])
 	return nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -16,10 +15,10 @@ import (
 //	0:120-500,2:0-80,id:Xnv73pwESBOBDDIJYCX8mA
 type copyRest struct {
 	topicID     string
-	from, until []int64     // by partition
-	oldest      *kgo.Record // the place of the oldest record of Read.Last; nil for none
-	mark        *chunkMark  // nil unless a chunk is written in part
-	refused     int32       // the partition of the refused record, if there is one
+	from, until []int64    // by partition
+	oldest      *entry     // the place of the oldest record of Read.Last; nil for none
+	mark        *chunkMark // nil unless a chunk is written in part
+	refused     int32      // the partition of the refused record, if there is one
 }
 
 // chunkMark says how far the first records of a partition are written. A chunk is written by the partitions of the
@@ -41,7 +40,7 @@ func newCopyRest(topicID string, partitions int) copyRest {
 
 // excludes reports whether a record between the offsets of the rest does not belong to it.
 func (r *copyRest) excludes(rec *kgo.Record, target int32) bool {
-	if r.oldest != nil && (byTime{rec, r.oldest}).Less(0, 1) {
+	if r.oldest != nil && entryOf(rec).isBefore(*r.oldest) {
 		return true
 	}
 	m := r.mark
@@ -92,7 +91,7 @@ func (r *copyRest) words() (words []string) {
 		return nil
 	}
 	if o := r.oldest; o != nil {
-		items = append(items, fmt.Sprintf(oldestForm, o.Timestamp.UnixMilli(), o.Partition, o.Offset))
+		items = append(items, fmt.Sprintf(oldestForm, o.millis, o.partition, o.offset))
 	}
 	if m := r.mark; m != nil {
 		items = append(items, fmt.Sprintf(markForm, m.partition, m.end, m.target, m.offset, m.targets, m.partitioner))
@@ -136,7 +135,7 @@ func (r *copyRest) parseItem(item string) bool {
 	case scans(rangeForm, &p, &from, &until) && p >= 0 && int(p) < len(r.from) && 0 <= from && from < until:
 		r.from[p], r.until[p] = from, until
 	case scans(oldestForm, &millis, &p, &from):
-		r.oldest = &kgo.Record{Timestamp: time.UnixMilli(millis), Partition: p, Offset: from}
+		r.oldest = &entry{millis: millis, partition: p, offset: from}
 	case scans(markForm, &m.partition, &m.end, &m.target, &m.offset, &m.targets, &m.partitioner):
 		r.mark = &m
 	default:

@@ -174,19 +174,3 @@ func (h *entries) Pop() any {
 	*h = slices.Delete(*h, last, last+1)
 	return x
 }
-
-// byTime is a heap with the oldest record on top.
-type byTime []*kgo.Record
-
-func (h byTime) Len() int      { return len(h) }
-func (h byTime) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *byTime) Push(x any)   { *h = append(*h, x.(*kgo.Record)) }
-
-func (h byTime) Less(i, j int) bool { return entryOf(h[i]).isBefore(entryOf(h[j])) }
-
-func (h *byTime) Pop() any {
-	old := *h
-	x := old[len(old)-1]
-	*h = old[:len(old)-1]
-	return x
-}
