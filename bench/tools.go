@@ -17,7 +17,7 @@ import (
 )
 
 // toolSuite times the commands that read or write records. A load has those that share a topic or a file.
-var toolSuite = suite{name: "tools", systems: []system{klamm}, rounds: 1, table: toolTable, offPage: true,
+var toolSuite = suite{name: "tools", systems: []system{klamm}, rounds: 1, table: toolTable,
 	layout: layout{brokers: 1, settings: append(slices.Clone(deleteAtOnce), "schema.registry.listen="+loopback+":0")},
 	loads: []load{
 		forEachSize("produce", producePlain), forEachSize("keys", produceKeys), forEachSize("consume", consumeValues),
