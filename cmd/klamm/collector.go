@@ -32,7 +32,8 @@ func (m *idleMemory) isDue(allocated, live uint64) bool {
 	return true
 }
 
-// The live heap of a small broker or a command has a few megabytes, so under load the collector would run many times a second.
+// The live heap of a small broker or a command has a few megabytes, so under load the collector would run many times a
+// second.
 const (
 	busyBytes                  = 16 << 20 // allocated between two checks
 	busyGarbage                = 32 << 20 // what may then accumulate between two collections

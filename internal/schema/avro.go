@@ -131,8 +131,8 @@ func parseAvroDialect(trees []any, flaw error) (Schema, error) {
 	return &avroSchema{flaw: flaw, text: text, compiled: func() ([]*avro.Schema, error) { return compiled, nil }}, nil
 }
 
-// AvroDefault is the attribute in which a field of CompiledAvro has the JSON of its default, as a string. The Go library
-// is stricter about defaults than Java, and one that it dislikes must not cost a schema the others.
+// AvroDefault is the attribute in which a field of CompiledAvro has the JSON of its default, as a string. The Go
+// library is stricter about defaults than Java, and one that it dislikes must not cost a schema the others.
 const AvroDefault = "(default)"
 
 // hideAvroDefaults moves the defaults in the JSON of a schema to AvroDefault.
