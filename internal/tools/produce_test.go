@@ -222,6 +222,16 @@ func TestValuesGetTheSchemaThatTheRecordsOfTheTopicHave(t *testing.T) {
 	u.run("produce orders hello", 1, "does not fit Avro schema 1", "--subject", "--raw")
 	u.wantSame(s.values("orders", 1), []string{prefix + "\x04"})
 
+	// A member @type of a JSON Schema's document, or the name of a reference, chooses no other subject.
+	s.register("shop.Money", sr.Schema{Schema: `{"type":"record","name":"shop.Money","fields":[]}`})
+	for topic, code := range map[string]int{"in-json": 0, "in-avro": 1} {
+		u.run("topic create "+topic, 0)
+		schema := map[int]sr.Schema{0: {Type: sr.TypeJSON, Schema: "{}"}, 1: {Schema: orderV1}}[code]
+		own := s.register(topic+"-value", schema)
+		u.run("produce "+topic+` '{"@type":"shop.Money"}'`, code)
+		u.wantSame(s.values(topic, 0), []string{own + `{"@type":"shop.Money"}`}[code:])
+	}
+
 	writeRecords(t, b, "foreign", withValues("\x00\x00\x00\x00\x63\x02")...)
 	u.run(`produce foreign '{"total":2}'`, 1, "have a schema, such as 99", "--registry", "--subject", "--raw")
 	u.run(`produce foreign '{"total":2}' --raw`, 0)
@@ -255,6 +265,17 @@ func TestAKeyFindsItsPartition(t *testing.T) {
 	}
 	u.run("produce librdkafka --key new-user hello", 0, fmt.Sprintf("librdkafka %d at", crc32.ChecksumIEEE([]byte("new-user"))%6))
 	u.run("produce librdkafka --key nobody --tombstone", 0, "has no record with the key nobody")
+
+	// The topic has grown, and only an old record shows that. The search may not see the value of the same input.
+	old := (crc32.ChecksumIEEE([]byte("user-7")) + 1) % 6
+	u.run("topic create old -p 6", 0)
+	writeRecords(t, b, "old", &kgo.Record{Partition: int32(old), Key: []byte("user-7"), Value: []byte("a")})
+	u.run("topic copy librdkafka old --partitioner crc32 --filter 'key != \"user-7\"' --yes", 0)
+	u.with(`{"key":"user-8","value":null}`+"\n"+`{"key":"user-9","value":null}`+"\n"+`{"key":"user-7","value":1}`+"\n"+
+		`{"key":"user-7","value":null}`).run("produce old --input json", 0)
+	if left := slices.DeleteFunc(s.live("old"), func(key string) bool { return !strings.HasSuffix(key, " user-7") }); len(left) > 0 {
+		t.Errorf("the key still has values: %q", left)
+	}
 
 	u.run("topic create split -p 3", 0)
 	writeRecords(t, b, "split", &kgo.Record{Partition: 0, Key: []byte(`{"id":8,"r":"eu"}`), Value: []byte("a")},
@@ -296,6 +317,10 @@ func TestAKeyFindsItsBytes(t *testing.T) {
 		u.run("produce "+topic+` --key '{"id":7}' --tombstone`, 0)
 		u.run("produce "+topic+` --key '{"id":8}' -p 0 other`, 0)
 		u.wantSame(s.live(topic), []string{"0 " + v1 + c.new})
+		u.run("produce "+topic+` --key '{"id":8}' --key-schema-version 2 other`, 0)
+		if live := s.live(topic); len(live) != 2 {
+			t.Errorf("the version that was named has not made a key of its own: %q", live)
+		}
 	}
 }
 

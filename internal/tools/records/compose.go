@@ -97,7 +97,6 @@ type Composed struct {
 	Others []*kgo.Record
 	// KeyEncoder and ValueEncoder are nil for a part that was not encoded.
 	KeyEncoder, ValueEncoder *Encoder
-	IsFound                  bool // the topic has the key there
 }
 
 // Compose encodes a record and chooses its partition. It changes the record. An error about its content is a Misfit.
@@ -129,31 +128,25 @@ func (c *Composer) Compose(ctx context.Context, d Draft) (out Composed, err erro
 	if c.finder == nil {
 		c.finder = newKeyFinder(ctx, c)
 	}
-	places, err := c.finder.find(ctx, typed, rec, out.KeyEncoder)
+	places, err := c.finder.find(ctx, typed, c.key.isChosen || d.KeySchema != nil, out)
 	c.place(&out, places)
 	return out, err
 }
 
 // place gives a record with a key its partition, and the bytes with which the topic has the key there.
 func (c *Composer) place(out *Composed, places []keyPlace) {
-	if out.Partition < 0 {
-		out.Partition = c.finder.fitting[0].partitionOf(out.Key, len(c.topic.Partitions))
-	}
-	if len(places) == 0 {
+	if out.Partition = c.finder.partitionOf(out.Record); len(places) == 0 {
 		return
 	}
 	own := *out.Record
-	for _, p := range places {
-		if c.Partitioner == SamePartition && p.partition != own.Partition {
-			continue
-		}
+	for i, p := range places {
 		rec := out.Record
-		if out.IsFound {
+		if i > 0 {
 			rec = new(own)
 			out.Others = append(out.Others, rec)
 		}
 		p.PutInto(rec)
-		rec.Partition, rec.Context, out.IsFound = p.partition, c.pinned, true
+		rec.Partition, rec.Context = p.partition, c.pinned
 	}
 }
 

@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -88,18 +91,30 @@ type partEncoder struct {
 	rivals      []*Encoder // for the other types of the sample
 	findsByName bool       // a subject may have the name of a document's type
 
-	byType    map[string]*Encoder // nil for a type without a subject
-	byPrinted map[string]*Encoder // by fingerprint; nil for a schema that the topic does not take
-	versions  []sr.SubjectSchema  // of the subject, once they are needed
+	byType    map[string]*Encoder     // nil for a type without a subject
+	byPrinted map[printedKey]*Encoder // nil for a schema that the topic does not take
+	versions  []sr.SubjectSchema      // of the subject, once they are needed
 }
 
-// mostLookups limits the types and the schemas for which a partEncoder asks the registry in vain.
-const mostLookups = 100
+// printedKey identifies the schema of a printed record.
+type printedKey struct {
+	id                int
+	guid, fingerprint string
+}
+
+const (
+	// mostLookups limits the types for which a partEncoder asks the registry, if the topic seems to have no schemas.
+	mostLookups = 100
+	// mostKnown limits the types and the schemas that it remembers.
+	mostKnown = 10_000
+	// lookupTimeout limits the requests for one of them.
+	lookupTimeout = time.Minute
+)
 
 func newPartEncoder(ctx context.Context, r ComposeRequest, part schemas.Part, choice SchemaChoice,
 	s *sample) (*partEncoder, error) {
 	e := &partEncoder{registry: r.Registry, topic: r.Read.Topic, part: part, request: r, sample: s.parts[part],
-		isChosen: choice != SchemaChoice{}, byType: map[string]*Encoder{}, byPrinted: map[string]*Encoder{}}
+		isChosen: choice != SchemaChoice{}, byType: map[string]*Encoder{}, byPrinted: map[printedKey]*Encoder{}}
 	if r.Registry == nil {
 		return e, nil
 	}
@@ -116,8 +131,9 @@ func newPartEncoder(ctx context.Context, r ComposeRequest, part schemas.Part, ch
 		e.findsByName = !isOff && s.isEmpty && part == schemas.ValuePart
 		return e, nil
 	}
-	e.findsByName = true
-	return e, e.addSampled(ctx)
+	err = e.addSampled(ctx)
+	e.findsByName = err == nil && e.usual.Format != schemas.JSON // its documents may have any member
+	return e, err
 }
 
 func (e *partEncoder) ofVersion(ctx context.Context, found sr.SubjectSchema, message string) (*Encoder, error) {
@@ -193,7 +209,9 @@ func (e *partEncoder) encode(ctx context.Context, f schemas.Field,
 		e.dialect = cmp.Or(e.request.PrintedDialect, e.dialect)
 	}
 	if printed != nil && !e.isChosen {
-		switch encoder := e.ofPrinted(ctx, printed); {
+		switch encoder, err := e.ofPrinted(ctx, printed); {
+		case err != nil:
+			return f, nil, err
 		case encoder != nil:
 			encoder.InHeader = f.HasHeader()
 			return e.with(encoder, f)
@@ -202,10 +220,11 @@ func (e *partEncoder) encode(ctx context.Context, f schemas.Field,
 				e.registry, printed, e.topic)}
 		}
 	}
-	if encoder := e.ofType(ctx, f.Data()); encoder != nil {
+	switch encoder, err := e.ofType(ctx, f.Data()); {
+	case err != nil:
+		return f, nil, err
+	case encoder != nil:
 		return e.with(encoder, f)
-	}
-	switch {
 	case e.usual == nil && e.sample.hasUnknownSchema() && f.SchemaID() == "":
 		return f, nil, &Misfit{Part: e.part, Reason: fmt.Errorf("the newest %ss of %s have a schema, such as %s, "+
 			"that klamm cannot read from a schema registry", e.part, e.topic, e.sample.unknownID)}
@@ -253,62 +272,93 @@ func (e *partEncoder) withOnlyFitting(f schemas.Field) (schemas.Field, *Encoder,
 	return encoded, fitting, err
 }
 
-// ofType returns the encoder for the type that a document names, or nil.
-func (e *partEncoder) ofType(ctx context.Context, document []byte) *Encoder {
-	if !e.findsByName {
+// unanswered returns the error for a lookup, unless the registry has said that it has no such thing for the user.
+func (e *partEncoder) unanswered(err error) error {
+	refusal, isRefusal := errors.AsType[*sr.ResponseError](err)
+	if err == nil || ops.IsRegistryOff(err) || isRefusal && refusal.StatusCode < http.StatusInternalServerError {
 		return nil
+	}
+	return e.registry.Failed("ask", "", err)
+}
+
+// ofType returns the encoder for the type that a document names, or nil.
+func (e *partEncoder) ofType(ctx context.Context, document []byte) (encoder *Encoder, err error) {
+	if !e.findsByName {
+		return nil, nil
 	}
 	name := schemas.TypeIn(document)
 	encoder, isKnown := e.byType[name]
 	if name == "" || isKnown || len(e.byType) >= mostLookups && e.usual == nil {
-		return encoder
+		return encoder, nil
 	}
 	if i := slices.IndexFunc(e.types(), func(t *Encoder) bool { return t.Has(name) }); i >= 0 {
 		encoder = e.types()[i]
+	} else if encoder, err = e.ofSubjectFor(ctx, name); err != nil {
+		return nil, err
 	}
-	for _, subject := range []string{e.topic + "-" + name, name} { // of TopicRecordNameStrategy and RecordNameStrategy
-		if encoder != nil {
-			break
-		}
-		if found, err := e.registry.API().SchemaByVersion(ctx, subject, ops.Latest); err == nil {
-			if encoder, _ = e.ofVersion(ctx, found, ""); encoder != nil && !encoder.Has(name) {
-				encoder = nil
-			}
-		}
-	}
-	if len(e.byType) < 10*mostLookups {
+	if len(e.byType) < mostKnown {
 		e.byType[name] = encoder
 	}
-	return encoder
+	return encoder, nil
 }
 
-// ofPrinted returns the encoder for the schema that a record had, or nil if the topic does not take that. The record
-// may come from another registry, so its id only counts together with its fingerprint.
-func (e *partEncoder) ofPrinted(ctx context.Context, printed *schemas.Schema) *Encoder {
-	key := fmt.Sprint(printed, printed.Fingerprint)
-	if encoder, isKnown := e.byPrinted[key]; isKnown {
-		return encoder
+// ofSubjectFor returns the encoder of the subject that TopicRecordNameStrategy or RecordNameStrategy has for a type.
+func (e *partEncoder) ofSubjectFor(ctx context.Context, name string) (*Encoder, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	subjects := []string{e.topic + "-" + name}
+	// A subject with the name alone may well belong to other topics, or be a reference.
+	if e.usual == nil && strings.Contains(name, ".") || e.usual != nil && e.usual.Subject == "" {
+		subjects = append(subjects, name)
 	}
-	if e.versions == nil && e.usual != nil && e.usual.Subject != "" {
-		e.versions, _ = e.registry.API().Schemas(ctx, e.usual.Subject) // or the latest version does the job
+	for _, subject := range subjects {
+		found, err := e.registry.API().SchemaByVersion(ctx, subject, ops.Latest)
+		if err == nil {
+			if encoder, err := e.ofVersion(ctx, found, ""); err != nil || encoder.Has(name) {
+				return encoder, err
+			}
+		}
+		if err := e.unanswered(err); err != nil {
+			return nil, err
+		}
 	}
-	encoder, _ := e.ofID(ctx, printed, "")
-	if encoder != nil && encoder.Fingerprint != printed.Fingerprint {
-		encoder = nil
+	return nil, nil
+}
+
+// ofPrinted returns the encoder for the schema that a record had, or nil if the topic does not take that.
+func (e *partEncoder) ofPrinted(ctx context.Context, printed *schemas.Schema) (encoder *Encoder, err error) {
+	key := printedKey{printed.ID, printed.GUID, printed.Fingerprint}
+	encoder, isKnown := e.byPrinted[key]
+	if isKnown {
+		return encoder, nil
 	}
-	isSampled := func(t sampledType) bool { return t.Fingerprint == printed.Fingerprint }
+	if encoder, err = e.findPrinted(ctx, printed); err == nil && len(e.byPrinted) < mostKnown {
+		e.byPrinted[key] = encoder
+	}
+	return encoder, err
+}
+
+// findPrinted does the work of ofPrinted. The record may come from another registry, so its id only counts together
+// with its fingerprint.
+func (e *partEncoder) findPrinted(ctx context.Context, printed *schemas.Schema) (_ *Encoder, err error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	hasSubject := e.usual != nil && e.usual.Subject != ""
+	if hasSubject && e.versions == nil {
+		if e.versions, err = e.registry.API().Schemas(ctx, e.usual.Subject); err != nil {
+			return nil, e.registry.Failed("read", e.usual.Subject, err)
+		}
+	}
 	version := slices.IndexFunc(e.versions, func(v sr.SubjectSchema) bool {
 		return schemas.Fingerprint(v.Schema) == printed.Fingerprint
 	})
-	switch {
-	case version >= 0 && encoder == nil:
-		encoder, _ = e.ofVersion(ctx, e.versions[version], "")
-	case version >= 0, encoder == nil, e.usual == nil, e.usual.Subject == "", encoder.IsNamedByType:
-	case !slices.ContainsFunc(e.sample.types, isSampled):
-		encoder = nil
+	isSampled := func(t sampledType) bool { return t.Fingerprint == printed.Fingerprint }
+	encoder, err := e.ofID(ctx, printed, "")
+	switch isSame := err == nil && encoder.Fingerprint == printed.Fingerprint; {
+	case isSame && (version >= 0 || !hasSubject || encoder.IsNamedByType || slices.ContainsFunc(e.sample.types, isSampled)):
+		return encoder, nil
+	case version >= 0:
+		return e.ofVersion(ctx, e.versions[version], "")
 	}
-	if len(e.byPrinted) < 100*mostLookups {
-		e.byPrinted[key] = encoder
-	}
-	return encoder
+	return nil, e.unanswered(err)
 }

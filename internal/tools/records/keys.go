@@ -33,11 +33,12 @@ type keyFinder struct {
 	isConclusive             bool            // as the sample
 	shapes                   map[string]bool // of the sampled keys that are plain JSON
 
-	undecoded error // of a key that a search has read
-	searches  int
-	index     map[string][]keyPlace // all keys that the second search has read, by their spelling
-	isWhole   bool                  // index has the whole topic
-	isTooBig  bool                  // it would have exceeded indexBytes
+	hasPlacedValue bool  // without a search
+	undecoded      error // of a key that a search has read
+	searches       int
+	index          map[string][]keyPlace // all keys that the second search has read, by their spelling
+	isWhole        bool                  // index has the whole topic
+	isTooBig       bool                  // it would have exceeded indexBytes
 }
 
 // keyPlace is one form of a key in one partition.
@@ -108,6 +109,8 @@ func (k *keyFinder) needsSearch(key []byte, isEncoded, isTombstone bool) bool {
 		return p.partitionOf(key, partitions) != k.fitting[0].partitionOf(key, partitions)
 	}
 	switch {
+	case k.sample.isMissing && !k.isPlaced() && partitions > 1:
+		return true
 	case k.sample.isEmpty, len(k.sample.keys) == 0 && !isTombstone:
 		return false
 	case isTombstone && !k.isPlaced(), !k.placesAlike, !k.spellsAlike:
@@ -121,10 +124,11 @@ func (k *keyFinder) needsSearch(key []byte, isEncoded, isTombstone bool) bool {
 }
 
 // find returns the places that a record must have: none if the topic does not have its key, or if nothing tells. typed
-// is the key as the user has written it.
-func (k *keyFinder) find(ctx context.Context, typed []byte, rec *kgo.Record, encoder *Encoder) ([]keyPlace, error) {
-	isTombstone := rec.Value == nil
+// is the key as the user has written it. isExact is set if the user has named its schema, and so means these bytes.
+func (k *keyFinder) find(ctx context.Context, typed []byte, isExact bool, out Composed) ([]keyPlace, error) {
+	rec, encoder, isTombstone := out.Record, out.KeyEncoder, out.Value == nil
 	if !k.needsSearch(rec.Key, encoder != nil, isTombstone) {
+		k.hasPlacedValue = k.hasPlacedValue || !isTombstone
 		return nil, nil
 	}
 	if !mayRead(k.topic) {
@@ -134,11 +138,15 @@ func (k *keyFinder) find(ctx context.Context, typed []byte, rec *kgo.Record, enc
 	if err != nil {
 		return nil, err
 	}
-	if k.Partitioner != "" {
-		places = slices.DeleteFunc(places, func(p keyPlace) bool {
-			return k.Partitioner != SamePartition && p.partition != k.Partitioner.partitionOf(p.Data(), len(k.topic.Partitions))
-		})
-	}
+	places = slices.DeleteFunc(places, func(p keyPlace) bool {
+		switch {
+		case isExact && !bytes.Equal(p.Data(), rec.Key):
+			return true
+		case k.Partitioner == SamePartition:
+			return p.partition != rec.Partition
+		}
+		return k.Partitioner != "" && p.partition != k.Partitioner.partitionOf(p.Data(), len(k.topic.Partitions))
+	})
 	slices.SortStableFunc(places, func(a, b keyPlace) int { return b.newest.Compare(a.newest) })
 	switch {
 	case len(places) > 0, !isTombstone, k.isTooBig:
@@ -151,9 +159,36 @@ func (k *keyFinder) find(ctx context.Context, typed []byte, rec *kgo.Record, enc
 	}
 	withValue := slices.DeleteFunc(slices.Clone(places), func(p keyPlace) bool { return !p.hasValue })
 	if isTombstone && len(withValue) > 0 {
-		return withValue, nil
+		places = withValue
+	} else {
+		places = places[:min(len(places), 1)]
 	}
-	return places[:min(len(places), 1)], nil
+	if isTombstone && k.hasPlacedValue && len(places) > 0 {
+		places = k.withUsualPlace(places, rec)
+	}
+	return places, nil
+}
+
+// withUsualPlace adds the place that a key gets without a search. An earlier record of the same input may be there,
+// which the search has not seen yet.
+func (k *keyFinder) withUsualPlace(places []keyPlace, rec *kgo.Record) []keyPlace {
+	usual := keyPlace{placedKey: placedKey{schemas.KeyPart.Of(rec), k.partitionOf(rec)}}
+	if slices.ContainsFunc(places, func(p keyPlace) bool { return p.is(usual.Data(), usual.partition) }) {
+		return places
+	}
+	return append(places, usual)
+}
+
+// partitionOf returns the partition of a record whose key the topic does not have.
+func (k *keyFinder) partitionOf(rec *kgo.Record) int32 {
+	if rec.Partition >= 0 {
+		return rec.Partition
+	}
+	return k.fitting[0].partitionOf(rec.Key, len(k.topic.Partitions))
+}
+
+func (p placedKey) is(key []byte, partition int32) bool {
+	return p.partition == partition && bytes.Equal(p.Data(), key)
 }
 
 // checkBlindTombstone returns an error if a tombstone could miss its key, in a topic that the user may not read.
@@ -245,9 +280,7 @@ func (k *keyFinder) readKeys(ctx context.Context, whole bool, isWanted func(stri
 			return true
 		}
 		places := index[spelling]
-		i := slices.IndexFunc(places, func(p keyPlace) bool {
-			return p.partition == rec.Partition && bytes.Equal(p.Data(), rec.Key)
-		})
+		i := slices.IndexFunc(places, func(p keyPlace) bool { return p.is(rec.Key, rec.Partition) })
 		if i < 0 {
 			i, places = len(places), append(places, keyPlace{placedKey: placedKey{key.Clone(), rec.Partition}})
 			index[spelling], size = places, size+placeBytes+len(rec.Key)+len(spelling)

@@ -29,7 +29,7 @@ const (
 type sample struct {
 	topic     kadm.TopicDetail
 	isEmpty   bool // the topic is known to have no records
-	isMissing bool // it may have some, but the user may not read them, or no leader has answered
+	isMissing bool // it has some that the user may read, but their leaders have not sent any
 
 	records, bytes int
 	keys           []placedKey // each once
@@ -69,7 +69,6 @@ func takeSample(ctx context.Context, c *ops.Client, r Read, topic kadm.TopicDeta
 	r.Partition, r.Offset, r.Skipped = -1, -1, func(int32) { isComplete = false }
 	from, until, err := offsetsFor(ctx, c, r, topic, nil)
 	if s.isEmpty = err == nil && isComplete && len(from) == 0; len(from) == 0 || !mayRead(topic) {
-		s.isMissing = !s.isEmpty
 		return s
 	}
 	for i, p := range slices.Sorted(maps.Keys(from)) {
