@@ -4,6 +4,7 @@ package schemas
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/binary"
 	"encoding/json"
 	"os/exec"
@@ -104,32 +105,53 @@ func (s shop) produce(t *testing.T, writer client, requests ...request) (ids []i
 	return ids
 }
 
-// consume checks that a topic has the records of the requests, for each reader and for klamm consume.
+// consume checks that a topic has the records of the requests, for each reader and for klamm consume. So must a topic
+// into which klamm produce has written what klamm consume prints.
 func (s shop) consume(t *testing.T, readers []client, topic string, requests ...request) {
 	t.Helper()
-	c := s.kafka(t, kgo.ConsumeTopics(topic))
-	defer c.Close()
+	s.read(t, readers, topic, topic, requests)
 	printed := json.NewDecoder(strings.NewReader(s.klamm(t, "consume", topic)))
 	for _, want := range requests {
-		fetches := c.PollRecords(t.Context(), 1)
-		must(t, fetches.Err())
-		r := s.addressed(want)
-		r.Action, r.Topic, r.Subject, r.Record, r.Data = "read", topic, topic+"-value", nil, fetches.Records()[0].Value
-		for _, reader := range readers {
-			if reader.has(r.Type) && !reader.onlyWrites {
-				got := reader.ask(t, r)
-				if got.Error == "" && got.Message != want.Message && (got.Message != "" || r.Type == "PROTOBUF") {
-					t.Errorf("%s takes %s for %q", reader.name, want.Message, got.Message)
-				}
-				compareRecords(t, reader.name, want, got)
-			}
-		}
-		// The command does not print the type. But the types have different fields, and the records fill them all.
 		var got response
 		if err := printed.Decode(&got.Record); err != nil {
 			got.Error = err.Error()
 		}
+		if name, ok := got.Record["@type"]; ok && name != want.Message {
+			t.Errorf("klamm consume takes %s for %q", want.Message, name)
+		}
+		delete(got.Record, "@type")
 		compareRecords(t, "klamm consume", want, got)
+	}
+	if s.user != "" { // who may not create topics
+		return
+	}
+	again := "again-" + rand.Text()
+	s.klamm(t, "topic", "create", again)
+	if out, err := s.try(t, s.klamm(t, "consume", topic, "-o", "json"), "produce", again, "--input", "json"); err != nil {
+		t.Fatalf("klamm produce: %v\n%s", err, out)
+	}
+	s.read(t, readers, again, topic, requests)
+}
+
+// read lets each reader read the records of a topic, as if they were in the original one.
+func (s shop) read(t *testing.T, readers []client, topic, original string, requests []request) {
+	t.Helper()
+	c := s.kafka(t, kgo.ConsumeTopics(topic))
+	defer c.Close()
+	for _, want := range requests {
+		fetches := c.PollRecords(t.Context(), 1)
+		must(t, fetches.Err())
+		r := s.addressed(want)
+		r.Action, r.Topic, r.Subject, r.Record, r.Data = "read", original, original+"-value", nil, fetches.Records()[0].Value
+		for _, reader := range readers {
+			if reader.has(r.Type) && !reader.onlyWrites {
+				got := reader.ask(t, r)
+				if got.Error == "" && got.Message != want.Message && (got.Message != "" || r.Type == "PROTOBUF") {
+					t.Errorf("%s takes %s for %q in %s", reader.name, want.Message, got.Message, topic)
+				}
+				compareRecords(t, reader.name+" in "+topic, want, got)
+			}
+		}
 	}
 }
 
