@@ -23,7 +23,7 @@ func createCommand() Command {
 			f.StringArray("config", nil, "a setting as `KEY=VALUE`; repeatable")
 			alias(f, "config", "topic-config")
 			f.Bool("if-not-exists", false, "succeed if the topic exists as the options describe it")
-			alias(f, "if-not-exists", "ensure")
+			f.Bool("ensure", false, "the same as --if-not-exists")
 			f.Bool("ignore-differences", false,
 				"like --if-not-exists, but only warn if the topic differs or is in the trash")
 		}}
@@ -36,7 +36,7 @@ func createTopic(in *input) (*result, error) {
 	}
 	want := ops.NewTopic{Name: in.args[0], Partitions: in.num("partitions"), Copies: in.num("replication-factor"),
 		Settings: settings}
-	isRepeatable := in.on("if-not-exists") || in.on("ignore-differences")
+	isRepeatable := in.on("if-not-exists") || in.on("ensure") || in.on("ignore-differences")
 	if isRepeatable {
 		if err := in.failOrNote(in.client.CheckNotDeleted(in, want.Name)); err != nil {
 			return nil, err
