@@ -110,15 +110,15 @@ func (x *target) rewriteLargeSettings(adm *kadm.Client) {
 	if _, err := adm.CreateTopic(x.t.Context(), partitions, 1, nil, "mallory-large"); err != nil {
 		x.t.Fatal(err)
 	}
-	list := "0:" + strings.Repeat("0", 150*partitions)
+	list := "0:" + strings.Repeat("0", 40*partitions) // just below the limit of 32,767 bytes
 	both := []kadm.AlterConfig{{Name: "leader.replication.throttled.replicas", Value: &list}, {Name: "follower.replication.throttled.replicas", Value: &list}}
 	rewrite := func(adm *kadm.Client) {
 		if got, err := adm.AlterTopicConfigs(x.t.Context(), both, "mallory-large"); err != nil || got[0].Err != nil {
 			x.t.Fatal(err, got)
 		}
 	}
-	for n := 0; n < 150 || isLongAttack() && !x.Log.Contains("delaying requests of a client"); n++ {
-		if rewrite(adm); n == 20_000 {
+	for n := 0; n < 600 || isLongAttack() && !x.Log.Contains("delaying requests of a client"); n++ {
+		if rewrite(adm); n == 80_000 {
 			x.t.Fatal("the client is not delayed")
 		}
 	}
