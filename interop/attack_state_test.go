@@ -118,7 +118,7 @@ func (x *target) rewriteLargeSettings(adm *kadm.Client) {
 		}
 	}
 	for n := 0; n < 600 || isLongAttack() && !x.Log.Contains("delaying requests of a client"); n++ {
-		if rewrite(adm); n == 80_000 {
+		if rewrite(adm); n == 20_000 {
 			x.t.Fatal("the client is not delayed")
 		}
 	}
