@@ -21,6 +21,7 @@ var functions = template.FuncMap{
 	"clientLink": clientAddress, "firstAndMore": ops.FirstAndMore,
 	"schemaLink": schemaAddress, "schemaType": schemaType,
 	"waysLink":    waysAddress,
+	"columns":     columns,
 	"consumerLag": consumerLag,
 	"names":       func(s klammapi.TopicSelection) string { return firstNames(s.Names(), s.Matches) + "." },
 	"ruleFields":  fieldsOf, "ruleSentence": sentenceOf, "removeAddress": removeAddress,

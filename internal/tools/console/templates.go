@@ -26,7 +26,7 @@ func render(w io.Writer, page, part string, data any) error {
 
 func parsePage(page string) (*template.Template, error) {
 	t := template.New("page").Funcs(functions)
-	for _, name := range []string{"frame.html", "ways.html", "dev.html", page + ".html"} {
+	for _, name := range []string{"frame.html", "parts.html", "ways.html", "dev.html", page + ".html"} {
 		text, err := files.ReadFile("pages/" + name)
 		if err != nil {
 			return nil, err
@@ -36,6 +36,19 @@ func parsePage(page string) (*template.Template, error) {
 		}
 	}
 	return t, nil
+}
+
+// column is a column of a table.
+type column struct{ Name, Class string }
+
+// columns returns the argument of the template "columns". A name can be followed by | and the classes of its cell: n
+// for numbers, and desk for a column that a phone hides.
+func columns(names ...string) []column {
+	out := make([]column, len(names))
+	for i, name := range names {
+		out[i].Name, out[i].Class, _ = strings.Cut(name, "|")
+	}
+	return out
 }
 
 // withIcons replaces each {{icon "name"}} by the drawing. As calls, the twenty icons of the frame would cost time for
