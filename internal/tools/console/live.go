@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -71,6 +72,12 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		pause = refreshPause(now.took)
+		if now.failed != nil { // the browser keeps its page, and says why that is not current
+			if events.send("failed", now.failed.Title+"\n"+now.failed.Text) != nil {
+				return
+			}
+			continue
+		}
 		if events.send(changed(last, now.lines)) != nil {
 			return
 		}
@@ -101,7 +108,12 @@ func changed(from, to []string) (event, text string) {
 	return "lines", out.String()
 }
 
-// mainPart renders a page without its frame.
+// errorPage is the error of a version that would only show a failure.
+type errorPage struct{ *failed }
+
+func (e errorPage) Error() string { return e.Title }
+
+// mainPart renders a page without its frame, or returns an errorPage.
 func (s *Server) mainPart(ctx context.Context, v view, asked request) ([]byte, error) {
 	limited, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
@@ -115,6 +127,9 @@ func (s *Server) mainPart(ctx context.Context, v view, asked request) ([]byte, e
 	out := newPageBuffer(ctx, asked.session)
 	defer out.close()
 	main, err := out.renderOrRefuse(v.template, "main", f)
+	if err == nil && f.Failed != nil {
+		return nil, errorPage{f.Failed}
+	}
 	return bytes.Clone(s.site.links(main)), err
 }
 
@@ -134,8 +149,9 @@ type livePage struct {
 }
 
 type liveVersion struct {
-	lines []string
-	took  time.Duration // for rendering
+	lines  []string
+	failed *failed       // instead of the lines
+	took   time.Duration // for rendering
 }
 
 // liveCopies is the number of copies of its page that a window needs: two versions, and the event between them.
@@ -180,10 +196,12 @@ func (p *livePage) get(render func() ([]byte, error)) (liveVersion, error) {
 	}
 	began := time.Now()
 	main, err := render()
-	if err != nil {
+	page, isPage := errors.AsType[errorPage](err)
+	if err != nil && !isPage {
 		return liveVersion{}, err
 	}
-	p.at, p.now = time.Now(), liveVersion{strings.Split(lineEnds.Replace(string(main)), "\n"), time.Since(began)}
+	lines := strings.Split(lineEnds.Replace(string(main)), "\n")
+	p.at, p.now = time.Now(), liveVersion{lines: lines, failed: page.failed, took: time.Since(began)}
 	return p.now, nil
 }
 

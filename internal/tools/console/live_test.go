@@ -117,7 +117,7 @@ func TestCompressedEventsArriveAtOnce(t *testing.T) {
 }
 
 func TestAPageThatWaitedForABrokerIsRenderedAgainSoon(t *testing.T) {
-	p := livePage{at: time.Now().Add(-refreshLatest), now: liveVersion{[]string{"old"}, partTimeout}}
+	p := livePage{at: time.Now().Add(-refreshLatest), now: liveVersion{lines: []string{"old"}, took: partTimeout}}
 	if got, err := p.get(func() ([]byte, error) { return []byte("new"), nil }); err != nil || got.lines[0] != "new" {
 		t.Error(got, err)
 	}

@@ -89,16 +89,26 @@ func parseFormTime(text string) (time.Time, error) {
 	return at, nil
 }
 
+// partition returns the chosen partition, or -1 for all.
+func (c recordChoice) partition() (int32, error) {
+	if c.Part == "" {
+		return -1, nil
+	}
+	id, err := strconv.ParseUint(c.Part, 10, 31)
+	if err != nil {
+		return 0, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not the number of a partition", c.Part),
+			Next: "Choose one from the list."}
+	}
+	return int32(id), nil
+}
+
 // scan returns the scan for the chosen records, without a meter.
 func (c recordChoice) scan(topic string) (*records.Scan, error) {
-	s := &records.Scan{Read: records.Read{Topic: topic, Partition: -1, Offset: -1}, Backward: c.From == "newest"}
-	if c.Part != "" {
-		id, err := strconv.ParseUint(c.Part, 10, 31)
-		if err != nil {
-			return nil, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not the number of a partition", c.Part), Next: "Choose one from the list."}
-		}
-		s.Read.Partition = int32(id)
+	partition, err := c.partition()
+	if err != nil {
+		return nil, err
 	}
+	s := &records.Scan{Read: records.Read{Topic: topic, Partition: partition, Offset: -1}, Backward: c.From == "newest"}
 	if c.Offset != "" {
 		offset, err := strconv.ParseUint(strings.ReplaceAll(c.Offset, ",", ""), 10, 63) // the table shows commas
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/console/fetcher"
 	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/filter"
 	"klamm/internal/tools/records"
@@ -29,13 +31,65 @@ const (
 
 // tail collects the new records of a topic for one browser.
 type tail struct {
-	committed bool // only records of committed transactions
-	meter     *memory.Meter
-	mu        sync.Mutex
-	limit     int
-	as        string // see recordChoice.As
-	seen      int    // records since the last take
-	kept      []*shownRecord
+	meter *memory.Meter
+	mu    sync.Mutex
+	limit int
+	as    string // see recordChoice.As
+	seen  int    // records since the last take
+	kept  []*shownRecord
+	heard map[int32]time.Time // when the leader of each partition has last answered; nil before the read
+}
+
+// tailFetcher tells a tail which partitions it follows, and which of them answer.
+type tailFetcher struct {
+	fetcher.Fetcher
+	tail *tail
+}
+
+// Fetch implements records.Fetcher.
+func (f tailFetcher) Fetch(ctx context.Context, s records.Span, yield func(*kgo.Record) bool) error {
+	f.tail.begin(s.From)
+	f.Answered = f.tail.hear
+	return f.Fetcher.Fetch(ctx, s, yield)
+}
+
+func (t *tail) begin(from map[int32]int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.heard = make(map[int32]time.Time, len(from))
+	for partition, offset := range from {
+		if t.heard[partition] = time.Now(); offset == records.StartByTime { // no leader has reported its end
+			t.heard[partition] = time.Time{}
+		}
+	}
+}
+
+func (t *tail) hear(partition int32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.heard[partition] = time.Now()
+}
+
+// status says what the tail shows, given the numbers of shown and of new records in the last second.
+func (t *tail) status(shown, seen int) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var silent []int32
+	for partition, at := range t.heard {
+		if time.Since(at) > records.Silence {
+			silent = append(silent, partition)
+		}
+	}
+	slices.Sort(silent)
+	switch {
+	case t.heard == nil:
+		return "The live tail is starting."
+	case len(silent) > 0:
+		return "New records are missing: " + unreadText(silent) + ". The live tail retries by itself."
+	case seen > shown:
+		return fmt.Sprintf("Shows %d of %s new records a second.", shown, klammapi.Count(seen))
+	}
+	return "Shows new records."
 }
 
 // matches applies a filter. The lock lets the browser be told its doubts meanwhile.
@@ -86,22 +140,23 @@ func (t *tail) take() (kept []*shownRecord, seen int) {
 func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 	se := s.sessions.of(r)
 	if se == nil {
-		http.Error(w, "sign in again", http.StatusForbidden)
+		http.Error(w, "Sign in again.", http.StatusForbidden)
 		return
 	}
 	choice := recordChoiceOf(r.URL.Query())
 	filter, err := choice.filter()
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+	partition, partitionErr := choice.partition()
+	if err := cmp.Or(err, partitionErr); err != nil {
+		http.Error(w, sentence(err), http.StatusBadRequest)
 		return
 	}
 	if s.tails.Add(1) > maxTails {
 		s.tails.Add(-1)
-		http.Error(w, "too many people follow topics", http.StatusServiceUnavailable)
+		http.Error(w, "Too many people follow topics. Try again later.", http.StatusServiceUnavailable)
 		return
 	}
 	defer s.tails.Add(-1)
-	t := &tail{meter: se.newMeter(), limit: tailShown, as: choice.As, committed: choice.Committed != ""}
+	t := &tail{meter: se.newMeter(), limit: tailShown, as: choice.As}
 	defer t.meter.Close()
 	if choice.Filter != "" || choice.Key != "" {
 		t.limit = tailMatches
@@ -109,7 +164,9 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), tailDuration)
 	defer cancel()
 	var failure error
-	ended := background(func() { failure = s.follow(ctx, se, r.PathValue("topic"), t, filter) })
+	read := records.Read{Topic: r.PathValue("topic"), Partition: partition, Offset: -1, Follow: true, New: true,
+		Committed: choice.Committed != ""}
+	ended := background(func() { failure = s.follow(ctx, se, read, t, filter) })
 	defer func() {
 		if cancel(); ended != nil {
 			<-ended
@@ -125,7 +182,9 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 			if ended = nil; fault != nil {
 				panic(fault)
 			}
-			_ = events.send("share", capital(fmt.Sprintf("%v", failure)))
+			if failure != nil && ctx.Err() == nil { // in any case, the browser connects again
+				_ = events.send("failed", sentence(failure))
+			}
 			return
 		case <-s.sessions.done:
 			return
@@ -138,11 +197,10 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 }
 
 // follow adds the new records of a topic to a tail, until ctx ends or a read fails.
-func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail, filter *filter.Matcher) error {
-	hidden := s.hiddenFields(ctx, se, topic)
+func (s *Server) follow(ctx context.Context, se *session, read records.Read, t *tail, filter *filter.Matcher) error {
+	hidden := s.hiddenFields(ctx, se, read.Topic)
 	var refused error
-	read := records.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Committed: t.committed}
-	se.readWithin(t.meter, &read)
+	read.Meter, read.Fetcher = t.meter, tailFetcher{fetcher.Fetcher{Client: se.client, Meter: t.meter}, t}
 	err := records.Consume(ctx, se.client, read, func(rec *kgo.Record) bool {
 		shown := s.decode(ctx, se, t.meter, rec, hidden, t.as)
 		defer t.meter.Release(shown.memory)
@@ -168,9 +226,5 @@ func (s *Server) sendTail(events *events, t *tail, doubts []string) error {
 			return err
 		}
 	}
-	share := "Shows new records."
-	if seen > len(kept) {
-		share = fmt.Sprintf("Shows %d of %s new records a second.", len(kept), klammapi.Count(seen))
-	}
-	return events.send("share", strings.Join(append([]string{share}, doubts...), " "))
+	return events.send("share", strings.Join(append([]string{t.status(len(kept), seen)}, doubts...), " "))
 }

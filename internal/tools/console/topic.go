@@ -308,12 +308,6 @@ func readBy(readers []ops.Reader, m message) string {
 	return text
 }
 
-// Tail returns the address of the new records that pass the filter.
-func (p topicPage) Tail() string {
-	return "/topics/" + p.Name + "/tail?" + queryOf(map[string]string{"filter": p.Filter, "haskey": p.Key, "as": p.As,
-		"committed": p.Committed})
-}
-
 // timeForm is the form of times in addresses and in inputs.
 const timeForm = "2006-01-02T15:04"
 

@@ -49,6 +49,7 @@ type read struct {
 	yield func(*kgo.Record) bool
 	// committed leaves out aborted records, and waits at an open transaction.
 	committed bool
+	onAnswer  func(partition int32) // may be nil
 
 	// The outcome of the present round of requests.
 	answered   int // partitions without an error
@@ -62,6 +63,8 @@ type read struct {
 type Fetcher struct {
 	Client *ops.Client
 	Meter  *memory.Meter
+	// Answered is called for each response of a leader for a partition that has no error. It may be nil.
+	Answered func(partition int32)
 }
 
 // Fetch implements records.Fetcher. yield may lower an offset in s.Until to end the read of that partition.
@@ -72,7 +75,7 @@ func (by Fetcher) Fetch(ctx context.Context, s records.Span, yield func(*kgo.Rec
 	}
 	defer by.Meter.Release(held)
 	f := &read{c: by.Client, meter: by.Meter, topic: s.Topic, from: maps.Clone(s.From), until: s.Until, since: s.Since, yield: yield}
-	f.committed, f.held = s.Committed, map[int32]int64{}
+	f.committed, f.held, f.onAnswer = s.Committed, map[int32]int64{}, by.Answered
 	f.bytes = by.Meter.Share(min(cmp.Or(s.ResponseBytes, responseBytes), responseBytes), fetchShare)
 	maps.DeleteFunc(f.from, f.isPast)
 	err := f.run(ctx)
@@ -203,6 +206,9 @@ func (f *read) readPartition(ctx context.Context, p kmsg.FetchResponseTopicParti
 	switch err := kerr.ErrorForCode(p.ErrorCode); {
 	case err == nil:
 		f.answered++
+		if f.onAnswer != nil {
+			f.onAnswer(p.Partition)
+		}
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		f.outOfRange = true
 	case !kerr.IsRetriable(err):
