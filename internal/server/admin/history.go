@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -32,6 +33,8 @@ type History struct {
 	}
 	before traffic // at the last sample
 	ticks  int
+	// allTopicsAt is the time of the last look at the topics, if it has seen all of them. Others have begun since.
+	allTopicsAt time.Time
 }
 
 // traffic holds counters since the broker's start.
@@ -41,8 +44,34 @@ type traffic struct {
 }
 
 type topicHistory struct {
-	in, out int64 // counters
 	klammapi.TopicHistory
+	begun         traffic // at the start of the present minute
+	written, read float32 // a second, in the present minute
+}
+
+// add takes the counters of a sample.
+func (t *topicHistory) add(now traffic, endsMinute bool) {
+	passed := now.at.Sub(t.begun.at)
+	t.written, t.read = perSecond(now.in, t.begun.in, passed), perSecond(now.out, t.begun.out, passed)
+	switch {
+	case endsMinute:
+		t.Written, t.Read = lastOf(append(t.Written, t.written), klammapi.TopicSamples), t.read
+		t.begun = now
+	case len(t.Written) == 0 && t.written == 0 && t.read == 0: // the time before its first use does not count
+		t.begun = now
+	}
+}
+
+// report returns the minutes of a topic. If the last one had no traffic, the present one takes its place, so that a
+// topic does not seem idle when its clients have just begun.
+func (t *topicHistory) report() klammapi.TopicHistory {
+	out := klammapi.TopicHistory{Written: slices.Clone(t.Written), Read: cmp.Or(t.Read, t.read)}
+	if n := len(out.Written); n > 0 {
+		out.Written[n-1] = cmp.Or(out.Written[n-1], t.written)
+	} else if t.written > 0 || t.read > 0 {
+		out.Written = []float32{t.written}
+	}
+	return out
 }
 
 // NewHistory returns an empty History. requests returns the measures of the request server.
@@ -58,10 +87,7 @@ func (h *History) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		h.take()
-		if h.ticks%samplesPerTopic == 0 {
-			h.takeTopics()
-		}
-		h.ticks++
+		h.takeTopics(time.Now(), h.replicas.TopicMetrics(historyTopics))
 		select {
 		case <-ctx.Done():
 			return nil
@@ -95,22 +121,25 @@ func (h *History) take() {
 
 func lastOf[T any](list []T, n int) []T { return slices.Delete(list, 0, max(len(list)-n, 0)) }
 
-func (h *History) takeTopics() {
-	busiest := h.replicas.TopicMetrics(historyTopics)
+func (h *History) takeTopics(at time.Time, busiest []replica.TopicMetrics) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	endsMinute, before := h.ticks%samplesPerTopic == 0, h.allTopicsAt
+	h.ticks, h.allTopicsAt = h.ticks+1, at
 	seen := make(map[string]*topicHistory, len(busiest))
 	for _, t := range busiest {
-		if t.Topic == "" {
-			continue // the sum of the others
+		if t.Topic == "" { // the sum of the others
+			h.allTopicsAt = time.Time{}
+			continue
 		}
-		one := h.mu.topics[t.Topic]
-		if one == nil || t.BytesIn < one.in { // new, or another topic with the same name
-			one = &topicHistory{in: t.BytesIn, out: t.BytesOut}
+		now, one := traffic{at: at, in: t.BytesIn, out: t.BytesOut}, h.mu.topics[t.Topic]
+		if one == nil || now.in < one.begun.in { // new, or another topic with the same name
+			one = &topicHistory{begun: traffic{at: before}}
+		}
+		if one.begun.at.IsZero() { // its counters may be of any age
+			one.begun = now
 		} else {
-			one.Written = lastOf(append(one.Written, perSecond(t.BytesIn, one.in, time.Minute)), klammapi.TopicSamples)
-			one.Read = perSecond(t.BytesOut, one.out, time.Minute)
-			one.in, one.out = t.BytesIn, t.BytesOut
+			one.add(now, endsMinute)
 		}
 		seen[t.Topic] = one
 	}
@@ -123,8 +152,8 @@ func (h *History) Report(sees func(topic string) bool) klammapi.BrokerHistory {
 	defer h.mu.Unlock()
 	out := klammapi.BrokerHistory{Samples: slices.Clone(h.mu.samples), Topics: map[string]klammapi.TopicHistory{}}
 	for name, t := range h.mu.topics {
-		if len(t.Written) > 0 && sees(name) {
-			out.Topics[name] = klammapi.TopicHistory{Written: slices.Clone(t.Written), Read: t.Read}
+		if topic := t.report(); len(topic.Written) > 0 && sees(name) {
+			out.Topics[name] = topic
 		}
 	}
 	return out
