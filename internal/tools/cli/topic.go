@@ -324,8 +324,8 @@ func truncateTopic(in *input) (*result, error) {
 	if err := in.checkRoom(outlook); err != nil {
 		return nil, err
 	}
-	records := int64(in.client.CountRecords(in, ranges).Records)
-	what := fmt.Sprintf("%s of %s", klammapi.Plural(int(records), "record"), name)
+	count := in.client.CountRecords(in, ranges)
+	records, what := int64(count.Records), fmt.Sprintf("%s of %s", count, name)
 	if in.dryRun {
 		return said(records, "Would delete %s. Nothing has changed. %s", what, outlook.ForTruncation()), nil
 	}

@@ -69,7 +69,7 @@ func overview(r *request) builder {
 		}
 		p := overviewPage{Partitions: counts, Traffic: t.value(), Busiest: slices.Clone(busiest.value()), Brokers: brokers.cards(t.value(), trash.value())}
 		for i, t := range p.Busiest {
-			p.Busiest[i].Behind = behind.value()[t.Name]
+			p.Busiest[i].Behind = behind.value().most[t.Name]
 		}
 		p.Traffic.Behind = endingIn(p.Traffic.Behind, counts.NotInSync)
 		p.Happened = happenings(auditlog.FoldThrottles(changes.value()), p.Traffic.members, changesShown)
@@ -179,6 +179,9 @@ func (r *request) beginTraffic() *part[traffic] {
 }
 
 // beginBehind asks for the group that is furthest behind in each topic.
-func (r *request) beginBehind() *part[map[string]*klammapi.Behind] {
-	return optional(r, "behind", func() map[string]*klammapi.Behind { return r.client.FurthestBehind(r) })
+func (r *request) beginBehind() *part[topicLags] {
+	return optional(r, "behind", func() (l topicLags) {
+		l.most, l.isPartial = r.client.FurthestBehind(r)
+		return l
+	})
 }

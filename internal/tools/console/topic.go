@@ -29,21 +29,22 @@ type topicPage struct {
 	*ops.TopicReport
 	recordChoice
 	scanProgress
-	Tab      string
-	Brokers  []int32
-	Messages []message
-	Hidden   bool // web.mask hides fields
-	Settings []ops.Setting
-	Rules    []klammapi.Rule
-	Changes  []klammapi.Change
-	Written  []float64        // bytes a second, by minute
-	Since    time.Time        // of the first of them
-	Timeline *timeline.Counts // nil if the topic is empty
-	Undoable bool             // it has deleted records and undo entries
-	Reasons  []retentionReason
-	Schemas  topicSchemas
-	Problem  string
-	Command  string
+	Tab       string
+	Brokers   []int32
+	Messages  []message
+	Hidden    bool // web.mask hides fields
+	Settings  []ops.Setting
+	Rules     []klammapi.Rule
+	Changes   []klammapi.Change
+	Written   []float64        // bytes a second, by minute
+	Since     time.Time        // of the first of them
+	Timeline  *timeline.Counts // nil if the topic is empty
+	HidesSome bool             // ACLs may hide groups and changes from the user
+	Undoable  bool             // it has deleted records and undo entries
+	Reasons   []retentionReason
+	Schemas   topicSchemas
+	Problem   string
+	Command   string
 }
 
 // retentionReason says why records are still there.
@@ -110,7 +111,10 @@ func topic(r *request) builder {
 		}
 		p := tab.or(asked)
 		p.TopicReport, p.Timeline, p.Written = report.or(outline), written.value(), t.value().topicWritten[name]
-		p.Undoable = undoable.value()
+		if len(t.value().Without) > 0 { // the sum would be too low
+			p.Written = nil
+		}
+		p.Undoable, p.HidesSome = undoable.value(), r.session.user != ""
 		p.addSchemas(subjects.value())
 		p.Since = r.o.Now().Add(-time.Duration(len(p.Written)) * time.Minute)
 		if p.addBrokers(); !report.late {
@@ -131,6 +135,40 @@ func hasDeletedRecords(t *ops.TopicReport) bool {
 
 // HadRecords reports whether records were deleted, on request or by retention.
 func (p topicPage) HadRecords() bool { return hasDeletedRecords(p.TopicReport) }
+
+// LacksOffsets reports whether the offsets of a partition are not known.
+func (p topicPage) LacksOffsets() bool {
+	return slices.ContainsFunc(p.Partitions, func(part ops.Partition) bool { return part.First < 0 || part.Next < 0 })
+}
+
+// Size returns the size of the topic, as far as it is known.
+func (p topicPage) Size() string {
+	switch {
+	case p.Bytes < 0:
+		return "unknown"
+	case slices.ContainsFunc(p.Partitions, func(part ops.Partition) bool { return part.Bytes < 0 }):
+		return "at least " + p.Bytes.String()
+	}
+	return p.Bytes.String()
+}
+
+// KnowsSettings reports whether the report has the settings. They need a permission of their own.
+func (p topicPage) KnowsSettings() bool { return p.Keeps != "" }
+
+// ReadBy returns the number of groups that read the topic, as far as it is known.
+func (p topicPage) ReadBy() string {
+	switch n := len(p.Readers); {
+	case n > 0 && p.LacksReaders:
+		return "at least " + klammapi.Plural(n, "group")
+	case n > 0:
+		return klammapi.Plural(n, "group")
+	case p.LacksReaders:
+		return "unknown"
+	case p.HidesSome:
+		return "no group that you may see"
+	}
+	return "no group"
+}
 
 // addBrokers lists the brokers with copies.
 func (p *topicPage) addBrokers() {
@@ -158,7 +196,7 @@ func (p *topicPage) addSchemas(s topicSchemas) {
 func (p *topicPage) addReaders() {
 	p.Messages = slices.Clone(p.Messages)
 	for i := range p.Messages {
-		p.Messages[i].ReadBy = readBy(p.Readers, p.Messages[i])
+		p.Messages[i].ReadBy = p.readersOf(p.Messages[i])
 	}
 }
 
@@ -288,10 +326,13 @@ func messageOf(rec *shownRecord, opened int, as string) message {
 // compressions are the names of Kafka's codecs by their number.
 var compressions = map[uint8]string{0: "not compressed", 1: "gzip", 2: "snappy", 3: "lz4", 4: "zstd"}
 
-// readBy names the groups whose committed offset is behind a record, and those that still have to read it.
-func readBy(readers []ops.Reader, m message) string {
+// readersOf names the groups whose committed offset is behind a record, and those that still have to read it.
+func (p topicPage) readersOf(m message) string {
+	if len(p.Readers) == 0 {
+		return p.ReadBy()
+	}
 	var done, open []string
-	for _, r := range readers {
+	for _, r := range p.Readers {
 		if r.HasRead(m.Partition, int64(m.Offset)) {
 			done = append(done, r.Group)
 		} else {
@@ -301,6 +342,8 @@ func readBy(readers []ops.Reader, m message) string {
 	text := "no group"
 	if len(done) > 0 {
 		text = someNames(done)
+	} else if p.LacksReaders || p.HidesSome {
+		text = "no known group"
 	}
 	if len(open) > 0 {
 		text += "; not yet " + someNames(open)
@@ -332,7 +375,7 @@ func drawRecords(p topicPage) template.HTML {
 		if n > 0 {
 			height = max(height, 1)
 		}
-		text := at.Format("2 Jan 15:04 MST") + ": " + klammapi.Plural(int(n), "record")
+		text := at.Format("2 Jan 15:04 MST") + ": " + klammapi.RecordCount{Records: klammapi.Count(n), Exact: t.All.Exact || n == 0}.String()
 		fmt.Fprintf(&bars, `<a href="%s" tabindex="-1" aria-label="%s"><rect class="pick" x="%.1f" width="%.1f" height="%d"/><rect class="%s" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></a>`,
 			template.HTMLEscapeString(p.Address(at.Format(timeForm))), text, float64(i)*width, width, chartHeight, class, float64(i)*width, chartHeight-height, width*.82, height)
 		if i > 0 {

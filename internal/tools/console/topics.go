@@ -17,13 +17,20 @@ import (
 )
 
 type topicsPage struct {
-	Topics             []topicRow
-	Filter, Sort, Only string
-	All                bool // with internal topics
-	Count, Matches     int
-	Skip               int    // matches before the first row
-	Gap                string // see traffic.Gap
-	stars              []string
+	Topics                  []topicRow
+	Filter, Sort, Only      string
+	All                     bool // with internal topics
+	Count, Matches          int
+	Skip                    int    // matches before the first row
+	Gap                     string // says which figures and topics may be missing; "" for none
+	lacksTraffic, lacksLags bool
+	stars                   []string
+}
+
+// topicLags has the group that is furthest behind in each topic.
+type topicLags struct {
+	most      map[string]*klammapi.Behind
+	isPartial bool // some groups could not be read
 }
 
 const (
@@ -42,11 +49,13 @@ func topics(r *request) builder {
 	asked.Skip = max(skip, 0)
 	t, behind := r.beginTraffic(), r.beginBehind()
 	var largest klammapi.TopicSizes // if the page is sorted by them
+	var undecided []string          // topics that may be unused
 	selected := begin(r, "topics", func() (*klammapi.TopicSelection, error) {
 		if asked.Sort == "size" {
 			largest = r.client.LargestTopics(r)
 		}
-		q, err := asked.query(r, largest, t, behind)
+		q, unknown, err := asked.query(r, largest, t, behind)
+		undecided = unknown
 		if largest = largest[:min(len(largest), len(q.First))]; err != nil {
 			return nil, err
 		}
@@ -66,6 +75,7 @@ func topics(r *request) builder {
 		}
 		if !selected.late {
 			p.add(selected.value(), sized.value(), t.value(), behind.value())
+			p.addGaps(t.value(), undecided)
 		} else if counts := r.counts.value(); counts != nil {
 			p.count(counts)
 		}
@@ -81,22 +91,38 @@ func (p *topicsPage) count(counts *klammapi.PartitionCounts) {
 }
 
 // add adds the rows. sized is nil if the sizes are late.
-func (p *topicsPage) add(s *klammapi.TopicSelection, sized []klammapi.Topic, t traffic, behind map[string]*klammapi.Behind) {
+func (p *topicsPage) add(s *klammapi.TopicSelection, sized []klammapi.Topic, t traffic, behind topicLags) {
 	if sized == nil {
 		sized = s.Topics
 	}
-	p.Topics, p.Count, p.Matches, p.Gap = t.rows(sized), s.All, s.Matches, t.Gap()
+	p.Topics, p.Count, p.Matches = t.rows(sized), s.All, s.Matches
+	p.lacksTraffic, p.lacksLags = len(t.Without) > 0, behind.isPartial
 	for i, row := range p.Topics {
-		p.Topics[i].Behind = behind[row.Name]
+		p.Topics[i].Behind = behind.most[row.Name]
 	}
 }
 
+// addGaps says what the table may lack. undecided are the topics that may be unused.
+func (p *topicsPage) addGaps(t traffic, undecided []string) {
+	gaps := []string{t.Gap()}
+	if p.lacksLags {
+		gaps = append(gaps, "Some groups cannot be read now, so their lag is missing.")
+	}
+	if len(undecided) > 0 {
+		gaps = append(gaps, "Not known, because a partition does not answer: "+klammapi.Some(undecided)+".")
+	}
+	p.Gap = strings.TrimSpace(strings.Join(gaps, " "))
+}
+
 // query returns the selection and the order of the page's topics. It waits only for the parts that decide them.
-func (p topicsPage) query(r *request, largest klammapi.TopicSizes, t *part[traffic], lag *part[map[string]*klammapi.Behind]) (q klammapi.TopicQuery, err error) {
+// undecided are the topics that are left out, although they may be unused.
+func (p topicsPage) query(r *request, largest klammapi.TopicSizes, t *part[traffic],
+	lag *part[topicLags]) (q klammapi.TopicQuery, undecided []string, err error) {
 	q = klammapi.TopicQuery{Text: p.Filter, Internal: p.All, Incomplete: p.Only == "incomplete", OnlyFirst: p.Only == "behind" || p.Only == "unused", Skip: p.Skip, Limit: rowsShown}
 	var behind map[string]*klammapi.Behind
 	if p.Sort == "behind" || p.Only == "behind" {
-		behind, _ = lag.wait()
+		lags, _ := lag.wait()
+		behind = lags.most
 	}
 	switch p.Sort {
 	case "size":
@@ -114,7 +140,8 @@ func (p topicsPage) query(r *request, largest klammapi.TopicSizes, t *part[traff
 	case "behind":
 		only = slices.Sorted(maps.Keys(behind))
 	case "unused":
-		only, err = r.client.UnusedTopics(r, r.o.Now().Add(-unusedFor))
+		only, undecided, err = r.client.UnusedTopics(r, r.o.Now().Add(-unusedFor))
+		undecided = slices.DeleteFunc(undecided, func(name string) bool { return !q.Matches(name, false) })
 	}
 	q.First = slices.DeleteFunc(slices.Concat(p.stars, q.First, only), func(name string) bool {
 		_, wanted := slices.BinarySearch(only, name)
@@ -125,7 +152,7 @@ func (p topicsPage) query(r *request, largest klammapi.TopicSizes, t *part[traff
 		asked = min(asked, min(p.Skip, asked)+rowsShown+len(p.stars)+spareNames)
 	}
 	q.First = q.First[:min(len(q.First), asked)]
-	return q, err
+	return q, undecided, err
 }
 
 // With returns the address of the page with one parameter changed.
@@ -151,6 +178,16 @@ func queryOf(parameters map[string]string) string {
 
 // End returns the number of matches up to the last row.
 func (p topicsPage) End() int { return p.Skip + len(p.Topics) }
+
+// unknownCell stands for a figure that is not known. A dash means that there is none.
+const unknownCell = `<span class="dim">unknown</span>`
+
+func (p topicsPage) rate(bytes float64) string {
+	if bytes == 0 && p.lacksTraffic {
+		return unknownCell
+	}
+	return klammapi.Rate(bytes).String()
+}
 
 // Rows returns the rows of the table. A template would take several times as long for hundreds of rows.
 func (p topicsPage) Rows(f *frame) template.HTML {
@@ -178,11 +215,17 @@ func (p topicsPage) Rows(f *frame) template.HTML {
 		} else if t.Problems != nil {
 			write(` <span class="tag warn">`, esc(t.Problems.String()), `</span>`)
 		}
+		size := t.Bytes.String()
+		if t.Bytes < 0 {
+			size = unknownCell
+		}
 		write(`</td><td class="n desk">`, strconv.Itoa(t.Partitions), `</td><td class="n desk">`, strconv.Itoa(t.Copies),
-			`</td><td class="desk gauge">`, f.orGrey("traffic", string(spark(t.Written, "c1"))), `</td><td class="n">`, f.orGrey("traffic", klammapi.Rate(latest(t.Written)).String()),
-			`</td><td class="n desk">`, f.orGrey("traffic", klammapi.Rate(t.Read).String()), `</td><td class="n">`, f.orGrey("sizes", t.Bytes.String()), `</td><td class="desk">`)
+			`</td><td class="desk gauge">`, f.orGrey("traffic", string(spark(t.Written, "c1"))), `</td><td class="n">`, f.orGrey("traffic", p.rate(latest(t.Written))),
+			`</td><td class="n desk">`, f.orGrey("traffic", p.rate(t.Read)), `</td><td class="n">`, f.orGrey("sizes", size), `</td><td class="desk">`)
 		if t.Behind != nil {
 			write(`<a class="link" href="`, esc(groupAddress(t.Behind.Group)), `">`, esc(cut(t.Behind.Group, valueShown)), `</a> <small>`, string(late(t.Behind.Age, t.Behind.Records)), `</small>`)
+		} else if p.lacksLags || t.LacksLeader() {
+			write(f.orGrey("behind", unknownCell))
 		} else {
 			write(f.orGrey("behind", `<span class="dim">-</span>`))
 		}

@@ -209,13 +209,30 @@ func (c *Client) bytesAbove(ctx context.Context, topics []string, changed map[st
 	return bytes, with, nil
 }
 
-// UnusedTopics returns the topics without a record from a time on, by name.
-func (c *Client) UnusedTopics(ctx context.Context, since time.Time) ([]string, error) {
-	found, err := c.Conn.Admin.ListOffsetsAfterMilli(ctx, since.UnixMilli())
+// UnusedTopics returns the topics without a record from a time on, and those for which that is not known because a
+// partition has not answered. Both are sorted.
+func (c *Client) UnusedTopics(ctx context.Context, since time.Time) (unused, unknown []string, _ error) {
+	all, err := c.allMetadata(ctx)
 	if err != nil {
-		return nil, c.Conn.Failed("list offsets", err)
+		return nil, nil, c.Conn.Failed("list topics", err)
 	}
-	used := map[string]bool{}
-	found.Each(func(o kadm.ListedOffset) { used[o.Topic] = used[o.Topic] || o.Err != nil || o.Timestamp >= 0 })
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(found)), func(topic string) bool { return used[topic] }), nil
+	brief, cancel := c.Conn.Soon(ctx)
+	defer cancel()
+	found, _ := c.Conn.Admin.ListOffsetsAfterMilli(brief, since.UnixMilli()) // partitions that failed are missing
+	for _, t := range all.Topics {
+		name, used, answered := deref(t.Topic), false, 0
+		for _, o := range found[name] {
+			if o.Err == nil {
+				used, answered = used || o.Timestamp >= 0, answered+1
+			}
+		}
+		switch {
+		case used, t.IsInternal:
+		case answered < len(t.Partitions):
+			unknown = append(unknown, name)
+		default:
+			unused = append(unused, name)
+		}
+	}
+	return unused, unknown, nil
 }

@@ -71,7 +71,7 @@ func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]klammapi.Topic, e
 	go func() { // at the same time as the sizes, because each waits for all brokers
 		defer close(lag)
 		if f.Lag {
-			behind = c.furtherBehind(ctx, scope, f.Behind)
+			behind, _ = c.furtherBehind(ctx, scope, f.Behind)
 		}
 	}()
 	if !f.Brief {
@@ -179,22 +179,23 @@ func topicOf(m *kmsg.MetadataResponseTopic) klammapi.Topic {
 }
 
 // FurthestBehind returns, for each topic, the group with the most records left to read. It ignores groups that the user
-// may not describe.
-func (c *Client) FurthestBehind(ctx context.Context) map[string]*klammapi.Behind {
+// may not describe. isPartial reports that others could not be read.
+func (c *Client) FurthestBehind(ctx context.Context) (most map[string]*klammapi.Behind, isPartial bool) {
 	return c.furtherBehind(ctx, groupScope{}, 0)
 }
 
 // furtherBehind is FurthestBehind without the groups whose oldest unread record is known to be younger than least.
 func (c *Client) furtherBehind(ctx context.Context, scope groupScope,
-	least time.Duration) map[string]*klammapi.Behind {
-	most := map[string]*klammapi.Behind{}
+	least time.Duration) (most map[string]*klammapi.Behind, isPartial bool) {
+	most = map[string]*klammapi.Behind{}
 	ctx, cancel := c.Conn.Soon(ctx)
 	defer cancel()
 	lags, ages, err := c.lagsIn(ctx, scope)
 	if err != nil {
-		return most
+		return most, isFault(err)
 	}
 	for _, g := range lags {
+		isPartial = isPartial || isFault(g.err)
 		for _, r := range g.readings {
 			age := ages.oldest(r.unread)
 			if age > 0 && int64(age) < least.Milliseconds() {
@@ -205,8 +206,11 @@ func (c *Client) furtherBehind(ctx context.Context, scope groupScope,
 			}
 		}
 	}
-	return most
+	return most, isPartial
 }
+
+// isFault reports whether there is an error other than a missing permission.
+func isFault(err error) bool { return err != nil && deniedKind(err) == "" }
 
 // TopicReport is the output of `topic show`.
 type TopicReport struct {
@@ -431,7 +435,6 @@ func outlinePartitions(detail kadm.TopicDetail) []Partition {
 
 // readers returns the groups that read a topic, and reports whether some may be missing that the user may see.
 func (c *Client) readers(ctx context.Context, topic string, partitions int) (readers []Reader, arePartial bool) {
-	isFault := func(err error) bool { return err != nil && deniedKind(err) == "" }
 	lags, ages, err := c.lagsIn(ctx, groupScope{topics: map[string]int{topic: partitions}})
 	if err != nil {
 		return []Reader{}, isFault(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -18,6 +19,9 @@ const (
 	timelineParts = 200 // the most partitions of a topic with a timeline
 	timelinesKept = 20  // topics
 	lookupsAtOnce = 8
+	// offsetsCounted is the size up to which brokers tell the records of a topic from its transaction markers and gaps.
+	// They read the header of each batch for that, at each update of the page.
+	offsetsCounted = 20_000
 )
 
 // timelineSteps are the possible intervals of a timeline.
@@ -28,6 +32,8 @@ type Counts struct {
 	From    time.Time // of the first interval
 	Step    time.Duration
 	Records []int64 // oldest first; the last interval has not ended
+	// All also has the records before the first interval. Unless it is exact, each number is an upper bound.
+	All klammapi.RecordCount
 }
 
 // Counter counts the records of topics by time. It asks the brokers for offsets, and reads no records. The offsets at
@@ -103,7 +109,12 @@ func (t *Counter) Count(ctx context.Context, topic *ops.TopicReport, now time.Ti
 	if err != nil {
 		return nil, err
 	}
-	out.fill(topic.Partitions, offsets)
+	ranges := rangesBetween(topic.Partitions, offsets)
+	var counts klammapi.RecordCounts
+	if all := slices.Concat(ranges...); topic.Records() <= offsetsCounted && len(all) <= klammapi.PositionsMax {
+		counts = t.client.CountEach(ctx, all)
+	}
+	out.fill(ranges, counts)
 	return out, nil
 }
 
@@ -132,16 +143,31 @@ func (t *Counts) starts() []time.Time {
 	return out
 }
 
-// fill counts the records between the offsets at the start of each interval. Records that were deleted do not count.
-func (t *Counts) fill(parts []ops.Partition, offsets []map[int32]int64) {
-	for i := range t.Records {
-		for _, p := range parts {
-			end := int64(p.Next)
-			if i+1 < len(offsets) {
-				end = offsets[i+1][p.Partition]
+// rangesBetween cuts the logs at the offsets of some times. The first element has the ranges before the first time.
+// Deleted records are in none.
+func rangesBetween(parts []ops.Partition, offsets []map[int32]int64) [][]klammapi.OffsetRange {
+	ranges := make([][]klammapi.OffsetRange, len(offsets)+1)
+	for _, p := range parts {
+		from := max(int64(p.First), 0)
+		for i := range ranges {
+			to := int64(p.Next)
+			if i < len(offsets) {
+				to = min(to, offsets[i][p.Partition])
 			}
-			t.Records[i] += max(end-max(offsets[i][p.Partition], int64(p.First)), 0)
+			if to > from {
+				ranges[i] = append(ranges[i], klammapi.OffsetRange{Topic: p.Topic, Partition: p.Partition, From: from, To: to})
+				from = to
+			}
 		}
+	}
+	return ranges
+}
+
+// fill sets the numbers of records from a result of rangesBetween.
+func (t *Counts) fill(ranges [][]klammapi.OffsetRange, counts klammapi.RecordCounts) {
+	t.All = counts.Sum(slices.Concat(ranges...)...)
+	for i := range t.Records {
+		t.Records[i] = int64(counts.Sum(ranges[i+1]...).Records)
 	}
 }
 

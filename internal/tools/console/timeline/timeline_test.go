@@ -32,7 +32,11 @@ func TestATimelineHasRoundIntervals(t *testing.T) {
 // Deleted records do not count, and the last interval ends at the end of the log.
 func TestATimelineCountsTheRecordsThatExist(t *testing.T) {
 	got := &Counts{Records: make([]int64, 3)}
-	got.fill([]ops.Partition{{Partition: 0, First: 5, Next: 100}, {Partition: 1, First: 0, Next: 7}}, []map[int32]int64{{0: 0, 1: 0}, {0: 20, 1: 7}, {0: 60, 1: 7}})
+	parts := []ops.Partition{{Partition: 0, First: 5, Next: 100}, {Partition: 1, First: 0, Next: 7}}
+	got.fill(rangesBetween(parts, []map[int32]int64{{0: 0, 1: 0}, {0: 20, 1: 7}, {0: 60, 1: 7}}), nil)
+	if want := "up to 102 records"; got.All.String() != want { // no broker has counted them
+		t.Errorf("got %v, want %s", got.All, want)
+	}
 	if want := []int64{15 + 7, 40, 40}; !slices.Equal(got.Records, want) {
 		t.Errorf("got %v, want %v", got.Records, want)
 	}
