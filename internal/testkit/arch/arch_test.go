@@ -117,7 +117,7 @@ var allowedImports = map[string][]string{
 	"tools/console/fetcher":      {"protocol/cluster", "protocol/record", "tools/console/memory", "tools/ops", "tools/records", "tools/records/batches"},
 	"tools/console/memory":       {"base/budget", "protocol/wire", "tools/ops", "tools/recent"},
 	"tools/console/ownbroker":    {"klammapi", "protocol/wire", "tools/ops"},
-	"tools/console/timeline":     {"tools/ops"},
+	"tools/console/timeline":     {"klammapi", "tools/ops"},
 	"tools/recent":               {},
 	"tools/records":              {"tools/schemas", "klammapi", "protocol/record", "tools/fetchsize", "tools/groups", "tools/ops", "tools/producer", "tools/recordfile", "tools/records/batches"},
 	"tools/records/batches":      {"protocol/record"},
