@@ -27,7 +27,7 @@ names with that prefix. WHO is a user name, or a principal such as User:CN=app.`
 		{Path: "acl list", Args: "[WHO]", Max: 1, Short: "List ACLs", Example: "klamm acl list billing", Run: func(in *input) (*result, error) {
 			who := ""
 			if len(in.args) > 0 {
-				who = principal(in.args[0])
+				who = ops.Principal(in.args[0])
 			}
 			rules, err := in.client.Rules(in, who)
 			r := &result{data: rules}
@@ -58,7 +58,7 @@ names with that prefix. WHO is a user name, or a principal such as User:CN=app.`
 			Long: `A viewer sees everything except records. A reader also reads all topics. An operator also writes, and changes and deletes everything,
 including ACLs. The result is ordinary ACLs, which klamm acl list shows.`,
 			Example: "klamm acl role mira viewer", Changes: true, Run: func(in *input) (*result, error) {
-				rules, err := ops.RoleRules(principal(in.args[0]), in.args[1])
+				rules, err := ops.RoleRules(ops.Principal(in.args[0]), in.args[1])
 				if err != nil {
 					return nil, err
 				}
@@ -90,14 +90,6 @@ func ineffectiveFlag(f *pflag.FlagSet) {
 const quotaLong = `WHO is user=NAME, client-id=NAME, user=NAME,client-id=NAME or ip=ADDRESS; the name * is the default for all without their own limit.
 Limits: produce, consume (bytes a second), requests (percent of a thread), changes (partitions a second), connections (a second).`
 
-// principal returns a Kafka principal. A name without a type is a user.
-func principal(who string) string {
-	if strings.Contains(who, ":") {
-		return who
-	}
-	return "User:" + who
-}
-
 // ruleArguments reads WHO OPERATION,... KIND NAME and the options.
 func ruleArguments(in *input, deny bool) ([]klammapi.Rule, error) {
 	switch options := in.given(aclOptions...); {
@@ -108,16 +100,16 @@ func ruleArguments(in *input, deny bool) ([]klammapi.Rule, error) {
 	case len(in.args) < 3:
 		return nil, usageNext("For example: billing read topic orders", "the arguments are WHO OPERATION,... KIND NAME")
 	}
-	base := klammapi.Rule{Principal: principal(in.args[0]), Deny: deny, Kind: in.args[2], Host: in.str("host")}
+	base := klammapi.Rule{Principal: ops.Principal(in.args[0]), Deny: deny, Kind: in.args[2], Host: in.str("host")}
 	switch {
 	case base.Kind == "cluster":
 		base.Name = "kafka-cluster"
 	case len(in.args) < 4:
 		return nil, usageNext("For example: klamm acl allow billing read topic orders", "the name of the %s is missing", base.Kind)
 	default:
-		base.Name, base.Prefix = namePattern(in.args[3])
+		base.Name, base.Prefix = ops.ParsePattern(in.args[3])
 	}
-	operations, err := items("operations", in.args[1])
+	operations, err := ops.ParseList("operations", in.args[1])
 	if err != nil {
 		return nil, err
 	}
@@ -130,18 +122,11 @@ func ruleArguments(in *input, deny bool) ([]klammapi.Rule, error) {
 	if in.flags.Lookup("group") != nil {
 		for _, g := range in.list("group") {
 			r := klammapi.Rule{Principal: base.Principal, Deny: deny, Operation: "read", Kind: "group", Host: base.Host}
-			r.Name, r.Prefix = namePattern(g)
+			r.Name, r.Prefix = ops.ParsePattern(g)
 			rules = append(rules, r)
 		}
 	}
 	return rules, nil
-}
-
-func namePattern(text string) (name string, prefix bool) {
-	if text != "*" && strings.HasSuffix(text, "*") {
-		return strings.TrimSuffix(text, "*"), true
-	}
-	return text, false
 }
 
 func addRules(in *input, deny bool) (*result, error) {

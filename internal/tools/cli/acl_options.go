@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/ops"
 
 	"github.com/spf13/pflag"
 )
@@ -74,7 +75,7 @@ func aclGrantees(in *input) (acls []klammapi.Rule, _ error) {
 				if who == "" || host == "" {
 					return nil, usage("--%s-principal or --%[1]s-host is empty", permission)
 				}
-				acls = append(acls, klammapi.Rule{Principal: principal(who), Host: host, Deny: permission == "deny"})
+				acls = append(acls, klammapi.Rule{Principal: ops.Principal(who), Host: host, Deny: permission == "deny"})
 			}
 		}
 	}
@@ -89,7 +90,7 @@ func aclResources(in *input) (acls []klammapi.Rule, _ error) {
 	}
 	for _, kind := range []string{"topic", "group", "transactional-id"} {
 		for _, name := range in.flags.Lookup(kind).Value.(pflag.SliceValue).GetSlice() {
-			if _, isPattern := namePattern(name); isPattern {
+			if _, isPattern := ops.ParsePattern(name); isPattern {
 				return nil, usageNext("Remove the *, and add --resource-pattern-type prefixed.",
 					"--%s %q would only match a name that ends in *", kind, name)
 			}

@@ -43,7 +43,7 @@ func applicationACLs(in *input) (acls []klammapi.Rule, err error) {
 				err = usageNext("For example: --producer orders --consumer 'shop.*'", "%q is not the name of a %s", name, kind)
 			}
 			acl := klammapi.Rule{Principal: "User:" + in.args[0], Operation: operation, Kind: kind, Host: "*"}
-			acl.Name, acl.Prefix = namePattern(name)
+			acl.Name, acl.Prefix = ops.ParsePattern(name)
 			acls = append(acls, acl)
 		}
 	}

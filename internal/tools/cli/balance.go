@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -39,23 +38,11 @@ func balanceCommands() []Command {
 	}
 }
 
-// parseRate returns the bytes a second of a throttle, or 0 for off.
-func parseRate(text string) (int64, error) {
-	if text == "off" {
-		return 0, nil
-	}
-	rate, err := ops.ParseBytes(strings.TrimSuffix(text, "/s"))
-	if err == nil && rate <= 0 {
-		err = usageNext("Write a rate such as 20MB, or off.", "a throttle needs a rate above 0")
-	}
-	return rate, err
-}
-
 // rateFor returns the throttle for the moves of a balance.
 func (in *input) rateFor(b *ops.Balance) (int64, error) {
 	switch text := in.str("throttle"); {
 	case text != "":
-		return parseRate(text)
+		return ops.ParseRate(text)
 	case b.Moving > 0:
 		return int64(b.Throttle), nil
 	}

@@ -8,13 +8,11 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
@@ -64,8 +62,10 @@ func resetTarget(in *input) (ops.SeekTo, error) {
 	switch given := in.given("to", "to-earliest", "to-latest", "to-offset", "to-datetime", "to-group", "shift-by"); {
 	case len(given) > 1:
 		return to, usageNext("Choose one of them.", "%s and %s are different positions", given[0], given[1])
-	case len(given) == 0, given[0] == "--to":
-		return seekTarget(in.str("to"), in.Now())
+	case len(given) == 0, given[0] == "--to" && strings.TrimSpace(in.str("to")) == "":
+		return to, usageNext("For example: --to-earliest, --shift-by -100, --to 14:30", "the new position is missing")
+	case given[0] == "--to":
+		return ops.ParsePosition(in.str("to"), in.Now(), os.ReadFile)
 	case given[0] == "--to-offset":
 		to.Offset = new(must(in.flags.GetInt64("to-offset")))
 	case given[0] == "--to-datetime":
@@ -84,32 +84,7 @@ func resetScope(in *input) (map[string][]int32, error) {
 	case len(named) > 0 && in.on("all-topics"):
 		return nil, usageNext("Choose one of them.", "--all-topics cannot be combined with --topic")
 	}
-	scope := map[string][]int32{}
-	for _, text := range named {
-		topics, numbers, hasNumbers := strings.Cut(text, ":")
-		partitions := slices.Clone(usual)
-		if hasNumbers {
-			listed, err := items("partitions", numbers)
-			if err != nil {
-				return nil, err
-			}
-			for _, number := range listed {
-				p, err := textfile.Int(number, 32)
-				if err != nil {
-					return nil, usageNext("For example: --topic orders:0,3", "--topic %q: %q is not a partition", text, number)
-				}
-				partitions = append(partitions, int32(p))
-			}
-		}
-		names, err := items("topics", topics)
-		if err != nil {
-			return nil, err
-		}
-		for _, topic := range names {
-			scope[topic] = append(scope[topic], partitions...)
-		}
-	}
-	return scope, nil
+	return ops.ParseScope(named, usual)
 }
 
 type seekRow struct {
@@ -258,72 +233,6 @@ func (in *input) awaitNoMembers(group string) error {
 			in.restartTimeout()
 		}
 	}
-}
-
-func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
-	var to ops.SeekTo
-	switch text = strings.TrimSpace(strings.TrimPrefix(text, textfile.BOM)); {
-	case text == "":
-		return to, usageNext("For example: --to-earliest, --shift-by -100, --to 14:30", "the new position is missing")
-	case text == "oldest", text == "earliest":
-		to.Oldest = true
-		return to, nil
-	case text == "now", text == "newest", text == "latest":
-		to.Newest = true
-		return to, nil
-	case strings.HasPrefix(text, "group:") && text != "group:":
-		to.Group = strings.TrimPrefix(text, "group:")
-		return to, nil
-	case text[0] == '+', text[0] == '-':
-		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-			to.By = n
-			return to, nil
-		}
-	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n < ops.LeastMillis {
-		to.Offset = &n
-		return to, nil
-	}
-	if text[0] == '{' {
-		return parseOffsets("--to", []byte(text))
-	}
-	if content, err := os.ReadFile(text); err == nil {
-		return parseOffsets(text, content)
-	}
-	if text == "start" || text == "end" { // rpk's words; earlier releases took them for files
-		return ops.SeekTo{Oldest: text == "start", Newest: text == "end"}, nil
-	}
-	when, err := parseTime(text, now)
-	if errors.Is(err, ops.ErrImplausible) {
-		return to, err
-	}
-	if err != nil {
-		return to, usageNext("Write earliest, latest, 14:30, 2h, an offset, +N, -N, group:OTHER or a file of --save.", "%q is not a time, an offset or a file", text)
-	}
-	to.Time = when
-	return to, nil
-}
-
-// parseOffsets reads the JSON of --save. The name is for errors.
-func parseOffsets(name string, data []byte) (ops.SeekTo, error) {
-	const next = `It looks like {"orders": {"0": 120, "1": 98}}, with the offset of each partition.`
-	var to ops.SeekTo
-	var given map[string]map[int32]*int64
-	text, err := textfile.Decode(name, data)
-	if err = cmp.Or(err, textfile.JSON(name, text, &given), textfile.JSON(name, text, &to.Offsets)); err != nil {
-		return to, usageNext(next, "%v", err)
-	}
-	if given == nil {
-		return to, usageNext(next, "%s has no offsets", name)
-	}
-	for _, topic := range slices.Sorted(maps.Keys(given)) {
-		for _, partition := range slices.Sorted(maps.Keys(given[topic])) {
-			if given[topic][partition] == nil {
-				return to, usageNext("Write an offset, or leave the partition out to keep its offset.", "%s has null for partition %d of %s", name, partition, topic)
-			}
-		}
-	}
-	return to, nil
 }
 
 // saveOffsets writes the present offsets as topic, partition, offset.

@@ -74,17 +74,6 @@ func (l list) Set(text string) error {
 	return l.Value.Set(strings.Join(textfile.List(text), ","))
 }
 
-// items returns the items of a list that is not a whole option, and needs at least one. what names it in errors.
-func items(what, text string) ([]string, error) {
-	if text == "" {
-		return nil, usage("the list of %s is empty", what)
-	}
-	if err := textfile.CheckList(text); err != nil {
-		return nil, usage("the %s %q: %v", what, text, err)
-	}
-	return textfile.List(text), nil
-}
-
 // decimal is an option with numbers. pflag would take 010 for an octal number, and refuse white space around it.
 type decimal struct{ pflag.Value }
 

@@ -185,7 +185,7 @@ func estimate(bytes klammapi.Bytes) string {
 }
 
 func startReassignment(in *input) (*result, error) {
-	rate, err := parseRate(in.str("throttle"))
+	rate, err := ops.ParseRate(in.str("throttle"))
 	if err != nil {
 		return nil, err
 	}

@@ -309,7 +309,7 @@ func truncateTopic(in *input) (*result, error) {
 			return nil, err
 		}
 	}
-	before, ranges, err := in.client.PlanTruncation(in, name, when)
+	before, ranges, err := in.client.PlanTruncation(in, name, when, nil)
 	if err != nil {
 		return nil, err
 	}

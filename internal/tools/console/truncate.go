@@ -24,7 +24,7 @@ func previewTruncate(r *request) (_ any, err error) {
 		which = "those before " + millis(until)
 		args = append(args, shell.Option("--before", until.UTC().Format(time.RFC3339Nano)))
 	}
-	before, ranges, err := r.client.PlanTruncation(r, name, until)
+	before, ranges, err := r.client.PlanTruncation(r, name, until, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -263,7 +263,8 @@ func protectPatterns(r *request, form url.Values) (string, string, error) {
 		}
 		next, said = append(slices.Clone(rules.Protected), pattern), "Nobody can delete topics that match "+pattern+" now."
 	}
-	if err := r.client.ProtectPatterns(r, next); err != nil {
+	set := map[string]string{ops.PatternsKey: strings.Join(next, ",")}
+	if _, err := r.client.ChangeBrokerSettings(r, -1, set, nil, false); err != nil {
 		return "", "", err
 	}
 	r.undo = note{Undo: "/deletions/protect", Fields: map[string]string{"all": strings.Join(rules.Protected, ",")}}

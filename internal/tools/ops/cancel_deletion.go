@@ -59,14 +59,13 @@ func (c *Client) DeletionToCancel(ctx context.Context, topicID string) (*klammap
 	return d, nil
 }
 
-// CancelWarnings describes the effects of cancelling a deletion.
+// CancelWarnings describes what cancelling a deletion means for the brokers that are down.
 func CancelWarnings(d *klammapi.Deletion) (out []string) {
 	for _, id := range d.Absent() {
 		out = append(out, fmt.Sprintf("Broker %d is down. If it runs klamm, it catches up when it returns. If it runs "+
 			"Kafka, remove its replicas of %s by hand before it starts.", id, d.Topic))
 	}
-	return append(out, "If only a broker that is down may have the records of a partition, the topic stays in the trash. "+
-		"Restore it when the broker is back.")
+	return out
 }
 
 // FinishWithoutAbsent finishes a deletion without the absent brokers, and waits until it or ctx has ended.

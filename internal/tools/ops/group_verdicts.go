@@ -100,7 +100,7 @@ func (c *Client) addSkips(ctx context.Context, g *GroupReport) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 		defer cancel()
-		return reasonNotLive(c.CheckSeek(ctx, g.Name, true))
+		return ReasonNotLive(c.CheckSeek(ctx, g.Name, true))
 	})
 	for i, h := range g.Holdups {
 		if h.Motion == klammapi.StandsAtRecord {

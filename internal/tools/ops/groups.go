@@ -390,7 +390,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 		return nil, err
 	}
 	if to.Group != "" {
-		offsets, err := c.committed(ctx, to.Group)
+		offsets, err := c.Committed(ctx, to.Group)
 		if err != nil {
 			return nil, err
 		}
@@ -510,8 +510,8 @@ func (to SeekTo) choose(topic string, ends map[int32]kadm.ListedOffset) (map[int
 	return chosen, nil
 }
 
-// committed returns the committed offsets of a group.
-func (c *Client) committed(ctx context.Context, group string) (klammapi.Offsets, error) {
+// Committed returns the committed offsets of a group.
+func (c *Client) Committed(ctx context.Context, group string) (klammapi.Offsets, error) {
 	l, err := c.existingGroup(ctx, group)
 	offsets := klammapi.Offsets{}
 	for _, p := range l.lag.Sorted() {
@@ -587,6 +587,17 @@ func OffsetsBefore(steps []SeekStep) klammapi.Offsets {
 	out := klammapi.Offsets{}
 	for _, s := range steps {
 		out.Add(s.Topic, s.Partition, int64(s.Was))
+	}
+	return out
+}
+
+// OffsetsAfter returns the offsets that a seek sets, for SeekTo.Offsets.
+func OffsetsAfter(steps []SeekStep) klammapi.Offsets {
+	out := klammapi.Offsets{}
+	for _, s := range steps {
+		if !s.unnamed {
+			out.Add(s.Topic, s.Partition, int64(s.Next))
+		}
 	}
 	return out
 }

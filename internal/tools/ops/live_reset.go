@@ -52,8 +52,8 @@ func notLive(group, reason, next string) error {
 	return &Error{Kind: Failed, Text: "group " + group + notLiveBecause + reason, Next: next, Cause: errFinal}
 }
 
-// reasonNotLive returns the reason in an error of notLive, or "" for any other.
-func reasonNotLive(err error) string {
+// ReasonNotLive returns the reason in an error of notLive, or "" for any other.
+func ReasonNotLive(err error) string {
 	refusal, ok := errors.AsType[*Error](err)
 	if !ok {
 		return ""
@@ -113,18 +113,24 @@ func besideKafka(g groups.Group) error {
 
 // SeekLive is like Seek, but also accepts a group with members, and reports whether it has any. They follow within some
 // heartbeats, for which AwaitReset waits. It updates Was in the steps, because members have committed since the plan.
+// It leaves out the partitions in which they have passed an offset that was ahead of them: what the plan showed as a
+// skip would now make them read records again.
 func (c *Client) SeekLive(ctx context.Context, group string, steps []SeekStep) (isRunning bool, _ error) {
 	g, err := c.checkSeek(ctx, group, true)
 	if err != nil {
 		return false, err
 	}
-	now, err := c.committed(ctx, group)
+	now, err := c.Committed(ctx, group)
 	if err != nil && !NotFound.Is(err) {
 		return false, err
 	}
 	for i, s := range steps {
-		if at, ok := now[s.Topic][s.Partition]; ok && !s.unnamed {
-			steps[i].Was = klammapi.Count(at)
+		at, ok := now[s.Topic][s.Partition]
+		if !ok || s.unnamed {
+			continue
+		}
+		if steps[i].Was = klammapi.Count(at); s.Was >= 0 && s.Was <= s.Next && s.Next < steps[i].Was {
+			steps[i].Next, steps[i].unnamed = steps[i].Was, true
 		}
 	}
 	if len(g.Members) == 0 {

@@ -49,7 +49,7 @@ func (c *Client) restoreOrMerge(ctx context.Context, r Restore, request NewTopic
 		return t, taken
 	}
 	deleted, _ := c.DeletedTopics(ctx)
-	if d = findDeleted(deleted, d.TopicID); d == nil {
+	if d = FindDeleted(deleted, d.TopicID); d == nil {
 		return nil, taken
 	}
 	if d.StandInID != "" {
@@ -212,7 +212,7 @@ func (c *Client) awaitMerge(ctx context.Context, t *Restored, progress func(klam
 
 func (c *Client) addMergeResult(ctx context.Context, t *Restored) error {
 	deleted, err := c.DeletedTopics(ctx)
-	if standIn := findDeleted(deleted, t.Merge.StandInID); standIn != nil {
+	if standIn := FindDeleted(deleted, t.Merge.StandInID); standIn != nil {
 		t.Merge.Result, t.Merge.OnPurpose = standIn.Merged, !standIn.AutoCreated
 	}
 	return err
@@ -220,14 +220,14 @@ func (c *Client) addMergeResult(ctx context.Context, t *Restored) error {
 
 // resumeMerge serves a command that is repeated for a merge that has begun. It returns nil if there is none.
 func (c *Client) resumeMerge(ctx context.Context, r Restore, deleted []klammapi.DeletedTopic, dry bool) (*Restored, error) {
-	d := findDeleted(deleted, r.Topic)
+	d := FindDeleted(deleted, r.Topic)
 	if d == nil || r.As != "" {
 		return nil, nil
 	}
 	running, err := c.runningMerge(ctx, d.Topic)
 	if err == nil && running == nil && d.NameTaken && d.Merged == nil { // a merge may have ended since the list
 		deleted, err = c.DeletedTopics(ctx)
-		d = cmp.Or(findDeleted(deleted, d.TopicID), d)
+		d = cmp.Or(FindDeleted(deleted, d.TopicID), d)
 	}
 	t := &Restored{Topic: klammapi.Topic{Name: d.Topic}}
 	switch {
@@ -274,7 +274,7 @@ func (c *Client) stopMerge(ctx context.Context, t *Restored, r Restore, dry bool
 		return err
 	}
 	deleted, err := c.DeletedTopics(ctx)
-	if findDeleted(deleted, t.ID) != nil {
+	if FindDeleted(deleted, t.ID) != nil {
 		_, err = c.restore(ctx, restoreRequest(t.Name, t.ID, r.Settings), false)
 	}
 	return err

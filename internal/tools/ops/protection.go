@@ -31,6 +31,8 @@ type Protection struct {
 	Until *time.Time `json:"until,omitempty"`
 	// Was reports whether the topic had a protection before, also a paused one.
 	Was bool `json:"-"`
+	// Settings are those that the change sets, with "" for one that it removes.
+	Settings map[string]string `json:"-"`
 }
 
 // Protect prevents the deletion of a topic until Unprotect.
@@ -79,7 +81,10 @@ func (c *Client) setProtection(ctx context.Context, p Protection, dry bool, alte
 			Next: "Only klamm's brokers can protect topics. The user also needs the permission to describe the topic's settings."}
 	}
 	delete(settings[topic], suspendedKey)
-	p.Was = protected(settings[topic], time.Now())
+	p.Was, p.Settings = protected(settings[topic], time.Now()), map[string]string{}
+	for _, a := range alter {
+		p.Settings[a.Name] = deref(a.Value)
+	}
 	apply := c.Conn.Admin.AlterTopicConfigs
 	if dry {
 		apply = c.Conn.Admin.ValidateAlterTopicConfigs
@@ -95,17 +100,8 @@ func protected(settings map[string]string, now time.Time) bool {
 	return settings[protectionKey] == "true" && now.UnixMilli() >= paused && (ends == 0 || now.UnixMilli() < ends)
 }
 
-const patternsKey = "deletion.protection.topics"
-
-// ProtectPatterns sets the names and patterns of the topics that nobody can delete, on all brokers.
-func (c *Client) ProtectPatterns(ctx context.Context, patterns []string) error {
-	set, unset := map[string]string{patternsKey: strings.Join(patterns, ",")}, []string(nil)
-	if len(patterns) == 0 {
-		set, unset = nil, []string{patternsKey}
-	}
-	_, err := c.ChangeBrokerSettings(ctx, -1, set, unset, false)
-	return err
-}
+// PatternsKey is the brokers' setting with the names and patterns of the topics that nobody can delete.
+const PatternsKey = "deletion.protection.topics"
 
 // ProtectedTopics returns the topics that cannot be deleted now. It does not return topics whose settings the user may
 // not see; their deletion is refused later.

@@ -191,9 +191,15 @@ func usesQuota(quota string, u klammapi.QuotaUse, named func(who string) bool) b
 // commas belong to a name, as in user=CN=app,OU=shop. Misspellings of client-id match, so that brokers refuse them.
 var nextEntity = lazy.Regexp(`[, ]((?:user|ip|client[-_.]?(?:id|Id)?)=)`)
 
+// onlyUser matches a client without the type of an entity. The attributes are those of Java's X500Principal.
+var onlyUser = lazy.Regexp(`^(?:[^=]*$|User:|(?:CN|OU?|C|L|ST|STREET|DC|UID|EMAILADDRESS|[0-9.]+)=)`)
+
 // ParseQuota reads a client, such as user=billing,client-id=app, and limits, such as produce=10MB/s, for SetQuota. A
-// limit without a value is removed.
+// limit without a value is removed. A name, a principal or a distinguished name alone is a user.
 func ParseQuota(client string, texts []string) (who map[string]string, limits map[string]*float64, err error) {
+	if client != "" && onlyUser().MatchString(client) {
+		client = "user=" + UserName(client)
+	}
 	who, limits = map[string]string{}, map[string]*float64{}
 	for part := range strings.SplitSeq(nextEntity().ReplaceAllString(client, "\x00$1"), "\x00") {
 		kind, name, ok := strings.Cut(part, "=")
@@ -211,7 +217,11 @@ func ParseQuota(client string, texts []string) (who map[string]string, limits ma
 		if limits[key] = nil; value == "" {
 			continue
 		}
-		value = strings.TrimSuffix(strings.TrimSuffix(value, "/s"), "%")
+		if user := who["user"]; user != UserName(user) { // such a quota can still be removed
+			return nil, nil, badInput("Write user="+UserName(user)+".", "a quota of user=%s would apply to nobody, "+
+				"because quotas name users without their principal type", user)
+		}
+		value = strings.TrimSpace(strings.TrimSuffix(strings.TrimSuffix(value, "/s"), "%"))
 		n, err := strconv.ParseFloat(value, 64)
 		if err != nil {
 			bytes, err := ParseBytes(value)
@@ -225,14 +235,19 @@ func ParseQuota(client string, texts []string) (who map[string]string, limits ma
 	return who, limits, nil
 }
 
-// QuotaOf returns the limits that are set for exactly this client.
-func (c *Client) QuotaOf(ctx context.Context, who map[string]string) (Limits, error) {
+// QuotaEntity returns a client as Quota.Who names it.
+func QuotaEntity(who map[string]string) string {
 	var parts []string
 	for _, kind := range slices.Backward(slices.Sorted(maps.Keys(who))) {
 		parts = append(parts, kind+"="+who[kind])
 	}
+	return strings.Join(parts, " ")
+}
+
+// QuotaOf returns the limits that are set for exactly this client.
+func (c *Client) QuotaOf(ctx context.Context, who map[string]string) (Limits, error) {
 	all, err := c.Quotas(ctx)
-	if at := slices.IndexFunc(all, func(q Quota) bool { return q.Who == strings.Join(parts, " ") }); at >= 0 {
+	if at := slices.IndexFunc(all, func(q Quota) bool { return q.Who == QuotaEntity(who) }); at >= 0 {
 		return all[at].Limits, nil
 	}
 	return nil, err

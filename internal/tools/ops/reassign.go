@@ -106,19 +106,29 @@ func withMoves(topics kadm.TopicDetails, moving kadm.ListPartitionReassignmentsR
 	return after
 }
 
+// Reverse returns the plan that would take another one back. Where a reassignment runs, that leads to its target.
+func (c *Client) Reverse(ctx context.Context, plan *Plan) (*Plan, error) {
+	moving, _ := ListMoves(ctx, c.Conn.Kafka) // see afterMoves
+	details, err := c.plannedTopics(ctx, plan)
+	if err != nil {
+		return nil, err
+	}
+	details, back := withMoves(details, moving), &Plan{Version: 1}
+	for _, m := range plan.Partitions {
+		back.Partitions = append(back.Partitions, Move{Topic: m.Topic, Partition: m.Partition, From: m.Replicas,
+			Replicas: details[m.Topic].Partitions[m.Partition].Replicas})
+	}
+	return back, nil
+}
+
 // StartPlan sends a plan to the controller, and returns a plan that reverts it.
 func (c *Client) StartPlan(ctx context.Context, plan *Plan) (back *Plan, err error) {
 	var req kadm.AlterPartitionAssignmentsReq
 	for _, m := range plan.Partitions {
 		req.Assign(m.Topic, m.Partition, m.Replicas)
 	}
-	details, err := c.plannedTopics(ctx, plan)
-	if err != nil {
+	if back, err = c.Reverse(ctx, plan); err != nil {
 		return nil, err
-	}
-	back = &Plan{Version: 1}
-	for _, m := range plan.Partitions {
-		back.Partitions = append(back.Partitions, Move{Topic: m.Topic, Partition: m.Partition, Replicas: details[m.Topic].Partitions[m.Partition].Replicas})
 	}
 	return back, c.reassign(ctx, req)
 }
@@ -149,7 +159,7 @@ func (c *Client) plannedTopics(ctx context.Context, plan *Plan) (kadm.TopicDetai
 }
 
 // CheckPlan checks a plan that a person has written, and fills in its effect. It leaves out partitions that have the
-// planned copies.
+// planned replicas, or get them from a running reassignment.
 func (c *Client) CheckPlan(ctx context.Context, plan *Plan) error {
 	details, err := c.plannedTopics(ctx, plan)
 	if err != nil {
@@ -159,7 +169,7 @@ func (c *Client) CheckPlan(ctx context.Context, plan *Plan) error {
 	if err != nil {
 		return err
 	}
-	seen := kadm.TopicsSet{}
+	seen, after := kadm.TopicsSet{}, c.afterMoves(ctx, details)
 	for i := range plan.Partitions {
 		m := &plan.Partitions[i]
 		name := fmt.Sprintf("partition %d of %s", m.Partition, m.Topic)
@@ -170,12 +180,13 @@ func (c *Client) CheckPlan(ctx context.Context, plan *Plan) error {
 		if len(m.Replicas) == 0 {
 			return &Error{Kind: Usage, Text: "the plan leaves no replica of " + name}
 		}
-		m.From = details[m.Topic].Partitions[m.Partition].Replicas
+		present := details[m.Topic].Partitions[m.Partition].Replicas
+		m.From = after[m.Topic].Partitions[m.Partition].Replicas
 		for at, id := range m.Replicas {
 			if slices.Contains(m.Replicas[:at], id) {
 				return &Error{Kind: Usage, Text: fmt.Sprintf("the plan has broker %d twice for %s", id, name)}
 			}
-			if !slices.Contains(m.From, id) && !slices.Contains(live.Brokers, id) {
+			if !slices.Contains(present, id) && !slices.Contains(live.Brokers, id) {
 				return &Error{Kind: Usage, Text: fmt.Sprintf("the plan moves %s to broker %d, which is not running", name, id), Next: "These are: " + live.Brokers.String() + "."}
 			}
 		}
@@ -185,14 +196,14 @@ func (c *Client) CheckPlan(ctx context.Context, plan *Plan) error {
 	return nil
 }
 
-// PresentPlan returns the present assignment of a topic as a plan.
+// PresentPlan returns the assignment of a topic as a plan, with the targets of running reassignments.
 func (c *Client) PresentPlan(ctx context.Context, topic string) (*Plan, error) {
 	d, err := c.TopicDetail(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
 	plan := &Plan{Version: 1, Partitions: []Move{}}
-	for _, p := range d.Partitions.Sorted() {
+	for _, p := range c.afterMoves(ctx, kadm.TopicDetails{topic: d})[topic].Partitions.Sorted() {
 		plan.Partitions = append(plan.Partitions, Move{Topic: topic, Partition: p.Partition, Replicas: p.Replicas})
 	}
 	return plan, nil

@@ -116,7 +116,7 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 		return t, err
 	}
 	name, which := cmp.Or(r.As, r.Topic), "latest"
-	d := findDeleted(deleted, r.Topic)
+	d := FindDeleted(deleted, r.Topic)
 	if d != nil && d.Merged != nil && d.TopicID != r.Topic {
 		d = nil
 	}

@@ -147,6 +147,33 @@ func (c *Client) TopicID(ctx context.Context, name string) (string, error) {
 	return IDText(detail.ID), err
 }
 
+// TopicIDs returns the present ids of topics by name, with "" for a name that no topic has. It leaves out those that
+// the user may not describe, and uses no cache.
+func (c *Client) TopicIDs(ctx context.Context, names []string) (map[string]string, error) {
+	req, ids := kmsg.NewPtrMetadataRequest(), map[string]string{}
+	for _, name := range names {
+		asked := kmsg.NewMetadataRequestTopic()
+		asked.Topic = &name
+		req.Topics, ids[name] = append(req.Topics, asked), ""
+	}
+	if len(names) == 0 { // that would ask for all topics
+		return ids, nil
+	}
+	resp, err := c.Conn.askSeeds(ctx, req)
+	if err != nil {
+		return nil, c.Conn.Failed("look up the topics", err)
+	}
+	for _, t := range resp.Topics {
+		switch {
+		case t.TopicID != [16]byte{}:
+			ids[deref(t.Topic)] = IDText(t.TopicID)
+		case t.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+			delete(ids, deref(t.Topic))
+		}
+	}
+	return ids, nil
+}
+
 // PartitionCount returns the number of a topic's partitions, which is at least 1.
 func (c *Client) PartitionCount(ctx context.Context, name string) (int, error) {
 	detail, err := c.TopicDetail(ctx, name)

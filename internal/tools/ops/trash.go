@@ -60,19 +60,19 @@ func (c *Client) TrashRetention(ctx context.Context) time.Duration {
 
 // TrashRules returns the settings about deletions, as the controller has them.
 func (c *Client) TrashRules(ctx context.Context) klammapi.TrashRules {
-	const percentKey, lockedKey, protectedKey = "log.trash.disk.percent", "log.trash.locked", "deletion.protection.topics"
-	s := c.controllerSettings(ctx, trashRetentionKey, percentKey, lockedKey, protectedKey)
+	const percentKey, lockedKey = "log.trash.disk.percent", "log.trash.locked"
+	s := c.controllerSettings(ctx, trashRetentionKey, percentKey, lockedKey, PatternsKey)
 	percent, _ := strconv.ParseFloat(s[percentKey], 64) // a broker only sends numbers
 	r := klammapi.TrashRules{Known: len(s) > 0, Retention: Milliseconds(s[trashRetentionKey]), Percent: percent, Locked: s[lockedKey] == "true"}
-	if patterns := s[protectedKey]; patterns != "" {
+	if patterns := s[PatternsKey]; patterns != "" {
 		r.Protected = strings.Split(patterns, ",")
 	}
 	return r
 }
 
-// findDeleted returns a deleted topic by its id, or the latest one with a name. It returns nil for none. A merged
+// FindDeleted returns a deleted topic by its id, or the latest one with a name. It returns nil for none. A merged
 // stand-in comes last, because another topic has its records.
-func findDeleted(all []klammapi.DeletedTopic, topic string) *klammapi.DeletedTopic {
+func FindDeleted(all []klammapi.DeletedTopic, topic string) *klammapi.DeletedTopic {
 	at := slices.IndexFunc(all, func(d klammapi.DeletedTopic) bool { return d.Topic == topic && d.Merged == nil || d.TopicID == topic })
 	if at < 0 {
 		at = slices.IndexFunc(all, func(d klammapi.DeletedTopic) bool { return d.Topic == topic })
@@ -98,7 +98,7 @@ func (c *Client) PurgeTopic(ctx context.Context, topic string, dry bool) (*klamm
 	if err != nil {
 		return nil, err
 	}
-	d := findDeleted(all, topic)
+	d := FindDeleted(all, topic)
 	if d == nil {
 		return nil, noDeleted(topic)
 	}

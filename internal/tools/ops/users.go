@@ -38,17 +38,19 @@ func (c *Client) Users(ctx context.Context) ([]User, error) {
 	return users, nil
 }
 
-// User returns one user with SCRAM credentials.
+// User returns one user with SCRAM credentials, by its name or its principal.
 func (c *Client) User(ctx context.Context, name string) (*User, error) {
 	all, err := c.Users(ctx)
 	if err != nil {
 		return nil, err
 	}
+	for _, spelling := range []string{name, UserName(name)} { // a user's own name can begin with User:
+		if at := slices.IndexFunc(all, func(u User) bool { return u.Name == spelling }); at >= 0 {
+			return &all[at], nil
+		}
+	}
 	names := make([]string, len(all))
 	for i, u := range all {
-		if u.Name == name {
-			return &u, nil
-		}
 		names[i] = u.Name
 	}
 	return nil, missing("user", name, names)

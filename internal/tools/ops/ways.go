@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -68,6 +69,9 @@ func BucketRestoreCommand(q klammapi.BucketRestore) string {
 	}
 	if q.As != "" {
 		args = append(args, shell.Option("--as", q.As))
+	}
+	for _, key := range slices.Sorted(maps.Keys(q.Settings)) {
+		args = append(args, key+"="+Typed(key, q.Settings[key]))
 	}
 	return shell.Command("klamm backup restore", args...)
 }

@@ -1,4 +1,4 @@
-package cli
+package ops
 
 import (
 	"testing"
@@ -7,11 +7,11 @@ import (
 
 // A seek prints a command with the former offsets, which has to be accepted.
 func TestSeekAcceptsOffsetsAsJSON(t *testing.T) {
-	to, err := seekTarget(`{"orders":{"0":50,"1":-1}}`, time.Now())
+	to, err := ParsePosition(`{"orders":{"0":50,"1":-1}}`, time.Now(), nil)
 	if err != nil || to.Offsets["orders"][0] != 50 || to.Offsets["orders"][1] != -1 {
 		t.Errorf("%+v, %v", to, err)
 	}
-	if _, err := seekTarget(`{"orders"`, time.Now()); err == nil {
+	if _, err := ParsePosition(`{"orders"`, time.Now(), nil); err == nil {
 		t.Error("incomplete JSON is accepted")
 	}
 }
