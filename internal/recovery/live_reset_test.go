@@ -187,13 +187,13 @@ func TestALiveResetIsRefusedWhereItCannotWork(t *testing.T) {
 func TestTheConsoleResetsARunningGroup(t *testing.T) {
 	s := newLiveSite(t)
 	member, v := s.member(3), s.Browser(t)
-	preview := v.Shows(v.Get("/groups/t/seek?to=-2"), "can keep running", "--live")
+	preview := v.Shows(v.Get("/groups/t/seek?to=-2"), "continue at the new offsets", "--live")
 	if err := member.CommitRecords(t.Context(), &kgo.Record{Topic: "t", Offset: 3, LeaderEpoch: -1}); err != nil {
 		t.Fatal(err)
 	}
 	done := v.Shows(v.Press(preview, "Reset while running"), "Reset the offsets of t in 1 partition.")
 	s.wantNext(member, "bcde") // the offset of the preview
-	v.Press(done, "Undo")
+	v.Confirm(v.Shows(v.Press(done, "Undo"), "would never read 3 records"))
 	s.wantNext(member, "e")
 }
 

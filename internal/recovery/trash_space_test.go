@@ -3,7 +3,6 @@ package recovery_test
 import (
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -86,7 +85,7 @@ func TestDeletedTopicsGiveWayOnAFullDisk(t *testing.T) {
 
 func TestNoRestorationIsPromisedOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	r := testbroker.Start(t, testbroker.Config(t, dirOnDisk(t), map[string]string{"log.trash.disk.percent": "1", "web.access": "full"}))
+	r := testbroker.Start(t, testbroker.Config(t, dirOnDisk(t), map[string]string{"log.trash.disk.percent": "100", "web.access": "full"}))
 	adm := kadm.NewClient(r.Client(t))
 	c, err := ops.Open(t.Context(), []string{r.Addr})
 	if err := errors.Join(err, testbroker.CreateTopic(t, adm, "t", nil)); err != nil {
@@ -98,30 +97,31 @@ func TestNoRestorationIsPromisedOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	const warning = "has no room to keep the records for an undo"
+	browser, earlier := r.Browser(t), []string{}
+	for _, path := range []string{"/topics/t/delete", "/selected/delete?topic=t", "/topics/t/truncate?before=all",
+		"/settings?of=topic/t&key=retention.ms&value=0"} {
+		earlier = append(earlier, browser.Get(path))
+	}
+	r.Command(t, "", "config set brokers log.trash.disk.percent=1", 0)
+	r.AwaitPage(t, "/topics/t/delete", warning)
+	for _, preview := range earlier { // they have promised an undo
+		browser.Shows(browser.Confirm(preview), "Not done: nothing was deleted, because a disk of broker 1 "+warning)
+	}
 	for _, line := range []string{"topic delete t", "topic truncate t", "topic set t retention.ms=0", "config set brokers log.retention.ms=1"} {
 		if _, said := r.Command(t, "", line+" --yes", 1); !strings.Contains(said, warning) || !strings.Contains(said, "--purge") {
 			t.Errorf("%s says %s", line, said)
 		}
 	}
 	r.Command(t, "", "topic set t retention.ms=30d --yes", 0)
-	browser := r.Browser(t)
-	browser.Shows(browser.Get("/topics/t/delete"), warning, "Type its name", "Delete for good")
+	browser.Shows(browser.Get("/topics/t/delete"), warning, "to confirm", "Delete for good")
 	browser.Shows(browser.Get("/topics/t/truncate?before=all"), warning, "Delete for good")
 	browser.Shows(browser.Get("/settings?of=topic/t&key=retention.ms&value=0"), warning, "Change for good")
-	for path, form := range map[string]url.Values{ // of previews from before the disk was full
-		"/topics/t/delete":   {"name": {"t"}},
-		"/selected/delete":   {"topic": {"t"}, "confirm": {"delete 1"}},
-		"/topics/t/truncate": {"confirm": {"t"}, "offsets": {"1"}},
-		"/settings":          {"of": {"topic/t"}, "key": {"retention.ms"}, "value": {"0"}, "confirm": {"retention.ms"}},
-	} {
-		browser.Shows(browser.Post(path, form), warning, "open the preview again")
-	}
 	r.ReadValues(t, "t", 1)
 
 	r.Command(t, "", "topic protect t", 0) // nobody can purge its records, but the disk needs a way out
 	r.Command(t, "", "topic truncate t --purge --yes", 0)
 	r.Command(t, "", "topic unprotect t --yes", 0)
-	browser.Shows(browser.Post("/topics/t/delete", url.Values{"name": {"t"}, "final": {"true"}}), "Deleted t")
+	browser.Shows(browser.Change("/topics/t/delete"), "Deleted t")
 }
 
 func (s *site) setBrokers(key, value string) {

@@ -3,7 +3,6 @@ package recovery_test
 import (
 	"encoding/json"
 	"net/http"
-	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -111,29 +110,29 @@ func TestTheConsoleLeadsToTheWaysBack(t *testing.T) {
 	v.Shows(v.Press(v.Follow(ways, "Undo"), "Undo"), "Brought back 3 records")
 	s.point()
 
-	v.Post("/topics/t/delete", url.Values{"name": {"t"}})
+	v.Change("/topics/t/delete")
 	// The response comes when clients no longer see the topic, and the console reuses its list of deletions for a moment.
 	s.Await("the console has seen the end of the deletion", func() bool {
 		return !strings.Contains(v.Get("/undo?name=t"), "from the pending deletions")
 	})
 	v.Shows(v.Get("/find?q=t"), `href="/undo?name=t"`)
 	ways = v.Shows(v.Follow(v.Get("/topics/t"), "Bring it back"), "from the trash", "from the backup")
-	v.Shows(v.Follow(ways, "Restore"), "Restore it")
+	v.Shows(v.Follow(ways, "Restore"), "Restore t from the trash?")
 
-	v.Post("/trash/t/purge", url.Values{"name": {"t"}})
+	v.Change("/trash/t/purge")
 	preview := v.Shows(v.Follow(v.Get("/deletions"), "Restore"), "Restore t from the backup?", "new topic id")
 	v.Shows(v.Press(preview, "Restore"), " t from the backup.")
 	s.WantEnds("t", 3)
 	s.awaitStart("t", 0)
 	v.Shows(v.Get("/backup/t/restore"), "A topic has the name t now", `name="as"`)
-	v.Shows(v.Get("/backup/t/restore?at=soon"), "not the time of a restore point")
+	v.Shows(v.Get("/backup/t/restore?at=soon"), "is not a time")
 	v.Shows(v.Get("/undo?name=%3Cb%3E"), "Bring back &lt;b&gt;", "no way back")
 }
 
 func TestTheConsoleShowsAPreviewBeforeItRestoresATakenName(t *testing.T) {
 	s := newWaysSite(t, nil)
 	v := s.First().Browser(t)
-	deleted := v.Post("/topics/t/delete", url.Values{"name": {"t"}})
+	deleted := v.Change("/topics/t/delete")
 	s.Create("t", []int32{1})
 	v.Shows(v.Press(deleted, "Undo"), "Swap the two")
 }

@@ -3,10 +3,7 @@ package tools_test
 import (
 	"cmp"
 	"html"
-	"io"
 	"net/http"
-	"net/url"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -27,15 +24,7 @@ func TestTheConsoleRemovesABrokerAndBalancesTheCluster(t *testing.T) {
 	if _, err := c.CreateTopic(t.Context(), ops.NewTopic{Name: "orders", Partitions: 6, Copies: 2}, false); err != nil {
 		t.Fatal(err)
 	}
-	post := func(path string, form url.Values) string {
-		resp, err := http.PostForm(cluster.Web+path, form)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = resp.Body.Close() }()
-		body, _ := io.ReadAll(resp.Body) // a short page lacks the wanted text
-		return string(body)
-	}
+	b := &testbroker.Browser{T: t, URL: cluster.Web, Client: http.DefaultClient}
 	var page string
 	await := func(want string, load func() string) {
 		t.Helper()
@@ -50,26 +39,27 @@ func TestTheConsoleRemovesABrokerAndBalancesTheCluster(t *testing.T) {
 	press := func(path string) func() string {
 		return func() string {
 			preview := open(path)()
-			if digest := regexp.MustCompile(`name="digest" value="(\w+)"`).FindStringSubmatch(preview); digest != nil {
-				return post(path, url.Values{"digest": {digest[1]}, "throttle": {"50 MB"}})
+			if strings.Contains(preview, "data-preview") {
+				return b.Confirm(preview)
 			}
 			return preview
 		}
 	}
 
 	await("4 partitions would change", open("/brokers/3/remove"))
-	await("the cluster has changed since the preview", func() string { return post("/brokers/3/remove", url.Values{"digest": {"0"}}) })
+	outdated := b.Get("/brokers/3/remove")
 	await("Started to reassign", press("/brokers/3/remove"))
+	b.Shows(b.Confirm(outdated), "Not done: partition ", "was reassigned in the meantime")
 	await(`href="/brokers/3/remove"`, open("/moves"))
 	await("You can stop it for good.", press("/brokers/3/remove"))
 	await("2 replicas need 2 brokers", open("/brokers/2/remove"))
 	await("There is no broker 9", open("/brokers/9/remove"))
 
-	await("Broker 3 gets new replicas again.", func() string { return post("/brokers/3/keep", nil) })
+	await("Broker 3 gets new replicas again.", press("/brokers/3/keep"))
 	await("Started to reassign", press("/moves/balance"))
 	await("Finish balancing", open("/moves"))
 	await("The cluster is balanced.", press("/moves/balance"))
-	if b, err := c.PlanBalance(t.Context(), 0); err != nil || b.Throttled || b.Shares[2].Copies != 4 {
-		t.Errorf("after the balance: %+v, %v", b, err)
+	if left, err := c.PlanBalance(t.Context(), 0); err != nil || left.Throttled || left.Shares[2].Copies != 4 {
+		t.Errorf("after the balance: %+v, %v", left, err)
 	}
 }

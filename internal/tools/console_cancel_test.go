@@ -1,7 +1,6 @@
 package tools_test
 
 import (
-	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -32,16 +31,16 @@ func TestADeletionThatWaitsIsCancelledInTheConsole(t *testing.T) {
 		_, err := adm.CreateTopic(t.Context(), 1, 2, nil, "orders")
 		return err == nil
 	})
-	s.Shows(s.Post("/topics/orders/produce", url.Values{"value": {"survivor"}}), "Written")
+	s.Shows(s.Change("/topics/orders/record", "value", "survivor"), "Written")
 	if err := absent.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	s.Post("/topics/orders/delete", url.Values{"name": {"orders"}})
+	deleted := s.Shows(s.Change("/topics/orders/delete"), "Deleted orders.")
 	await("the button is missing", func() bool { return strings.Contains(s.Get("/deletions"), "Cancel and restore") })
 	preview := s.Shows(s.Follow(s.Get("/deletions"), "Cancel and restore"), "Broker 2")
-	s.Shows(s.Press(preview, "Restore"), "Restored orders with 1 partition.")
+	s.Shows(s.Confirm(s.Shows(s.Press(deleted, "Undo"), "Cancel the deletion of orders")), "Restored orders with 1 partition.", "Broker 2 is down")
 	await("the record is missing", func() bool { return strings.Contains(s.Get("/topics/orders"), "survivor") })
-	s.Shows(s.Press(preview, "Restore"), "Not done: this deletion has ended")
+	s.Shows(s.Press(preview, "Restore"), "Not done: the deletion of orders has ended")
 
 	testbroker.StartOn(t, second, engine.Client())
 	await("broker 2 does not catch up", func() bool {

@@ -6,17 +6,18 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 )
 
 func TestARecordIsShownBeforeItIsWrittenAndAuditedWithoutItsContent(t *testing.T) {
 	t.Parallel()
 	s := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.access": "full"})).Browser(t)
-	s.Post("/topics", url.Values{"name": {"orders"}, "partitions": {"7"}})
+	s.Change("/topics/new", "name", "orders", "partitions", "7")
 	for _, key := range []string{"secret-1", "secret-2", "secret-3", ""} {
 		page := s.Post("/topics/orders/record", url.Values{"key": {key}, "value": {"<b>secret"}, "headers": {"h=secret"}})
 		s.Shows(page, "cannot be undone", "<dd>&lt;b&gt;secret</dd>", "<dd>h=secret</dd>")
-		back := s.Shows(s.Follow(page, "Back"), `name="value">&lt;b&gt;secret</textarea>`)
+		back := s.Follow(page, "Back")
 		if key == "secret-1" {
 			s.Shows(back, "No records.")
 		}
@@ -26,13 +27,19 @@ func TestARecordIsShownBeforeItIsWrittenAndAuditedWithoutItsContent(t *testing.T
 			t.Errorf("the audit has the content of a record: %s", testbroker.MainPart(audit))
 		}
 	}
-	s.Shows(s.Get("/topics/orders/record?draft=unknown"), "no longer known")
+	s.Shows(s.Post("/changes/unknown/plan", nil), "no longer known")
 }
 
 func TestARefusedRecordIsAuditedWithItsPrincipal(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
-	s.Shows(s.Post("/topics/orders/produce", url.Values{"raw": {"1"}, "value": {"v"}}), "Not done")
+	s.Shows(s.Preview("/topics/orders/record", "raw", "1", "value", "v"), "needs the permission write")
+	write := []klammapi.Rule{{Principal: "User:anna", Operation: "write", Kind: "topic", Name: "orders"}}
+	s.check(s.admin.AddRules(t.Context(), write))
+	preview := s.Preview("/topics/orders/record", "raw", "1", "value", "v")
+	_, err := s.admin.RemoveRules(t.Context(), write)
+	s.check(err)
+	s.Shows(s.Confirm(preview), "Not done")
 	if len(s.audited) == 0 {
 		t.Fatal("the audit has no entry")
 	}

@@ -58,12 +58,10 @@ func TestTheConsoleEncodesANewRecord(t *testing.T) {
 	u.run("schema add money "+u.file("money.proto", moneyProto), 0)
 	u.run("schema add payments-value --reference money.proto=money "+u.file("a.proto", paymentProto), 0)
 	u.with(`"string"`).run("schema add payments-key - --type avro", 0)
-	b.Shows(b.Get("/topics/payments"), `name="message"`, "by payments-key and payments-value")
+	b.Shows(b.Get("/topics/payments/record"), `name="message"`, "by payments-key and payments-value")
 
 	form := url.Values{"key": {"c-1"}, "value": {"{\r\n  \"reason\": \"late\"\r\n}"}}
-	for _, path := range []string{"record", "produce"} {
-		b.Shows(b.Post("/topics/payments/"+path, form), "Not done", "field reason: Payment has no such field")
-	}
+	b.Shows(b.Post("/topics/payments/record", form), "field reason: Payment has no such field")
 	form.Set("message", "Refund")
 	preview := b.Shows(b.Post("/topics/payments/record", form), "message shop.Refund in version 1 of payments-value", "version 1 of payments-key")
 	partition, _, _ := strings.Cut(preview[strings.Index(preview, "<dt>Partition</dt><dd>")+len("<dt>Partition</dt><dd>"):], ",")

@@ -132,7 +132,7 @@ func TestTheConsoleRestoresALogLevelAfterASignOut(t *testing.T) {
 	}
 	before := level()
 	for _, to := range []string{"WARN", "FATAL"} {
-		s.Post("/brokers/1/level", url.Values{"logger": {strings.Fields(before)[0]}, "level": {to}})
+		s.Change("/brokers/1/level", "logger", strings.Fields(before)[0], "level", to)
 	}
 	if changes, err := auditlog.NewReader(s.admin).Select(t.Context(), klammapi.ChangeQuery{Last: 1}); err != nil || changes[0].By != "User:anna" || changes[0].Client != "console for 127.0.0.1" {
 		t.Errorf("the audit has %+v, %v", changes, err)
@@ -160,8 +160,8 @@ func TestTheConsoleFiltersAndMasksTheFieldsOfAvroRecords(t *testing.T) {
 func TestTheConsoleNamesTheUsersOfARuleBeforeItsRemoval(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
-	const removal = "/access?remove=1&who=anna&may=read&kind=topic&name="
-	if page := s.Get(removal + "orders"); !strings.Contains(page, "Not all brokers report") {
+	const removal = "/access/rules/remove?who=User:anna&may=read&kind=topic&name="
+	if page := s.Get(removal + "orders"); !strings.Contains(page, "needs the permission describe on the cluster") {
 		t.Errorf("without DESCRIBE on the cluster: %s", testbroker.MainPart(page))
 	}
 	s.check(s.admin.AddRules(t.Context(), []klammapi.Rule{{Principal: "User:anna", Operation: "describe", Kind: "cluster", Name: "kafka-cluster"},

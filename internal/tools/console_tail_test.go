@@ -47,7 +47,7 @@ func TestThePageOfATopicShowsNewRecordsAndTheirClients(t *testing.T) {
 		default:
 		}
 	}
-	if _, body := r.Get(t, "/topics/orders/delete"); !strings.Contains(body, "<b>mailer</b>") {
+	if _, body := r.Get(t, "/topics/orders/delete"); !strings.Contains(body, ", by mailer") {
 		t.Errorf("the page does not name the client that writes: %s", testbroker.MainPart(body))
 	}
 }

@@ -1,6 +1,7 @@
 package tools_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -11,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testbroker"
-	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/records"
 )
@@ -69,110 +69,75 @@ func TestTheConsoleShowsAClusterAndEscapesTextsOfClients(t *testing.T) {
 	}
 }
 
-// By default the console is read-only. Its pages then have the command instead of a form that would be refused.
-func TestAReadOnlyConsoleHasNoFormsForChanges(t *testing.T) {
+// By default the console is read-only. Its previews then have the command instead of a button that would be refused.
+func TestAReadOnlyConsoleHasNoButtonsForChanges(t *testing.T) {
 	c := testbroker.Start(t, testbroker.Config(t, t.TempDir(), nil))
 	if _, err := kadm.NewClient(c.Client(t)).CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]string{"/topics/new": "klamm topic create NAME", "/topics/orders/delete": "klamm topic delete orders", "/topics/orders": "orders"} {
-		if status, body, _ := testbroker.Get(t, c.Web+path); status != http.StatusOK || !strings.Contains(body, want) || strings.Contains(testbroker.MainPart(body), `method="post"`) {
-			t.Errorf("%s: %d, want %q and no form: %s", path, status, want, testbroker.MainPart(body))
-		}
-	}
+	b := c.Browser(t)
+	lacks(t, b.Shows(b.Press(b.Get("/topics/new"), "Preview", "name", "news"), "klamm topic create news"), "/changes/")
+	lacks(t, b.Shows(b.Get("/topics/orders/delete"), "klamm topic delete orders", "read-only"), "/changes/")
+	lacks(t, testbroker.MainPart(b.Get("/topics/orders")), `method="post"`)
 }
 
-// After a change with a form, the next page shows the result.
+// The previews refuse what cannot be done, and the page after a change shows its result.
 func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 	t.Parallel()
 	c := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.access": "full", "log.trash.retention.ms": "3600000"}))
-	post := func(path string, form url.Values) string {
-		t.Helper()
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, c.Web+path, strings.NewReader(form.Encode()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		if page, ok := strings.CutSuffix(path, "/produce"); ok {
-			req.Header.Set("Referer", c.Web+page)
-		}
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = resp.Body.Close() }()
-		body, err := io.ReadAll(resp.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(body)
+	b := c.Browser(t)
+	move := func(partition, replica int) string {
+		return fmt.Sprintf(`{"version":1,"partitions":[{"topic":"orders","partition":%d,"replicas":[%d]}]}`, partition, replica)
 	}
-	for _, step := range []struct {
-		path string
-		form url.Values
-		want string
-	}{
-		{"/topics", url.Values{"name": {"orders"}, "partitions": {"3"}, "keep": {"7d"}}, "Created orders with 3 partitions."},
-		{"/topics", url.Values{"name": {"orders"}}, "Not done: topic orders exists already"},
-		{"/settings", url.Values{"of": {"topic/orders"}, "key": {"retention.ms"}, "value": {"1d"}}, `name="value" value="604800000"`},
-		{"/topics/orders/produce", url.Values{"key": {"k"}, "value": {"v"}}, "at offset 0."},
-		{"/topics/orders/produce", url.Values{"value": {"{typed"}, "json": {"1"}}, `name="value">{typed</textarea>`},
-		// Without the confirmation, a change that deletes records leads to its preview.
-		{"/settings", url.Values{"of": {"topic/orders"}, "key": {"cleanup.policy"}, "value": {"compact"}}, "will delete all records of orders except"},
-		{"/access/quotas", url.Values{"client": {"nora"}, "limit": {"produce"}, "value": {"1MB"}}, "user=nora has produce=1.0MB/s now, it had no limit."},
-		{"/brokers/1/level", url.Values{"logger": {"kafka.controller"}, "level": {"TRACE"}}, "kafka.controller is TRACE for 10 min."},
-		{"/selected/delete", url.Values{"topic": {"orders"}}, "Not done: the typed words are different"},
-		{"/moves/plan", url.Values{"plan": {`{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[9]}]}`}}, "The plan moves partition 0 of orders to broker 9, which is not running"},
-		{"/moves/plan", url.Values{"plan": {`{"version":1,"partitions":[{"topic":"orders","partition":7,"replicas":[1]}]}`}}, "Topic orders has no partition 7"},
-		{"/moves/plan", url.Values{"plan": {`{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1]}]}`}}, "No reassignment is needed."},
-		{"/moves/plan", url.Values{"plan": {"{"}}, "This is not a plan"},
-		{"/moves/throttle", url.Values{"rate": {"20MB"}}, "Not done: no partition is being copied"},
-		{"/moves/throttle", url.Values{}, "Removed the replication throttle."},
-		// The former offsets.
-		{"/groups/billing/seek", url.Values{"to": {`{"orders":{"0":0,"1":0}}`}}, "{&#34;orders&#34;:{&#34;0&#34;:-1,&#34;1&#34;:-1,&#34;2&#34;:-1}}"},
-		{"/groups/billing/seek", url.Values{"to": {"newest"}}, "klamm group reset-offsets billing --to &#39;{&#34;orders&#34;:{&#34;0&#34;:0,&#34;1&#34;:0,&#34;2&#34;:-1}}&#39;"},
-		{"/groups/billing/seek", url.Values{"to": {`{"orders":{"0":0,"1":-1,"2":-1}}`}}, "Reset the offsets of billing"},
-		// The undo has removed two offsets.
-		{"/groups/billing/seek", url.Values{"to": {"oldest"}}, `name="to" value="{&#34;orders&#34;:{&#34;0&#34;:0,&#34;1&#34;:-1,&#34;2&#34;:-1}}"`},
-		{"/topics/orders/delete", url.Values{"name": {"order"}}, "Not done: the typed name is different"},
-		{"/topics/orders/delete", url.Values{"name": {"orders"}}, "Deleted orders."},
-		{"/trash/orders/restore", url.Values{}, "Restored orders with 3 partitions."},
-		{"/topics/orders/delete", url.Values{"name": {"orders"}}, "Deleted orders."},
-		{"/topics", url.Values{"name": {"orders"}, "partitions": {"1"}}, "Created orders with 1 partition."},
-		// The form of the button also has the field for another name.
-		{"/trash/orders/restore", url.Values{"as": {"orders-restored"}, "swap": {"1"}}, "Restored orders with 3 partitions."},
-		{"/trash/orders/purge", url.Values{"name": {"orders"}}, "Removed orders permanently."},
-		{"/topics/orders/protect", url.Values{}, "orders is protected"},
-		{"/settings", url.Values{"of": {"topic/orders"}, "key": {"deletion.protection"}}, "it was true"},
-		{"/topics/orders/protect", url.Values{}, `name="key" value="deletion.protection"`}, // the undo
-		{"/topics/orders/unprotect", url.Values{}, `name="key" value="deletion.protection.suspended.until"`},
-		{"/settings", url.Values{"of": {"topic/orders"}, "key": {"deletion.protection.suspended.until"}}, "deletion.protection.suspended.until is "},
-		{"/topics/orders/delete", url.Values{"name": {"orders"}}, "Not done: topic orders is protected"},
-		{"/topics/orders/unprotect", url.Values{}, "Then it is protected again."},
-		{"/topics/orders/delete", url.Values{"name": {"orders"}}, `action="/trash/`},
-		{"/trash/orders/purge", url.Values{"name": {"order"}}, "Not done: the typed name is different"},
-		{"/trash/orders/purge", url.Values{"name": {"orders"}}, "Removed orders permanently."},
-		{"/trash/orders/restore", url.Values{}, "Not done: this topic is no longer in the trash"},
-		{"/access/users", url.Values{"name": {"nora"}}, "Created user nora with the password "},
-		{"/access/users", url.Values{"name": {"nora"}}, "Not done: user nora exists already"},
-		{"/access/users/delete", url.Values{"name": {"nora"}}, "Deleted user nora."},
-		{"/deletions/protect", url.Values{"pattern": {"pay*"}}, `name="all" value=""`}, // the former patterns
-		{"/deletions/protect", url.Values{"pattern": {"pay*"}}, "Not done: this needs a pattern that is not in the list"},
-		// There is no authorizer.
-		{"/access/rules", url.Values{"who": {"nora"}, "may": {"read"}, "kind": {"topic"}, "name": {"orders"}}, "Not done: "},
-		{"/controller/move", url.Values{}, "Broker 1 was elected again"},
+	b.Shows(b.Change("/topics/new", "name", "orders", "partitions", "3", "keep", "7d"), "Created orders with 3 partitions.")
+	b.Shows(b.Preview("/topics/new", "name", "orders"), "Topic orders exists already")
+	b.Shows(b.Change("/settings", "of", "topic/orders", "key", "retention.ms", "value", "9d"), "is 9 days now, it was 7 days.")
+	b.Shows(b.Change("/topics/orders/record", "key", "k", "value", "v"), "at offset 0.")
+	b.Shows(b.Preview("/settings", "of", "topic/orders", "key", "cleanup.policy", "value", "compact"), "will delete all records of orders except")
+	b.Shows(b.Change("/access/quotas", "client", "nora", "limit", "produce", "value", "1MB"), "user=nora has produce=1.0MB/s now, it had no limit")
+	b.Shows(b.Change("/brokers/1/level", "logger", "kafka.controller", "level", "TRACE"), "kafka.controller is TRACE for 10 min.")
+	for plan, want := range map[string]string{
+		move(0, 9): "The plan moves partition 0 of orders to broker 9, which is not running",
+		move(7, 1): "Topic orders has no partition 7",
+		move(0, 1): "No reassignment is needed.",
+		"{":        "This is not a plan",
 	} {
-		if body := post(step.path, step.form); !strings.Contains(body, step.want) {
-			t.Errorf("%s %v: without %q: %s", step.path, step.form, step.want, testbroker.MainPart(body))
-		}
-		// The broker applies a setting a moment after it was stored.
-		if step.path == "/deletions/protect" && !testcluster.Poll(t, func() bool {
-			_, page := c.Get(t, "/deletions")
-			return strings.Contains(page, `<code class="tag">pay*</code>`)
-		}) {
-			t.Fatal("the console does not show the pattern")
-		}
+		b.Shows(b.Preview("/moves/plan/manual", "plan", plan), want)
 	}
+	b.Shows(b.Press(b.Get("/moves/plan/manual"), "Preview", "topic", "orders"), "&#34;partition&#34;:2,&#34;replicas&#34;:[1]}")
+	b.Shows(b.Preview("/moves/throttle", "throttle", "20MB"), "No reassignment runs.")
+	b.Shows(b.Change("/moves/throttle"), "Removed the replication throttle.")
+
+	b.Shows(b.Change("/groups/billing/seek", "to", `{"orders":{"0":0,"1":0}}`), "{&#34;orders&#34;:{&#34;0&#34;:-1,&#34;1&#34;:-1,&#34;2&#34;:-1}}")
+	newest := b.Shows(b.Change("/groups/billing/seek", "to", "newest"), "Reset the offsets of billing in 3 partitions.")
+	b.Shows(b.Confirm(b.Get("/groups/billing/seek?to=oldest")), "Reset the offsets of billing")
+	b.Shows(newest, "klamm group reset-offsets billing --to &#39;{&#34;orders&#34;:{&#34;0&#34;:0,&#34;1&#34;:0,&#34;2&#34;:-1}}&#39;")
+
+	b.Shows(b.Change("/topics/orders/delete"), "Deleted orders.")
+	b.Shows(b.Change("/trash/orders"), "Restored orders with 3 partitions.")
+	b.Change("/topics/orders/delete")
+	b.Change("/topics/new", "name", "orders", "partitions", "1")
+	b.Shows(b.Confirm(b.Follow(b.Get("/trash/orders"), "Swap the two")), "Restored orders with 3 partitions.")
+	b.Shows(b.Change("/trash/orders/purge"), "Removed orders permanently.")
+
+	b.Shows(b.Press(b.Shows(b.Change("/topics/orders/protect"), "orders is protected"), "Undo"), "it was true")
+	b.Change("/topics/orders/protect")
+	b.Shows(b.Press(b.Change("/topics/orders/unprotect"), "Undo"), "deletion.protection.suspended.until is ")
+	protected := b.Shows(b.Get("/topics/orders/delete"), "Topic orders is protected")
+	b.Shows(b.Confirm(b.Follow(protected, "End protection for 10 minutes")), "Then it is protected again.")
+	b.Change("/topics/orders/delete")
+	b.Shows(b.Press(b.Get("/trash/orders/purge"), "Remove permanently", "confirm", "order"), "Not done: to confirm this change, type orders.")
+	b.Shows(b.Change("/trash/orders/purge"), "Removed orders permanently.")
+	b.Shows(b.Get("/trash/orders"), "This topic is no longer in the trash")
+
+	b.Shows(b.Change("/access/users", "name", "nora"), "Created user nora", "The password is ")
+	b.Shows(b.Preview("/access/users", "name", "nora"), "User nora exists already")
+	b.Shows(b.Change("/access/users/delete", "name", "nora"), "Deleted user nora.")
+	b.Shows(b.Change("/deletions/protect", "pattern", "pay*"), "Nobody can delete topics that match pay* now.")
+	c.AwaitPage(t, "/deletions", `<code class="tag">pay*</code>`) // the broker applies it a moment after it was stored
+	b.Shows(b.Preview("/deletions/protect", "pattern", "pay*"), "are protected already")
+	b.Shows(b.Preview("/access/rules", "who", "nora", "name", "orders"), "The brokers have no authorizer")
+	b.Shows(b.Change("/controller/move"), "Broker 1 was elected again")
 }
 
 // People log in with the name and password that they use for Kafka, and only see the resources that the access rules

@@ -1,7 +1,6 @@
 package tools_test
 
 import (
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +14,8 @@ import (
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
+
+var shownPassword = regexp.MustCompile(`class="secret">(\w+)<`)
 
 func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 	t.Parallel()
@@ -37,15 +38,14 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 			has(s.Get(path), want)
 		}
 	}
-	grow, bo := url.Values{"partitions": {"4"}}, url.Values{"name": {"bo"}}
-	has(s.Post("/topics/orders/grow", grow), "Not done")
-	has(s.Post("/access/users/password", bo), "Not done")
+	has(s.Preview("/topics/orders/grow", "partitions", "4"), "needs the permission alter")
+	has(s.Preview("/access/users/password", "name", "bo"), "needs the permission describe")
 	s.check(s.admin.AddRules(ctx, []klammapi.Rule{{Principal: "User:anna", Operation: "all", Kind: "topic", Name: "*"}, {Principal: "User:anna", Operation: "all", Kind: "group", Name: "*"},
 		{Principal: "User:anna", Operation: "all", Kind: "cluster", Name: "kafka-cluster"}}))
 
 	shows("/topics/orders/grow?partitions=4", "Add 3 partitions to orders?")
 	shows("/topics/orders/grow?partitions=1", "the number can only rise")
-	has(s.Post("/topics/orders/grow", grow), "orders has 4 partitions now.")
+	has(s.Change("/topics/orders/grow", "partitions", "4"), "orders now has 4 partitions")
 
 	shows("/groups", `<td class="n">2</td>`)
 	steps[0].Next = 100
@@ -54,15 +54,15 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 		shows(path, `<td class="n">beyond the end</td>`)
 	}
 	shows("/groups/a%2Fb/delete", "<dt>Topics</dt><dd>orders</dd>")
-	has(s.Post("/groups/a%2Fb/delete", nil), "the typed name is different")
-	has(s.Post("/groups/a%2Fb/delete", url.Values{"confirm": {"a/b"}}), "Deleted group a/b.")
+	has(s.Press(s.Get("/groups/a%2Fb/delete"), "Delete"), "to confirm this change, type a/b")
+	has(s.Change("/groups/a%2Fb/delete"), "Deleted group a/b")
 	if _, err := s.admin.Group(ctx, "a/b"); !ops.NotFound.Is(err) {
 		t.Errorf("after its deletion, the group gives %v", err)
 	}
 
-	shows("/access/users/password?name=anna", "Your session will end.")
+	shows("/access/users/password?name=anna", "You stay signed in.")
 	shows("/access/users/password?name=bo", "SCRAM-SHA-256")
-	said := regexp.MustCompile(`has the password (\w+) now`).FindStringSubmatch(s.Post("/access/users/password", bo))
+	said := shownPassword.FindStringSubmatch(s.Change("/access/users/password", "name", "bo"))
 	if said == nil {
 		t.Fatal("the page has no new password")
 	}
@@ -77,12 +77,12 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 		t.Error("the new password does not work")
 	}
 	shows("/access/users/delete?name=bo", "Delete user bo?")
-	has(s.Post("/access/users/delete", bo), "Deleted user bo.")
+	has(s.Change("/access/users/delete", "name", "bo"), "Deleted user bo.")
 	shows("/access/users/delete?name=bo", "There is no user")
 
-	shows("/topics/new/preview?name=n&keep=30", "30 has no unit")
-	has(s.Post("/topics", url.Values{"name": {"state"}, "cleanup": {"compact"}, "keep": {"7d"}}), "Not done")
-	has(s.Post("/topics", url.Values{"name": {"state"}, "cleanup": {"compact"}}), "Created state")
+	shows("/topics/new?name=n&keep=30", "30 has no unit")
+	has(s.Preview("/topics/new", "name", "state", "cleanup", "compact", "keep", "7d"), "Compaction alone keeps")
+	has(s.Change("/topics/new", "name", "state", "cleanup", "compact"), "Created state")
 	shows("/topics/state?tab=settings", `cleanup.policy</a><small class="under-name">`)
 	settings, err := s.admin.TopicSettings(ctx, "state")
 	if s.check(err); !slices.ContainsFunc(settings, func(s ops.Setting) bool { return s.Key == "cleanup.policy" && s.Value == "compact" }) {

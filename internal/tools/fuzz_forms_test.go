@@ -1,6 +1,7 @@
 package tools_test
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net/http"
@@ -21,24 +22,24 @@ const fuzzedPlan = `plan={"version":1,"partitions":[{"topic":"t","partition":0,"
 
 // fuzzedForms has the addresses of forms, each with a seed. The corpus refers to their positions, so append new ones.
 var fuzzedForms = []struct{ path, seed string }{
-	{"/topics", "name=a&partitions=3&copies=1&keep=7d"},
-	{"/topics/t/delete", "name=t"},
-	{"/topics/t/produce", `key=k&value={"n":1}&json=1&headers=a=b%0Ac=d&partition=0`},
+	{"/topics/new", "name=a&partitions=3&copies=1&keep=7d"},
+	{"/topics/t/delete", ""},
+	{"/topics/t/record", `key=\e&value=\r\xFF&escapes=1&headers=a=\N%0Ac=d&partition=0`},
 	{"/topics/t/record", `key=k&value={"n":1}&json=1&headers=a=b`},
-	{"/trash/old/restore", "as=t&swap=1"},
-	{"/trash/old/purge", "name=old"},
-	{"/settings", "of=topic/t&key=retention.ms&value=1d&confirm=t"},
+	{"/trash/old", "as=t&swap=1"},
+	{"/trash/old/purge", ""},
+	{"/settings", "of=topic/t&key=retention.ms&value=1d"},
 	{"/settings", "of=brokers&key=log.segment.bytes&value=10MB"},
 	{"/selected/protect", "topic=t&topic=old"},
-	{"/selected/delete", "topic=t&confirm=delete+1"},
-	{"/selected/restore", "ids=old,iXSowKrDRC-SdTPijpkHgQ"},
-	{"/deletions/protect", "pattern=t*&all=a,b"},
+	{"/selected/delete", "topic=t"},
+	{"/topics/t/truncate", "before=all"},
+	{"/deletions/protect", "pattern=t*"},
 	{"/brokers/1/level", "logger=kafka.controller&level=TRACE"},
 	{"/groups/g/seek", `to={"t":{"0":0}}`},
 	{"/groups/g/seek", "to=-1h"},
-	{"/moves/plan", fuzzedPlan},
-	{"/moves/start", fuzzedPlan + "&throttle=10MB"},
-	{"/moves/throttle", "rate=20MB"},
+	{"/moves/plan", "without=1&copies=1"},
+	{"/moves/plan/manual", fuzzedPlan + "&throttle=10MB"},
+	{"/moves/throttle", "throttle=20MB"},
 	{"/moves/cancel", "topic=t"},
 	{"/access/quotas", "client=user=a,client-id=b&limit=produce&value=1.5MB"},
 	{"/access/rules", "who=a&may=read&kind=topic&name=t*&host=10.0.0.0/8&deny=1"},
@@ -65,7 +66,7 @@ func FuzzConsoleForms(f *testing.F) {
 			r = startForForms(owner)
 		}
 		fuzz.LimitAllocations(t, formAllowance, len(body))
-		err := postForm(r.Web+fuzzedForms[int(number)%len(fuzzedForms)].path, body)
+		err := postForm(t, r.Web, fuzzedForms[int(number)%len(fuzzedForms)].path, body)
 		log := r.Log.Take()
 		if err != nil || strings.Contains(log, "panic") {
 			t.Error(err, log)
@@ -92,8 +93,8 @@ func startForForms(t testing.TB) *testbroker.Broker {
 	return r
 }
 
-// postForm sends a form and follows its redirects. A redirect to another host is an error.
-func postForm(address, body string) error {
+// postForm sends a form, follows its redirects, and confirms its preview. A redirect to another host is an error.
+func postForm(t *testing.T, site, path, body string) error {
 	browser := http.Client{Timeout: time.Minute, CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		if next.URL.Host != via[0].URL.Host {
 			return errors.New("the console redirects to another host")
@@ -103,12 +104,15 @@ func postForm(address, body string) error {
 		}
 		return nil
 	}}
-	resp, err := browser.Post(address, "application/x-www-form-urlencoded", strings.NewReader(body))
+	resp, err := browser.Post(site+path, "application/x-www-form-urlencoded", strings.NewReader(body))
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	_, err = io.Copy(io.Discard, resp.Body)
+	page, err := io.ReadAll(resp.Body)
+	if err == nil && bytes.Contains(page, []byte(" data-preview>")) {
+		(&testbroker.Browser{T: t, URL: site, Client: &browser}).Confirm(string(page))
+	}
 	return err
 }
 

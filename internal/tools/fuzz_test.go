@@ -27,7 +27,7 @@ func FuzzWebAndOwnRequests(f *testing.F) {
 	testsize.SkipInSample(f, "it starts a broker and requests most pages")
 	for _, address := range []string{
 		"/", "/topics?filter=t*&sort=size&page=2&all=1", "/topics/t?tab=records&partition=0&from=-5&as=hex&filter=n%3E1+%26%26+key+matches+'k'",
-		"/topics/t?tab=settings", "/topics/t/tail?from=0", "/topics/t/delete", "/topics/new/preview?name=a&n=3&copies=1&keep=7d", "/brokers/1?tab=logs&q=a",
+		"/topics/t?tab=settings", "/topics/t/tail?from=0", "/topics/t/delete", "/topics/new?name=a&n=3&copies=1&keep=7d", "/brokers/1?tab=logs&q=a",
 		"/groups?state=empty", "/groups/g", "/groups/g/seek?to=earliest&topic=t", "/moves/plan?only=t&without=1&rate=10MB", "/trash/x", "/selected/delete?t=t",
 		"/access/rules?who=User:a&may=read&topic=t*&host=10.0.0.0/8", "/access/quotas?user=a&rate=1MB", "/audit?who=a&last=3", "/settings?key=a",
 		"/topics/q/tail", "/find?q=t", "/live?page=/topics", "/login?to=/", "/metrics", "/api/v1/topics/t",

@@ -49,6 +49,6 @@ func TestTheConsoleTakesTheLargestRecordAndNamesItsLimit(t *testing.T) {
 	r, u := startWithRegistry(t)
 	u.run("topic create orders", 0)
 	b := r.Browser(t)
-	b.Shows(b.Post("/topics/orders/produce", url.Values{"value": {strings.Repeat(`"`, 1_000_000)}}), "Written to partition")
-	b.Shows(b.Post("/topics/orders/produce", url.Values{"value": {strings.Repeat("x", 4<<20)}}), "more than 4 MiB")
+	b.Shows(b.Change("/topics/orders/record", "value", strings.Repeat(`"`, 1_000_000)), "Written to partition")
+	b.Shows(b.Post("/topics/orders/record", url.Values{"value": {strings.Repeat("x", 4<<20)}}), "more than 4 MiB")
 }

@@ -48,8 +48,10 @@ func TestTheConsoleWorksBelowAPathOfAProxy(t *testing.T) {
 			return testbroker.Start(t, testbroker.Config(t, t.TempDir(), s))
 		})
 		origin := strings.TrimSuffix(address, path)
-		create := func(from string) (*http.Response, string) {
-			req, _ := http.NewRequest(http.MethodPost, address+"/topics", strings.NewReader("name=orders&partitions=1&copies=1"))
+		b := &testbroker.Browser{T: t, URL: address, Client: c}
+		confirm := func(preview, from string) (*http.Response, string) {
+			form := testbroker.Confirmation(t, preview)
+			req, _ := http.NewRequest(http.MethodPost, origin+form.Action, strings.NewReader(form.Fields.Encode()))
 			req.Header = http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Origin": {from}, "Referer": {address + "/topics/new"}}
 			resp, err := c.Do(req)
 			if err != nil {
@@ -59,13 +61,15 @@ func TestTheConsoleWorksBelowAPathOfAProxy(t *testing.T) {
 			body, _ := io.ReadAll(resp.Body)
 			return resp, string(body)
 		}
-		if resp, body := create("https://elsewhere.example"); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "web.url") {
+		first, second := b.Get("/topics/new?name=orders"), b.Preview("/topics/new", "name", "orders")
+		if resp, body := confirm(first, "https://elsewhere.example"); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "web.url") {
 			t.Errorf("a form of another site: %s %s", resp.Status, body)
 		}
-		for _, want := range []string{"/topics/orders", "/topics/new"} { // the second time the topic exists
-			if resp, _ := create(origin); resp.StatusCode != http.StatusOK || resp.Request.URL.Path != path+want {
-				t.Errorf("the form leads to %s with %s, want %s", resp.Request.URL, resp.Status, want)
-			}
+		if resp, _ := confirm(first, origin); resp.StatusCode != http.StatusOK || resp.Request.URL.Path != path+"/topics/orders" {
+			t.Errorf("the form leads to %s with %s", resp.Request.URL, resp.Status)
+		}
+		if resp, _ := confirm(second, origin); resp.StatusCode != http.StatusConflict || resp.Request.URL.Path != path+"/topics/new" {
+			t.Errorf("for a topic that exists, the form leads to %s with %s", resp.Request.URL, resp.Status)
 		}
 		addresses := regexp.MustCompile(`([a-z-]+)="(/[^"]*)"`)
 		check := func(page, html string) {
@@ -75,7 +79,7 @@ func TestTheConsoleWorksBelowAPathOfAProxy(t *testing.T) {
 				}
 			}
 		}
-		for _, page := range []string{"/", "/brokers", "/brokers/1", "/topics", "/topics/orders", "/topics/orders?tab=settings", "/groups", "/access", "/find?q=o", "/console/console.js", "/api/v1/"} {
+		for _, page := range []string{"/", "/brokers", "/brokers/1", "/topics", "/topics/orders", "/topics/orders?tab=settings", "/topics/orders/delete", "/groups", "/access", "/find?q=o", "/console/console.js", "/api/v1/"} {
 			status, body := visit(t, c, address+page)
 			if check(page, body); status != http.StatusOK {
 				t.Errorf("%s: status %d", page, status)

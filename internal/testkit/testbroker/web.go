@@ -1,10 +1,8 @@
 package testbroker
 
 import (
-	"html"
 	"io"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -70,71 +68,4 @@ func MainPart(page string) string {
 	_, rest, _ := strings.Cut(page, "<main")
 	text, _, _ := strings.Cut(rest, "</main>")
 	return text
-}
-
-// Browser uses the console as a person does. Its methods return the page that the person then sees.
-type Browser struct {
-	T      testing.TB
-	URL    string       // of the console
-	Client *http.Client // needs a cookie jar if the person signs in
-}
-
-// Browser returns a browser for the console of a broker whose clients need no login.
-func (b *Broker) Browser(t testing.TB) *Browser {
-	return &Browser{T: t, URL: b.Web, Client: http.DefaultClient}
-}
-
-// Get opens a path.
-func (b *Browser) Get(path string) string {
-	b.T.Helper()
-	resp, err := b.Client.Get(b.URL + path)
-	must(b.T, err)
-	return bodyOf(b.T, resp)
-}
-
-// Post sends a form.
-func (b *Browser) Post(path string, form url.Values) string {
-	b.T.Helper()
-	resp, err := b.Client.PostForm(b.URL+path, form)
-	must(b.T, err)
-	return bodyOf(b.T, resp)
-}
-
-// Follow opens the link of a page whose text matches a pattern.
-func (b *Browser) Follow(page, pattern string) string {
-	b.T.Helper()
-	link := regexp.MustCompile(`href="([^"]+)">` + pattern + `</a>`).FindStringSubmatch(page)
-	if link == nil {
-		b.T.Fatalf("the page has no link %s: %s", pattern, MainPart(page))
-	}
-	return b.Get(html.UnescapeString(link[1]))
-}
-
-// Press sends the form of a page that has a button, with its hidden fields.
-func (b *Browser) Press(page, button string) string {
-	b.T.Helper()
-	forms := regexp.MustCompile(`(?s)<form[^>]* method="post" action="([^"]+)">(.*?)</form>`)
-	hidden := regexp.MustCompile(`type="hidden" name="([^"]+)" value="([^"]*)"`)
-	for _, form := range forms.FindAllStringSubmatch(page, -1) {
-		if strings.Contains(form[2], ">"+button+"</button>") {
-			fields := url.Values{}
-			for _, f := range hidden.FindAllStringSubmatch(form[2], -1) {
-				fields.Add(f[1], html.UnescapeString(f[2]))
-			}
-			return b.Post(form[1], fields)
-		}
-	}
-	b.T.Fatalf("the page has no button %s: %s", button, MainPart(page))
-	return ""
-}
-
-// Shows fails the test unless a page has all texts.
-func (b *Browser) Shows(page string, texts ...string) string {
-	b.T.Helper()
-	for _, text := range texts {
-		if !strings.Contains(page, text) {
-			b.T.Fatalf("the page lacks %q: %s", text, page[max(0, strings.Index(page, "<main")):])
-		}
-	}
-	return page
 }

@@ -8,20 +8,6 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-// A rule survives the way through the form that removes it.
-func TestARuleIsTheSameInAForm(t *testing.T) {
-	for _, r := range []klammapi.Rule{
-		{Principal: "User:billing", Operation: "read", Kind: "topic", Name: "orders", Host: "*"},
-		{Principal: "User:billing", Operation: "write", Kind: "group", Name: "billing-", Prefix: true, Deny: true, Host: "10.0.0.0/8"},
-		{Principal: "User:*", Operation: "all", Kind: "topic", Name: "*", Host: "*"},
-		{Principal: "User:admin", Operation: "alter", Kind: "cluster", Name: "kafka-cluster", Host: "*"},
-	} {
-		if got := ruleOf(ruleQuery(r)); got != r {
-			t.Errorf("got %+v, want %+v", got, r)
-		}
-	}
-}
-
 func TestTheAnswerNamesTheRule(t *testing.T) {
 	rules := []klammapi.Rule{{Principal: "User:checkout", Operation: "write", Kind: "topic", Name: "orders", Prefix: true, Host: "*"}, {Principal: "User:checkout", Operation: "write", Kind: "topic", Name: "orders-old", Deny: true, Host: "*"}}
 	for name, want := range map[string]string{

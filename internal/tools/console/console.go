@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"html/template"
 	"io/fs"
 	"log/slog"
 	"net/http"
@@ -22,6 +23,7 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/httpclient"
+	"klamm/internal/base/lazy"
 	turns "klamm/internal/base/wait" // the templates have a function wait
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/console/memory"
@@ -137,9 +139,11 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// Tidy ends sessions that are old or whose login is no longer valid, and restores changed log levels.
+// Tidy ends sessions that are old or whose login is no longer valid, forgets old previews and results, and restores
+// changed log levels.
 func (s *Server) Tidy(ctx context.Context, now time.Time) {
 	s.sessions.endOld(now)
+	s.sessions.forgetOldIntents(now)
 	s.sessions.endRefused(ctx)
 	s.restoreLevels(ctx, now)
 }
@@ -200,9 +204,13 @@ func (s *Server) routes() {
 	}
 	// It is not among the patterns, because only browsers should get a page for a wrong address.
 	s.mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) { s.page(w, r, view{"manual", "", whole(noPage)}) })
-	for path, act := range actions {
-		handle("POST "+path, s.site.sameSite(s.changing(act)))
+	for path, kind := range changeForms {
+		handle("GET "+path, s.servePreview(kind))
+		handle("POST "+path, s.posted(false, sendForm))
 	}
+	handle(carryOutPattern, s.posted(true, confirm))
+	handle("GET "+undoPath, s.servePreview(changeForm{"deletions", undoForm}))
+	handle("POST "+undoPath, s.posted(true, undoNow))
 }
 
 // Patterns returns the patterns of the console's requests, for the mux of the whole web address.
@@ -234,15 +242,15 @@ type view struct {
 type request struct {
 	context.Context
 	*Server
-	session *session
-	visitor string // see visitorOf
-	client  *ops.Client
-	part    context.Context // for optional parts of the page; it ends earlier
-	url     *url.URL
-	path    func(string) string // values of the path's placeholders
-	stars   []string            // see starsCookie
-	from    string              // the address of the browser, for an action
-	undo    note                // of an action
+	session  *session
+	visitor  string // see visitorOf
+	client   *ops.Client
+	part     context.Context // for optional parts of the page; it ends earlier
+	url      *url.URL
+	path     func(string) string // values of the path's placeholders
+	stars    []string            // see starsCookie
+	from     string              // the address of the browser
+	referrer string              // the page with the form, if one was posted
 
 	parts *parts // of a page
 	// The frame needs these parts, so each page has them.
@@ -282,7 +290,7 @@ type frame struct {
 	Stamp       string
 	Live        string // the address of this page for updates
 	Failed      *failed
-	Typed       url.Values       // to fill a form again
+	Typed       url.Values       // the parameters of the address
 	Begun       bool             // an early version was sent
 	Silent      klammapi.Brokers // the page lacks their answers
 	Dev         devBrokers
@@ -291,6 +299,14 @@ type frame struct {
 	Awaits string          // names the brokers that have not answered; "" in the complete page
 	Late   map[string]bool // the names of the missing parts
 	Blank  bool            // not even this broker has answered
+}
+
+// Current returns the attribute of a link in the navigation if the page belongs to it.
+func (f *frame) Current(nav string) template.HTMLAttr {
+	if f.Nav == nav {
+		return `aria-current="page"`
+	}
+	return ""
 }
 
 // Health returns the CSS class for the state of the cluster.
@@ -339,7 +355,7 @@ func (f *frame) Needs(t *ops.TopicReport, operation string) string {
 type failed struct {
 	Title, Text string
 	Status      int
-	Back        string // the page with the form for a preview; "" for none
+	Back        string // the page to return to; "" for none
 	Ways        string // the page with the ways back of a deleted topic or group; "" for none
 	cause       error
 }
@@ -367,7 +383,8 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	asked := request{session: se, visitor: visitorOf(se, r), url: r.URL, path: r.PathValue, stars: starsOf(r), parts: new(parts)}
+	asked := request{session: se, visitor: visitorOf(se, r), url: r.URL, path: r.PathValue, stars: starsOf(r),
+		from: hostOf(r), parts: new(parts)}
 	f := s.newFrame(v, asked)
 	defer f.release()
 	out := newPageBuffer(r.Context(), se)
@@ -380,24 +397,16 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	} else if withPlaceholders(w, out, v.template, early, collect) {
 		f.Begun = true
 	}
-	if f.Note = se.takeNote(r.URL.Query().Get("said")); f.Note != nil && f.Note.typed != nil {
-		f.Typed, f.Live = f.Note.typed, "" // an update would empty the form
-	} else if form := se.draftedForm(r.URL.Query().Get("draft")); form != nil {
-		f.Typed, f.Live = form, ""
+	if out := se.intents.finished(r.URL.Query().Get(noteParameter)); out != nil {
+		f.Note = &out.note
 	}
-	if p, ok := f.Page.(topicPage); ok && p.isStill() || v.template == "manual" {
+	switch p, _ := f.Page.(topicPage); {
+	case v.template == "preview": // the button must make the change that the person has read
 		f.Live = ""
-	}
-	if v.template == "trash" || v.template == "backup" || v.template == "undo" { // they read logs or the bucket
+	case p.isStill(), v.template == "manual", v.template == "undo": // the last one reads logs and the bucket
 		f.Live = ""
-	}
-	if v.nav == "schemas" { // they change rarely, and another registry may charge for requests
+	case v.nav == "schemas": // they change rarely, and another registry may charge for requests
 		f.Live = ""
-	}
-	if v.template == "preview" || v.template == "balance" {
-		if f.Live = ""; f.Failed != nil { // the button must make the change that the person has read
-			f.Failed.Back = withQuery(s.site.backTo(r), r.URL.RawQuery)
-		}
 	}
 	s.send(w, r, out, v, f)
 }
@@ -413,6 +422,8 @@ func (s *Server) send(w http.ResponseWriter, r *http.Request, out *pageBuffer, v
 		text, status = []byte("<p>This page cannot be shown. The broker's log has the reason.</p>"), http.StatusInternalServerError
 	} else if f.Failed != nil {
 		status = f.Failed.Status
+	} else if p, ok := f.Page.(*previewPage); ok {
+		status = p.status
 	}
 	if !f.Begun {
 		w.Header().Set("Content-Length", strconv.Itoa(len(text))) // chunks would need more writes
@@ -535,8 +546,13 @@ func sentence(err error) string {
 // isUnanswered reports whether a broker did not answer in time. The next step then names a flag, which a page lacks.
 func isUnanswered(e *ops.Error) bool { return strings.Contains(e.Next, "--timeout") }
 
+// opening matches the words with which klamm's messages begin.
+var opening = lazy.Regexp(`^(?:an?|all|broker|brokers|cannot|compaction|could|entry|field|group|it|log|name|no|nothing|offset|` +
+	`only|partition|schema|subject|that|the|there|these|this|too|topic|user|version|with|without|you|your) `)
+
+// capital begins a message with a capital letter, unless it may begin with a name, whose spelling must not change.
 func capital(s string) string {
-	if s == "" {
+	if !opening().MatchString(s) {
 		return s
 	}
 	return strings.ToUpper(s[:1]) + s[1:]

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -35,10 +37,33 @@ func filled(path string) string {
 	return strings.NewReplacer("{topic}", "orders", "{group}", "billing", "{broker}", "1", "{$}", "").Replace(path)
 }
 
+// carryingOut are the only addresses at which a request changes the cluster.
+var carryingOut = []string{strings.TrimPrefix(carryOutPattern, "POST "), undoPath}
+
+// posted returns all addresses to which the console takes a form.
+func posted(s *Server) (paths []string) {
+	for _, pattern := range s.Patterns() {
+		if path, ok := strings.CutPrefix(pattern, "POST "); ok {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// A handler of its own could change something without a plan, or twice. A changeForm cannot.
+func TestEveryFormLeadsToAPlan(t *testing.T) {
+	for _, path := range posted(newTestServer(t, Options{NeedsLogin: true})) {
+		_, isChange := changeForms[path]
+		if !isChange && !slices.Contains(append([]string{"/login", "/logout", linkPath}, carryingOut...), path) {
+			t.Errorf("POST %s is not among changeForms", path)
+		}
+	}
+}
+
 // The server refuses changes, even if a page has a form for them.
 func TestAReadOnlyConsoleRefusesEveryChange(t *testing.T) {
 	s := newTestServer(t, Options{})
-	for path := range actions {
+	for _, path := range carryingOut {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://127.0.0.1"+filled(path), strings.NewReader("name=orders")))
 		if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "read-only") {
@@ -49,7 +74,7 @@ func TestAReadOnlyConsoleRefusesEveryChange(t *testing.T) {
 
 func TestChangesFromOtherSitesAreRefused(t *testing.T) {
 	s := newTestServer(t, Options{Changes: true})
-	for _, path := range append(keysOf(actions), "/login", "/logout") {
+	for _, path := range posted(s) {
 		r := httptest.NewRequest(http.MethodPost, "http://127.0.0.1"+filled(path), http.NoBody)
 		r.Header.Set("Sec-Fetch-Site", "cross-site")
 		w := httptest.NewRecorder()
@@ -60,25 +85,17 @@ func TestChangesFromOtherSitesAreRefused(t *testing.T) {
 	}
 }
 
-func keysOf(m map[string]action) []string {
-	var out []string
-	for k := range m {
-		out = append(out, k)
-	}
-	return out
-}
-
 // If clients must log in, pages and changes need a session.
 func TestPagesNeedALoginWhereClientsDo(t *testing.T) {
 	s := newTestServer(t, Options{NeedsLogin: true, Changes: true})
-	for path := range views {
+	for _, path := range slices.AppendSeq(slices.Collect(maps.Keys(views)), maps.Keys(changeForms)) {
 		w := httptest.NewRecorder()
-		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, filled(path), http.NoBody))
+		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, filled(path)+"?preview=x", http.NoBody))
 		if w.Code != http.StatusSeeOther || !strings.HasPrefix(w.Header().Get("Location"), "/login") {
 			t.Errorf("GET %s without a session: %d %s", path, w.Code, w.Header())
 		}
 	}
-	for path := range actions {
+	for _, path := range slices.AppendSeq(slices.Clone(carryingOut), maps.Keys(changeForms)) {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, filled(path), http.NoBody))
 		if w.Code != http.StatusForbidden {

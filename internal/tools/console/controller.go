@@ -2,9 +2,7 @@ package console
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"time"
 
@@ -118,16 +116,4 @@ func (p *controllerView) addLeaders() {
 			p.MostLeads = max(p.MostLeads, n.Leads, n.Prefers)
 		}
 	}
-}
-
-// handOver makes the controller resign.
-func handOver(r *request, _ url.Values) (string, string, error) {
-	before, after, err := r.client.MoveController(r)
-	if err != nil {
-		return "", "", err
-	}
-	if before == after {
-		return fmt.Sprintf("Broker %d was elected again: it was the first to stand for election.", after), "/controller", nil
-	}
-	return fmt.Sprintf("Broker %d is the controller now, it was broker %d.", after, before), "/controller", nil
 }

@@ -2,13 +2,10 @@ package console
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"html/template"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -194,90 +191,4 @@ func consumerLag(age klammapi.Age, behind, beyond klammapi.Count) template.HTML 
 		return "beyond the end"
 	}
 	return late(age, behind)
-}
-
-type seekPage struct {
-	Group, To string
-	Steps     []ops.SeekStep
-	Members   int
-	Skipped   klammapi.RecordCount
-	Command   string
-	Note      string // how To was understood
-
-	// For a group with members, NotLive is the reason why it cannot be reset now. Otherwise the form posts LiveTo.
-	NotLive, LiveTo string
-}
-
-func seekPreview(r *request) (any, error) {
-	name, text := r.path("group"), cmp.Or(r.query("to"), "earliest")
-	g, err := r.client.Group(r, name)
-	if err != nil {
-		return nil, err
-	}
-	to, err := seekTo(text)
-	if err != nil {
-		return nil, err
-	}
-	p := seekPage{Group: name, To: text, Members: g.Members, Command: renamed(klammapi.SeekCommand(name, withZone(text)))}
-	if g.Members > 0 {
-		var refusal *ops.Error
-		if errors.As(r.client.CheckSeek(r, name, true), &refusal) {
-			p.NotLive = sentence(errors.New(refusal.Text)) // its next step is about options
-		} else {
-			to.Live, p.LiveTo, p.Command = true, text, klammapi.LiveSeekCommand(name, withZone(text))
-		}
-	}
-	steps, err := r.client.PlanSeek(r, name, nil, to)
-	p.Steps, p.Note = steps, ops.LimitedNote(steps)
-	if !to.Time.IsZero() {
-		p.Note = "The time is " + ops.ZonedTime(to.Time.UTC()) + "."
-	}
-	if to.Live && to.IsRelative() { // members commit meanwhile, and the person confirms the offsets on the page
-		_, after := ops.LiveOffsets(steps)
-		p.LiveTo = after.String()
-	}
-	var skipped []klammapi.OffsetRange
-	for _, s := range steps {
-		if s.Was >= 0 {
-			skipped = append(skipped,
-				klammapi.OffsetRange{Topic: s.Topic, Partition: s.Partition, From: int64(s.Was), To: int64(s.Next)})
-		}
-	}
-	p.Skipped = r.client.CountRecords(r, skipped)
-	return p, err
-}
-
-func seekTo(text string) (ops.SeekTo, error) {
-	switch text {
-	case "oldest", "earliest":
-		return ops.SeekTo{Oldest: true}, nil
-	case "newest", "now", "latest":
-		return ops.SeekTo{Newest: true}, nil
-	}
-	if other, ok := strings.CutPrefix(text, "group:"); ok && other != "" {
-		return ops.SeekTo{Group: other}, nil
-	}
-	if strings.HasPrefix(text, "{") {
-		var to ops.SeekTo
-		if err := json.Unmarshal([]byte(text), &to.Offsets); err != nil {
-			return to, &ops.Error{Kind: ops.Usage, Text: "these are not offsets: " + err.Error(), Next: "Write them like {\"orders\":{\"0\":1200}}."}
-		}
-		return to, nil
-	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return ops.SeekTo{By: n}, nil
-	}
-	t, err := ops.ParseTime(text, time.Now().UTC())
-	if err == nil || errors.Is(err, ops.ErrImplausible) {
-		return ops.SeekTo{Time: t}, err
-	}
-	return ops.SeekTo{}, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a valid position", text), Next: "Choose earliest, latest, a time, or a number of records."}
-}
-
-// withZone returns a position for a command, which would take a time without a zone as local.
-func withZone(position string) string {
-	if to, _ := seekTo(position); !to.Time.IsZero() {
-		return to.Time.UTC().Format(time.RFC3339Nano)
-	}
-	return position
 }

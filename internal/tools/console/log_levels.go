@@ -3,12 +3,11 @@ package console
 import (
 	"context"
 	"fmt"
-	"net/url"
-	"slices"
 	"sync"
 	"time"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -34,17 +33,17 @@ type changedLevels struct {
 }
 
 // add records a change and returns the level that will be restored. After several changes that is the first former one.
-func (c *changedLevels) add(l brokerLogger, change changedLevel) (former string) {
+func (c *changedLevels) add(l brokerLogger, level changedLevel) (former string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.of == nil {
 		c.of = map[brokerLogger]changedLevel{}
 	}
 	if earlier, ok := c.of[l]; ok {
-		change.former = earlier.former
+		level.former = earlier.former
 	}
-	c.of[l] = change
-	return change.former
+	c.of[l] = level
+	return level.former
 }
 
 // takeDue removes and returns the changes whose time is over.
@@ -52,9 +51,9 @@ func (c *changedLevels) takeDue(now time.Time) map[brokerLogger]changedLevel {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	due := map[brokerLogger]changedLevel{}
-	for l, change := range c.of {
-		if !now.Before(change.until) {
-			due[l] = change
+	for l, level := range c.of {
+		if !now.Before(level.until) {
+			due[l] = level
 			delete(c.of, l)
 		}
 	}
@@ -63,38 +62,41 @@ func (c *changedLevels) takeDue(now time.Time) map[brokerLogger]changedLevel {
 
 // restoreLevels restores the log levels whose time is over.
 func (s *Server) restoreLevels(ctx context.Context, now time.Time) {
-	for l, change := range s.levels.takeDue(now) {
-		err := withNewClient(ctx, change.login, "console", func(ctx context.Context, c *ops.Client) error {
-			return c.SetLogLevel(ctx, l.broker, l.name, change.former, false)
+	for l, level := range s.levels.takeDue(now) {
+		err := withNewClient(ctx, level.login, "console", func(ctx context.Context, c *ops.Client) error {
+			return c.SetLogLevel(ctx, l.broker, l.name, level.former, false)
 		})
 		if err != nil {
-			s.o.Log.Warn("cannot restore a log level that was changed in the console. Set it with klamm broker log-level", "broker", l.broker, "logger", l.name, "to", change.former, "err", err)
+			s.o.Log.Warn("cannot restore a log level that was changed in the console. Set it with klamm broker log-level", "broker", l.broker, "logger", l.name, "to", level.former, "err", err)
 		}
 	}
 }
 
-func changeLogLevel(r *request, form url.Values) (string, string, error) {
+func logLevelForm(r *request, f *form) planner {
 	id, err := r.brokerID()
-	if err != nil {
-		return "", "", err
+	f.Title, f.Back = fmt.Sprint("Change a log level of broker ", id), fmt.Sprint("/brokers/", id)
+	logger := f.add(field{Name: "logger", Label: "Logger", IsRequired: true})
+	level := f.add(field{Name: "level", Label: "Level", Kind: choiceField, Options: options("DEBUG", "TRACE", "INFO", "WARN")})
+	return func(r *request) (*change.Plan, error) {
+		if err != nil {
+			return nil, err
+		}
+		p, err := change.SetLogLevel(r, r.client, id, logger.text(), level.text())
+		if err != nil || p.IsEmpty() {
+			return p, err
+		}
+		p.Effect = "After " + klammapi.Duration(levelLasts) + " the console restores the level. The command does not."
+		was := p.Data.(string)
+		f.After = func(r *request, result *change.Result, err error) {
+			if err != nil {
+				return
+			}
+			former := r.levels.add(brokerLogger{id, logger.text()}, changedLevel{was, time.Now().Add(levelLasts), r.session.client})
+			if former != level.text() {
+				result.Text = fmt.Sprintf("%s is %s for %s. Then it is %s again.", logger.text(), level.text(),
+					klammapi.Duration(levelLasts), former)
+			}
+		}
+		return p, nil
 	}
-	all, err := r.client.Loggers(r, id)
-	if err != nil {
-		return "", "", err
-	}
-	name, level := form.Get("logger"), form.Get("level")
-	at := slices.IndexFunc(all, func(l ops.Logger) bool { return l.Name == name })
-	if at < 0 {
-		return "", "", fmt.Errorf("broker %d has no logger %q", id, name)
-	}
-	if err := r.client.SetLogLevel(r, id, name, level, false); err != nil {
-		return "", "", err
-	}
-	former := r.levels.add(brokerLogger{id, name}, changedLevel{all[at].Level, time.Now().Add(levelLasts), r.session.client})
-	said := fmt.Sprintf("%s is %s again.", name, level)
-	if level != former {
-		said = fmt.Sprintf("%s is %s for %s. Then it is %s again.", name, level, klammapi.Duration(levelLasts), former)
-		r.undo = note{Undo: r.url.Path, Fields: map[string]string{"logger": name, "level": former}}
-	}
-	return said, fmt.Sprint("/brokers/", id), nil
 }

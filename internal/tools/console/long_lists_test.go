@@ -16,14 +16,10 @@ func TestThePagesOfATopicShowAPartOfManyReaders(t *testing.T) {
 	for i := range rowsShown + 50 {
 		report.Readers = append(report.Readers, ops.Reader{Group: fmt.Sprint("reader-", i), Members: i / rowsShown})
 	}
-	for rest, page := range map[string]string{
-		"And 50 more groups.":                   rendered(t, "topic", topicPage{TopicReport: report, Tab: "groups"}, true),
-		"In total 250 groups, 50 with members.": rendered(t, "deletetopic", deletionPage{TopicUse: &ops.TopicUse{TopicReport: report}}, true),
-	} {
-		wantText(t, page, rest)
-		if n := strings.Count(page, ">reader-"); n != rowsShown {
-			t.Errorf("the page with %q has %d readers", rest, n)
-		}
+	page := rendered(t, "topic", topicPage{TopicReport: report, Tab: "groups"}, true)
+	wantText(t, page, "And 50 more groups.")
+	if n := strings.Count(page, ">reader-"); n != rowsShown {
+		t.Errorf("the page has %d readers", n)
 	}
 }
 

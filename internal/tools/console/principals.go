@@ -24,21 +24,20 @@ type principalRow struct {
 func principalRows(p *accessPage, quotas []ops.Quota, connections []klammapi.Connections, changes []klammapi.Change, now time.Time) (out []*principalRow) {
 	rows := map[string]*principalRow{}
 	row := func(principal string) *principalRow {
-		name := strings.TrimPrefix(principal, "User:")
-		if rows[name] == nil {
-			rows[name] = &principalRow{Name: name}
+		if rows[principal] == nil {
+			rows[principal] = &principalRow{Name: ops.UserName(principal)}
 		}
-		return rows[name]
+		return rows[principal]
 	}
 	for _, u := range p.Users {
-		row(u.Name).Mechanisms = u.Mechanisms
+		row("User:" + u.Name).Mechanisms = u.Mechanisms
 	}
 	for _, rule := range p.Rules {
 		row(rule.Principal).Rules++
 	}
 	for _, q := range quotas {
 		if user, ok := strings.CutPrefix(q.Who, "user="); ok && !strings.Contains(user, " client-id=") {
-			row(user).Limits = q.Shown.String()
+			row("User:" + user).Limits = q.Shown.String()
 		}
 	}
 	for _, c := range connections {

@@ -72,18 +72,17 @@ type topicSchemas struct {
 }
 
 type topicSubject struct {
-	Part         string // Key or Value
-	Subject      string
-	IsProtobuf   bool
-	MessageField string // of the form for a new record
+	Part       string // Key or Value
+	Subject    string
+	IsProtobuf bool
 }
 
 // schemasOf returns the subjects of a topic that the user may describe.
 func (r *request) schemasOf(topic string) topicSchemas {
 	ask := func() (s topicSchemas) {
 		for _, part := range []topicSubject{
-			{Part: "Key", Subject: topic + "-key", MessageField: "key-message"},
-			{Part: "Value", Subject: topic + "-value", MessageField: "message"},
+			{Part: "Key", Subject: topic + "-key"},
+			{Part: "Value", Subject: topic + "-value"},
 		} {
 			latest, err := r.registryOf(r.session).LatestOf(r.part, part.Subject)
 			s.Unknown = s.Unknown || err != nil

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -30,7 +29,6 @@ const (
 	sessionLife = 12 * time.Hour
 	idleLife    = 30 * time.Minute // a session without an open page
 	maxSessions = 1000
-	maxNotes    = 20
 )
 
 // session is one user, or everyone if clients need no login.
@@ -46,49 +44,14 @@ type session struct {
 	registry *ops.Registry // the cluster's own, with the permissions of the user
 	schemas  recentSchemas
 	pace     movePace
-	drafts   drafts
-	size     int // as counted last; guarded by sessions.mu
+	intents  *intents
+	key      string // the value of its cookie; guarded by sessions.mu
+	size     int    // as counted last; guarded by sessions.mu
 
 	mu struct {
 		sync.Mutex
 		began, used time.Time
-		notes       map[string]*note
 	}
-}
-
-// note is a message about a change on the next page, with the form that undoes the change.
-type note struct {
-	Text    string
-	Undo    string // address; "" for none
-	Fields  map[string]string
-	Preview string // the page that prepares the undo, instead of Undo
-	Failed  bool
-	typed   url.Values // the form of a change that failed
-	size    int        // with the form, which its texts may be parts of
-}
-
-// say stores a note for the next page and returns its key.
-func (se *session) say(n *note) string {
-	se.mu.Lock()
-	defer se.mu.Unlock()
-	if len(se.mu.notes) >= maxNotes { // the notes are not read
-		se.mu.notes = map[string]*note{}
-	}
-	key := rand.Text()
-	n.size += len(n.Text) + len(n.Undo) + len(n.Preview)
-	for _, value := range n.Fields {
-		n.size += len(value)
-	}
-	se.mu.notes[key] = n
-	return key
-}
-
-func (se *session) takeNote(key string) *note {
-	se.mu.Lock()
-	defer se.mu.Unlock()
-	n := se.mu.notes[key]
-	delete(se.mu.notes, key)
-	return n
 }
 
 // sessions has all sessions by the value of their cookie.
@@ -123,9 +86,9 @@ func (s *sessions) open(ctx context.Context, l Login) (*session, error) {
 		return nil, err
 	}
 	se := &session{user: l.User, client: client, token: l.Token, records: timeline.NewCounter(client),
-		registry: client.Registry(s.compiled), budget: s.o.Memory}
+		registry: client.Registry(s.compiled), budget: s.o.Memory, intents: new(intents)}
 	se.configureClient()
-	se.mu.began, se.mu.used, se.mu.notes = time.Now(), time.Now(), map[string]*note{}
+	se.mu.began, se.mu.used = time.Now(), time.Now()
 	return se, nil
 }
 
@@ -159,8 +122,7 @@ func (s *sessions) of(r *http.Request) *session {
 	}
 	if _, err := se.token(r.Context()); errors.Is(err, errSignInAgain) {
 		s.o.Log.Info("ended a session of the console", "user", se.user, "reason", err)
-		c, _ := r.Cookie(cookieName) // find has used it
-		s.end(c.Value)
+		s.end(se)
 		return nil
 	}
 	return se
@@ -203,8 +165,23 @@ func (s *sessions) add(se *session) (key string, replaced *session, err error) {
 		delete(s.mu.byKey, spare)
 	}
 	key = rand.Text() + rand.Text()
-	s.mu.byKey[key] = se
+	s.mu.byKey[key], se.key = se, key
 	return key, replaced, nil
+}
+
+// renew replaces a session by one with another login, and reports whether the brokers have accepted that. The browser
+// keeps its cookie, and the person their previews and results.
+func (s *sessions) renew(ctx context.Context, old *session, l Login) bool {
+	se, err := s.open(ctx, l)
+	if err != nil {
+		return false
+	}
+	s.mu.Lock()
+	se.intents, se.key, se.size = old.intents, old.key, old.size
+	s.mu.byKey[se.key] = se // also if endRefused has just ended the old one
+	s.mu.Unlock()
+	old.client.Close()
+	return true
 }
 
 // spareLocked returns the least recently used session of the users with the most sessions. It returns false if each
@@ -225,14 +202,25 @@ func (s *sessions) spareLocked() (key string, ok bool) {
 	return key, most > 1
 }
 
-func (s *sessions) end(key string) {
+// end ends a session, but not one that has renewed it.
+func (s *sessions) end(se *session) {
 	s.mu.Lock()
-	se := s.mu.byKey[key]
-	delete(s.mu.byKey, key)
-	s.recountLocked()
+	isOpen := s.mu.byKey[se.key] == se
+	if isOpen {
+		delete(s.mu.byKey, se.key)
+		s.recountLocked()
+	}
 	s.mu.Unlock()
-	if se != nil {
+	if isOpen {
 		se.client.Close()
+	}
+}
+
+func (s *sessions) forgetOldIntents(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, se := range s.allLocked() {
+		se.intents.forgetOld(now)
 	}
 }
 
@@ -261,14 +249,14 @@ func (s *sessions) endRefused(ctx context.Context) {
 	s.mu.Lock()
 	all := maps.Clone(s.mu.byKey)
 	s.mu.Unlock()
-	for key, se := range all {
+	for _, se := range all {
 		err := withNewClient(ctx, se.client, "console", func(ctx context.Context, c *ops.Client) error {
 			_, err := c.Conn.Cluster(ctx)
 			return err
 		})
 		if ops.Denied.Is(err) {
 			s.o.Log.Info("ended a session of the console, because its login is no longer valid", "user", se.user)
-			s.end(key)
+			s.end(se)
 		} else if ops.TimedOut.Is(err) || ctx.Err() != nil {
 			return // the others would wait, too
 		}
@@ -296,6 +284,7 @@ func (s *sessions) expired(over func(*session) bool) []*session {
 
 type loginView struct {
 	Error, To, Stamp string
+	User             string // of a refused form
 	Provider         string // the host of the identity provider; "" for none
 }
 
@@ -306,6 +295,9 @@ func (s *Server) loginPage(w http.ResponseWriter, r *http.Request, status int, t
 		return
 	}
 	v := loginView{Error: problem, To: safeTarget(to), Stamp: s.stamp}
+	if r.URL.Path == "/login" {
+		v.User = r.PostForm.Get("user")
+	}
 	if s.provider != nil {
 		v.Provider = s.provider.host()
 	}
@@ -333,7 +325,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, 16<<10)
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
-	se, err := s.logIn(ctx, r, Login{User: r.PostFormValue("user"), Password: r.PostFormValue("password")})
+	se, err := s.logIn(ctx, r, Login{User: strings.TrimSpace(r.PostFormValue("user")), Password: r.PostFormValue("password")})
 	if err != nil {
 		s.o.Log.Info("refused a login to the console", "user", r.PostFormValue("user"), "client", r.RemoteAddr, "err", err)
 		status, reason := loginFailure(err, "The name or the password is wrong.")
@@ -392,8 +384,8 @@ func (s *Server) enter(w http.ResponseWriter, r *http.Request, se *session) erro
 }
 
 func (s *Server) logout(w http.ResponseWriter, r *http.Request) {
-	if c, err := r.Cookie(cookieName); err == nil {
-		s.sessions.end(c.Value)
+	if se := s.sessions.find(r); se != nil {
+		s.sessions.end(se)
 	}
 	s.site.forget(w, cookieName, "/")
 	http.Redirect(w, r, "/login", http.StatusSeeOther)

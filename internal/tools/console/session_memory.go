@@ -16,22 +16,7 @@ const (
 
 // measure returns the bytes that a session keeps between its pages.
 func (se *session) measure() int {
-	n := sessionCost + se.answers.Cached() + se.records.Cached() + se.registry.Cached() + se.drafts.size()
-	se.mu.Lock()
-	defer se.mu.Unlock()
-	for _, note := range se.mu.notes {
-		n += note.size
-	}
-	return n
-}
-
-func (d *drafts) size() (n int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, one := range d.list {
-		n += len(one.text)
-	}
-	return n
+	return sessionCost + se.answers.Cached() + se.records.Cached() + se.registry.Cached() + se.intents.size()
 }
 
 func (se *session) lastUse() time.Time {

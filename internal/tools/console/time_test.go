@@ -1,7 +1,6 @@
 package console
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -21,8 +20,5 @@ func TestATimeOfAPageIsTheSameMomentInAnyZone(t *testing.T) {
 	}
 	if got, err := ops.ParseTime("14:30 XYZ", now); err == nil {
 		t.Errorf("an unknown zone gives %v", got)
-	}
-	if got := withZone("2026-01-01 02:30"); !strings.Contains(got, "2026-01-01T02:30:00Z") {
-		t.Errorf("the command lacks the zone: %s", got)
 	}
 }

@@ -13,8 +13,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"klamm/internal/base/shell"
 	"klamm/internal/config"
 	"klamm/internal/klammapi"
@@ -228,20 +226,6 @@ func (p *topicPage) fillTab(r *request, name string) (err error) {
 	return err
 }
 
-// deletionPage is the preview of a topic's deletion.
-type deletionPage struct {
-	*ops.TopicUse
-	Restorable ops.Restorable
-}
-
-func topicToDelete(r *request) (any, error) {
-	var p deletionPage
-	var err error
-	name := r.path("topic")
-	together(func() { p.TopicUse, err = r.client.TopicUse(r, name) }, func() { p.Restorable = r.client.Restorable(r, []string{name}) })
-	return p, err
-}
-
 // changesOf returns the changes of a topic, the newest first.
 func (r *request) changesOf(topic string) ([]klammapi.Change, error) {
 	all, err := r.changes(r, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: topic})
@@ -269,21 +253,6 @@ func (topicPage) About(key string) string {
 // HasJSON reports whether all shown values are JSON.
 func (p topicPage) HasJSON() bool {
 	return len(p.Messages) > 0 && !slices.ContainsFunc(p.Messages, func(m message) bool { return !m.JSON && !m.Tombstone })
-}
-
-// againMax limits the bytes of a record in an address.
-const againMax = 2000
-
-// againOf returns the query that fills the form for a new record, or "" if the form cannot hold the record unchanged.
-func againOf(rec *kgo.Record) string {
-	var headers strings.Builder
-	for _, h := range rec.Headers[:min(len(rec.Headers), headersShown)] {
-		fmt.Fprintf(&headers, "%s=%s\n", cut(h.Key, againMax), h.Value[:min(len(h.Value), againMax)])
-	}
-	if rec.Value == nil || len(rec.Key)+len(rec.Value)+headers.Len() > againMax || len(rec.Headers) > headersShown || !isText(slices.Concat(rec.Key, rec.Value, []byte(headers.String()))) {
-		return ""
-	}
-	return "?" + queryOf(map[string]string{"key": string(rec.Key), "value": string(rec.Value), "headers": headers.String()})
 }
 
 // isText reports whether bytes are UTF-8 without control characters other than white space.

@@ -20,12 +20,14 @@ func TestCommandsOfTheAuditLeadToTheirPreviews(t *testing.T) {
 		"klamm config unset topic/orders retention.ms":           "/settings?key=retention.ms&of=topic%2Forders&value=",
 		klammapi.QuotaCommand("user=a", "producer_byte_rate", 5): "/access/quotas?client=user%3Da&limit=produce&value=5",
 		ops.SeekCommand("a b", "{}"):                             "/groups/a%20b/seek?to=%7B%7D",
-		rule.AddCommand():                                        "/access/rules?" + ruleQuery(rule).Encode(),
-		rule.RemoveCommand():                                     removeAddress(rule),
+		rule.AddCommand():                                        createACLAddress(rule),
+		rule.RemoveCommand():                                     deleteACLAddress(rule),
+		"klamm config set topic/orders retention.ms=1":           "/settings?key=retention.ms&of=topic%2Forders&value=1ms",
+		klammapi.LiveSeekCommand("billing", "{}"):                "/groups/billing/seek?to=%7B%7D",
 		"klamm trash purge orders":                               "",
 		"":                                                       "",
 	} {
-		if got := undoAddress(command); got != want {
+		if got := previewAddress(command); got != want {
 			t.Errorf("%s leads to %s, want %s", command, got, want)
 		}
 	}

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/url"
 	"slices"
 	"strconv"
@@ -17,59 +16,30 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-const finishPath = "/deletions/{topic}/without/{broker}"
-
-// views are the pages by address.
+// views are the pages by address, without those of changeForms.
 var views = map[string]view{
-	"/{$}":                   {"overview", "overview", overview},
-	"/brokers":               {"brokers", "brokers", brokers},
-	"/brokers/{broker}":      {"broker", "brokers", broker},
-	"/topics":                {"topics", "topics", topics},
-	"/topics/new":            {"newtopic", "topics", withoutData},
-	"/topics/{topic}":        {"topic", "topics", topic},
-	"/topics/{topic}/{$}":    {"topic", "topics", topic}, // see topicAddress
-	"/topics/{topic}/delete": {"deletetopic", "topics", whole(topicToDelete)},
-	"/schemas":               {"schemas", "schemas", whole(schemaList)},
-	"/schemas/{subject}":     {"schema", "schemas", whole(schemaVersions)},
-	"/groups":                {"groups", "groups", groups},
-	"/groups/{group}":        {"groups", "groups", group},
-	"/groups/{group}/seek":   {"seek", "groups", whole(seekPreview)},
-	"/transactions":          {"transactions", "groups", whole(transactions)},
-	clientsPath:              {"clients", "clients", whole(clients)},
-	"/deletions":             {"deletions", "deletions", deletions},
-	"/trash/{id}":            {"trash", "deletions", whole(trash)},
-	"/undo":                  {"undo", "deletions", whole(waysBack)},
-	backupPath:               {"backup", "deletions", whole(previewBackup)},
-	applyUndoPath:            {"preview", "deletions", whole(previewUndo)},
-	purgeUndoPath:            {"preview", "deletions", whole(previewPurgeUndo)},
-	"/controller":            {"controller", "controller", controllerPage},
-	transitionsPath:          {"transitions", "controller", whole(transitionsPage)},
-	"/moves":                 {"moves", "moves", moves},
-	"/moves/plan":            {"plan", "moves", whole(planMoves)},
-	balancePath:              {"balance", "brokers", whole(previewBalance)},
-	removalPath:              {"balance", "brokers", whole(previewRemoval)},
-	"/access":                {"access", "access", access},
-	"/audit":                 {"audit", "audit", audit},
-	"/settings":              {"preview", "topics", whole(previewSetting)},
-	"/topics/new/preview":    {"preview", "topics", whole(previewTopic)},
-	"/selected/protect":      {"preview", "topics", whole(previewProtectSelected)},
-	"/selected/delete":       {"preview", "topics", whole(previewDeleteSelected)},
-	recordPath:               {"preview", "topics", whole(previewRecord)},
-	cancelPath:               {"preview", "deletions", whole(previewCancelDeletion)},
-	finishPath:               {"preview", "deletions", whole(previewFinish)},
-	"/controller/move":       {"preview", "controller", whole(previewHandOver)},
-	"/moves/elect":           {"preview", "moves", whole(previewElection)},
-	"/moves/cancel":          {"preview", "moves", whole(previewCancel)},
-	"/access/rules":          {"preview", "access", whole(previewRule)},
-	"/access/quotas":         {"preview", "access", whole(previewQuota)},
-	deleteUserPath:           {"preview", "access", whole(previewDeleteUser)},
-	passwordPath:             {"preview", "access", whole(previewPassword)},
-	deleteGroupPath:          {"preview", "groups", whole(previewDeleteGroup)},
-	truncatePath:             {"preview", "topics", whole(previewTruncate)},
-	"/docs":                  {"manual", "manual", whole(manualIndex)},
-	"/docs/{part}/{page}":    {"manual", "manual", whole(manualPage)},
-	growPath:                 {"preview", "topics", whole(previewGrow)},
-	"/more":                  {"more", "more", withoutData},
+	"/{$}":                {"overview", "overview", overview},
+	"/brokers":            {"brokers", "brokers", brokers},
+	"/brokers/{broker}":   {"broker", "brokers", broker},
+	"/topics":             {"topics", "topics", topics},
+	"/topics/{topic}":     {"topic", "topics", topic},
+	"/topics/{topic}/{$}": {"topic", "topics", topic}, // see topicAddress
+	"/schemas":            {"schemas", "schemas", whole(schemaList)},
+	"/schemas/{subject}":  {"schema", "schemas", whole(schemaVersions)},
+	"/groups":             {"groups", "groups", groups},
+	"/groups/{group}":     {"groups", "groups", group},
+	"/transactions":       {"transactions", "groups", whole(transactions)},
+	clientsPath:           {"clients", "clients", whole(clients)},
+	"/deletions":          {"deletions", "deletions", deletions},
+	"/undo":               {"undo", "deletions", whole(waysBack)},
+	"/controller":         {"controller", "controller", controllerPage},
+	transitionsPath:       {"transitions", "controller", whole(transitionsPage)},
+	"/moves":              {"moves", "moves", moves},
+	"/access":             {"access", "access", access},
+	"/audit":              {"audit", "audit", audit},
+	"/docs":               {"manual", "manual", whole(manualIndex)},
+	"/docs/{part}/{page}": {"manual", "manual", whole(manualPage)},
+	"/more":               {"more", "more", withoutData},
 }
 
 func withoutData(*request) builder { return built(nil, nil) }
@@ -92,8 +62,6 @@ type deletionsPage struct {
 	OwnRules  map[string]int          // the number of ACLs that name only one topic, by topic; nil if unknown
 	Matching  klammapi.TopicSelection // topics that are protected by a pattern
 	Protected klammapi.TopicSelection // also those that their own setting protects
-	Pattern   string                  // to add; "" for none
-	New       klammapi.TopicSelection // topics that match it
 }
 
 func (p *deletionsPage) noteFailure(of ops.WaySource, err error) {
@@ -154,7 +122,6 @@ const (
 )
 
 func deletions(r *request) builder {
-	pattern := strings.TrimSpace(r.query("protect"))
 	trash, rules := r.beginTrash(), r.beginTrashRules()
 	leftovers := r.beginLeftovers()
 	protected := optional(r, "rules", func() klammapi.TopicSelection {
@@ -164,7 +131,6 @@ func deletions(r *request) builder {
 	all := optional(r, "rules", func() klammapi.TopicSelection {
 		return r.someTopics(klammapi.TopicQuery{Protected: true})
 	})
-	added := optional(r, "rules", func() klammapi.TopicSelection { return r.matching(pattern) })
 	refused := optional(r, "refused", func() []klammapi.Change { return refusedDeletions(r) })
 	groups := begin(r, "returns", func() (map[string]int, error) { return r.client.GroupsOfDeleted(r.part) })
 	own := optional(r, "returns", func() map[string]int { return ownRules(r) })
@@ -172,7 +138,7 @@ func deletions(r *request) builder {
 	backup := begin(r, "backup", func() (klammapi.BucketDeleted, error) { return r.client.DeletedInBucket(r.part) })
 	brokers, _ := r.beginBrokers() // the page is useful without them
 	return func() (any, error) {
-		p := deletionsPage{Pattern: pattern, Leftovers: leftovers.value(), Rules: rules.value(), Matching: protected.value(), Protected: all.value(), New: added.value(),
+		p := deletionsPage{Leftovers: leftovers.value(), Rules: rules.value(), Matching: protected.value(), Protected: all.value(),
 			Refused: refused.value(), OwnRules: own.value(), Groups: groups.value(), Undo: undo.value(), Backup: backup.value()}
 		p.noteFailure(ops.FromUndo, undo.failure())
 		p.noteFailure(ops.FromBackup, backup.failure())
@@ -246,29 +212,6 @@ func ownRules(r *request) map[string]int {
 		}
 	}
 	return out
-}
-
-// protectPatterns adds a pattern to the protected ones. With the field "all" it replaces them, to undo a change.
-func protectPatterns(r *request, form url.Values) (string, string, error) {
-	rules := r.client.TrashRules(r)
-	if !rules.Known {
-		return "", "", errors.New("the present patterns are not known")
-	}
-	next := strings.FieldsFunc(form.Get("all"), func(c rune) bool { return c == ',' })
-	said := "Restored the former patterns of protected topics."
-	if !form.Has("all") {
-		pattern := strings.TrimSpace(form.Get("pattern"))
-		if pattern == "" || slices.Contains(rules.Protected, pattern) {
-			return "", "", errors.New("this needs a pattern that is not in the list")
-		}
-		next, said = append(slices.Clone(rules.Protected), pattern), "Nobody can delete topics that match "+pattern+" now."
-	}
-	set := map[string]string{ops.PatternsKey: strings.Join(next, ",")}
-	if _, err := r.client.ChangeBrokerSettings(r, -1, set, nil, false); err != nil {
-		return "", "", err
-	}
-	r.undo = note{Undo: "/deletions/protect", Fields: map[string]string{"all": strings.Join(rules.Protected, ",")}}
-	return said, "/deletions", nil
 }
 
 func refusedDeletions(r *request) []klammapi.Change {
@@ -447,8 +390,11 @@ func topicAddress(name string) string {
 	return "/topics/" + url.PathEscape(name)
 }
 
+// topicPath returns the address below which a topic has the forms of its changes.
+func topicPath(topic string) string { return "/topics/" + url.PathEscape(topic) }
+
 // deletionAddress returns the preview of a topic's deletion.
-func deletionAddress(topic string) string { return "/topics/" + url.PathEscape(topic) + "/delete" }
+func deletionAddress(topic string) string { return topicPath(topic) + "/delete" }
 
 // groupAddress returns the page of a group, whose name may have any characters.
 func groupAddress(name string) string { return "/groups/" + url.PathEscape(name) }

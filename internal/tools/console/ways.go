@@ -69,7 +69,7 @@ func (w wayRow) Purge() string {
 	case ops.FromUndo:
 		return entryAddress(w.ID, "purge")
 	case ops.FromTrash, ops.FromDownload:
-		return "/trash/" + w.ID
+		return "/trash/" + w.ID + "/purge"
 	}
 	return ""
 }
