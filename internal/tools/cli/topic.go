@@ -40,10 +40,11 @@ func topicCommands() []Command {
 			}},
 		addPartitionsCommand(),
 		{Path: "topic truncate", Args: "TOPIC", Min: 1, Max: 1, Short: "Delete the oldest records of a topic, or all of them",
-			Long:    "All partitions need a leader. If one has none when the command starts, it deletes nothing.",
+			Long:    "All partitions need a leader. If one has none when the command starts, it deletes nothing.\nWith --offsets, only the listed partitions need one.",
 			Example: "klamm topic truncate orders --before 7d", Changes: true, Complete: topicNames, Run: truncateTopic,
 			Flags: func(f *pflag.FlagSet) {
 				f.String("before", "", "delete records older than this time or age (default: all records)")
+				f.String("offsets", "", "delete the records before these offsets, only in these partitions: a `LIST` such as 0:120,1:98")
 				purgeFlag(f)
 			}},
 		remainsCommand(),
@@ -309,7 +310,16 @@ func truncateTopic(in *input) (*result, error) {
 			return nil, err
 		}
 	}
-	before, ranges, err := in.client.PlanTruncation(in, name, when, nil)
+	var offsets map[int32]int64
+	if text := in.str("offsets"); text != "" {
+		if !when.IsZero() {
+			return nil, usageNext("Give one of them.", "--before and --offsets do not go together")
+		}
+		if offsets, err = ops.ParsePartitionOffsets(text); err != nil {
+			return nil, err
+		}
+	}
+	before, ranges, err := in.client.PlanTruncation(in, name, when, offsets)
 	if err != nil {
 		return nil, err
 	}
