@@ -26,6 +26,15 @@ type ClientsPage struct {
 	Known   Age            `json:"knownMs"`        // how far back the broker knows its clients
 	// OnlyOwn is set if the ACLs only allow the viewer to see the clients of its own principal.
 	OnlyOwn bool `json:"onlyOwn,omitempty"`
+	// Lookalikes are those that this broker has created. Each page has them.
+	Lookalikes []Lookalike `json:"lookalikes,omitempty"`
+}
+
+// A Lookalike is a topic that was auto-created in the last day, with a name that is one letter from another topic's.
+type Lookalike struct {
+	Topic string `json:"topic"`
+	Near  string `json:"near"`
+	Age   Age    `json:"ageMs"`
 }
 
 // ClientKey identifies an application.
@@ -132,6 +141,7 @@ const (
 	LoginFailed   ProblemKind = "login-failed"
 	Denied        ProblemKind = "denied"
 	TopicMissing  ProblemKind = "topic-missing"
+	TopicMisspelt ProblemKind = "topic-misspelt"
 	Unreachable   ProblemKind = "unreachable"
 	Rejected      ProblemKind = "rejected"
 	GivesUp       ProblemKind = "gives-up"
@@ -143,8 +153,8 @@ const (
 
 // ProblemKinds returns all kinds in that order.
 func ProblemKinds() []ProblemKind {
-	return []ProblemKind{WrongProtocol, LoginFailed, Denied, TopicMissing, Unreachable, Rejected, GivesUp, Fenced,
-		LeavesGroup, StalePosition, Throttled}
+	return []ProblemKind{WrongProtocol, LoginFailed, Denied, TopicMissing, TopicMisspelt, Unreachable, Rejected,
+		GivesUp, Fenced, LeavesGroup, StalePosition, Throttled}
 }
 
 // Cause tells the problems of a kind apart. It is also the problem in a few words.
@@ -175,6 +185,7 @@ const (
 
 	DeniedByACLs  Cause = "denied"
 	NoSuchTopic   Cause = "topic missing"
+	MayBeMisspelt Cause = "topic may be misspelt"
 	MayNotReach   Cause = "may not reach the brokers"
 	FencedByOther Cause = "fenced"
 	AboveItsQuota Cause = "throttled"

@@ -98,3 +98,29 @@ func TestAUserSeesOnlyItsOwnClientsInTheConsole(t *testing.T) {
 	}
 	s.Shows(s.Get("/clients"), "billing")
 }
+
+func TestAProducerToAMisspeltTopicHasAProblemUntilSomebodyReadsIt(t *testing.T) {
+	c := testbroker.NewCluster(t)
+	c.Settings = map[string]string{"auto.create.topics.enable": "true"}
+	c.Start(1, 2)
+	c.Create("orders", []int32{1})
+	c.Create("shard-1", []int32{1})
+	b := c.First()
+	for id, topic := range map[string]string{"till": "oders", "numbered": "shard-2", "other": "invoices"} {
+		producer := b.Client(t, kgo.ClientID(id), kgo.AllowAutoTopicCreation())
+		c.Check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("v")}).FirstErr())
+	}
+	const what = "It writes to topic oders, which is new and auto-created, and which nobody reads. " +
+		"Its name is one letter from orders."
+	if out, _ := b.Command(t, "", "client describe till", 0); !strings.Contains(testbroker.SingleSpaced(out), what) {
+		t.Errorf("the command prints %s", out)
+	}
+	b.Browser(t).Shows(b.Browser(t).Get("/clients"), what, "klamm topic copy oders orders")
+	failing, err := c.Ops().FailingClients(t.Context())
+	if err != nil || len(failing.Clients) != 1 || failing.Clients[0].ID != "till" {
+		t.Errorf("the clients with a problem are %+v, %v", failing.Clients, err)
+	}
+
+	testbroker.PollRecords(t, b.Client(t, kgo.ClientID("reader"), kgo.ConsumeTopics("oders")), 1)
+	b.AwaitOutput(t, "client list --failing", "no client with a problem")
+}

@@ -49,6 +49,7 @@ func JudgeClients(f ClientFacts) klammapi.Clients {
 	}
 	all := joinReports(f.Reports)
 	j := clientJudge{ClientFacts: f, known: out.Known, all: all}
+	j.unread = j.unreadLookalikes()
 	for _, r := range all {
 		c := klammapi.Client{ClientKey: r.ClientKey, ClientActivity: r.ClientActivity, Problems: j.problems(r)}
 		if r.Connected > 0 || len(c.Problems) > 0 { // a failed login that has ended is no client
@@ -130,8 +131,9 @@ func latest(a, b klammapi.Age) klammapi.Age {
 // clientJudge decides which symptoms are problems.
 type clientJudge struct {
 	ClientFacts
-	known klammapi.Age // by all brokers
-	all   []*klammapi.ClientReport
+	known  klammapi.Age // by all brokers
+	all    []*klammapi.ClientReport
+	unread []klammapi.Lookalike
 }
 
 func (j clientJudge) problems(r *klammapi.ClientReport) []klammapi.Problem {
@@ -147,6 +149,7 @@ func (j clientJudge) problems(r *klammapi.ClientReport) []klammapi.Problem {
 	if !slices.ContainsFunc(problems, func(p klammapi.Problem) bool { return p.Kind != klammapi.GivesUp }) {
 		problems = append(problems, j.unreachable(r)...)
 	}
+	problems = append(problems, j.misspelt(r)...)
 	kinds := klammapi.ProblemKinds()
 	slices.SortFunc(problems, func(a, b klammapi.Problem) int {
 		return cmp.Or(slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind), cmp.Compare(b.Count, a.Count),
@@ -232,6 +235,9 @@ func (s State) clientFindings() (out []Finding) {
 			f.Severity, p = Warning, c.Problems[at]
 		}
 		switch p.Kind {
+		case klammapi.TopicMisspelt:
+			f.Means = "The consumers of the other topic do not get these records."
+			f.Ends = "It ends when the topic is read or deleted, or a day after its creation."
 		case klammapi.Rejected:
 			f.Means = "These records are not stored, and many producers do not report that."
 		case klammapi.StalePosition:

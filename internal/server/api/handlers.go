@@ -112,6 +112,8 @@ type Deps struct {
 	SettingRecovery settings.Recovery
 	// Audit is optional. It is called with the changes of clients, also refused ones. It must not block.
 	Audit func(klammapi.Change)
+	// OnAutoCreated is called with each topic that was created because a client asked for it. It may be nil.
+	OnAutoCreated func(topic string)
 	// Undo keeps what requests destroy. It may be nil.
 	Undo *undo.Service
 }
@@ -228,7 +230,12 @@ func New(d Deps) *Handlers {
 	h.pushDecoders = wait.NewTurns(pushDecodersMax)
 	h.deferral = newDeferral(h.adminLanes)
 	h.autoTopics = topics.NewAutoCreation(h.topics)
-	h.autoTopics.OnCreated = h.auditAutoCreation
+	h.autoTopics.OnCreated = func(client topics.Client, topic string) {
+		h.auditAutoCreation(client, topic)
+		if d.OnAutoCreated != nil {
+			d.OnAutoCreated(topic)
+		}
+	}
 	for _, a := range h.apis() {
 		h.add(a)
 		d.serve(a)

@@ -37,6 +37,7 @@ type Registry struct {
 	began time.Time
 	// admitted has the clients that have passed TLS and SASL, and refused those that have failed there.
 	admitted, refused *table
+	autoCreations     autoCreations
 }
 
 // New returns an empty Registry.
@@ -75,7 +76,7 @@ const pageRows = 200
 func (g *Registry) Page(q klammapi.ClientsQuery, v Viewer) klammapi.ClientsPage {
 	now := g.momentOf(time.Now())
 	page := klammapi.ClientsPage{Clients: []klammapi.ClientReport{}, OnlyOwn: !v.SeesCluster,
-		Known: klammapi.Age(min(time.Duration(now), keptFor).Milliseconds())}
+		Known: klammapi.Age(min(time.Duration(now), keptFor).Milliseconds()), Lookalikes: g.lookalikes(v, now)}
 	type keyed struct {
 		key string
 		*row
@@ -93,7 +94,8 @@ func (g *Registry) Page(q klammapi.ClientsQuery, v Viewer) klammapi.ClientsPage 
 			break
 		}
 		report := g.report(r.row, v, now)
-		isTroubled := len(report.Symptoms) > 0 || report.Lookups != nil && report.IsIdle()
+		isTroubled := len(report.Symptoms) > 0 || report.Lookups != nil && report.IsIdle() ||
+			usesAny(&report, page.Lookalikes)
 		if isTroubled || !q.Troubled && report.Connected > 0 {
 			page.Clients = append(page.Clients, report)
 		}

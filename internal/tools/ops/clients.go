@@ -36,8 +36,8 @@ func (c *Client) clients(ctx context.Context, q klammapi.ClientsQuery) (klammapi
 		return klammapi.Clients{}, err
 	}
 	facts, silent, unaware := c.clientFacts(ctx, cluster.Brokers, q)
-	hasRows := func(page klammapi.ClientsPage) bool { return len(page.Clients) > 0 }
-	if q.Troubled && slices.ContainsFunc(facts.Reports, hasRows) { // the other rows show whether it has worked since
+	hasSigns := func(page klammapi.ClientsPage) bool { return len(page.Clients)+len(page.Lookalikes) > 0 }
+	if q.Troubled && slices.ContainsFunc(facts.Reports, hasSigns) { // the other rows show whether it is a problem
 		facts, silent, unaware = c.clientFacts(ctx, cluster.Brokers, klammapi.ClientsQuery{})
 	}
 	if lacksTopic(facts.Reports) { // without these, the next step is only less exact

@@ -19,7 +19,7 @@ func Clients(clients func() []klammapi.Client) Source {
 				}
 			}
 			e.gauge("klamm_client_problems",
-				"applications with a problem at this broker; only a single broker knows of unreachable",
+				"applications with a problem at this broker; only a single broker knows of unreachable and topic-misspelt",
 				float64(n), "problem", string(kind))
 		}
 	}
