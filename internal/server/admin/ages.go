@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -10,6 +11,9 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
+// agesDecoded limits the time in which one request decodes batches. The client waits a second for all ages.
+const agesDecoded = 200 * time.Millisecond
+
 // ages answers a list of positions with the age of each record. The age is 0 if this broker does not lead the
 // partition, or if the client does not see the topic.
 func (s *Server) ages(r *request) (any, error) {
@@ -17,6 +21,8 @@ func (s *Server) ages(r *request) (any, error) {
 	if err := json.Unmarshal(r.Body, &positions); err != nil || len(positions) > klammapi.PositionsMax {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("want a list of at most %d positions", klammapi.PositionsMax)}
 	}
+	ctx, cancel := context.WithTimeout(r, agesDecoded)
+	defer cancel()
 	ages, image, now := make([]klammapi.Age, len(positions)), s.Topics.Image(), time.Now().UnixMilli()
 	for i, at := range positions {
 		tp := cluster.TopicPartition{Topic: at.Topic, Partition: at.Partition}
@@ -24,7 +30,7 @@ func (s *Server) ages(r *request) (any, error) {
 		if p, known := image.Partition(tp); !here || !known || p.Leader != s.Broker.ID || !r.Sees(at.Topic) {
 			continue
 		}
-		if written, ok := log.TimestampAt(at.Offset); ok {
+		if written, ok := log.TimestampAt(ctx, at.Offset); ok {
 			ages[i] = klammapi.Age(max(now-written, 1))
 		}
 	}

@@ -171,28 +171,3 @@ func firstRecord(s *segment.Segment, from, size int64, pace func(), inBatch func
 	}
 	return found, ok, err
 }
-
-// TimestampAt returns the largest timestamp of the first batch with records of clients from an offset on. It only reads
-// headers. ok is false if there is no such batch near the offset, or if it cannot be read.
-func (l *Log) TimestampAt(offset int64) (ts int64, ok bool) {
-	const markersSkipped = 4 // a consumer of transactions usually stands before one
-	offset = max(offset, l.LogStartOffset())
-	for range markersSkipped + 1 {
-		r, err := l.Read(offset, ReadOptions{MaxBytes: 1, Isolation: LogEnd, MinOneMessage: true})
-		if err != nil {
-			return 0, false
-		}
-		var b [record.HeaderSize]byte
-		n, _ := r.Records.ReadAt(b[:min(len(b), r.Records.Len())], 0) // ParseHeader refuses fewer bytes
-		r.Records.Release()
-		h, err := record.ParseHeader(b[:n])
-		if err != nil {
-			return 0, false
-		}
-		if !h.IsControl() {
-			return h.MaxTimestamp, h.MaxTimestamp >= 0
-		}
-		offset = h.NextOffset()
-	}
-	return 0, false
-}
