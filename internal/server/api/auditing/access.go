@@ -136,21 +136,3 @@ func (b *Broker) quotaChanges(entry *kmsg.AlterClientQuotasRequestEntry, before 
 	}
 	return out
 }
-
-// UsersAltered describes the users that a request has altered.
-func UsersAltered(_ *Broker, r *wire.Request) func(wire.Response) []Item {
-	deleted := map[string]bool{}
-	for _, d := range r.Msg.(*kmsg.AlterUserSCRAMCredentialsRequest).Deletions {
-		deleted[d.Name] = true
-	}
-	return func(answer wire.Response) (out []Item) {
-		for _, result := range answer.(*kmsg.AlterUserSCRAMCredentialsResponse).Results {
-			verb := "set"
-			if deleted[result.User] {
-				verb = "delete"
-			}
-			out = append(out, Item{What: verb + " a password of user " + result.User, Code: result.ErrorCode})
-		}
-		return out
-	}
-}

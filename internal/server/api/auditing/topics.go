@@ -152,29 +152,6 @@ func ReplicasMoved(b *Broker, _ *wire.Request) func(wire.Response) []Item {
 	}
 }
 
-// PartitionsMoved describes the partitions that a request has moved.
-func PartitionsMoved(_ *Broker, r *wire.Request) func(wire.Response) []Item {
-	cancelled := map[string]bool{}
-	for _, t := range r.Msg.(*kmsg.AlterPartitionAssignmentsRequest).Topics {
-		cancelled[t.Topic] = len(t.Partitions) > 0 && t.Partitions[0].Replicas == nil
-	}
-	return func(answer wire.Response) (out []Item) {
-		resp := answer.(*kmsg.AlterPartitionAssignmentsResponse)
-		if resp.ErrorCode != 0 {
-			return []Item{{What: "reassign partitions", Code: resp.ErrorCode}}
-		}
-		for _, t := range resp.Topics {
-			verb := "reassign" // it has no Undo: a cancellation only works until the move is complete
-			if cancelled[t.Topic] {
-				verb = "cancel the reassignment of"
-			}
-			what := func(n int) string { return fmt.Sprintf("%s %s of topic %s", verb, partitionCount(n), t.Topic) }
-			out = append(out, byOutcome(t.Topic, len(t.Partitions), func(i int) int16 { return t.Partitions[i].ErrorCode }, what)...)
-		}
-		return out
-	}
-}
-
 func partitionCount(n int) string {
 	if n == 1 {
 		return "1 partition"
