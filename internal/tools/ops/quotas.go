@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,7 +37,7 @@ func (l Limits) String() string {
 		if !ok {
 			name = key
 		}
-		text := klammapi.Count(v).String()
+		text := withFraction(v)
 		switch key {
 		case "producer_byte_rate", "consumer_byte_rate":
 			text = strings.ReplaceAll(klammapi.Bytes(v).String(), " ", "") + "/s"
@@ -49,6 +50,16 @@ func (l Limits) String() string {
 	}
 	slices.Sort(parts)
 	return strings.Join(parts, " ")
+}
+
+// withFraction returns a number with up to two decimals, and with more if it would otherwise look like 0.
+func withFraction(v float64) string {
+	if v > 0 && v < .1 {
+		v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 2, 64), 64) // two significant digits
+		return strconv.FormatFloat(v, 'f', -1, 64)
+	}
+	whole, hundredths := math.Modf(math.Round(100*v) / 100)
+	return klammapi.Count(whole).String() + strings.TrimRight(fmt.Sprintf(".%02.0f", 100*hundredths), ".0")
 }
 
 // Quotas returns all quotas.
