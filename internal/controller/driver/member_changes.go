@@ -20,8 +20,9 @@ const (
 
 // memberChanges remembers elections, and brokers that joined or left while this broker was the controller.
 type memberChanges struct {
-	mu   sync.Mutex
-	kept []klammapi.MemberChange // oldest first
+	mu         sync.Mutex
+	kept       []klammapi.MemberChange // oldest first
+	controller *int32                  // the last one that this broker has seen; nil before the first
 }
 
 func (m *memberChanges) add(some []klammapi.MemberChange) {
@@ -30,7 +31,17 @@ func (m *memberChanges) add(some []klammapi.MemberChange) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.kept = append(m.kept, some...)
+	for _, c := range some {
+		if c.Kind == klammapi.Elected {
+			isOther := c.Epoch == 0
+			// After a new session, a broker reads the same controller again. If that one was elected again, it has the entry.
+			if isOther && m.controller != nil && *m.controller == c.Broker {
+				continue
+			}
+			c.Found, m.controller = isOther && m.controller == nil, new(c.Broker)
+		}
+		m.kept = append(m.kept, c)
+	}
 	m.kept = slices.Delete(m.kept, 0, max(len(m.kept)-memberChangesKept, 0))
 }
 

@@ -28,8 +28,10 @@ func memberChanges(all map[int32]klammapi.BrokerHistory) []klammapi.MemberChange
 	last := -1 // the last election in merged
 	for _, m := range out {
 		if m.Kind == klammapi.Elected {
-			if last >= 0 && merged[last].Broker == m.Broker && m.At.Sub(merged[last].At) < electionSeen && (m.Epoch == 0 || merged[last].Epoch == 0) {
-				merged[last].Epoch = max(merged[last].Epoch, m.Epoch)
+			if last >= 0 && isSameTerm(merged[last], m) {
+				if m.Epoch > 0 {
+					merged[last].Epoch, merged[last].Found = m.Epoch, false
+				}
 				continue
 			}
 			last = len(merged)
@@ -37,6 +39,12 @@ func memberChanges(all map[int32]klammapi.BrokerHistory) []klammapi.MemberChange
 		merged = append(merged, m)
 	}
 	return merged
+}
+
+// isSameTerm reports whether two consecutive entries are about one election. Only the elected broker has an entry
+// for its second election in a row.
+func isSameTerm(first, next klammapi.MemberChange) bool {
+	return first.Broker == next.Broker && (next.Epoch == 0 || first.Epoch == 0 && next.At.Sub(first.At) < electionSeen)
 }
 
 // term is the time in which a broker was the controller.
@@ -100,7 +108,9 @@ func happenings(changes []klammapi.Change, members []klammapi.MemberChange, n in
 		out = append(out, told(c))
 	}
 	for _, m := range members {
-		out = append(out, happening{At: m.At, What: toldMember(m)})
+		if !m.Found {
+			out = append(out, happening{At: m.At, What: toldMember(m)})
+		}
 	}
 	slices.SortStableFunc(out, func(a, b happening) int { return b.At.Compare(a.At) })
 	return out[:min(len(out), n)]

@@ -22,6 +22,25 @@ func TestControllersHaveOneTermForEachElection(t *testing.T) {
 	}
 }
 
+// Broker 3 restarts and finds controller 1, which is then killed and takes its list with it.
+func TestAControllerThatABrokerFindsAtItsStartIsNoElection(t *testing.T) {
+	at := func(s int) time.Time { return time.Unix(int64(s), 0) }
+	all := memberChanges(map[int32]klammapi.BrokerHistory{
+		2: {Members: []klammapi.MemberChange{{At: at(0), Kind: klammapi.Elected, Broker: 1, Found: true},
+			{At: at(900), Kind: klammapi.Elected, Broker: 2, Epoch: 2}}},
+		3: {Members: []klammapi.MemberChange{{At: at(500), Kind: klammapi.Elected, Broker: 1, Found: true},
+			{At: at(901), Kind: klammapi.Elected, Broker: 2}}},
+	})
+	want := []happening{{At: at(900), What: "Broker 2 became the controller, epoch 2."}}
+	if got := happenings(nil, all, 10); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	terms := []term{{1, 0, at(0), at(900)}, {2, 2, at(900), at(1000)}}
+	if got := termsOf(all, at(1000)); !reflect.DeepEqual(got, terms) {
+		t.Errorf("got %v, want %v", got, terms)
+	}
+}
+
 func TestChangesAreShownAsSentences(t *testing.T) {
 	for _, c := range []struct {
 		change klammapi.Change
