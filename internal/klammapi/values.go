@@ -94,6 +94,14 @@ func Plural(n int, noun string) string {
 	return Count(n).String() + " " + noun + "s"
 }
 
+// PluralWith is Plural with the verb for one or for several: "1 record waits", "2 records wait".
+func PluralWith(n int, noun, one, several string) string {
+	if n == 1 {
+		return Plural(n, noun) + " " + one
+	}
+	return Plural(n, noun) + " " + several
+}
+
 // Duration returns a duration in readable form: "7 days", "41 min", "3 s".
 func Duration(d time.Duration) string {
 	units := []struct {

@@ -2,6 +2,7 @@ package tools_test
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -41,6 +42,20 @@ func TestTheAuditLogNamesTheBrokersOfAReassignment(t *testing.T) {
 	c.Check(err)
 	awaitAudit(c, "reassign 5 partitions (0 from broker 1 to 2,1; 1 from broker 2 to 2,1; "+
 		"2 from broker 1 to 2,1; and 2 more) in topic clicks")
+}
+
+func TestOneOfAKindIsNoPlural(t *testing.T) {
+	c := testbroker.NewQuickCluster(t, 1)
+	c.Create("orders", []int32{1})
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 2, -1)
+	_, err := c.Admin().DeleteRecords(t.Context(), offsets)
+	c.Check(err)
+	c.First().AwaitOutput(t, "audit", `delete records of topic orders in 1 partition\b`)
+	_, stderr := c.First().Command(t, "", "topic alter orders --partitions 1", 2)
+	if !strings.Contains(stderr, "has 1 partition;") {
+		t.Errorf("the refusal is %q", stderr)
+	}
 }
 
 func awaitAudit(c *testbroker.Cluster, what string) {

@@ -16,8 +16,9 @@ func (s State) groupFindings() (out []Finding) {
 		out = append(out, s.rangeFindings(g)...)
 		if !g.IsRunning() && g.Behind > manyBehind {
 			out = append(out, Finding{Code: "group-without-members", Severity: Warning, Subject: "group " + g.Name, What: fmt.Sprintf("Group %s has no members.", g.Name),
-				Means: fmt.Sprintf("%s records wait in %s.", g.Behind, g.SomeTopics()), Ends: "It ends when the group's consumers run again, or the group is deleted.",
-				Next: shell.Command("klamm group describe", g.Name)})
+				Means: fmt.Sprintf("%s in %s.", klammapi.PluralWith(int(g.Behind), "record", "waits", "wait"), g.SomeTopics()),
+				Ends:  "It ends when the group's consumers run again, or the group is deleted.",
+				Next:  shell.Command("klamm group describe", g.Name)})
 		}
 		if g.NotReady.Stays() { // this is why it is stuck or falls behind
 			out = append(out, notReadyFinding(g))

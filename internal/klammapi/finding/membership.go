@@ -41,7 +41,8 @@ func (s State) lostStoreFinding() Finding {
 			start = fmt.Sprintf("Start at least %d of %s", -v.Spare(), v.Missing.Named())
 		}
 		return Finding{Code: "store-without-majority", Severity: Error, Subject: "cluster",
-			What:  fmt.Sprintf("etcd has lost its quorum: %d of %d members can be reached. %s.", len(v.Reached), v.All(), start),
+			What: fmt.Sprintf("etcd has lost its quorum: %d of %s can be reached. %s.", len(v.Reached),
+				klammapi.Plural(v.All(), "member"), start),
 			Means: withoutStore,
 			Ends:  "It ends by itself when a quorum of the members runs and is connected. If they are lost for good, see klamm cluster recover --help.",
 			Next:  start + ", or repair the network to them."}

@@ -43,10 +43,12 @@ func (s *Server) Health() Health {
 		}
 	}
 	if n := s.Leftovers.Kept(); n > 0 {
-		h.Notes = append(h.Notes, Note{Text: fmt.Sprintf("%d logs are kept although the coordination store does not assign them to this broker: see its log and %s", n, lifecycle.RestoreHelp)})
+		h.Notes = append(h.Notes, Note{Text: fmt.Sprintf(
+			"%s kept that the coordination store does not assign to this broker: see its log and %s",
+			klammapi.PluralWith(int(n), "log", "is", "are"), lifecycle.RestoreHelp)})
 	}
 	if broken := s.Logs.Broken(); len(broken) > 0 {
-		text := fmt.Sprintf("%d partitions are offline on this broker because their files failed", len(broken))
+		text := klammapi.PluralWith(len(broken), "partition", "is", "are") + " offline on this broker because files failed"
 		h.Notes = append(h.Notes, Note{Text: fmt.Sprintf("%s, for example %s: see its log", text, broken[0]), WithoutNames: text + ": see its log"})
 	}
 	h.Notes = append(h.Notes, lossNotes(s.Logs.SetAside())...)

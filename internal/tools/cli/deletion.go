@@ -177,7 +177,8 @@ func (in *input) explain(d *klammapi.Deletion) *result {
 	if d.EndedAt != nil {
 		return in.ended(d)
 	}
-	r := &result{data: d, head: []string{fmt.Sprintf("%s: %s for %s, %d of %d replicas are deleted.", d.Topic, d.Phase, in.age(d.QueuedAt), d.Gone(), len(d.Replicas))}}
+	r := &result{data: d, head: []string{fmt.Sprintf("%s: %s for %s, %d of %s deleted.", d.Topic, d.Phase,
+		in.age(d.QueuedAt), d.Gone(), klammapi.PluralWith(len(d.Replicas), "replica", "is", "are"))}}
 	for _, reason := range d.Reasons {
 		r.head = append(r.head, "  waits for  "+reason.String(), "  ends with  "+reason.LiftedBy)
 		if reason.RetryAt != nil {

@@ -206,7 +206,11 @@ func unitOf(v float64, unit string) string {
 	if unit == "B/s" {
 		return klammapi.Bytes(v).String() + "/s"
 	}
-	return strings.TrimSpace(strings.TrimSuffix(klammapi.Decimal(v), ".0") + " " + unit)
+	amount := strings.TrimSuffix(klammapi.Decimal(v), ".0")
+	if amount == "1" && unit == "records" {
+		unit = "record"
+	}
+	return strings.TrimSpace(amount + " " + unit)
 }
 
 // frameOf adds the scale above a chart and the times below it.

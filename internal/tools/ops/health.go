@@ -196,7 +196,8 @@ func storeObstacles(s finding.State, id int32) []Obstacle {
 		}
 	}
 	if v := s.Voters(); v.Spare() == 0 && slices.Contains(v.Reached, id) {
-		out = append(out, Obstacle{Reason: fmt.Sprintf("etcd would lose its quorum: %d of %d members would remain.", len(v.Reached)-1, v.All()), Unavoidable: len(v.Missing) == 0})
+		out = append(out, Obstacle{Reason: fmt.Sprintf("etcd would lose its quorum: %d of %s would remain.",
+			len(v.Reached)-1, klammapi.Plural(v.All(), "member")), Unavoidable: len(v.Missing) == 0})
 	}
 	return out
 }

@@ -113,7 +113,11 @@ func planOf(live kadm.BrokerDetails, topics kadm.TopicDetails, sizes partitionSi
 		}
 	}
 	if most > len(sites) {
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("%d replicas need %d brokers, and %d would be left", most, most, len(sites)),
+		needs := fmt.Sprintf("%d replicas need %[1]d brokers", most)
+		if most == 1 {
+			needs = "1 replica needs 1 broker"
+		}
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("%s, and %d would be left", needs, len(sites)),
 			Cause: errTooFewBrokers}
 	}
 	plan := &Plan{Version: 1, Partitions: []Move{}}

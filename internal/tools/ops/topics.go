@@ -559,7 +559,8 @@ func (c *Client) GrowTopic(ctx context.Context, name string, partitions int, dry
 	}
 	before = len(detail.Partitions)
 	if partitions <= before {
-		return before, &Error{Kind: Usage, Text: fmt.Sprintf("topic %s has %d partitions; the number can only rise", name, before)}
+		return before, &Error{Kind: Usage, Text: fmt.Sprintf("topic %s has %s; the number can only rise", name,
+			klammapi.Plural(before, "partition"))}
 	}
 	update := c.Conn.Admin.UpdatePartitions
 	if dry {

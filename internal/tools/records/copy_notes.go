@@ -39,8 +39,8 @@ func (cp *Copy) count(r *recordfile.Record) {
 // Plan returns the sentences about partitions, timestamps and tombstones, after Count.
 func (cp *Copy) Plan() (out []string) {
 	targets := cp.target.Partitions()
-	byKeys := fmt.Sprintf("Keys choose among the %d partitions of %s by %s, as in %s.", targets, cp.To, cp.Partitioner,
-		cp.Partitioner.clients())
+	byKeys := fmt.Sprintf("Keys choose among the %s of %s by %s, as in %s.", klammapi.Plural(int(targets), "partition"),
+		cp.To, cp.Partitioner, cp.Partitioner.clients())
 	switch {
 	case targets == 1:
 	case cp.Partitioner == SamePartition:

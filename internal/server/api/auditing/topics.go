@@ -90,7 +90,8 @@ func PartitionsCreated(_ *Broker, r *wire.Request) func(wire.Response) []Item {
 	}
 	return func(answer wire.Response) (out []Item) {
 		for _, t := range answer.(*kmsg.CreatePartitionsResponse).Topics {
-			out = append(out, Item{What: fmt.Sprintf("increase topic %s to %d partitions", t.Topic, counts[t.Topic]), Topic: t.Topic, Code: t.ErrorCode})
+			out = append(out, Item{What: fmt.Sprintf("increase topic %s to %s", t.Topic, partitionCount(int(counts[t.Topic]))),
+				Topic: t.Topic, Code: t.ErrorCode})
 		}
 		return out
 	}
@@ -101,7 +102,7 @@ func RecordsDeleted(*Broker, *wire.Request) func(wire.Response) []Item {
 	return func(answer wire.Response) (out []Item) {
 		for _, t := range answer.(*kmsg.DeleteRecordsResponse).Topics {
 			out = append(out, byOutcome(t.Topic, len(t.Partitions), func(i int) int16 { return t.Partitions[i].ErrorCode }, func(n int) string {
-				return fmt.Sprintf("delete records of topic %s in %d partitions", t.Topic, n)
+				return fmt.Sprintf("delete records of topic %s in %s", t.Topic, partitionCount(n))
 			})...)
 		}
 		for i := range out {
