@@ -28,6 +28,7 @@ type Broker struct {
 	Started     time.Time `json:"started,omitzero"`
 	Dirs        string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
 	Silent      bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer
+	Denied      bool      `json:"-"`                                        // the user may not read its status
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes    `json:"throttle,omitempty"`
 	Limits   []Limit  `json:"limits,omitempty"`  // that are near or reached

@@ -33,6 +33,7 @@ type DeletedTopic struct {
 // TrashRules are the brokers' settings about deletions.
 type TrashRules struct {
 	Known     bool          // the controller has reported them
+	Failure   error         // why it has not
 	Retention time.Duration // how long a deleted topic can be restored
 	Percent   float64       // the used share of a disk from which deleted topics are removed; 0 if unknown
 	Locked    bool          // no user can remove a deleted topic early

@@ -174,7 +174,7 @@ func TestAStreamsGroupThatStaysNotReadyIsAFinding(t *testing.T) {
 	r.AwaitPage(t, "/api/v1/findings", "group-not-ready")
 
 	r.output("topic create small -p 1", 0)
-	r.awaitFinding("Topic small has 1 partitions and topic t has 2", "Give joined topics equal numbers")
+	r.awaitFinding("The partition count of topic small is 1 and that of topic t is 2", "Give joined topics equal numbers")
 
 	r.output("topic alter small --partitions 2 --yes", 0)
 	r.awaitFinding("Creation failed: g-store-changelog", "The coordinator keeps trying.")

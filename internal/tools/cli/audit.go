@@ -17,8 +17,8 @@ func auditCommands() []Command {
 				if err == nil && len(changes) == 0 {
 					return said(changes, "The brokers remember no changes."), nil
 				}
-				if err == nil && !in.client.AuditStored(in) {
-					in.note("This list only has the last 1000 changes of each running broker. To keep all for 90 days: klamm config set brokers audit.topic.enable=true")
+				if err == nil {
+					noteAuditLimit(in)
 				}
 				r := &result{data: changes}
 				if in.Terminal && in.output != "wide" {
@@ -28,5 +28,15 @@ func auditCommands() []Command {
 			},
 			Flags: func(f *pflag.FlagSet) { f.IntP("last", "n", 50, "the newest N changes") }},
 		openCommand(),
+	}
+}
+
+func noteAuditLimit(in *input) {
+	switch stored, err := in.client.AuditStored(in); {
+	case err != nil:
+		in.note("This list may only have the last 1000 changes of each running broker: %v.", err)
+	case !stored:
+		in.note("This list only has the last 1000 changes of each running broker. To keep all for 90 days: " +
+			"klamm config set brokers audit.topic.enable=true")
 	}
 }

@@ -24,7 +24,8 @@ type brokerPage struct {
 	Settings []ops.Setting
 	Clients  []klammapi.Connections
 	Loggers  []ops.Logger
-	Problems []string // why some of it is missing
+	// Unknown has the reasons why answers are missing, and "" for those that have arrived.
+	Unknown struct{ Stored, Settings, Clients, Loggers, Waits string }
 }
 
 // Gone reports whether the broker is down.
@@ -86,7 +87,7 @@ func broker(r *request) builder {
 	return func() (any, error) {
 		left := slices.DeleteFunc(slices.Clone(leftovers.value()), func(l klammapi.Leftover) bool { return l.Broker != id })
 		if len(one.known)+len(left) == 0 {
-			return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no broker %d", id), Next: "No partition has a replica on it, and nothing waits for it."}
+			return nil, r.noBroker(id, leftovers.failure())
 		}
 		p := answers.value()
 		runs := p.Runs
@@ -96,8 +97,23 @@ func broker(r *request) builder {
 		}
 		p.Runs, p.LastAddress = cmp.Or(runs, p.Runs), addresses.value()[id]
 		p.Behind, p.Waits = waiting.Behind.Count, waitsFor(id, waiting, r.deletions.value(), left) // only klamm's controllers know the deletions
+		p.Unknown.Waits = reason(cmp.Or(r.deletions.failure(), leftovers.failure()))
 		return p, nil
 	}
+}
+
+// noBroker returns the error for a broker that does not run, and to which nothing refers that the user has seen.
+func (r *request) noBroker(id int32, leftovers error) error {
+	e := &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("broker %d does not run", id)}
+	switch {
+	case r.session.user != "":
+		e.Next = "It may have replicas all the same. " + onlyDescribed
+	case leftovers != nil:
+		e.Next = "No partition has a replica on it. Whether it has files of deleted topics is not known. " + reason(leftovers)
+	default:
+		e.Text, e.Next = fmt.Sprintf("there is no broker %d", id), "No partition has a replica on it, and nothing waits for it."
+	}
+	return e
 }
 
 // waitingFor returns the partitions that wait for a broker. It asks only if the counts show that any wait.
@@ -111,23 +127,20 @@ func (r *request) waitingFor(id int32) (klammapi.Waiting, error) {
 
 // ask fills in the answers of the broker itself.
 func (p *brokerPage) ask(r *request) {
-	var errs [2]error
+	var clients, loggers, stored, settings error
 	together(
 		func() {
 			if p.Runs == "" || p.Runs == "Kafka" { // the status has no release
 				p.Runs = r.client.Runs(r.part, p.ID)
 			}
 		},
-		func() { p.Clients = r.client.Connections(r.part, p.ID) },
-		func() { p.Loggers, _ = r.client.Loggers(r.part, p.ID) }, // the settings have the same error
-		func() { p.Stored, errs[0] = r.client.Storage(r.part, p.ID) },
-		func() { p.Settings, errs[1] = r.client.ChangedBrokerSettings(r.part, p.ID) },
+		func() { p.Clients, clients = ops.ConnectionsOf(r.part, r.client.Conn, p.ID) },
+		func() { p.Loggers, loggers = r.client.Loggers(r.part, p.ID) },
+		func() { p.Stored, stored = r.client.Storage(r.part, p.ID) },
+		func() { p.Settings, settings = r.client.ChangedBrokerSettings(r.part, p.ID) },
 	)
-	for _, err := range errs {
-		if err != nil {
-			p.Problems = append(p.Problems, sentence(err))
-		}
-	}
+	p.Unknown.Clients, p.Unknown.Loggers = reason(clients), reason(loggers)
+	p.Unknown.Stored, p.Unknown.Settings = reason(stored), reason(settings)
 }
 
 // waitsFor returns the things that wait for a broker, those with data that cannot be read first.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 
 	"klamm/internal/klammapi"
@@ -77,9 +78,15 @@ type brokersPage struct {
 	Backup     *klammapi.Bucket          // nil if no broker has reported one
 }
 
-// AllReported reports whether the status of every broker is known.
-func (p brokersPage) AllReported() bool {
-	return !slices.ContainsFunc(p.Brokers, func(b brokerCard) bool { return b.Started.IsZero() })
+// Denied returns why the user gets no status of the brokers, or "".
+func (p brokersPage) Denied() string { return statusDenied(p.Brokers...) }
+
+// Unreported returns why the status of some broker is not known, or "".
+func (p brokersPage) Unreported() string {
+	if !slices.ContainsFunc(p.Brokers, func(b brokerCard) bool { return b.Started.IsZero() }) {
+		return ""
+	}
+	return cmp.Or(p.Denied(), "Not all brokers have reported their status.")
 }
 
 // beginLastAddresses asks for the addresses of the brokers that are down.

@@ -9,7 +9,7 @@ import (
 
 func TestTheBrokersPageShowsTheBackupAndCertificatesOrThatTheyAreUnknown(t *testing.T) {
 	p := brokersPage{Brokers: make([]brokerCard, 1)}
-	wantText(t, rendered(t, "brokers", p, true), "Unknown: not all brokers", "Some may be missing", "not known now")
+	wantText(t, rendered(t, "brokers", p, true), "Not known. Not all brokers", "Some may be missing", "not known now")
 
 	day := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	p.Backup = &klammapi.Bucket{URL: "s3://backups/shop", Point: day, Age: 5000, Error: "access denied"}

@@ -14,6 +14,7 @@ const clientsPath = "/clients"
 type clientsPage struct {
 	Name, Topic string // that select clients; "" for all
 	Lead        string
+	None        string            // the sentence for an empty list
 	Detailed    []klammapi.Client // those with a problem, or with the name
 	Others      []klammapi.Client
 	Notes       []string
@@ -47,13 +48,41 @@ func clients(r *request) (any, error) {
 		detailed = len(all.Clients)
 	}
 	p.Detailed, p.Others = all.Clients[:min(detailed, clientsDetailed)], all.Clients[min(detailed, clientsDetailed):]
-	p.Lead = klammapi.Plural(len(all.Clients), "application") + "."
-	if failing > 0 {
-		p.Lead = fmt.Sprintf("%s, %s with a problem.", klammapi.Plural(len(all.Clients), "application"), klammapi.Count(failing))
-	} else if len(all.Clients) > 0 {
-		p.Lead += " The brokers see no problem."
-	}
+	p.Lead, p.None = clientsSentence(all, failing), noClients(all, p.Topic)
 	return p, nil
+}
+
+func clientsSentence(all klammapi.Clients, failing int) string {
+	text := klammapi.Plural(len(all.Clients), "application")
+	if all.OnlyOwn {
+		text += " of your own user"
+	}
+	switch {
+	case all.Known == 0:
+		return "No broker has reported its clients."
+	case failing > 0:
+		return fmt.Sprintf("%s, %s with a problem.", text, klammapi.Count(failing))
+	case len(all.Clients) > 0:
+		return text + ". The brokers see no problem."
+	}
+	return text + "."
+}
+
+// noClients returns what an empty list means.
+func noClients(all klammapi.Clients, topic string) string {
+	who, what := "No application", " has reached a broker."
+	if all.OnlyOwn {
+		who += " of your own user"
+	}
+	switch {
+	case all.Known == 0:
+		return "Not known."
+	case topic != "":
+		what = " is known to use this topic."
+	case len(all.Silent)+len(all.Unaware) > 0:
+		what = " has reached a broker that reports its clients."
+	}
+	return who + what + " The console and klamm's commands are left out."
 }
 
 // clientAddress returns the page of a client, which also shows the others of its name.

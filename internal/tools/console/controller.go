@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -26,8 +27,11 @@ type controllerView struct {
 	Leaders       []leaderRow
 	MostLeads     int
 	Terms         []term
-	Succession    string                 // what happens if the controller stops; "" if that is not known
-	LastLoss      *klammapi.MemberChange // the last broker that left; nil for none
+	Succession    string  // what happens if the controller stops; "" if that is not known
+	Candidates    []int32 // the brokers in the chart of the terms
+
+	lastLoss   *klammapi.MemberChange // the last broker that left; nil for none
+	unreported klammapi.Brokers       // live brokers that have not reported their history
 }
 
 type leaderRow struct {
@@ -54,6 +58,8 @@ func controllerPage(r *request) builder {
 		p.Succession = succession(finding.State{Standings: standings.value()}, len(cluster.Brokers))
 		p.measure()
 		p.addLeaders()
+		p.addCandidates(cluster.Brokers)
+		p.unreported = t.value().Without
 		return p, nil
 	}
 }
@@ -76,10 +82,65 @@ func succession(s finding.State, brokers int) string {
 func (p *controllerView) addMembers(members []klammapi.MemberChange, now time.Time) {
 	p.Terms = termsOf(members, now)
 	for i, m := range members {
-		if m.Kind == klammapi.Left && m.Leaders > 0 {
-			p.LastLoss = &members[i]
+		if m.Kind == klammapi.Left {
+			p.lastLoss = &members[i]
 		}
 	}
+}
+
+// addCandidates lists the brokers that run, have replicas, or have been the controller.
+func (p *controllerView) addCandidates(live []int32) {
+	p.Candidates = slices.AppendSeq(slices.Clone(live), maps.Keys(p.Partitions.Brokers))
+	for _, t := range p.Terms {
+		p.Candidates = append(p.Candidates, t.Broker)
+	}
+	slices.Sort(p.Candidates)
+	p.Candidates = slices.Compact(p.Candidates)
+}
+
+// Lead returns the term of the controller and the state of its queue.
+func (p controllerView) Lead(now time.Time) string {
+	if p.Problem != "" {
+		return "It has not reported its state."
+	}
+	text := fmt.Sprintf("Epoch %d.", p.Epoch)
+	if n := len(p.Terms); n > 0 && p.Terms[n-1].Epoch == p.Epoch {
+		text = fmt.Sprintf("Since %s, epoch %d.", when(now, p.Terms[n-1].From), p.Epoch)
+	}
+	if p.Queue > 0 {
+		return text + " " + klammapi.Plural(p.Queue, "event") + " waiting."
+	}
+	return text + " Its event queue is empty."
+}
+
+// LastLoss returns what happened when the last broker left. Only the controller of that time remembers it.
+func (p controllerView) LastLoss(now time.Time) string {
+	switch m := p.lastLoss; {
+	case slices.Contains(p.unreported, p.Controller):
+		return "It is not known whether a broker has left: the controller has not reported its history."
+	case m == nil:
+		return "No broker has left since the controller was elected."
+	case m.Leaders == 0:
+		return fmt.Sprintf("Broker %d left at %s.", m.Broker, when(now, m.At))
+	default:
+		return fmt.Sprintf("When broker %d left at %s, %s got another leader in %s.", m.Broker, when(now, m.At),
+			klammapi.Plural(m.Leaders, "partition"), short(m.Took))
+	}
+}
+
+// Changes returns how often the controller has changed.
+func (p controllerView) Changes() string {
+	text := "No change since the brokers started."
+	switch n := len(p.Terms); {
+	case n == 0:
+		text = "Not known."
+	case n > 1:
+		text = klammapi.Plural(n-1, "change") + " since the brokers started."
+	}
+	if len(p.unreported) > 0 {
+		text += " The history of " + p.unreported.Named() + " is missing."
+	}
+	return text
 }
 
 // measure fills in the figures about events.

@@ -14,13 +14,14 @@ import (
 )
 
 type groupsPage struct {
-	Groups []groupRow
-	Filter string
-	Sort   string // "name", or "" for the furthest behind first
-	More   int
-	Lead   string
-	Open   string // the name of the group that the page shows in place of the list, or ""
-	Group  *groupDetail
+	Groups  []groupRow
+	Filter  string
+	Sort    string // "name", or "" for the furthest behind first
+	More    int
+	Lead    string
+	Missing string // why some groups are not listed, or ""
+	Open    string // the name of the group that the page shows in place of the list, or ""
+	Group   *groupDetail
 }
 
 type groupRow struct {
@@ -30,11 +31,13 @@ type groupRow struct {
 
 type groupDetail struct {
 	*ops.GroupReport
-	Now    time.Time
-	Since  time.Time      // of the first value of the charts
-	Most   klammapi.Count // the largest number of records behind in one partition
-	Spread string         // how the unread records are spread over the partitions
-	Moves  []offsetMove   // the latest first
+	Now          time.Time
+	Since        time.Time      // of the first value of the charts
+	Most         klammapi.Count // the largest number of records behind in one partition
+	Spread       string         // how the unread records are spread over the partitions
+	Moves        []offsetMove   // the latest first
+	IsRestricted bool           // ACLs may hide topics from the user
+	MovesUnknown string         // why the audit log could not be read, or ""
 }
 
 // RecordAddress returns the page that begins with the record that waits.
@@ -85,7 +88,8 @@ func group(r *request) builder {
 		if open, err := report.get(); err == nil {
 			p.Group = &groupDetail{GroupReport: open, Now: now,
 				Since: now.Add(-time.Duration(len(open.Trend.Read)) * klammapi.TrendEvery),
-				Most:  open.Furthest().Behind, Spread: spread(open), Moves: offsetMoves(changes.value(), name, now)}
+				Most:  open.Furthest().Behind, Spread: spread(open), Moves: offsetMoves(changes.value(), name, now),
+				MovesUnknown: reason(changes.failure()), IsRestricted: r.session.user != ""}
 		}
 		return p, report.failure()
 	}
@@ -107,7 +111,10 @@ func (p groupsPage) withList(r *request) (groupsPage, error) {
 	} else {
 		slices.SortStableFunc(p.Groups, func(a, b groupRow) int { return cmp.Compare(b.Age, a.Age) })
 	}
-	p.Lead = groupsSentence(all)
+	p.Lead, p.Missing = groupsSentence(all), r.withoutCoordinator("groups", "__consumer_offsets")
+	if len(all) == 0 && (p.Missing != "" || r.session.user != "") {
+		p.Lead = "You see no group."
+	}
 	if len(p.Groups) > rowsShown {
 		p.More, p.Groups = len(p.Groups)-rowsShown, p.Groups[:rowsShown]
 	}

@@ -30,7 +30,7 @@ func TestFindingsAboutManyGroupsDoNotFillTheOverview(t *testing.T) {
 	}
 	state.Groups = append(state.Groups, klammapi.Group{Name: "billing", Members: 1, Behind: 5, Falling: &klammapi.Falling{}})
 	p := overviewPage{Partitions: state.Partitions}
-	p.judge(&request{Server: &Server{o: Options{Now: time.Now}}}, state)
+	p.judge(&request{Server: &Server{o: Options{Now: time.Now}}, session: new(session)}, state)
 	wantText(t, rendered(t, "overview", p, true), "501 problems need attention", "Group idle-9 ", "lag of group billing", "And 490 more like these.")
 }
 

@@ -21,6 +21,8 @@ type overviewPage struct {
 	Brokers        []brokerCard
 	Busiest        []topicRow
 	Happened       []happening
+	ChangesUnknown string   // why Happened lacks the audit log, or ""
+	Unchecked      []string // sentences about where a problem could not be seen
 }
 
 type topicRow struct {
@@ -73,12 +75,30 @@ func overview(r *request) builder {
 		}
 		p.Traffic.Behind = endingIn(p.Traffic.Behind, counts.NotInSync)
 		p.Happened = happenings(auditlog.FoldThrottles(changes.value()), p.Traffic.members, changesShown)
+		p.ChangesUnknown = reason(changes.failure())
+		p.noteUnchecked("disks, certificates or the backup", statusDenied(p.Brokers...))
+		p.noteUnchecked("deletions", reason(cmp.Or(r.deletions.failure(), trash.failure())))
+		p.noteUnchecked("consumer groups", reason(groups.failure()))
+		p.noteUnchecked("the replication of topics", reason(atRisk.failure()))
+		p.noteUnchecked("clients", reason(failing.failure()))
 		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
 			LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value(),
 			AtRisk: atRisk.value(), Clients: failing.value().Clients})
 		nameOffline(p.Findings, offline.value())
 		return p, nil
 	}
+}
+
+// noteUnchecked adds a sentence if there is a reason why the problems of a subject are not known.
+func (p *overviewPage) noteUnchecked(subject, why string) {
+	if why != "" {
+		p.Unchecked = append(p.Unchecked, "Problems with "+subject+" are not known. "+why)
+	}
+}
+
+// HasTraffic is false if the sums of the traffic are 0 only because no broker has reported its own.
+func (p overviewPage) HasTraffic() bool {
+	return len(p.Traffic.Brokers) > 0 || len(p.Traffic.Without) == 0
 }
 
 // BusiestRows returns the number of rows that the table of the busiest topics will have, with its head.
@@ -91,11 +111,19 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 	p.Findings = withEffects(linked(firstOfEachKind(all)), shownEffects)
 	p.MoreFindings = len(all) - len(p.Findings) + len(effects) - len(shownEffects)
 	addTimes(p.Findings, p.Traffic.members, state, r.o.Now())
-	p.Headline, p.Lead = headline(all), "Every partition has a leader, and all replicas are in sync."
+	partition := "partition"
+	if r.session.user != "" {
+		partition += " that you may see"
+	}
+	p.Headline, p.Lead = headline(all), "Every "+partition+" has a leader, and all replicas are in sync."
 	if p.FailingClients = len(state.Clients); len(all) == 0 && p.FailingClients > 0 {
 		p.Headline = "The brokers are well"
 	}
-	if p.Partitions.All == 0 && r.session.user != "" {
+	seesNone := p.Partitions.All == 0 && r.session.user != ""
+	if len(all) == 0 && (len(p.Unchecked) > 0 || seesNone) {
+		p.Headline = "No problem is known"
+	}
+	if seesNone {
 		p.Lead = "You see no partitions."
 	} else if p.Partitions.All == 0 {
 		p.Lead = "The brokers are ready for the first topic."
@@ -107,7 +135,7 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 	} else if slices.ContainsFunc(state.Brokers, func(b klammapi.Broker) bool { return b.Silent }) {
 		p.Lead = "The partitions of a broker that does not answer may be offline."
 	} else if len(p.Findings) > 0 {
-		p.Lead = "No partition is offline."
+		p.Lead = "No " + partition + " is offline."
 	}
 	if b := state.Bucket(); b != nil && !b.Point.IsZero() {
 		p.Lead += " The newest restore point of the backup is " + b.Age.String() + " old."

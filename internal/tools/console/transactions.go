@@ -7,8 +7,9 @@ import (
 )
 
 type transactionsPage struct {
-	All  []ops.Transaction // the open ones first
-	Open int
+	All     []ops.Transaction // the open ones first
+	Open    int
+	Missing string // why some are not listed, or ""
 }
 
 func transactions(r *request) (any, error) {
@@ -21,5 +22,6 @@ func transactions(r *request) (any, error) {
 			others = append(others, t)
 		}
 	}
-	return transactionsPage{slices.Concat(open, others), len(open)}, err
+	return transactionsPage{slices.Concat(open, others), len(open),
+		r.withoutCoordinator("transactions", "__transaction_state")}, err
 }

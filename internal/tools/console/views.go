@@ -62,6 +62,8 @@ type deletionsPage struct {
 	OwnRules  map[string]int          // the number of ACLs that name only one topic, by topic; nil if unknown
 	Matching  klammapi.TopicSelection // topics that are protected by a pattern
 	Protected klammapi.TopicSelection // also those that their own setting protects
+	// Unknown has the reasons why parts are missing, and "" for those that have arrived.
+	Unknown struct{ Leftovers, Rules, Protected, Refused, Room string }
 }
 
 func (p *deletionsPage) noteFailure(of ops.WaySource, err error) {
@@ -128,15 +130,15 @@ func deletions(r *request) builder {
 		known, _ := rules.wait()
 		return r.matching(known.Protected...)
 	})
-	all := optional(r, "rules", func() klammapi.TopicSelection {
-		return r.someTopics(klammapi.TopicQuery{Protected: true})
+	all := begin(r, "rules", func() (klammapi.TopicSelection, error) {
+		return r.firstTopics(klammapi.TopicQuery{Protected: true})
 	})
-	refused := optional(r, "refused", func() []klammapi.Change { return refusedDeletions(r) })
+	refused := begin(r, "refused", func() ([]klammapi.Change, error) { return refusedDeletions(r) })
 	groups := begin(r, "returns", func() (map[string]int, error) { return r.client.GroupsOfDeleted(r.part) })
 	own := optional(r, "returns", func() map[string]int { return ownRules(r) })
 	undo := begin(r, "undo", func() (klammapi.UndoList, error) { return r.client.UndoEntries(r.part, klammapi.UndoRequest{}) })
 	backup := begin(r, "backup", func() (klammapi.BucketDeleted, error) { return r.client.DeletedInBucket(r.part) })
-	brokers, _ := r.beginBrokers() // the page is useful without them
+	brokers, brokersErr := r.beginBrokers() // the page is useful without them
 	return func() (any, error) {
 		p := deletionsPage{Leftovers: leftovers.value(), Rules: rules.value(), Matching: protected.value(), Protected: all.value(),
 			Refused: refused.value(), OwnRules: own.value(), Groups: groups.value(), Undo: undo.value(), Backup: backup.value()}
@@ -146,6 +148,9 @@ func deletions(r *request) builder {
 			p.Problem = sentence(err)
 		}
 		p.add(r.deletions.value(), trash.value(), brokers, r.o.Now())
+		p.Unknown.Leftovers, p.Unknown.Refused = reason(leftovers.failure()), reason(refused.failure())
+		p.Unknown.Rules, p.Unknown.Protected = reason(p.Rules.Failure), reason(all.failure())
+		p.Unknown.Room = cmp.Or(reason(brokersErr), statusDenied(p.Room...))
 		return p, nil
 	}
 }
@@ -194,12 +199,18 @@ func (r *request) matching(patterns ...string) klammapi.TopicSelection {
 
 // someTopics returns the first topics of a query, or none if they are not known.
 func (r *request) someTopics(q klammapi.TopicQuery) klammapi.TopicSelection {
+	selected, _ := r.firstTopics(q)
+	return selected
+}
+
+// firstTopics returns the first topics of a query, also internal ones.
+func (r *request) firstTopics(q klammapi.TopicQuery) (klammapi.TopicSelection, error) {
 	q.Internal, q.Limit = true, namesShown
 	selected, err := ownbroker.Of(r.client).SelectTopics(r.part, q)
 	if err != nil {
-		return klammapi.TopicSelection{}
+		return klammapi.TopicSelection{}, err
 	}
-	return *selected
+	return *selected, nil
 }
 
 // ownRules counts the access rules that name a single topic.
@@ -214,10 +225,10 @@ func ownRules(r *request) map[string]int {
 	return out
 }
 
-func refusedDeletions(r *request) []klammapi.Change {
-	all, _ := r.changes(r.part, klammapi.ChangeQuery{Last: rowsShown, Refused: true})
+func refusedDeletions(r *request) ([]klammapi.Change, error) {
+	all, err := r.changes(r.part, klammapi.ChangeQuery{Last: rowsShown, Refused: true})
 	all = slices.DeleteFunc(all, func(c klammapi.Change) bool { return !strings.HasPrefix(c.What, "delete topic") })
-	return all[:min(len(all), refusedShown)]
+	return all[:min(len(all), refusedShown)], err
 }
 
 func (p *deletionsPage) sentence(waiting int, now time.Time) string {
@@ -344,18 +355,19 @@ func runningMoves(r *request) (p movesPage, err error) {
 const firstChanges, mostChanges = 30, 1000
 
 type auditPage struct {
-	More    string // the address of a longer list, or ""
-	Changes []klammapi.Change
-	Filter  string
-	Refused bool // only refused changes
-	Stored  bool // the brokers write them to a topic
+	More          string // the address of a longer list, or ""
+	Changes       []klammapi.Change
+	Filter        string
+	Refused       bool   // only refused changes
+	Stored        bool   // the brokers write them to a topic
+	StoredUnknown string // why that is not known, or ""
 }
 
 func audit(r *request) builder {
 	filter, refused := r.query("filter"), r.query("refused")
 	shown, _ := strconv.Atoi(r.query("last")) // the default for any other text
 	shown = min(max(shown, firstChanges), mostChanges)
-	stored := optional(r, "stored", func() bool { return r.client.AuditStored(r) })
+	stored := begin(r, "stored", func() (bool, error) { return r.client.AuditStored(r) })
 	changes := begin(r, "changes", func() ([]klammapi.Change, error) {
 		q := klammapi.ChangeQuery{Last: shown + 1, Refused: refused != "", Text: filter}
 		all, err := r.changes(r, q)
@@ -370,7 +382,8 @@ func audit(r *request) builder {
 	})
 	return func() (any, error) {
 		all := changes.value()
-		p := auditPage{Filter: filter, Refused: refused != "", Stored: stored.value(), Changes: all[:min(len(all), shown)]}
+		p := auditPage{Filter: filter, Refused: refused != "", Stored: stored.value(),
+			StoredUnknown: reason(stored.failure()), Changes: all[:min(len(all), shown)]}
 		if len(all) > shown && shown < mostChanges {
 			p.More = "/audit?" + queryOf(map[string]string{"filter": filter, "refused": refused, "last": strconv.Itoa(4 * shown)})
 		}

@@ -147,10 +147,13 @@ func (c *Client) ChangedBrokerSettings(ctx context.Context, broker int32) ([]Set
 	return c.settings(kadm.ResourceConfigs{changed}, nil, "", "")
 }
 
-// describeBroker asks a broker for its settings or its loggers, without synonyms. noun names them in errors.
-func (c *Client) describeBroker(ctx context.Context, broker int32, kind kmsg.ConfigResourceType, noun string) (configs []kmsg.DescribeConfigsResponseResourceConfig, err error) {
+// describeBroker asks a broker for its settings or its loggers, without synonyms. noun names them in errors. Without
+// keys it returns all.
+func (c *Client) describeBroker(ctx context.Context, broker int32, kind kmsg.ConfigResourceType, noun string,
+	keys ...string) (configs []kmsg.DescribeConfigsResponseResourceConfig, err error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: strconv.Itoa(int(broker))}}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: strconv.Itoa(int(broker)),
+		ConfigNames: keys}}
 	resp, err := c.Conn.readFrom(ctx, broker, req)
 	if err != nil {
 		return nil, c.brokerFailed(ctx, broker, fmt.Sprintf("ask broker %d for its %s", broker, noun), err)

@@ -22,3 +22,9 @@ func (c *Client) Connections(ctx context.Context, brokers ...int32) (out []klamm
 	klammapi.SortConnections(out)
 	return out
 }
+
+// ConnectionsOf returns the clients of one broker, or why they are not known.
+func ConnectionsOf(ctx context.Context, c *Conn, broker int32) (all []klammapi.Connections, err error) {
+	err = c.AskBroker(ctx, broker, "/connections", &all)
+	return all, err
+}

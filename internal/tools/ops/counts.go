@@ -127,7 +127,7 @@ func (c *Client) WithStatus(ctx context.Context, b klammapi.Broker) klammapi.Bro
 		ctx, cancel := c.Conn.Soon(ctx)
 		defer cancel()
 		s, err := c.status(ctx, b.ID)
-		b.Silent = IsTimeout(err) || IsDisconnected(err)
+		b.Silent, b.Denied = IsTimeout(err) || IsDisconnected(err), Denied.Is(err)
 		b.SetStatus(s)
 	}
 	return b

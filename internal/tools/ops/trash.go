@@ -36,15 +36,23 @@ func (c *Client) GroupsOfDeleted(ctx context.Context) (map[string]int, error) {
 	return out, c.Conn.Ask(ctx, "/trash/groups", &out)
 }
 
-// controllerSettings returns some settings of the controller's broker by key, or none if it does not report them.
-func (c *Client) controllerSettings(ctx context.Context, keys ...string) map[string]string {
+// controllerSettings returns some settings of the controller's broker by key.
+func (c *Client) controllerSettings(ctx context.Context, keys ...string) (map[string]string, error) {
 	now, err := c.Conn.Cluster(ctx)
-	if err != nil || now.Controller < 0 {
-		return nil
+	if err != nil {
+		return nil, err
 	}
-	id := strconv.Itoa(int(now.Controller))
-	all, _ := settingsOf(ctx, c.Conn.Kafka.Broker(int(now.Controller)), kmsg.ConfigResourceTypeBroker, []string{id}, keys)
-	return all[id]
+	if now.Controller < 0 {
+		return nil, &Error{Kind: Failed, Text: "no controller is known"}
+	}
+	configs, err := c.describeBroker(ctx, now.Controller, kmsg.ConfigResourceTypeBroker, "settings", keys...)
+	values := map[string]string{}
+	for _, s := range configs {
+		if s.Value != nil {
+			values[s.Name] = *s.Value
+		}
+	}
+	return values, err
 }
 
 // Milliseconds returns the duration of a setting, or 0 if the value is not a number.
@@ -61,9 +69,10 @@ func (c *Client) TrashRetention(ctx context.Context) time.Duration {
 // TrashRules returns the settings about deletions, as the controller has them.
 func (c *Client) TrashRules(ctx context.Context) klammapi.TrashRules {
 	const percentKey, lockedKey = "log.trash.disk.percent", "log.trash.locked"
-	s := c.controllerSettings(ctx, trashRetentionKey, percentKey, lockedKey, PatternsKey)
+	s, err := c.controllerSettings(ctx, trashRetentionKey, percentKey, lockedKey, PatternsKey)
 	percent, _ := strconv.ParseFloat(s[percentKey], 64) // a broker only sends numbers
-	r := klammapi.TrashRules{Known: len(s) > 0, Retention: Milliseconds(s[trashRetentionKey]), Percent: percent, Locked: s[lockedKey] == "true"}
+	r := klammapi.TrashRules{Known: len(s) > 0, Failure: err, Retention: Milliseconds(s[trashRetentionKey]),
+		Percent: percent, Locked: s[lockedKey] == "true"}
 	if patterns := s[PatternsKey]; patterns != "" {
 		r.Protected = strings.Split(patterns, ",")
 	}
@@ -131,7 +140,8 @@ func (c *Client) PurgeDeleted(ctx context.Context, topics []klammapi.Topic) erro
 }
 
 // AuditStored reports whether the brokers write changes to the audit topic.
-func (c *Client) AuditStored(ctx context.Context) bool {
+func (c *Client) AuditStored(ctx context.Context) (bool, error) {
 	const key = "audit.topic.enable"
-	return c.controllerSettings(ctx, key)[key] == "true"
+	s, err := c.controllerSettings(ctx, key)
+	return s[key] == "true", err
 }

@@ -182,8 +182,8 @@ func (p *planner) equalize(external, internal []string) bool {
 	for _, name := range fixed {
 		common = p.partitions[fixed[0]]
 		if p.partitions[name] != common {
-			p.setStatus(IncorrectlyPartitionedTopics, "Topic %s has %d partitions and topic %s has %d, but subtopologies "+
-				"that join topics need equal numbers.", fixed[0], common, name, p.partitions[name])
+			p.setStatus(IncorrectlyPartitionedTopics, "The partition count of topic %s is %d and that of topic %s is %d, but "+
+				"subtopologies that join topics need equal numbers.", fixed[0], common, name, p.partitions[name])
 			return false
 		}
 	}
