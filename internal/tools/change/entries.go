@@ -43,7 +43,7 @@ func (p *Plan) describeEntry(u *klammapi.UndoResult, also string) {
 }
 
 // sameReach returns the premise that an undo or a purge takes no further changes with it. A change can also join the
-// entry itself, which then lasts longer.
+// entry itself, which then lasts longer or hides more.
 func sameReach(u *klammapi.UndoResult, again func(context.Context, *ops.Client) (*klammapi.UndoResult, error)) Premise {
 	return func(ctx context.Context, c *ops.Client) error {
 		now, err := again(ctx, c)
@@ -55,7 +55,8 @@ func sameReach(u *klammapi.UndoResult, again func(context.Context, *ops.Client) 
 				return outdated("a further change that would go with it, %q, was made", e.What)
 			}
 		}
-		if now.What != u.What || now.State == u.State && now.Until.After(u.Until) {
+		hidesMore := u.Kind == "records" && now.Count > u.Count // under a setting, the count grows by itself
+		if hidesMore || now.What != u.What || now.State == u.State && now.Until.After(u.Until) {
 			return outdated("a further change has joined %q", u.What)
 		}
 		return nil

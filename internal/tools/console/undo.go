@@ -40,13 +40,13 @@ func undoForm(r *request, f *form) planner {
 // has said what the change was, and the premises refuse it if anything else has happened since.
 func undoNow(r *request, sent url.Values) string {
 	key := fmt.Sprintf("%.16X", sha256.Sum256([]byte(sent.Get("of")))) // the same for each click
-	if _, earlier := r.session.intents.state(key); earlier != nil {
-		return earlier.await()
-	}
 	f := &form{typed: sent}
 	var o *offer
 	var err error
 	busy := r.pages.run(r, r.visitor, func() { o, err = r.plan(f, undoForm(r, f)) })
+	if _, earlier := r.session.intents.state(key); earlier != nil { // only now, because its effect may have spoilt the plan
+		return earlier.await()
+	}
 	if busy == nil && len(f.Links) > 0 && !errors.Is(err, change.ErrOutdated) { // that form has further choices
 		return f.Links[0].Address
 	}
