@@ -48,6 +48,15 @@ func readAvroJSON(text string, strictness Strictness) (tree any, err error) {
 	return tree, nil
 }
 
+// WithoutAvroComments returns the text of an Avro schema as plain JSON. An invalid text may stay as it is.
+func WithoutAvroComments(text string) string {
+	data, err := blankAvroComments(text, maxStoredAvroDepth)
+	if err != nil {
+		return text
+	}
+	return string(data)
+}
+
 // blankAvroComments replaces comments with spaces, so that positions stay. It refuses a nesting above limit.
 func blankAvroComments(text string, limit int) ([]byte, error) {
 	data, depth := []byte(text), 0

@@ -25,7 +25,7 @@ func checkProtobufLimits(text string, left *int) error {
 		return checkDescriptorLimits(text, left)
 	}
 	depth, statement := 0, 0
-	for start, token := range protobufTokens(text) {
+	for start, token := range ProtobufTokens(text) {
 		switch token {
 		case "{", "[", "<":
 			depth++

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// protobufTokens yields the offset and the text of each comment, string, name, number and sign. A name includes its
+// ProtobufTokens yields the offset and the text of each comment, string, name, number and sign. A name includes its
 // dots and hyphens. The text need not be valid.
-func protobufTokens(text string) iter.Seq2[int, string] {
+func ProtobufTokens(text string) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for at := 0; at < len(text); {
 			if text[at] <= ' ' {
@@ -77,7 +77,7 @@ func isNameToken(token string) bool { return isNameByte(token[0]) && !isNumberTo
 func replaceTokens(text string, replace func(previous, token string) string) string {
 	var b strings.Builder
 	previous, copied := "", 0
-	for at, token := range protobufTokens(text) {
+	for at, token := range ProtobufTokens(text) {
 		if next := replace(previous, token); next != token {
 			b.WriteString(text[copied:at])
 			b.WriteString(next)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"path"
 	"strings"
 	"testing"
 
@@ -40,14 +41,38 @@ func TestTheConsoleShowsVersionsAndTheirDifference(t *testing.T) {
 	b.Shows(b.Get("/topics"), `href="/schemas"`)
 	list := b.Shows(b.Get("/schemas"), "3 subjects", "BACKWARD", "Protobuf")
 	latest := b.Shows(b.Follow(b.Get("/topics/orders"), "orders-value"), "3, the latest", "Changes from version 2 to 3",
-		`<ins>+       &#34;doc&#34;: &#34;&lt;script&gt;&#34;</ins>`, `href="/topics/orders"`, "the default of the registry")
-	b.Shows(b.Get("/schemas/orders-value?version=1&from=2"), `<del>-       &#34;name&#34;: &#34;note&#34;,</del>`)
+		"<code>total</code>", `<ins>+   &#34;doc&#34;: &#34;&lt;script&gt;&#34;</ins>`, `href="/topics/orders"`, "the default of the registry")
+	b.Shows(b.Get("/schemas/orders-value?version=1&from=2"), `<code>note</code> <span class="tag">removed</span>`,
+		`<del>-     &#34;name&#34;: &#34;note&#34;,</del>`)
 	lacks(t, b.Get("/schemas/orders-value?version=1"), "Changes from")
 	b.Shows(b.Get("/schemas/orders-value?version=4"), "has no version 4")
 	b.Shows(b.Get("/schemas/orders-value?from=x"), "is not a version")
 	money := b.Shows(b.Follow(b.Follow(list, "payments-value"), ".*, version 1"), "message Money {")
 	found := b.Shows(b.Get("/find?q=img"), "subject")
 	lacks(t, list+latest+money+found, "<img", "<script>")
+}
+
+func TestTheSchemaPagesSayWhatTheyDoNotKnow(t *testing.T) {
+	t.Parallel()
+	other := srfake.New()
+	t.Cleanup(other.Close)
+	other.SeedSchema("orders-value", 1, 1, sr.Schema{Schema: orderV1})
+	other.SeedSchema("orders-value", 2, 2, sr.Schema{Schema: orderV2})
+	other.SeedSchema("orders-value", 3, 3, sr.Schema{Schema: moneyProto, Type: sr.TypeProtobuf})
+	other.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
+		refuses := strings.HasPrefix(r.URL.Path, "/config") || path.Base(r.URL.Path) == "1" || path.Base(r.URL.Path) == "latest"
+		if refuses {
+			http.Error(w, `{"error_code":40301,"message":"not for you"}`, http.StatusForbidden)
+		}
+		return refuses
+	})
+	b := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.schema.registry.url": other.URL()})).Browser(t)
+	b.Shows(b.Get("/schemas"), "level is not known", ">not known</td>")
+	b.Shows(b.Get("/schemas/orders-value"), "<dd>not known</dd>", "The type has changed from Avro to Protobuf")
+	page := b.Shows(b.Get("/schemas/orders-value?version=2"), "&#34;note&#34;")
+	if n := strings.Count(page, "Not known."); n != 2 || strings.Contains(page, "do not differ") {
+		t.Errorf("%d of the level and the difference are not known: %s", n, testbroker.MainPart(page))
+	}
 }
 
 func TestTheConsoleEncodesANewRecord(t *testing.T) {

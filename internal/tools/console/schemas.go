@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rogpeppe/go-internal/diff"
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemadiff"
 )
 
 const (
@@ -94,20 +94,15 @@ func withoutRegistry(err error) error {
 
 type schemaPage struct {
 	ops.SchemaVersion
-	Versions []int // the newest first
-	Level    ops.Level
-	Topic    string // whose keys or values it describes; "" for none
-	Text     string
-	IsCut    bool
-	Other    int // the version that it is compared with; 0 for none
-	Changes  []changedLine
-	Command  string
-}
-
-// changedLine is a line of the difference between two versions.
-type changedLine struct {
-	Mark string // +, -, a space for an unchanged line, or @ for omitted ones
-	Text string
+	Versions   []int     // the newest first
+	Level      ops.Level // empty if it is not known
+	WhyNoLevel string
+	Topic      string // whose keys or values it describes; "" for none
+	Text       string
+	IsCut      bool
+	Other      int // the version that it is compared with; 0 for none
+	Changes    schemadiff.Difference
+	Command    string
 }
 
 // Buttons returns the versions that get a button.
@@ -144,19 +139,20 @@ func schemaVersions(r *request) (any, error) {
 	if isOfTopic && unseen == nil {
 		p.Topic = topic
 	}
-	if level, err := registry.Level(r.part, subject); err == nil { // the page is useful without it
+	if level, err := registry.Level(r.part, subject); err == nil {
 		p.Level = level
+	} else { // the page is useful without it
+		p.WhyNoLevel = capital(withoutNext(err)) + "."
 	}
 	p.Text, p.IsCut = schemaText(p.SchemaVersion)
 	if other == 0 {
 		return p, nil
 	}
-	before, err := registry.Version(r, subject, other)
-	if err != nil {
-		return nil, err
+	if before, err := registry.Version(r, subject, other); err == nil {
+		p.Changes = schemaDifference(before, p.SchemaVersion)
+	} else {
+		p.Changes.Unknown = capital(withoutNext(err)) + "."
 	}
-	text, isCut := schemaText(before)
-	p.Changes, p.IsCut = changedLines(withReferences(text, before), withReferences(p.Text, p.SchemaVersion)), p.IsCut || isCut
 	return p, nil
 }
 
@@ -202,21 +198,19 @@ func schemaText(v ops.SchemaVersion) (text string, isCut bool) {
 	return out.String(), false
 }
 
-// withReferences returns the lines that are compared. Two versions can differ in nothing but their references.
-func withReferences(text string, v ops.SchemaVersion) string {
-	var out strings.Builder
-	for _, ref := range v.References {
-		fmt.Fprintf(&out, "reference %s\n", shell.Clean(ref.String()))
+// schemaDifference returns the argument of the template "difference".
+func schemaDifference(before, after ops.SchemaVersion) schemadiff.Difference {
+	if before.Type != after.Type { // the level NONE allows it
+		return schemadiff.Difference{Unknown: fmt.Sprintf("The type has changed from %s to %s, so the fields cannot be compared.",
+			schemaType(before.Type), schemaType(after.Type))}
 	}
-	return out.String() + strings.TrimSuffix(text, "\n") + "\n"
-}
-
-// changedLines returns the lines that differ, with a few around them.
-func changedLines(before, after string) (changes []changedLine) {
-	const headerLines = 4 // with the position of the first change
-	lines := slices.Collect(strings.Lines(string(diff.Diff("a", []byte(before), "b", []byte(after)))))
-	for _, line := range lines[min(len(lines), headerLines):] {
-		changes = append(changes, changedLine{line[:1], strings.TrimSuffix(line[1:], "\n")})
+	references := func(v ops.SchemaVersion) (all []string) {
+		for _, ref := range v.References {
+			all = append(all, shell.Clean(ref.String()))
+		}
+		return all
 	}
-	return changes
+	d := schemadiff.Compare(after.Type, before.Schema, after.Schema)
+	d.AddReferences(references(before), references(after))
+	return d
 }
