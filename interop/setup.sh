@@ -143,6 +143,18 @@ if [ ! -f "$prometheus/ok-1" ]; then
 fi
 echo "export INTEROP_PROMETHEUS=$prometheus/usr/bin"
 
+keycloak=$cache/interop-keycloak-26.7.3
+if [ ! -f "$keycloak/ok-1" ]; then
+  files=$(fetch "keycloak-${keycloak##*-}" "<dependency><groupId>org.keycloak</groupId><artifactId>keycloak-quarkus-dist</artifactId>
+    <version>${keycloak##*-}</version><type>tar.gz</type>
+    <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>")
+  mkdir -p "$keycloak"
+  tar -xf "$files"/*.tar.gz -C "$keycloak" --strip-components 1
+  "$keycloak/bin/kc.sh" build --db dev-file >&2 # or each start would do it
+  touch "$keycloak/ok-1"
+fi
+echo "export INTEROP_KEYCLOAK=$keycloak"
+
 classes() { # VERSION: keeps the classes that a broker and its ZooKeeper load, so that their JVMs start in half the time (testcluster.JavaOptions)
   local dir=$cache/kafka-$1 jvm
   jvm=$(java --version) # a JVM ignores the archive of another one

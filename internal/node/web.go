@@ -259,7 +259,7 @@ func (b *entrance) describeForConsole(l boundListener) web.Listener {
 	if s.login != nil {
 		out.Mechanisms = s.login.Mechanisms
 		if s.login.OAuth != nil {
-			out.UserClaim = s.login.OAuth.SubClaim
+			out.UserClaim, out.Audiences = s.login.OAuth.SubClaim, s.login.OAuth.Audiences
 		}
 	}
 	if s.certs != nil {

@@ -243,6 +243,25 @@ func TestPeopleSignInAtAProviderWhoseAccessTokensAreItsOwn(t *testing.T) {
 	}
 }
 
+func TestAWrongAudienceIsNamedAtTheSignIn(t *testing.T) {
+	t.Parallel()
+	p := startIdentityProvider(t)
+	r := startWithLogins(t, p, map[string]string{"sasl.oauthbearer.expected.audience": "billing"})
+	status, body := visit(t, browser(t), r.Web+"/login/provider")
+	for _, want := range []string{"access token has the audience &#34;kafka&#34;", "ID token has the audience &#34;console&#34;",
+		"sasl.oauthbearer.expected.audience"} {
+		if status != http.StatusForbidden || !strings.Contains(body, want) {
+			t.Errorf("status %d without %q: %s", status, want, body)
+		}
+	}
+
+	// The audience is not blamed if a token with the right one is refused.
+	r = startWithLogins(t, p, map[string]string{"sasl.oauthbearer.expected.issuer": "https://other.example"})
+	if status, body := visit(t, browser(t), r.Web+"/login/provider"); status != http.StatusForbidden || strings.Contains(body, "audience") {
+		t.Errorf("another issuer: %d %s", status, body)
+	}
+}
+
 func TestTheProviderGetsTheConfiguredParameters(t *testing.T) {
 	t.Parallel()
 	p := startIdentityProvider(t)

@@ -67,7 +67,7 @@ func (s *Server) newConsole() (*console.Server, error) {
 		s.warnOfAnonymousConsole(addr)
 	}
 	if c.Provider != nil {
-		c.Provider.UserClaim = l.UserClaim
+		c.Provider.UserClaim, c.Provider.Audiences = l.UserClaim, l.Audiences
 	}
 	return console.New(console.Options{
 		Connect: l.logIn, Memory: s.o.Memory, NeedsLogin: l.SASL, Changes: c.Changes, URL: c.URL, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,

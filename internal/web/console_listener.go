@@ -25,6 +25,7 @@ type Listener struct {
 	SASL             bool
 	Mechanisms       []string
 	UserClaim        string                        // the claim of an OAUTHBEARER token that names the user
+	Audiences        []string                      // of which such a token must name one
 	TLS              func(host string) *tls.Config // makes the configuration of a client; nil without TLS
 	NeedsCertificate bool                          // ssl.client.auth=required, which the console cannot fulfil
 

@@ -115,7 +115,15 @@ func (v *Validator) check(c *jwt.Claims, all map[string]any, now time.Time) (Tok
 	}
 	// iat may be ahead, as in Kafka, because the provider's clock may be. Only nbf says when a token becomes valid.
 	c.IssuedAt = nil
-	if err := c.ValidateWithLeeway(jwt.Expected{Issuer: v.o.Issuer, AnyAudience: v.o.Audiences, Time: now}, v.o.ClockSkew); err != nil {
+	expected := jwt.Expected{Issuer: v.o.Issuer, AnyAudience: v.o.Audiences, Time: now}
+	switch err := c.ValidateWithLeeway(expected, v.o.ClockSkew); {
+	case errors.Is(err, jwt.ErrInvalidAudience):
+		return Token{}, fmt.Errorf("the token has the audience %.200q, but sasl.oauthbearer.expected.audience is %q",
+			strings.Join(c.Audience, ","), strings.Join(v.o.Audiences, ","))
+	case errors.Is(err, jwt.ErrInvalidIssuer):
+		return Token{}, fmt.Errorf("the token has the issuer %.200q, but sasl.oauthbearer.expected.issuer is %q",
+			c.Issuer, v.o.Issuer)
+	case err != nil:
 		return Token{}, err
 	}
 	t := Token{Scopes: scopes(all[v.o.ScopeClaim]), Expires: c.Expiry.Time()}

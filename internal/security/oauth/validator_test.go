@@ -142,6 +142,19 @@ func TestOnlyTokensOfTheProviderAreValid(t *testing.T) {
 	}
 }
 
+func TestAnUnexpectedClaimIsNamedWithItsSetting(t *testing.T) {
+	p := newProvider(t)
+	srv := httptest.NewServer(p)
+	defer srv.Close()
+	v := New(options(srv.URL))
+	for claim, word := range map[string]string{"aud": "audience", "iss": "issuer"} {
+		_, err := v.Validate(t.Context(), p.token(good(map[string]any{claim: "other"})))
+		if want := word + ` "other", but sasl.oauthbearer.expected.` + word; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("another %s gives %v", word, err)
+		}
+	}
+}
+
 // changed puts the claims of one token under the signature of another.
 func changed(token, claims string) string {
 	parts := strings.Split(token, ".")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/oauth2"
 )
 
@@ -32,6 +33,8 @@ type Provider struct {
 	Token string
 	// UserClaim is the claim with the name of the user.
 	UserClaim string
+	// Audiences are those of which the broker wants one in a token. It does not tell a client why it refuses one.
+	Audiences []string
 }
 
 const (
@@ -142,7 +145,11 @@ func (s *Server) fromProvider(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		s.o.Log.Info("refused a login to the console", "issuer", s.provider.Issuer, "client", r.RemoteAddr, "err", err)
-		s.loginPage(w, r, http.StatusForbidden, a.to, "The sign-in did not work. Try again; the broker's log has the reason.")
+		text := "The sign-in did not work. Try again; the broker's log has the reason."
+		if refused, ok := errors.AsType[*refusedTokens](err); ok {
+			text = refused.text
+		}
+		s.loginPage(w, r, http.StatusForbidden, a.to, text)
 		return
 	}
 	// The browser does not send the new cookie with a redirect that began at another site. It does so with a request of
@@ -189,16 +196,47 @@ func (s *Server) signInWith(ctx context.Context, r *http.Request, a attempt) (*s
 		return config.TokenSource(later, &oauth2.Token{RefreshToken: refreshToken}).Token()
 	}
 	var refusals []error
-	for _, kind := range s.provider.kindsFor(token) {
+	var reasons []string
+	kinds := s.provider.kindsFor(token)
+	for _, kind := range kinds {
 		source := &tokens{kind: kind, refresh: refresh}
 		source.take(token)
+		reason := s.provider.wrongAudience(kind, source.token)
 		se, err := s.logIn(ctx, r, Login{User: user, Token: source.get})
 		if err == nil {
 			return se, nil
 		}
 		refusals = append(refusals, fmt.Errorf("with the %s token: %w", kind, err))
+		if reason != "" && errors.Is(err, kerr.SaslAuthenticationFailed) {
+			reasons = append(reasons, reason)
+		}
 	}
-	return nil, fmt.Errorf("%w; see web.oidc.scopes and web.oidc.token", errors.Join(refusals...))
+	err = fmt.Errorf("%w; see web.oidc.scopes and web.oidc.token", errors.Join(refusals...))
+	if len(reasons) < len(kinds) {
+		return nil, err
+	}
+	return nil, &refusedTokens{err, "The provider has signed you in, but its tokens are not meant for this cluster: " +
+		strings.Join(reasons, ", and ") + ". An operator must have the provider add the cluster's audience, " +
+		"or add one of these to sasl.oauthbearer.expected.audience."}
+}
+
+// refusedTokens is a refusal of the broker whose cause the console knows. Trying again does not help.
+type refusedTokens struct {
+	error
+	text string // for the person, whom the provider has authenticated
+}
+
+// wrongAudience describes the audience of a token, or returns "" if the broker expects that.
+func (s *signIn) wrongAudience(kind, token string) string {
+	audience := claimsOf(token).Audience
+	if !isJWT(token) || len(s.Audiences) == 0 || slices.ContainsFunc(s.Audiences, audience.Contains) {
+		return ""
+	}
+	name := map[string]string{accessToken: "the access token", idToken: "the ID token"}[kind]
+	if len(audience) == 0 {
+		return name + " has no audience"
+	}
+	return fmt.Sprintf("%s has the audience %.200q", name, strings.Join(audience, ","))
 }
 
 // kindsFor returns the tokens to try at the broker. An access token may be meant for the provider's own services, even

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/go-jose/go-jose/v4/jwt"
 	"golang.org/x/oauth2"
 )
 
@@ -77,15 +78,22 @@ func isRefusal(status int) bool {
 
 func isJWT(token string) bool { return strings.Count(token, ".") == 2 }
 
-// expiryOf returns the end of a JWT, or the zero time. It does not verify the token, which the broker does.
-func expiryOf(token string) time.Time {
+// claimsOf returns the claims of a JWT, or none. It does not verify the token, which the broker does.
+func claimsOf(token string) (claims jwt.Claims) {
 	if !isJWT(token) {
-		return time.Time{}
+		return jwt.Claims{}
 	}
-	var claims struct{ Exp float64 }
 	payload, err := base64.RawURLEncoding.DecodeString(strings.Split(token, ".")[1])
-	if err != nil || json.Unmarshal(payload, &claims) != nil || claims.Exp == 0 {
-		return time.Time{}
+	if err != nil || json.Unmarshal(payload, &claims) != nil {
+		return jwt.Claims{}
 	}
-	return time.Unix(int64(claims.Exp), 0)
+	return claims
+}
+
+// expiryOf returns the end of a JWT, or the zero time.
+func expiryOf(token string) time.Time {
+	if end := claimsOf(token).Expiry; end != nil && *end != 0 {
+		return end.Time()
+	}
+	return time.Time{}
 }
