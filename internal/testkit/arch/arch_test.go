@@ -114,7 +114,7 @@ var allowedImports = map[string][]string{
 	"tools/ops":                  {"config", "protocol/internaltopic", "tools/groups", "base/textfile", "klammapi/finding", "base/budget", "protocol/cluster", "klammapi", "security/acl", "base/spelling", "tools/schemas", "base/chunk", "protocol/wire", "tools/planner", "tools/recent"},
 	"tools/auditlog":             {"klammapi", "protocol/wire", "tools/ops", "tools/records"},
 	"tools/backup":               {"klammapi", "protocol/cluster", "protocol/wire", "tools/ops"},
-	"tools/change": {"config", "klammapi", "tools/backup", "tools/ops"},
+	"tools/change":               {"config", "klammapi", "tools/backup", "tools/ops"},
 	"tools/console/fetcher":      {"protocol/cluster", "protocol/record", "tools/console/memory", "tools/ops", "tools/records", "tools/records/batches"},
 	"tools/console/memory":       {"base/budget", "protocol/wire", "tools/ops", "tools/recent"},
 	"tools/console/ownbroker":    {"klammapi", "protocol/wire", "tools/ops"},
