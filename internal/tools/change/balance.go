@@ -184,6 +184,23 @@ func (r *Result) dismiss(ctx context.Context, c *ops.Client, left *ops.Retiremen
 	return err
 }
 
+// SameRemoval returns the premise that a broker stays down, and that giving it up loses no more than shown.
+func SameRemoval(ctx context.Context, c *ops.Client, shown *ops.BrokerRemoval) (Premise, error) {
+	same, err := sameAssignment(ctx, c, shown.Plan)
+	return func(ctx context.Context, c *ops.Client) error {
+		now, err := c.PlanBrokerRemoval(ctx, shown.Broker) // refuses a broker that runs
+		if err != nil {
+			return err
+		}
+		sameID := func(a, b ops.TrashLoss) bool { return a.TopicID == b.TopicID }
+		if !slices.Equal(now.Lost, shown.Lost) || !slices.Equal(now.Deletions, shown.Deletions) ||
+			!slices.EqualFunc(now.Trash, shown.Trash, sameID) {
+			return outdated("the topics that depend on broker %d have changed", shown.Broker)
+		}
+		return same(ctx, c)
+	}, err
+}
+
 // KeepBroker plans to cancel the decommission of a broker.
 func KeepBroker(ctx context.Context, c *ops.Client, id int32) (*Plan, error) {
 	if retired, err := c.Retired(ctx); err != nil || !slices.Contains(retired, id) {

@@ -65,13 +65,23 @@ func sameReach(u *klammapi.UndoResult, again func(context.Context, *ops.Client) 
 
 // ApplyEntry plans to take back the change of an undo entry. Data is a *klammapi.UndoResult.
 func ApplyEntry(ctx context.Context, c *ops.Client, id string) (*Plan, error) {
+	return applyEntry(ctx, c, id, false)
+}
+
+// ApplyEntryAgain is ApplyEntry with a plan also for an entry that was undone already. That completes an undo which was
+// interrupted.
+func ApplyEntryAgain(ctx context.Context, c *ops.Client, id string) (*Plan, error) {
+	return applyEntry(ctx, c, id, true)
+}
+
+func applyEntry(ctx context.Context, c *ops.Client, id string, again bool) (*Plan, error) {
 	preview := func(ctx context.Context, c *ops.Client) (*klammapi.UndoResult, error) { return c.Undo(ctx, id, true) }
 	u, err := preview(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	p := &Plan{Question: "This change was undone already."}
-	if p.describeEntry(u, "A later change is undone with it: "); u.State == "applied" {
+	if p.describeEntry(u, "A later change is undone with it: "); u.State == "applied" && !again {
 		return p, nil
 	}
 	p.Question, p.Effect = "Undo this change?", "It brings back "+u.Returns+"."
@@ -90,7 +100,7 @@ func ApplyEntry(ctx context.Context, c *ops.Client, id string) (*Plan, error) {
 		for _, seek := range done.Seeks {
 			group, to := klammapi.ParseSeekCommand(seek)
 			g, err := c.Group(ctx, group)
-			r.Next = append(r.Next, Step{"Reset the offsets of " + group, resetCommand(group, to, err == nil && g.Members > 0)})
+			r.Next = append(r.Next, Step{"Reset the offsets of " + group, ResetCommand(group, to, err == nil && g.Members > 0)})
 		}
 		return nil
 	}

@@ -12,7 +12,8 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func resetCommand(group, to string, live bool) string {
+// ResetCommand returns the command that resets a group to a position, as --to reads it.
+func ResetCommand(group, to string, live bool) string {
 	if live {
 		return klammapi.LiveSeekCommand(group, to)
 	}
@@ -46,7 +47,7 @@ func ResetOffsets(ctx context.Context, c *ops.Client, group string, to ops.SeekT
 		return nil, err
 	}
 	p := &Plan{Question: "Reset the offsets of " + group + "?", Verb: "Reset offsets", Data: Reset{Steps: steps},
-		Command: resetCommand(group, ops.OffsetsAfter(steps).String(), to.Live)}
+		Command: ResetCommand(group, ops.OffsetsAfter(steps).String(), to.Live)}
 	if !to.Time.IsZero() {
 		p.addFact("Time", ops.ZonedTime(to.Time.UTC()))
 	}
@@ -91,7 +92,7 @@ func (r *Result) describeReset(group string, done Reset, same Premise) {
 	if len(before) == 0 {
 		return
 	}
-	r.Undo = &Undo{resetCommand(group, before.String(), done.IsRunning), provided(
+	r.Undo = &Undo{ResetCommand(group, before.String(), done.IsRunning), provided(
 		func(ctx context.Context, c *ops.Client) (*Plan, error) {
 			return ResetAnyGroup(ctx, c, group, ops.SeekTo{Offsets: before})
 		}, same)}

@@ -37,7 +37,7 @@ type Plan struct {
 	Data any
 
 	// Apply makes the change and describes it. It sets the result's Text as soon as anything has changed, even if it
-	// then returns an error. Only CarryOut calls it.
+	// then returns an error. Only CarryOutVerified calls it.
 	Apply    func(context.Context, *ops.Client, *Result) error
 	premises []Premise
 }
@@ -102,13 +102,20 @@ func (p *Plan) warn(sentences ...string) {
 
 // CarryOut verifies the premises and makes the change. There is a result even with an error.
 func (p *Plan) CarryOut(ctx context.Context, c *ops.Client) (*Result, error) {
+	if !p.IsEmpty() {
+		if err := p.Verify(ctx, c); err != nil {
+			return &Result{}, err
+		}
+	}
+	return p.CarryOutVerified(ctx, c)
+}
+
+// CarryOutVerified is CarryOut for a plan that the caller has just made or verified.
+func (p *Plan) CarryOutVerified(ctx context.Context, c *ops.Client) (*Result, error) {
 	r := &Result{HasBegun: !p.IsEmpty(), Data: p.Data}
 	if p.IsEmpty() {
 		r.Text = p.Question
 		return r, nil
-	}
-	if err := p.Verify(ctx, c); err != nil {
-		return &Result{}, err
 	}
 	err := p.Apply(ctx, c, r)
 	if r.Text != "" {

@@ -26,6 +26,29 @@ func Deleted(ctx context.Context, c *ops.Client, topic string) (*klammapi.Delete
 		Next: "It was restored already, or removed permanently. The audit log shows by whom."}
 }
 
+// SameRestore returns the premise that a restore finds the same topic in the trash, and the same one under its new name.
+// It is for the questions that ops.Client.RestoreTopic asks on its way.
+func SameRestore(ctx context.Context, c *ops.Client, asked ops.Restore) (Premise, error) {
+	find := func(ctx context.Context, c *ops.Client) (klammapi.DeletedTopic, error) {
+		all, err := c.DeletedTopics(ctx)
+		return *cmp.Or(ops.FindDeleted(all, asked.Topic), &klammapi.DeletedTopic{Topic: asked.Topic}), err
+	}
+	shown, err := find(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	same, err := SameTopics(ctx, c, cmp.Or(asked.As, shown.Topic))
+	return func(ctx context.Context, c *ops.Client) error {
+		switch now, err := find(ctx, c); {
+		case err != nil:
+			return err
+		case now.TopicID != shown.TopicID:
+			return outdated("the topics named %s in the trash have changed", shown.Topic)
+		}
+		return same(ctx, c)
+	}, err
+}
+
 // RestoreTopic plans the restore of a deleted topic. The topic that has its name now, or that none has, is a premise,
 // because a swap and a merge delete that one. Data is an *ops.Restored.
 func RestoreTopic(ctx context.Context, c *ops.Client, d *klammapi.DeletedTopic, asked ops.Restore) (*Plan, error) {
