@@ -26,7 +26,7 @@ func Deleted(ctx context.Context, c *ops.Client, topic string) (*klammapi.Delete
 		Next: "It was restored already, or removed permanently. The audit log shows by whom."}
 }
 
-// SameRestore returns the premise that a restore finds the same topic in the trash, and the same one under its new name.
+// SameRestore returns the premise that a restore finds the same topic in the trash, and the same one under its name.
 // It is for the questions that ops.Client.RestoreTopic asks on its way.
 func SameRestore(ctx context.Context, c *ops.Client, asked ops.Restore) (Premise, error) {
 	find := func(ctx context.Context, c *ops.Client) (klammapi.DeletedTopic, error) {

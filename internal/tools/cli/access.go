@@ -88,6 +88,7 @@ func ineffectiveFlag(f *pflag.FlagSet) {
 }
 
 const quotaLong = `WHO is user=NAME, client-id=NAME, user=NAME,client-id=NAME or ip=ADDRESS; the name * is the default for all without their own limit.
+A bare name is a user: billing and User:billing mean user=billing.
 Limits: produce, consume (bytes a second), requests (percent of a thread), changes (partitions a second), connections (a second).`
 
 // ruleArguments reads WHO OPERATION,... KIND NAME and the options.

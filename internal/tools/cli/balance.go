@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -66,14 +67,21 @@ func preview(data any, b *ops.Balance, rate int64) *result {
 	return r
 }
 
-// agree shows a preview and asks. The output for programs is only the result.
-func (in *input) agree(r *result, question string) error {
+// agree shows a preview, asks, and verifies the plan. The output for programs is only the result.
+func (in *input) agree(r *result, question string, plan func() (*change.Plan, error)) error {
+	p := new(change.Plan)
+	if in.asks() { // only its premises are needed
+		var err error
+		if p, err = plan(); err != nil {
+			return err
+		}
+	}
 	if in.ForPeople() {
 		if err := in.Print(r); err != nil {
 			return err
 		}
 	}
-	return in.confirm(question)
+	return in.agreeAndVerify(worded(p, question))
 }
 
 func balanceCluster(in *input) (*result, error) {
@@ -98,7 +106,8 @@ func balanceCluster(in *input) (*result, error) {
 		r.tail = append(r.tail, "Nothing has changed.")
 		return r, nil
 	}
-	if err := in.agree(r, "Balance the cluster?"); err != nil {
+	step := func() (*change.Plan, error) { return change.Balance(in, in.client, b, factor, rate) }
+	if err := in.agree(r, "Balance the cluster?", step); err != nil {
 		return nil, err
 	}
 	if err := in.client.StartBalance(in, b, rate); err != nil {
@@ -195,7 +204,8 @@ func removeBroker(in *input) (*result, error) {
 		return r, nil
 	}
 	if !first.HasBegun || !first.IsDone() || first.HasMember || first.Successor != nil {
-		if err := in.agree(r, fmt.Sprintf("Remove broker %d?", id)); err != nil {
+		step := func() (*change.Plan, error) { return change.Decommission(in, in.client, first, options, rate, 0) }
+		if err := in.agree(r, fmt.Sprintf("Remove broker %d?", id), step); err != nil {
 			return nil, err
 		}
 	}

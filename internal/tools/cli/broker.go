@@ -8,6 +8,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -210,13 +211,16 @@ func forgetBroker(in *input) (*result, error) {
 		r.tail = []string{"Nothing has changed."}
 		return r, nil
 	}
-	if in.Interactive && !in.yes {
-		for _, line := range r.head {
-			in.note("%s", line)
+	p := &change.Plan{Question: fmt.Sprintf("Remove broker %d from the cluster?", id), Risk: change.Loses, Name: in.args[0]}
+	if in.asks() {
+		same, err := change.SameRemoval(in, in.client, f)
+		if err != nil {
+			return nil, err
 		}
-		r.head = nil
+		p.Assume(same)
+		p.Warnings, r.head = r.head, nil
 	}
-	if err := in.confirmLoss(fmt.Sprintf("Remove broker %d from the cluster?", id), in.args[0]); err != nil {
+	if err := in.agreeAndVerify(p); err != nil {
 		return nil, err
 	}
 	if err := in.client.Forget(in, f); err != nil {

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/backup"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -121,22 +122,18 @@ func restoreFromBucket(in *input) (_ *result, err error) {
 }
 
 func restoreCopy(in *input, q klammapi.BucketRestore, wait bool) (*result, error) {
-	t, err := backup.PlanRestore(in, in.client, q)
+	p, err := change.RestoreBackup(in, in.client, q, 0)
 	if err != nil {
 		return nil, err
 	}
+	t := p.Data.(*klammapi.BucketTopic)
 	what := fmt.Sprintf("%s from the restore point of %s, with %s and %s", t.Name, PointTime(t.Point),
 		klammapi.Plural(t.Partitions, "partition"), t.Bytes)
-	for _, note := range t.Notes {
-		in.note("%s", note)
-	}
+	in.noteAll(p.Warnings) // scripts get them, too
 	if in.dryRun {
 		return said(t, "Would restore %s. Nothing has changed.", what), nil
 	}
-	if err := in.confirm("Restore " + what + "?"); err != nil {
-		return nil, err
-	}
-	if err := backup.BeginRestore(in, in.client, q, t); err != nil {
+	if _, err := in.agreeAndCarryOut(worded(p, "Restore "+what+"?")); err != nil {
 		return nil, err
 	}
 	if !wait {

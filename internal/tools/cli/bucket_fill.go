@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/backup"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -51,7 +52,8 @@ func fillFromBucket(in *input) (*result, error) {
 	}
 	question := fmt.Sprintf("Download %s, and elect leaders for %s? Records that neither the backup nor a running replica "+
 		"has are lost, also parts of committed transactions.", sum.bytes, partitions)
-	if err := in.confirmLoss(question, cmp.Or(q.Topic, "all")); err != nil {
+	asked := &change.Plan{Question: question, Risk: change.Loses, Name: cmp.Or(q.Topic, "all")}
+	if err := in.agreeAbout(asked, topicsOf(plan, func(p backup.Fillable) string { return p.Topic })...); err != nil {
 		return nil, err
 	}
 	err = backup.Fill(in.untimed, in.client, q, plan, in.showProgress(func(d klammapi.BucketDownload) string {

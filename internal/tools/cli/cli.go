@@ -89,6 +89,8 @@ type input struct {
 	secret string // the password of the login, if it is not from the client properties
 	reader *lines // of Stdin
 	pace   *pace  // kept between the repetitions of --watch
+
+	hasWaited bool // for a person's answer, while the cluster went on
 }
 
 // outputs are the values of --output.

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -97,7 +98,9 @@ func electLeaders(in *input) (*result, error) {
 		return &result{data: parts, tail: []string{"Nothing has changed."}}, nil
 	}
 	if unclean {
-		if err := in.confirmLoss(fmt.Sprintf("Elect replicas that may lack records for %s? The missing records are lost.", klammapi.Plural(len(parts), "partition")), cmp.Or(topic, "all")); err != nil {
+		p := &change.Plan{Risk: change.Loses, Name: cmp.Or(topic, "all"), Effect: "The missing records are lost.",
+			Question: "Elect replicas that may lack records for " + klammapi.Plural(len(parts), "partition") + "?"}
+		if err := in.agreeAbout(p, topicsOf(parts, func(p ops.PartitionState) string { return p.Topic })...); err != nil {
 			return nil, err
 		}
 	}

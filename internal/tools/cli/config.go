@@ -12,6 +12,7 @@ import (
 	"klamm/internal/base/spelling"
 	"klamm/internal/config"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -122,41 +123,49 @@ func changeSettings(in *input, t ops.Configurable, set map[string]string, unset 
 		}
 	}
 	var changes []ops.Change
-	var loss string
-	noRoom := in.checkRoom(outlook)
-	if in.dryRun || !in.yes || noRoom != nil {
-		if changes, loss, err = in.client.PreviewSettings(in, t, set, unset); err != nil {
-			return nil, err
-		}
-	}
-	if _, sets := set["trash.retention.ms"]; loss != "" && outlook.Kept > 0 && !sets {
-		if noRoom != nil {
-			return nil, noRoom
-		}
-		loss += " " + outlook.ForRecords()
-	}
-	if loss != "" {
-		in.note("%s", loss)
-	}
-	if loss != "" && !in.dryRun {
-		if err := in.confirmLoss("Continue?", name); err != nil {
-			return nil, err
-		}
-	}
-	if !in.dryRun {
-		if changes, err = in.client.ChangeSettings(in, t, set, unset, false); err != nil {
-			return nil, err
-		}
-	}
 	var e *klammapi.UndoEntry
-	if !in.dryRun {
-		e = in.client.EntrySince(in, outlook, "settings", "")
+	if in.yes && !in.dryRun && len(in.client.NoRoomFor(in, outlook)) == 0 {
+		// A plan counts the records that the change deletes, which takes long with many topics. Nobody would read it.
+		if changes, err = in.client.ChangeSettings(in, t, set, unset, false); err == nil {
+			e = in.client.EntrySince(in, outlook, "settings", "")
+		}
+	} else {
+		changes, e, err = in.settingsByPlan(change.SettingsChange{Of: t, Set: set, Unset: unset, Purge: in.on("purge")})
+	}
+	if err != nil {
+		return nil, err
 	}
 	r := changed(in, changes, noun, name, e != nil)
 	if e != nil && purges {
 		return in.purged(r, klammapi.UndoRequest{ID: e.ID})
 	}
 	return in.withUndo(r, e), nil
+}
+
+// settingsByPlan returns the changes, and unless it is a dry run makes them and returns their undo entry, if any.
+func (in *input) settingsByPlan(s change.SettingsChange) ([]ops.Change, *klammapi.UndoEntry, error) {
+	p, err := change.Settings(in, in.client, s)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(p.NoRoom) > 0 {
+		return nil, nil, needsPurge(p.NoRoom)
+	}
+	changes := p.Data.([]ops.Change)
+	if p.Loss != "" && !in.asks() {
+		in.note("%s %s", p.Loss, p.Effect)
+		p.Loss = ""
+	}
+	if in.dryRun {
+		return changes, nil, nil
+	}
+	if p.Risk != change.Harmless {
+		if err := in.agreeTo(p); err != nil {
+			return nil, nil, err
+		}
+	}
+	made, err := in.carryOut(p)
+	return changes, made.Entry, err
 }
 
 // configurables completes the THING of a command, and after it the keys of its settings.

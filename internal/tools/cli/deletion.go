@@ -9,7 +9,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/ops"
+	"klamm/internal/tools/change"
 )
 
 func deletionCommands() []Command {
@@ -154,14 +154,18 @@ func finishDeletion(in *input) (*result, error) {
 	if d.EndedAt != nil {
 		return in.ended(d), nil
 	}
-	effect, err := ops.FinishEffect(d, without)
-	if err != nil || in.dryRun {
-		return done(said(d, "%s Nothing has changed.", effect), err)
-	}
-	if err := in.confirm(effect + " Continue?"); err != nil {
+	p, err := change.FinishDeletion(d, without)
+	if err != nil {
 		return nil, err
 	}
-	return done(said(d, "The deletion of %s no longer waits for broker %d. See what is left: klamm deletion list", d.Topic, without), in.client.FinishDeletion(in, d.Topic, without))
+	if in.dryRun {
+		return said(d, "%s Nothing has changed.", p.Effect), nil
+	}
+	made, err := in.agreeAndCarryOut(p)
+	if err != nil {
+		return nil, err
+	}
+	return said(d, "%s See what is left: klamm deletion list", made.Text), nil
 }
 
 // ended describes a completed deletion.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -141,11 +142,8 @@ func groupThenTopics(in *input) []string {
 
 func deleteGroup(in *input, topics []string) (*result, error) {
 	name := in.args[0]
-	what := "group " + name + " with its offsets"
-	if len(topics) > 0 {
-		what = fmt.Sprintf("the offsets of group %s for %s", name, strings.Join(topics, ", "))
-	}
-	if _, err := in.client.Group(in, name); err != nil {
+	p, err := change.DeleteGroup(in, in.client, name, topics)
+	if err != nil {
 		return nil, err
 	}
 	for _, topic := range topics {
@@ -154,14 +152,11 @@ func deleteGroup(in *input, topics []string) (*result, error) {
 		}
 	}
 	if in.dryRun {
-		return said(name, "Would delete %s. Nothing has changed.", what), nil
+		return said(name, "Would delete %s. Nothing has changed.", p.Data), nil
 	}
-	if err := in.confirmLoss("Delete "+what+"?", name); err != nil {
+	made, err := in.agreeAndCarryOut(p)
+	if err != nil {
 		return nil, err
 	}
-	outlook := in.client.Outlook(in, "")
-	if err := in.client.DeleteGroup(in, name, topics...); err != nil {
-		return nil, err
-	}
-	return in.withUndo(said(name, "Deleted %s.", what), in.client.EntrySince(in, outlook, "offsets", name)), nil
+	return in.withUndo(said(name, "%s", made.Text), made.Entry), nil
 }

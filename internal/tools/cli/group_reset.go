@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +13,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -110,14 +109,14 @@ func seekGroup(in *input) (*result, error) {
 		return nil, usageNext("Choose one of them.", "--live resets a group with members, and --wait waits until it has none")
 	}
 	to.Partitions, to.Live, to.Clamp = scope, in.on("live"), in.on("clamp")
-	group, topics := in.args[0], slices.Sorted(maps.Keys(scope))
+	group := in.args[0]
 	in.yes = in.yes || in.on("execute")
 	if in.on("wait") && !in.dryRun { // before the plan, because members still commit
 		if err := in.awaitNoMembers(group); err != nil {
 			return nil, err
 		}
 	}
-	steps, err := in.client.PlanSeek(in, group, topics, to)
+	p, err := change.ResetOffsets(in, in.client, group, to)
 	if e, ok := errors.AsType[*ops.Error](err); ok && errors.Is(err, ops.ErrBeyondEnd) {
 		e.Next += " To skip them only in such partitions, add --clamp."
 	}
@@ -125,9 +124,8 @@ func seekGroup(in *input) (*result, error) {
 		return nil, err
 	}
 	in.noteTime(to.Time)
-	if note := ops.LimitedNote(steps); note != "" {
-		in.note("%s", note)
-	}
+	in.noteAll(p.Warnings) // scripts get them, too
+	steps := p.Data.(change.Reset).Steps
 	if to.Live || !in.dryRun { // a preview is useful before the members are stopped
 		if err := in.client.CheckSeek(in, group, to.Live); err != nil {
 			return nil, err
@@ -136,40 +134,40 @@ func seekGroup(in *input) (*result, error) {
 	if in.dryRun {
 		return &result{data: seekRows(steps), tail: []string{"Nothing has changed."}}, nil
 	}
-	if in.Interactive && !in.yes {
+	if in.asks() {
 		t := in.table(seekRows(steps))
 		t.write(in.Stderr, in.Width)
 	}
-	if err := in.confirm("Reset the offsets?"); err != nil {
+	if err := in.agreeAndVerify(worded(p, "Reset the offsets?")); err != nil {
 		return nil, err
 	}
-	if file := in.str("save"); file != "" {
+	file := in.str("save")
+	if file != "" { // after the premises, because a file that is left would make the next run fail
 		if err := saveOffsets(file, steps); err != nil {
 			return nil, err
 		}
 	}
-	isRunning := false
-	if to.Live {
-		isRunning, err = in.client.SeekLive(in, group, steps)
-	} else {
-		err = in.client.Seek(in, group, steps)
-	}
-	switch {
-	case err != nil:
+	made, err := p.CarryOutVerified(in, in.client)
+	if err != nil {
 		return nil, err
-	case isRunning:
-		return in.finishLiveReset(group, steps)
 	}
-	back := cmp.Or(in.str("save"), ops.OffsetsBefore(steps).String())
-	return &result{data: seekRows(steps), tail: []string{
-		fmt.Sprintf("Reset the offsets of %s in %s.", group, klammapi.Plural(len(steps), "partition")),
-		"Undo: " + ops.SeekCommand(group, back),
-	}}, nil
+	if made.Data.(change.Reset).IsRunning {
+		return in.finishLiveReset(group, made)
+	}
+	r := &result{data: seekRows(steps),
+		tail: []string{fmt.Sprintf("Reset the offsets of %s in %s.", group, klammapi.Plural(len(steps), "partition"))}}
+	if file != "" {
+		r.tail = append(r.tail, "Undo: "+change.ResetCommand(group, file, false))
+	} else if made.Undo != nil {
+		r.tail = append(r.tail, "Undo: "+made.Undo.Command)
+	}
+	return r, nil
 }
 
 // finishLiveReset waits for the members. Its result has the way back even if they do not follow.
-func (in *input) finishLiveReset(group string, steps []ops.SeekStep) (*result, error) {
-	before, after := ops.LiveOffsets(steps)
+func (in *input) finishLiveReset(group string, made *change.Result) (*result, error) {
+	steps := made.Data.(change.Reset).Steps
+	_, after := ops.LiveOffsets(steps)
 	r := &result{data: seekRows(steps)}
 	if len(after) == 0 {
 		r.tail = []string{"Nothing has changed."}
@@ -178,8 +176,8 @@ func (in *input) finishLiveReset(group string, steps []ops.SeekStep) (*result, e
 	notes, err := in.awaitReset(group)
 	first := fmt.Sprintf("Reset the offsets of %s in %s.", group, klammapi.Plural(after.Len(), "partition"))
 	r.tail = append([]string{first}, notes...)
-	if len(before) > 0 {
-		r.tail = append(r.tail, "Undo: "+klammapi.LiveSeekCommand(group, before.String()))
+	if made.Undo != nil {
+		r.tail = append(r.tail, "Undo: "+made.Undo.Command)
 	}
 	return done(r, err)
 }

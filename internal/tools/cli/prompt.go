@@ -32,6 +32,7 @@ func (in *input) await(question string, read func() []byte) (string, error) {
 		in.note("\nNothing was changed.")
 		return "", exit(1)
 	}
+	in.hasWaited = true
 	in.restartTimeout()
 	return string(answer), nil
 }

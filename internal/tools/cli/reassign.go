@@ -61,15 +61,15 @@ func cancelReassignment(in *input) (*result, error) {
 }
 
 func throttleReassignment(in *input) (*result, error) {
-	if in.args[0] == "off" {
+	rate, err := ops.ParseRate(in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	if rate == 0 {
 		if in.dryRun {
 			return said("off", "Would remove all throttles. Nothing has changed."), nil
 		}
 		return done(said("off", "Removed all throttles."), in.client.EndThrottle(in))
-	}
-	rate, err := ops.ParseBytes(strings.TrimSuffix(in.args[0], "/s"))
-	if err != nil {
-		return nil, err
 	}
 	if in.dryRun {
 		return said(rate, "Would let each broker copy at most %s/s for running reassignments. Nothing has changed.", klammapi.Bytes(rate)), nil

@@ -15,6 +15,7 @@ import (
 	"klamm/internal/base/spelling"
 	"klamm/internal/config"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -301,55 +302,45 @@ func changed(in *input, changes []ops.Change, noun, thing string, hides bool) *r
 	return r
 }
 
-func truncateTopic(in *input) (*result, error) {
-	name := in.args[0]
-	var when time.Time
-	var err error
-	if age := in.str("before"); age != "" {
-		if when, err = parseTime(age, in.Now()); err != nil {
-			return nil, err
-		}
+func truncateTopic(in *input) (_ *result, err error) {
+	t := change.Truncation{Topic: in.args[0]}
+	switch age, offsets := in.str("before"), in.str("offsets"); {
+	case age != "" && offsets != "":
+		err = usageNext("Choose one of them.", "--before does not go with --offsets")
+	case age != "":
+		t.Before, err = parseTime(age, in.Now())
+	case offsets != "":
+		t.Offsets, err = ops.ParsePartitionOffsets(offsets)
 	}
-	var offsets map[int32]int64
-	if text := in.str("offsets"); text != "" {
-		if !when.IsZero() {
-			return nil, usageNext("Give one of them.", "--before and --offsets do not go together")
-		}
-		if offsets, err = ops.ParsePartitionOffsets(text); err != nil {
-			return nil, err
-		}
-	}
-	before, ranges, err := in.client.PlanTruncation(in, name, when, offsets)
 	if err != nil {
 		return nil, err
 	}
-	in.noteTime(when)
-	outlook, purges, err := in.outlook(name)
+	outlook, purges, refusal := in.outlook(t.Topic)
+	t.Purge = purges
+	p, err := change.Truncate(in, in.client, t)
+	if err := cmp.Or(err, refusal); err != nil {
+		return nil, err
+	}
+	in.noteTime(t.Before)
+	count := p.Data.(klammapi.RecordCount)
+	records := int64(count.Records)
+	switch {
+	case p.IsEmpty():
+		return said(0, "%s Nothing has changed.", p.Question), nil
+	case len(p.NoRoom) > 0 && !in.on("purge"):
+		return nil, needsPurge(p.NoRoom)
+	case in.dryRun:
+		return said(records, "Would delete %s of %s. Nothing has changed. %s", count, t.Topic, outlook.ForTruncation()), nil
+	}
+	made, err := in.agreeAndCarryOut(p)
 	if err != nil {
 		return nil, err
 	}
-	if len(ranges) == 0 && !purges {
-		return said(0, "%s has no such records. Nothing has changed.", name), nil
-	}
-	if err := in.checkRoom(outlook); err != nil {
-		return nil, err
-	}
-	count := in.client.CountRecords(in, ranges)
-	records, what := int64(count.Records), fmt.Sprintf("%s of %s", count, name)
-	if in.dryRun {
-		return said(records, "Would delete %s. Nothing has changed. %s", what, outlook.ForTruncation()), nil
-	}
-	if err := in.confirmLoss(fmt.Sprintf("Delete %s? %s", what, outlook.ForTruncation()), name); err != nil {
-		return nil, err
-	}
-	if _, err := in.client.TruncateTopic(in, name, before); err != nil {
-		return nil, err
-	}
-	r := said(records, "Deleted %s.", what)
+	r := said(records, "%s", made.Text)
 	if purges {
-		return in.purged(r, klammapi.UndoRequest{Topic: name})
+		return in.purged(r, klammapi.UndoRequest{Topic: t.Topic})
 	}
-	return in.withUndo(r, in.client.EntrySince(in, outlook, "records", "")), nil
+	return in.withUndo(r, made.Entry), nil
 }
 
 // duration returns the value of a flag, or 0 if it is not given.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -63,15 +64,16 @@ func addPartitions(in *input) (*result, error) {
 
 func growTopic(in *input, total int) (*result, error) {
 	topic := in.args[0]
-	before, err := in.client.GrowTopic(in, topic, total, true)
-	if err != nil || in.dryRun {
-		return done(said(total, "Would grow %s from %d to %d partitions. Nothing has changed.", topic, before, total), err)
-	}
-	if err := in.confirm("New records of many keys will go to other partitions than before. Continue?"); err != nil {
+	p, err := change.GrowTopic(in, in.client, topic, total)
+	if err != nil {
 		return nil, err
 	}
-	if _, err = in.client.GrowTopic(in, topic, total, false); err != nil {
+	if in.dryRun {
+		return said(total, "Would grow %s from %d to %d partitions. Nothing has changed.", topic, p.Data, total), nil
+	}
+	made, err := in.agreeAndCarryOut(worded(p, "New records of many keys will go to other partitions than before. Continue?"))
+	if err != nil {
 		return nil, err
 	}
-	return said(total, "%s now has %d partitions, it had %d.", topic, total, before), nil
+	return said(total, "%s", made.Text), nil
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/record"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/filter"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/records"
@@ -73,7 +75,10 @@ func copyTopic(in *input) (*result, error) {
 	if asks && !in.Interactive {
 		return nil, in.confirm("") // before the time for counting is spent
 	}
-	c := &copier{input: in, filter: filter}
+	c, p := &copier{input: in, filter: filter}, new(change.Plan)
+	if err := in.assumeTopics(p, slices.Compact([]string{request.Read.Topic, request.To})...); err != nil {
+		return nil, c.unchanged(err)
+	}
 	if c.job, err = records.NewCopy(in, in.client, request); err != nil {
 		return nil, c.unchanged(err)
 	}
@@ -87,7 +92,7 @@ func copyTopic(in *input) (*result, error) {
 		case in.dryRun || c.job.Selected == 0:
 			return c.result(c.job.Selected, "Would copy %s%s. Nothing has changed.", records, c.route()), nil
 		default:
-			if err := in.confirm("Copy " + records + c.route() + "? This cannot be undone."); err != nil {
+			if err := in.agreeAndVerify(worded(p, "Copy "+records+c.route()+"? This cannot be undone.")); err != nil {
 				return nil, err
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -19,27 +20,25 @@ func deleteTopics(in *input) (*result, error) {
 	if len(topics) == 0 {
 		return said([]string{}, "No topic matches. Nothing has changed."), nil
 	}
-	all := names(topics)
-	if kept, err := in.client.ProtectedTopics(in, all); err != nil {
+	p, err := change.DeleteTopics(in, in.client, topics, in.on("purge"))
+	if err != nil {
 		return nil, err
-	} else if len(kept) > 0 {
-		return nil, ops.ProtectedError(kept)
 	}
-	restorable := in.client.Restorable(in, all)
-	purge := in.on("purge") && (restorable.For > 0 || restorable.Unknown != nil)
-	if len(restorable.Full) > 0 && !purge {
-		return nil, needsPurge(restorable.Full)
+	if len(p.NoRoom) > 0 {
+		return nil, needsPurge(p.NoRoom)
 	}
-	if purge {
-		restorable = ops.Restorable{Why: "--purge skips the trash"}
-	}
+	restorable, purge := p.Data.(ops.Restorable), p.Risk == change.Purges
 	if in.dryRun {
-		return &result{data: topics, head: in.deletionPreview(topics), rows: []struct{}{}, tail: []string{restorable.Text(itOrThem(all)), "Nothing has changed."}}, nil
+		return &result{data: topics, head: in.deletionPreview(topics), rows: []struct{}{}, tail: []string{p.Effect, "Nothing has changed."}}, nil
 	}
-	if err := in.confirmDeletion(topics, restorable); err != nil {
+	if err := in.confirmDeletion(p, topics); err != nil {
 		return nil, err
 	}
-	gone, err := in.client.DeleteTopics(in, all)
+	made, err := in.carryOut(p)
+	if !made.HasBegun {
+		return nil, err
+	}
+	gone := made.Data.([]string)
 	if purge && err != nil && !ops.Denied.Is(err) {
 		in.note("Nothing was purged, so deleted topics go to the trash. See them: klamm trash list")
 	}
@@ -88,24 +87,22 @@ func (in *input) topicsToDelete() (all []klammapi.Topic, err error) {
 	return all, nil
 }
 
-func (in *input) confirmDeletion(topics []klammapi.Topic, restorable ops.Restorable) error {
-	outcome := restorable.Text(itOrThem(names(topics)))
+func (in *input) confirmDeletion(p *change.Plan, topics []klammapi.Topic) error {
+	restorable := p.Data.(ops.Restorable)
 	if in.yes && !in.on("purge") && (restorable.AtRisk() || restorable.Why != "") { // nobody sees the question
-		in.note("%s", outcome)
+		in.note("%s", p.Effect)
 	}
-	if !in.yes && in.Interactive {
-		for _, line := range in.deletionPreview(topics) {
-			in.note("%s", line)
-		}
+	if in.asks() {
+		in.noteAll(in.deletionPreview(topics))
 	}
-	question := "Delete it? " + outcome
+	p.Question, p.Name = "Delete it?", topics[0].Name
 	if len(topics) > 1 || slices.ContainsFunc(in.args, ops.IsPattern) {
-		question = fmt.Sprintf("Delete %s? %s", klammapi.Plural(len(topics), "topic"), outcome)
+		p.Question = "Delete " + klammapi.Plural(len(topics), "topic") + "?"
 	}
 	if in.on("purge") {
-		return in.confirmName(question, in.args[0])
+		p.Risk, p.Name = change.Purges, in.args[0]
 	}
-	return in.confirmLoss(question, topics[0].Name)
+	return in.agreeTo(p)
 }
 
 // topicsExamined limits the topics whose use is described before a deletion. The others get a row of a table.
@@ -136,11 +133,4 @@ func (in *input) deletionPreview(topics []klammapi.Topic) (lines []string) {
 		lines = append(lines, in.lines(others)...)
 	}
 	return lines
-}
-
-func itOrThem(names []string) string {
-	if len(names) == 1 {
-		return "it"
-	}
-	return "them"
 }

@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -66,6 +67,10 @@ func restoreTopic(in *input) (*result, error) {
 		return nil, usageNext("Choose one of them.", "--merge does not go with --swap or --as")
 	}
 	restore.Merge = restore.Merge || in.offersMerge()
+	p, err := in.planQuestions(&restore)
+	if err != nil {
+		return nil, err
+	}
 	less, err := in.client.KeepsLess(in, restore)
 	if err != nil {
 		return nil, withSettingHint(err, settings)
@@ -74,7 +79,7 @@ func restoreTopic(in *input) (*result, error) {
 		in.note("With these settings, the brokers may delete records that the topic kept before. Changing the settings back does not restore them.")
 	}
 	if less && !in.dryRun {
-		if err := in.confirm("Restore it with them?"); err != nil {
+		if err := in.agreeAndVerify(worded(p, "Restore it with them?")); err != nil {
 			return nil, err
 		}
 	}
@@ -85,40 +90,64 @@ func restoreTopic(in *input) (*result, error) {
 // created, unless they say so.
 func (in *input) offersMerge() bool { return in.Interactive && !in.yes }
 
-// offerRestore is restoreDeleted with a preview and a question in any case.
-func offerRestore(in *input, restore ops.Restore) (*result, error) {
-	restore.Merge = in.offersMerge()
-	if in.dryRun || in.yes {
-		return restoreDeleted(in, restore)
+// planQuestions lets a restore ask before a merge or a swap, which only turn out on its way. It returns the plan that
+// has the premises of all its questions.
+func (in *input) planQuestions(restore *ops.Restore) (*change.Plan, error) {
+	p := new(change.Plan)
+	if in.asks() {
+		same, err := change.SameRestore(in, in.client, *restore)
+		if err != nil {
+			return nil, err
+		}
+		p.Assume(same)
 	}
-	t, err := in.client.RestoreTopic(in, restore, true)
-	if err != nil {
+	restore.Confirm = func(t *ops.Restored) error { // with --yes, the result has the same warnings
+		return in.agreeAndVerify(restoreQuestion(p, t))
+	}
+	if in.Interactive { // scripts swap without --yes
+		restore.ConfirmSwap = restore.Confirm
+	}
+	return p, nil
+}
+
+// restoreQuestion gives a plan the question about the preview of a restore.
+func restoreQuestion(p *change.Plan, t *ops.Restored) *change.Plan {
+	p.Question, p.Forecasts = "Restore "+t.Name+" from the trash?", t.Warnings()
+	return p
+}
+
+// restoreByID restores a topic, and only asks before a merge.
+func restoreByID(in *input, id string) (*result, error) {
+	restore := ops.Restore{Topic: id, Merge: in.offersMerge()}
+	if _, err := in.planQuestions(&restore); err != nil {
 		return nil, err
 	}
-	if err := in.confirmRestore(t); err != nil {
-		return nil, err
-	}
-	in.yes = true // one question is enough
 	return restoreDeleted(in, restore)
 }
 
-// confirmRestore shows a preview, and asks. With --yes, the result has the same notes.
-func (in *input) confirmRestore(t *ops.Restored) error {
-	if in.yes {
-		return nil
+// offerRestore is restoreByID with a preview and one question in any case.
+func offerRestore(in *input, id string) (*result, error) {
+	if in.dryRun || in.yes {
+		return restoreByID(in, id)
 	}
-	for _, line := range t.Warnings() {
-		in.note("%s", line)
+	d, err := change.Deleted(in, in.client, id)
+	if err != nil {
+		return nil, err
 	}
-	return in.confirm("Restore " + t.Name + " from the trash?")
+	restore := ops.Restore{Topic: id, Merge: in.offersMerge()}
+	p, err := change.RestoreTopic(in, in.client, d, restore)
+	if err != nil {
+		return nil, err
+	}
+	p.Effect = "" // the list of the ways back has it
+	if err := in.agreeAndVerify(p); err != nil {
+		return nil, err
+	}
+	return restoreDeleted(in, restore)
 }
 
 func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 	progress, copied := newRecordProgress(in.Env), int64(0)
-	restore.Confirm = in.confirmRestore
-	if in.Interactive { // scripts swap without --yes
-		restore.ConfirmSwap = in.confirmRestore
-	}
 	restore.Progress = func(m klammapi.RunningMerge) {
 		if m.Records > copied { // only a merge that stands still times out
 			copied = m.Records
@@ -156,26 +185,21 @@ func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 const filesGoSoon = "Running brokers remove the files in the background. "
 
 func purgeTopic(in *input) (*result, error) {
-	d, err := in.client.PurgeTopic(in, in.args[0], true)
+	p, err := change.PurgeTopic(in, in.client, in.args[0])
 	if err != nil {
 		return nil, err
 	}
+	d := p.Data.(*klammapi.DeletedTopic)
 	r := said(d, "Would remove %s permanently. Nothing has changed.", d.Topic)
 	r.tail = in.client.TopicInBucket(in, d.Topic, d.TopicID)
 	if in.dryRun {
 		return r, nil
 	}
-	afterwards := "cannot be restored."
-	if len(r.tail) > 0 {
-		afterwards = "cannot be restored from the trash. " + r.tail[0] + "."
-	}
-	if err := in.confirmName(fmt.Sprintf("This frees %s. Afterwards %s %s", d.Bytes, d.Topic, afterwards), d.Topic); err != nil {
+	made, err := in.agreeAndCarryOut(p)
+	if err != nil {
 		return nil, err
 	}
-	if _, err := in.client.PurgeTopic(in, d.TopicID, false); err != nil {
-		return nil, err
-	}
-	r.head = []string{fmt.Sprintf("Removed %s permanently. This frees %s.", d.Topic, d.Bytes)}
+	r.head = []string{made.Text}
 	r.tail = append(r.tail, filesGoSoon+ops.CheckErasure(d.Topic))
 	return r, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -152,7 +153,9 @@ func abortHanging(in *input, producer int64) (*result, error) {
 	if in.dryRun {
 		return &result{data: found, tail: []string{"Nothing has changed."}}, nil
 	}
-	if err := in.confirmLoss(fmt.Sprintf("End the transaction of producer %d in %s? Its records there are dropped.", producer, where), where); err != nil {
+	p := &change.Plan{Question: fmt.Sprintf("End the transaction of producer %d in %s?", producer, where),
+		Effect: "Its records there are dropped.", Risk: change.Loses, Name: where}
+	if err := in.agreeAbout(p, topicsOf(found, func(h ops.HangingTransaction) string { return h.Topic })...); err != nil {
 		return nil, err
 	}
 	if err := in.client.AbortHanging(in, found); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -89,21 +90,18 @@ func undoLines(r *klammapi.UndoResult, first, also string) []string {
 	return append(lines, r.Notes...)
 }
 
-// preview shows what a command would do. It returns the result of a dry run, and otherwise asks.
-func (in *input) preview(r *klammapi.UndoResult, lines []string, confirm func() error) (*result, error) {
-	if in.dryRun {
-		return &result{data: r, head: append(lines, "Nothing has changed.")}, nil
+// carryOutEntry shows the lines of an entry's plan, asks, and carries it out.
+func (in *input) carryOutEntry(p *change.Plan, lines []string) (*change.Result, error) {
+	if !in.yes {
+		in.noteAll(lines)
 	}
-	for _, line := range lines {
-		in.note("%s", line)
-	}
-	return nil, confirm()
+	return in.agreeAndCarryOut(p)
 }
 
 func applyUndo(in *input) (*result, error) {
 	id := in.args[0]
 	if ops.IsTopicID(id) {
-		return restoreDeleted(in, ops.Restore{Topic: id, Merge: in.offersMerge()})
+		return restoreByID(in, id)
 	}
 	r, err := applyEntry(in, id)
 	if ops.NotFound.Is(err) && slices.Contains(undoableNames(in), id) {
@@ -115,32 +113,31 @@ func applyUndo(in *input) (*result, error) {
 
 func applyEntry(in *input, id string) (*result, error) {
 	const also = "With it, a later change"
-	if in.dryRun || !in.yes {
-		r, err := in.client.Undo(in, id, true)
-		if err != nil {
-			return nil, err
-		}
-		first := fmt.Sprintf("Would undo %q, and bring back %s.", r.What, r.Returns)
+	describe := func(r *klammapi.UndoResult, format string) []string {
 		if r.State == "applied" {
-			first = id + " was undone already."
+			return undoLines(r, id+" was undone already.", also)
 		}
-		out, err := in.preview(r, undoLines(r, first, also), func() error { return in.confirm("Undo it?") })
-		if out != nil || err != nil {
-			return out, err
-		}
+		return undoLines(r, fmt.Sprintf(format, r.What, r.Returns), also)
 	}
-	r, err := in.client.Undo(in, id, false)
+	p, err := change.ApplyEntryAgain(in, in.client, id)
 	if err != nil {
 		return nil, err
 	}
-	first := fmt.Sprintf("Undid %q, and brought back %s.", r.What, r.Returns)
-	if r.State == "applied" {
-		first = id + " was undone already."
+	lines := describe(p.Data.(*klammapi.UndoResult), "Would undo %q, and bring back %s.")
+	if in.dryRun {
+		return &result{data: p.Data, head: append(lines, "Nothing has changed.")}, nil
 	}
-	out, isLive := &result{data: r, head: undoLines(r, first, also)}, r.Live && r.State != "applied"
-	if r.State = "applied"; len(r.Seeks) > 0 {
-		out.tail = append([]string{"Groups may have skipped these records. To read them, run this, with --live " +
-			"if the consumers are running:"}, r.Seeks...)
+	made, err := in.carryOutEntry(worded(p, "Undo it?"), lines)
+	if err != nil {
+		return nil, err
+	}
+	r := made.Data.(*klammapi.UndoResult)
+	out, isLive := &result{data: r, head: describe(r, "Undid %q, and brought back %s.")}, r.Live && r.State != "applied"
+	if r.State = "applied"; len(made.Next) > 0 {
+		out.tail = []string{"Groups may have skipped these records. To read them, run this:"}
+	}
+	for _, step := range made.Next {
+		out.tail = append(out.tail, step.Command)
 	}
 	if !isLive {
 		return out, nil
@@ -161,27 +158,25 @@ func purgeUndo(in *input) (*result, error) {
 	case ops.IsTopicID(id):
 		return purgeTopic(in)
 	}
-	if in.dryRun || !in.yes {
-		r, err := in.client.PurgeUndo(in, klammapi.UndoRequest{ID: id, Topic: topic, DryRun: true})
-		if err != nil {
-			return nil, err
-		}
-		first := fmt.Sprintf("Would make %q final, and give up %s.", r.What, r.Returns)
-		if topic != "" {
-			first = "Would purge the deleted records of " + topic + "."
-		}
-		confirm := func() error { return in.confirmName("This cannot be undone.", cmp.Or(r.Topic, id)) }
-		out, err := in.preview(r, undoLines(r, first, alsoFinal), confirm)
-		if out != nil || err != nil {
-			return out, err
-		}
-	}
-	r, err := in.client.PurgeUndo(in, klammapi.UndoRequest{ID: id, Topic: topic})
+	p, err := change.PurgeEntries(in, in.client, klammapi.UndoRequest{ID: id, Topic: topic})
 	if err != nil {
 		return nil, err
 	}
-	r.State = "purged"
-	first := fmt.Sprintf("Made %q final.", r.What)
+	r := p.Data.(*klammapi.UndoResult)
+	first := fmt.Sprintf("Would make %q final, and give up %s.", r.What, r.Returns)
+	if topic != "" {
+		first = "Would purge the deleted records of " + topic + "."
+	}
+	lines := undoLines(r, first, alsoFinal)
+	if in.dryRun {
+		return &result{data: r, head: append(lines, "Nothing has changed.")}, nil
+	}
+	made, err := in.carryOutEntry(worded(p, "This cannot be undone."), lines)
+	if err != nil {
+		return nil, err
+	}
+	r = made.Data.(*klammapi.UndoResult)
+	r.State, first = "purged", fmt.Sprintf("Made %q final.", r.What)
 	if topic != "" {
 		first = "Purged the deleted records of " + topic + "."
 	}
@@ -214,14 +209,6 @@ func (in *input) outlook(topic string) (o ops.Outlook, purges bool, err error) {
 		return o, false, nil
 	}
 	return o, true, err
-}
-
-// checkRoom fails if a command is about to hide records that a disk has no room to keep.
-func (in *input) checkRoom(o ops.Outlook) error {
-	if full := in.client.NoRoomFor(in, o); len(full) > 0 {
-		return needsPurge(full)
-	}
-	return nil
 }
 
 // purged purges after a change, and adds what is still on a disk to its result.

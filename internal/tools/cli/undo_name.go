@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -88,30 +89,34 @@ func (in *input) take(w ops.Way) (*result, error) {
 	case ops.FromDeletion:
 		return cancelDeletion(in, w.ID)
 	}
-	return offerRestore(in, ops.Restore{Topic: w.ID})
+	return offerRestore(in, w.ID)
 }
 
 func cancelDeletion(in *input, topicID string) (*result, error) {
-	d, err := in.client.DeletionToCancel(in, topicID)
+	restore := ops.Restore{Topic: topicID}
+	p, err := change.CancelDeletion(in, in.client, restore)
 	if ops.NotFound.Is(err) { // it has just ended
-		return offerRestore(in, ops.Restore{Topic: topicID})
+		return offerRestore(in, topicID)
 	}
 	if err != nil {
 		return nil, err
 	}
-	for _, line := range ops.CancelWarnings(d) {
-		in.note("%s", line)
-	}
+	d := p.Data.(*klammapi.Deletion)
+	in.noteAll(p.Warnings) // scripts get them, too
 	if in.dryRun {
 		return said(d, "Would cancel the deletion of %s, and restore it. Nothing has changed.", d.Topic), nil
 	}
-	if err := in.confirm("Cancel the deletion of " + d.Topic + ", and restore it?"); err != nil {
+	if err := in.agreeAndVerify(worded(p, p.Question)); err != nil {
 		return nil, err
 	}
 	if err := in.client.FinishWithoutAbsent(in, d); err != nil {
 		return nil, err
 	}
-	r, err := restoreDeleted(in, ops.Restore{Topic: topicID})
+	// A producer can create the name as soon as it is free. The question about that merge has premises of its own.
+	restore.Confirm = func(t *ops.Restored) error {
+		return in.agreeAbout(restoreQuestion(new(change.Plan), t), t.Name)
+	}
+	r, err := restoreDeleted(in, restore)
 	if err != nil {
 		return nil, ops.InPart(err, "the deletion of %s has ended, but the topic is still in the trash", d.Topic)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -52,44 +53,33 @@ func userCommands() []Command {
 }
 
 func deleteUser(in *input) (*result, error) {
-	name := in.args[0]
-	if _, err := in.client.User(in, name); err != nil {
-		return nil, err
-	}
-	plan := ops.UserDeletion{User: name}
-	if !in.on("keep-acls") {
-		var err error
-		if plan, err = in.client.PlanUserDeletion(in, name); err != nil {
-			return nil, err
-		}
-	}
-	var acls, connected string
-	if n := len(plan.Removed); n > 0 {
-		acls = " and " + klammapi.Plural(n, "ACL")
-	}
-	clients, _ := in.client.Clients(in) // the deletion does not depend on them
-	if text := ops.DescribeConnections(clients.Clients, "User:"+name); text != "" {
-		connected = text + " "
-	}
-	if in.dryRun {
-		r := said(name, "Would delete the passwords%s of User:%s. %sNothing has changed.", acls, name, connected)
-		r.head = append(plan.Kept(), r.head...)
-		return r, nil
-	}
-	question := fmt.Sprintf("User:%s loses its passwords%s, and its connections are closed. %sContinue?", name, acls, connected)
-	if err := in.confirm(question); err != nil {
-		return nil, err
-	}
-	entry, err := in.client.ApplyUserDeletion(in, plan)
+	p, err := change.DeleteUser(in, in.client, in.args[0], in.on("keep-acls"))
 	if err != nil {
 		return nil, err
 	}
-	r := said(name, "User:%s can no longer authenticate, and the brokers close its connections.", name)
-	if n := len(plan.Removed); n > 0 {
+	d := p.Data.(ops.UserDeletion)
+	var acls string
+	if n := len(d.Removed); n > 0 {
+		acls = " and " + klammapi.Plural(n, "ACL")
+	}
+	if in.dryRun {
+		clients, _ := in.client.Clients(in) // the deletion does not depend on them
+		outcome := strings.TrimSpace(ops.DescribeConnections(clients.Clients, "User:"+d.User) + " Nothing has changed.")
+		r := said(d.User, "Would delete the passwords%s of User:%s. %s", acls, d.User, outcome)
+		r.head = append(d.Kept(), r.head...)
+		return r, nil
+	}
+	p.Question = "Delete user " + d.User + acls + "?"
+	made, err := in.agreeAndCarryOut(p)
+	if err != nil {
+		return nil, err
+	}
+	r := said(d.User, "User:%s can no longer authenticate, and the brokers close its connections.", d.User)
+	if n := len(d.Removed); n > 0 {
 		r.head = append(r.head, "Removed "+klammapi.Plural(n, "ACL")+".")
 	}
-	r.head = append(r.head, plan.Kept()...)
-	return in.withUndo(r, entry), nil
+	r.head = append(r.head, d.Kept()...)
+	return in.withUndo(r, made.Entry), nil
 }
 
 func userNames(in *input) []string {
@@ -101,6 +91,9 @@ func userNames(in *input) []string {
 }
 
 func createUser(in *input) (*result, error) {
+	if in.args[0] = ops.UserName(in.args[0]); in.args[0] == "" {
+		return nil, usageNext("For example: klamm user create billing", "NAME is empty")
+	}
 	if _, err := in.client.User(in, in.args[0]); err == nil {
 		return nil, &ops.Error{Kind: ops.Failed, Text: "User:" + in.args[0] + " exists already",
 			Next: "To change the password: " + shell.Command("klamm user password", in.args[0])}
@@ -118,6 +111,7 @@ func changePassword(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	in.args[0] = u.Name
 	return setPassword(in, u.HasOnlySHA256(), nil, "User:%s has a new password. Connected clients stay connected.")
 }
 
