@@ -179,6 +179,7 @@ func TestATruncationByOffsetsKeepsLaterRecordsAndItsUndoNamesTheResets(t *testin
 		t.Fatalf("exit code %d:\n%s", code, out)
 	}
 	id := s.lastEntry()
+	s.AwaitFinding("unread-records-hidden", true) // the controller notes such groups in the background
 	s.run("group reset-offsets g --to-latest --yes", 0, "Undo: klamm group reset-offsets g --to")
 	_, out = s.run("undo apply "+id+" --yes", 0)
 	_, reset, _ := strings.Cut(out, "run this:\n")
