@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/tools/backup"
@@ -35,11 +37,16 @@ type consoleChange struct {
 }
 
 var (
-	replaceT   = []string{"topic delete t", "topic create t -r 1", "produce t 1", "produce t 2", "produce t 3"}
-	groupAtOne = []string{"group reset-offsets g --topic t --to 1"}
-	hasThree   = []string{"t-0 has offsets 0 to 3"}
-	waits      = map[string]string{"topic.deletion.offline.replicas": "wait"}
+	replaceT     = []string{"topic delete t", "topic create t -r 1", "produce t 1", "produce t 2", "produce t 3"}
+	groupAtOne   = []string{"group reset-offsets g --topic t --to 1"}
+	hasThree     = []string{"t-0 has offsets 0 to 3"}
+	withRegistry = map[string]string{"schema.registry.listen": "127.0.0.1:0"}
+	waits        = map[string]string{"topic.deletion.offline.replicas": "wait"}
 )
+
+func addOrder(schema string) []string {
+	return []string{shell.Command("echo", schema) + " | schema add t-value - --type avro"}
+}
 
 func facts(texts ...string) []string { return texts }
 
@@ -116,6 +123,11 @@ var consoleChanges = []consoleChange{
 		to: facts("not t-0", "not u-0", "not being deleted"), hasUndo: true, meanwhile: replaceT},
 	{address: "/settings?of=topic/t&key=max.message.bytes&value=2MB", from: facts("not t has max"),
 		to: facts("t has max.message.bytes=2000000"), hasUndo: true, meanwhile: []string{"topic alter t max.message.bytes=5000"}},
+	{address: "/schema/add?subject=t-value&type=AVRO&schema=" + url.QueryEscape(orderV2), settings: withRegistry,
+		before: addOrder(orderV1), from: facts("has version 1", "not has version 2"), to: facts("has version 2", "not has version 3"),
+		hasUndo: true, meanwhile: addOrder(strings.Replace(orderV2, "note", "other", 1))},
+	{address: "/schema/delete?subject=t-value", settings: withRegistry, before: addOrder(orderV1), from: facts("t-value has version 1"),
+		to: facts("not t-value"), hasUndo: true, meanwhile: addOrder(orderV2)},
 	{route: "/groups/{group}/seek", address: "/groups/g/seek?to=%2B1", before: groupAtOne, from: facts(`{"t":{"0":1}}`),
 		to: facts(`{"t":{"0":2}}`), hasUndo: true, meanwhile: []string{"group reset-offsets g --to 3"}},
 	{route: "/groups/{group}/delete", address: "/groups/g/delete", before: groupAtOne, from: facts(`group g is at {"t":{"0":1}}`),

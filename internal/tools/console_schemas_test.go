@@ -75,6 +75,48 @@ func TestTheSchemaPagesSayWhatTheyDoNotKnow(t *testing.T) {
 	}
 }
 
+func TestTheConsoleChecksAddsAndDeletesSchemas(t *testing.T) {
+	t.Parallel()
+	r, u := startWithRegistry(t)
+	b := r.Browser(t)
+	form := b.Follow(b.Get("/schemas"), ".*Check or add a schema")
+	b.Shows(b.Press(form, "Preview", "subject", "orders-value", "schema", "{"), "orders-value", "\n{</textarea>", `role="alert"`)
+	subject := b.Shows(b.Confirm(b.Press(form, "Preview", "subject", " orders-value ", "schema", orderV1)), "Added version 1 of orders-value")
+
+	form = b.Follow(subject, ".*Check or add a version")
+	b.Shows(b.Press(form, "Preview"), "has this schema already")
+	required := strings.Replace(orderV1, `"fields":[`, `"fields":[{"name":"customer","type":"string"},`, 1)
+	refused := b.Shows(b.Press(form, "Preview", "schema", required), "incompatible with subject orders-value", "<code>customer</code>")
+	lacks(t, refused, "data-preview")
+	preview := b.Shows(b.Press(refused, "Preview", "schema", orderV2), "Changes from version 1", "<code>note</code>")
+	u.run("schema show orders-value --version 2", 3)
+	subject = b.Shows(b.Confirm(preview), "Added version 2 of orders-value")
+	b.Shows(b.Confirm(b.Follow(subject, `Delete version\s+2`)), "Deleted version 2 of orders-value.", "1, the latest")
+
+	b.Change("/schema/add", "subject", "money", "type", "PROTOBUF", "schema", moneyProto)
+	b.Shows(b.Change("/schema/add", "subject", "payments-value", "type", "PROTOBUF", "schema", paymentProto,
+		"references", "\r\n money.proto=money \r\n"), "Added version 1", "money, version 1")
+	b.Shows(b.Get("/schema/add?subject=payments-value"), "money.proto=money:1\n</textarea>")
+	longer := strings.Replace(paymentProto, "message Refund {", "// a comment\nmessage Refund {\n  int32 days = 9;", 1)
+	preview = b.Preview("/schema/add", "subject", "payments-value", "type", "PROTOBUF", "schema", longer, "references", "money.proto=money")
+	if b.Shows(preview, "<code>Refund.days</code>"); strings.Count(preview, `class="changed"`) != 1 {
+		t.Errorf("the spelling counts as a change: %s", testbroker.Readable(preview))
+	}
+	lacks(t, b.Shows(b.Get("/schema/delete?subject=money"), "version 1 of payments-value refers to it"), "data-preview")
+	permanent := b.Shows(b.Get("/schema/delete?subject=orders-value&permanent=1"), "no longer decode", "to confirm")
+	b.Shows(b.Confirm(permanent), "Deleted subject orders-value with 2 versions permanently.")
+}
+
+// The console's login at another registry is for all its users.
+func TestTheConsoleChangesNoOtherRegistry(t *testing.T) {
+	t.Parallel()
+	s := signIn(t)
+	lacks(t, s.Get("/schemas")+s.Get("/schemas/orders-value"), "/schema/add", "/schema/delete")
+	for _, address := range []string{"/schema/add?subject=orders-value", "/schema/delete?subject=orders-value"} {
+		lacks(t, s.Shows(s.Get(address), "only reads the schema registry"), "data-preview", "card&#34;")
+	}
+}
+
 func TestTheConsoleEncodesANewRecord(t *testing.T) {
 	t.Parallel()
 	r, u := startWithRegistry(t)

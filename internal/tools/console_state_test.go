@@ -14,6 +14,7 @@ import (
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemas"
 )
 
 // changedSite is a cluster whose console makes changes. It has the topic t with three records on broker 1.
@@ -141,6 +142,13 @@ func (s *changedSite) state() (string, error) {
 	errs = append(errs, err)
 	for _, q := range quotas {
 		say("%s has %s", q.Who, q.Shown)
+	}
+	if s.First().Registry != "" {
+		versions, err := c.Registry(schemas.NewCache()).Subjects(ctx, "", true)
+		errs = append(errs, err)
+		for _, v := range versions {
+			say("subject %s has version %d", v.Subject, v.Version)
+		}
 	}
 	errs = append(errs, s.describeBrokers(say))
 	return out.String(), errors.Join(errs...)

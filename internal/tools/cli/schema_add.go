@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"io"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -14,7 +12,6 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/textfile"
-	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -55,7 +52,7 @@ func addSchema(in *input) (*result, error) {
 		return nil, err
 	}
 	for _, text := range in.list("reference") {
-		ref, err := in.reference(registry, text)
+		ref, err := registry.ParseReference(in, text)
 		if err != nil {
 			return nil, err
 		}
@@ -103,10 +100,7 @@ func (in *input) readSchema(path string) (s sr.Schema, err error) {
 	case s.Type == sr.TypeJSON && in.str("type") == "" && isAvroRecord(s.Schema):
 		return s, usageNext("Add --type avro.", "%s has the extension of JSON Schema, but an Avro record in it", path)
 	}
-	// The indentation of schema show can double the size. Smaller files keep their lines, which errors name.
-	if compact := new(bytes.Buffer); len(s.Schema) > klammapi.SchemaMax && json.Compact(compact, []byte(s.Schema)) == nil {
-		s.Schema = compact.String()
-	}
+	s.Schema = ops.FittedSchema(s.Schema)
 	return s, nil
 }
 
@@ -114,20 +108,4 @@ func (in *input) readSchema(path string) (s sr.Schema, err error) {
 func isAvroRecord(text string) bool {
 	var root struct{ Type any }
 	return json.Unmarshal([]byte(text), &root) == nil && root.Type == "record"
-}
-
-// reference reads NAME=SUBJECT:VERSION. A subject may have colons, too.
-func (in *input) reference(registry *ops.Registry, text string) (ref sr.SchemaReference, err error) {
-	if ref.Name, ref.Subject, _ = strings.Cut(text, "="); ref.Name == "" || ref.Subject == "" {
-		return ref, usage("--reference %s: want NAME=SUBJECT:VERSION", shell.Word(text))
-	}
-	version := ops.Latest
-	if colon := strings.LastIndexByte(ref.Subject, ':'); colon > 0 {
-		if n, err := strconv.ParseUint(ref.Subject[colon+1:], 10, 31); err == nil && n > 0 {
-			ref.Subject, version = ref.Subject[:colon], int(n)
-		}
-	}
-	found, err := registry.Version(in, ref.Subject, version)
-	ref.Version = found.Version
-	return ref, err
 }

@@ -43,6 +43,8 @@ var changeForms = map[string]changeForm{
 	"/selected/protect":                   {"topics", protectSelectedForm},
 	"/selected/delete":                    {"topics", deleteSelectedForm},
 	"/settings":                           {"topics", settingForm},
+	"/schema/add":                         {"schemas", addSchemaForm},
+	"/schema/delete":                      {"schemas", deleteSchemaForm},
 	"/groups/{group}/seek":                {"groups", resetForm},
 	"/groups/{group}/delete":              {"groups", deleteGroupForm},
 	"/trash/{id}":                         {"deletions", restoreForm},

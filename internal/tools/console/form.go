@@ -28,6 +28,7 @@ type form struct {
 	After func(*request, *change.Result, error)
 	// Brokers are those of a reassignment, whose plan does not know them.
 	Brokers []plannedBroker
+	Changes *schemaChanges // of a new schema; nil for none
 
 	typed url.Values
 }

@@ -33,7 +33,12 @@ func schemaAddress(subject string, version int) string {
 
 // schemaType returns the usual name of a type of the registry's API.
 func schemaType(name string) string {
-	return map[string]string{"AVRO": "Avro", "PROTOBUF": "Protobuf", "JSON": "JSON Schema"}[name]
+	for _, t := range schemaTypes {
+		if t.Value == name {
+			return t.Text
+		}
+	}
+	return name
 }
 
 type schemasPage struct {
@@ -42,6 +47,7 @@ type schemasPage struct {
 	Rows           []ops.SchemaVersion // with only the subject if it could not be read
 	First, Next    string              // addresses; "" for none
 	Default        ops.Level           // empty if it is unknown
+	IsOwn          bool                // it is the cluster's registry, which the console can change
 	Guarded        bool                // see guardsSubjects
 }
 
@@ -50,7 +56,8 @@ func schemaList(r *request) (any, error) {
 	if err != nil {
 		return nil, withoutRegistry(err)
 	}
-	p := schemasPage{Count: len(names), Filter: strings.TrimSpace(r.query("filter")), Guarded: r.guardsSubjects()}
+	p := schemasPage{Count: len(names), Filter: strings.TrimSpace(r.query("filter")), Guarded: r.guardsSubjects(),
+		IsOwn: r.registry == nil}
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return !strings.Contains(strings.ToLower(name), strings.ToLower(p.Filter))
 	})
@@ -94,6 +101,7 @@ func withoutRegistry(err error) error {
 
 type schemaPage struct {
 	ops.SchemaVersion
+	IsOwn      bool      // as in schemasPage
 	Versions   []int     // the newest first
 	Level      ops.Level // empty if it is not known
 	WhyNoLevel string
@@ -130,7 +138,7 @@ func schemaVersions(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := schemaPage{Versions: versions, Other: other,
+	p := schemaPage{Versions: versions, Other: other, IsOwn: r.registry == nil,
 		Command: shell.Command("klamm schema show", subject, shell.Option("--version", version))}
 	slices.Reverse(p.Versions)
 	if p.SchemaVersion, err = registry.Version(r, subject, version); err != nil {

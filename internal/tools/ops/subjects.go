@@ -1,11 +1,14 @@
 package ops
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -33,6 +36,31 @@ type SchemaReference sr.SchemaReference
 // String returns the reference as klamm schema add takes it.
 func (r SchemaReference) String() string {
 	return fmt.Sprintf("%s=%s:%d", r.Name, r.Subject, r.Version)
+}
+
+// ParseReference reads NAME=SUBJECT:VERSION, or NAME=SUBJECT for its latest version. A subject may have colons, too.
+func (r *Registry) ParseReference(ctx context.Context, text string) (ref sr.SchemaReference, err error) {
+	if ref.Name, ref.Subject, _ = strings.Cut(text, "="); ref.Name == "" || ref.Subject == "" {
+		return ref, badInput("", "the reference %s: want NAME=SUBJECT:VERSION", shell.Word(text))
+	}
+	version := Latest
+	if colon := strings.LastIndexByte(ref.Subject, ':'); colon > 0 {
+		if n, err := strconv.ParseUint(ref.Subject[colon+1:], 10, 31); err == nil && n > 0 {
+			ref.Subject, version = ref.Subject[:colon], int(n)
+		}
+	}
+	found, err := r.Version(ctx, ref.Subject, version)
+	ref.Version = found.Version
+	return ref, err
+}
+
+// FittedSchema returns a schema without its indentation if it is too large with it. That of klamm schema show can
+// double the size. Smaller ones keep their lines, which errors name.
+func FittedSchema(text string) string {
+	if compact := new(bytes.Buffer); len(text) > klammapi.SchemaMax && json.Compact(compact, []byte(text)) == nil {
+		return compact.String()
+	}
+	return text
 }
 
 func versionOf(s sr.SubjectSchema) SchemaVersion {
@@ -226,6 +254,8 @@ type DeletedSchemas struct {
 	Versions  []int  `json:"versions"`
 	Permanent bool   `json:"permanent"`
 	Undo      string `json:"undo,omitempty"` // the id for klamm undo
+	// LastID is the id of the last of the versions. It tells a subject from a later one with as many.
+	LastID int `json:"-"`
 
 	version int  // 0 for all
 	isLive  bool // some of the versions are not marked as deleted
@@ -244,14 +274,35 @@ func (r *Registry) PlanDeletion(ctx context.Context, subject string, version int
 	if err != nil {
 		return nil, err
 	}
-	if version == 0 {
-		return d, nil
+	if version != 0 {
+		if !slices.Contains(d.Versions, version) {
+			return nil, noVersion(subject, version)
+		}
+		d.Versions, d.isLive = []int{version}, slices.Contains(live, version)
 	}
-	if !slices.Contains(d.Versions, version) {
-		return nil, noVersion(subject, version)
+	if n := len(d.Versions); n > 0 {
+		last, _ := r.Version(sr.WithParams(ctx, sr.ShowDeleted), subject, d.Versions[n-1]) // the deletion does not need it
+		d.LastID = last.ID
 	}
-	d.Versions, d.isLive = []int{version}, slices.Contains(live, version)
-	return d, nil
+	return d, r.checkUnreferenced(ctx, d)
+}
+
+// referencesChecked limits the versions whose references a preview asks for. The registry checks all.
+const referencesChecked = 20
+
+// checkUnreferenced refuses a deletion that the registry would refuse, because a schema that stays refers to a version.
+func (r *Registry) checkUnreferenced(ctx context.Context, d *DeletedSchemas) error {
+	for _, version := range d.Versions[max(len(d.Versions)-referencesChecked, 0):] {
+		users, _ := r.API().SchemaReferences(ctx, d.Subject, version) // the user may not see them
+		for _, u := range users {
+			if u.Subject != d.Subject || !slices.Contains(d.Versions, u.Version) {
+				return &Error{Kind: Failed, Text: fmt.Sprintf("version %d of %s cannot be deleted, because version %d of %s "+
+					"refers to it", version, shell.Word(d.Subject), u.Version, shell.Word(u.Subject)),
+					Next: "Delete that one first."}
+			}
+		}
+	}
+	return nil
 }
 
 // Delete carries out a deletion. The API only removes versions permanently that are marked as deleted.

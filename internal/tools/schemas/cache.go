@@ -60,20 +60,23 @@ func (c *Cache) compile(ctx context.Context, format Format, sources []parser.Sou
 	last := len(sources) - 1
 	in := parser.Input{Type: formats[format].parser, Text: sources[last].Text, References: sources[:last],
 		Strictness: parser.Stored}
-	takeTurn := func() (func(), error) {
-		select {
-		case c.compiling <- struct{}{}:
-			return func() { <-c.compiling }, nil
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
+	takeTurn := func() (func(), error) { return c.takeTurn(ctx) }
 	derived, key, err := c.codecs.Derive(in, takeTurn, func(s parser.Schema) (_ any, err error) {
 		defer recoverAs(&err)
 		return formats[format].compile(s)
 	})
 	compiled, _ := derived.(codec)
 	return compiled, key, err
+}
+
+// takeTurn limits the schemas that are parsed at the same time. The caller must end its turn.
+func (c *Cache) takeTurn(ctx context.Context) (end func(), _ error) {
+	select {
+	case c.compiling <- struct{}{}:
+		return func() { <-c.compiling }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // recoverAs turns a panic into an error, because a mistake in a library must not end a broker.

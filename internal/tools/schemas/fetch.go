@@ -40,6 +40,25 @@ func (r *Registry) compile(ctx context.Context, s *Schema, within string, found 
 	return c, err
 }
 
+// StoredText returns a new schema in the spelling that klamm's registry would store, so that it can be compared with
+// stored ones.
+func (r *Registry) StoredText(ctx context.Context, s sr.Schema) (string, error) {
+	all := collector{client: r.client, seen: map[string]bool{}}
+	if err := all.add(ctx, "", "", s); err != nil {
+		return "", err
+	}
+	end, err := r.compiled.takeTurn(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer end()
+	parsed, err := parser.Parse(parser.Type(s.Type.String()), s.Schema, all.sources[:len(all.sources)-1], parser.Stored)
+	if err != nil {
+		return "", err
+	}
+	return parsed.Text(), nil
+}
+
 // isNamedByType reports whether a schema has a subject of RecordNameStrategy or TopicRecordNameStrategy. klamm's own
 // registry shows a consumer those of its topics, but may hide the ones that are only named after a record.
 func (r *Registry) isNamedByType(ctx context.Context, ref reference, c codec) bool {
