@@ -38,7 +38,7 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 			has(s.Get(path), want)
 		}
 	}
-	has(s.Preview("/topics/orders/grow", "partitions", "4"), "needs the permission alter")
+	has(s.Preview("/topics/orders/grow", "partitions", "4"), "klamm acl allow User:anna alter topic orders")
 	has(s.Preview("/access/users/password", "name", "bo"), "needs the permission describe")
 	s.check(s.admin.AddRules(ctx, []klammapi.Rule{{Principal: "User:anna", Operation: "all", Kind: "topic", Name: "*"}, {Principal: "User:anna", Operation: "all", Kind: "group", Name: "*"},
 		{Principal: "User:anna", Operation: "all", Kind: "cluster", Name: "kafka-cluster"}}))

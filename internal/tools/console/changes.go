@@ -193,7 +193,7 @@ func (r *request) carryOut(key string, o *offer) string {
 				o.form.After(r, result, err)
 			}
 		})
-		return cmp.Or(busy, err)
+		return cmp.Or(busy, r.client.ExplainRefusal(r, err))
 	})
 	r.session.cache.Clear()
 	path, _, _ := strings.Cut(o.address, "?")

@@ -493,8 +493,12 @@ func (s *Server) fillNow(ctx context.Context, v view, asked request, f *frame) {
 			f.Failed = failure(err)
 		}
 	})
-	if f.Failed != nil && ops.NotFound.Is(f.Failed.cause) {
+	switch {
+	case f.Failed == nil:
+	case ops.NotFound.Is(f.Failed.cause):
 		f.Failed = failure(r.client.ExplainMissing(r, f.Failed.cause))
+	case ops.Denied.Is(f.Failed.cause):
+		f.Failed = failure(r.client.ExplainRefusal(r, f.Failed.cause))
 	}
 	f.Silent = r.client.Conn.Silent(began)
 }

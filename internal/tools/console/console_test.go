@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"unicode/utf8"
 
 	"klamm/internal/tools/ops"
 )
@@ -164,6 +166,21 @@ func TestEveryPageHasAValidTemplate(t *testing.T) {
 	for address, v := range views {
 		if _, err := parsePage(v.template); err != nil {
 			t.Errorf("%s: %v", address, err)
+		}
+	}
+}
+
+func TestTemplatesHaveLinesThatCanBeRead(t *testing.T) {
+	names, err := fs.Glob(files, "pages/*.html")
+	if err != nil || len(names) == 0 {
+		t.Fatal(names, err)
+	}
+	for _, name := range names {
+		text, _ := files.ReadFile(name) // it is embedded
+		for i, line := range strings.Split(string(text), "\n") {
+			if n := utf8.RuneCountInString(line); n > 120 {
+				t.Errorf("%s:%d has %d columns", name, i+1, n)
+			}
 		}
 	}
 }

@@ -71,7 +71,7 @@ func (kind changeForm) preview(r *request) (any, error) {
 	case ops.NotFound.Is(err) && len(p.Shown()) == 0, ops.LacksMemory(err): // that page looks for a way back
 		return nil, err
 	case err != nil:
-		p.Refusal, p.status = refusalText(err), refusalStatus(err)
+		p.Refusal, p.status = refusalText(r.client.ExplainRefusal(r, err)), refusalStatus(err)
 	case !o.plan.IsEmpty() && r.o.Changes:
 		r.session.intents.add(key, o)
 		p.Action, p.IsOffer = "/changes/"+url.PathEscape(key)+"/"+o.id, true
