@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/tools/change"
 	"klamm/internal/tools/console/memory"
+	"klamm/internal/tools/console/ownbroker"
 	"klamm/internal/tools/ops"
 )
 
@@ -229,7 +230,7 @@ func outcomeText(err error) string {
 func (r *request) withNewClient(do func(*request) error) error {
 	return withNewClient(r, r.session.client, "console for "+r.from, func(ctx context.Context, c *ops.Client) error {
 		answers := r.session.newAnswers(c)
-		c.Configure(ops.Options{Memory: answers})
+		c.Configure(ops.Options{Memory: answers, Summaries: ownbroker.Of(c), Limits: &pageLimits})
 		ctx, lists := answers.Hold(ctx)
 		defer lists.Release()
 		own := *r

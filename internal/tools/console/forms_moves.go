@@ -117,7 +117,7 @@ func (r *request) planReassignment(f *form, plan *ops.Plan, throttle *field) (*c
 			gain[id]++
 		}
 	}
-	brokers, err := r.session.client.BrokerList(r) // that one gets the counts from its own broker
+	brokers, err := r.client.BrokerList(r)
 	if err != nil {
 		return nil, err
 	}
