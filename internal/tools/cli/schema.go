@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -145,26 +146,17 @@ func deleteSchema(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := registry.PlanDeletion(in, in.args[0], in.num("version"), in.on("permanent"))
+	asked := change.SchemaDeletion{Subject: in.args[0], Version: in.num("version"), Permanent: in.on("permanent")}
+	p, err := change.DeleteSchemas(in, in.client, func(*ops.Client) *ops.Registry { return registry }, asked)
 	if err != nil {
 		return nil, err
 	}
-	what := fmt.Sprintf("subject %s with %s", d.Subject, klammapi.Plural(len(d.Versions), "version"))
-	if in.num("version") > 0 {
-		what = fmt.Sprintf("version %d of %s", d.Versions[0], d.Subject)
-	}
-	effect, ask := "Consumers can still decode its records.", in.confirmLoss
-	if d.Permanent {
-		what += " permanently"
-		effect, ask = "Consumers can then no longer decode its records.", in.confirmName
-	}
+	d := p.Data.(*ops.DeletedSchemas)
+	what := asked.Text(len(d.Versions))
 	if in.dryRun {
-		return said(d, "Would delete %s. %s Nothing has changed.", what, effect), nil
+		return said(d, "Would delete %s. %s Nothing has changed.", what, p.Effect), nil
 	}
-	if err := ask("Delete "+what+"? "+effect, d.Subject); err != nil {
-		return nil, err
-	}
-	if err := registry.Delete(in, d); err != nil {
+	if _, err := in.agreeAndCarryOut(p); err != nil {
 		return nil, err
 	}
 	r := said(d, "Deleted %s.", what)
