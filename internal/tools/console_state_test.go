@@ -144,7 +144,7 @@ func (s *changedSite) state() (string, error) {
 		say("%s has %s", q.Who, q.Shown)
 	}
 	if s.First().Registry != "" {
-		versions, err := c.Registry(schemas.NewCache()).Subjects(ctx, "", true)
+		versions, err := c.Registry(schemas.NewCache()).Subjects(ctx, "*", true)
 		errs = append(errs, err)
 		for _, v := range versions {
 			say("subject %s has version %d", v.Subject, v.Version)
