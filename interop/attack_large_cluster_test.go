@@ -154,12 +154,19 @@ func (x *target) sendWithoutReading(ctx context.Context, frame []byte) {
 	}
 }
 
-// open asks for a page from an address.
+// open asks for a page from an address. It follows the redirect to a preview, but not that to the sign-in.
 func (x *target) open(ctx context.Context, from net.IP, page string, cookie *http.Cookie) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, x.Web+page, nil)
 	if err != nil {
 		return nil, err
 	}
 	req.AddCookie(cookie)
-	return browserAt(from).Do(req)
+	browser := browserAt(from)
+	browser.CheckRedirect = func(next *http.Request, _ []*http.Request) error {
+		if !next.URL.Query().Has("preview") {
+			return http.ErrUseLastResponse
+		}
+		return nil
+	}
+	return browser.Do(req)
 }

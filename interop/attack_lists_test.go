@@ -26,7 +26,7 @@ import (
 var listedPages = []string{
 	"/", "/brokers", "/brokers/1", "/topics", "/topics/mallory-wide", "/topics/mallory-wide?tab=partitions", "/topics/mallory-wide?tab=groups",
 	"/topics/mallory-wide/delete", "/groups", "/groups/mallory-0", "/groups/mallory-0/seek", "/deletions", "/controller", "/moves",
-	"/moves/plan?hand&topic=mallory-wide", "/moves/plan?copies=1", "/access", "/audit", "/find?q=mallory",
+	"/moves/plan/manual?topic=mallory-wide", "/moves/plan?copies=1", "/access", "/audit", "/find?q=mallory",
 	"/metrics", "/api/v1/topics", "/api/v1/topics/mallory-wide", "/api/v1/findings", "/api/v1/trash", "/api/v1/deletions",
 }
 
@@ -119,11 +119,11 @@ func TestSessionsOfTheConsoleDoNotTakeABrokerDown(t *testing.T) {
 	for range sessions {
 		cookie := x.signIn("mallory", "m")
 		for range 3 {
-			req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, x.Web+"/moves/plan", strings.NewReader(form))
+			req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, x.Web+"/moves/plan/manual", strings.NewReader(form))
 			req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 			req.AddCookie(cookie)
 			resp, err := browserAt(net.ParseIP(attackerHost)).Do(req)
-			if err != nil || !strings.Contains(resp.Header.Get("Location"), "hand=") {
+			if err != nil || !strings.HasPrefix(resp.Header.Get("Location"), "/moves/plan/manual?preview=") {
 				t.Fatal(err, resp)
 			}
 			_ = resp.Body.Close()
