@@ -384,10 +384,18 @@ function setButtons() {
       button.classList.add('main-act');
     }
     button.formNoValidate = edited || sent.formNoValidate;
-    button.disabled = !edited && (sent.disabled || Boolean(name) && name.value !== name.dataset.name);
+    button.disabled = !edited && (sent.disabled || Boolean(name) && name.value.trim() !== name.dataset.name);
     button.setAttribute('autocomplete', 'off'); // or Firefox would restore disabled, as if the server had sent it
   }
 }
 setButtons();
 for (const name of ['input', 'change']) document.addEventListener(name, setButtons);
 addEventListener('pageshow', () => setTimeout(setButtons)); // on Back, browsers fill in the fields without an event
+
+// On a fast link, the second half of a double click hits the next page, whose button may be at the same place: that of
+// a new preview, or the Undo of an undo. Nobody has read that page yet.
+let wasClicked = false;
+document.addEventListener('click', e => {
+  if (e.detail > 1 && !wasClicked && e.target.closest('form[method=post] button')) e.preventDefault();
+  else wasClicked = true;
+});
