@@ -9,12 +9,17 @@ const { chromium } = createRequire(modules + '/')('playwright-core');
 const axeSource = createRequire(modules + '/')('axe-core').source;
 const pages = ['/', '/brokers', '/brokers/1', '/topics', '/topics/new', '/topics/orders', '/topics/orders?tab=partitions', '/topics/orders?tab=settings', '/topics/orders?tab=groups',
   '/topics/orders?tab=access', '/topics/orders?tab=timeline', '/topics/orders/delete', '/groups', '/groups/billing', '/groups/billing/seek?to=now', '/deletions', '/undo?name=orders', '/controller', '/moves', '/moves/plan',
-  '/access', '/access?who=checkout&may=write&kind=topic&name=orders', '/deletions?protect=pay*', '/topics/orders?partition=1&from=oldest', '/audit', '/more',
+  '/access', '/access?who=checkout&may=write&kind=topic&name=orders', '/deletions/protect?pattern=pay*', '/topics/orders?partition=1&from=oldest', '/audit', '/more',
   '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1', '/selected/delete?topic=orders&topic=email-outbox', '/transactions', '/moves/elect', '/moves/balance', '/brokers/1/remove', '/topics/nothing-of-this-name',
   '/transitions?topic=orders', '/nothing-of-this-name', '/docs', '/docs/guide/concepts.md', '/docs/reference/export.md', '/docs?q=rack+awareness', '/topics/orders/truncate?before=all',
-  '/schemas', '/schemas/payments-value', '/topics/payments?value={}'];
+  '/schemas', '/schemas/payments-value', '/topics/payments/record?value={}', '/topics/orders/record', '/access/rules',
+  '/access/users?name=x', '/moves/plan/manual', '/trash/sessions', '/trash/sessions/purge', '/topics/new?name=zebra&keep=7'];
+// The other pages must have the status 200.
+const statuses = { '/topics/nothing-of-this-name': 404, '/nothing-of-this-name': 404, '/topics/new?name=zebra&keep=7': 400,
+  '/brokers/1/remove': 409 };
 // axe-core is slow, so it checks only these pages a second time, in the dark on a phone.
-const colourful = ['/', '/topics/orders', '/groups/billing', '/deletions', '/controller', '/audit', '/schemas/payments-value'];
+const colourful = ['/', '/topics/orders', '/groups/billing', '/deletions', '/controller', '/audit', '/schemas/payments-value',
+  '/trash/sessions/purge', '/topics/new?name=zebra&keep=7', 'a password'];
 const problems = [];
 
 // seriousFindings runs in the page.
@@ -26,14 +31,19 @@ async function seriousFindings() {
 const browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox', '--disable-gpu', '--disable-background-networking'] });
 try {
   const page = await browser.newPage({ reducedMotion: 'reduce', timezoneId: 'America/New_York' });
-  let at = '';
+  let at = '', refusal; // the status of an error that the page is expected to have
   page.on('pageerror', e => problems.push(`${at}: ${e.message}`));
-  page.on('console', m => { if (m.type() === 'error' && !at.includes('nothing-of-this-name')) problems.push(`${at}: ${m.text()}`); });
+  page.on('console', m => {
+    if (m.type() === 'error' && !m.text().includes(`a status of ${refusal}`)) problems.push(`${at}: ${m.text()}`);
+  });
   page.on('dialog', d => { problems.push(`${at}: runs what a client has sent`); d.dismiss(); });
   page.on('request', r => { if (!r.url().startsWith(web) && !r.url().startsWith('data:')) problems.push(`${at}: asks ${r.url()}`); });
-  for (const path of pages) {
-    at = path;
-    await page.goto(web + path, { waitUntil: 'load' });
+  const open = async path => {
+    refusal = statuses[at = path];
+    const status = (await page.goto(web + path)).status();
+    if (status !== (refusal ?? 200)) problems.push(`${at}: has the status ${status}`);
+  };
+  const inspect = async () => {
     if (await page.locator('.early').count() || !(await page.title()).endsWith('- klamm')) problems.push(`${at}: keeps its placeholder, or has no title`);
     await page.evaluate(axeSource);
     await page.evaluate(() => document.querySelector('details')?.setAttribute('open', ''));
@@ -43,13 +53,23 @@ try {
         await page.setViewportSize({ width, height: 900 });
         const wide = await page.evaluate(() => document.documentElement.scrollWidth);
         if (wide > width) problems.push(`${at}: ${wide} pixels wide on a screen of ${width}, ${colorScheme}`);
-        if (colorScheme === 'light' ? width === 1440 : width === 390 && colourful.includes(path)) {
+        if (colorScheme === 'light' ? width === 1440 : width === 390 && colourful.includes(at)) {
           problems.push(...(await page.evaluate(seriousFindings)).map(finding => `${at}, ${colorScheme}: ${finding}`));
         }
-        if (pictures) await page.screenshot({ path: `${pictures}/${path.replace(/\W+/g, '-')}${colorScheme}-${width}.png`, fullPage: true });
+        if (pictures) await page.screenshot({ path: `${pictures}/${at.replace(/\W+/g, '-')}${colorScheme}-${width}.png`, fullPage: true });
       }
     }
+  };
+  for (const path of pages) {
+    await open(path);
+    await inspect();
   }
+  await open('/access/users?name=x');
+  at = 'a password';
+  await page.locator('button.confirm').click();
+  await page.locator('.secret').waitFor();
+  await page.waitForLoadState();
+  await inspect();
   // A group with markup and separators in its name has a page like any other.
   at = 'hostile group';
   await page.goto(web + '/groups');
@@ -59,13 +79,16 @@ try {
   await page.locator('h1', { hasText: 'Reset the offsets of ' + hostile }).waitFor();
   // A record is encoded by the subject of its topic, whose versions can be compared, and which leads to its reference.
   at = 'schemas';
-  await page.goto(web + '/topics/payments#write');
+  await page.goto(web + '/topics/payments');
+  await page.locator('a.btn', { hasText: 'Produce' }).click();
   await page.locator('[name=value]').fill('{"amount": {"cents": "12"}}');
+  refusal = 400;
   await page.locator('button', { hasText: 'Preview' }).click();
-  await page.locator('[role=status]', { hasText: 'field amount.cents' }).waitFor();
+  await page.locator('[role=alert]', { hasText: 'field amount.cents' }).waitFor();
   await page.locator('[name=value]').fill('{"amount": {"cents": 12}}');
   await page.locator('button', { hasText: 'Preview' }).click();
   await page.locator('button', { hasText: 'Produce' }).click();
+  refusal = undefined;
   await page.locator('summary', { hasText: '{"amount":{"cents":12},"note":null}' }).waitFor();
   await page.locator('a', { hasText: 'payments-value' }).click();
   await page.locator('ins', { hasText: 'onerror' }).waitFor();
@@ -132,7 +155,7 @@ try {
   await said('it was 9 days');
   await page.goto(web + '/deletions');
   await press('a[title="Make final"]', '');
-  await type('[name=confirm]', 'purge');
+  await type('[name=confirm]', 'zebra');
   await said('The change is final');
   await page.goto(web + '/topics/zebra?tab=settings');
   // Sort a table, put a topic on top, select it, and delete it.
@@ -147,14 +170,18 @@ try {
   await type('[name=confirm]', 'delete 1');
   await said('Deleted zebra');
   // Write a record, move offsets, and set a quota.
-  await page.goto(web + '/topics/orders?value={}');
+  await page.goto(web + '/topics/orders/record');
+  await page.locator('[name=value]').focus();
+  await page.keyboard.type('{}');
   await press('button', 'Preview');
   await press('button', 'Produce');
   await said('Written to partition');
   await page.goto(web + '/groups/billing/seek?to=now');
   await press('button', 'Reset offsets');
   await said('Reset the offsets');
-  await page.goto(web + '/access?client=billing');
+  await page.goto(web + '/access');
+  await page.locator('[name=client]').focus();
+  await page.keyboard.type('billing');
   await type('[name=value]', '1MB');
   await press('button', 'Change');
   await said('user=billing has produce=');
@@ -167,7 +194,7 @@ try {
   await page.locator('h1', { hasText: 'Delete 101 records' }).waitFor();
   await type('[name=confirm]', 'orders');
   await page.locator('.empty', { hasText: 'All its records were deleted' }).waitFor();
-  await press('[role=status] a', 'Undo');
+  await press('[role=status] button', 'Undo');
   await press('button.main-act', 'Undo');
   await said('101 records');
   // The clock is in UTC, although the browser is in New York.
@@ -176,7 +203,7 @@ try {
   await page.locator('.live time', { hasText: '14:30:00 UTC' }).waitFor();
   // Only controls that the keyboard reaches can do something.
   for (const path of pages) {
-    await page.goto(web + (at = path));
+    await open(path);
     const unreachable = await page.locator('.btn:not(a[href], button), main :is(a, button, input, select)[tabindex="-1"]:not(svg *)').count();
     if (unreachable) problems.push(`${at}: the keyboard does not reach ${unreachable} controls`);
   }

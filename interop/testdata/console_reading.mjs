@@ -125,31 +125,54 @@ async function tail() {
   await shows('[data-tail]', 'Live tail');
 }
 
-// The script's rules for the button hold for any form with these marks.
+// The button of a preview never carries out a plan that differs from the fields.
 async function preview() {
-  await page.route(`${web}/form`, route => route.fulfill({ contentType: 'text/html', body: `<!doctype html>
-    <script src="/console/console.js" defer></script>
-    <form data-preview><div class="fields"><input name="n" value="1"><select><option>a<option>b</select></div>
-    <input name="name" data-name="orders" required><button class="btn confirm danger sure">Delete</button></form>` }));
+  klamm('topic create orders -p 1');
+  klamm('produce orders', lines('kept', 3));
   const is = wanted => page.waitForFunction(wanted => {
-    const b = document.querySelector('button');
-    return `${b.textContent}, ${b.className}, ${b.disabled ? 'off' : 'on'}, ${b.formNoValidate}` === wanted;
+    const b = document.querySelector('button.confirm');
+    return `${b?.textContent}, ${b?.className}, ${b?.disabled ? 'off' : 'on'}, ${b?.formNoValidate}` === wanted;
   }, wanted);
-  const previews = 'Preview, btn confirm main-act, on, true', deletes = 'Delete, btn confirm danger sure';
-  await page.goto(`${web}/form`);
+  const previews = 'Preview, btn confirm main-act, on, true';
+  await page.goto(`${web}/topics/orders/truncate?before=all`);
+  const deletes = `${await page.innerText('button.confirm')}, btn confirm danger sure`;
   await is(`${deletes}, off, false`);
-  await page.selectOption('select', 'b');
+  await page.click('.edit summary');
+  await page.fill('[name=before]', '1h');
   await is(previews);
-  await page.selectOption('select', 'a');
+  await page.fill('[name=before]', 'all');
   await is(`${deletes}, off, false`);
-  await page.fill('[name=name]', 'orders');
+  await page.fill('[name=confirm]', 'orders '); // as a phone completes words
   await is(`${deletes}, on, false`);
-  await page.fill('[name=n]', '2');
+  await page.fill('[name=before]', '1h');
   await page.goto(`${web}/topics`);
   await page.goBack();
   await is(previews);
-  await page.fill('[name=n]', '1');
-  await is(`${deletes}, on, false`);
+  await page.click('button.confirm');
+  await page.waitForURL(url => !url.searchParams.has('before'));
+  assert.equal(await page.inputValue('[name=before]'), '1h');
+  assert.equal(await count('.result'), 0);
+  assert.equal(String(klamm('consume orders')), lines('kept', 3));
+
+  await page.goto(`${web}/topics/new?name=events`);
+  await page.click('.edit summary');
+  await page.selectOption('[name=cleanup]', 'compact');
+  await is(previews);
+  await page.selectOption('[name=cleanup]', '');
+  await is('Create, btn confirm main-act, on, false');
+  await page.fill('[name=name]', 'others');
+  await page.click('button.confirm');
+  await shows('h1', 'others');
+  await is('Create, btn confirm main-act, on, false');
+
+  // The second half of a double click on Preview does not press the button of the next page.
+  await page.waitForLoadState();
+  await page.evaluate(() => addEventListener('submit', () => { window.isSent = true; }));
+  await page.hover('button.confirm');
+  await page.mouse.down({ clickCount: 2 });
+  await page.mouse.up({ clickCount: 2 });
+  assert.equal(await page.evaluate(() => window.isSent), undefined);
+  assert.doesNotMatch(String(klamm('topic list')), /events|others/);
 }
 
 async function session() {

@@ -35,7 +35,8 @@ async function look(state) {
   let at = '';
   page.on('pageerror', e => problems.push(`${at}: ${e.message}`));
   page.on('console', m => { // a page with the status of an error is one of the states
-    if (m.type() === 'error' && m.location().url !== state.web + at) problems.push(`${at}: ${m.text()}`);
+    const url = m.location().url.replace(/[?&]preview=\w+$/, '');
+    if (m.type() === 'error' && url !== state.web + at) problems.push(`${at}: ${m.text()}`);
   });
   if (state.user) {
     await page.goto(state.web + '/login');
