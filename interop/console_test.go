@@ -18,7 +18,7 @@ func TestTheConsoleInABrowser(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "web.access=full", "log.trash.retention.ms=3600000", "log.trash.disk.percent=100", "offsets.topic.num.partitions=1",
 		"offsets.topic.replication.factor=1", "group.initial.rebalance.delay.ms=0", "schema.registry.listen=127.0.0.1:0")
-	for _, topic := range []string{"orders", "email-outbox", "sessions"} {
+	for _, topic := range []string{"orders", "email-outbox", "sessions", "scratch"} {
 		command(t, testcluster.Binary(), "-b", b.Addr, "topic", "create", topic, "-p", "3").ok(t)
 	}
 	records := strings.Repeat(`{"order": "o-1", "total": 12.5, "items": [{"sku": "LM-880", "n": 1}]}`+"\n", 100)

@@ -10,9 +10,9 @@ const axeSource = createRequire(modules + '/')('axe-core').source;
 const pages = ['/', '/brokers', '/brokers/1', '/topics', '/topics/new', '/topics/orders', '/topics/orders?tab=partitions', '/topics/orders?tab=settings', '/topics/orders?tab=groups',
   '/topics/orders?tab=access', '/topics/orders?tab=timeline', '/topics/orders/delete', '/groups', '/groups/billing', '/groups/billing/seek?to=now', '/deletions', '/undo?name=orders', '/controller', '/moves', '/moves/plan',
   '/access', '/access?who=checkout&may=write&kind=topic&name=orders', '/deletions/protect?pattern=pay*', '/topics/orders?partition=1&from=oldest', '/audit', '/more',
-  '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1', '/selected/delete?topic=orders&topic=email-outbox', '/transactions', '/moves/elect', '/moves/balance', '/brokers/1/remove', '/topics/nothing-of-this-name',
+  '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1ms', '/selected/delete?topic=orders&topic=email-outbox', '/transactions', '/moves/elect', '/moves/balance', '/brokers/1/remove', '/topics/nothing-of-this-name',
   '/transitions?topic=orders', '/nothing-of-this-name', '/docs', '/docs/guide/concepts.md', '/docs/reference/export.md', '/docs?q=rack+awareness', '/topics/orders/truncate?before=all',
-  '/schemas', '/schemas/payments-value', '/topics/payments/record?value={}', '/topics/orders/record', '/access/rules',
+  '/schemas', '/schemas/payments-value', '/topics/payments/record?value={"amount":{"cents":1}}', '/topics/orders/record', '/access/rules',
   '/access/users?name=x', '/moves/plan/manual', '/trash/sessions', '/trash/sessions/purge', '/topics/new?name=zebra&keep=7'];
 // The other pages must have the status 200.
 const statuses = { '/topics/nothing-of-this-name': 404, '/nothing-of-this-name': 404, '/topics/new?name=zebra&keep=7': 400,
@@ -123,7 +123,7 @@ try {
   await page.waitForURL('**/topics/email-outbox');
   await page.locator('a.danger').focus();
   await page.keyboard.press('Enter');
-  await page.waitForURL('**/delete');
+  await page.waitForURL('**/delete?preview=*');
   await page.locator('button.sure').focus();
   await page.keyboard.press('Enter');
   await page.locator('[role=status]', { hasText: 'Deleted email-outbox' }).waitFor();
@@ -158,7 +158,7 @@ try {
   await type('[name=confirm]', 'zebra');
   await said('The change is final');
   await page.goto(web + '/topics/zebra?tab=settings');
-  // Sort a table, put a topic on top, select it, and delete it.
+  // Sort a table, put a topic on top, select it with another, and delete both.
   await press('th', 'Setting');
   await press('th', 'Setting');
   await page.locator('tbody tr:first-child', { hasText: 'unclean.leader' }).waitFor();
@@ -166,9 +166,10 @@ try {
   await press('[data-star=zebra]', '');
   await page.locator('tbody tr:first-child', { hasText: 'zebra' }).waitFor();
   await press('[type=checkbox][value=zebra]', '', 'Space');
+  await press('[type=checkbox][value=scratch]', '', 'Space');
   await press('.selected button', 'Delete');
-  await type('[name=confirm]', 'delete 1');
-  await said('Deleted zebra');
+  await type('[name=confirm]', 'delete 2');
+  await said(/Deleted scratch.* zebra/);
   // Write a record, move offsets, and set a quota.
   await page.goto(web + '/topics/orders/record');
   await page.locator('[name=value]').focus();
