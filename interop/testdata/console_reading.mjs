@@ -146,7 +146,11 @@ async function preview() {
   await is(`${deletes}, on, false`);
   await page.fill('[name=before]', '1h');
   await page.goto(`${web}/topics`);
-  await page.goBack();
+  await page.goBack(); // the form has a new plan and so a new address, and Chromium does not fill it in
+  await is(`${deletes}, off, false`);
+  assert.equal(await page.inputValue('[name=before]'), 'all');
+  await page.click('.edit summary');
+  await page.fill('[name=before]', '1h');
   await is(previews);
   await page.click('button.confirm');
   await page.waitForURL(url => !url.searchParams.has('before'));
@@ -154,7 +158,15 @@ async function preview() {
   assert.equal(await count('.result'), 0);
   assert.equal(String(klamm('consume orders')), lines('kept', 3));
 
-  await page.goto(`${web}/topics/new?name=events`);
+  // This browser has no cache for Back, so it loads the form again.
+  await page.goto(`${web}/topics/new`);
+  await page.fill('[name=name]', 'events');
+  await page.keyboard.press('Enter');
+  await shows('h1', 'events');
+  await page.goBack();
+  await page.waitForFunction(() => document.querySelector('[name=name]').value === 'events');
+  await page.press('[name=name]', 'Enter');
+  await shows('h1', 'events');
   await page.click('.edit summary');
   await page.selectOption('[name=cleanup]', 'compact');
   await is(previews);
