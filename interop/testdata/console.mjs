@@ -195,7 +195,9 @@ try {
   await page.locator('h1', { hasText: 'Delete 101 records' }).waitFor();
   await type('[name=confirm]', 'orders');
   await page.locator('.empty', { hasText: 'All its records were deleted' }).waitFor();
-  await press('[role=status] button', 'Undo'); // it takes nothing away, so it needs no preview
+  await press('[role=status] button', 'Undo'); // an undo with a warning has a preview
+  await page.locator('main .note.warn').first().waitFor();
+  await press('button.main-act', 'Undo');
   await said(/Brought back .*101 records/);
   // The clock is in UTC, although the browser is in New York.
   await page.clock.setFixedTime('2026-12-17T14:30:00Z');
