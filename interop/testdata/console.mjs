@@ -64,7 +64,7 @@ try {
     await open(path);
     await inspect();
   }
-  await open('/access/users?name=x');
+  await open('/access/users?name=checkout');
   at = 'a password';
   await page.locator('button.confirm').click();
   await page.locator('.secret').waitFor();
