@@ -2,6 +2,7 @@ package tools_test
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -333,6 +334,8 @@ func TestAnOutdatedPreviewChangesNothing(t *testing.T) {
 // awaitBroker waits until the console's broker has learnt of all changes so far. It applies them in order.
 func (s *changedSite) awaitBroker() {
 	s.Helper()
-	s.run("config set broker/1 log.cleaner.backoff.ms=1234")
-	s.awaitState("log.cleaner.backoff.ms=1234")
+	s.marks++
+	mark := fmt.Sprint("log.cleaner.backoff.ms=", 1000+s.marks)
+	s.run("config set broker/1 " + mark)
+	s.awaitState(mark)
 }

@@ -111,6 +111,7 @@ func TestANewACLSaysWhatOtherACLsMakeOfIt(t *testing.T) {
 	lacks(t, answer, "Allow it")
 	b.Shows(b.Confirm(b.Follow(answer, "Delete the deny ACL")), "Deleted the ACL: User:bob may not")
 	b.Shows(b.Preview("/access/rules", "who", "bob", "name", "open"), "closes it to all other users")
+	b.Shows(b.Follow(b.Get("/access"), "Delete"), "open to everybody without its last ACL")
 }
 
 // Any client can create these, so the console must be able to delete them.
@@ -156,6 +157,36 @@ func TestTheUndoOfDeletedRecordsKeepsItsWarning(t *testing.T) {
 	s.run("group reset-offsets g --to latest")
 	b.Confirm(b.Shows(b.Follow(result, "Reset the offsets of g"), "reads 2 again"))
 	s.awaitState(`group g is at {"t":{"0":1}}`)
+}
+
+func TestAnUndoDoesNotSilentlyTakeBackALaterChange(t *testing.T) {
+	s := newChangedSite(t, 1, nil)
+	b := s.browser
+	s.run("group reset-offsets g --topic t --to 0")
+	for _, c := range []struct{ result, later, want string }{
+		{b.Change("/groups/g/seek", "to", "1"), "group reset-offsets g --to 3", "have changed since the reset"},
+		{b.Change("/access/quotas", "client", "bob", "value", "1MB"), "quota set bob produce=2MB", "has become produce=2.0MB/s"},
+		{b.Change("/settings", "of", "topic/t", "key", "max.message.bytes", "value", "5000"), "topic alter t max.message.bytes=6000", "has become 6000"},
+	} {
+		s.run(c.later)
+		s.awaitBroker()
+		b.Shows(b.Press(c.result, "Undo"), c.want)
+	}
+	s.awaitState(`{"t":{"0":3}}`, "produce=2.0MB/s", "max.message.bytes=6000")
+}
+
+func TestTheUndoOfAProtectionBringsItsPauseBack(t *testing.T) {
+	s := newChangedSite(t, 1, nil)
+	s.run("topic protect t", "topic unprotect t --for 1h")
+	before := s.awaitState("not t is protected", "suspended.until")
+	s.browser.Shows(s.browser.Press(s.browser.Change("/topics/t/protect"), "Undo"), "suspended.until is ")
+	s.awaitState(before)
+}
+
+func TestAPlanWarnsOfALowerReplicationFactor(t *testing.T) {
+	s := newChangedSite(t, 2, nil)
+	s.Create("u", []int32{1, 2}, []int32{2, 1})
+	s.browser.Shows(s.browser.Get("/moves/plan?copies=1"), "This lowers the replication factor of 2 partitions, in u.")
 }
 
 func TestASimilarRecordHasTheSameBytes(t *testing.T) {

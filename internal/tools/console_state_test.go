@@ -23,6 +23,7 @@ type changedSite struct {
 	browser *testbroker.Browser
 	client  *ops.Client
 	user    user
+	marks   int // see awaitBroker
 }
 
 func newChangedSite(t *testing.T, brokers int, settings map[string]string) *changedSite {
@@ -34,7 +35,7 @@ func newChangedSite(t *testing.T, brokers int, settings map[string]string) *chan
 		c.Start(id + 1)
 	}
 	c.Create("t", []int32{1})
-	return &changedSite{c, c.First().Browser(t), c.Ops(), userOf(t, c.First().Addr)}
+	return &changedSite{Cluster: c, browser: c.First().Browser(t), client: c.Ops(), user: userOf(t, c.First().Addr)}
 }
 
 // run runs commands as a shell does, and answers their questions with --yes.

@@ -57,8 +57,7 @@ func (p *Plan) warnOfOtherACLs(ctx context.Context, c *ops.Client, rule klammapi
 	if err != nil {
 		return err
 	}
-	exempt, _ := c.Exemptions(ctx, rule.Principal) // without them only the ACLs count
-	if exempt != nil && exempt.WithoutACLs && !slices.ContainsFunc(all, func(o klammapi.Rule) bool { return covers(o, rule) }) {
+	if isOpenWithout(ctx, c, rule, all) {
 		p.warn("With allow.everyone.if.no.acl.found=true, a resource is open to everybody until its first ACL. This one " +
 			"closes it to all other users.")
 	}
@@ -71,6 +70,13 @@ func (p *Plan) warnOfOtherACLs(ctx context.Context, c *ops.Client, rule klammapi
 		}
 	}
 	return nil
+}
+
+// isOpenWithout reports whether everybody may use the resources of an ACL unless it exists.
+func isOpenWithout(ctx context.Context, c *ops.Client, rule klammapi.Rule, all []klammapi.Rule) bool {
+	exempt, _ := c.Exemptions(ctx, rule.Principal) // Kafka does not tell them
+	guards := func(o klammapi.Rule) bool { return covers(o, rule) && o.Sentence() != rule.Sentence() }
+	return exempt != nil && exempt.WithoutACLs && !slices.ContainsFunc(all, guards)
 }
 
 // covers reports whether all resources of the second ACL are resources of the first.
@@ -95,6 +101,13 @@ func DeleteACL(ctx context.Context, c *ops.Client, rule klammapi.Rule) (*Plan, e
 	}
 	p := &Plan{Question: "Delete this ACL?", Effect: rule.Sentence() + ".", Verb: "Delete", Risk: Removes,
 		Command: rule.RemoveCommand()}
+	all, err := c.Rules(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	if isOpenWithout(ctx, c, rule, all) {
+		p.warn("With allow.everyone.if.no.acl.found=true, a resource is open to everybody without its last ACL.")
+	}
 	p.Assume(hasACL(rule, true))
 	p.Apply = func(ctx context.Context, c *ops.Client, r *Result) error {
 		if _, err := c.RemoveRules(ctx, rules); err != nil {

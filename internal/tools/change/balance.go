@@ -106,7 +106,8 @@ func Decommission(ctx context.Context, c *ops.Client, left *ops.Retirement, o op
 		p.Effect, p.Verb = p.Effect+" It gets no new replicas.", "Start decommissioning"
 	}
 	if s := left.Successor; s != nil {
-		p.addFact("etcd member", fmt.Sprintf("broker %d takes it over; the other brokers must be able to reach %s", s.Broker, s.Address))
+		p.addFact("etcd member",
+			fmt.Sprintf("broker %d takes it over; the other brokers must be able to reach %s", s.Broker, s.Address))
 	} else if left.HasMember {
 		p.addFact("etcd member", "it is removed at the end")
 	}

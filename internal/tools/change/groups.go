@@ -52,7 +52,7 @@ func ResetOffsets(ctx context.Context, c *ops.Client, group string, to ops.SeekT
 		p.addFact("Time", ops.ZonedTime(to.Time.UTC()))
 	}
 	if n := c.CountRecords(ctx, skipped); n.Records > 0 {
-		p.Loss = fmt.Sprintf("This group would never read %s.", n)
+		p.Loss, p.Risk, p.Name = fmt.Sprintf("This group would never read %s.", n), Removes, group
 	}
 	p.warn(ops.LimitedNote(steps))
 	if p.Assume(same); to.Live {
@@ -94,7 +94,11 @@ func (r *Result) describeReset(group string, done Reset, same Premise) {
 	}
 	r.Undo = &Undo{ResetCommand(group, before.String(), done.IsRunning), provided(
 		func(ctx context.Context, c *ops.Client) (*Plan, error) {
-			return ResetAnyGroup(ctx, c, group, ops.SeekTo{Offsets: before})
+			p, err := ResetAnyGroup(ctx, c, group, ops.SeekTo{Offsets: before})
+			if err == nil && sameOffsets(group, after)(ctx, c) != nil {
+				p.Forecasts = append(p.Forecasts, "The offsets of the group have changed since the reset.")
+			}
+			return p, err
 		}, same)}
 }
 
@@ -117,7 +121,8 @@ func ResetAnyGroup(ctx context.Context, c *ops.Client, group string, to ops.Seek
 			return nil, refusal
 		}
 		p.Question, p.Apply = "Group "+group+" cannot be reset while it runs.", nil
-		p.Effect = fmt.Sprintf("That is because %s. Stop its %s, and preview it again.", reason, klammapi.Plural(g.Members, "member"))
+		p.Effect = fmt.Sprintf("That is because %s. Stop its %s, and preview it again.", reason,
+			klammapi.Plural(g.Members, "member"))
 	}
 	return p, err
 }
@@ -144,7 +149,9 @@ func sameOffsets(group string, shown klammapi.Offsets) Premise {
 func DeleteGroup(ctx context.Context, c *ops.Client, group string, topics []string) (*Plan, error) {
 	offsets := func(ctx context.Context, c *ops.Client) (klammapi.Offsets, error) {
 		all, err := c.Committed(ctx, group)
-		maps.DeleteFunc(all, func(topic string, _ map[int32]int64) bool { return len(topics) > 0 && !slices.Contains(topics, topic) })
+		maps.DeleteFunc(all, func(topic string, _ map[int32]int64) bool {
+			return len(topics) > 0 && !slices.Contains(topics, topic)
+		})
 		return all, err
 	}
 	shown, err := offsets(ctx, c)

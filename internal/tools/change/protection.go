@@ -21,11 +21,11 @@ func Protect(ctx context.Context, c *ops.Client, topics []string) (*Plan, error)
 	var plans []*Plan
 	for _, topic := range topics {
 		p := &Plan{Question: "Protect " + topic + "?", Verb: "Protect", Command: shell.Command("klamm topic protect", topic)}
-		err := p.setProtection(ctx, c, topic, func(ctx context.Context, c *ops.Client, dry bool) (ops.Protection, string, error) {
+		set := func(ctx context.Context, c *ops.Client, dry bool) (ops.Protection, string, error) {
 			done, err := c.Protect(ctx, topic, dry)
 			return done, topic + " is protected: nobody can delete it.", err
-		})
-		if err != nil {
+		}
+		if err := p.setProtection(ctx, c, topic, set); err != nil {
 			return nil, err
 		}
 		plans = append(plans, p)
@@ -42,14 +42,15 @@ func PauseProtection(ctx context.Context, c *ops.Client, topic string, pause tim
 	p := &Plan{Question: fmt.Sprintf("End the protection of %s for %s?", topic, klammapi.Duration(pause)),
 		Effect: "Clients with the permission can delete it in that time. Then it is protected again.", Verb: "Unprotect",
 		Command: shell.Command("klamm topic unprotect", topic, shell.Option("--for", fmt.Sprint(pause.Minutes(), "m")))}
-	return p, p.setProtection(ctx, c, topic, func(ctx context.Context, c *ops.Client, dry bool) (ops.Protection, string, error) {
+	set := func(ctx context.Context, c *ops.Client, dry bool) (ops.Protection, string, error) {
 		done, err := c.Unprotect(ctx, topic, pause, dry)
 		if err != nil {
 			return done, "", err
 		}
 		return done, fmt.Sprintf("%s can be deleted until %s. Then it is protected again.", topic,
 			done.Until.UTC().Format("15:04:05 MST")), nil
-	})
+	}
+	return p, p.setProtection(ctx, c, topic, set)
 }
 
 // setProtection completes a plan that changes the protection of a topic. set checks or makes that change.

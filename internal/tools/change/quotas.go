@@ -25,8 +25,9 @@ func SetQuota(ctx context.Context, c *ops.Client, who map[string]string, key str
 	if err := c.SetQuota(ctx, who, limits, true); err != nil {
 		return nil, err
 	}
-	p := &Plan{Question: "Change a quota of " + client + "?", Verb: "Change", Command: klammapi.QuotaCommand(client, key, value),
-		Effect: "Each broker applies the quota on its own, by delaying its responses. You can undo it."}
+	p := &Plan{Question: "Change a quota of " + client + "?", Verb: "Change",
+		Command: klammapi.QuotaCommand(client, key, value),
+		Effect:  "Each broker applies the quota on its own, by delaying its responses. You can undo it."}
 	p.addFact("Now", limitText(key, was))
 	p.addFact("Afterwards", limitText(key, value))
 	p.Assume(hasLimit(who, key, was))
@@ -35,9 +36,8 @@ func SetQuota(ctx context.Context, c *ops.Client, who map[string]string, key str
 			return err
 		}
 		r.Text = fmt.Sprintf("%s has %s now, it had %s.", client, limitText(key, value), limitText(key, was))
-		r.Undo = &Undo{klammapi.QuotaCommand(client, key, was), provided(func(ctx context.Context, c *ops.Client) (*Plan, error) {
-			return SetQuota(ctx, c, who, key, was)
-		}, hasLimit(who, key, value))}
+		back := func(ctx context.Context, c *ops.Client) (*Plan, error) { return SetQuota(ctx, c, who, key, was) }
+		r.Undo = &Undo{klammapi.QuotaCommand(client, key, was), provided(back, hasLimit(who, key, value))}
 		return nil
 	}
 	return p, nil

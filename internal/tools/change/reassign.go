@@ -78,6 +78,7 @@ func Reassign(ctx context.Context, c *ops.Client, plan *ops.Plan, rate int64) (*
 	p := &Plan{Question: "Reassign " + what + "?", Effect: fmt.Sprintf("The brokers copy %s.", plan.Bytes()),
 		Verb: "Start the reassignment", Command: reassignCommand(plan, rate), Data: plan}
 	p.addFact("Replication throttle", rateText(rate))
+	p.warnOfFewerReplicas(plan)
 	p.Assume(same)
 	p.Apply = func(ctx context.Context, c *ops.Client, r *Result) error {
 		if rate > 0 {
@@ -90,12 +91,29 @@ func Reassign(ctx context.Context, c *ops.Client, plan *ops.Plan, rate int64) (*
 			return err
 		}
 		if r.Text = "Started to reassign " + what + "."; rate > 0 {
-			r.Text += fmt.Sprintf(" The replication throttle is %s/s. Remove it when the reassignment has ended.", klammapi.Bytes(rate))
+			r.Text += fmt.Sprintf(" The replication throttle is %s/s. Remove it when the reassignment has ended.",
+				klammapi.Bytes(rate))
 		}
 		r.Undo, err = undoOfReassignment(ctx, c, back, rate)
 		return err
 	}
 	return p, nil
+}
+
+// warnOfFewerReplicas names the topics whose replication factor a reassignment lowers. A plan for all topics also does
+// that to the internal ones, which people do not think of.
+func (p *Plan) warnOfFewerReplicas(plan *ops.Plan) {
+	var topics []string
+	for _, m := range plan.Partitions {
+		if len(m.Replicas) < len(m.From) {
+			topics = append(topics, m.Topic)
+		}
+	}
+	if n := len(topics); n > 0 {
+		p.Risk = Removes
+		p.warn(fmt.Sprintf("This lowers the replication factor of %s, in %s.", klammapi.Plural(n, "partition"),
+			klammapi.Some(slices.Compact(slices.Sorted(slices.Values(topics))))))
+	}
 }
 
 func undoOfReassignment(ctx context.Context, c *ops.Client, back *ops.Plan, rate int64) (*Undo, error) {
@@ -122,8 +140,8 @@ func CancelReassignments(ctx context.Context, c *ops.Client, topic string) (*Pla
 	if err != nil || len(moves) == 0 {
 		return &Plan{Question: "No reassignment runs.", Effect: "To take back one that has ended, plan a new one."}, err
 	}
-	p := &Plan{Question: "Cancel the reassignments?", Effect: "The partitions stay on their former brokers. No record is lost.",
-		Verb: "Cancel the reassignments", Risk: Removes, Command: "klamm reassign cancel"}
+	p := &Plan{Question: "Cancel the reassignments?", Verb: "Cancel the reassignments", Risk: Removes,
+		Effect: "The partitions stay on their former brokers. No record is lost.", Command: "klamm reassign cancel"}
 	if topic != "" {
 		p.Command = shell.Command(p.Command, topic)
 	}
@@ -166,7 +184,7 @@ func Throttle(ctx context.Context, c *ops.Client, rate int64) (*Plan, error) {
 	case len(moves) == 0 && rate > 0:
 		return &Plan{Question: "No reassignment runs.", Effect: "A throttle only applies to running ones."}, nil
 	}
-	p := &Plan{Question: "Change the replication throttle?", Verb: "Change", Command: shell.Command("klamm reassign throttle", rateWord(rate))}
+	p := &Plan{Question: "Change the replication throttle?", Verb: "Change", Command: throttleCommand(rate)}
 	if rate == 0 {
 		p.Question, p.Verb = "Remove the replication throttle?", "Remove the throttle"
 	}
@@ -184,13 +202,16 @@ func Throttle(ctx context.Context, c *ops.Client, rate int64) (*Plan, error) {
 			return err
 		}
 		if r.Text = text; len(moves) > 0 && was != rate {
-			r.Undo = &Undo{shell.Command("klamm reassign throttle", rateWord(was)), provided(func(ctx context.Context, c *ops.Client) (*Plan, error) {
-				return Throttle(ctx, c, was)
-			}, hasThrottle(rate))}
+			back := func(ctx context.Context, c *ops.Client) (*Plan, error) { return Throttle(ctx, c, was) }
+			r.Undo = &Undo{throttleCommand(was), provided(back, hasThrottle(rate))}
 		}
 		return nil
 	}
 	return p, nil
+}
+
+func throttleCommand(rate int64) string {
+	return shell.Command("klamm reassign throttle", rateWord(rate))
 }
 
 func throttleOf(ctx context.Context, c *ops.Client) (int64, error) {

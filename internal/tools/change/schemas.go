@@ -32,7 +32,8 @@ func AddSchema(ctx context.Context, c *ops.Client, registry RegistryOf, subject 
 	for _, ref := range s.References {
 		args = append(args, shell.Option("--reference", ops.SchemaReference(ref)))
 	}
-	p := &Plan{Question: "Add this schema as the first version of " + subject + "?", Effect: "The schema is valid.", Verb: "Add",
+	p := &Plan{Question: "Add this schema as the first version of " + subject + "?", Verb: "Add",
+		Effect:  "The schema is valid.",
 		Command: shell.Command("printf %s", s.Schema) + " | " + shell.Command("klamm schema add", append(args, "-")...)}
 	if latest != nil {
 		p.Question = "Add this schema as the next version of " + subject + "?"

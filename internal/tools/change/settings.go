@@ -131,6 +131,7 @@ func undoOfSettings(of ops.Configurable, changes []ops.Change, same Premise) *Un
 		switch left[ch.Key] = ch.Value; {
 		case ch.Was == ops.HiddenValue:
 			return nil
+		case ch.WasOwn && ch.Was == ch.Value:
 		case ch.WasOwn:
 			back.Set[ch.Key] = ch.Was
 		case ch.Value != "":

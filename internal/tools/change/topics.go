@@ -110,13 +110,13 @@ func Truncate(ctx context.Context, c *ops.Client, t Truncation) (*Plan, error) {
 	case !t.Before.IsZero():
 		p.addFact("Records", "those before "+ops.ZonedTime(t.Before.UTC()))
 	case t.Offsets == nil:
-		p.addFact("Records", "all that it has now")
+		p.addFact("Records", "all that it has now; later ones stay")
 	}
 	if len(ranges) == 0 && !t.Purge { // for a purge, the request ends the topic's earlier entries
 		return p, nil
 	}
 	what := count.String() + " of " + t.Topic
-	p.Question, p.Verb, p.Risk, p.Name = "Delete "+what+"?", "Delete", Loses, t.Topic
+	p.Question, p.Verb, p.Risk, p.Name = "Delete "+what+"?", "Delete records", Loses, t.Topic
 	p.Effect = "Consumers that have not read them skip them."
 	p.Assume(same)
 	if outlook := p.foreseeUndo(ctx, c, t.Topic, t.Purge); len(p.NoRoom) == 0 {

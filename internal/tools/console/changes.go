@@ -184,6 +184,7 @@ func (r *request) carryOut(key string, o *offer) string {
 		return out.await()
 	}
 	defer close(out.done)
+	out.question = o.plan.Question
 	out.note, out.next = note{Kind: badNote, Text: "The console has failed. " + mayHappen}, o.form.Back // after a panic
 	// A second click makes the browser drop this request, and that must not stop the change halfway.
 	r.Context = context.WithoutCancel(r.Context)

@@ -14,7 +14,8 @@ import (
 
 // The choices of the forms for ACLs.
 var (
-	aclOperations = []string{"read", "write", "describe", "create", "delete", "alter", "describe-configs", "alter-configs", "all"}
+	aclOperations = []string{"read", "write", "describe", "create", "delete", "alter", "describe-configs",
+		"alter-configs", "all"}
 	resourceKinds = []string{"topic", "group", "transactional-id", "cluster"}
 )
 
@@ -34,7 +35,8 @@ func createACLForm(_ *request, f *form) planner {
 	who := f.add(field{Name: "who", Label: "Principal", Placeholder: "billing, or User:CN=app", IsRequired: true})
 	operation := f.add(field{Name: "may", Label: "Operation", Kind: choiceField, Options: options(aclOperations...)})
 	kind := f.add(field{Name: "kind", Label: "Resource type", Kind: choiceField, Options: options(resourceKinds...)})
-	name := f.add(field{Name: "name", Label: "Resource name", Placeholder: "orders", Hint: "With * at the end, it is a prefix."})
+	name := f.add(field{Name: "name", Label: "Resource name", Placeholder: "orders",
+		Hint: "With * at the end, it is a prefix."})
 	host := f.add(field{Name: "host", Label: "Only from this address or range", Placeholder: "10.0.0.0/8", IsRare: true})
 	denies := f.add(field{Name: "deny", Label: "Deny it, whatever other ACLs allow", Kind: tickField, IsRare: true})
 	return func(r *request) (*change.Plan, error) {
@@ -74,8 +76,9 @@ func deleteACLAddress(r klammapi.Rule) string {
 
 func deleteACLForm(_ *request, f *form) planner {
 	f.Title, f.Back = "Delete an ACL", "/access"
-	rule := klammapi.Rule{Principal: f.hidden("who"), Operation: f.hidden("may"), Kind: f.hidden("kind"), Name: f.hidden("name"),
-		Host: cmp.Or(f.hidden("host"), "*"), Prefix: f.hidden("prefix") != "", Deny: f.hidden("deny") != ""}
+	rule := klammapi.Rule{Principal: f.hidden("who"), Operation: f.hidden("may"), Kind: f.hidden("kind"),
+		Name: f.hidden("name"), Host: cmp.Or(f.hidden("host"), "*"),
+		Prefix: f.hidden("prefix") != "", Deny: f.hidden("deny") != ""}
 	return func(r *request) (*change.Plan, error) {
 		p, err := change.DeleteACL(r, r.client, rule)
 		if err != nil || p.IsEmpty() {
@@ -104,7 +107,8 @@ var quotaLimits = []string{"produce", "consume", "requests", "changes", "connect
 
 func quotaForm(_ *request, f *form) planner {
 	f.Title, f.Back = "Change a quota", "/access"
-	client := f.add(field{Name: "client", Label: "User or client", Placeholder: "billing, or client-id=app", IsRequired: true})
+	client := f.add(field{Name: "client", Label: "User or client", Placeholder: "billing, or client-id=app",
+		IsRequired: true})
 	limit := f.add(field{Name: "limit", Label: "Quota", Kind: choiceField, Options: options(quotaLimits...)})
 	value := f.add(field{Name: "value", Label: "Value", Placeholder: "10MB/s", Hint: "Empty: no limit."})
 	return func(r *request) (*change.Plan, error) {
@@ -148,8 +152,9 @@ func signInAgain(r *request, result *change.Result, _ error) {
 	// This broker may learn of the password a moment later. A login by PLAIN may not depend on it at all.
 	ctx, cancel := context.WithTimeout(r, partTimeout)
 	defer cancel()
-	for result.Password != "" {
-		if r.sessions.renew(ctx, r.session, Login{User: r.session.user, Password: result.Password}) || !pause.Sleep(ctx, retryPause) {
+	login := Login{User: r.session.user, Password: result.Password}
+	for login.Password != "" && !r.sessions.renew(ctx, r.session, login) {
+		if !pause.Sleep(ctx, retryPause) {
 			return
 		}
 	}

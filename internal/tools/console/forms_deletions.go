@@ -152,7 +152,8 @@ func finishDeletionForm(r *request, f *form) planner {
 
 func patternForm(_ *request, f *form) planner {
 	f.Title, f.Back = "Protect topics by a pattern", "/deletions"
-	pattern := f.add(field{Name: "pattern", Label: "Pattern of topics to protect", Placeholder: "payments*", IsRequired: true})
+	pattern := f.add(field{Name: "pattern", Label: "Pattern of topics to protect", Placeholder: "payments*",
+		IsRequired: true})
 	return func(r *request) (*change.Plan, error) {
 		p, err := change.ProtectPattern(r, r.client, pattern.text())
 		if err == nil {

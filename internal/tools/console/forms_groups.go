@@ -18,7 +18,8 @@ func resetForm(r *request, f *form) planner {
 	topics := f.add(field{Name: "topic", Label: "Only these topics or partitions", Placeholder: "orders, or orders:0,3",
 		IsRare: true})
 	for _, to := range []string{"latest", "earliest"} {
-		f.Links = append(f.Links, button{"To " + to, f.Back + "/seek?" + queryOf(map[string]string{"to": to, "topic": topics.text()})})
+		query := queryOf(map[string]string{"to": to, "topic": topics.text()})
+		f.Links = append(f.Links, button{"To " + to, f.Back + "/seek?" + query})
 	}
 	return func(r *request) (*change.Plan, error) {
 		var scope []string

@@ -58,7 +58,8 @@ func manualPlanForm(_ *request, f *form) planner {
 	f.Links = []button{{"Generate a plan", "/moves/plan"}}
 	topic := f.add(field{Name: "topic", Label: "Start from the current replicas of", Placeholder: "orders",
 		Hint: "Name a topic, and Preview fills in the plan."})
-	text := f.add(field{Name: "plan", Label: "Plan, as kafka-reassign-partitions.sh reads and writes it", Kind: textField, Rows: 10,
+	text := f.add(field{Name: "plan", Label: "Plan, as kafka-reassign-partitions.sh reads and writes it",
+		Kind: textField, Rows: 10,
 		Placeholder: `{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2]}]}`,
 		Hint:        "The first replica of a partition is its preferred leader."})
 	throttle := f.addThrottle()
@@ -185,7 +186,8 @@ func balanceForm(_ *request, f *form) planner {
 		for _, id := range b.Retired {
 			f.Links = append(f.Links, button{fmt.Sprint("Decommission of broker ", id), removalAddress(id)})
 			if err == nil {
-				p.Facts = append(p.Facts, change.Fact{Label: fmt.Sprint("Broker ", id), Text: "is being decommissioned and gets no replicas"})
+				p.Facts = append(p.Facts, change.Fact{Label: fmt.Sprint("Broker ", id),
+					Text: "is being decommissioned and gets no replicas"})
 			}
 		}
 		return p, err
@@ -209,9 +211,10 @@ func decommissionForm(r *request, f *form) planner {
 	id, badID := r.brokerID()
 	f.Title, f.Back, f.Next, f.IsOpen = fmt.Sprint("Decommission broker ", id), fmt.Sprint("/brokers/", id), "/brokers", true
 	throttle := f.addThrottle()
-	successor := f.add(field{Name: "successor", Label: "Broker that takes over its etcd member", Placeholder: "5, or 5@host:2380",
-		Hint: "Empty: klamm chooses one.", IsRare: true})
-	fewerRacks := f.add(field{Name: "fewer-racks", Label: "Accept that partitions are in fewer racks", Kind: tickField, IsRare: true})
+	successor := f.add(field{Name: "successor", Label: "Broker that takes over its etcd member",
+		Placeholder: "5, or 5@host:2380", Hint: "Empty: klamm chooses one.", IsRare: true})
+	fewerRacks := f.add(field{Name: "fewer-racks", Label: "Accept that partitions are in fewer racks",
+		Kind: tickField, IsRare: true})
 	return func(r *request) (*change.Plan, error) {
 		o := ops.RetirementOptions{FewerRacks: fewerRacks.IsOn(), Successor: successor.text()}
 		var left *ops.Retirement

@@ -23,7 +23,8 @@ func newTopicForm(_ *request, f *form) planner {
 	policy := f.add(field{Name: "cleanup", Label: "Cleanup policy", Kind: choiceField,
 		Hint: "A compacted topic only accepts records with a key.",
 		Options: []option{{"", "The brokers' default"}, {"delete", "Delete old records"},
-			{"compact", "Compact: keep the last record of each key"}, {"compact,delete", "Both: compact, and delete old records"}}})
+			{"compact", "Compact: keep the last record of each key"},
+			{"compact,delete", "Both: compact, and delete old records"}}})
 	retention := f.add(field{Name: "keep", Label: "Retention", Placeholder: "7d",
 		Hint: "30m, 12h, 7d or forever. Empty: the brokers' default."})
 	return func(r *request) (*change.Plan, error) {
@@ -63,7 +64,7 @@ func needsUnit(key, value string) bool {
 func rawSetting(key, value string) (string, error) {
 	if needsUnit(key, value) {
 		return "", badInput(fmt.Sprintf("Write %[1]sd for days, %[1]sh for hours, %[1]sm for minutes, or %[1]sms.", value),
-			"%s has no unit", value)
+			"the retention %s has no unit", value)
 	}
 	return ops.Raw(key, value)
 }
@@ -182,7 +183,9 @@ func selectedForm(f *form, plan func(*request, []string) (*change.Plan, error)) 
 
 func protectSelectedForm(_ *request, f *form) planner {
 	f.Title = "Protect topics"
-	return selectedForm(f, func(r *request, topics []string) (*change.Plan, error) { return change.Protect(r, r.client, topics) })
+	return selectedForm(f, func(r *request, topics []string) (*change.Plan, error) {
+		return change.Protect(r, r.client, topics)
+	})
 }
 
 func deleteSelectedForm(_ *request, f *form) planner {

@@ -44,8 +44,9 @@ type offer struct {
 type outcome struct {
 	done chan struct{}
 	note
-	next string // the address of the page with the note
-	undo *change.Undo
+	question string // of its plan
+	next     string // the address of the page with the note
+	undo     *change.Undo
 	// page is next without the note, and pageAfterUndo the one after the undo.
 	page, pageAfterUndo string
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -59,6 +60,7 @@ func (kind changeForm) preview(r *request) (any, error) {
 	plan := kind.read(r, p.form)
 	if out != nil {
 		out.await()
+		p.Title = cmp.Or(out.question, p.Title)
 		p.Done, p.Again = &out.note, withQuery(p.Action, again.Encode())
 		return p, nil
 	}

@@ -37,12 +37,12 @@ func recordForm(r *request, f *form) planner {
 		value:   f.add(field{Name: "value", Label: "Value", Kind: textField, Rows: 7}),
 		headers: f.add(field{Name: "headers", Label: "Headers", Kind: textField, Rows: 2, Placeholder: "source=test"}),
 	}
-	asked, choices := newRecord{}, f.addSchemaFields(r.schemasOf(topic))
 	partition := f.add(field{Name: "partition", Label: "Partition", Placeholder: "by the key", IsRare: true})
 	text.tombstone = f.add(field{Name: "tombstone", Label: "Tombstone", Kind: tickField, IsRare: true,
 		Hint: "A record without a value, which deletes its key from a compacted topic."})
 	text.escapes = f.add(field{Name: "escapes", Label: "Key, value and headers have escapes", Kind: tickField, IsRare: true,
 		Hint: escapesHint})
+	asked, choices := newRecord{}, f.addSchemaFields(r.schemasOf(topic))
 	return func(r *request) (_ *change.Plan, err error) {
 		if !text.value.isTyped && !text.tombstone.IsOn() {
 			return nil, nil
@@ -72,14 +72,16 @@ func (f *form) addSchemaFields(known topicSchemas) func(*newRecord) error {
 	}
 	message := func(name, part string) *field {
 		x := f.add(field{Name: name, Label: part + " message", Placeholder: "The first one of the schema"})
-		if x.Value == "" && !slices.ContainsFunc(known.Subjects, func(s topicSubject) bool { return s.Part == part && s.IsProtobuf }) {
+		isProtobuf := func(s topicSubject) bool { return s.Part == part && s.IsProtobuf }
+		if x.Value == "" && !slices.ContainsFunc(known.Subjects, isProtobuf) {
 			f.remove(x)
 		}
 		return x
 	}
 	keyMessage, valueMessage := message("key-message", "Key"), message("message", "Value")
 	isRaw := f.add(field{Name: "raw", Label: "Write it as it is typed, without a schema", Kind: tickField, IsRare: true})
-	isJSON := f.add(field{Name: "json", Label: "The value must be JSON, like those of the topic", Kind: tickField, IsRare: true})
+	isJSON := f.add(field{Name: "json", Label: "The value must be JSON, like those of the topic",
+		Kind: tickField, IsRare: true})
 	if len(subjects) > 0 {
 		isRaw.IsRare, isRaw.Hint = false, "Otherwise klamm encodes the JSON by "+strings.Join(subjects, " and ")+"."
 	}
@@ -131,7 +133,8 @@ func (r *request) checkRecord(rec *kgo.Record) error {
 		return err
 	}
 	settings, _ := r.client.TopicSettings(r, rec.Topic) // without the permission, the brokers decide
-	if slices.ContainsFunc(settings, func(s ops.Setting) bool { return s.Key == "cleanup.policy" && strings.Contains(s.Value, "compact") }) {
+	compacts := func(s ops.Setting) bool { return s.Key == "cleanup.policy" && strings.Contains(s.Value, "compact") }
+	if slices.ContainsFunc(settings, compacts) {
 		return badInput("Give it a key.", "topic %s is compacted, so it refuses a record without a key", rec.Topic)
 	}
 	return nil
@@ -200,7 +203,7 @@ func (n newRecord) facts(composed records.Composed) []change.Fact {
 		add("Value schema", composed.ValueEncoder.String())
 	}
 	for _, h := range n.typed.Headers[:min(len(n.typed.Headers), headersShown)] {
-		add("Header", cut(typedHeader(h, !isPlainHeader(h)), valueShown))
+		add("Header", cut(typedHeader(h, needsEscapes(h)), valueShown))
 	}
 	if more := len(n.typed.Headers) - headersShown; more > 0 {
 		add("Not shown", klammapi.Plural(more, "header"))
@@ -235,9 +238,10 @@ func (n newRecord) command() string {
 	if n.message != "" {
 		args = append(args, shell.Option("--message", n.message))
 	}
-	if !isPlain(rec.Key) || !isPlain(rec.Value) || slices.ContainsFunc(rec.Headers, func(h kgo.RecordHeader) bool { return !isPlainHeader(h) }) {
+	if !isPlain(rec.Key) || !isPlain(rec.Value) || slices.ContainsFunc(rec.Headers, needsEscapes) {
 		line := strings.TrimSuffix(string(recordtext.AppendJSON(nil, recordtext.Record{Record: &rec})), "\n")
-		return shell.Command("printf %s", line) + " | " + shell.Command("klamm produce", append(args, shell.Option("--input", "json"))...)
+		args = append(args, shell.Option("--input", "json"))
+		return shell.Command("printf %s", line) + " | " + shell.Command("klamm produce", args...)
 	}
 	if rec.Key != nil {
 		args = append(args, shell.Option("--key", string(rec.Key)))
@@ -283,7 +287,8 @@ func (r *request) auditRecords(who, topic string, result *change.Result, err err
 	}
 	written, _ := result.Data.([]*kgo.Record)
 	for _, rec := range written {
-		audit(klammapi.Change{What: fmt.Sprintf("produce a record at offset %d of partition %d of topic %s", rec.Offset, rec.Partition, topic)})
+		audit(klammapi.Change{What: fmt.Sprintf("produce a record at offset %d of partition %d of topic %s",
+			rec.Offset, rec.Partition, topic)})
 	}
 	switch {
 	case ops.Denied.Is(err):

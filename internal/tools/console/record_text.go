@@ -107,14 +107,16 @@ func escaped(b []byte, lines bool) string {
 
 // isPlain reports whether a field with several lines keeps some bytes.
 func isPlain(b []byte) bool {
-	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' })
+	isLost := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	return utf8.Valid(b) && !bytes.ContainsFunc(b, isLost)
 }
 
-func isPlainHeader(h kgo.RecordHeader) bool {
+// needsEscapes reports whether a line of the form would change a header.
+func needsEscapes(h kgo.RecordHeader) bool {
 	isWord := func(b []byte) bool {
 		return isPlain(b) && !bytes.ContainsRune(b, '\n') && len(bytes.TrimSpace(b)) == len(b)
 	}
-	return h.Value != nil && isWord([]byte(h.Key)) && isWord(h.Value) && !strings.Contains(h.Key, "=")
+	return h.Value == nil || !isWord([]byte(h.Key)) || !isWord(h.Value) || strings.Contains(h.Key, "=")
 }
 
 // typedHeader returns a header as a line of the form.
@@ -151,7 +153,7 @@ func againOf(rec *kgo.Record) string {
 	fields := map[string]string{editParameter: "1", "key": string(rec.Key), "value": string(rec.Value)}
 	isEmptyKey := rec.Key != nil && len(rec.Key) == 0
 	escapes := isEmptyKey || !isPlain(rec.Key) || bytes.ContainsRune(rec.Key, '\n') || !isPlain(rec.Value) ||
-		slices.ContainsFunc(rec.Headers, func(h kgo.RecordHeader) bool { return !isPlainHeader(h) })
+		slices.ContainsFunc(rec.Headers, needsEscapes)
 	if escapes {
 		fields["escapes"], fields["key"], fields["value"] = "1", escaped(rec.Key, false), escaped(rec.Value, true)
 	}

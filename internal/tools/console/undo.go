@@ -50,7 +50,7 @@ func undoNow(r *request, sent url.Values) string {
 	if busy == nil && len(f.Links) > 0 && !errors.Is(err, change.ErrOutdated) { // that form has further choices
 		return f.Links[0].Address
 	}
-	if cmp.Or(busy, err) != nil || o.plan.IsEmpty() || o.plan.Risk > change.Harmless || o.plan.Loss != "" || len(o.plan.AllWarnings()) > 0 {
+	if cmp.Or(busy, err) != nil || o.plan.IsEmpty() || o.plan.Risk > change.Harmless || len(o.plan.AllWarnings()) > 0 {
 		return undoPath + "?" + url.Values{"of": {sent.Get("of")}, intentParameter: {key}}.Encode()
 	}
 	return r.carryOut(key, o)
@@ -83,6 +83,9 @@ func previewAddress(command string) string {
 	case "trash restore":
 		return "/trash/" + url.PathEscape(arg(0))
 	case "config set", "config unset":
+		if arg(2) != "" { // the form has one setting
+			return ""
+		}
 		return "/settings?" + url.Values{"of": {arg(0)}, "key": {key}, "value": {withUnit(key, value)}}.Encode()
 	case "quota set", "quota unset":
 		return "/access/quotas?" + url.Values{"client": {arg(0)}, "limit": {key}, "value": {value}}.Encode()
@@ -91,7 +94,8 @@ func previewAddress(command string) string {
 	case "reassign cancel":
 		return "/moves/cancel?topic=" + url.QueryEscape(arg(0))
 	case "broker decommission":
-		return "/brokers/" + url.PathEscape(arg(0)) + "/remove?" + queryOf(map[string]string{"successor": option("--successor")})
+		query := queryOf(map[string]string{"successor": option("--successor")})
+		return "/brokers/" + url.PathEscape(arg(0)) + "/remove?" + query
 	case "acl allow", "acl deny", "acl remove":
 		rule := klammapi.Rule{Principal: ops.Principal(arg(0)), Operation: arg(1), Kind: arg(2), Host: option("--host"),
 			Deny: w[2] == "deny" || option("--only") == "deny"}

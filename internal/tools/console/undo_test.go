@@ -24,6 +24,7 @@ func TestCommandsOfTheAuditLeadToTheirPreviews(t *testing.T) {
 		rule.RemoveCommand():                                     deleteACLAddress(rule),
 		"klamm config set topic/orders retention.ms=1":           "/settings?key=retention.ms&of=topic%2Forders&value=1ms",
 		klammapi.LiveSeekCommand("billing", "{}"):                "/groups/billing/seek?to=%7B%7D",
+		"klamm config set topic/orders a=1 b=2":                  "",
 		"klamm trash purge orders":                               "",
 		"":                                                       "",
 	} {

@@ -296,7 +296,7 @@ func plan(before []Setting, set map[string]string, unset []string) ([]Change, []
 			_, general, _ := strings.Cut(rest, ".") // a broker lists a listener's own key only once it is set
 			_, ok = known[general]
 		}
-		if !ok {
+		if !ok && key != suspendedKey && key != endsKey { // brokers only list these two once they are set
 			return s, missing("setting", key, keys)
 		}
 		return s, nil
