@@ -128,8 +128,8 @@ func TestAnAnswerChangesNothingIfTheClusterHasChangedSinceItsQuestion(t *testing
 			take(c.before)
 			file := filepath.Join(t.TempDir(), "offsets.json")
 			line := strings.Replace(c.line, "FILE", file, 1)
-			if strings.Contains(line, "ID") {
-				line = strings.Replace(line, "ID", s.lastEntry(), 1)
+			if start, end, hasID := strings.Cut(line, "ID"); hasID { // other cases have no entry
+				line = start + s.lastEntry() + end
 			}
 			var before string
 			code, out := s.answerAfter(line, func() { take(c.meanwhile); before = s.state() }, c.answer)

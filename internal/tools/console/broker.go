@@ -169,10 +169,7 @@ func waitsFor(id int32, partitions klammapi.Waiting, deletions []klammapi.Deleti
 	return out
 }
 
-// some lists the first of many names.
-func some(names []string) string { return someNames(names) + "." }
-
-// someNames is some without the full stop.
+// someNames lists the first of many names.
 func someNames(names []string) string { return firstNames(names, len(names)) }
 
 // firstNames lists the first names of a list with the given length.
