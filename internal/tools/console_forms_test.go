@@ -152,7 +152,9 @@ func TestTheUndoOfDeletedRecordsKeepsItsWarning(t *testing.T) {
 	b := s.browser
 	s.run("group reset-offsets g --topic t --to 1")
 	const warning = "Group g may have skipped these records."
-	preview := b.Shows(b.Press(b.Change("/topics/t/truncate", "before", "all"), "Undo"), warning)
+	deleted := b.Change("/topics/t/truncate", "before", "all")
+	s.AwaitFinding("unread-records-hidden", true) // the coordinator notes such groups in the background
+	preview := b.Shows(b.Press(deleted, "Undo"), warning)
 	result := b.Shows(b.Confirm(preview), "Brought back 3 records", warning, "klamm group reset-offsets g --to")
 	s.run("group reset-offsets g --to latest")
 	b.Confirm(b.Shows(b.Follow(result, "Reset the offsets of g"), "reads 2 again"))

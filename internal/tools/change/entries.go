@@ -88,7 +88,7 @@ func applyEntry(ctx context.Context, c *ops.Client, id string, again bool) (*Pla
 	p.Verb, p.Command = "Undo", klammapi.UndoApplyCommand(u.ID)
 	for _, seek := range u.Seeks {
 		group, _ := klammapi.ParseSeekCommand(seek)
-		p.warn("Group " + group + " may have skipped these records. The undo does not reset its offsets.")
+		p.warn(skipWarning(group))
 	}
 	p.Assume(sameReach(u, preview))
 	p.Apply = func(ctx context.Context, c *ops.Client, r *Result) error {
@@ -99,12 +99,17 @@ func applyEntry(ctx context.Context, c *ops.Client, id string, again bool) (*Pla
 		r.Text, r.Data, r.Warnings = "Brought back "+done.Returns+".", done, done.Notes
 		for _, seek := range done.Seeks {
 			group, to := klammapi.ParseSeekCommand(seek)
+			r.Warnings = append(r.Warnings, skipWarning(group)) // its coordinator may have noted it only since the preview
 			g, err := c.Group(ctx, group)
 			r.Next = append(r.Next, Step{"Reset the offsets of " + group, ResetCommand(group, to, err == nil && g.Members > 0)})
 		}
 		return nil
 	}
 	return p, nil
+}
+
+func skipWarning(group string) string {
+	return "Group " + group + " may have skipped these records. The undo does not reset its offsets."
 }
 
 // PurgeEntries plans to make one change final, or all changes of a topic's records. Data is a *klammapi.UndoResult.

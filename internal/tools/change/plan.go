@@ -119,7 +119,8 @@ func (p *Plan) CarryOutVerified(ctx context.Context, c *ops.Client) (*Result, er
 	}
 	err := p.Apply(ctx, c, r)
 	if r.Text != "" {
-		later := slices.DeleteFunc(r.Warnings, func(w string) bool { return slices.Contains(p.Warnings, w) })
+		isShown := func(w string) bool { return slices.Contains(p.Warnings, w) }
+		later := slices.DeleteFunc(slices.Clone(r.Warnings), isShown) // they may be a part of Data
 		r.Warnings = slices.Concat(p.Warnings, later)
 	}
 	return r, err
