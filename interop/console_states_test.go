@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
 )
 
@@ -183,6 +185,23 @@ func TestTheConsoleWhileItWaitsForABroker(t *testing.T) {
 		"/groups":                         {waits, "Highest lag"},
 		"/deletions":                      {waits, "Nothing is being deleted.", "% full"},
 	})
+}
+
+// The console's time ends before the deletion does, which goes on.
+func TestTheConsoleReportsADeletionThatWaitsForAFrozenBroker(t *testing.T) {
+	t.Parallel()
+	c := newPlane(t, "web.access=full", "log.trash.retention.ms=3600000", "log.trash.disk.percent=100",
+		"broker.session.timeout.ms=120000") // until then, the frozen broker could still serve the topic
+	c.start(0, 1, 2)
+	c.createOnAll("old", 2)
+	controller := c.controller()
+	b := &testbroker.Browser{T: t, URL: c.brokers[(controller+2)%3].Web, Client: http.DefaultClient}
+	preview := b.Get("/topics/old/delete")
+	c.freeze((controller + 1) % 3)
+	page := b.Shows(b.Confirm(preview), "has not ended in time, and may continue", "<h1>Deletions &amp; undo</h1>")
+	if strings.Contains(page, "Not done") {
+		t.Error(testbroker.Readable(page))
+	}
 }
 
 // A user without permissions learns which ones are missing.

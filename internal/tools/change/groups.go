@@ -59,7 +59,8 @@ func ResetOffsets(ctx context.Context, c *ops.Client, group string, to ops.SeekT
 		p.Verb = "Reset while running"
 		p.Effect = "Its members give up these partitions for some seconds, and continue at the new offsets."
 	} else { // members commit all the time; see SeekLive for what it does about that
-		p.Assume(sameOffsets(group, ops.OffsetsBefore(steps)))
+		hasNoMembers := func(ctx context.Context, c *ops.Client) error { return c.CheckSeek(ctx, group, false) }
+		p.Assume(hasNoMembers, sameOffsets(group, ops.OffsetsBefore(steps)))
 	}
 	p.Apply = func(ctx context.Context, c *ops.Client, r *Result) (err error) {
 		done := Reset{Steps: slices.Clone(steps)}

@@ -202,11 +202,10 @@ func (r *request) carryOut(key string, o *offer) string {
 	r.o.Log.Info("change requested in the console", "request", path, "user", r.session.user, "client", r.from,
 		"outcome", outcomeText(err))
 	out.note, out.undo = noteOf(key, result, err), result.Undo
-	switch {
-	case result.Text != "":
+	if result.Text != "" || isUncertain(result, err) { // that page shows what has become of it
 		out.next = cmp.Or(o.form.Next, o.form.Back)
 		out.page, out.pageAfterUndo = out.next, o.form.NextAfterUndo
-	case !isUncertain(result, err):
+	} else {
 		out.next = r.previewOf(o.address, o.form.values())
 	}
 	out.next = withQuery(out.next, noteParameter+"="+url.QueryEscape(key))

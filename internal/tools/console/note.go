@@ -4,9 +4,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
@@ -39,11 +36,9 @@ type nextStep struct {
 
 const mayHappen = "The change may still happen. Check that before you repeat it."
 
-// isUncertain reports whether a change was sent, but has got no answer.
+// isUncertain reports whether a change was sent, but has not been confirmed in time.
 func isUncertain(r *change.Result, err error) bool {
-	e, isOwn := errors.AsType[*ops.Error](err)
-	return r.HasBegun && (isOwn && isUnanswered(e) || ops.IsTimeout(err) || errors.Is(err, kerr.RequestTimedOut) ||
-		errors.Is(err, kgo.ErrRecordTimeout))
+	return r.HasBegun && (ops.TimedOut.Is(err) || ops.IsTimeout(err))
 }
 
 // noteOf describes the result of an intent.
@@ -54,7 +49,7 @@ func noteOf(intent string, r *change.Result, err error) note {
 	case r.Text != "":
 		n.Kind, n.Warnings = partNote, append([]string{refusalText(err)}, n.Warnings...)
 	case isUncertain(r, err):
-		n.Kind, n.Text = badNote, capital(withoutNext(err))+". "+mayHappen
+		n.Kind, n.Text, n.Warnings = partNote, refusalText(err), []string{mayHappen}
 	case errors.Is(err, change.ErrOutdated):
 		n.Kind, n.Text = badNote, "Not done: "+withoutNext(err)+". This page shows the present state."
 	default:

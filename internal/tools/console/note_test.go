@@ -25,12 +25,17 @@ func TestAChangeWithoutAnAnswerMayStillHappen(t *testing.T) {
 	ctx, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
 	_, err = client.CreateTopic(ctx, ops.NewTopic{Name: "orders", Partitions: 1, Copies: 1}, false)
-	got := noteOf("", &change.Result{HasBegun: true}, err).Text
+	n := noteOf("", &change.Result{HasBegun: true}, err)
+	got := n.Text + strings.Join(n.Warnings, " ")
 	if !strings.HasPrefix(got, "No answer from ") || !strings.Contains(got, "may still happen") || strings.Contains(got, "--timeout") {
 		t.Errorf("without an answer: %s", got)
 	}
 	if got := noteOf("", &change.Result{}, err).Text; !strings.HasPrefix(got, "Not done: no answer from ") {
 		t.Errorf("without an answer to a premise: %s", got)
+	}
+	late := &ops.Error{Kind: ops.TimedOut, Text: "the deletion of orders has not ended in time"}
+	if got := noteOf("", &change.Result{HasBegun: true}, late).Text; strings.Contains(got, "Not done") {
+		t.Errorf("a change that goes on: %s", got)
 	}
 	refusal := &ops.Error{Text: "topic orders exists already"}
 	if got := noteOf("", &change.Result{HasBegun: true}, refusal).Text; got != "Not done: topic orders exists already." {
