@@ -197,6 +197,19 @@ func TestTheConsoleResetsARunningGroup(t *testing.T) {
 	s.wantNext(member, "e")
 }
 
+func TestALiveSkipDoesNotRewindAGroupThatHasPassedIt(t *testing.T) {
+	s := newLiveSite(t)
+	member, v := s.member(3), s.Browser(t)
+	preview := v.Shows(v.Get("/groups/t/seek?to=%2B1"), "skips 1")
+	if err := member.CommitRecords(t.Context(), &kgo.Record{Topic: "t", Offset: 4, LeaderEpoch: -1}); err != nil {
+		t.Fatal(err)
+	}
+	v.Shows(v.Confirm(preview), "has passed these offsets by itself")
+	if got := s.CommittedOffset(t, "t"); got != 5 {
+		t.Errorf("the group is at offset %d", got)
+	}
+}
+
 // Any client can send the commit of a live reset.
 func TestALiveResetNeedsTheRightsOfAResetAndIsAudited(t *testing.T) {
 	t.Parallel()

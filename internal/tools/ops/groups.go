@@ -362,6 +362,8 @@ type SeekStep struct {
 	// unnamed is set if the seek leaves the partition out. Even the same offset would make a share group forget its
 	// acknowledgements there, and members go back to it.
 	unnamed bool
+	// skips is set if PlanSeek has found that the step makes the group read nothing again.
+	skips bool
 	// wanted is the offset that the seek names, if the log does not have it. hasUnread is only set with it.
 	wanted    *int64
 	hasUnread bool
@@ -466,6 +468,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 					s.wanted, s.hasUnread = &target, max(int64(s.Was), start.Offset) < end.Offset
 				}
 			}
+			s.skips = s.Was >= 0 && s.Next >= s.Was
 			steps = append(steps, s)
 		}
 	}

@@ -129,7 +129,7 @@ func (c *Client) SeekLive(ctx context.Context, group string, steps []SeekStep) (
 		if !ok || s.unnamed {
 			continue
 		}
-		if steps[i].Was = klammapi.Count(at); s.Was >= 0 && s.Was <= s.Next && s.Next < steps[i].Was {
+		if steps[i].Was = klammapi.Count(at); s.skips && s.Next < steps[i].Was {
 			steps[i].Next, steps[i].unnamed = steps[i].Was, true
 		}
 	}
