@@ -132,7 +132,7 @@ async function back() {
   // A browser may show the preview as it was, or ask for it again.
   await goBack('h1', 'Reset the offsets of billing');
   await picture('again');
-  await find('main .main-act').click();
+  await find('main :is(button.confirm, a.main-act)').click(); // the old button, or Continue
   await page.waitForURL(url => url.pathname === '/groups/billing');
   assert.equal(offset(), 15);
   await page.goto(preview);
