@@ -191,9 +191,9 @@ func TestTheConsoleWhileItWaitsForABroker(t *testing.T) {
 func TestTheConsoleReportsADeletionThatWaitsForAFrozenBroker(t *testing.T) {
 	t.Parallel()
 	c := newPlane(t, "web.access=full", "log.trash.retention.ms=3600000", "log.trash.disk.percent=100",
-		"broker.session.timeout.ms=120000") // until then, the frozen broker could still serve the topic
+		"broker.session.timeout.ms=120000") // until then, the deletion waits for the frozen broker
 	c.start(0, 1, 2)
-	c.createOnAll("old", 2)
+	c.createOnAll("old", 3) // each broker leads a partition: only a leader's handover delays the response
 	controller := c.controller()
 	b := &testbroker.Browser{T: t, URL: c.brokers[(controller+2)%3].Web, Client: http.DefaultClient}
 	preview := b.Get("/topics/old/delete")
