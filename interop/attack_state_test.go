@@ -141,8 +141,12 @@ func (x *target) commitUntilRefused(adm *kadm.Client) {
 	x.t.Error("no commit was refused")
 }
 
-// startSegments writes records whose timestamps are further apart than segment.ms.
-func (x *target) startSegments(*kadm.Client) {
+// startSegments writes records whose timestamps are further apart than segment.ms. The topic's owner can allow them.
+func (x *target) startSegments(adm *kadm.Client) {
+	unlimited := []kadm.AlterConfig{{Name: "message.timestamp.after.max.ms", Value: new("9223372036854775807")}}
+	if got, err := adm.AlterTopicConfigs(x.t.Context(), unlimited, "mallory"); err != nil || got[0].Err != nil {
+		x.t.Fatal(err, got)
+	}
 	most := int(x.metric("klamm_log_small_segments_max"))
 	frames := make([][]byte, 3*most)
 	// New segments also have a rate, so the default limit takes minutes.
