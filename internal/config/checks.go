@@ -47,7 +47,19 @@ func (c *checker) num(key string) int64 {
 	return n
 }
 
-func (c *checker) run() *Broker {
+// ProblemOf returns why no broker starts with a setting, whatever the rest of its file says, or "".
+func ProblemOf(key, value string) string {
+	c := &checker{set: map[string]string{key: value}}
+	c.checkAuthorizer(c.checkValues())
+	c.checkSelector()
+	if i := slices.IndexFunc(c.faults, func(f Fault) bool { return f.Key == key }); i >= 0 {
+		return c.faults[i].Problem
+	}
+	return ""
+}
+
+// checkValues parses the settings, and checks each by itself.
+func (c *checker) checkValues() *Broker {
 	c.bad, c.used = map[string]bool{}, map[string]bool{}
 	c.values = make(map[string]any, len(brokerDefinitions)+len(throttleKeys))
 	for _, d := range brokerDefinitions {
@@ -56,8 +68,12 @@ func (c *checker) run() *Broker {
 	for _, d := range throttleKeys {
 		c.parse(d)
 	}
-	b := &Broker{explicit: maps.Clone(c.set), values: c.values}
 	c.refuse()
+	return &Broker{explicit: maps.Clone(c.set), values: c.values}
+}
+
+func (c *checker) run() *Broker {
+	b := c.checkValues()
 	c.checkIdentity()
 	c.checkAuthorizer(b)
 	c.checkSelector()

@@ -188,7 +188,25 @@ func (c *Client) ChangeBrokerSettings(ctx context.Context, broker int32, set map
 		ids = []int32{broker}
 	}
 	resp, err := apply(ctx, alter, ids...)
-	return changes, inMilliseconds(c.altered(resp, err, "the brokers"), Configurable{Broker: broker}, changes)
+	err = c.unlessFatal(ctx, c.altered(resp, err, "the brokers"), changes)
+	return changes, inMilliseconds(err, Configurable{Broker: broker}, changes)
+}
+
+// unlessFatal replaces the advice to restart with a setting if klamm would not start with it.
+func (c *Client) unlessFatal(ctx context.Context, err error, changes []Change) error {
+	e, ok := err.(*Error)
+	if !ok || e.Next != restartHint {
+		return err
+	}
+	for _, change := range changes {
+		problem := config.ProblemOf(change.Key, change.Value)
+		if change.Value != "" && problem != "" && !isNotKlamm(c.Conn.Ask(ctx, "/broker", new(klammapi.Release))) {
+			e.Text = fmt.Sprintf("no broker would start with this %s: %s", change.Key, strings.TrimSuffix(problem, "."))
+			e.Next = "Do not put it into their files."
+			break
+		}
+	}
+	return e
 }
 
 // inMilliseconds adds a command without a restart to the refusal of keys in hours or minutes.
@@ -278,7 +296,8 @@ func withRestartHint(err error, message string) error {
 	return e
 }
 
-const restartHint = "Change the properties file of each broker and restart it, or pass --override KEY=VALUE to klamm serve or klamm dev."
+const restartHint = "Change the properties file of each broker, or pass --override KEY=VALUE to klamm serve or klamm dev. " +
+	"Then check the files and restart the brokers, as in docs/guide/maintenance.md#rolling-restart."
 
 // plan compares the requested with the present settings. The last entry of a key in before counts.
 func plan(before []Setting, set map[string]string, unset []string) ([]Change, []kadm.AlterConfig, error) {
