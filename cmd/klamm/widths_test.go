@@ -82,6 +82,9 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 		if at := slices.Index(args, "http://registry:8081"); at >= 0 {
 			args[at] = other.URL
 		}
+		if at := slices.Index(args, "--run"); at >= 0 {
+			args[at+1] = "echo {id} on {host}" // these brokers have one host
+		}
 		t.Run(strings.ReplaceAll(line, "/", "_"), func(t *testing.T) {
 			for _, width := range testsize.Pick([]int{0, 60}, []int{0, 60, 100, 160}) {
 				code, out, errs := run(width, nil, args...)

@@ -108,17 +108,17 @@ func (s *story) stopAtAFaultyFile() {
 	s.wantFailure("klamm cluster init prod", "num.partitions")
 	s.run("deploy")
 	s.wantFailure("klamm doctor", "setting-invalid [broker 3]")
-	if out := s.wantFailure("rolling_restart", "num.partitions"); strings.Contains(out, "can stop") {
+	restart := manual.Examples(s.t, "guide/maintenance.md", "Rolling restart")[0].Command
+	if out := s.wantFailure(restart, "num.partitions"); strings.Contains(out, "can stop") {
 		s.t.Fatalf("a broker has stopped before all files were checked:\n%s", out)
 	}
 	s.run("sed -i /=six/d prod/*/server.properties && deploy")
 }
 
-// rollingRestart counts the rounds, because the loop also ends without an error if it has no brokers.
 func (s *story) rollingRestart() {
 	out := s.follow("maintenance.md", "Rolling restart")
-	if n := strings.Count(out, "The cluster is healthy"); n != len(s.hosts) {
-		s.t.Fatalf("the loop has restarted %d of %d brokers", n, len(s.hosts))
+	if n := strings.Count(out, "has restarted with"); n != len(s.hosts) {
+		s.t.Fatalf("the command has restarted %d of %d brokers", n, len(s.hosts))
 	}
 }
 

@@ -27,50 +27,64 @@ func healthCommands() []Command {
 			Local: true, Waits: true, Complete: brokerIDs, Run: brokerCanStop,
 			Flags: func(f *pflag.FlagSet) {
 				waits(f)
-				f.Bool("accept-unavoidable", false, "accept the harm that no waiting prevents, as for topics with one replica")
+				acceptUnavoidable(f)
 			}},
+		restartCommand(),
 	}
 }
 
-func clusterHealth(in *input) (*result, error) {
-	return in.check("the cluster is not healthy", func() (*result, bool, error) {
-		h, err := in.client.Health(in)
-		if err != nil {
-			return nil, false, err
-		}
-		if h.Healthy {
-			return said(h, "The cluster is healthy: every replica on %s is in sync.", h.Brokers.Named()), true, nil
-		}
-		r := said(h, "The cluster is not healthy. For the next steps: klamm doctor")
-		for _, f := range h.Findings {
-			r.head = append(r.head, "  "+f.What)
-		}
-		return r, false, nil
-	})
+func acceptUnavoidable(f *pflag.FlagSet) {
+	f.Bool("accept-unavoidable", false, "accept the harm that no waiting prevents, as for topics with one replica")
 }
+
+const notHealthy = "the cluster is not healthy"
+
+func clusterHealth(in *input) (*result, error) {
+	return in.answer(notHealthy, in.on("wait"), in.askHealth)
+}
+
+func (in *input) askHealth() (*result, bool, error) {
+	h, err := in.client.Health(in)
+	if err != nil {
+		return nil, false, err
+	}
+	if h.Healthy {
+		return said(h, "The cluster is healthy: every replica on %s is in sync.", h.Brokers.Named()), true, nil
+	}
+	r := said(h, "The cluster is not healthy. For the next steps: klamm doctor")
+	for _, f := range h.Findings {
+		r.head = append(r.head, "  "+f.What)
+	}
+	return r, false, nil
+}
+
+func cannotStop(id int32) string { return fmt.Sprintf("broker %d cannot stop", id) }
 
 func brokerCanStop(in *input) (*result, error) {
 	id, err := brokerID(in.args[0])
 	if err != nil {
 		return nil, err
 	}
-	return in.check(fmt.Sprintf("broker %d cannot stop", id), func() (*result, bool, error) {
-		c, err := in.client.CanStop(in, id, in.on("accept-unavoidable"))
-		if err != nil {
-			return nil, false, err
-		}
-		r := said(c, "Broker %d cannot stop now.", id)
-		if c.CanStop {
-			r = said(c, "Broker %d can stop now.", id)
-		}
-		for _, o := range c.Obstacles {
-			r.head = append(r.head, "  "+o.Reason)
-		}
-		if !c.CanStop && !slices.ContainsFunc(c.Obstacles, func(o ops.Obstacle) bool { return !o.Unavoidable }) {
-			r.tail = []string{"Waiting does not change this. To accept it, add --accept-unavoidable."}
-		}
-		return r, c.CanStop, nil
+	return in.answer(cannotStop(id), in.on("wait"), func() (*result, bool, error) {
+		return stopAnswer(in.client.CanStop(in, id, in.on("accept-unavoidable")))
 	})
+}
+
+func stopAnswer(c *ops.StopCheck, err error) (*result, bool, error) {
+	if err != nil {
+		return nil, false, err
+	}
+	r := said(c, "Broker %d cannot stop now.", c.Broker)
+	if c.CanStop {
+		r = said(c, "Broker %d can stop now.", c.Broker)
+	}
+	for _, o := range c.Obstacles {
+		r.head = append(r.head, "  "+o.Reason)
+	}
+	if !c.CanStop && !slices.ContainsFunc(c.Obstacles, func(o ops.Obstacle) bool { return !o.Unavoidable }) {
+		r.tail = []string{"Waiting does not change this. To accept it, add --accept-unavoidable."}
+	}
+	return r, c.CanStop, nil
 }
 
 // checkPause is the time between two questions of --wait.
@@ -87,9 +101,9 @@ func firstObstacle(r *result, err error) string {
 	return strings.TrimSpace(r.head[min(1, len(r.head)-1)])
 }
 
-// check prints the answer to a question, and ends with exit code 1 if it is no. With --wait it asks until the answer is
+// answer returns the last answer to a question, with an error unless it is yes. With waits it asks until the answer is
 // yes. It also waits for a broker that does not listen yet, as after its restart.
-func (in *input) check(no string, ask func() (r *result, yes bool, err error)) (*result, error) {
+func (in *input) answer(no string, waits bool, ask func() (r *result, yes bool, err error)) (*result, error) {
 	var last *result
 	var failed error
 	nextNote := in.Now().Add(notePause)
@@ -114,8 +128,8 @@ func (in *input) check(no string, ask func() (r *result, yes bool, err error)) (
 			return r, nil
 		case ops.Usage.Is(err), ops.Denied.Is(err), ops.NotFound.Is(err):
 			return nil, err
-		case !in.on("wait") && in.Err() == nil:
-			return nil, cmp.Or(err, in.Print(r), error(exit(1)))
+		case !waits && in.Err() == nil:
+			return r, cmp.Or(err, error(exit(1)))
 		case wait.Sleep(in, checkPause):
 			if in.Terminal && in.Now().After(nextNote) {
 				in.note("Still waiting: %s", firstObstacle(r, err))
@@ -129,6 +143,6 @@ func (in *input) check(no string, ask func() (r *result, yes bool, err error)) (
 		if last == nil {
 			gaveUp.Text = fmt.Sprintf("no answer within %v: %v", in.timeout, strings.TrimSuffix(cmp.Or(failed, in.Err()).Error(), "."))
 		}
-		return nil, cmp.Or(in.Print(last), error(gaveUp))
+		return last, gaveUp
 	}
 }
