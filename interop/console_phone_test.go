@@ -29,6 +29,11 @@ func consoleOnAPhone(t *testing.T) {
 		commandInput(t, "a-line-of-input\n", testcluster.Binary(), strings.Fields(line+" -b "+b.Addr)...).ok(t)
 	}
 	addSchemas(t, b, "money")
+	const worker = `"worker_id":"worker-1.example.net:8083"}` + "\n"
+	commandInput(t, "", testcluster.Binary(), "topic", "create", "connect-status", "-b", b.Addr).ok(t)
+	commandInput(t, `status-connector-payments-sink={"state":"RUNNING",`+worker+`status-task-payments-sink-0={"state":"FAILED",`+
+		`"trace":"org.apache.kafka.connect.errors.ConnectException: Exiting\nCaused by: java.sql.SQLException: no table",`+worker,
+		testcluster.Binary(), "produce", "connect-status", "--key-separator", "=", "-b", b.Addr).ok(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
 	defer cancel()
 	for _, group := range [][]kgo.Opt{
@@ -65,6 +70,8 @@ func consoleOnAPhone(t *testing.T) {
 		"/schemas":                        {"payments-value"},
 		"/schemas/payments-value":         {"Changes from version 1 to 2", "Compare"},
 		"/clients":                        {"kgo", "payments"},
+		"/connect":                        {"1 failed", "worker-1.example.net:8083"},
+		"/connect?name=payments-sink":     {"curl -X POST", "Caused by"},
 		"/deletions":                      {"sessions"},
 		"/undo?name=sessions":             {"the trash", "Restore"},
 		"/controller":                     {"is the controller"},

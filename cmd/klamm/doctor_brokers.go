@@ -12,6 +12,7 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/cli"
+	"klamm/internal/tools/connect"
 	"klamm/internal/tools/ops"
 )
 
@@ -67,7 +68,11 @@ func confirmed(ctx context.Context, pause time.Duration, check func() (finding.S
 func lookAt(ctx context.Context, client *ops.Client, timeout time.Duration) (finding.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return client.Examine(ctx)
+	state, err := client.Examine(ctx)
+	if err == nil && state.Groups != nil { // otherwise the brokers have not answered, which has its own finding
+		state.Connect = connect.Examine(ctx, client, state.Groups)
+	}
+	return state, err
 }
 
 // reportOf returns the brokers' findings as a report.

@@ -27,6 +27,11 @@ type Group struct {
 	NotReady *NotReady `json:"notReady,omitempty"`
 	// Committed is the age of the last commit of a group without members, up to RunningFor. Otherwise it is 0.
 	Committed Age `json:"committedMs,omitempty"`
+	// Connect is set if the members are workers of Kafka Connect. Workers has their URLs, except during a rebalance.
+	Connect bool     `json:"connect,omitempty"`
+	Workers []string `json:"workers,omitempty"`
+	// Connector is the sink connector whose tasks are the members, by their client ids.
+	Connector string `json:"connector,omitempty"`
 	OutOfRange
 }
 
@@ -57,6 +62,9 @@ func (o *OutOfRange) Add(offset, start, end int64) {
 
 // Kind returns the type of a group in words. It returns "" for a classic group, which needs no mention.
 func (g Group) Kind() string {
+	if g.Connect {
+		return "workers of Kafka Connect"
+	}
 	switch g.Type {
 	case "", "classic":
 		return ""

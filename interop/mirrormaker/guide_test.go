@@ -41,6 +41,10 @@ func TestTheMirrorMakerGuide(t *testing.T) {
 	o.startMirrorMaker()
 	klamm.awaitOffsets("lagging", math.MaxInt64)
 	late := old.write(old.producer(), 5000)
+	connectors := o.shell("klamm connect list")
+	if !regexp.MustCompile(`(?s)MirrorSourceConnector +running .* of MirrorMaker, group old-mm2\. Workers:`).MatchString(connectors) {
+		t.Errorf("MirrorMaker is shown as:\n%s", connectors)
+	}
 
 	t.Log("the cutover")
 	old.expect("billing", late)

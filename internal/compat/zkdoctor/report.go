@@ -129,7 +129,7 @@ func writeFinding(p *page, f finding.Finding, sameWhy bool) {
 	if !sameWhy {
 		p.paragraph(indent+"why:  ", f.Why())
 	}
-	if strings.HasPrefix(f.Next, "klamm ") {
+	if strings.HasPrefix(f.Next, "klamm ") || strings.HasPrefix(f.Next, "curl ") {
 		p.command(indent+"next: ", f.Next)
 	} else {
 		p.paragraph(indent+"next: ", f.Next)

@@ -37,6 +37,7 @@ func runbookSections() map[string][]string {
 		"a-background-task-fails":          {"task-failing"},
 		"a-schema-does-not-work":           {"schemas-unusable", "schemas-unexamined"},
 		"a-client-fails":                   {"client-failing"},
+		"a-connector-fails":                {"connector-failed", "connect-without-workers", "connectors-unknown"},
 		"a-group-does-not-keep-up": {
 			"group-without-members", "group-stuck", "group-falls-behind", "group-not-ready"},
 		"a-group-misses-records":   {"group-beyond-end", "group-missed-records", "unread-records-hidden"},

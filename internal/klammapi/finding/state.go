@@ -30,6 +30,7 @@ type State struct {
 	// Clients has at least those with a problem. HidesClients leaves their names out, for readers without a login.
 	Clients      []klammapi.Client
 	HidesClients bool
+	Connect      klammapi.Connect // only tools read it, with the permissions of their user
 	// Unknown names the parts of the state whose requests have failed, each with the reason.
 	Unknown []string
 }
@@ -64,7 +65,7 @@ func (s State) FindingsWithInfo() []Finding {
 	}
 	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.wayBackFindings(), s.placementFindings(),
 		s.redundancyFindings(), s.rackFindings(), s.groupFindings(), s.comparisonFindings(), s.settingFindings(),
-		s.clientFindings())
+		s.clientFindings(), s.connectFindings())
 	for _, n := range s.Noted {
 		out = slices.Concat(out, notedFindings(n, s.Groups), taskFindings(n), schemaFindings(n))
 	}

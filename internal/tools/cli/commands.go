@@ -5,8 +5,8 @@ import "slices"
 // commands is the table of all commands.
 func commands() []Command {
 	return slices.Concat(topicCommands(), trashCommands(), undoCommands(), bucketCommands(), auditCommands(), deletionCommands(),
-		messageCommands(), schemaCommands(), groupCommands(), clientCommands(), txnCommands(), configCommands(), accessCommands(),
-		userCommands(), []Command{initCommand()}, clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(),
+		messageCommands(), schemaCommands(), groupCommands(), clientCommands(), connectCommands(), txnCommands(), configCommands(),
+		accessCommands(), userCommands(), []Command{initCommand()}, clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(),
 		balanceCommands(), logCommands(), controllerCommands(), engineCommands(), contextCommands(), setupCommands())
 }
 
@@ -20,6 +20,7 @@ var nounHelp = map[string]string{
 	"schema":     "Show, add and delete the schemas of the schema registry",
 	"group":      "Show consumer groups and their lag, and reset their offsets",
 	"client":     "Show applications, and why they fail",
+	"connect":    "Show the connectors of Kafka Connect, and why they fail",
 	"txn":        "Show transactions, and end those that block consumers",
 	"config":     "Show and change settings of topics and brokers",
 	"acl":        "Show and change ACLs",

@@ -42,6 +42,10 @@ func showGroup(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if g.Connect {
+		return said(g, "%s, %s, %s, workers of Kafka Connect. Their connectors and their lag: klamm connect list", g.Name,
+			g.State, klammapi.Plural(g.Members, "member")), nil
+	}
 	lag := behindText(g.Behind, g.Beyond, g.Age)
 	head := fmt.Sprintf("%s, %s, %s, %s", g.Name, g.State, klammapi.Plural(g.Members, "member"), lag)
 	if kind := g.Kind(); kind != "" {

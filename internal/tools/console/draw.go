@@ -126,6 +126,7 @@ var icons = map[string]string{
 	"overview":   `<path d="M2 9.5 5 6l3 4 2.5-5L14 9"/><path d="M2 13.5h12"/>`,
 	"brokers":    `<rect x="2" y="2.5" width="12" height="4.5" rx="1.2"/><rect x="2" y="9" width="12" height="4.5" rx="1.2"/><path d="M4.7 4.8h.01M4.7 11.3h.01"/>`,
 	"clients":    `<path d="M6 2v3M10 2v3M4 5h8v2.500a4 4 0 0 1-8 0zM8 11.500V14"/>`,
+	"connect":    `<circle cx="3.5" cy="8" r="2"/><circle cx="12.5" cy="4" r="2"/><circle cx="12.5" cy="12" r="2"/><path d="m5.5 7.2 5-2.4M5.5 8.8l5 2.4"/>`,
 	"topics":     `<path d="M2 4h12M2 8h12M2 12h8"/>`,
 	"schemas":    `<path d="M5.5 2.5C4 2.5 4 3.5 4 5s0 3-2 3c2 0 2 1.5 2 3s0 2.5 1.5 2.5M10.5 2.5C12 2.5 12 3.5 12 5s0 3 2 3c-2 0-2 1.5-2 3s0 2.5-1.5 2.5"/>`,
 	"groups":     `<circle cx="5.5" cy="5.5" r="2.3"/><path d="M1.5 13c.3-2.4 1.9-3.8 4-3.8s3.7 1.4 4 3.8M10.3 3.5a2.3 2.3 0 0 1 0 4M12 9.6c1.5.5 2.3 1.7 2.5 3.4"/>`,

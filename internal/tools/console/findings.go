@@ -15,6 +15,7 @@ import (
 type Finding struct {
 	finding.Finding
 	Link, Act string
+	Step      string    // Next, if no page can take that step
 	Since     time.Time // zero if it is not known
 	Effects   []Finding // of a broker that is down
 }
@@ -74,6 +75,10 @@ func linked(all []finding.Finding) []Finding {
 			out[i].Link, out[i].Act = clientsPath, "Clients"
 		case strings.HasPrefix(f.Code, "backup-"), f.Code == "records-only-in-backup", f.Code == "records-after-point":
 			out[i].Link, out[i].Act = "/deletions", "Undo and backup"
+		case f.Code == "connector-failed":
+			out[i].Link, out[i].Act, out[i].Step = connectorAddress(name, ""), "Show the connector", f.Next
+		case f.Code == "connect-without-workers":
+			out[i].Link, out[i].Act = connectPath, "Kafka Connect"
 		case f.Code == "no-controller":
 			out[i].Link, out[i].Act = "/controller", "Controller"
 		case kind == "broker":

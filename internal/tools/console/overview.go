@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"klamm/internal/klammapi"
@@ -46,6 +47,7 @@ func overview(r *request) builder {
 	})
 	groups := begin(r, "groups", func() ([]klammapi.Group, error) { return r.client.Groups(r.part, "") }) // users without the permission still see the rest
 	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: 8 * changesShown})                       // throttles are folded
+	connectors := r.beginConnect(groups)
 	brokers, err := r.beginBrokers()
 	standings := r.beginStandings()
 	noted := optional(r, "noted", func() []klammapi.NotedLogs { return r.client.NotedLogs(r.part, brokers.wait()) })
@@ -81,9 +83,10 @@ func overview(r *request) builder {
 		p.noteUnchecked("consumer groups", reason(groups.failure()))
 		p.noteUnchecked("the replication of topics", reason(atRisk.failure()))
 		p.noteUnchecked("clients", reason(failing.failure()))
+		p.noteUnchecked("connectors", strings.Join(connectors.value().Unknown, " "))
 		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
 			LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value(),
-			AtRisk: atRisk.value(), Clients: failing.value().Clients})
+			AtRisk: atRisk.value(), Connect: connectors.value(), Clients: failing.value().Clients})
 		nameOffline(p.Findings, offline.value())
 		return p, nil
 	}

@@ -18,6 +18,7 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/connlimit"
+	"klamm/internal/tools/connect"
 	"klamm/internal/tools/console/memory"
 	"klamm/internal/tools/console/timeline"
 	"klamm/internal/tools/ops"
@@ -44,6 +45,7 @@ type session struct {
 	registry *ops.Registry // the cluster's own, with the permissions of the user
 	schemas  recentSchemas
 	pace     movePace
+	searches connect.Searches
 	intents  *intents
 	key      string // the value of its cookie; guarded by sessions.mu
 	size     int    // as counted last; guarded by sessions.mu

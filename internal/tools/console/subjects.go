@@ -18,6 +18,7 @@ var subjects = []subject{
 	{"Quotas", "/access#quotas", "rate limits, throttling"},
 	{"TLS and mTLS certificates", "/brokers#certificates", "SSL, mutual TLS, CA, keystore, truststore"},
 	{"Clients that fail", "/clients", "applications, producers, connections, denied, advertised listeners"},
+	{"Kafka Connect", connectPath, "connectors, tasks, workers, sinks, sources, Debezium, MirrorMaker"},
 	{"Consumer lag", "/groups", "consumer groups, committed offsets, rebalance"},
 	{"Offset reset", "/groups", "reset offsets, seek, replay"},
 	{"Share groups", "/groups", "queues, redelivery, redeliveries, in flight, dead letters, DLQ"},

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,6 +33,9 @@ func TypeOf(listed string) Type { return cmp.Or(Type(strings.ToLower(listed)), C
 
 // Dead is the state of a group that does not exist.
 const Dead = "Dead"
+
+// Connect is the ProtocolType of the workers of Kafka Connect.
+const Connect = "connect"
 
 // Group describes a group.
 type Group struct {
@@ -57,6 +61,7 @@ type Member struct {
 	Host       string
 	Topics     []string     // that it has subscribed to by name
 	Assigned   []Partitions // in a streams group those of its active tasks, which only Describe sets
+	URL        string       // that a worker of Connect advertises; only set by In
 	// HasUserData is set if the assignor of a classic group has sent the member more than its partitions.
 	HasUserData bool
 	// The following fields are only set in groups of the type Consumer.
@@ -125,8 +130,18 @@ func ofClassic(d kmsg.DescribeGroupsResponseGroup) Group {
 		}
 		g.Members = append(g.Members, Member{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost,
 			Topics: wanted.Topics, Assigned: assigned.Topics, HasUserData: len(assigned.UserData) > 0})
+		if d.ProtocolType == Connect {
+			g.Members[len(g.Members)-1].URL = workerURL(m.ProtocolMetadata)
+		}
 	}
 	return g
+}
+
+// workerURL returns the URL in the metadata of a worker, which follows the version in all of Connect's protocols.
+func workerURL(metadata []byte) string {
+	r := kbin.Reader{Src: metadata}
+	r.Int16()
+	return r.String()
 }
 
 func ofConsumer(d kmsg.ConsumerGroupDescribeResponseGroup) Group {

@@ -36,11 +36,12 @@ type listedGroup struct {
 	members     int
 	readings    []reading // by topic
 	changelogs  []string  // of a streams group, which reads them without offsets
-	err         error     // the members or the offsets are not known
+	connect     connectRole
+	err         error // the members or the offsets are not known
 }
 
 func (g *listedGroup) cost() int {
-	n := groupCost + len(g.name)
+	n := groupCost + len(g.name) + g.connect.cost()
 	for _, r := range g.readings {
 		n += readingCost + len(r.topic) + commitCost*len(r.commits)
 	}
@@ -268,6 +269,7 @@ func (l *groupList) readBatch(ctx context.Context, at shelf, names []string) err
 			continue
 		}
 		g := listedGroup{name: d.Name, kind: at.kind, coordinator: at.broker, state: d.State, members: len(d.Members), err: cmp.Or(d.Err, kerr.ErrorForCode(o.code))}
+		g.connect = connectRoleOf(d)
 		if g.err == nil {
 			g.readings = slices.DeleteFunc(readingsOf(d, o), l.scope.lacksTopic)
 			for _, s := range d.Topology {

@@ -31,6 +31,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]klammapi.Group, 
 	all := make([]klammapi.Group, 0, len(lags))
 	for _, l := range lags {
 		g := klammapi.Group{Name: l.name, Type: string(l.kind), State: strings.ToLower(l.state), Members: l.members, Topics: []string{}, Broker: l.coordinator, Behind: l.behind()}
+		g.Connect, g.Workers, g.Connector = l.connect.isWorkers, l.connect.workers, l.connect.connector
 		for _, r := range l.readings {
 			g.Topics, g.Age = append(g.Topics, r.topic), max(g.Age, ages.oldest(r.unread))
 			g.Next, g.End = g.Next+klammapi.Count(r.next), g.End+klammapi.Count(r.end)
@@ -54,6 +55,7 @@ type GroupReport struct {
 	Behind      klammapi.Count      `json:"behind"`
 	Age         klammapi.Age        `json:"ageMs,omitempty"` // of the oldest unread record
 	Offsets     []GroupOffset       `json:"offsets"`
+	Connect     bool                `json:"connect,omitempty"` // the members are workers of Kafka Connect
 	Consumers   []Member            `json:"-"`
 	Trend       klammapi.GroupTrend `json:"-"`
 	klammapi.OutOfRange
@@ -181,6 +183,7 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 		Offsets: []GroupOffset{}, Consumers: membersOf(l), Behind: totalBehind(l.lag)}
 	ages, owners := c.agesOf(ctx, unread(l.lag)), ownersOf(l.Members)
 	r.hasAssignments = len(owners) > 0
+	r.Connect = l.ProtocolType == groups.Connect
 	var removed []klammapi.OffsetRange
 	for _, p := range l.lag.Sorted() {
 		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: klammapi.Count(p.Commit.At), End: -1, Behind: klammapi.Count(p.Lag), Age: ages[nextOf(p)]}

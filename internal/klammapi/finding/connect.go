@@ -1,0 +1,53 @@
+package finding
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"klamm/internal/base/shell"
+	"klamm/internal/klammapi"
+)
+
+func (s State) connectFindings() (out []Finding) {
+	for _, cluster := range s.Connect.Clusters {
+		if cluster.Deserted() {
+			out = append(out, desertedFinding(cluster))
+			continue
+		}
+		for _, c := range cluster.Connectors {
+			failure := c.Failure()
+			if failure == nil {
+				continue
+			}
+			cause := "Its worker has reported no cause."
+			if failure.Cause != "" {
+				cause = "The cause: " + strings.TrimSuffix(failure.Cause, ".") + "."
+			}
+			out = append(out, Finding{Code: "connector-failed", Severity: Warning, Subject: "connector " + c.Name,
+				What: c.WhatFailed(), Means: cause,
+				Ends: "Connect does not retry it, so remove the cause and restart it. The stack trace: " +
+					shell.Command("klamm connect describe", c.Name),
+				Next: cmp.Or(c.Restart, cluster.RestartAdvice())})
+		}
+	}
+	if len(s.Connect.Unknown) > 0 {
+		out = append(out, Finding{Code: "connectors-unknown", Severity: Info, Subject: "cluster",
+			What: "Connectors may have failed without a finding.", Means: strings.Join(s.Connect.Unknown, " "),
+			Next: "klamm connect list"})
+	}
+	return out
+}
+
+func desertedFinding(c klammapi.ConnectCluster) Finding {
+	f := Finding{Code: "connect-without-workers", Severity: Warning, Subject: "topic " + c.StatusTopic,
+		What: fmt.Sprintf("No worker of Kafka Connect runs the %s in %s.", klammapi.Plural(len(c.Connectors), "connector"),
+			c.StatusTopic),
+		Means: "The workers that the topic names are in no group of this cluster, so the connectors copy nothing.",
+		Ends:  "Start a worker. If this Connect cluster is no longer used, delete its status topic.",
+		Next:  shell.Command("klamm connect list", shell.Option("--status-topic", c.StatusTopic))}
+	if c.MirrorMaker { // it is stopped at the end of each migration
+		f.Severity = Info
+	}
+	return f
+}
