@@ -70,7 +70,7 @@ type Broker struct {
 	DiskHangTimeout                    time.Duration `key:"log.disk.hang.timeout.ms" default:"15000" min:"0" is:"high own cluster-wide" doc:"How long a disk may complete no write before the broker gives up its leaderships and the controller. 0: for any time."`
 	TrashLocked                        bool          `key:"log.trash.locked" default:"false" is:"high own" doc:"Whether users are prevented from purging deleted topics and undo entries, and from setting log.trash.retention.ms below the value in this file. klamm still removes them from a full disk."`
 	Bucket                             Bucket
-	AuditTopicEnable                   bool          `key:"audit.topic.enable" default:"false" is:"high own cluster-wide" doc:"Whether brokers write the changes by clients, including refused ones, to the topic __klamm_audit. Each broker also keeps its last 1000 in its first log dir."`
+	AuditTopicEnable                   bool          `key:"audit.topic.enable" default:"true" is:"high own cluster-wide" doc:"Whether the audit log is stored in the topic __klamm_audit. Without it, each broker only keeps its last 1000 entries. Unless this is set, the topic waits until all brokers run klamm 0.7.0 or later."`
 	TopicDeletionOfflineReplicaTimeout time.Duration `key:"topic.deletion.offline.replica.timeout.ms" default:"-1" min:"-1" is:"long own" doc:"How long a topic's deletion waits for offline replicas before it completes without them; -1 for no limit."`
 	ControllerSocketTimeout            time.Duration `key:"controller.socket.timeout.ms" default:"30000" doc:"Timeout of the controller's requests to brokers."`
 	ControlledShutdownEnable           bool          `key:"controlled.shutdown.enable" default:"true" doc:"Whether a stopping broker transfers its leaderships first."`
@@ -195,6 +195,12 @@ func (b *Broker) Get(key string) (string, bool) {
 	}
 	v, ok := b.explicit[key]
 	return v, ok
+}
+
+// IsSet reports whether a key is set, in the file or dynamically.
+func (b *Broker) IsSet(key string) bool {
+	_, isSet := b.explicit[key]
+	return isSet
 }
 
 // VolumeSettings returns the settings for the owners of the broker's volumes.

@@ -1,5 +1,7 @@
 package klammapi
 
+import "klamm/internal/protocol/cluster"
+
 // TopicsAtRisk has the topics that would not survive the loss of one broker, or of one rack.
 type TopicsAtRisk struct {
 	OneReplica []string  `json:"oneReplica,omitempty"`
@@ -10,7 +12,7 @@ type TopicsAtRisk struct {
 // Add judges a topic by the fewest replicas of its partitions. No client depends on the audit topic.
 func (r *TopicsAtRisk) Add(topic string, replicas, minISR int) {
 	switch {
-	case topic == AuditTopic:
+	case topic == cluster.AuditTopic:
 	case replicas == 1:
 		r.OneReplica = append(r.OneReplica, topic)
 	case replicas > 1 && replicas <= minISR:

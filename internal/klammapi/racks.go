@@ -1,5 +1,7 @@
 package klammapi
 
+import "klamm/internal/protocol/cluster"
+
 // RackRisks counts, by topic, the partitions that would be offline or below min.insync.replicas without one rack.
 type RackRisks struct {
 	Misplaced   map[string]int `json:"misplaced,omitempty"`   // an even spread over the racks would do better
@@ -29,7 +31,7 @@ func (r *Racks) AddBroker(id int32, rack string, isRetired bool) {
 // be those of a reassignment, or on brokers whose racks are unknown.
 func (r *Racks) AddPartition(topic string, replicas []int32, inSync, minISR int) {
 	n := len(replicas)
-	if len(r.open) < 2 || inSync < n || topic == AuditTopic {
+	if len(r.open) < 2 || inSync < n || topic == cluster.AuditTopic {
 		return
 	}
 	switch now := serviceWith(n-r.mostInOne(replicas), minISR); {

@@ -17,6 +17,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
+	"klamm/internal/tools/auditlog"
 	"klamm/internal/tools/backup"
 	"klamm/internal/tools/console"
 )
@@ -223,8 +224,8 @@ func (c consoleChange) open(t *testing.T) (s *changedSite, preview string) {
 // changes returns the number of changes that the console has made, by the audit log.
 func (s *changedSite) changes() (n int) {
 	s.Helper()
-	var all []klammapi.Change
-	s.Check(s.client.Conn.Ask(s.Context(), klammapi.LastChanges+"1000", &all))
+	all, err := auditlog.NewReader(s.client).Select(s.Context(), klammapi.ChangeQuery{Last: 1000})
+	s.Check(err)
 	for _, c := range all {
 		if strings.HasPrefix(c.Client, "console") && c.Refused == "" {
 			n++

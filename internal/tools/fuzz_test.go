@@ -37,7 +37,8 @@ func FuzzWebAndOwnRequests(f *testing.F) {
 	for path, body := range map[string]string{
 		"/topics": `{"text":"t","patterns":["t*"],"limit":1}`, "/ages": `[{"topic":"t","partition":0,"offset":1}]`, "/trends": `{"groups":["g"]}`,
 		"/ahead":       `[{"topic":"t","partition":0,"offset":-1}]`,
-		"/trash/purge": `{"topicId":"iXSowKrDRC-SdTPijpkHgQ"}`, klammapi.LastChanges + "3": "", "/topics/t/writers": "", "/waiting/1": "",
+		"/trash/purge": `{"topicId":"iXSowKrDRC-SdTPijpkHgQ"}`, klammapi.QueuedChangesPath + "?last=3": "",
+		klammapi.StoredChangesPath + "?last=3&before=2": "", "/topics/t/writers": "", "/waiting/1": "",
 		"/topics/t/deletion": "", "/deletions/t/without/2": "", "/brokers/2/leftovers": "",
 		"/deliveries": `{"group":"g","topics":["t"]}`,
 	} {

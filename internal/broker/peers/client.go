@@ -95,24 +95,34 @@ func IsNotServed(err error) bool { return klammapi.StatusOf(err) == http.StatusN
 var ErrUnreachable = errors.New("cannot be reached")
 
 // Send sends any request of Kafka's protocol, in the version that is set in it.
-func (c *Client) Send(ctx context.Context, to cluster.BrokerID, req kmsg.Request) (kmsg.Response, error) {
+func (c *Client) Send(ctx context.Context, to cluster.BrokerID, req kmsg.Request) (resp kmsg.Response, err error) {
+	err = c.Use(ctx, to, func(conn *wire.ClientConn) error {
+		if resp, err = conn.Request(ctx, req); err != nil {
+			return fmt.Errorf("broker %d has not responded: %w", to, err)
+		}
+		return nil
+	})
+	return resp, err
+}
+
+// Use lends a connection to f, and returns its error.
+func (c *Client) Use(ctx context.Context, to cluster.BrokerID, f func(*wire.ClientConn) error) error {
 	addr, err := c.network.Address(to)
 	if err != nil {
-		return nil, fmt.Errorf("broker %d %w: %w", to, ErrUnreachable, err)
+		return fmt.Errorf("broker %d %w: %w", to, ErrUnreachable, err)
 	}
 	idle := c.idleTo(to, addr)
 	conn, err := idle.Get(func() (*wire.ClientConn, error) { return c.network.Dial(ctx, addr) })
 	if err != nil {
-		return nil, fmt.Errorf("broker %d %w: %w", to, ErrUnreachable, err)
+		return fmt.Errorf("broker %d %w: %w", to, ErrUnreachable, err)
 	}
-	resp, err := conn.Request(ctx, req)
-	if err != nil {
-		_ = conn.Close() // it has failed already
+	if err := f(conn); err != nil {
+		_ = conn.Close() // it may have failed
 		idle.Close()     // the others probably lead to the same dead process
-		return nil, fmt.Errorf("broker %d has not responded: %w", to, err)
+		return err
 	}
 	c.keep(to, idle, conn)
-	return resp, nil
+	return nil
 }
 
 // idleTo returns the idle connections to a broker. It closes those to a former address.

@@ -48,9 +48,9 @@ func (r fullReplicas) decide() (takes bool, isr []cluster.BrokerID) {
 }
 
 // recordClass returns the priority of the partition's records. The space below the floor is for the offsets and the
-// transactions of all clients. So it is not for schemas, with which one client could fill it.
+// transactions of all clients. So it is not for schemas or the audit log, with which one client could fill it.
 func (p *Partition) recordClass() volume.Class {
-	if cluster.IsInternalTopic(p.tp.Topic) && p.tp.Topic != cluster.SchemasTopic {
+	if cluster.IsInternalTopic(p.tp.Topic) && p.tp.Topic != cluster.AuditTopic {
 		return volume.Internal
 	}
 	return volume.Produce

@@ -43,7 +43,7 @@ func (m *Manager) PlanGrowth(ctx context.Context) (plan []Growth, err error) {
 		return nil, err
 	}
 	for _, name := range names {
-		g, t := Growth{Topic: name, Factor: config.DefaultFactor(len(open))}, found[name]
+		g, t := Growth{Topic: name, Factor: m.grownFactor(name, len(open))}, found[name]
 		for _, index := range slices.Sorted(maps.Keys(t.Topic.Partitions)) {
 			tp, a := cluster.TopicPartition{Topic: name, Partition: index}, t.Topic.Partitions[index]
 			p, ok := image.Partition(tp)
@@ -65,9 +65,20 @@ func (m *Manager) PlanGrowth(ctx context.Context) (plan []Growth, err error) {
 func (m *Manager) mayGrow(image *metadata.Image, name string) bool {
 	t, exists := image.Topic(name)
 	isForeign := name == cluster.SchemasTopic && (m.HasRegistry == nil || !m.HasRegistry())
-	factor := config.DefaultFactor(len(image.Brokers()))
-	return exists && !isForeign && m.Config.FollowsCluster(internalTopics[name].factorKey) &&
+	factor := m.grownFactor(name, len(image.Brokers()))
+	return exists && !isForeign &&
 		slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) < factor })
+}
+
+// grownFactor returns the replication factor to which an internal topic grows on a number of brokers, or 0.
+func (m *Manager) grownFactor(name string, brokers int) int {
+	switch key := internalTopics[name].factorKey; {
+	case m.Config.FollowsCluster(key):
+		return config.DefaultFactor(brokers)
+	case name == cluster.AuditTopic: // only this topic is created with fewer replicas than are set
+		return min(m.Config.Broker().Factor(key), brokers)
+	}
+	return 0
 }
 
 // withReplicas adds brokers of open to a partition's replicas until these are factor. It prefers racks without a

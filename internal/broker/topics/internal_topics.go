@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"klamm/internal/config"
-	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/internaltopic"
 )
@@ -15,23 +15,23 @@ import (
 var internalTopics = map[string]struct {
 	factorKey string // the setting of its replication factor
 	minISRKey string // the setting of its min.insync.replicas, if it has one of its own
-	// layout is nil if the topic is no coordinator's. Its creator then names its partitions and settings.
+	// layout is nil if the creator of the topic names its partitions and settings.
 	layout func(*config.Broker) layout
 }{
 	cluster.GroupOffsetsTopic:     {config.OffsetsFactorKey, "", offsetsLayout},
 	cluster.TransactionStateTopic: {config.TransactionFactorKey, config.TransactionMinISRKey, transactionStateLayout},
 	cluster.ShareStateTopic:       {config.ShareStateFactorKey, config.ShareStateMinISRKey, shareStateLayout},
 	cluster.SchemasTopic:          {factorKey: config.OffsetsFactorKey},
-	klammapi.AuditTopic:           {factorKey: config.OffsetsFactorKey},
+	cluster.AuditTopic:            {config.OffsetsFactorKey, "", auditLayout},
 }
 
-// layout is how the topic of a coordinator is created.
+// layout is how an internal topic is created.
 type layout struct {
 	partitions int
 	settings   map[string]any // besides the required ones
 }
 
-// fillDefaults fills in the replication factor that a creation leaves open, and the layout of a coordinator's topic.
+// fillDefaults fills in the replication factor that a creation leaves open, and the layout of an internal topic.
 func (v *creationValidator) fillDefaults(t *NewTopic) cluster.APIError {
 	row := internalTopics[t.Name]
 	isOpen := t.ReplicationFactor == -1 && len(t.Assignment) == 0
@@ -43,13 +43,16 @@ func (v *creationValidator) fillDefaults(t *NewTopic) cluster.APIError {
 		if e.Failed() {
 			return e
 		}
+		if t.Name == cluster.AuditTopic { // it must not wait for brokers, and gets its other replicas when they run
+			factor = min(factor, len(v.image.Brokers()))
+		}
 		t.ReplicationFactor = int16(factor)
 	}
 	if row.layout == nil {
 		return cluster.APIError{}
 	}
 	dynamic := v.manager.Config
-	l, settings := row.layout(dynamic.Broker()), internaltopic.Of(t.Name).Complete(nil)
+	l, settings := row.layout(dynamic.Broker()), internaltopic.Of(t.Name).Complete(map[string]string{})
 	if t.Partitions == -1 && len(t.Assignment) == 0 {
 		t.Partitions = int32(l.partitions)
 	}
@@ -111,5 +114,13 @@ func shareStateLayout(b *config.Broker) layout {
 	return layout{b.ShareState.NumPartitions, map[string]any{
 		"compression.type": "producer", "unclean.leader.election.enable": false,
 		config.MinISRKey: b.ShareState.MinISR, "segment.bytes": b.ShareState.SegmentBytes,
+	}}
+}
+
+// auditLayout keeps entries for 90 days, up to 256 MiB. It sets all that a default of the brokers could break.
+func auditLayout(*config.Broker) layout {
+	return layout{1, map[string]any{
+		"cleanup.policy": "delete", "retention.ms": (90 * 24 * time.Hour).Milliseconds(), "retention.bytes": 256 << 20,
+		"segment.bytes": 16 << 20, "max.message.bytes": 1 << 20,
 	}}
 }

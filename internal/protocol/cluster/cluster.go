@@ -215,12 +215,15 @@ const (
 	ShareStateTopic       = "__share_group_state"
 )
 
+// AuditTopic is klamm's internal topic for the audit log.
+const AuditTopic = "__klamm_audit"
+
 // SchemasTopic has the records of a schema registry. It is not internal, because that need not be klamm's.
 const SchemasTopic = "_schemas"
 
 // IsInternalTopic reports whether the topic belongs to the brokers themselves.
 func IsInternalTopic(topic string) bool {
-	return topic == GroupOffsetsTopic || topic == TransactionStateTopic || topic == ShareStateTopic
+	return topic == GroupOffsetsTopic || topic == TransactionStateTopic || topic == ShareStateTopic || topic == AuditTopic
 }
 
 // MaxTopicNameLength is the longest legal topic name, in bytes.

@@ -24,7 +24,7 @@ func (r *Register) List(sees, seesGroup func(string) bool) []klammapi.Loss {
 			if sees(row.Topic) {
 				row.At, row.Dismissed = time.UnixMilli(l.AtMs).UTC(), !r.isReported(l)
 				row.Reconciled = !l.ReportOnly
-				row.Internal = cluster.IsInternalTopic(row.Topic) || row.Topic == klammapi.AuditTopic
+				row.Internal = cluster.IsInternalTopic(row.Topic)
 				all = append(all, row)
 			}
 		}

@@ -52,7 +52,7 @@ func (s *Server) Answer(ctx context.Context, c klammapi.Call) (status int, body 
 
 // find returns the row of a request that has arrived over Kafka's protocol, and the arguments in its path.
 func find(path string, fromBroker bool) (_ row, args map[string]string, _ klammapi.Workers, ok bool) {
-	if strings.HasPrefix(path, klammapi.LastChanges) {
+	if strings.HasPrefix(path, klammapi.QueuedChangesPath) {
 		path, _, _ = strings.Cut(path, "?")
 	}
 	for workers, rows := range table {

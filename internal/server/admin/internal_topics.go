@@ -23,7 +23,7 @@ func (s *Server) changedInternalTopics() (changed []klammapi.ChangedInternalTopi
 	defer cancel()
 	for _, name := range internaltopic.Names() {
 		topic, exists := s.Topics.Image().Topic(name)
-		if !exists {
+		if !exists || s.Coordinators[name] == nil {
 			continue
 		}
 		assumed := internaltopic.Of(name)

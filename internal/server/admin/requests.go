@@ -123,7 +123,8 @@ var requests = []row{
 	{kafka, klammapi.AuthorizerPath, describesCluster, (*Server).authorizer, "whether resources without ACLs are closed"},
 	{kafka, klammapi.ExemptionsPath, describesCluster, (*Server).exemptions, "what a principal may do without an ACL"},
 	{kafka, "/rule-uses", describesCluster, (*Server).ruleUses, "the last uses of an ACL"},
-	{kafka, "/audit", anyClient, (*Server).changes, "the changes that clients made through this broker"},
+	{kafka, klammapi.QueuedChangesPath, anyClient, (*Server).queuedChanges, "the audit entries that wait on this broker"},
+	{kafka, klammapi.StoredChangesPath, anyClient, (*Server).storedChanges, "a page of the audit topic"},
 }
 
 var searches = []row{

@@ -60,7 +60,7 @@ func TestAClientReachesNeitherTheRequestsNorTheWorkersOfBrokers(t *testing.T) {
 
 // The server has no parts, so a handler that ran would crash.
 func TestAClientWithoutRightsReachesNoHandlerThatNeedsThem(t *testing.T) {
-	s := New(Options{Audit: audit.New(audit.Options{Log: slog.New(slog.DiscardHandler), Stored: func() bool { return false }})})
+	s := New(Options{Audit: audit.New(audit.Options{Log: slog.New(slog.DiscardHandler), HasTopic: func() bool { return false }})})
 	for _, path := range []string{"/status", "/quotas", "/connections", "/rule-uses", "/storage", "/sizes", "/etcd-members", "/noted-logs",
 		"/topics/t/writers", "/controller/move", "/brokers/5/leftovers", "/deletions/t/without/5"} {
 		call := klammapi.Call{Path: path, Sees: func(string) bool { return false }, Alters: func() bool { return false }}
@@ -69,7 +69,7 @@ func TestAClientWithoutRightsReachesNoHandlerThatNeedsThem(t *testing.T) {
 		}
 	}
 	var refused []string
-	for _, c := range s.Audit.SeenBy(func(c *klammapi.Change) bool { return c.Refused != "" }, 10) {
+	for _, c := range s.Audit.Queued(func(c *klammapi.Change) bool { return c.Refused != "" }, 10) {
 		refused = append(refused, c.What)
 	}
 	slices.Sort(refused)

@@ -42,7 +42,7 @@ func (s *Server) selectTopics(image *metadata.Image, q klammapi.TopicQuery, sees
 	limit := min(q.Limit, selectedMax, image.TopicCount())
 	out := &klammapi.TopicSelection{Topics: make([]klammapi.Topic, 0, limit)}
 	add := func(t *metadata.Topic) {
-		if !q.Matches(t.Name, isInternal(t)) || q.Incomplete && topicRow(t).Problems == nil || q.Leaderless && !topicRow(t).LacksLeader() || q.Protected && !protected(t.Name) {
+		if !q.Matches(t.Name, t.Internal) || q.Incomplete && topicRow(t).Problems == nil || q.Leaderless && !topicRow(t).LacksLeader() || q.Protected && !protected(t.Name) {
 			return
 		}
 		if out.Matches++; out.Matches > q.Skip && len(out.Topics) < limit {
@@ -65,7 +65,7 @@ func (s *Server) selectTopics(image *metadata.Image, q klammapi.TopicQuery, sees
 			out.Matches = out.All
 			break
 		}
-		if !q.Internal && isInternal(t) || !sees(t.Name) {
+		if !q.Internal && t.Internal || !sees(t.Name) {
 			continue
 		}
 		if out.All++; !q.OnlyFirst && !first[t.Name] {
@@ -75,11 +75,9 @@ func (s *Server) selectTopics(image *metadata.Image, q klammapi.TopicQuery, sees
 	return out
 }
 
-func isInternal(t *metadata.Topic) bool { return t.Internal || t.Name == klammapi.AuditTopic }
-
 // topicRow returns a topic without its size.
 func topicRow(t *metadata.Topic) klammapi.Topic {
-	row := klammapi.Topic{Name: t.Name, Partitions: len(t.Partitions), Bytes: -1, Internal: isInternal(t)}
+	row := klammapi.Topic{Name: t.Name, Partitions: len(t.Partitions), Bytes: -1, Internal: t.Internal}
 	var p klammapi.Problems
 	for _, part := range t.Partitions {
 		row.Copies = max(row.Copies, len(part.Replicas))
@@ -129,7 +127,7 @@ func countPartitions(image *metadata.Image, sees func(topic string) bool) *klamm
 		if !sees(t.Name) {
 			continue
 		}
-		n.AddTopic(isInternal(t))
+		n.AddTopic(t.Internal)
 		for _, p := range t.Partitions {
 			klammapi.AddPartition(n, p.Leader, p.Replicas, p.ISR)
 		}

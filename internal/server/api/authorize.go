@@ -30,7 +30,14 @@ func (h *Handlers) allowed(r *wire.Request, op acl.Operation, t acl.ResourceType
 // another permission is enough.
 func (h *Handlers) allowedQuietly(r *wire.Request, op acl.Operation, t acl.ResourceType, name string) bool {
 	a := h.d.Authorizer
-	return a == nil || a.Allows(r.Conn.Principal(), r.Conn.RemoteHost(), op, t, name)
+	return a == nil || a.Allows(r.Conn.Principal(), r.Conn.RemoteHost(), op, t, name) ||
+		t == acl.Topic && keepsAuditLog(r, name)
+}
+
+// keepsAuditLog reports whether a request for a topic is that of a broker for the audit log. Brokers write and read it
+// like clients, but need no ACLs for it.
+func keepsAuditLog(r *wire.Request, topic string) bool {
+	return topic == cluster.AuditTopic && r.Conn.FromBroker()
 }
 
 // allowedOnCluster is allowed for the cluster resource.

@@ -51,7 +51,7 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		Origin:                record.Client,
 		Pace:                  r.Work().LongTurn,
 		Flush:                 r.Flush,
-		InternalTopicsAllowed: h.mayChangeInternalTopics(r),
+		InternalTopicsAllowed: h.mayChangeInternalTopics(r) || len(req.Topics) == 1 && keepsAuditLog(r, req.Topics[0].Topic),
 	}
 	im := h.d.Cache.Image()
 	partitions := 0

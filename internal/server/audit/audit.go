@@ -1,10 +1,12 @@
-// Package audit remembers the changes that clients made at this broker, and writes them to a topic.
+// Package audit keeps the audit log of the cluster in the topic __klamm_audit.
+//
+// No change waits for that topic, because changes are what repairs a cluster. So each broker queues the entries of the
+// changes that were made through it, and its spool file carries the queue across a restart. An entry leaves the queue
+// when the topic has it. Readers therefore ask for the queues first, and then for the topic.
 package audit
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -15,16 +17,16 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
-	"klamm/internal/broker/topics"
+	"klamm/internal/broker/peers"
 	"klamm/internal/klammapi"
-	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/record"
-	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/logfile"
 )
 
 const (
-	kept = 1000 // changes that a broker remembers
+	// queueBytes limits the queue. That is enough for a request that creates 20,000 topics.
+	queueBytes = 8 << 20
+	// keptWithoutTopic limits the entries of the queue while they are not written to the topic.
+	keptWithoutTopic = 1000
 	// refusalsLogged is the number of refusals of one client that are logged in each refusalWindow. The next entry counts
 	// the rest. So nobody hides a change behind a flood of refusals.
 	refusalsLogged = 5
@@ -33,39 +35,37 @@ const (
 	textMax        = 1000 // bytes of each text in a change
 	// undoMax is the longest command that is kept to revert a change, because part of a command is of no use. It is enough
 	// for the offsets of about 300 partitions.
-	undoMax      = 4 << 10
-	writeTimeout = 10 * time.Second
-	retryPause   = 5 * time.Second
-	// creationPause is the usual time until a new topic has a leader.
-	creationPause = 500 * time.Millisecond
-	batchSize     = 200 // changes in one write to the topic
+	undoMax = 4 << 10
 )
 
 // Options configures an Audit.
 type Options struct {
-	Log    *slog.Logger
-	Stored func() bool // reports audit.topic.enable
-	Topics *metadata.Cache
-	Dir    vfs.FS // the log dir in which changes outlast a restart; nil for none
-	// CreateTopic creates a topic that the brokers themselves write to.
-	CreateTopic func(context.Context, topics.NewTopic) error
-	Dial        func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
+	Log      *slog.Logger
+	HasTopic func() bool // reports whether entries are written to the topic
+	Topics   *metadata.Cache
+	Dir      vfs.FS // the log dir of the spool file; nil for none
+	// CreateTopic creates the topic, unless it exists.
+	CreateTopic func(context.Context) error
+	Network     peers.Network
 	// Failures records the background tasks that fail. It may be nil.
 	Failures *background.Failures
 }
 
-// Audit remembers the changes that clients made at this broker, and those that were refused. With audit.topic.enable it
-// also writes them to a topic.
+// Audit is a broker's part of the audit log.
 type Audit struct {
 	o       Options
-	wake    wait.Signal // of Run
-	noted   wait.Signal // of RunJournal
-	journal journal
-	mu      struct {
+	peers   *peers.Client
+	noted   wait.Signal // of Run
+	changed wait.Signal // of RunSpool
+	spool   spool
+	writing chan struct{} // has a value while entries are written to the topic
+	// unsure has the entries from the spool file until they are compared with the topic. writing guards it.
+	unsure []*klammapi.Change
+	mu     struct {
 		sync.Mutex
-		kept     []*klammapi.Change // oldest first; never modified
-		unsent   []*klammapi.Change // for the topic, oldest first
-		lost     int                // changes that never reach the topic
+		queue    []*klammapi.Change // oldest first; the entries never change
+		bytes    int                // of the queue
+		dropped  int                // entries that a full queue has kept from the topic, and that are not yet reported
 		refusals map[string]*refusals
 	}
 }
@@ -76,53 +76,64 @@ type refusals struct {
 	told, extra int
 }
 
-// New returns an Audit with the changes that the broker remembered before its start.
+// New returns an Audit with the queue that the broker had before its start.
 func New(o Options) *Audit {
-	a := &Audit{o: o, wake: wait.NewSignal(), noted: wait.NewSignal(), journal: journal{dir: o.Dir}}
+	a := &Audit{o: o, peers: o.Network.NewClient(), noted: wait.NewSignal(), changed: wait.NewSignal(),
+		spool: spool{dir: o.Dir}, writing: make(chan struct{}, 1)}
 	a.mu.refusals = map[string]*refusals{}
 	if o.Dir == nil {
 		return a
 	}
 	var err error
-	if a.mu.kept, err = a.journal.load(); err != nil {
-		o.Log.Warn("cannot read the audit log in the log dir; the changes before this start are lost", "dir", o.Dir.Path(), "file", logfile.Audit, "err", err)
+	if a.unsure, err = a.spool.load(); err != nil {
+		o.Log.Warn("cannot read the entries that wait for the audit log; they are lost",
+			"dir", o.Dir.Path(), "file", logfile.Audit, "err", err)
+	}
+	for _, c := range a.unsure {
+		a.mu.queue, a.mu.bytes = append(a.mu.queue, c), a.mu.bytes+sizeOf(c)
 	}
 	return a
 }
 
 // Note records a change. It does not block.
 func (a *Audit) Note(c klammapi.Change) {
+	hasTopic := a.o.HasTopic()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if c.Refused != "" && !a.admitRefusalLocked(&c) {
 		return
 	}
-	c.What, c.Topic, c.Client = loglevel.Clip(c.What, textMax), loglevel.Clip(c.Topic, textMax), loglevel.Clip(c.Client, textMax)
+	for _, text := range []*string{&c.What, &c.Topic, &c.Client, &c.Group, &c.By, &c.Refused} {
+		*text = loglevel.Clip(*text, textMax)
+	}
 	if len(c.Undo) > undoMax {
 		c.Undo = ""
 	}
-	a.mu.kept = appendBounded(a.mu.kept, &c)
+	for a.mu.bytes+sizeOf(&c) > queueBytes || !hasTopic && len(a.mu.queue) >= keptWithoutTopic {
+		a.dropForLocked(&c)
+		if hasTopic {
+			a.mu.dropped++
+		}
+	}
+	a.mu.queue, a.mu.bytes = append(a.mu.queue, &c), a.mu.bytes+sizeOf(&c)
 	a.noted.Set()
-	if !a.o.Stored() {
-		return
-	}
-	if len(a.mu.unsent) == kept {
-		a.mu.lost++
-	}
-	a.mu.unsent = appendBounded(a.mu.unsent, &c)
-	a.wake.Set()
+	a.changed.Set()
 }
 
-// appendBounded appends a change. If the list is full, it drops the oldest refusal, routine change or twin of the new
-// one. Only if there is none, it drops the oldest change.
-func appendBounded(list []*klammapi.Change, c *klammapi.Change) []*klammapi.Change {
-	if len(list) >= kept {
-		at := max(slices.IndexFunc(list, func(o *klammapi.Change) bool {
-			return o.Refused != "" || o.Routine || c.Refused == "" && o.What == c.What && o.By == c.By && o.Undo == c.Undo
-		}), 0)
-		list = slices.Delete(list, at, at+1)
-	}
-	return append(list, c)
+// sizeOf estimates the memory of an entry.
+func sizeOf(c *klammapi.Change) int {
+	const fixed = 300
+	return fixed + len(c.What) + len(c.Topic) + len(c.Client) + len(c.Group) + len(c.By) + len(c.Refused) + len(c.Undo)
+}
+
+// dropForLocked makes room for an entry. It drops the oldest refusal, routine change or twin of the new one. Only if
+// there is none, it drops the oldest change.
+func (a *Audit) dropForLocked(c *klammapi.Change) {
+	at := max(slices.IndexFunc(a.mu.queue, func(o *klammapi.Change) bool {
+		return o.Refused != "" || o.Routine || c.Refused == "" && o.What == c.What && o.By == c.By && o.Undo == c.Undo
+	}), 0)
+	a.mu.bytes -= sizeOf(a.mu.queue[at])
+	a.mu.queue = slices.Delete(a.mu.queue, at, at+1)
 }
 
 // admitRefusalLocked reports whether to record a refusal, and adds the number of earlier ones that were not recorded.
@@ -148,13 +159,10 @@ func (a *Audit) admitRefusalLocked(c *klammapi.Change) bool {
 	return true
 }
 
-// SeenBy returns the last changes that a client may see, newest first.
-func (a *Audit) SeenBy(sees func(*klammapi.Change) bool, limit int) []klammapi.Change {
-	a.mu.Lock()
-	all := slices.Clone(a.mu.kept)
-	a.mu.Unlock()
+// Queued returns the last entries of the queue that a client may see, newest first.
+func (a *Audit) Queued(sees func(*klammapi.Change) bool, limit int) []klammapi.Change {
 	seen := []klammapi.Change{}
-	for _, c := range slices.Backward(all) {
+	for _, c := range slices.Backward(a.queue()) {
 		if len(seen) < limit && sees(c) {
 			seen = append(seen, *c)
 		}
@@ -162,99 +170,22 @@ func (a *Audit) SeenBy(sees func(*klammapi.Change) bool, limit int) []klammapi.C
 	return seen
 }
 
-// Run writes changes to the topic until ctx ends.
-func (a *Audit) Run(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-a.wake:
-		}
-		for failing, created := false, false; ; {
-			a.mu.Lock()
-			batch, lost := slices.Clone(a.mu.unsent[:min(len(a.mu.unsent), batchSize)]), a.mu.lost
-			a.mu.lost = 0
-			a.mu.Unlock()
-			if lost > 0 {
-				a.o.Log.Warn("changes are missing in the audit topic, because the broker could not write them in time", "topic", klammapi.AuditTopic, "changes", lost)
-			}
-			if len(batch) == 0 {
-				break
-			}
-			err := a.write(ctx, batch)
-			a.o.Failures.NoteUntil(writeTask, err, func() bool { return !a.o.Stored() })
-			if err == nil {
-				a.sent(batch)
-				failing = false
-				continue
-			}
-			if errors.Is(err, errJustCreated) && !created {
-				created = true
-				wait.Sleep(ctx, creationPause)
-				continue
-			}
-			if !failing && ctx.Err() == nil {
-				a.o.Log.Warn("cannot write to the audit topic, retrying", "topic", klammapi.AuditTopic, "err", err, "wait", retryPause)
-			}
-			failing = true
-			if !wait.Sleep(ctx, retryPause) {
-				return nil
-			}
-		}
-	}
-}
-
-var writeTask = background.Task{Name: "write to the audit topic", Effect: "Only this broker has its latest audit log entries."}
-
-// sent removes written changes from the queue. Some may have been dropped from it in the meantime.
-func (a *Audit) sent(batch []*klammapi.Change) {
+func (a *Audit) queue() []*klammapi.Change {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.unsent = slices.DeleteFunc(a.mu.unsent, func(c *klammapi.Change) bool { return slices.Contains(batch, c) })
+	return slices.Clone(a.mu.queue)
 }
 
-var errJustCreated = errors.New("the topic has just been created")
-
-// write appends changes to the topic, as any producer does. If the topic does not exist, it creates the topic instead.
-func (a *Audit) write(ctx context.Context, changes []*klammapi.Change) error {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
-	image := a.o.Topics.Image()
-	topic, ok := image.Topic(klammapi.AuditTopic)
-	if !ok {
-		if err := a.o.CreateTopic(ctx, topicSettings(len(image.Brokers()))); err != nil {
-			return err
+// dequeue removes the entries that the topic has.
+func (a *Audit) dequeue(stored map[klammapi.ChangeKey]bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mu.queue = slices.DeleteFunc(a.mu.queue, func(c *klammapi.Change) bool {
+		isStored := stored[c.Key()]
+		if isStored {
+			a.mu.bytes -= sizeOf(c)
 		}
-		return errJustCreated
-	}
-	if len(topic.Partitions) == 0 || topic.Partitions[0].Leader < 0 {
-		return errors.New("the topic has no leader")
-	}
-	conn, err := a.o.Dial(ctx, topic.Partitions[0].Leader)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
-	batch := record.NewBuilder(record.BuilderOptions{LeaderEpoch: -1})
-	for _, c := range changes {
-		value, err := json.Marshal(c)
-		if err != nil {
-			return err
-		}
-		batch.Append(c.At.UnixMilli(), nil, value)
-	}
-	records, err := batch.Build()
-	if err != nil {
-		return err
-	}
-	return conn.Produce(ctx, cluster.TopicPartition{Topic: klammapi.AuditTopic}, records, writeTimeout)
-}
-
-// topicSettings returns a topic that keeps changes for 90 days, up to 256 MB.
-func topicSettings(brokers int) topics.NewTopic {
-	t := topics.NewTopic{Name: klammapi.AuditTopic, Partitions: 1, ReplicationFactor: int16(min(brokers, 3)), Essential: true}
-	for key, value := range map[string]string{"retention.ms": "7776000000", "retention.bytes": "268435456", "segment.bytes": "16777216"} {
-		t.Settings = append(t.Settings, topics.Setting{Name: key, Value: &value})
-	}
-	return t
+		return isStored
+	})
+	a.changed.Set()
 }

@@ -1,30 +1,27 @@
-// Package auditlog reads the changes that clients have made in a cluster, from its brokers and its audit topic.
+// Package auditlog reads the changes that clients have made in a cluster, or that were refused.
 package auditlog
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"klamm/internal/base/lazy"
+	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/tools/ops"
-	"klamm/internal/tools/records"
 )
 
 // Reader reads the audit log of a cluster.
 type Reader struct {
-	// Fetcher gets the records of the audit topic, and Meter counts them. Both may be nil, as in a records.Read.
-	Fetcher records.Fetcher
-	Meter   records.Meter
+	// Pages limits a search to the newest pages of the topic, of 1,000 entries each; 0 for no limit.
+	Pages int
 
 	client *ops.Client
 }
@@ -32,79 +29,103 @@ type Reader struct {
 // NewReader returns a reader that uses the connections and the login of a client.
 func NewReader(c *ops.Client) *Reader { return &Reader{client: c} }
 
-// lateBroker limits the wait for the other brokers after one has answered.
-const lateBroker = time.Second
+// Log is a selection from the audit log.
+type Log struct {
+	Changes []klammapi.Change // newest first
+	// OnBrokers is set if each broker only keeps its own last entries, so that those of a stopped one are missing.
+	OnBrokers bool
+	// Unread says why entries of the topic may be missing, or is nil.
+	Unread error
+}
 
-// changesSearched is the least number of records of the audit topic to which a filter is applied.
-const changesSearched = 1000
+const (
+	// lateBroker limits the wait for the other brokers after one has answered.
+	lateBroker = time.Second
+	// A page is asked for several times, because the topic may be changing its leader.
+	pageTries = 4
+	pagePause = 100 * time.Millisecond
+)
 
-// Select returns the changes that clients made in the cluster, or that were refused, the newest first. It reads the
-// lists of the brokers and, if it exists, the audit topic.
+// Select is Read for callers to which missing entries are an error.
 func (r *Reader) Select(ctx context.Context, q klammapi.ChangeQuery) ([]klammapi.Change, error) {
-	n := q.Last
-	if q.Refused || q.Text != "" {
-		n = max(n, changesSearched)
-	}
-	cluster, err := r.client.Conn.Cluster(ctx)
+	log, err := r.Read(ctx, q)
+	return log.Changes, cmp.Or(err, log.Unread)
+}
+
+// Read returns the newest changes that a query selects and that the user may see.
+func (r *Reader) Read(ctx context.Context, q klammapi.ChangeQuery) (Log, error) {
+	// Entries move from the queues to the topic. So no entry is missed if the queues are read first.
+	queued, brokers, err := r.queued(ctx, q)
 	if err != nil {
-		return nil, err
+		return Log{}, err
 	}
-	out, answered, mu := []klammapi.Change{}, 0, sync.Mutex{}
+	log := Log{Changes: klammapi.Newest(queued, q.Last)}
+	for pages := 1; ; pages++ {
+		page, err := r.page(ctx, brokers, q)
+		if err != nil {
+			log.Unread = &ops.Error{Kind: ops.Partial, Cause: err, Next: "See why: klamm doctor",
+				Text: fmt.Sprintf("entries of the audit log are missing, because %s cannot be read: %v", cluster.AuditTopic, err)}
+			break
+		}
+		log.OnBrokers, log.Changes = page.OnBrokers, klammapi.Newest(append(log.Changes, page.Changes...), q.Last)
+		var oldest time.Time
+		if n := len(log.Changes); n > 0 && n == q.Last {
+			oldest = log.Changes[n-1].At
+		}
+		if q.Before = page.Earlier; page.HasAllSince(oldest) || pages == r.Pages {
+			break
+		}
+	}
+	dropOutdatedUndos(log.Changes)
+	log.Changes = slices.DeleteFunc(log.Changes, func(c klammapi.Change) bool { return !q.Matches(&c) })
+	return log, nil
+}
+
+// queued returns the entries that wait on the brokers, and the brokers that have answered, the fastest first.
+func (r *Reader) queued(ctx context.Context, q klammapi.ChangeQuery) (_ []klammapi.Change, answered []int32, _ error) {
+	c, err := r.client.Conn.Cluster(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	all, mu := []klammapi.Change{}, sync.Mutex{}
 	// A late broker is left out, but its time only begins with the first result of another. Otherwise a slow cluster
 	// would seem to have no changes.
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	limitWait := sync.OnceFunc(func() { time.AfterFunc(lateBroker, cancel) })
-	r.client.Conn.AskConcurrently(asking, cluster.Brokers, wire.OwnRequest{Path: q.Path()}, func(_ int32, answer func(any) error) {
-		defer limitWait()
+	req := wire.OwnRequest{Path: q.Path(klammapi.QueuedChangesPath)}
+	r.client.Conn.AskConcurrently(asking, c.Brokers, req, func(broker int32, answer func(any) error) {
 		var some []klammapi.Change
 		if answer(&some) == nil {
+			limitWait()
 			mu.Lock()
-			answered++
-			out = append(out, some...)
+			all, answered = append(all, some...), append(answered, broker)
 			mu.Unlock()
 		}
 	})
-	if answered == 0 && ctx.Err() != nil {
-		return nil, r.client.Conn.NoAnswer("the cluster", ctx.Err())
+	switch {
+	case len(answered) > 0:
+		return all, answered, nil
+	case ctx.Err() != nil:
+		return nil, nil, r.client.Conn.NoAnswer("the cluster", ctx.Err())
 	}
-	stored, topicErr := r.storedChanges(ctx, n)
-	if answered == 0 && topicErr != nil {
-		return nil, &ops.Error{Kind: ops.Failed, Text: "no broker has a list of changes", Next: "Brokers of Apache Kafka keep none. The user also needs the permission to describe the cluster."}
-	}
-	for _, s := range stored {
-		if !slices.ContainsFunc(out, func(x klammapi.Change) bool { return sameChange(x, s) }) {
-			out = append(out, s)
-		}
-	}
-	slices.SortStableFunc(out, func(a, b klammapi.Change) int { return b.At.Compare(a.At) })
-	dropOutdatedUndos(out)
-	out = slices.DeleteFunc(out, func(c klammapi.Change) bool { return !q.Matches(&c) })
-	return out[:min(len(out), q.Last)], nil
+	return nil, nil, &ops.Error{Kind: ops.Failed, Text: "no broker has an audit log", Next: "Brokers of Apache Kafka keep none."}
 }
 
-func sameChange(a, b klammapi.Change) bool {
-	return a.At.Equal(b.At) && a.What == b.What && a.By == b.By && a.From == b.From
-}
-
-// storedChanges reads the newest changes from the audit topic. It returns none if the topic does not exist.
-func (r *Reader) storedChanges(ctx context.Context, n int) ([]klammapi.Change, error) {
-	details, err := r.client.Conn.Admin.ListTopicsWithInternal(ctx, klammapi.AuditTopic)
-	if d := details[klammapi.AuditTopic]; d.Topic == "" || errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
-		return nil, err
-	} else if d.Err != nil {
-		return nil, ops.Refused("read", "topic "+klammapi.AuditTopic, d.Err, "")
-	}
-	var out []klammapi.Change
-	read := records.Read{Topic: klammapi.AuditTopic, Partition: -1, Last: n, Offset: -1, Fetcher: r.Fetcher, Meter: r.Meter}
-	err = records.Consume(ctx, r.client, read, func(rec *kgo.Record) bool {
-		var change klammapi.Change
-		if json.Unmarshal(rec.Value, &change) == nil && change.What != "" {
-			out = append(out, change)
+// page asks the brokers in turn for a page of the topic.
+func (r *Reader) page(ctx context.Context, brokers []int32, q klammapi.ChangeQuery) (page klammapi.ChangePage, err error) {
+	for try := 0; len(brokers) > 0; {
+		at := try % len(brokers)
+		if err = r.client.Conn.AskBroker(ctx, brokers[at], q.Path(klammapi.StoredChangesPath), &page); err == nil {
+			return page, nil
 		}
-		return true
-	})
-	return out, err
+		if e, ok := errors.AsType[*ops.Error](err); ok && e.Kind == ops.NotFound { // it is not upgraded yet
+			brokers = slices.Concat(brokers[:at], brokers[at+1:])
+		} else if try++; try == pageTries || !wait.Sleep(ctx, pagePause) {
+			return page, err
+		}
+	}
+	return klammapi.ChangePage{OnBrokers: true}, nil
 }
 
 var (

@@ -62,10 +62,12 @@ func (se *session) readWithin(m *memory.Meter, read *records.Read) {
 	read.Fetcher, read.Meter = fetcher.Fetcher{Client: se.client, Meter: m}, m
 }
 
-// changes selects from the audit log, within the memory of a read.
+// auditPagesBeside limits the search of a page that shows changes beside other things, at each of its updates.
+const auditPagesBeside = 5
+
+// changes selects from the recent part of the audit log.
 func (r *request) changes(ctx context.Context, q klammapi.ChangeQuery) ([]klammapi.Change, error) {
-	meter, log := r.session.newMeter(), auditlog.NewReader(r.client)
-	defer meter.Close()
-	log.Fetcher, log.Meter = fetcher.Fetcher{Client: r.client, Meter: meter}, meter
+	log := auditlog.NewReader(r.client)
+	log.Pages = auditPagesBeside
 	return log.Select(ctx, q)
 }

@@ -355,35 +355,35 @@ func runningMoves(r *request) (p movesPage, err error) {
 const firstChanges, mostChanges = 30, 1000
 
 type auditPage struct {
-	More          string // the address of a longer list, or ""
-	Changes       []klammapi.Change
-	Filter        string
-	Refused       bool   // only refused changes
-	Stored        bool   // the brokers write them to a topic
-	StoredUnknown string // why that is not known, or ""
+	auditlog.Log
+	More    string // the address of a longer list, or ""
+	Filter  string
+	Refused bool   // only refused changes
+	Missing string // why entries may be missing, or ""
 }
 
 func audit(r *request) builder {
 	filter, refused := r.query("filter"), r.query("refused")
 	shown, _ := strconv.Atoi(r.query("last")) // the default for any other text
 	shown = min(max(shown, firstChanges), mostChanges)
-	stored := begin(r, "stored", func() (bool, error) { return r.client.AuditStored(r) })
-	changes := begin(r, "changes", func() ([]klammapi.Change, error) {
-		q := klammapi.ChangeQuery{Last: shown + 1, Refused: refused != "", Text: filter}
-		all, err := r.changes(r, q)
+	changes := begin(r, "changes", func() (auditlog.Log, error) {
+		q, reader := klammapi.ChangeQuery{Last: shown + 1, Refused: refused != "", Text: filter}, auditlog.NewReader(r.client)
+		log, err := reader.Read(r, q)
 		if filter != "" {
-			return all, err
+			return log, err
 		}
-		if len(all) == q.Last && len(auditlog.FoldThrottles(all)) < q.Last { // throttles have taken the places of others
+		if all := log.Changes; len(all) == q.Last && len(auditlog.FoldThrottles(all)) < q.Last { // they hide others
 			q.Last = mostChanges + 1
-			all, err = r.changes(r, q)
+			log, err = reader.Read(r, q)
 		}
-		return auditlog.FoldThrottles(all), err
+		log.Changes = auditlog.FoldThrottles(log.Changes)
+		return log, err
 	})
 	return func() (any, error) {
-		all := changes.value()
-		p := auditPage{Filter: filter, Refused: refused != "", Stored: stored.value(),
-			StoredUnknown: reason(stored.failure()), Changes: all[:min(len(all), shown)]}
+		log := changes.value()
+		all := log.Changes
+		log.Changes = all[:min(len(all), shown)]
+		p := auditPage{Log: log, Filter: filter, Refused: refused != "", Missing: reason(log.Unread)}
 		if len(all) > shown && shown < mostChanges {
 			p.More = "/audit?" + queryOf(map[string]string{"filter": filter, "refused": refused, "last": strconv.Itoa(4 * shown)})
 		}

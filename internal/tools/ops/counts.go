@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/protocol/cluster"
 )
 
 // Counts returns the numbers of the partitions that the user may see. The caller must not change them.
@@ -33,7 +34,7 @@ func countAll(all *kmsg.MetadataResponse) *klammapi.PartitionCounts {
 	n := &klammapi.PartitionCounts{}
 	for i := range all.Topics {
 		t := &all.Topics[i]
-		n.AddTopic(t.IsInternal || deref(t.Topic) == klammapi.AuditTopic)
+		n.AddTopic(t.IsInternal || deref(t.Topic) == cluster.AuditTopic)
 		for _, p := range t.Partitions {
 			klammapi.AddPartition(n, p.Leader, p.Replicas, p.ISR)
 		}

@@ -19,6 +19,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/protocol/cluster"
 )
 
 // TopicFilter selects topics.
@@ -186,7 +187,7 @@ func IDText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id
 // topicOf returns a topic without its size.
 func topicOf(m *kmsg.MetadataResponseTopic) klammapi.Topic {
 	t := klammapi.Topic{Name: deref(m.Topic), Partitions: len(m.Partitions), Bytes: -1}
-	t.Internal = m.IsInternal || t.Name == klammapi.AuditTopic
+	t.Internal = m.IsInternal || t.Name == cluster.AuditTopic
 	if m.TopicID != [16]byte{} {
 		t.ID = IDText(m.TopicID)
 	}

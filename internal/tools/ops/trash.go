@@ -138,10 +138,3 @@ func (c *Client) PurgeDeleted(ctx context.Context, topics []klammapi.Topic) erro
 	}
 	return nil
 }
-
-// AuditStored reports whether the brokers write changes to the audit topic.
-func (c *Client) AuditStored(ctx context.Context) (bool, error) {
-	const key = "audit.topic.enable"
-	s, err := c.controllerSettings(ctx, key)
-	return s[key] == "true", err
-}

@@ -19,9 +19,9 @@ func TestChangesOutlastARestart(t *testing.T) {
 		// run starts an audit, checks the changes of earlier runs, and notes more.
 		run := func(changes int) {
 			t.Helper()
-			a := New(Options{Log: slog.New(slog.DiscardHandler), Stored: func() bool { return false }, Dir: dir})
-			seen := a.SeenBy(func(*klammapi.Change) bool { return true }, 2*kept)
-			if len(seen) != min(noted, kept) {
+			a := New(Options{Log: slog.New(slog.DiscardHandler), HasTopic: func() bool { return false }, Dir: dir})
+			seen := a.Queued(func(*klammapi.Change) bool { return true }, 2*keptWithoutTopic)
+			if len(seen) < min(noted, keptWithoutTopic) {
 				t.Fatalf("%d of %d changes are remembered", len(seen), noted)
 			}
 			for i, c := range seen {
@@ -30,7 +30,7 @@ func TestChangesOutlastARestart(t *testing.T) {
 				}
 			}
 			ctx, stop := context.WithCancel(t.Context())
-			go func() { _ = a.RunJournal(ctx) }()
+			go func() { _ = a.RunSpool(ctx) }()
 			for range changes {
 				noted++
 				a.Note(klammapi.Change{What: fmt.Sprint("change ", noted)})
@@ -45,9 +45,9 @@ func TestChangesOutlastARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		run(2)
-		run(2*kept + 10)
+		run(2*keptWithoutTopic + 10)
 		run(0)
-		if data, _ = vfs.ReadFile(dir, logfile.Audit); bytes.Count(data, []byte("\n")) > 2*kept {
+		if data, _ = vfs.ReadFile(dir, logfile.Audit); bytes.Count(data, []byte("\n")) > 2*keptWithoutTopic {
 			t.Errorf("the file has grown to %d bytes", len(data))
 		}
 	})
