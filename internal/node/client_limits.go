@@ -89,17 +89,13 @@ func warnOfLargeRecords(log *slog.Logger, c *config.Broker, m memoryLimits) {
 	}
 }
 
-// maxConnections returns the limit on open connections. The default is half of the open files that the system allows,
-// so that logs can open theirs, and no more than fit into half of the memory.
-func maxConnections(c *config.Broker) int {
-	if _, set := c.Explicit()["max.connections"]; set {
-		return c.MaxConnections
+// maxConnections returns the limit on open connections, which is at most their share of the open files. The default is
+// also no more than fit into half of the memory.
+func maxConnections(c *config.Broker, files fileShares) int {
+	if c.IsSet("max.connections") {
+		return min(c.MaxConnections, files.connections)
 	}
-	most := memoryLimitsOf(c, memory.Own()).connections
-	if files := openFilesLimit(); files > 0 {
-		most = min(most, max(files/2, 1))
-	}
-	return most
+	return min(memoryLimitsOf(c, memory.Own()).connections, files.connections)
 }
 
 // maxPartitions returns the default of klamm.partitions.max.
@@ -132,9 +128,10 @@ func (c *clientLimits) now() []klammapi.Limit {
 		Effect: "clients wait for memory",
 		Remedy: "Give the broker more memory, raise klamm.client.memory.max, or set a quota for the client.",
 	}, klammapi.Limit{
-		Name: "klamm.partitions.max", Used: int64(partitions.Used), Max: int64(partitions.Max), Reached: partitions.Reached,
-		Effect: "new topics and partitions are refused",
-		Remedy: "Delete topics, or give the brokers more memory, or raise klamm.partitions.max.",
+		Name: "klamm.partitions.max", Used: int64(partitions.Used), Max: int64(partitions.Max),
+		Reached: isReached(int64(partitions.Used), int64(partitions.Max), partitions.Reached),
+		Effect:  "new topics and partitions are refused",
+		Remedy:  "Delete topics, or give the brokers more memory, or raise klamm.partitions.max.",
 	}, klammapi.Limit{
 		Name: "klamm.small.segments.max", Used: int64(segments.Count), Max: int64(segments.Max), Reached: segments.Reached,
 		Effect: "logs start new segments later than their settings say",
@@ -144,6 +141,11 @@ func (c *clientLimits) now() []klammapi.Limit {
 		Effect: "its changes of topics, settings, ACLs, users and tokens wait",
 		Remedy: "Check the client for a loop.",
 	})
+}
+
+// isReached reports whether a limit refuses ordinary requests. One that is too large says nothing about the others.
+func isReached(used, most int64, hasRefused bool) bool {
+	return used >= most || hasRefused && klammapi.Limit{Used: used, Max: most}.IsNear()
 }
 
 // stateRemedies has the way to free each kind of state.
@@ -164,8 +166,9 @@ func stateLimit(s *budget.State, hasRefused bool) klammapi.Limit {
 		}
 	}
 	return klammapi.Limit{
-		Name: "klamm.state.memory.max", Used: s.Used(), Max: s.Max(), InBytes: true, Reached: hasRefused || s.Used() >= s.Max(),
-		Kind: largest.String(), Client: s.LargestClient(),
+		Name: "klamm.state.memory.max", Used: s.Used(), Max: s.Max(), InBytes: true,
+		Reached: isReached(s.Used(), s.Max(), hasRefused),
+		Kind:    largest.String(), Client: s.LargestClient(),
 		Effect: "new groups, producers and transactional ids are refused",
 		Remedy: stateRemedies[largest] + " Or give the broker more memory, or raise klamm.state.memory.max.",
 	}

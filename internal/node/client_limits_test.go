@@ -20,7 +20,7 @@ func TestConnectionsLeaveFilesForLogs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return maxConnections(c)
+		return maxConnections(c, fileSharesOf(c, 1))
 	}
 	if got := load(); got > int(min(files.Cur, math.MaxInt32)/2) {
 		t.Errorf("%d connections with %d open files, want at most half", got, files.Cur)
@@ -42,5 +42,11 @@ func TestASmallBrokerHoldsAnOrdinaryFleetAndTheRecordsThatItsSettingsAllow(t *te
 		if strings.Contains(log.String(), "message.max.bytes") != warns || !warns && m.connections < 5000 {
 			t.Errorf("%d MiB: %+v, and the log is %q", process>>20, m, &log)
 		}
+	}
+}
+
+func TestARequestThatIsTooLargeDoesNotMakeALimitReached(t *testing.T) {
+	if isReached(30, 1000, true) || !isReached(990, 1000, true) || isReached(990, 1000, false) || !isReached(1000, 1000, false) {
+		t.Error("a limit must count as reached if it is full, or if it is near and has refused a request")
 	}
 }

@@ -70,7 +70,7 @@ func (b *service) followConfigs() {
 			b.driver.SetTrashRetention(trash.Retention(b.cfg, now))
 		}
 		if slices.ContainsFunc(changed, func(key string) bool { return strings.Contains(key, "max.connections") }) {
-			b.server.SetLimits(withResolvedOverrides(limits(now), b.log))
+			b.server.SetLimits(withResolvedOverrides(limits(now, b.fileShares), b.log))
 		}
 	})
 	b.dynamic.OnTopic(func(topic string, now *config.LogConfig) {
@@ -84,7 +84,7 @@ func (b *service) followConfigs() {
 // A client that does not read its responses, or waits in vain, must not delay the stop.
 const drainTimeout = time.Second
 
-func limits(c *config.Broker) wire.Limits {
+func limits(c *config.Broker, files fileShares) wire.Limits {
 	perIP := c.MaxConnectionsPerIP
 	if perIP == 0 {
 		perIP = -1 // Kafka's 0 admits only the overrides; wire's 0 means no limit
@@ -108,6 +108,6 @@ func limits(c *config.Broker) wire.Limits {
 		SendBufferBytes:        ifSet("socket.send.buffer.bytes", c.SocketSendBufferBytes),
 		DrainTimeout:           drainTimeout, RequestMaxBytes: c.SocketRequestMaxBytes, ConnectionsMaxIdle: c.ConnectionsMaxIdle,
 		LoginTimeout:   c.LoginTimeout,
-		MaxConnections: maxConnections(c), MaxConnectionsPerIP: perIP, MaxConnectionsPerIPOverrides: c.MaxConnectionsPerIPOverrides,
+		MaxConnections: maxConnections(c, files), MaxConnectionsPerIP: perIP, MaxConnectionsPerIPOverrides: c.MaxConnectionsPerIPOverrides,
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"klamm/internal/base/connlimit"
+	"klamm/internal/base/openfiles"
 	"klamm/internal/server/admin"
 )
 
@@ -45,10 +45,11 @@ func Open(o AddressOptions) (*Address, error) {
 			return nil, err
 		}
 	}
-	a.http = newHTTPServer(http.HandlerFunc(a.serve), o.Log)
+	most := openfiles.Own().Web
+	limited, handler := limitConnections(o.Listener, most, perAddressOf(most), http.HandlerFunc(a.serve))
+	a.http = newHTTPServer(handler, o.Log)
 	go func() {
 		defer close(a.ended)
-		limited := connlimit.New(o.Listener, connectionsMax, perAddressMax)
 		a.err = serveBoth(a.http, limited, &tls.Config{GetConfigForClient: a.tlsConfig})
 	}()
 	return a, nil

@@ -1,11 +1,13 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"klamm/internal/base/connlimit"
+	"klamm/internal/base/openfiles"
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/console"
 	"klamm/internal/tools/ops"
@@ -92,19 +96,36 @@ func (s *Server) warnOfAnonymousConsole(addr string) {
 		"web", addr, "listener", s.gate.used.Name)
 }
 
+// consoleDialer keeps the clients of all sessions within the console's share of the open files.
+var consoleDialer = sync.OnceValue(func() *connlimit.Dialer {
+	return connlimit.NewDialer(openfiles.Own().Console, net.Dialer{Timeout: 10 * time.Second})
+})
+
+// dial connects the console to a broker.
+func (l Listener) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := consoleDialer().DialContext(ctx, network, addr)
+	if err != nil || l.TLS == nil {
+		return conn, err
+	}
+	config := l.TLS(host).Clone()
+	config.ServerName = cmp.Or(config.ServerName, host)
+	secured := tls.Client(conn, config)
+	if err := secured.HandshakeContext(ctx); err != nil {
+		_ = conn.Close() // the handshake has the reason
+		return nil, err
+	}
+	return secured, nil
+}
+
 // logIn opens a client of this broker for a user. It tries all mechanisms, because a user may have a password for only
 // one of those of SCRAM.
 func (l Listener) logIn(ctx context.Context, as console.Login) (*ops.Client, error) {
 	base := []kgo.Opt{kgo.RequestTimeoutOverhead(2 * time.Second)} // a page does not wait for a broker that is stuck
-	if l.TLS != nil {
-		base = append(base, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			host, _, err := net.SplitHostPort(addr)
-			if err != nil {
-				return nil, err
-			}
-			return (&tls.Dialer{Config: l.TLS(host)}).DialContext(ctx, network, addr)
-		}))
-	}
+	base = append(base, kgo.Dialer(l.dial))
 	if !l.SASL {
 		return ops.Open(ctx, []string{l.dialAddress()}, base...)
 	}

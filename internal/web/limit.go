@@ -2,6 +2,7 @@ package web
 
 import (
 	"mime"
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -11,12 +12,6 @@ import (
 
 // The web address has no login, so these limits for clients are low.
 const (
-	connectionsMax = 128
-	// perAddressMax leaves room for browsers, which open six connections, and for a proxy.
-	perAddressMax = 80
-	// An open page keeps a connection for its updates. Behind a proxy, all of them have one address, and probes may have
-	// it, too. So they leave some connections to other requests.
-	streamsMax, streamsPerAddressMax = 96, 64
 	// busyMax is the number of lists that are built at the same time. One may contain thousands of topics.
 	busyMax = 4
 	// busyPerAddressMax leaves places to others, because a client can keep one for answerTime by not reading.
@@ -29,14 +24,35 @@ const (
 	bodyTime = 15 * time.Second
 )
 
-// streams counts the responses that last as long as a page is open.
+// limitConnections returns a listener with at most so many connections, and a handler that ends keep-alive while many
+// of them are open. So idle connections cannot keep new clients and probes out.
+func limitConnections(l net.Listener, most, perAddress int, next http.Handler) (net.Listener, http.Handler) {
+	limited := connlimit.New(l, most, perAddress)
+	return limited, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if limited.IsCrowded() {
+			rw.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(rw, r)
+	})
+}
+
+// perAddressOf returns the connections to web.listen that one address may have. That leaves room for browsers, which
+// open six connections, and for a proxy.
+func perAddressOf(connections int) int { return max(connections*5/8, 1) }
+
+// streams counts the responses that last as long as a page is open. Behind a proxy, all pages have one address, and
+// probes may have it, too. So they leave some connections to other requests.
 type streams struct {
+	max, perAddress int
+
 	mu        sync.Mutex
 	total     int
 	byAddress map[string]int
 }
 
-func newStreams() *streams { return &streams{byAddress: map[string]int{}} }
+func newStreams(connections int) *streams {
+	return &streams{max: connections * 3 / 4, perAddress: connections / 2, byAddress: map[string]int{}}
+}
 
 // limited refuses streams beyond the limits. Such a page shows that it is not live, and tries again.
 func (s *streams) limited(next http.Handler) http.Handler {
@@ -55,7 +71,7 @@ func (s *streams) limited(next http.Handler) http.Handler {
 func (s *streams) enter(host string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.total >= streamsMax || s.byAddress[host] >= streamsPerAddressMax {
+	if s.total >= s.max || s.byAddress[host] >= s.perAddress {
 		return false
 	}
 	s.total++

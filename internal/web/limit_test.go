@@ -99,8 +99,8 @@ func TestSlowReadersKeepOnlyCountedMemory(t *testing.T) {
 func TestOpenPagesLeaveConnectionsToProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
-		live := newStreams().limited(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hold })).ServeHTTP
-		for host, pages := range map[string]int{"192.0.2.1": perAddressMax, "192.0.2.2": connectionsMax - perAddressMax} {
+		live := newStreams(128).limited(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hold })).ServeHTTP
+		for host, pages := range map[string]int{"192.0.2.1": perAddressOf(128), "192.0.2.2": 128 - perAddressOf(128)} {
 			for range pages {
 				go askFrom(host, live)
 			}

@@ -11,12 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/base/connlimit"
+	"klamm/internal/base/openfiles"
 	"klamm/internal/broker/registry"
 )
-
-// Each serializer of each application may keep a connection, and they often share the address of a proxy.
-const registryConnectionsMax, registryPerAddressMax = 2048, 1536
 
 // RegistryAddress is schema.registry.listen. It answers with status 503 while no Registry runs. That of `klamm dev`
 // outlives each broker, and uses any that is up.
@@ -32,10 +29,12 @@ type RegistryAddress struct {
 // OpenRegistry serves an open listener until Close.
 func OpenRegistry(l net.Listener, log *slog.Logger) *RegistryAddress {
 	a := &RegistryAddress{listener: l, ended: make(chan struct{})}
-	a.http = newHTTPServer(http.HandlerFunc(a.serve), log)
+	// Each serializer of each application may keep a connection, and they often share the address of a proxy.
+	most := openfiles.Own().Registry
+	limited, handler := limitConnections(l, most, max(most*3/4, 1), http.HandlerFunc(a.serve))
+	a.http = newHTTPServer(handler, log)
 	go func() {
 		defer close(a.ended)
-		limited := connlimit.New(l, registryConnectionsMax, registryPerAddressMax)
 		_ = serveBoth(a.http, limited, &tls.Config{GetConfigForClient: a.tlsConfig}) // it ends when the listener is closed
 	}()
 	return a

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/base/openfiles"
 	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
@@ -115,7 +116,7 @@ func (s *Server) routes() http.Handler {
 			pages = s.gate.forClients(pages)
 		}
 		all = withNotFoundPage(mux, pages)
-		streams := newStreams().limited(pages)
+		streams := newStreams(openfiles.Own().Web).limited(pages)
 		for _, pattern := range s.Console.Patterns() {
 			if console.IsStream(pattern) {
 				mux.Handle(pattern, streams)

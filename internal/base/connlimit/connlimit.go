@@ -4,6 +4,9 @@ package connlimit
 import (
 	"net"
 	"sync"
+	"time"
+
+	"klamm/internal/base/vfs"
 )
 
 // Listener closes connections beyond its limits at once, so that they do not use up the open files of the process.
@@ -23,11 +26,24 @@ func New(l net.Listener, max, perAddress int) *Listener {
 	return &Listener{Listener: l, max: max, perAddress: perAddress, byAddress: map[string]int{}, byNetwork: map[string]int{}}
 }
 
+// acceptPause is the wait for a free file.
+const acceptPause = 50 * time.Millisecond
+
+// IsCrowded reports whether more than half of the connections are open.
+func (l *Listener) IsCrowded() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.total > l.max/2
+}
+
 // Accept returns the next connection that is within the limits.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
-		if err != nil {
+		if vfs.OutOfFiles(err) { // callers would repeat at once, or give up
+			time.Sleep(acceptPause)
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		host := c.RemoteAddr().String()

@@ -113,7 +113,7 @@ func (e *Engine) startLone(ctx context.Context, forTools bool) error {
 		return err
 	}
 	e.server = server
-	e.server.Start()
+	e.startServer()
 	if err := e.electSelf(ctx); err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func serverConfig(dir string, log *slog.Logger) config.ServerConfig {
 		TickMs: 20, ElectionTicks: 5, InitialElectionTickAdvance: true, PreVote: true,
 		StrictReconfigCheck: true, MaxLearners: d.MaxLearners,
 		// The entries that etcd keeps in memory and replays at its start account for most of its memory and start time.
-		SnapshotCount: historyEntries, SnapshotCatchUpEntries: historyEntries, MaxSnapFiles: 2, MaxWALFiles: 2,
+		SnapshotCount: historyEntries, SnapshotCatchUpEntries: historyEntries,
 		MaxTxnOps: 10240, MaxRequestBytes: 10 << 20, QuotaBackendBytes: databaseQuota, MaxConcurrentStreams: d.MaxConcurrentStreams,
 		CompactionBatchLimit: d.CompactionBatchLimit, CompactionSleepInterval: d.CompactionSleepInterval,
 		BootstrapDefragThresholdMegabytes: 64,

@@ -192,7 +192,7 @@ func (e *Engine) runServer(ctx context.Context, c config.ServerConfig) (context.
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	e.group.stop, e.group.terms = stop, newTerms()
 	e.group.run.Go(func() { expire(running) })
-	e.server.Start()
+	e.startServer()
 	return running, nil
 }
 

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"klamm/internal/base/connlimit"
+	"klamm/internal/base/openfiles"
 	"klamm/internal/base/tcpport"
 )
 
@@ -44,12 +45,8 @@ type memberListener struct {
 // firstBytesTimeout limits the wait for the first bytes of a connection, which distinguish peers from clients.
 const firstBytesTimeout = 10 * time.Second
 
-// connectionsMax and perAddressMax limit the connections to a member, in total and from one address. A broker or
-// another member has about ten.
-const (
-	connectionsMax = 1024
-	perAddressMax  = 128
-)
+// perAddressMax limits the connections to a member from one address. A broker or another member has about ten.
+const perAddressMax = 128
 
 // listenMember opens the listener before any data is touched. Connections wait until servePeers and serveClients.
 func listenMember(ctx context.Context, c MemberConfig) (*memberListener, error) {
@@ -69,7 +66,8 @@ func listenMember(ctx context.Context, c MemberConfig) (*memberListener, error) 
 		}
 	}
 	warnOfAddress(c, l.Addr())
-	l = connlimit.New(l, connectionsMax, perAddressMax)
+	most := openfiles.Own().Etcd
+	l = connlimit.New(l, most, min(perAddressMax, most*3/4))
 	if config != nil {
 		l = tls.NewListener(l, config)
 	}
