@@ -214,7 +214,7 @@ func appendRecompressed(out []byte, b Batch, to Compression) ([]byte, error) {
 		if errors.Is(err, errTooLarge) {
 			largeConversion.Lock()
 			defer largeConversion.Unlock()
-			plain, err = Decompress((*scratch)[:0], records, b.Codec(), 0)
+			plain, err = Decompress((*scratch)[:0], records, b.Codec(), MaxHeld())
 		}
 		if err != nil {
 			return nil, err

@@ -60,6 +60,21 @@ func openStream(src []byte, c Codec, strict bool) (*stream, error) {
 	}
 }
 
+// CopyRecords writes the decompressed records of the batch to w, without holding them in memory.
+func (b Batch) CopyRecords(w io.Writer) error {
+	if b.Codec() == None {
+		_, err := w.Write(b.Raw[HeaderSize:])
+		return err
+	}
+	s, err := openStream(b.Raw[HeaderSize:], b.Codec(), false)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	_, err = io.Copy(w, struct{ io.Reader }{s}) // a codec's own WriteTo may use more memory
+	return err
+}
+
 func openZstd(src []byte) (*stream, error) {
 	src, window, err := fitZstdWindows(src)
 	if err != nil {

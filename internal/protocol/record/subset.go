@@ -22,10 +22,10 @@ type selected struct {
 }
 
 // Select returns the records for which keep returns true. The error has the code MESSAGE_TOO_LARGE if the batch
-// decompresses to more than DefaultMaxDecompressed.
-func (b Batch) Select(keep func(*Record) bool) (Subset, error) {
+// decompresses to more than maxBytes.
+func (b Batch) Select(maxBytes int, keep func(*Record) bool) (Subset, error) {
 	s := Subset{header: b.BatchHeader}
-	err := b.ForEach(DefaultMaxDecompressed, func(r *Record) error {
+	err := b.ForEach(maxBytes, func(r *Record) error {
 		if !keep(r) {
 			return nil
 		}
@@ -85,7 +85,7 @@ func (b Batch) Trim(below int64) ([]byte, error) {
 	case b.NextOffset() <= below:
 		return b.Emptied(), nil
 	}
-	kept, err := b.Select(func(r *Record) bool { return r.Offset >= below })
+	kept, err := b.Select(DefaultMaxDecompressed, func(r *Record) bool { return r.Offset >= below })
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the batch at offset %d: %w", b.BaseOffset, err)

@@ -56,7 +56,7 @@ func TestASubsetKeepsItsRecordsAndTheProducersState(t *testing.T) {
 	for _, codec := range []Codec{None, Gzip, Snappy, LZ4, Zstd} {
 		for _, horizon := range []int64{NoDeleteHorizon, 5000} {
 			b := threeRecords(t, codec)
-			s, err := b.Select(func(r *Record) bool { return r.Offset < 12 })
+			s, err := b.Select(DefaultMaxDecompressed, func(r *Record) bool { return r.Offset < 12 })
 			if err != nil {
 				t.Fatal(err)
 			}

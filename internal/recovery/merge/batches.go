@@ -133,11 +133,9 @@ func isRetriable(b *record.Batch) bool { return b.HasProducerID() && !b.IsTransa
 func fingerprint(b *record.Batch) string {
 	h := sha256.New()
 	fmt.Fprintln(h, b.ProducerID, b.BaseTimestamp, b.NumRecords)
-	records, err := record.Decompress(nil, b.Raw[record.HeaderSize:], b.Codec(), 0)
-	if err != nil {
-		records = b.Raw[record.HeaderSize:]
+	if b.CopyRecords(h) != nil {
+		h.Write(b.Raw[record.HeaderSize:])
 	}
-	h.Write(records)
 	return base64.RawURLEncoding.EncodeToString(h.Sum(nil)[:16])
 }
 

@@ -68,7 +68,7 @@ func (r *Round) Filter(b record.Batch, producers map[int64]producer.Latest, hori
 	var kept record.Subset
 	awaitsRemoval := b.IsControl() && unneeded
 	if !discard {
-		kept, err = b.Select(func(rec *record.Record) bool {
+		kept, err = b.Select(record.MaxHeld(), func(rec *record.Record) bool {
 			if b.IsControl() {
 				return true
 			}
@@ -82,6 +82,7 @@ func (r *Round) Filter(b record.Batch, producers map[int64]producer.Latest, hori
 	}
 	switch {
 	case isTooLarge(err):
+		r.cfg.RemovesTombstones = false // the batch may have the records that they delete, which would return
 		res.Batch, res.Skipped = b.Raw, fmt.Errorf("the batch at offset %d: %w", b.BaseOffset, err)
 		return res, nil
 	case err != nil:
@@ -99,7 +100,7 @@ func (r *Round) Filter(b record.Batch, producers map[int64]producer.Latest, hori
 }
 
 // isTooLarge reports whether a batch needs too much memory for decompression. Compacted topics refuse such batches. A
-// batch that was written before the topic was compacted stays unchanged.
+// batch that was written before the topic was compacted, or by a broker with more memory, stays unchanged.
 func isTooLarge(err error) bool { return err != nil && record.Code(err) == cluster.MessageTooLarge }
 
 // keeps reports whether to keep a record (Kafka: Cleaner.shouldRetainRecord).

@@ -1,6 +1,7 @@
 package compact
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -228,5 +229,22 @@ func TestAMarkerGoesTwoRoundsAfterTheRecordsOfItsTransaction(t *testing.T) {
 		if got := format(t, third.log); got != want || !third.removed {
 			t.Errorf("the third round leaves %q, want %q; removed: %v", got, want, third.removed)
 		}
+	}
+}
+
+func TestTombstonesStayBehindABatchThatIsTooLargeToCompact(t *testing.T) {
+	// A block of snappy begins with its decompressed size.
+	const size = record.DefaultMaxDecompressed + 1
+	raw := append(binary.AppendUvarint(make([]byte, record.HeaderSize), size), make([]byte, size/16)...)
+	tooLarge := record.Batch{BatchHeader: parseLog(t, "a=1")[0].BatchHeader, Raw: raw}
+	tooLarge.Attributes |= record.Attributes(record.Snappy)
+
+	log := round{}.run(t, parseLog(t, "a=1 a= b=1")).log // the tombstone has its delete horizon
+	r := NewRound(Config{Dirty: NewDirty(3, nil, plenty), Upper: 3, NowMs: horizonMs, RemovesTombstones: true})
+	if res, err := r.Filter(tooLarge, nil, horizonMs); err != nil || res.Skipped == nil {
+		t.Fatalf("the batch is not skipped: %v", err)
+	}
+	if res, err := r.Filter(log[0], nil, horizonMs); err != nil || res.RemovedTombstone || res.Batch == nil {
+		t.Errorf("the tombstone has gone, so the record that it deletes returns: %v", err)
 	}
 }

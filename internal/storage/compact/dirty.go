@@ -54,7 +54,7 @@ func (d *Dirty) Add(b record.Batch) error {
 	if len(d.latest)+int(b.NumRecords) > d.maxKeys && len(d.latest) > 0 {
 		return ErrFull
 	}
-	err = b.ForEach(record.DefaultMaxDecompressed, func(r *record.Record) error {
+	err = b.ForEach(record.MaxHeld(), func(r *record.Record) error {
 		if r.Key != nil && r.Offset >= d.from {
 			d.latest[md5.Sum(r.Key)] = r.Offset
 		}
