@@ -28,7 +28,8 @@ import (
 // auditedCluster returns a cluster, not yet started, with the defaults of the audit log and of its replication.
 func auditedCluster(t *testing.T) *testbroker.Cluster {
 	c := testbroker.NewCluster(t)
-	c.Settings = map[string]string{"offsets.topic.replication.factor": "3", "controlled.shutdown.enable": "true"}
+	c.Settings = map[string]string{"audit.topic.enable": testbroker.Default,
+		"offsets.topic.replication.factor": testbroker.Default, "controlled.shutdown.enable": testbroker.Default}
 	return c
 }
 
@@ -73,7 +74,7 @@ func awaitStored(c *testbroker.Cluster) {
 
 func TestTheAuditLogOutlivesTheBrokerOfAChange(t *testing.T) {
 	c := auditedCluster(t)
-	c.Start(2) // it is the controller, which makes the changes, and has the only replica at first
+	c.Start(2) // it is the controller, which makes the changes
 	c.Start(1, 3)
 	c.First().Command(t, "", "topic create orders", 0)
 	c.Stop(2) // at once
@@ -86,6 +87,7 @@ func TestTheAuditLogOutlivesTheBrokerOfAChange(t *testing.T) {
 
 func TestTheAuditTopicGetsItsReplicasWhenBrokersJoin(t *testing.T) {
 	c := auditedCluster(t)
+	c.Settings["offsets.topic.replication.factor"] = "3" // with which other internal topics wait for three brokers
 	c.Start(1)
 	c.First().Command(t, "", "topic create orders", 0)
 	awaitStored(c)
@@ -187,7 +189,8 @@ func TestEntriesWaitWhileTheAuditTopicIsOffline(t *testing.T) {
 func TestTheAuditLogFollowsTheACLsAfterARestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	settings := map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}
+	settings := map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
+		"audit.topic.enable": testbroker.Default}
 	b := testbroker.Start(t, testbroker.Config(t, dir, testbroker.Settings(settings,
 		map[string]string{"super.users": "User:ANONYMOUS", "audit.topic.enable": "false"})))
 	for _, line := range []string{"topic create orders", "topic create payments", "topic alter orders retention.ms=30d",
@@ -206,5 +209,21 @@ func TestTheAuditLogFollowsTheACLsAfterARestart(t *testing.T) {
 	}
 	if got := audited(t, b.Ops(t), 10, ""); !slices.Equal(got, []string{"create topic orders"}) {
 		t.Errorf("the user sees %q", got)
+	}
+}
+
+func TestTheAuditTopicWaitsWhileKafkaIsInTheCluster(t *testing.T) {
+	c := auditedCluster(t)
+	c.Settings["zookeeper.connect"] = "127.0.0.1:1"
+	c.Start(1)
+	c.First().AddKafka(t, c.Engine.Client())
+	c.Await("the topic is off", func() bool {
+		log, err := auditlog.NewReader(c.Ops()).Read(t.Context(), klammapi.ChangeQuery{Last: 1})
+		return err == nil && log.OnBrokers
+	})
+	c.First().Command(t, "", "quota set user=mira produce=1MB", 0)
+	out, notes := c.First().Command(t, "", "audit", 0)
+	if !strings.Contains(out, "mira") || !strings.Contains(notes, "the last 1000 changes of each running broker") {
+		t.Errorf("klamm audit prints\n%s%s", out, notes)
 	}
 }

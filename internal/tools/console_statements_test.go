@@ -78,7 +78,7 @@ func TestPagesSayWhatAUserWithoutPermissionsCannotKnow(t *testing.T) {
 		{"/deletions", []string{scope, settings, status, "none that you may see"},
 			[]string{"No patterns", "Deletions are final here", "The audit log has no refused deletion."}},
 		{"/undo?name=orders", []string{"that you may see"}, nil},
-		{"/audit", []string{"none that you may see", settings}, []string{"audit.topic.enable=true"}},
+		{"/audit", []string{"none that you may see", "audit.topic.enable=true"}, nil},
 		{"/more", []string{"nils", `action="/logout"`, "Sign out"}, nil},
 	})
 }

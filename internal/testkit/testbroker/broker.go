@@ -38,11 +38,14 @@ func Main(m *testing.M) {
 	m.Run()
 }
 
+// Default is a value for a setting of Config that stands for klamm's own default.
+const Default = "<default>"
+
 // Config returns the configuration of broker 1 with free ports, and with its logs and its etcd below dir. The settings
 // override these defaults.
 func Config(t testing.TB, dir string, settings map[string]string) *config.Broker {
 	t.Helper()
-	cfg, _, err := config.FromProperties(Settings(map[string]string{
+	settings = Settings(map[string]string{
 		"broker.id":                        "1",
 		"listeners":                        "PLAINTEXT://127.0.0.1:0",
 		"web.listen":                       "127.0.0.1:0",
@@ -51,7 +54,10 @@ func Config(t testing.TB, dir string, settings map[string]string) *config.Broker
 		"offsets.topic.replication.factor": "1",
 		"offsets.topic.num.partitions":     "3",
 		"group.initial.rebalance.delay.ms": "0",
-	}, settings))
+		"audit.topic.enable":               "false", // it appears a moment after the first change, and tests count topics
+	}, settings)
+	maps.DeleteFunc(settings, func(_, value string) bool { return value == Default })
+	cfg, _, err := config.FromProperties(settings)
 	must(t, err)
 	return cfg
 }
