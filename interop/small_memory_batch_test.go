@@ -49,6 +49,7 @@ func TestASmallBrokerDoesNotHoldALargeBatch(t *testing.T) {
 		}
 	}
 	b.klamm("topic", "alter", "later", "cleanup.policy=compact", "--yes", "-b", b.Addr).ok(t)
+	b.klamm("undo", "purge", "--topic", "later", "--yes", "-b", b.Addr).ok(t) // compaction waits for that
 	if !testcluster.Poll(t, func() bool {
 		return produce("later", 1) == nil && strings.Contains(b.klamm("doctor", "-b", b.Addr).stdout, "batch at offset 0")
 	}) {

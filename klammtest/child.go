@@ -64,7 +64,8 @@ func (j job) run(ctx context.Context, ready func()) error {
 	if j.Broker == 0 {
 		return node.RunDevStore(ctx, j.Dir, log, ready)
 	}
-	settings := map[string]string{"log.trash.retention.ms": "0"} // a test should see the times of Kafka
+	// A test should see the times and the topics of Kafka.
+	settings := map[string]string{"log.trash.retention.ms": "0", "audit.topic.enable": "false"}
 	maps.Copy(settings, j.Settings)
 	o := node.DevOptions{Brokers: j.Brokers, Dir: j.Dir, Settings: settings, Log: log, LogLevel: slog.LevelWarn, Version: "klammtest",
 		Adjust: func(_ int, s map[string]string) { s["listeners"] = j.Listeners }}

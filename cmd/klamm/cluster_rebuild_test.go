@@ -63,7 +63,7 @@ func TestABrokerIsRestoredFromADirectory(t *testing.T) {
 		file := filepath.Join(dir, logs+"-"+etcd)
 		text := fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:0\nweb.listen=\nlog.dirs=%s/log-%s\netcd.data.dir=%[1]s/etcd-%[3]s\n"+
 			"bucket.url=%s\nbucket.interval.ms=100\nbucket.key.file=%s\n", dir, logs, etcd, url, keys)
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(file, []byte(text+withoutAuditTopic), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return file

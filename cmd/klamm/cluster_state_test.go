@@ -45,6 +45,9 @@ func startBroker(t *testing.T, file string) (addr string, stop func()) {
 	}
 }
 
+// withoutAuditTopic is for tests that count topics, because that one appears a moment after the first change.
+const withoutAuditTopic = "audit.topic.enable=false\n"
+
 func command(t *testing.T, want int, args ...string) string {
 	t.Helper()
 	var out bytes.Buffer
@@ -62,7 +65,7 @@ func TestAClustersStateIsBackedUpWhileItRunsAndRestored(t *testing.T) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	file, backup, etcd := filepath.Join(dir, "server.properties"), filepath.Join(dir, "backup"), filepath.Join(dir, "etcd")
 	text := fmt.Sprintf("broker.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\nlog.dirs=%s/log\netcd.data.dir=%s\nweb.listen=\n", dir, etcd)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(text+withoutAuditTopic), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	addr, stop := startBroker(t, file)

@@ -36,7 +36,8 @@ func TestABrokerGoesToKRaftAndBack(t *testing.T) {
 	dir := t.TempDir()
 	logs, klamm, kafka := filepath.Join(dir, "log"), filepath.Join(dir, "klamm.properties"), filepath.Join(dir, "kafka.properties")
 	for file, text := range map[string]string{
-		klamm: fmt.Sprintf("broker.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\nlog.dirs=%s\netcd.data.dir=%s/etcd\nweb.listen=\nlog.retention.hours=1000\n", logs, dir),
+		klamm: fmt.Sprintf("broker.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\nlog.dirs=%s\netcd.data.dir=%s/etcd\nweb.listen=\nlog.retention.hours=1000\n", logs, dir) +
+			withoutAuditTopic,
 		kafka: fmt.Sprintf("process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@localhost:9093\nlog.dirs=%s/\n", logs) +
 			"listeners=PLAINTEXT://localhost:9092\n",
 	} {

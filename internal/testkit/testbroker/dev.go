@@ -11,6 +11,7 @@ import (
 // Dev runs a dev cluster in dir until the test calls stop. The settings, which may be nil, are for every broker.
 func Dev(t testing.TB, dir string, brokers int, settings map[string]string) (c node.DevCluster, stop func()) {
 	t.Helper()
+	settings = Settings(map[string]string{"audit.topic.enable": "false"}, settings) // as in Config
 	ctx, cancel := context.WithCancel(t.Context())
 	ready, ran := make(chan node.DevCluster, 1), make(chan error, 1)
 	o := node.DevOptions{
