@@ -98,7 +98,7 @@ func TestKafkaConnectIsVisible(t *testing.T) {
 		"needs": plugins, "tasks.max": "2", "consumer.override.group.id": "own"})
 
 	t.Log("a task fails")
-	shows("klamm connect list -o wide", `(?s)moved +running +2 running +0 .* own\n.*#1 +running +1 failed .*group etl\.`)
+	shows("klamm connect list -o wide", `(?s)moved +running +2 running +0 .* own\n.*#1 +running +1 failed +[-3] .*group etl\.`)
 	shows(`klamm connect describe "`+name+`"`, "cause +java.io.IOException: the table is missing")
 	shows("klamm group describe etl", "2 members, workers of Kafka Connect")
 	if _, page := b.Get("/connect"); !strings.Contains(page, "the table is missing") {
@@ -130,8 +130,11 @@ func TestKafkaConnectIsVisible(t *testing.T) {
 	shows("klamm connect list -o name", `^moved\n$`)
 
 	t.Log("the workers die")
+	first.call("PUT", "/connectors/wide/config", map[string]string{"connector.class": "Picky", "topics": "orders",
+		"needs": plugins, "tasks.max": "6"})
+	shows("klamm connect describe wide", `(?s)6 running.*running +`+second.addr)
 	second.Kill()
 	shows("klamm connect list", "worker gone(?s:.*)Workers: "+first.addr+". Workers that are gone: "+second.addr)
 	first.Kill()
-	shows("klamm connect list --status-topic etl-3", "moved +worker gone +2 worker gone")
+	shows("klamm connect list --status-topic etl-3", `wide +worker gone .*\d worker gone`)
 }

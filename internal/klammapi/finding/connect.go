@@ -26,8 +26,7 @@ func (s State) connectFindings() (out []Finding) {
 			}
 			out = append(out, Finding{Code: "connector-failed", Severity: Warning, Subject: "connector " + c.Name,
 				What: c.WhatFailed(), Means: cause,
-				Ends: "Connect does not retry it, so remove the cause and restart it. The stack trace: " +
-					shell.Command("klamm connect describe", c.Name),
+				Ends: "Connect does not retry it, so remove the cause and restart it. `klamm connect describe` has the stack trace.",
 				Next: cmp.Or(c.Restart, cluster.RestartAdvice())})
 		}
 	}

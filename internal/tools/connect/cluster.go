@@ -129,7 +129,9 @@ func addLag(c *klammapi.Connector, candidates []klammapi.Group) {
 	uses := func(topic string) bool { return slices.Contains(c.Topics, topic) }
 	for _, g := range candidates {
 		if len(c.Topics) == 0 || len(g.Topics) == 0 || slices.ContainsFunc(g.Topics, uses) {
-			c.Group, c.Behind, c.Age = g.Name, g.Behind, g.Age
+			if c.Group = g.Name; len(g.Topics) > 0 { // a task that failed before its first commit has left no offsets
+				c.Behind, c.Age = g.Behind, g.Age
+			}
 			return
 		}
 	}

@@ -127,15 +127,17 @@ func TestAWorkerIsOnlyGoneIfItsGroupWouldShowIt(t *testing.T) {
 
 func TestTheLagIsThatOfTheGroupWhichTheTasksUse(t *testing.T) {
 	s := replay("1 connector-plain RUNNING w:1 1", "1 connector-moved RUNNING w:1 1", "1 connector-cluster RUNNING w:1 1",
-		"1 connector-source RUNNING w:1 1", "1 topic-out:connector-source used")
-	groups := []klammapi.Group{workersGroup("connect-cluster", "http://w:1/"), {Name: "connect-plain", Behind: 1},
-		{Name: "connect-moved", Behind: 2}, {Name: "own", Connector: "moved", Behind: 3},
-		{Name: "connect-source", Topics: []string{"in"}, Behind: 4}}
+		"1 connector-new RUNNING w:1 1", "1 connector-source RUNNING w:1 1", "1 topic-out:connector-source used")
+	in := []string{"in"}
+	groups := []klammapi.Group{workersGroup("connect-cluster", "http://w:1/"), {Name: "connect-plain", Topics: in, Behind: 1},
+		{Name: "connect-moved", Topics: in, Behind: 2}, {Name: "own", Connector: "moved", Topics: in, Behind: 3},
+		{Name: "connect-source", Topics: in, Behind: 4}, {Name: "connect-new"}}
 	var got []string
 	for _, c := range clusterOf("s", s.connectors(), groups, nil).Connectors {
 		got = append(got, fmt.Sprintf("%s %s %d", c.Name, c.Group, c.Behind))
 	}
-	if want := []string{"cluster  -1", "moved own 3", "plain connect-plain 1", "source  -1"}; !slices.Equal(got, want) {
+	want := []string{"cluster  -1", "moved own 3", "new connect-new -1", "plain connect-plain 1", "source  -1"}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
