@@ -71,7 +71,7 @@ func consoleOnAPhone(t *testing.T) {
 		"/schemas/payments-value":         {"Changes from version 1 to 2", "Compare"},
 		"/clients":                        {"kgo", "payments"},
 		"/connect":                        {"1 failed", "worker-1.example.net:8083"},
-		"/connect?name=payments-sink":     {"curl -X POST", "Caused by"},
+		"/connect?name=payments-sink":     {"Start a worker", "Caused by"},
 		"/deletions":                      {"sessions"},
 		"/undo?name=sessions":             {"the trash", "Restore"},
 		"/controller":                     {"is the controller"},

@@ -97,8 +97,12 @@ func (c Connector) TaskStates() string {
 	var states []string
 	counts := map[string]int{}
 	for _, t := range c.Tasks {
-		if counts[t.Shown()]++; counts[t.Shown()] == 1 {
-			states = append(states, t.Shown())
+		state := t.Shown()
+		if t.Orphaned() {
+			state = "without a worker"
+		}
+		if counts[state]++; counts[state] == 1 {
+			states = append(states, state)
 		}
 	}
 	for i, state := range states {

@@ -121,7 +121,7 @@ func TestAFailedTaskIsShownWithItsCauseAndItsRestart(t *testing.T) {
 	list, _ := b.Command(t, "", "connect list", 0)
 	described, _ := b.Command(t, "", "connect describe to-db", 0)
 	for output, texts := range map[string][]string{
-		list: {"to-db running 1 worker gone, 1 failed 2 ", "Workers: w1:8083. Workers that are gone: w2:8083.",
+		list: {"to-db running 1 without a worker, 1 failed 2 ", "Workers: w1:8083. Workers that are gone: w2:8083.",
 			"Task 1 of connector to-db has failed. a.SQLException"},
 		described: {"connect-to-db, lag 2", "| at a.B.c", "| restart rm -r /", "restart " + restart},
 	} {
@@ -140,7 +140,7 @@ func TestAFailedTaskIsShownWithItsCauseAndItsRestart(t *testing.T) {
 	b.AwaitOutput(t, "group describe connect-cluster", "1 member, workers of Kafka Connect.* connect list")
 
 	b.AwaitPage(t, "/groups/connect-cluster", `href="/connect">Show the connectors`)
-	b.AwaitPage(t, "/connect?topic=connect-status", "1 worker gone, 1 failed", "w2:8083")
+	b.AwaitPage(t, "/connect?topic=connect-status", "1 without a worker, 1 failed", "w2:8083")
 	for _, path := range []string{"/", "/connect?name=to-db&topic=connect-status"} {
 		b.AwaitPage(t, path, "Task 1 of connector to-db has failed.", "&lt;b&gt;no&lt;/b&gt;", "curl -X POST &#39;https://w1")
 	}

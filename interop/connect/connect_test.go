@@ -136,5 +136,5 @@ func TestKafkaConnectIsVisible(t *testing.T) {
 	second.Kill()
 	shows("klamm connect list", "worker gone(?s:.*)Workers: "+first.addr+". Workers that are gone: "+second.addr)
 	first.Kill()
-	shows("klamm connect list --status-topic etl-3", `wide +worker gone .*\d worker gone`)
+	shows("klamm connect list --status-topic etl-3", `wide +worker gone .*\d without a worker`)
 }

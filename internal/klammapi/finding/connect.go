@@ -12,8 +12,9 @@ import (
 func (s State) connectFindings() (out []Finding) {
 	for _, cluster := range s.Connect.Clusters {
 		if cluster.Deserted() {
-			out = append(out, desertedFinding(cluster))
-			continue
+			if out = append(out, desertedFinding(cluster)); cluster.MirrorMaker {
+				continue
+			}
 		}
 		for _, c := range cluster.Connectors {
 			failure := c.Failure()
