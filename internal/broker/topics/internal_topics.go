@@ -52,7 +52,7 @@ func (v *creationValidator) fillDefaults(t *NewTopic) cluster.APIError {
 		return cluster.APIError{}
 	}
 	dynamic := v.manager.Config
-	l, settings := row.layout(dynamic.Broker()), internaltopic.Of(t.Name).Complete(map[string]string{})
+	l, settings := row.layout(dynamic.Broker()), internaltopic.Of(t.Name).Complete(nil)
 	if t.Partitions == -1 && len(t.Assignment) == 0 {
 		t.Partitions = int32(l.partitions)
 	}
@@ -120,7 +120,7 @@ func shareStateLayout(b *config.Broker) layout {
 // auditLayout keeps entries for 90 days, up to 256 MiB. It sets all that a default of the brokers could break.
 func auditLayout(*config.Broker) layout {
 	return layout{1, map[string]any{
-		"cleanup.policy": "delete", "retention.ms": (90 * 24 * time.Hour).Milliseconds(), "retention.bytes": 256 << 20,
+		"retention.ms": (90 * 24 * time.Hour).Milliseconds(), "retention.bytes": 256 << 20,
 		"segment.bytes": 16 << 20, "max.message.bytes": 1 << 20,
 	}}
 }

@@ -27,7 +27,7 @@ var topics = map[string]Topic{
 	// Its records build on earlier ones with the same key. The coordinator deletes those before its checkpoints.
 	cluster.ShareStateTopic: {"the progress of share groups", "share partition",
 		map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}},
-	cluster.AuditTopic: {"the audit log", "entry", nil},
+	cluster.AuditTopic: {"the audit log", "entry", map[string]string{"cleanup.policy": "delete"}},
 }
 
 // Names returns the internal topics, sorted.

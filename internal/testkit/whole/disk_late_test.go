@@ -32,7 +32,7 @@ func TestTheTrashWaitsForSpaceThatShowsLate(t *testing.T) {
 	simulate(t, with("one-broker", "strict-trash", "late-space"), func(w *world) {
 		older, newer, began := w.newTopic("older"), w.newTopic("newer"), time.Now()
 		for _, t := range []*topic{older, newer} {
-			t.produce(2000)
+			t.produce(8000) // more than the journal takes for the audit entry of a purge
 			t.delete()
 		}
 		w.sleep(2 * time.Minute)
