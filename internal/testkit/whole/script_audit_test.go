@@ -2,31 +2,29 @@ package whole
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"testing"
 	"time"
 
+	"klamm/internal/klammapi"
+	"klamm/internal/tools/auditlog"
 	"klamm/internal/tools/ops"
 )
 
-func TestAChangeStaysFinalWhenItsAuditEntryIsLost(t *testing.T) {
-	simulate(t, with("strict-trash"), func(w *world) {
-		orders, victim, began := w.newTopic("orders"), w.broker(2), time.Now()
-		orders.produce(100)
-		orders.truncateAll()
-		for _, d := range victim.allDisks() {
-			d.fill(1 << 20)
+func TestTheAuditLogOutlivesTheDisksOfAllBrokersInTurn(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		brokers := w.brokers()
+		for i, m := range brokers {
+			w.newTopic(fmt.Sprint("orders", i))
+			w.sleep(2 * time.Second)
+			w.cause("lost-disk", func(w *world) { w.restartWith(m, disks{newDisk(), newDisk()}) })
 		}
-		w.sleep(20 * time.Second)
-		w.lastFullDisk.set(time.Now())
-		w.restartWith(victim, disks{newDisk(), newDisk()})
-		w.command("find the loss in an audit log", func(ctx context.Context, tools *ops.Client) error {
-			if !orders.gaveWay(ctx, tools, began) {
-				return errors.New("none has had it")
+		w.command("see each creation once", func(ctx context.Context, tools *ops.Client) error {
+			changes, err := auditlog.NewReader(tools).Select(ctx, klammapi.ChangeQuery{Last: 100, Text: "create topic orders"})
+			if err == nil && len(changes) != len(brokers) {
+				err = fmt.Errorf("the audit log has %v", changes)
 			}
-			return nil
+			return err
 		})
-		orders.undoRecords(began) // the ledger still has the records as deleted
-		orders.checkReplicas()
 	})
 }
