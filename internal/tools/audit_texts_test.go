@@ -42,6 +42,16 @@ func TestTheAuditLogNamesTheBrokersOfAReassignment(t *testing.T) {
 	c.Check(err)
 	awaitAudit(c, "reassign 5 partitions (0 from broker 1 to 2,1; 1 from broker 2 to 2,1; "+
 		"2 from broker 1 to 2,1; and 2 more) in topic clicks")
+
+	c.Create("stuck", []int32{1})
+	c.Stop(2)
+	req = nil
+	req.Assign("stuck", 0, []int32{1, 2})
+	_, err = c.Admin().AlterPartitionAssignments(t.Context(), req)
+	c.Check(err)
+	c.First().AwaitOutput(t, "partition list stuck", "stuck 0 1 1,2 ")
+	c.First().Command(t, "", "reassign cancel stuck --yes", 0)
+	awaitAudit(c, "cancel the reassignment of partition 0 on brokers 1,2 in topic stuck")
 }
 
 func TestOneOfAKindIsNoPlural(t *testing.T) {

@@ -51,21 +51,23 @@ type reassignments struct {
 
 // items returns the reassignments and the cancellations of a topic, with one item for each outcome.
 func (m reassignments) items(t kmsg.AlterPartitionAssignmentsResponseTopic) (out []Item) {
-	moved, cancelled := map[int16][]cluster.TopicPartition{}, []int16{}
+	moved, cancelled := map[int16][]cluster.TopicPartition{}, map[int16][]cluster.TopicPartition{}
 	for _, p := range t.Partitions {
 		if tp := (cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}); m.targets[tp] == nil {
-			cancelled = append(cancelled, p.ErrorCode)
+			cancelled[p.ErrorCode] = append(cancelled[p.ErrorCode], tp)
 		} else {
 			moved[p.ErrorCode] = append(moved[p.ErrorCode], tp)
 		}
 	}
-	for _, code := range slices.Sorted(maps.Keys(moved)) {
-		what := fmt.Sprintf("reassign %s in topic %s", m.describe(moved[code]), t.Topic)
-		out = append(out, Item{What: what, Topic: t.Topic, Code: code})
+	add := func(verb string, byCode map[int16][]cluster.TopicPartition) {
+		for _, code := range slices.Sorted(maps.Keys(byCode)) {
+			what := fmt.Sprintf("%s %s in topic %s", verb, m.describe(byCode[code]), t.Topic)
+			out = append(out, Item{What: what, Topic: t.Topic, Code: code})
+		}
 	}
-	return append(out, byOutcome(t.Topic, len(cancelled), func(i int) int16 { return cancelled[i] }, func(n int) string {
-		return fmt.Sprintf("cancel the reassignment of %s of topic %s", partitionCount(n), t.Topic)
-	})...)
+	add("reassign", moved)
+	add("cancel the reassignment of", cancelled)
+	return out
 }
 
 func (m reassignments) describe(partitions []cluster.TopicPartition) string {
@@ -83,7 +85,8 @@ func (m reassignments) describe(partitions []cluster.TopicPartition) string {
 	return fmt.Sprintf("%s (%s)", partitionCount(len(partitions)), strings.Join(routes, "; "))
 }
 
-// route returns "0 from brokers 1,2 to 2,3".
+// route returns "0 from brokers 1,2 to 2,3". For a cancellation it returns "0 on brokers 1,2,3", since the metadata
+// does not tell the old replicas from the new ones.
 func (m reassignments) route(tp cluster.TopicPartition) string {
 	to, rest := klammapi.Brokers(m.targets[tp]), ""
 	if len(to) > replicasNamed {
@@ -97,7 +100,12 @@ func (m reassignments) route(tp cluster.TopicPartition) string {
 			}
 		}
 	}
-	if from == nil {
+	switch {
+	case to == nil && from == nil:
+		return fmt.Sprint(tp.Partition)
+	case to == nil:
+		return fmt.Sprintf("%d on %s", tp.Partition, from.Named())
+	case from == nil:
 		return fmt.Sprintf("%d to %s%s", tp.Partition, to.Named(), rest)
 	}
 	return fmt.Sprintf("%d from %s to %s%s", tp.Partition, from.Named(), to, rest)
