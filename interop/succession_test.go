@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
+	"klamm/internal/tools/ops"
 )
 
 // longSession outlasts the changes of the members on a busy machine.
@@ -21,6 +25,61 @@ func (c *trio) addClient() int {
 	b.Addr, c.brokers = addr, append(c.brokers, b)
 	c.start(i)
 	return i
+}
+
+// wantOfThird runs a command against broker 3, and checks its exit code and a text of its output.
+func (c *trio) wantOfThird(exit int, text string, args ...string) {
+	c.t.Helper()
+	r := c.brokers[2].klamm(append(args, "-b", c.brokers[2].Addr, "--timeout", "2m")...)
+	if r.exit != exit || !strings.Contains(r.stdout+r.stderr, text) {
+		c.t.Fatalf("%q: exit code %d, want %d and %q:\n%s%s", args, r.exit, exit, text, r.stdout, r.stderr)
+	}
+}
+
+// loseFirst kills broker 1, and waits until the others have noticed.
+func (c *trio) loseFirst() {
+	c.brokers[0].Kill()
+	testcluster.Await(c.t, "broker 1 can be forgotten", func() (bool, string) {
+		r := c.brokers[2].klamm("broker", "forget", "1", "--dry-run", "-b", c.brokers[2].Addr)
+		return r.exit == 0, r.stdout + r.stderr
+	})
+}
+
+func TestAForgottenBrokerHandsItsEtcdMemberOver(t *testing.T) {
+	t.Parallel()
+	c := newTrio(t, longSession)
+	c.start(0, 1, 2)
+	c.createTopic("n")
+	var a acked
+	c.writeNumbers("n", &a)
+	c.addClient()
+	c.loseFirst()
+	c.wantOfThird(0, "Broker 1 is removed.", "broker", "forget", "1", "--yes", "--wait", "--successor", "4@"+testport.Address(t))
+	c.wantOfThird(0, "2\n3\n4\n", "cluster", "members", "-o", "name")
+	c.wantOfThird(0, "is healthy", "cluster", "health", "--wait")
+	c.wantOfThird(0, "can stop now", "broker", "can-stop", "2", "--wait")
+	c.brokers[1].Stop()
+	c.writeNumbers("n", &a)
+	a.verify(t, c.brokers[2], "n")
+}
+
+func TestAForgottenBrokerWithoutASuccessorLeavesTwoMembers(t *testing.T) {
+	t.Parallel()
+	c := newTrio(t, longSession, "audit.topic.enable=false")
+	c.start(0, 1, 2)
+	c.loseFirst()
+	likeTheConsole, err := ops.Open(t.Context(), []string{c.brokers[2].Addr}, kgo.RequestTimeoutOverhead(2*time.Second))
+	if err == nil {
+		defer likeTheConsole.Close()
+		_, err = likeTheConsole.PlanBrokerRemoval(t.Context(), 1, "")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.wantOfThird(0, "etcd tolerates no failure", "broker", "forget", "1", "--yes")
+	c.wantOfThird(0, "2\n3\n", "cluster", "members", "-o", "name")
+	c.wantOfThird(0, "is healthy", "cluster", "health", "--wait")
+	c.wantOfThird(0, "Created", "topic", "create", "t", "-r", "2")
 }
 
 // Broker 1 is removed while it runs, and broker 2 after its death. No configuration is changed.

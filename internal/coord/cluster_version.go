@@ -132,6 +132,8 @@ type Support struct {
 type Versions struct {
 	Stored  ClusterVersion // the zero value if the node does not exist
 	Brokers map[cluster.BrokerID]Support
+	// Forgotten has the brokers with KlammBroker.Forgotten. Those that still run are also in Brokers.
+	Forgotten []cluster.BrokerID
 	// Kafka has the brokers that could coordinate groups and are not known to run klamm: the registered ones, and
 	// absent ones with a replica of the offsets topic.
 	Kafka map[cluster.BrokerID]Support
@@ -273,6 +275,8 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 	for id, b := range known {
 		if b.Exists() && !b.Value.Forgotten {
 			v.Brokers[id] = Support{Version: max(1, b.Value.Supports)} // a node that cannot be read promises nothing
+		} else if b.Exists() {
+			v.Forgotten = append(v.Forgotten, id)
 		}
 	}
 	for id, b := range registered {
@@ -283,6 +287,7 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 			}
 		case b.Value.Klamm == nil:
 			delete(v.Brokers, id)
+			v.Forgotten = slices.DeleteFunc(v.Forgotten, func(other cluster.BrokerID) bool { return other == id })
 			v.Kafka[id] = Support{Running: true}
 		default:
 			v.Brokers[id] = Support{Version: b.Value.Klamm.Version, Running: true}

@@ -168,11 +168,20 @@ func WriteKlammBroker(ctx context.Context, s Store, id cluster.BrokerID, b Klamm
 
 // ForgetKlammBroker marks a broker as given up. It keeps the names of its log dirs, in case it returns all the same.
 func ForgetKlammBroker(ctx context.Context, s Store, id cluster.BrokerID) error {
+	return setForgotten(ctx, s, id, true)
+}
+
+// KeepKlammBroker takes ForgetKlammBroker back, for a broker that has not stopped.
+func KeepKlammBroker(ctx context.Context, s Store, id cluster.BrokerID) error {
+	return setForgotten(ctx, s, id, false)
+}
+
+func setForgotten(ctx context.Context, s Store, id cluster.BrokerID, forgotten bool) error {
 	var reads Reads
 	b := Read(&reads, KlammBrokerPath(id), DecodeKlammBroker)
 	err := reads.Do(ctx, s)
-	if err == nil && b.WasRead() {
-		b.Value.Supports, b.Value.Forgotten = max(1, b.Value.Supports), true
+	if err == nil && b.WasRead() && (forgotten || b.Value.Forgotten) {
+		b.Value.Supports, b.Value.Forgotten = max(1, b.Value.Supports), forgotten
 		_, err = s.Multi(ctx, Set(b.Path, EncodeKlammBroker(b.Value), b.Stat.Version))
 	}
 	if err != nil {

@@ -28,6 +28,7 @@ type Broker struct {
 	Started     time.Time `json:"started,omitzero"`
 	Dirs        string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
 	Silent      bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer
+	Leaving     Stage     `json:"leaving,omitempty" col:"LEAVING,bad"`      // only set for people to see
 	Denied      bool      `json:"-"`                                        // the user may not read its status
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes    `json:"throttle,omitempty"`
@@ -41,6 +42,16 @@ type Broker struct {
 	changed []ChangedInternalTopic
 	bucket  *Bucket
 }
+
+// Stage is how far a broker has left the cluster. It is "" for one that stays.
+type Stage string
+
+// The stages.
+const (
+	BeingDecommissioned Stage = "being decommissioned"
+	Decommissioned      Stage = "decommissioned" // it can stop for good
+	BeingRemoved        Stage = "being removed"  // it was forgotten, and still has replicas
+)
 
 // Bucket returns what the broker has reported about the backup, or nil.
 func (b Broker) Bucket() *Bucket { return b.bucket }
@@ -196,7 +207,7 @@ func ThrottleOf(brokers []Broker) (lowest Bytes) {
 // ThrottleIn returns the lowest throttle in the settings of a broker in bytes a second, or 0 for none.
 func ThrottleIn(settings map[string]string) Bytes {
 	var rates []Broker
-	for _, key := range []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate"} {
+	for _, key := range RateKeys {
 		if rate, err := strconv.ParseInt(settings[key], 10, 64); err == nil && rate < math.MaxInt64 { // the default is no limit
 			rates = append(rates, Broker{Throttle: Bytes(rate)})
 		}

@@ -1,6 +1,10 @@
 package klammapi
 
-import "strconv"
+import (
+	"fmt"
+	"slices"
+	"strconv"
+)
 
 // VotersMin is the smallest number of etcd members that tolerates a failure.
 const VotersMin = 3
@@ -19,6 +23,11 @@ func MemberOf(members []EtcdMember, broker int32) (has, isSpare bool) {
 	return has, others >= VotersMin || others == 1 && len(members) == 2
 }
 
+// RunsMember reports whether the etcd member of a broker answers, although the broker may not be registered.
+func RunsMember(members []EtcdMember, broker int32) bool {
+	return slices.ContainsFunc(members, func(m EtcdMember) bool { return m.Broker == strconv.Itoa(int(broker)) && m.State == "runs" })
+}
+
 // Votes reports whether a member runs and is no learner.
 func (m EtcdMember) Votes() bool { return m.Role != "learner" && m.State == "runs" }
 
@@ -28,6 +37,9 @@ type Succession struct {
 	Broker  int32  `json:"broker"`
 	Address string `json:"address"` // of the new member, host:port
 }
+
+// String returns the successor as its option has it.
+func (s Succession) String() string { return fmt.Sprintf("%d@%s", s.Broker, s.Address) }
 
 // Joining is the state of a broker's last attempt to start an etcd member.
 type Joining struct {

@@ -1,13 +1,25 @@
 package klammapi
 
+import "slices"
+
 // ClusterVersion is the version of a cluster, and those that its klamm brokers support.
 type ClusterVersion struct {
 	Version int32           `json:"version"`
 	Release string          `json:"release"` // the oldest release that may run in the cluster
 	Brokers []BrokerVersion `json:"brokers"`
+	// Forgotten are the brokers that were forgotten or decommissioned since their last start. 0.6.0 names none.
+	Forgotten Brokers `json:"forgotten,omitempty"`
 	// NewGroups is nil in the answers of releases before 0.3.0.
 	NewGroups *NewGroups `json:"new_groups,omitempty"`
 }
+
+// Has reports whether a broker runs klamm, or has last run it and was not forgotten.
+func (v ClusterVersion) Has(id int32) bool {
+	return slices.ContainsFunc(v.Brokers, func(b BrokerVersion) bool { return b.ID == id })
+}
+
+// Gone returns the forgotten brokers that do not run.
+func (v ClusterVersion) Gone() Brokers { return slices.DeleteFunc(slices.Clone(v.Forgotten), v.Has) }
 
 // NewGroups tells whether the answering broker offers consumer groups and share groups, and what they wait for.
 type NewGroups struct {

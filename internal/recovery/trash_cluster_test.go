@@ -123,7 +123,7 @@ func TestDeletedTopicsAreRestoredWithoutAForgottenBroker(t *testing.T) {
 	s.Delete("single")
 	s.Delete("double")
 	s.Stop(4)
-	plan, err := s.Ops().PlanBrokerRemoval(t.Context(), 4)
+	plan, err := s.Ops().PlanBrokerRemoval(t.Context(), 4, "")
 	s.Check(err)
 	lost := map[string][]int32{}
 	for _, d := range plan.Trash {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"html"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -52,12 +53,22 @@ func TestTheConsoleRemovesABrokerAndBalancesTheCluster(t *testing.T) {
 	b.Shows(b.Confirm(outdated), "Not done: partition ", "was reassigned in the meantime")
 	await(`href="/brokers/3/remove"`, open("/moves"))
 	await("You can stop it for good.", press("/brokers/3/remove"))
+	await("Broker 3 is decommissioned.", open("/moves"))
+	if strings.Contains(page, "Finish decommissioning") {
+		t.Errorf("the job has not ended: %s", testbroker.MainPart(page))
+	}
+	await("Broker 3 is decommissioned.", open("/brokers"))
+	await("Broker 3 is decommissioned.", open("/brokers/3"))
+	await("Broker 3 is decommissioned.", open("/brokers/3/remove"))
+	onto3 := url.QueryEscape(`{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,3]}]}`)
+	await("puts replicas on the decommissioned broker 3", open("/moves/plan/manual?plan="+onto3))
 	await("2 replicas need 2 brokers", open("/brokers/2/remove"))
 	await("There is no broker 9", open("/brokers/9/remove"))
 
 	await("Broker 3 gets new replicas again.", press("/brokers/3/keep"))
 	await("Started to reassign", press("/moves/balance"))
 	await("Finish balancing", open("/moves"))
+	b.Shows(page, "Remove the throttle")
 	await("The cluster is balanced.", press("/moves/balance"))
 	if left, err := c.PlanBalance(t.Context(), 0); err != nil || left.Throttled || left.Shares[2].Copies != 4 {
 		t.Errorf("after the balance: %+v, %v", left, err)

@@ -118,10 +118,18 @@ func (s State) voterFindings() []Finding {
 		What:  fmt.Sprintf("Only %d of %d etcd members can be reached, not that of %s.", len(v.Reached), v.All(), v.Missing.Named()),
 		Means: fmt.Sprintf("The cluster tolerates the failure of only %s.", klammapi.Plural(v.Spare(), "more member")),
 		Ends:  "It ends by itself when the missing members run again.", Next: "klamm cluster members"}
+	gone := s.Version.Gone()
+	awaited := slices.DeleteFunc(slices.Clone(v.Missing), func(id int32) bool { return slices.Contains(gone, id) })
 	if v.Spare() <= 0 {
 		f.Code = "store-at-risk"
-		f.What = fmt.Sprintf("No further broker with an etcd member may stop. Start %s.", v.Missing.Named())
 		f.Means = fmt.Sprintf("Only %d of %d members can be reached. After the next failure, etcd has no quorum and no leader can be elected.", len(v.Reached), v.All())
+		if len(awaited) > 0 {
+			f.What = fmt.Sprintf("No further broker with an etcd member may stop. Start %s.", awaited.Named())
+		}
+	}
+	if i := slices.IndexFunc(v.Missing, func(id int32) bool { return slices.Contains(gone, id) }); i >= 0 {
+		f.What += fmt.Sprintf(" Broker %d was removed, but etcd still counts its member.", v.Missing[i])
+		f.Ends, f.Next = "It does not end by itself.", fmt.Sprint("klamm broker forget ", v.Missing[i])
 	}
 	return []Finding{withMemberErrors(f, v)}
 }

@@ -27,8 +27,8 @@ func (s State) partitionFindings() []Finding {
 		switch {
 		case missing == 0:
 		case away:
-			out = append(out, Finding{Code: "broker-down", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d is down.", id),
-				Means: "It has replicas of " + klammapi.Plural(missing, "partition") + "." + others, Ends: "Start the broker. Its replicas then catch up by themselves.", Next: fmt.Sprintf("klamm broker describe %d", id)})
+			out = append(out, s.aboutAbsent(id, Finding{Code: "broker-down", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d is down.", id),
+				Means: "It has replicas of " + klammapi.Plural(missing, "partition") + "." + others, Ends: "Start the broker. Its replicas then catch up by themselves.", Next: fmt.Sprintf("klamm broker describe %d", id)}))
 		default:
 			out = append(out, Finding{Code: "replicas-behind", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d is not in the ISR of %s.", id, klammapi.Plural(missing, "partition")),
 				Means: "These partitions are under-replicated.", Ends: "It normally ends by itself. If it does not, check the broker's log, its disk and its network.", Next: "klamm partition list --under-replicated"})

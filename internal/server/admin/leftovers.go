@@ -35,19 +35,29 @@ func (s *Server) leftovers(r *request) (any, error) {
 	return slices.DeleteFunc(out, func(l klammapi.Leftover) bool { return !r.Sees(l.Topic) }), nil
 }
 
-// forgetLeftovers deletes the list of replicas that an absent broker must remove. If the broker returns later, it keeps
-// their files, because the store does not know their topics. Deleted topics can be restored without it afterwards.
+// forgetLeftovers lets an absent broker go, and deletes the list of replicas that it must remove. If it returns later,
+// it keeps their files, because the store does not know their topics. Deleted topics can be restored without it
+// afterwards. Its etcd member is only removed while it does not run: the quorum then needs no further member.
 func (s *Server) forgetLeftovers(r *request) (any, error) {
 	id, err := r.broker()
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.Store.Get(r, coord.BrokerPath(id)); err == nil {
-		return nil, &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("broker %d is running, and removes its leftovers by itself", id)}
-	} else if !errors.Is(err, coord.ErrNoNode) {
+	members, err := s.Coordination.Members(r)
+	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(coord.ForgetInTrash(r, s.Store, id), s.Undo.Forget(r.forUndo(), id)); err != nil {
+	switch isRegistered, err := s.isRegistered(r, id); {
+	case err != nil:
+		return nil, err
+	case isRegistered || klammapi.RunsMember(members, int32(id)):
+		return nil, &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("broker %d is running, and removes its leftovers by itself", id)}
+	}
+	hasMember, _ := klammapi.MemberOf(members, int32(id))
+	if err := s.letGo(r, id, hasMember); err != nil {
+		return nil, err
+	}
+	if err := coord.ForgetInTrash(r, s.Store, id); err != nil {
 		return nil, err
 	}
 	notes, err := coord.List(r, s.Store, coord.LeftoversOfPath(id))

@@ -3,11 +3,13 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 
+	"klamm/internal/broker/settings"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/klammapi"
@@ -25,8 +27,17 @@ func (s *Server) retire(r *request) (any, error) {
 	return done{}, coord.SetRetired(r, s.Store, id, true)
 }
 
+// reinstate lets a broker get replicas again. If it still runs after its dismissal, its defaults and its version count
+// again, too.
 func (s *Server) reinstate(r *request) (any, error) {
 	id, err := r.broker()
+	if err != nil {
+		return nil, err
+	}
+	runs, err := s.isRegistered(r, id)
+	if err == nil && runs {
+		err = coord.KeepKlammBroker(r, s.Store, id)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -78,8 +89,15 @@ func (s *Server) confirmEmpty(ctx context.Context, id cluster.BrokerID) error {
 	return refusal
 }
 
-// dismiss ends the duties of a retired broker: the cluster's version does not wait for it, and its etcd member is
-// removed. It is safe to repeat.
+func (s *Server) isRegistered(ctx context.Context, id cluster.BrokerID) (bool, error) {
+	_, err := s.Store.Get(ctx, coord.BrokerPath(id))
+	if errors.Is(err, coord.ErrNoNode) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// dismiss is the last step of a decommission. It is safe to repeat.
 func (s *Server) dismiss(r *request) (any, error) {
 	id, err := r.broker()
 	if err != nil {
@@ -99,14 +117,28 @@ func (s *Server) dismiss(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch has, isSpare := klammapi.MemberOf(members, int32(id)); {
-	case has && !isSpare:
+	has, isSpare := klammapi.MemberOf(members, int32(id))
+	if has && !isSpare {
 		return nil, &klammapi.Refusal{Status: http.StatusPreconditionFailed,
 			Text: fmt.Sprintf("etcd needs the member of broker %d until %d others run and vote", id, klammapi.VotersMin)}
-	case has:
-		if err := s.Coordination.RemoveMember(r, strconv.Itoa(int(id))); err != nil {
-			return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: err.Error()}
+	}
+	return done{}, s.letGo(r, id, has)
+}
+
+// lacksMember reports whether a broker is known to have no etcd member. Its successor also removes one that is down.
+func (s *Server) lacksMember(ctx context.Context, id cluster.BrokerID) bool {
+	members, err := s.Coordination.Members(ctx)
+	has, _ := klammapi.MemberOf(members, int32(id))
+	return err == nil && !has
+}
+
+// letGo ends the duties of a broker, whether it was decommissioned or forgotten. Its etcd member and its throttle are
+// removed, and its version and its defaults no longer count.
+func (s *Server) letGo(r *request, id cluster.BrokerID, hasMember bool) error {
+	if hasMember {
+		if err := s.Coordination.RemoveMember(r, strconv.Itoa(int(id))); err != nil && !s.lacksMember(r, id) {
+			return &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: err.Error()}
 		}
 	}
-	return done{}, s.Undo.Forget(r.forUndo(), id)
+	return errors.Join(settings.SetReplicationRates(r, s.Store, id, nil), s.Undo.Forget(r.forUndo(), id))
 }

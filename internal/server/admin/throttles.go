@@ -3,11 +3,15 @@ package admin
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
+	"strconv"
 
+	"klamm/internal/broker/settings"
 	"klamm/internal/coord"
 	"klamm/internal/klammapi"
+	"klamm/internal/protocol/cluster"
 )
 
 type throttlesNode struct {
@@ -43,5 +47,19 @@ func (s *Server) keepThrottles(r *request) (any, error) {
 }
 
 func (s *Server) forgetThrottles(r *request) (any, error) {
+	var end klammapi.ThrottleEnd
+	if err := json.Unmarshal(r.Body, &end); err != nil {
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: err.Error()}
+	}
+	for id, rates := range end.Stopped {
+		for _, rate := range rates {
+			if n, err := strconv.ParseInt(rate, 10, 64); err != nil || n < 0 || id < 0 {
+				return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("%q is no rate for broker %d", rate, id)}
+			}
+		}
+		if err := settings.SetReplicationRates(r, s.Store, cluster.BrokerID(id), rates); err != nil {
+			return nil, err
+		}
+	}
 	return done{}, s.Store.DeleteTree(r, nil, coord.ThrottlesPath)
 }

@@ -21,5 +21,8 @@ func (s *Server) readVersion(ctx context.Context) (klammapi.ClusterVersion, erro
 		b := v.Brokers[id]
 		out.Brokers = append(out.Brokers, klammapi.BrokerVersion{ID: int32(id), Supports: b.Version, Release: coord.ReleaseOf(b.Version), Running: b.Running})
 	}
+	for _, id := range slices.Sorted(slices.Values(v.Forgotten)) {
+		out.Forgotten = append(out.Forgotten, int32(id))
+	}
 	return out, err
 }

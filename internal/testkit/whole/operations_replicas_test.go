@@ -119,7 +119,7 @@ func (t *topic) replaceBroker() {
 		old.shutDown()
 		w.removeMachine(old)
 		w.command(fmt.Sprint("forget broker ", old.id), func(ctx context.Context, tools *ops.Client) error {
-			removal, err := tools.PlanBrokerRemoval(ctx, old.id)
+			removal, err := tools.PlanBrokerRemoval(ctx, old.id, "")
 			switch {
 			case ops.NotFound.Is(err): // nothing names it any more
 				return nil

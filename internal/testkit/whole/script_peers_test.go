@@ -239,7 +239,7 @@ func TestPeersThatAreDownCountUntilTheyAreForgotten(t *testing.T) {
 		w.sleep(time.Minute)
 		orders.checkReplicas()
 		w.command("forget the broker", func(ctx context.Context, tools *ops.Client) error {
-			removal, err := tools.PlanBrokerRemoval(ctx, m.id)
+			removal, err := tools.PlanBrokerRemoval(ctx, m.id, "")
 			if err != nil {
 				return err
 			}

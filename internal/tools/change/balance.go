@@ -2,12 +2,12 @@ package change
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"klamm/internal/base/shell"
-	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -99,6 +99,9 @@ func (r *Result) followMoves(ctx context.Context, c *ops.Client, b *ops.Balance)
 func Decommission(ctx context.Context, c *ops.Client, left *ops.Retirement, o ops.RetirementOptions, rate int64,
 	patience time.Duration) (*Plan, error) {
 	id := left.Broker
+	if left.IsFinished && left.Successor == nil && len(left.Plan.Partitions)+left.Moving == 0 && !left.Throttled {
+		return &Plan{Question: fmt.Sprintf("Broker %d is decommissioned.", id), Effect: Dismissed(left)}, nil
+	}
 	p := &Plan{Question: fmt.Sprintf("Decommission broker %d?", id), Effect: "The broker has no replicas.", Data: left,
 		Verb: "Finish decommissioning", Command: decommissionCommand(left, o, rate)}
 	err := p.describeMoves(ctx, c, &left.Balance, rate)
@@ -151,55 +154,44 @@ func decommissionCommand(left *ops.Retirement, o ops.RetirementOptions, rate int
 		args = append(args, shell.Option("--fewer-replicas"))
 	}
 	if s := left.Successor; s != nil {
-		args = append(args, shell.Option("--successor", fmt.Sprintf("%d@%s", s.Broker, s.Address)))
+		args = append(args, shell.Option("--successor", s))
 	}
 	return shell.Command("klamm broker decommission", args...)
 }
 
-// votePause is the pause between two questions whether a new etcd member votes.
-const votePause = 200 * time.Millisecond
-
 // dismiss is the last step of a decommission.
 func (r *Result) dismiss(ctx context.Context, c *ops.Client, left *ops.Retirement, patience time.Duration) error {
-	text := fmt.Sprintf("Broker %d is empty and gets no new replicas. You can stop it for good.", left.Broker)
 	if s := left.Successor; s != nil {
-		err, votes := c.StartSuccession(ctx, s), false
-		soon, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		for err == nil && !votes && wait.Sleep(soon, votePause) {
-			votes, _, err = c.SuccessorVotes(ctx, s)
-		}
-		if err == nil && !votes {
+		err := c.AwaitSuccessor(ctx, s, patience, shell.Command("klamm broker decommission", left.Broker, shell.Option("--wait")))
+		if errors.Is(err, ops.ErrStillJoining) {
 			r.Text = fmt.Sprintf("Broker %d is starting an etcd member. Finish decommissioning in a moment.", s.Broker)
 			r.Next = []Step{{"Finish decommissioning", decommissionCommand(left, ops.RetirementOptions{}, 0)}}
+			return nil
 		}
-		if !votes {
+		if err != nil {
 			return err
 		}
-		text += fmt.Sprintf(" Broker %d runs an etcd member in its place.", s.Broker)
 	}
 	err := c.FinishRetirement(ctx, left)
 	if err == nil {
-		r.Text = text
+		r.Text = joined(Dismissed(left), succeeded(left.Successor))
 	}
 	return err
 }
 
-// SameRemoval returns the premise that a broker stays down, and that giving it up loses no more than shown.
-func SameRemoval(ctx context.Context, c *ops.Client, shown *ops.BrokerRemoval) (Premise, error) {
-	same, err := sameAssignment(ctx, c, shown.Plan)
-	return func(ctx context.Context, c *ops.Client) error {
-		now, err := c.PlanBrokerRemoval(ctx, shown.Broker) // refuses a broker that runs
-		if err != nil {
-			return err
-		}
-		sameID := func(a, b ops.TrashLoss) bool { return a.TopicID == b.TopicID }
-		if !slices.Equal(now.Lost, shown.Lost) || !slices.Equal(now.Deletions, shown.Deletions) ||
-			!slices.EqualFunc(now.Trash, shown.Trash, sameID) {
-			return outdated("the topics that depend on broker %d have changed", shown.Broker)
-		}
-		return same(ctx, c)
-	}, err
+// Dismissed returns the sentence that ends a decommission.
+func Dismissed(left *ops.Retirement) string {
+	if left.IsDown {
+		return fmt.Sprintf("Broker %d is removed. It gets no new replicas, even if it starts again.", left.Broker)
+	}
+	return fmt.Sprintf("Broker %d is empty and gets no new replicas. You can stop it for good.", left.Broker)
+}
+
+func succeeded(s *klammapi.Succession) string {
+	if s == nil {
+		return ""
+	}
+	return fmt.Sprintf("Broker %d runs an etcd member in its place, at %s.", s.Broker, s.Address)
 }
 
 // KeepBroker plans to cancel the decommission of a broker.

@@ -80,6 +80,21 @@ func Reassign(ctx context.Context, c *ops.Client, plan *ops.Plan, rate int64) (*
 	p.addFact("Replication throttle", rateText(rate))
 	p.warnOfFewerReplicas(plan)
 	p.Assume(same)
+	retired, err := c.OntoRetired(ctx, plan)
+	if err != nil {
+		return nil, err
+	}
+	if len(retired) > 0 {
+		p.Risk = max(p.Risk, Removes)
+		p.warn(OntoRetired(retired))
+	}
+	p.Assume(func(ctx context.Context, c *ops.Client) error {
+		now, err := c.OntoRetired(ctx, plan)
+		if len(now) > len(retired) {
+			return outdated("the decommission of %s has begun", now.Named())
+		}
+		return err
+	})
 	p.Apply = func(ctx context.Context, c *ops.Client, r *Result) error {
 		if rate > 0 {
 			if err := c.ThrottlePlan(ctx, plan, rate); err != nil {
@@ -98,6 +113,12 @@ func Reassign(ctx context.Context, c *ops.Client, plan *ops.Plan, rate int64) (*
 		return err
 	}
 	return p, nil
+}
+
+// OntoRetired returns the warning about a reassignment to brokers that are being decommissioned.
+func OntoRetired(ids klammapi.Brokers) string {
+	return fmt.Sprintf("This puts replicas on the decommissioned %s, whose disks may be discarded. To keep a broker: "+
+		"klamm broker decommission %d --cancel", ids.Named(), ids[0])
 }
 
 // warnOfFewerReplicas names the topics whose replication factor a reassignment lowers. A plan for all topics also does

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/change"
@@ -33,11 +34,17 @@ func balanceCommands() []Command {
 				moves(f)
 				f.Bool("fewer-racks", false, "accept that partitions are in fewer racks afterwards")
 				f.Bool("fewer-replicas", false, "lower the replication factors that the other brokers are too few for")
-				f.String("successor", "", "the broker that takes over the etcd member, as `BROKER` or BROKER@HOST:PORT")
+				successorOption(f)
 				f.Bool("cancel", false, "let the broker get new replicas again")
 			}},
 	}
 }
+
+func successorOption(f *pflag.FlagSet) {
+	f.String("successor", "", "the broker that takes over the etcd member, as `BROKER` or BROKER@HOST:PORT")
+}
+
+const newMembers = "New brokers need the present members in their etcd.cluster: klamm cluster members"
 
 // rateFor returns the throttle for the moves of a balance.
 func (in *input) rateFor(b *ops.Balance) (int64, error) {
@@ -70,7 +77,7 @@ func preview(data any, b *ops.Balance, rate int64) *result {
 // agree shows a preview, asks, and verifies the plan. The output for programs is only the result.
 func (in *input) agree(r *result, question string, plan func() (*change.Plan, error)) error {
 	p := new(change.Plan)
-	if in.asks() { // only its premises are needed
+	if in.asks() { // only its premises and its risk are needed
 		var err error
 		if p, err = plan(); err != nil {
 			return err
@@ -136,11 +143,16 @@ func (in *input) followMoves(b *ops.Balance, again string) (ended bool, err erro
 	if !in.on("wait") && len(b.Plan.Partitions) > 0 {
 		return false, nil
 	}
+	return in.follow(again, func() ([]ops.Reassignment, error) { return in.client.FinishBalance(in) })
+}
+
+// follow asks for some reassignments: once, or with --wait until there are none.
+func (in *input) follow(again string, ask func() ([]ops.Reassignment, error)) (ended bool, err error) {
 	var shown time.Time
 	// The first pause also lets all brokers learn of the plan, so that they name its preferred leaders.
 	for in.restartTimeout(); wait.Sleep(in, checkPause); {
 		var moving []ops.Reassignment
-		moving, err = in.client.FinishBalance(in)
+		moving, err = ask()
 		switch {
 		case err == nil && len(moving) == 0:
 			return true, nil
@@ -213,8 +225,9 @@ func removeBroker(in *input) (*result, error) {
 	if options.FewerReplicas {
 		again += " --fewer-replicas"
 	}
+	command := again
 	if first.Successor != nil && options.Successor != "" {
-		again += fmt.Sprintf(" --successor %d@%s", first.Successor.Broker, first.Successor.Address)
+		again += " --successor " + shell.Word(first.Successor.String())
 	}
 	left := first
 	for isFirst := true; isFirst || len(left.Plan.Partitions)+left.Moving > 0; isFirst = false {
@@ -229,7 +242,9 @@ func removeBroker(in *input) (*result, error) {
 		}
 	}
 	if left.Successor != nil {
-		if err := in.awaitSuccessor(left.Successor, again); err != nil {
+		in.restartTimeout()
+		fmt.Fprintf(in.Progress(), "Broker %d starts an etcd member.\n", left.Successor.Broker)
+		if err := in.client.AwaitSuccessor(in, left.Successor, in.timeout, command); err != nil {
 			return nil, err
 		}
 	}
@@ -237,38 +252,21 @@ func removeBroker(in *input) (*result, error) {
 	if err := in.client.FinishRetirement(in, left); err != nil {
 		return nil, err
 	}
-	r = said(first, "Broker %d is empty and gets no new replicas. You can stop it for good.", id)
+	r = said(first, "%s", change.Dismissed(left))
 	if s := left.Successor; s != nil {
 		r.head = append(r.head, fmt.Sprintf("Broker %d runs an etcd member in its place, at %s.", s.Broker, s.Address))
 	}
 	if left.HasMember || left.Successor != nil {
-		r.head = append(r.head, "New brokers need the present members in their etcd.cluster: klamm cluster members")
+		r.head = append(r.head, newMembers)
 	}
 	if len(left.Deleted) > 0 {
-		r.head = append(r.head, fmt.Sprintf("When it has stopped, let deleted topics be restored without it: klamm broker forget %d", id))
+		when := "When it has stopped"
+		if left.IsDown {
+			when = "If it will not return"
+		}
+		r.head = append(r.head, fmt.Sprintf("%s, let deleted topics be restored without it: klamm broker forget %d", when, id))
 	}
 	return r, nil
-}
-
-// awaitSuccessor lets a broker start an etcd member, and waits until it votes.
-func (in *input) awaitSuccessor(s *klammapi.Succession, again string) error {
-	in.restartTimeout()
-	if err := in.client.StartSuccession(in, s); err != nil {
-		return err
-	}
-	fmt.Fprintf(in.Progress(), "Broker %d starts an etcd member.\n", s.Broker)
-	var state string
-	for wait.Sleep(in, checkPause) {
-		votes, waits, err := in.client.SuccessorVotes(in, s)
-		if votes || err != nil {
-			return err
-		}
-		if in.Err() == nil {
-			state = waits
-		}
-	}
-	return &ops.Error{Kind: ops.TimedOut, Text: fmt.Sprintf("the etcd member of broker %d does not vote yet: %s", s.Broker, state),
-		Next: fmt.Sprintf("Check that the other brokers reach %s. To continue: %s", s.Address, again)}
 }
 
 func previewRemoval(b *ops.Retirement, rate int64) *result {

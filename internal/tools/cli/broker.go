@@ -5,10 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/klammapi"
-	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -16,6 +17,12 @@ func brokerCommands() []Command {
 	return []Command{
 		{Path: "broker list", Short: "List brokers with the partitions that they lead and the free space on their disks", Example: "klamm broker list", Run: func(in *input) (*result, error) {
 			brokers, err := in.client.BrokerList(in)
+			if err == nil {
+				stages := in.client.Departures(in, brokers)
+				for i, b := range brokers {
+					brokers[i].Leaving = stages[b.ID]
+				}
+			}
 			rows := slices.Clone(brokers)
 			for i, b := range rows {
 				if b.Away() && in.Terminal {
@@ -28,10 +35,13 @@ func brokerCommands() []Command {
 		{Path: "broker log-level", Args: "BROKER [LOGGER [LEVEL]]", Min: 1, Max: 3, Short: "Show or change the log levels of a broker, until it stops", Example: "klamm broker log-level 2 kafka.controller DEBUG",
 			Long: "LEVEL is TRACE, DEBUG, INFO, WARN or ERROR; default restores the level of the start.", Changes: true, Complete: brokerIDs, Run: logLevel},
 		{Path: "broker forget", Args: "BROKER", Min: 1, Max: 1, Short: "Remove a broker that will not return",
-			Long: `First it shows the effects. Then it moves the broker's replicas to other brokers, and deletes the list of files that the broker had to
-remove. The broker's disk does not change. Records that no other broker has are lost; the command lists their partitions,
-also in the trash.`,
-			Example: "klamm broker forget 5", Changes: true, Complete: brokerIDs, Run: forgetBroker},
+			Long: `First it shows the effects. Then another broker takes over its etcd member, and its replicas move to the others. The broker's disk
+does not change. Records that no other broker has are lost; the command lists their partitions, also in the trash.`,
+			Example: "klamm broker forget 5 --wait", Changes: true, Complete: brokerIDs, Run: forgetBroker,
+			Flags: func(f *pflag.FlagSet) {
+				f.Bool("wait", false, "show the progress until the reassignments have ended, then finish the removal")
+				successorOption(f)
+			}},
 	}
 }
 
@@ -61,6 +71,10 @@ func showBroker(in *input) (*result, error) {
 		if b.LastAddress != "" {
 			head += " Its last address was " + b.LastAddress + "."
 		}
+		if b.Leaving == klammapi.BeingRemoved {
+			r.head = []string{head, fmt.Sprintf("It is being removed. To follow that, and to finish it: klamm broker forget %d --wait", id)}
+			return r, nil
+		}
 		r.head = append([]string{head}, stepsForDownBroker(id, in.client.Remedies(in, b))...)
 		return r, nil
 	}
@@ -75,8 +89,11 @@ func showBroker(in *input) (*result, error) {
 	if b.Behind > 0 {
 		r.head = append(r.head, fmt.Sprintf("  not in the ISR of %s: klamm partition list --under-replicated", klammapi.Plural(b.Behind, "partition")))
 	}
-	if retired, _ := in.client.Retired(in); slices.Contains(retired, id) { // the report does not depend on it
+	switch b.Leaving {
+	case klammapi.BeingDecommissioned:
 		r.head = append(r.head, fmt.Sprintf("  is being decommissioned and gets no new replicas; to continue: klamm broker decommission %d --wait", id))
+	case klammapi.Decommissioned:
+		r.head = append(r.head, fmt.Sprintf("  is decommissioned, so you can stop it for good; to keep it: klamm broker decommission %d --cancel", id))
 	}
 	return r, nil
 }
@@ -111,7 +128,7 @@ func stepsForDownBroker(id int32, r ops.Remedies) []string {
 		lines = append(lines, fmt.Sprintf("%s: klamm broker decommission %d --wait", effect, id))
 	}
 	if r.CanForget {
-		lines = append(lines, fmt.Sprintf("If it will not return, give it up, with the records that only it has: klamm broker forget %d", id))
+		lines = append(lines, fmt.Sprintf("If it will not return, give it up, with the records that only it has: klamm broker forget %d --wait", id))
 	}
 	return lines
 }
@@ -158,77 +175,4 @@ func logLevel(in *input) (*result, error) {
 	now := all[slices.IndexFunc(all, func(l ops.Logger) bool { return l.Name == logger })]
 	return said(now, "%s on broker %d is %s until the broker stops. Undo: %s", logger, id, now.Level,
 		shell.Command("klamm broker log-level", id, logger, "default")), nil
-}
-
-// lostShown is the highest number of listed partitions without another copy.
-const lostShown = 10
-
-func forgetBroker(in *input) (*result, error) {
-	id, err := brokerID(in.args[0])
-	if err != nil {
-		return nil, err
-	}
-	f, err := in.client.PlanBrokerRemoval(in, id)
-	if err != nil {
-		return nil, err
-	}
-	r := &result{data: f, rows: []struct{}{}}
-	if n := len(f.Plan.Partitions); n > 0 {
-		r.head = append(r.head, fmt.Sprintf("%s will move from broker %d to other brokers, %s to copy.", klammapi.Plural(n, "partition"), id, f.Bytes))
-	}
-	if n := len(f.Leftovers); n > 0 {
-		r.head = append(r.head, fmt.Sprintf("Broker %d no longer has to remove its files of %s.", id, klammapi.Plural(n, "topic")))
-	}
-	if f.IsMember {
-		r.head = append(r.head, fmt.Sprintf("The defaults and the clock of broker %d no longer keep records on the others. "+
-			"If its defaults keep more, klamm undo list has the way back.", id))
-	}
-	if f.HoldsVersion {
-		r.head = append(r.head, fmt.Sprintf("The cluster's version no longer waits for broker %d.", id))
-	}
-	for _, topic := range f.Deletions {
-		r.head = append(r.head, fmt.Sprintf("The deletion of %s no longer waits for broker %d.", topic, id))
-	}
-	var whole []string
-	for _, d := range f.Trash {
-		if len(d.Lost) == 0 {
-			whole = append(whole, d.Topic)
-			continue
-		}
-		r.head = append(r.head, fmt.Sprintf("The deleted topic %s can then be restored without broker %d. %s.", d.Topic, id, d.Note()))
-	}
-	if n := len(whole); n > 0 {
-		r.head = append(r.head, fmt.Sprintf("%s in the trash will be restored without broker %d, with all records: %s.", klammapi.Plural(n, "topic"), id, strings.Join(whole[:min(n, lostShown)], ", ")))
-	}
-	if len(r.head) == 0 {
-		r.head = append(r.head, fmt.Sprintf("All replicas are already moving away from broker %d. Progress: klamm reassign status", id))
-	}
-	if n := len(f.Lost); n > 0 {
-		r.head = append(r.head, fmt.Sprintf("Only this broker has all records of %s: %s. They have no leader until another replica is elected (klamm partition elect --unclean), or permanently if there is none.",
-			klammapi.Plural(n, "partition"), strings.Join(f.Lost[:min(n, lostShown)], ", ")))
-	}
-	if in.dryRun {
-		r.tail = []string{"Nothing has changed."}
-		return r, nil
-	}
-	p := &change.Plan{Question: fmt.Sprintf("Remove broker %d from the cluster?", id), Risk: change.Loses, Name: in.args[0]}
-	if in.asks() {
-		same, err := change.SameRemoval(in, in.client, f)
-		if err != nil {
-			return nil, err
-		}
-		p.Assume(same)
-		p.Warnings, r.head = r.head, nil
-	}
-	if err := in.agreeAndVerify(p); err != nil {
-		return nil, err
-	}
-	if err := in.client.Forget(in, f); err != nil {
-		return nil, err
-	}
-	if len(f.Plan.Partitions) > 0 {
-		r.tail = append(r.tail, "The reassignments have started. Progress: klamm reassign status --watch",
-			fmt.Sprintf("The reassignments add files that broker %d would have to remove. To remove these entries, run this again after the reassignments: klamm broker forget %d", id, id))
-	}
-	return r, nil
 }

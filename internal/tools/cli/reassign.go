@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
+	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
 
@@ -206,6 +207,9 @@ func startReassignment(in *input) (*result, error) {
 	effect := ops.Plan{Version: plan.Version, Partitions: slices.Clone(plan.Partitions)}
 	if err := in.client.CheckPlan(in, &effect); err != nil {
 		return nil, err
+	}
+	if retired, _ := in.client.OntoRetired(in, &effect); len(retired) > 0 { // the doctor reports such replicas, too
+		in.note("%s", change.OntoRetired(retired))
 	}
 	if in.dryRun {
 		return &result{data: plan, rows: effect.Partitions, tail: []string{"Nothing has changed."}}, nil

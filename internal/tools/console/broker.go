@@ -31,6 +31,9 @@ type brokerPage struct {
 // Gone reports whether the broker is down.
 func (b brokerPage) Gone() bool { return b.Away() }
 
+// IsBeingRemoved reports whether the operator has said that the broker will not return.
+func (b brokerPage) IsBeingRemoved() bool { return b.Leaving == klammapi.BeingRemoved }
+
 // LedRows returns the rows of the topics that the broker leads. A template would take several times as long.
 func (b brokerPage) LedRows() template.HTML {
 	var rows strings.Builder
@@ -76,7 +79,7 @@ func broker(r *request) builder {
 	if err := errors.Join(err, waitingErr); err != nil {
 		return built(nil, err)
 	}
-	addresses := r.beginLastAddresses(one.known)
+	addresses, stages := r.beginLastAddresses(one.known), r.beginDepartures(one.known)
 	answers := optional(r, "answers", func() (p brokerPage) {
 		if len(one.known) > 0 && !one.known[0].Away() {
 			p.Broker = one.wait()[0]
@@ -95,7 +98,7 @@ func broker(r *request) builder {
 		if len(one.known) > 0 {
 			p.brokerCard = one.cards(t.value(), nil)[0]
 		}
-		p.Runs, p.LastAddress = cmp.Or(runs, p.Runs), addresses.value()[id]
+		p.Runs, p.LastAddress, p.Leaving = cmp.Or(runs, p.Runs), addresses.value()[id], stages.value()[id]
 		p.Behind, p.Waits = waiting.Behind.Count, waitsFor(id, waiting, r.deletions.value(), left) // only klamm's controllers know the deletions
 		p.Unknown.Waits = reason(cmp.Or(r.deletions.failure(), leftovers.failure()))
 		return p, nil

@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/klammapi"
 	"klamm/internal/klammapi/finding"
+	"klamm/internal/tools/ops"
 )
 
 // brokerCard is a broker with its work.
@@ -15,6 +16,22 @@ type brokerCard struct {
 	Written []float64
 	Trash   klammapi.Bytes // of deleted topics
 }
+
+// Dot returns the class of the dot before the broker's name; "" for a healthy one.
+func (b brokerCard) Dot() string {
+	switch {
+	case b.Dirs != "" || b.DiskState() != "":
+		return "bad"
+	case b.Silent || b.Away():
+		return "warn"
+	case b.Late:
+		return "off"
+	}
+	return ""
+}
+
+// Departure returns the stage of a broker that leaves.
+func (b brokerCard) Departure() ops.Departure { return ops.Departure{Broker: b.ID, Stage: b.Leaving} }
 
 // brokerParts has a part for each broker, so that a silent one does not hide the status of the others.
 type brokerParts struct {
@@ -102,14 +119,19 @@ func (r *request) beginLastAddresses(known []klammapi.Broker) *part[map[int32]st
 	})
 }
 
+// beginDepartures asks which brokers leave the cluster.
+func (r *request) beginDepartures(known []klammapi.Broker) *part[map[int32]klammapi.Stage] {
+	return optional(r, "departures", func() map[int32]klammapi.Stage { return r.client.Departures(r.part, known) })
+}
+
 func brokers(r *request) builder {
 	t, deleted, rules := r.beginTraffic(), r.beginTrash(), r.beginTrashRules()
 	all, err := r.beginBrokers()
-	addresses := r.beginLastAddresses(all.known)
+	addresses, stages := r.beginLastAddresses(all.known), r.beginDepartures(all.known)
 	return func() (any, error) {
 		p := brokersPage{Brokers: all.cards(t.value(), deleted.value()), Rules: rules.value()}
 		for i, b := range p.Brokers {
-			p.Brokers[i].LastAddress = addresses.value()[b.ID]
+			p.Brokers[i].LastAddress, p.Brokers[i].Leaving = addresses.value()[b.ID], stages.value()[b.ID]
 		}
 		p.Backup = finding.State{Brokers: all.list()}.Bucket()
 		if counts, err := r.counts.get(); err == nil {

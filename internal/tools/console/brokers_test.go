@@ -7,6 +7,14 @@ import (
 	"klamm/internal/klammapi"
 )
 
+func TestOnlyAHealthyBrokerHasAGreenDot(t *testing.T) {
+	for want, b := range map[string]klammapi.Broker{"": {}, "warn": {Silent: true}, "bad": {Dirs: "/disk2/log"}} {
+		if got := (brokerCard{Broker: b}).Dot(); got != want {
+			t.Errorf("%+v has the class %q, want %q", b, got, want)
+		}
+	}
+}
+
 func TestTheBrokersPageShowsTheBackupAndCertificatesOrThatTheyAreUnknown(t *testing.T) {
 	p := brokersPage{Brokers: make([]brokerCard, 1)}
 	wantText(t, rendered(t, "brokers", p, true), "Not known. Not all brokers", "Some may be missing", "not known now")

@@ -63,6 +63,7 @@ var changeForms = map[string]changeForm{
 	"/moves/cancel":                       {"moves", cancelMovesForm},
 	"/moves/balance":                      {"brokers", balanceForm},
 	"/brokers/{broker}/remove":            {"brokers", decommissionForm},
+	"/brokers/{broker}/forget":            {"brokers", forgetBrokerForm},
 	"/brokers/{broker}/keep":              {"brokers", keepBrokerForm},
 	"/brokers/{broker}/level":             {"brokers", logLevelForm},
 	"/controller/move":                    {"controller", controllerForm},

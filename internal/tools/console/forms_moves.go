@@ -84,6 +84,11 @@ func manualPlanForm(_ *request, f *form) planner {
 		if err != nil {
 			return nil, err
 		}
+		if retired, _ := r.client.OntoRetired(r, plan); len(retired) > 0 { // the plan reports the error
+			f.Links = append(f.Links, button{fmt.Sprint("Keep broker ", retired[0]), fmt.Sprintf("/brokers/%d/keep", retired[0])})
+			return nil, badInput("Choose other brokers, or cancel the decommission first.",
+				"the plan puts replicas on the decommissioned %s", retired.Named())
+		}
 		return r.planReassignment(f, plan, throttle)
 	}
 }
@@ -207,12 +212,16 @@ func removalAddress(id int32) string { return fmt.Sprintf("/brokers/%d/remove", 
 // the rest.
 const successorWait = pageTimeout / 4
 
+func (f *form) addSuccessor() *field {
+	return f.add(field{Name: "successor", Label: "Broker that takes over its etcd member",
+		Placeholder: "5, or 5@host:2380", Hint: "Empty: klamm chooses one.", IsRare: true})
+}
+
 func decommissionForm(r *request, f *form) planner {
 	id, badID := r.brokerID()
 	f.Title, f.Back, f.Next, f.IsOpen = fmt.Sprint("Decommission broker ", id), fmt.Sprint("/brokers/", id), "/brokers", true
 	throttle := f.addThrottle()
-	successor := f.add(field{Name: "successor", Label: "Broker that takes over its etcd member",
-		Placeholder: "5, or 5@host:2380", Hint: "Empty: klamm chooses one.", IsRare: true})
+	successor := f.addSuccessor()
 	fewerRacks := f.add(field{Name: "fewer-racks", Label: "Accept that partitions are in fewer racks",
 		Kind: tickField, IsRare: true})
 	return func(r *request) (*change.Plan, error) {
@@ -239,6 +248,25 @@ func decommissionForm(r *request, f *form) planner {
 			return nil, err
 		}
 		return change.Decommission(r, r.client, left, o, rate, successorWait)
+	}
+}
+
+func forgetBrokerForm(r *request, f *form) planner {
+	id, badID := r.brokerID()
+	f.Title, f.Back, f.Next = fmt.Sprint("Remove broker ", id), fmt.Sprint("/brokers/", id), "/brokers"
+	successor := f.addSuccessor()
+	return func(r *request) (*change.Plan, error) {
+		if badID != nil {
+			return nil, badID
+		}
+		removal, err := r.client.PlanBrokerRemoval(r, id, successor.text())
+		if err != nil {
+			return nil, err
+		}
+		if removal.Replicas > 0 {
+			f.Next = "/moves"
+		}
+		return change.Forget(r, r.client, removal, successorWait)
 	}
 }
 

@@ -163,8 +163,11 @@ func movesOf(p *change.Plan) []ops.Move {
 	if b := balanceOf(p); b != nil {
 		return b.Plan.Partitions
 	}
-	if plan, ok := p.Data.(*ops.Plan); ok {
-		return plan.Partitions
+	switch data := p.Data.(type) {
+	case *ops.Plan:
+		return data.Partitions
+	case *ops.BrokerRemoval:
+		return data.Plan.Partitions
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func render(w io.Writer, page, part string, data any) error {
 
 func parsePage(page string) (*template.Template, error) {
 	t := template.New("page").Funcs(functions)
-	for _, name := range []string{"frame.html", "parts.html", "difference.html", "ways.html", "dev.html", page + ".html"} {
+	for _, name := range []string{"frame.html", "parts.html", "difference.html", "ways.html", "dev.html", "departure.html", page + ".html"} {
 		text, err := files.ReadFile("pages/" + name)
 		if err != nil {
 			return nil, err

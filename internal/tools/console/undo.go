@@ -96,6 +96,8 @@ func previewAddress(command string) string {
 	case "broker decommission":
 		query := queryOf(map[string]string{"successor": option("--successor")})
 		return "/brokers/" + url.PathEscape(arg(0)) + "/remove?" + query
+	case "broker forget":
+		return "/brokers/" + url.PathEscape(arg(0)) + "/forget"
 	case "acl allow", "acl deny", "acl remove":
 		rule := klammapi.Rule{Principal: ops.Principal(arg(0)), Operation: arg(1), Kind: arg(2), Host: option("--host"),
 			Deny: w[2] == "deny" || option("--only") == "deny"}

@@ -95,22 +95,6 @@ func (c *Client) planBalance(ctx context.Context, t Target) (*Balance, error) {
 	return b, nil
 }
 
-// Unfinished names a balance or removals that have begun.
-type Unfinished struct {
-	Balancing bool             // a balance or a removal has set a throttle
-	Removing  klammapi.Brokers // retired brokers that still run
-}
-
-// Unfinished is much cheaper than a plan. It leaves out what the controller does not tell.
-func (c *Client) Unfinished(ctx context.Context) Unfinished {
-	note, _, _ := c.keptThrottles(ctx)
-	retired, _ := c.Retired(ctx)
-	if live, err := c.Conn.Cluster(ctx); err == nil {
-		retired = without(retired, without(retired, live.Brokers))
-	}
-	return Unfinished{note != nil, retired}
-}
-
 // metadataDelay is the time that brokers get to learn that a move has ended.
 const metadataDelay = 300 * time.Millisecond
 

@@ -40,8 +40,9 @@ func (c *Client) BrokerReport(ctx context.Context, id int32) (*BrokerReport, err
 	case c.isAwaited(ctx, id):
 		r.Broker = klammapi.Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1, Total: -1}
 	default:
-		return nil, noBroker(id, all)
+		return nil, c.noSuchBroker(ctx, id, all)
 	}
+	r.Leaving = c.Departures(ctx, all)[id]
 	parts, err := c.Partitions(ctx, "")
 	if err != nil {
 		return nil, err
@@ -80,6 +81,23 @@ func noBroker(id int32, all []klammapi.Broker) error {
 		ids[i] = b.ID
 	}
 	return &Error{Kind: NotFound, Text: fmt.Sprintf("there is no broker %d", id), Next: "There are: " + ids.String() + "."}
+}
+
+// noSuchBroker is noBroker, and says if the broker has left.
+func (c *Client) noSuchBroker(ctx context.Context, id int32, all []klammapi.Broker) error {
+	err := noBroker(id, all)
+	if c.HasLeft(ctx, id) {
+		err.(*Error).Text += ": it was removed from the cluster"
+	}
+	return err
+}
+
+// HasLeft reports whether a broker is known to be down since it was decommissioned or forgotten.
+func (c *Client) HasLeft(ctx context.Context, id int32) bool {
+	ctx, cancel := context.WithTimeout(ctx, departuresTimeout)
+	defer cancel()
+	v, _ := c.ClusterVersion(ctx) // Kafka has none
+	return slices.Contains(v.Gone(), id)
 }
 
 // brokerFailed is Conn.Failed for a request to one broker. It names a broker that is not running.
@@ -167,8 +185,8 @@ func (c *Client) describeBroker(ctx context.Context, broker int32, kind kmsg.Con
 	return configs, nil
 }
 
-// SetLogLevel changes the level of a logger until the broker stops. The level "" restores that of the start. With dry
-// it only checks the change.
+// SetLogLevel changes the level of a logger until the broker stops. The level "" restores that of the start, and one
+// of loglevel.Temporary ends by itself. With dry it only checks the change.
 func (c *Client) SetLogLevel(ctx context.Context, broker int32, logger, level string, dry bool) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = dry
@@ -177,7 +195,7 @@ func (c *Client) SetLogLevel(ctx context.Context, broker int32, logger, level st
 	set := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	set.Name, set.Op = logger, kmsg.IncrementalAlterConfigOpDelete
 	if level != "" {
-		set.Op, set.Value = kmsg.IncrementalAlterConfigOpSet, kmsg.StringPtr(strings.ToUpper(level))
+		set.Op, set.Value = kmsg.IncrementalAlterConfigOpSet, &level
 	}
 	res.Configs = append(res.Configs, set)
 	req.Resources = append(req.Resources, res)
@@ -188,115 +206,6 @@ func (c *Client) SetLogLevel(ctx context.Context, broker int32, logger, level st
 	for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 			return Refused("change the log level of", fmt.Sprintf("broker %d", broker), err, deref(r.ErrorMessage))
-		}
-	}
-	return nil
-}
-
-// BrokerRemoval describes the removal of a broker that will not return.
-type BrokerRemoval struct {
-	Broker    int32               `json:"broker"`
-	Plan      *Plan               `json:"plan"`      // moves its copies to other brokers
-	Bytes     klammapi.Bytes      `json:"bytes"`     // to copy
-	Lost      []string            `json:"lost"`      // partitions of which only this broker has all records
-	Leftovers []klammapi.Leftover `json:"leftovers"` // replicas that the broker would have to remove if it returned
-	Deletions []string            `json:"deletions"` // topics whose deletion waits for the broker
-	Trash     []TrashLoss         `json:"trash"`     // deleted topics with copies on the broker
-	// HoldsVersion reports that the cluster's version waits for the broker, which last ran an older release.
-	HoldsVersion bool `json:"holdsVersion"`
-	// IsMember reports that it was not given up yet, so the others may keep records for its defaults and its clock.
-	IsMember bool `json:"isMember"`
-}
-
-// TrashLoss is a topic in the trash that will be restored without a broker.
-type TrashLoss struct {
-	Topic   string  `json:"topic"`
-	TopicID string  `json:"topicId"`
-	Lost    []int32 `json:"lost"` // partitions that may then lack records
-}
-
-// PlanBrokerRemoval returns the effects of removing a broker. It returns an error if the broker is running.
-func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemoval, error) {
-	all, err := c.BrokerList(ctx)
-	if err != nil {
-		return nil, err
-	}
-	f := &BrokerRemoval{Broker: id, Plan: &Plan{Version: 1, Partitions: []Move{}}, Lost: []string{}, Leftovers: []klammapi.Leftover{}, Deletions: []string{}, Trash: []TrashLoss{}}
-	at := slices.IndexFunc(all, func(b klammapi.Broker) bool { return b.ID == id })
-	if at >= 0 && !all[at].Away() {
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is running", id), Next: fmt.Sprintf("To empty it: klamm broker decommission %d", id)}
-	}
-	if err := c.checkSeesAll(ctx, id); err != nil {
-		return nil, err
-	}
-	left, err := c.Leftovers(ctx)
-	if err != nil && !isNotKlamm(err) {
-		return nil, err
-	}
-	f.Leftovers = append(f.Leftovers, slices.DeleteFunc(left, func(l klammapi.Leftover) bool { return l.Broker != id })...)
-	deletions, err := c.Deletions(ctx)
-	if err != nil && !isNotKlamm(err) {
-		return nil, err
-	}
-	for _, d := range deletions {
-		if d.EndedAt == nil && slices.Contains(d.Absent(), id) {
-			f.Deletions = append(f.Deletions, d.Topic)
-		}
-	}
-	trash, err := c.DeletedTopics(ctx)
-	if err != nil && !isNotKlamm(err) {
-		return nil, err
-	}
-	for _, d := range trash {
-		if lost, absent := d.Absent[id]; absent {
-			f.Trash = append(f.Trash, TrashLoss{d.Topic, d.TopicID, lost})
-		}
-	}
-	if v, err := c.ClusterVersion(ctx); err == nil { // Kafka has none
-		f.IsMember = slices.ContainsFunc(v.Brokers, func(b klammapi.BrokerVersion) bool { return b.ID == id })
-		f.HoldsVersion = slices.ContainsFunc(v.Brokers, func(b klammapi.BrokerVersion) bool { return b.ID == id && b.Supports < v.Newest().Supports })
-	}
-	if at < 0 {
-		if len(f.Leftovers)+len(f.Trash)+len(f.Deletions) == 0 && !f.IsMember {
-			return nil, noBroker(id, all)
-		}
-		return f, nil
-	}
-	m, err := c.Conn.Admin.Metadata(ctx)
-	if err != nil {
-		return nil, c.Conn.Failed("ask for partitions", err)
-	}
-	m.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		if slices.Equal(p.ISR, []int32{id}) {
-			f.Lost = append(f.Lost, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
-		}
-	})
-	slices.Sort(f.Lost)
-	if f.Plan, err = c.planMoves(ctx, m, Target{Without: []int32{id}, Least: true}); err != nil {
-		return nil, orReplace(err, id)
-	}
-	for _, move := range f.Plan.Partitions {
-		f.Bytes += move.Bytes
-	}
-	return f, nil
-}
-
-// Forget starts the moves of a broker's removal, deletes the list of the broker's leftovers, gives up its copies
-// in the trash, and ends the deletions that wait for it.
-func (c *Client) Forget(ctx context.Context, f *BrokerRemoval) error {
-	if len(f.Plan.Partitions) > 0 {
-		if _, err := c.StartPlan(ctx, f.Plan); err != nil {
-			return err
-		}
-	}
-	if len(f.Leftovers)+len(f.Trash) > 0 || f.IsMember {
-		if err := c.Conn.change(ctx, fmt.Sprintf("/brokers/%d/leftovers", f.Broker), nil); err != nil {
-			return err
-		}
-	}
-	for _, topic := range f.Deletions {
-		if err := c.FinishDeletion(ctx, topic, f.Broker); err != nil {
-			return err
 		}
 	}
 	return nil

@@ -48,7 +48,7 @@ func (c *Client) Remedies(ctx context.Context, b *BrokerReport) Remedies {
 		r.CanDecommission = err == nil && b.onlyInSync == 0 // its moves would wait for a leader
 	})
 	asking.Go(func() {
-		_, err := c.PlanBrokerRemoval(ctx, b.ID)
+		_, err := c.PlanBrokerRemoval(ctx, b.ID, "")
 		r.CanForget = err == nil
 	})
 	asking.Wait()
@@ -77,7 +77,7 @@ func (c *Client) isAwaited(ctx context.Context, id int32) bool {
 	ctx, cancel := context.WithTimeout(ctx, remediesTimeout)
 	defer cancel()
 	v, _ := c.ClusterVersion(ctx) // Kafka has neither
-	if slices.ContainsFunc(v.Brokers, func(b klammapi.BrokerVersion) bool { return b.ID == id }) {
+	if v.Has(id) {
 		return true
 	}
 	members, _ := c.EtcdMembers(ctx)

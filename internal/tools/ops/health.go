@@ -86,6 +86,11 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !s.StoreLost() && (len(s.Voters().Missing) > 0 || slices.ContainsFunc(s.Brokers, klammapi.Broker.Away)) {
+		soon, cancel := context.WithTimeout(ctx, departuresTimeout)
+		defer cancel()
+		_ = c.Conn.Ask(soon, "/version", &s.Version) // only the advice depends on the forgotten brokers
+	}
 	h := &Health{Brokers: answering(s.Brokers), Findings: []finding.Finding{}}
 	for _, f := range s.Findings() {
 		if slices.Contains(unhealthy, f.Code) {

@@ -56,8 +56,21 @@ func (c *Client) restoreThrottles(ctx context.Context) error {
 		if err := c.setThrottles(ctx, *note); err != nil {
 			return err
 		}
+		return c.Conn.change(ctx, "/throttles/forget", c.endOfThrottle(ctx, *note))
 	}
-	return c.Conn.change(ctx, "/throttles/forget", nil)
+}
+
+// endOfThrottle has the wanted rates of the brokers that are down. They would otherwise return with those of the balance.
+func (c *Client) endOfThrottle(ctx context.Context, want klammapi.Throttles) klammapi.ThrottleEnd {
+	end := klammapi.ThrottleEnd{Stopped: map[int32]map[string]string{}}
+	var version klammapi.ClusterVersion
+	_ = c.Conn.Ask(ctx, "/version", &version) // the doctor reports a throttle that returns with its broker
+	for _, b := range version.Brokers {
+		if !b.Running {
+			end.Stopped[b.ID] = want.Brokers[b.ID]
+		}
+	}
+	return end
 }
 
 // EndThrottle removes the throttles of all topics and brokers.
@@ -65,8 +78,9 @@ func (c *Client) EndThrottle(ctx context.Context) error {
 	if err := c.setThrottles(ctx, klammapi.Throttles{}); err != nil {
 		return err
 	}
-	if note, _, _ := c.keptThrottles(ctx); note != nil { // a note that stays only brings back an earlier throttle
-		return c.Conn.change(ctx, "/throttles/forget", nil)
+	note, _, _ := c.keptThrottles(ctx) // a note that stays only brings back an earlier throttle
+	if end := c.endOfThrottle(ctx, klammapi.Throttles{}); note != nil || len(end.Stopped) > 0 {
+		return c.Conn.change(ctx, "/throttles/forget", end)
 	}
 	return nil
 }

@@ -47,6 +47,9 @@ type Retirement struct {
 	Broker int32 `json:"broker"`
 	Balance
 	HasBegun bool `json:"hasBegun"` // the broker gets no new copies
+	IsDown   bool `json:"isDown"`
+	// IsFinished reports that FinishRetirement has succeeded since the last start of the broker.
+	IsFinished bool `json:"isFinished"`
 	// Deleted are the topics in the trash with copies on the broker, which do not move. Unrestorable are those among
 	// them of which no other broker has anything.
 	Deleted      []string `json:"deleted"`
@@ -85,7 +88,10 @@ func (c *Client) PlanRetirement(ctx context.Context, id int32, o RetirementOptio
 		return nil, noBroker(id, brokers)
 	}
 	isDown := slices.ContainsFunc(brokers, func(b klammapi.Broker) bool { return b.ID == id && b.Away() })
-	staying := slices.DeleteFunc(brokers, func(b klammapi.Broker) bool { return b.ID == id || b.Away() || slices.Contains(retired, b.ID) })
+	r.IsDown = isDown || !slices.ContainsFunc(brokers, func(b klammapi.Broker) bool { return b.ID == id })
+	r.IsFinished = r.HasBegun && !hasMember &&
+		(c.Departures(ctx, brokers)[id] == klammapi.Decommissioned || r.IsDown && !isDown && c.HasLeft(ctx, id))
+	staying := staying(brokers, id, retired)
 	if len(staying) == 0 {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no broker would be left without broker %d", id)}
 	}
@@ -118,6 +124,23 @@ func (c *Client) PlanRetirement(ctx context.Context, id int32, o RetirementOptio
 		}
 	}
 	return r, err
+}
+
+// staying returns the brokers that can take over from one that leaves.
+func staying(all []klammapi.Broker, leaving int32, retired []int32) []klammapi.Broker {
+	return slices.DeleteFunc(slices.Clone(all), func(b klammapi.Broker) bool {
+		return b.ID == leaving || b.Away() || slices.Contains(retired, b.ID)
+	})
+}
+
+// OntoRetired returns the brokers that a plan with From gives new replicas, although they are being decommissioned.
+func (c *Client) OntoRetired(ctx context.Context, plan *Plan) (klammapi.Brokers, error) {
+	retired, err := c.Retired(ctx)
+	return slices.DeleteFunc(retired, func(id int32) bool {
+		return !slices.ContainsFunc(plan.Partitions, func(m Move) bool {
+			return slices.Contains(m.Replicas, id) && !slices.Contains(m.From, id)
+		})
+	}), err
 }
 
 // losingRacks returns the partitions that a plan leaves in fewer racks. Brokers without a known rack do not count.
@@ -154,7 +177,7 @@ func (c *Client) StartRetirement(ctx context.Context, r *Retirement, rate int64)
 }
 
 // FinishRetirement lets the controller confirm that a broker is empty, and removes its etcd member if it has one. Its
-// successor must vote by then; see StartSuccession. Afterwards the broker can stop for good.
+// successor must vote by then; see AwaitSuccessor. Afterwards the broker can stop for good.
 func (c *Client) FinishRetirement(ctx context.Context, r *Retirement) error {
 	if len(r.Plan.Partitions) > 0 || r.Moving > 0 {
 		return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is not empty yet", r.Broker), Next: "Progress: klamm reassign status"}

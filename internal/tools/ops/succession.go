@@ -4,15 +4,21 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"klamm/internal/base/shell"
+	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/wire"
 )
+
+var errNoSuccessor = errors.New("no broker can start an etcd member now")
 
 // successorOf returns the broker that takes over the etcd member of another one, or nil if none is needed. wanted is
 // empty, the id of a broker, or id@host:port. The same members and brokers give the same result, so a handover that was
@@ -28,7 +34,7 @@ func successorOf(leaving int32, members []klammapi.EtcdMember, staying []klammap
 		if id, err := strconv.ParseInt(others[i].Broker, 10, 32); err == nil && slices.ContainsFunc(staying, func(b klammapi.Broker) bool { return b.ID == int32(id) }) {
 			return &klammapi.Succession{Leaving: leaving, Broker: int32(id), Address: others[i].Address}, nil
 		}
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the etcd member at %s does not vote", others[i].Address),
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the etcd member at %s does not vote", others[i].Address), Cause: errNoSuccessor,
 			Next: "Start its broker and run this again. To see the members: klamm cluster members"}
 	}
 	if len(others)%2 == 1 {
@@ -46,7 +52,7 @@ func successorOf(leaving int32, members []klammapi.EtcdMember, staying []klammap
 	case len(heirs) == 0 && isSpare:
 		return nil, nil
 	case len(heirs) == 0:
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no other broker can take over the etcd member of broker %d", leaving),
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no other broker can take over the etcd member of broker %d", leaving), Cause: errNoSuccessor,
 			Next: fmt.Sprintf("Add a broker first. Or accept that etcd tolerates no failure: klamm cluster members remove %d --config server.properties", leaving)}
 	}
 	inRack := map[string]int{}
@@ -86,35 +92,61 @@ func (c *Client) planSuccession(ctx context.Context, leaving int32, members []kl
 	return s, nil
 }
 
-// StartSuccession lets a broker start an etcd member. It is safe to repeat.
-func (c *Client) StartSuccession(ctx context.Context, s *klammapi.Succession) error {
+// votePause is the pause between two questions whether a new etcd member votes.
+const votePause = 200 * time.Millisecond
+
+// ErrStillJoining is the cause of the error of AwaitSuccessor if the new member may yet vote.
+var ErrStillJoining = errors.New("the new etcd member does not vote yet")
+
+// AwaitSuccessor lets a broker start an etcd member, and waits up to patience until it votes. The broker continues
+// without the client. It is safe to repeat. command is the one that has planned it, for the next step of an error.
+func (c *Client) AwaitSuccessor(ctx context.Context, s *klammapi.Succession, patience time.Duration, command string) error {
 	body, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	return c.Conn.Send(ctx, s.Broker, &wire.OwnRequest{Path: "/etcd-members/join", Body: body}, &struct{}{})
+	if err := c.Conn.Send(ctx, s.Broker, &wire.OwnRequest{Path: "/etcd-members/join", Body: body}, &struct{}{}); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	state := "it is starting"
+	for wait.Sleep(ctx, votePause) {
+		votes, waits, failure := c.successorVotes(ctx, s)
+		switch {
+		case votes:
+			return nil
+		case failure != "":
+			return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d cannot start an etcd member at %s: %s", s.Broker, s.Address, failure),
+				Next: "Correct that, or choose another broker or address: " + command + " --successor BROKER@HOST:PORT"}
+		case ctx.Err() == nil:
+			state = waits
+		}
+	}
+	return &Error{Kind: TimedOut, Text: fmt.Sprintf("the etcd member of broker %d does not vote yet: %s", s.Broker, state),
+		Cause: ErrStillJoining, Next: fmt.Sprintf("Check that the other brokers reach %s. To continue: %s --successor %s",
+			s.Address, command, shell.Word(s.String()))}
 }
 
-// SuccessorVotes reports whether the member of StartSuccession votes. If it does not, waits is its state. The error is
-// of the kind Failed if the broker has given up.
-func (c *Client) SuccessorVotes(ctx context.Context, s *klammapi.Succession) (votes bool, waits string, err error) {
+// successorVotes reports whether a new member votes. If it does not, waits is its state, or failure the reason why its
+// broker has given up.
+func (c *Client) successorVotes(ctx context.Context, s *klammapi.Succession) (votes bool, waits, failure string) {
 	var heir klammapi.Joining
 	switch err := c.Conn.AskBroker(ctx, s.Broker, "/etcd-members/joining", &heir); {
 	case err != nil:
-		return false, err.Error(), nil
+		return false, err.Error(), ""
 	case heir.Failure != "":
-		return false, "", &Error{Kind: Failed, Text: fmt.Sprintf("broker %d cannot start an etcd member at %s: %s", s.Broker, s.Address, heir.Failure),
-			Next: fmt.Sprintf("Correct that, or choose another broker or address: klamm broker decommission %d --wait --successor BROKER@HOST:PORT", s.Leaving)}
+		return false, "", heir.Failure
 	case heir.Runs:
-		return false, "it copies the metadata", nil
+		return false, "it copies the metadata", ""
 	}
 	members, err := c.EtcdMembers(ctx)
 	if err != nil {
-		return false, err.Error(), nil
+		return false, err.Error(), ""
 	}
 	i := slices.IndexFunc(members, func(m klammapi.EtcdMember) bool { return m.Broker == strconv.Itoa(int(s.Broker)) })
 	if i < 0 {
-		return false, "etcd does not list it", nil
+		return false, "etcd does not list it", ""
 	}
-	return members[i].Votes(), fmt.Sprintf("it is a %s and %s", members[i].Role, members[i].State), nil
+	return members[i].Votes(), fmt.Sprintf("it is a %s and %s", members[i].Role, members[i].State), ""
 }

@@ -17,8 +17,8 @@ import (
 // Kafka's settings for throttled replicas (KIP-73): the rates of a broker, and the replicas of a topic to which they
 // apply.
 const (
-	leaderRateKey       = "leader.replication.throttled.rate"
-	followerRateKey     = "follower.replication.throttled.rate"
+	leaderRateKey       = klammapi.LeaderRateKey
+	followerRateKey     = klammapi.FollowerRateKey
 	leaderReplicasKey   = "leader.replication.throttled.replicas"
 	followerReplicasKey = "follower.replication.throttled.replicas"
 )
