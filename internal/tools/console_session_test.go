@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
+	"klamm/internal/base/loglevel"
 	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 	"klamm/internal/testkit/testcluster"
@@ -122,7 +123,7 @@ func TestAReaderSeesNoMaskedFieldsAndNoWorkingButtons(t *testing.T) {
 	}
 }
 
-func TestTheConsoleRestoresALogLevelAfterASignOut(t *testing.T) {
+func TestALogLevelOfTheConsoleEndsWithoutItsUser(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
 	level := func() string {
@@ -131,17 +132,15 @@ func TestTheConsoleRestoresALogLevelAfterASignOut(t *testing.T) {
 		return all[0].Name + " " + all[0].Level
 	}
 	before := level()
-	for _, to := range []string{"WARN", "FATAL"} {
-		s.Change("/brokers/1/level", "logger", strings.Fields(before)[0], "level", to)
+	logger := strings.Fields(before)[0]
+	s.Shows(s.Change("/brokers/1/level", "logger", logger, "level", "WARN"), "The broker ends it after 10 min")
+	changes, err := auditlog.NewReader(s.admin).Select(t.Context(), klammapi.ChangeQuery{Last: 1})
+	if err != nil || changes[0].By != "User:anna" || changes[0].Client != "console for 127.0.0.1" ||
+		!strings.Contains(changes[0].What, "WARN for 10m") || level() != logger+" WARN" {
+		t.Errorf("the level is %s, and the audit has %+v, %v", level(), changes, err)
 	}
-	if changes, err := auditlog.NewReader(s.admin).Select(t.Context(), klammapi.ChangeQuery{Last: 1}); err != nil || changes[0].By != "User:anna" || changes[0].Client != "console for 127.0.0.1" {
-		t.Errorf("the audit has %+v, %v", changes, err)
-	}
-	s.Post("/logout", nil)
-	if s.console.Tidy(t.Context(), time.Now().Add(9*time.Minute)); level() == before {
-		t.Error("the level is back too early")
-	}
-	if s.console.Tidy(t.Context(), time.Now().Add(10*time.Minute)); level() != before {
+	s.check(s.admin.SetLogLevel(t.Context(), 1, logger, loglevel.Temporary("ERROR", time.Nanosecond), false))
+	if level() != before {
 		t.Errorf("%s, want %s", level(), before)
 	}
 }

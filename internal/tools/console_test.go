@@ -95,7 +95,7 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 	b.Shows(b.Change("/topics/orders/record", "key", "k", "value", "v"), "at offset 0.")
 	b.Shows(b.Preview("/settings", "of", "topic/orders", "key", "cleanup.policy", "value", "compact"), "will delete all records of orders except")
 	b.Shows(b.Change("/access/quotas", "client", "nora", "limit", "produce", "value", "1MB"), "user=nora has produce=1.0MB/s now, it had no limit")
-	b.Shows(b.Change("/brokers/1/level", "logger", "kafka.controller", "level", "TRACE"), "kafka.controller is TRACE for 10 min.")
+	b.Shows(b.Change("/brokers/1/level", "logger", "kafka.controller", "level", "TRACE"), "kafka.controller is TRACE now. The broker ends it after 10 min.")
 	for plan, want := range map[string]string{
 		move(0, 9): "The plan moves partition 0 of orders to broker 9, which is not running",
 		move(7, 1): "Topic orders has no partition 7",

@@ -20,6 +20,12 @@ const (
 	StateChange = "state.change.logger" // every transition of a partition or replica, at debug
 )
 
+// belowRoot are the other loggers.
+var belowRoot = []string{Authorizer, Controller, StateChange}
+
+// IsLogger reports whether a logger has the name.
+func IsLogger(name string) bool { return name == Root || slices.Contains(belowRoot, name) }
+
 // Trace and Fatal are levels of Kafka that slog does not have. No line has one of them: a logger at Trace writes all
 // lines, and one at Fatal writes none.
 const (
@@ -52,6 +58,19 @@ func Parse(name string) (slog.Level, error) {
 	return 0, fmt.Errorf("%q is no log level: want one of %s", name, strings.Join(Valid(), ", "))
 }
 
+// Temporary returns the value with which a client asks for a level for some time: "DEBUG for 10m0s". Kafka refuses it.
+func Temporary(level string, d time.Duration) string { return level + " for " + d.String() }
+
+// ParseChange parses the name of a level, or a result of Temporary. lasts is 0 for a name.
+func ParseChange(value string) (level slog.Level, lasts time.Duration, err error) {
+	name, text, isTemporary := strings.Cut(value, " for ")
+	if lasts, err = time.ParseDuration(text); !isTemporary || err != nil || lasts <= 0 {
+		name, lasts = value, 0
+	}
+	level, err = Parse(name)
+	return level, lasts, err
+}
+
 // nameOf returns the name of a level, or of the next lower one with a name.
 func nameOf(level slog.Level) string {
 	out := names[0].name
@@ -67,19 +86,31 @@ func nameOf(level slog.Level) string {
 type Levels struct {
 	to      slog.Handler
 	floods  *Limiter[string]
-	root    slog.LevelVar
 	loggers []*logger // by name, root included
 }
 
 // logger is one logger's level.
 type logger struct {
 	name string
-	root *slog.LevelVar
-	own  atomic.Pointer[slog.Level] // nil: the root's; always nil of the root logger
+	root *logger
+	own  atomic.Pointer[slog.Level] // nil: the root's; never nil of the root logger
+	// temporary counts instead of the others until its end; nil for none.
+	temporary atomic.Pointer[temporaryLevel]
+}
+
+type temporaryLevel struct {
+	level slog.Level
+	end   time.Time
 }
 
 // Level implements slog.Leveler.
 func (l *logger) Level() slog.Level {
+	if t := l.temporary.Load(); t != nil {
+		if time.Now().Before(t.end) {
+			return t.level
+		}
+		l.temporary.CompareAndSwap(t, nil)
+	}
 	if own := l.own.Load(); own != nil {
 		return *own
 	}
@@ -89,9 +120,10 @@ func (l *logger) Level() slog.Level {
 // New returns loggers that write to a handler. Levels below that of the handler have no effect.
 func New(to slog.Handler, root slog.Level) *Levels {
 	l := &Levels{to: to, floods: &Limiter[string]{Burst: linesAtOnce, Every: time.Second / linesPerSecond}}
-	l.root.Set(root)
-	for _, name := range []string{Root, Authorizer, Controller, StateChange} {
-		l.loggers = append(l.loggers, &logger{name: name, root: &l.root})
+	l.loggers = []*logger{{name: Root}}
+	l.Set(Root, root)
+	for _, name := range belowRoot {
+		l.loggers = append(l.loggers, &logger{name: name, root: l.loggers[0]})
 	}
 	slices.SortFunc(l.loggers, func(a, b *logger) int { return strings.Compare(a.name, b.name) })
 	return l
@@ -105,9 +137,6 @@ func (l *Levels) find(name string) *logger {
 	}
 	return nil
 }
-
-// Exists reports whether a logger has the name.
-func (l *Levels) Exists(name string) bool { return l.find(name) != nil }
 
 // Logger returns the logger with a name. It must exist.
 func (l *Levels) Logger(name string) *slog.Logger {
@@ -128,16 +157,23 @@ func (l *Levels) Level(name string) string { return nameOf(l.find(name).Level())
 
 // Set sets the level of a logger. The logger must exist.
 func (l *Levels) Set(name string, level slog.Level) {
-	if name == Root {
-		l.root.Set(level)
-		return
-	}
 	l.find(name).own.Store(&level)
+	l.find(name).temporary.Store(nil)
+}
+
+// SetFor is Set for some time, after which the logger has its former level again.
+func (l *Levels) SetFor(name string, level slog.Level, d time.Duration) {
+	l.find(name).temporary.Store(&temporaryLevel{level, time.Now().Add(d)})
 }
 
 // Unset removes the level of a logger, which then uses that of the root. It does not change the root. The logger must
 // exist.
-func (l *Levels) Unset(name string) { l.find(name).own.Store(nil) }
+func (l *Levels) Unset(name string) {
+	if name != Root {
+		l.find(name).own.Store(nil)
+		l.find(name).temporary.Store(nil)
+	}
+}
 
 // Some lines report the work of clients, such as the changes of a group. So the number of lines with the same message
 // is limited. Lines below the level INFO are not limited: somebody asked for them.

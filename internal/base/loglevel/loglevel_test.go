@@ -61,6 +61,33 @@ func TestALoggerHasTheRootsLevelUntilItHasItsOwn(t *testing.T) {
 	}
 }
 
+func TestATemporaryLevelEndsByItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(slog.DiscardHandler, slog.LevelInfo)
+		want := func(levels string) {
+			t.Helper()
+			if got := l.Level(Root) + " " + l.Level(Controller) + " " + l.Level(Authorizer); got != levels {
+				t.Errorf("got %s, want %s", got, levels)
+			}
+		}
+		l.SetFor(Root, slog.LevelWarn, time.Minute)
+		l.SetFor(Controller, Trace, time.Minute)
+		l.SetFor(Controller, slog.LevelDebug, 2*time.Minute)
+		want("WARN DEBUG WARN")
+		l.SetFor(Authorizer, Trace, time.Minute)
+		l.Set(Authorizer, slog.LevelError)
+		time.Sleep(time.Minute)
+		want("INFO DEBUG ERROR")
+		time.Sleep(time.Minute)
+		want("INFO INFO ERROR")
+	})
+	for _, value := range []string{"WARN for", "WARN for ever", "WARN for -1s", "LOUD for 1s"} {
+		if _, _, err := ParseChange(value); err == nil {
+			t.Errorf("%q is accepted", value)
+		}
+	}
+}
+
 func TestBrokersOfOneProcessHaveLevelsOfTheirOwn(t *testing.T) {
 	var out bytes.Buffer
 	to := slog.New(slog.NewTextHandler(&out, nil))
@@ -94,7 +121,7 @@ func TestLevelsHaveKafkasNames(t *testing.T) {
 		t.Errorf("between INFO and WARN: %s", got)
 	}
 	l := New(slog.DiscardHandler, slog.LevelInfo)
-	if got := l.Names(); !slices.IsSorted(got) || !slices.Contains(got, Root) || l.Exists("nope") || !l.Exists(Controller) {
+	if got := l.Names(); !slices.IsSorted(got) || !slices.Contains(got, Root) || IsLogger("nope") || !IsLogger(Controller) {
 		t.Errorf("loggers %v", got)
 	}
 }

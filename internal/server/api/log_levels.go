@@ -40,7 +40,9 @@ func (h *Handlers) alterLogLevels(c *configResource, validateOnly bool) cluster.
 	for _, change := range c.Changes {
 		if change.Op == config.Delete {
 			levels.Unset(change.Name)
-		} else if level, err := loglevel.Parse(*change.Value); err == nil {
+		} else if level, lasts, err := loglevel.ParseChange(*change.Value); err == nil && lasts > 0 {
+			levels.SetFor(change.Name, level, lasts)
+		} else if err == nil {
 			levels.Set(change.Name, level)
 		}
 	}
@@ -51,14 +53,14 @@ func checkLogLevel(levels *loglevel.Levels, c config.Change) cluster.APIError {
 	switch {
 	case c.Op != config.Set && c.Op != config.Delete:
 		return cluster.Errorf(cluster.InvalidRequest, "The level of logger %s can only be set or deleted.", c.Name)
-	case !levels.Exists(c.Name):
+	case !loglevel.IsLogger(c.Name):
 		return cluster.Errorf(cluster.InvalidConfig, "Logger %s does not exist. The loggers are: %s.", c.Name, strings.Join(levels.Names(), ", "))
 	case c.Op == config.Delete && c.Name == loglevel.Root:
 		return cluster.Errorf(cluster.InvalidRequest, "The level of the %s logger cannot be deleted.", loglevel.Root)
 	case c.Op == config.Delete:
 		return cluster.APIError{}
 	}
-	if _, err := loglevel.Parse(*c.Value); err != nil {
+	if _, _, err := loglevel.ParseChange(*c.Value); err != nil {
 		return cluster.Errorf(cluster.InvalidConfig, "Logger %s: %v.", c.Name, err)
 	}
 	return cluster.APIError{}

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
+	"klamm/internal/base/loglevel"
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
@@ -68,8 +70,8 @@ func MoveController(ctx context.Context, c *ops.Client) (*Plan, error) {
 	return p, nil
 }
 
-// SetLogLevel plans a new level for a logger of a broker. Data is the former level.
-func SetLogLevel(ctx context.Context, c *ops.Client, broker int32, logger, level string) (*Plan, error) {
+// SetLogLevel plans a new level for a logger of a broker, which ends it after some time if it is able to.
+func SetLogLevel(ctx context.Context, c *ops.Client, broker int32, logger, level string, lasts time.Duration) (*Plan, error) {
 	levelOf := func(ctx context.Context, c *ops.Client) (string, error) {
 		all, err := c.Loggers(ctx, broker)
 		if at := slices.IndexFunc(all, func(l ops.Logger) bool { return l.Name == logger }); at >= 0 {
@@ -83,11 +85,18 @@ func SetLogLevel(ctx context.Context, c *ops.Client, broker int32, logger, level
 	if err != nil || was == level {
 		return &Plan{Question: logger + " is " + level + " already."}, err
 	}
-	if err := c.SetLogLevel(ctx, broker, logger, level, true); err != nil {
-		return nil, err
+	value, effect := loglevel.Temporary(level, lasts), "The broker ends it after "+klammapi.Duration(lasts)+"."
+	if c.SetLogLevel(ctx, broker, logger, value, true) != nil { // Kafka and earlier releases only know a plain level
+		if err := c.SetLogLevel(ctx, broker, logger, level, true); err != nil {
+			return nil, err
+		}
+		value, effect = level, "This broker keeps it until you change it again, or it stops."
 	}
-	p := &Plan{Question: fmt.Sprintf("Change the log level of %s on broker %d?", logger, broker), Verb: "Change", Data: was,
-		Command: shell.Command("klamm broker log-level", broker, logger, level)}
+	p := &Plan{Question: fmt.Sprintf("Change the log level of %s on broker %d?", logger, broker), Verb: "Change",
+		Effect: effect, Command: shell.Command("klamm broker log-level", broker, logger, level)}
+	if value != level {
+		p.Effect += " With the command, it stays."
+	}
 	p.addFact("Now", was)
 	p.addFact("Afterwards", level)
 	p.Assume(func(ctx context.Context, c *ops.Client) error {
@@ -98,12 +107,12 @@ func SetLogLevel(ctx context.Context, c *ops.Client, broker int32, logger, level
 		return err
 	})
 	p.Apply = func(ctx context.Context, c *ops.Client, r *Result) error {
-		err := c.SetLogLevel(ctx, broker, logger, level, false)
+		err := c.SetLogLevel(ctx, broker, logger, value, false)
 		if err == nil {
-			r.Text = fmt.Sprintf("%s is %s now.", logger, level)
+			r.Text = fmt.Sprintf("%s is %s now. %s", logger, level, effect)
 			r.Undo = &Undo{shell.Command("klamm broker log-level", broker, logger, was),
 				func(ctx context.Context, c *ops.Client) (*Plan, error) {
-					return SetLogLevel(ctx, c, broker, logger, was)
+					return SetLogLevel(ctx, c, broker, logger, was, lasts)
 				}}
 		}
 		return err

@@ -79,7 +79,6 @@ type Server struct {
 	patterns  []string // of mux
 	sessions  sessions
 	links     links
-	levels    changedLevels
 	registry  *ops.Registry // of Options.Registry; nil for none
 	builtIn   registryProbe
 	masks     []mask
@@ -139,13 +138,11 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// Tidy ends sessions that are old or whose login is no longer valid, forgets old previews and results, and restores
-// changed log levels.
+// Tidy ends sessions that are old or whose login is no longer valid, and forgets old previews and results.
 func (s *Server) Tidy(ctx context.Context, now time.Time) {
 	s.sessions.endOld(now)
 	s.sessions.forgetOldIntents(now)
 	s.sessions.endRefused(ctx)
-	s.restoreLevels(ctx, now)
 }
 
 // policy prevents a page from loading anything from other addresses.

@@ -202,7 +202,7 @@ func isSecret(key string) bool {
 const shownValueMax = 200
 
 func shownValue(key, value string) string {
-	if isSecret(key) {
+	if isSecret(key) && !loglevel.IsLogger(key) {
 		return "(hidden)"
 	}
 	return loglevel.Clip(value, shownValueMax)
