@@ -33,6 +33,8 @@ type State struct {
 	used     [Kinds]atomic.Int64
 	refusals atomic.Int64
 
+	reserving sync.Mutex // lets one reservation see the other
+
 	mu sync.Mutex
 	// added has the bytes that clients have added. Logs do not name the client of their state, so this is an estimate.
 	added map[string]int64
@@ -65,7 +67,7 @@ func (s *State) Used() (bytes int64) {
 	return bytes
 }
 
-// Refusals returns how often Admits has returned false.
+// Refusals returns how often Admits or Reserve has returned false.
 func (s *State) Refusals() int64 { return s.refusals.Load() }
 
 // Admits reports whether a client may add state. continues is set if the state belongs to something that exists, such
@@ -86,6 +88,22 @@ func (s *State) Admits(client string, k Kind, continues bool) bool {
 		s.refusals.Add(1)
 		return false
 	}
+	return true
+}
+
+// Reserve is like Change for state that Admits has allowed, and reports whether it has fit. Admits only looks at what
+// is in use, which is enough for small additions. A large one must stay within the limit, or the part of its kind.
+func (s *State) Reserve(client string, k Kind, bytes int64) bool {
+	if s == nil {
+		return true
+	}
+	s.reserving.Lock()
+	defer s.reserving.Unlock()
+	if most := s.Max(); bytes > most/1024 && s.Used()+bytes > most && s.Of(k)+bytes > most/32 {
+		s.refusals.Add(1)
+		return false
+	}
+	s.Change(client, k, bytes)
 	return true
 }
 

@@ -60,6 +60,7 @@ type Core struct {
 	size    Size
 	touched []*Group // in this step
 	room    func(Growth) bool
+	reserve func(bytes int) bool
 }
 
 // New returns a core that waits for its records: LoadRecord events, followed by Loaded. The classic kind must be the
@@ -81,7 +82,7 @@ func New(cfg Config, kinds ...NewKind) *Core {
 // of partitions that were deleted in the meantime, because that is not part of the records.
 func (c *Core) Again() *Core {
 	n := New(c.cfg, c.newKinds...)
-	n.deleted, n.room, n.stored = c.deleted, c.room, c.stored
+	n.deleted, n.room, n.reserve, n.stored = c.deleted, c.room, c.reserve, c.stored
 	return n
 }
 

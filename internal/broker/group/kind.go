@@ -125,6 +125,11 @@ func (h Host) Topics() Topics { return h.c.topics }
 // HasRoom reports whether the client of the present request may add state. If not, it gets POLICY_VIOLATION.
 func (h Host) HasRoom(g Growth) bool { return h.c.hasRoom(g) }
 
+// Reserve is like HasRoom for a LargerMember, if the present step adds many bytes at once.
+func (h Host) Reserve(bytes int) bool {
+	return h.c.hasRoom(LargerMember) && (h.c.reserve == nil || h.c.reserve(bytes))
+}
+
 // SizeLimit returns the limit for the members of a classic group.
 func (h Host) SizeLimit() SizeLimit { return h.c.sizeLimit }
 

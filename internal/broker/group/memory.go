@@ -39,6 +39,9 @@ const (
 // Requests that only replace state need no room.
 func (c *Core) SetRoom(has func(Growth) bool) { c.room = has }
 
+// SetReserve sets the function that keeps some bytes for the members of a group until the step ends, if there is room.
+func (c *Core) SetReserve(reserve func(bytes int) bool) { c.reserve = reserve }
+
 func (c *Core) hasRoom(g Growth) bool { return c.room == nil || c.room(g) }
 
 // hasRoomToCommit reports whether the commit only replaces offsets, or may add some. A transaction may replace them,

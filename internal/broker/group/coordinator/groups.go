@@ -45,6 +45,7 @@ func (c *Coordinator) newGroups(s *shard.Shard) *groups {
 	g := &groups{Shard: s, c: c, core: core,
 		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec), heldCommits: map[committer]bool{}}
 	g.core.SetRoom(g.hasRoom)
+	g.core.SetReserve(g.reserve)
 	g.core.SetCauses(causes{g})
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
 	return g

@@ -18,6 +18,15 @@ func (s *groups) report() {
 	s.reported = now
 }
 
+// reserve counts some bytes at once, because other shards grow while this one computes. The next report corrects them.
+func (s *groups) reserve(bytes int) bool {
+	fits := s.c.o.State.Reserve(s.client, budget.Members, int64(bytes))
+	if fits {
+		s.reported.Members += bytes
+	}
+	return fits
+}
+
 // hasRoom reports whether the client of the present request may add state.
 func (s *groups) hasRoom(g group.Growth) bool {
 	kind := budget.Offsets

@@ -1,7 +1,10 @@
 package streams
 
 import (
+	"cmp"
+	"maps"
 	"slices"
+	"strings"
 )
 
 // For interactive queries, each member must know which process has the state of each input partition.
@@ -41,21 +44,67 @@ func (g *Group) endpointsFor(m *member, known int32) (int32, []EndpointPartition
 	if known == g.endpointEpoch {
 		return known, nil
 	}
-	all, tasks := []EndpointPartitions{}, map[Endpoint][]held{}
-	for _, other := range g.Sorted() {
-		if other.endpoint == nil {
-			continue
-		}
-		if _, found := tasks[*other.endpoint]; !found {
-			all = append(all, EndpointPartitions{Endpoint: *other.endpoint})
-		}
-		tasks[*other.endpoint] = append(tasks[*other.endpoint], other.assigned...)
+	return g.endpointEpoch, g.listEndpoints()
+}
+
+// endpointList is the list that members get. While a group settles, each heartbeat changes one endpoint and gets all.
+// So only the changed ones are built again.
+type endpointList struct {
+	all     []EndpointPartitions // sorted; responses share it, so it is never changed
+	plan    *plan                // for which it was built; nil if there is no list
+	changed map[Endpoint]bool    // since then
+	bytes   int
+}
+
+// touch notes that a member or its tasks change.
+func (l *endpointList) touch(m *member) {
+	if l.plan != nil && m.endpoint != nil {
+		l.changed[*m.endpoint] = true
 	}
-	for i, e := range all {
-		a := assignmentOf(sortHeld(tasks[e.Endpoint]))
-		all[i].Active, all[i].Standby = g.inputsOf(a[Active]), g.inputsOf(a[Standby])
+}
+
+func (e Endpoint) compare(o Endpoint) int {
+	return cmp.Or(strings.Compare(e.Host, o.Host), cmp.Compare(e.Port, o.Port))
+}
+
+// memory leaves out the partitions, which are a small part of heldBytes.
+func (e EndpointPartitions) memory() int {
+	return endpointBytes + (len(e.Active)+len(e.Standby))*inputBytes
+}
+
+// listEndpoints returns the endpoints of all members.
+func (g *Group) listEndpoints() []EndpointPartitions {
+	l := &g.endpoints
+	if l.plan != g.plan {
+		*l = endpointList{all: []EndpointPartitions{}, plan: g.plan, changed: map[Endpoint]bool{}}
+		for _, m := range g.Members {
+			l.touch(m)
+		}
 	}
-	return g.endpointEpoch, all
+	if len(l.changed) == 0 {
+		return l.all
+	}
+	tasks := map[Endpoint][]held{}
+	for _, m := range g.Members {
+		if m.endpoint != nil && l.changed[*m.endpoint] {
+			tasks[*m.endpoint] = append(tasks[*m.endpoint], m.assigned...)
+		}
+	}
+	all := slices.Clone(l.all)
+	for _, e := range slices.SortedFunc(maps.Keys(l.changed), Endpoint.compare) {
+		at, found := slices.BinarySearchFunc(all, e, func(old EndpointPartitions, e Endpoint) int { return old.compare(e) })
+		if found {
+			l.bytes -= all[at].memory()
+			all = slices.Delete(all, at, at+1)
+		}
+		if own, exists := tasks[e]; exists {
+			a := assignmentOf(sortHeld(own))
+			all = slices.Insert(all, at, EndpointPartitions{e, g.inputsOf(a[Active]), g.inputsOf(a[Standby])})
+			l.bytes += all[at].memory()
+		}
+	}
+	l.all, l.changed = all, map[Endpoint]bool{}
+	return all
 }
 
 // inputsOf returns the partitions that sorted tasks read. A smaller input has none for the last tasks.

@@ -22,24 +22,26 @@ type Group struct {
 	assignedAt      group.Time // or when the last member left; negative if unknown
 
 	// The rest is only in memory.
-	plan          *plan       // nil until the first heartbeat at this coordinator
-	version       uint64      // of the view that has last confirmed the plan
-	startsAt      group.Time  // the end of the delay before the first assignment
-	mostTasks     int         // that its members have had, so that one can go while the broker has no room
-	lacksRoom     bool        // for the next assignment
-	shutdownBy    string      // the member that has asked all to stop
-	endpointEpoch int32       // changes with the partitions of the endpoints
+	plan          *plan      // nil until the first heartbeat at this coordinator
+	version       uint64     // of the view that has last confirmed the plan
+	startsAt      group.Time // the end of the delay before the first assignment
+	mostTasks     int        // that its members have had, so that one can go while the broker has no room
+	lacksRoom     bool       // for the next assignment
+	shutdownBy    string     // the member that has asked all to stop
+	endpointEpoch int32      // changes with the partitions of the endpoints
+	endpoints     endpointList
 	reported      group.State // in the last StateChange
 	errands
 	history
 
 	// Indexes of the members, with which a heartbeat need not look at the other ones. The counters include tasks that
 	// are being revoked.
-	runners map[Task]int      // members on which a task is active
-	copies  map[directory]int // members that have a task in any role
-	behind  int               // members that have not reached their target
-	paused  int
-	bytes   int // memory of the members
+	runners        map[Task]int      // members on which a task is active
+	copies         map[directory]int // members that have a task in any role
+	behind         int               // members that have not reached their target
+	paused         int
+	targets, taken int // tasks in the targets of the members, and those that they have or revoke
+	bytes          int // memory of the members
 }
 
 // basis is what a group epoch has begun with, besides the members.
@@ -106,10 +108,12 @@ func sameEndpoint(a, b *Endpoint) bool { return a == b || a != nil && b != nil &
 
 // The approximate memory of the parts of a group, without names.
 const (
-	indexesBytes = 1500
-	memberBytes  = 700
-	targetBytes  = 32  // also of a reported offset
-	heldBytes    = 200 // with its entries in the counters
+	indexesBytes  = 1500
+	memberBytes   = 700
+	targetBytes   = 32  // also of a reported offset
+	heldBytes     = 200 // with its entries in the counters
+	endpointBytes = 100
+	inputBytes    = 48 // of a topic at an endpoint
 )
 
 func (p *profile) memory() int {
@@ -136,7 +140,7 @@ func (k *kind) newGroup(id string) *Group {
 func (g *Group) reset() {
 	g.Roster = epochs.NewRoster[*member](g.Host, group.Streams, g.id)
 	g.runners, g.copies = map[Task]int{}, map[directory]int{}
-	g.mostTasks, g.shutdownBy, g.errands = 0, "", errands{}
+	g.mostTasks, g.shutdownBy, g.errands, g.endpoints = 0, "", errands{}, endpointList{}
 }
 
 // install makes the group the membership of its id.
@@ -165,6 +169,8 @@ func (g *Group) remove(m *member) {
 func (g *Group) count(m *member, by int) {
 	g.CountStatic(m, by)
 	g.bytes += by * m.memory()
+	g.targets, g.taken = g.targets+by*len(m.target), g.taken+by*(len(m.assigned)+len(m.revoking))
+	g.endpoints.touch(m)
 	if g.isBehind(m) {
 		g.behind += by
 	}
@@ -221,8 +227,10 @@ func (g *Group) Status() group.Status {
 	return s
 }
 
-// Memory implements group.Membership.
-func (g *Group) Memory() int { return indexesBytes + g.bytes + len(g.shutdownBy) + len(g.refusal) }
+// Memory implements group.Membership. It includes the tasks that members have yet to take, which nothing can refuse.
+func (g *Group) Memory() int {
+	return indexesBytes + g.bytes + max(g.targets-g.taken, 0)*heldBytes + g.endpoints.bytes + len(g.shutdownBy) + len(g.refusal)
+}
 
 // Close implements group.Membership. No request waits in a streams group.
 func (g *Group) Close(cluster.ErrorCode) {}

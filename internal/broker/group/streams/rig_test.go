@@ -74,6 +74,17 @@ func (g *Group) Check() error {
 	case want.behind != g.behind || want.paused != g.paused || want.bytes != g.bytes:
 		return fmt.Errorf("counts %d behind, %d paused and %d bytes, want %d, %d and %d", g.behind, g.paused, g.bytes,
 			want.behind, want.paused, want.bytes)
+	case want.targets != g.targets || want.taken != g.taken:
+		return fmt.Errorf("counts %d targets and %d tasks, want %d and %d", g.targets, g.taken, want.targets, want.taken)
+	}
+	if g.endpoints.plan == nil {
+		return nil
+	}
+	kept := *g // so that the check does not bring its list up to date
+	want.plan, want.topology = g.plan, g.topology
+	got, fresh := fmt.Sprint(kept.listEndpoints(), kept.endpoints.bytes), fmt.Sprint(want.listEndpoints(), want.endpoints.bytes)
+	if got != fresh {
+		return fmt.Errorf("has the endpoints %s, want %s", got, fresh)
 	}
 	return nil
 }

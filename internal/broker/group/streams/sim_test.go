@@ -197,7 +197,9 @@ func (w *world) storedState() (state string) {
 		return ""
 	}
 	for _, m := range g.Sorted() {
-		state += fmt.Sprintln(m.id, m.profile, m.target, m.progress)
+		profile := m.profile
+		profile.endpoint = nil // it would be printed as an address
+		state += fmt.Sprintln(m.id, profile, m.endpoint, m.target, m.progress)
 	}
 	return state + fmt.Sprintln(g.epoch, g.basis, g.assignmentEpoch, g.state(), g.topology.Topology)
 }
@@ -307,6 +309,7 @@ func (c *thread) poll() {
 	e := Heartbeat{Group: "g", MemberID: c.id, Epoch: c.epoch, InstanceID: c.instance, RebalanceTimeoutMs: -1}
 	if c.epoch == epochs.Join {
 		e.RebalanceTimeoutMs, e.Topology, e.Process = rebalanceMs, joinOfTwo(), &c.process
+		e.Endpoint = &Endpoint{c.process, 80}
 	}
 	if c.mustTell || c.epoch == epochs.Join {
 		e.Owned = reported(assignmentOf(c.owned))

@@ -394,3 +394,46 @@ func BenchmarkAssignInAHeartbeat(b *testing.B) {
 		b.StartTimer()
 	}
 }
+
+// Members take their tasks some heartbeats after the assignment, and need no room then.
+func TestTasksCountFromTheirAssignmentOn(t *testing.T) {
+	s := newStory(t)
+	s.View = s.View.With("t", 1000).With("log", 1000)
+	s.settings.Standbys, s.settings.InitialDelayMs = 1, 100
+	members := []string{"a", "b", "c", "d"}
+	for _, id := range members {
+		s.send(s.joining(id))
+	}
+	s.Advance(100)
+	s.send(s.beating("a"))
+	assigned := s.Core.Size().Members
+	s.settle(members...)
+	if taken := s.Core.Size().Members; taken != assigned {
+		t.Errorf("the group counts %d bytes after its assignment, and %d when all members have their tasks", assigned, taken)
+	}
+}
+
+// BenchmarkSettleWithEndpoints measures 500 members of 5,000 tasks from their first join to a stable group.
+func BenchmarkSettleWithEndpoints(b *testing.B) {
+	for _, hasEndpoints := range []bool{false, true} {
+		b.Run(fmt.Sprint(hasEndpoints), func(b *testing.B) {
+			for b.Loop() {
+				s := newStory(b)
+				s.Checked, s.settings.InitialDelayMs = false, 100
+				s.OnAppend = func(a group.Append) { s.Step(group.Appended{Append: a.ID}) }
+				s.View = s.View.With("t", 5000).With("log", 5000)
+				var members []string
+				for i := range 500 {
+					members = append(members, fmt.Sprint("m", i))
+					join := s.joining(members[i])
+					if join.Process = &members[i]; hasEndpoints {
+						join.Endpoint = &Endpoint{members[i], 80}
+					}
+					s.send(join)
+				}
+				s.Advance(100)
+				s.settle(members...)
+			}
+		})
+	}
+}

@@ -76,7 +76,7 @@ func (g *Group) hasRoomForTasks() bool {
 			needed += int(g.plan.tasks[i]) * min(g.settings().Standbys, len(processes)-1)
 		}
 	}
-	g.lacksRoom = needed > g.mostTasks && !g.HasRoom(group.LargerMember)
+	g.lacksRoom = needed > g.mostTasks && !g.Reserve((needed-g.targets)*(targetBytes+heldBytes))
 	return !g.lacksRoom
 }
 
@@ -108,7 +108,7 @@ func (g *Group) assignTargets() {
 			g.home.Write(g.targetRecord(m))
 		}
 	}
-	g.mostTasks, g.lacksRoom = max(g.mostTasks, tasks), false
+	g.targets, g.mostTasks, g.lacksRoom = tasks, max(g.mostTasks, tasks), false
 	g.assignmentEpoch, g.assignedAt, g.behind = g.epoch, g.Now(), len(members)
 	g.home.Write(g.assignmentRecord())
 }
