@@ -45,8 +45,13 @@ class Instance:
             self.say(f"ended {e!r}")
 
 
+# After a rolling restart, librdkafka 2.16 takes all brokers for down and bootstraps again. If it is validating an offset
+# at that moment, its main thread deadlocks.
+LIBRDKAFKA = {"log_level": 0, "metadata.recovery.strategy": "none"}
+
+
 def write_librdkafka(i: Instance) -> None:
-    producer = confluent_kafka.Producer(i.settings | {"log_level": 0})
+    producer = confluent_kafka.Producer(i.settings | LIBRDKAFKA)
     results: list[Any] = []
     if i.transacts:
         producer.init_transactions(30)
@@ -68,7 +73,7 @@ def write_librdkafka(i: Instance) -> None:
 
 
 def read_librdkafka(i: Instance) -> None:
-    consumer = confluent_kafka.Consumer(i.settings | {"log_level": 0, "auto.offset.reset": "earliest"})
+    consumer = confluent_kafka.Consumer(i.settings | LIBRDKAFKA | {"auto.offset.reset": "earliest"})
     try:
         consumer.subscribe([i.order["topic"]])
         while not i.stopped.is_set():
