@@ -77,7 +77,8 @@ func lookAt(ctx context.Context, client *ops.Client, timeout time.Duration) (fin
 
 // reportOf returns the brokers' findings as a report.
 func reportOf(source string, s finding.State, found []finding.Finding) zkdoctor.Report {
-	r := zkdoctor.Report{Version: 1, Source: source, TakenAt: time.Now().UTC(), Asked: true, Brokers: []int32{}, Controller: "none", Findings: found}
+	r := zkdoctor.Report{Version: 1, Source: source, TakenAt: time.Now().UTC(), Asked: true, Brokers: []int32{}, Controller: "none", Findings: found,
+		ClientGaps: s.ClientGaps}
 	r.Topics = s.Partitions.Topics + s.Partitions.Internal
 	for _, b := range s.Brokers {
 		if b.Address != klammapi.AwayAddress {

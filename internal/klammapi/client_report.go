@@ -26,6 +26,8 @@ type ClientsPage struct {
 	Known   Age            `json:"knownMs"`        // how far back the broker knows its clients
 	// OnlyOwn is set if the ACLs only allow the viewer to see the clients of its own principal.
 	OnlyOwn bool `json:"onlyOwn,omitempty"`
+	// HasStreaks is not set by the brokers of 0.6.0, which do not report them.
+	HasStreaks bool `json:"hasStreaks,omitempty"`
 	// Lookalikes are those that this broker has created. Each page has them.
 	Lookalikes []Lookalike `json:"lookalikes,omitempty"`
 }
@@ -59,16 +61,28 @@ func (k ClientKey) User() string {
 }
 
 // ShortName returns a name for `klamm client describe`, which other clients may have, too.
-func (k ClientKey) ShortName() string { return cmp.Or(k.ID, k.User(), k.Address) }
+func (k ClientKey) ShortName() string {
+	if k.IsOfRegistry() {
+		return cmp.Or(k.User(), k.Address)
+	}
+	return cmp.Or(k.ID, k.User(), k.Address)
+}
+
+// IsOfRegistry reports whether the key stands for clients of the schema registry.
+func (k ClientKey) IsOfRegistry() bool { return k.ID == RegistryClientID }
 
 // Name returns the application in words: "'till-*' of user shop". Names are quoted as in commands, so that none passes
 // for a part of the sentence.
 func (k ClientKey) Name() string {
 	name := "a client"
-	if k.ID != "" {
+	if k.IsOfRegistry() {
+		name = "a client of the schema registry"
+	} else if k.ID != "" {
 		name = shell.Word(k.ID)
 	}
-	if k.User() != "" {
+	if k.User() != "" && k.IsOfRegistry() {
+		name += " with user " + shell.Word(k.User())
+	} else if k.User() != "" {
 		name += " of user " + shell.Word(k.User())
 	}
 	if k.Address != "" {
@@ -114,6 +128,7 @@ type ClientReport struct {
 	ClientKey
 	ClientActivity
 	Symptoms []Symptom `json:"symptoms,omitempty"`
+	Streaks  []Streak  `json:"streaks,omitempty"`
 	// Connected is the age of the last connection that has passed TLS and SASL.
 	Connected Age `json:"connectedMs,omitempty"`
 	// Worked is the age of the last request that does more than look for brokers.
@@ -137,24 +152,26 @@ type ProblemKind string
 
 // The kinds, in the order in which a client meets them.
 const (
-	WrongProtocol ProblemKind = "wrong-protocol"
-	LoginFailed   ProblemKind = "login-failed"
-	Denied        ProblemKind = "denied"
-	TopicMissing  ProblemKind = "topic-missing"
-	TopicMisspelt ProblemKind = "topic-misspelt"
-	Unreachable   ProblemKind = "unreachable"
-	Rejected      ProblemKind = "rejected"
-	GivesUp       ProblemKind = "gives-up"
-	Fenced        ProblemKind = "fenced"
-	LeavesGroup   ProblemKind = "leaves-group"
-	StalePosition ProblemKind = "stale-position"
-	Throttled     ProblemKind = "throttled"
+	WrongProtocol   ProblemKind = "wrong-protocol"
+	LoginFailed     ProblemKind = "login-failed"
+	Denied          ProblemKind = "denied"
+	TopicMissing    ProblemKind = "topic-missing"
+	TopicMisspelt   ProblemKind = "topic-misspelt"
+	Unreachable     ProblemKind = "unreachable"
+	Rejected        ProblemKind = "rejected"
+	Refused         ProblemKind = "refused"
+	RegistryRefuses ProblemKind = "registry-refuses"
+	GivesUp         ProblemKind = "gives-up"
+	Fenced          ProblemKind = "fenced"
+	LeavesGroup     ProblemKind = "leaves-group"
+	StalePosition   ProblemKind = "stale-position"
+	Throttled       ProblemKind = "throttled"
 )
 
 // ProblemKinds returns all kinds in that order.
 func ProblemKinds() []ProblemKind {
 	return []ProblemKind{WrongProtocol, LoginFailed, Denied, TopicMissing, TopicMisspelt, Unreachable, Rejected,
-		GivesUp, Fenced, LeavesGroup, StalePosition, Throttled}
+		Refused, RegistryRefuses, GivesUp, Fenced, LeavesGroup, StalePosition, Throttled}
 }
 
 // Cause tells the problems of a kind apart. It is also the problem in a few words.
@@ -240,6 +257,11 @@ type Client struct {
 	ClientKey
 	ClientActivity
 	Problems []Problem `json:"problems"` // in the order of their kinds
+	// Recent has the refusals that have not lasted long enough to be a problem, and were not followed by a success.
+	Recent []Problem `json:"recentRefusals,omitempty"`
+	// Suspected has the refusals of the schema registry for its user and one of its hosts. They may concern another
+	// application, because the registry gets no client id.
+	Suspected []Problem `json:"suspectedRefusals,omitempty"`
 }
 
 // A Problem is a reason why a client does not work.
@@ -279,5 +301,9 @@ type Clients struct {
 	// before 0.6.0.
 	Silent  Brokers `json:"silentBrokers,omitempty"`
 	Unaware Brokers `json:"brokersWithoutReports,omitempty"`
+	Older   Brokers `json:"brokersWithoutRefusals,omitempty"` // those of 0.6.0, which report no lasting refusals
 	OnlyOwn bool    `json:"onlyOwn,omitempty"`
 }
+
+// IsComplete reports whether every broker has reported all kinds of problems.
+func (c Clients) IsComplete() bool { return len(c.Silent)+len(c.Unaware)+len(c.Older) == 0 }

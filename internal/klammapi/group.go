@@ -97,6 +97,8 @@ type GroupTrend struct {
 	NotReady  *NotReady `json:"notReady,omitempty"`
 	Stuck     []Verdict `json:"stuck,omitempty"`
 	Rests     []Rest    `json:"rests,omitempty"`
+	// Began has the topics in which its members have found no committed offset. It is set with Rests.
+	Began []string `json:"began,omitempty"`
 }
 
 // Falling describes a group that has read less than was written for some minutes.

@@ -2,6 +2,7 @@ package klammapi
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"klamm/internal/base/shell"
@@ -30,15 +31,31 @@ const (
 	AssignConsumer // the group has no members, but has got a commit within RunningFor
 )
 
-// AheadPath takes at most PositionsMax of Position, in which a negative offset stands for the log's start. The response
-// has an Ahead for each, or null if the broker does not lead the partition or cannot tell.
+// AheadPath takes at most PositionsMax of AheadQuery. The response has an Ahead for each, or null if the broker does
+// not lead the partition or cannot tell.
 const AheadPath = "/ahead"
+
+// AheadQuery is a position, in which a negative offset stands for the log's start.
+type AheadQuery struct {
+	Position
+	Start *GroupStart `json:"start,omitempty"` // only from a coordinator, for a partition without a commit
+}
+
+// GroupStart is what a coordinator has seen of the members of a group that have found no committed offset.
+type GroupStart struct {
+	Client ClientKey `json:"client"`  // of the last one
+	Since  Age       `json:"sinceMs"` // the first one
+	Count  int       `json:"-"`       // it grows with each
+	Topics []string  `json:"-"`
+}
 
 // Ahead is what a consumer finds from an offset on. Without a record and a transaction, the rest of the log has only
 // markers, aborted records and the gaps of compaction.
 type Ahead struct {
 	Record      *int64           `json:"record,omitempty"`      // the offset of the first committed record
 	Transaction *OpenTransaction `json:"transaction,omitempty"` // one that comes before any such record
+	// WasRead is set if the client of the query's Start has got the first records of the log.
+	WasRead bool `json:"wasRead,omitempty"`
 }
 
 // OpenTransaction is the transaction at the last stable offset of a partition.
@@ -49,7 +66,8 @@ type OpenTransaction struct {
 	Age      Age    `json:"ageMs,omitempty"`
 }
 
-// Rest is what a group's coordinator has seen of a committed offset. A new coordinator begins without any.
+// Rest is what a group's coordinator has seen of a committed offset. A new coordinator begins without any. The offset
+// is negative for a partition without a commit, where only a record waits that the consumer is known to have got.
 type Rest struct {
 	Position
 	// For is the time for which a committed record has waited at the offset while the partition had a consumer.
@@ -64,7 +82,19 @@ type Rest struct {
 	HasMoved bool `json:"moved,omitempty"`
 	// FollowsSkip is set if the group was stuck at the record before, and has come no further than past that one.
 	FollowsSkip bool `json:"followsSkip,omitempty"`
+	// NoCommit is set for a partition without a commit.
+	NoCommit NoCommit `json:"noCommit,omitempty"`
 }
+
+// NoCommit tells what else is known of a group that has no commit in a partition.
+type NoCommit string
+
+// The values of NoCommit.
+const (
+	CommitsElsewhere NoCommit = "commits-elsewhere"
+	Restarts         NoCommit = "restarts"        // its consumers begin again and again
+	NeverCommitted   NoCommit = "never-committed" // which some applications do on purpose
+)
 
 // Reading has the facts about one partition of a group. Negative offsets and nil pointers are unknown.
 type Reading struct {
@@ -84,6 +114,7 @@ type Verdict struct {
 	For         Age              `json:"forMs,omitempty"`
 	Transaction *OpenTransaction `json:"transaction,omitempty"` // set with WaitsForTransaction
 	FollowsSkip bool             `json:"followsSkip,omitempty"` // see Rest
+	NoCommit    NoCommit         `json:"noCommit,omitempty"`    // set with For, if that is the partition's first record
 }
 
 // The times after which a partition is stuck. A group whose own rests are long gets twice the longest of them.
@@ -114,7 +145,7 @@ func Judge(r Reading) Verdict {
 	case r.Ahead == nil:
 	case r.Ahead.Transaction != nil:
 		v.Motion, v.Transaction = WaitsForTransaction, r.Ahead.Transaction
-	case r.Offset < 0, r.Rest == nil: // without a commit, the position of the consumer is not known
+	case r.Rest == nil:
 	case r.Offset < r.Rest.Offset: // after a reset, or a seek back to a record on which it fails
 	case r.Offset > r.Rest.Offset:
 		v.Motion = Moves
@@ -125,7 +156,9 @@ func Judge(r Reading) Verdict {
 	case r.Rest.HasMoved:
 		v.Motion = Moves
 	}
-	v.FollowsSkip = v.For > 0 && r.Rest.FollowsSkip
+	if v.For > 0 {
+		v.FollowsSkip, v.NoCommit = r.Rest.FollowsSkip, r.Rest.NoCommit
+	}
 	return v
 }
 
@@ -140,6 +173,15 @@ func (r *Rest) isStuck(c Consumer) bool {
 // IsStuck reports whether the verdict is worth an alarm.
 func (v Verdict) IsStuck() bool {
 	return v.Motion == StandsAtRecord || v.Motion == WaitsForTransaction && v.Transaction.Age.Duration() >= StuckAfter
+}
+
+// SetTrend takes over whether a group falls behind or is stuck. Neither is so without consumers, which have stopped
+// since the last sample unless they restart all the time.
+func (g *Group) SetTrend(t GroupTrend) {
+	if g.IsRunning() {
+		g.Falling = t.Falling
+	}
+	g.Stuck = slices.DeleteFunc(slices.Clone(t.Stuck), func(v Verdict) bool { return !g.IsRunning() && v.NoCommit != Restarts })
 }
 
 // Waited returns the time for which the record has waited, or the transaction has been open.
@@ -183,6 +225,12 @@ func (v Verdict) Means() string {
 	case v.FollowsSkip: // librdkafka keeps a partition paused through a rebalance
 		return "It has not moved since it passed the record before. Restart its consumer before you skip this one, " +
 			"since it may have paused the partition."
+	case v.Motion == StandsAtRecord && v.NoCommit == Restarts:
+		return "It has no commit there, and its consumers restart again and again. They may fail on that first record, " +
+			"or on a later one that they would commit with it."
+	case v.Motion == StandsAtRecord && v.NoCommit == NeverCommitted:
+		return "It has got that first record, and has never committed. Its consumer may fail on the record, or may not " +
+			"commit at all."
 	case v.Motion == StandsAtRecord:
 		return "Its consumer may fail on that record, or on a later one that it would commit with it."
 	case v.Motion == WaitsForTransaction:

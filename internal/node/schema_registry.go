@@ -55,6 +55,7 @@ func (b *service) newRegistry() *coordinator.Coordinator {
 		Log: b.log, Broker: b.cfg.ID, Config: b.dynamic, Store: b.clientStore, Topics: b.cache, Replicas: b.replicas,
 		Groups: b.groups, Peers: b.network(), Rules: b.access.rules, Memory: b.stateMemory, IsOn: b.hasRegistry,
 		Versions: b.version.Now, CreateTopic: b.later.createOwnTopic, Audit: b.audit.Note,
+		Decided: b.clients.NoteSchemaDecision,
 		BeforeDeletion: func(ctx context.Context, from coordinator.Client, c *registry.Change) (string, error) {
 			request := &undo.Request{By: from.Principal, From: from.Host, Client: from.ID}
 			return b.undo.BeforeSchemas(undo.WithRequest(ctx, request), c)
@@ -74,7 +75,7 @@ func (b *service) startRegistry() error {
 	}
 	for _, address := range addresses {
 		r, err := web.NewRegistry(web.RegistryOptions{
-			Log: b.log, Do: b.registry.Do, IsUp: func() bool { return !b.opts.dev.wasKilled() },
+			Log: b.log, Do: b.registry.Do, Watcher: b.clients, IsUp: func() bool { return !b.opts.dev.wasKilled() },
 			At: address.Addr().AddrPort().Addr().Unmap(), Listeners: b.describeListeners(), CertFile: b.cfg.WebSite.CertFile,
 			KeyFile: b.cfg.WebSite.KeyFile, Open: b.cfg.WebSite.RegistryOpen, Hosts: b.cfg.WebHosts, Memory: b.memory,
 		})

@@ -192,7 +192,7 @@ func (b *service) metrics() prometheus.Gatherer {
 		metrics.Transactions(b.txns),
 		metrics.SharePartitions(b.shares),
 		metrics.ShareCoordinator(b.shareCoordinator),
-		metrics.Schemas(b.registry.Stats),
+		metrics.Schemas(b.registry.Stats, b.clients.SchemaRefusals),
 		metrics.Handlers(b.handlers.Conversions, b.handlers.AutoCreatedTotal),
 		metrics.Rejections(b.handlers.RejectedBatches),
 		metrics.Clients(b.admin.OwnClients),

@@ -16,6 +16,7 @@ import (
 
 	"klamm/internal/node"
 	"klamm/internal/testkit/testbroker"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/cli"
 )
 
@@ -104,7 +105,7 @@ func (r *stuckRig) awaitOffset(partition int32, offset int) {
 func (r *stuckRig) findings() (text string) {
 	state, err := r.Ops(r.T).Examine(r.Context())
 	r.check(err)
-	for _, f := range state.Findings() {
+	for _, f := range state.FindingsWithInfo() {
 		if strings.HasPrefix(f.Code, "group-") {
 			text += fmt.Sprintf("%s: %s %s\n%s\n", f.Code, f.What, f.Why(), f.Next)
 		}
@@ -211,5 +212,88 @@ func TestAResetOfAGroupWithMembersIsRefusedBeforeItsQuestion(t *testing.T) {
 	code := cli.Main(t.Context(), strings.Fields("group reset-offsets g --shift-by -1 -b "+r.Addr), env, "test")
 	if code == 0 || !strings.Contains(out.String(), "Add --live") || strings.Contains(out.String(), "Reset the offsets?") {
 		t.Errorf("exit code %d: %s", code, &out)
+	}
+}
+
+// awaitRead waits until an application of g has got records.
+func (r *stuckRig) awaitRead() {
+	r.AwaitOutput(r.T, "client describe app", `reads: t \(`)
+}
+
+func TestAGroupThatFailsAtItsFirstRecordIsStuck(t *testing.T) {
+	for name, opts := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newStuckRig(t)
+			r.produce(0, "poison", "second")
+			r.consume(append(opts, kgo.ClientID("app"))...)
+			r.awaitRead()
+			for range 21 {
+				r.sample(t.Context())
+			}
+			const verdict = "t-0 has stood at offset 0 for 10 min"
+			out, steps := r.Command(t, "", "group describe g", 0)
+			r.wants(out, verdict, "has never committed")
+			r.wants(r.findings(), "group-stuck", verdict)
+			r.AwaitPage(t, "/groups/g", verdict, "Skip it")
+			r.wants(r.output("group reset-offsets g --to-latest --live --dry-run", 0), "starts there")
+			r.run(steps, "Skip it", " --yes")
+			testcluster.Await(t, "the application has processed the next record", func() (bool, string) {
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				return slices.Equal(r.processed, []string{"second"}), fmt.Sprint(r.processed)
+			})
+			if out := r.findings(); strings.Contains(out, "group-stuck") {
+				t.Errorf("after the skip: %s", out)
+			}
+		})
+	}
+}
+
+func TestAPartitionWithoutACommitIsOnlyStuckIfItsConsumerHasBegunAtItsStart(t *testing.T) {
+	for start, want := range map[kgo.Offset]bool{kgo.NewOffset().AtStart(): true, kgo.NewOffset().AtEnd(): false} {
+		r := newStuckRig(t)
+		r.produce(0, "poison")
+		r.consume(kgo.ClientID("app"), kgo.ConsumeResetOffset(start))
+		r.AwaitOutput(t, "client describe app", `reads: t`)
+		testcluster.Await(t, "the consumer has begun in partition 1", func() (bool, string) {
+			r.produce(1, "early")
+			out := r.output("group describe g", 0)
+			return regexp.MustCompile(`t +1 +\d`).MatchString(out), out
+		})
+		for range 12 {
+			done := r.producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: 1})
+			r.check(done.FirstErr())
+			r.awaitOffset(1, int(done[0].Record.Offset)+1)
+			r.sample(t.Context())
+		}
+		if got := r.findings(); strings.Contains(got, "t-0 has stood at offset 0") != want {
+			t.Errorf("from %v: got %q", start, got)
+		}
+	}
+}
+
+func TestAGroupWhoseConsumerCrashesInALoopAtItsFirstRecordIsStuck(t *testing.T) {
+	r := newStuckRig(t)
+	r.produce(0, "poison", "second")
+	for i := range 30 {
+		if i%4 == 0 { // it has left when the coordinator looks
+			cl := r.Client(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
+				kgo.FetchMaxWait(100*time.Millisecond))
+			r.check(cl.PollFetches(t.Context()).Err())
+			cl.Close()
+		}
+		r.sample(t.Context())
+	}
+	r.wants(r.findings(), "group-stuck", "t-0 has stood at offset 0", "restart again and again", "--topic t:0 --to-offset 1")
+	r.wants(r.output("group reset-offsets g --to-latest --dry-run", 0), "starts there")
+	b := r.Browser(t)
+	_, page := r.AwaitPage(t, "/groups/g", "t-0 has stood at offset 0")
+	_, steps := r.Command(t, "", "group describe g", 0)
+	r.wants(r.run(steps, "skip it", " --dry-run"), "starts there")
+	b.Press(b.Follow(page, "Skip it"), "Reset offsets")
+	r.AwaitOutput(t, "group describe g", ` t 0 1 2 1 .* t 1 - `)
+	if got := r.findings(); got != "" {
+		t.Errorf("after the skip: %s", got)
 	}
 }

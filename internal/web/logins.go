@@ -101,5 +101,14 @@ func (l *logins) refuse(ctx context.Context, host string, cause error) error {
 		return refusal(http.StatusUnauthorized, "this kind of login is not accepted. The broker offers %s",
 			strings.Join(l.server.Mechanisms, ", "))
 	}
-	return refusal(http.StatusUnauthorized, "the user, the password or the token is wrong")
+	return failedLogin{refusal(http.StatusUnauthorized, "the user, the password or the token is wrong"), cause}
 }
+
+// failedLogin is a refusal whose text keeps its cause from the client.
+type failedLogin struct {
+	error
+	cause error
+}
+
+// Unwrap returns both.
+func (f failedLogin) Unwrap() []error { return []error{f.error, f.cause} }

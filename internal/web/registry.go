@@ -18,12 +18,14 @@ import (
 	"klamm/internal/broker/registry"
 	"klamm/internal/broker/registry/coordinator"
 	"klamm/internal/klammapi"
+	"klamm/internal/protocol/wire"
 )
 
 // RegistryOptions configures a Registry.
 type RegistryOptions struct {
-	Log *slog.Logger
-	Do  func(context.Context, coordinator.Client, klammapi.RegistryRequest, coordinator.Receiver) klammapi.RegistryResponse
+	Log     *slog.Logger
+	Do      func(context.Context, coordinator.Client, klammapi.RegistryRequest, coordinator.Receiver) klammapi.RegistryResponse
+	Watcher RegistryWatcher
 	// IsUp reports whether the broker can still reach the others.
 	IsUp      func() bool
 	At        netip.Addr // of schema.registry.listen
@@ -33,6 +35,13 @@ type RegistryOptions struct {
 	Open              bool           // schema.registry.open
 	Hosts             []string       // web.hosts
 	Memory            *budget.Budget // of all clients
+}
+
+// A RegistryWatcher follows the clients of a Registry; clients.Registry implements it.
+type RegistryWatcher interface {
+	// NoteSchemaStranger gets the clients that are not admitted, and NoteSchemaResponse the responses to the others.
+	NoteSchemaStranger(coordinator.Client, klammapi.RegistryResponse, error)
+	NoteSchemaResponse(coordinator.Client, klammapi.RegistryRequest, klammapi.RegistryResponse)
 }
 
 // Registry is a broker's end of the schema registry's REST API. Its gate admits clients as a Kafka listener does: with
@@ -71,22 +80,24 @@ func NewRegistry(o RegistryOptions) (*Registry, error) {
 func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
 	client, err := r.admit(req)
 	if err != nil {
-		refuse(rw, req, err)
+		resp := registry.ResponseOf(asRegistryError(err))
+		r.o.Watcher.NoteSchemaStranger(client, resp, err)
+		refuse(rw, req, resp)
 		return
 	}
 	memory := r.o.Memory.Client(client.Name())
 	defer memory.GiveAllAndClose()
 	reserve := reserveFor(req, memory)
-	body, err := readRegistryBody(rw, req, reserve)
-	if err != nil {
-		refuse(rw, req, err)
+	q := klammapi.RegistryRequest{Method: req.Method, URI: req.URL.RequestURI()}
+	if q.Method == http.MethodHead {
+		q.Method = http.MethodGet
+	}
+	if q.Body, err = readRegistryBody(rw, req, reserve); err != nil {
+		resp := registry.ResponseOf(err)
+		r.o.Watcher.NoteSchemaResponse(client, q, resp)
+		refuse(rw, req, resp)
 		return
 	}
-	method := req.Method
-	if method == http.MethodHead {
-		method = http.MethodGet
-	}
-	q := klammapi.RegistryRequest{Method: method, URI: req.URL.RequestURI(), Body: body}
 	hasBegun := false
 	resp := r.o.Do(req.Context(), client, q, coordinator.Receiver{
 		Reserve: func(bytes int) error { return reserve(responseCost * bytes) },
@@ -97,6 +108,7 @@ func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
 			return err
 		},
 	})
+	r.o.Watcher.NoteSchemaResponse(client, q, resp)
 	switch {
 	case !hasBegun:
 		writeRegistryResponse(rw, resp)
@@ -111,9 +123,10 @@ func (r *Registry) serve(rw http.ResponseWriter, req *http.Request) {
 func (r *Registry) admit(req *http.Request) (coordinator.Client, error) {
 	from, _ := netip.ParseAddrPort(req.RemoteAddr)
 	software := cmp.Or(req.Header.Get("Confluent-Client-Version"), req.UserAgent())
-	client := coordinator.Client{Host: from.Addr().Unmap().String(), ID: loglevel.Clip(software, 100)}
+	client := coordinator.Client{Host: from.Addr().Unmap().String(), ID: loglevel.Clip(software, 100),
+		IsApplication: software != wire.OwnSoftware && !isBrowser(req)}
 	if err := r.gate.checkReach(req, "this schema registry", "schema.registry.open=true"); err != nil && !r.o.Open {
-		return client, asRegistryError(err)
+		return client, err
 	}
 	if r.tls != nil && isExposed(req) {
 		return client, registry.Errorf(http.StatusForbidden, "This schema registry needs TLS. Use https:// in its URL.")
@@ -123,7 +136,7 @@ func (r *Registry) admit(req *http.Request) (coordinator.Client, error) {
 	}
 	var err error
 	client.Principal, err = r.gate.identify(req)
-	return client, asRegistryError(err)
+	return client, err
 }
 
 // asRegistryError turns a refusal of the gate into sentences.
@@ -134,6 +147,10 @@ func asRegistryError(err error) error {
 	return err
 }
 
+func isBrowser(req *http.Request) bool {
+	return req.Header.Get("Origin") != "" || strings.HasPrefix(req.UserAgent(), "Mozilla/")
+}
+
 // checkBrowser keeps the pages of other sites from using the registry through a visitor's browser, directly or by DNS
 // rebinding. Applications may use any name for it.
 func (r *Registry) checkBrowser(req *http.Request) error {
@@ -141,9 +158,8 @@ func (r *Registry) checkBrowser(req *http.Request) error {
 		return registry.Errorf(http.StatusForbidden, "Pages of other sites cannot change the schema registry.")
 	}
 	names := access{hosts: r.o.Hosts}
-	isBrowser := req.Header.Get("Origin") != "" || strings.HasPrefix(req.UserAgent(), "Mozilla/")
 	isKnown := names.isOurs(req.Host) || len(names.hosts) > 0 && names.answersTo(req.Host)
-	if isBrowser && !isKnown && r.gate.used.isAnonymous() {
+	if isBrowser(req) && !isKnown && r.gate.used.isAnonymous() {
 		return registry.Errorf(http.StatusMisdirectedRequest, "The schema registry needs no login, so it only answers browsers "+
 			"for names that it knows. Use the address of the machine, or add %s to web.hosts.", hostOf(req.Host))
 	}
@@ -203,9 +219,8 @@ const discardMax = 16 * registry.BodyMax
 
 // refuse answers with an error. It reads the body first, because a client that is still sending would only see that its
 // connection is reset.
-func refuse(rw http.ResponseWriter, req *http.Request, err error) {
+func refuse(rw http.ResponseWriter, req *http.Request, resp klammapi.RegistryResponse) {
 	_, _ = io.CopyN(io.Discard, req.Body, discardMax)
-	resp := registry.ResponseOf(err)
 	challenge(rw, resp.Status)
 	writeRegistryResponse(rw, resp)
 }

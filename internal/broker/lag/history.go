@@ -15,8 +15,9 @@ import (
 
 // Limits of a History. Groups beyond them have none.
 const (
-	groupsKept  = 500
-	offsetsRead = 50_000 // for each sample
+	groupsKept      = 500
+	offsetsRead     = 50_000 // for each sample
+	uncommittedRead = 10_000 // likewise, of the partitions without a commit
 )
 
 // missesMax is the number of incomplete samples in a row that a group may be missing from before it is forgotten.
@@ -35,8 +36,9 @@ type History struct {
 	}
 }
 
-// NewHistory returns an empty History.
-func NewHistory(r Reader) *History {
+// NewHistory returns an empty History. startOf tells where the members of a group have found no committed offset.
+func NewHistory(r Reader, startOf func(group string) klammapi.GroupStart) *History {
+	r.startOf = startOf
 	read := func(ctx context.Context) ([]Group, bool) { return r.read(ctx, groupsKept, offsetsRead) }
 	readUnready := func(ctx context.Context) []unready { return r.unready(ctx, r.list(ctx).Groups) }
 	return &History{read: read, readUnready: readUnready, reader: r}
@@ -75,8 +77,8 @@ func (h *History) resting(groups []Group) map[int][]klammapi.Position {
 	defer h.mu.Unlock()
 	out := map[int][]klammapi.Position{}
 	for i, g := range groups {
-		if p := h.mu.groups[g.Name]; p != nil && g.isWatched() {
-			for _, o := range g.Offsets {
+		if p := h.mu.groups[g.Name]; p != nil && p.rests.isWatched(g) {
+			for _, o := range g.watched() {
 				if p.rests.needsLook(o) {
 					out[i] = append(out[i], o.position())
 				}
@@ -101,7 +103,9 @@ func (h *History) add(groups []Group, complete bool) {
 		present[g.Name] = p
 	}
 	for name, p := range h.mu.groups {
-		if !complete && present[name] == nil && p.missed < missesMax {
+		// A group without members and offsets is removed, also between two restarts of its consumer.
+		mayReturn := !complete && p.missed < missesMax || p.rests.isRestarting() && p.missed < restartsWithin
+		if present[name] == nil && mayReturn {
 			p.missed++
 			present[name] = p
 		}
@@ -155,6 +159,21 @@ func (h *History) AddPresent(ctx context.Context, trends map[string]klammapi.Gro
 	}
 }
 
+// AddBegan adds the topics in which the members of some groups have found no offset to a result of Trends.
+func (h *History) AddBegan(trends map[string]klammapi.GroupTrend, groups []string, seesGroup, seesTopic func(string) bool) {
+	for _, name := range groups {
+		topics := slices.DeleteFunc(slices.Clone(h.reader.startOf(name).Topics), func(topic string) bool {
+			_, exists := h.reader.Topics.Image().Topic(topic)
+			return !exists || !seesTopic(topic)
+		})
+		if len(topics) > 0 && seesGroup(name) {
+			t := trends[name]
+			t.Began = topics
+			trends[name] = t
+		}
+	}
+}
+
 // DropMoved removes the partitions from a result of Trends that have moved since the last sample, so that the doctor
 // stops offering to skip a record as soon as it is skipped.
 func (h *History) DropMoved(ctx context.Context, trends map[string]klammapi.GroupTrend) {
@@ -193,14 +212,12 @@ func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []klammapi
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for name, p := range h.mu.groups {
-		if p.last.behind == 0 || !seesGroup(name) || !p.seenBy(seesTopic) {
+		if p.last.behind == 0 && len(p.rests.stuck) == 0 || !seesGroup(name) || !p.seenBy(seesTopic) {
 			continue
 		}
 		g := klammapi.Group{Name: name, Members: p.members, Topics: p.topics, Behind: klammapi.Count(p.last.behind)}
 		g.Committed = p.committed
-		if g.IsRunning() {
-			g.Falling, g.Stuck = p.falling, slices.Clone(p.rests.stuck)
-		}
+		g.SetTrend(klammapi.GroupTrend{Falling: p.falling, Stuck: p.rests.stuck})
 		out = append(out, g)
 	}
 	for _, u := range h.mu.unready {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/chunk"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/consumer"
 	"klamm/internal/broker/group/streams"
@@ -21,9 +22,17 @@ func (r Reader) inspect(ctx context.Context, groups []Group, resting map[int][]k
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	descriptions := map[int]<-chan any{}
-	var positions []klammapi.Position
+	var queries []klammapi.AheadQuery
+	firstOf := map[int]int{} // the index of a group's first query
 	for _, i := range slices.Sorted(maps.Keys(resting)) {
-		positions = append(positions, resting[i]...)
+		firstOf[i] = len(queries)
+		for _, p := range resting[i] {
+			q := klammapi.AheadQuery{Position: p}
+			if p.Offset == noCommit {
+				q.Start = &groups[i].start
+			}
+			queries = append(queries, q)
+		}
 		switch g := groups[i]; {
 		case g.Members == 0:
 		case g.Type == group.Consumer:
@@ -34,14 +43,14 @@ func (r Reader) inspect(ctx context.Context, groups []Group, resting map[int][]k
 			descriptions[i] = r.ask(group.Describe{Group: g.Name})
 		}
 	}
-	ahead := r.ahead(ctx, positions)
+	ahead := r.ahead(ctx, queries)
 	for i, own := range resting {
 		groups[i].ahead = make(map[klammapi.Position]*klammapi.Ahead, len(own))
-		for _, p := range own {
-			groups[i].ahead[p] = ahead[p]
+		for n, p := range own {
+			groups[i].ahead[p] = ahead[queries[firstOf[i]+n]]
 		}
 		if description, isAsked := descriptions[i]; isAsked {
-			groups[i].owners = ownersIn(await(ctx, description), groups[i].Offsets)
+			groups[i].owners = ownersIn(await(ctx, description), groups[i].watched())
 		}
 	}
 }
@@ -80,22 +89,31 @@ func ownersIn(description any, offsets []Offset) map[cluster.TopicPartition]stri
 	return owners
 }
 
+// sizeOfQuery allows for six bytes of JSON for each one of a client's names, and keeps a request to PositionsMax.
+func sizeOfQuery(q klammapi.AheadQuery) int {
+	size := klammapi.BodyMax/klammapi.PositionsMax + 1
+	if q.Start != nil {
+		size += 6 * len(q.Start.Client.SortKey())
+	}
+	return size
+}
+
 // ahead asks all leaders at once, so that a silent one does not use up the time of the others.
-func (r Reader) ahead(ctx context.Context, positions []klammapi.Position) map[klammapi.Position]*klammapi.Ahead {
-	byLeader, image := map[cluster.BrokerID][]klammapi.Position{}, r.Topics.Image()
-	for _, at := range positions {
+func (r Reader) ahead(ctx context.Context, queries []klammapi.AheadQuery) map[klammapi.AheadQuery]*klammapi.Ahead {
+	byLeader, image := map[cluster.BrokerID][]klammapi.AheadQuery{}, r.Topics.Image()
+	for _, at := range queries {
 		p, ok := image.Partition(cluster.TopicPartition{Topic: at.Topic, Partition: at.Partition})
 		if ok && p.Leader != cluster.NoBroker {
 			byLeader[p.Leader] = append(byLeader[p.Leader], at)
 		}
 	}
-	out, mu := map[klammapi.Position]*klammapi.Ahead{}, sync.Mutex{}
+	out, mu := map[klammapi.AheadQuery]*klammapi.Ahead{}, sync.Mutex{}
 	var all sync.WaitGroup
 	for leader, led := range byLeader {
 		all.Go(func() {
 			client := r.Peers.NewClient()
 			defer client.Close()
-			for some := range slices.Chunk(led, klammapi.PositionsMax) {
+			for _, some := range chunk.BySize(led, klammapi.BodyMax, sizeOfQuery) {
 				var found []*klammapi.Ahead
 				if client.Call(ctx, leader, klammapi.AheadPath, some, &found) != nil || len(found) != len(some) {
 					return

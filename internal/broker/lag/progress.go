@@ -51,9 +51,9 @@ type sample struct {
 func (p *progress) add(g Group) {
 	var now totals
 	var topics []string
-	for _, o := range g.Offsets {
+	for _, o := range g.watched() {
 		topics = append(topics, o.Topic)
-		if o.End >= 0 {
+		if o.End >= 0 && o.Next != noCommit {
 			now = totals{now.partitions + 1, now.next + o.Next, now.end + o.End, now.behind + max(o.End-o.Next, 0)}
 		}
 	}
@@ -71,6 +71,9 @@ func (p *progress) add(g Group) {
 	}
 	for range p.missed + 1 { // the position of a sample is its time
 		p.samples = append(lastOf(p.samples, samplesKept-1), s)
+	}
+	if len(g.Offsets) == 0 { // its lag is not measured
+		p.samples = nil
 	}
 	p.topics, p.last, p.members, p.missed = slices.Clone(topics), now, g.Members, 0
 	p.committed = g.Committed
@@ -161,7 +164,7 @@ func (p *progress) series(rates bool) (behind, read, arrive []float64) {
 	if !rates && len(p.samples) > samplesKept/outlineStep {
 		step = outlineStep
 	}
-	for i := (len(p.samples) - 1) % step; i < len(p.samples); i += step {
+	for i := max(len(p.samples)-1, 0) % step; i < len(p.samples); i += step {
 		s := p.samples[i]
 		behind = append(behind, float64(s.behind))
 		if rates && i > 0 {

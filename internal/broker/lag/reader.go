@@ -34,6 +34,8 @@ type Reader struct {
 	Logs   *commitlog.Manager
 	Topics *metadata.Cache
 	Peers  peers.Network // for the leaders of partitions that have no replica here
+
+	startOf func(group string) klammapi.GroupStart // only set by a History
 }
 
 // Group is a group with committed offsets.
@@ -45,7 +47,10 @@ type Group struct {
 	Offsets    []Offset
 	Type       group.Type
 
-	// Only a History sets these, and only for groups with an offset that rests.
+	// Only a History sets these.
+	start       klammapi.GroupStart
+	uncommitted []Offset
+	// It only sets these for groups with an offset that rests.
 	owners map[cluster.TopicPartition]string // the ids of the members; nil if unknown
 	ahead  map[klammapi.Position]*klammapi.Ahead
 }
@@ -105,12 +110,19 @@ func (r Reader) offsets(ctx context.Context, groupsMax, offsetsMax int) (groups 
 	for i, g := range listed {
 		answers[i] = r.ask(offsetsRequest(g))
 	}
+	uncommittedMax := uncommittedRead
 	for i, g := range listed {
-		if offsets, lags := offsetsIn(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
+		answer := await(ctx, answers[i])
+		offsets, lags := offsetsIn(answer)
+		start, uncommitted := r.uncommitted(g.Group, answer)
+		if len(uncommitted) > uncommittedMax { // they must not displace the commits of other groups
+			uncommitted = nil
+		}
+		if len(offsets)+len(uncommitted) > 0 && len(offsets) <= offsetsMax {
 			groups = append(groups, Group{Name: g.Group, Generation: g.Generation, Members: g.Members,
-				Committed: committedOf(g), Offsets: offsets, Type: g.Type})
+				Committed: committedOf(g), Offsets: offsets, Type: g.Type, start: start, uncommitted: uncommitted})
 			undone = append(undone, lags)
-			offsetsMax -= len(offsets)
+			offsetsMax, uncommittedMax = offsetsMax-len(offsets), uncommittedMax-len(uncommitted)
 		}
 	}
 	return groups, undone, ctx.Err() == nil && list.Err == cluster.None
@@ -184,7 +196,7 @@ func (r Reader) fillEnds(ctx context.Context, groups []Group, timestamp int64) {
 	elsewhere := map[cluster.BrokerID][]cluster.TopicPartition{}
 	image := r.Topics.Image()
 	for _, g := range groups {
-		for _, o := range g.Offsets {
+		for _, o := range g.watched() {
 			tp := o.TopicPartition
 			if _, known := ends[tp]; known {
 				continue
@@ -203,6 +215,9 @@ func (r Reader) fillEnds(ctx context.Context, groups []Group, timestamp int64) {
 	for _, g := range groups {
 		for i, o := range g.Offsets {
 			g.Offsets[i].End = ends[o.TopicPartition]
+		}
+		for i, o := range g.uncommitted {
+			g.uncommitted[i].End = ends[o.TopicPartition]
 		}
 	}
 }

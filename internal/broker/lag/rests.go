@@ -27,6 +27,8 @@ type rests struct {
 	generation     int32
 	usual, usualAt int // see klammapi.Rest; and when the group last had a rest of about that length
 	stuck          []klammapi.Verdict
+	restarts       restarts
+	hasCommits     bool
 }
 
 // watch is the state of one partition.
@@ -71,7 +73,11 @@ type activity struct {
 func (g Group) isRunning() bool { return g.Members > 0 || g.Committed > 0 }
 
 // isWatched is false for share groups, whose delivery limit ends the attempts at a record.
-func (g Group) isWatched() bool { return g.Type != group.Share && g.isRunning() }
+func (r *rests) isWatched(g Group) bool {
+	return g.Type != group.Share && (g.isRunning() || r.isRestarting())
+}
+
+func (r *rests) isRestarting() bool { return r.restarts.goOn(r.now) }
 
 // consumerOf returns who reads a partition, with a name that is the same for all partitions of that consumer.
 func (g Group) consumerOf(tp cluster.TopicPartition) (_ klammapi.Consumer, name string) {
@@ -107,12 +113,23 @@ func (r *rests) add(g Group) {
 		r.usual = 0
 	}
 	activities := r.noteMoves(g)
-	r.stuck, r.generation = nil, g.Generation
-	for _, o := range g.Offsets {
+	hasStarted := g.start.Count != r.restarts.count
+	r.restarts.note(g.start.Count, r.now)
+	r.stuck, r.generation, r.hasCommits = nil, g.Generation, len(g.Offsets) > 0
+	for _, o := range g.watched() {
 		w, ahead := r.watches[o.TopicPartition], g.ahead[o.position()]
 		consumer, name := g.consumerOf(o.TopicPartition)
+		if o.Next == noCommit && r.isRestarting() {
+			consumer = klammapi.MemberConsumer
+		}
+		if o.Next == noCommit && hasStarted { // the new consumer may begin elsewhere
+			w.barrenTo = 0
+		}
 		switch {
 		case ahead == nil:
+			continue
+		case o.Next == noCommit && !ahead.WasRead && w.waited == 0: // it may have begun at the end
+			w.barrenTo = o.End
 			continue
 		case ahead.Record == nil: // the time before a record is readable does not count
 			w.rest = rest{}
@@ -135,7 +152,7 @@ func (r *rests) add(g Group) {
 func (r *rests) noteMoves(g Group) map[string]activity {
 	activities := map[string]activity{}
 	watches := make(map[cluster.TopicPartition]*watch, len(g.Offsets))
-	for _, o := range g.Offsets {
+	for _, o := range g.watched() {
 		w := r.watches[o.TopicPartition]
 		if w == nil {
 			w = &watch{offset: o.Next, markedEnd: -1}
@@ -151,7 +168,7 @@ func (r *rests) noteMoves(g Group) map[string]activity {
 			activities[name] = a
 			r.move(g, w, o.Next)
 		}
-		w.hasMoved = w.hasMoved || o.Next == o.End
+		w.hasMoved = w.hasMoved || o.Next == o.End && o.End >= 0
 		if o.End >= 0 && (o.Next > w.markedEnd || o.End <= w.markedEnd) {
 			w.markedEnd, w.markedAt = o.End, r.now
 		}
@@ -207,9 +224,20 @@ func (w *watch) wait(now int, record int64, consumer activity) {
 }
 
 func (r *rests) restOf(tp cluster.TopicPartition, offset int64, x rest) klammapi.Rest {
+	var without klammapi.NoCommit
+	switch {
+	case offset != noCommit:
+	case r.isRestarting():
+		without = klammapi.Restarts
+	case r.hasCommits:
+		without = klammapi.CommitsElsewhere
+	default:
+		without = klammapi.NeverCommitted
+	}
 	return klammapi.Rest{Position: klammapi.Position{Topic: tp.Topic, Partition: tp.Partition, Offset: offset},
 		For: ageOf(x.waited), Idle: ageOf(x.idle), IsOvertaken: x.overtakings >= overtakenAfter,
-		Usual: ageOf(r.usual), HasMoved: r.watches[tp].hasMoved, FollowsSkip: x.followsSkip}
+		Usual: ageOf(r.usual), HasMoved: r.watches[tp].hasMoved && offset != noCommit, FollowsSkip: x.followsSkip,
+		NoCommit: without}
 }
 
 // all returns the rests of all partitions, in no particular order. It includes those that a return would continue.

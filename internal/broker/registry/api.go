@@ -150,7 +150,7 @@ func outcomeOf(value any, err error) Outcome {
 func (r *request) route(method, uri string) (func(*request) (any, error), error) {
 	path, query, _ := strings.Cut(uri, "?")
 	r.query, _ = url.ParseQuery(query) // it keeps the pairs that are well-formed
-	parts := strings.FieldsFunc(path, func(c rune) bool { return c == '/' })
+	parts := partsOf(path)
 	var others []string
 	for _, candidate := range routes {
 		subject, arg, ok := match(candidate.path, parts)
@@ -176,6 +176,10 @@ func (r *request) route(method, uri string) (func(*request) (any, error), error)
 		return nil, unsupported("metadata")
 	}
 	return nil, Errorf(http.StatusNotFound, "klamm's schema registry has no path %.200q.", path)
+}
+
+func partsOf(path string) []string {
+	return strings.FieldsFunc(path, func(c rune) bool { return c == '/' })
 }
 
 // match compares the parts of a path with a route.

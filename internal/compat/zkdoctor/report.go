@@ -25,7 +25,8 @@ type Report struct {
 	Controller string            `json:"controller"`
 	Asked      bool              `json:"brokersAsked"`
 	Volumes    []klammapi.Volume `json:"volumes,omitempty"`
-	Findings   []finding.Finding `json:"-"` // see Document
+	Findings   []finding.Finding `json:"-"`                    // see Document
+	ClientGaps []string          `json:"clientGaps,omitempty"` // why problems of clients may be missing
 }
 
 // NewReport analyses an observation.
@@ -110,6 +111,9 @@ func (r Report) WriteText(w io.Writer, columns int) error {
 		p.WriteString("\nNothing found.\n")
 	} else {
 		fmt.Fprintf(p, "\n%s, %s, %d for information\n", count(counts[finding.Error], "error"), count(counts[finding.Warning], "warning"), counts[finding.Info])
+	}
+	if len(r.ClientGaps) > 0 {
+		p.paragraph("", "Problems of clients may be missing. "+strings.Join(r.ClientGaps, " "))
 	}
 	_, err := io.WriteString(w, p.String())
 	return err

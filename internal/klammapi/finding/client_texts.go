@@ -50,6 +50,8 @@ func subjectOf(s klammapi.Symptom) string {
 	switch {
 	case s.Resource == "cluster":
 		return "the cluster"
+	case s.Resource == klammapi.SchemaResource && s.Subject == "*":
+		return "all subjects"
 	case s.Subject == "":
 		return "a " + kind + " that you may not describe"
 	}

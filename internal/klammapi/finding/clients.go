@@ -50,11 +50,20 @@ func JudgeClients(f ClientFacts) klammapi.Clients {
 	all := joinReports(f.Reports)
 	j := clientJudge{ClientFacts: f, known: out.Known, all: all}
 	j.unread = j.unreadLookalikes()
+	var ofRegistry []klammapi.Client
 	for _, r := range all {
-		c := klammapi.Client{ClientKey: r.ClientKey, ClientActivity: r.ClientActivity, Problems: j.problems(r)}
-		if r.Connected > 0 || len(c.Problems) > 0 { // a failed login that has ended is no client
-			out.Clients = append(out.Clients, c)
+		c := klammapi.Client{ClientKey: r.ClientKey, ClientActivity: r.ClientActivity}
+		c.Problems, c.Recent = j.problems(r)
+		// A failed login that has ended is no client, and one that the registry serves has a row for Kafka, too.
+		if len(c.Problems)+len(c.Recent) == 0 && (r.Connected == 0 || r.IsOfRegistry()) {
+			continue
 		}
+		if out.Clients = append(out.Clients, c); c.IsOfRegistry() {
+			ofRegistry = append(ofRegistry, c)
+		}
+	}
+	for i := range out.Clients {
+		addSuspects(&out.Clients[i], ofRegistry)
 	}
 	slices.SortStableFunc(out.Clients, func(a, b klammapi.Client) int {
 		return cmp.Compare(min(len(b.Problems), 1), min(len(a.Problems), 1))
@@ -96,6 +105,7 @@ func joinReport(to *klammapi.ClientReport, r klammapi.ClientReport) {
 		}
 		to.Lookups = &joined
 	}
+	to.Streaks = append(to.Streaks, r.Streaks...)
 	for _, s := range r.Symptoms {
 		at := slices.IndexFunc(to.Symptoms, func(other klammapi.Symptom) bool { return other.SymptomKey == s.SymptomKey })
 		if at < 0 {
@@ -136,8 +146,9 @@ type clientJudge struct {
 	unread []klammapi.Lookalike
 }
 
-func (j clientJudge) problems(r *klammapi.ClientReport) []klammapi.Problem {
-	problems := []klammapi.Problem{}
+func (j clientJudge) problems(r *klammapi.ClientReport) (problems, recent []klammapi.Problem) {
+	refused, recent := j.refusals(r)
+	problems = append([]klammapi.Problem{}, refused...)
 	for _, s := range r.Symptoms {
 		if j.isProblem(r, s) {
 			p := klammapi.Problem{SymptomKey: s.SymptomKey, Count: s.Count, First: s.First, Last: s.Last}
@@ -155,13 +166,13 @@ func (j clientJudge) problems(r *klammapi.ClientReport) []klammapi.Problem {
 		return cmp.Or(slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind), cmp.Compare(b.Count, a.Count),
 			cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Operation, b.Operation))
 	})
-	return problems
+	return problems, recent
 }
 
 func (j clientJudge) isProblem(r *klammapi.ClientReport, s klammapi.Symptom) bool {
 	switch {
 	case s.Kind == klammapi.WrongProtocol || s.Kind == klammapi.LoginFailed:
-		return !slices.ContainsFunc(j.all, func(other *klammapi.ClientReport) bool { return isCuredBy(other, r, s) })
+		return !j.isCured(r, s)
 	case s.Kind == klammapi.TopicMissing:
 		// Some clients only ask every five minutes. One that has asked and gone has only looked.
 		return s.First.Duration() >= missingFor && (r.Connections > 0 || (s.First-s.Last).Duration() >= missingFor)
@@ -172,17 +183,20 @@ func (j clientJudge) isProblem(r *klammapi.ClientReport, s klammapi.Symptom) boo
 	return true
 }
 
+func (j clientJudge) isCured(r *klammapi.ClientReport, s klammapi.Symptom) bool {
+	return slices.ContainsFunc(j.all, func(other *klammapi.ClientReport) bool { return isCuredBy(other, r, s) })
+}
+
 // isCuredBy reports whether a client that was refused at TLS or SASL has since connected as another row. Several
 // applications can share an address and a client id. So unless the user is the same, it must also have stopped trying.
 func isCuredBy(other, refused *klammapi.ClientReport, s klammapi.Symptom) bool {
 	switch {
-	case other.Connected == 0 || other.Connected >= s.Last:
+	case other.Connected == 0 || other.Connected >= s.Last, other.IsOfRegistry() != refused.IsOfRegistry():
 		return false
 	case refused.ID != "" && other.ID != refused.ID, refused.Principal != "" && other.Principal != refused.Principal:
 		return false
 	}
-	sharesHost := slices.ContainsFunc(s.Hosts, func(host string) bool { return slices.Contains(other.Hosts, host) })
-	return sharesHost && (refused.Principal != "" || s.Last.Duration() >= retriesWithin)
+	return sharesHost(s.Hosts, other.Hosts) && (refused.Principal != "" || s.Last.Duration() >= retriesWithin)
 }
 
 // unreachable returns the problem of a client that keeps asking for brokers, and sends them nothing. No broker sees a
@@ -210,11 +224,12 @@ func (j clientJudge) unreachable(r *klammapi.ClientReport) []klammapi.Problem {
 			"client reaches, and restart the broker.", address, listener)}}
 }
 
-// isLasting reports whether a client has lost batches or commits, or was denied, for so long that somebody should look.
-// Other problems are no warning, so that a port scanner raises no alert.
+// isLasting reports whether a client has lost batches or commits, or was denied or refused, for so long that somebody
+// should look. Other problems are no warning, so that a port scanner raises no alert.
 func isLasting(p klammapi.Problem) bool {
 	isSerious := p.Kind == klammapi.Rejected || p.Kind == klammapi.GivesUp || p.Kind == klammapi.Denied ||
-		p.Kind == klammapi.StalePosition
+		p.Kind == klammapi.StalePosition || p.Kind == klammapi.Refused ||
+		p.Kind == klammapi.RegistryRefuses && p.Cause != klammapi.RegistryLoginFails && p.Cause != klammapi.RegistryClosed
 	return isSerious && (p.First-p.Last).Duration() >= lastingFrom
 }
 
@@ -240,6 +255,9 @@ func (s State) clientFindings() (out []Finding) {
 			f.Ends = "It ends when the topic is read or deleted, or a day after its creation."
 		case klammapi.Rejected:
 			f.Means = "These records are not stored, and many producers do not report that."
+		case klammapi.Refused, klammapi.RegistryRefuses:
+			f.Means = "The application waits, or fails. A producer may lose records."
+			f.Ends = "It ends when the client succeeds, or five minutes after its last attempt."
 		case klammapi.StalePosition:
 			f.Means = "It may skip records until its restart. Its group keeps the offsets from which it gets them then."
 		case klammapi.GivesUp:

@@ -51,7 +51,11 @@ func stuckFindings(g klammapi.Group) (out []Finding) {
 		if g.Members == 0 {
 			skip = "Repair the consumer, or stop it and skip the record: "
 		}
-		out = append(out, Finding{Code: "group-stuck", Severity: Warning, Subject: "group " + g.Name,
+		severity := Warning
+		if v.NoCommit == klammapi.NeverCommitted {
+			severity = Info
+		}
+		out = append(out, Finding{Code: "group-stuck", Severity: severity, Subject: "group " + g.Name,
 			What: "Group " + g.Name + " is stuck: " + what, Means: v.Means(),
 			Ends: skip + v.SkipCommand(g.Name, g.Members > 0), Next: v.ShowCommand()})
 	}

@@ -30,6 +30,7 @@ type State struct {
 	// Clients has at least those with a problem. HidesClients leaves their names out, for readers without a login.
 	Clients      []klammapi.Client
 	HidesClients bool
+	ClientGaps   []string         // sentences about why Clients may lack some
 	Connect      klammapi.Connect // only tools read it, with the permissions of their user
 	// Unknown names the parts of the state whose requests have failed, each with the reason.
 	Unknown []string

@@ -17,7 +17,7 @@ const aheadTimeout = countTimeout / 5
 
 // ahead answers klammapi.AheadPath.
 func (s *Server) ahead(r *request) (any, error) {
-	var positions []klammapi.Position
+	var positions []klammapi.AheadQuery
 	if err := json.Unmarshal(r.Body, &positions); err != nil || len(positions) > klammapi.PositionsMax {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest,
 			Text: fmt.Sprintf("want a list of at most %d positions", klammapi.PositionsMax)}
@@ -30,6 +30,9 @@ func (s *Server) ahead(r *request) (any, error) {
 		log, here := s.Logs.Get(tp)
 		if p, known := image.Partition(tp); here && known && p.Leader == s.Broker.ID && r.Sees(at.Topic) {
 			found[i] = aheadIn(ctx, log, at.Offset)
+			if at.Start != nil && r.SeesCluster && found[i] != nil && found[i].Record != nil {
+				found[i].WasRead = s.Clients.HasReadFirstRecords(*at.Start, tp)
+			}
 		}
 	}
 	return found, nil

@@ -176,6 +176,9 @@ func (s *Server) groupTrends(r *request) (any, error) {
 	}
 	trends := s.Trends.Trends(q, r.SeesGroup, r.Sees)
 	s.Trends.AddPresent(r, trends, r.SeesGroup, r.Sees)
+	if q.Rates {
+		s.Trends.AddBegan(trends, q.Groups, r.SeesGroup, r.Sees)
+	}
 	s.Trends.DropMoved(r, trends)
 	return trends, nil
 }

@@ -13,6 +13,7 @@ import (
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
 	"klamm/internal/server/api/senders"
+	"klamm/internal/server/clients"
 )
 
 // Fetch, key 1, versions 0-18.
@@ -304,6 +305,9 @@ func (f *fetchAnswer) partition(resp *wire.FetchResponse, p *replica.FetchPartit
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = res.HighWatermark, res.LastStableOffset, res.LogStartOffset
 	out.PreferredReadReplica = int32(res.PreferredReadReplica)
 	out.Records = res.Records
+	if p.FetchOffset == res.LogStartOffset && res.Records != nil && res.Records.Len() > 0 && !f.r.OfFollower() {
+		clients.NoteFirstRecords(f.r, p.TP)
+	}
 	if r, ok := res.Records.(interface{ AppendTime() int64 }); ok && !f.limited {
 		// For new records, a follower's own clock is as good, and saves it a system call.
 		if ms := r.AppendTime(); ms < time.Now().Add(-time.Second).UnixMilli() {

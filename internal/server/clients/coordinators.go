@@ -19,6 +19,7 @@ type membership struct {
 	joins, leaves bool
 	reason        *string
 	isAssigned    bool // it has got an assignment of the classic protocol
+	isOutsider    bool // it commits without being a member
 	// mayWait is set for the requests of a rebalance. They also get UNKNOWN_MEMBER_ID if their member leaves meanwhile,
 	// so only its next join shows a removal.
 	mayWait bool
@@ -48,9 +49,9 @@ func membershipOf(r *wire.Request, resp wire.Response) membership {
 		}
 		return m
 	case *kmsg.OffsetCommitRequest:
-		m := membership{group: req.Group, instance: req.InstanceID}
+		m := membership{group: req.Group, instance: req.InstanceID, isOutsider: req.MemberID == ""}
 		topics := resp.(*kmsg.OffsetCommitResponse).Topics
-		if len(topics) > 0 && len(topics[0].Partitions) > 0 && req.MemberID != "" {
+		if len(topics) > 0 && len(topics[0].Partitions) > 0 {
 			m.code = cluster.ErrorCode(topics[0].Partitions[0].ErrorCode)
 		}
 		return m
@@ -83,9 +84,11 @@ func (w *watch) noteMember(r *wire.Request, resp wire.Response) {
 	group := clip(m.group, nameMax)
 	w.with(r, func(s *seen, now moment) {
 		s.groups.add(group, now, groupsMax, 0)
+		w.noteCoordination(s, r, "group", m.group, m.code, now)
 		o := occurrence{host: w.conn.RemoteHost(),
 			SymptomKey: klammapi.SymptomKey{Kind: klammapi.LeavesGroup, Resource: "group", Subject: group}}
 		switch {
+		case m.isOutsider:
 		case m.leaves:
 			w.left, w.reason, w.memberOf = group, "", ""
 			if m.reason != nil {
@@ -101,7 +104,7 @@ func (w *watch) noteMember(r *wire.Request, resp wire.Response) {
 			w.memberOf = group
 		}
 		if o.Cause != "" {
-			s.symptoms.add(o, now)
+			s.addSymptom(o, now)
 		}
 	})
 }
@@ -114,7 +117,7 @@ func NoteStalePosition(r *wire.Request, group string) {
 	}
 }
 
-// noteTransaction notes a producer that its coordinator has fenced.
+// noteTransaction notes a producer that its coordinator has refused or fenced.
 func (w *watch) noteTransaction(r *wire.Request, resp wire.Response) {
 	var id *string
 	var code int16
@@ -131,7 +134,13 @@ func (w *watch) noteTransaction(r *wire.Request, resp wire.Response) {
 			id, code = &req.TransactionalID, topics[0].Partitions[0].ErrorCode
 		}
 	}
-	if id != nil && isFenced(cluster.ErrorCode(code)) {
+	if id == nil {
+		return
+	}
+	w.with(r, func(s *seen, now moment) {
+		w.noteCoordination(s, r, "transactional-id", *id, cluster.ErrorCode(code), now)
+	})
+	if isFenced(cluster.ErrorCode(code)) {
 		w.fail(r, fencedProducer(id, ""))
 	}
 }

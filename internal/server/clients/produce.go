@@ -27,9 +27,12 @@ func NoteProduce(r *wire.Request, req *kmsg.ProduceRequest, resp *kmsg.ProduceRe
 				size := len(req.Topics[i].Partitions[j].Records)
 				if t.Partitions[j].ErrorCode == 0 {
 					bytes, isWritten = bytes+size, true
-				} else if o, fails := w.failureOf(r, t, &t.Partitions[j], size); fails {
-					s.symptoms.add(o, now)
+				} else {
+					w.noteFailedBatch(s, r, t, &t.Partitions[j], size, now)
 				}
+			}
+			if isWritten && len(s.streaks) > 0 {
+				w.noteWritten(s, t, now)
 			}
 			if !isWritten || !takesTopics {
 				continue
@@ -40,6 +43,38 @@ func NoteProduce(r *wire.Request, req *kmsg.ProduceRequest, resp *kmsg.ProduceRe
 		}
 		s.in.add(int64(bytes), now)
 	})
+}
+
+// noteFailedBatch notes a symptom, or else a refusal. So a new error needs nothing here to be reported when it lasts.
+func (w *watch) noteFailedBatch(s *seen, req *wire.Request, t *kmsg.ProduceResponseTopic,
+	p *kmsg.ProduceResponseTopicPartition, size int, now moment) {
+	if o, fails := w.failureOf(req, t, p, size); fails {
+		s.addSymptom(o, now)
+		return
+	}
+	code, message := cluster.ErrorCode(p.ErrorCode), ""
+	if p.ErrorMessage != nil {
+		message = *p.ErrorMessage
+	}
+	r := w.refusalOf(atPartition(kmsg.Produce, w.topicName(t.Topic, t.TopicID), p.Partition), code, message)
+	switch r.byID = t.Topic == ""; {
+	case code == cluster.TopicAuthorizationFailed, code == cluster.TransactionalIDAuthorizationFailed: // see NoteDenial
+	case r.subject == "" && code == cluster.UnknownTopicID:
+		r.resource, r.subject, r.misled = klammapi.TopicIDResource, cluster.TopicID(t.TopicID).String(), w.id
+		s.addRefusal(r, now, w.g.holds)
+	default:
+		w.noteRefusedPartition(s, r, now)
+	}
+}
+
+// noteWritten ends the streak of a topic if its partition has taken a batch.
+func (w *watch) noteWritten(s *seen, t *kmsg.ProduceResponseTopic, now moment) {
+	name := w.topicName(t.Topic, t.TopicID)
+	for i := range t.Partitions {
+		if p := &t.Partitions[i]; p.ErrorCode == 0 {
+			s.streaks.succeed(atPartition(kmsg.Produce, name, p.Partition), now)
+		}
+	}
 }
 
 // failureOf returns the occurrence for the error of a batch, unless a retry can cure that.

@@ -20,7 +20,7 @@ func NotePush(r *wire.Request, values telemetry.Values) {
 		// This is no reason to ask for leaders again, so the lookups stay: it may not reach them.
 		if records := int64(values.Reported()[klammapi.RecordsGivenUp]); records > 0 {
 			key := klammapi.SymptomKey{Kind: klammapi.GivesUp, Cause: klammapi.GivesUpRecords}
-			s.symptoms.add(occurrence{SymptomKey: key, host: w.conn.RemoteHost(), size: records}, now)
+			s.addSymptom(occurrence{SymptomKey: key, host: w.conn.RemoteHost(), size: records}, now)
 		}
 	})
 }

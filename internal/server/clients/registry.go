@@ -3,6 +3,7 @@ package clients
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,6 +12,7 @@ import (
 	"klamm/internal/base/connlimit"
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/registry"
 	"klamm/internal/broker/telemetry"
 	"klamm/internal/config"
 	"klamm/internal/klammapi"
@@ -21,6 +23,7 @@ import (
 
 // Options has the parts that tell whether the cause of a symptom still exists.
 type Options struct {
+	Broker cluster.BrokerID
 	Topics *metadata.Cache
 	Config *config.Dynamic
 	Quotas *quota.Clients
@@ -38,11 +41,15 @@ type Registry struct {
 	// admitted has the clients that have passed TLS and SASL, and refused those that have failed there.
 	admitted, refused *table
 	autoCreations     autoCreations
+	starts            starts
+	schemaRefusals    *statusCounts
+	watches           atomic.Uint64 // the number of connections so far
 }
 
 // New returns an empty Registry.
 func New(o Options) *Registry {
-	return &Registry{o: o, began: time.Now(), admitted: newTable(rowsMax), refused: newTable(refusedRowsMax)}
+	return &Registry{o: o, began: time.Now(), admitted: newTable(rowsMax), refused: newTable(refusedRowsMax),
+		schemaRefusals: newStatusCounts(), starts: starts{groups: map[string]*groupStart{}}}
 }
 
 func (g *Registry) momentOf(t time.Time) moment { return moment(max(t.Sub(g.began), 1)) }
@@ -75,7 +82,7 @@ const pageRows = 200
 // Page returns clients in the order of their keys.
 func (g *Registry) Page(q klammapi.ClientsQuery, v Viewer) klammapi.ClientsPage {
 	now := g.momentOf(time.Now())
-	page := klammapi.ClientsPage{Clients: []klammapi.ClientReport{}, OnlyOwn: !v.SeesCluster,
+	page := klammapi.ClientsPage{Clients: []klammapi.ClientReport{}, OnlyOwn: !v.SeesCluster, HasStreaks: true,
 		Known: klammapi.Age(min(time.Duration(now), keptFor).Milliseconds()), Lookalikes: g.lookalikes(v, now)}
 	type keyed struct {
 		key string
@@ -95,8 +102,8 @@ func (g *Registry) Page(q klammapi.ClientsQuery, v Viewer) klammapi.ClientsPage 
 		}
 		report := g.report(r.row, v, now)
 		isTroubled := len(report.Symptoms) > 0 || report.Lookups != nil && report.IsIdle() ||
-			usesAny(&report, page.Lookalikes)
-		if isTroubled || !q.Troubled && report.Connected > 0 {
+			usesAny(&report, page.Lookalikes) || slices.ContainsFunc(report.Streaks, klammapi.Streak.IsCurrent)
+		if isTroubled || !q.Troubled && (report.Connected > 0 || len(report.Streaks) > 0) {
 			page.Clients = append(page.Clients, report)
 		}
 	}
@@ -123,7 +130,7 @@ func (g *Registry) report(r *row, v Viewer, now moment) klammapi.ClientReport {
 		return klammapi.ClientReport{}
 	}
 	out := klammapi.ClientReport{ClientKey: r.key, Connected: now.ageOf(r.connected), Worked: now.ageOf(r.worked),
-		Lookups: r.lookups.report(now)}
+		Lookups: r.lookups.report(now), Streaks: g.reportStreaks(r, v, now)}
 	out.ClientActivity = klammapi.ClientActivity{
 		Hosts: r.hosts.sorted(nil), Listeners: r.listeners.sorted(nil), Software: r.software.sorted(nil),
 		Groups: r.groups.sorted(v.SeesGroup), Writes: r.writes.sorted(v.SeesTopic), Reads: r.reads.sorted(v.SeesTopic),
@@ -144,7 +151,7 @@ func (g *Registry) report(r *row, v Viewer, now moment) klammapi.ClientReport {
 			described.Hosts = append(described.Hosts, s.otherHost)
 		}
 		if g.explain(r.key, s, &described) {
-			out.Symptoms = append(out.Symptoms, v.restrict(r.key, s, described))
+			out.Symptoms = append(out.Symptoms, v.restrict(r.key, described, s.byID))
 		}
 	}
 	return out
@@ -202,15 +209,16 @@ func entityOf(c quota.Client) string {
 }
 
 // restrict removes from a symptom what the viewer may not describe. A principal may see the names that it has sent
-// itself.
-func (v Viewer) restrict(key klammapi.ClientKey, s *symptom, out klammapi.Symptom) klammapi.Symptom {
+// itself, which it has not if it has named a topic by its id.
+func (v Viewer) restrict(key klammapi.ClientKey, out klammapi.Symptom, byID bool) klammapi.Symptom {
 	if !v.SeesCluster {
 		out.Denies = nil
 	}
 	sees := map[string]func(string) bool{
 		"topic": v.SeesTopic, "group": v.SeesGroup, "transactional-id": v.SeesTransaction,
-	}[s.Resource]
-	if sees != nil && !sees(s.Subject) && (s.byID || !v.owns(key)) {
+		klammapi.SubjectResource: func(subject string) bool { return v.SeesTopic(registry.TopicOf(subject)) },
+	}[out.Resource]
+	if sees != nil && !sees(out.Subject) && (byID || !v.owns(key)) {
 		out.Subject, out.Detail, out.Denies = "", "", nil
 	}
 	return out

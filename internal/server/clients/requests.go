@@ -17,7 +17,7 @@ import (
 )
 
 // This file reads the activity and the symptoms of a client from its requests and their responses. Errors that any
-// client gets in a failover, such as NOT_LEADER_OR_FOLLOWER, are no symptoms.
+// client gets in a failover, such as NOT_LEADER_OR_FOLLOWER, are no symptoms, but streaks.
 
 // Answered implements wire.Observer.
 func (w *watch) Answered(r *wire.Request, resp wire.Response, throttle time.Duration) {
@@ -47,6 +47,9 @@ func (w *watch) Answered(r *wire.Request, resp wire.Response, throttle time.Dura
 		w.noteMetadata(r, resp)
 	case *kmsg.FindCoordinatorResponse:
 		w.noteCoordinator(r, resp)
+	case *kmsg.OffsetFetchResponse:
+		w.with(r, (*seen).noteWork)
+		w.noteOffsetFetch(r, resp)
 	case *kmsg.InitProducerIDResponse: // an idempotent producer sends it to the broker that it has begun with
 		w.noteTransaction(r, resp)
 	default:
@@ -64,7 +67,7 @@ func (s *seen) noteWork(now moment) {
 // noteFailure notes an occurrence. It is a reason to ask for leaders or a coordinator again, so the lookups before it
 // are no sign of an unreachable broker, even when its cause has ended.
 func (s *seen) noteFailure(o occurrence, now moment) {
-	s.symptoms.add(o, now)
+	s.addSymptom(o, now)
 	s.lookups.times = s.lookups.times[:0]
 }
 
@@ -86,6 +89,9 @@ func (w *watch) noteFetch(r *wire.Request, resp *wire.FetchResponse) {
 			for j := range t.Partitions {
 				p := &t.Partitions[j]
 				isRead = isRead || p.ErrorCode == 0
+				if p.ErrorCode != 0 || len(s.streaks) > 0 {
+					w.noteFetched(s, r, atPartition(kmsg.Fetch, t.Topic, p.Partition), cluster.ErrorCode(p.ErrorCode), now)
+				}
 				if p.Records != nil {
 					bytes += p.Records.Len()
 				}
@@ -96,6 +102,18 @@ func (w *watch) noteFetch(r *wire.Request, resp *wire.FetchResponse) {
 		}
 		s.out.add(int64(bytes), now)
 	})
+}
+
+// noteFetched notes the outcome of a partition. Consumers handle the errors that are not retriable, such as
+// OFFSET_OUT_OF_RANGE.
+func (w *watch) noteFetched(s *seen, r *wire.Request, a attempt, code cluster.ErrorCode, now moment) {
+	if code == cluster.None {
+		s.streaks.succeed(a, now)
+	} else if isRetriable(code) {
+		refused := w.refusalOf(a, code, "")
+		refused.byID = !namesTopics(r)
+		w.noteRefusedPartition(s, refused, now)
+	}
 }
 
 func (w *watch) noteShareFetch(r *wire.Request, resp *wire.ShareFetchResponse) {
@@ -135,6 +153,12 @@ func (w *watch) noteMetadata(r *wire.Request, resp *kmsg.MetadataResponse) {
 				s.noteFailure(missingTopic(*t.Topic, w.conn.RemoteHost()), now)
 				missing++
 			}
+			if at := slices.IndexFunc(t.Partitions, isOffline); at >= 0 && t.Topic != nil {
+				p := &t.Partitions[at]
+				refused := w.refusalOf(atPartition(kmsg.Metadata, *t.Topic, p.Partition), cluster.ErrorCode(p.ErrorCode), "")
+				refused.byID = !namesTopics(r)
+				w.noteRefusedPartition(s, refused, now)
+			}
 		}
 		at := slices.IndexFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == leader })
 		if at >= 0 && s.lookups.isDue(now) && !slices.ContainsFunc(topics, lacksLeader) {
@@ -143,9 +167,10 @@ func (w *watch) noteMetadata(r *wire.Request, resp *kmsg.MetadataResponse) {
 	})
 }
 
+func isOffline(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }
+
 // lacksLeader reports whether a topic gives a healthy client a reason to ask again.
 func lacksLeader(t kmsg.MetadataResponseTopic) bool {
-	isOffline := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }
 	return t.ErrorCode != 0 || slices.ContainsFunc(t.Partitions, isOffline)
 }
 
@@ -157,11 +182,17 @@ func missingTopic(name, host string) occurrence {
 func address(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
 
 func (w *watch) noteCoordinator(r *wire.Request, resp *kmsg.FindCoordinatorResponse) {
-	code, host, port := resp.ErrorCode, resp.Host, resp.Port
+	req := r.Msg.(*kmsg.FindCoordinatorRequest)
+	key, code, host, port := req.CoordinatorKey, resp.ErrorCode, resp.Host, resp.Port
 	if len(resp.Coordinators) > 0 {
-		code, host, port = resp.Coordinators[0].ErrorCode, resp.Coordinators[0].Host, resp.Coordinators[0].Port
+		first := &resp.Coordinators[0]
+		key, code, host, port = first.Key, first.ErrorCode, first.Host, first.Port
 	}
+	resource := map[int8]string{0: "group", 1: "transactional-id"}[req.CoordinatorType]
 	w.with(r, func(s *seen, now moment) {
+		if resource != "" && key != "" {
+			w.noteCoordination(s, r, resource, key, cluster.ErrorCode(code), now)
+		}
 		if code == 0 && host != "" && s.lookups.isDue(now) {
 			s.lookups.add(w.conn.Listener(), address(host, port), now)
 		}

@@ -45,8 +45,9 @@ func withRig(t *testing.T, test func(*rig)) {
 	credential := scram.SHA512.NewCredential("secret", 4096)
 	synctest.Test(t, func(t *testing.T) {
 		log, store := slog.New(slog.DiscardHandler), memstore.New().Client()
-		r := &rig{t: t, network: wiretest.NewNet(), Registry: New(Options{Topics: metadata.New(log), Telemetry: telemetry.NewTable(nil),
-			Config: config.NewDynamic(config.Default()), Quotas: quota.NewClients(quota.DefaultWindows,
+		r := &rig{t: t, network: wiretest.NewNet(), Registry: New(Options{Broker: 1, Topics: metadata.New(log),
+			Telemetry: telemetry.NewTable(nil),
+			Config:    config.NewDynamic(config.Default()), Quotas: quota.NewClients(quota.DefaultWindows,
 				quota.DefaultWindows, time.Now()),
 			Rules: authorizer.New(authorizer.Options{Store: store, Log: log})})}
 		r.check(coord.EnsurePersistentPaths(t.Context(), store))

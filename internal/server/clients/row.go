@@ -36,6 +36,7 @@ type seen struct {
 	in, out    rate
 	lookups    lookups
 	symptoms   symptoms
+	streaks    streaks
 	events     *telemetry.Counts // of all its pushes; nil before the first
 }
 
@@ -47,6 +48,8 @@ var (
 	groupsMax    = limit{names: 8, bytes: 320}
 	topicsMax    = limit{names: 32, bytes: 640}
 )
+
+const softwareBytesMax = 60 // of one name
 
 // nameMax limits the bytes of a name that a client has chosen. Names of topics are shorter.
 const nameMax = 255

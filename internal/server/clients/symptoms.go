@@ -15,7 +15,7 @@ const (
 	symptomLasts = 5 * time.Minute
 
 	symptomsMax     = 8
-	symptomBytesMax = 2000 // of all symptoms of a row
+	symptomBytesMax = 2000 // of all symptoms and streaks of a row
 	symptomBytes    = 320  // of one, without its texts
 	detailMax       = 300
 	recordsMax      = 1 << 50 // clients can invent them, and the sum over all brokers must not overflow
@@ -84,9 +84,19 @@ func (s *symptom) bytes() int {
 
 type symptoms []*symptom
 
-// add counts an occurrence. If there is no room, it removes the symptoms that have occurred least often. So a client
-// that is denied ever new names keeps the problem that it has all the time.
-func (list *symptoms) add(o occurrence, now moment) {
+// addSymptom counts an occurrence.
+func (s *seen) addSymptom(o occurrence, now moment) { s.trimSymptoms(s.symptoms.add(o, now)) }
+
+// trimSymptoms removes the symptoms that have occurred least often, until the others fit beside the streaks. So a
+// client that is denied ever new names keeps the problem that it has all the time.
+func (s *seen) trimSymptoms(except *symptom) {
+	for s.symptoms.isLargerThan(symptomBytesMax - s.streaks.bytes()) {
+		s.symptoms.removeRarest(except)
+	}
+}
+
+// add counts an occurrence, and returns its symptom.
+func (list *symptoms) add(o occurrence, now moment) *symptom {
 	o.Subject, o.detail = clip(o.Subject, nameMax), clip(o.detail, detailMax)
 	*list = slices.DeleteFunc(*list, func(s *symptom) bool { return s.isOver(now) })
 	at := slices.IndexFunc(*list, func(s *symptom) bool { return s.SymptomKey == o.SymptomKey })
@@ -96,7 +106,7 @@ func (list *symptoms) add(o occurrence, now moment) {
 	s := (*list)[at]
 	if s.Kind == klammapi.Fenced && s.detail != o.detail {
 		if now.since(s.last) < instanceFor {
-			return
+			return s
 		}
 		*s = symptom{first: now}
 	}
@@ -114,17 +124,15 @@ func (list *symptoms) add(o occurrence, now moment) {
 		copy(s.episodes[:], s.episodes[1:])
 		s.episodes[episodesMin-1] = now
 	}
-	for list.isTooLarge() {
-		list.removeRarest(s)
-	}
+	return s
 }
 
-func (list symptoms) isTooLarge() bool {
+func (list symptoms) isLargerThan(most int) bool {
 	bytes := 0
 	for _, s := range list {
 		bytes += s.bytes()
 	}
-	return len(list) > symptomsMax || len(list) > 1 && bytes > symptomBytesMax
+	return len(list) > symptomsMax || len(list) > 1 && bytes > most
 }
 
 func (list *symptoms) removeRarest(except *symptom) {

@@ -2,7 +2,7 @@
 // for it. It only looks at requests and their responses, and stores nothing. finding.JudgeClients turns the reports of
 // all brokers into problems. docs/guide/clients.md lists them.
 //
-// Locks, in this order: watch.mu, table.mu, row.mu.
+// Locks, in this order: watch.mu, table.mu, row.mu, starts.mu.
 package clients
 
 import (

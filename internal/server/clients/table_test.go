@@ -65,8 +65,9 @@ func TestFullTablesStayWithin16MiB(t *testing.T) {
 					r.lookups.add("PLAINTEXT", name(i, 60), now)
 				}
 				for i := range symptomsMax + 1 {
-					r.symptoms.add(occurrence{SymptomKey: klammapi.SymptomKey{Subject: name(i, 1000)},
+					r.addSymptom(occurrence{SymptomKey: klammapi.SymptomKey{Subject: name(i, 1000)},
 						detail: name(i, 1000)}, now)
+					r.addRefusal(refusal{attempt: attempt{subject: name(i, 1000)}, detail: name(i, 1000)}, now, g.holds)
 				}
 			}
 		}
@@ -94,12 +95,12 @@ func TestTheRateIsThatOfTheLastMinute(t *testing.T) {
 }
 
 func TestNewSymptomsDoNotDisplaceAConstantOne(t *testing.T) {
-	var list symptoms
+	var s seen
 	for n := range moment(100) {
-		list.add(missingTopic("orders", "h"), second+n)
-		list.add(missingTopic(fmt.Sprint("t", n), "h"), second+n)
+		s.addSymptom(missingTopic("orders", "h"), second+n)
+		s.addSymptom(missingTopic(fmt.Sprint("t", n), "h"), second+n)
 	}
-	if len(list) > symptomsMax || list[0].Subject != "orders" || list[0].count != 100 {
+	if list := s.symptoms; len(list) > symptomsMax || list[0].Subject != "orders" || list[0].count != 100 {
 		t.Errorf("%d symptoms, of which the first is %+v", len(list), list[0])
 	}
 }

@@ -17,6 +17,7 @@ import (
 type watch struct {
 	g    *Registry
 	conn *wire.Conn
+	id   uint64 // from 1
 
 	mu       sync.Mutex // guards the fields below
 	clientID string     // of the last request
@@ -29,7 +30,9 @@ type watch struct {
 }
 
 // Observe returns the observer for a new connection.
-func (g *Registry) Observe(conn *wire.Conn) wire.Observer { return &watch{g: g, conn: conn} }
+func (g *Registry) Observe(conn *wire.Conn) wire.Observer {
+	return &watch{g: g, conn: conn, id: g.watches.Add(1)}
+}
 
 // watchOf returns nil if the server has no Registry.
 func watchOf(r *wire.Request) *watch {
@@ -98,9 +101,13 @@ func (w *watch) lockRow(clientID string, now moment) *row {
 
 // KeyOf returns the application that uses a client id on a connection.
 func KeyOf(conn *wire.Conn, clientID string) klammapi.ClientKey {
-	key := klammapi.ClientKey{Principal: clip(conn.Principal(), principalMax), ID: patternOf(clientID)}
+	return keyOf(conn.Principal(), conn.RemoteHost(), patternOf(clientID))
+}
+
+func keyOf(principal, host, id string) klammapi.ClientKey {
+	key := klammapi.ClientKey{Principal: clip(principal, principalMax), ID: id}
 	if key.Principal == cluster.AnonymousPrincipal {
-		key.Address = connlimit.Network(conn.RemoteHost())
+		key.Address = connlimit.Network(host)
 	}
 	return key
 }
@@ -131,7 +138,7 @@ func (w *watch) introduce(s *seen, now moment) {
 		if version != "unknown" {
 			software += " " + version
 		}
-		s.software.add(clip(software, 60), now, softwareMax, 0)
+		s.software.add(clip(software, softwareBytesMax), now, softwareMax, 0)
 	}
 }
 
@@ -182,7 +189,7 @@ func (w *watch) refuse(user string, o occurrence) {
 	defer row.mu.Unlock()
 	row.lastSeen.Store(int64(now))
 	w.introduce(&row.seen, now)
-	row.symptoms.add(o, now)
+	row.addSymptom(o, now)
 }
 
 // noteClientID remembers the client id of a request before the login, for the case that this fails.

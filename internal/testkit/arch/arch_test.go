@@ -174,7 +174,7 @@ var allowedImports = map[string][]string{
 	"broker/telemetry/telemetrytest": {"klammapi"},
 
 	"broker/telemetry": {"base/budget", "protocol/cluster", "config", "klammapi", "protocol/record"},
-	"server/clients": {"broker/telemetry", "base/connlimit", "base/quota", "broker/metadata", "protocol/cluster", "config", "klammapi",
+	"server/clients": {"broker/registry", "broker/registry/coordinator", "broker/telemetry", "base/connlimit", "base/quota", "broker/metadata", "protocol/cluster", "config", "klammapi",
 		"protocol/wire", "security/acl", "security/authorizer", "security/sasl"},
 	"server/audit":          {"base/background", "protocol/cluster", "klammapi", "base/loglevel", "broker/metadata", "protocol/record", "broker/topics", "base/vfs", "protocol/wire", "storage/logfile"},
 	"base/objurl":           {},
@@ -202,7 +202,7 @@ var allowedImports = map[string][]string{
 	"recovery/trash": {"storage/retention", "base/volume", "base/background", "base/cowmap", "base/chunk", "protocol/cluster", "storage/commitlog", "config", "coord", "broker/group", "klammapi", "broker/metadata", "protocol/record", "broker/replica"},
 	"web":            {"web/metrics", "base/loglevel", "broker/registry", "broker/registry/coordinator", "security/sasl", "base/budget", "base/connlimit", "server/admin", "coord", "klammapi", "protocol/wire", "security/acl", "tools/console", "tools/ops", "klammapi/devcontrol", "protocol/cluster"},
 	"server/admin":   {"broker/registry/coordinator", "server/clients", "broker/group", "broker/peers", "recovery/lostend", "recovery/remains", "storage/retention", "protocol/internaltopic", "recovery/bucket", "recovery/restore", "recovery/merge", "recovery/undo", "base/volume", "base/httpclient", "base/background", "base/budget", "base/loglevel", "base/quota", "server/audit", "broker/lag", "broker/lifecycle", "broker/metadata", "broker/replica", "recovery/trash", "controller", "controller/driver", "coord", "protocol/cluster", "config", "klammapi/finding", "klammapi", "protocol/wire", "security/acl", "security/authorizer", "storage/commitlog"},
-	"broker/lag":     {"broker/peers", "broker/group/consumer", "broker/group/share", "broker/group/streams", "protocol/cluster", "storage/commitlog", "broker/group", "broker/metadata", "klammapi"},
+	"broker/lag":     {"base/chunk", "broker/peers", "broker/group/consumer", "broker/group/share", "broker/group/streams", "protocol/cluster", "storage/commitlog", "broker/group", "broker/metadata", "klammapi"},
 	"web/metrics":    {"broker/telemetry", "broker/registry", "base/background", "broker/share", "broker/share/coordinator", "broker/share/leader", "klammapi", "base/budget", "protocol/cluster", "storage/commitlog", "controller/driver", "coord", "broker/group", "broker/group/coordinator", "broker/lag", "broker/metadata", "base/quota", "broker/replica", "broker/txn", "broker/txn/coordinator", "protocol/wire"},
 	"testkit/upset":  {},
 	"testkit/sim":    {"protocol/cluster", "controller", "controller/storeops", "coord", "coord/memstore", "storage/integrity"},

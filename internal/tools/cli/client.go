@@ -84,6 +84,12 @@ func listClients(in *input) (*result, error) {
 	if in.on("failing") {
 		none = "The brokers see no client with a problem."
 	}
+	if len(ops.ClientGaps(all)) > 0 {
+		none = "No client is known."
+		if in.on("failing") {
+			none = "No client with a problem is known."
+		}
+	}
 	if topic := in.str("topic"); topic != "" {
 		all.Clients, none = ops.ClientsOfTopic(all.Clients, topic), strings.TrimSuffix(none, ".")+" for topic "+topic+"."
 		if len(all.Clients) == 0 { // a misspelt name must not look like a topic that nobody uses
@@ -120,7 +126,7 @@ func describeClients(in *input) (*result, error) {
 	if err = cmp.Or(err, checkReported(all)); err != nil {
 		return nil, err
 	}
-	if all.Clients, err = ops.ClientsNamed(all.Clients, in.args[0]); err != nil {
+	if all.Clients, err = ops.ClientsNamed(all, in.args[0]); err != nil {
 		return nil, err
 	}
 	r := &result{data: all, rows: []struct{}{}}
@@ -128,15 +134,15 @@ func describeClients(in *input) (*result, error) {
 		if i > 0 {
 			r.head = append(r.head, "")
 		}
-		r.head, r.names = append(r.head, describeClient(c)...), append(r.names, c.ID)
+		r.head, r.names = append(r.head, describeClient(all, c)...), append(r.names, c.ID)
 	}
-	if len(all.Silent)+len(all.Unaware) > 0 {
+	if !all.IsComplete() {
 		r.tail = ops.ClientNotes(all)
 	}
 	return r, nil
 }
 
-func describeClient(c klammapi.Client) []string {
+func describeClient(all klammapi.Clients, c klammapi.Client) []string {
 	lines := []string{c.Name()}
 	add := func(label string, values ...string) {
 		if len(values) > 0 {
@@ -166,9 +172,17 @@ func describeClient(c klammapi.Client) []string {
 		lines = append(lines, fmt.Sprintf("    %-35s %s", l.Label+":", l.Value))
 	}
 	if len(c.Problems) == 0 {
-		return append(lines, ops.DescribeNoProblem(c))
+		lines = append(lines, ops.DescribeNoProblem(all, c))
 	}
-	for _, p := range c.Problems {
+	lines = append(lines, problemLines(slices.Concat(c.Problems, c.Recent))...)
+	if suspected := ops.SuspectedBeside(all.Clients, c); len(suspected) > 0 {
+		lines = append(append(lines, "", ops.SuspectedNote), problemLines(suspected)[1:]...)
+	}
+	return lines
+}
+
+func problemLines(problems []klammapi.Problem) (lines []string) {
+	for _, p := range problems {
 		lines = append(lines, "", p.What, "  seen: "+p.When())
 		for _, step := range p.Next {
 			lines = append(lines, "  next: "+step.String())

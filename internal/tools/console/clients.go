@@ -19,7 +19,19 @@ type clientsPage struct {
 	Others      []klammapi.Client
 	Notes       []string
 	Scope       string // of what clients report
+	all         klammapi.Clients
 }
+
+// NoProblem returns the sentences about a client without a problem.
+func (p clientsPage) NoProblem(c klammapi.Client) string { return ops.DescribeNoProblem(p.all, c) }
+
+// Suspected returns the problems that a client may have, unless the page has them elsewhere.
+func (p clientsPage) Suspected(c klammapi.Client) []klammapi.Problem {
+	return ops.SuspectedBeside(p.Detailed, c)
+}
+
+// SuspectedNote introduces them.
+func (clientsPage) SuspectedNote() string { return ops.SuspectedNote }
 
 // clientsDetailed limits the clients whose problems a page shows. A port scanner can cause hundreds.
 const clientsDetailed = 20
@@ -30,12 +42,12 @@ func clients(r *request) (any, error) {
 		return nil, err
 	}
 	p := clientsPage{Name: r.url.Query().Get("name"), Topic: r.url.Query().Get("topic"), Notes: ops.ClientNotes(all),
-		Scope: ops.ReportedScope}
+		Scope: ops.ReportedScope, all: all}
 	if p.Topic != "" {
 		all.Clients = ops.ClientsOfTopic(all.Clients, p.Topic)
 	}
 	if p.Name != "" {
-		if all.Clients, err = ops.ClientsNamed(all.Clients, p.Name); err != nil {
+		if all.Clients, err = ops.ClientsNamed(all, p.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -62,8 +74,8 @@ func clientsSentence(all klammapi.Clients, failing int) string {
 		return "No broker has reported its clients."
 	case failing > 0:
 		return fmt.Sprintf("%s, %s with a problem.", text, klammapi.Count(failing))
-	case len(all.Clients) > 0:
-		return text + ". The brokers see no problem."
+	case len(all.Clients) > 0: // the page of each says whether there is none
+		return text + ". No problem is known."
 	}
 	return text + "."
 }

@@ -33,7 +33,6 @@ var functions = template.FuncMap{
 	"engine":      engine, "renamed": renamed, "command": shell.Command,
 	"who": who, "actor": actor, "told": told,
 	"writer":      ops.WriterName,
-	"noProblem":   ops.DescribeNoProblem,
 	"rowsShown":   func(all int) int { return min(all, rowsShown) },
 	"rowsLeftOut": func(all int) int { return max(all-rowsShown, 0) },
 	"release": func(version string) string { // without the commit

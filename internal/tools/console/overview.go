@@ -10,6 +10,7 @@ import (
 	"klamm/internal/klammapi/finding"
 	"klamm/internal/tools/auditlog"
 	"klamm/internal/tools/console/ownbroker"
+	"klamm/internal/tools/ops"
 )
 
 type overviewPage struct {
@@ -83,6 +84,9 @@ func overview(r *request) builder {
 		p.noteUnchecked("consumer groups", reason(groups.failure()))
 		p.noteUnchecked("the replication of topics", reason(atRisk.failure()))
 		p.noteUnchecked("clients", reason(failing.failure()))
+		if !failing.value().IsComplete() {
+			p.noteUnchecked("some clients", strings.Join(ops.ClientGaps(failing.value()), " "))
+		}
 		p.noteUnchecked("connectors", strings.Join(connectors.value().Unknown, " "))
 		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
 			LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value(),

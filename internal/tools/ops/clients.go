@@ -35,10 +35,10 @@ func (c *Client) clients(ctx context.Context, q klammapi.ClientsQuery) (klammapi
 	if err != nil {
 		return klammapi.Clients{}, err
 	}
-	facts, silent, unaware := c.clientFacts(ctx, cluster.Brokers, q)
+	facts, gaps := c.clientFacts(ctx, cluster.Brokers, q)
 	hasSigns := func(page klammapi.ClientsPage) bool { return len(page.Clients)+len(page.Lookalikes) > 0 }
 	if q.Troubled && slices.ContainsFunc(facts.Reports, hasSigns) { // the other rows show whether it is a problem
-		facts, silent, unaware = c.clientFacts(ctx, cluster.Brokers, klammapi.ClientsQuery{})
+		facts, gaps = c.clientFacts(ctx, cluster.Brokers, klammapi.ClientsQuery{})
 	}
 	if lacksTopic(facts.Reports) { // without these, the next step is only less exact
 		facts.Topics, _ = c.TopicNames(ctx)
@@ -48,15 +48,18 @@ func (c *Client) clients(ctx context.Context, q klammapi.ClientsQuery) (klammapi
 		}
 	}
 	all := finding.JudgeClients(facts)
-	all.Silent, all.Unaware = silent, unaware
+	all.Silent, all.Unaware, all.Older = gaps.silent, gaps.unaware, gaps.older
 	if q.Troubled {
 		all.Clients = slices.DeleteFunc(all.Clients, func(c klammapi.Client) bool { return len(c.Problems) == 0 })
 	}
 	return all, nil
 }
 
+// reportGaps has the brokers whose reports are missing or incomplete, as in klammapi.Clients.
+type reportGaps struct{ silent, unaware, older klammapi.Brokers }
+
 func (c *Client) clientFacts(ctx context.Context, brokers []int32, q klammapi.ClientsQuery) (f finding.ClientFacts,
-	silent, unaware klammapi.Brokers) {
+	gaps reportGaps) {
 	ctx, cancel := context.WithTimeout(ctx, clientsTimeout)
 	defer cancel()
 	brokers = slices.Sorted(slices.Values(brokers))
@@ -69,15 +72,17 @@ func (c *Client) clientFacts(ctx context.Context, brokers []int32, q klammapi.Cl
 	for i, err := range errs {
 		switch {
 		case err == nil:
-			f.Reports = append(f.Reports, pages[i])
+			if f.Reports = append(f.Reports, pages[i]); !pages[i].HasStreaks {
+				gaps.older = append(gaps.older, brokers[i])
+			}
 		case isNotKlamm(err):
-			unaware = append(unaware, brokers[i])
+			gaps.unaware = append(gaps.unaware, brokers[i])
 		default:
-			silent = append(silent, brokers[i])
+			gaps.silent = append(gaps.silent, brokers[i])
 		}
 	}
 	f.Complete = len(f.Reports) == len(brokers)
-	return f, silent, unaware
+	return f, gaps
 }
 
 // clientPages returns all pages of a broker as one.
@@ -111,10 +116,10 @@ var streamsSuffix = regexp.MustCompile(`-(admin|global-consumer|(StreamThread|St
 
 // ClientsNamed returns the clients with a user, a client id or a host. A client id may be that of one instance, or the
 // part before what varies, such as till for till-*, or the client.id of a Streams application.
-func ClientsNamed(all []klammapi.Client, name string) ([]klammapi.Client, error) {
+func ClientsNamed(all klammapi.Clients, name string) ([]klammapi.Client, error) {
 	var named []klammapi.Client
 	var names []string
-	for _, c := range all {
+	for _, c := range all.Clients {
 		own := append([]string{c.ID, strings.TrimRight(c.ID, "-_.*"), c.User(), c.Principal, c.Address}, c.Hosts...)
 		if m := streamsSuffix.FindStringIndex(c.ID); m != nil {
 			own = append(own, c.ID[:m[0]], strings.TrimRight(c.ID[:m[0]], "-_.*"))
@@ -127,12 +132,13 @@ func ClientsNamed(all []klammapi.Client, name string) ([]klammapi.Client, error)
 	if len(named) > 0 {
 		return named, nil
 	}
-	next := "klamm client list shows all."
+	next := "klamm client list shows all. One that has reached no broker is not there: check its bootstrap.servers."
 	if nearest := spelling.Nearest(name, names); nearest != "" {
 		next = "Did you mean: " + shell.Command("klamm client describe", nearest)
 	}
 	return nil, &Error{Kind: NotFound,
-		Text: fmt.Sprintf("the brokers have seen no client with the user, client id or host %q", name), Next: next}
+		Text: fmt.Sprintf("the brokers have seen no client with the user, client id or host %q", name),
+		Next: strings.Join(append(ClientGaps(all), next), " ")}
 }
 
 // isInstanceOf reports whether a client id fits a pattern with *, which needs a fixed part.
@@ -152,7 +158,10 @@ func isInstanceOf(pattern, id string) bool {
 
 // ClientsOfTopic returns the clients that write or read a topic, or fail to.
 func ClientsOfTopic(all []klammapi.Client, topic string) []klammapi.Client {
-	failsAt := func(p klammapi.Problem) bool { return p.Resource == "topic" && p.Subject == topic }
+	failsAt := func(p klammapi.Problem) bool {
+		return p.Resource == "topic" && p.Subject == topic ||
+			p.Resource == klammapi.SubjectResource && (p.Subject == topic+"-key" || p.Subject == topic+"-value")
+	}
 	return slices.DeleteFunc(slices.Clone(all), func(c klammapi.Client) bool {
 		uses := slices.Contains(c.Writes, topic) || slices.Contains(c.Reads, topic)
 		return !uses && !slices.ContainsFunc(c.Problems, failsAt)
@@ -163,10 +172,15 @@ func ClientsOfTopic(all []klammapi.Client, topic string) []klammapi.Client {
 func ClientNotes(all klammapi.Clients) (notes []string) {
 	if all.Known > 0 && all.Known.Duration() < 24*time.Hour {
 		notes = append(notes,
-			fmt.Sprintf("A broker forgets its clients when it restarts. The last one has started %s ago.", all.Known))
+			fmt.Sprintf("A broker forgets its clients when it restarts. The last one started %s ago.", all.Known))
 	} else if all.Known > 0 {
 		notes = append(notes, "These are the clients of the last day.")
 	}
+	return append(notes, ClientGaps(all)...)
+}
+
+// ClientGaps returns a sentence for each reason why a client may have a problem that is not in a list.
+func ClientGaps(all klammapi.Clients) (notes []string) {
 	if len(all.Silent) > 0 {
 		notes = append(notes, fmt.Sprintf("No response from broker %s, whose clients may be missing.", all.Silent))
 	}
@@ -174,20 +188,51 @@ func ClientNotes(all klammapi.Clients) (notes []string) {
 		notes = append(notes,
 			fmt.Sprintf("No reports from broker %s: Kafka does not report clients.", all.Unaware))
 	}
+	if len(all.Older) > 0 {
+		notes = append(notes, fmt.Sprintf("The release of broker %s does not report lasting refusals.", all.Older))
+	}
 	if all.OnlyOwn {
 		notes = append(notes, "Without DESCRIBE on the cluster, you only see the clients of your own user.")
 	}
 	return notes
 }
 
-// DescribeNoProblem returns the sentences about a client without a problem. Some libraries ask for metadata once, and
-// then only try the advertised address, so one that has done nothing may still fail.
-func DescribeNoProblem(c klammapi.Client) string {
-	if len(c.Writes)+len(c.Reads)+len(c.Groups) > 0 {
-		return "The brokers see no problem."
+// DescribeNoProblem returns the sentences about a client of a list that has no problem. It only says that there is none
+// if every broker has reported, and the client works now. No broker sees why one that sends nothing does so.
+func DescribeNoProblem(all klammapi.Clients, c klammapi.Client) string {
+	const unseen = " If it should, see its log: no broker knows if it cannot reach the advertised addresses, or " +
+		"if another schema registry refuses it."
+	switch {
+	case len(c.Recent) > 0:
+		return "It is refused, but has no lasting problem yet."
+	case len(c.Suspected) > 0:
+		return "The brokers do not refuse it, but the schema registry may."
+	case !all.IsComplete():
+		return "No problem is known, but not all brokers report everything."
+	case len(c.Writes)+len(c.Reads)+len(c.Groups) == 0:
+		return "No problem is known, but it has not written or read." + unseen
+	case c.Connections == 0:
+		return "No problem is known, but it is not connected." + unseen
+	case c.In+c.Out == 0 && len(c.Reads)+len(c.Groups) == 0:
+		return "No problem is known, but it has not written in the last minute." + unseen
+	case len(c.Groups) > 0:
+		return "The brokers see no problem with its requests. " + shell.Command("klamm group describe", c.Groups[0]) +
+			" shows whether it advances."
 	}
-	return "The brokers see no problem, but it has not written or read. If it should have, check that it reaches the " +
-		"advertised addresses of its listener."
+	return "The brokers see no problem."
+}
+
+// SuspectedNote introduces the refusals of the schema registry that may be those of a client.
+const SuspectedNote = "The schema registry gets no client id. These refusals for its user and host may be its own:"
+
+// SuspectedBeside returns the suspected problems of a client that none of the shown clients has as its own.
+func SuspectedBeside(shown []klammapi.Client, c klammapi.Client) []klammapi.Problem {
+	return slices.DeleteFunc(slices.Clone(c.Suspected), func(p klammapi.Problem) bool {
+		isSame := func(own klammapi.Problem) bool { return own.SymptomKey == p.SymptomKey && own.First == p.First }
+		return slices.ContainsFunc(shown, func(other klammapi.Client) bool {
+			return slices.ContainsFunc(other.Problems, isSame) || slices.ContainsFunc(other.Recent, isSame)
+		})
+	})
 }
 
 // DescribeConnections returns a sentence about where a user is connected, or "" if it is not.

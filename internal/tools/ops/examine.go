@@ -80,7 +80,7 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	s.Held = c.heldTopics(ctx, s.Brokers)
 	s.Noted = c.NotedLogs(ctx, s.Brokers)
 	failing, err := c.FailingClients(ctx)
-	s.Clients = failing.Clients
+	s.Clients, s.ClientGaps = failing.Clients, ClientGaps(failing)
 	note("its clients", err)
 	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)
 	if s.Groups, err = c.Groups(ctx, ""); IsTimeout(err) || ctx.Err() != nil {

@@ -25,7 +25,9 @@ func (c *Client) Trends(ctx context.Context, groups []klammapi.Group, rates bool
 // addFalling marks the groups that fall behind, are stuck or are not ready, and those with a lag that run without
 // members.
 func (c *Client) addFalling(ctx context.Context, groups []klammapi.Group) {
-	cannotFall := func(g klammapi.Group) bool { return g.Behind <= 0 && g.State != notReady }
+	cannotFall := func(g klammapi.Group) bool {
+		return g.Behind <= 0 && g.State != notReady && len(g.Topics) > 0 // without a commit or a member, it has no topic
+	}
 	trends := c.askTrends(ctx, slices.DeleteFunc(slices.Clone(groups), cannotFall), klammapi.TrendQuery{})
 	var stuck []klammapi.Verdict
 	for i, g := range groups {
@@ -37,10 +39,8 @@ func (c *Client) addFalling(ctx context.Context, groups []klammapi.Group) {
 			continue
 		}
 		groups[i].Committed = trends[g.Name].Committed
-		if groups[i].IsRunning() {
-			groups[i].Falling, groups[i].Stuck = trends[g.Name].Falling, trends[g.Name].Stuck
-			stuck = append(stuck, groups[i].Stuck...)
-		}
+		groups[i].SetTrend(trends[g.Name])
+		stuck = append(stuck, groups[i].Stuck...)
 	}
 	c.nameTransactions(ctx, stuck)
 }

@@ -44,10 +44,18 @@ func (c *Client) addVerdicts(ctx context.Context, g *GroupReport) {
 		}
 	}
 	c.addAhead(ctx, unread)
-	var all []klammapi.Verdict
+	// Only the coordinator can judge consumers that restart all the time. They are hardly ever members.
+	all := slices.DeleteFunc(slices.Clone(g.Trend.Stuck), func(v klammapi.Verdict) bool { return v.NoCommit != klammapi.Restarts })
+	restarting := map[klammapi.Position]klammapi.Verdict{}
+	for _, v := range all {
+		restarting[klammapi.Position{Topic: v.Topic, Partition: v.Partition, Offset: -1}] = v
+	}
 	for i, r := range readings {
-		v := klammapi.Judge(r)
-		if g.Offsets[i].Verdict = &v; v.For > 0 || v.Transaction != nil {
+		v, isJudged := restarting[r.Position]
+		if !isJudged {
+			v = klammapi.Judge(r)
+		}
+		if g.Offsets[i].Verdict = &v; !isJudged && (v.For > 0 || v.Transaction != nil) {
 			all = append(all, v)
 		}
 	}
@@ -95,6 +103,9 @@ func (g *GroupReport) setHoldups(all []klammapi.Verdict) {
 // addSkips adds the reset that works for the group as it is.
 func (c *Client) addSkips(ctx context.Context, g *GroupReport) {
 	notLive := sync.OnceValue(func() string {
+		if g.Members == 0 && g.Trend.Committed == 0 {
+			return "its consumers restart all the time"
+		}
 		if g.Members == 0 {
 			return "its consumers use assign(), and would overwrite the new offset"
 		}

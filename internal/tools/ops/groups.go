@@ -412,8 +412,10 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 	case len(topics) > 0:
 	case to.Offsets != nil:
 		topics = slices.Sorted(maps.Keys(to.Offsets))
-	default:
+	case len(l.lag) > 0:
 		topics = slices.Sorted(maps.Keys(l.lag))
+	default: // its consumers may have failed at their first record
+		topics = c.Trends(ctx, []klammapi.Group{{Name: group, Broker: l.Coordinator.NodeID}}, true)[group].Began
 	}
 	if len(topics) == 0 {
 		return nil, &Error{Kind: NotFound, Text: "group " + cmp.Or(to.Group, group) + " has no offsets", Next: "Name the topics with --topic."}

@@ -1,10 +1,18 @@
 package metrics
 
-import "klamm/internal/broker/registry"
+import (
+	"strconv"
 
-// Schemas covers the schema registry, on the broker that runs it.
-func Schemas(stats func() (_ registry.Stats, ok bool)) Source {
+	"klamm/internal/broker/registry"
+)
+
+// Schemas covers the schema registry. Only the broker that runs it knows its content.
+func Schemas(stats func() (_ registry.Stats, ok bool), refusals func() map[int]int64) Source {
 	return func(e emitter) {
+		for status, n := range refusals() {
+			e.counter("klamm_schema_registry_refusals_total", "requests at this broker's address that got an error other than 404",
+				float64(n), "status", strconv.Itoa(status))
+		}
 		s, ok := stats()
 		if !ok {
 			return

@@ -59,6 +59,8 @@ type Options struct {
 	Versions    func() coord.Versions
 	CreateTopic func(context.Context, topics.NewTopic) error
 	Audit       func(klammapi.Change)
+	// Decided gets the responses that this broker gives as the leader.
+	Decided func(Client, klammapi.RegistryRequest, klammapi.RegistryResponse)
 	// BeforeDeletion saves a deletion for an undo, and returns the id of its entry, or "" if there is none.
 	BeforeDeletion func(context.Context, Client, *registry.Change) (id string, _ error)
 }

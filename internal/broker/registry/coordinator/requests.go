@@ -32,6 +32,8 @@ type Client struct {
 	Principal string `json:"principal"`
 	Host      string `json:"host"`
 	ID        string `json:"id,omitempty"` // the client id, or the name of an HTTP client's software
+	// IsApplication is not set for klamm's tools and for browsers, which show their errors to a person.
+	IsApplication bool `json:"application,omitempty"`
 }
 
 // call is a request on its way to the leader.
@@ -211,6 +213,14 @@ func (c *Coordinator) ServeForwarded(ctx context.Context, body []byte) ([]byte, 
 
 // serve handles a call as the leader. An error means that the call should be repeated, here or at the next leader.
 func (c *Coordinator) serve(ctx context.Context, q call) (klammapi.RegistryResponse, error) {
+	resp, err := c.respond(ctx, q)
+	if err == nil {
+		c.o.Decided(q.Client, klammapi.RegistryRequest{Method: q.Method, URI: q.URI}, resp)
+	}
+	return resp, err
+}
+
+func (c *Coordinator) respond(ctx context.Context, q call) (klammapi.RegistryResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptMax)
 	defer cancel()
 	v, err := c.follow(ctx, false)
