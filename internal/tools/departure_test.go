@@ -46,6 +46,7 @@ func TestABrokerThatDiesInItsDecommissionLeavesNothingBehind(t *testing.T) {
 	}
 	wantPrinted(s, "broker describe 3", 3, "it was removed")
 	wantPrinted(s, "broker forget 3 --yes", 3, "it was removed")
+	s.First().AwaitPage(t, "/brokers/3/forget", "Broker 3 is removed.")
 	s.Start(3)
 	wantPrinted(s, "topic create wide -r 3", 0)
 }

@@ -260,6 +260,10 @@ func forgetBrokerForm(r *request, f *form) planner {
 			return nil, badID
 		}
 		removal, err := r.client.PlanBrokerRemoval(r, id, successor.text())
+		if ops.NotFound.Is(err) && r.client.HasLeft(r, id) {
+			f.Back, f.Fields = "/brokers", nil
+			return &change.Plan{Question: fmt.Sprintf("Broker %d is removed.", id), Effect: "Nothing is left to do."}, nil
+		}
 		if err != nil {
 			return nil, err
 		}
