@@ -68,6 +68,7 @@ func TestNoFindingAsksForAForgottenBroker(t *testing.T) {
 	s.First().AwaitPage(t, "/api/v1/findings", "klamm broker forget 3 --wait")
 	wantPrinted(s, "reassign cancel only --yes", 0)
 	wantPrinted(s, "topic delete only --yes --timeout 1s", 6)
+	s.First().AwaitPage(t, "/api/v1/findings", "Broker 3 was removed, so finish the deletion")
 	wantPrinted(s, "deletion why only", 0, "deletion finish only --without 3")
 	wantPrinted(s, "broker forget 3 --yes --wait", 0, "Broker 3 is removed.")
 	wantPrinted(s, "cluster health --wait", 0)

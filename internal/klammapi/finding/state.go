@@ -59,6 +59,9 @@ func (s State) FindingsWithInfo() []Finding {
 	for _, d := range s.Deletions {
 		if len(d.Reasons) > 0 {
 			waits, ends := d.Reasons[0].Sentences()
+			if id := d.Reasons[0].Broker; id != nil && slices.Contains(s.Version.Gone(), *id) {
+				ends = fmt.Sprintf("Broker %d was removed, so finish the deletion without it.", *id)
+			}
 			out = append(out, Finding{Code: "deletion-waits", Severity: Warning, Subject: "topic " + d.Topic, What: fmt.Sprintf("The deletion of %s waits.", d.Topic),
 				Means: waits + " Clients no longer see the topic; its files still take disk space.", Ends: ends,
 				Next: shell.Command("klamm deletion why", d.Topic)})

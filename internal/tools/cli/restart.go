@@ -281,7 +281,8 @@ func (r *rollingRestart) stopped(err error, named []string) error {
 		}
 	}
 	if len(left) == 0 {
-		steps = append(steps, "To wait for the replicas: klamm cluster health --wait --timeout "+r.timeout.String())
+		health := shell.Command("klamm cluster health", shell.Option("--wait"), shell.Option("--timeout", r.timeout))
+		steps = append(steps, "To wait for the replicas: "+health)
 	} else {
 		steps = append(steps, "To continue: "+r.again(left))
 	}

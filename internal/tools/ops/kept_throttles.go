@@ -60,7 +60,7 @@ func (c *Client) restoreThrottles(ctx context.Context) error {
 	}
 }
 
-// endOfThrottle has the wanted rates of the brokers that are down. They would otherwise return with those of the balance.
+// endOfThrottle has the wanted rates of the brokers that are down, which would return with those of the balance.
 func (c *Client) endOfThrottle(ctx context.Context, want klammapi.Throttles) klammapi.ThrottleEnd {
 	end := klammapi.ThrottleEnd{Stopped: map[int32]map[string]string{}}
 	var version klammapi.ClusterVersion

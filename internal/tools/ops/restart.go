@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/base/hostport"
 	"klamm/internal/base/lazy"
 	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
@@ -54,7 +53,7 @@ func (r *Restart) Left() (ids klammapi.Brokers) {
 	return ids
 }
 
-// PlanRestart returns the steps of a rolling restart, and changes nothing. It refuses one that is known to stop half way.
+// PlanRestart returns the steps of a rolling restart, and changes nothing. It refuses one that would stop half way.
 func (c *Client) PlanRestart(ctx context.Context, o RestartOptions) (*Restart, error) {
 	brokers, err := c.BrokerList(ctx)
 	if err != nil {
@@ -165,10 +164,7 @@ func hostOf(b klammapi.Broker) string {
 		address = b.LastAddress
 	}
 	host, _, _ := strings.CutLast(address, ":")
-	if ip, ok := hostport.IP(host); ok && strings.HasPrefix(host, "[") {
-		return ip.String()
-	}
-	return host
+	return strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
 }
 
 var hostName = lazy.Regexp(`^\w[\w.-]*$`)
