@@ -15,8 +15,6 @@ import (
 
 const connectPath = "/connect"
 
-func init() { views[connectPath] = view{"connect", "connect", whole(connectors)} }
-
 type connectPage struct {
 	klammapi.Connect
 	Name, Topic string // that select a connector and a status topic; "" for all

@@ -30,6 +30,7 @@ var views = map[string]view{
 	"/groups/{group}":     {"groups", "groups", group},
 	"/transactions":       {"transactions", "groups", whole(transactions)},
 	clientsPath:           {"clients", "clients", whole(clients)},
+	connectPath:           {"connect", "connect", whole(connectors)},
 	"/deletions":          {"deletions", "deletions", deletions},
 	"/undo":               {"undo", "deletions", whole(waysBack)},
 	"/controller":         {"controller", "controller", controllerPage},
