@@ -21,12 +21,20 @@ func CreateTopic(ctx context.Context, c *ops.Client, t ops.NewTopic) (*Plan, err
 	}
 	t.Partitions, t.Copies = made.Partitions, made.Copies
 	p := &Plan{Question: "Create " + t.Name + "?", Verb: "Create", Data: made}
-	p.addFact("Partitions", t.Partitions)
-	p.addFact("Replication factor", t.Copies)
+	args := []any{t.Name}
+	addNumber := func(label, option string, n int) {
+		if n <= 0 { // brokers only tell it to those who may read the topic's settings
+			p.addFact(label, "the brokers' default")
+			return
+		}
+		p.addFact(label, n)
+		args = append(args, shell.Option(option, n))
+	}
+	addNumber("Partitions", "--partitions", t.Partitions)
+	addNumber("Replication factor", "--replication-factor", t.Copies)
 	p.addFact("Retention", retentionText(t.Settings))
-	args := []any{t.Name, shell.Option("--partitions", t.Partitions), shell.Option("--replication-factor", t.Copies)}
 	p.Command = shell.Command("klamm topic create", append(args, settingWords(t.Settings))...)
-	if cluster, err := c.Conn.Cluster(ctx); err == nil && t.Copies < min(3, len(cluster.Brokers)) {
+	if cluster, err := c.Conn.Cluster(ctx); err == nil && t.Copies > 0 && t.Copies < min(3, len(cluster.Brokers)) {
 		p.warn(fmt.Sprintf("With %s, the loss of %s loses records. The cluster has enough brokers for more replicas.",
 			klammapi.Plural(t.Copies, "replica"), klammapi.Plural(t.Copies, "disk")))
 	}
@@ -38,7 +46,9 @@ func CreateTopic(ctx context.Context, c *ops.Client, t ops.NewTopic) (*Plan, err
 		if err != nil {
 			return err
 		}
-		r.Text = fmt.Sprintf("Created %s with %s.", made.Name, klammapi.Plural(made.Partitions, "partition"))
+		if r.Text = "Created " + made.Name + "."; made.Partitions > 0 {
+			r.Text = fmt.Sprintf("Created %s with %s.", made.Name, klammapi.Plural(made.Partitions, "partition"))
+		}
 		r.Data, r.Undo = made, undoByDeletion(*made)
 		return nil
 	}
