@@ -21,9 +21,11 @@ type Volume struct {
 	Trash      Bytes    `json:"trash"`
 	// FullInSeconds is the time until the floor at the recent rate; 0 if the volume is full or does not fill.
 	// Sustained is set if that rate has lasted for 15 minutes.
-	FullInSeconds int64         `json:"fullInSeconds,omitempty"`
-	Sustained     bool          `json:"sustained,omitempty"`
-	Largest       []VolumeTopic `json:"largest,omitempty"`
+	FullInSeconds int64 `json:"fullInSeconds,omitempty"`
+	Sustained     bool  `json:"sustained,omitempty"`
+	// Filling is the forecast from the rates and retentions of the topics; nil if they do not fill the volume.
+	Filling *Filling      `json:"filling,omitempty"`
+	Largest []VolumeTopic `json:"largest,omitempty"`
 	// CopyRoom is the space that reassignments may take. Waiting names the replicas that wait for more.
 	CopyRoom Bytes    `json:"copyRoom"`
 	Waiting  []string `json:"waiting,omitempty"`
@@ -60,7 +62,23 @@ func (v Volume) InodesPercent() float64 { return usedPercent(Bytes(v.FreeInodes)
 // FullIn returns FullInSeconds as a duration.
 func (v Volume) FullIn() time.Duration { return time.Duration(v.FullInSeconds) * time.Second }
 
-// Use describes the space for people, such as "91 % used, 4.2 GB free, full in 3 h at the recent rate".
+// Shrinks reports whether the free space has fallen so steadily that it soon ends. Unlike Filling, this includes other
+// programs, compacted topics, and records that something holds.
+func (v Volume) Shrinks() bool {
+	return v.UsedPercent() > 50 && v.Sustained && v.FullInSeconds > 0 && v.FullIn() < 6*time.Hour
+}
+
+// Fills returns Filling if it is firm or near, and if the free space does not shrink much faster.
+func (v Volume) Fills() *Filling {
+	f := v.Filling
+	if f == nil || !f.Firm && f.In() > FillingNear || v.Shrinks() && v.FullIn() < f.In()/2 {
+		return nil
+	}
+	return f
+}
+
+// Use describes the space for people, such as "91 % used, 4.2 GB free, full in 3 h at the recent rate". It only has a
+// time that a finding reports, too.
 func (v Volume) Use() string {
 	if v.Total <= 0 {
 		return "of an unknown size"
@@ -69,7 +87,9 @@ func (v Volume) Use() string {
 	if v.InodesPercent() > max(v.UsedPercent(), 50) {
 		text += fmt.Sprintf(", %.0f %% of the inodes used", v.InodesPercent())
 	}
-	if v.FullInSeconds > 0 {
+	if f := v.Fills(); f != nil {
+		text += ", " + f.String()
+	} else if v.Shrinks() {
 		text += fmt.Sprintf(", full in %s at the recent rate", Duration(v.FullIn()))
 	}
 	return text

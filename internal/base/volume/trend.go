@@ -34,7 +34,17 @@ func (t *trend) add(now time.Time, available, room int64) (fullIn time.Duration,
 	if left > float64(horizon) {
 		return 0, false
 	}
-	return time.Duration(left), elapsed >= trendWindow
+	return time.Duration(left), elapsed >= trendWindow && t.isSteady(taken)
+}
+
+// isSteady reports whether each third of the samples has taken a fair part of some space, which an import has not.
+func (t trend) isSteady(taken int64) bool {
+	for i, last := 0, len(t)-1; i < 3; i++ {
+		if t[i*last/3].available-t[(i+1)*last/3].available < taken/12 {
+			return false
+		}
+	}
+	return true
 }
 
 // pace has the bytes that a volume had admitted at two recent times, a trendStep apart.

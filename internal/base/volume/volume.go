@@ -63,7 +63,7 @@ type Status struct {
 	Verdict
 	// FullIn is the time until the volume is full at the rate of the last minutes; 0 if it is full or does not fill.
 	FullIn time.Duration
-	// Sustained is set if that rate was measured for long enough to include the work of retention.
+	// Sustained is set if that rate has lasted for long enough to include the work of retention.
 	Sustained bool
 }
 

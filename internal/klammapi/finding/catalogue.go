@@ -124,6 +124,8 @@ func catalogue() []kind {
 		{"one-copy-left", from{brokers: {Warning}}, "partitions with several replicas, of which only one is in the ISR"},
 		{"disk-nearly-full", from{brokers: {Warning}},
 			"more than 85 % of a volume's bytes or inodes are used, or more than half and it fills within six hours"},
+		{"disk-will-fill", from{brokers: {Info, Warning}},
+			"the rates and retentions of its topics [fill a volume](../guide/cluster.md#the-forecast) within days. Information until the rates have lasted"},
 		{"disk-full", from{brokers: {Error}}, "a volume [takes no new records](../guide/runbook.md#the-disk-is-full)"},
 		{"disk-hangs", from{brokers: {Error}}, "a volume [completes no write](../guide/runbook.md#a-disk-hangs)"},
 		{"reassignment-waits-for-space", from{brokers: {Warning}}, "replicas that move to a volume would fill it"},

@@ -3,8 +3,8 @@ package finding
 import (
 	"fmt"
 	"slices"
-	"time"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/klammapi"
 )
 
@@ -31,9 +31,6 @@ func (s State) diskFindings() []Finding {
 	}
 	return out
 }
-
-// fillsSoon is the time until a disk is full below which a sustained rate is reported.
-const fillsSoon = 6 * time.Hour
 
 func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 	disk := fmt.Sprintf("The disk of broker %d", v.Broker)
@@ -63,11 +60,13 @@ func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 			What:  fmt.Sprintf("%s is full: %s.", disk, v.Use()),
 			Means: "Replicas on it take no new records, so producers wait unless enough others have room. " + v.Content(),
 			Ends:  freeSpace + " Writes then resume by themselves.", Next: next})
-	case used > 100*DiskFull, used > 50 && v.Sustained && v.FullInSeconds > 0 && v.FullIn() < fillsSoon:
+	case used > 100*DiskFull, v.Shrinks():
 		out = append(out, Finding{Code: "disk-nearly-full", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("%s is %s.", disk, v.Use()),
 			Means: fmt.Sprintf("It will take no new records when only %s is free. %s", v.Floor, v.Content()),
 			Ends:  freeSpace, Next: next})
+	case v.Fills() != nil:
+		out = append(out, fillingFinding(v, disk, subject))
 	}
 	if len(v.Waiting) > 0 {
 		out = append(out, Finding{Code: "reassignment-waits-for-space", Severity: Warning, Subject: subject,
@@ -76,6 +75,22 @@ func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 			Ends:  "It ends when the disk has more space, as after a purge in `klamm undo list`, or with `klamm reassign cancel`.", Next: "klamm reassign status"})
 	}
 	return out
+}
+
+// fillingFinding reports a volume that still has room, but not for the rates and retentions of its topics.
+func fillingFinding(v klammapi.Volume, disk, subject string) Finding {
+	f := Finding{Code: "disk-will-fill", Severity: Warning, Subject: subject, What: fmt.Sprintf("%s is %s.", disk, v.Use()),
+		Means: "Its topics grow beyond its room before their retention removes enough. It then takes no new records.",
+		Ends:  "Shorten a retention, set retention.bytes, reassign partitions, or add space.", Next: "klamm topic list"}
+	if topic := v.Filling.Topic; topic != "" {
+		f.Means += " Topic " + topic + " grows most."
+		f.Next = shell.Command("klamm topic describe", topic)
+	}
+	if !v.Filling.Firm {
+		f.Severity = Info
+		f.Ends += " This becomes a warning if the rates last."
+	}
+	return f
 }
 
 // TrashThreatened reports whether a disk of a broker is so full that its deleted topics are removed, or will soon be.

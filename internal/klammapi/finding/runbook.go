@@ -29,7 +29,7 @@ func runbookSections() map[string][]string {
 		"lost-records":                     {"records-lost", "records-set-aside"},
 		"the-last-records-are-lost":        {"records-after-point"},
 		"the-backup-has-the-lost-records":  {"records-only-in-backup"},
-		"a-disk-fills-up":                  {"disk-nearly-full", "undo-gives-way", "trash-gives-way"},
+		"a-disk-fills-up":                  {"disk-will-fill", "disk-nearly-full", "undo-gives-way", "trash-gives-way"},
 		"the-disk-is-full":                 {"disk-full"},
 		"a-disk-hangs":                     {"disk-hangs"},
 		"a-disk-has-errors":                {"log-dir-failed", "replica-failed"},

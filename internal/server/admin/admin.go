@@ -108,6 +108,7 @@ type Server struct {
 	trashTurn *wait.Turns
 	voters    recentVoters
 	caughtUp  atomic.Bool
+	rates     rates
 }
 
 // New returns a Server.

@@ -71,6 +71,7 @@ var requests = []row{
 	{web, "/topics/{topic}", anyClient, (*Server).topic, "a topic and its partitions"},
 	{kafka, "/topics/{topic}/writers", describesTopic, (*Server).writers, "the clients that have written to a topic"},
 	{kafka, "/topics/{topic}/retention", describesTopic, (*Server).retentionReasons, "why a topic still has its records"},
+	{kafka, klammapi.ForecastPath, anyClient, (*Server).forecast, "how large topics get here, and whether that fits"},
 	{kafka, "/partitions", anyClient, (*Server).partitions, "the numbers of partitions"},
 	{kafka, "/waiting/{broker}", anyClient, (*Server).waiting, "the partitions that wait for a broker"},
 	{kafka, "/storage", describesCluster, (*Server).storage, "log dirs and largest partitions"},

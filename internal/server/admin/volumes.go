@@ -19,10 +19,16 @@ func (s *Server) DescribeVolumes(sees func(topic string) bool) (out []klammapi.V
 	return out
 }
 
-func (s *Server) describeVolume(v *volume.Volume, sees func(topic string) bool) klammapi.Volume {
+// statusOf returns the status of a volume with its present contents, which its owner only has while it is crowded.
+func (s *Server) statusOf(v *volume.Volume) volume.Status {
 	now := v.Status()
 	now.Contents = s.Logs.Contents(v)
 	now.Verdict = volume.Judge(now.Facts, v.Settings())
+	return now
+}
+
+func (s *Server) describeVolume(v *volume.Volume, sees func(topic string) bool) klammapi.Volume {
+	now := s.statusOf(v)
 	out := klammapi.Volume{
 		Broker: int32(s.Broker.ID), Dirs: v.Dirs(), State: stateOf(v), Inodes: now.Inodes, FreeInodes: now.FreeInodes,
 		Total: klammapi.Bytes(now.Capacity()), Free: klammapi.Bytes(now.Usable), Floor: klammapi.Bytes(now.Floor),
@@ -34,6 +40,7 @@ func (s *Server) describeVolume(v *volume.Volume, sees func(topic string) bool) 
 	if !slices.Contains(s.Logs.Volumes(), v) {
 		return out
 	}
+	out.Filling = s.futureOf(v, now, nil).filling(now, sees)
 	if out.CopyRoom = klammapi.Bytes(now.Room[volume.Copy]); now.Shortfall > now.Trash && !now.Withheld {
 		out.TrashMax = klammapi.Bytes(now.TrashSpared)
 	}

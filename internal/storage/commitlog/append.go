@@ -285,6 +285,7 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp, appendedMs int64,
 	if err := appendTo(l, s, b, cfg.IndexIntervalBytes); err != nil {
 		return err
 	}
+	l.appended.Add(int64(len(b)))
 	if appendedMs < now {
 		s.SetAppendTime(appendedMs)
 	}

@@ -66,6 +66,7 @@ type Log struct {
 	// truncations is the number of truncations. A flush that overlaps with one does not raise the recovery point.
 	truncations atomic.Int64
 	flushedMs   atomic.Int64
+	appended    atomic.Int64 // bytes since the log was opened
 	cleaned     atomic.Int64 // all records below are compacted
 	compacting  atomic.Int64 // the end of the records for whose sake the latest compaction removes older ones
 	tombstones  tombstoneHistory

@@ -44,14 +44,39 @@ type TopicSize struct {
 	Bytes int64
 }
 
-// Largest returns the n largest topics on a volume, among those that have records and pass sees.
+// Appended returns the bytes that a log has got since it was opened.
+func (l *Log) Appended() int64 { return l.appended.Load() }
+
+// OldestSegmentTime returns the time of the last append to the oldest segment.
+func (l *Log) OldestSegmentTime() time.Time {
+	return time.UnixMilli((*l.segments.Load())[0].AppendTime())
+}
+
+// SizeWithoutUndo returns the bytes of a log without those that only stay for an undo, which count as trash.
+func (m *Manager) SizeWithoutUndo(l *Log) int64 {
+	return max(l.Size()-m.retainer.KeptForUndo(l).Bytes, 0)
+}
+
+// ByTopic returns the available logs on a volume, with a slice for each topic.
+func (m *Manager) ByTopic(v *volume.Volume) (topics [][]*Log) {
+	logs := slices.DeleteFunc(slices.Clone(m.sortedLogs()), func(l *Log) bool { return l.dir.volume != v || l.isUnavailable() })
+	for len(logs) > 0 {
+		n := 1
+		for n < len(logs) && logs[n].tp.Topic == logs[0].tp.Topic {
+			n++
+		}
+		topics, logs = append(topics, logs[:n]), logs[n:]
+	}
+	return topics
+}
+
+// Largest returns the n largest topics on a volume, among those that have records and pass sees. Their sizes are
+// parts of Contents.Logs.
 func (m *Manager) Largest(v *volume.Volume, n int, sees func(topic string) bool) (largest []TopicSize) {
-	for logs := m.sortedLogs(); len(logs) > 0; {
+	for _, logs := range m.ByTopic(v) {
 		t := TopicSize{Topic: logs[0].tp.Topic}
-		for ; len(logs) > 0 && logs[0].tp.Topic == t.Topic; logs = logs[1:] {
-			if l := logs[0]; l.dir.volume == v && !l.isUnavailable() {
-				t.Bytes += l.Size()
-			}
+		for _, l := range logs {
+			t.Bytes += m.SizeWithoutUndo(l)
 		}
 		if t.Bytes > 0 && (len(largest) < n || t.Bytes > largest[n-1].Bytes) && sees(t.Topic) {
 			largest = append(largest, t)

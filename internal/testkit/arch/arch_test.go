@@ -24,6 +24,7 @@ const (
 // A package that is not listed here fails the test, so a new package states its place.
 var allowedImports = map[string][]string{
 	"base/clock":                 {},
+	"base/forecast":              {},
 	"base/volume":                {"base/vfs"},
 	"base/wait":                  {},
 	"base/chunk":                 {},
@@ -111,7 +112,7 @@ var allowedImports = map[string][]string{
 	"broker/shard":               {"base/background", "protocol/cluster", "protocol/record", "storage/commitlog", "broker/replica"},
 	"tools/clientprops":          {"base/httpclient", "base/textfile", "config", "security/certs", "security/kerberos"},
 	"tools/groups":               {},
-	"tools/ops":                  {"config", "protocol/internaltopic", "tools/groups", "base/textfile", "klammapi/finding", "base/budget", "protocol/cluster", "klammapi", "security/acl", "base/spelling", "tools/schemas", "base/chunk", "protocol/wire", "tools/planner", "tools/recent"},
+	"tools/ops":                  {"base/forecast", "config", "protocol/internaltopic", "tools/groups", "base/textfile", "klammapi/finding", "base/budget", "protocol/cluster", "klammapi", "security/acl", "base/spelling", "tools/schemas", "base/chunk", "protocol/wire", "tools/planner", "tools/recent"},
 	"tools/auditlog":             {"klammapi", "protocol/wire", "tools/ops", "tools/records"},
 	"tools/backup":               {"klammapi", "protocol/cluster", "protocol/wire", "tools/ops"},
 	"tools/connect":              {"klammapi", "tools/ops", "tools/recent", "tools/records"},
@@ -201,7 +202,7 @@ var allowedImports = map[string][]string{
 		"config", "klammapi", "security/acl", "security/authorizer", "storage/commitlog", "storage/logfile"},
 	"recovery/trash": {"storage/retention", "base/volume", "base/background", "base/cowmap", "base/chunk", "protocol/cluster", "storage/commitlog", "config", "coord", "broker/group", "klammapi", "broker/metadata", "protocol/record", "broker/replica"},
 	"web":            {"web/metrics", "base/loglevel", "broker/registry", "broker/registry/coordinator", "security/sasl", "base/budget", "base/connlimit", "server/admin", "coord", "klammapi", "protocol/wire", "security/acl", "tools/console", "tools/ops", "klammapi/devcontrol", "protocol/cluster"},
-	"server/admin":   {"broker/registry/coordinator", "server/clients", "broker/group", "broker/peers", "recovery/lostend", "recovery/remains", "storage/retention", "protocol/internaltopic", "recovery/bucket", "recovery/restore", "recovery/merge", "recovery/undo", "base/volume", "base/httpclient", "base/background", "base/budget", "base/loglevel", "base/quota", "server/audit", "broker/lag", "broker/lifecycle", "broker/metadata", "broker/replica", "recovery/trash", "controller", "controller/driver", "coord", "protocol/cluster", "config", "klammapi/finding", "klammapi", "protocol/wire", "security/acl", "security/authorizer", "storage/commitlog"},
+	"server/admin":   {"base/forecast", "broker/registry/coordinator", "server/clients", "broker/group", "broker/peers", "recovery/lostend", "recovery/remains", "storage/retention", "protocol/internaltopic", "recovery/bucket", "recovery/restore", "recovery/merge", "recovery/undo", "base/volume", "base/httpclient", "base/background", "base/budget", "base/loglevel", "base/quota", "server/audit", "broker/lag", "broker/lifecycle", "broker/metadata", "broker/replica", "recovery/trash", "controller", "controller/driver", "coord", "protocol/cluster", "config", "klammapi/finding", "klammapi", "protocol/wire", "security/acl", "security/authorizer", "storage/commitlog"},
 	"broker/lag":     {"base/chunk", "broker/peers", "broker/group/consumer", "broker/group/share", "broker/group/streams", "protocol/cluster", "storage/commitlog", "broker/group", "broker/metadata", "klammapi"},
 	"web/metrics":    {"broker/telemetry", "broker/registry", "base/background", "broker/share", "broker/share/coordinator", "broker/share/leader", "klammapi", "base/budget", "protocol/cluster", "storage/commitlog", "controller/driver", "coord", "broker/group", "broker/group/coordinator", "broker/lag", "broker/metadata", "base/quota", "broker/replica", "broker/txn", "broker/txn/coordinator", "protocol/wire"},
 	"testkit/upset":  {},

@@ -42,6 +42,9 @@ func (s SettingsChange) command(options ...any) string {
 	return strings.Join(commands, " && ")
 }
 
+// ForecastLabel is the label of the fact about the size that a retention leads to. One that does not fit is a warning.
+const ForecastLabel = "Forecast"
+
 // Settings plans a change of settings. The values that it replaces are premises. Data is a []ops.Change.
 func Settings(ctx context.Context, c *ops.Client, s SettingsChange) (*Plan, error) {
 	same, err := sameOwner(ctx, c, s.Of)
@@ -65,6 +68,11 @@ func Settings(ctx context.Context, c *ops.Client, s SettingsChange) (*Plan, erro
 		}
 		p.addFact("Now", label+settingText(ch.Key, ch.Was))
 		p.addFact("Afterwards", label+settingText(ch.Key, ch.Value))
+	}
+	if f := c.ForecastSettings(ctx, s.Of, changes); f != nil && f.Fits() {
+		p.addFact(ForecastLabel, f)
+	} else if f != nil {
+		p.warn(f.String())
 	}
 	p.Question = fmt.Sprintf("Change %s of %s?", strings.Join(keys, ", "), strings.Replace(s.Of.String(), "/", " ", 1))
 	p.Assume(same, s.sameEffect(changes, loss != ""))

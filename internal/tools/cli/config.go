@@ -128,6 +128,7 @@ func changeSettings(in *input, t ops.Configurable, set map[string]string, unset 
 		// A plan counts the records that the change deletes, which takes long with many topics. Nobody would read it.
 		if changes, err = in.client.ChangeSettings(in, t, set, unset, false); err == nil {
 			e = in.client.EntrySince(in, outlook, "settings", "")
+			in.warnIfOverfull(t, changes)
 		}
 	} else {
 		changes, e, err = in.settingsByPlan(change.SettingsChange{Of: t, Set: set, Unset: unset, Purge: in.on("purge")})
@@ -140,6 +141,16 @@ func changeSettings(in *input, t ops.Configurable, set map[string]string, unset 
 		return in.purged(r, klammapi.UndoRequest{ID: e.ID})
 	}
 	return in.withUndo(r, e), nil
+}
+
+// warnIfOverfull warns if the retention that a topic has got does not fit on the disks.
+func (in *input) warnIfOverfull(t ops.Configurable, changes []ops.Change) {
+	if t.Topic == "" {
+		return
+	}
+	if f := in.client.ForecastSettings(in, t, changes); f != nil && !f.Fits() {
+		in.note("%s", f)
+	}
 }
 
 // settingsByPlan returns the changes, and unless it is a dry run makes them and returns their undo entry, if any.
@@ -156,10 +167,19 @@ func (in *input) settingsByPlan(s change.SettingsChange) ([]ops.Change, *klammap
 		in.note("%s %s", p.Loss, p.Effect)
 		p.Loss = ""
 	}
+	for _, f := range p.Facts {
+		if f.Label == change.ForecastLabel && (in.dryRun || in.Terminal) {
+			in.note("%s", f.Text)
+		}
+	}
+	if !in.asks() { // a script goes on
+		in.noteAll(p.Warnings)
+		p.Warnings = nil
+	}
 	if in.dryRun {
 		return changes, nil, nil
 	}
-	if p.Risk != change.Harmless {
+	if p.Risk != change.Harmless || len(p.Warnings) > 0 {
 		if err := in.agreeTo(p); err != nil {
 			return nil, nil, err
 		}

@@ -116,6 +116,9 @@ func showTopic(in *input) (*result, error) {
 	if t.Keeps != "" {
 		add("retention", t.Keeps)
 	}
+	if t.Forecast = in.client.Forecast(in, t.Name, t.Partitions); t.Forecast.IsOfInterest(t) {
+		add("forecast", t.Forecast.String())
+	}
 	t.Retained = in.client.RetentionReasons(in, t.Name, t.Partitions)
 	for _, reason := range t.Retained {
 		label, text := "oldest", ops.RetentionScope(reason, in.Now())
@@ -231,7 +234,11 @@ func rawSettings(args []string) (map[string]string, error) {
 	return settings, nil
 }
 
+// shapeOf describes a topic. Brokers only tell the defaults of a new one to those who may read its settings.
 func shapeOf(partitions, replicas int) string {
+	if replicas <= 0 {
+		return klammapi.Plural(partitions, "partition") + ", the brokers' default replication factor"
+	}
 	return fmt.Sprintf("%s, replication factor %d", klammapi.Plural(partitions, "partition"), replicas)
 }
 

@@ -40,6 +40,7 @@ type topicPage struct {
 	HidesSome bool             // ACLs may hide groups and changes from the user
 	Undoable  bool             // it has deleted records and undo entries
 	Reasons   []retentionReason
+	Outlook   *ops.Forecast // nil if there is nothing to say
 	Schemas   topicSchemas
 	Problem   string
 	Command   string
@@ -102,6 +103,7 @@ func topic(r *request) builder {
 		whole, err := report.wait()
 		return err == nil && hasDeletedRecords(whole) && r.client.Outlook(r.part, name).HasEntries()
 	})
+	forecast := optional(r, "forecast", func() *ops.Forecast { return r.client.Forecast(r.part, name, outline.Partitions) })
 	subjects := optional(r, "schemas", func() topicSchemas { return r.schemasOf(name) })
 	return func() (any, error) {
 		if err := report.failure(); err != nil {
@@ -114,6 +116,9 @@ func topic(r *request) builder {
 		}
 		p.Undoable, p.HidesSome = undoable.value(), r.session.user != ""
 		p.addSchemas(subjects.value())
+		if f := forecast.value(); f.IsOfInterest(p.TopicReport) {
+			p.Outlook = f
+		}
 		p.Since = r.o.Now().Add(-time.Duration(len(p.Written)) * time.Minute)
 		if p.addBrokers(); !report.late {
 			p.addReaders()

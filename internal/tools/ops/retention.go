@@ -44,19 +44,28 @@ type retentionChange struct{ before, after retention }
 // lossBySettings describes the records that brokers would delete after changes of a topic's settings, or of the
 // brokers' settings if topic is "". It returns "" if they would delete none now.
 func (c *Client) lossBySettings(ctx context.Context, topic string, changes []Change) (string, error) {
+	changed, err := c.retentionChanges(ctx, topic, changes)
+	if err != nil {
+		return "", err
+	}
+	return c.describeLoss(ctx, changed)
+}
+
+// retentionChanges returns the retention of a topic, or of all if topic is "", unless changes are about other settings.
+func (c *Client) retentionChanges(ctx context.Context, topic string, changes []Change) (map[string]retentionChange, error) {
 	values, err := c.retentionAfter(ctx, topic == "", changes)
 	if err != nil || len(values) == 0 {
-		return "", err
+		return nil, err
 	}
 	topics := []string{topic}
 	if topic == "" {
 		if topics, err = c.TopicNames(ctx); err != nil || len(topics) == 0 {
-			return "", c.Conn.Failed("list topics", err)
+			return nil, c.Conn.Failed("list topics", err)
 		}
 	}
 	described, err := c.Conn.Admin.DescribeTopicConfigs(ctx, topics...)
 	if err != nil {
-		return "", c.Conn.Failed("read the settings of the topics", err)
+		return nil, c.Conn.Failed("read the settings of the topics", err)
 	}
 	changed := map[string]retentionChange{}
 	for _, t := range described {
@@ -70,11 +79,11 @@ func (c *Client) lossBySettings(ctx context.Context, topic string, changes []Cha
 				x.after[s.Key] = value
 			}
 		}
-		if !maps.Equal(x.before, x.after) {
+		if t.Err == nil {
 			changed[t.Name] = x
 		}
 	}
-	return c.describeLoss(ctx, changed)
+	return changed, nil
 }
 
 // retentionAfter returns the new values of the retentionKeys that changes affect.

@@ -255,6 +255,8 @@ type TopicReport struct {
 	Writers []klammapi.Writer `json:"writers,omitempty"`
 	// Retained says why records are still there. Only topic describe asks for it.
 	Retained klammapi.RetentionReasons `json:"retained,omitempty"`
+	// Forecast says how large it gets. Only topic describe asks for it.
+	Forecast *Forecast `json:"forecast,omitempty"`
 	// LacksReaders reports that some groups could not be read.
 	LacksReaders bool `json:"lacksReaders,omitempty"`
 
