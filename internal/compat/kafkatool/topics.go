@@ -80,7 +80,7 @@ func (t *topicsTool) matching() ([]string, error) {
 	}
 	var names []string
 	for _, m := range all {
-		internal := slices.Contains(internalTopics, *m.Topic)
+		internal := cluster.IsInternalTopic(*m.Topic)
 		if include.MatchString(*m.Topic) && !(internal && t.has("exclude-internal")) {
 			names = append(names, *m.Topic)
 		}
@@ -251,7 +251,7 @@ func (t *topicsTool) delete() error {
 // onlyMatchesInternal reports whether a topic is an internal one that --topic does not name. Scripts reset a cluster
 // with '.*', and mean the users' topics.
 func (t *topicsTool) onlyMatchesInternal(topic string) bool {
-	return slices.Contains(internalTopics, topic) && !strings.Contains(t.value("topic"), topic)
+	return cluster.IsInternalTopic(topic) && !strings.Contains(t.value("topic"), topic)
 }
 
 // more returns the text for the names that a list omits.

@@ -70,7 +70,7 @@ func (t *topicsTool) topicsToDescribe() ([]string, error) {
 		return nil, err
 	}
 	for _, m := range all {
-		if m.TopicID == id && !(t.has("exclude-internal") && slices.Contains(internalTopics, *m.Topic)) {
+		if m.TopicID == id && !(t.has("exclude-internal") && cluster.IsInternalTopic(*m.Topic)) {
 			return []string{*m.Topic}, nil
 		}
 	}

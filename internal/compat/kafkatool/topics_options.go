@@ -53,8 +53,6 @@ func topicsNotes() string {
 	return "Settings for --config: " + strings.Join(names, ", ")
 }
 
-var internalTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
-
 var (
 	topicsActions = []string{"list", "create", "delete", "alter", "describe"}
 	reportOptions = []string{"under-replicated-partitions", "unavailable-partitions", "under-min-isr-partitions", "at-min-isr-partitions"}
