@@ -15,8 +15,8 @@ import (
 	"klamm/internal/testkit/testcluster"
 )
 
-// A batch of 200 KiB decompresses to 200 MiB. A broker with 256 MiB never holds it whole: neither for compaction nor for
-// another codec, and also not if the topic is only compacted later.
+// A batch of 200 KiB decompresses to 200 MiB. A broker with 256 MiB never holds it whole: neither for compaction nor
+// for another codec, and also not if the topic is only compacted later.
 func TestASmallBrokerDoesNotHoldALargeBatch(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "256MiB")
 	b := startBroker(t, "log.cleaner.backoff.ms=200", "log.initial.task.delay.ms=1")

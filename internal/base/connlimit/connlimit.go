@@ -2,11 +2,11 @@
 package connlimit
 
 import (
+	"errors"
 	"net"
 	"sync"
+	"syscall"
 	"time"
-
-	"klamm/internal/base/vfs"
 )
 
 // Listener closes connections beyond its limits at once, so that they do not use up the open files of the process.
@@ -40,7 +40,7 @@ func (l *Listener) IsCrowded() bool {
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
-		if vfs.OutOfFiles(err) { // callers would repeat at once, or give up
+		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) { // callers would repeat at once, or give up
 			time.Sleep(acceptPause)
 			continue
 		} else if err != nil {

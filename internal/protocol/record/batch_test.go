@@ -200,7 +200,7 @@ func TestRecompressKeepsRecordsAndHeader(t *testing.T) {
 		for _, to := range codecs {
 			raw := append(sample(t, from, 20), sample(t, None, 4)...)
 			Assign(raw, 33, 7, -1)
-			out, err := Recompress(raw, Compression{Codec: to})
+			out, err := Recompress(raw, Compression{Codec: to}, 0)
 			if err != nil {
 				t.Fatalf("%s to %s: %v", from, to, err)
 			}

@@ -175,7 +175,8 @@ func putHeader(raw []byte, h *BatchHeader) {
 
 // Recompress returns the batches of b with another codec. It returns b itself if nothing changes. Control batches keep
 // their codec, as in Kafka. b must contain complete, valid batches. Records, offsets and timestamps do not change.
-func Recompress(b []byte, to Compression) ([]byte, error) {
+// maxBytes limits a batch as in Decompress.
+func Recompress(b []byte, to Compression, maxBytes int) ([]byte, error) {
 	var out []byte
 	changed := false
 	for rest := b; len(rest) > 0; {
@@ -194,7 +195,7 @@ func Recompress(b []byte, to Compression) ([]byte, error) {
 			changed = true
 			out = append(make([]byte, 0, len(b)), b[:len(b)-len(rest)]...)
 		}
-		if out, err = appendRecompressed(out, batch, to); err != nil {
+		if out, err = appendRecompressed(out, batch, to, maxBytes); err != nil {
 			return nil, err
 		}
 		rest = next
@@ -205,7 +206,7 @@ func Recompress(b []byte, to Compression) ([]byte, error) {
 	return out, nil
 }
 
-func appendRecompressed(out []byte, b Batch, to Compression) ([]byte, error) {
+func appendRecompressed(out []byte, b Batch, to Compression, maxBytes int) ([]byte, error) {
 	records := b.Raw[HeaderSize:]
 	if b.Codec() != None {
 		scratch := scratchPool.Get().(*[]byte)
@@ -214,7 +215,7 @@ func appendRecompressed(out []byte, b Batch, to Compression) ([]byte, error) {
 		if errors.Is(err, errTooLarge) {
 			largeConversion.Lock()
 			defer largeConversion.Unlock()
-			plain, err = Decompress((*scratch)[:0], records, b.Codec(), MaxHeld())
+			plain, err = Decompress((*scratch)[:0], records, b.Codec(), maxBytes)
 		}
 		if err != nil {
 			return nil, err

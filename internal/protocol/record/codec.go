@@ -15,7 +15,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
-	"klamm/internal/base/memory"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -61,10 +60,6 @@ type Compression struct {
 
 // DefaultMaxDecompressed limits the decompressed size of one batch if the caller sets no limit: 256 MiB.
 const DefaultMaxDecompressed = 256 << 20
-
-// MaxHeld limits the decompressed size of a batch that a broker holds in memory to rewrite it, for compaction or for
-// another codec. That takes up to three times the size, and must fit beside the clients.
-func MaxHeld() int { return int(min(max(memory.Own()/16, 2*wholeMax), DefaultMaxDecompressed)) }
 
 const (
 	scratchStart = 64 << 10

@@ -40,7 +40,7 @@ func FuzzBatches(f *testing.F) {
 			if err := batch.ForEach(1<<20, func(r *Record) error { n++; _, err := r.Headers(); return err }); err != nil || n != int(info.Records) {
 				t.Fatalf("accepted and then unreadable: %v after %d records", err, n)
 			}
-			if _, err := Recompress(b[:info.Bytes], Compression{Codec: Snappy}); err != nil {
+			if _, err := Recompress(b[:info.Bytes], Compression{Codec: Snappy}, 0); err != nil {
 				t.Fatalf("accepted and then not recompressible: %v", err)
 			}
 		}

@@ -207,7 +207,7 @@ func usesOf(raw []byte, values [][]byte, plain []byte) map[string]func() error {
 			return expect(n == len(values), err)
 		},
 		"compression.type": func() error {
-			out, err := record.Recompress(raw, record.Compression{})
+			out, err := record.Recompress(raw, record.Compression{}, 0)
 			return expect(len(out) == record.HeaderSize+len(plain) && bytes.HasSuffix(out, plain), err)
 		},
 		"console": func() error {

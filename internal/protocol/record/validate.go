@@ -33,7 +33,7 @@ type ProduceOptions struct {
 	TimestampAfterMaxMs  int64 // message.timestamp.after.max.ms
 	// Pace, if set, is called before decompressing a large batch, and again after every few megabytes. It may block.
 	Pace            func()
-	MaxDecompressed int // limit for the decompressed size; 0 means MaxHeld for compacted topics, and no limit for others
+	MaxDecompressed int // limit for the decompressed size; 0 means DefaultMaxDecompressed for compacted topics, and no limit for others
 }
 
 // ProduceInfo describes a validated batch.
@@ -182,7 +182,7 @@ func checkRecords(b *Batch, o *ProduceOptions) (newest, error) {
 func (r *Reader) resetToValidate(b *Batch, o *ProduceOptions) error {
 	most := o.MaxDecompressed
 	if most == 0 && o.Compacted {
-		most = MaxHeld() // the cleaner holds the whole batch in memory
+		most = DefaultMaxDecompressed // the cleaner holds the whole batch in memory
 	}
 	r.keepMax, r.pace, r.strict = wholeMax, o.Pace, true
 	return r.Reset(*b, most)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/base/clock"
+	"klamm/internal/base/memory"
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/config"
@@ -117,6 +118,9 @@ func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
 		TimestampType: cfg.MessageTimestampType, NowMs: now, MaxRecordBytes: cfg.MaxDecompressedMessageBytes,
 		TimestampBeforeMaxMs: cfg.TimestampBeforeMaxMs, TimestampAfterMaxMs: cfg.TimestampAfterMaxMs, Pace: o.Pace,
 	}
+	if cfg.Compact {
+		opts.MaxDecompressed = heldBatchMax()
+	}
 	if o.Origin == Coordinator { // its time may be that of other brokers, or from before a step of the clock
 		opts.TimestampAfterMaxMs = math.MaxInt64
 	}
@@ -188,13 +192,17 @@ func refusal(err error) error {
 	return err
 }
 
+// heldBatchMax limits the decompressed size of a batch that the broker holds in memory to rewrite it, for compaction or
+// for another codec. That takes up to three times the size, and must fit beside the clients.
+func heldBatchMax() int { return int(min(max(memory.Own()/16, 8<<20), record.DefaultMaxDecompressed)) }
+
 // compressed applies compression.type. That is "producer" almost always, and compressed then returns b itself.
 func (l *Log) compressed(b []byte, info *record.ProduceInfo, cfg *config.LogConfig) ([]byte, error) {
 	target, change := cfg.TargetCompression(info.Header.Codec())
 	if !change || info.Header.IsControl() {
 		return b, nil
 	}
-	out, err := record.Recompress(b, target)
+	out, err := record.Recompress(b, target, heldBatchMax())
 	if err != nil {
 		return nil, refusal(err)
 	}

@@ -13,7 +13,7 @@ import (
 
 // readDirty reads the dirty part of a log until the keys have used up the memory limit.
 func (job cleanJob) readDirty(list []*segment.Segment, dedupeBytes int64, pace func(int) error) (*compact.Dirty, error) {
-	d := compact.NewDirty(job.dirty, abortedFrom(job.log, list, job.dirty), dedupeBytes)
+	d := compact.NewDirty(job.dirty, abortedFrom(job.log, list, job.dirty), dedupeBytes, heldBatchMax())
 	for i := max(floorSegment(list, job.dirty), 0); i < len(list) && list[i].Base() < job.upper; i++ {
 		err := scanSegment(list[i], func(b record.Batch) error {
 			if err := pace(len(b.Raw)); err != nil {

@@ -68,7 +68,7 @@ func (r *Round) Filter(b record.Batch, producers map[int64]producer.Latest, hori
 	var kept record.Subset
 	awaitsRemoval := b.IsControl() && unneeded
 	if !discard {
-		kept, err = b.Select(record.MaxHeld(), func(rec *record.Record) bool {
+		kept, err = b.Select(r.cfg.Dirty.batchMax, func(rec *record.Record) bool {
 			if b.IsControl() {
 				return true
 			}

@@ -1,7 +1,6 @@
 package compact
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -122,7 +121,7 @@ func (r round) run(t *testing.T, log []record.Batch) (o outcome) {
 	if r.keyBytes == 0 {
 		r.keyBytes = plenty
 	}
-	dirty := NewDirty(r.from, slices.Clone(r.aborts), r.keyBytes)
+	dirty := NewDirty(r.from, slices.Clone(r.aborts), r.keyBytes, plenty)
 	for _, b := range log {
 		err := dirty.Add(b)
 		if errors.Is(err, ErrFull) {
@@ -233,14 +232,10 @@ func TestAMarkerGoesTwoRoundsAfterTheRecordsOfItsTransaction(t *testing.T) {
 }
 
 func TestTombstonesStayBehindABatchThatIsTooLargeToCompact(t *testing.T) {
-	// A block of snappy begins with its decompressed size.
-	const size = record.DefaultMaxDecompressed + 1
-	raw := append(binary.AppendUvarint(make([]byte, record.HeaderSize), size), make([]byte, size/16)...)
-	tooLarge := record.Batch{BatchHeader: parseLog(t, "a=1")[0].BatchHeader, Raw: raw}
-	tooLarge.Attributes |= record.Attributes(record.Snappy)
-
+	tooLarge := parse(t, buildBatch(t, record.BuilderOptions{Compression: record.Compression{Codec: record.Gzip}},
+		"a="+strings.Repeat("1", 200)))
 	log := round{}.run(t, parseLog(t, "a=1 a= b=1")).log // the tombstone has its delete horizon
-	r := NewRound(Config{Dirty: NewDirty(3, nil, plenty), Upper: 3, NowMs: horizonMs, RemovesTombstones: true})
+	r := NewRound(Config{Dirty: NewDirty(3, nil, plenty, 100), Upper: 3, NowMs: horizonMs, RemovesTombstones: true})
 	if res, err := r.Filter(tooLarge, nil, horizonMs); err != nil || res.Skipped == nil {
 		t.Fatalf("the batch is not skipped: %v", err)
 	}

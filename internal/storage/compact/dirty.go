@@ -23,15 +23,17 @@ type Dirty struct {
 	end       int64             // offset after the last batch included
 	latest    map[keyHash]int64 // last offset of each key
 	maxKeys   int               // only the first batch may exceed it
+	batchMax  int               // decompressed bytes of a batch that is compacted
 	producers map[int64]int64   // last data offset of each producer
 	txns      *Txns
 }
 
 // NewDirty returns an empty part that begins at an offset, and may use that much memory for keys. aborts are the
-// aborted transactions that end at or after the offset. It takes the slice over.
-func NewDirty(from int64, aborts []producer.Abort, memoryBytes int64) *Dirty {
+// aborted transactions that end at or after the offset. It takes the slice over. The round skips batches that
+// decompress to more than batchMax bytes.
+func NewDirty(from int64, aborts []producer.Abort, memoryBytes int64, batchMax int) *Dirty {
 	return &Dirty{from: from, end: from, latest: map[keyHash]int64{}, maxKeys: int(max(memoryBytes/keyBytes, 1)),
-		producers: map[int64]int64{}, txns: NewTxns(aborts)}
+		batchMax: batchMax, producers: map[int64]int64{}, txns: NewTxns(aborts)}
 }
 
 // Add includes the next batch of the log, unless that ends before the part begins. After an error, which may be
@@ -54,7 +56,7 @@ func (d *Dirty) Add(b record.Batch) error {
 	if len(d.latest)+int(b.NumRecords) > d.maxKeys && len(d.latest) > 0 {
 		return ErrFull
 	}
-	err = b.ForEach(record.MaxHeld(), func(r *record.Record) error {
+	err = b.ForEach(d.batchMax, func(r *record.Record) error {
 		if r.Key != nil && r.Offset >= d.from {
 			d.latest[md5.Sum(r.Key)] = r.Offset
 		}
