@@ -45,6 +45,8 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 		"topic create orders -p 12", "topic create orders-eu", "topic create payments", "produce orders one", "user create billing", "acl allow billing read topic orders",
 		"quota set user=billing produce=10MB/s", "group seek billing --topic orders --to oldest --yes", "context add prod -b " + cluster.Bootstrap[0], "config set brokers log.retention.ms=7d",
 		"schema add orders-value order.avsc", "schema add money money.proto",
+		"topic create connect-status cleanup.policy=compact",
+		`produce connect-status --key status-connector-orders-sink {"state":"RUNNING","worker_id":"w1:8083","generation":1}`,
 	} {
 		if code, out, errs := run(0, nil, strings.Fields(line)...); code != 0 {
 			t.Fatalf("klamm %s: %d\n%s%s", line, code, out, errs)

@@ -14,7 +14,7 @@ Run:
   serve, dev                Run a broker, or a whole cluster for development
   context, open             Choose a cluster, open its console
 Use:
-  topic                     Create, change, export and delete topics
+  topic, connect            Create, change and delete topics, see connectors
   produce, consume, schema  Write and read records, manage their schemas
   client, group, txn        See why a client fails or waits, reset offsets
 Operate:
