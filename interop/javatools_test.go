@@ -134,11 +134,11 @@ func TestKafkaTopicsToolManagesTopics(t *testing.T) {
 				t.Errorf("describe lacks %q:\n%s", w, out)
 			}
 		}
-		if out := k.topics("--list").ok(t); out != "a\n" {
+		if out := k.topics("--list", "--exclude-internal").ok(t); out != "a\n" {
 			t.Errorf("list printed %q", out)
 		}
 		k.topics("--delete", "--topic", "a").ok(t)
-		if out := k.topics("--list").ok(t); strings.TrimSpace(out) != "" {
+		if out := k.topics("--list", "--exclude-internal").ok(t); strings.TrimSpace(out) != "" {
 			t.Errorf("list after delete printed %q", out)
 		}
 	})

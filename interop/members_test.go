@@ -59,7 +59,7 @@ func TestABrokerLogsInToAnEtcdOfOthers(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	b.Start()
-	if out := b.topics("--list").ok(t); out != "t\n" {
+	if out := b.topics("--list", "--exclude-internal").ok(t); out != "t\n" {
 		t.Errorf("topics after the restart: %q", out)
 	}
 }

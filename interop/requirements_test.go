@@ -164,7 +164,7 @@ func TestStartIsRefusedOnForeignData(t *testing.T) {
 		wantAll(t, said, "/proc/klamm-cannot-write-here")
 	})
 	b.Start()
-	if out := b.topics("--list").ok(t); out != "x\n" {
+	if out := b.topics("--list", "--exclude-internal").ok(t); out != "x\n" {
 		t.Errorf("after all refusals the broker lists %q", out)
 	}
 }

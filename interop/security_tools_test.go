@@ -87,7 +87,7 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
 		t.Errorf("a wrong password: %v", err)
 	}
 
-	if got := k.b.klamm("topics", "--bootstrap-server", secured, "--command-config", config, "--list").ok(t); got != "t\n" {
+	if got := k.b.klamm("topics", "--bootstrap-server", secured, "--command-config", config, "--list", "--exclude-internal").ok(t); got != "t\n" {
 		t.Errorf("klamm topics lists %q", got)
 	}
 	token := k.tokens(secured, config)

@@ -18,7 +18,7 @@ import (
 func (b *broker) crashContainer(t *testing.T) {
 	t.Helper()
 	mapped, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", b.Pid()))
-	tables := regexp.MustCompile(`/dev/shm/klamm-\w+`).FindAllString(string(mapped), -1)
+	tables := regexp.MustCompile(`(?m)/dev/shm/klamm-\w+$`).FindAllString(string(mapped), -1)
 	if err != nil || len(tables) == 0 {
 		t.Fatalf("the broker has no file in /dev/shm: %v", err)
 	}

@@ -50,6 +50,7 @@ func startCluster(t *testing.T, sc script) *twin {
 		args = []string{"serve", filepath.Join(c.files, "server.properties")}
 		c.login = []kgo.Opt{kgo.SASL(plain.Auth{User: "admin", Pass: "secret"}.AsMechanism())}
 	}
+	args = append(args, "--override", "audit.topic.enable=false") // it would appear at another moment in each cluster
 	for _, setting := range slices.Concat(commonSettings, sc.settings) {
 		args = append(args, "--override", setting)
 	}
