@@ -37,7 +37,7 @@ func TestTheSearchKnowsKafkasWords(t *testing.T) {
 		"exactly-once":      {"/transactions", "page", "checkout-1"},
 		"Exactly once ":     {"/transactions", "page", "1 open transaction"},
 		"decommission":      {"/brokers", "page", `/remove">Decommission`},
-		"rolling upgrade":   {"/brokers", "page", "In a rolling upgrade"},
+		"rolling upgrade":   {"/brokers", "page", "as a rolling upgrade needs"},
 		"disaster recovery": {"/brokers", "page", "has no backup"},
 		"backup":            {"/brokers", "page", "has no backup"},
 		"replica":           {"/topics", "page", "Replicas"},
