@@ -95,6 +95,9 @@ func (c *cluster) newBroker(id int32, k kind) *broker {
 	return b
 }
 
+// kafkasTopics is for tests that compare a whole cluster with Kafka's, which has no audit topic.
+const kafkasTopics = "audit.topic.enable=false\n"
+
 // newCluster starts a ZooKeeper and prepares brokers of the given kinds, with ids from 0.
 func newCluster(t *testing.T, kinds ...kind) *cluster {
 	t.Helper()

@@ -124,7 +124,7 @@ func recorded(t *testing.T, file string) []string {
 
 func TestTreeOfThreeBrokersIsAsRecordedFromKafka(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, klamm, klamm, klamm)
+	c := newClusterOf(t, setup{brokers: []kind{klamm, klamm, klamm}, properties: kafkasTopics})
 	c.start(0, 1, 2)
 	c.awaitTree("three fresh brokers", recorded(t, "testdata/a-fresh.jsonl"))
 	c.createTopic("t3", 3, map[string]*string{"retention.ms": kadm.StringPtr("3600000")})
@@ -221,7 +221,7 @@ func TestTreesOfBothKindsAreEqual(t *testing.T) {
 	clusters := map[kind]*cluster{}
 	for _, k := range []kind{kafka, klamm} {
 		// A klamm cluster would complete the deletion without the dead broker, and not wait for its session.
-		c := newClusterOf(t, setup{brokers: []kind{k, k}, properties: "topic.deletion.offline.replicas=wait\nbroker.crash.detection.enable=false\n" +
+		c := newClusterOf(t, setup{brokers: []kind{k, k}, properties: kafkasTopics + "topic.deletion.offline.replicas=wait\nbroker.crash.detection.enable=false\n" +
 			"authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS"})
 		c.addAbsentKafka()
 		c.start(0) // the first one is elected, in the first epoch

@@ -73,7 +73,8 @@ func TestNodesBelongToTheirCreatorAsWithKafka(t *testing.T) {
 			for _, k := range []kind{kafka, klamm} {
 				s := way.setup(t, dir)
 				s.brokers = []kind{k}
-				s.properties += "\nzookeeper.set.acl=true\nauthorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS\ndelegation.token.secret.key=shared\n"
+				s.properties += "\nzookeeper.set.acl=true\nauthorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS\ndelegation.token.secret.key=shared\n" +
+					kafkasTopics
 				c := newClusterOf(t, s)
 				c.start(0)
 				c.fillSecured()

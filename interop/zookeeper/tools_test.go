@@ -232,7 +232,7 @@ func TestKafkasToolsPrintTheSameForKlammOnZooKeeper(t *testing.T) {
 	if record {
 		kinds = []kind{kafka, kafka, kafka}
 	}
-	c := newClusterOf(t, setup{brokers: kinds, properties: "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nallow.everyone.if.no.acl.found=true\nsuper.users=User:admin\nauto.create.topics.enable=false"})
+	c := newClusterOf(t, setup{brokers: kinds, properties: kafkasTopics + "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nallow.everyone.if.no.acl.found=true\nsuper.users=User:admin\nauto.create.topics.enable=false"})
 	c.start(0, 1, 2)
 	c.write("delete.json", `{"partitions":[{"topic":"t.x_y","partition":0,"offset":1}],"version":1}`)
 	c.write("beyond.json", `{"partitions":[{"topic":"t.x_y","partition":0,"offset":99},{"topic":"t.x_y","partition":1,"offset":-1}],"version":1}`)
