@@ -232,6 +232,11 @@ func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
 	return advanced
 }
 
+// joinSilenceMax limits the time for which the high watermark waits for a silent follower outside the ISR. That wait
+// only helps it to join. A broker whose disk hangs can fetch once after it has given up its leaderships, and would
+// otherwise stop all writes for replica.lag.time.max.ms.
+const joinSilenceMax = 10 * time.Second
+
 // followersEndLocked returns the smallest log end offset among the leader, the maximal ISR and the followers that are
 // about to join it, or -1 if one is unknown. The caller holds mu at least for reading, and followers.
 func (p *Partition) followersEndLocked(now time.Time) int64 {
@@ -240,7 +245,7 @@ func (p *Partition) followersEndLocked(now time.Time) int64 {
 	for i := range p.followers.list {
 		f := &p.followers.list[i]
 		if f.endOffset < least && (p.mu.isr.inMaximal(f.id) ||
-			!f.full && f.caughtUp(end, now, p.env.lagMax) && image.HasBroker(f.id)) {
+			!f.full && f.caughtUp(end, now, p.env.lagMax) && now.Sub(f.fetchTime) <= joinSilenceMax && image.HasBroker(f.id)) {
 			least = f.endOffset
 		}
 	}
