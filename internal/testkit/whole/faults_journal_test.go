@@ -81,6 +81,9 @@ func (w *world) damageJournal() {
 				d.damageEntry(oneOf(entries))
 			}
 		}
-		return boot
+		return func() {
+			m.noteLoneReplica() // only now, because a deletion that had begun may have ended without the broker
+			boot()
+		}
 	})
 }

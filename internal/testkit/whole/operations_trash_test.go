@@ -259,9 +259,9 @@ func (t *topic) expireAndCreate() {
 	t.createAgain()
 }
 
-// noteLoneReplica is called at a power cut. The trash has no eligible replicas. So if the broker was a partition's
-// whole ISR at the deletion, nothing proves that the others have all records, and the doctor says so. None may be
-// missing.
+// noteLoneReplica is called when a broker loses its proof: by a power cut without syncs, or by a damaged journal. The
+// trash has no eligible replicas. So if the broker was a partition's whole ISR at the deletion, nothing proves that the
+// others have all records, and the doctor says so. None may be missing.
 func (m *machine) noteLoneReplica() {
 	store := m.w.store.engine.Client()
 	ids, _ := coord.List(m.w.ctx, store, coord.TrashPath) // these fail only at the end
