@@ -86,7 +86,7 @@ type Rest struct {
 	NoCommit NoCommit `json:"noCommit,omitempty"`
 }
 
-// NoCommit tells what else is known of a group that has no commit in a partition.
+// NoCommit is the state of a group in a partition for which it has no committed offset.
 type NoCommit string
 
 // The values of NoCommit.

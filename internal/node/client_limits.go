@@ -89,8 +89,8 @@ func warnOfLargeRecords(log *slog.Logger, c *config.Broker, m memoryLimits) {
 	}
 }
 
-// maxConnections returns the limit on open connections, which is at most their share of the open files. The default is
-// also no more than fit into half of the memory.
+// maxConnections returns the limit on open connections. It never exceeds their share of the open files. Unless
+// max.connections is set, they must also fit into half of the memory.
 func maxConnections(c *config.Broker, files fileShares) int {
 	if c.IsSet("max.connections") {
 		return min(c.MaxConnections, files.connections)

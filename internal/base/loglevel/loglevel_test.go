@@ -76,9 +76,9 @@ func TestATemporaryLevelEndsByItself(t *testing.T) {
 		want("WARN DEBUG WARN")
 		l.SetFor(Authorizer, Trace, time.Minute)
 		l.Set(Authorizer, slog.LevelError)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // advances synctest's clock
 		want("INFO DEBUG ERROR")
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // likewise
 		want("INFO INFO ERROR")
 	})
 	for _, value := range []string{"WARN for", "WARN for ever", "WARN for -1s", "LOUD for 1s"} {

@@ -60,7 +60,7 @@ func Forget(ctx context.Context, c *ops.Client, f *ops.BrokerRemoval, patience t
 	return p, err
 }
 
-// sameRemoval returns the premise that a broker stays down, and that giving it up loses no more than shown.
+// sameRemoval returns the premise that the broker is still down, and that its removal loses what the preview showed.
 func sameRemoval(shown *ops.BrokerRemoval, successor string) Premise {
 	return func(ctx context.Context, c *ops.Client) error {
 		now, err := c.PlanBrokerRemoval(ctx, shown.Broker, successor) // refuses a broker that runs

@@ -137,7 +137,7 @@ func addLag(c *klammapi.Connector, candidates []klammapi.Group) {
 	}
 }
 
-// unexplained returns the running groups of workers that belong to none of the clusters.
+// unexplained returns the names of the running worker groups that match no cluster in clusters.
 func unexplained(groups []klammapi.Group, clusters []klammapi.ConnectCluster) (names []string) {
 	for _, g := range groups {
 		has := func(c klammapi.ConnectCluster) bool { return c.Group == g.Name }

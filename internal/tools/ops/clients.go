@@ -225,7 +225,7 @@ func DescribeNoProblem(all klammapi.Clients, c klammapi.Client) string {
 // SuspectedNote introduces the refusals of the schema registry that may be those of a client.
 const SuspectedNote = "The schema registry gets no client id. These refusals for its user and host may be its own:"
 
-// SuspectedBeside returns the suspected problems of a client that none of the shown clients has as its own.
+// SuspectedBeside returns the suspected problems of c, except those already listed for a client in shown.
 func SuspectedBeside(shown []klammapi.Client, c klammapi.Client) []klammapi.Problem {
 	return slices.DeleteFunc(slices.Clone(c.Suspected), func(p klammapi.Problem) bool {
 		isSame := func(own klammapi.Problem) bool { return own.SymptomKey == p.SymptomKey && own.First == p.First }

@@ -87,7 +87,7 @@ func (c *Client) CleanupPolicies(ctx context.Context, topics []string) (map[stri
 	return policies, err
 }
 
-// MissingConnector returns the error for a name that none of the connectors has.
+// MissingConnector returns the error for an unknown connector name.
 func MissingConnector(name string, existing []string) error {
 	return missing("connector", name, existing)
 }
