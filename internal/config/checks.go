@@ -131,7 +131,8 @@ func (c *checker) refuse() {
 	}
 	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name", "client.quota.callback.class"} {
 		if given(key) {
-			c.fault(key, "names a Java class that restricts what clients may do; klamm cannot load it and does not start without it: remove the key to run without")
+			c.fault(key, "names a Java class that restricts what clients may do; klamm cannot load it and does not start without it: "+
+				"remove the key to run without, and see klamm rule set --help or klamm quota set --help for klamm's own limits")
 		}
 	}
 	for _, d := range throttleKeys {

@@ -24,6 +24,7 @@ type Dynamic struct {
 	groups    sync.Map // id to *Group, likewise
 
 	subscriptions atomic.Pointer[map[string]*Subscription] // by name; mu orders its writers
+	topicRules    topicRules
 
 	mu struct {
 		sync.Mutex

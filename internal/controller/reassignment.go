@@ -73,6 +73,9 @@ type AlterPartitionReassignments struct {
 type PartitionReassignment struct {
 	cluster.TopicPartition
 	Target []cluster.BrokerID
+	// TooFew is set if Target has fewer replicas than a rule asks for. It is the answer unless the partition has had
+	// no more: that one must still be able to leave a broker.
+	TooFew cluster.APIError
 }
 
 // AlterPartitionReassignmentsResult is the reply to AlterPartitionReassignments. It has one entry for each partition of
@@ -100,6 +103,7 @@ func (r AlterPartitionReassignments) detail() string { return aboutPartitions(le
 //	target empty, with a broker twice or a negative id, or with a
 //	  broker to add that is neither live nor stopped                 INVALID_REPLICA_ASSIGNMENT
 //	another number of replicas, if the request forbids that          INVALID_REPLICATION_FACTOR
+//	fewer replicas than before, and than a rule asks for             POLICY_VIOLATION
 //	cancellation where nothing is in progress                        NO_REASSIGNMENT_IN_PROGRESS
 //	topic queued for deletion, partition unknown                     UNKNOWN_TOPIC_OR_PARTITION
 //	the state cannot be read                                         UNKNOWN_SERVER_ERROR
@@ -135,7 +139,7 @@ func (c *Core) alterReassignments(ev AlterPartitionReassignments) error {
 	all := make([]*reassignment, len(order))
 	taken := map[cluster.TopicPartition]bool{}
 	for i, tp := range order {
-		all[i] = c.buildReassignment(tp, asked[tp].Target, ev)
+		all[i] = c.buildReassignment(asked[tp], ev)
 		taken[tp] = all[i].err == cluster.None
 	}
 	// This request replaces one that old tools wrote.
@@ -154,9 +158,8 @@ func (c *Core) alterReassignments(ev AlterPartitionReassignments) error {
 }
 
 // buildReassignment checks the request for one partition. A nil target cancels.
-func (c *Core) buildReassignment(tp cluster.TopicPartition, target []cluster.BrokerID,
-	ev AlterPartitionReassignments) *reassignment {
-	r := &reassignment{p: c.ctx.partition(tp)}
+func (c *Core) buildReassignment(asked PartitionReassignment, ev AlterPartitionReassignments) *reassignment {
+	r, target := &reassignment{p: c.ctx.partition(asked.TopicPartition)}, asked.Target
 	current := cluster.ReplicaAssignment{}
 	if r.p != nil {
 		current = r.p.assignment
@@ -171,6 +174,8 @@ func (c *Core) buildReassignment(tp cluster.TopicPartition, target []cluster.Bro
 				filter(difference(target, originOf(current)), isUnknown))
 		case ev.KeepsReplicationFactor && r.p != nil && len(target) != factor:
 			r.fail(cluster.InvalidReplicationFactor, "The replication factor is changed from %d to %d", factor, len(target))
+		case asked.TooFew.Failed() && len(target) < len(originOf(current)):
+			r.err, r.message = asked.TooFew.Code, asked.TooFew.Message
 		}
 	} else if !current.BeingReassigned() {
 		r.err = cluster.NoReassignmentInProgress

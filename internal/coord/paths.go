@@ -56,9 +56,10 @@ const (
 	DefaultEntity = "<default>"
 
 	SubscriptionConfigs = "client-metrics" // like GroupConfigs
+	TopicRuleConfigs    = "topic-rules"    // likewise
 )
 
-// NameElement returns the path element for the settings of a group or a subscription.
+// NameElement returns the path element for the settings of a group, a subscription or a rule for topics.
 func NameElement(name string) string {
 	if name == "." || name == ".." { // no names of nodes
 		return strings.Repeat("%2E", len(name))

@@ -40,6 +40,7 @@ type Broker struct {
 	store   StoreStatus
 	lacks   []LackOfBrokers
 	changed []ChangedInternalTopic
+	broken  []BrokenRule
 	bucket  *Bucket
 }
 
@@ -61,6 +62,9 @@ func (b Broker) LacksOfBrokers() []LackOfBrokers { return b.lacks }
 
 // ChangedInternal returns the internal topics that are not as their coordinators assume.
 func (b Broker) ChangedInternal() []ChangedInternalTopic { return b.changed }
+
+// BrokenRules returns the limits of rules that existing topics break.
+func (b Broker) BrokenRules() []BrokenRule { return b.broken }
 
 // Store returns what the broker has reported about the coordination store.
 func (b Broker) Store() StoreStatus { return b.store }
@@ -104,7 +108,7 @@ func (b Broker) CopyRoom() (room Bytes) {
 func (b *Broker) SetStatus(s BrokerStatus) {
 	b.Bytes, b.Free, b.Total, b.Throttle, b.Volumes = s.Bytes, s.Free, s.Total, s.Throttle, s.Volumes
 	b.Runs, b.Started, b.In, b.Out, b.Limits = s.Runs, s.Started, s.In, s.Out, s.Limits
-	b.Security, b.bucket, b.changed = s.Security, s.Bucket, s.ChangedInternal
+	b.Security, b.bucket, b.changed, b.broken = s.Security, s.Bucket, s.ChangedInternal, s.BrokenRules
 	b.Dirs, b.fullest, b.store, b.lacks = strings.Join(s.FailedDirs, ", "), s.Fullest, s.Store, s.LacksOfBrokers
 }
 
@@ -126,6 +130,7 @@ type BrokerStatus struct {
 	Limits  []Limit     `json:"limits,omitempty"` // that are near or reached
 
 	ChangedInternal []ChangedInternalTopic `json:"changedInternalTopics,omitempty"`
+	BrokenRules     []BrokenRule           `json:"brokenRules,omitempty"`
 
 	Volumes        []Volume        `json:"volumes,omitempty"`
 	LacksOfBrokers []LackOfBrokers `json:"lacksOfBrokers,omitempty"`

@@ -34,6 +34,7 @@ func (s Streak) IsCurrent() bool { return s.Holds || s.Last.Duration() <= RetryG
 const (
 	DiskFull       Cause = "disk full"
 	DiskFails      Cause = "disk fails"
+	OverBudget     Cause = "over budget"
 	TooFewReplicas Cause = "too few replicas"
 	TimesOut       Cause = "times out"
 	NoLeader       Cause = "no leader"

@@ -39,6 +39,7 @@ func (b *service) adminOptions() admin.Options {
 				return state
 			},
 		},
+		Log:        b.log,
 		Config:     b.dynamic,
 		Memory:     b.memory,
 		Store:      b.store,
@@ -47,6 +48,7 @@ func (b *service) adminOptions() admin.Options {
 		Logs:       b.logs,
 		Volumes:    b.volumes,
 		Replicas:   b.replicas,
+		Budgets:    b.budgets,
 		Trash:      b.trash,
 		Losses:     b.losses,
 		LostEnds:   b.lostEnds,

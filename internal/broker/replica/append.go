@@ -314,6 +314,10 @@ func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (i
 		o.Origin, o.Accepted = record.Coordinator, true
 	} else if req.Origin == record.Client && p.awaitsMerge(log) {
 		return info, note, errAwaitsMerge.Code, errAwaitsMerge
+	} else if req.Origin == record.Client && p.env.budget != nil {
+		if e := p.env.budget(p.tp.Topic, len(part.Records)); e.Failed() {
+			return info, note, e.Code, &commitlog.Error{Code: e.Code, Message: e.Message}
+		}
 	}
 	if err := p.admit(log.Volume(), req.Origin, len(part.Records)); err != nil {
 		return info, note, commitlog.Code(err), err

@@ -72,6 +72,8 @@ type Options struct {
 	IsUpgraded bool
 	// OwnsSchemas reports whether klamm's registry is the only writer of _schemas. It may be nil, and must not block.
 	OwnsSchemas func() bool
+	// Budget is budgets.Budgets.Admit. It may be nil.
+	Budget func(topic string, bytes int) cluster.APIError
 }
 
 // Manager manages all partitions of this broker. It is safe for concurrent use.
@@ -185,6 +187,7 @@ func New(o Options) (*Manager, error) {
 		undoes:             func() bool { return o.Undoes != nil && o.Undoes() },
 		hasEligible:        func() bool { return o.HasEligible != nil && o.HasEligible() },
 		minISR:             o.MinISR,
+		budget:             o.Budget,
 		highWatermarkMoved: m.wakeAll,
 	}
 	m.ownsSchemas, m.isUpgraded = o.OwnsSchemas, o.IsUpgraded

@@ -93,6 +93,8 @@ type environment struct {
 	hasEligible func() bool // see Options.HasEligible
 	// minISR is Options.MinISR.
 	minISR func(c *config.LogConfig, replicas int) int
+	// budget is Options.Budget.
+	budget func(topic string, bytes int) cluster.APIError
 	// handsOverAll is set by Manager.HandOver.
 	handsOverAll atomic.Bool
 	// awaitsMerge is Recovery.AwaitsMerge.

@@ -20,6 +20,8 @@ import (
 type Alteration struct {
 	Entity
 	config.Edit
+	// IsUndo exempts the change from the rules for topics: an undo must bring back what a topic had.
+	IsUndo bool
 
 	Err cluster.APIError
 }
@@ -212,7 +214,11 @@ func (m *Manager) altered(a *Alteration, n *configNode) (map[string]string, clus
 	switch {
 	case err == nil && isTopic:
 		config.DropPassedProtectionEnd(settings, a.Effective(n.settings), time.Now())
-		return settings, internaltopic.Check(a.Name, internaltopic.Settings{Before: n.settings, After: settings}, m.HasRegistry)
+		e := internaltopic.Check(a.Name, internaltopic.Settings{Before: n.settings, After: settings}, m.HasRegistry)
+		if e.Failed() || a.IsUndo {
+			return settings, e
+		}
+		return m.Config.ObeyRetentionRule(a.Name, n.settings, settings, config.ExistingTopic)
 	case err == nil:
 		return settings, cluster.APIError{}
 	case m.Config.Broker().ZooKeeper.Connect == "":

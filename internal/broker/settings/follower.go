@@ -112,7 +112,7 @@ func (f *Follower) follow(ctx context.Context, entityPath string) error {
 			return fmt.Errorf("config change of %q: %w", entityPath, err)
 		}
 	case isNamedKind(kind) && (name == "" || strings.Contains(name, "/")):
-		return fmt.Errorf("config change of %q: not the name of a group or subscription", entityPath)
+		return fmt.Errorf("config change of %q: not the name of a group, subscription or rule", entityPath)
 	case f.isOtherBroker(e):
 	case kind != coord.TopicConfigs && !isNamedKind(kind) && e != Broker("") && e != f.thisBroker():
 		return nil
@@ -124,7 +124,7 @@ func (f *Follower) follow(ctx context.Context, entityPath string) error {
 func (f *Follower) thisBroker() Entity { return brokerEntity(f.o.BrokerID) }
 
 // LoadAll reads and applies the settings of all topics and groups, of this broker and of all brokers, all quotas,
-// credentials and subscriptions.
+// credentials, subscriptions and rules for topics.
 func (f *Follower) LoadAll(ctx context.Context) error {
 	if err := f.ReadBroker(ctx); err != nil {
 		return err
@@ -140,7 +140,7 @@ func (f *Follower) LoadAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, kind := range []string{coord.GroupConfigs, coord.SubscriptionConfigs} {
+	for _, kind := range namedKinds {
 		entities, err := listNamed(ctx, f.o.Store, kind)
 		if err != nil {
 			return fmt.Errorf("list the configs of %s: %w", kind, err)

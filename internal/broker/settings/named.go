@@ -9,14 +9,14 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// This file has what the settings of groups and of subscriptions to client metrics share. Any text can be their name,
-// and their node only exists while they have settings.
+// This file has what the settings of groups, subscriptions to client metrics and rules for topics share. Any text can
+// be their name, and their node only exists while they have settings.
 
-func isNamedKind(kind string) bool {
-	return kind == coord.GroupConfigs || kind == coord.SubscriptionConfigs
-}
+var namedKinds = []string{coord.GroupConfigs, coord.SubscriptionConfigs, coord.TopicRuleConfigs}
 
-// named returns the entity of a group or a subscription.
+func isNamedKind(kind string) bool { return slices.Contains(namedKinds, kind) }
+
+// named returns the entity of a group, a subscription or a rule.
 func named(kind, name string) Entity { return Entity{kind, coord.NameElement(name)} }
 
 func listNamed(ctx context.Context, store coord.Store, kind string) ([]Entity, error) {
@@ -89,6 +89,8 @@ func (f *Follower) applyNamed(e Entity, settings map[string]string) []config.War
 		return []config.Warning{{Message: err.Error()}}
 	case e.Kind == coord.SubscriptionConfigs:
 		return f.o.Config.ApplySubscription(name, settings)
+	case e.Kind == coord.TopicRuleConfigs:
+		return f.o.Config.ApplyTopicRule(name, settings)
 	}
 	return f.o.Config.ApplyGroup(name, settings)
 }

@@ -24,6 +24,8 @@ type NewTopic struct {
 	Settings   []Setting
 	// Essential marks a topic that the brokers need. It is created even above klamm.partitions.max.
 	Essential bool
+	// FromBackup marks a topic that the backup restores. The rules for topics do not apply to it.
+	FromBackup bool
 }
 
 // Setting is a setting as a client wrote it.

@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/broker/metadata"
 	"klamm/internal/config"
+	"klamm/internal/config/topicrule"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/internaltopic"
 )
@@ -45,6 +46,9 @@ func (v *creationValidator) validate(ctx context.Context, c *Creation) cluster.A
 	if e := v.fillDefaults(&c.NewTopic); e.Failed() {
 		return e
 	}
+	if e := v.manager.checkLayoutRules(&c.NewTopic); e.Failed() {
+		return e
+	}
 	if !c.charged {
 		c.charged = true
 		if e := chargeAssignment(ctx, int(c.Partitions)); e.Failed() {
@@ -52,7 +56,7 @@ func (v *creationValidator) validate(ctx context.Context, c *Creation) cluster.A
 		}
 	}
 	if e := v.assign(c); e.Failed() {
-		return e
+		return v.manager.withReplicasRule(&c.NewTopic, e)
 	}
 	if e := v.checkName(c); e.Failed() {
 		return e
@@ -85,7 +89,7 @@ func (v *creationValidator) assign(c *Creation) cluster.APIError {
 	c.Replicas = map[int32][]cluster.BrokerID{}
 	partitions := int(c.Partitions)
 	if partitions == -1 {
-		partitions = v.manager.Config.Broker().NumPartitions
+		partitions = v.manager.fit(&c.NewTopic, topicrule.PartitionsMax, v.manager.Config.Broker().NumPartitions)
 		v.manager.noteDefault(c, partitions)
 	}
 	if v.assigned+partitions > maxPartitionsPerRequest {
@@ -167,7 +171,11 @@ func (v *creationValidator) checkSettings(c *Creation) cluster.APIError {
 		return cluster.APIError{Code: err.Code, Message: err.Message}
 	}
 	c.Own = own
-	return internaltopic.Check(c.Name, internaltopic.Settings{After: own}, v.manager.HasRegistry)
+	e := internaltopic.Check(c.Name, internaltopic.Settings{After: own}, v.manager.HasRegistry)
+	if !e.Failed() && !c.FromBackup {
+		c.Own, e = v.manager.Config.ObeyRetentionRule(c.Name, nil, own, config.NewTopic)
+	}
+	return e
 }
 
 func checkSizes(settings []Setting, partitions int) cluster.APIError {

@@ -3,6 +3,7 @@ package topics
 import (
 	"context"
 
+	"klamm/internal/config/topicrule"
 	"klamm/internal/coord"
 )
 
@@ -22,7 +23,7 @@ func (m *Manager) inheritPartitions(ctx context.Context, items []*Creation, foun
 	}
 	chosen, err := m.Recovery.ChosenPartitions(ctx, names)
 	for _, c := range items {
-		if n := chosen[c.Name]; c.inherits && n > 0 {
+		if n := chosen[c.Name]; c.inherits && n > 0 && m.limit(&c.NewTopic, topicrule.PartitionsMax).Allows(int64(n)) {
 			c.Partitions = int32(n)
 			m.noteDefault(c, coord.InheritedPartitions)
 		}

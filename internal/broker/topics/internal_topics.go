@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/config"
+	"klamm/internal/config/topicrule"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/internaltopic"
 )
@@ -46,7 +47,7 @@ func (v *creationValidator) fillDefaults(t *NewTopic) cluster.APIError {
 		if t.Name == cluster.AuditTopic { // it must not wait for brokers, and gets its other replicas when they run
 			factor = min(factor, len(v.image.Brokers()))
 		}
-		t.ReplicationFactor = int16(factor)
+		t.ReplicationFactor = int16(v.manager.fit(t, topicrule.ReplicasMin, factor))
 	}
 	if row.layout == nil {
 		return cluster.APIError{}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"klamm/internal/config/topicrule"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/internaltopic"
@@ -140,6 +141,9 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers *members, most int, roo
 		return coord.Topic{}, tooManyInRequest
 	}
 	if e := internaltopic.Check(p.Topic, internaltopic.Growth{}, m.HasRegistry); e.Failed() {
+		return coord.Topic{}, e
+	}
+	if e := m.Config.TopicRules().Of(p.Topic, topicrule.PartitionsMax).Check(p.Topic, int64(p.Count)); e.Failed() {
 		return coord.Topic{}, e
 	}
 	if e := room.precheck(p.Count-old, ordinary); e.Failed() {

@@ -207,6 +207,7 @@ var decoders = []struct {
 	{coord.ConfigTypePath(coord.UserConfigs) + "/", failure(coord.DecodeConfig)},
 	{coord.ConfigTypePath(coord.GroupConfigs) + "/", failure(coord.DecodeConfig)},
 	{coord.ConfigTypePath(coord.SubscriptionConfigs) + "/", failure(coord.DecodeConfig)},
+	{coord.ConfigTypePath(coord.TopicRuleConfigs) + "/", failure(coord.DecodeConfig)},
 	{coord.ConfigTypePath(coord.IPConfigs) + "/", failure(coord.DecodeConfig)},
 	{coord.ISRChangePath + "/", failure(coord.DecodeISRChange)},
 	{coord.LogDirEventPath + "/", failure(coord.DecodeLogDirEvent)},

@@ -44,7 +44,8 @@ func runbookSections() map[string][]string {
 		"a-transaction-stays-open": {"transaction-open-too-long", "group-waits-for-transaction"},
 		"groups-or-transactions-are-not-available": {
 			"too-few-brokers", "new-groups-not-offered", "internal-topic-retention", "internal-topic-grown"},
-		"a-limit-is-near": {"limit-near", "limit-reached"},
+		"a-limit-is-near":     {"limit-near", "limit-reached"},
+		"topics-break-a-rule": {"rule-broken"},
 		"settings-or-clocks-are-wrong": {
 			"setting-invalid", "setting-ignored", "setting-overridden", "setting-not-applied", "settings-unknown",
 			"defaults-differ", "retention-shortened", "defaults-unreadable", "clocks-differ", "clock-jumped", "clock-not-compared",

@@ -45,7 +45,8 @@ func (s State) Findings() []Finding {
 func (s State) FindingsWithInfo() []Finding {
 	out := slices.Concat(s.securityFindings(), s.membershipFindings(), s.partitionFindings(), s.voterFindings(),
 		s.diskFindings(), s.storeFindings(), s.engineFindings(), s.trashFindings(), s.limitFindings(), heldFindings(s.Held),
-		s.internalTopicFindings(), s.standInFindings(), BucketFindings(s.Bucket()), BucketHealthFindings(s.Bucket()))
+		s.internalTopicFindings(), s.ruleFindings(), s.standInFindings(),
+		BucketFindings(s.Bucket()), BucketHealthFindings(s.Bucket()))
 	if s.LeftThrottle > 0 {
 		out = append(out, Finding{Code: "throttle-left", Severity: Warning, Subject: "cluster", What: fmt.Sprintf("A throttle of %s/s is left from reassignments that have ended.", s.LeftThrottle),
 			Means: "Replicas outside the ISR take longer to catch up.", Ends: "It does not end by itself.", Next: "klamm reassign throttle off"})

@@ -207,7 +207,7 @@ func (s *Restorer) place(ctx context.Context, plan *restorePlan, factor int,
 			shell.Command("klamm trash purge", running[0].TopicID))
 	}
 	c := &topics.Creation{NewTopic: topics.NewTopic{Name: plan.Name, Partitions: int32(plan.Partitions),
-		ReplicationFactor: 1}}
+		ReplicationFactor: 1, FromBackup: true}}
 	for key, value := range settings {
 		c.Settings = append(c.Settings, topics.Setting{Name: key, Value: &value})
 	}

@@ -102,7 +102,8 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 		return s.keepsLess(entity, settings, than)
 	}
 	after := restored(stored.Value, entries, keepsLess)
-	back := &settings.Alteration{Entity: entity, Edit: config.Edit{Changes: differences(stored.Value, after)}}
+	back := &settings.Alteration{Entity: entity, IsUndo: true,
+		Edit: config.Edit{Changes: differences(stored.Value, after)}}
 	for _, change := range back.Changes {
 		r.Effects = append(r.Effects, describe(change))
 	}

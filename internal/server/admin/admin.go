@@ -4,12 +4,14 @@ package admin
 
 import (
 	"context"
+	"log/slog"
 	"sync/atomic"
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/quota"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
+	"klamm/internal/broker/budgets"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
@@ -36,6 +38,7 @@ import (
 
 // Options has the parts of the broker about which a Server answers.
 type Options struct {
+	Log          *slog.Logger
 	Broker       Broker
 	Coordination Coordination
 	Config       *config.Dynamic
@@ -46,6 +49,7 @@ type Options struct {
 	Logs         *commitlog.Manager
 	Volumes      *volume.Set
 	Replicas     *replica.Manager
+	Budgets      *budgets.Budgets
 	Trash        *trash.Trash
 	Merges       *merge.Service
 	Losses       *lostend.Register

@@ -73,6 +73,7 @@ func (s *Server) ownStatus(sees func(topic string) bool) klammapi.BrokerStatus {
 	status.In, status.Out = s.History.Rates()
 	status.Store = s.Coordination.Status()
 	status.Limits = slices.DeleteFunc(s.Limits(), func(l klammapi.Limit) bool { return !l.IsNear() })
+	s.addRules(&status, sees)
 	status.Security = s.Security()
 	status.LacksOfBrokers = s.LacksOfBrokers()
 	status.ChangedInternal = s.changedInternalTopics()

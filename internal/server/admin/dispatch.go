@@ -19,6 +19,8 @@ type request struct {
 	klammapi.Call
 	over transport
 	args map[string]string
+	// noted is the audit's entry for a request with altersCluster. The handler may make it more exact.
+	noted *klammapi.Change
 }
 
 // broker returns the argument {broker}.
@@ -43,7 +45,7 @@ func (s *Server) Answer(ctx context.Context, c klammapi.Call) (status int, body 
 	if !ok {
 		return klammapi.Answer(nil, noResource(c.Path))
 	}
-	answer, err := s.serve(row, &request{ctx, c, kafka, args})
+	answer, err := s.serve(row, &request{Context: ctx, Call: c, over: kafka, args: args})
 	if whole, ok := answer.(*wire.OwnResponse); ok && err == nil {
 		return int(whole.Status), whole.Body
 	}
@@ -86,7 +88,7 @@ func (s *Server) Routes() (routes []Route) {
 		if row.over&web != 0 {
 			routes = append(routes, Route{row.path, row.about, func(ctx context.Context, c klammapi.Call) (any, error) {
 				args, _ := match(row.path, c.Path)
-				return s.serve(row, &request{ctx, c, web, args})
+				return s.serve(row, &request{Context: ctx, Call: c, over: web, args: args})
 			}})
 		}
 	}
@@ -108,6 +110,8 @@ func (s *Server) serve(row row, r *request) (any, error) {
 
 func forbidden(text string) error { return &klammapi.Refusal{Status: http.StatusForbidden, Text: text} }
 
+const needsAlter = "this needs the right to alter the cluster"
+
 // change makes a change to the cluster, and notes it or its refusal in the audit.
 func (s *Server) change(row row, r *request) (any, error) {
 	var args []string
@@ -118,8 +122,9 @@ func (s *Server) change(row row, r *request) (any, error) {
 	if !r.Alters() {
 		noted.Refused = "it needs the right to alter the cluster"
 		s.Audit.Note(noted)
-		return nil, forbidden("this needs the right to alter the cluster")
+		return nil, forbidden(needsAlter)
 	}
+	r.noted = &noted
 	answer, err := row.handle(s, r)
 	if err == nil {
 		s.Audit.Note(noted)

@@ -88,6 +88,9 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	if !in.whole || !in.files {
 		status.Bucket = nil
 	}
+	if !in.whole { // the controller reports them
+		status.BrokenRules = nil
+	}
 	own.SetStatus(status)
 	if !in.files {
 		own.Limits = nil // they name other clients

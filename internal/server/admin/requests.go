@@ -117,6 +117,11 @@ var requests = []row{
 	{kafka, "/bucket/cancel-prune", altersCluster, bucketHandler(cancelPrune), "cancel the removal of restore points"},
 	{kafka, "/bucket/release", altersCluster, bucketHandler(releasePoints), "release restore points with lost records"},
 
+	{kafka, klammapi.TopicRulesPath, anyClient, (*Server).topicRules, "the rules for topics"},
+	{kafka, klammapi.TopicRulesPath + "/{pattern}/limits", describesCluster, (*Server).ruleInForce, "a rule on this broker"},
+	{kafka, klammapi.TopicRulesPath + "/{pattern}/preview", anyClient, (*Server).previewRule, "a rule after a change"},
+	{kafka, klammapi.TopicRulesPath + "/{pattern}/alter", altersCluster, (*Server).alterRule, "change the rule {pattern}"},
+
 	{kafka, "/identity", anyClient, (*Server).identity, "the principal and the host of the client"},
 	{kafka, klammapi.ClientsPath, anyClient, (*Server).applications, "applications, and what fails for them"},
 	{kafka, "/connections", describesCluster, (*Server).clients, "open connections by client"},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/config/topicrule"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -37,10 +38,11 @@ func (h *Handlers) handleAlterPartitionReassignments(ctx context.Context, r *wir
 		asked.Stopped = append(asked.Stopped, b.ID)
 	}
 	for _, t := range req.Topics {
+		least := h.d.Config.TopicRules().Of(t.Topic, topicrule.ReplicasMin)
 		for _, p := range t.Partitions {
 			one := controller.PartitionReassignment{TopicPartition: cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}}
 			if p.Replicas != nil {
-				one.Target = brokerIDs(p.Replicas)
+				one.Target, one.TooFew = brokerIDs(p.Replicas), least.Check(t.Topic, int64(len(p.Replicas)))
 			}
 			asked.Partitions = append(asked.Partitions, one)
 		}

@@ -23,6 +23,7 @@ var causes = []struct {
 	cause klammapi.Cause
 }{
 	{cluster.KafkaStorageError, "is full", klammapi.DiskFull},
+	{cluster.KafkaStorageError, "bytes.max", klammapi.OverBudget},
 	{cluster.KafkaStorageError, "", klammapi.DiskFails},
 	{cluster.NotEnoughReplicas, "", klammapi.TooFewReplicas},
 	{cluster.NotEnoughReplicasAfterAppend, "", klammapi.TooFewReplicas},

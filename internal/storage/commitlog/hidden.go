@@ -34,6 +34,28 @@ func (l *Log) visibleSegments() []*segment.Segment {
 // VisibleSize is Size without the hidden segments.
 func (l *Log) VisibleSize() int64 { return sizeOf(l.visibleSegments()) }
 
+// SizeFromStart estimates the bytes of the records that clients see, without IO. It differs from VisibleSize in the
+// first segment, of which it counts the share of the visible offsets. So deleted records stop counting at once, though
+// their segment may stay for a week.
+func (l *Log) SizeFromStart() int64 {
+	list, end := l.visibleSegments(), l.LogEndOffset()
+	if len(list) > 1 {
+		end = list[1].Base()
+	}
+	base := list[0].Base()
+	hidden := float64(l.start.Load()-base) / float64(max(end-base, 1))
+	return sizeOf(list[1:]) + int64(float64(list[0].Size())*(1-min(max(hidden, 0), 1)))
+}
+
+// SizesFromStart yields the topic and the SizeFromStart of each available log.
+func (m *Manager) SizesFromStart(yield func(topic string, bytes int64) bool) {
+	for _, l := range m.sortedLogs() {
+		if !l.isUnavailable() && !yield(l.tp.Topic, l.SizeFromStart()) {
+			return
+		}
+	}
+}
+
 // VisibleSegments is Segments without the hidden ones.
 func (l *Log) VisibleSegments() int { return len(l.visibleSegments()) }
 
