@@ -144,6 +144,11 @@ func (s *changedSite) state() (string, error) {
 	for _, q := range quotas {
 		say("%s has %s", q.Who, q.Shown)
 	}
+	topicRules, _, err := c.TopicRules(ctx)
+	errs = append(errs, err)
+	for _, r := range topicRules {
+		say("the rule %s has %s", r.Pattern, r.Values())
+	}
 	if s.First().Registry != "" {
 		versions, err := c.Registry(schemas.NewCache()).Subjects(ctx, "*", true)
 		errs = append(errs, err)

@@ -14,7 +14,7 @@ var nounAliases = map[string][]string{
 	"acl": {"acls"}, "broker": {"brokers"}, "config": {"configs"}, "context": {"contexts"}, "deletion": {"deletions"},
 	"group": {"groups"}, "log": {"logs"}, "partition": {"partitions"}, "quota": {"quotas"}, "topic": {"topics"},
 	"client": {"clients"}, "txn": {"transaction", "transactions"}, "user": {"users"}, "backup": {"bucket"},
-	"schema": {"schemas"}, "connect": {"connector", "connectors"},
+	"schema": {"schemas"}, "connect": {"connector", "connectors"}, "rule": {"rules"},
 }
 
 // verbAliases has the aliases of a verb below any noun, and those of single commands.

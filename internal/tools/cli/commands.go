@@ -6,7 +6,8 @@ import "slices"
 func commands() []Command {
 	return slices.Concat(topicCommands(), trashCommands(), undoCommands(), bucketCommands(), auditCommands(), deletionCommands(),
 		messageCommands(), schemaCommands(), groupCommands(), clientCommands(), connectCommands(), txnCommands(), configCommands(),
-		accessCommands(), userCommands(), []Command{initCommand()}, clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(),
+		accessCommands(), userCommands(), ruleCommands(), []Command{initCommand()}, clusterCommands(),
+		healthCommands(), brokerCommands(), reassignCommands(),
 		balanceCommands(), logCommands(), controllerCommands(), engineCommands(), contextCommands(), setupCommands())
 }
 
@@ -26,6 +27,7 @@ var nounHelp = map[string]string{
 	"acl":        "Show and change ACLs",
 	"user":       "Manage users who authenticate with a password",
 	"quota":      "Show and set quotas for clients",
+	"rule":       "Limit the replicas, partitions, retention and bytes of topics",
 	"reassign":   "Reassign partitions to other brokers",
 	"broker":     "Show brokers, change their log levels, and decommission them",
 	"partition":  "Find partitions with problems, and elect leaders",

@@ -22,7 +22,7 @@ Operate:
   cluster, broker, config   Set up, balance and configure brokers
   partition, reassign, log  Elect leaders, move replicas, inspect their files
   controller, deletion      Watch the controller, see why a deletion waits
-  user, acl, quota          Give and limit access
+  user, acl, quota, rule    Give and limit access, set rules for topics
   migrate, engine           Move between KRaft, ZooKeeper and etcd
 Get it back:
   undo, trash               Bring back a topic, its records, or offsets

@@ -41,6 +41,8 @@ var changeForms = map[string]changeForm{
 	"/topics/{topic}/protect":             {"topics", protectForm},
 	"/topics/{topic}/unprotect":           {"topics", unprotectForm},
 	"/topics/{topic}/record":              {"topics", recordForm},
+	topicRulesPath + "/set":               {"topics", setRuleForm},
+	topicRulesPath + "/delete":            {"topics", deleteRuleForm},
 	"/selected/protect":                   {"topics", protectSelectedForm},
 	"/selected/delete":                    {"topics", deleteSelectedForm},
 	"/settings":                           {"topics", settingForm},

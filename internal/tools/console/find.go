@@ -19,7 +19,7 @@ import (
 type hit struct{ name, kind, address string }
 
 var pageHits = []hit{{"Overview", "page", "/"}, {"Brokers", "page", "/brokers"}, {"Topics", "page", "/topics"}, {"Consumer groups", "page", "/groups"}, {"Deletions & undo", "page", "/deletions"},
-	{"State machines and transitions", "page", transitionsPath},
+	{"State machines and transitions", "page", transitionsPath}, {"Rules for topics", "page", topicRulesPath},
 	{"Controller", "page", "/controller"}, {"Reassignments", "page", "/moves"}, {"Users, ACLs, quotas", "page", "/access"}, {"Audit log", "page", "/audit"}, {"New topic", "action", "/topics/new"}}
 
 const hitsShown = 9

@@ -89,6 +89,10 @@ func previewAddress(command string) string {
 		return "/settings?" + url.Values{"of": {arg(0)}, "key": {key}, "value": {withUnit(key, value)}}.Encode()
 	case "quota set", "quota unset":
 		return "/access/quotas?" + url.Values{"client": {arg(0)}, "limit": {key}, "value": {value}}.Encode()
+	case "rule delete":
+		if arg(1) == "" { // the form deletes all limits
+			return deleteRuleAddress(arg(0))
+		}
 	case "group seek", "group reset-offsets":
 		return groupAddress(arg(0)) + "/seek?to=" + url.QueryEscape(option("--to"))
 	case "reassign cancel":

@@ -24,6 +24,7 @@ var views = map[string]view{
 	"/topics":             {"topics", "topics", topics},
 	"/topics/{topic}":     {"topic", "topics", topic},
 	"/topics/{topic}/{$}": {"topic", "topics", topic}, // see topicAddress
+	topicRulesPath:        {"rules", "topics", whole(topicRules)},
 	"/schemas":            {"schemas", "schemas", whole(schemaList)},
 	"/schemas/{subject}":  {"schema", "schemas", whole(schemaVersions)},
 	"/groups":             {"groups", "groups", groups},
