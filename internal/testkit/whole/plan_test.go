@@ -55,6 +55,7 @@ var choices = []choice{
 	{name: "grow", operation: (*topic).grow},
 	{name: "internal-topics", operation: (*topic).mistreatInternalTopic},
 	{name: "misconfigured-client", operation: (*topic).misconfigureClient},
+	{name: "budget", operation: (*topic).exhaustBudget},
 	{name: "decommission", operation: (*topic).replaceBroker, needsPeers: true},
 	{name: "download", operation: (*topic).purgeAndDownload},
 	{name: "download-copy", operation: (*topic).downloadCopy},
