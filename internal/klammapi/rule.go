@@ -46,6 +46,33 @@ func (r Rule) Sentence() string {
 	return text
 }
 
+// Covers reports whether all resources of another rule are resources of this one.
+func (r Rule) Covers(other Rule) bool {
+	switch {
+	case r.Kind != other.Kind:
+		return false
+	case r.Prefix:
+		return strings.HasPrefix(other.Name, r.Name)
+	}
+	return r.Name == "*" || !other.Prefix && r.Name == other.Name
+}
+
+// ParsePattern reads the resource name of an ACL. One that ends in * stands for all names with that prefix.
+func ParsePattern(text string) (name string, prefix bool) {
+	if text == "*" {
+		return text, false
+	}
+	return strings.CutSuffix(text, "*")
+}
+
+// Pattern returns the resource name as people type it.
+func (r Rule) Pattern() string {
+	if r.Prefix {
+		return r.Name + "*"
+	}
+	return r.Name
+}
+
 // actions has the words for operations whose names are not verbs that take an object.
 var actions = map[string]string{
 	"all": "do everything with", "alter-configs": "alter configs of", "describe-configs": "describe configs of", "cluster-action": "act as a broker in",
@@ -89,10 +116,7 @@ func (r Rule) RemoveCommand() string {
 }
 
 func (r Rule) command(verb string, args ...any) string {
-	name := r.Name
-	if r.Prefix {
-		name += "*"
-	}
+	name := r.Pattern()
 	if !r.Prefix && name != "*" && strings.HasSuffix(name, "*") || strings.HasPrefix(name, "-") {
 		return ""
 	}

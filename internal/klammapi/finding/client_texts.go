@@ -25,9 +25,9 @@ func (j clientJudge) explain(r *klammapi.ClientReport, s klammapi.Symptom) (what
 	case klammapi.LoginFailed:
 		return explainLogin(r.User(), s)
 	case klammapi.Denied:
-		return explainDenial(r, s)
+		return j.explainDenial(r, s)
 	case klammapi.TopicMissing:
-		return j.explainMissing(s)
+		return j.explainMissing(r, s)
 	case klammapi.Rejected:
 		return explainRejection(s)
 	case klammapi.GivesUp:
@@ -119,40 +119,7 @@ func explainLogin(user string, s klammapi.Symptom) (string, steps) {
 		say("Give the client a valid token or ticket. The broker's log has each refusal.")
 }
 
-func explainDenial(r *klammapi.ClientReport, s klammapi.Symptom) (string, steps) {
-	what := fmt.Sprintf("It is denied %s on %s.", strings.ToUpper(strings.ReplaceAll(s.Operation, "-", "_")), subjectOf(s))
-	switch {
-	case s.Subject == "":
-		return what, say("Ask somebody who may describe it.")
-	case s.Denies != nil:
-		remove := klammapi.NextStep{Text: "If that ACL is wrong:", Command: s.Denies.RemoveCommand()}
-		return what + " An ACL says: " + s.Denies.Sentence() + ".", steps{remove}
-	case s.Blocked:
-		return what + " An ACL denies that.", say("Ask somebody who may describe the cluster for that ACL.")
-	}
-	allow := func(text, operation string) klammapi.NextStep {
-		rule := klammapi.Rule{Principal: r.Principal, Operation: operation, Kind: s.Resource, Name: s.Subject}
-		if s.Resource == "cluster" {
-			rule.Name = "kafka-cluster"
-		}
-		if rule.AddCommand() == "" {
-			return klammapi.NextStep{Text: "No ACL can have this name. Correct it in the client."}
-		}
-		return klammapi.NextStep{Text: text, Command: rule.AddCommand()}
-	}
-	// A client first looks for its leader or its coordinator. DESCRIBE alone would only get it to its next denial.
-	switch {
-	case !s.Looking:
-		return what, steps{allow("", s.Operation)}
-	case s.Resource == "topic":
-		return what, steps{allow("For a producer:", "write"), allow("For a consumer:", "read")}
-	case s.Resource == "group":
-		return what, steps{allow("For a consumer:", "read"), allow("For a tool that only looks:", "describe")}
-	}
-	return what, steps{allow("", "write")}
-}
-
-func (j clientJudge) explainMissing(s klammapi.Symptom) (string, steps) {
+func (j clientJudge) explainMissing(r *klammapi.ClientReport, s klammapi.Symptom) (string, steps) {
 	what := "It asks for " + subjectOf(s) + ", which does not exist."
 	create := klammapi.NextStep{Command: shell.Command("klamm topic create", s.Subject)}
 	nearest := spelling.Nearest(s.Subject, j.Topics)
@@ -164,6 +131,10 @@ func (j clientJudge) explainMissing(s klammapi.Symptom) (string, steps) {
 		return "It asks for " + subjectOf(s) + ", which was deleted.", steps{undo}
 	case cluster.ValidateTopicName(s.Subject) != nil:
 		return what + " No topic can have that name.", say("Correct the name in the client.")
+	case strings.HasPrefix(r.ID, sourceTask): // its next table would wait, too
+		create.Text = "Otherwise:"
+		return what, append(say("To let Kafka Connect create the topics of this connector, set its "+
+			"topic.creation.default.partitions and topic.creation.default.replication.factor."), create)
 	case nearest != "":
 		create.Text = "Otherwise:"
 		return what, append(say("If it means %s, correct the name in the client.", nearest), create)

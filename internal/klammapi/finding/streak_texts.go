@@ -15,13 +15,13 @@ import (
 var refusedThings = map[string]string{"Produce": "batches", "Fetch": "fetches", "OffsetCommit": "commits",
 	"TxnOffsetCommit": "commits"}
 
-func explainStreak(r *klammapi.ClientReport, s klammapi.Streak) (string, steps) {
+func (j clientJudge) explainStreak(r *klammapi.ClientReport, s klammapi.Streak) (string, steps) {
 	switch {
 	case s.Subject == "" && s.Resource != klammapi.RegistryResource:
 		return fmt.Sprintf("Its requests for %s are refused (%s).", subjectOf(s.Symptom), s.Code),
 			say("Ask somebody who may describe it.")
 	case s.Kind == klammapi.RegistryRefuses:
-		return explainRegistryStreak(r, s)
+		return j.explainRegistryStreak(r, s)
 	}
 	what := fmt.Sprintf("Its %s for %s are refused with %s", cmp.Or(refusedThings[s.Operation], s.Operation+" requests"),
 		subjectOf(s.Symptom), s.Code)
@@ -61,7 +61,7 @@ func explainStreak(r *klammapi.ClientReport, s klammapi.Streak) (string, steps) 
 	return what + because(s.Detail), doctor("The client's log explains this error. For a cause in the cluster:")
 }
 
-func explainRegistryStreak(r *klammapi.ClientReport, s klammapi.Streak) (string, steps) {
+func (j clientJudge) explainRegistryStreak(r *klammapi.ClientReport, s klammapi.Streak) (string, steps) {
 	what := "The schema registry refuses it with status " + s.Code + because(s.Detail)
 	switch s.Cause {
 	case klammapi.IncompatibleSchema:
@@ -78,7 +78,7 @@ func explainRegistryStreak(r *klammapi.ClientReport, s klammapi.Streak) (string,
 		}
 		denial := s.Symptom
 		denial.Resource, denial.Subject, denial.Looking = "topic", s.Topic, s.Operation == "describe"
-		_, next := explainDenial(r, denial)
+		_, next := j.explainDenial(r, denial)
 		return what, next
 	case klammapi.RegistryLoginFails:
 		if r.User() != "" {

@@ -32,7 +32,7 @@ func (j clientJudge) refusals(r *klammapi.ClientReport) (lasting, recent []klamm
 			continue
 		}
 		p := klammapi.Problem{SymptomKey: s.SymptomKey, Count: s.Count, First: s.First, Last: s.Last}
-		p.What, p.Next = explainStreak(r, s)
+		p.What, p.Next = j.explainStreak(r, s)
 		if lasted >= refusedFor && s.Count >= refusalsMin {
 			lasting = append(lasting, p)
 		} else if s.Holds {

@@ -3,7 +3,6 @@ package change
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"klamm/internal/klammapi"
 	"klamm/internal/tools/ops"
@@ -65,7 +64,7 @@ func (p *Plan) warnOfOtherACLs(ctx context.Context, c *ops.Client, rule klammapi
 		isFor := o.Principal == rule.Principal || o.Principal == "User:*"
 		// A deny ACL for one operation implies none for another.
 		isOf := o.Operation == rule.Operation || o.Operation == "all" || rule.Operation == "all"
-		if o.Deny && !rule.Deny && isFor && isOf && (covers(o, rule) || covers(rule, o)) {
+		if o.Deny && !rule.Deny && isFor && isOf && (o.Covers(rule) || rule.Covers(o)) {
 			p.warn("A deny ACL takes precedence, until you delete it: " + o.Sentence() + ".")
 		}
 	}
@@ -75,19 +74,8 @@ func (p *Plan) warnOfOtherACLs(ctx context.Context, c *ops.Client, rule klammapi
 // isOpenWithout reports whether everybody may use the resources of an ACL unless it exists.
 func isOpenWithout(ctx context.Context, c *ops.Client, rule klammapi.Rule, all []klammapi.Rule) bool {
 	exempt, _ := c.Exemptions(ctx, rule.Principal) // Kafka does not tell them
-	guards := func(o klammapi.Rule) bool { return covers(o, rule) && o.Sentence() != rule.Sentence() }
+	guards := func(o klammapi.Rule) bool { return o.Covers(rule) && o.Sentence() != rule.Sentence() }
 	return exempt != nil && exempt.WithoutACLs && !slices.ContainsFunc(all, guards)
-}
-
-// covers reports whether all resources of the second ACL are resources of the first.
-func covers(a, b klammapi.Rule) bool {
-	switch {
-	case a.Kind != b.Kind:
-		return false
-	case a.Prefix:
-		return strings.HasPrefix(b.Name, a.Name)
-	}
-	return a.Name == "*" || !b.Prefix && a.Name == b.Name
 }
 
 // DeleteACL plans to delete exactly one ACL.

@@ -108,7 +108,7 @@ func ruleArguments(in *input, deny bool) ([]klammapi.Rule, error) {
 	case len(in.args) < 4:
 		return nil, usageNext("For example: klamm acl allow billing read topic orders", "the name of the %s is missing", base.Kind)
 	default:
-		base.Name, base.Prefix = ops.ParsePattern(in.args[3])
+		base.Name, base.Prefix = klammapi.ParsePattern(in.args[3])
 	}
 	operations, err := ops.ParseList("operations", in.args[1])
 	if err != nil {
@@ -123,7 +123,7 @@ func ruleArguments(in *input, deny bool) ([]klammapi.Rule, error) {
 	if in.flags.Lookup("group") != nil {
 		for _, g := range in.list("group") {
 			r := klammapi.Rule{Principal: base.Principal, Deny: deny, Operation: "read", Kind: "group", Host: base.Host}
-			r.Name, r.Prefix = ops.ParsePattern(g)
+			r.Name, r.Prefix = klammapi.ParsePattern(g)
 			rules = append(rules, r)
 		}
 	}
@@ -167,6 +167,10 @@ func removeRules(in *input) (*result, error) {
 	if rules == nil {
 		return nil, usageNext("Write allow or deny.", "--only %q is not a kind of ACL", in.str("only"))
 	}
+	return in.removeRules(rules)
+}
+
+func (in *input) removeRules(rules []klammapi.Rule) (*result, error) {
 	remove := in.client.RemoveRules
 	if in.dryRun {
 		remove = in.client.CountRules

@@ -90,7 +90,7 @@ func aclResources(in *input) (acls []klammapi.Rule, _ error) {
 	}
 	for _, kind := range []string{"topic", "group", "transactional-id"} {
 		for _, name := range in.flags.Lookup(kind).Value.(pflag.SliceValue).GetSlice() {
-			if _, isPattern := ops.ParsePattern(name); isPattern {
+			if _, isPattern := klammapi.ParsePattern(name); isPattern {
 				return nil, usageNext("Remove the *, and add --resource-pattern-type prefixed.",
 					"--%s %q would only match a name that ends in *", kind, name)
 			}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/base/lazy"
 	"klamm/internal/config"
 	"klamm/internal/klammapi"
 	"klamm/internal/security/certs"
@@ -20,47 +19,10 @@ import (
 	"klamm/internal/tools/schemas"
 )
 
-// This file has the options with which the commands for users give an application its ACLs and its settings.
-
-func defineApplication(f *pflag.FlagSet) {
-	f.StringSlice("producer", nil, "allow writing to these topics, and creating them")
-	f.StringSlice("consumer", nil, "allow reading these topics")
-	f.StringArray("group", nil, "allow this consumer group; repeatable (default with --consumer: NAME)")
-	f.StringArray("transactional-id", nil, "allow this transactional id; repeatable")
-}
+// This file has the option with which the commands for users give an application its settings.
 
 func defineClientConfig(f *pflag.FlagSet) {
 	f.String("client-config", "", "write settings for Java, librdkafka and the schema registry into this folder")
-}
-
-var topicPattern = lazy.Regexp(`^(\*|[a-zA-Z0-9._][a-zA-Z0-9._-]{0,248}\*?)$`)
-
-// applicationACLs returns the ACLs of the options. READ and WRITE imply DESCRIBE.
-func applicationACLs(in *input) (acls []klammapi.Rule, err error) {
-	allow := func(operation, kind string, names []string) {
-		for _, name := range names {
-			if name == "" || kind == "topic" && !topicPattern().MatchString(name) {
-				err = usageNext("For example: --producer orders --consumer 'shop.*'", "%q is not the name of a %s", name, kind)
-			}
-			acl := klammapi.Rule{Principal: "User:" + in.args[0], Operation: operation, Kind: kind, Host: "*"}
-			acl.Name, acl.Prefix = ops.ParsePattern(name)
-			acls = append(acls, acl)
-		}
-	}
-	written, read := must(in.flags.GetStringSlice("producer")), must(in.flags.GetStringSlice("consumer"))
-	groups := in.list("group")
-	if len(groups) == 0 && len(read) > 0 {
-		groups = in.args[:1]
-	}
-	allow("write", "topic", written)
-	allow("create", "topic", written)
-	allow("read", "topic", read)
-	allow("read", "group", groups)
-	allow("write", "transactional-id", in.list("transactional-id"))
-	if len(acls) > 0 && strings.HasSuffix(in.args[0], "*") {
-		return nil, usageNext("Choose a name without it.", "in ACLs, the * of %q would stand for others", in.args[0])
-	}
-	return acls, err
 }
 
 // clientConfig is the folder of --client-config. It is nil without that option.

@@ -16,8 +16,9 @@ import (
 
 const createUserLong = `The password is read from the terminal, or from the first line of the input. If it is empty, klamm generates one and shows it once.
 
---producer and --consumer add the ACLs of kafka-acls.sh's options of these names. A name that ends in * is a prefix.
-With --client-config, a generated password goes into the files instead.`
+With --client-config, a generated password goes into the files instead.
+
+` + grantLong
 
 const deleteUserLong = `The brokers close the user's connections within seconds, and remove its delegation tokens.
 klamm undo brings the ACLs back, but not the password.
@@ -36,12 +37,23 @@ func userCommands() []Command {
 			return done(r, err)
 		}},
 		{Path: "user create", Args: "NAME", Min: 1, Max: 1, Short: "Create a user with a password (SCRAM)", Long: createUserLong,
-			Example: "klamm user create billing\nklamm user create billing --consumer orders --client-config billing",
+			Example: "klamm user create billing\nklamm user create billing --consumer orders --client-config billing\n" +
+				"klamm user create pay --owner 'pay.*'\nklamm user create totals --streams totals --consumer orders --producer sums",
 			Changes: true, Run: createUser, Flags: func(f *pflag.FlagSet) {
 				f.Bool("sha256", false, "for SCRAM-SHA-256 instead of SCRAM-SHA-512")
-				defineApplication(f)
+				defineGrant(f)
 				defineClientConfig(f)
 			}},
+		{Path: "user describe", Args: "NAME", Min: 1, Max: 1, Short: "Show the ACLs, quotas and clients of a user",
+			Long:    "The user needs no password: NAME may also be that of a certificate or a token.",
+			Example: "klamm user describe billing", Complete: userNames, Run: describeUser},
+		{Path: "user grant", Args: "NAME", Min: 1, Max: 1, Short: "Add the ACLs that an application or a team needs",
+			Long: grantLong, Example: "klamm user grant billing --streams billing --producer invoices", Changes: true,
+			Complete: userNames, Run: grantToUser, Flags: defineGrant},
+		{Path: "user revoke", Args: "NAME", Min: 1, Max: 1, Short: "Delete the ACLs that klamm user grant adds",
+			Long:    "--consumer leaves the user's group, because other topics may need it. Name it with --group.",
+			Example: "klamm user revoke billing --consumer orders", Changes: true,
+			Complete: userNames, Run: revokeFromUser, Flags: defineGrant},
 		{Path: "user password", Args: "NAME", Min: 1, Max: 1, Short: "Change the password of a user, for all its mechanisms",
 			Example: "klamm user password billing", Changes: true, Complete: userNames, Run: changePassword, Flags: defineClientConfig},
 		{Path: "user delete", Args: "NAME", Min: 1, Max: 1, Short: "Delete a user with its ACLs, and close its connections",
@@ -98,11 +110,15 @@ func createUser(in *input) (*result, error) {
 		return nil, &ops.Error{Kind: ops.Failed, Text: "User:" + in.args[0] + " exists already",
 			Next: "To change the password: " + shell.Command("klamm user password", in.args[0])}
 	}
-	acls, err := applicationACLs(in)
+	acls, overlaps, err := in.planGrant("User:" + in.args[0])
 	if err != nil {
 		return nil, err
 	}
-	return setPassword(in, in.on("sha256"), acls, "User:%s can authenticate.")
+	r, err := setPassword(in, in.on("sha256"), acls, "User:%s can authenticate.")
+	if r != nil {
+		r.tail = overlaps
+	}
+	return r, err
 }
 
 // changePassword changes the password and keeps the user's mechanisms.

@@ -49,18 +49,10 @@ func typedRule(who, operation, kind, name, host string) klammapi.Rule {
 	if who = strings.TrimSpace(who); who != "" {
 		r.Principal = ops.Principal(who)
 	}
-	if r.Name, r.Prefix = ops.ParsePattern(strings.TrimSpace(name)); kind == "cluster" {
+	if r.Name, r.Prefix = klammapi.ParsePattern(strings.TrimSpace(name)); kind == "cluster" {
 		r.Name, r.Prefix = "kafka-cluster", false // Kafka's name of the only one
 	}
 	return r
-}
-
-// patternOf returns the resource name of an ACL as people type it.
-func patternOf(r klammapi.Rule) string {
-	if r.Prefix {
-		return r.Name + "*"
-	}
-	return r.Name
 }
 
 func access(r *request) builder {
@@ -113,7 +105,7 @@ func lookUpRule(r *request, rule klammapi.Rule) answer {
 		return a
 	}
 	if rule.Kind == "topic" || rule.Kind == "group" {
-		a.Applies = r.matchesOf(rule.Kind, patternOf(rule))
+		a.Applies = r.matchesOf(rule.Kind, rule.Pattern())
 	}
 	a.exempt, _ = r.client.Exemptions(r.part, rule.Principal) // the answer says if they are not known
 	return a

@@ -20,7 +20,7 @@ var (
 )
 
 func createACLAddress(r klammapi.Rule) string {
-	fields := map[string]string{"who": r.Principal, "may": r.Operation, "kind": r.Kind, "name": patternOf(r)}
+	fields := map[string]string{"who": r.Principal, "may": r.Operation, "kind": r.Kind, "name": r.Pattern()}
 	if r.Host != "*" {
 		fields["host"] = r.Host
 	}
@@ -60,7 +60,7 @@ func (r *request) aclFacts(rule klammapi.Rule) []change.Fact {
 	if rule.Kind != "topic" && rule.Kind != "group" {
 		return nil
 	}
-	return []change.Fact{{Label: "Applies to", Text: r.matchesOf(rule.Kind, patternOf(rule))}}
+	return []change.Fact{{Label: "Applies to", Text: r.matchesOf(rule.Kind, rule.Pattern())}}
 }
 
 // deleteACLAddress names an ACL exactly. No parser comes between, because any client may have created it.

@@ -105,7 +105,7 @@ func previewAddress(command string) string {
 	case "acl allow", "acl deny", "acl remove":
 		rule := klammapi.Rule{Principal: ops.Principal(arg(0)), Operation: arg(1), Kind: arg(2), Host: option("--host"),
 			Deny: w[2] == "deny" || option("--only") == "deny"}
-		if rule.Name, rule.Prefix = ops.ParsePattern(arg(3)); w[2] == "remove" {
+		if rule.Name, rule.Prefix = klammapi.ParsePattern(arg(3)); w[2] == "remove" {
 			return deleteACLAddress(rule)
 		}
 		return createACLAddress(rule)

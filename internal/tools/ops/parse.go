@@ -43,14 +43,6 @@ func Principal(who string) string {
 // UserName returns the name of a user, which people also write as its principal.
 func UserName(who string) string { return strings.TrimPrefix(who, "User:") }
 
-// ParsePattern reads the resource name of an ACL. One that ends in * stands for all names with that prefix.
-func ParsePattern(text string) (name string, prefix bool) {
-	if text == "*" {
-		return text, false
-	}
-	return strings.CutSuffix(text, "*")
-}
-
 // ParseRate reads a throttle such as 20MB or "20 MB/s" as bytes a second, and off as 0.
 func ParseRate(text string) (int64, error) {
 	if text = strings.TrimSpace(text); text == "off" {
