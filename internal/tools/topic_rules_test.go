@@ -14,6 +14,7 @@ import (
 	"klamm/internal/coord/memstore"
 	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
+	"klamm/internal/tools/auditlog"
 	"klamm/internal/tools/change"
 	"klamm/internal/tools/ops"
 )
@@ -188,7 +189,8 @@ func TestATeamSeesItsRulesAndCannotChangeThem(t *testing.T) {
 	t.Parallel()
 	s := signIn(t)
 	set := func(c *ops.Client, pattern string) error {
-		p, err := change.AlterRule(t.Context(), c, pattern, topicrule.Change{Set: topicrule.Limits{topicrule.BytesMax: 1e9}})
+		limits := topicrule.Limits{topicrule.PartitionsMax: 2, topicrule.BytesMax: 1e9}
+		p, err := change.AlterRule(t.Context(), c, pattern, topicrule.Change{Set: limits})
 		if err == nil {
 			_, err = p.CarryOut(t.Context(), c)
 		}
@@ -211,6 +213,15 @@ func TestATeamSeesItsRulesAndCannotChangeThem(t *testing.T) {
 	if _, err := anna.AlterRule(t.Context(), klammapi.Brokers{1}, "pay.*", all, nil); !ops.Denied.Is(err) {
 		t.Errorf("her deletion gets %v", err)
 	}
+	_, err = anna.CreateTopic(t.Context(), ops.NewTopic{Name: "pay.wide", Partitions: 3}, false)
+	if !ops.Protected.Is(err) {
+		t.Errorf("her topic gets %v", err)
+	}
+	testbroker.AwaitAudited(t, s.admin, "User:anna: create topic pay.wide")
+	refused, err := auditlog.NewReader(s.admin).Select(t.Context(), klammapi.ChangeQuery{Last: 1, Text: "pay.wide"})
+	if err != nil || refused[0].Refused != "a rule or a limit does not allow it" {
+		t.Errorf("the audit log has %+v, %v", refused, err)
+	}
 	testbroker.AwaitAudited(t, s.admin, "User:anna: change the rule pay.*")
-	testbroker.AwaitAudited(t, s.admin, "User:admin: set the rule pay.*: bytes.max=1GB")
+	testbroker.AwaitAudited(t, s.admin, "User:admin: set the rule pay.*: partitions.max=2 bytes.max=1GB")
 }

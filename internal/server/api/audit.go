@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/broker/topics"
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
@@ -57,7 +59,9 @@ func (h *Handlers) auditChange(r *wire.Request, item auditing.Item) {
 		cluster.DelegationTokenAuthorizationFailed, cluster.TransactionalIDAuthorizationFailed:
 		c.Refused, c.Undo = "the ACLs do not allow it", ""
 	case cluster.PolicyViolation:
-		c.Refused, c.Undo = "the topic is protected", ""
+		if c.Refused, c.Undo = "a rule or a limit does not allow it", ""; r.Key == kmsg.DeleteTopics.Int16() {
+			c.Refused = "the topic is protected"
+		}
 	case cluster.DelegationTokenOwnerMismatch:
 		c.Refused = "only the owner and the renewers of the token may do that"
 	case cluster.TopicDeletionDisabled:

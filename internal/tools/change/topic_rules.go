@@ -62,12 +62,12 @@ func AlterRule(ctx context.Context, c *ops.Client, pattern string, asked topicru
 func (p *Plan) warnOfRule(seen ops.RulePreview, set topicrule.Limits) {
 	if set[topicrule.BytesMax] > 0 && seen.After.IsUsedUp() {
 		p.Risk = Removes
-		p.warn("Its topics have " + seen.After.Use() + " already. The brokers with too much refuse their producers at once.")
+		p.warn("Its topics have " + seen.After.Use() + " already. Brokers beyond the budget refuse their producers at once.")
 	}
 	if len(seen.Stops) > 0 {
 		p.Risk = Removes
 		p.warn("Its topics then count for the budget of " + klammapi.Some(seen.Stops) + ", and use it up. " +
-			"The brokers with too much refuse all producers of that budget at once.")
+			"Brokers beyond that budget refuse all its producers at once.")
 	}
 	if breaches := seen.After.Breaches(); breaches != nil {
 		p.warn("Some topics break the rule, and keep working (" + strings.Join(breaches, "; ") + ").")
