@@ -28,7 +28,7 @@ type Record struct {
 	numHeaders  int32
 	headers     []byte
 	content     []byte // the encoded key, value and headers
-	isSkimmed   bool   // the key and the value are missing; see Reader.keepMax
+	isSkimmed   bool   // most of the key, the value and the headers is missing; see Reader.keepMax
 }
 
 // Headers decodes the headers. Their values alias the record.

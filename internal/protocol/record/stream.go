@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/s2"
@@ -219,22 +220,33 @@ func (r *Reader) more() (bool, error) {
 	}
 }
 
-// kept replaces the key or value of a skipped record.
-var kept = []byte{}
-
-// skimRecord reads a record of the given length without keeping its key, value and headers.
+// skimRecord reads a record of the given length. Of its key, value and headers it only keeps what names their schemas.
 func (r *Reader) skimRecord(length int) error {
 	s := skimmer{r: r, left: length}
 	s.skip(1)
 	timestampDelta := s.varlong()
 	r.rec = Record{offsetDelta: int32(s.varint()), Size: length, isSkimmed: true}
-	r.rec.Key, r.rec.Value = s.field(), s.field()
+	r.rec.Key, r.rec.Value = s.field(make([]byte, schemaIDSize)), s.field(make([]byte, schemaIDSize))
 	headers := s.varint()
+	names, values := [...]string{KeySchemaHeader, ValueSchemaHeader}, [2][]byte{}
+	var nameBuf [len(ValueSchemaHeader) + 1]byte // so that a longer name differs
+	var valueBufs [len(names)][schemaGUIDSize]byte
 	for i := int64(0); i < headers && s.err == nil; i++ {
-		if s.field() == nil {
+		name := s.field(nameBuf[:])
+		if name == nil {
 			return errRecord
 		}
-		s.field()
+		if at := slices.Index(names[:], string(name)); at >= 0 {
+			values[at] = s.field(valueBufs[at][:])
+		} else {
+			s.field(nameBuf[:0])
+		}
+	}
+	for i, value := range values {
+		if value != nil {
+			r.rec.headers = appendBytes(appendBytes(r.rec.headers, []byte(names[i])), value)
+			r.rec.numHeaders++
+		}
 	}
 	if s.err != nil {
 		return s.err
@@ -303,14 +315,21 @@ func (s *skimmer) skip(n int) {
 	}
 }
 
-// field skips a field with a length prefix. It returns nil for null.
-func (s *skimmer) field() []byte {
+// field skips a field with a length prefix, and returns as much of its beginning as fits into buf. It returns nil for
+// null.
+func (s *skimmer) field(buf []byte) []byte {
 	n := s.varint()
 	if n == -1 {
 		return nil
 	}
-	s.skip(int(max(min(n, 1<<40), -2)))
-	return kept
+	size := int(max(min(n, 1<<40), -2))
+	buf = buf[:max(0, min(size, s.left, len(buf)))]
+	for s.err == nil && len(s.r.data) < len(buf) {
+		s.more()
+	}
+	copy(buf, s.r.data)
+	s.skip(size)
+	return buf
 }
 
 // streamError converts an error of a stream to a BatchError.

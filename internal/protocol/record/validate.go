@@ -31,6 +31,8 @@ type ProduceOptions struct {
 	NowMs                int64
 	TimestampBeforeMaxMs int64 // message.timestamp.before.max.ms
 	TimestampAfterMaxMs  int64 // message.timestamp.after.max.ms
+	// Schemas, if set, gets the schemas that the records name.
+	Schemas *SchemaRefs
 	// Pace, if set, is called before decompressing a large batch, and again after every few megabytes. It may block.
 	Pace            func()
 	MaxDecompressed int // limit for the decompressed size; 0 means DefaultMaxDecompressed for compacted topics, and no limit for others
@@ -195,6 +197,9 @@ func checkEachRecord(r *Reader, b *Batch, o *ProduceOptions) (newest, error) {
 	for index := int32(0); r.Next(); index++ {
 		if msg, code := validateRecord(&r.rec, b, index, o); code != cluster.None {
 			faults.add(index, code, msg)
+		}
+		if o.Schemas != nil {
+			o.Schemas.each(&r.rec, o.Schemas.add)
 		}
 		if r.rec.Timestamp > found.timestamp {
 			found = newest{r.rec.Timestamp, index}

@@ -21,7 +21,7 @@ func acceptRecords(records []byte, h *BatchHeader, o *ProduceOptions) (newest, b
 	if o.MaxRecordBytes > 0 && h.Codec() != None {
 		sizeMax = min(sizeMax, o.MaxRecordBytes)
 	}
-	s, ok := scanRecords(records, h.NumRecords, sizeMax, o.Compacted)
+	s, ok := scanRecords(records, h.NumRecords, sizeMax, o.Compacted, o.Schemas)
 	if !ok {
 		return newest{}, false
 	}
@@ -39,8 +39,8 @@ type timestampDeltas struct {
 }
 
 // scanRecords reports whether b consists of count well-formed records, at least one, whose offset deltas count up from
-// 0. None may be larger than sizeMax. It also returns false for a varint of more than four bytes.
-func scanRecords(b []byte, count int32, sizeMax int, needsKeys bool) (s timestampDeltas, ok bool) {
+// 0. None may be larger than sizeMax. It also returns false for a varint of more than four bytes. refs may be nil.
+func scanRecords(b []byte, count int32, sizeMax int, needsKeys bool, refs *SchemaRefs) (s timestampDeltas, ok bool) {
 	s.minDelta, s.maxDelta = math.MaxInt32, math.MinInt32
 	for index := range count {
 		length, start := shortVarint(b, 0)
@@ -61,6 +61,12 @@ func scanRecords(b []byte, count int32, sizeMax int, needsKeys bool) (s timestam
 		key, at := shortVarint(r, at)
 		if offsetDelta != uint32(index)<<1 || needsKeys && key == nullLength {
 			return s, false
+		}
+		if refs != nil {
+			if refs.scan(r, key, at) != end {
+				return s, false
+			}
+			continue
 		}
 		value, at := shortVarint(r, skipField(key, at))
 		headers, at := shortVarint(r, skipField(value, at))

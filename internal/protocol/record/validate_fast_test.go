@@ -22,7 +22,15 @@ func bothValidations(t rapid.TB, b Batch, o *ProduceOptions) (fast, plain bool) 
 		return false, false
 	}
 	got, fast := acceptRecords(r.data, &b.BatchHeader, o)
-	want, err := checkEachRecord(&r, &b, o)
+	scanned, read := *o, *o
+	scanned.Schemas, read.Schemas = &SchemaRefs{Keys: true, Values: true}, &SchemaRefs{Keys: true, Values: true}
+	if same, alsoFast := acceptRecords(r.data, &b.BatchHeader, &scanned); same != got || alsoFast != fast {
+		t.Fatalf("with schemas, the fast validation of %x returns %+v, %v", b.Raw, same, alsoFast)
+	}
+	want, err := checkEachRecord(&r, &b, &read)
+	if fast && !slices.Equal(scanned.Schemas.List, read.Schemas.List) {
+		t.Fatalf("%x has the schemas %+v and %+v", b.Raw, scanned.Schemas.List, read.Schemas.List)
+	}
 	if fast && (err != nil || got != want) {
 		t.Fatalf("the fast validation accepts %x with %+v, and the plain one returns %+v, %v", b.Raw, got, want, err)
 	}
@@ -34,6 +42,13 @@ func FuzzFastValidation(f *testing.F) {
 	f.Add(sample(f, None, 3)[HeaderSize:], int32(3), int64(1000), int64(math.MaxInt64), int64(0), 0, byte(0))
 	f.Add(sample(f, None, 2)[HeaderSize:], int32(2), int64(10_000), int64(0), int64(1), 160, byte(0x11))
 	f.Add([]byte{12, 0, 1, 0, 1, 1, 0}, int32(1), int64(1), int64(10_000), int64(0), 7, byte(0x12))
+	named := NewBuilder(BuilderOptions{})
+	named.Append(1000, withID(1, 0), withID(2, 1))
+	named.Append(1000, withID(1, 0), withID(2, 1), Header{ValueSchemaHeader, withID(3, 0)}, Header{KeySchemaHeader, nil})
+	for _, key := range [][]byte{nil, {1}, {1}} {
+		named.Append(1000, key, []byte{}, Header{ValueSchemaHeader, withID(4, 0)}, Header{KeySchemaHeader, withID(5, 0)})
+	}
+	f.Add(named.raw[HeaderSize:], int32(5), int64(1000), int64(math.MaxInt64), int64(0), 0, byte(0))
 	f.Fuzz(func(t *testing.T, records []byte, count int32, base, before, after int64, sizeMax int, rules byte) {
 		h := BatchHeader{Magic: currentMagic, NumRecords: count, LastOffsetDelta: count - 1, BaseTimestamp: base}
 		o := options()
