@@ -140,7 +140,7 @@ func (d *Definition) set(words string) {
 
 // checks are the validators that the tag check names.
 var checks = map[string]validator{"protocolVersion": protocolVersion, "throttledReplicas": throttledReplicas, "topicPatterns": topicPatterns, "offsetReset": offsetReset,
-	"distinctWords": distinctWords}
+	"distinctWords": distinctWords, "subjectStrategy": subjectStrategy}
 
 func validatorOf(tag reflect.StructTag) validator {
 	least, hasMin := tag.Lookup("min")

@@ -88,7 +88,8 @@ segment.jitter.ms=0 sensitive=false synonyms={}
 segment.ms=604800000 sensitive=false synonyms={}
 unclean.leader.election.enable=false sensitive=false synonyms={DEFAULT_CONFIG:unclean.leader.election.enable=false}`
 	entries := slices.DeleteFunc(d.DescribeTopic("T-a", nil), func(e Entry) bool {
-		return e.Name == "compression.lz4.level" || IsOwnTopicKey(e.Name) || IsTopicKeyOfKafka4(e.Name)
+		return e.Name == "compression.lz4.level" || IsOwnTopicKey(e.Name) || IsTopicKeyOfKafka4(e.Name) ||
+			IsSchemaValidationKey(e.Name)
 	})
 	if diff := cmp.Diff(want, lines(entries)); diff != "" {
 		t.Error(diff)

@@ -46,12 +46,13 @@ type LogConfig struct {
 	LeaderReplicationThrottledReplicas   []string             `key:"leader.replication.throttled.replicas" default:"" check:"throttledReplicas" doc:"Replicas whose serving to followers is throttled, as partition:broker pairs, or * for all."`
 	FollowerReplicationThrottledReplicas []string             `key:"follower.replication.throttled.replicas" default:"" check:"throttledReplicas" doc:"Replicas whose fetching is throttled, as partition:broker pairs, or * for all."`
 	DownConversion                       bool                 `key:"message.downconversion.enable" default:"true" is:"low" broker:"log.message.downconversion.enable" doc:"Whether batches are converted for consumers that do not know their format. If not, such consumers get UNSUPPORTED_VERSION."`
-	CompressionLevel                     int                  // of CompressionType, as record.Compression counts
-	Overrides                            map[string]string    // the topic's own settings as they were given
-	Others                               *Retention           // what the defaults of other brokers keep, if that is more
-	hasDefaultMinISR                     bool                 // neither the topic nor the broker sets MinInSyncReplicas; see Dynamic.MinISR
-	held                                 bool                 // see Dynamic.HoldTopic
-	defaultsHeld                         bool                 // see Dynamic.HoldDefaults
+	Schemas                              SchemaValidation
+	CompressionLevel                     int               // of CompressionType, as record.Compression counts
+	Overrides                            map[string]string // the topic's own settings as they were given
+	Others                               *Retention        // what the defaults of other brokers keep, if that is more
+	hasDefaultMinISR                     bool              // neither the topic nor the broker sets MinInSyncReplicas; see Dynamic.MinISR
+	held                                 bool              // see Dynamic.HoldTopic
+	defaultsHeld                         bool              // see Dynamic.HoldDefaults
 }
 
 // NoSyncs is the value of flush.messages with which records reach the disk when the kernel writes them, as in Kafka.

@@ -215,6 +215,9 @@ func (g *VersionGate) Require(ctx context.Context, version int32, feature string
 	return g.versions.Require(version, feature)
 }
 
+// HasRegistry is that of Versions. Require must have passed.
+func (g *VersionGate) HasRegistry() bool { return g.versions.HasRegistry }
+
 // Below returns the brokers that do not support a version, in order.
 func (v Versions) Below(version int32) []cluster.BrokerID {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.Brokers)), func(id cluster.BrokerID) bool {

@@ -194,6 +194,7 @@ const (
 
 	TooLarge     Cause = "batch too large"
 	LacksKey     Cause = "record without key"
+	LacksSchema  Cause = "record without registered schema"
 	BadTimestamp Cause = "bad timestamp"
 	BadBatch     Cause = "invalid batch"
 

@@ -66,6 +66,7 @@ func (b *service) newRegistry() *coordinator.Coordinator {
 // startRegistry starts the broker's part of the schema registry, and serves its address if it has one.
 func (b *service) startRegistry() error {
 	b.parts.start("schema registry", b.registry.Run)
+	b.parts.start("validation of schemas", b.schemas.Run)
 	if b.registryAddress == nil {
 		return nil
 	}

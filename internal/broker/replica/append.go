@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"klamm/internal/broker/registry/validation"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/internaltopic"
 	"klamm/internal/protocol/record"
@@ -34,6 +35,8 @@ type AppendRequest struct {
 	// AdmitProducer, if set, is called before a log creates the state of a producer, without locks held.
 	// If it returns false, the partition gets POLICY_VIOLATION.
 	AdmitProducer func(*AppendPartition) bool
+	// Schemas validates the batches of the topics that ask for it. The zero value accepts all.
+	Schemas validation.Request
 	// Refused, if set, is called for each index of Partitions that is not appended, before done and on this goroutine.
 	Refused func(int)
 	// Flush, if set, may be called after done and before Append returns. It sends the producer's response, and reports
@@ -127,7 +130,7 @@ const explainedMax = 1000
 
 // Append appends to the logs and calls done when the requested acks have arrived. done receives one result per
 // partition, in the order of the request. It may run before Append returns. With acks 1, Append can block for
-// handoverPause.
+// handoverPause. It can also wait for the schema registry.
 func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 	results := make([]AppendResult, len(req.Partitions))
 	if req.Acks < -1 || req.Acks > 1 {
@@ -304,7 +307,8 @@ func (m *Manager) KnowsProducer(tp cluster.TopicPartition, producerID int64) (kn
 func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
 	o := commitlog.AppendOptions{Origin: req.Origin, APIVersion: req.APIVersion, TopicID: part.TopicID, Guard: part.Guard,
 		RaisesEpoch: part.RaisesEpoch, Stamp: part.Stamp, OnlyTxnAt: part.OnlyTxnAt,
-		KnownProducersOnly: req.AdmitProducer != nil, Pace: req.Pace}
+		KnownProducersOnly: req.AdmitProducer != nil, Pace: req.Pace,
+		ValidatesSchemas: req.validatesSchemas(p.tp.Topic)}
 	moves := p.logMoves.Load()
 	log, code := p.logToAppend(req.Acks)
 	if code != cluster.None {
@@ -328,6 +332,7 @@ func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (i
 	if err != nil {
 		return info, note, commitlog.Code(err), err
 	}
+	req.validateSchemas(part, &checked)
 	info, note, code, err = p.appendChecked(part, log, moves, &checked, req.Acks, &o)
 	if !errors.Is(err, commitlog.ErrNewProducer) {
 		return info, note, code, err

@@ -81,6 +81,7 @@ func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly b
 			settings, a.Err = m.altered(a, nodes[i])
 			if !a.Err.Failed() && a.Kind == coord.TopicConfigs {
 				settings = m.Config.Broker().Declare(a.Name, nodes[i].settings, settings, a.Edit)
+				a.Err = topics.RequireValidation(ctx, &gate, a.Name, a.Author, nodes[i].settings, settings)
 			}
 			if !a.Err.Failed() && slices.ContainsFunc(slices.Collect(maps.Values(settings)), config.IsUnencrypted) {
 				a.Err = gate.Require(ctx, coord.MinVersion, "A password without password.encoder.secret")

@@ -111,6 +111,7 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 			if !c.Err.Failed() {
 				edit := config.Edit{Author: c.Author, Changes: asChanges(c.Settings)}
 				c.Own = m.Config.Broker().Declare(c.Name, nil, c.Own, edit)
+				c.Err = RequireValidation(ctx, &gate, c.Name, c.Author, nil, c.Own)
 			}
 		}
 		if !c.Err.Failed() {

@@ -185,6 +185,10 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if c.Err = internaltopic.Check(c.Name, internaltopic.Settings{Before: r.topic.Config, After: c.Own}, m.HasRegistry); c.Err.Failed() {
 		return nil
 	}
+	gate := coord.VersionGate{Store: m.Store}
+	if c.Err = RequireValidation(ctx, &gate, c.Name, c.Author, r.topic.Config, c.Own); c.Err.Failed() {
+		return nil
+	}
 	r.forMerge = c.ForMerge
 	if c.Err, c.marked = r.findReplicas(ctx, m.Log, m.Store, v.image, c.Name); c.Err.Failed() {
 		return nil

@@ -71,7 +71,7 @@ func (d *decision) adaptToKafka() {
 }
 
 func (d *decision) adaptSettingToKafka(owner kraft.Resource, key string, values map[string]string) {
-	name, isOwn := key, config.IsOwnTopicKey(key)
+	name, isOwn := key, config.IsOwnTopicKey(key) || config.IsSchemaValidationKey(key)
 	if owner.Type == kraft.BrokerResource {
 		def := brokerDefinition(key)
 		name, isOwn = strings.TrimPrefix(key, "log."), def != nil && def.Own

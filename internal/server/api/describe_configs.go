@@ -143,7 +143,8 @@ func (h *Handlers) describeTopicConfigs(r *wire.Request, res *kmsg.DescribeConfi
 	h.d.Config.DescribeReplication(entries, t.ReplicationFactor())
 	if h.d.LikeKafka39 && len(res.ConfigNames) == 0 { // the list looks like that of the Kafka brokers beside this one
 		entries = slices.DeleteFunc(entries, func(e config.Entry) bool {
-			return e.IsDefault() && (config.IsOwnTopicKey(e.Name) || config.IsTopicKeyOfKafka4(e.Name))
+			return e.IsDefault() && (config.IsOwnTopicKey(e.Name) || config.IsTopicKeyOfKafka4(e.Name) ||
+				config.IsSchemaValidationKey(e.Name))
 		})
 	}
 	return shownTo(r, entries, settings), cluster.APIError{}

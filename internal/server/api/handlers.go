@@ -30,6 +30,7 @@ import (
 	"klamm/internal/base/quota"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/registry/validation"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/settings"
 	sharecoordinator "klamm/internal/broker/share/coordinator"
@@ -99,6 +100,8 @@ type Deps struct {
 	IgnoresCase bool
 	// HasRegistry reports whether the schema registry is on. It may be nil.
 	HasRegistry func() bool
+	// Schemas validates the schemas of produced records. It may be nil.
+	Schemas *validation.Validator
 	// DefaultPartitionsMax is that of topics.Options.
 	DefaultPartitionsMax int
 	// Authorizer is optional: without one, every client may do everything.

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/registry/validation"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
@@ -52,6 +53,9 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		Pace:                  r.Work().LongTurn,
 		Flush:                 r.Flush,
 		InternalTopicsAllowed: h.mayChangeInternalTopics(r) || len(req.Topics) == 1 && keepsAuditLog(r, req.Topics[0].Topic),
+	}
+	if !r.Conn.FromBroker() { // a dead letter is often a record without a schema
+		a.Schemas = validation.Request{Validator: h.d.Schemas, Client: r.Work()}
 	}
 	im := h.d.Cache.Image()
 	partitions := 0

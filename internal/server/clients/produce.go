@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/registry/validation"
 	"klamm/internal/config"
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
@@ -104,6 +105,8 @@ func (w *watch) failureOf(r *wire.Request, t *kmsg.ProduceResponseTopic, p *kmsg
 	}
 	if strings.HasPrefix(o.detail, "Compacted topic cannot accept message without key") {
 		o.Cause = klammapi.LacksKey
+	} else if strings.Contains(o.detail, validation.Accepts) {
+		o.Cause = klammapi.LacksSchema
 	}
 	if r.TooLarge { // its records were dropped
 		o.size = int64(r.Size)
@@ -118,11 +121,12 @@ type topicLimits struct {
 	batchBytes, segmentBytes int64
 	beforeMs, afterMs        int64
 	compacts                 bool
+	schemas                  config.SchemaValidation
 }
 
 func limitsOf(c *config.LogConfig) topicLimits {
 	return topicLimits{int64(c.MaxMessageBytes), int64(c.SegmentBytes), c.TimestampBeforeMaxMs, c.TimestampAfterMaxMs,
-		c.Compact}
+		c.Compact, c.Schemas}
 }
 
 // rejecting returns the setting that a batch exceeds with its size, and its value. It returns none for other causes,

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/registry/validation"
 	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
@@ -25,6 +26,7 @@ var causes = []struct {
 	{cluster.KafkaStorageError, "is full", klammapi.DiskFull},
 	{cluster.KafkaStorageError, "bytes.max", klammapi.OverBudget},
 	{cluster.KafkaStorageError, "", klammapi.DiskFails},
+	{cluster.NotEnoughReplicas, validation.Unavailable, klammapi.RegistryUnavailable},
 	{cluster.NotEnoughReplicas, "", klammapi.TooFewReplicas},
 	{cluster.NotEnoughReplicasAfterAppend, "", klammapi.TooFewReplicas},
 	{cluster.RequestTimedOut, "", klammapi.TimesOut},

@@ -50,6 +50,8 @@ type AppendOptions struct {
 	Accepted bool
 	// LeaderAcks is set if the producer's response does not wait for followers (acks=1).
 	LeaderAcks bool
+	// ValidatesSchemas lets Check collect the schemas of the batch, if the topic asks for that; see Checked.Schemas.
+	ValidatesSchemas bool
 	// Pace is called while a large batch is checked; see record.ProduceOptions.
 	Pace func()
 }
@@ -90,7 +92,20 @@ type Checked struct {
 	info  record.ProduceInfo
 	cfg   *config.LogConfig // the configuration that it was checked with
 	now   int64
+
+	schemas *record.SchemaRefs
+	refusal error
 }
+
+// Schemas returns the schemas that the batch names, and the topic's settings for them. refs is nil unless the caller
+// must validate them.
+func (c *Checked) Schemas() (refs *record.SchemaRefs, _ *config.SchemaValidation) {
+	return c.schemas, &c.cfg.Schemas
+}
+
+// Refuse makes AppendChecked return an error, unless the log has the batch already. Its producer must then learn that
+// it was written, whatever has changed since.
+func (c *Checked) Refuse(err *record.ValidationError) { c.refusal = refusal(err) }
 
 // AppendAsLeader checks and appends a producer's batch.
 func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
@@ -111,7 +126,7 @@ func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
 		if err != nil {
 			return Checked{}, refuse(record.Code(err), "%s in topic partition %s", err, l.tp)
 		}
-		return Checked{b, info, cfg, now}, nil
+		return Checked{batch: b, info: info, cfg: cfg, now: now}, nil
 	}
 	opts := record.ProduceOptions{
 		TopicPartition: l.tp, Origin: o.Origin, APIVersion: o.APIVersion, MaxMessageBytes: cfg.MaxMessageBytes, Compacted: cfg.Compact,
@@ -124,6 +139,9 @@ func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
 	if o.Origin == Coordinator { // its time may be that of other brokers, or from before a step of the clock
 		opts.TimestampAfterMaxMs = math.MaxInt64
 	}
+	if o.ValidatesSchemas && cfg.Schemas.IsOn() {
+		opts.Schemas = &record.SchemaRefs{Keys: cfg.Schemas.Keys, Values: cfg.Schemas.Values}
+	}
 	info, err := record.ValidateProduce(b, &opts)
 	if err != nil {
 		return Checked{}, refusal(err)
@@ -135,7 +153,7 @@ func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
 		return Checked{}, refuse(cluster.RecordListTooLarge, "Message batch size is %d bytes in append to partition %s, which exceeds the maximum configured segment size of %d.",
 			len(b), l.tp, cfg.SegmentBytes)
 	}
-	return Checked{b, info, cfg, now}, nil
+	return Checked{batch: b, info: info, cfg: cfg, now: now, schemas: opts.Schemas}, nil
 }
 
 // AppendChecked sets the offsets, the leader epoch and, if the topic requires it, the append time of a batch, and
@@ -169,6 +187,9 @@ func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
 	if dup != nil {
 		out.FirstOffset, out.LastOffset, out.LogAppendTime, out.Duplicate = dup.FirstOffset(), dup.LastOffset, dup.Timestamp, true
 		return out, nil
+	}
+	if c.refusal != nil {
+		return AppendInfo{}, c.refusal
 	}
 	if o.KnownProducersOnly && l.producers.AddsProducer() {
 		return AppendInfo{}, ErrNewProducer

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"klamm/internal/protocol/record"
 )
 
 // Part names the key or the value of a record.
@@ -24,9 +26,9 @@ func (p Part) Subject(topic string) string { return topic + "-" + string(p) }
 // header returns the name of the header that can have the id of the part's schema.
 func (p Part) header() string {
 	if p == KeyPart {
-		return "__key_schema_id"
+		return record.KeySchemaHeader
 	}
-	return "__value_schema_id"
+	return record.ValueSchemaHeader
 }
 
 // Of returns the part of a record.

@@ -70,7 +70,7 @@ func (c *Coordinator) Do(ctx context.Context, from Client, r klammapi.RegistryRe
 	switch {
 	case len(r.Body) > registry.BodyMax:
 		return registry.ResponseOf(registry.ErrBodyTooLarge)
-	case r.Method == undoMethod:
+	case r.Method == undoMethod, r.Method == usesMethod, r.Method == sureUsesMethod:
 		r.Method = ""
 	}
 	q := call{Client: from, Method: r.Method, URI: r.URI, Room: SmallResponse, TakesPieces: to.Piece != nil, body: r.Body}
@@ -253,8 +253,11 @@ func (c *Coordinator) respond(ctx context.Context, q call) (klammapi.RegistryRes
 
 // decide passes a call to the core, and notes a refusal by the ACLs.
 func (c *Coordinator) decide(ctx context.Context, v *view, q call) registry.Outcome {
-	if q.Method == undoMethod {
+	switch q.Method {
+	case undoMethod:
 		return v.state.Restore(q.Subject, q.body)
+	case usesMethod, sureUsesMethod:
+		return c.decideUses(ctx, v, q)
 	}
 	out := v.state.Handle(ctx, klammapi.RegistryRequest{Method: q.Method, URI: q.URI, Body: q.body}, c.callerOf(ctx, q))
 	if d := out.Denied; d != nil {
