@@ -156,6 +156,10 @@ func explainRejection(s klammapi.Symptom) (string, steps) {
 		return what + because(s.Detail), say("Send smaller batches.")
 	case s.Cause == klammapi.LacksKey:
 		return what + ": a record has no key, and the topic has cleanup.policy=compact.", say("Give each record a key.")
+	case s.Cause == klammapi.LacksSchema:
+		reason, _, _ := strings.Cut(s.Detail, ". ")
+		return what + because(reason), steps{{Command: "klamm schema list", Text: "Give it a serializer with this " +
+			"cluster's schema.registry.url and the topic's subject name strategy. The registered schemas:"}}
 	case s.Cause == klammapi.BadTimestamp:
 		return what + because(s.Detail), steps{
 			{Text: "Correct the client's clock or its timestamps, which are in milliseconds."},

@@ -39,6 +39,12 @@ func (j clientJudge) explainStreak(r *klammapi.ClientReport, s klammapi.Streak) 
 		return fmt.Sprintf("%s: the ISR of %s has %s, and min.insync.replicas is %d.", what, partition,
 				klammapi.Plural(s.InSync, "replica"), s.MinInSync),
 			steps{{Text: "Start or repair the brokers whose replicas are outside the ISR:", Command: describe}}
+	case klammapi.RegistryUnavailable:
+		reason, _, _ := strings.Cut(s.Detail, " Try again") // that is the next step
+		return what + because(reason), steps{
+			{Text: "Start the brokers that have schema.registry.listen or topic _schemas:", Command: "klamm doctor"},
+			{Text: "Or accept all records:", Command: shell.Command("klamm topic alter", s.Subject,
+				"confluent.key.schema.validation=false", "confluent.value.schema.validation=false")}}
 	case klammapi.NoLeader:
 		return fmt.Sprintf("It waits for %s, whose partition %d has no leader.", subjectOf(s.Symptom), s.Partition),
 			doctor("The brokers that the partition needs:")

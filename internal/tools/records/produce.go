@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -31,11 +32,12 @@ func NewProducer(ctx context.Context, c *ops.Client, topic string, partition int
 	if partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	client, err := producer.New(batchBytes(visibleSettings(ctx, c, detail)), largestRecord, opts...)
+	settings := visibleSettings(ctx, c, detail)
+	client, err := producer.New(batchBytes(settings), largestRecord, opts...)
 	if err != nil {
 		return nil, err
 	}
-	client.Explain = func(err error) error { return notWritten(topic, err) }
+	client.Explain = func(err error) error { return cmp.Or(refusedForSchema(topic, settings, err), notWritten(topic, err)) }
 	return &Producer{client}, nil
 }
 
