@@ -39,8 +39,8 @@ func TestKeysHaveKafkasTypesAndDefaults(t *testing.T) {
 	byKind := facts(t)
 	older := slices.DeleteFunc(slices.Clone(config.BrokerKeys()), func(d *config.Definition) bool { return d.Kafka4 })
 	compareKeys(t, "broker", slices.DeleteFunc(slices.Clone(byKind["broker"]), isOfKafka4), older)
-	compareKeys(t, "topic", byKind["topic"],
-		slices.DeleteFunc(slices.Clone(config.TopicKeys()), func(d *config.Definition) bool { return d.Kafka4 }))
+	compareKeys(t, "topic", byKind["topic"], slices.DeleteFunc(slices.Clone(config.TopicKeys()),
+		func(d *config.Definition) bool { return d.Kafka4 || config.IsSchemaValidationKey(d.Name) }))
 	for _, fact := range byKind["broker"] {
 		checkAccountedFor(t, "broker", fact)
 	}
