@@ -40,6 +40,12 @@ var (
 	uuid       = lazy.Regexp(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 )
 
+var repartitionTopic = lazy.Regexp(`-repartition$|(?i:-subscription-(registration|response)(-\d+)?)-topic$`)
+
+// IsRepartitionTopic reports whether Kafka Streams gives such names to its repartition topics, which include those of
+// foreign-key joins.
+func IsRepartitionTopic(topic string) bool { return repartitionTopic().MatchString(topic) }
+
 // FixedPrefix returns the part of a name before its first word that looks generated, and whether there is one. It never
 // cuts a word: totals, unlike totals2-, would also be a prefix of the names of other applications.
 func FixedPrefix(name string) (prefix string, isGenerated bool) {

@@ -219,7 +219,7 @@ func TestATeamSeesItsRulesAndCannotChangeThem(t *testing.T) {
 	}
 	testbroker.AwaitAudited(t, s.admin, "User:anna: create topic pay.wide")
 	refused, err := auditlog.NewReader(s.admin).Select(t.Context(), klammapi.ChangeQuery{Last: 1, Text: "pay.wide"})
-	if err != nil || refused[0].Refused != "a rule or a limit does not allow it" {
+	if err != nil || refused[0].Refused != "a rule, a limit or a setting does not allow it" {
 		t.Errorf("the audit log has %+v, %v", refused, err)
 	}
 	testbroker.AwaitAudited(t, s.admin, "User:anna: change the rule pay.*")

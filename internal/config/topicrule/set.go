@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -95,24 +96,19 @@ func (s *Set) Matching(topic string) iter.Seq[string] {
 }
 
 // Of returns the limit that counts for a topic: that of the longest match which has the key.
+//
+// Kafka Streams creates its repartition topics with retention.ms=-1, and deletes their records once it has processed
+// them. RetentionMax would keep every application that groups or joins from starting, or else delete records that it
+// has yet to process.
 func (s *Set) Of(topic string, k Key) Limit {
 	for pattern := range s.Matching(topic) {
 		switch value, ok := s.rules[pattern][k]; {
 		case !ok:
-		case value == None, k == RetentionMax && isRepartitionTopic(topic):
+		case value == None, k == RetentionMax && klammapi.IsRepartitionTopic(topic):
 			return Limit{}
 		default:
 			return Limit{pattern, k, value}
 		}
 	}
 	return Limit{}
-}
-
-// isRepartitionTopic reports whether Kafka Streams uses a name for a repartition topic. It creates those with
-// retention.ms=-1, and deletes their records once it has processed them. RetentionMax would keep every application
-// that groups or joins from starting, or else delete records that it has yet to process.
-func isRepartitionTopic(topic string) bool {
-	lower := strings.ToLower(topic) // generated names have capitals
-	return strings.HasSuffix(topic, "-repartition") || strings.HasSuffix(topic, "-topic") &&
-		(strings.Contains(lower, "-subscription-registration-") || strings.Contains(lower, "-subscription-response-"))
 }

@@ -32,6 +32,9 @@ func (j clientJudge) explainStreak(r *klammapi.ClientReport, s klammapi.Streak) 
 	switch s.Cause {
 	case klammapi.DiskFull:
 		return what + because(message), doctor("Free or add space. The largest topics and the ways to do that:")
+	case klammapi.OverBudget:
+		return what + because(s.Detail), steps{{Command: "klamm rule list",
+			Text: "Delete records or topics of that rule, shorten their retention, or ask for a larger budget. Its use:"}}
 	case klammapi.DiskFails:
 		return what + because(cmp.Or(message, "a log dir of "+partition+" has failed")),
 			doctor("The disk and its next step:")

@@ -59,7 +59,7 @@ func (h *Handlers) auditChange(r *wire.Request, item auditing.Item) {
 		cluster.DelegationTokenAuthorizationFailed, cluster.TransactionalIDAuthorizationFailed:
 		c.Refused, c.Undo = "the ACLs do not allow it", ""
 	case cluster.PolicyViolation:
-		if c.Refused, c.Undo = "a rule or a limit does not allow it", ""; r.Key == kmsg.DeleteTopics.Int16() {
+		if c.Refused, c.Undo = "a rule, a limit or a setting does not allow it", ""; r.Key == kmsg.DeleteTopics.Int16() {
 			c.Refused = "the topic is protected"
 		}
 	case cluster.DelegationTokenOwnerMismatch:

@@ -102,7 +102,8 @@ func notWritten(topic string, err error) error {
 		return ops.Refused("write to", "topic "+topic, err, "")
 	}
 	return &ops.Error{Kind: ops.TimedOut, Text: "no broker accepted a record for topic " + topic + " in time", Cause: err,
-		Next: "If a disk is full, klamm doctor says so. See the leaders: " + shell.Command("klamm partition list", topic)}
+		Next: "For a full disk: klamm doctor\nFor a budget that is used up: klamm rule list\nFor the leaders: " +
+			shell.Command("klamm partition list", topic)}
 }
 
 // Close waits for all records and ends the producer.
