@@ -48,6 +48,6 @@ func TestAllProducersWaitForTheRegistryAndReportARefusedSchema(t *testing.T) {
 		s.wantLog(withID(1, "a"), withID(1, "b"), withID(1, "c"), withID(1, "e"))
 		t.Logf("%s: %q", s.name, s.output.tail(2))
 	}
-	operator.wantOutput(t, "klamm client list --failing -o wide", "rejected")
+	operator.wantOutput(t, "klamm client list --failing", "record without registered schema")
 	operator.wantOutput(t, "klamm doctor || true", "The value has schema id 2")
 }

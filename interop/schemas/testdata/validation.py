@@ -31,10 +31,10 @@ def serialize(kind: str, name: str, config: dict[str, Any], context: Serializati
     if kind == "json":
         return JSONSerializer(json.dumps({"title": name, "type": "object"}), registry, conf=config)({"n": 1}, context)
     file = descriptor_pb2.FileDescriptorProto(name=name + ".proto", package="shop", syntax="proto3")
-    file.message_type.add(name=name).field.add(name="n", number=1, type="TYPE_INT32")
-    pool = descriptor_pool.Default()
+    file.message_type.add(name=name).field.add(name="n", number=1, type=descriptor_pb2.FieldDescriptorProto.TYPE_INT32)
+    pool = descriptor_pool.DescriptorPool()
     pool.Add(file)
-    generated = message_factory.GetMessageClass(pool.FindMessageTypeByName("shop." + name))
+    generated: Any = message_factory.GetMessageClass(pool.FindMessageTypeByName("shop." + name))
     return ProtobufSerializer(generated, registry, config)(generated(n=1), context)
 
 
