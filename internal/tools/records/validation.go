@@ -24,7 +24,7 @@ func refusedForSchema(topic string, settings map[string]string, err error) error
 	switch isInvalid := errors.Is(err, kerr.InvalidRecord); {
 	case isInvalid && len(settings) == 0:
 		e.Text = "topic " + topic + " refuses a record, which may lack a registered schema or a key"
-		e.Next = "The broker's reason: klamm client list --failing"
+		e.Next = "The broker's log has the reason. See the subjects: klamm schema list"
 	case isInvalid && len(needs) > 0:
 		if strings.Contains(settings["cleanup.policy"], "compact") {
 			needs = append(needs, "each record needs a key")
