@@ -131,6 +131,14 @@ if [ ! -f "$minio/ok-1" ]; then
 fi
 echo "export INTEROP_MINIO=$minio/bin"
 
+databases=$cache/interop-databases # Debian's packages would start their servers
+if [ ! -f "$databases/ok-1" ]; then
+  rm -rf "$databases"
+  micromamba create -y -q -p "$databases" --override-channels -c conda-forge postgresql=18.6 mysql-server=9.6.0 mysql-client=9.6.0 >&2
+  touch "$databases/ok-1"
+fi
+echo "export INTEROP_DATABASES=$databases/bin"
+
 prometheus=$cache/interop-prometheus
 if [ ! -f "$prometheus/ok-1" ]; then
   mkdir -p "$prometheus"
@@ -180,6 +188,11 @@ provide KAFKA_CLIENTS_0_10 clients 0.10.2.2
 provide KAFKA_CLIENTS_1_1 clients 1.1.1
 provide KAFKA_CLIENTS_2_4 clients 2.4.1
 provide MIRRORMAKER_JARS fetch kafka-4.3.2-mirror "$(dep org.apache.kafka connect-mirror 4.3.2)"
+connector() { # DATABASE: Debezium's connector, without the jars that a worker of Kafka Connect has
+  echo "<dependency><groupId>io.debezium</groupId><artifactId>debezium-connector-$1</artifactId><version>3.7.1.Final</version>
+    <exclusions><exclusion><groupId>org.apache.kafka</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>"
+}
+provide DEBEZIUM_JARS fetch debezium-3.7.1 "$(connector postgres)$(connector mysql)"
 for release in 3.9.5 3.10.0; do
   provide "ZOOKEEPER_JARS_${release//./_}" fetch "zookeeper-$release-server" \
     "$(dep org.apache.zookeeper zookeeper $release)$(dep io.dropwizard.metrics metrics-core 4.2.40)$(dep org.xerial.snappy snappy-java 1.1.10.13)"
