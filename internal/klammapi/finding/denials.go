@@ -108,7 +108,7 @@ func (j clientJudge) grantFor(r *klammapi.ClientReport, s klammapi.Symptom) (_ k
 		streams = []string{first(streamsTransaction().FindStringSubmatch(s.Subject))}
 	case s.Resource == "topic" && streamsTopic().MatchString(s.Subject): // also for its admin client, and for the registry
 		streams = append(j.groupsOf(r.Principal), application)
-	case workerClient().MatchString(r.ID):
+	case workerClient().MatchString(r.ID) && s.Resource != "group": // these clients of a worker have none
 		workers = append(j.groupsOf(r.Principal), first(workerClient().FindStringSubmatch(r.ID)),
 			first(workerTopic().FindStringSubmatch(s.Subject)), strings.TrimPrefix(s.Subject, klammapi.ConnectLeaderPrefix))
 	case isSource && s.Resource == "transactional-id":

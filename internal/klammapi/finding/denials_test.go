@@ -29,6 +29,7 @@ func TestADenialOffersWhatTheApplicationWillNeedNext(t *testing.T) {
 		{"etl2-shared-admin", "", "create topic etl2-offsets", connect + "etl2"},
 		{"etl2-configs-leader", "", "write transactional-id connect-cluster-etl2", connect + "etl2"},
 		{"etl-shared-admin", "etl", "create topic positions", allow + "create topic positions"},
+		{"billing-offsets", "", "read group billing", allow + "read group billing"},
 		{"connector-producer-shop-0", "etl", "write transactional-id etl-shop-0", connect + "etl"},
 		{"connector-producer-shop-0", "", "write topic pay.db.public.orders",
 			"For the topics of all tables of this connector: klamm user grant User:a --producer 'pay.db.*'"},
