@@ -33,6 +33,8 @@ func (r Rule) Sentence() string {
 	switch {
 	case r.Kind == "cluster":
 		on = "the cluster"
+	case r.Prefix && strings.HasSuffix(r.Name, "."): // it would look like the end of the sentence
+		on = "every " + r.Kind + ` whose name begins with "` + r.Name + `"`
 	case r.Prefix:
 		on = "every " + r.Kind + " whose name begins with " + r.Name
 	case r.Name == "*":
