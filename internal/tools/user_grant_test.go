@@ -78,6 +78,9 @@ func TestAUserIsDescribedAsFarAsItIsKnown(t *testing.T) {
 	if !regexp.MustCompile(want).MatchString(testbroker.SingleSpaced(shown)) {
 		t.Errorf("got\n%s", shown)
 	}
+	admin.run("user create team:shop", 0)
+	admin.run("user grant team:shop --producer news", 0, "User:team:shop may write")
+	admin.run("user describe team:shop", 0, "create, write")
 	admin.run("user describe admin", 0, "super.users")
 	admin.run("user describe bert", 0, "no SCRAM password", "topic retries")
 	admin.run("user describe totlas", 3, "Did you mean totals?")

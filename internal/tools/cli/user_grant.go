@@ -80,8 +80,17 @@ func nothingNamed(in *input, verb string) error {
 		"no option says what to %s", verb)
 }
 
+// grantee returns the principal of the argument. A user comes first, because its name may have a colon, too.
+func grantee(in *input) (principal string, lacksPassword bool) {
+	u, err := in.client.User(in, in.args[0])
+	if err != nil {
+		return ops.Principal(in.args[0]), ops.NotFound.Is(err)
+	}
+	return "User:" + u.Name, false
+}
+
 func grantToUser(in *input) (*result, error) {
-	principal := ops.Principal(in.args[0])
+	principal, lacksPassword := grantee(in)
 	acls, overlaps, err := in.planGrant(principal)
 	if err != nil {
 		return nil, err
@@ -91,7 +100,7 @@ func grantToUser(in *input) (*result, error) {
 	r, err := in.addRules(acls)
 	if r != nil {
 		r.head = append(r.head, overlaps...)
-		if _, err := in.client.User(in, principal); ops.NotFound.Is(err) { // the name may be misspelt
+		if lacksPassword { // the name may be misspelt
 			r.head = append(r.head, principal+" has no SCRAM password. The ACLs apply if it authenticates in another way.")
 		}
 	}
@@ -99,8 +108,9 @@ func grantToUser(in *input) (*result, error) {
 }
 
 func revokeFromUser(in *input) (*result, error) {
+	principal, _ := grantee(in)
 	g, err := grantOf(in)
-	acls := g.ACLs(ops.Principal(in.args[0]))
+	acls := g.ACLs(principal)
 	if err != nil {
 		return nil, err
 	} else if len(acls) == 0 {
