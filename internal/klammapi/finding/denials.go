@@ -80,11 +80,12 @@ var (
 	workerTopic        = lazy.Regexp(`^(.+)-(configs?|offsets?|status|statuses)$`)
 )
 
-var (
-	streamsTopic = lazy.Regexp(`-(changelog|repartition|subscription-(registration|response)-topic)$`)
-	// tableTopic matches Debezium's TOPIC_PREFIX.SCHEMA.TABLE.
-	tableTopic = lazy.Regexp(`^(.+\.)[^.]+\.[^.]+$`)
-)
+// tableTopic matches Debezium's TOPIC_PREFIX.SCHEMA.TABLE.
+var tableTopic = lazy.Regexp(`^(.+\.)[^.]+\.[^.]+$`)
+
+func isStreamsTopic(topic string) bool {
+	return strings.HasSuffix(topic, "-changelog") || klammapi.IsRepartitionTopic(topic)
+}
 
 // grantFor returns the option that gives a denied client all that its framework needs. The names only suggest an id, so
 // one counts if its grant really ends the denial.
@@ -106,7 +107,7 @@ func (j clientJudge) grantFor(r *klammapi.ClientReport, s klammapi.Symptom) (_ k
 		streams = []string{s.Subject}
 	case application != "" && s.Resource == "transactional-id":
 		streams = []string{first(streamsTransaction().FindStringSubmatch(s.Subject))}
-	case s.Resource == "topic" && streamsTopic().MatchString(s.Subject): // also for its admin client, and for the registry
+	case s.Resource == "topic" && isStreamsTopic(s.Subject): // also for its admin client, and for the registry
 		streams = append(j.groupsOf(r.Principal), application)
 	case workerClient().MatchString(r.ID) && s.Resource != "group": // these clients of a worker have none
 		workers = append(j.groupsOf(r.Principal), first(workerClient().FindStringSubmatch(r.ID)),
