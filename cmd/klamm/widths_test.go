@@ -44,7 +44,7 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 	for _, line := range []string{
 		"topic create orders -p 12", "topic create orders-eu", "topic create payments", "produce orders one", "user create billing", "acl allow billing read topic orders",
 		"quota set user=billing produce=10MB/s", "group seek billing --topic orders --to oldest --yes", "context add prod -b " + cluster.Bootstrap[0], "config set brokers log.retention.ms=7d",
-		"schema add orders-value order.avsc", "schema add money money.proto",
+		"rule set pay.* replicas.min=3", "schema add orders-value order.avsc", "schema add money money.proto",
 		"topic create connect-status cleanup.policy=compact",
 		`produce connect-status --key status-connector-orders-sink {"state":"RUNNING","worker_id":"w1:8083","generation":1}`,
 	} {
