@@ -144,7 +144,7 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 func (m *Manager) CreateNew(ctx context.Context, items []*Creation, charge Charge) {
 	for _, c := range items {
 		if _, restores := c.restores(); restores && !c.Err.Failed() {
-			c.Err = cluster.Errorf(cluster.InvalidConfig, "Only CreateTopics takes %s. Use klamm topic restore.", restoreKey)
+			c.Err = cluster.Errorf(cluster.InvalidConfig, "Only CreateTopics takes %s. Use klamm trash restore.", restoreKey)
 		}
 	}
 	m.Create(ctx, items, false, charge)
