@@ -129,6 +129,7 @@ func TestABudgetOnlyRefusesTheProducersOfItsTopics(t *testing.T) {
 	c.WantFindings("limit-reached", "Broker 1 uses 120 % of bytes.max of the rule pay.* (1.2 MB of 1.0 MB).")
 	wantOutput(t, b, "rule list", 0, "pay.* bytes.max=1MB 2 1.2 MB on broker 1", "is used up")
 	b.AwaitPage(t, "/rules", "used up")
+	b.AwaitPage(t, "/rules?filter=shop", "1 rule.", "No pattern has this text.")
 	c.Check(write("other"))
 	if n := len(b.ReadValues(t, "pay.a", 6)); n != 6 {
 		t.Errorf("a consumer gets %d records", n)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/url"
+	"strings"
 
 	"klamm/internal/config/topicrule"
 	"klamm/internal/klammapi"
@@ -12,7 +13,10 @@ import (
 const topicRulesPath = "/rules"
 
 type topicRulesPage struct {
-	Rules  []topicRuleRow
+	Count  int
+	Filter string
+	Rules  []topicRuleRow // the first ones that pass the filter
+	More   int
 	Silent klammapi.Brokers
 }
 
@@ -41,9 +45,15 @@ func deleteRuleAddress(pattern string) string {
 
 func topicRules(r *request) (any, error) {
 	rules, silent, err := r.client.TopicRules(r)
-	p := topicRulesPage{Silent: silent}
+	p := topicRulesPage{Count: len(rules), Filter: r.query("filter"), Silent: silent}
 	for _, rule := range rules {
-		p.Rules = append(p.Rules, topicRuleRow{rule})
+		switch {
+		case !strings.Contains(rule.Pattern, strings.TrimSpace(p.Filter)):
+		case len(p.Rules) < rowsShown:
+			p.Rules = append(p.Rules, topicRuleRow{rule})
+		default:
+			p.More++
+		}
 	}
 	return p, err
 }
