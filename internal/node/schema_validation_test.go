@@ -21,7 +21,6 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
-	"klamm/internal/protocol/wire"
 	"klamm/internal/testkit/testbroker"
 )
 
@@ -328,26 +327,7 @@ func BenchmarkProduceWithSchemas(b *testing.B) {
 					builder.Append(time.Now().UnixMilli(), nil, value, headers[:shape.headers]...)
 				}
 				batch, _ := builder.Build()
-				conn, err := wire.Dial(b.Context(), broker.Addr, wire.ClientConfig{})
-				if err != nil {
-					b.Fatal(err)
-				}
-				defer conn.Close()
-				var took [2][]time.Duration
-				for turn := 0; b.Loop(); turn++ {
-					for _, i := range [2]int{turn % 2, 1 - turn%2} {
-						began := time.Now()
-						to := cluster.TopicPartition{Topic: [2]string{plain, checked}[i]}
-						if err := conn.Produce(b.Context(), to, batch, time.Minute); err != nil {
-							b.Fatal(err)
-						}
-						took[i] = append(took[i], time.Since(began))
-					}
-				}
-				// The fastest tenth has waited for nothing, so its time is that of the processor.
-				fast := func(all []time.Duration) float64 { slices.Sort(all); return float64(all[len(all)/10]) }
-				b.ReportMetric(fast(took[0]), "ns/op")
-				b.ReportMetric(100*(fast(took[1])/fast(took[0])-1), "%more")
+				compareProduces(b, batch, destination{broker, plain}, destination{broker, checked})
 			})
 		}
 	}
