@@ -224,15 +224,16 @@ func TestARequestIsAlwaysAnswered(t *testing.T) {
 	alter := AlterPartition{Broker: 1, BrokerEpoch: 101, Version: 1, Topics: []AlterPartitionTopic{{Name: "t",
 		Partitions: []AlterPartitionPartition{{ISR: ids(1), LeaderEpoch: 3, PartitionEpoch: 7}}}}}
 	requests := map[string]Request{
-		"UpdateFeatures":              UpdateFeatures{Updates: []FeatureUpdate{{"f", 1, UpgradeFeature}}},
-		"ListPartitionReassignments":  ListPartitionReassignments{All: true},
-		"AlterPartition":              alter,
-		"FinishDeletion":              FinishDeletion{Topic: "t", Without: 2},
-		"CountReplicas":               CountReplicas{Broker: 2},
-		"AllocateProducerIDs":         AllocateProducerIDs{Broker: 1, BrokerEpoch: 101},
-		"ControlledShutdown":          ControlledShutdown{Broker: 2, BrokerEpoch: 102},
-		"ElectLeaders":                ElectLeaders{Type: UncleanElection, Partitions: []cluster.TopicPartition{{Topic: "leaderless"}}},
-		"AlterPartitionReassignments": AlterPartitionReassignments{Partitions: []PartitionReassignment{{cluster.TopicPartition{Topic: "t"}, ids(2)}}},
+		"UpdateFeatures":             UpdateFeatures{Updates: []FeatureUpdate{{"f", 1, UpgradeFeature}}},
+		"ListPartitionReassignments": ListPartitionReassignments{All: true},
+		"AlterPartition":             alter,
+		"FinishDeletion":             FinishDeletion{Topic: "t", Without: 2},
+		"CountReplicas":              CountReplicas{Broker: 2},
+		"AllocateProducerIDs":        AllocateProducerIDs{Broker: 1, BrokerEpoch: 101},
+		"ControlledShutdown":         ControlledShutdown{Broker: 2, BrokerEpoch: 102},
+		"ElectLeaders":               ElectLeaders{Type: UncleanElection, Partitions: []cluster.TopicPartition{{Topic: "leaderless"}}},
+		"AlterPartitionReassignments": AlterPartitionReassignments{Partitions: []PartitionReassignment{
+			{TopicPartition: cluster.TopicPartition{Topic: "t"}, Target: ids(2)}}},
 	}
 	tried := map[any]bool{}
 	for _, r := range requests {

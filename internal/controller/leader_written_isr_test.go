@@ -86,7 +86,8 @@ func TestAReassignmentEndsWhenTheLeaderHasWrittenTheISR(t *testing.T) {
 	p.replicas = []replicaContext{{id: 1, state: OnlineReplica}}
 	stored := *p.leadership
 	r.stored(map[cluster.TopicPartition]*cluster.LeaderAndISR{p.TopicPartition: &stored})
-	r.request(AlterPartitionReassignments{Partitions: []PartitionReassignment{{p.TopicPartition, ids(2)}}})
+	r.request(AlterPartitionReassignments{Partitions: []PartitionReassignment{
+		{TopicPartition: p.TopicPartition, Target: ids(2)}}})
 	watch := Watched{Kind: WatchPartition, Topic: "t"}
 	if w := effectsOf[Watch](r); len(w) != 1 || w[0].Watched != watch || !p.isReassigned() {
 		t.Fatalf("watches %v, assignment %v", w, p.assignment)
@@ -136,7 +137,8 @@ func TestAnElectionSeesTheISRThatALeaderOfAnOlderProtocolWrote(t *testing.T) {
 		t.Errorf("known {%s}, stored {%s}", p.leadership, &stored)
 	}
 	r.effects = nil
-	r.request(AlterPartitionReassignments{Partitions: []PartitionReassignment{{p.TopicPartition, ids(2)}}})
+	r.request(AlterPartitionReassignments{Partitions: []PartitionReassignment{
+		{TopicPartition: p.TopicPartition, Target: ids(2)}}})
 	for _, s := range effectsOf[Store](r) {
 		if op, ok := s.Op.(ReadPartitionStates); ok {
 			t.Errorf("states are read: %v", op)
@@ -155,7 +157,8 @@ func TestAReassignmentDoesNotEndByAnISRThatALeaderOfAnOlderProtocolHasChanged(t 
 	r.stored(map[cluster.TopicPartition]*cluster.LeaderAndISR{p.TopicPartition: &stored})
 	r.registered(ids(1), 1, 2, 3)
 	stored.ISR, stored.PartitionEpoch = ids(1, 3), stored.PartitionEpoch+1
-	r.request(AlterPartitionReassignments{Partitions: []PartitionReassignment{{p.TopicPartition, ids(1, 2)}}})
+	r.request(AlterPartitionReassignments{Partitions: []PartitionReassignment{
+		{TopicPartition: p.TopicPartition, Target: ids(1, 2)}}})
 	if !p.isReassigned() || !slices.Equal(stored.ISR, ids(1, 3)) {
 		t.Fatalf("assignment %v, stored {%s}", p.assignment, &stored)
 	}

@@ -39,7 +39,8 @@ func TestAPartitionWhoseStateIsNotKnownIsNotMovedAwayFromItsData(t *testing.T) {
 				}
 				return r.accept(s)
 			}
-			got, _ := r.request(AlterPartitionReassignments{Partitions: []PartitionReassignment{{p.TopicPartition, ids(2, 3)}}})
+			got, _ := r.request(AlterPartitionReassignments{Partitions: []PartitionReassignment{
+				{TopicPartition: p.TopicPartition, Target: ids(2, 3)}}})
 			if a := got.(AlterPartitionReassignmentsResult).Partitions[0]; a.Err != c.answer {
 				t.Errorf("answer %s %s", a.Err, a.Message)
 			}
