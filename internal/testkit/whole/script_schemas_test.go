@@ -25,6 +25,9 @@ func (w *world) addNewSchemas(n int) (id int) {
 func TestSchemasLeaveTheReserveOfAFullDiskToOffsets(t *testing.T) {
 	simulate(t, with("schemas"), func(w *world) {
 		id := w.addNewSchemas(1)
+		// The first two brokers may have created the topic, and a full disk would take no further replica.
+		hasAll := func(p describedPartition) bool { return len(p.ISR) == len(w.brokers()) }
+		w.awaitDescribed(notRecovered, "all replicas of _schemas", hasAll, cluster.SchemasTopic)
 		w.awaitRecovery()
 		free := w.fillUp(1<<20, w.brokers()...)
 		w.awaitFinding("disk-full")
