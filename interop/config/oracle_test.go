@@ -4,6 +4,7 @@ package config
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -13,7 +14,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
+	"klamm/internal/base/textfile"
 	"klamm/internal/config"
 	"klamm/internal/security/certs"
 	"klamm/internal/testkit/testcluster"
@@ -28,7 +31,7 @@ type question struct {
 	needed, wrong bool
 }
 
-// klamm accepts all that Kafka accepts, with the same meaning.
+// klamm accepts all that Kafka accepts, except for names and values in ISO 8859-1, with the same meaning.
 func TestTextHasTheMeaningThatItHasInKafka(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	questions := slices.Concat(properties(r), entries(r), jaasFiles(t, r), rules(r), subjects(t, r), providers(t), stores(t))
@@ -56,6 +59,10 @@ func TestTextHasTheMeaningThatItHasInKafka(t *testing.T) {
 		}
 		if q.kind == "tls" {
 			want = slices.DeleteFunc(want, lacking)
+		}
+		// klamm guesses no encoding. If it accepts such a file, as with the byte in a comment, the meaning must be Kafka's.
+		if errors.Is(q.err, textfile.ErrNotUTF8) && !utf8.ValidString(q.first) {
+			continue
 		}
 		if ok && (q.err != nil || !slices.Equal(q.ours, want)) || q.needed && q.err != nil || q.wrong && (ok || q.err == nil) {
 			if failed[q.kind]++; failed[q.kind] <= 10 {
