@@ -52,8 +52,8 @@ type SchemaValidation struct {
 // IsOn reports whether keys or values are validated.
 func (v *SchemaValidation) IsOn() bool { return v.Keys || v.Values }
 
-// IsSchemaValidationKey reports whether a topic's setting is one of SchemaValidation. Apache Kafka knows none of them,
-// but they are stored with its settings, where Confluent Server has them, too.
+// IsSchemaValidationKey reports whether a key belongs to SchemaValidation. Apache Kafka does not know these keys. They
+// are stored in Kafka's config node, as Confluent Server stores them.
 func IsSchemaValidationKey(key string) bool {
 	return strings.HasPrefix(key, "confluent.") && topicIndex[key] != nil
 }

@@ -72,8 +72,8 @@ const NewTopic, ExistingTopic Existence = false, true
 
 // ObeyRetentionRule returns the settings that a topic gets instead of after, or the refusal of its rule.
 //
-// If after leaves retention.ms to a default that is too long, the topic gets the longest one that is allowed. But a
-// rule never deletes a record, so an existing topic only gets it if it has kept no more than that before.
+// If after leaves retention.ms to a default above retention.max, the topic gets retention.max instead. A rule must
+// never delete a record, so an existing topic only gets that value if its former retention was within the limit.
 func (d *Dynamic) ObeyRetentionRule(topic string, before, after map[string]string,
 	is Existence) (map[string]string, cluster.APIError) {
 	limit := d.TopicRules().Of(topic, topicrule.RetentionMax)

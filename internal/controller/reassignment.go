@@ -73,8 +73,8 @@ type AlterPartitionReassignments struct {
 type PartitionReassignment struct {
 	cluster.TopicPartition
 	Target []cluster.BrokerID
-	// TooFew is set if Target has fewer replicas than a rule asks for. It is the answer unless the partition has had
-	// no more: that one must still be able to leave a broker.
+	// TooFew is the error if Target has fewer replicas than replicas.min. It only applies if Target also lowers the
+	// replication factor, so that a partition which breaks the rule can still move off a broker.
 	TooFew cluster.APIError
 }
 

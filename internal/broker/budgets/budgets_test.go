@@ -35,7 +35,7 @@ func TestABudgetRefusesItsTopicsUntilBytesAreDeleted(t *testing.T) {
 		}
 
 		sizes["pay.b"] = 0
-		time.Sleep(recountAfter)
+		time.Sleep(recountAfter) // on the clock of synctest
 		want(true, "pay.new")
 		sizes["pay.b"] = 70 // as a follower
 		time.Sleep(recountAfter)

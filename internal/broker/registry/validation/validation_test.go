@@ -108,7 +108,7 @@ func TestABusyProducerNeverWaitsAndLosesADeletedSchema(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.want(1, cluster.None, aCall)
 		for range 600 {
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond) // on the clock of synctest
 			r.want(1, cluster.None, 0)
 		}
 		r.locked(func() {
