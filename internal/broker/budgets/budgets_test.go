@@ -37,8 +37,8 @@ func TestABudgetRefusesItsTopicsUntilBytesAreDeleted(t *testing.T) {
 		sizes["pay.b"] = 0
 		time.Sleep(recountAfter) // on the clock of synctest
 		want(true, "pay.new")
-		sizes["pay.b"] = 70 // as a follower
-		time.Sleep(recountAfter)
+		sizes["pay.b"] = 70      // as a follower
+		time.Sleep(recountAfter) // on the clock of synctest
 		want(false, "pay.a")
 		rules = rules.With("pay.*", topicrule.Limits{topicrule.BytesMax: 200})
 		want(true, "pay.a")

@@ -8,7 +8,7 @@ import (
 
 // validatesSchemas reports whether the settings of a topic for schemas apply to a request.
 func (req *AppendRequest) validatesSchemas(topic string) bool {
-	return req.Schemas.Validator != nil && !cluster.IsInternalTopic(topic) && topic != cluster.SchemasTopic
+	return req.Schemas.Validator != nil && !cluster.IsInternalOrSchemas(topic)
 }
 
 // validateSchemas refuses a checked batch unless its schemas are those of its topic. It may wait for the registry, so

@@ -33,7 +33,7 @@ func RequireValidation(ctx context.Context, gate *coord.VersionGate, topic strin
 		case e.Failed():
 			return e
 		case !config.ValidatesSchemas(key, after[key]):
-		case cluster.IsInternalTopic(topic) || topic == cluster.SchemasTopic:
+		case cluster.IsInternalOrSchemas(topic):
 			return cluster.Errorf(cluster.InvalidConfig, "The records of topic '%s' have no schemas, so %s must be false.",
 				topic, key)
 		case !gate.HasRegistry():

@@ -23,8 +23,10 @@ func (c Change) Check(pattern string) error {
 		if _, err := ParseKey(string(k)); err != nil {
 			return err
 		}
-		if value, ok := c.Set[k]; ok && k.Check(value) != nil {
-			return k.Check(value)
+		if value, ok := c.Set[k]; ok {
+			if err := k.Check(value); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -22,15 +22,10 @@ func CheckPattern(pattern string) error {
 		return fmt.Errorf("%q has a * before its end; a rule is for one topic, or for a prefix such as pay.*", pattern)
 	case cluster.ValidateTopicName(name) != nil:
 		return fmt.Errorf("%q matches no topic: %w", pattern, cluster.ValidateTopicName(name))
-	case IsExempt(pattern):
+	case cluster.IsInternalOrSchemas(pattern):
 		return fmt.Errorf("%s is an internal topic, and rules do not apply to those", pattern)
 	}
 	return nil
-}
-
-// IsExempt reports whether no rule applies to a topic. All teams depend on the internal ones.
-func IsExempt(topic string) bool {
-	return cluster.IsInternalTopic(topic) || topic == cluster.SchemasTopic
 }
 
 // Set has the rules of a cluster. It is immutable, and nil if there are none.
@@ -79,9 +74,10 @@ func (s *Set) All() map[string]Limits {
 func (s *Set) HasBudgets() bool { return s != nil && s.budgets }
 
 // Matching returns the patterns that match a topic: its name first, and then the prefixes from the longest on.
+// None matches an internal topic, because all teams depend on those.
 func (s *Set) Matching(topic string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		if s == nil || IsExempt(topic) || s.rules[topic] != nil && !yield(topic) {
+		if s == nil || cluster.IsInternalOrSchemas(topic) || s.rules[topic] != nil && !yield(topic) {
 			return
 		}
 		for _, n := range slices.Backward(s.lengths) {

@@ -226,6 +226,9 @@ func IsInternalTopic(topic string) bool {
 	return topic == GroupOffsetsTopic || topic == TransactionStateTopic || topic == ShareStateTopic || topic == AuditTopic
 }
 
+// IsInternalOrSchemas is like IsInternalTopic, but includes the registry's topic, which Kafka does not call internal.
+func IsInternalOrSchemas(topic string) bool { return IsInternalTopic(topic) || topic == SchemasTopic }
+
 // MaxTopicNameLength is the longest legal topic name, in bytes.
 const MaxTopicNameLength = 249
 

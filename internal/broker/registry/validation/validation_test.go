@@ -117,7 +117,7 @@ func TestABusyProducerNeverWaitsAndLosesADeletedSchema(t *testing.T) {
 			}
 			r.registered[1] = false
 		})
-		time.Sleep(acceptedFor)
+		time.Sleep(acceptedFor) // on the clock of synctest
 		r.want(1, cluster.InvalidRecord, aCall)
 	})
 }
@@ -126,7 +126,7 @@ func TestOnlyUnknownSchemasNeedTheRegistry(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.want(1, cluster.None, aCall)
 		r.locked(func() { r.err, r.registered[2] = errors.New("no leader"), true })
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // on the clock of synctest
 		r.want(1, cluster.None, aCall)
 		r.want(2, cluster.NotEnoughReplicas, 0)
 		r.want(0, cluster.InvalidRecord, 0)
@@ -134,7 +134,7 @@ func TestOnlyUnknownSchemasNeedTheRegistry(t *testing.T) {
 			t.Errorf("a batch that no retry helps: %v", code)
 		}
 		r.locked(func() { r.err = nil })
-		time.Sleep(2 * failurePause)
+		time.Sleep(2 * failurePause) // on the clock of synctest
 		r.want(2, cluster.None, aCall)
 	})
 }
@@ -145,7 +145,7 @@ func TestARegistryThatHangsDelaysAConnectionOnce(t *testing.T) {
 		r.want(1, cluster.NotEnoughReplicas, waitMax)
 		for range 3000 {
 			r.want(1, cluster.NotEnoughReplicas, 0)
-			time.Sleep(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond) // on the clock of synctest
 		}
 	})
 }
@@ -171,7 +171,7 @@ func TestAFloodOfUnknownIDsCostsFewCallsAndDelaysNoOtherTopic(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(500 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond) // on the clock of synctest
 		r.want(1, cluster.None, 2*time.Millisecond)
 		all.Wait()
 		if r.calls[true] > 51 || r.calls[false] > 200 || len(r.v.accepted) != 1 {
