@@ -89,7 +89,7 @@ func freeze(name string, length time.Duration) fault {
 			return
 		}
 		testcluster.Await(l.c.t, "the broker has kept its session or has another", func() (bool, string) {
-			kept := b.Log.Said(woke, `msg="session renewed late, because this process or the coordination store was paused or overloaded"`)
+			kept := b.Log.Said(woke, `msg="session renewed late, because this process or the metadata store was paused or overloaded"`)
 			another := b.Log.Said(woke, `msg="broker registered again under a new session"`)
 			// The pause of the process can be a little shorter than the test has measured, and too short for a line.
 			unnoticed := time.Since(woke) > trioSession

@@ -58,7 +58,7 @@ func (c *stateCommand) continueAttempt(ctx context.Context, r restore.Rebuilding
 	}
 	if archive.IsLost(err) || err == nil && r.Point.Key != a.Point {
 		return errors.Join(err, fmt.Errorf("the broker has begun to download the restore point of %s. For another one, "+
-			"empty the log dirs and the coordination store of all brokers", cli.PointTime(a.Point.Time())))
+			"empty the log dirs and the metadata store of all brokers", cli.PointTime(a.Point.Time())))
 	}
 	if err != nil {
 		return err

@@ -107,7 +107,7 @@ type Peer struct {
 // Peers are the other brokers that have a say in what is deleted.
 type Peers map[cluster.BrokerID]Peer
 
-// WithStored returns the peer with the content of its node in the coordination store.
+// WithStored returns the peer with the content of its node in the metadata store.
 func (p Peer) WithStored(stored map[string]string) Peer { return Peer{p.File, sharedIn(stored)} }
 
 // inForce returns nil if the values are unknown.

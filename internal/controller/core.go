@@ -1,7 +1,7 @@
 // Package controller is the control plane of Kafka's ZooKeeper mode as a pure, deterministic core.
 //
 // A Core takes one event at a time and returns effects. An effect is a value that describes a read or write of the
-// coordination store, a request to a broker, a watch, a timer or an answer. The core does no IO and has no clock and no
+// metadata store, a request to a broker, a watch, a timer or an answer. The core does no IO and has no clock and no
 // randomness. It iterates in sorted order wherever the order can reach an effect, so the same events always cause the
 // same effects. Package controller/driver feeds the events and carries out the effects.
 //

@@ -240,7 +240,7 @@ type StopReplicaPartition struct {
 	ForTopicDeletion bool
 }
 
-// Store asks for one operation on the coordination store. It is always the last effect of a Step. The driver always
+// Store asks for one operation on the metadata store. It is always the last effect of a Step. The driver always
 // feeds the StoreResult with the same token next, before all queued events.
 type Store struct {
 	Token Token
@@ -253,7 +253,7 @@ type Store struct {
 	Op        StoreOp
 }
 
-// StoreOp is an operation on the coordination store, in the controller's terms.
+// StoreOp is an operation on the metadata store, in the controller's terms.
 type StoreOp interface{ storeOp() }
 
 // Operations of the election. Only DeleteController is fenced.

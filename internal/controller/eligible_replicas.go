@@ -21,7 +21,7 @@ type Eligibility struct {
 	Enabled bool
 	// MinISR returns min.insync.replicas as this broker would apply it to a partition with a replication factor.
 	MinISR func(replicas int) int
-	// KafkaMayReturn is set if Kafka's brokers can use the coordination store.
+	// KafkaMayReturn is set if Kafka's brokers can use the metadata store.
 	KafkaMayReturn bool
 }
 

@@ -71,7 +71,7 @@ func (c *Core) standForElection(leftover bool) error {
 	c.setActiveController(c.cfg.Broker)
 	var refused *refusedError
 	if err := c.failover(); errors.As(err, &refused) {
-		return c.abdicate("cannot start as controller: the coordination store refuses an operation, standing for election again later", refused.reason)
+		return c.abdicate("cannot start as controller: the metadata store refuses an operation, standing for election again later", refused.reason)
 	} else if err != nil {
 		return err
 	}

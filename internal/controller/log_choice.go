@@ -45,7 +45,7 @@ type logView struct {
 	AwaitsStopped bool
 	// Unclean allows losing records.
 	Unclean bool
-	// Restored is set if the coordination store was put back to an earlier state, so that the ISR is unknown.
+	// Restored is set if the metadata store was put back to an earlier state, so that the ISR is unknown.
 	Restored bool
 }
 

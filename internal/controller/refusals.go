@@ -18,7 +18,7 @@ func (c *Core) settle(ev Event, err error) {
 	case !errors.As(err, &refused):
 		c.resign(err.Error())
 	case c.ctx == nil:
-		c.note(Warn, "cannot become controller: the coordination store refuses an operation; retrying later", "", refused.reason)
+		c.note(Warn, "cannot become controller: the metadata store refuses an operation; retrying later", "", refused.reason)
 		c.elections++
 		c.electNotBefore = c.now + Time(c.backoff(c.elections))
 		c.emit(StartTimer{TimerElection, c.backoff(c.elections)})
@@ -30,11 +30,11 @@ func (c *Core) settle(ev Event, err error) {
 // oweEvent records an event that the store refused. It keeps only changes, whose handlers read the present state.
 func (c *Core) oweEvent(ev Event, reason string) {
 	if k := kindOf(ev); !k.change || k.anytime {
-		c.note(Warn, "request to the controller failed: the coordination store refuses an operation", "", reason)
+		c.note(Warn, "request to the controller failed: the metadata store refuses an operation", "", reason)
 		return
 	}
 	if !slices.ContainsFunc(c.ctx.deferredEvents, func(o deferredEvent) bool { return o.event == ev }) {
-		c.note(Warn, "could not handle a change, retrying later: the coordination store refuses an operation", "", reason)
+		c.note(Warn, "could not handle a change, retrying later: the metadata store refuses an operation", "", reason)
 		c.ctx.deferredEvents = append(c.ctx.deferredEvents, deferredEvent{ev, reason})
 	}
 	c.armPartitionRetry()

@@ -11,10 +11,10 @@ import (
 // These errors end the term. Handlers return them unwrapped.
 var (
 	errFenced = errors.New("fenced: another controller has been elected")
-	errClosed = errors.New("the session to the coordination store has ended")
+	errClosed = errors.New("the session to the metadata store has ended")
 	// errPutBack ends the term because the store has older data than the controller. A broker has noticed that the
 	// store was put back, and has increased the epochs.
-	errPutBack = errors.New("the coordination store was restored to an earlier state")
+	errPutBack = errors.New("the metadata store was restored to an earlier state")
 )
 
 // refusedError is an operation that the store refused as a whole. It fails only the event that needed it, see settle.
@@ -58,7 +58,7 @@ func (c *Core) noteStoreRetry(op StoreOp, r StoreResult, attempt int) {
 	if attempt == 1 {
 		level = Warn
 	}
-	c.note(level, "coordination store did not answer, retrying", "", fmt.Sprintf("%T: %s", op, r.Err))
+	c.note(level, "metadata store did not answer, retrying", "", fmt.Sprintf("%T: %s", op, r.Err))
 }
 
 // query runs a read and repeats it until the store answers. It does not repeat a refused read: the error is a

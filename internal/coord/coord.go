@@ -1,4 +1,4 @@
-// Package coord is the port to coordination engines: a tree of versioned nodes with ZooKeeper's semantics (data
+// Package coord is the port to metadata stores: a tree of versioned nodes with ZooKeeper's semantics (data
 // version, creation id, ephemeral and sequential nodes, atomic transactions with checks, watches, session expiry). The
 // engines are the packages etcdstore, zkstore and memstore below this one. All of them pass the tests in coordtest.
 //
@@ -30,7 +30,7 @@ var (
 	// ErrUnknownOutcome reports that the response to a write was lost. The write may or may not have been applied.
 	ErrUnknownOutcome = errors.New("outcome unknown: the write may have been applied")
 	// ErrUnavailable reports that the engine cannot be reached or has no quorum. Nothing was applied.
-	ErrUnavailable = errors.New("coordination store unavailable")
+	ErrUnavailable = errors.New("metadata store unavailable")
 	// ErrFull is an ErrUnavailable: the engine rejects writes until it gets more space.
 	ErrFull   = fmt.Errorf("%w: it is full", ErrUnavailable)
 	ErrClosed = errors.New("store closed")
@@ -179,7 +179,7 @@ type Guard struct {
 	Version int32
 }
 
-// Store is a connection to a coordination engine.
+// Store is a connection to a metadata store.
 type Store interface {
 	// Get reads a node. It sees every write that was acknowledged before the call.
 	Get(ctx context.Context, path string) (Node, error)

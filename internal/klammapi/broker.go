@@ -66,7 +66,7 @@ func (b Broker) ChangedInternal() []ChangedInternalTopic { return b.changed }
 // BrokenRules returns the limits of rules that existing topics break.
 func (b Broker) BrokenRules() []BrokenRule { return b.broken }
 
-// Store returns what the broker has reported about the coordination store.
+// Store returns what the broker has reported about the metadata store.
 func (b Broker) Store() StoreStatus { return b.store }
 
 // Away reports whether the broker has copies, but is down.

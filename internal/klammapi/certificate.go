@@ -13,7 +13,7 @@ type Certificate struct {
 	Serial    string    `json:"serial"`
 	NotBefore time.Time `json:"notBefore"`
 	NotAfter  time.Time `json:"notAfter"`
-	// Internal reports that the broker needs it for other brokers or for the coordination store.
+	// Internal reports that the broker needs it for other brokers or for the metadata store.
 	Internal bool `json:"internal,omitempty"`
 	// Due and Expired go by the broker's clock.
 	Due     bool `json:"due,omitempty"`

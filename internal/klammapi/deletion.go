@@ -138,7 +138,7 @@ var obstacles = map[string]struct{ is, ends string }{
 	"log dir is offline":                                        {"one of its log dirs has failed", "when the broker has restarted with this log dir repaired or removed"},
 	"the broker could not delete the replica":                   {"it could not remove its replicas", "with the next attempt, or when the broker restarts"},
 	"the broker has not yet confirmed that it forgot the topic": {"it has not confirmed that it forgot the topic", "when the broker answers or restarts"},
-	"the coordination store refused a write":                    {"the coordination store refuses to write", "with the next attempt"},
+	"the coordination store refused a write":                    {"the metadata store refuses to write", "with the next attempt"},
 }
 
 // ReplicaDeletion is the progress of one replica. WaitsFor is nil when it is deleted.

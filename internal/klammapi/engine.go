@@ -2,7 +2,7 @@ package klammapi
 
 import "time"
 
-// Engine describes the coordination store that a broker uses.
+// Engine describes the metadata store that a broker uses.
 type Engine struct {
 	Engine string `json:"engine"` // "etcd" or "zookeeper"
 	Store  string `json:"store"`  // for people
@@ -17,7 +17,7 @@ type Engine struct {
 	Last            *EndedMove   `json:"last,omitempty"`
 }
 
-// RunningMove is a move to another coordination store that is under way.
+// RunningMove is a move to another metadata store that is under way.
 type RunningMove struct {
 	ID string `json:"id"`
 	To string `json:"to"`

@@ -5,7 +5,7 @@ type NotedLogs struct {
 	Broker int32     `json:"broker"`
 	Lost   NotedDirs `json:"lost"`  // notes about segments that a leader has given up
 	Cut    NotedDirs `json:"cut"`   // records that recovery cut off logs
-	Kept   NotedDirs `json:"kept"`  // logs that the coordination store did not know
+	Kept   NotedDirs `json:"kept"`  // logs that the metadata store did not know
 	Stray  NotedDirs `json:"stray"` // other logs without an assignment
 	// Failed are the replicas that are offline because of their own files, with the errors.
 	Failed NotedDirs `json:"failed,omitzero"`
@@ -25,7 +25,7 @@ type NotedLogs struct {
 	Unreplicated LossSummary `json:"unreplicated,omitzero"`
 	// LateTransactions are the partitions with a transaction that has outlived the longest timeout.
 	LateTransactions NotedDirs `json:"lateTransactions,omitzero"`
-	// OlderStore is the evidence that the coordination store was older than the logs; "" for none.
+	// OlderStore is the evidence that the metadata store was older than the logs; "" for none.
 	OlderStore string `json:"olderStore,omitempty"`
 	// OnlyCopy is set if some of the cut records belong to a partition without another replica.
 	OnlyCopy bool `json:"onlyCopy"`

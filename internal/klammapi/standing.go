@@ -3,7 +3,7 @@ package klammapi
 // Standing is what a broker knows about its own place in the cluster. Its metadata cannot show that it is old.
 type Standing struct {
 	Broker int32 `json:"broker"`
-	// Session reports whether the broker has a session with the coordination store.
+	// Session reports whether the broker has a session with the metadata store.
 	Session bool `json:"session"`
 	// Controller is the controller as the store has it, or -1.
 	Controller int32 `json:"controller"`
@@ -18,7 +18,7 @@ type Standing struct {
 // path and ClockPath.
 const ReadinessPath = "/readiness"
 
-// CutOff reports whether the broker has lost the coordination store, so that its metadata is old.
+// CutOff reports whether the broker has lost the metadata store, so that its metadata is old.
 func (s Standing) CutOff() bool { return !s.Session || s.Voters.Spare() < 0 }
 
 // Voters has the brokers whose etcd members vote, by whether one broker reaches these members.

@@ -46,7 +46,7 @@ func (p *Problems) String() string {
 // HeldTopics are topics whose records brokers neither delete nor compact, because the settings are in doubt.
 type HeldTopics struct {
 	Unknown []string `json:"unknown"` // the settings cannot be read
-	Earlier []string `json:"earlier"` // the retention in the coordination store is an earlier one than before
+	Earlier []string `json:"earlier"` // the retention in the metadata store is an earlier one than before
 }
 
 // TopicQuery selects topics for a page.

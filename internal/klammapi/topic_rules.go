@@ -38,7 +38,7 @@ func (s SomeTopics) String() string {
 
 // TopicRulePreview is what a change would make of a rule.
 type TopicRulePreview struct {
-	Before map[string]int64 `json:"before"` // its limits in the coordination store
+	Before map[string]int64 `json:"before"` // its limits in the metadata store
 	After  TopicRule        `json:"after"`
 	// Stops has the other budgets that would be used up, because they would get the topics of this rule.
 	Stops []string `json:"stops,omitempty"`

@@ -29,7 +29,7 @@ func (b *state) openCoordination(ctx context.Context) error {
 	b.store = b.stores.Agent.Store()
 	b.close.add("coordination", b.stores.Agent.Close)
 	b.parts.start("coordination", b.stores.Watch)
-	b.parts.start("migrations of the coordination store", b.stores.Agent.Run)
+	b.parts.start("migrations of the metadata store", b.stores.Agent.Run)
 	b.stores.Agent.AwaitDecision(ctx)
 	b.clientStore = lifecycle.NewMigrationGuard(coord.Metered{Store: b.store}, b.log)
 	b.parts.start("migration to KRaft", b.clientStore.Run)

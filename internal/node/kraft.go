@@ -30,7 +30,7 @@ func (b *base) dirFromKafka() vfs.FS {
 	return nil
 }
 
-// hasKnownAStore reports whether the log dirs belong to a cluster whose coordination store exists already.
+// hasKnownAStore reports whether the log dirs belong to a cluster whose metadata store exists already.
 func (b *base) hasKnownAStore() bool { return b.clusterID != "" && b.dirFromKafka() == nil }
 
 // takeOverFromKafka writes the state from Kafka's disks to the store, if there is one that no broker has written yet.
@@ -59,7 +59,7 @@ func (b *base) takeOverFromKafka(ctx context.Context, c *stores.Connection) erro
 	if err != nil {
 		return fmt.Errorf("write the metadata from %s to %s: %w", source, c.Name, err)
 	}
-	b.log.Info("the coordination store has the metadata from "+source, "state", state.From, "nodes", len(state.Tree.Nodes))
+	b.log.Info("the metadata store has the metadata from "+source, "state", state.From, "nodes", len(state.Tree.Nodes))
 	return errors.Join(dir.Remove(logfile.Takeover), dir.SyncDir("."))
 }
 

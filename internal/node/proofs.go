@@ -14,7 +14,7 @@ import (
 	"klamm/internal/coord"
 )
 
-// Brokers recognize each other's connections by a proof that follows from a secret in the coordination store. The
+// Brokers recognize each other's connections by a proof that follows from a secret in the metadata store. The
 // secret only changes if its node was deleted, or if an earlier state of the store was restored. Then brokers learn of
 // the new one at different times. They must not refuse each other meanwhile: the controller does not repeat a refused
 // request, and refused followers leave the ISR. So a broker writes its secret back if the node is missing, accepts the
@@ -85,7 +85,7 @@ func (a *access) followSecret(ctx context.Context) error {
 	return nil
 }
 
-// proof returns the bytes by which brokers recognize each other's connections. Anyone who can read the coordination
+// proof returns the bytes by which brokers recognize each other's connections. Anyone who can read the metadata
 // store can compute them.
 func (a *access) proof() []byte {
 	h := hmac.New(sha256.New, *a.secret.Load())

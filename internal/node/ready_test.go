@@ -100,7 +100,7 @@ func TestABrokerWithoutASessionIsNotReadyAndThenNamesNoDeletedTopic(t *testing.T
 	client.Disconnect()
 	if !testcluster.Poll(t, func() bool {
 		status, body := r.Get(t, "/readyz")
-		return status == http.StatusServiceUnavailable && strings.Contains(body, "no session with the coordination store") && strings.Contains(body, "\nnext: ")
+		return status == http.StatusServiceUnavailable && strings.Contains(body, "no session with the metadata store") && strings.Contains(body, "\nnext: ")
 	}) {
 		t.Fatalf("the broker is still ready\n%s", r.Log)
 	}
@@ -116,7 +116,7 @@ func TestABrokerWithoutASessionIsNotReadyAndThenNamesNoDeletedTopic(t *testing.T
 	client.Reconnect()
 	await("the broker registers again", func() bool {
 		_, body := r.Get(t, "/readyz") // the store knows of the registration before the broker does
-		return !strings.Contains(body, "no session with the coordination store")
+		return !strings.Contains(body, "no session with the metadata store")
 	})
 	brokers, topics, err := namesOf(t.Context(), r.Addr)
 	if err != nil || brokers != 1 || !slices.Equal(topics, []string{"kept"}) {

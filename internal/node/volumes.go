@@ -136,7 +136,7 @@ func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 func (b *base) removeDispensable(ctx context.Context, rescue *commitlog.Rescue) {
 	spare, err := b.dispensable(ctx)
 	if err != nil {
-		b.log.Warn("removing no records from a full disk, because the coordination store cannot confirm it", "err", err)
+		b.log.Warn("removing no records from a full disk, because the metadata store cannot confirm it", "err", err)
 		return
 	}
 	b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.RescueTerms)...)

@@ -47,7 +47,7 @@ func (b *base) nowDoing(what, next string) {
 	}
 }
 
-// waitsForStore is nowDoing for the connection to the coordination store.
+// waitsForStore is nowDoing for the connection to the metadata store.
 func (b *base) waitsForStore() {
 	c, err := stores.AtItsStore(b.cfg)
 	if err != nil { // the start reports it

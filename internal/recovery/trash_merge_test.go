@@ -403,7 +403,7 @@ func TestAMergeThatAnEarlierReleaseHasLeftLosesNoRecord(t *testing.T) {
 		return writes(coord.OpSet, coord.ReservationPath("t"))(c) || writes(coord.OpDelete, coord.ReservationPath("t"))(c)
 	})
 	a.beginMerge()
-	a.awaitWaiting("coordination store")
+	a.awaitWaiting("metadata store")
 	r, err := coord.ReadReservation(t.Context(), store, "t")
 	a.Check(err)
 	r.Value.Merge.Plan = &coord.MergePlan{ProducerID: formerProducer}
@@ -504,7 +504,7 @@ func TestAMergeKeepsProducersOutUntilItHasAbortedOpenTransactions(t *testing.T) 
 	a.write(a.producer(), 10)
 	allowRestore := a.failStores(writes(coord.OpCreate, coord.TopicPath("t")))
 	a.beginMerge()
-	a.awaitWaiting("coordination store")
+	a.awaitWaiting("metadata store")
 	a.Check(commits.EndTransaction(t.Context(), kgo.TryCommit))
 	a.Check(commits.BeginTransaction())
 	a.Check(commits.ProduceSync(t.Context(), &kgo.Record{Topic: "other"}).FirstErr()) // so the commit has its marker

@@ -53,7 +53,7 @@ func TestAMergeCopiesARetriedBatchThatTheRestoredTopicHasLost(t *testing.T) {
 
 	allowRestore := a.failStores(writes(coord.OpCreate, coord.TopicPath("t")))
 	a.beginMerge()
-	a.awaitWaiting("coordination store")
+	a.awaitWaiting("metadata store")
 	a.Check(os.Truncate(segment, before.Size()))
 	allowRestore()
 	a.Await("the merge has ended", func() bool {

@@ -76,7 +76,7 @@ func TestASavedCommitDoesNotEndTheNextTransaction(t *testing.T) {
 	allowRestore := a.failStores(writes(coord.OpCreate, coord.TopicPath("t")))
 	abortAfterSavedCommit("in the stand-in", func() {
 		a.beginMerge()
-		a.awaitWaiting("coordination store")
+		a.awaitWaiting("metadata store")
 	})
 	a.bringBack(ops.Restore{Progress: func(klammapi.RunningMerge) { allowRestore() }})
 	a.wantWhole(kgo.FetchIsolationLevel(kgo.ReadCommitted()))

@@ -26,7 +26,7 @@ type Options struct {
 	Given func(context.Context) (*Connection, error)
 }
 
-// Host opens the coordination stores of a broker: the one that is in use, and the target of a move. It is the
+// Host opens the metadata stores of a broker: the one that is in use, and the target of a move. It is the
 // mover.Host.
 type Host struct {
 	Agent *mover.Agent

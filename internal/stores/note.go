@@ -33,7 +33,7 @@ func readNote(c *config.Broker, log *slog.Logger) (newest move.Note, _ error) {
 			err = json.Unmarshal(data, &n)
 		}
 		if err != nil {
-			log.Warn("cannot read the note about the coordination store, ignoring it", "file", path, "err", err)
+			log.Warn("cannot read the note about the metadata store, ignoring it", "file", path, "err", err)
 		} else if n.Serial > newest.Serial {
 			newest = n
 		}

@@ -1,4 +1,4 @@
-// Package stores opens the coordination store that a configuration names, for a broker or for a tool, and manages the
+// Package stores opens the metadata store that a configuration names, for a broker or for a tool, and manages the
 // members of the brokers' etcd.
 package stores
 
@@ -20,7 +20,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// Connection is an open connection to a coordination engine, which may run in this process.
+// Connection is an open connection to a metadata store, which may run in this process.
 type Connection struct {
 	Store coord.Store
 	// Config is the broker's configuration with the settings of this engine. It is nil for tools.

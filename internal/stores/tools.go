@@ -13,7 +13,7 @@ import (
 	"klamm/internal/coord/etcdstore"
 )
 
-// OpenState connects a tool to the coordination store in a broker's configuration. The cluster may be
+// OpenState connects a tool to the metadata store in a broker's configuration. The cluster may be
 // running or stopped. While a single broker runs, the tool reaches its etcd through a socket in etcd.data.dir.
 // Otherwise the tool runs that etcd in its own process.
 func OpenState(ctx context.Context, c *config.Broker, wait time.Duration, log *slog.Logger) (*Connection, error) {

@@ -48,7 +48,7 @@ func (c *Core) dropFound() {
 
 func compareIDs(a, b cluster.TopicID) int { return slices.Compare(a[:], b[:]) }
 
-// IsSaving reports whether offsets of a deleted topic are on their way to the coordination store.
+// IsSaving reports whether offsets of a deleted topic are on their way to the metadata store.
 func (c *Core) IsSaving(id cluster.TopicID) bool { return c.unsaved[id] > 0 }
 
 // hasOrphan reports whether an open transaction has an offset for a partition that was deleted and restored.

@@ -19,7 +19,7 @@ type Cause struct {
 	Stale Stale
 }
 
-// Causes is a view of the restores and lost log ends in the coordination store.
+// Causes is a view of the restores and lost log ends in the metadata store.
 type Causes interface {
 	// Last returns the highest At and Until, or zeros.
 	Last() (at, until Time)

@@ -88,7 +88,7 @@ type reset struct {
 	stale map[int32]Stale
 	// unmoved has the discarded commits that count at the end of the time for work in flight; see isUnmoved.
 	unmoved map[int32]CommitOffset
-	// at is the Cause.At of an operator's reset, of which the coordination store knows nothing. Otherwise it is 0.
+	// at is the Cause.At of an operator's reset, of which the metadata store knows nothing. Otherwise it is 0.
 	at Time
 	lending
 }

@@ -46,7 +46,7 @@ type withholding struct {
 	until  Time
 }
 
-// isWithheld reports whether a restore keeps a topic from all members. The coordination store takes over from the
+// isWithheld reports whether a restore keeps a topic from all members. The metadata store takes over from the
 // Withhold when the restore has begun.
 func (c *Core) isWithheld(topic string) bool {
 	return c.now < c.withheld[topic].until || c.stored.IsRestoring(topic)

@@ -160,7 +160,7 @@ func (c CrashWatch) Answer(ctx context.Context) error {
 			}
 		case errors.Is(err, coord.ErrEvicted) && coord.IsAlive(session):
 			o.Log.Warn("the registration of this broker was removed while it ran, so it registers again. Its peers remove it if they are refused at its port "+
-				"and it does not answer at once through the coordination store: check proxies and firewalls, and the load", "unwatched_for", unwatchedFor)
+				"and it does not answer at once through the metadata store: check proxies and firewalls, and the load", "unwatched_for", unwatchedFor)
 			_ = session.Close(ctx) // it ends for this broker even after an error, and Renew ends it again
 			wait.Sleep(ctx, unwatchedFor)
 		case errors.Is(err, coord.ErrSessionExpired):

@@ -23,7 +23,7 @@ func (l *Leftovers) keepUnknown(log *commitlog.Log) error {
 		return fmt.Errorf("keep the log of %s: %w", log.TopicPartition(), err)
 	}
 	if log.Kept() {
-		l.b.Log.Warn("the coordination store does not contain the partition of this log; keeping the log until you restore or delete it. See "+RestoreHelp,
+		l.b.Log.Warn("the metadata store does not contain the partition of this log; keeping the log until you restore or delete it. See "+RestoreHelp,
 			"partition", log.TopicPartition().String(), "id", log.TopicID(), "dir", log.Dir())
 	}
 	return nil

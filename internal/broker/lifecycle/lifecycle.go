@@ -1,5 +1,5 @@
 // Package lifecycle makes a broker a member of its cluster. It registers the broker and remembers the session, compares
-// the logs with the coordination store, removes replicas that were deleted or moved while the broker was away, reports
+// the logs with the metadata store, removes replicas that were deleted or moved while the broker was away, reports
 // failed log dirs, follows the controller, evicts crashed peers, and moves leaderships away before the broker stops.
 //
 // Each type does one of these tasks. Package node creates them, and starts and stops them in order.

@@ -18,7 +18,7 @@ const (
 	// topicsTimeout bounds the wait for metadata of all existing topics. The controller may have a reason to omit one,
 	// and a broker that serves all others is useful.
 	topicsTimeout = 10 * time.Second
-	// doubtAtMost is the time that clients wait after the session was lost. Then the coordination store counts as down
+	// doubtAtMost is the time that clients wait after the session was lost. Then the metadata store counts as down
 	// for all brokers, and this one serves clients again.
 	doubtAtMost = time.Second
 	// announcedWarning is the time after which the log says that the broker still waits for the controller.
@@ -35,7 +35,7 @@ type PresenceOptions struct {
 	Registration *Registration
 	Cluster      *metadata.Cache
 	Reconciler   *Reconciler
-	// Controller returns the id of the active controller, as the coordination store has it.
+	// Controller returns the id of the active controller, as the metadata store has it.
 	Controller func() cluster.BrokerID
 	Together   int           // the number of brokers that must know each other before this one is ready; 0 for any
 	Address    string        // of this broker, for other brokers
@@ -118,7 +118,7 @@ func (p *Presence) awaitAnnouncedIn(ctx context.Context, session coord.Session) 
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	p.o.Broker.Log.Warn("serving clients without knowing whether topics were deleted while this broker was away: the coordination store does not answer", "err", err)
+	p.o.Broker.Log.Warn("serving clients without knowing whether topics were deleted while this broker was away: the metadata store does not answer", "err", err)
 	p.gate.Open()
 	for err != nil && wait.Sleep(ctx, topicsPause) {
 		err = p.AwaitAnnounced(ctx, nil)
@@ -262,7 +262,7 @@ func (p *Presence) Problem() (reason, next string) {
 	case p.stopping.Load():
 		return "the broker is stopping", "nothing; start it again when it is needed"
 	case !p.o.Registration.Alive():
-		return fmt.Sprintf("the broker has no session with the coordination store (%s)", p.o.StoreName()),
+		return fmt.Sprintf("the broker has no session with the metadata store (%s)", p.o.StoreName()),
 			"check that the store runs, has a quorum, and can be reached from here; the broker then registers by itself"
 	case active == cluster.NoBroker:
 		return "no broker is the controller", "wait a few seconds for the election; if it does not end, look for \"controller\" in the logs of the brokers"

@@ -10,7 +10,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// Before the cluster moves to another coordination store, each broker registers there, too. So the first controller
+// Before the cluster moves to another metadata store, each broker registers there, too. So the first controller
 // there finds all brokers, and takes none for dead or restarted.
 
 // RegisterIn registers the broker in the target of a move. c is its configuration for that store. The present

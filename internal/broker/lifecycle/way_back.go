@@ -59,7 +59,7 @@ func (c *ClusterVersion) note(ctx context.Context, name string) {
 		return
 	}
 	if err := coord.NoteFormat(ctx, c.store, name); err != nil && ctx.Err() == nil {
-		c.log.Warn("cannot note a format of the logs in the coordination store; the next start does", "name", name, "err", err)
+		c.log.Warn("cannot note a format of the logs in the metadata store; the next start does", "name", name, "err", err)
 	}
 }
 

@@ -76,7 +76,7 @@ func (g *Gate) Close() { g.set(gateClosed) }
 func (g *Gate) End() { g.set(gateEnded) }
 
 // Doubt closes the gate, for at most the given time, because the registration was lost. If the broker cannot register
-// again by then, the coordination store is probably down for all brokers, and this one serves clients again. A gate
+// again by then, the metadata store is probably down for all brokers, and this one serves clients again. A gate
 // that was never open stays closed.
 func (g *Gate) Doubt(limit time.Duration) {
 	g.mu.Lock()
@@ -128,7 +128,7 @@ func (g *Gate) Wait(ctx context.Context, limit time.Duration) bool {
 }
 
 // Run detects pauses of the process until ctx ends. After a pause it closes the gate for a moment. If the session with
-// the coordination store did not survive the pause, it ends in that time.
+// the metadata store did not survive the pause, it ends in that time.
 func (g *Gate) Run(ctx context.Context) error {
 	tick := time.NewTicker(gateBeat)
 	defer tick.Stop()

@@ -174,7 +174,7 @@ func (im *Image) IsConfirmed(name string, partitions int) bool {
 // Unconfirmed returns the topics that the controller has not announced since its election or this broker's
 // registration, whichever was later. It announces all topics at both times. So a topic that stays in the list was
 // deleted when this broker could not receive the request. Kafka's brokers keep such a topic until they are restarted.
-// The caller looks it up in the coordination store and calls Cache.Forget.
+// The caller looks it up in the metadata store and calls Cache.Forget.
 func (im *Image) Unconfirmed() []*Topic {
 	var out []*Topic
 	for t := range im.Topics() {

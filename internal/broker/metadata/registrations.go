@@ -11,7 +11,7 @@ import (
 // A lost host closes no connection. Its broker may be back and lead again long before a request to its former process
 // times out. So each connection to a broker ends with that broker's registration, of which there are two signs:
 //
-//   - The coordination store has no registration of the broker, or another one. Only the store shows a restart between
+//   - The metadata store has no registration of the broker, or another one. Only the store shows a restart between
 //     two controllers, because UpdateMetadata has no broker epochs.
 //   - The broker leaves the metadata. That also ends the connections that were made since the first sign.
 
@@ -51,7 +51,7 @@ func (c *Cache) Registration(listener, addr string) context.Context {
 	return ctx
 }
 
-// NoteEpochs takes the brokers that the coordination store has now, and ends the registrations that it had before and
+// NoteEpochs takes the brokers that the metadata store has now, and ends the registrations that it had before and
 // lacks. It keeps the map.
 func (c *Cache) NoteEpochs(epochs map[cluster.BrokerID]cluster.BrokerEpoch) {
 	r := &c.registrations

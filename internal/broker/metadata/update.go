@@ -45,7 +45,7 @@ func (u *update) setRound(req *kmsg.UpdateMetadataRequest) {
 	if controllerEpoch > u.next.controllerEpoch || brokerEpoch > u.next.brokerEpoch {
 		u.next.round++
 	}
-	if controllerEpoch > u.next.controllerEpoch { // it may use another coordination store, whose broker epochs are lower
+	if controllerEpoch > u.next.controllerEpoch { // it may use another metadata store, whose broker epochs are lower
 		u.next.controllerEpoch, u.next.brokerEpoch = controllerEpoch, brokerEpoch
 	}
 	u.next.brokerEpoch = max(u.next.brokerEpoch, brokerEpoch)

@@ -64,7 +64,7 @@ func New(o Options, all map[cluster.BrokerID]coord.Peer) *Service {
 var readTask = background.Task{Name: "comparison with the other brokers",
 	Effect: "The broker keeps records by the last defaults that it knows of them."}
 
-// Run follows the peers in the coordination store until ctx ends.
+// Run follows the peers in the metadata store until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	w := s.o.Store.NewWatcher()
 	defer w.Close()

@@ -34,7 +34,7 @@ type alterPartitions struct {
 	epoch      func() cluster.BrokerEpoch
 	controller ControllerChannel
 	version    int16 // AlterPartition version by inter.broker.protocol.version
-	// states writes changes to the coordination store: all changes if writes is set, otherwise only those that cannot
+	// states writes changes to the metadata store: all changes if writes is set, otherwise only those that cannot
 	// wait for an unresponsive controller. It may be nil. See isr_writer.go.
 	states     StateStore
 	writes     bool

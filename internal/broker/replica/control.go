@@ -48,7 +48,7 @@ const (
 // change. (Kafka checks the broker epoch before it takes the lock.)
 func (m *Manager) admitLocked(o controlOrigin) (verdict, cluster.ErrorCode) {
 	c := &m.control
-	if o.controllerEpoch > c.epoch { // it may use another coordination store, whose broker epochs are lower
+	if o.controllerEpoch > c.epoch { // it may use another metadata store, whose broker epochs are lower
 		c.registration.met = c.registration.own
 	}
 	switch {

@@ -154,7 +154,7 @@ func TestARequestForARegistrationToComeEndsTheOneBefore(t *testing.T) {
 	}
 }
 
-// After a move to another coordination store, the broker's epoch may be lower than before.
+// After a move to another metadata store, the broker's epoch may be lower than before.
 func TestALateRequestFromBeforeAMoveDoesNotBlockTheNextController(t *testing.T) {
 	b := newTestBroker(t, brokerOptions{epochNow: func() cluster.BrokerEpoch { return 7 }})
 	lateRequests(cluster.NewTopicID())["UpdateMetadata"](b, 0)

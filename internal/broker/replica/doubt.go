@@ -8,7 +8,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// A leadership is in doubt once this broker has no session with the coordination store and no other in-sync replica
+// A leadership is in doubt once this broker has no session with the metadata store and no other in-sync replica
 // fetches from it. The other brokers may have elected another leader, and this broker cannot know. Its clients then get
 // NOT_LEADER_OR_FOLLOWER and look for another leader.
 //
@@ -44,7 +44,7 @@ func (m *Manager) runDoubts(ctx context.Context) {
 		doubted = m.doubt(lost, now)
 		switch {
 		case before == 0 && doubted > 0:
-			m.log.Warn("this broker has no session with the coordination store and no in-sync follower fetches, telling clients to look for other leaders",
+			m.log.Warn("this broker has no session with the metadata store and no in-sync follower fetches, telling clients to look for other leaders",
 				"partitions", doubted)
 		case before > 0 && doubted == 0:
 			m.log.Info("serving clients of all led partitions again")

@@ -52,7 +52,7 @@ func (a *alterPartitions) write(ctx context.Context, batch map[cluster.TopicPart
 	results, err := a.states.WriteStates(ctx, writes)
 	if err != nil {
 		if ctx.Err() == nil {
-			a.log.Warn("cannot write ISR changes to the coordination store, retrying", "partitions", len(writes), "err", err)
+			a.log.Warn("cannot write ISR changes to the metadata store, retrying", "partitions", len(writes), "err", err)
 		}
 		return false
 	}
@@ -84,7 +84,7 @@ func (a *alterPartitions) mayShrink(ctx context.Context) bool {
 	defer cancel()
 	err := a.states.Confirm(try)
 	if err != nil && ctx.Err() == nil {
-		a.log.Warn("the coordination store does not answer, ISR changes wait for it", "err", err)
+		a.log.Warn("the metadata store does not answer, ISR changes wait for it", "err", err)
 	}
 	return err == nil
 }

@@ -35,7 +35,7 @@ func (m *Manager) HandleLeaderAndISR(req *kmsg.LeaderAndISRRequest, on ControlCo
 	change, err := m.applyLeaderAndISRLocked(states, codes, req.IsKRaftController)
 	if err != nil {
 		m.control.Unlock()
-		m.log.Error("cannot begin to lead without the coordination store, so the controller must repeat its request", "err", err)
+		m.log.Error("cannot begin to lead without the metadata store, so the controller must repeat its request", "err", err)
 		return nil
 	}
 	change.wake = append(change.wake, m.applyHandovers(states)...)
@@ -294,7 +294,7 @@ func (m *Manager) recordReplicas(steps []step) {
 	}
 }
 
-// takeUpKept handles a log that was kept because the coordination store was older than the log. A leader continues with
+// takeUpKept handles a log that was kept because the metadata store was older than the log. A leader continues with
 // it. A follower would truncate the records that its leader lacks, so its log is set aside and copied again. The log
 // of a partition that is created again is set aside, too, because its leader epochs begin at 0.
 func (m *Manager) takeUpKept(s *step) error {

@@ -41,7 +41,7 @@ type outcome struct {
 
 // isOutdatedLocked reports whether a transition is older than the known state, whose partition epoch an AlterPartition
 // response may have raised already. The leader epoch counts first, because partition epochs begin again when the
-// cluster moves to another coordination store.
+// cluster moves to another metadata store.
 func (p *Partition) isOutdatedLocked(t *transition) bool {
 	return t.leaderEpoch <= p.mu.leaderEpoch && t.partitionEpoch < p.mu.partitionEpoch
 }

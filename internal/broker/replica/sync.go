@@ -19,7 +19,7 @@ const syncsAtOnce = 16
 const syncTimeout = 10 * time.Second
 
 // Sync returns when the present records of partitions that this broker leads would survive a power cut of all brokers.
-// Call it before another copy of their content is given up, such as a node in the coordination store.
+// Call it before another copy of their content is given up, such as a node in the metadata store.
 //
 // The records are then committed, and on this broker's disk. One disk is enough, also if the leader changes: no leader
 // truncates committed records, and the election after a power cut waits for each replica that may have more of them.

@@ -62,7 +62,7 @@ func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly b
 	for try := 0; len(pending) > 0; try++ {
 		nodes, err := m.readNodes(ctx, pending)
 		if err != nil {
-			m.Log.Error("cannot change settings: the coordination store did not return the present ones", "err", err)
+			m.Log.Error("cannot change settings: the metadata store did not return the present ones", "err", err)
 			for _, a := range pending {
 				if !a.Err.Failed() {
 					a.Err = coord.APIError(err)
@@ -104,7 +104,7 @@ func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly b
 			case coord.IsConflict(err) && try < coord.ConflictTriesMax:
 				pending = append(pending, a)
 			default:
-				m.Log.Error("cannot write settings to the coordination store", "entity", a.String(), "err", err)
+				m.Log.Error("cannot write settings to the metadata store", "entity", a.String(), "err", err)
 				a.Err = coord.APIError(err)
 			}
 		}

@@ -16,7 +16,7 @@ import (
 func (m *Manager) Users(ctx context.Context) ([]string, cluster.APIError) {
 	nodes, err := coord.List(ctx, m.Store, coord.ConfigTypePath(coord.UserConfigs))
 	if err != nil {
-		m.Log.Error("cannot list users in the coordination store", "err", err)
+		m.Log.Error("cannot list users in the metadata store", "err", err)
 		return nil, coord.APIError(err)
 	}
 	var names []string
@@ -36,7 +36,7 @@ func (m *Manager) Credentials(ctx context.Context, names []string) ([]map[string
 		nodes[i] = user(name).read(&reads)
 	}
 	if err := reads.Do(ctx, m.Store); err != nil {
-		m.Log.Error("cannot read users in the coordination store", "err", err)
+		m.Log.Error("cannot read users in the metadata store", "err", err)
 		return nil, coord.APIError(err)
 	}
 	out := make([]map[string]scram.Credential, len(names))
@@ -49,7 +49,7 @@ func (m *Manager) Credentials(ctx context.Context, names []string) ([]map[string
 			out[i], err = users.Parse(node.Value)
 		}
 		if err != nil {
-			m.Log.Warn("cannot decode the credentials of a user in the coordination store, ignoring them", "path", node.Path, "err", err)
+			m.Log.Warn("cannot decode the credentials of a user in the metadata store, ignoring them", "path", node.Path, "err", err)
 		}
 	}
 	return out, cluster.APIError{}

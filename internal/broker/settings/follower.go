@@ -82,7 +82,7 @@ func (f *Follower) Run(ctx context.Context) error {
 			continue
 		}
 		if refused, err := f.readOnce(ctx, again); refused != nil || err != nil {
-			f.o.Log.Debug("cannot read settings in the coordination store, retrying", "err", errors.Join(refused, err))
+			f.o.Log.Debug("cannot read settings in the metadata store, retrying", "err", errors.Join(refused, err))
 		}
 	}
 	return nil
@@ -213,7 +213,7 @@ func topicEntities(topics []string) []Entity {
 func (f *Follower) read(ctx context.Context, entities []Entity) error {
 	unreadable, err := f.readOnce(ctx, entities)
 	if unreadable != nil {
-		f.o.Log.Error("no permission to read settings in the coordination store, using the last known ones", "err", unreadable)
+		f.o.Log.Error("no permission to read settings in the metadata store, using the last known ones", "err", unreadable)
 	}
 	return err
 }
@@ -303,7 +303,7 @@ func (f *Follower) applyLocked(e Entity, node *coord.Found[map[string]string], b
 			return
 		}
 		if node.Err != nil {
-			f.o.Log.Error("cannot decode settings in the coordination store, using the last known ones. Repair the node", "path", node.Path, "err", node.Err)
+			f.o.Log.Error("cannot decode settings in the metadata store, using the last known ones. Repair the node", "path", node.Path, "err", node.Err)
 			f.holdLocked(e)
 			return
 		}
@@ -344,7 +344,7 @@ func (f *Follower) applyLocked(e Entity, node *coord.Found[map[string]string], b
 		f.noteBrokerLocked(e, config.WasApplied(warnings))
 	}
 	for _, w := range warnings {
-		f.o.Log.Warn("ignoring an invalid setting in the coordination store", "entity", e.String(), "key", w.Key, "err", w.Message)
+		f.o.Log.Warn("ignoring an invalid setting in the metadata store", "entity", e.String(), "key", w.Key, "err", w.Message)
 	}
 }
 

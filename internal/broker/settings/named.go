@@ -32,7 +32,7 @@ func listNamed(ctx context.Context, store coord.Store, kind string) ([]Entity, e
 func (m *Manager) names(ctx context.Context, kind string) ([]string, cluster.APIError) {
 	entities, err := listNamed(ctx, m.Store, kind)
 	if err != nil {
-		m.Log.Error("cannot list settings in the coordination store", "kind", kind, "err", err)
+		m.Log.Error("cannot list settings in the metadata store", "kind", kind, "err", err)
 		return nil, coord.APIError(err)
 	}
 	var names []string
@@ -55,7 +55,7 @@ func (m *Manager) settingsOf(ctx context.Context, kind string, names []string) m
 			nodes[i] = named(kind, name).read(&reads)
 		}
 		if err := reads.Do(ctx, m.Store); err != nil {
-			m.Log.Error("cannot read settings in the coordination store", "kind", kind, "err", err)
+			m.Log.Error("cannot read settings in the metadata store", "kind", kind, "err", err)
 			break
 		}
 		for i, n := range nodes {

@@ -86,7 +86,7 @@ type Quota struct {
 func (m *Manager) Quotas(ctx context.Context, match func(QuotaOwner) bool) ([]OwnedQuotas, cluster.APIError) {
 	entities, err := listQuotaEntities(ctx, m.Store)
 	if err != nil {
-		m.Log.Error("cannot list quotas in the coordination store", "err", err)
+		m.Log.Error("cannot list quotas in the metadata store", "err", err)
 		return nil, coord.APIError(err)
 	}
 	var owners []QuotaOwner
@@ -94,7 +94,7 @@ func (m *Manager) Quotas(ctx context.Context, match func(QuotaOwner) bool) ([]Ow
 	for _, e := range entities {
 		o, err := ownerOf(e)
 		if err != nil {
-			m.Log.Warn("ignoring quotas with an invalid name in the coordination store", "entity", e.String(), "err", err)
+			m.Log.Warn("ignoring quotas with an invalid name in the metadata store", "entity", e.String(), "err", err)
 			continue
 		}
 		if match(o) {
@@ -121,7 +121,7 @@ func (m *Manager) readQuotas(ctx context.Context, owners []QuotaOwner, entities 
 		nodes[i] = e.read(&reads)
 	}
 	if err := reads.Do(ctx, m.Store); err != nil {
-		m.Log.Error("cannot read quotas in the coordination store", "err", err)
+		m.Log.Error("cannot read quotas in the metadata store", "err", err)
 		return nil, coord.APIError(err)
 	}
 	var out []OwnedQuotas
@@ -131,7 +131,7 @@ func (m *Manager) readQuotas(ctx context.Context, owners []QuotaOwner, entities 
 		}
 		quotas, err := quotasOf(owners[i], n.Value)
 		if err = cmp.Or(n.Err, err); err != nil {
-			m.Log.Error("cannot decode quotas in the coordination store", "path", n.Path, "err", err)
+			m.Log.Error("cannot decode quotas in the metadata store", "path", n.Path, "err", err)
 			return nil, cluster.APIError{Code: cluster.UnknownServerError}
 		}
 		if len(quotas) > 0 {

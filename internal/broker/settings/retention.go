@@ -110,7 +110,7 @@ func (f *Follower) DoubtAgain(doubted Retentions) {
 func (f *Follower) doubtLocked(topic string, inStore map[string]string) {
 	f.doubted[topic] = retentionOf(inStore)
 	if f.o.Config.HoldTopic(topic, inStore) {
-		f.o.Log.Warn("the coordination store has an earlier retention of a topic than before, keeping all its records until you set the retention again",
+		f.o.Log.Warn("the metadata store has an earlier retention of a topic than before, keeping all its records until you set the retention again",
 			"topic", topic, "command", shell.Command("klamm topic alter", topic, "retention.ms=..."))
 	}
 }

@@ -1,5 +1,5 @@
 // Package settings keeps the settings of topics, groups, brokers, users, client ids and addresses in nodes of the
-// coordination store (Kafka: ZkAdminManager, DynamicConfigManager and the config handlers). Manager changes them there.
+// metadata store (Kafka: ZkAdminManager, DynamicConfigManager and the config handlers). Manager changes them there.
 // Follower applies them to this broker. Both are independent of the Kafka protocol; package api translates.
 //
 // A change is written on condition that the node is unchanged since it was read, together with a notification that
@@ -65,7 +65,7 @@ func (m *Manager) alterEntity(ctx context.Context, entity Entity, validateOnly b
 	for try := 0; ; try++ {
 		node, err := readOwnerNode(ctx, m.Store, entity)
 		if err != nil {
-			m.Log.Error("cannot change settings: the coordination store did not return the present ones", "entity", entity.String(), "err", err)
+			m.Log.Error("cannot change settings: the metadata store did not return the present ones", "entity", entity.String(), "err", err)
 			return coord.APIError(err)
 		}
 		settings, e := change(node.settings)
@@ -79,7 +79,7 @@ func (m *Manager) alterEntity(ctx context.Context, entity Entity, validateOnly b
 			return cluster.APIError{}
 		case (coord.IsConflict(err) || errors.Is(err, coord.ErrNotEmpty)) && try < coord.ConflictTriesMax:
 		default:
-			m.Log.Error("cannot write settings to the coordination store", "entity", entity.String(), "err", err)
+			m.Log.Error("cannot write settings to the metadata store", "entity", entity.String(), "err", err)
 			return coord.APIError(err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // Topics tells coordinators where a topic is in its life: live, deleted, purged, or replaced by another one of its
-// name. The answers come from the coordination store, and an error means that they are unknown. All methods may block
+// name. The answers come from the metadata store, and an error means that they are unknown. All methods may block
 // until ctx ends. lifecycle.Topics implements it.
 type Topics interface {
 	// Fates returns which of the topics are gone, and the ids of those that exist. Both come from one read, so that a

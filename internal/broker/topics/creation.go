@@ -79,7 +79,7 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		err = m.inheritPartitions(ctx, items, found)
 	}
 	if err != nil {
-		m.Log.Error("cannot create topics: the coordination store did not return the existing ones", "err", err)
+		m.Log.Error("cannot create topics: the metadata store did not return the existing ones", "err", err)
 		for _, c := range items {
 			if !c.Err.Failed() {
 				c.Err = coord.APIError(err)
@@ -214,7 +214,7 @@ func (m *Manager) settleCreations(ctx context.Context, items []*Creation, groups
 			unknown = append(unknown, c.Name)
 			c.Err = coord.APIError(err)
 		default:
-			m.Log.Error("cannot write a new topic to the coordination store", "topic", c.Name, "err", err)
+			m.Log.Error("cannot write a new topic to the metadata store", "topic", c.Name, "err", err)
 			c.Err, c.ID = coord.APIError(err), cluster.TopicID{}
 		}
 	}
@@ -223,7 +223,7 @@ func (m *Manager) settleCreations(ctx context.Context, items []*Creation, groups
 	}
 	found, err := Read(ctx, m.Store, unknown)
 	if err != nil {
-		m.Log.Error("cannot read from the coordination store whether topics were created", "topics", unknown, "err", err)
+		m.Log.Error("cannot read from the metadata store whether topics were created", "topics", unknown, "err", err)
 		return
 	}
 	for _, c := range items {

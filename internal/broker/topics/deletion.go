@@ -90,7 +90,7 @@ func (m *Manager) readForDeletion(ctx context.Context, items []*Deletion) (uncha
 		found, err = m.readExisting(ctx, names)
 	}
 	if err != nil {
-		m.Log.Error("cannot delete topics: the coordination store did not return them", "err", err)
+		m.Log.Error("cannot delete topics: the metadata store did not return them", "err", err)
 		for _, d := range items {
 			if !d.Err.Failed() {
 				d.Err = coord.APIError(err)
@@ -164,7 +164,7 @@ func (m *Manager) settleDeletions(items []*Deletion, groups []*coord.AtomicGroup
 		case coord.IsConflict(err) && try < coord.ConflictTriesMax, errors.Is(err, coord.ErrUnknownOutcome) && try == 0:
 			again = append(again, d)
 		default:
-			m.Log.Error("cannot write the deletion of a topic to the coordination store", "topic", d.Name, "err", err)
+			m.Log.Error("cannot write the deletion of a topic to the metadata store", "topic", d.Name, "err", err)
 			d.Err = coord.APIError(err)
 		}
 	}

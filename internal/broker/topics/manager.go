@@ -2,7 +2,7 @@
 // waits until the change is visible (Kafka: ZkAdminManager, AdminZkClient, AutoTopicCreationManager). It does not
 // depend on the Kafka protocol; package api translates.
 //
-// Manager writes to the coordination store. The controller reads the change there and does the rest: it elects leaders,
+// Manager writes to the metadata store. The controller reads the change there and does the rest: it elects leaders,
 // creates replicas and carries out deletions (controller/topic_deletion_manager.go).
 package topics
 

@@ -89,7 +89,7 @@ func (m *Manager) writeAdditions(ctx context.Context, items []*Addition, ops []c
 		for _, p := range items {
 			m.releaseAfterWrite(p.Topic, p.added, p.total, ordinary, err)
 		}
-		m.failAdditions(items, "cannot write new partitions to the coordination store", err)
+		m.failAdditions(items, "cannot write new partitions to the metadata store", err)
 		return nil
 	}
 	for i, p := range items {
@@ -99,7 +99,7 @@ func (m *Manager) writeAdditions(ctx context.Context, items []*Addition, ops []c
 		case coord.IsConflict(err) && try < coord.ConflictTriesMax:
 			again = append(again, p)
 		default:
-			m.Log.Error("cannot write new partitions to the coordination store", "topic", p.Topic, "err", err)
+			m.Log.Error("cannot write new partitions to the metadata store", "topic", p.Topic, "err", err)
 			p.Err = coord.APIError(err)
 		}
 	}

@@ -196,7 +196,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if len(r.states) > coord.StatesAtOnce {
 		var err error
 		if r.inPieces, err = m.onlyKlamm(ctx); err != nil {
-			m.Log.Error("cannot read from the coordination store which brokers run klamm", "err", err)
+			m.Log.Error("cannot read from the metadata store which brokers run klamm", "err", err)
 			c.Err = coord.APIError(err)
 			return nil
 		}
@@ -298,7 +298,7 @@ func (m *Manager) trashOnce(ctx context.Context, items []*Creation) func() (*res
 		found := newRestorable(items)
 		err := coord.ScanTrash(ctx, m.Store, found.add)
 		if err != nil {
-			m.Log.Error("cannot read deleted topics in the coordination store", "err", err)
+			m.Log.Error("cannot read deleted topics in the metadata store", "err", err)
 		}
 		return found, err
 	})
@@ -388,5 +388,5 @@ func (c *Creation) restoreFailed(err error) (answer cluster.APIError, failed boo
 	case errors.Is(err, coord.ErrUnknownOutcome), errors.Is(err, coord.ErrUnavailable), errors.Is(err, coord.ErrNodeExists), errors.Is(err, coord.ErrTooManyWrites):
 		return cluster.APIError{}, false
 	}
-	return cluster.Errorf(cluster.UnknownServerError, "The coordination store could not write the topic with its %d partitions in one transaction: %v", len(c.Replicas), err), true
+	return cluster.Errorf(cluster.UnknownServerError, "The metadata store could not write the topic with its %d partitions in one transaction: %v", len(c.Replicas), err), true
 }

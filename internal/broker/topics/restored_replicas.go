@@ -81,7 +81,7 @@ func (r *restoration) findReplicas(ctx context.Context, log *slog.Logger, store 
 		leftovers[i] = coord.Read(&reads, coord.LeftoverPath(id, r.topic.TopicID), coord.DecodeLeftover)
 	}
 	if err := reads.Do(ctx, store); err != nil {
-		log.Error("cannot read from the coordination store which brokers have records of a deleted topic", "topic", r.topic.Topic, "err", err)
+		log.Error("cannot read from the metadata store which brokers have records of a deleted topic", "topic", r.topic.Topic, "err", err)
 		return coord.APIError(err), false
 	}
 	if old.Err == nil && old.Value.ID == r.topic.TopicID {

@@ -11,7 +11,7 @@ import (
 // to a topic that was deleted and created again. It may only continue if all these topics are older than itself. They
 // then get their ids, as if it had begun here. Otherwise it is aborted like one that has timed out.
 //
-// The two times are from the clocks of the coordination store and of the former coordinator. There is no margin for
+// The two times are from the clocks of the metadata store and of the former coordinator. There is no margin for
 // their difference, because applications often begin a transaction right after they have created its topic.
 
 // topicsWithoutID returns the topics of the transaction whose ids are unknown.

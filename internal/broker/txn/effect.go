@@ -42,13 +42,13 @@ type (
 	// SendMarker writes a marker to the partition's leader. The result is a MarkerDone event.
 	SendMarker struct{ Marker Marker }
 
-	// AskTopic asks the coordination store whether the marker's topic exists. The result is a TopicAnswer event.
+	// AskTopic asks the metadata store whether the marker's topic exists. The result is a TopicAnswer event.
 	AskTopic struct {
 		Marker     Marker
 		Partitions []cluster.TopicPartition // of the transaction in that topic; shared with the core
 	}
 
-	// AskCreations asks the coordination store when topics were created. The result is a CreationsAnswer event.
+	// AskCreations asks the metadata store when topics were created. The result is a CreationsAnswer event.
 	AskCreations struct {
 		ID     string
 		Token  Token // of the request that waits; 0 for the check of a loaded transaction

@@ -113,7 +113,7 @@ func TestAProducerContinuesInANewTopicOfTheSameName(t *testing.T) {
 	}
 }
 
-// Each question reads the coordination store several times, and a topic can have thousands of partitions.
+// Each question reads the metadata store several times, and a topic can have thousands of partitions.
 func TestTheStoreIsAskedOnceAboutADeletedTopic(t *testing.T) {
 	s := newScript(t)
 	s.open()

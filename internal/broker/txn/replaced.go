@@ -11,7 +11,7 @@ import (
 // topic would be committed. klamm's leaders name their topic's id when they verify a transaction, which keeps its
 // records out of the new topic. Kafka's leaders name no id, and no leader verifies with
 // transaction.partition.verification.enable=false. The coordinator then compares the topics with those in the
-// coordination store at the commit. Its own metadata is not sufficient, because it may lag behind that of a leader.
+// metadata store at the commit. Its own metadata is not sufficient, because it may lag behind that of a leader.
 // It compares them, too, if its metadata shows a new topic to which the transaction has not tried to write.
 //
 // Before inter.broker.protocol.version 2.8, topics have no ids. The number of the store's change that created a topic

@@ -21,7 +21,7 @@ func (s topicState) hasDeleted(p Partition) bool {
 	return p.Topic == "a" && byte(s) > 2*(p.TopicID[0]-1)
 }
 
-// topicViews holds the state of topic a in the coordination store, and the states that brokers received. A
+// topicViews holds the state of topic a in the metadata store, and the states that brokers received. A
 // controller that crashes, or cannot reach a broker, sends them late.
 type topicViews struct {
 	inStore, atCoordinator, atLeaders topicState

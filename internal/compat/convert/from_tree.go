@@ -17,7 +17,7 @@ import (
 	"klamm/internal/security/scram"
 )
 
-// treeReader turns the nodes of a coordination store into an image.
+// treeReader turns the nodes of a metadata store into an image.
 type treeReader struct {
 	State
 	image           *kraft.Image
@@ -26,7 +26,7 @@ type treeReader struct {
 	notes, refusals remarks
 }
 
-// StateOfTree returns the state in the nodes of a coordination store, which are sorted by path, and the id of its
+// StateOfTree returns the state in the nodes of a metadata store, which are sorted by path, and the id of its
 // cluster. decode returns the plain text of a stored password. The caller sets Position and Holders.
 func StateOfTree(nodes []coord.Node, decode func(stored string) (string, error)) (s *State, clusterID string) {
 	r := &treeReader{State: State{LogDirs: map[cluster.BrokerID][]string{}}, image: kraft.NewImage(), decode: decode, notes: remarks{}, refusals: remarks{}}

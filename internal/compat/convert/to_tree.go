@@ -34,7 +34,7 @@ func (t tree) put(path string, data []byte) {
 // generatedIDsMax limits the broker ids that count as generated. Each costs a write of /brokers/seqid.
 const generatedIDsMax = 10_000
 
-// Tree returns the state as the nodes of a coordination store, sorted by path. encode returns the stored form of a
+// Tree returns the state as the nodes of a metadata store, sorted by path. encode returns the stored form of a
 // password. Brokers without an id get one above reservedID.
 func (p *Plan) Tree(encode func(password string) (string, error), reservedID cluster.BrokerID) ([]coord.Node, error) {
 	t, generated := tree{}, int32(0)

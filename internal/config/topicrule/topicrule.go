@@ -112,7 +112,7 @@ func FromNames(named map[string]int64) Limits {
 	return l
 }
 
-// Stored returns the limits as the settings of their node in the coordination store.
+// Stored returns the limits as the settings of their node in the metadata store.
 func (l Limits) Stored() map[string]string {
 	stored := map[string]string{}
 	for k, value := range l {

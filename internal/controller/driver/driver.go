@@ -1,5 +1,5 @@
 // Package driver runs the controller's pure core. It owns the event queue and the goroutine that feeds the core. It
-// carries out the core's effects (coordination store, requests to brokers, watches, timers, answers) and turns changes
+// carries out the core's effects (metadata store, requests to brokers, watches, timers, answers) and turns changes
 // outside into events (Kafka: ControllerEventManager, ControllerChannelManager, the IO of KafkaController).
 //
 // Goroutines, all started and awaited by Run:

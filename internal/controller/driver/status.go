@@ -53,7 +53,7 @@ type Status struct {
 	Problems   []string                `json:"problems,omitempty"` // see [Driver.Problems]
 }
 
-// StoreTime is how long the coordination store needed for the last operations of this controller; 0 if there were none.
+// StoreTime is how long the metadata store needed for the last operations of this controller; 0 if there were none.
 type StoreTime struct {
 	Half time.Duration `json:"p50Ns"`
 	Most time.Duration `json:"p99Ns"`
@@ -198,7 +198,7 @@ func (d *Driver) Problems() []controller.Problem {
 	var out []controller.Problem
 	if began := d.status.began.Load(); began != 0 {
 		if took := time.Duration(clock.Nanos() - began); took > heldUpAfter {
-			out = append(out, controller.Problem{Reason: fmt.Sprintf("the controller has been handling one event (%s) for %v: the coordination store is slow or does not answer",
+			out = append(out, controller.Problem{Reason: fmt.Sprintf("the controller has been handling one event (%s) for %v: the metadata store is slow or does not answer",
 				d.status.inHand(), took.Round(time.Second))})
 		}
 	}

@@ -16,7 +16,7 @@ func (o *storeOp) readController(ctx context.Context) (controller.StoreValue, er
 }
 
 // readControllerEpoch is the first step of every election. During a migration to KRaft it returns an error, because the
-// brokers no longer belong to a controller that the coordination store elects.
+// brokers no longer belong to a controller that the metadata store elects.
 func (o *storeOp) readControllerEpoch(ctx context.Context) (controller.StoreValue, error) {
 	if err := coord.RefuseMigration(ctx, o.Store); err != nil {
 		return nil, err

@@ -119,7 +119,7 @@ func (o *storeOp) mayRead(path string, err error) (bool, error) {
 	case errors.Is(err, coord.ErrNoNode):
 		return false, nil
 	case errors.Is(err, coord.ErrNoPermission):
-		o.Log.Warn("no permission to read a node of the coordination store, continuing without it. Allow the broker to read it", "path", path, "err", err)
+		o.Log.Warn("no permission to read a node of the metadata store, continuing without it. Allow the broker to read it", "path", path, "err", err)
 		return false, nil
 	}
 	return false, fmt.Errorf("read %s: %w", path, err)

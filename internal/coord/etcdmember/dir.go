@@ -41,7 +41,7 @@ type dataDir struct {
 func claimDir(dir string) (*dataDir, error) {
 	ownership.Borrow(dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("coordination data dir: %w", err)
+		return nil, fmt.Errorf("etcd data dir: %w", err)
 	}
 	lock, err := lockDir(dir)
 	if err != nil {
@@ -61,15 +61,15 @@ func claimDir(dir string) (*dataDir, error) {
 func lockDir(dir string) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("coordination data dir: %w", err)
+		return nil, fmt.Errorf("etcd data dir: %w", err)
 	}
 	switch err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); {
 	case err == nil:
 		return lock, nil
 	case errors.Is(err, unix.EWOULDBLOCK):
-		err = fmt.Errorf("coordination data dir %s is %w%s", dir, ErrInUse, owner(lock))
+		err = fmt.Errorf("etcd data dir %s is %w%s", dir, ErrInUse, owner(lock))
 	default:
-		err = fmt.Errorf("lock coordination data dir %s: %w", dir, err)
+		err = fmt.Errorf("lock etcd data dir %s: %w", dir, err)
 	}
 	return nil, errors.Join(err, lock.Close())
 }
@@ -91,10 +91,10 @@ var ErrInUse = errors.New("in use by another process")
 // directory.
 func (d *dataDir) sign() error {
 	if err := d.Truncate(0); err != nil {
-		return fmt.Errorf("coordination data dir: %w", err)
+		return fmt.Errorf("etcd data dir: %w", err)
 	}
 	if _, err := d.WriteAt([]byte(strconv.Itoa(os.Getpid())), 0); err != nil && !vfs.IsFull(err) {
-		return fmt.Errorf("coordination data dir: %w", err)
+		return fmt.Errorf("etcd data dir: %w", err)
 	}
 	return nil
 }
@@ -135,17 +135,17 @@ func (d *dataDir) readMarker() error {
 		d.kind = kind(text)
 		return nil
 	case err == nil:
-		return fmt.Errorf("coordination data dir %s: another version of klamm wrote %s", d.path, marker)
+		return fmt.Errorf("etcd data dir %s: another version of klamm wrote %s", d.path, marker)
 	case !errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("coordination data dir: %w", err)
+		return fmt.Errorf("etcd data dir: %w", err)
 	}
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
-		return fmt.Errorf("coordination data dir: %w", err)
+		return fmt.Errorf("etcd data dir: %w", err)
 	}
 	for _, e := range entries {
 		if !slices.Contains(inEmptyDir, e.Name()) {
-			return fmt.Errorf("coordination data dir %s contains %q but no %s, so it does not belong to klamm; configure an empty directory", d.path, e.Name(), markerName)
+			return fmt.Errorf("etcd data dir %s contains %q but no %s, so it does not belong to klamm; configure an empty directory", d.path, e.Name(), markerName)
 		}
 	}
 	return nil
@@ -162,7 +162,7 @@ func (d *dataDir) mark(k kind) error {
 		err = errors.Join(vfs.WriteFileAtomic(dir, markerName, []byte(k)), dir.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("coordination data dir: %w", err)
+		return fmt.Errorf("etcd data dir: %w", err)
 	}
 	d.kind = k
 	return nil

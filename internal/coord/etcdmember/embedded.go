@@ -95,7 +95,7 @@ func Embedded(ctx context.Context, c EmbeddedConfig) (*Engine, error) {
 	e := &Engine{dir: dir, log: c.Log, failures: c.Failures, volumes: c.Volumes}
 	e.upkeep = newUpkeep(e, c.DefragmentUnused, c.CompactEvery)
 	if err := e.startLone(ctx, c.ForTools); err != nil {
-		return nil, errors.Join(fmt.Errorf("coordination data in %s: %w", c.Dir, err), e.Close())
+		return nil, errors.Join(fmt.Errorf("etcd data in %s: %w", c.Dir, err), e.Close())
 	}
 	return e, nil
 }

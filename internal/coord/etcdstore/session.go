@@ -149,7 +149,7 @@ func (s *session) keepAlive(ctx context.Context, lastContact time.Time) {
 		sent := time.Now()
 		left := fence.Sub(sent)
 		if left <= 0 {
-			s.store.options.Log.Warn("session ended: the coordination store did not answer in time", "session", s.ID())
+			s.store.options.Log.Warn("session ended: the metadata store did not answer in time", "session", s.ID())
 			return
 		}
 		try, cancel := context.WithTimeout(ctx, min(timeout, left))
@@ -158,7 +158,7 @@ func (s *session) keepAlive(ctx context.Context, lastContact time.Time) {
 		switch {
 		case err == nil && answer.TTL > 0:
 			if silent := time.Since(lastContact); silent > s.ttl/2 {
-				s.store.options.Log.Warn("session renewed late, because this process or the coordination store was paused or overloaded", "session", s.ID(), "duration", silent)
+				s.store.options.Log.Warn("session renewed late, because this process or the metadata store was paused or overloaded", "session", s.ID(), "duration", silent)
 			}
 			lastContact = sent
 			heartbeat.Reset(interval - time.Since(sent))

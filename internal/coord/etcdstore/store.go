@@ -1,4 +1,4 @@
-// Package etcdstore is the coordination engine on etcd. The etcd can be a member in this process or run elsewhere.
+// Package etcdstore is the metadata store on etcd. The etcd can be a member in this process or run elsewhere.
 // Store uses both through the small interface Backend. Package etcdmember runs the members of brokers.
 //
 // keys.go describes how the tree is stored in etcd's flat key space. The data version is etcd's key version minus one.

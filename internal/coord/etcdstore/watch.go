@@ -48,7 +48,7 @@ func (s *Store) deliver(f Feed) {
 			}
 			continue
 		}
-		s.options.Log.Warn("a watch of the coordination store ended with an error, starting it again", "err", err)
+		s.options.Log.Warn("a watch of the metadata store ended with an error, starting it again", "err", err)
 		f.Close()
 		if f = s.resubscribe(); f == nil {
 			f = closedFeed{}

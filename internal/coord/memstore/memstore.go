@@ -1,4 +1,4 @@
-// Package memstore is a coordination engine in memory for tests and simulation. Several clients share a tree. Sessions
+// Package memstore is a metadata store in memory for tests and simulation. Several clients share a tree. Sessions
 // can expire on demand, and hooks can make calls fail, wait or lose their answers.
 //
 // The engine is deterministic: its behavior depends only on the order of calls. It reads the time for Ctime, and for

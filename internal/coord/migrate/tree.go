@@ -1,4 +1,4 @@
-// Package migrate takes the metadata of a cluster to another coordination store. Convert turns a tree into a Plan, and
+// Package migrate takes the metadata of a cluster to another metadata store. Convert turns a tree into a Plan, and
 // a Writer carries that out. The copy of a stopped cluster, a restored backup, the move of a running cluster (package
 // mover) and the metadata from Kafka's disks (package takeover) all go this way.
 //

@@ -91,7 +91,7 @@ func (c *Consumer) Run(ctx context.Context, s coord.Store) error {
 		}
 		if c.wentBack(s) {
 			// A restored store lacks changes that this broker has applied. All brokers must agree with the store again.
-			c.Log.Warn("the coordination store is at an earlier state than before, reading all settings again", "root", c.Root)
+			c.Log.Warn("the metadata store is at an earlier state than before, reading all settings again", "root", c.Root)
 			started, c.listed = false, time.Time{}
 		}
 		if err == nil && !started && c.OnStart != nil {
@@ -244,7 +244,7 @@ func (c *Consumer) handle(ctx context.Context, n notification, known bool) error
 		c.Log.Warn("change notification skipped: it cannot be read", "path", n.path, "notification", n.data, "err", err)
 	case !contains(c.owed, n.data):
 		if !known {
-			c.Log.Warn("a change is not applied yet: cannot read it from the coordination store, retrying", "path", n.path, "notification", n.data, "err", err)
+			c.Log.Warn("a change is not applied yet: cannot read it from the metadata store, retrying", "path", n.path, "notification", n.data, "err", err)
 		}
 		c.owed = append(c.owed, n)
 	}

@@ -1,4 +1,4 @@
-// Package relay is a coordination store in front of an engine that can be replaced while a broker runs.
+// Package relay is a metadata store in front of an engine that can be replaced while a broker runs.
 //
 // Every write is conditional on a fence, the data version of one node. Whoever writes that node ends the writes of all
 // brokers at one point of the engine's own order, also those of a broker that was frozen and wakes up. No clock takes

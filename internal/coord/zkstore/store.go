@@ -1,4 +1,4 @@
-// Package zkstore is the coordination engine on Apache ZooKeeper, 3.5 to 3.10. It contains its own client.
+// Package zkstore is the metadata store on Apache ZooKeeper, 3.5 to 3.10. It contains its own client.
 //
 // ZooKeeper itself provides the nodes, versions, ephemeral and sequential nodes and transactions. This package provides
 // the connection. All requests of a Store use one connection, pipelined and in order. A window limits the number of

@@ -41,7 +41,7 @@ func catalogue() []kind {
 	return []kind{
 		{"store-without-majority", from{brokers: {Error}},
 			"the etcd of the brokers has lost its quorum, with the brokers to start. Brokers, leaders and replicas are shown as they were before"},
-		{"store-unreachable", from{brokers: {Error}}, "no broker that answers has a session with the coordination store, so their metadata is old"},
+		{"store-unreachable", from{brokers: {Error}}, "no broker that answers has a session with the metadata store, so their metadata is old"},
 		{"store-at-risk", from{brokers: {Warning}}, "members of `etcd.cluster` are missing, and the next failure of one stops the cluster"},
 		{"store-member-down", from{brokers: {Warning}}, "members of `etcd.cluster` are missing, but a further one may fail"},
 		{"certificate-expired", from{brokers: {Error}}, "a certificate of a broker, or its CA, [has expired](../guide/certificates.md)"},

@@ -31,7 +31,7 @@ func (s State) comparisonFindings() (out []Finding) {
 func defaultsFindings(d klammapi.Differences) (out []Finding) {
 	for _, id := range d.Unreadable {
 		out = append(out, Finding{Code: "defaults-unreadable", Severity: Warning, Subject: fmt.Sprint("broker ", id),
-			What:  fmt.Sprintf("Other brokers cannot read the settings of broker %d in the coordination store.", id),
+			What:  fmt.Sprintf("Other brokers cannot read the settings of broker %d in the metadata store.", id),
 			Means: "They keep all offsets, and all records that a default decides about, so their disks may fill.",
 			Ends:  whileDown(d.Down),
 			Next:  fmt.Sprintf("repair the node /config/brokers/%d or /klamm/brokers/%[1]d", id)})

@@ -13,12 +13,12 @@ func heldFindings(h klammapi.HeldTopics) (out []Finding) {
 	if n := len(h.Unknown); n > 0 {
 		out = append(out, Finding{Code: "settings-unknown", Severity: Warning, Subject: "topic " + h.Unknown[0], What: "The settings of " + klammapi.Plural(n, "topic") + " cannot be read.",
 			Means: "Brokers neither delete nor compact the records, for example of " + h.Unknown[0] + ". The disks may become full.",
-			Ends:  "It ends when the coordination store returns the settings. The brokers' logs have the reason.",
+			Ends:  "It ends when the metadata store returns the settings. The brokers' logs have the reason.",
 			Next:  shell.Command("klamm topic describe", h.Unknown[0])})
 	}
 	if n := len(h.Earlier); n > 0 {
 		out = append(out, Finding{Code: "retention-in-doubt", Severity: Warning, Subject: "topic " + h.Earlier[0],
-			What:  "The coordination store has an earlier retention of " + klammapi.Plural(n, "topic") + " than before.",
+			What:  "The metadata store has an earlier retention of " + klammapi.Plural(n, "topic") + " than before.",
 			Means: "Brokers neither delete nor compact the records, for example of " + h.Earlier[0] + ". The disks may become full.",
 			Ends:  "It does not end by itself. Set the retention of each topic again, whatever the value.",
 			Next:  shell.Command("klamm topic alter", h.Earlier[0], "retention.ms=...")})
@@ -53,7 +53,7 @@ func notedFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding
 	}
 	if n.OlderStore != "" {
 		out = append(out, Finding{Code: "store-was-older", Severity: Warning, Subject: subject,
-			What:  fmt.Sprintf("The coordination store was older than the logs of broker %d: %s.", n.Broker, n.OlderStore),
+			What:  fmt.Sprintf("The metadata store was older than the logs of broker %d: %s.", n.Broker, n.OlderStore),
 			Means: "A backup was restored, or the configuration names a former store. Any later topics and settings are missing, but no log was deleted. If this is the wrong store, stop all brokers and correct their configuration.",
 			Ends:  "The broker has raised the leader epochs, and reports this for a day or until its restart.",
 			Next:  "klamm topic list"})
@@ -68,7 +68,7 @@ func notedFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding
 	if len(n.Kept.First) > 0 {
 		out = append(out, Finding{Code: "kept-logs", Severity: Warning, Subject: subject, Evidence: n.Kept.First,
 			What:  fmt.Sprintf("Broker %d keeps %s outside of the cluster's partitions.", n.Broker, klammapi.Plural(n.Kept.Count, "log")),
-			Means: "The coordination store was older than the disks, or a log was lost during a reassignment. They may have records that no other replica has.",
+			Means: "The metadata store was older than the disks, or a log was lost during a reassignment. They may have records that no other replica has.",
 			Ends:  "It ends when you use the logs again as docs/reference/failures.md#use-a-kept-log-again describes, or stop the broker and remove them.",
 			Next:  shell.Command("klamm log dump", n.Kept.First[0].Where)})
 	}

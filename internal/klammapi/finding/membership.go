@@ -7,7 +7,7 @@ import (
 	"klamm/internal/klammapi"
 )
 
-// StoreLost reports whether no broker that has reported its standing reaches the coordination store. The rest of the
+// StoreLost reports whether no broker that has reported its standing reaches the metadata store. The rest of the
 // state is old then.
 func (s State) StoreLost() bool {
 	return len(s.Standings) > 0 && !slices.ContainsFunc(s.Standings, func(b klammapi.Standing) bool { return !b.CutOff() })
@@ -52,7 +52,7 @@ func (s State) lostStoreFinding() Finding {
 		ids = append(ids, b.Broker)
 	}
 	return Finding{Code: "store-unreachable", Severity: Error, Subject: "cluster",
-		What:  fmt.Sprintf("The coordination store does not answer %s.", ids.Named()),
+		What:  fmt.Sprintf("The metadata store does not answer %s.", ids.Named()),
 		Means: withoutStore,
 		Ends:  "It ends by itself when the store runs, has a quorum, and can be reached.",
 		Next:  "Check the servers of ZooKeeper or etcd, or the brokers in etcd.cluster. The log of a broker has the reason."}
@@ -66,7 +66,7 @@ func (s State) controllerFindings() []Finding {
 	}
 	return []Finding{{Code: "no-controller", Severity: Error, Subject: "cluster", What: "No broker is the controller.",
 		Means: "Topics cannot be created or deleted, and partitions of a broker that fails get no new leader.",
-		Ends:  "An election normally ends this within seconds. If it lasts, the brokers cannot reach the coordination store. Their logs have the reason.", Next: "klamm broker list"}}
+		Ends:  "An election normally ends this within seconds. If it lasts, the brokers cannot reach the metadata store. Their logs have the reason.", Next: "klamm broker list"}}
 }
 
 func (s State) standingFindings() (out []Finding) {
@@ -74,7 +74,7 @@ func (s State) standingFindings() (out []Finding) {
 		switch subject := fmt.Sprintf("broker %d", b.Broker); {
 		case b.CutOff():
 			out = append(out, Finding{Code: "broker-cut-off", Severity: Error, Subject: subject,
-				What:  fmt.Sprintf("Broker %d answers clients, but has lost the coordination store.", b.Broker),
+				What:  fmt.Sprintf("Broker %d answers clients, but has lost the metadata store.", b.Broker),
 				Means: "Its metadata is old. Clients that use it may be sent to former leaders.",
 				Ends:  "It ends by itself when the broker reaches the store again.", Next: "Check the network between this broker and the store."})
 		case b.NotReady != "" && b.Controller >= 0:
@@ -102,7 +102,7 @@ func (s State) silentFindings() (out []Finding) {
 			Means: "It is registered, but stuck, dead, or not reachable at its advertised address. Clients of the partitions that it leads wait.",
 			Ends:  "If it is stuck or dead, other brokers lead its partitions within seconds.", Next: "klamm broker list"}
 		if s.StoreLost() {
-			f.Ends = "No other broker can lead its partitions until the coordination store is back."
+			f.Ends = "No other broker can lead its partitions until the metadata store is back."
 		}
 		out = append(out, f)
 	}

@@ -9,7 +9,7 @@ import (
 	"klamm/internal/klammapi"
 )
 
-// CheckStoreTLS is the next step if the coordination store runs, but TLS with it fails.
+// CheckStoreTLS is the next step if the metadata store runs, but TLS with it fails.
 const CheckStoreTLS = "Check the certificates and CAs for the store on both sides, and etcd.tls.allowed.names. " +
 	"The log of the other side has its reason."
 

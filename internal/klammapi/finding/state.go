@@ -54,7 +54,7 @@ func (s State) FindingsWithInfo() []Finding {
 	if len(s.Unknown) > 0 && !slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.Silent }) {
 		out = append(out, Finding{Code: "no-response", Severity: Warning, Subject: "cluster",
 			What:  "The cluster has not responded to the requests for " + strings.Join(s.Unknown, "; ") + ".",
-			Means: "The controller or the coordination store may hang, and there may be other problems.",
+			Means: "The controller or the metadata store may hang, and there may be other problems.",
 			Next:  "klamm controller describe"})
 	}
 	for _, d := range s.Deletions {

@@ -48,7 +48,7 @@ func TestFindingsNameProblemsThatNeedAPerson(t *testing.T) {
 			want:  []string{"A disk of broker 1 is 82 % full, and may soon need the space of deleted topics."}},
 		"a throttle without moves": {brokers: []klammapi.Broker{up(1)}, throttle: 20e6, want: []string{"A throttle of 20 MB/s is left from reassignments that have ended."}},
 		"settings in doubt": {brokers: []klammapi.Broker{up(1)}, held: klammapi.HeldTopics{Unknown: []string{"a"}, Earlier: []string{"b", "c"}},
-			want: []string{"The settings of 1 topic cannot be read.", "The coordination store has an earlier retention of 2 topics than before."}},
+			want: []string{"The settings of 1 topic cannot be read.", "The metadata store has an earlier retention of 2 topics than before."}},
 		"a full disk without trash": {brokers: []klammapi.Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100, Volumes: threatened}}, trash: []klammapi.DeletedTopic{{Topic: "elsewhere", On: map[int32]klammapi.Bytes{2: 5}}}},
 		"a group that reads":        {brokers: []klammapi.Broker{up(1)}, groups: []klammapi.Group{{Name: "g", Behind: 20_000, Members: 1}}},
 	} {

@@ -96,7 +96,7 @@ type LeaderAndISR struct {
 	LeaderEpoch LeaderEpoch
 	ISR         []BrokerID
 	Recovery    LeaderRecoveryState
-	// Restored means that the coordination store was put back to an earlier state since a leader was elected. The ISR
+	// Restored means that the metadata store was put back to an earlier state since a leader was elected. The ISR
 	// is out of date: another replica may have records that its members lack.
 	Restored bool
 	// Left tells since when replicas have been out of the ISR, if that is known. The slice is immutable. Only klamm's

@@ -8,7 +8,7 @@ type Purge struct {
 	Epoch LeaderEpoch
 }
 
-// StoredStart is what the coordination store says about the log start offset of a partition. A replica may have missed
+// StoredStart is what the metadata store says about the log start offset of a partition. A replica may have missed
 // it. The zero value says nothing.
 type StoredStart struct {
 	Purged Purge

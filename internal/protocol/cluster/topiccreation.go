@@ -1,6 +1,6 @@
 package cluster
 
-// TopicCreation describes the present topic of a name in the coordination store.
+// TopicCreation describes the present topic of a name in the metadata store.
 type TopicCreation struct {
 	ID   TopicID // may be zero
 	AtMs int64   // time of day by the store's clock; 0 if it is unknown
@@ -15,7 +15,7 @@ type TopicCommits struct {
 	LastMs int64     // time of day; the last commit was not earlier
 }
 
-// TopicFates is what the coordination store has under the names of some topics. A name about which the store proves
+// TopicFates is what the metadata store has under the names of some topics. A name about which the store proves
 // nothing is in neither field.
 type TopicFates struct {
 	IDs  map[string]TopicID // of the topics that exist

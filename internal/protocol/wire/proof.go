@@ -7,7 +7,7 @@ import (
 )
 
 // Brokers send a proof at the beginning of their connections to other brokers: bytes that follow from a secret in the
-// coordination store. So a listener without authentication can tell requests of brokers from those of clients that
+// metadata store. So a listener without authentication can tell requests of brokers from those of clients that
 // claim to be a broker. The proof is a tagged field in the header of an ApiVersions request, which Kafka ignores.
 
 const (

@@ -51,7 +51,7 @@ type ServerConfig struct {
 	Quota     *RequestQuota // may be nil
 	// Memory limits the total memory of all clients. nil means no limit.
 	Memory *budget.Budget
-	// IsProof reports whether a proof is that of a broker of this cluster. It may read the coordination store. It may be
+	// IsProof reports whether a proof is that of a broker of this cluster. It may read the metadata store. It may be
 	// nil.
 	IsProof func(proof []byte) bool
 	// Observe, if set, returns the observer of a new connection.

@@ -24,7 +24,7 @@ type AccessOptions struct {
 	OpenBucket func(url, credentials string) (objstore.Store, error)
 }
 
-// Access is a broker's way to the backup: its objects, and what the coordination store says about them. It needs no
+// Access is a broker's way to the backup: its objects, and what the metadata store says about them. It needs no
 // other broker, so a rebuild can use it. It is safe for concurrent use.
 type Access struct {
 	store      coord.Store
@@ -89,7 +89,7 @@ func (a *Access) History() time.Duration { return a.config.Broker().Bucket.Histo
 
 const storeTimeout = 10 * time.Second
 
-// Refresh reads what the coordination store says about the backup.
+// Refresh reads what the metadata store says about the backup.
 func (a *Access) Refresh(ctx context.Context) error {
 	a.refreshing.Lock()
 	defer a.refreshing.Unlock()

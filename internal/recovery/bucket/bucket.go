@@ -92,7 +92,7 @@ func (s *Service) horizon() time.Time {
 	return time.UnixMilli(s.o.Logs.AgeMillis()).Add(-history)
 }
 
-// Run follows the coordination store until ctx ends. On the controller's broker it also writes and collects.
+// Run follows the metadata store until ctx ends. On the controller's broker it also writes and collects.
 func (s *Service) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	if s.cfg.URL != "" {

@@ -10,7 +10,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// Nodes has the data of the coordination store's nodes by path, as a restore point saves them.
+// Nodes has the data of the metadata store's nodes by path, as a restore point saves them.
 type Nodes map[string][]byte
 
 // NodesOf indexes a tree.

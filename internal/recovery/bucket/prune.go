@@ -64,7 +64,7 @@ func (s *Service) Release(ctx context.Context, q klammapi.BucketRelease) error {
 	})
 }
 
-// changeStored changes what the coordination store says about the backup, and starts a round, which acts on that.
+// changeStored changes what the metadata store says about the backup, and starts a round, which acts on that.
 func (s *Service) changeStored(ctx context.Context, change func(*coord.Bucket) error) error {
 	if err := coord.UpdateBucket(ctx, s.store, change); err != nil {
 		return err

@@ -44,7 +44,7 @@ func (s *Service) readState(ctx context.Context) (round.State, error) {
 	defer cancel()
 	b, err := migrate.TakeBackup(ctx, s.store, "a restore point")
 	if err != nil {
-		return round.State{}, fmt.Errorf("read the coordination store: %w", err)
+		return round.State{}, fmt.Errorf("read the metadata store: %w", err)
 	}
 	b.Tree.Nodes = slices.DeleteFunc(b.Tree.Nodes, func(n coord.Node) bool { return n.Path == coord.BucketPath })
 	state, all, image := round.State{Sum: b.Tree.Checksum(), Write: b.Write}, NodesOf(b.Tree), s.o.Topics.Image()

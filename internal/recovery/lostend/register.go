@@ -40,7 +40,7 @@ type RegisterOptions struct {
 	Versions func() coord.Versions
 }
 
-// Register has the losses of the cluster, which it keeps in the coordination store. It is safe for concurrent use.
+// Register has the losses of the cluster, which it keeps in the metadata store. It is safe for concurrent use.
 type Register struct {
 	o       RegisterOptions
 	reading chan struct{} // has an element during a read, so that no view replaces a later one

@@ -157,7 +157,7 @@ func errorOf(e cluster.APIError) error {
 		return nil
 	}
 	if e.Code == cluster.UnknownServerError && e.Message == "" { // see coord.APIError
-		return errors.New("the coordination store or a disk has failed; see the brokers' logs")
+		return errors.New("the metadata store or a disk has failed; see the brokers' logs")
 	}
 	return errors.New(cmp.Or(strings.TrimSuffix(e.Message, "."), e.Code.String()))
 }

@@ -40,7 +40,7 @@ func (o RebuildOptions) beginAttempt(a RebuildAttempt) (RebuildAttempt, error) {
 	for _, d := range dirs {
 		switch noted, found := ReadAttempt(d.FS); {
 		case found && noted.Point != a.Point:
-			return a, fmt.Errorf("the log dir %s has downloads from another restore point than the coordination store; "+
+			return a, fmt.Errorf("the log dir %s has downloads from another restore point than the metadata store; "+
 				"give the broker empty log dirs", d.Path)
 		case found:
 			a.URL, a.SkipDamaged, hasOnlyDownloads = noted.URL, a.SkipDamaged || noted.SkipDamaged, true

@@ -27,7 +27,7 @@ var (
 	noLog   = slog.New(slog.DiscardHandler)
 )
 
-// rig has the disk and the logs of broker 1, a coordination store and a bucket.
+// rig has the disk and the logs of broker 1, a metadata store and a bucket.
 type rig struct {
 	*testing.T
 	config  *config.Dynamic

@@ -1,4 +1,4 @@
-// Package rollback finds out at a start whether the log dirs or the coordination store have gone back to an earlier
+// Package rollback finds out at a start whether the log dirs or the metadata store have gone back to an earlier
 // state, as after the restore of a snapshot. Each side keeps a note about the other, a witness:
 //
 //   - LogDirWitness keeps the names of the log dirs in the store, and so notices a lost or older disk.

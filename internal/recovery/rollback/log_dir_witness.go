@@ -13,7 +13,7 @@ import (
 )
 
 // LogDirWitness finds out whether the log dirs still hold all records that this broker has acknowledged. Each start
-// gives the log dirs new names, and the coordination store keeps them. A dir with another name, or without one, was
+// gives the log dirs new names, and the metadata store keeps them. A dir with another name, or without one, was
 // replaced or restored.
 type LogDirWitness struct {
 	b      lifecycle.Broker

@@ -14,7 +14,7 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
-// Compare checks whether the coordination store is older than the logs of this broker: a backup was restored, or the
+// Compare checks whether the metadata store is older than the logs of this broker: a backup was restored, or the
 // configuration names a former store. There are two signs. Controllers write a leader epoch to the store before any
 // broker learns of it, so a log cannot have a later one. And the store cannot be behind storeFile.
 //
@@ -26,11 +26,11 @@ func (w *StoreWitness) Compare(ctx context.Context) error {
 	known := w.inLogs() // read before the store, like the epochs of newerLogs
 	newer, err := w.newerLogs(ctx)
 	if err != nil {
-		return fmt.Errorf("compare the logs with the coordination store: %w", err)
+		return fmt.Errorf("compare the logs with the metadata store: %w", err)
 	}
 	now, reason, err := w.wentBack(ctx)
 	if err != nil {
-		return fmt.Errorf("compare the coordination store with its last known position: %w", err)
+		return fmt.Errorf("compare the metadata store with its last known position: %w", err)
 	}
 	if len(newer) == 0 && reason == "" {
 		w.adopt(now)
@@ -45,7 +45,7 @@ func (w *StoreWitness) Compare(ctx context.Context) error {
 			w.b.ID, first.log.TopicPartition(), first.onDisk, first.inStore)
 	}
 	w.older.Store(&olderStore{noticed: time.Now(), evidence: reason, topic: topic})
-	w.b.Log.Error("the coordination store is older than the logs. Either a backup was restored, or the "+
+	w.b.Log.Error("the metadata store is older than the logs. Either a backup was restored, or the "+
 		"configuration names a former store. klamm deletes no logs because of it, raises the leader epochs and elects "+
 		"the most complete replicas. If this is the wrong store, stop all brokers and correct their configuration. "+
 		"See "+lifecycle.RestoreHelp,
@@ -57,12 +57,12 @@ func (w *StoreWitness) Compare(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("raise the epochs of a coordination store that is older than the logs: %w", err)
+		return fmt.Errorf("raise the epochs of a metadata store that is older than the logs: %w", err)
 	}
-	w.b.Log.Info("raised the leader epochs in the coordination store above those in the logs", "partitions", raised)
+	w.b.Log.Info("raised the leader epochs in the metadata store above those in the logs", "partitions", raised)
 	// A log that was moved here after the backup may have no later epoch. With the raised epochs it is kept, too.
 	if _, err := w.newerLogs(ctx); err != nil {
-		return fmt.Errorf("keep the logs that the coordination store assigns to other brokers: %w", err)
+		return fmt.Errorf("keep the logs that the metadata store assigns to other brokers: %w", err)
 	}
 	w.adopt(now)
 	return nil
@@ -92,10 +92,10 @@ func (w *StoreWitness) WasOlder() (evidence, topic string) {
 func (w *StoreWitness) skipProducerIDs(ctx context.Context, known coord.InLogs) error {
 	skipped, err := coord.SkipProducerIDs(ctx, w.b.Store, known)
 	if err != nil {
-		return fmt.Errorf("compare the producer ids in the logs with the coordination store: %w", err)
+		return fmt.Errorf("compare the producer ids in the logs with the metadata store: %w", err)
 	}
 	if skipped {
-		w.b.Log.Warn("the logs have producer ids that the coordination store has not assigned, new producers get "+
+		w.b.Log.Warn("the logs have producer ids that the metadata store has not assigned, new producers get "+
 			"higher ones. Either a backup of the store was restored, or a client has invented an id",
 			"store", w.name, "highest", known.NextProducerID-1)
 	}

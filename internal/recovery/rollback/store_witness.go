@@ -16,7 +16,7 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// storeFile holds the latest change of the coordination store that the broker has seen: the cluster id and the fields
+// storeFile holds the latest change of the metadata store that the broker has seen: the cluster id and the fields
 // of a storePosition. A store that is behind it was restored from a backup. Leader epochs in logs do not always show
 // this: a broker that started earlier may have caused elections already.
 const storeFile = logfile.Store
@@ -24,7 +24,7 @@ const storeFile = logfile.Store
 // storeWitnessInterval is the pause between two checks of storeFile. It is written only if there is a later change.
 const storeWitnessInterval = 10 * time.Second
 
-// StoreWitness notices that the coordination store is older than this broker's logs, see Compare.
+// StoreWitness notices that the metadata store is older than this broker's logs, see Compare.
 type StoreWitness struct {
 	// CameFrom reports whether the cluster has moved to the store from the one with this coord.StoreID. It may be nil.
 	CameFrom func(store uint64) bool
@@ -46,7 +46,7 @@ func NewStoreWitness(b lifecycle.Broker, name string, files lifecycle.Files) *St
 	return &StoreWitness{b: b, name: name, files: files}
 }
 
-// storePosition is a position in the history of a coordination store.
+// storePosition is a position in the history of a metadata store.
 type storePosition struct {
 	// origin is a hash of the store's name and the change that created its tree. Releases before 0.3.0 identify the store
 	// by it, although it changes with the store's address.
@@ -167,7 +167,7 @@ func (w *StoreWitness) adopt(now storePosition) {
 }
 
 func (w *StoreWitness) warn(err error) {
-	w.b.Log.Warn("cannot write the position of the coordination store to the log dirs; a store restored from an "+
+	w.b.Log.Warn("cannot write the position of the metadata store to the log dirs; a store restored from an "+
 		"old backup may go unnoticed", "file", storeFile, "err", err)
 }
 

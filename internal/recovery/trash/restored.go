@@ -83,7 +83,7 @@ func (t *Trash) logUnreadable(restored []*restoredTopic) {
 	for _, topic := range restored {
 		if t.unreadable[topic.id] = topic.err != nil; topic.err != nil && !logged[topic.id] {
 			t.o.Log.Error("a restored topic refuses transactions, because the outcome of an earlier one cannot be read. "+
-				"Repair the node in the coordination store, or delete it and run `klamm txn hanging`", "topic", topic.name, "id", topic.id, "err", topic.err)
+				"Repair the node in the metadata store, or delete it and run `klamm txn hanging`", "topic", topic.name, "id", topic.id, "err", topic.err)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // Package trash keeps the data of deleted topics on this broker, so that they can be restored. It removes the data when
 // the retention of a topic ends, on request, and when a disk or klamm.partitions.max needs its room.
 //
-// Each deleted topic has a node in the coordination store. Its committed offsets and the outcomes of its transactions
+// Each deleted topic has a node in the metadata store. Its committed offsets and the outcomes of its transactions
 // are saved below that node, so a purge removes them, too.
 package trash
 
@@ -77,7 +77,7 @@ type Options struct {
 	OnSpared func(map[cluster.TopicID]bool)
 }
 
-// Trash manages the data of deleted topics on this broker. The data stays as long as the coordination store has a
+// Trash manages the data of deleted topics on this broker. The data stays as long as the metadata store has a
 // node for the topic, and while the store does not answer. The broker reports the data that it has, because a topic is
 // restored from the replicas that have records.
 type Trash struct {

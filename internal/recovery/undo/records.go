@@ -302,7 +302,7 @@ func (s *Service) saveDeletions(ctx context.Context, losing map[string][]newStar
 		}
 	}
 	if err != nil && len(failed) > 0 {
-		s.o.Log.Warn("cannot write DeleteRecords to the coordination store; only a full disk deletes without that", "err", err)
+		s.o.Log.Warn("cannot write DeleteRecords to the metadata store; only a full disk deletes without that", "err", err)
 	}
 	return failed
 }

@@ -42,7 +42,7 @@ type move struct {
 	err    error // set by storeStarts
 }
 
-var errDeposed = errors.New("the coordination store has another leader or leader epoch")
+var errDeposed = errors.New("the metadata store has another leader or leader epoch")
 
 // storeStarts writes the moves of topics, if the cluster has stored starts.
 func (s *Service) storeStarts(ctx context.Context, byTopic map[string]*move) {

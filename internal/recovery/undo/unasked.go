@@ -15,7 +15,7 @@ import (
 )
 
 // The default retention also changes without a request for that: a broker starts with another file, or one is forgotten
-// whose defaults have kept records on all. Both take effect when the broker's node in the coordination store is
+// whose defaults have kept records on all. Both take effect when the broker's node in the metadata store is
 // replaced, and that node is all that remembers the former values. So the entry comes before that write. After a crash
 // in between, the next attempt finds the same difference.
 

@@ -1,4 +1,4 @@
-// Package authorizer keeps the access rules of a cluster in the coordination store and in memory, and decides by them
+// Package authorizer keeps the access rules of a cluster in the metadata store and in memory, and decides by them
 // (Kafka: AclAuthorizer.scala). Nodes and change notifications are the same as Kafka's, byte for byte, on every engine.
 //
 // Decisions read immutable rules behind an atomic pointer, without locks or allocations. A change is in force on this

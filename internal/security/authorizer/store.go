@@ -71,7 +71,7 @@ func (a *Authorizer) Load(ctx context.Context) error {
 	}
 	refused, err := a.refresh(ctx, patterns)
 	if refused != nil {
-		a.log.Error("no permission to read ACLs in the coordination store, using the last known ones", "err", refused)
+		a.log.Error("no permission to read ACLs in the metadata store, using the last known ones", "err", refused)
 	}
 	return err
 }
@@ -154,7 +154,7 @@ func (a *Authorizer) refresh(ctx context.Context, patterns []acl.Pattern) (refus
 			unknown = append(unknown, patterns[i])
 		}
 		if n.Malformed {
-			a.log.Error("cannot decode ACLs in the coordination store, using the last known ones. Repair the node", "path", n.Path, "err", n.Err)
+			a.log.Error("cannot decode ACLs in the metadata store, using the last known ones. Repair the node", "path", n.Path, "err", n.Err)
 		} else {
 			refused = errors.Join(refused, fmt.Errorf("read %s: %w", n.Path, n.Err))
 		}
@@ -174,7 +174,7 @@ const unknownPause = 30 * time.Second
 func (a *Authorizer) retryUnknown(ctx context.Context) {
 	for wait.Sleep(ctx, unknownPause) {
 		if err := errors.Join(a.refresh(ctx, a.rules.Load().Unknown())); err != nil {
-			a.log.Debug("cannot read ACLs in the coordination store, retrying", "err", err)
+			a.log.Debug("cannot read ACLs in the metadata store, retrying", "err", err)
 		}
 	}
 }

@@ -24,7 +24,7 @@ type Use struct {
 
 // Watch follows the certificates that a broker depends on. Its readers never wait for a file.
 type Watch struct {
-	Uses     func() []Use // they change with the coordination store
+	Uses     func() []Use // they change with the metadata store
 	Log      *slog.Logger
 	Failures *background.Failures
 

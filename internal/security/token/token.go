@@ -1,4 +1,4 @@
-// Package token keeps delegation tokens (KIP-48, KIP-373) in the coordination store and in memory. With a token's
+// Package token keeps delegation tokens (KIP-48, KIP-373) in the metadata store and in memory. With a token's
 // short-lived secret a client logs in as the owner of the token, by SCRAM (Kafka: DelegationTokenManagerZk). Nodes and
 // notifications are the same as Kafka's. The secret of a token, its HMAC, is not stored: every broker computes it from
 // the token's id and the secret that all brokers share.
@@ -120,7 +120,7 @@ func (m *Manager) Load(ctx context.Context) error {
 	slices.Sort(ids)
 	refused, err := m.refresh(ctx, slices.Compact(ids))
 	if refused != nil {
-		m.o.Log.Error("no permission to read delegation tokens in the coordination store, using their last known state", "err", refused)
+		m.o.Log.Error("no permission to read delegation tokens in the metadata store, using their last known state", "err", refused)
 	}
 	return err
 }
@@ -153,7 +153,7 @@ func (m *Manager) refresh(ctx context.Context, ids []string) (refused, err error
 				continue
 			}
 			if n.Err != nil {
-				m.o.Log.Error("cannot decode a delegation token in the coordination store, using its last known state. Repair the node", "path", n.Path, "err", n.Err)
+				m.o.Log.Error("cannot decode a delegation token in the metadata store, using its last known state. Repair the node", "path", n.Path, "err", n.Err)
 				continue
 			}
 			e = m.entryOf(n.Value)
@@ -252,7 +252,7 @@ const (
 
 // Create creates a token. A lifetime of zero or less means the longest that is allowed.
 //
-// Every client that has logged in may create tokens, without any other right, and they stay in the coordination store
+// Every client that has logged in may create tokens, without any other right, and they stay in the metadata store
 // for days. So the number of tokens that a client has, and the number and names of their renewers, are bounded.
 func (m *Manager) Create(ctx context.Context, owner, requester string, renewers []string, lifetimeMs int64) (Token, error) {
 	names := len(owner)

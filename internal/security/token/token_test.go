@@ -77,7 +77,7 @@ func TestTokensAreKeptInKafkasNodesWithoutTheirSecret(t *testing.T) {
 	})
 }
 
-// Tokens are in the coordination store, and every client can create them.
+// Tokens are in the metadata store, and every client can create them.
 func TestATokenWithLargeNamesIsRefused(t *testing.T) {
 	inBubble(t, func(ctx context.Context, _ coord.Store, _ *atomic.Bool, one, _ *Manager) {
 		long := "User:" + strings.Repeat("x", nameBytesMax)

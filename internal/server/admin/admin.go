@@ -86,7 +86,7 @@ type Options struct {
 	LacksOfBrokers func() []klammapi.LackOfBrokers
 }
 
-// Coordination describes the coordination store.
+// Coordination describes the metadata store.
 type Coordination struct {
 	Name   func() string
 	Moves  Moves

@@ -8,7 +8,7 @@ import (
 	"klamm/internal/klammapi"
 )
 
-// Moves moves the cluster's state to another coordination store. Its methods return a *klammapi.Refusal if a request
+// Moves moves the cluster's state to another metadata store. Its methods return a *klammapi.Refusal if a request
 // cannot be carried out.
 type Moves interface {
 	Status(context.Context) klammapi.Engine

@@ -44,7 +44,7 @@ func (s *Server) Health() Health {
 	}
 	if n := s.Leftovers.Kept(); n > 0 {
 		h.Notes = append(h.Notes, Note{Text: fmt.Sprintf(
-			"%s kept that the coordination store does not assign to this broker: see its log and %s",
+			"%s kept that the metadata store does not assign to this broker: see its log and %s",
 			klammapi.PluralWith(int(n), "log", "is", "are"), lifecycle.RestoreHelp)})
 	}
 	if broken := s.Logs.Broken(); len(broken) > 0 {
@@ -87,7 +87,7 @@ func heldNotes(unknown, earlier []string) (out []Note) {
 		out = append(out, Note{Text: fmt.Sprintf("%s, for example %s: see the broker's log", text, unknown[0]), WithoutNames: text + ": see the broker's log"})
 	}
 	if len(earlier) > 0 {
-		text := klammapi.Plural(len(earlier), "topic") + " without deletion and compaction of records, because the coordination store has an earlier retention than before"
+		text := klammapi.Plural(len(earlier), "topic") + " without deletion and compaction of records, because the metadata store has an earlier retention than before"
 		next := ": set it again with klamm topic alter "
 		out = append(out, Note{Text: text + ", for example " + earlier[0] + next + earlier[0] + " retention.ms=...", WithoutNames: text + next + "TOPIC retention.ms=..."})
 	}

@@ -25,7 +25,7 @@ type LogNotes struct {
 	// Transactions returns the oldest open one of each led partition, and TimeoutMax is transaction.max.timeout.ms.
 	Transactions func() []replica.OpenTransaction
 	TimeoutMax   time.Duration
-	// OlderStore returns the evidence that the coordination store was older than the logs, or "". topic is the one that
+	// OlderStore returns the evidence that the metadata store was older than the logs, or "". topic is the one that
 	// the evidence names, if any.
 	OlderStore func() (evidence, topic string)
 }

@@ -48,11 +48,11 @@ var requests = []row{
 	{kafka, "/throttles/keep", altersCluster, (*Server).keepThrottles, "note the throttles before a balance"},
 	{kafka, "/throttles/forget", altersCluster, (*Server).forgetThrottles, "end the throttle of a balance"},
 
-	{kafka, "/engine", describesCluster, (*Server).engine, "the coordination store, and its migrations"},
-	{kafka, "/engine/plan", describesCluster, (*Server).planMove, "the target of a migration to another coordination store"},
-	{kafka, "/engine/try", altersCluster, (*Server).tryMove, "try a migration to another coordination store"},
-	{kafka, "/engine/move", altersCluster, (*Server).beginMove, "begin a migration to another coordination store"},
-	{kafka, "/engine/abort", altersCluster, (*Server).abortMove, "take back the migration to another coordination store"},
+	{kafka, "/engine", describesCluster, (*Server).engine, "the metadata store, and its migrations"},
+	{kafka, "/engine/plan", describesCluster, (*Server).planMove, "the target of a migration to another metadata store"},
+	{kafka, "/engine/try", altersCluster, (*Server).tryMove, "try a migration to another metadata store"},
+	{kafka, "/engine/move", altersCluster, (*Server).beginMove, "begin a migration to another metadata store"},
+	{kafka, "/engine/abort", altersCluster, (*Server).abortMove, "take back the migration to another metadata store"},
 
 	{both, "/controller", anyClient, (*Server).controllerStatus, "the controller: epoch, queue, last events"},
 	{kafka, "/controller/move", altersCluster, (*Server).moveController, "move the controller"},

@@ -62,7 +62,7 @@ func (h *Handlers) handleDescribeACLs(ctx context.Context, r *wire.Request) {
 	ctx, cancel := context.WithTimeout(ctx, aclCatchUpTimeout)
 	defer cancel()
 	if err := h.d.Authorizer.CatchUp(ctx, f); err != nil {
-		h.d.Log.Debug("cannot read changes of ACLs in the coordination store, listing the known ACLs", "err", err)
+		h.d.Log.Debug("cannot read changes of ACLs in the metadata store, listing the known ACLs", "err", err)
 	}
 	if rules, text := h.d.Authorizer.Measure(f); !r.Work().Await(rules*describedRuleBytes + text) {
 		return
@@ -143,7 +143,7 @@ func (h *Handlers) aclStoreError(err error) cluster.APIError {
 		return cluster.Errorf(cluster.InvalidRequest, "%v", err)
 	}
 	if err != nil {
-		h.d.Log.Error("cannot change ACLs in the coordination store", "err", err)
+		h.d.Log.Error("cannot change ACLs in the metadata store", "err", err)
 	}
 	return coord.APIError(err)
 }

@@ -26,7 +26,7 @@ const (
 	pacedMax = 4096
 )
 
-// changePace limits the writes of each client to the coordination store, which could otherwise fill its disk. A client
+// changePace limits the writes of each client to the metadata store, which could otherwise fill its disk. A client
 // needs no permission to renew its delegation token in a loop. It is the only delay of clients besides their quotas.
 // It is safe for concurrent use.
 type changePace struct {

@@ -14,7 +14,7 @@ import (
 )
 
 // This file serves the controller's requests to brokers, on the inter-broker listener only: LeaderAndIsr (key 4,
-// versions 0-7), StopReplica (key 5, 0-4) and UpdateMetadata (key 6, 0-8). The coordination store must confirm them,
+// versions 0-7), StopReplica (key 5, 0-4) and UpdateMetadata (key 6, 0-8). The metadata store must confirm them,
 // see package senders. Package replica checks epochs and applies them.
 //
 // They run on workers of their own, in the order of the connection, because a broker must see LeaderAndIsr before the

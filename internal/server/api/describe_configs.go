@@ -42,7 +42,7 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 	groups, subscriptions := h.settings.GroupSettings(ctx, groupIDs), h.settings.SubscriptionSettings(ctx, subscribed)
 	found, err := topics.Read(ctx, h.d.Store, names)
 	if err != nil {
-		h.d.Log.Error("cannot read settings in the coordination store", "err", err)
+		h.d.Log.Error("cannot read settings in the metadata store", "err", err)
 	}
 	full := cluster.None // the code for the rest, once the memory is used up
 	for _, res := range resources {
@@ -136,7 +136,7 @@ func (h *Handlers) describeTopicConfigs(r *wire.Request, res *kmsg.DescribeConfi
 	}
 	settings, err := t.Settings()
 	if err != nil {
-		h.d.Log.Error("cannot decode settings in the coordination store", "topic", res.ResourceName, "err", err)
+		h.d.Log.Error("cannot decode settings in the metadata store", "topic", res.ResourceName, "err", err)
 		return nil, cluster.APIError{Code: cluster.UnknownServerError}
 	}
 	entries := h.d.Config.DescribeTopicWith(res.ResourceName, settings, askedKeys(res))
@@ -164,7 +164,7 @@ func (h *Handlers) describeGroupConfigs(res *kmsg.DescribeConfigsRequestResource
 	}
 	settings, known := stored[res.ResourceName]
 	if !known {
-		return nil, cluster.Errorf(cluster.UnknownServerError, "The settings of the group cannot be read from the coordination store.")
+		return nil, cluster.Errorf(cluster.UnknownServerError, "The settings of the group cannot be read from the metadata store.")
 	}
 	return h.d.Config.DescribeGroupWith(settings, askedKeys(res)), cluster.APIError{}
 }
@@ -175,7 +175,7 @@ func describeSubscription(res *kmsg.DescribeConfigsRequestResource, stored map[s
 	case res.ResourceName == "":
 		return nil, cluster.Errorf(cluster.InvalidRequest, "Client metrics subscription name must not be empty")
 	case !known:
-		return nil, cluster.Errorf(cluster.UnknownServerError, "The subscription cannot be read from the coordination store.")
+		return nil, cluster.Errorf(cluster.UnknownServerError, "The subscription cannot be read from the metadata store.")
 	}
 	return config.DescribeSubscription(settings, askedKeys(res)), cluster.APIError{}
 }

@@ -67,4 +67,4 @@ func refusedControlRequest(req kmsg.Request, code cluster.ErrorCode) kmsg.Respon
 }
 
 // storeSilent is the reason for closing a connection when the store does not answer.
-const storeSilent = "the coordination store does not answer, so the controller's request cannot be confirmed; the controller sends it again"
+const storeSilent = "the metadata store does not answer, so the controller's request cannot be confirmed; the controller sends it again"

@@ -9,7 +9,7 @@
 //   - Handle runs on the connection's reader. Metadata, Produce, Fetch and other reads are handled there, because they
 //     take microseconds, and because the batches of an idempotent producer must keep their order. Requests that must
 //     wait (acks, long polls) wait in package replica, and the reader continues.
-//   - Requests that use the coordination store run on workers (lanes), in the order of their connection. The
+//   - Requests that use the metadata store run on workers (lanes), in the order of their connection. The
 //     controller's requests have their own workers, so that they do not wait for clients.
 //   - Requests that wait for metadata (topics created, deleted) are waiters of metadata.Cache, without a goroutine.
 //

@@ -10,7 +10,7 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// lanes runs jobs that may wait for the coordination store on a fixed number of workers, so that a connection's reader
+// lanes runs jobs that may wait for the metadata store on a fixed number of workers, so that a connection's reader
 // never waits for the store. The jobs of one connection run one after another. So a client that pipelines "create" and
 // "alter" gets the same result as from Kafka, which handles one request of a connection at a time.
 //

@@ -49,7 +49,7 @@ func (h *Handlers) lookInTrash(ctx context.Context, all []streams.Doubted) (name
 	}
 	names, err := h.topics.AwaitingUndo(ctx, ids, former)
 	if err != nil && !errors.Is(err, topics.ErrUnsettled) {
-		h.d.Log.Warn("a streams group has no tasks, because the coordination store does not tell whether its topics are "+
+		h.d.Log.Warn("a streams group has no tasks, because the metadata store does not tell whether its topics are "+
 			"in the trash", "err", err)
 	}
 	return names, err != nil

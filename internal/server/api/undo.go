@@ -42,7 +42,7 @@ func changeGroup[R any](ctx context.Context, h *Handlers, r *wire.Request, reque
 }
 
 // commit passes offsets to their coordinator. Without membership, that may be an offset reset. From klamm's tools it is
-// one, so its undo entry comes first. Other clients may be consumers, which must not wait for the coordination store.
+// one, so its undo entry comes first. Other clients may be consumers, which must not wait for the metadata store.
 func (c *offsetCommit) commit(ctx context.Context, done func(group.CommitResult)) {
 	h, r := c.h, c.r
 	if c.Generation >= 0 || h.d.Undo == nil {

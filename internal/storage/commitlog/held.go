@@ -10,7 +10,7 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-// This file describes held directories for a restoration, and keeps those that the coordination store cannot account
+// This file describes held directories for a restoration, and keeps those that the metadata store cannot account
 // for.
 
 // prepareHold returns the logs of partitions that are about to be deleted. A log that may lack records gets a
@@ -202,7 +202,7 @@ func (m *Manager) SetHeldAside(logs []HeldLog) {
 		}
 		renamed[x.dir] = true
 		x.dir.addStray(name)
-		m.log.Warn("kept the log of a deleted replica: the coordination store was restored to an earlier state, and cannot tell whether its records are still needed",
+		m.log.Warn("kept the log of a deleted replica: the metadata store was restored to an earlier state, and cannot tell whether its records are still needed",
 			"partition", tp.String(), "id", h.TopicID, "dir", x.dir.path, "name", name)
 	}
 	for d := range renamed {

@@ -193,7 +193,7 @@ func TestADamagedLineOfTheRegisterCostsNoOtherReplica(t *testing.T) {
 	}
 }
 
-// The copy has the name of the broker's last start, so the coordination store cannot show that it is older.
+// The copy has the name of the broker's last start, so the metadata store cannot show that it is older.
 func TestACopyOfADirInUseIsDistinguishedFromAKilledProcess(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has boot ids")

@@ -39,7 +39,7 @@ const (
 type Dir struct {
 	Stop Stop
 	Ends Ends
-	// OlderCopy is set if the dir's last start is not the one that the coordination store knows.
+	// OlderCopy is set if the dir's last start is not the one that the metadata store knows.
 	OlderCopy bool
 }
 
@@ -67,7 +67,7 @@ type Dirs uint8
 const (
 	// AllDirsHere: none is missing.
 	AllDirsHere Dirs = iota
-	// DirsNotCompared: the coordination store has not been asked.
+	// DirsNotCompared: the metadata store has not been asked.
 	DirsNotCompared
 	// DirsMissing: a dir is gone, was emptied, or was replaced by an older copy.
 	DirsMissing

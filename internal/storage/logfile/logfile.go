@@ -22,13 +22,13 @@ const (
 	// Shortened says that the stored doubts about replicas come from a power cut or from missing records, and are not
 	// just a precaution. It lists the replicas that are known to lack records; see EncodeReplicas.
 	Shortened = ".klamm_shortened"
-	// Store has the latest change of the coordination store that the broker has seen.
+	// Store has the latest change of the metadata store that the broker has seen.
 	Store = ".klamm_store"
 	// Retention has the settings that decide which records the broker deletes.
 	Retention = ".klamm_retention"
-	// Engine has the coordination store to which the cluster has moved.
+	// Engine has the metadata store to which the cluster has moved.
 	Engine = ".klamm_engine"
-	// Session has the broker's session with the coordination store.
+	// Session has the broker's session with the metadata store.
 	Session = ".klamm_session"
 	// Audit has the changes that the broker remembers, one JSON object a line.
 	Audit = ".klamm_audit"
@@ -62,7 +62,7 @@ const (
 const (
 	// TxnSummaries has a summary of each transaction index; see DecodeTxnSummaries.
 	TxnSummaries = "txnindex-checkpoint"
-	// Keep is an empty file in a log that the coordination store does not know, although the log is newer than the
+	// Keep is an empty file in a log that the metadata store does not know, although the log is newer than the
 	// store's data. No other replica may have its records.
 	Keep = "keep"
 	// Filled is a file in a log that has got records from the backup, and has neither led nor caught up since. It is

@@ -33,7 +33,7 @@ type Pressure int
 const (
 	Roomy Pressure = iota
 	// Crowded is near or above the limit of the trash. A hold that gives way here is stored, and all replicas have it.
-	// So its owner has to change it in the coordination store first.
+	// So its owner has to change it in the metadata store first.
 	Crowded
 	// Short is nearly full. A hold that gives way here does so on this broker alone.
 	Short
@@ -82,7 +82,7 @@ var rules = []rule{
 	{reason: StartUnconfirmed, keeps: hidden, givesWay: never,
 		why: "the replica has not heard from the leader, and may have missed an undo"},
 	{reason: UnknownLog, keeps: all, givesWay: never,
-		why: "the coordination store does not know the log"},
+		why: "the metadata store does not know the log"},
 	{reason: LostSegments, keeps: all, givesWay: never,
 		why: "the log has lost segments"},
 	{reason: UnknownSettings, keeps: expired | outdated, givesWay: never,

@@ -14,7 +14,7 @@ var recordSeeds = flag.Int("sim.record-seeds", testsize.Pick(15, 200), "how many
 var recordSeed = flag.Uint64("sim.record-seed", 0, "play this course of losses alone and print its trace")
 
 // TestNoAcknowledgedRecordIsLost writes records while brokers die, start, stop in order, have power cuts, and lose
-// segments or their disks, or get older copies of them. The coordination store is put back to an earlier state, the
+// segments or their disks, or get older copies of them. The metadata store is put back to an earlier state, the
 // store has faults, and connections break. As long as one disk has all records, none may be missing at the end.
 func TestNoAcknowledgedRecordIsLost(t *testing.T) {
 	t.Parallel()

@@ -15,7 +15,7 @@ import (
 	"klamm/internal/coord/memstore"
 )
 
-// store is the coordination store: a tree in memory, on which the controllers run the store operations that klamm
+// store is the metadata store: a tree in memory, on which the controllers run the store operations that klamm
 // ships. Brokers, users and tools write the same nodes as real ones (store_others.go).
 type store struct {
 	view

@@ -9,14 +9,14 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// StoreCopy is a backup of the coordination store's partition states.
+// StoreCopy is a backup of the metadata store's partition states.
 type StoreCopy map[string]topicNode
 
 // raised is the increase of the epochs in a store that was put back. It is higher than any number of elections since
 // the backup.
 const raised = 1_000_000
 
-// CopyStore returns a backup of the coordination store.
+// CopyStore returns a backup of the metadata store.
 func (w *World) CopyStore() StoreCopy {
 	out := StoreCopy{}
 	for name, t := range w.store.topics {

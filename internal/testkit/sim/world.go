@@ -1,4 +1,4 @@
-// Package sim simulates a cluster around the controller's pure core. The coordination store reports conflicts and loses
+// Package sim simulates a cluster around the controller's pure core. The metadata store reports conflicts and loses
 // answers. Brokers die, register again and lose disks. Requests are repeated or arrive late. Everything runs in one
 // goroutine, in an order that a seed determines, so that every run can be repeated. Checks that are independent of the
 // simulator verify each step.

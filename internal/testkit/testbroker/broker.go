@@ -90,7 +90,7 @@ type Broker struct {
 	err    error // the result of node.Run, once Ended is closed
 }
 
-// Start starts a broker with the coordination store that cfg names, and waits until it serves.
+// Start starts a broker with the metadata store that cfg names, and waits until it serves.
 func Start(t testing.TB, cfg *config.Broker) *Broker {
 	t.Helper()
 	return StartWith(t, node.Options{Config: cfg})

@@ -130,7 +130,7 @@ func (t *topic) downloadCopy() {
 	second.purge()
 }
 
-// rebuild loses all disks and the coordination store while the applications run, and restores the cluster from the
+// rebuild loses all disks and the metadata store while the applications run, and restores the cluster from the
 // bucket.
 func (w *world) rebuild() {
 	began := time.Now()

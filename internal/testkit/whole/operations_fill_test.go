@@ -12,7 +12,7 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-// loseDisksAndFill gives all brokers empty disks while the applications run. The coordination store stays.
+// loseDisksAndFill gives all brokers empty disks while the applications run. The metadata store stays.
 func (w *world) loseDisksAndFill() {
 	w.calmly(func() {
 		point := w.awaitPoint()

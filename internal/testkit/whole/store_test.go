@@ -10,7 +10,7 @@ import (
 	"klamm/internal/coord/memstore"
 )
 
-// store is the coordination store. It runs outside the brokers, like ZooKeeper or an external etcd.
+// store is the metadata store. It runs outside the brokers, like ZooKeeper or an external etcd.
 type store struct {
 	engine *memstore.Engine
 	lossy  atomic.Bool // some responses to writes are lost, as during an election of etcd

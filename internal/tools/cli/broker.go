@@ -102,7 +102,7 @@ func showBroker(in *input) (*result, error) {
 func stepsForDownBroker(id int32, r ops.Remedies) []string {
 	lines := []string{"Start it, and its replicas catch up by themselves. With the package, run on its host: systemctl start klamm"}
 	if r.LacksQuorum {
-		return append(lines, "It can only be replaced or removed when the coordination store has a quorum again. "+
+		return append(lines, "It can only be replaced or removed when the metadata store has a quorum again. "+
 			"For the next steps: klamm doctor")
 	}
 	if r.OnlyInSync > 0 {

@@ -57,7 +57,7 @@ type Options struct {
 	Audit func(klammapi.Change)
 	// Memory counts sessions, lists, records and pages; nil for no limit.
 	Memory    *budget.Budget
-	Engine    func() string // the coordination engine that is in use, in readable form; it may be nil
+	Engine    func() string // the metadata store that is in use, in readable form; it may be nil
 	Cluster   string        // its name, or ""
 	ClusterID string
 	Version   string

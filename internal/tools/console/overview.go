@@ -136,7 +136,7 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 		p.Lead = "The brokers are ready for the first topic."
 	}
 	if state.StoreLost() {
-		p.Lead = "This broker has lost the coordination store. The brokers and partitions below are shown as they were before."
+		p.Lead = "This broker has lost the metadata store. The brokers and partitions below are shown as they were before."
 	} else if slices.ContainsFunc(p.Findings, Finding.Bad) {
 		p.Lead = "Some data cannot be read or written now."
 	} else if slices.ContainsFunc(state.Brokers, func(b klammapi.Broker) bool { return b.Silent }) {
@@ -194,7 +194,7 @@ func (t traffic) rows(topics []klammapi.Topic) []topicRow {
 	return rows
 }
 
-// beginStandings asks the console's broker whether it reaches the coordination store.
+// beginStandings asks the console's broker whether it reaches the metadata store.
 func (r *request) beginStandings() *part[[]klammapi.Standing] {
 	return optional(r, "standings", func() []klammapi.Standing { return ownbroker.Of(r.client).Standings(r.part, nil) })
 }

@@ -33,7 +33,7 @@ var subjects = []subject{
 	{"Partition reassignment", "/moves", "reassign partitions, replication throttle"},
 	{"Balance the cluster", "/moves/balance", "rebalance, add broker, scale up"},
 	{"Preferred leader election", "/moves/elect", "elect leaders"},
-	{"Coordination store", "/controller", "quorum, etcd, ZooKeeper, cluster metadata"},
+	{"Metadata store", "/controller", "quorum, etcd, ZooKeeper, cluster metadata"},
 	{"Throughput and latency", "/", "health, metrics, monitoring"},
 }
 

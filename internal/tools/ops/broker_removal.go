@@ -115,7 +115,7 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32, successor stri
 	return f, nil
 }
 
-// isKnown reports whether the coordination store has more about the broker than its assignments.
+// isKnown reports whether the metadata store has more about the broker than its assignments.
 func (f *BrokerRemoval) isKnown() bool {
 	return len(f.Leftovers)+len(f.Trash) > 0 || f.IsMember || f.HasMember || f.IsRetired
 }

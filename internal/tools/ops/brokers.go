@@ -64,7 +64,7 @@ func (c *Client) BrokerReport(ctx context.Context, id int32) (*BrokerReport, err
 	return r, err
 }
 
-// lastAddressTimeout is short, because the coordination store may be down with the broker.
+// lastAddressTimeout is short, because the metadata store may be down with the broker.
 const lastAddressTimeout = 2 * time.Second
 
 // LastAddress returns the address of a broker at its last start, or "" if that is not known.

@@ -21,7 +21,7 @@ type ControllerReport struct {
 	StoreTime  struct {
 		Half time.Duration `json:"p50Ns"`
 		Most time.Duration `json:"p99Ns"`
-	} `json:"storeTime"` // of the last operations of the coordination store
+	} `json:"storeTime"` // of the last operations of the metadata store
 	Events []ControllerEvent `json:"events"` // the newest first
 }
 

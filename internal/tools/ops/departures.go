@@ -8,7 +8,7 @@ import (
 	"klamm/internal/klammapi"
 )
 
-// departuresTimeout is short, because lists of brokers must not hang with the coordination store.
+// departuresTimeout is short, because lists of brokers must not hang with the metadata store.
 const departuresTimeout = 2 * time.Second
 
 // Departures returns the stages of the brokers that leave or have left. brokers are those of KnownBrokers. It leaves

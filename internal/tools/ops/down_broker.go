@@ -17,7 +17,7 @@ import (
 // Remedies says what can be done now about a broker that is down, besides starting it. What is not known to work is
 // left out.
 type Remedies struct {
-	// LacksQuorum is set if the coordination store is lost. Nothing else works before it is back.
+	// LacksQuorum is set if the metadata store is lost. Nothing else works before it is back.
 	LacksQuorum bool
 	HasMember   bool // of etcd; false also if that is not known
 	// InitHost is its host in the folder of `klamm cluster init`; "" if the cluster is not known to have such a folder.

@@ -12,7 +12,7 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// BrokerEngine is the coordination store of one broker.
+// BrokerEngine is the metadata store of one broker.
 type BrokerEngine struct {
 	Broker int32 `json:"broker"`
 	klammapi.Engine
@@ -30,7 +30,7 @@ type Engines struct {
 // engineTimeout limits the wait for one broker.
 const engineTimeout = 3 * time.Second
 
-// Engines asks all brokers for their coordination store. It fails if none tells it.
+// Engines asks all brokers for their metadata store. It fails if none tells it.
 func (c *Client) Engines(ctx context.Context) (*Engines, error) {
 	c.Conn.cache.cluster.Forget()
 	cluster, err := c.Conn.Cluster(ctx)
@@ -69,7 +69,7 @@ func (c *Client) Engines(ctx context.Context) (*Engines, error) {
 	return nil, cmp.Or(errs...)
 }
 
-// PlanMove checks a move to another coordination store, and returns its target. It changes nothing.
+// PlanMove checks a move to another metadata store, and returns its target. It changes nothing.
 func (c *Client) PlanMove(ctx context.Context, now *Engines, m klammapi.EngineMove) (klammapi.EnginePlan, error) {
 	return c.askMove(ctx, now, "/engine/plan", m)
 }
@@ -90,7 +90,7 @@ func (c *Client) askMove(ctx context.Context, now *Engines, path string, m klamm
 	return plan, err
 }
 
-// AbortMove takes back the move to another coordination store that is under way.
+// AbortMove takes back the move to another metadata store that is under way.
 func (c *Client) AbortMove(ctx context.Context, now *Engines) error {
 	return c.Conn.Send(ctx, now.ask, &wire.OwnRequest{Path: "/engine/abort", Body: []byte("{}")}, &struct{}{})
 }

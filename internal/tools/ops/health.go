@@ -191,7 +191,7 @@ func (c *Client) minInSync(ctx context.Context, parts []PartitionState) (map[str
 	return out, nil
 }
 
-// storeObstacles returns the obstacles in the coordination store. Without it or a controller, the metadata is old, and
+// storeObstacles returns the obstacles in the metadata store. Without it or a controller, the metadata is old, and
 // no other broker would take over.
 func storeObstacles(s finding.State, id int32) []Obstacle {
 	out := []Obstacle{}

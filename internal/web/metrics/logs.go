@@ -30,11 +30,11 @@ func Logs(logs *commitlog.Manager) Source {
 	}
 }
 
-// Leftovers covers logs that the coordination store does not assign to this broker.
+// Leftovers covers logs that the metadata store does not assign to this broker.
 func Leftovers(toRemove, kept func() int64) Source {
 	return func(e emitter) {
 		e.gauge("klamm_log_deleted_topics_to_remove", "deleted topics with replicas that this broker must still remove, because it or a log dir was away", float64(toRemove()))
-		e.gauge("klamm_log_kept_logs", "logs that are kept although the coordination store does not assign them to this broker; its log has the reason", float64(kept()))
+		e.gauge("klamm_log_kept_logs", "logs that are kept although the metadata store does not assign them to this broker; its log has the reason", float64(kept()))
 	}
 }
 
@@ -44,7 +44,7 @@ type Database struct {
 	Defragmentations int64 // that this process has done by itself
 }
 
-// Coordination covers the coordination engine that runs in this process.
+// Coordination covers the metadata store that runs in this process.
 func Coordination(diskFull func() bool, database func() Database) Source {
 	return func(e emitter) {
 		if database != nil {

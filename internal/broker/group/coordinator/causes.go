@@ -5,7 +5,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// CauseSource has some of the causes of resets that the coordination store has. Its methods must not block.
+// CauseSource has some of the causes of resets that the metadata store has. Its methods must not block.
 type CauseSource interface {
 	// LastCause and Causes are the methods Last and Of of group.Causes. id is that of the partition's topic.
 	LastCause() (at, until group.Time)

@@ -37,7 +37,7 @@ type testBroker struct {
 	disk      *brokenDisk
 	files     *vfs.Mem
 	logged    *logLines
-	gone      func(topics []string) ([]string, error)    // the coordination store's answer; nil: all topics exist
+	gone      func(topics []string) ([]string, error)    // the metadata store's answer; nil: all topics exist
 	replaced  map[string]int64                           // the store's answer about topics that were created again
 	ids       func() (map[string]cluster.TopicID, error) // the store's answer about the ids of topics; nil: it has none
 	afterRead func()                                     // changes the store after a read of gone or ids

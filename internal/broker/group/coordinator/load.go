@@ -76,7 +76,7 @@ func (s *groups) deletedUnseen(ctx context.Context, committed []group.CommittedP
 		return nil, nil, fmt.Errorf("find out whether the committed offsets of %s belong to an earlier topic with that name: %w",
 			disputed, err)
 	case err != nil:
-		s.Log().Warn("cannot read from the coordination store which topics exist; keeping the committed offsets of deleted "+
+		s.Log().Warn("cannot read from the metadata store which topics exist; keeping the committed offsets of deleted "+
 			"topics until this partition's groups load again", "err", err)
 		return nil, nil, nil
 	}
@@ -110,7 +110,7 @@ func commitsOf(committed []group.CommittedPartition, names map[string]bool) map[
 	return out
 }
 
-const unknownPredecessors = "cannot read from the coordination store which topics were created again; they may have the committed offsets of their predecessors"
+const unknownPredecessors = "cannot read from the metadata store which topics were created again; they may have the committed offsets of their predecessors"
 
 // clockSkew is the largest difference between the clocks of two brokers that must not cost a committed offset.
 const clockSkew = time.Minute
@@ -142,7 +142,7 @@ func (s *groups) replacedUnseen(ctx context.Context, committed []group.Committed
 	return out
 }
 
-// topicsGoneTimeout limits the wait for the coordination store during a load, because the load can end without it.
+// topicsGoneTimeout limits the wait for the metadata store during a load, because the load can end without it.
 const topicsGoneTimeout = 2 * time.Second
 
 // Load implements shard.Machine.

@@ -8,7 +8,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// Errand is work that needs the coordination store, or the rights of a client. A group gives it to one heartbeat at a
+// Errand is work that needs the metadata store, or the rights of a client. A group gives it to one heartbeat at a
 // time, whose handler does it and sends a Report.
 type Errand struct {
 	// It has one of these lists, which must not be changed.

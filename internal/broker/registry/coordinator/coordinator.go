@@ -229,7 +229,7 @@ func (c *Coordinator) noteHighestID(ctx context.Context, v *view) error {
 func (c *Coordinator) reserve(ctx context.Context, inUse, count int32) (int32, error) {
 	id, err := coord.ReserveSchemaIDs(ctx, c.o.Store, inUse, count, c.o.Replicas.Clock().Stamp())
 	if err != nil {
-		return 0, fmt.Errorf("new ids need the coordination store: %w", err)
+		return 0, fmt.Errorf("new ids need the metadata store: %w", err)
 	}
 	return id, nil
 }

@@ -91,7 +91,7 @@ func (c *Coordinator) confirmTerm(ctx context.Context, t term) error {
 	var reads coord.Reads
 	state := reads.PartitionState(partition)
 	if err := cmp.Or(reads.Do(ctx, c.o.Store), state.Err); err != nil {
-		return fmt.Errorf("it lacks that schema, and needs the coordination store to be sure that it has all: %w", err)
+		return fmt.Errorf("it lacks that schema, and needs the metadata store to be sure that it has all: %w", err)
 	}
 	if state.Value.Leader != c.o.Broker || state.Value.LeaderEpoch != t.epoch {
 		return errNoLeader

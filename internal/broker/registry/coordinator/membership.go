@@ -21,7 +21,7 @@ const (
 )
 
 // Registered asks the leader of _schemas; see registry.State.Registered. A former leader lacks the newest schemas. So a
-// false can only be trusted with sure, which needs the coordination store.
+// false can only be trusted with sure, which needs the metadata store.
 func (c *Coordinator) Registered(ctx context.Context, uses []registry.Use, sure bool) ([]bool, error) {
 	if !c.o.IsOn() {
 		return c.registeredWhileOff(ctx, uses)

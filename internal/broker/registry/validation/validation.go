@@ -27,7 +27,7 @@ const (
 	// that. So this is the time for which a schema passes after its permanent deletion.
 	refreshAfter = 5 * time.Second
 	acceptedFor  = 10 * time.Second
-	// refusalPause separates the calls that confirm refusals, each of which reads from the coordination store.
+	// refusalPause separates the calls that confirm refusals, each of which reads from the metadata store.
 	refusalPause = 20 * time.Millisecond
 	failurePause = 50 * time.Millisecond
 	// acceptedMax limits the memory for accepted schemas to some megabytes.
@@ -39,7 +39,7 @@ type Registry func(ctx context.Context, uses []registry.Use, sure bool) ([]bool,
 
 // Validator validates the batches of all topics. It is safe for concurrent use.
 type Validator struct {
-	// Only what quick has refused goes to sure. So neither a flood of unknown ids nor the loss of the coordination store
+	// Only what quick has refused goes to sure. So neither a flood of unknown ids nor the loss of the metadata store
 	// delays a schema that is registered.
 	quick, sure lane
 

@@ -16,7 +16,7 @@ import (
 // Keys have the id of their topic, and a restored topic has its old id. So the state of a deleted topic just stays
 // until the topic has left the trash.
 
-// storeTimeout limits a request to the coordination store.
+// storeTimeout limits a request to the metadata store.
 const storeTimeout = 30 * time.Second
 
 var pruneTask = background.Task{Name: "pruning of share group state", Effect: "Its internal topic keeps growing."}

@@ -186,10 +186,10 @@ func (s *ids) append(a txn.Append) {
 	})
 }
 
-// storeTimeout limits a request to the coordination store.
+// storeTimeout limits a request to the metadata store.
 const storeTimeout = 10 * time.Second
 
-// askTopic asks the coordination store whether a marker's topic still exists. The metadata is not sufficient, because a
+// askTopic asks the metadata store whether a marker's topic still exists. The metadata is not sufficient, because a
 // broker may become coordinator before it knows all topics.
 func (s *ids) askTopic(m txn.Marker, partitions []cluster.TopicPartition) {
 	s.c.tasks.start(func(ctx context.Context) {
@@ -238,7 +238,7 @@ func (s *ids) askCreations(q txn.AskCreations) {
 	s.c.tasks.start(func(ctx context.Context) {
 		topics, err := s.c.presentTopics(ctx, q)
 		if err != nil {
-			s.Log().Warn("cannot check the topics of an open transaction, which waits until the coordination store answers",
+			s.Log().Warn("cannot check the topics of an open transaction, which waits until the metadata store answers",
 				"transactional_id", q.ID, "err", err)
 		}
 		s.post(txn.CreationsAnswer{ID: q.ID, Token: q.Token, Topics: topics, Failed: err != nil})

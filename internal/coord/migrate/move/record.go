@@ -1,4 +1,4 @@
-// Package move is the pure core of a move of a running cluster from one coordination store to another. It has the
+// Package move is the pure core of a move of a running cluster from one metadata store to another. It has the
 // record that says which store counts, and the decisions of the brokers. Package mover does the IO, and
 // docs/internals/moves.md explains the whole.
 package move

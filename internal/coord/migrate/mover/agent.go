@@ -1,4 +1,4 @@
-// Package mover moves a running cluster from one coordination store to another. Each broker has an Agent, which finds
+// Package mover moves a running cluster from one metadata store to another. Each broker has an Agent, which finds
 // the store at the start, watches its record, and carries out the steps that package move decides. The agent of the
 // controller also makes the copy. docs/internals/moves.md explains the whole.
 //
@@ -79,7 +79,7 @@ type Options struct {
 }
 
 // ErrMoved is the error of all calls to the store if the cluster has moved before Attach. The start must begin again.
-var ErrMoved = errors.New("the cluster has moved to another coordination store during the start")
+var ErrMoved = errors.New("the cluster has moved to another metadata store during the start")
 
 const (
 	// lookPause is the pause between two looks at a move, and frozenPause that of the mover during the freeze.
@@ -219,7 +219,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		step, reason := move.Next(view)
 		switch err := a.take(ctx, step, reason, view, target); {
 		case err != nil:
-			a.o.Log.Debug("a step of the migration to another coordination store has failed, retrying", "err", err)
+			a.o.Log.Debug("a step of the migration to another metadata store has failed, retrying", "err", err)
 			a.wake.Wait(ctx, lookPause)
 		case step == move.Wait && view.Source == nil && a.joined == nil:
 			a.wake.Wait(ctx, retryPause)
@@ -306,7 +306,7 @@ func (a *Agent) take(ctx context.Context, step move.Step, reason string, v move.
 	case move.Rest, move.Wait:
 	case move.Switch:
 		if err := a.switchStore(ctx, v); err != nil && ctx.Err() == nil {
-			a.o.Log.Error("cannot follow the cluster to its new coordination store, retrying", "err", err)
+			a.o.Log.Error("cannot follow the cluster to its new metadata store, retrying", "err", err)
 			wait.Sleep(ctx, 10*retryPause)
 		}
 	case move.Abandon:
@@ -343,7 +343,7 @@ func (a *Agent) take(ctx context.Context, step move.Step, reason string, v move.
 func (a *Agent) takeBack(ctx context.Context, source coord.Store, id, reason string) error {
 	did, err := takeBack(ctx, source, id, reason, move.Figures{})
 	if did {
-		a.o.Log.Warn("took the migration to another coordination store back; the present store stays in use", "reason", reason)
+		a.o.Log.Warn("took the migration to another metadata store back; the present store stays in use", "reason", reason)
 	}
 	return err
 }
@@ -478,7 +478,7 @@ func (a *Agent) switchStore(ctx context.Context, v move.View) error {
 	endSession(former, leaveTimeout)
 	a.held = false
 	a.relay.Switch(c.Store, fence(r.Generation))
-	a.o.Log.Info("the cluster has moved to another coordination store", "from", left.String(), "to", c.Place.String(), "generation", r.Generation)
+	a.o.Log.Info("the cluster has moved to another metadata store", "from", left.String(), "to", c.Place.String(), "generation", r.Generation)
 	if registration != nil {
 		b.Switched(ctx)
 	}

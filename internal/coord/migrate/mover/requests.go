@@ -80,7 +80,7 @@ func targetOf(req klammapi.EngineMove, here, previous move.Place, running []move
 	to := move.PlaceOf(req.Settings)
 	switch isNamed := !to.IsSingle(); {
 	case req.To != "etcd" && req.To != "zookeeper":
-		return nil, refusal(fmt.Sprintf("%q is no coordination store; use etcd or zookeeper", req.To))
+		return nil, refusal(fmt.Sprintf("%q is no metadata store; use etcd or zookeeper", req.To))
 	case isNamed && to.Engine() != req.To:
 		return nil, refusal(fmt.Sprintf("%s is no address of %s", to.Address(), req.To))
 	case isNamed:

@@ -43,7 +43,7 @@ func Start(ctx context.Context, o Options) (*Agent, error) {
 	a.relay = relay.New(c.Store, fence(r.Generation))
 	switch joined := a.note.Joined; {
 	case c.Place.Address() != a.note.Here.Address():
-		o.Log.Info("the cluster has moved to another coordination store", "from", a.note.Here.String(), "to", c.Place.String())
+		o.Log.Info("the cluster has moved to another metadata store", "from", a.note.Here.String(), "to", c.Place.String())
 		a.settle(a.note.Here)
 	case joined != nil:
 		a.joined = &attempt{Move: *joined, report: move.Report{Move: joined.ID, Phase: move.Announced}}
@@ -53,7 +53,7 @@ func Start(ctx context.Context, o Options) (*Agent, error) {
 		a.settle(nil)
 	}
 	if c.Place.Address() != o.Configured.Address() {
-		o.Log.Info("the configuration names a coordination store that the cluster has left; change it when it suits", "remove", o.Configured.Address(), "set", c.Place.Address())
+		o.Log.Info("the configuration names a metadata store that the cluster has left; change it when it suits", "remove", o.Configured.Address(), "set", c.Place.Address())
 	}
 	return a, nil
 }
@@ -177,7 +177,7 @@ func (a *Agent) settle(left move.Place) {
 		}
 	}
 	if err := a.saveLocked(a.note.At(here, a.o.Configured)); err != nil {
-		a.o.Log.Error("cannot note the coordination store in the log dirs; before the former store is switched off, name this one in the configuration",
+		a.o.Log.Error("cannot note the metadata store in the log dirs; before the former store is switched off, name this one in the configuration",
 			"set", here.Address(), "err", err)
 	}
 }
@@ -224,6 +224,6 @@ func (a *Agent) use(c *Connection, r record) {
 
 func (a *Agent) close(c *Connection) {
 	if err := c.Close(); err != nil {
-		a.o.Log.Warn("cannot close a coordination store that is no longer in use", "store", c.Place.String(), "err", err)
+		a.o.Log.Warn("cannot close a metadata store that is no longer in use", "store", c.Place.String(), "err", err)
 	}
 }

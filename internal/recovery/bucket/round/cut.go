@@ -75,7 +75,7 @@ func (m *Mark) bytesFrom(offset int64) int64 {
 	return int64(float64(m.Bytes) * float64(m.End-offset) / float64(max(m.End-m.Base, 1)))
 }
 
-// State is the content of the coordination store.
+// State is the content of the metadata store.
 type State struct {
 	Topics []Topic
 	Sum    string // changes with the output of Write

@@ -13,7 +13,7 @@ import (
 	"klamm/internal/storage/archive"
 )
 
-// A cluster notes the key of each point in the coordination store before it writes the point. So it owns the bucket for
+// A cluster notes the key of each point in the metadata store before it writes the point. So it owns the bucket for
 // as long as the bucket has its newest point, and no later one that it does not know.
 
 // ErrRebuilt is the result of a round in a restored cluster.
@@ -63,7 +63,7 @@ func (w *Writer) checkOwner(ctx context.Context) (node coord.Bucket, isNew bool,
 		return node, false, err
 	}
 	return node, false, fmt.Errorf("the bucket has a restore point of %s that this cluster does not know: a restored "+
-		"cluster has taken over, or the coordination store was set back. If this is the cluster in use, run "+
+		"cluster has taken over, or the metadata store was set back. If this is the cluster in use, run "+
 		"`klamm backup adopt`, which names and keeps the records that only the bucket has", other.Time().Format(time.RFC3339))
 }
 

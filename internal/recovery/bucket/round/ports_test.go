@@ -176,7 +176,7 @@ func (p *ports) State(context.Context) (s State, err error) {
 	return s, err
 }
 
-// faultyStore is the coordination store of a writer.
+// faultyStore is the metadata store of a writer.
 type faultyStore struct {
 	coord.Store
 	ports *ports

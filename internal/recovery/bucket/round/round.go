@@ -1,5 +1,5 @@
 // Package round decides what a cluster writes to its bucket, and what it deletes there. It reaches brokers, bucket,
-// coordination store and clock only through ports, so its simulator can fail each effect. docs/internals/bucket.md has
+// metadata store and clock only through ports, so its simulator can fail each effect. docs/internals/bucket.md has
 // the invariants.
 package round
 

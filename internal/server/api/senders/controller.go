@@ -18,7 +18,7 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// controlCheck compares the controller's requests with the coordination store. Anyone who reaches the inter-broker
+// controlCheck compares the controller's requests with the metadata store. Anyone who reaches the inter-broker
 // listener can send such a request, and without an authorizer nothing else proves that the sender is the controller.
 // Kafka accepts them all.
 //
@@ -480,5 +480,5 @@ func (s *Check) LogRefusal(r *wire.Request, reason string) {
 	}
 	args := []any{"api", wire.APIName(r.Key), "remote", r.Conn.RemoteAddr().String(), "principal", r.Conn.Principal(),
 		"listener", r.Conn.Listener(), "client", r.ClientID, "reason", reason}
-	s.Log.Warn("refused a request in the controller's name that contradicts the coordination store", append(args, suppressed...)...)
+	s.Log.Warn("refused a request in the controller's name that contradicts the metadata store", append(args, suppressed...)...)
 }

@@ -34,7 +34,7 @@ func (r *registrations) run(ctx context.Context) {
 		r.update(registered)
 		return 0, nil
 	}, func(err error) {
-		r.log.Warn("cannot read the registered brokers, so requests of new brokers may be refused. Check the coordination store", "err", err)
+		r.log.Warn("cannot read the registered brokers, so requests of new brokers may be refused. Check the metadata store", "err", err)
 	})
 }
 
