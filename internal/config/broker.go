@@ -14,7 +14,7 @@ import (
 // settings with an effect have a field, which has the name of the key. The others are accepted and described.
 type Broker struct {
 	// Identity and coordination.
-	ID                       cluster.BrokerID `key:"broker.id" default:"-1" is:"high" doc:"Id of this broker. With -1 the cluster generates one, if broker.id.generation.enable is true."`
+	ID                       cluster.BrokerID `key:"broker.id" default:"-1" is:"high" doc:"Id of this broker. With -1 the cluster generates one, if broker.id.generation.enable is true. A single broker with its own etcd has the default 1."`
 	BrokerIDGenerationEnable bool             `key:"broker.id.generation.enable" default:"true" doc:"Whether a broker without broker.id gets a generated id, above reserved.broker.max.id."`
 	ReservedBrokerMaxID      cluster.BrokerID `key:"reserved.broker.max.id" default:"1000" min:"0" doc:"Largest broker.id that can be configured while broker.id.generation.enable is true."`
 	BrokerRack               string           `key:"broker.rack" doc:"Rack of this broker, used when replicas are placed."`
@@ -65,12 +65,12 @@ type Broker struct {
 	ProtectedTopics                    []string      `key:"deletion.protection.topics" default:"" check:"topicPatterns" is:"high own cluster-wide" doc:"Topics that nobody can delete: names, or patterns with * such as payments*. A topic's own deletion.protection takes precedence."`
 	TopicDeletionOfflineReplicas       string        `key:"topic.deletion.offline.replicas" default:"auto" oneof:"auto,complete,wait" is:"own" doc:"Whether a topic's deletion waits for offline brokers. complete: no, they remove their replicas when they return. wait: yes, as Kafka does. auto: complete if all replicas are on klamm brokers, else wait."`
 	TrashRetention                     time.Duration `key:"log.trash.retention.ms" default:"86400000" min:"0" is:"long high own cluster-wide" doc:"How long a deletion, a shorter retention or an offset reset can be undone. The data stays on disk for that time; 0 removes it at once."`
-	TrashDiskPercent                   int           `key:"log.trash.disk.percent" default:"100" min:"1" max:"100" is:"high own cluster-wide" doc:"How full a disk may be, in percent, before deleted topics and hidden records are removed from it, the oldest first. With 100, that only happens when writes would soon fill the disk. Other topics are never removed."`
+	TrashDiskPercent                   int           `key:"log.trash.disk.percent" default:"100" min:"1" max:"100" is:"high own cluster-wide" doc:"How full a disk may be, in percent, before deleted topics and records are purged early, the oldest first. With 100, that only happens when writes would soon fill the disk. Nothing else is removed for it."`
 	DiskFloor                          int64         `key:"log.disk.floor.bytes" default:"-1" min:"-1" is:"high own cluster-wide" doc:"The free space at which a disk is full: producers get a retriable error, and everything else continues. -1: 2 percent of the disk, from 32 to 512 MiB, but at most a sixteenth of it."`
 	DiskHangTimeout                    time.Duration `key:"log.disk.hang.timeout.ms" default:"15000" min:"0" is:"high own cluster-wide" doc:"How long a disk may complete no write before the broker gives up its leaderships and the controller. 0: for any time."`
 	TrashLocked                        bool          `key:"log.trash.locked" default:"false" is:"high own" doc:"Whether users are prevented from purging deleted topics and undo entries, and from setting log.trash.retention.ms below the value in this file. klamm still removes them from a full disk."`
 	Bucket                             Bucket
-	AuditTopicEnable                   bool          `key:"audit.topic.enable" default:"true" is:"high own cluster-wide" doc:"Whether the audit log is stored in the topic __klamm_audit. Without it, each broker only keeps its last 1000 entries. Unless this is set, the topic waits until all brokers run klamm 0.7.0 or later."`
+	AuditTopicEnable                   bool          `key:"audit.topic.enable" default:"true" is:"high own cluster-wide" doc:"Whether the audit log is stored in the topic __klamm_audit. Without it, each broker only keeps its last 1000 entries. Beside brokers of Kafka, it is off unless you set it."`
 	TopicDeletionOfflineReplicaTimeout time.Duration `key:"topic.deletion.offline.replica.timeout.ms" default:"-1" min:"-1" is:"long own" doc:"How long a topic's deletion waits for offline replicas before it completes without them; -1 for no limit."`
 	ControllerSocketTimeout            time.Duration `key:"controller.socket.timeout.ms" default:"30000" doc:"Timeout of the controller's requests to brokers."`
 	ControlledShutdownEnable           bool          `key:"controlled.shutdown.enable" default:"true" doc:"Whether a stopping broker transfers its leaderships first."`
@@ -86,8 +86,8 @@ type Broker struct {
 	SocketConnectionSetupTimeoutMax      time.Duration  `key:"socket.connection.setup.timeout.max.ms" default:"30000" is:"long" doc:"Upper limit of socket.connection.setup.timeout.ms after failed attempts."`
 	ConnectionsMaxIdle                   time.Duration  `key:"connections.max.idle.ms" default:"600000" is:"long" doc:"Idle time after which a connection is closed; negative for no limit."`
 	ClientMemoryMax                      int64          `key:"klamm.client.memory.max" default:"0" min:"0" is:"own cluster-wide" doc:"Bytes of memory for the requests and responses of all clients together; 0 for a quarter of the process's memory limit."`
-	StateMemoryMax                       int64          `key:"klamm.state.memory.max" default:"0" min:"0" is:"own cluster-wide" doc:"Bytes of memory for producers, groups, offsets and transactional ids; 0 for 40 % of the process's memory limit."`
-	ClientListsCPUPercent                int            `key:"klamm.client.lists.cpu.percent" default:"0" min:"0" max:"100" is:"own" doc:"Has no effect since klamm 0.3.0. The quota request_percentage limits the CPU time of a client."`
+	StateMemoryMax                       int64          `key:"klamm.state.memory.max" default:"0" min:"0" is:"own cluster-wide" doc:"Bytes of memory for producers, groups, offsets, transactional ids and schemas; 0 for 40 % of the process's memory limit."`
+	ClientListsCPUPercent                int            `key:"klamm.client.lists.cpu.percent" default:"0" min:"0" max:"100" is:"own" doc:"Has no effect. The quota request_percentage limits the CPU time of a client."`
 	PartitionsMax                        int            `key:"klamm.partitions.max" default:"0" min:"0" is:"own cluster-wide" doc:"Number of partitions in the cluster above which this broker refuses new ones; 0 for one for each 32 KiB of the process's memory limit."`
 	SmallSegmentsMax                     int            `key:"klamm.small.segments.max" default:"20000" min:"0" is:"own" doc:"Number of segments below 1 MiB on this broker from which logs start further ones only once an hour; 0 for no limit."`
 	LoginTimeout                         time.Duration  `key:"klamm.login.timeout.ms" default:"30000" min:"1" is:"own" doc:"Timeout of a client's TLS handshake and SASL authentication together."`
@@ -141,7 +141,7 @@ type Broker struct {
 	OffsetsLoadBufferSize         int           `key:"offsets.load.buffer.size" default:"5242880" min:"1" is:"high" doc:"Bytes read at a time when a group coordinator loads offsets. The default is less with under 1 GiB of memory."`
 	GroupMinSessionTimeout        time.Duration `key:"group.min.session.timeout.ms" default:"6000" doc:"Minimum session timeout of members of classic groups."`
 	GroupMaxSessionTimeout        time.Duration `key:"group.max.session.timeout.ms" default:"1800000" doc:"Maximum session timeout of members of classic groups."`
-	GroupInitialRebalanceDelay    time.Duration `key:"group.initial.rebalance.delay.ms" default:"3000" doc:"Wait for more members before the first rebalance of a new group."`
+	GroupInitialRebalanceDelay    time.Duration `key:"group.initial.rebalance.delay.ms" default:"3000" doc:"Wait for more members before the first rebalance of a new group. A single broker with its own etcd and without advertised.listeners has the default 0."`
 	GroupMaxSize                  int           `key:"group.max.size" default:"2147483647" min:"1" doc:"Maximum number of members of a classic group."`
 	ConsumerGroups                ConsumerGroups
 	ShareGroups                   ShareGroups

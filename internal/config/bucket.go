@@ -9,9 +9,9 @@ import (
 
 // Bucket has the settings of the continuous backup.
 type Bucket struct {
-	URL         string        `key:"bucket.url" default:"" is:"high own" doc:"Where the cluster keeps a backup of its records, offsets and state: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or file:///DIRECTORY that all brokers share. Empty for no backup."`
+	URL         string        `key:"bucket.url" default:"" is:"high own" doc:"Where the cluster keeps a backup of its records, offsets and metadata: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or file:///DIRECTORY that all brokers share. Empty for no backup."`
 	Interval    time.Duration `key:"bucket.interval.ms" default:"60000" min:"100" is:"own" doc:"The time between two restore points."`
-	History     time.Duration `key:"bucket.history.ms" default:"172800000" min:"0" is:"long own" doc:"How long the bucket keeps restore points, and with them deleted topics and records. The newest whole point always stays."`
+	History     time.Duration `key:"bucket.history.ms" default:"172800000" min:"0" is:"long own" doc:"How long the backup keeps restore points, and with them deleted topics and records. The newest whole point always stays."`
 	UploadRate  int64         `key:"bucket.upload.max.bytes.per.second" default:"0" min:"0" is:"own cluster-wide" doc:"Limit of each broker's uploads of records to the backup, after compression. 0 for no limit."`
 	Compresses  bool          `key:"bucket.compression.enable" default:"true" is:"own" doc:"Whether this broker compresses the batches without a codec that it uploads."`
 	Credentials string        `key:"bucket.credentials" default:"" is:"own" doc:"The path of a credentials file in the format of AWS, or instance for the role of the machine or pod. Empty for AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else ~/.aws/credentials."`

@@ -19,7 +19,7 @@ func settingsTables() string {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", d.Name, defaultCell(d), cell(d.Doc))
 		}
 	}
-	b.WriteString("\n### Settings of groups\n\nThey apply to consumer groups and share groups, from the next heartbeat or fetch on.\n\n")
+	b.WriteString("\n### Settings of groups\n\nThey apply from the next heartbeat or fetch on.\n\n")
 	b.WriteString("| setting | default | meaning |\n|---|---|---|\n")
 	for _, d := range groupDefinitions {
 		usual := defaultCell(d)
@@ -41,7 +41,7 @@ func settingsTables() string {
 				if d.Update == ReadOnly || isFixed(d.Name, d) {
 					change = ""
 				}
-				fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", d.Name, defaultCell(d), change, cell(d.Doc))
+				fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", d.Name, defaultCell(d), change, brokerMeaning(d))
 			}
 		}
 	}
@@ -60,6 +60,16 @@ func settingsTables() string {
 	}
 	b.WriteString("\n")
 	return b.String()
+}
+
+// brokerMeaning refers to the table of topics for a setting whose description is that of a topic's.
+func brokerMeaning(d *Definition) string {
+	for _, topic := range topicDefinitions {
+		if slices.Contains(topic.brokerKeys, d.Name) && strings.HasPrefix(d.Doc, topic.Doc) {
+			return "Default of [the topic setting](#settings-of-topics) `" + topic.Name + "`."
+		}
+	}
+	return cell(d.Doc)
 }
 
 func defaultCell(d *Definition) string {

@@ -17,7 +17,7 @@ var brokerKeys = []*Definition{
 	def("kafka.metrics.polling.interval.secs", Int, "10", Low, atLeast(1), "Interval of Kafka's own metrics reporters."),
 	def("kafka.metrics.reporters", List, "", Low, nil, "Java classes that report Kafka's own metrics."),
 	perBroker(def("listener.security.protocol.map", String, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", Low, nil, "Security protocol of each listener name.")),
-	perBroker(def("listeners", String, "PLAINTEXT://:9092", High, nil, "Addresses to listen on, as NAME://host:port; an empty host is every interface.")),
+	perBroker(def("listeners", String, "PLAINTEXT://:9092", High, nil, "Addresses to listen on, as NAME://host:port; an empty host is every interface. A single broker with its own etcd and without advertised.listeners listens on loopback by default.")),
 	clusterWide(def("metric.reporters", List, "", Low, nil, "Java classes that report metrics; klamm serves its metrics at web.listen.")),
 	def("metrics.num.samples", Int, "2", Low, atLeast(1), "Samples kept for Kafka's metrics."),
 	def("metrics.recording.level", String, "INFO", Low, nil, "Detail of Kafka's metrics."),

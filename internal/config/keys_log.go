@@ -5,7 +5,7 @@ var logKeys = []*Definition{
 	clusterWide(def("log.cleaner.io.buffer.load.factor", Double, "0.9", Medium, nil, "How full the cleaner's key table may get.")),
 	clusterWide(def("log.cleaner.io.buffer.size", Int, "524288", Medium, atLeast(0), "Memory of all cleaner threads for reading and writing.")),
 	clusterWide(def("log.cleaner.threads", Int, "1", Medium, atLeast(0), "Number of threads that compact logs.")),
-	def("log.dir", String, "/tmp/kafka-logs", High, nil, "Folder of the logs if log.dirs is not set."),
+	def("log.dir", String, "/tmp/kafka-logs", High, nil, "Folder of the logs if log.dirs is not set. If neither is set, klamm uses klamm-data/log."),
 	null("log.dirs", String, High, nil, "Folders of the logs, separated by commas. Each partition is in one of them."),
 	clusterWide(null("log.flush.interval.ms", Long, High, nil, "Time after which a log is synced to disk; log.flush.scheduler.interval.ms if not set. It only matters if log.flush.interval.messages is above 1.")),
 	def("log.message.format.version", String, "3.0-IV1", Medium, protocolVersion, "Ignored since 3.0: batches are always written in the newest format."),

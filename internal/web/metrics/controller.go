@@ -44,5 +44,5 @@ func (e emitter) controller(m driver.Metrics) {
 	e.counter("klamm_controller_core_panics_total", "faults in the controller that ended its term", float64(m.CorePanics))
 	e.counter("klamm_controller_broker_queue_overflows_total", "number of times that all requests to a broker were dropped, because too many were unanswered", float64(m.QueueOverflows))
 	e.counter("klamm_controller_requests_refused_total", "requests refused because the event queue was full", float64(m.EventsRefused))
-	e.summary("klamm_controller_store_operation_time_ms", "time of the controller's store operations", m.StoreTime)
+	e.summary("klamm_controller_store_operation_time_ms", "time of the controller's operations in the metadata store", m.StoreTime)
 }

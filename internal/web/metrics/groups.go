@@ -42,10 +42,10 @@ func (e emitter) groups(c *coordinator.Coordinator) {
 	e.counter("klamm_group_rebalances_total", "rebalances of groups", float64(m.Rebalances))
 	e.counter("klamm_group_loads_total", "partitions of __consumer_offsets read into memory", float64(m.Loads))
 	e.counter("klamm_group_loads_failed_total", "loads of __consumer_offsets that failed and were retried", float64(m.LoadsFailed))
-	e.counter("klamm_group_load_seconds_total", "duration of all loads", m.LoadTime.Seconds())
-	e.gauge("klamm_group_load_seconds_max", "duration of the longest load", m.LoadTimeMax.Seconds())
+	e.counter("klamm_group_load_seconds_total", "duration of all loads of __consumer_offsets", m.LoadTime.Seconds())
+	e.gauge("klamm_group_load_seconds_max", "duration of the longest load of __consumer_offsets", m.LoadTimeMax.Seconds())
 	e.counter("klamm_group_records_appended_total", "offsets, group records and tombstones stored", float64(m.RecordsAppended))
-	e.counter("klamm_group_appends_failed_total", "batches that could not be stored", float64(m.AppendsFailed))
+	e.counter("klamm_group_appends_failed_total", "batches of offsets and group records that could not be stored", float64(m.AppendsFailed))
 }
 
 // groupTypes has the metrics of Kafka 4's coordinator.

@@ -34,7 +34,7 @@ func Logs(logs *commitlog.Manager) Source {
 func Leftovers(toRemove, kept func() int64) Source {
 	return func(e emitter) {
 		e.gauge("klamm_log_deleted_topics_to_remove", "deleted topics with replicas that this broker must still remove, because it or a log dir was away", float64(toRemove()))
-		e.gauge("klamm_log_kept_logs", "logs that are kept although the metadata store does not assign them to this broker; its log has the reason", float64(kept()))
+		e.gauge("klamm_log_kept_logs", "logs that are kept although the metadata store does not assign them to this broker; the broker logs the reason", float64(kept()))
 	}
 }
 

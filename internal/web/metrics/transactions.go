@@ -53,8 +53,8 @@ func (e emitter) transactions(c *txncoordinator.Coordinator) {
 	e.counter("klamm_transaction_forced_aborts_total", "transactions aborted because of their timeout, or because another producer took over their id", float64(m.TimedOut))
 	e.counter("klamm_transaction_loads_total", "partitions of __transaction_state read into memory", float64(m.Loads))
 	e.counter("klamm_transaction_loads_failed_total", "loads of __transaction_state that failed and were retried", float64(m.Failed))
-	e.counter("klamm_transaction_load_seconds_total", "duration of all loads", m.Time.Seconds())
-	e.gauge("klamm_transaction_load_seconds_max", "duration of the longest load", m.TimeMax.Seconds())
+	e.counter("klamm_transaction_load_seconds_total", "duration of all loads of __transaction_state", m.Time.Seconds())
+	e.gauge("klamm_transaction_load_seconds_max", "duration of the longest load of __transaction_state", m.TimeMax.Seconds())
 	e.counter("klamm_transaction_records_appended_total", "transaction state records stored", float64(m.RecordsAppended))
 	e.counter("klamm_transaction_appends_failed_total", "batches of transaction state that could not be stored", float64(m.AppendsFailed))
 }
