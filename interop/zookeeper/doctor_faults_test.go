@@ -30,7 +30,8 @@ func (c *cluster) failsDisk(disks []string, leaderless, deleted string) (mend fu
 	}
 	want := []string{"log-dir-failed broker 1", "replicas-behind broker 1", "no-leader topic " + leaderless}
 	found := c.wantFindings("a failed disk", 2, want...)
-	for finding, cause := range map[string]string{want[1]: "Log dirs of it have failed", want[2]: "Log dirs have failed on broker 1"} {
+	for finding, cause := range map[string]string{want[1]: "It has failed log dirs",
+		want[2]: "Log dirs have failed on broker 1"} {
 		if !strings.Contains(found[finding], cause) {
 			c.Errorf("%s: %s", finding, found[finding])
 		}

@@ -46,9 +46,9 @@ func TestDoctorNamesTheCauseOfEachStuckState(t *testing.T) {
 	found := c.wantFindings("stuck", 2, stuck...)
 	for finding, cause := range map[string]string{
 		"deletion-stuck topic held":   "the controller ignores the name",
-		"deletion-stuck topic dying":  "broker 1, with replicas of it, is not registered",
-		"deletion-stuck topic moving": "broker 1, with replicas of it, is not registered; partition 0 is being reassigned",
-		"ghost-topic topic ghost":     "its replicas are on broker 9, not registered",
+		"deletion-stuck topic dying":  "it has replicas on broker 1, which is not registered",
+		"deletion-stuck topic moving": "it has replicas on broker 1, which is not registered; partition 0 is being reassigned",
+		"ghost-topic topic ghost":     "its replicas are on unregistered broker 9",
 	} {
 		if !strings.Contains(found[finding], cause) {
 			t.Errorf("%s: %s", finding, found[finding])

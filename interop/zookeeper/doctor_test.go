@@ -114,7 +114,8 @@ func TestDoctorNamesTheCauseAndTheCure(t *testing.T) {
 	}
 	found := c.wantFindings("a dead broker", 2, "deletion-stuck topic stuck", "deletion-stuck topic doomed", "no-leader topic alone", "broker-down broker 1", "config-without-topic topic never")
 	for _, topic := range []string{"stuck", "doomed"} {
-		if what := found["deletion-stuck topic "+topic]; !strings.Contains(what, "broker 1, with replicas of it, is not registered") {
+		if what := found["deletion-stuck topic "+topic]; !strings.Contains(what,
+			"it has replicas on broker 1, which is not registered") {
 			t.Error(what)
 		}
 	}

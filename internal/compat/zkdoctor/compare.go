@@ -65,7 +65,8 @@ func (v *view) otherCluster() (finding.Finding, bool) {
 	}
 	return finding.Finding{
 		Code: "brokers-of-another-cluster", Severity: finding.Error, Subject: "examination",
-		What:     fmt.Sprintf("%s another cluster than the store.", either(len(seen)-1, "A broker that was asked belongs to", count(len(seen)-1, "broker")+" that were asked belong to")),
+		What: fmt.Sprintf("%s a different cluster than ZooKeeper.",
+			either(len(seen)-1, "A broker that was asked belongs to", count(len(seen)-1, "broker")+" that were asked belong to")),
 		Evidence: seen,
 		Means:    "Their answers do not concern this cluster. This report does not use them.",
 		Next:     "Compare --bootstrap-server with --zookeeper and its chroot.",
@@ -129,8 +130,10 @@ func (v *view) cutOff(b BrokerAnswer) finding.Finding {
 		What: fmt.Sprintf("Broker %d answers clients and is not registered.", b.ID),
 		Evidence: append(v.seeAll(coord.BrokerPath(b.ID), coord.ControllerPath),
 			finding.Evidence{Where: brokerName(b.ID) + " at " + b.Addr, Value: fmt.Sprintf("reports controller %d, and itself as the leader of %s", b.Controller, count(led, "partition"))}),
-		Means: "Its session with the store has expired, and it has not noticed, or cannot reach the store to register again. The other brokers treat it as dead, but it continues with its old state. Records that it accepts as a former leader with acks=0 or 1 can be lost when it returns.",
-		Next:  fmt.Sprintf("Check the server.log of broker %d, and its connection to ZooKeeper (zookeeper.connect, the network). It registers by itself when it reaches ZooKeeper. If that takes longer, stop it, so that clients use other brokers.", b.ID),
+		Means: "Its ZooKeeper session has expired, and it has not noticed, or cannot reach ZooKeeper to register again. " +
+			"The other brokers treat it as dead, but it continues with its old state. " +
+			"Records that it accepts as a former leader with acks=0 or 1 can be lost when it returns.",
+		Next: fmt.Sprintf("Check the server.log of broker %d, and its connection to ZooKeeper (zookeeper.connect, the network). It registers by itself when it reaches ZooKeeper. If that takes longer, stop it, so that clients use other brokers.", b.ID),
 	}
 	if b.Controller == b.ID {
 		f.Code = "controller-zombie"
@@ -210,7 +213,7 @@ func (v *view) topicDifferences(t *topic, ids, differ []finding.Evidence, unhear
 	if len(ids) > 0 {
 		out = append(out, finding.Finding{
 			Code: "topic-id-differs", Severity: finding.Error, Subject: "topic " + t.name,
-			What:     fmt.Sprintf("Topic %s: brokers have another topic id than the store.", t.name),
+			What:     fmt.Sprintf("Topic %s: brokers have a different topic id than ZooKeeper.", t.name),
 			Evidence: append([]finding.Evidence{{Where: t.node.Path, Value: "topic id " + t.id.String()}}, ids...),
 			Means:    "The usual cause is that the topic was removed and created again by hand. Brokers still serve the old one and refuse the new one (INCONSISTENT_TOPIC_ID), and Kafka's controller ignores this.",
 			Next:     "If you need the data of the old topic, save it. Restart the broker that is the controller, then delete the topic with kafka-topics: that removes both.",
@@ -219,7 +222,8 @@ func (v *view) topicDifferences(t *topic, ids, differ []finding.Evidence, unhear
 	if len(unheard) > 0 {
 		out = append(out, finding.Finding{
 			Code: "leadership-not-announced", Severity: finding.Error, Subject: "topic " + t.name,
-			What:     fmt.Sprintf("Topic %s: %s a leader in the store, but no answering broker reports it.", t.name, partitionsText(unheard)+" "+either(len(unheard), "has", "have")),
+			What: fmt.Sprintf("Topic %s: %s a leader in ZooKeeper, but no answering broker reports it.", t.name,
+				partitionsText(unheard)+" "+either(len(unheard), "has", "have")),
 			Evidence: v.states(unheard),
 			Means:    "This user may lack the permission to describe the topic. Otherwise the controller probably does not know the leadership: the state existed when it created the partition, or its answer was lost. It treats the partition as new for its whole term.",
 			Next:     change,
@@ -228,7 +232,7 @@ func (v *view) topicDifferences(t *topic, ids, differ []finding.Evidence, unhear
 	if len(differ) > 0 {
 		out = append(out, finding.Finding{
 			Code: "metadata-differs", Severity: finding.Warning, Subject: "topic " + t.name,
-			What:     fmt.Sprintf("Topic %s: brokers name other leaders than the store.", t.name),
+			What:     fmt.Sprintf("Topic %s: brokers report different leaders than ZooKeeper.", t.name),
 			Evidence: differ,
 			Means:    "Clients that ask these brokers are sent to the wrong leader. This is normal for a moment while leaders change.",
 			Next:     "Check again in a minute. If it remains, see controller.log, and check the network from the controller to these brokers. " + change,
@@ -250,10 +254,13 @@ func (v *view) forgotten(b BrokerAnswer) []finding.Finding {
 	}
 	return []finding.Finding{{
 		Code: "topic-only-at-broker", Severity: finding.Error, Subject: brokerName(b.ID),
-		What:     fmt.Sprintf("Broker %d shows %s that the store does not have.", b.ID, count(len(names), "topic")),
+		What:     fmt.Sprintf("Broker %d shows %s that ZooKeeper does not have.", b.ID, count(len(names), "topic")),
 		Evidence: names,
-		Means:    "Either they were deleted while this broker was frozen or cut off: if it registers again without a restart, the controller does not inform it of deleted topics. Or they were removed from the store by hand: then all brokers continue to serve them, and a new topic of the same name would not work.",
-		Next:     "Restart the broker: it then only gets the present topics. If several brokers show them, restart one after the other, the controller last. --bootstrap-server reports remaining directories as stray replicas.",
+		Means: "Either they were deleted while this broker was frozen or cut off: if it registers again without a " +
+			"restart, the controller does not inform it of deleted topics. Or they were removed from ZooKeeper by hand: " +
+			"then all brokers continue to serve them, and a new topic of the same name would not work.",
+		Next: "Restart the broker: it then only gets the existing topics. If several brokers show them, restart one " +
+			"after the other, the controller last. --bootstrap-server reports remaining directories as stray replicas.",
 	}}
 }
 
@@ -268,7 +275,7 @@ func (v *view) logDirs(b BrokerAnswer) []finding.Finding {
 			What:     fmt.Sprintf("Broker %d does not report its log dirs.", b.ID),
 			Evidence: []finding.Evidence{{Where: brokerName(b.ID), Value: b.DirsErr}},
 			Means:    "This needs DESCRIBE on the cluster. Without it, failed dirs and stray replicas cannot be found.",
-			Next:     "If the error is a refusal, give the user of this examination that permission.",
+			Next:     "If access was denied, give that permission to the user who runs the doctor.",
 		})
 	}
 	var bytes int64

@@ -174,7 +174,10 @@ func (v *view) controllerMoves(before *view) []finding.Finding {
 		Next:  "See the other findings here: the known cause is an election request for partitions that never had a leader (election-crash-loop). Otherwise controller.log has the exception.",
 	}
 	if per := took / time.Duration(max(1, is-was)); per >= failingTerm {
-		f.Means = "These terms were too long for a failure at their start. Unless brokers were just restarted, the sessions of the controllers expired. Their processes were blocked for longer than zookeeper.session.timeout.ms (garbage collection, a machine that swaps or is paused), or they could not reach ZooKeeper. Or something removes /controller. Each new controller starts all work again."
+		f.Means = "These controllers lasted too long to have failed at their start. Unless brokers were just restarted, " +
+			"the sessions of the controllers expired. Their processes were blocked for longer than " +
+			"zookeeper.session.timeout.ms (garbage collection, a machine that swaps or is paused), or they could not reach " +
+			"ZooKeeper. Or something removes /controller. Each new controller starts all work again."
 		f.Next = "Look for \"Session expired\" in server.log of these brokers, and see their GC logs and ZooKeeper's log of that time. Remove the cause of the pauses, or set zookeeper.session.timeout.ms above them."
 	}
 	switch {
@@ -184,9 +187,9 @@ func (v *view) controllerMoves(before *view) []finding.Finding {
 		f.Next = "Find out what wrote it, and set it above its highest former value."
 	case is == was+1:
 		f.Code, f.Severity = "controller-moved", finding.Info
-		f.What = fmt.Sprintf("A new controller was elected during the examination: epoch %d.", is)
+		f.What = fmt.Sprintf("A new controller was elected during the check: epoch %d.", is)
 		f.Means = "A single election is normal."
-		f.Next = "Run the examination again with a longer pause (--pause 2m). Several elections would be a problem."
+		f.Next = "Run the doctor again with a longer pause (--pause 2m). Several elections would be a problem."
 	}
 	return []finding.Finding{f}
 }

@@ -42,9 +42,9 @@ func (v *view) deletion(t *topic) []finding.Finding {
 	for _, o := range obstacles {
 		whats, nexts = append(whats, o.what), append(nexts, o.next)
 	}
-	waits := "waits"
+	waits := "is stuck"
 	if age > 0 {
-		waits = fmt.Sprintf("has waited for %v", age)
+		waits = fmt.Sprintf("has been stuck for %v", age)
 	}
 	f.What = fmt.Sprintf("The deletion of topic %s %s: %s.", t.name, waits, strings.Join(whats, "; "))
 	f.Next = strings.Join(nexts, " ") + " Do not remove nodes by hand: the controller and the brokers would not notice."
@@ -81,13 +81,14 @@ func (v *view) obstacles(t *topic, hosts []cluster.BrokerID) []obstacle {
 	}
 	if down := v.notLive(hosts); len(down) > 0 {
 		out = append(out, obstacle{
-			what: fmt.Sprintf("%s, with replicas of it, %s not registered", ids(down), either(len(down), "is", "are")),
+			what: fmt.Sprintf("it has replicas on %s, which %s not registered", ids(down), either(len(down), "is", "are")),
 			next: fmt.Sprintf("Start %s: the deletion then continues by itself. If the machine or its disks are lost, start a broker with the same id and empty log dirs. A reassignment is no longer possible. A klamm broker as controller completes deletions without absent klamm brokers, which remove their replicas when they return.", ids(down)),
 		})
 	}
 	if silent := slices.DeleteFunc(v.silentAmong(hosts), func(id cluster.BrokerID) bool { return id == controller }); len(silent) > 0 {
 		out = append(out, obstacle{
-			what: fmt.Sprintf("%s, with replicas of it, %s registered and %s not answer", ids(silent), either(len(silent), "is", "are"), either(len(silent), "does", "do")),
+			what: fmt.Sprintf("it has replicas on %s, which %s registered but %s not answer", ids(silent),
+				either(len(silent), "is", "are"), either(len(silent), "does", "do")),
 			next: fmt.Sprintf("The controller waits for %s as long as %s registered. If %s (see broker-silent), restart %s: the deletion then continues.", ids(silent), either(len(silent), "it is", "they are"), either(len(silent), "it hangs", "they hang"), either(len(silent), "it", "them")),
 		})
 	}

@@ -30,7 +30,7 @@ func (v *view) disk(d *LogDir) []finding.Finding {
 			What:     fmt.Sprintf("Log dir %s cannot be read.", d.Path),
 			Evidence: []finding.Evidence{{Where: d.Path, Value: d.Err}},
 			Means:    "Its disk may have failed, it may not exist, or this user may not read it.",
-			Next:     "Run the examination on the broker's machine as the broker's user. Check the system's log for disk errors.",
+			Next:     "Run the doctor on the broker's machine as the broker's user. Check the system's log for disk errors.",
 		}}
 	}
 	if f, foreign := v.foreign(d); foreign {
@@ -102,10 +102,11 @@ func cutRecords(d *LogDir) []finding.Finding {
 	}
 	return []finding.Finding{{
 		Code: "records-set-aside", Severity: finding.Warning, Subject: d.Path,
-		What:     fmt.Sprintf("Log dir %s keeps records that recovery cut off %s.", d.Path, either(len(seen), "a log", "logs, "+strconv.Itoa(len(seen))+" times")),
+		What: fmt.Sprintf("Log dir %s keeps records that were truncated from %s.", d.Path,
+			either(len(seen), "a log", "logs, "+strconv.Itoa(len(seen))+" times")),
 		Evidence: seen,
-		Means: "After a crash or damage, a log ends at its first invalid batch. Later records were copied again if another replica had them. With a single replica they are " +
-			"only here, and may be removed after 7 days.",
+		Means: "After a crash or damage, a log is truncated at its first invalid batch. Later records were fetched again " +
+			"if another replica had them. With a single replica they are only here, and may be removed after 7 days.",
 		Next: "Show the records with klamm log dump DIRECTORY. If the topic lacks them, produce them again, or copy the directory to a safe place.",
 	}}
 }
@@ -152,19 +153,24 @@ func (v *view) directories(d *LogDir) []finding.Finding {
 	if kept != nil {
 		out = append(out, finding.Finding{
 			Code: "kept-logs", Severity: finding.Warning, Subject: d.Path,
-			What:     fmt.Sprintf("Log dir %s of broker %d has %s that the broker keeps, although the store does not assign them to it.", d.Path, d.Broker, count(len(kept), "log")),
+			What: fmt.Sprintf("Log dir %s of broker %d has %s that the broker keeps, although ZooKeeper does not "+
+				"assign them to it.", d.Path, d.Broker, count(len(kept), "log")),
 			Evidence: kept,
-			Means:    "When the broker started, the store was older than these logs or did not know their topics. They may hold records that no other replica has.",
-			Next:     "docs/reference/failures.md#use-a-kept-log-again describes how to use such a log again. If the data is not needed, stop the broker and remove the directories.",
+			Means: "When the broker started, the metadata in ZooKeeper was older than these logs or did not know their " +
+				"topics. They may hold records that no other replica has.",
+			Next: "docs/reference/failures.md#use-a-kept-log-again describes how to use such a log again. If the data is not needed, stop the broker and remove the directories.",
 		})
 	}
 	if younger != nil {
 		out = append(out, finding.Finding{
 			Code: "store-older-than-logs", Severity: finding.Error, Subject: d.Path,
-			What:     fmt.Sprintf("The store is older than %s in log dir %s of broker %d.", count(len(younger)/2, "log"), d.Path, d.Broker),
+			What: fmt.Sprintf("The metadata in ZooKeeper is older than %s in log dir %s of broker %d.",
+				count(len(younger)/2, "log"), d.Path, d.Broker),
 			Evidence: younger,
-			Means:    "A controller writes a leader epoch to the store before it informs brokers. So a backup of the store was restored, or the cluster no longer uses this store.",
-			Next:     "Make sure that the cluster should use this store. Then klamm's brokers raise the epochs at their next start.",
+			Means: "A controller writes a leader epoch to ZooKeeper before it informs brokers. " +
+				"So a backup of ZooKeeper was restored, or the cluster no longer uses this ZooKeeper.",
+			Next: "Make sure that the cluster should use this ZooKeeper. Then klamm's brokers raise the epochs " +
+				"at their next start.",
 		})
 	}
 	if former != nil {

@@ -21,6 +21,7 @@ func (v *view) moved() []finding.Finding {
 			Means: "The tree is not examined meanwhile. A migration takes seconds, or minutes for a large cluster.", Next: "klamm engine status"}}
 	}
 	return []finding.Finding{{Code: "store-left", Severity: finding.Error, Subject: "cluster",
-		What:  fmt.Sprintf("The cluster does not use this store. Its state has moved to %s.", move.Locate(r, "").Next),
-		Means: "The tree is old, and is not examined. Kafka's brokers cannot start on it.", Next: "Ask the brokers: klamm doctor -b HOST:PORT"}}
+		What:  fmt.Sprintf("The cluster no longer uses this ZooKeeper. Its metadata has moved to %s.", move.Locate(r, "").Next),
+		Means: "The tree is stale, and is not examined. Kafka's brokers cannot start on it.",
+		Next:  "Ask the brokers: klamm doctor -b HOST:PORT"}}
 }

@@ -8,7 +8,7 @@ import (
 func TestAResetAtTheEndOfAParagraphIsNotFolded(t *testing.T) {
 	const command = "klamm group reset-offsets 'two  spaces' --topic orders:3 --to-offset 105 --live"
 	p := page{columns: 60}
-	if p.paragraph("why:  ", "Repair the consumer, or skip the record: "+command); !strings.Contains(p.String(), command) {
+	if p.paragraph("why:  ", "Fix the consumer, or skip the record: "+command); !strings.Contains(p.String(), command) {
 		t.Error(p.String())
 	}
 }

@@ -51,14 +51,15 @@ func sortPartitions(ps []*partition) {
 func (v *view) brokerDown(id cluster.BrokerID, all, behind []*partition, topics int) finding.Finding {
 	what := fmt.Sprintf("Broker %d is not registered. It has replicas of %s of %s", id, count(len(all), "partition"), count(topics, "topic"))
 	if len(behind) > 0 {
-		what += fmt.Sprintf("; %s fewer replicas in sync than assigned", either(len(behind), "one has", fmt.Sprintf("%d have", len(behind))))
+		what += fmt.Sprintf("; %s under-replicated", either(len(behind), "one is", fmt.Sprintf("%d are", len(behind))))
 	}
 	return finding.Finding{
 		Code: "broker-down", Severity: finding.Warning, Subject: "broker " + strconv.Itoa(int(id)),
 		What:     what + ".",
 		Evidence: append(v.seeAll(coord.BrokerPath(id)), v.states(behind)...),
-		Means:    "Partitions with fewer replicas in sync than min.insync.replicas refuse records with acks=all, and the loss of one more broker may leave them without a leader. Deletions of topics with replicas there do not complete.",
-		Next:     fmt.Sprintf("Start broker %d. If its disks are lost, start it empty under the same id: replicas are copied to it. If it will not return, move its replicas with kafka-reassign-partitions.", id),
+		Means: "Partitions whose ISR is smaller than min.insync.replicas refuse records with acks=all, and the loss of " +
+			"one more broker may leave them without a leader. Deletions of topics with replicas there do not complete.",
+		Next: fmt.Sprintf("Start broker %d. If its disks are lost, start it empty under the same id: replicas are copied to it. If it will not return, move its replicas with kafka-reassign-partitions.", id),
 	}
 }
 
@@ -81,7 +82,7 @@ func (v *view) replicasBehind(id cluster.BrokerID, behind []*partition) finding.
 		Next:     fmt.Sprintf("Check again in a minute. If it remains, see server.log of broker %d (fetcher errors, offline log dirs: kafka-log-dirs), and check its network to the leaders.", id),
 	}
 	if dirs := v.answers.of(id).failedDirs(); dirs != nil {
-		f.What += " Log dirs of it have failed."
+		f.What += " It has failed log dirs."
 		f.Evidence = append(dirs, f.Evidence...)
 		f.Next = fmt.Sprintf("Repair the disk, or remove the dir from log.dirs. Then restart broker %d: it copies the missing records.", id)
 	}
@@ -138,8 +139,10 @@ func (v *view) initialisation(t *topic) []finding.Finding {
 			Code: "never-initialised", Severity: finding.Error, Subject: "topic " + t.name,
 			What:     fmt.Sprintf("Topic %s: %s no state, although brokers with replicas of it are registered.", t.name, partitionsText(forgotten)+" "+either(len(forgotten), "has", "have")),
 			Evidence: append(v.seeAll(t.node.Path, coord.PartitionsPath(t.name)), v.states(forgotten)...),
-			Means:    "The controller creates the state of a new partition at once, but not for a topic that it already knows. After a topic was removed and created again by hand in the store, brokers continue to serve the old one, and no partition counts as offline.",
-			Next:     "Restart the broker that is the controller: the next controller reads the whole state again. If brokers then report INCONSISTENT_TOPIC_ID, delete the topic with kafka-topics and create it again.",
+			Means: "The controller creates the state of a new partition at once, but not for a topic that it already " +
+				"knows. After a topic was removed and created again by hand in ZooKeeper, brokers continue to serve the old " +
+				"one, and no partition counts as offline.",
+			Next: "Restart the broker that is the controller: the next controller reads the whole state again. If brokers then report INCONSISTENT_TOPIC_ID, delete the topic with kafka-topics and create it again.",
 		})
 	}
 	return out
@@ -155,14 +158,16 @@ func (v *view) ghost(t *topic, ps []*partition, whole bool) finding.Finding {
 	hosts = slices.Compact(hosts)
 	f := finding.Finding{
 		Code: "ghost-topic", Severity: finding.Error, Subject: "topic " + t.name,
-		What:     fmt.Sprintf("Topic %s exists, but never had a leader: its replicas are on %s, not registered.", t.name, ids(hosts)),
+		What: fmt.Sprintf("Topic %s exists, but never had a leader: its replicas are on unregistered %s.", t.name,
+			ids(hosts)),
 		Evidence: append(v.seeAll(t.node.Path), v.states(ps)...),
 		Means:    "Brokers do not list it, and it does not count as offline. Deleting it returns UNKNOWN_TOPIC_OR_PARTITION, and creating it returns TOPIC_ALREADY_EXISTS.",
 		Next:     fmt.Sprintf("Start %s (empty log dirs are enough): the topic then appears and can be deleted or moved. A marker written by hand does not help.", ids(hosts)),
 	}
 	if !whole {
 		f.Code = "ghost-partitions"
-		f.What = fmt.Sprintf("Topic %s: no broker ever led %s, whose replicas are on %s, not registered.", t.name, partitionsText(ps), ids(hosts))
+		f.What = fmt.Sprintf("Topic %s: no broker ever led %s, whose replicas are on unregistered %s.", t.name,
+			partitionsText(ps), ids(hosts))
 		f.Means = "Brokers do not show these partitions, and they do not count as offline. Producers only use the other partitions."
 	}
 	return f
@@ -216,15 +221,16 @@ func (v *view) leaderless(t *topic, none []*partition) finding.Finding {
 		Code: "no-leader", Severity: finding.Error, Subject: "topic " + t.name,
 		What:     fmt.Sprintf("Topic %s: %s no leader.", t.name, partitionsText(none)+" "+either(len(none), "has", "have")),
 		Evidence: v.states(none),
-		Means:    "Clients cannot read or write there. Only a broker in the last ISR can lead without loss.",
+		Means:    "These partitions are offline. Only a broker in the last ISR can lead without loss.",
 	}
 	if len(eligible) > 0 {
-		f.Means = "Clients cannot read or write there. A broker in the last ISR can lead without loss. So can an eligible replica, as on " +
-			ids(slices.Compact(slices.Sorted(slices.Values(eligible)))) + "."
+		f.Means = "These partitions are offline. A broker in the last ISR can lead without loss. " +
+			"So can an eligible replica, as on " + ids(slices.Compact(slices.Sorted(slices.Values(eligible)))) + "."
 	}
 	if restored {
-		f.Means = "Clients cannot read or write there. The cluster metadata was restored to an earlier one, so nobody knows which replicas were in sync. " +
-			"The most complete one leads when all replicas are here, or as many as must have every acknowledged record by min.insync.replicas. With min.insync.replicas=1, that is all of them."
+		f.Means = "These partitions are offline. The cluster metadata was restored from a backup, so their ISR is unknown. " +
+			"The most complete replica leads when enough replicas are online that one of them must have every acknowledged " +
+			"record. With min.insync.replicas=1, that is all of them."
 	}
 	if len(wanted) > 0 {
 		f.Next = fmt.Sprintf("Start %s: leadership returns by itself. Only if that is impossible, use kafka-leader-election --election-type unclean, which loses the records that the other replicas lack.", ids(wanted))
@@ -313,7 +319,8 @@ func (v *view) reassignment(t *topic) []finding.Finding {
 	}
 	if len(waits) > 0 && len(v.live) > 0 {
 		f.Code, f.Severity = "reassignment-stuck", finding.Warning
-		f.What = fmt.Sprintf("Topic %s: the reassignment of %s waits for %s, not registered.", t.name, partitionsText(moving), ids(waits))
+		f.What = fmt.Sprintf("Topic %s: the reassignment of %s waits for unregistered %s.", t.name, partitionsText(moving),
+			ids(waits))
 		f.Next = fmt.Sprintf("Start %s, or cancel the reassignment: kafka-reassign-partitions --cancel.", ids(waits))
 	}
 	return []finding.Finding{f}

@@ -40,7 +40,8 @@ func (v *view) electionRequest() []finding.Finding {
 	}
 	f := finding.Finding{
 		Code: "election-pending", Severity: finding.Info, Subject: n.Path,
-		What:     fmt.Sprintf("A tool requested the preferred leader of %s, and the controller has not answered.", count(len(tps), "partition")),
+		What: fmt.Sprintf("A preferred leader election was requested for %s, and the controller has not answered.",
+			count(len(tps), "partition")),
 		Evidence: v.seeAll(n.Path),
 		Means:    "The controller removes the node after the election.",
 		Next:     "Check again in a minute. If it remains, there is no controller, or it is blocked.",
@@ -48,13 +49,15 @@ func (v *view) electionRequest() []finding.Finding {
 	switch {
 	case len(never) > 0:
 		f.Code, f.Severity = "election-crash-loop", finding.Error
-		f.What = fmt.Sprintf("A tool requested the preferred leader of partitions that never had a leader: %s.", list(never))
+		f.What = fmt.Sprintf("A preferred leader election was requested for partitions that never had a leader: %s.",
+			list(never))
 		f.Evidence = append(f.Evidence, v.see(coord.TopicPath(never[0].Topic)), v.see(coord.PartitionStatePath(never[0])))
 		f.Means = "Every Kafka controller fails on it at the start of its term and resigns. So elections follow each other until the node is removed."
 		f.Next = "Run `klamm doctor repair`, which removes them from the node."
 	case len(unknown) > 0:
 		f.Code, f.Severity = "election-of-unknown", finding.Warning
-		f.What = fmt.Sprintf("A tool requested the preferred leader of partitions that do not exist or are being deleted: %s.", list(unknown))
+		f.What = fmt.Sprintf("A preferred leader election was requested for partitions that do not exist or are "+
+			"being deleted: %s.", list(unknown))
 		f.Means = "The controller normally removes the node after the election. It is blocked, or there is none. While the node exists, no other election can be requested in this way."
 		f.Next = "Run `klamm doctor repair`, which removes them from the node."
 	}
@@ -166,7 +169,7 @@ func (v *view) ownNodes() []finding.Finding {
 			What:     fmt.Sprintf("Broker %s must remove its replicas of %s whose deletion completed without it.", broker, count(len(paths), "topic")),
 			Evidence: v.seeAll(paths...),
 			Means:    "klamm's controller completed the deletion while the broker was down, and recorded the replicas to remove. klamm's brokers remove them at their next start; Kafka's brokers do not.",
-			Next:     "You need to do nothing if the broker runs klamm when it returns.",
+			Next:     "No action is needed if the broker runs klamm when it returns.",
 		}
 		if v.isLive(cluster.BrokerID(id)) {
 			f.Severity = finding.Warning

@@ -78,10 +78,10 @@ func newView(s *Snapshot) *view {
 	if len(s.Refused) > 0 {
 		v.broken = append(v.broken, finding.Finding{
 			Code: "not-permitted", Severity: finding.Warning, Subject: "examination",
-			What:     fmt.Sprintf("The store does not show %s to this examination.", count(len(s.Refused), "node")),
+			What:     fmt.Sprintf("ZooKeeper denies this user access to %s.", count(len(s.Refused), "node")),
 			Evidence: s.Refused,
 			Means:    "This report treats them, and all nodes below them, as absent: other findings may be wrong because of that.",
-			Next:     "Run the examination as a user who may read them: --config with a broker's zookeeper.sasl.* or zookeeper.ssl.*.",
+			Next:     "Run the doctor as a user who may read them: --config with a broker's zookeeper.sasl.* or zookeeper.ssl.*.",
 		})
 	}
 	v.readBrokers()
