@@ -140,7 +140,7 @@ func (c *avroComparison) apply(pair avroPair, found avroFindings) bool {
 	}
 	if r.name.short != w.name.short {
 		c.steps += len(r.aliases)
-		if !slices.Contains(r.aliases, w.name) && !mismatch(" without that name among its aliases") {
+		if !slices.Contains(r.aliases, w.name) && !mismatch(" unless it has that name as an alias") {
 			return false
 		}
 	}
@@ -234,7 +234,7 @@ func (c *avroComparison) symbols(r, w *avroType, found avroFindings) bool {
 	}
 	missing := slices.DeleteFunc(slices.Clone(w.symbols), func(symbol string) bool { return c.find(r, symbol) != nil })
 	return len(missing) == 0 || found.problem("", func() string {
-		return fmt.Sprintf("the reader's %s has no default, and lacks these symbols of the writer: %s",
+		return fmt.Sprintf("the reader's %s needs a default, or these symbols of the writer: %s",
 			r.describe(), listed(len(missing), func(i int) string { return clipped(missing[i]) }))
 	})
 }
@@ -257,7 +257,7 @@ func (c *avroComparison) fields(r, w *avroType, found avroFindings) bool {
 			ok = found.needs(f.name, f.typ, w.fields[matches[0]].typ)
 		case !f.hasDefault:
 			ok = found.problem(f.name, func() string {
-				return "the reader has no default for this field, which the writer lacks"
+				return "this field needs a default in the reader, because the writer does not have it"
 			})
 		}
 		if !ok {

@@ -333,7 +333,7 @@ func (p *avroParser) enum(t *avroType, o map[string]any, at *fieldPath) error {
 	}
 	maps.DeleteFunc(t.props, func(key string, _ any) bool { return key == "default" })
 	if t.fallback = avroText(o, "default"); t.fallback != nil && !seen[*t.fallback] {
-		p.flaw(at, "the default %s is no symbol of the enum %s", quoted(*t.fallback), quoted(t.name.short))
+		p.flaw(at, "the default %s is not a symbol of the enum %s", quoted(*t.fallback), quoted(t.name.short))
 		t.fallback = nil
 	}
 	return nil
@@ -356,7 +356,7 @@ func (p *avroParser) fields(t *avroType, o map[string]any, at *fieldPath) error 
 			return err
 		}
 		if seen[f.name] {
-			return at.errorf("the record has two fields %s", quoted(f.name))
+			return at.errorf("the record has two fields named %s", quoted(f.name))
 		}
 		seen[f.name] = true
 		if err := p.field(f, attributes, t.name.space, at.field(f.name)); err != nil {

@@ -73,7 +73,7 @@ func TestAvroErrorsNameTheirPlace(t *testing.T) {
 		`{"type":"record","name":"R"}`:  `R: the record "R" needs "fields"`,
 		avroRecord("a-b.R"):             `the namespace "a-b" is invalid`,
 		avroRecord("R", `{"name":"f"}`): `R.f: the field needs "type"`,
-		avroRecord("R", repeat(2, ",", avroFieldOf("f", `"int"`))):   `R: the record has two fields "f"`,
+		avroRecord("R", repeat(2, ",", avroFieldOf("f", `"int"`))):   `R: the record has two fields named "f"`,
 		in(`{"type":"array","items":{"type":"map","values":"Int"}}`): `R.f[]{}: the type "Int" is not defined`,
 		in(`["int",{"type":"int","logicalType":"date"}]`):            `R.f: the union has "int" twice`,
 		in(`[["int"]]`):     "R.f: a union contains a union",
@@ -81,7 +81,7 @@ func TestAvroErrorsNameTheirPlace(t *testing.T) {
 		in(avroRecord("R")): `R.f: the type "R" is defined inside itself`,
 		in(`{"type":"fixed","name":"F","size":-1}`):                    `R.f: the fixed "F" needs "size"`,
 		in(`{"type":"enum","name":"E","symbols":["A","A"]}`):           `R.f: the enum "E" has the symbol "A" twice`,
-		in(`{"type":"enum","name":"E","symbols":["A"],"default":"B"}`): `R.f: the default "B" is no symbol`,
+		in(`{"type":"enum","name":"E","symbols":["A"],"default":"B"}`): `R.f: the default "B" is not a symbol`,
 		in(`"string","default":null`):                                  `R.f: the default null does not fit string; put the type in a union`,
 		in(`["null","int"],"default":3000000000`):                      "R.f: the default 3000000000 does not fit [null, int]",
 		in(`"R","default":{}`):                                         "R.f: the default takes too long to check, or contains itself",
@@ -144,18 +144,18 @@ func TestAvroCompatibility(t *testing.T) {
 			`{"type":"bytes","logicalType":"decimal","precision":9}`, nil},
 		"a removed field":      {r("R"), r("R", f("a", `"int"`)), nil},
 		"a field with default": {r("R", f("a", `"int","default":0`)), r("R"), nil},
-		"a nullable field":     {r("R", f("a", `["null","int"]`)), r("R"), []string{"R.a: the reader has no default"}},
+		"a nullable field":     {r("R", f("a", `["null","int"]`)), r("R"), []string{"R.a: this field needs a default in the reader"}},
 		"a renamed field":      {r("R", f("b", `"int","aliases":["a"]`)), r("R", f("a", `"int"`)), nil},
 		"two matches": {r("R", f("b", `"int","aliases":["a"]`)), r("R", f("a", `"int"`), f("b", `"int"`)),
 			[]string{"R.b: the name and the aliases"}},
 		"another namespace": {r("a.R"), r("b.R"), nil},
-		"another name":      {r("S"), r("R"), []string{"S: the writer has record R, which the reader's record S cannot read without"}},
+		"another name":      {r("S"), r("R"), []string{"S: the writer has record R, which the reader's record S cannot read unless"}},
 		"an alias":          {`{"type":"record","name":"b.S","aliases":["a.R"],"fields":[]}`, r("a.R"), nil},
 		"an alias elsewhere": {`{"type":"record","name":"b.S","aliases":["R"],"fields":[]}`, r("a.R"),
 			[]string{"S: the writer has record a.R"}},
 		"a new symbol": {enum(`["A","B"]`), enum(`["B"]`), nil},
 		"removed symbols": {enum(`["A"]`), enum(`["C","A","B"]`),
-			[]string{"E: the reader's enum E has no default, and lacks these symbols of the writer: C, B"}},
+			[]string{"E: the reader's enum E needs a default, or these symbols of the writer: C, B"}},
 		"a default symbol": {enum(`["A"],"default":"A"`), enum(`["A","B"]`), nil},
 		"another size": {`{"type":"fixed","name":"F","size":2}`, `{"type":"fixed","name":"F","size":1}`,
 			[]string{"F: fixed F has 1 bytes in the writer and 2"}},
@@ -171,13 +171,13 @@ func TestAvroCompatibility(t *testing.T) {
 			r("Order", f("id", `"string"`),
 				f("items", `{"type":"array","items":["null",`+r("Item", f("price", `"double"`))+`]}`)),
 			[]string{"Order.id: the writer has string", "Order.items[].price: the writer has double",
-				"Order.items[].sku: the reader has no default"}},
+				"Order.items[].sku: this field needs a default in the reader"}},
 		// B seems readable while a.A is compared, but contains it.
 		"a wrong assumption": {
 			r("R", f("u", "["+r("a.A", f("b", r("B", f("a", `["null","A"]`))), f("x", `"int"`))+","+r("b.A")+"]"),
 				f("v", `"a.B"`)),
 			r("R", f("u", r("a.A", f("b", r("B", f("a", `["null","A"]`))))), f("v", `"a.B"`)),
-			[]string{"R.v.a.x: the reader has no default"}},
+			[]string{"R.v.a.x: this field needs a default in the reader"}},
 	} {
 		wantProblems(t, name, Problems(mustParse(t, Avro, c.reader), mustParse(t, Avro, c.writer)), c.want...)
 	}
@@ -273,7 +273,7 @@ func FuzzAvro(f *testing.F) {
 			wantProblems(t, "with itself", withoutAmbiguity(Problems(s, stored)))
 		}
 		if err != nil {
-			if strings.Contains(err.Error(), "the parser has failed") {
+			if strings.Contains(err.Error(), "the parser failed") {
 				t.Fatal(err)
 			}
 			return

@@ -103,6 +103,6 @@ func recoverJSON(err *error) {
 	case jsonAbort:
 		*err = p.error
 	default:
-		*err = fmt.Errorf("klamm has failed on this JSON Schema; please report that: %v", p)
+		*err = fmt.Errorf("klamm failed on this JSON Schema; please report this: %v", p)
 	}
 }

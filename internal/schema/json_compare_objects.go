@@ -122,7 +122,7 @@ func (c *jsonComparison) admitsProperty(w *jsonObjects, name string, reader *jso
 		return c.problem("the writer has this property, and the reader forbids it, because its %s is false; "+
 			"keep the property in the reader", keyword)
 	case !w.named[name] && !slices.ContainsFunc(w.rules, func(r *jsonObjectRules) bool { return r.patterns != nil }):
-		return c.problem("only the reader has this property, and the writer's additionalProperties allows other values " +
+		return c.problem("the reader adds this property to an open content model, in which the writer allows other values " +
 			`under its name; that needs "additionalProperties": false in the writer, or a compatibility level that ` +
 			"does not check this direction")
 	}

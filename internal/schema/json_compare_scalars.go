@@ -54,7 +54,7 @@ func (c *jsonComparison) admitsNumbers(k jsonCase, reader *jsonNumberRules) (pro
 		problems.add(c.problem("the reader's number must be %v, and the writer allows %s ones", b, beyond))
 	}
 	if reader.multipleOf.sign != 0 && !c.hasMultiplesOf(k, reader.multipleOf) {
-		problems.add(c.problem("the reader's number must be a multiple of %s, and the writer's need not",
+		problems.add(c.problem("the reader's number must be a multiple of %s, but the writer allows others",
 			clipped(reader.multipleOf.String())))
 	}
 	return problems

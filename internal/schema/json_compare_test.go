@@ -42,7 +42,7 @@ func TestJSONEvolutions(t *testing.T) {
 	cat, dog := taggedJSON("cat", `,"lives":`+integer), taggedJSON("dog", "")
 	for _, c := range [][]string{
 		{closedJSON(`"a":` + text), closedJSON(`"a":` + text + `,"b":` + text), "b: the writer has this property, and the reader forbids"},
-		{`{"properties":{"a":` + text + `}}`, `{}`, "a: only the reader has this property, and the writer's additionalProperties"},
+		{`{"properties":{"a":` + text + `}}`, `{}`, "a: the reader adds this property to an open content model"},
 		{closedJSON(""), `{"type":"object"}`, ": the writer allows properties that it does not name"},
 		{`{"required":["a","b"]}`, `{"required":["b"]}`, "a: the reader requires this property"},
 		{integer, number, ": the writer allows a number with a fraction, and the reader only an integer"},

@@ -86,7 +86,7 @@ func FuzzJSONSchema(f *testing.F) {
 	f.Add(`{`+jsonSchema2020+`,"$dynamicAnchor":"a","items":{"$dynamicRef":"#a"}}`, `{"exclusiveMinimum":1e999,"type":"integer"}`, `[[]]`)
 	f.Fuzz(func(t *testing.T, writerText, readerText, document string) {
 		noPanic := func(text string) {
-			if strings.Contains(text, "has failed on this") && !strings.Contains(writerText+readerText+document, "has failed") {
+			if strings.Contains(text, "klamm failed on this") && !strings.Contains(writerText+readerText+document, "has failed") {
 				t.Fatal(text)
 			}
 		}

@@ -326,8 +326,8 @@ func (c *jsonCompiler) finish(root *jsonValue) error {
 		case outermost != nil:
 			l.setTarget(outermost)
 		case owners[l.anchor] > 1:
-			c.fail(l.resource, l.value, "klamm does not support a dynamic reference whose target depends on the way to "+
-				"it; use $ref, or declare the anchor in the top-level schema")
+			c.fail(l.resource, l.value, "klamm does not support a dynamic reference whose target depends on the evaluation "+
+				"path; use $ref, or declare the anchor in the top-level schema")
 		}
 	}
 	heights := map[*jsonNode]int{}

@@ -40,7 +40,7 @@ func (c *protobufComparison) messages(readers, writers protoreflect.MessageDescr
 		switch r, at := byName[w.Name()], at.field(string(w.Name())); {
 		case !IsRecordType(w): // the entry of a map is compared with its field
 		case r == nil:
-			c.report(at, "the reader lacks this message of the writer")
+			c.report(at, "this message is in the writer, but missing from the reader")
 		default:
 			c.message(r, w, at)
 			c.messages(r.Messages(), w.Messages(), at)
@@ -61,7 +61,7 @@ func (c *protobufComparison) message(r, w protoreflect.MessageDescriptor, at *fi
 		if written := writers[f.Number()]; written != nil {
 			c.field(f, written, at.field(string(f.Name())))
 		} else if isRequired(f) {
-			c.report(at.field(string(f.Name())), "the reader requires field %d, which the writer lacks", f.Number())
+			c.report(at.field(string(f.Name())), "field %d is required in the reader, but missing from the writer", f.Number())
 		}
 	}
 	successors := oneofSuccessors(r, w, readers)
@@ -70,7 +70,7 @@ func (c *protobufComparison) message(r, w protoreflect.MessageDescriptor, at *fi
 		switch at := at.field(string(f.Name())); {
 		case readers[f.Number()] != nil:
 		case isRequired(f):
-			c.report(at, "the reader lacks field %d, which the writer requires", f.Number())
+			c.report(at, "field %d is required in the writer, but missing from the reader", f.Number())
 		case oneofOf(f) != nil && successors[oneofOf(f).Name()] != "":
 			c.report(at, "the reader's oneof %s lacks field %d of the writer", successors[oneofOf(f).Name()], f.Number())
 		}
@@ -143,7 +143,7 @@ func (c *protobufComparison) field(r, w protoreflect.FieldDescriptor, at *fieldP
 	case !isRepeated(r) && isRepeated(w) && isNumber(w):
 		c.report(at, "field %d is repeated in the writer, and a single number in the reader", r.Number())
 	case isRequired(r) && !isRequired(w):
-		c.report(at, "the reader requires field %d, which the writer may leave out", r.Number())
+		c.report(at, "field %d is required in the reader, but not in the writer", r.Number())
 	}
 	rm, wm := r.Message(), w.Message()
 	switch {

@@ -120,7 +120,7 @@ func (in Input) parse(compile func([]Source) (*protobufImports, error)) (s Schem
 // catchPanic is deferred, and turns a panic into an error. A mistake in a parser must not end a broker.
 func catchPanic(err *error) {
 	if p := recover(); p != nil {
-		*err = fmt.Errorf("the parser has failed on this schema: %v", p)
+		*err = fmt.Errorf("the parser failed on this schema: %v", p)
 	}
 }
 

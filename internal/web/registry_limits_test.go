@@ -47,6 +47,7 @@ func TestTheDoctorNamesWhatAnotherRegistryHasLeft(t *testing.T) {
 {"keytype":"LATER"}|{}`, "produce _schemas -K | --raw", 0)
 	c.Settings["schema.registry.listen"] = "127.0.0.1:0"
 	c.Start(2)
-	c.First().AwaitPage(t, "/api/v1/findings", "schemas-unusable", "4 records of topic _schemas", "its id 7 names another schema",
+	c.First().AwaitPage(t, "/api/v1/findings", "schemas-unusable", "4 records that another registry wrote",
+		"its id 7 belongs to another schema",
 		"version 1 of subject c", "compatibilityPolicy=LENIENT", "does not know the key type")
 }

@@ -51,7 +51,7 @@ func (r *request) require(op acl.Operation) error {
 	}
 	var other string
 	if d := derivationOf(r.subject); d.topic != "" && (op == acl.Describe || op == acl.Write) {
-		other = " Under TopicRecordNameStrategy, one on topic " + d.topic + " is enough."
+		other = " With TopicRecordNameStrategy, an ACL on topic " + d.topic + " is enough."
 	}
 	return Errorf(forbidden, "For %s, you need an ACL that allows %v on %v %s.%s", scopeOf(r.subject), op, kind, name, other)
 }

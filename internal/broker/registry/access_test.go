@@ -98,8 +98,8 @@ func TestWhoeverMayWriteCanRegisterUnderTheNamesOfSerializers(t *testing.T) {
 		{"my-types%2Fmoney.proto", moneyFile, only("WRITE orders"), "200"},
 		{"shop.Order", avroOrder, only("WRITE shop.Order"), "200"},
 
-		{"orders-shop.Order", avroOrder, only("WRITE pay"), "Write on Topic orders-shop.Order. Under TopicRecordNameStrategy, " +
-			"one on topic orders is enough."},
+		{"orders-shop.Order", avroOrder, only("WRITE pay"),
+			"Write on Topic orders-shop.Order. With TopicRecordNameStrategy, an ACL on topic orders is enough."},
 		{"orders-shop.Order", avroOrder, only("READ orders"), "40301"},
 		{"orders-shop.Order", avroOrder, only("WRITE orders", "DENY orders-shop.Order"), "40301"},
 		{"orders-events", avroOrder, only("WRITE orders"), "Write on Topic orders-events."},

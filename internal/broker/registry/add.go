@@ -68,12 +68,13 @@ func (r *request) add() (any, error) {
 	}
 	switch isImport := r.mode() == importMode; {
 	case isImport && c.id == 0:
-		return nil, Errorf(NotPermitted, "Subject %s is in the mode IMPORT, where a schema needs its id. End the import with "+
-			"the mode READWRITE.", r.subject)
+		return nil, Errorf(NotPermitted,
+			"Subject %s is in IMPORT mode, so the schema needs an id. To end the import, set the mode to READWRITE.", r.subject)
 	case isImport:
 		return r.addImported(c)
 	case c.id != 0:
-		return nil, Errorf(NotPermitted, "Subject %s is not in the mode IMPORT, so a schema cannot choose its id.", r.subject)
+		return nil, Errorf(NotPermitted, "Subject %s is not in IMPORT mode, so the request cannot set the schema's id.",
+			r.subject)
 	}
 	return r.addNew(c)
 }
@@ -88,7 +89,8 @@ func (r *request) addNew(c *candidate) (any, error) {
 		return nil, err
 	}
 	if len(problems) > 0 {
-		return nil, Errorf(incompatibleSchema, "The schema is incompatible with subject %s, whose level is %s: %s.", r.subject,
+		return nil, Errorf(incompatibleSchema,
+			"The schema is incompatible with subject %s, whose compatibility level is %s: %s.", r.subject,
 			r.level(), strings.Join(problems, "; "))
 	}
 	text := c.parsed.Text()
@@ -127,7 +129,7 @@ func (r *request) addImported(c *candidate) (any, error) {
 	if named := r.contentOf(c.id); named != nil {
 		found, err := r.find(c, []*version{{content: named}}, same)
 		if found == nil {
-			return nil, cmp.Or(err, Errorf(NotPermitted, "The id %d names another schema, and an id never names two.", c.id))
+			return nil, cmp.Or(err, Errorf(NotPermitted, "The id %d already belongs to another schema.", c.id))
 		}
 		v.content = named
 	}
@@ -148,9 +150,9 @@ func (r *request) addImported(c *candidate) (any, error) {
 func (r *request) adding(v *version) (any, error) {
 	switch {
 	case v.Version <= 0 || v.Version == math.MaxInt32:
-		return nil, Errorf(invalidVersion, "The versions of subject %s have reached the highest number.", r.subject)
+		return nil, Errorf(invalidVersion, "Subject %s has reached the highest possible version number.", r.subject)
 	case len(v.text) > schema.MaxBytes:
-		return nil, Errorf(SchemaTooLarge, "The schema has %d bytes as the registry writes it, and the limit is %d.",
+		return nil, Errorf(SchemaTooLarge, "The schema has %d bytes after formatting, and the limit is %d.",
 			len(v.text), schema.MaxBytes)
 	}
 	response, err := r.describe(v)

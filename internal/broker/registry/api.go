@@ -113,7 +113,7 @@ func (s *State) Handle(ctx context.Context, q klammapi.RegistryRequest, from Cal
 	return outcomeOf(value, err)
 }
 
-var errBusy = errors.New("it has run out of time for this request")
+var errBusy = errors.New("the request timed out")
 
 // NeedsRoom is the error of a request whose response would exceed Caller.Room. It has the bytes of that response.
 type NeedsRoom int
@@ -203,7 +203,7 @@ func match(pattern string, parts []string) (subject, arg string, ok bool) {
 func parseSubject(escaped string) (string, error) {
 	subject, err := url.PathUnescape(escaped)
 	if err != nil {
-		return "", Errorf(invalidSubject, "The subject in the path has a wrong escape. Write %%25 for a percent sign.")
+		return "", Errorf(invalidSubject, "The subject in the path is not URL-encoded correctly. Write %%25 for a percent sign.")
 	}
 	return checkSubject(subject)
 }

@@ -190,7 +190,7 @@ func TestAnImportKeepsIDsAndNeverGivesOneTwice(t *testing.T) {
 	r.want("POST /subjects/first/versions", body(`"int"`), `"id":1`)
 	r.want("PUT /mode", `{"mode":"IMPORT"}`, "42205", "force")
 	r.want("PUT /mode?force=true", `{"mode":"IMPORT"}`, "200")
-	r.want(addToOrders, body(`"long"`), "42205", "needs its id")
+	r.want(addToOrders, body(`"long"`), "42205", "needs an id")
 	r.want(addToOrders, body(`"long"`, `"id":1`), "42205", "another schema")
 	for range 2 {
 		r.want(addToOrders, body(`{"type": "long"}`, `"id":17`, `"version":3`), `"version":3,"id":17`, `{\"type\": \"long\"}`)

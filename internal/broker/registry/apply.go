@@ -41,7 +41,7 @@ func (s *State) Apply(r Record) {
 func (s *State) apply(r Record) error {
 	var key recordKey
 	if json.Unmarshal(r.Key, &key) != nil {
-		return errors.New("its key is not that of a registry")
+		return errors.New("its key is not a schema registry key")
 	}
 	var subject string
 	if key.Subject != nil {

@@ -97,7 +97,8 @@ func (r *request) compare(c *candidate, v *version, l level) (problems []string)
 	}
 	parsed, err := r.parse(v.content, schema.Stored)
 	if err != nil {
-		return []string{fmt.Sprintf("klamm cannot parse %s (%v); delete it, or set the level NONE", earlier, err)}
+		return []string{fmt.Sprintf("klamm cannot parse %s (%v); delete it, or set the compatibility level to NONE", earlier,
+			err)}
 	}
 	if l.isBackward() {
 		problems = messages(schema.Problems(c.parsed, parsed), added, earlier)

@@ -36,17 +36,20 @@ func (s *State) Examine(ctx context.Context, parsed *schema.Cache, bytes int) (e
 				e.Pending++
 			case !r.ownsID(v):
 				uses, _ := s.uses.Get(v.id)
-				add(v.Subject, v.place, "its id %d names another schema, that of %v. No producer gets it. Delete it permanently",
+				add(v.Subject, v.place,
+					"its id %d belongs to another schema, that of %v, so producers cannot use it. Delete it permanently",
 					v.id, uses[0])
 			case err != nil && !v.deleted:
-				add(v.Subject, v.place, "klamm serves its text, but cannot parse it: %v. A new version needs the level NONE", err)
+				add(v.Subject, v.place,
+					"klamm serves its text, but cannot parse it: %v. A new version needs the compatibility level NONE", err)
 			}
 		}
 	}
 	for key, value := range s.settings.All() {
 		subject := strings.TrimPrefix(key.subject, allContexts)
 		if name := lackedSetting(value.fields); name != "" && !hasContext(subject) {
-			add(subject, scopeOf(subject), "klamm lacks its setting %s, and so refuses new versions. %s", name, removal(subject))
+			add(subject, scopeOf(subject), "klamm does not support its setting %s, and so refuses new versions. %s", name,
+				removal(subject))
 		}
 	}
 	for key, reason := range s.skipped.All() {

@@ -75,7 +75,7 @@ func TestAnImportKeepsAGUIDThatIsNoHash(t *testing.T) {
 	}
 	r.want(importRoute, part, `[{"effect":"known"},{"effect":"known"}]`)
 	r.want("GET /schemas/guids/"+stated, "", `"schema":"\"int\""`)
-	r.refusesImport(withVersions(imported("c", 1, 3, `"float"`, `"guid":"`+stated+`"`)), "names another schema")
+	r.refusesImport(withVersions(imported("c", 1, 3, `"float"`, `"guid":"`+stated+`"`)), "already belongs to another schema")
 }
 
 func TestAnImportRefusesWhatWouldChangeAMeaning(t *testing.T) {
@@ -83,19 +83,19 @@ func TestAnImportRefusesWhatWouldChangeAMeaning(t *testing.T) {
 	r.want("POST /subjects/money/versions", body(money), `"id":1`)
 	good := imported("good", 1, 20, `"int"`)
 	for reason, version := range map[string]string{
-		"its id 1 names another schema":       imported("a", 1, 1, `"long"`),
-		"its id 20 names another schema":      imported("a", 1, 20, `"long"`),
-		"version 1 of subject money has":      imported("money", 1, 7, money),
-		"which has another schema here":       imported("a", 1, 8, order(moneyField), importsMoney),
-		"a rule set":                          imported("a", 1, 8, `"long"`, `"ruleSet":{"domainRules":[{"name":"x"}]}`),
-		"contexts":                            imported(":.eu:a", 1, 8, `"long"`),
-		"must not begin with the default":     imported(":.:a", 1, 8, `"long"`),
-		"control characters":                  imported("a\n", 1, 8, `"long"`),
-		"must be from 1":                      imported("a", 0, 8, `"long"`),
-		"is no UUID":                          imported("a", 1, 8, `"long"`, `"guid":"x"`),
-		"is empty":                            imported("a", 1, 8, ""),
-		fmt.Sprint("is ", schema.MaxBytes):    imported("a", 1, 8, strings.Repeat("x", schema.MaxBytes+1)),
-		"101 references, and the limit is 10": imported("a", 1, 8, `"long"`, `"references":[{}`+strings.Repeat(",{}", 100)+`]`),
+		"its id 1 already belongs to another schema":  imported("a", 1, 1, `"long"`),
+		"its id 20 already belongs to another schema": imported("a", 1, 20, `"long"`),
+		"version 1 of subject money has":              imported("money", 1, 7, money),
+		"which has a different schema":                imported("a", 1, 8, order(moneyField), importsMoney),
+		"a rule set":                                  imported("a", 1, 8, `"long"`, `"ruleSet":{"domainRules":[{"name":"x"}]}`),
+		"contexts":                                    imported(":.eu:a", 1, 8, `"long"`),
+		"must not begin with the default":             imported(":.:a", 1, 8, `"long"`),
+		"control characters":                          imported("a\n", 1, 8, `"long"`),
+		"must be from 1":                              imported("a", 0, 8, `"long"`),
+		"is not a UUID":                               imported("a", 1, 8, `"long"`, `"guid":"x"`),
+		"is empty":                                    imported("a", 1, 8, ""),
+		fmt.Sprint("is ", schema.MaxBytes):            imported("a", 1, 8, strings.Repeat("x", schema.MaxBytes+1)),
+		"101 references, and the limit is 10":         imported("a", 1, 8, `"long"`, `"references":[{}`+strings.Repeat(",{}", 100)+`]`),
 	} {
 		r.refusesImport(withVersions(good, version), reason)
 	}
@@ -114,7 +114,7 @@ func TestAnImportFollowsSoftDeletionsUnlessAnOwnSchemaNeedsTheVersion(t *testing
 	r.want("GET /subjects", "", `["a"]`)
 	r.want(importRoute, live, `"change":"bring back version 1 of subject money"`)
 	r.want(addToOrders, body(order(moneyField), usesMoney), "200 ")
-	r.refusesImport(deleted, "a schema that the source lacks refers to it")
+	r.refusesImport(deleted, "a schema that only this registry has refers to it")
 }
 
 func TestAnImportSetsAndRemovesEachFieldOfASetting(t *testing.T) {
@@ -142,8 +142,8 @@ func TestAnImportSetsAndRemovesEachFieldOfASetting(t *testing.T) {
 	r.refusesImport(withSetting("a", levelField, `"SOME"`), "compatibilityLevel=SOME")
 	r.refusesImport(withSetting("", modeField, `"READONLY"`), "mode=READONLY")
 	r.want("PUT /mode", `{"mode":"READONLY"}`, "200 ")
-	r.refusesImport(withVersions(imported("b", 1, 2, `"long"`)), "Set the mode READWRITE first")
-	r.want(importRoute, `{"highestId":9}`, "Set the mode READWRITE first")
+	r.refusesImport(withVersions(imported("b", 1, 2, `"long"`)), "Set it to READWRITE first")
+	r.want(importRoute, `{"highestId":9}`, "Set it to READWRITE first")
 }
 
 func TestAnImportNeedsTheRightsOfItsChanges(t *testing.T) {

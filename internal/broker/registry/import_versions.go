@@ -29,7 +29,8 @@ func (u *importation) planVersion(in klammapi.ImportedVersion) (klammapi.SchemaV
 		err = cmp.Or(u.mayChange(v.Subject, acl.Write), u.checkIdentity(v), u.checkReferences(in))
 	case old.id != v.id || !old.equal(v.content) || old.guid() != v.guid():
 		verdict.Effect = klammapi.ImportCollides
-		err = Errorf(NotPermitted, "Here %v has another schema, id or GUID. Delete it permanently first.", v.place)
+		err = Errorf(NotPermitted, "In this registry, %v has a different schema, id or GUID. Delete it permanently first.",
+			v.place)
 	case old.deleted == v.deleted:
 		return klammapi.SchemaVerdict{Effect: klammapi.ImportKnown}, nil
 	case v.deleted:
@@ -55,7 +56,7 @@ func importedVersion(in klammapi.ImportedVersion) (*version, error) {
 	case in.Version <= 0 || in.Version == math.MaxInt32 || in.ID <= 0 || in.ID == math.MaxInt32:
 		return nil, Errorf(invalidVersion, "Its number and its id must be from 1 to %d.", math.MaxInt32-1)
 	case in.GUID != "" && !isGUID:
-		return nil, Errorf(invalidSchema, "Its GUID %.50q is no UUID.", in.GUID)
+		return nil, Errorf(invalidSchema, "Its GUID %.50q is not a UUID.", in.GUID)
 	case in.Schema == "":
 		return nil, Errorf(invalidSchema, "Its schema is empty.")
 	case len(in.Schema) > schema.MaxBytes:
@@ -94,12 +95,12 @@ func importedVersion(in klammapi.ImportedVersion) (*version, error) {
 // checkIdentity checks that neither the id nor the GUID of a new version names another schema.
 func (u *importation) checkIdentity(v *version) error {
 	if named := cmp.Or(u.newContents[v.id], u.contentOf(v.id)); named != nil && !named.equal(v.content) {
-		return Errorf(NotPermitted, "Here its id %d names another schema, and an id never names two.", v.id)
+		return Errorf(NotPermitted, "In this registry, its id %d already belongs to another schema.", v.id)
 	}
 	// The type is no part of a GUID, so only the hashes must be equal.
 	ids, _ := u.ids.Get(v.guid())
 	if slices.ContainsFunc(ids, func(id int32) bool { return u.contentOf(id).hash != v.hash }) {
-		return Errorf(NotPermitted, "Here its GUID %v names another schema.", v.guid())
+		return Errorf(NotPermitted, "In this registry, its GUID %v already belongs to another schema.", v.guid())
 	}
 	return nil
 }
@@ -113,7 +114,7 @@ func (u *importation) checkReferences(in klammapi.ImportedVersion) error {
 			return Errorf(invalidSchema, "It refers to %v, which does not exist, or which the ACLs do not allow you to read.",
 				ref.SubjectVersion)
 		case target.id != ref.ID:
-			return Errorf(NotPermitted, "It refers to %v, which has another schema here.", target.place)
+			return Errorf(NotPermitted, "It refers to %v, which has a different schema in this registry.", target.place)
 		}
 	}
 	return nil
@@ -128,7 +129,7 @@ func (u *importation) checkReferrers(in klammapi.ImportedVersion) error {
 	referrers, _ := u.referrers.Get(place(in.SubjectVersion))
 	for _, p := range referrers {
 		if !imported[p] && !u.planned(p).deleted {
-			return Errorf(referenceExists, "It is deleted in the source, but here a schema that the source lacks refers to it.")
+			return Errorf(referenceExists, "It is deleted in the source, but a schema that only this registry has refers to it.")
 		}
 	}
 	return nil

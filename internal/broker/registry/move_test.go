@@ -117,7 +117,7 @@ func TestEachStoredSettingIsHonouredOrRefusedByName(t *testing.T) {
 		"validateFields":              `"validateFields":true`,
 	} {
 		r.write(configOf("a"), `{"compatibilityLevel":"NONE",`+field+`}`)
-		r.wantTroubles("subject a: klamm lacks its setting " + name)
+		r.wantTroubles("subject a: klamm does not support its setting " + name)
 		r.want("POST /subjects/a/versions", body(order(required("a"))), `"id":1`)
 		r.want("POST /subjects/a/versions", body(order()), "42205", name, "klamm schema compatibility a --set default")
 	}
@@ -159,10 +159,10 @@ func TestAVersionWhoseIDNamesAnotherSchemaIsNeverFound(t *testing.T) {
 	r := newRig(t)
 	r.write(versionKey("amount", 1), body(`"int"`, `"id":7`), versionKey("name", 1), body(`"string"`, `"id":7`),
 		versionKey("spelled", 1), body(`{"type": "int"}`, `"id":7`))
-	r.wantTroubles("version 1 of subject name: its id 7 names another schema, that of version 1 of subject amount")
+	r.wantTroubles("version 1 of subject name: its id 7 belongs to another schema, that of version 1 of subject amount")
 	r.want("POST /subjects/spelled", body(`"int"`), `"id":7`)
 	r.want("POST /subjects/name", body(`"string"`), "40403")
-	r.want("GET /subjects/name/versions/latest", "", "40402", "names another schema")
+	r.want("GET /subjects/name/versions/latest", "", "40402", "belongs to another schema")
 	r.want("GET /schemas/guids/"+hashOf(`"string"`, nil).String(), "", `\"string\"`)
 	r.want("GET /schemas/ids/7/subjects", "", `["amount","spelled"]`)
 	r.want("DELETE /subjects/amount", "", "42205", "version 1 of subject name has its id 7")

@@ -39,7 +39,7 @@ func (r *request) inFormat(v *version) (described, error) {
 		References: v.references, Metadata: v.extra["metadata"], Deleted: v.deleted}
 	var err error
 	if d.Schema, err = r.textOf(v.content); err != nil {
-		return d, Errorf(invalidSchema, "Cannot give %v the format %s: %v.", v.place, r.query.Get("format"), err)
+		return d, Errorf(invalidSchema, "Cannot convert %v to the format %s: %v.", v.place, r.query.Get("format"), err)
 	}
 	return d, nil
 }
@@ -80,7 +80,7 @@ func listTypes(*request) (any, error) {
 
 func (r *request) noSubject() error {
 	if len(r.versionsOf(r.subject, true)) > 0 {
-		return Errorf(subjectNotFound, "Subject '%s' not found. It was deleted; klamm undo list shows whether it can return.",
+		return Errorf(subjectNotFound, "Subject '%s' not found. It was deleted; klamm undo list shows whether it can be restored.",
 			r.subject)
 	}
 	return Errorf(subjectNotFound, "Subject '%s' not found.", r.subject)
@@ -157,8 +157,8 @@ func (r *request) describeVersion() (described, error) {
 	}
 	// A producer takes the id of the latest version. Decoders only need the others for their texts.
 	if number, _ := r.number(); number == latest && !r.ownsID(v) {
-		return described{}, Errorf(versionNotFound, "The latest version of subject '%s' has the id %d, which names another "+
-			"schema. Add its schema again, which gives it a new id.", r.subject, v.id)
+		return described{}, Errorf(versionNotFound, "The latest version of subject '%s' has the id %d, which belongs to "+
+			"another schema. Register its schema again to get a new id.", r.subject, v.id)
 	}
 	return r.describe(v)
 }

@@ -68,8 +68,8 @@ func (u *restoration) plan(permanent, soft []saved) error {
 		switch {
 		case u.moved[one.Version] != 0:
 		case v == nil || v.id != one.ID:
-			return Errorf(NotPermitted, "Version %d of subject %s was deleted permanently since. Undo that first, if "+
-				"klamm undo list has it.", one.Version, u.subject)
+			return Errorf(NotPermitted, "Version %d of subject %s has since been deleted permanently. "+
+				"Undo that first, if klamm undo list has it.", one.Version, u.subject)
 		case v.deleted:
 			u.versions[v.Version] = v.withDeleted(false)
 		}
@@ -78,7 +78,8 @@ func (u *restoration) plan(permanent, soft []saved) error {
 	if len(u.moved) == 0 && len(live) > 0 && len(u.versions) > 0 {
 		last := live[len(live)-1].Version
 		if last > slices.Max(slices.Collect(maps.Keys(u.versions))) {
-			u.Notes = append(u.Notes, fmt.Sprintf("Version %d stays the latest. It may never have been compared with these.", last))
+			u.Notes = append(u.Notes, fmt.Sprintf("Version %d stays the latest. Its compatibility with the restored versions "+
+				"may not have been checked.", last))
 		}
 	}
 	return nil
@@ -150,8 +151,8 @@ func (u *restoration) checkMeaning(v *version, guids []string) error {
 			target = u.planned(ref.Version)
 		}
 		if i < len(guids) && guids[i] != "" && (target == nil || target.hash.String() != guids[i]) {
-			return Errorf(NotPermitted, "%v cannot return without its reference %v, which was deleted permanently since. "+
-				"Undo that first, if klamm undo list has it.", capitalized(v.place), ref.place)
+			return Errorf(NotPermitted, "%v cannot be restored without its reference %v, which has since been deleted "+
+				"permanently. Undo that first, if klamm undo list has it.", capitalized(v.place), ref.place)
 		}
 	}
 	return nil

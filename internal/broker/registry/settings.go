@@ -109,13 +109,13 @@ func removal(subject string) string {
 	if subject != "" {
 		command = shell.Command(command, subject)
 	}
-	return "Note its level, run " + command + " --set default, and set the level again"
+	return "Note its compatibility level, run " + command + " --set default, and set the level again"
 }
 
 // checkWritable refuses changes in the mode READONLY, and in stored modes that klamm does not know.
 func (r *request) checkWritable() error {
 	if m := r.mode(); m != readWriteMode && m != importMode {
-		return Errorf(NotPermitted, "The mode of %s is %s. Set the mode READWRITE first.", scopeOf(r.subject), m)
+		return Errorf(NotPermitted, "The mode of %s is %s. Set it to READWRITE first.", scopeOf(r.subject), m)
 	}
 	return nil
 }
@@ -249,7 +249,7 @@ func (r *request) setMode() (any, error) {
 	case body.Mode != readWriteMode && body.Mode != readOnlyMode && body.Mode != importMode:
 		return nil, Errorf(invalidMode, `The field "mode" must be READWRITE, READONLY or IMPORT.`)
 	case body.Mode == importMode && r.mode() != importMode && !r.flag("force") && r.hasVersions():
-		return nil, Errorf(NotPermitted, "Cannot import, because %s has schemas. Add ?force=true to import beside them.",
+		return nil, Errorf(NotPermitted, "Cannot import, because %s has schemas. Add ?force=true to import anyway.",
 			scopeOf(r.subject))
 	}
 	what := fmt.Sprintf("change the mode of %s from %s to %s", scopeOf(r.subject), r.mode(), body.Mode)

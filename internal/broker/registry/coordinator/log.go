@@ -91,7 +91,8 @@ func (c *Coordinator) confirmTerm(ctx context.Context, t term) error {
 	var reads coord.Reads
 	state := reads.PartitionState(partition)
 	if err := cmp.Or(reads.Do(ctx, c.o.Store), state.Err); err != nil {
-		return fmt.Errorf("it lacks that schema, and needs the metadata store to be sure that it has all: %w", err)
+		return fmt.Errorf("it does not have that schema, and cannot check with the metadata store whether "+
+			"it is up to date: %w", err)
 	}
 	if state.Value.Leader != c.o.Broker || state.Value.LeaderEpoch != t.epoch {
 		return errNoLeader
@@ -179,7 +180,7 @@ func (c *Coordinator) settle(ctx context.Context) (*view, error) {
 	case <-outcome:
 		return c.follow(ctx, false)
 	case <-ctx.Done():
-		return nil, fmt.Errorf("the ISR of topic %s has not copied an earlier change yet", cluster.SchemasTopic)
+		return nil, fmt.Errorf("the ISR of topic %s has not replicated an earlier change yet", cluster.SchemasTopic)
 	}
 }
 
@@ -226,7 +227,7 @@ func (c *Coordinator) commitBatch(ctx context.Context, records []registry.Record
 	c.o.Replicas.Commit(partition, batch, func(o replica.CommitOutcome, code cluster.ErrorCode) { done <- errorOf(o, code) })
 	select {
 	case <-ctx.Done():
-		return fmt.Errorf("%w, because the ISR of topic %s has not copied it in time", errUncertain, cluster.SchemasTopic)
+		return fmt.Errorf("%w, because the ISR of topic %s did not replicate it in time", errUncertain, cluster.SchemasTopic)
 	case err := <-done:
 		return err
 	}

@@ -318,7 +318,7 @@ func (c *Coordinator) prepare(ctx context.Context, from Client, v *view, change 
 		_, err = c.reserve(ctx, change.ID, 0)
 	case change.Deletion != nil:
 		if undo, err = c.o.BeforeDeletion(ctx, from, change); err != nil {
-			err = fmt.Errorf("a deletion needs the metadata store, which keeps it for an undo: %w", err)
+			err = fmt.Errorf("the undo entry for the deletion cannot be written to the metadata store: %w", err)
 		}
 	}
 	return id, undo, err

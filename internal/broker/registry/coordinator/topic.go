@@ -26,7 +26,7 @@ import (
 func (c *Coordinator) createTopic(ctx context.Context) error {
 	replicas, live := int(c.o.Config.Broker().OffsetsTopicReplicationFactor), len(c.o.Topics.Image().Brokers())
 	if live < replicas && !c.o.Config.FollowsCluster(config.OffsetsFactorKey) {
-		return fmt.Errorf("topic %s needs %d brokers, by offsets.topic.replication.factor, and %d are running",
+		return fmt.Errorf("topic %s needs %d brokers (offsets.topic.replication.factor), and %d are running",
 			cluster.SchemasTopic, replicas, live)
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
@@ -43,8 +43,8 @@ func (c *Coordinator) createTopic(ctx context.Context) error {
 			{Name: config.DeletionProtectionKey, Value: new("true")},
 		}})
 	if err == nil && ids.Value.Highest > 0 {
-		c.o.Log.Warn("the schema registry begins empty, although ids were given out before. It skips them. If the "+
-			"trash or the backup has its topic, turn the registry off to restore it", "topic", cluster.SchemasTopic)
+		c.o.Log.Warn("the schema registry starts empty, although it has assigned ids before. It does not reuse them. "+
+			"If the trash or the backup has its topic, turn the registry off to restore it", "topic", cluster.SchemasTopic)
 	}
 	return err
 }
@@ -52,7 +52,8 @@ func (c *Coordinator) createTopic(ctx context.Context) error {
 // checkTopic checks a topic that somebody else may have created.
 func (c *Coordinator) checkTopic(t *metadata.Topic) error {
 	if len(t.Partitions) != 1 {
-		return fmt.Errorf("topic %s has %d partitions, and a registry needs one. Turn the registry off, and delete the topic",
+		return fmt.Errorf("topic %s has %d partitions, and a registry needs exactly one. "+
+			"Turn the registry off, and delete the topic",
 			t.Name, len(t.Partitions))
 	}
 	if log := c.o.Config.LogConfig(t.Name); !log.Compact || log.Delete {
@@ -78,8 +79,8 @@ func (c *Coordinator) claim(ctx context.Context) error {
 		return fmt.Errorf("it is unknown whether another registry has members in group %s: %w", otherRegistry, err)
 	}
 	if len(hosts) > 0 {
-		return lasting{fmt.Errorf("another registry writes to topic %s, with members in group %s on %s. klamm's only reads "+
-			"until you stop that one", cluster.SchemasTopic, otherRegistry, klammapi.Some(hosts))}
+		return lasting{fmt.Errorf("another registry writes to topic %s, with members in group %s on %s. "+
+			"klamm's registry is read-only until you stop that one", cluster.SchemasTopic, otherRegistry, klammapi.Some(hosts))}
 	}
 	c.owns.Store(true)
 	return nil
