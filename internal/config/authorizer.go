@@ -63,7 +63,7 @@ func parsePrincipals(text string) ([]string, error) {
 			continue
 		}
 		if kind, name, ok := strings.Cut(part, ":"); !ok || kind == "" || name == "" {
-			return nil, fmt.Errorf("%q is no principal: write Type:name, like User:admin, separated by semicolons", part)
+			return nil, fmt.Errorf("%q is not a principal: write Type:name, like User:admin, separated by semicolons", part)
 		}
 		out = append(out, part)
 	}

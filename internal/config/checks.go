@@ -137,7 +137,7 @@ func (c *checker) refuse() {
 	}
 	for _, d := range throttleKeys {
 		if _, set := c.set[d.Name]; set && c.sources != nil {
-			c.fault(d.Name, "can be set while brokers run only, with kafka-configs --alter --entity-type brokers")
+			c.fault(d.Name, "can only be set dynamically, with kafka-configs --alter --entity-type brokers")
 		}
 	}
 	if v, ok := parseProtocolVersion(c.text("inter.broker.protocol.version")); ok && v.Major > 3 {
@@ -182,12 +182,12 @@ func (c *checker) checkLogDirs(b *Broker) {
 	}
 	dirs := splitList(c.text(key))
 	if len(dirs) == 0 {
-		c.fault(key, "at least one folder is needed")
+		c.fault(key, "at least one directory is needed")
 		return
 	}
 	for i, d := range dirs {
 		if d == "" {
-			c.fault(key, "folders must not be empty between commas")
+			c.fault(key, "the list has an empty entry")
 			return
 		}
 		for _, o := range dirs[:i] {

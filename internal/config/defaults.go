@@ -96,8 +96,8 @@ func (t *translation) formerLogDir(isLocal bool) Fault {
 		lines = append(lines, "listeners="+kafkasListener)
 	}
 	return Fault{Key: "log.dirs", Lines: lines, Problem: fmt.Sprintf("is not set, and a broker has left its data in %s, "+
-		"which the system may clean up. Move it to a folder that lasts, and set that. If it belongs to another broker, "+
-		"set log.dirs=%s", dir, defaultLogDir)}
+		"which the system may clean up. Move it to a persistent directory, and set that. "+
+		"If it belongs to another broker, set log.dirs=%s", dir, defaultLogDir)}
 }
 
 // placeEtcd gives etcd.data.dir its default, which is on the volume of the first log dir. If only that volume is kept,
@@ -120,7 +120,8 @@ func (t *translation) placeEtcd() []Fault {
 	if !t.machine.sameVolume(dir, logDir) {
 		if t.machine.hasEtcd(dir) && !t.given("zookeeper.connect") && !t.given("etcd.endpoints") {
 			return []Fault{{Key: key, Lines: []string{key + "=" + dir}, Problem: fmt.Sprintf("is not set, and the cluster "+
-				"metadata in %s is not on the volume of the records. Unless it lasts as long, stop the broker and move it to %s",
+				"metadata in %s is not on the volume of the records. Unless its volume is persistent, too, stop the "+
+				"broker and move it to %s",
 				dir, inside)}}
 		}
 		dir = inside
@@ -146,8 +147,8 @@ func (b *Broker) Advice() (remarks []string) {
 		}
 	}
 	if len(ones) > 0 && len(b.Etcd.Cluster) >= SafeReplicas {
-		remarks = append(remarks, "the cluster has room for three replicas, but the loss of one broker can lose records. "+
-			"Unless that is intended, remove "+strings.Join(ones, ", "))
+		remarks = append(remarks, "there are enough brokers for three replicas, but the loss of one broker can lose "+
+			"records. Unless that is intended, remove "+strings.Join(ones, ", "))
 	}
 	return remarks
 }

@@ -35,7 +35,7 @@ func Shortfall(key string) string {
 	case withoutEffect[key] != "":
 		return "has no effect: " + withoutEffect[key]
 	case partialEffect[key] != "":
-		return "has a part of its effect: " + partialEffect[key]
+		return "has only a partial effect: " + partialEffect[key]
 	case hasEffect[key] || topicIndex[key] != nil || d != nil && isOfListeners(d):
 	case gapOf(key) != nil:
 		return "has no effect: " + gapOf(key).reason

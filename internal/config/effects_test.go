@@ -9,7 +9,7 @@ import (
 func TestSettingsThatDoLessThanInKafkaSaySo(t *testing.T) {
 	for key, want := range map[string]string{
 		"preallocate": "has no effect: ", "log.preallocate": "has no effect: ", "log.local.retention.ms": "has no effect: ",
-		"num.io.threads": "has no effect", "compression.zstd.level": "has a part of its effect: ",
+		"num.io.threads": "has no effect", "compression.zstd.level": "has only a partial effect: ",
 		"retention.ms": "", "log.retention.hours": "", "min.insync.replicas": "", "ssl.keystore.location": "", "leader.replication.throttled.rate": "",
 	} {
 		if got := Shortfall(key); !strings.HasPrefix(got, want) || (got == "") != (want == "") {

@@ -114,20 +114,21 @@ func (c *checker) checkEtcd(b *Broker) {
 	}
 	members := len(b.Etcd.Cluster) > 0
 	if members && len(endpoints) > 0 {
-		c.fault("etcd.endpoints", "names an etcd run by others, and etcd.cluster one run by the brokers: only one of them can be set")
+		c.fault("etcd.endpoints", "is for an external etcd, and etcd.cluster for an embedded one: only one of them can be set")
 	}
 	if listen := c.text("etcd.listen"); listen != "" {
 		if err := checkAddress(listen, 0); err != nil {
 			c.fault("etcd.listen", "%s", err)
 		} else if !members {
-			c.fault("etcd.listen", "has a meaning with etcd.cluster only")
+			c.fault("etcd.listen", "only applies with etcd.cluster")
 		}
 	}
 	switch {
 	case (cert == "") != (key == ""):
-		c.fault("etcd.tls.cert", "etcd.tls.cert and etcd.tls.key belong together")
+		c.fault("etcd.tls.cert", "etcd.tls.cert and etcd.tls.key must be set together")
 	case members && (ca == "") != (cert == ""):
-		c.fault("etcd.tls.ca", "members of etcd.cluster prove to each other who they are: set all of etcd.tls.ca, etcd.tls.cert and etcd.tls.key, or none")
+		c.fault("etcd.tls.ca", "the etcd members use mutual TLS: set all of etcd.tls.ca, etcd.tls.cert and "+
+			"etcd.tls.key, or none")
 	case members && ca == "" && c.values["etcd.without.tls"] != true:
 		if what := c.demandsIdentity(b); what != "" {
 			c.refuseStart("etcd.without.tls", "etcd.cluster", "%s, but without TLS, everybody who can reach the port of an etcd "+
@@ -141,13 +142,13 @@ func (c *checker) checkEtcd(b *Broker) {
 	}
 	user, password := c.text("etcd.user"), c.text("etcd.password")
 	if (user != "" || password != "") && len(endpoints) == 0 {
-		c.fault("etcd.user", "users are for etcd.endpoints only; members of etcd.cluster know their clients by etcd.tls.*")
+		c.fault("etcd.user", "users are for etcd.endpoints only; the embedded etcd authenticates clients by etcd.tls.*")
 	} else if (user == "") != (password == "") {
-		c.fault("etcd.user", "etcd.user and etcd.password belong together")
+		c.fault("etcd.user", "etcd.user and etcd.password must be set together")
 	}
 	// etcd grants no session below one and a half times its election timeout, and counts whole seconds.
 	if n := c.num("broker.session.timeout.ms"); !c.bad["broker.session.timeout.ms"] && n < 1000 {
-		c.fault("broker.session.timeout.ms", "must be 1000 or more: etcd grants no shorter sessions, since one must outlast an election there")
+		c.fault("broker.session.timeout.ms", "must be 1000 or more: a session must outlast a leader election of etcd")
 	}
 }
 

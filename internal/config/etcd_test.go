@@ -45,19 +45,21 @@ func TestWrongSettingsOfEtcdAreNamed(t *testing.T) {
 		props map[string]string
 		words []string
 	}{
-		"no address":         {map[string]string{"etcd.cluster": "1"}, []string{"etcd.cluster", `"1" is not of the form brokerid@host:port`}},
-		"no port":            {map[string]string{"etcd.cluster": "1@a"}, []string{`"a" is not host:port`}},
-		"no host":            {map[string]string{"etcd.cluster": "1@:2380"}, []string{`":2380" is not host:port`}},
-		"an id twice":        {map[string]string{"etcd.cluster": "1@a:1,1@b:1"}, []string{"broker 1 is named twice"}},
-		"an address twice":   {map[string]string{"etcd.cluster": "1@a:1,2@a:1"}, []string{"address a:1 is named twice"}},
-		"both kinds":         {map[string]string{"etcd.cluster": "1@a:1", "etcd.endpoints": "b:1"}, []string{"only one of them"}},
-		"a strange scheme":   {map[string]string{"etcd.endpoints": "tcp://b:1"}, []string{"must begin with http:// or https://"}},
-		"listen alone":       {map[string]string{"etcd.listen": ":1"}, []string{"with etcd.cluster only"}},
-		"key without cert":   {map[string]string{"etcd.endpoints": "b:1", "etcd.tls.key": "k"}, []string{"belong together"}},
+		"no address":       {map[string]string{"etcd.cluster": "1"}, []string{"etcd.cluster", `"1" is not of the form brokerid@host:port`}},
+		"no port":          {map[string]string{"etcd.cluster": "1@a"}, []string{`"a" is not host:port`}},
+		"no host":          {map[string]string{"etcd.cluster": "1@:2380"}, []string{`":2380" is not host:port`}},
+		"an id twice":      {map[string]string{"etcd.cluster": "1@a:1,1@b:1"}, []string{"broker 1 is named twice"}},
+		"an address twice": {map[string]string{"etcd.cluster": "1@a:1,2@a:1"}, []string{"address a:1 is named twice"}},
+		"both kinds":       {map[string]string{"etcd.cluster": "1@a:1", "etcd.endpoints": "b:1"}, []string{"only one of them"}},
+		"a strange scheme": {map[string]string{"etcd.endpoints": "tcp://b:1"}, []string{"must begin with http:// or https://"}},
+		"listen alone":     {map[string]string{"etcd.listen": ":1"}, []string{"only applies with etcd.cluster"}},
+		"key without cert": {map[string]string{"etcd.endpoints": "b:1", "etcd.tls.key": "k"},
+			[]string{"must be set together"}},
 		"half of mutual TLS": {map[string]string{"etcd.cluster": "1@a:1", "etcd.tls.ca": "c"}, []string{"set all of"}},
 		"user of members":    {map[string]string{"etcd.cluster": "1@a:1", "etcd.user": "u", "etcd.password": "p"}, []string{"for etcd.endpoints only"}},
-		"no password":        {map[string]string{"etcd.endpoints": "b:1", "etcd.user": "u"}, []string{"belong together"}},
-		"a short session":    {map[string]string{"broker.session.timeout.ms": "999"}, []string{"must be 1000 or more", "outlast an election"}},
+		"no password":        {map[string]string{"etcd.endpoints": "b:1", "etcd.user": "u"}, []string{"must be set together"}},
+		"a short session": {map[string]string{"broker.session.timeout.ms": "999"}, []string{"must be 1000 or more",
+			"outlast a leader election"}},
 	} {
 		_, _, err := FromProperties(tc.props)
 		for _, word := range tc.words {

@@ -183,7 +183,8 @@ func (c *checker) chooseInterBroker(b *Broker) {
 	default:
 		b.InterBrokerListener = c.text("security.inter.broker.protocol")
 		if _, ok := find(b.Listeners, b.InterBrokerListener); !ok {
-			c.fault("listeners", "there is no listener %s for brokers to talk on: set inter.broker.listener.name to one of %s", b.InterBrokerListener, listenerNames(b.Listeners))
+			c.fault("listeners", "there is no listener %s for inter-broker traffic: "+
+				"set inter.broker.listener.name to one of %s", b.InterBrokerListener, listenerNames(b.Listeners))
 		}
 	}
 	if control := strings.ToUpper(c.text("control.plane.listener.name")); control != "" {

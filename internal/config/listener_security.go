@@ -134,7 +134,8 @@ func (c *checker) checkListenerSecurity(b *Broker) {
 		b.Security[l.Name] = s
 	}
 	if class := c.text("principal.builder.class"); class != "" && class != brokerIndex["principal.builder.class"].Default {
-		c.fault("principal.builder.class", "names a Java class that decides who clients are; klamm cannot load it and does not start without it: remove the key")
+		c.fault("principal.builder.class",
+			"names a Java class that builds principals; klamm cannot load it and does not start without it: remove the key")
 	}
 	c.findMissingChecks(b)
 }
@@ -253,7 +254,8 @@ func (c *checker) mechanism(s *SASL, k listenerKeys, m string) {
 	}
 	if strings.TrimSpace(text) == "" {
 		if m == "PLAIN" {
-			c.fault(name, "listener %s offers PLAIN and knows no users: set listener.name.%s.plain.sasl.jaas.config to %s required user_NAME=\"password\"; or name a JAAS file with a section KafkaServer in KAFKA_OPTS",
+			c.fault(name, "listener %s offers PLAIN and has no users: set listener.name.%s.plain.sasl.jaas.config to %s "+
+				"required user_NAME=\"password\"; or name a JAAS file with a section KafkaServer in KAFKA_OPTS",
 				k.listener, strings.ToLower(k.listener), loginModules[m])
 		}
 		return

@@ -60,7 +60,7 @@ func TestFaultsOfSecuredListenersAreNamedAndSecretsAreNot(t *testing.T) {
 			"is not the service of principal kafka/a@B"},
 		"an unknown mechanism":     {map[string]string{"sasl.enabled.mechanisms": "NTLM"}, "cannot offer NTLM"},
 		"no mechanism":             {map[string]string{"sasl.enabled.mechanisms": ""}, "needs a mechanism"},
-		"PLAIN without users":      {map[string]string{jaas: "-"}, "knows no users"},
+		"PLAIN without users":      {map[string]string{jaas: "-"}, "has no users"},
 		"a login that is no login": {map[string]string{jaas: "geheim"}, "must be one entry"},
 		"another module":           {map[string]string{jaas: `com.example.Login required password="geheim";`}, "names login module com.example.Login"},
 		"brokers by what is not":   {map[string]string{"sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512"}, "which listener SASL_SSL does not offer"},

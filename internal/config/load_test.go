@@ -94,7 +94,7 @@ func TestSettingsThatCannotBeIgnoredAreRefused(t *testing.T) {
 		{"replica selector of one's own", "replica.selector.class=com.example.Selector", []string{"replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector"}},
 		{"super users", "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=admin", []string{"User:admin"}},
 		{"tiered storage", "remote.log.storage.system.enable=true", []string{"remote storage is not supported"}},
-		{"throttle in the file", "leader.replication.throttled.rate=5", []string{"while brokers run only"}},
+		{"throttle in the file", "leader.replication.throttled.rate=5", []string{"only be set dynamically"}},
 		{"protocol of the future", "inter.broker.protocol.version=4.0", []string{"must not be above 3.9"}},
 		{"two ids", "broker.id=1\nnode.id=2", []string{"node.id", "same value"}},
 		{"id in the generated range", "broker.id=5000", []string{"reserved.broker.max.id, 1000"}},

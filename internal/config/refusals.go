@@ -53,8 +53,8 @@ func (d *Dynamic) Refusals() error {
 	var list []Fault
 	for _, key := range s.static.ignoredSecurity(stored) {
 		list = append(list, Fault{Key: key, Source: "dynamic setting", Lines: []string{ignoreStoredKey + "=true"},
-			Problem: "listeners only take it from the broker's file, so its check is not made. Give it the same value there, " +
-				"or start with " + ignoreStoredKey + "=true and delete it with kafka-configs.sh --delete-config"})
+			Problem: "listeners only read it from the broker's file, so it is not enforced. Give it the same value " +
+				"there, or start with " + ignoreStoredKey + "=true and delete it with kafka-configs.sh --delete-config"})
 	}
 	for _, f := range s.effective.refusals {
 		if !slices.ContainsFunc(list, func(x Fault) bool { return x.Key == f.Key }) {

@@ -24,7 +24,7 @@ type WebSite struct {
 // checkWebSite checks the keys of WebSite.
 func (c *checker) checkWebSite() {
 	if (c.text("web.tls.cert") == "") != (c.text("web.tls.key") == "") {
-		c.fault("web.tls.cert", "web.tls.cert and web.tls.key belong together")
+		c.fault("web.tls.cert", "web.tls.cert and web.tls.key must be set together")
 	}
 	parts, _ := c.values["web.open"].([]string)
 	if slices.ContainsFunc(parts, func(part string) bool { return part != "api" && part != "metrics" }) {

@@ -37,9 +37,9 @@ func ParseKey(name string) (Key, error) {
 		}
 	}
 	if near := spelling.Nearest(name, names); near != "" {
-		return "", fmt.Errorf("%q is no limit of a rule; did you mean %s?", name, near)
+		return "", fmt.Errorf("%q is not a limit of a rule; did you mean %s?", name, near)
 	}
-	return "", fmt.Errorf("%q is no limit of a rule; there are %s", name, strings.Join(names, ", "))
+	return "", fmt.Errorf("%q is not a limit of a rule; there are %s", name, strings.Join(names, ", "))
 }
 
 // None is the value that exempts some topics from the limit of a shorter prefix.
