@@ -36,7 +36,7 @@ func TestTheMembersCommandShowsStoppedMembers(t *testing.T) {
 		return strings.Count(out, "runs") == 2 && strings.Contains(out, "does not answer"), out
 	})
 	r := c.brokers[0].members("remove", "7")
-	if r.exit != 1 || !strings.Contains(r.stderr, "there is no member 7") {
+	if r.exit != 1 || !strings.Contains(r.stderr, "there is no etcd member 7") {
 		t.Errorf("removing a stranger: %d, %s", r.exit, r.stderr)
 	}
 }

@@ -68,7 +68,8 @@ func TestAMemberStaysWhileABrokerKnowsNoOther(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := m.Remove(ctx, "1"); err == nil || !strings.Contains(err.Error(), "broker 1, 2, 3 has confirmed no other") {
+	if _, err := m.Remove(ctx, "1"); err == nil || !strings.Contains(err.Error(),
+		"broker 1, 2, 3 has not confirmed that it knows another") {
 		t.Fatalf("got %v", err)
 	}
 	for _, id := range brokers {

@@ -109,7 +109,7 @@ func (e *Engine) SteppedAside() bool {
 // cannot continue alone.
 func (e *Engine) stepAside(ctx context.Context) error {
 	if e.group == nil {
-		return errors.New("there is no other member")
+		return errors.New("there is no other etcd member")
 	}
 	others, err := e.othersWithSpace(ctx)
 	if err != nil {
@@ -124,7 +124,7 @@ func (e *Engine) stepAside(ctx context.Context) error {
 	}
 	e.handOver()
 	if !e.group.aside.others.CompareAndSwap(nil, &client) {
-		return errors.Join(errors.New("the member was removed"), client.Close())
+		return errors.Join(errors.New("the etcd member was removed"), client.Close())
 	}
 	close(e.group.aside.gone)
 	e.group.stopClients()
@@ -135,7 +135,7 @@ func (e *Engine) stepAside(ctx context.Context) error {
 // othersWithSpace returns the other members, if they can continue without this one.
 func (e *Engine) othersWithSpace(ctx context.Context) ([]Peer, error) {
 	if !e.group.aside.returned.Load() {
-		return nil, errors.New("the member has just started")
+		return nil, errors.New("the etcd member has just started")
 	}
 	members := e.list()
 	peers := e.peers(members.Others(e.id())...)
@@ -159,7 +159,7 @@ func (e *Engine) takeTurn(ctx context.Context, r etcdstore.Remote) error {
 	}
 	took, err := r.Txn(ctx).If(free).Then(clientv3.OpPut(asideKey, e.group.config.Self.name())).Commit()
 	if err == nil && !took.Succeeded {
-		err = errors.New("another member steps aside at the same time")
+		err = errors.New("another etcd member is stopping at the same time")
 	}
 	return err
 }

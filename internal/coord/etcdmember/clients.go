@@ -52,9 +52,9 @@ func (m *Membership) awaitClients(ctx context.Context, leaving rules.Member, mem
 			return err
 		}
 		if time.Now().After(end) || !wait.Sleep(ctx, promoteEvery) {
-			return fmt.Errorf("broker %s has confirmed no other member, so it could lose the cluster. It needs "+
-				"a log dir that it can write. If it runs no member, you can also stop it, and name the other "+
-				"members in its etcd.cluster", strings.Join(dependent, ", "))
+			return fmt.Errorf("broker %s has not confirmed that it knows another etcd member, so it could lose its "+
+				"connection to etcd. It needs a writable log dir. If it runs no etcd member, you can also stop it, and name "+
+				"the other members in its etcd.cluster", strings.Join(dependent, ", "))
 		}
 	}
 	return nil

@@ -23,7 +23,8 @@ func TestAClientOfASingleMemberBecomesAMemberOverTLS(t *testing.T) {
 
 	elsewhere := heir
 	elsewhere.Self.Addr = "localhost:1"
-	if _, err := Enlist(t.Context(), m, elsewhere, 9); err == nil || !strings.Contains(err.Error(), "cannot serve a member at localhost") {
+	if _, err := Enlist(t.Context(), m, elsewhere, 9); err == nil || !strings.Contains(err.Error(),
+		"is not valid for an etcd member at localhost") {
 		t.Errorf("with a certificate for another host: %v", err)
 	}
 	var err error

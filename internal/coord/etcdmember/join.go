@@ -82,12 +82,14 @@ func (e *Engine) initialMembers(ctx context.Context) (initial types.URLsMap, fre
 				initial, err = c.joining(members)
 				return initial, false, err
 			}
-			notice("waiting to join the etcd cluster", "reason", "no member knows its etcd version yet, which needs a leader")
+			notice("waiting to join the etcd cluster", "reason",
+				"no etcd member knows the cluster's etcd version yet, which needs a leader")
 		case rules.AwaitCluster:
 			notice("log.dirs belong to a cluster, but there is no etcd data here yet: waiting for another etcd member, to join it or to start a cluster with it",
 				"dir", c.Dir, "missing", strings.Join(e.group.links.missing(ctx, others), "; "))
 		case rules.AwaitFounders:
-			notice("there is no etcd data here: waiting for the other members. A new cluster begins only when enough of them have none either",
+			notice("there is no etcd data here: waiting for the other etcd members. "+
+				"A new cluster is only created when enough of them are empty, too",
 				"dir", c.Dir, "needed", n.FoundersNeeded(), "missing", strings.Join(unknown, ", "))
 		case rules.RefuseUnlisted:
 			isListed, err := e.isListedByQuorum(ctx)
@@ -177,14 +179,14 @@ func (c MemberConfig) refusal(step rules.Step, members rules.List) error {
 		return fmt.Errorf("%w at %s, and that of broker %d is at %s. If that machine is lost, %s. If it is not, this "+
 			"broker needs another broker.id", rules.ErrNotAdded, c.Self.Addr, c.Self.Broker, former.Addr(), withSetting)
 	case step == rules.RefuseUnlisted:
-		return fmt.Errorf("%w at %s, it has %s. To make %s a member, %s", rules.ErrNotAdded, c.Self.Addr, members, c.Self,
+		return fmt.Errorf("%w at %s, it has %s. To make %s an etcd member, %s", rules.ErrNotAdded, c.Self.Addr, members, c.Self,
 			withSetting)
 	case step == rules.RefuseLostVotes:
 		return fmt.Errorf("broker %d was a member of the etcd cluster before, but its directory %s is empty. If its disk "+
 			"is not mounted, mount it. If the data is lost, %s", c.Self.Broker, c.Dir, withSetting)
 	}
-	return errors.New("log.dirs belong to a cluster, but the etcd data that describes it is gone; put etcd.data.dir " +
-		"back, or start with empty log.dirs")
+	return errors.New("log.dirs belong to a cluster, but its etcd data is missing; " +
+		"put etcd.data.dir back, or start with empty log.dirs")
 }
 
 // joining returns the members of a running cluster in the form that etcd needs to join it.

@@ -112,7 +112,7 @@ func TestTheStoreOfARemovedMemberContinuesWithTheOthers(t *testing.T) {
 	g := newGroup(t, 3)
 	g.start(0, 1, 2)
 	m := g.membership()
-	if _, err := m.Remove(t.Context(), "9"); err == nil || !strings.Contains(err.Error(), "no member 9") {
+	if _, err := m.Remove(t.Context(), "9"); err == nil || !strings.Contains(err.Error(), "no etcd member 9") {
 		t.Errorf("removed a stranger: %v", err)
 	}
 	if _, err := m.Remove(t.Context(), g.peers[2].Addr); err != nil {

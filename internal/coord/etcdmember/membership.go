@@ -71,7 +71,7 @@ func (m *Membership) members(ctx context.Context) (rules.List, error) {
 		resp, err = m.client.MemberList(ctx)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask %s for the members: %w", strings.Join(m.client.Endpoints(), ", "), membershipError(err))
+		return nil, fmt.Errorf("ask %s for the etcd members: %w", strings.Join(m.client.Endpoints(), ", "), membershipError(err))
 	}
 	return listOfClient(resp.Members), nil
 }
@@ -150,7 +150,7 @@ func (m *Membership) Defragment(ctx context.Context) error {
 			continue
 		}
 		if _, err := m.client.Defragment(ctx, m.tls.URL(i.Addr)); err != nil {
-			return fmt.Errorf("defragment the member at %s: %w", i.Addr, err)
+			return fmt.Errorf("defragment the etcd member at %s: %w", i.Addr, err)
 		}
 		delete(full, i.ID) // the member clears its alarm itself
 	}
@@ -177,7 +177,7 @@ func (m *Membership) liftAlarm(ctx context.Context, member uint64) error {
 		case err == nil:
 			return nil
 		case time.Now().After(end) || !wait.Sleep(ctx, promoteEvery):
-			return fmt.Errorf("clear the alarm of a member without space: %w", membershipError(err))
+			return fmt.Errorf("clear the alarm of an etcd member without space: %w", membershipError(err))
 		}
 	}
 }
@@ -207,7 +207,7 @@ func (m *Membership) ask(ctx context.Context, member rules.Member) MemberInfo {
 	info.Leader, info.Bytes, info.Used, info.Version = s.Leader == info.ID, s.DbSize, s.DbSizeInUse, s.Version
 	info.Term, info.Index = int64(s.RaftTerm), int64(s.RaftIndex)
 	if s.Leader == 0 {
-		info.Err = errors.New("knows no leader")
+		info.Err = errors.New("has no leader")
 	}
 	return info
 }
@@ -226,7 +226,7 @@ func (m *Membership) Add(ctx context.Context, p Peer) error {
 		func(try context.Context) error { _, err := m.client.MemberAddAsLearner(try, []string{url}); return err },
 		func() bool { return m.isAdded(ctx, url) })
 	if err != nil {
-		return fmt.Errorf("add member %s: %w", p, membershipError(err))
+		return fmt.Errorf("add etcd member %s: %w", p, membershipError(err))
 	}
 	return nil
 }
@@ -248,7 +248,7 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 		return MemberInfo{}, err
 	}
 	if err := m.awaitClients(ctx, o, members); err != nil {
-		return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, err)
+		return MemberInfo{}, fmt.Errorf("remove etcd member %s: %w", who, err)
 	}
 	if urls := m.client.Endpoints(); len(urls) == 1 { // it may be the member that leaves
 		m.SetEndpoints(append(urls, staying[0].URL))
@@ -261,7 +261,7 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 		},
 		func() bool { return m.isRemoved(ctx, o.ID) })
 	if err != nil {
-		return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, membershipError(err))
+		return MemberInfo{}, fmt.Errorf("remove etcd member %s: %w", who, membershipError(err))
 	}
 	if full[o.ID] { // its alarm would block changes of the cluster's state forever
 		err = m.liftAlarm(ctx, o.ID)
@@ -348,13 +348,13 @@ func isUnavailable(err error) bool {
 func membershipError(err error) error {
 	switch {
 	case errors.Is(err, rpctypes.ErrTooManyLearners):
-		return errors.New("another new member cannot vote yet: start its broker, or remove it")
+		return errors.New("another new etcd member cannot vote yet: start its broker, or remove it")
 	case errors.Is(err, rpctypes.ErrUnhealthy):
-		return errors.New("too few of the remaining members are reachable, or they have been so for less than five seconds; check them and try again")
+		return errors.New("too few of the remaining etcd members have been reachable for five seconds; check them and try again")
 	case errors.Is(err, rpctypes.ErrMemberNotEnoughStarted):
-		return errors.New("too few of the remaining members have started to form a quorum")
+		return errors.New("too few of the remaining etcd members have started to form a quorum")
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, rpctypes.ErrNoLeader), errors.Is(err, rpctypes.ErrTimeout):
-		return fmt.Errorf("no quorum of the members answers: %w", err)
+		return fmt.Errorf("no quorum of the etcd members answers: %w", err)
 	}
 	return err
 }

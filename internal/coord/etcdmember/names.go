@@ -54,7 +54,8 @@ func (n *certificateNames) verify(s tls.ConnectionState) error {
 	}) {
 		return nil
 	}
-	message := "the etcd member refused a certificate that names no member. If it belongs to a broker without a member or to a tool, add its name to etcd.tls.allowed.names"
+	message := "the etcd member refused a certificate with an unknown name. If it belongs to a broker without an etcd " +
+		"member or to a tool, add its name to etcd.tls.allowed.names"
 	refusal := fmt.Errorf("the certificate of %q names no member of the etcd cluster", cert.Subject.CommonName)
 	now := int64(time.Since(n.started)/time.Second) + 1
 	if last := n.logged.Load(); (last == 0 || now-last >= int64(refusalsEvery/time.Second)) && n.logged.CompareAndSwap(last, now) {

@@ -49,7 +49,7 @@ func Recover(ctx context.Context, c RecoverConfig) (*Engine, Recovered, error) {
 func (e *Engine) recoverAlone(ctx context.Context, c RecoverConfig) (r Recovered, err error) {
 	switch {
 	case e.dir.kind == loneKind:
-		return r, errors.New("it has always been the only member, so it cannot lack a quorum")
+		return r, errors.New("it has always been the only member, so it cannot have lost its quorum")
 	case !e.dir.hasData():
 		return r, errors.New("it contains no data")
 	}

@@ -32,7 +32,7 @@ func (e *Engine) replaceSelf(ctx context.Context, members rules.List) (err error
 	for _, former := range remove {
 		addr := former.Addr()
 		if _, err := e.group.links.members(ctx, Peer{c.Self.Broker, addr}); err == nil {
-			return fmt.Errorf("its former member still runs at %s; two brokers may have the id %d", addr, c.Self.Broker)
+			return fmt.Errorf("its former etcd member still runs at %s; two brokers may have the id %d", addr, c.Self.Broker)
 		}
 		if _, err := m.Remove(ctx, addr); err != nil {
 			return err

@@ -60,7 +60,7 @@ func TestAMemberOnANewVolumeReplacesItselfOnlyWhileAMajorityRuns(t *testing.T) {
 	g.stop(1)
 	g.stop(0)
 
-	ended := g.startUntil(2, "waiting for the other members")
+	ended := g.startUntil(2, "waiting for the other etcd members")
 	if (&dataDir{path: g.config(2).Dir}).hasData() {
 		t.Error("the member has begun a cluster of its own")
 	}

@@ -96,8 +96,9 @@ func (w *spaceWatch) measure() rules.Space {
 	if raised := w.raised(); raised != w.full.Load() {
 		w.full.Store(raised)
 		if raised && atLimit {
-			w.log.Error("the etcd database has reached its size limit, so the cluster metadata cannot change. Clients can still produce and consume. "+
-				"If the members do not free the unused space within minutes, run `klamm cluster members defragment`", "dir", w.dir, "size_mb", size>>20, "limit_mb", w.quota>>20)
+			w.log.Error("the etcd database has reached its size limit, so the cluster metadata cannot change. Clients can "+
+				"still produce and consume. If the etcd members do not free the unused space within minutes, run `klamm "+
+				"cluster members defragment`", "dir", w.dir, "size_mb", size>>20, "limit_mb", w.quota>>20)
 		}
 	}
 	return rules.Space{Free: w.free(), IsFull: w.full.Load(), AtQuota: atLimit}
@@ -116,8 +117,9 @@ func (w *spaceWatch) look(ctx context.Context) error {
 		if why == nil {
 			w.aside = true
 			w.full.Store(true)
-			w.log.Error("the disk of etcd.data.dir is almost full, so this broker's etcd member has stopped. The broker uses the other members. "+
-				"Free some space and restart the broker: until then the cluster tolerates one failure less", "dir", w.dir, "free_mb", free>>20, "needed_mb", rules.SpaceEnough>>20)
+			w.log.Error("the disk of etcd.data.dir is almost full, so this broker's etcd member has stopped. The broker uses "+
+				"the other members. Free some space and restart the broker: until then etcd tolerates one failure less", "dir",
+				w.dir, "free_mb", free>>20, "needed_mb", rules.SpaceEnough>>20)
 			return nil
 		}
 		alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: uint64(w.server.MemberID()), Alarm: pb.AlarmType_NOSPACE}

@@ -83,7 +83,7 @@ func canServe(t etcdstore.TLS, host string) error {
 		err = errors.New("it is only valid for clients")
 	}
 	if err != nil {
-		return fmt.Errorf("etcd.tls.cert=%s cannot serve a member at %s: %w", t.Cert, host, err)
+		return fmt.Errorf("etcd.tls.cert=%s is not valid for an etcd member at %s: %w", t.Cert, host, err)
 	}
 	return nil
 }

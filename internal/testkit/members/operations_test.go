@@ -87,7 +87,8 @@ func (w *world) join(m *machine, leaving cluster.BrokerID) {
 
 func (w *world) remove(m *machine) {
 	defer w.checkNotes(time.Now())
-	w.command(fmt.Sprint("members remove ", m), "there is no member", func(ctx context.Context, ms *etcdmember.Membership) error {
+	w.command(fmt.Sprint("members remove ", m), "there is no etcd member", func(ctx context.Context,
+		ms *etcdmember.Membership) error {
 		_, err := ms.Remove(ctx, m.String())
 		return err
 	})

@@ -9,10 +9,10 @@ import (
 // MayAdd returns an error if a broker or an address has a member already.
 func (l List) MayAdd(broker, url string) error {
 	if m, ok := l.ByURL(url); ok {
-		return fmt.Errorf("a member with the address %s already exists", m.Addr())
+		return fmt.Errorf("an etcd member with the address %s already exists", m.Addr())
 	}
 	if m, ok := l.ByName(broker); ok {
-		return fmt.Errorf("broker %s already has a member, at %s; remove it first", broker, m.Addr())
+		return fmt.Errorf("broker %s already has an etcd member, at %s; remove it first", broker, m.Addr())
 	}
 	return nil
 }
@@ -22,9 +22,9 @@ func (l List) Leaving(who string) (Member, error) {
 	m, ok := l.find(func(m Member) bool { return m.Name == who || m.Addr() == who })
 	switch {
 	case !ok:
-		return m, fmt.Errorf("there is no member %s; `klamm cluster members list` shows them", who)
+		return m, fmt.Errorf("there is no etcd member %s; `klamm cluster members list` shows them", who)
 	case len(l.Voters().Others(m.ID)) == 0:
-		return m, errors.New("it is the only member; without it the cluster metadata is lost")
+		return m, errors.New("it is the only etcd member; without it the cluster metadata is lost")
 	}
 	return m, nil
 }

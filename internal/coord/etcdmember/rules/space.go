@@ -58,14 +58,14 @@ type Report struct {
 // voters are a majority. reports are in the order of l.Others(self).
 func (l List) MayStepAside(self uint64, reports []Report) error {
 	if own, _ := l.ByID(self); own.Learner || !l.HasQuorumWithout(self) {
-		return errors.New("the other members are no quorum")
+		return errors.New("the other etcd members do not form a quorum")
 	}
 	for i, m := range l.Others(self) {
 		switch r := reports[i]; {
 		case r.Err != nil:
-			return fmt.Errorf("member %s does not answer: %w", m, r.Err)
+			return fmt.Errorf("etcd member %s does not answer: %w", m, r.Err)
 		case !r.HasSpace:
-			return fmt.Errorf("member %s has too little space, too", m)
+			return fmt.Errorf("etcd member %s has too little space, too", m)
 		}
 	}
 	return nil
@@ -74,7 +74,7 @@ func (l List) MayStepAside(self uint64, reports []Report) error {
 // MayTakeTurn returns an error if the broker that has stepped aside last still has a member, and is another one.
 func (l List) MayTakeTurn(self uint64, last string) error {
 	if m, ok := l.Others(self).ByName(last); ok {
-		return fmt.Errorf("member %s has stepped aside already", m)
+		return fmt.Errorf("etcd member %s has already stopped for lack of space", m)
 	}
 	return nil
 }
