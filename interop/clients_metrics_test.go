@@ -133,9 +133,9 @@ func TestAJavaProducerThatWasCutOffReportsItsLostRecords(t *testing.T) {
 	}
 	link.heal()
 
-	operator.awaitClient(t, "producer-*", "has given up three records", reports(klammapi.RecordsGivenUp, 3, 3))
+	operator.awaitClient(t, "producer-*", "failed to deliver three records", reports(klammapi.RecordsGivenUp, 3, 3))
 	described := operator.run(t, "klamm client describe producer")
-	if !strings.Contains(described, "It reports that it has given up 3 records") {
+	if !strings.Contains(described, "It reports that it failed to deliver 3 records") {
 		t.Errorf("the problem is missing:\n%s", described)
 	}
 	t.Log(described)

@@ -79,7 +79,7 @@ func verifyBucket(in *cli.Input, store *archive.Bucket) (*cli.Result, error) {
 
 func describePoint(p *archive.Point) string {
 	t := p.Totals()
-	return fmt.Sprintf("restore point of cluster %s is of %s, %s ago. It has %s with %s and %s.", p.ClusterID,
+	return fmt.Sprintf("restore point of cluster %s is from %s, %s ago. It has %s with %s and %s.", p.ClusterID,
 		cli.PointTime(p.Key.Time()), klammapi.Duration(time.Since(p.Key.Time())), klammapi.Plural(len(p.Topics), "topic"),
 		klammapi.Plural(t.Partitions, "partition"), klammapi.Bytes(t.Bytes))
 }

@@ -53,7 +53,7 @@ type clusterOptions struct {
 
 func (o *clusterOptions) define(f *pflag.FlagSet) {
 	f.StringVar(&o.config, "config", "", "a broker's server.properties, for its etcd.cluster and etcd.tls.*")
-	f.StringVar(&o.endpoints, "endpoints", "", "addresses of any of the members, host:port,...")
+	f.StringVar(&o.endpoints, "endpoints", "", "addresses of any etcd members, host:port,...")
 	f.StringVar(&o.tls.CAFile, "tls-ca", "", "as etcd.tls.ca")
 	f.StringVar(&o.tls.CertFile, "tls-cert", "", "as etcd.tls.cert")
 	f.StringVar(&o.tls.KeyFile, "tls-key", "", "as etcd.tls.key")
@@ -72,7 +72,8 @@ func (o *clusterOptions) run(in *cli.Input) (*cli.Result, error) {
 	case words[0] == "list" && o.config == "" && o.endpoints == "":
 		return nil, membersByBroker(in)
 	case in.Globals().Brokers != "" || in.Globals().Context != "":
-		return nil, cli.Usage(errors.New("name the members with --config or with --endpoints, and not by a broker or a context"))
+		return nil, cli.Usage(errors.New("name the etcd members with --config or with --endpoints, and not by a " +
+			"broker or a context"))
 	}
 	e, err := o.etcd()
 	if err != nil {
@@ -101,7 +102,7 @@ func membersByBroker(in *cli.Input) error {
 		case err != nil:
 			return nil, err
 		case len(members) == 0:
-			return cli.Text(members, "There are no members, because the brokers have no etcd.cluster.\n"), nil
+			return cli.Text(members, "There are no etcd members, because the brokers have no etcd.cluster.\n"), nil
 		}
 		return cli.Data(members), nil
 	})
@@ -110,7 +111,7 @@ func membersByBroker(in *cli.Input) error {
 // etcd returns the addresses and certificates of the members.
 func (o *clusterOptions) etcd() (config.Etcd, error) {
 	if (o.config == "") == (o.endpoints == "") {
-		return config.Etcd{}, errors.New("name the members with --config or with --endpoints")
+		return config.Etcd{}, errors.New("name the etcd members with --config or with --endpoints")
 	}
 	if o.config != "" {
 		c, _, err := config.Load(o.config, nil, os.Environ())
@@ -121,7 +122,7 @@ func (o *clusterOptions) etcd() (config.Etcd, error) {
 			return config.Etcd{}, err
 		}
 		if len(c.Etcd.Cluster) == 0 {
-			return config.Etcd{}, fmt.Errorf("%s has no etcd.cluster, so there are no members", o.config)
+			return config.Etcd{}, fmt.Errorf("%s has no etcd.cluster, so there are no etcd members", o.config)
 		}
 		return c.Etcd, nil
 	}
@@ -167,7 +168,8 @@ func changeMembers(ctx context.Context, words []string, e config.Etcd, said io.W
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(said, "Removed the member at %s. Remove it from etcd.cluster on all brokers. Its etcd.data.dir is no longer needed.\n", gone.Addr)
+		fmt.Fprintf(said, "Removed the etcd member at %s. Remove it from etcd.cluster on all brokers. "+
+			"Its etcd.data.dir is no longer needed.\n", gone.Addr)
 	case "defragment":
 		if err := m.Defragment(ctx); err != nil {
 			return nil, err
@@ -175,7 +177,7 @@ func changeMembers(ctx context.Context, words []string, e config.Etcd, said io.W
 	}
 	infos, err := m.List(ctx)
 	if err != nil && (words[0] == "add" || words[0] == "remove") { // the change has taken place
-		fmt.Fprintf(said, "The members cannot be listed now: %v\n", err)
+		fmt.Fprintf(said, "The etcd members cannot be listed now: %v\n", err)
 		return members, nil
 	}
 	for _, i := range infos {

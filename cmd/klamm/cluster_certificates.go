@@ -66,6 +66,6 @@ func (c *stateCommand) certificates(context.Context) error {
 			w.broker, filepath.Join(dir, "ca.pem"), cert, strings.TrimSuffix(cert, ".pem")+".key")
 	}
 	fmt.Fprintf(c.stdout, "Copy ca.pem and the broker's own two files to each broker's machine. "+
-		"Keep %s in another place: anyone who has it can become a member.\n", filepath.Join(dir, "ca.key"))
+		"Keep %s in another place: anyone who has it can join etcd.\n", filepath.Join(dir, "ca.key"))
 	return nil
 }

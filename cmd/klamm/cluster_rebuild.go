@@ -40,7 +40,8 @@ func (o *rebuildOptions) define(f *pflag.FlagSet) {
 	cli.PointFlags(f)
 	f.Int32SliceVar(&o.brokers, "brokers", nil, "the ids of the new brokers; without it, they follow from --config")
 	f.BoolVar(&o.partial, "partial", false, cli.PartialUsage)
-	f.StringSliceVar(&o.accept, "accept", nil, "settings of --config that may keep less than those of the lost brokers")
+	f.StringSliceVar(&o.accept, "accept", nil,
+		"settings of --config that may have a shorter retention than those of the lost brokers")
 	f.BoolVar(&o.StateOnly, "state-only", false, "restore no records, because the brokers still have their log dirs")
 	f.BoolVar(&o.ifEmpty, "if-empty", false, "succeed without a change if a broker has used these log dirs")
 }
@@ -65,8 +66,8 @@ func (c *stateCommand) restoreFromBucket(ctx context.Context) error {
 		fmt.Fprintf(c.stdout, "A broker has used %s. Nothing has changed.\n", used)
 		return nil
 	case used != "" && !o.StateOnly:
-		return fmt.Errorf("a broker has used the log dir %s, which may have later records than the bucket. Give each "+
-			"broker empty log dirs, or keep their records with --state-only", used)
+		return fmt.Errorf("a broker has used the log dir %s, which may have later records than the backup. "+
+			"Give each broker empty log dirs, or keep their records with --state-only", used)
 	}
 	if err := c.checkNoMemberRuns(ctx); err != nil {
 		return err
@@ -86,8 +87,8 @@ func (c *stateCommand) restoreFromBucket(ctx context.Context) error {
 		err = c.restoreCluster(ctx, plan)
 	}
 	if err == nil && !c.dryRun {
-		fmt.Fprintln(c.stdout, "The cluster only reads the bucket, and its retention is paused. Unless this is a "+
-			"rehearsal, end that when the brokers run: klamm backup adopt")
+		fmt.Fprintln(c.stdout, "Backups and retention are paused until the cluster adopts the backup. "+
+			"Unless this is a rehearsal, do that when the brokers run: klamm backup adopt")
 	}
 	return err
 }

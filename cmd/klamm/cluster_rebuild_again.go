@@ -64,8 +64,8 @@ func (c *stateCommand) continueAttempt(ctx context.Context, r restore.Rebuilding
 		return err
 	}
 	c.outcome.Point = a.Point.Time()
-	fmt.Fprintf(c.stdout, "The broker has begun to download the restore point of %s. That restore continues, with its "+
-		"brokers and its downloads.\n", cli.PointTime(a.Point.Time()))
+	fmt.Fprintf(c.stdout, "The broker has begun to download the restore point of %s. "+
+		"That restore is resumed, on the same brokers.\n", cli.PointTime(a.Point.Time()))
 	r.SkipDamaged = r.SkipDamaged || a.SkipDamaged
 	a.URL, a.SkipDamaged = r.URL, r.SkipDamaged
 	notes, err := r.CheckObjects(ctx)

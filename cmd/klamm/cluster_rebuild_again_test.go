@@ -66,7 +66,7 @@ func testRepeatedRestore(t *testing.T, emptiesStore bool) {
 		check(os.RemoveAll(dir + "/etcd"))
 	}
 	wantOutput(t, 1, "For another one", fmt.Sprint(restore, " --at ", points[0].Key.Time().UnixMilli()))
-	wantOutput(t, 0, "That restore continues", restore+" --skip-damaged")
+	wantOutput(t, 0, "That restore is resumed", restore+" --skip-damaged")
 	addr, stop = startBroker(t, file)
 	wantOutput(t, 0, "total of 1 messages", "kafka-console-consumer --topic t --partition 0 --offset 0 --max-messages 1 --timeout-ms 60000 --bootstrap-server "+addr)
 	stop()

@@ -30,21 +30,23 @@ func stateCommands() []cli.Command {
 			Long: `The metadata is topics, leaders, settings, users and ACLs, but no records. Brokers may
 run. The file has password hashes, so only its owner can read it. docs/guide/backup.md
 has the steps.`, Example: "klamm cluster backup state.backup" + config}),
-		stateRow((*stateCommand).restore, cli.Command{Path: "cluster restore", Args: "FILE|URL", Short: "Restore a cluster from a bucket, or its metadata from a file",
-			Long: `All brokers must be stopped, and the store must be empty. With --dry-run it checks the
-backup and the store, and writes nothing. To check only a file, also while brokers run,
-use --dry-run without --config.
+		stateRow((*stateCommand).restore, cli.Command{Path: "cluster restore", Args: "FILE|URL",
+			Short: "Restore a cluster from a backup, or its metadata from a file",
+			Long: `All brokers must be stopped, and the metadata store must be empty. With --dry-run it
+checks the backup and the metadata store, and writes nothing. To check only a file, also
+while brokers run, use --dry-run without --config.
 
 With a URL as in bucket.url, or the directory of a backup, the cluster gets its records and
 committed offsets, too, also on fewer brokers. The command first checks the objects, the free
-space and the brokers' defaults. The cluster only reads the bucket until klamm backup adopt.
+space and the brokers' defaults. Backups and retention are paused until klamm backup adopt.
 docs/guide/backup.md has the steps.`, Example: "klamm cluster restore state.backup" + config}),
 		stateRow((*stateCommand).recover, cli.Command{Path: "cluster recover", Short: "Continue with one etcd member after the quorum is lost",
 			Long: `It makes the etcd member of this broker the only one, if the quorum of the members is
 lost permanently. The broker must be stopped. With --dry-run it works on a copy, and
 shows the topics and the last change of the member.`, Example: "klamm cluster recover --dry-run" + config}),
-		stateRow((*stateCommand).unfence, cli.Command{Path: "cluster unfence", Short: "Open a store that a migration has fenced",
-			Long: `Use it only while no broker has run on the new store or with Kafka 4. Otherwise the old
+		stateRow((*stateCommand).unfence, cli.Command{Path: "cluster unfence",
+			Short: "Reopen a metadata store that a migration has closed",
+			Long: `Use it only while no broker has run on the new metadata store or with Kafka 4. Otherwise the old
 metadata is out of date, and two clusters could run side by side.`, Example: "klamm cluster unfence --dry-run" + config}),
 		stateRow((*stateCommand).certificates, cli.Command{Path: "cluster certificates", Args: "DIR", Short: "Create certificates for the etcd of the brokers",
 			Long: `It creates a CA in DIR, and a certificate for each host of etcd.cluster, for
@@ -67,7 +69,8 @@ func stateRow(do func(*stateCommand, context.Context) error, row cli.Command, ov
 		f.StringVar(&file, "config", "", "a broker's server.properties, for its etcd.* or zookeeper.* (required)")
 		f.BoolVar(&c.dryRun, "dry-run", false, "show the effect and change nothing")
 		if row.Path == "cluster backup" {
-			f.BoolVar(&c.left, "left", false, "read the store that the file names, although klamm engine move has left it")
+			f.BoolVar(&c.left, "left", false,
+				"read the metadata store that the file names, although klamm engine move has left it")
 		}
 		if row.Path == "cluster restore" {
 			f.Lookup("config").Usage = "a broker's server.properties (required, except to check a file)"
@@ -171,7 +174,7 @@ func (c *stateCommand) backup(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", from.Name, err)
 	}
-	fmt.Fprintf(c.stdout, "State of cluster %s, from %s:\n", b.ClusterID, from.Name)
+	fmt.Fprintf(c.stdout, "Metadata of cluster %s, from %s:\n", b.ClusterID, from.Name)
 	c.describe(b.Tree)
 	if c.dryRun {
 		fmt.Fprintf(c.stdout, "Dry run: %s was not written.\n", c.file)
@@ -205,10 +208,11 @@ func (c *stateCommand) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.stdout, "%s is valid: state of cluster %s, taken %s from %s\n", c.file, b.ClusterID, b.Taken.Format(time.RFC3339), b.From)
+	fmt.Fprintf(c.stdout, "%s is valid: metadata of cluster %s, taken %s from %s\n", c.file, b.ClusterID,
+		b.Taken.Format(time.RFC3339), b.From)
 	c.describe(b.Tree)
 	if c.config == nil {
-		fmt.Fprintln(c.stdout, "Dry run: only the file was checked. With --config, the store is checked, too.")
+		fmt.Fprintln(c.stdout, "Dry run: only the file was checked. With --config, the metadata store is checked, too.")
 		return nil
 	}
 	return c.restoreState(ctx, b)
@@ -222,8 +226,8 @@ func (c *stateCommand) restoreState(ctx context.Context, b migrate.Backup) error
 	if err := c.writeState(ctx, b.RestorableOnto); err != nil || c.dryRun {
 		return err
 	}
-	fmt.Fprintln(c.stdout, "The backup has the undo entries of its time. Later deletions of records, offsets and ACLs "+
-		"have none, so hidden records go at the next retention check.")
+	fmt.Fprintln(c.stdout, "Records, offsets and ACLs that were deleted since this backup was taken cannot be "+
+		"restored with klamm undo. Such records are purged at the next retention check.")
 	if len(c.config.Etcd.Cluster) > 1 {
 		fmt.Fprintln(c.stdout, "This is the first member of a new etcd cluster. Start this broker with only itself in etcd.cluster. Then add the others: docs/reference/etcd.md#grow-from-one-member-to-three")
 	} else {
@@ -334,7 +338,8 @@ func (c *stateCommand) recover(ctx context.Context) error {
 		return err
 	}
 	c.outcome.Index = r.Index
-	fmt.Fprintf(c.stdout, "The member of broker %d has %d topics. Its last change has index %d.\n", c.config.ID, migrate.CountTopics(nodes), r.Index)
+	fmt.Fprintf(c.stdout, "The etcd member of broker %d has %d topics. Its last change has index %d.\n", c.config.ID,
+		migrate.CountTopics(nodes), r.Index)
 	for _, p := range r.Lost {
 		fmt.Fprintf(c.stdout, "  lost member: %s\n", p)
 	}
@@ -342,7 +347,7 @@ func (c *stateCommand) recover(ctx context.Context) error {
 		fmt.Fprintln(c.stdout, "Dry run: nothing was changed. If several members remain, recover only the one with the highest index.")
 		return nil
 	}
-	fmt.Fprintf(c.stdout, `It is now the only member. Copy of the old directory: %s
+	fmt.Fprintf(c.stdout, `It is now the only etcd member. Copy of the old directory: %s
 1. Start this broker. You need not change its etcd.cluster.
 2. For each member that returns or is new, move its etcd.data.dir away, run
    "klamm cluster members add BROKERID@HOST:PORT --config FILE" here, and start its

@@ -29,7 +29,7 @@ All brokers must be stopped: the command fails while a broker is registered or i
 controller. The target must be empty, or have a part of the same metadata, as after an
 interrupted copy, which then continues. Without --fence, the source is not changed.
 A cluster that runs can move without a stop: klamm engine move.
-To use a fenced store again: klamm cluster unfence.
+To use the source again after --fence: klamm cluster unfence.
 
 Exit codes: 0 done and equal, 1 failure or a difference, 2 usage.`,
 		Example: "klamm migrate zookeeper-to-etcd --zookeeper zk1:2181/kafka --etcd-data-dir /var/lib/klamm/etcd",

@@ -39,9 +39,9 @@ Exit codes: 0 done, 1 refused or failed, 2 usage.`
 func kraftCommands() []cli.Command {
 	return []cli.Command{
 		kraftRow(convert.ToKRaft, cli.Command{Short: "Turn the disks of a stopped cluster into those of Kafka 4",
-			Long: "Topics, settings, offsets, groups, transactions, users, tokens, ACLs and quotas come along.\n" + kraftHelp}),
+			Long: "Topics, settings, offsets, groups, transactions, users, tokens, ACLs and quotas are migrated.\n" + kraftHelp}),
 		kraftRow(convert.FromKRaft, cli.Command{Short: "Turn the disks of a stopped Kafka 4 cluster into those of klamm",
-			Long: "The brokers write the metadata to their store at their first start. That store must be empty.\n" + kraftHelp}),
+			Long: "The brokers write the metadata to their metadata store at their first start. It must be empty.\n" + kraftHelp}),
 	}
 }
 
@@ -54,9 +54,9 @@ func kraftRow(direction convert.Direction, row cli.Command) cli.Command {
 		f.StringVar(&m.kafkaFile, "kafka-config", "", "Kafka's server.properties of this node; without any file, the variables KAFKA_* count")
 		f.StringVar(&m.writeReport, "write-report", "", "only write this node's report into a directory")
 		f.StringVar(&m.reports, "reports", "", "the directory with the reports of all nodes")
-		f.BoolVar(&m.dryRun, "dry-run", false, "name what cannot come along, and change nothing")
+		f.BoolVar(&m.dryRun, "dry-run", false, "show what cannot be migrated, and change nothing")
 		f.StringSliceVar(&m.accept, "accept", nil, "`KEYS` of settings that may weaken durability, retention or access")
-		f.BoolVar(&m.undo, "undo", false, "take the migration of this node back")
+		f.BoolVar(&m.undo, "undo", false, "undo the migration of this node")
 	}
 	row.Run = func(in *cli.Input) (*cli.Result, error) {
 		if m.writeReport != "" && (m.reports != "" || m.undo || m.dryRun) {
@@ -360,7 +360,7 @@ func (m *kraftMigration) done(what string) error {
 	m.outcome.State, m.outcome.Aside = status.Plan, status.Aside
 	fmt.Fprintf(m.stdout, "Node %d %s, with state %s.\n", m.kafka.ID, what, status.Plan)
 	for _, path := range status.Aside {
-		fmt.Fprintf(m.stdout, "Set aside, and yours to remove when %s serves: %s\n", m.direction.Target(), path)
+		fmt.Fprintf(m.stdout, "Moved aside; you can remove it once %s is running: %s\n", m.direction.Target(), path)
 	}
 	switch {
 	case m.direction == convert.ToKRaft:

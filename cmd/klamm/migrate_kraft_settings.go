@@ -36,7 +36,7 @@ func (m *kraftMigration) checkConsent() error {
 		return nil
 	}
 	keys = slices.Compact(slices.Sorted(slices.Values(append(keys, m.accept...))))
-	next := fmt.Sprintf("Correct %s's configuration, or consent by adding %s to the command", m.direction.Target(),
+	next := fmt.Sprintf("Correct %s's configuration, or confirm by adding %s to the command", m.direction.Target(),
 		shell.Command("--accept", strings.Join(keys, ",")))
 	if m.dryRun {
 		fmt.Fprintf(m.stdout, "The migration would be refused. %s\n", next)

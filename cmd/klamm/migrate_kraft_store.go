@@ -56,7 +56,8 @@ func (m *kraftMigration) report(ctx context.Context) (convert.Report, error) {
 		return passwordEncoder(m.klamm, "password.encoder.old.secret").Decode(text)
 	})
 	if clusterID != r.ClusterID {
-		return r, convert.Refuse("the log dirs belong to cluster %s, and the store of klamm's configuration does not", r.ClusterID)
+		return r, convert.Refuse("the log dirs belong to cluster %s, but the metadata store in klamm's "+
+			"configuration does not", r.ClusterID)
 	}
 	r.State, state.Position.Offset, state.Holders = state, stored.Revision, stored.Members
 	return r, nil
@@ -95,7 +96,7 @@ func (m *kraftMigration) setFence(ctx context.Context, closed bool) error {
 	}
 	left, err := stores.OpenState(ctx, m.klamm, etcdWait, m.log)
 	if err != nil {
-		return interrupted(fmt.Errorf("change the fence of klamm's store: %w", err))
+		return interrupted(fmt.Errorf("change the fence of klamm's metadata store: %w", err))
 	}
 	if by := fmt.Sprintf("to-kraft on node %d", m.kafka.ID); closed {
 		err = migrate.Fence(ctx, left.Store, by)
@@ -116,7 +117,7 @@ func (m *kraftMigration) checkStoreIsEmpty(ctx context.Context, state string) er
 			return nil
 		}
 		if stores.HoldsEtcd(c.EtcdDataDir) {
-			return convert.Refuse("etcd.data.dir=%s has an earlier state. Move it away", c.EtcdDataDir)
+			return convert.Refuse("etcd.data.dir=%s has older metadata. Move it away", c.EtcdDataDir)
 		}
 		return nil
 	}

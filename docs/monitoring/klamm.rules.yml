@@ -31,7 +31,7 @@ groups:
         annotations:
           runbook_url: docs/guide/runbook.md#a-partition-has-no-leader
           summary: "{{ $value }} partitions cannot be read or written"
-          description: No broker that is here is known to have all records. `klamm partition list --offline` names them.
+          description: No online replica is known to have all records. `klamm partition list --offline` names them.
       - alert: KlammBelowMinISR
         expr: sum by (job, namespace, cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 2m
@@ -47,7 +47,7 @@ groups:
         annotations:
           runbook_url: docs/guide/runbook.md#partitions-are-under-replicated
           summary: "{{ $value }} partitions are under-replicated"
-          description: A broker is away or too slow. `klamm doctor` names it.
+          description: A broker is down or too slow. `klamm doctor` names it.
       - alert: KlammBrokerDown
         expr: klamm:up == 0
         for: 2m
@@ -90,15 +90,15 @@ groups:
         labels: {severity: critical}
         annotations:
           runbook_url: docs/guide/runbook.md#the-disk-is-full
-          summary: "{{ $labels.dir }} at {{ $labels.instance }} is full, and takes no new records"
+          summary: "{{ $labels.dir }} at {{ $labels.instance }} is full, and accepts no new records"
           description: *largest
       - alert: KlammDiskHangs
         expr: klamm_volume_hung > 0
         labels: {severity: critical}
         annotations:
           runbook_url: docs/guide/runbook.md#a-disk-hangs
-          summary: "{{ $labels.dir }} at {{ $labels.instance }} completes no write"
-          description: Other brokers take its partitions where they can. Check the device and the kernel's log.
+          summary: "{{ $labels.dir }} at {{ $labels.instance }} hangs: no write completes"
+          description: Other brokers take over its partitions where they can. Check the device and the kernel's log.
       - alert: KlammStateFull
         expr: klamm_coordination_disk_full > 0
         labels: {severity: critical}
@@ -113,14 +113,14 @@ groups:
         annotations:
           runbook_url: docs/guide/runbook.md#producers-are-slow
           summary: "Producers wait {{ $value }} ms at {{ $labels.instance }}"
-          description: kafka_network_requestmetrics_localtimems is the disk, remotetimems the other brokers, requestqueuetimems a busy broker.
+          description: kafka_network_requestmetrics_localtimems points to the disk, remotetimems to other brokers, and requestqueuetimems to a busy broker.
       - alert: KlammDeletionWaits
         expr: max by (job, namespace, cluster) (kafka_controller_kafkacontroller_topicsineligibletodeletecount) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           runbook_url: docs/guide/runbook.md#a-deletion-waits
-          summary: "{{ $value }} deletions of topics wait"
+          summary: "{{ $value }} topic deletions are stuck"
           description: "`klamm deletion list` shows the reasons."
       - alert: KlammTaskFailing
         expr: sum by (job, namespace, cluster, task) (klamm_tasks_failing) > 0
@@ -143,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook_url: docs/guide/runbook.md#a-certificate-expires
-          summary: &certificate "{{ $labels.subject }} for {{ $labels.use }} at {{ $labels.instance }} ends at {{ $value | humanizeTimestamp }}"
+          summary: &certificate "{{ $labels.subject }} for {{ $labels.use }} at {{ $labels.instance }} expires at {{ $value | humanizeTimestamp }}"
           description: &renew Renew it as in docs/guide/certificates.md. That needs no restart.
       # It fires in the last tenth of the warning's time, because afterwards Prometheus may be refused, too.
       - alert: KlammCertificateEnds
@@ -180,7 +180,7 @@ groups:
         annotations:
           runbook_url: docs/guide/runbook.md#a-group-misses-records
           summary: "Group {{ $labels.consumergroup }} misses records of {{ $labels.topic }}"
-          description: Its committed offset is before the start of a log, or beyond the end. `klamm doctor` says which.
+          description: Its committed offset is below the log start offset, or past the log end offset. `klamm doctor` says which.
       - alert: KlammConsumerLagHidden
         expr: sum by (job, namespace, cluster) (klamm_metrics_lag_denied) > 0
         for: 15m
@@ -198,7 +198,7 @@ groups:
         annotations:
           runbook_url: docs/guide/runbook.md#the-backup-is-late-or-damaged
           summary: "The newest whole restore point is {{ $value | humanizeDuration }} old"
-          description: Later records have no backup. `klamm backup status` names the cause.
+          description: Later records are not backed up. `klamm backup status` names the cause.
       - alert: KlammBackupDamaged
         expr: max by (job, namespace, cluster) (klamm_bucket_damaged_objects) > 0
         labels: {severity: warning}
@@ -213,14 +213,14 @@ groups:
         annotations:
           runbook_url: docs/guide/runbook.md#settings-or-clocks-are-wrong
           summary: "The clocks or defaults of the brokers do not agree: {{ $labels.code }}"
-          description: Records are kept longer meanwhile, so disks may fill. `klamm doctor` names the brokers and the values.
+          description: Records are retained longer meanwhile, so disks may fill. `klamm doctor` names the brokers and the values.
       - alert: KlammTransactionOpenTooLong
         expr: max by (job, namespace, cluster) (klamm_findings{code="transaction-open-too-long"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           runbook_url: docs/guide/runbook.md#a-transaction-stays-open
-          summary: A transaction has outlived the longest timeout
+          summary: A transaction has been open for longer than transaction.max.timeout.ms
           description: Consumers with read_committed get no later records. `klamm doctor` names the partition and the command.
       - alert: KlammFinding
         expr: max by (job, namespace, cluster, code) (klamm_findings{severity="error", code!="transaction-open-too-long"}) > 0

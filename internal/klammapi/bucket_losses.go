@@ -89,7 +89,7 @@ type OfflineReplica struct {
 }
 
 // FillAdvice goes before any advice to elect uncleanly, if the cluster has a backup.
-const FillAdvice = "If the complete replicas are lost, take the records from the backup: klamm backup fill"
+const FillAdvice = "If the complete replicas are lost, restore the records from the backup: klamm backup fill"
 
 // HasPoint reports whether there is a backup with a restore point. b may be nil.
 func (b *Bucket) HasPoint() bool { return b != nil && !(b.Point.IsZero() && b.Partial.IsZero()) }

@@ -184,7 +184,7 @@ func (c ConnectCluster) Summary() string {
 	}
 	add(WorkerUp, "Workers")
 	add(WorkerGone, "Workers that are gone")
-	add(WorkerUnknown, "Workers that may be gone, since no group that you see names them")
+	add(WorkerUnknown, "Workers that may be gone (they are in no group that you can see)")
 	return text
 }
 

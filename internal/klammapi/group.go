@@ -115,11 +115,13 @@ func (f *Falling) Why(members int) string {
 	case members == 0:
 		return fmt.Sprintf("Its consumers read %s records a second; %s arrive.", Decimal(f.Read), Decimal(f.Arrive))
 	case f.Rebalances > manyRebalances:
-		return fmt.Sprintf("It has rebalanced %d times in ten minutes. Its members may restart, or take longer than max.poll.interval.ms for their records.", f.Rebalances)
+		return fmt.Sprintf("It has rebalanced %d times in ten minutes. Its members may be restarting, or exceed "+
+			"max.poll.interval.ms.", f.Rebalances)
 	case f.Read == 0:
 		return fmt.Sprintf("Its members have committed nothing for five minutes, while %s records a second arrive.", Decimal(f.Arrive))
 	}
-	return fmt.Sprintf("Its members read %s records a second; %s arrive. At their pace it takes %s to keep up.", Decimal(f.Read), Decimal(f.Arrive),
+	return fmt.Sprintf("Its members read %s records a second; %s arrive. At that rate, it needs %s to keep up.",
+		Decimal(f.Read), Decimal(f.Arrive),
 		Plural(int(math.Ceil(float64(members)*f.Arrive/f.Read)), "member"))
 }
 

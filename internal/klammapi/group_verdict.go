@@ -192,13 +192,15 @@ func (v Verdict) Waited() Age {
 	return v.For
 }
 
-// String returns a sentence without its full stop, such as "orders-3 has stood at offset 104 for 11 min". Offsets have
-// no separators, so that they can be pasted.
+// String returns a sentence without its full stop, such as "orders-3 has been stuck at offset 104 for 11 min". Offsets
+// have no separators, so that they can be pasted.
 func (v Verdict) String() string {
 	name := fmt.Sprintf("%s-%d", v.Topic, v.Partition)
 	switch t := v.Transaction; {
+	case v.Motion == StandsAtRecord:
+		return fmt.Sprintf("%s has been stuck at offset %d for %s", name, v.Offset, v.For)
 	case v.For > 0:
-		return fmt.Sprintf("%s has stood at offset %d for %s", name, v.Offset, v.For)
+		return fmt.Sprintf("%s has been at offset %d for %s", name, v.Offset, v.For)
 	case t != nil && t.Age > 0:
 		return fmt.Sprintf("%s waits at offset %d for %s, open for %s", name, t.Offset, t.name(), t.Age)
 	case t != nil:
@@ -206,9 +208,9 @@ func (v Verdict) String() string {
 	case v.Motion == HasNoMember:
 		return name + " has no member"
 	case v.Motion == Moves:
-		return name + " moves"
+		return name + " makes progress"
 	}
-	return "it is not known whether " + name + " moves"
+	return "it is not known whether " + name + " makes progress"
 }
 
 func (t *OpenTransaction) name() string {
@@ -226,13 +228,13 @@ func (v Verdict) Means() string {
 		return "It has not moved since it passed the record before. Restart its consumer before you skip this one, " +
 			"since it may have paused the partition."
 	case v.Motion == StandsAtRecord && v.NoCommit == Restarts:
-		return "It has no commit there, and its consumers restart again and again. They may fail on that first record, " +
-			"or on a later one that they would commit with it."
+		return "It has no committed offset there, and its consumers keep restarting. " +
+			"They may fail on that first record, or on a later one before they commit."
 	case v.Motion == StandsAtRecord && v.NoCommit == NeverCommitted:
-		return "It has got that first record, and has never committed. Its consumer may fail on the record, or may not " +
-			"commit at all."
+		return "It has fetched that first record, and has never committed. Its consumer may fail on the record, or may " +
+			"not commit at all."
 	case v.Motion == StandsAtRecord:
-		return "Its consumer may fail on that record, or on a later one that it would commit with it."
+		return "Its consumer may fail on that record, or on a later one before it commits."
 	case v.Motion == WaitsForTransaction:
 		return "Consumers with read_committed get no later record until it ends."
 	case v.For > 0:

@@ -36,7 +36,7 @@ func (n *NotReady) Advice() string {
 	case SourceMissing:
 		return "Create each topic, or bring a deleted one back with klamm undo. If the application has ended, start it again."
 	case CreationRefused:
-		return "Remove that reason, such as a missing ACL or a replication.factor above the number of brokers. " +
+		return "Fix the cause, such as a missing ACL or a replication.factor above the number of brokers. " +
 			"The coordinator keeps trying."
 	case WrongPartitions:
 		return "Stop the application. Give joined topics equal numbers of partitions. If an internal topic has the " +

@@ -49,7 +49,7 @@ const (
 
 // LossNote returns a sentence about Lost, which must not be empty.
 func (e UndoEntry) LossNote() string {
-	return "A full disk has removed the oldest hidden records, which do not return: " + Some(e.Lost) + "."
+	return "A disk was full, so the oldest deleted records were purged early and cannot be restored: " + Some(e.Lost) + "."
 }
 
 // Warnings says why an undo may not bring back all records until the entry ends.
@@ -58,8 +58,8 @@ func (e UndoEntry) Warnings() (sentences []string) {
 		sentences = append(sentences, e.LossNote())
 	}
 	if len(e.CrowdedOn) > 0 {
-		sentences = append(sentences, fmt.Sprintf("The undo may not last: a disk of broker %d is almost full, and removes "+
-			"the oldest hidden records when it needs their space.", slices.Min(e.CrowdedOn)))
+		sentences = append(sentences, fmt.Sprintf("A disk of broker %d is almost full, so the oldest deleted records "+
+			"may be purged early.", slices.Min(e.CrowdedOn)))
 	}
 	return sentences
 }

@@ -134,7 +134,7 @@ func (c *clientLimits) now() []klammapi.Limit {
 		Remedy:  "Delete topics, or give the brokers more memory, or raise klamm.partitions.max.",
 	}, klammapi.Limit{
 		Name: "klamm.small.segments.max", Used: int64(segments.Count), Max: int64(segments.Max), Reached: segments.Reached,
-		Effect: "logs start new segments later than their settings say",
+		Effect: "segments roll later than configured",
 		Remedy: "Raise segment.ms and segment.bytes of the topics, or raise klamm.small.segments.max.",
 	}, klammapi.Limit{
 		Name: "the changes of one client", Used: changes.Used, Max: changes.Max, Reached: changes.Used >= changes.Max, Client: changes.Client,

@@ -33,7 +33,8 @@ func (b *state) loadConfigs(ctx context.Context) error {
 	}
 	b.dynamic.OnBroker(func([]string, *config.Broker) { // beside Kafka, whose tools can write to ZooKeeper
 		if err := b.dynamic.Refusals(); err != nil {
-			b.log.Error("a dynamic setting asks for a check that is not made, and will prevent the next start", "err", err)
+			b.log.Error("a dynamic setting asks for a security check that is not enforced, and will prevent the next start",
+				"err", err)
 		}
 	})
 	b.limitMemory()

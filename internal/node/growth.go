@@ -12,7 +12,7 @@ import (
 const growthInterval = 2 * time.Second
 
 var growthTask = background.Task{Name: "replication of internal topics",
-	Effect: "Offsets and transactions have fewer replicas than the cluster has room for."}
+	Effect: "The internal topics have fewer replicas than the number of brokers allows."}
 
 // growInternalTopics gives the internal topics more replicas when the cluster grows, until ctx ends.
 func (b *service) growInternalTopics(ctx context.Context) error {

@@ -43,7 +43,7 @@ func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 		t.Fatal("the web address does not open")
 	}
 	page("/healthz", http.StatusOK, "ok")
-	page("/readyz", http.StatusServiceUnavailable, "quorum of the members in etcd.cluster")
+	page("/readyz", http.StatusServiceUnavailable, "quorum of the etcd members")
 	page("/insyncz", http.StatusServiceUnavailable, "not ready")
 
 	run(2, "127.0.0.1:0")
@@ -75,12 +75,12 @@ func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 	if err := brokers[3].Stop(); err != nil {
 		t.Fatal(err)
 	}
-	says("cluster health", 1, "No further broker with an etcd member may stop. Start broker 3.")
+	says("cluster health", 1, "Only 2 of 3 etcd members can be reached. Missing: broker 3.")
 	says("cluster health --wait --timeout 1s", 6, "not healthy after 1s")
 	says("broker can-stop 2", 1, "etcd would lose its quorum")
 	says("broker can-stop 2 --accept-unavoidable", 1, "3 partitions would fall below min.insync.replicas")
 	says("broker can-stop 3", 0, "can stop now")
-	page("/", http.StatusOK, "No further broker")
+	page("/", http.StatusOK, "Only 2 of 3 etcd members")
 	page("/controller", http.StatusOK, "etcd loses its quorum")
 
 	_ = brokers[2].Stop() // it may fail to say goodbye

@@ -50,10 +50,11 @@ func (b *base) takeOverFromKafka(ctx context.Context, c *stores.Connection) erro
 	err = coord.Retry(ctx, func() error { return takeover.Write(ctx, c.Store, state.From, state.Tree.Nodes) })
 	source := "Kafka's disks"
 	if strings.HasPrefix(state.From, takeover.FromBucket) {
-		source = "the bucket"
+		source = "the backup"
 		if errors.Is(err, takeover.ErrOtherState) {
-			err = fmt.Errorf("it has another state: not every broker had the same `klamm cluster restore` before the first "+
-				"start. To join that cluster, remove %s/%s. Otherwise empty all brokers and restore again", dir.Path(), logfile.Takeover)
+			err = fmt.Errorf("it already has different metadata: the same `klamm cluster restore` was not run on every "+
+				"broker before the first start. To join that cluster, remove %s/%s. Otherwise empty all "+
+				"brokers and restore again", dir.Path(), logfile.Takeover)
 		}
 	}
 	if err != nil {

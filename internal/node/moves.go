@@ -94,7 +94,7 @@ func (b moving) Adopt(r *mover.Registration) {
 func (b moving) Switched(ctx context.Context) {
 	b.keepKRaftOut()
 	if err := b.storeWitness.followed(ctx, b.storeWitness.Continue); err != nil && ctx.Err() == nil {
-		b.log.Warn("cannot note the position in the new metadata store; the next registration does", "err", err)
+		b.log.Warn("cannot record the position in the new metadata store; retrying at the next registration", "err", err)
 	}
 }
 

@@ -129,14 +129,15 @@ func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 	}
 	return fmt.Errorf("%w on the disk of %s: the start needs %d more bytes, and nothing else there may be removed. Grow "+
 		"the volume, or remove snapshots or files of other programs. Or move a partition's whole directory to a new "+
-		"directory on another disk, and add that one to log.dirs. Do not delete files of klamm", errNoSpace,
+		"directory on another disk, and add that one to log.dirs. Do not delete klamm's files", errNoSpace,
 		strings.Join(v.Dirs(), ", "), need-v.Status().Usable)
 }
 
 func (b *base) removeDispensable(ctx context.Context, rescue *commitlog.Rescue) {
 	spare, err := b.dispensable(ctx)
 	if err != nil {
-		b.log.Warn("removing no records from a full disk, because the metadata store cannot confirm it", "err", err)
+		b.log.Warn("not deleting records from a full disk, because the metadata store cannot confirm that they may go", "err",
+			err)
 		return
 	}
 	b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.RescueTerms)...)

@@ -59,7 +59,7 @@ func (b *base) waitsForStore() {
 	case len(c.Etcd.Endpoints) > 0:
 		b.nowDoing("waits for etcd", "check that the servers in etcd.endpoints run, have a quorum, and can be reached from here")
 	case len(c.Etcd.Cluster) > 0:
-		b.nowDoing("waits for a quorum of the members in etcd.cluster",
+		b.nowDoing("waits for a quorum of the etcd members",
 			"check that the other brokers in etcd.cluster run, and can be reached from here")
 	default:
 		b.nowDoing("starts its etcd", "wait a few seconds")

@@ -206,7 +206,7 @@ func TestEachPartitionIsRestoredWithItsNewestCopy(t *testing.T) {
 	s.Check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
 	s.Check(producer.EndTransaction(t.Context(), kgo.TryCommit))
 	s.partialPoint(1)
-	s.klamm("backup restore t --as torn --yes", 1, "transactions of t-0 may be torn")
+	s.klamm("backup restore t --as torn --yes", 1, "transactions of t-0 may be incomplete")
 	s.klamm("backup restore plain --as other --dry-run", 0, "Would restore")
 	s.klamm("backup restore t --as torn --partial --wait --yes", 0, "Restored")
 	s.WantEnds("torn", 6, 3)

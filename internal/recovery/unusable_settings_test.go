@@ -40,7 +40,8 @@ func TestNothingIsDeletedWhileStoredDefaultsContradictTheFile(t *testing.T) {
 	if _, err := adm.DeleteTopic(t.Context(), "t"); !errors.Is(err, kerr.PolicyViolation) {
 		t.Fatalf("the deletion of the topic: %v", err)
 	}
-	if _, body := (&testbroker.Broker{Web: s.c.Web}).Get(t, "/readyz"); !strings.Contains(body, "without deletion and compaction") {
+	if _, body := (&testbroker.Broker{Web: s.c.Web}).Get(t, "/readyz"); !strings.Contains(body,
+		"retention and compaction paused") {
 		t.Errorf("/readyz does not report the topic:\n%s", body)
 	}
 

@@ -92,7 +92,8 @@ func TestTheToolsShowWhatClientsReportWhileThatIsOn(t *testing.T) {
 	}
 	b.AwaitOutput(t, "client list --failing", "gives up records")
 	b.AwaitOutput(t, "client describe 127.0.0.1",
-		"reported by the client .* records given up: 12 request latency, longest: 1.2 s It reports that it has given up 12 records")
+		"reported by the client .* records given up: 12 request latency, longest: "+
+			"1.2 s It reports that it failed to deliver 12 records")
 	_, page := b.AwaitPage(t, "/clients", "Reported by the client", "<dt>records given up</dt><dd>12</dd>")
 	if strings.Contains(page, `<b>"till`) {
 		t.Error("the page has the id as HTML")

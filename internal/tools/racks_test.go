@@ -15,7 +15,7 @@ func TestAClusterGetsItsRacksOneBrokerAtATime(t *testing.T) {
 	s.ToolPrints("topics --create --topic spread --partitions 6 --replication-factor 2", "Created")
 	s.Create("close", []int32{2, 3})
 	s.AwaitFinding("rack-at-risk", true)
-	s.WantFindings("rack-at-risk", "1 partition of close would not stay fully available without one rack.")
+	s.WantFindings("rack-at-risk", "1 partition of close would not stay fully available if one rack failed.")
 	tools := s.Ops()
 	s.Await("the broker finds the same", func() bool {
 		var risks klammapi.TopicsAtRisk

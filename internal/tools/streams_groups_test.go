@@ -139,7 +139,7 @@ func TestAStreamsGroupIsResetAndDeletedWithUndo(t *testing.T) {
 	for range 25 { // the member commits nothing
 		r.sample(t.Context())
 	}
-	r.wants(r.findings(), "group-stuck: Group g is stuck", "--live")
+	r.wants(r.findings(), "group-stuck: Group g has been stuck", "--live")
 
 	r.output("group delete g --yes", 1)
 	leave()

@@ -154,8 +154,8 @@ func TestThePrintedStepsShowAndSkipOnlyThePoisonRecord(t *testing.T) {
 				r.awaitOffset(1, i+1)
 				r.sample(t.Context())
 			}
-			const verdict, skip = "t-0 has stood at offset 4 for 5 min", "--topic t:0 --to-offset 5 --live"
-			r.wants(r.findings(), "group-stuck", verdict, skip)
+			const verdict, skip = "t-0 has been stuck at offset 4 for 5 min", "--topic t:0 --to-offset 5 --live"
+			r.wants(r.findings(), "group-stuck", "stuck at offset 4 of t-0 for 5 min", skip)
 			out, steps := r.Command(t, "", "group describe g", 0)
 			r.wants(out, verdict)
 			if got := r.run(steps, "Show it", " --format %s"); got != "poison" {
@@ -231,10 +231,10 @@ func TestAGroupThatFailsAtItsFirstRecordIsStuck(t *testing.T) {
 			for range 21 {
 				r.sample(t.Context())
 			}
-			const verdict = "t-0 has stood at offset 0 for 10 min"
+			const verdict = "t-0 has been stuck at offset 0 for 10 min"
 			out, steps := r.Command(t, "", "group describe g", 0)
 			r.wants(out, verdict, "has never committed")
-			r.wants(r.findings(), "group-stuck", verdict)
+			r.wants(r.findings(), "group-stuck", "stuck at offset 0 of t-0 for 10 min")
 			r.AwaitPage(t, "/groups/g", verdict, "Skip it")
 			r.wants(r.output("group reset-offsets g --to-latest --live --dry-run", 0), "starts there")
 			r.run(steps, "Skip it", " --yes")
@@ -267,7 +267,7 @@ func TestAPartitionWithoutACommitIsOnlyStuckIfItsConsumerHasBegunAtItsStart(t *t
 			r.awaitOffset(1, int(done[0].Record.Offset)+1)
 			r.sample(t.Context())
 		}
-		if got := r.findings(); strings.Contains(got, "t-0 has stood at offset 0") != want {
+		if got := r.findings(); strings.Contains(got, "stuck at offset 0 of t-0") != want {
 			t.Errorf("from %v: got %q", start, got)
 		}
 	}
@@ -285,10 +285,10 @@ func TestAGroupWhoseConsumerCrashesInALoopAtItsFirstRecordIsStuck(t *testing.T) 
 		}
 		r.sample(t.Context())
 	}
-	r.wants(r.findings(), "group-stuck", "t-0 has stood at offset 0", "restart again and again", "--topic t:0 --to-offset 1")
+	r.wants(r.findings(), "group-stuck", "stuck at offset 0 of t-0", "keep restarting", "--topic t:0 --to-offset 1")
 	r.wants(r.output("group reset-offsets g --to-latest --dry-run", 0), "starts there")
 	b := r.Browser(t)
-	_, page := r.AwaitPage(t, "/groups/g", "t-0 has stood at offset 0")
+	_, page := r.AwaitPage(t, "/groups/g", "t-0 has been stuck at offset 0")
 	_, steps := r.Command(t, "", "group describe g", 0)
 	r.wants(r.run(steps, "skip it", " --dry-run"), "starts there")
 	b.Press(b.Follow(page, "Skip it"), "Reset offsets")

@@ -140,7 +140,7 @@ func TestTheTrashStaysIfASnapshotKeepsItsSpace(t *testing.T) {
 	s.btrfs("subvolume snapshot volume volume/snapshot")
 	s.disk.Fill(s.disk.Usage().Capacity() * 14 / 100)
 	s.awaitTrash(false, "old0")
-	s.awaitFinding("A purge has freed no space")
+	s.awaitFinding("The last purge freed no space")
 	s.wantInTrash(5)
 
 	s.btrfs("subvolume delete --commit-after volume/snapshot")

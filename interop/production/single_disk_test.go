@@ -347,7 +347,7 @@ func TestHiddenRecordsAndDeletedTopicsGiveWayInOneOrder(t *testing.T) {
 		for ; !strings.Contains(list, "below offset"); list = s.run("undo list") {
 			flood(s.t, s.client(), "new", 2*mib, nil)
 		}
-		if !strings.Contains(list, "do not return: first-") || !strings.Contains(list, "delete topic second") ||
+		if !strings.Contains(list, "cannot be restored: first-") || !strings.Contains(list, "delete topic second") ||
 			strings.Contains(s.run("undo list -o json"), "third-") {
 			s.t.Fatalf("not only the oldest change has given way:\n%s", list)
 		}

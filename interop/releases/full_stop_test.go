@@ -96,5 +96,5 @@ func TestAReleaseWithoutAVersionIsRefusedAndNamedIfItReturns(t *testing.T) {
 	three.Program = old
 	three.Start()
 	one.eventually("broker 1 warns", func() bool { return strings.Contains(one.Broker.Log.Latest(), "older than the cluster's version") })
-	one.wantIn("doctor", "An older release of klamm", "runs on broker 3", "can misread")
+	one.wantIn("doctor", "A release older than klamm", "runs on broker 3", "can misread")
 }

@@ -30,7 +30,7 @@ func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
 			app.restart(b, program)
 			if b == one && program == testcluster.Klamm {
 				if last.Version < coord.KlammVersion {
-					one.wantIn("doctor", "An older release of klamm", "runs on brokers 2")
+					one.wantIn("doctor", "A release older than klamm", "runs on brokers 2")
 				}
 				one.wantIn("cluster version", "need klamm "+testcluster.LastRelease)
 				if out := one.mustRun("broker list -o wide"); strings.Contains(out, "Kafka") {

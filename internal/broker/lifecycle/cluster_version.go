@@ -133,7 +133,8 @@ func (c *ClusterVersion) adopt(v coord.Versions) {
 	c.hasSafeDefaults.Store(v.HasSafeDefaults())
 	before := c.now.Swap(&v)
 	if before != nil && before.AllowsNewGroups() && len(v.Kafka) > 0 {
-		c.log.Warn("no longer offering consumer groups and share groups, because Kafka's brokers cannot coordinate them; their members fail when they connect again",
+		c.log.Warn("disabling the new consumer protocol and share groups, because Kafka brokers cannot coordinate them; "+
+			"their members fail when they connect again",
 			"brokers", slices.Sorted(maps.Keys(v.Kafka)))
 	}
 	switch {
@@ -141,7 +142,8 @@ func (c *ClusterVersion) adopt(v coord.Versions) {
 		c.log.Warn("brokers run a release that is older than the cluster's version; upgrade them", "brokers", v.Below(v.Stored.Version),
 			"version", v.Stored.Version, "release", v.Stored.Release)
 	case before != nil && before.Stored.Version < v.Stored.Version:
-		c.log.Info("the cluster's version has risen, so earlier releases can no longer join", "version", v.Stored.Version, "release", v.Stored.Release)
+		c.log.Info("the cluster's version was raised, so earlier releases can no longer join", "version", v.Stored.Version,
+			"release", v.Stored.Release)
 	}
 }
 

@@ -127,7 +127,8 @@ func (c CrashWatch) suspect(ctx context.Context, peer coord.Watched, addr string
 		}
 		switch {
 		case err == nil:
-			o.Log.Warn("removed the registration of a broker whose process has ended: its connection closed and its port refuses", "broker", peer.Broker, "address", addr)
+			o.Log.Warn("removed the registration of a broker whose process has ended: "+
+				"its connection closed and its port refuses connections", "broker", peer.Broker, "address", addr)
 		case errors.Is(err, coord.ErrAnswered):
 			o.Log.Info("a broker refuses connections although it runs: it is stopping, or a proxy or firewall refuses them", "broker", peer.Broker, "address", addr)
 		case errors.Is(err, coord.ErrNoPermission):
@@ -159,8 +160,9 @@ func (c CrashWatch) Answer(ctx context.Context) error {
 				return err
 			}
 		case errors.Is(err, coord.ErrEvicted) && coord.IsAlive(session):
-			o.Log.Warn("the registration of this broker was removed while it ran, so it registers again. Its peers remove it if they are refused at its port "+
-				"and it does not answer at once through the metadata store: check proxies and firewalls, and the load", "unwatched_for", unwatchedFor)
+			o.Log.Warn("the registration of this broker was removed while it ran, so it registers again. Other brokers "+
+				"remove it if its port refuses their connections and it does not answer quickly through the metadata store: "+
+				"check proxies and firewalls, and the load", "unwatched_for", unwatchedFor)
 			_ = session.Close(ctx) // it ends for this broker even after an error, and Renew ends it again
 			wait.Sleep(ctx, unwatchedFor)
 		case errors.Is(err, coord.ErrSessionExpired):

@@ -159,7 +159,8 @@ func (l *Leftovers) remove(ctx context.Context) error {
 		}
 		n, err := l.replicas.RemoveLeftovers(r.Topic, r.TopicID, r.Partitions, before)
 		if n > 0 {
-			l.b.Log.Info("removed replicas of a topic that was deleted while this broker was away", "topic", r.Topic, "id", r.TopicID, "replicas", n)
+			l.b.Log.Info("removed replicas of a topic that was deleted while this broker was down", "topic", r.Topic, "id",
+				r.TopicID, "replicas", n)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("topic %s, id %s: %w", r.Topic, r.TopicID, err))
@@ -233,7 +234,8 @@ func (l *Leftovers) removeUnassigned(ctx context.Context, among []*commitlog.Log
 			continue
 		}
 		n, err := l.replicas.RemoveLeftovers(name, t.ID, moved, before[name])
-		l.b.Log.Info("removed replicas that were moved to other brokers while this one was away or out of reach", "topic", name, "replicas", n)
+		l.b.Log.Info("removed replicas that were moved to other brokers while this one was down or unreachable", "topic",
+			name, "replicas", n)
 		errs = append(errs, err)
 	}
 	errs = append(errs, l.trashFormerNames(ctx, strangers, topics))

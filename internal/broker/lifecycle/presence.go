@@ -118,7 +118,8 @@ func (p *Presence) awaitAnnouncedIn(ctx context.Context, session coord.Session) 
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	p.o.Broker.Log.Warn("serving clients without knowing whether topics were deleted while this broker was away: the metadata store does not answer", "err", err)
+	p.o.Broker.Log.Warn("serving clients without knowing whether topics were deleted while this broker was offline: "+
+		"the metadata store does not answer", "err", err)
 	p.gate.Open()
 	for err != nil && wait.Sleep(ctx, topicsPause) {
 		err = p.AwaitAnnounced(ctx, nil)
@@ -263,7 +264,7 @@ func (p *Presence) Problem() (reason, next string) {
 		return "the broker is stopping", "nothing; start it again when it is needed"
 	case !p.o.Registration.Alive():
 		return fmt.Sprintf("the broker has no session with the metadata store (%s)", p.o.StoreName()),
-			"check that the store runs, has a quorum, and can be reached from here; the broker then registers by itself"
+			"check that the metadata store runs, has a quorum, and can be reached from here; the broker then registers by itself"
 	case active == cluster.NoBroker:
 		return "no broker is the controller", "wait a few seconds for the election; if it does not end, look for \"controller\" in the logs of the brokers"
 	case !im.IsFor(p.o.Registration.Epoch()) || !im.HasBroker(p.o.Broker.ID):

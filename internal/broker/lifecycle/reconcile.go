@@ -43,7 +43,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		}
 		suspects = next
 		if err := r.forget(ctx, check); err != nil {
-			r.Log.Debug("cannot read from the store which topics exist, retrying", "err", err)
+			r.Log.Debug("cannot read from the metadata store which topics exist, retrying", "err", err)
 		}
 	})
 	return nil
@@ -75,7 +75,7 @@ func (r *Reconciler) forget(ctx context.Context, topics []*metadata.Topic) error
 		}
 	}
 	if changes := r.Cache.Forget(gone); len(changes.Topics) > 0 {
-		r.Log.Warn("removed topics from the metadata that were deleted while this broker was away", "topics", changes.Topics)
+		r.Log.Warn("removed topics from the metadata that were deleted while this broker was offline", "topics", changes.Topics)
 		if r.Forgotten != nil {
 			r.Forgotten(changes)
 		}

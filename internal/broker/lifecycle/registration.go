@@ -80,7 +80,7 @@ func (r *Registration) open(ctx context.Context, o coord.RegisterOptions) (coord
 	id := r.o.Config.ID
 	s, err := r.o.Store.OpenSession(ctx, sessionTTL(r.storeConfig()))
 	if err != nil {
-		return nil, fmt.Errorf("open a coordination session: %w", err)
+		return nil, fmt.Errorf("open a session with the metadata store: %w", err)
 	}
 	r.remember(s)
 	err = coord.Retry(ctx, func() error { return coord.EnsurePath(ctx, r.o.Store, coord.KlammBrokerPath(id), nil) })

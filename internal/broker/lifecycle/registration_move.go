@@ -18,7 +18,7 @@ import (
 func (r *Registration) RegisterIn(ctx context.Context, target coord.Store, c *config.Broker) (coord.Session, cluster.BrokerEpoch, error) {
 	s, err := target.OpenSession(ctx, sessionTTL(c))
 	if err != nil {
-		return nil, cluster.NoBrokerEpoch, fmt.Errorf("open a coordination session: %w", err)
+		return nil, cluster.NoBrokerEpoch, fmt.Errorf("open a session with the metadata store: %w", err)
 	}
 	epoch, err := coord.RegisterBroker(ctx, target, s, r.o.Config.ID, r.node, coord.RegisterOptions{})
 	if err != nil {

@@ -44,7 +44,7 @@ func (t *Topics) Fates(ctx context.Context, topics map[string]cluster.TopicCommi
 	}
 	doubt, err := readStoreDoubt(ctx, t.Store, topics)
 	if err != nil {
-		return cluster.TopicFates{}, fmt.Errorf("read whether the store was restored: %w", err)
+		return cluster.TopicFates{}, fmt.Errorf("read whether the metadata store was restored: %w", err)
 	}
 	informed := t.Known.Image().TopicCount() > 0
 	fates := cluster.TopicFates{IDs: map[string]cluster.TopicID{}}
@@ -119,7 +119,7 @@ func (t *Topics) HasReplicas(ctx context.Context, topic string, id cluster.Topic
 		}
 	}
 	if err := reads.Do(ctx, t.Store); err != nil {
-		return false, fmt.Errorf("read the leftovers of topic %s: %w", topic, err)
+		return false, fmt.Errorf("read the undeleted replicas of topic %s: %w", topic, err)
 	}
 	return slices.ContainsFunc(leftovers, (*coord.Found[struct{}]).Exists), nil
 }

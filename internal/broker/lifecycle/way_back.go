@@ -59,7 +59,7 @@ func (c *ClusterVersion) note(ctx context.Context, name string) {
 		return
 	}
 	if err := coord.NoteFormat(ctx, c.store, name); err != nil && ctx.Err() == nil {
-		c.log.Warn("cannot note a format of the logs in the metadata store; the next start does", "name", name, "err", err)
+		c.log.Warn("cannot record a log format in the metadata store; retrying at the next start", "name", name, "err", err)
 	}
 }
 

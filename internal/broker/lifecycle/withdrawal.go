@@ -128,7 +128,7 @@ func (w *Withdrawal) withdraw(ctx context.Context, a *absence) error {
 	if node.Stat.EphemeralOwner == w.Registration.Session().ID() && time.Since(a.resigned) > resignEvery {
 		if _, err = w.Broker.Store.Multi(ctx, coord.Delete(coord.ControllerPath, node.Stat.Version)); err == nil {
 			a.resigned = time.Now()
-			w.Broker.Log.Warn("gave up the controller, because a disk hangs")
+			w.Broker.Log.Warn("resigned as controller, because a disk hangs")
 		}
 		return err
 	}

@@ -30,14 +30,14 @@ func lateFindings(b *klammapi.Bucket) []Finding {
 	switch {
 	case b.ReadOnly:
 		return []Finding{{Code: "backup-not-adopted", Severity: Warning, Subject: "cluster",
-			What:  "This cluster was restored from a bucket, and only reads it.",
-			Means: "New records have no backup, and retention is paused.",
-			Ends:  "That is right for a rehearsal. Otherwise adopt the bucket.", Next: "klamm backup adopt"}}
+			What:  "This cluster was restored from a backup that it has not adopted yet.",
+			Means: "New records are not backed up, and retention is paused.",
+			Ends:  "Unless this is a rehearsal, adopt the backup.", Next: "klamm backup adopt"}}
 	case !b.IsLate():
 		return nil
 	}
 	f := Finding{Code: "backup-late", Severity: Warning, Subject: "cluster", What: "The backup has no whole restore point.",
-		Means: "If the cluster is lost, the records without a backup are lost with it. Clients notice nothing.",
+		Means: "If the cluster is lost, the records that are not backed up are lost with it.",
 		Ends:  "The controller keeps trying.", Next: "klamm backup status"}
 	if !b.Point.IsZero() {
 		f.What = fmt.Sprintf("The newest whole restore point is %s old.", b.Age)
@@ -47,7 +47,7 @@ func lateFindings(b *klammapi.Bucket) []Finding {
 	} else if b.Behind > 0 {
 		f.What += fmt.Sprintf(" The backup lags for %s.", klammapi.Plural(b.Behind, "partition"))
 	} else {
-		f.Ends = "A long upload ends by itself. Otherwise check that the controller's broker has bucket.url, too."
+		f.Ends = "A long upload may still be running. Otherwise check that the controller's broker has bucket.url, too."
 	}
 	return []Finding{f}
 }
@@ -56,7 +56,7 @@ func skippedFindings(protected []string) (out []Finding) {
 	for _, topic := range protected {
 		out = append(out, Finding{Code: "backup-skips-topic", Severity: Warning, Subject: "topic " + topic,
 			What:  "The topic " + topic + " is protected against deletion, but has bucket.copy=false.",
-			Means: "A restore brings it back without records.", Ends: "Copy it, or end its protection.",
+			Means: "A restore brings it back without records.", Ends: "Include it in the backup, or unprotect it.",
 			Next: shell.Command("klamm topic set", topic, "bucket.copy=true")})
 	}
 	return out

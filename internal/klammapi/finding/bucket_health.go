@@ -25,7 +25,7 @@ func BucketHealthFindings(b *klammapi.Bucket) (out []Finding) {
 		out = append(out, Finding{Code: "backup-keys-differ", Severity: Warning, Subject: "cluster",
 			What:  "The brokers do not have the same keys for the backup: " + b.KeyError + ".",
 			Means: "A broker without the right keys can neither upload nor restore.",
-			Ends:  "It ends when the files are equal. Brokers read them again without a restart.", Next: "klamm backup status"})
+			Ends:  "Give all brokers the same key file. They reload it without a restart.", Next: "klamm backup status"})
 	}
 	if b.LogDir != "" {
 		out = append(out, Finding{Code: "backup-on-log-disk", Severity: Warning, Subject: "cluster",
@@ -40,22 +40,22 @@ func bucketDamage(b *klammapi.Bucket) Finding {
 	f := Finding{Code: "backup-damaged", Severity: Warning, Subject: "cluster", Next: verifyCommand(b),
 		What:  fmt.Sprintf("%s of the backup cannot be read, such as %s.", klammapi.Plural(b.Damaged, "object"), b.Damage),
 		Means: "Some earlier restore points are broken. The newest one does not need these objects.",
-		Ends: "It ends when the broken points expire or are pruned, or the objects are back. No lifecycle rule may " +
-			"expire or archive current objects."}
+		Ends: "This clears when the broken points expire or are pruned, or the objects are back. " +
+			"No lifecycle rule may expire or archive current objects."}
 	switch {
 	case b.CheckingAll:
 		f.Severity = Error
 		f.What = fmt.Sprintf("The check has found damage in at least %s of the backup, such as %s.",
 			klammapi.Plural(b.Damaged, "object"), b.Damage)
-		f.Means = "Any restore point may be broken, also the newest one. The brokers upload the records of damaged " +
-			"objects again, as far as their logs have them."
-		f.Ends = "The controller checks all objects to find the extent."
+		f.Means = "Any restore point may be broken, even the newest one. The brokers upload the records of damaged objects " +
+			"again, if their logs still have them."
+		f.Ends = "The controller is now checking all objects."
 		if b.Unread > 0 {
 			f.Ends += fmt.Sprintf(" It has %d left to read.", b.Unread)
 		}
 	case b.DamagedInNewest > 0:
 		f.Severity = Error
-		f.Means = "The newest restore point is broken. The brokers upload the records again, as far as their logs have them."
+		f.Means = "The newest restore point is broken. The brokers upload the records again, if their logs still have them."
 	}
 	return f
 }

@@ -16,8 +16,9 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 		return nil
 	}
 	f := Finding{Code: "records-only-in-backup", Severity: Warning, Subject: "cluster",
-		Means: fmt.Sprintf("The bucket keeps %s for them, with all topics of that time.", klammapi.Plural(len(kept), "restore point")),
-		Ends:  "When you have restored the records, or do not need them, end that with klamm backup release."}
+		Means: fmt.Sprintf("The backup keeps %s for them, with all topics of that time.",
+			klammapi.Plural(len(kept), "restore point")),
+		Ends: "When you have restored the records, or do not need them, run klamm backup release."}
 	partitions, example, hasUnread, upTo := 0, "", false, ""
 	for _, k := range kept {
 		partitions, hasUnread = partitions+k.Partitions, hasUnread || k.Partitions == 0
@@ -42,8 +43,8 @@ func keptFindings(kept []klammapi.BucketKept) []Finding {
 		f.What = fmt.Sprintf("The cluster may have lost records that the backup has%s.", example)
 	}
 	if hasUnread {
-		f.Means += " One of these points could not be read. A restore from it needs the missing or damaged file in " +
-			"points/ back, and until then nothing expires."
+		f.Means += " One of these points could not be read. To restore from it, put the missing or damaged file in points/ " +
+			"back. Until then, nothing expires."
 	}
 	f.Next = cmp.Or(f.Next, "klamm backup release --dry-run")
 	return []Finding{f}

@@ -74,7 +74,7 @@ func explainProtocol(s klammapi.Symptom) (string, steps) {
 	}
 	switch s.Cause {
 	case klammapi.UsesTLS:
-		return "It begins with TLS, but " + listener + " has none.", setProtocol
+		return "It uses TLS, but " + listener + " has none.", setProtocol
 	case klammapi.LacksTLS:
 		return "It does not use TLS, which " + listener + " needs.", setProtocol
 	case klammapi.UsesSASL:
@@ -87,12 +87,12 @@ func explainProtocol(s klammapi.Symptom) (string, steps) {
 		return "Its certificate is refused at " + listener + because(s.Detail),
 			say("Give the client a valid certificate from a CA that the listener trusts.")
 	case klammapi.CertificateDistrust:
-		return "It refuses the certificate of " + listener + because(s.Detail),
+		return "It rejects the certificate of " + listener + because(s.Detail),
 			say("Give the client the CA of the brokers, and an address that their certificates name.")
 	}
 	return "Its TLS handshake with " + listener + " fails" + because(s.Detail),
-		say("The client's log has its reason. Often it lacks the CA of the brokers, or uses an address that " +
-			"their certificates do not name.")
+		say("The client's log has the reason. Often it does not trust the CA of the brokers, or uses an address that their " +
+			"certificates do not name.")
 }
 
 func explainLogin(user string, s klammapi.Symptom) (string, steps) {
@@ -106,7 +106,7 @@ func explainLogin(user string, s klammapi.Symptom) (string, steps) {
 		}
 		return fmt.Sprintf("It logs in at %s as %s, with a wrong password.", listener, user), next
 	case klammapi.UnknownUser:
-		next := say("Correct the user name in the client. The broker does not keep that name, because it may be a password.")
+		next := say("Correct the user name in the client. It is not shown, because it may be a password.")
 		if s.Wanted != "PLAIN" {
 			next = append(next, klammapi.NextStep{Text: "These users exist:", Command: "klamm user list"})
 		}
@@ -168,11 +168,11 @@ func explainRejection(s klammapi.Symptom) (string, steps) {
 		}
 	}
 	return what + because(s.Detail),
-		say("The client builds batches that the topic does not take. Check its compression, and update its library.")
+		say("The client sends batches that are not valid for this topic. Check its compression, and update its library.")
 }
 
 func explainGivingUp(s klammapi.Symptom) (string, steps) {
-	return fmt.Sprintf("It reports that it has given up %s, after a timeout or a refusal.",
+	return fmt.Sprintf("It reports that it failed to deliver %s, after a timeout or an error.",
 			klammapi.Plural(int(s.Records), "record")),
 		say("Its log or the callback of send has the reason. After a timeout, check its network, and raise " +
 			"delivery.timeout.ms, or max.block.ms and buffer.memory.")
@@ -189,32 +189,33 @@ func (j clientJudge) explainFencing(s klammapi.Symptom) (string, steps) {
 	}
 	where := strings.Join(hosts, " and ")
 	if s.Resource == "group" {
-		return fmt.Sprintf("It is fenced again and again in %s, at %s. Two members have the group.instance.id %s.",
+		return fmt.Sprintf("It keeps being fenced in %s, at %s. Two members have the group.instance.id %s.",
 			subjectOf(s), where, shell.Word(s.Detail)), say("Give each instance its own group.instance.id.")
 	}
-	what := fmt.Sprintf("It is fenced again and again with %s, at %s.", subjectOf(s), where)
+	what := fmt.Sprintf("It keeps being fenced with %s, at %s.", subjectOf(s), where)
 	return what + " Two producers have that id, or its transactions time out.",
-		say("Give each instance its own transactional.id. If it has one, raise transaction.timeout.ms.")
+		say("Give each instance its own transactional.id. If each has its own, raise transaction.timeout.ms.")
 }
 
 func explainLeaving(s klammapi.Symptom) (string, steps) {
-	const effect = " Each time the group rebalances, and gets some records again."
+	const effect = " Each time, the group rebalances, and some records are consumed again."
 	if s.Cause == klammapi.Removed {
-		what := "Its members are removed from " + subjectOf(s) + " again and again, because they do not respond in time."
+		what := "Its members keep being removed from " + subjectOf(s) + ", because they time out."
 		return what + effect, say("Raise session.timeout.ms, or shorten the pauses of the application. If it is slow to " +
 			"join in a rebalance, raise max.poll.interval.ms.")
 	}
-	what := "Its members leave " + subjectOf(s) + " again and again, and return"
+	what := "Its members keep leaving and rejoining " + subjectOf(s)
 	if s.Detail != "" {
 		what += ". The client's reason is " + shell.Word(s.Detail)
 	}
 	return what + "." + effect,
-		say("It usually takes too long between two polls. Raise max.poll.interval.ms, or process fewer records at a time.")
+		say("The usual cause is too much time between two polls. Raise max.poll.interval.ms, or process fewer " +
+			"records at a time.")
 }
 
 func explainStalePosition(s klammapi.Symptom) (string, steps) {
-	what := "Its commits for " + subjectOf(s) + " are refused. It is no member, and has not fetched the offsets since " +
-		"a restore, a lost log end or a reset, so it may be skipping records."
+	what := "Its commits for " + subjectOf(s) + " are refused. It is not a group member, and has not fetched the " +
+		"committed offsets since a restore, a loss of records or an offset reset, so it may be skipping records."
 	next := say("Restart it, so that it continues at the committed offsets.")
 	if s.Subject != "" {
 		next = append(next, steps{{Text: "If it stores its offsets elsewhere, correct them there, and accept its commits:",

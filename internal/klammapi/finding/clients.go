@@ -218,8 +218,8 @@ func (j clientJudge) unreachable(r *klammapi.ClientReport) []klammapi.Problem {
 	key := klammapi.SymptomKey{Kind: klammapi.Unreachable, Cause: klammapi.MayNotReach, Resource: "listener",
 		Subject: listener}
 	return []klammapi.Problem{{SymptomKey: key, Count: int64(len(ages)), First: first, Last: last,
-		What: fmt.Sprintf("It keeps asking for leaders or its coordinator, and sends them nothing. Listener %s tells it to "+
-			"connect to %s, which it may not reach. A monitoring tool can look the same.", listener, address),
+		What: fmt.Sprintf("It keeps looking up leaders or its coordinator, but sends them no requests. Listener %s tells "+
+			"it to connect to %s, which it may not reach. A monitoring tool can look the same.", listener, address),
 		Next: say("Try %s from the client's host. If that fails, give %s an address in advertised.listeners that the "+
 			"client reaches, and restart the broker.", address, listener)}}
 }
@@ -243,7 +243,7 @@ func (s State) clientFindings() (out []Finding) {
 			continue
 		}
 		f := Finding{Code: "client-failing", Severity: Info, Subject: "client " + strings.TrimPrefix(c.Name(), "a client "),
-			Means: "The application may not work.", Ends: "It ends five minutes after the last failure at the latest.",
+			Means: "The application may not work.", Ends: "This clears at most five minutes after the last failure.",
 			Next: DescribeClientCommand(c.ClientKey)}
 		p := c.Problems[0]
 		if at := slices.IndexFunc(c.Problems, isLasting); at >= 0 {
@@ -252,14 +252,14 @@ func (s State) clientFindings() (out []Finding) {
 		switch p.Kind {
 		case klammapi.TopicMisspelt:
 			f.Means = "The consumers of the other topic do not get these records."
-			f.Ends = "It ends when the topic is read or deleted, or a day after its creation."
+			f.Ends = "This clears when the topic is read or deleted, or a day after its creation."
 		case klammapi.Rejected:
 			f.Means = "These records are not stored, and many producers do not report that."
 		case klammapi.Refused, klammapi.RegistryRefuses:
 			f.Means = "The application waits, or fails. A producer may lose records."
-			f.Ends = "It ends when the client succeeds, or five minutes after its last attempt."
+			f.Ends = "This clears when the client succeeds, or five minutes after its last attempt."
 		case klammapi.StalePosition:
-			f.Means = "It may skip records until its restart. Its group keeps the offsets from which it gets them then."
+			f.Means = "It may skip records until it is restarted. It then resumes at the committed offsets."
 		case klammapi.GivesUp:
 			f.Means = "These records are lost, unless the application sends them again."
 		}

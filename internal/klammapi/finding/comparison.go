@@ -32,7 +32,7 @@ func defaultsFindings(d klammapi.Differences) (out []Finding) {
 	for _, id := range d.Unreadable {
 		out = append(out, Finding{Code: "defaults-unreadable", Severity: Warning, Subject: fmt.Sprint("broker ", id),
 			What:  fmt.Sprintf("Other brokers cannot read the settings of broker %d in the metadata store.", id),
-			Means: "They keep all offsets, and all records that a default decides about, so their disks may fill.",
+			Means: "They expire no offsets, and no records of topics with the default retention, so their disks may fill.",
 			Ends:  whileDown(d.Down),
 			Next:  fmt.Sprintf("repair the node /config/brokers/%d or /klamm/brokers/%[1]d", id)})
 	}
@@ -48,18 +48,18 @@ func defaultsFindings(d klammapi.Differences) (out []Finding) {
 		return out
 	}
 	return append(out, Finding{Code: "defaults-differ", Severity: Warning, Subject: "cluster",
-		What:  "The brokers have different settings for what they keep. " + strings.Join(sentences, " "),
+		What:  "The brokers have different retention or backup settings. " + strings.Join(sentences, " "),
 		Means: "Where retentions differ, all brokers use the longest, so their disks may fill.",
-		Ends:  strings.TrimSpace("It ends when all have the same values. " + whileDown(d.Down)),
-		Next:  "correct server.properties and restart the broker, or remove a dynamic setting of that broker alone"})
+		Ends:  strings.TrimSpace("Give all brokers the same values. " + whileDown(d.Down)),
+		Next:  "correct server.properties and restart the broker, or remove a dynamic setting of that broker"})
 }
 
 func whileDown(down klammapi.Brokers) string {
 	if len(down) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Brokers that are down (%s) count as they were last seen. For one that never returns, "+
-		"`klamm broker describe %d` has the steps.", down, down[0])
+	return fmt.Sprintf("For brokers that are down (%s), the last known values apply. "+
+		"If one will not return, see `klamm broker describe %d`.", down, down[0])
 }
 
 // clockFindings compares the clocks with the one that agrees with most others.
@@ -84,8 +84,8 @@ func clockFindings(d klammapi.Differences) []Finding {
 		out = append(out, Finding{Code: "clocks-differ", Severity: Warning, Subject: fmt.Sprint("broker ", id),
 			What: fmt.Sprintf("The clock of broker %d is %s that of %s.", id,
 				distance(d.AheadMs[id]-mostMs, "ahead of", "behind"), most.Named()),
-			Means: "All brokers delete by the earliest clock. If that one is wrong, their disks may fill.",
-			Ends:  strings.TrimSpace("It ends when the clocks agree. " + whileDown(d.Down)), Next: checkTime})
+			Means: "Retention on all brokers follows the clock that is furthest behind. If that one is wrong, disks may fill.",
+			Ends:  strings.TrimSpace("Synchronize the clocks. " + whileDown(d.Down)), Next: checkTime})
 	}
 	return out
 }
@@ -112,14 +112,14 @@ func ownClockFindings(id int32, c klammapi.Comparison) (out []Finding) {
 		}
 		out = append(out, Finding{Code: "clock-jumped", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("The clock of broker %d has jumped %s.", id, distance(c.JumpMs, "forward", "back")),
-			Means: means, Ends: "If the clock is right, this ends a day after the jump.", Next: checkTime})
+			Means: means, Ends: "If the clock is right, this clears a day after the jump.", Next: checkTime})
 	}
 	if len(c.Awaited) > 0 {
 		out = append(out, Finding{Code: "clock-not-compared", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("Broker %d cannot compare its clock with that of %s.", id, c.Awaited.Named()),
-			Means: "Its deletions by age wait.",
-			Ends:  "It ends when they respond, or an hour after its start if another broker has responded.",
-			Next:  fmt.Sprintf("start %s. If one never returns: klamm broker describe %d", c.Awaited.Named(), c.Awaited[0])})
+			Means: "Its time-based retention is paused.",
+			Ends:  "It resumes when they respond, or an hour after the broker's start if another broker has responded.",
+			Next:  fmt.Sprintf("start %s. If one will not return: klamm broker describe %d", c.Awaited.Named(), c.Awaited[0])})
 	}
 	return out
 }

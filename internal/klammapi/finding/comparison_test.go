@@ -21,7 +21,7 @@ func TestDifferencesAreReportedOnceAndNameTheBrokers(t *testing.T) {
 	}
 	want := []string{
 		"Other brokers cannot read the settings of broker 5 in the metadata store.",
-		"The brokers have different settings for what they keep. bucket.url is empty on broker 1, and s3://b on brokers 2,3.",
+		"The brokers have different retention or backup settings. bucket.url is empty on broker 1, and s3://b on brokers 2,3.",
 		"The clock of broker 1 is 2 h ahead of that of brokers 2,3.",
 		"The clock of broker 1 has jumped 2 h forward.",
 		"Broker 2 cannot compare its clock with that of broker 4.",

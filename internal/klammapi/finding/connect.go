@@ -33,7 +33,7 @@ func (s State) connectFindings() (out []Finding) {
 	}
 	if len(s.Connect.Unknown) > 0 {
 		out = append(out, Finding{Code: "connectors-unknown", Severity: Info, Subject: "cluster",
-			What: "Connectors may have failed without a finding.", Means: strings.Join(s.Connect.Unknown, " "),
+			What: "The state of some connectors is unknown.", Means: strings.Join(s.Connect.Unknown, " "),
 			Next: "klamm connect list"})
 	}
 	return out
@@ -41,9 +41,9 @@ func (s State) connectFindings() (out []Finding) {
 
 func desertedFinding(c klammapi.ConnectCluster) Finding {
 	f := Finding{Code: "connect-without-workers", Severity: Warning, Subject: "topic " + c.StatusTopic,
-		What: fmt.Sprintf("No worker of Kafka Connect runs the %s in %s.", klammapi.Plural(len(c.Connectors), "connector"),
+		What: fmt.Sprintf("No Kafka Connect worker runs the %s in %s.", klammapi.Plural(len(c.Connectors), "connector"),
 			c.StatusTopic),
-		Means: "The workers that the topic names are in no group of this cluster, so the connectors copy nothing.",
+		Means: "None of the workers in the status topic is a member of a group here, so the connectors are not running.",
 		Ends:  "Start a worker. If this Connect cluster is no longer used, delete its status topic.",
 		Next:  shell.Command("klamm connect list", shell.Option("--status-topic", c.StatusTopic))}
 	if c.MirrorMaker { // it is stopped at the end of each migration

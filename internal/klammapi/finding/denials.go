@@ -64,7 +64,7 @@ func allowSteps(rule klammapi.Rule, s klammapi.Symptom) steps {
 	case s.Resource == "topic":
 		return steps{allow("For a producer:", "write"), allow("For a consumer:", "read")}
 	case s.Resource == "group":
-		return steps{allow("For a consumer:", "read"), allow("For a tool that only looks:", "describe")}
+		return steps{allow("For a consumer:", "read"), allow("For a monitoring tool:", "describe")}
 	}
 	return steps{allow("", "write")}
 }

@@ -17,7 +17,8 @@ func (s State) diskFindings() []Finding {
 		subject := fmt.Sprintf("broker %d", b.ID)
 		if b.Dirs != "" {
 			out = append(out, Finding{Code: "log-dir-failed", Severity: Error, Subject: subject, What: fmt.Sprintf("Broker %d has a failed log dir: %s.", b.ID, b.Dirs),
-				Means: "The replicas in it are offline, and so are their partitions unless another replica can lead.", Ends: "It does not end by itself. Repair the disk and restart the broker.", Next: "klamm broker list"})
+				Means: "The replicas in it are offline, and so are their partitions unless another replica can lead.",
+				Ends:  "Repair the disk and restart the broker.", Next: "klamm broker list"})
 		}
 		for _, v := range b.Volumes {
 			out = append(out, volumeFindings(v, subject)...)
@@ -26,7 +27,8 @@ func (s State) diskFindings() []Finding {
 		total := float64(b.Free) + float64(b.Bytes)
 		if len(b.Volumes) == 0 && b.Free >= 0 && b.Bytes > 0 && float64(b.Bytes)/total > DiskFull {
 			out = append(out, Finding{Code: "disk-nearly-full", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d has only %s left on its disks.", b.ID, b.Free),
-				Means: "When a disk is full, the broker cannot write records.", Ends: "It ends only if old records expire faster than new ones are written. Reduce the retention, or reassign partitions to other brokers.", Next: "klamm topic list"})
+				Means: "When a disk is full, the broker cannot write records.",
+				Ends:  "Reduce the retention, or reassign partitions to other brokers.", Next: "klamm topic list"})
 		}
 	}
 	return out
@@ -42,37 +44,41 @@ func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 		freeSpace, next = "Remove files of other programs, or add space.", "Look for large files on that volume."
 	}
 	if v.PurgesFreeNothing {
-		freeSpace = "A purge has freed no space, so the trash stays. Remove snapshots of the volume, or add space."
+		freeSpace = "The last purge freed no space, so klamm has stopped purging the trash. " +
+			"Remove snapshots of the volume, or add space."
 		next = "Look for snapshots of that volume. Without any, use `klamm trash purge`."
 	}
 	switch used := max(v.UsedPercent(), v.InodesPercent()); {
 	case v.State == klammapi.VolumeHangs, v.State == klammapi.VolumeUnsteady:
-		what := fmt.Sprintf("%s completes no write (%s).", disk, v.Use())
+		what := fmt.Sprintf("%s hangs: no write completes (%s).", disk, v.Use())
 		if v.State == klammapi.VolumeUnsteady {
-			what = disk + " has hung, and has not been quick for long enough since."
+			what = disk + " hung recently, and is not stable yet."
 		}
 		out = append(out, Finding{Code: "disk-hangs", Severity: Error, Subject: subject, What: what,
 			Means: "Other brokers lead its partitions. Those without another replica in the ISR wait for the disk.",
 			Ends:  "The broker returns by itself when the disk works again.",
-			Next:  "Check the device and the kernel's log. If the disk does not return, kill the broker."})
+			Next:  "Check the device and the kernel's log. If the disk does not recover, kill the broker."})
 	case v.State == klammapi.VolumeFull:
 		out = append(out, Finding{Code: "disk-full", Severity: Error, Subject: subject,
-			What:  fmt.Sprintf("%s is full: %s.", disk, v.Use()),
-			Means: "Replicas on it take no new records, so producers wait unless enough others have room. " + v.Content(),
-			Ends:  freeSpace + " Writes then resume by themselves.", Next: next})
+			What: fmt.Sprintf("%s is full: %s.", disk, v.Use()),
+			Means: "Replicas on it accept no new records, so producers wait unless enough other replicas have space. " +
+				v.Content(),
+			Ends: freeSpace + " Writes then resume by themselves.", Next: next})
 	case used > 100*DiskFull, v.Shrinks():
 		out = append(out, Finding{Code: "disk-nearly-full", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("%s is %s.", disk, v.Use()),
-			Means: fmt.Sprintf("It will take no new records when only %s is free. %s", v.Floor, v.Content()),
+			Means: fmt.Sprintf("It stops accepting records when only %s is free. %s", v.Floor, v.Content()),
 			Ends:  freeSpace, Next: next})
 	case v.Fills() != nil:
 		out = append(out, fillingFinding(v, disk, subject))
 	}
 	if len(v.Waiting) > 0 {
 		out = append(out, Finding{Code: "reassignment-waits-for-space", Severity: Warning, Subject: subject,
-			What:  fmt.Sprintf("%s has no room for the replicas that move to it: %s.", disk, klammapi.Some(v.Waiting)),
-			Means: "They wait, so that the disk keeps space for new records. The present replicas stay.",
-			Ends:  "It ends when the disk has more space, as after a purge in `klamm undo list`, or with `klamm reassign cancel`.", Next: "klamm reassign status"})
+			What: fmt.Sprintf("%s has no space for the replicas that are being reassigned to it: %s.", disk,
+				klammapi.Some(v.Waiting)),
+			Means: "The reassignment is paused, to keep space for new records. The current replicas stay.",
+			Ends:  "Free space, for example by purging entries of `klamm undo list`, or run `klamm reassign cancel`.",
+			Next:  "klamm reassign status"})
 	}
 	return out
 }
@@ -80,7 +86,7 @@ func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 // fillingFinding reports a volume that still has room, but not for the rates and retentions of its topics.
 func fillingFinding(v klammapi.Volume, disk, subject string) Finding {
 	f := Finding{Code: "disk-will-fill", Severity: Warning, Subject: subject, What: fmt.Sprintf("%s is %s.", disk, v.Use()),
-		Means: "Its topics grow beyond its room before their retention removes enough. It then takes no new records.",
+		Means: "At the current rates, its topics fill it before retention deletes enough. It then accepts no new records.",
 		Ends:  "Shorten a retention, set retention.bytes, reassign partitions, or add space.", Next: "klamm topic list"}
 	if topic := v.Filling.Topic; topic != "" {
 		f.Means += " Topic " + topic + " grows most."
@@ -117,7 +123,7 @@ func (s State) trashFindings() []Finding {
 		out = append(out, Finding{Code: "trash-gives-way", Severity: Warning, Subject: fmt.Sprintf("broker %d", b.ID),
 			What:  fmt.Sprintf("A disk of broker %d is %.0f %% full, and may soon need the space of deleted topics.", b.ID, used),
 			Means: fmt.Sprintf("The oldest, such as %s, are then purged, and cannot be restored after that.", first.Topic),
-			Ends:  "It ends when the disks have more free space.", Next: "klamm trash list"})
+			Ends:  "Free some disk space, or restore the topics that you still need.", Next: "klamm trash list"})
 	}
 	return out
 }

@@ -25,9 +25,10 @@ func (s State) engineFindings() (out []Finding) {
 	}
 	if len(outdated) > 0 {
 		out = append(out, Finding{Code: "store-setting-outdated", Severity: Info, Subject: "cluster",
-			What:  fmt.Sprintf("The configuration of %s names another store than %s, which is in use.", outdated.Named(), setting),
-			Means: "A broker finds the store by a note in its log dirs. With empty log dirs, it must ask the former store for the address of the new one.",
-			Ends:  "It ends when the brokers have restarted with that line in their files.", Next: "klamm engine status"})
+			What:  fmt.Sprintf("The configuration of %s is outdated: the cluster now uses %s.", outdated.Named(), setting),
+			Means: "A broker that starts with empty log dirs would depend on the old address.",
+			Ends:  "Put that line into their configuration files. It takes effect at the next restart.",
+			Next:  "klamm engine status"})
 	}
 	return out
 }
@@ -38,14 +39,16 @@ func moveFinding(m klammapi.RunningMove) Finding {
 	switch {
 	case !m.Stuck:
 		f.Code, f.Severity, f.What = "store-moves", Info, fmt.Sprintf("The cluster metadata is migrating to %s.", m.To)
-		f.Means, f.Ends = "Clients go on. A broker that stops now may make the migration fail.", "It ends by itself. If it fails, the present store stays in use."
+		f.Means, f.Ends = "Clients keep running. A broker that stops now may make the migration fail.",
+			"If it fails, the old metadata store stays in use."
 	case m.State == "preparing":
-		f.Severity, f.Means = Warning, "The present store is still in use. No other migration can begin."
-		f.Ends, f.Next = "It goes on when the cluster has a controller and both stores answer.", "klamm engine abort"
+		f.Severity, f.Means = Warning, "The old metadata store is still in use. No other migration can begin."
+		f.Ends, f.Next = "It continues when the cluster has a controller and both metadata stores answer.", "klamm engine abort"
 	case m.State == "leaving":
-		f.Ends = "It is taken back when the present store answers again. Check that it runs and has a quorum."
+		f.Ends = "It is rolled back when the old metadata store answers again. Check that it runs and has a quorum."
 	default:
-		f.Ends = "It is decided, and ends when the new store answers. Check that it runs and has a quorum; the log of a broker has the reason."
+		f.Ends = "It can no longer be rolled back, and completes when the new metadata store answers. " +
+			"Check that it runs and has a quorum; the log of a broker has the reason."
 	}
 	return f
 }

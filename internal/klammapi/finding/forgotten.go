@@ -14,6 +14,7 @@ func (s State) aboutAbsent(id int32, f Finding) Finding {
 	if f.Code == "broker-down" {
 		f.What = fmt.Sprintf("Broker %d is being removed.", id)
 	}
-	f.Ends, f.Next = "It ends when other brokers have taken over its replicas.", fmt.Sprintf("klamm broker forget %d --wait", id)
+	f.Ends, f.Next = "This clears when other brokers have taken over its replicas.",
+		fmt.Sprintf("klamm broker forget %d --wait", id)
 	return f
 }

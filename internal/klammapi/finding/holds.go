@@ -18,25 +18,25 @@ func holdFindings(n klammapi.NotedLogs) (out []Finding) {
 				n.Broker, klammapi.Plural(held.Count, "partition"), held.First[0].Where),
 			Means: "A replica is outside the ISR, and would serve deleted keys without them. Values are still compacted, " +
 				"but tombstones and transaction markers add up, so the disk may become full.",
-			Ends: "It ends when all replicas are in the ISR. If a broker will not return, decommission it.",
+			Ends: "This clears when all replicas are in the ISR. If a broker will not return, decommission it.",
 			Next: "klamm broker list"})
 	}
 	if e := n.Unasked; e != nil {
 		out = append(out, Finding{Code: "retention-shortened", Severity: Warning, Subject: "undo entry " + e.ID,
-			What: "The brokers' defaults keep less than before, after this: " + e.What + ".",
-			Means: fmt.Sprintf("What only the former defaults keep is removed for good at %s. Correcting the files does not "+
-				"bring hidden records back.", e.Until.UTC().Format(time.RFC3339)),
-			Ends: "Undo a mistake before then. If the change was meant, wait, or free its space: " +
+			What: "The default retention became shorter: " + e.What + ".",
+			Means: fmt.Sprintf("Data that only the old defaults would keep is purged at %s. "+
+				"Correcting the configuration files does not bring deleted records back.", e.Until.UTC().Format(time.RFC3339)),
+			Ends: "If it was a mistake, undo it before then. Otherwise wait, or free the space now: " +
 				shell.Command("klamm undo purge", e.ID),
 			Next: shell.Command("klamm undo apply", e.ID, shell.Option("--dry-run"))})
 	}
 	if len(n.Endangered) > 0 {
 		e := n.Endangered[0]
-		what := fmt.Sprintf("A lack of disk space threatens the undo of %s, such as %s: %s.",
+		what := fmt.Sprintf("Disk space is too low to keep all deleted records for the undo of %s, such as %s: %s.",
 			klammapi.Plural(len(n.Endangered), "change"), e.ID, e.What)
 		out = append(out, Finding{Code: "undo-gives-way", Severity: Warning, Subject: subject, What: what,
 			Means: strings.Join(e.Warnings(), " "),
-			Ends:  "Undo a mistake now. If the change was meant, free its space: " + shell.Command("klamm undo purge", e.ID),
+			Ends:  "If it was a mistake, undo it now. Otherwise free the space: " + shell.Command("klamm undo purge", e.ID),
 			Next:  "klamm undo list"})
 	}
 	return out

@@ -38,15 +38,17 @@ func (s State) changedInternalFindings(topic string) (out []Finding) {
 		out = append(out, Finding{Code: "internal-topic-retention", Severity: Error, Subject: "topic " + topic,
 			What:  fmt.Sprintf("%s lacks %s.", topic, strings.Join(slices.Sorted(maps.Keys(lacks)), " and ")),
 			Means: fmt.Sprintf("It can lose %s, which only shows when a coordinator loads it again.", t.State),
-			Ends:  "It does not end by itself.", Next: shell.Command("klamm topic alter", topic, t.Lacks(nil))})
+			Next:  shell.Command("klamm topic alter", topic, t.Lacks(nil))})
 	}
 	if misplaced > 0 {
 		out = append(out, Finding{Code: "internal-topic-grown", Severity: Warning, Subject: "topic " + topic,
 			What: fmt.Sprintf("Partitions were added to %s, so brokers no longer find the earlier state of %s.", topic,
 				klammapi.Plural(misplaced, t.Key)),
-			Means: fmt.Sprintf("The topic holds %s. Their clients begin as new ones, and may skip or repeat records.", t.State),
-			Ends:  "Partitions cannot be removed. It ends when that state has expired, or with the topics that it is about.",
-			Next:  "Follow docs/reference/failures.md#an-internal-topic-was-changed."})
+			Means: fmt.Sprintf("The topic holds %s. Their clients start without that state, and may skip or repeat records.",
+				t.State),
+			Ends: "Partitions cannot be removed. This clears when that state has expired, or the topics that it " +
+				"refers to are deleted.",
+			Next: "Follow docs/reference/failures.md#an-internal-topic-was-changed."})
 	}
 	return out
 }
@@ -65,7 +67,8 @@ func (s State) missingInternalFindings() (out []Finding) {
 			out = append(out, Finding{Code: "too-few-brokers", Severity: Error, Subject: fmt.Sprintf("broker %d, %s", b.ID, l.Topic),
 				What:  fmt.Sprintf("Broker %d cannot create %s with %d replicas on %s.", b.ID, l.Topic, l.Replicas, klammapi.Plural(l.Brokers, "running broker")),
 				Means: waiting + " wait until it exists.",
-				Ends:  fmt.Sprintf("It ends when %d brokers run, or when the broker starts with %s.", l.Replicas, settings), Next: "klamm broker list"})
+				Ends:  fmt.Sprintf("Run %d brokers, or restart the broker with %s.", l.Replicas, settings),
+				Next:  "klamm broker list"})
 		}
 	}
 	return out

@@ -34,12 +34,13 @@ func (j clientJudge) misspelt(r *klammapi.ClientReport) (problems []klammapi.Pro
 		key := klammapi.SymptomKey{Kind: klammapi.TopicMisspelt, Cause: klammapi.MayBeMisspelt, Resource: "topic",
 			Subject: l.Topic}
 		problems = append(problems, klammapi.Problem{SymptomKey: key, Count: 1, First: l.Age, Last: l.Age,
-			What: fmt.Sprintf("It writes to topic %s, which is new and auto-created, and %s. Its name is one letter from %s.",
+			What: fmt.Sprintf("It writes to topic %s, which is new and auto-created, and %s. "+
+				"Its name differs from %s by one letter.",
 				l.Topic, j.noReader(), l.Near),
 			Next: steps{
 				{Text: fmt.Sprintf("If it means %s, correct the name in the client. Then copy the records, and delete %s:",
 					l.Near, l.Topic), Command: shell.Command("klamm topic copy", l.Topic, l.Near)},
-				{Text: "Otherwise this ends when a consumer reads the topic, or after a day."},
+				{Text: "Otherwise this clears when a consumer reads the topic, or after a day."},
 			}})
 	}
 	return problems
@@ -51,7 +52,7 @@ func (j clientJudge) noReader() string {
 	case slices.ContainsFunc(j.Reports, func(p klammapi.ClientsPage) bool { return p.OnlyOwn }):
 		return "which no client of your user reads"
 	case slices.ContainsFunc(j.all, func(r *klammapi.ClientReport) bool { return r.MoreTopics }):
-		return "of which the brokers know no reader"
+		return "which has no known consumer"
 	}
 	return "which nobody reads"
 }

@@ -10,7 +10,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-const lossEnds = "It ends after 7 days, or with: klamm partition losses --dismiss"
+const lossEnds = "This clears after 7 days, or with: klamm partition losses --dismiss"
 
 // tornTransactions says which transactions a loss may have left incomplete. Each log reaches its disk by itself: a busy
 // one within moments, and a quiet one when Linux writes it back.
@@ -25,8 +25,8 @@ func lossFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding)
 	if s := n.LostEnds; s.Count > 0 {
 		f := Finding{Code: "records-lost", Severity: Warning, Subject: "cluster", Evidence: s.First,
 			What: fmt.Sprintf("The last records of %s may be lost", klammapi.Plural(s.Count, "partition")),
-			Means: "Produce the lost records again if you can. New records have their offsets. Groups need no repair, " +
-				"but an application that stores its own offsets must go back.",
+			Means: "Produce the lost records again if you can. New records reuse their offsets. " +
+				"Consumer groups need no repair, but an application that stores its own offsets must rewind them.",
 			Ends: lossEnds, Next: "klamm partition losses"}
 		if s.Certain > 0 {
 			f.Severity, f.What = Error, fmt.Sprintf("The last records of %s are lost", klammapi.Plural(s.Certain, "partition"))
@@ -36,8 +36,8 @@ func lossFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding)
 		}
 		f.What += " (" + cmp.Or(strings.Join(s.Causes, ", "), klammapi.LostByCoordinator) + ")."
 		if s.Unreconciled {
-			f.Means = "New records have their offsets. Beside Kafka's brokers, you must reset the groups that were further, " +
-				"and end hanging transactions: klamm txn hanging --older 1m"
+			f.Means = "New records reuse the lost offsets. With Kafka brokers in the cluster, you must reset the groups that " +
+				"had read past the log end offset, and abort hanging transactions: klamm txn hanging --older 1m"
 		}
 		f.Means = tornTransactions(s.Causes) + " " + f.Means + stateAhead(s.First, groups)
 		out = append(out, f)
@@ -50,24 +50,27 @@ func lossFindings(n klammapi.NotedLogs, groups []klammapi.Group) (out []Finding)
 		out = append(out, Finding{Code: "records-lost", Severity: Warning, Subject: "cluster", Evidence: s.First,
 			What: fmt.Sprintf("New leaders of %s %s acknowledged records.", klammapi.Plural(s.Count, "partition"), lack),
 			Means: "With acks=1, a leader that fails loses what was not replicated yet. Use acks=all to prevent that. " +
-				"The finding records-set-aside shows which of the records the former leaders still have.",
+				"If the former leaders still have the records, see the finding records-set-aside.",
 			Ends: lossEnds, Next: "klamm partition losses"})
 	}
 	if s := n.RestoredEnds; s.Count > 0 {
 		out = append(out, Finding{Code: "records-after-point", Severity: Info, Subject: "cluster", Evidence: s.First,
-			What: fmt.Sprintf("The backup has restored %s up to a restore point.", klammapi.Plural(s.Count, "partition")),
-			Means: "Any later records are lost, and new ones have their offsets. An application that stores its own offsets must go back." +
+			What: fmt.Sprintf("%s restored from the backup, up to a restore point.", klammapi.PluralWith(s.Count, "partition",
+				"was", "were")),
+			Means: "Any later records are lost, and new ones reuse their offsets. An application that stores its own " +
+				"offsets must rewind them." +
 				stateAhead(s.First, groups),
 			Ends: lossEnds, Next: "klamm partition losses"})
 	}
 	if late := n.LateTransactions; late.Count > 0 {
 		out = append(out, Finding{Code: "transaction-open-too-long", Severity: Error, Subject: fmt.Sprint("broker ", n.Broker),
 			Evidence: late.First,
-			What: fmt.Sprintf("A transaction has outlived transaction.max.timeout.ms in %s, such as %s.",
+			What: fmt.Sprintf("A transaction has been open for longer than transaction.max.timeout.ms in %s, such as %s.",
 				klammapi.Plural(late.Count, "partition"), late.First[0].Where),
 			Means: "Consumers with read_committed get no later records, and compaction stops there.",
-			Ends:  "It ends when its coordinator is available. If the transaction hangs, end it: klamm txn abort --producer ID",
-			Next:  "klamm txn hanging --older 1m"})
+			Ends: "Its coordinator ends it once that is available. If it is a hanging transaction, abort it: " +
+				"klamm txn abort --producer ID",
+			Next: "klamm txn hanging --older 1m"})
 	}
 	return out
 }

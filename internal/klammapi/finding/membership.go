@@ -31,8 +31,8 @@ func (s State) membershipFindings() []Finding {
 	return slices.Concat(s.controllerFindings(), s.standingFindings(), s.silentFindings())
 }
 
-const withoutStore = "No leader can be elected, topics and settings cannot change, and writes that need a broker that is down fail. " +
-	"The brokers, leaders and replicas that are shown are old."
+const withoutStore = "No leader can be elected, topics and settings cannot change, and writes that need a broker that " +
+	"is down fail. The brokers, leaders and replicas shown may be stale."
 
 func (s State) lostStoreFinding() Finding {
 	if v := s.Voters(); v.Spare() < 0 {
@@ -44,7 +44,7 @@ func (s State) lostStoreFinding() Finding {
 			What: fmt.Sprintf("etcd has lost its quorum: %d of %s can be reached. %s.", len(v.Reached),
 				klammapi.Plural(v.All(), "member"), start),
 			Means: withoutStore,
-			Ends:  "It ends by itself when a quorum of the members runs and is connected. If they are lost for good, see klamm cluster recover --help.",
+			Ends:  "If the missing etcd members are lost for good, see klamm cluster recover --help.",
 			Next:  start + ", or repair the network to them."}
 	}
 	var ids klammapi.Brokers
@@ -54,7 +54,7 @@ func (s State) lostStoreFinding() Finding {
 	return Finding{Code: "store-unreachable", Severity: Error, Subject: "cluster",
 		What:  fmt.Sprintf("The metadata store does not answer %s.", ids.Named()),
 		Means: withoutStore,
-		Ends:  "It ends by itself when the store runs, has a quorum, and can be reached.",
+		Ends:  "The brokers reconnect when it runs, has a quorum, and can be reached.",
 		Next:  "Check the servers of ZooKeeper or etcd, or the brokers in etcd.cluster. The log of a broker has the reason."}
 }
 
@@ -66,7 +66,9 @@ func (s State) controllerFindings() []Finding {
 	}
 	return []Finding{{Code: "no-controller", Severity: Error, Subject: "cluster", What: "No broker is the controller.",
 		Means: "Topics cannot be created or deleted, and partitions of a broker that fails get no new leader.",
-		Ends:  "An election normally ends this within seconds. If it lasts, the brokers cannot reach the metadata store. Their logs have the reason.", Next: "klamm broker list"}}
+		Ends: "A controller is normally elected within seconds. If not, check that the brokers reach the metadata store, " +
+			"and see their logs.",
+		Next: "klamm broker list"}}
 }
 
 func (s State) standingFindings() (out []Finding) {
@@ -74,20 +76,22 @@ func (s State) standingFindings() (out []Finding) {
 		switch subject := fmt.Sprintf("broker %d", b.Broker); {
 		case b.CutOff():
 			out = append(out, Finding{Code: "broker-cut-off", Severity: Error, Subject: subject,
-				What:  fmt.Sprintf("Broker %d answers clients, but has lost the metadata store.", b.Broker),
-				Means: "Its metadata is old. Clients that use it may be sent to former leaders.",
-				Ends:  "It ends by itself when the broker reaches the store again.", Next: "Check the network between this broker and the store."})
+				What:  fmt.Sprintf("Broker %d answers clients, but is disconnected from the metadata store.", b.Broker),
+				Means: "Its metadata is stale. Clients that use it may be sent to former leaders.",
+				Ends:  "The broker keeps trying to reconnect.",
+				Next:  "Check the network between this broker and the metadata store."})
 		case b.NotReady != "" && b.Controller >= 0:
 			out = append(out, Finding{Code: "broker-not-ready", Severity: Warning, Subject: subject,
 				What:  fmt.Sprintf("Broker %d is not ready: %s.", b.Broker, b.NotReady),
-				Means: "Its metadata may be old or incomplete.", Ends: "It normally ends by itself within seconds.", Next: b.Next})
+				Means: "Its metadata may be stale or incomplete.", Ends: "This normally clears within seconds.", Next: b.Next})
 		}
 	}
 	for _, id := range s.Voters().Reached { // a broker without copies is known only by its member
 		if s.Partitions != nil && !slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.ID == id }) {
 			out = append(out, Finding{Code: "broker-not-ready", Severity: Warning, Subject: fmt.Sprintf("broker %d", id),
 				What:  fmt.Sprintf("Broker %d runs its etcd member, but is not registered.", id),
-				Means: "It serves no clients.", Ends: "It ends by itself when the broker has started.", Next: "Ask /readyz of its HTTP listener."})
+				Means: "It serves no clients.",
+				Ends:  "The broker may still be starting.", Next: "Check /readyz on its HTTP listener."})
 		}
 	}
 	return out
@@ -115,21 +119,23 @@ func (s State) voterFindings() []Finding {
 		return nil
 	}
 	f := Finding{Code: "store-member-down", Severity: Warning, Subject: "cluster",
-		What:  fmt.Sprintf("Only %d of %d etcd members can be reached, not that of %s.", len(v.Reached), v.All(), v.Missing.Named()),
-		Means: fmt.Sprintf("The cluster tolerates the failure of only %s.", klammapi.Plural(v.Spare(), "more member")),
-		Ends:  "It ends by itself when the missing members run again.", Next: "klamm cluster members"}
+		What: fmt.Sprintf("Only %d of %d etcd members can be reached. Missing: %s.", len(v.Reached), v.All(),
+			v.Missing.Named()),
+		Means: fmt.Sprintf("etcd keeps its quorum if at most %s.",
+			klammapi.PluralWith(v.Spare(), "more member", "fails", "fail")),
+		Next: "klamm cluster members"}
 	gone := s.Version.Gone()
 	awaited := slices.DeleteFunc(slices.Clone(v.Missing), func(id int32) bool { return slices.Contains(gone, id) })
+	if len(awaited) > 0 {
+		f.Ends = "Start " + awaited.Named() + "."
+	}
 	if v.Spare() <= 0 {
 		f.Code = "store-at-risk"
-		f.Means = fmt.Sprintf("Only %d of %d members can be reached. After the next failure, etcd has no quorum and no leader can be elected.", len(v.Reached), v.All())
-		if len(awaited) > 0 {
-			f.What = fmt.Sprintf("No further broker with an etcd member may stop. Start %s.", awaited.Named())
-		}
+		f.Means = "If one more member stops, etcd loses its quorum, and no partition leader can be elected."
 	}
 	if i := slices.IndexFunc(v.Missing, func(id int32) bool { return slices.Contains(gone, id) }); i >= 0 {
-		f.What += fmt.Sprintf(" Broker %d was removed, but etcd still counts its member.", v.Missing[i])
-		f.Ends, f.Next = "It does not end by itself.", fmt.Sprint("klamm broker forget ", v.Missing[i])
+		f.What += fmt.Sprintf(" Broker %d was removed, but its etcd member still counts towards the quorum.", v.Missing[i])
+		f.Next = fmt.Sprint("klamm broker forget ", v.Missing[i])
 	}
 	return []Finding{withMemberErrors(f, v)}
 }

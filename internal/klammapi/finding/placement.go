@@ -12,16 +12,17 @@ import (
 func (s State) placementFindings() (out []Finding) {
 	for _, id := range slices.Sorted(maps.Keys(s.OnRetired)) {
 		out = append(out, s.aboutAbsent(id, Finding{Code: "decommission-incomplete", Severity: Warning, Subject: fmt.Sprint("broker ", id),
-			What:  fmt.Sprintf("Broker %d is decommissioned, but has %s.", id, klammapi.Plural(s.OnRetired[id], "replica")),
+			What: fmt.Sprintf("Broker %d is being decommissioned, but still has %s.", id, klammapi.Plural(s.OnRetired[id],
+				"replica")),
 			Means: "No reassignment moves them away. Records can be lost if its disks are discarded.",
-			Ends:  "It ends when the broker is empty, or its removal is cancelled.",
+			Ends:  "Finish the decommission, or cancel it.",
 			Next:  fmt.Sprintf("klamm broker decommission %d --wait", id)}))
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Awaited)) {
 		out = append(out, s.aboutAbsent(id, Finding{Code: "reassignment-stuck", Severity: Warning, Subject: fmt.Sprint("broker ", id),
 			What:  fmt.Sprintf("The reassignment of %s waits for broker %d.", klammapi.Plural(s.Awaited[id], "partition"), id),
-			Means: "The old replicas stay until all replicas of the target are in the ISR.",
-			Ends:  "It ends when the broker runs, or the reassignment is cancelled.", Next: "klamm reassign status"}))
+			Means: "The old replicas stay until all target replicas are in the ISR.",
+			Ends:  "Start the broker, or cancel the reassignment.", Next: "klamm reassign status"}))
 	}
 	return out
 }

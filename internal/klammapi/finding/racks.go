@@ -14,13 +14,13 @@ func (s State) rackFindings() (out []Finding) {
 	if risky := s.AtRisk.Racks.Misplaced; len(risky) > 0 {
 		out = append(out, Finding{Code: "rack-at-risk", Severity: Warning, Subject: "placement",
 			What: dependOnOneRack(risky), Means: effect + " Too many of their replicas share a rack.",
-			Ends: "It ends when their replicas are spread over the racks.", Next: "klamm cluster balance --wait"})
+			Ends: "Spread the replicas over the racks.", Next: "klamm cluster balance --wait"})
 	}
 	// A broker that is away may be in a further rack.
 	if risky := s.AtRisk.Racks.Unavoidable; len(risky) > 0 && !slices.ContainsFunc(s.Brokers, klammapi.Broker.Away) {
 		out = append(out, Finding{Code: "rack-at-risk", Severity: Info, Subject: "racks", What: dependOnOneRack(risky),
 			Means: "They would refuse producers with acks=all, with any placement on these brokers.",
-			Next:  "Add a broker in a further rack, and run: klamm cluster balance --wait"})
+			Next:  "Add a broker in another rack, and run: klamm cluster balance --wait"})
 	}
 	return append(out, s.missingRackFindings()...)
 }
@@ -30,7 +30,7 @@ func dependOnOneRack(byTopic map[string]int) string {
 	for _, n := range byTopic {
 		partitions += n
 	}
-	return fmt.Sprintf("%s of %s would not stay fully available without one rack.", klammapi.Plural(partitions, "partition"),
+	return fmt.Sprintf("%s of %s would not stay fully available if one rack failed.", klammapi.Plural(partitions, "partition"),
 		klammapi.Some(slices.Sorted(maps.Keys(byTopic))))
 }
 

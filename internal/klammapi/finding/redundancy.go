@@ -15,7 +15,7 @@ func (s State) redundancyFindings() (out []Finding) {
 			return
 		}
 		f := Finding{Code: "topics-at-risk", Severity: Warning, Subject: subject, Means: effect, Next: next}
-		f.What = fmt.Sprintf("%s would not stay fully available without one broker, because of %s: %s.",
+		f.What = fmt.Sprintf("%s would not stay fully available if one broker failed, because of %s: %s.",
 			klammapi.Plural(len(topics), "topic"), cause, klammapi.Some(slices.Sorted(slices.Values(topics))))
 		if len(s.Brokers) < 3 {
 			f.Severity = Info

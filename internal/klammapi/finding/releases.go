@@ -27,19 +27,20 @@ func (s State) releaseFindings() (out []Finding) {
 	}
 	if len(tooOld) > 0 { // 0.1.0 and 0.2.0 do not check the version
 		out = append(out, Finding{Code: "mixed-releases", Severity: Warning, Subject: "cluster",
-			What:  fmt.Sprintf("An older release of klamm than %s runs on %s.", release, tooOld.Named()),
+			What:  fmt.Sprintf("A release older than klamm %s runs on %s.", release, tooOld.Named()),
 			Means: "It does not support the cluster's version, and can misread or delete what the other brokers store.",
-			Ends:  "It ends when that release is stopped. Do that at once, and then upgrade it.", Next: "klamm cluster version"})
+			Ends:  "Stop that release at once, and then upgrade it.", Next: "klamm cluster version"})
 	} else if len(running) > 0 {
 		out = append(out, Finding{Code: "mixed-releases", Severity: Warning, Subject: "cluster",
-			What:  fmt.Sprintf("An older release of klamm than %s runs on %s.", release, running.Named()),
-			Means: "The features and formats of the newer release wait until all brokers have it.",
-			Ends:  "It ends when all brokers are upgraded.", Next: "klamm cluster version"})
+			What:  fmt.Sprintf("A release older than klamm %s runs on %s.", release, running.Named()),
+			Means: "The features and formats of the newer release are off until all brokers run it.",
+			Ends:  "Finish the upgrade.", Next: "klamm cluster version"})
 	} else if len(away) > 0 && s.Version.Version < newest.Supports {
 		out = append(out, Finding{Code: "mixed-releases", Severity: Info, Subject: "cluster",
-			What:  fmt.Sprintf("The cluster's version waits for %s, last seen with an older release than %s.", away.Named(), release),
+			What:  fmt.Sprintf("The upgrade waits for %s, last seen with a release older than %s.", away.Named(), release),
 			Means: "The features and formats of the newer release are not used yet.",
-			Ends:  "It ends when each has started with the newer release, or is given up.", Next: fmt.Sprintf("klamm broker describe %d", away[0])})
+			Ends:  "Start each with the newer release, or remove it with klamm broker forget.",
+			Next:  fmt.Sprintf("klamm broker describe %d", away[0])})
 	}
 	return out
 }

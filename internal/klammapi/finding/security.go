@@ -10,8 +10,8 @@ import (
 )
 
 // CheckStoreTLS is the next step if the metadata store runs, but TLS with it fails.
-const CheckStoreTLS = "Check the certificates and CAs for the store on both sides, and etcd.tls.allowed.names. " +
-	"The log of the other side has its reason."
+const CheckStoreTLS = "Check the certificates and CAs for the metadata store on both sides, and " +
+	"etcd.tls.allowed.names. The log of the other side has its reason."
 
 const renewCertificates = "Replace the files as in docs/guide/certificates.md. That needs no restart."
 
@@ -26,8 +26,8 @@ func (s State) securityFindings() (out []Finding) {
 		if b.StaleLogin != "" {
 			out = append(out, Finding{
 				Code: "broker-password-stale", Severity: Error, Subject: fmt.Sprint("broker ", b.ID),
-				What:  fmt.Sprintf("Broker %d authenticates as User:%s with a password that the cluster no longer has.", b.ID, b.StaleLogin),
-				Means: "Its open connections work, but new ones to other brokers fail. A broker that restarts stays out.",
+				What:  fmt.Sprintf("Broker %d authenticates as User:%s with an outdated password.", b.ID, b.StaleLogin),
+				Means: "Its open connections work, but new ones to other brokers fail. A broker that restarts cannot rejoin.",
 				Ends:  "Set the password of its sasl.jaas.config again, and then rotate it as in docs/guide/certificates.md#the-brokers-password.",
 				Next:  shell.Command("klamm user password", b.StaleLogin),
 			})
@@ -41,7 +41,7 @@ func certificateFindings(b klammapi.Broker) []Finding {
 	expired := Finding{Code: "certificate-expired", Severity: Error,
 		Means: "Open connections work, but new ones fail. Do not restart brokers until it is renewed."}
 	due := Finding{Code: "certificate-expires", Severity: Warning,
-		Means: "After that date, new connections that need it fail. Remove a trusted certificate that nobody needs."}
+		Means: "After that date, new connections that need it fail. If it is an unused entry of a trust store, remove it."}
 	byEnd := func(a, b klammapi.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 	for _, c := range slices.SortedStableFunc(slices.Values(b.Certificates), byEnd) {
 		f := &due
@@ -81,7 +81,7 @@ func withMemberErrors(f Finding, v klammapi.Voters) Finding {
 	if i := slices.IndexFunc(v.Errors, func(e Evidence) bool { return IsTLSError(e.Value) }); i >= 0 {
 		f.What = fmt.Sprintf("Only %d of %d etcd members can be reached. TLS with %s fails.",
 			len(v.Reached), v.All(), v.Errors[i].Where)
-		f.Ends, f.Next = "It ends by itself when the certificates are valid. Do not restart brokers before.", CheckStoreTLS
+		f.Ends, f.Next = "Do not restart brokers until the certificates are valid.", CheckStoreTLS
 	}
 	return f
 }

@@ -39,9 +39,10 @@ func (s State) settingFindings() (out []Finding) {
 	}
 	for _, p := range pending {
 		out = append(out, Finding{Code: "setting-not-applied", Severity: Info, Subject: p.brokers.Named(),
-			What:  fmt.Sprintf("The file of %s has changed since the start: %s.", p.brokers.Named(), p.fact),
-			Means: "Brokers read it only when they start, so the former values count.",
-			Ends:  "It ends with a rolling restart.", Next: fmt.Sprintf("klamm broker can-stop %d", p.brokers[0])})
+			What: fmt.Sprintf("The configuration file of %s has changes that are not applied yet: %s.", p.brokers.Named(),
+				p.fact),
+			Means: "Brokers only read it when they start.",
+			Ends:  "Apply them with a rolling restart.", Next: fmt.Sprintf("klamm broker can-stop %d", p.brokers[0])})
 	}
 	return append(out, unknownFindings(unknown)...)
 }
@@ -72,10 +73,10 @@ func withoutLine(place string) string {
 
 func faultyFileFinding(broker int32, r klammapi.SettingsReport) Finding {
 	return Finding{Code: "setting-invalid", Severity: Warning, Subject: fmt.Sprint("broker ", broker),
-		What: fmt.Sprintf("The file of broker %d has changed, and this release would not start with it: %s.", broker,
+		What: fmt.Sprintf("The configuration file of broker %d has changed, and the broker would not start with it: %s.", broker,
 			strings.TrimSuffix(strings.Join(r.Faults, "; "), ".")),
-		Means: "The broker runs with its former settings, but would not return after a restart or a crash.",
-		Ends:  "It ends when the file is corrected. Check it on the broker's machine.",
+		Means: "The broker still runs with its old settings, but would stay down after a restart or a crash.",
+		Ends:  "Correct the file, and check it on the broker's machine.",
 		Next:  shell.Command("klamm serve --check", r.File)}
 }
 
@@ -83,11 +84,11 @@ func overriddenFinding(o klammapi.OverriddenSetting, brokers klammapi.Brokers) F
 	f := Finding{Code: "setting-overridden", Severity: Info, Subject: o.Key + " on " + brokers.Named(),
 		What:  fmt.Sprintf("On %s, %s has no effect.", brokers.Named(), o.PlacedSetting),
 		Means: fmt.Sprintf("%s has precedence.", o.By),
-		Ends:  "It ends when one of them is removed.",
+		Ends:  "Remove one of the two.",
 		Next:  shell.Command("klamm config describe", fmt.Sprint("broker/", brokers[0]), o.Key)}
 	thing := map[string]string{klammapi.ForAllBrokers: "brokers", klammapi.ForThisBroker: fmt.Sprint("broker/", brokers[0])}
 	if t := thing[o.By.Place]; t != "" {
-		f.Ends = fmt.Sprintf("It ends when you remove the first, or let it count with `%s`.",
+		f.Ends = fmt.Sprintf("Remove the overridden setting, or make it take effect with `%s`.",
 			shell.Command("klamm config unset", t, o.By.Key))
 	}
 	return f
@@ -105,7 +106,7 @@ func unknownFindings(unknown shared[klammapi.UnknownSetting]) (out []Finding) {
 		}
 		out = append(out, Finding{Code: "setting-ignored", Severity: Warning, Subject: u.fact.Key + " on " + u.brokers.Named(),
 			What:  fmt.Sprintf("On %s, the unknown key %s (%s) is ignored.", u.brokers.Named(), u.fact.Key, u.fact.Place),
-			Means: fmt.Sprintf("It probably stands for %s, which has its default.", u.fact.Meant),
+			Means: fmt.Sprintf("It is probably a misspelling of %s, which is at its default.", u.fact.Meant),
 			Ends:  "Correct or remove it, and restart.",
 			Next:  shell.Command("klamm config describe", fmt.Sprint("broker/", u.brokers[0]), u.fact.Meant)})
 	}
@@ -116,6 +117,6 @@ func unknownFindings(unknown shared[klammapi.UnknownSetting]) (out []Finding) {
 	brokers = slices.Compact(brokers)
 	return append(out, Finding{Code: "setting-ignored", Severity: Info, Subject: brokers.Named(),
 		What:  fmt.Sprintf("On %s, unknown keys are ignored: %s.", brokers.Named(), klammapi.Some(others)),
-		Means: "They may belong to a plug-in or to another release.", Ends: "It ends when they are removed.",
+		Means: "They may belong to a plug-in or to another release.", Ends: "Remove them if they are not needed.",
 		Next: fmt.Sprintf("klamm config describe broker/%d --changed", brokers[0])})
 }

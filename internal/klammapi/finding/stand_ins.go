@@ -18,10 +18,10 @@ func (s State) standInFindings() (out []Finding) {
 		}
 		reported[d.Topic] = true
 		out = append(out, Finding{Code: "auto-created-after-deletion", Severity: Warning, Subject: "topic " + d.Topic,
-			What: fmt.Sprintf("A client has auto-created %s in place of a deleted topic.", d.Topic),
+			What: fmt.Sprintf("Topic %s was deleted, and a client has auto-created it again.", d.Topic),
 			Means: "Applications may still use the name. The new topic lacks the settings and records of the deleted " +
 				"one. A restore keeps the records of both.",
-			Ends: "It ends when the deleted topic is restored or leaves the trash. If the deletion was intended: " +
+			Ends: "This clears when the deleted topic is restored or purged. If the deletion was intended: " +
 				shell.Command("klamm trash purge", d.TopicID),
 			Next: shell.Command("klamm undo", d.Topic)})
 	}
@@ -38,8 +38,8 @@ func (s State) blameDeletion(f *Finding, g klammapi.Group) {
 		return
 	}
 	topic := s.Trash[at].Topic
-	f.Means = fmt.Sprintf("Topic %s was deleted and created again, and the group may still have its offsets in the deleted "+
-		"one, which is in the trash. The consumers can skip as many new records.", topic)
+	f.Means = fmt.Sprintf("Topic %s was deleted and created again, and the group may still have its offsets in the "+
+		"deleted one, which is in the trash. The consumers may skip that many new records.", topic)
 	f.Ends = "Restore the deleted topic. If the deletion was intended, reset the offsets before the log has grown that far."
 	f.Next = shell.Command("klamm undo", topic)
 }

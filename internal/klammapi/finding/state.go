@@ -48,8 +48,10 @@ func (s State) FindingsWithInfo() []Finding {
 		s.internalTopicFindings(), s.ruleFindings(), s.standInFindings(),
 		BucketFindings(s.Bucket()), BucketHealthFindings(s.Bucket()))
 	if s.LeftThrottle > 0 {
-		out = append(out, Finding{Code: "throttle-left", Severity: Warning, Subject: "cluster", What: fmt.Sprintf("A throttle of %s/s is left from reassignments that have ended.", s.LeftThrottle),
-			Means: "Replicas outside the ISR take longer to catch up.", Ends: "It does not end by itself.", Next: "klamm reassign throttle off"})
+		out = append(out, Finding{Code: "throttle-left", Severity: Warning, Subject: "cluster",
+			What:  fmt.Sprintf("A throttle of %s/s is still set, although no reassignment is running.", s.LeftThrottle),
+			Means: "Replicas outside the ISR take longer to catch up.",
+			Ends:  "The throttle stays until you remove it.", Next: "klamm reassign throttle off"})
 	}
 	if len(s.Unknown) > 0 && !slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.Silent }) {
 		out = append(out, Finding{Code: "no-response", Severity: Warning, Subject: "cluster",

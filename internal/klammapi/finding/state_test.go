@@ -46,9 +46,11 @@ func TestFindingsNameProblemsThatNeedAPerson(t *testing.T) {
 		"the trash is about to give way": {brokers: []klammapi.Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100, Volumes: threatened}},
 			trash: []klammapi.DeletedTopic{{Topic: "new", DeletedAt: time.Unix(9, 0), On: map[int32]klammapi.Bytes{1: 5}}, {Topic: "old", DeletedAt: time.Unix(5, 0), On: map[int32]klammapi.Bytes{1: 5}}},
 			want:  []string{"A disk of broker 1 is 82 % full, and may soon need the space of deleted topics."}},
-		"a throttle without moves": {brokers: []klammapi.Broker{up(1)}, throttle: 20e6, want: []string{"A throttle of 20 MB/s is left from reassignments that have ended."}},
+		"a throttle without moves": {brokers: []klammapi.Broker{up(1)}, throttle: 20e6,
+			want: []string{"A throttle of 20 MB/s is still set, although no reassignment is running."}},
 		"settings in doubt": {brokers: []klammapi.Broker{up(1)}, held: klammapi.HeldTopics{Unknown: []string{"a"}, Earlier: []string{"b", "c"}},
-			want: []string{"The settings of 1 topic cannot be read.", "The metadata store has an earlier retention of 2 topics than before."}},
+			want: []string{"The settings of 1 topic cannot be read.",
+				"The retention of 2 topics has reverted to an older version in the metadata store."}},
 		"a full disk without trash": {brokers: []klammapi.Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100, Volumes: threatened}}, trash: []klammapi.DeletedTopic{{Topic: "elsewhere", On: map[int32]klammapi.Bytes{2: 5}}}},
 		"a group that reads":        {brokers: []klammapi.Broker{up(1)}, groups: []klammapi.Group{{Name: "g", Behind: 20_000, Members: 1}}},
 	} {

@@ -31,13 +31,13 @@ func (j clientJudge) explainStreak(r *klammapi.ClientReport, s klammapi.Streak) 
 	message, _, _ := strings.Cut(s.Detail, " klamm doctor") // that is the next step
 	switch s.Cause {
 	case klammapi.DiskFull:
-		return what + because(message), doctor("Free or add space. The largest topics and the ways to do that:")
+		return what + because(message), doctor("Free or add disk space. To see the largest topics and your options:")
 	case klammapi.OverBudget:
 		return what + because(s.Detail), steps{{Command: "klamm rule list",
-			Text: "Delete records or topics of that rule, shorten their retention, or ask for a larger budget. Its use:"}}
+			Text: "Delete records or topics of that rule, shorten their retention, or ask for a larger budget. To see its usage:"}}
 	case klammapi.DiskFails:
 		return what + because(cmp.Or(message, "a log dir of "+partition+" has failed")),
-			doctor("The disk and its next step:")
+			doctor("To see which disk, and what to do:")
 	case klammapi.TooFewReplicas:
 		return fmt.Sprintf("%s: the ISR of %s has %s, and min.insync.replicas is %d.", what, partition,
 				klammapi.Plural(s.InSync, "replica"), s.MinInSync),
@@ -50,7 +50,7 @@ func (j clientJudge) explainStreak(r *klammapi.ClientReport, s klammapi.Streak) 
 				"confluent.key.schema.validation=false", "confluent.value.schema.validation=false")}}
 	case klammapi.NoLeader:
 		return fmt.Sprintf("It waits for %s, whose partition %d has no leader.", subjectOf(s.Symptom), s.Partition),
-			doctor("The brokers that the partition needs:")
+			doctor("To see which brokers the partition needs:")
 	case klammapi.WrongLeader:
 		return what + ": it keeps sending them to a broker that does not lead " + partition + ".",
 			say("Check that each broker has an address of its own in advertised.listeners, and that no load balancer " +
@@ -60,10 +60,10 @@ func (j clientJudge) explainStreak(r *klammapi.ClientReport, s klammapi.Streak) 
 			say("If a new topic has its name, restart the client. Otherwise see klamm undo list.")
 	case klammapi.NoCoordinator:
 		return what + ": the coordinator is not available, or cannot write to its internal topic.",
-			doctor("The brokers, replicas or disks that it lacks:")
+			doctor("To see which brokers, replicas or disks are missing:")
 	case klammapi.TimesOut:
 		if s.Operation == "Produce" {
-			return what + ": the replicas of " + partition + " do not store them in time.",
+			return what + ": the replicas of " + partition + " do not acknowledge them in time.",
 				doctor("Raise request.timeout.ms if it is short. Otherwise look for a slow broker or disk:")
 		}
 	}

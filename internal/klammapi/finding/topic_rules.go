@@ -27,8 +27,8 @@ func (s State) ruleFindings() (out []Finding) {
 		out = append(out, Finding{Code: "rule-broken", Severity: Warning, Subject: "rule " + r.Pattern + ", " + r.Key,
 			What: fmt.Sprintf("%s %s=%s of the rule %s: %s.", klammapi.PluralWith(r.Topics.Count, "topic", "breaks", "break"),
 				r.Key, r.Value, r.Pattern, r.Topics),
-			Means: "Such topics keep working, but the other topics of the cluster lack the protection of the rule.",
-			Ends:  "It does not end by itself.", Next: next})
+			Means: "They keep working, because a rule does not change existing topics.",
+			Next:  next})
 	}
 	return out
 }

@@ -90,7 +90,7 @@ func (j *job) step(ctx context.Context) (done bool, _ error) {
 	case merge == nil:
 		return true, j.write(ctx, r, release)
 	case present.Marked:
-		return false, fmt.Errorf("the deletion of the newer topic has not ended; see `%s`",
+		return false, fmt.Errorf("the deletion of the newer topic has not finished; see `%s`",
 			shell.Command("klamm deletion why", j.name))
 	case id == r.Value.Replaces:
 		return j.giveUp(ctx, r)

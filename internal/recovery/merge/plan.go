@@ -35,8 +35,8 @@ func (j *job) startOver(ctx context.Context, r reservation) error {
 	plan.Partitioner = ""
 	err := j.storePlan(ctx, r, plan)
 	if err == nil {
-		j.o.Log.Warn("copying the newer records of a restored topic from their beginning, because an earlier release has "+
-			"begun that in another way; some may be there twice", "topic", j.name)
+		j.o.Log.Warn("copying the newer records of a restored topic from their beginning, because an earlier release "+
+			"started the copy in a different way; some may be duplicated", "topic", j.name)
 	}
 	return err
 }

@@ -164,12 +164,12 @@ func (s *Service) CheckCopy(ctx context.Context, c topics.Copy) cluster.APIError
 		sizes, err = all.sizes(c.From)
 	}
 	if err != nil {
-		return cluster.Errorf(cluster.ReplicaNotAvailable, "It is not known whether the records of the present topic '%s' "+
+		return cluster.Errorf(cluster.ReplicaNotAvailable, "It is not known whether the records of the current topic '%s' "+
 			"fit on the disks: %v. Try again when `klamm doctor` finds all brokers running.", c.Name, err)
 	}
 	for n, size := range sizes {
 		if size.End > math.MaxInt32 { // see position
-			return cluster.Errorf(cluster.PolicyViolation, "Partition %d of the present topic '%s' has had more than %d "+
+			return cluster.Errorf(cluster.PolicyViolation, "Partition %d of the current topic '%s' has had more than %d "+
 				"records, which is the most that a restore can append.", n, c.Name, math.MaxInt32)
 		}
 	}
@@ -180,7 +180,7 @@ func (s *Service) CheckCopy(ctx context.Context, c topics.Copy) cluster.APIError
 			for _, broker := range slices.Sorted(slices.Values(d.brokers)) {
 				brokers = append(brokers, int32(broker))
 			}
-			return cluster.Errorf(cluster.PolicyViolation, "The records of the present topic '%s' do not fit: their copy "+
+			return cluster.Errorf(cluster.PolicyViolation, "The records of the current topic '%s' do not fit: their copy "+
 				"needs %s on a disk of %s, which can spare %s beside its other topics and its trash. Free space there, or add some.",
 				c.Name, klammapi.Bytes(d.bytes), brokers.Named(), klammapi.Bytes(d.room))
 		}

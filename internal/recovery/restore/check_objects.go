@@ -51,7 +51,7 @@ func checkExtents(ctx context.Context, b *archive.Bucket, extents []placedExtent
 	lost, err := findLost(ctx, b, doubted)
 	switch {
 	case errors.Is(err, objstore.ErrArchived):
-		return nil, refuse("%v. Thaw all objects in %s/ and %s/, and try again", err, archive.Pieces, archive.Tails)
+		return nil, refuse("%v. Restore all archived objects in %s/ and %s/, and try again", err, archive.Pieces, archive.Tails)
 	case err != nil || len(lost) == 0:
 		return nil, err
 	case skipDamaged:

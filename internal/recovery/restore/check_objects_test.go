@@ -36,7 +36,7 @@ func TestOnlyAReadProvesThatAnObjectIsUnusable(t *testing.T) {
 		{oneObject{listed: objstore.Object{Key: key, Size: 100}, read: errors.New("it needs no read")}, "[] <nil>"},
 		{oneObject{}, "[] <nil>"},               // the list is incomplete
 		{oneObject{listed: frozen}, "[] <nil>"}, // it is thawed
-		{oneObject{listed: frozen, read: objstore.ErrArchived}, "Thaw all"},
+		{oneObject{listed: frozen, read: objstore.ErrArchived}, "Restore all archived"},
 		{oneObject{read: errors.New("404 page not found")}, "[] 404"},
 		{oneObject{read: objstore.ErrNotFound}, "offsets 0 to 4 of t-0"},
 		{oneObject{listed: objstore.Object{Key: key, Size: 99}, read: objstore.ErrShort}, "offsets 0 to 4 of t-0"},

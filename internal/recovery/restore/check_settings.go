@@ -41,9 +41,9 @@ func formerBrokers(n bucket.Nodes) config.Peers {
 }
 
 const (
-	noDefaultsNote = "klamm 0.4.0 has not saved the defaults of the brokers' files. Compare log.retention.* and " +
-		"log.cleanup.policy with those of the lost brokers before you adopt the bucket."
-	noCompactionNote = "klamm 0.4.0 has not saved how far logs were compacted, so replaced values can return. " +
+	noDefaultsNote = "klamm 0.4.0 did not save the defaults of the brokers' files. " +
+		"Compare log.retention.* and log.cleanup.policy with those of the lost brokers before you adopt the backup."
+	noCompactionNote = "klamm 0.4.0 did not save how far logs were compacted, so overwritten values can reappear. " +
 		"This removes them: klamm undo purge --topic TOPIC"
 )
 
@@ -66,8 +66,8 @@ func checkDefaults(n bucket.Nodes, cfg *config.Broker, accepted []string) (notes
 		}
 	}
 	if len(lines) > 0 {
-		return nil, refuse("with this configuration, the brokers would delete what the lost cluster has kept. Add this "+
-			"to the files of all brokers:%s\nOr consent with --accept %s", strings.Join(lines, ""), strings.Join(keys, ","))
+		return nil, refuse("with this configuration, the brokers would delete records that the lost cluster kept. Add this "+
+			"to the files of all brokers:%s\nOr confirm with --accept %s", strings.Join(lines, ""), strings.Join(keys, ","))
 	}
 	return notes, nil
 }
@@ -76,7 +76,7 @@ func checkDefaults(n bucket.Nodes, cfg *config.Broker, accepted []string) (notes
 func keepDefaults(n bucket.Nodes, cfg *config.Broker, settings map[string]string) (notes []string) {
 	former := formerBrokers(n)
 	if len(former) == 0 {
-		notes = append(notes, "klamm 0.4.0 has not saved the brokers' defaults, so the present ones apply.")
+		notes = append(notes, "klamm 0.4.0 did not save the brokers' defaults, so the current ones apply.")
 		if cfg.LogConfig(settings).Compact {
 			notes = append(notes, noCompactionNote)
 		}
@@ -121,5 +121,6 @@ func notesOnSkipped(n bucket.Nodes, p *archive.Point) []string {
 	if len(skipped) == 0 {
 		return nil
 	}
-	return []string{"These topics had bucket.copy=false, and return without records: " + strings.Join(skipped, ", ") + "."}
+	return []string{"These topics had bucket.copy=false, and are restored without records: " + strings.Join(skipped, ", ") +
+		"."}
 }

@@ -45,8 +45,8 @@ func NewestPoint(ctx context.Context, b *archive.Bucket, at time.Time) (*archive
 func skipClaims(ctx context.Context, b *archive.Bucket, p *archive.Point) (_ *archive.Point, err error) {
 	for kept := p.Kept; p.State == ""; p.Kept = kept {
 		if len(p.Topics) == 0 || len(p.Before) == 0 {
-			return nil, notFound("the backup has begun at %s, and has no restore point since; see `klamm backup status`, "+
-				"or choose an earlier one with --at", klammapi.PointTime(p.Key.Time()))
+			return nil, notFound("the backup started at %s, and has no restore point since; "+
+				"see `klamm backup status`, or choose an earlier one with --at", klammapi.PointTime(p.Key.Time()))
 		}
 		if p, err = archive.Load(ctx, b, p.Before[0]); err != nil {
 			return nil, err
@@ -79,7 +79,8 @@ func (c Choice) Check(ctx context.Context, b *archive.Bucket, p *archive.Point, 
 			listFirst(flaws.Shorter, cluster.TopicPartition.String)))
 	}
 	if len(flaws.Torn) > 0 {
-		notes = append(notes, fmt.Sprintf("The last transactions of %s may be torn: other partitions may lack their part.",
+		notes = append(notes, fmt.Sprintf("The last transactions of %s may be incomplete: "+
+			"their records in other partitions may be missing.",
 			listFirst(flaws.Torn, cluster.TopicPartition.String)))
 	}
 	if c.Partial || len(flaws.Shorter)+len(flaws.Torn) == 0 {
@@ -211,7 +212,7 @@ func (s *Restorer) findTopic(ctx context.Context, q klammapi.BucketRestore) (*ar
 		name, found = p.Find(id)
 	}
 	if !found {
-		return nil, "", notFound("no restore point up to %s has the topic %s; the bucket keeps deleted topics for %s",
+		return nil, "", notFound("no restore point up to %s has the topic %s; the backup keeps deleted topics for %s",
 			p.Key.Time().Format(time.RFC3339), q.Topic, klammapi.Duration(s.o.Backup.History()))
 	}
 	if _, exists := s.o.Topics.Image().TopicName(p.Topics[name].ID); !exists {

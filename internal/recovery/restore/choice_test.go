@@ -147,7 +147,7 @@ func TestAPartialPointNeedsConsentIfItIsShorterOrMayTearATransaction(t *testing.
 			marker := record.EndTxnMarker{Type: record.Commit}.Batch()
 			record.Assign(marker, 2, 0, -1)
 			r.upload(&ps[1], marker)
-		}, "The last transactions of t-1 may be torn"},
+		}, "The last transactions of t-1 may be incomplete"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)

@@ -78,7 +78,7 @@ func (p *progress) follow(ctx context.Context, log *slog.Logger, show func(strin
 			}
 			show(d.Progress())
 			if level > was || now.Sub(logged) >= logEvery {
-				log.Log(ctx, level, "downloading the replicas from the bucket", "progress", d.Progress())
+				log.Log(ctx, level, "downloading the replicas from the backup", "progress", d.Progress())
 				logged, was = now, level
 			}
 		})

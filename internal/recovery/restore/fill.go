@@ -182,7 +182,7 @@ func (f *Filler) Run(ctx context.Context) error {
 				return nil
 			}
 			if err != nil {
-				f.o.Log.Error("cannot fill replicas from the bucket", "err", err)
+				f.o.Log.Error("cannot fill replicas from the backup", "err", err)
 			}
 			f.mu.Lock()
 			f.isRunning, f.err = false, err
@@ -212,7 +212,7 @@ func (f *Filler) fill(ctx context.Context, q klammapi.BucketFill) (err error) {
 			case err != nil:
 				return err
 			}
-			f.o.Log.Info("filled a replica from the bucket", "partition", r.saved.tp.String(), "offset", r.saved.End)
+			f.o.Log.Info("filled a replica from the backup", "partition", r.saved.tp.String(), "offset", r.saved.End)
 			f.noteFinished(r)
 			return nil
 		})

@@ -74,7 +74,7 @@ func (o RebuildOptions) downloadIfNew(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("download the replicas from %s: %w. The next start continues", attempt.URL, err)
 	}
-	o.Log.Info("downloaded the replicas from the bucket", "bytes", int64(p.describe().Total), "duration", time.Since(began))
+	o.Log.Info("downloaded the replicas from the backup", "bytes", int64(p.describe().Total), "duration", time.Since(began))
 	return nil
 }
 

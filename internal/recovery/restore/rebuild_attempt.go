@@ -51,7 +51,7 @@ func (o RebuildOptions) beginAttempt(a RebuildAttempt) (RebuildAttempt, error) {
 	}
 	for _, d := range dirs {
 		if err := a.Write(d.FS); err != nil {
-			o.Log.Warn("cannot note the restore in a log dir, so klamm cluster restore cannot be repeated",
+			o.Log.Warn("cannot record the restore in a log dir, so klamm cluster restore cannot be repeated",
 				"dir", d.Path, "err", err)
 		}
 	}

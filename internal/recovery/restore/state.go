@@ -13,7 +13,8 @@ import (
 // ReadState returns the cluster's state at a point.
 func ReadState(ctx context.Context, b *archive.Bucket, p *archive.Point) (migrate.Backup, error) {
 	if p.State == "" {
-		return migrate.Backup{}, fmt.Errorf("the point of %s only claims the bucket, and has nothing to restore",
+		return migrate.Backup{}, fmt.Errorf("the restore point of %s only marks the start of the backup, and has "+
+			"nothing to restore",
 			p.Key.Time().Format(time.RFC3339))
 	}
 	text, err := archive.GetText(ctx, b, p.State)

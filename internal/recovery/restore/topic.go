@@ -149,7 +149,8 @@ func (s *Restorer) planRestore(ctx context.Context, q klammapi.BucketRestore) (p
 	plan.Notes = append(plan.Notes, lost...)
 	if plan.Name == name {
 		plan.Notes = append(plan.Notes, "It gets a new topic id. Restart clients that then report UNKNOWN_TOPIC_ID.",
-			"A group that has committed only after this point may get all its records, also with auto.offset.reset=latest.")
+			"A group whose first commit was after this restore point may read all records of the topic, even with "+
+				"auto.offset.reset=latest.")
 	}
 	if r := s.o.Config.Broker().LogConfig(settings).Retention(); r.Delete && r.Ms >= 0 && q.Settings["retention.ms"] == "" {
 		plan.Notes = append(plan.Notes, fmt.Sprintf("Its retention deletes the records %s after the restore. To keep "+
@@ -185,7 +186,7 @@ func (s *Restorer) checkObjectsOf(ctx context.Context, p *archive.Point, name st
 
 func notesOn(p *archive.Point, name string, settings map[string]string) (notes []string) {
 	if bucket.IsSkipped(name, settings) {
-		notes = append(notes, "It had bucket.copy=false, so the bucket has none of its records.")
+		notes = append(notes, "It had bucket.copy=false, so the backup has none of its records.")
 	} else if t := p.Topics[name]; t.Bytes() == 0 && slices.ContainsFunc(t.Partitions, hadRecords) {
 		notes = append(notes, "Its records were deleted before this restore point. Choose an earlier one with --at, or "+
 			"look for them: "+klammapi.UndoCommand(name))
@@ -225,8 +226,8 @@ func (s *Restorer) place(ctx context.Context, plan *restorePlan, factor int,
 	}
 	plan.Notes = append(plan.Notes, notes...)
 	if factor > len(brokers) {
-		plan.Notes = append(plan.Notes, fmt.Sprintf("Its replication factor falls from %d to %d, the number of running "+
-			"brokers.", factor, len(brokers)))
+		plan.Notes = append(plan.Notes, fmt.Sprintf("Its replication factor is reduced from %d to %d, the number "+
+			"of running brokers.", factor, len(brokers)))
 	}
 	replicas, e := cluster.AssignReplicas(brokers, plan.Partitions, min(factor, len(brokers)), cluster.RandomStart, nil)
 	if e.Failed() {

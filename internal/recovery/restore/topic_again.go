@@ -34,7 +34,7 @@ func (s *Restorer) planAgain(ctx context.Context, q klammapi.BucketRestore) (pla
 		if name, _ := point.Find(q.Topic); name == waiting.Source.Topic && string(point.Key) == waiting.Source.Point {
 			plan = restorePlan{BucketTopic: describeTopic(point, name, q.As), running: waiting}
 			plan.Notes, err = s.checkObjectsOf(ctx, point, name, true)
-			plan.Notes = append(plan.Notes, "This continues the restore that has begun, with its point and its downloads.")
+			plan.Notes = append(plan.Notes, "This resumes the unfinished restore, from the same restore point.")
 			return plan, err
 		}
 	}

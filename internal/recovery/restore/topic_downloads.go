@@ -209,7 +209,7 @@ func (s *Downloads) isInTrash(ctx context.Context, td *topicDownload) bool {
 func (s *Downloads) noteProblem(td *topicDownload, err error, stops bool) {
 	s.locked(func() { td.problem, td.stopped = err, stops })
 	if stops {
-		s.o.Log.Error("cannot restore a topic from the bucket", "topic", td.topic.Topic, "err", err)
+		s.o.Log.Error("cannot restore a topic from the backup", "topic", td.topic.Topic, "err", err)
 	}
 }
 
@@ -308,7 +308,7 @@ func (s *Downloads) finish(ctx context.Context, td *topicDownload) {
 		s.o.CreateTopic(ctx, c, false)
 		switch {
 		case !c.Err.Failed():
-			s.o.Log.Info("restored a topic from the bucket", "topic", c.Name, "id", id, "point", td.topic.Source.Point)
+			s.o.Log.Info("restored a topic from the backup", "topic", c.Name, "id", id, "point", td.topic.Source.Point)
 			return
 		case !s.isInTrash(ctx, td):
 			return

@@ -169,7 +169,7 @@ func replacedTopics(topics []coord.TrashNode, limit int, isTaken func(name strin
 func (t *Trash) purgeForPartitions(ctx context.Context, topic coord.TrashNode, limit int) error {
 	purged, err := coord.PurgeTrash(ctx, t.o.Store, topic)
 	if purged {
-		t.o.Log.Warn("removed a deleted topic to make room for new partitions; it can no longer be restored. "+
+		t.o.Log.Warn("purged a deleted topic to make room for new partitions; it can no longer be restored. "+
 			"Raise klamm.partitions.max to keep deleted topics longer", "topic", topic.Topic, "id", topic.TopicID, "max", limit)
 		t.o.Audit(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", t.o.Broker), Topic: topic.Topic,
 			What: "remove deleted topic " + topic.Topic + " for good, because klamm.partitions.max is reached"})

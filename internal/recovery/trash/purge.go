@@ -27,7 +27,8 @@ func (t *Trash) Purge(ctx context.Context, r Purge) (topic string, err error) {
 		return "", err
 	}
 	if len(topics) == 0 || !r.Sees(topics[0].Topic) {
-		return "", &klammapi.Refusal{Status: http.StatusNotFound, Text: "no deleted topic has this id; it may have been removed already"}
+		return "", &klammapi.Refusal{Status: http.StatusNotFound,
+			Text: "no deleted topic has this id; it may have been purged already"}
 	}
 	return topics[0].Topic, t.purgeTopic(ctx, r, topics[0])
 }
@@ -37,17 +38,20 @@ func (t *Trash) purgeTopic(ctx context.Context, r Purge, topic coord.TrashNode) 
 	case !r.Deletes(topic.Topic):
 		return &klammapi.Refusal{Status: http.StatusForbidden, Text: "the ACLs do not allow you to delete topic " + topic.Topic}
 	case t.o.Locked:
-		return &klammapi.Refusal{Status: http.StatusForbidden, Text: fmt.Sprintf("log.trash.locked is on: nobody can remove deleted topics early. %s will be removed at %s",
-			topic.Topic, time.UnixMilli(topic.UntilMs).UTC().Format(time.RFC3339))}
+		return &klammapi.Refusal{Status: http.StatusForbidden,
+			Text: fmt.Sprintf("log.trash.locked is on: nobody can purge deleted topics early. %s will be purged at %s",
+				topic.Topic, time.UnixMilli(topic.UntilMs).UTC().Format(time.RFC3339))}
 	case topic.RestoredAs != "":
 		return &klammapi.Refusal{Status: http.StatusConflict, Text: "the topic was restored as " + topic.RestoredAs}
 	}
 	purged, err := coord.PurgeTrash(ctx, t.o.Store, topic)
 	if err == nil && !purged {
-		err = &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("topic %s is part of a running restore, or was just restored or removed", topic.Topic)}
+		err = &klammapi.Refusal{Status: http.StatusConflict,
+			Text: fmt.Sprintf("topic %s is part of a running restore, or was just restored or purged", topic.Topic)}
 	}
 	if err == nil {
-		t.o.Log.Warn("removed the data of a deleted topic on request; it can no longer be restored", "topic", topic.Topic, "id", topic.TopicID, "by", r.Principal, "client", r.Client)
+		t.o.Log.Warn("purged a deleted topic on request; it can no longer be restored", "topic", topic.Topic, "id",
+			topic.TopicID, "by", r.Principal, "client", r.Client)
 	}
 	return err
 }

@@ -119,7 +119,8 @@ func (t *Trash) reportAgain(ctx context.Context, topic coord.TrashNode, now coor
 	}
 	if before := found.Value; found.Err == nil && before.Marker == now.Marker {
 		if now = now.After(before); len(now.Lost) > len(before.Lost) {
-			t.o.Log.Error("records of a deleted topic are no longer on this broker's disks, so that it can only restore them from other brokers",
+			t.o.Log.Error("records of a deleted topic are no longer on this broker's disks, so they can only be restored "+
+				"from other brokers",
 				"topic", topic.Topic, "id", topic.TopicID, "partitions", len(now.Lost), "first", now.Lost[0])
 		}
 	}

@@ -104,7 +104,7 @@ func (t *Trash) warnAhead(v *volume.Volume, facts volume.Facts, here []retention
 	if soon && !t.warned[v] {
 		need := needOf(volume.Judge(facts, v.Settings()))
 		need.Pressure, need.Bytes = retention.Crowded, 1
-		t.o.Log.Warn("a disk is almost full; klamm will soon remove the oldest deleted topics and hidden records from it. "+
+		t.o.Log.Warn("a disk is almost full; klamm will soon purge the oldest deleted topics and records from it. "+
 			"Restore those that you still need", "dir", v.Name(), "used percent", int(facts.UsedPercent()),
 			"first to go", here[retention.Choose(here, need)[0]].Topic)
 	}
@@ -127,7 +127,7 @@ func (t *Trash) purgeRemoved(ctx context.Context, topics []coord.TrashNode) erro
 func (t *Trash) purgeForSpace(ctx context.Context, topic coord.TrashNode, dir string) error {
 	purged, err := coord.PurgeTrash(ctx, t.o.Store, topic)
 	if purged {
-		t.o.Log.Warn("removed a deleted topic to free disk space; it can no longer be restored", "topic", topic.Topic,
+		t.o.Log.Warn("purged a deleted topic to free disk space; it can no longer be restored", "topic", topic.Topic,
 			"id", topic.TopicID, "dir", dir)
 		t.o.Audit(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", t.o.Broker), Topic: topic.Topic,
 			What: "remove deleted topic " + topic.Topic + " for good, because a disk is full"})

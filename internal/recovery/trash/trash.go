@@ -300,7 +300,8 @@ func (t *Trash) purge(ctx context.Context, topics []coord.TrashNode) error {
 		case err != nil:
 			errs = append(errs, err)
 		case purged && topic.RestoredAs == "":
-			t.o.Log.Info("removed a deleted topic from the trash; it can no longer be restored", "topic", topic.Topic, "id", topic.TopicID)
+			t.o.Log.Info("purged a deleted topic from the trash; it can no longer be restored", "topic", topic.Topic, "id",
+				topic.TopicID)
 		}
 	}
 	return errors.Join(errs...)

@@ -61,7 +61,7 @@ func (s *Service) applyACLs(ctx context.Context, e entry, dry bool, r *klammapi.
 			return first != (b.Permission == acl.Deny || b.Type == acl.Cluster)
 		})
 		if err := cmp.Or(s.o.ACLs.Create(ctx, some)...); err != nil {
-			return fmt.Errorf("not all ACLs have returned: %w. Repeat the command", err)
+			return fmt.Errorf("not all ACLs were restored: %w. Repeat the command", err)
 		}
 	}
 	return nil

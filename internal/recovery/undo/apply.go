@@ -96,7 +96,7 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 	var reads coord.Reads
 	stored := reads.Config(entity.Kind, entity.Name)
 	if err := reads.Do(ctx, s.o.Store); err != nil || stored.Exists() && stored.Err != nil {
-		return fmt.Errorf("read the present settings: %w", cmp.Or(err, stored.Err))
+		return fmt.Errorf("read the current settings: %w", cmp.Or(err, stored.Err))
 	}
 	keepsLess := func(settings map[string]string, than config.Retention) bool {
 		return s.keepsLess(entity, settings, than)
@@ -168,17 +168,18 @@ func (s *Service) limitsOf(v view, e entry, after map[string]string) (notes []st
 		notes = append(notes, "The brokers' default retention is shorter than it was, and still applies to these records.")
 	}
 	if e.FormerHistoryMs > s.o.Config.Broker().Bucket.History.Milliseconds() {
-		notes = append(notes, fmt.Sprintf("Older restore points only stay while this entry lasts. Put %s=%d back into the "+
-			"files of the brokers.", config.HistoryKey, e.FormerHistoryMs))
+		notes = append(notes, fmt.Sprintf("Older restore points are only kept until this undo entry expires. "+
+			"Put %s=%d back into the brokers' configuration files.", config.HistoryKey, e.FormerHistoryMs))
 	}
 	cfg := s.o.Config.LogConfig(entity.Name)
 	if e.Former != nil && cfg.Retention().CompactsMore(*e.Former) &&
 		cfg.MaxCompactionLag.Milliseconds() < e.UntilMs {
-		notes = append(notes, "Compaction has not waited for records older than max.compaction.lag.ms. Those do not return.")
+		notes = append(notes, "Records older than max.compaction.lag.ms may have been compacted already. "+
+			"Those cannot be restored.")
 	}
 	for p := range v.targets(e) {
 		if _, exists := s.o.Topics.Image().TopicName(p.topic); !exists {
-			notes = append(notes, "Some of its topics were deleted since. If you restore them, repeat this undo.")
+			notes = append(notes, "Some of its topics have since been deleted. If you restore them, repeat this undo.")
 			break
 		}
 	}

@@ -242,7 +242,7 @@ func (s *Service) applyOffsets(ctx context.Context, c Caller, e entry, dry bool,
 	}
 	for _, topic := range slices.Sorted(maps.Keys(gone)) {
 		if c(acl.Describe, acl.Topic, topic) {
-			r.Notes = append(r.Notes, "The offsets in "+topic+" do not return, because that topic was deleted.")
+			r.Notes = append(r.Notes, "The offsets in "+topic+" are not restored, because that topic was deleted.")
 		}
 	}
 	if dry {

@@ -156,7 +156,7 @@ func (s *Service) purgeTopic(ctx context.Context, topic string, id cluster.Topic
 
 func (s *Service) mayPurge(ctx context.Context, v view, e entry) error {
 	if s.o.Locked {
-		return forbidden("log.trash.locked is on, so nobody can make a change final before its time")
+		return forbidden("log.trash.locked is on, so nobody can purge an undo entry early")
 	}
 	topics := s.topicsOf(v, e)
 	if e.of.Broker != "" { // also those that have hidden nothing yet
@@ -169,7 +169,7 @@ func (s *Service) mayPurge(ctx context.Context, v view, e entry) error {
 	own, err := s.ownSettings(ctx, topics)
 	for topic, settings := range own {
 		if s.isProtected(topic, settings) {
-			return forbidden("topic %s is protected, so its hidden records cannot be purged. End that first: %s --for 10m",
+			return forbidden("topic %s is protected, so its deleted records cannot be purged. Unprotect it first: %s --for 10m",
 				topic, shell.Command("klamm topic unprotect", topic))
 		}
 	}

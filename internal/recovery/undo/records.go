@@ -302,7 +302,8 @@ func (s *Service) saveDeletions(ctx context.Context, losing map[string][]newStar
 		}
 	}
 	if err != nil && len(failed) > 0 {
-		s.o.Log.Warn("cannot write DeleteRecords to the metadata store; only a full disk deletes without that", "err", err)
+		s.o.Log.Warn("cannot write DeleteRecords to the metadata store; records are only deleted without that "+
+			"if the disk is full", "err", err)
 	}
 	return failed
 }

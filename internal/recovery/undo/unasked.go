@@ -66,7 +66,7 @@ func (s *Service) saveUnasked(ctx context.Context, cause string, less config.Sho
 	if s.save(ctx, c); c.err != nil {
 		return nil, fmt.Errorf("write the undo entry for a shorter default retention: %w", c.err)
 	}
-	s.o.Log.Warn("the brokers' defaults keep less than before. If that is a mistake, undo it in time",
+	s.o.Log.Warn("the default retention became shorter. If that is a mistake, undo it in time",
 		"change", e.What, "undo", Command(c.entry.ID), "until", time.UnixMilli(e.UntilMs).UTC())
 	r := RequestOf(ctx)
 	return &klammapi.Change{At: time.Now(), By: r.By, From: r.From, Client: r.Client, What: e.What,

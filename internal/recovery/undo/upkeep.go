@@ -22,7 +22,7 @@ const (
 )
 
 var upkeepTask = background.Task{Name: "upkeep of the undo entries",
-	Effect: "Hidden records may keep their disk space beyond their time."}
+	Effect: "Deleted records may take disk space after their undo entries have expired."}
 
 // Run ends entries, saves offset resets and looks for groups that miss hidden records, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {

@@ -110,7 +110,7 @@ func (s *Server) serve(row row, r *request) (any, error) {
 
 func forbidden(text string) error { return &klammapi.Refusal{Status: http.StatusForbidden, Text: text} }
 
-const needsAlter = "this needs the right to alter the cluster"
+const needsAlter = "this needs an ACL that allows ALTER on the cluster"
 
 // change makes a change to the cluster, and notes it or its refusal in the audit.
 func (s *Server) change(row row, r *request) (any, error) {

@@ -33,7 +33,7 @@ func (s *Server) beginMove(r *request) (any, error) {
 func askMove(r *request, dryRun bool, ask func(context.Context, klammapi.EngineMove) (klammapi.EnginePlan, error)) (any, error) {
 	var m klammapi.EngineMove
 	if err := json.Unmarshal(r.Body, &m); err != nil || m.FreezeMs < 0 {
-		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "the body is no request for a migration"}
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "the body is not a migration request"}
 	}
 	m.DryRun = dryRun
 	return ask(r, m)

@@ -26,7 +26,7 @@ type Note struct {
 // Health returns the answer to readiness probes.
 func (s *Server) Health() Health {
 	if v := s.Volumes.Hung(); v != nil {
-		return Health{Problem: "the disk of " + v.Name() + " hangs: it completes no write",
+		return Health{Problem: "the disk of " + v.Name() + " hangs: no write completes",
 			Next: "check the device, its free space and the kernel's log; the broker returns by itself"}
 	}
 	h, certificates := Health{}, s.Security().Certificates
@@ -44,11 +44,11 @@ func (s *Server) Health() Health {
 	}
 	if n := s.Leftovers.Kept(); n > 0 {
 		h.Notes = append(h.Notes, Note{Text: fmt.Sprintf(
-			"%s kept that the metadata store does not assign to this broker: see its log and %s",
-			klammapi.PluralWith(int(n), "log", "is", "are"), lifecycle.RestoreHelp)})
+			"this broker has %s that the cluster metadata does not assign to it: see its log and %s",
+			klammapi.Plural(int(n), "log"), lifecycle.RestoreHelp)})
 	}
 	if broken := s.Logs.Broken(); len(broken) > 0 {
-		text := klammapi.PluralWith(len(broken), "partition", "is", "are") + " offline on this broker because files failed"
+		text := klammapi.PluralWith(len(broken), "partition", "is", "are") + " offline on this broker because of file errors"
 		h.Notes = append(h.Notes, Note{Text: fmt.Sprintf("%s, for example %s: see its log", text, broken[0]), WithoutNames: text + ": see its log"})
 	}
 	h.Notes = append(h.Notes, lossNotes(s.Logs.SetAside())...)
@@ -57,7 +57,8 @@ func (s *Server) Health() Health {
 		h.Notes = append(h.Notes, Note{Text: "some ACLs cannot be read, so only super users may use their resources: see the broker's log"})
 	}
 	if store := s.Coordination.Status(); store.SteppedAside {
-		h.Notes = append(h.Notes, Note{Text: "the etcd member of this broker has stopped, because the disk of etcd.data.dir was almost full. The cluster tolerates one failure less until you free some space and restart the broker"})
+		h.Notes = append(h.Notes, Note{Text: "the etcd member of this broker has stopped, because the disk of " +
+			"etcd.data.dir was almost full. etcd tolerates one failure less until you free some space and restart the broker"})
 	} else if store.Full && store.Place != klammapi.StoreHere {
 		h.Notes = append(h.Notes, Note{Text: "etcd is full (alarm NOSPACE): clients can produce and consume, but the cluster metadata cannot change; see klamm doctor"})
 	} else if store.Full {
@@ -83,11 +84,13 @@ func lossNotes(aside []*commitlog.SetAside) []Note {
 // heldNotes names the topics that keep all their records because their settings are in doubt, see settings.Held.
 func heldNotes(unknown, earlier []string) (out []Note) {
 	if len(unknown) > 0 {
-		text := klammapi.Plural(len(unknown), "topic") + " without deletion and compaction of records, because the settings cannot be read"
+		text := klammapi.Plural(len(unknown), "topic") +
+			" with retention and compaction paused, because the settings cannot be read"
 		out = append(out, Note{Text: fmt.Sprintf("%s, for example %s: see the broker's log", text, unknown[0]), WithoutNames: text + ": see the broker's log"})
 	}
 	if len(earlier) > 0 {
-		text := klammapi.Plural(len(earlier), "topic") + " without deletion and compaction of records, because the metadata store has an earlier retention than before"
+		text := klammapi.Plural(len(earlier), "topic") +
+			" with retention and compaction paused, because the retention has reverted to an older version"
 		next := ": set it again with klamm topic alter "
 		out = append(out, Note{Text: text + ", for example " + earlier[0] + next + earlier[0] + " retention.ms=...", WithoutNames: text + next + "TOPIC retention.ms=..."})
 	}

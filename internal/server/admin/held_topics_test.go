@@ -18,7 +18,9 @@ func TestNotesOfHeldTopicsHideNames(t *testing.T) {
 	if len(notes) != 2 {
 		t.Fatalf("notes %q", notes)
 	}
-	for i, want := range []string{"2 topics without .* for example damaged: see the broker's log", "1 topic without .* for example orders: set it again with klamm topic alter orders retention.ms=..."} {
+	for i, want := range []string{"2 topics with retention and compaction paused .* for example damaged: " +
+		"see the broker's log", "1 topic with retention and compaction paused .* for example orders: " +
+		"set it again with klamm topic alter orders retention.ms=..."} {
 		start, end, _ := strings.Cut(want, " .* ")
 		n := notes[i]
 		if !strings.HasPrefix(n.Text, start) || !strings.HasSuffix(n.Text, end) || !strings.HasPrefix(n.WithoutNames, start) ||

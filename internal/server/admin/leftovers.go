@@ -16,7 +16,7 @@ func (s *Server) leftovers(r *request) (any, error) {
 	out := []klammapi.Leftover{}
 	brokers, err := coord.List(r, s.Store, coord.LeftoversPath)
 	if err != nil {
-		return nil, fmt.Errorf("list leftovers: %w", err)
+		return nil, fmt.Errorf("list the replicas that still have to be deleted: %w", err)
 	}
 	for _, name := range brokers {
 		id, ok := coord.ParseBrokerName(name)
@@ -51,7 +51,8 @@ func (s *Server) forgetLeftovers(r *request) (any, error) {
 	case err != nil:
 		return nil, err
 	case isRegistered || klammapi.RunsMember(members, int32(id)):
-		return nil, &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("broker %d is running, and removes its leftovers by itself", id)}
+		return nil, &klammapi.Refusal{Status: http.StatusConflict,
+			Text: fmt.Sprintf("broker %d is running, and deletes those replicas itself", id)}
 	}
 	hasMember, _ := klammapi.MemberOf(members, int32(id))
 	if err := s.letGo(r, id, hasMember); err != nil {
@@ -67,7 +68,7 @@ func (s *Server) forgetLeftovers(r *request) (any, error) {
 	for _, note := range notes {
 		_, err := s.Store.Multi(r, coord.Delete(coord.LeftoversOfPath(id)+"/"+note, coord.AnyVersion))
 		if err != nil && !errors.Is(err, coord.ErrNoNode) {
-			return nil, fmt.Errorf("delete the list of leftovers of broker %d: %w", id, err)
+			return nil, fmt.Errorf("clear the list of replicas that broker %d has to delete: %w", id, err)
 		}
 	}
 	return done{}, nil

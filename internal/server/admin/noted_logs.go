@@ -78,7 +78,7 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 	out.Tasks = failingTasks(n.Logs.Failures().Lasting(), sees)
 	evidence, topic := n.OlderStore()
 	if out.OlderStore = evidence; topic != "" && !sees(topic) {
-		out.OlderStore = "a log has a later leader epoch than the store had"
+		out.OlderStore = "a log has a later leader epoch than the metadata store had"
 	}
 	return out
 }

@@ -16,7 +16,7 @@ const explainTimeout = 500 * time.Millisecond
 // standingTexts leaves out the standings that need no explanation.
 var standingTexts = map[retention.Standing]string{
 	retention.Small:        "Without the oldest segment, the log would be smaller than retention.bytes.",
-	retention.Young:        "The oldest segment only expires with its newest record.",
+	retention.Young:        "The oldest segment is deleted when its newest record expires.",
 	retention.Unreplicated: "The oldest segment has expired, but has records above the high watermark.",
 	retention.Due:          "The oldest segment has expired, and waits for the next retention check.",
 }
@@ -61,13 +61,13 @@ func reasonOfHold(e retention.Effect) klammapi.RetentionReason {
 	r := klammapi.RetentionReason{Code: string(e.Reason), Held: true, Bytes: klammapi.Bytes(e.Bytes), Next: "klamm doctor"}
 	switch {
 	case e.Records && e.Compaction:
-		r.Text = "Retention and compaction wait"
+		r.Text = "Retention and compaction are paused"
 	case e.Records:
 		r.Text = "Deleted or expired records stay on the disk"
 	case e.Compaction:
-		r.Text = "Compaction waits"
+		r.Text = "Compaction is paused"
 	default:
-		r.Text = "Tombstones and transaction markers stay"
+		r.Text = "Tombstones and transaction markers are not removed"
 	}
 	r.Text += ", because " + e.Reason.Why()
 	if e.Reason == retention.Undo {

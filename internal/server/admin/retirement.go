@@ -120,7 +120,8 @@ func (s *Server) dismiss(r *request) (any, error) {
 	has, isSpare := klammapi.MemberOf(members, int32(id))
 	if has && !isSpare {
 		return nil, &klammapi.Refusal{Status: http.StatusPreconditionFailed,
-			Text: fmt.Sprintf("etcd needs the member of broker %d until %d others run and vote", id, klammapi.VotersMin)}
+			Text: fmt.Sprintf("the etcd member of broker %d is needed until %d other voting members are running", id,
+				klammapi.VotersMin)}
 	}
 	return done{}, s.letGo(r, id, has)
 }

@@ -75,7 +75,7 @@ func stateOf(v *volume.Volume) string {
 func (s *Server) volumeNotes() (notes []Note) {
 	for _, v := range s.Volumes.All() {
 		if v.Status().Full {
-			notes = append(notes, Note{Text: "the disk of " + v.Name() + " is full, and takes no new records: see klamm doctor"})
+			notes = append(notes, Note{Text: "the disk of " + v.Name() + " is full, and accepts no new records: see klamm doctor"})
 		}
 	}
 	return notes

@@ -119,7 +119,7 @@ func TestAFailedHandshakeEndsWhenABrokerConnectsFromItsAddress(t *testing.T) {
 			t.Fatal("the client has accepted an unknown CA")
 		}
 		r.check(r.greet(r.ca.Chain, nil))
-		r.wantProblem("It refuses the certificate") // a developer's tools run beside the application
+		r.wantProblem("It rejects the certificate") // a developer's tools run beside the application
 		r.check(r.greet(r.ca.Chain, func() []byte { return []byte("proof") }))
 		r.wantNoProblem("after the broker has connected")
 	})

@@ -258,7 +258,7 @@ func TestOnlyAMemberThatReturnsAgainAndAgainIsAProblem(t *testing.T) {
 			r.exchange(conn, leave, &kmsg.LeaveGroupResponse{})
 			r.exchange(conn, join, &kmsg.JoinGroupResponse{})
 		}
-		r.wantProblem("leave group g", "poll timeout has expired", "max.poll.interval.ms")
+		r.wantProblem("keep leaving and rejoining group g", "poll timeout has expired", "max.poll.interval.ms")
 	})
 }
 
@@ -340,7 +340,7 @@ func TestAMemberThatGivesUpItsSessionHasBeenRemoved(t *testing.T) {
 		for range 4 {
 			join(conn)
 		}
-		r.wantProblem("are removed from group g", "session.timeout.ms")
+		r.wantProblem("keep being removed from group g", "session.timeout.ms")
 	})
 }
 

@@ -28,7 +28,7 @@ func TestRecordsGivenUpAreAProblemForFiveMinutes(t *testing.T) {
 		r.wantNoProblem("without lost records")
 		push(3)
 		push(4)
-		r.wantProblem("has given up 7 records", "delivery.timeout.ms")
+		r.wantProblem("failed to deliver 7 records", "delivery.timeout.ms")
 		r.pass(5 * time.Minute)
 		push(0)
 		r.wantNoProblem("after five minutes")

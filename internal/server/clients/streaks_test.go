@@ -51,11 +51,12 @@ func TestARefusedBatchIsAProblemFromThirtySecondsUntilItsPartitionTakesOne(t *te
 		message, want string
 		isr           []int32
 	}{
-		{cluster.KafkaStorageError, fullDisk, "KAFKA_STORAGE_ERROR: The disk of broker 1 is full. [Free or add space.", nil},
+		{cluster.KafkaStorageError, fullDisk, "KAFKA_STORAGE_ERROR: The disk of broker 1 is full. [Free or add disk space.",
+			nil},
 		{cluster.KafkaStorageError, "", "a log dir of orders-3 has failed", nil},
 		{cluster.NotEnoughReplicas, "", "the ISR of orders-3 has 1 replica, and min.insync.replicas is 2", []int32{1}},
 		{cluster.NotEnoughReplicas, "Try again.", "NOT_ENOUGH_REPLICAS: Try again.", []int32{1, 2}},
-		{cluster.RequestTimedOut, "", "do not store them in time", nil},
+		{cluster.RequestTimedOut, "", "do not acknowledge them in time", nil},
 		{cluster.ThrottlingQuotaExceeded, "A new limit is reached.", "THROTTLING_QUOTA_EXCEEDED: A new limit is reached.", nil},
 	} {
 		withRig(t, func(r *rig) {

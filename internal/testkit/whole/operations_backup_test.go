@@ -53,7 +53,7 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 				return err
 			}
 			plan = next
-			if strings.Contains(strings.Join(plan.Notes, " "), "also with auto.offset.reset=latest") {
+			if strings.Contains(strings.Join(plan.Notes, " "), "even with auto.offset.reset=latest") {
 				t.settled.change(func() { t.settled.isWarned = true })
 			}
 			return backup.BeginRestore(ctx, tools, request, plan)

@@ -56,7 +56,7 @@ var loggedPaths = []struct {
 	{journalIsDamaged, "a log dir's journal is damaged"},
 	{logEndsEarly, "a log ends before its last checkpoint"},
 	{"a returning broker removes a deleted topic", "removed replicas of a topic that was deleted while"},
-	{"the trash gives way to a full disk", "removed a deleted topic to free disk space"},
+	{"the trash gives way to a full disk", "purged a deleted topic to free disk space"},
 	{"an undo entry gives way in part", "an undo will not bring back the oldest records"},
 	{"a hung disk gives up its leaderships", "gave up the leaderships that other brokers can take"},
 }
