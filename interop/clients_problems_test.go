@@ -378,6 +378,9 @@ func advertiseAClosedPort(t *testing.T, libraries []clientLibrary, ca *testclust
 	var finding sync.WaitGroup
 	for _, l := range libraries {
 		producer := orderFor("shop", addresses["SECURED"], ca).with(clientSettings{"client.id": l.name + "-producer"})
+		if l.name == "librdkafka" { // its default, without which it never returns to bootstrap.servers
+			producer = producer.with(clientSettings{"metadata.recovery.strategy": "rebootstrap"})
+		}
 		consumer := producer.with(clientSettings{"client.id": l.name + "-consumer", "group.id": l.name})
 		consumer.Topic = feedTopic
 		for _, o := range []instanceOrder{producer, consumer} {

@@ -51,7 +51,7 @@ LIBRDKAFKA = {"log_level": 0, "metadata.recovery.strategy": "none"}
 
 
 def write_librdkafka(i: Instance) -> None:
-    producer = confluent_kafka.Producer(i.settings | LIBRDKAFKA)
+    producer = confluent_kafka.Producer(LIBRDKAFKA | i.settings)
     results: list[Any] = []
     if i.transacts:
         producer.init_transactions(30)
@@ -73,7 +73,7 @@ def write_librdkafka(i: Instance) -> None:
 
 
 def read_librdkafka(i: Instance) -> None:
-    consumer = confluent_kafka.Consumer(i.settings | LIBRDKAFKA | {"auto.offset.reset": "earliest"})
+    consumer = confluent_kafka.Consumer(LIBRDKAFKA | i.settings | {"auto.offset.reset": "earliest"})
     try:
         consumer.subscribe([i.order["topic"]])
         while not i.stopped.is_set():
