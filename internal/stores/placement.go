@@ -19,7 +19,8 @@ func (s *Host) Differences(to move.Place) (notes []string) {
 			"broker.session.timeout.ms).", was, is))
 	}
 	if needsAuthentication(now) && !needsAuthentication(next) {
-		notes = append(notes, "Access weakens: everybody who reaches the new store can change the metadata, including ACLs.")
+		notes = append(notes, "Access weakens: everybody who reaches the new metadata store can change the "+
+			"metadata, including ACLs.")
 	}
 	return notes
 }

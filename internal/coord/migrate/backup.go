@@ -81,9 +81,10 @@ func TakeLeft(ctx context.Context, s coord.Store, from string) (Backup, error) {
 	}
 	switch {
 	case record.Counts():
-		return Backup{}, errors.New("`klamm engine move` has not left this store; take the backup without --left")
+		return Backup{}, errors.New("`klamm engine move` has not left this metadata store; take the backup without --left")
 	case record.State != move.Gone:
-		return Backup{}, errors.New("a migration into this store was not completed, so its tree may be partial; use a backup file")
+		return Backup{}, errors.New("a migration into this metadata store was not completed, so its tree may be partial; " +
+			"use a backup file")
 	}
 	return backupOf(nodes, from, time.UnixMilli(record.Move.AskedMs))
 }

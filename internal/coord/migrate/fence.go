@@ -54,8 +54,8 @@ type FencedError struct{ By []string }
 
 // Error names the migrations and the way back.
 func (e *FencedError) Error() string {
-	return fmt.Sprintf("this store is fenced, because the cluster has left it (%s). Complete that migration on this "+
-		"broker, or undo it. If nothing has run on the new store: klamm cluster unfence", strings.Join(e.By, ", "))
+	return fmt.Sprintf("this metadata store is fenced, because the cluster has left it (%s). Complete that migration on "+
+		"this broker, or undo it. If nothing has run on the new one: klamm cluster unfence", strings.Join(e.By, ", "))
 }
 
 // CheckFence returns a *FencedError if the store is fenced.

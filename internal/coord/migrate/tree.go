@@ -134,8 +134,8 @@ func checkCounts(nodes []coord.Node) error {
 	if err != nil || record.Counts() {
 		return err
 	}
-	return fmt.Errorf("this store is not in use since `klamm engine move`: the cluster metadata is in %s. "+
-		"If that is lost, take a backup of this store with `klamm cluster backup --left`", move.Locate(record, "").Next)
+	return fmt.Errorf("this metadata store is not in use since `klamm engine move`: the cluster metadata is in %s. "+
+		"If that is lost, take a backup of this one with `klamm cluster backup --left`", move.Locate(record, "").Next)
 }
 
 // Checksum returns a SHA-256 over the paths and data of all nodes and the version of /brokers/seqid. Brokers see no

@@ -45,10 +45,9 @@ func (w *StoreWitness) Compare(ctx context.Context) error {
 			w.b.ID, first.log.TopicPartition(), first.onDisk, first.inStore)
 	}
 	w.older.Store(&olderStore{noticed: time.Now(), evidence: reason, topic: topic})
-	w.b.Log.Error("the metadata store is older than the logs. Either a backup was restored, or the "+
-		"configuration names a former store. klamm deletes no logs because of it, raises the leader epochs and elects "+
-		"the most complete replicas. If this is the wrong store, stop all brokers and correct their configuration. "+
-		"See "+lifecycle.RestoreHelp,
+	w.b.Log.Error("the metadata store is older than the logs. Either a backup was restored, or the configuration names a "+
+		"former metadata store. klamm deletes no logs because of it, raises the leader epochs and elects the most complete "+
+		"replicas. If this is the wrong store, stop all brokers and correct their configuration. See "+lifecycle.RestoreHelp,
 		"store", w.name, "partitions", len(newer), "evidence", reason)
 	var raised int
 	err = coord.Retry(ctx, func() (err error) {
