@@ -32,7 +32,7 @@ listener.name.outer.plain.sasl.jaas.config=`+module+` user_shop="secret";`)
 	if err := os.WriteFile(login, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const withheld, unauthenticated = "does not get its credentials", "Name its context with -c"
+	const withheld, unauthenticated = "does not send it that context's credentials", "Name its context with -c"
 	grant := "grant it: klamm -b " + listed + " acl allow"
 	for _, c := range []struct {
 		line, context, brokers string

@@ -38,7 +38,7 @@ func TestABackupThatCannotBeReadIsNotHealthy(t *testing.T) {
 	s.First().AwaitPage(t, "/metrics", "klamm_bucket_damaged_objects 1")
 	s.klamm("backup restore t --as back --wait --yes", 0, "Restored")
 	s.klamm("backup prune --yes", 0, "Removed all")
-	s.klamm("backup status", 0, "has found no damage")
+	s.klamm("backup status", 0, "found no damage")
 }
 
 func TestABackupOnTheDiskOfTheLogsIsAWarning(t *testing.T) {

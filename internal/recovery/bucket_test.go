@@ -231,7 +231,7 @@ func TestAPurgedTopicReturnsFromTheBucket(t *testing.T) {
 	s.klamm(fmt.Sprint("backup restore t --as early --wait --yes --at ", early.UnixMilli()), 0, "Restored early")
 	s.WantEnds("early", 3)
 	s.Delete("t")
-	s.klamm("trash purge t --yes", 0, "The bucket still has t for")
+	s.klamm("trash purge t --yes", 0, "The backup keeps t for another")
 	s.point()
 
 	// The controller stops while the downloads wait for the bucket.

@@ -204,7 +204,7 @@ func TestALiveSkipDoesNotRewindAGroupThatHasPassedIt(t *testing.T) {
 	if err := member.CommitRecords(t.Context(), &kgo.Record{Topic: "t", Offset: 4, LeaderEpoch: -1}); err != nil {
 		t.Fatal(err)
 	}
-	v.Shows(v.Confirm(preview), "has passed these offsets by itself")
+	v.Shows(v.Confirm(preview), "has already passed these offsets")
 	if got := s.CommittedOffset(t, "t"); got != 5 {
 		t.Errorf("the group is at offset %d", got)
 	}

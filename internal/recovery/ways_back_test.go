@@ -92,7 +92,7 @@ func TestTheWaysBackFollowACLs(t *testing.T) {
 	s.deleteRecords("t", 1)
 	s.Delete("t")
 	allowOnly(t, s.Admin(), kadm.NewACLs().Topics("t"), kadm.OpDescribeConfigs)
-	s.klamm("undo t --yes", 3, "no way back")
+	s.klamm("undo t --yes", 3, "nothing to undo")
 	v := s.First().Browser(t)
 	if page := v.Get("/find?q=t") + v.Get("/deletions"); strings.Contains(page, "name=t") || strings.Contains(page, "topic t<") {
 		t.Errorf("the console shows the topic: %s", page)
@@ -126,7 +126,7 @@ func TestTheConsoleLeadsToTheWaysBack(t *testing.T) {
 	s.awaitStart("t", 0)
 	v.Shows(v.Get("/backup/t/restore"), "A topic has the name t now", `name="as"`)
 	v.Shows(v.Get("/backup/t/restore?at=soon"), "is not a time")
-	v.Shows(v.Get("/undo?name=%3Cb%3E"), "Bring back &lt;b&gt;", "no way back")
+	v.Shows(v.Get("/undo?name=%3Cb%3E"), "Bring back &lt;b&gt;", "nothing to undo")
 }
 
 func TestTheConsoleShowsAPreviewBeforeItRestoresATakenName(t *testing.T) {

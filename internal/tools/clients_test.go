@@ -52,8 +52,8 @@ func TestTheToolsSayWhyAClientFailsUntilItsNextStepHasRun(t *testing.T) {
 	if _, err := kadm.NewClient(b.Client(t, kgo.ClientID("idle"))).Metadata(t.Context(), "orders"); err != nil {
 		t.Fatal(err)
 	}
-	b.AwaitOutput(t, "client describe idle", "advertised addresses")
-	b.AwaitPage(t, "/clients?name=idle", "advertised addresses")
+	b.AwaitOutput(t, "client describe idle", "advertised listeners")
+	b.AwaitPage(t, "/clients?name=idle", "advertised listeners")
 
 	b.Command(t, "", step, 0)
 	if !testcluster.Poll(t, func() bool { return write() == nil }) {

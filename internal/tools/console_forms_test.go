@@ -167,8 +167,10 @@ func TestAnUndoDoesNotSilentlyTakeBackALaterChange(t *testing.T) {
 	s.run("group reset-offsets g --topic t --to 0")
 	for _, c := range []struct{ result, later, want string }{
 		{b.Change("/groups/g/seek", "to", "1"), "group reset-offsets g --to 3", "have changed since the reset"},
-		{b.Change("/access/quotas", "client", "bob", "value", "1MB"), "quota set bob produce=2MB", "has become produce=2.0MB/s"},
-		{b.Change("/settings", "of", "topic/t", "key", "max.message.bytes", "value", "5000"), "topic alter t max.message.bytes=6000", "has become 6000"},
+		{b.Change("/access/quotas", "client", "bob", "value", "1MB"), "quota set bob produce=2MB",
+			"was changed to produce=2.0MB/s"},
+		{b.Change("/settings", "of", "topic/t", "key", "max.message.bytes", "value", "5000"),
+			"topic alter t max.message.bytes=6000", "was changed to 6000"},
 	} {
 		s.run(c.later)
 		s.awaitBroker()

@@ -133,7 +133,7 @@ func TestALogLevelOfTheConsoleEndsWithoutItsUser(t *testing.T) {
 	}
 	before := level()
 	logger := strings.Fields(before)[0]
-	s.Shows(s.Change("/brokers/1/level", "logger", logger, "level", "WARN"), "The broker ends it after 10 min")
+	s.Shows(s.Change("/brokers/1/level", "logger", logger, "level", "WARN"), "The broker reverts the level after 10 min")
 	changes, err := auditlog.NewReader(s.admin).Select(t.Context(), klammapi.ChangeQuery{Last: 1})
 	if err != nil || changes[0].By != "User:anna" || changes[0].Client != "console for 127.0.0.1" ||
 		!strings.Contains(changes[0].What, "WARN for 10m") || level() != logger+" WARN" {

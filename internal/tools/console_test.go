@@ -91,11 +91,14 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 	}
 	b.Shows(b.Change("/topics/new", "name", "orders", "partitions", "3", "keep", "7d"), "Created orders with 3 partitions.")
 	b.Shows(b.Preview("/topics/new", "name", "orders"), "Topic orders exists already")
-	b.Shows(b.Change("/settings", "of", "topic/orders", "key", "retention.ms", "value", "9d"), "is 9 days now, it was 7 days.")
+	b.Shows(b.Change("/settings", "of", "topic/orders", "key", "retention.ms", "value", "9d"),
+		"is now 9 days (was 7 days).")
 	b.Shows(b.Change("/topics/orders/record", "key", "k", "value", "v"), "at offset 0.")
 	b.Shows(b.Preview("/settings", "of", "topic/orders", "key", "cleanup.policy", "value", "compact"), "will delete all records of orders except")
-	b.Shows(b.Change("/access/quotas", "client", "nora", "limit", "produce", "value", "1MB"), "user=nora has produce=1.0MB/s now, it had no limit")
-	b.Shows(b.Change("/brokers/1/level", "logger", "kafka.controller", "level", "TRACE"), "kafka.controller is TRACE now. The broker ends it after 10 min.")
+	b.Shows(b.Change("/access/quotas", "client", "nora", "limit", "produce", "value", "1MB"),
+		"user=nora now has produce=1.0MB/s (was no limit")
+	b.Shows(b.Change("/brokers/1/level", "logger", "kafka.controller", "level", "TRACE"),
+		"kafka.controller is TRACE now. The broker reverts the level after 10 min.")
 	for plan, want := range map[string]string{
 		move(0, 9): "The plan moves partition 0 of orders to broker 9, which is not running",
 		move(7, 1): "Topic orders has no partition 7",
@@ -105,7 +108,7 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 		b.Shows(b.Preview("/moves/plan/manual", "plan", plan), want)
 	}
 	b.Shows(b.Press(b.Get("/moves/plan/manual"), "Preview", "topic", "orders"), "&#34;partition&#34;:2,&#34;replicas&#34;:[1]}")
-	b.Shows(b.Preview("/moves/throttle", "throttle", "20MB"), "No reassignment runs.")
+	b.Shows(b.Preview("/moves/throttle", "throttle", "20MB"), "No reassignment is running.")
 	b.Shows(b.Change("/moves/throttle"), "Removed the replication throttle.")
 
 	b.Shows(b.Change("/groups/billing/seek", "to", `{"orders":{"0":0,"1":0}}`), "{&#34;orders&#34;:{&#34;0&#34;:-1,&#34;1&#34;:-1,&#34;2&#34;:-1}}")
@@ -137,7 +140,7 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 	c.AwaitPage(t, "/deletions", `<code class="tag">pay*</code>`) // the broker applies it a moment after it was stored
 	b.Shows(b.Preview("/deletions/protect", "pattern", "pay*"), "are protected already")
 	b.Shows(b.Preview("/access/rules", "who", "nora", "name", "orders"), "The brokers have no authorizer")
-	b.Shows(b.Change("/controller/move"), "Broker 1 was elected again")
+	b.Shows(b.Change("/controller/move"), "Broker 1 won the election, and is still the controller")
 }
 
 // People log in with the name and password that they use for Kafka, and only see the resources that the access rules

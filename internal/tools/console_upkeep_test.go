@@ -44,7 +44,7 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 		{Principal: "User:anna", Operation: "all", Kind: "cluster", Name: "kafka-cluster"}}))
 
 	shows("/topics/orders/grow?partitions=4", "Add 3 partitions to orders?")
-	shows("/topics/orders/grow?partitions=1", "the number can only rise")
+	shows("/topics/orders/grow?partitions=1", "the number can only be increased")
 	has(s.Change("/topics/orders/grow", "partitions", "4"), "orders now has 4 partitions")
 
 	shows("/groups", `<td class="n">2</td>`)

@@ -38,7 +38,7 @@ func TestABrokerThatDiesInItsDecommissionLeavesNothingBehind(t *testing.T) {
 		t.Fatal("the decommission has no throttle")
 	}
 	s.Stop(3)
-	wantPrinted(s, "broker forget 3 --yes --wait", 0, "Its decommission ends", "Broker 3 is removed.")
+	wantPrinted(s, "broker forget 3 --yes --wait", 0, "A new broker can then use the id 3", "Broker 3 is removed.")
 	s.WantEnds("orders", 3)
 	s.WantEnds("late", 3)
 	if left := s.Ops().Unfinished(t.Context()); left.Balancing || left.Leaving != nil || storedRate(s, "3")+storedRate(s, "1") > 0 {

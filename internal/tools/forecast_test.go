@@ -47,8 +47,9 @@ func TestARetentionThatDoesNotFitIsSaidEverywhere(t *testing.T) {
 			producer.Produce(ctx, &kgo.Record{Topic: "events", Value: make([]byte, 30_000)}, nil)
 		}
 	})
-	b.AwaitOutput(t, "topic describe events", `forecast +At \d+ kB/s, as in the last 30 s, it levels off .* That fits on`)
-	b.AwaitOutput(t, "topic describe imported", "forecast +There is no lasting write rate")
+	b.AwaitOutput(t, "topic describe events",
+		`forecast +At \d+ kB/s \(the rate of the last 30 s\), it levels off .* That fits on`)
+	b.AwaitOutput(t, "topic describe imported", "forecast +There is no steady write rate")
 	fills := func() bool {
 		state, err := b.Ops(t).Examine(t.Context())
 		return err == nil && slices.ContainsFunc(state.Findings(), func(f finding.Finding) bool {
@@ -60,10 +61,11 @@ func TestARetentionThatDoesNotFitIsSaidEverywhere(t *testing.T) {
 	}
 
 	for change, want := range map[string]string{
-		"topic alter events retention.ms=365d":                     "TB. That does not fit. The disk of broker 1 is full in",
+		"topic alter events retention.ms=365d": "TB. That does not fit. The disk of broker 1 " +
+			"will be full in",
 		"topic alter events retention.ms=-1":                       "a day, without a limit. That does not fit.",
 		"topic alter events retention.ms=365d retention.bytes=5MB": "levels off at about 7.0 MB. That fits",
-		"topic alter events cleanup.policy=compact":                "the keys decide",
+		"topic alter events cleanup.policy=compact":                "depends on the keys",
 		"config unset topic/events retention.ms":                   "That does not fit.",
 		"config set brokers log.retention.bytes=1MB":               "2 topics level off at about 3.0 MB. That fits",
 	} {

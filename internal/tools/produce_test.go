@@ -154,7 +154,7 @@ func TestWholeRecordsWithoutSchemasStayTheSame(t *testing.T) {
 		u.wantSame(whole(format), whole("from"))
 	}
 	u.with("{\n  \"a\": 1\n}\n").run("produce from", 2, "jq -c")
-	u.with(`{"key":"a","valu":1}`).run("produce from --input json", 1, `line 1`, `no member "valu"`)
+	u.with(`{"key":"a","valu":1}`).run("produce from --input json", 1, `line 1`, `no field "valu"`)
 	u.wantSame(whole("json"), whole("from"))
 }
 
@@ -204,7 +204,7 @@ func TestAnEventKeepsItsType(t *testing.T) {
 		u.prints("consume "+topic+" --filter Cancelled", `{"@type":"shop.Cancelled","id":7}`+"\n")
 		u.prints("consume "+topic+` --filter '@type == "shop.Placed" && id == 7'`, `{"@type":"shop.Placed","id":7}`+"\n")
 		u.pipe("consume "+topic, "produce "+topic, 0)
-		u.run("produce "+topic+` '{"id":7}'`, 1, "two readings", "shop.Placed", "shop.Cancelled")
+		u.run("produce "+topic+` '{"id":7}'`, 1, "is ambiguous", "shop.Placed", "shop.Cancelled")
 		u.wantSame(s.values(topic, 2), values)
 	}
 }

@@ -34,7 +34,7 @@ func TestAResetBeyondTheEndOfALogIsRefused(t *testing.T) {
 	const reset, beyond = "group reset-offsets g --yes ", " is beyond the log end offset 10 of partition 0 of t"
 	checkAnswers(t, b, []answer{
 		{reset + "--topic t --to-earliest", 0, "Reset"},
-		{reset + "--to-offset 50", 2, "offset 50" + beyond + ", and the same holds for 1 more partition"},
+		{reset + "--to-offset 50", 2, "offset 50" + beyond + ", and likewise in 1 more partition"},
 		{reset + `--to {"t":{"0":11}}`, 2, "offset 11" + beyond + ". "},
 		{reset + "--shift-by 11 --live", 2, "offset 11" + beyond},
 		{reset + "--shift-by 9223372036854775807", 2, "--clamp"},
@@ -63,7 +63,7 @@ func TestACheckOfAccessKnowsTheSettingsOfTheAuthorizer(t *testing.T) {
 	checkAnswers(t, b, []answer{
 		{"acl deny admin write topic closed", 0, ""},
 		{"acl check admin write topic closed", 0, "It is in super.users"},
-		{"acl check admin write topic closed --acls-only", 4, "only about the ACLs"},
+		{"acl check admin write topic closed --acls-only", 4, "Only the ACLs were checked"},
 		{"acl check anna write topic closed", 4, "No: no ACL allows it.\n"},
 		{"acl check anna write topic open", 0, "allow.everyone.if.no.acl.found is true"},
 	})

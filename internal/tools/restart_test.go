@@ -177,7 +177,7 @@ func TestARollingRestartContinuesAfterEachFailure(t *testing.T) {
 		return 7
 	})
 	s.wantCalls(3, 1)
-	next = s.continuation(errs, "the command for broker 1 has failed: exit status 7", "Broker 1 may be down.")
+	next = s.continuation(errs, "the command for broker 1 failed: exit status 7", "Broker 1 may be down.")
 
 	if _, errs = s.klamm(s.line("--yes", "-b", s.addresses[2]), 1, nil); !strings.Contains(errs, "broker 1 is down") {
 		t.Errorf("a restart of all brokers: %s", errs)

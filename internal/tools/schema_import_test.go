@@ -157,7 +157,7 @@ func TestAnImportNamesAllThatKlammCannotTake(t *testing.T) {
 	}
 
 	u.run(command+" --partial --yes", 7, append(named, "Added 5 versions and 1 setting.")...)
-	u.run(command+" --partial", 7, append(named, "Nothing is left that klamm can take.")...)
+	u.run(command+" --partial", 7, append(named, "Nothing is left that klamm can import.")...)
 	wantFromRegistry(t, target, "GET /subjects?deleted=true", "", `["flawed","good","large","own"]`)
 	wantFromRegistry(t, target, "GET /subjects/good/versions", "", "[2,4]")
 	wantFromRegistry(t, target, "GET /schemas/guids/"+guid, "", `"owner":"a"`)

@@ -147,7 +147,7 @@ func TestACopySelectsWhatConsumePrints(t *testing.T) {
 	}
 	u.wantSame(u.records("to0 --until 1h", "%s"), nil) // the timestamps are new
 	u.run("topic copy from to0 --keep-timestamps --dry-run", 0, "The copies keep their timestamps")
-	u.run("topic copy from to0 --filter 'm > 1' --dry-run", 0, "No record of from matches, of 300", "the field m")
+	u.run("topic copy from to0 --filter 'm > 1' --dry-run", 0, "No record of from matches (searched 300", "the field m")
 	u.run("topic copy from from --yes", 0, "Copied 300 records")
 	u.run("topic copy from nosuch --yes", 3, "nosuch")
 	u.run("topic copy from to0 --yes --resume 0:1-2", 2, "whole command")
@@ -170,9 +170,9 @@ func TestKeysOfACopyGoWhereTheTargetHasThem(t *testing.T) {
 	u.run("topic copy dead rdkafka --yes --partitioner crc32", 0)
 	u.run("topic copy dead rdkafka --dry-run", 0, "by crc32, as in librdkafka. That fits")
 	before := u.records("rdkafka", "%k")
-	u.run("topic copy java rdkafka --yes", 2, "fit crc32", "add --partitioner crc32")
+	u.run("topic copy java rdkafka --yes", 2, "partitioned by crc32", "add --partitioner crc32")
 	u.wantSame(u.records("rdkafka", "%k"), before)
-	u.run("topic copy java rdkafka --dry-run --partitioner same", 0, "keep the number of their partition")
+	u.run("topic copy java rdkafka --dry-run --partitioner same", 0, "keep their partition number")
 	u.run("topic copy java dead --partitioner same --yes", 2, "needs a partition 1")
 }
 

@@ -142,10 +142,10 @@ func TestABudgetOnlyRefusesTheProducersOfItsTopics(t *testing.T) {
 	c.Check(errors.Join(err, deleted.Error()))
 	c.Await("room in the budget", func() bool { return write("pay.b") == nil })
 
-	wantOutput(t, b, "rule set pay.* bytes.max=500kB", 2, "refuse their producers at once", "Add --yes")
+	wantOutput(t, b, "rule set pay.* bytes.max=500kB", 2, "refuse produce requests for them at once", "Add --yes")
 	wantOutput(t, b, "rule set * bytes.max=500kB", 0)
-	wantOutput(t, b, "rule delete pay.*", 2, "count for the budget of *, and use it up")
-	wantOutput(t, b, "rule set pay.* bytes.max=500kB --yes", 0, "refuse their producers at once")
+	wantOutput(t, b, "rule delete pay.*", 2, "count toward the budget of *, and use it up")
+	wantOutput(t, b, "rule set pay.* bytes.max=500kB --yes", 0, "refuse produce requests for them at once")
 }
 
 func TestABadRuleNamesItsKeyAndChangesNothing(t *testing.T) {

@@ -48,14 +48,14 @@ func TestAGrantWithABadNameChangesNothing(t *testing.T) {
 	admin, _ := startWithACLs(t, "schema.registry.listen", "127.0.0.1:0")("admin")
 	before, _ := admin.run("acl list", 0)
 	for line, reason := range map[string]string{
-		"user grant carl":                                   "no option says what to grant",
-		"user revoke carl":                                  "no option says what to revoke",
+		"user grant carl":                                   "an option is needed to say what to grant",
+		"user revoke carl":                                  "an option is needed to say what to revoke",
 		"user create dora --owner '*'":                      "would include __consumer_offsets",
 		"user grant carl --owner '_s*'":                     "would include _schemas",
 		"user grant carl --owner 'p*y'":                     "is not a name for --owner",
 		"user grant carl --producer a --streams 'totals-*'": "is not a name for --streams",
 		"user grant carl --connect 'a/b'":                   "is not a name for --connect",
-		"user grant '*' --streams totals":                   "would stand for others",
+		"user grant '*' --streams totals":                   "would be a wildcard",
 	} {
 		admin.run(line, 2, reason)
 	}

@@ -247,8 +247,9 @@ func TestTheRegistryHasTheUsersACLsAndAuditLogOfTheBroker(t *testing.T) {
 	bob.want("DELETE /subjects/orders-value", "", "40301")
 	alice.want("POST /subjects/orders-value/versions", schemaBody(`"string"`), "409")
 	api.as("alice", "wrong").want("GET /subjects", "", "401")
-	b.AwaitOutput(t, "client describe alice", "no lasting problem yet.*status 409: The schema is incompatible.*"+
-		"status 401: it logs in as alice, with a wrong password")
+	b.AwaitOutput(t, "client describe alice",
+		"not for long enough to count as a problem.*status 409: The schema is incompatible.*"+
+			"status 401: it logs in as alice, with a wrong password")
 	b.AwaitPage(t, "/metrics", `klamm_schema_registry_refusals_total{status="409"} 1`)
 	testbroker.AwaitAudited(t, b.Ops(t), "User:alice: add version 1 of subject orders-value")
 	testbroker.AwaitAudited(t, b.Ops(t), "User:bob: delete subject orders-value")

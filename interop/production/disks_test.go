@@ -196,7 +196,7 @@ func TestALeaderOnAFullDiskHandsOver(t *testing.T) {
 	stop()
 	orders.flush()
 	c.reassign("shop.orders", 1)
-	c.await("reassign status", "No reassignment runs")
+	c.await("reassign status", "No reassignment is running")
 	orders.verify()
 }
 
@@ -206,7 +206,7 @@ func TestAReassignmentWaitsForSpace(t *testing.T) {
 	orders := c.newFeed("shop.orders", []*writer{c.franzWriter()}, "min.insync.replicas=3")
 	c.createTopic("shop.clicks")
 	c.reassign("shop.clicks", 1)
-	c.await("reassign status", "No reassignment runs")
+	c.await("reassign status", "No reassignment is running")
 	flood(t, c.client(app), "shop.clicks", 60*mib, nil)
 
 	target := c.Machines[2]
@@ -221,7 +221,7 @@ func TestAReassignmentWaitsForSpace(t *testing.T) {
 		t.Error("the reassignment has filled the disk")
 	}
 	target.Volume.Unfill()
-	c.await("reassign status", "No reassignment runs")
+	c.await("reassign status", "No reassignment is running")
 }
 
 func TestABrokerWhoseDiskHangsFailsOverAndReturns(t *testing.T) {
@@ -247,7 +247,7 @@ func (c *cluster) hangController(leadsEtcd bool) {
 	writers := c.allWriters()
 	orders, single := c.newFeed("shop.orders", writers), c.newFeed("shop.single", writers)
 	c.reassign("shop.single", id)
-	c.await("reassign status", "No reassignment runs")
+	c.await("reassign status", "No reassignment is running")
 	single.write(3)
 	single.flush()
 	stop, reader := orders.keepWriting(1, 500*time.Millisecond), orders.read()
@@ -279,7 +279,7 @@ func (c *cluster) hangController(leadsEtcd bool) {
 	single.write(1)
 	orders.flush()
 	c.reassign("shop.orders", id)
-	c.await("reassign status", "No reassignment runs")
+	c.await("reassign status", "No reassignment is running")
 	orders.verify()
 	single.verify()
 }

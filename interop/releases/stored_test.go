@@ -273,7 +273,7 @@ func TestTheVersionRisesWhenARetiredBrokerIsForgotten(t *testing.T) {
 	b.Set("broker.id=2")
 	b.Start()
 	b.wantIn("cluster version", fmt.Sprint("has version ", coord.MinVersion))
-	b.wantIn("broker forget 1 --yes", "version no longer waits for broker 1")
+	b.wantIn("broker forget 1 --yes", "broker 1 will no longer block the cluster version")
 	b.eventually("the version rises", func() bool {
 		return strings.Contains(b.mustRun("cluster version"), fmt.Sprint("has version ", coord.KlammVersion))
 	})

@@ -92,7 +92,7 @@ func (t *topic) settleAfterRestore(deletedAt, began time.Time, result *ops.Resto
 			return nowhere
 		}
 		return e.at
-	}, func(g groupType) bool { return !names(g, "gets up to") })
+	}, func(g groupType) bool { return !names(g, "will read up to") })
 }
 
 // mayMissRevocation reports whether a member may still have a position from the time in the trash. While the name is

@@ -222,7 +222,7 @@ func TestARestoreNamesAGroupThatGetsNewerRecordsAgain(t *testing.T) {
 		orders.startMember(aiokafka)
 		orders.awaitRead(newer)
 		w.sleep(2 * heartbeatInterval)
-		orders.restoreAndWant(ops.Restore{}, "Group orders-keeping gets up to 100 newer records again")
+		orders.restoreAndWant(ops.Restore{}, "Group orders-keeping will read up to 100 newer records again")
 		orders.awaitRead(unread)
 	})
 }
@@ -237,7 +237,7 @@ func TestARestoreNamesAGroupThatGetsOldRecords(t *testing.T) {
 		orders.produce(10)
 		w.sleep(10 * time.Second)
 		orders.restoreAndWant(ops.Restore{}, "Group orders-latest has no committed offset in the deleted topic, so it "+
-			"gets 300 old records. To skip them, stop it for the restore, and then run: klamm group reset-offsets ")
+			"will read 300 old records. To skip them, stop it for the restore, and then run: klamm group reset-offsets ")
 	})
 }
 

@@ -79,7 +79,7 @@ func BeginRestore(ctx context.Context, c *ops.Client, q klammapi.BucketRestore, 
 
 const bucketPoll = 200 * time.Millisecond
 
-const brokersGoOn = "the brokers go on, and klamm backup status shows how far they are"
+const brokersGoOn = "the brokers continue, and klamm backup status shows their progress"
 
 // poll calls check until it is done. It bears errors of the cluster for a minute, as in an election.
 // afterwards says what happens if it gives up.
@@ -125,8 +125,9 @@ func AwaitRestore(ctx context.Context, c *ops.Client, t *klammapi.BucketTopic, s
 		if time.Since(seen) < announcedWithin {
 			return false, nil
 		}
-		return true, &ops.Error{Kind: ops.Failed, Text: "the restore of " + t.Name + " has ended without the topic",
-			Next: "Somebody has purged it, or a disk needed its space. See: klamm audit"}
+		return true,
+			&ops.Error{Kind: ops.Failed, Text: "the restore of " + t.Name + " ended, but the topic does not exist",
+				Next: "It was purged, by a user or to free disk space. See: klamm audit"}
 	})
 }
 
@@ -169,7 +170,7 @@ func AwaitPruned(ctx context.Context, c *ops.Client) error {
 			cause = b.Error
 		}
 		if b.Pruning && cause != "" {
-			return true, &ops.Error{Kind: ops.Partial, Text: "the bucket is not pruned yet: " + cause,
+			return true, &ops.Error{Kind: ops.Partial, Text: "the backup is not pruned yet: " + cause,
 				Next: "The controller keeps trying. See: klamm backup status"}
 		}
 		if b.Pruning {
@@ -182,11 +183,11 @@ func AwaitPruned(ctx context.Context, c *ops.Client) error {
 func unprunedError(left klammapi.BucketUnpruned) error {
 	switch {
 	case left.Cancelled:
-		return &ops.Error{Kind: ops.Failed, Text: "somebody has cancelled the prune", Next: "See who: klamm audit"}
+		return &ops.Error{Kind: ops.Failed, Text: "the prune was cancelled", Next: "See who: klamm audit"}
 	case left.Partitions > 0:
 		return &ops.Error{Kind: ops.Partial, Next: "Prune again when they have leaders: klamm partition list --offline",
 			Text: fmt.Sprintf("the earlier restore points are gone, but not the old objects of %s without a leader, such as %s",
-				klammapi.Plural(left.Partitions, "partition"), cmp.Or(left.First, "one that ACLs hide"))}
+				klammapi.Plural(left.Partitions, "partition"), cmp.Or(left.First, "one that you may not describe"))}
 	}
 	return nil
 }

@@ -109,7 +109,7 @@ func Fill(ctx context.Context, c *ops.Client, q klammapi.BucketFill, plan []Fill
 	for _, p := range plan {
 		f.planned[p.Name] = p.Brokers
 	}
-	return poll(ctx, c, "the downloads go on, and the same command finishes the fill",
+	return poll(ctx, c, "the downloads continue; run the same command again to finish",
 		func(ctx context.Context, _ *klammapi.Bucket) (bool, error) {
 			if len(f.downloading) > 0 {
 				return f.follow(ctx)
@@ -167,7 +167,7 @@ func (f *filling) follow(ctx context.Context) (failed bool, _ error) {
 		case d == nil:
 		case d.Stopped:
 			return true, &ops.Error{Kind: ops.Failed, Text: fmt.Sprintf("broker %d cannot fill its replicas: %s", id, d.Problem),
-				Next: "No leader was elected. The same command continues."}
+				Next: "No leader was elected. Run the same command again to continue."}
 		case longest == nil || d.Total-d.Done > longest.Total-longest.Done:
 			longest = d
 		}

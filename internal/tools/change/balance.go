@@ -55,7 +55,7 @@ func (p *Plan) describeMoves(ctx context.Context, c *ops.Client, b *ops.Balance,
 		p.addFact("Already being reassigned", klammapi.Plural(b.Moving, "partition")+"; the table shows their target replicas")
 	}
 	if n := len(b.Plan.Partitions); n > 0 {
-		p.Effect = fmt.Sprintf("%s would change, with %s to copy.", klammapi.Plural(n, "partition"), b.Bytes)
+		p.Effect = fmt.Sprintf("This reassigns %s and copies %s.", klammapi.Plural(n, "partition"), b.Bytes)
 		p.Verb = "Start the reassignment"
 	}
 	if len(b.Plan.Partitions)+b.Moving > 0 {
@@ -82,7 +82,7 @@ func (p *Plan) describeMoves(ctx context.Context, c *ops.Client, b *ops.Balance,
 
 // followMoves completes a balance if no partition is being reassigned, and reports whether it did.
 func (r *Result) followMoves(ctx context.Context, c *ops.Client, b *ops.Balance) (ended bool, _ error) {
-	const lastStep = " The Reassignments page offers the last step when they have ended."
+	const lastStep = " When the data has moved, finish it on the Reassignments page."
 	if n := len(b.Plan.Partitions); n > 0 {
 		r.Text = "Started to reassign " + klammapi.Plural(n, "partition") + "." + lastStep
 		return false, nil
@@ -137,7 +137,7 @@ func Decommission(ctx context.Context, c *ops.Client, left *ops.Retirement, o op
 			return err
 		}
 		if !hadBegun { // a topic may have been created since the plan
-			r.Text = fmt.Sprintf("Broker %d gets no new replicas. One step is left.", id)
+			r.Text = fmt.Sprintf("Broker %d gets no new replicas. Run the last step to finish the decommission.", id)
 			return nil
 		}
 		return r.dismiss(ctx, c, left, patience)

@@ -17,7 +17,7 @@ import (
 func ElectLeaders(ctx context.Context, c *ops.Client) (*Plan, error) {
 	parts, err := c.ToElect(ctx, "", false)
 	if err != nil || len(parts) == 0 {
-		return &Plan{Question: "No preferred replica can take over a partition now."}, err
+		return &Plan{Question: "No partition can move to its preferred leader now."}, err
 	}
 	p := &Plan{Question: "Elect the preferred leaders?", Verb: "Elect", Command: "klamm partition elect",
 		Effect: "Clients of these partitions wait for a moment. No record is lost or copied."}
@@ -61,9 +61,9 @@ func MoveController(ctx context.Context, c *ops.Client) (*Plan, error) {
 		case err != nil:
 			return err
 		case before == after:
-			r.Text = fmt.Sprintf("Broker %d was elected again: it was the first to stand for election.", after)
+			r.Text = fmt.Sprintf("Broker %d won the election, and is still the controller.", after)
 		default:
-			r.Text = fmt.Sprintf("Broker %d is the controller now, it was broker %d.", after, before)
+			r.Text = fmt.Sprintf("Broker %d is now the controller, instead of broker %d.", after, before)
 		}
 		return nil
 	}
@@ -85,24 +85,24 @@ func SetLogLevel(ctx context.Context, c *ops.Client, broker int32, logger, level
 	if err != nil || was == level {
 		return &Plan{Question: logger + " is " + level + " already."}, err
 	}
-	value, effect := loglevel.Temporary(level, lasts), "The broker ends it after "+klammapi.Duration(lasts)+"."
+	value, effect := loglevel.Temporary(level, lasts), "The broker reverts the level after "+klammapi.Duration(lasts)+"."
 	if c.SetLogLevel(ctx, broker, logger, value, true) != nil { // Kafka and earlier releases only know a plain level
 		if err := c.SetLogLevel(ctx, broker, logger, level, true); err != nil {
 			return nil, err
 		}
-		value, effect = level, "This broker keeps it until you change it again, or it stops."
+		value, effect = level, "The level lasts until you change it again or the broker stops."
 	}
 	p := &Plan{Question: fmt.Sprintf("Change the log level of %s on broker %d?", logger, broker), Verb: "Change",
 		Effect: effect, Command: shell.Command("klamm broker log-level", broker, logger, level)}
 	if value != level {
-		p.Effect += " With the command, it stays."
+		p.Effect += " The command's change lasts until the broker stops."
 	}
 	p.addFact("Now", was)
 	p.addFact("Afterwards", level)
 	p.Assume(func(ctx context.Context, c *ops.Client) error {
 		now, err := levelOf(ctx, c)
 		if err == nil && now != was {
-			return outdated("the level of %s has become %s", logger, now)
+			return outdated("the level of %s was changed to %s", logger, now)
 		}
 		return err
 	})

@@ -72,7 +72,8 @@ func staysRestorable(names []string, promised ops.Restorable) Premise {
 		case now.Unknown != nil:
 			return now.Unknown
 		case now.For < promised.For || len(now.Final) > len(promised.Final) || len(now.Lost) > len(promised.Lost):
-			return outdated("the brokers have ceased to promise a restore for %s", klammapi.Duration(promised.For))
+			return outdated("a restore within %s is no longer guaranteed: the cluster has changed",
+				klammapi.Duration(promised.For))
 		}
 		return stillRoom(now.Full)
 	}
@@ -108,7 +109,7 @@ func DeleteUsedTopics(ctx context.Context, c *ops.Client, names []string) (*Plan
 		case errs[i] != nil && len(names) == 1:
 			return nil, errs[i]
 		case errs[i] != nil:
-			described.warn(names[i] + " stays: " + errs[i].Error())
+			described.warn(names[i] + " cannot be deleted: " + errs[i].Error())
 			continue
 		case len(names) == 1:
 			described.describeUse(u, time.Now())
@@ -195,7 +196,7 @@ func stillWaits(d *klammapi.Deletion, brokers klammapi.Brokers) Premise {
 		}
 		for _, id := range brokers {
 			if !slices.Contains(now.Absent(), id) {
-				return outdated("the deletion of %s has ceased to wait for broker %d", d.Topic, id)
+				return outdated("the deletion of %s has stopped waiting for broker %d", d.Topic, id)
 			}
 		}
 		return nil
@@ -210,11 +211,11 @@ func CancelDeletion(ctx context.Context, c *ops.Client, asked ops.Restore) (*Pla
 		return nil, err
 	}
 	p := &Plan{Question: "Cancel the deletion of " + d.Topic + ", and restore it?", Verb: "Restore", Data: d,
-		Effect: "The topic returns with its records, settings and offsets, from the replicas on the running brokers. " +
-			"For that, the deletion stops waiting for the others.",
+		Effect: "The topic is restored with its records, settings and offsets from the running brokers, without " +
+			"waiting for those that are down.",
 		Warnings: ops.CancelWarnings(d), Command: klammapi.UndoCommand(d.Topic),
-		Forecasts: []string{"If only a broker that is down may have the records of a partition, the topic stays in the " +
-			"trash. Restore it when the broker is back."}}
+		Forecasts: []string{"If the records of a partition may exist only on a broker that is down, the topic stays " +
+			"in the trash. Restore it when the broker is back."}}
 	p.Assume(stillWaits(d, d.Absent()))
 	p.Apply = func(ctx context.Context, c *ops.Client, r *Result) error {
 		if err := c.FinishWithoutAbsent(ctx, d); err != nil {

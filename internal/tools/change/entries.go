@@ -52,12 +52,12 @@ func sameReach(u *klammapi.UndoResult, again func(context.Context, *ops.Client) 
 		}
 		for _, e := range now.Also {
 			if !slices.ContainsFunc(u.Also, func(shown klammapi.UndoEntry) bool { return shown.ID == e.ID }) {
-				return outdated("a further change that would go with it, %q, was made", e.What)
+				return outdated("another change that this would include, %q, was made", e.What)
 			}
 		}
 		hidesMore := u.Kind == "records" && now.Count > u.Count // under a setting, the count grows by itself
 		if hidesMore || now.What != u.What || now.State == u.State && now.Until.After(u.Until) {
-			return outdated("a further change has joined %q", u.What)
+			return outdated("another change was added to %q", u.What)
 		}
 		return nil
 	}
@@ -121,8 +121,9 @@ func PurgeEntries(ctx context.Context, c *ops.Client, q klammapi.UndoRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Question: "Make this change final?", Effect: "It gives up " + u.Returns + ".", Verb: "Purge",
-		Loss: "Afterwards it cannot be undone.", Risk: Purges, Name: cmp.Or(u.Topic, q.ID),
+	p := &Plan{Question: "Make this change final?", Effect: "You can then no longer restore " + u.Returns + ".",
+		Verb: "Purge",
+		Loss: "Afterwards the change cannot be undone.", Risk: Purges, Name: cmp.Or(u.Topic, q.ID),
 		Command: shell.Command("klamm undo purge", q.ID)}
 	if q.Topic != "" {
 		p.Question, p.Effect, p.Command = "Purge the deleted records of "+q.Topic+"?", "", klammapi.PurgeCommand(q.Topic)

@@ -48,8 +48,8 @@ func Forget(ctx context.Context, c *ops.Client, f *ops.BrokerRemoval, patience t
 		}
 		switch {
 		case errors.Is(handover, ops.ErrStillJoining):
-			r.Warnings = append(r.Warnings, fmt.Sprintf("The etcd member of broker %d does not vote yet. "+
-				"To see its state: klamm cluster members", f.Successor.Broker))
+			r.Warnings = append(r.Warnings, fmt.Sprintf("The etcd member of broker %d is not a voter yet. To see its "+
+				"state: klamm cluster members", f.Successor.Broker))
 		case handover != nil:
 			return ops.InPart(handover, "etcd is left with %s", klammapi.Plural(f.Voters-1, "member"))
 		default:
@@ -73,7 +73,7 @@ func sameRemoval(shown *ops.BrokerRemoval, successor string) Premise {
 			!slices.EqualFunc(now.Trash, shown.Trash, sameID):
 			return outdated("the topics that depend on broker %d have changed", shown.Broker)
 		case now.Voters != shown.Voters:
-			return outdated("the members of etcd have changed")
+			return outdated("the etcd members have changed")
 		}
 		return nil
 	}
@@ -93,23 +93,24 @@ func (p *Plan) describeRemoval(f *ops.BrokerRemoval) {
 		fact("etcd member", "Its etcd member is removed.")
 	}
 	if f.Voters > 0 && f.Voters < klammapi.VotersMin {
-		p.warn(fmt.Sprintf("With %s, etcd tolerates no failure. Add a broker, and give it a member: "+
-			"see docs/reference/etcd.md#changing-the-members.", klammapi.Plural(f.Voters, "member")))
+		p.warn(fmt.Sprintf("With %s, etcd tolerates no failure. Add a broker with an etcd member: see "+
+			"docs/reference/etcd.md#changing-the-members.", klammapi.Plural(f.Voters, "member")))
 	}
 	if f.IsMember {
-		fact("Defaults", "If its default retention was longer than that of the other brokers, theirs then applies, with an undo.")
+		fact("Defaults", "If its default retention was longer than that of the other brokers, theirs will apply, and "+
+			"older records expire.")
 	}
 	if f.HoldsVersion {
-		fact("Version", "The cluster's version no longer waits for broker %d.", id)
+		fact("Version", "The older release of broker %d will no longer block the cluster version.", id)
 	}
 	if f.IsRetired {
-		fact("Decommission", "Its decommission ends, so a new broker with the id %d gets replicas.", id)
+		fact("Decommission", "A new broker can then use the id %d and get replicas.", id)
 	}
 	if f.EndsThrottle {
-		fact("Throttle", "The throttle of the decommission ends when no reassignment is left.")
+		fact("Throttle", "The replication throttle is removed once no reassignment is running.")
 	}
 	if n := len(f.Leftovers); n > 0 {
-		fact("Files", "If it returns after all, it keeps its old files of %s.", klammapi.Plural(n, "topic"))
+		fact("Files", "If it ever returns, its old replicas of %s stay on its disk.", klammapi.Plural(n, "topic"))
 	}
 	for _, topic := range f.Deletions {
 		fact("Deletion", "The deletion of %s no longer waits for broker %d.", topic, id)
@@ -123,11 +124,13 @@ func (p *Plan) describeRemoval(f *ops.BrokerRemoval) {
 		}
 	}
 	if n := len(whole); n > 0 {
-		fact("Trash", "%s in the trash will be restored without broker %d, with all records: %s.", klammapi.Plural(n, "topic"), id, firstTen(whole))
+		fact("Trash", "%s in the trash can be fully restored without broker %d: %s.", klammapi.Plural(n, "topic"), id,
+			firstTen(whole))
 	}
 	if n := len(f.Lost); n > 0 {
-		p.Loss = fmt.Sprintf("Only this broker has all records of %s: %s. They have no leader until another replica is elected "+
-			"(klamm partition elect --unclean), or permanently if there is none.", klammapi.Plural(n, "partition"), firstTen(f.Lost))
+		p.Loss = fmt.Sprintf("Only this broker has all records of %s: %s. They stay offline until an unclean "+
+			"election (klamm partition elect --unclean), or permanently if they have no other replica.",
+			klammapi.Plural(n, "partition"), firstTen(f.Lost))
 	}
 }
 

@@ -57,7 +57,7 @@ func ResetOffsets(ctx context.Context, c *ops.Client, group string, to ops.SeekT
 	p.warn(ops.LimitedNote(steps))
 	if p.Assume(same); to.Live {
 		p.Verb = "Reset while running"
-		p.Effect = "Its members give up these partitions for some seconds, and continue at the new offsets."
+		p.Effect = "The group rebalances for a few seconds, and its members continue at the new offsets."
 	} else { // members commit all the time; see SeekLive for what it does about that
 		hasNoMembers := func(ctx context.Context, c *ops.Client) error { return c.CheckSeek(ctx, group, false) }
 		p.Assume(hasNoMembers, sameOffsets(group, ops.OffsetsBefore(steps)))
@@ -85,7 +85,7 @@ func (r *Result) describeReset(group string, done Reset, same Premise) {
 	r.Text = fmt.Sprintf("Reset the offsets of %s in %s.", group, klammapi.Plural(after.Len(), "partition"))
 	switch r.Data = done; {
 	case after.Len() == 0:
-		r.Text = "Group " + group + " has passed these offsets by itself. Nothing has changed."
+		r.Text = "Group " + group + " has already passed these offsets. Nothing has changed."
 		return
 	case done.IsRunning:
 		r.Text += " Its members follow within seconds."
@@ -122,7 +122,7 @@ func ResetAnyGroup(ctx context.Context, c *ops.Client, group string, to ops.Seek
 			return nil, refusal
 		}
 		p.Question, p.Apply = "Group "+group+" cannot be reset while it runs.", nil
-		p.Effect = fmt.Sprintf("That is because %s. Stop its %s, and preview it again.", reason,
+		p.Effect = fmt.Sprintf("The reason: %s. Stop its %s, and preview the reset again.", reason,
 			klammapi.Plural(g.Members, "member"))
 	}
 	return p, err
@@ -171,7 +171,7 @@ func DeleteGroup(ctx context.Context, c *ops.Client, group string, topics []stri
 			p.Effect = "This can be undone for " + klammapi.Duration(kept) + ". No record is deleted."
 		}
 		p.addFact("Topics", klammapi.Some(slices.Sorted(maps.Keys(shown))))
-		p.Loss = "Consumers that return begin where their auto.offset.reset says, so they skip or repeat records."
+		p.Loss = "Consumers that return fall back to auto.offset.reset, so they skip or repeat records."
 	}
 	p.Assume(func(ctx context.Context, c *ops.Client) error {
 		now, err := offsets(ctx, c)

@@ -206,7 +206,7 @@ func inTurn(question string, plans []*Plan) *Plan {
 		if r.Text == "" {
 			return failed[0]
 		}
-		return ops.InPart(failed[0], "%d of %d have failed; the first", len(failed), len(plans))
+		return ops.InPart(failed[0], "%d of %d failed; the first error", len(failed), len(plans))
 	}
 	return all
 }

@@ -54,7 +54,8 @@ func (p *Plan) foreseeUndo(ctx context.Context, c *ops.Client, topic string, pur
 	p.Assume(func(ctx context.Context, c *ops.Client) error {
 		now := c.Outlook(ctx, topic)
 		if now.Kept < promised.Kept {
-			return outdated("the brokers have ceased to promise an undo for %s", klammapi.Duration(promised.Kept))
+			return outdated("an undo within %s is no longer guaranteed: the cluster has changed",
+				klammapi.Duration(promised.Kept))
 		}
 		return stillRoom(c.NoRoomFor(ctx, now))
 	})
@@ -66,8 +67,8 @@ func (p *Plan) lacksRoom(full klammapi.Brokers) bool {
 	if len(full) == 0 {
 		return false
 	}
-	p.NoRoom, p.Risk, p.Verb = full, max(p.Risk, Loses), p.Verb+" for good"
-	p.Loss = joined(p.Loss, "This deletes for good, because "+ops.NoRoomText(full)+".")
+	p.NoRoom, p.Risk, p.Verb = full, max(p.Risk, Loses), p.Verb+" permanently"
+	p.Loss = joined(p.Loss, "This deletes permanently, because "+ops.NoRoomText(full)+".")
 	return true
 }
 

@@ -90,7 +90,7 @@ func ProtectPattern(ctx context.Context, c *ops.Client, pattern string) (*Plan, 
 	rules := c.TrashRules(ctx)
 	switch {
 	case !rules.Known:
-		return nil, errors.New("the controller has not reported the present patterns")
+		return nil, errors.New("the controller has not reported the current patterns")
 	case slices.Contains(rules.Protected, pattern):
 		return &Plan{Question: "Topics that match " + pattern + " are protected already."}, nil
 	}

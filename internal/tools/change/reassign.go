@@ -159,7 +159,8 @@ func CancelReassignments(ctx context.Context, c *ops.Client, topic string) (*Pla
 	}
 	moves, err := running(ctx, c)
 	if err != nil || len(moves) == 0 {
-		return &Plan{Question: "No reassignment runs.", Effect: "To take back one that has ended, plan a new one."}, err
+		return &Plan{Question: "No reassignment is running.",
+			Effect: "To revert a finished one, plan a new reassignment."}, err
 	}
 	p := &Plan{Question: "Cancel the reassignments?", Verb: "Cancel the reassignments", Risk: Removes,
 		Effect: "The partitions stay on their former brokers. No record is lost.", Command: "klamm reassign cancel"}
@@ -203,7 +204,7 @@ func Throttle(ctx context.Context, c *ops.Client, rate int64) (*Plan, error) {
 	case err != nil:
 		return nil, err
 	case len(moves) == 0 && rate > 0:
-		return &Plan{Question: "No reassignment runs.", Effect: "A throttle only applies to running ones."}, nil
+		return &Plan{Question: "No reassignment is running.", Effect: "A throttle only applies to running ones."}, nil
 	}
 	p := &Plan{Question: "Change the replication throttle?", Verb: "Change", Command: throttleCommand(rate)}
 	if rate == 0 {
@@ -244,7 +245,7 @@ func hasThrottle(rate int64) Premise {
 	return func(ctx context.Context, c *ops.Client) error {
 		now, err := throttleOf(ctx, c)
 		if err == nil && now != rate {
-			return outdated("the replication throttle has become %s", rateText(now))
+			return outdated("the replication throttle was changed to %s", rateText(now))
 		}
 		return err
 	}

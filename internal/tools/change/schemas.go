@@ -75,7 +75,7 @@ func undoOfSchema(registry RegistryOf, added ops.AddedSchema) *Undo {
 	}, func(ctx context.Context, c *ops.Client) error {
 		now, err := registry(c).Version(ctx, d.Subject, d.Version)
 		if err == nil && now.ID != added.ID { // numbers start again after a permanent deletion
-			return outdated("version %d of %s has become another schema", d.Version, d.Subject)
+			return outdated("version %d of %s was replaced by another schema", d.Version, d.Subject)
 		}
 		return err
 	})}

@@ -57,7 +57,7 @@ func Settings(ctx context.Context, c *ops.Client, s SettingsChange) (*Plan, erro
 	}
 	s.Set = maps.Clone(s.Set)
 	var keys []string
-	p := &Plan{Effect: "No record is deleted because of it now. You can undo it.", Verb: "Change", Loss: loss, Data: changes}
+	p := &Plan{Effect: "This deletes no records now. You can undo it.", Verb: "Change", Loss: loss, Data: changes}
 	for _, ch := range changes {
 		if keys = append(keys, ch.Key); !slices.Contains(s.Unset, ch.Key) {
 			s.Set[ch.Key] = ch.Value
@@ -94,7 +94,7 @@ func Settings(ctx context.Context, c *ops.Client, s SettingsChange) (*Plan, erro
 			return err
 		}
 		for _, ch := range changes {
-			r.Text = joined(r.Text, fmt.Sprintf("%s is %s now, it was %s.", ch.Key, settingText(ch.Key, ch.Value),
+			r.Text = joined(r.Text, fmt.Sprintf("%s is now %s (was %s).", ch.Key, settingText(ch.Key, ch.Value),
 				settingText(ch.Key, ch.Was)))
 		}
 		r.Undo = undoOfSettings(s.Of, changes, same)
@@ -121,11 +121,11 @@ func (s SettingsChange) sameEffect(shown []ops.Change, deletes bool) Premise {
 		}
 		for i, ch := range now {
 			if ch != shown[i] {
-				return outdated("the setting %s has become %s", ch.Key, settingText(ch.Key, ch.Was))
+				return outdated("the setting %s was changed to %s", ch.Key, settingText(ch.Key, ch.Was))
 			}
 		}
 		if loss != "" && !deletes {
-			return outdated("the change has come to delete records")
+			return outdated("the change would delete records, which the preview did not show: the cluster has changed")
 		}
 		return nil
 	}
@@ -156,7 +156,7 @@ func undoOfSettings(of ops.Configurable, changes []ops.Change, same Premise) *Un
 		}
 		for _, ch := range p.Data.([]ops.Change) {
 			if ch.WasOwn != (left[ch.Key] != "") || ch.WasOwn && ch.Was != ops.HiddenValue && !sameValue(ch.Was, left[ch.Key]) {
-				return nil, outdated("the setting %s has become %s", ch.Key, settingText(ch.Key, ch.Was))
+				return nil, outdated("the setting %s was changed to %s", ch.Key, settingText(ch.Key, ch.Was))
 			}
 		}
 		return p, nil

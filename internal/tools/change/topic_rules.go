@@ -62,12 +62,13 @@ func AlterRule(ctx context.Context, c *ops.Client, pattern string, asked topicru
 func (p *Plan) warnOfRule(seen ops.RulePreview, set topicrule.Limits) {
 	if set[topicrule.BytesMax] > 0 && seen.After.IsUsedUp() {
 		p.Risk = Removes
-		p.warn("Its topics have " + seen.After.Use() + " already. Brokers beyond the budget refuse their producers at once.")
+		p.warn("Its topics have " + seen.After.Use() +
+			" already. Brokers that are over the budget refuse produce requests for them at once.")
 	}
 	if len(seen.Stops) > 0 {
 		p.Risk = Removes
-		p.warn("Its topics then count for the budget of " + klammapi.Some(seen.Stops) + ", and use it up. " +
-			"Brokers beyond that budget refuse all its producers at once.")
+		p.warn("Its topics then count toward the budget of " + klammapi.Some(seen.Stops) +
+			", and use it up. Brokers that are over that budget refuse produce requests for all its topics at once.")
 	}
 	if breaches := seen.After.Breaches(); breaches != nil {
 		p.warn("Some topics break the rule, and keep working (" + strings.Join(breaches, "; ") + ").")
@@ -81,7 +82,7 @@ func (p *Plan) warnOfRule(seen ops.RulePreview, set topicrule.Limits) {
 			", which is less than the brokers' default.")
 	}
 	if len(seen.Silent) > 0 && set[topicrule.BytesMax] > 0 {
-		p.warn("The bytes on " + seen.Silent.Named() + " are not known.")
+		p.warn("The disk usage on " + seen.Silent.Named() + " is not known.")
 	}
 }
 
@@ -89,7 +90,7 @@ func hasRule(pattern string, limits topicrule.Limits) Premise {
 	return func(ctx context.Context, c *ops.Client) error {
 		now, err := c.PreviewRule(ctx, pattern, topicrule.Change{})
 		if err == nil && !maps.Equal(now.Before, limits) {
-			return outdated("the rule %s has become %s", pattern, cmp.Or(now.Before.String(), "empty"))
+			return outdated("the rule %s was changed to %s", pattern, cmp.Or(now.Before.String(), "empty"))
 		}
 		return err
 	}

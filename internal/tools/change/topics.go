@@ -35,11 +35,11 @@ func CreateTopic(ctx context.Context, c *ops.Client, t ops.NewTopic) (*Plan, err
 	p.addFact("Retention", retentionText(t.Settings))
 	p.Command = shell.Command("klamm topic create", append(args, settingWords(t.Settings))...)
 	if cluster, err := c.Conn.Cluster(ctx); err == nil && t.Copies > 0 && t.Copies < min(3, len(cluster.Brokers)) {
-		p.warn(fmt.Sprintf("With %s, the loss of %s loses records. The cluster has enough brokers for more replicas.",
+		p.warn(fmt.Sprintf("With %s, records are lost if you lose %s. The cluster has enough brokers for more replicas.",
 			klammapi.Plural(t.Copies, "replica"), klammapi.Plural(t.Copies, "disk")))
 	}
 	if strings.Contains(t.Name, ".") && strings.Contains(t.Name, "_") {
-		p.warn("Names of topics must differ in more than . and _, so it is best to use only one of the two.")
+		p.warn("Topic names with . and _ can collide, so it is best to use only one of the two.")
 	}
 	p.Apply = func(ctx context.Context, c *ops.Client, r *Result) error {
 		made, err := c.CreateTopic(ctx, t, false)
@@ -60,9 +60,9 @@ func retentionText(settings map[string]string) string {
 	retention := settingText("retention.ms", settings["retention.ms"])
 	switch settings["cleanup.policy"] {
 	case "compact":
-		return "the last one of each key"
+		return "the last record of each key"
 	case "compact,delete":
-		return "the last one of each key; time limit: " + retention
+		return "the last record of each key; time limit: " + retention
 	}
 	return retention
 }
@@ -78,12 +78,12 @@ func GrowTopic(ctx context.Context, c *ops.Client, topic string, total int) (*Pl
 		return nil, err
 	}
 	p := &Plan{Question: "Add " + klammapi.Plural(total-before, "partition") + " to " + topic + "?", Verb: "Add",
-		Effect: "This cannot be undone. The present records stay where they are.", Data: before,
+		Effect: "This cannot be undone. Existing records stay in their partitions.", Data: before,
 		Command: shell.Command("klamm topic alter", topic, shell.Option("--partitions", total))}
 	p.addFact("Now", klammapi.Plural(before, "partition"))
 	p.addFact("Afterwards", klammapi.Plural(total, "partition"))
-	p.warn("New records of a key may go to another partition than its earlier ones. Consumers can then get them out " +
-		"of order, and compaction keeps the earlier value, too.")
+	p.warn("New records of a key may go to a different partition than its earlier ones. Consumers can then get them " +
+		"out of order, and compaction keeps the earlier value, too.")
 	p.Assume(same)
 	p.Apply = func(ctx context.Context, c *ops.Client, r *Result) error {
 		had, err := c.GrowTopic(ctx, topic, total, false)
@@ -120,7 +120,7 @@ func Truncate(ctx context.Context, c *ops.Client, t Truncation) (*Plan, error) {
 	case !t.Before.IsZero():
 		p.addFact("Records", "those before "+ops.ZonedTime(t.Before.UTC()))
 	case t.Offsets == nil:
-		p.addFact("Records", "all that it has now; later ones stay")
+		p.addFact("Records", "all current records; later ones stay")
 	}
 	if len(ranges) == 0 && !t.Purge { // for a purge, the request ends the topic's earlier entries
 		return p, nil

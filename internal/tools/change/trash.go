@@ -23,7 +23,7 @@ func Deleted(ctx context.Context, c *ops.Client, topic string) (*klammapi.Delete
 		return d, nil
 	}
 	return nil, &ops.Error{Kind: ops.NotFound, Text: "this topic is no longer in the trash",
-		Next: "It was restored already, or removed permanently. The audit log shows by whom."}
+		Next: "It was already restored or purged. The audit log shows by whom."}
 }
 
 // SameRestore returns the premise that a restore finds the same topic in the trash, and the same one under its name.
@@ -146,7 +146,7 @@ func PurgeTopic(ctx context.Context, c *ops.Client, topic string) (*Plan, error)
 	p.Assume(func(ctx context.Context, c *ops.Client) error {
 		now, err := Deleted(ctx, c, d.TopicID)
 		if ops.NotFound.Is(err) || err == nil && !now.DeletedAt.Equal(d.DeletedAt) {
-			return outdated("topic %s has left the trash", d.Topic)
+			return outdated("topic %s was restored or purged", d.Topic)
 		}
 		return err
 	})
@@ -169,7 +169,8 @@ func RestoreBackup(ctx context.Context, c *ops.Client, q klammapi.BucketRestore,
 	}
 	q.Topic, q.At = t.SourceID, t.Point
 	p := &Plan{Question: "Restore " + t.Source + " from the backup?", Verb: "Restore", Warnings: slices.Clone(t.Notes),
-		Effect:  "It gets the records, settings and committed offsets of the restore point. Later records do not return.",
+		Effect: "It gets the records, settings and committed offsets of the restore point. Later records are not " +
+			"restored.",
 		Command: ops.BucketRestoreCommand(q), Data: t}
 	if t.Name != t.Source {
 		p.Question = "Restore " + t.Source + " from the backup as " + t.Name + "?"

@@ -58,7 +58,8 @@ func NewPassword(ctx context.Context, c *ops.Client, name string) (*Plan, error)
 		return nil, err
 	}
 	p := &Plan{Question: "Give " + u.Name + " a new password?", Verb: "Change", Risk: Removes, Data: u.Name,
-		Effect:  "Only the next page shows it. Clients with the present one can no longer authenticate. This cannot be undone.",
+		Effect: "Only the next page shows it. Clients with the old password can no longer authenticate. This cannot " +
+			"be undone.",
 		Command: shell.Command("klamm user password", u.Name)}
 	p.addFact("SCRAM mechanisms", strings.Join(u.Mechanisms, ", "))
 	p.Assume(hasUser(u.Name, true))
@@ -99,7 +100,7 @@ func DeleteUser(ctx context.Context, c *ops.Client, name string, keepACLs bool) 
 		p.Assume(func(ctx context.Context, c *ops.Client) error {
 			now, err := c.PlanUserDeletion(ctx, name)
 			if err == nil && !slices.Equal(now.Removed, d.Removed) {
-				return outdated("the ACLs that would go with user %s have changed", name)
+				return outdated("the ACLs to delete with user %s have changed", name)
 			}
 			return err
 		})
@@ -109,7 +110,7 @@ func DeleteUser(ctx context.Context, c *ops.Client, name string, keepACLs bool) 
 		p.addFact("Also deleted", acls)
 	}
 	clients, _ := c.Clients(ctx) // the deletion does not depend on them
-	p.Effect = joined("The user loses its passwords and delegation tokens for good, and its connections are closed.",
+	p.Effect = joined("The user loses its passwords and delegation tokens permanently, and its connections are closed.",
 		"Quotas stay.", ops.DescribeConnections(clients.Clients, "User:"+name))
 	p.addFact("SCRAM mechanisms", strings.Join(u.Mechanisms, ", "))
 	p.Data, p.Warnings = d, d.Kept()

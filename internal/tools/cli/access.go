@@ -68,7 +68,7 @@ including ACLs. The result is ordinary ACLs, which klamm acl list shows.`,
 			Short: "Check whether a user may do an operation, and show what decides",
 			Long: `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). WHO is a user name, or a principal such as
 User:CN=app. Without --host, only ACLs for all addresses decide.
-Kafka does not tell its super users, so there only the ACLs count.`,
+Kafka does not report its super users, so only the ACLs are checked there.`,
 			Example: "klamm acl check interns write topic orders --host 10.1.2.3", Run: checkRule,
 			Flags: func(f *pflag.FlagSet) {
 				f.String("host", "*", "for a client with this address")
@@ -182,7 +182,7 @@ func (in *input) removeRules(rules []klammapi.Rule) (*result, error) {
 	}
 	if n == 0 {
 		return nil, &ops.Error{Kind: ops.NotFound, Text: "there is no such ACL",
-			Next: "See the present ACLs: " + shell.Command("klamm acl list", rules[0].Principal)}
+			Next: "See the current ACLs: " + shell.Command("klamm acl list", rules[0].Principal)}
 	}
 	if in.dryRun {
 		return said(rules, "Would remove %s. Nothing has changed.", klammapi.Plural(n, "ACL")), nil

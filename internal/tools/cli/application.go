@@ -82,7 +82,8 @@ func (in *input) registryURLs(user string) ([]string, error) {
 		return nil, err
 	case len(urls) == 0:
 		if isOn, _ := in.client.Registry(schemas.NewCache()).IsOn(in); isOn {
-			in.note(lacks + "no broker has told its URL, which takes klamm 0.7.0. Add it as in docs/guide/schemas.md.")
+			in.note(lacks +
+				"no broker has reported its URL, which needs klamm 0.7.0. Add it as in docs/guide/schemas.md.")
 		}
 	case strings.Contains(user, ":"):
 		in.note(lacks + "a login over HTTP cannot have a colon in its name. If the application needs it, choose another name.")

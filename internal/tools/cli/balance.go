@@ -16,7 +16,7 @@ import (
 
 func balanceCommands() []Command {
 	moves := func(f *pflag.FlagSet) {
-		f.Bool("wait", false, "show the progress until the reassignments have ended, then end the throttle")
+		f.Bool("wait", false, "show the progress until the reassignments have ended, then remove the throttle")
 		f.String("throttle", "", fmt.Sprintf("bytes a second that each broker copies, or off (default: that of running reassignments, or %s)", klammapi.Bytes(ops.DefaultThrottle)))
 	}
 	const repeat = "The reassignments continue if the command is interrupted. Run it again to complete what is left."
@@ -44,7 +44,7 @@ func successorOption(f *pflag.FlagSet) {
 	f.String("successor", "", "the broker that takes over the etcd member, as `BROKER` or BROKER@HOST:PORT")
 }
 
-const newMembers = "New brokers need the present members in their etcd.cluster: klamm cluster members"
+const newMembers = "New brokers need the current etcd members in etcd.cluster: klamm cluster members"
 
 // rateFor returns the throttle for the moves of a balance.
 func (in *input) rateFor(b *ops.Balance) (int64, error) {
@@ -61,15 +61,19 @@ func (in *input) rateFor(b *ops.Balance) (int64, error) {
 func preview(data any, b *ops.Balance, rate int64) *result {
 	r := &result{data: data, rows: b.Shares}
 	if b.Moving > 0 {
-		r.tail = append(r.tail, fmt.Sprintf("Already moving: %s. The table counts them as moved.", klammapi.Plural(b.Moving, "partition")))
+		r.tail = append(r.tail, fmt.Sprintf("Already being reassigned: %s. The table shows their target replicas.",
+			klammapi.Plural(b.Moving, "partition")))
 	}
 	switch n := len(b.Plan.Partitions); {
 	case n > 0 && rate > 0:
-		r.tail = append(r.tail, fmt.Sprintf("Changes %s and copies %s, at most %s/s for each broker.", klammapi.Plural(n, "partition"), b.Bytes, klammapi.Bytes(rate)))
+		r.tail = append(r.tail, fmt.Sprintf("Reassigns %s and copies %s, at most %s/s for each broker.",
+			klammapi.Plural(n, "partition"), b.Bytes, klammapi.Bytes(rate)))
 	case n > 0:
-		r.tail = append(r.tail, fmt.Sprintf("Changes %s and copies %s, without a throttle.", klammapi.Plural(n, "partition"), b.Bytes))
+		r.tail = append(r.tail,
+			fmt.Sprintf("Reassigns %s and copies %s, without a throttle.", klammapi.Plural(n, "partition"), b.Bytes))
 	case b.Moving == 0 && !b.IsDone():
-		r.tail = append(r.tail, "No partition has to move. Lets the preferred leaders lead, and ends the throttle of the reassignments.")
+		r.tail = append(r.tail,
+			"No partition has to move. This elects the preferred leaders and removes the replication throttle.")
 	}
 	return r
 }
@@ -131,7 +135,7 @@ func balanceCluster(in *input) (*result, error) {
 }
 
 func movesRun(data any, again string) *result {
-	return said(data, "The reassignments run. To see their progress, and to end their throttle afterwards: %s", again)
+	return said(data, "The reassignments are running. To follow them, and remove the throttle afterwards: %s", again)
 }
 
 // progressEvery is the least time between two lines of progress.
@@ -217,7 +221,7 @@ func removeBroker(in *input) (*result, error) {
 	}
 	if !first.HasBegun || !first.IsDone() || first.HasMember || first.Successor != nil {
 		step := func() (*change.Plan, error) { return change.Decommission(in, in.client, first, options, rate, 0) }
-		if err := in.agree(r, fmt.Sprintf("Remove broker %d?", id), step); err != nil {
+		if err := in.agree(r, fmt.Sprintf("Decommission broker %d?", id), step); err != nil {
 			return nil, err
 		}
 	}
@@ -243,7 +247,7 @@ func removeBroker(in *input) (*result, error) {
 	}
 	if left.Successor != nil {
 		in.restartTimeout()
-		fmt.Fprintf(in.Progress(), "Broker %d starts an etcd member.\n", left.Successor.Broker)
+		fmt.Fprintf(in.Progress(), "Broker %d is starting an etcd member.\n", left.Successor.Broker)
 		if err := in.client.AwaitSuccessor(in, left.Successor, in.timeout, command); err != nil {
 			return nil, err
 		}
@@ -264,7 +268,8 @@ func removeBroker(in *input) (*result, error) {
 		if left.IsDown {
 			when = "If it will not return"
 		}
-		r.head = append(r.head, fmt.Sprintf("%s, let deleted topics be restored without it: klamm broker forget %d", when, id))
+		r.head = append(r.head, fmt.Sprintf("%s, remove it, so that deleted topics can be restored without it: klamm "+
+			"broker forget %d", when, id))
 	}
 	return r, nil
 }
@@ -284,7 +289,8 @@ func previewRemoval(b *ops.Retirement, rate int64) *result {
 		r.tail = append(r.tail, fmt.Sprintf("Its replicas of deleted topics do not move: %s. Partitions without another replica cannot be restored once it has stopped.", klammapi.Some(b.Deleted)))
 	}
 	if len(b.Unrestorable) > 0 {
-		r.tail = append(r.tail, fmt.Sprintf("No other broker has anything of: %s. To keep them, restore them first: klamm trash restore", klammapi.Some(b.Unrestorable)))
+		r.tail = append(r.tail, fmt.Sprintf("No other broker has a replica of: %s. To keep them, restore them first: "+
+			"klamm trash restore", klammapi.Some(b.Unrestorable)))
 	}
 	if s := b.Successor; s != nil {
 		r.tail = append(r.tail, fmt.Sprintf("Broker %d takes over its etcd member. The other brokers must be able to reach %s.", s.Broker, s.Address))
@@ -300,7 +306,7 @@ func cancelRemoval(in *input, id int32) (*result, error) {
 	case err != nil:
 		return nil, err
 	case !slices.Contains(retired, id):
-		return said(id, "Broker %d is not being removed.", id), nil
+		return said(id, "Broker %d is not being decommissioned.", id), nil
 	case in.dryRun:
 		return said(id, "Would let broker %d get new replicas again. Nothing has changed.", id), nil
 	}

@@ -33,7 +33,8 @@ func brokerCommands() []Command {
 		}},
 		{Path: "broker describe", Args: "BROKER", Min: 1, Max: 1, Short: "Show one broker: its release, its directories, and the partitions that are not in sync", Example: "klamm broker describe 2", Complete: brokerIDs, Run: showBroker},
 		{Path: "broker log-level", Args: "BROKER [LOGGER [LEVEL]]", Min: 1, Max: 3, Short: "Show or change the log levels of a broker, until it stops", Example: "klamm broker log-level 2 kafka.controller DEBUG",
-			Long: "LEVEL is TRACE, DEBUG, INFO, WARN or ERROR; default restores the level of the start.", Changes: true, Complete: brokerIDs, Run: logLevel},
+			Long: "LEVEL is TRACE, DEBUG, INFO, WARN or ERROR; default restores the level at startup.", Changes: true,
+			Complete: brokerIDs, Run: logLevel},
 		{Path: "broker forget", Args: "BROKER", Min: 1, Max: 1, Short: "Remove a broker that will not return",
 			Long: `First it shows the effects. Then another broker takes over its etcd member, and its replicas move to the others. The broker's disk
 does not change. Records that no other broker has are lost; the command lists their partitions, also in the trash.`,
@@ -121,14 +122,15 @@ func stepsForDownBroker(id int32, r ops.Remedies) []string {
 			"log dirs, as in docs/guide/runbook.md#replace-a-lost-machine.", id))
 	}
 	if r.CanDecommission {
-		effect := "To do without it, and move its replicas to the other brokers"
+		effect := "To decommission it, and move its replicas to the other brokers"
 		if r.HasMember {
-			effect = "To do without it, and hand over its replicas and its etcd member"
+			effect = "To decommission it, and move its replicas and its etcd member to other brokers"
 		}
 		lines = append(lines, fmt.Sprintf("%s: klamm broker decommission %d --wait", effect, id))
 	}
 	if r.CanForget {
-		lines = append(lines, fmt.Sprintf("If it will not return, give it up, with the records that only it has: klamm broker forget %d --wait", id))
+		lines = append(lines, fmt.Sprintf("If it will not return, remove it. Records that only it has are lost: "+
+			"klamm broker forget %d --wait", id))
 	}
 	return lines
 }

@@ -41,10 +41,10 @@ func bucketCommands() []Command {
 	}
 }
 
-const skipDamagedUsage = "go on without the records of missing or damaged objects"
+const skipDamagedUsage = "skip the records of missing or damaged objects"
 
 // PartialUsage describes the option --partial.
-const PartialUsage = "accept that transactions may be torn, because the backup of some partitions is behind"
+const PartialUsage = "accept incomplete transactions, because the backup of some partitions is behind"
 
 // PointFlags defines the options of the commands that restore from a bucket.
 func PointFlags(f *pflag.FlagSet) {
@@ -74,22 +74,23 @@ func showBucket(in *input) (*result, error) {
 	if b.Point.IsZero() {
 		add("There is no whole restore point yet.")
 	} else {
-		add("The newest whole restore point is of %s, %s ago.", PointTime(b.Point), b.Age)
+		add("The newest whole restore point is from %s, %s ago.", PointTime(b.Point), b.Age)
 	}
-	add("The copy has %s in %s.", b.Bytes, klammapi.Plural(b.Partitions, "partition"))
+	add("The backup has %s in %s.", b.Bytes, klammapi.Plural(b.Partitions, "partition"))
 	r.head = append(r.head, describeHealth(b)...)
 	if b.Behind > 0 {
-		add("The point of %s is partial. It lags for %s, such as %s. A partition needs a leader, and a first copy "+
-			"takes time.", PointTime(b.Partial), klammapi.Plural(b.Behind, "partition"), cmp.Or(b.FirstBehind, "one that ACLs hide"))
+		add("The restore point of %s is partial: the backup is behind for %s, such as %s. A partition may be "+
+			"offline, or its first upload may still be running.", PointTime(b.Partial),
+			klammapi.Plural(b.Behind, "partition"), cmp.Or(b.FirstBehind, "one that you may not describe"))
 	}
 	if b.Error != "" && !b.IsLate() {
-		add("The last round has failed: %s.", b.Error)
+		add("The last backup attempt failed: %s.", b.Error)
 	}
 	if b.Pruning {
 		add("%s", describePrune(b))
 	}
 	if len(b.Skipped) > 0 {
-		add("These topics have bucket.copy=false, so their records are not copied: %s.", strings.Join(b.Skipped, ", "))
+		add("These topics have bucket.copy=false, so their records are not backed up: %s.", strings.Join(b.Skipped, ", "))
 	}
 	for _, d := range b.Downloads {
 		add("%s", describeDownload(d))

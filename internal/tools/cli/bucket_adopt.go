@@ -7,9 +7,10 @@ import (
 )
 
 func adoptCommand() Command {
-	return Command{Path: "backup adopt", Short: "Make a restored cluster the writer of its bucket",
-		Long: "Until then the cluster only reads the bucket, and its retention is paused. Do not run it in a rehearsal. " +
-			"It names the records and topics that only the bucket has, and keeps them until `klamm backup release`.",
+	return Command{Path: "backup adopt", Short: "Make a restored cluster the writer of its backup",
+		Long: "Until then the cluster only reads the backup, and its retention is paused. Do not run it in a " +
+			"rehearsal. It names the records and topics that only the backup has, and keeps them until `klamm backup " +
+			"release`.",
 		Example: "klamm backup adopt", Changes: true, Run: adoptBucket}
 }
 
@@ -58,7 +59,8 @@ func (in *input) noteAdoption(plan klammapi.BucketAdoption) {
 	case plan.Drops:
 		in.note("The cluster was restored to an earlier time with --at, so these records expire with bucket.history.ms.")
 	default:
-		in.note("The adoption keeps these records until you release them. To restore them afterwards, see: klamm doctor")
+		in.note("The backup keeps these records until you run klamm backup release. To restore them afterwards, see: " +
+			"klamm doctor")
 	}
 }
 

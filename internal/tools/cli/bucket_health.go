@@ -11,13 +11,13 @@ import (
 func describeHealth(b *klammapi.Bucket) (lines []string) {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if !b.Measured.IsZero() {
-		add("With its history, the backup took %s in the bucket at %s.", b.Stored, PointTime(b.Measured))
+		add("With all restore points, the backup used %s of storage at %s.", b.Stored, PointTime(b.Measured))
 	}
 	if b.KeyID != "" {
 		add("New objects are encrypted with the key %s.", b.KeyID)
 	}
 	if !b.Checked.IsZero() && !b.IsInDoubt() {
-		add("The check of %s has found no damage.", PointTime(b.Checked))
+		add("The last check, at %s, found no damage.", PointTime(b.Checked))
 	}
 	if b.Refusal != "" {
 		add("Some expired objects stay until the bucket allows their deletion: %s.", b.Refusal)

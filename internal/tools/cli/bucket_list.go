@@ -25,7 +25,7 @@ func BucketListCommand(urlFlags func(*pflag.FlagSet), listURL BucketLister) Comm
 		Short: "List the topics of the backup, or the restore points of one",
 		Long: "With a URL it needs no cluster. For a topic it shows every point after which records were deleted or " +
 			"lost, and a sample of the others. START and END are the sums of the partitions' offsets, which --at and " +
-			"-o json show one by one. Through a cluster it needs ALTER on that, because it reads all restore points.",
+			"-o json show one by one. Without a URL it needs ALTER on the cluster.",
 		Example: "klamm backup list\nklamm backup list orders\nklamm backup list file:///mnt/backup orders --at 13:00",
 		Flags: func(f *pflag.FlagSet) {
 			f.String("at", "", "show the partitions in the topic's newest restore point up to this time")
@@ -97,8 +97,9 @@ func showBucketList(l *klammapi.BucketList, q klammapi.BucketQuery) *result {
 	}
 	for _, t := range l.Topics {
 		for _, kept := range t.Kept {
-			r.tail = append(r.tail, fmt.Sprintf("The point of %s is kept, because it has records that %s has lost.",
-				PointTime(kept), t.Topic))
+			r.tail = append(r.tail,
+				fmt.Sprintf("The restore point of %s is kept, because it has records that %s has lost.",
+					PointTime(kept), t.Topic))
 		}
 	}
 	if n := len(l.Unreadable); n > 0 {
@@ -173,16 +174,17 @@ func describeDrop(d klammapi.BucketDrop) string {
 // notesOnPoints names the worst drop, because retention can cause hundreds of others.
 func notesOnPoints(l *klammapi.BucketList) (notes []string) {
 	if l.Omitted > 0 {
-		notes = append(notes, fmt.Sprintf("--all adds %s after which the topic has only grown.", klammapi.Plural(l.Omitted, "point")))
+		notes = append(notes, fmt.Sprintf("--all adds %s after which the topic has only grown.",
+			klammapi.Plural(l.Omitted, "restore point")))
 	}
 	p := slices.MaxFunc(l.Points, func(a, b klammapi.BucketPoint) int {
 		return cmp.Or(cmp.Compare(a.Then.Lost, b.Then.Lost), cmp.Compare(a.Then.Deleted, b.Then.Deleted))
 	})
 	switch {
 	case p.Then.Lost > 0:
-		notes = append(notes, "The point before the largest loss: --at "+PointTime(p.Point))
+		notes = append(notes, "The restore point before the largest loss: --at "+PointTime(p.Point))
 	case p.Then.Deleted > 0:
-		notes = append(notes, "The point before the largest deletion: --at "+PointTime(p.Point))
+		notes = append(notes, "The restore point before the largest deletion: --at "+PointTime(p.Point))
 	}
 	return notes
 }

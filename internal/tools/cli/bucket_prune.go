@@ -34,7 +34,8 @@ func pruneBucket(in *input) (*result, error) {
 	case in.dryRun:
 		return said(b, "Would remove all earlier restore points from %s. Nothing has changed.", b.URL), nil
 	}
-	const loss = "Afterwards the bucket can restore no earlier time and no deleted topic, also none that is in the trash."
+	const loss = "Afterwards you cannot restore an earlier time or a deleted topic from the backup, not even a topic " +
+		"that is in the trash."
 	if err := in.confirmName(loss, "prune"); err != nil {
 		return nil, err
 	}
@@ -73,7 +74,7 @@ func describePrune(b *klammapi.Bucket) string {
 }
 
 func releaseCommand() Command {
-	return Command{Path: "backup release", Short: "Let the restore points expire that are kept for lost records",
+	return Command{Path: "backup release", Short: "Release the restore points that are kept for lost records",
 		Long:    "If a log loses records that the backup has, the last restore point with them stays until this command.",
 		Example: "klamm backup release --dry-run", Changes: true, Run: releasePoints}
 }
@@ -93,7 +94,8 @@ func releasePoints(in *input) (*result, error) {
 	if in.dryRun {
 		return said(b, "Would release %s. Nothing has changed.", points), nil
 	}
-	if err := in.confirmLoss("Let these records expire with bucket.history.ms, which may be at once?", "release"); err != nil {
+	if err := in.confirmLoss("These records then expire by bucket.history.ms, possibly at once. Release them?",
+		"release"); err != nil {
 		return nil, err
 	}
 	return done(said(b, "Released %s.", points), backup.ReleasePoints(in, in.client, b.Kept))

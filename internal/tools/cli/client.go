@@ -162,7 +162,7 @@ func describeClient(all klammapi.Clients, c klammapi.Client) []string {
 	add("writes", withRate(c.Writes, c.In)...)
 	add("reads", withRate(c.Reads, c.Out)...)
 	if c.MoreTopics {
-		add("topics", "it uses more than these")
+		add("topics", "this list is incomplete")
 	}
 	add("seen", c.Seen())
 	if len(c.Reported) > 0 {

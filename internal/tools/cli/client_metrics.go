@@ -13,7 +13,7 @@ import (
 
 var clientMetricsCommand = Command{Path: "client metrics", Args: "[on|off]", Max: 1,
 	Short: "Show whether clients report their own metrics, or turn that on or off",
-	Long: `Clients then report what no broker can measure, such as records that a producer has given up. klamm client describe
+	Long: `Clients then report what no broker can measure, such as a producer's failed sends. klamm client describe
 shows it. on creates the subscription klamm (KIP-714), and off deletes it. kafka-client-metrics.sh changes its interval,
 or limits it to some clients.`,
 	Example: "klamm client metrics on", Changes: true, Run: clientMetrics,
@@ -60,9 +60,9 @@ func clientMetrics(in *input) (*result, error) {
 	r := describeSubscriptions(all)
 	switch {
 	case on:
-		r.tail = append([]string{"Most applications that run already only report after a restart."}, r.tail...)
+		r.tail = append([]string{"Most running applications only report after a restart."}, r.tail...)
 	case len(all) > 0:
-		r.head = []string{"The subscription klamm is deleted, but these are left."}
+		r.head = []string{"The subscription klamm is deleted, but these others remain."}
 		r.tail = []string{"To delete one: " +
 			shell.Command("klamm kafka-client-metrics.sh --bootstrap-server HOST:PORT --delete --name", all[0].Name)}
 	}

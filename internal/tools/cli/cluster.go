@@ -71,7 +71,7 @@ func (in *input) noteRecoveries(topic string) {
 		in.note("%s", r)
 	}
 	if more := len(all) - recoveriesNoted; more > 0 {
-		in.note("%d more wait for a more complete replica.", more)
+		in.note("%s for a more complete replica.", klammapi.PluralWith(more, "more partition", "waits", "wait"))
 	}
 }
 
@@ -98,8 +98,9 @@ func electLeaders(in *input) (*result, error) {
 		return &result{data: parts, tail: []string{"Nothing has changed."}}, nil
 	}
 	if unclean {
-		p := &change.Plan{Risk: change.Loses, Name: cmp.Or(topic, "all"), Effect: "The missing records are lost.",
-			Question: "Elect replicas that may lack records for " + klammapi.Plural(len(parts), "partition") + "?"}
+		p := &change.Plan{Risk: change.Loses, Name: cmp.Or(topic, "all"),
+			Effect:   "Records that the new leaders lack are lost.",
+			Question: "Run an unclean leader election for " + klammapi.Plural(len(parts), "partition") + "?"}
 		if err := in.agreeAbout(p, topicsOf(parts, func(p ops.PartitionState) string { return p.Topic })...); err != nil {
 			return nil, err
 		}
@@ -108,7 +109,7 @@ func electLeaders(in *input) (*result, error) {
 	if err == nil {
 		err = in.waitingForPreferred(topic)
 	}
-	return said(moved, "%s: %d have a new leader.", klammapi.Plural(len(parts), "partition"), moved), err
+	return said(moved, "Elected a new leader for %d of %s.", moved, klammapi.Plural(len(parts), "partition")), err
 }
 
 // waitingForPreferred returns an error if a preferred election has left out partitions, because their preferred brokers
@@ -164,7 +165,8 @@ func showClusterVersion(in *input) (*result, error) {
 	}
 	r := &result{data: v, rows: v.Brokers, head: []string{fmt.Sprintf("The cluster has version %d. Its brokers need klamm %s or later.", v.Version, v.Release)}}
 	if newest := v.Newest().Supports; newest > v.Version {
-		r.tail = []string{fmt.Sprintf("It rises to %d when all brokers support that, unless klamm.cluster.version.max holds it.", newest)}
+		r.tail = []string{fmt.Sprintf("It rises to %d when all brokers support that, unless "+
+			"klamm.cluster.version.max prevents it.", newest)}
 	}
 	return r, nil
 }

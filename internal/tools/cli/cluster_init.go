@@ -44,7 +44,7 @@ func initCommand() Command {
 			f.BoolVar(&o.Registry, "registry", false, "run the schema registry on all brokers; later runs keep it")
 			f.BoolVar(&o.Renew, "renew", false, "replace the keys and certificates of all brokers")
 			f.BoolVar(&o.NewCA, "new-ca", false, "begin to replace the cluster's own CA")
-			f.IntVar(&days, "days", 730, "life of new certificates")
+			f.IntVar(&days, "days", 730, "days for which new certificates are valid")
 			f.StringVar(&o.CA, "ca", "", "file with your company's CA up to its root, for the certificates that clients see")
 			f.StringVar(&o.CAKey, "ca-key", "", "file with the key of --ca; it is not copied")
 			f.StringVar(&o.Certs, "certs", "", "folder with HOST.pem and HOST.key from --ca, instead of --ca-key")
@@ -52,7 +52,8 @@ func initCommand() Command {
 		},
 		Run: func(in *input) (*result, error) {
 			if days < 1 || days > 7300 {
-				return nil, usageNext("Write a number from 1 to 7300.", "--days %d is not a life of a certificate", days)
+				return nil, usageNext("Write a number from 1 to 7300.",
+					"--days %d is not a valid lifetime for a certificate", days)
 			}
 			o.Dir, o.Life = in.args[0], time.Duration(days)*24*time.Hour
 			plan, err := provision.NewPlan(o)
@@ -60,7 +61,7 @@ func initCommand() Command {
 				return nil, usageNext("Nothing was written.", "%v", err)
 			}
 			if len(plan.Inherited) > 0 {
-				in.note("A new host gets these settings as the others have them: %s.", strings.Join(plan.Inherited, ", "))
+				in.note("A new host inherits these settings from the others: %s.", strings.Join(plan.Inherited, ", "))
 			}
 			for _, warning := range plan.Warnings {
 				in.note("klamm: warning: %s.", warning)

@@ -16,11 +16,12 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-const thingHelp = `THING is topic/NAME, group/NAME, broker/ID, or brokers for the settings that hold for all brokers.`
+const thingHelp = `THING is topic/NAME, group/NAME, broker/ID, or brokers for the cluster-wide defaults.`
 
 func configCommands() []Command {
 	return []Command{
-		{Path: "config describe", Args: "THING [KEY]", Min: 1, Max: 2, Short: "Show settings, their origin, and the values without them", Long: thingHelp, Complete: configurables,
+		{Path: "config describe", Args: "THING [KEY]", Min: 1, Max: 2,
+			Short: "Show settings with their source and fallback values", Long: thingHelp, Complete: configurables,
 			Example: "klamm config describe broker/2 --changed", Run: showConfig,
 			Flags: func(f *pflag.FlagSet) { f.Bool("changed", false, "only settings that are not the default") }},
 		{Path: "config set", Args: "THING KEY=VALUE...", Min: 2, Max: -1, Short: "Change settings", Long: thingHelp, Complete: configurables,
@@ -35,7 +36,8 @@ func configCommands() []Command {
 		{Path: "config unset", Args: "THING KEY...", Min: 2, Max: -1, Short: "Remove settings, so that the default applies", Long: thingHelp, Complete: configurables,
 			Example: "klamm config unset brokers log.retention.ms", Changes: true, Flags: purgeFlag,
 			Run: func(in *input) (*result, error) { return changeConfig(in, nil, in.args[1:]) }},
-		{Path: "config diff", Args: "THING THING", Min: 2, Max: 2, Short: "Show the different settings of two topics or two brokers", Long: thingHelp,
+		{Path: "config diff", Args: "THING THING", Min: 2, Max: 2,
+			Short: "Compare the settings of two topics or two brokers", Long: thingHelp,
 			Complete: func(in *input) []string { in.args = nil; return configurables(in) },
 			Example:  "klamm config diff topic/orders topic/orders-eu", Run: diffConfig},
 	}
@@ -77,7 +79,7 @@ func overrideNotes(shown, all []ops.Setting, ofDefaults bool) (notes []string) {
 		at := slices.IndexFunc(all, func(by ops.Setting) bool { return by.Key == s.OverriddenBy })
 		if at >= 0 && (ofDefaults || s.Source != "default") {
 			by := all[at]
-			notes = append(notes, fmt.Sprintf("%s has no effect: %s counts, which is %s (source: %s).", s.Key, by.Key,
+			notes = append(notes, fmt.Sprintf("%s has no effect: %s overrides it with %s (source: %s).", s.Key, by.Key,
 				ops.Readable(by.Key, by.Value), by.Source))
 		}
 	}

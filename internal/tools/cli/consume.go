@@ -177,9 +177,10 @@ func (in *input) noteNoRecord(read records.Read, filter *filter.Matcher, looked 
 	in.noteTime(filter.Until)
 	switch {
 	case looked > 0 && read.Last > 0:
-		in.note("No record of %s matches, of the newest %s. Leave out --last to search all.", read.Topic, klammapi.Plural(looked, "record"))
+		in.note("No record of %s matches (searched the newest %s). Leave out --last to search all.", read.Topic,
+			klammapi.Plural(looked, "record"))
 	case looked > 0:
-		in.note("No record of %s matches, of %s.", read.Topic, klammapi.Plural(looked, "record"))
+		in.note("No record of %s matches (searched %s).", read.Topic, klammapi.Plural(looked, "record"))
 	case filter.IsNarrowed():
 		in.note("No record of %s matches.", read.Topic)
 	default:

@@ -56,7 +56,8 @@ func (in *input) checkBrokersOfContext(at clusterEntry) error {
 	others = withoutAddresses(others, advertised)
 	if len(others) > 0 { // not a usage error, because --wait may wait for a new broker to register
 		return &ops.Error{Next: next,
-			Text: fmt.Sprintf("%s is no running broker of context %s, so it does not get its credentials", others[0], at.name)}
+			Text: fmt.Sprintf("%s is not a running broker of context %s, so klamm does not send it that context's "+
+				"credentials", others[0], at.name)}
 	}
 	return nil
 }

@@ -25,7 +25,8 @@ func controllerCommands() []Command {
 		}},
 		transitionsCommand(),
 		{Path: "controller move", Short: "Elect a new controller", Changes: true, Example: "klamm controller move",
-			Long: "The present controller resigns, and all brokers take part in the election. Clients are not affected.", Run: moveController},
+			Long: "The current controller resigns, and all brokers take part in the election. Clients are not " +
+				"affected.", Run: moveController},
 	}
 }
 
@@ -83,7 +84,7 @@ func (in *input) pendingDeletions() []string {
 		return []string{fmt.Sprintf("The deletion of %s is %s. See: %s", all[0].Topic, all[0].Phase,
 			shell.Command("klamm deletion why", all[0].Topic))}
 	case len(all) > 1:
-		return []string{fmt.Sprintf("%d deletions run or wait. See: klamm deletion list", len(all))}
+		return []string{fmt.Sprintf("%d deletions are pending. See: klamm deletion list", len(all))}
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (d *decoder) decode(r *kgo.Record) decoded {
 		}
 	case d.in.Terminal && !d.doubted:
 		d.doubted = true
-		d.in.note("Offset %d of partition %d looks as if it had a schema, but is shown as it is: %s.", r.Offset, r.Partition,
+		d.in.note("Offset %d of partition %d seems to have a schema, but is shown undecoded: %s.", r.Offset, r.Partition,
 			shell.Clean(err.Error()))
 	}
 	return out

@@ -14,12 +14,14 @@ import (
 
 func deletionCommands() []Command {
 	return []Command{
-		{Path: "deletion list", Short: "List deletions that run or wait, and the reasons", Example: "klamm deletion list --watch",
-			Long: "With --watch it also shows the progress of each broker. Below the table are replicas that brokers must remove when they, or their log dirs, are back.", Run: listDeletions},
+		{Path: "deletion list", Short: "List pending topic deletions, and what they wait for",
+			Example: "klamm deletion list --watch",
+			Long:    "With --watch it also shows the progress of each broker. Below the table are replicas that brokers must remove when they, or their log dirs, are back.", Run: listDeletions},
 		{Path: "deletion why", Args: "TOPIC", Min: 1, Max: 1, Short: "Show why the deletion of a topic waits, for each broker", Example: "klamm deletion why orders",
 			Long: "With -o wide it lists each replica.", Complete: deletingNames, Run: whyDeletion},
-		{Path: "deletion finish", Args: "TOPIC", Min: 1, Max: 1, Short: "End a deletion without a broker that is down, or whose log dir has failed",
-			Long: "The name of the topic is free afterwards. The broker's replicas stay on its disk.", Example: "klamm deletion finish orders --without 5",
+		{Path: "deletion finish", Args: "TOPIC", Min: 1, Max: 1,
+			Short: "Finish a deletion without a broker that is down, or whose log dir has failed",
+			Long:  "The name of the topic is free afterwards. The broker's replicas stay on its disk.", Example: "klamm deletion finish orders --without 5",
 			Changes: true, Complete: deletingNames, Run: finishDeletion,
 			Flags: func(f *pflag.FlagSet) { f.String("without", "", "the broker not to wait for (required)") }},
 		{Path: "deletion leftovers", Short: "List replicas that brokers must remove when they return", Example: "klamm deletion leftovers", Run: func(in *input) (*result, error) {
@@ -107,8 +109,9 @@ func (in *input) deletions(all []klammapi.Deletion, left []klammapi.Leftover) *r
 		r.tail = append([]string{""}, in.lines(progress)...)
 	}
 	for _, l := range left {
-		r.tail = append(r.tail, fmt.Sprintf("When broker %d and its log dirs are back, it removes %s of %s, deleted or moved away %s ago.",
-			l.Broker, klammapi.Plural(len(l.Partitions), "replica"), l.Topic, in.age(l.Since)))
+		r.tail = append(r.tail,
+			fmt.Sprintf("When broker %d and its log dirs are back, it removes %s of %s (deleted or reassigned %s ago).",
+				l.Broker, klammapi.Plural(len(l.Partitions), "replica"), l.Topic, in.age(l.Since)))
 	}
 	return r
 }
@@ -186,11 +189,12 @@ func (in *input) explain(d *klammapi.Deletion) *result {
 	for _, reason := range d.Reasons {
 		r.head = append(r.head, "  waits for  "+reason.String(), "  ends with  "+reason.LiftedBy)
 		if reason.RetryAt != nil {
-			r.head = append(r.head, "             by itself in "+klammapi.Duration(max(0, reason.RetryAt.Sub(in.Now())).Round(time.Second)))
+			r.head = append(r.head, "             automatic retry in "+
+				klammapi.Duration(max(0, reason.RetryAt.Sub(in.Now())).Round(time.Second)))
 		}
 	}
 	for _, id := range d.Absent() {
-		r.tail = append(r.tail, fmt.Sprintf("To end it without broker %d: %s", id,
+		r.tail = append(r.tail, fmt.Sprintf("To finish it without broker %d: %s", id,
 			shell.Command("klamm deletion finish", d.Topic, shell.Option("--without", id))))
 	}
 	if d.LastError != "" {

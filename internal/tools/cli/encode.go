@@ -26,7 +26,7 @@ func schemaFlags(f *pflag.FlagSet) {
 	f.String("key-subject", "", "like --subject, for the keys (default: the schema of the newest keys, or TOPIC-key)")
 	f.Int("key-schema-version", 0, "like --schema-version, for the keys")
 	f.String("key-message", "", "like --message, for the keys")
-	f.String("json-dialect", "", "klamm, avro or protobuf: whose JSON it is, for values with two readings")
+	f.String("json-dialect", "", "klamm, avro or protobuf: the JSON dialect of ambiguous values")
 	registryFlag(f)
 }
 

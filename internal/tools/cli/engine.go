@@ -19,7 +19,8 @@ import (
 func engineCommands() []Command {
 	return []Command{
 		{Path: "engine status", Short: "Show where the cluster keeps its metadata, and a migration that is under way", Example: "klamm engine status", Run: showEngine},
-		{Path: "engine move", Short: "Migrate the cluster metadata between ZooKeeper and etcd while it serves", Changes: true, Run: moveEngine,
+		{Path: "engine move", Short: "Migrate the cluster metadata between ZooKeeper and etcd without downtime",
+			Changes: true, Run: moveEngine,
 			Long: "Brokers and clients keep running, and no file has to change first. Without an address, the metadata goes back to where it came from, " +
 				"or to an etcd in the first three brokers. The brokers finish the migration if the command is interrupted.",
 			Example: "klamm engine move --to etcd --dry-run",
@@ -29,9 +30,11 @@ func engineCommands() []Command {
 				f.String("endpoints", "", "an etcd outside the brokers, as in etcd.endpoints")
 				f.String("zookeeper", "", "a ZooKeeper, as in zookeeper.connect")
 				f.StringArray("set", nil, "KEY=VALUE: a setting for the connection that the brokers' files lack, such as etcd.tls.ca")
-				f.String("allow-freeze", "", "how long elections may rest before the migration is taken back (default 10s)")
+				f.String("allow-freeze", "",
+					"how long the metadata may be frozen before the migration is aborted (default 10s)")
 			}},
-		{Path: "engine abort", Short: "Take back a migration of the cluster metadata that is not decided yet", Example: "klamm engine abort --dry-run", Changes: true, Run: abortMove},
+		{Path: "engine abort", Short: "Abort a migration of the cluster metadata that is not committed yet",
+			Example: "klamm engine abort --dry-run", Changes: true, Run: abortMove},
 	}
 }
 
@@ -48,13 +51,14 @@ func showEngine(in *input) (*result, error) {
 	}
 	r := &result{data: e, head: []string{fmt.Sprintf("The cluster metadata is in %s.", e.Store)}, tail: advice(e)}
 	if e.Generation > 0 {
-		r.head = append(r.head, fmt.Sprintf("It has moved %s, last from %s.", klammapi.Plural(e.Generation, "time"), e.Previous))
+		r.head = append(r.head, fmt.Sprintf("It was migrated %s, most recently from %s.",
+			klammapi.Plural(e.Generation, "time"), e.Previous))
 	}
 	switch last := e.Last; {
 	case e.Move != nil:
 		r.head = append(r.head, fmt.Sprintf("A migration to %s began %s ago: %s.", e.Move.To, in.age(e.Move.Asked), progressOf(e.Move)))
 	case last != nil && last.Reason != "":
-		r.head = append(r.head, fmt.Sprintf("The last migration, to %s, was taken back: %s.", last.To, last.Reason))
+		r.head = append(r.head, fmt.Sprintf("The last migration, to %s, was aborted: %s.", last.To, last.Reason))
 	}
 	rows := []engineRow{}
 	for _, b := range e.Brokers {
@@ -77,13 +81,13 @@ func showEngine(in *input) (*result, error) {
 func progressOf(m *klammapi.RunningMove) string {
 	switch {
 	case m.State == "leaving":
-		return "elections rest while the last changes are copied"
+		return "the metadata is frozen while the last changes are copied"
 	case m.State != "preparing":
-		return "it is decided, and the brokers switch"
+		return "it is committed, and the brokers are switching"
 	case m.WaitsFor != "":
 		return m.WaitsFor
 	case m.Running == 0:
-		return "it waits for the present store"
+		return "it is waiting for the current metadata store"
 	}
 	return "the metadata is being copied"
 }
@@ -114,10 +118,11 @@ func advice(e *ops.Engines) (lines []string) {
 		case remove != "" && !strings.HasPrefix(e.Setting, remove+"="):
 			change = "remove " + remove + ", and " + change
 		}
-		lines = append(lines, fmt.Sprintf("When it suits, in server.properties of broker %s: %s", outdated, change))
+		lines = append(lines, fmt.Sprintf("When convenient, update server.properties of broker %s: %s", outdated, change))
 	}
 	if len(restart) > 0 {
-		lines = append(lines, fmt.Sprintf("Before one of Kafka's brokers joins, restart broker %s, one by one. They have started on etcd, and use formats that Kafka may not read.", restart))
+		lines = append(lines, fmt.Sprintf("Before a Kafka broker joins, restart broker %s, one by one. They started "+
+			"on etcd, and use formats that Kafka may not read.", restart))
 	}
 	return lines
 }
@@ -138,7 +143,7 @@ func (in *input) moveRequest() (klammapi.EngineMove, error) {
 		}
 	}
 	if len(m.Settings) > 1 {
-		return m, usageNext("Choose one of them.", "--members and --endpoints name different stores")
+		return m, usageNext("Choose one of them.", "--members and --endpoints name different etcd clusters")
 	}
 	for _, member := range textfile.List(in.str("members")) {
 		if _, err := config.ParseEtcdMember(member); err != nil {
@@ -204,7 +209,8 @@ func moveEngine(in *input) (*result, error) {
 	size := fmt.Sprintf("%s with %s", klammapi.Plural(last.Nodes, "node"), last.Bytes)
 	switch {
 	case last.Reason != "":
-		return nil, &ops.Error{Kind: ops.Failed, Text: "not moved: " + last.Reason, Next: fmt.Sprintf("The cluster goes on with %s.", e.Store)}
+		return nil, &ops.Error{Kind: ops.Failed, Text: "not moved: " + last.Reason,
+			Next: fmt.Sprintf("The cluster still uses %s.", e.Store)}
 	case !last.Moved:
 		r.head = []string{fmt.Sprintf("Would move %s from %s to %s.", size, plan.From, plan.To),
 			fmt.Sprintf("All brokers reach it. The metadata would be frozen for about %d ms. Nothing has changed.", last.FrozenMs)}
@@ -243,14 +249,15 @@ func (in *input) followMove(id string) (*ops.Engines, error) {
 			}
 		case e.Move == nil || e.Move.ID != id:
 			if time.Since(began) > switchWait { // before that, a broker may not have read the request
-				return nil, &ops.Error{Kind: ops.Failed, Text: "the migration has ended, and another one has followed", Next: "See the result: klamm engine status"}
+				return nil, &ops.Error{Kind: ops.Failed, Text: "the migration has ended, and another one was " +
+					"started since", Next: "See the result: klamm engine status"}
 			}
 		case time.Since(began) > time.Second && time.Since(shown) >= progressEvery:
 			shown = time.Now()
 			fmt.Fprintf(in.Progress(), "Moving: %s.\n", progressOf(e.Move))
 		}
 	}
-	const next = "See its progress with klamm engine status, or take it back with klamm engine abort."
+	const next = "See its progress with klamm engine status, or abort it with klamm engine abort."
 	if in.untimed.Err() != nil {
 		in.note("The migration continues. %s", next)
 		return nil, exit(1)
@@ -277,12 +284,12 @@ func abortMove(in *input) (*result, error) {
 	case e.Move == nil:
 		return said(e, "No migration is under way."), nil
 	case in.dryRun:
-		return said(e, "Would take back the migration to %s. Nothing has changed.", e.Move.To), nil
+		return said(e, "Would abort the migration to %s. Nothing has changed.", e.Move.To), nil
 	}
 	if err := in.client.AbortMove(in, e); err != nil {
 		return nil, err
 	}
 	to := e.Move.To
 	e.Move = nil
-	return said(e, "Took back the migration to %s. The cluster goes on with %s.", to, e.Store), nil
+	return said(e, "Aborted the migration to %s. The cluster still uses %s.", to, e.Store), nil
 }

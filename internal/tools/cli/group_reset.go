@@ -41,14 +41,14 @@ func resetCommand() Command {
 			f.String("to-datetime", "", "to this time, such as 2026-12-17T14:30:00.000; UTC without a zone, as in Kafka")
 			f.String("to-group", "", "to the offsets of this group")
 			f.Int64("shift-by", 0, "by this many records; negative to go back")
-			f.String("to", "", "the new position in short; times are local")
+			f.String("to", "", "the new position, as described above; times are local")
 			f.StringArray("topic", nil, "only this topic, or some of its partitions as in orders:0,3; repeatable")
 			alias(f, "topic", "topics")
 			f.Int32SliceP("partition", "p", nil, "only these partitions of --topic")
 			f.Bool("all-topics", false, "all topics in which the group has offsets; this is the default")
 			f.Bool("clamp", false, "take the log end offset where the new offset is beyond it, as Kafka's tool does")
 			f.Bool("execute", false, "the same as --yes")
-			f.String("save", "", "write the present offsets to this file first; --to FILE restores them")
+			f.String("save", "", "write the current offsets to this file first; --to FILE restores them")
 			f.Bool("wait", false, "wait until the group has no members")
 			f.Bool("live", false, "reset the group while its members run")
 		}}
@@ -197,7 +197,7 @@ func (in *input) awaitReset(group string) ([]string, error) {
 	progress, err := in.client.AwaitReset(ctx, group, func(p ops.ResetProgress) {
 		switch {
 		case shownAt.IsZero():
-			in.note("Waiting for the members of %s to follow. Ctrl-C ends the wait, but not the reset.", group)
+			in.note("Waiting for the members of %s to rebalance. Ctrl-C ends the wait, but not the reset.", group)
 			shownAt = time.Now()
 		case p.WaitsFor() != shown && time.Since(shownAt) >= resetQuiet:
 			shown, shownAt = p.WaitsFor(), time.Now()

@@ -18,11 +18,12 @@ func healthCommands() []Command {
 		f.Bool("wait", false, "ask again until the answer is yes, for at most --timeout")
 	}
 	return []Command{
-		{Path: "cluster health", Short: "Check that every broker is there and in sync", Example: "klamm cluster health --wait --timeout 10m",
-			Long:  "The exit code is 0 if so, 1 if not, and 6 if --wait has given up. klamm doctor also checks disks, groups and deletions.",
-			Local: true, Waits: true, Flags: waits, Run: clusterHealth},
+		{Path: "cluster health", Short: "Check that every broker is up and in sync",
+			Example: "klamm cluster health --wait --timeout 10m",
+			Long:    "The exit code is 0 if so, 1 if not, and 6 if --wait has given up. klamm doctor also checks disks, groups and deletions.",
+			Local:   true, Waits: true, Flags: waits, Run: clusterHealth},
 		{Path: "broker can-stop", Args: "BROKER", Min: 1, Max: 1, Short: "Check that a broker can stop now without stopping writes", Example: "klamm broker can-stop 2",
-			Long: `It can stop if no partition falls below min.insync.replicas, and the etcd of the brokers keeps its quorum. The exit code is 0 if so,
+			Long: `It can stop if no partition falls below min.insync.replicas, and the brokers' etcd keeps its quorum. The exit code is 0 if so,
 1 if not, and 6 if --wait has given up. Only topics that you may describe are checked.`,
 			Local: true, Waits: true, Complete: brokerIDs, Run: brokerCanStop,
 			Flags: func(f *pflag.FlagSet) {
@@ -34,7 +35,7 @@ func healthCommands() []Command {
 }
 
 func acceptUnavoidable(f *pflag.FlagSet) {
-	f.Bool("accept-unavoidable", false, "accept the harm that no waiting prevents, as for topics with one replica")
+	f.Bool("accept-unavoidable", false, "accept outages that waiting cannot prevent, as for topics with one replica")
 }
 
 const notHealthy = "the cluster is not healthy"
@@ -82,7 +83,7 @@ func stopAnswer(c *ops.StopCheck, err error) (*result, bool, error) {
 		r.head = append(r.head, "  "+o.Reason)
 	}
 	if !c.CanStop && !slices.ContainsFunc(c.Obstacles, func(o ops.Obstacle) bool { return !o.Unavoidable }) {
-		r.tail = []string{"Waiting does not change this. To accept it, add --accept-unavoidable."}
+		r.tail = []string{"Waiting will not help. To accept the outage, add --accept-unavoidable."}
 	}
 	return r, c.CanStop, nil
 }

@@ -23,7 +23,7 @@ type importFit struct {
 	read     int   // records
 }
 
-var errOtherPartitions = errors.New("the keys belong into other partitions")
+var errOtherPartitions = errors.New("the keys belong in other partitions")
 
 func (im *importer) newFit() *importFit {
 	f := &importFit{im: im, keys: records.NewKeyPlacement(im.partitions)}

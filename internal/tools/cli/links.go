@@ -43,7 +43,7 @@ func createLinks(dir string, all []*cobra.Command) (created int, taken []string,
 			case name != x.Name():
 				taken = append(taken, name)
 			default:
-				return 0, nil, &ops.Error{Text: path + " exists already, and is no link to this klamm",
+				return 0, nil, &ops.Error{Text: path + " exists already, and is not a link to this klamm",
 					Next: "Remove it, or choose another directory."}
 			}
 		}

@@ -17,7 +17,7 @@ func lossesCommand() Command {
 		Example: "klamm partition losses",
 		Flags: func(f *pflag.FlagSet) {
 			f.Bool("all", false, "also list internal topics without a known loss")
-			f.Bool("dismiss", false, "end the doctor's finding about all losses so far; they stay in this list")
+			f.Bool("dismiss", false, "stop klamm doctor from reporting the losses so far; they stay in this list")
 		}}
 }
 
@@ -50,12 +50,12 @@ func listLosses(in *input) (*result, error) {
 	r := &result{data: shown, rows: rows}
 	switch {
 	case hidden > 0:
-		r.tail = []string{fmt.Sprintf("--all also lists %d of internal topics.", hidden)}
+		r.tail = []string{fmt.Sprintf("Add --all to see %d more in internal topics.", hidden)}
 	case len(shown) == 0 && len(in.args) > 0:
-		r.head = []string{"No loss is noted for " + in.args[0] + "."}
+		r.head = []string{"No loss of records is known for " + in.args[0] + "."}
 		_, err = in.client.PartitionCount(in, in.args[0]) // a misspelt name must not look like a sound topic
 	case len(shown) == 0:
-		r.head = []string{"No loss is noted."}
+		r.head = []string{"No loss of records is known."}
 	}
 	if err != nil {
 		return nil, err

@@ -15,8 +15,8 @@ import (
 )
 
 const produceLong = `If the topic has schemas, each value is JSON as klamm consume prints it, and is written in Avro, Protobuf or JSON
-Schema: by the latest version of TOPIC-value, or else by the schema of the topic's newest records. A value with two
-readings is refused. The command stops at the first record that does not fit, and --dry-run checks them all. --raw
+Schema: by the latest version of TOPIC-value, or else by the schema of the topic's newest records. An ambiguous
+value is refused. The command stops at the first record that does not fit, and --dry-run checks them all. --raw
 writes the bytes as they are.
 
 A key gets the partition and the bytes that the topic's producers give it. For a tombstone, the command searches the
@@ -37,7 +37,7 @@ func produceCommand() Command {
 			f.IntP("partition", "p", -1, "write to this partition (default: by key)")
 			f.String("partitioner", "", "murmur2 (Java), crc32 (librdkafka), fnv1a (Sarama), or same with --input (default: the topic's)")
 			f.String("input", "lines", "lines, or whole records in json or yaml")
-			f.Bool("keep-timestamps", false, "with --input json or yaml: do not give the records the present time")
+			f.Bool("keep-timestamps", false, "with --input json or yaml: keep the timestamps of the records")
 			f.StringP("compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 			alias(f, "compression", "compression-codec")
 			f.Bool("raw", false, "write the bytes as they are: without a schema, with a byte order mark and UTF-16, and without warnings")

@@ -83,7 +83,7 @@ func (in *input) confirmName(loss, name string) error {
 	if err != nil || answer == name {
 		return err
 	}
-	in.note("That is another name. Nothing was changed.")
+	in.note("The name does not match. Nothing was changed.")
 	return exit(1)
 }
 

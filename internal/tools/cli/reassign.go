@@ -85,7 +85,7 @@ func reassignmentStatus(in *input) (*result, error) {
 	}
 	r := &result{data: moving}
 	if len(moving) == 0 {
-		r.head = []string{"No reassignment runs."}
+		r.head = []string{"No reassignment is running."}
 		return r, nil
 	}
 	r.head = []string{in.progressOfMoves(moving)}

@@ -127,7 +127,7 @@ func (r *rollingRestart) run() error {
 		if s.Check != "" {
 			r.progress("Checking broker %d: %s", s.Broker, s.Check)
 			if err := r.runLine(s.Check); err != nil {
-				return &ops.Error{Text: fmt.Sprintf("the check of broker %d has failed: %v", s.Broker, err)}
+				return &ops.Error{Text: fmt.Sprintf("the check of broker %d failed: %v", s.Broker, err)}
 			}
 		}
 	}
@@ -188,7 +188,7 @@ func (r *rollingRestart) restart(s *ops.RestartStep) error {
 	ended()
 	looking.Wait()
 	if err != nil {
-		return &ops.Error{Text: fmt.Sprintf("the command for broker %d has failed: %v", s.Broker, err)}
+		return &ops.Error{Text: fmt.Sprintf("the command for broker %d failed: %v", s.Broker, err)}
 	}
 	if err := r.awaitRestart(s, watch); err != nil {
 		return err
@@ -214,14 +214,14 @@ func (r *rollingRestart) awaitRestart(s *ops.RestartStep, watch *ops.RestartWatc
 	for ended, nextNote := r.Now(), r.Now().Add(notePause); ; {
 		r.client.Look(r, watch)
 		s.Restarted = watch.HasRestarted(s.Broker)
-		state := "is not up again"
+		state := "is not back up"
 		if r.unsure = s; watch.IsUp(s.Broker) {
 			r.unsure, state = nil, "has not stopped"
 		}
 		switch others := watch.Others(s.Broker); {
 		case len(others) > 0:
 			return &ops.Error{Text: fmt.Sprintf("%s restarted during the command for broker %d", others.Named(), s.Broker),
-				Next: "If the command has done that, correct --run."}
+				Next: "If the command caused that, correct --run."}
 		case s.Restarted:
 			return nil
 		case watch.IsUp(s.Broker) && (r.Err() != nil || r.Now().Sub(ended) >= r.stopWait):

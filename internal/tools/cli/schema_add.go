@@ -79,7 +79,7 @@ func (in *input) readSchema(path string) (s sr.Schema, err error) {
 	switch s.Type, known = schemaTypes[name]; {
 	case name == "":
 		return s, usageNext("Add --type avro, --type protobuf or --type json.",
-			"the name %s does not tell the type of the schema", shell.Word(path))
+			"cannot tell the type of the schema from the file name %s", shell.Word(path))
 	case !known:
 		return s, usage("--type %s: want avro, protobuf or json", shell.Word(in.str("type")))
 	case path == "-":

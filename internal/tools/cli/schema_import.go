@@ -18,17 +18,17 @@ import (
 const importSchemasLong = `The source is any registry with Confluent's API, and is only read. Its ids, versions, texts and levels stay as they
 are, also those of softly deleted versions. Its login may be in the URL, or in KLAMM_SOURCE_LOGIN as USER:PASSWORD.
 
-If klamm cannot take everything, the command names all of that, changes nothing and exits with 5. --dry-run has the
+If klamm cannot import everything, the command lists the obstacles, changes nothing and exits with 5. --dry-run has the
 same verdict. With --partial it copies the rest, and exits with 7.
 
-A repetition only brings what has changed in the source. It asks before it changes something that klamm has.`
+A second run only copies what has changed in the source. It asks before it changes something that klamm has.`
 
 func importSchemasCommand() Command {
 	return Command{Path: "schema import", Args: "URL", Min: 1, Max: 1, Long: importSchemasLong,
 		Short:   "Copy another schema registry into the cluster's own, with its ids",
 		Example: "klamm schema import http://registry:8081 --dry-run\nklamm schema import http://registry:8081",
 		Changes: true, Untimed: true, Run: importSchemas,
-		Flags: func(f *pflag.FlagSet) { f.Bool("partial", false, "copy the rest if klamm cannot take everything") }}
+		Flags: func(f *pflag.FlagSet) { f.Bool("partial", false, "copy the rest if klamm cannot import everything") }}
 }
 
 func importSchemas(in *input) (*result, error) {
@@ -50,7 +50,7 @@ func importSchemas(in *input) (*result, error) {
 	switch {
 	case len(p.Refused) > 0 && (in.dryRun || !in.on("partial")):
 		return importResult(p, source, false), &ops.Error{Kind: ops.Protected,
-			Text: fmt.Sprintf("klamm cannot take all of %s, so nothing has changed", source),
+			Text: fmt.Sprintf("klamm cannot import all of %s, so nothing has changed", source),
 			Next: "Remove the causes, or add --partial to copy the rest."}
 	case in.dryRun:
 		return importResult(p, source, false), nil
@@ -65,7 +65,7 @@ func importSchemas(in *input) (*result, error) {
 	}
 	if len(p.Refused) > 0 {
 		err = &ops.Error{Kind: ops.Partial, Text: fmt.Sprintf("only a part of %s was copied", source),
-			Next: "Applications that need the rest must stay with it."}
+			Next: "Applications that need the rest must keep using the source."}
 	}
 	return importResult(p, source, true), err
 }
@@ -99,7 +99,7 @@ func importResult(p *schemaimport.Plan, source *ops.Registry, isDone bool) *resu
 	changes := "Would also:"
 	switch isIdle := p.AddedVersions+p.AddedSettings+len(p.Replaced) == 0; {
 	case isIdle && len(p.Refused) > 0:
-		add("Nothing is left that klamm can take.")
+		add("Nothing is left that klamm can import.")
 	case isIdle:
 		add("There is nothing to copy.")
 	case isDone:
@@ -131,7 +131,7 @@ func importResult(p *schemaimport.Plan, source *ops.Registry, isDone bool) *resu
 		add("klamm keeps %s that the source lacks: %s.", klammapi.Plural(len(p.OnlyHere), "version"), firstOf(p.OnlyHere))
 	}
 	r.head = appendRemarks(r.head, "klamm serves these as they are, but cannot parse them:", p.Unparsed)
-	r.head = appendRemarks(r.head, "klamm cannot take these:", p.Refused)
+	r.head = appendRemarks(r.head, "klamm cannot import these:", p.Refused)
 	return r
 }
 

@@ -29,7 +29,7 @@ func selection(in *input, fromBeginning bool) (read records.Read, matcher *filte
 	offset := in.str("offset")
 	if fromBeginning {
 		if others := in.given("offset", "since", "last"); len(others) > 0 {
-			return read, nil, usageNext("Choose one of them.", "--from-beginning and %s are different starts", others[0])
+			return read, nil, usageNext("Choose one of them.", "--from-beginning cannot be combined with %s", others[0])
 		}
 		offset = "earliest"
 	}

@@ -121,9 +121,12 @@ func showTopic(in *input) (*result, error) {
 	}
 	t.Retained = in.client.RetentionReasons(in, t.Name, t.Partitions)
 	for _, reason := range t.Retained {
+		if ops.IsWithinRetention(reason) && in.output != "wide" {
+			continue
+		}
 		label, text := "oldest", ops.RetentionScope(reason, in.Now())
 		if reason.Held {
-			label, text = "held", text+" See: "+reason.Next
+			label, text = "kept", text+" See: "+reason.Next
 		}
 		add(label, reason.Text)
 		add("", text)

@@ -27,8 +27,7 @@ func alterCommand() Command {
 
 func addPartitionsCommand() Command {
 	return Command{Path: "topic add-partitions", Args: "TOPIC", Min: 1, Max: 1, Short: "Add partitions to a topic",
-		Long: "The key of a record decides its partition. With more partitions, new records of many keys go to other " +
-			"partitions than before.",
+		Long:    "The key of a record decides its partition. With more partitions, many keys map to different ones.",
 		Example: "klamm topic add-partitions orders --num 12", Changes: true, Complete: topicNames, Run: addPartitions,
 		Flags: func(f *pflag.FlagSet) { f.IntP("num", "n", 0, "the number of partitions to add (required)") }}
 }
@@ -71,7 +70,7 @@ func growTopic(in *input, total int) (*result, error) {
 	if in.dryRun {
 		return said(total, "Would grow %s from %d to %d partitions. Nothing has changed.", topic, p.Data, total), nil
 	}
-	made, err := in.agreeAndCarryOut(worded(p, "New records of many keys will go to other partitions than before. Continue?"))
+	made, err := in.agreeAndCarryOut(worded(p, "Many keys will map to different partitions afterwards. Continue?"))
 	if err != nil {
 		return nil, err
 	}

@@ -39,10 +39,10 @@ func copyCommand() Command {
 		Flags: func(f *pflag.FlagSet) {
 			selectionFlags(f)
 			registryFlag(f)
-			f.Bool("raw", false, "filter the stored bytes, without their schemas; the copies have those in any case")
+			f.Bool("raw", false, "filter on the stored bytes instead of the decoded records")
 			f.String("partitioner", "", "same, murmur2 (Java), crc32 (librdkafka) or fnv1a (Sarama)")
 			f.Bool("mix-formats", false, "also copy records that have another format or type than those of TO")
-			f.Bool("keep-timestamps", false, "do not give the copies the present time")
+			f.Bool("keep-timestamps", false, "keep the original timestamps")
 			f.StringP("compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 			f.StringArray("resume", nil, "the offsets that remain, as a stopped copy prints them")
 		}}
@@ -88,7 +88,8 @@ func copyTopic(in *input) (*result, error) {
 		}
 		switch records := klammapi.Plural(c.job.Selected, "record"); {
 		case c.job.Selected == 0 && c.job.Checked > 0:
-			return c.result(0, "No record of %s matches, of %s. Nothing has changed.", request.Read.Topic, klammapi.Plural(c.job.Checked, "record")), nil
+			return c.result(0, "No record of %s matches (searched %s). Nothing has changed.", request.Read.Topic,
+				klammapi.Plural(c.job.Checked, "record")), nil
 		case in.dryRun || c.job.Selected == 0:
 			return c.result(c.job.Selected, "Would copy %s%s. Nothing has changed.", records, c.route()), nil
 		default:

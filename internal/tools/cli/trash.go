@@ -16,10 +16,10 @@ func trashCommands() []Command {
 		{Path: "trash list", Short: "List deleted topics that can be restored", Example: "klamm trash list",
 			Long: "Deleted topics are kept for log.trash.retention.ms, a setting of the brokers. The default is a day; klamm dev has 10 minutes.", Run: listDeleted},
 		{Path: "trash restore", Args: "TOPIC|ID [KEY=VALUE...]", Min: 1, Max: -1, Short: "Restore a deleted topic with its records and settings",
-			Long: "A name selects the last topic with this name. Applications can keep running, and groups continue at their old offsets. " +
-				"If clients have auto-created the name meanwhile, their records are appended after a question. " +
-				"On a terminal, this is also offered for a topic that was created on purpose with as many partitions. " +
-				"Settings replace those that the topic had. Records do not age in the trash.",
+			Long: "A name selects the last topic with this name. Applications can keep running, and groups continue " +
+				"at their old offsets. If clients have auto-created the name meanwhile, it asks, and appends their " +
+				"records. On a terminal, this is also offered for a topic that was created on purpose with as " +
+				"many partitions. Settings replace those that the topic had. Records do not age in the trash.",
 			Example: "klamm trash restore orders",
 			Changes: true, Complete: deletedNames, Run: restoreTopic,
 			Flags: func(f *pflag.FlagSet) {
@@ -27,7 +27,8 @@ func trashCommands() []Command {
 				f.Bool("swap", false, "delete the topic that has the name now; that one can be restored, too")
 				f.Bool("merge", false, "delete the topic that has the name now and append its records, also if it was created on purpose")
 			}},
-		{Path: "trash purge", Args: "TOPIC|ID", Min: 1, Max: 1, Short: "Remove a deleted topic permanently, before its time is over", Example: "klamm trash purge orders",
+		{Path: "trash purge", Args: "TOPIC|ID", Min: 1, Max: 1,
+			Short: "Remove a deleted topic from the trash permanently", Example: "klamm trash purge orders",
 			Long: "This frees its disk space. Afterwards the topic cannot be restored. With log.trash.locked, the brokers refuse this.", Changes: true,
 			Complete: deletedNames, Run: purgeTopic},
 	}
@@ -44,7 +45,8 @@ func listDeleted(in *input) (*result, error) {
 			r.tail = append(r.tail, fmt.Sprintf("The records of %s were appended to the restored %s.", d.TopicID, d.Topic))
 		}
 		if d.Displaced && d.Bytes > 0 {
-			r.tail = append(r.tail, fmt.Sprintf("Nobody has deleted %s, but a restore has taken its name. A full disk does not purge it.", d.TopicID))
+			r.tail = append(r.tail, fmt.Sprintf("%s was moved to the trash by a restore that took its name. It is "+
+				"not purged early to free disk space.", d.TopicID))
 		}
 	}
 	if len(topics) > 0 {

@@ -123,7 +123,8 @@ func abortTransaction(in *input) (*result, error) {
 	if in.dryRun {
 		return said(t, "Would abort %s, which has written to %s. Nothing has changed.", t.ID, where), nil
 	}
-	if err := in.confirmLoss(fmt.Sprintf("Abort %s? Its records in %s are dropped, and its producer must start again.", t.ID, where), t.ID); err != nil {
+	if err := in.confirmLoss(fmt.Sprintf("Abort %s? Its records in %s are dropped, and its producer must be restarted.",
+		t.ID, where), t.ID); err != nil {
 		return nil, err
 	}
 	return done(said(t, "Aborted %s.", t.ID), in.client.AbortTransaction(in, t))
@@ -153,7 +154,7 @@ func abortHanging(in *input, producer int64) (*result, error) {
 	if in.dryRun {
 		return &result{data: found, tail: []string{"Nothing has changed."}}, nil
 	}
-	p := &change.Plan{Question: fmt.Sprintf("End the transaction of producer %d in %s?", producer, where),
+	p := &change.Plan{Question: fmt.Sprintf("Abort the transaction of producer %d in %s?", producer, where),
 		Effect: "Its records there are dropped.", Risk: change.Loses, Name: where}
 	if err := in.agreeAbout(p, topicsOf(found, func(h ops.HangingTransaction) string { return h.Topic })...); err != nil {
 		return nil, err
@@ -161,5 +162,6 @@ func abortHanging(in *input, producer int64) (*result, error) {
 	if err := in.client.AbortHanging(in, found); err != nil {
 		return nil, err
 	}
-	return said(found, "Ended the transaction of producer %d in %s. Consumers can continue.", producer, where), incomplete
+	return said(found, "Aborted the transaction of producer %d in %s. Consumers can continue.", producer, where),
+		incomplete
 }

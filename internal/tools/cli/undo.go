@@ -17,10 +17,10 @@ import (
 func undoCommands() []Command {
 	return []Command{
 		{Path: "undo", Args: "[NAME]", Max: 1, Short: nounHelp["undo"], Example: "klamm undo orders",
-			Long: "It looks for a topic or a group in the pending deletions, the trash, the undo entries and the backup. " +
-				"It also finds deleted ACLs by their principal or resource, and a change of the brokers' defaults by its key. " +
-				"It lists the ways back, and offers the first. Without a name it lists the latest changes. " +
-				"Put -- before a name such as list.",
+			Long: "It looks for a topic or a group in the pending deletions, the trash, the undo entries and the " +
+				"backup. It also finds deleted ACLs by their principal or resource, and a change of the brokers' " +
+				"defaults by its key. It lists the ways to restore it, and offers the first. Without a name it " +
+				"lists the latest changes. Put -- before a name such as list.",
 			Changes: true, Complete: undoableNames, Run: undoName},
 		{Path: "undo list", Short: "List the changes that can be undone, the newest first", Example: "klamm undo list",
 			Long: "These are deleted topics, records, groups, offsets and ACLs, offset resets, and shorter retentions or other " +
@@ -106,7 +106,7 @@ func applyUndo(in *input) (*result, error) {
 	r, err := applyEntry(in, id)
 	if ops.NotFound.Is(err) && slices.Contains(undoableNames(in), id) {
 		return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("%q is a name, not the id of an undo entry", id),
-			Next: "See its ways back: " + klammapi.UndoCommand(id)}
+			Next: "See what can be undone: " + klammapi.UndoCommand(id)}
 	}
 	return r, err
 }
@@ -163,7 +163,7 @@ func purgeUndo(in *input) (*result, error) {
 		return nil, err
 	}
 	r := p.Data.(*klammapi.UndoResult)
-	first := fmt.Sprintf("Would make %q final, and give up %s.", r.What, r.Returns)
+	first := fmt.Sprintf("Would make %q final. You could then no longer restore %s.", r.What, r.Returns)
 	if topic != "" {
 		first = "Would purge the deleted records of " + topic + "."
 	}
@@ -191,7 +191,7 @@ func purgeFlag(f *pflag.FlagSet) {
 // needsPurge refuses a deletion that a full disk would make final.
 func needsPurge(full klammapi.Brokers) error {
 	return &ops.Error{Kind: ops.Failed, Text: "nothing was deleted, because " + ops.NoRoomText(full),
-		Next: "To delete them for good, add --purge. To keep the way back, free some space first: klamm doctor"}
+		Next: "To delete them permanently, add --purge. To be able to undo it, free some space first: klamm doctor"}
 }
 
 // outlook asks what becomes of the records that a command hides. purges is set if the command has to purge them. It
@@ -230,7 +230,7 @@ func (in *input) withUndo(r *result, e *klammapi.UndoEntry) *result {
 	r.tail = append(r.tail, fmt.Sprintf("Undo within %s: %s", in.left(e.Until), command))
 	r.tail = append(r.tail, e.Warnings()...)
 	if e.OfRecords() {
-		r.tail = append(r.tail, "The space of deleted records returns then, or when a disk needs it. Free it now: "+
+		r.tail = append(r.tail, "The deleted records use disk space until then, unless a disk runs low. To free it now: "+
 			shell.Command("klamm undo purge", e.ID))
 	}
 	return r

@@ -26,12 +26,12 @@ func undoName(in *input) (*result, error) {
 	}
 	ofSubjectOnly := func(w ops.Way) bool { return w.Subject != best.Subject && w.Name() != "" && w.From != ops.FromBackup }
 	if in.yes && slices.ContainsFunc(back.Ways, ofSubjectOnly) {
-		return nil, usageNext("Leave out --yes, or take the latest change back with: "+best.Command,
+		return nil, usageNext("Leave out --yes, or undo the latest change with: "+best.Command,
 			"both a subject and a topic or group named %q have changes to undo", back.Name)
 	}
 	ofNamesake := func(w ops.Way) bool { return w.Group != best.Group && w.Name() != "" && w.From != ops.FromBackup }
 	if in.yes && slices.ContainsFunc(back.Ways, ofNamesake) {
-		return nil, usageNext("Leave out --yes, or take the latest change back with: "+best.Command,
+		return nil, usageNext("Leave out --yes, or undo the latest change with: "+best.Command,
 			"both a topic and a group named %q have changes to undo", back.Name)
 	}
 	if in.yes && best.Concerns == klammapi.ConcernsResource { // a script that repeats a restore must grant nothing

@@ -59,7 +59,7 @@ func (in *input) planGrant(principal string) (acls []klammapi.Rule, overlaps []s
 	}
 	acls = g.WithOwnGroup(ops.UserName(principal)).ACLs(principal)
 	if len(acls) > 0 && strings.HasSuffix(principal, "*") {
-		return nil, nil, usageNext("Choose a name without it.", "in ACLs, the * of %q would stand for others", in.args[0])
+		return nil, nil, usageNext("Choose a name without it.", "in ACLs, the * of %q would be a wildcard", in.args[0])
 	}
 	if len(g.Owner)+len(g.Streams)+len(g.Connect) == 0 {
 		return acls, nil, nil
@@ -77,7 +77,7 @@ func (in *input) planGrant(principal string) (acls []klammapi.Rule, overlaps []s
 
 func nothingNamed(in *input, verb string) error {
 	return usageNext("For example: "+shell.Command("klamm user", verb, in.args[0], shell.Option("--producer", "orders")),
-		"no option says what to %s", verb)
+		"an option is needed to say what to %s", verb)
 }
 
 // grantee returns the principal of the argument. A user comes first, because its name may have a colon, too.

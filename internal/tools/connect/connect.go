@@ -171,7 +171,7 @@ func (l *look) checkReadable(ctx context.Context, name string) error {
 	case err == nil && !ops.Allows(detail, "read"):
 		return ops.NotPermitted("read topic "+name, needs, nil)
 	case err == nil && len(detail.Partitions) == 1 && namesConfigs(name):
-		return notStatusTopic(name, "its name and its single partition are those of a config topic, which has passwords")
+		return notStatusTopic(name, "it looks like a config topic, which has passwords")
 	}
 	return err
 }

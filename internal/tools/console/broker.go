@@ -107,10 +107,10 @@ func broker(r *request) builder {
 
 // noBroker returns the error for a broker that does not run, and to which nothing refers that the user has seen.
 func (r *request) noBroker(id int32, leftovers error) error {
-	e := &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("broker %d does not run", id)}
+	e := &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("broker %d is not running", id)}
 	switch {
 	case r.session.user != "":
-		e.Next = "It may have replicas all the same. " + onlyDescribed
+		e.Next = "It may still have replicas. " + onlyDescribed
 	case leftovers != nil:
 		e.Next = "No partition has a replica on it. Whether it has files of deleted topics is not known. " + reason(leftovers)
 	default:

@@ -171,8 +171,8 @@ func confirm(r *request, sent url.Values) string {
 	case earlier != nil:
 		return earlier.await()
 	case o == nil:
-		return intents.say(r.referrer, note{Kind: badNote, Text: "That preview is no longer known, so this request has " +
-			"changed nothing. If you pressed its button before, check the audit log."})
+		return intents.say(r.referrer, note{Kind: badNote, Text: "That preview is no longer known, so this request " +
+			"has changed nothing. If you pressed its button before, check the audit log."})
 	case o.plan.Risk >= change.Loses && strings.TrimSpace(sent.Get("confirm")) != o.plan.Name:
 		return intents.say(r.previewOf(o.address, o.form.values()),
 			note{Kind: badNote, Text: "Not done: to confirm this change, type " + o.plan.Name + "."})
@@ -188,7 +188,7 @@ func (r *request) carryOut(key string, o *offer) string {
 	}
 	defer close(out.done)
 	out.question = o.plan.Question
-	out.note, out.next = note{Kind: badNote, Text: "The console has failed. " + mayHappen}, o.form.Back // after a panic
+	out.note, out.next = note{Kind: badNote, Text: "The console failed. " + mayHappen}, o.form.Back // after a panic
 	// A second click makes the browser drop this request, and that must not stop the change halfway.
 	r.Context = context.WithoutCancel(r.Context)
 	result := &change.Result{}

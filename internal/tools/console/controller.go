@@ -69,7 +69,7 @@ func succession(s finding.State, brokers int) string {
 	case len(s.Standings) == 0:
 		return ""
 	case s.StoreLost():
-		return "No broker can take over, because the metadata store is lost."
+		return "No broker can take over, because the metadata store is unavailable."
 	case brokers < 2:
 		return "It is the only broker that runs."
 	case v.All() > 0 && v.Spare() == 0:

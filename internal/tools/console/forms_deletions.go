@@ -35,8 +35,9 @@ func restoreForm(r *request, f *form) planner {
 			return plan(ops.Restore{Swap: true})
 		case d.NameTaken:
 			f.Links = append([]button{{"Swap the two", address + "?swap=1"}}, f.Links...)
-			name.Hint = "Another topic now has the name " + d.Topic + ". Under that name, the restored topic gets the " +
-				"other one's records. A swap moves the other one into the trash instead, where its records expire."
+			name.Hint = "Another topic now has the name " + d.Topic + ". If you restore under that name, the new " +
+				"topic's records are appended. A swap moves the new topic into the trash instead, where its records " +
+				"expire."
 		}
 		name.propose(d.Topic)
 		p, err := plan(ops.Restore{As: name.text(), Merge: true})

@@ -185,7 +185,8 @@ func parsePlaces(text string, partitions int) (map[int32]int64, error) {
 		}
 		offset, err := strconv.ParseUint(field, 10, 63)
 		if err != nil {
-			return nil, &ops.Error{Kind: ops.Usage, Text: "this address does not fit the partitions of the topic", Next: "Begin again with Newest or Oldest."}
+			return nil, &ops.Error{Kind: ops.Usage, Text: "this link does not match the partitions of the topic",
+				Next: "Begin again with Newest or Oldest."}
 		}
 		at[int32(p)] = int64(offset)
 	}

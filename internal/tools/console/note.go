@@ -51,7 +51,7 @@ func noteOf(intent string, r *change.Result, err error) note {
 	case isUncertain(r, err):
 		n.Kind, n.Text, n.Warnings = partNote, refusalText(err), []string{mayHappen}
 	case errors.Is(err, change.ErrOutdated):
-		n.Kind, n.Text = badNote, "Not done: "+withoutNext(err)+". This page shows the present state."
+		n.Kind, n.Text = badNote, "Not done: "+withoutNext(err)+". This page shows the current state."
 	default:
 		n.Kind, n.Text = badNote, strings.TrimSpace("Not done: "+withoutNext(err)+". "+nextOf(err))
 	}

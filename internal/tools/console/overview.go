@@ -124,7 +124,7 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 	}
 	p.Headline, p.Lead = headline(all), "Every "+partition+" has a leader, and all replicas are in sync."
 	if p.FailingClients = len(state.Clients); len(all) == 0 && p.FailingClients > 0 {
-		p.Headline = "The brokers are well"
+		p.Headline = "The brokers are healthy"
 	}
 	seesNone := p.Partitions.All == 0 && r.session.user != ""
 	if len(all) == 0 && (len(p.Unchecked) > 0 || seesNone) {
@@ -136,7 +136,8 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 		p.Lead = "The brokers are ready for the first topic."
 	}
 	if state.StoreLost() {
-		p.Lead = "This broker has lost the metadata store. The brokers and partitions below are shown as they were before."
+		p.Lead = "This broker cannot reach the metadata store. The brokers and partitions below show their last " +
+			"known state."
 	} else if slices.ContainsFunc(p.Findings, Finding.Bad) {
 		p.Lead = "Some data cannot be read or written now."
 	} else if slices.ContainsFunc(state.Brokers, func(b klammapi.Broker) bool { return b.Silent }) {

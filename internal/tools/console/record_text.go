@@ -40,7 +40,7 @@ func (f recordFields) record() (rec kgo.Record, err error) {
 	case !f.tombstone.IsOn():
 		rec.Value = read("value", f.value.Value)
 	case f.value.text() != "":
-		return rec, badInput("Clear the value, or the tick.", "a tombstone has no value")
+		return rec, badInput("Clear the value, or untick the tombstone.", "a tombstone has no value")
 	case rec.Key == nil:
 		return rec, badInput("", "a tombstone needs the key that it deletes")
 	}

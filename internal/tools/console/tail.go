@@ -152,7 +152,7 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 	}
 	if s.tails.Add(1) > maxTails {
 		s.tails.Add(-1)
-		http.Error(w, "Too many people follow topics. Try again later.", http.StatusServiceUnavailable)
+		http.Error(w, "Too many live tails are open. Try again later.", http.StatusServiceUnavailable)
 		return
 	}
 	defer s.tails.Add(-1)

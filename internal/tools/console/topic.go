@@ -209,7 +209,10 @@ func (p *topicPage) fillTab(r *request, name string) (err error) {
 		err = p.readMessages(r, name)
 	case "partitions":
 		for _, reason := range r.client.RetentionReasons(r, name, p.Partitions) {
-			p.Reasons = append(p.Reasons, retentionReason{reason.Text, ops.RetentionScope(reason, r.o.Now()), reason.Next})
+			if !ops.IsWithinRetention(reason) {
+				scope := ops.RetentionScope(reason, r.o.Now())
+				p.Reasons = append(p.Reasons, retentionReason{reason.Text, scope, reason.Next})
+			}
 		}
 	case "settings":
 		p.Command = shell.Command("klamm config describe", "topic/"+name)

@@ -63,7 +63,7 @@ var ruleFields = map[topicrule.Key]field{
 	topicrule.PartitionsMax: {Label: "Most partitions of a topic", Placeholder: "50"},
 	topicrule.RetentionMax:  {Label: "Longest retention", Placeholder: "30d"},
 	topicrule.BytesMax: {Label: "Budget of all its topics on each broker", Placeholder: "20GB",
-		Hint: "Empty: the limit of a shorter prefix counts. With none, no limit does."},
+		Hint: "Empty: the limit of a shorter prefix applies. Write none for no limit."},
 }
 
 func setRuleForm(_ *request, f *form) planner {

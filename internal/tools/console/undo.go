@@ -30,7 +30,7 @@ func undoForm(r *request, f *form) planner {
 	return func(r *request) (*change.Plan, error) {
 		p, err := undo.Plan(r, r.client)
 		if address := previewAddress(undo.Command); err != nil && address != "" {
-			f.Links = []button{{"Plan it from the present state", address}}
+			f.Links = []button{{"Plan it from the current state", address}}
 		}
 		return p, err
 	}

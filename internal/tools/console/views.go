@@ -237,7 +237,7 @@ func (p *deletionsPage) sentence(waiting int, now time.Time) string {
 	var out string
 	switch n := len(p.Deletions); {
 	case p.Problem != "":
-		return "The controller knows the deletions and the trash, and it has not reported them."
+		return "The controller has not reported the deletions and the trash."
 	case waiting > 0:
 		out = klammapi.Plural(waiting, "deletion") + " waiting. The reasons are below."
 	case n > 0:
@@ -252,7 +252,8 @@ func (p *deletionsPage) sentence(waiting int, now time.Time) string {
 		return out + " The trash is empty."
 	}
 	next := slices.MinFunc(p.Kept, func(a, b klammapi.DeletedTopic) int { return a.Until.Compare(b.Until) })
-	return out + " The trash has " + klammapi.Plural(len(p.Kept), "topic") + "; " + next.Topic + " will be removed next, in " + klammapi.Duration(max(next.Until.Sub(now), 0).Truncate(time.Minute)) + "."
+	return out + " The trash has " + klammapi.Plural(len(p.Kept), "topic") + "; " + next.Topic +
+		" will be purged next, in " + klammapi.Duration(max(next.Until.Sub(now), 0).Truncate(time.Minute)) + "."
 }
 
 func progressOf(d klammapi.Deletion, now time.Time) deletionRow {

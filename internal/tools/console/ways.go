@@ -91,7 +91,7 @@ func waysBack(r *request) (any, error) {
 			Next: "Deletions & undo lists all changes that can be undone."}
 	}
 	b := r.client.WaysBack(r, name)
-	p := waysPage{newWayList(b.Ways, b.Unasked), name, "The first row takes back the latest change.",
+	p := waysPage{newWayList(b.Ways, b.Unasked), name, "The first row undoes the latest change.",
 		klammapi.UndoCommand(name)}
 	if len(b.Ways) == 0 {
 		_, err := b.Best()

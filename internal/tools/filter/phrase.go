@@ -110,8 +110,8 @@ func (p *phrase) doubts(found bool) []string {
 			"the others if they contain the word. For only the field, write %[1]s == true. For only the word, write %[1]q "+
 			"with the quotes.", p.text)}
 	case p.inOtherCase && !found:
-		return []string{fmt.Sprintf("Some values have %q with other capitals. To find them, write "+
-			"lower(value) contains %q.", p.text, bytes.ToLower(p.text))}
+		return []string{fmt.Sprintf("Some values have %q in a different case. To find them, write lower(value) "+
+			"contains %q.", p.text, bytes.ToLower(p.text))}
 	}
 	return nil
 }

@@ -202,9 +202,9 @@ func (d *Decision) Remark() string {
 	case d.Setting == allowEveryone:
 		return "The resource has no ACLs, and " + allowEveryone + " is true."
 	case d.OnlyACLs && !d.Allowed && d.By != nil:
-		return "This answer is only about the ACLs: a principal in " + superUsers + " may do it."
+		return "Only the ACLs were checked: a principal in " + superUsers + " may do it."
 	case d.OnlyACLs && !d.Allowed:
-		return "This answer is only about the ACLs: " + superUsers + " or " + allowEveryone + " may allow it."
+		return "Only the ACLs were checked: " + superUsers + " or " + allowEveryone + " may allow it."
 	}
 	return ""
 }
@@ -228,7 +228,8 @@ func Check(rules []klammapi.Rule, exempt *klammapi.Exemptions, want klammapi.Rul
 		return nil, err
 	}
 	if op == kmsg.ACLOperationAll {
-		return nil, &Error{Kind: Usage, Text: "all is not one operation, and the ACLs may differ for each", Next: "Write the operations to check, such as read,write."}
+		return nil, &Error{Kind: Usage, Text: "cannot check all, because the ACLs may differ for each operation",
+			Next: "Write the operations to check, such as read,write."}
 	}
 	if want.Prefix || want.Name == acl.Wildcard {
 		return nil, &Error{Kind: Usage, Text: "the ACLs may differ for each " + want.Kind + " of a pattern", Next: "Write the whole name of one " + want.Kind + "."}

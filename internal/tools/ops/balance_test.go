@@ -62,8 +62,8 @@ func TestASuccessorKeepsTheNumberOfEtcdMembers(t *testing.T) {
 		{"2 3", "4", 4, "4@"},
 		{"", "4", 4, "none"},
 		{"1 2 3", "", 2, "no other broker can take over"},
-		{"1 2 3", "2", 4, "is no running broker"},
-		{"1 2 9d", "", 4, "host9:2380 does not vote"},
+		{"1 2 3", "2", 4, "must be a running broker"},
+		{"1 2 9d", "", 4, "host9:2380 is not a voter"},
 	} {
 		got := "none"
 		s, err := successorOf(1, members(tc.members), staying[:tc.brokers], tc.wanted)

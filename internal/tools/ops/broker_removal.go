@@ -139,7 +139,7 @@ func (c *Client) planDeparture(ctx context.Context, f *BrokerRemoval, all []klam
 	}
 	if klammapi.RunsMember(members, f.Broker) {
 		return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is not registered, but its etcd member runs", f.Broker),
-			Next: "It may be starting: ask /readyz of its HTTP listener. To remove it anyway, stop it first."}
+			Next: "It may be starting: check /readyz on its HTTP listener. To remove it anyway, stop it first."}
 	}
 	f.HasMember, _ = klammapi.MemberOf(members, f.Broker)
 	f.Successor, err = c.planSuccession(ctx, f.Broker, members, staying(all, f.Broker, retired), successor)

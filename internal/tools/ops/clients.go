@@ -132,7 +132,8 @@ func ClientsNamed(all klammapi.Clients, name string) ([]klammapi.Client, error) 
 	if len(named) > 0 {
 		return named, nil
 	}
-	next := "klamm client list shows all. One that has reached no broker is not there: check its bootstrap.servers."
+	next := "klamm client list shows all. A client that never reached a broker is not listed: check its " +
+		"bootstrap.servers."
 	if nearest := spelling.Nearest(name, names); nearest != "" {
 		next = "Did you mean: " + shell.Command("klamm client describe", nearest)
 	}
@@ -172,7 +173,7 @@ func ClientsOfTopic(all []klammapi.Client, topic string) []klammapi.Client {
 func ClientNotes(all klammapi.Clients) (notes []string) {
 	if all.Known > 0 && all.Known.Duration() < 24*time.Hour {
 		notes = append(notes,
-			fmt.Sprintf("A broker forgets its clients when it restarts. The last one started %s ago.", all.Known))
+			fmt.Sprintf("A broker only lists the clients since its start. The latest start was %s ago.", all.Known))
 	} else if all.Known > 0 {
 		notes = append(notes, "These are the clients of the last day.")
 	}
@@ -189,7 +190,8 @@ func ClientGaps(all klammapi.Clients) (notes []string) {
 			fmt.Sprintf("No reports from broker %s: Kafka does not report clients.", all.Unaware))
 	}
 	if len(all.Older) > 0 {
-		notes = append(notes, fmt.Sprintf("The release of broker %s does not report lasting refusals.", all.Older))
+		notes = append(notes,
+			fmt.Sprintf("The release of broker %s is too old to report requests that keep failing.", all.Older))
 	}
 	if all.OnlyOwn {
 		notes = append(notes, "Without DESCRIBE on the cluster, you only see the clients of your own user.")
@@ -200,11 +202,11 @@ func ClientGaps(all klammapi.Clients) (notes []string) {
 // DescribeNoProblem returns the sentences about a client of a list that has no problem. It only says that there is none
 // if every broker has reported, and the client works now. No broker sees why one that sends nothing does so.
 func DescribeNoProblem(all klammapi.Clients, c klammapi.Client) string {
-	const unseen = " If it should, see its log: no broker knows if it cannot reach the advertised addresses, or " +
-		"if another schema registry refuses it."
+	const unseen = " If it should be active, check its log: it may be unable to reach the advertised listeners, or " +
+		"an external schema registry may refuse it."
 	switch {
 	case len(c.Recent) > 0:
-		return "It is refused, but has no lasting problem yet."
+		return "Some of its requests were refused recently, but not for long enough to count as a problem."
 	case len(c.Suspected) > 0:
 		return "The brokers do not refuse it, but the schema registry may."
 	case !all.IsComplete():
@@ -217,13 +219,13 @@ func DescribeNoProblem(all klammapi.Clients, c klammapi.Client) string {
 		return "No problem is known, but it has not written in the last minute." + unseen
 	case len(c.Groups) > 0:
 		return "The brokers see no problem with its requests. " + shell.Command("klamm group describe", c.Groups[0]) +
-			" shows whether it advances."
+			" shows whether it makes progress."
 	}
 	return "The brokers see no problem."
 }
 
 // SuspectedNote introduces the refusals of the schema registry that may be those of a client.
-const SuspectedNote = "The schema registry gets no client id. These refusals for its user and host may be its own:"
+const SuspectedNote = "The schema registry refused these requests from the same user and host, possibly from this client:"
 
 // SuspectedBeside returns the suspected problems of c, except those already listed for a client in shown.
 func SuspectedBeside(shown []klammapi.Client, c klammapi.Client) []klammapi.Problem {

@@ -49,9 +49,9 @@ func TestNoProblemIsOnlySaidWhereItIsKnown(t *testing.T) {
 		"not all brokers":          func(all *klammapi.Clients, _ *klammapi.Client) { all.Silent = one },
 		"not all brokers report":   func(all *klammapi.Clients, _ *klammapi.Client) { all.Unaware = one },
 		"report everything":        func(all *klammapi.Clients, _ *klammapi.Client) { all.Older = one },
-		"It is refused":            func(_ *klammapi.Clients, c *klammapi.Client) { c.Recent = problem },
+		"refused recently":         func(_ *klammapi.Clients, c *klammapi.Client) { c.Recent = problem },
 		"the schema registry may":  func(_ *klammapi.Clients, c *klammapi.Client) { c.Suspected = problem },
-		"another schema registry":  func(_ *klammapi.Clients, c *klammapi.Client) { c.Writes = nil },
+		"external schema registry": func(_ *klammapi.Clients, c *klammapi.Client) { c.Writes = nil },
 		"is not connected":         func(_ *klammapi.Clients, c *klammapi.Client) { c.Connections = 0 },
 		"not written in the last ": func(_ *klammapi.Clients, c *klammapi.Client) { c.In = 0 },
 	} {

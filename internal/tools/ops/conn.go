@@ -151,9 +151,11 @@ func unreachable(addr string, err error) error {
 	var op *net.OpError
 	switch {
 	case errors.As(err, &dns) && dns.IsNotFound:
-		return &Error{Kind: Failed, Text: fmt.Sprintf("no name server knows the host of %s", addr), Next: "Check the address.", Cause: err}
+		return &Error{Kind: Failed, Text: fmt.Sprintf("DNS does not know the host of %s", addr),
+			Next: "Check the address.", Cause: err}
 	case errors.As(err, &dns):
-		return &Error{Kind: Failed, Text: fmt.Sprintf("no name server answers for %s", addr), Next: "Check the network of this machine.", Cause: err}
+		return &Error{Kind: Failed, Text: fmt.Sprintf("the DNS lookup for %s gets no answer", addr),
+			Next: "Check the network of this machine.", Cause: err}
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &op) && op.Timeout():
 		return &Error{Kind: TimedOut, Text: fmt.Sprintf("%s does not answer within %v", addr, dialTimeout),
 			Next: "Check the address, and whether a firewall drops the connection.", Cause: err}

@@ -28,7 +28,7 @@ func (c *Client) CheckNotDeleted(ctx context.Context, topic string) error {
 	for _, d := range deleted {
 		if d.Topic == topic && d.Merged == nil && (!d.NameTaken || d.StandInID != "") {
 			return &Error{Kind: Failed, Cause: ErrUnlike, Text: fmt.Sprintf("topic %s is in the trash, with its records", topic),
-				Next: fmt.Sprintf("Bring it back with %s, or give it up with: %s", klammapi.UndoCommand(topic),
+				Next: fmt.Sprintf("Bring it back with %s, or purge it with: %s", klammapi.UndoCommand(topic),
 					shell.Command("klamm trash purge", d.TopicID))}
 		}
 	}

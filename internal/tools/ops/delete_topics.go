@@ -55,7 +55,7 @@ func (c *Client) DeleteTopics(ctx context.Context, names []string) (gone []strin
 	case first == nil:
 		return gone, waits
 	case len(gone) > 0:
-		return gone, InPart(first, "%d of %d topics were not deleted; the first", len(names)-len(gone), len(names))
+		return gone, InPart(first, "%d of %d topics were not deleted; the first error", len(names)-len(gone), len(names))
 	}
 	return nil, first
 }
@@ -116,6 +116,7 @@ func isBlocked(d *klammapi.Deletion) bool {
 }
 
 func blockedError(d *klammapi.Deletion) error {
-	return &Error{Kind: TimedOut, Text: fmt.Sprintf("%s is gone for clients, but its name is not free yet: %s", d.Topic, d.Waits()),
+	return &Error{Kind: TimedOut,
+		Text: fmt.Sprintf("%s is marked for deletion, and its name cannot be reused yet: %s", d.Topic, d.Waits()),
 		Next: "See why: " + shell.Command("klamm deletion why", d.Topic)}
 }

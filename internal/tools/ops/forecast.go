@@ -142,14 +142,14 @@ func (f *Forecast) size() string {
 	if f.topics > 1 {
 		it, grows, levels = klammapi.Plural(f.topics, "topic"), "grow", "level off"
 	}
-	at := fmt.Sprintf("At %s, as in the last %s, %s", f.Rate, f.Over, it)
+	at := fmt.Sprintf("At %s (the rate of the last %s), %s", f.Rate, f.Over, it)
 	switch {
 	case f.Rate == 0 && (f.HasRate() || len(f.Measuring)+len(f.Unreported) > 0):
 		return "The rate is not known."
 	case f.Rate == 0:
-		return "There is no lasting write rate to go by."
+		return "There is no steady write rate for a forecast."
 	case dependsOnKeys(f.Growth):
-		return fmt.Sprintf("The rate is %s. With compaction, the keys decide about the size.", f.Rate)
+		return fmt.Sprintf("The rate is %s. With compaction, the size depends on the keys.", f.Rate)
 	case f.Endless:
 		return fmt.Sprintf("%s %s by %s a day, without a limit.", at, grows, klammapi.Bytes(f.Rate*24*60*60))
 	case f.Compacted:
@@ -197,7 +197,7 @@ func describeFilling(d klammapi.DiskForecast) string {
 	if d.Full {
 		return fmt.Sprintf("The disk of broker %d is full.", d.Broker)
 	}
-	text := fmt.Sprintf("The disk of broker %d is full in %s", d.Broker, klammapi.Duration(d.Filling.In()))
+	text := fmt.Sprintf("The disk of broker %d will be full in %s", d.Broker, klammapi.Duration(d.Filling.In()))
 	if d.ByOthers {
 		text += ", mostly because of " + cmp.Or(d.Filling.Topic, "other topics")
 	}

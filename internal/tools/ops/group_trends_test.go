@@ -24,9 +24,9 @@ func TestTheReasonForALagFollowsTheLastMinutes(t *testing.T) {
 
 func TestAGroupWithoutAVerdictSaysWhy(t *testing.T) {
 	for want, o := range map[string]GroupOffset{
-		"No member reads t-0.":          {Verdict: &klammapi.Verdict{Motion: klammapi.HasNoMember}},
-		"committed no offset for t-0":   {Next: -1, Verdict: &klammapi.Verdict{Motion: klammapi.MotionUnknown}},
-		"coordinator has no history of": {Verdict: &klammapi.Verdict{Motion: klammapi.MotionUnknown}},
+		"No member reads t-0.":        {Verdict: &klammapi.Verdict{Motion: klammapi.HasNoMember}},
+		"committed no offset for t-0": {Next: -1, Verdict: &klammapi.Verdict{Motion: klammapi.MotionUnknown}},
+		"whether it makes progress":   {Verdict: &klammapi.Verdict{Motion: klammapi.MotionUnknown}},
 	} {
 		o.Topic, o.Behind = "t", 5000
 		g := &GroupReport{Members: 2, Behind: 5000, State: "stable", Offsets: []GroupOffset{o, {}, {}}}

@@ -235,8 +235,8 @@ func (g *GroupReport) whyUnjudged() string {
 	case len(uncommitted) > 0:
 		return "It has committed no offset for " + klammapi.Some(uncommitted) + ", so its position there is not known."
 	case isUnknown && len(g.Trend.Rests) == 0:
-		return "It is not known whether it moves: its coordinator has no history of it. " +
-			"That needs a broker of klamm, and about a minute."
+		return "It is not known whether it makes progress. Its coordinator must run klamm, and needs about a minute " +
+			"to tell."
 	}
 	return ""
 }

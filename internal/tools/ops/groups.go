@@ -262,9 +262,11 @@ func (g *GroupReport) Why() string {
 	case g.Reset != nil:
 		return "A reset of its offsets waits for " + g.Reset.WaitsFor() + "."
 	case g.Beyond > 0:
-		return "An offset is after the end of its partition, which has lost records or was created again."
+		return "A committed offset is beyond the log end offset: the partition has lost records, or its topic was " +
+			"recreated."
 	case g.Missed > 0:
-		return fmt.Sprintf("It has missed up to %s, which the retention or a client has removed.", klammapi.Plural(int(g.Missed), "record"))
+		return fmt.Sprintf("It has missed up to %s, which retention or a client deleted.",
+			klammapi.Plural(int(g.Missed), "record"))
 	case g.Behind <= 0, len(g.Holdups) > 0 && g.Holdups[0].IsStuck():
 		return ""
 	case g.Members == 0 && g.Trend.Committed == 0:
@@ -272,9 +274,10 @@ func (g *GroupReport) Why() string {
 	case g.Trend.Falling != nil:
 		return g.Trend.Falling.Why(g.Members)
 	case g.Members == 0:
-		return fmt.Sprintf("It has no members. A consumer with assign() or an offset reset committed %s ago.", g.Trend.Committed)
+		return fmt.Sprintf("It has no members. Its last commit, %s ago, came from a consumer with assign() or from "+
+			"an offset reset.", g.Trend.Committed)
 	case g.isRebalancing():
-		return "Its members are being assigned new partitions. They continue in a moment."
+		return "It is rebalancing. Its members continue when that has finished."
 	case len(g.Holdups) > 0:
 		return ""
 	}

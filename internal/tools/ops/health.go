@@ -230,7 +230,8 @@ func partitionObstacles(parts []PartitionState, minInSync map[string]int, answer
 			klammapi.Plural(len(behind), "partition"), klammapi.Some(behind))})
 	}
 	if tooFew != nil {
-		out = append(out, Obstacle{Unavoidable: true, Reason: fmt.Sprintf("%s would fall below min.insync.replicas, for lack of a further replica: %s.",
+		out = append(out, Obstacle{Unavoidable: true, Reason: fmt.Sprintf("%s would fall below min.insync.replicas, "+
+			"because the replication factor is too low: %s.",
 			klammapi.Plural(len(tooFew), "partition"), klammapi.Some(tooFew))})
 	}
 	return out

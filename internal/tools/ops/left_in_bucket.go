@@ -22,10 +22,10 @@ func (c *Client) leftInBucket(ctx context.Context, topic, what string) string {
 	case err != nil:
 		return fmt.Sprintf("A backup may still have %s (%v).", what, err)
 	case left.Empty:
-		return "The topic's last restore point in the bucket has none of its records. Earlier points may have some."
+		return "The topic's last restore point has none of its records. Earlier restore points may have some."
 	}
 	d := max(time.Duration(left.LeftMs)*time.Millisecond, time.Minute).Round(time.Minute)
-	return fmt.Sprintf("The bucket still has %s for %s, and some hours more.", what, klammapi.Duration(d))
+	return fmt.Sprintf("The backup keeps %s for another %s, plus a few hours.", what, klammapi.Duration(d))
 }
 
 // TopicInBucket says what the backup keeps of a purged topic. It returns nothing if there is no copy.

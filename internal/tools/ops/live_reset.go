@@ -37,9 +37,9 @@ func whyNotLive(g groups.Group) string {
 	case g.Type == groups.Share:
 		return "it is a share group"
 	case g.ProtocolType != "consumer":
-		return fmt.Sprintf("its members are no consumers: their protocol is %q", g.ProtocolType)
+		return fmt.Sprintf("it is not a consumer group: its protocol type is %q", g.ProtocolType)
 	case g.Assignor == "stream":
-		return "it is an application of Kafka Streams, which ends if it loses the partitions of its tasks"
+		return "it is a Kafka Streams application, which shuts down if it loses the partitions of its tasks"
 	case slices.ContainsFunc(g.Members, hasUserData) && !slices.Contains(plainAssignors, g.Assignor):
 		return fmt.Sprintf("its assignor %q sends data to the members, which may have to match their partitions", g.Assignor)
 	}
@@ -180,7 +180,7 @@ func liveCommitError(g groups.Group, resp *kmsg.OffsetCommitResponse) error {
 	case errors.Is(first, kerr.UnknownMemberID):
 		return besideKafka(g)
 	case errors.Is(first, kerr.InconsistentGroupProtocol): // a group that rebalances does not show its assignor
-		return notLive(g.Name, "its members are those of Kafka Streams, or no consumers", stopMembers)
+		return notLive(g.Name, "it is a Kafka Streams application, or not a consumer group", stopMembers)
 	}
 	err := Refused("reset the offsets of", "group "+g.Name, first, "")
 	if err != nil && accepted > 0 {
@@ -251,7 +251,7 @@ func (p ResetProgress) Notes() []string {
 	if len(p.Removed) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s left or timed out before following: %s. Restart any that is blocked.",
+	return []string{fmt.Sprintf("%s left or timed out during the reset: %s. Restart any that is blocked.",
 		klammapi.Plural(len(p.Removed), "member"), namesOf(p.Removed))}
 }
 
@@ -287,12 +287,12 @@ const (
 func (c *Client) AwaitReset(ctx context.Context, group string, seen func(ResetProgress)) (ResetProgress, error) {
 	var last ResetProgress
 	answered, revoked := time.Now(), time.Now()
-	watch := "The reset goes on. See: " + shell.Command("klamm group describe", group)
+	watch := "The reset continues. See: " + shell.Command("klamm group describe", group)
 	for {
 		p, err := c.resetProgress(ctx, group)
 		switch now := time.Now(); {
 		case err != nil && (Denied.Is(err) || isNotKlamm(err) || now.Sub(answered) > coordinatorPatience):
-			return last, InPart(err, "the offsets are reset, but it is not known whether the members have followed")
+			return last, InPart(err, "the offsets are reset, but it is not known whether the members use them yet")
 		case err != nil:
 			revoked = now
 		case p.IsDone():

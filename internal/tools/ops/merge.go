@@ -117,8 +117,8 @@ func (c *Client) merge(ctx context.Context, r Restore, request NewTopic, d *klam
 
 // waysWithoutMerge returns the next step for a deleted topic whose name is taken. which is its id or its name.
 func waysWithoutMerge(which, name string) string {
-	return fmt.Sprintf("Restore the deleted one under another name: %s. Or swap the two: %s. To keep the newer records after "+
-		"that: %s", shell.Command("klamm trash restore", which, shell.Option("--as", name+"-restored")),
+	return fmt.Sprintf("Restore the deleted topic under another name: %s. Or swap the two: %s. To keep the newer "+
+		"records after that: %s", shell.Command("klamm trash restore", which, shell.Option("--as", name+"-restored")),
 		shell.Command("klamm trash restore", which, shell.Option("--swap")), keepSwapped(name, name))
 }
 
@@ -285,16 +285,17 @@ func (t *Restored) mergeNotes() (notes []string) {
 	m := t.Merge
 	switch {
 	case m.Result != nil:
-		whose := "clients had auto-created"
+		whose := "auto-created"
 		if m.OnPurpose {
-			whose = "had the name"
+			whose = "new"
 		}
-		notes = append(notes, fmt.Sprintf("Appended %s of the topic that %s meanwhile.", klammapi.Plural(int(m.Result.Records), "record"), whose))
+		notes = append(notes,
+			fmt.Sprintf("Appended %s of the %s topic.", klammapi.Plural(int(m.Result.Records), "record"), whose))
 		if len(m.Result.Incomplete) > 0 {
 			notes = append(notes, "That topic had lost a disk or a broker. "+cluster.IncompleteNote(m.Result.Incomplete)+".")
 		}
 	case t.Replaced == nil:
-		return []string{"Its restore has begun already, and the brokers continue it."}
+		return []string{"Its restore is already running."}
 	case m.OnPurpose:
 		notes = append(notes, fmt.Sprintf("Somebody has created %s again, and it has %s. The restore deletes that topic, and "+
 			"appends its records, except aborted ones.", t.Name, t.Replaced), abortNote, waitNote(m.Bytes))
@@ -303,15 +304,16 @@ func (t *Restored) mergeNotes() (notes []string) {
 			"except aborted ones.", t.Name, t.Replaced), abortNote, waitNote(m.Bytes))
 	}
 	if len(m.failing) > 0 {
-		notes = append(notes, "Producers with librdkafka can fail records around the deletion and the restore. Check their "+
-			"delivery reports, and send those records again: "+klammapi.Some(m.failing)+".")
+		notes = append(notes, "In producers with librdkafka, sends can fail during the deletion and the restore. "+
+			"Check their delivery reports, and send those records again: "+klammapi.Some(m.failing)+".")
 	}
 	if len(m.settings) > 0 {
 		notes = append(notes, "The settings of the deleted topic apply to all records: "+strings.Join(m.settings, "; ")+".")
 	}
 	if m.Partitions > 0 && m.Partitions != t.Partitions && t.Partitions > 1 {
-		notes = append(notes, fmt.Sprintf("Warning: the newer topic has %s instead of %d. Its records are not sorted by key, so "+
-			"a key may be in two partitions. Restart producers that use keys.", klammapi.Plural(m.Partitions, "partition"), t.Partitions))
+		notes = append(notes, fmt.Sprintf("Warning: the newer topic has %s instead of %d. Its records are not "+
+			"repartitioned by key, so a key may be in two partitions. Restart producers that use keys.",
+			klammapi.Plural(m.Partitions, "partition"), t.Partitions))
 	}
 	if t.isCompacted {
 		notes = append(notes, "The topic is compacted, so newer records without a key only stay until the next compaction.")
@@ -321,21 +323,22 @@ func (t *Restored) mergeNotes() (notes []string) {
 
 const restartNote = "Restart consumers that assign their partitions themselves, and clients that report UNKNOWN_TOPIC_ID."
 
-const abortNote = "It aborts the transactions that are open in that topic, and their producers get the errors of a timeout."
+const abortNote = "Open transactions in that topic are aborted. Their producers get the same errors as after a " +
+	"transaction timeout."
 
 // mergeRate is the number of bytes that a merge copies in a second on a small machine.
 const mergeRate = 100e6
 
 // waitNote says how long producers wait for a copy. bytes is 0 if the size is not known.
 func waitNote(bytes klammapi.Bytes) string {
-	const impatient = " Those that give up sooner fail their records, as sarama and kafka-python 2.0 do by default."
+	const impatient = " Sends fail in producers that give up sooner, as sarama and kafka-python 2.0 do by default."
 	if bytes == 0 {
 		return "Producers wait meanwhile, about 10 s for each GB." + impatient
 	}
 	wait := (time.Second + time.Duration(float64(bytes)/mergeRate*float64(time.Second))).Round(time.Second)
 	note := fmt.Sprintf("Producers wait about %s while %s are copied, and longer on slow disks or networks.", klammapi.Duration(wait), bytes)
 	if wait >= 2*time.Minute {
-		return note + " Java's producers fail their records after 2 minutes by default, and others sooner."
+		return note + " Sends fail after 2 minutes by default in Java's producers, and sooner in others."
 	}
 	return note + impatient
 }

@@ -15,7 +15,7 @@ func TestThePreviewOfAMergeTellsTheWaitAndWhereKeysMayBeSplit(t *testing.T) {
 		splits bool
 	}{
 		{Merge{Partitions: 6, Bytes: 2e9}, "wait about 21 s", false},
-		{Merge{Partitions: 6, Bytes: 30e9}, "Java's producers fail", false},
+		{Merge{Partitions: 6, Bytes: 30e9}, "after 2 minutes by default", false},
 		{Merge{Partitions: 6}, "for each GB", false},
 		{Merge{Partitions: 1, Bytes: 1}, "sarama", true},
 		{Merge{Partitions: 12, Bytes: 1}, "12 partitions instead of 6", true},

@@ -71,7 +71,8 @@ func (c *Conn) greetController(ctx context.Context) (id int32, served *kmsg.ApiV
 			err = c.NoAnswer(fmt.Sprintf("broker %d, the controller,", cluster.Controller), err)
 			c.cache.cluster.Forget()
 		} else {
-			err = &Error{Kind: Failed, Text: "no broker is the controller now", Next: "An election ends within seconds: try again."}
+			err = &Error{Kind: Failed, Text: "there is no active controller",
+				Next: "An election ends within seconds: try again."}
 		}
 		if try+1 == controllerTries || ctx.Err() != nil {
 			return -1, nil, err

@@ -107,7 +107,7 @@ func (to SeekTo) checkWithinLogs(steps []SeekStep) error {
 	text := fmt.Sprintf("offset %d is beyond the log end offset %d of partition %d of %s", *s.wanted, int64(s.Next),
 		s.Partition, s.Topic)
 	if len(beyond) > 1 {
-		text += ", and the same holds for " + klammapi.Plural(len(beyond)-1, "more partition")
+		text += ", and likewise in " + klammapi.Plural(len(beyond)-1, "more partition")
 	}
 	return &Error{Kind: Usage, Text: text, Cause: ErrBeyondEnd,
 		Next: "Check the number, or reset to latest to skip all records."}
@@ -124,6 +124,6 @@ func LimitedNote(steps []SeekStep) string {
 	if limited == 0 {
 		return ""
 	}
-	return fmt.Sprintf("In %s the offset is outside the log, so the group gets its start or its end.",
+	return fmt.Sprintf("In %s the offset is out of range, so the group gets the log start or log end offset.",
 		klammapi.Plural(limited, "partition"))
 }

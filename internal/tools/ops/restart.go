@@ -90,7 +90,7 @@ func (c *Client) PlanRestart(ctx context.Context, o RestartOptions) (*Restart, e
 	}
 	if len(r.Outages) > 0 && !o.AcceptUnavoidable {
 		return nil, &Error{Kind: Failed, Text: strings.TrimSuffix("w"+r.Outages[0][1:], "."),
-			Next: "No broker has restarted. Waiting does not change this. To accept it, add --accept-unavoidable."}
+			Next: "No broker has restarted. Waiting will not help. To restart anyway, add --accept-unavoidable."}
 	}
 	return r, nil
 }
@@ -185,7 +185,7 @@ func (s *RestartStep) fillIn(o RestartOptions) error {
 		return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is down, and its host is not known", s.Broker),
 			Next: "No broker has restarted. Start it, or use only {id} in the command."}
 	}
-	return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d advertises %q, which is no host name", s.Broker, s.Host),
+	return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d advertises %q, which is not a host name", s.Broker, s.Host),
 		Next: "No broker has restarted. Correct its advertised.listeners, or use only {id} in the command."}
 }
 

@@ -34,11 +34,11 @@ func TestTheOrderAndTheCommandsOfARestart(t *testing.T) {
 		{lost, []int32{3}, "r {host}", "its host is not known"},
 		{lost, []int32{3}, "r {id}", "r 3"},
 		{denied, nil, "r {id}", "could not read when broker 3 has started"},
-		{up(3, "c;reboot:9092"), nil, "r {host}", "no host name"},
-		{up(3, "$(reboot):9092"), nil, `r "{host}"`, "no host name"},
-		{up(3, "-oProxyCommand=x:9092"), nil, "r {host}", "no host name"},
-		{up(3, "::3%a b:9092"), nil, "r {host}", "no host name"},
-		{up(3, "{id}:9092"), nil, "r {host}", "no host name"},
+		{up(3, "c;reboot:9092"), nil, "r {host}", "not a host name"},
+		{up(3, "$(reboot):9092"), nil, `r "{host}"`, "not a host name"},
+		{up(3, "-oProxyCommand=x:9092"), nil, "r {host}", "not a host name"},
+		{up(3, "::3%a b:9092"), nil, "r {host}", "not a host name"},
+		{up(3, "{id}:9092"), nil, "r {host}", "not a host name"},
 		{up(3, "c;reboot:9092"), nil, "r {id}", "r 2; r 3; r 1"},
 	} {
 		r, err := restartOf([]klammapi.Broker{one, two, c.third}, RestartOptions{Brokers: c.named, Run: c.run})

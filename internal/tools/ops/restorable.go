@@ -163,7 +163,7 @@ func (r Restorable) Text(them string) string {
 	case r.For == 0:
 		return "You cannot restore " + them + "."
 	case len(r.Full) > 0:
-		return fmt.Sprintf("You cannot count on restoring %s: %s.", them, NoRoomText(r.Full))
+		return fmt.Sprintf("You may be unable to restore %s: %s.", them, NoRoomText(r.Full))
 	}
 	text := fmt.Sprintf("You can restore %s for %s", them, klammapi.Duration(r.For))
 	if len(r.Final) > 0 {

@@ -67,7 +67,8 @@ type Restored struct {
 // Warnings returns the sentences about incomplete partitions, and about the topic that had the name.
 func (t *Restored) Warnings() (out []string) {
 	if len(t.Incomplete) > 0 {
-		out = append(out, cluster.IncompleteNote(t.Incomplete)+". Their complete replicas were lost with a disk or a broker, so the best remaining ones lead.")
+		out = append(out, cluster.IncompleteNote(t.Incomplete)+". Their complete replicas were lost with a disk or a "+
+			"broker, so the most complete remaining ones become leaders.")
 	}
 	if t.isSwap {
 		records := "its records, which could not be counted"
@@ -164,7 +165,7 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 		e.Next = waysWithoutMerge(r.Topic, name)
 		if d != nil && d.Topic == name && !r.Merge && c.canMerge(ctx, request) {
 			e.Next = "Restore the deleted one with --as under another name, or with --swap in its place. Or keep the " +
-				"records of both, which deletes the present one: " +
+				"records of both, which deletes the current topic: " +
 				shell.Command("klamm trash restore", r.Topic, shell.Option("--merge"))
 		}
 	}
@@ -244,8 +245,9 @@ func (c *Client) swap(ctx context.Context, r Restore, request NewTopic, dry bool
 	present := c.Restorable(ctx, []string{name})
 	present.Full = nil // even on a full disk, brokers keep a topic that a swap has put into the trash
 	if present.For == 0 || present.AtRisk() {
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the topic that has the name %s now could not be restored after the swap", name),
-			Next: present.Text("it") + " Restore the deleted one with another name by --as."}
+		return nil,
+			&Error{Kind: Failed, Text: fmt.Sprintf("the current topic %s could not be restored after the swap", name),
+				Next: present.Text("it") + " Restore the deleted topic under another name with --as."}
 	}
 	trial := NewTopic{Name: name, Settings: maps.Clone(request.Settings), waits: request.waits}
 	trial.Settings[swapKey] = "true"

@@ -139,7 +139,8 @@ func (t *Restored) repeatNotes() (notes []string) {
 		}
 	}
 	if more := len(t.Repeats) - repeatsMax; more > 0 {
-		notes = append(notes, fmt.Sprintf("The same holds for %s, which --output json lists.", klammapi.Plural(more, "other group")))
+		notes = append(notes,
+			fmt.Sprintf("The same applies to %s, which --output json lists.", klammapi.Plural(more, "other group")))
 	}
 	return notes
 }
@@ -150,7 +151,7 @@ func (t *Restored) oldRecordsNote(r Repeat) string {
 		topic += ":" + strings.ReplaceAll(strings.Trim(fmt.Sprint(r.Partitions), "[]"), " ", ",")
 		where = klammapi.Plural(len(r.Partitions), "partition") + " of " + where
 	}
-	note := fmt.Sprintf("Group %s has no committed offset in %s, so it gets %s.", shell.Word(r.Group), where,
+	note := fmt.Sprintf("Group %s has no committed offset in %s, so it will read %s.", shell.Word(r.Group), where,
 		klammapi.Plural(int(r.Old), "old record"))
 	if r.neverCommits {
 		return note + " To prevent that, stop it until the restore has ended."
@@ -163,9 +164,10 @@ func (t *Restored) oldRecordsNote(r Repeat) string {
 
 func againNote(r Repeat) string {
 	if r.isShare {
-		return fmt.Sprintf("Share group %s gets %s again, and all old ones if it has only read the newer topic.",
+		return fmt.Sprintf("Share group %s will read %s again, and all old ones if it has only read the newer topic.",
 			shell.Word(r.Group), klammapi.Plural(int(r.Again), "newer record"))
 	}
-	return fmt.Sprintf("Group %s gets up to %s again, because it may lack some before them.", shell.Word(r.Group),
+	return fmt.Sprintf("Group %s will read up to %s again, because it may have missed some before them.",
+		shell.Word(r.Group),
 		klammapi.Plural(int(r.Again), "newer record"))
 }

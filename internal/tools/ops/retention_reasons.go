@@ -36,6 +36,11 @@ func (c *Client) RetentionReasons(ctx context.Context, topic string, partitions 
 	return all
 }
 
+// IsWithinRetention reports whether a reason only says that the oldest segment is not due yet, as in any healthy topic.
+func IsWithinRetention(r klammapi.RetentionReason) bool {
+	return r.Code == "not-expired" || r.Code == "below-size"
+}
+
 // RetentionScope says which replicas a reason concerns, with their size or their time.
 func RetentionScope(r klammapi.RetentionReason, now time.Time) string {
 	text := numbered("Partition", r.Partitions)

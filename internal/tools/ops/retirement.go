@@ -93,7 +93,7 @@ func (c *Client) PlanRetirement(ctx context.Context, id int32, o RetirementOptio
 		(c.Departures(ctx, brokers)[id] == klammapi.Decommissioned || r.IsDown && !isDown && c.HasLeft(ctx, id))
 	staying := staying(brokers, id, retired)
 	if len(staying) == 0 {
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no broker would be left without broker %d", id)}
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no other broker could take the replicas of broker %d", id)}
 	}
 	b, err := c.planBalance(ctx, Target{Without: []int32{id}, Least: true, MayShrink: o.FewerReplicas})
 	if err != nil && isDown {

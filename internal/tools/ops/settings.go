@@ -413,7 +413,8 @@ func Raw(key, value string) (string, error) {
 		if durationText().MatchString(strings.TrimSpace(value)) {
 			d, err := ParseDuration(value)
 			if err == nil && d%unit >= time.Millisecond {
-				err = &Error{Kind: Usage, Text: fmt.Sprintf("%s cannot hold %s without rounding", key, value), Next: "Write a whole number of its unit."}
+				err = &Error{Kind: Usage, Text: fmt.Sprintf("%s cannot be set to %s without rounding", key, value),
+					Next: "Write a whole number of its unit."}
 			}
 			return strconv.FormatInt(int64(d/unit), 10), err
 		}

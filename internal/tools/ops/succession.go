@@ -34,8 +34,9 @@ func successorOf(leaving int32, members []klammapi.EtcdMember, staying []klammap
 		if id, err := strconv.ParseInt(others[i].Broker, 10, 32); err == nil && slices.ContainsFunc(staying, func(b klammapi.Broker) bool { return b.ID == int32(id) }) {
 			return &klammapi.Succession{Leaving: leaving, Broker: int32(id), Address: others[i].Address}, nil
 		}
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the etcd member at %s does not vote", others[i].Address), Cause: errNoSuccessor,
-			Next: "Start its broker and run this again. To see the members: klamm cluster members"}
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the etcd member at %s is not a voter", others[i].Address),
+			Cause: errNoSuccessor,
+			Next:  "Start its broker and run this again. To see the etcd members: klamm cluster members"}
 	}
 	if len(others)%2 == 1 {
 		return nil, nil
@@ -44,7 +45,8 @@ func successorOf(leaving int32, members []klammapi.EtcdMember, staying []klammap
 	id, address, _ := strings.Cut(wanted, "@")
 	if wanted != "" {
 		if heirs = slices.DeleteFunc(heirs, func(b klammapi.Broker) bool { return strconv.Itoa(int(b.ID)) != id }); len(heirs) == 0 {
-			return nil, &Error{Kind: Usage, Text: fmt.Sprintf("%q is no running broker that stays and has no etcd member", id),
+			return nil, &Error{Kind: Usage, Text: fmt.Sprintf("%q cannot be the successor, which must be a running "+
+				"broker that stays and has no etcd member yet", id),
 				Next: "Write the successor as 4 or as 4@kafka4.example.net:2380."}
 		}
 	}
@@ -96,7 +98,7 @@ func (c *Client) planSuccession(ctx context.Context, leaving int32, members []kl
 const votePause = 200 * time.Millisecond
 
 // ErrStillJoining is the cause of the error of AwaitSuccessor if the new member may yet vote.
-var ErrStillJoining = errors.New("the new etcd member does not vote yet")
+var ErrStillJoining = errors.New("the new etcd member is not a voter yet")
 
 // AwaitSuccessor lets a broker start an etcd member, and waits up to patience until it votes. The broker continues
 // without the client. It is safe to repeat. command is the one that has planned it, for the next step of an error.
@@ -123,7 +125,8 @@ func (c *Client) AwaitSuccessor(ctx context.Context, s *klammapi.Succession, pat
 			state = waits
 		}
 	}
-	return &Error{Kind: TimedOut, Text: fmt.Sprintf("the etcd member of broker %d does not vote yet: %s", s.Broker, state),
+	return &Error{Kind: TimedOut,
+		Text:  fmt.Sprintf("the etcd member of broker %d is not a voter yet: %s", s.Broker, state),
 		Cause: ErrStillJoining, Next: fmt.Sprintf("Check that the other brokers reach %s. To continue: %s --successor %s",
 			s.Address, command, shell.Word(s.String()))}
 }
@@ -138,7 +141,7 @@ func (c *Client) successorVotes(ctx context.Context, s *klammapi.Succession) (vo
 	case heir.Failure != "":
 		return false, "", heir.Failure
 	case heir.Runs:
-		return false, "it copies the metadata", ""
+		return false, "it is copying the metadata", ""
 	}
 	members, err := c.EtcdMembers(ctx)
 	if err != nil {

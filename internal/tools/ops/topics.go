@@ -562,7 +562,7 @@ func (c *Client) GrowTopic(ctx context.Context, name string, partitions int, dry
 	}
 	before = len(detail.Partitions)
 	if partitions <= before {
-		return before, &Error{Kind: Usage, Text: fmt.Sprintf("topic %s has %s; the number can only rise", name,
+		return before, &Error{Kind: Usage, Text: fmt.Sprintf("topic %s has %s; the number can only be increased", name,
 			klammapi.Plural(before, "partition"))}
 	}
 	update := c.Conn.Admin.UpdatePartitions

@@ -94,7 +94,7 @@ func FindDeleted(all []klammapi.DeletedTopic, topic string) *klammapi.DeletedTop
 
 func noDeleted(topic string) error {
 	return &Error{Kind: NotFound, Text: fmt.Sprintf("no deleted topic %q can be restored", topic),
-		Next: "If it was purged, or removed from a full disk, klamm audit says so. " + lookElsewhere(topic)}
+		Next: "If it was purged, by a user or to free disk space, klamm audit shows that. " + lookElsewhere(topic)}
 }
 
 func lookElsewhere(topic string) string {

@@ -62,7 +62,7 @@ func (c *Client) checkDeletes(ctx context.Context, topic string) error {
 	settings, _ := c.topicSettings(ctx, c.Conn.Kafka, []string{topic}, key) // without the permission, the brokers decide
 	if policy := settings[topic][key]; strings.TrimSpace(policy) == "compact" {
 		return &Error{Kind: Protected, Text: "topic " + topic + " has cleanup.policy=compact, so the brokers delete none of its records",
-			Next: "Write tombstones for its keys, or allow deletions first, with which retention.ms applies, too: " +
+			Next: "Write tombstones for its keys, or add delete to cleanup.policy, which also turns on retention.ms: " +
 				shell.Command("klamm config set", "topic/"+topic, key+"=compact,delete")}
 	}
 	return nil

@@ -104,7 +104,7 @@ func returns(e klammapi.UndoEntry) string {
 	case e.Kind == "settings" && n == 0:
 		return "the settings"
 	case n == 0: // the topic may be in the trash, or without leaders
-		return "what it hides"
+		return "the deleted records"
 	default:
 		return klammapi.Plural(n, "record")
 	}
@@ -167,7 +167,7 @@ func (o Outlook) ForRecords() string {
 	if o.Kept == 0 {
 		return "They cannot be restored."
 	}
-	return "An undo can restore them for " + klammapi.Duration(o.Kept) + ". Their space returns then, or when a disk needs it."
+	return "An undo can restore them for " + klammapi.Duration(o.Kept) + ". They are purged earlier if a disk runs low."
 }
 
 // EntrySince returns the newest entry of a kind that was made or joined after the outlook, or nil.
@@ -322,7 +322,7 @@ func describeRemains(remains map[int32]klammapi.UndoRemains) (notes []string) {
 	}
 	if len(away) > 0 {
 		notes = append(notes, "The records are still on the disks of "+away.Named()+
-			", which did not answer. The purge goes on there later.")
+			", which did not answer. They are purged there later.")
 	}
 	return notes
 }

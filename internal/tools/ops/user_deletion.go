@@ -64,10 +64,11 @@ func planUserDeletion(user string, all []klammapi.Rule, deniesByDefault bool) Us
 // Kept returns a sentence for each kind of ACLs that stay.
 func (d UserDeletion) Kept() (lines []string) {
 	if n := len(d.Denials); n > 0 {
-		lines = append(lines, fmt.Sprintf("Keeping %s with deny, because another kind of login may have the same name.", klammapi.Plural(n, "ACL")))
+		lines = append(lines, fmt.Sprintf("Keeping %s with deny, because the principal may also authenticate without "+
+			"a password.", klammapi.Plural(n, "ACL")))
 	}
 	if n := len(d.Last); n > 0 {
-		lines = append(lines, fmt.Sprintf("Keeping %s of resources that have no other, because "+
+		lines = append(lines, fmt.Sprintf("Keeping %s of resources without other ACLs, because "+
 			"allow.everyone.if.no.acl.found may open those to everybody.", klammapi.Plural(n, "ACL")))
 	}
 	return lines

@@ -181,7 +181,7 @@ func (b *WaysBack) Best() (Way, error) {
 		return w, &Error{Kind: Failed, Text: "topic " + w.Topic + " exists, so its backup needs another name",
 			Next: "Restore it with: " + w.Command}
 	case w.Name() == "" && w.ID != b.Name && w.Concerns == "":
-		return w, &Error{Kind: Failed, Text: "this change of the brokers' defaults concerns other topics, too",
+		return w, &Error{Kind: Failed, Text: "this change of the brokers' defaults affects other topics, too",
 			Next: "Undo it for all: " + w.Command}
 	default:
 		return w, nil
@@ -190,7 +190,7 @@ func (b *WaysBack) Best() (Way, error) {
 
 func (b *WaysBack) incomplete(u Unasked) error {
 	e := &Error{Kind: Failed, Cause: u.err, Next: "Look for the cause: klamm doctor",
-		Text: fmt.Sprintf("the best way back for %q is not known without %s", b.Name, u.Source.Named())}
+		Text: fmt.Sprintf("cannot tell how best to restore %q without %s", b.Name, u.Source.Named())}
 	switch {
 	case Denied.Is(u.err):
 		e.Kind, e.Next = Denied, "Ask an administrator to look for it."
@@ -201,9 +201,9 @@ func (b *WaysBack) incomplete(u Unasked) error {
 }
 
 func (b *WaysBack) nothing() error {
-	places := "the trash, the undo entries and the backup have nothing of it that you may see"
+	places := "you can see nothing with this name in the trash, the undo entries or the backup"
 	if b.sources.Backup.Point.IsZero() {
-		places = "the trash and the undo entries have nothing of it that you may see, and there is no backup"
+		places = "you can see nothing with this name in the trash or the undo entries, and there is no backup"
 	}
 	var names []string
 	for _, w := range b.sources.Ways() {
@@ -211,7 +211,7 @@ func (b *WaysBack) nothing() error {
 	}
 	slices.Sort(names)
 	near, _ := errors.AsType[*Error](missing("name", b.Name, slices.Compact(names)))
-	return &Error{Kind: NotFound, Text: fmt.Sprintf("there is no way back for %q: %s", b.Name, places),
+	return &Error{Kind: NotFound, Text: fmt.Sprintf("there is nothing to undo for %q: %s", b.Name, places),
 		Next: cmp.Or(b.sources.finalDeletion(b.Name), near.Next, "See what can be undone: klamm undo list")}
 }
 

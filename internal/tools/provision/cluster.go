@@ -309,12 +309,12 @@ func (p *Plan) addWarnings() {
 	grows := slices.ContainsFunc(p.Brokers, func(b Broker) bool { return b.State == "new" })
 	switch {
 	case len(p.Brokers) == 1:
-		p.warn("a single host has no replicas, and cannot survive its loss. Use three hosts for production")
+		p.warn("a single host has no redundancy, so the cluster cannot survive its loss. Use three hosts for production")
 	case len(p.Brokers) == 2:
 		p.warn("two hosts cannot survive the loss of one, because etcd needs a quorum. Use three hosts for production")
 	case p.addsMembers():
-		p.warn("your topics keep their replicas. When all brokers run, give them three: " +
-			"klamm cluster balance --replication-factor 3 --wait")
+		p.warn("existing topics keep their replication factor. When all brokers run, raise it to three: klamm " +
+			"cluster balance --replication-factor 3 --wait")
 	case p.state.Founders < 3 && grows && len(p.replaced) == 0 && p.hasOneMember():
 		p.warn("the cluster has one etcd member, and cannot survive the loss of its host. " +
 			"See docs/reference/etcd.md#grow-from-one-member-to-three")

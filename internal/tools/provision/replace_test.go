@@ -24,7 +24,7 @@ func TestOtherHostsKeepTheIDsTheSettingsAndTheAdmin(t *testing.T) {
 	}
 	admin := read(AdminFile)
 	wantRefusal(t, options(dir, "x,y,z"), "--replace")
-	for pairs, want := range map[string]string{"x": "former and the new", "d=x": "none of the hosts", "a=x,a=y": "twice",
+	for pairs, want := range map[string]string{"x": "former and the new", "d=x": "not one of the hosts", "a=x,a=y": "twice",
 		"a=x,b=x": "twice", "a=b": "broker 2", "a=x:1": "neither"} {
 		wantRefusal(t, replacing(dir, pairs), want)
 	}

@@ -120,13 +120,15 @@ func (cp *Copy) checkFit(ctx context.Context, rec *kgo.Record, partition int32) 
 	case len(rec.Key) == 0, !c.checksPlaces, slices.ContainsFunc(c.fitting, agrees):
 	case !c.sample.isConclusive() && !c.sample.hasElsewhere(rec.Key, partition):
 	case len(c.fitting) > 0:
-		return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("the keys of %s fit %s, as in %s, which puts this key into another partition",
+		return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("the keys of %s are partitioned by %s, as in %s, which "+
+			"puts this key into another partition",
 			cp.To, c.fitting[0], c.fitting[0].clients()),
-			Next: fmt.Sprintf("To follow them, add --partitioner %s. To keep the partitions, add --partitioner same.",
+			Next: fmt.Sprintf("To use that partitioner, add --partitioner %s. To keep the partitions, add "+
+				"--partitioner same.",
 				c.fitting[0])}
 	case cp.Partitioner != SamePartition:
-		return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("the keys of %s fit no partitioner that klamm knows, so this key may "+
-			"get another partition than it has there", cp.To),
+		return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("the keys of %s match no partitioner that klamm knows, "+
+			"so this key may land in the wrong partition", cp.To),
 			Next: "Choose one with --partitioner murmur2, crc32, fnv1a or same."}
 	}
 	for _, part := range []schemas.Part{schemas.ValuePart, schemas.KeyPart} {
@@ -134,7 +136,7 @@ func (cp *Copy) checkFit(ctx context.Context, rec *kgo.Record, partition int32) 
 			if has, wants := target.misfit(ctx, cp.Registry, part.Of(rec)); has != "" {
 				return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("the %s is %s, but the %[1]ss of %[3]s are %s", part,
 					has, cp.To, wants),
-					Next: "Its consumers may fail at it. To copy it all the same, add --mix-formats."}
+					Next: "Its consumers may fail to read it. To copy it anyway, add --mix-formats."}
 			}
 		}
 	}

@@ -39,16 +39,17 @@ func (cp *Copy) count(r *recordfile.Record) {
 // Plan returns the sentences about partitions, timestamps and tombstones, after Count.
 func (cp *Copy) Plan() (out []string) {
 	targets := cp.target.Partitions()
-	byKeys := fmt.Sprintf("Keys choose among the %s of %s by %s, as in %s.", klammapi.Plural(int(targets), "partition"),
+	byKeys := fmt.Sprintf("Keys are hashed to the %s of %s with %s, as in %s.",
+		klammapi.Plural(int(targets), "partition"),
 		cp.To, cp.Partitioner, cp.Partitioner.clients())
 	switch {
 	case targets == 1:
 	case cp.Partitioner == SamePartition:
-		out = append(out, "Records keep the number of their partition.")
+		out = append(out, "Records keep their partition number.")
 	case cp.tally.keyed == 0:
 		out = append(out, "The records have no keys, so those of one partition stay together.")
 	case slices.Contains(cp.check.fitting, cp.Partitioner):
-		out = append(out, byKeys, "That fits the keys that it has.")
+		out = append(out, byKeys, "That matches the keys that are already there.")
 	default:
 		out = append(out, byKeys, "If its producers have another partitioner, name that with --partitioner.")
 	}

@@ -57,7 +57,7 @@ type Misfit struct {
 // Error names the schema and the field.
 func (m *Misfit) Error() string {
 	if _, isAmbiguous := errors.AsType[*schemas.Ambiguity](m.Reason); isAmbiguous {
-		return fmt.Sprintf("the %s has two readings: %v", m.Part, m.Reason)
+		return fmt.Sprintf("the %s is ambiguous: %v", m.Part, m.Reason)
 	}
 	if m.Schema == nil {
 		return fmt.Sprintf("the %s cannot be encoded: %v", m.Part, m.Reason)

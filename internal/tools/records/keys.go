@@ -153,7 +153,7 @@ func (k *keyFinder) find(ctx context.Context, typed []byte, isExact bool, out Co
 	case k.undecoded != nil && !k.isPlaced():
 		return nil, &ops.Error{Text: fmt.Sprintf("the key may be among those of %s that klamm cannot decode: %v",
 			k.Read.Topic, k.undecoded),
-			Next: "Try again, or write the tombstone all the same with --partitioner or --partition.", Cause: k.undecoded}
+			Next: "Try again, or write the tombstone anyway with --partitioner or --partition.", Cause: k.undecoded}
 	case k.undecoded == nil && k.Absent != nil:
 		k.Absent(typed)
 	}
@@ -244,7 +244,8 @@ func (k *keyFinder) search(ctx context.Context, spellings []string, whole bool) 
 		return nil, nil
 	case k.isTooBig:
 		return nil, &ops.Error{Kind: ops.Usage, Next: "Write one key with each command, or name --partitioner and --raw.",
-			Text: fmt.Sprintf("the producers of %s place or spell keys in different ways, and its keys need more than %d MiB",
+			Text: fmt.Sprintf("the producers of %s partition or serialize keys in different ways, and its keys need "+
+				"more than %d MiB",
 				k.Read.Topic, indexBytes>>20)}
 	case errors.Is(err, errNoLeader):
 		return nil, &ops.Error{Kind: ops.TimedOut, Text: fmt.Sprintf("cannot look for the key in %s: %v", k.Read.Topic, err),

@@ -47,7 +47,7 @@ func ParseJSON(line []byte) (r Record, err error) {
 		return r, explained(err)
 	}
 	if p.Value == nil && p.RawValue == nil && !p.Tombstone {
-		return r, errors.New(`it has no member "value"`)
+		return r, errors.New(`it has no field "value"`)
 	}
 	r = Record{&kgo.Record{Partition: -1}, p.KeySchema, p.ValueSchema}
 	if p.Partition != nil {
@@ -78,11 +78,11 @@ func explained(err error) error {
 	case !ok:
 		return fmt.Errorf("%w: %w", schemas.ErrNotJSON, err)
 	case errors.Is(err, json.ErrUnknownName):
-		return fmt.Errorf("a record has no member %q", wrong.JSONPointer.LastToken())
+		return fmt.Errorf("a record has no field %q", wrong.JSONPointer.LastToken())
 	case wrong.JSONPointer == "":
-		return errors.New("it is no object")
+		return errors.New("it is not an object")
 	}
-	return fmt.Errorf("its member %s has the wrong type", wrong.JSONPointer[1:])
+	return fmt.Errorf("its field %s has the wrong type", wrong.JSONPointer[1:])
 }
 
 // payloadOf returns the bytes of a key or a value. raw is its exact text, which only counts while both agree: somebody
@@ -100,7 +100,7 @@ func payloadOf(name string, v jsontext.Value, raw *string, hasSchema bool) ([]by
 	}
 	b, err := textOf(v)
 	if err != nil {
-		return nil, fmt.Errorf("its %s is no valid base64", name)
+		return nil, fmt.Errorf("its %s is not valid base64", name)
 	}
 	return b, nil
 }
@@ -144,7 +144,7 @@ func (p *printed) headers() (all []kgo.RecordHeader, _ error) {
 		return all, nil
 	}
 	if p.Headers.Kind() != '{' {
-		return nil, errors.New("its headers are no object")
+		return nil, errors.New("its headers are not an object")
 	}
 	in := jsontext.NewDecoder(bytes.NewBuffer(p.Headers), anyNames)
 	for _, _ = in.ReadToken(); in.PeekKind() == '"'; { // it is valid

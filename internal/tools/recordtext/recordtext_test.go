@@ -98,7 +98,7 @@ func TestARecordThatJQHasChangedIsTakenAsItIsNow(t *testing.T) {
 		`{"value":{"a":2},"key":"k"}`:                        `"k" "{\"a\":2}"`,
 		`{"key":{"a":1},"rawKey":"{\"a\": 1}","value":null}`: `"{\"a\": 1}" ""`,
 		`{"key":{"a":2},"rawKey":"{\"a\": 1}","value":null}`: "its key differs from its raw text",
-		`{"key":"k"}`:                   `no member "value"`,
+		`{"key":"k"}`:                   `no field "value"`,
 		`{"value":1,"tombstone":true}`:  "is a tombstone, but has a value",
 		`{"value":1,"headers":{"a":1}}`: `its header "a" is neither`,
 	} {

@@ -39,7 +39,7 @@ const (
 	longestKey  = 1000 // parsers refuse longer ones, unless a question mark precedes them
 )
 
-var errNoYAML = errors.New("it has no good form in YAML")
+var errNoYAML = errors.New("it cannot be written as YAML")
 
 // value writes the next value after a colon or a dash. The first line of a collection in a list follows its dash.
 func (w *YAMLWriter) value(depth int, inList bool) error {

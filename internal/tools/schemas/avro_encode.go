@@ -275,8 +275,9 @@ func (w *avroWriter) decimal(t *avroType, v value) ([]byte, error) {
 			return nil, ambiguity(klammOrAvro, "%s can be a number in quotes, or the bytes of a decimal as in Avro's JSON",
 				described(v))
 		default:
-			return nil, ambiguity([]Dialect{AvroJSON}, "%s is no number, unless it has the bytes of one as in Avro's JSON",
-				described(v))
+			return nil,
+				ambiguity([]Dialect{AvroJSON}, "%s is not a number, unless it is the bytes of one as in Avro's JSON",
+					described(v))
 		}
 	}
 	unscaled, ok := scaled(unquotedNumber(v), t.scale)

@@ -186,7 +186,7 @@ func TestAValueWithTwoReadingsNeedsItsDialect(t *testing.T) {
 		{logical("int", "date"), `20261217`, `looks like "2026-12-17"`, AvroJSON, `"+57443-05-01"`},
 		{logical("string", "uuid"), `"30313233343536373839616263646566"`, "", AnyDialect, `"30313233-3435-3637-3839-616263646566"`},
 		{inAvro(`"bytes"`), `"\u00ff"`, "a letter for each byte", AvroJSON, `{"base64":"/w=="}`},
-		{decimal, `"\u0004\u00e2"`, "is no number", AvroJSON, `12.50`},
+		{decimal, `"\u0004\u00e2"`, "is not a number", AvroJSON, `12.50`},
 		{decimal, `"2"`, "a number in quotes, or the bytes", AvroJSON, `0.50`},
 		{decimal, `"2"`, "a number in quotes, or the bytes", Klamm, `2.00`},
 		{inAvro(`["string",{"type":"map","values":"string"}]`), `{"string":"x"}`, "name its branch", AvroJSON, `"x"`},

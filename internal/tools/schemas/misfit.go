@@ -136,7 +136,7 @@ func (a *Ambiguity) Advice(spell func(Dialect) string) string {
 	case 1:
 		return "If it is meant as it is, add " + spell(a.dialects[0]) + "."
 	}
-	return "To say whose JSON it is, add " + spell(a.dialects[0]) + " or " + spell(a.dialects[1]) + "."
+	return "To choose the JSON dialect, add " + spell(a.dialects[0]) + " or " + spell(a.dialects[1]) + "."
 }
 
 func ambiguity(dialects []Dialect, format string, args ...any) error {
