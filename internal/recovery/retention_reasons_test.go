@@ -7,7 +7,7 @@ import (
 
 func TestTheToolsSayWhyRecordsAreStillThere(t *testing.T) {
 	s := newWaysSite(t, nil)
-	if out := s.klamm("topic describe t", 0); strings.Contains(out, "oldest") {
+	if out, _ := s.First().Command(t, "", "topic describe t", 0); strings.Contains(out, "oldest") {
 		t.Errorf("a healthy topic has a note about its retention:\n%s", out)
 	}
 	s.klamm("topic describe t -o wide", 0, "The oldest segment only expires with its newest record.")

@@ -35,7 +35,11 @@ func TestARetentionThatDoesNotFitIsSaidEverywhere(t *testing.T) {
 		Config: testbroker.Config(t, t.TempDir(), map[string]string{"web.listen": "127.0.0.1:0"})})
 	b.Command(t, "", "topic create events retention.ms=10s", 0)
 	b.FillTopic(t, "imported", []string{"once"})
-	b.AwaitOutput(t, "topic describe imported", "forecast +The rate is not known")
+	const preview = "topic alter imported retention.ms=9d --dry-run"
+	b.AwaitOutput(t, preview, "The rate is not known")
+	if out, _ := b.Command(t, "", "topic describe imported", 0); strings.Contains(out, "forecast") {
+		t.Errorf("a topic without a rate has a forecast:\n%s", out)
+	}
 
 	ctx, stop := context.WithCancel(t.Context())
 	var writing sync.WaitGroup
@@ -49,7 +53,7 @@ func TestARetentionThatDoesNotFitIsSaidEverywhere(t *testing.T) {
 	})
 	b.AwaitOutput(t, "topic describe events",
 		`forecast +At \d+ kB/s \(the rate of the last 30 s\), it levels off .* That fits on`)
-	b.AwaitOutput(t, "topic describe imported", "forecast +There is no steady write rate")
+	b.AwaitOutput(t, preview, "There is no steady write rate")
 	fills := func() bool {
 		state, err := b.Ops(t).Examine(t.Context())
 		return err == nil && slices.ContainsFunc(state.Findings(), func(f finding.Finding) bool {

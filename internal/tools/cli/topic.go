@@ -116,7 +116,7 @@ func showTopic(in *input) (*result, error) {
 	if t.Keeps != "" {
 		add("retention", t.Keeps)
 	}
-	if t.Forecast = in.client.Forecast(in, t.Name, t.Partitions); t.Forecast.IsOfInterest(t) {
+	if t.Forecast = in.client.Forecast(in, t.Name, t.Partitions); t.Forecast.IsOfInterest() {
 		add("forecast", t.Forecast.String())
 	}
 	t.Retained = in.client.RetentionReasons(in, t.Name, t.Partitions)

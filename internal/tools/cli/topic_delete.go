@@ -48,7 +48,7 @@ func deleteTopics(in *input) (*result, error) {
 	r := said(gone, "Deleted %s.", strings.Join(gone, ", "))
 	if restorable.For > 0 && !slices.Contains(restorable.Final, gone[0]) {
 		command := in.wayBack(gone[0], shell.Command("klamm trash restore", gone[0]))
-		r.tail = []string{fmt.Sprintf("Undo, for %s: %s", klammapi.Duration(restorable.For), command)}
+		r.tail = []string{fmt.Sprintf("Undo within %s: %s", klammapi.Duration(restorable.For), command)}
 	}
 	if purge && err == nil {
 		err = in.client.PurgeDeleted(in, topics)

@@ -116,7 +116,7 @@ func topic(r *request) builder {
 		}
 		p.Undoable, p.HidesSome = undoable.value(), r.session.user != ""
 		p.addSchemas(subjects.value())
-		if f := forecast.value(); f.IsOfInterest(p.TopicReport) {
+		if f := forecast.value(); f.IsOfInterest() {
 			p.Outlook = f
 		}
 		p.Since = r.o.Now().Add(-time.Duration(len(p.Written)) * time.Minute)

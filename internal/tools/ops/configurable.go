@@ -29,7 +29,8 @@ func ParseConfigurable(text string) (Configurable, error) {
 			return Configurable{Broker: int32(id)}, nil
 		}
 	}
-	return Configurable{}, &Error{Kind: Usage, Text: fmt.Sprintf("%q has no settings", text), Next: "Write topic/NAME, group/NAME, broker/ID or brokers."}
+	return Configurable{}, &Error{Kind: Usage, Text: fmt.Sprintf("cannot tell whose settings %q means", text),
+		Next: "Write topic/NAME, group/NAME, broker/ID or brokers."}
 }
 
 // String returns the form that ParseConfigurable reads.

@@ -218,7 +218,5 @@ func (f *Forecast) gaps() string {
 	return "This leaves out the partitions on " + strings.Join(all, " and ") + "."
 }
 
-// IsOfInterest reports whether there is a forecast, and the topic has been written since the brokers started.
-func (f *Forecast) IsOfInterest(t *TopicReport) bool {
-	return f != nil && (f.HasRate() || len(t.Writers) > 0)
-}
+// IsOfInterest reports whether there is a forecast, and a rate that it rests on.
+func (f *Forecast) IsOfInterest() bool { return f != nil && f.HasRate() }

@@ -27,9 +27,8 @@ func TestAForecastClaimsOnlyWhatTheBrokersKnow(t *testing.T) {
 		fits    bool
 	}{
 		at + "levels off at about 800 MB. That fits on the disks.": {both(level, roomy), true},
-		at + "levels off at about 800 MB. That does not fit. The disk of broker 1 will be full in 4 min. The " +
-			"replicas there " +
-			"need 800 MB, but can only grow to 480 MB. 1 more disk fills, too.": {
+		at + "levels off at about 800 MB. That does not fit. The disk of broker 1 will be full in 4 min. " +
+			"The replicas there need 800 MB, but can only grow to 480 MB. 1 more disk fills, too.": {
 			both(level, klammapi.DiskForecast{Room: 480 * mb, Filling: soon}), false},
 		at + "grows by 173 GB a day, without a limit. That does not fit. The disk of broker 1 is full. 1 more disk fills, too.": {
 			both(endless, klammapi.DiskForecast{Full: true}), false},
@@ -47,8 +46,7 @@ func TestAForecastClaimsOnlyWhatTheBrokersKnow(t *testing.T) {
 			"and broker 2 (no forecast in time, or an older release).": {
 			map[int32]klammapi.BrokerForecast{1: {Measuring: true}}, true},
 		"At 1.0 MB/s (the rate of the last 15 min), it levels off at about 400 MB. That fits on the disks that are " +
-			"known. " +
-			"This leaves out the partitions on broker 2 (no forecast in time, or an older release).": {
+			"known. This leaves out the partitions on broker 2 (no forecast in time, or an older release).": {
 			map[int32]klammapi.BrokerForecast{1: both(level, roomy)[1]}, true},
 	} {
 		if f := joinForecasts(1, []int32{1, 2}, c.answers); f.String() != want || f.Fits() != c.fits {
