@@ -134,7 +134,7 @@ func TestARestoreChecksFirst(t *testing.T) {
 	s.ToolPrints("configs --alter --user admin --add-config SCRAM-SHA-512=[password=former]", "Completed")
 	s.AwaitFinding("backup-skips-topic", true)
 	p := s.point()
-	s.klamm("backup status", 0, "not copied: vault")
+	s.klamm("backup status", 0, "not backed up: vault")
 	s.Stop(1)
 	delete(s.Settings, "log.retention.hours")
 	s.Settings["log.trash.disk.percent"], s.Settings["bucket.interval.ms"] = "100", "3600000"

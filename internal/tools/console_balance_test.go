@@ -47,7 +47,7 @@ func TestTheConsoleRemovesABrokerAndBalancesTheCluster(t *testing.T) {
 		}
 	}
 
-	await("4 partitions would change", open("/brokers/3/remove"))
+	await("This reassigns 4 partitions", open("/brokers/3/remove"))
 	outdated := b.Get("/brokers/3/remove")
 	await("Started to reassign", press("/brokers/3/remove"))
 	b.Shows(b.Confirm(outdated), "Not done: partition ", "was reassigned in the meantime")

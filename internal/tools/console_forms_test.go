@@ -130,7 +130,7 @@ func TestTheConsoleDeletesWhatItListsWhateverItsName(t *testing.T) {
 	b.Shows(b.Confirm(b.Follow(b.Get("/access"), "Delete")), "Deleted user User:bob.")
 	s.awaitState("not may read", "not bob")
 
-	b.Shows(b.Change("/access/quotas", "client", "User:bob", "value", "1 MB/s"), "user=bob has produce=1.0MB/s")
+	b.Shows(b.Change("/access/quotas", "client", "User:bob", "value", "1 MB/s"), "user=bob now has produce=1.0MB/s")
 	b.Shows(b.Preview("/access/quotas", "client", "user=User:bob", "value", "1MB"), "would apply to nobody")
 }
 

@@ -77,7 +77,7 @@ func TestPagesSayWhatAUserWithoutPermissionsCannotKnow(t *testing.T) {
 		{"/transactions", []string{"none that you may see"}, []string{"0 open transactions"}},
 		{"/deletions", []string{scope, settings, status, "none that you may see"},
 			[]string{"No patterns", "Deletions are final here", "The audit log has no refused deletion."}},
-		{"/undo?name=orders", []string{"that you may see"}, nil},
+		{"/undo?name=orders", []string{"you can see nothing with this name"}, nil},
 		{"/audit", []string{"none that you may see", "audit.topic.enable=true"}, nil},
 		{"/more", []string{"nils", `action="/logout"`, "Sign out"}, nil},
 	})

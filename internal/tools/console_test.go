@@ -96,7 +96,7 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 	b.Shows(b.Change("/topics/orders/record", "key", "k", "value", "v"), "at offset 0.")
 	b.Shows(b.Preview("/settings", "of", "topic/orders", "key", "cleanup.policy", "value", "compact"), "will delete all records of orders except")
 	b.Shows(b.Change("/access/quotas", "client", "nora", "limit", "produce", "value", "1MB"),
-		"user=nora now has produce=1.0MB/s (was no limit")
+		"user=nora now has produce=1.0MB/s (before: no limit")
 	b.Shows(b.Change("/brokers/1/level", "logger", "kafka.controller", "level", "TRACE"),
 		"kafka.controller is TRACE now. The broker reverts the level after 10 min.")
 	for plan, want := range map[string]string{
@@ -123,7 +123,7 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 	b.Shows(b.Confirm(b.Follow(b.Get("/trash/orders"), "Swap the two")), "Restored orders with 3 partitions.")
 	b.Shows(b.Change("/trash/orders/purge"), "Removed orders permanently.")
 
-	b.Shows(b.Press(b.Shows(b.Change("/topics/orders/protect"), "orders is protected"), "Undo"), "it was true")
+	b.Shows(b.Press(b.Shows(b.Change("/topics/orders/protect"), "orders is protected"), "Undo"), "(was true)")
 	b.Change("/topics/orders/protect")
 	b.Shows(b.Press(b.Change("/topics/orders/unprotect"), "Undo"), "deletion.protection.suspended.until is ")
 	protected := b.Shows(b.Get("/topics/orders/delete"), "Topic orders is protected")

@@ -128,7 +128,7 @@ func TestARollingRestart(t *testing.T) {
 	}
 	s.klamm(s.line(), 2, nil) // without a confirmation
 	_, errs := s.klamm(s.line("--yes", "--check", "test {id} != 1"), 1, nil)
-	s.continuation(errs, "the check of broker 1 has failed", "Restarted: 0 of 3.", "--check 'test {id} != 1'")
+	s.continuation(errs, "the check of broker 1 failed", "Restarted: 0 of 3.", "--check 'test {id} != 1'")
 
 	out, errs := s.klamm(s.line("--yes", "-o", "json"), 0, func(id int32) int {
 		parts, err := s.Brokers[id].Ops(t).Partitions(t.Context(), "orders")

@@ -168,7 +168,7 @@ func TestKeysOfACopyGoWhereTheTargetHasThem(t *testing.T) {
 	u.wantSame(u.records("empty", "%k %s"), u.records("java", "%k %s"))
 
 	u.run("topic copy dead rdkafka --yes --partitioner crc32", 0)
-	u.run("topic copy dead rdkafka --dry-run", 0, "by crc32, as in librdkafka. That fits")
+	u.run("topic copy dead rdkafka --dry-run", 0, "with crc32, as in librdkafka. That matches")
 	before := u.records("rdkafka", "%k")
 	u.run("topic copy java rdkafka --yes", 2, "partitioned by crc32", "add --partitioner crc32")
 	u.wantSame(u.records("rdkafka", "%k"), before)

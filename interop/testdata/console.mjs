@@ -152,7 +152,7 @@ try {
   await said('Brought back the settings');
   await changeAndUndo(9);
   await press('button', 'Change');
-  await said('it was 9 days');
+  await said('(was 9 days)');
   await page.goto(web + '/deletions');
   await press('a[title="Make final"]', '');
   await type('[name=confirm]', 'zebra');
@@ -185,7 +185,7 @@ try {
   await page.keyboard.type('billing');
   await type('[name=value]', '1MB');
   await press('button', 'Change');
-  await said('user=billing has produce=');
+  await said('user=billing now has produce=');
   await page.waitForLoadState();
   await page.keyboard.press('?');
   await page.locator('#keys[open]').waitFor();

@@ -106,7 +106,8 @@ func Decommission(ctx context.Context, c *ops.Client, left *ops.Retirement, o op
 		Verb: "Finish decommissioning", Command: decommissionCommand(left, o, rate)}
 	err := p.describeMoves(ctx, c, &left.Balance, rate)
 	if !left.HasBegun {
-		p.Effect, p.Verb = p.Effect+" It gets no new replicas.", "Start decommissioning"
+		p.Effect += fmt.Sprintf(" Broker %d will get no new replicas.", id)
+		p.Verb = "Start decommissioning"
 	}
 	if s := left.Successor; s != nil {
 		p.addFact("etcd member",

@@ -35,7 +35,7 @@ func SetQuota(ctx context.Context, c *ops.Client, who map[string]string, key str
 		if err := c.SetQuota(ctx, who, limits, false); err != nil {
 			return err
 		}
-		r.Text = fmt.Sprintf("%s now has %s (was %s).", client, limitText(key, value), limitText(key, was))
+		r.Text = fmt.Sprintf("%s now has %s (before: %s).", client, limitText(key, value), limitText(key, was))
 		back := func(ctx context.Context, c *ops.Client) (*Plan, error) { return SetQuota(ctx, c, who, key, was) }
 		r.Undo = &Undo{klammapi.QuotaCommand(client, key, was), provided(back, hasLimit(who, key, value))}
 		return nil
