@@ -143,7 +143,7 @@ try {
     await page.goto(web + '/topics/zebra?tab=settings&key=retention.ms');
     await type('[name=value]', days + 'd');
     await press('button', 'Change');
-    await said(`retention.ms is ${days} days now`);
+    await said(`retention.ms is now ${days} days`);
     await page.goto(web + '/audit');
     await press('td a', 'Undo');
   };
