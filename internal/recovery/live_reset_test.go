@@ -156,9 +156,9 @@ func TestALiveResetNamesAMemberThatDoesNotFollow(t *testing.T) {
 
 func TestALiveResetIsRefusedWhereItCannotWork(t *testing.T) {
 	for reason, begin := range map[string]func(liveSite){
-		"Kafka Streams": func(s liveSite) { s.silentMember("consumer", "stream", []byte("tasks")) },
-		"no consumers":  func(s liveSite) { s.silentMember("connect", "sessioned", nil) },
-		"its assignor":  func(s liveSite) { s.silentMember("consumer", "own", []byte("tasks")) },
+		"Kafka Streams":        func(s liveSite) { s.silentMember("consumer", "stream", []byte("tasks")) },
+		"not a consumer group": func(s liveSite) { s.silentMember("connect", "sessioned", nil) },
+		"its assignor":         func(s liveSite) { s.silentMember("consumer", "own", []byte("tasks")) },
 		"assigns its partitions itself": func(s liveSite) {
 			offsets := kadm.Offsets{"t": {0: {Topic: "t", At: 2, LeaderEpoch: -1}}}
 			if err := kadm.NewClient(s.Client(s.t)).CommitAllOffsets(s.t.Context(), "t", offsets); err != nil {

@@ -115,7 +115,7 @@ func TestNoRestorationIsPromisedOnAFullDisk(t *testing.T) {
 	r.Command(t, "", "topic set t retention.ms=30d --yes", 0)
 	browser.Shows(browser.Get("/topics/t/delete"), warning, "to confirm", "Delete permanently")
 	browser.Shows(browser.Get("/topics/t/truncate?before=all"), warning, "Delete records permanently")
-	browser.Shows(browser.Get("/settings?of=topic/t&key=retention.ms&value=0"), warning, "Change for good")
+	browser.Shows(browser.Get("/settings?of=topic/t&key=retention.ms&value=0"), warning, "Change permanently")
 	r.ReadValues(t, "t", 1)
 
 	r.Command(t, "", "topic protect t", 0) // nobody can purge its records, but the disk needs a way out

@@ -125,9 +125,9 @@ func AwaitRestore(ctx context.Context, c *ops.Client, t *klammapi.BucketTopic, s
 		if time.Since(seen) < announcedWithin {
 			return false, nil
 		}
-		return true,
-			&ops.Error{Kind: ops.Failed, Text: "the restore of " + t.Name + " ended, but the topic does not exist",
-				Next: "It was purged, by a user or to free disk space. See: klamm audit"}
+		return true, &ops.Error{Kind: ops.Failed,
+			Text: "the restore of " + t.Name + " ended, but the topic does not exist",
+			Next: "It was purged, by a user or to free disk space. See: klamm audit"}
 	})
 }
 

@@ -16,12 +16,14 @@ func deletionCommands() []Command {
 	return []Command{
 		{Path: "deletion list", Short: "List pending topic deletions, and what they wait for",
 			Example: "klamm deletion list --watch",
-			Long:    "With --watch it also shows the progress of each broker. Below the table are replicas that brokers must remove when they, or their log dirs, are back.", Run: listDeletions},
+			Long: "With --watch it also shows the progress of each broker. Below the table are replicas that " +
+				"brokers must remove when they, or their log dirs, are back.", Run: listDeletions},
 		{Path: "deletion why", Args: "TOPIC", Min: 1, Max: 1, Short: "Show why the deletion of a topic waits, for each broker", Example: "klamm deletion why orders",
 			Long: "With -o wide it lists each replica.", Complete: deletingNames, Run: whyDeletion},
 		{Path: "deletion finish", Args: "TOPIC", Min: 1, Max: 1,
-			Short: "Finish a deletion without a broker that is down, or whose log dir has failed",
-			Long:  "The name of the topic is free afterwards. The broker's replicas stay on its disk.", Example: "klamm deletion finish orders --without 5",
+			Short:   "Finish a deletion without a broker that is down, or whose log dir has failed",
+			Long:    "The name of the topic is free afterwards. The broker's replicas stay on its disk.",
+			Example: "klamm deletion finish orders --without 5",
 			Changes: true, Complete: deletingNames, Run: finishDeletion,
 			Flags: func(f *pflag.FlagSet) { f.String("without", "", "the broker not to wait for (required)") }},
 		{Path: "deletion leftovers", Short: "List replicas that brokers must remove when they return", Example: "klamm deletion leftovers", Run: func(in *input) (*result, error) {

@@ -20,11 +20,13 @@ func healthCommands() []Command {
 	return []Command{
 		{Path: "cluster health", Short: "Check that every broker is up and in sync",
 			Example: "klamm cluster health --wait --timeout 10m",
-			Long:    "The exit code is 0 if so, 1 if not, and 6 if --wait has given up. klamm doctor also checks disks, groups and deletions.",
-			Local:   true, Waits: true, Flags: waits, Run: clusterHealth},
+			Long: "The exit code is 0 if so, 1 if not, and 6 if --wait has given up. " +
+				"klamm doctor also checks disks, groups and deletions.",
+			Local: true, Waits: true, Flags: waits, Run: clusterHealth},
 		{Path: "broker can-stop", Args: "BROKER", Min: 1, Max: 1, Short: "Check that a broker can stop now without stopping writes", Example: "klamm broker can-stop 2",
-			Long: `It can stop if no partition falls below min.insync.replicas, and the brokers' etcd keeps its quorum. The exit code is 0 if so,
-1 if not, and 6 if --wait has given up. Only topics that you may describe are checked.`,
+			Long: `It can stop if no partition falls below min.insync.replicas, and the brokers' etcd keeps its quorum.
+The exit code is 0 if so, 1 if not, and 6 if --wait has given up.
+Only topics that you may describe are checked.`,
 			Local: true, Waits: true, Complete: brokerIDs, Run: brokerCanStop,
 			Flags: func(f *pflag.FlagSet) {
 				waits(f)

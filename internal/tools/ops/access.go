@@ -228,7 +228,7 @@ func Check(rules []klammapi.Rule, exempt *klammapi.Exemptions, want klammapi.Rul
 		return nil, err
 	}
 	if op == kmsg.ACLOperationAll {
-		return nil, &Error{Kind: Usage, Text: "cannot check all, because the ACLs may differ for each operation",
+		return nil, &Error{Kind: Usage, Text: "cannot check the operation all, because the ACLs may differ for each",
 			Next: "Write the operations to check, such as read,write."}
 	}
 	if want.Prefix || want.Name == acl.Wildcard {

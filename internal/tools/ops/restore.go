@@ -245,9 +245,9 @@ func (c *Client) swap(ctx context.Context, r Restore, request NewTopic, dry bool
 	present := c.Restorable(ctx, []string{name})
 	present.Full = nil // even on a full disk, brokers keep a topic that a swap has put into the trash
 	if present.For == 0 || present.AtRisk() {
-		return nil,
-			&Error{Kind: Failed, Text: fmt.Sprintf("the current topic %s could not be restored after the swap", name),
-				Next: present.Text("it") + " Restore the deleted topic under another name with --as."}
+		return nil, &Error{Kind: Failed,
+			Text: fmt.Sprintf("the current topic %s could not be restored after the swap", name),
+			Next: present.Text("it") + " Restore the deleted topic under another name with --as."}
 	}
 	trial := NewTopic{Name: name, Settings: maps.Clone(request.Settings), waits: request.waits}
 	trial.Settings[swapKey] = "true"

@@ -33,7 +33,8 @@ func TestTheBestWayBack(t *testing.T) {
 		"a final deletion":            {WaySources{Deletions: []klammapi.Deletion{{Topic: "t"}}}, "", "klamm deletion why t"},
 		"the bucket is down":          {WaySources{Trash: trash}, FromBackup, "take trash a"},
 		"only the bucket may have it": {WaySources{}, FromBackup, `how best to restore "t" without the backup`},
-		"the trash may have more":     {WaySources{Backup: backup("a")}, FromTrash, `how best to restore "t" without the trash`},
+		"the trash may have more": {WaySources{Backup: backup("a")}, FromTrash,
+			`how best to restore "t" without the trash`},
 	} {
 		b := WaysBack{Name: "t", Ways: c.sources.Ways(), sources: c.sources}
 		if c.unasked != "" {

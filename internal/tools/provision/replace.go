@@ -34,8 +34,8 @@ func (p *Plan) replace() (hosts []string, _ error) {
 			return nil, err
 		case p.before.id(from) == 0 && p.before.id(to) > 0: // the command is repeated
 		case p.before.id(from) == 0 || s.id(from) == 0:
-			return nil,
-				fmt.Errorf("%s is named twice, or is not one of the hosts %s", from, strings.Join(p.before.Hosts, ","))
+			return nil, fmt.Errorf("%s is named twice, or is not one of the hosts %s",
+				from, strings.Join(p.before.Hosts, ","))
 		case from == to: // a new machine with the former name keeps the folder
 			p.replaced[to] = from
 		case p.before.id(to) > 0:
