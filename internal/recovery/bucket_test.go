@@ -279,7 +279,7 @@ func TestDamageIsNamedAndCanBeSkipped(t *testing.T) {
 	s.klamm("trash purge broken --yes", 0, "Removed")
 	s.awaitStatus("the job ends", func(b *klammapi.Bucket) bool { return len(b.Downloads) == 0 })
 	s.klamm("backup restore t --as rest --wait --yes", 1, "backup restore t --as rest --skip-damaged")
-	s.klamm("backup restore t --as rest --skip-damaged --wait --yes", 0, "continues the restore")
+	s.klamm("backup restore t --as rest --skip-damaged --wait --yes", 0, "resumes the unfinished restore")
 	s.wantRecords("rest", "3end")
 	if left := s.dirs(1, "broken*"); len(left) > 0 {
 		t.Errorf("%v is left", left)

@@ -111,7 +111,7 @@ func TestAProducerToAMisspeltTopicHasAProblemUntilSomebodyReadsIt(t *testing.T) 
 		c.Check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("v")}).FirstErr())
 	}
 	const what = "It writes to topic oders, which is new and auto-created, and which nobody reads. " +
-		"Its name is one letter from orders."
+		"Its name differs from orders by one letter."
 	if out, _ := b.Command(t, "", "client describe till", 0); !strings.Contains(testbroker.SingleSpaced(out), what) {
 		t.Errorf("the command prints %s", out)
 	}

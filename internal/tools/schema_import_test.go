@@ -142,7 +142,8 @@ func TestAnImportNamesAllThatKlammCannotTake(t *testing.T) {
 		"subject large, version 2: Its schema has 1048581 bytes", "subject large, version 3: It has 6",
 		"subject needs-secret, version 1: It refers to version 1 of subject secret", "subject needs-purged, version 1: It refers",
 		"subject cycle, version 1: It refers", "subject twin, version 1: In the source, its id 11 also names",
-		"subject taken, version 1: Here its id 1 names", "subject own, version 1: Here", "subject own, versions 2, 3: The subject",
+		"subject taken, version 1: In this registry, its id 1 already belongs", "subject own, version 1: In this registry",
+		"subject own, versions 2, 3: The subject",
 		"subject hidden: The login for the source may not read its versions", "may not read the id 24",
 		"cannot parse them:\n- subject flawed, version 1: "}
 	_, said := u.run(command+" --dry-run", 5, named...)

@@ -168,7 +168,7 @@ func TestABadRuleNamesItsKeyAndChangesNothing(t *testing.T) {
 		wantOutput(t, b, "rule set "+args, 2, want)
 	}
 	_, err := b.Ops(t).AlterRule(t.Context(), klammapi.Brokers{1}, "pay.*", topicrule.Change{Set: topicrule.Limits{"x": 1}}, nil)
-	if err == nil || !strings.Contains(err.Error(), `"x" is no limit`) {
+	if err == nil || !strings.Contains(err.Error(), `"x" is not a limit`) {
 		t.Errorf("the broker answers %v", err)
 	}
 	wantOutput(t, b, "rule set pay.* bytes.max=1GB --dry-run", 0, "Nothing has changed.")

@@ -187,7 +187,7 @@ func TestOnlyARunningRegistryGuardsItsTopic(t *testing.T) {
 	api.url = b.Registry
 	api.want("GET /schemas/ids/1", "", "40403")
 	api.want("POST /subjects/b/versions", schemaBody(`"long"`), `"id":2`)
-	if !strings.Contains(b.Log.String(), "the schema registry begins empty") {
+	if !strings.Contains(b.Log.String(), "the schema registry starts empty") {
 		t.Error("the log does not report the loss")
 	}
 }

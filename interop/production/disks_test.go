@@ -265,9 +265,9 @@ func (c *cluster) hangController(leadsEtcd bool) {
 	if status, reason := hung.Get("/readyz"); status == http.StatusOK || !strings.Contains(reason, "volume/log hangs") {
 		c.Errorf("/readyz: %d %s", status, reason)
 	}
-	c.awaitFinding(fmt.Sprintf("disk-hangs [broker %d]", id), "volume/log completes no write")
+	c.awaitFinding(fmt.Sprintf("disk-hangs [broker %d]", id), "volume/log hangs: no write completes")
 	awaitMetric(hung, fmt.Sprintf(`klamm_volume_hung{dir="%s/log"} 1`, hung.Volume.Path))
-	c.signIn(other).Await("/", "completes no write")
+	c.signIn(other).Await("/", "no write completes")
 	later := c.newFeed("shop.later", writers)
 	later.write(1)
 	later.consumeAs("shop.billing")

@@ -11,7 +11,7 @@ import (
 
 func TestTheReasonForALagFollowsTheLastMinutes(t *testing.T) {
 	for want, f := range map[string]*klammapi.Falling{
-		"read 310 records a second; 1,240 arrive. At their pace it takes 8 members": {Read: 310, Arrive: 1240},
+		"read 310 records a second; 1,240 arrive. At that rate, it needs 8 members": {Read: 310, Arrive: 1240},
 		"committed nothing for five minutes, while 0.1 records a second arrive":     {Arrive: 0.02},
 		"rebalanced 4 times in ten minutes":                                         {Arrive: 5, Rebalances: 4},
 	} {
