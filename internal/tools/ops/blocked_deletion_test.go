@@ -1,8 +1,13 @@
 package ops
 
 import (
+	"context"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/klammapi"
 )
 
@@ -15,5 +20,27 @@ func TestADeletionThatEndsWithoutAnOfflineBrokerIsNotBlocked(t *testing.T) {
 		if isBlocked(d) != want {
 			t.Errorf("with the detail %q: want blocked: %t", detail, want)
 		}
+	}
+}
+
+func TestASlowControllerDoesNotHideThatADeletionIsBlocked(t *testing.T) {
+	blocked := klammapi.Deletion{Topic: "orders",
+		Reasons: []klammapi.DeletionReason{{WaitsFor: "log dir is offline", Broker: new(int32(1))}}}
+	for delay, want := range map[time.Duration]string{
+		0:               "orders is marked for deletion",
+		5 * time.Second: "orders is marked for deletion",
+		time.Minute:     "has not said in time",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			defer cancel()
+			err := blockedDeletion(ctx, []string{"orders"}, func(ctx context.Context) ([]klammapi.Deletion, error) {
+				wait.Sleep(ctx, delay)
+				return []klammapi.Deletion{blocked}, ctx.Err()
+			})
+			if !TimedOut.Is(err) || !strings.Contains(err.Error(), want) {
+				t.Errorf("with an answer after %v: %v, want %q", delay, err, want)
+			}
+		})
 	}
 }

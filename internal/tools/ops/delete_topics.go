@@ -47,8 +47,8 @@ func (c *Client) DeleteTopics(ctx context.Context, names []string) (gone []strin
 		}
 	}
 	hidden, waits := c.awaitDeletions(ctx, running)
-	if waits == nil && isKlamm {
-		waits = c.blockedDeletion(ctx, slices.Sorted(slices.Values(gone)))
+	if waits == nil && isKlamm && len(gone) > 0 {
+		waits = blockedDeletion(ctx, slices.Sorted(slices.Values(gone)), c.Deletions)
 	}
 	gone = append(gone, hidden...)
 	switch {
@@ -82,14 +82,19 @@ func (c *Client) awaitDeletions(ctx context.Context, topics []string) (begun []s
 	return topics, nil
 }
 
-// blockedDeletion returns an error if the deletion of one of the topics stays blocked. A broker confirms a deletion as
-// soon as clients no longer see the topic. Most deletions end a moment later, also if a broker is away.
-func (c *Client) blockedDeletion(ctx context.Context, sorted []string) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*deletionPause)
-	defer cancel()
+// blockedDeletion returns an error if the deletion of one of the topics stays blocked, or if ctx ends before list has
+// told. A broker confirms a deletion as soon as clients no longer see the topic. Most deletions end a moment later, also
+// if a broker is away.
+func blockedDeletion(
+	ctx context.Context, sorted []string, list func(context.Context) ([]klammapi.Deletion, error),
+) error {
 	var blocked error
-	for {
-		all, err := c.Deletions(ctx)
+	for until := time.Now().Add(2 * deletionPause); ; {
+		all, err := list(ctx)
+		if err != nil && blocked == nil && ctx.Err() != nil {
+			return &Error{Kind: TimedOut, Text: "the controller has not said in time whether the deletion is complete",
+				Next: "See the deletions: klamm deletion list", Cause: err}
+		}
 		if err != nil {
 			return blocked // the user may lack the permission to see deletions
 		}
@@ -100,7 +105,7 @@ func (c *Client) blockedDeletion(ctx context.Context, sorted []string) error {
 		if at < 0 {
 			return nil
 		}
-		if blocked = blockedError(&all[at]); !wait.Sleep(ctx, deletionPause/10) {
+		if blocked = blockedError(&all[at]); time.Now().After(until) || !wait.Sleep(ctx, deletionPause/10) {
 			return blocked
 		}
 	}
