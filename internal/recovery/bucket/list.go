@@ -32,7 +32,7 @@ func List(ctx context.Context, b *archive.Bucket, q klammapi.BucketQuery,
 	case q.Topic == "" || len(out.Points) > 0 || len(unreadable) > 0:
 		return out, nil
 	case len(out.Topics) > 0:
-		return nil, notFound("the first restore point with the topic %s is of %s", q.Topic,
+		return nil, notFound("the first restore point with the topic %s is from %s", q.Topic,
 			out.Topics[0].First.Format(time.RFC3339Nano))
 	}
 	return nil, notFound("no restore point has the topic %s; leave out the name to see all topics", q.Topic)

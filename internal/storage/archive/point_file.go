@@ -261,7 +261,7 @@ func Newest(ctx context.Context, s objstore.Store, at time.Time) (newest, whole 
 		}
 	}
 	if newest == "" {
-		return "", "", fmt.Errorf("the bucket has no restore point of %s or earlier; its oldest is of %s",
+		return "", "", fmt.Errorf("the backup has no restore point from %s or earlier; its oldest is from %s",
 			at.UTC().Format(time.RFC3339), keys[0].Time().Format(time.RFC3339))
 	}
 	return newest, whole, nil
