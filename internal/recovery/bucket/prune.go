@@ -27,7 +27,7 @@ func (s *Service) Prune(ctx context.Context, q klammapi.BucketPrune) error {
 		case b.Rebuild != nil:
 			return refuse("%v", round.ErrRebuilt)
 		case b.Prune != nil:
-			return refuse("the bucket is being pruned already; see `klamm backup status`, or cancel that with --cancel")
+			return refuse("the backup is being pruned already; see `klamm backup status`, or cancel that with --cancel")
 		case b.Point == "":
 			return refuse("%v", ErrNoPoint)
 		case slices.ContainsFunc(b.Kept, func(k coord.KeptPoint) bool { return !k.Released }):

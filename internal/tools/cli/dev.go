@@ -82,7 +82,7 @@ func (in *input) findDev() (address string, brokers []devcontrol.Broker, err err
 			return address, brokers, err
 		}
 	}
-	return "", nil, &ops.Error{Kind: ops.NotFound, Text: "this user runs no klamm dev with a broker at " + at.Brokers,
+	return "", nil, &ops.Error{Kind: ops.NotFound, Text: "you run no dev cluster with a broker at " + at.Brokers,
 		Next: "Run klamm dev in another terminal, or pass its address with -b. Other brokers are stopped with a signal."}
 }
 

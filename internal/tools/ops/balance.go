@@ -57,8 +57,8 @@ func (c *Client) planBalance(ctx context.Context, t Target) (*Balance, error) {
 	for _, b := range brokers {
 		if (b.Away() || b.Silent) && !slices.Contains(t.Without, b.ID) {
 			return nil, &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is down", b.ID),
-				Next: fmt.Sprintf("Start it and run this again. If it will not return, see the steps: klamm broker "+
-					"describe %d", b.ID)}
+				Next: fmt.Sprintf("Start it and run this again. If it will not return, see the steps: "+
+					"klamm broker describe %d", b.ID)}
 		}
 	}
 	m, topics, moving, err := c.settledMetadata(ctx)

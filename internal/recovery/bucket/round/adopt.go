@@ -98,7 +98,7 @@ func (w *Writer) succeed(ctx context.Context, a *Adoption) error {
 	}
 	c, err := w.takeCut(ctx)
 	if err != nil {
-		return fmt.Errorf("compare the cluster with the bucket: %w", err)
+		return fmt.Errorf("compare the cluster with the backup: %w", err)
 	}
 	found := w.findOnlyIn(ctx, theirs, a.base, c)
 	a.Lost = found.addTo(nil)

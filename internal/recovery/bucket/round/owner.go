@@ -17,7 +17,7 @@ import (
 // as long as the bucket has its newest point, and no later one that it does not know.
 
 // ErrRebuilt is the result of a round in a restored cluster.
-var ErrRebuilt = errors.New("this cluster was restored from the bucket, and only reads it until `klamm backup adopt`")
+var ErrRebuilt = errors.New("this cluster was restored from the backup, and only reads it until `klamm backup adopt`")
 
 var errOvertaken = errors.New("another controller has written a restore point meanwhile")
 
@@ -50,7 +50,7 @@ func (w *Writer) checkOwner(ctx context.Context) (node coord.Bucket, isNew bool,
 	hasLater := len(keys) > 0 && keys[len(keys)-1].Number() >= archive.Key(node.Point).Number()
 	switch {
 	case last == "" && node.Point != "" && node.URL == w.URL && !hasLater:
-		return node, false, fmt.Errorf("the bucket has lost the newest restore point, %s; mount or repair it, "+
+		return node, false, fmt.Errorf("the backup has lost the newest restore point, %s; mount or repair it, "+
 			"or continue without it with `klamm backup adopt`", node.Point)
 	case len(keys) == 0:
 		return node, last == "", nil
@@ -62,9 +62,9 @@ func (w *Writer) checkOwner(ctx context.Context) (node coord.Bucket, isNew bool,
 	if err := w.checkRelated(ctx, node, keys); err != nil {
 		return node, false, err
 	}
-	return node, false, fmt.Errorf("the bucket has a restore point of %s that this cluster does not know: a restored "+
+	return node, false, fmt.Errorf("the backup has a restore point from %s that this cluster does not know: a restored "+
 		"cluster has taken over, or the metadata store was set back. If this is the cluster in use, run "+
-		"`klamm backup adopt`, which names and keeps the records that only the bucket has", other.Time().Format(time.RFC3339))
+		"`klamm backup adopt`, which names and keeps the records that only the backup has", other.Time().Format(time.RFC3339))
 }
 
 // checkRelated returns an error unless the last readable one of some points is from the past of this cluster, or from
