@@ -83,8 +83,8 @@ func (c *Client) awaitDeletions(ctx context.Context, topics []string) (begun []s
 }
 
 // blockedDeletion returns an error if the deletion of one of the topics stays blocked, or if ctx ends before list has
-// told. A broker confirms a deletion as soon as clients no longer see the topic. Most deletions end a moment later, also
-// if a broker is away.
+// answered. A broker confirms a deletion as soon as clients no longer see the topic. Most deletions end a moment later,
+// also if a broker is away.
 func blockedDeletion(
 	ctx context.Context, sorted []string, list func(context.Context) ([]klammapi.Deletion, error),
 ) error {
