@@ -1,6 +1,6 @@
 # Every target works in a clean checkout. docs/internals/testing.md describes the tests.
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
-NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 
 .PHONY: build install dist image check docs vulncheck record-release bench
 .PHONY: release-check platforms interop whole members stress mutants soak sim sim-transactions disasters fuzz chaos attack authorization
