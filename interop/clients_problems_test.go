@@ -359,7 +359,11 @@ func (c *mistakeCase) wantCured(app *instance) {
 
 // asksTooRarely has the clients that look like idle ones while they cannot reach the advertised address. They send the
 // broker from bootstrap.servers one request for metadata, and all later ones to that address.
-var asksTooRarely = map[string]bool{"kafka-python-producer": true, "kafka-python-consumer": true, "KafkaJS-consumer": true}
+//
+// The producer of librdkafka 2.16 does that by chance. If its connection to the leader fails while it bootstraps again,
+// it misses that all brokers are down, and only tries that address for five minutes.
+var asksTooRarely = map[string]bool{"kafka-python-producer": true, "kafka-python-consumer": true,
+	"KafkaJS-consumer": true, "librdkafka-producer": true}
 
 // advertiseAClosedPort has a broker of its own, because the cure is a restart.
 func advertiseAClosedPort(t *testing.T, libraries []clientLibrary, ca *testcluster.CA) {
@@ -405,7 +409,7 @@ func advertiseAClosedPort(t *testing.T, libraries []clientLibrary, ca *testclust
 	finding.Wait()
 	advertise(addresses["SECURED"])
 	for _, app := range apps {
-		if app.order.Settings["client.id"] == "librdkafka-consumer" { // it does not join for minutes otherwise
+		if app.library.name == "librdkafka" { // it can keep the former address for minutes
 			app.stop()
 			app.instance = app.library.start(t, app.order)
 		}
