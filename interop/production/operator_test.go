@@ -130,7 +130,7 @@ func TestTheConsole(t *testing.T) {
 		api := "https://" + url.UserPassword(testcluster.Admin, testcluster.Password).String() + "@" + m.HostName + ":8080"
 		testcluster.NewBrowser(t, api, c.CA.Client()).Await("/api/v1/deletions", "[") // only the controller has them
 	}
-	c.signIn(c.Machines[0]).VisitEveryKindOfPage()
+	c.signIn(c.Machines[0]).VisitEveryKindOfPage("and 2 would be left") // no broker can give up its replicas
 }
 
 // keytool makes such certificates unless it is asked for alternative names.

@@ -9,6 +9,7 @@ import (
 	"net/http/cookiejar"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -64,14 +65,17 @@ func (b *Browser) SignIn(user, password string) {
 
 var pageLink = regexp.MustCompile(`href="(/[^"#]*)`)
 
-// VisitEveryKindOfPage follows the links, at most three of each kind.
-func (b *Browser) VisitEveryKindOfPage() {
+// VisitEveryKindOfPage follows the links, at most three of each kind. A preview may refuse its change with one of these
+// texts.
+func (b *Browser) VisitEveryKindOfPage(refusals ...string) {
 	b.t.Helper()
 	seen, kinds := map[string]bool{}, map[string]int{}
 	for paths := []string{"/"}; len(paths) > 0; paths = paths[1:] {
 		status, page := b.Get(paths[0])
+		isExpected := status == http.StatusConflict &&
+			slices.ContainsFunc(refusals, func(text string) bool { return strings.Contains(page, text) })
 		// The audit log links to topics and groups that were deleted later.
-		if status != http.StatusOK && status != http.StatusNotFound {
+		if status != http.StatusOK && status != http.StatusNotFound && !isExpected {
 			b.t.Errorf("%s: status %d\n%.4000s", paths[0], status, page)
 		}
 		for _, m := range pageLink.FindAllStringSubmatch(page, -1) {
