@@ -1,10 +1,13 @@
 package tools_test
 
 import (
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
 	"klamm/internal/klammapi"
 	"klamm/internal/testkit/testbroker"
 )
@@ -87,6 +90,31 @@ func TestADecommissionEndsVisiblyUntilItIsCancelled(t *testing.T) {
 	members, err := coord.ReadMembers(t.Context(), s.Engine.Client())
 	if err != nil || len(members) != 2 {
 		t.Errorf("the defaults of the kept broker do not count: %v, %v", members, err)
+	}
+}
+
+// The removal of an etcd member interrupts the writes that follow it.
+func TestADecommissionEndsAlthoughItsLastWritesAreInterrupted(t *testing.T) {
+	for name, path := range map[string]string{"throttle": "/config/brokers/2", "mark": coord.KlammBrokerPath(2)} {
+		t.Run(name, func(t *testing.T) {
+			s := testbroker.NewCluster(t, 1, 2)
+			s.ToolPrints("configs --alter --broker 2 --add-config "+klammapi.LeaderRateKey+"=1000", "Completed")
+			var wasInterrupted atomic.Bool
+			for _, store := range s.Stores {
+				store.SetHook(func(c memstore.Call) (f memstore.Fault) {
+					if slices.ContainsFunc(c.Ops, func(op coord.Op) bool { return op.Path == path }) &&
+						!wasInterrupted.Swap(true) {
+						f.Err = coord.ErrUnknownOutcome
+					}
+					return f
+				})
+			}
+			wantPrinted(s, "broker decommission 2 --yes --wait", 0)
+			wantPrinted(s, "broker describe 2", 0, "is decommissioned, so you can stop it")
+			if rate := storedRate(s, "2"); rate != 0 || !wasInterrupted.Load() {
+				t.Errorf("the throttle is %v, and a write was interrupted: %t", rate, wasInterrupted.Load())
+			}
+		})
 	}
 }
 

@@ -40,7 +40,7 @@ func (s *Service) Forget(ctx context.Context, id cluster.BrokerID) error {
 	if change != nil {
 		s.o.Audit(*change)
 	}
-	return coord.ForgetKlammBroker(ctx, s.o.Store, id)
+	return coord.Retry(ctx, func() error { return coord.ForgetKlammBroker(ctx, s.o.Store, id) })
 }
 
 // saveUnasked makes an entry of the defaults for all brokers. No stored setting has the new values, so its undo only

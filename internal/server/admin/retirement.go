@@ -141,5 +141,7 @@ func (s *Server) letGo(r *request, id cluster.BrokerID, hasMember bool) error {
 			return &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: err.Error()}
 		}
 	}
-	return errors.Join(settings.SetReplicationRates(r, s.Store, id, nil), s.Undo.Forget(r.forUndo(), id))
+	// The member may have been etcd's leader, or this broker's way to it. Then the next writes are interrupted.
+	unthrottled := coord.Retry(r, func() error { return settings.SetReplicationRates(r, s.Store, id, nil) })
+	return errors.Join(unthrottled, s.Undo.Forget(r.forUndo(), id))
 }
