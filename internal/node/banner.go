@@ -31,7 +31,7 @@ func (b *state) printBanner(w io.Writer) {
 		{"broker id", fmt.Sprint(b.cfg.ID)},
 		{"listeners", strings.Join(listeners, " ")},
 		{"data", strings.Join(b.cfg.LogDirs, " ")},
-		{"coordination", b.coordination().Name},
+		{"metadata", b.coordination().Name},
 		{"web", web},
 	} {
 		fmt.Fprintf(w, "  %-13s %s\n", row[0], row[1])
