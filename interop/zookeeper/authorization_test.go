@@ -83,7 +83,7 @@ func startAuthorizerPair(t *testing.T, allowWithoutRules bool) *authorizerPair {
 	for i, k := range []kind{kafka, klamm} {
 		c := newCluster(t, k)
 		p.clients[i] = c.brokers[0].securedListener()
-		c.brokers[0].Set(fmt.Sprintf(`super.users=User:ANONYMOUS;User:broker;User:dave
+		c.brokers[0].Set(kafkasTopics + fmt.Sprintf(`super.users=User:ANONYMOUS;User:broker;User:dave
 allow.everyone.if.no.acl.found=%v
 auto.create.topics.enable=false
 transaction.state.log.replication.factor=1
