@@ -188,6 +188,24 @@ func TestTheTrashKnowsTheAgeOfItsRecords(t *testing.T) {
 	})
 }
 
+// JSON has no time beyond the year 9999.
+func TestTimestampsInMicrosecondsDoNotHideTheTrash(t *testing.T) {
+	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(),
+		map[string]string{"log.trash.disk.percent": "100", "log.trash.retention.ms": "3600000"}))
+	const never = "=9223372036854775807"
+	r.Command(t, "", "topic create t -p 1 message.timestamp.after.max.ms"+never+" trash.retention.ms"+never, 0)
+	r.Command(t, `{"partition":0,"timestamp":1700000000123456,"value":"v"}`, "topic import t -", 0)
+	r.Command(t, "", "topic delete t --yes", 0)
+	testcluster.Await(t, "the broker reports its replica", func() (bool, string) {
+		list, _ := r.Command(t, "", "trash list -o json", 0)
+		return strings.Contains(list, `"on"`), list
+	})
+	r.Command(t, "", "undo t --yes", 0)
+	if got, _ := r.Command(t, "", "consume t", 0); got != "v\n" {
+		t.Errorf("the restored topic has %q", got)
+	}
+}
+
 func TestADeletedTopicIsPurgedByRequest(t *testing.T) {
 	c, store := deletedWithRecords(t, map[string]string{"log.trash.disk.percent": "100"})
 	if d, err := c.PurgeTopic(t.Context(), "t", false); err != nil || d.Topic != "t" || d.Until.Before(time.Now()) {

@@ -48,11 +48,7 @@ func reasonsOf(x retention.Explanation, leads bool) (out []klammapi.RetentionRea
 	}
 	isHeld := x.Oldest == retention.Due && slices.ContainsFunc(x.Holds, func(e retention.Effect) bool { return e.Records })
 	if text := standingTexts[x.Oldest]; text != "" && leads && !isHeld {
-		r := klammapi.RetentionReason{Code: string(x.Oldest), Text: text}
-		if expires := time.UnixMilli(x.ExpiresMs).UTC(); x.ExpiresMs > 0 && expires.Year() <= 9999 { // the limit of JSON
-			r.Expires = expires
-		}
-		out = append(out, r)
+		out = append(out, klammapi.RetentionReason{Code: string(x.Oldest), Text: text, Expires: recordTime(x.ExpiresMs)})
 	}
 	return out
 }
@@ -78,4 +74,13 @@ func reasonOfHold(e retention.Effect) klammapi.RetentionReason {
 	}
 	r.Text += "."
 	return r
+}
+
+// recordTime returns a time that derives from the timestamp of a record, or the zero time if it is unknown or beyond
+// the year 9999. A producer that sends microseconds gets there, and such a time would fail the JSON of a whole response.
+func recordTime(ms int64) time.Time {
+	if at := time.UnixMilli(ms).UTC(); ms > 0 && at.Year() <= 9999 {
+		return at
+	}
+	return time.Time{}
 }

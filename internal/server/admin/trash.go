@@ -73,18 +73,18 @@ func (s *Server) deletedTopic(t coord.TrashNode, of reports) klammapi.DeletedTop
 }
 
 // oldestIn returns the zero time unless each broker with records has reported their age.
-func oldestIn(of reports) (oldest time.Time) {
+func oldestIn(of reports) time.Time {
+	var oldest int64
 	for _, r := range of {
-		at := time.UnixMilli(r.OldestMs).UTC()
 		switch {
 		case len(r.Partitions) == 0:
 		case r.OldestMs == 0:
 			return time.Time{}
-		case oldest.IsZero() || at.Before(oldest):
-			oldest = at
+		case oldest == 0 || r.OldestMs < oldest:
+			oldest = r.OldestMs
 		}
 	}
-	return oldest
+	return recordTime(oldest)
 }
 
 // lostWithout returns the partitions of a deleted topic that may lack records if a broker is forgotten.
