@@ -67,10 +67,10 @@ type dumpedBatch struct {
 }
 
 type dumpedRecord struct {
-	Offset int64     `json:"offset"`
-	Time   time.Time `json:"time"`
-	Key    []byte    `json:"key"`
-	Value  []byte    `json:"value"`
+	Offset int64  `json:"offset"`
+	Time   string `json:"time"` // a time.Time would refuse the years beyond 9999
+	Key    []byte `json:"key"`
+	Value  []byte `json:"value"`
 }
 
 // dumpPath prints a file, or all segments of a directory.
@@ -139,13 +139,14 @@ func dumpFile(w io.Writer, name string, o dumpOptions) error {
 		if err := b.Validate(); err != nil {
 			errs = append(errs, fmt.Errorf("%s: offset %d: %w", name, b.BaseOffset, err))
 		} else if o.records && !o.batches {
-			errs = append(errs, eachRecord(b, skip, func(r dumpedRecord) error {
+			errs = append(errs, eachRecord(b, skip, func(r *record.Record) error {
+				at := time.UnixMilli(r.Timestamp).UTC()
 				if o.print != nil {
-					r.Key, r.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
-					dumped.Records = append(dumped.Records, r)
+					dumped.Records = append(dumped.Records,
+						dumpedRecord{r.Offset, at.Format(time.RFC3339Nano), bytes.Clone(r.Key), bytes.Clone(r.Value)})
 					return nil
 				}
-				_, err := fmt.Fprintln(w, r.Offset, r.Time.Format("2006-01-02T15:04:05.000Z"), quoted(r.Key), quoted(r.Value))
+				_, err := fmt.Fprintln(w, r.Offset, at.Format("2006-01-02T15:04:05.000Z"), quoted(r.Key), quoted(r.Value))
 				return err
 			}))
 		}
@@ -177,7 +178,7 @@ func recordsOf(b record.Batch) int {
 }
 
 // eachRecord visits the records of a batch after the first skip ones.
-func eachRecord(b record.Batch, skip int, visit func(dumpedRecord) error) error {
+func eachRecord(b record.Batch, skip int, visit func(*record.Record) error) error {
 	if b.IsControl() {
 		return nil
 	}
@@ -185,7 +186,7 @@ func eachRecord(b record.Batch, skip int, visit func(dumpedRecord) error) error 
 		if skip--; skip >= 0 {
 			return nil
 		}
-		return visit(dumpedRecord{r.Offset, time.UnixMilli(r.Timestamp).UTC(), r.Key, r.Value})
+		return visit(r)
 	})
 }
 

@@ -16,7 +16,7 @@ func TestDumpShowsTheRecordsOfADirectoryAndWhereTheyEnd(t *testing.T) {
 	}
 	bld := record.NewBuilder(record.BuilderOptions{BaseOffset: 40})
 	bld.Append(1000, []byte("k"), []byte("first\n"))
-	bld.Append(2000, nil, nil)
+	bld.Append(1700000000123456, nil, nil) // microseconds
 	b, err := bld.Build()
 	if err != nil {
 		t.Fatal(err)
@@ -29,12 +29,12 @@ func TestDumpShowsTheRecordsOfADirectoryAndWhereTheyEnd(t *testing.T) {
 	if code := run([]string{"log", "dump", dir}, &out, &errs); code != 0 || errs.Len() > 0 {
 		t.Errorf("exit code %d: %s", code, errs.String())
 	}
-	want := "40 1970-01-01T00:00:01.000Z \"k\" \"first\\n\"\n41 1970-01-01T00:00:02.000Z null null\n"
+	want := "40 1970-01-01T00:00:01.000Z \"k\" \"first\\n\"\n41 55840-11-08T22:15:23.456Z null null\n"
 	if !strings.HasSuffix(out.String(), want) {
 		t.Errorf("shown: %s", out.String())
 	}
 	out.Reset()
-	want = `"records":[{"offset":40,"time":"1970-01-01T00:00:01Z","key":"aw==","value":"Zmlyc3QK"},{"offset":41,"time":"1970-01-01T00:00:02Z","key":null,"value":null}]}` + "\n"
+	want = `"records":[{"offset":40,"time":"1970-01-01T00:00:01Z","key":"aw==","value":"Zmlyc3QK"},{"offset":41,"time":"55840-11-08T22:15:23.456Z","key":null,"value":null}]}` + "\n"
 	if code := run([]string{"log", "dump", "-o", "json", "--last", "0", dir}, &out, &errs); code != 0 || !strings.HasSuffix(out.String(), want) {
 		t.Errorf("as JSON: exit code %d: %s%s", code, &out, &errs)
 	}

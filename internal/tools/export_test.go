@@ -27,11 +27,11 @@ func TestDownloadsAreImportedExactlyOrRefused(t *testing.T) {
 	registry.SeedSchema("t-value", 1, 1, sr.Schema{Schema: `{"type":"record","name":"O","fields":[{"name":"n","type":"int"}]}`})
 	r := testbroker.Start(t, testbroker.Config(t, t.TempDir(), map[string]string{"web.mask": "pay:card", "web.schema.registry.url": registry.URL()}))
 	fill := func(topic, file string) {
-		r.Command(t, "", "topic create -p 2 "+topic+" retention.ms=-1", 0)
+		r.Command(t, "", "topic create -p 2 "+topic+" retention.ms=-1 message.timestamp.after.max.ms=9223372036854775807", 0)
 		r.Command(t, file, "topic import "+topic+" -", 0)
 	}
 	const file = `{"partition":0,"offset":0,"timestamp":1001,"key":"","value":{"base64":"AAAAAAFU"},"incomplete":null}
-{"partition":0,"offset":1,"timestamp":3000,"key":{"base64":"/w=="},"value":null}
+{"partition":0,"offset":1,"timestamp":1700000000123456,"key":{"base64":"/w=="},"value":null}
 {"partition":1,"offset":0,"timestamp":2000,"key":null,"value":"{ \"a\": \"(hidden)\" }"}
 {"partition":1,"offset":1,"timestamp":-1,"key":"k","value":"","headers":[{"key":"h","value":null},{"key":"h","value":""}],"incomplete":false}
 `

@@ -29,7 +29,7 @@ const (
 type recordLine struct {
 	Partition int32        `json:"partition"`
 	Offset    int64        `json:"offset"`
-	Time      time.Time    `json:"time"`
+	Time      string       `json:"time"` // a time.Time would refuse the years beyond 9999
 	Key       any          `json:"key"`
 	Value     any          `json:"value"`
 	Headers   []headerLine `json:"headers,omitempty"`
@@ -43,8 +43,8 @@ type headerLine struct {
 }
 
 func lineOf(rec *shownRecord) recordLine {
-	line := recordLine{Partition: rec.Partition, Offset: rec.Offset, Time: rec.Timestamp.UTC(), Key: textOrBase64(rec.Key), Value: textOrBase64(rec.Value)}
-	line.Form = rec.form
+	line := recordLine{Partition: rec.Partition, Offset: rec.Offset, Time: rec.Timestamp.UTC().Format(time.RFC3339Nano),
+		Key: textOrBase64(rec.Key), Value: textOrBase64(rec.Value), Form: rec.form}
 	if line.Form == recordfile.Stored && fetcher.VisibilityOf(&rec.Record) == records.Aborted {
 		line.Form = recordfile.Aborted
 	}

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"klamm/internal/protocol/record"
@@ -82,11 +84,23 @@ func (l *line) timestamp() (int64, error) {
 	case l.Time == nil:
 		return time.Now().UnixMilli(), nil
 	}
-	t, err := time.Parse(time.RFC3339, *l.Time)
+	t, err := parseTime(*l.Time)
 	if err != nil || t.Nanosecond()%1e6 != 0 {
 		return 0, errors.New(`"time" is not a time in whole milliseconds, such as 2026-12-17T14:30:00.123Z`)
 	}
 	return t.UnixMilli(), nil
+}
+
+// parseTime reads RFC 3339, and also the years beyond 9999 that a download has if a producer has sent microseconds.
+func parseTime(text string) (time.Time, error) {
+	digits, rest, _ := strings.Cut(text, "-")
+	year, err := strconv.ParseUint(digits, 10, 28) // all their milliseconds fit into a timestamp
+	if err != nil || year <= 9999 {
+		return time.Parse(time.RFC3339, text)
+	}
+	like := 2000 + int(year%400) // the calendar repeats after 400 years
+	t, err := time.Parse(time.RFC3339, fmt.Sprint(like, "-", rest))
+	return t.UTC().AddDate(int(year)-like, 0, 0), err
 }
 
 // textBytes takes a JSON string without a copy in between.
