@@ -140,6 +140,9 @@ func TestDecisions(t *testing.T) {
 			c.setting(kraft.BrokerResource, "", "log.trash.retention.ms", "1")
 			c.nodes[coord.TopicSettingsPath("t")] = coord.EncodeTopicSettings(coord.TopicSettings{TopicID: topicID, Config: map[string]string{"deletion.protection": "true"}})
 		}, "settings map[{2 t}:map[message.timestamp.after.max.ms:6 message.timestamp.before.max.ms:5 segment.bytes:1048576]]|deletion.protection of topic t|log.trash.retention.ms of all brokers"},
+		{"a setting that Kafka cannot read", ToKRaft, func(c *stopped) {
+			c.setting(kraft.TopicResource, "t", "leader.replication.throttled.replicas", strings.Repeat("0:1,", 8192)+"0:2")
+		}, "refused|32,767 bytes|leader.replication.throttled.replicas of topic t"},
 		{"streams groups", ToKRaft, func(c *stopped) { c.reports[1].StreamsGroups = []string{"app"} },
 			"streams.version:1|Kafka 4.2 or later: app"},
 		{"Kafka 4.0 can start", ToKRaft, func(*stopped) {}, "features map[group.version:1 metadata.version:21 transaction.version:2]"},

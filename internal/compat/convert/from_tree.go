@@ -35,9 +35,16 @@ func StateOfTree(nodes []coord.Node, decode func(stored string) (string, error))
 			r.refusals.add("nodes of the metadata cannot be read. Repair or delete them; klamm doctor helps", "%s (%v)", n.Path, err)
 		}
 	}
-	for owner := range r.image.Configs {
+	for owner, values := range r.image.Configs {
 		if owner.Type == kraft.TopicResource && r.image.Topics[owner.Name] == nil {
 			delete(r.image.Configs, owner) // the rest of a deletion or of a failed creation
+			continue
+		}
+		for key, value := range values {
+			if len(value) > math.MaxInt16 { // ZooKeeper takes such a value, but a snapshot cannot hold it
+				r.refusals.add("Kafka 4 cannot keep settings of more than 32,767 bytes. Shorten or delete them",
+					"%s of %s", key, describe(owner))
+			}
 		}
 	}
 	r.Snapshot, r.Notes, r.Refusals = r.image.Snapshot(0), r.notes.lines(), r.refusals.lines()
